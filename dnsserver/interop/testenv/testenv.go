@@ -25,6 +25,14 @@ func Tool(t testing.TB, name string) string {
 	return path
 }
 
+// Long marks a test that takes long. It runs only if the variable CI is set, as in .ci/run, so that "go test ./..." stays quick.
+func Long(t testing.TB) {
+	t.Helper()
+	if os.Getenv("CI") == "" {
+		t.Skip("a long test: set CI=true to run it")
+	}
+}
+
 // WaitFor waits for an event that the test does not control. If the event does not happen, the test fails and prints the logs.
 func WaitFor(t testing.TB, event string, happened func() bool, logs ...func() string) {
 	t.Helper()
