@@ -13,11 +13,11 @@ import (
 // During an upgrade, nodes of release 0.1 and of this release are in the same cluster, and must agree. This test compares the digests
 // of their verdicts.
 func TestJudgeAmongReleased(t *testing.T) {
-	commit, err := os.ReadFile("../cmd/leeward/testdata/released/commit")
+	commits, err := os.ReadFile("../cmd/leeward/testdata/released/commits")
 	if err != nil {
 		t.Fatal(err)
 	}
-	released := strings.TrimSpace(string(commit))
+	released := strings.Fields(string(commits))[1] // that of the first release
 	if exec.Command("git", "cat-file", "-e", released).Run() != nil {
 		t.Skip("the released commit is not here")
 	}

@@ -29,15 +29,20 @@ func page(t *testing.T, name string) string {
 	return string(text)
 }
 
-// TestDocumentedExample loads the complete example configurations of the current documentation and of the last release.
+// TestDocumentedExample loads the complete example configurations of the current documentation and of each release.
 func TestDocumentedExample(t *testing.T) {
 	_, example, _ := strings.Cut(page(t, "configuration.md"), "```yaml\n")
 	example, _, _ = strings.Cut(example, "```")
-	released, err := os.ReadFile("testdata/released/leeward.yaml")
-	if err != nil {
-		t.Fatal(err)
+	examples := []string{example}
+	for _, r := range releases() {
+		released, err := os.ReadFile("testdata/released/" + r.program() + ".yaml")
+		if err != nil {
+			t.Fatal(err)
+		}
+		examples = append(examples, string(released))
 	}
-	for _, text := range []string{example, string(released)} {
+
+	for _, text := range examples {
 		dir := t.TempDir()
 		for name, content := range map[string]string{"leeward.yaml": text, "gossip.key": cluster.NewKey()} {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {

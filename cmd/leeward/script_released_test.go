@@ -1,46 +1,135 @@
 package main
 
 import (
+	_ "embed"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
-// buildReleased builds the released program once, as leeward-released in the directory of leeward. It returns false if git does not
-// have the released commit, for example in a source archive.
-var buildReleased = sync.OnceValues(func() (bool, error) {
-	text, err := os.ReadFile("testdata/released/commit")
-	if err != nil {
-		return false, err
+// release is a released version of the program.
+type release struct{ version, commit string }
+
+// releases returns the releases in testdata/released/commits, the oldest first.
+var releases = sync.OnceValue(func() (list []release) {
+	for line := range strings.Lines(releasedCommits) {
+		version, commit, _ := strings.Cut(strings.TrimSpace(line), " ")
+		list = append(list, release{version, commit})
 	}
-	commit := strings.TrimSpace(string(text))
-	if exec.Command("git", "cat-file", "-e", commit).Run() != nil {
-		return false, nil
-	}
-	present, err := exec.LookPath("leeward")
+	return list
+})
+
+//go:embed testdata/released/commits
+var releasedCommits string
+
+// program returns the name by which tests run the release.
+func (r release) program() string { return "leeward-" + r.version }
+
+// inGit reports whether git has the release. A source archive has none.
+func (r release) inGit() bool { return exec.Command("git", "cat-file", "-e", r.commit).Run() == nil }
+
+// build builds the release into a directory.
+func (r release) build(directory string) error {
+	source, err := os.MkdirTemp("", r.program())
 	if err != nil {
-		return false, err
-	}
-	source, err := os.MkdirTemp("", "leeward-released")
-	if err != nil {
-		return false, err
+		return err
 	}
 	defer os.RemoveAll(source)
+
 	// With -trimpath the result does not depend on the temporary directory, so the next build can use the cache.
-	build := exec.Command("sh", "-ec", `git -C ../.. archive "$1" | tar x -C "$2"; cd "$2"; go build -trimpath -o "$3" ./cmd/leeward`,
-		"sh", commit, source, filepath.Join(filepath.Dir(present), "leeward-released"))
+	const script = `git -C ../.. archive "$1" | tar x -C "$2"; cd "$2"; go build -trimpath -ldflags=-w -o "$3" ./cmd/leeward`
+	build := exec.Command("sh", "-ec", script, "sh", r.commit, source, filepath.Join(directory, r.program()))
 	if said, err := build.CombinedOutput(); err != nil {
-		return false, fmt.Errorf("building the released program: %w\n%s", err, said)
+		return fmt.Errorf("building release %s: %w\n%s", r.version, err, said)
+	}
+	return nil
+}
+
+// buildReleased builds all releases once, into the directory of leeward. That takes minutes, so it returns false outside CI. It also
+// returns false if git does not have them.
+var buildReleased = sync.OnceValues(func() (bool, error) {
+	present, err := exec.LookPath("leeward")
+	if err != nil || os.Getenv("CI") == "" {
+		return false, err
+	}
+
+	for _, r := range releases() {
+		if !r.inGit() {
+			return false, nil
+		}
+		if err := r.build(filepath.Dir(present)); err != nil {
+			return false, err
+		}
 	}
 	return true, nil
 })
+
+// needReleased builds the releases, or skips the test.
+func needReleased(t *testing.T) {
+	t.Helper()
+	testenv.Long(t)
+	if here, err := buildReleased(); err != nil {
+		t.Fatal(err)
+	} else if !here {
+		t.Skip("the released commits are not here")
+	}
+}
+
+// withEachRelease runs a test once for each release.
+func withEachRelease(t *testing.T, test func(*testing.T, release)) {
+	t.Parallel()
+	needReleased(t)
+	for _, r := range releases() {
+		t.Run(r.version, func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
+		})
+	}
+}
+
+// TestScriptsWithReleased runs the scripts in testdata/released/script with each release, whose program is $RELEASED.
+func TestScriptsWithReleased(t *testing.T) {
+	withEachRelease(t, func(t *testing.T, r release) {
+		runScripts(t, "testdata/released/script", "RELEASED="+r.program())
+	})
+}
+
+// TestReleasedListsAreWhole checks that nobody has removed a line from the lists that a release had.
+func TestReleasedListsAreWhole(t *testing.T) {
+	lists, err := filepath.Glob("testdata/released/*.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, r := range releases()[1:] { // the lists begin with what the first release had
+		if !r.inGit() {
+			t.Skip("the released commits are not here")
+		}
+		for _, file := range lists {
+			then, err := exec.Command("git", "show", r.commit+":./"+file).Output()
+			if err != nil {
+				t.Fatalf("%s of release %s: %v", file, r.version, err)
+			}
+			_, now := readReleased(t, strings.TrimSuffix(filepath.Base(file), ".txt"))
+			for line := range strings.Lines(string(then)) {
+				if line = strings.TrimSuffix(line, "\n"); !slices.Contains(now, line) {
+					t.Errorf("%s lacks a line of release %s: %s", file, r.version, line)
+				}
+			}
+		}
+	}
+}
 
 // agree runs "agree NODES REGEXP COMMAND...". It repeats a leeward command on each node until REGEXP matches the same text in all
 // outputs. NODES are names separated by commas.

@@ -25,8 +25,8 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs the scripts in testdata/script. They start real processes on loopback, and query them with the real dig.
 //
-// Scripts can use the conditions [installed:PROGRAM], [ci], which is true in .ci/run, and [released], which is true once the
-// released program can be run as leeward-released. The variable DOCS is the directory of the documentation. Scripts have these commands
+// Scripts can use the conditions [installed:PROGRAM], [ci], which is true in .ci/run, and [released], which is true there once
+// the releases can be run as leeward-0.1.0 and so on. The variable DOCS is the directory of the documentation. Scripts have these commands
 // in addition to those of testscript:
 //
 //	ports NAME...                      store a free port (UDP and TCP, on all addresses) in each variable NAME
@@ -54,17 +54,21 @@ func TestMain(m *testing.M) {
 //	                                   expect the same addresses from both servers for clients in each of these networks
 //	recipe HEADING FILE...             write the code blocks below a heading of docs/automation.md to files
 //	endpoints ADDR FILE                serve the records in a file to external-dns
-func TestScripts(t *testing.T) {
+func TestScripts(t *testing.T) { runScripts(t, "testdata/script") }
+
+// runScripts runs the scripts of a directory, with further variables.
+func runScripts(t *testing.T, directory string, variables ...string) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the scripts use addresses of all 127.0.0.0/8, which only Linux has by itself")
 	}
 	testenv.Tool(t, "dig")
 	testscript.Run(t, testscript.Params{
-		Dir:                "testdata/script",
+		Dir:                directory,
 		RequireUniqueNames: true,
 		Setup: func(env *testscript.Env) error {
 			docs, err := filepath.Abs(docsDir)
 			env.Setenv("DOCS", docs)
+			env.Vars = append(env.Vars, variables...)
 			newStage(env)
 			return err
 		},

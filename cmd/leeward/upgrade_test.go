@@ -132,17 +132,13 @@ func childrenOf(t *testing.T, pid int) (list []int) {
 	return list
 }
 
-// TestUpgradeFromReleased upgrades a running server of the last release to this program, which takes over its sockets, drains
+// TestUpgradeFromReleased upgrades a running server of each release to this program, which takes over its sockets, drains
 // and counters.
-func TestUpgradeFromReleased(t *testing.T) {
-	t.Parallel()
-	if here, err := buildReleased(); err != nil {
-		t.Fatal(err)
-	} else if !here {
-		t.Skip("the released commit is not here")
-	}
+func TestUpgradeFromReleased(t *testing.T) { withEachRelease(t, upgradeFromReleased) }
+
+func upgradeFromReleased(t *testing.T, r release) {
 	s := newSite(t)
-	s.install("leeward-released")
+	s.install(r.program())
 	ns1 := s.serve("ns1")
 	if out, code := ns1.run("drain", "upstream:northway", "--reason", "kept", "--force"); code != 0 {
 		t.Fatal(out)
@@ -150,7 +146,7 @@ func TestUpgradeFromReleased(t *testing.T) {
 	ns1.ask(ns1.dial("udp"))
 	s.install("leeward")
 	pid := ns1.upgrade()
-	if program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)); err != nil || strings.Contains(program, "released") {
+	if program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)); err != nil || filepath.Base(program) == r.program() {
 		t.Errorf("%s runs: %v", program, err)
 	}
 	ns1.ask(ns1.dial("udp"))
