@@ -144,21 +144,60 @@ const countries = "AD AE AF AG AI AL AM AO AQ AR AS AT AU AW AX AZ BA BB BD BE B
 	"SA SB SC SD SE SG SH SI SJ SK SL SM SN SO SR SS ST SV SX SY SZ TC TD TF TG TH TJ TK TL TM TN TO TR TT TV TW TZ " +
 	"UA UG UM US UY UZ VA VC VE VG VI VN VU WF WS XK YE YT ZA ZM ZW"
 
-// ParseCountry parses a country code in capitals. An error suggests the nearest code.
+// longCountries lists the codes of three letters, in the order of countries.
+const longCountries = "" +
+	"AND ARE AFG ATG AIA ALB ARM AGO ATA ARG ASM AUT AUS ABW ALA AZE BIH BRB BGD BEL BFA BGR BHR BDI BEN BLM " +
+	"BMU BRN BOL BES BRA BHS BTN BVT BWA BLR BLZ CAN CCK COD CAF COG CHE CIV COK CHL CMR CHN COL CRI CUB CPV " +
+	"CUW CXR CYP CZE DEU DJI DNK DMA DOM DZA ECU EST EGY ESH ERI ESP ETH FIN FJI FLK FSM FRO FRA GAB GBR GRD " +
+	"GEO GUF GGY GHA GIB GRL GMB GIN GLP GNQ GRC SGS GTM GUM GNB GUY HKG HMD HND HRV HTI HUN IDN IRL ISR IMN " +
+	"IND IOT IRQ IRN ISL ITA JEY JAM JOR JPN KEN KGZ KHM KIR COM KNA PRK KOR KWT CYM KAZ LAO LBN LCA LIE LKA " +
+	"LBR LSO LTU LUX LVA LBY MAR MCO MDA MNE MAF MDG MHL MKD MLI MMR MNG MAC MNP MTQ MRT MSR MLT MUS MDV MWI " +
+	"MEX MYS MOZ NAM NCL NER NFK NGA NIC NLD NOR NPL NRU NIU NZL OMN PAN PER PYF PNG PHL PAK POL SPM PCN PRI " +
+	"PSE PRT PLW PRY QAT REU ROU SRB RUS RWA SAU SLB SYC SDN SWE SGP SHN SVN SJM SVK SLE SMR SEN SOM SUR SSD " +
+	"STP SLV SXM SYR SWZ TCA TCD ATF TGO THA TJK TKL TLS TKM TUN TON TUR TTO TUV TWN TZA UKR UGA UMI USA URY " +
+	"UZB VAT VCT VEN VGB VIR VNM VUT WLF WSM XKX YEM MYT ZAF ZMB ZWE"
+
+// ParseCountry parses a country code in capitals. An error suggests a code only if the word is another name of that
+// country, because every pair of letters is one edit away from some code.
 func ParseCountry(word string) (Country, error) {
-	if len(word) == 2 {
-		if c := (Country{word[0], word[1]}); c.Assigned() {
-			return c, nil
-		}
+	if c, ok := countryOf(word); ok {
+		return c, nil
 	}
-	meant := NearestName(word, strings.Fields(countries))
-	switch strings.ToUpper(word) { // codes that ISO 3166 reserves for countries with another code
-	case "UK":
-		meant = "GB"
+	return Country{}, fmt.Errorf("unknown country %q (ISO 3166-1 alpha-2): %s", Cut(word), countryAdvice(word))
+}
+
+func countryOf(code string) (Country, bool) {
+	if len(code) != 2 {
+		return Country{}, false
+	}
+	c := Country{code[0], code[1]}
+	return c, c.Assigned()
+}
+
+// countryAdvice says what to write instead of a word that is no country code.
+func countryAdvice(word string) string {
+	code := strings.ToUpper(strings.TrimSpace(word))
+	if i := slices.Index(strings.Fields(longCountries), code); i >= 0 {
+		code = strings.Fields(countries)[i]
+	}
+
+	switch code {
+	case "UK": // ISO 3166 reserves UK and EL for countries with another code
+		code = "GB"
 	case "EL":
-		meant = "GR"
+		code = "GR"
+	case "EU", "OC", "AN", "AP":
+		return "continents have no code, so list their countries (AF, AS, NA and SA are countries, too)"
 	}
-	return Country{}, fmt.Errorf("unknown country %q (ISO 3166-1 alpha-2): did you mean %s?", Cut(word), meant)
+	if _, ok := countryOf(code); ok {
+		return "did you mean " + code + "?"
+	}
+
+	whole, _, _ := strings.Cut(code, "-")
+	if _, ok := countryOf(whole); ok {
+		return "only whole countries have a code, such as " + whole
+	}
+	return "write two capitals, such as DE or US"
 }
 
 // Assigned reports whether the code belongs to a country.

@@ -13,15 +13,23 @@ func TestParseCountry(t *testing.T) {
 		}
 	}
 	for word, want := range map[string]string{
-		"de":   `unknown country "de" (ISO 3166-1 alpha-2): did you mean DE?`,
-		"UK":   `unknown country "UK" (ISO 3166-1 alpha-2): did you mean GB?`,
-		"uk":   `unknown country "uk" (ISO 3166-1 alpha-2): did you mean GB?`,
-		"EL":   `unknown country "EL" (ISO 3166-1 alpha-2): did you mean GR?`,
-		"DEU":  `unknown country "DEU" (ISO 3166-1 alpha-2): did you mean DE?`,
-		"D ":   `unknown country "D " (ISO 3166-1 alpha-2): did you mean DE?`,
-		" D":   `unknown country " D" (ISO 3166-1 alpha-2): did you mean AD?`,
-		"":     `unknown country "" (ISO 3166-1 alpha-2): did you mean AD?`,
-		"\x00": `unknown country "\x00" (ISO 3166-1 alpha-2): did you mean AD?`,
+		"de":    `unknown country "de" (ISO 3166-1 alpha-2): did you mean DE?`,
+		"UK":    `unknown country "UK" (ISO 3166-1 alpha-2): did you mean GB?`,
+		"uk":    `unknown country "uk" (ISO 3166-1 alpha-2): did you mean GB?`,
+		"EL":    `unknown country "EL" (ISO 3166-1 alpha-2): did you mean GR?`,
+		"DEU":   `unknown country "DEU" (ISO 3166-1 alpha-2): did you mean DE?`,
+		"CHN":   `unknown country "CHN" (ISO 3166-1 alpha-2): did you mean CN?`,
+		"aut":   `unknown country "aut" (ISO 3166-1 alpha-2): did you mean AT?`,
+		"ZWE":   `unknown country "ZWE" (ISO 3166-1 alpha-2): did you mean ZW?`,
+		" DE":   `unknown country " DE" (ISO 3166-1 alpha-2): did you mean DE?`,
+		"EU":    `unknown country "EU" (ISO 3166-1 alpha-2): continents have no code, so list their countries (AF, AS, NA and SA are countries, too)`,
+		"CA-QC": `unknown country "CA-QC" (ISO 3166-1 alpha-2): only whole countries have a code, such as CA`,
+		"XX":    `unknown country "XX" (ISO 3166-1 alpha-2): write two capitals, such as DE or US`,
+		"Spain": `unknown country "Spain" (ISO 3166-1 alpha-2): write two capitals, such as DE or US`,
+		"D ":    `unknown country "D " (ISO 3166-1 alpha-2): write two capitals, such as DE or US`,
+		" D":    `unknown country " D" (ISO 3166-1 alpha-2): write two capitals, such as DE or US`,
+		"":      `unknown country "" (ISO 3166-1 alpha-2): write two capitals, such as DE or US`,
+		"\x00":  `unknown country "\x00" (ISO 3166-1 alpha-2): write two capitals, such as DE or US`,
 	} {
 		if c, err := ParseCountry(word); err == nil || err.Error() != want || c != (Country{}) {
 			t.Errorf("%q: %v, not %s", word, err, want)

@@ -72,7 +72,7 @@ func (n *Network) Find(p Place) ([]UplinkIndex, error) {
 		known = append(known, string(p))
 	}
 	hint := ""
-	if near := NearestName(string(p), known); Edits(string(p), near) <= 2 { // not 3, because three edits turn any name of three letters into any other
+	if near := SimilarName(string(p), known); near != "" {
 		hint = ": did you mean " + near + "?"
 	}
 	return nil, fmt.Errorf("unknown target %s%s (targets: %s)", Cut(string(p)), hint, strings.Join(known, ", "))

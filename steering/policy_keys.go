@@ -12,10 +12,7 @@ import (
 func (p *policyParser) parsePolicy(value string) error {
 	at := slices.Index(policyNames[:], value)
 	if at < 0 {
-		if similar := SimilarName(value, policyNames[:]); similar != "" {
-			return fmt.Errorf("unknown policy %q: did you mean %s?", Cut(value), similar)
-		}
-		return fmt.Errorf("unknown policy %q (policies: %s)", Cut(value), strings.Join(policyNames[:], ", "))
+		return fmt.Errorf("unknown policy %q%s", Cut(value), Hint(value, policyNames[:]))
 	}
 	p.Kind = PolicyKind(at)
 	return nil
@@ -69,7 +66,7 @@ func (p *policyParser) findColo(name string) (ColoIndex, error) {
 	for _, colo := range p.network.colos {
 		names = append(names, colo.Name)
 	}
-	return 0, fmt.Errorf("unknown colo %q: did you mean %s?", Cut(name), NearestName(name, names))
+	return 0, fmt.Errorf("unknown colo %q%s", Cut(name), Hint(name, names))
 }
 
 func (p *policyParser) parseWeight(value string) error {
@@ -115,7 +112,7 @@ func (p *policyParser) parseCheck(value string) error {
 	if len(p.network.checks) == 0 {
 		return fmt.Errorf("unknown check %q: the configuration has no checks", Cut(value))
 	}
-	return fmt.Errorf("unknown check %q: did you mean %s?", Cut(value), NearestName(value, slices.Sorted(maps.Keys(p.network.checks))))
+	return fmt.Errorf("unknown check %q%s", Cut(value), Hint(value, slices.Sorted(maps.Keys(p.network.checks))))
 }
 
 func (p *policyParser) parseTTL(value string) error {
@@ -145,7 +142,7 @@ func (p *policyParser) parseEmpty(value string) error {
 	case "closed":
 		p.Closed = true
 	default:
-		return fmt.Errorf("must be open (give addresses of colos that are down) or closed (give none): did you mean %s?", NearestName(value, []string{"open", "closed"}))
+		return fmt.Errorf("must be open (give addresses of colos that are down) or closed (give none)")
 	}
 	return nil
 }

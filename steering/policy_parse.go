@@ -49,8 +49,8 @@ type policyParser struct {
 	notOption    []ColoIndex // colos in not=
 }
 
-// ParsePolicy parses a policy such as "v=steer1; policy=failover; order=ams,iad". For an unknown field or value, the error suggests the
-// nearest known one. If there is no network, or it has no colos, ParsePolicy only checks the syntax and returns nil.
+// ParsePolicy parses a policy such as "v=steer1; policy=failover; order=ams,iad". For an unknown field or value, the error has a
+// Hint. If there is no network, or it has no colos, ParsePolicy only checks the syntax and returns nil.
 func ParsePolicy(text string, n *Network) (*Policy, error) {
 	shared := unique.Make(text)
 	text = shared.Value()
@@ -93,7 +93,7 @@ func (p *policyParser) parseField(part string) error {
 	case part == "":
 		return fmt.Errorf("empty field between two semicolons")
 	case at < 0:
-		return fmt.Errorf("unknown field %q: did you mean %s=?", Cut(name), NearestName(name, fieldNames()))
+		return fmt.Errorf("unknown field %q%s", Cut(name), Hint(name+"=", fieldNames()))
 	case !ok || value == "":
 		return fmt.Errorf("%s= has no value", name)
 	case p.seen[name]:
@@ -108,7 +108,7 @@ func (p *policyParser) parseField(part string) error {
 
 func fieldNames() (names []string) {
 	for _, w := range policyFields {
-		names = append(names, w.name)
+		names = append(names, w.name+"=")
 	}
 	return names
 }

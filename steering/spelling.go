@@ -1,6 +1,7 @@
 package steering
 
 import (
+	"fmt"
 	"strings"
 	"unicode/utf8"
 )
@@ -36,12 +37,73 @@ func NearestName(word string, names []string) string {
 	return best
 }
 
-// SimilarName returns the nearest name, or "" if the number of edits is more than half the length of word.
+// SimilarName returns the nearest of the names of which word is a near miss, or "".
+//
+//	characters in the parts that differ   edits
+//	1 or 2                                none, only capitals
+//	3 to 5                                1
+//	more                                  2
+//
+// Parts are separated by punctuation. Those that both have in common do not count, so colo:lhr is as far from colo:lax
+// as lhr is from lax.
 func SimilarName(word string, names []string) string {
-	if name := NearestName(word, names); name != "" && 2*Edits(word[:min(len(word), maxCompared)], name) <= len(word) {
-		return name
+	if len(word) > maxCompared {
+		return ""
 	}
-	return ""
+
+	var near []string
+	for _, name := range names {
+		a, b := differingParts(strings.ToLower(word), strings.ToLower(name))
+		if Edits(a, b) <= min(max(len(a), len(b))/3, 2) {
+			near = append(near, name)
+		}
+	}
+	return NearestName(word, near)
+}
+
+// differingParts removes the parts that two words have in common at their beginning and end.
+func differingParts(a, b string) (string, string) {
+	const punctuation = "._:/"
+	for {
+		i := strings.IndexAny(a, punctuation) + 1
+		if i == 0 || !strings.HasPrefix(b, a[:i]) {
+			break
+		}
+		a, b = a[i:], b[i:]
+	}
+
+	for {
+		i := strings.LastIndexAny(a, punctuation)
+		if i < 0 || !strings.HasSuffix(b, a[i:]) {
+			return a, b
+		}
+		a, b = a[:i], strings.TrimSuffix(b, a[i:])
+	}
+}
+
+// maxListed limits the names that an error lists.
+const maxListed = 30
+
+// Hint returns the end of an error about an unknown word: ": did you mean ams?" for a near miss of one of the allowed
+// names, and otherwise " (allowed: ams, iad)". Without names, it returns "".
+func Hint(word string, allowed []string) string {
+	if similar := SimilarName(word, allowed); similar != "" {
+		return ": did you mean " + similar + "?"
+	}
+	return Allowed(allowed)
+}
+
+// Allowed returns the end of an error that lists names: " (allowed: ams, iad)". Without names, it returns "".
+func Allowed(names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+
+	list := strings.Join(names[:min(len(names), maxListed)], ", ")
+	if more := len(names) - maxListed; more > 0 {
+		list += fmt.Sprintf(", and %d more", more)
+	}
+	return " (allowed: " + list + ")"
 }
 
 // Edits returns how many characters must be inserted, deleted, replaced or swapped with their neighbour to turn one word into another

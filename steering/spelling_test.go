@@ -64,3 +64,36 @@ func TestPolicyErrorsAreShort(t *testing.T) {
 		}
 	}
 }
+
+func TestHint(t *testing.T) {
+	for _, row := range []struct{ word, names, meant string }{
+		{"amz", "iad ams", "ams"},
+		{"asm", "iad ams", "ams"},
+		{"AMS", "iad ams", "ams"},
+		{"nortwya", "northway eastlink", "northway"},
+		{"udpsize", "udp udp_size", "udp_size"},
+		{"colo:ans", "colo:iad colo:ams", "colo:ams"},
+		{"k8s.exmaple.", "k8s.example.", "k8s.example."},
+		{"lhr", "lax ams", ""},
+		{"eu", "au us", ""},
+		{"", "a b", ""},
+		{"shop", "store", ""},
+		{"southway", "northbay", ""},
+		{"colo:lhr", "colo:lax", ""},
+		{"a.example.com", "b.example.com", ""},
+		{"example.org", "example.com", ""},
+		{strings.Repeat("x", 1000), "x", ""},
+	} {
+		want := " (allowed: " + strings.ReplaceAll(row.names, " ", ", ") + ")"
+		if row.meant != "" {
+			want = ": did you mean " + row.meant + "?"
+		}
+		if got := Hint(row.word, strings.Fields(row.names)); got != want {
+			t.Errorf("%q: got %q, want %q", row.word, got, want)
+		}
+	}
+
+	if got := Hint("x", strings.Fields(countries)); !strings.HasSuffix(got, "BQ, and 220 more)") {
+		t.Errorf("a long list is not cut: %s", got)
+	}
+}

@@ -233,7 +233,7 @@ func TestPoliciesOfAnotherNetwork(t *testing.T) {
 		t.Fatal(got)
 	}
 	store.Resteer(elsewhere)
-	want := `zone z: _steer: order=iad,ams: unknown colo "iad": did you mean ams?: until this is fixed, clients of these names get the nearest colo`
+	want := `zone z: _steer: order=iad,ams: unknown colo "iad" (allowed: ams): until this is fixed, clients of these names get the nearest colo`
 	if got := status(); got != want {
 		t.Errorf("status:\ngot  %s\nwant %s", got, want)
 	}

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -134,13 +133,15 @@ func noArgs(cmd *cobra.Command, args []string) error {
 	var names []string
 	similar := ""
 	for _, c := range cmd.Commands() {
-		names = append(names, c.Name())
+		if c.IsAvailableCommand() {
+			names = append(names, c.Name())
+		}
 		if slices.Contains(c.SuggestFor, args[0]) { // the name of such a command in another server
 			similar = c.Name()
 		}
 	}
-	hint := ""
-	if similar = cmp.Or(similar, steering.SimilarName(args[0], names)); similar != "" {
+	hint := steering.Hint(args[0], names)
+	if similar != "" {
 		hint = fmt.Sprintf(": did you mean %s?", similar)
 	}
 	return usageError{fmt.Errorf("unknown command %q for %s%s (see: %[2]s --help)", args[0], path, hint)}

@@ -15,7 +15,7 @@ func TestParseLatencyRefuses(t *testing.T) {
 		{"192.0.2.0/24,,", "line 1: 192.0.2.0/24 must be followed by a colo and milliseconds"},
 		{"192.0.2.0/24 ams", "line 1: 192.0.2.0/24 ams must be followed by milliseconds"},
 		{"192.0.2.0/24 ams #12", "line 1: 192.0.2.0/24 ams must be followed by milliseconds"},
-		{"192.0.2.0/24 12 ams", `line 1: unknown colo "12": the colos are ams, lhr, iad, sjc, sin, nrt`},
+		{"192.0.2.0/24 12 ams", `line 1: unknown colo "12" (allowed: ams, lhr, iad, sjc, sin, nrt)`},
 		{"192.0.2.0/24 amz 12", `line 1: unknown colo "amz": did you mean ams?`},
 		{"192.0.2.0/24 ams 12 iad 80", `line 1: unexpected "iad 80" after the milliseconds`},
 		{"192.0.2.0/24 ams 12ms", `line 1: "12ms": ` + ms},

@@ -159,13 +159,8 @@ func unknownColo(name string, network *steering.Network) error {
 	for _, colo := range network.Colos() {
 		names = append(names, colo.Name)
 	}
-	if len(name) <= steering.MostQuoted {
-		if similar := steering.SimilarName(name, names); similar != "" {
-			return fmt.Errorf("unknown colo %q: did you mean %s?", name, similar)
-		}
-	}
 	if len(names) == 0 {
 		return fmt.Errorf("unknown colo %q: the network has no colos", steering.Cut(name))
 	}
-	return fmt.Errorf("unknown colo %q: the colos are %s", steering.Cut(name), strings.Join(names, ", "))
+	return fmt.Errorf("unknown colo %q%s", steering.Cut(name), steering.Hint(name, names))
 }

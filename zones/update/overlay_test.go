@@ -248,7 +248,7 @@ func TestPolicies(t *testing.T) {
 		{[]string{`+_steer.www.z. 60 TXT "v=steer1; policy=failover; order=iad,ams"`}, "NOERROR"},
 		{[]string{`+_steer.app.z. 60 TXT "v=steer1; policy=failover; order=iad,ams"`}, "NOERROR"},
 		{[]string{`+_steer.www.z. 60 TXT "v=steer1; polici=all"`}, `REFUSED: "_steer.www": unknown field "polici": did you mean policy=?`},
-		{[]string{`+_steer.app.z. 60 TXT "v=steer1; colos=lhr"`}, `REFUSED: "_steer.app": colos=lhr: unknown colo "lhr": did you mean ams?`},
+		{[]string{`+_steer.app.z. 60 TXT "v=steer1; colos=lhr"`}, `REFUSED: "_steer.app": colos=lhr: unknown colo "lhr" (allowed: ams, iad)`},
 		{[]string{`+_steer.app.z. 60 TXT "v=steer1"`, `+_steer.app.z. 60 TXT "v=steer1; policy=all"`},
 			`NOERROR|REFUSED: "_steer.app": 2 records, but only one is allowed`},
 		{[]string{`+_steer.app.z. 60 TXT "v=steer1; colos=iad"`, "/app.z. 0 A 198.51.100.1", "+app.z. 60 A 192.0.2.9"}, "NOERROR|NOERROR|NOERROR"},

@@ -88,8 +88,8 @@ func unknown(w http.ResponseWriter, r *http.Request, mux *http.ServeMux, table [
 		return
 	}
 	reason := "unknown path " + path + ": see /v1/openapi.yaml"
-	if strings.HasPrefix(path, "/v1/") {
-		reason = "unknown path " + path + ": did you mean " + shorten(steering.NearestName(path, paths)) + "? See /v1/openapi.yaml"
+	if similar := steering.SimilarName(path, paths); similar != "" {
+		reason = "unknown path " + path + ": did you mean " + shorten(similar) + "? See /v1/openapi.yaml"
 	}
 	Fail(w, http.StatusNotFound, reason)
 }

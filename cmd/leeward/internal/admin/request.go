@@ -81,7 +81,7 @@ func (route *Route) checkQuery(r *http.Request) (fault string) {
 		case len(known) == 0:
 			return fmt.Sprintf("unknown parameter %q: %s has none", shorten(name), route.Pattern)
 		default:
-			return fmt.Sprintf("unknown parameter %q: did you mean %s=?", shorten(name), steering.NearestName(name, known))
+			return fmt.Sprintf("unknown parameter %q%s", shorten(name), steering.Hint(name, known))
 		}
 	}
 	return ""

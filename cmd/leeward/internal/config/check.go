@@ -103,7 +103,7 @@ func (k checker) node(hostName string) {
 	case len(names) == 0:
 		k.badKey("node.colo", "there is no colo %q: colos is empty", c.Node.Colo)
 	case !slices.Contains(names, c.Node.Colo):
-		k.badKey("node.colo", "there is no colo %q: did you mean %s?", c.Node.Colo, steering.NearestName(c.Node.Colo, names))
+		k.badKey("node.colo", "there is no colo %q%s", c.Node.Colo, steering.Hint(c.Node.Colo, names))
 	}
 }
 

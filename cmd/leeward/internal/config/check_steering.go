@@ -83,7 +83,7 @@ func (k checker) witness(i int, w Witness) {
 			k.badKey(path+".upstream", "there is no upstream %q: colos is empty", w.Upstream)
 			return
 		}
-		k.badKey(path+".upstream", "there is no upstream %q: did you mean %s?", w.Upstream, steering.NearestName(w.Upstream, upstreams))
+		k.badKey(path+".upstream", "there is no upstream %q%s", w.Upstream, steering.Hint(w.Upstream, upstreams))
 		return
 	}
 	if u := network.UplinkOf(w.Address.Addr()); u != steering.NoUplink {

@@ -169,7 +169,7 @@ func (k checker) keyNames() {
 		case len(names) == 0:
 			k.badKey(path, "there is no key %q: zones.keys is empty", name)
 		default:
-			k.badKey(path, "there is no key %q in zones.keys: did you mean %s?", name, steering.NearestName(name, names))
+			k.badKey(path, "there is no key %q in zones.keys%s", name, steering.Hint(name, names))
 		}
 	}
 	for i, s := range z.Secondary {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -26,7 +27,7 @@ func variable(path string) string {
 //	variable                       result
 //	of a key with a value          the value, if valid; commas separate items of a list
 //	of a list of groups            error: only the file can set it
-//	other                          error with the nearest variable
+//	other                          error with a hint
 func environment(r *report, o Options) map[string]any {
 	values := map[string]any{}
 	known, lists := map[string]string{}, map[string]string{} // paths by variable
@@ -52,7 +53,7 @@ func environment(r *report, o Options) map[string]any {
 		}
 		path, ok := known[name]
 		if !ok {
-			r.badAt(at, "", "unknown variable: did you mean "+steering.NearestName(name, names)+"?")
+			r.badAt(at, "", "unknown variable"+variableHint(name, names))
 			continue
 		}
 		r.recordPlace(path, at)
@@ -61,6 +62,28 @@ func environment(r *report, o Options) map[string]any {
 		}
 	}
 	return values
+}
+
+// variableHint returns the end of the error about an unknown variable: the one that was meant, or else those of its
+// group, or else the groups.
+func variableHint(name string, names []string) string {
+	if steering.SimilarName(name, names) != "" {
+		return steering.Hint(name, names)
+	}
+
+	var groups []string
+	for _, k := range keys() {
+		prefix := variable(k.name) + "_"
+		inGroup := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !strings.HasPrefix(n, prefix) })
+		if len(inGroup) == 0 {
+			continue
+		}
+		if strings.HasPrefix(name+"_", prefix) {
+			return steering.Allowed(inGroup)
+		}
+		groups = append(groups, prefix+"*")
+	}
+	return steering.Allowed(groups)
 }
 
 // variableNode turns the text of a variable into the value that a file would have.

@@ -101,26 +101,26 @@ func TestKinds(t *testing.T) {
 	}
 }
 
-func TestNearestKey(t *testing.T) {
+func TestIntendedKey(t *testing.T) {
 	for _, tt := range []struct{ path, want string }{
 		// a key within two edits
 		{"dns.listn", "dns.listen"},
 		{"steering.tll.max", "steering.ttl.max"},
 		{"Zones.Directory", "zones.directory"},
 		{"colos[12].uplinks[3].prefixs", "colos[12].uplinks[3].prefixes"},
-		// no key within two edits, but some that end in the same name
+		// a key one level away
 		{"key_file", "cluster.key_file"},
-		{"server.udp_size", "dns.udp_size"},
 		{"colos[4].probe", "colos[4].uplinks[].probe"},
-		// no key within two edits, but half of the path is right
-		{"dns.listen_on", "dns.listen"},
 		{"colo", "colos"},
-		{"check.timeout" + strings.Repeat("x", 12), "check.timeout"},
-		// no similar key
+		// no near miss
+		{"colos[0].address", ""},
+		{"server.udp_size", ""},
+		{"dns.port", ""},
+		{"check.timeout" + strings.Repeat("x", 12), ""},
 		{"foo", ""},
 		{"check.timeout" + strings.Repeat("x", 1<<20), ""},
 	} {
-		if got := nearestKey(tt.path); got != tt.want {
+		if got := intendedKey(tt.path); got != tt.want {
 			t.Errorf("%.40s: got %s, want %s", tt.path, got, tt.want)
 		}
 	}

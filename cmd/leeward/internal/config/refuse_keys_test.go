@@ -1,8 +1,12 @@
 package config
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestRefuseKeys(t *testing.T) {
+	top := " (allowed: " + strings.Join(keyNames(keys()), ", ") + ")"
 	refuse(t, []refusal{
 		{name: "unknown yaml", text: "zones: {directory: z}\nsteering:\n  tll:\n    max: 30s\n", want: `leeward.yaml:4: unknown key "steering.tll.max": did you mean steering.ttl.max?`},
 		{name: "unknown toml", file: "l.toml", text: "zones.directory = 'z'\n[steering]\ntll.max = '30s'\n", want: `l.toml:3: unknown key "steering.tll.max": did you mean steering.ttl.max?`},
@@ -11,8 +15,17 @@ func TestRefuseKeys(t *testing.T) {
 		{name: "wrong group", text: "zones: {directory: z}\nudp_size: 1232\n", want: `leeward.yaml:2: unknown key "udp_size": did you mean dns.udp_size?`},
 		{name: "capitals", text: "zones: {Directory: z}\n", want: `leeward.yaml:1: unknown key "zones.Directory": did you mean zones.directory?`},
 		{name: "dotted", text: "zones: {directory: z}\ndns.udp_size: 1232\n", want: `leeward.yaml:2: unknown key "dns.udp_size": write udp_size below dns`},
-		{name: "nothing like it", text: "zones: {directory: z}\nfrobnicate: {}\n", want: `leeward.yaml:2: unknown key "frobnicate" (all keys: man leeward.yaml)`},
-		{name: "number as key", text: "zones: {directory: z}\n8: x\n", want: `leeward.yaml:2: unknown key "8" (all keys: man leeward.yaml)`},
+		{name: "nothing like it", text: "zones: {directory: z}\nfrobnicate: {}\n", want: `leeward.yaml:2: unknown key "frobnicate"` + top},
+		{name: "number as key", text: "zones: {directory: z}\n8: x\n", want: `leeward.yaml:2: unknown key "8"` + top},
+		{name: "name of several keys", text: "zones: {directory: z}\nport: 53\n", want: `leeward.yaml:2: unknown key "port"` + top},
+		{name: "indented too far", text: "dns:\n  zones: {directory: z}\n",
+			want: `leeward.yaml:2: unknown key "dns.zones.directory": did you mean zones.directory?`},
+		{name: "name of a key elsewhere", text: "zones: {directory: z}\nnode: {address: 192.0.2.1, role: x}\n", want: `
+leeward.yaml:2: unknown key "node.address" (allowed: name, colo)
+leeward.yaml:2: unknown key "node.role" (allowed: name, colo)
+`},
+		{name: "long group", text: "zones: {directory: z}\nsteering: {ttl: {low: 5s}}\n",
+			want: `leeward.yaml:2: unknown key "steering.ttl.low" (allowed: max, min)`},
 		{name: "in lists", text: `zones: {directory: z}
 colos:
   - name: ams
@@ -57,11 +70,11 @@ leeward.yaml:3: colos[0]: location is missing
 leeward.yaml:4: colos[0].uplinks[0]: upstreams is missing
 leeward.yaml:4: colos[0].uplinks[0]: prefixes is missing
 `},
-		{name: "variable", text: "zones: {directory: z}\n", environ: []string{"LEEWARD_NODE_NAM=x", "LEEWARD_COLOS=x", "LEEWARD_DNS=1", "LEEWARD=1", "LEEWARD_PORT=53"}, want: `
+		{name: "variable", text: "zones: {directory: z}\n", environ: []string{"LEEWARD_NODE_NAM=x", "LEEWARD_COLOS=x", "LEEWARD_NODE=1", "LEEWARD=1", "LEEWARD_PORT=53"}, want: `
 LEEWARD_COLOS: colos: only the file can set a list of groups
-LEEWARD_DNS: unknown variable: did you mean LEEWARD_DNS_NSID?
+LEEWARD_NODE: unknown variable (allowed: LEEWARD_NODE_NAME, LEEWARD_NODE_COLO)
 LEEWARD_NODE_NAM: unknown variable: did you mean LEEWARD_NODE_NAME?
-LEEWARD_PORT: unknown variable: did you mean LEEWARD_CHECK_PORT?
+LEEWARD_PORT: unknown variable (allowed: LEEWARD_NODE_*, LEEWARD_DNS_*, LEEWARD_ZONES_*, LEEWARD_CANARY_*, LEEWARD_CLUSTER_*, LEEWARD_STEERING_*, LEEWARD_CHECK_*, LEEWARD_ADMIN_*, LEEWARD_INCIDENTS_*, LEEWARD_STATE_*, LEEWARD_LOG_*, LEEWARD_DNSTAP_*, LEEWARD_STATUS_PAGE_*, LEEWARD_PROCESS_*)
 `},
 		{name: "values of variables", text: "zones: {directory: z}\n", environ: []string{
 			"LEEWARD_DNS_UDP_SIZE=100000", "LEEWARD_DNS_TCP_CONNECTIONS=many", "LEEWARD_STEERING_PREEMPT=yes",

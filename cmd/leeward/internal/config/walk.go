@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,7 +15,7 @@ type walker struct{ *report }
 // group reads the keys of a group.
 //
 //	key                  result
-//	unknown              error with the nearest key
+//	unknown              error with the key that was meant, or with those of the group
 //	known, duplicate     error with the line of the first
 //	known                its value, if valid
 func (w walker) group(keys []key, g group, path string) map[string]any {
@@ -24,7 +25,7 @@ func (w walker) group(keys []key, g group, path string) map[string]any {
 		below := join(path, e.name)
 		i := slices.IndexFunc(keys, func(k key) bool { return k.name == e.name })
 		if i < 0 {
-			w.unknown(e, below)
+			w.unknown(e, below, keys)
 			continue
 		}
 		if line, again := first[e.name]; again {
@@ -50,17 +51,17 @@ func (w walker) reportMissing(keys []key, path string) {
 }
 
 // unknown reports a key that does not exist, or each key below it if it is a group.
-func (w walker) unknown(e entry, path string) {
+func (w walker) unknown(e entry, path string, allowed []key) {
 	if below, ok := e.value.value.(group); ok && len(below) > 0 {
 		for _, b := range below {
-			w.unknown(b, join(path, b.name))
+			w.unknown(b, join(path, b.name), allowed)
 		}
 		return
 	}
-	meant := nearestKey(path)
+	meant := intendedKey(path)
 	bare := strings.ReplaceAll(path, `"`, "")
 	if meant == "" {
-		w.badAt(valuePlace{line: e.line}, path, `unknown key "`+bare+`" (all keys: man leeward.yaml)`)
+		w.badAt(valuePlace{line: e.line}, path, `unknown key "`+bare+`"`+steering.Allowed(keyNames(allowed)))
 		return
 	}
 	text := `unknown key "` + bare + `": did you mean ` + meant + "?"
@@ -110,11 +111,7 @@ func (w walker) single(k key, n *node, path string) (any, bool) {
 	}
 	g, ok := n.value.(group)
 	if !ok {
-		names := make([]string, len(k.keys))
-		for i := range k.keys {
-			names[i] = k.keys[i].name
-		}
-		w.badKey(path, "must be a group of keys (%s), not %s", strings.Join(names, ", "), describe(n.value))
+		w.badKey(path, "must be a group of keys (%s), not %s", strings.Join(keyNames(k.keys), ", "), describe(n.value))
 		return nil, false
 	}
 	values := w.group(k.keys, g, path)
@@ -135,40 +132,55 @@ func set(values map[string]any, steps []string, value any) {
 	values[steps[0]] = value
 }
 
-// maxCompared limits the length of paths to compare, in octets. All keys are shorter.
-const maxCompared = 100
+func keyNames(keys []key) []string {
+	names := make([]string, len(keys))
+	for i, k := range keys {
+		names[i] = k.name
+	}
+	return names
+}
 
-// nearestKey returns the key that was probably meant by the unknown key at path, or "" if there is none. The result has the same
-// indices as path.
-//
-//	nearest key in spelling                   result
-//	within two edits                          that key
-//	farther, and keys end in the same name    the nearest of these
-//	farther, but half of the path is right    the nearest in spelling
-//	otherwise                                 none
-func nearestKey(path string) string {
+// intendedKey returns the key that was probably meant by the unknown key at path, or "" if there is none. The result
+// has the same indices as path.
+func intendedKey(path string) string {
 	index := regexp.MustCompile(`\[\d+\]`)
 	indices := index.FindAllString(path, -1)
-	path = index.ReplaceAllString(path, "[]")
-	path = path[:min(len(path), maxCompared)]
-	var all, sameName []string
-	walkKeys(keys(), "", func(p string, _ key) {
-		all = append(all, p)
-		if lastName(p) == lastName(path) {
-			sameName = append(sameName, p)
-		}
-	})
-	meant := steering.NearestName(path, all)
-	switch edits := steering.Edits(path, meant); {
-	case len(sameName) > 0 && edits > 2:
-		meant = steering.NearestName(path, sameName)
-	case 2*edits > len(path):
-		return ""
-	}
+	path = index.ReplaceAllString(strings.ReplaceAll(path, `"`, ""), "[]")
+
+	var all []string
+	walkKeys(keys(), "", func(p string, _ key) { all = append(all, p) })
+	meant := cmp.Or(steering.SimilarName(path, all), misplacedKey(path, all))
+
 	for _, i := range indices {
 		meant = strings.Replace(meant, "[]", i, 1)
 	}
 	return meant
+}
+
+// misplacedKey returns the only key that is one level above or below path, as after wrong indentation, or "". At the
+// top, no group hints at the meaning of a name, so no other key may have it.
+func misplacedKey(path string, all []string) string {
+	sameName := slices.DeleteFunc(slices.Clone(all), func(p string) bool { return lastName(p) != lastName(path) })
+	if !strings.Contains(path, ".") && len(sameName) > 1 {
+		return ""
+	}
+
+	near := slices.DeleteFunc(sameName, func(p string) bool { return !oneGroupMore(p, path) && !oneGroupMore(path, p) })
+	if len(near) != 1 {
+		return ""
+	}
+	return near[0]
+}
+
+// oneGroupMore reports whether removing one group from the path long gives the path short.
+func oneGroupMore(long, short string) bool {
+	steps := strings.Split(long, ".")
+	for i := range len(steps) - 1 {
+		if strings.Join(slices.Concat(steps[:i], steps[i+1:]), ".") == short {
+			return true
+		}
+	}
+	return false
 }
 
 func lastName(path string) string { return path[strings.LastIndexByte(path, '.')+1:] }

@@ -114,7 +114,7 @@ func TestRefusedGeodns(t *testing.T) {
 		{"{\"data\": {\"\": {\"ns\": [\"a.\"]},\n\"www\": {\"a\": [[\"192.0.2.1\", 1]],\n\n“b”: 1 }}}", `example.com.json:4: invalid JSON: “ is not a quotation mark in JSON: use "`},
 		{"{\"data\": {\"\": {\"ns\": [\"a.\"]},\n\"www\": {\"a\": [[\"192.0.2\", 1]]}}}", `example.com.json:2: a: "192.0.2" is not a valid address`},
 		{"{\"data\": {\"\": {\"ns\": [\"a.\"]},\n\"www\": {\"a\": [[\"192.0.2.1\", -1]]}}}", `example.com.json:2: weight: "-1" is not a number from 0 to 2147483647`},
-		{"{\"data\": {\"\": {\"ns\": [\"a.\"]},\n\"www\": {\"alias\": \"wwww\"}}}", `example.com.json:2: alias: unknown label "wwww": did you mean "www"?`},
+		{"{\"data\": {\"\": {\"ns\": [\"a.\"]},\n\"www\": {\"alias\": \"wwww\"}}}", `example.com.json:2: alias: unknown label "wwww": did you mean www?`},
 		{"{\"data\": {\"\": {\"ns\": [\"a.\"]},\n\"www\": {\"alias\": \"w\"}, \"w\": {\"alias\": \"www\"}}}", `example.com.json:2: alias: "www" refers to itself`},
 		{"{\"data\": {\"\": {\"ns\": [\"a.\"]},\n\"www\": {}, \"www\": {}}}", `example.com.json:2: duplicate key "www", first in line 2`},
 		{"{\"data\": {\"\": {\"ns\": [\"a.\"]},\n\"a b\": {}}}", `example.com.json:2: label "a b" is not a domain name`},

@@ -157,7 +157,7 @@ func (c *config) resource(at migrate.Place, ref string) (answer, error) {
 				names = append(names, key)
 			}
 		}
-		return answer{}, at.Errorf("%s: plugin %s has no resource %q: did you mean %s?", ref, name, resource, steering.NearestName(resource, names))
+		return answer{}, at.Errorf("%s: plugin %s has no resource %q%s", ref, name, resource, steering.Hint(resource, names))
 	}
 	return p.read(c, source{at, ref, v, []*value{top}})
 }
@@ -183,7 +183,7 @@ func (c *config) unknown(at migrate.Place, ref, name string) error {
 		for known := range plugins() {
 			names = append(names, known)
 		}
-		return at.Errorf("%s: unknown plugin %q: did you mean %s?", ref, name, steering.NearestName(name, sorted(append(names, unsupportedPlugins...))))
+		return at.Errorf("%s: unknown plugin %q%s", ref, name, steering.Hint(name, sorted(append(names, unsupportedPlugins...))))
 	}
 	c.site.Lose(at, ref, "plugin "+name+" answers", "Leeward has no plugins")
 	return nil

@@ -23,8 +23,8 @@ func (c *config) geoip(s source) (answer, error) {
 	}
 	m := c.maps[name.text]
 	if m == nil {
-		return answer{}, name.at.Errorf("%s: unknown map %q: did you mean %s?", s.name, name.text,
-			steering.NearestName(name.text, c.plugins.get("geoip").get("maps").keys()))
+		return answer{}, name.at.Errorf("%s: unknown map %q%s", s.name, name.text,
+			steering.Hint(name.text, c.plugins.get("geoip").get("maps").keys()))
 	}
 	skip := s.isTrue("skip_first") && len(m.all) > 1
 	filed, order, general := m.inNetsFile, m.order, m.commonDatacenters()

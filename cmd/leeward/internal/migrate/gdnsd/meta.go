@@ -39,7 +39,7 @@ func (c *config) datacenters(s source, w *migrate.Want, names []string) (answer,
 	}
 	for _, p := range dcmap.pairs {
 		if all := texts(c.possibleDatacenters(s)); !slices.Contains(all, p.key) {
-			return answer{}, p.at.Errorf("%s: dcmap: unknown datacenter %q: did you mean %s?", s.name, p.key, steering.NearestName(p.key, all))
+			return answer{}, p.at.Errorf("%s: dcmap: unknown datacenter %q%s", s.name, p.key, steering.Hint(p.key, all))
 		}
 	}
 	var cname string
@@ -140,8 +140,8 @@ func (c *config) datacenter(s source, name string) (a answer, err error) {
 func (c *config) only(s source, name string) (answer, error) {
 	v := s.value.get("dcmap").get(name)
 	if v == nil {
-		return answer{}, s.reference.Errorf("%s: dcmap has no datacenter %q: did you mean %s?", s.name, name,
-			steering.NearestName(name, s.value.get("dcmap").keys()))
+		return answer{}, s.reference.Errorf("%s: dcmap has no datacenter %q%s", s.name, name,
+			steering.Hint(name, s.value.get("dcmap").keys()))
 	}
 	a, err := c.datacenter(s.partSource(v, ""), name)
 	if err != nil || a.want == nil {

@@ -76,8 +76,8 @@ func (c *config) country(m *geoMap, where string, v, general *value) ([]string, 
 	first := texts(v.list())
 	for _, item := range v.list() {
 		if !slices.Contains(m.all, item.text) {
-			return nil, item.at.Errorf("%s: map: %s: unknown datacenter %q: did you mean %s?", m.name, where, item.text,
-				steering.NearestName(item.text, m.all))
+			return nil, item.at.Errorf("%s: map: %s: unknown datacenter %q%s", m.name, where, item.text,
+				steering.Hint(item.text, m.all))
 		}
 	}
 	if len(first) == 0 {

@@ -48,7 +48,7 @@ func (c *config) check(ref *value) (*migrate.Check, error) {
 		return nil, nil
 	}
 	if v == nil {
-		return nil, ref.at.Errorf("unknown service type %q: did you mean %s?", name, steering.NearestName(name, append(c.services.keys(), "up", "down")))
+		return nil, ref.at.Errorf("unknown service type %q%s", name, steering.Hint(name, append(c.services.keys(), "up", "down")))
 	}
 	if err := v.hash("service type " + name); err != nil {
 		return nil, err

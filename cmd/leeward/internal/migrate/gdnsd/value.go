@@ -77,7 +77,7 @@ func (v *value) only(what string, known ...string) error {
 	}
 	for _, p := range v.pairs {
 		if !slices.Contains(known, p.key) {
-			return p.at.Errorf("%s: unknown key %q: did you mean %s?", what, p.key, steering.NearestName(p.key, known))
+			return p.at.Errorf("%s: unknown key %q%s", what, p.key, steering.Hint(p.key, known))
 		}
 	}
 	return nil

@@ -81,7 +81,7 @@ func (z *zone) followAliases(label string, n *node) (string, error) {
 		label = strings.ToLower(strings.TrimSuffix(alias.text(), "."))
 		to := z.labels[label]
 		if to == nil {
-			return "", alias.at.Errorf("alias: unknown label %q: did you mean %q?", label, steering.NearestName(label, z.order))
+			return "", alias.at.Errorf("alias: unknown label %q%s", label, steering.Hint(label, z.order))
 		}
 		if slices.Contains(within, label) {
 			return "", alias.at.Errorf("alias: %q refers to itself", label)

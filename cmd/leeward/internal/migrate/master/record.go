@@ -14,7 +14,7 @@ import (
 // RR parses the record.
 func (r Record) RR(ttl uint32) (dns.RR, error) {
 	if _, known := dns.StringToType[r.Type]; !known && !strings.HasPrefix(r.Type, "TYPE") {
-		return nil, r.At.Errorf("%s: unknown record type %q: did you mean %s?", r.Owner, r.Type, nearest(r.Type, typeNames()))
+		return nil, r.At.Errorf("%s: unknown record type %q%s", r.Owner, r.Type, steering.Hint(r.Type, typeNames()))
 	}
 	if len(r.Data) == 0 {
 		return nil, r.At.Errorf("%s %s: no data after the type", r.Owner, r.Type)
@@ -58,5 +58,3 @@ func (r Record) Seconds() (uint32, error) {
 }
 
 func typeNames() []string { return slices.Sorted(maps.Keys(dns.StringToType)) }
-
-func nearest(word string, words []string) string { return steering.NearestName(word, words) }

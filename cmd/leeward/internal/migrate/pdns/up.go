@@ -113,7 +113,7 @@ func (c carrier) options(e *expr, check *migrate.Check) (selector string) {
 		case "selector":
 			known := []string{"all", "hashed", "pickclosest", "random"}
 			if selector = value; !slices.Contains(known, value) {
-				c.note("selector="+value, "", "it counts as random (did you mean "+steering.NearestName(value, known)+"?)")
+				c.note("selector="+value, "", "it counts as random"+steering.Hint(value, known))
 			}
 		case "timeout", "interval":
 			seconds, err := strconv.ParseUint(value, 10, 16)
