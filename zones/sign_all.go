@@ -2,7 +2,6 @@ package zones
 
 import (
 	"iter"
-	"slices"
 
 	"github.com/miekg/dns"
 )
@@ -72,12 +71,13 @@ func (t *signedTransfer) sets() iter.Seq[*RRset] {
 			}
 		}
 		changeable := t.variableNodes()
+		skipped := t.skippedLinks(changeable)
 		for _, l := range t.zone.denial.links {
 			proof := l.set
 			if n := changeable[l.key]; n != nil {
 				proof = t.exactProof(proof, n)
 			}
-			if !yield(proof) {
+			if proof = skipped.relink(t.zone.denial.nextField(l.key, proof.Owner), proof); proof != nil && !yield(proof) {
 				return
 			}
 		}
@@ -127,31 +127,4 @@ func (t *signedTransfer) putAddresses(alias *RRset) bool {
 		}
 	}
 	return true
-}
-
-// variableNodes returns the nodes whose types depend on an ALIAS or on a policy. The keys are those of the NSEC or NSEC3 chain.
-func (t *signedTransfer) variableNodes() map[string]*Node {
-	list := map[string]*Node{}
-	for name, n := range t.zone.nodes.allNodes() {
-		if slices.ContainsFunc(n.sets, func(s *RRset) bool { return s.Type == TypeALIAS || s.hasFallbackName() }) {
-			list[t.zone.denial.keyOfName(name)] = n
-		}
-	}
-	return list
-}
-
-// exactProof returns the NSEC or NSEC3 of a node, with only those types that the transfer contains.
-func (t *signedTransfer) exactProof(proof *RRset, n *Node) *RRset {
-	var types []uint16
-	for _, s := range n.sets {
-		if s.Type == TypeALIAS {
-			types = append(types, t.addressTypes[s]...)
-		} else {
-			types = append(types, s.Type)
-		}
-	}
-	rdata := proof.RData(0)
-	exact := *proof
-	exact.records = pack(appendRecord(nil, appendTypes(slices.Clone(rdata[:bitmapsOffset(proof.Type, rdata)]), n.withProofTypes(types, proof.Type))))
-	return &exact
 }
