@@ -1,10 +1,7 @@
 package zones
 
 import (
-	"encoding/binary"
-	"fmt"
 	"slices"
-	"time"
 
 	"github.com/miekg/dns"
 
@@ -28,8 +25,9 @@ type Signing struct {
 // unready zones, and zones that are signed in their files.
 //
 // The signed serial is the serial of the file, plus the seconds since the start of 2026 in whole days, so it increases when signatures
-// are renewed. NSEC3 adds half a day, CDS a quarter, and each change of keys 32 days. All nodes compute the same serial. Two nodes can use
-// one serial for different contents only if a node has missed an edit for more than a day.
+// are renewed. NSEC3 adds half a day, CDS a quarter, and each change of keys 32 days. On the day of a date in a key
+// file, its time of day is added too. All nodes compute the same serial. Two nodes can use one serial for different
+// contents only if a node has missed an edit for more than a day.
 func (z *Zone) Sign(how Signing) *Zone {
 	if z.soa == nil || z.content.signed {
 		return z
@@ -41,12 +39,11 @@ func (z *Zone) Sign(how Signing) *Zone {
 	signed.history, signed.nodes, signed.signer = nil, z.nodes.clone(), newSigner(z, how)
 	apex := newEdit(&signed).ownNode(z.origin)
 	signed.replaceZONEMD(apex)
-	for _, list := range keyRecords(z.origin, how) {
-		if in := apex.rrset(list[0].Type); in == nil || !in.SignedElsewhere() {
-			apex.addRecords(list)
-		} else if missing := slices.IndexFunc(list, func(r Record) bool { return !in.contains(r.RData) }); missing >= 0 {
-			return Unready(z.origin, fmt.Sprintf("its file has a signed %s RRset without %s", TypeName(in.Type), list[missing].Data()))
-		}
+	if err := apex.addKeys(z.origin, how.Keys); err != nil {
+		return Unready(z.origin, err.Error())
+	}
+	if how.NSEC3 {
+		apex.addRecords([]Record{{Owner: z.origin, Type: dns.TypeNSEC3PARAM, RData: nsec3Start[:5]}})
 	}
 	signed.signer.elsewhere = apex.signedElsewhereUntil()
 	signed.denial = signed.newDenial(&how)
@@ -88,70 +85,6 @@ func (z *Zone) renumbered(serial uint32) *Zone {
 	}
 	fresh.fileSerial, fresh.note, fresh.hidden, fresh.history = z.fileSerial, z.note, z.hidden, nil
 	return fresh
-}
-
-// Records that ask the parent zone to remove all DS records (RFC 8078 section 4).
-const (
-	deleteCDS     = "\x00\x00\x00\x00\x00"
-	deleteCDNSKEY = "\x00\x00\x03\x00\x00"
-)
-
-// keyTTL is the TTL of DNSKEY, CDS and CDNSKEY records, in seconds.
-const keyTTL = 3600
-
-// keyRecords returns the records that signing adds to the apex, one list for each type.
-func keyRecords(origin Name, how Signing) (lists [][]Record) {
-	keys := how.Keys
-	var published []Record
-	for _, key := range keys.Published {
-		published = append(published, Record{Owner: origin, Type: dns.TypeDNSKEY, TTL: keyTTL, RData: string(key.DNSKEY())})
-	}
-	lists = append(lists, published)
-	if how.NSEC3 {
-		lists = append(lists, []Record{{Owner: origin, Type: dns.TypeNSEC3PARAM, RData: nsec3Start[:5]}})
-	}
-	var cds, cdnskey string
-	switch {
-	case keys.Withdrawn:
-		cds, cdnskey = deleteCDS, deleteCDNSKEY
-	case keys.Parent != nil:
-		cds, cdnskey = string(keys.Parent.DS(string(origin))), string(keys.Parent.DNSKEY())
-	default:
-		return lists
-	}
-	return append(lists,
-		[]Record{{Owner: origin, Type: dns.TypeCDS, TTL: keyTTL, RData: cds}},
-		[]Record{{Owner: origin, Type: dns.TypeCDNSKEY, TTL: keyTTL, RData: cdnskey}})
-}
-
-// SignedElsewhere reports whether the file has a signature for this DNSKEY, CDS or CDNSKEY RRset, made with a key that is kept offline.
-// Leeward signs the rest of the zone.
-func (s *RRset) SignedElsewhere() bool {
-	return (s.Type == dns.TypeDNSKEY || s.Type == dns.TypeCDS || s.Type == dns.TypeCDNSKEY) && s.Signatures() != nil
-}
-
-// signedElsewhereUntil returns when the first signature expires that was made elsewhere, or the zero time.
-func (n *Node) signedElsewhereUntil() (first time.Time) {
-	for _, s := range n.sets {
-		if !s.SignedElsewhere() {
-			continue
-		}
-		for rdata := range s.Signatures().All() {
-			if ends := time.Unix(int64(binary.BigEndian.Uint32(rdata[8:])), 0).UTC(); first.IsZero() || ends.Before(first) {
-				first = ends
-			}
-		}
-	}
-	return first
-}
-
-func (s *RRset) contains(rdata string) bool {
-	for have := range s.All() {
-		if string(have) == rdata {
-			return true
-		}
-	}
-	return false
 }
 
 // Signer returns the signer of the zone, or nil if Leeward does not sign it.

@@ -29,14 +29,24 @@ func newSigner(z *Zone, how Signing) *Signer {
 	keys := how.Keys
 	sum := sha256.New()
 	s := &Signer{origin: z.origin, keys: keys, unsigned: z, cache: how.Cache}
-	for _, key := range append([]*signing.Key{keys.Zone}, keys.Published...) {
-		sum.Write(key.DNSKEY()) // never fails
+	for _, list := range [][]*signing.Key{keys.ZoneSigners(), keys.KeySigners(), keys.Published} {
+		for _, key := range list {
+			sum.Write(key.DNSKEY()) // never fails
+		}
+		sum.Write([]byte{0})
 	}
 	s.id = binary.BigEndian.Uint64(sum.Sum(nil))
-	if b := how.Before; b != nil && b.signer != nil && b.signer.id == s.id && (b.denial.hashed != nil) == how.NSEC3 {
+	if b := how.Before; b != nil && b.signer != nil && b.signer.signsLike(s) && (b.denial.hashed != nil) == how.NSEC3 {
 		s.earlierSerials = b.signer.appendSerial(b.serial)
 	}
 	return s
+}
+
+// signsLike reports whether two signers give a version of a zone the same records and the same serial on a day.
+func (s *Signer) signsLike(other *Signer) bool {
+	a, b := s.keys, other.keys
+	return s.id == other.id && a.Dated.Equal(b.Dated) && a.CDS == b.CDS &&
+		slices.Equal(dnskeys(a.ForCDS()), dnskeys(b.ForCDS())) && slices.Equal(dnskeys(a.Retired()), dnskeys(b.Retired()))
 }
 
 // serialOffset returns what signing adds to the serial of a zone on a day.
@@ -45,8 +55,11 @@ func serialOffset(day uint32, keys signing.Keys, nsec3 bool) uint32 {
 	if nsec3 {
 		offset += daySeconds / 2
 	}
-	if keys.Parent != nil {
+	if keys.Parent != nil || keys.CDS && keys.Zone != nil && !keys.Withdrawn {
 		offset += daySeconds / 4
+	}
+	if second := keys.Dated.Unix() - int64(day)*daySeconds; 0 <= second && second < daySeconds {
+		offset += uint32(second)
 	}
 	return offset
 }
@@ -134,15 +147,18 @@ func (s *Signer) sign(covered *Covered, made uint32) (packed []byte) {
 	if isWildcard(owner) {
 		labels--
 	}
-	signers := []*signing.Key{s.keys.Zone}
+	signers := s.keys.ZoneSigners()
 	switch c.Type {
 	case dns.TypeDNSKEY, dns.TypeCDS, dns.TypeCDNSKEY:
-		if entries := s.keys.EntryPoints(); len(entries) > 0 {
-			signers = entries
+		if owner == s.origin {
+			signers = s.keys.KeySigners()
 		}
 	}
 	records := c.canonical(owner)
 	for _, key := range signers {
+		if key.Revoked() && c.Type != dns.TypeDNSKEY {
+			continue
+		}
 		rdata := binary.BigEndian.AppendUint16(nil, c.Type)
 		rdata = append(rdata, byte(key.Algorithm()), byte(labels))
 		rdata = binary.BigEndian.AppendUint32(rdata, c.TTL)

@@ -10,7 +10,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/big"
-	"slices"
 
 	"github.com/miekg/dns"
 )
@@ -47,6 +46,7 @@ type Key struct {
 	private   crypto.Signer
 	dnskey    []byte
 	tag       uint16
+	dates     dates // zero for a derived key
 }
 
 // Fields of a DNSKEY record (RFC 4034 section 2.1). One key signs the zone and is also the secure entry point, to which the DS in the
@@ -55,6 +55,9 @@ const (
 	keyFlags    = 257
 	keyProtocol = 3
 	keyHeader   = 4 // number of octets before the public key
+
+	entryFlag  = 0x01 // in the second octet of the flags
+	revokeFlag = 0x80
 )
 
 // newKey derives a key from a seed of 32 octets.
@@ -104,14 +107,23 @@ func (k *Key) DNSKEY() []byte { return k.dnskey }
 
 // DS returns the rdata of the DS record for the parent zone, with a SHA-256 digest (RFC 4509). A CDS record has the same rdata. The
 // origin must be in wire format and lower case.
-func (k *Key) DS(origin string) []byte {
+func (k *Key) DS(origin string) []byte { return DS(origin, k.dnskey) }
+
+// DS returns the same as Key.DS for the rdata of any DNSKEY record.
+func DS(origin string, dnskey []byte) []byte {
 	const sha256Digest = 2
-	sum := sha256.Sum256(append([]byte(origin), k.dnskey...))
-	return append(binary.BigEndian.AppendUint16(nil, k.tag), append([]byte{byte(k.algorithm), sha256Digest}, sum[:]...)...)
+	sum := sha256.Sum256(append([]byte(origin), dnskey...))
+	return append(binary.BigEndian.AppendUint16(nil, keyTag(dnskey)), append([]byte{dnskey[3], sha256Digest}, sum[:]...)...)
 }
 
+// NeedsDS reports whether the rdata of a DNSKEY record is that of a secure entry point that is not revoked.
+func NeedsDS(dnskey []byte) bool { return dnskey[1]&(entryFlag|revokeFlag) == entryFlag }
+
 // SecureEntryPoint reports whether a DS in the parent zone can refer to the key. Such a key signs the DNSKEY RRset.
-func (k *Key) SecureEntryPoint() bool { return k.dnskey[1]&1 != 0 }
+func (k *Key) SecureEntryPoint() bool { return k.dnskey[1]&entryFlag != 0 }
+
+// Revoked reports whether the key has the revoke bit. Resolvers validate nothing with such a key (RFC 5011 section 2.1).
+func (k *Key) Revoked() bool { return k.dnskey[1]&revokeFlag != 0 }
 
 // hashes has the hash function of each supported algorithm. Ed25519 hashes the data itself.
 var hashes = map[Algorithm]crypto.Hash{
@@ -148,31 +160,4 @@ func (k *Key) Sign(data []byte) []byte {
 	values.R.FillBytes(plain[:size])
 	values.S.FillBytes(plain[size:])
 	return plain
-}
-
-// Keys has the current keys of a zone, and their uses. It is immutable.
-type Keys struct {
-	Published []*Key // in the DNSKEY RRset, which all secure entry points sign
-	Zone      *Key   // one of Published, which signs all other RRsets; nil: the zone is unsigned
-	Parent    *Key   // published as CDS and CDNSKEY, which ask the parent zone for a DS (RFC 7344); nil: none
-	Withdrawn bool   // CDS and CDNSKEY ask the parent zone to remove all DS records (RFC 8078 section 4)
-	Changes   uint32 // how often the keys of the zone have changed
-}
-
-// ForParent returns the keys that need a DS in the parent zone.
-func (k Keys) ForParent() []*Key {
-	switch {
-	case k.Withdrawn, k.Zone == nil:
-		return nil
-	case k.Parent != nil:
-		return []*Key{k.Parent}
-	case k.Zone.SecureEntryPoint():
-		return []*Key{k.Zone}
-	}
-	return k.EntryPoints()
-}
-
-// EntryPoints returns the published keys that are secure entry points.
-func (k Keys) EntryPoints() []*Key {
-	return slices.DeleteFunc(slices.Clone(k.Published), func(k *Key) bool { return !k.SecureEntryPoint() })
 }

@@ -25,6 +25,9 @@ func ParseKey(public, private string) (key *Key, zone string, err error) {
 	if !is || record.Protocol != keyProtocol {
 		return nil, "", errors.New("the .key file has no DNSKEY record")
 	}
+	if record.Flags&dns.ZONE == 0 {
+		return nil, "", fmt.Errorf("the DNSKEY record has the flags %d, but keys of zones have 256 or 257", record.Flags)
+	}
 	secret, err := record.NewPrivateKey(private)
 	if err != nil {
 		return nil, "", errors.New("the .private file is not a private key of BIND (Private-key-format v1.2 or v1.3), or has an algorithm that is not supported")
@@ -45,6 +48,9 @@ func ParseKey(public, private string) (key *Key, zone string, err error) {
 	}
 	if !key.matches() {
 		return nil, "", errors.New("the private key does not belong to the DNSKEY record")
+	}
+	if key.dates, err = parseDates(private); err != nil {
+		return nil, "", err
 	}
 	return key, record.Hdr.Name, nil
 }

@@ -5,10 +5,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/signing"
+	"leeward/zones/textfile"
 )
 
 // signing reads the secrets and keys that sign zones.
@@ -75,6 +77,7 @@ func (k checker) warnOpen(path, file string, open os.FileMode) {
 func (k checker) signingKeys(s *Signing, path string) {
 	for j, file := range s.KeyFiles {
 		at := item(path+".keys", j)
+		file = keyFileBase(file) + ".private"
 		key, zone, open, err := readSigningKey(file)
 		if err == nil && len(s.Zones) == 0 {
 			s.Zones = []string{zone}
@@ -91,6 +94,11 @@ func (k checker) signingKeys(s *Signing, path string) {
 		}
 		k.warnOpen(at, file, open)
 		s.Keys = append(s.Keys, key)
+	}
+
+	if signing.Use(s.Keys, time.Now()).Zone == nil {
+		s.Keys = nil
+		k.badFile(path+".keys", unsignable, "all keys are revoked: add one that can sign the zone")
 	}
 }
 
@@ -132,16 +140,23 @@ func zoneOfKeyFile(file string) string {
 	return "unreadable.key.invalid."
 }
 
+// keyFileBase returns the name that the two files of a key share. The configuration may name either file, or neither ending.
+func keyFileBase(file string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(file, ".key"), ".private")
+}
+
+// readSigningKey reads the private file of a key, and the public one beside it.
 func readSigningKey(file string) (key *signing.Key, zone string, open os.FileMode, err error) {
-	base := strings.TrimSuffix(strings.TrimSuffix(file, ".key"), ".private")
-	private, open, err := readPrivate(base + ".private")
+	private, open, err := readPrivate(file)
 	if err != nil {
 		return nil, "", 0, err
 	}
-	public, err := os.ReadFile(base + ".key")
+
+	beside := keyFileBase(file) + ".key"
+	public, err := os.ReadFile(beside)
 	if err != nil {
-		return nil, "", 0, err
+		return nil, "", 0, fmt.Errorf("cannot read its DNSKEY record from %s: %s", beside, cause(err))
 	}
-	key, zone, err = signing.ParseKey(string(public), string(private))
+	key, zone, err = signing.ParseKey(textfile.Text(public), string(private))
 	return key, strings.ToLower(zone), open, err
 }

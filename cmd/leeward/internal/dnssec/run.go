@@ -24,7 +24,10 @@ func (s *Signer) Run(ctx context.Context) error {
 		case <-tick.C:
 			s.renew()
 			s.store()
+		case <-s.nextDate():
+			s.renew()
 		case <-s.newVersions:
+			s.storeDates()
 			s.prepareWaiting()
 			ready = s.signAhead(ctx, ready)
 		}
@@ -39,7 +42,7 @@ func (s *Signer) prepareWaiting() {
 	}
 }
 
-// renew renews the signatures when a new day begins.
+// renew renews the signatures when a new day begins, or when a date of a key file passes.
 func (s *Signer) renew() {
 	today := dayOf(s.Now())
 	s.mu.Lock()
@@ -56,8 +59,10 @@ func (s *Signer) renew() {
 			}
 		}
 	}
+	dated := s.advanceDates()
 	s.mu.Unlock()
-	if !same {
+	if !same || dated {
+		s.storeDates()
 		s.Changed()
 	}
 }

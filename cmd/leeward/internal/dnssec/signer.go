@@ -25,6 +25,7 @@ type Rule struct {
 	Zones     []zones.Name     // empty: all zones with a file
 	Secrets   []signing.Secret // the keys are derived from these secrets
 	Keys      []*signing.Key   // keys from files, instead of Secrets
+	KeyFiles  []string         // the file of each of Keys
 	Algorithm signing.Algorithm
 	NSEC3     bool
 	CDS       bool // always publish CDS and CDNSKEY, not only while a key changes
@@ -38,6 +39,9 @@ type Options struct {
 	Save    func([]Rollover) error                   // stores rollovers for the next start
 	Put     func(cluster.Note) (cluster.Note, error) // sends a rollover to all nodes
 	Logger  *slog.Logger
+
+	Dates     []KeyDate             // as SaveDates stored them
+	SaveDates func([]KeyDate) error // called only for keys in files
 }
 
 // Signer signs the zones of a node.
@@ -56,6 +60,7 @@ type Signer struct {
 	served        map[zones.Name]*zones.Zone  // signed versions in service
 	network       *steering.Network           // network of the versions in service
 	keysFromFiles map[zones.Name]bool         // zones in service whose keys are in files
+	calendar      calendar
 
 	rollovers map[string]Rollover // by zone; a zone whose key was never changed has none
 	notes     []cluster.Note      // notes of rollovers, when last read
@@ -69,6 +74,7 @@ type Signer struct {
 func New(o Options) *Signer {
 	s := &Signer{Options: o, cache: zones.NewSignatureCache(0), newVersions: make(chan struct{}, 1),
 		versions: map[*zones.Zone]*zones.Zone{}, day: dayOf(o.Now()), rollovers: map[string]Rollover{}}
+	s.calendar = newCalendar(o.Dates)
 	for _, r := range o.Saved {
 		s.rollovers[r.Zone] = r
 	}
@@ -95,6 +101,7 @@ func (s *Signer) Configure(rules []Rule) {
 			s.general = rule
 		}
 	}
+	s.advanceDates()
 	s.changes++
 }
 
@@ -227,7 +234,8 @@ func (s *Signer) signFunc(zone *zones.Zone, rule *Rule, before *zones.Zone) func
 	how := zones.Signing{NSEC3: rule.NSEC3, Day: s.day, Cache: s.cache, Before: before}
 	switch {
 	case len(rule.Keys) > 0:
-		how.Keys = rule.withCDS(keysInFiles(rule.Keys))
+		how.Keys = rule.keysInFiles(zone, s.calendar.now)
+		how.Keys.Dated = s.calendar.last[zone.Origin()]
 		return func() *zones.Zone { return zone.Sign(how) }
 	case len(rule.Secrets) == 0:
 		return func() *zones.Zone { return zones.Unready(zone.Origin(), "the keys that sign it cannot be read") }
@@ -236,26 +244,12 @@ func (s *Signer) signFunc(zone *zones.Zone, rule *Rule, before *zones.Zone) func
 	return func() *zones.Zone { return sign(zone, rule, rollover, how) }
 }
 
-// keysInFiles returns the keys from files with their uses. The first key that is not a secure entry point signs the zone. If all keys
-// are secure entry points, the first one signs it.
-func keysInFiles(list []*signing.Key) signing.Keys {
-	zone := max(0, slices.IndexFunc(list, func(k *signing.Key) bool { return !k.SecureEntryPoint() }))
-	return signing.Keys{Published: list, Zone: list[zone]}
-}
-
 func sign(zone *zones.Zone, rule *Rule, rollover Rollover, how zones.Signing) *zones.Zone {
 	keys, err := rollover.keys(string(zone.Origin()), rule)
 	if err != nil {
 		return zones.Unready(zone.Origin(), err.Error())
 	}
-	how.Keys = rule.withCDS(keys)
+	keys.CDS = rule.CDS
+	how.Keys = keys
 	return zone.Sign(how)
-}
-
-// withCDS adds the key for CDS and CDNSKEY if the rule says so, and the parent zone should have the DS of a single key.
-func (r *Rule) withCDS(keys signing.Keys) signing.Keys {
-	if wanted := keys.ForParent(); r.CDS && len(wanted) == 1 {
-		keys.Parent = wanted[0]
-	}
-	return keys
 }

@@ -100,8 +100,13 @@ func (s *Service) openSigner(a *appliedConfig) {
 	if err != nil {
 		s.log.Error("cannot read the saved key changes: until another node sends them, resolvers may reject signed answers", "error", err)
 	}
+	dates, err := s.state.KeyDates()
+	if err != nil {
+		s.log.Error("cannot read the saved dates of keys: a serial may be lower until tomorrow", "error", err)
+	}
 	s.signer = dnssec.New(dnssec.Options{Now: time.Now, Changed: s.zonesChanged, Saved: saved, Save: s.state.KeepRollovers,
-		Put: func(n cluster.Note) (cluster.Note, error) { return s.node.Put(n) }, Logger: s.log})
+		Put: func(n cluster.Note) (cluster.Note, error) { return s.node.Put(n) }, Logger: s.log,
+		Dates: dates, SaveDates: s.state.KeepKeyDates})
 	s.signer.Configure(signingRules(a.config))
 }
 

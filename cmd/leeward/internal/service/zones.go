@@ -205,7 +205,8 @@ func signingRules(cfg *config.Config) (rules []dnssec.Rule) {
 		if err != nil {
 			panic(err) // the configuration was checked
 		}
-		rules = append(rules, dnssec.Rule{Zones: namesOf(r.Zones), Secrets: r.Secrets, Keys: r.Keys, Algorithm: algorithm, NSEC3: r.NSEC3, CDS: r.CDS})
+		rules = append(rules, dnssec.Rule{Zones: namesOf(r.Zones), Secrets: r.Secrets, Keys: r.Keys, KeyFiles: r.KeyFiles,
+			Algorithm: algorithm, NSEC3: r.NSEC3, CDS: r.CDS})
 	}
 	return rules
 }

@@ -1,0 +1,150 @@
+package zones
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"leeward/zones/signing"
+)
+
+// Records that ask the parent zone to remove all DS records (RFC 8078 section 4).
+const (
+	deleteCDS     = "\x00\x00\x00\x00\x00"
+	deleteCDNSKEY = "\x00\x00\x03\x00\x00"
+)
+
+// keyTTL is the TTL of DNSKEY, CDS and CDNSKEY records, in seconds.
+const keyTTL = 3600
+
+// addKeys adds the DNSKEY, CDS and CDNSKEY records to the apex of a zone that is being signed. If the DNSKEY RRset is
+// signed elsewhere, it adds nothing, because only the key there can sign these types.
+func (n *Node) addKeys(origin Name, keys signing.Keys) error {
+	if in := n.rrset(dns.TypeDNSKEY); in != nil && in.SignedElsewhere() {
+		for _, key := range keys.ZoneSigners() {
+			if !in.Contains(key.DNSKEY()) {
+				missing := Record{Type: dns.TypeDNSKEY, RData: string(key.DNSKEY())}
+				return fmt.Errorf("its file has a signed DNSKEY RRset without %s", missing.Data())
+			}
+		}
+		return nil
+	}
+
+	foreign := without(n.keyData(dns.TypeDNSKEY), slices.Concat(keys.Published, keys.Retired()))
+	n.setKeyData(origin, dns.TypeDNSKEY, append(without(n.keyData(dns.TypeDNSKEY), keys.Retired()), dnskeys(keys.Published)...))
+	if keys.Withdrawn {
+		n.setKeyData(origin, dns.TypeCDS, []string{deleteCDS})
+		n.setKeyData(origin, dns.TypeCDNSKEY, []string{deleteCDNSKEY})
+		return nil
+	}
+
+	cds, cdnskey := n.keyData(dns.TypeCDS), n.keyData(dns.TypeCDNSKEY)
+	requested := requestedKeys(keys, foreign, slices.Concat(cds, cdnskey))
+	if len(requested) > 0 {
+		for _, key := range requested {
+			cds = append(cds, string(signing.DS(string(origin), []byte(key))))
+		}
+		n.setKeyData(origin, dns.TypeCDS, cds)
+		n.setKeyData(origin, dns.TypeCDNSKEY, append(cdnskey, requested...))
+	}
+	return nil
+}
+
+// requestedKeys returns the keys for which Sign adds CDS and CDNSKEY records. A registry replaces all DS records by
+// these, so they must not leave out a second provider, whose keys are the foreign ones. written has the CDS and
+// CDNSKEY records of the file.
+//
+//	the file has                            result
+//	a request to remove all DS records      none: that request must stand alone (RFC 8078 section 4)
+//	other CDS or CDNSKEY records            the own keys
+//	foreign key-signing keys                the own keys, and these
+//	only foreign zone-signing keys          none, unless the configuration or a key file asks for CDS
+//	none of these                           the own keys
+func requestedKeys(keys signing.Keys, foreign, written []string) []string {
+	own := dnskeys(keys.ForCDS())
+	entries := slices.DeleteFunc(slices.Clone(foreign), func(key string) bool { return !signing.NeedsDS([]byte(key)) })
+	switch {
+	case len(own) == 0, slices.Contains(written, deleteCDS), slices.Contains(written, deleteCDNSKEY):
+		return nil
+	case len(written) > 0:
+		return own
+	case len(foreign) > 0 && len(entries) == 0 && keys.Parent != nil && !keys.CDS:
+		return nil
+	}
+	return append(own, entries...)
+}
+
+func dnskeys(keys []*signing.Key) (list []string) {
+	for _, key := range keys {
+		list = append(list, string(key.DNSKEY()))
+	}
+	return list
+}
+
+// without removes keys from a list of DNSKEY data.
+func without(list []string, keys []*signing.Key) []string {
+	unwanted := dnskeys(keys)
+	return slices.DeleteFunc(list, func(rdata string) bool { return slices.Contains(unwanted, rdata) })
+}
+
+// keyData returns the data of the records of a type.
+func (n *Node) keyData(rrtype uint16) (list []string) {
+	if set := n.rrset(rrtype); set != nil {
+		for rdata := range set.All() {
+			list = append(list, string(rdata))
+		}
+	}
+	return list
+}
+
+// setKeyData replaces the records of a type, unless they are signed elsewhere.
+func (n *Node) setKeyData(origin Name, rrtype uint16, list []string) {
+	ttl := uint32(keyTTL)
+	if old := n.rrset(rrtype); old != nil {
+		if old.SignedElsewhere() {
+			return
+		}
+		ttl = min(ttl, old.TTL)
+		n.sets = slices.DeleteFunc(slices.Clone(n.sets), func(s *RRset) bool { return s == old })
+	}
+
+	var records []Record
+	for _, rdata := range list {
+		records = append(records, Record{Owner: origin, Type: rrtype, TTL: ttl, RData: rdata})
+	}
+	n.addRecords(records)
+}
+
+// SignedElsewhere reports whether the file has a signature for this DNSKEY, CDS or CDNSKEY RRset, made with a key that is kept offline.
+// Leeward signs the rest of the zone.
+func (s *RRset) SignedElsewhere() bool {
+	return (s.Type == dns.TypeDNSKEY || s.Type == dns.TypeCDS || s.Type == dns.TypeCDNSKEY) && s.Signatures() != nil
+}
+
+// signedElsewhereUntil returns when the first signature expires that was made elsewhere, or the zero time.
+func (n *Node) signedElsewhereUntil() (first time.Time) {
+	for _, s := range n.sets {
+		if !s.SignedElsewhere() {
+			continue
+		}
+		for rdata := range s.Signatures().All() {
+			if ends := time.Unix(int64(binary.BigEndian.Uint32(rdata[8:])), 0).UTC(); first.IsZero() || ends.Before(first) {
+				first = ends
+			}
+		}
+	}
+	return first
+}
+
+// Contains reports whether the RRset has a record with exactly this data.
+func (s *RRset) Contains(rdata []byte) bool {
+	for have := range s.All() {
+		if string(have) == string(rdata) {
+			return true
+		}
+	}
+	return false
+}
