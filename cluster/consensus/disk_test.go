@@ -96,7 +96,8 @@ func TestDamage(t *testing.T) {
 			})
 			if st := n.Status(); !st.Majority {
 				reported++
-				if !strings.HasPrefix(st.Problem, path+": ") {
+				time.Sleep(3 * retryAfter) // the reason must stay the same
+				if st = n.Status(); !strings.HasPrefix(st.Problem, path+": the file is damaged: ") {
 					t.Errorf("%s: %+v", what, st)
 				}
 				return
@@ -121,6 +122,36 @@ func TestDamage(t *testing.T) {
 		if reported < 10 {
 			t.Errorf("only %d problems were reported", reported)
 		}
+	})
+}
+
+// A damaged file is opened only once, because that can leave it mapped into memory. When it is removed, the node goes on.
+func TestDamagedFileIsLeftAlone(t *testing.T) {
+	run(t, func(t *testing.T, w *world) {
+		w.start("a", "a")
+		w.ask("a", "1", "a")
+		w.stop("a")
+		path := filepath.Join(w.dir, "a", "log", "entries")
+		content, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		clear(content[2*pageSize:])
+		if err := os.WriteFile(path, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		w.start("a", "a")
+		time.Sleep(time.Minute)
+		mapped, err := os.ReadFile("/proc/self/maps")
+		if count := strings.Count(string(mapped), path); err != nil || count > 1 {
+			t.Errorf("the file is mapped %d times, error %v", count, err)
+		}
+
+		if err := os.RemoveAll(filepath.Dir(path)); err != nil {
+			t.Fatal(err)
+		}
+		w.ask("a", "2", w.leader())
 	})
 }
 

@@ -2,9 +2,16 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
+
+// errTransferFailed ends a session. After a transfer of the leadership has failed, Raft can believe for ever that it is in progress, and
+// refuse all entries.
+var errTransferFailed = errors.New("the leadership could not be handed over")
 
 // finishWithin is the time that requests have to end before this node stops.
 const finishWithin = time.Second
@@ -32,7 +39,10 @@ func (s *session) startLeading() {
 			return
 		}
 		l.update(func() { s.pending++ })
-		if s.confirm(lead.ctx, func() error { return s.raft.Barrier(0).Error() }) != nil {
+		if err := s.confirm(lead.ctx, func() error { return s.raft.Barrier(0).Error() }); err != nil {
+			if errors.Is(err, raft.ErrLeadershipTransferInProgress) { // from an earlier leadership
+				s.store.fail(errTransferFailed)
+			}
 			return
 		}
 		l.update(func() { lead.decides, lead.accepts = true, true })

@@ -120,6 +120,9 @@ func (s *session) changeMember(ctx context.Context, seen map[string]time.Time) {
 	}
 	if err != nil {
 		l.Logger.Warn("could not change the members of the log of dynamic zones", "change", step, "node", name, "error", err)
+		if step == handOver {
+			s.store.fail(errTransferFailed)
+		}
 		return
 	}
 	l.Logger.Info("changed the members of the log of dynamic zones", "change", step, "node", name)

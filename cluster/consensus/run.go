@@ -34,6 +34,13 @@ func (l *Log) Run(ctx context.Context) error {
 		case errors.Is(err, errLocked):
 			l.report(err)
 			err = nil // it has waited already
+		case errors.Is(err, errTransferFailed):
+			l.Logger.Info("opening the log of dynamic zones again", "reason", err)
+			err = nil
+		case errors.Is(err, errDamaged):
+			l.report(err)
+			l.awaitRepair(ctx)
+			err = nil
 		}
 		for err != nil && ctx.Err() == nil {
 			l.report(err)
@@ -76,6 +83,23 @@ func (l *Log) report(err error) {
 		level = slog.LevelWarn
 	}
 	l.Logger.Log(context.Background(), level, "the log of dynamic zones is not in service", "reason", err)
+}
+
+// awaitRepair waits until the damaged file with the entries is changed or removed. Each attempt to open it can leave it mapped into
+// memory.
+func (l *Log) awaitRepair(ctx context.Context) {
+	path := filepath.Join(l.Directory, logName, entriesName)
+	before, _ := os.Stat(path)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(retryAfter):
+		}
+		if now, err := os.Stat(path); err != nil || !os.SameFile(before, now) || !now.ModTime().Equal(before.ModTime()) {
+			return
+		}
+	}
 }
 
 // tryDisk checks that a directory has space for a megabyte. Otherwise a full disk would look like a good one until the next entry.

@@ -122,6 +122,7 @@ func (s *session) start(ctx context.Context) (err error) {
 	s.layer = s.log.streams.newLayer()
 	s.transport = &transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: s.layer, MaxPool: 3, Timeout: ioTimeout, Logger: logger,
+		MaxRPCsInFlight: 1, // no pipeline: it can block for ever after a reply that says no, and then Raft cannot stop
 	}), s.layer.ctx, s.isOver}
 	if err = s.prepare(ctx, config); err == nil {
 		err = s.log.machine.follow(s.cluster)
@@ -208,20 +209,40 @@ func (s *session) confirm(ctx context.Context, change func() error) error {
 	}
 }
 
-// stop hands the leadership over, and stops Raft. Raft forgets to answer when it is stopped, so nothing may be pending then.
+// These limits bound the steps of a stop. Raft normally needs a few round trips.
+const (
+	handOverWithin = 2*heartbeatTimeout + 100*time.Millisecond // Raft itself gives up before
+	stopWithin     = 2 * time.Second
+)
+
+// stop hands the leadership over, and stops Raft. Raft forgets to answer when it is stopped, so nothing should be pending then. If Raft
+// hangs, stop leaves it behind: without its store and its streams, it has no effect.
 func (s *session) stop() {
 	l := s.log
 	l.finishRequests()
 	if s.store.ctx.Err() == nil && s.raft.State() == raft.Leader { // after a failure of the disk, Raft may never answer
+		ctx, cancel := context.WithTimeout(context.Background(), handOverWithin)
+		defer cancel()
 		l.update(func() { s.pending++ })
-		err := s.confirm(context.Background(), func() error { return s.raft.LeadershipTransfer().Error() })
-		s.handedOver = err == nil
+		s.handedOver = s.confirm(ctx, func() error { return s.raft.LeadershipTransfer().Error() }) == nil
 	}
 	l.stopLeading()
-	l.wait(s.store.ctx, func() bool { return s.pending == 0 })
+
+	ctx, cancel := context.WithTimeout(s.store.ctx, stopWithin)
+	defer cancel()
+	l.wait(ctx, func() bool { return s.pending == 0 })
 	l.update(func() { l.session, l.leader = nil, "" })
-	stopped := s.raft.Shutdown()
-	s.layer.Close()
-	stopped.Error()
-	s.transport.Close()
+
+	shutdown, stopped := s.raft.Shutdown(), make(chan struct{})
+	go func() {
+		defer close(stopped)
+		s.layer.Close()
+		shutdown.Error()
+		s.transport.Close()
+	}()
+	select {
+	case <-stopped:
+	case <-time.After(stopWithin):
+		l.Logger.Warn("the log of dynamic zones did not stop in time: closing it anyway")
+	}
 }

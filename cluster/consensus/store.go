@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -34,7 +35,13 @@ type store struct {
 // pageSize is the same on all machines, so that directories can be copied to others.
 const pageSize = 4096
 
-var errLocked = errors.New("another process uses the directory")
+// entriesName is the name of the store's file.
+const entriesName = "entries"
+
+var (
+	errLocked  = errors.New("another process uses the directory")
+	errDamaged = errors.New("the file is damaged")
+)
 
 // openStore opens the file in a directory, and checks all entries.
 func openStore(directory string) (*store, error) {
@@ -48,28 +55,38 @@ func openStore(directory string) (*store, error) {
 		file, err = os.OpenFile(path, flag, mode)
 		return file, err
 	}
-	path := filepath.Join(directory, "entries")
+	path := filepath.Join(directory, entriesName)
 	err := s.guard(func() (err error) {
 		if err := checkMeta(path, options); err != nil {
-			return err
+			return damage(err)
 		}
 		s.bolt, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &options})
 		if err != nil {
 			return err
 		}
-		return s.check()
+		return damage(s.check())
 	})
 	switch {
 	case err == nil:
 		return s, nil
-	case errors.Is(err, bolterrors.ErrTimeout):
-		err = errLocked
 	case s.bolt != nil:
 		s.bolt.Close()
-	case file != nil:
-		file.Close() // after a panic
+	case file != nil: // after a panic, the file is still mapped into memory, which would keep the lock
+		syscall.Flock(int(file.Fd()), syscall.LOCK_UN)
+		file.Close()
+	}
+	if errors.Is(err, bolterrors.ErrTimeout) {
+		err = errLocked
 	}
 	return nil, fmt.Errorf("%s: %w", path, err)
+}
+
+// damage marks an error in reading the file as errDamaged, unless its cause is the system or the lock.
+func damage(err error) error {
+	if err == nil || errors.Is(err, bolterrors.ErrTimeout) || errors.As(err, new(syscall.Errno)) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", errDamaged, err)
 }
 
 func (s *store) close() {
@@ -103,7 +120,7 @@ func checkMeta(path string, options bbolt.Options) error {
 		sum := fnv.New64a()
 		sum.Write(meta[:size])
 		if sum.Sum64() != binary.NativeEndian.Uint64(meta[size:]) {
-			return fmt.Errorf("page %d is damaged", page)
+			return fmt.Errorf("wrong checksum of page %d", page)
 		}
 	}
 	return nil
@@ -154,7 +171,7 @@ func protect(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("the file is damaged: %v", p)
+			err = fmt.Errorf("%w: %v", errDamaged, p)
 		}
 	}()
 	return f()

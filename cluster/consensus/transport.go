@@ -34,19 +34,6 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, reque
 	}
 }
 
-func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
-	p, err := t.NetworkTransport.AppendEntriesPipeline(id, to)
-	return pipeline{p}, err
-}
-
-// pipeline sends messages without waiting for the replies.
-type pipeline struct{ raft.AppendPipeline }
-
-func (p pipeline) AppendEntries(request *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	request.Entries = fitting(request.Entries)
-	return p.AppendPipeline.AppendEntries(request, reply)
-}
-
 // fitting returns the first entries, as many as fit into a message, but at least one. Raft sends the others next, because it looks at the
 // request again.
 func fitting(entries []*raft.Log) []*raft.Log {
