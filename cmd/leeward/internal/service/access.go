@@ -193,8 +193,8 @@ func (s *Service) rateLimiter(c config.Limit) *dnsserver.RateLimiter {
 	return s.limiter
 }
 
-// refusalLog logs refused transfers, updates and NOTIFYs. Anybody can cause them, so it logs each kind only once a minute per client,
-// and at most mostRefusals a minute.
+// refusalLog logs refused transfers, updates and NOTIFYs. Anybody can cause them, so it logs each reason only once a minute per
+// client, and at most mostRefusals a minute.
 type refusalLog struct {
 	log     *slog.Logger
 	mu      sync.Mutex
@@ -204,20 +204,20 @@ type refusalLog struct {
 }
 
 type refusedClient struct {
-	what string
-	from netip.Addr
+	what, why string
+	from      netip.Addr
 }
 
 const mostRefusals = 10 // refusals logged in a minute
 
 // take reports whether to log a refusal, and how many were skipped before it.
-func (l *refusalLog) take(what string, from netip.Addr, now time.Time) (skipped int, ok bool) {
+func (l *refusalLog) take(r dnsserver.Refusal, now time.Time) (skipped int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now.Sub(l.since) >= time.Minute {
 		l.since, l.logged = now, map[refusedClient]bool{}
 	}
-	key := refusedClient{what, from}
+	key := refusedClient{r.What, r.Why, r.From}
 	if l.logged[key] || len(l.logged) == mostRefusals {
 		l.skipped++
 		return 0, false
@@ -229,7 +229,7 @@ func (l *refusalLog) take(what string, from netip.Addr, now time.Time) (skipped 
 
 // add logs why a server gets no transfer, or why its update or NOTIFY was refused.
 func (l *refusalLog) add(r dnsserver.Refusal) {
-	skipped, ok := l.take(r.What, r.From, time.Now())
+	skipped, ok := l.take(r, time.Now())
 	if !ok {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/config"
+	"leeward/dnsserver"
 )
 
 // A zone accepts NOTIFY from its primaries, and from servers with their key. From the primaries of a catalog, all zones accept NOTIFY.
@@ -50,7 +51,7 @@ func TestSource(t *testing.T) {
 	}
 }
 
-// Refusals are logged once a minute for each client, and at most ten times a minute for all clients together.
+// Refusals are logged once a minute for each client and reason, and at most ten times a minute for all clients together.
 func TestRefusals(t *testing.T) {
 	var l refusalLog
 	begun := time.Now()
@@ -58,23 +59,26 @@ func TestRefusals(t *testing.T) {
 	for _, row := range []struct {
 		second int
 		what   string
+		why    string
 		more   int
 		ok     bool
 	}{
-		{0, "transfer", 0, true},
-		{1, "transfer", 0, false},
-		{2, "NOTIFY", 1, true},
-		{59, "transfer", 0, false},
-		{60, "transfer", 1, true},
+		{0, "transfer", "wrong key", 0, true},
+		{1, "transfer", "wrong key", 0, false},
+		{2, "NOTIFY", "wrong key", 1, true},
+		{3, "transfer", "wrong address", 0, true},
+		{59, "transfer", "wrong key", 0, false},
+		{60, "transfer", "wrong key", 1, true},
 	} {
-		if more, ok := l.take(row.what, from, begun.Add(time.Duration(row.second)*time.Second)); more != row.more || ok != row.ok {
+		refusal := dnsserver.Refusal{What: row.what, From: from, Why: row.why}
+		if more, ok := l.take(refusal, begun.Add(time.Duration(row.second)*time.Second)); more != row.more || ok != row.ok {
 			t.Errorf("%s after %d s: %d more, %v", row.what, row.second, more, ok)
 		}
 	}
 	logged := 0
 	for range 1000 {
 		from = from.Next()
-		if _, ok := l.take("transfer", from, begun.Add(61*time.Second)); ok {
+		if _, ok := l.take(dnsserver.Refusal{What: "transfer", From: from}, begun.Add(61*time.Second)); ok {
 			logged++
 		}
 	}
