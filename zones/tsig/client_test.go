@@ -125,12 +125,13 @@ func TestVerify(t *testing.T) {
 }
 
 func TestParseAlgorithm(t *testing.T) {
-	for text, want := range map[string]string{"hmac-sha256": "hmac-sha256", "HMAC-SHA384.": "hmac-sha384", "hmac-sha512": "hmac-sha512"} {
+	for text, want := range map[string]string{"hmac-sha256": "hmac-sha256", "HMAC-SHA384.": "hmac-sha384", "hmac-sha512": "hmac-sha512",
+		"hmac-sha1": "hmac-sha1", "hmac-md5": "hmac-md5", "HMAC-MD5.SIG-ALG.REG.INT.": "hmac-md5"} {
 		if a, err := ParseAlgorithm(text); err != nil || a.String() != want {
 			t.Errorf("%s: %s, %v", text, a, err)
 		}
 	}
-	for _, text := range []string{"", "hmac-md5.sig-alg.reg.int", "hmac-sha1", "sha256"} {
+	for _, text := range []string{"", "hmac-sha224", "hmac-sha1-80", "sha256"} {
 		if _, err := ParseAlgorithm(text); err == nil {
 			t.Errorf("%q is an algorithm", text)
 		}

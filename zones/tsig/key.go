@@ -1,6 +1,8 @@
 package tsig
 
 import (
+	"crypto/md5"
+	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/sha512"
 	"fmt"
@@ -13,30 +15,38 @@ import (
 // Algorithm is the algorithm of a key.
 type Algorithm uint8
 
-// The supported algorithms (RFC 8945 section 6). Those based on MD5 and SHA-1 are missing.
+// The supported algorithms (RFC 8945 section 6).
 const (
 	HMACSHA256 Algorithm = iota
 	HMACSHA384
 	HMACSHA512
+	HMACSHA1
+	HMACMD5
 	algorithms
 )
 
 func (a Algorithm) String() string {
-	return [...]string{"hmac-sha256", "hmac-sha384", "hmac-sha512"}[a]
+	return [...]string{"hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha1", "hmac-md5"}[a]
 }
+
+// Weak reports whether the algorithm is only for devices that have no other (RFC 8945 section 6).
+func (a Algorithm) Weak() bool { return a == HMACSHA1 || a == HMACMD5 }
 
 // ParseAlgorithm parses the name of an algorithm.
 func ParseAlgorithm(s string) (Algorithm, error) {
 	for a := range algorithms {
-		if strings.EqualFold(strings.TrimSuffix(s, "."), a.String()) {
+		if name := strings.TrimSuffix(s, "."); strings.EqualFold(name, a.String()) || strings.EqualFold(name, a.wire().Bare()) {
 			return a, nil
 		}
 	}
-	return 0, fmt.Errorf("unknown TSIG algorithm %q: must be hmac-sha256, hmac-sha384 or hmac-sha512", s)
+	return 0, fmt.Errorf("unknown TSIG algorithm %q: must be hmac-sha256, hmac-sha384, hmac-sha512, hmac-sha1 or hmac-md5", s)
 }
 
 // wire returns the algorithm's name in wire format.
 func (a Algorithm) wire() zones.Name {
+	if a == HMACMD5 {
+		return "\x08hmac-md5\x07sig-alg\x03reg\x03int\x00"
+	}
 	s := a.String()
 	return zones.Name(string(rune(len(s))) + s + "\x00")
 }
@@ -47,6 +57,10 @@ func (a Algorithm) hash() func() hash.Hash {
 		return sha512.New384
 	case HMACSHA512:
 		return sha512.New
+	case HMACSHA1:
+		return sha1.New
+	case HMACMD5:
+		return md5.New
 	default:
 		return sha256.New
 	}

@@ -1,12 +1,12 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 
 	"leeward/steering"
+	"leeward/zones/tsig"
 )
 
 func (k checker) zones() {
@@ -115,9 +115,6 @@ func (k checker) secrets() {
 	first := map[string]int{}
 	for i := range k.c.Zones.Keys {
 		key, path := &k.c.Zones.Keys[i], item("zones.keys", i)
-		if key.Algorithm == "" {
-			key.Algorithm = "hmac-sha256"
-		}
 		if j, there := first[key.Name]; there {
 			k.badKey(path+".name", "%s is already listed as %s", key.Name, item("zones.keys", j))
 		} else {
@@ -127,28 +124,15 @@ func (k checker) secrets() {
 			k.badKey(path, "requires either secret or secret_file")
 			continue
 		}
-		if key.SecretFile == "" {
-			continue
+		if key.SecretFile != "" {
+			k.secretFile(key, path+".secret_file")
 		}
-		secret, open, err := readSecret(key.SecretFile)
-		if err != nil {
-			k.badFile(path+".secret_file", "the key is disabled", "%s: %s", key.SecretFile, cause(err))
-			key.Secret = unusable()
-			continue
-		}
-		if key.Secret = secret; open != 0 {
-			k.warnKey(path+".secret_file", "all users can read or write %s (mode %04o): chmod o= %s", key.SecretFile, open, key.SecretFile)
-		}
-	}
-}
 
-func readSecret(file string) (secret Secret, open os.FileMode, err error) {
-	text, open, err := readPrivate(file)
-	if err != nil {
-		return nil, 0, err
+		key.Algorithm = cmp.Or(key.Algorithm, tsig.HMACSHA256.String())
+		if algorithm, err := tsig.ParseAlgorithm(key.Algorithm); err == nil && algorithm.Weak() {
+			k.warnKey(path+".algorithm", "%s is weak: use it only for devices that lack hmac-sha256", key.Algorithm)
+		}
 	}
-	secret, err = parseSecret(strings.TrimSpace(string(text)))
-	return secret, open, err
 }
 
 // keyNames checks references to TSIG keys.

@@ -26,7 +26,7 @@ func TestKeys(t *testing.T) {
 		{Path: "check.status", Variable: "LEEWARD_CHECK_STATUS", Type: "list of integers, 100 to 599", Default: "[200]"},
 		{Path: "cluster", Type: "group", Default: "absent: no gossip"},
 		{Path: "colos", Type: "groups", Default: "[]"},
-		{Path: "zones.keys[].algorithm", Type: "`hmac-sha256`, `hmac-sha384` or `hmac-sha512`", Default: "hmac-sha256"},
+		{Path: "zones.keys[].algorithm", Type: "`hmac-sha256`, `hmac-sha384`, `hmac-sha512`, `hmac-sha1` or `hmac-md5`", Default: "hmac-sha256"},
 		{Path: "colos[].uplinks[].prefixes", Type: "list of prefixes", Required: true},
 	} {
 		want.Means = byPath[want.Path].Means

@@ -205,8 +205,13 @@ func (r *Refused) Withdraw(good *Config) (gone []string) {
 // sameKey reports whether two entries are the same key.
 func (k *TSIGKey) sameKey(other TSIGKey) bool {
 	const algorithm = "hmac-sha256" // the default
-	return k.Name == other.Name && cmp.Or(k.Algorithm, algorithm) == cmp.Or(other.Algorithm, algorithm) && k.SecretFile == other.SecretFile &&
-		(k.SecretFile != "" || bytes.Equal(k.Secret, other.Secret))
+	if k.Name != other.Name || k.SecretFile != other.SecretFile {
+		return false
+	}
+	if k.SecretFile != "" { // the file may name the algorithm
+		return other.Algorithm == "" || cmp.Or(k.Algorithm, algorithm) == other.Algorithm
+	}
+	return cmp.Or(k.Algorithm, algorithm) == cmp.Or(other.Algorithm, algorithm) && bytes.Equal(k.Secret, other.Secret)
 }
 
 // unusable returns a random secret that replaces a removed key. Without a key, messages that must be signed would be sent unsigned.
