@@ -94,6 +94,9 @@ const (
 	daySeconds = 24 * 60 * 60
 )
 
+// ShortestValidity is the time for which all signatures that a Signer makes are still valid when they are served.
+const ShortestValidity = (validFor - renewAfter) * daySeconds * time.Second
+
 // Covered is an RRset as it is in an answer, possibly with only some of its records. A signature covers exactly these records.
 type Covered struct {
 	Owner   Name // owner name in the zone; if a wildcard matched, the name of the wildcard

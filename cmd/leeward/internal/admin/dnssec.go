@@ -32,6 +32,7 @@ type SignedZone struct {
 	Steps      uint32       `json:"steps"`       // number of steps of all changes of the key so far
 	Ready      *time.Time   `json:"ready"`       // when the next step of the change is safe; null: now
 	Pinned     bool         `json:"pinned"`      // all nodes know which key signs the zone, and those that lack its secret answer SERVFAIL
+	Flaws      []Finding    `json:"flaws"`       // what is wrong in the zone or its keys; level users: with a DS in the parent zone, resolvers reject answers
 }
 
 // KeyRollRequest is the body of POST /v1/dnssec/{zone}.
@@ -54,11 +55,15 @@ const (
 // SigningKey is a key of a zone.
 type SigningKey struct {
 	Tag       uint16 `json:"tag"`       // key tag
-	Algorithm string `json:"algorithm"` // ECDSAP256SHA256 or ED25519
+	Algorithm string `json:"algorithm"` // such as ECDSAP256SHA256
 	Signs     bool   `json:"signs"`     // signs the zone; false: signs at most its keys
 	Parent    bool   `json:"parent"`    // the parent zone should have the DS of this key
 	DS        string `json:"ds"`        // DS record, as in a zone file
 	DNSKEY    string `json:"dnskey"`    // DNSKEY record, as in a zone file
+
+	EntryPoint bool `json:"entry_point"` // it is a key-signing key that is not revoked
+	Passive    bool `json:"passive"`     // its DS does not validate the answers of this node, because it is revoked or does not sign the DNSKEY records
+	Foreign    bool `json:"foreign"`     // it comes from the records of the zone, such as an offline key or that of a second provider
 }
 
 // SignedZoneMembers is a signed zone, compared with other members.

@@ -75,6 +75,10 @@ func (k checker) warnOpen(path, file string, open os.FileMode) {
 
 // signingKeys reads the keys of a zone. If the rule names no zone, it is for the zone of the keys.
 func (k checker) signingKeys(s *Signing, path string) {
+	if s.Algorithm != "" {
+		k.warnKey(path+".algorithm", "has no effect with keys, which have their own algorithm")
+	}
+
 	for j, file := range s.KeyFiles {
 		at := item(path+".keys", j)
 		file = keyFileBase(file) + ".private"

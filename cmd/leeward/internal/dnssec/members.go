@@ -2,7 +2,6 @@ package dnssec
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"maps"
@@ -19,7 +18,6 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/control"
 	"leeward/zones"
-	"leeward/zones/signing"
 )
 
 // Limits for comparing the keys of a zone with those of other members.
@@ -109,7 +107,7 @@ func judge(name string, zone *zones.Zone, reply *dns.Msg, err error) admin.Signi
 	case len(keys) == 0:
 		m.State, m.Problem = admin.SigningUnsigned, "does not sign the zone"
 		m.Do = fmt.Sprintf("give %s the same zones.signing and secret file as this node; first upgrade it if it runs an older release", name)
-	case slices.Equal(keys, ownKeys(zone.Signer().Keys())):
+	case slices.Equal(keys, ownKeys(zone)):
 		m.State = admin.SigningSame
 	default:
 		m.State, m.Problem = admin.SigningOther, "signs the zone with another key than this node"
@@ -123,7 +121,7 @@ func publicKeys(reply *dns.Msg) (keys []string, tags []uint16) {
 	tags = []uint16{}
 	for _, rr := range reply.Answer {
 		if key, is := rr.(*dns.DNSKEY); is {
-			keys = append(keys, fmt.Sprint(key.Algorithm, key.PublicKey))
+			keys = append(keys, keyText(key))
 			tags = append(tags, key.KeyTag())
 		}
 	}
@@ -131,15 +129,16 @@ func publicKeys(reply *dns.Msg) (keys []string, tags []uint16) {
 	return keys, tags
 }
 
-// ownKeys returns the public keys that this node publishes for a zone, in the same format as publicKeys.
-func ownKeys(of signing.Keys) (keys []string) {
-	const header = 4 // number of octets before the public key
-	for _, key := range of.Published {
-		keys = append(keys, fmt.Sprint(uint8(key.Algorithm()), base64.StdEncoding.EncodeToString(key.DNSKEY()[header:])))
+// ownKeys returns the whole DNSKEY RRset that this node serves for a zone, in the same format as publicKeys.
+func ownKeys(zone *zones.Zone) (keys []string) {
+	for _, key := range apexRecords[*dns.DNSKEY](zone, dns.TypeDNSKEY) {
+		keys = append(keys, keyText(key))
 	}
 	slices.Sort(keys)
 	return keys
 }
+
+func keyText(key *dns.DNSKEY) string { return fmt.Sprint(key.Flags, key.Algorithm, key.PublicKey) }
 
 // hasSOA reports whether a negative answer has the SOA of this zone. Otherwise the member serves only a zone above.
 func hasSOA(reply *dns.Msg, origin zones.Name) bool {
@@ -218,6 +217,7 @@ func (m *Monitor) Problems(to *control.Findings) {
 			expiry(to, name, signer.ValidUntil(), m.Signer.Now())
 		}
 	}
+	m.reportFlaws(to)
 	for _, d := range *m.mismatches.Load() {
 		to.Warn("%s: node %s %s: if the parent zone has a DS, resolvers reject answers", d.zone.Bare(), d.member.Name, d.member.Problem).Do("%s", d.member.Do)
 	}

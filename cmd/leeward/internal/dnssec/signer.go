@@ -49,6 +49,7 @@ type Signer struct {
 	Options
 	cache       *zones.SignatureCache
 	newVersions chan struct{}          // signals new versions, whose signatures should be made before queries need them
+	inService   atomic.Pointer[Source] // the last result of Sign
 	waiting     atomic.Pointer[Source] // zones, including a large one whose new version is still to be signed; nil: none
 
 	mu            sync.Mutex
@@ -110,6 +111,8 @@ type Source struct {
 	Set     *zones.Set
 	Files   []*zones.Zone // those zones in Set that have a file
 	Network *steering.Network
+
+	Transferred func(zones.Name) bool // reports whether other servers may fetch a zone; nil: none
 }
 
 // largeZone is the number of records from which a zone counts as large. Signing a large zone takes so long that verdicts must not wait
@@ -133,6 +136,13 @@ func isSlow(zone, before *zones.Zone, rule *Rule) bool {
 func (s *Signer) Sign(from Source) *zones.Set {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	set := s.signAll(from)
+	s.inService.Store(&Source{Set: set, Transferred: from.Transferred})
+	return set
+}
+
+// signAll does the work of Sign. The caller holds the lock.
+func (s *Signer) signAll(from Source) *zones.Set {
 	if len(s.rules) == 0 {
 		s.versions, s.served, s.keysFromFiles = map[*zones.Zone]*zones.Zone{}, nil, nil
 		s.waiting.Store(nil)

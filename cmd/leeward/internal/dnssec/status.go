@@ -33,6 +33,7 @@ type MonitorOptions struct {
 type Monitor struct {
 	MonitorOptions
 	mismatches atomic.Pointer[[]mismatch]
+	known      knownFlaws
 }
 
 func NewMonitor(o MonitorOptions) *Monitor {
@@ -125,17 +126,13 @@ func (m *Monitor) describe(zone *zones.Zone) admin.SignedZone {
 			shown.Ready = &r.Ready
 		}
 	}
+	shown.Flaws = m.flawsOf(zone.Origin())
 	signer := zone.Signer()
 	if signer == nil {
 		return shown
 	}
-	until, keys, origin := signer.ValidUntil(), signer.Keys(), zone.Origin()
-	shown.ValidUntil = &until
-	for _, key := range keys.Published {
-		shown.Keys = append(shown.Keys, admin.SigningKey{Tag: key.Tag(), Algorithm: key.Algorithm().String(),
-			Signs: key == keys.Zone, Parent: slices.Contains(keys.ForParent(), key),
-			DS: recordText(origin, dns.TypeDS, key.DS(string(origin))), DNSKEY: recordText(origin, dns.TypeDNSKEY, key.DNSKEY())})
-	}
+	until := signer.ValidUntil()
+	shown.ValidUntil, shown.Keys = &until, keysInService(zone)
 	return shown
 }
 

@@ -183,7 +183,7 @@ func (s *Service) renewRecords() {
 // served, if they were signed.
 func (s *Service) toSign(set *zones.Set, held []rollout.Held) dnssec.Source {
 	a := s.applied.Load()
-	from := dnssec.Source{Set: set, Files: s.store.Set().All(), Network: a.network}
+	from := dnssec.Source{Set: set, Files: s.store.Set().All(), Network: a.network, Transferred: transferred(a.config)}
 	lists := follow.ListNames(a.config.Zones.Follow...)
 	for _, z := range s.secondaries.Zones() {
 		if source, _ := s.secondaries.Source(z.Origin()); slices.Contains(lists, source) {

@@ -1,0 +1,203 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/dnssec"
+)
+
+// parentTags has the key tags of the DS records in the parent zone.
+type parentTags struct {
+	matching []uint16 // of DS records that match a key which signs the DNSKEY records
+	passive  []uint16 // of DS records that match another key of the zone
+	stray    []uint16 // of all other DS records
+	former   bool     // no DS record matches a key that needs one now
+}
+
+// matchDS compares the DS records in the parent zone with the keys of the zone.
+func matchDS(keys []admin.SigningKey, records []*dns.DS) (tags parentTags) {
+	tags.former = true
+	for _, ds := range records {
+		match := slices.IndexFunc(keys, func(k admin.SigningKey) bool {
+			rr, err := dns.NewRR(k.DNSKEY)
+			key, is := rr.(*dns.DNSKEY)
+			return err == nil && is && dnssec.Matches(ds, key)
+		})
+		switch {
+		case match < 0:
+			tags.stray = append(tags.stray, ds.KeyTag)
+		case keys[match].Passive:
+			tags.passive = append(tags.passive, ds.KeyTag)
+		default:
+			tags.matching = append(tags.matching, ds.KeyTag)
+			tags.former = tags.former && !keys[match].Parent
+		}
+	}
+	return tags
+}
+
+// secondProvider reports whether a zone publishes keys with which someone else may sign it (RFC 8901). The parent zone
+// then needs their DS too, and the key of that DS need not be among those of this zone.
+func secondProvider(keys []admin.SigningKey) bool {
+	return slices.ContainsFunc(keys, func(k admin.SigningKey) bool { return k.Foreign && k.Passive })
+}
+
+// signingFindings returns what is wrong with a signed zone, worst first. If nothing is wrong, it returns the next step, if any.
+//
+// The zone can also be on the way to an unsigned one, see unsignFindings.
+//
+//	nodes                 DS of the parent           finding
+//	this one has no key   any                        users get SERVFAIL
+//	any                   matches only another node  users: resolvers reject the answers of this node
+//	any                   only of keys that do not   users: resolvers reject the answers of this node
+//	                      sign the DNSKEY records
+//	any                   none matches               users: resolvers reject all answers
+//	some sign otherwise   one matches                users: resolvers reject the answers of these nodes
+//	some sign otherwise   none, or unknown           warning: correct the nodes first
+//	any                   only of a former key       warning: replace it
+//	any                   one matches, others not    warning: remove the others; with a second provider only a note
+//	any                   none of a second provider  note: it may need one
+//	any                   unknown                    note: why
+//	all sign the same     none                       note: publish the DS
+func signingFindings(z admin.SigningStatus, ds parentTags) []admin.Finding {
+	name, list := bareName(z.Zone), []admin.Finding{}
+	add := func(level, text, do string) { list = append(list, admin.Finding{Level: level, Text: text, Do: do}) }
+	if z.Problem != "" {
+		do := "correct secret_file in zones.signing, then: leeward reload --config-too"
+		if z.Stage == "" || strings.Contains(z.Problem, "DNSKEY") {
+			do = "correct zones.signing or the DNSKEY records of the zone, then: leeward reload --config-too"
+		}
+		add(admin.LevelUsers, fmt.Sprintf("queries for %s get SERVFAIL: %s", name, z.Problem), do)
+		return list
+	}
+	if isUnsigning(z.Stage) {
+		return unsignFindings(name, dnssec.Stage(z.Stage), z.Parent.DS)
+	}
+	if len(ds.stray)+len(ds.passive) > 0 && len(ds.matching) == 0 {
+		if right := withKey(z.Members, ds.stray); right != "" {
+			add(admin.LevelUsers, fmt.Sprintf("the DS of the parent zone (%s) matches the key of %s, but not that of this node: resolvers reject the answers of this node", tagList(ds.stray), right),
+				fmt.Sprintf("copy zones.signing and the secret file from %s to this node, then run here: leeward reload --config-too", right))
+			return list
+		}
+		list = append(list, noMatchingDS(z.SignedZone, ds))
+	}
+	for _, flaw := range z.Flaws {
+		if len(ds.matching) == 0 {
+			flaw.Level = admin.LevelWarning
+		}
+		list = append(list, flaw)
+	}
+	wrong := problemMembers(z.Members)
+	for _, m := range wrong {
+		level := admin.LevelWarning
+		if len(ds.matching) > 0 && signsOtherwise(m) {
+			level = admin.LevelUsers
+		}
+		add(level, m.Name+" "+m.Problem, m.Do)
+	}
+	if len(ds.matching) > 0 {
+		list = append(list, otherDS(z.SignedZone, ds)...)
+	}
+	switch {
+	case z.Parent.Problem != "":
+		add(admin.LevelNote, "the parent zone could not be asked for its DS: "+z.Parent.Problem, "")
+	case len(ds.matching)+len(ds.passive)+len(ds.stray) == 0 && len(wrong) == 0 && len(barsDS(z.Flaws)) == 0:
+		add(admin.LevelNote, "the parent zone has no DS yet, so resolvers do not validate answers", "give the registrar the DS: leeward dnssec ds "+name)
+	}
+	levels := []string{admin.LevelUsers, admin.LevelWarning, admin.LevelNote}
+	slices.SortStableFunc(list, func(a, b admin.Finding) int {
+		return cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level))
+	})
+	return list
+}
+
+// noMatchingDS returns the finding for a parent zone whose DS records do not validate the answers of this node.
+func noMatchingDS(z admin.SignedZone, ds parentTags) admin.Finding {
+	name, tags := bareName(z.Zone), tagList(slices.Concat(ds.passive, ds.stray))
+	f := admin.Finding{Level: admin.LevelUsers,
+		Text: fmt.Sprintf("the DS of the parent zone (%s) matches no key: resolvers reject all answers", tags),
+		Do:   "sign with the former secret again, or replace the DS at the registrar: leeward dnssec ds " + name}
+	if len(ds.passive) > 0 || secondProvider(z.Keys) {
+		f.Text = fmt.Sprintf("the key of the parent zone's DS (%s) does not sign the DNSKEY records here: "+
+			"resolvers reject the answers of this node", tags)
+	}
+
+	switch {
+	case len(parentKeys(z.Keys)) == 0:
+		f.Do = "add the key-signing key to zones.signing, or put the signed DNSKEY records into the zone file"
+	case secondProvider(z.Keys):
+		f.Do = "keep the DS of the other provider, and add this one at the registrar: leeward dnssec ds " + name
+	case z.Stage == "":
+		f.Do = "sign with the former key again, or replace the DS at the registrar: leeward dnssec ds " + name
+	}
+	return f
+}
+
+// otherDS returns what is missing or needless in a parent zone that has a valid DS.
+func otherDS(z admin.SignedZone, ds parentTags) (list []admin.Finding) {
+	add := func(level, do, format string, args ...any) {
+		list = append(list, admin.Finding{Level: level, Text: fmt.Sprintf(format, args...), Do: do})
+	}
+	if ds.former && len(parentKeys(z.Keys)) > 0 {
+		add(admin.LevelWarning, "replace it at the registrar: leeward dnssec ds "+bareName(z.Zone),
+			"the parent zone still has the DS of a former key (%s)", tagList(ds.matching))
+	}
+
+	switch {
+	case len(ds.stray) > 0 && secondProvider(z.Keys):
+		add(admin.LevelNote, "", "the parent zone has another DS (%s), which may be that of the other provider", tagList(ds.stray))
+	case len(ds.stray) > 0:
+		add(admin.LevelWarning, "remove it at the registrar, unless a key is being changed",
+			"the parent zone also has a DS that matches no key: %s", tagList(ds.stray))
+	case secondProvider(z.Keys) && len(ds.passive) == 0:
+		add(admin.LevelNote, "", "the zone's records have keys that do not sign here: if another provider signs with them, "+
+			"the parent zone needs its DS too")
+	}
+	return list
+}
+
+// barsDS returns the flaws with which resolvers reject answers once the parent zone has a DS.
+func barsDS(flaws []admin.Finding) []admin.Finding {
+	return slices.DeleteFunc(slices.Clone(flaws), func(f admin.Finding) bool { return f.Level != admin.LevelUsers })
+}
+
+// unsignFindings returns what is wrong with a zone that is on the way to an unsigned one, or else the next step.
+//
+//	stage                parent zone    finding
+//	unsigned             has a DS       users: resolvers reject all answers
+//	unsigned             has none       note: the zone is unsigned
+//	leaving              has a DS       warning: remove it
+//	leaving, removed     any other      note: take the next step
+func unsignFindings(name string, stage dnssec.Stage, parent []string) []admin.Finding {
+	switch {
+	case stage == dnssec.Unsigned && len(parent) > 0:
+		return []admin.Finding{{Level: admin.LevelUsers, Text: "the zone is unsigned, but the parent zone has a DS: resolvers reject all answers",
+			Do: "sign the zone again: leeward dnssec unsign " + name + " --abort"}}
+	case stage == dnssec.Unsigned:
+		return []admin.Finding{{Level: admin.LevelNote, Text: "the zone is unsigned: an operator has stopped signing it"}}
+	case stage == dnssec.Leaving && len(parent) > 0:
+		return []admin.Finding{{Level: admin.LevelWarning, Text: "the zone is becoming unsigned, but the parent zone still has a DS", Do: "remove the DS at the registrar"}}
+	}
+	return []admin.Finding{{Level: admin.LevelNote, Text: "the zone is becoming unsigned", Do: "take the next step: leeward dnssec unsign " + name}}
+}
+
+// withKey returns the first member that publishes a key with one of these tags, or "".
+func withKey(members []admin.SigningMember, tags []uint16) string {
+	for _, m := range members {
+		if m.State != admin.SigningSame && slices.ContainsFunc(m.Tags, func(tag uint16) bool { return slices.Contains(tags, tag) }) {
+			return m.Name
+		}
+	}
+	return ""
+}
+
+// tagList joins key tags with commas.
+func tagList(tags []uint16) string {
+	return strings.Trim(strings.ReplaceAll(fmt.Sprint(tags), " ", ", "), "[]")
+}
