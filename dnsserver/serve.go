@@ -32,6 +32,17 @@ type Transports struct {
 	// immediately.
 	Linger func() time.Duration
 
+	// HandOver offers a connection to another process, and reports whether that has taken a copy of its descriptor. If it is set,
+	// connections that linger answer no more queries. Each is offered when its transfers and updates are done.
+	HandOver func(Connection) bool
+
+	// Silent is called after the context of Run has ended, when the UDP sockets are closed. With HandOver, no query that arrives from
+	// then on is answered. It may be nil.
+	Silent func()
+
+	// Inherited delivers the connections of another process. Run closes their descriptors.
+	Inherited <-chan Connection
+
 	conns               tcpConns
 	defects             defectLog
 	acceptLog, proxyLog rateLimitedLog
@@ -49,29 +60,44 @@ func (t *Transports) Run(ctx context.Context) error {
 	connCtx, endConns := context.WithCancel(context.WithoutCancel(ctx))
 	defer endConns()
 	running, ctx := errgroup.WithContext(ctx)
+	var udp sync.WaitGroup
 	for _, l := range t.Listeners {
 		for _, s := range l.udp {
-			running.Go(func() error { return t.serveUDP(ctx, l, s) })
+			udp.Add(1)
+			running.Go(func() error {
+				defer udp.Done()
+				defer s.close() // the next server may need the port while connections linger
+				return t.serveUDP(ctx, l, s)
+			})
 		}
 		running.Go(func() error { return t.serveTCP(ctx, connCtx, l.tcp) })
+	}
+	if t.Inherited != nil {
+		running.Go(func() error { return t.serveInherited(ctx, connCtx) })
 	}
 	if t.Lanes != nil {
 		running.Go(func() error { return t.Lanes.watch(ctx) })
 	}
+
 	<-ctx.Done()
 	for _, l := range t.Listeners {
 		_ = l.tcp.Close()
 	}
+	var linger time.Duration
 	if t.Linger != nil {
-		t.conns.waitClosed(t.Linger())
+		linger = t.Linger()
 	}
-	endConns()
-	t.conns.stop()
-	err := running.Wait()
-	for _, l := range t.Listeners {
-		l.Close()
+	if linger > 0 && t.HandOver != nil {
+		t.conns.beginHandOver()
 	}
-	return err
+	limit := time.AfterFunc(linger, func() { endConns(); t.conns.stop() })
+	defer limit.Stop()
+
+	udp.Wait()
+	if t.Silent != nil {
+		t.Silent()
+	}
+	return running.Wait()
 }
 
 // udpLoop answers the queries that arrive on one UDP socket.

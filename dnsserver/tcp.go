@@ -1,6 +1,7 @@
 package dnsserver
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -44,7 +46,7 @@ func (t *Transports) serveTCP(ctx, connCtx context.Context, listener *net.TCPLis
 		running.Go(func() {
 			recorder := t.Lanes.newRecorder()
 			for conn := conn; conn != nil; {
-				t.serveConn(connCtx, &tcpConn{Transports: t, conn: conn, latency: latency, recorder: recorder})
+				t.serveConn(connCtx, &tcpConn{Transports: t, conn: conn, latency: latency, recorder: recorder}, nil)
 				conn = nextConn(next, waiting)
 			}
 		})
@@ -62,10 +64,10 @@ func nextConn(next <-chan *net.TCPConn, waiting chan struct{}) *net.TCPConn {
 	}
 }
 
-// serveConn serves a connection until it is closed.
-func (t *Transports) serveConn(ctx context.Context, c *tcpConn) {
+// serveConn serves a connection until it is closed. An inherited connection has its client already, and may have unread data.
+func (t *Transports) serveConn(ctx context.Context, c *tcpConn, unread []byte) {
 	sender := c.conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
-	entry, replaced := t.conns.add(c.conn, t.counted(sender), t.Connections)
+	entry, replaced := t.conns.add(c.conn, t.counted(cmp.Or(c.client, sender)), t.Connections)
 	if entry == nil {
 		_ = c.conn.Close()
 		return
@@ -75,7 +77,7 @@ func (t *Transports) serveConn(ctx context.Context, c *tcpConn) {
 	}
 	defer t.conns.remove(entry)
 	c.entry = entry
-	c.serve(ctx, sender)
+	c.serve(ctx, sender, unread)
 }
 
 // counted returns the address whose networks a connection belongs to. It returns the zero address for exempt clients, and for proxies,
@@ -107,6 +109,7 @@ type tcpConns struct {
 	stopped  bool
 	byIdle   list.List // elements are *tcpEntry, idle longest first
 	networks tcpNetworks
+	handing  atomic.Bool // see beginHandOver
 }
 
 // tcpEntry is the entry of a connection in tcpConns, which protects its fields.
@@ -116,6 +119,8 @@ type tcpEntry struct {
 	client    netip.Addr    // zero: the connection belongs to no network
 	in        [2]tcpMember  // the networks, smallest first
 	transfers int           // number of running transfers
+
+	readsQueries atomic.Bool // the client is known
 }
 
 // add adds a connection, and returns its entry, or nil if stop() was called before. At the limit, the new connection replaces another.
@@ -248,20 +253,6 @@ func (c *tcpConns) detach(entry *tcpEntry) *net.TCPConn {
 
 // closeGrace is how long a client may take to read its last answers when the server closes the connection.
 const closeGrace = time.Second
-
-// waitClosed waits until all connections are closed, but no longer than timeout.
-func (c *tcpConns) waitClosed(timeout time.Duration) {
-	const between = 20 * time.Millisecond
-	for until := time.Now().Add(timeout); c.count() > 0 && time.Now().Before(until); {
-		time.Sleep(between)
-	}
-}
-
-func (c *tcpConns) count() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.byIdle.Len()
-}
 
 // stop ends all connections. If a connection is answering a query, it sends the answer first.
 func (c *tcpConns) stop() {

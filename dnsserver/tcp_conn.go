@@ -40,12 +40,22 @@ const flushSize = 16 << 10
 var errConnEnded = errors.New("the connection is ended")
 
 // serve answers queries until the connection ends. Answers to queries that arrived together are sent together.
-func (c *tcpConn) serve(ctx context.Context, sender netip.Addr) {
-	err := c.answerQueries(ctx, sender)
+func (c *tcpConn) serve(ctx context.Context, sender netip.Addr, unread []byte) {
+	var err error
+	if c.in, err = newTCPReader(c.conn, c.flush); err != nil {
+		return
+	}
+	c.in.prepend(unread)
+	err = c.answerQueries(ctx, sender)
 	partial := len(c.in.unread) > 0
-	c.in.release()
 	c.running.Wait()
 	sent := c.flush() == nil
+	taken := sent && errors.Is(err, errHandOver) && c.handOver()
+	c.in.release()
+	if taken {
+		return
+	}
+
 	if partial && errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(c.writeErr, os.ErrDeadlineExceeded) {
 		c.Server.counts.closed[closedSlow].Add(1)
 	}
@@ -55,17 +65,18 @@ func (c *tcpConn) serve(ctx context.Context, sender netip.Addr) {
 }
 
 // answerQueries answers queries until the connection must end, and returns the reason.
-func (c *tcpConn) answerQueries(ctx context.Context, sender netip.Addr) (err error) {
-	if c.in, err = newTCPReader(c.conn, c.flush); err != nil {
-		return err
-	}
+func (c *tcpConn) answerQueries(ctx context.Context, sender netip.Addr) error {
 	var ok bool
-	if c.client, ok = c.unwrapStream(sender); !ok {
-		return errConnEnded
+	if !c.client.IsValid() {
+		if c.client, ok = c.unwrapStream(sender); !ok {
+			return errConnEnded
+		}
 	}
 	c.turn = c.conns.turn(c.entry)
+	c.entry.readsQueries.Store(true)
+
 	for c.in.hasMessage() || c.conns.beginRead(c.entry, c.Idle) {
-		err := c.in.waitMessage()
+		err := c.waitQuery()
 		if errors.Is(err, os.ErrDeadlineExceeded) && len(c.in.unread) == 0 && c.busy() {
 			continue
 		}

@@ -37,6 +37,14 @@ func newTCPReader(conn *net.TCPConn, before func() error) (*tcpReader, error) {
 	return s, err
 }
 
+// prepend gives a new reader the data that another process has received.
+func (s *tcpReader) prepend(data []byte) {
+	if len(data) > 0 {
+		s.buf = bufferPool.Get().(*buffer)
+		s.unread = s.buf[:copy(s.buf[:], data)]
+	}
+}
+
 // peek waits for n octets, and returns them without consuming them. After an error, it returns the octets that have arrived. The result
 // is valid until the next call.
 func (s *tcpReader) peek(n int) ([]byte, error) {

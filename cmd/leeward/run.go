@@ -180,7 +180,8 @@ func greet() (*handover.Line, error) {
 		}
 		return nil, err
 	}
-	if err := former.Send(handover.Message{Kind: handover.Hello, Format: handover.Format, Version: version}, nil); err != nil {
+	hello := handover.Message{Kind: handover.Hello, Format: handover.Format, Revision: handover.Revision, Version: version}
+	if err := former.Send(hello, nil); err != nil {
 		return nil, fmt.Errorf("contacting the process to replace: %w", err)
 	}
 	return former, nil

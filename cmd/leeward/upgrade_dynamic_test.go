@@ -11,7 +11,7 @@ import (
 )
 
 // TestUpgradeKeepsRecords upgrades a server while a client updates a zone. From the moment when an update has succeeded, all answers must
-// have it, whichever process answers.
+// have it: over UDP, on a new connection, and on one that was open before.
 func TestUpgradeKeepsRecords(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -25,7 +25,10 @@ func TestUpgradeKeepsRecords(t *testing.T) {
 		"zones: {directory: zones, keys: [{name: k, secret: "+secret+"}], dynamic: [{zones: example.com, key: k}]}").Replace(string(text)))
 	ns1.upgrade()
 
+	kept := ns1.dial("tcp")
+	ns1.ask(kept)
 	upgraded := make(chan struct{})
+	defer func() { <-upgraded }()
 	go func() {
 		defer close(upgraded)
 		for range 3 {
@@ -50,8 +53,14 @@ func TestUpgradeKeepsRecords(t *testing.T) {
 			continue // it arrived during an upgrade
 		}
 		made++
-		if reply, _, err := client.Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), ns1.dns); err != nil || len(reply.Answer) != 1 {
-			t.Errorf("after update %d: %v, %v", i, reply, err)
+		for way, conn := range map[string]*dns.Conn{"UDP": ns1.dial("udp"), "TCP": ns1.dial("tcp"), "open connection": kept} {
+			reply, _, err := client.ExchangeWithConn(new(dns.Msg).SetQuestion(name, dns.TypeA), conn)
+			if err != nil || len(reply.Answer) != 1 {
+				t.Fatalf("%s, after update %d: %v, %v", way, i, reply, err)
+			}
+			if conn != kept {
+				conn.Close()
+			}
 		}
 	}
 	if made < 10 {

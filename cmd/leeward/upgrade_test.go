@@ -63,7 +63,7 @@ func TestUpgrade(t *testing.T) {
 		}
 		counted = now
 		if i == 0 {
-			ns1.ask(talk) // the first process still answers
+			ns1.ask(talk) // the connection has moved to the new process
 		}
 	}
 	talk.Close()

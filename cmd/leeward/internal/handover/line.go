@@ -6,7 +6,9 @@
 //	prepared                              configuration, zones and client map are loaded
 //	               state, with sockets    the old process still answers, but no longer changes verdicts
 //	serving                               the new process answers
-//	               yours                  the old process has stopped answering
+//	               yours                  the upgrade is final; the old process gives up the admin sockets
+//	               connection             an open TCP connection, with its socket; any number, until totals
+//	               silent                 the old process has stopped answering, and closed the sockets that it listened on
 //	               totals                 final counters of the old process
 //	failed                                at any time, with the reason; the old process continues
 //
@@ -20,6 +22,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -27,36 +30,46 @@ import (
 // Format is the version of the messages. Both processes must use the same version.
 const Format = 1
 
+// Revision counts the additions to the format. A process of revision 0 knows neither connection nor silent, and answers on its
+// open connections until it ends.
+const Revision = 1
+
 // Kind is the type of a message.
 type Kind string
 
 // The kinds of messages.
 const (
-	Hello    Kind = "hello"
-	Prepared Kind = "prepared"
-	State    Kind = "state"
-	Serving  Kind = "serving"
-	Yours    Kind = "yours"
-	Totals   Kind = "totals"
-	Failed   Kind = "failed"
+	Hello      Kind = "hello"
+	Prepared   Kind = "prepared"
+	State      Kind = "state"
+	Serving    Kind = "serving"
+	Yours      Kind = "yours"
+	Connection Kind = "connection"
+	Silent     Kind = "silent"
+	Totals     Kind = "totals"
+	Failed     Kind = "failed"
 )
 
 // Message is one message.
 type Message struct {
-	Kind    Kind            `json:"kind"`
-	Format  int             `json:"format,omitempty"`  // of hello
-	Version string          `json:"version,omitempty"` // of the program, of hello
-	Words   string          `json:"words,omitempty"`   // reason, of failed
-	Sockets []string        `json:"sockets,omitempty"` // names of the sockets that follow
-	Content json.RawMessage `json:"content,omitempty"` // of state and totals
+	Kind     Kind            `json:"kind"`
+	Format   int             `json:"format,omitempty"`   // of hello
+	Revision int             `json:"revision,omitempty"` // of hello and state
+	Version  string          `json:"version,omitempty"`  // of the program, of hello
+	Words    string          `json:"words,omitempty"`    // reason, of failed
+	Sockets  []string        `json:"sockets,omitempty"`  // names of the sockets that follow
+	Content  json.RawMessage `json:"content,omitempty"`  // of state, connection, yours and totals
 }
 
 // maxMessage limits the size of a message in octets. The largest message is a state, which has notes, overrides, votes, verdicts
 // and counters.
 const maxMessage = 64 << 20
 
-// Line is one end of the connection between the old and the new process. One goroutine may send while another receives.
-type Line struct{ conn *net.UnixConn }
+// Line is one end of the connection between the old and the new process. Only one goroutine may receive.
+type Line struct {
+	conn   *net.UnixConn
+	sendMu sync.Mutex // held while a message is sent
+}
 
 var errLong = errors.New("message too long")
 
@@ -69,6 +82,9 @@ func (l *Line) Send(m Message, descriptors []int) error {
 	if len(text) > maxMessage {
 		return errLong
 	}
+
+	l.sendMu.Lock()
+	defer l.sendMu.Unlock()
 	if err := l.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		return err
 	}

@@ -91,7 +91,7 @@ func Dial(path string) (*Line, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Line{conn}, nil
+	return &Line{conn: conn}, nil
 }
 
 // LineOf returns a line for a descriptor. It duplicates the descriptor, and closes the original.
@@ -106,7 +106,7 @@ func LineOf(fd int) (*Line, error) {
 	if !ok {
 		return nil, errors.Join(errors.New("not a Unix socket"), conn.Close())
 	}
-	return &Line{unix}, nil
+	return &Line{conn: unix}, nil
 }
 
 // Predecessor returns the connection to the process that this one will replace, or nil if it replaces none. It unsets Variable.

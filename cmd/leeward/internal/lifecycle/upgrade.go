@@ -90,6 +90,7 @@ type Upgrader struct {
 	running   atomic.Bool
 	replaced  atomic.Bool
 	successor *handover.Successor // the process that replaced this one, if any
+	revision  int                 // of the messages that it knows
 }
 
 // NewUpgrader returns the upgrader of a node.
@@ -179,7 +180,7 @@ func (u *Upgrader) replaceBy(next *handover.Successor, timeout string) (version 
 	if err != nil {
 		return "", err
 	}
-	version = m.Version
+	version, u.revision = m.Version, m.Revision
 	if m.Format != handover.Format {
 		return version, fmt.Errorf("version %s needs handover format %d, but this version (%s) has %d: restart instead", version, m.Format, u.Version, handover.Format)
 	}
@@ -207,7 +208,8 @@ func hand(node Suspended, next *handover.Successor) error {
 	if err != nil {
 		return err
 	}
-	return next.Send(handover.Message{Kind: handover.State, Sockets: node.Sockets.names, Content: text}, node.Sockets.descriptors)
+	m := handover.Message{Kind: handover.State, Revision: handover.Revision, Sockets: node.Sockets.names, Content: text}
+	return next.Send(m, node.Sockets.descriptors)
 }
 
 // await waits for a message of the new process.
@@ -226,33 +228,5 @@ func await(next *handover.Successor, until time.Time, kind handover.Kind) (hando
 		return m, nil
 	default:
 		return m, fmt.Errorf("unexpected message %q from the new process", m.Kind)
-	}
-}
-
-// Finish sends the last totals to the new process when this one ends. First it waits for the totals of the process before this one,
-// which may still serve connections. It does not wait much longer than the given time.
-func (u *Upgrader) Finish(before *Predecessor, most time.Duration) {
-	if !u.Replaced() {
-		return
-	}
-	if before != nil {
-		select {
-		case <-before.ended:
-		case <-time.After(most + handTime):
-		}
-	}
-	u.sendTotals(handover.Totals)
-	_ = u.successor.Close() // nothing more to send
-}
-
-func (u *Upgrader) sendTotals(kind handover.Kind) {
-	totals, err := u.Totals()
-	var text []byte
-	if err == nil {
-		text, err = json.Marshal(totals)
-	}
-	err = errors.Join(err, u.successor.Send(handover.Message{Kind: kind, Content: text}, nil))
-	if err != nil {
-		u.Logger.Warn("the last counts of the old process are lost", "error", err)
 	}
 }

@@ -112,7 +112,8 @@ type Service struct {
 	transports    *dnsserver.Transports
 
 	predecessor *lifecycle.Predecessor // nil: this process replaces none
-	inherited   *sockets.Set           // open sockets that are not in use yet
+	takeover    takeover
+	inherited   *sockets.Set // open sockets that are not in use yet
 	listeners   listeners
 	secret      [16]byte // makes the keys of DNS cookies if there is no gossip key
 	adminFault  error    // why admin.listen is closed; nil: it is open, or not configured
@@ -182,7 +183,7 @@ func New(o Options) *Service {
 	s.upgrader = lifecycle.NewUpgrader(lifecycle.UpgradeOptions{Version: o.Version, Start: o.Successor, Manager: o.Manager, Logger: s.log,
 		Ready: s.Ready, Leaving: s.readiness.Leaving, Suspend: s.suspend, Totals: func() ([]metrics.Total, error) { return s.metrics.Totals() },
 		Release: func() { s.listeners.ownsSocketFile(false) }, Stop: func() { s.stop() }})
-	s.server.OnUpdate = func(u dnsserver.Update) error { return s.challenges.Update(u) }
+	s.server.OnUpdate = s.updateChallenges
 	s.server.OnUpdateRefused = func(u dnsserver.Update, why string) { s.challenges.Refused(u, why) }
 	s.server.OnRefused = s.refusals.add
 	s.refusePoison()
@@ -240,25 +241,27 @@ func (s *Service) Run(ctx context.Context) error {
 		group.Go(func() error { return run(ctx) })
 	}
 	if s.dynamic != nil {
-		group.Go(func() error { return s.dynamic.Run(ctx) })
+		group.Go(func() error { return s.runRecords(ctx) })
 	}
 	if s.opts.Config.StatusPage.Listen.IsValid() {
 		group.Go(func() error { return s.statusPage.Run(ctx, s.incidents) })
 	}
 	for _, l := range s.listeners.http {
 		group.Go(func() error {
-			s.predecessor.AwaitRelease(ctx)
+			s.awaitOperators(ctx, l)
 			return admin.Serve(ctx, l.listener, l.handler(), s.log)
 		})
 	}
 	group.Go(func() error {
 		s.awaitView(ctx)
-		s.awaitRecords(ctx)
+		if !s.takeover.continuesLog {
+			s.awaitRecords(ctx)
+		}
 		started()
 		return s.serve(ctx)
 	})
 	err := group.Wait()
-	s.upgrader.Finish(s.predecessor, s.linger())
+	s.upgrader.Finish(s.predecessor)
 	if err != nil && !s.Ready() {
 		return &StartError{err}
 	}

@@ -161,6 +161,7 @@ const suspendTime = 10 * time.Second
 // suspend stops judging and gossip for an upgrade, without telling other nodes. The node still answers queries, from the last view.
 func (s *Service) suspend() (node lifecycle.Suspended, err error) {
 	s.ordersMu.Lock() // no order may be lost between the two processes
+	s.takeover.challenges.Lock()
 	resume := s.suspendRecords()
 	holding, release := context.WithCancel(s.running) // it also ends when the new process has taken over
 	held := make(chan struct{})
@@ -171,7 +172,7 @@ func (s *Service) suspend() (node lifecycle.Suspended, err error) {
 		close(held)
 		<-holding.Done()
 	})
-	node.Resume = func() { release(); resume(); s.ordersMu.Unlock() }
+	node.Resume = func() { release(); resume(); s.takeover.challenges.Unlock(); s.ordersMu.Unlock() }
 	select {
 	case <-held:
 	case <-time.After(suspendTime):

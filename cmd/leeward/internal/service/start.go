@@ -14,7 +14,6 @@ import (
 	"leeward/cmd/leeward/internal/floods"
 	"leeward/cmd/leeward/internal/follow"
 	"leeward/cmd/leeward/internal/incidents"
-	"leeward/cmd/leeward/internal/lifecycle"
 	"leeward/cmd/leeward/internal/metrics"
 	"leeward/cmd/leeward/internal/rollout"
 	"leeward/cmd/leeward/internal/systemd"
@@ -78,6 +77,7 @@ func (s *Service) openSockets(a *appliedConfig) (err error) {
 		if len(s.predecessor.State.Secret) == len(s.secret) {
 			s.secret = [16]byte(s.predecessor.State.Secret)
 		}
+		s.takeover.connections = make(chan dnsserver.Connection)
 		s.readiness.Resume(s.predecessor.State.Ready)
 	}
 	if err := s.listen(); err != nil {
@@ -86,7 +86,7 @@ func (s *Service) openSockets(a *appliedConfig) (err error) {
 	if err := s.openCluster(a); err != nil {
 		return err
 	}
-	if err := s.openRecords(); err != nil {
+	if err := s.openHeldRecords(); err != nil {
 		return err
 	}
 	s.connect()
@@ -164,7 +164,8 @@ func (s *Service) connect() {
 	s.signing = dnssec.NewMonitor(dnssec.MonitorOptions{Node: cfg.Node.Name, Signer: s.signer, Zones: s.zones.Served, Members: s.node.Members, Listen: s.listeners.addrs,
 		Source: func() dnssec.Source { return s.toSign(s.served.Load().chosen, s.served.Load().held) }, Apply: s.zonesChanged, By: s.control.By})
 	s.transports = &dnsserver.Transports{Server: s.server, Listeners: s.listeners.dns, Idle: cfg.DNS.TCP.Idle,
-		Connections: cfg.DNS.TCP.Connections, Processors: s.procs, Logger: s.log, Linger: s.linger, Lanes: s.opts.Lanes}
+		Connections: cfg.DNS.TCP.Connections, Processors: s.procs, Logger: s.log, Linger: s.linger, Lanes: s.opts.Lanes,
+		HandOver: s.upgrader.HandOver, Silent: func() { s.upgrader.Silent(s.predecessor) }, Inherited: s.takeover.connections}
 	s.floods = floods.New(floods.Options{Count: s.queryCounts, Tap: s.taps.sample, Crowd: s.transports.Crowd, Logger: s.log,
 		Enforced: func() bool { return s.applied.Load().config.DNS.Limit.Mode == "on" }})
 	s.metrics = metrics.New(metrics.Options{Node: cfg.Node.Name, Version: s.opts.Version, Clustered: cfg.Cluster != nil, Server: s.server, Cluster: s.node,
@@ -225,12 +226,7 @@ func (s *Service) serve(ctx context.Context) error {
 	s.ready.Store(true)
 	s.readiness.Check()
 	if s.predecessor != nil {
-		go s.predecessor.Replace(ctx, lifecycle.Takeover{Replaced: s.upgrader.Replaced, Totals: s.metrics.Continue, Main: s.reportReady,
-			Release: func() {
-				if s.listeners.ownsSocket {
-					s.listeners.ownsSocketFile(true)
-				}
-			}})
+		go s.takeOver(ctx)
 	}
 	s.reportReady()
 	s.log.Info("ready", "node", cfg.Node.Name, "colo", cfg.Node.Colo, "listen", fmt.Sprint(s.listeners.addrs()), "zones", s.served.Load().Set.Len())
@@ -240,14 +236,6 @@ func (s *Service) serve(ctx context.Context) error {
 // reportReady reports to the service manager that the start has ended.
 func (s *Service) reportReady() {
 	s.opts.Manager.Tell("READY=1", systemd.Status("%s", s.summary()))
-}
-
-// linger returns how long TCP connections may stay open when this process ends. After an upgrade, they may stay until they are idle.
-func (s *Service) linger() time.Duration {
-	if s.upgrader.Replaced() {
-		return s.opts.Config.DNS.TCP.Idle
-	}
-	return 0
 }
 
 // formerVotes returns the last votes of the process that this one replaced in an upgrade.
