@@ -2827,6 +2827,34 @@ paths:
       tags:
         - audit
       x-role: admin
+  /v1/backup:
+    get:
+      operationId: get_v1_backup
+      responses:
+        "200":
+          content:
+            application/gzip:
+              schema:
+                type: string
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "409":
+          $ref: '#/components/responses/Refused'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: A backup, for leeward restore
+      tags:
+        - backup
+      x-role: admin
   /v1/challenges:
     get:
       operationId: get_v1_challenges

@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"leeward/cmd/leeward/internal/backup"
 	"leeward/docs"
 	"leeward/zones/delegation"
 )
@@ -130,6 +131,7 @@ func fieldsOf(at string, value any) (lines []string) {
 // withJSON lists the commands that print JSON.
 var withJSON = []string{
 	"audit",
+	"backup leeward.backup",
 	"challenge clear example.com",
 	"challenge list",
 	"challenge set example.com token",
@@ -182,6 +184,7 @@ func jsonFields(t *testing.T) (lines []string) {
 			_ = json.NewEncoder(w).Encode(reply) // if a field is missing, the command reports it
 		})
 	})
+	mux.HandleFunc("GET /v1/backup", func(w http.ResponseWriter, _ *http.Request) { _ = new(backup.Backup).Write(w) })
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("a.example.zone", []byte("@ 60 IN SOA ns1 root 1 60 60 60 60\n@ 60 IN NS nowhere\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ func zoneRecordsCommand() *cobra.Command {
 
 Records that are not served, because the zone file has other records there, are comments.`,
 		Example: `  leeward zone records example.com
-  leeward zone records example.com | sed '/^;/d; s/^/update add /'    lines for nsupdate`,
+  leeward zone records example.com > example.com.saved`,
 		Args: argCount(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := at.find(cmd)

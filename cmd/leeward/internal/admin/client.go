@@ -138,7 +138,7 @@ func timeoutOf(method, path string) time.Duration {
 	switch {
 	case path == upgradePath:
 		return upgradeTimeout
-	case path == reloadPath, strings.HasSuffix(path, "/diff"), strings.HasSuffix(path, "/rollback"), strings.HasSuffix(path, "/records"), strings.HasPrefix(path, recordsPath):
+	case path == reloadPath, path == backupPath, strings.HasSuffix(path, "/diff"), strings.HasSuffix(path, "/rollback"), strings.HasSuffix(path, "/records"), strings.HasPrefix(path, recordsPath):
 		return zonesTimeout
 	case method == http.MethodPost && path == challengesPath, strings.HasPrefix(path, dnssecPath+"/"):
 		return membersTimeout
@@ -194,8 +194,8 @@ const (
 	upgradePath = "/v1/upgrade"
 )
 
-// Do sends a request. Both body and into may be nil. Do returns a *NoServer if nobody answers, a *Refusal if the node refuses, and a
-// *BadRequest if the request is invalid.
+// Do sends a request. Both body and into may be nil; if into is an io.Writer, it gets the reply undecoded. Do returns a *NoServer if
+// nobody answers, a *Refusal if the node refuses, and a *BadRequest if the request is invalid.
 func (c *Client) Do(method, path string, body, into any) error {
 	var reader io.Reader
 	if body != nil {
@@ -240,10 +240,13 @@ func (c *Client) Do(method, path string, body, into any) error {
 		}
 		return &BadRequest{f.Error}
 	}
-	if into == nil {
-		return nil
+
+	if raw, ok := into.(io.Writer); ok {
+		_, err = io.Copy(raw, response.Body)
+	} else if into != nil {
+		err = json.NewDecoder(response.Body).Decode(into)
 	}
-	if err := json.NewDecoder(response.Body).Decode(into); err != nil {
+	if err != nil {
 		return fmt.Errorf("invalid response of %s: %w", c.address, err)
 	}
 	return nil

@@ -37,6 +37,7 @@ type Node interface {
 	FlowSource
 	FeedSource
 	IncidentSource
+	BackupSource
 }
 
 // Refusal is the error of a valid request that the node refuses.
@@ -77,7 +78,7 @@ type Media string
 // routes returns all requests.
 func routes(node Node, metrics http.Handler, guard *Guard) []Route {
 	return slices.Concat(processRoutes(node, metrics), answerRoutes(node), changeRoutes(node), upgradeRoutes(node), zoneRoutes(node), recordRoutes(node), dnssecRoutes(node), challengeRoutes(node), auditRoutes(guard.audit),
-		flowRoutes(node), listRoutes(node), feedRoutes(node), levelRoutes(node), incidentRoutes(node), pageRoutes())
+		flowRoutes(node), listRoutes(node), feedRoutes(node), levelRoutes(node), incidentRoutes(node), backupRoutes(node), pageRoutes())
 }
 
 // replyWith returns a Handle that replies with the value or error of a function.

@@ -184,6 +184,7 @@ type api struct {
 	admin.Challenger
 	admin.IncidentSource
 	admin.LogLevelSetter
+	admin.BackupSource
 	readiness *lifecycle.Readiness
 	feed      *admin.Feed
 	reload    func(admin.ReloadRequest) (admin.ReloadResult, error)
@@ -197,5 +198,6 @@ func (a api) Reload(r admin.ReloadRequest) (admin.ReloadResult, error) { return 
 
 // Handler returns the admin API for a door, which is the admin socket or the admin address. They have different access rules.
 func (s *Service) Handler(door admin.Door) http.Handler {
-	return admin.Handler(api{s.control, s.upgrader, s.zones, s.signing, s.challenges, s.incidents, s.level, s.readiness, s.feed, s.Reload}, s.metrics.Handler(), door)
+	node := api{s.control, s.upgrader, s.zones, s.signing, s.challenges, s.incidents, s.level, backups{s}, s.readiness, s.feed, s.Reload}
+	return admin.Handler(node, s.metrics.Handler(), door)
 }

@@ -149,7 +149,7 @@ func (f Original) copyTo(path string) error {
 		}
 		from = file
 	}
-	return replace(path, func(to *os.File) error {
+	return Replace(path, func(to *os.File) error {
 		if _, err := io.Copy(to, from); err != nil {
 			if failed := (*os.PathError)(nil); errors.As(err, &failed) {
 				err = failed.Err // the error without the temporary name

@@ -154,14 +154,14 @@ func save[T any](d Directory, name string, list []T) error {
 	if err != nil {
 		return err
 	}
-	return replace(filepath.Join(string(d), name), func(f *os.File) error {
+	return Replace(filepath.Join(string(d), name), func(f *os.File) error {
 		_, err := f.Write(append(text, '\n'))
 		return err
 	})
 }
 
-// replace writes a temporary file, and renames it to path once it is on the disk.
-func replace(path string, write func(*os.File) error) (err error) {
+// Replace writes a temporary file, and renames it to path once it is on the disk.
+func Replace(path string, write func(*os.File) error) (err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.new")
 	if err != nil {
 		return err

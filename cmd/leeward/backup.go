@@ -1,0 +1,154 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"leeward/cmd/leeward/internal/backup"
+	"leeward/cmd/leeward/internal/dynamic"
+	"leeward/cmd/leeward/internal/state"
+)
+
+// backupSummary is what leeward backup and leeward restore print.
+type backupSummary struct {
+	Node           string    `json:"node"`  // from which the backup was taken
+	Taken          time.Time `json:"taken"` // by the clock of that node
+	Zones          int       `json:"zones"` // whose versions and serials are in it
+	Keys           int       `json:"keys"`  // number of zones with a pinned or changed key
+	DynamicRecords int       `json:"dynamic_records"`
+	Warning        string    `json:"warning"` // why it may lack the last changes; "": no reason is known
+}
+
+func summarizeBackup(b *backup.Backup) (backupSummary, error) {
+	records, err := dynamic.Decode(b.Records)
+	if err != nil {
+		return backupSummary{}, err
+	}
+	return backupSummary{
+		Node:           b.Node,
+		Taken:          b.Taken,
+		Zones:          b.Count("zones") + b.Count("secondary/zones"),
+		Keys:           len(b.Keys),
+		DynamicRecords: records.Len(),
+		Warning:        b.Warning,
+	}, nil
+}
+
+func (s backupSummary) String() string {
+	return fmt.Sprintf("the state of %s at %s UTC: %s, %s, %s", s.Node, s.Taken.UTC().Format(time.DateTime),
+		countOf(s.Zones, "zone"), countOf(s.Keys, "pinned key"), countOf(s.DynamicRecords, "dynamic record"))
+}
+
+func backupCommand() *cobra.Command {
+	var at server
+	cmd := &cobra.Command{
+		Use:   "backup FILE",
+		Short: "Save the state of a running node in one file",
+		Long: `Save all that cannot be rebuilt from the configuration and the zone files: which key signs each zone, dynamic records,
+versions and serials of zones, drains, incidents and the audit log. One node's backup restores a whole cluster.
+
+The file has no secrets and no configuration, so back up /etc/leeward, too. An earlier backup in FILE is replaced only
+by a complete one. With - as FILE, the backup goes to standard output.
+
+The exit code is 1 if the backup was written, but may lack the last dynamic updates.`,
+		Example: `  leeward backup /var/backups/leeward.backup
+  leeward backup - | ssh vault 'cat > leeward.backup'`,
+		Args: argCount(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error { return takeBackup(cmd, &at, args[0]) },
+	}
+	at.flags(cmd)
+	return cmd
+}
+
+func takeBackup(cmd *cobra.Command, at *server, file string) error {
+	client, err := at.find(cmd)
+	if err != nil {
+		return err
+	}
+	if err := mayReplace(file); err != nil {
+		return usageError{err}
+	}
+
+	var archive bytes.Buffer
+	if err := client.Backup(&archive); err != nil {
+		return err
+	}
+	b, err := backup.Read(bytes.NewReader(archive.Bytes()))
+	if err != nil {
+		return fmt.Errorf("nothing was saved: %w", err)
+	}
+	summary, err := summarizeBackup(b)
+	if err != nil {
+		return fmt.Errorf("nothing was saved: %w", err)
+	}
+
+	out := cmd.OutOrStdout()
+	if file == "-" {
+		_, err = archive.WriteTo(out)
+		out = cmd.ErrOrStderr()
+	} else {
+		err = state.Replace(file, func(f *os.File) error { _, err := archive.WriteTo(f); return err })
+	}
+	if err != nil {
+		return fmt.Errorf("cannot save the backup in %s: %w", file, err)
+	}
+	return printBackup(out, summary, at.json)
+}
+
+// mayReplace returns an error if a backup would replace something else than a backup, as after a mistake with the arguments.
+func mayReplace(file string) error {
+	info, err := os.Stat(file)
+	switch {
+	case file == "-" || err != nil:
+		return nil
+	case info.IsDir():
+		return fmt.Errorf("%s is a directory: name a file, such as %s/leeward.backup", file, strings.TrimRight(file, "/"))
+	case !info.Mode().IsRegular():
+		return fmt.Errorf("%s is not a regular file: use - for standard output", file)
+	case info.Size() == 0:
+		return nil
+	}
+
+	if _, err := readBackup(file, nil); errors.Is(err, backup.ErrForeign) {
+		return fmt.Errorf("%s exists and is not a backup: remove it, or choose another name", file)
+	}
+	return nil
+}
+
+func printBackup(out io.Writer, s backupSummary, asJSON bool) (err error) {
+	if asJSON {
+		err = printJSON(out, s)
+	} else {
+		fmt.Fprintln(out, "saved", s)
+	}
+
+	if err != nil || s.Warning == "" {
+		return err
+	}
+	return fmt.Errorf("%s; take another backup when leeward status is OK", s.Warning)
+}
+
+// readBackup reads a backup from a file, or from stdin if the name is "-".
+func readBackup(file string, stdin io.Reader) (*backup.Backup, error) {
+	if file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		stdin = f
+	}
+
+	b, err := backup.Read(stdin)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return b, nil
+}

@@ -1,0 +1,37 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/backup"
+)
+
+// backups takes backups of a node. The state that nodes share comes from memory, so it is current even if the disk is full.
+type backups struct{ *Service }
+
+func (s backups) Backup(ctx context.Context, to io.Writer) (err error) {
+	if !s.Ready() {
+		return admin.ErrStarting
+	}
+
+	records, stale := s.dynamic.Backup(ctx)
+	b := backup.Backup{Records: records, Head: backup.Head{
+		Version:   s.opts.Version,
+		Node:      s.opts.Config.Node.Name,
+		Taken:     now(),
+		Keys:      s.signer.Backup(),
+		Overrides: s.node.Overrides(),
+		Notes:     s.node.AllNotes(),
+	}}
+	if stale != nil {
+		b.Warning = "the backup may lack the last dynamic updates: " + stale.Error()
+	}
+
+	if b.Files, err = backup.Files(s.state); err != nil {
+		return &admin.Refusal{Reason: fmt.Sprintf("the server cannot read its state: %v", err)}
+	}
+	return b.Write(to)
+}
