@@ -42,6 +42,7 @@ func (k checker) check(o Options) {
 	k.statusPage()
 	k.listeners()
 	k.process()
+	k.effects()
 }
 
 // resolve makes paths relative to the directory of the configuration file.

@@ -146,7 +146,8 @@ func TestForgive(t *testing.T) {
 	}
 	c, _ := mustLoad(t, "leeward.yaml", text, func(o *Options) { o.Forgive = true })
 	(&Refused{Read: c, Whole: true}).Withdraw(c)
-	if c.Cluster != nil || len(c.Incidents.Webhooks) != 1 || len(c.Zones.Keys[1].Secret) < 16 || len(c.Warnings) != 4 {
+	if c.Cluster != nil || len(c.Incidents.Webhooks) != 1 || len(c.Zones.Keys[1].Secret) < 16 ||
+		strings.Count(strings.Join(c.Warnings, ""), "none.") != 4 {
 		t.Errorf("%+v", c)
 	}
 }

@@ -106,7 +106,7 @@ func TestFormatsAreEqual(t *testing.T) {
 			}
 			*p = rel
 		}
-		c.Source = nil
+		c.Source, c.Warnings = nil, nil // they name the file
 		loaded = append(loaded, c)
 	}
 	if !reflect.DeepEqual(loaded[0], loaded[1]) {
@@ -207,7 +207,10 @@ func TestFull(t *testing.T) {
 	if c.Network.Digest() != network.Digest() {
 		t.Errorf("another network: %+v", c.Network.Colos())
 	}
-	c.Network, c.Source = nil, nil
+	if len(c.Warnings) != 2 || strings.Count(strings.Join(c.Warnings, ""), "has no effect") != 2 { // dns.xdp and a key
+		t.Errorf("warnings: %q", c.Warnings)
+	}
+	c.Network, c.Source, c.Warnings = nil, nil, nil
 	if !reflect.DeepEqual(c, want) {
 		t.Errorf("got  %+v\nwant %+v", c, want)
 	}

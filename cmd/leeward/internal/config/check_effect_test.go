@@ -1,0 +1,49 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestNoEffect(t *testing.T) {
+	const (
+		zones = "zones: {directory: z}\n"
+		colos = "colos: [{name: ams, location: {lat: 1, lon: 2}, " +
+			"uplinks: [{upstreams: [u], prefixes: [192.0.2.0/24], probe: [192.0.2.1]}]}]\n"
+		key = "keys: [{name: k, secret: AAAAAAAAAAAAAAAAAAAAAAAA}]"
+	)
+	for _, row := range []struct{ text, variable, want string }{
+		{text: zones},
+		{text: zones + "check: {type: https}", want: "check"},
+		{text: zones, variable: "LEEWARD_CHECK_PORT=80", want: "check.port"},
+		{text: zones + "checks: [{check: shop}]\nsteering: {ramp: 1s, stale: 5s}", want: "checks steering.ramp"},
+		{text: zones + "steering: {ttl: {max: 9s}, geo: {nets: n}}", want: "steering.ttl steering.geo"},
+		{text: zones + colos + "check: {type: https, verify: false}\nsteering: {ramp: 1s, geo: {nets: n}}"},
+		{text: zones + colos + "checks: [{check: shop, type: http, verify: false}]", want: "checks[0].verify"},
+		{text: zones + `dns: {limit: {mode: "off", rate: 9}}`, want: "dns.limit.rate"},
+		{text: zones + "dns: {limit: {rate: 9}, xdp: {interfaces: eth0}}"},
+		{text: zones + "dns: {xdp: {interfaces: eth0}}\nlog: {queries: {sample: 9, most: 1}}", want: "dns.xdp"},
+		{text: zones + "log: {queries: {most: 1}}\ncanary: {for: 1m}", want: "canary.for log.queries.most"},
+		{text: zones + `admin: {socket: "", socket_group: g}`, want: "admin.socket_group"},
+		{text: zones + `admin: {listen: "", anonymous: none}`, want: "admin.anonymous"},
+		{text: zones + "incidents: {link: 'https://example.com/'}", want: "incidents.link"},
+		{text: zones + "incidents: {link: 'https://example.com/', exec: /bin/true}"},
+		{text: zones + "status_page: {title: Ours}", want: "status_page"},
+		{text: zones + "process: {hooks: {timeout: 1s}}", want: "process.hooks.timeout"},
+		{text: "zones: {directory: z, serial: increment, verify: {timeout: 1s}}", want: "zones.verify.timeout"},
+		{text: "zones: {secondary: [{origin: a, primaries: 192.0.2.1}], serial: increment}", want: "zones.serial"},
+		{text: "zones: {directory: z, " + key + "}", want: "zones.keys[0]"},
+		{text: "zones: {directory: z, " + key + ", transfer: [{key: K.}]}"},
+	} {
+		c, _ := mustLoad(t, "leeward.yaml", row.text, func(o *Options) { o.Environ = strings.Fields(row.variable) })
+
+		var got []string
+		for _, w := range c.Warnings {
+			before, _, _ := strings.Cut(w, ": has no effect: ")
+			got = append(got, before[strings.LastIndex(before, " ")+1:])
+		}
+		if strings.Join(got, " ") != row.want {
+			t.Errorf("%s\ngot %q, want warnings of %q", row.text, c.Warnings, row.want)
+		}
+	}
+}
