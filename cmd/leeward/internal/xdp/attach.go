@@ -31,14 +31,14 @@ func (r *Responder) followHost(now time.Time) {
 func (r *Responder) attach() {
 	cards := map[hardwareAddr]bool{}
 	for _, name := range r.options.Interfaces {
-		card, err := findCard(name)
-		if l := r.links[name]; l != nil && (err != nil || cardOf(l) != card.Index) {
+		card, mode, err := findCard(name)
+		if l := r.links[name]; l != nil && (err != nil || cardOf(l) != card.Index || mode.needsGeneric != r.generic[name]) {
 			_ = l.Close() // the interface may have been removed
 			delete(r.links, name)
 		}
 		if err == nil {
 			cards[hardwareAddr(append(card.HardwareAddr, 0, 0))] = true
-			err = r.attachTo(name, card.Index)
+			err = r.attachTo(name, card.Index, mode)
 		}
 		if err != nil && r.refused[name] != err.Error() {
 			r.refused[name] = err.Error()
@@ -49,32 +49,52 @@ func (r *Responder) attach() {
 	_ = r.closeShared() // links to interfaces that are not in use any more
 }
 
+// mode says how the program is attached to an interface: natively in its driver, or generically, which is slower.
+type mode struct {
+	needsGeneric bool // in native mode, answers could be lost
+	isGeneric    bool // the interface has a program in generic mode
+}
+
 // findCard returns an interface to which the program may be attached.
-func findCard(name string) (*net.Interface, error) {
+func findCard(name string) (*net.Interface, mode, error) {
 	card, err := net.InterfaceByName(name)
 	if err != nil {
-		return nil, err
+		return nil, mode{}, err
 	}
 	if len(card.HardwareAddr) != 6 {
-		return nil, fmt.Errorf("not an Ethernet interface: its hardware address is %q", card.HardwareAddr)
+		return nil, mode{}, fmt.Errorf("not an Ethernet interface: its hardware address is %q", card.HardwareAddr)
 	}
-	return card, checkVLANs(card.Index)
+	m, err := inspect(card.Index)
+	return card, m, err
 }
 
 // attachTo attaches the program to an interface that does not have it yet.
-func (r *Responder) attachTo(name string, card int) (err error) {
+func (r *Responder) attachTo(name string, card int, m mode) (err error) {
 	if r.links[name] != nil {
 		return nil
 	}
-	l := r.takeShared(card)
+
+	var l link.Link
+	if m.isGeneric || !m.needsGeneric { // a link keeps its mode
+		l = r.takeShared(card)
+	}
 	if l == nil {
-		if l, err = link.AttachXDP(link.XDPOptions{Program: r.Program, Interface: card}); err != nil {
+		options := link.XDPOptions{Program: r.Program, Interface: card}
+		if m.needsGeneric {
+			options.Flags = link.XDPGenericMode
+		}
+		if l, err = link.AttachXDP(options); err != nil {
 			return err
 		}
 	}
-	r.links[name] = l
+
+	r.links[name], r.generic[name] = l, m.needsGeneric
 	delete(r.refused, name)
-	r.options.Logger.Info("answering queries in the kernel", "interface", name)
+	log := r.options.Logger.With("interface", name)
+	if m.needsGeneric {
+		log = log.With("mode", "generic", "reason", "native mode needs GRO at the other end of the veth, and Linux 6.3")
+	}
+	log.Info("answering queries in the kernel")
 	return nil
 }
 

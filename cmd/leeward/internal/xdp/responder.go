@@ -40,6 +40,7 @@ type Responder struct {
 	objects
 	options Options
 	links   map[string]link.Link // by interface
+	generic map[string]bool      // by interface: it needed generic mode when it got its link
 	shared  []link.Link          // see Links
 	refused map[string]string    // reason why the program is not attached, by interface
 
@@ -92,7 +93,7 @@ func New(o Options) (*Responder, error) { return load(o, sampleEvery) }
 func load(o Options, sample uint32) (*Responder, error) {
 	offsets, _ := os.ReadFile("/proc/self/timens_offsets") // missing if the kernel has no time namespaces
 	r := &Responder{options: o, links: map[string]link.Link{}, refused: map[string]string{}, ready: map[question]*ready{},
-		reported: map[question]bool{}, counted: make([]uint64, counters), buffer: make([]byte, 0, 4096),
+		generic: map[string]bool{}, reported: map[question]bool{}, counted: make([]uint64, counters), buffer: make([]byte, 0, 4096),
 		unready: make(chan struct{}, 1), view: 1, leased: 1, offset: clockOffset(string(offsets))}
 	for i := uint32(counters - 1); i > goodCookie; i-- {
 		r.free = append(r.free, i)

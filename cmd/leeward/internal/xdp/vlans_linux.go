@@ -15,17 +15,23 @@ type device struct {
 	index, master int  // master: the bond or bridge to which the device belongs; 0: none
 	vlanOn        int  // the device whose frames with a certain tag this one gets; 0: it is no VLAN
 	readsTags     bool // a bridge that separates VLANs itself
-	hidesTags     bool // a veth device: whatever ethtool says here, the other end can send tags outside the frames
+	isVeth        bool // whatever ethtool says here, the other end can send tags outside the frames
+	program       byte // how an XDP program is attached; 0: there is none
 	name          string
+}
+
+// inspect returns the mode of an interface, or an error if the program must not be attached to it.
+func inspect(card int) (mode, error) {
+	devices, err := listDevices()
+	if err != nil {
+		return mode{}, fmt.Errorf("listing the interfaces: %w", err)
+	}
+	return modeOf(card, devices), checkVLANs(card, devices)
 }
 
 // checkVLANs returns an error if an interface has VLANs and removes their tags. The program would not notice them, and answer without a
 // tag, so clients in VLANs would get no answer.
-func checkVLANs(card int) error {
-	devices, err := listDevices()
-	if err != nil {
-		return fmt.Errorf("looking for VLANs: %w", err)
-	}
+func checkVLANs(card int, devices []device) error {
 	if !haveVLAN(devices, card) {
 		return nil
 	}
@@ -33,7 +39,7 @@ func checkVLANs(card int) error {
 		if d.index != card && d.master != card { // a bond runs the program at its members
 			continue
 		}
-		if d.hidesTags {
+		if d.isVeth {
 			return fmt.Errorf("clients in VLANs would get no answer, because %s is a veth device, which hides the tags", d.name)
 		}
 		if removes, err := removesTags(d.name); err != nil {
@@ -81,6 +87,9 @@ func newDevice(message []byte) device {
 	all := attributes(message[unix.SizeofIfInfomsg:])
 	info := attributes(all[unix.IFLA_LINKINFO])
 	d := device{index: number(message[4:]), master: number(all[unix.IFLA_MASTER]), name: unix.ByteSliceToString(all[unix.IFLA_IFNAME])}
+	if attached := attributes(all[unix.IFLA_XDP])[unix.IFLA_XDP_ATTACHED]; len(attached) == 1 {
+		d.program = attached[0]
+	}
 	switch unix.ByteSliceToString(info[unix.IFLA_INFO_KIND]) {
 	case "vlan":
 		if all[unix.IFLA_LINK_NETNSID] == nil { // otherwise the index is that of a device in another network namespace
@@ -91,7 +100,7 @@ func newDevice(message []byte) device {
 	case "openvswitch":
 		d.readsTags = true
 	case "veth":
-		d.hidesTags = true
+		d.isVeth = true
 	}
 	return d
 }

@@ -74,7 +74,7 @@ func TestNewDevice(t *testing.T) {
 		want       device
 	}{
 		{attribute(unix.IFLA_IFNAME, "eth0\x00") + attribute(unix.IFLA_MASTER, number(5)), device{name: "eth0", master: 5}},
-		{link + kind("veth"), device{hidesTags: true}},
+		{link + kind("veth"), device{isVeth: true}},
 		{link + kind("vlan"), device{vlanOn: 3}},
 		{link + kind("vlan") + attribute(unix.IFLA_LINK_NETNSID, number(0)), device{}},
 		{kind("bridge", attribute(unix.IFLA_BR_VLAN_FILTERING, "\x00")), device{}},
@@ -117,7 +117,7 @@ func TestListDevices(t *testing.T) {
 	}
 	found := false
 	for _, d := range devices {
-		found = found || d == device{index: 10, master: 20, hidesTags: true, name: "test0"}
+		found = found || d == device{index: 10, master: 20, isVeth: true, name: "test0"}
 	}
 	if removes, err := removesTags("test0"); !found || !removes || err != nil {
 		t.Errorf("%+v, removes tags: %v, %v", devices, removes, err)

@@ -2,4 +2,4 @@
 
 package xdp
 
-func checkVLANs(int) error { return nil }
+func inspect(int) (mode, error) { return mode{}, nil }
