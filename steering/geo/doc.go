@@ -37,6 +37,7 @@
 // Milliseconds that are not above 0 are an error, too.
 //
 // In both files, comments start with # or ; at the start of a word. Blank lines and a byte order mark are skipped.
-// Both files may come from a spreadsheet: with a heading, quotes, and commas, semicolons or tabs between cells. The
-// latency table may then have decimal commas. After a line with semicolons, comments start with # only.
+// Both files may come from a spreadsheet: with quotes, and commas, semicolons or tabs between cells. The latency table
+// may then have decimal commas. After a line with semicolons, comments start with # only. A file with a heading is read
+// by the names of its columns (columns.go), and may have titles above the heading, and further columns.
 package geo

@@ -36,13 +36,36 @@ type measurement struct {
 // ParseLatency parses a latency table in the format of the package documentation. Errors contain the file name. The network may be nil.
 // The result is valid for all networks with the same colos.
 func ParseLatency(text, file string, network *steering.Network) (*Latency, error) {
-	p := latencyParser{Latency: &Latency{network: network, file: file}, prefixLines: make([]prefixLine, 0, maxLines(text)),
-		measured: make([]measurement, 0, maxLines(text)), lines: lineReader{file: file, isSpace: isSpaceOrComma}}
-	if err := p.lines.eachLine(text, p.parseLine); err != nil {
+	t := findTable(text, file, [][]role{{prefixRole}, {coloRole}, {msRole}}, func(string) bool { return false })
+	byName := func() (*Latency, error) {
+		p := newLatencyParser(text, file, network)
+		p.lines.semicolons = t.separator == ';'
+		t.keepRoles(prefixRole, coloRole, msRole)
+		return p.result(t.eachRow(func(line uint32) error { return p.parseRow(t, line) }))
+	}
+	byPosition := func() (*Latency, error) {
+		p := newLatencyParser(text, file, network)
+		return p.result(p.lines.eachLine(text, p.parseLine))
+	}
+	return parseFile(t, byName, byPosition)
+}
+
+func newLatencyParser(text, file string, network *steering.Network) *latencyParser {
+	return &latencyParser{
+		Latency:     &Latency{network: network, file: file},
+		lines:       lineReader{file: file, isSpace: isSpaceOrComma},
+		prefixLines: make([]prefixLine, 0, maxLines(text)),
+		measured:    make([]measurement, 0, maxLines(text)),
+	}
+}
+
+// result returns the table after all lines are read, or the error of reading them.
+func (p *latencyParser) result(err error) (*Latency, error) {
+	if err != nil {
 		return nil, err
 	}
 	if err := p.numbers.check(); err != nil {
-		return nil, lineError(file, p.numbers.ambiguousLine, err)
+		return nil, lineError(p.file, p.numbers.ambiguousLine, err)
 	}
 	return p.Latency, p.finish()
 }
@@ -58,32 +81,55 @@ type latencyParser struct {
 	measured    []measurement
 }
 
-// parseLine parses prefix, colo and milliseconds. Lines at the top that have no digits are the heading.
+// parseLine parses prefix, colo and milliseconds. Lines at the top that have no digits are a heading with unknown names.
 func (p *latencyParser) parseLine(content string, line uint32) error {
 	if len(p.prefixLines) == 0 && !strings.ContainsAny(content, "0123456789") {
 		return nil
 	}
 	word, rest := cutWord(content, isSpaceOrComma)
-	prefix, err := parsePrefix(word)
-	if err != nil {
-		return err
-	}
 	name, rest := cutWord(rest, isSpaceOrComma)
-	if name == "" {
-		return fmt.Errorf("%s must be followed by a colo and milliseconds", word)
+	number, more := cutWord(rest, unicode.IsSpace)
+	return p.add(latencyLine{word, name, number, more}, line)
+}
+
+// parseRow parses the present row of a table.
+func (p *latencyParser) parseRow(t *table, line uint32) error {
+	if err := t.refuseSurplus(); err != nil {
+		return err
 	}
-	colo, err := coloOf(name, p.network)
+
+	l := latencyLine{prefix: t.cell(prefixRole), ms: t.cell(msRole)}
+	for _, c := range t.columns {
+		if c.role == coloRole { // several are no name of a colo, and so an error
+			l.colo = strings.TrimSpace(l.colo + " " + t.cellAt(c.index))
+		}
+	}
+	return p.add(l, line)
+}
+
+// latencyLine has the words of a line.
+type latencyLine struct{ prefix, colo, ms, more string }
+
+func (p *latencyParser) add(l latencyLine, line uint32) error {
+	prefix, err := parsePrefix(l.prefix)
 	if err != nil {
 		return err
 	}
-	number, more := cutWord(rest, unicode.IsSpace)
-	if number == "" {
-		return fmt.Errorf("%s %s must be followed by milliseconds", word, name)
+	if l.colo == "" {
+		return fmt.Errorf("%s must be followed by a colo and milliseconds", l.prefix)
 	}
-	if more != "" {
-		return fmt.Errorf("unexpected %q after the milliseconds", steering.Cut(more))
+	colo, err := coloOf(l.colo, p.network)
+	if err != nil {
+		return err
 	}
-	ms, err := p.numbers.milliseconds(number, line, p.lines.semicolons)
+
+	if l.ms == "" {
+		return fmt.Errorf("%s %s must be followed by milliseconds", l.prefix, l.colo)
+	}
+	if l.more != "" {
+		return fmt.Errorf("unexpected %q after the milliseconds", steering.Cut(l.more))
+	}
+	ms, err := p.numbers.milliseconds(l.ms, line, p.lines.semicolons)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ type lineReader struct {
 	file       string
 	isSpace    func(rune) bool // separates words
 	semicolons bool            // an earlier line had semicolons between cells, so semicolons no longer start comments
+	declared   rune            // separator in a first line such as sep=|; 0: none
 }
 
 // eachLine passes every line with content to do(), without its comment. It skips a byte order mark. Errors get the file name and line
@@ -24,6 +25,10 @@ func (l *lineReader) eachLine(text string, do func(content string, line uint32) 
 	line := uint32(0)
 	for s := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
 		line++
+		if separator, ok := declaredSeparator(s); ok && line == 1 {
+			l.declared, l.semicolons = rune(separator), separator == ';'
+			continue
+		}
 		content := strings.TrimFunc(stripComment(l.cells(s), l.isSpace), l.isSpace)
 		if content == "" {
 			continue
@@ -46,6 +51,8 @@ func (l *lineReader) cells(s string) string {
 		l.semicolons, separator = true, ';'
 	case strings.HasPrefix(behind, ","):
 		separator = ','
+	case l.declared == '|':
+		separator = l.declared
 	case !strings.Contains(s, `"`):
 		return s
 	}

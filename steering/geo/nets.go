@@ -2,8 +2,6 @@ package geo
 
 import (
 	"fmt"
-	"net/netip"
-	"slices"
 	"strings"
 	"unicode"
 
@@ -43,14 +41,37 @@ type ruleLine struct{ rule, line uint32 }
 // ParseNets parses a nets file in the format of the package documentation. Errors contain the file name. The network may be nil. The
 // result is valid for all networks with the same colos.
 func ParseNets(text, file string, network *steering.Network) (*Nets, error) {
-	p := netsParser{
-		Nets: &Nets{network: network, file: file, rules: make([]rule, 1),
-			asns: map[uint32]ruleLine{}, countries: map[steering.Country]ruleLine{}},
-		ruleIndex:   map[string]uint32{},
-		prefixLines: make([]prefixLine, 0, maxLines(text)),
+	isEntry := func(line string) bool {
+		nets, err := parseNetsLines(line, file, network)
+		return err == nil && nets.Len() > 0
 	}
+	needs := [][]role{{prefixRole, asnRole, countryRole}, {coloRole, locationRole, latitudeRole}}
+	t := findTable(text, file, needs, isEntry)
+	return parseFile(t,
+		func() (*Nets, error) { return parseNetsTable(t, network) },
+		func() (*Nets, error) { return parseNetsLines(text, file, network) })
+}
+
+func parseNetsLines(text, file string, network *steering.Network) (*Nets, error) {
+	p := newNetsParser(text, file, network)
 	read := lineReader{file: file, isSpace: unicode.IsSpace}
 	if err := read.eachLine(text, p.parseLine); err != nil {
+		return nil, err
+	}
+	return p.Nets, p.finish()
+}
+
+func parseNetsTable(t *table, network *steering.Network) (*Nets, error) {
+	p := newNetsParser(t.rest, t.file, network)
+	t.keepRoles(prefixRole, asnRole, countryRole, coloRole, locationRole, latitudeRole, longitudeRole)
+	err := t.eachRow(func(line uint32) error {
+		clients, rule, err := t.netsRow(network)
+		if err != nil {
+			return err
+		}
+		return p.add(clients, rule, line)
+	})
+	if err != nil {
 		return nil, err
 	}
 	return p.Nets, p.finish()
@@ -64,15 +85,29 @@ type netsParser struct {
 	hasHeading  bool // the first line was a heading
 }
 
+func newNetsParser(text, file string, network *steering.Network) *netsParser {
+	return &netsParser{
+		Nets: &Nets{network: network, file: file, rules: make([]rule, 1),
+			asns: map[uint32]ruleLine{}, countries: map[steering.Country]ruleLine{}},
+		ruleIndex:   map[string]uint32{},
+		prefixLines: make([]prefixLine, 0, maxLines(text)),
+	}
+}
+
 func (p *netsParser) parseLine(content string, line uint32) error {
-	p.lines++
 	word, text := cutWord(content, unicode.IsSpace)
+	if p.lines == 0 && !p.hasHeading && p.isHeading(word, text) {
+		p.hasHeading = true
+		return nil
+	}
+	return p.add(word, text, line)
+}
+
+// add adds the rule in text for the clients in word.
+func (p *netsParser) add(word, text string, line uint32) error {
+	p.lines++
 	w, err := parseSubject(word)
 	if err != nil {
-		if p.lines == 1 && !p.hasHeading && p.isHeading(content, text) {
-			p.lines, p.hasHeading = 0, true
-			return nil
-		}
 		return err
 	}
 	if text == "" {
@@ -93,48 +128,14 @@ func (p *netsParser) parseLine(content string, line uint32) error {
 	}
 }
 
-// isHeading reports whether the first line is the heading of a spreadsheet. Its first word must be invalid, as the caller has checked,
-// and so must be the rest. A line with digits is no heading, but an entry with two mistakes.
-func (p *netsParser) isHeading(line, text string) bool {
-	if text == "" || strings.ContainsAny(line, "0123456789@") {
+// isHeading reports whether the first line is a heading with unknown names. Its first word must be invalid, and so must
+// be the rest. A line with digits is no heading, but an entry with two mistakes.
+func (p *netsParser) isHeading(word, text string) bool {
+	if _, err := parseSubject(word); err == nil || text == "" || strings.ContainsAny(word+text, "0123456789@") {
 		return false
 	}
 	_, err := parseRule(text, p.network)
 	return err != nil
-}
-
-// subject identifies the clients of a line: an autonomous system, a country or a prefix.
-type subject struct {
-	prefix  netip.Prefix
-	asn     uint32
-	country steering.Country
-}
-
-// parseSubject parses the first word of a line.
-//
-//	the word                                         is parsed as
-//	starts with AS and a digit                       AS number
-//	starts with a digit, and has no / . or :         AS number
-//	has two characters, or three capitals            country
-//	has / . or :                                     prefix
-//	is anything else                                 error
-func parseSubject(word string) (w subject, err error) {
-	behind := word
-	if len(word) > 2 && strings.EqualFold(word[:2], "AS") {
-		behind = word[2:]
-	}
-	digit := '0' <= behind[0] && behind[0] <= '9'
-	switch ofPrefix := strings.ContainsAny(word, "/.:"); {
-	case digit && (!ofPrefix || behind != word):
-		w.asn, err = steering.ParseASN(word)
-	case len(word) == 2, len(word) == 3 && strings.Trim(word, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") == "":
-		w.country, err = steering.ParseCountry(word)
-	case ofPrefix:
-		w.prefix, err = parsePrefix(word)
-	default:
-		err = fmt.Errorf("%q is not a prefix, an AS number (AS64496) or a country (DE)", steering.Cut(word))
-	}
-	return w, err
 }
 
 // addRule returns the position of a rule, and parses it if it is new.
@@ -150,60 +151,6 @@ func (p *netsParser) addRule(text string) (uint32, error) {
 	p.ruleIndex[text] = i
 	p.rules = append(p.rules, r)
 	return i, nil
-}
-
-// parseRule parses the rest of a line.
-func parseRule(text string, network *steering.Network) (rule, error) {
-	words := strings.Fields(text)
-	r := rule{text: strings.Clone(strings.Join(words, " "))} // clone it, so that the text of the file can be freed
-	if strings.HasPrefix(words[0], "@") {
-		return r, r.parseLocation(words)
-	}
-	return r, r.parseColos(words, network)
-}
-
-// parseLocation parses @LAT,LON.
-func (r *rule) parseLocation(words []string) error {
-	if len(words) > 1 {
-		return fmt.Errorf("unexpected %q after the location", steering.Cut(words[1]))
-	}
-	lat, lon, ok := strings.Cut(words[0][1:], ",")
-	if !ok {
-		return fmt.Errorf("%q: a location is written @LAT,LON without a space", steering.Cut(words[0]))
-	}
-	at, err := parseLocation(lat, lon)
-	if err != nil {
-		return fmt.Errorf("%q: %w", steering.Cut(words[0]), err)
-	}
-	r.location, r.hasLocation = at, true
-	return nil
-}
-
-// parseColos parses the names of the colos that come first.
-func (r *rule) parseColos(words []string, network *steering.Network) error {
-	for _, name := range words {
-		colo, err := coloOf(name, network)
-		if err != nil {
-			return err
-		}
-		if slices.Contains(r.colos, colo) {
-			return fmt.Errorf("colo %q is listed twice", name)
-		}
-		r.colos = append(r.colos, colo)
-	}
-	return nil
-}
-
-// coloOf finds a colo by name.
-func coloOf(name string, network *steering.Network) (steering.ColoIndex, error) {
-	if network == nil {
-		return 0, fmt.Errorf("%q: the network has no colos", steering.Cut(name))
-	}
-	colo, ok := network.Colo(name)
-	if !ok {
-		return 0, unknownColo(name, network)
-	}
-	return colo, nil
 }
 
 // addOnce adds the rule for an autonomous system or a country.

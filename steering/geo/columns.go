@@ -1,0 +1,196 @@
+package geo
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"leeward/steering"
+)
+
+// role is what a column means.
+type role uint8
+
+const (
+	unnamed role = iota // its name is unknown
+	remark              // its name says that it is for people
+	prefixRole
+	asnRole
+	countryRole
+	coloRole
+	locationRole
+	latitudeRole
+	longitudeRole
+	msRole
+)
+
+// column is a column of a table.
+type column struct {
+	name  string // as written
+	index int
+	role  role
+	rank  int // colos: 2 for "colo 2" or "second"; 0: none
+	match int // position of its name in columnNames
+}
+
+// maxColumns limits the cells of a heading.
+const maxColumns = 1000
+
+// columnName is a pattern for names of columns, in small letters and with one blank between words.
+type columnName struct {
+	role    role
+	pattern *regexp.Regexp
+}
+
+// columnNames lists the names that people give to columns. Of several columns with one role, the best name counts,
+// which is the first here.
+var columnNames = func() (names []columnName) {
+	const (
+		client = `((client|source|ip|ipv[46]) ?)?`
+		nth    = `(first|second|third|primary|secondary|backup|fallback)`
+	)
+	for _, n := range []struct {
+		role    role
+		pattern string
+	}{
+		{prefixRole, client + `(network ?)?(prefix(es)?|cidr)`},
+		{prefixRole, client + `(net(work)?s?|subnets?)`},
+		{prefixRole, client + `(ranges?|blocks?|clients?|ips?|address(es)?)`},
+		{asnRole, `asn?|as number|autonomous system`},
+		{countryRole, `country ?code|cc`},
+		{countryRole, `country`},
+		{coloRole, `(preferred )?colos?( ?(names?|codes?|id|\d+|or location))?|` + nth + `( (colo|choice))?`},
+		{coloRole, `(pops?|sites?|dcs?|data ?cent(er|re)s?|targets?)( ?(names?|codes?|id|\d+))?`},
+		{locationRole, `location|coordinates`},
+		{latitudeRole, `lat(itude)?`},
+		{longitudeRole, `lon|lng|long(itude)?`},
+		{msRole, `ms(ec)?|milliseconds?|(latency|rtt|round ?trip( time)?)( ?(in )?(ms|milliseconds))?`},
+		{msRole, `(.* )?(latency|rtt|round trip|delay|ping)( .*)?`},
+		{msRole, `(.* )?(ms|milliseconds)( .*)?`},
+		{remark, `(.* )?(comments?|notes?|remarks?|description|owner|customer|name|old|previous)( .*)?`},
+	} {
+		names = append(names, columnName{n.role, regexp.MustCompile(`^(` + n.pattern + `)$`)})
+	}
+	return names
+}()
+
+// columnsOf returns the columns of a heading, with those of colos in the order of their ranks.
+func columnsOf(heading []string) []column {
+	columns := make([]column, len(heading))
+	best := map[role]int{}
+	for i, name := range heading {
+		c := columnOf(steering.Cut(name), i)
+		if match, seen := best[c.role]; !seen || c.match < match {
+			best[c.role] = c.match
+		}
+		columns[i] = c
+	}
+
+	for i, c := range columns {
+		if c.match > best[c.role] {
+			columns[i].role = unnamed
+		}
+	}
+	slices.SortStableFunc(columns, func(a, b column) int { return cmp.Compare(a.rank, b.rank) })
+	return columns
+}
+
+func columnOf(name string, index int) column {
+	isGap := func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) }
+	plain := strings.Join(strings.FieldsFunc(strings.ToLower(name), isGap), " ")
+	match := slices.IndexFunc(columnNames, func(n columnName) bool { return n.pattern.MatchString(plain) })
+	if match < 0 {
+		return column{name: name, index: index}
+	}
+
+	c := column{name: name, index: index, role: columnNames[match].role, match: match}
+	if c.role == coloRole {
+		first, _, _ := strings.Cut(plain, " ")
+		number, _ := strconv.Atoi(strings.TrimLeftFunc(plain, func(c rune) bool { return !unicode.IsDigit(c) }))
+		ranks := map[string]int{"first": 1, "primary": 1, "second": 2, "secondary": 2, "third": 3, "backup": 98, "fallback": 99}
+		c.rank = cmp.Or(number, ranks[first])
+	}
+	return c
+}
+
+// checkColumns refuses two columns that mean the same. Only colos can have several.
+func checkColumns(columns []column) error {
+	for i, c := range columns {
+		if c.role == unnamed || c.role == remark || c.role == coloRole {
+			continue
+		}
+		if j := slices.IndexFunc(columns[:i], func(other column) bool { return other.role == c.role }); j >= 0 {
+			return fmt.Errorf("the columns %q and %q mean the same: rename or remove one", columns[j].name, c.name)
+		}
+	}
+	return nil
+}
+
+// keepRoles makes remarks of all columns that have another role than these.
+func (t *table) keepRoles(roles ...role) {
+	for i, c := range t.columns {
+		if c.role != unnamed && !slices.Contains(roles, c.role) {
+			t.columns[i].role = remark
+		}
+	}
+}
+
+// netsRow returns the two parts of a line of the nets file from the present row. The clients are its prefix, or else
+// its AS number, or else its country. The rule is its colos, or else its location.
+func (t *table) netsRow(network *steering.Network) (clients, rule string, err error) {
+	asn := t.cell(asnRole)
+	if asn != "" && unicode.IsDigit(rune(asn[0])) {
+		asn = "AS" + asn
+	}
+	if clients = cmp.Or(t.cell(prefixRole), asn, t.cell(countryRole)); clients == "" {
+		return "", "", fmt.Errorf("the row has no prefix, AS number or country")
+	}
+
+	if rule, err = t.colos(network); rule != "" || err != nil {
+		return clients, rule, err
+	}
+	if location := t.cell(locationRole); location != "" {
+		if _, err := parseRule(location, network); err != nil {
+			location = "@" + strings.TrimPrefix(strings.ReplaceAll(location, ", ", ","), "@")
+		}
+		return clients, location, nil
+	}
+	if lat, lon := t.cell(latitudeRole), t.cell(longitudeRole); lat != "" || lon != "" {
+		rule = "@" + strings.Replace(lat, ",", ".", 1) + "," + strings.Replace(lon, ",", ".", 1)
+	}
+	return clients, rule, nil
+}
+
+// colos returns the colos of the present row of a nets file. If theirs is the last column, they may go on in further
+// cells. Colos in a column without a known name are an error, because nobody would notice that they are ignored.
+func (t *table) colos(network *steering.Network) (list string, err error) {
+	open := false
+	for _, c := range t.columns {
+		cell := t.cellAt(c.index)
+		switch {
+		case c.role == coloRole:
+			if open = open || c.index == len(t.columns)-1; c.index == len(t.columns)-1 {
+				cell += " " + t.surplus()
+			}
+			list = strings.TrimSpace(list + " " + cell)
+		case c.role == unnamed && network != nil:
+			first, _ := cutWord(cell, isSpaceOrComma)
+			if _, isColo := network.Colo(first); isColo {
+				return "", fmt.Errorf(`the column %q has the colo %s: name it "colo 2" to use it, or "note" to ignore it`,
+					c.name, first)
+			}
+		}
+	}
+
+	if !open {
+		err = t.refuseSurplus()
+	}
+	if !strings.HasPrefix(list, "@") {
+		list = strings.TrimSpace(strings.ReplaceAll(list, ",", " "))
+	}
+	return list, err
+}
