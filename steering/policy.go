@@ -36,6 +36,7 @@ type Policy struct {
 
 	shared unique.Handle[string] // keeps one copy of Text for all equal policies
 	uses   []bool                // by ColoIndex: whether the policy uses the colo; nil: all colos
+	listed bool                  // uses comes from order=, weight= or colos=
 	rank   []uint16              // failover: position of each colo in order=, by ColoIndex
 	weight []float64             // weighted and spread: by ColoIndex
 	salt   []uint64              // weighted and spread: hash of each colo's name
@@ -66,6 +67,20 @@ func (k PolicyKind) String() string { return policyNames[k] }
 
 // Uses reports whether the policy uses a colo.
 func (p *Policy) Uses(c ColoIndex) bool { return p == nil || p.uses == nil || p.uses[c] }
+
+// Named returns the colos to which the policy sends clients by name: those in order=, weight=, colos= and pins. A colo
+// may be there several times.
+func (p *Policy) Named() (colos []ColoIndex) {
+	for c, used := range p.uses {
+		if used && p.listed {
+			colos = append(colos, ColoIndex(c))
+		}
+	}
+	for _, target := range p.pinTargets {
+		colos = append(colos, target.colos...)
+	}
+	return colos
+}
 
 // hasFallback reports whether the policy replaces rows 3 and 4 of the chart.
 func (p *Policy) hasFallback() bool {

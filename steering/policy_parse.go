@@ -182,6 +182,7 @@ func (p *policyParser) bind() {
 			p.uses[c] = true
 		}
 	}
+	p.listed = p.uses != nil && !p.seen["not"]
 	if p.Kind != PolicyWeighted && p.Kind != PolicySpread {
 		return
 	}

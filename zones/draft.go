@@ -26,6 +26,10 @@ type Entry struct {
 	Bare   bool     // it starts with a blank, so it has the owner of the previous entry
 	Record dns.RR   // nil for a directive, and for an entry without words
 	Saved  string   // encoding of the file, if other name servers cannot read it; then only File and Line are also set
+
+	CR     bool   // lines of the file end in CR or CRLF; then only File and Line are also set
+	Text   string // as written, with comments
+	Quoted []bool // by word: it is in quotes
 }
 
 // ParseDraft parses a zone like Parse, and calls look() for each entry, in the order of the file.
@@ -59,7 +63,10 @@ func (f *fileParser) report(e *entry, r *Record) {
 	if f.onEntry == nil {
 		return
 	}
-	seen := Entry{File: f.file, Line: e.line, Words: texts(e.words), Bare: e.inheritsOwner}
+	seen := Entry{File: f.file, Line: e.line, Words: texts(e.words), Bare: e.inheritsOwner, Text: e.text}
+	for _, w := range e.words {
+		seen.Quoted = append(seen.Quoted, w.Quoted)
+	}
 	if r != nil {
 		seen.Record = r.library()
 	}

@@ -1,6 +1,7 @@
 package zones
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -40,6 +41,9 @@ func (f *fileParser) parseBytes(data []byte) {
 	}
 	if saved != "" && f.onEntry != nil {
 		f.onEntry(Entry{File: f.file, Line: 1, Saved: saved})
+	}
+	if saved == "" && f.onEntry != nil && bytes.IndexByte(data, '\r') >= 0 {
+		f.onEntry(Entry{File: f.file, Line: 1, CR: true})
 	}
 	if !strings.HasSuffix(text, "\n") {
 		text += "\n"

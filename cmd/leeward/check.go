@@ -28,8 +28,8 @@ func checkCommand() *cobra.Command {
 		Short: "Check a configuration with its zones, or zone files",
 		Long: `Check a configuration with its zones and the files of steering.geo, or single zone files. No server is needed.
 
-Errors prevent a zone from being served, or make named-checkzone or kzonecheck refuse it; then the exit code is 1. Warnings may be
-intended. The check of /etc/leeward/leeward.yaml also finds addresses that this host does not have and, as root, files that the server
+Errors prevent a zone from being served, or make other name servers refuse it; then the exit code is 1. Warnings may be intended, such
+as settings without effect. The check of /etc/leeward/leeward.yaml also finds addresses that this host does not have and, as root, files that the server
 cannot read.
 
 The zone of a single file is taken from --origin, from the file name (NAME.zone, db.NAME), or from $ORIGIN or SOA at its beginning.

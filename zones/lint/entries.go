@@ -2,6 +2,7 @@ package lint
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -19,6 +20,8 @@ func (c *check) entry(e zones.Entry) {
 	case e.Saved != "":
 		say(rule{"byte-order-mark", Warning, "other name servers refuse such a file",
 			"save it as UTF-8 without a byte order mark if other servers read it"}, "the file is saved with %s", e.Saved)
+	case e.CR:
+		say(refusedByKnot(), "lines end in CR, as on Windows: save the file with LF")
 	case e.Record == nil:
 		c.directive(e, say)
 	default:
@@ -28,6 +31,7 @@ func (c *check) entry(e zones.Entry) {
 		}
 		c.plainNames(e, at, say)
 		c.longStrings(e, at, say)
+		c.syntax(e, at, say)
 	}
 }
 
@@ -40,7 +44,13 @@ func (c *check) directive(e zones.Entry, say sayer) {
 	case directive == "$GENERATE":
 		say(rule{"generate", Warning, "only BIND and Leeward support it; NSD and Knot refuse the file",
 			"write out the records if other servers read the file; zone transfers work either way"}, "$GENERATE")
-	case directive == "$ORIGIN" && len(e.Words) == 2 && !strings.HasSuffix(e.Words[1], ".") && e.Words[1] != "@":
+	case (directive == "$ORIGIN" || directive == "$TTL") && slices.Contains(e.Quoted, true):
+		say(refusedByBIND(), "the value of %s is in quotes, which only text may have", directive)
+	case directive == "$TTL" && len(e.Words) == 2:
+		checkTime(e.Words[1], say)
+	case directive == "$ORIGIN" && len(e.Words) == 2 && e.Words[1] == "@":
+		say(refusedByKnot(), "$ORIGIN @ changes nothing: remove it")
+	case directive == "$ORIGIN" && len(e.Words) == 2 && !strings.HasSuffix(e.Words[1], "."):
 		say(origin, "$ORIGIN %s has no dot at the end", e.Words[1])
 	case directive == "$INCLUDE" && len(e.Words) == 3 && !strings.HasSuffix(e.Words[2], ".") && e.Words[2] != "@":
 		say(origin, "the origin of $INCLUDE, %s, has no dot at the end", e.Words[2])
@@ -101,12 +111,14 @@ func nameWords(t uint16) []int {
 	switch t {
 	case dns.TypeNS, dns.TypeCNAME, dns.TypeDNAME, dns.TypePTR, dns.TypeNSEC, zones.TypeALIAS:
 		return []int{0}
-	case dns.TypeSOA, dns.TypeRP:
+	case dns.TypeSOA, dns.TypeRP, dns.TypeMINFO:
 		return []int{0, 1}
-	case dns.TypeMX, dns.TypeAFSDB, dns.TypeKX, dns.TypeSVCB, dns.TypeHTTPS:
+	case dns.TypeMX, dns.TypeAFSDB, dns.TypeKX, dns.TypeRT, dns.TypeLP, dns.TypeSVCB, dns.TypeHTTPS:
 		return []int{1}
 	case dns.TypeSRV:
 		return []int{3}
+	case dns.TypeNAPTR:
+		return []int{5}
 	default:
 		return nil
 	}
@@ -121,7 +133,7 @@ func oddSign(name string) rune {
 			escape = false
 		case c == '\\':
 			escape = true
-		case strings.ContainsRune("!#$%&'+,:<=>?@[]^`{|}~", c), c > '~':
+		case strings.ContainsRune("!#$%&'+,:<=>?@[]^`{|}~", c), needsEscape(c):
 			return c
 		}
 	}

@@ -16,6 +16,9 @@ type Beside struct {
 	Served    func(zones.Name) bool // reports whether a name is in another served zone; nil: unknown
 	Dynamic   func(zones.Name) bool // reports whether a name of the zone may get addresses by dynamic update; nil: none
 	WithoutAS bool                  // there is no database of autonomous systems
+
+	WithoutColos bool // the configuration is known, and has no colos
+	Updated      bool // dynamic updates may change the zone
 }
 
 // Check parses a zone, and returns it with its findings. If the file cannot be loaded, it returns the error of zones.Parse. Signatures
@@ -38,6 +41,7 @@ func Check(src zones.Source, now time.Time, beside Beside) (*zones.Zone, []Findi
 	c.apex()
 	c.reportNotGlue()
 	c.neighbours()
+	c.idlePolicies()
 	if c.zone.Signed() {
 		c.signatures()
 		c.chain()
@@ -107,6 +111,7 @@ func (c *check) sets() {
 		c.hosts(s)
 		c.content(s)
 		c.checkSteered(s)
+		c.misplacedPolicy(s)
 	}
 }
 

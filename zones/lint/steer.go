@@ -17,10 +17,7 @@ func (c *check) checkSteered(s *zones.RRset) {
 	if s.Type != dns.TypeA && s.Type != dns.TypeAAAA || c.src.Network == nil || c.position(s.Owner) != own {
 		return
 	}
-	addrs := make([]netip.Addr, s.Len())
-	for i := range addrs {
-		addrs[i], _ = netip.AddrFromSlice(s.RData(i)) // the parser checked the length
-	}
+	addrs := addressesOf(s)
 	_, reach := c.src.Network.Reach(addrs, nil)
 	if reach == nil {
 		return
@@ -50,6 +47,15 @@ func (c *check) checkSteered(s *zones.RRset) {
 		return // the policy chooses the colos
 	}
 	c.steeredSets = append(c.steeredSets, steeredRRset{s, c.colosOf(reach)})
+}
+
+// addressesOf returns the addresses of an A or AAAA RRset.
+func addressesOf(s *zones.RRset) []netip.Addr {
+	addrs := make([]netip.Addr, s.Len())
+	for i := range addrs {
+		addrs[i], _ = netip.AddrFromSlice(s.RData(i)) // the parser checked the length
+	}
+	return addrs
 }
 
 // steeredRRset is a steered RRset and the colos in which it has addresses.

@@ -3,6 +3,7 @@ package service
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"leeward/cmd/leeward/internal/clientmap"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/control"
+	"leeward/dnsserver"
 	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/lint"
@@ -76,8 +78,14 @@ func CheckerOf(cfg *config.Config) (Checker, error) {
 func checkerOf(cfg *config.Config, network *steering.Network, store *zones.Store) Checker {
 	served := servedTogether(cfg, store.Origins())
 	return func(origin zones.Name, file string) admin.CheckedZone {
-		return CheckZone(zones.Source{Origin: origin, File: file, Network: network},
-			lint.Beside{Served: inOtherZone(served, origin), Dynamic: mayGetAddresses(cfg, origin), WithoutAS: cfg.Steering.Geo.ASN == ""})
+		updated := func(r dnsserver.DynamicRule) bool { return len(r.Zones) == 0 || slices.Contains(r.Zones, origin) }
+		return CheckZone(zones.Source{Origin: origin, File: file, Network: network}, lint.Beside{
+			Served:       inOtherZone(served, origin),
+			Dynamic:      mayGetAddresses(cfg, origin),
+			WithoutAS:    cfg.Steering.Geo.ASN == "",
+			WithoutColos: len(cfg.Colos) == 0,
+			Updated:      slices.ContainsFunc(dynamicRules(cfg), updated),
+		})
 	}
 }
 

@@ -1,0 +1,125 @@
+package lint
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/steering"
+	"leeward/zones"
+)
+
+// steerLabel is the first label of the owner of a policy, in wire format.
+const steerLabel = "\x06_steer"
+
+// misplacedPolicy checks for policies that the server does not read, because they have the wrong name or type.
+func (c *check) misplacedPolicy(s *zones.RRset) {
+	of := rule{"steer-place", Warning, "only a TXT record whose name begins with _steer is a policy",
+		"for the name www, write: _steer.www TXT \"v=steer1; ...\""}
+	owner := s.Owner.Lower()
+	switch {
+	case isPolicy(s), s.Type == dns.TypeRRSIG, s.Type == dns.TypeNSEC:
+	case strings.HasPrefix(string(owner), steerLabel):
+		c.addFinding(of, s, 0, "the %s record has no effect on steering: a policy is a TXT record", typeName(s.Type))
+	case s.Type == dns.TypeTXT || s.Type == dns.TypeSPF:
+		for i := range s.Len() {
+			text := strings.ToLower(strings.TrimLeft(joinedText(s, i), ` '"`))
+			if strings.HasPrefix(text, "v=steer") || strings.Contains(string(owner), steerLabel) {
+				c.addFinding(of, s, i, "the policy has no effect, because its name does not begin with _steer")
+			}
+		}
+	}
+}
+
+func isPolicy(s *zones.RRset) bool {
+	return s.Type == dns.TypeTXT && strings.HasPrefix(string(s.Owner.Lower()), steerLabel)
+}
+
+// joinedText returns the strings of a TXT record as one.
+func joinedText(s *zones.RRset, i int) string {
+	var text []byte
+	for rest := s.RData(i); len(rest) > 0; rest = rest[1+int(rest[0]):] {
+		text = append(text, rest[1:1+int(rest[0])]...)
+	}
+	return string(text)
+}
+
+// idlePolicies checks that each policy has addresses to steer.
+func (c *check) idlePolicies() {
+	policies := slices.DeleteFunc(slices.Clone(c.draft.Sets()), func(s *zones.RRset) bool { return !isPolicy(s) })
+	if len(policies) == 0 {
+		return
+	}
+
+	governed := map[zones.Name][]*zones.RRset{} // addresses by the highest name to which their policy applies
+	for _, s := range policies {
+		governed[s.Owner.Lower()[len(steerLabel):]] = nil
+	}
+	for _, s := range c.draft.Sets() {
+		if s.Type != dns.TypeA && s.Type != dns.TypeAAAA || c.position(s.Owner) != own {
+			continue
+		}
+		for name := s.Owner.Lower(); len(name) > 0; name = name[1+int(name[0]):] {
+			if sets, has := governed[name]; has {
+				governed[name] = append(sets, s)
+				break
+			}
+		}
+	}
+
+	for _, s := range policies {
+		c.idlePolicy(s, governed[s.Owner.Lower()[len(steerLabel):]])
+	}
+}
+
+// idlePolicy checks a policy against the addresses to which it applies. The first row that fits counts:
+//
+//	the configuration has no colos                         no effect
+//	updates may add addresses                              -
+//	there are no addresses                                 no effect
+//	the colos are not known, or the policy is none         -
+//	no RRset is steered                                    no effect
+//	the policy names a colo that has none of them          no effect on that colo
+func (c *check) idlePolicy(s *zones.RRset, addresses []*zones.RRset) {
+	idle := rule{"steer-idle", Warning,
+		"a policy steers the A and AAAA records at and below its name; a CNAME or ALIAS has the policy of its target",
+		"correct the name, the addresses or the colos, or remove the policy"}
+	policy, _ := steering.ParsePolicy(joinedText(s, 0), c.src.Network) // the zone has loaded, so it is valid
+	switch {
+	case c.beside.WithoutColos:
+		c.addFinding(idle, s, 0, "the policy has no effect, because the configuration has no colos")
+	case c.beside.Updated:
+	case len(addresses) == 0:
+		c.addFinding(idle, s, 0, "the policy has no effect, because it applies to no A or AAAA record")
+	case policy == nil || policy.Kind == steering.PolicyNone:
+	case !slices.ContainsFunc(addresses, func(a *zones.RRset) bool { return c.canSteer(a, policy) }):
+		c.addFinding(idle, s, 0, "the policy has no effect, because no name has addresses in several uplinks to choose from")
+	default:
+		if empty := c.emptyColos(policy, addresses); empty != "" {
+			c.addFinding(idle, s, 0, "the policy names %s, where its names have no address", empty)
+		}
+	}
+}
+
+func (c *check) canSteer(s *zones.RRset, policy *steering.Policy) bool {
+	_, reach := c.src.Network.Reach(addressesOf(s), policy)
+	return reach != nil
+}
+
+// emptyColos returns the names of the colos to which a policy sends clients, but that have none of the addresses.
+func (c *check) emptyColos(policy *steering.Policy, addresses []*zones.RRset) string {
+	network, named, used := c.src.Network, colos{}, colos{}
+	for _, colo := range policy.Named() {
+		named[network.Colos()[colo].Name] = true
+	}
+
+	for _, s := range addresses {
+		for _, addr := range addressesOf(s) {
+			if u := network.UplinkOf(addr); u != steering.NoUplink {
+				used[network.Colos()[network.ColoOf(u)].Name] = true
+			}
+		}
+	}
+	return named.missingIn(used)
+}

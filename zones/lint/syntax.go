@@ -1,0 +1,230 @@
+package lint
+
+import (
+	"encoding/base64"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/zones"
+	"leeward/zones/textfile"
+)
+
+// Leeward reads more spellings than other servers. What BIND refuses is an error. What only Knot or NSD refuses has a
+// clear meaning and is common in files from BIND, so it is a warning.
+
+func refusedByBIND() rule {
+	return rule{"syntax", Error, "BIND refuses the file, and mostly Knot, too", "write it in the standard form"}
+}
+
+func refusedByKnot() rule {
+	return rule{"portable", Warning, "Knot or NSD refuses the file",
+		"change it if other servers read the file; zone transfers work either way"}
+}
+
+// syntax checks the spelling of a record whose type is the word with the index at.
+func (c *check) syntax(e zones.Entry, at int, say sayer) {
+	t, data := e.Record.Header().Rrtype, e.Words[at+1:]
+	generic := len(data) > 0 && data[0] == `\#` && !e.Quoted[at+1]
+	checkHeader(e, at, say)
+	checkLayout(e, say)
+
+	for i, word := range data {
+		quoted := e.Quoted[at+1+i]
+		isValue := (t == dns.TypeSVCB || t == dns.TypeHTTPS) && i > 0 && strings.HasSuffix(data[i-1], "=")
+		if quoted && (generic || !isValue && !isString(t, i)) {
+			say(refusedByBIND(), "%q is in quotes, which only text may have", word)
+		}
+		isText := isValue || isString(t, i) || strings.Contains(word, "=")
+		misread := !quoted && textfile.OddSign(word) != "" // the parser warns about these
+		if isText && !misread && strings.ContainsFunc(word, needsEscape) {
+			say(refusedByKnot(), `%q is not plain ASCII: write the other octets as \DDD`, word)
+		}
+	}
+
+	if generic {
+		checkPieces(data[2:], 2, say)
+		return
+	}
+	if !isCommon(t) {
+		say(rule{"rare-type", Warning, "Knot or NSD does not know the type, and refuses the file",
+			`write it as TYPEnnn \# LENGTH OCTETS if other servers read the file`}, "type %s", typeName(t))
+	}
+	checkData(t, data, e.Quoted[at+1:], say)
+}
+
+// checkHeader checks the words up to the type.
+func checkHeader(e zones.Entry, at int, say sayer) {
+	for i, word := range e.Words[:at+1] {
+		owner := i == 0 && !e.Bare
+		switch {
+		case owner && e.Quoted[i]:
+			say(refusedByKnot(), "the name %q is in quotes", word)
+		case owner:
+		case e.Quoted[i]:
+			say(refusedByBIND(), "%q is in quotes, which only text may have", word)
+		case strings.EqualFold(word, "CLASS1"):
+			say(refusedByKnot(), "%s: write IN", word)
+		default:
+			checkTime(word, say)
+		}
+	}
+}
+
+// checkTime checks for a time like 1h30, whose author probably meant minutes.
+func checkTime(word string, say sayer) {
+	number := word[len(strings.TrimRight(word, "0123456789")):]
+	if number != "" && number != word && '0' <= word[0] && word[0] <= '9' {
+		say(rule{"time-unit", Error, "Leeward reads a number without a unit as seconds; BIND and Knot refuse the file",
+			"give each number a unit, as in 1h30m"}, "%q has no unit after %s", word, number)
+	}
+}
+
+// checkLayout checks the quotes and parentheses of an entry.
+func checkLayout(e zones.Entry, say sayer) {
+	const blanks = " \t\n();"
+	text, depth, quoted := e.Text+"\n", 0, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+			if quoted && i > 0 && !strings.Contains(blanks+`="`, text[i-1:i]) ||
+				!quoted && !strings.Contains(blanks, text[i+1:i+2]) {
+				say(refusedByKnot(), "a quote touches another word: put a blank between them")
+				return
+			}
+		case quoted:
+		case c == ';':
+			i += strings.IndexByte(text[i:], '\n')
+		case c == ')':
+			depth--
+		case c == '(':
+			if depth++; depth > 1 || i == 0 {
+				say(refusedByKnot(), "a parenthesis is inside another one, or before the name: remove it")
+				return
+			}
+		}
+	}
+}
+
+// isString reports whether a word of the data of a type is a character string, and so may be in quotes.
+func isString(t uint16, word int) bool {
+	const typeWALLET, typeCLA, typeDOA = 262, 263, 259
+	switch t {
+	case dns.TypeTXT, dns.TypeSPF, dns.TypeHINFO, dns.TypeX25, dns.TypeISDN, dns.TypeGPOS, dns.TypeUINFO, dns.TypeNINFO,
+		dns.TypeAVC, dns.TypeRESINFO, typeWALLET, typeCLA:
+		return true
+	case dns.TypeNAPTR:
+		return 2 <= word && word <= 4
+	case dns.TypeCAA, dns.TypeURI:
+		return word == 2
+	case typeDOA:
+		return word == 3
+	}
+	return false
+}
+
+func needsEscape(c rune) bool { return c > '~' || c < ' ' && c != '\t' && c != '\n' }
+
+// isCommon reports whether BIND, Knot and NSD know a type by its name. ALIAS counts, because the manual recommends it.
+func isCommon(t uint16) bool {
+	return slices.Contains([]uint16{
+		dns.TypeA, dns.TypeAAAA, dns.TypeNS, dns.TypeCNAME, dns.TypeSOA, dns.TypePTR, dns.TypeHINFO, dns.TypeMINFO,
+		dns.TypeMX, dns.TypeTXT, dns.TypeRP, dns.TypeAFSDB, dns.TypeRT, dns.TypeKEY, dns.TypeLOC, dns.TypeSRV,
+		dns.TypeNAPTR, dns.TypeKX, dns.TypeCERT, dns.TypeDNAME, dns.TypeAPL, dns.TypeDS, dns.TypeSSHFP, dns.TypeIPSECKEY,
+		dns.TypeRRSIG, dns.TypeNSEC, dns.TypeDNSKEY, dns.TypeDHCID, dns.TypeNSEC3, dns.TypeNSEC3PARAM, dns.TypeTLSA,
+		dns.TypeSMIMEA, dns.TypeCDS, dns.TypeCDNSKEY, dns.TypeOPENPGPKEY, dns.TypeCSYNC, dns.TypeZONEMD, dns.TypeSVCB,
+		dns.TypeHTTPS, dns.TypeSPF, dns.TypeNID, dns.TypeL32, dns.TypeL64, dns.TypeLP, dns.TypeEUI48, dns.TypeEUI64,
+		dns.TypeURI, dns.TypeCAA, zones.TypeALIAS,
+	}, t)
+}
+
+// checkData checks what is special to a type.
+func checkData(t uint16, data []string, quoted []bool, say sayer) {
+	from := func(i int) []string { return data[min(i, len(data)):] }
+	switch t {
+	case dns.TypeSOA:
+		for _, word := range from(3) {
+			checkTime(word, say)
+		}
+	case dns.TypeTXT, dns.TypeSPF:
+		if !quoted[0] && (data[0] == "@" || strings.HasPrefix(data[0], `\#`)) {
+			say(refusedByKnot(), "the text %s is not in quotes", data[0])
+		}
+	case dns.TypeCAA:
+		if data[1] != strings.ToLower(data[1]) {
+			say(refusedByKnot(), "the tag %s has capitals", data[1])
+		}
+	case dns.TypeMD, dns.TypeMF:
+		say(refusedByBIND(), "type %s is obsolete: use MX", typeName(t))
+	case dns.TypeURI:
+		if !quoted[2] {
+			say(refusedByBIND(), "the URI %s is not in quotes", data[2])
+		}
+	case dns.TypeLOC:
+		checkLocation(data, say)
+	case dns.TypeSVCB, dns.TypeHTTPS:
+		checkParameters(from(2), say)
+	case dns.TypeNID, dns.TypeL64:
+		if len(data[1]) != len("0000:0000:0000:0000") {
+			say(refusedByKnot(), "%s: write four digits in each group", data[1])
+		}
+	case dns.TypeSSHFP:
+		checkPieces(from(2), 2, say)
+	case dns.TypeDS, dns.TypeCDS, dns.TypeTLSA, dns.TypeSMIMEA, dns.TypeZONEMD:
+		checkPieces(from(3), 2, say)
+	case dns.TypeDHCID, dns.TypeOPENPGPKEY:
+		checkBase64(data, say)
+	case dns.TypeDNSKEY, dns.TypeCDNSKEY, dns.TypeKEY, dns.TypeCERT:
+		checkBase64(from(3), say)
+	case dns.TypeIPSECKEY:
+		if checkBase64(from(4), say); len(from(4)) == 0 {
+			say(refusedByBIND(), "the IPSECKEY has no key")
+		}
+	case dns.TypeRRSIG:
+		checkBase64(from(8), say)
+	}
+}
+
+// checkLocation checks for small compass points, a capital M, and more decimals than RFC 1876 has.
+func checkLocation(data []string, say sayer) {
+	longitude := slices.IndexFunc(data, func(word string) bool { return word == "E" || word == "W" })
+	for i, word := range data {
+		_, decimals, _ := strings.Cut(strings.TrimSuffix(word, "m"), ".")
+		if strings.ContainsAny(word, "nsewM") || len(decimals) > 3 || len(decimals) > 2 && i > longitude && longitude >= 0 {
+			say(refusedByBIND(), "%q: write N, S, E, W and m, seconds with up to three decimals, and metres with two", word)
+			return
+		}
+	}
+}
+
+// checkParameters checks the names of service parameters.
+func checkParameters(words []string, say sayer) {
+	for _, word := range words {
+		switch name, _, hasValue := strings.Cut(word, "="); {
+		case name == "ohttp", name == "tls-supported-groups", name == "docpath":
+			say(refusedByKnot(), "older servers do not know the parameter %s: write it as keyNNN", name)
+		case name == "no-default-alpn" && hasValue:
+			say(refusedByKnot(), "%s has no value: remove the =", name)
+		case strings.HasPrefix(name, "key0") && name != "key0":
+			say(refusedByBIND(), "%s has a leading zero", name)
+		}
+	}
+}
+
+func checkBase64(pieces []string, say sayer) {
+	checkPieces(pieces, 4, say)
+	if _, err := base64.StdEncoding.Strict().DecodeString(strings.Join(pieces, "")); err != nil {
+		say(refusedByBIND(), "the base64 text does not end as an encoder would end it: copy it again")
+	}
+}
+
+// checkPieces checks that blanks are only between groups of digits: two in hexadecimal, four in base64.
+func checkPieces(pieces []string, group int, say sayer) {
+	if len(pieces) > 1 && slices.ContainsFunc(pieces, func(piece string) bool { return len(piece)%group != 0 }) {
+		say(refusedByKnot(), "a blank is inside a group of %d digits: remove it", group)
+	}
+}
