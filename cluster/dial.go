@@ -18,6 +18,9 @@ import (
 // dialTimeout limits Dial if its context does not.
 const dialTimeout = 10 * time.Second
 
+// ErrNoStreams means that a member lives, but does not accept streams: it has no use for them, or it is starting.
+var ErrNoStreams = errors.New("it accepts no streams")
+
 // Dial opens an encrypted stream to another member, at the first of its addresses that answers. It returns when the member has accepted
 // the stream (see Streams). The stream's RemoteAddr is the name of the member.
 //
@@ -72,7 +75,7 @@ func (f *facts) streamAddr(member string) (netip.AddrPort, error) {
 	case !ok:
 		return netip.AddrPort{}, errors.New("no such member is known; it may not have joined yet")
 	case strings.HasPrefix(p.meta.Version, "0.1."):
-		return netip.AddrPort{}, fmt.Errorf("it runs release %s, which does not support streams: upgrade it", p.meta.Version)
+		return netip.AddrPort{}, fmt.Errorf("%w: upgrade it from release %s", ErrNoStreams, p.meta.Version)
 	}
 	return p.addrs[0], nil
 }
@@ -114,7 +117,7 @@ func (s *memberStream) explain(err error) error {
 	case isClosed(err) && !s.ConnectionState().HandshakeComplete:
 		return errors.New("it closed the connection: its cluster.allow lacks this node, or it runs a release without streams")
 	case isClosed(err):
-		return errors.New("it accepts no streams at present")
+		return fmt.Errorf("%w at present", ErrNoStreams)
 	}
 	return err
 }

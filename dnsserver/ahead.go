@@ -16,7 +16,8 @@ func (s *Server) Ahead(v *View) *Ahead { return &Ahead{server: s, view: v} }
 func (s *Ahead) MayDiffer(v *View) bool {
 	w := s.view
 	return v.Zones != w.Zones || v.Network != w.Network || v.Map != w.Map || !v.Verdicts.ChoosesLike(w.Verdicts) ||
-		v.TTL != w.TTL || v.Preempt != w.Preempt || v.UDPSize != w.UDPSize || (v.Cookies == nil) != (w.Cookies == nil)
+		v.TTL != w.TTL || v.Preempt != w.Preempt || v.UDPSize != w.UDPSize || (v.Cookies == nil) != (w.Cookies == nil) ||
+		v.Incomplete != w.Incomplete
 }
 
 // Audience says which clients get the same response.

@@ -148,6 +148,7 @@ func (a *responder) respond() (rcode int) {
 //	no zone contains the name        REFUSED
 //	the zone is hidden               REFUSED, except for clients that may transfer it
 //	the zone is not ready            SERVFAIL
+//	the zone may lack the records    SERVFAIL instead of a denial
 //	an ALIAS has no usable target    SERVFAIL
 //	the ZONEMD is not made yet       SERVFAIL
 //	a CNAME leads to another server  NOERROR, with the chain up to there
@@ -190,6 +191,9 @@ func (a *responder) answerChain() (rcode int) {
 		a.found = zone.Lookup(a.name(), a.query.qtype)
 		if a.trace != nil {
 			a.trace.lookup(a.name(), &a.found)
+		}
+		if a.view.Incomplete && a.view.mayLack(zone) && denies(&a.found, a.query.qtype) {
+			return a.failIncomplete()
 		}
 		if a.hops == 0 {
 			a.zone = zone

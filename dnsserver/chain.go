@@ -117,6 +117,9 @@ func (a *responder) answerAlias() (rcode int) {
 	s := addressSearch{ttl: alias.Set.TTL}
 	s.setName(alias.Set.RData(0))
 	if dead := a.resolveAddresses(&s, a.query.qtype); dead.text != "" {
+		if dead.text == lacksRecords {
+			return a.failIncomplete()
+		}
 		if a.hops > 0 {
 			return rcodeNoError
 		}
@@ -174,6 +177,7 @@ func (a *responder) followFallback(s *addressSearch) bool {
 //	current name                                 search
 //	in no zone, or in a hidden one               dead
 //	in a zone that is not ready                  dead, with the reason of the zone
+//	denied by a zone that may lack records       dead
 //	has the type, or exists without it           ends
 //	has a CNAME or ALIAS, or is below a DNAME    continues, up to maxChain names
 //	delegated                                    dead
@@ -190,6 +194,9 @@ func (a *responder) findAddresses(s *addressSearch, qtype uint16) (dead extended
 		s.result = zone.Lookup(s.name(), qtype)
 		if a.trace != nil {
 			a.trace.lookup(s.name(), &s.result)
+		}
+		if a.view.Incomplete && a.view.mayLack(zone) && denies(&s.result, qtype) {
+			return extendedError{extendedNotReady, lacksRecords}
 		}
 		switch found := &s.result; found.Kind {
 		case zones.Answer, zones.NoData:

@@ -73,6 +73,10 @@ type View struct {
 	Limit     *RateLimiter       // limits answers over UDP; nil: no limit
 	Access    *Access            // rules for transfers, NOTIFY and updates; nil: nobody is permitted
 
+	// Incomplete means that the zones may lack dynamic records. The server then answers SERVFAIL instead of saying that something does not
+	// exist, and transfers none of the zones that can have such records.
+	Incomplete bool
+
 	// Expires returns when a zone from another server expires, and the zero time for other zones. It is called for answers, so it must
 	// not block. It may be nil if the server has no zones from other servers.
 	Expires func(origin zones.Name) time.Time

@@ -74,7 +74,7 @@ func (a *slowPath) begin(out []byte) (rcode int) {
 		a.session, a.key = session, session.Key()
 		if a.view.Unsigned != nil && a.key != nil && slices.Contains(a.view.Access.Signers, a.key.Name) {
 			unsigned := *a.view
-			unsigned.Zones = a.view.Unsigned
+			unsigned.Zones, unsigned.Incomplete = a.view.Unsigned, false // they never have dynamic records
 			a.view = &unsigned
 		}
 	}

@@ -21,7 +21,7 @@ type transferPlan struct {
 //
 //	no zone with this origin                          NOTAUTH
 //	not permitted                                     REFUSED
-//	zone not ready                                    SERVFAIL
+//	zone not ready, or may lack records               SERVFAIL
 //	AXFR over UDP                                     FORMERR like BIND; NSD and Knot send NOTIMP (RFC 5936 4.2)
 //	AXFR                                              the whole zone
 //	IXFR without a serial                             FORMERR
@@ -43,6 +43,10 @@ func (a *slowPath) plan() (p transferPlan, rcode int) {
 	}
 	if rcode := a.checkZone(zone); rcode != rcodeNoError {
 		return p, rcode
+	}
+	if a.view.mayLack(zone) {
+		a.reason = extendedError{extendedNotReady, lacksRecords}
+		return p, rcodeServFail
 	}
 	p.zone, p.addresses = zone, a.addressesOf
 	if q.qtype == typeAXFR {

@@ -23,6 +23,7 @@ type greeting = struct {
 	Index   uint64   // its last entry; 0: none; 1: only the list of voting nodes
 	Leader  string   // empty if unknown
 	Saved   uint64   // see Options
+	Missing bool     // see Options; release 0.2 does not send it
 }
 
 // contact is the result of greeting another voting node.
@@ -39,6 +40,7 @@ func (s *service) Greet(_ string, g *greeting) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	g.Voters, g.Leader = l.listed, l.leader
+	g.Missing = l.Missing != nil && l.Missing() // first, because the state may arrive meanwhile
 	if l.Saved != nil {
 		g.Saved = l.Saved()
 	}

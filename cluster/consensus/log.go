@@ -35,6 +35,7 @@ type Options struct {
 	Machine Machine
 	Saved   func() uint64 // how new the state is with which this node would begin an empty log; nil: it has none
 	State   func() []byte // this state, for NewerState of other nodes
+	Missing func() bool   // this node may have lost its state, so Saved says nothing; may be nil
 	// Handle answers a request of any node. It is called on the leader only, and may be called concurrently. Its context ends when this
 	// node no longer leads. It must not return before the entries that it causes are appended or refused: until then, this node does not
 	// lead again. So an entry never depends on a state that another leader has changed. Only Append and Verify prove that this node still
@@ -71,13 +72,17 @@ type Log struct {
 	lost     time.Time           // when this node last had a leader, if it has none; at first, when Raft started
 	problem  string              // why Raft does not run
 
+	unused    bool // see Status
 	suspended bool // Run must not open the directory
 	open      bool // Run uses the directory
 }
 
+// notStarted is the problem of a log before Run has opened the directory.
+const notStarted = "not started"
+
 // New returns a log. It starts nothing.
 func New(o Options) (*Log, error) {
-	l := &Log{Options: o, machine: &machine{Machine: o.Machine}, changed: make(chan struct{}), problem: "not started"}
+	l := &Log{Options: o, machine: &machine{Machine: o.Machine}, changed: make(chan struct{}), problem: notStarted}
 	l.streams = newStreams(l)
 	if o.Self == "" || o.Directory == "" || o.Machine == nil || o.Handle == nil || o.Logger == nil {
 		return nil, errors.New("an option is missing")

@@ -86,9 +86,9 @@ func (l *Log) NewerState(ctx context.Context) ([]byte, error) {
 	if node == "" {
 		return nil, nil
 	}
-	state := new([]byte)
-	if _, err := l.streams.call(ctx, node, "State", l.Self, state); err != nil {
+	state, err := l.StateOf(ctx, node)
+	if err != nil {
 		return nil, fmt.Errorf("%s has it: start that node, or remove it from cluster.voters: %w", node, err)
 	}
-	return *state, nil
+	return state, nil
 }

@@ -106,6 +106,9 @@ func (s *session) start(ctx context.Context) (err error) {
 	if err := s.removeOldEntries(); err != nil {
 		return err
 	}
+	unused := s.isUnused()
+	s.log.update(func() { s.log.unused = unused })
+
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(s.log.Self)
 	config.Logger = logger

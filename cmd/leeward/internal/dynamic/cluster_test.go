@@ -1,131 +1,16 @@
 package dynamic
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"maps"
-	"net"
 	"os"
 	"path/filepath"
-	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"leeward/zones"
 )
-
-// network connects nodes in memory.
-type network struct {
-	dir    string
-	set    *zones.Set
-	voters []string // nil: only the first node
-	mu     sync.Mutex
-	nodes  map[string]*listener
-	slow   chan struct{} // large messages wait until it is closed
-}
-
-type listener struct {
-	incoming chan net.Conn
-	closed   chan struct{}
-}
-
-func (l *listener) Accept() (net.Conn, error) {
-	select {
-	case conn := <-l.incoming:
-		return conn, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *listener) Close() error { close(l.closed); return nil }
-
-func (l *listener) Addr() net.Addr { return nil }
-
-// slowConn holds large messages back.
-type slowConn struct {
-	net.Conn
-	slow <-chan struct{}
-}
-
-func (c slowConn) Write(b []byte) (int, error) {
-	if len(b) > 1000 {
-		<-c.slow
-	}
-	return c.Conn.Write(b)
-}
-
-func (w *network) dial(ctx context.Context, name string) (net.Conn, error) {
-	w.mu.Lock()
-	to, slow := w.nodes[name], w.slow
-	w.mu.Unlock()
-	if to == nil {
-		return nil, net.ErrClosed
-	}
-	here, there := net.Pipe()
-	select {
-	case to.incoming <- there:
-		return slowConn{here, slow}, nil
-	case <-to.closed:
-	case <-ctx.Done():
-	}
-	return nil, net.ErrClosed
-}
-
-func (w *network) living() []string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Collect(maps.Keys(w.nodes))
-}
-
-// start starts a node. A loop publishes its records.
-func (w *network) start(t *testing.T, name string) node {
-	t.Helper()
-	l := &listener{incoming: make(chan net.Conn), closed: make(chan struct{})}
-	w.mu.Lock()
-	w.nodes[name] = l
-	w.mu.Unlock()
-	changed := make(chan struct{}, 1)
-	voters := w.voters
-	if voters == nil {
-		voters = []string{"one"}
-	}
-	r, err := New(Options{Node: name, Voters: voters, Directory: filepath.Join(w.dir, name), Dial: w.dial, Listener: l, Members: w.living,
-		Running: t.Context(), Zones: func() *zones.Set { return w.set }, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", name),
-		Changed: func() {
-			select {
-			case changed <- struct{}{}:
-			default:
-			}
-		}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	running.Go(func() { r.Run(ctx) })
-	running.Go(func() {
-		for ctx.Err() == nil {
-			r.AddTo(w.set, time.Now())
-			r.Published()
-			select {
-			case <-changed:
-			case <-ctx.Done():
-			}
-		}
-	})
-	return node{r, cancel, func() {
-		cancel()
-		running.Wait()
-		w.mu.Lock()
-		delete(w.nodes, name)
-		w.mu.Unlock()
-	}}
-}
 
 // Await lets a new node wait for the records of the others, but not for ever.
 func TestAwait(t *testing.T) {
@@ -171,7 +56,9 @@ func servesOlder(t *testing.T, another bool) {
 			t.Fatal(err)
 		}
 		one = w.start(t, "one")
-		one.add(t, "b.example.com", "192.0.2.9")
+		for _, name := range []string{"b", "b2", "b3"} {
+			one.add(t, name+".example.com", "192.0.2.9")
+		}
 		one.stop()
 		if err := errors.Join(os.RemoveAll(log), os.Rename(older, log)); err != nil {
 			t.Fatal(err)
@@ -181,8 +68,9 @@ func servesOlder(t *testing.T, another bool) {
 		if another {
 			one.add(t, "c.example.com", "192.0.2.9")
 			want += "\nc.example.com. 30 IN A 192.0.2.9"
+		} else {
+			time.Sleep(5 * time.Second)
 		}
-		time.Sleep(5 * time.Second)
 		if got := one.records(t); got != want {
 			t.Errorf("it serves %q, want %q", got, want)
 		}
@@ -285,6 +173,7 @@ func newLog(t *testing.T, newest string, away, restarted bool) {
 				t.Fatal(err)
 			}
 		}
+		w.mute.Store(away)
 		start(all...)
 		if away {
 			stop(newest)
@@ -296,6 +185,7 @@ func newLog(t *testing.T, newest string, away, restarted bool) {
 			if r := nodes["one"].add(t, "mail.example.com", "192.0.2.9"); r.RCode != rcodeServFail {
 				t.Errorf("without the newest records: %+v", r)
 			}
+			w.mute.Store(false)
 			start(newest)
 		}
 		if r := nodes["one"].add(t, "mail.example.com", "192.0.2.9"); r.RCode != rcodeNoError {

@@ -165,7 +165,9 @@ func (r *Records) continueSaved(ctx context.Context) error {
 	if r.logged.Load().number > 0 {
 		return nil
 	}
-	records, err := r.log.NewerState(ctx)
+	asking, cancel := context.WithTimeout(ctx, copyTime)
+	defer cancel()
+	records, err := r.log.NewerState(asking)
 	if err != nil {
 		return fmt.Errorf("the log is new, and must begin with the newest records: %w", err)
 	}

@@ -2,16 +2,20 @@
 package dynamic
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"io/fs"
 	"log/slog"
+	"math"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"leeward/cluster/consensus"
 	"leeward/zones"
@@ -23,6 +27,7 @@ type Options struct {
 	Node      string   // name of the node
 	Voters    []string // names of the voting nodes; empty: only this node
 	Directory string   // of the log and the saved records
+	WasReady  bool     // this process replaces one that was ready for queries
 
 	Dial     func(ctx context.Context, member string) (net.Conn, error) // nil without a cluster
 	Listener net.Listener                                               // nil without a cluster
@@ -37,55 +42,106 @@ type Options struct {
 // Records are the dynamic records of all zones.
 //
 // Each node has them twice. The log's records follow from the log alone. After a restart, they are behind until a majority of the voting
-// nodes is connected. Until then, the node serves the records that it served last.
+// nodes is connected. Until then, the node serves the records that it served last, or newer ones from another node: see copier.
 type Records struct {
 	Options
 	log     *consensus.Log
-	logged  atomic.Pointer[version] // only the log changes them
-	served  atomic.Pointer[version]
-	takeMu  sync.Mutex // held while these two change
+	logged  watched    // only the log changes them
+	served  watched    // the newest that this node has
+	shown   watched    // in the answers of this node
+	takeMu  sync.Mutex // held while logged and served change
 	waiting chan waitingUpdate
 	file    *savedFile
-	shown   milestone // number of the newest version in the answers of this node
+
+	behind  chan struct{} // one slot: the leader has entries that do not come
+	awaited atomic.Value  // string: the nodes that must answer before this one has a copy
+
+	updating  *semaphore.Weighted // each update holds one part, and Suspend all
+	blocked   bool                // Suspend holds it
+	suspended atomic.Bool         // another process may use the directory
 
 	// Only the loop that computes verdicts uses the following fields.
 	overlay update.Overlay
-	added   uint64 // number of the version that AddTo has used last
+	added   *version // that AddTo has used last
 }
 
 // New returns the records that were served last. It starts nothing.
-func New(o Options) (*Records, error) {
-	r := &Records{Options: o, waiting: make(chan waitingUpdate), file: newSavedFile(o.Directory)}
+func New(o Options) (r *Records, err error) {
+	r = &Records{
+		Options:  o,
+		waiting:  make(chan waitingUpdate),
+		file:     newSavedFile(o.Directory),
+		behind:   make(chan struct{}, 1),
+		updating: semaphore.NewWeighted(math.MaxInt64),
+	}
 	if len(o.Voters) == 0 {
 		r.Voters = []string{o.Node}
 	}
-	saved, err := r.file.load()
-	if err != nil {
-		o.Logger.Error("dynamic records are missing until the other nodes send them", "error", err)
-		saved = &version{state: &update.State{}}
-	}
-	r.logged.Store(&version{state: &update.State{}})
-	r.served.Store(saved)
-	r.file.saved = saved
-	r.log, err = consensus.New(consensus.Options{Self: o.Node, Voters: r.Voters, Directory: o.Directory, Dial: o.Dial, Listener: o.Listener, Members: o.Members,
-		Machine: machine{r}, Saved: func() uint64 { return r.served.Load().number }, State: func() []byte { return r.served.Load().encode() },
-		Handle: r.handle, Logger: o.Logger})
+
+	r.added = &version{state: &update.State{}, missing: true}
+	r.shown.Store(r.added)
+	r.logged.Store(noRecords())
+	r.served.Store(cmp.Or(r.load(), r.added))
+
+	r.log, err = consensus.New(consensus.Options{
+		Self:      o.Node,
+		Voters:    r.Voters,
+		Directory: o.Directory,
+		Dial:      o.Dial,
+		Listener:  o.Listener,
+		Members:   o.Members,
+		Machine:   machine{r},
+		Saved:     func() uint64 { return r.served.Load().number },
+		State:     func() []byte { return r.served.Load().encode() },
+		Missing:   func() bool { return r.served.Load().missing },
+		Handle:    r.handle,
+		Logger:    o.Logger,
+	})
 	return r, err
+}
+
+// load returns this node's copy of the records, or nil if it has none.
+//
+//	saved records     the node                                              copy
+//	can be read       any                                                   these
+//	do not exist      has neither a cluster nor the directory               empty
+//	do not exist      has the directory, from a process that was ready      empty: release 0.2 saves nothing before the first update
+//	any other         any other                                             none
+func (r *Records) load() *version {
+	saved, err := r.file.load()
+	switch {
+	case err == nil:
+		return saved
+	case !errors.Is(err, fs.ErrNotExist):
+		r.Logger.Error("dynamic records are missing until the log or another node has sent them", "error", err)
+		return nil
+	}
+
+	if _, err := os.Stat(r.Directory); err != nil && r.Dial == nil || err == nil && r.WasReady {
+		r.file.newest = noRecords()
+		return r.file.newest
+	}
+	return nil
 }
 
 // Run takes part in the log, and saves the records, until the context ends.
 func (r *Records) Run(ctx context.Context) error {
 	rest, stop := context.WithCancel(context.WithoutCancel(ctx)) // until the log has ended, updates are decided, and entries arrive
+	saving, stopSaving := context.WithCancel(context.WithoutCancel(ctx))
 	var group errgroup.Group
 	group.Go(func() error { defer stop(); return r.log.Run(ctx) })
 	group.Go(func() error { return r.decide(rest) })
-	group.Go(func() error { return r.checkServed(rest) })
-	group.Go(func() error { return r.file.run(rest, r.served.Load, r.Logger) })
+	group.Go(func() error { defer stopSaving(); return (&copier{Records: r}).run(rest) })
+	group.Go(func() error { return r.file.run(saving, r.Logger) })
 	return group.Wait()
 }
 
 // Save saves the records in service now. Before an upgrade, this lets the new process begin with them.
-func (r *Records) Save() error { return r.file.save(r.served.Load) }
+func (r *Records) Save() error {
+	r.takeMu.Lock()
+	defer r.takeMu.Unlock()
+	return r.file.merge()
+}
 
 // leaderTime is how long Await waits for a leader.
 const leaderTime = 3 * time.Second
@@ -94,20 +150,34 @@ const leaderTime = 3 * time.Second
 // after its first start. Await returns early if there is no leader, or if the context ends.
 func (r *Records) Await(ctx context.Context) {
 	newest, err := r.newest(ctx, leaderTime)
-	if err == nil {
-		r.shown.await(ctx, newest)
+	switch served := r.served.Load(); {
+	case err == nil && !r.awaitShown(ctx, newest):
 		err = ctx.Err()
+	case err != nil && !served.missing:
+		r.shown.await(ctx, served.number)
 	}
-	if err != nil {
+
+	switch {
+	case r.served.Load().missing:
+		r.Logger.Warn("starting without dynamic records: until they arrive, other names than those in zone files get SERVFAIL")
+	case err != nil:
 		r.Logger.Warn("starting with the dynamic records that this node served last, because it cannot get the newest ones", "reason", err)
 	}
 }
 
-// suspendTime limits how long the log may take to hand over.
-const suspendTime = 5 * time.Second
+// How long Suspend waits for updates that are under way, and then for the log to hand over.
+const (
+	finishTime  = 2 * time.Second
+	suspendTime = 5 * time.Second
+)
 
 // Suspend ends this node's part in the log, so that another process can continue it.
 func (r *Records) Suspend() {
+	soon, cancel := context.WithTimeout(r.Running, finishTime)
+	defer cancel()
+	r.blocked = r.updating.Acquire(soon, math.MaxInt64) == nil
+	r.suspended.Store(true)
+
 	ctx, cancel := context.WithTimeout(r.Running, suspendTime)
 	defer cancel()
 	if err := r.log.Suspend(ctx); err != nil {
@@ -116,7 +186,15 @@ func (r *Records) Suspend() {
 }
 
 // Resume continues after Suspend, if no other process does.
-func (r *Records) Resume() { r.log.Resume() }
+func (r *Records) Resume() {
+	r.file.distrust()
+	r.suspended.Store(false)
+	r.log.Resume()
+	if r.blocked {
+		r.blocked = false
+		r.updating.Release(math.MaxInt64)
+	}
+}
 
 // SetVoters replaces the list of voting nodes.
 func (r *Records) SetVoters(names []string) error { return r.log.SetVoters(names) }
@@ -133,92 +211,29 @@ func (r *Records) State() *update.State {
 func (r *Records) AddTo(set *zones.Set, now time.Time) *zones.Set {
 	v := r.served.Load()
 	with, err := r.overlay.AddTo(set, v.state, now)
-	r.added = v.number
+	r.added = v
 	if err != nil {
 		r.Logger.Error("some dynamic records have no effect", "error", err)
 	}
 	return with
 }
 
+// Incomplete reports whether the zones from AddTo lack their dynamic records, because this node has no copy of them. It works for a nil
+// pointer, too.
+func (r *Records) Incomplete() bool { return r != nil && r.added.missing }
+
 // Published is called when the zones from AddTo are in service.
-func (r *Records) Published() { r.shown.reach(r.added) }
+func (r *Records) Published() { r.shown.Store(r.added) }
 
-// machine applies the entries of the log.
-type machine struct{ *Records }
-
-func (m machine) Apply(entry []byte) error {
-	if isSnapshot(entry) {
-		return m.Restore(entry)
+// Lacking returns why the answers of this node lack the dynamic records, or "" if they have them. It works for a nil pointer, too.
+func (r *Records) Lacking() string {
+	if r == nil || !r.shown.Load().missing {
+		return ""
 	}
-	var e update.Entry
-	if err := e.UnmarshalBinary(entry); err != nil {
-		return fmt.Errorf("upgrade this node: it does not understand an entry of the log: %w", err)
+	if names, _ := r.awaited.Load().(string); names != "" {
+		return "it has no copy of the dynamic records, and waits for " + names
 	}
-	last := m.logged.Load()
-	m.take(&version{last.number + 1, last.state.With(e)})
-	return nil
-}
-
-func (m machine) Snapshot() []byte {
-	return m.logged.Load().encode()
-}
-
-func (m machine) Restore(snapshot []byte) error {
-	next, err := decodeVersion(snapshot)
-	if err != nil {
-		return fmt.Errorf("upgrade this node: it does not understand the records in the log: %w", err)
-	}
-	m.take(next)
-	return nil
-}
-
-// take replaces the log's records. It also puts them into service, unless this node has already served newer ones.
-func (r *Records) take(next *version) {
-	r.takeMu.Lock()
-	defer r.takeMu.Unlock()
-	r.logged.Store(next)
-	if next.number >= r.served.Load().number { // if equal, they can differ after a recovery
-		r.serve(next)
-	}
-}
-
-// serve puts records into service. The caller holds the lock.
-func (r *Records) serve(next *version) {
-	r.served.Store(next)
-	r.file.changed()
-	r.Changed()
-}
-
-// checkServed puts older records into service if the leader has no newer ones. This happens when operators have recovered the log after
-// most voting nodes were lost. Until this node has got all entries of the leader, it goes on with the records that it served last. So it
-// does while the log is new: see continueSaved.
-func (r *Records) checkServed(ctx context.Context) error {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-		if r.logged.Load().number >= r.served.Load().number {
-			continue
-		}
-		if newest, err := r.newest(ctx, updateTime); err == nil && newest > 0 {
-			r.serveOlder(newest)
-		}
-	}
-}
-
-// serveOlder puts the log's records into service if they are as new as the leader's.
-func (r *Records) serveOlder(newest uint64) {
-	r.takeMu.Lock()
-	defer r.takeMu.Unlock()
-	last, served := r.logged.Load(), r.served.Load()
-	if last.number >= newest && last.number < served.number {
-		r.Logger.Warn("the last dynamic records were lost with most of the voting nodes", "lost", served.number-last.number)
-		r.serve(last)
-	}
+	return "it has no copy of the dynamic records yet"
 }
 
 // newest returns the number of the leader's newest version.
@@ -234,44 +249,4 @@ func (r *Records) newest(ctx context.Context, within time.Duration) (uint64, err
 		err = errors.New(d.Why)
 	}
 	return d.version, err
-}
-
-// updateTime limits how long an update may take.
-const updateTime = 5 * time.Second
-
-// Update carries out an update on all nodes. It returns when a majority of the voting nodes has stored the change, and this node answers
-// with it: many clients look at the zone right after an update.
-//
-//	the log                                               result
-//	has a leader                                          as the leader decides
-//	has no leader                                         SERVFAIL: nothing has changed
-//	loses the leader before it has answered               SERVFAIL: the client must look, or repeat the update
-func (r *Records) Update(u update.Request) update.Result {
-	ctx, cancel := context.WithTimeout(r.Running, updateTime)
-	defer cancel()
-	result, err := r.ask(ctx, u)
-	if err != nil {
-		why := err.Error()
-		if errors.Is(err, consensus.ErrNoLeader) {
-			why = consensus.ErrNoLeader.Error() + ": see leeward status"
-		}
-		result = update.Result{RCode: rcodeServFail, Why: why}
-	}
-	return result
-}
-
-func (r *Records) ask(ctx context.Context, u update.Request) (result update.Result, err error) {
-	request, err := u.MarshalBinary()
-	if err != nil {
-		return result, err
-	}
-	reply, err := r.log.Ask(ctx, request)
-	if err != nil {
-		return result, err
-	}
-	d, err := decodeDecision(reply)
-	if err == nil {
-		r.shown.await(ctx, d.version) // if it takes too long, the update counts nevertheless
-	}
-	return d.Result, err
 }

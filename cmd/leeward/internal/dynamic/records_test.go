@@ -27,10 +27,14 @@ type node struct {
 func newRecords(t *testing.T, directory string) *Records {
 	t.Helper()
 	set := zones.NewSet(parseZone(t))
-	r, err := New(Options{Node: "one", Directory: directory, Running: t.Context(), Zones: func() *zones.Set { return set }, Changed: func() {}, Logger: slog.New(slog.DiscardHandler)})
+	var r *Records
+	publish := func() { r.shown.Store(r.served.Load()) } // as the loop of a node does
+	r, err := New(Options{Node: "one", Directory: directory, Running: t.Context(), Zones: func() *zones.Set { return set },
+		Changed: publish, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
+	publish()
 	return r
 }
 
@@ -72,10 +76,9 @@ func name(t *testing.T, text string) zones.Name {
 	return n
 }
 
-// add adds an address to a name, and puts the result into service as the loop of a node does.
+// add adds an address to a name.
 func (n node) add(t *testing.T, owner, addr string) update.Result {
 	t.Helper()
-	n.shown.reach(1 << 62) // nobody publishes here
 	return n.Update(newUpdate(t, owner, addr))
 }
 

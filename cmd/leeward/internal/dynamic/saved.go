@@ -2,8 +2,10 @@ package dynamic
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -15,30 +17,51 @@ import (
 )
 
 // savedFile keeps the served records for the next start. The log is the authority, but after a start it is behind until a majority of the
-// voting nodes is connected.
+// voting nodes is connected. Records are written before they are served, so a process that is killed loses none.
+//
+// The file "records" has a whole version, and "changes" has the entries after it:
+//
+//	octets      content
+//	4           size of the entry
+//	4           checksum of "records" and of all entries up to this one
+//	variable    the entry
 type savedFile struct {
-	path string
-	due  chan struct{} // one slot: the records have changed
+	path, changes string
+	due           chan struct{} // one slot: there is something to flush
 
-	mu    sync.Mutex // held while the file is written
-	saved *version   // nil: not known
+	mu      sync.Mutex // held while the files are written
+	newest  *version   // should be in the files; nil: none
+	written *version   // is in the files; nil: not known
+	sum     uint32     // last checksum
+	room    int        // octets that can still be added to "changes"
+	entries int        // in "changes"
+	dirty   bool       // "changes" may not be on disk yet
 }
 
+// "changes" grows as large as "records", within these limits. So an update costs the same with any number of records, and a start is quick.
+const (
+	leastRoom   = 1 << 20 // octets
+	mostEntries = 10_000
+)
+
 func newSavedFile(directory string) *savedFile {
-	return &savedFile{path: filepath.Join(directory, "records"), due: make(chan struct{}, 1)}
+	return &savedFile{
+		path:    filepath.Join(directory, "records"),
+		changes: filepath.Join(directory, "changes"),
+		due:     make(chan struct{}, 1),
+	}
 }
 
 // Exist reports whether a directory has saved records.
 func Exist(directory string) bool {
-	_, err := os.Stat(newSavedFile(directory).path)
-	return err == nil
+	info, err := os.Stat(newSavedFile(directory).path)
+	return err == nil && info.Size() != int64(len(noRecords().encode()))
 }
 
+// load reads the files. It ignores the end of "changes" from the first entry that does not fit: a crash has cut it short, or it belongs
+// to other records.
 func (f *savedFile) load() (*version, error) {
 	octets, err := os.ReadFile(f.path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return &version{state: &update.State{}}, nil
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -46,70 +69,159 @@ func (f *savedFile) load() (*version, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.path, err)
 	}
+	rest, err := os.ReadFile(f.changes)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+
+	for sum := crc32.ChecksumIEEE(octets); len(rest) >= 8; f.entries++ {
+		end := 8 + uint64(binary.BigEndian.Uint32(rest))
+		if end > uint64(len(rest)) {
+			break
+		}
+		var e update.Entry
+		sum = crc32.Update(sum, crc32.IEEETable, rest[8:end])
+		if sum != binary.BigEndian.Uint32(rest[4:]) || e.UnmarshalBinary(rest[8:end]) != nil {
+			break
+		}
+		v, rest = v.with(e), rest[end:]
+	}
+	f.newest, f.written = v, v // there is no room, so nothing is added to a file that may be cut short
 	return v, nil
 }
 
-// changed saves the records soon.
-func (f *savedFile) changed() {
+// add writes a version. If an entry has made it from the version before, that is enough to write. After an error, flush tries again.
+func (f *savedFile) add(next, before *version, entry []byte) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.newest = next
+	if entry != nil && before == f.written && before.number > 0 && len(entry) < f.room && f.entries < mostEntries {
+		f.written = nil
+		if f.append(entry) == nil {
+			f.written = next
+		}
+	} else {
+		_ = f.write(next)
+	}
+
 	select {
 	case f.due <- struct{}{}:
 	default:
 	}
 }
 
-// saveEvery is the shortest time between two writes.
-const saveEvery = time.Second
+func (f *savedFile) append(entry []byte) error {
+	f.sum = crc32.Update(f.sum, crc32.IEEETable, entry)
+	f.room, f.entries, f.dirty = f.room-8-len(entry), f.entries+1, true
+	head := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, uint32(len(entry))), f.sum)
 
-// run writes the records after changes, and when the context ends.
-func (f *savedFile) run(ctx context.Context, current func() *version, log *slog.Logger) error {
-	write := func() {
-		if err := f.save(current); err != nil {
-			log.Error("cannot save the dynamic records for the next start", "error", err)
-		}
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			write()
-			return nil
-		case <-f.due:
-			began := time.Now()
-			write()
-			select {
-			case <-ctx.Done():
-			case <-time.After(max(saveEvery, 20*time.Since(began))): // writing many records must not take all the time
-			}
-		}
-	}
-}
-
-// save writes the records if they have changed.
-func (f *savedFile) save(current func() *version) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	next := current()
-	if next == f.saved {
-		return nil
-	}
-	if err := f.write(next); err != nil {
+	file, err := os.OpenFile(f.changes, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
 		return err
 	}
-	f.saved = next
+	_, err = file.Write(append(head, entry...))
+	return errors.Join(err, file.Close())
+}
+
+// flush returns when all versions are on disk.
+func (f *savedFile) flush() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.written == f.newest && (!f.dirty || syncPath(f.changes) == nil) {
+		f.dirty = false
+		return nil
+	}
+	return f.write(f.newest)
+}
+
+// merge is like flush, and moves all changes into "records", which is all that release 0.2 reads.
+func (f *savedFile) merge() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.written == f.newest && f.entries == 0 {
+		return nil
+	}
+	return f.write(f.newest)
+}
+
+// distrust is called if another process may have changed the files.
+func (f *savedFile) distrust() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.written = nil
+}
+
+// The pauses after a flush.
+const (
+	flushPause = 100 * time.Millisecond
+	retryPause = 5 * time.Second // after an error
+)
+
+// run flushes after changes, and merges when the context ends.
+func (f *savedFile) run(ctx context.Context, log *slog.Logger) error {
+	const failed = "cannot save the dynamic records for the next start"
+	var last error
+	for ctx.Err() == nil {
+		if last == nil {
+			select {
+			case <-ctx.Done():
+			case <-f.due:
+			}
+		}
+
+		pause, err := flushPause, f.flush()
+		if err != nil {
+			pause = retryPause
+		}
+		if err != nil && last == nil {
+			log.Error(failed, "error", err)
+		}
+		last = err
+
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		}
+	}
+	if err := f.merge(); err != nil {
+		log.Error(failed, "error", err)
+	}
 	return nil
 }
 
+// write replaces both files by a whole version, and returns when it is on disk.
 func (f *savedFile) write(v *version) error {
-	if err := os.MkdirAll(filepath.Dir(f.path), 0o700); err != nil {
+	f.written = nil
+	directory, octets := filepath.Dir(f.path), v.encode()
+	if err := os.MkdirAll(directory, 0o700); err != nil {
 		return err
 	}
-	file, err := os.CreateTemp(filepath.Dir(f.path), "records-*")
+	file, err := os.CreateTemp(directory, "records-*")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(file.Name())
-	_, err = file.Write(v.encode())
+	_, err = file.Write(octets)
 	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return err
 	}
-	return os.Rename(file.Name(), f.path)
+
+	// The old changes may only go when the new records are sure to stay.
+	if err := errors.Join(os.Rename(file.Name(), f.path), syncPath(directory)); err != nil {
+		return err
+	}
+	if err := errors.Join(os.WriteFile(f.changes, nil, 0o600), syncPath(directory)); err != nil {
+		return err
+	}
+	f.written, f.sum, f.room, f.entries, f.dirty = v, crc32.ChecksumIEEE(octets), max(len(octets), leastRoom), 0, false
+	return nil
+}
+
+// syncPath returns when a file or directory is on disk.
+func syncPath(path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(file.Sync(), file.Close())
 }

@@ -1,17 +1,32 @@
 package dynamic
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
+	"sync"
+	"sync/atomic"
 
 	"leeward/zones/update"
 )
 
 // version is the state of all dynamic records after some entries of the log.
 type version struct {
-	number uint64 // number of entries
-	state  *update.State
+	number  uint64 // number of entries
+	state   *update.State
+	missing bool // it stands for records of which this node has no copy, and is empty
 }
+
+// noRecords returns the version before the first update.
+func noRecords() *version { return &version{state: &update.State{}} }
+
+// with returns the version after an entry.
+func (v *version) with(e update.Entry) *version {
+	return &version{number: v.number + 1, state: v.state.With(e)}
+}
+
+// has reports whether a version is at least as new as a number.
+func (v *version) has(number uint64) bool { return !v.missing && v.number >= number }
 
 func (v *version) encode() []byte {
 	octets, err := v.state.MarshalBinary()
@@ -30,4 +45,47 @@ func decodeVersion(octets []byte) (*version, error) {
 	}
 	v := &version{number: binary.BigEndian.Uint64(octets), state: &update.State{}}
 	return v, v.state.UnmarshalBinary(octets[8:])
+}
+
+// watched holds a version, for which goroutines can wait.
+type watched struct {
+	atomic.Pointer[version]
+	mu      sync.Mutex
+	changed chan struct{} // closed by the next Store; nil: nobody waits
+}
+
+func (w *watched) Store(v *version) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.Pointer.Store(v)
+	if w.changed != nil {
+		close(w.changed)
+		w.changed = nil
+	}
+}
+
+// await waits for a version with at least this number. It returns false if the context ends before.
+func (w *watched) await(ctx context.Context, number uint64) bool {
+	return w.until(ctx, func(v *version) bool { return v.has(number) })
+}
+
+// until waits for a version that meets a condition. It returns false if the context ends before.
+func (w *watched) until(ctx context.Context, condition func(*version) bool) bool {
+	for {
+		w.mu.Lock()
+		if w.changed == nil {
+			w.changed = make(chan struct{})
+		}
+		v, changed := w.Load(), w.changed
+		w.mu.Unlock()
+		if condition(v) {
+			return true
+		}
+
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
 }

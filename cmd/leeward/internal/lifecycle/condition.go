@@ -17,6 +17,7 @@ type condition struct {
 type Fault struct {
 	Reason string // "": nothing
 	Mute   bool   // the node has nothing to answer
+	Early  bool   // the node still lacks data for its answers, so its start has not ended
 }
 
 // decision says whether a node should get queries, and why not.
@@ -33,6 +34,7 @@ type decision struct {
 //
 //	serving   told to stop   fault   others that are fit and in service   half are out of service   fit   ready   at once
 //	no        any            any     any                                  any                       no    no      yes
+//	yes       any            early   any                                  any                       no    no      yes
 //	yes       yes            any     none, in a cluster                   any                       no    yes     yes
 //	yes       yes            any     some, or there is no cluster         any                       no    no      yes
 //	yes       no             yes     none                                 any                       no    yes     yes
@@ -46,13 +48,15 @@ type decision struct {
 //	yes       no             no      some                                 no                        yes   yes     no
 //
 // Without a cluster a node does not know whether there are others. It leaves service when an operator stops it, but never because
-// of a fault.
+// of a fault. A node with an early fault has not entered service yet.
 func (c condition) decide() decision {
 	alone := c.others == 0
 	needed := alone || !c.room && !c.fault.Mute && !c.delayed
 	switch {
 	case !c.serving:
 		return decision{atOnce: true, reason: "still starting"}
+	case c.fault.Early:
+		return decision{atOnce: true, reason: c.fault.Reason}
 	case c.leaving:
 		return decision{ready: alone && c.clustered, atOnce: true, reason: "leaving"}
 	case c.fault.Reason != "":

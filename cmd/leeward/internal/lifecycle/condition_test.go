@@ -18,6 +18,8 @@ func TestDecide(t *testing.T) {
 	}{
 		{"starting", condition{clustered: true}, decision{atOnce: true, reason: "still starting"}},
 		{"starting, and told to stop", condition{leaving: true, fault: blind, others: 2}, decision{atOnce: true, reason: "still starting"}},
+		{"an early fault, the last", condition{serving: true, clustered: true, fault: Fault{Reason: "no records", Early: true}},
+			decision{atOnce: true, reason: "no records"}},
 		{"told to stop, the last of a cluster", condition{serving: true, leaving: true, clustered: true}, decision{ready: true, atOnce: true, reason: "leaving"}},
 		{"told to stop, the last, with a fault", condition{serving: true, leaving: true, clustered: true, fault: blind}, decision{ready: true, atOnce: true, reason: "leaving"}},
 		{"told to stop, others are in service", condition{serving: true, leaving: true, clustered: true, others: 1}, decision{atOnce: true, reason: "leaving"}},

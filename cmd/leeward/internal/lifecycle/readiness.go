@@ -93,6 +93,9 @@ func (r *Readiness) update(now time.Time) {
 	d := c.decide()
 	before := r.state.Load()
 	next := admin.Readiness{Ready: r.damper.add(d, now), Fit: d.fit, Reason: d.reason, Leaving: c.leaving, Others: c.others, Since: now.UTC().Truncate(time.Second)}
+	if c.fault.Early {
+		r.damper = damper{} // the first decision after the start takes effect at once
+	}
 	if before != nil && before.Ready == next.Ready {
 		next.Since = before.Since
 	}

@@ -104,7 +104,7 @@ func (s *Service) judge() {
 	if served := s.served.Load(); len(cfg.Zones.Signing) > 0 || len(served.held) > 0 || s.dynamic != nil {
 		view.Unsigned = served.offered
 	}
-	view.Dynamic = s.isDynamic(s.served.Load().chosen)
+	view.Dynamic, view.Incomplete = s.isDynamic(s.served.Load().chosen), s.dynamic.Incomplete()
 	if a.network != nil {
 		services := s.served.Load().services
 		s.shareVotes(a, services)
@@ -141,7 +141,7 @@ func (s *Service) configureSecondaries() {
 // announce reports the zones in service to secondary servers and to the cluster.
 func (s *Service) announce() {
 	now, cfg := s.served.Load(), s.applied.Load().config
-	if now != s.announced {
+	if now != s.announced && !s.dynamic.Incomplete() { // otherwise transfers fail
 		s.announced = now
 		s.notifier.Serve(now.answers, nodeLists(cfg))
 	}
