@@ -22,10 +22,14 @@ type losses struct {
 
 // Limits that let the message about losses fit into a packet, even with the longest name.
 const (
-	maxLosses = 50
+	maxLosses = 50 // including the marker
 	maxLossy  = 20
 	minLoss   = 8 + 4 + 1
 )
+
+// bordersMarker is the target of an empty first entry in the list of losses. It says that the sender looks for loss at
+// the borders of upstreams. Release 0.2 refuses messages with more fields, but ignores targets that it does not know.
+const bordersMarker steering.TargetID = 0
 
 func putLosses(b []byte, v *losses) []byte {
 	b = putText(b, v.Name)
@@ -37,8 +41,13 @@ func putLosses(b []byte, v *losses) []byte {
 	for _, id := range v.Losses.Lossy {
 		b = binary.BigEndian.AppendUint64(b, uint64(id))
 	}
-	b = binary.AppendUvarint(b, uint64(len(v.Losses.Targets)))
-	for _, l := range v.Losses.Targets {
+
+	targets := v.Losses.Targets
+	if !v.Losses.IgnoresBorders {
+		targets = append([]steering.Loss{{Target: bordersMarker}}, targets...)
+	}
+	b = binary.AppendUvarint(b, uint64(len(targets)))
+	for _, l := range targets {
 		b = binary.BigEndian.AppendUint64(b, uint64(l.Target))
 		for _, n := range []uint16{l.Recent.Failed, l.Recent.Made, l.Minute.Failed, l.Minute.Made} {
 			b = binary.AppendUvarint(b, uint64(n))
@@ -54,8 +63,14 @@ func (r *reader) losses() (v losses) {
 	for range r.count(maxLossy, 8) {
 		v.Losses.Lossy = append(v.Losses.Lossy, steering.TargetID(r.uint64()))
 	}
-	for range r.count(maxLosses, minLoss) {
+
+	v.Losses.IgnoresBorders = true
+	for i := range r.count(maxLosses, minLoss) {
 		l := steering.Loss{Target: steering.TargetID(r.uint64()), Recent: r.tries(), Minute: r.tries(), Again: r.octet()}
+		if i == 0 && l == (steering.Loss{Target: bordersMarker}) {
+			v.Losses.IgnoresBorders = false
+			continue
+		}
 		v.Losses.Targets = append(v.Losses.Targets, l)
 	}
 	if !slices.IsSorted(v.Losses.Lossy) || !slices.IsSortedFunc(v.Losses.Targets, byTarget) {
@@ -74,13 +89,13 @@ func (r *reader) tries() steering.Tries {
 
 func byTarget(a, b steering.Loss) int { return cmp.Compare(a.Target, b.Target) }
 
-// SetLosses sets the losses that this node sends with its heartbeats. It keeps the 50 targets with the most failures. If the set of
+// SetLosses sets the losses that this node sends with its heartbeats. It keeps the 49 targets with the most failures. If the set of
 // lossy uplinks changes, this node sends the losses at once.
 func (n *Node) SetLosses(l steering.Losses) {
-	if len(l.Targets) > maxLosses {
+	if len(l.Targets) >= maxLosses {
 		l.Targets = slices.SortedFunc(slices.Values(l.Targets), func(a, b steering.Loss) int {
 			return cmp.Or(cmp.Compare(b.Minute.Failed, a.Minute.Failed), byTarget(a, b))
-		})[:maxLosses]
+		})[:maxLosses-1]
 		slices.SortFunc(l.Targets, byTarget)
 	}
 	l.Lossy = l.Lossy[:min(len(l.Lossy), maxLossy)]

@@ -118,6 +118,28 @@ func TestMemberWithoutLosses(t *testing.T) {
 	tells(2*time.Second, false)
 }
 
+// Release 0.2 reads the messages of later releases, and these recognize it by its messages.
+func TestLossesOfReleaseWithoutBorders(t *testing.T) {
+	const start = "\x02n2" + "\x00\x00\x00\x00\x00\x00\x00\x05" + "\x07\x00\x00" + "\x00" // up to the lossy uplinks
+	const loss = "\x00\x00\x00\x00\x00\x00\x00\x03" + "\x00\x00\x09\x3c\x00"
+	noLoss := strings.Repeat("\x00", len(loss))
+
+	for wire, want := range map[string]steering.Losses{
+		start + "\x00":                 {IgnoresBorders: true},
+		start + "\x01" + loss:          {IgnoresBorders: true, Targets: []steering.Loss{lossOf(3, 9)}},
+		start + "\x01" + noLoss:        {},
+		start + "\x02" + noLoss + loss: {Targets: []steering.Loss{lossOf(3, 9)}},
+	} {
+		sent := losses{Name: "n2", Incarnation: 5, Counter: 7, Losses: want}
+		if got := putLosses(nil, &sent); string(got) != wire {
+			t.Errorf("%+v is sent as %q, want %q", want, got, wire)
+		}
+		if got := (&reader{b: []byte(wire)}).losses(); !reflect.DeepEqual(got, sent) {
+			t.Errorf("%q is read as %+v, want %+v", wire, got, sent)
+		}
+	}
+}
+
 // If too many targets have losses, only the worst targets are sent. The message then fits into a packet, even with the
 // longest name.
 func TestLossesFitAPacket(t *testing.T) {

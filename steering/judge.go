@@ -43,6 +43,9 @@ func Judge(n *Network, f Facts) *Verdicts {
 		blind = n.observersWhere(f.Sheets, visibility.cutOff)
 	}
 	b := v.collectVotes(f, blind)
+	if !v.legacy {
+		v.judgePaths(b)
+	}
 	for u := range v.Uplinks {
 		before, targets := f.Before.verdictOn(n, UplinkIndex(u)), n.targetsOf(UplinkIndex(u))
 		v.Uplinks[u] = v.judgeTargets(UplinkIndex(u), targets, b, before, &f)

@@ -15,6 +15,10 @@ const (
 	minFailures    = 10
 	minRecurrences = 3 // number of times that tries must fail again after a success. A target without successes is down, not lossy
 
+	// oneSidedFor is how long a loss must last if all observers have an upstream in common. In this time they notice
+	// if they lose packets elsewhere, too.
+	oneSidedFor = 5 * time.Second
+
 	cleanFor      = time.Minute // time with little loss before clients return; each earlier loss within relapseWindow doubles this time
 	maxCleanFor   = time.Hour
 	relapseWindow = time.Hour
@@ -24,33 +28,16 @@ const (
 // lossState is the record that a node keeps of the loss on an uplink. The zero value means no loss.
 type lossState struct {
 	since        time.Time   // start of the present loss as this node sees it; zero: none
+	highSince    time.Time   // since when the observers have lost enough to move clients; zero: they do not
 	lastHigh     time.Time   // last time at which the loss was too high for clients to return
 	ended        []time.Time // ends of earlier losses within relapseWindow
 	ignoredUntil time.Time   // until this time, loss on the uplink moves no clients
 }
 
-// lossSummary combines the losses that observers report for an uplink. Losses that they also have elsewhere are already subtracted.
-type lossSummary struct {
-	observers             int
-	failures, recurrences int
-	recent, minute        float64 // average shares of failed tries, in the last 10 s and in the last 60 s
-	agreed                bool    // there is a quorum of provider groups that see the loss
-}
-
-// isLossy reports whether the loss is high enough to move clients. If related is true, another colo behind the same upstream has begun
-// to fail, and half of the loss is enough.
-func (l *lossSummary) isLossy(related bool) bool {
-	share, failures, again := lossyAt, minFailures, minRecurrences
-	if related {
-		share, failures, again = share/2, failures/2, 1
-	}
-	return l.recent >= share && l.failures >= failures && l.recurrences >= again && l.agreed
-}
-
 // update returns the state after new reports.
 //
 //	lossy before    the observers                                             lossy now
-//	no              lose enough to move clients, and loss is not ignored      yes
+//	no              lose enough to move clients, and loss is not ignored      yes; if one-sided, after 5 s
 //	yes             lost too much within the last minute                      yes
 //	yes             have lost little for a minute; each earlier loss          no
 //	                within the hour doubles this time
@@ -58,10 +45,16 @@ func (l *lossSummary) isLossy(related bool) bool {
 func (l lossState) update(is lossSummary, related bool, now time.Time) lossState {
 	l.ended = slices.DeleteFunc(slices.Clone(l.ended), func(at time.Time) bool { return now.Sub(at) > relapseWindow })
 	clean := min(maxCleanFor, cleanFor<<min(len(l.ended), 6))
+	if !is.isLossy(related) {
+		l.highSince = time.Time{}
+	} else if l.highSince.IsZero() {
+		l.highSince = now
+	}
+
 	switch {
 	case is.observers == 0:
 	case l.since.IsZero():
-		if is.isLossy(related) && now.After(l.ignoredUntil) {
+		if !l.highSince.IsZero() && (!is.oneSided || now.Sub(l.highSince) >= oneSidedFor) && now.After(l.ignoredUntil) {
 			l.since, l.lastHigh = now, now
 		}
 	case is.minute >= cleanAt:
@@ -119,7 +112,7 @@ func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 		}
 	}
 	for _, l := range uplinks {
-		is := v.network.summarizeLoss(l, b)
+		is := v.summarizeLoss(l, b)
 		related := slices.ContainsFunc(failing, func(other uplinkFamily) bool { return v.network.shareUpstream(l, other) })
 		l.verdict.lossState, l.verdict.Loss = l.stateBefore().update(is, related, f.Now), is.recent
 	}
@@ -226,76 +219,4 @@ func (n *Network) receivedClientsOf(receiver, lossy uplinkFamily, before *Verdic
 		}
 	}
 	return false
-}
-
-// summarizeLoss combines the losses that observers report for an uplink.
-//
-// Observers that share an upstream with the uplink do not count for the average, because they may use paths that clients never take.
-// But all observers vote on whether there is any loss. So a bad link between two upstreams does not look like a bad upstream.
-//
-// An observer's loss elsewhere is subtracted, unless it shares an upstream with the uplink. Then all its paths may lead through that
-// upstream.
-func (n *Network) summarizeLoss(l uplinkFamily, b *ballot) (sum lossSummary) {
-	through := n.uplinks[l.uplink].Upstreams
-	var seen []Counted
-	for i := range l.targets {
-		for _, c := range b.votes[l.targets[i].ID] {
-			o, reports := b.lossReports[c.Observer]
-			if !reports || c.Blind || c.Colo == n.colos[n.coloOf[l.uplink]].Name {
-				continue
-			}
-			loss, shares := o.losses.lossOf(l.targets[i].ID), overlap(n.coloUpstreams(c.Colo), through)
-			recent, minute := loss.Recent.share(), loss.Minute.share()
-			if loss.Minute.Failed > 0 && !shares {
-				ownRecent, ownMinute, compared := n.baselineLoss(o, through)
-				if !compared { // the observer itself may be losing packets
-					continue
-				}
-				recent, minute = max(0, recent-baselineFactor*ownRecent), max(0, minute-baselineFactor*ownMinute)
-			}
-			c.Vote.State = VoteUp
-			if recent >= lossyAt/2 {
-				c.Vote.State = VoteLossy
-			}
-			seen = append(seen, c)
-			if shares {
-				continue
-			}
-			sum.observers++
-			sum.failures += int(loss.Recent.Failed)
-			sum.recurrences += int(loss.Again)
-			sum.recent += recent
-			sum.minute += minute
-		}
-	}
-	if sum.observers == 0 {
-		return lossSummary{}
-	}
-	sum.recent, sum.minute = sum.recent/float64(sum.observers), sum.minute/float64(sum.observers)
-	sum.agreed = sum.failures >= minFailures/2 && n.quorum(l.targets[0], seen, VoteLossy, false).reached
-	return sum
-}
-
-// baselineLoss returns the average share of tries that an observer loses to other colos through other upstreams. It ignores targets
-// that the observer reports down. If no targets are left, compared is false.
-func (n *Network) baselineLoss(o lossReport, through []string) (recent, minute float64, compared bool) {
-	count := 0.
-	for _, vote := range o.sheet.Votes {
-		i, known := n.byID[vote.Target]
-		if !known || vote.State == VoteDown {
-			continue
-		}
-		u := n.targets[i].Uplink
-		if n.colos[n.coloOf[u]].Name == o.sheet.Colo || overlap(n.uplinks[u].Upstreams, through) {
-			continue
-		}
-		loss := o.losses.lossOf(vote.Target)
-		recent += loss.Recent.share()
-		minute += loss.Minute.share()
-		count++
-	}
-	if count == 0 {
-		return 0, 0, false
-	}
-	return recent / count, minute / count, true
 }

@@ -57,6 +57,9 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, confirmed bool) (found
 	if leftOut > 0 {
 		found.reason += fmt.Sprintf("; %s left out", plural(leftOut, "blind observer"))
 	}
+	for _, name := range v.badBorders[familyOf(t.Addr)] {
+		found.reason += "; colos of " + name + " left out: it loses packets at its border"
+	}
 	return found, true
 }
 
@@ -66,6 +69,7 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, confirmed bool) (found
 //	fresh vote                                                              counts
 //	down, by a blind observer, while others that are not blind vote, too    no
 //	down, by a cut-off observer outside the colo, while connected           no
+//	from another colo that uses an upstream with a bad border               no
 //	any other                                                               yes
 func (v *Verdicts) usableVotes(t Target, votes []Counted) (used []Counted, leftOut int, outside bool) {
 	seen := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && !c.Blind })
@@ -79,6 +83,7 @@ func (v *Verdicts) usableVotes(t Target, votes []Counted) (used []Counted, leftO
 		}
 		switch {
 		case !c.Fresh:
+		case side == 1 && v.badBorderOf(c.Colo, t) != "":
 		case c.Blind && c.Vote.State == VoteDown && (seen || side == 1 && v.isConnected()):
 			blind[side]++
 		default:

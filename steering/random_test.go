@@ -57,8 +57,11 @@ type world struct {
 	rng           *rand.Rand
 	now           time.Time
 	littleChanges bool                              // little changes at a time, and the same nodes are heard
+	ignoreBorders bool                              // the first observer has release 0.2
 	legacyNodes   int                               // how many of ten nodes have release 0.1
 	failedShare   map[UplinkIndex][families]float64 // share of tries that fail; from 1 on, observers also vote down
+	border        string                            // upstream that loses connections at its border; "": none
+	borderShare   float64                           // share of these connections that fail
 	observers     []Member
 	judge         int // position of the observer that judges; if it does not exist, nobody judges
 	partition     int // 2: no colo reaches another; 1: colos hear each other again, but still have old votes
@@ -70,6 +73,7 @@ func newWorld(seed uint64) *world {
 	if rng.IntN(4) == 0 {
 		w.legacyNodes = 1 + rng.IntN(9)
 	}
+	w.ignoreBorders = rng.IntN(8) == 0
 	w.chooseObservers()
 	return w
 }
@@ -98,6 +102,7 @@ func (w *world) nextFacts(before *Verdicts) Facts {
 		}
 		if i%10 >= w.legacyNodes {
 			h.Losses = w.losses(h.Sheet, before)
+			h.Losses.IgnoresBorders = w.ignoreBorders && i == 0
 		}
 		f.Sheets = append(f.Sheets, h)
 	}
@@ -135,6 +140,11 @@ func (w *world) changeNetwork(before *Verdicts) {
 	event := w.rng.IntN(8)
 	if event == 0 {
 		clear(w.failedShare)
+		w.border = ""
+	}
+	if event == 4 {
+		clear(w.failedShare)
+		w.border, w.borderShare = name, level
 	}
 	for i := range w.n.uplinks {
 		u := UplinkIndex(i)
@@ -147,6 +157,17 @@ func (w *world) changeNetwork(before *Verdicts) {
 			w.fail(u, levels[w.rng.IntN(len(levels))], family(w.rng.IntN(6)))
 		}
 	}
+}
+
+// shareBetween returns the share of the tries from a colo to a target that fail.
+func (w *world) shareBetween(colo string, t Target) float64 {
+	share, from := w.failedShare[t.Uplink][familyOf(t.Addr)], w.n.coloUpstreams(colo)
+	into := w.n.uplinks[t.Uplink].Has(w.border) && !slices.Contains(from, w.border)
+	outOf := !w.n.uplinks[t.Uplink].Has(w.border) && slices.Equal(from, []string{w.border})
+	if into || outOf {
+		return max(share, w.borderShare)
+	}
+	return share
 }
 
 func (w *world) fail(u UplinkIndex, level float64, spared family) {
@@ -183,7 +204,7 @@ func (w *world) sheet(m Member, lost bool) Heard {
 	}
 	for _, t := range w.n.targets {
 		is := VoteUp
-		if w.failedShare[t.Uplink][familyOf(t.Addr)] >= 1 || lost && w.n.colos[w.n.coloOf[t.Uplink]].Name != s.Colo {
+		if w.shareBetween(s.Colo, t) >= 1 || lost && w.n.colos[w.n.coloOf[t.Uplink]].Name != s.Colo {
 			is = VoteDown
 		}
 		if rng.IntN(12) > 0 {
@@ -225,7 +246,7 @@ func (w *world) losses(s *Sheet, before *Verdicts) *Losses {
 	}
 	for _, v := range s.Votes {
 		t, known := w.n.Target(v.Target)
-		share := w.failedShare[t.Uplink][familyOf(t.Addr)]
+		share := w.shareBetween(s.Colo, t)
 		if !known || share+own == 0 && rng.IntN(8) > 0 {
 			continue
 		}

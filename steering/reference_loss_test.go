@@ -11,6 +11,7 @@ import (
 type refLossState struct {
 	found    bool
 	since    time.Time
+	high     time.Time // since when it has lost enough for clients to leave
 	lastHigh time.Time // when it last lost too much for clients to return
 	ended    []time.Time
 	spared   time.Time
@@ -49,12 +50,18 @@ func (s *reference) judgeLosses() {
 	for _, v := range s.probedVerdicts() {
 		v.loss = s.before(v).loss
 		shares := s.observedLoss(v)
+		high := shares.observers > 0 && s.lossIsHigh(v, shares)
+		if !high {
+			v.loss.high = time.Time{}
+		} else if v.loss.high.IsZero() {
+			v.loss.high = s.f.Now
+		}
 		if shares.observers == 0 {
 			continue
 		}
 		if v.loss.found {
 			s.endLoss(v, shares)
-		} else if s.lossBegins(v, shares) {
+		} else if high && s.f.Now.After(v.loss.spared) && (!s.oneSided(v) || s.f.Now.Sub(v.loss.high) >= 5*time.Second) {
 			v.loss.found, v.loss.since, v.loss.lastHigh = true, s.f.Now, s.f.Now
 			begins = append(begins, v)
 		}
@@ -92,10 +99,10 @@ func (s *reference) judgeLosses() {
 	}
 }
 
-// lossBegins reports whether a loss begins. At least a fifth of the tries must have failed, ten in all, and failures must have begun
+// lossIsHigh reports whether a loss can begin. At least a fifth of the tries must have failed, ten in all, and failures must have begun
 // again after a success three times. If another colo behind the same upstream is lossy, or went down within the last minute, a tenth,
-// five and one are enough. Ignored loss does not count.
-func (s *reference) lossBegins(v *refVerdict, l refLoss) bool {
+// five and one are enough.
+func (s *reference) lossIsHigh(v *refVerdict, l refLoss) bool {
 	share, failed, again := .2, 10, 3
 	for _, other := range s.probedVerdicts() {
 		was := s.before(other)
@@ -103,7 +110,21 @@ func (s *reference) lossBegins(v *refVerdict, l refLoss) bool {
 			share, failed, again = .1, 5, 1
 		}
 	}
-	return l.recent >= share && l.failed >= failed && l.again >= again && l.agreed && s.f.Now.After(v.loss.spared)
+	return l.recent >= share && l.failed >= failed && l.again >= again && l.agreed
+}
+
+// oneSided reports whether all other colos that vote on an uplink have an upstream in common.
+func (s *reference) oneSided(v *refVerdict) bool {
+	return slices.ContainsFunc(s.n.upstreams, func(name string) bool {
+		for _, h := range s.f.Sheets {
+			for _, t := range s.targets(v.u, v.family) {
+				if s.observes(h, t) && !slices.Contains(s.upstreamsOf(h.Sheet.Colo), name) {
+					return false
+				}
+			}
+		}
+		return true
+	})
 }
 
 // endLoss ends a loss after a minute in which few tries failed. Each earlier loss within the hour doubles this time.
@@ -170,7 +191,7 @@ func (s *reference) observedLoss(v *refVerdict) (sum refLoss) {
 	for _, t := range s.targets(v.u, v.family) {
 		for _, h := range s.f.Sheets {
 			if !s.fresh(h) || s.isIgnored(h.Sheet) || h.Sheet.Colo == s.name(v.u) ||
-				!slices.ContainsFunc(h.Sheet.Votes, func(v Vote) bool { return v.Target == t.ID }) {
+				!slices.ContainsFunc(h.Sheet.Votes, func(v Vote) bool { return v.Target == t.ID }) || s.behindBadBorder(h.Sheet.Colo, t) {
 				continue
 			}
 			l := s.lossOn(h, t.ID)
@@ -197,15 +218,20 @@ func (s *reference) observedLoss(v *refVerdict) (sum refLoss) {
 	}
 	sum.recent, sum.minute = sum.recent/float64(sum.observers), sum.minute/float64(sum.observers)
 	sum.agreed = len(votes) > 0 && s.majority(s.targets(v.u, v.family)[0], votes, true, false, func(v VoteState) bool { return v == VoteLossy })
+	sum.agreed = sum.agreed || s.share(through, s.badBorders[v.family == "IPv4"])
 	return sum
 }
 
 // lossElsewhere returns an observer's average loss to other colos through other upstreams. It skips targets that the observer reports
-// down.
+// down, and those behind the observer's own upstreams if it probes any others.
 func (s *reference) lossElsewhere(h Heard, through []string) (recent, minute, ways float64) {
+	skipped := slices.Concat(through, s.upstreamsOf(h.Sheet.Colo))
+	if !slices.ContainsFunc(s.n.targets, func(t Target) bool { return s.observes(h, t) && !s.share(s.n.uplinks[t.Uplink].Upstreams, skipped) }) {
+		skipped = through
+	}
 	for _, v := range h.Sheet.Votes {
 		for _, t := range s.n.targets {
-			if t.ID == v.Target && v.State != VoteDown && s.coloAt(t.ID) != h.Sheet.Colo && !s.share(s.n.uplinks[t.Uplink].Upstreams, through) {
+			if t.ID == v.Target && v.State != VoteDown && s.coloAt(t.ID) != h.Sheet.Colo && !s.share(s.n.uplinks[t.Uplink].Upstreams, skipped) {
 				ways++
 				recent += s.part(s.lossOn(h, t.ID).Recent)
 				minute += s.part(s.lossOn(h, t.ID).Minute)

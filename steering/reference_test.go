@@ -13,8 +13,9 @@ type reference struct {
 	n *Network
 	f Facts
 
-	legacy bool // a node of release 0.1 is in the cluster
-	alone  string
+	legacy     bool // a node of release 0.1 is in the cluster
+	alone      string
+	badBorders map[bool][]string // upstreams, by whether the family is IPv4
 
 	verdicts, previous map[string]*refVerdict // by uplink, such as "3", and by uplink and family, such as "3 IPv6"
 	upstreams          map[string]*refUpstream
@@ -180,6 +181,7 @@ func (s *reference) judge(f Facts) {
 		s.legacy = s.legacy || s.fresh(h) && h.Losses == nil
 	}
 	s.alone = s.isolation()
+	s.findBadBorders()
 	s.previous, s.verdicts = s.verdicts, map[string]*refVerdict{}
 	for u := range s.n.uplinks {
 		s.verdicts[fmt.Sprint(u)] = s.judgeUplink(u, "")

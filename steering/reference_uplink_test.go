@@ -195,6 +195,7 @@ func (s *reference) votesOn(t Target) (votes []refVote, outside bool) {
 			switch {
 			case v.Target != t.ID || !s.fresh(h):
 			case v.State == VoteDown && s.isIgnored(h.Sheet) && (trusted > 0 || !inside && s.connected()):
+			case !inside && s.behindBadBorder(h.Sheet.Colo, t):
 			case inside:
 				in = append(in, refVote{h.Sheet.Colo, v})
 			default:

@@ -6,21 +6,55 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// During an upgrade, nodes of release 0.1 and of this release are in the same cluster, and must agree. This test compares the digests
-// of their verdicts.
+// During an upgrade, nodes of an earlier release and of this one are in the same cluster, and must agree. This test
+// compares the digests of their verdicts.
 func TestJudgeAmongReleased(t *testing.T) {
+	t.Run("0.1.0", func(t *testing.T) {
+		judgeAmongReleased(t, "0.1.0", func(f *Facts) {
+			for i := range f.Sheets {
+				if f.allReportLosses() { // only the first recent observer
+					f.Sheets[i].Losses = nil
+				}
+			}
+		})
+	})
+
+	// Releases may differ in what they find lossy, because all follow the majority of these findings. So the judge gets
+	// no reason to find anything: tries never fail again.
+	t.Run("0.2.0", func(t *testing.T) {
+		judgeAmongReleased(t, "0.2.0", func(f *Facts) {
+			old := slices.IndexFunc(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale })
+			for i, h := range f.Sheets {
+				if h.Losses == nil {
+					continue
+				}
+				h.Losses.IgnoresBorders = i == old
+				for k := range h.Losses.Targets {
+					h.Losses.Targets[k].Again = 0
+				}
+			}
+		})
+	})
+}
+
+// judgeAmongReleased lets this package and that of a release judge random histories. addOld() makes one observer a node
+// of that release.
+func judgeAmongReleased(t *testing.T, version string, addOld func(*Facts)) {
 	commits, err := os.ReadFile("../cmd/leeward/testdata/released/commits")
 	if err != nil {
 		t.Fatal(err)
 	}
-	released := strings.Fields(string(commits))[1] // that of the first release
+	words := strings.Fields(string(commits))
+	released := words[slices.Index(words, version)+1]
 	if exec.Command("git", "cat-file", "-e", released).Run() != nil {
 		t.Skip("the released commit is not here")
 	}
+
 	var histories bytes.Buffer
 	var want []string
 	for seed := range uint64(150) {
@@ -29,11 +63,7 @@ func TestJudgeAmongReleased(t *testing.T) {
 		var v *Verdicts
 		for range 12 {
 			f := w.nextFacts(v)
-			for i := range f.Sheets {
-				if f.allReportLosses() { // make the first recent observer a node of release 0.1
-					f.Sheets[i].Losses = nil
-				}
-			}
+			addOld(&f)
 			v = Judge(w.n, f)
 			want = append(want, fmt.Sprint(w.n.Digest(), " ", v.Digest()))
 			f.Before = nil

@@ -78,13 +78,15 @@ type Counted struct {
 
 // Verdicts is a node's judgement of the whole network. It is immutable.
 type Verdicts struct {
-	Uplinks     []Verdict         // by UplinkIndex
-	Upstreams   []UpstreamVerdict // by position in Network.Upstreams
-	Services    []ServiceVerdict  // sorted by ID
-	Strangers   int               // votes on targets that the network does not have
-	Alone       string            // "" if this node hears nodes outside its colo, otherwise "alone" or "blind and alone"
-	Blind       bool              // this node reaches nothing outside its colo
-	legacy      bool              // a node of release 0.1 is in the cluster: its rules apply
+	Uplinks     []Verdict          // by UplinkIndex
+	Upstreams   []UpstreamVerdict  // by position in Network.Upstreams
+	Services    []ServiceVerdict   // sorted by ID
+	Strangers   int                // votes on targets that the network does not have
+	Alone       string             // "" if this node hears nodes outside its colo, otherwise "alone" or "blind and alone"
+	Blind       bool               // this node reaches nothing outside its colo
+	legacy      bool               // a node of release 0.1 is in the cluster: its rules apply
+	badBorders  [families][]string // upstreams that lose packets at their border: their colos have no vote on others
+	doubtful    map[TargetID]bool  // targets that need extra probes
 	network     *Network
 	homeColo    int // colo that answers before all others, or noColo
 	gradeTables [families]gradeTable

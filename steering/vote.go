@@ -73,6 +73,9 @@ type Member struct {
 type Losses struct {
 	Targets []Loss     // targets with a failed try, sorted
 	Lossy   []TargetID // uplinks that the observer considers lossy, sorted; each uplink is given by its first target in the lossy family
+
+	// IgnoresBorders marks an observer of release 0.2, which does not look for loss at the borders of upstreams.
+	IgnoresBorders bool
 }
 
 // Loss counts the failed tries for one target.

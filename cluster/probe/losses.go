@@ -8,7 +8,8 @@ import (
 	"leeward/steering"
 )
 
-// After a failure a target is probed every extraInterval for extraDuration, so that loss is measured quickly.
+// A target is probed every extraInterval while it is doubtful, and for extraDuration after a failure, so that loss is
+// measured quickly.
 const (
 	extraInterval = 250 * time.Millisecond
 	extraDuration = 10 * time.Second
@@ -127,4 +128,12 @@ func (p *Prober) countAttempt(w *watch, e finishedProbe) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	w.losses.add(e.at, e.result.outcome == failed)
+}
+
+// isDoubtful reports whether the cluster sees signs of loss on a target.
+func (p *Prober) isDoubtful(id steering.TargetID) bool {
+	p.mu.Lock()
+	doubtful := p.doubtful
+	p.mu.Unlock()
+	return doubtful != nil && doubtful(id)
 }

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -181,5 +182,21 @@ func TestHTTPRequestsFillAPacket(t *testing.T) {
 	request, err := h.request("www.example.com")
 	if err != nil || len(pad(request)) != minRequest {
 		t.Errorf("a request has %d octets (%v), want %d", len(pad(request)), err, minRequest)
+	}
+}
+
+// A doubtful target gets four probes a second, although this node has seen no failure.
+func TestDoubtfulTargetIsProbedMoreOften(t *testing.T) {
+	target := mapOf(t, "north").Targets()[0]
+	for doubtful, want := range map[bool]int{false: 10, true: 40} {
+		probes := 0
+		a := Assignment{Targets: []steering.Target{target}, Doubtful: func(steering.TargetID) bool { return doubtful }}
+		s := Simulate(Options{}, a, epoch, func(netip.Addr, time.Time) bool { probes++; return false })
+
+		s.Run(epoch.Add(time.Second))
+		probes = 0
+		if s.Run(epoch.Add(11 * time.Second)); probes != want {
+			t.Errorf("doubtful %v: %d probes in 10 s, want %d", doubtful, probes, want)
+		}
 	}
 }

@@ -52,8 +52,9 @@ type Prober struct {
 	watches    map[steering.TargetID]*watch
 	restored   []steering.Vote // votes that Recall has set for the next assignment
 	down       func(steering.TargetID) bool
-	blind      func([]steering.Vote) bool // may be nil
-	blindSince time.Time                  // since when the votes show that this node is blind; zero: they do not
+	doubtful   func(steering.TargetID) bool // may be nil
+	blind      func([]steering.Vote) bool   // may be nil
+	blindSince time.Time                    // since when the votes show that this node is blind; zero: they do not
 }
 
 // New returns a Prober without targets. It starts nothing.
@@ -102,6 +103,9 @@ type Assignment struct {
 	// down needs several successes before it is voted up. Past falls delay the return only of targets that are down. nil: no new target
 	// is down, and all that fail later are.
 	Down func(steering.TargetID) bool
+	// Doubtful reports whether the cluster sees signs of loss on a target. Then it gets extra probes, even if this node
+	// has seen no failure yet. It is called from several goroutines, and may be nil.
+	Doubtful func(steering.TargetID) bool
 	// Blind reports whether the node is cut off, judging by its votes. If Blind is nil, the node never counts as cut off.
 	Blind func([]steering.Vote) bool
 }
@@ -132,7 +136,7 @@ func (p *Prober) Assign(a Assignment) {
 			poke(p.changed)
 		}
 	}
-	p.watches, p.down, p.blind, p.restored = watches, a.Down, a.Blind, nil
+	p.watches, p.down, p.doubtful, p.blind, p.restored = watches, a.Down, a.Doubtful, a.Blind, nil
 	poke(p.assigned)
 }
 
@@ -219,7 +223,7 @@ func (p *Prober) envs() (map[string]checkEnv, error) {
 			return nil, err
 		}
 		envs[name] = checkEnv{checkFunc: run, reachFunc: reach, lag: p.lag, now: p.now, check: check, seed: p.seed,
-			publish: p.publish, withdraw: p.withdraw, countAttempt: p.countAttempt, probeWitnesses: p.probeWitnesses, isDown: p.isDown,
+			publish: p.publish, withdraw: p.withdraw, countAttempt: p.countAttempt, probeWitnesses: p.probeWitnesses, isDown: p.isDown, isDoubtful: p.isDoubtful,
 			downAnswered: p.regainSight, reportFault: reportFault}
 	}
 	return envs, nil

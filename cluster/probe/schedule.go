@@ -20,7 +20,7 @@ type probeKind uint8
 
 const (
 	regular probeKind = iota // once in each interval
-	extra                    // after a recent failure, to measure loss; does not count for the vote
+	extra                    // after a failure, or if the target is doubtful, to measure loss; does not count for the vote
 	recheck                  // right after a failure
 )
 
@@ -37,6 +37,7 @@ type checkEnv struct {
 	countAttempt   func(*watch, finishedProbe)  // counts a regular or extra probe for the loss
 	probeWitnesses func()                       // called when a target begins to fail
 	isDown         func(steering.TargetID) bool // reports whether the verdict on a target is down
+	isDoubtful     func(steering.TargetID) bool // reports whether the cluster sees signs of loss on a target
 	downAnswered   func(*watch)                 // called when a target that is voted down has answered
 	reportFault    func(steering.Target, error) // called for faults of this node
 }
@@ -143,8 +144,13 @@ func (w *watch) nextRecheck(env checkEnv) (time.Time, bool) {
 // nextExtra returns when the next extra probe starts, if one is needed. Witnesses, services, and targets that have been down for a
 // while need none.
 func (w *watch) nextExtra(env checkEnv) (time.Time, bool) {
-	return w.lastAttempt.Add(extraInterval), !w.witness.IsValid() && w.target.Check == "" && w.measuring < maxExtra &&
-		!w.lastFailure.IsZero() && env.now().Sub(w.lastFailure) < extraDuration && !w.history.downFor(extraDuration, env.now())
+	now := env.now()
+	if w.witness.IsValid() || w.target.Check != "" || w.measuring >= maxExtra || w.history.downFor(extraDuration, now) {
+		return time.Time{}, false
+	}
+
+	failed := !w.lastFailure.IsZero() && now.Sub(w.lastFailure) < extraDuration
+	return w.lastAttempt.Add(extraInterval), failed || env.isDoubtful(w.target.ID)
 }
 
 // handle processes a finished probe. If this node could not make Check.Fall probes in a row, handle withdraws the vote until a probe is

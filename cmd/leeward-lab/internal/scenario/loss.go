@@ -3,6 +3,7 @@
 package scenario
 
 import (
+	"errors"
 	"time"
 
 	"leeward/cmd/leeward-lab/internal/lab"
@@ -56,6 +57,9 @@ func loss() []Scenario {
 			play: playLossy(func(w plan.World) impact {
 				return impact{fault: w.ExceptMeasurement(plan.LoseInto(20, w.Through("northway")...)), lossy: w.Through("northway")}
 			}, settle)},
+		{Name: "loss-border", limit: 15 * time.Second, patience: lossPatience, world: plan.Chain,
+			About: "northway loses 25 % of the packets that enter it from other networks: clients leave it within 15 s, and it is named",
+			play:  lossAtBorder},
 		{Name: "loss-three", limit: lossPatience, patience: lossPatience, world: plan.Three,
 			About: "in a network of three colos, one loses 20 % of packets each way: clients leave it, which takes longer",
 			play: playLossy(func(w plan.World) impact {
@@ -70,6 +74,32 @@ func playLossy(of func(plan.World) impact, lasts time.Duration) func(*stage) err
 		s.randomLoss = true
 		return s.leaveAndReturn(of(s.World), lasts)
 	}
+}
+
+// lossAtBorder drops packets that enter northway, whose own colos still reach each other. All nodes must blame northway.
+func lossAtBorder(s *stage) error {
+	s.randomLoss = true
+	fault := s.World.ExceptMeasurement(plan.LoseEntering(25, "northway"))
+	if err := s.apply(impact{fault: fault, lossy: s.World.Through("northway")}); err != nil {
+		return err
+	}
+	if err := s.waitMoved(); err != nil {
+		return err
+	}
+
+	blames := func(i lab.Incident) bool { return i.Cause.Kind == "upstream" && i.Cause.Name == "northway" }
+	err := s.Await(s.ctx, patience, "all nodes to blame northway", func() string {
+		_, reason := s.commonIncidents(s.judges(), blames)
+		return reason
+	})
+	if err := errors.Join(err, s.checkUnchanged(settle, nil)); err != nil {
+		return err
+	}
+
+	if err := s.heal(); err != nil {
+		return err
+	}
+	return s.waitRecovered()
 }
 
 // leaveAndReturn applies a fault. All clients must leave, stay away while it lasts, and return afterwards.

@@ -1,0 +1,108 @@
+package steering
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// measured returns the sheets of one node in each colo. fails() returns the share of the tries that fail from a colo to
+// an uplink, given as text such as "north east" and "west". Observers vote down if all fail.
+func measured(n *Network, fails func(from, to string) float64) []Heard {
+	heard := withLosses(allVote(n))
+	for c, h := range heard {
+		for i, t := range n.targets {
+			share := fails(strings.Join(n.upstreamsOf[c], " "), n.uplinks[t.Uplink].Name())
+			if share == 0 || n.coloOf[t.Uplink] == ColoIndex(c) {
+				continue
+			}
+			if share == 1 {
+				h.Sheet.Votes[i].State = VoteDown
+			}
+			tries := Tries{Failed: uint16(40 * share), Made: 40}
+			h.Losses.Targets = append(h.Losses.Targets, Loss{Target: t.ID, Recent: tries, Minute: tries, Again: 5})
+		}
+		slices.SortFunc(h.Losses.Targets, func(a, b Loss) int { return cmp.Compare(a.Target, b.Target) })
+	}
+	return heard
+}
+
+func intoNorth(from, to string) bool   { return to == "north" && !strings.Contains(from, "north") }
+func outOfNorth(from, to string) bool  { return from == "north" && to != "north" }
+func acrossNorth(from, to string) bool { return intoNorth(from, to) || outOfNorth(from, to) }
+
+func failing(share float64, where func(from, to string) bool) func(from, to string) float64 {
+	return func(from, to string) float64 {
+		if where(from, to) {
+			return share
+		}
+		return 0
+	}
+}
+
+func halfBehindNorth(t *testing.T) *Network {
+	return network(t, "a: north", "b: north", "c: north east", "d: east", "e: east west", "f: west")
+}
+
+func TestBadBorders(t *testing.T) {
+	n := halfBehindNorth(t)
+	for _, row := range []struct {
+		name  string
+		fails func(from, to string) float64
+		want  string
+	}{
+		{"across the border", failing(.25, acrossNorth), "north"},
+		{"nothing crosses the border", failing(1, acrossNorth), "north"},
+		{"too few", failing(.075, acrossNorth), ""},
+		{"only into the upstream", failing(.25, intoNorth), ""},
+		{"only out of the upstream", failing(.25, outOfNorth), ""},
+		{"only to and from east", failing(.25, func(from, to string) bool {
+			return acrossNorth(from, to) && strings.Contains(from+to, "east")
+		}), ""},
+		{"inside the upstream too", failing(.25, func(from, to string) bool { return to == "north" || from == "north" }), ""},
+		{"across every border", failing(.25, func(from, to string) bool { return !strings.Contains(from, to) }), ""},
+	} {
+		if got := strings.Join(judge(n, measured(n, row.fails)).badBorders[ipv4], " "); got != row.want {
+			t.Errorf("%s: bad borders %q, want %q", row.name, got, row.want)
+		}
+	}
+}
+
+// An upstream that is cut off from all others is down, although its colos reach each other. While a node of release 0.2
+// is in the cluster, all nodes count the votes as it does.
+func TestUpstreamWithoutPeers(t *testing.T) {
+	n := halfBehindNorth(t)
+	heard := measured(n, failing(1, acrossNorth))
+
+	v := judge(n, heard)
+	want := "3 of 3 provider groups say down; colos of north left out: it loses packets at its border"
+	if is := v.Uplinks[0]; is.State != Down || is.Reason != want || v.Upstreams[0].State != UpstreamFailing {
+		t.Errorf("a is %s (%s), north is %s", is.State, is.Reason, v.Upstreams[0].State)
+	}
+
+	heard[5].Losses.IgnoresBorders = true
+	want = "3 of 5 provider groups say down, but east alone would explain it"
+	if is := judge(n, heard).Uplinks[0]; is.State != Up || is.Reason != want {
+		t.Errorf("with release 0.2, a is %s (%s)", is.State, is.Reason)
+	}
+}
+
+// Signs of loss on one uplink make all uplinks of its upstream doubtful. An outage does not, because it may last.
+func TestDoubtfulTargets(t *testing.T) {
+	n := halfBehindNorth(t)
+	for share, want := range map[float64]string{0: "", .1: "", .25: "a/north b/north c/north", 1: ""} {
+		heard := measured(n, failing(share, func(from, to string) bool { return from == "west" && to == "north" }))
+		heard[5].Losses.Targets = slices.DeleteFunc(heard[5].Losses.Targets, func(l Loss) bool { return l.Target != n.targets[0].ID })
+
+		var got []string
+		for _, target := range n.targets {
+			if judge(n, heard).IsDoubtful(target.ID) {
+				got = append(got, n.UplinkName(target.Uplink))
+			}
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("one of five observers loses %v of its tries to a: %v are doubtful, want %q", share, got, want)
+		}
+	}
+}

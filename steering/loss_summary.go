@@ -1,0 +1,119 @@
+package steering
+
+import "slices"
+
+// lossSummary combines the losses that observers report for an uplink. Losses that they also have elsewhere are already subtracted.
+type lossSummary struct {
+	observers             int
+	failures, recurrences int
+	recent, minute        float64 // average shares of failed tries, in the last 10 s and in the last 60 s
+	agreed                bool    // there is a quorum of provider groups that see the loss
+	oneSided              bool    // all observers have an upstream in common, which may be the cause
+}
+
+// isLossy reports whether the loss is high enough to move clients. If related is true, another colo behind the same upstream has begun
+// to fail, and half of the loss is enough.
+func (l *lossSummary) isLossy(related bool) bool {
+	share, failures, again := lossyAt, minFailures, minRecurrences
+	if related {
+		share, failures, again = share/2, failures/2, 1
+	}
+	return l.recent >= share && l.failures >= failures && l.recurrences >= again && l.agreed
+}
+
+// summarizeLoss combines the losses that observers report for an uplink.
+//
+// Observers that share an upstream with the uplink do not count for the average, because they may use paths that clients never take.
+// But all observers vote on whether there is any loss. So a bad link between two upstreams does not look like a bad upstream.
+// Behind a bad border this vote is not needed: the border was found by a similar one, with many more tries.
+//
+// An observer's loss elsewhere is subtracted, unless it shares an upstream with the uplink. Then all its paths may lead through that
+// upstream.
+func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot) (sum lossSummary) {
+	n := v.network
+	through := n.uplinks[l.uplink].Upstreams
+	var seen []Counted
+	for i := range l.targets {
+		for _, c := range b.votes[l.targets[i].ID] {
+			o, reports := b.lossReports[c.Observer]
+			inside := c.Colo == n.colos[n.coloOf[l.uplink]].Name
+			if !reports || c.Blind || inside || v.badBorderOf(c.Colo, l.targets[i]) != "" {
+				continue
+			}
+			loss, shares := o.losses.lossOf(l.targets[i].ID), overlap(n.coloUpstreams(c.Colo), through)
+			recent, minute := loss.Recent.share(), loss.Minute.share()
+			if loss.Minute.Failed > 0 && !shares {
+				ownRecent, ownMinute, compared := n.baselineLoss(o, through)
+				if !compared { // the observer itself may be losing packets
+					continue
+				}
+				recent, minute = max(0, recent-baselineFactor*ownRecent), max(0, minute-baselineFactor*ownMinute)
+			}
+			c.Vote.State = VoteUp
+			if recent >= lossyAt/2 {
+				c.Vote.State = VoteLossy
+			}
+			seen = append(seen, c)
+			if shares {
+				continue
+			}
+			sum.observers++
+			sum.failures += int(loss.Recent.Failed)
+			sum.recurrences += int(loss.Again)
+			sum.recent += recent
+			sum.minute += minute
+		}
+	}
+	if sum.observers == 0 {
+		return lossSummary{}
+	}
+	sum.recent, sum.minute = sum.recent/float64(sum.observers), sum.minute/float64(sum.observers)
+	sum.oneSided = n.haveCommonUpstream(l, b)
+	sum.agreed = sum.failures >= minFailures/2 &&
+		(overlap(through, v.badBorders[l.family]) || n.quorum(l.targets[0], seen, VoteLossy, false).reached)
+	return sum
+}
+
+// haveCommonUpstream reports whether one upstream is used by all other colos that have a fresh vote on an uplink.
+func (n *Network) haveCommonUpstream(l uplinkFamily, b *ballot) bool {
+	common := slices.Clone(n.upstreams)
+	for _, t := range l.targets {
+		for _, c := range b.votes[t.ID] {
+			if c.Fresh && c.Colo != n.colos[n.coloOf[l.uplink]].Name {
+				common = slices.DeleteFunc(common, func(name string) bool { return !slices.Contains(n.coloUpstreams(c.Colo), name) })
+			}
+		}
+	}
+	return len(common) > 0
+}
+
+// baselineLoss returns the average share of tries that an observer loses to other colos through other upstreams. If
+// some of these are not upstreams of the observer, only they count: the others do not show loss at its own border.
+// Targets that the observer reports down are ignored. If no targets are left, compared is false.
+func (n *Network) baselineLoss(o lossReport, through []string) (recent, minute float64, compared bool) {
+	var own, foreign []Vote
+	for _, vote := range o.sheet.Votes {
+		t, known := n.Target(vote.Target)
+		if !known || n.colos[n.coloOf[t.Uplink]].Name == o.sheet.Colo {
+			continue
+		}
+		switch upstreams := n.uplinks[t.Uplink].Upstreams; {
+		case overlap(upstreams, through):
+		case overlap(upstreams, n.coloUpstreams(o.sheet.Colo)):
+			own = append(own, vote)
+		default:
+			foreign = append(foreign, vote)
+		}
+	}
+	if foreign == nil {
+		foreign = own
+	}
+
+	var recents, minutes average
+	for _, vote := range foreign {
+		if loss := o.losses.lossOf(vote.Target); vote.State != VoteDown {
+			recents, minutes = recents.with(loss.Recent.share()), minutes.with(loss.Minute.share())
+		}
+	}
+	return recents.value(), minutes.value(), recents.count > 0
+}
