@@ -49,6 +49,7 @@ type settings struct {
 	ttl     int
 	limit   time.Duration
 	long    time.Duration
+	seed    uint64
 	keep    bool
 }
 
@@ -67,6 +68,7 @@ Exit codes: 0 all runs passed; 1 some run failed; 2 wrong usage, or this host ca
   leeward-lab run upstream uplink --times 20 --limit 3s
   leeward-lab run smoke
   leeward-lab run endurance --for 30m
+  leeward-lab run history-long --for 1h --seed 7
   leeward-lab replay`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -99,7 +101,8 @@ Nodes that are cut off count again after they have recovered.`,
 	flags.StringVar(&set.leeward, "leeward", "", "`FILE` to test (default: built from this module)")
 	flags.IntVar(&set.ttl, "ttl", 5, "TTL of the steered names in seconds")
 	flags.DurationVar(&set.limit, "limit", 0, "time limit for all reachable name servers; clients have the TTL more (default: that of the scenario, mostly 10s)")
-	flags.DurationVar(&set.long, "for", time.Hour, "duration of the scenarios hour and endurance")
+	flags.DurationVar(&set.long, "for", time.Hour, "duration of the scenarios hour, endurance and history-long")
+	flags.Uint64Var(&set.seed, "seed", 1, "seed of the random faults of history and history-long; each repetition adds 1")
 	flags.BoolVar(&set.keep, "keep", false, "also keep configurations and logs of runs that passed")
 	root.AddCommand(start, replayCommand(),
 		&cobra.Command{Use: "list", Short: "List the scenarios", Args: cobra.NoArgs,

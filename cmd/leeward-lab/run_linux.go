@@ -92,7 +92,7 @@ func runScenarios(ctx context.Context, set settings, names []string, stdout, std
 	if set.leeward, err = filepath.Abs(set.leeward); err != nil {
 		return err
 	}
-	opts := scenario.Options{Leeward: set.leeward, TTL: set.ttl, Limit: set.limit, For: set.long, Keep: set.keep, Directory: dir}
+	opts := scenario.Options{Leeward: set.leeward, TTL: set.ttl, Limit: set.limit, For: set.long, Seed: set.seed, Keep: set.keep, Directory: dir}
 	print := printer{set.json, stdout}
 	var outcomes []timeline.Outcome
 	for run := 1; run <= set.times; run++ {

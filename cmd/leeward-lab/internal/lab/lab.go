@@ -27,6 +27,7 @@ type Options struct {
 	Interval  time.Duration            // time between the queries of a querier for plan.Name, and between the attempts of a client
 	Settings  map[string]plan.Settings // settings of the nodes, by colo; nil: defaults
 	Directory string                   // directory for files and logs; New creates it, and Close does not remove it
+	Bare      bool                     // there are no resolvers, queriers and clients, and New does not wait for the nodes
 }
 
 // Lab is a running laboratory.
@@ -64,6 +65,9 @@ func New(ctx context.Context, opts Options) (*Lab, error) {
 	if err := l.startNodes(); err != nil {
 		return l, fmt.Errorf("starting nodes: %w", err)
 	}
+	if opts.Bare {
+		return l, nil
+	}
 	if err := l.startResolvers(ctx); err != nil {
 		return l, fmt.Errorf("starting resolvers: %w", err)
 	}
@@ -95,17 +99,22 @@ func (l *Lab) Close() error {
 
 // startNodes starts a node in every colo.
 func (l *Lab) startNodes() error {
-	key, err := gossipKey()
+	key, err := newKey()
+	if err != nil {
+		return err
+	}
+	signingKey, err := newKey()
 	if err != nil {
 		return err
 	}
 	for _, c := range l.World.Colos {
 		dir := filepath.Join(l.Dir, c.Name)
 		files := map[string]string{
-			Configuration: l.World.Configuration(c.Name, l.opts.Settings[c.Name]),
-			Nets:          l.World.Nets(),
-			"gossip.key":  key,
-			ZoneFile:      l.World.Zone(l.opts.TTL, l.Names),
+			Configuration:   l.World.Configuration(c.Name, l.opts.Settings[c.Name]),
+			Nets:            l.World.Nets(),
+			"gossip.key":    key,
+			plan.SigningKey: signingKey,
+			ZoneFile:        l.World.Zone(l.opts.TTL, l.Names),
 		}
 		for name, text := range files {
 			if err := write(filepath.Join(dir, name), text); err != nil {

@@ -102,8 +102,8 @@ func (n *Node) Command(args ...string) ([]byte, error) {
 
 func (n *Node) socket() string { return filepath.Join(n.dir, "admin.sock") }
 
-// gossipKey returns a new key for gossip.
-func gossipKey() (string, error) {
+// newKey returns a new key, for gossip or signing.
+func newKey() (string, error) {
 	var key [32]byte
 	if _, err := rand.Read(key[:]); err != nil {
 		return "", err

@@ -30,6 +30,7 @@ type Scenario struct {
 	interval time.Duration // time between queries for www; 0: 100 ms
 	limit    time.Duration // time within which all reachable name servers must answer correctly; 0: usualLimit
 	patience time.Duration // how long to wait for these answers; 0: the default
+	bare     bool          // the scenario brings its own clients, and checks no verdicts
 	play     func(*stage) error
 }
 
@@ -39,6 +40,7 @@ type Options struct {
 	TTL       int           // TTL of steered names in seconds
 	Limit     time.Duration // replaces the limit of each scenario; 0: keep it
 	For       time.Duration // duration of the long scenarios
+	Seed      uint64        // of the random faults in the first run of a history
 	Keep      bool          // also keep the files of good runs
 	Directory string        // directory for the files of all runs
 }
@@ -77,12 +79,15 @@ func (s Scenario) runIn(ctx context.Context, opts Options, out *timeline.Outcome
 		interval = s.interval
 	}
 	l, err := lab.New(ctx, lab.Options{World: world, Leeward: opts.Leeward, TTL: opts.TTL, Interval: interval,
-		Settings: s.settings, Directory: out.Files})
+		Settings: s.settings, Directory: out.Files, Bare: s.bare})
 	defer func() { err = errors.Join(err, l.Close()) }()
 	if err != nil {
 		return err
 	}
 	st := (&stage{Lab: l, ctx: ctx, opts: opts, limit: cmp.Or(opts.Limit, s.limit, usualLimit), patience: cmp.Or(s.patience, patience), runBegan: time.Now()}).next(out)
+	if s.bare {
+		return errors.Join(s.play(st), l.Crashed())
+	}
 	// Wait for a random time. Otherwise the fault would always come at the same moment between two probes, and at the same age of
 	// cached answers.
 	if err := st.sleep(rand.N(time.Duration(opts.TTL) * time.Second)); err != nil {

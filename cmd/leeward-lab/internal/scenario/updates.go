@@ -22,7 +22,7 @@ func updateScenarios() []Scenario {
 		set.DiskSize = smallDisk
 		one["ams"] = set
 	}
-	return []Scenario{
+	return append([]Scenario{
 		{Name: "updates", Alone: true,
 			About: "for a minute, the nodes get 1,000 updates a second, while ams crashes and nrt is upgraded: all nodes serve them within 2 s, and other answers do not take longer",
 			world: plan.Four, settings: settings, play: updates},
@@ -35,7 +35,7 @@ func updateScenarios() []Scenario {
 		{Name: "updates-full-disk-alone",
 			About: "only ams stores updates, and its disk is full: all nodes answer updates with SERVFAIL, and nothing is lost, even if ams restarts",
 			world: plan.Two, settings: alone, play: fullDiskOfAll},
-	}
+	}, historyScenarios()...)
 }
 
 const (

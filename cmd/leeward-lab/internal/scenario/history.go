@@ -1,0 +1,217 @@
+//go:build linux
+
+package scenario
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward-lab/internal/history"
+	"leeward/cmd/leeward-lab/internal/plan"
+)
+
+// historyScenarios returns the tests that record a history, and check it with package history.
+func historyScenarios() []Scenario {
+	settings := plan.Three().SignedDynamic()
+	return []Scenario{
+		{Name: "history", Smoke: true,
+			About: "clients update and read three signed nodes, BIND and Knot, under kills, stops, splits, a wiped disk and upgrades: all promises hold",
+			world: plan.Three, settings: settings, bare: true,
+			play: func(s *stage) error { return recordHistory(s, usualFaults(), 0) }},
+		{Name: "history-long", Alone: true,
+			About: "the same again and again, and the cluster also recovers from the loss of all logs, and of most nodes",
+			world: plan.Three, settings: settings, bare: true,
+			play: func(s *stage) error { return recordHistory(s, slices.Concat(usualFaults(), disasters()), s.opts.For) }},
+	}
+}
+
+// chronicle is a running history scenario.
+type chronicle struct {
+	*stage
+	*recording
+	clients *clients
+	random  *rand.Rand // only for faults, so that a seed always gives the same ones
+	servers []string   // nodes and secondaries
+	down    []string   // nodes that the present fault has stopped
+}
+
+// recordHistory plays rounds with all faults in random order: one, and more until the duration is over.
+func recordHistory(s *stage, faults []historyFault, duration time.Duration) error {
+	seed := s.opts.Seed + uint64(s.out.Run-1)
+	r := &recording{acknowledged: map[string]time.Time{}, answered: map[string]time.Time{}, shown: map[string]history.State{}}
+	r.History.Nodes = s.World.Names()
+	c := &chronicle{stage: s, recording: r, clients: &clients{Lab: s.Lab, recording: r}, random: rand.New(rand.NewPCG(seed, 0))}
+	c.servers = s.World.Names()
+	for _, secondary := range plan.Secondaries() {
+		c.servers = append(c.servers, secondary.Name)
+	}
+
+	ctx, stop := context.WithCancel(s.ctx)
+	defer stop()
+	var running sync.WaitGroup
+	running.Go(func() { c.keepPace(ctx) })
+	err := c.prepare()
+	if err == nil {
+		c.startClients(ctx, &running, seed)
+		err = c.during("the start", c.settle)
+	}
+	for end := time.Now().Add(duration); err == nil; {
+		if err = c.round(faults); time.Now().After(end) {
+			break
+		}
+	}
+
+	stop()
+	running.Wait()
+	c.summarize(seed)
+	return errors.Join(err, c.violations())
+}
+
+// keepPace records beats. All time limits count them, so the run ends if there are no more.
+func (c *chronicle) keepPace(ctx context.Context) {
+	err := c.Pace(ctx, history.Beat, func(at time.Time) { c.locked(func() { c.Beats = append(c.Beats, at) }) })
+	c.locked(func() { c.paceErr = err })
+}
+
+// prepare waits until all servers have the zone, and reads its keys.
+func (c *chronicle) prepare() error {
+	var sets rrsets
+	hasZone := func(server string) string {
+		var r history.Read
+		r, sets = c.clients.transfer(server)
+		return r.Detail
+	}
+	if err := c.awaitEach(c.World.Names(), "to serve the zone", hasZone); err != nil {
+		return err
+	}
+	for _, rr := range sets[dns.Question{Name: apex, Qtype: dns.TypeDNSKEY}] {
+		if key, ok := rr.(*dns.DNSKEY); ok {
+			c.clients.keys = append(c.clients.keys, key)
+		}
+	}
+
+	if err := c.StartSecondaries(); err != nil {
+		return err
+	}
+	return c.awaitEach(c.servers, "to serve the zone", hasZone)
+}
+
+func (c *chronicle) startClients(ctx context.Context, running *sync.WaitGroup, seed uint64) {
+	for counter := range history.Counters {
+		running.Go(func() { c.clients.write(ctx, counter, rand.New(rand.NewPCG(seed, uint64(1+counter)))) })
+	}
+	for _, node := range c.World.Names() {
+		running.Go(func() { c.clients.readUDP(ctx, node) })
+		running.Go(func() { c.clients.readTCP(ctx, node) })
+	}
+	for _, server := range c.servers {
+		running.Go(func() { c.clients.readTransfers(ctx, server) })
+	}
+}
+
+// calmTime is the time without faults in each round. It shows how fast the nodes follow each other.
+const calmTime = 2 * time.Second
+
+// round plays each fault once. Then all servers must have the same zone.
+func (c *chronicle) round(faults []historyFault) error {
+	if err := c.pass(calmTime); err != nil {
+		return err
+	}
+	for _, i := range c.random.Perm(len(faults)) {
+		play := func() error {
+			if err := faults[i].play(c); err != nil {
+				return err
+			}
+			return c.settle()
+		}
+		if err := c.during(faults[i].name, play); err != nil {
+			return err
+		}
+	}
+	return c.withoutUpdates(func() error { return c.agree(c.servers) })
+}
+
+// during records a fault, which lasts until play returns. After an error, it lasts to the end of the run.
+func (c *chronicle) during(name string, play func() error) error {
+	c.down = nil
+	from := time.Now()
+	err := play()
+	f := history.Fault{Period: history.Period{From: from, To: time.Now()}, Name: name, Down: c.down}
+	if err != nil {
+		err = fmt.Errorf("%s, during %s: %w", f.To.Format(clockTime), name, err)
+		f.To = f.To.Add(time.Hour)
+	}
+	c.locked(func() { c.Faults = append(c.Faults, f) })
+	return err
+}
+
+// settle waits until each node has acknowledged a new update, and all serve these.
+func (c *chronicle) settle() error {
+	since := time.Now()
+	err := c.awaitEach(c.World.Names(), "to acknowledge an update", func(node string) (missing string) {
+		c.locked(func() { missing = unless(c.acknowledged[node].After(since), "it has not") })
+		return missing
+	})
+	if err != nil {
+		return err
+	}
+
+	var want, got history.State
+	c.locked(func() { want = c.newest })
+	return c.awaitEach(c.World.Names(), "to serve all updates", func(node string) string {
+		c.locked(func() { got = c.shown[node] })
+		for counter := range history.Counters {
+			if got[counter] < want[counter] {
+				return fmt.Sprintf("its counters are %v, want %v", got[:history.Serial], want[:history.Serial])
+			}
+		}
+		return ""
+	})
+}
+
+// withoutUpdates calls do while the result of all updates is known, and no more are sent.
+func (c *chronicle) withoutUpdates(do func() error) error {
+	stopped := make(chan struct{})
+	go func() { c.clients.writing.Lock(); close(stopped) }()
+	defer func() { go func() { <-stopped; c.clients.writing.Unlock() }() }()
+
+	err := c.await("the last updates", func() string {
+		select {
+		case <-stopped:
+			return ""
+		default:
+			return "some still fail"
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return do()
+}
+
+// agree waits until some servers have the same records, all with valid signatures.
+func (c *chronicle) agree(servers []string) error {
+	return c.await("all servers to have the same zone", func() string {
+		var first []string
+		for _, server := range servers {
+			r, sets := c.clients.transfer(server)
+			if first == nil {
+				first = sets.text()
+			}
+			if r.Failure != "" || !slices.Equal(sets.text(), first) {
+				return fmt.Sprintf("%s differs from %s, with counters and serial %v %s", server, servers[0], r.State, r.Detail)
+			}
+			if err := sets.verify(c.clients.keys, true, r.To); err != nil {
+				return fmt.Sprintf("%s: %v", server, err)
+			}
+		}
+		return ""
+	})
+}
