@@ -167,6 +167,7 @@ func (s *Service) assign(a *appliedConfig) {
 		Targets:   a.network.Assign(s.ownMember(), s.probingMembers, s.probedServices),
 		Witnesses: a.network.Witnesses(),
 		Down:      func(id steering.TargetID) bool { return s.verdicts.Load().IsDown(a.network, id) },
+		Doubtful:  func(id steering.TargetID) bool { return s.verdicts.Load().IsDoubtful(id) },
 		Blind:     func(votes []steering.Vote) bool { return a.network.CutOff(s.ownMember().Colo, votes) },
 	})
 }
