@@ -8,6 +8,8 @@
 //
 // Notes and overrides are merged in the same way, but stored separately: overrides have no maximum age, and are never evicted.
 //
+// Entries that are too many for notes are in a Ledger, which another package owns. Nodes read each other's changes in order.
+//
 // A node may have several addresses. Packets then go from each address of the sender to each address of the receiver, so that a dead
 // upstream does not matter. The receiver drops duplicates.
 //

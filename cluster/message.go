@@ -24,6 +24,9 @@ const (
 	kindNoteRequest                    // request for notes, with the sender's digests
 	kindNotesReply                     // reply with the requested notes
 	kindLosses                         // connections that a node lost recently, sent to all members; release 0.1 does not know this kind
+	kindLedgerHead                     // state of the sender's ledger, sent to all members that keep one
+	kindLedgerRequest                  // request for changes of the ledger
+	kindLedgerReply                    // reply with the requested changes
 )
 
 var errFormat = errors.New("message has another format version")
@@ -107,6 +110,8 @@ func (n *Node) receive(msg []byte) error {
 		case n.requests <- a:
 		default: // the sender repeats the request
 		}
+	case kindLedgerHead, kindLedgerRequest, kindLedgerReply:
+		return n.ledger.receive(k, r)
 	default:
 		return fmt.Errorf("unknown kind of message: %d", k)
 	}

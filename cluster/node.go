@@ -42,6 +42,7 @@ type Node struct {
 	hasPeers      bool                      // cluster.join is not empty
 	link          atomic.Pointer[multipath] // transport of the present session; nil: none
 	streams       *acceptor
+	ledger        *ledgerSync
 	refused       refusals
 	dropped       atomic.Uint64
 }
@@ -69,6 +70,7 @@ func New(o Options) (*Node, error) {
 		resume:        make(chan struct{}, 1),
 		previousPeers: o.Resume.Peers,
 		streams:       newAcceptor(o.Name),
+		ledger:        newLedgerSync(o.Name, o.Ledger),
 	}
 	if err := n.facts.resume(o.Resume.State, o.Now()); err != nil {
 		n.logger.Warn("cannot read the state of the previous process: starting without its votes", "error", err)
@@ -133,6 +135,9 @@ func (n *Node) session(ctx context.Context) error {
 	var maintaining sync.WaitGroup
 	maintaining.Go(func() { n.maintain(ctx, m) })
 	all.Go(func() { n.announce(ctx, m) })
+	if n.options.Ledger != nil {
+		all.Go(func() { n.syncLedger(ctx, m) })
+	}
 	for range answerers {
 		all.Go(func() { n.answer(ctx, m) })
 	}

@@ -36,6 +36,7 @@ type Options struct {
 	Version       string          // version of the program
 	Overrides     []steering.Override
 	Notes         []Note // stored notes, as returned by AllNotes
+	Ledger        Ledger // nil: this node keeps none
 
 	Resume Handover // state of the previous process of this node, without its sockets (see Sockets); zero: there is none
 

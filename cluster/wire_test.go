@@ -30,6 +30,12 @@ func encode(k kind, v any) []byte {
 		return putLosses(header(k), &v)
 	case noteRequest:
 		return putNoteRequest(header(k), &v)
+	case ledgerHead:
+		return putLedgerHead(header(k), &v)
+	case ledgerRequest:
+		return putLedgerRequest(header(k), &v)
+	case ledgerReply:
+		return putLedgerReply(header(k), &v)
 	case *snapshot:
 		return putSnapshot(header(k), v)
 	default:
@@ -59,6 +65,12 @@ func decode(msg []byte) (k kind, v any, err error) {
 		v = r.noteRequest()
 	case kindLosses:
 		v = r.losses()
+	case kindLedgerHead:
+		v = r.ledgerHead()
+	case kindLedgerRequest:
+		v = r.ledgerRequest()
+	case kindLedgerReply:
+		v = r.ledgerReply()
 	default:
 		return k, nil, errBounds
 	}
@@ -94,6 +106,9 @@ func messages() [][]byte {
 		encode(kindSnapshot, &snapshot{Beats: []agedBeat{{Beat: b, Age: 1500 * time.Millisecond}}, Sheets: []*steering.Sheet{sheet}, Overrides: list, Notes: notes}),
 		encode(kindNote, notes[:1]),
 		encode(kindNotesReply, notes),
+		encode(kindLedgerHead, ledgerHead{"n1", 1 << 63, 300, steering.Digest{9}}),
+		encode(kindLedgerRequest, ledgerRequest{ledgerHead{Name: "n1", Last: 4}, 1 << 62, 200}),
+		encode(kindLedgerReply, ledgerReply{ledgerHead{Name: "n2", Epoch: 5}, 200, 300, "entries"}),
 		encode(kindNoteRequest, noteRequest{From: "n1", Buckets: buckets{{1}, {2}}}),
 		encode(kindLosses, losses{Name: "n1", Incarnation: 1 << 60, Counter: 300, Withdrawn: true, Delayed: true, Losses: steering.Losses{Lossy: []steering.TargetID{4, 1 << 63},
 			Targets: []steering.Loss{{Target: 2, Minute: steering.Tries{Failed: 1, Made: 60}}, {Target: 1 << 62, Recent: steering.Tries{Failed: 15, Made: 40},

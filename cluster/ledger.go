@@ -1,0 +1,241 @@
+package cluster
+
+import (
+	"context"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"leeward/steering"
+)
+
+// Ledger is a set of entries without a limit, of which each node keeps a copy. This package does not interpret the entries. A node numbers
+// the changes of its copy, whatever their origin, and other nodes ask it for the changes after the last number that they have. So the
+// traffic is proportional to the changes. A node that restarts and differs from its peers reads their whole copies once.
+type Ledger interface {
+	// Head returns the number of the last change, and a digest that is the same on nodes with the same entries.
+	Head() (last uint64, digest steering.Digest)
+	// Changes returns the entries that changed after a number, and the number of the last change that they include. It stops when it
+	// has size octets or more.
+	Changes(after uint64, size int) (entries []byte, upTo uint64)
+	// Receive merges the result of Changes on another node.
+	Receive(entries []byte) error
+}
+
+// KeepsLedger reports whether the member runs a release that has the ledger.
+func (m *Member) KeepsLedger() bool { return keepsLedger(m.Version) }
+
+func keepsLedger(version string) bool {
+	return !strings.HasPrefix(version, "0.1.") && !strings.HasPrefix(version, "0.2.")
+}
+
+// ledgerSync knows how much of the ledgers of other nodes this node has read.
+type ledgerSync struct {
+	Ledger
+	name     string
+	epoch    uint64
+	requests chan ledgerRequest
+	replied  chan struct{} // one slot
+
+	mu      sync.Mutex
+	cursors map[string]*cursor // by living member
+	waiting *cursor            // of the member that was asked last, until it replies
+}
+
+// cursor is the position of this node in the changes of a member.
+type cursor struct {
+	head  ledgerHead // the newest that the member has sent; zero: none yet
+	read  uint64     // this node has all changes up to this number
+	asked time.Time  // when a request was sent that is not answered yet; zero: there is none
+}
+
+func (c *cursor) isBehind() bool { return c.head.Name == "" || c.read < c.head.Last }
+
+func newLedgerSync(name string, l Ledger) *ledgerSync {
+	return &ledgerSync{Ledger: l, name: name, epoch: rand.Uint64(), requests: make(chan ledgerRequest, 64),
+		replied: make(chan struct{}, 1), cursors: map[string]*cursor{}}
+}
+
+func (s *ledgerSync) head() ledgerHead {
+	last, digest := s.Head()
+	return ledgerHead{s.name, s.epoch, last, digest}
+}
+
+// hear notes the head of a member, and returns its cursor, or nil if it is no living member. The caller holds the lock.
+func (s *ledgerSync) hear(h ledgerHead) *cursor {
+	c := s.cursors[h.Name]
+	if c == nil {
+		return nil
+	}
+
+	if h.Epoch != c.head.Epoch {
+		c.head, c.read = h, 0
+	} else if h.Last > c.head.Last {
+		c.head = h
+	}
+	return c
+}
+
+// receive processes a message about the ledger.
+func (s *ledgerSync) receive(k kind, r *reader) error {
+	if s.Ledger == nil {
+		return nil
+	}
+	switch k {
+	case kindLedgerHead:
+		h := r.ledgerHead()
+		if err := r.end(); err != nil {
+			return err
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.hear(h)
+	case kindLedgerRequest:
+		request := r.ledgerRequest()
+		if err := r.end(); err != nil {
+			return err
+		}
+		select {
+		case s.requests <- request:
+		default: // the sender repeats the request
+		}
+	default:
+		reply := r.ledgerReply()
+		if err := r.end(); err != nil {
+			return err
+		}
+		return s.take(&reply)
+	}
+	return nil
+}
+
+// take merges the entries of a reply.
+func (s *ledgerSync) take(reply *ledgerReply) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := s.hear(reply.From)
+	if c == nil {
+		return nil
+	}
+	if err := s.Receive([]byte(reply.Entries)); err != nil {
+		return err
+	}
+
+	if reply.After <= c.read {
+		c.read = max(c.read, reply.UpTo)
+	}
+	c.asked = time.Time{}
+	poke(s.replied)
+	return nil
+}
+
+// answer returns the reply to a request.
+func (s *ledgerSync) answer(request *ledgerRequest) []byte {
+	reply := ledgerReply{From: s.head()}
+	if request.From.Digest == reply.From.Digest {
+		reply.UpTo = reply.From.Last
+	} else {
+		if request.Epoch == s.epoch {
+			reply.After = request.After
+		}
+		entries, upTo := s.Changes(reply.After, maxAnswered)
+		reply.Entries, reply.UpTo = string(entries), upTo
+	}
+	return putLedgerReply(header(kindLedgerReply), &reply)
+}
+
+// nextRequest returns the request to send now, if any. Only one is open at a time, because the reply of one member usually makes those of
+// the others needless. The member that replied last comes first, for the same reason. A member that does not reply has to wait until all
+// others had their turn.
+func (s *ledgerSync) nextRequest(peers []peer, now time.Time, patience time.Duration) *addressedRequest {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own, cursors := s.head(), make(map[string]*cursor, len(peers))
+	var next *cursor
+	var to *peer
+	for i := range peers {
+		c := s.cursors[peers[i].name]
+		if c == nil {
+			c = &cursor{}
+		}
+		cursors[peers[i].name] = c
+
+		if c.head.Name != "" && c.head.Digest == own.Digest {
+			c.read = max(c.read, c.head.Last)
+		}
+		if c.isBehind() && (next == nil || c.asked.Before(next.asked) || c == s.waiting && c.asked.IsZero()) {
+			next, to = c, &peers[i]
+		}
+	}
+	s.cursors = cursors
+	if next == nil || s.waiting != nil && now.Sub(s.waiting.asked) < patience {
+		return nil
+	}
+
+	s.waiting, next.asked = next, now
+	request := to.request(putLedgerRequest(header(kindLedgerRequest), &ledgerRequest{own, next.head.Epoch, next.read}))
+	return &request
+}
+
+// ledgerPeers returns the living members that keep the ledger. Others would count its messages as faults.
+func (f *facts) ledgerPeers() (list []peer) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, p := range f.peers {
+		if p.gone.IsZero() && !p.meta.unreadable && keepsLedger(p.meta.Version) {
+			list = append(list, peer{name: p.name, addrs: p.addrs})
+		}
+	}
+	return list
+}
+
+// syncLedger tells other nodes of the changes of the ledger, and asks for theirs.
+func (n *Node) syncLedger(ctx context.Context, m *memberlist.Memberlist) {
+	tick := time.NewTicker(n.options.Heartbeat / ticks)
+	defer tick.Stop()
+	var told ledgerHead
+	var toldAt time.Time
+	for {
+		now, own, peers := n.now(), n.ledger.head(), n.facts.ledgerPeers()
+		if own.Last > 0 && (own != told || now.Sub(toldAt) >= n.options.Heartbeat) {
+			told, toldAt = own, now
+			for _, p := range peers {
+				m.SendBestEffort(recipient(p.name, p.addrs[0]), putLedgerHead(header(kindLedgerHead), &own))
+			}
+		}
+		if q := n.ledger.nextRequest(peers, now, n.options.Heartbeat); q != nil {
+			m.SendBestEffort(recipient(q.name, q.to), q.msg) // if it is lost, nextRequest returns it again
+		}
+
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		case <-n.ledger.replied:
+		}
+	}
+}
+
+// LedgerBehind counts the living members whose ledger has changes that this node has not read yet, and those that have not told whether
+// it has any.
+func (n *Node) LedgerBehind() (unread, unheard int) {
+	if n.options.Ledger == nil {
+		return 0, 0
+	}
+	peers := n.facts.ledgerPeers()
+
+	n.ledger.mu.Lock()
+	defer n.ledger.mu.Unlock()
+	for _, p := range peers {
+		switch c := n.ledger.cursors[p.name]; {
+		case c == nil || c.head.Name == "":
+			unheard++
+		case c.isBehind():
+			unread++
+		}
+	}
+	return unread, unheard
+}

@@ -1,0 +1,164 @@
+package cluster
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/fnv"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"leeward/steering"
+)
+
+// lineLedger is a set of lines.
+type lineLedger struct {
+	mu       sync.Mutex
+	lines    []string
+	has      map[string]bool
+	digest   uint64
+	received int // lines, including known ones
+}
+
+func (l *lineLedger) add(line string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.has[line] {
+		sum := fnv.New64()
+		sum.Write([]byte(line))
+		l.lines, l.has[line], l.digest = append(l.lines, line), true, l.digest+sum.Sum64()
+	}
+}
+
+func (l *lineLedger) fill(prefix string, n int) {
+	for i := range n {
+		l.add(fmt.Sprintf("%s%060d\n", prefix, i))
+	}
+}
+
+func (l *lineLedger) Head() (last uint64, digest steering.Digest) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	binary.BigEndian.PutUint64(digest[:], l.digest)
+	return uint64(len(l.lines)), digest
+}
+
+func (l *lineLedger) Changes(after uint64, size int) (entries []byte, upTo uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for upTo = after; upTo < uint64(len(l.lines)) && len(entries) < size; upTo++ {
+		entries = append(entries, l.lines[upTo]...)
+	}
+	return entries, upTo
+}
+
+func (l *lineLedger) Receive(entries []byte) error {
+	for line := range bytes.Lines(entries) {
+		l.add(string(line))
+		l.mu.Lock()
+		l.received++
+		l.mu.Unlock()
+	}
+	return nil
+}
+
+func withLedger(o *Options) { o.Ledger = &lineLedger{has: map[string]bool{}} }
+
+func (m *member) lines() *lineLedger { return m.options.Ledger.(*lineLedger) }
+
+func (m *member) linesReceived() int {
+	m.lines().mu.Lock()
+	defer m.lines().mu.Unlock()
+	return m.lines().received
+}
+
+// haveLines reports whether all nodes have a number of lines, and know that they lack none.
+func haveLines(nodes []*member, n uint64) func() bool {
+	return func() bool {
+		return !slices.ContainsFunc(nodes, func(m *member) bool {
+			last, _ := m.lines().Head()
+			unread, unheard := m.LedgerBehind()
+			return last != n || unread+unheard > 0
+		})
+	}
+}
+
+// Many entries reach all nodes. After that, one more costs no more than it would in an empty ledger.
+func TestLedgerSpreads(t *testing.T) {
+	inWorld(t, func(w *world) {
+		const many = 100_000
+		nodes := w.cluster(3, withLedger)
+		nodes[0].lines().fill("a", many)
+		w.await("all have them", 10*time.Second, haveLines(nodes, many))
+		time.Sleep(3 * time.Second)
+		before := nodes[1].linesReceived()
+		if before > 2*many {
+			t.Errorf("received %d lines", before)
+		}
+
+		nodes[2].lines().add("one\n")
+		w.await("all have one more", time.Second, haveLines(nodes, many+1))
+		time.Sleep(10 * time.Second)
+		if got := nodes[1].linesReceived() - before; got > 2 {
+			t.Errorf("received %d lines for one change", got)
+		}
+	})
+}
+
+// Both sides of a split add entries, and a node returns with an empty ledger, whose numbers begin again.
+func TestLedgerHeals(t *testing.T) {
+	inWorld(t, func(w *world) {
+		nodes := w.cluster(3, withLedger)
+		w.net.split(at(3))
+		time.Sleep(20 * time.Second)
+		nodes[0].lines().fill("a", 5000)
+		nodes[2].lines().fill("c", 5000)
+		w.net.heal()
+		w.await("all have all", 40*time.Second, haveLines(nodes, 10_000))
+
+		nodes[2].kill()
+		nodes[2] = w.start(3, withLedger)
+		nodes[2].lines().add("new\n")
+		w.await("all have all again", 40*time.Second, haveLines(nodes, 10_001))
+	})
+}
+
+// A node that gets no packets about the ledger from its origin gets the entries from another node.
+func TestLedgerGoesAround(t *testing.T) {
+	inWorld(t, func(w *world) {
+		nodes := w.cluster(3, withLedger, func(o *Options) { o.Keys = nil })
+		w.net.set(func(m *memnet) {
+			m.lose = func(from, to netip.AddrPort, packet []byte) bool {
+				return from == at(3) && to == at(1) && slices.Contains(kindsIn(packet), kindLedgerRequest)
+			}
+		})
+		nodes[0].lines().fill("a", 10)
+		w.await("all have them", 5*time.Second, haveLines(nodes, 10))
+	})
+}
+
+// Nodes of release 0.2.0 would count messages about the ledger as faults.
+func TestLedgerSparesOldNodes(t *testing.T) {
+	inWorld(t, func(w *world) {
+		nodes := w.cluster(2, withLedger, func(o *Options) { o.Keys = nil })
+		var sent atomic.Int64
+		w.net.set(func(m *memnet) {
+			m.lose = func(_, to netip.AddrPort, packet []byte) bool {
+				if to == at(3) && slices.ContainsFunc(kindsIn(packet), func(k kind) bool { return k == kindLedgerHead || k == kindLedgerRequest }) {
+					sent.Add(1)
+				}
+				return false
+			}
+		})
+		<-w.start(3, func(o *Options) { o.Version, o.Keys = "0.2.0", nil }).Ready()
+		nodes[0].lines().fill("a", 10)
+		time.Sleep(5 * time.Second)
+		if seen := nodes[0].sees("n3"); sent.Load() > 0 || seen.KeepsLedger() || !haveLines(nodes, 10)() {
+			t.Errorf("%d messages to %+v", sent.Load(), seen)
+		}
+	})
+}
