@@ -25,9 +25,7 @@ type Ledger interface {
 	Receive(entries []byte) error
 }
 
-// KeepsLedger reports whether the member runs a release that has the ledger.
-func (m *Member) KeepsLedger() bool { return keepsLedger(m.Version) }
-
+// keepsLedger reports whether a release has the ledger.
 func keepsLedger(version string) bool {
 	return !strings.HasPrefix(version, "0.1.") && !strings.HasPrefix(version, "0.2.")
 }

@@ -157,8 +157,8 @@ func TestLedgerSparesOldNodes(t *testing.T) {
 		<-w.start(3, func(o *Options) { o.Version, o.Keys = "0.2.0", nil }).Ready()
 		nodes[0].lines().fill("a", 10)
 		time.Sleep(5 * time.Second)
-		if seen := nodes[0].sees("n3"); sent.Load() > 0 || seen.KeepsLedger() || !haveLines(nodes, 10)() {
-			t.Errorf("%d messages to %+v", sent.Load(), seen)
+		if sent.Load() > 0 || !haveLines(nodes, 10)() {
+			t.Errorf("%d messages were sent", sent.Load())
 		}
 	})
 }

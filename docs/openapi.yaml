@@ -1258,6 +1258,102 @@ components:
           description: 'as the zone has it now: refused if somebody else has taken a step in the meantime'
           type: integer
       type: object
+    KeyRollsRequest:
+      additionalProperties: false
+      description: KeyRollsRequest is the body of POST /v1/signing.
+      properties:
+        action:
+          description: roll (the default), unsign or pin, as for one zone
+          type: string
+        back:
+          description: return to the stage before
+          type: boolean
+        by:
+          description: 'only used in requests through the admin socket; default: the system user'
+          type: string
+        force:
+          description: do not wait for caches
+          type: boolean
+        zones:
+          items:
+            $ref: '#/components/schemas/KeyStep'
+          type: array
+      type: object
+    KeyStep:
+      additionalProperties: false
+      description: KeyStep is a zone in a KeyRollsRequest.
+      properties:
+        parent_ttl:
+          description: 'TTL of the DS in the parent zone, in seconds; 0: unknown'
+          type: integer
+        steps:
+          description: 'as the zone has it now: refused if somebody else has taken a step in the meantime'
+          type: integer
+        zone:
+          type: string
+      type: object
+    KeyStepResult:
+      description: KeyStepResult is a zone after a step was taken or refused.
+      properties:
+        file_serial:
+          description: of the zone file
+          type: integer
+        flaws:
+          description: 'what is wrong in the zone or its keys; level users: with a DS in the parent zone, resolvers reject answers'
+          items:
+            $ref: '#/components/schemas/Finding'
+          type: array
+        keys:
+          description: all that the zone publishes
+          items:
+            $ref: '#/components/schemas/SigningKey'
+          type: array
+        pinned:
+          description: all nodes know which key signs the zone, and those that lack its secret answer SERVFAIL
+          type: boolean
+        problem:
+          description: 'why queries for the zone get SERVFAIL; "": they are answered'
+          type: string
+        ready:
+          anyOf:
+            - format: date-time
+              type: string
+            - type: "null"
+          description: 'when the next step of the change is safe; null: now'
+        refused:
+          description: 'why the step was not taken; "": it was'
+          type: string
+        serial:
+          description: in service
+          type: integer
+        stage:
+          description: 'of a change of the key: stable, published, switched or confirmed; or on the way to an unsigned zone: leaving, removed or unsigned; "": the keys are in files'
+          type: string
+        steps:
+          description: number of steps of all changes of the key so far
+          type: integer
+        valid_until:
+          anyOf:
+            - format: date-time
+              type: string
+            - type: "null"
+          description: 'no signature in service ends earlier; null: there are none'
+        zone:
+          type: string
+      required:
+        - zone
+        - problem
+        - keys
+        - file_serial
+        - serial
+        - valid_until
+        - stage
+        - steps
+        - ready
+        - pinned
+        - flaws
+        - refused
+      type: object
     Keys:
       description: Keys is the state of the gossip keys on a node, as fingerprints.
       properties:
@@ -1912,6 +2008,11 @@ components:
         file_serial:
           description: of the zone file
           type: integer
+        flaws:
+          description: 'what is wrong in the zone or its keys; level users: with a DS in the parent zone, resolvers reject answers'
+          items:
+            $ref: '#/components/schemas/Finding'
+          type: array
         keys:
           description: all that the zone publishes
           items:
@@ -1957,6 +2058,7 @@ components:
         - steps
         - ready
         - pinned
+        - flaws
       type: object
     SignedZoneMembers:
       description: SignedZoneMembers is a signed zone, compared with other members.
@@ -1964,16 +2066,24 @@ components:
         file_serial:
           description: of the zone file
           type: integer
+        flaws:
+          description: 'what is wrong in the zone or its keys; level users: with a DS in the parent zone, resolvers reject answers'
+          items:
+            $ref: '#/components/schemas/Finding'
+          type: array
         keys:
           description: all that the zone publishes
           items:
             $ref: '#/components/schemas/SigningKey'
           type: array
         members:
-          description: the other living members
+          description: the other members, except those that have left and do not answer
           items:
             $ref: '#/components/schemas/SigningMember'
           type: array
+        old_secret:
+          description: the secret file has a newer secret than that of the key
+          type: boolean
         pinned:
           description: all nodes know which key signs the zone, and those that lack its secret answer SERVFAIL
           type: boolean
@@ -1986,6 +2096,11 @@ components:
               type: string
             - type: "null"
           description: 'when the next step of the change is safe; null: now'
+        secondaries:
+          description: 'while the key changes: the servers in zones.notify and in the NS records that are not members'
+          items:
+            $ref: '#/components/schemas/SigningMember'
+          type: array
         serial:
           description: in service
           type: integer
@@ -2014,13 +2129,16 @@ components:
         - steps
         - ready
         - pinned
+        - flaws
         - members
+        - secondaries
+        - old_secret
       type: object
     SigningKey:
       description: SigningKey is a key of a zone.
       properties:
         algorithm:
-          description: ECDSAP256SHA256 or ED25519
+          description: such as ECDSAP256SHA256
           type: string
         dnskey:
           description: DNSKEY record, as in a zone file
@@ -2028,8 +2146,17 @@ components:
         ds:
           description: DS record, as in a zone file
           type: string
+        entry_point:
+          description: it is a key-signing key that is not revoked
+          type: boolean
+        foreign:
+          description: it comes from the records of the zone, such as an offline key or that of a second provider
+          type: boolean
         parent:
           description: the parent zone should have the DS of this key
+          type: boolean
+        passive:
+          description: its DS does not validate the answers of this node, because it is revoked or does not sign the DNSKEY records
           type: boolean
         signs:
           description: 'signs the zone; false: signs at most its keys'
@@ -2044,13 +2171,19 @@ components:
         - parent
         - ds
         - dnskey
+        - entry_point
+        - passive
+        - foreign
       type: object
     SigningMember:
-      description: SigningMember is a member of the cluster, and how it signs a zone.
+      description: SigningMember is a member of the cluster or a secondary server, and how it signs a zone.
       properties:
         do:
           description: 'what to do about the problem; "": nothing'
           type: string
+        lost:
+          description: this node hears no gossip from it, so it learns of no step
+          type: boolean
         name:
           type: string
         problem:
@@ -2070,6 +2203,7 @@ components:
         - state
         - problem
         - do
+        - lost
       type: object
     SigningStatus:
       description: SigningStatus is the result of leeward dnssec status ZONE --json.
@@ -2082,16 +2216,24 @@ components:
           items:
             $ref: '#/components/schemas/Finding'
           type: array
+        flaws:
+          description: 'what is wrong in the zone or its keys; level users: with a DS in the parent zone, resolvers reject answers'
+          items:
+            $ref: '#/components/schemas/Finding'
+          type: array
         keys:
           description: all that the zone publishes
           items:
             $ref: '#/components/schemas/SigningKey'
           type: array
         members:
-          description: the other living members
+          description: the other members, except those that have left and do not answer
           items:
             $ref: '#/components/schemas/SigningMember'
           type: array
+        old_secret:
+          description: the secret file has a newer secret than that of the key
+          type: boolean
         parent:
           $ref: '#/components/schemas/ParentDS'
         pinned:
@@ -2106,6 +2248,11 @@ components:
               type: string
             - type: "null"
           description: 'when the next step of the change is safe; null: now'
+        secondaries:
+          description: 'while the key changes: the servers in zones.notify and in the NS records that are not members'
+          items:
+            $ref: '#/components/schemas/SigningMember'
+          type: array
         serial:
           description: in service
           type: integer
@@ -2134,7 +2281,10 @@ components:
         - steps
         - ready
         - pinned
+        - flaws
         - members
+        - secondaries
+        - old_secret
         - parent
         - findings
       type: object
@@ -3637,6 +3787,74 @@ paths:
       summary: Reload zones and client map, and optionally the configuration
       tags:
         - reload
+      x-role: admin
+  /v1/signing:
+    get:
+      operationId: get_v1_signing
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/SignedZoneMembers'
+                type: array
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "409":
+          $ref: '#/components/responses/Refused'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: Keys of all signed zones, compared with other servers
+      tags:
+        - signing
+      x-role: admin
+    post:
+      operationId: post_v1_signing
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/KeyRollsRequest'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/KeyStepResult'
+                type: array
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "409":
+          $ref: '#/components/responses/Refused'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/NotJSON'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: Take one step in changing the keys of many zones
+      tags:
+        - signing
       x-role: admin
   /v1/status:
     get:

@@ -30,7 +30,7 @@ func dnssecCommand() *cobra.Command {
 
 func dnssecDSCommand() *cobra.Command {
 	var at server
-	var force bool
+	var force, all bool
 	cmd := &cobra.Command{
 		Use:   "ds ZONE",
 		Short: "Print the DS records of a signed zone, for the registrar",
@@ -40,45 +40,69 @@ Once the parent zone has a DS, resolvers reject answers that are not signed with
 while any living node does not sign the zone with the same key, or does not answer. Once it succeeds, a node whose secret file
 lacks the secret of this key answers SERVFAIL for the zone, so that resolvers ask other nodes.`,
 		Example: `  leeward dnssec ds example.com
-  leeward dnssec ds example.com --json | jq -r '.[].dnskey'    for registrars that want the key`,
-		Args: argCount(1, 1),
+  leeward dnssec ds example.com --json | jq -r '.[].dnskey'    for registrars that want the key
+  leeward dnssec ds --all`,
+		Args: zoneOrAll(&all),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := at.find(cmd)
 			if err != nil {
 				return err
 			}
+			if all {
+				return printAllDS(cmd, client, force, at.json)
+			}
+
 			zone, err := client.SignedZone(args[0])
 			if err != nil {
 				return err
 			}
-			keys := parentKeys(zone.Keys)
-			if len(keys) == 0 {
-				return fmt.Errorf("no DS of %s: %s", bareName(zone.Zone), whyNoDS(&zone.SignedZone))
-			}
-			if zone.Stage == string(dnssec.Stable) && zone.Ready != nil && !force {
-				return fmt.Errorf("resolvers may still have unsigned answers: publish the DS after %s", zone.Ready.UTC().Format(time.DateTime+" UTC"))
+			if err := checkDS(zone, force); err != nil {
+				return err
 			}
 			if wrong := problemMembers(zone.Members); len(wrong) > 0 && !force {
 				refuseDS(newScreen(cmd.ErrOrStderr()), zone.Zone, wrong)
 				return errBad
 			}
-			if zone.Stage != "" && !zone.Pinned && !slices.ContainsFunc(zone.Members, signsOtherwise) {
-				if _, err := client.RollKey(zone.Zone, admin.KeyRollRequest{Action: admin.ActionPin, By: userName()}); err != nil {
+			if needsPin(zone) {
+				if _, err := client.RollKey(zone.Zone, admin.KeyRollRequest{Action: admin.ActionPin, Force: force, By: userName()}); err != nil {
 					return err
 				}
+			} else if zone.Stage != "" && !zone.Pinned {
+				newScreen(cmd.ErrOrStderr()).item("! ", "the key is not pinned, because nodes sign the zone differently", yellow)
 			}
-			if at.json {
-				return printJSON(cmd.OutOrStdout(), keys)
-			}
-			for _, key := range keys {
-				fmt.Fprintln(cmd.OutOrStdout(), key.DS)
-			}
-			return nil
+			return printDS(cmd, parentKeys(zone.Keys), at.json)
 		},
 	}
 	at.flags(cmd)
 	cmd.Flags().BoolVar(&force, "force", false, "print them even if nodes do not sign the zone with the same key")
+	cmd.Flags().BoolVar(&all, "all", false, "all signed zones, instead of ZONE")
 	return cmd
+}
+
+// checkDS returns why a zone has no DS to publish now, apart from the problems of other nodes.
+func checkDS(zone admin.SignedZoneMembers, force bool) error {
+	if len(parentKeys(zone.Keys)) == 0 {
+		return fmt.Errorf("no DS of %s: %s", bareName(zone.Zone), whyNoDS(&zone.SignedZone))
+	}
+	if zone.Stage == string(dnssec.Stable) && zone.Ready != nil && !force {
+		return fmt.Errorf("resolvers may still have unsigned answers: publish the DS after %s", zone.Ready.UTC().Format(time.DateTime+" UTC"))
+	}
+	return nil
+}
+
+// needsPin reports whether the key of a zone must be pinned before its DS is printed.
+func needsPin(zone admin.SignedZoneMembers) bool {
+	return zone.Stage != "" && !zone.Pinned && !slices.ContainsFunc(zone.Members, signsOtherwise)
+}
+
+func printDS(cmd *cobra.Command, keys []admin.SigningKey, asJSON bool) error {
+	if asJSON {
+		return printJSON(cmd.OutOrStdout(), keys)
+	}
+	if len(keys) > 0 {
+		fmt.Fprintln(cmd.OutOrStdout(), dsOf(keys))
+	}
+	return nil
 }
 
 func whyNoDS(z *admin.SignedZone) string {
@@ -143,19 +167,23 @@ func bareName(zone string) string {
 func dnssecStatusCommand() *cobra.Command {
 	var at server
 	var parents, resolvers []string
+	var all bool
 	cmd := &cobra.Command{
 		Use:   "status [ZONE]",
 		Short: "Show signed zones, their keys and signatures, and what is wrong",
 		Long: `Show signed zones, their keys and signatures, and what is wrong.
 
 With ZONE, also compare the keys with those of all living nodes, and ask the parent zone for its DS records. The command asks the
-parent itself, through the resolvers of this host.`,
+parent itself, through the resolvers of this host. --all does so for each zone, and lists those with a problem.`,
 		Example: `  leeward dnssec status
   leeward dnssec status example.com
   leeward dnssec status example.com --resolver 9.9.9.9`,
 		Args: argCount(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 && len(parents)+len(resolvers) > 0 {
+			if all && len(args) > 0 {
+				return zoneOrAll(&all)(cmd, args)
+			}
+			if !all && len(args) == 0 && len(parents)+len(resolvers) > 0 {
 				return usageError{errors.New("--parent and --resolver require a ZONE")}
 			}
 			survey, err := parentSurvey(parents, resolvers)
@@ -166,6 +194,9 @@ parent itself, through the resolvers of this host.`,
 			if err != nil {
 				return err
 			}
+			if all {
+				return printAllStatus(cmd, client, newParents(survey), at.json)
+			}
 			if len(args) == 0 {
 				return listSigned(cmd, client, at.json)
 			}
@@ -173,7 +204,7 @@ parent itself, through the resolvers of this host.`,
 			if err != nil {
 				return err
 			}
-			status := signingStatus(cmd.Context(), zone, survey)
+			status := signingStatus(cmd.Context(), zone, newParents(survey))
 			if at.json {
 				return printJSON(cmd.OutOrStdout(), status)
 			}
@@ -182,6 +213,7 @@ parent itself, through the resolvers of this host.`,
 		},
 	}
 	at.flags(cmd)
+	cmd.Flags().BoolVar(&all, "all", false, "check all signed zones as with ZONE")
 	cmd.Flags().StringArrayVar(&parents, "parent", nil, "server of the parent zone, `ADDR[:PORT]` (default: looked up)")
 	cmd.Flags().StringArrayVar(&resolvers, "resolver", nil, "resolver, `ADDR[:PORT]` (default: those of this host)")
 	return cmd

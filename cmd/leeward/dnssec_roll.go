@@ -1,25 +1,20 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/miekg/dns"
 	"github.com/spf13/cobra"
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/dnssec"
-	"leeward/zones/delegation/survey"
 )
 
 // keyRoll has the options of "leeward dnssec roll" and "leeward dnssec unsign", which take one step each.
 type keyRoll struct {
 	at                 server
 	unsign             bool
-	abort, force       bool
+	abort, force, all  bool
 	parents, resolvers []string
 }
 
@@ -37,12 +32,16 @@ Each run takes one step on all nodes, and says what to do before the next. There
 3. The command finds the new DS in the parent zone.
 4. The old key is removed.
 
-The command refuses a step that resolvers are not ready for, because they have older records in their caches. With --abort it goes
-back by one step.`,
+The command refuses a step that resolvers are not ready for, because they have older records in their caches, or that a node or a
+secondary server would not follow. With --abort it goes back by one step.
+
+With --all, each zone that is ready takes a step, and the exit code is 1 if any other is not. Zones that have finished wait until all
+have.`,
 		Example: `  leeward dnssec roll example.com
-  leeward dnssec roll example.com --abort`,
-		Args: argCount(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error { return r.run(cmd, args[0]) },
+  leeward dnssec roll example.com --abort
+  leeward dnssec roll --all`,
+		Args: zoneOrAll(&r.all),
+		RunE: r.run,
 	}
 	r.flags(cmd, "go back by one step")
 	return cmd
@@ -64,8 +63,8 @@ Each run takes one step on all nodes, and says what to do before the next. There
 With --abort, the zone is signed again as before.`,
 		Example: `  leeward dnssec unsign example.com
   leeward dnssec unsign example.com --abort`,
-		Args: argCount(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error { return r.run(cmd, args[0]) },
+		Args: zoneOrAll(&r.all),
+		RunE: r.run,
 	}
 	r.flags(cmd, "sign the zone as before")
 	return cmd
@@ -73,14 +72,15 @@ With --abort, the zone is signed again as before.`,
 
 func (r *keyRoll) flags(cmd *cobra.Command, abort string) {
 	r.at.flags(cmd)
+	cmd.Flags().BoolVar(&r.all, "all", false, "all zones that are signed with a secret, instead of ZONE")
 	cmd.Flags().BoolVar(&r.abort, "abort", false, abort)
 	cmd.Flags().BoolVar(&r.force, "force", false, "do not wait for caches, and do not ask the parent zone and the other nodes: resolvers could reject answers")
 	cmd.Flags().StringArrayVar(&r.parents, "parent", nil, "server of the parent zone, `ADDR[:PORT]` (default: looked up)")
 	cmd.Flags().StringArrayVar(&r.resolvers, "resolver", nil, "resolver, `ADDR[:PORT]` (default: those of this host)")
 }
 
-func (r *keyRoll) run(cmd *cobra.Command, name string) error {
-	parent, err := parentSurvey(r.parents, r.resolvers)
+func (r *keyRoll) run(cmd *cobra.Command, args []string) error {
+	survey, err := parentSurvey(r.parents, r.resolvers)
 	if err != nil {
 		return err
 	}
@@ -88,27 +88,24 @@ func (r *keyRoll) run(cmd *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	zone, err := client.SignedZone(name)
+	if r.all {
+		return r.runAll(cmd, client, newParents(survey))
+	}
+
+	zone, err := client.SignedZone(args[0])
 	if err != nil {
 		return err
 	}
-	order := admin.KeyRollRequest{Action: admin.ActionRoll, Steps: zone.Steps, Back: r.abort, Force: r.force, By: userName()}
-	check := r.check
-	if r.unsign {
-		order.Action = admin.ActionUnsign
-	}
-	if r.unsign && !r.abort || r.abort && isUnsigning(zone.Stage) {
-		check = r.checkUnsign
-	}
-	if !r.force {
-		if order.ParentTTL, err = check(cmd.Context(), zone, parent); err != nil {
-			return err
-		}
+	order := admin.KeyRollRequest{Action: r.action(), Steps: zone.Steps, Back: r.abort, Force: r.force, By: userName()}
+	if order.ParentTTL, err = r.checkStep(cmd.Context(), zone, newParents(survey)); err != nil {
+		return err
 	}
 	next, err := client.RollKey(zone.Zone, order)
 	if err != nil {
 		return err
 	}
+
+	defer warnOfSilent(newScreen(cmd.ErrOrStderr()), zone)
 	if r.at.json {
 		return printJSON(cmd.OutOrStdout(), next)
 	}
@@ -116,99 +113,11 @@ func (r *keyRoll) run(cmd *cobra.Command, name string) error {
 	return nil
 }
 
-// check returns an error if the next step of a key rollover is not safe. If it asks the parent zone, it returns the TTL of the DS
-// there. The table has the conditions for a step forward, and for a step back with --abort.
-//
-//	stage                   forward                            back
-//	any                     all nodes sign with the same keys  the same
-//	published               -                                  the parent has no DS of the next key alone
-//	switched                the parent has the DS of the next  -
-//	                        key, and not that of the old one
-func (r *keyRoll) check(ctx context.Context, zone admin.SignedZoneMembers, parent *survey.Survey) (ttl uint32, err error) {
-	wrong := problemMembers(zone.Members)
-	wrong = slices.DeleteFunc(wrong, func(m admin.SigningMember) bool { return m.State == admin.SigningUnknown }) // some members cannot be asked because they have only a shared address
-	if len(wrong) > 0 {
-		return 0, fmt.Errorf("%s %s: first %s", wrong[0].Name, wrong[0].Problem, wrong[0].Do)
+func (r *keyRoll) action() string {
+	if r.unsign {
+		return admin.ActionUnsign
 	}
-	back := r.abort && zone.Stage == string(dnssec.Published)
-	if !back && (r.abort || zone.Stage != string(dnssec.Switched)) {
-		return 0, nil
-	}
-	records, ttl, err := askParent(ctx, zone.Zone, parent)
-	if err != nil {
-		return 0, fmt.Errorf("%w (use --parent, or --force if you know that it has the right one)", err)
-	}
-	wanted := parentKeys(zone.Keys)
-	has := matchDS(wanted, records).matching
-	switch {
-	case back && len(records) > 0 && len(has) == 0:
-		return 0, fmt.Errorf("the parent zone has the DS of the next key (%s): first replace it by\n%s", dsTags(records), dsOf(wanted))
-	case !back && len(has) == 0:
-		return 0, fmt.Errorf("the parent zone does not have the DS of the new key yet. It has: %s. Give the registrar\n%s", dsTags(records), dsOf(wanted))
-	case !back && len(has) < len(records):
-		return 0, fmt.Errorf("the parent zone still has another DS: %s. Remove it at the registrar, so that only this one is left\n%s", dsTags(records), dsOf(wanted))
-	}
-	return ttl, nil
-}
-
-// checkUnsign returns why a step to an unsigned zone is not safe, or else the TTL of the DS in the parent zone if it was asked. After the
-// first step, the parent must have no DS.
-func (r *keyRoll) checkUnsign(ctx context.Context, zone admin.SignedZoneMembers, parent *survey.Survey) (ttl uint32, err error) {
-	if r.abort {
-		return 0, nil
-	}
-	records, ttl, err := askParent(ctx, zone.Zone, parent)
-	switch {
-	case err != nil:
-		return 0, fmt.Errorf("%w (use --parent, or --force if you know that it has none)", err)
-	case isUnsigning(zone.Stage) && len(records) > 0:
-		return 0, fmt.Errorf("the parent zone still has a DS (%s): first remove it at the registrar", dsTags(records))
-	}
-	return ttl, nil
-}
-
-// isUnsigning reports whether a zone is on the way to an unsigned one, or has arrived there.
-func isUnsigning(stage string) bool {
-	s := dnssec.Stage(stage)
-	return s == dnssec.Leaving || s == dnssec.Removed || s == dnssec.Unsigned
-}
-
-// askParent returns the DS records in the parent zone, and their TTL.
-func askParent(ctx context.Context, zone string, parent *survey.Survey) (records []*dns.DS, ttl uint32, err error) {
-	if ctx == nil {
-		ctx = context.Background()
-	}
-	ctx, cancel := context.WithTimeout(ctx, parentTime)
-	defer cancel()
-	parent.Zone = zone
-	if records, err = parent.DS(ctx); err != nil {
-		return nil, 0, fmt.Errorf("cannot ask the parent zone for its DS: %w", err)
-	}
-	for _, ds := range records {
-		ttl = max(ttl, ds.Hdr.Ttl)
-	}
-	return records, ttl, nil
-}
-
-// dsTags returns the key tags of DS records as text.
-func dsTags(records []*dns.DS) string {
-	if len(records) == 0 {
-		return "none"
-	}
-	var tags []uint16
-	for _, ds := range records {
-		tags = append(tags, ds.KeyTag)
-	}
-	slices.Sort(tags)
-	return tagList(slices.Compact(tags))
-}
-
-func dsOf(keys []admin.SigningKey) string {
-	var lines []string
-	for _, key := range keys {
-		lines = append(lines, key.DS)
-	}
-	return strings.Join(lines, "\n")
+	return admin.ActionRoll
 }
 
 // printRoll prints what the step has changed, and what to do next.

@@ -32,15 +32,9 @@ func parentSurvey(parents, resolvers []string) (*survey.Survey, error) {
 }
 
 // signingStatus asks the parent zone for its DS records, and adds what is wrong with the signed zone.
-func signingStatus(ctx context.Context, zone admin.SignedZoneMembers, s *survey.Survey) admin.SigningStatus {
-	if ctx == nil {
-		ctx = context.Background()
-	}
-	ctx, cancel := context.WithTimeout(ctx, parentTime)
-	defer cancel()
+func signingStatus(ctx context.Context, zone admin.SignedZoneMembers, parent *parents) admin.SigningStatus {
 	status := admin.SigningStatus{SignedZoneMembers: zone, Parent: admin.ParentDS{DS: []string{}}}
-	s.Zone = zone.Zone
-	records, err := s.DS(ctx)
+	records, err := parent.ask(ctx, zone.Zone, parentTime)
 	if err != nil {
 		status.Parent.Problem = err.Error()
 	}

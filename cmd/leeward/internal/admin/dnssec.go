@@ -18,6 +18,10 @@ type SignedZoneSource interface {
 	SignedZone(context.Context, zones.Name) (SignedZoneMembers, error)
 	// RollKey takes one step in changing the key of a zone.
 	RollKey(zones.Name, KeyRollRequest) (SignedZone, error)
+	// ComparedZones is SignedZone for all signed zones.
+	ComparedZones(context.Context) []SignedZoneMembers
+	// RollKeys is RollKey for many zones. A refusal is no error.
+	RollKeys(KeyRollsRequest) ([]KeyStepResult, error)
 }
 
 // SignedZone is a zone that the node signs.
@@ -69,16 +73,19 @@ type SigningKey struct {
 // SignedZoneMembers is a signed zone, compared with other members.
 type SignedZoneMembers struct {
 	SignedZone
-	Members []SigningMember `json:"members"` // the other living members
+	Members     []SigningMember `json:"members"`     // the other members, except those that have left and do not answer
+	Secondaries []SigningMember `json:"secondaries"` // while the key changes: the servers in zones.notify and in the NS records that are not members
+	OldSecret   bool            `json:"old_secret"`  // the secret file has a newer secret than that of the key
 }
 
-// SigningMember is a member of the cluster, and how it signs a zone.
+// SigningMember is a member of the cluster or a secondary server, and how it signs a zone.
 type SigningMember struct {
 	Name    string   `json:"name"`
 	Tags    []uint16 `json:"tags"`    // key tags of the keys that it publishes
 	State   string   `json:"state"`   // same (the same keys as this node), other (other keys), unsigned, absent (it does not serve the zone) or unknown
 	Problem string   `json:"problem"` // why resolvers could reject its answers; "": no reason
 	Do      string   `json:"do"`      // what to do about the problem; "": nothing
+	Lost    bool     `json:"lost"`    // this node hears no gossip from it, so it learns of no step
 }
 
 // The states of members.
@@ -105,7 +112,7 @@ type ParentDS struct {
 
 // dnssecRoutes returns the requests about signed zones.
 func dnssecRoutes(node SignedZoneSource) []Route {
-	return []Route{
+	return append(signingRoutes(node), []Route{
 		{Method: "GET", Pattern: dnssecPath, Role: RoleRead, Summary: "Zones that the node signs, with their keys", Reply: []SignedZone{},
 			Handle: replyWith(func(*http.Request, Caller) (any, error) { return node.SignedZones(), nil })},
 		{Method: "GET", Pattern: dnssecPath + "/{zone...}", Role: RoleRead, Summary: "Keys of a signed zone, compared with all living members", Reply: SignedZoneMembers{},
@@ -129,7 +136,7 @@ func dnssecRoutes(node SignedZoneSource) []Route {
 				request.By = who.By(request.By)
 				return node.RollKey(name.Lower(), request)
 			})},
-	}
+	}...)
 }
 
 const dnssecPath = "/v1/dnssec"

@@ -15,7 +15,18 @@ import (
 	"leeward/steering"
 )
 
-const maxBody = 64 << 10 // bytes
+// Limits of the body of a request, in bytes.
+const (
+	maxBody      = 64 << 10
+	maxZonesBody = 128 << 20 // names more than a million zones
+)
+
+func bodyLimit(r *http.Request) int64 {
+	if r.URL.Path == signingPath {
+		return maxZonesBody
+	}
+	return maxBody
+}
 
 // checkRequest checks the form of a request, and reads its body. If the request is invalid, it returns the status of the response
 // and the fault.
@@ -32,9 +43,9 @@ func checkRequest(route *Route, w http.ResponseWriter, r *http.Request, who Call
 		return 0, ""
 	}
 	allowBody(w)
-	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, bodyLimit(r)))
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
-		return http.StatusRequestEntityTooLarge, fmt.Sprintf("the body is longer than %d bytes", maxBody)
+		return http.StatusRequestEntityTooLarge, fmt.Sprintf("the body is longer than %d bytes", bodyLimit(r))
 	}
 	if err != nil {
 		return http.StatusBadRequest, "incomplete body: " + err.Error()
@@ -89,7 +100,7 @@ func (route *Route) checkQuery(r *http.Request) (fault string) {
 
 // Read decodes the body of a request. Unknown fields are errors; an empty body is the zero value.
 func Read(r *http.Request, into any) error {
-	d := json.NewDecoder(io.LimitReader(r.Body, maxBody))
+	d := json.NewDecoder(io.LimitReader(r.Body, bodyLimit(r)))
 	d.DisallowUnknownFields()
 	switch err := d.Decode(into); {
 	case errors.Is(err, io.EOF):

@@ -17,12 +17,14 @@ import (
 	"leeward/cmd/leeward/internal/state"
 )
 
+var exampleKey = dnssec.KeyID{Secret: "0a0b0c0d", Algorithm: 13}
+
 func example() *Backup {
 	return &Backup{
 		Head: Head{Format: format, Version: "9", Node: "ns1", Taken: time.Unix(1e9, 0).UTC(), Keys: []dnssec.Rollover{
-			{Zone: "a.example.", Stage: dnssec.Stable, Steps: 4, By: "backup"},
-			{Zone: "b.example.", Stage: dnssec.Stable, Steps: 4, By: "backup"},
-			{Zone: "c.example.", Stage: dnssec.Stable, Steps: 4, By: "backup"},
+			{Zone: "a.example.", Stage: dnssec.Stable, Steps: 4, By: "backup", Key: exampleKey},
+			{Zone: "b.example.", Stage: dnssec.Stable, Steps: 4, By: "backup", Key: exampleKey},
+			{Zone: "c.example.", Stage: dnssec.Stable, Steps: 4, By: "backup", Key: exampleKey},
 		}},
 		Files: map[string][]byte{"zones/a.example.kept": []byte("saved"), "audit.log": []byte("of ns1")},
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,45 +24,26 @@ type Restored struct {
 // Restore writes the backup into a state directory, which the caller must own. It deletes nothing: the files that it replaces are
 // moved into a directory. If it cannot write the new files, the old ones stay.
 func (b *Backup) Restore(directory state.Directory, node string) (r Restored, err error) {
-	present, err := directory.Rollovers()
-	if err != nil {
-		return r, fmt.Errorf("%w; run the command again", err)
+	keys := dnssec.NewStates(dnssec.StatesOptions{Now: time.Now, Disk: directory})
+	if err := keys.Load(); err != nil {
+		return r, fmt.Errorf("%w; remove what is damaged, if it is still there, and run the command again", err)
 	}
-	keys, newer := newestKeys(b.Keys, present)
-	r.NewerKeys = newer
+	// A key must never go back, because the parent zone has the DS of the newest one.
+	if r.NewerKeys, err = keys.Merge(b.Keys); err != nil {
+		return r, fmt.Errorf("nothing was restored: %w", err)
+	}
 
 	staged, err := os.MkdirTemp(string(directory), "restoring-")
 	if err != nil {
 		return r, err
 	}
 	defer os.RemoveAll(staged)
-	if err := b.stage(state.Directory(staged), keys, node); err != nil {
+	if err := b.stage(state.Directory(staged), keys.All(), node); err != nil {
 		return r, fmt.Errorf("nothing was restored: %w", err)
 	}
 
 	r.Earlier, err = swap(directory, staged)
 	return r, err
-}
-
-// newestKeys returns for each zone the state of its key that has taken more steps, and how many of those are not from the backup. A key
-// must never go back, because the parent zone has the DS of the newest one.
-func newestKeys(backup, present []dnssec.Rollover) (keys []dnssec.Rollover, newer int) {
-	byZone := map[string]dnssec.Rollover{}
-	for _, r := range backup {
-		byZone[r.Zone] = r
-	}
-
-	for _, r := range present {
-		if saved, found := byZone[r.Zone]; !found || r.Steps > saved.Steps {
-			byZone[r.Zone] = r
-			newer++
-		}
-	}
-
-	for _, zone := range slices.Sorted(maps.Keys(byZone)) {
-		keys = append(keys, byZone[zone])
-	}
-	return keys, newer
 }
 
 // stage writes the backup into an empty directory.

@@ -23,9 +23,10 @@ func (m *Monitor) WarnOfReload(results []admin.ZoneResult) {
 // abandoned returns the served zones that the configuration no longer signs, although their keys were published or changed with leeward
 // dnssec. After leeward dnssec unsign, a zone is not among them.
 func (s *Signer) abandoned(served *zones.Set) (list []zones.Name) {
+	all, _ := s.States.since(0)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, r := range s.rollovers {
+	for _, r := range all {
 		name, err := zones.ParseName(r.Zone)
 		if err != nil || r.Stage == Unsigned || s.served[name] != nil {
 			continue

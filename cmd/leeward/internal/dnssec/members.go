@@ -12,38 +12,12 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
-	"golang.org/x/sync/errgroup"
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/control"
 	"leeward/zones"
 )
-
-// Limits for comparing the keys of a zone with those of other members.
-const (
-	answerTime = time.Second     // timeout of a query
-	memberTime = 4 * time.Second // timeout for all queries to a member
-	tries      = 2               // queries to each address
-	maxQueries = 64              // members that are asked at the same time
-)
-
-// compare asks all other living members for their keys of a zone.
-func (m *Monitor) compare(ctx context.Context, zone *zones.Zone) []admin.SigningMember {
-	others := slices.DeleteFunc(m.Members(), func(o cluster.Member) bool { return o.Name == m.Node || o.State != cluster.Alive })
-	list := make([]admin.SigningMember, len(others))
-	var group errgroup.Group
-	group.SetLimit(maxQueries)
-	for i, other := range others {
-		group.Go(func() error {
-			reply, err := askKeys(ctx, reachable(&other, m.Listen()), zone.Origin())
-			list[i] = judge(other.Name, zone, reply, err)
-			return nil
-		})
-	}
-	_ = group.Wait() // the functions return no errors
-	return list
-}
 
 // errUnreachable means that this node cannot reach a member at any of its DNS addresses.
 var errUnreachable = errors.New("it has no address of its own in dns.listen that other hosts can reach")
@@ -54,29 +28,6 @@ func reachable(m *cluster.Member, own []netip.AddrPort) []netip.AddrPort {
 	return slices.DeleteFunc(slices.Clone(m.DNS), func(at netip.AddrPort) bool {
 		return slices.Contains(own, at) || at.Addr().IsLoopback() && !m.Addr.Addr().IsLoopback()
 	})
-}
-
-// askKeys asks a member for the DNSKEY records of a zone. It tries one address after the other until one answers.
-func askKeys(ctx context.Context, at []netip.AddrPort, origin zones.Name) (reply *dns.Msg, err error) {
-	ctx, cancel := context.WithTimeout(ctx, memberTime)
-	defer cancel()
-	query := new(dns.Msg).SetQuestion(origin.String(), dns.TypeDNSKEY).SetEdns0(dns.DefaultMsgSize, false)
-	query.RecursionDesired = false
-	err = errUnreachable
-	for range tries {
-		for _, addr := range at {
-			client := dns.Client{Timeout: answerTime}
-			reply, _, err = client.ExchangeContext(ctx, query, addr.String())
-			if err == nil && reply.Truncated {
-				client.Net = "tcp"
-				reply, _, err = client.ExchangeContext(ctx, query, addr.String())
-			}
-			if err == nil {
-				return reply, nil
-			}
-		}
-	}
-	return nil, err
 }
 
 // judge compares the answer of a member with the keys that the zone has on this node.
@@ -171,20 +122,35 @@ const (
 	compareEvery = 5 * time.Minute
 	compareSoon  = time.Minute // after the start, and while members have other keys
 	maxCompared  = 3
+	pinAgain     = 200 * time.Millisecond // first pause if keys cannot be pinned yet
 )
 
-// Run calls Compare every few minutes, until the context ends.
+// Run compares keys with other servers every few minutes, and pins the keys of zones that publish CDS records, until the context ends.
 func (m *Monitor) Run(ctx context.Context) error {
-	wait := compareSoon
+	compare := time.After(compareSoon)
+	pins, pause := m.Signer.States.toPin, time.Duration(0)
+	var retry <-chan time.Time
+	complete := map[zones.Name]uint32{}
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(wait):
+		case <-compare:
+			compare = time.After(compareEvery)
+			complete = m.findLate(ctx, complete)
+			if m.Compare(ctx); len(*m.mismatches.Load()) > 0 {
+				compare = time.After(compareSoon)
+			}
+			continue
+		case <-pins:
+		case <-retry:
 		}
-		wait = compareEvery
-		if m.Compare(ctx); len(*m.mismatches.Load()) > 0 {
-			wait = compareSoon
+
+		if m.PinPublished(ctx) {
+			pins, retry, pause = m.Signer.States.toPin, nil, 0
+		} else {
+			pause = min(2*pause+pinAgain, compareEvery)
+			pins, retry = nil, time.After(pause)
 		}
 	}
 }
@@ -192,10 +158,11 @@ func (m *Monitor) Run(ctx context.Context) error {
 // Compare compares the keys of a few zones with those of the other members, and stores the result for Problems.
 func (m *Monitor) Compare(ctx context.Context) {
 	found := []mismatch{}
-	for _, zone := range m.Signer.examples(maxCompared) {
-		for _, member := range m.compare(ctx, zone) {
-			if member.State == admin.SigningOther || member.State == admin.SigningUnsigned {
-				found = append(found, mismatch{zone.Origin(), member})
+	examples := m.Signer.examples(maxCompared)
+	for i, compared := range m.compare(ctx, examples) {
+		for _, member := range compared.Members {
+			if differs(member) {
+				found = append(found, mismatch{examples[i].Origin(), member})
 			}
 		}
 	}
@@ -211,6 +178,7 @@ func (m *Monitor) Problems(to *control.Findings) {
 	for _, name := range m.Signer.missingZones(m.Zones()) {
 		to.Warn("zones.signing names %s, but this node has no such zone", name.Bare()).Do("correct the name in zones.signing, or add the zone")
 	}
+	m.stateProblems(to)
 	signed := m.Signer.signedZones()
 	for _, name := range slices.Sorted(maps.Keys(signed)) {
 		if signer := signed[name].Signer(); signer != nil {

@@ -175,7 +175,7 @@ func TestReachable(t *testing.T) {
 	}
 }
 
-// The status must report a living member with another secret. The node must not ask dead members.
+// The status must report a living member with another secret. It must not report a dead member that does not answer.
 func TestCompare(t *testing.T) {
 	example := parse(t, "example.com")
 	_, other := newMonitor(t, signing.Secret{2}, example)
@@ -214,7 +214,7 @@ func TestAbandoned(t *testing.T) {
 	}{{"", false, 0}, {Stable, true, 0}, {Stable, false, 1}, {Switched, false, 1}, {Removed, false, 1}, {Unsigned, false, 0}} {
 		m, _ := newMonitor(t, signing.Secret{1}, example)
 		if row.stage != "" {
-			m.Signer.rollovers["example.com."] = Rollover{Zone: "example.com.", Stage: row.stage}
+			m.Signer.States.add(Rollover{Zone: "example.com.", Stage: row.stage})
 		}
 		if !row.signed {
 			m.Signer.Configure(nil)

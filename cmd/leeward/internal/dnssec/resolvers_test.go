@@ -154,11 +154,12 @@ steered  A   192.0.2.1
 	p.source = Source{Set: zones.NewSet(child), Files: []*zones.Zone{child}, Network: p.view.Network}
 	servers := peers.ForwardedZone{Name: parentZone}
 	for i := range p.nodes {
-		signer := New(Options{Now: p.clock.Now, Changed: func() {}, Logger: slog.New(slog.DiscardHandler), Put: func(note cluster.Note) (cluster.Note, error) {
+		states := NewStates(StatesOptions{Now: p.clock.Now, Put: func(note cluster.Note) (cluster.Note, error) {
 			note.Version = p.note.Version + 1
 			p.note, p.arrival = note, p.clock.Now().Add(rand.N(5*time.Minute))
 			return note, nil
 		}})
+		signer := New(Options{Now: p.clock.Now, Changed: func() {}, Logger: slog.New(slog.DiscardHandler), States: states})
 		signer.Configure([]Rule{{Secrets: []signing.Secret{secret}, Algorithm: signing.ECDSAP256}})
 		p.nodes[i] = &practiceNode{signer, dnsserver.New()}
 		servers.Servers = append(servers.Servers, peers.Serve(t, p.nodes[i].server))
@@ -257,10 +258,10 @@ const (
 // roll takes a step, as leeward dnssec roll does.
 func (p *practice) roll(to direction) {
 	p.Helper()
-	var err error
 	order := Order{Zone: zones.Name(wire(p, childZone)), Steps: p.state.Steps, Back: bool(to), ParentTTL: parentTTL, Force: p.force}
-	if p.state, err = p.nodes[0].signer.Roll(order, p.source); err != nil {
-		p.Fatal(err)
+	outcome := p.nodes[0].signer.Roll([]Order{order}, p.source)[0]
+	if p.state = outcome.Rollover; outcome.Err != nil {
+		p.Fatal(outcome.Err)
 	}
 	p.Logf("after %s: %s", p.age(), p.state.Stage)
 	p.publish()

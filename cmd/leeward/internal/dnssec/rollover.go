@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"leeward/zones"
 	"leeward/zones/signing"
 )
 
@@ -24,6 +25,11 @@ type Rollover struct {
 	Ready     time.Time     `json:"ready"`                // when the next step is safe, because caches have forgotten what was before
 	ParentTTL time.Duration `json:"parent_ttl,omitempty"` // TTL of the DS that the operator removes
 	By        string        `json:"by"`
+
+	// Release 0.2.0 does not know the following fields.
+	DSTTL  time.Duration `json:"ds_ttl,omitempty"` // longest TTL that a DS was seen with during this change of the key; 0: none was seen
+	Pinned time.Time     `json:"pinned,omitzero"`  // when the key was pinned; zero after the first step
+	Seen   uint32        `json:"seen,omitempty"`   // a recent day on which a node had the zone, in days since 1970; 0: unknown
 }
 
 // KeyID identifies a key that is derived from a secret.
@@ -61,9 +67,12 @@ type Caches struct {
 	Parent time.Duration // TTL of the DS at the parent
 }
 
+// dnskeyTTL is the TTL of the DNSKEY records.
+const dnskeyTTL = time.Hour
+
 // keyTime is how long a new DNSKEY is published before it signs the zone. It consists of the TTL of DNSKEY records, and of the time
 // until all nodes and secondaries have the new key.
-const keyTime = time.Hour + 10*time.Minute
+const keyTime = dnskeyTTL + 10*time.Minute
 
 // parentDelay is the time until all servers of the parent zone have a change of the DS. The command asks only one of them.
 const parentDelay = time.Hour
@@ -79,6 +88,7 @@ func (r Rollover) Advance(now time.Time, secrets []signing.Secret, caches Caches
 	}
 	r.Steps++
 	r.Ready = now
+	dsTime := r.seeDS(caches.Parent)
 	switch r.Stage {
 	case Stable:
 		r.Stage, r.Next = Published, nextKey(r.Key, secrets)
@@ -87,14 +97,53 @@ func (r Rollover) Advance(now time.Time, secrets []signing.Secret, caches Caches
 		r.Stage, r.Used, r.ParentTTL = Switched, true, 0
 	case Switched:
 		r.Stage = Confirmed
-		r.Ready = now.Add(max(caches.Zone, caches.Parent+parentDelay))
+		r.Ready = now.Add(max(caches.Zone, dsTime))
 	case Confirmed:
 		r.Stage, r.Key, r.Next = Stable, r.Next, KeyID{}
-		r.Used = false
+		r.Used, r.DSTTL = false, 0
 	case Leaving, Removed, Unsigned:
 		return r, fmt.Errorf("the zone is unsigned, or about to be: to sign it, run: leeward dnssec unsign %s --abort", r.name())
 	}
 	return r, nil
+}
+
+// seeDS records the TTL that the DS has now, which is 0 if it is unknown. It returns how long resolvers may keep a DS that the parent
+// zone had before: that one may have had a longer TTL (RFC 7583 section 3.3).
+func (r *Rollover) seeDS(ttl time.Duration) time.Duration {
+	longest := max(cmp.Or(r.DSTTL, unknownTTL), ttl)
+	if r.Stage == Stable || r.Stage == Published && !r.Used || r.DSTTL > 0 { // later, the TTL may be that of the new DS alone
+		r.DSTTL = max(r.DSTTL, ttl)
+	}
+	return longest + parentDelay
+}
+
+// postponed returns the Rollover after a server was found without the next key. Resolvers can keep its answers for the TTL of the DNSKEY
+// records, and it may go on giving them until it is asked again.
+func (r Rollover) postponed(now time.Time) Rollover {
+	if safe := now.Add(dnskeyTTL + compareEvery); r.Stage == Published && !r.Used && safe.After(r.Ready) {
+		r.Ready = safe.In(r.Ready.Location())
+	}
+	return r
+}
+
+// isChanging reports whether the zone is on the way to another key.
+func (s Stage) isChanging() bool { return s == Published || s == Switched || s == Confirmed }
+
+// validate returns what is wrong with a rollover from a file.
+func (r Rollover) validate() error {
+	isKey := func(k KeyID) bool {
+		return k.Secret != "" && (k.Algorithm == signing.ECDSAP256 || k.Algorithm == signing.Ed25519)
+	}
+	name, err := zones.ParseName(r.Zone)
+	switch {
+	case err != nil || name.Lower().String() != r.Zone:
+		return errors.New("the zone must be a name in lower case that ends with a dot")
+	case !slices.Contains([]Stage{Stable, Published, Switched, Confirmed, Leaving, Removed, Unsigned}, r.Stage):
+		return fmt.Errorf("unknown stage %q", r.Stage)
+	case !isKey(r.Key), r.Stage.isChanging() && !isKey(r.Next):
+		return errors.New("a key lacks its secret, or has an unknown algorithm")
+	}
+	return nil
 }
 
 // name returns the name of the zone in the format of commands.
@@ -110,9 +159,12 @@ func (r Rollover) Unsign(now time.Time, caches Caches, force bool) (Rollover, er
 	next := r
 	next.Steps++
 	next.Ready = now
+	if r.Stage == Published && !r.Used { // nothing depends on the next key yet
+		r.Stage, next.Next, next.DSTTL = Stable, KeyID{}, 0
+	}
 	switch r.Stage {
 	case Stable:
-		next.Stage, next.ParentTTL = Leaving, cmp.Or(caches.Parent, unknownTTL)
+		next.Stage, next.ParentTTL = Leaving, max(cmp.Or(caches.Parent, unknownTTL), r.DSTTL)
 	case Leaving:
 		next.Stage, next.Ready = Removed, now.Add(r.ParentTTL+parentDelay)
 	case Removed:
@@ -134,6 +186,7 @@ func (r Rollover) Retreat(now time.Time, rule *Rule, caches Caches, force bool) 
 	back := r
 	back.Steps++
 	back.Ready = now
+	dsTime := back.seeDS(caches.Parent)
 	switch r.Stage {
 	case Stable:
 		return r, errors.New("no change of the key is in progress")
@@ -141,11 +194,11 @@ func (r Rollover) Retreat(now time.Time, rule *Rule, caches Caches, force bool) 
 		switch {
 		case r.Used && r.ParentTTL == 0 && !force: // the parent zone has the DS of Key again, but resolvers may still have that of Next
 			back.ParentTTL = cmp.Or(caches.Parent, unknownTTL)
-			back.Ready = now.Add(max(caches.Zone, back.ParentTTL+parentDelay))
+			back.Ready = now.Add(max(caches.Zone, dsTime))
 		case r.Used && now.Before(r.Ready) && !force:
 			return r, r.early()
 		default:
-			back.Stage, back.Next, back.Used, back.ParentTTL = Stable, KeyID{}, false, 0
+			back.Stage, back.Next, back.Used, back.ParentTTL, back.DSTTL = Stable, KeyID{}, false, 0, 0
 		}
 	case Switched, Confirmed:
 		back.Stage = Published

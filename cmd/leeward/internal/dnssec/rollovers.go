@@ -1,82 +1,56 @@
 package dnssec
 
 import (
-	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	"leeward/cluster"
 	"leeward/zones"
 )
 
-// Nodes send rollovers to each other as notes. Notes expire, but rollovers must not. So each node also stores all rollovers, and renews
-// their notes in time.
-const (
-	noteLife  = 30*24*time.Hour - time.Minute
-	renewNote = 20 * 24 * time.Hour // a note is renewed when it has less time left
-)
-
-// maxRollovers is the maximum number of zones with changed keys. It is limited because all nodes keep a note for each.
-const maxRollovers = 200
-
-// maxPinned is the number of rollovers up to which keys are pinned. The others are left for keys that change.
-const maxPinned = 100
-
-// Learn reads the rollovers of other nodes from their notes. It reports whether zones must be signed again. The judging loop calls it.
+// Learn reads the rollovers in the notes of other nodes. It reports whether zones must be signed again, because of these or of any other
+// change of the states. The judging loop calls it.
 func (s *Signer) Learn(notes []cluster.Note) (changed bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.rules) == 0 || len(notes) == len(s.notes) && slices.EqualFunc(notes, s.notes, func(a, b cluster.Note) bool { return a.Version == b.Version && a.Key == b.Key }) {
-		return false
+	for _, r := range s.States.notes.read(notes) {
+		s.States.learn(r)
 	}
-	s.notes = notes
-	for _, note := range notes {
-		var r Rollover
-		if json.Unmarshal(note.Value, &r) == nil && r.Zone == note.Key {
-			changed = s.update(r) || changed
-		}
-	}
-	return changed
+	return s.dropOutdated()
 }
 
-// update stores a rollover if it is newer than the known one of this zone. The caller holds the lock.
-func (s *Signer) update(r Rollover) bool {
-	if known, ok := s.rollovers[r.Zone]; ok && !r.replaces(known) {
+// dropOutdated drops the signed versions of the zones whose keys have changed, and reports whether there are such zones.
+func (s *Signer) dropOutdated() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	outdated := map[string]bool{}
+	s.learned = s.States.each(s.learned, func(e *entry) bool {
+		if e.stepped > s.learned {
+			outdated[e.Zone] = true
+		}
+		return true
+	})
+	if len(outdated) == 0 || len(s.rules) == 0 {
 		return false
 	}
-	s.rollovers[r.Zone] = r
-	maps.DeleteFunc(s.versions, func(zone, _ *zones.Zone) bool { return zone.Origin().String() == r.Zone })
-	s.unsaved = true
+
+	maps.DeleteFunc(s.versions, func(zone, _ *zones.Zone) bool { return outdated[zone.Origin().String()] })
 	s.changes++
 	return true
 }
 
-// replaces reports whether a rollover is newer than another one. If two nodes took different steps at the same time, all nodes prefer
-// the same one.
-func (r Rollover) replaces(other Rollover) bool {
-	return cmp.Or(cmp.Compare(r.Steps, other.Steps), strings.Compare(r.noteText(), other.noteText())) > 0
-}
-
-// noteText returns the rollover as JSON, for a note.
-func (r Rollover) noteText() string {
-	noteText, err := json.Marshal(r)
-	if err != nil {
-		panic(err) // only for a year above 9999
-	}
-	return string(noteText)
-}
-
-// rollover returns the rollover of a zone. A zone whose key was never changed or pinned has the first key of its rule. The caller holds
-// the lock.
+// rollover returns the rollover of a zone. A zone whose key was never changed or pinned has the first key of its rule.
 func (s *Signer) rollover(origin zones.Name, rule *Rule) Rollover {
-	if r, ok := s.rollovers[origin.String()]; ok {
+	if r, ok := s.States.get(origin.String()); ok {
 		return r
 	}
-	return Rollover{Zone: origin.String(), Stage: Stable, Key: rule.firstKey()}
+	if rule.CDS {
+		poke(s.States.toPin)
+	}
+	return rule.firstRollover(origin)
+}
+
+func (r *Rule) firstRollover(origin zones.Name) Rollover {
+	return Rollover{Zone: origin.String(), Stage: Stable, Key: r.firstKey()}
 }
 
 // firstKey returns the key of a zone that was never signed before.
@@ -92,7 +66,7 @@ func (s *Signer) stage(origin zones.Name) (r Rollover, pinned, derived bool) {
 	if s.served[origin] == nil || s.keysFromFiles[origin] {
 		return r, false, false
 	}
-	if r, pinned = s.rollovers[origin.String()]; !pinned {
+	if r, pinned = s.States.get(origin.String()); !pinned {
 		r.Stage = Stable
 	}
 	return r, pinned, true
@@ -108,49 +82,78 @@ type Order struct {
 	ParentTTL time.Duration // TTL of the DS in the parent zone
 	Force     bool          // do not wait until caches have forgotten old records
 	By        string
+	OldNode   string // a node of release 0.2.0 that must follow; "": there is none
 }
 
-// Roll takes one step of a rollover, and sends the new state to all nodes.
-func (s *Signer) Roll(o Order, from Source) (Rollover, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for zone, rule := range s.zonesToSign(from) {
-		if zone.Origin() != o.Zone {
-			continue
-		}
-		switch {
-		case len(rule.Keys) > 0:
-			return Rollover{}, fmt.Errorf("the keys of %s are in files: change them there (zones.signing[].keys)", o.Zone.Bare())
-		case len(rule.Secrets) == 0:
-			return Rollover{}, fmt.Errorf("the secret that signs %s cannot be read", o.Zone.Bare())
-		}
-		before := s.rollover(o.Zone, rule)
-		_, known := s.rollovers[before.Zone]
-		switch {
-		case o.Pin && (known || len(s.rollovers) >= maxPinned):
-			return before, nil
-		case !known && len(s.rollovers) >= maxRollovers:
-			return before, fmt.Errorf("the keys of %d zones have changed already, which is the limit", maxRollovers)
-		case before.Steps != o.Steps && !o.Pin:
-			return before, fmt.Errorf("another step has been taken in the meantime: look at it (leeward dnssec status %s) and try again", o.Zone.Bare())
-		}
-		next, err := o.apply(before, rule, Caches{Zone: zone.LongestTTL(), Parent: o.ParentTTL}, s.Now())
-		if err != nil {
-			return before, err
-		}
-		next.By = o.By
-		if err := s.send(next); err != nil {
-			return before, err
-		}
-		s.update(next)
-		return next, nil
+// Outcome is the result of an Order.
+type Outcome struct {
+	Rollover       // after the step
+	Err      error // why it was refused
+}
+
+// Roll takes one step for each order, and returns the outcomes in the same order. The steps spread to all nodes.
+func (s *Signer) Roll(orders []Order, from Source) []Outcome {
+	type signed struct {
+		zone *zones.Zone
+		rule *Rule
 	}
-	return Rollover{}, fmt.Errorf("this node does not sign %s (zones.signing)", o.Zone.Bare())
+	found := make(map[zones.Name]signed, len(orders))
+	for _, o := range orders {
+		found[o.Zone] = signed{}
+	}
+	s.mu.Lock()
+	for zone, rule := range s.zonesToSign(from) {
+		if _, ordered := found[zone.Origin()]; ordered {
+			found[zone.Origin()] = signed{zone, rule}
+		}
+	}
+	s.mu.Unlock()
+
+	outcomes := make([]Outcome, len(orders))
+	for i, o := range orders {
+		outcomes[i].Rollover, outcomes[i].Err = s.step(o, found[o.Zone].zone, found[o.Zone].rule)
+	}
+	s.dropOutdated()
+	return outcomes
+}
+
+// step carries out an order. The rule is nil if the node does not sign the zone.
+func (s *Signer) step(o Order, zone *zones.Zone, rule *Rule) (Rollover, error) {
+	name := o.Zone.Bare()
+	switch {
+	case rule == nil:
+		return Rollover{}, fmt.Errorf("this node does not sign %s (zones.signing)", name)
+	case len(rule.Keys) > 0:
+		return Rollover{}, fmt.Errorf("the keys of %s are in files: change them there (zones.signing[].keys)", name)
+	case len(rule.Secrets) == 0:
+		return Rollover{}, fmt.Errorf("the secret that signs %s cannot be read", name)
+	}
+
+	if known, ok := s.States.get(o.Zone.String()); ok && o.Pin {
+		return known, nil
+	}
+	before, now := s.rollover(o.Zone, rule), s.Now()
+	if before.Steps != o.Steps && !o.Pin {
+		return before, fmt.Errorf("another step has been taken in the meantime: look at it (leeward dnssec status %s) and try again", name)
+	}
+	next, err := o.apply(before, rule, Caches{Zone: zone.LongestTTL(), Parent: o.ParentTTL}, now)
+	if err != nil {
+		return before, err
+	}
+
+	next.By, next.Seen = o.By, dayOf(now)
+	if err := s.States.notes.send(next); err != nil && o.OldNode != "" {
+		return before, fmt.Errorf("%s runs release 0.2.0, and would not learn of this: %w. First upgrade it", o.OldNode, err)
+	}
+	s.States.add(next)
+	return next, nil
 }
 
 func (o *Order) apply(r Rollover, rule *Rule, caches Caches, now time.Time) (Rollover, error) {
+	r.Pinned = time.Time{}
 	switch {
 	case o.Pin:
+		r.Pinned = now.UTC()
 		return r, nil
 	case o.Back:
 		return r.Retreat(now, rule, caches, o.Force)
@@ -158,52 +161,4 @@ func (o *Order) apply(r Rollover, rule *Rule, caches Caches, now time.Time) (Rol
 		return r.Unsign(now, caches, o.Force)
 	}
 	return r.Advance(now, rule.Secrets, caches, o.Force)
-}
-
-// send sends a rollover to all nodes as a note.
-func (s *Signer) send(r Rollover) error {
-	_, err := s.Put(cluster.Note{Topic: cluster.TopicRollover, Key: r.Zone, Value: []byte(r.noteText()), Until: s.Now().Add(noteLife)})
-	return err
-}
-
-// store saves changed rollovers to disk, and renews notes that are missing, outdated or about to expire.
-func (s *Signer) store() {
-	s.saveMu.Lock()
-	defer s.saveMu.Unlock()
-	if list := s.sendAll(); list != nil {
-		if err := s.Save(list); err != nil {
-			s.Logger.Error("cannot save the key changes: after a restart without other nodes, resolvers could reject signed answers", "error", err)
-			s.mu.Lock()
-			s.unsaved = true
-			s.mu.Unlock()
-		}
-	}
-}
-
-// sendAll renews notes. If a rollover has changed since the last save, it returns all rollovers, otherwise nil.
-func (s *Signer) sendAll() []Rollover {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.rules) == 0 { // then the node does not read the notes of the others
-		return nil
-	}
-	notes := map[string]cluster.Note{}
-	for _, note := range s.notes {
-		notes[note.Key] = note
-	}
-	for _, r := range s.rollovers {
-		var sent Rollover
-		note := notes[r.Zone]
-		if json.Unmarshal(note.Value, &sent) == nil && !r.replaces(sent) && note.Until.Sub(s.Now()) > renewNote {
-			continue
-		}
-		if err := s.send(r); err != nil {
-			s.Logger.Warn("cannot send the state of a key to other nodes", "zone", r.Zone, "error", err)
-		}
-	}
-	if !s.unsaved {
-		return nil
-	}
-	s.unsaved = false
-	return slices.SortedFunc(maps.Values(s.rollovers), func(a, b Rollover) int { return strings.Compare(a.Zone, b.Zone) })
 }

@@ -23,7 +23,6 @@ func (s *Signer) Run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 			s.renew()
-			s.store()
 		case <-s.nextDate():
 			s.renew()
 		case <-s.newVersions:

@@ -13,7 +13,6 @@ import (
 
 	"github.com/miekg/dns"
 
-	"leeward/cluster"
 	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/signing"
@@ -34,10 +33,8 @@ type Rule struct {
 // Options has what a Signer needs from its node.
 type Options struct {
 	Now     func() time.Time
-	Changed func() // called when new signatures must go into service
-	Saved   []Rollover
-	Save    func([]Rollover) error                   // stores rollovers for the next start
-	Put     func(cluster.Note) (cluster.Note, error) // sends a rollover to all nodes
+	Changed func()  // called when new signatures must go into service
+	States  *States // nil: they begin empty, and stay in memory
 	Logger  *slog.Logger
 
 	Dates     []KeyDate             // as SaveDates stored them
@@ -63,22 +60,19 @@ type Signer struct {
 	keysFromFiles map[zones.Name]bool         // zones in service whose keys are in files
 	calendar      calendar
 
-	rollovers map[string]Rollover // by zone; a zone whose key was never changed has none
-	notes     []cluster.Note      // notes of rollovers, when last read
-	unsaved   bool                // rollovers have changed since the last save
-	changes   int                 // counts changes of rules, keys and days
-
-	saveMu sync.Mutex // held while rollovers are saved; always locked before mu
+	learned uint64 // number of the last change of the states that the versions include
+	changes int    // counts changes of rules, keys and days
 }
 
 // New returns a signer without rules.
 func New(o Options) *Signer {
 	s := &Signer{Options: o, cache: zones.NewSignatureCache(0), newVersions: make(chan struct{}, 1),
-		versions: map[*zones.Zone]*zones.Zone{}, day: dayOf(o.Now()), rollovers: map[string]Rollover{}}
+		versions: map[*zones.Zone]*zones.Zone{}, day: dayOf(o.Now())}
 	s.calendar = newCalendar(o.Dates)
-	for _, r := range o.Saved {
-		s.rollovers[r.Zone] = r
+	if s.States == nil {
+		s.States = NewStates(StatesOptions{Now: o.Now, Logger: o.Logger})
 	}
+	s.learned, _ = s.States.Head()
 	return s
 }
 

@@ -7,14 +7,15 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/miekg/dns"
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/zones"
+	"leeward/zones/transfer"
 )
 
 // MonitorOptions has what a Monitor needs from its node.
@@ -27,6 +28,11 @@ type MonitorOptions struct {
 	Source  func() Source
 	Apply   func()                   // puts changed keys into service
 	By      func(user string) string // returns the author of an order by this user
+
+	Orders   sync.Locker                                                  // held while an operator's order is carried out
+	Joined   func() bool                                                  // reports whether the node has read the states of keys of the other members
+	Notified func() []transfer.Target                                     // secondaries outside the cluster
+	LookUp   func(ctx context.Context, host string) ([]netip.Addr, error) // finds name servers in zones that the node does not serve
 }
 
 // Monitor describes the signed zones of a node, and compares their keys with those of the other members.
@@ -65,30 +71,7 @@ func (m *Monitor) SignedZone(ctx context.Context, name zones.Name) (admin.Signed
 	if zone == nil {
 		return admin.SignedZoneMembers{}, &admin.Refusal{Reason: whyUnsigned(m.Zones(), name)}
 	}
-	shown := admin.SignedZoneMembers{SignedZone: m.describe(zone), Members: []admin.SigningMember{}}
-	if zone.Signer() != nil {
-		shown.Members = m.compare(ctx, zone)
-	}
-	return shown, nil
-}
-
-// RollKey takes one step of a key rollover, on all nodes.
-func (m *Monitor) RollKey(name zones.Name, r admin.KeyRollRequest) (admin.SignedZone, error) {
-	if m.Signer.signedZones()[name] == nil {
-		return admin.SignedZone{}, &admin.Refusal{Reason: whyUnsigned(m.Zones(), name)}
-	}
-	order := Order{Zone: name, Steps: r.Steps, Pin: r.Action == admin.ActionPin, Unsign: r.Action == admin.ActionUnsign, Back: r.Back, ParentTTL: time.Duration(r.ParentTTL) * time.Second, Force: r.Force, By: m.By(r.By)}
-	if !slices.Contains([]string{"", admin.ActionRoll, admin.ActionUnsign, admin.ActionPin}, r.Action) {
-		return admin.SignedZone{}, fmt.Errorf("invalid action %q: must be roll, unsign or pin", r.Action)
-	}
-	next, err := m.Signer.Roll(order, m.Source())
-	if err != nil {
-		return admin.SignedZone{}, &admin.Refusal{Reason: err.Error()}
-	}
-	m.Apply()
-	m.Signer.store()
-	m.Signer.Logger.Info("key", "zone", next.Zone, "stage", next.Stage, "by", next.By)
-	return m.describe(m.Signer.signedZones()[name]), nil
+	return m.compare(ctx, []*zones.Zone{zone})[0], nil
 }
 
 // whyUnsigned explains to an operator why the node does not sign a zone.

@@ -22,7 +22,7 @@ func (s backups) Backup(ctx context.Context, to io.Writer) (err error) {
 		Version:   s.opts.Version,
 		Node:      s.opts.Config.Node.Name,
 		Taken:     now(),
-		Keys:      s.signer.Backup(),
+		Keys:      s.signer.States.All(),
 		Overrides: s.node.Overrides(),
 		Notes:     s.node.AllNotes(),
 	}}

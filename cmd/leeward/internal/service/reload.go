@@ -117,6 +117,7 @@ func (s *Service) takeUp(next *appliedConfig) (text string, err error) {
 		return "", err
 	}
 	access.Identity = cmp.Or(access.Identity, s.guard.Identity()) // an open address with TLS keeps its certificate until a restart
+	s.signing.PinPublished(s.running)                             // before the configuration can change keys that were published a moment ago
 	s.order(s.running, func() { s.replace(next) })
 	s.store.Hold(cfg.Zones.Hold)
 	s.guard.Admit(access)

@@ -225,6 +225,7 @@ func (s *Service) Run(ctx context.Context) error {
 		s.loop,
 		s.signer.Run,
 		s.signing.Run,
+		s.runKeyStates,
 		s.floods.Run,
 		s.followRollout,
 		s.followMap,
@@ -254,6 +255,7 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 	group.Go(func() error {
 		s.awaitView(ctx)
+		s.awaitKeyStates(ctx)
 		if !s.takeover.continuesLog {
 			s.awaitRecords(ctx)
 		}

@@ -79,6 +79,7 @@ func (s *Service) openSockets(a *appliedConfig) (err error) {
 		}
 		s.takeover.connections = make(chan dnsserver.Connection)
 		s.readiness.Resume(s.predecessor.State.Ready)
+		s.loadKeyStates(s.signer.States) // keys may have changed while the zones were loaded
 	}
 	if err := s.listen(); err != nil {
 		return err
@@ -96,16 +97,11 @@ func (s *Service) openSockets(a *appliedConfig) (err error) {
 
 // openSigner creates the signer of the zones, with the keys that signed them last.
 func (s *Service) openSigner(a *appliedConfig) {
-	saved, err := s.state.Rollovers()
-	if err != nil {
-		s.log.Error("cannot read the saved key changes: until another node sends them, resolvers may reject signed answers", "error", err)
-	}
 	dates, err := s.state.KeyDates()
 	if err != nil {
 		s.log.Error("cannot read the saved dates of keys: a serial may be lower until tomorrow", "error", err)
 	}
-	s.signer = dnssec.New(dnssec.Options{Now: time.Now, Changed: s.zonesChanged, Saved: saved, Save: s.state.KeepRollovers,
-		Put: func(n cluster.Note) (cluster.Note, error) { return s.node.Put(n) }, Logger: s.log,
+	s.signer = dnssec.New(dnssec.Options{Now: time.Now, Changed: s.zonesChanged, States: s.openKeyStates(), Logger: s.log,
 		Dates: dates, SaveDates: s.state.KeepKeyDates})
 	s.signer.Configure(signingRules(a.config))
 }
@@ -124,7 +120,7 @@ func (s *Service) openCluster(a *appliedConfig) (err error) {
 	}
 	cfg := s.opts.Config
 	o := cluster.Options{Name: cfg.Node.Name, Colo: cfg.Node.Colo, NetworkDigest: a.digest, Version: s.opts.Version,
-		Overrides: overrides, Notes: notes, Logger: s.log, Now: s.opts.Now}
+		Overrides: overrides, Notes: notes, Ledger: s.signer.States, Logger: s.log, Now: s.opts.Now}
 	if s.predecessor != nil {
 		o.Resume = s.predecessor.State.Cluster
 	}
@@ -161,8 +157,7 @@ func (s *Service) connect() {
 	s.follower = follow.New(follow.Options{Node: cfg.Node.Name, Cluster: s.node, Secondaries: s.secondaries, Logger: s.log, Current: func() (*follow.Zones, []string) {
 		return s.served.Load().Zones, s.applied.Load().config.Zones.Follow
 	}})
-	s.signing = dnssec.NewMonitor(dnssec.MonitorOptions{Node: cfg.Node.Name, Signer: s.signer, Zones: s.zones.Served, Members: s.node.Members, Listen: s.listeners.addrs,
-		Source: func() dnssec.Source { return s.toSign(s.served.Load().chosen, s.served.Load().held) }, Apply: s.zonesChanged, By: s.control.By})
+	s.signing = s.newKeyMonitor()
 	s.transports = &dnsserver.Transports{Server: s.server, Listeners: s.listeners.dns, Idle: cfg.DNS.TCP.Idle,
 		Connections: cfg.DNS.TCP.Connections, Processors: s.procs, Logger: s.log, Linger: s.linger, Lanes: s.opts.Lanes,
 		HandOver: s.upgrader.HandOver, Silent: func() { s.upgrader.Silent(s.predecessor) }, Inherited: s.takeover.connections}

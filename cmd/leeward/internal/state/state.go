@@ -11,7 +11,6 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/crash"
-	"leeward/cmd/leeward/internal/dnssec"
 	"leeward/cmd/leeward/internal/rollout"
 	"leeward/steering"
 )
@@ -24,7 +23,6 @@ const (
 	verdictsFile  = "verdicts.json"
 	overridesFile = "overrides.json"
 	notesFile     = "notes.json"
-	rolloversFile = "rollovers.json"
 	acceptedFile  = "accepted.json"
 	crashesFile   = "crashes.json"
 	seenFile      = "seen.json"
@@ -75,19 +73,6 @@ func (d Directory) KeepNotes(list []cluster.Note) error {
 		return err
 	}
 	return save(d, notesFile, list)
-}
-
-// Rollovers returns the stored states of the keys that sign zones.
-func (d Directory) Rollovers() ([]dnssec.Rollover, error) {
-	return load[dnssec.Rollover](d, rolloversFile)
-}
-
-// KeepRollovers replaces the stored states of the keys that sign zones.
-func (d Directory) KeepRollovers(list []dnssec.Rollover) error {
-	if err := d.Make(); err != nil {
-		return err
-	}
-	return save(d, rolloversFile, list)
 }
 
 // Accepted returns the edits that operators have accepted.

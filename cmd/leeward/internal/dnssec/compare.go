@@ -1,0 +1,218 @@
+package dnssec
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/sync/errgroup"
+
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/admin"
+	"leeward/zones"
+	"leeward/zones/signing"
+	"leeward/zones/transfer"
+)
+
+// Limits for comparing the keys of zones with those of other servers.
+const (
+	answerTime = time.Second     // timeout of a query
+	memberTime = 4 * time.Second // timeout for all queries to a server about a zone
+	tries      = 2               // queries to each address
+	maxQueries = 64              // queries at the same time
+	maxSilence = 2 * maxQueries  // failed queries in a row, after which a comparison gives up an address
+)
+
+// comparison asks other servers how they sign zones.
+type comparison struct {
+	members  []cluster.Member // without this node
+	listen   []netip.AddrPort
+	notified []transfer.Target
+	served   *zones.Set
+	lookUp   func(ctx context.Context, host string) ([]netip.Addr, error)
+	hosts    map[zones.Name]func() []netip.Addr // addresses of name servers
+
+	mu       sync.Mutex
+	failures map[netip.AddrPort]failures
+}
+
+// failures are the failed queries to an address since its last answer.
+type failures struct {
+	count int
+	last  error
+}
+
+// compare describes zones, and asks all other members for their keys. While the key of a zone changes, it also asks its secondaries. If
+// a server lacks the next key, the next step is postponed.
+func (m *Monitor) compare(ctx context.Context, list []*zones.Zone) []admin.SignedZoneMembers {
+	c := &comparison{listen: m.Listen(), served: m.Zones(), lookUp: m.LookUp,
+		hosts: map[zones.Name]func() []netip.Addr{}, failures: map[netip.AddrPort]failures{}}
+	c.members = slices.DeleteFunc(m.Members(), func(o cluster.Member) bool { return o.Name == m.Node })
+	if m.Notified != nil {
+		c.notified = m.Notified()
+	}
+
+	shown := make([]admin.SignedZoneMembers, len(list))
+	var group errgroup.Group
+	group.SetLimit(maxQueries)
+	for i, zone := range list {
+		z := &shown[i]
+		z.SignedZone, z.OldSecret = m.describe(zone), m.Signer.hasOldSecret(zone.Origin())
+		z.Members, z.Secondaries = []admin.SigningMember{}, []admin.SigningMember{}
+		if zone.Signer() == nil {
+			continue
+		}
+
+		changing := Stage(z.Stage).isChanging()
+		z.Members = make([]admin.SigningMember, len(c.members))
+		for j := range c.members {
+			group.Go(func() error { z.Members[j] = c.askMember(ctx, &c.members[j], zone, changing); return nil })
+		}
+		if changing {
+			servers := c.secondaries(ctx, zone)
+			z.Secondaries = make([]admin.SigningMember, len(servers))
+			for j, server := range servers {
+				group.Go(func() error { z.Secondaries[j] = c.askSecondary(ctx, server, zone); return nil })
+			}
+		}
+	}
+	_ = group.Wait() // the functions return no errors
+
+	for i := range shown {
+		z := &shown[i]
+		z.Members, z.Secondaries = slices.DeleteFunc(z.Members, isOmitted), slices.DeleteFunc(z.Secondaries, isOmitted)
+		if r, ok := m.Signer.States.get(z.Zone); ok && r.Steps == z.Steps && isLate(z) {
+			if r = r.postponed(m.Signer.Now()); m.Signer.States.add(r) {
+				z.Ready = &r.Ready
+			}
+		}
+	}
+	return shown
+}
+
+func isOmitted(m admin.SigningMember) bool { return m.Name == "" }
+
+// differs reports whether a server is known to sign a zone otherwise than this node.
+func differs(m admin.SigningMember) bool {
+	return m.State == admin.SigningOther || m.State == admin.SigningUnsigned
+}
+
+// isLate reports whether any server is known to sign a zone otherwise than this node.
+func isLate(z *admin.SignedZoneMembers) bool {
+	return slices.ContainsFunc(z.Members, differs) || slices.ContainsFunc(z.Secondaries, differs)
+}
+
+// findLate compares the zones whose next key is published, so that their next step waits for servers that get the key late. complete has
+// the zones that no server lacked the key of, with their steps. They are not compared again. findLate returns the next such map.
+func (m *Monitor) findLate(ctx context.Context, complete map[zones.Name]uint32) map[zones.Name]uint32 {
+	next := map[zones.Name]uint32{}
+	var list []*zones.Zone
+	for name, zone := range m.Signer.signedZones() {
+		switch r, _, _ := m.Signer.stage(name); {
+		case r.Stage != Published || r.Used:
+		case complete[name] == r.Steps:
+			next[name] = r.Steps
+		default:
+			list = append(list, zone)
+		}
+	}
+
+	for i, z := range m.compare(ctx, list) {
+		if !isLate(&z) {
+			next[list[i].Origin()] = z.Steps
+		}
+	}
+	return next
+}
+
+// askMember compares the keys of a member with those of this node. It returns the zero value for a member that does not count.
+//
+//	gossip             the member                 result
+//	is heard           any                        as judge() says
+//	is not heard       serves the zone            a problem: it would miss the next step
+//	is not heard       does not serve the zone    absent
+//	is not heard       does not answer            unknown, but no problem: it is probably down, and catches up when it starts
+//	said it leaves     does not answer            does not count
+func (c *comparison) askMember(ctx context.Context, member *cluster.Member, zone *zones.Zone, changing bool) admin.SigningMember {
+	ctx, cancel := context.WithTimeout(ctx, memberTime)
+	defer cancel()
+	at := reachable(member, c.listen)
+	reply, err := c.ask(ctx, at, zone.Origin(), dns.TypeDNSKEY)
+	m := judge(member.Name, zone, reply, err)
+	if changing && m.State == admin.SigningSame {
+		if soa, err := c.ask(ctx, at, zone.Origin(), dns.TypeSOA); err != nil {
+			m = judge(member.Name, zone, nil, err)
+		} else if signsWithIdleKey(soa, zone) {
+			m.State, m.Problem, m.Do = admin.SigningOther, "has not taken the last step", "see what is wrong on "+m.Name+": leeward status"
+		}
+	}
+
+	m.Lost = member.State != cluster.Alive
+	switch {
+	case !m.Lost, m.State == admin.SigningAbsent:
+	case err != nil && member.State == cluster.Left:
+		return admin.SigningMember{}
+	case m.State == admin.SigningUnknown:
+		m.Problem, m.Do = "", ""
+	default:
+		m.Problem = "answers queries, but sends no gossip, so it would miss changes of the key"
+		m.Do = fmt.Sprintf("restore the gossip of %s (see leeward status), or stop it", m.Name)
+	}
+	return m
+}
+
+// signsWithIdleKey reports whether an answer is signed with a key that this node only publishes. The stages of a change have the same
+// DNSKEY records, so only signatures tell them apart.
+func signsWithIdleKey(reply *dns.Msg, zone *zones.Zone) bool {
+	keys := zone.Signer().Keys()
+	return slices.ContainsFunc(reply.Answer, func(rr dns.RR) bool {
+		sig, is := rr.(*dns.RRSIG)
+		return is && sig.KeyTag != keys.Zone.Tag() &&
+			slices.ContainsFunc(keys.Published, func(key *signing.Key) bool { return key.Tag() == sig.KeyTag })
+	})
+}
+
+// ask asks a server for records at the apex of a zone. It tries one address after the other until one answers.
+func (c *comparison) ask(ctx context.Context, at []netip.AddrPort, origin zones.Name, qtype uint16) (reply *dns.Msg, err error) {
+	query := new(dns.Msg).SetQuestion(origin.String(), qtype).SetEdns0(dns.DefaultMsgSize, qtype == dns.TypeSOA)
+	query.RecursionDesired = false
+	err = errUnreachable
+	for range tries {
+		for _, addr := range at {
+			if reply, err = c.exchange(ctx, addr, query); err == nil {
+				return reply, nil
+			}
+		}
+	}
+	return nil, err
+}
+
+// exchange sends a query, unless the address has failed so often that waiting for it again for each zone would take hours.
+func (c *comparison) exchange(ctx context.Context, addr netip.AddrPort, query *dns.Msg) (*dns.Msg, error) {
+	c.mu.Lock()
+	before := c.failures[addr]
+	c.mu.Unlock()
+	if before.count >= maxSilence {
+		return nil, before.last
+	}
+
+	client := dns.Client{Timeout: answerTime}
+	reply, _, err := client.ExchangeContext(ctx, query, addr.String())
+	if err == nil && reply.Truncated {
+		client.Net = "tcp"
+		reply, _, err = client.ExchangeContext(ctx, query, addr.String())
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err == nil {
+		delete(c.failures, addr)
+	} else {
+		c.failures[addr] = failures{c.failures[addr].count + 1, err}
+	}
+	return reply, err
+}

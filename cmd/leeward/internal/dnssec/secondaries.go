@@ -1,0 +1,151 @@
+package dnssec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/miekg/dns"
+
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/admin"
+	"leeward/zones"
+	"leeward/zones/signing"
+)
+
+// secondary is a server outside the cluster that may answer for a zone.
+type secondary struct {
+	name     string
+	addrs    func() (at []netip.AddrPort, counts bool) // counts is false if all its addresses are those of servers that are asked anyway
+	notified bool                                      // it is in zones.notify, so this node can reach it
+}
+
+// secondaries returns the servers that are notified of a zone, and those in its NS records.
+func (c *comparison) secondaries(ctx context.Context, zone *zones.Zone) (list []secondary) {
+	var known []netip.AddrPort
+	for _, t := range c.notified {
+		if (len(t.Zones) == 0 || slices.Contains(t.Zones, zone.Origin())) && !c.isMember(t.Addr) && !slices.Contains(known, t.Addr) {
+			known = append(known, t.Addr)
+			list = append(list, secondary{t.Addr.String(), func() ([]netip.AddrPort, bool) { return []netip.AddrPort{t.Addr}, true }, true})
+		}
+	}
+
+	for _, rdata := range rdataOf(zone, zone.Origin(), dns.TypeNS) {
+		host := zones.Name(rdata).Lower()
+		if c.hosts[host] == nil {
+			c.hosts[host] = sync.OnceValue(func() []netip.Addr { return c.addressesOf(ctx, host) })
+		}
+		addrs := c.hosts[host]
+		list = append(list, secondary{name: host.Bare(), addrs: func() (others []netip.AddrPort, counts bool) {
+			for _, addr := range addrs() {
+				if at := netip.AddrPortFrom(addr.Unmap(), 53); !c.isMember(at) && !slices.Contains(known, at) {
+					others = append(others, at)
+				}
+			}
+			return others, len(others) > 0 || len(addrs()) == 0
+		}})
+	}
+	return list
+}
+
+// isMember reports whether an address is that of this node or of another member.
+func (c *comparison) isMember(at netip.AddrPort) bool {
+	return slices.Contains(c.listen, at) || slices.ContainsFunc(c.members, func(m cluster.Member) bool { return slices.Contains(m.DNS, at) })
+}
+
+// addressesOf returns the addresses of a name server, from the zones of this node if they have any.
+func (c *comparison) addressesOf(ctx context.Context, host zones.Name) (list []netip.Addr) {
+	if zone := c.served.Find([]byte(host), dns.TypeA); zone != nil && zone.Unready() == "" {
+		for _, rdata := range slices.Concat(rdataOf(zone, host, dns.TypeA), rdataOf(zone, host, dns.TypeAAAA)) {
+			if addr, ok := netip.AddrFromSlice(rdata); ok {
+				list = append(list, addr)
+			}
+		}
+	}
+	if list == nil && c.lookUp != nil {
+		ctx, cancel := context.WithTimeout(ctx, memberTime)
+		defer cancel()
+		list, _ = c.lookUp(ctx, host.String()) // the server then counts as one that cannot be asked
+	}
+	return list
+}
+
+func rdataOf(zone *zones.Zone, owner zones.Name, rrtype uint16) (list [][]byte) {
+	if set := zone.SetAt(owner, rrtype); set != nil {
+		list = slices.Collect(set.All())
+	}
+	return list
+}
+
+// askSecondary asks all addresses of a secondary, because they may be different servers, and returns the worst answer. It returns the
+// zero value for a server that does not count.
+func (c *comparison) askSecondary(ctx context.Context, server secondary, zone *zones.Zone) admin.SigningMember {
+	addrs, counts := server.addrs()
+	if !counts {
+		return admin.SigningMember{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, memberTime)
+	defer cancel()
+
+	answers := make([]admin.SigningMember, len(addrs))
+	var asking sync.WaitGroup
+	for i := range addrs {
+		asking.Go(func() {
+			var soa *dns.Msg
+			keys, err := c.ask(ctx, addrs[i:i+1], zone.Origin(), dns.TypeDNSKEY)
+			if err == nil {
+				soa, err = c.ask(ctx, addrs[i:i+1], zone.Origin(), dns.TypeSOA)
+			}
+			answers[i] = judgeSecondary(server, zone, [2]*dns.Msg{keys, soa}, err)
+		})
+	}
+	asking.Wait()
+
+	for _, state := range []string{admin.SigningUnsigned, admin.SigningOther, admin.SigningSame, admin.SigningAbsent, admin.SigningUnknown} {
+		if i := slices.IndexFunc(answers, func(m admin.SigningMember) bool { return m.State == state }); i >= 0 {
+			return answers[i]
+		}
+	}
+	return judgeSecondary(server, zone, [2]*dns.Msg{}, errors.New("it has no address"))
+}
+
+// judgeSecondary compares the answers of a secondary for DNSKEY and SOA with the zone on this node. The server may have more keys, and
+// sign with one of these: then it belongs to a second provider (RFC 8901).
+//
+//	the server                                state
+//	does not answer                           unknown; a problem only if it is notified, as others may be out of this node's reach
+//	has no authoritative answer               absent: resolvers then ask other servers
+//	has no DNSKEY                             unsigned
+//	lacks a key, or signs with an idle one    other
+//	any other                                 same
+func judgeSecondary(server secondary, zone *zones.Zone, replies [2]*dns.Msg, err error) admin.SigningMember {
+	m := admin.SigningMember{Name: server.name, Tags: []uint16{}, State: admin.SigningUnknown}
+	if err != nil {
+		if server.notified {
+			m.Problem = "cannot be asked whether it has the present keys: " + failureText(err)
+			m.Do = fmt.Sprintf("make %s reachable from this node, or remove it from zones.notify", m.Name)
+		}
+		return m
+	}
+
+	var theirs []string
+	theirs, m.Tags = publicKeys(replies[0])
+	lacks := slices.ContainsFunc(zone.Signer().Keys().Published, func(key *signing.Key) bool { return !slices.Contains(m.Tags, key.Tag()) })
+	switch {
+	case !replies[0].Authoritative || len(theirs) == 0 && !hasSOA(replies[0], zone.Origin()):
+		m.State = admin.SigningAbsent
+	case len(theirs) == 0:
+		m.State, m.Problem = admin.SigningUnsigned, "serves the zone without signatures"
+	case lacks || signsWithIdleKey(replies[1], zone):
+		m.State, m.Problem = admin.SigningOther, "serves the zone as it was before the last step"
+	default:
+		m.State = admin.SigningSame
+	}
+	if m.Problem != "" {
+		m.Do = fmt.Sprintf("let %s fetch the zone, or give it the DNSKEY records if it signs the zone itself", m.Name)
+	}
+	return m
+}
