@@ -73,6 +73,7 @@ type Log struct {
 	problem  string              // why Raft does not run
 
 	unused    bool // see Status
+	recovered bool // see Status
 	suspended bool // Run must not open the directory
 	open      bool // Run uses the directory
 }

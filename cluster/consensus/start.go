@@ -153,6 +153,7 @@ func (s *session) recover(config *raft.Config, path string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
+	s.log.update(func() { s.log.recovered = true })
 	s.log.Logger.Warn("this node is now the only voting node of the log of dynamic zones", "file", path)
 	return os.Remove(path)
 }

@@ -12,10 +12,12 @@ type Status struct {
 	Majority bool   // a majority of the voting nodes is connected, so entries can be appended
 	Index    uint64 // last entry on this node
 	Applied  uint64 // last entry that has changed the Machine; after a start it is lower than Index until there is a leader
-	Unused   bool   // when this node opened its directory, it had a log without entries for the Machine
 	Problem  string // why this node does not take part, such as a full disk; empty: it does
 	Voters   []Voter
 	Members  map[string]bool // names of all nodes that get the log; true: it votes. While the list of voting nodes changes, this differs from Voters
+
+	Unused    bool // when this node opened its directory, it had a log without entries for the Machine
+	Recovered bool // this process has made this node the only voter, as an operator has asked
 }
 
 // Voter is the state of a voting node, as this node sees it.
@@ -29,7 +31,7 @@ type Voter struct {
 func (l *Log) Status() Status {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	st := Status{Leader: l.leader, Majority: l.leader != "", Unused: l.unused, Problem: l.problem}
+	st := Status{Leader: l.leader, Majority: l.leader != "", Problem: l.problem, Unused: l.unused, Recovered: l.recovered}
 	if l.session != nil {
 		st.Index, st.Applied, st.Members = l.session.raft.LastIndex(), l.session.raft.AppliedIndex(), map[string]bool{}
 		for _, m := range l.session.raft.GetConfiguration().Configuration().Servers {

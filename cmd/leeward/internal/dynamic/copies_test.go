@@ -201,6 +201,27 @@ func TestNodeThatGetsNoEntries(t *testing.T) {
 	})
 }
 
+// Operators recover the log on a node with the most batches. Its log may lack some of them.
+func TestRecoveryKeepsCopiedRecords(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.up("a", "b", "c")
+		s.add("a", "first")
+		time.Sleep(time.Second)
+		last := s.follower()
+		s.deaf.Store(last)
+		s.add(last, "second")
+		s.stop("a", "b", "c")
+
+		if err := os.WriteFile(filepath.Join(s.dir, last, "recover"), nil, 0o600); err != nil {
+			t.Error(err)
+		}
+		s.up(last)
+		s.expect(last, 2)
+		s.add(last, "third")
+		s.expect(last, 3)
+	})
+}
+
 func TestUpdateThatIsNotServedFails(t *testing.T) {
 	onSite(t, func(s *site) {
 		s.up("a", "b", "c")

@@ -127,6 +127,7 @@ func (r *Records) decideBatch(ctx context.Context, batch []waitingUpdate) {
 			err = r.append(ctx, octets)
 		}
 	}
+	r.continued = r.continued || err == nil
 	if err != nil {
 		for i := range results {
 			results[i] = update.Result{RCode: rcodeServFail, Why: err.Error()}
@@ -157,14 +158,19 @@ const largestSaved = 16 << 20 // octets
 // damaged logs. The first entry is a snapshot, so that the numbers of the versions also continue.
 //
 //	the log        another node         this node      then
+//	is recovered   -                    has newer      continue the log with them: it may have copied them from another node
 //	has entries    -                    -              go on
 //	is empty       has newer records    -              begin the log with them
 //	is empty       has none newer       has records    begin the log with them
 //	is empty       has none newer       has none       go on
 func (r *Records) continueSaved(ctx context.Context) error {
-	if r.logged.Load().number > 0 {
-		return nil
+	if logged, served := r.logged.Load(), r.served.Load(); logged.number > 0 {
+		if r.continued || served.number <= logged.number || !r.log.Status().Recovered {
+			return nil
+		}
+		return r.appendSaved(ctx, served.encode())
 	}
+
 	asking, cancel := context.WithTimeout(ctx, copyTime)
 	defer cancel()
 	records, err := r.log.NewerState(asking)
@@ -177,8 +183,13 @@ func (r *Records) continueSaved(ctx context.Context) error {
 	if records == nil {
 		return nil
 	}
+	return r.appendSaved(ctx, records)
+}
+
+// appendSaved adds a whole version to the log.
+func (r *Records) appendSaved(ctx context.Context, records []byte) error {
 	if len(records) > largestSaved && r.Dial != nil {
-		return fmt.Errorf("the log is new, and the dynamic records in service are too many to begin with: save them with leeward zone records, "+
+		return fmt.Errorf("the log lacks the dynamic records in service, and they are too many to add at once: save them with leeward zone records, "+
 			"stop all nodes, remove %s there, and add the records again", r.Directory)
 	}
 	return r.append(ctx, records)

@@ -53,6 +53,8 @@ type Records struct {
 	waiting chan waitingUpdate
 	file    *savedFile
 
+	continued bool // this process has stored a batch as the leader; only decide uses it
+
 	behind  chan struct{} // one slot: the leader has entries that do not come
 	awaited atomic.Value  // string: the nodes that must answer before this one has a copy
 
