@@ -90,13 +90,16 @@ const judgingStuck = 10 * time.Second
 // error, and then other zones would suffer. The first row that fits applies:
 //
 //	reason                         why it matters
+//	it lacks the dynamic records   it cannot answer for them, or deny any name
 //	verdicts are older than 10 s   failures no longer change answers
 //	the server hangs               some queries are not read
 //	the node is cut off            clients may not reach it either
 //	no zone can be served          it has no answers
 func (s *Service) fault(now time.Time) lifecycle.Fault {
-	view := s.server.View()
+	view, lacking := s.server.View(), s.dynamic.Lacking()
 	switch {
+	case lacking != "":
+		return lifecycle.Fault{Reason: lacking, Early: true}
 	case now.Sub(time.Unix(0, s.judgedAt.Load())) > judgingStuck:
 		return lifecycle.Fault{Reason: "the computation of verdicts is stuck"}
 	case s.reporter.Hangs():
