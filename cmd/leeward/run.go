@@ -17,6 +17,7 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/handover"
+	"leeward/cmd/leeward/internal/lifecycle"
 	"leeward/cmd/leeward/internal/rollout"
 	"leeward/cmd/leeward/internal/service"
 	"leeward/cmd/leeward/internal/sockets"
@@ -138,6 +139,9 @@ func (st *start) run(ctx context.Context, o service.Options, stderr io.Writer) e
 	}
 	recorder := recordQueries(cfg, former != nil, log)
 	o.Poison, o.Lanes = crashes.Poison(), recorder.Lanes()
+	stopping, stopped := context.WithCancel(context.Background())
+	defer stopped()
+	o.Stopping = func(limit time.Duration) { lifecycle.LimitStop(stopping, limit, log, func() { os.Exit(1) }) }
 	s := service.New(o)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -224,8 +228,8 @@ func end(ctx context.Context, stop func(), signals <-chan os.Signal, s *service.
 				stop()
 				continue
 			}
-			log.Info("stopping after the grace time", "grace", grace.String())
 			over = time.After(grace)
+			go log.Info("stopping after the grace time", "grace", grace.String()) // a log that hangs must not prevent the stop
 		}
 	}
 }

@@ -65,6 +65,9 @@ type Options struct {
 	Crashed     time.Time                                         // when this process started, if the last one was killed or has crashed; otherwise zero
 	Ended       rollout.End                                       // how that one ended
 	Lanes       *dnsserver.Lanes                                  // records the queries that are being answered; nil: not recorded
+
+	// Stopping is called in a goroutine of its own when the node begins to stop, with the time that Run may still need. It may be nil.
+	Stopping func(limit time.Duration)
 }
 
 // Service is one running node.
@@ -206,6 +209,7 @@ func (s *Service) Run(ctx context.Context) error {
 	defer s.stop()
 	group, ctx := errgroup.WithContext(ctx)
 	s.running = ctx
+	defer s.reportStop(ctx)()
 	started := lifecycle.TakeTime(s.opts.Manager, "reading configuration and zones")
 	defer started()
 	if err := s.open(); err != nil {
