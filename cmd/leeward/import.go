@@ -22,8 +22,8 @@ The result is leeward.yaml with colos and check, zones/NAME.zone, a nets file if
 what could not be converted, with file, line, meaning and what to do instead. --out writes these files; otherwise they are printed,
 each after a line "==> NAME <==".
 
-Zones with errors are skipped. The exit code is 1 if a zone is skipped or leeward check finds an error in the result, and with
---strict also if something could not be converted.`,
+Records that leeward check refuses become comments, and zones that cannot be read or served are skipped. In both cases the exit
+code is 1, and with --strict also if something could not be converted.`,
 		Example: `  leeward import gdnsd /etc/gdnsd --out leeward
   leeward import geodns dns/example.com.json
   leeward import pdns-lua example.com.zone --out leeward
@@ -54,7 +54,8 @@ func importGdnsdCommand(to *importOptions) *cobra.Command {
 		Long: `Convert a configuration directory of gdnsd 3: the file config with its includes, and the directory zones.
 
 Resources of the plugins static, simplefo, multifo, weighted, metafo and geoip are converted where zones use them in DYNA
-and DYNC: the name gets all their addresses, and a _steer record.`,
+and DYNC: the name gets all their addresses, and a _steer record. States that the file admin_state forces are listed, with the
+drains that replace them.`,
 		Example: `  leeward import gdnsd /etc/gdnsd
   leeward import gdnsd /etc/gdnsd --out leeward`,
 		Args: argCount(1, 1),
@@ -93,7 +94,8 @@ func importPdnsCommand(to *importOptions) *cobra.Command {
 		Long: `Convert zone files of PowerDNS with LUA records, or the output of pdnsutil list-zone.
 
 LUA records of type A and AAAA are converted if they consist of addresses, ifportup, ifurlup, pickrandom, pickrandomsample,
-pickhashed, pickwrandom, pickwhashed, pickclosest, all, and if by country or autonomous system. No code is run.
+pickhashed, pickwrandom, pickwhashed, pickchashed, pickclosest, all, variables, include, and if by country or autonomous
+system. No code is run.
 
 The zone is that of the SOA record. Relative names are relative to --origin, or to the name of the file (NAME.zone,
 db.NAME).`,
@@ -121,7 +123,7 @@ func importRoute53Command(to *importOptions) *cobra.Command {
 		Use:   "route53 FILE...",
 		Short: "Convert hosted zones of Amazon Route 53",
 		Long: `Convert hosted zones of Amazon Route 53 from the JSON that the AWS CLI prints: one list of records for each zone, the health checks,
-and for IP-based routing the CIDR blocks.
+for IP-based routing the CIDR blocks, and the list of hosted zones, which shows the private ones.
 
 All routing policies of A and AAAA records are converted, aliases too. Aliases to AWS resources become CNAMEs where DNS allows it.`,
 		Example: `  aws route53 list-resource-record-sets --hosted-zone-id ID --output json > example.com.json

@@ -57,14 +57,22 @@ func (i *importOptions) convert(cmd *cobra.Command, site *migrate.Site, err erro
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "\n%s", made.List(site.Peer))
 	}
-	if err := checkImport(cmd.ErrOrStderr(), dir, printed); err != nil {
-		return err
+	if len(site.Zones) > 0 { // otherwise Make has refused all, and there is no configuration
+		if err := checkImport(cmd.ErrOrStderr(), dir, printed); err != nil {
+			return err
+		}
+	}
+	if len(made.Refused) > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "leeward: left out records with errors:")
+	}
+	for _, n := range made.Refused {
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", n.At, n.What)
 	}
 	if err := site.Skipped(); err != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "leeward: skipped zones with errors:\n%v\n", err)
 		return errBad
 	}
-	if i.strict && len(made.Lost) > 0 {
+	if len(made.Refused) > 0 || i.strict && len(made.Lost) > 0 {
 		return errBad
 	}
 	return nil
@@ -116,7 +124,7 @@ func checkImport(stderr io.Writer, dir, printed string) error {
 	}
 	var said strings.Builder
 	printCheck(io.Discard, &said, result)
-	fmt.Fprintf(stderr, "leeward: the result has errors, probably from the input:\n%s",
+	fmt.Fprintf(stderr, "leeward: the result has errors:\n%s",
 		strings.ReplaceAll(said.String(), printed, ""))
 	return errBad
 }

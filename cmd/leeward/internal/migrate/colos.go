@@ -16,6 +16,8 @@ type network struct {
 	colos       []steering.Colo
 	coloOf      map[netip.Addr]int // colo of each address, as an index in colos
 	hasLocation []bool             // for each colo, whether the peer has a location for it
+	check       *Check             // of the uplinks: the most frequent one; nil: none
+	renamed     map[string]string  // names of colos, by their names on the peer
 	places      []Place            // place in the peer's files that each colo comes from
 }
 
@@ -27,17 +29,18 @@ type network struct {
 //
 // Each colo has one uplink, through an upstream with the name of the colo.
 func (s *Site) layout(world World) *network {
-	n := &network{coloOf: map[netip.Addr]int{}}
+	n := &network{coloOf: map[netip.Addr]int{}, check: s.check(), renamed: map[string]string{}}
 	byName := map[string]int{}
 	for _, c := range s.Colos {
-		byName[c.Name] = n.add(freeName(c.Name, byName), Place{})
+		name := freeName(c.Name, byName)
+		byName[name], n.renamed[c.Name] = n.add(name, Place{}), name
 		if c.Place != "" {
-			n.colos[byName[c.Name]].Uplinks[0].Upstreams[0] = cleanName(c.Place)
+			n.colos[byName[name]].Uplinks[0].Upstreams[0] = ColoName(c.Place)
 		}
 	}
 	for w := range s.eachPolicy() {
 		for _, g := range w.Groups {
-			if i, named := byName[g.Colo]; named && g.Colo != "" {
+			if i, named := byName[n.renamed[g.Colo]]; named && g.Colo != "" {
 				n.put(s, w, i, g)
 			}
 		}
@@ -155,20 +158,21 @@ func (s *Site) classes(n *network) []*class {
 	return all
 }
 
-// cleanName replaces characters that names of colos must not have.
-func cleanName(name string) string {
+// ColoName returns a valid name for a colo: it replaces odd characters, and shortens long names.
+func ColoName(name string) string {
+	const longest = 100
 	return strings.Map(func(r rune) rune {
 		if r < 0x80 && strings.ContainsRune("-._0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz", r) {
 			return r
 		}
 		return '-'
-	}, name)
+	}, name[:min(len(name), longest)])
 }
 
 // freeName returns a clean name that is not taken.
 func freeName(name string, taken map[string]int) string {
-	name = cleanName(name)
-	free := cmp.Or(name, "colo")
+	name = cmp.Or(ColoName(name), "colo")
+	free := name
 	for i := 2; ; i++ {
 		if _, is := taken[free]; !is {
 			return free
@@ -180,11 +184,10 @@ func freeName(name string, taken map[string]int) string {
 // probe sets the addresses that uplinks probe: those of all names with the most frequent check. Names with other checks have them in
 // their policies.
 func (n *network) probe(s *Site) {
-	main := s.check()
 	seen := map[netip.Addr]bool{}
 	for w := range s.eachPolicy() {
 		for _, a := range w.probed() {
-			if w.Check.same(main) && !seen[a] {
+			if w.Check.same(n.check) && !seen[a] {
 				seen[a] = true
 				u := &n.colos[n.coloOf[a]].Uplinks[0]
 				u.Probe = append(u.Probe, a)
@@ -225,7 +228,7 @@ func hasNoLocation(a netip.Addr) bool {
 
 // withoutUnused removes colos without addresses.
 func (n *network) withoutUnused() *network {
-	left := &network{coloOf: map[netip.Addr]int{}}
+	left := &network{coloOf: map[netip.Addr]int{}, check: n.check, renamed: n.renamed}
 	moved := map[int]int{}
 	for i, c := range n.colos {
 		if len(c.Uplinks[0].Prefixes) > 0 {

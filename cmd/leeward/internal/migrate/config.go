@@ -59,7 +59,8 @@ func (s *Site) configText(n *network, check *Check, others otherChecks, nets boo
 		b.WriteString("checks:\n")
 	}
 	for _, o := range others.list {
-		fmt.Fprintf(&b, "  - check: %s # %s\n%s", yamlString(o.word), comment(o.Name), checkText(o.Check.Check, "    "))
+		fmt.Fprintf(&b, "  - check: %s # %s\n%s", yamlString(o.word), comment(o.Name),
+			checkText(withoutInheritance(o.Check.Check, check.Check), "    "))
 	}
 	return b.String(), nil
 }
@@ -71,7 +72,8 @@ func (s *Site) zonesText() string {
 		if file := zoneFile(z.Origin); strings.HasSuffix(file, ".zone") {
 			directory = "  directory: " + zonesDir + "\n"
 		} else {
-			files += fmt.Sprintf("    - {origin: %s, file: %s}\n", yamlString(z.Origin), yamlString(zonesDir+"/"+file))
+			files += fmt.Sprintf("    - {origin: %s, file: %s}\n", yamlString(Escape(z.Origin)),
+				yamlString(zonesDir+"/"+file))
 		}
 	}
 	if files != "" {
@@ -143,18 +145,6 @@ func yamlString(s string) string {
 }
 
 var isPlain = regexp.MustCompile(`^([A-Za-z_][A-Za-z0-9._/-]*|\d+\.\d+\.\d+\.\d+(/\d+)?)$`)
-
-// zoneFile returns the name of a zone's file. It ends in .zone only if the zone can be loaded from a directory.
-func zoneFile(origin string) string {
-	name := strings.TrimSuffix(origin, ".")
-	if name == "" {
-		return "root"
-	}
-	if strings.ContainsAny(name, "/\\") || strings.HasPrefix(name, ".") {
-		return strings.NewReplacer("/", "-", "\\", "-").Replace(strings.TrimPrefix(name, "."))
-	}
-	return name + ".zone"
-}
 
 // otherChecks holds all checks of names except the one that the uplinks use.
 type otherChecks struct {

@@ -5,7 +5,22 @@ import (
 	"strings"
 )
 
-// Countries returns the countries of a continent, as in MaxMind's databases, which all peers use. For an unknown code it returns none.
+// Continents has the continents of those countries that a peer places elsewhere than MaxMind's databases do.
+type Continents map[string]string
+
+// Countries returns the countries of a continent on the peer.
+func (c Continents) Countries(continent string) []string {
+	all := slices.DeleteFunc(Countries(continent), func(country string) bool { return c[country] != "" })
+	for country, on := range c {
+		if on == continent {
+			all = append(all, country)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// Countries returns the countries of a continent, as in MaxMind's databases. For an unknown code it returns none.
 func Countries(continent string) []string {
 	return strings.Fields(map[string]string{
 		"AF": "AO BF BI BJ BW CD CF CG CI CM CV DJ DZ EG EH ER ET GA GH GM GN GQ GW KE KM LR LS LY MA MG ML MR MU MW MZ NA NE NG RE " +

@@ -79,11 +79,11 @@ func (f *Files) checkInside(path string) error {
 	if f.Outside {
 		return nil
 	}
-	root, err := filepath.EvalSymlinks(f.Root)
+	root, err := realPath(f.Root)
 	if err != nil {
 		return fileError(f.Root, err)
 	}
-	real, err := filepath.EvalSymlinks(path)
+	real, err := realPath(path)
 	if err != nil {
 		return fileError(path, err)
 	}
@@ -92,3 +92,15 @@ func (f *Files) checkInside(path string) error {
 	}
 	return nil
 }
+
+// realPath returns an absolute path without symbolic links.
+func realPath(path string) (string, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(path)
+}
+
+// ForZone returns a reader for the files of one zone. So the limit of files does not limit the number of zones.
+func (f *Files) ForZone() *Files { return &Files{Root: f.Root, Outside: f.Outside} }

@@ -57,6 +57,9 @@ func TestGolden(t *testing.T) {
 				save(t, "out/"+f.Name, f.Text)
 			}
 			checkLoads(t)
+			if len(made.Refused) > 0 || site.Skipped() != nil {
+				t.Errorf("refused: %v, %v", made.Refused, site.Skipped())
+			}
 			if *update {
 				if err := os.WriteFile(path, txtar.Format(got), 0o644); err != nil {
 					t.Fatal(err)

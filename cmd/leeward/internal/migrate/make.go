@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"leeward/steering"
+	"leeward/zones"
 )
 
 // File is a file to write.
@@ -25,9 +26,10 @@ const (
 
 // Result is a converted site.
 type Result struct {
-	Files []File
-	Lost  []Note // what could not be converted, sorted by place
-	To    []Note // what the operator still has to do
+	Files   []File
+	Lost    []Note // what could not be converted, sorted by place
+	Refused []Note // the part of Lost that is about records with errors
+	To      []Note // what the operator still has to do
 
 	skipped []error // errors of skipped zones
 }
@@ -36,8 +38,9 @@ type Result struct {
 // database world.
 func (s *Site) Make(world World) (*Result, error) {
 	s.skipDuplicates()
+	s.fitChecks()
 	n := s.layout(world)
-	check := s.check()
+	check := n.check
 	asks := steering.Check{}
 	if check != nil {
 		asks = check.Check
@@ -50,33 +53,38 @@ func (s *Site) Make(world World) (*Result, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the colos from %s are not a valid network: %w", s.Peer, err)
 	}
-	m := conversion{n, net, check, others, map[string]parsedPolicy{}}
-	var zones []File
-	for _, z := range s.Zones {
-		zones = append(zones, File{zonesDir + "/" + zoneFile(z.Origin), s.zoneText(z, m)})
-	}
-	nets := s.netsText(net, world)
-	config, err := s.configText(n, check, others, nets != "")
+	m := conversion{n, net, others, map[string]parsedPolicy{}}
+	zoneFiles, refused, err := s.zoneFiles(m)
 	if err != nil {
 		return nil, err
 	}
-	files := []File{{ConfigFile, config}}
-	if nets != "" {
-		files = append(files, File{netsFile, nets})
+
+	var files []File
+	if len(s.Zones) > 0 { // a configuration without zones is invalid
+		nets := s.netsText(n, world)
+		config, err := s.configText(n, check, others, nets != "")
+		if err != nil {
+			return nil, err
+		}
+		if files = []File{{ConfigFile, config}}; nets != "" {
+			files = append(files, File{netsFile, nets})
+		}
 	}
-	r := &Result{Lost: s.Lost, To: append(s.Tasks, s.leftToDo(n, net, check)...), skipped: s.skipped}
+
+	r := &Result{Lost: append(s.Lost, refused...), Refused: refused, skipped: s.skipped}
+	r.To = append(s.leftToDo(n), s.tasks...)
 	slices.SortStableFunc(r.Lost, func(a, b Note) int {
 		return cmp.Or(strings.Compare(a.At.File, b.At.File), cmp.Compare(a.At.Line, b.At.Line))
 	})
-	r.Files = append(append(files, zones...), File{listFile, r.List(s.Peer)})
+	r.Files = append(append(files, zoneFiles...), File{listFile, r.List(s.Peer)})
 	return r, nil
 }
 
 // skipDuplicates skips duplicate zones.
 func (s *Site) skipDuplicates() {
-	s.origins = map[string]bool{}
+	s.origins = map[zones.Name]bool{}
 	s.Zones = slices.DeleteFunc(s.Zones, func(z *Zone) bool {
-		origin := strings.ToLower(z.Origin)
+		origin := wireName(z.Origin)
 		if s.origins[origin] {
 			s.Skip(z.At.Errorf("zone %s is already in another file", z.Origin))
 			return true
@@ -102,11 +110,13 @@ func (s *Site) check() (most *Check) {
 }
 
 // leftToDo lists what the operator must add, because the peer does not know it.
-func (s *Site) leftToDo(n *network, net *steering.Network, check *Check) (to []Note) {
+func (s *Site) leftToDo(n *network) (to []Note) {
 	add := func(what, instead string) { to = append(to, Note{What: what, Instead: instead}) }
 	var unknown, guessed, silent, several []string
 	checked := map[int]bool{} // colos with addresses that some check probes
+	byASN := false
 	for w := range s.eachPolicy() {
+		byASN = byASN || len(w.ASNs) > 0
 		for _, a := range w.probed() {
 			checked[n.coloOf[a]] = true
 		}
@@ -144,6 +154,12 @@ func (s *Site) leftToDo(n *network, net *steering.Network, check *Check) (to []N
 		add("probes of "+strings.Join(several, ", "),
 			"several addresses of one colo are probed, and all of them count: keep those that show whether the colo works, or make uplinks of them")
 	}
+	if byASN {
+		add("autonomous systems", "set steering.geo.asn to a database of them: until then, asn= has no effect")
+	}
+	if n.check != nil {
+		to = append(to, s.checkTasks(n)...)
+	}
 	return to
 }
 
@@ -151,7 +167,6 @@ func (s *Site) leftToDo(n *network, net *steering.Network, check *Check) (to []N
 type conversion struct {
 	*network
 	net   *steering.Network
-	check *Check
 	other otherChecks
 	read  map[string]parsedPolicy // parsed policies by their text, because many names have the same policy
 }
@@ -181,10 +196,13 @@ func (r *Result) List(peer string) string {
 		}
 		b.WriteString("  do:    correct them, and import again\n\n")
 	}
-	if len(r.Lost) == 0 {
-		fmt.Fprintf(&b, "Everything from %s was converted.\n", peer)
-	} else {
+	switch {
+	case len(r.Lost) > 0:
 		fmt.Fprintf(&b, "Not converted from %s:\n", peer)
+	case len(r.skipped) > 0:
+		fmt.Fprintf(&b, "All other zones from %s were converted.\n", peer)
+	default:
+		fmt.Fprintf(&b, "Everything from %s was converted.\n", peer)
 	}
 	for _, n := range r.Lost {
 		fmt.Fprintf(&b, "\n%s: %s\n", n.At, n.What)

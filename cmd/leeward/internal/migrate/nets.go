@@ -45,10 +45,10 @@ type netsWriter struct {
 const maxParts = 10_000
 
 // netsText returns the nets file, or "" if there are no maps. It notes nets whose colos have no addresses.
-func (s *Site) netsText(net *steering.Network, world World) string {
+func (s *Site) netsText(n *network, world World) string {
 	w := netsWriter{world: world, written: map[netip.Prefix]bool{}}
 	for _, m := range s.Maps {
-		w.add(s, m, net)
+		w.add(s, m, n)
 	}
 	for _, m := range w.maps {
 		for _, n := range m.Nets {
@@ -67,14 +67,18 @@ func (s *Site) netsText(net *steering.Network, world World) string {
 }
 
 // add adds a map. It leaves out colos that have no addresses.
-func (w *netsWriter) add(s *Site, m Map, net *steering.Network) {
+func (w *netsWriter) add(s *Site, m Map, net *network) {
+	used := map[string]bool{}
+	for _, c := range net.colos {
+		used[c.Name] = true
+	}
 	known := func(names []string) (colos []string) {
 		for _, name := range names {
-			if _, ok := net.Colo(name); ok {
-				colos = append(colos, name)
+			if used[net.renamed[name]] {
+				colos = append(colos, net.renamed[name])
 			}
 		}
-		return colos
+		return compact(colos)
 	}
 	left, byPrefix := Map{Countries: map[string][]string{}, Others: known(m.Others)}, map[netip.Prefix][]string{}
 	for _, n := range splitWholeSpace(m.Nets) {

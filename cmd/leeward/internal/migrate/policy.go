@@ -52,11 +52,16 @@ func addOption(text string, more option, m conversion) (taken, refused string) {
 	if len(good) > 0 {
 		text += "; " + key + "=" + strings.Join(good, ",")
 	}
+	return text, key + "=" + strings.Join(firstOf(bad), ",")
+}
+
+// firstOf shortens a list for a note.
+func firstOf(items []string) []string {
 	const most = 5
-	if more := len(bad) - most; more > 0 {
-		bad = append(bad[:most], fmt.Sprintf("and %d more", more))
+	if more := len(items) - most; more > 0 {
+		return append(items[:most:most], fmt.Sprintf("and %d more", more))
 	}
-	return text, key + "=" + strings.Join(bad, ",")
+	return items
 }
 
 // extras returns the options of a policy besides the choice of colos.
@@ -76,6 +81,10 @@ func extras(w *Want, m conversion) (options []option) {
 	}
 	if w.Fallback != "" {
 		options = append(options, option{"fallback=" + w.Fallback, "clients get this name if the addresses are unhealthy", "write its _steer record by hand"})
+	}
+	if w.Closed {
+		options = append(options, option{"empty=closed", "clients get no address if all are unhealthy",
+			"write its _steer record by hand"})
 	}
 	if m.other.checkName(w.Check) != "" {
 		options = append(options, option{"check=" + m.other.checkName(w.Check),
@@ -106,19 +115,19 @@ func (n *network) usesWholeColo(w *Want) bool {
 
 // rules formats rules for a policy: "DE:ams+lhr,US:iad", or, with "AS" as prefix, "AS64496:iad".
 func rules(w *Want, list []Rule, prefix string, n *network) string {
-	var parts []string
-	at := map[string]int{}
-	for _, r := range list {
-		var colos []string
+	var places, parts []string
+	colos := map[string][]string{}
+	for _, r := range list { // each address family may have a rule for the same place
+		if colos[r.Of] == nil {
+			places = append(places, r.Of)
+		}
 		for _, g := range r.Groups {
-			colos = append(colos, n.names(w.Groups[g])...)
+			colos[r.Of] = append(colos[r.Of], n.names(w.Groups[g])...)
 		}
-		if before, twice := at[r.Of]; twice { // the earlier rule is for the other address family
-			parts[before] += "+" + strings.Join(colos, "+")
-			continue
-		}
-		at[r.Of] = len(parts)
-		parts = append(parts, prefix+r.Of+":"+strings.Join(compact(colos), "+"))
+	}
+
+	for _, place := range places {
+		parts = append(parts, prefix+place+":"+strings.Join(compact(colos[place]), "+"))
 	}
 	return strings.Join(parts, ",")
 }
@@ -140,7 +149,7 @@ func compact(words []string) (once []string) {
 //	nearest            policy=nearest. If some groups are used only by rules (Aside), colos= lists the colos of the other groups
 //	spread, all        likewise, with policy=spread or policy=all. If there are rules and each address family has a single colo,
 //	                   all becomes nearest, because country= and asn= do not work with policy=all
-//	any, with one colo none, but policy=all if there is a fallback
+//	any, with one colo none, but policy=all with fallback= or empty=closed
 //	failover           policy=failover; order=
 //	weighted           policy=weighted; weight=. If no group has a weight, policy=spread
 func (s *Site) coloChoice(w *Want, n *network) (words []string, ok bool) {
@@ -157,12 +166,12 @@ func (s *Site) coloChoice(w *Want, n *network) (words []string, ok bool) {
 		colos = append(colos, names...)
 	}
 	colos, aside = compact(colos), compact(aside)
-	if s.noteMixedColos(w, n, colos); len(colos) < 2 && len(aside) == 0 && w.Fallback == "" || len(colos) == 0 {
+	if s.noteMixedColos(w, n, colos); len(colos) < 2 && len(aside) == 0 && !w.hasLastResort() || len(colos) == 0 {
 		return nil, false
 	}
 	kind, weights := w.Kind, n.weights(w)
 	switch {
-	case len(colos) == 1 && w.Fallback != "":
+	case len(colos) == 1 && len(aside) == 0:
 		kind = steering.PolicyAll
 	case kind == steering.PolicyWeighted && !slices.ContainsFunc(colos, func(c string) bool { return weights[c] > 0 }):
 		kind = steering.PolicySpread

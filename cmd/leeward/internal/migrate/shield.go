@@ -43,9 +43,17 @@ func (s *Site) preventSteering(z *Zone, policies map[string]string, m conversion
 				s.Lose(w.At, z.Relative(owner)+": "+w.Was, "some addresses of the name are not among its choices",
 					"in Leeward a name has one policy for A and AAAA: write its _steer record by hand")
 				delete(policies, owner)
+			case w != nil && !containsAll(w.addrs(), family) && m.wouldSteer(policies[owner], family):
+				s.Lose(w.At, z.Relative(owner)+": other addresses beside "+w.Was, "every answer has them",
+					"the policy applies to all addresses of the name, so answers may lack them: write "+
+						"its _steer record by hand")
 			}
 		}
 	}
+}
+
+func containsAll(list, addrs []netip.Addr) bool {
+	return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !slices.Contains(list, a) })
 }
 
 // addresses returns the IPv4 and IPv6 addresses of each owner.

@@ -1,8 +1,9 @@
 // Package migrate converts the configuration of another name server, which is called the peer, into zones with _steer records and a
 // configuration. It lists what it could not convert.
 //
-// The packages gdnsd, geodns and pdns read the configuration of a peer into a Site, which has the zones, and a Want for each name with
-// a policy. Make turns the Site into files. If Leeward would refuse a policy, Make lists it with advice.
+// The packages gdnsd, geodns, pdns and route53 read the configuration of a peer into a Site, which has the zones, and a
+// Want for each name with a policy. Make turns the Site into files. It parses each policy and checks each zone as
+// Leeward does, and lists what Leeward refuses.
 package migrate
 
 import (
@@ -13,6 +14,7 @@ import (
 	"slices"
 
 	"leeward/steering"
+	"leeward/zones"
 )
 
 // Place is a line of a file of the peer.
@@ -53,11 +55,11 @@ type Site struct {
 
 	Database string // path of the peer's geo database; "": none, or not available
 	Lost     []Note
-	Tasks    []Note // what the operator has to do for every site of this peer
 
-	noted   map[Note]bool   // the notes in Lost
-	skipped []error         // errors of skipped zones
-	origins map[string]bool // origins of all zones, in lower case
+	tasks   []Note
+	noted   map[Note]bool       // the notes in Lost
+	skipped []error             // errors of skipped zones
+	origins map[zones.Name]bool // origins of all zones, in lower case
 }
 
 // Skip records the error of a skipped zone. It ignores nil.
@@ -88,6 +90,13 @@ func (s *Site) Lose(at Place, what, meant, instead string) {
 	}
 }
 
+// Task adds something that is left to do. It ignores duplicates.
+func (s *Site) Task(what, instead string) {
+	if n := (Note{What: what, Instead: instead}); !slices.Contains(s.tasks, n) {
+		s.tasks = append(s.tasks, n)
+	}
+}
+
 // Colo adds a colo, or sets the location of a known one. ok is false if the colo already has another location.
 func (s *Site) Colo(name string, at *steering.Location) (ok bool) {
 	i := slices.IndexFunc(s.Colos, func(c Colo) bool { return c.Name == name })
@@ -99,18 +108,6 @@ func (s *Site) Colo(name string, at *steering.Location) (ok bool) {
 	s.Colos[i].Location = cmp.Or(known, at)
 	return known == nil || at == nil || *known == *at
 }
-
-// Check is a check of the peer.
-type Check struct {
-	Name string // name of the check on the peer
-	steering.Check
-	At Place
-}
-
-// key identifies the check, regardless of its name.
-func (c *Check) key() string { return fmt.Sprintf("%#v", c.Check) }
-
-func (c *Check) same(other *Check) bool { return other != nil && c.key() == other.key() }
 
 // Region is a place where the peer has any number of colos without names.
 type Region struct {
@@ -143,6 +140,7 @@ type Want struct {
 	Count     int    // addresses per answer; 0: all
 	Check     *Check // nil: not probed
 	Fallback  string // name to answer with if all groups are unhealthy; "": none
+	Closed    bool   // no address is returned if all groups are unhealthy
 	Countries []Rule
 	ASNs      []Rule
 	At        Place
@@ -171,19 +169,25 @@ func (w *Want) probed() (all []netip.Addr) {
 	return all
 }
 
+// hasLastResort reports whether the name has a special answer if all groups are unhealthy.
+func (w *Want) hasLastResort() bool { return w.Fallback != "" || w.Closed }
+
 // needsNoPolicy reports whether the name needs no policy, because every answer has the same addresses, and the peer has no colos for
 // them.
 func (w *Want) needsNoPolicy() bool {
-	if len(w.Countries)+len(w.ASNs) > 0 || w.Fallback != "" || slices.ContainsFunc(w.Groups, func(g Group) bool { return g.Colo != "" }) {
+	if len(w.Countries)+len(w.ASNs) > 0 || w.hasLastResort() ||
+		slices.ContainsFunc(w.Groups, func(g Group) bool { return g.Colo != "" }) {
 		return false
 	}
 	return w.Kind == steering.PolicyNone || len(w.addrs()) < 2 || w.Kind == steering.PolicyAll && w.Check == nil
 }
 
-// merge adds the policy for another record type of the same name. It reports whether the two policies are equal.
-func (w *Want) merge(other *Want) bool {
+// merge adds another policy of the same name. It returns an error unless the two are equal, and for different families.
+func (w *Want) merge(other *Want) error {
+	sameFamily := slices.ContainsFunc(w.addrs(),
+		func(a netip.Addr) bool { return a.Is4() == other.Groups[0].Addrs[0].Is4() })
 	shift := len(w.Groups)
-	w.Groups = append(w.Groups, other.Groups...)
+	err := w.AddGroups(other.Check, other.Groups...)
 	for _, rules := range []struct{ to, from *[]Rule }{{&w.Countries, &other.Countries}, {&w.ASNs, &other.ASNs}} {
 		for _, r := range *rules.from {
 			moved := Rule{Of: r.Of}
@@ -193,6 +197,13 @@ func (w *Want) merge(other *Want) bool {
 			*rules.to = append(*rules.to, moved)
 		}
 	}
-	w.Check = cmp.Or(w.Check, other.Check)
-	return w.Kind == other.Kind && w.Count == other.Count && w.TTL == other.TTL
+
+	switch {
+	case sameFamily:
+		return fmt.Errorf("in Leeward a name has one policy, which chooses among all these addresses: %s", w.Was)
+	case w.Kind != other.Kind || w.Count != other.Count || w.TTL != other.TTL || w.Closed != other.Closed ||
+		w.Fallback != other.Fallback:
+		return fmt.Errorf("in Leeward a name has one policy for A and AAAA: %s", w.Was)
+	}
+	return err
 }

@@ -1,10 +1,7 @@
 package migrate
 
 import (
-	"fmt"
-	"maps"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -42,8 +39,8 @@ func (z *Zone) Record(rr dns.RR, comment string, at Place) {
 	z.add(entry{record: rr, comment: comment, at: at})
 }
 
-// Want adds the policy of a name, and its addresses of type t, or of both types if t is dns.TypeNone. If the other type of the name
-// already has a different policy, Want returns an error, and the earlier policy applies to both types.
+// Want adds the policy of a name, and its addresses of type t, or of both types if t is dns.TypeNone. If the name
+// already has a different policy, Want returns an error, and the earlier policy applies to all addresses.
 func (z *Zone) Want(owner string, ttl uint32, t uint16, w *Want) error {
 	key := strings.ToLower(owner)
 	first, err := w, error(nil)
@@ -51,9 +48,7 @@ func (z *Zone) Want(owner string, ttl uint32, t uint16, w *Want) error {
 		first = nil
 	} else if known := z.wants[key]; known != nil {
 		first = known
-		if !known.merge(w) {
-			err = fmt.Errorf("in Leeward a name has one policy for A and AAAA: %s", known.Was)
-		}
+		err = known.merge(w)
 	} else {
 		z.wants[key] = w
 	}
@@ -111,55 +106,10 @@ func (z *Zone) Relative(name string) string {
 		return "@"
 	case origin == ".":
 		return strings.TrimSuffix(name, ".")
-	case strings.HasSuffix(lower, "."+origin):
+	case strings.HasSuffix(lower, "."+origin) && !strings.HasSuffix(lower, `\.`+origin):
 		return name[:len(name)-len(origin)-1]
 	}
 	return name
-}
-
-// zoneText returns a zone file.
-func (s *Site) zoneText(z *Zone, m conversion) string {
-	policies := map[string]string{}
-	for _, owner := range slices.Sorted(maps.Keys(z.wants)) {
-		if text := s.policy(z.Relative(owner), z.wants[owner], m); text != "" {
-			policies[owner] = text
-		}
-	}
-	s.preventSteering(z, policies, m)
-	for owner := range policies {
-		if _, ok := dns.IsDomainName("_steer." + owner); !ok {
-			s.Lose(z.At, "the policy of "+owner, "", "the name is too long for a _steer record")
-			delete(policies, owner)
-		}
-	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "; Made by leeward import %s from %s.\n$ORIGIN %s\n", s.Peer, comment(z.At.String()), z.Origin)
-	for _, e := range z.entries {
-		if e.record == nil {
-			fmt.Fprintf(&b, ";%s\n", comment(e.comment))
-			continue
-		}
-		if e.alias {
-			s.alias(&b, z, e)
-			continue
-		}
-		owner := strings.ToLower(e.record.Header().Name)
-		if text := policies[owner]; text != "" && (e.want != nil || isAddress(e.record)) {
-			if w := z.wants[owner]; w != nil && w.Was != "" {
-				fmt.Fprintf(&b, "; %s\n", comment(w.Was))
-			}
-			writeRecord(&b, z, steerRecord(e.record.Header(), text), "")
-			delete(policies, owner)
-		}
-		behind := e.comment
-		if addr, ok := addrOf(e.record); ok && e.want != nil {
-			if name := m.colos[m.coloOf[addr]].Name; name != addr.String() {
-				behind = " " + name
-			}
-		}
-		writeRecord(&b, z, e.record, behind)
-	}
-	return b.String()
 }
 
 func isAddress(rr dns.RR) bool {
@@ -167,61 +117,8 @@ func isAddress(rr dns.RR) bool {
 	return ok
 }
 
-// writeRecord writes a record. The owner is relative to the origin.
-func writeRecord(b *strings.Builder, z *Zone, rr dns.RR, behind string) {
-	h := rr.Header()
-	if data, ok := strings.CutPrefix(rr.String(), h.String()); ok {
-		fmt.Fprintf(b, "%-15s %5d IN %-5s %s", z.Relative(h.Name), h.Ttl, dns.Type(h.Rrtype), data)
-	} else {
-		b.WriteString(rr.String()) // the type of the record has no name (RFC 3597)
-	}
-	if behind != "" {
-		b.WriteString(" ;" + comment(behind))
-	}
-	b.WriteByte('\n')
-}
-
-// steerRecord returns the TXT record of a policy, in strings of at most 255 octets.
-func steerRecord(of *dns.RR_Header, text string) dns.RR {
-	var parts []string
-	for part := range slices.Chunk([]byte(text), 255) {
-		parts = append(parts, string(part))
-	}
-	h := dns.RR_Header{Name: "_steer." + of.Name, Rrtype: dns.TypeTXT, Class: dns.ClassINET, Ttl: of.Ttl}
-	return &dns.TXT{Hdr: h, Txt: parts}
-}
-
 // Alias adds an ALIAS record, which gives a name the addresses of another name. If the site does not serve that other name, the record
 // becomes a note, because it cannot be converted.
 func (z *Zone) Alias(rr *dns.CNAME, at Place) {
 	z.add(entry{record: rr, at: at, alias: true})
-}
-
-// alias writes an ALIAS record if the site serves its target. Leeward could not resolve other targets.
-func (s *Site) alias(b *strings.Builder, z *Zone, e entry) {
-	h, target := e.record.Header(), e.record.(*dns.CNAME).Target
-	if !s.hasName(target) {
-		s.Lose(e.at, z.Relative(h.Name)+": ALIAS "+target, "the name has the addresses of the target, found by a resolver",
-			"Leeward finds addresses only in zones that it serves: write the addresses, serve that zone, or use a CNAME if the name has no other records")
-		return
-	}
-	fmt.Fprintf(b, "%-15s %5d IN ALIAS %s\n", z.Relative(h.Name), h.Ttl, target)
-}
-
-// hasName reports whether a name is in a zone of the site.
-func (s *Site) hasName(name string) bool {
-	for _, at := range append(dns.Split(name), len(name)-1) {
-		if s.origins[strings.ToLower(name[at:])] {
-			return true
-		}
-	}
-	return false
-}
-
-// IsName reports whether text is a domain name without spaces, and without characters that have a special meaning in zone files.
-func IsName(text string) bool {
-	if _, ok := dns.IsDomainName(text); !ok {
-		return false
-	}
-	return strings.IndexFunc(text, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune("\"();\\@$", r) }) < 0
 }

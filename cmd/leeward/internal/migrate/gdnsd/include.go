@@ -79,7 +79,11 @@ func (p *parser) merge(v *value) error {
 			return at.Errorf("$include{%s}: no such file", path)
 		}
 	}
+	hidden := strings.HasPrefix(filepath.Base(path), ".") && (statErr != nil || !info.IsDir())
 	for _, path := range paths {
+		if !hidden && strings.HasPrefix(filepath.Base(path), ".") { // as in glob(3), * does not match a first dot
+			continue
+		}
 		inner, err := p.open(at, path)
 		if err != nil {
 			return err

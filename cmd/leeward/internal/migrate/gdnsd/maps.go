@@ -2,11 +2,9 @@ package gdnsd
 
 import (
 	"fmt"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"leeward/cmd/leeward/internal/migrate"
@@ -95,16 +93,24 @@ func (c *config) readMap(p pair) (*geoMap, error) {
 	if err == nil {
 		m.countries, err = c.countries(m)
 	}
+	c.noteShortOrders(m)
 	return m, err
 }
 
 // database sets the geo database of the site, if the file exists.
 func (c *config) database(m *geoMap) {
 	v := m.value.get("geoip2_db")
-	if v == nil || c.site.Database != "" {
+	if v == nil {
 		return
 	}
 	path := c.geoFile(v.text)
+	if c.site.Database != "" {
+		if path != c.site.Database {
+			c.site.Lose(v.at, m.name+": geoip2_db => "+v.text, "another map has another database",
+				"Leeward has one database, here "+c.site.Database)
+		}
+		return
+	}
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		c.site.Lose(v.at, m.name+": geoip2_db => "+v.text, "it locates clients, but the file is missing",
 			"Leeward uses the countries in which addresses are registered: set steering.geo.database to this database")
@@ -215,65 +221,4 @@ func (c *config) tellApart(maps []*geoMap) {
 			c.site.Colos[i].Location = c.site.Colos[same].Location
 		}
 	}
-}
-
-// coordinates reads the locations of datacenters.
-func (m *geoMap) coordinates() error {
-	coords := m.value.get("auto_dc_coords")
-	if err := coords.hash(m.name + ": auto_dc_coords"); err != nil {
-		return err
-	}
-	for _, p := range pairsOf(coords) {
-		if !slices.Contains(m.all, p.key) {
-			return p.at.Errorf("%s: auto_dc_coords: unknown datacenter %q%s", m.name, p.key, steering.Hint(p.key, m.all))
-		}
-		if len(p.items) != 2 {
-			return p.at.Errorf("%s: auto_dc_coords: %s: expected [LATITUDE, LONGITUDE]", m.name, p.key)
-		}
-		lat, latErr := strconv.ParseFloat(p.items[0].text, 64)
-		lon, lonErr := strconv.ParseFloat(p.items[1].text, 64)
-		at := steering.Location{Lat: lat, Lon: lon}
-		if latErr != nil || lonErr != nil || !at.Valid() {
-			return p.at.Errorf("%s: auto_dc_coords: %s: %s, %s is out of range (lat -90 to 90, lon -180 to 180)", m.name, p.key,
-				p.items[0].text, p.items[1].text)
-		}
-		m.coords[p.key] = &at
-	}
-	return nil
-}
-
-// nets returns the prefixes of a map, from the configuration or a file.
-func (c *config) nets(m *geoMap) (all []migrate.Net, err error) {
-	v := m.value.get("nets")
-	if v != nil && v.kind == isString {
-		path := c.geoFile(v.text)
-		text, err := c.files.Read(path)
-		if err != nil {
-			return nil, v.at.Errorf("%s: nets: %w", m.name, err)
-		}
-		if v, err = parse(text, path, c.files); err != nil {
-			return nil, err
-		}
-	}
-	if err := v.hash(m.name + ": nets"); v == nil || err != nil {
-		return nil, err
-	}
-	for _, p := range v.pairs {
-		prefix, err := netip.ParsePrefix(p.key)
-		if err != nil {
-			return nil, p.at.Errorf("%s: nets: %q is not a prefix", m.name, p.key)
-		}
-		colos := texts(p.value.list())
-		for _, name := range colos {
-			if !slices.Contains(m.all, name) {
-				return nil, p.at.Errorf("%s: nets: unknown datacenter %q%s", m.name, name, steering.Hint(name, m.all))
-			}
-		}
-		if len(colos) == 0 {
-			c.site.Lose(p.at, m.name+": nets: "+p.key+" => []", "these clients get no address", "Leeward answers every client")
-			continue
-		}
-		all = append(all, migrate.Net{Prefix: prefix.Masked(), Colos: colos, At: p.at})
-	}
-	return all, nil
 }

@@ -43,7 +43,7 @@ func (c *config) datacenters(s source, w *migrate.Want, names []string) (answer,
 		}
 	}
 	var cname string
-	for _, name := range names {
+	for i, name := range names {
 		v := dcmap.get(name)
 		if v == nil && s.isTrue("undefined_datacenters_ok") {
 			continue
@@ -56,18 +56,35 @@ func (c *config) datacenters(s source, w *migrate.Want, names []string) (answer,
 			return answer{}, err
 		}
 		if dc.want == nil {
+			isLast := i == len(names)-1 && s.value.get("map") == nil
+			c.addCNAME(w, s.partSource(v, "/"+name), dc.cname, isLast)
 			cname = cmp.Or(cname, dc.cname)
 			continue
 		}
+
 		colo := c.maps[s.value.textOf("map")].colo(name)
 		c.site.Colo(colo, nil)
-		w.Groups = append(w.Groups, migrate.Group{Colo: colo, Addrs: flat(dc.want)})
-		w.Check = cmp.Or(w.Check, dc.want.Check)
+		c.monitorDatacenter(s, name, colo)
+		if err := w.AddGroups(dc.want.Check, migrate.Group{Colo: colo, Addrs: flat(dc.want)}); err != nil {
+			c.site.Lose(v.at, s.name+"/"+name+": service_types: "+dc.want.Check.Name, migrate.OtherCheck, err.Error())
+		}
 	}
 	if len(w.Groups) > 0 {
 		return answer{want: w}, nil
 	}
 	return answer{cname: cname}, nil
+}
+
+// addCNAME converts a datacenter that answers with a CNAME. If all clients try it last, it becomes the fallback.
+func (c *config) addCNAME(w *migrate.Want, dc source, cname string, isLast bool) {
+	switch {
+	case cname == "":
+	case isLast && len(w.Groups) > 0:
+		w.Fallback = strings.TrimSuffix(cname, ".")
+	default:
+		c.site.Lose(dc.value.at, dc.name+": "+cname, "the datacenter answers with a CNAME",
+			"it is left out: add its addresses, or use fallback= with those of "+cname)
+	}
 }
 
 // possibleDatacenters returns the datacenters that a resource may have.
@@ -89,7 +106,7 @@ func flat(w *migrate.Want) (all []netip.Addr) {
 //
 //	the value                  answer
 //	address, or an array       these addresses
-//	an absolute name           a CNAME, with a note
+//	an absolute name           a CNAME
 //	%PLUGIN!RESOURCE           the addresses of that resource; for metafo and geoip nothing, with a note
 //	a hash                     the addresses of a resource of its plugin, by default multifo
 func (c *config) datacenter(s source, name string) (a answer, err error) {
@@ -121,10 +138,8 @@ func (c *config) datacenter(s source, name string) (a answer, err error) {
 		}
 		plugin = of
 		a, err = c.resource(v.at, ref)
-	case isName(v):
-		c.site.Lose(v.at, s.name+": "+v.text, "the datacenter answers with a CNAME",
-			"it is left out: add its addresses, or use fallback= with those of "+v.text)
-		return answer{cname: v.text}, nil
+	case nameOf(v) != "":
+		return answer{cname: nameOf(v)}, nil
 	default:
 		one := s
 		one.value = &value{at: v.at, kind: isArray, items: []*value{v}}
@@ -149,6 +164,11 @@ func (c *config) only(s source, name string) (answer, error) {
 	}
 	colo := c.maps[s.value.textOf("map")].colo(name)
 	c.site.Colo(colo, nil)
+	if a.want.Kind == steering.PolicyAll && a.want.Check != nil &&
+		len(a.want.Groups) > len(s.partSource(v, "").families()) {
+		c.site.Lose(v.at, s.name+": service_types: "+a.want.Check.Name, "addresses that are down are left out",
+			"an answer has all addresses of the colo "+colo+": make each an uplink")
+	}
 	w := &migrate.Want{Kind: steering.PolicyNone, Check: a.want.Check, Groups: []migrate.Group{{Colo: colo, Addrs: flat(a.want)}}}
 	return answer{want: w}, nil
 }

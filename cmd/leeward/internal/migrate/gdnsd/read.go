@@ -4,9 +4,10 @@ package gdnsd
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -25,6 +26,7 @@ type config struct {
 	plugins  *value
 	checks   map[string]*migrate.Check // by service type; nil: services of this type are not probed
 	maps     map[string]*geoMap
+	states   map[string]string // what to drain, by the names of the states that admin_state can force
 }
 
 // Read reads a configuration directory (gdnsd -c): the file "config", and the zones in the directory "zones". Unless outside is true,
@@ -47,21 +49,19 @@ func Read(dir string, outside bool) (*migrate.Site, error) {
 		return nil, err
 	}
 	for _, e := range entries {
-		if e.IsDir() || strings.HasPrefix(e.Name(), ".") {
+		path := filepath.Join(dir, "zones", e.Name())
+		if info, err := os.Stat(path); err == nil && info.IsDir() || strings.HasPrefix(e.Name(), ".") {
 			continue
 		}
-		path := filepath.Join(dir, "zones", e.Name())
-		text, err := c.files.Read(path)
-		if err == nil {
-			err = c.zone(zoneName(e.Name()), text, path)
-		}
-		c.site.Skip(err)
+		c.site.Skip(c.zone(zoneName(e.Name()), path))
 	}
+	c.forcedStates()
 	return c.site, nil
 }
 
 func newConfig(dir string, files *migrate.Files) *config {
-	return &config{site: &migrate.Site{Peer: "gdnsd"}, files: files, dir: dir, checks: map[string]*migrate.Check{}}
+	return &config{site: &migrate.Site{Peer: "gdnsd"}, files: files, dir: dir, checks: map[string]*migrate.Check{},
+		states: map[string]string{}}
 }
 
 // zoneName returns the zone of a zone file. The file has the name of the zone, with @ instead of /. The file of the root zone is
@@ -93,49 +93,46 @@ func (c *config) parse(text, path string) error {
 			c.option(p)
 		}
 	}
+	for name, p := range plugins() {
+		if p.resourceKey != "" {
+			inherit(c.plugins.get(name), p.resourceKey)
+		}
+	}
 	return c.readMaps()
 }
 
-// option adds a note if an option cannot be converted. The options that affect zones are read elsewhere.
-func (c *config) option(p pair) {
-	switch p.key {
-	case "zones_default_ttl", "min_ttl", "max_ttl", "max_ncache_ttl":
-	case "edns_client_subnet":
-		if p.text == "false" {
-			c.site.Lose(p.at, "options: edns_client_subnet = false", "client subnets (RFC 7871) are ignored",
-				"Leeward uses the client subnet if a resolver sends one")
+// inherit gives the resources of metafo or geoip the keys that they inherit from the plugin.
+func inherit(plugin *value, resources string) {
+	for _, r := range pairsOf(plugin.get(resources)) {
+		for _, p := range plugin.pairs {
+			if r.kind == isHash && r.get(p.key) == nil && p.key != resources && p.key != "maps" {
+				r.set(p)
+			}
 		}
-	case "listen", "dns_port":
-		c.site.Lose(p.at, "options: "+p.key, "where the server listens", "set dns.listen in the configuration")
-	default:
-		c.site.Lose(p.at, "options: "+p.key, "", "a setting of the server: see docs/configuration.md for those of Leeward")
 	}
 }
 
-// seconds returns an option in seconds.
-func (c *config) seconds(key string, fallback uint32) uint32 {
-	v := c.options.get(key)
-	if v == nil {
-		return fallback
-	}
-	n, err := strconv.ParseUint(v.text, 10, 31)
-	if err != nil {
-		return fallback
-	}
-	return uint32(n)
-}
+// rrset identifies an RRset.
+type rrset struct{ owner, rrtype string }
 
 // zone reads a zone.
-func (c *config) zone(origin, text, path string) error {
+func (c *config) zone(name, path string) error {
 	at := migrate.Place{File: path}
-	if !migrate.IsName(origin) {
-		return at.Errorf("%s is not a domain name", origin)
+	origin := migrate.Escape(name) // the name of the file may have escapes
+	if _, ok := dns.IsDomainName(origin); !ok {
+		return at.Errorf("%s is not a domain name", name)
 	}
-	z := migrate.NewZone(origin, at)
-	err := master.Read(text, path, master.Options{
-		Origin: origin, TTL: c.seconds("zones_default_ttl", 86400), Files: c.files, Marks: true,
+	files := c.files.ForZone()
+	text, err := files.Read(path)
+	if err != nil {
+		return err
+	}
+
+	z, ttls := migrate.NewZone(origin, at), map[rrset]uint32{}
+	err = master.Read(text, path, master.Options{
+		Origin: origin, TTL: c.seconds("zones_default_ttl", 86400), Files: files, Marks: true,
 		Comment: z.Comment,
-		Record:  func(r master.Record) error { return c.record(z, r) },
+		Record:  func(r master.Record) error { return c.record(z, r, ttls) },
 	})
 	if err == nil {
 		c.site.Zones = append(c.site.Zones, z)
@@ -143,16 +140,30 @@ func (c *config) zone(origin, text, path string) error {
 	return err
 }
 
-// record converts a record. It converts DYNA and DYNC records as their plugins require.
-func (c *config) record(z *migrate.Zone, r master.Record) error {
-	if r.Type == "DYNA" || r.Type == "DYNC" {
+// record converts a record. It converts DYNA and DYNC records as their plugins require. ttls has the first TTL of each
+// RRset, which gdnsd uses for all its records.
+func (c *config) record(z *migrate.Zone, r master.Record, ttls map[rrset]uint32) error {
+	switch {
+	case !z.Contains(r.Owner):
+		c.site.Lose(r.At, r.Owner+" "+r.Type+": outside the zone", "gdnsd uses it at most as glue",
+			"it is left out: resolvers find the name in its own zone")
+		return nil
+	case r.Type == "DYNA" || r.Type == "DYNC":
 		return c.dynamic(z, r)
+	case r.Type == "SOA":
+		shortenNumbers(r.Data)
 	}
+
 	ttl, err := r.Seconds()
 	if err != nil {
 		return err
 	}
-	rr, err := r.RR(c.limitTTL(ttl))
+	set := rrset{strings.ToLower(r.Owner), r.Type}
+	if _, known := ttls[set]; !known {
+		ttls[set] = c.limitTTL(ttl)
+	}
+
+	rr, err := r.RR(ttls[set])
 	if err != nil {
 		return err
 	}
@@ -161,6 +172,15 @@ func (c *config) record(z *migrate.Zone, r master.Record) error {
 	}
 	z.Record(rr, r.Comment, r.At)
 	return nil
+}
+
+// shortenNumbers rewrites the numbers of an SOA record. gdnsd reads each like a TTL, and keeps its low 32 bits.
+func shortenNumbers(soa []master.Word) {
+	for i := 2; i < len(soa); i++ {
+		if n, err := master.ParseTTL(soa[i].Raw); err == nil {
+			soa[i].Raw = fmt.Sprint(n)
+		}
+	}
 }
 
 // negative sets the TTL of negative answers in an SOA record, as gdnsd does. This is the lowest of: the TTL of the record, its last

@@ -1,6 +1,7 @@
 package gdnsd
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -8,22 +9,24 @@ import (
 	"leeward/steering"
 )
 
-// setCheck sets the check of a source, which can have only one. If several of its service types have a check, setCheck uses the first,
-// and notes that the others are lost.
-func (c *config) setCheck(s source, w *migrate.Want) error {
+// addGroups adds the groups of a source with their check. If several of its service types have a check, addGroups uses
+// the first, and notes that the others are lost.
+func (c *config) addGroups(s source, w *migrate.Want, groups []migrate.Group) error {
+	var first *migrate.Check
 	for _, v := range s.setting("service_types").list() {
 		check, err := c.check(v)
 		if err != nil {
 			return err
 		}
-		switch {
-		case check == nil:
-		case w.Check == nil:
-			w.Check = check
-		case w.Check.Name != check.Name:
+		if first = cmp.Or(first, check); check != nil && check != first {
 			c.site.Lose(v.at, s.name+": service_types: "+check.Name, "addresses must pass this check too",
 				"Leeward has one check: make sure that it covers both")
 		}
+	}
+
+	c.monitorAddresses(s, groups)
+	if err := w.AddGroups(first, groups...); err != nil {
+		c.site.Lose(s.value.at, s.name+": service_types: "+first.Name, migrate.OtherCheck, err.Error())
 	}
 	return nil
 }
@@ -85,7 +88,7 @@ func (c *config) service(name string, v *value) (*migrate.Check, error) {
 		return nil, v.at.Errorf("service type %s: no port", name)
 	}
 	for _, code := range v.get("ok_codes").list() {
-		n, err := number(code, 100, 599)
+		n, err := number(code, 100, 999)
 		if err != nil {
 			return nil, err
 		}
@@ -96,7 +99,6 @@ func (c *config) service(name string, v *value) (*migrate.Check, error) {
 
 // setTiming sets times and counts of a check, if the service type has them.
 func (c *config) setTiming(name string, v *value, check *migrate.Check) error {
-	seconds := 0
 	for _, item := range []struct {
 		key        string
 		least, top int
@@ -104,9 +106,9 @@ func (c *config) setTiming(name string, v *value, check *migrate.Check) error {
 	}{
 		{"port", 1, 65535, func(n int) { check.Port = uint16(n) }},
 		{"interval", 1, 255, func(n int) { check.Interval = time.Duration(n) * time.Second }},
-		{"timeout", 1, 255, func(n int) { seconds = n }},
-		{"down_thresh", 1, 65535, func(n int) { check.Fall = min(n, 1000) }},
-		{"up_thresh", 1, 65535, func(n int) { check.Rise = min(n, 1000) }},
+		{"timeout", 1, 255, func(n int) { check.Timeout = time.Duration(n) * time.Second }},
+		{"down_thresh", 1, 65535, func(n int) { check.Fall = n }},
+		{"up_thresh", 1, 65535, func(n int) { check.Rise = n }},
 	} {
 		value := v.get(item.key)
 		if value == nil {
@@ -118,15 +120,9 @@ func (c *config) setTiming(name string, v *value, check *migrate.Check) error {
 		}
 		item.set(n)
 	}
-	const longest = 10
-	if seconds > longest {
-		c.site.Lose(v.get("timeout").at, fmt.Sprintf("service type %s: timeout = %d", name, seconds), "",
-			"reduced to 10s, the longest timeout in Leeward")
-	}
-	check.Timeout = time.Duration(min(seconds, longest)) * time.Second
-	if check.Timeout > 0 && check.Interval == 0 {
-		check.Interval = 10 * time.Second // gdnsd's default; Leeward's may be too short for this timeout
-	}
+
+	// By default, gdnsd probes every 10 s, and waits for half of the interval.
+	check.Timeout = cmp.Or(check.Timeout, cmp.Or(check.Interval, 10*time.Second)/2)
 	if v.get("ok_thresh") != nil {
 		c.site.Lose(v.get("ok_thresh").at, "service type "+name+": ok_thresh", "failures add up until this many consecutive successes",
 			"Leeward counts consecutive failures (check.fall), and puts uplinks that lose many probes at risk")

@@ -1,10 +1,13 @@
 package gdnsd
 
 import (
+	"cmp"
+	"math"
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
+
+	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/migrate"
 	"leeward/steering"
@@ -30,25 +33,32 @@ func address(v *value) (netip.Addr, error) {
 	return a.Unmap(), nil
 }
 
-// addTo adds an address to w, as a new group.
-func addTo(w *migrate.Want, v *value) error {
-	a, err := address(v)
-	if err != nil {
-		return err
+// addAddresses adds each address as a group.
+func (c *config) addAddresses(s source, w *migrate.Want, values []*value) error {
+	var groups []migrate.Group
+	for _, v := range values {
+		a, err := address(v)
+		if err != nil {
+			return err
+		}
+		groups = append(groups, migrate.Group{Addrs: []netip.Addr{a}})
 	}
-	w.Groups = append(w.Groups, migrate.Group{Addrs: []netip.Addr{a}})
-	return nil
+	return c.addGroups(s, w, groups)
 }
 
-// isName reports whether a value is an absolute domain name, as targets of CNAME are.
-func isName(v *value) bool {
-	return v.kind == isString && strings.HasSuffix(v.text, ".") && len(v.text) > 1 && migrate.IsName(v.text)
+// nameOf returns a value if it is an absolute domain name, as targets of CNAME are. Otherwise it returns "".
+func nameOf(v *value) string {
+	name := migrate.Escape(v.text)
+	if _, ok := dns.IsDomainName(name); !ok || v.kind != isString || !dns.IsFqdn(name) || name == "." {
+		return ""
+	}
+	return name
 }
 
 // convertStatic converts an address or CNAME.
 func (c *config) convertStatic(s source) (answer, error) {
-	if isName(s.value) {
-		return answer{cname: s.value.text}, nil
+	if name := nameOf(s.value); name != "" {
+		return answer{cname: name}, nil
 	}
 	a, err := address(s.value)
 	if err != nil {
@@ -74,16 +84,15 @@ func (s source) families() (all []source) {
 func (c *config) simplefo(s source) (answer, error) {
 	w := &migrate.Want{Kind: steering.PolicyFailover}
 	for _, f := range s.families() {
+		var values []*value
 		for _, key := range []string{"primary", "secondary"} {
 			v := f.value.get(key)
 			if v == nil {
 				return answer{}, f.value.at.Errorf("%s: no %s", f.name, key)
 			}
-			if err := addTo(w, v); err != nil {
-				return answer{}, err
-			}
+			values = append(values, v)
 		}
-		if err := c.setCheck(f, w); err != nil {
+		if err := c.addAddresses(f, w, values); err != nil {
 			return answer{}, err
 		}
 	}
@@ -104,15 +113,10 @@ func (c *config) multifo(s source) (answer, error) {
 		} else {
 			values = f.value.list()
 		}
-		for _, v := range values {
-			if err := addTo(w, v); err != nil {
-				return answer{}, err
-			}
-		}
-		if err := c.setCheck(f, w); err != nil {
+		if err := c.addAddresses(f, w, values); err != nil {
 			return answer{}, err
 		}
-		c.thresh(f)
+		c.thresh(f, w.Groups[len(w.Groups)-len(values):])
 		if f.isTrue("ignore_health") {
 			w.Kind = steering.PolicyNone
 		}
@@ -123,14 +127,19 @@ func (c *config) multifo(s source) (answer, error) {
 	return answer{want: w}, nil
 }
 
-// thresh adds a note that the setting up_thresh is lost, unless the threshold is very low.
-func (c *config) thresh(s source) {
-	v := s.setting("up_thresh")
-	if v == nil {
+// thresh notes that the setting up_thresh is lost, if it can ever take effect while one of the groups is up.
+func (c *config) thresh(s source, groups []migrate.Group) {
+	total, lightest := 0, math.MaxInt
+	for _, g := range groups {
+		total, lightest = total+max(g.Weight, 1), min(lightest, max(g.Weight, 1))
+	}
+
+	v := cmp.Or(s.setting("up_thresh"), &value{at: s.value.at, text: "0.5"})
+	part, err := strconv.ParseFloat(v.text, 64)
+	if err != nil || len(groups) == 0 || groups[0].Unprobed || float64(lightest) >= part*float64(total) {
 		return
 	}
-	if part, err := strconv.ParseFloat(v.text, 64); err == nil && part > 0.1 {
-		c.site.Lose(v.at, s.name+": up_thresh = "+v.text, "if a smaller share of the addresses is up, gdnsd returns all of them, or those of the next datacenter",
-			"Leeward returns those that are up, even if only one is")
-	}
+	c.site.Lose(v.at, s.name+": up_thresh = "+v.text,
+		"if a smaller share of the addresses is up, gdnsd returns all of them, or those of the next datacenter",
+		"Leeward returns those that are up, even if only one is")
 }

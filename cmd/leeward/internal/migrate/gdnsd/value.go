@@ -88,11 +88,16 @@ func (v *value) add(p pair) error {
 	if before := v.get(p.key); before != nil {
 		return p.at.Errorf("duplicate key %q, first in %s", p.key, before.at)
 	}
+	v.set(p)
+	return nil
+}
+
+// set adds a pair with a new key.
+func (v *value) set(p pair) {
 	if v.index == nil {
 		v.index = map[string]*value{}
 	}
 	v.index[p.key], v.pairs = p.value, append(v.pairs, p)
-	return nil
 }
 
 // textOf returns a string in a hash, "" if there is none.
@@ -103,11 +108,11 @@ func (v *value) textOf(key string) string {
 	return ""
 }
 
-// number parses an integer.
+// number parses an integer. As in C, it may be octal or hexadecimal.
 func number(v *value, least, most int) (int, error) {
-	n, err := strconv.Atoi(v.text)
-	if err != nil || v.kind != isString || n < least || n > most {
+	n, err := strconv.ParseInt(v.text, 0, 32)
+	if err != nil || v.kind != isString || int(n) < least || int(n) > most {
 		return 0, v.at.Errorf("%q is not a number from %d to %d", v.text, least, most)
 	}
-	return n, nil
+	return int(n), nil
 }

@@ -24,17 +24,18 @@ func (c *config) convertWeighted(s source) (answer, error) {
 		if err := f.value.hash(f.name); err != nil {
 			return answer{}, err
 		}
+		var groups []migrate.Group
 		for _, p := range f.value.pairs {
 			if slices.Contains(params, p.key) {
 				continue
 			}
-			if p.kind == isArray && len(p.items) == 2 && isName(p.items[0]) {
+			if p.kind == isArray && len(p.items) == 2 && nameOf(p.items[0]) != "" {
 				weight, err := weightOf(p.items[1])
 				if err != nil {
 					return answer{}, err
 				}
 				if weight > heaviest {
-					heaviest, cname = weight, p.items[0].text
+					heaviest, cname = weight, nameOf(p.items[0])
 				}
 				continue
 			}
@@ -42,12 +43,12 @@ func (c *config) convertWeighted(s source) (answer, error) {
 			if err != nil {
 				return answer{}, err
 			}
-			w.Groups = append(w.Groups, g)
+			groups = append(groups, g)
 		}
-		if err := c.setCheck(f, w); err != nil {
+		if err := c.addGroups(f, w, groups); err != nil {
 			return answer{}, err
 		}
-		c.thresh(f)
+		c.thresh(f, w.Groups[len(w.Groups)-len(groups):])
 		if v := f.setting("multi"); f.isTrue("multi") && cname == "" {
 			c.site.Lose(v.at, s.name+": multi = true",
 				"an answer has several addresses or groups, each with a probability by its weight",
@@ -102,7 +103,7 @@ func (c *config) group(s source, p pair) (g migrate.Group, err error) {
 
 // weightOf parses a weight.
 func weightOf(v *value) (int, error) {
-	n, err := strconv.ParseUint(v.text, 10, 31)
+	n, err := strconv.ParseUint(v.text, 0, 31)
 	if err != nil || v.kind != isString || n > 1048575 {
 		return 0, v.at.Errorf("%q is not a weight (0 to 1048575)", v.text)
 	}

@@ -14,16 +14,22 @@ import (
 )
 
 // addresses converts the addresses of a label. It includes those of labels that consist of the same name and a target.
-func (z *zone) addresses(label, of string, ttl int) error {
-	n := z.labels[of]
+func (z *zone) addresses(label string, chain []string) error {
 	for _, family := range []struct {
 		key string
 		t   uint16
 	}{{"a", dns.TypeA}, {"aaaa", dns.TypeAAAA}} {
+		of := z.source(chain, family.key)
+		n := z.labels[of]
+		ttl, err := z.ttlOf(n, z.ttl)
+		if err != nil {
+			return err
+		}
 		groups, err := z.groups(n, family.key)
 		if err != nil {
 			return err
 		}
+
 		w := &migrate.Want{Groups: groups, At: n.at, TTL: steering.TTL{Max: uint32(max(ttl, 1))}, Was: "label " + quote(of)}
 		if err := z.choice(w, of, n); err != nil {
 			return err
@@ -65,8 +71,16 @@ func (z *zone) groups(n *node, key string) (groups []migrate.Group, err error) {
 			return nil, err
 		}
 		a, err := netip.ParseAddr(value.text())
+		if key == "a" {
+			a = a.Unmap()
+		}
 		if err != nil || a.Zone() != "" || a.Is4() != (key == "a") {
 			return nil, value.at.Errorf("%s: %q is not a valid address", key, value.text())
+		}
+		if test := item.get("health"); test != nil {
+			z.site.Lose(test.at, a.String()+": health "+quote(test.text()),
+				"the state under this name decides about the address",
+				"the check of the label probes the address itself")
 		}
 		groups = append(groups, migrate.Group{Addrs: []netip.Addr{a}, Weight: weight})
 	}
@@ -147,6 +161,14 @@ func (z *zone) targets(w *migrate.Want, of, key string, own int) error {
 		rule, together := migrate.Rule{Of: t.of}, groups
 		if len(groups) <= most {
 			together = mergeGroups(groups)
+		} else if own > 0 && slices.Contains([]string{"country", "continent", "asn"}, t.kind) {
+			z.site.Lose(n.at, fmt.Sprintf("%s: %s: more than max_hosts", label, key),
+				fmt.Sprintf("clients of %s %s get %d of these addresses, by weight", t.kind, t.of, most),
+				"they get the first healthy colo of them: merge these colos, and set count=")
+		}
+		if ttl, err := z.ttlOf(n, z.ttl); err == nil && own > 0 && uint32(max(ttl, 1)) != w.TTL.Max {
+			z.site.Lose(n.at, fmt.Sprintf("%s: ttl %d", label, ttl), "",
+				fmt.Sprintf("all answers of a name have one TTL, here %d", w.TTL.Max))
 		}
 		for _, g := range together {
 			if own > 0 && slices.Contains([]string{"country", "continent", "asn"}, t.kind) {
@@ -170,7 +192,7 @@ func (z *zone) targets(w *migrate.Want, of, key string, own int) error {
 		}
 	}
 	for _, code := range slices.Sorted(maps.Keys(continents)) {
-		w.Countries = migrate.Rules(w.Countries, continents[code], migrate.Countries(code)...)
+		w.Countries = migrate.Rules(w.Countries, continents[code], continentOf.Countries(code)...)
 	}
 	return nil
 }

@@ -1,15 +1,13 @@
 package geodns
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/miekg/dns"
-
-	"leeward/cmd/leeward/internal/migrate"
-	"leeward/steering"
 )
 
 // The keys that a label may have: first those for records, then also those for settings.
@@ -22,9 +20,11 @@ var (
 // whose target is an IP address.
 func (z *zone) label(label string) error {
 	n := z.labels[label]
-	if !migrate.IsName(z.absoluteName(label)) {
-		return n.at.Errorf("label %q is not a domain name", label)
+	if _, ok := dns.IsDomainName(z.absoluteName(label)); !ok {
+		z.site.Lose(n.at, "label "+quote(label), "not a domain name, so nobody can ask for it", "it is left out")
+		return nil
 	}
+	z.noteOddLabel(label, n)
 	for _, m := range n.members {
 		if !slices.Contains(types, m.key) {
 			z.noteIgnored(quote(label)+": record type "+quote(m.key), m, types)
@@ -36,18 +36,14 @@ func (z *zone) label(label string) error {
 			return nil
 		}
 	}
-	of, err := z.followAliases(label, n)
+	chain, err := z.followAliases(label, n)
 	if err != nil {
 		return err
 	}
-	ttl, err := n.get("ttl").number("ttl", z.ttl, 1<<31-1)
-	if err != nil {
+	if err := z.convertPlain(label, chain); err != nil {
 		return err
 	}
-	if err := z.convertPlain(label, of, ttl); err != nil {
-		return err
-	}
-	if err := z.addresses(label, of, ttl); err != nil {
+	if err := z.addresses(label, chain); err != nil {
 		return err
 	}
 	if !z.Exists(z.absoluteName(label)) {
@@ -70,29 +66,80 @@ func (z *zone) convertTargeted(label, name string, t target, n *node) {
 	}
 }
 
-// followAliases follows the aliases of a label to the label with the records.
-func (z *zone) followAliases(label string, n *node) (string, error) {
-	within := []string{label}
-	for {
-		alias := n.get("alias")
-		if alias == nil {
-			return label, nil
-		}
-		label = strings.ToLower(strings.TrimSuffix(alias.text(), "."))
-		to := z.labels[label]
-		if to == nil {
-			return "", alias.at.Errorf("alias: unknown label %q%s", label, steering.Hint(label, z.order))
-		}
-		if slices.Contains(within, label) {
-			return "", alias.at.Errorf("alias: %q refers to itself", label)
-		}
-		within, n = append(within, label), to
+// noteOddLabel notes labels that mean something else in Leeward.
+func (z *zone) noteOddLabel(label string, n *node) {
+	if first, _, _ := strings.Cut(label, "."); first == "*" {
+		z.site.Lose(n.at, "label "+quote(label), "geodns may match only the name itself",
+			"it is a wildcard now (RFC 4592)")
+	}
+	if name, t, targeted := z.split(label); t.kind != "" && !targeted {
+		z.site.Lose(n.at, "label "+quote(label),
+			fmt.Sprintf("clients of %s %s also get its records at %s", t.kind, t.of, name),
+			"Leeward answers all clients or none: add the label "+quote(name)+" if they need it")
 	}
 }
 
+// followAliases returns a label, and the labels to which its aliases lead.
+func (z *zone) followAliases(label string, n *node) (chain []string, err error) {
+	for chain = []string{label}; len(n.get("alias").list()) > 0; n = z.labels[label] {
+		alias := n.get("alias").list()[0]
+		label = strings.ToLower(strings.TrimSuffix(alias.text(), "."))
+		if z.labels[label] == nil {
+			z.site.Lose(alias.at, "alias "+quote(label), "there is no such label, so geodns finds no records there",
+				"it is left out")
+			break
+		}
+		if slices.Contains(chain, label) {
+			return nil, alias.at.Errorf("alias: %q refers to itself", label)
+		}
+		chain = append(chain, label)
+	}
+	return chain, nil
+}
+
+// source returns the label in a chain of aliases whose records of a type count: the last one that has any.
+func (z *zone) source(chain []string, key string) string {
+	for _, label := range slices.Backward(chain) {
+		if len(z.labels[label].get(key).list()) > 0 {
+			return label
+		}
+	}
+	return chain[len(chain)-1]
+}
+
+// ttlOf returns the TTL of a label. In geodns, 0 means the default.
+func (z *zone) ttlOf(n *node, fallback int) (int, error) {
+	ttl, err := n.get("ttl").number("ttl", 0, 1<<31-1)
+	return cmp.Or(ttl, fallback), err
+}
+
 // convertPlain converts records other than addresses.
-func (z *zone) convertPlain(label, of string, ttl int) error {
-	n := z.labels[of]
+func (z *zone) convertPlain(label string, chain []string) error {
+	if err := z.convertServers(label); err != nil { // aliases do not apply to them
+		return err
+	}
+
+	for _, of := range chain {
+		n := z.labels[of]
+		ttl, err := z.ttlOf(n, z.ttl)
+		if err != nil {
+			return err
+		}
+		for _, m := range n.members {
+			if z.source(chain, m.key) != of {
+				continue
+			}
+			if err := z.convertType(label, n, m, ttl); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// convertServers converts NS records.
+func (z *zone) convertServers(label string) error {
+	n := z.labels[label]
 	names, err := z.servers(n)
 	if err != nil {
 		return err
@@ -100,52 +147,53 @@ func (z *zone) convertPlain(label, of string, ttl int) error {
 	if len(names) > 0 && z.wouldHide(label) {
 		z.site.Lose(n.get("ns").at, quote(label)+": ns", "geodns gives these NS records beside the other data at the label and below it",
 			"they are left out, because they would delegate the name and hide that data")
-	} else if of == label { // an alias has no name servers
-		nsTTL, err := n.get("ttl").number("ttl", 86400, 1<<31-1)
+		return nil
+	}
+
+	ttl, err := z.ttlOf(n, 86400)
+	for _, name := range names {
+		z.Record(&dns.NS{Hdr: z.header(label, dns.TypeNS, ttl), Ns: name}, "", n.get("ns").at)
+	}
+	return err
+}
+
+// convertType converts the member m of the label n, if it has records other than addresses and NS.
+func (z *zone) convertType(label string, n *node, m member, ttl int) error {
+	var make func(string, int, *node) (dns.RR, error)
+	switch m.key {
+	case "cname":
+		return z.cname(label, m, ttl)
+	case "mx":
+		make = z.mx
+	case "txt", "spf":
+		make = z.text(m.key)
+	case "srv":
+		make = z.srv
+	case "ptr":
+		make = z.ptr
+	default:
+		return nil
+	}
+
+	weighted := false
+	for _, item := range m.list() {
+		rr, err := make(label, ttl, item)
 		if err != nil {
 			return err
 		}
-		for _, name := range names {
-			z.Record(&dns.NS{Hdr: z.header(label, dns.TypeNS, nsTTL), Ns: name}, "", n.get("ns").at)
-		}
-	}
-	for _, m := range n.members {
-		var make func(string, int, *node) (dns.RR, error)
-		switch m.key {
-		case "cname":
-			if err := z.cname(label, m, ttl); err != nil {
-				return err
-			}
-			continue
-		case "mx":
-			make = z.mx
-		case "txt", "spf":
-			make = z.text(m.key)
-		case "srv":
-			make = z.srv
-		case "ptr":
-			make = z.ptr
-		default:
-			continue
-		}
-		weights := map[string]bool{}
-		for _, item := range m.list() {
-			rr, err := make(label, ttl, item)
-			if err != nil {
-				return err
-			}
-			if rr == nil {
-				continue
-			}
-			weights[item.get("weight").text()] = true
+		if rr != nil {
+			_, weight, _ := item.splitWeight(m.key) // 0 for the types without weights
+			weighted = weighted || weight > 0
 			z.Record(rr, "", item.at)
 		}
-		if len(weights) > 1 {
-			z.site.Lose(m.at, fmt.Sprintf("%s: %s: weights", z.Relative(z.absoluteName(label)), m.key),
-				"an answer has some of the records, by weight", "an answer has all of them")
-		}
 	}
-	return nil
+
+	most, err := n.get("max_hosts").number("max_hosts", z.maxHosts, 1<<31-1)
+	if weighted && len(m.list()) > most {
+		z.site.Lose(m.at, fmt.Sprintf("%s: %s: weights", z.Relative(z.absoluteName(label)), m.key),
+			"an answer has some of the records, by weight", "an answer has all of them")
+	}
+	return err
 }
 
 // wouldHide reports whether NS records at a label would hide other data of the zone. In Leeward they are a delegation, but not in

@@ -46,7 +46,10 @@ func Read(paths []string) (*migrate.Site, error) {
 			if !ok || name == "" {
 				return nil, fmt.Errorf("%s: unknown zone: name the file NAME.json", file)
 			}
-			text, err := files.Read(file)
+			if file != path && strings.HasPrefix(name, ".") { // geodns ignores hidden files
+				continue
+			}
+			text, err := files.ForZone().Read(file)
 			if err == nil {
 				err = readZone(site, text, file, dns.Fqdn(name))
 			}
@@ -56,18 +59,19 @@ func Read(paths []string) (*migrate.Site, error) {
 	return site, nil
 }
 
-func readZone(site *migrate.Site, text, file, origin string) error {
+func readZone(site *migrate.Site, text, file, name string) error {
 	at := migrate.Place{File: file}
-	if !migrate.IsName(origin) {
-		return at.Errorf("%s is not a domain name", origin)
+	origin, ok := migrate.Name(name)
+	if !ok {
+		return at.Errorf("%s is not a domain name", name)
 	}
-	root, err := parse(text, file)
+	root, err := parse(text, file, site)
 	if err != nil {
 		return err
 	}
 	z := &zone{Zone: migrate.NewZone(origin, at), site: site, labels: map[string]*node{}, targeted: map[string][]string{},
 		parents: map[string]bool{}, checks: map[string]*migrate.Check{},
-		targeting: []string{"country", "continent"}}
+		targeting: []string{"@", "country", "continent"}}
 	if err := z.options(root); err != nil {
 		return err
 	}
@@ -81,7 +85,9 @@ func readZone(site *migrate.Site, text, file, origin string) error {
 		}
 		label := strings.ToLower(m.key)
 		if z.labels[label] != nil {
-			return m.at.Errorf("duplicate label %q, first in line %d", label, z.labels[label].at.Line)
+			site.Lose(m.at, "label "+quote(m.key), "another label differs only in case, and geodns uses either",
+				fmt.Sprintf("the one in line %d counts", z.labels[label].at.Line))
+			continue
 		}
 		z.labels[label], z.order = m.node, append(z.order, label)
 	}
@@ -124,6 +130,10 @@ func (z *zone) options(root *node) (err error) {
 			if z.targeting, err = kinds(m.node); err != nil {
 				return err
 			}
+			if !slices.Contains(z.targeting, "@") {
+				z.site.Lose(m.at, `targeting without "@"`, "clients without a target get no records",
+					"they get the records of the label")
+			}
 		case m.key == "closest":
 			z.closest = m.scalar == true
 		}
@@ -154,7 +164,7 @@ func kinds(n *node) ([]string, error) {
 
 // soa makes the SOA record as geodns does. The default serial is 1, not the time of the file.
 func (z *zone) soa(root *node) error {
-	serial, err := root.get("serial").number("serial", 1, 1<<32-1)
+	serial, err := root.get("serial").number("serial", 1, 1<<53)
 	if err != nil {
 		return err
 	}
@@ -166,11 +176,10 @@ func (z *zone) soa(root *node) error {
 		return root.at.Errorf(`"ns" is missing at the label ""`)
 	}
 	contact := "hostmaster." + z.Origin
-	if c := root.get("contact").text(); c != "" {
-		contact = dns.Fqdn(c)
-	}
-	if !migrate.IsName(contact) {
-		return root.at.Errorf("contact: %q is not a domain name", contact)
+	if c := root.get("contact"); c.text() != "" {
+		if contact, err = z.name(c, false); err != nil {
+			return err
+		}
 	}
 	ttl := min(z.ttl*10, 3600)
 	if ttl == 0 {
@@ -192,7 +201,8 @@ func (z *zone) absoluteName(label string) string {
 	if label == "" {
 		return z.Origin
 	}
-	return label + "." + z.Origin
+	name, _ := migrate.Name(label) // zone.label checks the whole name
+	return name + "." + z.Origin
 }
 
 // servers returns the name servers of a label. The value is a name, a list of names, or an object with names as keys.
@@ -210,8 +220,9 @@ func (z *zone) servers(n *node) (names []string, err error) {
 			names = append(names, dns.Fqdn(item.text()))
 		}
 	}
-	for _, name := range names {
-		if !migrate.IsName(name) || name == "." {
+	for i, name := range names {
+		var ok bool
+		if names[i], ok = migrate.Name(name); !ok || name == "." {
 			return nil, ns.at.Errorf("ns: %q is not a domain name", name)
 		}
 	}

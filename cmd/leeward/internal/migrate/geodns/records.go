@@ -11,7 +11,7 @@ import (
 
 // name returns the absolute form of a name in a record. If relative is true, the name may be relative to the zone.
 func (z *zone) name(n *node, relative bool) (string, error) {
-	name := n.text()
+	name, _ := migrate.Name(n.text())
 	switch {
 	case strings.HasSuffix(name, "."):
 	case relative:
@@ -19,7 +19,7 @@ func (z *zone) name(n *node, relative bool) (string, error) {
 	default:
 		name += "."
 	}
-	if !migrate.IsName(name) || name == "." {
+	if _, ok := dns.IsDomainName(name); !ok || n.text() == "" {
 		return "", n.at.Errorf("%q is not a domain name", n.text())
 	}
 	return name, nil
@@ -40,6 +40,9 @@ func (n *node) splitWeight(key string) (value *node, weight int, err error) {
 		value = n.get(key)
 		if value == nil && (key == "a" || key == "aaaa") {
 			value = n.get("ip")
+		}
+		if value == nil && (key == "txt" || key == "spf") {
+			value = &node{at: n.at}
 		}
 		if value == nil {
 			return nil, 0, n.at.Errorf("%s: no %q", key, key)
@@ -63,8 +66,7 @@ func (z *zone) mx(label string, ttl int, n *node) (dns.RR, error) {
 	return &dns.MX{Hdr: z.header(label, dns.TypeMX, ttl), Preference: uint16(preference), Mx: name}, err
 }
 
-// text returns a function that makes TXT records, also for the obsolete type spf (RFC 7208 section 3.1). Like geodns, it ignores empty
-// records.
+// text returns a function that makes TXT or SPF records. Like geodns, it ignores empty records.
 func (z *zone) text(key string) func(string, int, *node) (dns.RR, error) {
 	return func(label string, ttl int, n *node) (dns.RR, error) {
 		value, _, err := n.splitWeight(key)
@@ -78,6 +80,9 @@ func (z *zone) text(key string) func(string, int, *node) (dns.RR, error) {
 		if len(parts) == 0 {
 			z.site.Lose(value.at, quote(label)+": "+key+" without text", "geodns ignores it", "nothing is lost")
 			return nil, nil
+		}
+		if key == "spf" {
+			return &dns.SPF{Hdr: z.header(label, dns.TypeSPF, ttl), Txt: parts}, nil
 		}
 		return &dns.TXT{Hdr: z.header(label, dns.TypeTXT, ttl), Txt: parts}, nil
 	}

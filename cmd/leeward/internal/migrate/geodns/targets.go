@@ -3,11 +3,17 @@ package geodns
 import (
 	"slices"
 	"strings"
+
+	"leeward/cmd/leeward/internal/migrate"
+	"leeward/steering"
 )
 
 // continentCodes maps geodns's names of continents to their codes.
 var continentCodes = map[string]string{"africa": "AF", "antarctica": "AN", "asia": "AS", "europe": "EU", "north-america": "NA",
 	"oceania": "OC", "south-america": "SA"}
+
+// continentOf has the countries that geodns places on another continent than MaxMind does.
+var continentOf = migrate.Continents{"TR": "EU", "CY": "AS", "CX": "AS", "TL": "AS"}
 
 // target is the last part of a label that is only for some clients, such as those in a country.
 type target struct {
@@ -31,7 +37,7 @@ func targetOf(label string) (target, bool) {
 		return target{"continent", label}, true
 	case slices.Contains([]string{"us-west", "us-central", "us-east"}, label):
 		return target{"regiongroup", label}, true
-	case len(label) == 2 && letters(label):
+	case len(label) == 2 && letters(label) && steering.Country([]byte(strings.ToUpper(label))).Assigned():
 		return target{"country", strings.ToUpper(label)}, true
 	case len(label) > 3 && label[2] == '-' && letters(label[:2]) && len(label) <= 6:
 		return target{"region", label}, true

@@ -57,14 +57,14 @@ func (n *node) text() string {
 	return ""
 }
 
-// number returns an integer. As in geodns, the value may also be a string.
-func (n *node) number(what string, fallback, most int) (int, error) {
+// number returns an integer. As in geodns, the value may also be a string, and a fraction is cut off.
+func (n *node) number(what string, fallback int, most int64) (int, error) {
 	if n == nil {
 		return fallback, nil
 	}
-	f, err := strconv.ParseFloat(n.text(), 64) // some programs write 600.0
-	if i := int(f); err == nil && float64(i) == f && 0 <= i && i <= most {
-		return i, nil
+	f, err := strconv.ParseFloat(n.text(), 64)
+	if err == nil && 0 <= f && f <= float64(most) {
+		return int(int64(f)), nil
 	}
 	return 0, n.at.Errorf("%s: %q is not a number from 0 to %d", what, n.text(), most)
 }
@@ -83,15 +83,16 @@ func (n *node) list() []*node {
 // reader reads JSON into nodes.
 type reader struct {
 	*jsonfile.Reader
+	site  *migrate.Site
 	depth int
 }
 
-// parse parses a file with one JSON value.
-func parse(text, file string) (*node, error) {
-	r := &reader{Reader: jsonfile.New(text, file)}
+// parse parses a file with one JSON value. It notes the parts that geodns ignores.
+func parse(text, file string, site *migrate.Site) (*node, error) {
+	r := &reader{Reader: jsonfile.New(text, file), site: site}
 	n, err := r.value()
 	if err == nil && !r.AtEnd() {
-		return nil, r.Place().Errorf("unexpected text after the zone")
+		site.Lose(r.Place(), "text after the zone", "geodns ignores it", "nothing is lost, unless a } comes too early")
 	}
 	return n, err
 }
@@ -128,24 +129,27 @@ func (r *reader) value() (*node, error) {
 	return n, err
 }
 
-// object reads the members of an object. It refuses duplicate keys.
+// object reads the members of an object. Of duplicate keys, the last one counts.
 func (r *reader) object(n *node) error {
-	lines := map[string]int{}
+	index := map[string]int{}
 	for r.More() {
 		t, at, err := r.Token()
 		if err != nil {
 			return err
 		}
 		key, _ := t.(string) // all keys are strings
-		if before, twice := lines[key]; twice {
-			return at.Errorf("duplicate key %q, first in line %d", key, before)
-		}
-		lines[key] = at.Line
 		item, err := r.value()
 		if err != nil {
 			return err
 		}
-		n.members = append(n.members, member{key, at, item})
+
+		if i, twice := index[key]; twice {
+			r.site.Lose(n.members[i].at, "duplicate key "+quote(key), "geodns uses only the last one",
+				"nothing is lost")
+			n.members[i] = member{key, at, item}
+			continue
+		}
+		index[key], n.members = len(n.members), append(n.members, member{key, at, item})
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package master
 
 import (
 	"fmt"
-	"math"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -37,9 +36,9 @@ func (r *reader) directive(l line) error {
 		if err != nil {
 			return l.at.Errorf("$TTL: %w", err)
 		}
-		r.ttl = ttl
+		r.ttl, r.RepeatTTL = ttl, false
 	case "$ORIGIN":
-		origin, err := r.name(args[0].Raw)
+		origin, err := r.name(args[0])
 		if err != nil {
 			return l.at.Errorf("$ORIGIN %s: %w", args[0].Raw, err)
 		}
@@ -71,7 +70,7 @@ func (r *reader) include(at migrate.Place, args []Word) error {
 	inner := *r
 	inner.includedFrom = append(slices.Clip(r.includedFrom), filepath.Clean(path))
 	if len(args) > 1 {
-		if inner.origin, err = r.name(args[1].Raw); err != nil {
+		if inner.origin, err = r.name(args[1]); err != nil {
 			return at.Errorf("$INCLUDE %s %s: %w", args[0].Raw, args[1].Raw, err)
 		}
 	}
@@ -115,13 +114,13 @@ func (r *reader) generate(l line, args []Word) error {
 	return nil
 }
 
-// ParseTTL parses a TTL: seconds, or numbers with units as in BIND ("1h30m").
+// ParseTTL parses a TTL: seconds, or numbers with units as in BIND ("1h30m"). Like gdnsd, it keeps the low 32 bits.
 func ParseTTL(text string) (uint32, error) {
-	units := map[byte]uint64{'s': 1, 'm': 60, 'h': 3600, 'd': 86400, 'w': 604800}
+	units := map[byte]uint64{'s': 1, 'm': 60, 'h': 3600, 'd': 86400, 'w': 604800, 'y': 365 * 86400}
 	total, rest := uint64(0), strings.ToLower(text)
 	for rest != "" {
 		digits := len(rest) - len(strings.TrimLeft(rest, "0123456789"))
-		n, err := strconv.ParseUint(rest[:digits], 10, 32)
+		n, err := strconv.ParseUint(rest[:digits], 10, 64)
 		if err != nil {
 			return 0, fmt.Errorf("%q is not a TTL", text)
 		}
@@ -132,9 +131,7 @@ func ParseTTL(text string) (uint32, error) {
 			}
 			rest = rest[1:]
 		}
-		if total += n * unit; total > math.MaxInt32 {
-			return 0, fmt.Errorf("the TTL %s is more than 2^31-1 s (RFC 2181 section 8)", text)
-		}
+		total += n * unit
 	}
 	if text == "" {
 		return 0, fmt.Errorf("no TTL")

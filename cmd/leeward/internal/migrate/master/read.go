@@ -25,13 +25,14 @@ type Record struct {
 
 // Options configure Read.
 type Options struct {
-	Origin   string // completes relative names; "": the file must have $ORIGIN
-	TTL      uint32 // TTL of records without one, until the file has $TTL
-	Files    *migrate.Files
-	Marks    bool         // accept @Z and @F, the origins of zone and file; included files begin at the origin of the zone (gdnsd)
-	Generate bool         // accept $GENERATE (BIND)
-	Comment  func(string) // is called for comment lines
-	Record   func(Record) error
+	Origin    string // completes relative names; "": the file must have $ORIGIN
+	TTL       uint32 // TTL of records without one, until the file has $TTL
+	Files     *migrate.Files
+	Marks     bool         // accept @Z and @F, the origins of zone and file; included files begin at the origin of the zone (gdnsd)
+	Generate  bool         // accept $GENERATE (BIND)
+	RepeatTTL bool         // until the file has $TTL, records without a TTL have the last one given (RFC 1035 section 5.1)
+	Comment   func(string) // is called for comment lines
+	Record    func(Record) error
 }
 
 // reader reads one file.
@@ -80,7 +81,7 @@ func (r *reader) line(l line) error {
 	}
 	words := l.words
 	if !l.bare {
-		owner, err := r.name(words[0].Raw)
+		owner, err := r.name(words[0])
 		if err != nil {
 			return l.at.Errorf("%s: %w", words[0].Raw, err)
 		}
@@ -111,21 +112,46 @@ func (r *reader) record(l line, words []Word) error {
 		return l.at.Errorf("%s: no type", r.owner)
 	}
 	rec.Type = strings.ToUpper(words[0].Raw)
-	for _, word := range words[1:] {
-		if r.Marks && !word.Quoted && strings.Contains(word.Raw, "@") {
-			name, err := r.name(word.Raw)
+	if ttl, err := ParseTTL(rec.TTL); err == nil && r.RepeatTTL {
+		r.ttl = ttl
+	}
+
+	for i, word := range words[1:] {
+		if r.Marks && isName(rec.Type, i) {
+			name, err := r.name(word)
 			if err != nil {
 				return l.at.Errorf("%s: %w", word.Raw, err)
 			}
-			word.Raw = name
+			word = Word{Raw: name}
 		}
 		rec.Data = append(rec.Data, word)
 	}
 	return r.Record(rec)
 }
 
-// name returns the absolute form of a name.
-func (r *reader) name(raw string) (string, error) {
+// isName reports whether a word of the data is a name, for the types that gdnsd knows.
+func isName(rrtype string, word int) bool {
+	switch rrtype {
+	case "NS", "CNAME", "PTR":
+		return word == 0
+	case "SOA":
+		return word < 2
+	case "MX":
+		return word == 1
+	case "SRV":
+		return word == 3
+	case "NAPTR":
+		return word == 5
+	}
+	return false
+}
+
+// name returns the absolute form of a name, with the escapes that zone files need.
+func (r *reader) name(word Word) (string, error) {
+	raw := word.Raw
+	if word.Quoted {
+		raw = raw[1 : len(raw)-1]
+	}
 	if r.Marks {
 		for mark, origin := range map[string]string{"@Z": r.zone, "@F": r.file} {
 			if raw == mark {
@@ -136,7 +162,7 @@ func (r *reader) name(raw string) (string, error) {
 		}
 	}
 	switch {
-	case strings.HasSuffix(raw, ".") && !strings.HasSuffix(raw, `\.`):
+	case dns.IsFqdn(raw):
 	case r.origin == "":
 		return "", fmt.Errorf("relative name in an unknown zone: name the file NAME.zone, or use --origin NAME")
 	case raw == "@":
@@ -144,6 +170,7 @@ func (r *reader) name(raw string) (string, error) {
 	default:
 		raw = joinNames(raw, r.origin)
 	}
+	raw = migrate.Escape(raw)
 	if _, ok := dns.IsDomainName(raw); !ok {
 		return "", fmt.Errorf("no domain name")
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/cmd/leeward/internal/migrate"
 	"leeward/steering"
 )
 
@@ -19,13 +20,12 @@ func (r Record) RR(ttl uint32) (dns.RR, error) {
 	if len(r.Data) == 0 {
 		return nil, r.At.Errorf("%s %s: no data after the type", r.Owner, r.Type)
 	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s %d IN %s", r.Owner, ttl, r.Type)
-	for _, word := range r.Data {
-		b.WriteString(" " + strings.ReplaceAll(word.Raw, "\n", `\010`))
+	if r.Type == "LOC" || r.Data[0].Raw == `\#` { // miekg/dns rounds the former, and may change or drop the latter
+		return r.Verbatim(ttl), nil
 	}
-	b.WriteByte('\n')
-	parser := dns.NewZoneParser(strings.NewReader(b.String()), r.Origin, "")
+
+	text := fmt.Sprintf("%s %d IN %s\n", r.Owner, ttl, r.text())
+	parser := dns.NewZoneParser(strings.NewReader(text), r.Origin, "")
 	rr, ok := parser.Next()
 	if err := parser.Err(); err != nil {
 		return nil, r.At.Errorf("%s %s: %s", r.Owner, r.Type, reason(err))
@@ -34,6 +34,27 @@ func (r Record) RR(ttl uint32) (dns.RR, error) {
 		return nil, r.At.Errorf("%s %s: no data after the type", r.Owner, r.Type)
 	}
 	return rr, nil
+}
+
+// Verbatim returns the record without parsing it.
+func (r Record) Verbatim(ttl uint32) dns.RR {
+	h := dns.RR_Header{Name: r.Owner, Rrtype: dns.StringToType[r.Type], Class: dns.ClassINET, Ttl: ttl}
+	return migrate.Verbatim(h, r.text())
+}
+
+// text returns type and data in one line.
+func (r Record) text() string {
+	words := []string{r.Type}
+	for i, word := range r.Data {
+		if r.Type == "NAPTR" && 2 <= i && i <= 4 && !word.Quoted && r.Data[0].Raw != `\#` { // miekg/dns needs quotes
+			word.Raw = `"` + word.Raw + `"`
+		}
+		if strings.Contains(word.Raw, "\n") {
+			word.Raw = strings.NewReplacer(`\\`, `\\`, "\\\n", `\010`, "\n", `\010`).Replace(word.Raw)
+		}
+		words = append(words, word.Raw)
+	}
+	return strings.Join(words, " ")
 }
 
 // reason returns the text of a parser's error without the line number, because the parser sees only one line.

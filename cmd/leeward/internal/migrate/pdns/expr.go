@@ -1,6 +1,9 @@
 package pdns
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // expr reads an expression.
 func (p *parser) expr() (*expr, error) {
@@ -22,7 +25,7 @@ func (p *parser) expr() (*expr, error) {
 			return e, err
 		}
 		if !p.take(sign, "(") {
-			return e, nil
+			return cmp.Or(p.variables[t.text], e), nil
 		}
 		e.call = true
 		return e, p.args(e)

@@ -16,6 +16,7 @@ import (
 //	pickrandom, pickhashed           policy=spread
 //	pickrandomsample                 policy=spread; count=
 //	pickwrandom, pickwhashed         policy=weighted
+//	pickchashed                      policy=weighted
 //	pickclosest                      policy=nearest
 //	ifportup, ifurlup                policy=failover for several sets of addresses; for one set, the selector decides
 func functions() map[string]func(carrier, *expr) (*migrate.Want, error) {
@@ -27,6 +28,7 @@ func functions() map[string]func(carrier, *expr) (*migrate.Want, error) {
 		"pickrandomsample": carrier.sample,
 		"pickwrandom":      carrier.convertWeighted,
 		"pickwhashed":      carrier.convertWeighted,
+		"pickchashed":      carrier.convertWeighted,
 		"ifportup":         carrier.ifPortUp,
 		"ifurlup":          carrier.ifURLUp,
 	}

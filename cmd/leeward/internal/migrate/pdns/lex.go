@@ -88,7 +88,9 @@ func quotedString(code string) (string, int, error) {
 		case code[i] == code[0]:
 			return b.String(), i + 1, nil
 		case code[i] == '\\' && i+1 < len(code):
-			i++
+			if i++; !strings.Contains(`\'"`, code[i:i+1]) {
+				return "", 0, fmt.Errorf("escape %s in a string", code[i-1:i+1])
+			}
 		}
 		b.WriteByte(code[i])
 	}

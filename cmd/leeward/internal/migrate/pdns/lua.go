@@ -14,14 +14,19 @@ import (
 )
 
 // convertScript converts a LUA record: LUA TYPE "SCRIPT". It notes what it cannot convert.
-func convertScript(site *migrate.Site, z *migrate.Zone, r master.Record, ttl uint32) error {
+func (c carrier) convertScript(z *migrate.Zone, r master.Record, ttl uint32) error {
 	if len(r.Data) < 2 {
 		return r.At.Errorf(`%s LUA: expected TYPE "SCRIPT"`, r.Owner)
 	}
 	of := strings.ToUpper(r.Data[0].Text())
 	codes := possibleScripts(r.Data[1:])
 	was := fmt.Sprintf("LUA %s %q", of, strings.Join(strings.Fields(codes[0]), " "))
-	c := carrier{site: site, at: r.At, owner: z.Relative(r.Owner), recordText: was, recordName: z.Relative(r.Owner) + ": " + was, is4: of == "A"}
+	c.at, c.owner, c.is4 = r.At, z.Relative(r.Owner), of == "A"
+	c.recordText, c.recordName = was, c.owner+": "+was
+	if of == "LUA" { // no client gets it; scripts that include it have the notes
+		z.Comment(" " + c.recordName)
+		return nil
+	}
 	if of != "A" && of != "AAAA" {
 		return c.convertFixed(z, r, of, codes, ttl)
 	}
@@ -54,7 +59,7 @@ func possibleScripts(data []master.Word) (codes []string) {
 func (c carrier) convertFirst(codes []string) (w *migrate.Want, err error) {
 	for _, code := range codes {
 		var s script
-		if s, err = parse(code); err != nil {
+		if s, err = parse(code, c.snippets); err != nil {
 			err = fmt.Errorf("unsupported script: %w", err)
 		} else if w, err = c.script(s); err == nil {
 			return w, nil
@@ -66,6 +71,7 @@ func (c carrier) convertFirst(codes []string) (w *migrate.Want, err error) {
 // carrier converts one record.
 type carrier struct {
 	site       *migrate.Site
+	snippets   snippets
 	at         migrate.Place
 	owner      string
 	recordText string // the record as text
@@ -85,7 +91,7 @@ func (c carrier) note(what, meant, instead string) {
 
 // convertFixed converts a record that is not an address. It uses only the first value in the script.
 func (c carrier) convertFixed(z *migrate.Zone, r master.Record, of string, codes []string, ttl uint32) error {
-	s, err := parse(codes[0])
+	s, err := parse(codes[0], c.snippets)
 	if err != nil {
 		c.noteUnconverted(fmt.Sprintf("unsupported script: %v", err))
 		return nil
@@ -96,7 +102,7 @@ func (c carrier) convertFixed(z *migrate.Zone, r master.Record, of string, codes
 		c.noteUnconverted("it makes records of type " + of)
 		return nil
 	}
-	if other, err := parse(codes[len(codes)-1]); err != nil || !reflect.DeepEqual(s, other) {
+	if other, err := parse(codes[len(codes)-1], c.snippets); err != nil || !reflect.DeepEqual(s, other) {
 		c.note("LUA "+of+" of several strings", "PowerDNS before 5.0 joins them with blanks, and later ones without",
 			"they are joined with blanks here: check the record")
 	}
@@ -123,7 +129,8 @@ func firstString(e *expr) (value string, several bool) {
 	switch {
 	case e.kind == text:
 		return e.text, false
-	case e.call && slices.Contains([]string{"pickrandom", "pickhashed", "pickwrandom", "pickwhashed", "all"}, e.text) && len(e.args) == 1:
+	case e.call && slices.Contains([]string{"pickrandom", "pickhashed", "pickwrandom", "pickwhashed", "pickchashed",
+		"all"}, e.text) && len(e.args) == 1:
 		value, _ = firstString(e.args[0])
 		return value, true
 	case e.kind == sign:
@@ -177,11 +184,27 @@ func (c carrier) branch(w *migrate.Want, b branch) error {
 		return err
 	}
 	var groups []int
-	for _, g := range aside.Groups {
-		g.Aside = true
-		groups = append(groups, len(w.Groups))
-		w.Groups = append(w.Groups, g)
+	for i := range aside.Groups {
+		aside.Groups[i].Aside = true
+		groups = append(groups, len(w.Groups)+i)
 	}
+	cond := b.cond.text + " " + strings.Join(places, ", ")
+	if err := w.AddGroups(aside.Check, aside.Groups...); err != nil {
+		c.note(cond+": "+aside.Check.Name, migrate.OtherCheck, err.Error())
+	}
+	if len(groups) > 1 && aside.Kind != steering.PolicyFailover {
+		c.note(cond+": "+b.value.text, "it chooses among several addresses",
+			"these clients get the first healthy colo of them: merge these colos, or write the _steer record by hand")
+	}
+	if strings.HasSuffix(b.cond.text, "Code") {
+		c.note(cond, "the function returns a code, so the condition is true for all clients",
+			"it applies only to the places that it names")
+	}
+	if aside.Closed {
+		c.note(cond+": backupSelector=empty", "these clients get no address if theirs are down",
+			"they get what other clients get")
+	}
+
 	for _, place := range places {
 		place = strings.ToUpper(place)
 		switch b.cond.text {

@@ -2,6 +2,7 @@ package pdns
 
 import (
 	"fmt"
+	"strings"
 
 	"leeward/cmd/leeward/internal/migrate"
 )
@@ -32,25 +33,31 @@ type script []branch
 
 // parser reads tokens.
 type parser struct {
-	tokens []token
-	depth  int
+	tokens    []token
+	depth     int
+	variables map[string]*expr
+	snippets  snippets
 }
 
 // parse reads the script of a LUA record: an expression, or a semicolon and a statement.
 //
-//	script    = expr | ";" statement
+//	script    = expr | ";" { setting } statement
+//	setting   = [ "local" ] name "=" expr | "include" "(" string ")"
 //	statement = "return" expr | "if" cond "then" statement { "elseif" cond "then" statement } [ "else" statement ] "end"
-//	cond      = expr | "(" cond ")"
+//	cond      = term { "or" term }
+//	term      = expr [ "==" string ] | "(" cond ")"
 //	expr      = literal | table | name [ "(" [ expr { "," expr } ] ")" | table | string ]
-func parse(code string) (script, error) {
+func parse(code string, of snippets) (script, error) {
 	tokens, err := lex(code)
 	if err != nil {
 		return nil, err
 	}
-	p := &parser{tokens: tokens}
+	p := &parser{tokens: tokens, variables: map[string]*expr{}, snippets: of}
 	var s script
 	if p.take(sign, ";") {
-		s, err = p.statement()
+		if err = p.settings(); err == nil {
+			s, err = p.statement()
+		}
 	} else {
 		var e *expr
 		e, err = p.expr()
@@ -109,7 +116,7 @@ func (p *parser) statement() (script, error) {
 	}
 	var all script
 	for {
-		cond, err := p.cond()
+		conds, err := p.cond()
 		if err == nil {
 			err = p.want(name, "then")
 		}
@@ -120,7 +127,9 @@ func (p *parser) statement() (script, error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, branch{cond, value})
+		for _, cond := range conds {
+			all = append(all, branch{cond, value})
+		}
 		if !p.take(name, "elseif") {
 			break
 		}
@@ -154,19 +163,43 @@ func (p *parser) returned() (*expr, error) {
 	return e, err
 }
 
-func (p *parser) cond() (*expr, error) {
+// cond reads a condition. It returns the terms of which any must be true.
+func (p *parser) cond() (terms []*expr, err error) {
 	if err := p.deeper(); err != nil {
 		return nil, err
 	}
 	defer func() { p.depth-- }()
-	if !p.take(sign, "(") {
-		return p.expr()
+
+	for more := true; more; more = p.take(name, "or") {
+		next, err := p.term()
+		if err != nil {
+			return nil, err
+		}
+		terms = append(terms, next...)
 	}
-	e, err := p.cond()
-	if err != nil {
-		return nil, err
+	return terms, nil
+}
+
+// term reads a part of a condition. It turns countryCode() == 'DE' into country('DE'), and likewise for continents.
+func (p *parser) term() ([]*expr, error) {
+	if p.take(sign, "(") {
+		terms, err := p.cond()
+		if err != nil {
+			return nil, err
+		}
+		return terms, p.want(sign, ")")
 	}
-	return e, p.want(sign, ")")
+
+	e, err := p.expr()
+	if err != nil || !p.take(sign, "==") {
+		return []*expr{e}, err
+	}
+	code := p.next()
+	function, isCode := strings.CutSuffix(e.text, "Code")
+	if !e.call || !isCode || len(e.args) > 0 || code.kind != text {
+		return nil, fmt.Errorf("unsupported comparison")
+	}
+	return []*expr{{kind: name, text: function, call: true, args: []*expr{{kind: text, text: code.text}}}}, nil
 }
 
 func (p *parser) deeper() error {

@@ -1,10 +1,11 @@
 // Package pdns reads zones of PowerDNS with LUA records: zone files of its BIND backend, and the output of pdnsutil list-zone. It does
-// not run Lua. It understands only what the examples in PowerDNS's documentation use: literals, tables, calls, and conditions on the
-// location of the client.
+// not run Lua. It understands only what the examples in PowerDNS's documentation use: literals, tables, variables,
+// calls, and conditions on the location of the client.
 package pdns
 
 import (
 	"cmp"
+	"fmt"
 	"path/filepath"
 	"strings"
 
@@ -14,7 +15,7 @@ import (
 	"leeward/cmd/leeward/internal/migrate/master"
 )
 
-// defaultTTL is the TTL that PowerDNS uses for records without a TTL, if there is no $TTL.
+// defaultTTL is the TTL that PowerDNS uses until a record or $TTL gives one.
 const defaultTTL = 3600
 
 // Read reads zone files, each with one zone, which is named after the owner of its SOA. Names are relative to origin or, if that is
@@ -23,6 +24,10 @@ const defaultTTL = 3600
 func Read(paths []string, origin string, outside bool) (*migrate.Site, error) {
 	site := &migrate.Site{Peer: "pdns-lua"}
 	for _, path := range paths {
+		if ext := filepath.Ext(path); ext == ".yaml" || ext == ".yml" {
+			site.Skip(fmt.Errorf("%s: the YAML zones of the geoip backend cannot be imported, only zone files", path))
+			continue
+		}
 		files := &migrate.Files{Root: filepath.Dir(path), Outside: outside}
 		text, err := files.Read(path)
 		if err == nil {
@@ -30,6 +35,10 @@ func Read(paths []string, origin string, outside bool) (*migrate.Site, error) {
 		}
 		site.Skip(err)
 	}
+	site.Task("DNSSEC keys, transfers and updates",
+		"zone files do not show them: see pdnsutil show-zone. If PowerDNS signs a zone, sign it with the "+
+			"same keys, or first "+
+			"remove its DS record from the parent zone, and wait for the record's TTL")
 	return site, nil
 }
 
@@ -55,7 +64,7 @@ func readZone(site *migrate.Site, text, path, origin string, files *migrate.File
 	var lines []line
 	apex := ""
 	err := master.Read(text, path, master.Options{
-		Origin: origin, TTL: defaultTTL, Files: files, Generate: true,
+		Origin: origin, TTL: defaultTTL, Files: files, Generate: true, RepeatTTL: true,
 		Comment: func(c string) { lines = append(lines, line{Record: master.Record{Comment: c}, comment: true}) },
 		Record: func(r master.Record) error {
 			if r.Type == "SOA" && apex != "" && !strings.EqualFold(apex, r.Owner) {
@@ -76,46 +85,16 @@ func readZone(site *migrate.Site, text, path, origin string, files *migrate.File
 		return at.Errorf("no SOA record")
 	}
 	z := migrate.NewZone(apex, at)
+	code := snippetsOf(z, lines)
 	for _, l := range lines {
 		if l.comment {
 			z.Comment(l.Comment)
 			continue
 		}
-		if err := record(site, z, l.Record); err != nil {
+		if err := record(site, z, l.Record, code); err != nil {
 			return err
 		}
 	}
 	site.Zones = append(site.Zones, z)
-	return nil
-}
-
-// record converts a record.
-func record(site *migrate.Site, z *migrate.Zone, r master.Record) error {
-	ttl, err := r.Seconds()
-	if err != nil {
-		return err
-	}
-	switch r.Type {
-	case "LUA":
-		return convertScript(site, z, r, ttl)
-	case "ALIAS":
-		return alias(z, r, ttl)
-	}
-	rr, err := r.RR(ttl)
-	if err != nil {
-		return err
-	}
-	z.Record(rr, r.Comment, r.At)
-	return nil
-}
-
-// alias converts an ALIAS record.
-func alias(z *migrate.Zone, r master.Record, ttl uint32) error {
-	r.Type = "CNAME" // whose data is alike
-	rr, err := r.RR(ttl)
-	if err != nil {
-		return err
-	}
-	z.Alias(rr.(*dns.CNAME), r.At)
 	return nil
 }

@@ -4,10 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strconv"
-	"strings"
-	"time"
 
 	"leeward/cmd/leeward/internal/migrate"
 	"leeward/steering"
@@ -44,18 +41,40 @@ func (c carrier) ifURLUp(e *expr) (*migrate.Want, error) {
 		if err != nil || port == 0 {
 			return nil, fmt.Errorf("%q is not a port", u.Port())
 		}
+		if check.Port != uint16(port) { // as in the Host field that PowerDNS sends
+			check.Host = u.Host
+		}
 		check.Port = uint16(port)
 	}
+
+	if u.User != nil {
+		check.Name = "ifurlup " + u.Redacted()
+		c.note("user in the URL", "the probe logs in", "the check cannot: use a page that needs no password")
+	}
+	if _, err := netip.ParseAddr(u.Hostname()); err == nil {
+		c.note("address in the URL", "it may probe "+u.Hostname()+" instead of the addresses of the record",
+			"Leeward probes the addresses of the record: make sure that they answer "+check.Name)
+	}
+	c.site.Task("redirects", "ifurlup follows them, and Leeward does not: if a probed page redirects, "+
+		"change path in its "+
+		"check, or add the code to status")
 	return c.convertChecked(e, check)
 }
 
 // convertChecked converts a list of sets of addresses, as in ifportup and ifurlup. Answers have addresses from the first set in which
 // any address is up. The selector chooses among them.
 func (c carrier) convertChecked(e *expr, check *migrate.Check) (*migrate.Want, error) {
-	selector := "random"
+	options := &expr{kind: sign}
 	if len(e.args) == 3 {
-		selector = c.options(e.args[2], check)
+		options = e.args[2]
 	}
+	check.Timeout = defaultTimeout
+	choice, err := c.options(options, check)
+	if err != nil {
+		return nil, err
+	}
+
+	selector := choice.up
 	sets := [][]netip.Addr{}
 	if list := e.args[1]; len(list.fields) > 0 && list.fields[0].value.kind == sign {
 		for _, f := range list.fields {
@@ -72,7 +91,7 @@ func (c carrier) convertChecked(e *expr, check *migrate.Check) (*migrate.Want, e
 		}
 		sets = append(sets, set)
 	}
-	w := &migrate.Want{Check: check}
+	w := &migrate.Want{Check: check, Closed: choice.backup == "empty"}
 	if len(sets) == 1 {
 		w.Kind = kindOf(selector)
 		for _, a := range sets[0] {
@@ -102,35 +121,4 @@ func kindOf(selector string) steering.PolicyKind {
 		return steering.PolicyNearest
 	}
 	return steering.PolicySpread
-}
-
-// options reads {selector='all', ...}. It notes options that cannot be converted.
-func (c carrier) options(e *expr, check *migrate.Check) (selector string) {
-	selector = "random"
-	for _, f := range e.fields {
-		value := f.value.text
-		switch f.key {
-		case "selector":
-			known := []string{"all", "hashed", "pickclosest", "random"}
-			if selector = value; !slices.Contains(known, value) {
-				c.note("selector="+value, "", "it counts as random"+steering.Hint(value, known))
-			}
-		case "timeout", "interval":
-			seconds, err := strconv.ParseUint(value, 10, 16)
-			if err != nil || seconds == 0 || seconds > 10 {
-				c.note(f.key+"="+value, "", "set check."+f.key+" in the configuration: at most 10s for a timeout")
-				continue
-			}
-			if f.key == "timeout" {
-				check.Timeout = time.Duration(seconds) * time.Second
-			} else {
-				check.Interval = time.Duration(seconds) * time.Second
-			}
-		case "backupSelector":
-			c.note("backupSelector="+value, "it chooses addresses when all are down", "Leeward chooses as it does when all are up")
-		default:
-			c.note(strings.TrimSpace(f.key+"="+value), "a setting of the probe", "the check has no such setting: see docs/configuration.md")
-		}
-	}
-	return selector
 }

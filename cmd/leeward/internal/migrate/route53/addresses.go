@@ -17,12 +17,34 @@ func (z *zone) convertAddresses(owner string) {
 		return
 	}
 	v4, v6 := z.choices(owner, "A"), z.choices(owner, "AAAA")
+	z.noteEndpoints(slices.Concat(v4, v6))
+	z.noteDeadEnds(owner, slices.Concat(v4, v6))
+	if isOnlyCNAMEs(v6) && len(v4) > len(v6) {
+		v6 = nil
+	} else if isOnlyCNAMEs(v4) && len(v6) > len(v4) {
+		v4 = nil
+	}
+
 	if both, ok := z.pair(v4, v6); ok {
 		z.convertChoices(owner, both, true)
 		return
 	}
 	z.convertChoices(owner, v4, false)
 	z.convertChoices(owner, v6, false)
+}
+
+// isOnlyCNAMEs reports whether all choices are CNAMEs without known addresses. The other family has these too.
+func isOnlyCNAMEs(all []choice) bool {
+	return !slices.ContainsFunc(all, func(c choice) bool { return c.Type != "CNAME" || c.outside == "" })
+}
+
+// noteDeadEnds notes the CNAMEs of a name that are not among its choices.
+func (z *zone) noteDeadEnds(owner string, all []choice) {
+	for _, s := range z.names[owner]["CNAME"] {
+		if !slices.ContainsFunc(all, func(c choice) bool { return c.recordSet == s }) {
+			z.noteEmpty(s)
+		}
+	}
 }
 
 // alias returns an alias of a name that can become an ALIAS, with its TTL. It returns nil if there is none. An ALIAS gives the
@@ -95,6 +117,7 @@ func (z *zone) pair(v4, v6 []choice) (both []choice, ok bool) {
 //	these record sets lead outside    result
 //	none                              the policy
 //	all, or the primary               a CNAME to the preferred name, or a note
+//	the heaviest CNAME                a CNAME to its name, and a note
 //	the secondary                     fallback=, or a note
 //	others                            the policy of the rest, and a note
 //
@@ -112,8 +135,9 @@ func (z *zone) convertChoices(owner string, all []choice, alone bool) {
 	policy, _ := best.routing()
 	inside := slices.DeleteFunc(slices.Clone(all), func(c choice) bool { return c.outside != "" })
 	switch {
-	case len(inside) == 0, best.outside != "" && policy == failover:
-		z.choose(sets, "names outside the zone are not steered")
+	case len(inside) == 0, best.outside != "" &&
+		(policy == failover || policy == weighted && alone && best.Type == "CNAME"):
+		z.choose(sets, "only addresses in the zone are steered")
 		z.leadOutside(owner, best, alone)
 		return
 	case policy == unknown:
@@ -130,6 +154,10 @@ func (z *zone) convertChoices(owner string, all []choice, alone bool) {
 			z.site.Lose(c.at, z.label(c.recordSet)+": "+c.outside, "its clients get the addresses of this name, found by a resolver",
 				"Leeward finds addresses only in zones that it serves: its clients get the other records of the name. Write the addresses instead")
 		}
+	}
+	if slices.ContainsFunc(inside, func(c choice) bool { return c.ttl != ttl }) {
+		z.site.Task("TTLs of record sets", "where the record sets of a name have different TTLs, all its "+
+			"answers have the lowest")
 	}
 	if policy == simple || policy == unknown {
 		for _, a := range inside[0].addrs {

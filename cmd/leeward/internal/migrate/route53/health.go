@@ -1,9 +1,11 @@
 package route53
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"leeward/cmd/leeward/internal/migrate"
 	"leeward/steering"
@@ -13,29 +15,32 @@ import (
 type healthCheck struct {
 	ID                string
 	HealthCheckConfig struct {
-		Type                     string
-		IPAddress                string
-		Port                     uint16
-		ResourcePath             string
-		FullyQualifiedDomainName string
-		SearchString             string
-		Inverted, Disabled       bool
-		HealthThreshold          int
-		ChildHealthChecks        []string
+		Type                              string
+		IPAddress                         string
+		Port                              uint16
+		ResourcePath                      string
+		FullyQualifiedDomainName          string
+		SearchString                      string
+		Inverted, Disabled                bool
+		EnableSNI                         *bool
+		RequestInterval, FailureThreshold int
+		HealthThreshold                   int
+		ChildHealthChecks                 []string
 	}
 	at migrate.Place
 }
 
 // checks converts health checks. Equal checks of different addresses become one.
 type checks struct {
-	site *migrate.Site
-	all  map[string]*healthCheck   // by ID
-	done map[string]*migrate.Check // by ID
-	made map[string]*migrate.Check // by name
+	site  *migrate.Site
+	all   map[string]*healthCheck   // by ID
+	done  map[string]*migrate.Check // by ID
+	made  map[string]*migrate.Check // by content
+	child map[string]string         // for calculated health checks, the one that decides
 }
 
 func newChecks(site *migrate.Site, all map[string]*healthCheck) *checks {
-	return &checks{site, all, map[string]*migrate.Check{}, map[string]*migrate.Check{}}
+	return &checks{site, all, map[string]*migrate.Check{}, map[string]*migrate.Check{}, map[string]string{}}
 }
 
 // convert converts a health check. It returns nil if Leeward cannot probe it, or if it contains itself.
@@ -57,11 +62,15 @@ func (c *checks) convert(id string) *migrate.Check {
 //	CLOUDWATCH_METRIC                  none
 //	RECOVERY_CONTROL                   none
 //	disabled                           none: it is always healthy
-//	inverted                           none
+//	inverted                           none; if it is disabled too, it is always unhealthy
 func (c *checks) convertNew(h *healthCheck) *migrate.Check {
 	config, what := h.HealthCheckConfig, "health check "+h.ID+": "
 	kind, text, _ := strings.Cut(config.Type, "_STR_")
 	switch {
+	case config.Inverted && config.Disabled:
+		c.site.Lose(h.at, what+"Disabled and Inverted", "its records are forced out of service",
+			"they are in service: before Leeward gets queries, use leeward drain")
+		return nil
 	case config.Inverted:
 		c.site.Lose(h.at, what+"Inverted", "it is healthy when its endpoint fails", "its addresses are not probed: to take them out of service, use leeward drain")
 		return nil
@@ -77,36 +86,47 @@ func (c *checks) convertNew(h *healthCheck) *migrate.Check {
 		c.site.Lose(h.at, fmt.Sprintf("%s%s %q", what, config.Type, config.SearchString), "the response must contain this string",
 			"the status code decides: let the page return an error, such as 503, when it is not healthy")
 	}
-	check := &migrate.Check{At: h.at}
-	check.Type, check.Port = steering.CheckType(strings.ToLower(kind)), config.Port
-	if check.Port == 0 {
-		check.Port = map[string]uint16{"HTTP": 80, "HTTPS": 443}[kind]
-	}
-	if kind != "TCP" {
-		check.Host, check.Path = strings.TrimSuffix(config.FullyQualifiedDomainName, "."), requestPath(config.ResourcePath)
-		check.Status = []int{200, 201, 202, 204, 206, 301, 302, 303, 304, 307, 308} // the usual ones from 200 to 399
-	}
-	check.Name = fmt.Sprintf("%s %s:%d%s", kind, check.Host, check.Port, check.Path)
-	if same := c.made[check.Name]; same != nil {
-		return same
-	}
-	c.made[check.Name] = check
-	return check
+	return c.endpointCheck(h, kind)
 }
 
-// requestPath returns a path as HTTP sends it.
-func requestPath(path string) string {
-	var b strings.Builder
-	b.WriteString("/")
-	for _, c := range []byte(strings.TrimPrefix(path, "/")) {
-		if c <= ' ' || c >= 0x7f || c == '#' {
-			fmt.Fprintf(&b, "%%%02X", c)
-		} else {
-			b.WriteByte(c)
-		}
+// endpointCheck converts a health check of the kind HTTP, HTTPS or TCP.
+func (c *checks) endpointCheck(h *healthCheck, kind string) *migrate.Check {
+	config := h.HealthCheckConfig
+	check := &migrate.Check{At: h.at}
+	check.Type = steering.CheckType(strings.ToLower(kind))
+	check.Port = cmp.Or(config.Port, map[string]uint16{"HTTP": 80, "HTTPS": 443}[kind])
+	check.Fall, check.Rise = max(config.FailureThreshold, 0), max(config.FailureThreshold, 0)
+	check.Timeout = 10 * time.Second
+	if kind != "TCP" {
+		check.Timeout = 6 * time.Second // 4 s for the connection, and 2 s for the status
+		check.Host = strings.TrimSuffix(config.FullyQualifiedDomainName, ".")
+		check.Path = "/" + strings.TrimPrefix(config.ResourcePath, "/")
+		// All assigned codes from 200 to 399.
+		check.Status = []int{200, 201, 202, 203, 204, 205, 206, 207, 208, 226, 300, 301, 302, 303, 304, 305, 307, 308}
 	}
-	return b.String()
+
+	if kind == "HTTPS" && check.Host != "" && config.EnableSNI != nil && !*config.EnableSNI {
+		c.site.Lose(h.at, "health check "+h.ID+": EnableSNI false", "the probe names no server in its TLS handshake",
+			"Leeward names "+check.Host+": make sure that the addresses accept this name")
+	}
+	if config.RequestInterval > 0 {
+		c.site.Task(fmt.Sprintf("RequestInterval %d", config.RequestInterval),
+			fmt.Sprintf("this is the interval of each of "+
+				"Route 53's many checkers. Each node probes every second: to probe less, set interval: %ds in the checks",
+				config.RequestInterval))
+	}
+
+	check.Name = fmt.Sprintf("%s %s:%d%s", kind, check.Host, check.Port, check.Path)
+	if check.Fall != 0 && check.Fall != usualThreshold {
+		check.Name += fmt.Sprintf(" threshold %d", check.Fall)
+	}
+	key := fmt.Sprint(check.Check)
+	c.made[key] = cmp.Or(c.made[key], check)
+	return c.made[key]
 }
+
+// usualThreshold is Route 53's default for the number of probes that change a state.
+const usualThreshold = 3
 
 // calculated converts a health check that counts how many others are healthy.
 func (c *checks) calculated(h *healthCheck) *migrate.Check {
@@ -114,9 +134,11 @@ func (c *checks) calculated(h *healthCheck) *migrate.Check {
 	for _, id := range h.HealthCheckConfig.ChildHealthChecks {
 		if check := c.convert(id); check != nil && !slices.Contains(found, check) {
 			found = append(found, check)
+			c.child[h.ID] = cmp.Or(c.child[h.ID], id)
 		}
 	}
-	if children := len(h.HealthCheckConfig.ChildHealthChecks); len(found) != 1 || children != 1 {
+	if children := len(h.HealthCheckConfig.ChildHealthChecks); len(found) != 1 || children != 1 ||
+		h.HealthCheckConfig.HealthThreshold != 1 {
 		instead := "its addresses are not probed: add a check, and addresses to probe:"
 		if len(found) > 0 {
 			instead = "one check decides: " + found[0].Name

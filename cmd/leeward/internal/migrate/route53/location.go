@@ -6,6 +6,9 @@ import (
 	"leeward/cmd/leeward/internal/migrate"
 )
 
+// continentOf has the countries that Route 53 places on another continent than MaxMind does.
+var continentOf = migrate.Continents{"TR": "EU"}
+
 // byLocation converts geolocation records to rules for countries. Clients of a country get its record. If this record is unhealthy, they
 // get the record of their continent, and then the default record.
 func (z *zone) byLocation(w *migrate.Want, all []choice) {
@@ -28,7 +31,7 @@ func (z *zone) byLocation(w *migrate.Want, all []choice) {
 		default:
 			groups := []int{i}
 			for continent, of := range continents {
-				if slices.Contains(migrate.Countries(continent), l.CountryCode) {
+				if slices.Contains(continentOf.Countries(continent), l.CountryCode) {
 					groups = append(groups, of)
 				}
 			}
@@ -37,7 +40,7 @@ func (z *zone) byLocation(w *migrate.Want, all []choice) {
 	}
 	for _, c := range all {
 		if continent := c.GeoLocation.ContinentCode; continent != "" {
-			w.Countries = migrate.Rules(w.Countries, []int{continents[continent]}, migrate.Countries(continent)...)
+			w.Countries = migrate.Rules(w.Countries, []int{continents[continent]}, continentOf.Countries(continent)...)
 		}
 	}
 	if others < 0 {

@@ -2,7 +2,6 @@ package route53
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,9 +36,12 @@ func (z *zone) setPolicy(w *migrate.Want, policy routing, all []choice) {
 		case geoproximity:
 			g.Region = z.place(c.recordSet)
 		}
-		w.Groups = append(w.Groups, g)
+		check := z.health(c)
+		if err := w.AddGroups(check, g); err != nil {
+			z.site.Lose(c.at, z.label(c.recordSet)+": health check "+check.Name, migrate.OtherCheck, err.Error())
+		}
 	}
-	z.setChecks(w, all)
+	z.noteStandby(w, all)
 	switch policy {
 	case multivalue:
 		if len(all) > mostValues {
@@ -81,27 +83,15 @@ func (z *zone) place(s *recordSet) migrate.Region {
 	if l.Coordinates != nil {
 		lat, latErr := strconv.ParseFloat(l.Coordinates.Latitude, 64)
 		lon, lonErr := strconv.ParseFloat(l.Coordinates.Longitude, 64)
-		if latErr == nil && lonErr == nil {
-			at = &steering.Location{Lat: lat, Lon: lon}
+		if given := (steering.Location{Lat: lat, Lon: lon}); latErr == nil && lonErr == nil && given.Valid() {
+			at = &given
 		}
 	}
 	return migrate.Region{Name: l.String(), Location: at}
 }
 
-// setChecks sets the check of a policy. A name has one check in Leeward, but each record set can have its own in Route 53.
-func (z *zone) setChecks(w *migrate.Want, all []choice) {
-	for i, c := range all {
-		check := z.health(c)
-		w.Groups[i].Unprobed = check == nil
-		switch {
-		case check == nil:
-		case w.Check == nil:
-			w.Check = check
-		case w.Check != check:
-			z.site.Lose(c.at, z.label(c.recordSet)+": health check "+check.Name, "its addresses have another check than the rest of the name",
-				"all of them have the check "+w.Check.Name+": make sure that they answer it")
-		}
-	}
+// noteStandby notes record sets with the weight 0.
+func (z *zone) noteStandby(w *migrate.Want, all []choice) {
 	for _, c := range all {
 		if c.Weight != nil && *c.Weight == 0 && w.Check != nil && slices.ContainsFunc(all, func(c choice) bool { return *c.Weight > 0 }) {
 			z.site.Lose(c.at, z.label(c.recordSet)+": weight 0", "it gets clients while all others are unhealthy", "it gets none: give it a weight, or write the _steer record by hand")
@@ -119,10 +109,5 @@ func (z *zone) health(c choice) *migrate.Check {
 		z.site.Lose(c.at, z.label(c.recordSet)+": health check "+c.health, "", "import it too: add the output of aws route53 list-health-checks")
 		return nil
 	}
-	check := z.checks.convert(c.health)
-	if a, err := netip.ParseAddr(h.HealthCheckConfig.IPAddress); check != nil && err == nil && !slices.Contains(c.addrs, a) {
-		z.site.Lose(c.at, z.label(c.recordSet)+": health check "+c.health, "it probes "+a.String()+", which is not an address of the record",
-			"Leeward probes the addresses of the record: make sure that they answer "+check.Name)
-	}
-	return check
+	return z.checks.convert(c.health)
 }

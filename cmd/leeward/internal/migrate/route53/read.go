@@ -1,5 +1,5 @@
 // Package route53 reads hosted zones of Amazon Route 53, from the JSON that the AWS CLI prints for list-resource-record-sets,
-// list-health-checks and list-cidr-blocks.
+// list-health-checks, list-cidr-blocks and list-hosted-zones.
 package route53
 
 import (
@@ -15,7 +15,8 @@ type export struct {
 	zones  []*list
 	checks map[string]*healthCheck
 	nets   *networks
-	last   *list // the next document may continue it
+	public map[string]bool // for the name of each hosted zone, whether a public zone has it
+	last   *list           // the next document may continue it
 }
 
 // list is a list of record sets, health checks or CIDR blocks. The service returns long lists in several pages, each in its own
@@ -34,7 +35,8 @@ type list struct {
 func Read(paths []string) (*migrate.Site, error) {
 	site := &migrate.Site{Peer: "route53"}
 	files := &migrate.Files{Outside: true} // they cannot include files, so every file was chosen by the user
-	e := &export{checks: map[string]*healthCheck{}, nets: &networks{used: map[string]string{}}}
+	e := &export{checks: map[string]*healthCheck{}, nets: &networks{used: map[string]string{}},
+		public: map[string]bool{}}
 	for _, path := range paths {
 		text, err := files.Read(path)
 		if err != nil {
@@ -52,13 +54,23 @@ func Read(paths []string) (*migrate.Site, error) {
 	}
 	c := newChecks(site, e.checks)
 	for _, l := range e.zones {
+		if e.isPrivate(l) {
+			if e.hasPublic(l.origin()) {
+				site.Skip(l.at.Errorf("private zone %s has the name of a public one: import it "+
+					"separately, for other servers", l.origin()))
+				continue
+			}
+			site.Lose(l.soa().at, "private zone "+l.origin(), "only the VPCs of the zone can query it",
+				"Leeward answers everyone who reaches it: remove the zone, or serve it from nodes that "+
+					"only your networks reach")
+		}
 		site.Skip(convertZone(site, l, c, e.nets))
 	}
 	site.Maps = e.nets.order()
 	if len(e.zones) > 0 {
-		site.Tasks = append(site.Tasks, migrate.Note{What: "SOA and NS records of the zones",
-			Instead: "they name the servers of Route 53: name your own before you change the delegation. If Route 53 signs a zone, first remove " +
-				"its DS record from the parent zone, and wait for the record's TTL"})
+		site.Task("SOA and NS records of the zones",
+			"they name the servers of Route 53: name your own before you change the delegation. If Route 53 signs "+
+				"a zone, first remove its DS record from the parent zone, and wait for the record's TTL")
 	}
 	return site, nil
 }
@@ -80,7 +92,7 @@ func (e *export) document(in *jsonfile.Reader) error {
 			return err
 		}
 		switch key {
-		case "ResourceRecordSets", "HealthChecks", "CidrBlocks":
+		case "ResourceRecordSets", "HealthChecks", "CidrBlocks", "HostedZones":
 			page.key = fmt.Sprint(key)
 			err = e.items(in, page)
 		default:
@@ -130,7 +142,15 @@ func (e *export) items(in *jsonfile.Reader, page *list) error {
 		case "CidrBlocks":
 			b := cidrBlock{}
 			b.at, err = in.Decode(&b)
+			if err == nil && !b.CidrBlock.IsValid() {
+				err = b.at.Errorf("no CidrBlock")
+			}
 			e.nets.blocks = append(e.nets.blocks, b)
+		case "HostedZones":
+			z := hostedZone{}
+			_, err = in.Decode(&z)
+			name := strings.ToLower(domainName(z.Name))
+			e.public[name], key = e.public[name] || !z.Config.PrivateZone, strings.TrimPrefix(z.ID, "/hostedzone/")
 		}
 		if err != nil {
 			return err

@@ -20,7 +20,7 @@ type choice struct {
 type result struct {
 	addrs   []netip.Addr
 	ttl     uint32
-	outside string // name outside the zone, if there are no addresses; "": none
+	outside string // name outside the zone, or one without addresses; "": none
 	health  string // ID of the first health check; "": always healthy
 }
 
@@ -30,7 +30,7 @@ func (z *zone) resolve(s *recordSet, family string) choice {
 	if target == "" {
 		return choice{s, result{z.values(s, family), s.TTL, "", s.HealthCheckID}}
 	}
-	if z.names[strings.ToLower(target)] == nil {
+	if !z.answers(target) || s.AliasTarget == nil && z.leadsNowhere(target) {
 		ttl := s.TTL
 		if s.AliasTarget != nil {
 			ttl = aliasTTL
@@ -41,6 +41,11 @@ func (z *zone) resolve(s *recordSet, family string) choice {
 		z.site.Lose(s.at, z.label(s)+": the policy of "+target, "it chooses among the records of that name",
 			"its addresses count as one group: steer "+z.Relative(target)+" alone, or write the _steer record by hand")
 	}
+	if policy, _ := s.routing(); policy != simple && s.Type == "CNAME" && !z.hasOnlyAddresses(strings.ToLower(target)) {
+		z.site.Lose(s.at, z.label(s)+": other records of "+target, "the CNAME leads to them too",
+			"the name has only the addresses of the target: copy the other records if clients need them")
+	}
+
 	r := z.resolveName(target, family)
 	if s.AliasTarget == nil {
 		r.ttl = min(r.ttl, s.TTL)
@@ -50,6 +55,12 @@ func (z *zone) resolve(s *recordSet, family string) choice {
 	}
 	r.health = cmp.Or(s.HealthCheckID, r.health)
 	return choice{s, r}
+}
+
+// leadsNowhere reports whether a name in the zone leads neither to addresses nor out of the zone.
+func (z *zone) leadsNowhere(name string) bool {
+	v4, v6 := z.resolveName(name, "A"), z.resolveName(name, "AAAA")
+	return len(v4.addrs)+len(v6.addrs) == 0 && v4.outside+v6.outside == ""
 }
 
 // resolveName finds the addresses of a name in the zone. A name that leads to itself has none.

@@ -24,11 +24,10 @@ type zone struct {
 }
 
 func convertZone(site *migrate.Site, l *list, c *checks, nets *networks) error {
-	apex := slices.IndexFunc(l.sets, func(s *recordSet) bool { return s.Type == "SOA" })
-	if apex < 0 {
+	if l.soa() == nil {
 		return l.at.Errorf("no SOA record: export the whole zone, without --start-record-name")
 	}
-	origin := domainName(l.sets[apex].Name)
+	origin := domainName(l.soa().Name)
 	z := &zone{Zone: migrate.NewZone(origin, migrate.Place{File: l.at.File}), site: site, checks: c, nets: nets,
 		names: map[string]map[string][]*recordSet{}, resolved: map[string]result{}}
 	var order []string
@@ -69,7 +68,7 @@ func (z *zone) convertName(owner string) {
 	})
 	hasAddresses := false
 	for _, t := range types {
-		if t == "A" || t == "AAAA" || t == "CNAME" && z.names[owner][t][0].SetIdentifier != "" {
+		if t == "A" || t == "AAAA" || t == "CNAME" && len(z.names[owner][t]) > 1 {
 			hasAddresses = true
 			continue
 		}
@@ -115,6 +114,11 @@ const noPolicy = "the list does not say how (export it with a newer AWS CLI)"
 // choose returns the preferred record set, and notes that the others are not converted.
 func (z *zone) choose(sets []*recordSet, why string) *recordSet {
 	first := preferred(sets)
+	if policy, share := first.routing(); (policy == geolocation || policy == ipBased) && share != "*" {
+		z.site.Lose(first.at, z.label(first)+": no default record", "other clients get no answer",
+			"all clients get this record")
+	}
+
 	for _, s := range sets {
 		if policy, share := s.routing(); s != first {
 			z.site.Lose(s.at, z.label(s), strings.TrimSpace(fmt.Sprintf("some clients get this record: %s %s", policy, share)),
@@ -161,6 +165,17 @@ func (z *zone) at(name, rrtype string) []*recordSet {
 		return sets
 	}
 	return types["CNAME"]
+}
+
+// answers reports whether the zone has the records of a name: the name exists, and is not at or below a delegation.
+func (z *zone) answers(name string) bool {
+	name = strings.ToLower(name)
+	for _, at := range dns.Split(name) {
+		if z.names[name[at:]]["NS"] != nil && !strings.EqualFold(name[at:], z.Origin) {
+			return false
+		}
+	}
+	return z.names[name] != nil
 }
 
 // follow returns the record sets of a type at a name or, if the name is a simple alias within the zone, at its target.
