@@ -20,16 +20,21 @@ type Flows struct {
 	Compared  bool       `json:"compared"`              // whether before is known
 	Colos     []FlowColo `json:"colos"`                 // in the order of the configuration
 	Flows     []Flow     `json:"flows"`                 // the largest first, at most 200; small ones to the same colos are merged
-	Moved     float64    `json:"moved_client_share"`    // share of all clients that are sent elsewhere than before
-	LeftOut   float64    `json:"left_out_client_share"` // their share of all clients
+	Moved     float64    `json:"moved_client_share"`    // share of all IPv4 addresses that are sent elsewhere than before
+	LeftOut   float64    `json:"left_out_client_share"` // their share of all IPv4 addresses
 	LeftOutOf int        `json:"left_out"`              // number of flows not listed
+
+	MovedDemand float64 `json:"moved_demand_share"` // share of recent steered answers that changed; 0: none, or not known
 }
 
-// FlowColo is the share of all clients that a colo has. A client with several colos counts in part for each.
+// FlowColo is the share of the clients that a colo has. A client with several colos counts in part for each.
 type FlowColo struct {
 	Name   string  `json:"name"`
-	Now    float64 `json:"now_client_share"`    // 0 to 1
-	Before float64 `json:"before_client_share"` // 0 to 1
+	Now    float64 `json:"now_client_share"`    // share of all IPv4 addresses, 0 to 1
+	Before float64 `json:"before_client_share"` // share of all IPv4 addresses, 0 to 1
+
+	NowDemand    float64 `json:"now_demand_share"`    // share of recent steered answers, 0 to 1; 0: none, or not known
+	BeforeDemand float64 `json:"before_demand_share"` // share of recent steered answers, 0 to 1; 0: none, or not known
 }
 
 // Flow is clients of one region that are sent to the same colos.
@@ -160,6 +165,7 @@ func (w *flowSum) add(reach *steering.Reach, client steering.Client, share, dema
 		before = w.then.destination(reach, client)
 		if differentPlace(before.Words, now.Words) {
 			w.flows.Moved += share
+			w.flows.MovedDemand += demand
 		}
 	}
 	key := flowKey{client.Region, now.Words, before.Words}
@@ -178,9 +184,11 @@ func (w *flowSum) add(reach *steering.Reach, client steering.Client, share, dema
 	w.flows.Flows[i].DemandShare += demand
 	for _, colo := range now.Colos {
 		w.flows.Colos[w.colos[colo]].Now += share / float64(len(now.Colos))
+		w.flows.Colos[w.colos[colo]].NowDemand += demand / float64(len(now.Colos))
 	}
 	for _, colo := range before.Colos {
 		w.flows.Colos[w.colos[colo]].Before += share / float64(len(before.Colos))
+		w.flows.Colos[w.colos[colo]].BeforeDemand += demand / float64(len(before.Colos))
 	}
 }
 

@@ -136,11 +136,15 @@ func (v *View) singleUpstream(reach *steering.Reach) string {
 // that became usable or unusable.
 type Moved struct {
 	Names    []string // examples, such as "www.example.com. A", the one with the largest share of moved clients first
-	Worst    float64  // share of the clients of the first example that were moved, 0 to 1
+	Worst    float64  // share of all IPv4 addresses that were moved for the first example, 0 to 1
 	Total    int      // number of RRsets
-	Share    float64  // average share of clients that were moved, 0 to 1
+	Share    float64  // share of all IPv4 addresses that were moved, on average over the RRsets, 0 to 1
 	TTL      uint32   // longest time in seconds for which old answers may be cached
 	Complete bool     // all RRsets were compared
+
+	Counted     bool    // the demand is known; then it decides the order of Names
+	Demand      float64 // like Share, of the recent steered answers
+	WorstDemand float64 // like Worst, of the recent steered answers
 }
 
 // Moved compares the answers of two views of the same network. With many names this may take long, so Moved stops when enough() returns
@@ -157,24 +161,26 @@ func (s *Server) Moved(before, after *View, enough func() bool) Moved {
 	slices.SortFunc(touched, func(a, b *steering.Reach) int { // begin with the choices that most RRsets share, in case there is not enough time for all
 		return cmp.Or(cmp.Compare(len(w.sets[b]), len(w.sets[a])), cmp.Compare(examples(w.sets[a])[0], examples(w.sets[b])[0]))
 	})
-	m := Moved{Complete: true}
-	clients := 0.
+	m := Moved{Complete: true, Counted: w.totalDemand() > 0}
+	clients, demands := 0., 0.
 	var movedNames []movedName
 	for _, reach := range touched {
 		if enough() {
 			m.Complete = false
 			break
 		}
-		sets, share := w.sets[reach], 0.
+		sets, share, demand := w.sets[reach], 0., 0.
 		for _, move := range w.moves(reach) {
 			if differentPlace(move.From, move.To) {
 				share += move.ClientShare
+				demand += move.DemandShare
 			}
 		}
 		clients += float64(len(sets)) * share
+		demands += float64(len(sets)) * demand
 		m.Total += len(sets)
 		for _, name := range examples(sets) {
-			movedNames = append(movedNames, movedName{name, share})
+			movedNames = append(movedNames, movedName{name, share, demand})
 		}
 		for _, set := range sets {
 			m.TTL = max(m.TTL, reach.TTL(before.TTL).Of(set.TTL, true))
@@ -183,19 +189,23 @@ func (s *Server) Moved(before, after *View, enough func() bool) Moved {
 	if m.Total == 0 {
 		return m
 	}
-	m.Share = min(1, clients/float64(m.Total))
-	slices.SortFunc(movedNames, func(a, b movedName) int { return cmp.Or(cmp.Compare(b.share, a.share), cmp.Compare(a.name, b.name)) })
-	m.Worst = min(1, movedNames[0].share)
+
+	m.Share, m.Demand = min(1, clients/float64(m.Total)), min(1, demands/float64(m.Total))
+	slices.SortFunc(movedNames, func(a, b movedName) int {
+		return cmp.Or(cmp.Compare(b.demand, a.demand), cmp.Compare(b.share, a.share), cmp.Compare(a.name, b.name))
+	})
+	m.Worst, m.WorstDemand = min(1, movedNames[0].share), min(1, movedNames[0].demand)
 	for _, h := range movedNames[:min(len(movedNames), maxExamples)] {
 		m.Names = append(m.Names, h.name)
 	}
 	return m
 }
 
-// movedName is an RRset with the share of its clients that were moved.
+// movedName is an RRset with the shares of the IPv4 addresses and of the demand that were moved.
 type movedName struct {
-	name  string
-	share float64
+	name   string
+	share  float64
+	demand float64
 }
 
 // isAffected reports whether an RRset has an address in an uplink that became usable or unusable.

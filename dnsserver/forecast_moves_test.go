@@ -53,6 +53,43 @@ func TestMoved(t *testing.T) {
 	}
 }
 
+// If the demand is known, Moved and Flows also say which share of it moved. Here all of it comes from one region.
+func TestMovedDemand(t *testing.T) {
+	w := newWorld(t)
+	lhr, _ := w.network.Colo("lhr")
+	regions := &steering.Regions{Map: steering.Digest{1}, List: w.view.Map.Regions()}
+	london := slices.IndexFunc(regions.List, func(r *steering.Region) bool { return r.Order()[0] == lhr })
+
+	for _, rate := range []uint32{0, 6} {
+		view := func(down ...string) *View {
+			f := w.facts(t, down, nil)
+			f.Regions = regions
+			f.Sheets[0].Sheet.Demand = steering.Demand{
+				Map:     regions.Map,
+				Regions: []steering.RegionDemand{{Region: uint32(london), Rate: rate}},
+			}
+			w.publish(f)
+			return w.server.View()
+		}
+		before, after := view(), view("lhr/northway")
+		want := min(float64(rate), 1)
+		is := func(share float64) bool { return math.Abs(share-want) < 1e-6 }
+
+		moved := w.server.Moved(before, after, func() bool { return false })
+		if moved.Counted != (rate > 0) || !is(moved.WorstDemand) || moved.Demand > want || moved.Demand < want/10 {
+			t.Errorf("%d queries a minute: %+v", rate, moved)
+		}
+
+		flows, err := w.server.Flows(FlowsOf{after, "", 0, before.Verdicts})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if colo := flows.Colos[lhr]; !is(flows.MovedDemand) || !is(colo.BeforeDemand) || colo.NowDemand != 0 || flows.Moved > .5 {
+			t.Errorf("%d queries a minute: %g of them moved, and %g of all addresses; %+v", rate, flows.MovedDemand, flows.Moved, colo)
+		}
+	}
+}
+
 // TestElsewhere: a client that keeps its colo has not moved, even if the colo is down. When all colos are down, the nearest one still
 // answers.
 func TestElsewhere(t *testing.T) {

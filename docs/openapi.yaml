@@ -338,10 +338,13 @@ components:
           description: number of flows not listed
           type: integer
         left_out_client_share:
-          description: their share of all clients
+          description: their share of all IPv4 addresses
           type: number
         moved_client_share:
-          description: share of all clients that are sent elsewhere than before
+          description: share of all IPv4 addresses that are sent elsewhere than before
+          type: number
+        moved_demand_share:
+          description: 'share of recent steered answers that changed; 0: none, or not known'
           type: number
         name:
           description: 'steered RRset, such as "www.example.com. A"; "": one with addresses in every uplink'
@@ -354,6 +357,7 @@ components:
         - moved_client_share
         - left_out_client_share
         - left_out
+        - moved_demand_share
       type: object
     DrainRequest:
       additionalProperties: false
@@ -738,20 +742,28 @@ components:
         - demand_share
       type: object
     FlowColo:
-      description: FlowColo is the share of all clients that a colo has. A client with several colos counts in part for each.
+      description: FlowColo is the share of the clients that a colo has. A client with several colos counts in part for each.
       properties:
         before_client_share:
-          description: 0 to 1
+          description: share of all IPv4 addresses, 0 to 1
+          type: number
+        before_demand_share:
+          description: 'share of recent steered answers, 0 to 1; 0: none, or not known'
           type: number
         name:
           type: string
         now_client_share:
-          description: 0 to 1
+          description: share of all IPv4 addresses, 0 to 1
+          type: number
+        now_demand_share:
+          description: 'share of recent steered answers, 0 to 1; 0: none, or not known'
           type: number
       required:
         - name
         - now_client_share
         - before_client_share
+        - now_demand_share
+        - before_demand_share
       type: object
     FlowEnd:
       description: FlowEnd is where clients are sent.
@@ -1089,12 +1101,17 @@ components:
           anyOf:
             - type: number
             - type: "null"
-          description: 'share of their clients that were moved, 0 to 1, on average over the names; null: not known'
+          description: 'share of all IPv4 addresses (not of your users) that were moved, 0 to 1, on average over the names; null: not known'
         colos:
           description: affected colos
           items:
             type: string
           type: array
+        demand_share:
+          anyOf:
+            - type: number
+            - type: "null"
+          description: 'the same share of the recent steered answers; null: none were counted'
         detected_after:
           description: 'from the first failed probe to the first verdict; "": not known'
           type: string
@@ -1122,7 +1139,7 @@ components:
           description: stays the same when the cause changes or incidents are merged
           type: string
         moved_after:
-          description: from the first failed probe until resolvers have no old answers, if they honour the TTL
+          description: from the first failed probe until the TTL of the old answers ends, which may lie in the future; clients can take longer
           type: string
         names:
           description: some of the steered RRsets with an address in what failed, such as "www.example.com. A", the worst hit first
@@ -1173,6 +1190,7 @@ components:
         - names_total
         - names_partly
         - client_share
+        - demand_share
         - worst_name
         - detected_after
         - agreed_after
@@ -2627,14 +2645,20 @@ components:
       description: WorstName is the steered RRset that an incident hit worst.
       properties:
         client_share:
-          description: share of its clients that were moved, 0 to 1
+          description: share of all IPv4 addresses (not of your users) that were moved, 0 to 1
           type: number
+        demand_share:
+          anyOf:
+            - type: number
+            - type: "null"
+          description: 'the same share of the recent steered answers; null: none were counted'
         name:
           description: such as "www.example.com. A"
           type: string
       required:
         - name
         - client_share
+        - demand_share
       type: object
     Zone:
       description: Zone is a zone in service, and its source.

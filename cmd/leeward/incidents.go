@@ -17,11 +17,14 @@ func incidentsCommand() *cobra.Command {
 	var since time.Duration
 	cmd := &cobra.Command{
 		Use:   "incidents [ID]",
-		Short: "Show outages: cause, time, and share of clients moved",
+		Short: "Show outages: cause, time, and how much was moved",
 		Long: `Show outages with their cause, newest first. With an ID, show figures and timeline of one incident.
 
 Failures with one cause are one incident, such as an upstream and its uplinks, or a drained colo and what goes down during the
 work. All nodes show the same incidents. Times are UTC.
+
+MOVED is a share of recent queries if these are counted, which they are if a colo has a capacity or load. Otherwise it is a
+share of all IPv4 addresses, not of your users.
 
 The exit code is 1 if a shown incident is open, or if there is none with this ID.`,
 		Example: `  leeward incidents
@@ -97,17 +100,19 @@ func printIncidents(out io.Writer, all admin.Incidents, open int) {
 	t.end()
 }
 
-// movedShare returns the share of clients that an incident moved, for the most affected name. If this name is not known, it returns the
+// movedShare returns the share that an incident moved, for the most affected name. If this name is not known, it returns the
 // average of all names.
 func movedShare(i admin.Incident) string {
 	switch {
 	case i.Worst != nil:
-		return percent(i.Worst.ClientShare)
+		return shareOf(i.Worst.Moved())
 	case i.ClientShare != nil:
-		return percent(*i.ClientShare)
+		return shareOf(i.MovedOnAverage())
 	}
 	return "-"
 }
+
+func shareOf(share float64, whole string) string { return percent(share) + " of " + whole }
 
 // durationOf returns the duration of an incident. For an open incident, this is the time since its start.
 func durationOf(i admin.Incident) string {
@@ -150,15 +155,15 @@ func printIncident(out io.Writer, i admin.Incident) {
 	}
 	if i.FirstFailure != nil {
 		t.row("first failure", i.FirstFailure.Format("15:04:05.000")+" UTC, by a probe")
-		t.row("  detected", delayText(i.Detected, "", "unknown"))
-		t.row("  agreed", delayText(i.Agreed, ", by all nodes", "unknown"))
-		t.row("  moved", delayText(i.Moved, ", when earlier answers had expired", "unknown, or no clients moved"))
+		t.row("  detected", delayText(i.Detected, ""))
+		t.row("  agreed", delayText(i.Agreed, ", by all nodes"))
+		t.row("  old answers", oldAnswers(i))
 	}
 	if i.Worst != nil {
-		t.row("most affected", fmt.Sprintf("%s: %s of its clients moved", recordSet(i.Worst.Name), percent(i.Worst.ClientShare)))
+		t.row("most affected", fmt.Sprintf("%s: %s moved", recordSet(i.Worst.Name), shareOf(i.Worst.Moved())))
 	}
 	if i.ClientShare != nil {
-		names := fmt.Sprintf("%s of the clients of %s, on average", percent(*i.ClientShare), countOf(i.NamesTotal, "RRset"))
+		names := fmt.Sprintf("%s, on average over %s", shareOf(i.MovedOnAverage()), countOf(i.NamesTotal, "RRset"))
 		if i.Partly {
 			names += " or more"
 		}
@@ -196,10 +201,20 @@ func printIncident(out io.Writer, i admin.Incident) {
 	t.end()
 }
 
-// delayText puts "after" in front of a delay. Without a delay it returns the text in unknown.
-func delayText(delay, what, unknown string) string {
+// oldAnswers says until when resolvers may give the answers from before an incident. This time can lie in the future,
+// or after the end of the incident. Nobody measures when clients really move.
+func oldAnswers(i admin.Incident) string {
+	valid, err := time.ParseDuration(i.Moved)
+	if err != nil {
+		return "unknown, or no answers changed"
+	}
+	return "valid until " + i.FirstFailure.Add(valid).Format(time.TimeOnly) + " UTC; clients can keep them longer"
+}
+
+// delayText puts "after" in front of a delay, if it is known.
+func delayText(delay, what string) string {
 	if delay == "" {
-		return unknown
+		return "unknown"
 	}
 	return "after " + delay + what
 }

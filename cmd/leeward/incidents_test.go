@@ -32,9 +32,9 @@ failed         2 times since 11:58:28 UTC
 first failure  11:59:58.000 UTC, by a probe
   detected     after 2.0s
   agreed       after 2.4s, by all nodes
-  moved        after 32.4s, when earlier answers had expired
-most affected  www.example.com (A): 48.0 % of its clients moved
-moved          32.0 % of the clients of 3 RRsets, on average: www.example.com (A), api.example.com (A) and 1 more
+  old answers  valid until 12:00:30 UTC; clients can keep them longer
+most affected  www.example.com (A): 48.0 % of IPv4 addresses moved
+moved          32.0 % of IPv4 addresses, on average over 3 RRsets: www.example.com (A), api.example.com (A) and 1 more
 colos          ams
 upstreams      northway
 
@@ -46,5 +46,20 @@ TIME          AFTER   ON                   BECAME  REASON   REPORTED BY
 `
 	if got := out.String(); got != strings.TrimPrefix(want, "\n") {
 		t.Errorf("%s", got)
+	}
+}
+
+// A share always says what it is a share of. Queries come first, even if none of them moved.
+func TestMovedShareNamesItsWhole(t *testing.T) {
+	for want, i := range map[string]admin.Incident{
+		"-":                        {},
+		"32.0 % of IPv4 addresses": {ClientShare: new(.32)},
+		"0.0 % of queries":         {ClientShare: new(.32), DemandShare: new(0.)},
+		"48.0 % of IPv4 addresses": {ClientShare: new(.32), Worst: &admin.WorstName{ClientShare: .48}},
+		"90.0 % of queries":        {ClientShare: new(.32), Worst: &admin.WorstName{ClientShare: .48, DemandShare: new(.9)}},
+	} {
+		if got := movedShare(i); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

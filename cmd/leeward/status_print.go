@@ -145,7 +145,7 @@ func printIncidentsOpen(out *screen, incidents []admin.OpenIncident) {
 	for _, i := range incidents {
 		what := i.Title
 		if i.Worst != nil {
-			what += fmt.Sprintf("; %s of the clients of %s moved", percent(i.Worst.ClientShare), recordSet(i.Worst.Name))
+			what += fmt.Sprintf("; %s moved for %s", shareOf(i.Worst.Moved()), recordSet(i.Worst.Name))
 		}
 		t.row(i.ID, formatTime(i.Start), what)
 	}

@@ -20,7 +20,7 @@ func whatIfCommand() *cobra.Command {
 		Long: `Show where clients would go if something were down or drained, in addition to what is now. Nothing is changed.
 
 PLACE is colo:NAME, uplink:COLO/UPSTREAM or upstream:NAME. A region is all clients with the same order of colos, named by the
-first three. Shares of clients are shares of all IPv4 addresses, not of your users. Shares of demand are shares of the steered
+first three. IPV4 is a share of all IPv4 addresses, not of your users. DEMAND is a share of the steered
 answers in the last minute, which are counted if a colo has a capacity or load.`,
 		Example: `  leeward whatif --down upstream:northway
   leeward whatif --drained colo:ams --down uplink:iad/northway
@@ -73,7 +73,7 @@ func printForecast(out *screen, f *dnsserver.Forecast) {
 	for _, c := range f.Changes[:min(len(f.Changes), mostChanges)] {
 		fmt.Fprintln(out)
 		out.item("", namesOf(c), normal)
-		t := newTable(out, "clients", "demand", "from", "to", "regions")
+		t := newTable(out, "ipv4", "demand", "from", "to", "regions")
 		for _, m := range c.Moves {
 			to := m.To
 			if m.Drained {

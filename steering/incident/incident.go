@@ -29,14 +29,15 @@ type Incident struct {
 	Family           string   // "IPv4" or "IPv6" if only clients of that family were affected
 	Names            []string // some of the names whose answers changed, the most affected first
 	Total            int      // number of names whose answers changed
-	Share            float64  // average share of the clients of these names that moved, 0 to 1
-	Worst            float64  // share of the clients of Names[0] that moved; 0: none, or not known
+	Share            float64  // share of all IPv4 addresses that moved, on average over these names, 0 to 1
+	Worst            float64  // that share for Names[0]; 0: none, or not known
+	Demand           Demand   // the same shares of the queries
 	Known            bool     // Names, Total and Share are known
 	Part             bool     // not all names were counted, for lack of time
 
 	Detected time.Duration // from First to Start; 0: not known (also in the next two fields)
 	Agreed   time.Duration // from First until all members had the same verdict
-	Moved    time.Duration // from First until resolvers dropped the old answers
+	Moved    time.Duration // from First until the TTL of the old answers ends, which may lie in the future
 
 	Events []Event // the first and the last ones, oldest first
 	ids    []string
@@ -170,7 +171,7 @@ func (i *Incident) addMeasures(sorted []Report, things map[string]time.Time) {
 		case Moved:
 			if !i.Known || cmp.Or(cmp.Compare(r.Total, i.Total), cmp.Compare(r.Share, i.Share)) > 0 {
 				i.Known, i.Total, i.Share, i.Worst, i.Names, i.Part = true, r.Total, r.Share, r.Worst, r.Names, r.Part
-				i.Moved = r.TTL
+				i.Moved, i.Demand = r.TTL, r.Demand
 			}
 		default:
 			continue

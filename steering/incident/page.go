@@ -38,6 +38,7 @@ type pageLine struct {
 	Took   int64    `json:"d,omitempty"` // milliseconds
 	Share  int      `json:"s,omitempty"` // of 10000
 	Worst  int      `json:"v,omitempty"` // of 10000
+	Demand *[2]int  `json:"m,omitempty"` // Share and Worst, of 10000
 	Names  []string `json:"x,omitempty"`
 	Total  int      `json:"y,omitempty"`
 	TTL    int64    `json:"l,omitempty"` // seconds
@@ -51,6 +52,9 @@ func Append(page []byte, r Report) (longer []byte, fits bool) {
 		Share: int(math.Round(r.Share * 10000)), Worst: int(math.Round(r.Worst * 10000)), Total: r.Total, TTL: int64(r.TTL / time.Second), Part: r.Part}
 	if r.To == Lossy {
 		l.To, l.Lossy = atRisk, true
+	}
+	if r.Demand.Known {
+		l.Demand = &[2]int{int(math.Round(r.Demand.Share * 10000)), int(math.Round(r.Demand.Worst * 10000))}
 	}
 	if !r.First.IsZero() {
 		l.First = r.First.UnixMilli()
@@ -142,6 +146,12 @@ func (l *pageLine) report(node string) (Report, bool) {
 	}
 	if l.First != 0 {
 		r.First = time.UnixMilli(l.First).UTC()
+	}
+	if d := l.Demand; d != nil {
+		if min(d[0], d[1]) < 0 || max(d[0], d[1]) > 10000 {
+			return r, false
+		}
+		r.Demand = Demand{Known: true, Share: float64(d[0]) / 10000, Worst: float64(d[1]) / 10000}
 	}
 	plain := func(text string, most int) bool {
 		return len(text) <= most && !strings.ContainsFunc(text, isControl)

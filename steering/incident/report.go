@@ -60,12 +60,21 @@ type Report struct {
 	Colo   string    // member: its colo
 
 	Took  time.Duration // agreed: time since the first failure
-	Share float64       // moved: share of the clients of the affected names, 0 to 1
+	Share float64       // moved: share of all IPv4 addresses, on average over the affected names, 0 to 1
 	Names []string      // moved: some of the affected names, worst first; agreed: what else went down
-	Worst float64       // moved: share of clients of the first name, 0 to 1; 0 if the node has an older release
+	Worst float64       // moved: that share for the first name; 0 if the node has an older release
 	Total int           // moved: number of affected names
 	TTL   time.Duration // moved: how long resolvers keep the old answers
 	Part  bool          // moved: not all names were counted, for lack of time
+
+	Demand Demand // moved
+}
+
+// Demand has the shares of the recent steered answers that an incident changed, 0 to 1.
+type Demand struct {
+	Known bool    // answers were counted, and there were some
+	Share float64 // on average over the affected names
+	Worst float64 // for the most affected name
 }
 
 // compare orders reports by time, and then by all other fields, so that all nodes have the same order. It returns 0 only for equal
@@ -75,7 +84,9 @@ func compare(a, b Report) int {
 		return cmp.Or(strings.Compare(a.To, b.To), strings.Compare(a.Family, b.Family), strings.Compare(a.Reason, b.Reason), cmp.Compare(a.Number, b.Number), a.First.Compare(b.First),
 			strings.Compare(a.By, b.By), strings.Compare(a.Issuer, b.Issuer), strings.Compare(a.Colo, b.Colo), cmp.Compare(a.Took, b.Took),
 			cmp.Compare(a.Share, b.Share), cmp.Compare(a.Worst, b.Worst), cmp.Compare(a.Total, b.Total), cmp.Compare(a.TTL, b.TTL), slices.Compare(a.Names, b.Names),
-			strings.Compare(strconv.FormatBool(a.Part), strconv.FormatBool(b.Part)))
+			strings.Compare(strconv.FormatBool(a.Part), strconv.FormatBool(b.Part)),
+			strings.Compare(strconv.FormatBool(a.Demand.Known), strconv.FormatBool(b.Demand.Known)),
+			cmp.Compare(a.Demand.Share, b.Demand.Share), cmp.Compare(a.Demand.Worst, b.Demand.Worst))
 	}
 	return cmp.Or(a.At.Compare(b.At), strings.Compare(string(a.Kind), string(b.Kind)), strings.Compare(a.On, b.On), strings.Compare(a.Node, b.Node))
 }

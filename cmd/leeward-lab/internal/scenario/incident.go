@@ -41,7 +41,7 @@ func (s *stage) incidentOpened(kind, name string, probed bool) error {
 		return err
 	}
 	i := found[0]
-	s.note("incident %s: %s; detected after %s, agreed after %s, moved after %s, %.1f %% of clients", i.ID, i.Title, orUnknown(i.Detected), orUnknown(i.Agreed),
+	s.note("incident %s: %s; detected after %s, agreed after %s, old answers valid for %s, %.1f %% of IPv4 addresses", i.ID, i.Title, orUnknown(i.Detected), orUnknown(i.Agreed),
 		orUnknown(i.Moved), 100**i.Share)
 	first, last := s.reportTimes(kind, name)
 	s.addStep(timeline.FirstIncident, first, tellLimit)

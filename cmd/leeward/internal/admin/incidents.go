@@ -79,19 +79,38 @@ type Incident struct {
 	Names        []string        `json:"names"`          // some of the steered RRsets with an address in what failed, such as "www.example.com. A", the worst hit first
 	NamesTotal   int             `json:"names_total"`    // number of these RRsets
 	Partly       bool            `json:"names_partly"`   // there may be more: not all were examined
-	ClientShare  *float64        `json:"client_share"`   // share of their clients that were moved, 0 to 1, on average over the names; null: not known
+	ClientShare  *float64        `json:"client_share"`   // share of all IPv4 addresses (not of your users) that were moved, 0 to 1, on average over the names; null: not known
+	DemandShare  *float64        `json:"demand_share"`   // the same share of the recent steered answers; null: none were counted
 	Worst        *WorstName      `json:"worst_name"`     // name of which most clients were moved; null: none, or not known
 	Detected     string          `json:"detected_after"` // from the first failed probe to the first verdict; "": not known
 	Agreed       string          `json:"agreed_after"`   // from the first failed probe until all members had the same verdicts; "": not known, or over 5 minutes
-	Moved        string          `json:"moved_after"`    // from the first failed probe until resolvers have no old answers, if they honour the TTL
+	Moved        string          `json:"moved_after"`    // from the first failed probe until the TTL of the old answers ends, which may lie in the future; clients can take longer
 	Updated      time.Time       `json:"updated"`        // last change
 	Events       []IncidentEvent `json:"events"`         // oldest first; at most 100, the first and the last
 }
 
 // WorstName is the steered RRset that an incident hit worst.
 type WorstName struct {
-	Name        string  `json:"name"`         // such as "www.example.com. A"
-	ClientShare float64 `json:"client_share"` // share of its clients that were moved, 0 to 1
+	Name        string   `json:"name"`         // such as "www.example.com. A"
+	ClientShare float64  `json:"client_share"` // share of all IPv4 addresses (not of your users) that were moved, 0 to 1
+	DemandShare *float64 `json:"demand_share"` // the same share of the recent steered answers; null: none were counted
+}
+
+// Moved returns the share that was moved for this name, and the name of the whole: queries if they were counted.
+func (w *WorstName) Moved() (share float64, of string) {
+	return movedShare(w.ClientShare, w.DemandShare)
+}
+
+// MovedOnAverage is like WorstName.Moved, for all names. ClientShare must not be nil.
+func (i *Incident) MovedOnAverage() (share float64, of string) {
+	return movedShare(*i.ClientShare, i.DemandShare)
+}
+
+func movedShare(addresses float64, demand *float64) (share float64, of string) {
+	if demand != nil {
+		return *demand, "queries"
+	}
+	return addresses, "IPv4 addresses"
 }
 
 // Cause is the cause of an incident as far as known.

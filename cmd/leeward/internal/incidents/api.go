@@ -78,15 +78,23 @@ func shown(i *incident.Incident) admin.Incident {
 	if i.Known {
 		a.ClientShare, a.Worst = &i.Share, worstName(i)
 	}
+	if i.Demand.Known {
+		a.DemandShare = &i.Demand.Share
+	}
 	return a
 }
 
 // worstName returns the name with the largest share of moved clients. It returns nil if there are none, or if the share is not known.
 func worstName(i *incident.Incident) *admin.WorstName {
-	if i.Worst == 0 || len(i.Names) == 0 {
+	if i.Worst == 0 && i.Demand.Worst == 0 || len(i.Names) == 0 {
 		return nil
 	}
-	return &admin.WorstName{Name: i.Names[0], ClientShare: i.Worst}
+
+	worst := &admin.WorstName{Name: i.Names[0], ClientShare: i.Worst}
+	if i.Demand.Known {
+		worst.DemandShare = new(i.Demand.Worst)
+	}
+	return worst
 }
 
 func events(of []incident.Event) []admin.IncidentEvent {

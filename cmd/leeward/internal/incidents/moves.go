@@ -143,7 +143,8 @@ func (m *moveCounter) countSettled(s *Snapshot, at situation, count func(before,
 		go func() {
 			moved := count(before, after)
 			result <- incident.Report{At: s.At.Add(at.ahead).UTC().Truncate(time.Millisecond), Kind: incident.Moved, On: on, To: "moved",
-				Share: moved.Share, Worst: moved.Worst, Names: moved.Names, Total: moved.Total, TTL: time.Duration(moved.TTL) * time.Second, Part: !moved.Complete}
+				Share: moved.Share, Worst: moved.Worst, Names: moved.Names, Total: moved.Total, TTL: time.Duration(moved.TTL) * time.Second, Part: !moved.Complete,
+				Demand: incident.Demand{Known: moved.Counted, Share: moved.Demand, Worst: moved.WorstDemand}}
 		}()
 	}
 }

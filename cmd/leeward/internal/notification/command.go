@@ -68,7 +68,8 @@ var variables = []struct {
 	{"LEEWARD_INCIDENT_UPSTREAMS", func(m *Message) string { return strings.Join(m.Incident.Upstreams, " ") }},
 	{"LEEWARD_INCIDENT_START", func(m *Message) string { return m.Incident.Start.UTC().Format(time.RFC3339) }},
 	{"LEEWARD_INCIDENT_END", (*Message).end},
-	{"LEEWARD_INCIDENT_CLIENT_SHARE", (*Message).share},
+	{"LEEWARD_INCIDENT_CLIENT_SHARE", func(m *Message) string { return formatShare(m.Incident.ClientShare) }},
+	{"LEEWARD_INCIDENT_DEMAND_SHARE", func(m *Message) string { return formatShare(m.Incident.DemandShare) }},
 	{"LEEWARD_INCIDENT_NODE", func(m *Message) string { return m.Node }},
 	{"LEEWARD_INCIDENT_LINK", func(m *Message) string { return m.Link }},
 }
@@ -81,10 +82,10 @@ func (m *Message) end() string {
 	return m.Incident.End.UTC().Format(time.RFC3339)
 }
 
-// share returns the share of clients that were moved, or "" if the share is not known.
-func (m *Message) share() string {
-	if m.Incident.ClientShare == nil {
+// formatShare returns a share as a number, or "" if it is not known.
+func formatShare(share *float64) string {
+	if share == nil {
 		return ""
 	}
-	return fmt.Sprintf("%.4f", *m.Incident.ClientShare)
+	return fmt.Sprintf("%.4f", *share)
 }

@@ -24,6 +24,7 @@ func TestCommand(t *testing.T) {
 	i := outage(0)
 	share := 0.421
 	i.ClientShare, i.Title = &share, "$(touch /tmp/x) `id`\nLEEWARD_X=1"
+	i.DemandShare = new(0.9)
 	m := newMessage(notification{incident: i}, "ns1", "https://x/{id}", noon)
 	if err := c.Target().Send(t.Context(), m); err != nil {
 		t.Fatal(err)
@@ -33,7 +34,8 @@ func TestCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"LEEWARD_INCIDENT_ID=2026-01-02-abcde", "LEEWARD_INCIDENT_STATE=open", "LEEWARD_INCIDENT_TITLE=$(touch /tmp/x) `id`",
-		"LEEWARD_INCIDENT_CAUSE_KIND=upstream", "LEEWARD_INCIDENT_COLOS=ams lhr", "LEEWARD_INCIDENT_CLIENT_SHARE=0.4210", "LEEWARD_INCIDENT_LINK=https://x/2026-01-02-abcde"} {
+		"LEEWARD_INCIDENT_CAUSE_KIND=upstream", "LEEWARD_INCIDENT_COLOS=ams lhr", "LEEWARD_INCIDENT_CLIENT_SHARE=0.4210", "LEEWARD_INCIDENT_LINK=https://x/2026-01-02-abcde",
+		"LEEWARD_INCIDENT_DEMAND_SHARE=0.9000"} {
 		if !strings.Contains(string(env), want+"\n") {
 			t.Errorf("the environment lacks %s:\n%s", want, env)
 		}

@@ -90,9 +90,11 @@ func (m *Message) text(f markup) string {
 	}
 	switch {
 	case i.Worst != nil:
-		affected = append(affected, fmt.Sprintf("Clients moved: %.0f %% of %s", 100*i.Worst.ClientShare, f.escape(i.Worst.Name)))
+		share, of := i.Worst.Moved()
+		affected = append(affected, fmt.Sprintf("Moved: %.0f %% of %s for %s", 100*share, of, f.escape(i.Worst.Name)))
 	case i.ClientShare != nil:
-		affected = append(affected, fmt.Sprintf("Clients moved: %.0f %%", 100**i.ClientShare))
+		share, of := i.MovedOnAverage()
+		affected = append(affected, fmt.Sprintf("Moved: %.0f %% of %s", 100*share, of))
 	}
 	if len(affected) > 0 {
 		lines = append(lines, strings.Join(affected, ". "))

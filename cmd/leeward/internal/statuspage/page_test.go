@@ -161,10 +161,22 @@ func TestPastIncident(t *testing.T) {
 		t.Fatal(err)
 	}
 	i := p.Incidents[0]
-	const text = "Affected: ams, lhr. Detected 2.1 s after the first failure. Up to 42 % of clients were redirected to other locations within 32 s."
+	const text = "Affected: ams, lhr. Detected 2.1 s after the first failure. Our DNS answers changed to other locations " +
+		"within 2.4 s, for up to 42 % of all IPv4 addresses (not a share of our users). Browsers and apps can take longer to follow."
 	if i.Title != "Upstream provider northway failed" || i.Text != text || i.State != "ended" || i.Kind != "upstream" ||
 		i.Start.Format(time.TimeOnly) != "12:00:00" || i.End.Format(time.TimeOnly) != "12:10:00" || i.URL != "https://status.example.com/#"+i.ID {
 		t.Errorf("%+v", i)
+	}
+}
+
+// If queries were counted, the page gives their share. It is silent if none of them moved.
+func TestShareOfQueries(t *testing.T) {
+	for share, want := range map[float64]string{0.07: "within 2.4 s, for about 7 % of queries. ", 0: `the first failure."`} {
+		reports := outage(false)
+		reports[len(reports)-1].Demand = incident.Demand{Known: true, Share: share, Worst: share}
+		if got := getPage(t, options(), reports, "/incidents.json"); !strings.Contains(got, want) {
+			t.Errorf("the page lacks %q:\n%s", want, got)
+		}
 	}
 }
 

@@ -125,17 +125,32 @@ func (o *Options) text(i *incident.Incident) string {
 	if i.Detected > 0 {
 		add("Detected %s after the first failure.", seconds(i.Detected))
 	}
-	if worst := max(i.Worst, i.Share); i.Known && worst > 0 {
-		within := ""
-		if i.Moved > 0 {
-			within = " within " + seconds(i.Moved)
-		}
-		add("%s of clients were redirected to other locations%s.", percent(worst, i.Worst > i.Share), within)
+	if moved := describeMoved(i); moved != "" {
+		add("%s", moved)
 	}
 	if reason := drainReason(i); o.Reasons && reason != "" {
 		add("Reason: %s.", strings.TrimSuffix(reason, "."))
 	}
 	return strings.Join(sentences, " ")
+}
+
+// describeMoved says for whom the answers changed, and when, or returns "". It says nothing about when clients
+// followed, because nobody measures that.
+func describeMoved(i *incident.Incident) string {
+	worst, average, whole := i.Worst, i.Share, "all IPv4 addresses (not a share of our users)"
+	if i.Demand.Known {
+		worst, average, whole = i.Demand.Worst, i.Demand.Share, "queries"
+	}
+	if max(worst, average) == 0 {
+		return ""
+	}
+
+	within := ""
+	if i.Agreed > 0 {
+		within = " within " + seconds(i.Agreed)
+	}
+	return fmt.Sprintf("Our DNS answers changed to other locations%s, for %s of %s. Browsers and apps can take longer to follow.",
+		within, percent(max(worst, average), worst > average), whole)
 }
 
 // drainReason returns the newest reason of the drain that caused an incident. An operator may have corrected the reason.
@@ -162,15 +177,15 @@ func seconds(d time.Duration) string {
 	return fmt.Sprintf("%.0f minutes", d.Minutes())
 }
 
-// percent formats a share for the start of a sentence. If upTo is set, the share is the largest of several.
+// percent formats a share. If upTo is set, the share is the largest of several.
 func percent(share float64, upTo bool) string {
 	switch p := math.Round(100 * share); {
 	case p < 1:
-		return "Less than 1 %"
+		return "less than 1 %"
 	case upTo:
-		return fmt.Sprintf("Up to %.0f %%", p)
+		return fmt.Sprintf("up to %.0f %%", p)
 	default:
-		return fmt.Sprintf("About %.0f %%", p)
+		return fmt.Sprintf("about %.0f %%", p)
 	}
 }
 

@@ -2,7 +2,7 @@
 
 import { h, patch, $ } from './dom.js'
 import { call } from './api.js'
-import { percent, count, shorten, label, withoutDot } from './format.js'
+import { measure, percent, count, shorten, label, withoutDot } from './format.js'
 
 let previews = 0 // number of previews requested: replies for an earlier target are ignored
 
@@ -38,13 +38,14 @@ function forecast(f) {
   const lost = f.lost.then - f.lost.now
   const warning = lost > 0 && h('p', { class: 'error' }, `✕ ${count(lost, 'name')} would have no healthy colo: ${shorten(f.lost.names.map(n => withoutDot(n.name)), 5)}. Clients would be sent to colos that are drained, lossy or down.`)
   if (!f.changes.length) return [warning, h('p', null, f.names ? 'No answer would change.' : 'There are no steered names: no answer would change.')]
-  const changes = f.changes.map(c => ({ ...c, share: c.moves.reduce((sum, m) => sum + m.client_share, 0) })).sort((a, b) => b.share - a.share)
+  const { key, whole } = measure(f.demand.some(d => d.now > 0))
+  const changes = f.changes.map(c => ({ ...c, share: c.moves.reduce((sum, m) => sum + m[key], 0) })).sort((a, b) => b.share - a.share)
   const names = changes.reduce((sum, c) => sum + c.names, 0)
   const full = f.demand.filter(d => d.capacity && d.then > d.capacity && d.then > d.now)
-  const move = m => `${percent(m.client_share)} ${m.from} → ${m.to}${m.to_drained ? ' (drained)' : ''}`
+  const move = m => `${percent(m[key])} ${m.from} → ${m.to}${m.to_drained ? ' (drained)' : ''}`
   return [
     warning,
-    h('p', null, h('b', null, `${changes.length > 1 ? 'Up to ' : ''}${percent(changes[0].share)} of clients would be sent elsewhere`), `, for ${names} of ${count(f.names, 'steered name')}.`),
+    h('p', null, h('b', null, `${changes.length > 1 ? 'Up to ' : ''}${percent(changes[0].share)} of ${whole} would be sent elsewhere`), `, for ${names} of ${count(f.names, 'steered name')}.`),
     h('ul', null, changes.slice(0, 3).map(c => h('li', null, `${shorten(c.examples, 2)}: ${shorten(c.moves.map(move), 4)}`))),
     f.single.map(s => h('p', { class: 'warning' }, `▲ ${count(s.names, 'name')} would depend on ${s.upstream} alone: ${shorten(s.examples, 3)}.`)),
     full.map(d => h('p', { class: 'warning' }, `▲ ${d.colo} would exceed its capacity: ${Math.round(d.then)} of ${d.capacity} answers per second.`)),

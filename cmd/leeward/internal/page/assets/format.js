@@ -7,6 +7,10 @@ export function percent(share) {
   return `${percents < 10 ? percents.toFixed(1) : Math.round(percents)} %`
 }
 
+// measure returns how to show shares of clients: by queries if they are counted, otherwise by addresses. key is the
+// ending of the fields of the API.
+export const measure = counted => counted ? { key: 'demand_share', whole: 'queries' } : { key: 'client_share', whole: 'IPv4 addresses' }
+
 // clock formats a time as in the log: the time of day in UTC, with the date if that is not today.
 export function clock(text, now = Date.now()) {
   const time = new Date(text)

@@ -2,7 +2,7 @@
 
 import { h, patch } from './dom.js'
 import { call } from './api.js'
-import { clock, duration, percent, shorten, count } from './format.js'
+import { clock, duration, measure, percent, shorten, count } from './format.js'
 
 const fetched = new Map() // id -> {updated, events}
 
@@ -30,10 +30,19 @@ function item(i, redraw) {
     h('ol', { class: 'timeline', 'aria-label': 'Timeline' }, events.map(timelineItem))))
 }
 
-// movedClients returns the share of clients that an incident moved, for the name hit worst first. Older nodes send only the average.
+// movedClients returns the share that an incident moved, for the name hit worst first. Older nodes send only the average.
 export function movedClients(i) {
-  const average = i.client_share === null || i.client_share === undefined ? '' : percent(i.client_share)
-  return i.worst_name ? `${percent(i.worst_name.client_share)} of ${i.worst_name.name.replace(/\. (\w+)$/, ' ($1)')}, ${average} on average` : average
+  const { key, whole } = measure(typeof i.demand_share === 'number')
+  if (typeof i[key] !== 'number') return ''
+  if (!i.worst_name) return `${percent(i[key])} of ${whole}`
+  const name = i.worst_name.name.replace(/\. (\w+)$/, ' ($1)')
+  return `${percent(i.worst_name[key])} of ${whole} for ${name}, ${percent(i[key])} on average`
+}
+
+// oldAnswers says until when resolvers may give the answers from before an incident. This time can lie in the future.
+function oldAnswers(i) {
+  if (!i.moved_after || !i.first_failure) return ''
+  return `valid until ${clock(Date.parse(i.first_failure) + 1000 * parseFloat(i.moved_after))}; clients can keep them longer`
 }
 
 function facts(i) {
@@ -42,11 +51,11 @@ function facts(i) {
     ['colos', shorten(i.colos ?? [], 12)],
     ['upstreams', shorten(i.upstreams ?? [], 12)],
     ['names', i.names_total ? `${shorten(i.names, 6)} (${count(i.names_total, 'steered name')} in total)` : ''],
-    ['clients moved', movedClients(i)],
+    ['moved', movedClients(i)],
     ['first failed probe', i.first_failure ? clock(i.first_failure) : ''],
     ['detected', i.detected_after && `${i.detected_after} after the first failed probe`],
     ['same verdicts', i.agreed_after && `on all nodes after ${i.agreed_after}`],
-    ['old answers', i.moved_after && `expired after ${i.moved_after}`],
+    ['old answers', oldAnswers(i)],
     ['end', i.end ? clock(i.end) : ''],
   ]
 }

@@ -4,7 +4,7 @@
 import { h, s, patch, table, $ } from './dom.js'
 import { path } from './land.js'
 import { projector, lines, arc, parallel, spanningTree, placeLabels } from './geometry.js'
-import { clock, percent, label, symbols } from './format.js'
+import { clock, measure, percent, label, symbols } from './format.js'
 
 export function drawMap(world) {
   const colos = world.scene.status.colos
@@ -56,12 +56,14 @@ function upstreamName(upstream, verdict, line, map) {
 function flowLayer(world, points, map) {
   const showBefore = $('show-before').checked
   const drawn = []
-  for (const flow of world.flows?.flows?.flows ?? []) {
+  const flows = world.flows?.flows?.flows ?? []
+  const { key, whole } = measureOf(flows)
+  for (const flow of flows) {
     if (!flow.location) continue
     const from = map.point(flow.location)
-    const width = Math.max(0.7, Math.sqrt(Math.max(flow.client_share, flow.demand_share)) * map.width * 0.016)
+    const width = Math.max(0.7, Math.sqrt(flow[key]) * map.width * 0.016)
     const moved = isMoved(flow)
-    const title = `${percent(flow.client_share)} of clients: ${flow.before ? flow.before.words + ' before, ' : ''}${flow.now.words} now`
+    const title = `${percent(flow[key])} of ${whole}: ${flow.before ? flow.before.words + ' before, ' : ''}${flow.now.words} now`
     const draw = (destination, kind) => {
       for (const colo of destination.colos.filter(c => points.has(c))) {
         for (const line of lines(from, points.get(colo), map.width)) {
@@ -117,6 +119,8 @@ function legend(world) {
     line('upstream upstream-up', 'shared upstream'), line('upstream upstream-failing', 'failing upstream'))
 }
 
+const measureOf = flows => measure(flows.some(f => f.demand_share > 0))
+
 // drawFlows shows the flows in words and as tables.
 export function drawFlows(world) {
   if (!world.flows?.flows) return patch($('flows'))
@@ -124,15 +128,16 @@ export function drawFlows(world) {
   const name = flows.name || 'a name with addresses in every colo'
   const earlier = before && `${before.incident ? 'before the incident' : 'before the last change'} (until ${clock(before.at)})`
   const share = value => ({ class: 'number', of: value === null ? '' : percent(value) })
-  const colos = flows.colos.filter(c => c.now_client_share || c.before_client_share)
+  const { key, whole } = measureOf(flows.flows)
+  const colos = flows.colos.filter(c => c[`now_${key}`] || c[`before_${key}`])
   patch($('flows'),
     h('p', null, before
-      ? `For ${name}, ${percent(flows.moved_client_share)} of clients are sent to other colos than ${earlier}.`
+      ? `For ${name}, ${percent(flows[`moved_${key}`])} of ${whole} are sent to other colos than ${earlier}.`
       : `Clients of ${name}. Nothing has changed since this node started.`),
     h('details', null, h('summary', null, 'Clients by colo and by region'),
-      table('Clients by colo', ['colo', { words: 'now', class: 'number' }, { words: 'before', class: 'number' }],
-        colos.map(c => ({ key: `c-${c.name}`, cells: [c.name, share(c.now_client_share), share(before ? c.before_client_share : null)] }))),
-      table('Clients by region, with the order of colos for them', ['region', { words: 'clients', class: 'number' }, 'now', 'before'],
+      table(`Share of ${whole} by colo`, ['colo', { words: 'now', class: 'number' }, { words: 'before', class: 'number' }],
+        colos.map(c => ({ key: `c-${c.name}`, cells: [c.name, share(c[`now_${key}`]), share(before ? c[`before_${key}`] : null)] }))),
+      table('Clients by region, with the order of colos for them', ['region', { words: whole, class: 'number' }, 'now', 'before'],
         flows.flows.slice(0, 100).map((f, i) => ({ key: `f-${i}`, class: isMoved(f) ? 'moved' : null,
-          cells: [f.region, share(f.client_share), f.now.words, f.before?.words ?? ''] })))))
+          cells: [f.region, share(f[key]), f.now.words, f.before?.words ?? ''] })))))
 }

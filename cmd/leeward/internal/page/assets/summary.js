@@ -59,7 +59,7 @@ function summarizeCause(world, down) {
     return {
       level: first.cause.kind === 'operator' ? 'warn' : 'bad',
       lines: [(allDown ? 'All colos are down. ' : '') + first.title],
-      more: [`Since ${clock(first.start)}${moved && `, clients moved: ${moved}`}.${open.length > 1 ? ` ${count(open.length - 1, 'more incident')} open.` : ''}`],
+      more: [`Since ${clock(first.start)}${moved && `, moved: ${moved}`}.${open.length > 1 ? ` ${count(open.length - 1, 'more incident')} open.` : ''}`],
     }
   }
   if (down.length) return { level: 'bad', lines: [shorten(down, 2)] }

@@ -31,7 +31,7 @@ async function failure({ page, errors }) {
     document.querySelectorAll('#map .flow-moved').length > 0 && document.querySelectorAll('#map .flow-before').length > 0)
   const row = await page.locator('#upstreams tr', { hasText: 'northway' }).textContent()
   assert.match(row, /failing/)
-  await soon(page, () => /of clients are sent to other colos than before the incident/.test(document.getElementById('flows').textContent)) // once it is reported
+  await soon(page, () => /of IPv4 addresses are sent to other colos than before the incident/.test(document.getElementById('flows').textContent)) // once it is reported
   const votes = page.locator('#uplinks tr', { hasText: 'lhr/northway' }).locator('details')
   await votes.locator('summary').click()
   await soon(page, () => /reports down: timeout/.test(document.getElementById('uplinks').textContent))
@@ -58,7 +58,7 @@ async function drainByKeyboard({ page }) {
   await soon(page, () => document.querySelector('#drain[open]') && document.activeElement.id === 'drain-target')
   await axe(page, 'dialog')
   for (let i = 0; i < 5; i++) await page.keyboard.press('ArrowDown') // typing the name slowly would select another option
-  await soon(page, () => document.querySelector('#drain-target [value="colo:nrt"]:checked') && /of clients would be sent elsewhere/.test(document.getElementById('drain-preview').textContent))
+  await soon(page, () => document.querySelector('#drain-target [value="colo:nrt"]:checked') && /of IPv4 addresses would be sent elsewhere/.test(document.getElementById('drain-preview').textContent))
   await page.keyboard.press('Tab')
   await page.keyboard.press('Enter')
   await soon(page, () => document.getElementById('drain-error').textContent === 'Enter a reason.')
@@ -130,7 +130,7 @@ async function phone({ browser }) {
   await axe(small.page, 'dark')
   await shot(small.page, 'phone')
   await small.page.locator('#drain-open').click()
-  await soon(small.page, () => /of clients would/.test(document.getElementById('drain-preview').textContent))
+  await soon(small.page, () => /of IPv4 addresses would/.test(document.getElementById('drain-preview').textContent))
   assert.equal(await small.page.evaluate(() => document.documentElement.scrollWidth), 360)
   await axe(small.page, 'dialog, dark')
   await shot(small.page, 'phone-drain')
