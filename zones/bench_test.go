@@ -69,10 +69,10 @@ func BenchmarkSuccession(b *testing.B) {
 	})
 	b.Run("edited", func(b *testing.B) {
 		b.ReportAllocs()
-		sets := second.content.sets
+		sets := second.content.sets()
 		for b.Loop() {
 			fresh := *second.content
-			fresh.sets = slices.Clone(sets)
+			fresh.top = &layer{sets: slices.Clone(sets)}
 			first.nextVersion(&fresh, 2).After(first, epoch)
 		}
 	})
@@ -95,10 +95,10 @@ func BenchmarkServe(b *testing.B) {
 		b.Fatal(err)
 	}
 	b.Run("next", func(b *testing.B) {
-		sets := second.content.sets
+		sets := second.content.sets()
 		for b.Loop() {
 			fresh := *second.content
-			fresh.sets = slices.Clone(sets)
+			fresh.top = &layer{sets: slices.Clone(sets)}
 			NewSet(first.nextVersion(&fresh, 2).After(first, epoch))
 		}
 	})

@@ -36,14 +36,25 @@ func (z *Zone) newChain(hashed bool) *denial {
 		list = append(list, link{keys.String()[start:], name, n})
 	}
 	slices.SortFunc(list, func(x, y link) int { return strings.Compare(x.key, y.key) })
-	d.links = make([]denialLink, len(list))
+	links := make([]denialLink, len(list))
 	sets := make([]RRset, len(list))
 	for i, l := range list {
 		next := list[(i+1)%len(list)]
 		sets[i] = z.newProof(d, l.key, l.name, l.node, d.nextField(next.key, next.name))
-		d.links[i] = denialLink{l.key, &sets[i]}
+		links[i] = newLink(l.key, &sets[i], l.node)
 	}
+	d.links = chainOf(links)
 	return d
+}
+
+// newLink returns the link of a node.
+func newLink(key string, proof *RRset, n *Node) denialLink {
+	l := denialLink{key: key, set: proof}
+	varies := func(s *RRset) bool { return s.Type == TypeALIAS || s.hasFallbackName() }
+	if n.occluder == nil && slices.ContainsFunc(n.sets, varies) {
+		l.variable = n
+	}
+	return l
 }
 
 // includes reports whether a node has an NSEC or NSEC3. Names below a zone cut or DNAME have neither. Empty non-terminals have only an

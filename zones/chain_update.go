@@ -4,7 +4,6 @@ import (
 	"iter"
 	"reflect"
 	"slices"
-	"strings"
 )
 
 // maxChainEdits is the maximum number of changed names for which Sign updates the chain of the previous version. This takes milliseconds
@@ -65,40 +64,40 @@ func (z *Zone) newDenial(how *Signing) *denial {
 
 // withNames returns a copy of the chain for another version of the zone, in which only these names differ.
 func (d *denial) withNames(z *Zone, names iter.Seq[Name]) *denial {
-	byKey := func(l denialLink, key string) int { return strings.Compare(l.key, key) }
 	var edits []denialLink // a link without an RRset is for a name that must not be in the chain
 	for name := range names {
 		edit := denialLink{key: d.keyOfName(name)}
 		if n := z.nodes.findName(name); n != nil && d.includes(n) {
 			set := z.newProof(d, edit.key, name, n, d.nextField(edit.key, name))
-			edit.set = &set
+			edit = newLink(edit.key, &set, n)
 		}
 		edits = append(edits, edit)
 	}
-	slices.SortFunc(edits, func(x, y denialLink) int { return strings.Compare(x.key, y.key) })
-	links, rest := make([]denialLink, 0, len(d.links)+len(edits)), d.links
-	var stale []int // indices of links whose next name may differ
-	for _, edit := range edits {
-		at, known := slices.BinarySearchFunc(rest, edit.key, byKey)
-		links = append(links, rest[:at]...)
-		stale = append(stale, len(links)-1)
-		if edit.set != nil {
-			stale = append(stale, len(links))
-			links = append(links, edit)
-		}
-		if known {
-			at++
-		}
-		rest = rest[at:]
+	keys := make([]string, len(edits))
+	for i, edit := range edits {
+		keys[i] = edit.key
 	}
-	links = append(links, rest...)
-	for _, i := range stale {
-		i = (i + len(links)) % len(links) // the last link is before the first
-		next, set := links[(i+1)%len(links)], *links[i].set
-		rdata := set.RData(0)
-		bitmaps := rdata[bitmapsOffset(set.Type, rdata):]
-		set.records = pack(appendRecord(nil, append([]byte(d.nextField(next.key, next.set.Owner)), bitmaps...)))
-		links[i].set = &set
+	links := d.links.with(edits)
+
+	// The next name may differ for each new link, and for the link before each edit.
+	var relinked []denialLink
+	for _, key := range keys {
+		at := links.find([]byte(key))
+		relinked = append(relinked, d.relink(links, at))
+		if links.at(at).key == key {
+			relinked = append(relinked, d.relink(links, links.previous(at)))
+		}
 	}
-	return &denial{links: links, hashed: d.hashed}
+	return &denial{links: links.with(relinked), hashed: d.hashed}
+}
+
+// relink returns a copy of a link whose RRset refers to the next link.
+func (d *denial) relink(links chain, at chainPosition) denialLink {
+	l, next := *links.at(at), links.at(links.next(at))
+	set := *l.set
+	rdata := set.RData(0)
+	bitmaps := rdata[bitmapsOffset(set.Type, rdata):]
+	set.records = pack(appendRecord(nil, append([]byte(d.nextField(next.key, next.set.Owner)), bitmaps...)))
+	l.set = &set
+	return l
 }

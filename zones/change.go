@@ -122,7 +122,7 @@ func Between(before, after *Zone) *Change {
 	if c.Before == c.After && before.content.digest == after.content.digest {
 		return nil
 	}
-	c.differ(before.content.sets, after.content.sets)
+	c.differ(before.content.sets(), after.content.sets())
 	return c
 }
 

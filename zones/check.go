@@ -19,7 +19,7 @@ func (c *collector) checkAliases(data *content) {
 	if !data.signed {
 		return
 	}
-	for _, s := range data.sets {
+	for _, s := range data.sets() {
 		if s.Type == TypeALIAS {
 			c.addSetFault(s, "ALIAS in a signed zone: no signature would cover its addresses")
 		}
@@ -31,7 +31,7 @@ const maxServices = 1000
 
 // checkPolicies rejects steering policies that are invalid, or that leave a name without addresses.
 func (c *collector) checkPolicies(data *content, n *steering.Network) {
-	all, errs := data.policies(n)
+	all, errs := parsePolicies(data.sets(), n)
 	for _, wrong := range errs {
 		c.addSetFault(wrong.set, "%v", wrong.err)
 	}
@@ -42,7 +42,7 @@ func (c *collector) checkPolicies(data *content, n *steering.Network) {
 	var addrs []netip.Addr
 	probed := map[steering.TargetID]bool{}
 	hiding := map[Name]*steering.Policy{} // policies by name, for the names whose answer may be a CNAME
-	for _, s := range data.sets {
+	for _, s := range data.sets() {
 		if s.Type != dns.TypeA && s.Type != dns.TypeAAAA {
 			continue
 		}
@@ -82,7 +82,7 @@ func (z *Zone) PolicyFaults(records iter.Seq[Record]) (faults []string) {
 			return []string{err.Error()}
 		}
 	}
-	c.checkPolicies(&content{origin: c.origin, sets: c.rrsets()}, z.network)
+	c.checkPolicies(&content{origin: c.origin, top: &layer{sets: c.rrsets()}}, z.network)
 	for _, f := range c.faults {
 		faults = append(faults, f.Error())
 	}
@@ -94,7 +94,7 @@ func (z *Zone) PolicyFaults(records iter.Seq[Record]) (faults []string) {
 func (c *collector) warnUnusedPolicies(data *content, all policies) {
 	idle := maps.Clone(all)
 	delete(idle, data.origin)
-	for _, s := range data.sets {
+	for _, s := range data.sets() {
 		if len(idle) == 0 {
 			return
 		}
@@ -105,7 +105,7 @@ func (c *collector) warnUnusedPolicies(data *content, all policies) {
 			delete(idle, name)
 		}
 	}
-	for _, s := range data.sets {
+	for _, s := range data.sets() {
 		if below, is := s.isSteer(); is {
 			if _, without := idle[below]; without {
 				c.warn(c.placeOf(s), "%q: the policy has no effect: neither %s nor a name below it has an address", s.Owner.relative(c.origin), below.relative(c.origin))
@@ -120,7 +120,7 @@ func (c *collector) checkFallbackNames(data *content, n *steering.Network, hidin
 	if len(hiding) == 0 {
 		return
 	}
-	for _, s := range data.sets {
+	for _, s := range data.sets() {
 		p := hiding[s.Owner.Lower()]
 		if p == nil || s.Type == dns.TypeRRSIG || s.Type == dns.TypeNSEC {
 			continue

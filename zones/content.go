@@ -12,7 +12,9 @@ import (
 // content holds the records of a zone version, before steering. It is immutable.
 type content struct {
 	origin    Name
-	sets      []*RRset // one for each owner and type, as in the file, without steering and links to glue
+	top       *layer // has an RRset for each owner and type, as in the file, without steering and links to glue
+	rrsets    int
+	aliases   int // number of ALIAS records
 	records   int
 	size      int // octets of all records, without compression
 	digest    Digest
@@ -24,13 +26,16 @@ type content struct {
 // newContent returns the content with these RRsets, which must form a valid zone.
 func newContent(mem *arena, origin Name, sets []*RRset) *content {
 	data := mem.content(len(sets))
-	*data = content{origin: origin, sets: sets}
+	*data = content{origin: origin, top: &layer{sets: sets}, rrsets: len(sets)}
 	for _, s := range sets {
 		data.records += s.Len()
 		if s.Type == dns.TypeSOA {
 			soa := s.record(0)
 			data.serial = soa.Serial()
 			data.signed = s.Signatures() != nil
+		}
+		if s.Type == TypeALIAS {
+			data.aliases++
 		}
 		data.hasZONEMD = data.hasZONEMD || s.Type == dns.TypeZONEMD && s.Owner.Lower() == origin
 		for rdata := range s.All() {
@@ -42,10 +47,11 @@ func newContent(mem *arena, origin Name, sets []*RRset) *content {
 }
 
 // replace returns the content after an edit: the RRsets in fresh have replaced those in old, and the others are unchanged.
-func (c *content) replace(old, fresh *content, unchanged []*RRset) *content {
+func (c *content) replace(old, fresh *content) *content {
 	next := &content{
-		origin: c.origin, sets: append(unchanged, fresh.sets...), serial: fresh.serial,
+		origin: c.origin, top: c.top.with(old.sets(), fresh.sets()), serial: fresh.serial,
 		signed: fresh.signed, hasZONEMD: fresh.hasZONEMD,
+		rrsets: c.rrsets - old.rrsets + fresh.rrsets, aliases: c.aliases - old.aliases + fresh.aliases,
 		records: c.records - old.records + fresh.records, size: c.size - old.size + fresh.size,
 	}
 	for i := range next.digest {
@@ -57,13 +63,13 @@ func (c *content) replace(old, fresh *content, unchanged []*RRset) *content {
 // soa returns the SOA RRset, with the serial of the file.
 func (c *content) soa() *RRset { return c.apexSet(dns.TypeSOA) }
 
-// apexSet returns an RRset of the apex, or nil.
+// apexSet returns an RRset of the apex, or nil. These are in the top layer, because each change has an SOA.
 func (c *content) apexSet(typ uint16) *RRset {
-	at := slices.IndexFunc(c.sets, func(s *RRset) bool { return s.Type == typ && s.Owner.Lower() == c.origin })
+	at := slices.IndexFunc(c.top.sets, func(s *RRset) bool { return s.Type == typ && s.Owner.Lower() == c.origin })
 	if at < 0 {
 		return nil
 	}
-	return c.sets[at]
+	return c.top.sets[at]
 }
 
 // withSerial returns the SOA with another serial.

@@ -5,7 +5,6 @@ import (
 	"encoding/base32"
 	"encoding/binary"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -14,13 +13,14 @@ import (
 // denial is the NSEC (RFC 4034 section 4) or NSEC3 (RFC 5155) chain of a signed zone, which proves that names and types
 // do not exist.
 type denial struct {
-	links  []denialLink // sorted by key
-	hashed *nsec3Hash   // nil for NSEC
+	links  chain
+	hashed *nsec3Hash // nil for NSEC
 }
 
 type denialLink struct {
-	key string // the hash for NSEC3, the sortKey of the owner for NSEC
-	set *RRset
+	key      string // the hash for NSEC3, the sortKey of the owner for NSEC
+	set      *RRset
+	variable *Node // in a zone signed by Sign: the node, if its types depend on an ALIAS or on a policy
 }
 
 // nsec3Hash holds the parameters that NSEC3 hashes names with (RFC 5155 section 5).
@@ -43,16 +43,17 @@ func (b *treeBuilder) addDenial() {
 		return
 	}
 	d := &denial{hashed: nsec3HashOf(z.apex.rrset(dns.TypeNSEC3PARAM))}
-	for _, s := range z.content.sets {
+	var links []denialLink
+	for _, s := range z.content.sets() {
 		if key, ok := d.keyOf(s); ok {
-			d.links = append(d.links, denialLink{key, s})
+			links = append(links, denialLink{key: key, set: s})
 		}
 	}
-	if len(d.links) == 0 {
+	if len(links) == 0 {
 		return
 	}
-	slices.SortFunc(d.links, func(x, y denialLink) int { return strings.Compare(x.key, y.key) })
-	z.denial = d
+	slices.SortFunc(links, func(x, y denialLink) int { return strings.Compare(x.key, y.key) })
+	z.denial, d.links = d, chainOf(links)
 	for name, n := range z.nodes.allNodes() {
 		if n.occluder != nil && !n.isCut {
 			continue // the name is below a zone cut or DNAME, so it is not in the chain
@@ -106,14 +107,9 @@ func (d *denial) cover(name []byte) (set *RRset, matches bool) {
 	return d.find(sortKey(buf[:0], name))
 }
 
-// find returns the RRset with this key, or else the one before it. The chain is a circle: the last RRset comes before the first (RFC
-// 5155 section 3.1.7).
+// find returns the RRset with this key, or else the one before it.
 func (d *denial) find(key []byte) (set *RRset, matches bool) {
-	after := sort.Search(len(d.links), func(i int) bool { return d.links[i].key > string(key) })
-	if after == 0 {
-		after = len(d.links)
-	}
-	link := d.links[after-1]
+	link := d.links.at(d.links.find(key))
 	return link.set, link.key == string(key)
 }
 

@@ -17,4 +17,9 @@
 //	store_files.go, store_read.go                 changed files are read
 //	store_accept.go                               the new version is held, or verified
 //	store_apply.go, store_keep.go                 it goes into service, and is saved for the next start
+//
+// How a change becomes the next version, in time that does not depend on the size of the zone:
+//
+//	history.go, layers.go                         the changed RRsets become a layer on top of the others
+//	tree_update.go, chain_update.go               the tree and the NSEC chain share all parts that stay
 package zones

@@ -40,7 +40,7 @@ func ParseDraft(src Source, look func(Entry)) (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Draft{Zone: data.build(src.Network, data.serial), Warnings: c.warnings, sets: data.sets, collector: c}, nil
+	return &Draft{Zone: data.build(src.Network, data.serial), Warnings: c.warnings, sets: data.sets(), collector: c}, nil
 }
 
 // Sets returns all RRsets as written, without steering, in the order of their first records. The caller must not change them.

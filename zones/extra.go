@@ -58,7 +58,7 @@ func targets(s *RRset) string {
 // answers for them and for other names below them. RFC 4592 would not apply the wildcard any more.
 func (z *Zone) With(records []Record) *Zone {
 	fresh := *z
-	fresh.nodes = z.nodes.clone()
+	fresh.nodes, fresh.withoutAdded = z.nodes.clone(), z
 	b := newEdit(&fresh)
 	sets := map[Name]map[uint16][]Record{}
 	for _, r := range records {
@@ -94,7 +94,6 @@ func (z *Zone) With(records []Record) *Zone {
 		}
 	}
 	if fresh.signer != nil {
-		fresh.withoutAdded = z
 		fresh.denial = z.denial.withNames(&fresh, func(yield func(Name) bool) {
 			for name := range b.edit.newNodes {
 				if sets[name] == nil && !yield(name) {
@@ -119,6 +118,14 @@ func withOwner(sets []*RRset, owner Name) []*RRset {
 		list[i].Owner = owner
 	}
 	return list
+}
+
+// WithoutAdded returns the zone as it was before With added records.
+func (z *Zone) WithoutAdded() *Zone {
+	for z.withoutAdded != nil {
+		z = z.withoutAdded
+	}
+	return z
 }
 
 // Adds reports whether With added records at a lower-case name.
@@ -160,15 +167,18 @@ func (z *Zone) SetAt(name Name, typ uint16) *RRset {
 // NodeAt returns the node of a lower-case name, or nil. Like SetAt, it finds every name with records, and the empty non-terminals.
 func (z *Zone) NodeAt(name Name) *Node { return z.nodes.findName(name) }
 
-// NamesBelow returns the names below a lower-case name, in no order. It is fast if there are none.
+// NamesBelow returns the names below a lower-case name, in no order. It omits those that With added.
 func (z *Zone) NamesBelow(name Name) iter.Seq[Name] {
 	return func(yield func(Name) bool) {
 		if n := z.nodes.findName(name); n == nil || !n.HasBelow() {
 			return
 		}
-		for other := range z.nodes.allNodes() {
-			if len(other) > len(name) && other.isWithin(name) && !yield(other) {
-				return
+		seen := map[Name]bool{name: true}
+		for _, s := range z.content.find(ownedBy|anyBelow, name) {
+			for below := s.Owner.Lower(); !seen[below]; below = below.parent() {
+				if seen[below] = true; z.nodes.findName(below) != nil && !yield(below) {
+					return
+				}
 			}
 		}
 	}

@@ -130,7 +130,7 @@ func (z *Zone) apply(steps []*Change, c *Change) (*Zone, error) {
 	if c.From() != z.serial {
 		return nil, fmt.Errorf("the zone has serial %d", z.serial)
 	}
-	e := changeApplier{zone: z, owners: map[Name]bool{z.origin: true}, removed: map[identity]bool{}, added: map[identity]bool{}}
+	e := changeApplier{zone: z, owners: []Name{z.origin}, removed: map[identity]bool{}, added: map[identity]bool{}}
 	if err := e.collect(c); err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ func (z *Zone) apply(steps []*Change, c *Change) (*Zone, error) {
 // are shared with the last version.
 type changeApplier struct {
 	zone    *Zone
-	owners  map[Name]bool     // lower-case owners of all records in the change
+	owners  []Name            // lower-case owners of all records in the change, each once
 	removed map[identity]bool // records to remove; true once the record was found
 	added   map[identity]bool
 	touched map[Name]bool // owners whose records differ afterwards
@@ -166,9 +166,17 @@ type changeApplier struct {
 
 // collect finds out which owners and records a change touches.
 func (a *changeApplier) collect(c *Change) error {
+	known := map[Name]bool{a.zone.origin: true}
+	addOwner := func(owner Name) {
+		if !known[owner] {
+			known[owner], a.owners = true, append(a.owners, owner)
+		}
+	}
+
 	for i := range c.Added {
 		id := c.Added[i].identity()
-		a.owners[id.owner], a.added[id] = true, true
+		addOwner(id.owner)
+		a.added[id] = true
 	}
 	for i := range c.Removed {
 		r := &c.Removed[i]
@@ -176,7 +184,7 @@ func (a *changeApplier) collect(c *Change) error {
 		if _, twice := a.removed[id]; twice {
 			return fmt.Errorf("it removes %s twice", r.shortName(a.zone.origin))
 		}
-		a.owners[id.owner] = true
+		addOwner(id.owner)
 		a.removed[id] = false
 	}
 	return nil
@@ -186,14 +194,10 @@ func (a *changeApplier) collect(c *Change) error {
 func (a *changeApplier) apply(c *Change) (*content, *Change, error) {
 	r := newCollector(Source{Origin: a.zone.origin}, c.At)
 	var old []*RRset
-	kept := make([]*RRset, 0, len(a.zone.content.sets)+len(c.Added))
-	var lower [maxName]byte
-	for _, s := range a.zone.content.sets {
-		if !a.owners[Name(appendLower(lower[:0], s.Owner))] {
-			kept = append(kept, s)
-			continue
-		}
-		old = append(old, s)
+	for _, owner := range a.owners {
+		old = append(old, a.zone.content.find(ownedBy, owner)...)
+	}
+	for _, s := range old {
 		if err := a.keepRest(s, r); err != nil {
 			return nil, nil, err
 		}
@@ -216,9 +220,9 @@ func (a *changeApplier) apply(c *Change) (*content, *Change, error) {
 		return nil, nil, err
 	}
 	exact := &Change{Before: a.zone.soa.record(0), After: data.soa().record(0)}
-	exact.differ(old, data.sets)
-	a.touched = reuseRRsets(old, data.sets)
-	return a.zone.content.replace(newContent(&arena{}, data.origin, old), data, kept), exact, nil
+	exact.differ(old, data.sets())
+	a.touched = reuseRRsets(old, data.sets())
+	return a.zone.content.replace(newContent(&arena{}, data.origin, old), data), exact, nil
 }
 
 // keepRest collects the records of an RRset that the change does not remove.

@@ -38,7 +38,7 @@ func (z *Zone) All() iter.Seq[Record] {
 		if z.soa == nil || !yield(z.soa.record(0)) {
 			return
 		}
-		for _, s := range z.content.sets {
+		for _, s := range z.content.sets() {
 			if s.Type == dns.TypeSOA {
 				continue
 			}

@@ -3,22 +3,34 @@ package zones
 import (
 	"slices"
 
+	"github.com/miekg/dns"
+
 	"leeward/steering"
 )
 
 // SignAhead makes the signatures for today's answers, and for the answers after the next likely failure. Otherwise an outage would
 // cause many signatures at once. SignAhead stops when more() returns false.
-func (z *Zone) SignAhead(more func() bool) {
+func (z *Zone) SignAhead(more func() bool) { z.SignAheadSince(nil, more) }
+
+// SignAheadSince does the same as SignAhead, after this was completed for an earlier version, which may be nil. If it
+// can, it looks only at the names that have changed.
+func (z *Zone) SignAheadSince(before *Zone, more func() bool) {
 	if z.signer == nil {
 		return
 	}
+	steered := z.SteeredSets()
+	part, _ := z.differingParts(before)
+	if part != nil {
+		steered = slices.Values(z.steeredSetsAt(part.names))
+	}
+
 	none := func(*RRset, uint16) *RRset { return nil }
-	for range z.ForTransfer(none) { // the loop makes the signatures of all records
+	for range z.signedRecords(part, none) { // the loop makes the signatures of all records
 		if !more() {
 			return
 		}
 	}
-	for s := range z.SteeredSets() {
+	for s := range steered {
 		for _, runs := range likelyRuns(s.Reach()) {
 			if !more() {
 				return
@@ -26,6 +38,18 @@ func (z *Zone) SignAhead(more func() bool) {
 			z.signer.signRuns(s, runs)
 		}
 	}
+}
+
+// steeredSetsAt returns the steered RRsets of some lower-case names.
+func (z *Zone) steeredSetsAt(names []Name) (sets []*RRset) {
+	for _, name := range names {
+		for _, typ := range []uint16{dns.TypeA, dns.TypeAAAA} {
+			if s := z.SetAt(name, typ); s != nil && s.Reach() != nil {
+				sets = append(sets, s)
+			}
+		}
+	}
+	return sets
 }
 
 // likelyRuns returns the combinations of addresses that answers are likely to have: all of a colo, those of a colo without one uplink,

@@ -2,6 +2,7 @@ package zones
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/miekg/dns"
 )
@@ -22,10 +23,10 @@ func (z *Zone) ForTransfer(addresses Addresses) iter.Seq[Record] {
 	return z.signedRecords(nil, addresses)
 }
 
-// signedRecords returns the records of a signed zone for a transfer: only those of these owners, in lower case, or all for nil.
-func (z *Zone) signedRecords(owners map[Name]bool, addresses Addresses) iter.Seq[Record] {
+// signedRecords returns the records of a signed zone for a transfer: those of the apex and of a part, or all for nil.
+func (z *Zone) signedRecords(part *signedPart, addresses Addresses) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
-		t := signedTransfer{zone: z, owners: owners, addresses: addresses, yield: yield, addressTypes: map[*RRset][]uint16{}}
+		t := signedTransfer{zone: z, part: part, addresses: addresses, yield: yield, addressTypes: map[*RRset][]uint16{}}
 		t.run()
 	}
 }
@@ -33,7 +34,7 @@ func (z *Zone) signedRecords(owners map[Name]bool, addresses Addresses) iter.Seq
 // signedTransfer yields the records of a signed zone for a transfer.
 type signedTransfer struct {
 	zone         *Zone
-	owners       map[Name]bool // of the records to yield; nil: all
+	part         *signedPart // nil: the whole zone
 	addresses    Addresses
 	yield        func(Record) bool
 	addressTypes map[*RRset][]uint16 // types of the addresses of each ALIAS: A, AAAA or both
@@ -42,9 +43,6 @@ type signedTransfer struct {
 // run yields all RRsets, each followed by its signatures. The ZONEMD is the last one, because its digest covers all others.
 func (t *signedTransfer) run() {
 	for s := range t.sets() {
-		if t.owners != nil && !t.owners[s.Owner.Lower()] {
-			continue
-		}
 		if !t.put(s) {
 			return
 		}
@@ -65,14 +63,14 @@ func (t *signedTransfer) sets() iter.Seq[*RRset] {
 				return
 			}
 		}
-		for _, s := range t.zone.content.sets {
+		for _, s := range t.content() {
 			if s.Owner.Lower() != t.zone.origin && !s.isOldSignature() && !yield(s) {
 				return
 			}
 		}
 		changeable := t.variableNodes()
 		skipped := t.skippedLinks(changeable)
-		for _, l := range t.zone.denial.links {
+		for l := range t.links() {
 			proof := l.set
 			if n := changeable[l.key]; n != nil {
 				proof = t.exactProof(proof, n)
@@ -82,6 +80,25 @@ func (t *signedTransfer) sets() iter.Seq[*RRset] {
 			}
 		}
 	}
+}
+
+// content returns the RRsets of the part, or of the whole zone, before signing.
+func (t *signedTransfer) content() (sets []*RRset) {
+	if t.part == nil {
+		return t.zone.content.sets()
+	}
+	for _, name := range t.part.names {
+		sets = append(sets, t.zone.content.find(ownedBy, name)...)
+	}
+	return sets
+}
+
+// links returns the links of the part, or the whole chain.
+func (t *signedTransfer) links() iter.Seq[denialLink] {
+	if t.part == nil {
+		return t.zone.denial.links.all()
+	}
+	return slices.Values(t.part.links)
 }
 
 // isOldSignature reports whether the RRset has signatures from the zone file that Sign replaces by its own.

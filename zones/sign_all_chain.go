@@ -9,9 +9,9 @@ import (
 // variableNodes returns the nodes whose types depend on an ALIAS or on a policy. The keys are those of the NSEC or NSEC3 chain.
 func (t *signedTransfer) variableNodes() map[string]*Node {
 	list := map[string]*Node{}
-	for name, n := range t.zone.nodes.allNodes() {
-		if n.occluder == nil && slices.ContainsFunc(n.sets, func(s *RRset) bool { return s.Type == TypeALIAS || s.hasFallbackName() }) {
-			list[t.zone.denial.keyOfName(name)] = n
+	for l := range t.links() {
+		if l.variable != nil {
+			list[l.key] = l.variable
 		}
 	}
 	return list
@@ -60,7 +60,7 @@ func (t *signedTransfer) skippedLinks(variable map[string]*Node) shortcuts {
 			gone[name] = true
 		}
 	}
-	if len(gone) == 0 {
+	if len(gone) == 0 || t.part != nil { // other servers get no differences of a zone with ALIAS
 		return nil
 	}
 

@@ -38,12 +38,12 @@ func (z *Zone) SignedSince(serial uint32) (*Change, bool) {
 		return nil, false
 	}
 	change := &Change{Before: before.soa.record(0), After: z.soa.record(0)}
-	owners := z.ownersSince(before)
+	is, was := z.differingParts(before)
 	old := map[Record]bool{}
-	for r := range before.signedRecords(owners, nil) {
+	for r := range before.signedRecords(was, nil) {
 		old[r] = true
 	}
-	for r := range z.signedRecords(owners, nil) {
+	for r := range z.signedRecords(is, nil) {
 		if !old[r] && r.Type != dns.TypeSOA {
 			change.Added = append(change.Added, r)
 		}
@@ -54,39 +54,30 @@ func (z *Zone) SignedSince(serial uint32) (*Change, bool) {
 			change.Removed = append(change.Removed, r)
 		}
 	}
-	if len(change.Added)+len(change.Removed) >= z.Records()+2*len(z.denial.links) {
+	if len(change.Added)+len(change.Removed) >= z.Records()+2*z.denial.links.len() {
 		return nil, false // the whole zone is smaller
 	}
 	return change, true
 }
 
-// ownersSince returns the lower-case owners of all records that can differ from another signed version. It returns nil if any can.
-func (z *Zone) ownersSince(before *Zone) map[Name]bool {
-	how := Signing{NSEC3: z.denial.hashed != nil, Before: z}
-	names, few := how.changedNames(before)
-	if !few || before.signer.day != z.signer.day {
-		return nil
-	}
-	owners := map[Name]bool{z.origin: true}
-	for _, name := range names {
-		owners[name] = true
-	}
-	z.denial.addOwners(owners, before.denial)
-	before.denial.addOwners(owners, z.denial)
-	return owners
+// signedPart is a part of a signed zone.
+type signedPart struct {
+	names []Name // in lower case
+	links []denialLink
 }
 
-// addOwners adds the owners of all RRsets in the chain that another version of the chain does not share.
-func (d *denial) addOwners(owners map[Name]bool, other *denial) {
-	rest := other.links
-	for _, l := range d.links {
-		for len(rest) > 0 && rest[0].key < l.key {
-			rest = rest[1:]
-		}
-		if len(rest) == 0 || rest[0].set != l.set {
-			owners[l.set.Owner] = true
-		}
+// differingParts returns the parts of this and another signed version in which they can differ, besides the apex. It
+// returns nil if they can differ anywhere.
+func (z *Zone) differingParts(other *Zone) (own, others *signedPart) {
+	how := Signing{NSEC3: z.denial.hashed != nil, Before: other}
+	names, few := how.changedNames(z)
+	if !few || other.signer.day != z.signer.day || other.signer.id != z.signer.id {
+		return nil, nil
 	}
+
+	slices.Sort(names)
+	return &signedPart{names, z.denial.links.without(other.denial.links)},
+		&signedPart{names, other.denial.links.without(z.denial.links)}
 }
 
 // versionWithSerial returns the signed version that had this serial, or nil if it is not known, or takes long to compare.
@@ -126,11 +117,4 @@ func (z *Zone) fileSerials() (list []uint32) {
 	return list
 }
 
-func (z *Zone) hasALIAS() bool {
-	for _, s := range z.content.sets {
-		if s.Type == TypeALIAS {
-			return true
-		}
-	}
-	return false
-}
+func (z *Zone) hasALIAS() bool { return z.content.aliases > 0 }

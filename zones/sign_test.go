@@ -132,7 +132,7 @@ func TestChainWithRecords(t *testing.T) {
 
 // hasNewChain reports whether the chain of a zone equals a new chain.
 func hasNewChain(z *Zone) bool {
-	return slices.EqualFunc(z.denial.links, z.newChain(z.denial.hashed != nil).links, func(a, b denialLink) bool {
+	return slices.EqualFunc(slices.Collect(z.denial.links.all()), slices.Collect(z.newChain(z.denial.hashed != nil).links.all()), func(a, b denialLink) bool {
 		return a.key == b.key && a.set.Owner == b.set.Owner && a.set.TTL == b.set.TTL && string(a.set.RData(0)) == string(b.set.RData(0))
 	})
 }

@@ -3,7 +3,7 @@ package zones
 import (
 	"encoding/binary"
 	"fmt"
-	"maps"
+	"iter"
 	"net/netip"
 	"strings"
 
@@ -43,19 +43,23 @@ func (p policies) policyOf(name, origin Name) *steering.Policy {
 	}
 }
 
-// check reports whether any policy has check=.
-func (p policies) check() bool {
-	for _, policy := range p {
-		if policy != nil && policy.Check != "" {
-			return true
+// policiesOver returns the RRsets of the policies at or above some lower-case names.
+func (z *Zone) policiesOver(names iter.Seq[Name]) (sets []*RRset) {
+	seen := map[Name]bool{}
+	for name := range names {
+		for ; !seen[name] && len(name) >= len(z.origin); name = name.parent() {
+			seen[name] = true
+			if s := z.SetAt(steerLabel+name, dns.TypeTXT); s != nil {
+				sets = append(sets, s)
+			}
 		}
 	}
-	return false
+	return sets
 }
 
-// policies parses all policies for a network. It omits invalid ones, and returns an error for each.
-func (c *content) policies(n *steering.Network) (all policies, errs []*policyError) {
-	for _, s := range c.sets {
+// parsePolicies parses the policies among some RRsets for a network. It omits invalid ones, and returns an error for each.
+func parsePolicies(sets []*RRset, n *steering.Network) (all policies, errs []*policyError) {
+	for _, s := range sets {
 		below, is := s.isSteer()
 		if !is {
 			continue
@@ -102,25 +106,6 @@ func textOf(rdata []byte) (parts []string) {
 	return parts
 }
 
-// policyNames returns these owners. For each owner of a policy, it adds the highest name to which the policy applies. The second result
-// is true if a policy applies to the whole zone.
-func (z *Zone) policyNames(owners map[Name]bool) (names map[Name]bool, all bool) {
-	names = owners
-	for owner := range owners {
-		if !strings.HasPrefix(string(owner), steerLabel) {
-			continue
-		}
-		if owner.parent() == z.origin {
-			return owners, true
-		}
-		if len(names) == len(owners) {
-			names = maps.Clone(owners)
-		}
-		names[owner.parent()] = true
-	}
-	return names, false
-}
-
 // steer sorts the addresses of a node by uplink, and finds the uplinks of its hints. It does not steer glue (RFC 9471), and signed
 // RRsets: validators would reject a part of them.
 func (b *treeBuilder) steer(n *Node) {
@@ -153,7 +138,24 @@ func (b *treeBuilder) steer(n *Node) {
 			}
 		}
 		n.sets[i] = &RRset{Owner: s.Owner, Type: s.Type, TTL: s.TTL, links: b.linksFor(s.Type, reach), records: pack(ordered)}
-		b.zone.steered++
+		b.zone.countSteered(n.sets[i], 1)
+	}
+}
+
+// countSteered counts an RRset and its services if it is steered: by 1 when the zone gets it, by -1 when it loses it.
+func (z *Zone) countSteered(s *RRset, by int) {
+	if s.Reach() == nil {
+		return
+	}
+	z.steered += uint32(by)
+
+	for _, service := range s.Reach().Services() {
+		if z.services == nil {
+			z.services = map[steering.Service]int{}
+		}
+		if z.services[service] += by; z.services[service] == 0 {
+			delete(z.services, service)
+		}
 	}
 }
 

@@ -177,7 +177,7 @@ func (st *state) checkPolicies(n *steering.Network) {
 	if st.err() != nil && !st.badPolicy {
 		return
 	}
-	_, errs := st.zone.content.policies(n)
+	_, errs := parsePolicies(st.zone.content.sets(), n)
 	st.badPolicy = len(errs) > 0
 	st.setErr(nil)
 	if st.badPolicy {

@@ -28,17 +28,17 @@ type treeBuilder struct {
 
 // build builds the tree for a network, with the serial to serve.
 func (c *content) build(network *steering.Network, serial uint32) *Zone {
-	return c.buildIn(&arena{made: len(c.sets) / 2}, network, serial)
+	return c.buildIn(&arena{made: c.rrsets / 2}, network, serial)
 }
 
 // buildIn does the same as build, with an arena that several zones share.
 func (c *content) buildIn(mem *arena, network *steering.Network, serial uint32) *Zone {
-	b := treeBuilder{zone: mem.zone(len(c.sets)), network: network, arena: mem}
-	b.policies, _ = c.policies(network) // a policy that does not fit this network counts as none
-	*b.zone = Zone{content: c, origin: c.origin, network: network, serial: serial, fileSerial: c.serial, nodes: newNodes(mem, len(c.sets))}
-	b.zone.hasChecks = b.policies.check()
+	b := treeBuilder{zone: mem.zone(c.rrsets), network: network, arena: mem}
+	sets := c.sets()
+	b.policies, _ = parsePolicies(sets, network) // a policy that does not fit this network counts as none
+	*b.zone = Zone{content: c, origin: c.origin, network: network, serial: serial, fileSerial: c.serial, nodes: newNodes(mem, c.rrsets)}
 	b.nodeOf(c.origin)
-	for _, s := range c.sets {
+	for _, s := range sets {
 		b.add(s)
 	}
 	b.connect(b.zone.nodes.allNodes())

@@ -66,7 +66,8 @@ func wantSameTree(t testing.TB, what string, got *Zone) {
 			t.Fatalf("%s: %s is\n%s\nwant\n%s", what, name, a[name], b[name])
 		}
 	}
-	if len(a) != len(b) || got.steered != want.steered || got.depth < want.depth || len(got.unsteerable) != len(want.unsteerable) ||
+	if len(a) != len(b) || got.steered != want.steered || !maps.Equal(got.services, want.services) ||
+		got.depth < want.depth || len(got.unsteerable) != len(want.unsteerable) ||
 		got.apex != got.nodes.findName(got.origin) || got.soa != got.apex.rrset(6) || got.negative != negativeTTL(got.soa) {
 		t.Fatalf("%s: %d names with %d steered, want %d with %d", what, len(a), got.steered, len(b), want.steered)
 	}
@@ -75,7 +76,7 @@ func wantSameTree(t testing.TB, what string, got *Zone) {
 // drawn describes all nodes of a tree as text. It also says whether the RRsets to which they refer belong to this tree.
 func drawn(z *Zone) map[Name]string {
 	known := map[*RRset]bool{nil: true}
-	for _, s := range z.content.sets {
+	for _, s := range z.content.sets() {
 		known[s] = true
 	}
 	for _, n := range z.nodes.allNodes() {

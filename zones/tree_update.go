@@ -2,6 +2,8 @@ package zones
 
 import (
 	"maps"
+	"slices"
+	"strings"
 
 	"github.com/miekg/dns"
 )
@@ -9,30 +11,33 @@ import (
 // nextVersion returns the next version of the zone. The content must be new, because nextVersion replaces some of its RRsets by equal
 // ones of this version.
 func (z *Zone) nextVersion(data *content, serial uint32) *Zone {
-	return z.updateTree(data, serial, reuseRRsets(z.content.sets, data.sets))
+	return z.updateTree(data, serial, reuseRRsets(z.content.sets(), data.sets()))
 }
 
 // updateTree returns the next version of the zone, and copies only the changed parts of the tree. The touched names are the lower-case
 // owners whose RRsets differ. The apex is one of them only if more than the SOA has changed. Both versions must share all other RRsets.
 func (z *Zone) updateTree(data *content, serial uint32, touched map[Name]bool) *Zone {
-	touched, all := z.policyNames(touched)
-	if z.content.signed || data.signed || all || touched[z.origin] && (z.apex.occluderBelow() != nil || data.apexSet(dns.TypeDNAME) != nil) ||
-		z.nodes.needsSplit(len(data.sets)) {
+	if z.content.signed || data.signed || touched[steerLabel+z.origin] || z.nodes.needsSplit(data.rrsets) ||
+		touched[z.origin] && (z.apex.occluderBelow() != nil || data.apexSet(dns.TypeDNAME) != nil) {
 		return data.build(z.network, serial)
 	}
 	affected := z.affectedNames(data, touched)
-	if len(affected) > 64+len(data.sets)/4 { // this would be as much work as a new tree
+	if len(affected) > 64+data.rrsets/4 { // this would be as much work as a new tree
 		return data.build(z.network, serial)
 	}
+
 	fresh := &Zone{content: data, origin: z.origin, network: z.network, serial: serial, nodes: z.nodes.clone(), apex: z.apex,
-		depth: z.depth, steered: z.steered}
+		depth: z.depth, steered: z.steered, services: maps.Clone(z.services)}
 	fresh.fileSerial = data.serial
 	b := newEdit(fresh)
-	b.policies, _ = data.policies(z.network)
-	fresh.hasChecks = b.policies.check()
+	if _, again := affected[z.origin]; !again {
+		b.replaceSOA()
+	}
 	for name := range affected {
 		if n := fresh.nodes.findName(name); n != nil {
-			fresh.steered -= n.countSteered()
+			for _, s := range n.sets {
+				fresh.countSteered(s, -1)
+			}
 			b.addNode(name, &Node{children: n.children, extras: n.extras})
 		}
 	}
@@ -49,91 +54,91 @@ func (z *Zone) updateTree(data *content, serial uint32, touched map[Name]bool) *
 	for name := range affected {
 		b.prune(name)
 	}
+
+	b.policies, _ = parsePolicies(fresh.policiesOver(maps.Keys(affected)), z.network)
 	b.connect(maps.All(b.edit.newNodes))
 	return fresh
 }
 
+// replaceSOA gives the apex the SOA of the new content, and leaves its other RRsets as they are.
+func (b *treeBuilder) replaceSOA() {
+	apex := b.ownNode(b.zone.origin)
+	apex.sets = slices.DeleteFunc(slices.Clone(apex.sets), func(s *RRset) bool { return s.Type == dns.TypeSOA })
+	b.add(b.zone.content.soa())
+}
+
 // affectedNames returns the names whose nodes change when some owners are touched, each with its RRsets. The names are in lower case.
 //
-//	a name is affected if                                                  because
-//	it is the apex, or touched                                             its RRsets change
-//	it is below a touched name                                             a zone cut or DNAME above it may change
-//	its NS, MX, SRV, SVCB or HTTPS refers to a touched name or below       that name's addresses may change
-//	its SVCB or HTTPS refers to any affected name                          that name's SVCB or HTTPS changes
-//	it is below a name in the two rows above                               the NS of the cut above it changes
+//	a name is affected if                                            because
+//	it is touched                                                    its RRsets change
+//	it is below a touched name that has or had NS or DNAME           what occludes it may change
+//	it is at or below the name of a touched policy                   its policy may change
+//	its NS, MX, SRV, SVCB or HTTPS refers to a name in a row above   that name's addresses may change
+//	its SVCB or HTTPS refers to any affected name that has such      that name's SVCB or HTTPS changes
+//	it is below a name with NS in the two rows above                 the NS of the cut above it changes
 func (z *Zone) affectedNames(data *content, touched map[Name]bool) map[Name][]*RRset {
-	names := maps.Clone(touched)
-	var services []*RRset
-	for _, s := range data.sets {
-		if s.Type == dns.TypeSVCB || s.Type == dns.TypeHTTPS {
-			services = append(services, s)
+	a := affectedNames{data: data, sets: map[Name][]*RRset{}, withBelow: map[Name]bool{}}
+	for name := range touched {
+		a.add(name)
+		if n := z.nodes.findName(name); n != nil && z.occludes(name, n.sets) || z.occludes(name, a.sets[name]) {
+			a.addSubtree(name)
 		}
-		if z.pointsTo(s, touched) {
-			names[s.Owner.Lower()] = true
+		if strings.HasPrefix(string(name), steerLabel) && name != z.origin {
+			a.addSubtree(name.parent())
 		}
 	}
-	names[z.origin] = true
-	for more := true; more; {
-		more = false
-		for _, s := range services {
-			if owner := s.Owner.Lower(); !names[owner] && z.pointsTo(s, names) {
-				names[owner], more = true, true
+
+	changed := len(a.order)
+	for i := 0; i < len(a.order); i++ {
+		name := a.order[i]
+		if i >= changed && !slices.ContainsFunc(a.sets[name], (*RRset).isService) {
+			continue
+		}
+		for _, s := range data.find(servedBy, name) {
+			if owner := s.Owner.Lower(); i < changed || s.isService() {
+				if a.add(owner); z.occludes(owner, a.sets[owner]) && owner != z.origin {
+					a.addSubtree(owner)
+				}
 			}
 		}
 	}
-	return z.withSubtrees(data, names)
+	return a.sets
 }
 
-// pointsTo reports whether an RRset refers to one of these names, or to a name below them.
-func (z *Zone) pointsTo(s *RRset, names map[Name]bool) (leads bool) {
-	eachTarget(s, func(target []byte) { leads = leads || z.highestAbove(names, target) > 0 })
-	return leads
+// occludes reports whether a name with these RRsets hides the names below it.
+func (z *Zone) occludes(name Name, sets []*RRset) bool {
+	return slices.ContainsFunc(sets, func(s *RRset) bool {
+		return s.Type == dns.TypeDNAME || s.Type == dns.TypeNS && name != z.origin
+	})
 }
 
-// withSubtrees returns these names and all names below them, with their RRsets. If the apex is among them, the names below it are not
-// added.
-func (z *Zone) withSubtrees(data *content, names map[Name]bool) map[Name][]*RRset {
-	affected := make(map[Name][]*RRset, len(names))
-	for name := range names {
-		affected[name] = nil
-	}
-	var buf [maxName]byte
-	for _, s := range data.sets {
-		lower := appendLower(buf[:0], s.Owner)
-		if len(lower) == len(z.origin) {
-			affected[z.origin] = append(affected[z.origin], s)
-			continue
-		}
-		size := z.highestAbove(names, lower)
-		if size == 0 {
-			continue
-		}
-		owner := Name(lower)
-		affected[owner] = append(affected[owner], s)
-		for name := owner.parent(); len(name) > size; name = name.parent() {
-			if _, there := affected[name]; !there {
-				affected[name] = nil // the name is an empty non-terminal, or the loop adds its RRsets later
-			}
-		}
-	}
-	return affected
+// affectedNames collects lower-case names with their RRsets.
+type affectedNames struct {
+	data      *content
+	sets      map[Name][]*RRset // an empty non-terminal has none
+	order     []Name
+	withBelow map[Name]bool // names for which addSubtree was called
 }
 
-// highestAbove finds the highest of these names at or above a name. It returns its length in octets, or 0 if there is none. It finds
-// the apex only if that is the name itself.
-func (z *Zone) highestAbove(names map[Name]bool, name []byte) (size int) {
-	if len(names) == 0 {
-		return 0
+func (a *affectedNames) add(name Name) {
+	if _, known := a.sets[name]; !known {
+		a.sets[name], a.order = a.data.find(ownedBy, name), append(a.order, name)
 	}
-	if names[Name(name)] {
-		size = len(name)
+}
+
+// addSubtree adds a name, and all names below it.
+func (a *affectedNames) addSubtree(top Name) {
+	if a.withBelow[top] {
+		return
 	}
-	for name = skipLabels(name, 1); len(name) > len(z.origin); name = skipLabels(name, 1) {
-		if names[Name(name)] {
-			size = len(name)
+	a.withBelow[top] = true
+
+	a.add(top)
+	for _, s := range a.data.find(ownedBy|anyBelow, top) {
+		for name := s.Owner.Lower(); name != top; name = name.parent() {
+			a.add(name)
 		}
 	}
-	return size
 }
 
 // treeEdit holds the parts of a new tree that it does not share with the last version.
@@ -200,14 +205,4 @@ func (b *treeBuilder) prune(name Name) {
 		}
 		name = name.parent()
 	}
-}
-
-// countSteered returns the number of steered RRsets.
-func (n *Node) countSteered() (count uint32) {
-	for _, s := range n.sets {
-		if s.Reach() != nil {
-			count++
-		}
-	}
-	return count
 }

@@ -2,6 +2,8 @@ package zones
 
 import (
 	"iter"
+	"maps"
+	"slices"
 	"time"
 
 	"leeward/steering"
@@ -17,14 +19,14 @@ type Zone struct {
 	unsteerable  []*RRset // RRsets that would be steered if they were not signed
 	denial       *denial  // nil: the zone has no NSEC or NSEC3 chain
 	signer       *Signer  // signs answers; nil: they have only the signatures in the file
-	withoutAdded *Zone    // the signed zone before With added records, for transfers; nil: none were added
+	withoutAdded *Zone    // the zone before With added records; nil: none were added
 	network      *steering.Network
 	serial       uint32
 	negative     uint32 // TTL of the SOA in negative answers, in seconds
 	steered      uint32 // number of steered RRsets
 	depth        uint8  // no name of the zone has more labels than this
 	hidden       bool
-	hasChecks    bool // at least one policy has check=
+	services     map[steering.Service]int // what nodes probe for check=, with the number of RRsets that need it
 
 	fileSerial uint32
 	note       *Note // nil: the note has only fileSerial
@@ -92,7 +94,7 @@ func (z *Zone) Signed() bool { return z.content.signed || z.signer != nil }
 // LongestTTL returns the longest TTL of all records.
 func (z *Zone) LongestTTL() time.Duration {
 	longest := uint32(0)
-	for _, s := range z.content.sets {
+	for _, s := range z.content.sets() {
 		longest = max(longest, s.TTL)
 	}
 	return time.Duration(longest) * time.Second
@@ -118,15 +120,7 @@ func (z *Zone) SteeredSets() iter.Seq[*RRset] {
 }
 
 // Services returns the services that nodes probe for check= in the zone's policies. They have no order, and may contain duplicates.
-func (z *Zone) Services() (list []steering.Service) {
-	if !z.hasChecks {
-		return nil
-	}
-	for s := range z.SteeredSets() {
-		list = append(list, s.Reach().Services()...)
-	}
-	return list
-}
+func (z *Zone) Services() (list []steering.Service) { return slices.Collect(maps.Keys(z.services)) }
 
 // Resteer returns the same zone for another network, without parsing it again.
 func (z *Zone) Resteer(network *steering.Network) *Zone {

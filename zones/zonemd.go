@@ -106,8 +106,8 @@ func digestPrefix(digest []byte) string {
 
 // simpleDigest returns the digest of all records except the ZONEMD at the apex and its signature (RFC 8976 section 3.3).
 func (c *content) simpleDigest(sum hash.Hash) []byte {
-	entries := make([]digestEntry, 0, len(c.sets))
-	for _, s := range c.sets {
+	entries := make([]digestEntry, 0, c.rrsets)
+	for _, s := range c.sets() {
 		if s.Type != dns.TypeZONEMD && s.Covers() != dns.TypeZONEMD || s.Owner.Lower() != c.origin {
 			entries = append(entries, digestEntry{set: s})
 		}

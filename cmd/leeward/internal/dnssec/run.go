@@ -14,7 +14,7 @@ import (
 // Run renews signatures every day, and makes signatures before queries need them. It returns when the context ends.
 func (s *Signer) Run(ctx context.Context) error {
 	zones.LowerPriority()
-	ready := map[*zones.Zone]bool{} // versions that have all their signatures
+	var ready map[zones.Name]*zones.Zone // the last version of each zone that has all its signatures
 	tick := time.NewTicker(time.Minute)
 	defer tick.Stop()
 	for {
@@ -66,9 +66,9 @@ func (s *Signer) renew() {
 	}
 }
 
-// signAhead makes the signatures of all versions in service, except those that are already ready. It returns all versions that have
-// their signatures now. It stops early if a new version is waiting.
-func (s *Signer) signAhead(ctx context.Context, ready map[*zones.Zone]bool) map[*zones.Zone]bool {
+// signAhead makes the signatures of all versions in service, except those that they share with the ready ones. It returns the
+// versions that are ready now. It stops early if a new version is waiting.
+func (s *Signer) signAhead(ctx context.Context, ready map[zones.Name]*zones.Zone) map[zones.Name]*zones.Zone {
 	s.mu.Lock()
 	served := slices.Collect(maps.Values(s.served))
 	s.mu.Unlock()
@@ -78,13 +78,16 @@ func (s *Signer) signAhead(ctx context.Context, ready map[*zones.Zone]bool) map[
 	}
 	const perRecord = 4 // signatures of the record, of its NSEC, and of parts of a steered RRset
 	s.cache.Grow(perRecord * records)
-	now := map[*zones.Zone]bool{}
+	now := map[zones.Name]*zones.Zone{}
 	more := func() bool { return ctx.Err() == nil && s.waiting.Load() == nil }
 	for _, zone := range served {
-		if !ready[zone] {
-			zone.SignAhead(more)
+		last := ready[zone.Origin()]
+		if last != zone {
+			if zone.SignAheadSince(last, more); more() {
+				last = zone
+			}
 		}
-		now[zone] = ready[zone] || more()
+		now[zone.Origin()] = last
 	}
 	return now
 }

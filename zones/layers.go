@@ -1,0 +1,198 @@
+package zones
+
+import (
+	"hash/maphash"
+	"iter"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"github.com/miekg/dns"
+)
+
+// layer is an immutable list of RRsets that replace some of those in the layers below it. A zone file has one layer.
+// Each change adds another, so that it need not copy the list. Layers of similar size are merged, so there are only few.
+type layer struct {
+	sets     []*RRset
+	replaced map[*RRset]bool // RRsets of the layers below that no longer count
+	below    *layer
+	index    atomic.Pointer[nameIndex] // nil until the first search
+}
+
+const (
+	// smallLayer is the number of RRsets up to which a layer is searched without an index, and copied for each change.
+	smallLayer = 64
+
+	// layerRatio is how many times a layer must be larger than the one above it.
+	layerRatio = 4
+)
+
+// with returns the layers after a change that replaces some RRsets by others.
+func (l *layer) with(old, fresh []*RRset) *layer {
+	top := &layer{sets: fresh, replaced: make(map[*RRset]bool, len(old)), below: l}
+	for _, s := range old {
+		top.replaced[s] = true
+	}
+
+	for top.below != nil && top.below.size() <= max(smallLayer, layerRatio*top.size()) {
+		top = top.merged()
+	}
+	return top
+}
+
+func (l *layer) size() int { return len(l.sets) + len(l.replaced) }
+
+// merged returns one layer in place of this one and the next below it.
+func (l *layer) merged() *layer {
+	both := &layer{sets: make([]*RRset, 0, len(l.below.sets)+len(l.sets)), below: l.below.below}
+	deeper := maps.Clone(l.replaced)
+	for _, s := range l.below.sets {
+		if deeper[s] {
+			delete(deeper, s)
+		} else {
+			both.sets = append(both.sets, s)
+		}
+	}
+	both.sets = append(both.sets, l.sets...)
+
+	if both.below != nil {
+		maps.Copy(deeper, l.below.replaced)
+		both.replaced = deeper
+	}
+	return both
+}
+
+// sets returns all RRsets, in the order of the file. Those of names that were changed later come last. The caller must
+// not change the list.
+func (c *content) sets() []*RRset {
+	l := c.top
+	if l == nil {
+		return nil
+	}
+	for l.below != nil {
+		l = l.merged()
+	}
+	return l.sets
+}
+
+// relation is how an RRset relates to a name.
+type relation uint8
+
+const (
+	ownedBy  relation = iota // the name is its owner
+	servedBy                 // the name is a target of its NS, MX, SRV, SVCB or HTTPS records
+	aliasFor                 // the name is the target of its CNAME or ALIAS
+
+	anyBelow relation = 4 // added to one of the above: the relation is to any name below this one
+)
+
+// eachRelation visits the lower-case names to which an RRset relates. Of those outside the zone, it visits only the
+// targets of aliases. It leaves out that the owner is below the apex, which is true for nearly all.
+func (s *RRset) eachRelation(origin Name, buffer []byte, visit func(relation, []byte)) {
+	withAncestors := func(r relation, name []byte) {
+		inside := within(name, origin)
+		if inside || r == aliasFor {
+			visit(r, name)
+		}
+		for inside && len(name) > len(origin) {
+			if name = skipLabels(name, 1); r != ownedBy || len(name) > len(origin) {
+				visit(r|anyBelow, name)
+			}
+		}
+	}
+
+	withAncestors(ownedBy, appendLower(buffer[:0], s.Owner))
+	eachTarget(s, func(target []byte) { withAncestors(servedBy, target) })
+	if s.Type == dns.TypeCNAME || s.Type == TypeALIAS {
+		withAncestors(aliasFor, toLower(s.RData(0)))
+	}
+}
+
+// find returns the RRsets that have a relation to a lower-case name. It takes time in proportion to their number.
+func (c *content) find(r relation, name Name) (found []*RRset) {
+	if r == ownedBy|anyBelow && name == c.origin {
+		return slices.DeleteFunc(slices.Clone(c.sets()), func(s *RRset) bool { return len(s.Owner) == len(name) })
+	}
+
+	buffer := make([]byte, 0, len(name)+32)
+	for l := c.top; l != nil; l = l.below {
+		for s := range l.candidates(c.origin, r, name) {
+			related := false
+			s.eachRelation(c.origin, buffer, func(is relation, to []byte) { related = related || is == r && Name(to) == name })
+			if related && !c.top.replaces(s, l) {
+				found = append(found, s)
+			}
+		}
+	}
+	return found
+}
+
+// replaces reports whether this layer, or one between it and a lower layer, replaces an RRset of the lower layer.
+func (l *layer) replaces(s *RRset, lower *layer) bool {
+	for ; l != lower; l = l.below {
+		if l.replaced[s] {
+			return true
+		}
+	}
+	return false
+}
+
+// candidates returns the RRsets of the layer that have a relation to a name, and a few others.
+func (l *layer) candidates(origin Name, r relation, name Name) iter.Seq[*RRset] {
+	return func(yield func(*RRset) bool) {
+		if len(l.sets) <= smallLayer {
+			slices.Values(l.sets)(yield)
+			return
+		}
+
+		x := l.index.Load()
+		if x == nil { // concurrent calls make indexes that are equally good
+			x = newNameIndex(origin, l.sets)
+			l.index.Store(x)
+		}
+		bucket := x.bucket(r, []byte(name))
+		positions := x.positions[x.starts[bucket]:x.starts[bucket+1]]
+		for i, at := range positions {
+			if (i == 0 || at != positions[i-1]) && !yield(l.sets[at]) {
+				return
+			}
+		}
+	}
+}
+
+// nameIndex is a hash table of the RRsets in a list, by their relations to names. It has no pointers, and needs about
+// ten octets for an RRset.
+type nameIndex struct {
+	seed      maphash.Seed
+	starts    []uint32 // where each bucket begins in positions, and where the last one ends
+	positions []uint32 // indices in the list, rising within a bucket
+}
+
+func newNameIndex(origin Name, sets []*RRset) *nameIndex {
+	x := &nameIndex{seed: maphash.MakeSeed(), starts: make([]uint32, len(sets)+1)}
+	type entry struct{ bucket, position uint32 }
+	entries, buffer := make([]entry, 0, len(sets)), make([]byte, 0, maxName)
+	for i, s := range sets {
+		s.eachRelation(origin, buffer, func(r relation, name []byte) {
+			entries = append(entries, entry{x.bucket(r, name), uint32(i)})
+		})
+	}
+
+	// Find the end of each bucket, and fill the bucket from there.
+	for _, e := range entries {
+		x.starts[e.bucket]++
+	}
+	for i := range len(sets) {
+		x.starts[i+1] += x.starts[i]
+	}
+	x.positions = make([]uint32, len(entries))
+	for _, e := range slices.Backward(entries) {
+		x.starts[e.bucket]--
+		x.positions[x.starts[e.bucket]] = e.position
+	}
+	return x
+}
+
+func (x *nameIndex) bucket(r relation, name []byte) uint32 {
+	return uint32((maphash.Bytes(x.seed, name) + uint64(r)) % uint64(len(x.starts)-1))
+}
