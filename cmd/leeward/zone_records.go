@@ -16,7 +16,7 @@ func zoneRecordsCommand() *cobra.Command {
 		Short: "Print the dynamic records of a zone",
 		Long: `Print the dynamic records of a zone as lines of a zone file.
 
-Records that are not served, because the zone file has other records there, are comments.`,
+Records that are not served, because the zone file has other records there or they are errors, are comments.`,
 		Example: `  leeward zone records example.com
   leeward zone records example.com > example.com.saved`,
 		Args: argCount(1, 1),
@@ -45,7 +45,7 @@ func printRecords(out io.Writer, r admin.ZoneRecords) {
 		fmt.Fprintln(out, line)
 	}
 	if len(r.Hidden) > 0 {
-		fmt.Fprintln(out, "; not served, because the zone file has other records there:")
+		fmt.Fprintln(out, "; not served, because the zone file has other records there, or they are errors:")
 	}
 	for _, line := range r.Hidden {
 		fmt.Fprintf(out, "; %s\n", line)

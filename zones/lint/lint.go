@@ -62,7 +62,9 @@ type check struct {
 	servers     map[zones.Name]bool // name servers below delegations
 	unserved    []*zones.RRset      // RRsets that are not served, because they are at or below delegations
 	steeredSets []steeredRRset      // steered RRsets
-	nsecs       map[zones.Name]*zones.RRset
+
+	onFinding func(of rule, s *zones.RRset, record int, what string) // gets the findings if there is no file
+	nsecs     map[zones.Name]*zones.RRset
 }
 
 // position is where a name is relative to the zone's delegations and DNAMEs.
@@ -117,6 +119,10 @@ func (c *check) sets() {
 
 // addFinding adds a finding about a record of an RRset.
 func (c *check) addFinding(of rule, s *zones.RRset, record int, what string, args ...any) {
+	if c.onFinding != nil {
+		c.onFinding(of, s, record, fmt.Sprintf(what, args...))
+		return
+	}
 	file, line := c.draft.Place(s, record)
 	c.add(of, Place{file, line, c.draft.Relative(s.Owner), fmt.Sprintf(what, args...)})
 }

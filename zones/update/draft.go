@@ -16,6 +16,15 @@ type draft struct {
 	stored  *content               // before the batch
 	changed map[zones.Name][]rrset // the dynamic RRsets of names that the batch has changed
 	before  map[zones.Name][]rrset // the dynamic RRsets before the current update, of names that it has changed
+
+	zone    *merged // before the current update; nil: not needed yet
+	checked *merged // after the current update, if invalid has accepted it
+}
+
+func newDraft(base *zones.Zone, stored *content) *draft {
+	d := &draft{stored: stored, changed: map[zones.Name][]rrset{}, before: map[zones.Name][]rrset{}}
+	d.view = view{base: base, dynamic: d.sets, offset: stored.offset}
+	return d
 }
 
 // sets returns the dynamic RRsets of a name.
@@ -57,6 +66,7 @@ func (d *draft) commit() {
 			d.offset = d.stored.offset + serialStep
 		}
 	}
+	d.zone = d.checked
 	clear(d.before)
 }
 

@@ -30,6 +30,9 @@ func randomState(t testing.TB, seed uint64) (s *State, last Entry, requests []Re
 func TestEncoding(t *testing.T) {
 	for seed := range uint64(20) {
 		s, entry, requests := randomState(t, seed)
+		for _, c := range s.zones {
+			c.recent.Store(nil)
+		}
 		octets, _ := s.MarshalBinary()
 		got := &State{}
 		if err := got.UnmarshalBinary(octets); err != nil || !reflect.DeepEqual(got, s) {

@@ -1,6 +1,7 @@
 package update
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -31,7 +32,13 @@ const serialStep = 17
 // Evaluate decides about a batch of updates. Each update sees the results of earlier ones. The set has the zones as in their files,
 // without dynamic records and signatures. The entry has the changes of all updates with the result NOERROR.
 func Evaluate(set *zones.Set, s *State, requests []Request) (Entry, []Result) {
-	b := batch{set: set, state: s, records: s.Len(), octets: s.octets(), drafts: map[zones.Name]*draft{}}
+	return EvaluateSigned(set, nil, s, requests)
+}
+
+// EvaluateSigned does the same as Evaluate for a server that signs zones. The second set has the zones in service, and
+// may be nil. CDS and CDNSKEY records may refer to the keys that sign them.
+func EvaluateSigned(set, signed *zones.Set, s *State, requests []Request) (Entry, []Result) {
+	b := batch{set: set, signed: signed, state: s, records: s.Len(), octets: s.octets(), drafts: map[zones.Name]*draft{}}
 	results := make([]Result, len(requests))
 	for i := range requests {
 		results[i] = b.evaluate(&requests[i])
@@ -41,7 +48,7 @@ func Evaluate(set *zones.Set, s *State, requests []Request) (Entry, []Result) {
 
 // batch has the zones that a batch of updates changes.
 type batch struct {
-	set             *zones.Set
+	set, signed     *zones.Set
 	state           *State
 	records, octets int // of all dynamic records, after the updates so far
 	written         int // octets that these updates add to the entry
@@ -59,7 +66,7 @@ type batch struct {
 //	malformed                                       see Prescan
 //	a change is not possible                        REFUSED; see draft.add and draft.remove
 //	the changed names have too many records         REFUSED, or SERVFAIL if those of other updates in the batch count
-//	the zone would be invalid                       REFUSED, with the reason that a zone file would get
+//	the zone would be invalid                       REFUSED, with the error that a zone file would get
 //	too many dynamic records                        REFUSED
 //	any other                                       NOERROR
 //
@@ -102,7 +109,7 @@ func (b *batch) evaluate(r *Request) Result {
 		case octets > 0 && b.octets+octets > maxOctets:
 			result = refused("the dynamic records would need more than %d MiB", maxOctets>>20)
 		case barred == nil:
-			if why := d.invalid(); why != "" {
+			if why := d.invalid(r, b.surroundings(base.Origin())); why != "" {
 				result = refused("%s", why)
 			}
 		}
@@ -146,14 +153,28 @@ func tooLarge(r *Request) string {
 func (b *batch) draft(base *zones.Zone) *draft {
 	d := b.drafts[base.Origin()]
 	if d == nil {
-		d = &draft{stored: b.state.zones[base.Origin()], changed: map[zones.Name][]rrset{}, before: map[zones.Name][]rrset{}}
-		if d.stored == nil {
-			d.stored = &content{}
-		}
-		d.view = view{base: base, dynamic: d.sets, offset: d.stored.offset}
+		d = newDraft(base, cmp.Or(b.state.zones[base.Origin()], &content{}))
 		b.drafts[base.Origin()] = d
 	}
 	return d
+}
+
+// surroundings returns what a zone depends on, besides its records.
+func (b *batch) surroundings(origin zones.Name) (s surroundings) {
+	s.beside.Served = func(name zones.Name) bool {
+		z := b.set.Find([]byte(name.Lower()), dns.TypeA)
+		return z != nil && z.Origin() != origin
+	}
+	if b.signed == nil {
+		return s
+	}
+
+	if z := b.signed.Zone(origin); z != nil && z.Signer() != nil {
+		for _, key := range z.Signer().Keys().Published {
+			s.keys = append(s.keys, zones.Record{Owner: origin, Type: dns.TypeDNSKEY, RData: string(key.DNSKEY())})
+		}
+	}
+	return s
 }
 
 // entry returns the changes of all drafts.

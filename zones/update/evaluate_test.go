@@ -101,7 +101,7 @@ func TestChanges(t *testing.T) {
 			"a.z. 60 IN CNAME x.|b.z. 60 IN A 192.0.2.1"},
 		{"a.z. 60 CNAME x.", []string{"+A.z. 30 CNAME y."}, "NOERROR", "a.z. 30 IN CNAME y."},
 		{"a.z. 60 DNAME x.", []string{"+a.z. 60 DNAME y."}, "NOERROR", "a.z. 60 IN DNAME y."},
-		{"a.z. 60 ALIAS x.", []string{"+a.z. 60 ALIAS y."}, "NOERROR", "a.z. 60 IN ALIAS y."},
+		{"a.z. 60 ALIAS x.", []string{"+a.z. 60 ALIAS y.x."}, "NOERROR", "a.z. 60 IN ALIAS y.x."},
 		{`a.z. 60 TYPE11 \# 9 c00002010600000040`,
 			[]string{`+a.z. 60 TYPE11 \# 6 c00002010680`, `+a.z. 60 TYPE11 \# 6 c00002011140`}, "NOERROR",
 			"a.z. 60 IN WKS 192.0.2.1 6 0|a.z. 60 IN WKS 192.0.2.1 17 1"},
@@ -237,8 +237,8 @@ func TestEvaluate(t *testing.T) {
 		t.Errorf("%s", got)
 	}
 	elsewhere := request(t)
-	elsewhere.Zone = name(t, "x.")
-	if _, got := evaluate(t, zone, &State{}, elsewhere); got[0] != "NOTAUTH: the voting node that decides about updates does not have zone x: give it to all voting nodes" {
+	elsewhere.Zone = name(t, "y.")
+	if _, got := evaluate(t, zone, &State{}, elsewhere); got[0] != "NOTAUTH: the voting node that decides about updates does not have zone y: give it to all voting nodes" {
 		t.Error(got)
 	}
 }

@@ -3,6 +3,8 @@ package update
 import (
 	"fmt"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -55,13 +57,41 @@ func zoneOf(t testing.TB, serial int, lines ...string) *zones.Zone {
 	return zone
 }
 
+// fileZone returns the zone z. with this file.
+func fileZone(t testing.TB, text string) *zones.Zone {
+	t.Helper()
+	z, _, err := zones.Parse(sourceOf(t, text))
+	if err != nil {
+		t.Fatalf("%v in\n%s", err, text)
+	}
+	return z
+}
+
+func sourceOf(t testing.TB, text string) zones.Source {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "z.zone")
+	writeFile(t, file, text)
+	return zones.Source{Origin: name(t, "z."), File: file, Network: testNetwork(t)}
+}
+
+func writeFile(t testing.TB, file, text string) {
+	t.Helper()
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func testNetwork(t testing.TB) *steering.Network {
 	t.Helper()
 	network, err := steering.NewNetwork([]steering.Colo{
-		{Name: "ams", Uplinks: []steering.Uplink{{Upstreams: []string{"northway"}, Prefixes: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/25")}}}},
+		{Name: "ams", Uplinks: []steering.Uplink{{Upstreams: []string{"northway"}, Prefixes: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/25"),
+			netip.MustParsePrefix("2001:db8:1::/48")}}}},
 		{Name: "iad", Uplinks: []steering.Uplink{{Upstreams: []string{"eastlink"}, Prefixes: []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}}}},
 	}, steering.Check{})
 	if err != nil {
+		t.Fatal(err)
+	}
+	if network, err = network.WithChecks(map[string]steering.Check{"web": {Type: steering.CheckHTTP, Port: 80}}); err != nil {
 		t.Fatal(err)
 	}
 	return network
@@ -104,7 +134,7 @@ func requestOf(t testing.TB, m *dns.Msg) Request {
 // evaluate evaluates a batch of updates of one zone. It returns the new state, and the results as text.
 func evaluate(t testing.TB, zone *zones.Zone, s *State, requests ...Request) (*State, []string) {
 	t.Helper()
-	e, results := Evaluate(zones.NewSet(zone), s, requests)
+	e, results := Evaluate(zones.NewSet(zone, zones.Unready(name(t, "x."), "")), s, requests)
 	var texts []string
 	for _, r := range results {
 		texts = append(texts, strings.TrimSuffix(dns.RcodeToString[r.RCode]+": "+r.Why, ": "))
@@ -140,6 +170,12 @@ func records(z *zones.Zone) (all []string) {
 	}
 	slices.Sort(all)
 	return all
+}
+
+// addFit adds those dynamic records to a zone that are no errors in it.
+func addFit(o *Overlay, zone *zones.Zone, s *State) *zones.Zone {
+	set, _ := o.AddTo(zones.NewSet(zone), s, epoch)
+	return set.Zone(zone.Origin())
 }
 
 // add adds the dynamic records to a zone, without errors.

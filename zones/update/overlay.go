@@ -3,14 +3,12 @@ package update
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/miekg/dns"
-
 	"leeward/zones"
+	"leeward/zones/lint"
 )
 
 // Overlay adds dynamic records to zones. It remembers the zones that it returned last, so that a small change is cheap and has a history
@@ -22,9 +20,8 @@ type Overlay struct {
 
 // overlaid is a zone with dynamic records.
 type overlaid struct {
-	base    *zones.Zone
+	*merged
 	content *content
-	zone    *zones.Zone
 }
 
 // AddTo returns the set with the dynamic records of the state. Zones that cannot have any, because they are hidden, not ready or signed in
@@ -43,14 +40,16 @@ func (o *Overlay) AddTo(set *zones.Set, s *State, now time.Time) (*zones.Set, er
 	for origin, c := range s.zones {
 		base := set.Zone(origin)
 		if base == nil || base.Bars(origin) != nil {
+			c.recent.Store(nil)
 			continue
 		}
-		z, err := o.zone(base, c, now)
+		m, err := o.zone(base, c, now)
 		if err != nil {
 			errs = append(errs, err)
 		}
-		next.zones[origin] = overlaid{base, c, z}
-		all = append(all, z)
+		c.recent.Store(m)
+		next.zones[origin] = overlaid{m, c}
+		all = append(all, m.served)
 	}
 	next.last = set
 	if len(all) > 0 {
@@ -60,32 +59,65 @@ func (o *Overlay) AddTo(set *zones.Set, s *State, now time.Time) (*zones.Set, er
 	return next.last, errors.Join(errs...)
 }
 
-// zone returns a zone with its dynamic records.
-func (o *Overlay) zone(base *zones.Zone, c *content, now time.Time) (*zones.Zone, error) {
+// zone returns a zone with its dynamic records, and with a history that continues that of the last one.
+func (o *Overlay) zone(base *zones.Zone, c *content, now time.Time) (*merged, error) {
 	last := o.zones[base.Origin()]
-	if last.zone == nil && o.last != nil {
-		last.zone = o.last.Zone(base.Origin())
+	if last.content == c && last.base == base {
+		return last.merged, nil
 	}
-	switch {
-	case last.base == base && last.content == c:
-		return last.zone, nil
-	case last.base == base:
-		if z, err := change(last.zone, base, differences(last.content.names, c.names), c.offset, now); err == nil {
-			return z, nil
-		}
+	var before *zones.Zone
+	if o.last != nil {
+		before = o.last.Zone(base.Origin())
 	}
-	z, err := build(base, c, now)
-	switch {
-	case last.zone == nil:
-		z = z.WithHistory(ambiguity(base, z, now))
-	case last.zone != base: // otherwise the zone had no dynamic records until now, and keeps its history
-		z = z.After(last.zone, now)
+
+	m, err := c.merge(base, last.merged, now)
+	sameFile := last.merged != nil && last.base == base
+	switch history := m.served.History(); {
+	case m.served == before:
+	case before == nil:
+		m.served = m.served.WithHistory(ambiguity(m, now))
+	case len(m.unfit) == 0 && len(history) > 0 && history[len(history)-1].From() == before.Serial() &&
+		(before == base || sameFile && len(last.unfit) == 0 && err == nil): // the history continues already
+	default:
+		m.served = m.served.After(before, now)
 	}
-	return z, errors.Join(err, policyError(base, c))
+	if len(m.unfit) == 0 {
+		m.whole = m.served
+	}
+
+	if sameFile {
+		return m, err
+	}
+	return m, errors.Join(err, conflicts(m, before), policyError(base, c))
+}
+
+// mostReported is how many problems of a kind an error lists for a zone.
+const mostReported = 10
+
+// conflicts returns what is wrong with the dynamic records together with a new zone file. The zone before may be nil.
+func conflicts(m *merged, before *zones.Zone) error {
+	var errs []error
+	for _, f := range m.unfit[:min(len(m.unfit), mostReported)] {
+		errs = append(errs, fmt.Errorf("zone %s: %s: this dynamic record is not served", m.base.Origin().Bare(), describe(f)))
+	}
+
+	var dynamic []zones.Name
+	for n := range m.names.all() {
+		dynamic = append(dynamic, n.name)
+	}
+	faults := newFaults(m.base, m.served, m.served.Dependents(m.base, dynamic), lint.Beside{})
+	faults = slices.DeleteFunc(faults, func(f lint.Fault) bool { // the key may be one that signing adds
+		return f.Lint == childKey && (before == nil || hasFault(before, f, lint.Beside{}))
+	})
+	for _, f := range faults[:min(len(faults), mostReported)] {
+		errs = append(errs, fmt.Errorf("zone %s: %s: the zone file and the dynamic records do not fit together",
+			m.base.Origin().Bare(), describe(f)))
+	}
+	return errors.Join(errs...)
 }
 
 // policyError returns which dynamic steering policies do not fit the network, for example because a colo was removed. Such a policy has
-// no effect.
+// no effect. If all fit, it returns where policies and other records do not fit together after an edit of the file.
 func policyError(base *zones.Zone, c *content) error {
 	var errs []error
 	for n := range c.names.all() {
@@ -100,65 +132,30 @@ func policyError(base *zones.Zone, c *content) error {
 			errs = append(errs, fmt.Errorf("zone %s: %s: until this policy is updated, clients get the nearest colo", base.Origin().Bare(), fault))
 		}
 	}
+	if len(errs) > 0 {
+		return errors.Join(errs...)
+	}
+
+	d := newDraft(base, c)
+	for n := range c.names.all() {
+		d.before[n.name] = nil
+	}
+	faults := d.newPolicyFaults()
+	for _, fault := range faults[:min(len(faults), mostReported)] {
+		errs = append(errs, fmt.Errorf("zone %s: %s: the zone file and the dynamic records do not fit together", base.Origin().Bare(), fault))
+	}
 	return errors.Join(errs...)
 }
 
 // ambiguity returns the history of a zone after a start. If the last edit of the file did not change the serial, other servers may have
-// different records with this serial. An empty change from the serial to itself marks it as ambiguous.
-func ambiguity(base, z *zones.Zone, now time.Time) []*zones.Change {
-	edits := base.History()
-	if len(edits) == 0 || edits[len(edits)-1].From() != base.Serial() {
+// different records with this serial. So they may if an earlier release served records that are unfit. An empty change from the serial
+// to itself marks it as ambiguous.
+func ambiguity(m *merged, now time.Time) []*zones.Change {
+	edits := m.base.History()
+	if len(m.unfit) == 0 && (len(edits) == 0 || edits[len(edits)-1].From() != m.base.Serial()) {
 		return nil
 	}
-	return []*zones.Change{{Before: soa(z), After: soa(z), At: now}}
-}
-
-// build returns a zone with all its dynamic records. It omits records that are not valid any more.
-func build(base *zones.Zone, c *content, now time.Time) (*zones.Zone, error) {
-	z, err := change(base, base, differences(nil, c.names), c.offset, now)
-	if err == nil {
-		return z, nil
-	}
-	var valid []*node
-	for n := range c.names.all() {
-		together := zones.Assemble(base.Origin())
-		v := view{base: base, dynamic: c.names.get}
-		if !slices.ContainsFunc(v.appendRecords(nil, n.name), func(r zones.Record) bool { return together.Put(r) != nil }) {
-			valid = append(valid, n)
-		}
-	}
-	z, again := change(base, base, differences(nil, names(nil).with(valid)), c.offset, now)
-	if again != nil {
-		return base, again
-	}
-	return z, fmt.Errorf("invalid dynamic records are not served: %w", err)
-}
-
-// change returns the next version of a served zone, after these differences between its dynamic records.
-func change(served, base *zones.Zone, between iter.Seq2[*node, *node], offset uint32, now time.Time) (*zones.Zone, error) {
-	c := zones.Change{Before: soa(served), After: soa(served), At: now}
-	c.After.RData = withSerial(c.After.RData, base.Serial()+offset)
-	if digest := served.SetAt(served.Origin(), dns.TypeZONEMD); digest != nil {
-		for rdata := range digest.All() {
-			c.Removed = append(c.Removed, zones.Record{Owner: digest.Owner, Type: digest.Type, TTL: digest.TTL, RData: string(rdata)})
-		}
-	}
-	for was, is := range between {
-		for _, s := range visible(base, was.name, was.sets) {
-			c.Removed = s.appendRecords(c.Removed, was.name)
-		}
-		for _, s := range visible(base, is.name, is.sets) {
-			c.Added = s.appendRecords(c.Added, is.name)
-		}
-	}
-	if c.Before == c.After && len(c.Removed)+len(c.Added) == 0 { // nothing has changed: after each start, the log sends the last state again
-		return served, nil
-	}
-	next, err := served.Apply(&c)
-	if err != nil {
-		return nil, err
-	}
-	return next.WithNote(base.Note()), nil
+	return []*zones.Change{{Before: soa(m.served), After: soa(m.served), At: now}}
 }
 
 // soa returns the SOA of a zone that is ready.
@@ -167,22 +164,28 @@ func soa(z *zones.Zone) zones.Record {
 	return zones.Record{Owner: s.Owner, Type: s.Type, TTL: s.TTL, RData: string(s.RData(0))}
 }
 
-// Hidden returns the dynamic records that clients do not get, because the zone file hides them, or because the zone cannot have any. A
-// record that the file has too is not hidden.
+// Hidden returns the dynamic records that clients do not get, because the zone file hides them, because they are errors in
+// the zone, or because the zone cannot have any. A record that the file has too is not hidden.
 func Hidden(base *zones.Zone, s *State) (hidden []zones.Record) {
 	c := s.zones[base.Origin()]
 	if c == nil {
 		return nil
 	}
 	none := base.Bars(base.Origin()) != nil
+	var unfit map[zones.Record]bool
+	if !none {
+		unfit = c.mergedWith(base).unfitRecords()
+	}
+
 	for n := range c.names.all() {
 		for _, set := range n.sets {
-			if !none && hides(base, n.name, set.typ) == "" {
+			all := none || hides(base, n.name, set.typ) != ""
+			if !all && len(unfit) == 0 {
 				continue
 			}
 			file := base.SetAt(n.name, set.typ)
 			for _, r := range set.appendRecords(nil, n.name) {
-				if file == nil || !contains(file.AsWritten(), r.RData) {
+				if unfit[r] || all && (file == nil || !contains(file.AsWritten(), r.RData)) {
 					hidden = append(hidden, r)
 				}
 			}

@@ -31,14 +31,14 @@ func checkOverlay(t *testing.T, seed uint64) {
 		if random.IntN(3) > 0 {
 			s, _ = evaluate(t, base, s, randomRequest(t, random), randomRequest(t, random))
 		}
-		served, before := add(t, o, base, s), versions[len(versions)-1]
+		served, before := addFit(o, base, s), versions[len(versions)-1]
 		if served == before {
 			continue
 		}
 		if !zones.Ahead(served.Serial(), before.Serial()) || served.FileSerial() != base.FileSerial() {
 			t.Fatalf("seed %d: serial %d after %d, file serial %d, want %d", seed, served.Serial(), before.Serial(), served.FileSerial(), base.FileSerial())
 		}
-		whole := add(t, &Overlay{}, base, s)
+		whole := addFit(&Overlay{}, base, s)
 		if got, want := records(served), records(whole); !slices.Equal(got, want) || served.Digest() != whole.Digest() || len(whole.History()) > len(base.History())+1 {
 			t.Fatalf("seed %d:\n got %s\nwant %s", seed, strings.Join(got, "\n     "), strings.Join(want, "\n     "))
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // reference implements the pseudocode of RFC 2136 sections 3.2.5 and 3.4.2.7 literally, on a list of all records. For the zone file it has
-// one more rule: an update that would change or hide a record of the file is refused.
+// one more rule: an update that would change or hide a record of the file is refused. So is one that leaves a misplaced record.
 type reference []referenceRecord
 
 type referenceRecord struct {
@@ -97,7 +97,27 @@ func (z reference) update(u Request) (reference, int) {
 			return z, dns.RcodeRefused
 		}
 	}
+	if slices.ContainsFunc(next, next.misplaced) {
+		return z, dns.RcodeRefused
+	}
 	return next, dns.RcodeSuccess
+}
+
+// misplaced reports whether a dynamic record is an NS at a wildcard, a DNAME at a zone cut, or below a DNAME.
+func (z reference) misplaced(r referenceRecord) bool {
+	if r.file || r.typ == "NS" && r.owner[0] == '*' {
+		return !r.file
+	}
+	labels := strings.SplitAfter(r.owner, ".")
+	for i := len(labels) - 3; i >= 0; i-- { // from below the apex down to the owner
+		switch above := strings.Join(labels[i:], ""); {
+		case z.rrset(above, "NS") != nil:
+			return i == 0 && r.typ == "DNAME"
+		case z.rrset(above, "DNAME") != nil:
+			return i > 0
+		}
+	}
+	return false
 }
 
 func (z reference) add(r referenceRecord) reference {
@@ -168,7 +188,7 @@ func pick(random *rand.Rand, from ...string) string { return from[random.IntN(le
 func randomRecord(random *rand.Rand) string {
 	owner := pick(random, "z.", "a.z.", "b.z.", "a.a.z.", "B.a.z.", "*.a.z.")
 	data := pick(random, "A 192.0.2.1", "A 192.0.2.2", "A 192.0.2.3", "TXT x", "TXT X", "CNAME a.z.", "CNAME A.z.", "CNAME b.z.", "MX 1 a.z.", "MX 1 A.z.",
-		"NS ns.x.", "NS ns.y.", "DNAME x.", "DNAME y.", "DS 1 8 2 00")
+		"NS ns.x.", "NS ns.y.", "DNAME x.", "DNAME y.", "DS 1 8 2 "+someDigest)
 	if kind := data[:2]; owner == "z." && (kind == "DN" || kind == "DS" || kind == "CN") {
 		data = "TXT apex"
 	}

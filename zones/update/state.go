@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"leeward/zones"
 )
@@ -20,6 +21,9 @@ type content struct {
 	names   names
 	records int
 	octets  int
+
+	// recent is the zone with these or earlier dynamic records; nil: none was made yet. It only saves time.
+	recent atomic.Pointer[merged]
 }
 
 // Entry has the results of a batch of updates: for each zone, the names that changed, with all their dynamic records. Applying it
@@ -44,7 +48,8 @@ func (s *State) With(e Entry) *State {
 	for _, z := range e.zones {
 		c := content{}
 		if old := s.zones[z.origin]; old != nil {
-			c = *old
+			c.names, c.records, c.octets = old.names, old.records, old.octets
+			c.recent.Store(old.recent.Load())
 		}
 		for _, n := range z.nodes {
 			records, octets := sizeOf(c.names.get(n.name))
@@ -113,10 +118,11 @@ func (s *State) SerialOffset(origin zones.Name) uint32 {
 	return 0
 }
 
-// Serves reports whether the records of this type at a lower-case name are dynamic, and not hidden by the zone file.
+// Serves reports whether the records of this type at a lower-case name are dynamic, and not all hidden.
 func (s *State) Serves(base *zones.Zone, name zones.Name, typ uint16) bool {
 	c := s.zones[base.Origin()]
-	return c != nil && slices.ContainsFunc(c.names.get(name), func(set rrset) bool { return set.typ == typ }) && hides(base, name, typ) == ""
+	return c != nil && slices.ContainsFunc(c.names.get(name), func(set rrset) bool { return set.typ == typ }) &&
+		hides(base, name, typ) == "" && c.mergedWith(base).served.SetAt(name, typ) != nil
 }
 
 // octets returns how many octets the data of all records needs.

@@ -90,6 +90,9 @@ func TestUpdates(t *testing.T) {
 					t.Fatal(err)
 				}
 				entry, results := update.Evaluate(zones.NewSet(base), state, []update.Request{u})
+				if r := results[0]; r.RCode == dns.RcodeRefused && strings.Contains(r.Why, "DNAME") {
+					continue // BIND accepts names below a DNAME, and NS beside it, but Knot would refuse the zone
+				}
 				state = state.With(entry)
 				set, err := overlay.AddTo(zones.NewSet(base), state, time.Time{})
 				if err != nil {

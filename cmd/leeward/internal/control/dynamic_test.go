@@ -80,7 +80,7 @@ func TestDynamicProblems(t *testing.T) {
 	}
 	f = &Findings{}
 	dynamicProblems(f, admin.Status{Zones: []admin.Zone{{Origin: "a.example.", Dynamic: 5}, {Origin: "b.example.", Dynamic: 5, Hidden: 2}}}, "/state", nil)
-	if len(f.list) != 1 || f.list[0].Text != "zone b.example: 2 of its 5 dynamic records are not served, because its file has other records there" {
+	if len(f.list) != 1 || f.list[0].Text != "zone b.example: 2 of its 5 dynamic records are not served, because its file has other records there, or they are errors (see the log)" {
 		t.Errorf("hidden records: %q", f.Texts())
 	}
 	f = &Findings{}

@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cluster/consensus"
+	"leeward/zones"
 	"leeward/zones/update"
 )
 
@@ -148,7 +149,12 @@ func (r *Records) evaluate(requests []update.Request) (entry update.Entry, resul
 			entry, results = update.Entry{}, slices.Repeat([]update.Result{failed}, len(requests))
 		}
 	}()
-	return update.Evaluate(r.Zones(), r.logged.Load().state, requests)
+
+	var signed *zones.Set
+	if r.Signed != nil {
+		signed = r.Signed()
+	}
+	return update.EvaluateSigned(r.Zones(), signed, r.logged.Load().state, requests)
 }
 
 // largestSaved limits the records with which a log can begin, because an entry must reach the other nodes in time.

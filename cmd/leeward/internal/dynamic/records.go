@@ -35,6 +35,7 @@ type Options struct {
 
 	Running context.Context   // ends when the node stops
 	Zones   func() *zones.Set // the zones in service, without dynamic records
+	Signed  func() *zones.Set // the zones in service, signed as configured; nil: none is signed
 	Changed func()            // puts new records into service
 	Logger  *slog.Logger
 }

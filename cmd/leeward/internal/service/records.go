@@ -29,6 +29,7 @@ func (s *Service) openRecords() (err error) {
 		default:
 		}
 	}, Zones: func() *zones.Set { return s.served.Load().chosen }}
+	o.Signed = func() *zones.Set { return s.served.Load().answers }
 	o.WasReady = s.predecessor != nil && s.predecessor.State.Ready
 	if storesRecords(cfg) && cfg.Cluster != nil {
 		o.Voters, o.Dial, o.Listener, o.Members = cfg.Cluster.Voters, s.node.Dial, s.node.Streams(), s.livingNodes

@@ -1,0 +1,180 @@
+package update
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"leeward/zones"
+	"leeward/zones/lint"
+)
+
+// merged is a zone file together with dynamic records. It is immutable.
+//
+// Updates cannot make the zone wrong, but an edit of the file can, and earlier releases accepted more. Secondaries may
+// refuse the whole zone for one such record, so it is kept, but not served. Which records these are follows from the file
+// and the dynamic records alone, so it is the same on all nodes.
+type merged struct {
+	base   *zones.Zone
+	names  names        // the dynamic records
+	whole  *zones.Zone  // has all of them that the file does not hide
+	served *zones.Zone  // the same, without the unfit ones
+	unfit  []lint.Fault // dynamic records that are errors
+}
+
+// merge returns a zone file with these dynamic records. It begins with an earlier result for the same file, which may be
+// nil. If some records are not even valid in a zone file, the error says so, and the result has all others.
+func (c *content) merge(base *zones.Zone, from *merged, now time.Time) (*merged, error) {
+	if from != nil && from.base == base {
+		if m, err := from.withNames(c.names, c.offset, now); err == nil {
+			return m, nil
+		}
+	}
+	bare := &merged{base: base, whole: base, served: base}
+	m, err := bare.withNames(c.names, c.offset, now)
+	if err == nil {
+		return m, nil
+	}
+
+	var valid []*node
+	for n := range c.names.all() {
+		together := zones.Assemble(base.Origin())
+		v := view{base: base, dynamic: c.names.get}
+		if !slices.ContainsFunc(v.appendRecords(nil, n.name), func(r zones.Record) bool { return together.Put(r) != nil }) {
+			valid = append(valid, n)
+		}
+	}
+	m, again := bare.withNames(names(nil).with(valid), c.offset, now)
+	if again != nil {
+		return bare, again
+	}
+	m.names = c.names
+	return m, fmt.Errorf("invalid dynamic records are not served: %w", err)
+}
+
+// mergedWith returns a zone file with these dynamic records. Usually the overlay has made it already.
+func (c *content) mergedWith(base *zones.Zone) *merged {
+	m, _ := c.merge(base, c.recent.Load(), time.Time{}) // the overlay reports the error
+	c.recent.Store(m)
+	return m
+}
+
+// withNames returns the zone with other dynamic records.
+func (m *merged) withNames(dynamic names, offset uint32, now time.Time) (*merged, error) {
+	next, err := m.with(differences(m.names, dynamic), offset, now)
+	if err == nil {
+		next.names = dynamic
+	}
+	return next, err
+}
+
+// with returns the zone after these differences between its dynamic records. It does not set the field names.
+func (m *merged) with(between iter.Seq2[*node, *node], offset uint32, now time.Time) (*merged, error) {
+	c, changed := m.change(between, offset, now)
+	next := *m
+	if c.Before == c.After && len(c.Removed)+len(c.Added) == 0 { // after each start, the log sends the last state again
+		return &next, nil
+	}
+	whole, err := m.whole.Apply(c)
+	if err != nil {
+		return nil, err
+	}
+	next.whole = whole.WithNote(m.base.Note())
+	next.served, next.unfit = next.whole, nil
+
+	// Without one record, others may become errors.
+	before, changed := m.whole, append(changed, ownersOf(m.unfit)...)
+	for {
+		unfit := next.unfitAmong(next.served.Dependents(before, changed))
+		if len(unfit) == 0 {
+			return &next, nil
+		}
+
+		c := &zones.Change{Before: soa(whole), After: soa(whole), At: now}
+		for _, f := range unfit {
+			c.Removed = append(c.Removed, f.Record)
+		}
+		without, err := next.served.Apply(c)
+		if err != nil {
+			return nil, err
+		}
+		before, changed = next.served, ownersOf(unfit)
+		next.served, next.unfit = without.WithNote(m.base.Note()), append(next.unfit, unfit...)
+	}
+}
+
+// change returns the change of the whole zone for these differences between its dynamic records, and their names.
+func (m *merged) change(between iter.Seq2[*node, *node], offset uint32, now time.Time) (c *zones.Change, changed []zones.Name) {
+	c = &zones.Change{Before: soa(m.whole), After: soa(m.whole), At: now}
+	c.After.RData = withSerial(c.After.RData, m.base.Serial()+offset)
+	if digest := m.whole.SetAt(m.whole.Origin(), dns.TypeZONEMD); digest != nil {
+		for rdata := range digest.All() {
+			c.Removed = append(c.Removed, zones.Record{Owner: digest.Owner, Type: digest.Type, TTL: digest.TTL, RData: string(rdata)})
+		}
+	}
+
+	for was, is := range between {
+		changed = append(changed, is.name)
+		for _, s := range visible(m.base, was.name, was.sets) {
+			if m.whole.SetAt(was.name, s.typ) != nil { // invalid records were never added
+				c.Removed = s.appendRecords(c.Removed, was.name)
+			}
+		}
+		for _, s := range visible(m.base, is.name, is.sets) {
+			c.Added = s.appendRecords(c.Added, is.name)
+		}
+	}
+	return c, changed
+}
+
+// childKey is the lint that compares CDS and CDNSKEY records with the keys of the zone.
+const childKey = "child-key"
+
+// unfitAmong returns the dynamic records in these RRsets that must not be served, each once. CDS and CDNSKEY records
+// stay: they may be for keys that signing adds, and a parent that saw only some of them would remove the DS of the others.
+func (m *merged) unfitAmong(sets []*zones.RRset) []lint.Fault {
+	sets = slices.DeleteFunc(sets, func(s *zones.RRset) bool { return m.base.SetAt(s.Owner.Lower(), s.Type) != nil })
+	seen := map[zones.Record]bool{}
+	return slices.DeleteFunc(lint.Faults(m.served, sets, lint.Beside{}), func(f lint.Fault) bool {
+		if f.Lint == childKey || seen[f.Record] {
+			return true
+		}
+		seen[f.Record] = true
+		return false
+	})
+}
+
+// unfitRecords returns the records that are errors.
+func (m *merged) unfitRecords() map[zones.Record]bool {
+	all := map[zones.Record]bool{}
+	for _, f := range m.unfit {
+		all[f.Record] = true
+	}
+	return all
+}
+
+func ownersOf(faults []lint.Fault) (owners []zones.Name) {
+	for _, f := range faults {
+		owners = append(owners, f.Record.Owner)
+	}
+	return owners
+}
+
+// newFaults returns the errors in some RRsets of a zone that an earlier version did not have.
+func newFaults(before, after *zones.Zone, sets []*zones.RRset, beside lint.Beside) []lint.Fault {
+	return slices.DeleteFunc(lint.Faults(after, sets, beside), func(f lint.Fault) bool { return hasFault(before, f, beside) })
+}
+
+// hasFault reports whether a version of the zone has the same error.
+func hasFault(z *zones.Zone, f lint.Fault, beside lint.Beside) bool {
+	s := z.SetAt(f.Record.Owner.Lower(), f.Record.Type)
+	return s != nil && slices.ContainsFunc(lint.Faults(z, []*zones.RRset{s}, beside), func(old lint.Fault) bool {
+		return old.Lint == f.Lint && old.Record.RData == f.Record.RData
+	})
+}
+
+// describe returns a fault as one line.
+func describe(f lint.Fault) string { return f.Record.Owner.Bare() + ": " + f.What }
