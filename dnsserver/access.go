@@ -156,20 +156,19 @@ type dynamicRules []DynamicRule
 //	outside the zone    -                    -               permitted, because it is an error of its own (NOTZONE)
 //	in the zone         no                   -               refused
 //	in the zone         yes                  no              refused
-//	in the zone         yes                  yes             permitted
+//	in the zone         yes                  yes             permitted, unless it changes the answers for others: see overreach
 //
 // Only a rule for all types permits the type ANY, which removes all records of a name.
 func (d dynamicRules) refused(zone *zones.Zone, changes []update.Record) (first *update.Record, why string) {
 	for i := range changes {
 		c := &changes[i]
-		named, permitted := false, !zone.Contains(c.Owner)
-		for j := range d {
-			if r := &d[j]; r.HasName(c.Owner) {
-				named, permitted = true, permitted || len(r.Types) == 0 || slices.Contains(r.Types, c.Type)
-			}
-		}
+		named := slices.ContainsFunc(d, func(r DynamicRule) bool { return r.HasName(c.Owner) })
 		switch {
-		case permitted:
+		case !zone.Contains(c.Owner):
+		case d.permits(c.Owner, c.Type):
+			if why := d.overreach(zone, c); why != "" {
+				return c, why
+			}
 		case named && c.Type == typeANY:
 			return c, c.Owner.Bare() + ": with this key, remove the records of each type separately"
 		case named:

@@ -1,0 +1,96 @@
+package dnsserver
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"leeward/zones"
+	"leeward/zones/update"
+)
+
+// The test has the rows of the table above overreach(). All names are below example.net.
+func TestOverreach(t *testing.T) {
+	full := func(name string) string { return strings.TrimPrefix(name+".example.net.", "@.") }
+	lines := []string{"example.net. 60 IN SOA a. b. 7 3600 600 86400 60", "example.net. 60 IN NS a."}
+	for _, line := range []string{"www A 192.0.2.1", "dual A 192.0.2.1", "dual AAAA 2001:db8::1", "apps A 192.0.2.1",
+		"a.b.apps A 192.0.2.1", "shop A 192.0.2.1", "a.eu.shop A 192.0.2.1", "_steer.eu.shop TXT v=steer1", "cut NS ns.cut.example.net.",
+		"ns.cut A 192.0.2.1", "sub.deep NS a.", "ds DS 1 8 2 00", "*.wild A 192.0.2.1", "*.wild AAAA 2001:db8::1", "own.wild A 192.0.2.1",
+		"*.cdn CNAME a.", "*.text TXT x"} {
+		owner, rest, _ := strings.Cut(line, " ")
+		lines = append(lines, full(owner)+" 60 IN "+rest)
+	}
+	zone, err := assemble("example.net.", lines...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := openServer(zone.With([]zones.Record{{Owner: zoneName(t, full("_acme-challenge.new.wild")), Type: typeTXT, RData: "\x01x"}}))
+	s.OnDynamicUpdate = func(update.Request) update.Result { return update.Result{} }
+
+	for _, row := range []struct{ rules, change, want string }{ // rules: names/types, separated by semicolons
+		{"/", "+_steer TXT x", ""},
+		{"/TXT", "+www TXT x", ""},
+		{"/TXT", "+_STEER.www TXT x", "applies to www.example.net,"},
+		{"/TXT", "+_steer TXT x", "applies to example.net,"},
+		{"/TXT CNAME", "+_steer.later TXT x", "applies to later.example.net,"},
+		{"/TXT", "/_steer.eu.shop TXT v=steer1", "applies to eu.shop.example.net,"},
+		{"/TXT", "~_steer.eu.shop TXT x", "applies to eu.shop.example.net,"},
+		{"_steer.eu.shop/", "%_steer.eu.shop TXT x", "applies to eu.shop.example.net,"},
+		{"/TXT A", "+_steer.www TXT x", ""},
+		{"/TXT A", "+_steer.dual TXT x", "applies to dual.example.net,"},
+		{"/TXT;dual/A AAAA", "+_steer.dual TXT x", ""},
+		{"*.apps/", "+_steer.apps TXT x", "applies to apps.example.net,"},
+		{"*.apps/", "+_steer.b.apps TXT x", ""},
+		{"apps *.apps/", "+_steer.apps TXT x", ""},
+		{"apps _steer.apps/", "+_steer.apps TXT x", "applies to a.b.apps.example.net,"},
+		{"shop _steer.shop/", "+_steer.shop TXT x", ""},
+
+		{"/NS", "+www NS a.", "hide the A records of www.example.net,"},
+		{"b.apps/", "+b.apps NS a.", "hide the A records of a.b.apps.example.net,"},
+		{"b.apps/", "+b.apps DNAME a.", "hide the A records of a.b.apps.example.net,"},
+		{"deep/NS", "+deep NS a.", "hide the NS records of sub.deep.example.net,"},
+		{"*.apps/", "+b.apps NS a.", ""},
+		{"/DNAME", "+www DNAME a.", ""},
+		{"/NS", "+cut NS a.", ""},
+		{"/NS", "+ds NS a.", ""},
+		{"/NS", "+new NS a.", ""},
+
+		{"/TXT", "+x.wild TXT x", " x.wild.example.net would lose"},
+		{"x.wild/TXT", "+x.wild TXT x", " x.wild.example.net would lose"},
+		{"/TXT", "+_dmarc.x.wild TXT x", " x.wild.example.net would lose"},
+		{"/TXT", "+_dmarc.new.wild TXT x", " new.wild.example.net would lose"},
+		{"/TXT", "+x.cdn TXT x", " x.cdn.example.net would lose"},
+		{"/NS", "+x.wild NS a.", " x.wild.example.net would lose"},
+		{"/A", "+x.wild A 192.0.2.9", " x.wild.example.net would lose"},
+		{"*.x.wild/", "+a.x.wild A 192.0.2.9", " x.wild.example.net would lose"},
+		{"x.wild/A", "+x.wild A 192.0.2.9", ""},
+		{"/A AAAA TXT", "+x.cdn TXT x", ""},
+		{"*.wild/", "+a.x.wild A 192.0.2.9", ""},
+		{"/TXT", "+_acme-challenge.wild TXT x", ""},
+		{"/TXT", "+mail._domainkey.wild TXT x", ""},
+		{"/TXT", "+_acme-challenge.own.wild TXT x", ""},
+		{"/TXT", "+x.text TXT x", ""},
+		{"/TXT", "~x.wild TXT x", ""},
+	} {
+		s.View().Access.Dynamic = nil
+		for text := range strings.SplitSeq(row.rules, ";") {
+			names, types, _ := strings.Cut(text, "/")
+			rule := DynamicRule{Rule: Rule{Key: ours.Name}}
+			for name := range strings.FieldsSeq(names) {
+				rule.Names = append(rule.Names, zoneName(t, full(name)))
+			}
+			for name := range strings.FieldsSeq(types) {
+				typ, _ := zones.ParseType(name)
+				rule.Types = append(rule.Types, typ)
+			}
+			s.View().Access.Dynamic = append(s.View().Access.Dynamic, rule)
+		}
+
+		owner, rest, _ := strings.Cut(row.change[1:], " ")
+		query, verifier := signedUpdate(t, ours, row.change[:1]+full(owner)+" 60 IN "+rest)
+		got := outcome(t, s.Answer(query, netip.MustParseAddr("192.0.2.1"), TCP, nil), verifier)
+		if strings.HasPrefix(got, "NOERROR") != (row.want == "") || !strings.Contains(got, row.want) {
+			t.Errorf("%s with %s: %s, want %q", row.change, row.rules, got, row.want)
+		}
+	}
+}
