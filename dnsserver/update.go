@@ -86,7 +86,7 @@ func (a *slowPath) updateZone(zone *zones.Zone) (rcode int, dynamic *update.Requ
 			r.SubtractSerial(zone.SerialOffset())
 			return rcodeNoError, r
 		}
-		if ofChallenges != allowed || !isChallenge(refused.Owner) {
+		if ofChallenges != allowed || !takesChallenges(a.view.Zones, refused.Owner) {
 			a.reason = extendedError{extendedProhibited, why}
 			return rcodeRefused, nil
 		}

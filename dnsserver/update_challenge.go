@@ -3,6 +3,7 @@ package dnsserver
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -17,6 +18,49 @@ const ChallengeLabel = "\x0f_acme-challenge"
 
 func isChallenge(name zones.Name) bool { return strings.HasPrefix(string(name), ChallengeLabel) }
 
+// ChallengePlace returns the name at which certificate authorities find the tokens for a lower-case name. This is the end
+// of its CNAMEs, as far as they stay in these zones.
+func ChallengePlace(set *zones.Set, name zones.Name) zones.Name {
+	zone := set.Find([]byte(name), typeTXT)
+	for i := 0; zone != nil && i < zones.MaxChain; i++ {
+		found := zone.Lookup([]byte(name), typeTXT)
+		if found.Kind != zones.CNAME || found.Wildcard { // a challenge takes the place of a wildcard
+			break
+		}
+		target := zones.Name(found.Set.RData(0)).Lower()
+		if zone = set.Find([]byte(target), typeTXT); zone != nil {
+			name = target
+		}
+	}
+	return name
+}
+
+// IsChallengeTarget reports whether CNAMEs in these zones lead from an _acme-challenge name to a lower-case name.
+func IsChallengeTarget(set *zones.Set, name zones.Name) bool {
+	targets := []zones.Name{name}
+	for range zones.MaxChain {
+		var owners []zones.Name
+		for _, target := range targets {
+			for zone := range set.Each() {
+				owners = append(owners, zone.CNAMEsTo(target)...)
+			}
+		}
+		if slices.ContainsFunc(owners, isChallenge) {
+			return true
+		}
+		targets = owners[:min(len(owners), mostChallengeLinks)]
+	}
+	return false
+}
+
+// mostChallengeLinks limits the CNAMEs that IsChallengeTarget follows back in a step, because each takes a look at all zones.
+const mostChallengeLinks = 8
+
+// takesChallenges reports whether updates of challenges may change a lower-case name.
+func takesChallenges(set *zones.Set, name zones.Name) bool {
+	return isChallenge(name) || IsChallengeTarget(set, name)
+}
+
 // Update is an update of challenges that the client is permitted to make.
 type Update struct {
 	Zone    zones.Name // origin in lower case
@@ -27,7 +71,7 @@ type Update struct {
 
 // TokenChange adds a token to a challenge name, or removes it.
 type TokenChange struct {
-	Name   zones.Name // in lower case
+	Name   zones.Name // in lower case; see ChallengePlace
 	Token  string     // string of the TXT record; "": remove all tokens of the name
 	Remove bool
 }
@@ -49,7 +93,7 @@ func (a *slowPath) updateChallenges(zone *zones.Zone, r *update.Request) (rcode 
 	}
 	u := Update{Zone: r.Zone, Key: r.Key, From: r.From}
 	for i := range r.Changes {
-		c, why := tokenChange(&r.Changes[i])
+		c, why := a.tokenChange(&r.Changes[i])
 		if why.text != "" {
 			return a.refuseChallenges(u, why)
 		}
@@ -79,19 +123,26 @@ func (a *slowPath) refuseChallenges(u Update, why extendedError) (rcode int) {
 // tokenChange returns the change of a challenge, or the reason why a well-formed change is not supported.
 //
 //	record to add or remove                       result
-//	not at a challenge name                       not supported
+//	not at a challenge name, or its CNAME target  not supported
 //	type other than TXT and ANY                   not supported
 //	not exactly one string of 1 to 255 octets     not supported
+//	belongs into a zone that is not permitted     prohibited
 //	class IN                                      add the token
 //	class NONE                                    remove the token
 //	class ANY                                     remove all tokens of the name
-func tokenChange(r *update.Record) (c TokenChange, why extendedError) {
-	c = TokenChange{Name: r.Owner, Remove: r.Class != classIN}
+func (a *slowPath) tokenChange(r *update.Record) (c TokenChange, why extendedError) {
+	set := a.view.Zones
+	c = TokenChange{Name: ChallengePlace(set, r.Owner), Remove: r.Class != classIN}
+	origin := set.Find([]byte(c.Name), typeTXT).Origin() // there is one: the owner is in the zone of the update
+	permission := a.view.Access.update(origin, a.client, a.key)
+
 	switch {
-	case !isChallenge(r.Owner):
+	case !takesChallenges(set, r.Owner):
 		why = extendedError{extendedNotSupported, fmt.Sprintf("%s: only _acme-challenge names can be updated", r.Owner.Bare())}
 	case r.Type != typeTXT && r.Type != typeANY:
 		why = extendedError{extendedNotSupported, fmt.Sprintf("%s %s: only TXT records can be updated", r.Owner.Bare(), zones.TypeName(r.Type))}
+	case permission != allowed:
+		why = permission.refusal(fmt.Sprintf("the challenge belongs at %s, and update of zone %s", c.Name.Bare(), origin.Bare()), a.key)
 	case r.Class == dns.ClassANY:
 	case len(r.RData) < 2 || int(r.RData[0]) != len(r.RData)-1:
 		why = extendedError{extendedNotSupported, fmt.Sprintf("%s: requires a TXT record with one string that is not empty", r.Owner.Bare())}

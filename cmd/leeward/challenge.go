@@ -39,9 +39,9 @@ func challengeSetCommand() *cobra.Command {
 		Short: "Publish a token on all nodes",
 		Long: `Publish a token at _acme-challenge.NAME on all nodes.
 
-NAME is the name in the certificate, such as example.com or *.example.com; _acme-challenge.example.com works too. It is refused
-if this node does not serve the zone, if the zone is signed in its file, and if the name is delegated or a CNAME. Write -- before
-a token that begins with -.
+NAME is the name in the certificate, such as example.com or *.example.com; _acme-challenge.example.com works too. If that name
+is a CNAME, the token is published at its target. It is refused if this node does not serve the zone, if the zone is signed in its
+file, and if the name is delegated. Write -- before a token that begins with -.
 
 The exit code is 1 if some nodes have not confirmed the token within three seconds.`,
 		Example: `  leeward challenge set example.com gfj9Xq_Rg85nM --for 10m

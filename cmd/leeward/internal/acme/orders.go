@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/miekg/dns"
+
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/challenge"
+	"leeward/dnsserver"
 	"leeward/zones"
 )
 
@@ -36,6 +39,10 @@ func (c *Challenges) SetChallenge(r admin.ChallengeRequest) (admin.ChallengeResu
 			return admin.ChallengeResult{}, fmt.Errorf("invalid duration %q: must be from 1s to %gh (example: 10m)", r.For, challenge.MaxLife.Hours())
 		}
 	}
+	name = placeFor(c.Zones(), name)
+	if err := challenge.CheckName(name); err != nil {
+		return admin.ChallengeResult{}, &admin.Refusal{Reason: err.Error()}
+	}
 	result, err := c.set(challenge.Challenge{Name: name, Token: r.Token, By: c.By(r.By), Until: time.Now().Add(life)})
 	if err != nil {
 		return result, &admin.Refusal{Reason: err.Error()}
@@ -44,6 +51,21 @@ func (c *Challenges) SetChallenge(r admin.ChallengeRequest) (admin.ChallengeResu
 	c.Logger.Info("challenge set", "name", name.Bare(), "token", result.Token, "by", result.By, "until", result.Until.Format(time.RFC3339))
 	result.Nodes, result.Silent = c.awaitOthers()
 	return result, nil
+}
+
+// placeFor returns where the challenge belongs for which an operator has given a name, to which ParseName has added
+// _acme-challenge.
+//
+//	the given name                                          place
+//	has no records, and is the CNAME target of a challenge  the name itself: no certificate is for such a name
+//	any other                                               _acme-challenge below it, or the end of the CNAMEs there
+func placeFor(set *zones.Set, name zones.Name) zones.Name {
+	given := name[len(dnsserver.ChallengeLabel):]
+	if zone := set.Find([]byte(given), dns.TypeTXT); zone != nil && !zone.InUse(given) && !zone.InUse(name) &&
+		dnsserver.IsChallengeTarget(set, given) {
+		return given
+	}
+	return dnsserver.ChallengePlace(set, name)
 }
 
 func (c *Challenges) set(one challenge.Challenge) (result admin.ChallengeResult, err error) {
@@ -77,15 +99,17 @@ func (c *Challenges) ClearChallenges(text, token, by string) ([]admin.Challenge,
 func (c *Challenges) clear(name zones.Name, token string) (cleared []admin.Challenge, err error) {
 	c.changeMu.Lock()
 	defer c.changeMu.Unlock()
-	_, at := placeOf(c.Zones(), name)
+	set := c.Zones()
+	place := placeFor(set, name) // a challenge is still at the name if the CNAME came later
 	var notes []cluster.Note
 	others := 0
 	for _, one := range c.inForce() {
 		switch {
-		case one.Name != name:
+		case one.Name != name && one.Name != place:
 		case token != "" && one.Token != token:
 			others++
 		default:
+			_, at := placeOf(set, one.Name)
 			notes, cleared = append(notes, one.Tombstone()), append(cleared, shown(one, at))
 		}
 	}

@@ -39,7 +39,7 @@ func (c *Challenges) Update(u dnsserver.Update) error {
 		wanted[t] = set
 	}
 	for _, change := range u.Changes {
-		switch _, err := challenge.ParseName(change.Name.String()); {
+		switch err := challenge.CheckName(change.Name); {
 		case err != nil:
 			return err
 		case change.Remove && change.Token != "":

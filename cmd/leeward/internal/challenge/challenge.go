@@ -1,5 +1,5 @@
 // Package challenge defines ACME dns-01 challenges, and encodes them as notes of the cluster. A challenge is a token in a TXT record at
-// an _acme-challenge name (RFC 8555 section 8.4).
+// an _acme-challenge name (RFC 8555 section 8.4), or at the target of its CNAME.
 package challenge
 
 import (
@@ -29,7 +29,7 @@ const ttl = 30
 
 // Challenge is a token at a name.
 type Challenge struct {
-	Name   zones.Name // in lower case, begins with the label _acme-challenge
+	Name   zones.Name // in lower case
 	Token  string
 	By     string
 	Issued time.Time
@@ -62,6 +62,16 @@ func ParseName(text string) (zones.Name, error) {
 		return "", fmt.Errorf("%q: with _acme-challenge the name is longer than %d octets", text, most)
 	}
 	return name, nil
+}
+
+// CheckName returns an error if a lower-case name cannot have challenges.
+func CheckName(name zones.Name) error {
+	text := name.String()
+	again, err := zones.ParseName(text)
+	if err != nil || again.Lower() != name || strings.Trim(text, letters) != "" || strings.Contains(text, "*") {
+		return fmt.Errorf("%q: names with challenges have only letters, digits, - and _", text)
+	}
+	return nil
 }
 
 // letters are the characters that names in certificates may have.
@@ -113,7 +123,7 @@ func Read(n cluster.Note) (c Challenge, err error) {
 		return c, errNote
 	}
 	c = Challenge{Name: zones.Name(rest[:end+1]), Issued: n.Issued, Until: n.Until}
-	if again, err := ParseName(c.Name.String()); err != nil || again != c.Name {
+	if CheckName(c.Name) != nil {
 		return c, errNote
 	}
 	var ok bool
