@@ -16,6 +16,9 @@ func (s backups) Backup(ctx context.Context, to io.Writer) (err error) {
 	if !s.Ready() {
 		return admin.ErrStarting
 	}
+	if why := s.dynamic.Lacking(); why != "" {
+		return &admin.Refusal{Reason: "take the backup on another node, or later: " + why}
+	}
 
 	records, stale := s.dynamic.Backup(ctx)
 	b := backup.Backup{Records: records, Head: backup.Head{

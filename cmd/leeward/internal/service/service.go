@@ -212,6 +212,11 @@ func (s *Service) Run(ctx context.Context) error {
 	defer s.reportStop(ctx)()
 	started := lifecycle.TakeTime(s.opts.Manager, "reading configuration and zones")
 	defer started()
+	release, err := s.state.Use()
+	if err != nil {
+		return &StartError{err}
+	}
+	defer release()
 	if err := s.open(); err != nil {
 		return errors.Join(err, s.listeners.close())
 	}
@@ -266,7 +271,7 @@ func (s *Service) Run(ctx context.Context) error {
 		started()
 		return s.serve(ctx)
 	})
-	err := group.Wait()
+	err = group.Wait()
 	s.upgrader.Finish(s.predecessor)
 	if err != nil && !s.Ready() {
 		return &StartError{err}
