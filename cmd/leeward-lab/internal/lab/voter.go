@@ -26,6 +26,13 @@ func (n *Node) Voting(ctx context.Context) (Voting, error) {
 	return status.Dynamic, err
 }
 
+// Ready requests whether the node should get queries.
+func (n *Node) Ready(ctx context.Context) (bool, error) {
+	var readiness struct{ Ready bool }
+	err := n.request(ctx, "/v1/ready", &readiness)
+	return readiness.Ready, err
+}
+
 // RemoveState removes a file or directory from the state of a node; "": all of it.
 func (n *Node) RemoveState(name string) error {
 	return os.RemoveAll(filepath.Join(n.dir, stateDirectory, name))

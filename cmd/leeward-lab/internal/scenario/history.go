@@ -71,7 +71,7 @@ func recordHistory(s *stage, faults []historyFault, duration time.Duration) erro
 	stop()
 	running.Wait()
 	c.summarize(seed)
-	return errors.Join(err, c.violations())
+	return errors.Join(err, firstErrors(c.lateErrors), c.violations())
 }
 
 // keepPace records beats. All time limits count them, so the run ends if there are no more.
@@ -152,7 +152,7 @@ func (c *chronicle) during(name string, play func() error) error {
 	return err
 }
 
-// settle waits until each node has acknowledged a new update, and all serve these.
+// settle waits until each node has acknowledged a new update, all serve these, and all have their votes.
 func (c *chronicle) settle() error {
 	since := time.Now()
 	err := c.awaitEach(c.World.Names(), "to acknowledge an update", func(node string) (missing string) {
@@ -160,6 +160,10 @@ func (c *chronicle) settle() error {
 		return missing
 	})
 	if err != nil {
+		return err
+	}
+
+	if err := c.awaitEach(c.World.Names(), "to report no problem", c.problemOf); err != nil {
 		return err
 	}
 
@@ -174,6 +178,17 @@ func (c *chronicle) settle() error {
 		}
 		return ""
 	})
+}
+
+// problemOf returns what a node says against the voting nodes, or "".
+func (c *chronicle) problemOf(node string) string {
+	v, err := c.Lab.Nodes[node].Voting(c.ctx)
+	for _, voter := range v.Voters {
+		if voter.Problem != "" {
+			return voter.Name + ": " + voter.Problem
+		}
+	}
+	return unless(v.Majority, fmt.Sprint("no majority, or ", err))
 }
 
 // withoutUpdates calls do while the result of all updates is known, and no more are sent.

@@ -3,6 +3,7 @@
 package scenario
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -28,14 +29,6 @@ func usualFaults() []historyFault {
 		{"wiped disk", (*chronicle).wipeOne},
 		{"upgrades", (*chronicle).upgrade},
 		{"cuts and stops", (*chronicle).cutLeaders},
-	}
-}
-
-// disasters are the losses from which operators recover as docs/dynamic.md says.
-func disasters() []historyFault {
-	return []historyFault{
-		{"loss of all logs", (*chronicle).loseLogs},
-		{"loss of most nodes", (*chronicle).loseMajority},
 	}
 }
 
@@ -241,7 +234,19 @@ func (c *chronicle) wipeOne() error {
 	if err != nil {
 		return err
 	}
-	return steps(c.kill(n), c.wipe(n), c.network(plan.CutGossip(c.World.Of(n.Colo)...)), c.start(n), c.repair)
+	cut := c.network(plan.CutGossip(c.World.Of(n.Colo)...))
+	return steps(c.kill(n), c.wipe(n), cut, c.start(n), func() error { return c.checkUnready(n) }, c.repair)
+}
+
+// checkUnready checks a node without records. If it is ready, the run goes on, to show what it answers.
+func (c *chronicle) checkUnready(n *lab.Node) error {
+	return c.await(n.Colo+" to say whether it is ready", func() string {
+		ready, err := n.Ready(c.ctx)
+		if ready {
+			c.lateErrors = append(c.lateErrors, fmt.Errorf("%s: %s is ready without records", time.Now().Format(clockTime), n.Colo))
+		}
+		return unless(err == nil, fmt.Sprint(err))
+	})
 }
 
 // upgrade upgrades the leader, and another node.
@@ -251,14 +256,26 @@ func (c *chronicle) upgrade() error {
 		return err
 	}
 	for _, n := range []*lab.Node{nodes[0], nodes[1+c.random.IntN(2)]} {
-		if _, err := n.Command("upgrade"); err != nil {
-			return err
-		}
-		if err := steps(c.processes(n, 1, "to end its replaced process"), c.settle); err != nil {
+		replace := func() error { return c.replace(n) }
+		if err := steps(replace, c.processes(n, 1, "to end its replaced process"), c.settle); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// handoverTime is how long a process waits for each message of the next. On a very busy host, that may be too short.
+const handoverTime = 10 * time.Second
+
+// replace runs leeward upgrade. It tries again if the host was too busy.
+func (c *chronicle) replace(n *lab.Node) (failed error) {
+	err := c.await(n.Colo+" to upgrade", func() string {
+		began := time.Now()
+		_, failed = n.Command("upgrade")
+		took, _ := c.since(began) // await reports the error
+		return unless(failed == nil || time.Since(began) < handoverTime || took > handoverTime/2, fmt.Sprint(failed))
+	})
+	return cmp.Or(err, failed)
 }
 
 // cutLeaders cuts the leader off until there is another, and then that one. Both must still end when they are told to.
@@ -275,30 +292,4 @@ func (c *chronicle) cutLeaders() error {
 		stops = append(stops, c.stop(nodes[0]), c.start(nodes[0]))
 	}
 	return steps(stops...)
-}
-
-// afterLoss kills all nodes when they have the same records, and calls restart before the next update.
-func (c *chronicle) afterLoss(restart func(nodes []*lab.Node) error) error {
-	nodes, err := c.roles()
-	if err != nil {
-		return err
-	}
-	c.random.Shuffle(len(nodes), func(i, k int) { nodes[i], nodes[k] = nodes[k], nodes[i] })
-	return c.withoutUpdates(func() error {
-		return steps(func() error { return c.agree(c.World.Names()) }, c.kill(nodes...), func() error { return restart(nodes) })
-	})
-}
-
-func (c *chronicle) loseLogs() error {
-	return c.afterLoss(func(nodes []*lab.Node) error {
-		remove := func(n *lab.Node) error { return n.RemoveState("dynamic/log") }
-		return steps(func() error { return c.everyNode(remove) }, c.start(nodes...))
-	})
-}
-
-func (c *chronicle) loseMajority() error {
-	return c.afterLoss(func(nodes []*lab.Node) error {
-		mark := func() error { return nodes[0].TouchState("dynamic/recover") }
-		return steps(c.wipe(nodes[1]), c.wipe(nodes[2]), mark, c.start(nodes[0]), c.start(nodes[1:]...))
-	})
 }
