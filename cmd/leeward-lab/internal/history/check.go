@@ -182,19 +182,23 @@ const answerTime = 2 * time.Second
 func (c *checker) failures() {
 	for _, r := range c.Reads {
 		isDown := func(f Fault) bool { return slices.Contains(f.Down, r.Server) }
-		isWiped := func(f Fault) bool { return c.wipedIn(r.Server, f.Period) }
 		switch {
 		case r.Failure == "":
 		case r.Failure == Invalid:
 			c.report(Genuine, r.To, "%s answered %s: %s", r.Server, r.Way, r.Detail)
 		case !slices.Contains(c.Nodes, r.Server):
-		case r.Failure == Failed && c.hasFault(r.Period, isWiped):
+		case r.Failure == Failed && c.mayLackRecords(r):
 		case r.Failure != Failed && c.hasFault(r.Period, isDown):
 		case r.Failure == Late && c.Beats.Within(r.Period) < answerTime:
 		default:
 			c.report(Answers, r.From, "%s did not answer %s: %s", r.Server, r.Way, r.Detail)
 		}
 	}
+}
+
+// mayLackRecords reports whether the server of a read is still recovering from the loss of its disk.
+func (c *checker) mayLackRecords(r Read) bool {
+	return c.hasFault(r.Period, func(f Fault) bool { return c.wipedIn(r.Server, f.Period) })
 }
 
 func (c *checker) wipedIn(node string, p Period) bool {

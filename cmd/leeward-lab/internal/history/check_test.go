@@ -15,6 +15,7 @@ var start = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 //
 //	1-2 a update 2 unknown     1-2 a read 2          1-2 a transfer 2 34 (serial)     1-9 a down
 //	1-2 a doomed unknown       1-2 a lost            1-1 a wipe                       1-9 a cut
+//	1-2 a serial 34
 func parse(t *testing.T, text string, slowness int) History {
 	number := func(word string) float64 {
 		n, err := strconv.ParseFloat(word, 64)
@@ -47,6 +48,9 @@ func parse(t *testing.T, text string, slowness int) History {
 			h.Faults = append(h.Faults, Fault{Period: p})
 		case "read":
 			r.State[0] = int64(number(words[3]))
+			h.Reads = append(h.Reads, r)
+		case "serial":
+			r.State[Serial] = int64(number(words[3]))
 			h.Reads = append(h.Reads, r)
 		case "transfer":
 			r.State = State{0: int64(number(words[3])), Serial: int64(number(words[4]))}
@@ -99,6 +103,9 @@ func TestCheck(t *testing.T) {
 		{"a wiped node is as old as its peer", two + "2.1-9 a down, 2.2-2.2 a wipe, 5-6 a read 1", ""},
 		{"a wiped node is older than its peer", two + "2.1-2.2 b read 2, 3-9 a down, 4-4 a wipe, 5-6 a read 1", Served},
 		{"a wiped node denies all", "1-9 b down, 2-2 b wipe, 5-6 b read 0", Forward},
+		{"a wiped node has the serial of the file", "1-2 a serial 18, 1-2 b serial 18, 3-9 b down, 4-4 b wipe, 5-6 b serial 1", ""},
+		{"it keeps that serial", "1-2 a serial 18, 1-2 b serial 18, 3-9 b down, 4-4 b wipe, 10-11 b serial 1", Forward},
+		{"a serial falls after a kill", "1-2 b serial 18, 3-9 b down, 5-6 b serial 1", Forward},
 		{"an answer from before the wipe comes late", "1-4 a update 2 acknowledged, 2-9 a down, 3-3 a wipe, 5-6 a read 1", ""},
 		{"a read lasts over the wipe", two + "2.1-9 a down, 2.2-6 a read 1, 3-3 a wipe", ""},
 

@@ -116,12 +116,9 @@ func (c *chronicle) startClients(ctx context.Context, running *sync.WaitGroup, s
 	}
 }
 
-// calmTime is the time without faults in each round. It shows how fast the nodes follow each other.
-const calmTime = 2 * time.Second
-
 // round plays each fault once. Then all servers must have the same zone.
 func (c *chronicle) round(faults []historyFault) error {
-	if err := c.pass(calmTime); err != nil {
+	if err := c.stayCalm(); err != nil {
 		return err
 	}
 	for _, i := range c.random.Perm(len(faults)) {

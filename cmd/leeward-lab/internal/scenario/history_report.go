@@ -109,12 +109,17 @@ func (c *chronicle) awaitEach(servers []string, what string, missing func(server
 	return nil
 }
 
-// pass lets some time pass, as on an idle host.
-func (c *chronicle) pass(d time.Duration) error {
+// The time without faults in each round, on an idle host and at most. It shows how fast the nodes follow each other.
+const (
+	calmTime    = 2 * time.Second
+	longestCalm = 15 * time.Second
+)
+
+func (c *chronicle) stayCalm() error {
 	began := time.Now()
 	return c.await("time to pass", func() string {
 		passed, _ := c.since(began) // await reports the error
-		return unless(passed >= d, "it has not")
+		return unless(passed >= calmTime || time.Since(began) >= longestCalm, "it has not")
 	})
 }
 
