@@ -88,12 +88,32 @@ func TestUpstreamWithoutPeers(t *testing.T) {
 	}
 }
 
+// Observers compare their loss with that to a third upstream. If that one is down, they still find loss.
+func TestLossWhileAnotherUpstreamIsDown(t *testing.T) {
+	n := network(t, "a: north", "b: north", "c: west", "d: west", "e: east")
+	heard := measured(n, func(from, to string) float64 {
+		if to == "east" {
+			return 1
+		}
+		if to == "north" || from == "north" {
+			return .3
+		}
+		return 0
+	})
+
+	want := []TargetID{n.targets[0].ID, n.targets[1].ID}
+	if slices.Sort(want); !slices.Equal(judge(n, heard[:4]).FindsLossy(), want) {
+		t.Errorf("lossy are %v, want the uplinks of north: %v", judge(n, heard[:4]).FindsLossy(), want)
+	}
+}
+
 // Signs of loss on one uplink make all uplinks of its upstream doubtful. An outage does not, because it may last.
 func TestDoubtfulTargets(t *testing.T) {
 	n := halfBehindNorth(t)
 	for share, want := range map[float64]string{0: "", .1: "", .25: "a/north b/north c/north", 1: ""} {
 		heard := measured(n, failing(share, func(from, to string) bool { return from == "west" && to == "north" }))
-		heard[5].Losses.Targets = slices.DeleteFunc(heard[5].Losses.Targets, func(l Loss) bool { return l.Target != n.targets[0].ID })
+		lost := heard[5].Losses
+		lost.Targets = slices.DeleteFunc(lost.Targets, func(l Loss) bool { return l.Target != n.targets[0].ID })
 
 		var got []string
 		for _, target := range n.targets {

@@ -25,7 +25,7 @@ func (l *lossSummary) isLossy(related bool) bool {
 //
 // Observers that share an upstream with the uplink do not count for the average, because they may use paths that clients never take.
 // But all observers vote on whether there is any loss. So a bad link between two upstreams does not look like a bad upstream.
-// Behind a bad border this vote is not needed: the border was found by a similar one, with many more tries.
+// Behind a bad border they need not vote: many more tries have already shown that it is not such a link.
 //
 // An observer's loss elsewhere is subtracted, unless it shares an upstream with the uplink. Then all its paths may lead through that
 // upstream.
@@ -43,7 +43,7 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot) (sum lossSummary) {
 			loss, shares := o.losses.lossOf(l.targets[i].ID), overlap(n.coloUpstreams(c.Colo), through)
 			recent, minute := loss.Recent.share(), loss.Minute.share()
 			if loss.Minute.Failed > 0 && !shares {
-				ownRecent, ownMinute, compared := n.baselineLoss(o, through)
+				ownRecent, ownMinute, compared := v.baselineLoss(o, through)
 				if !compared { // the observer itself may be losing packets
 					continue
 				}
@@ -68,9 +68,9 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot) (sum lossSummary) {
 		return lossSummary{}
 	}
 	sum.recent, sum.minute = sum.recent/float64(sum.observers), sum.minute/float64(sum.observers)
-	sum.oneSided = n.haveCommonUpstream(l, b)
 	sum.agreed = sum.failures >= minFailures/2 &&
 		(overlap(through, v.badBorders[l.family]) || n.quorum(l.targets[0], seen, VoteLossy, false).reached)
+	sum.oneSided = sum.agreed && n.haveCommonUpstream(l, b)
 	return sum
 }
 
@@ -80,7 +80,8 @@ func (n *Network) haveCommonUpstream(l uplinkFamily, b *ballot) bool {
 	for _, t := range l.targets {
 		for _, c := range b.votes[t.ID] {
 			if c.Fresh && c.Colo != n.colos[n.coloOf[l.uplink]].Name {
-				common = slices.DeleteFunc(common, func(name string) bool { return !slices.Contains(n.coloUpstreams(c.Colo), name) })
+				used := n.coloUpstreams(c.Colo)
+				common = slices.DeleteFunc(common, func(name string) bool { return !slices.Contains(used, name) })
 			}
 		}
 	}
@@ -89,8 +90,11 @@ func (n *Network) haveCommonUpstream(l uplinkFamily, b *ballot) bool {
 
 // baselineLoss returns the average share of tries that an observer loses to other colos through other upstreams. If
 // some of these are not upstreams of the observer, only they count: the others do not show loss at its own border.
-// Targets that the observer reports down are ignored. If no targets are left, compared is false.
-func (n *Network) baselineLoss(o lossReport, through []string) (recent, minute float64, compared bool) {
+//
+// Uplinks that are down play no part. Other targets that the observer reports down are left out of the average. If none
+// is left, compared is false.
+func (v *Verdicts) baselineLoss(o lossReport, through []string) (recent, minute float64, compared bool) {
+	n := v.network
 	var own, foreign []Vote
 	for _, vote := range o.sheet.Votes {
 		t, known := n.Target(vote.Target)
@@ -98,7 +102,7 @@ func (n *Network) baselineLoss(o lossReport, through []string) (recent, minute f
 			continue
 		}
 		switch upstreams := n.uplinks[t.Uplink].Upstreams; {
-		case overlap(upstreams, through):
+		case overlap(upstreams, through), v.Uplinks[t.Uplink].forFamily(familyOf(t.Addr)).Measured == Down:
 		case overlap(upstreams, n.coloUpstreams(o.sheet.Colo)):
 			own = append(own, vote)
 		default:

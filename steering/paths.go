@@ -15,14 +15,14 @@ type path struct {
 
 // judgePaths finds the doubtful targets, and the upstreams with a bad border.
 func (v *Verdicts) judgePaths(b *ballot) {
+	if !b.anyLoss() {
+		return
+	}
+
 	n := v.network
 	v.doubtful = map[TargetID]bool{}
 	for f := range families {
 		paths := n.paths(b, f)
-		if !slices.ContainsFunc(paths, func(p path) bool { return p.loss > 0 }) {
-			continue
-		}
-
 		for _, id := range doubtfulTargets(paths) {
 			v.doubtful[id] = true
 		}
@@ -30,6 +30,16 @@ func (v *Verdicts) judgePaths(b *ballot) {
 			v.badBorders[f] = n.badBorders(paths)
 		}
 	}
+}
+
+// anyLoss reports whether any observer has lost a try in the last minute.
+func (b *ballot) anyLoss() bool {
+	for _, report := range b.lossReports {
+		if len(report.losses.Targets) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // paths returns the paths to the targets of one family, from the observers that were heard recently and are not blind.

@@ -191,7 +191,8 @@ func (s *reference) observedLoss(v *refVerdict) (sum refLoss) {
 	for _, t := range s.targets(v.u, v.family) {
 		for _, h := range s.f.Sheets {
 			if !s.fresh(h) || s.isIgnored(h.Sheet) || h.Sheet.Colo == s.name(v.u) ||
-				!slices.ContainsFunc(h.Sheet.Votes, func(v Vote) bool { return v.Target == t.ID }) || s.behindBadBorder(h.Sheet.Colo, t) {
+				!slices.ContainsFunc(h.Sheet.Votes, func(v Vote) bool { return v.Target == t.ID }) ||
+				s.behindBadBorder(h.Sheet.Colo, t) {
 				continue
 			}
 			l := s.lossOn(h, t.ID)
@@ -223,15 +224,19 @@ func (s *reference) observedLoss(v *refVerdict) (sum refLoss) {
 }
 
 // lossElsewhere returns an observer's average loss to other colos through other upstreams. It skips targets that the observer reports
-// down, and those behind the observer's own upstreams if it probes any others.
+// down, uplinks that are down, and targets behind the observer's own upstreams if it probes any others.
 func (s *reference) lossElsewhere(h Heard, through []string) (recent, minute, ways float64) {
 	skipped := slices.Concat(through, s.upstreamsOf(h.Sheet.Colo))
-	if !slices.ContainsFunc(s.n.targets, func(t Target) bool { return s.observes(h, t) && !s.share(s.n.uplinks[t.Uplink].Upstreams, skipped) }) {
+	counts := func(t Target) bool {
+		down := s.forFamily(s.verdicts, int(t.Uplink), familyNames[familyOf(t.Addr)]).measured == Down
+		return s.observes(h, t) && !down && !s.share(s.n.uplinks[t.Uplink].Upstreams, skipped)
+	}
+	if !slices.ContainsFunc(s.n.targets, counts) {
 		skipped = through
 	}
 	for _, v := range h.Sheet.Votes {
 		for _, t := range s.n.targets {
-			if t.ID == v.Target && v.State != VoteDown && s.coloAt(t.ID) != h.Sheet.Colo && !s.share(s.n.uplinks[t.Uplink].Upstreams, skipped) {
+			if t.ID == v.Target && v.State != VoteDown && counts(t) {
 				ways++
 				recent += s.part(s.lossOn(h, t.ID).Recent)
 				minute += s.part(s.lossOn(h, t.ID).Minute)

@@ -28,8 +28,7 @@ func mapOf(t testing.TB, text string) *steering.Network {
 		colos = append(colos, colo)
 	}
 
-	check := steering.Check{Type: steering.CheckTCP, Port: 443, Interval: time.Second, Timeout: time.Second / 2, Fall: 6, Rise: 5}
-	n, err := steering.NewNetwork(colos, check)
+	n, err := steering.NewNetwork(colos, withDefaults(steering.Check{}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,6 +184,7 @@ func (w *lossyNetwork) run(d time.Duration) {
 }
 
 func (w *lossyNetwork) gossipAndJudge() (findingsChanged bool) {
+	const stale = 2500 * time.Millisecond
 	for c, node := range w.nodes {
 		heard := steering.Heard{
 			Sheet:  &steering.Sheet{Observer: node.self.Name, Colo: node.self.Colo, Votes: node.Votes()},
@@ -197,7 +197,7 @@ func (w *lossyNetwork) gossipAndJudge() (findingsChanged bool) {
 
 	for _, node := range w.nodes {
 		before := node.verdicts
-		facts := steering.Facts{Sheets: node.heard, Before: before, Self: node.self, Stale: 2500 * time.Millisecond, Now: w.now}
+		facts := steering.Facts{Sheets: node.heard, Before: before, Self: node.self, Stale: stale, Now: w.now}
 		node.verdicts = steering.Judge(w.Network, facts)
 		findingsChanged = findingsChanged || !slices.Equal(before.FindsLossy(), node.verdicts.FindsLossy())
 	}

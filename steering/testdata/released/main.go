@@ -1,4 +1,4 @@
-// Command released judges histories as the release does with whose package it is built. For each step it prints the digest of the
+// Command released judges histories with the package steering of a release. For each step it prints the digest of the
 // verdicts.
 package main
 
