@@ -50,6 +50,8 @@ type Member struct {
 	// TellsLosses is false for nodes of release 0.1, which do not send their losses. Rules that need losses apply only when all members
 	// send them.
 	TellsLosses bool
+	// IgnoresBorders is true for nodes of release 0.2. While there are any, no node finds loss at the border of an upstream.
+	IgnoresBorders bool
 }
 
 func (f *facts) members(self []netip.AddrPort, now time.Time) []Member {
@@ -63,6 +65,7 @@ func (f *facts) members(self []netip.AddrPort, now time.Time) []Member {
 		SheetNumber: f.sheet.Number, Zones: f.zones, TellsLosses: true,
 	}}
 	for _, p := range f.peers {
+		losses := p.lossesOf(now, f.heartbeat)
 		list = append(list, Member{
 			Name: p.name, Colo: p.meta.Colo, Addr: p.addrs[0], Addrs: p.addrs,
 			State: p.state(now, f.heartbeat), HeartbeatAge: now.Sub(later(p.heard, p.joined)),
@@ -70,7 +73,7 @@ func (f *facts) members(self []netip.AddrPort, now time.Time) []Member {
 			Delayed:     p.currentLosses(now).delayed,
 			SheetNumber: p.beat.Number, SheetAge: p.sheetAge(now),
 			Differs: p.differsFor(now), ClockSkew: f.skew(p, now), DNS: p.dns(), Zones: p.beat.Zones,
-			OtherNotes: p.beat.Notes != own, TellsLosses: p.lossesOf(now, f.heartbeat) != nil,
+			OtherNotes: p.beat.Notes != own, TellsLosses: losses != nil, IgnoresBorders: losses != nil && losses.IgnoresBorders,
 		})
 	}
 	slices.SortFunc(list, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })

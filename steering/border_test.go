@@ -17,11 +17,12 @@ func measured(n *Network, fails func(from, to string) float64) []Heard {
 			if share == 0 || n.coloOf[t.Uplink] == ColoIndex(c) {
 				continue
 			}
-			if share == 1 {
-				h.Sheet.Votes[i].State = VoteDown
-			}
 			tries := Tries{Failed: uint16(40 * share), Made: 40}
-			h.Losses.Targets = append(h.Losses.Targets, Loss{Target: t.ID, Recent: tries, Minute: tries, Again: 5})
+			loss := Loss{Target: t.ID, Recent: tries, Minute: tries, Again: 5}
+			if share == 1 {
+				h.Sheet.Votes[i].State, loss.Again = VoteDown, 0
+			}
+			h.Losses.Targets = append(h.Losses.Targets, loss)
 		}
 		slices.SortFunc(h.Losses.Targets, func(a, b Loss) int { return cmp.Compare(a.Target, b.Target) })
 	}

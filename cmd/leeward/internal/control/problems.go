@@ -345,13 +345,16 @@ func memberProblems(f *Findings, st admin.Status, c *config.Cluster, rollingOut 
 
 // disagreements reports members that have other verdicts, another clock or an older release than this node.
 func disagreements(f *Findings, members []cluster.Member) {
-	var older []string
+	var older, ignoringBorders []string
 	for _, m := range members {
 		if m.State != cluster.Alive {
 			continue
 		}
 		if !m.TellsLosses {
 			older = append(older, m.Name)
+		}
+		if m.IgnoresBorders {
+			ignoringBorders = append(ignoringBorders, m.Name)
 		}
 		if incidents.Disagrees(m) {
 			f.Warn("node %s has disagreed with the verdicts of this node for %s", m.Name, seconds(m.Differs))
@@ -363,6 +366,10 @@ func disagreements(f *Findings, members []cluster.Member) {
 	}
 	if len(older) > 0 {
 		f.Note("an older release runs on %s: until all are upgraded, clients stay on uplinks that lose only some connections, or fail only for IPv4 or only for IPv6", firstOf(older))
+	}
+	if len(ignoringBorders) > 0 {
+		f.Note("an older release runs on %s: until all are upgraded, loss at the border of an upstream moves no clients",
+			firstOf(ignoringBorders))
 	}
 }
 

@@ -85,6 +85,15 @@ func TestNamesAfterALoss(t *testing.T) {
 	}
 }
 
+func TestReleaseWithoutBordersIsNoted(t *testing.T) {
+	f := &Findings{}
+	disagreements(f, []cluster.Member{{Name: "ns1", State: cluster.Alive, TellsLosses: true, IgnoresBorders: true}})
+	got := f.sortByLevel()
+	if len(got) != 1 || !strings.Contains(got[0].Text, "on ns1: until all are upgraded, loss at the border") || admin.Wrong(got) {
+		t.Errorf("%+v", got)
+	}
+}
+
 // During an upgrade, one note names the nodes that still run the old release. This is not a problem.
 func TestOlderReleasesAreOneNote(t *testing.T) {
 	f := &Findings{}
