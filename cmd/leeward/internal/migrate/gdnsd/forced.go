@@ -3,7 +3,6 @@ package gdnsd
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"path"
@@ -68,9 +67,8 @@ func (c *config) forcedStates() {
 	}
 
 	if len(c.states) > 0 {
-		c.site.Task("forced states", fmt.Sprintf("no file %s was found. If the server has one, copy it "+
-			"beside the file config, "+
-			"and import again", forcedFile))
+		c.site.Task("forced states",
+			"no file "+forcedFile+" was found. If the server has one, copy it beside the file config, and import again")
 	}
 }
 

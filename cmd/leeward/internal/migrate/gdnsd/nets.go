@@ -85,9 +85,8 @@ func asIPv4(p netip.Prefix) netip.Prefix {
 // noteShortOrders notes that clients can get datacenters that their orders lack. Leeward tries all colos of a name.
 func (c *config) noteShortOrders(m *geoMap) {
 	general := m.commonDatacenters()
-	const instead = "when these datacenters are down, Leeward tries the other colos of the name. To " +
-		"prevent this, use a " +
-		"separate name with colos= and empty=closed"
+	const instead = "when these datacenters are down, Leeward tries the other colos of the name. To prevent this, " +
+		"use a separate name with colos= and empty=closed"
 
 	if v := m.value.get("auto_dc_limit"); v != nil && m.nearestFirst {
 		if limit, err := number(v, 1, len(general)-1); err == nil {

@@ -40,6 +40,7 @@ func (z *zone) addresses(label string, chain []string) error {
 		if err := z.targets(w, of, family.key, len(groups)); err != nil {
 			return err
 		}
+		z.noteAliasTargets(chain, of, family.key)
 		if len(w.Groups) == 0 {
 			continue
 		}
@@ -48,6 +49,18 @@ func (z *zone) addresses(label string, chain []string) error {
 		}
 	}
 	return nil
+}
+
+// noteAliasTargets notes the targets of the labels in a chain of aliases, except those of the label with the addresses.
+func (z *zone) noteAliasTargets(chain []string, of, key string) {
+	for _, name := range chain {
+		for _, label := range z.targeted[name] {
+			if n := z.labels[label]; name != of && len(n.get(key).list()) > 0 {
+				z.site.Lose(n.at, label+": "+key, "some clients get these addresses at "+quote(chain[0]),
+					"they get those of "+quote(of)+": replace the alias by addresses, and import again")
+			}
+		}
+	}
 }
 
 func quote(label string) string { return fmt.Sprintf("%q", label) }

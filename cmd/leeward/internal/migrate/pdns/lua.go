@@ -57,15 +57,24 @@ func possibleScripts(data []master.Word) (codes []string) {
 
 // convertFirst converts the first script that is supported.
 func (c carrier) convertFirst(codes []string) (w *migrate.Want, err error) {
-	for _, code := range codes {
+	for i, code := range codes {
 		var s script
 		if s, err = parse(code, c.snippets); err != nil {
 			err = fmt.Errorf("unsupported script: %w", err)
 		} else if w, err = c.script(s); err == nil {
+			c.noteJoined(s, codes[i:])
 			return w, nil
 		}
 	}
 	return nil, err
+}
+
+// noteJoined notes if s, the script of the first code, is not the only way to read a record.
+func (c carrier) noteJoined(s script, codes []string) {
+	if other, err := parse(codes[len(codes)-1], c.snippets); err == nil && !reflect.DeepEqual(s, other) {
+		c.note("LUA record of several strings", "PowerDNS before 5.0 joins them with blanks, and later ones without",
+			"they are joined with blanks here: check the record")
+	}
 }
 
 // carrier converts one record.
@@ -102,10 +111,7 @@ func (c carrier) convertFixed(z *migrate.Zone, r master.Record, of string, codes
 		c.noteUnconverted("it makes records of type " + of)
 		return nil
 	}
-	if other, err := parse(codes[len(codes)-1], c.snippets); err != nil || !reflect.DeepEqual(s, other) {
-		c.note("LUA "+of+" of several strings", "PowerDNS before 5.0 joins them with blanks, and later ones without",
-			"they are joined with blanks here: check the record")
-	}
+	c.noteJoined(s, codes)
 	r.Type, r.Data = of, []master.Word{{Raw: value}}
 	if of == "TXT" {
 		r.Data = []master.Word{{Raw: `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value) + `"`, Quoted: true}}

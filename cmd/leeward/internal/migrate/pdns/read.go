@@ -36,9 +36,8 @@ func Read(paths []string, origin string, outside bool) (*migrate.Site, error) {
 		site.Skip(err)
 	}
 	site.Task("DNSSEC keys, transfers and updates",
-		"zone files do not show them: see pdnsutil show-zone. If PowerDNS signs a zone, sign it with the "+
-			"same keys, or first "+
-			"remove its DS record from the parent zone, and wait for the record's TTL")
+		"zone files do not show them: see pdnsutil show-zone. If PowerDNS signs a zone, sign it with the same keys, "+
+			"or first remove its DS record from the parent zone, and wait for the record's TTL")
 	return site, nil
 }
 

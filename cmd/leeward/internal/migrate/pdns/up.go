@@ -55,9 +55,8 @@ func (c carrier) ifURLUp(e *expr) (*migrate.Want, error) {
 		c.note("address in the URL", "it may probe "+u.Hostname()+" instead of the addresses of the record",
 			"Leeward probes the addresses of the record: make sure that they answer "+check.Name)
 	}
-	c.site.Task("redirects", "ifurlup follows them, and Leeward does not: if a probed page redirects, "+
-		"change path in its "+
-		"check, or add the code to status")
+	c.site.Task("redirects", "ifurlup follows them, and Leeward does not: if a probed page redirects, change path "+
+		"in its check, or add the code to status")
 	return c.convertChecked(e, check)
 }
 
