@@ -1,6 +1,7 @@
 package signing
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -26,8 +27,8 @@ const (
 	Ed25519   Algorithm = 15 // RFC 8080
 )
 
-// String returns the mnemonic of the algorithm.
-func (a Algorithm) String() string { return dns.AlgorithmToString[uint8(a)] }
+// String returns the mnemonic of the algorithm, or else its number.
+func (a Algorithm) String() string { return cmp.Or(dns.AlgorithmToString[uint8(a)], fmt.Sprint(uint8(a))) }
 
 // ParseAlgorithm parses the name of an algorithm in the configuration. The default is ecdsa-p256.
 func ParseAlgorithm(name string) (Algorithm, error) {

@@ -38,7 +38,7 @@ type review struct {
 // flaws returns all flaws, ordered by kind and zone.
 func (r *review) flaws() []Flaw {
 	for zone := range r.served.Each() {
-		if zone.Hidden() || zone.Unready() != "" {
+		if zone.Hidden() {
 			continue
 		}
 		r.delegation(zone)
@@ -88,7 +88,7 @@ func (r *review) delegation(zone *zones.Zone) {
 	}
 
 	records := decode[*dns.DS](cut.Set.DS())
-	if cut.Set.Owner.Lower() != origin || len(records) == 0 {
+	if cut.Set.Owner.Lower() != origin || len(records) == 0 || zone.Unready() != "" {
 		return
 	}
 	flaw := Flaw{Kind: "ds-mismatch", Zone: parent.Origin(), BarsDS: true,

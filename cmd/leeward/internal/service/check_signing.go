@@ -14,9 +14,15 @@ import (
 
 // checkSigning adds a warning to checked zones for each flaw that they have when they are signed and served together.
 func checkSigning(cfg *config.Config, files *zones.Set, checked []admin.CheckedZone) {
+	var fetched []*zones.Zone
+	for _, s := range cfg.Zones.Secondary {
+		if origin, err := zones.ParseName(s.Origin); err == nil && !s.Catalog && files.Zone(origin) == nil {
+			fetched = append(fetched, zones.Unready(origin, "it is not fetched yet"))
+		}
+	}
 	draft := dnssec.Draft{
 		Rules:  signingRules(cfg),
-		Source: dnssec.Source{Set: files, Files: files.All(), Transferred: transferred(cfg)},
+		Source: dnssec.Source{Set: files.With(fetched...), Files: files.All(), Transferred: transferred(cfg)},
 		Now:    time.Now(),
 	}
 	byOrigin := map[string]*admin.CheckedZone{}
