@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -70,6 +71,7 @@ lacks the secret of this key answers SERVFAIL for the zone, so that resolvers as
 			} else if zone.Stage != "" && !zone.Pinned {
 				newScreen(cmd.ErrOrStderr()).item("! ", "the key is not pinned, because nodes sign the zone differently", yellow)
 			}
+			warnOfDS(cmd.ErrOrStderr(), zone.SignedZone)
 			return printDS(cmd, parentKeys(zone.Keys), at.json)
 		},
 	}
@@ -84,10 +86,23 @@ func checkDS(zone admin.SignedZoneMembers, force bool) error {
 	if len(parentKeys(zone.Keys)) == 0 {
 		return fmt.Errorf("no DS of %s: %s", bareName(zone.Zone), whyNoDS(&zone.SignedZone))
 	}
-	if zone.Stage == string(dnssec.Stable) && zone.Ready != nil && !force {
+	if (zone.Stage == string(dnssec.Stable) || zone.Stage == "") && zone.Ready != nil && !force {
 		return fmt.Errorf("resolvers may still have unsigned answers: publish the DS after %s", zone.Ready.UTC().Format(time.DateTime+" UTC"))
 	}
+	if bars := barsDS(zone.Flaws); len(bars) > 0 && !force {
+		return fmt.Errorf("do not publish a DS yet (or use --force): %s\n- %s", bars[0].Text, bars[0].Do)
+	}
 	return nil
+}
+
+// warnOfDS prints what else to know before the DS of a zone is published.
+func warnOfDS(stderr io.Writer, zone admin.SignedZone) {
+	for _, flaw := range zone.Flaws {
+		fmt.Fprintf(stderr, "warning: %s\n- %s\n", flaw.Text, flaw.Do)
+	}
+	if secondProvider(zone.Keys) {
+		fmt.Fprintf(stderr, "note: if another provider signs %s, the parent zone needs its DS too\n", bareName(zone.Zone))
+	}
 }
 
 // needsPin reports whether the key of a zone must be pinned before its DS is printed.
@@ -112,7 +127,7 @@ func whyNoDS(z *admin.SignedZone) string {
 	case isUnsigning(z.Stage):
 		return "the zone is unsigned, or about to be: to sign it, run: leeward dnssec unsign " + bareName(z.Zone) + " --abort"
 	}
-	return "its key-signing key is kept elsewhere, where you also get the DS"
+	return "no key-signing key signs its DNSKEY records: add one to zones.signing, or put the signed records into the zone file"
 }
 
 // signsOtherwise reports whether a member is known to give answers that do not match the DS.

@@ -149,6 +149,9 @@ func (r *keyRoll) printStages(out *screen, results []admin.KeyStepResult) {
 		case row.stage == dnssec.Stable, row.stage == dnssec.Unsigned:
 		case row.do != "":
 			out.item("- ", row.do, normal)
+			if row.do == setDS && slices.ContainsFunc(results, func(z admin.KeyStepResult) bool { return secondProvider(z.Keys) }) {
+				out.item("- ", "keep the DS records of other providers", normal)
+			}
 			out.item("- ", "when the parent zones have followed, "+again, normal)
 		default:
 			out.item("- ", fmt.Sprintf("after %s, %s", ready.UTC().Format(time.DateTime+" UTC"), again), normal)
@@ -221,8 +224,13 @@ func printAllDS(cmd *cobra.Command, client *admin.Client, force, asJSON bool) er
 	}
 
 	keys := []admin.SigningKey{}
+	warned := 0
 	for _, z := range results {
 		if z.Refused == "" {
+			if warned < maxListed && (len(z.Flaws) > 0 || secondProvider(z.Keys)) {
+				warned++
+				warnOfDS(cmd.ErrOrStderr(), z.SignedZone)
+			}
 			keys = append(keys, parentKeys(z.Keys)...)
 		}
 	}

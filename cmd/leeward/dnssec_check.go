@@ -71,17 +71,31 @@ func (r *keyRoll) check(ctx context.Context, zone admin.SignedZoneMembers, paren
 	if err != nil {
 		return 0, fmt.Errorf("%w (use --parent, or --force if you know that it has the right one)", err)
 	}
-	wanted := parentKeys(zone.Keys)
+	return ttl, checkParent(zone.Keys, records, back)
+}
+
+// checkParent returns an error unless the parent zone has the DS of the key that stays. A step forward also needs that of the old key to
+// be gone. Other DS records must go too, unless the zone has foreign keys.
+func checkParent(keys []admin.SigningKey, records []*dns.DS, back bool) error {
+	wanted := parentKeys(keys)
 	has := matchDS(wanted, records).matching
+	foreign := slices.ContainsFunc(keys, func(k admin.SigningKey) bool { return k.Foreign })
+	old := matchDS(slices.DeleteFunc(slices.Clone(keys), func(k admin.SigningKey) bool { return k.Foreign || k.Parent }), records).matching
+
 	switch {
+	case len(has) == 0 && foreign && (!back || len(records) > 0):
+		return fmt.Errorf("the parent zone lacks a DS. It has: %s. Keep that of any other provider, and add\n%s", dsTags(records), dsOf(wanted))
 	case back && len(records) > 0 && len(has) == 0:
-		return 0, fmt.Errorf("the parent zone has the DS of the next key (%s): first replace it by\n%s", dsTags(records), dsOf(wanted))
-	case !back && len(has) == 0:
-		return 0, fmt.Errorf("the parent zone does not have the DS of the new key yet. It has: %s. Give the registrar\n%s", dsTags(records), dsOf(wanted))
-	case !back && len(has) < len(records):
-		return 0, fmt.Errorf("the parent zone still has another DS: %s. Remove it at the registrar, so that only this one is left\n%s", dsTags(records), dsOf(wanted))
+		return fmt.Errorf("the parent zone has the DS of the next key (%s): first replace it by\n%s", dsTags(records), dsOf(wanted))
+	case back:
+	case len(has) == 0:
+		return fmt.Errorf("the parent zone does not have the DS of the new key yet. It has: %s. Give the registrar\n%s", dsTags(records), dsOf(wanted))
+	case foreign && len(old) > 0:
+		return fmt.Errorf("the parent zone still has the DS of the old key (%s): remove only that one at the registrar", tagList(old))
+	case !foreign && len(has) < len(records):
+		return fmt.Errorf("the parent zone still has another DS: %s. Remove it at the registrar, so that only this one is left\n%s", dsTags(records), dsOf(wanted))
 	}
-	return ttl, nil
+	return nil
 }
 
 // checkUnsign returns why a step to an unsigned zone is not safe, or else the TTL of the DS in the parent zone if it was asked. After the

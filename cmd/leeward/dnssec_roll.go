@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -133,27 +134,55 @@ func printRoll(out *screen, zone admin.SignedZone, abort bool) {
 	if zone.Ready != nil {
 		again = fmt.Sprintf("after %s, %s", zone.Ready.UTC().Format(time.DateTime+" UTC"), again)
 	}
+	offline := slices.ContainsFunc(zone.Keys, func(k admin.SigningKey) bool { return k.Foreign && !k.Passive })
 	switch dnssec.Stage(zone.Stage) {
+	case "":
+		out.item("", name+" is signed with the keys in its files", green)
 	case dnssec.Stable:
-		out.item("", fmt.Sprintf("%s has only the key %s", name, tagOf(zone.Keys, true)), green)
+		if !secondProvider(zone.Keys) && !offline {
+			out.item("", fmt.Sprintf("%s has only the key %s", name, tagOf(zone.Keys, true)), green)
+			break
+		}
+		out.item("", fmt.Sprintf("Leeward signs %s only with the key %s", name, tagOf(zone.Keys, true)), green)
+		if offline && !abort {
+			out.item("- ", "remove the old key from the signed DNSKEY records, when you next sign them", normal)
+		}
 	case dnssec.Published:
 		out.item("", fmt.Sprintf("the key %s is published, and the key %s still signs %s", tagOf(zone.Keys, false), tagOf(zone.Keys, true), name), normal)
-		if abort && zone.Ready == nil {
-			out.item("- ", "at the registrar, make sure that this is the DS:", normal)
-			fmt.Fprintln(out, dsOf(parentKeys(zone.Keys)))
+		if secondProvider(zone.Keys) && !abort {
+			out.item("- ", "have the other provider add this key to its DNSKEY records, and wait for their TTL:", normal)
+			fmt.Fprintln(out, ownKey(zone.Keys, false).DNSKEY)
+		}
+		if abort && zone.Ready == nil && !offline {
+			askForDS(out, zone.Keys, "at the registrar, make sure that this is the DS")
 			again = "when the parent zone has it, " + again
 		}
 		out.item("- ", again, normal)
 	case dnssec.Switched:
 		out.item("", fmt.Sprintf("the key %s signs %s now", tagOf(zone.Keys, true), name), normal)
-		out.item("- ", "at the registrar, replace the DS by this one:", normal)
-		fmt.Fprintln(out, dsOf(parentKeys(zone.Keys)))
+		if offline {
+			out.item("- ", "leave the DS as it is, and "+again, normal)
+			break
+		}
+		askForDS(out, zone.Keys, "at the registrar, replace the DS by this one")
 		out.item("- ", "when the parent zone has it, "+again, normal)
 	case dnssec.Confirmed:
-		out.item("", fmt.Sprintf("only the DS of the key %s counts from now on", tagOf(zone.Keys, true)), normal)
+		switch {
+		case offline:
+			out.item("", "the DS of the offline key stays valid", normal)
+		case secondProvider(zone.Keys):
+			out.item("", fmt.Sprintf("the DS of the key %s has replaced that of the old key", tagOf(zone.Keys, true)), normal)
+		default:
+			out.item("", fmt.Sprintf("only the DS of the key %s counts from now on", tagOf(zone.Keys, true)), normal)
+		}
 		out.item("- ", again+", to remove the old key", normal)
 	case dnssec.Leaving:
-		out.item("", name+" asks its parent zone to remove the DS, which not all registries do", normal)
+		if !offline {
+			out.item("", name+" asks its parent zone to remove the DS, which not all registries do", normal)
+		}
+		if secondProvider(zone.Keys) {
+			out.item("", "the parent zone must keep no DS at all, not even that of another provider", normal)
+		}
 		out.item("- ", "remove the DS at the registrar", normal)
 		out.item("- ", "when the parent zone has none, "+again, normal)
 	case dnssec.Removed:
@@ -164,12 +193,30 @@ func printRoll(out *screen, zone admin.SignedZone, abort bool) {
 	}
 }
 
-// tagOf returns the tag of the key that signs the zone. If signs is false, it returns the tag of the other key.
-func tagOf(keys []admin.SigningKey, signs bool) string {
+// askForDS prints an instruction, and the DS records to which it refers.
+func askForDS(out *screen, keys []admin.SigningKey, do string) {
+	if secondProvider(keys) {
+		out.item("- ", "change only the DS of Leeward, and keep that of the other provider", normal)
+	}
+	out.item("- ", do+":", normal)
+	fmt.Fprintln(out, dsOf(parentKeys(keys)))
+}
+
+// ownKey returns the key that signs the zone. If signs is false, it returns the other key of a change. If there is none, it returns the
+// zero value.
+func ownKey(keys []admin.SigningKey, signs bool) admin.SigningKey {
 	for _, key := range keys {
-		if key.Signs == signs {
-			return fmt.Sprint(key.Tag)
+		if key.Signs == signs && !key.Foreign {
+			return key
 		}
+	}
+	return admin.SigningKey{}
+}
+
+// tagOf returns the tag of the result of ownKey.
+func tagOf(keys []admin.SigningKey, signs bool) string {
+	if key := ownKey(keys, signs); key.DNSKEY != "" {
+		return fmt.Sprint(key.Tag)
 	}
 	return "none"
 }

@@ -28,7 +28,9 @@ const (
 )
 
 // String returns the mnemonic of the algorithm, or else its number.
-func (a Algorithm) String() string { return cmp.Or(dns.AlgorithmToString[uint8(a)], fmt.Sprint(uint8(a))) }
+func (a Algorithm) String() string {
+	return cmp.Or(dns.AlgorithmToString[uint8(a)], fmt.Sprint(uint8(a)))
+}
 
 // ParseAlgorithm parses the name of an algorithm in the configuration. The default is ecdsa-p256.
 func ParseAlgorithm(name string) (Algorithm, error) {

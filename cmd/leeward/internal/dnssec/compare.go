@@ -56,12 +56,13 @@ func (m *Monitor) compare(ctx context.Context, list []*zones.Zone) []admin.Signe
 		c.notified = m.Notified()
 	}
 
+	_, flaws := m.flaws()
 	shown := make([]admin.SignedZoneMembers, len(list))
 	var group errgroup.Group
 	group.SetLimit(maxQueries)
 	for i, zone := range list {
 		z := &shown[i]
-		z.SignedZone, z.OldSecret = m.describe(zone), m.Signer.hasOldSecret(zone.Origin())
+		z.SignedZone, z.OldSecret = m.describe(zone, flaws), m.Signer.hasOldSecret(zone.Origin())
 		z.Members, z.Secondaries = []admin.SigningMember{}, []admin.SigningMember{}
 		if zone.Signer() == nil {
 			continue
@@ -143,10 +144,14 @@ func (c *comparison) askMember(ctx context.Context, member *cluster.Member, zone
 	at := reachable(member, c.listen)
 	reply, err := c.ask(ctx, at, zone.Origin(), dns.TypeDNSKEY)
 	m := judge(member.Name, zone, reply, err)
-	if changing && m.State == admin.SigningSame {
+
+	// A node that does not sign the zone serves DNSKEY records that are signed elsewhere, too.
+	if m.State == admin.SigningSame && (changing || len(offlineSignatures(zone)) > 0) {
 		if soa, err := c.ask(ctx, at, zone.Origin(), dns.TypeSOA); err != nil {
 			m = judge(member.Name, zone, nil, err)
-		} else if signsWithIdleKey(soa, zone) {
+		} else if len(signerTags(soa)) == 0 {
+			m = unsignedMember(m)
+		} else if changing && signsWithIdleKey(soa, zone) {
 			m.State, m.Problem, m.Do = admin.SigningOther, "has not taken the last step", "see what is wrong on "+m.Name+": leeward status"
 		}
 	}
@@ -178,7 +183,7 @@ func signsWithIdleKey(reply *dns.Msg, zone *zones.Zone) bool {
 
 // ask asks a server for records at the apex of a zone. It tries one address after the other until one answers.
 func (c *comparison) ask(ctx context.Context, at []netip.AddrPort, origin zones.Name, qtype uint16) (reply *dns.Msg, err error) {
-	query := new(dns.Msg).SetQuestion(origin.String(), qtype).SetEdns0(dns.DefaultMsgSize, qtype == dns.TypeSOA)
+	query := new(dns.Msg).SetQuestion(origin.String(), qtype).SetEdns0(dns.DefaultMsgSize, true)
 	query.RecursionDesired = false
 	err = errUnreachable
 	for range tries {

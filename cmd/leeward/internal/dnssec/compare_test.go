@@ -287,7 +287,7 @@ func TestOldDSTTL(t *testing.T) {
 		{">>>>>>>", []time.Duration{2 * day, 2 * day, short, 0, short, short, short}, short},
 		{">>><<", []time.Duration{short, short, 2 * day, 2 * day, short}, 2 * day},
 	} {
-		r := rule.firstRollover(exampleCom)
+		r := rule.withFirstKey(exampleCom, Rollover{})
 		for i, step := range row.steps {
 			now = now.Add(10 * day)
 			var err error

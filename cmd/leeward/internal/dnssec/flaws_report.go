@@ -14,15 +14,24 @@ import (
 type Draft struct {
 	Rules  []Rule
 	Source Source
+	Saved  []Rollover // the states of keys on this host
 	Now    time.Time
 }
 
 // Flaws signs the zones as a node would, and returns their flaws.
 func (d Draft) Flaws() []Flaw {
 	s := New(Options{Now: func() time.Time { return d.Now }, Logger: slog.New(slog.DiscardHandler)})
+	for _, saved := range d.Saved {
+		s.States.add(saved)
+	}
 	s.Configure(d.Rules)
 	r := review{served: s.Sign(d.Source), named: s.named, transferred: d.Source.Transferred, now: d.Now, draft: true}
 
+	for _, name := range s.abandoned(d.Source.Set) {
+		r.add(Flaw{Kind: "pinned-unsigned", Zone: name, What: "the key of the zone is pinned, but zones.signing does not sign it",
+			Why: "if the parent zone has a DS, resolvers reject all answers",
+			Do:  "add it to zones.signing again; to stop signing: leeward dnssec unsign " + name.Bare()})
+	}
 	for name, zone := range s.served {
 		if why := zone.Unready(); why != "" {
 			r.add(Flaw{Kind: "unsignable", Zone: name, What: "the zone cannot be signed: " + why,
@@ -61,11 +70,10 @@ func (m *Monitor) flaws() ([]Flaw, map[zones.Name][]Flaw) {
 	return known.list, known.byZone
 }
 
-// flawsOf returns the flaws of a zone in service, for the admin API.
-func (m *Monitor) flawsOf(zone zones.Name) []admin.Finding {
-	_, byZone := m.flaws()
+// findingsOf returns flaws for the admin API.
+func findingsOf(flaws []Flaw) []admin.Finding {
 	list := []admin.Finding{}
-	for _, f := range byZone[zone] {
+	for _, f := range flaws {
 		level := admin.LevelWarning
 		if f.BarsDS {
 			level = admin.LevelUsers

@@ -79,3 +79,28 @@ func keysInService(zone *zones.Zone) []admin.SigningKey {
 	}
 	return append(own, foreign...)
 }
+
+// keySignerTags returns the tags of the keys that sign the DNSKEY RRset of a zone on this node, sorted.
+func keySignerTags(zone *zones.Zone) (tags []uint16) {
+	for _, signature := range offlineSignatures(zone) {
+		tags = append(tags, signature.KeyTag)
+	}
+	if tags == nil {
+		for _, key := range zone.Signer().Keys().KeySigners() {
+			tags = append(tags, key.Tag())
+		}
+	}
+	slices.Sort(tags)
+	return tags
+}
+
+// signerTags returns the tags of the keys that sign an answer, sorted.
+func signerTags(reply *dns.Msg) (tags []uint16) {
+	for _, rr := range reply.Answer {
+		if signature, is := rr.(*dns.RRSIG); is {
+			tags = append(tags, signature.KeyTag)
+		}
+	}
+	slices.Sort(tags)
+	return tags
+}

@@ -35,9 +35,10 @@ func reachable(m *cluster.Member, own []netip.AddrPort) []netip.AddrPort {
 //	the member                                state
 //	does not answer, or with an error         unknown
 //	answers REFUSED, or for a zone above      absent: resolvers then ask other nodes
-//	has no DNSKEY                             unsigned
-//	has the same keys                         same
-//	has any other keys                        other
+//	has no signed DNSKEY records              unsigned
+//	signs them with other keys                other
+//	has the same records                      same
+//	has any other records                     other
 func judge(name string, zone *zones.Zone, reply *dns.Msg, err error) admin.SigningMember {
 	m := admin.SigningMember{Name: name, Tags: []uint16{}, State: admin.SigningUnknown}
 	if err != nil {
@@ -55,15 +56,24 @@ func judge(name string, zone *zones.Zone, reply *dns.Msg, err error) admin.Signi
 		m.Do = fmt.Sprintf("see what is wrong on %s: leeward status", name)
 	case len(keys) == 0 && !hasSOA(reply, zone.Origin()):
 		m.State = admin.SigningAbsent
-	case len(keys) == 0:
-		m.State, m.Problem = admin.SigningUnsigned, "does not sign the zone"
-		m.Do = fmt.Sprintf("give %s the same zones.signing and secret file as this node; first upgrade it if it runs an older release", name)
+	case len(signerTags(reply)) == 0:
+		m = unsignedMember(m)
+	case !slices.Equal(signerTags(reply), keySignerTags(zone)):
+		m.State, m.Problem = admin.SigningOther, "signs the zone with another key than this node"
+		m.Do = "put the same zones.signing and secret file on all nodes, then run on each: leeward reload --config-too"
 	case slices.Equal(keys, ownKeys(zone)):
 		m.State = admin.SigningSame
 	default:
-		m.State, m.Problem = admin.SigningOther, "signs the zone with another key than this node"
-		m.Do = "put the same zones.signing and secret file on all nodes, then run on each: leeward reload --config-too"
+		m.State, m.Problem = admin.SigningOther, "has other DNSKEY records than this node"
+		m.Do = "put the same zones.signing, keys and zone file on all nodes, then run on each: leeward reload --config-too"
 	}
+	return m
+}
+
+// unsignedMember returns a member with the state of one that does not sign the zone.
+func unsignedMember(m admin.SigningMember) admin.SigningMember {
+	m.State, m.Problem = admin.SigningUnsigned, "does not sign the zone"
+	m.Do = fmt.Sprintf("give %s the same zones.signing and secret file as this node; first upgrade it if it runs an older release", m.Name)
 	return m
 }
 

@@ -116,7 +116,8 @@ func answerFrom(served *zones.Set, query *dns.Msg) *dns.Msg {
 			if err != nil {
 				panic(err)
 			}
-			reply.Answer = append(reply.Answer, rr)
+			header := dns.RR_Header{Name: rr.Header().Name, Rrtype: dns.TypeRRSIG, Class: dns.ClassINET}
+			reply.Answer = append(reply.Answer, rr, &dns.RRSIG{Hdr: header, KeyTag: key.Tag(), SignerName: header.Name})
 		}
 		return reply
 	}
@@ -130,6 +131,7 @@ func TestJudge(t *testing.T) {
 	_, here := newMonitor(t, signing.Secret{1}, example)
 	_, other := newMonitor(t, signing.Secret{2}, example)
 	query := new(dns.Msg).SetQuestion("example.com.", dns.TypeDNSKEY)
+	ours, theirs := answerFrom(here, query).Answer, answerFrom(other, query).Answer // a key, and its signature
 	for _, row := range []struct {
 		name  string
 		reply *dns.Msg
@@ -141,6 +143,9 @@ func TestJudge(t *testing.T) {
 		{"REFUSED", answerFrom(zones.NewSet(), query), nil, admin.SigningAbsent},
 		{"zone above", answerFrom(zones.NewSet(parse(t, "com")), query), nil, admin.SigningAbsent},
 		{"no DNSKEY", answerFrom(zones.NewSet(example), query), nil, admin.SigningUnsigned},
+		{"the key in an unsigned file", &dns.Msg{Answer: ours[:1]}, nil, admin.SigningUnsigned},
+		{"another signer", &dns.Msg{Answer: []dns.RR{ours[0], theirs[1]}}, nil, admin.SigningOther},
+		{"one more key", &dns.Msg{Answer: append(theirs[:1:1], ours...)}, nil, admin.SigningOther},
 		{"same keys", answerFrom(here, query), nil, admin.SigningSame},
 		{"other keys", answerFrom(other, query), nil, admin.SigningOther},
 	} {

@@ -1,6 +1,7 @@
 package dnssec
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -21,6 +22,32 @@ func (r *Rule) keysInFiles(zone *zones.Zone, now time.Time) signing.Keys {
 	}
 	keys.CDS = r.CDS
 	return keys
+}
+
+// rolloverInFiles returns the rollover of a zone with keys in files. If the zone had derived keys before, only their
+// steps still count, because they are part of the serial.
+func (s *Signer) rolloverInFiles(origin zones.Name) Rollover {
+	r, known := s.States.get(origin.String())
+	if !known || r.hasKey() {
+		return Rollover{Zone: origin.String(), Stage: Stable, Steps: r.Steps}
+	}
+	return r
+}
+
+// checkOffline refuses a step to derived keys that an offline key-signing key has not signed.
+func checkOffline(zone *zones.Zone, rule *Rule, next Rollover, back bool) error {
+	if len(offlineSignatures(zone)) == 0 {
+		return nil
+	}
+
+	keys, _ := next.keys(string(zone.Origin()), rule) // a key without its secret is nil, and the status reports it
+	for _, key := range keys.Published {
+		if key != nil && (key == keys.Zone || !back) && excludes(zone, key.DNSKEY()) {
+			return fmt.Errorf("the DNSKEY records of %s are signed offline: first add this key, and sign them again\n%s",
+				zone.Origin().Bare(), recordText(zone.Origin(), dns.TypeDNSKEY, key.DNSKEY()))
+		}
+	}
+	return nil
 }
 
 // excludes reports whether the DNSKEY RRset of a zone is signed elsewhere, and lacks a key.

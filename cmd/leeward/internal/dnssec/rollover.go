@@ -126,6 +126,9 @@ func (r Rollover) postponed(now time.Time) Rollover {
 	return r
 }
 
+// hasKey reports whether the rollover names a derived key. That of a zone with keys in files has only stages and steps.
+func (r Rollover) hasKey() bool { return r.Key != KeyID{} }
+
 // isChanging reports whether the zone is on the way to another key.
 func (s Stage) isChanging() bool { return s == Published || s == Switched || s == Confirmed }
 
@@ -140,7 +143,7 @@ func (r Rollover) validate() error {
 		return errors.New("the zone must be a name in lower case that ends with a dot")
 	case !slices.Contains([]Stage{Stable, Published, Switched, Confirmed, Leaving, Removed, Unsigned}, r.Stage):
 		return fmt.Errorf("unknown stage %q", r.Stage)
-	case !isKey(r.Key), r.Stage.isChanging() && !isKey(r.Next):
+	case r.hasKey() && !isKey(r.Key), r.Stage.isChanging() && !(isKey(r.Key) && isKey(r.Next)), !r.hasKey() && r.Steps == 0:
 		return errors.New("a key lacks its secret, or has an unknown algorithm")
 	}
 	return nil
@@ -209,7 +212,7 @@ func (r Rollover) Retreat(now time.Time, rule *Rule, caches Caches, force bool) 
 		back.Ready = now.Add(caches.Zone) // then the DS can be published
 
 		// Nobody needs the old key any more.
-		if !slices.ContainsFunc(rule.Secrets, back.Key.isFrom) || back.Key.Algorithm != rule.Algorithm {
+		if back.hasKey() && (!slices.ContainsFunc(rule.Secrets, back.Key.isFrom) || back.Key.Algorithm != rule.Algorithm) {
 			back.Key = rule.firstKey()
 		}
 	}

@@ -1,6 +1,7 @@
 package dnssec
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"time"
@@ -38,19 +39,34 @@ func (s *Signer) dropOutdated() bool {
 	return true
 }
 
-// rollover returns the rollover of a zone. A zone whose key was never changed or pinned has the first key of its rule.
+// rollover returns the rollover of a zone with derived keys. A zone whose key was never changed or pinned has the first key of its rule.
 func (s *Signer) rollover(origin zones.Name, rule *Rule) Rollover {
-	if r, ok := s.States.get(origin.String()); ok {
+	r, _ := s.States.get(origin.String())
+	if r.hasKey() {
 		return r
 	}
 	if rule.CDS {
 		poke(s.States.toPin)
 	}
-	return rule.firstRollover(origin)
+	return rule.withFirstKey(origin, r)
 }
 
-func (r *Rule) firstRollover(origin zones.Name) Rollover {
-	return Rollover{Zone: origin.String(), Stage: Stable, Key: r.firstKey()}
+// pin returns the rollover of a zone whose derived key is pinned, or else the one that would pin it.
+func (s *Signer) pin(origin zones.Name, rule *Rule) (r Rollover, pinned bool) {
+	r, known := s.States.get(origin.String())
+	if r.hasKey() {
+		return r, true
+	}
+	if known {
+		r.Steps++ // it must replace the rollover from the time when the keys were in files
+	}
+	return rule.withFirstKey(origin, r), false
+}
+
+// withFirstKey completes a rollover that names no key.
+func (r *Rule) withFirstKey(origin zones.Name, from Rollover) Rollover {
+	from.Zone, from.Stage, from.Key = origin.String(), cmp.Or(from.Stage, Stable), r.firstKey()
+	return from
 }
 
 // firstKey returns the key of a zone that was never signed before.
@@ -64,12 +80,11 @@ func (s *Signer) stage(origin zones.Name) (r Rollover, pinned, derived bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.served[origin] == nil || s.keysFromFiles[origin] {
-		return r, false, false
+		return s.rolloverInFiles(origin), false, false
 	}
-	if r, pinned = s.States.get(origin.String()); !pinned {
-		r.Stage = Stable
-	}
-	return r, pinned, true
+	r, _ = s.States.get(origin.String())
+	r.Stage = cmp.Or(r.Stage, Stable)
+	return r, r.hasKey(), true
 }
 
 // Order is an operator's request for one step of a rollover.
@@ -119,24 +134,36 @@ func (s *Signer) Roll(orders []Order, from Source) []Outcome {
 
 // step carries out an order. The rule is nil if the node does not sign the zone.
 func (s *Signer) step(o Order, zone *zones.Zone, rule *Rule) (Rollover, error) {
-	name := o.Zone.Bare()
+	name, now := o.Zone.Bare(), s.Now()
+	var before Rollover
 	switch {
 	case rule == nil:
 		return Rollover{}, fmt.Errorf("this node does not sign %s (zones.signing)", name)
 	case len(rule.Keys) > 0:
-		return Rollover{}, fmt.Errorf("the keys of %s are in files: change them there (zones.signing[].keys)", name)
+		if before = s.rolloverInFiles(o.Zone); !o.Unsign && !(o.Back && before.Stage != Stable) {
+			return Rollover{}, fmt.Errorf("the keys of %s are in files: change them there (zones.signing[].keys)", name)
+		}
+		if o.OldNode != "" {
+			return Rollover{}, fmt.Errorf("%s runs release 0.2.0, which cannot stop signing with keys in files: first upgrade it", o.OldNode)
+		}
 	case len(rule.Secrets) == 0:
 		return Rollover{}, fmt.Errorf("the secret that signs %s cannot be read", name)
+	case o.Pin:
+		var pinned bool
+		if before, pinned = s.pin(o.Zone, rule); pinned {
+			return before, nil
+		}
+	default:
+		before = s.rollover(o.Zone, rule)
 	}
 
-	if known, ok := s.States.get(o.Zone.String()); ok && o.Pin {
-		return known, nil
-	}
-	before, now := s.rollover(o.Zone, rule), s.Now()
 	if before.Steps != o.Steps && !o.Pin {
 		return before, fmt.Errorf("another step has been taken in the meantime: look at it (leeward dnssec status %s) and try again", name)
 	}
 	next, err := o.apply(before, rule, Caches{Zone: zone.LongestTTL(), Parent: o.ParentTTL}, now)
+	if err == nil && next.hasKey() {
+		err = checkOffline(zone, rule, next, o.Back)
+	}
 	if err != nil {
 		return before, err
 	}

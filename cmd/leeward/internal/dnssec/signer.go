@@ -238,7 +238,11 @@ func (s *Signer) signFunc(zone *zones.Zone, rule *Rule, before *zones.Zone) func
 	how := zones.Signing{NSEC3: rule.NSEC3, Day: s.day, Cache: s.cache, Before: before}
 	switch {
 	case len(rule.Keys) > 0:
-		how.Keys = rule.keysInFiles(zone, s.calendar.now)
+		r := s.rolloverInFiles(zone.Origin())
+		if r.Stage != Unsigned {
+			how.Keys = rule.keysInFiles(zone, s.calendar.now)
+		}
+		how.Keys.Changes, how.Keys.Withdrawn = r.Steps, r.Stage == Leaving || r.Stage == Removed
 		how.Keys.Dated = s.calendar.last[zone.Origin()]
 		return func() *zones.Zone { return zone.Sign(how) }
 	case len(rule.Secrets) == 0:

@@ -58,8 +58,9 @@ func (s *Signer) signedZones() map[zones.Name]*zones.Zone {
 // SignedZones describes the zones that the node signs.
 func (m *Monitor) SignedZones() []admin.SignedZone {
 	list := []admin.SignedZone{}
+	_, flaws := m.flaws()
 	for _, zone := range m.Signer.signedZones() {
-		list = append(list, m.describe(zone))
+		list = append(list, m.describe(zone, flaws))
 	}
 	slices.SortFunc(list, func(a, b admin.SignedZone) int { return strings.Compare(a.Zone, b.Zone) })
 	return list
@@ -69,7 +70,11 @@ func (m *Monitor) SignedZones() []admin.SignedZone {
 func (m *Monitor) SignedZone(ctx context.Context, name zones.Name) (admin.SignedZoneMembers, error) {
 	zone := m.Signer.signedZones()[name]
 	if zone == nil {
-		return admin.SignedZoneMembers{}, &admin.Refusal{Reason: whyUnsigned(m.Zones(), name)}
+		why := whyUnsigned(m.Zones(), name)
+		if slices.Contains(m.Signer.abandoned(m.Zones()), name) {
+			why = fmt.Sprintf("%s %s: add it to zones.signing again, then run: leeward reload --config-too", name.Bare(), notSigned)
+		}
+		return admin.SignedZoneMembers{}, &admin.Refusal{Reason: why}
 	}
 	return m.compare(ctx, []*zones.Zone{zone})[0], nil
 }
@@ -101,15 +106,18 @@ func whyUnsigned(served *zones.Set, name zones.Name) string {
 }
 
 // describe returns a signed zone for the admin API.
-func (m *Monitor) describe(zone *zones.Zone) admin.SignedZone {
+func (m *Monitor) describe(zone *zones.Zone, flaws map[zones.Name][]Flaw) admin.SignedZone {
 	shown := admin.SignedZone{Zone: zone.Origin().String(), Problem: zone.Unready(), Keys: []admin.SigningKey{}, FileSerial: zone.FileSerial(), Serial: zone.Serial()}
-	if r, pinned, derived := m.Signer.stage(zone.Origin()); derived {
-		shown.Stage, shown.Steps, shown.Pinned = string(r.Stage), r.Steps, pinned
-		if r.Ready.After(m.Signer.Now()) {
-			shown.Ready = &r.Ready
-		}
+	r, pinned, derived := m.Signer.stage(zone.Origin())
+	shown.Steps, shown.Pinned = r.Steps, pinned
+	if derived || r.Stage != Stable {
+		shown.Stage = string(r.Stage)
 	}
-	shown.Flaws = m.flawsOf(zone.Origin())
+	if r.Ready.After(m.Signer.Now()) {
+		shown.Ready = &r.Ready
+	}
+
+	shown.Flaws = findingsOf(flaws[zone.Origin()])
 	signer := zone.Signer()
 	if signer == nil {
 		return shown

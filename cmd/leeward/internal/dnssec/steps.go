@@ -48,6 +48,7 @@ func (m *Monitor) RollKeys(r admin.KeyRollsRequest) ([]admin.KeyStepResult, erro
 	m.Apply()
 
 	signed, results := m.Signer.signedZones(), make([]admin.KeyStepResult, len(orders))
+	_, flaws := m.flaws()
 	stages := map[Stage][]string{}
 	for i, o := range outcomes {
 		name := orders[i].Zone
@@ -55,7 +56,7 @@ func (m *Monitor) RollKeys(r admin.KeyRollsRequest) ([]admin.KeyStepResult, erro
 			results[i].Zone, results[i].Keys, results[i].Refused = name.String(), []admin.SigningKey{}, whyUnsigned(m.Zones(), name)
 			continue
 		}
-		if results[i].SignedZone = m.describe(signed[name]); o.Err != nil {
+		if results[i].SignedZone = m.describe(signed[name], flaws); o.Err != nil {
 			results[i].Refused = o.Err.Error()
 		} else {
 			stages[o.Stage] = append(stages[o.Stage], o.Zone)
@@ -130,8 +131,8 @@ func (s *Signer) unpinned() (list []*zones.Zone, rollovers []Rollover) {
 		if rule == nil || !rule.CDS || len(rule.Secrets) == 0 || zone.Signer() == nil {
 			continue
 		}
-		if _, pinned := s.States.get(name.String()); !pinned {
-			list, rollovers = append(list, zone), append(rollovers, rule.firstRollover(name))
+		if r, pinned := s.pin(name, rule); !pinned {
+			list, rollovers = append(list, zone), append(rollovers, r)
 		}
 	}
 	return list, rollovers
@@ -153,7 +154,7 @@ func (s *Signer) hasOldSecret(name zones.Name) bool {
 	if rule == nil || len(rule.Secrets) < 2 {
 		return false
 	}
-	r, pinned := s.States.get(name.String())
+	r, pinned := s.pin(name, rule)
 	return !pinned || nextKey(r.Key, rule.Secrets).Secret != r.Key.Secret
 }
 

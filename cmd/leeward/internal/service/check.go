@@ -56,6 +56,7 @@ func Check(cfg *config.Config) (admin.CheckResult, error) {
 			result.Zones = append(result.Zones, check(o.Origin, o.File))
 		}
 	}
+	checkSigning(cfg, store.Set(), result.Zones)
 	return result, nil
 }
 

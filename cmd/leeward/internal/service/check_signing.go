@@ -8,6 +8,7 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/dnssec"
+	"leeward/cmd/leeward/internal/state"
 	"leeward/zones"
 	"leeward/zones/lint"
 )
@@ -20,9 +21,11 @@ func checkSigning(cfg *config.Config, files *zones.Set, checked []admin.CheckedZ
 			fetched = append(fetched, zones.Unready(origin, "it is not fetched yet"))
 		}
 	}
+	saved, _ := state.Directory(cfg.State.Directory).PeekRollovers() // a check may run on another host, or as another user
 	draft := dnssec.Draft{
 		Rules:  signingRules(cfg),
 		Source: dnssec.Source{Set: files.With(fetched...), Files: files.All(), Transferred: transferred(cfg)},
+		Saved:  saved,
 		Now:    time.Now(),
 	}
 	byOrigin := map[string]*admin.CheckedZone{}

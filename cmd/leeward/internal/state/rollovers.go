@@ -19,7 +19,14 @@ const (
 
 // Rollovers returns the stored states of the keys that sign zones. A zone may have several. With an error, it returns those that it could
 // read.
-func (d Directory) Rollovers() ([]dnssec.Rollover, error) {
+func (d Directory) Rollovers() ([]dnssec.Rollover, error) { return d.rollovers(load[dnssec.Rollover]) }
+
+// PeekRollovers is like Rollovers, but leaves an invalid file alone.
+func (d Directory) PeekRollovers() ([]dnssec.Rollover, error) {
+	return d.rollovers(read[dnssec.Rollover])
+}
+
+func (d Directory) rollovers(from func(Directory, string) ([]dnssec.Rollover, error)) ([]dnssec.Rollover, error) {
 	if d == "" {
 		return nil, nil
 	}
@@ -30,7 +37,7 @@ func (d Directory) Rollovers() ([]dnssec.Rollover, error) {
 	if errors.Is(logErr, os.ErrNotExist) {
 		logErr = nil
 	}
-	list, err := load[dnssec.Rollover](d, rolloversFile)
+	list, err := from(d, rolloversFile)
 
 	number := 0
 	for line := range bytes.Lines(lines) {

@@ -107,6 +107,22 @@ func (d Directory) KeepSeen(s rollout.Seen) error {
 
 // load reads a list. If the file is missing, the list is empty. It renames an invalid file, so that nobody uses or overwrites it.
 func load[T any](d Directory, name string) ([]T, error) {
+	list, err := read[T](d, name)
+	if invalid, is := errors.AsType[invalidFile](err); is {
+		aside := invalid.path + ".unreadable"
+		return nil, errors.Join(fmt.Errorf("cannot read %s, renamed to %s: %w", invalid.path, aside, invalid.error), os.Rename(invalid.path, aside))
+	}
+	return list, err
+}
+
+// invalidFile is the error for a file whose content cannot be used.
+type invalidFile struct {
+	error
+	path string
+}
+
+// read is like load, but changes nothing.
+func read[T any](d Directory, name string) ([]T, error) {
 	if d == "" {
 		return nil, nil
 	}
@@ -124,8 +140,7 @@ func load[T any](d Directory, name string) ([]T, error) {
 		err = fmt.Errorf("it has format %d, but this program reads %d", f.Format, format)
 	}
 	if err != nil {
-		aside := path + ".unreadable"
-		return nil, errors.Join(fmt.Errorf("cannot read %s, renamed to %s: %w", path, aside, err), os.Rename(path, aside))
+		return nil, invalidFile{err, path}
 	}
 	return f.Kept, nil
 }
