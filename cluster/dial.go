@@ -75,7 +75,7 @@ func (f *facts) streamAddr(member string) (netip.AddrPort, error) {
 	case !ok:
 		return netip.AddrPort{}, errors.New("no such member is known; it may not have joined yet")
 	case strings.HasPrefix(p.meta.Version, "0.1."):
-		return netip.AddrPort{}, fmt.Errorf("%w: upgrade it from release %s", ErrNoStreams, p.meta.Version)
+		return netip.AddrPort{}, fmt.Errorf("it runs release %s, so %w: upgrade it", p.meta.Version, ErrNoStreams)
 	}
 	return p.addrs[0], nil
 }

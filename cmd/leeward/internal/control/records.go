@@ -17,10 +17,22 @@ import (
 type Updater interface {
 	State() *update.State                  // the records in service
 	Update(r update.Request) update.Result // on all nodes
+	Lacking() string                       // why State is not the records of the cluster; "": it is
+}
+
+// lackingRecords returns an error if this node cannot say which dynamic records there are.
+func (z *Zones) lackingRecords() error {
+	if why := z.Dynamic.Lacking(); why != "" {
+		return &admin.Refusal{Reason: "ask another node than this one: " + why}
+	}
+	return nil
 }
 
 // ZoneRecords returns the dynamic records of a zone. If there is no such zone any more, all its records are hidden.
 func (z *Zones) ZoneRecords(name zones.Name) (admin.ZoneRecords, error) {
+	if err := z.lackingRecords(); err != nil {
+		return admin.ZoneRecords{}, err
+	}
 	base := z.Served().Zone(name)
 	if base == nil && z.Dynamic.State().LenOf(name) == 0 {
 		return admin.ZoneRecords{}, &admin.Refusal{Reason: fmt.Sprintf("zone %s: no such zone is served here%s", name.Bare(), z.nearest(name))}
@@ -87,6 +99,9 @@ const mostRemoved = 500
 func (z *Zones) RemoveRecords(r admin.Removal) (admin.RemovedRecords, error) {
 	if !z.Ready() {
 		return admin.RemovedRecords{}, admin.ErrStarting
+	}
+	if err := z.lackingRecords(); err != nil {
+		return admin.RemovedRecords{}, err
 	}
 	origins := z.recordZones(r)
 	if len(origins) == 0 {
