@@ -52,7 +52,8 @@ func TestMain(m *testing.M) {
 //	world DATABASE MAPS CLIENTS        write a geo database, maps for gdnsd, and a file of client networks
 //	everywhere PORT PORT CLIENTS NAME...
 //	                                   expect the same addresses from both servers for clients in each of these networks
-//	recipe HEADING FILE...             write the code blocks below a heading of docs/automation.md to files
+//	recipe PAGE 'TEXT' FILE            write the code block of the manual that contains TEXT to a file
+//	merge KEYS CONFIG                  add the keys in one YAML file to another
 //	endpoints ADDR FILE                serve the records in a file to external-dns
 func TestScripts(t *testing.T) { runScripts(t, "testdata/script") }
 
@@ -94,6 +95,7 @@ func runScripts(t *testing.T, directory string, variables ...string) {
 			"world":      notNegated(makeWorld),
 			"everywhere": notNegated(scriptEverywhere),
 			"recipe":     notNegated(recipe),
+			"merge":      notNegated(mergeFiles),
 			"endpoints":  notNegated(serveEndpoints),
 		},
 		Condition: func(condition string) (bool, error) {

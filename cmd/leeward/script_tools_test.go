@@ -4,31 +4,34 @@ import (
 	"encoding/gob"
 	"net"
 	"os"
-	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// recipe runs "recipe HEADING FILE...". It writes the code blocks below a heading of docs/automation.md to files. The blocks then ask
-// 127.0.0.1:$DNS, and read keys in the directory of the script.
+// recipe runs "recipe PAGE TEXT FILE". It writes the code block of the manual that contains the text to a file. If the
+// script has a port $DNS, the block then asks 127.0.0.1:$DNS, and reads keys in the directory of the script.
 func recipe(ts *testscript.TestScript, args []string) {
-	want(ts, args, "HEADING", "FILE")
-	text, err := os.ReadFile(filepath.Join(docsDir, "automation.md"))
+	want(ts, args, "PAGE", "TEXT", "FILE")
+	pages, err := readManual()
 	ts.Check(err)
-	_, section, _ := strings.Cut(string(text), "\n## "+args[0]+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	blocks := regexp.MustCompile("(?s)\n```\\w+\n(.*?)```\n").FindAllStringSubmatch(section, -1)
-	if len(blocks) != len(args)-1 {
-		ts.Fatalf("docs/automation.md has %d code blocks below %q, not %d", len(blocks), args[0], len(args)-1)
+	b, err := findBlock(pages, args[0], args[1])
+	ts.Check(err)
+
+	if port := ts.Getenv("DNS"); port != "" {
+		b.text = strings.NewReplacer("server 192.0.2.53", "server 127.0.0.1 "+port, "@192.0.2.53", "@127.0.0.1 -p "+port,
+			"192.0.2.53", "127.0.0.1", "/etc/leeward/", "").Replace(b.text)
 	}
-	here := strings.NewReplacer("server 192.0.2.53", "server 127.0.0.1 "+ts.Getenv("DNS"), "@192.0.2.53", "@127.0.0.1 -p "+ts.Getenv("DNS"),
-		"192.0.2.53", "127.0.0.1", "/etc/leeward/", "")
-	for i, block := range blocks {
-		write(ts, args[1+i], here.Replace(block[1]))
-	}
+	write(ts, args[2], b.text)
+}
+
+// mergeFiles runs "merge KEYS CONFIG". It adds the keys in one YAML file to another.
+func mergeFiles(ts *testscript.TestScript, args []string) {
+	want(ts, args, "KEYS", "CONFIG")
+	text, err := mergeYAML(ts.ReadFile(args[1]), ts.ReadFile(args[0]))
+	ts.Check(err)
+	write(ts, args[1], text)
 }
 
 // endpoint is a record that external-dns must create. Its fields are those of external-dns.
