@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 
 	"leeward/steering"
@@ -28,6 +29,12 @@ const (
 	msRole
 )
 
+// need is a column that a file must have, in one of several roles.
+type need struct {
+	name  string
+	roles []role
+}
+
 // column is a column of a table.
 type column struct {
 	name  string // as written
@@ -37,9 +44,6 @@ type column struct {
 	match int // position of its name in columnNames
 }
 
-// maxColumns limits the cells of a heading.
-const maxColumns = 1000
-
 // columnName is a pattern for names of columns, in small letters and with one blank between words.
 type columnName struct {
 	role    role
@@ -48,7 +52,7 @@ type columnName struct {
 
 // columnNames lists the names that people give to columns. Of several columns with one role, the best name counts,
 // which is the first here.
-var columnNames = func() (names []columnName) {
+var columnNames = sync.OnceValue(func() (names []columnName) {
 	const (
 		client = `((client|source|ip|ipv[46]) ?)?`
 		nth    = `(first|second|third|primary|secondary|backup|fallback)`
@@ -76,7 +80,7 @@ var columnNames = func() (names []columnName) {
 		names = append(names, columnName{n.role, regexp.MustCompile(`^(` + n.pattern + `)$`)})
 	}
 	return names
-}()
+})
 
 // columnsOf returns the columns of a heading, with those of colos in the order of their ranks.
 func columnsOf(heading []string) []column {
@@ -102,12 +106,12 @@ func columnsOf(heading []string) []column {
 func columnOf(name string, index int) column {
 	isGap := func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) }
 	plain := strings.Join(strings.FieldsFunc(strings.ToLower(name), isGap), " ")
-	match := slices.IndexFunc(columnNames, func(n columnName) bool { return n.pattern.MatchString(plain) })
+	match := slices.IndexFunc(columnNames(), func(n columnName) bool { return n.pattern.MatchString(plain) })
 	if match < 0 {
 		return column{name: name, index: index}
 	}
 
-	c := column{name: name, index: index, role: columnNames[match].role, match: match}
+	c := column{name: name, index: index, role: columnNames()[match].role, match: match}
 	if c.role == coloRole {
 		first, _, _ := strings.Cut(plain, " ")
 		number, _ := strconv.Atoi(strings.TrimLeftFunc(plain, func(c rune) bool { return !unicode.IsDigit(c) }))

@@ -36,7 +36,8 @@ type measurement struct {
 // ParseLatency parses a latency table in the format of the package documentation. Errors contain the file name. The network may be nil.
 // The result is valid for all networks with the same colos.
 func ParseLatency(text, file string, network *steering.Network) (*Latency, error) {
-	t := findTable(text, file, [][]role{{prefixRole}, {coloRole}, {msRole}}, func(string) bool { return false })
+	needs := []need{{"prefix", []role{prefixRole}}, {"colo", []role{coloRole}}, {"ms", []role{msRole}}}
+	t := findTable(text, file, needs, func(string) bool { return false })
 	byName := func() (*Latency, error) {
 		p := newLatencyParser(text, file, network)
 		p.lines.semicolons = t.separator == ';'

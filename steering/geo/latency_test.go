@@ -32,7 +32,7 @@ func TestParseLatencyRefuses(t *testing.T) {
 		{"192.0.2.1/24 ams 12", `line 1: "192.0.2.1/24" has bits set beyond its length: did you mean 192.0.2.0/24?`},
 		{"192.0.2.1 ams 12", `line 1: "192.0.2.1" has no length: did you mean 192.0.2.1/32?`},
 		{"::ffff:192.0.2.0/120 ams 12", `line 1: "::ffff:192.0.2.0/120" is an IPv4-mapped prefix: write it as IPv4`},
-		{"# measured\n\nprefix,colo,99 %", `line 3: "prefix" is not a prefix`},
+		{"# measured\n\nprefix,colo,99 %", `line 3: "prefix" is not a prefix (the heading in line 3 has no column ms)`},
 		{"192.0.2.0/24 ams 12\ntotal", `line 2: "total" is not a prefix`},
 		{"192.0.2.0/24;ams;12\n;iad;13", `line 2: "iad" is not a prefix`},
 		{"192.0.2.0/24;ams;12\n192.0.2.0/24;iad;1.234\n", `line 2: "1.234" is ambiguous: write it with fewer than three decimals, or without '.'`},

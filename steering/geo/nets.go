@@ -45,7 +45,10 @@ func ParseNets(text, file string, network *steering.Network) (*Nets, error) {
 		nets, err := parseNetsLines(line, file, network)
 		return err == nil && nets.Len() > 0
 	}
-	needs := [][]role{{prefixRole, asnRole, countryRole}, {coloRole, locationRole, latitudeRole}}
+	needs := []need{
+		{"prefix, asn or country", []role{prefixRole, asnRole, countryRole}},
+		{"colos or location", []role{coloRole, locationRole, latitudeRole}},
+	}
 	t := findTable(text, file, needs, isEntry)
 	return parseFile(t,
 		func() (*Nets, error) { return parseNetsTable(t, network) },

@@ -1,14 +1,11 @@
 package geo
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 	"unicode"
-
-	"leeward/steering"
 )
 
 // table reads a file with a heading, row by row.
@@ -17,18 +14,21 @@ type table struct {
 	separator byte // between cells; a blank stands for any number of blanks and tabs
 	columns   []column
 	heading   uint32 // its line
+	missing   []need // for which the heading has no column
 
 	rest  string // text after the present row
 	lines uint32 // number of lines before rest
 	cells []string
 }
 
-// maxTitles limits the lines above a heading.
-const maxTitles = 100
+const (
+	maxTitles  = 100     // lines above a heading
+	maxHeading = 1 << 14 // octets of a heading or title
+)
 
-// findTable returns the table below the first line that names a column for each of the needs. It returns nil if an
-// entry comes first.
-func findTable(text, file string, needs [][]role, isEntry func(line string) bool) *table {
+// findTable returns the table below the first line that names a column for each of the needs. Otherwise it returns,
+// from the lines above the first entry, the last that comes close, or nil.
+func findTable(text, file string, needs []need, isEntry func(line string) bool) (near *table) {
 	text = strings.TrimPrefix(text, "\ufeff")
 	separators := ";\t,| "
 	for above := uint32(0); text != "" && above < maxTitles; above++ {
@@ -36,19 +36,28 @@ func findTable(text, file string, needs [][]role, isEntry func(line string) bool
 		if declared, ok := declaredSeparator(line); ok {
 			separators = string(declared)
 		}
-		if isEntry(line) || slices.ContainsFunc(strings.FieldsFunc(line, isAnySeparator), isPrefix) {
-			return nil
+		if len(line) > maxHeading || isEntry(line) || slices.ContainsFunc(strings.FieldsFunc(line, isAnySeparator), isPrefix) {
+			break
 		}
 
 		for _, separator := range []byte(separators) {
 			t := &table{file: file, separator: separator, heading: above + 1, rest: text, lines: above}
-			if t.readHeading(line) && t.has(needs) {
+			if !t.readHeading(line) {
+				continue
+			}
+
+			t.missing = slices.DeleteFunc(slices.Clone(needs), func(n need) bool { return t.has(n.roles...) })
+			mayBeTitle := separator == ' ' && t.has(unnamed) // such as "Latency by prefix and colo"
+			switch {
+			case len(t.missing) == 0 && !mayBeTitle:
 				return t
+			case len(t.missing) == 0, len(t.missing) == 1 && !mayBeTitle && (near == nil || len(near.missing) > 0):
+				near = t
 			}
 		}
 		text = rest
 	}
-	return nil
+	return near
 }
 
 // declaredSeparator reads a line such as sep=; which Excel understands.
@@ -72,7 +81,7 @@ func isPrefix(word string) bool {
 // the name #.
 func (t *table) readHeading(line string) bool {
 	numbered := t.separator != ' ' && strings.HasPrefix(line, "#"+string(t.separator))
-	if t.isComment(line) && !numbered || t.readRow() != nil || len(t.cells) > maxColumns {
+	if t.isComment(line) && !numbered || t.readRow() != nil {
 		return false
 	}
 
@@ -86,10 +95,9 @@ func (t *table) readHeading(line string) bool {
 	return true
 }
 
-func (t *table) has(needs [][]role) bool {
-	return !slices.ContainsFunc(needs, func(oneOf []role) bool {
-		return !slices.ContainsFunc(t.columns, func(c column) bool { return slices.Contains(oneOf, c.role) })
-	})
+// has reports whether a column has one of the roles.
+func (t *table) has(roles ...role) bool {
+	return slices.ContainsFunc(t.columns, func(c column) bool { return slices.Contains(roles, c.role) })
 }
 
 func (t *table) isComment(line string) bool {
@@ -123,109 +131,19 @@ func (t *table) eachRow(do func(line uint32) error) error {
 	return nil
 }
 
-// readRow reads the cells of the next row. A cell in quotes may have separators, doubled quotes and several lines
-// (RFC 4180).
-func (t *table) readRow() error {
-	blanks, ends := strings.Replace(" \t\r", string(t.separator), "", 1), string(t.separator)+"\n"
-	if t.separator == ' ' {
-		blanks, ends = " \t\r", " \t\r\n"
-	}
-
-	t.cells = t.cells[:0]
-	t.lines++
-	for {
-		cell, err := t.readCell(blanks, ends)
-		if err != nil {
-			return err
-		}
-		t.cells = append(t.cells, strings.TrimSpace(cell))
-
-		if t.rest == "" {
-			return nil
-		}
-		end := t.rest[0]
-		if t.rest = t.rest[1:]; end == '\n' {
-			return nil
-		}
-	}
-}
-
-// readCell reads up to the end of a cell.
-func (t *table) readCell(blanks, ends string) (string, error) {
-	text := strings.TrimLeft(t.rest, blanks)
-	comment := t.separator == ' ' && t.isComment(text)
-	if comment {
-		ends = "\n"
-	}
-	if !strings.HasPrefix(text, `"`) {
-		end := strings.IndexAny(text, ends)
-		if end < 0 {
-			end = len(text)
-		}
-		t.rest = text[end:]
-		return text[:end], nil
-	}
-
-	end := 0
-	for strings.HasPrefix(text[end:], `"`) { // a doubled quote closes the cell and opens it again
-		length := strings.IndexByte(text[end+1:], '"')
-		if length < 0 {
-			return "", errors.New("a quote is not closed")
-		}
-		end += length + len(`""`)
-	}
-	t.lines += uint32(strings.Count(text[:end], "\n"))
-	if t.rest = text[end:]; t.separator != ' ' {
-		t.rest = strings.TrimLeft(t.rest, blanks)
-	}
-	if t.rest != "" && strings.IndexByte(ends, t.rest[0]) < 0 {
-		return "", errors.New("text follows a closing quote: is another quote missing?")
-	}
-	return text[1 : end-1], nil
-}
-
-// cellAt returns a cell of the present row without its comment, or "".
-func (t *table) cellAt(index int) string {
-	if index >= len(t.cells) {
-		return ""
-	}
-	return strings.TrimSpace(stripComment(t.cells[index], unicode.IsSpace))
-}
-
-// cell returns the cell of the present row in the column with a role, or "".
-func (t *table) cell(of role) string {
-	for _, c := range t.columns {
-		if c.role == of {
-			return t.cellAt(c.index)
-		}
-	}
-	return ""
-}
-
-// surplus returns the cells of the present row to the right of the heading, up to a comment.
-func (t *table) surplus() string {
-	last := len(t.columns) - 1
-	if len(t.cells) <= len(t.columns) || t.cellAt(last) != t.cells[last] {
-		return ""
-	}
-	return strings.TrimSpace(stripComment(strings.Join(t.cells[last+1:], " "), unicode.IsSpace))
-}
-
-// refuseSurplus returns an error if the present row has more cells than the heading, because then its cells may be in
-// the wrong columns.
-func (t *table) refuseSurplus() error {
-	if more := t.surplus(); more != "" {
-		return fmt.Errorf("%q is in no column of the heading in line %d: put cells that contain %q in quotes",
-			steering.Cut(more), t.heading, t.separator)
-	}
-	return nil
-}
-
-// parseFile parses a file by the names of its columns if it has a table, and otherwise by their positions. Positions
+// parseFile parses a file by the names of its columns if its heading has them all, and otherwise by their positions. Positions
 // also count if the rows do not fit the heading, but are all valid without it.
 func parseFile[T any](t *table, byName, byPosition func() (T, error)) (T, error) {
 	if t == nil {
 		return byPosition()
+	}
+
+	if len(t.missing) > 0 {
+		parsed, err := byPosition()
+		if err != nil {
+			err = fmt.Errorf("%w (the heading in line %d has no column %s)", err, t.heading, t.missing[0].name)
+		}
+		return parsed, err
 	}
 
 	parsed, err := byName()
