@@ -53,6 +53,9 @@ func TestDocumentedExample(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if text != example { // those of releases also have keys without effect
+			cfg.Warnings = slices.DeleteFunc(cfg.Warnings, func(w string) bool { return strings.Contains(w, "has no effect") })
+		}
 		if len(cfg.Colos) != 2 || len(cfg.Warnings) > 0 {
 			t.Errorf("got %d colos, want 2; warnings %q, want none", len(cfg.Colos), cfg.Warnings)
 		}

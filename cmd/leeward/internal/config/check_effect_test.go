@@ -1,8 +1,11 @@
 package config
 
 import (
+	"slices"
 	"strings"
 	"testing"
+
+	"leeward/zones"
 )
 
 func TestNoEffect(t *testing.T) {
@@ -45,5 +48,26 @@ func TestNoEffect(t *testing.T) {
 		if strings.Join(got, " ") != row.want {
 			t.Errorf("%s\ngot %q, want warnings of %q", row.text, c.Warnings, row.want)
 		}
+	}
+}
+
+func TestRulesForMissingZones(t *testing.T) {
+	c, _ := mustLoad(t, "leeward.yaml", `zones:
+  directory: z
+  catalog: Catalog.example
+  keys: [{name: k, secret: AAAAAAAAAAAAAAAAAAAAAAAA}]
+  update: [{zones: exmaple.com, key: k}]
+  transfer: [{zones: [example.com, catalog.example], key: k}, {zones: example.org, key: k}]
+  notify: [{zones: example.net, addresses: 192.0.2.1}]
+`, nil)
+
+	got := c.MissingZones(zones.NewSet(zones.Unready("\x07example\x03com\x00", "")))
+	want := []string{
+		"zones.update[0]: there is no zone exmaple.com: did you mean example.com?",
+		"zones.transfer[1]: there is no zone example.org",
+		"zones.notify[0]: there is no zone example.net",
+	}
+	if !slices.EqualFunc(got, want, strings.HasSuffix) {
+		t.Errorf("got %q", got)
 	}
 }

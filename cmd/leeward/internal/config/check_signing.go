@@ -106,7 +106,7 @@ func (k checker) signingKeys(s *Signing, path string) {
 	}
 }
 
-// MissingZones returns a warning for each zone that zones.signing or zones.dynamic names, but that is not in this set.
+// MissingZones returns a warning for each zone that a rule in zones names, but that is not in this set.
 func (c *Config) MissingZones(served *zones.Set) (warnings []string) {
 	var known []string
 	for _, zone := range served.All() {
@@ -116,7 +116,7 @@ func (c *Config) MissingZones(served *zones.Set) (warnings []string) {
 	find := func(key string, names []string) {
 		for _, name := range names {
 			origin, err := zones.ParseName(name)
-			if err != nil || served.Zone(origin) != nil {
+			if err != nil || served.Zone(origin) != nil || name == c.Zones.Catalog {
 				continue
 			}
 			hint := ""
@@ -131,6 +131,15 @@ func (c *Config) MissingZones(served *zones.Set) (warnings []string) {
 	}
 	for i, d := range c.Zones.Dynamic {
 		find(item("zones.dynamic", i), d.Zones)
+	}
+	for i, u := range c.Zones.Update {
+		find(item("zones.update", i), u.Zones)
+	}
+	for i, t := range c.Zones.Transfer {
+		find(item("zones.transfer", i), t.Zones)
+	}
+	for i, n := range c.Zones.Notify {
+		find(item("zones.notify", i), n.Zones)
 	}
 	return r.warnings
 }

@@ -90,7 +90,7 @@ func checkerOf(cfg *config.Config, network *steering.Network, store *zones.Store
 	}
 }
 
-// MissingZones returns a warning for each zone that zones.signing or zones.dynamic names, but that the configuration does not have.
+// MissingZones returns a warning for each zone that a rule in zones names, but that the configuration does not have.
 // checked has the results of Check.
 func MissingZones(cfg *config.Config, checked []admin.CheckedZone) []string {
 	var inFiles []zones.Name
