@@ -42,7 +42,8 @@ func loadWithExample(t *testing.T, keys string, pages map[string]string) (*confi
 		return nil, err
 	}
 	keys = regexp.MustCompile(`\b[0-9a-f]+\.\.\.`).ReplaceAllString(keys, strings.Repeat("ab", 32))
-	text, err := mergeYAML(strings.Replace(example.text, "name: ns1-ams", "name: ns2-ams", 1), keys)
+	base := strings.NewReplacer("name: ns1-ams", "name: ns2-ams", "cluster:\n", "cluster:\n  voters: [ns2-ams]\n")
+	text, err := mergeYAML(base.Replace(example.text), keys)
 	if err != nil {
 		return nil, err
 	}
