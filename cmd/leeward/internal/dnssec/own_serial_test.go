@@ -48,7 +48,11 @@ func TestDatesPass(t *testing.T) {
 	}
 
 	s.Configure([]Rule{ruleOf(keys[0], keys[2])})
-	for name, signer := range map[string]*Signer{"reload": s, "restart": signerAt(&now, &saved, ruleOf(keys[0], keys[2]))} {
+	for name, signer := range map[string]*Signer{
+		"reload":           s,
+		"restart":          signerAt(&now, &saved, ruleOf(keys[0], keys[2])),
+		"move to a secret": signerAt(&now, &saved, Rule{Secrets: []signing.Secret{{1}}, Algorithm: signing.ECDSAP256}),
+	} {
 		if got := signer.Sign(sourceOf(zone)).Zone(zone.Origin()).Serial(); got != served.Serial() {
 			t.Errorf("serial %d after the %s, want %d", got, name, served.Serial())
 		}

@@ -248,6 +248,7 @@ func (s *Signer) signFunc(zone *zones.Zone, rule *Rule, before *zones.Zone) func
 	case len(rule.Secrets) == 0:
 		return func() *zones.Zone { return zones.Unready(zone.Origin(), "the keys that sign it cannot be read") }
 	}
+	how.Keys.Dated = s.calendar.last[zone.Origin()] // the zone may have had keys in files earlier today
 	rollover := s.rollover(zone.Origin(), rule)
 	return func() *zones.Zone { return sign(zone, rule, rollover, how) }
 }
@@ -257,7 +258,7 @@ func sign(zone *zones.Zone, rule *Rule, rollover Rollover, how zones.Signing) *z
 	if err != nil {
 		return zones.Unready(zone.Origin(), err.Error())
 	}
-	keys.CDS = rule.CDS
+	keys.CDS, keys.Dated = rule.CDS, how.Keys.Dated
 	how.Keys = keys
 	return zone.Sign(how)
 }
