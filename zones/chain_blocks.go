@@ -123,10 +123,15 @@ func (c chain) without(other chain) (links []denialLink) {
 			continue
 		}
 
+		at := other.find([]byte(block[0].key))
 		for _, l := range block {
-			if other.at(other.find([]byte(l.key))).set != l.set {
+			if other.at(at).set != l.set { // mostly it is the next one
+				at = other.find([]byte(l.key))
+			}
+			if other.at(at).set != l.set {
 				links = append(links, l)
 			}
+			at = other.next(at)
 		}
 	}
 	return links

@@ -37,14 +37,22 @@ func (n *nodes) changedSince(before *nodes, most int) (names []Name, few bool) {
 		if reflect.ValueOf(shard).Pointer() == reflect.ValueOf(was.maps[i]).Pointer() {
 			continue
 		}
+		gone := len(was.maps[i])
 		for name, node := range shard {
-			if was.maps[i][name] != node {
+			old := was.maps[i][name]
+			if old != nil {
+				gone--
+			}
+			if old != node {
 				names = append(names, Name(name))
 			}
 		}
 		for name := range was.maps[i] {
+			if gone == 0 {
+				break
+			}
 			if shard[name] == nil {
-				names = append(names, Name(name))
+				names, gone = append(names, Name(name)), gone-1
 			}
 		}
 		if len(names) > most {
