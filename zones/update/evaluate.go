@@ -161,10 +161,7 @@ func (b *batch) draft(base *zones.Zone) *draft {
 
 // surroundings returns what a zone depends on, besides its records.
 func (b *batch) surroundings(origin zones.Name) (s surroundings) {
-	s.beside.Served = func(name zones.Name) bool {
-		z := b.set.Find([]byte(name.Lower()), dns.TypeA)
-		return z != nil && z.Origin() != origin
-	}
+	s.beside = besideIn(b.set, origin)
 	if b.signed == nil {
 		return s
 	}

@@ -181,7 +181,7 @@ func addFit(o *Overlay, zone *zones.Zone, s *State) *zones.Zone {
 // add adds the dynamic records to a zone, without errors.
 func add(t testing.TB, o *Overlay, zone *zones.Zone, s *State) *zones.Zone {
 	t.Helper()
-	set, err := o.AddTo(zones.NewSet(zone), s, epoch)
+	set, err := o.AddTo(zones.NewSet(zone, zones.Unready(name(t, "x."), "")), s, epoch)
 	if err != nil {
 		t.Fatal(err)
 	}

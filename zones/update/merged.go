@@ -163,6 +163,14 @@ func ownersOf(faults []lint.Fault) (owners []zones.Name) {
 	return owners
 }
 
+// besideIn returns what lints must know about the other zones of a set.
+func besideIn(set *zones.Set, origin zones.Name) lint.Beside {
+	return lint.Beside{Served: func(name zones.Name) bool {
+		z := set.Find([]byte(name.Lower()), dns.TypeA)
+		return z != nil && z.Origin() != origin
+	}}
+}
+
 // newFaults returns the errors in some RRsets of a zone that an earlier version did not have.
 func newFaults(before, after *zones.Zone, sets []*zones.RRset, beside lint.Beside) []lint.Fault {
 	return slices.DeleteFunc(lint.Faults(after, sets, beside), func(f lint.Fault) bool { return hasFault(before, f, beside) })

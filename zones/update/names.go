@@ -4,7 +4,6 @@ import (
 	"iter"
 	"slices"
 	"sort"
-	"strings"
 
 	"leeward/zones"
 )
@@ -53,28 +52,6 @@ func (n names) get(name zones.Name) []rrset {
 		return block[i].sets
 	}
 	return nil
-}
-
-// below returns the nodes at and below a name.
-func (n names) below(name zones.Name) iter.Seq[*node] {
-	return func(yield func(*node) bool) {
-		if len(n) == 0 {
-			return
-		}
-		first := n.block(name)
-		i, _ := at(n[first], name)
-		for _, block := range n[first:] {
-			for _, one := range block[i:] {
-				if !strings.HasSuffix(string(one.name), string(name)) {
-					return
-				}
-				if one.name.Within(name) && !yield(one) { // a label may contain the octets of the name
-					return
-				}
-			}
-			i = 0
-		}
-	}
 }
 
 // with returns the list with these nodes, which are sorted and replace earlier ones. Nodes without RRsets are removed.
@@ -136,6 +113,14 @@ func (n names) all() iter.Seq[*node] {
 			}
 		}
 	}
+}
+
+// list returns the names of all nodes.
+func (n names) list() (list []zones.Name) {
+	for one := range n.all() {
+		list = append(list, one.name)
+	}
+	return list
 }
 
 // differences returns the names whose nodes differ between two lists, with their RRsets in both. It skips blocks that the lists share.

@@ -52,20 +52,6 @@ func TestNames(t *testing.T) {
 				t.Fatalf("round %d: %s: %v, want %v", round, name, list.get(name), want[name])
 			}
 		}
-		root, below := randomName(), 0
-		for n := range list.below(root) {
-			if below++; !n.name.Within(root) {
-				t.Fatalf("round %d: %s is not below %s", round, n.name, root)
-			}
-		}
-		for name := range want {
-			if name.Within(root) {
-				below--
-			}
-		}
-		if below != 0 {
-			t.Fatalf("round %d: %d names too many below %s", round, below, root)
-		}
 		for was, is := range differences(before, list) {
 			if was.name != is.name || !slices.Equal(was.sets, had[was.name]) || !slices.Equal(is.sets, want[is.name]) {
 				t.Fatalf("round %d: the difference is %v and %v, want %v and %v", round, was, is, had[was.name], want[is.name])

@@ -3,7 +3,6 @@ package update
 import (
 	"cmp"
 	"fmt"
-	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -33,9 +32,6 @@ func (d *draft) invalid(r *Request, around surroundings) string {
 				return err.Error()
 			}
 		}
-	}
-	if faults := d.newPolicyFaults(); len(faults) > 0 {
-		return faults[0]
 	}
 
 	if d.zone == nil {
@@ -80,7 +76,12 @@ func newlyUnfit(before, after *merged, r *Request) string {
 // newError returns an error that the served zone has only after some names have changed, or "".
 func newError(before, after *merged, changed []zones.Name, around surroundings) string {
 	was, is := before.served, after.served
-	sets := is.Dependents(was, slices.Concat(changed, ownersOf(before.unfit)))
+	changed = slices.Concat(changed, ownersOf(before.unfit))
+	if faults := newPolicyFaults(was, is, changed); len(faults) > 0 {
+		return faults[0]
+	}
+
+	sets := is.Dependents(was, changed)
 	if len(around.keys) > 0 && slices.ContainsFunc(sets, isForParent) {
 		was, is = was.With(around.keys), is.With(around.keys)
 	}
@@ -98,30 +99,25 @@ func newError(before, after *merged, changed []zones.Name, around surroundings) 
 
 func isForParent(s *zones.RRset) bool { return s.Type == dns.TypeCDS || s.Type == dns.TypeCDNSKEY }
 
-// newPolicyFaults returns what is wrong with the steering policies only after the current update.
-func (d *draft) newPolicyFaults() []string {
-	names := d.steeredNames()
-	after := d.policyFaults(names, d.sets)
-	if len(after) == 0 {
+// newPolicyFaults returns what is wrong with the steering policies of a zone only after some names have changed. A zone
+// from another server may have had invalid policies before.
+func newPolicyFaults(before, after *zones.Zone, changed []zones.Name) []string {
+	names := steeredNames(after, changed)
+	faults := policyFaults(after, names)
+	if len(faults) == 0 {
 		return nil
 	}
-
-	before := d.policyFaults(names, func(name zones.Name) []rrset { // a zone from another server may have invalid policies
-		if sets, changed := d.before[name]; changed {
-			return sets
-		}
-		return d.sets(name)
-	})
-	return slices.DeleteFunc(after, func(fault string) bool { return slices.Contains(before, fault) })
+	old := policyFaults(before, names)
+	return slices.DeleteFunc(faults, func(fault string) bool { return slices.Contains(old, fault) })
 }
 
-// policyFaults returns what is wrong with the steering policies among the records of some names, with these dynamic records.
-func (d *draft) policyFaults(names map[zones.Name]bool, dynamic func(zones.Name) []rrset) []string {
+// policyFaults returns what is wrong with the steering policies among the records of some names.
+func policyFaults(z *zones.Zone, names map[zones.Name]bool) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	v := view{base: d.base, dynamic: dynamic}
-	return d.base.PolicyFaults(func(yield func(zones.Record) bool) {
+	v := view{base: z}
+	return z.PolicyFaults(func(yield func(zones.Record) bool) {
 		for _, name := range slices.Sorted(maps.Keys(names)) {
 			for _, r := range v.appendRecords(nil, name) {
 				if !yield(r) {
@@ -135,32 +131,34 @@ func (d *draft) policyFaults(names map[zones.Name]bool, dynamic func(zones.Name)
 // steerLabel is the first label of TXT records with a steering policy, in wire form.
 const steerLabel = "\x06_steer"
 
-// steeredNames returns the names whose steering may change with the current update, and the names of their policies. If no policy
-// applies to them, it returns none.
-func (d *draft) steeredNames() map[zones.Name]bool {
+// steeredNames returns the names whose steering may have changed with some names, and the names of their policies. If no
+// policy applies to them, it returns none.
+func steeredNames(z *zones.Zone, changed []zones.Name) map[zones.Name]bool {
 	names := map[zones.Name]bool{}
-	for name := range d.before {
-		for _, policy := range d.policiesOf(name) {
+	for _, name := range changed {
+		for _, policy := range policiesOf(z, name) {
 			names[policy] = true
 		}
 	}
 	if len(names) == 0 {
 		return nil
 	}
-	for name := range d.before {
+
+	v := view{base: z}
+	for _, name := range changed {
 		names[name] = true
 		highest, is := strings.CutPrefix(string(name), steerLabel)
-		if !is || name == d.base.Origin() {
+		if !is || name == z.Origin() {
 			continue
 		}
-		policies := d.policiesOf(zones.Name(highest))
+		policies := policiesOf(z, zones.Name(highest))
 		if len(policies) == 0 {
 			continue
 		}
-		least := d.base.LeastAddresses(d.rdata(policies[0], dns.TypeTXT)[0])
-		for below := range d.namesFrom(zones.Name(highest)) {
-			enough := len(d.rdata(below, dns.TypeA)) >= least || len(d.rdata(below, dns.TypeAAAA)) >= least
-			if enough && d.policiesOf(below)[0] == policies[0] {
+		least := z.LeastAddresses(v.rdata(policies[0], dns.TypeTXT)[0])
+		for _, below := range slices.AppendSeq([]zones.Name{zones.Name(highest)}, z.NamesBelow(zones.Name(highest))) {
+			enough := len(v.rdata(below, dns.TypeA)) >= least || len(v.rdata(below, dns.TypeAAAA)) >= least
+			if enough && policiesOf(z, below)[0] == policies[0] {
 				names[below] = true
 			}
 		}
@@ -169,38 +167,14 @@ func (d *draft) steeredNames() map[zones.Name]bool {
 }
 
 // policiesOf returns the names of the policies for a name and the names above it. The first one applies to the name.
-func (d *draft) policiesOf(name zones.Name) (policies []zones.Name) {
+func policiesOf(z *zones.Zone, name zones.Name) (policies []zones.Name) {
 	for {
-		if policy := steerLabel + name; d.has(policy, dns.TypeTXT) {
+		if policy := steerLabel + name; z.SetAt(policy, dns.TypeTXT) != nil {
 			policies = append(policies, policy)
 		}
-		if name == d.base.Origin() {
+		if name == z.Origin() {
 			return policies
 		}
 		name = name[1+int(name[0]):]
-	}
-}
-
-// namesFrom returns a name and all names below it, in no order and with duplicates.
-func (d *draft) namesFrom(name zones.Name) iter.Seq[zones.Name] {
-	return func(yield func(zones.Name) bool) {
-		if !yield(name) {
-			return
-		}
-		for below := range d.base.NamesBelow(name) {
-			if !yield(below) {
-				return
-			}
-		}
-		for n := range d.stored.names.below(name) {
-			if !yield(n.name) {
-				return
-			}
-		}
-		for changed := range d.changed {
-			if changed.Within(name) && !yield(changed) {
-				return
-			}
-		}
 	}
 }

@@ -21,11 +21,10 @@ func TestSteeredNames(t *testing.T) {
 		{`+_steer.a.sub.z. 60 TXT "v=steer1; policy=all"`, "_steer.a.sub.z _steer.sub.z a.sub.z"},
 		{`+_steer.two.z. 60 TXT "v=steer1; policy=all"`, "_steer.two.z two.z"},
 	} {
-		b, r := batch{set: zones.NewSet(base), state: &State{}, drafts: map[zones.Name]*draft{}}, request(t, row.line)
-		d := b.draft(base)
-		d.apply(&r)
+		r := request(t, row.line)
+		served := add(t, &Overlay{}, base, updated(t, base, &State{}, row.line))
 		var got []string
-		for name := range maps.Keys(d.steeredNames()) {
+		for name := range maps.Keys(steeredNames(served, []zones.Name{r.Changes[0].Owner})) {
 			got = append(got, name.Bare())
 		}
 		if slices.Sort(got); strings.Join(got, " ") != row.want {
