@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cilium/ebpf/link"
 	"golang.org/x/sys/unix"
 
 	"leeward/dnsserver/interop/testenv"
@@ -46,6 +47,20 @@ func TestVeth(t *testing.T) {
 		if !answeredAt(t, "xdp1", query) {
 			t.Errorf("GRO %s: no answer", gro)
 		}
+	}
+
+	// A program at the peer prepares it, too.
+	peer, err := net.InterfaceByName("xdp1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := link.AttachXDP(link.XDPOptions{Program: r.Program, Interface: peer.Index, Flags: link.XDPDriverMode})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if publish(t, r, view); r.generic["xdp0"] == kernelHasFeatures(t) {
+		t.Errorf("with a program at the peer, generic mode is %v", r.generic["xdp0"])
 	}
 }
 
