@@ -2115,7 +2115,7 @@ components:
             - type: "null"
           description: 'when the next step of the change is safe; null: now'
         secondaries:
-          description: 'while the key changes: the servers in zones.notify and in the NS records that are not members'
+          description: 'while the key changes: the servers in zones.notify, the NS records and cluster.join that are not members'
           items:
             $ref: '#/components/schemas/SigningMember'
           type: array
@@ -2267,7 +2267,7 @@ components:
             - type: "null"
           description: 'when the next step of the change is safe; null: now'
         secondaries:
-          description: 'while the key changes: the servers in zones.notify and in the NS records that are not members'
+          description: 'while the key changes: the servers in zones.notify, the NS records and cluster.join that are not members'
           items:
             $ref: '#/components/schemas/SigningMember'
           type: array

@@ -138,7 +138,9 @@ func timeoutOf(method, path string) time.Duration {
 	switch {
 	case path == upgradePath:
 		return upgradeTimeout
-	case path == reloadPath, path == backupPath, path == signingPath, strings.HasSuffix(path, "/diff"), strings.HasSuffix(path, "/rollback"), strings.HasSuffix(path, "/records"), strings.HasPrefix(path, recordsPath):
+	case path == reloadPath, path == backupPath, path == signingPath, path == dnssecPath, strings.HasSuffix(path, "/diff"), strings.HasSuffix(path, "/rollback"), strings.HasSuffix(path, "/records"), strings.HasPrefix(path, recordsPath):
+		return zonesTimeout
+	case method == http.MethodPost && strings.HasPrefix(path, dnssecPath+"/"): // waits for other orders, and signs
 		return zonesTimeout
 	case method == http.MethodPost && path == challengesPath, strings.HasPrefix(path, dnssecPath+"/"):
 		return membersTimeout

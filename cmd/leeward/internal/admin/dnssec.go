@@ -74,7 +74,7 @@ type SigningKey struct {
 type SignedZoneMembers struct {
 	SignedZone
 	Members     []SigningMember `json:"members"`     // the other members, except those that have left and do not answer
-	Secondaries []SigningMember `json:"secondaries"` // while the key changes: the servers in zones.notify and in the NS records that are not members
+	Secondaries []SigningMember `json:"secondaries"` // while the key changes: the servers in zones.notify, the NS records and cluster.join that are not members
 	OldSecret   bool            `json:"old_secret"`  // the secret file has a newer secret than that of the key
 }
 
@@ -113,7 +113,7 @@ type ParentDS struct {
 // dnssecRoutes returns the requests about signed zones.
 func dnssecRoutes(node SignedZoneSource) []Route {
 	return append(signingRoutes(node), []Route{
-		{Method: "GET", Pattern: dnssecPath, Role: RoleRead, Summary: "Zones that the node signs, with their keys", Reply: []SignedZone{},
+		{Method: "GET", Pattern: dnssecPath, Role: RoleRead, Summary: "Zones that the node signs, with their keys", Reply: []SignedZone{}, Long: true,
 			Handle: replyWith(func(*http.Request, Caller) (any, error) { return node.SignedZones(), nil })},
 		{Method: "GET", Pattern: dnssecPath + "/{zone...}", Role: RoleRead, Summary: "Keys of a signed zone, compared with all living members", Reply: SignedZoneMembers{},
 			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) {
@@ -123,7 +123,7 @@ func dnssecRoutes(node SignedZoneSource) []Route {
 				}
 				return node.SignedZone(r.Context(), name.Lower())
 			})},
-		{Method: "POST", Pattern: dnssecPath + "/{zone...}", Role: RoleAdmin, Summary: "Take one step, forward or back, in changing a zone's key", Body: KeyRollRequest{}, Reply: SignedZone{},
+		{Method: "POST", Pattern: dnssecPath + "/{zone...}", Role: RoleAdmin, Summary: "Take one step, forward or back, in changing a zone's key", Body: KeyRollRequest{}, Reply: SignedZone{}, Long: true,
 			Handle: replyWith(func(r *http.Request, who Caller) (any, error) {
 				name, err := zones.ParseOrigin(r.PathValue("zone"))
 				if err != nil {

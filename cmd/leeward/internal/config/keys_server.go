@@ -157,7 +157,7 @@ func zonesKeys() []key {
 				{name: "nsec3", kind: boolean(), defaultWords: "false",
 					description: "use NSEC3 (RFC 5155) instead of NSEC, to hide most names of the zone. Answers are larger"},
 				{name: "cds", kind: boolean(), defaultWords: "false",
-					description: "always publish CDS and CDNSKEY records (RFC 8078), from which some registries take the [first DS](dnssec.md#publish-the-ds)"},
+					description: "always publish CDS and CDNSKEY records (RFC 8078), from which some registries take the [first DS](dnssec.md#publish-the-ds). This pins the key"},
 			}},
 		{name: "verify", keys: []key{
 			{name: "command", kind: argument(), list: true, acceptsSingle: true, defaultWords: "[]",

@@ -32,9 +32,10 @@ type comparison struct {
 	members  []cluster.Member // without this node
 	listen   []netip.AddrPort
 	notified []transfer.Target
+	peers    []string // hosts in cluster.join
 	served   *zones.Set
 	lookUp   func(ctx context.Context, host string) ([]netip.Addr, error)
-	hosts    map[zones.Name]func() []netip.Addr // addresses of name servers
+	hosts    map[string]func() []netip.Addr // addresses by host
 
 	mu       sync.Mutex
 	failures map[netip.AddrPort]failures
@@ -50,10 +51,13 @@ type failures struct {
 // a server lacks the next key, the next step is postponed.
 func (m *Monitor) compare(ctx context.Context, list []*zones.Zone) []admin.SignedZoneMembers {
 	c := &comparison{listen: m.Listen(), served: m.Zones(), lookUp: m.LookUp,
-		hosts: map[zones.Name]func() []netip.Addr{}, failures: map[netip.AddrPort]failures{}}
+		hosts: map[string]func() []netip.Addr{}, failures: map[netip.AddrPort]failures{}}
 	c.members = slices.DeleteFunc(m.Members(), func(o cluster.Member) bool { return o.Name == m.Node })
 	if m.Notified != nil {
 		c.notified = m.Notified()
+	}
+	if m.Peers != nil {
+		c.peers = m.Peers()
 	}
 
 	_, flaws := m.flaws()

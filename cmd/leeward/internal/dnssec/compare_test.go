@@ -141,7 +141,7 @@ func TestAskSecondary(t *testing.T) {
 	}
 }
 
-// Name servers count as secondaries, with addresses from the zones of the node or from a resolver, unless they are nodes.
+// Name servers and the hosts in cluster.join count as secondaries, unless they are members.
 func TestNameServersAreSecondaries(t *testing.T) {
 	zone := parseText(t, "example.com", apexSOA+`@ NS own
 @ NS outside
@@ -151,9 +151,10 @@ outside A 127.0.0.1
 outside A 127.0.0.2
 `)
 	c := &comparison{listen: []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:53")}, served: zones.NewSet(zone),
-		hosts: map[zones.Name]func() []netip.Addr{}}
+		hosts: map[string]func() []netip.Addr{}, peers: []string{"127.0.0.1", "127.0.0.4", "127.0.0.5"},
+		members: []cluster.Member{{Addrs: []netip.AddrPort{netip.MustParseAddrPort("127.0.0.4:7946")}}}}
 	c.lookUp = func(_ context.Context, host string) ([]netip.Addr, error) {
-		return map[string][]netip.Addr{"ns.provider.test.": {netip.MustParseAddr("127.0.0.3")}}[host], nil
+		return map[string][]netip.Addr{"ns.provider.test": {netip.MustParseAddr("127.0.0.3")}}[host], nil
 	}
 
 	got := map[string]string{}
@@ -162,7 +163,8 @@ outside A 127.0.0.2
 			got[server.name] = fmt.Sprint(at)
 		}
 	}
-	if want := map[string]string{"outside.example.com": "[127.0.0.2:53]", "ns.provider.test": "[127.0.0.3:53]"}; !maps.Equal(got, want) {
+	want := map[string]string{"outside.example.com": "[127.0.0.2:53]", "ns.provider.test": "[127.0.0.3:53]", "127.0.0.5": "[127.0.0.5:53]"}
+	if !maps.Equal(got, want) {
 		t.Error(got)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"reflect"
 	"time"
 
 	"leeward/cluster"
@@ -16,27 +17,49 @@ func (s *Signer) Learn(notes []cluster.Note) (changed bool) {
 	for _, r := range s.States.notes.read(notes) {
 		s.States.learn(r)
 	}
-	return s.dropOutdated()
+	changed, _ = s.dropOutdated()
+	return changed
 }
 
-// dropOutdated drops the signed versions of the zones whose keys have changed, and reports whether there are such zones.
-func (s *Signer) dropOutdated() bool {
+// Verdicts wait while zones are signed, so many are signed in portions. Each portion also costs a pass over all zones, so their number is
+// limited.
+const (
+	minPortion  = 1000
+	maxPortions = 30
+)
+
+// dropOutdated drops the signed versions of a portion of the zones whose keys have changed. It reports whether it has dropped any, and
+// whether any are left.
+func (s *Signer) dropOutdated() (dropped, left bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	outdated := map[string]bool{}
 	s.learned = s.States.each(s.learned, func(e *entry) bool {
-		if e.stepped > s.learned {
-			outdated[e.Zone] = true
+		if name, err := zones.ParseName(e.Zone); err == nil && e.stepped > s.learned && len(s.rules) > 0 {
+			s.outdated[name] = true
 		}
 		return true
 	})
-	if len(outdated) == 0 || len(s.rules) == 0 {
-		return false
+	if len(s.outdated) == 0 {
+		return false, false
 	}
 
-	maps.DeleteFunc(s.versions, func(zone, _ *zones.Zone) bool { return outdated[zone.Origin().String()] })
+	portion := map[zones.Name]bool{}
+	for name := range s.outdated {
+		if len(portion) >= max(minPortion, len(s.served)/maxPortions) {
+			break
+		}
+		portion[name] = true
+		delete(s.outdated, name)
+	}
+	maps.DeleteFunc(s.versions, func(zone, _ *zones.Zone) bool { return portion[zone.Origin()] })
 	s.changes++
-	return true
+	return true, len(s.outdated) > 0
+}
+
+// sameButSecrets reports whether two rules differ at most in their secrets.
+func sameButSecrets(a, b Rule) bool {
+	a.Secrets, b.Secrets = nil, nil
+	return reflect.DeepEqual(a, b)
 }
 
 // rollover returns the rollover of a zone with derived keys. A zone whose key was never changed or pinned has the first key of its rule.

@@ -23,7 +23,8 @@ type secondary struct {
 	notified bool                                      // it is in zones.notify, so this node can reach it
 }
 
-// secondaries returns the servers that are notified of a zone, and those in its NS records.
+// secondaries returns the servers that are notified of a zone, and those in its NS records. It adds the hosts in cluster.join that are no
+// members: a node forgets a lost member after some days or a restart, but that one may still answer queries.
 func (c *comparison) secondaries(ctx context.Context, zone *zones.Zone) (list []secondary) {
 	var known []netip.AddrPort
 	for _, t := range c.notified {
@@ -34,21 +35,39 @@ func (c *comparison) secondaries(ctx context.Context, zone *zones.Zone) (list []
 	}
 
 	for _, rdata := range rdataOf(zone, zone.Origin(), dns.TypeNS) {
-		host := zones.Name(rdata).Lower()
-		if c.hosts[host] == nil {
-			c.hosts[host] = sync.OnceValue(func() []netip.Addr { return c.addressesOf(ctx, host) })
-		}
-		addrs := c.hosts[host]
-		list = append(list, secondary{name: host.Bare(), addrs: func() (others []netip.AddrPort, counts bool) {
-			for _, addr := range addrs() {
-				if at := netip.AddrPortFrom(addr.Unmap(), 53); !c.isMember(at) && !slices.Contains(known, at) {
-					others = append(others, at)
-				}
-			}
-			return others, len(others) > 0 || len(addrs()) == 0
-		}})
+		list = append(list, c.byName(ctx, zones.Name(rdata).Lower().Bare(), 53, func(at netip.AddrPort) bool {
+			return c.isMember(at) || slices.Contains(known, at)
+		}))
+	}
+	for _, host := range c.peers {
+		list = append(list, c.byName(ctx, host, c.listen[0].Port(), c.isMemberHost))
 	}
 	return list
+}
+
+// byName returns the secondary with a name or an address, without those of its addresses that are asked anyway.
+func (c *comparison) byName(ctx context.Context, host string, port uint16, asked func(netip.AddrPort) bool) secondary {
+	if c.hosts[host] == nil {
+		c.hosts[host] = sync.OnceValue(func() []netip.Addr { return c.addressesOf(ctx, host) })
+	}
+	addrs := c.hosts[host]
+
+	return secondary{name: host, addrs: func() (others []netip.AddrPort, counts bool) {
+		for _, addr := range addrs() {
+			if at := netip.AddrPortFrom(addr.Unmap(), port); !asked(at) {
+				others = append(others, at)
+			}
+		}
+		return others, len(others) > 0 || len(addrs()) == 0
+	}}
+}
+
+// isMemberHost reports whether this node or another member has the IP address.
+func (c *comparison) isMemberHost(at netip.AddrPort) bool {
+	same := func(other netip.AddrPort) bool { return other.Addr() == at.Addr() }
+	return slices.ContainsFunc(c.listen, same) || slices.ContainsFunc(c.members, func(m cluster.Member) bool {
+		return slices.ContainsFunc(m.Addrs, same)
+	})
 }
 
 // isMember reports whether an address is that of this node or of another member.
@@ -56,10 +75,19 @@ func (c *comparison) isMember(at netip.AddrPort) bool {
 	return slices.Contains(c.listen, at) || slices.ContainsFunc(c.members, func(m cluster.Member) bool { return slices.Contains(m.DNS, at) })
 }
 
-// addressesOf returns the addresses of a name server, from the zones of this node if they have any.
-func (c *comparison) addressesOf(ctx context.Context, host zones.Name) (list []netip.Addr) {
-	if zone := c.served.Find([]byte(host), dns.TypeA); zone != nil && zone.Unready() == "" {
-		for _, rdata := range slices.Concat(rdataOf(zone, host, dns.TypeA), rdataOf(zone, host, dns.TypeAAAA)) {
+// addressesOf returns the addresses of a host, from the zones of this node if they have any.
+func (c *comparison) addressesOf(ctx context.Context, host string) (list []netip.Addr) {
+	if addr, err := netip.ParseAddr(host); err == nil {
+		return []netip.Addr{addr}
+	}
+	name, err := zones.ParseOrigin(host)
+	if err != nil {
+		return nil
+	}
+
+	name = name.Lower()
+	if zone := c.served.Find([]byte(name), dns.TypeA); zone != nil && zone.Unready() == "" {
+		for _, rdata := range slices.Concat(rdataOf(zone, name, dns.TypeA), rdataOf(zone, name, dns.TypeAAAA)) {
 			if addr, ok := netip.AddrFromSlice(rdata); ok {
 				list = append(list, addr)
 			}
@@ -68,7 +96,7 @@ func (c *comparison) addressesOf(ctx context.Context, host zones.Name) (list []n
 	if list == nil && c.lookUp != nil {
 		ctx, cancel := context.WithTimeout(ctx, memberTime)
 		defer cancel()
-		list, _ = c.lookUp(ctx, host.String()) // the server then counts as one that cannot be asked
+		list, _ = c.lookUp(ctx, host) // the server then counts as one that cannot be asked
 	}
 	return list
 }

@@ -60,14 +60,15 @@ type Signer struct {
 	keysFromFiles map[zones.Name]bool         // zones in service whose keys are in files
 	calendar      calendar
 
-	learned uint64 // number of the last change of the states that the versions include
-	changes int    // counts changes of rules, keys and days
+	learned  uint64              // number of the last change of the states that was read
+	outdated map[zones.Name]bool // zones whose versions must still be dropped, because their keys may have changed
+	changes  int                 // counts changes of rules, keys and days
 }
 
 // New returns a signer without rules.
 func New(o Options) *Signer {
 	s := &Signer{Options: o, cache: zones.NewSignatureCache(0), newVersions: make(chan struct{}, 1),
-		versions: map[*zones.Zone]*zones.Zone{}, day: dayOf(o.Now())}
+		versions: map[*zones.Zone]*zones.Zone{}, day: dayOf(o.Now()), outdated: map[zones.Name]bool{}}
 	s.calendar = newCalendar(o.Dates)
 	if s.States == nil {
 		s.States = NewStates(StatesOptions{Now: o.Now, Logger: o.Logger})
@@ -78,14 +79,22 @@ func New(o Options) *Signer {
 
 func dayOf(now time.Time) uint32 { return uint32(now.Unix() / (24 * 60 * 60)) }
 
-// Configure replaces the rules.
+// Configure replaces the rules. If only secrets have changed, Learn puts them into service.
 func (s *Signer) Configure(rules []Rule) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if reflect.DeepEqual(rules, s.rules) {
 		return
 	}
-	s.rules, s.versions = rules, map[*zones.Zone]*zones.Zone{}
+	if slices.EqualFunc(rules, s.rules, sameButSecrets) {
+		for name := range s.served {
+			s.outdated[name] = true
+		}
+	} else {
+		s.versions = map[*zones.Zone]*zones.Zone{}
+	}
+
+	s.rules = rules
 	s.named, s.general = map[zones.Name]*Rule{}, nil
 	for i := range slices.Backward(rules) {
 		rule := &rules[i]

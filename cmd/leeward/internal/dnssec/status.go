@@ -29,10 +29,13 @@ type MonitorOptions struct {
 	Apply   func()                   // puts changed keys into service
 	By      func(user string) string // returns the author of an order by this user
 
-	Orders   sync.Locker                                                  // held while an operator's order is carried out
-	Joined   func() bool                                                  // reports whether the node has read the states of keys of the other members
-	Notified func() []transfer.Target                                     // secondaries outside the cluster
-	LookUp   func(ctx context.Context, host string) ([]netip.Addr, error) // finds name servers in zones that the node does not serve
+	Orders sync.Locker // held while an operator's order is carried out
+	Joined func() bool // reports whether the node has read the states of keys of the other members
+
+	// The following fields lead to other servers that must follow a change of the key. They may be nil.
+	Notified func() []transfer.Target
+	Peers    func() []string // hosts in cluster.join
+	LookUp   func(ctx context.Context, host string) ([]netip.Addr, error)
 }
 
 // Monitor describes the signed zones of a node, and compares their keys with those of the other members.

@@ -34,7 +34,7 @@ func (m *Monitor) RollKey(name zones.Name, r admin.KeyRollRequest) (admin.Signed
 	return results[0].SignedZone, nil
 }
 
-// RollKeys takes one step for each of some zones, on all nodes. It signs and saves only once.
+// RollKeys takes one step for each of some zones, on all nodes. It saves them together.
 func (m *Monitor) RollKeys(r admin.KeyRollsRequest) ([]admin.KeyStepResult, error) {
 	orders, err := m.ordersOf(r)
 	if err != nil {
@@ -45,7 +45,7 @@ func (m *Monitor) RollKeys(r admin.KeyRollsRequest) ([]admin.KeyStepResult, erro
 
 	outcomes := m.Signer.Roll(orders, m.Source())
 	_ = m.Signer.States.Save() // it logs the error, and leeward status shows it
-	m.Apply()
+	m.ApplyKeys()
 
 	signed, results := m.Signer.signedZones(), make([]admin.KeyStepResult, len(orders))
 	_, flaws := m.flaws()
@@ -66,6 +66,13 @@ func (m *Monitor) RollKeys(r admin.KeyRollsRequest) ([]admin.KeyStepResult, erro
 		m.Signer.Logger.Info("key", "zone", list[0], "zones", len(list), "stage", stage, "by", orders[0].By)
 	}
 	return results, nil
+}
+
+// ApplyKeys puts all changed keys into service, and waits for that.
+func (m *Monitor) ApplyKeys() {
+	for left := true; left; m.Apply() {
+		_, left = m.Signer.dropOutdated()
+	}
 }
 
 // ordersOf returns the orders in a request.

@@ -38,6 +38,7 @@ func (s *Service) newKeyMonitor() *dnssec.Monitor {
 		By:      s.control.By,
 		Orders:  &s.ordersMu,
 		Joined:  s.hasKeyStates,
+		Peers:   s.peerHosts,
 		Notified: func() []transfer.Target {
 			cfg := s.applied.Load().config
 			return notifyTargets(cfg, tsigKeys(cfg))
@@ -46,6 +47,19 @@ func (s *Service) newKeyMonitor() *dnssec.Monitor {
 			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 		},
 	})
+}
+
+// peerHosts returns the hosts in cluster.join.
+func (s *Service) peerHosts() (hosts []string) {
+	if c := s.opts.Config.Cluster; c != nil {
+		for _, peer := range c.Join {
+			if host, _, err := net.SplitHostPort(peer); err == nil {
+				peer = host
+			}
+			hosts = append(hosts, peer)
+		}
+	}
+	return hosts
 }
 
 // hasKeyStates reports whether the node has read the states of keys of all living members.
@@ -73,9 +87,14 @@ const (
 
 // awaitKeyStates waits until the node knows the key changes that it has missed. It would otherwise sign with former keys.
 func (s *Service) awaitKeyStates(ctx context.Context) {
-	if len(s.applied.Load().config.Zones.Signing) == 0 || s.predecessor != nil {
+	if len(s.applied.Load().config.Zones.Signing) == 0 {
 		return
 	}
+	defer s.signing.ApplyKeys()
+	if s.predecessor != nil { // it has handed over the states
+		return
+	}
+
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"leeward/cmd/leeward/internal/admin"
+)
+
+// The test has the rows of the table above choose(). Each zone is named after its stage; "old" is stable with the key of an old secret.
+func TestChooseZones(t *testing.T) {
+	for _, row := range []struct {
+		roll        keyRoll
+		zones, want string
+	}{
+		{keyRoll{}, "stable old published switched confirmed leaving unsigned", "old published switched confirmed"},
+		{keyRoll{}, "stable old", "old"},
+		{keyRoll{}, "stable stable leaving", "stable stable"},
+		{keyRoll{abort: true}, "stable old switched removed", "switched"},
+		{keyRoll{unsign: true}, "stable switched leaving removed unsigned", "stable switched leaving removed"},
+		{keyRoll{unsign: true, abort: true}, "stable switched leaving unsigned", "leaving unsigned"},
+	} {
+		var all []admin.SignedZoneMembers
+		for name := range strings.FieldsSeq(row.zones) {
+			stage := strings.Replace(name, "old", "stable", 1)
+			all = append(all, admin.SignedZoneMembers{SignedZone: admin.SignedZone{Zone: name, Stage: stage}, OldSecret: name == "old"})
+		}
+
+		var got []string
+		for _, z := range row.roll.choose(all) {
+			got = append(got, z.Zone)
+		}
+		if !slices.Equal(got, strings.Fields(row.want)) {
+			t.Errorf("%+v: %q", row, got)
+		}
+	}
+}
+
+// No step is taken while a node answers queries without gossip. A lost node that does not answer is named.
+func TestLostNodeStopsSteps(t *testing.T) {
+	deaf := admin.SigningMember{Name: "ns2", State: admin.SigningSame, Lost: true, Problem: "sends no gossip", Do: "stop it"}
+	down := admin.SigningMember{Name: "ns3", State: admin.SigningUnknown, Lost: true}
+	zone := admin.SignedZoneMembers{SignedZone: admin.SignedZone{Stage: "confirmed"}, Members: []admin.SigningMember{down, deaf}}
+	for _, r := range []keyRoll{{}, {abort: true}, {unsign: true}} {
+		if _, err := r.checkStep(t.Context(), zone, nil); err == nil || !strings.HasPrefix(err.Error(), "ns2 sends no gossip") {
+			t.Errorf("%+v: %v", r, err)
+		}
+	}
+
+	zone.Members = zone.Members[:1]
+	var out strings.Builder
+	warnOfSilent(&screen{Writer: &out, width: plainWidth}, zone, zone)
+	if _, err := (&keyRoll{}).checkStep(t.Context(), zone, nil); err != nil || strings.Count(out.String(), "ns3 is lost") != 1 {
+		t.Errorf("%v: %s", err, &out)
+	}
+}
