@@ -43,7 +43,9 @@ const auditLogs = "audit.log*"
 
 // copied has the patterns of the files that a backup copies from the state directory. The other files there are rebuilt within seconds,
 // like verdicts, or are copies of the configuration, which may have secrets.
-var copied = []string{"zones/*.kept", "secondary/zones/*.kept", "secondary/refreshed.json", "accepted.json", auditLogs}
+var copied = []string{
+	"zones/*.kept", "secondary/zones/*.kept", "secondary/refreshed.json", "accepted.json", "key-dates.json", auditLogs,
+}
 
 // Backup is the state of a node at one time.
 type Backup struct {
