@@ -97,7 +97,7 @@ func (p *Predecessor) Replace(ctx context.Context, t Takeover) {
 			t.takeTotals(m)
 			t.Main()
 			release()
-			if p.revision == 0 {
+			if !p.FallsSilent() {
 				time.AfterFunc(lastDatagram, giveTurn)
 			}
 		case handover.Connection:
@@ -142,9 +142,11 @@ func (t Takeover) takeConnections(ctx context.Context, m handover.Message, descr
 	}
 }
 
-// AwaitTurn waits until this process may change its answers, because the old one is silent. It returns false if the context ends
-// first. A process of revision 0 only needs to be silent over UDP: its connections can last for many seconds, and all other clients
-// would get old answers meanwhile.
+// FallsSilent reports whether there is an old process, which stops answering as soon as this one answers.
+func (p *Predecessor) FallsSilent() bool { return p != nil && p.revision > 0 }
+
+// AwaitTurn waits until this process may take orders and challenges, because the old one is silent. It returns false if the context
+// ends first. A process of revision 0 only needs to be silent over UDP, because its connections can last for many seconds.
 func (p *Predecessor) AwaitTurn(ctx context.Context) bool { return p == nil || closes(ctx, p.turn) }
 
 // AwaitSilence waits until the old process answers no more queries. It returns false if that takes longer than the limit.

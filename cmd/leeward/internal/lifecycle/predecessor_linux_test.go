@@ -68,7 +68,7 @@ func TestUpdatesWaitForSilence(t *testing.T) {
 	}
 }
 
-// TestUpdatesWaitForReleased: a process of the first releases answers until it ends. Only updates wait for that, not the log.
+// TestUpdatesWaitForReleased: a process of the first releases answers until it ends. Orders do not wait for that.
 func TestUpdatesWaitForReleased(t *testing.T) {
 	p, old := replacing(t, 0)
 	if !p.AwaitTurn(t.Context()) || p.AwaitSilence(t.Context(), 0) {

@@ -21,10 +21,13 @@ import (
 //	the old process                 the new process
 //	has handed over its state       answers with the same records; updates wait
 //	has stopped answering           continues the log, and takes updates
+//
+// The first releases answer until they end, and may acknowledge an update that they do not hand over. After them, the new process
+// continues the log before it answers, and only updates wait.
 
 // takeover is what a node needs to pass from one process to the next.
 type takeover struct {
-	continuesLog bool                      // the old process has had a log of dynamic records
+	continuesLog bool                      // the log of dynamic records waits for the old process
 	connections  chan dnsserver.Connection // from the old process
 	challenges   sync.RWMutex              // locked from the moment when this process hands over its state
 }
@@ -43,7 +46,7 @@ var errUpgrading = errors.New("this node is being upgraded: repeat the update")
 // openHeldRecords loads the dynamic records, and holds updates back while the old process answers.
 func (s *Service) openHeldRecords() error {
 	_, err := os.Stat(filepath.Join(s.opts.Config.State.Directory, "dynamic"))
-	s.takeover.continuesLog = s.predecessor != nil && err == nil
+	s.takeover.continuesLog = s.predecessor.FallsSilent() && err == nil
 	if err := s.openRecords(); err != nil || s.dynamic == nil {
 		return err
 	}
