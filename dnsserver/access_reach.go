@@ -21,6 +21,11 @@ func (d dynamicRules) permits(name zones.Name, typ uint16) bool {
 	})
 }
 
+// unlimited reports whether a rule permits all names and types.
+func (d dynamicRules) unlimited() bool {
+	return slices.ContainsFunc(d, func(r DynamicRule) bool { return len(r.Names)+len(r.Types) == 0 })
+}
+
 // overreach returns why a change is refused although the rules permit its name and type, or "". Some records change the
 // answers for other names and types.
 //

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"leeward/zones"
+	"leeward/zones/tsig"
 	"leeward/zones/update"
 )
 
@@ -91,6 +92,19 @@ func TestOverreach(t *testing.T) {
 		got := outcome(t, s.Answer(query, netip.MustParseAddr("192.0.2.1"), TCP, nil), verifier)
 		if strings.HasPrefix(got, "NOERROR") != (row.want == "") || !strings.Contains(got, row.want) {
 			t.Errorf("%s with %s: %s, want %q", row.change, row.rules, got, row.want)
+		}
+	}
+}
+
+// TestLimitsWithoutRecords: a server that may lack dynamic records cannot tell whether an update would hide some.
+func TestLimitsWithoutRecords(t *testing.T) {
+	s := dynamic(t)
+	s.View().Incomplete = true
+	s.OnDynamicUpdate = func(update.Request) update.Result { return update.Result{} }
+	for key, want := range map[*tsig.Key]string{ours: "SERVFAIL", others: "NOERROR"} {
+		query, verifier := signedUpdate(t, key, "+a.apps.example.net. 60 IN TXT x")
+		if got := outcome(t, s.Answer(query, netip.MustParseAddr("192.0.2.1"), TCP, nil), verifier); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: %s, want %s", key.Name, got, want)
 		}
 	}
 }

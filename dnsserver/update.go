@@ -60,6 +60,7 @@ func (a *slowPath) update() (rcode int, dynamic *update.Request) {
 //	neither Access.Update nor Access.Dynamic permits any            REFUSED
 //	zone hidden or not ready                                        as for a question
 //	malformed                                                       FORMERR
+//	permitted within limits, but dynamic records may be missing     SERVFAIL: the rights depend on them
 //	Access.Dynamic permits all changes                              the result of OnDynamicUpdate
 //	Access.Dynamic refuses a challenge, and Access.Update permits   the result of updateChallenges
 //	Access.Dynamic refuses any other change                         REFUSED
@@ -82,6 +83,10 @@ func (a *slowPath) updateZone(zone *zones.Zone) (rcode int, dynamic *update.Requ
 	r := &update.Request{Zone: zone.Origin(), Key: a.key.Name, From: a.client, Prerequisites: prerequisites, Changes: changes}
 	if ofRecords == allowed {
 		refused, why := rules.refused(zone, changes)
+		if refused == nil && a.view.mayLack(zone) && !rules.unlimited() {
+			a.reason = extendedError{extendedNotReady, lacksRecords}
+			return rcodeServFail, nil
+		}
 		if refused == nil {
 			r.SubtractSerial(zone.SerialOffset())
 			return rcodeNoError, r
