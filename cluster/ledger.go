@@ -12,14 +12,15 @@ import (
 	"leeward/steering"
 )
 
-// Ledger is a set of entries without a limit, of which each node keeps a copy. This package does not interpret the entries. A node numbers
-// the changes of its copy, whatever their origin, and other nodes ask it for the changes after the last number that they have. So the
-// traffic is proportional to the changes. A node that restarts and differs from its peers reads their whole copies once.
+// Ledger is a set of entries without a limit, of which each node keeps a copy. This package does not interpret the
+// entries. A node numbers the changes of its copy, whatever their origin, and other nodes ask it for the changes after
+// the last number that they have. So the traffic is proportional to the changes. A node that restarts and differs from
+// its peers reads their whole copies once.
 type Ledger interface {
 	// Head returns the number of the last change, and a digest that is the same on nodes with the same entries.
 	Head() (last uint64, digest steering.Digest)
-	// Changes returns the entries that changed after a number, and the number of the last change that they include. It stops when it
-	// has size octets or more.
+	// Changes returns the entries that changed after a number, and the number of the last change that they include. It
+	// stops when it has size octets or more.
 	Changes(after uint64, size int) (entries []byte, upTo uint64)
 	// Receive merges the result of Changes on another node.
 	Receive(entries []byte) error
@@ -145,9 +146,9 @@ func (s *ledgerSync) answer(request *ledgerRequest) []byte {
 	return putLedgerReply(header(kindLedgerReply), &reply)
 }
 
-// nextRequest returns the request to send now, if any. Only one is open at a time, because the reply of one member usually makes those of
-// the others needless. The member that replied last comes first, for the same reason. A member that does not reply has to wait until all
-// others had their turn.
+// nextRequest returns the request to send now, if any. Only one is open at a time, because the reply of one member
+// usually makes those of the others needless. The member that replied last comes first, for the same reason. A member
+// that does not reply has to wait until all others had their turn.
 func (s *ledgerSync) nextRequest(peers []peer, now time.Time, patience time.Duration) *addressedRequest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -217,8 +218,8 @@ func (n *Node) syncLedger(ctx context.Context, m *memberlist.Memberlist) {
 	}
 }
 
-// LedgerBehind counts the living members whose ledger has changes that this node has not read yet, and those that have not told whether
-// it has any.
+// LedgerBehind counts the living members whose ledger has changes that this node has not read yet, and those that have
+// not told whether it has any.
 func (n *Node) LedgerBehind() (unread, unheard int) {
 	if n.options.Ledger == nil {
 		return 0, 0

@@ -29,11 +29,11 @@ func isChanging(z admin.SignedZoneMembers) bool {
 	return z.Stage != "" && z.Stage != string(dnssec.Stable) && !isUnsigning(z.Stage)
 }
 
-// choose returns the zones that take a step with --all. Zones finish at different times, so the finished ones must not begin again while
-// the operator repeats the command for the others.
+// choose returns the zones that take a step with --all. Zones finish at different times, so the finished ones must not
+// begin again while the operator repeats the command for the others.
 //
 //	command           zones
-//	roll              those whose key is changing, and those with the key of an old secret; if there are none, all signed ones
+//	roll              those whose key is changing or from an old secret; if there are none, all signed ones
 //	roll --abort      those whose key is changing
 //	unsign            those that are not unsigned yet
 //	unsign --abort    those that are unsigned, or about to be
@@ -73,8 +73,8 @@ func (r *keyRoll) runAll(cmd *cobra.Command, client *admin.Client, parent *paren
 	})
 
 	order := admin.KeyRollsRequest{Action: r.action(), Back: r.abort, Force: r.force, By: userName()}
-	err = takeSteps(client, order, results, func(i int) (ttl uint32, take bool) { return ttls[i], results[i].Refused == "" })
-	if err != nil {
+	choice := func(i int) (ttl uint32, take bool) { return ttls[i], results[i].Refused == "" }
+	if err = takeSteps(client, order, results, choice); err != nil {
 		return err
 	}
 
@@ -90,13 +90,15 @@ func (r *keyRoll) runAll(cmd *cobra.Command, client *admin.Client, parent *paren
 	return reportRefused(newScreen(cmd.ErrOrStderr()), results)
 }
 
-// takeSteps sends an order for some of the zones, and replaces these by the results. For each zone, choice returns the TTL of its DS, and
-// whether it takes the step.
-func takeSteps(client *admin.Client, order admin.KeyRollsRequest, zones []admin.KeyStepResult, choice func(int) (uint32, bool)) error {
+// takeSteps sends an order for some of the zones, and replaces these by the results. For each zone, choice returns the
+// TTL of its DS, and whether it takes the step.
+func takeSteps(client *admin.Client, order admin.KeyRollsRequest, zones []admin.KeyStepResult,
+	choice func(int) (uint32, bool)) error {
 	var chosen []int
 	for i, z := range zones {
 		if ttl, take := choice(i); take {
-			chosen, order.Zones = append(chosen, i), append(order.Zones, admin.KeyStep{Zone: z.Zone, Steps: z.Steps, ParentTTL: ttl})
+			chosen = append(chosen, i)
+			order.Zones = append(order.Zones, admin.KeyStep{Zone: z.Zone, Steps: z.Steps, ParentTTL: ttl})
 		}
 	}
 	if len(chosen) == 0 {
@@ -149,7 +151,8 @@ func (r *keyRoll) printStages(out *screen, results []admin.KeyStepResult) {
 		case row.stage == dnssec.Stable, row.stage == dnssec.Unsigned:
 		case row.do != "":
 			out.item("- ", row.do, normal)
-			if row.do == setDS && slices.ContainsFunc(results, func(z admin.KeyStepResult) bool { return secondProvider(z.Keys) }) {
+			shared := func(z admin.KeyStepResult) bool { return secondProvider(z.Keys) }
+			if row.do == setDS && slices.ContainsFunc(results, shared) {
 				out.item("- ", "keep the DS records of other providers", normal)
 			}
 			out.item("- ", "when the parent zones have followed, "+again, normal)
@@ -190,7 +193,8 @@ func warnOfSilent(out *screen, list ...admin.SignedZoneMembers) {
 			warned[m.Name] = true
 			text := m.Name + " could not be asked for its keys: make sure that it follows before the next step"
 			if m.Lost {
-				text = m.Name + " is lost, and misses this step: if it still answers queries anywhere, stop it before the next step"
+				text = m.Name + " is lost, and misses this step: " +
+					"if it still answers queries anywhere, stop it before the next step"
 			}
 			out.item("! ", text, yellow)
 		}
@@ -225,8 +229,12 @@ func printAllDS(cmd *cobra.Command, client *admin.Client, force, asJSON bool) er
 
 	keys := []admin.SigningKey{}
 	warned := 0
-	for _, z := range results {
+	for i, z := range results {
 		if z.Refused == "" {
+			if warned < maxListed && !z.Pinned && slices.ContainsFunc(list[i].Members, signsOtherwise) {
+				warned++
+				newScreen(cmd.ErrOrStderr()).item("! ", bareName(z.Zone)+" is not pinned: nodes differ", yellow)
+			}
 			if warned < maxListed && (len(z.Flaws) > 0 || secondProvider(z.Keys)) {
 				warned++
 				warnOfDS(cmd.ErrOrStderr(), z.SignedZone)
@@ -240,7 +248,8 @@ func printAllDS(cmd *cobra.Command, client *admin.Client, force, asJSON bool) er
 	return reportRefused(newScreen(cmd.ErrOrStderr()), results)
 }
 
-// printAllStatus checks all signed zones as leeward dnssec status ZONE does, and prints those of which something is wrong.
+// printAllStatus checks all signed zones as leeward dnssec status ZONE does, and prints those of which something is
+// wrong.
 func printAllStatus(cmd *cobra.Command, client *admin.Client, parent *parents, asJSON bool) error {
 	list, err := client.ComparedZones()
 	if err != nil {
@@ -265,8 +274,10 @@ func printAllStatus(cmd *cobra.Command, client *admin.Client, parent *parents, a
 	if wrong == 0 {
 		out.item("", "OK: no problems in "+countOf(len(all), "zone"), green)
 	} else {
-		out.item("", fmt.Sprintf("problems in %d of %s (see: leeward dnssec status ZONE)", wrong, countOf(len(all), "zone")), normal)
+		out.item("", fmt.Sprintf("problems in %d of %s (see: leeward dnssec status ZONE)",
+			wrong, countOf(len(all), "zone")), normal)
 	}
-	out.item("", fmt.Sprintf("with a DS: %d, without: %d, parent zone could not be asked: %d", withDS, len(all)-withDS-unasked, unasked), normal)
+	out.item("", fmt.Sprintf("with a DS: %d, without: %d, parent zone could not be asked: %d",
+		withDS, len(all)-withDS-unasked, unasked), normal)
 	return nil
 }

@@ -8,7 +8,8 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 )
 
-// The test has the rows of the table above choose(). Each zone is named after its stage; "old" is stable with the key of an old secret.
+// The test has the rows of the table above choose(). Each zone is named after its stage; "old" is stable with the key
+// of an old secret.
 func TestChooseZones(t *testing.T) {
 	for _, row := range []struct {
 		roll        keyRoll

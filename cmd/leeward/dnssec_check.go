@@ -13,7 +13,8 @@ import (
 	"leeward/cmd/leeward/internal/dnssec"
 )
 
-// checkStep returns why the next step is not safe, or else the TTL of the DS in the parent zone, which is 0 if it is unknown.
+// checkStep returns why the next step is not safe, or else the TTL of the DS in the parent zone, which is 0 if it is
+// unknown.
 func (r *keyRoll) checkStep(ctx context.Context, zone admin.SignedZoneMembers, parent *parents) (ttl uint32, err error) {
 	switch {
 	case r.force:
@@ -32,8 +33,8 @@ func memberError(m admin.SigningMember) error {
 // glanceTime limits how long the first step asks the parent zone for the TTL of its DS. The second step asks again.
 const glanceTime = time.Second
 
-// check returns an error if the next step of a key rollover is not safe, or else the TTL of the DS in the parent zone. The table has the
-// conditions for a step forward, and for a step back with --abort.
+// check returns an error if the next step of a key rollover is not safe, or else the TTL of the DS in the parent zone.
+// The table has the conditions for a step forward, and for a step back with --abort.
 //
 //	stage                   forward                            back
 //	any                     all nodes sign with the same keys  the same
@@ -44,7 +45,8 @@ const glanceTime = time.Second
 func (r *keyRoll) check(ctx context.Context, zone admin.SignedZoneMembers, parent *parents) (ttl uint32, err error) {
 	back := r.abort && zone.Stage == string(dnssec.Published)
 	wrong := problemMembers(zone.Members)
-	wrong = slices.DeleteFunc(wrong, func(m admin.SigningMember) bool { return m.State == admin.SigningUnknown }) // some members cannot be asked because they have only a shared address
+	// Some members cannot be asked, because they have only a shared address.
+	wrong = slices.DeleteFunc(wrong, func(m admin.SigningMember) bool { return m.State == admin.SigningUnknown })
 	for _, m := range problemMembers(zone.Secondaries) {
 		lacksNext := m.State == admin.SigningOther && slices.ContainsFunc(zone.Keys, func(k admin.SigningKey) bool {
 			return !k.Signs && !k.Foreign && !slices.Contains(m.Tags, k.Tag)
@@ -74,34 +76,41 @@ func (r *keyRoll) check(ctx context.Context, zone admin.SignedZoneMembers, paren
 	return ttl, checkParent(zone.Keys, records, back)
 }
 
-// checkParent returns an error unless the parent zone has the DS of the key that stays. A step forward also needs that of the old key to
-// be gone. Other DS records must go too, unless the zone has foreign keys.
+// checkParent returns an error unless the parent zone has the DS of the key that stays. A step forward also needs that
+// of the old key to be gone. Other DS records must go too, unless the zone has foreign keys.
 func checkParent(keys []admin.SigningKey, records []*dns.DS, back bool) error {
 	wanted := parentKeys(keys)
 	has := matchDS(wanted, records).matching
 	foreign := slices.ContainsFunc(keys, func(k admin.SigningKey) bool { return k.Foreign })
-	old := matchDS(slices.DeleteFunc(slices.Clone(keys), func(k admin.SigningKey) bool { return k.Foreign || k.Parent }), records).matching
+	leaving := slices.DeleteFunc(slices.Clone(keys), func(k admin.SigningKey) bool { return k.Foreign || k.Parent })
+	old := matchDS(leaving, records).matching
 
 	switch {
 	case len(has) == 0 && foreign && (!back || len(records) > 0):
-		return fmt.Errorf("the parent zone lacks a DS. It has: %s. Keep that of any other provider, and add\n%s", dsTags(records), dsOf(wanted))
+		return fmt.Errorf("the parent zone lacks a DS. It has: %s. Keep that of any other provider, and add\n%s",
+			dsTags(records), dsOf(wanted))
 	case back && len(records) > 0 && len(has) == 0:
-		return fmt.Errorf("the parent zone has the DS of the next key (%s): first replace it by\n%s", dsTags(records), dsOf(wanted))
+		return fmt.Errorf("the parent zone has the DS of the next key (%s): first replace it by\n%s",
+			dsTags(records), dsOf(wanted))
 	case back:
 	case len(has) == 0:
-		return fmt.Errorf("the parent zone does not have the DS of the new key yet. It has: %s. Give the registrar\n%s", dsTags(records), dsOf(wanted))
+		return fmt.Errorf("the parent zone does not have the DS of the new key yet. It has: %s. Give the registrar\n%s",
+			dsTags(records), dsOf(wanted))
 	case foreign && len(old) > 0:
-		return fmt.Errorf("the parent zone still has the DS of the old key (%s): remove only that one at the registrar", tagList(old))
+		return fmt.Errorf("the parent zone still has the DS of the old key (%s): remove only that one at the registrar",
+			tagList(old))
 	case !foreign && len(has) < len(records):
-		return fmt.Errorf("the parent zone still has another DS: %s. Remove it at the registrar, so that only this one is left\n%s", dsTags(records), dsOf(wanted))
+		return fmt.Errorf("the parent zone still has another DS: %s. Remove it at the registrar, so that only this one is left\n%s",
+			dsTags(records), dsOf(wanted))
 	}
 	return nil
 }
 
-// checkUnsign returns why a step to an unsigned zone is not safe, or else the TTL of the DS in the parent zone if it was asked. After the
-// first step, the parent must have no DS.
+// checkUnsign returns why a step to an unsigned zone is not safe, or else the TTL of the DS in the parent zone if it
+// was asked. After the first step, the parent must have no DS.
 func (r *keyRoll) checkUnsign(ctx context.Context, zone admin.SignedZoneMembers, parent *parents) (ttl uint32, err error) {
-	if lost := slices.IndexFunc(zone.Members, func(m admin.SigningMember) bool { return m.Lost && m.Problem != "" }); lost >= 0 {
+	isDeaf := func(m admin.SigningMember) bool { return m.Lost && m.Problem != "" }
+	if lost := slices.IndexFunc(zone.Members, isDeaf); lost >= 0 {
 		return 0, memberError(zone.Members[lost])
 	}
 	if r.abort {

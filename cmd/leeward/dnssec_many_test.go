@@ -24,9 +24,9 @@ import (
 
 var signedZones = flag.Int("signed-zones", 250, "number of zones in TestManySignedZones")
 
-// TestManySignedZones pins the keys of many zones on two nodes, changes them to a new secret, and restores them from a backup into an
-// empty cluster. Meanwhile unbound validates a sample of the zones. Where the command says to wait, the test advances the clock of
-// unbound by just that time, and skips the wait of the nodes with --force.
+// TestManySignedZones pins the keys of many zones on two nodes, changes them to a new secret, and restores them from a
+// backup into an empty cluster. Meanwhile unbound validates a sample of the zones. Where the command says to wait, the
+// test advances the clock of unbound by just that time, and skips the wait of the nodes with --force.
 func TestManySignedZones(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
@@ -185,8 +185,8 @@ func (h *hoster) start(n *hosterNode) {
 	h.await(n.name+" is ready", func() bool { _, err := h.try(n, "ready"); return err == nil })
 }
 
-// restart kills nodes, empties their state directories, and starts them again, with the backup or without. Unbound forgets what it has
-// cached. If a node stays, unbound is asked all the time.
+// restart kills nodes, empties their state directories, and starts them again, with the backup or without. Unbound
+// forgets what it has cached. If a node stays, unbound is asked all the time.
 func (h *hoster) restart(nodes []*hosterNode, restore bool) {
 	h.Helper()
 	h.clock(parentTTL)

@@ -76,7 +76,8 @@ func (h *hoster) clock(by time.Duration) {
 	h.time.Advance(by)
 }
 
-// expect waits until unbound has answered for each zone of the sample once more. All answers since the last call must be secure, or none.
+// expect waits until unbound has answered for each zone of the sample once more. All answers since the last call must
+// be secure, or none.
 func (h *hoster) expect(when string, secure bool) {
 	h.Helper()
 	count := func() int {

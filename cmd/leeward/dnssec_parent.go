@@ -36,8 +36,8 @@ func newParents(s *survey.Survey) *parents {
 	return &parents{survey: s, failed: map[string]parentFailures{}}
 }
 
-// ask returns the DS records of a zone. It gives up a parent that keeps failing, because waiting for it again for each of its zones could
-// take hours.
+// ask returns the DS records of a zone. It gives up a parent that keeps failing, because waiting for it again for each
+// of its zones could take hours.
 func (p *parents) ask(ctx context.Context, zone string, limit time.Duration) ([]*dns.DS, error) {
 	_, above, _ := strings.Cut(zone, ".")
 	p.mu.Lock()

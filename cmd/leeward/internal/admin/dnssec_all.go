@@ -36,10 +36,11 @@ func signingRoutes(node SignedZoneSource) []Route {
 		request.By = who.By(request.By)
 		return node.RollKeys(request)
 	}
+	list := func(r *http.Request, _ Caller) (any, error) { return node.ComparedZones(r.Context()), nil }
 	return []Route{
-		{Method: "GET", Pattern: signingPath, Role: RoleAdmin, Summary: "Keys of all signed zones, compared with other servers",
-			Reply: []SignedZoneMembers{}, Long: true,
-			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) { return node.ComparedZones(r.Context()), nil })},
+		{Method: "GET", Pattern: signingPath, Role: RoleAdmin,
+			Summary: "Keys of all signed zones, compared with other servers",
+			Reply:   []SignedZoneMembers{}, Long: true, Handle: replyWith(list)},
 		{Method: "POST", Pattern: signingPath, Role: RoleAdmin, Summary: "Take one step in changing the keys of many zones",
 			Body: KeyRollsRequest{}, Reply: []KeyStepResult{}, Long: true, Handle: replyWith(roll)},
 	}

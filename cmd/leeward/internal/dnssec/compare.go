@@ -47,8 +47,8 @@ type failures struct {
 	last  error
 }
 
-// compare describes zones, and asks all other members for their keys. While the key of a zone changes, it also asks its secondaries. If
-// a server lacks the next key, the next step is postponed.
+// compare describes zones, and asks all other members for their keys. While the key of a zone changes, it also asks its
+// secondaries. If a server lacks the next key, the next step is postponed.
 func (m *Monitor) compare(ctx context.Context, list []*zones.Zone) []admin.SignedZoneMembers {
 	c := &comparison{listen: m.Listen(), served: m.Zones(), lookUp: m.LookUp,
 		hosts: map[string]func() []netip.Addr{}, failures: map[netip.AddrPort]failures{}}
@@ -111,8 +111,9 @@ func isLate(z *admin.SignedZoneMembers) bool {
 	return slices.ContainsFunc(z.Members, differs) || slices.ContainsFunc(z.Secondaries, differs)
 }
 
-// findLate compares the zones whose next key is published, so that their next step waits for servers that get the key late. complete has
-// the zones that no server lacked the key of, with their steps. They are not compared again. findLate returns the next such map.
+// findLate compares the zones whose next key is published, so that their next step waits for servers that get the key
+// late. complete has the zones that no server lacked the key of, with their steps. They are not compared again.
+// findLate returns the next such map.
 func (m *Monitor) findLate(ctx context.Context, complete map[zones.Name]uint32) map[zones.Name]uint32 {
 	next := map[zones.Name]uint32{}
 	var list []*zones.Zone
@@ -134,15 +135,17 @@ func (m *Monitor) findLate(ctx context.Context, complete map[zones.Name]uint32) 
 	return next
 }
 
-// askMember compares the keys of a member with those of this node. It returns the zero value for a member that does not count.
+// askMember compares the keys of a member with those of this node. It returns the zero value for a member that does not
+// count.
 //
 //	gossip             the member                 result
 //	is heard           any                        as judge() says
 //	is not heard       serves the zone            a problem: it would miss the next step
 //	is not heard       does not serve the zone    absent
-//	is not heard       does not answer            unknown, but no problem: it is probably down, and catches up when it starts
+//	is not heard       does not answer            unknown, but no problem: if it is down, it catches up at its start
 //	said it leaves     does not answer            does not count
-func (c *comparison) askMember(ctx context.Context, member *cluster.Member, zone *zones.Zone, changing bool) admin.SigningMember {
+func (c *comparison) askMember(ctx context.Context, member *cluster.Member, zone *zones.Zone,
+	changing bool) admin.SigningMember {
 	ctx, cancel := context.WithTimeout(ctx, memberTime)
 	defer cancel()
 	at := reachable(member, c.listen)
@@ -156,7 +159,8 @@ func (c *comparison) askMember(ctx context.Context, member *cluster.Member, zone
 		} else if len(signerTags(soa)) == 0 {
 			m = unsignedMember(m)
 		} else if changing && signsWithIdleKey(soa, zone) {
-			m.State, m.Problem, m.Do = admin.SigningOther, "has not taken the last step", "see what is wrong on "+m.Name+": leeward status"
+			m.State, m.Problem = admin.SigningOther, "has not taken the last step"
+			m.Do = "see what is wrong on " + m.Name + ": leeward status"
 		}
 	}
 
@@ -174,8 +178,8 @@ func (c *comparison) askMember(ctx context.Context, member *cluster.Member, zone
 	return m
 }
 
-// signsWithIdleKey reports whether an answer is signed with a key that this node only publishes. The stages of a change have the same
-// DNSKEY records, so only signatures tell them apart.
+// signsWithIdleKey reports whether an answer is signed with a key that this node only publishes. The stages of a change
+// have the same DNSKEY records, so only signatures tell them apart.
 func signsWithIdleKey(reply *dns.Msg, zone *zones.Zone) bool {
 	keys := zone.Signer().Keys()
 	return slices.ContainsFunc(reply.Answer, func(rr dns.RR) bool {
@@ -186,7 +190,8 @@ func signsWithIdleKey(reply *dns.Msg, zone *zones.Zone) bool {
 }
 
 // ask asks a server for records at the apex of a zone. It tries one address after the other until one answers.
-func (c *comparison) ask(ctx context.Context, at []netip.AddrPort, origin zones.Name, qtype uint16) (reply *dns.Msg, err error) {
+func (c *comparison) ask(ctx context.Context, at []netip.AddrPort, origin zones.Name,
+	qtype uint16) (reply *dns.Msg, err error) {
 	query := new(dns.Msg).SetQuestion(origin.String(), qtype).SetEdns0(dns.DefaultMsgSize, true)
 	query.RecursionDesired = false
 	err = errUnreachable
@@ -200,7 +205,8 @@ func (c *comparison) ask(ctx context.Context, at []netip.AddrPort, origin zones.
 	return nil, err
 }
 
-// exchange sends a query, unless the address has failed so often that waiting for it again for each zone would take hours.
+// exchange sends a query, unless the address has failed so often that waiting for it again for each zone would take
+// hours.
 func (c *comparison) exchange(ctx context.Context, addr netip.AddrPort, query *dns.Msg) (*dns.Msg, error) {
 	c.mu.Lock()
 	before := c.failures[addr]

@@ -169,7 +169,8 @@ outside A 127.0.0.2
 	}
 }
 
-// A secondary gets the next key after three hours. Resolvers have its old answers for another hour, so the key must not sign before.
+// A secondary gets the next key after three hours. Resolvers have its old answers for another hour, so the key must not
+// sign before.
 func TestLateSecondaryPostpones(t *testing.T) {
 	here, secondary := newKeyNode(t, withSecret(1)).roll(1), newKeyNode(t, withSecret(1))
 	here.Notified = func() []transfer.Target { return []transfer.Target{{Addr: secondary.at}} }
@@ -223,7 +224,8 @@ func TestFailingAddressIsGivenUp(t *testing.T) {
 	}
 }
 
-// CDS records pin the key, so that it survives an edit of the algorithm. A node that disagrees with the others pins nothing.
+// CDS records pin the key, so that it survives an edit of the algorithm. A node that disagrees with the others pins
+// nothing.
 func TestCDSPins(t *testing.T) {
 	rule := withSecret(1)
 	rule.CDS = true
@@ -268,37 +270,6 @@ func TestOldNodeIsNamed(t *testing.T) {
 		n.stateProblems(f)
 		if got := f.Texts(); len(got) != zone/maxNoted || len(got) > 0 && !strings.HasPrefix(got[0], "ns2 runs release 0.2.0") {
 			t.Fatalf("%d zones: %q", zone+1, got)
-		}
-	}
-}
-
-// The old key stays until every DS that was seen during the change has left the caches.
-func TestOldDSTTL(t *testing.T) {
-	const day, short = 24 * time.Hour, 5 * time.Minute
-	rule, now := withSecret(1), time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
-	for _, row := range []struct {
-		steps string          // > forward, < back
-		ttls  []time.Duration // of the DS at each step; 0: unknown
-		want  time.Duration
-	}{
-		{">>>", []time.Duration{2 * day, 2 * day, short}, 2 * day},
-		{">>>", []time.Duration{2 * day, short, short}, 2 * day},
-		{">>>", []time.Duration{0, 2 * day, short}, 2 * day},
-		{">>>", []time.Duration{0, 0, short}, unknownTTL},
-		{">>>", []time.Duration{short, short, short}, short},
-		{">>>>>>>", []time.Duration{2 * day, 2 * day, short, 0, short, short, short}, short},
-		{">>><<", []time.Duration{short, short, 2 * day, 2 * day, short}, 2 * day},
-	} {
-		r := rule.withFirstKey(exampleCom, Rollover{})
-		for i, step := range row.steps {
-			now = now.Add(10 * day)
-			var err error
-			if r, err = (&Order{Back: step == '<'}).apply(r, &rule, Caches{Parent: row.ttls[i]}, now); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if got := r.Ready.Sub(now) - parentDelay; got != row.want {
-			t.Errorf("%+v: %s", row, got)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"leeward/cluster"
 )
 
-// Release 0.2.0 has no ledger: it reads and sends rollovers as notes, which expire, and of which there can be only few. So all nodes read
-// these notes, and keep as many rollovers in them as that release can follow.
+// Release 0.2.0 has no ledger: it reads and sends rollovers as notes, which expire, and of which there can be only few.
+// So all nodes read these notes, and keep as many rollovers in them as that release can follow.
 const (
 	noteLife  = 30*24*time.Hour - time.Minute
 	renewNote = 20 * 24 * time.Hour // a note is renewed when it has less time left
@@ -53,7 +53,8 @@ func (b *noteBridge) read(notes []cluster.Note) (list []Rollover) {
 }
 
 // errNoRoom is the error of a rollover that gets no note.
-var errNoRoom = fmt.Errorf("it follows at most %d pinned zones, and %d with those whose keys have changed", maxNotedPins, maxNoted)
+var errNoRoom = fmt.Errorf("it follows at most %d pinned zones, and %d with those whose keys have changed",
+	maxNotedPins, maxNoted)
 
 // send sends a rollover as a note, unless the present note is as good.
 func (b *noteBridge) send(r Rollover) error {
@@ -67,7 +68,8 @@ func (b *noteBridge) send(r Rollover) error {
 		return errNoRoom
 	}
 
-	note, err := b.put(cluster.Note{Topic: cluster.TopicRollover, Key: r.Zone, Value: r.text(), Until: b.now().Add(noteLife)})
+	until := b.now().Add(noteLife)
+	note, err := b.put(cluster.Note{Topic: cluster.TopicRollover, Key: r.Zone, Value: r.text(), Until: until})
 	if err == nil {
 		b.byZone[r.Zone] = note
 	}

@@ -9,7 +9,8 @@ import (
 	"leeward/zones/signing"
 )
 
-// Verdicts wait while zones are signed. So when many keys change at once, or the secrets do, each judgement signs only a portion.
+// Verdicts wait while zones are signed. So when many keys change at once, or the secrets do, each judgement signs only
+// a portion.
 func TestManyZonesAreSignedInPortions(t *testing.T) {
 	var list []*zones.Zone
 	for i := range minPortion + 10 {

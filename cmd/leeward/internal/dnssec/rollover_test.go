@@ -125,3 +125,34 @@ func checkCaches(t *testing.T, history []worldState, caches Caches) {
 		}
 	}
 }
+
+// The old key stays until every DS that was seen during the change has left the caches.
+func TestOldDSTTL(t *testing.T) {
+	const day, short = 24 * time.Hour, 5 * time.Minute
+	rule, now := withSecret(1), time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	for _, row := range []struct {
+		steps string          // > forward, < back
+		ttls  []time.Duration // of the DS at each step; 0: unknown
+		want  time.Duration
+	}{
+		{">>>", []time.Duration{2 * day, 2 * day, short}, 2 * day},
+		{">>>", []time.Duration{2 * day, short, short}, 2 * day},
+		{">>>", []time.Duration{0, 2 * day, short}, 2 * day},
+		{">>>", []time.Duration{0, 0, short}, unknownTTL},
+		{">>>", []time.Duration{short, short, short}, short},
+		{">>>>>>>", []time.Duration{2 * day, 2 * day, short, 0, short, short, short}, short},
+		{">>><<", []time.Duration{short, short, 2 * day, 2 * day, short}, 2 * day},
+	} {
+		r := rule.withFirstKey(exampleCom, Rollover{})
+		for i, step := range row.steps {
+			now = now.Add(10 * day)
+			var err error
+			if r, err = (&Order{Back: step == '<'}).apply(r, &rule, Caches{Parent: row.ttls[i]}, now); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := r.Ready.Sub(now) - parentDelay; got != row.want {
+			t.Errorf("%+v: %s", row, got)
+		}
+	}
+}

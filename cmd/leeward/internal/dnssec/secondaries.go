@@ -19,18 +19,21 @@ import (
 // secondary is a server outside the cluster that may answer for a zone.
 type secondary struct {
 	name     string
-	addrs    func() (at []netip.AddrPort, counts bool) // counts is false if all its addresses are those of servers that are asked anyway
+	addrs    func() (at []netip.AddrPort, counts bool) // counts is false if all are asked anyway
 	notified bool                                      // it is in zones.notify, so this node can reach it
 }
 
-// secondaries returns the servers that are notified of a zone, and those in its NS records. It adds the hosts in cluster.join that are no
-// members: a node forgets a lost member after some days or a restart, but that one may still answer queries.
+// secondaries returns the servers that are notified of a zone, and those in its NS records. It adds the hosts in
+// cluster.join that are no members: a node forgets a lost member after some days or a restart, but that one may still
+// answer queries.
 func (c *comparison) secondaries(ctx context.Context, zone *zones.Zone) (list []secondary) {
 	var known []netip.AddrPort
 	for _, t := range c.notified {
-		if (len(t.Zones) == 0 || slices.Contains(t.Zones, zone.Origin())) && !c.isMember(t.Addr) && !slices.Contains(known, t.Addr) {
+		has := len(t.Zones) == 0 || slices.Contains(t.Zones, zone.Origin())
+		if has && !c.isMember(t.Addr) && !slices.Contains(known, t.Addr) {
 			known = append(known, t.Addr)
-			list = append(list, secondary{t.Addr.String(), func() ([]netip.AddrPort, bool) { return []netip.AddrPort{t.Addr}, true }, true})
+			addrs := func() ([]netip.AddrPort, bool) { return []netip.AddrPort{t.Addr}, true }
+			list = append(list, secondary{name: t.Addr.String(), addrs: addrs, notified: true})
 		}
 	}
 
@@ -72,7 +75,8 @@ func (c *comparison) isMemberHost(at netip.AddrPort) bool {
 
 // isMember reports whether an address is that of this node or of another member.
 func (c *comparison) isMember(at netip.AddrPort) bool {
-	return slices.Contains(c.listen, at) || slices.ContainsFunc(c.members, func(m cluster.Member) bool { return slices.Contains(m.DNS, at) })
+	return slices.Contains(c.listen, at) ||
+		slices.ContainsFunc(c.members, func(m cluster.Member) bool { return slices.Contains(m.DNS, at) })
 }
 
 // addressesOf returns the addresses of a host, from the zones of this node if they have any.
@@ -108,8 +112,8 @@ func rdataOf(zone *zones.Zone, owner zones.Name, rrtype uint16) (list [][]byte) 
 	return list
 }
 
-// askSecondary asks all addresses of a secondary, because they may be different servers, and returns the worst answer. It returns the
-// zero value for a server that does not count.
+// askSecondary asks all addresses of a secondary, because they may be different servers, and returns the worst answer.
+// It returns the zero value for a server that does not count.
 func (c *comparison) askSecondary(ctx context.Context, server secondary, zone *zones.Zone) admin.SigningMember {
 	addrs, counts := server.addrs()
 	if !counts {
@@ -132,7 +136,9 @@ func (c *comparison) askSecondary(ctx context.Context, server secondary, zone *z
 	}
 	asking.Wait()
 
-	for _, state := range []string{admin.SigningUnsigned, admin.SigningOther, admin.SigningSame, admin.SigningAbsent, admin.SigningUnknown} {
+	for _, state := range []string{
+		admin.SigningUnsigned, admin.SigningOther, admin.SigningSame, admin.SigningAbsent, admin.SigningUnknown,
+	} {
 		if i := slices.IndexFunc(answers, func(m admin.SigningMember) bool { return m.State == state }); i >= 0 {
 			return answers[i]
 		}
@@ -140,11 +146,11 @@ func (c *comparison) askSecondary(ctx context.Context, server secondary, zone *z
 	return judgeSecondary(server, zone, [2]*dns.Msg{}, errors.New("it has no address"))
 }
 
-// judgeSecondary compares the answers of a secondary for DNSKEY and SOA with the zone on this node. The server may have more keys, and
-// sign with one of these: then it belongs to a second provider (RFC 8901).
+// judgeSecondary compares the answers of a secondary for DNSKEY and SOA with the zone on this node. The server may have
+// more keys, and sign with one of these: then it belongs to a second provider (RFC 8901).
 //
 //	the server                                state
-//	does not answer                           unknown; a problem only if it is notified, as others may be out of this node's reach
+//	does not answer                           unknown; a problem only if it is notified, and so within reach
 //	has no authoritative answer               absent: resolvers then ask other servers
 //	has no DNSKEY                             unsigned
 //	lacks a key, or signs with an idle one    other
@@ -161,7 +167,9 @@ func judgeSecondary(server secondary, zone *zones.Zone, replies [2]*dns.Msg, err
 
 	var theirs []string
 	theirs, m.Tags = publicKeys(replies[0])
-	lacks := slices.ContainsFunc(zone.Signer().Keys().Published, func(key *signing.Key) bool { return !slices.Contains(m.Tags, key.Tag()) })
+	lacks := slices.ContainsFunc(zone.Signer().Keys().Published, func(key *signing.Key) bool {
+		return !slices.Contains(m.Tags, key.Tag())
+	})
 	switch {
 	case !replies[0].Authoritative || len(theirs) == 0 && !hasSOA(replies[0], zone.Origin()):
 		m.State = admin.SigningAbsent

@@ -33,8 +33,8 @@ type StatesOptions struct {
 	Logger *slog.Logger
 }
 
-// States has the rollovers of all zones whose keys are pinned or were changed. Every node has all of them, even of zones that it does not
-// serve: they are the ledger of the cluster.
+// States has the rollovers of all zones whose keys are pinned or were changed. Every node has all of them, even of
+// zones that it does not serve: they are the ledger of the cluster.
 type States struct {
 	StatesOptions
 	changed chan struct{} // one slot: there is something to save
@@ -73,8 +73,9 @@ func (s *States) All() []Rollover {
 	return list
 }
 
-// Merge adds the rollovers of a backup, except those for which it has newer ones. It returns the number of zones whose rollovers are not
-// those of the backup. If one is invalid, it adds none. On a running node they are saved, spread and go into service like any step.
+// Merge adds the rollovers of a backup, except those for which it has newer ones. It returns the number of zones whose
+// rollovers are not those of the backup. If one is invalid, it adds none. On a running node they are saved, spread and
+// go into service like any step.
 func (s *States) Merge(backup []Rollover) (others int, err error) {
 	for _, r := range backup {
 		if err := r.validate(); err != nil {
@@ -137,16 +138,16 @@ func (s *States) shortenLog() {
 	s.log = slices.DeleteFunc(s.log, func(e *entry) bool { return s.byZone[e.Zone] != e })
 }
 
-// learn adds a rollover of another node. It ignores an expired one, or nodes that free it at different times would hand it back and
-// forth.
+// learn adds a rollover of another node. It ignores an expired one, or nodes that free it at different times would hand
+// it back and forth.
 func (s *States) learn(r Rollover) {
 	if !r.unseenFor(keepDays, dayOf(s.Now())) {
 		s.add(r)
 	}
 }
 
-// each visits the entries that changed after a number, in the order of their changes, until visit returns false. It returns the number
-// up to which it has visited all. visit must not call s.
+// each visits the entries that changed after a number, in the order of their changes, until visit returns false. It
+// returns the number up to which it has visited all. visit must not call s.
 func (s *States) each(after uint64, visit func(*entry) bool) (upTo uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -202,7 +203,8 @@ func (r Rollover) replaces(other Rollover) bool {
 	return cmp.Or(r.compareSteps(other), cmp.Compare(r.Seen, other.Seen), bytes.Compare(r.text(), other.text())) > 0
 }
 
-// compareSteps is positive if a rollover wins against another one for a reason other than Seen. The first row that differs decides:
+// compareSteps is positive if a rollover wins against another one for a reason other than Seen. The first row that
+// differs decides:
 //
 //	more steps
 //	pinned earlier        its DS is the one that may be published

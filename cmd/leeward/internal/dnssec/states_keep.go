@@ -44,8 +44,8 @@ func (s *States) count() int {
 	return len(s.byZone)
 }
 
-// Save writes the changes to the disk. It appends them, until that has doubled the size. It always writes a small set as a whole, because
-// release 0.2.0 does not read what is appended.
+// Save writes the changes to the disk. It appends them, until that has doubled the size. It always writes a small set
+// as a whole, because release 0.2.0 does not read what is appended.
 func (s *States) Save() (err error) {
 	d := &s.disk
 	d.mu.Lock()
@@ -67,13 +67,14 @@ func (s *States) Save() (err error) {
 	if err == nil {
 		d.fault.Store(nil)
 	} else if d.fault.Swap(&err) == nil {
-		s.Logger.Error("cannot save the states of keys: after a restart without other nodes, resolvers could reject signed answers",
+		s.Logger.Error("cannot save the states of keys: after a restart, resolvers could reject answers",
 			"error", err)
 	}
 	return err
 }
 
-// Each node that has a zone renews Rollover.Seen now and then. So a rollover expires only if no node has had its zone for two months.
+// Each node that has a zone renews Rollover.Seen now and then. So a rollover expires only if no node has had its zone
+// for two months.
 const (
 	renewDays = 30
 	keepDays  = 90
@@ -127,7 +128,8 @@ func (s *States) sweep(served *zones.Set) {
 	}
 }
 
-// Run saves changes, renews notes, and frees the rollovers of removed zones, until the context ends. served returns the zones of the node.
+// Run saves changes, renews notes, and frees the rollovers of removed zones, until the context ends. served returns the
+// zones of the node.
 func (s *States) Run(ctx context.Context, served func() *zones.Set) error {
 	minute, sweep := time.NewTicker(time.Minute), time.NewTicker(sweepEvery)
 	defer minute.Stop()

@@ -53,7 +53,8 @@ func (m *Monitor) RollKeys(r admin.KeyRollsRequest) ([]admin.KeyStepResult, erro
 	for i, o := range outcomes {
 		name := orders[i].Zone
 		if signed[name] == nil {
-			results[i].Zone, results[i].Keys, results[i].Refused = name.String(), []admin.SigningKey{}, whyUnsigned(m.Zones(), name)
+			results[i].Zone, results[i].Keys = name.String(), []admin.SigningKey{}
+			results[i].Refused = whyUnsigned(m.Zones(), name)
 			continue
 		}
 		if results[i].SignedZone = m.describe(signed[name], flaws); o.Err != nil {
@@ -80,9 +81,11 @@ func (m *Monitor) ordersOf(r admin.KeyRollsRequest) ([]Order, error) {
 	if !slices.Contains([]string{"", admin.ActionRoll, admin.ActionUnsign, admin.ActionPin}, r.Action) {
 		return nil, fmt.Errorf("invalid action %q: must be roll, unsign or pin", r.Action)
 	}
-	order := Order{Pin: r.Action == admin.ActionPin, Unsign: r.Action == admin.ActionUnsign, Back: r.Back, Force: r.Force, By: m.By(r.By)}
+	order := Order{Pin: r.Action == admin.ActionPin, Unsign: r.Action == admin.ActionUnsign,
+		Back: r.Back, Force: r.Force, By: m.By(r.By)}
 	for _, old := range m.oldNodes() {
-		if !r.Force || old.State != cluster.Dead && !order.Pin { // --force also skips waits, so it must not leave living nodes behind
+		// --force also skips waits, so it must not leave living nodes behind.
+		if !r.Force || old.State != cluster.Dead && !order.Pin {
 			order.OldNode = old.Name
 		}
 	}
@@ -106,9 +109,9 @@ func (m *Monitor) oldNodes() []cluster.Member {
 	})
 }
 
-// PinPublished pins the keys of the zones that publish CDS records, because a registry may take their DS at any time. It reports whether
-// all are pinned now. It pins no key while another member signs with another: if this node has the wrong secret, all others would answer
-// SERVFAIL.
+// PinPublished pins the keys of the zones that publish CDS records, because a registry may take their DS at any time.
+// It reports whether all are pinned now. It pins no key while another member signs with another: if this node has the
+// wrong secret, all others would answer SERVFAIL.
 func (m *Monitor) PinPublished(ctx context.Context) (done bool) {
 	list, pins := m.Signer.unpinned()
 	if len(list) == 0 || !m.Joined() {
@@ -116,8 +119,9 @@ func (m *Monitor) PinPublished(ctx context.Context) (done bool) {
 	}
 
 	done = true
+	hasOtherKey := func(o admin.SigningMember) bool { return o.State == admin.SigningOther }
 	for i, z := range m.compare(ctx, list) {
-		if ctx.Err() != nil || slices.ContainsFunc(z.Members, func(o admin.SigningMember) bool { return o.State == admin.SigningOther }) {
+		if ctx.Err() != nil || slices.ContainsFunc(z.Members, hasOtherKey) {
 			done = false
 			continue
 		}
@@ -129,7 +133,8 @@ func (m *Monitor) PinPublished(ctx context.Context) (done bool) {
 	return done
 }
 
-// unpinned returns the zones in service that publish CDS records of a derived key that is not pinned, and their rollovers.
+// unpinned returns the zones in service that publish CDS records of a derived key that is not pinned, and their
+// rollovers.
 func (s *Signer) unpinned() (list []*zones.Zone, rollovers []Rollover) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,7 +174,8 @@ func (s *Signer) hasOldSecret(name zones.Name) bool {
 func (m *Monitor) stateProblems(to *control.Findings) {
 	states := m.Signer.States
 	if err := states.disk.fault.Load(); err != nil {
-		to.Warn("cannot save the states of keys, so a restart could make resolvers reject answers: %v", *err).Do("make state.directory writable")
+		to.Warn("cannot save the states of keys, so a restart could make resolvers reject answers: %v", *err).
+			Do("make state.directory writable")
 	}
 
 	old := slices.DeleteFunc(m.oldNodes(), func(o cluster.Member) bool { return o.State == cluster.Dead })
@@ -177,15 +183,18 @@ func (m *Monitor) stateProblems(to *control.Findings) {
 		return
 	}
 	all, _ := states.since(0)
-	all = slices.DeleteFunc(all, func(r Rollover) bool { return states.notes.has(r.Zone) || r.unseenFor(notedDays, dayOf(states.Now())) })
+	all = slices.DeleteFunc(all, func(r Rollover) bool {
+		return states.notes.has(r.Zone) || r.unseenFor(notedDays, dayOf(states.Now()))
+	})
 	changed := slices.IndexFunc(all, func(r Rollover) bool { return r.Steps > 0 })
 	for _, o := range old {
 		switch {
 		case changed >= 0:
-			to.Users("%s runs release 0.2.0, which cannot follow so many keys: it may sign %s and other zones with a former key",
-				o.Name, all[changed].name()).Do("upgrade %s, or stop it", o.Name)
+			to.Users("%s runs release 0.2.0, which cannot follow so many keys: "+
+				"it may sign %s and other zones with a former key", o.Name, all[changed].name()).Do("upgrade %s, or stop it", o.Name)
 		case len(all) > 0:
-			to.Warn("%s runs release 0.2.0, which cannot follow so many keys: %d are not pinned there", o.Name, len(all)).Do("upgrade %s", o.Name)
+			to.Warn("%s runs release 0.2.0, which cannot follow so many keys: %d are not pinned there", o.Name, len(all)).
+				Do("upgrade %s", o.Name)
 		}
 	}
 }

@@ -21,7 +21,8 @@ func (s *Service) openKeyStates() *dnssec.States {
 
 func (s *Service) loadKeyStates(states *dnssec.States) {
 	if err := states.Load(); err != nil {
-		s.log.Error("cannot read all saved key changes: until another node sends them, resolvers may reject signed answers", "error", err)
+		s.log.Error("cannot read all saved key changes: until another node sends them, resolvers may reject answers",
+			"error", err)
 	}
 }
 
@@ -78,14 +79,15 @@ func (s *Service) runKeyStates(ctx context.Context) error {
 	return s.signer.States.Run(ctx, s.zones.Served)
 }
 
-// How long a node that signs waits for the states of keys before it answers queries: less for members that say nothing, as they may have
-// just died.
+// How long a node that signs waits for the states of keys before it answers queries: less for members that say nothing,
+// as they may have just died.
 const (
 	keysWait       = time.Minute
 	keysWaitSilent = 3 * time.Second
 )
 
-// awaitKeyStates waits until the node knows the key changes that it has missed. It would otherwise sign with former keys.
+// awaitKeyStates waits until the node knows the key changes that it has missed. It would otherwise sign with former
+// keys.
 func (s *Service) awaitKeyStates(ctx context.Context) {
 	if len(s.applied.Load().config.Zones.Signing) == 0 {
 		return

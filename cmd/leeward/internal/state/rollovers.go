@@ -17,8 +17,8 @@ const (
 	rolloversLog  = "rollovers.log"
 )
 
-// Rollovers returns the stored states of the keys that sign zones. A zone may have several. With an error, it returns those that it could
-// read.
+// Rollovers returns the stored states of the keys that sign zones. A zone may have several. With an error, it returns
+// those that it could read.
 func (d Directory) Rollovers() ([]dnssec.Rollover, error) { return d.rollovers(load[dnssec.Rollover]) }
 
 // PeekRollovers is like Rollovers, but leaves an invalid file alone.
