@@ -38,6 +38,9 @@ func (n *Node) RemoveState(name string) error {
 	return os.RemoveAll(filepath.Join(n.dir, stateDirectory, name))
 }
 
+// ForgetCrashes removes the list of crashes. After several kills in a row, a node would wait up to a minute at its start.
+func (n *Node) ForgetCrashes() error { return n.RemoveState("crashes.json") }
+
 // TouchState creates an empty file in the state of a node.
 func (n *Node) TouchState(name string) error {
 	return write(filepath.Join(n.dir, stateDirectory, name), "")

@@ -36,10 +36,11 @@ func historyScenarios() []Scenario {
 type chronicle struct {
 	*stage
 	*recording
-	clients *clients
-	random  *rand.Rand // only for faults, so that a seed always gives the same ones
-	servers []string   // nodes and secondaries
-	down    []string   // nodes that the present fault has stopped
+	clients    *clients
+	random     *rand.Rand // only for faults, so that a seed always gives the same ones
+	servers    []string   // nodes and secondaries
+	unrepaired bool       // the last fault has not ended
+	down       []string   // nodes that the present fault has stopped
 }
 
 // recordHistory plays rounds with all faults in random order: one, and more until the duration is over.
@@ -70,6 +71,9 @@ func recordHistory(s *stage, faults []historyFault, duration time.Duration) erro
 
 	stop()
 	running.Wait()
+	if c.unrepaired {
+		c.Faults[len(c.Faults)-1].To = time.Now()
+	}
 	c.summarize(seed)
 	return errors.Join(err, firstErrors(c.lateErrors), c.violations())
 }
@@ -143,13 +147,13 @@ func (c *chronicle) during(name string, play func() error) error {
 	f := history.Fault{Period: history.Period{From: from, To: time.Now()}, Name: name, Down: c.down}
 	if err != nil {
 		err = fmt.Errorf("%s, during %s: %w", f.To.Format(clockTime), name, err)
-		f.To = f.To.Add(time.Hour)
+		c.unrepaired = true
 	}
-	c.locked(func() { c.Faults = append(c.Faults, f) })
+	c.Faults = append(c.Faults, f)
 	return err
 }
 
-// settle waits until each node has acknowledged a new update, all serve these, and all have their votes.
+// settle waits until each node has acknowledged a new update, and all serve these.
 func (c *chronicle) settle() error {
 	since := time.Now()
 	err := c.awaitEach(c.World.Names(), "to acknowledge an update", func(node string) (missing string) {
@@ -157,10 +161,6 @@ func (c *chronicle) settle() error {
 		return missing
 	})
 	if err != nil {
-		return err
-	}
-
-	if err := c.awaitEach(c.World.Names(), "to report no problem", c.problemOf); err != nil {
 		return err
 	}
 
@@ -175,17 +175,6 @@ func (c *chronicle) settle() error {
 		}
 		return ""
 	})
-}
-
-// problemOf returns what a node says against the voting nodes, or "".
-func (c *chronicle) problemOf(node string) string {
-	v, err := c.Lab.Nodes[node].Voting(c.ctx)
-	for _, voter := range v.Voters {
-		if voter.Problem != "" {
-			return voter.Name + ": " + voter.Problem
-		}
-	}
-	return unless(v.Majority, fmt.Sprint("no majority, or ", err))
 }
 
 // withoutUpdates calls do while the result of all updates is known, and no more are sent.

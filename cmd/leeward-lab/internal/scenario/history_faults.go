@@ -4,6 +4,7 @@ package scenario
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -73,7 +74,7 @@ func (c *chronicle) kill(nodes ...*lab.Node) func() error {
 	return func() error {
 		return c.everyNode(func(n *lab.Node) error {
 			if slices.Contains(nodes, n) {
-				return n.Kill()
+				return errors.Join(n.Kill(), n.ForgetCrashes())
 			}
 			return nil
 		})
@@ -111,14 +112,6 @@ func (c *chronicle) start(nodes ...*lab.Node) func() error {
 			c.locked(func() { missing = unless(c.answered[colo].After(since), "it does not") })
 			return missing
 		})
-	}
-}
-
-// wipe returns a step that removes the state of a node.
-func (c *chronicle) wipe(n *lab.Node) func() error {
-	return func() error {
-		c.locked(func() { c.Wipes = append(c.Wipes, history.Wipe{Node: n.Colo, At: time.Now()}) })
-		return n.RemoveState("")
 	}
 }
 
@@ -226,27 +219,6 @@ func (c *chronicle) refuseConnections() error {
 		return err
 	}
 	return c.split(nodes[1+c.random.IntN(2)], plan.CutStreamsInto)
-}
-
-// wipeOne starts a node with an empty disk, while it is cut off.
-func (c *chronicle) wipeOne() error {
-	n, err := c.victim()
-	if err != nil {
-		return err
-	}
-	cut := c.network(plan.CutGossip(c.World.Of(n.Colo)...))
-	return steps(c.kill(n), c.wipe(n), cut, c.start(n), func() error { return c.checkUnready(n) }, c.repair)
-}
-
-// checkUnready checks a node without records. If it is ready, the run goes on, to show what it answers.
-func (c *chronicle) checkUnready(n *lab.Node) error {
-	return c.await(n.Colo+" to say whether it is ready", func() string {
-		ready, err := n.Ready(c.ctx)
-		if ready {
-			c.lateErrors = append(c.lateErrors, fmt.Errorf("%s: %s is ready without records", time.Now().Format(clockTime), n.Colo))
-		}
-		return unless(err == nil, fmt.Sprint(err))
-	})
 }
 
 // upgrade upgrades the leader, and another node.

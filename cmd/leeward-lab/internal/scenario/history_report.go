@@ -34,7 +34,7 @@ func (c *chronicle) summarize(seed uint64) {
 	count, longest := map[string]int{}, map[string]time.Duration{}
 	for _, f := range c.Faults {
 		count[f.Name]++
-		longest[f.Name] = max(longest[f.Name], c.Beats.Within(f.Period))
+		longest[f.Name] = max(longest[f.Name], f.To.Sub(f.From).Round(history.Beat))
 	}
 	var faults []string
 	for _, name := range slices.Sorted(maps.Keys(count)) {
