@@ -3,6 +3,7 @@ package dnssec
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -41,9 +42,13 @@ func (b *noteBridge) read(notes []cluster.Note) (list []Rollover) {
 		return nil
 	}
 
-	b.list, b.byZone = notes, map[string]cluster.Note{}
+	// The list may be older than the last notes that were sent. These still count, or there would be too many.
+	b.list = notes
+	maps.DeleteFunc(b.byZone, func(_ string, note cluster.Note) bool { return b.now().Sub(note.Issued) > time.Minute })
 	for _, note := range notes {
-		b.byZone[note.Key] = note
+		if note.Version >= b.byZone[note.Key].Version {
+			b.byZone[note.Key] = note
+		}
 		var r Rollover
 		if json.Unmarshal(note.Value, &r) == nil && r.Zone == note.Key {
 			list = append(list, r)

@@ -24,6 +24,9 @@ func TestOldNodeLimits(t *testing.T) {
 	}
 
 	for number := range 250 {
+		// The judging loop has listed the notes before the last steps, and reads them now.
+		s.Learn([]cluster.Note{{Key: "z0.example.", Version: uint64(number)}})
+
 		pin, roll := step(number, Order{Pin: true, OldNode: "ns2"}), error(nil)
 		if number >= maxNotedPins {
 			roll = step(number, Order{OldNode: "ns2"})

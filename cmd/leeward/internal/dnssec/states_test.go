@@ -50,6 +50,7 @@ type testStates struct {
 func newTestStates() *testStates {
 	s := &testStates{now: time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC), notes: map[string]cluster.Note{}}
 	put := func(n cluster.Note) (cluster.Note, error) {
+		n.Issued, n.Version = s.now, uint64(s.now.UnixMicro())
 		s.notes[n.Key] = n
 		return n, nil
 	}
