@@ -61,6 +61,7 @@ func (a *slowPath) update() (rcode int, dynamic *update.Request) {
 //	zone hidden or not ready                                        as for a question
 //	malformed                                                       FORMERR
 //	permitted within limits, but dynamic records may be missing     SERVFAIL: the rights depend on them
+//	permitted, and only of challenges at names with a CNAME         the result of updateChallenges
 //	Access.Dynamic permits all changes                              the result of OnDynamicUpdate
 //	Access.Dynamic refuses a challenge, and Access.Update permits   the result of updateChallenges
 //	Access.Dynamic refuses any other change                         REFUSED
@@ -86,6 +87,9 @@ func (a *slowPath) updateZone(zone *zones.Zone) (rcode int, dynamic *update.Requ
 		if refused == nil && a.view.mayLack(zone) && !rules.unlimited() {
 			a.reason = extendedError{extendedNotReady, lacksRecords}
 			return rcodeServFail, nil
+		}
+		if refused == nil && behindCNAME(zone, changes) {
+			return a.updateChallenges(zone, r), nil
 		}
 		if refused == nil {
 			r.SubtractSerial(zone.SerialOffset())

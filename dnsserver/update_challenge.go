@@ -61,6 +61,20 @@ func takesChallenges(set *zones.Set, name zones.Name) bool {
 	return isChallenge(name) || IsChallengeTarget(set, name)
 }
 
+// behindCNAME reports whether an update changes only TXT records of challenge names that have a CNAME. As dynamic
+// records they would be ignored (RFC 2136 3.4.2.2), and the client would take that for success.
+func behindCNAME(zone *zones.Zone, changes []update.Record) bool {
+	for _, c := range changes {
+		if c.Type != typeTXT || !isChallenge(c.Owner) || !zone.Contains(c.Owner) {
+			return false
+		}
+		if found := zone.Lookup([]byte(c.Owner), typeTXT); found.Kind != zones.CNAME || found.Wildcard {
+			return false
+		}
+	}
+	return len(changes) > 0
+}
+
 // Update is an update of challenges that the client is permitted to make.
 type Update struct {
 	Zone    zones.Name // origin in lower case
@@ -135,10 +149,14 @@ func (a *slowPath) tokenChange(r *update.Record) (c TokenChange, why extendedErr
 	c = TokenChange{Name: ChallengePlace(set, r.Owner), Remove: r.Class != classIN}
 	origin := set.Find([]byte(c.Name), typeTXT).Origin() // there is one: the owner is in the zone of the update
 	permission := a.view.Access.update(origin, a.client, a.key)
+	if _, rules := a.view.Access.dynamic(origin, a.client, a.key); rules.permits(c.Name, typeTXT) {
+		permission = allowed // the client could add the record there itself
+	}
 
 	switch {
 	case !takesChallenges(set, r.Owner):
-		why = extendedError{extendedNotSupported, fmt.Sprintf("%s: only _acme-challenge names can be updated", r.Owner.Bare())}
+		why = extendedError{extendedNotSupported,
+			r.Owner.Bare() + ": only _acme-challenge names can be updated (others need zones.dynamic)"}
 	case r.Type != typeTXT && r.Type != typeANY:
 		why = extendedError{extendedNotSupported, fmt.Sprintf("%s %s: only TXT records can be updated", r.Owner.Bare(), zones.TypeName(r.Type))}
 	case permission != allowed:

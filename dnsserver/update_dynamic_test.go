@@ -55,7 +55,7 @@ func TestDynamicUpdate(t *testing.T) {
 		{other, others, "%two.example.net. 0 IN A 192.0.2.9|+two.example.net. 60 IN MX 1 a.", "NOERROR signed, dynamic: two.example.net ANY, two.example.net MX"},
 
 		{host, ours, "+" + challengeAt + "new", "NOERROR signed, challenge"},
-		{host, ours, "+x.apps.example.net. 60 IN A 192.0.2.9|+" + challengeAt + "new", "REFUSED signed: x.apps.example.net: only _acme-challenge names can be updated"},
+		{host, ours, "+x.apps.example.net. 60 IN A 192.0.2.9|+" + challengeAt + "new", "REFUSED signed: x.apps.example.net: only _acme-challenge names can be updated (others need zones.dynamic)"},
 		{host, ours, "+_acme-challenge.x.apps.example.net. 60 IN TXT new", "NOERROR signed, dynamic: _acme-challenge.x.apps.example.net TXT"},
 		{other, others, "+" + challengeAt + "new", "NOERROR signed, dynamic: _acme-challenge.example.net TXT"},
 	} {
@@ -78,6 +78,54 @@ func TestDynamicUpdate(t *testing.T) {
 		query, verifier := signedUpdate(t, row.key, lines...)
 		if got := outcome(t, s.Answer(query, netip.MustParseAddr(row.client), UDP, nil), verifier) + made; got != row.want {
 			t.Errorf("%s from %s: %s, want %s", row.lines, row.client, got, row.want)
+		}
+	}
+}
+
+// A key of zones.dynamic sets a challenge behind a CNAME at the target, if it may change that.
+func TestDynamicKeyBehindCNAME(t *testing.T) {
+	const (
+		soa     = " 60 IN SOA a. b. 7 3600 600 86400 60"
+		atOwner = "_acme-challenge.example.net."
+		target  = "net.acme.example."
+		token   = atOwner + " 60 IN TXT new"
+	)
+	from, err := assemble("example.net.", "example.net."+soa, "example.net. 60 IN NS a.", atOwner+" 60 IN CNAME "+target)
+	if err != nil {
+		t.Fatal(err)
+	}
+	to, err := assemble("acme.example.", "acme.example."+soa, "acme.example. 60 IN NS a.")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	there := Rule{Zones: []zones.Name{to.Origin()}, Key: ours.Name}
+	const refused = "REFUSED signed: the challenge belongs at net.acme.example, " +
+		"and update of zone acme.example is not permitted to anyone"
+	for _, row := range []struct {
+		update  []Rule
+		dynamic []DynamicRule
+		lines   string
+		want    string
+	}{
+		{lines: "+" + token, want: refused},
+		{dynamic: []DynamicRule{{Rule: there, Types: []uint16{typeA}}}, lines: "+" + token, want: refused},
+		{dynamic: []DynamicRule{{Rule: there}}, lines: "+" + token, want: "NOERROR signed, at " + target},
+		{dynamic: []DynamicRule{{Rule: there}}, lines: "/" + token, want: "NOERROR signed, at " + target},
+		{update: []Rule{there}, lines: "+" + token, want: "NOERROR signed, at " + target},
+		{lines: "~" + atOwner + " 0 IN CNAME a.|+" + token, want: "NOERROR signed, dynamic"},
+		{lines: "+_acme-challenge.www.example.net. 60 IN TXT new", want: "NOERROR signed, dynamic"},
+	} {
+		s, made := openServer(from, to), ""
+		here := DynamicRule{Rule: Rule{Zones: []zones.Name{from.Origin()}, Key: ours.Name}}
+		s.View().Access.Update, s.View().Access.Dynamic = row.update, append(row.dynamic, here)
+		s.OnUpdate = func(u Update) error { made = ", at " + u.Changes[0].Name.String(); return nil }
+		s.OnDynamicUpdate = func(update.Request) update.Result { made = ", dynamic"; return update.Result{} }
+
+		query, verifier := signedUpdate(t, ours, strings.Split(row.lines, "|")...)
+		response := s.Answer(query, netip.MustParseAddr("192.0.2.1"), UDP, nil)
+		if got := outcome(t, response, verifier) + made; got != row.want {
+			t.Errorf("%+v: %s", row, got)
 		}
 	}
 }

@@ -117,8 +117,8 @@ func TestUpdate(t *testing.T) {
 		{updateOf(t, "+www.example.net. 60 IN A 192.0.2.9", "+www.example.org. 60 IN A 192.0.2.9"), "192.0.2.1", ours, "NOTZONE signed"},
 
 		{updateOf(t, "+"+challengeAt+"new", "+www.example.net. 60 IN TXT x"), "192.0.2.1", ours,
-			"REFUSED signed: www.example.net: only _acme-challenge names can be updated"},
-		{updateOf(t, "%example.net. 0 IN TXT x"), "192.0.2.1", ours, "REFUSED signed: example.net: only _acme-challenge names can be updated"},
+			"REFUSED signed: www.example.net: only _acme-challenge names can be updated (others need zones.dynamic)"},
+		{updateOf(t, "%example.net. 0 IN TXT x"), "192.0.2.1", ours, "REFUSED signed: example.net: only _acme-challenge names can be updated (others need zones.dynamic)"},
 		{updateOf(t, "+_acme-challenge.example.net. 60 IN A 192.0.2.9"), "192.0.2.1", ours, "REFUSED signed: _acme-challenge.example.net A: only TXT records can be updated"},
 		{updateOf(t, "+"+challengeAt+"a b"), "192.0.2.1", ours, "REFUSED signed: _acme-challenge.example.net: requires a TXT record with one string that is not empty"},
 		{updateOf(t, "+"+challengeAt+`""`), "192.0.2.1", ours, "REFUSED signed: _acme-challenge.example.net: requires a TXT record with one string that is not empty"},
