@@ -108,7 +108,9 @@ func (c *collector) warnUnusedPolicies(data *content, all policies) {
 	for _, s := range data.sets() {
 		if below, is := s.isSteer(); is {
 			if _, without := idle[below]; without {
-				c.warn(c.placeOf(s), "%q: the policy has no effect: neither %s nor a name below it has an address", s.Owner.relative(c.origin), below.relative(c.origin))
+				c.addWarning(c.placeOf(s), Warning{Idle: true},
+					"%q: the policy has no effect: neither %s nor a name below it has an address",
+					[]any{s.Owner.relative(c.origin), below.relative(c.origin)})
 			}
 		}
 	}

@@ -103,6 +103,7 @@ type Warning struct {
 	Line   int // from 1; 0: the whole file
 	Text   string
 	Strict bool // BIND, Knot or NSD rejects the file because of this problem
+	Idle   bool // the warning is about a policy without addresses, which package lint judges with more knowledge
 }
 
 // String returns the position of the warning, if it has one, and its text.
@@ -131,19 +132,20 @@ func (c *collector) placeOf(s *RRset) filePosition {
 }
 
 func (c *collector) warn(at filePosition, text string, args ...any) {
-	c.addWarning(at, false, text, args)
+	c.addWarning(at, Warning{}, text, args)
 }
 
 // warnStrict adds a warning about something that other name servers reject.
 func (c *collector) warnStrict(at filePosition, text string, args ...any) {
-	c.addWarning(at, true, text, args)
+	c.addWarning(at, Warning{Strict: true}, text, args)
 }
 
 // addWarning keeps the first warnings, and only counts the others, because each record of a large zone may cause one.
-func (c *collector) addWarning(at filePosition, strict bool, text string, args []any) {
+func (c *collector) addWarning(at filePosition, w Warning, text string, args []any) {
 	if len(c.warnings) > 10*maxWarnings {
 		c.droppedWarnings++
 		return
 	}
-	c.warnings = append(c.warnings, Warning{File: at.file, Line: at.line, Text: fmt.Sprintf(text, args...), Strict: strict})
+	w.File, w.Line, w.Text = at.file, at.line, fmt.Sprintf(text, args...)
+	c.warnings = append(c.warnings, w)
 }

@@ -31,6 +31,9 @@ func Check(src zones.Source, now time.Time, beside Beside) (*zones.Zone, []Findi
 	}
 	c.zone = c.draft.Zone
 	for _, w := range c.draft.Warnings {
+		if w.Idle { // idlePolicies reports it, unless updates may add the addresses
+			continue
+		}
 		of := rule{name: "reading", severity: Warning}
 		if w.Strict {
 			of = rule{"misread", Error, "Leeward reads it literally, which is probably not intended; BIND or Knot refuses the file", "write it with plain ASCII characters"}

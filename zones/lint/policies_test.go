@@ -51,7 +51,7 @@ func TestPoliciesWithoutEffect(t *testing.T) {
 
 		var got []string
 		for _, f := range findings {
-			if strings.HasPrefix(f.Lint, "steer-") {
+			if strings.HasPrefix(f.Lint, "steer-") || f.Lint == "reading" {
 				got = append(got, f.Lines()...)
 			}
 		}
