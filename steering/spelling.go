@@ -45,7 +45,7 @@ func NearestName(word string, names []string) string {
 //	more                                  2
 //
 // Parts are separated by punctuation. Those that both have in common do not count, so colo:lhr is as far from colo:lax
-// as lhr is from lax.
+// as lhr is from lax. The opposite of a word is no near miss: sign does not suggest unsign.
 func SimilarName(word string, names []string) string {
 	if len(word) > maxCompared {
 		return ""
@@ -54,7 +54,7 @@ func SimilarName(word string, names []string) string {
 	var near []string
 	for _, name := range names {
 		a, b := differingParts(strings.ToLower(word), strings.ToLower(name))
-		if Edits(a, b) <= min(max(len(a), len(b))/3, 2) {
+		if Edits(a, b) <= min(max(len(a), len(b))/3, 2) && "un"+a != b && a != "un"+b {
 			near = append(near, name)
 		}
 	}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -95,6 +97,9 @@ func takeBackup(cmd *cobra.Command, at *server, file string) error {
 		out = cmd.ErrOrStderr()
 	} else {
 		err = state.Replace(file, func(f *os.File) error { _, err := archive.WriteTo(f); return err })
+	}
+	if errors.Is(err, fs.ErrNotExist) { // the error names a temporary file
+		err = fmt.Errorf("there is no directory %s", filepath.Dir(file))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot save the backup in %s: %w", file, err)

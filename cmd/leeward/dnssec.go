@@ -18,6 +18,9 @@ func dnssecCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dnssec",
 		Short: "Show signed zones, and change their keys",
+		Long: `Show signed zones, and change their keys.
+
+To sign a zone, add it to zones.signing in the configuration of all nodes, then run on each: leeward reload --config-too`,
 		Example: `  leeward dnssec status
   leeward dnssec ds example.com
   leeward dnssec roll example.com

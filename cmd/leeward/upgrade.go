@@ -19,7 +19,7 @@ func upgradeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "upgrade",
 		Short:      "Replace the running program without losing a query",
-		SuggestFor: []string{"replace"},
+		SuggestFor: []string{"replace", "restart"},
 		Long: `Replace the running program without losing a query.
 
 The running process starts the newly installed program, or that in --binary. The new process loads configuration, zones and
