@@ -15,6 +15,8 @@ import (
 func zoneOrAll(all *bool) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
+		case !*all && len(args) == 0:
+			return usageError{fmt.Errorf("name a zone, or use --all (see: %s --help)", cmd.CommandPath())}
 		case !*all:
 			return argCount(1, 1)(cmd, args)
 		case len(args) > 0:
@@ -58,6 +60,9 @@ func (r *keyRoll) runAll(cmd *cobra.Command, client *admin.Client, parent *paren
 	list, err := client.ComparedZones()
 	if err != nil {
 		return err
+	}
+	if len(list) == 0 {
+		return &admin.Refusal{Reason: "no zone is signed"}
 	}
 	if list = r.choose(list); len(list) == 0 {
 		return &admin.Refusal{Reason: "no zone can take this step (see: leeward dnssec status)"}
@@ -125,8 +130,8 @@ func (r *keyRoll) printStages(out *screen, results []admin.KeyStepResult) {
 	}{
 		{dnssec.Published, "the next key is published, and the present one signs", ""},
 		{dnssec.Switched, "the new key signs now", setDS},
-		{dnssec.Confirmed, "only the DS of the new key counts from now on", ""},
-		{dnssec.Stable, "there is only one key", ""},
+		{dnssec.Confirmed, "the new DS is confirmed", ""},
+		{dnssec.Stable, "signed with one key; no step is left", ""},
 		{dnssec.Leaving, "the parent zone is asked to remove the DS", "remove the DS records at the registrars"},
 		{dnssec.Removed, "the parent zone has no DS any more, but resolvers may still have it", ""},
 		{dnssec.Unsigned, "unsigned now", ""},
@@ -261,8 +266,11 @@ func printAllStatus(cmd *cobra.Command, client *admin.Client, parent *parents, a
 		return printJSON(cmd.OutOrStdout(), all)
 	}
 
-	out, wrong, withDS, unasked := newScreen(cmd.OutOrStdout()), 0, 0, 0
+	out, wrong, withDS, unasked, changing := newScreen(cmd.OutOrStdout()), 0, 0, 0, 0
 	for _, z := range all {
+		if isChanging(z.SignedZoneMembers) {
+			changing++
+		}
 		if admin.Wrong(z.Findings) {
 			wrong++
 			out.item("! ", bareName(z.Zone)+": "+z.Findings[0].Text, yellow)
@@ -279,5 +287,8 @@ func printAllStatus(cmd *cobra.Command, client *admin.Client, parent *parents, a
 	}
 	out.item("", fmt.Sprintf("with a DS: %d, without: %d, parent zone could not be asked: %d",
 		withDS, len(all)-withDS-unasked, unasked), normal)
+	if changing > 0 {
+		out.item("", "the key is changing in "+countOf(changing, "zone")+" (to go on: leeward dnssec roll --all)", normal)
+	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -61,10 +62,13 @@ func secondProvider(keys []admin.SigningKey) bool {
 //	some sign otherwise   one matches                users: resolvers reject the answers of these nodes
 //	some sign otherwise   none, or unknown           warning: correct the nodes first
 //	any                   only of a former key       warning: replace it
+//	any                   only of the next key       warning: go on with the change
 //	any                   one matches, others not    warning: remove the others; with a second provider only a note
 //	any                   none of a second provider  note: it may need one
 //	any                   unknown                    note: why
 //	all sign the same     none                       note: publish the DS
+//
+// While the key changes, a note says so.
 func signingFindings(z admin.SigningStatus, ds parentTags) []admin.Finding {
 	name, list := bareName(z.Zone), []admin.Finding{}
 	add := func(level, text, do string) { list = append(list, admin.Finding{Level: level, Text: text, Do: do}) }
@@ -108,13 +112,28 @@ func signingFindings(z admin.SigningStatus, ds parentTags) []admin.Finding {
 	case z.Parent.Problem != "":
 		add(admin.LevelNote, "the parent zone could not be asked for its DS: "+z.Parent.Problem, "")
 	case len(ds.matching)+len(ds.passive)+len(ds.stray) == 0 && len(wrong) == 0 && len(barsDS(z.Flaws)) == 0:
-		add(admin.LevelNote, "the parent zone has no DS yet, so resolvers do not validate answers", "give the registrar the DS: leeward dnssec ds "+name)
+		add(admin.LevelNote, "the parent zone has no DS yet, so resolvers do not validate answers",
+			"once the zone has been signed for its longest TTL, give the registrar the DS: leeward dnssec ds "+name)
+	}
+	if isChanging(z.SignedZoneMembers) {
+		add(admin.LevelNote, changeProgress(z.SignedZone), "")
 	}
 	levels := []string{admin.LevelUsers, admin.LevelWarning, admin.LevelNote}
 	slices.SortStableFunc(list, func(a, b admin.Finding) int {
 		return cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level))
 	})
 	return list
+}
+
+// changeProgress says how far the change of a key has come, and how it goes on.
+func changeProgress(z admin.SignedZone) string {
+	stages := []dnssec.Stage{dnssec.Stable, dnssec.Published, dnssec.Switched, dnssec.Confirmed}
+	next := "the next"
+	if z.Ready != nil {
+		next += ", after " + z.Ready.UTC().Format(time.DateTime+" UTC")
+	}
+	return fmt.Sprintf("the key is changing: step %d of 4 is done. To take %s: leeward dnssec roll %s",
+		slices.Index(stages, dnssec.Stage(z.Stage)), next, bareName(z.Zone))
 }
 
 // noMatchingDS returns the finding for a parent zone whose DS records do not validate the answers of this node.
@@ -135,6 +154,9 @@ func noMatchingDS(z admin.SignedZone, ds parentTags) admin.Finding {
 		f.Do = "keep the DS of the other provider, and add this one at the registrar: leeward dnssec ds " + name
 	case z.Stage == "":
 		f.Do = "sign with the former key again, or replace the DS at the registrar: leeward dnssec ds " + name
+	default:
+		f.Do = "if this node has lost its state or missed a key change, restore a backup, or repeat the steps: " +
+			"leeward dnssec roll " + name + " --force. Otherwise " + f.Do
 	}
 	return f
 }
@@ -144,8 +166,13 @@ func otherDS(z admin.SignedZone, ds parentTags) (list []admin.Finding) {
 	add := func(level, do, format string, args ...any) {
 		list = append(list, admin.Finding{Level: level, Text: fmt.Sprintf(format, args...), Do: do})
 	}
-	if ds.former && len(parentKeys(z.Keys)) > 0 {
-		add(admin.LevelWarning, "replace it at the registrar: leeward dnssec ds "+bareName(z.Zone),
+	switch name := bareName(z.Zone); {
+	case !ds.former || len(parentKeys(z.Keys)) == 0:
+	case z.Stage == string(dnssec.Published):
+		add(admin.LevelWarning, "go on with the change; or, after --abort, replace it: leeward dnssec ds "+name,
+			"the parent zone has the DS of the next key (%s), which does not sign the zone yet", tagList(ds.matching))
+	default:
+		add(admin.LevelWarning, "replace it at the registrar: leeward dnssec ds "+name,
 			"the parent zone still has the DS of a former key (%s)", tagList(ds.matching))
 	}
 

@@ -173,7 +173,7 @@ func printRoll(out *screen, zone admin.SignedZone, abort bool) {
 		case secondProvider(zone.Keys):
 			out.item("", fmt.Sprintf("the DS of the key %s has replaced that of the old key", tagOf(zone.Keys, true)), normal)
 		default:
-			out.item("", fmt.Sprintf("only the DS of the key %s counts from now on", tagOf(zone.Keys, true)), normal)
+			out.item("", fmt.Sprintf("the DS of the key %s is confirmed", tagOf(zone.Keys, true)), normal)
 		}
 		out.item("- ", again+", to remove the old key", normal)
 	case dnssec.Leaving:

@@ -25,6 +25,7 @@ func TestSigningFindings(t *testing.T) {
 	for _, row := range []struct {
 		name    string
 		zone    string // Problem of the zone
+		stage   string
 		members []admin.SigningMember
 		parent  string // why the parent zone could not be asked
 		ds      parentTags
@@ -42,6 +43,10 @@ func TestSigningFindings(t *testing.T) {
 			want: []string{"warning ns3-iad signs", "note the parent zone could not be asked for its DS: no resolver is configured"}},
 		{name: "the DS of a former key", members: []admin.SigningMember{same}, ds: parentTags{matching: []uint16{2}, former: true},
 			want: []string{"warning the parent zone still has the DS of a former key (2)"}},
+		{name: "the DS of the next key", stage: "published", ds: parentTags{matching: []uint16{2}, former: true},
+			want: []string{"warning the parent zone has the DS of the next key (2)", "note the key is changing: step 1 of 4"}},
+		{name: "the key changes", stage: "confirmed", ds: parentTags{matching: []uint16{2}},
+			want: []string{"note the key is changing: step 3 of 4 is done. To take the next: leeward dnssec roll example.com"}},
 		{name: "an old DS", members: []admin.SigningMember{same}, ds: parentTags{matching: []uint16{2}, stray: []uint16{1}}, want: []string{"warning the parent zone also has a DS"}},
 		{name: "no DS yet", members: []admin.SigningMember{same}, want: []string{"note the parent zone has no DS yet"}},
 		{name: "all is well", members: []admin.SigningMember{same}, ds: parentTags{matching: []uint16{2}}},
@@ -50,6 +55,7 @@ func TestSigningFindings(t *testing.T) {
 			z := admin.SigningStatus{Parent: admin.ParentDS{Problem: row.parent}}
 			z.Zone, z.Problem, z.Members, z.ValidUntil = "example.com.", row.zone, row.members, &until
 			z.Keys = []admin.SigningKey{{Tag: 12345, Algorithm: "ECDSAP256SHA256", Signs: true, Parent: true}}
+			z.Stage = row.stage
 			z.Findings = signingFindings(z, row.ds)
 			ok := len(z.Findings) == len(row.want)
 			for i, want := range row.want {
@@ -68,6 +74,14 @@ func TestSigningFindings(t *testing.T) {
 			}
 			t.Log(out.String())
 		})
+	}
+}
+
+// A node without its state signs with the first key. Its secret is right, so the advice must not be only about that.
+func TestAdviceAfterLostState(t *testing.T) {
+	z := admin.SignedZone{Zone: "example.com.", Stage: "stable", Keys: []admin.SigningKey{{Tag: 1, Signs: true, Parent: true}}}
+	if do := noMatchingDS(z, parentTags{stray: []uint16{2}}).Do; !strings.Contains(do, "restore a backup") {
+		t.Error(do)
 	}
 }
 

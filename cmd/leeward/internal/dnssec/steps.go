@@ -64,7 +64,8 @@ func (m *Monitor) RollKeys(r admin.KeyRollsRequest) ([]admin.KeyStepResult, erro
 		}
 	}
 	for stage, list := range stages {
-		m.Signer.Logger.Info("key", "zone", list[0], "zones", len(list), "stage", stage, "by", orders[0].By)
+		m.Signer.Logger.Info("the state of keys has changed",
+			"zone", list[0], "zones", len(list), "stage", stage, "by", orders[0].By)
 	}
 	return results, nil
 }
