@@ -190,6 +190,7 @@ func (m *Monitor) Problems(to *control.Findings) {
 	}
 	m.stateProblems(to)
 	signed := m.Signer.signedZones()
+	m.keyProblems(to, signed)
 	for _, name := range slices.Sorted(maps.Keys(signed)) {
 		if signer := signed[name].Signer(); signer != nil {
 			expiry(to, name, signer.ValidUntil(), m.Signer.Now())

@@ -16,6 +16,9 @@ type diskState struct {
 	appended int        // rollovers that were appended since all were written
 	rewrite  bool       // all must be written, because some were freed, or a write has failed
 	fault    atomic.Pointer[error]
+
+	empty  atomic.Bool           // it had no rollovers when it was read
+	unread atomic.Pointer[error] // why some could not be read
 }
 
 // Load adds the rollovers that are on the disk. After an error, it has added those that could be read.
@@ -35,6 +38,11 @@ func (s *States) Load() error {
 		s.disk.saved, _ = s.Head()
 	}
 	s.disk.appended, s.disk.rewrite = max(0, len(list)-s.count()), err != nil && len(list) > 0
+
+	s.disk.empty.Store(len(list) == 0)
+	if err != nil {
+		s.disk.unread.Store(&err)
+	}
 	return err
 }
 

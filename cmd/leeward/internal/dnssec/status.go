@@ -125,6 +125,11 @@ func (m *Monitor) describe(zone *zones.Zone, flaws map[zones.Name][]Flaw) admin.
 	if signer == nil {
 		return shown
 	}
+	if doubt := m.doubt(); doubt.What != "" && derived && r.Steps == 0 {
+		doubt.Zone = zone.Origin()
+		shown.Flaws = append(shown.Flaws, findingsOf([]Flaw{doubt})...)
+	}
+
 	until := signer.ValidUntil()
 	shown.ValidUntil, shown.Keys = &until, keysInService(zone)
 	return shown

@@ -1,0 +1,84 @@
+package dnssec
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/control"
+	"leeward/zones"
+	"leeward/zones/signing"
+)
+
+type damagedDisk struct{ Disk }
+
+func (damagedDisk) Rollovers() ([]Rollover, error) { return nil, errors.New("unexpected end") }
+
+// The test has the rows of the table above doubt().
+func TestDoubtAboutKeys(t *testing.T) {
+	for _, row := range []struct {
+		disk             Disk
+		joins, met, step bool
+		says             string
+	}{
+		{disk: damagedDisk{}, joins: true, met: true},
+		{disk: &memoryDisk{}, joins: true, met: true},
+		{disk: damagedDisk{}, says: "could not read which keys"},
+		{disk: damagedDisk{}, step: true},
+		{disk: &memoryDisk{}, joins: true, says: "has not stored which keys"},
+		{disk: &memoryDisk{}},
+		{disk: &memoryDisk{list: []Rollover{stable(1, 0)}}, joins: true},
+	} {
+		m, _ := newMonitor(t, signing.Secret{1}, parse(t, "example.com"))
+		m.Signer.States.Disk = row.disk
+		_ = m.Signer.States.Load() // fails for the damaged disk
+		if row.joins {
+			m.Peers = func() []string { return []string{"ns2"} }
+		}
+		if row.met {
+			m.Members = func() []cluster.Member { return []cluster.Member{{Name: "ns1"}, {Name: "ns2"}} }
+		}
+		if row.step {
+			m.Signer.States.add(Rollover{Zone: "example.com.", Stage: Stable, Steps: 4})
+		}
+
+		f := &control.Findings{}
+		m.Problems(f)
+		for _, got := range []string{fmt.Sprint(f.Texts()), fmt.Sprint(m.SignedZones()[0].Flaws)} {
+			if !strings.Contains(got, row.says) || (got == "[]") != (row.says == "") {
+				t.Errorf("%+v: %s", row, got)
+			}
+		}
+	}
+}
+
+// withoutSecret returns a node with one good zone, and five whose keys are pinned to a secret that it lacks.
+func withoutSecret(t *testing.T) (*Monitor, Source) {
+	list := []*zones.Zone{parse(t, "good.example")}
+	for i := range 5 {
+		list = append(list, parse(t, stable(i, 0).Zone))
+	}
+	m, _ := newMonitor(t, signing.Secret{1}, list...)
+	for i := range 5 {
+		m.Signer.States.add(stable(i, 0))
+	}
+	m.Signer.Learn(nil)
+
+	from := Source{Set: zones.NewSet(list...), Files: list}
+	m.Signer.Sign(from)
+	return m, from
+}
+
+func TestStatusNamesZonesThatCannotBeSigned(t *testing.T) {
+	m, _ := withoutSecret(t)
+	f := &control.Findings{}
+	m.Problems(f)
+
+	got := f.Texts()
+	if len(got) != 4 || !strings.HasPrefix(got[0], "queries for z0.example get SERVFAIL") ||
+		!strings.Contains(got[0], "0a0b0c0d") || got[3] != "2 more zones cannot be signed" {
+		t.Errorf("%q", got)
+	}
+}
