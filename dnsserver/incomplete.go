@@ -6,7 +6,7 @@ import (
 	"leeward/zones"
 )
 
-const lacksRecords = "this server has not got its dynamic records yet"
+const lacksRecords = "this server is still waiting for its dynamic records"
 
 // mayLack reports whether a zone may lack dynamic records. Zones that are hidden, or signed in their files, cannot have any.
 func (v *View) mayLack(zone *zones.Zone) bool {

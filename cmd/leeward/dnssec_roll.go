@@ -178,7 +178,7 @@ func printRoll(out *screen, zone admin.SignedZone, abort bool) {
 		out.item("- ", again+", to remove the old key", normal)
 	case dnssec.Leaving:
 		if !offline {
-			out.item("", name+" asks its parent zone to remove the DS, which not all registries do", normal)
+			out.item("", name+" asks its parent zone to remove the DS, but some registries ignore this", normal)
 		}
 		if secondProvider(zone.Keys) {
 			out.item("", "the parent zone must keep no DS at all, not even that of another provider", normal)

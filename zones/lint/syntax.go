@@ -218,7 +218,7 @@ func checkParameters(words []string, say sayer) {
 func checkBase64(pieces []string, say sayer) {
 	checkPieces(pieces, 4, say)
 	if _, err := base64.StdEncoding.Strict().DecodeString(strings.Join(pieces, "")); err != nil {
-		say(refusedByBIND(), "the base64 text does not end as an encoder would end it: copy it again")
+		say(refusedByBIND(), "the end of the base64 text is invalid: copy it again")
 	}
 }
 

@@ -23,7 +23,7 @@ type Updater interface {
 // lackingRecords returns an error if this node cannot say which dynamic records there are.
 func (z *Zones) lackingRecords() error {
 	if why := z.Dynamic.Lacking(); why != "" {
-		return &admin.Refusal{Reason: "ask another node than this one: " + why}
+		return &admin.Refusal{Reason: "ask another node instead of this one: " + why}
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func (r *Records) carryOut(ctx context.Context, u update.Request) (result update
 		return result, errNotServed
 	}
 	if err := r.file.flush(); err != nil {
-		return result, fmt.Errorf("the update is stored, but this node cannot save it: %w", err)
+		return result, fmt.Errorf("the update is in effect, but this node cannot save its own copy: %w", err)
 	}
 	return d.Result, nil
 }
