@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"leeward/cmd/leeward/internal/backup"
+	"leeward/cmd/leeward/internal/dnssec"
 	"leeward/cmd/leeward/internal/dynamic"
 	"leeward/cmd/leeward/internal/state"
 )
@@ -57,7 +58,7 @@ func backupCommand() *cobra.Command {
 versions and serials of zones, drains, incidents and the audit log. One node's backup restores a whole cluster.
 
 The file has no secrets and no configuration, so back up /etc/leeward, too. An earlier backup in FILE is replaced only
-by a complete one. With - as FILE, the backup goes to standard output.
+by a complete one, whose keys are not older. With - as FILE, the backup goes to standard output.
 
 The exit code is 1 if the backup was written, but may lack the last dynamic updates.`,
 		Example: `  leeward backup /var/backups/leeward.backup
@@ -74,7 +75,8 @@ func takeBackup(cmd *cobra.Command, at *server, file string) error {
 	if err != nil {
 		return err
 	}
-	if err := mayReplace(file); err != nil {
+	earlier, err := toReplace(file)
+	if err != nil {
 		return usageError{err}
 	}
 
@@ -89,6 +91,10 @@ func takeBackup(cmd *cobra.Command, at *server, file string) error {
 	summary, err := summarizeBackup(b)
 	if err != nil {
 		return fmt.Errorf("nothing was saved: %w", err)
+	}
+	if zone := dnssec.Forgotten(earlier, b.Keys, b.Taken); zone != "" {
+		return fmt.Errorf("nothing was saved: %s has a newer key of %s than this node, which may have lost its state: "+
+			"restore that backup, or choose another name", file, zone)
 	}
 
 	out := cmd.OutOrStdout()
@@ -107,24 +113,28 @@ func takeBackup(cmd *cobra.Command, at *server, file string) error {
 	return printBackup(out, summary, at.json)
 }
 
-// mayReplace returns an error if a backup would replace something else than a backup, as after a mistake with the arguments.
-func mayReplace(file string) error {
+// toReplace returns the states of keys in the file that a backup would replace. It returns an error if that is something
+// else than a backup, as after a mistake with the arguments.
+func toReplace(file string) ([]dnssec.Rollover, error) {
 	info, err := os.Stat(file)
 	switch {
 	case file == "-" || err != nil:
-		return nil
+		return nil, nil
 	case info.IsDir():
-		return fmt.Errorf("%s is a directory: name a file, such as %s/leeward.backup", file, strings.TrimRight(file, "/"))
+		return nil, fmt.Errorf("%s is a directory: name a file, such as %s/leeward.backup", file, strings.TrimRight(file, "/"))
 	case !info.Mode().IsRegular():
-		return fmt.Errorf("%s is not a regular file: use - for standard output", file)
+		return nil, fmt.Errorf("%s is not a regular file: use - for standard output", file)
 	case info.Size() == 0:
-		return nil
+		return nil, nil
 	}
 
-	if _, err := readBackup(file, nil); errors.Is(err, backup.ErrForeign) {
-		return fmt.Errorf("%s exists and is not a backup: remove it, or choose another name", file)
+	switch b, err := readBackup(file, nil); {
+	case errors.Is(err, backup.ErrForeign):
+		return nil, fmt.Errorf("%s exists and is not a backup: remove it, or choose another name", file)
+	case err == nil:
+		return b.Keys, nil
 	}
-	return nil
+	return nil, nil // a damaged backup is of no use
 }
 
 func printBackup(out io.Writer, s backupSummary, asJSON bool) (err error) {

@@ -3,6 +3,7 @@ package dnssec
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/control"
@@ -58,4 +59,20 @@ func (m *Monitor) keyProblems(to *control.Findings, signed map[zones.Name]*zones
 	if doubtful {
 		to.Warn("%s: %s", doubt.What, doubt.Why).Do("%s", doubt.Do)
 	}
+}
+
+// Forgotten returns a zone whose key an earlier list of rollovers has pinned or changed, and a later one has not, or "".
+// Rollovers that have expired do not count.
+func Forgotten(earlier, later []Rollover, now time.Time) (zone string) {
+	steps := make(map[string]uint32, len(later))
+	for _, r := range later {
+		steps[r.Zone] = r.Steps
+	}
+
+	for _, r := range earlier {
+		if has, known := steps[r.Zone]; (!known || has < r.Steps) && !r.unseenFor(keepDays, dayOf(now)) {
+			return r.name()
+		}
+	}
+	return ""
 }

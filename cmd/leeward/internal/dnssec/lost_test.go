@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/control"
@@ -80,5 +81,27 @@ func TestStatusNamesZonesThatCannotBeSigned(t *testing.T) {
 	if len(got) != 4 || !strings.HasPrefix(got[0], "queries for z0.example get SERVFAIL") ||
 		!strings.Contains(got[0], "0a0b0c0d") || got[3] != "2 more zones cannot be signed" {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestForgotten(t *testing.T) {
+	now := time.Date(2026, 9, 1, 0, 0, 0, 0, time.UTC)
+	expired := stable(1, 4)
+	expired.Seen = dayOf(now) - keepDays - 1
+	for _, row := range []struct {
+		earlier Rollover
+		later   []Rollover
+		want    string
+	}{
+		{stable(1, 4), nil, "z1.example"},
+		{stable(1, 0), []Rollover{stable(2, 4)}, "z1.example"},
+		{stable(1, 4), []Rollover{stable(1, 3)}, "z1.example"},
+		{stable(1, 4), []Rollover{stable(1, 4), stable(2, 0)}, ""},
+		{stable(1, 4), []Rollover{stable(1, 5)}, ""},
+		{expired, nil, ""},
+	} {
+		if got := Forgotten([]Rollover{row.earlier}, row.later, now); got != row.want {
+			t.Errorf("%+v: %q", row, got)
+		}
 	}
 }
