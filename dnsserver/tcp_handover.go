@@ -33,8 +33,8 @@ func (c *tcpConns) beginHandOver() {
 	}
 }
 
-// waitQuery waits for a query that this process may answer. It checks again after the wait: a client may have sent the query
-// because the other process has acknowledged an update.
+// waitQuery waits for a query that this process may answer. It checks again after the wait: a client may have sent the
+// query because the other process has acknowledged an update.
 func (c *tcpConn) waitQuery() (err error) {
 	if !c.conns.handing.Load() {
 		err = c.in.waitMessage()
@@ -66,7 +66,8 @@ func (t *Transports) serveInherited(ctx, connCtx context.Context) error {
 		case from := <-t.Inherited:
 			if conn := t.inherit(from.Descriptor); conn != nil {
 				running.Go(func() {
-					c := &tcpConn{Transports: t, conn: conn, client: from.Client, latency: latency, recorder: t.Lanes.newRecorder()}
+					c := &tcpConn{Transports: t, conn: conn, client: from.Client, latency: latency}
+					c.recorder = t.Lanes.newRecorder()
 					t.serveConn(connCtx, c, from.Unread)
 				})
 			}
@@ -74,8 +75,8 @@ func (t *Transports) serveInherited(ctx, connCtx context.Context) error {
 	}
 }
 
-// inherit returns the connection of a descriptor, and closes the descriptor. It returns nil if the client has gone, or is
-// connected to an address on which this process does not listen.
+// inherit returns the connection of a descriptor, and closes the descriptor. It returns nil if the client has gone, or
+// is connected to an address on which this process does not listen.
 func (t *Transports) inherit(fd int) *net.TCPConn {
 	file := os.NewFile(uintptr(fd), "tcp")
 	defer file.Close() // FileConn has duplicated it

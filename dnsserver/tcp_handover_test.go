@@ -140,7 +140,8 @@ func TestHandOverBehindProxy(t *testing.T) {
 	}
 }
 
-// TestHandOverAfterTransfer: a transfer ends in the old service, which has freed its port by then. The next query waits for the new one.
+// TestHandOverAfterTransfer: a transfer ends in the old service, which has freed its port by then. The next query waits
+// for the new one.
 func TestHandOverAfterTransfer(t *testing.T) {
 	s := newSuccession(t)
 	old, z := startPrimary(t, s.old, 20000)

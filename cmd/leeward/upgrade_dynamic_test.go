@@ -23,7 +23,8 @@ func (v *siteServer) permitUpdates(edits ...string) {
 	}
 
 	edits = append(edits, `{directory: ""}`, "{directory: state}", "cluster: {", "cluster: {voters: ["+v.name+"], ",
-		"{directory: zones}", "{directory: zones, keys: [{name: k, secret: "+updateSecret+"}], dynamic: [{zones: example.com, key: k}]}")
+		"{directory: zones}",
+		"{directory: zones, keys: [{name: k, secret: "+updateSecret+"}], dynamic: [{zones: example.com, key: k}]}")
 	v.write(v.name+".yaml", strings.NewReplacer(edits...).Replace(string(text)))
 }
 
@@ -66,8 +67,8 @@ func (v *siteServer) whileUpgrading(do func(i int)) {
 	}
 }
 
-// TestUpgradeKeepsRecords upgrades a server while a client updates a zone. From the moment when an update has succeeded, all answers must
-// have it: over UDP, on a new connection, and on one that was open before.
+// TestUpgradeKeepsRecords upgrades a server while a client updates a zone. From the moment when an update has
+// succeeded, all answers must have it: over UDP, on a new connection, and on one that was open before.
 func TestUpgradeKeepsRecords(t *testing.T) {
 	t.Parallel()
 	ns1 := newSite(t).serve("ns1")
@@ -84,7 +85,8 @@ func TestUpgradeKeepsRecords(t *testing.T) {
 		}
 
 		made++
-		for way, conn := range map[string]*dns.Conn{"UDP": ns1.dial("udp"), "TCP": ns1.dial("tcp"), "open connection": kept} {
+		conns := map[string]*dns.Conn{"UDP": ns1.dial("udp"), "TCP": ns1.dial("tcp"), "open connection": kept}
+		for way, conn := range conns {
 			if has, err := hasText(conn, name); !has {
 				t.Fatalf("%s: no record after update %d (error: %v)", way, i, err)
 			}
@@ -98,7 +100,8 @@ func TestUpgradeKeepsRecords(t *testing.T) {
 	}
 }
 
-// TestUpgradeFromReleasedKeepsRecords: a released process answers on its open connections until it ends, so no update may succeed before.
+// TestUpgradeFromReleasedKeepsRecords: a released process answers on its open connections until it ends, so no update
+// may succeed before.
 func TestUpgradeFromReleasedKeepsRecords(t *testing.T) {
 	withEachRelease(t, func(t *testing.T, r release) {
 		s := newSite(t)
@@ -128,7 +131,8 @@ func TestUpgradeFromReleasedKeepsRecords(t *testing.T) {
 	})
 }
 
-// TestStopAfterUpgrade: when a server has ended, its ports are free, even if the process before it had an open connection.
+// TestStopAfterUpgrade: when a server has ended, its ports are free, even if the process before it had an open
+// connection.
 func TestStopAfterUpgrade(t *testing.T) {
 	t.Parallel()
 	stopAfterUpgrade(newSite(t), func() {})

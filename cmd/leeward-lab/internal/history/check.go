@@ -208,8 +208,8 @@ func (c *checker) wipedIn(node string, p Period) bool {
 // serialStep is what a batch of updates adds to the serial.
 const serialStep = 17
 
-// serials compares the transfers of all servers. The serial of a signed zone also rises each day, by no multiple of serialStep. So
-// the remainder of a serial tells its day.
+// serials compares the transfers of all servers. The serial of a signed zone also rises each day, by no multiple of
+// serialStep. So the remainder of a serial tells its day.
 func (c *checker) serials() {
 	days := map[int64][]Read{}
 	var first, last time.Time
@@ -242,7 +242,8 @@ func (c *checker) serials() {
 	}
 }
 
-// leadsTo reports whether batches of updates can lead from one state to another. A batch raises each counter by one at most.
+// leadsTo reports whether batches of updates can lead from one state to another. A batch raises each counter by one at
+// most.
 func leadsTo(a, b State) bool {
 	batches, updates := (b[Serial]-a[Serial])/serialStep, int64(0)
 	for i := range Counters {
@@ -254,7 +255,8 @@ func leadsTo(a, b State) bool {
 	return updates >= batches
 }
 
-// coverage checks that each node has acknowledged an update, and each server has shown one. An empty history breaks no other promise.
+// coverage checks that each node has acknowledged an update, and each server has shown one. An empty history breaks no
+// other promise.
 func (c *checker) coverage() {
 	shown := map[string]bool{}
 	for _, r := range c.Reads {

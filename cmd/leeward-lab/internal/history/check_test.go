@@ -10,8 +10,8 @@ import (
 
 var start = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// parse reads a history of the nodes a and b, in which a has acknowledged the value 1 of counter 0, and both have shown it. Each
-// event begins with its period in seconds:
+// parse reads a history of the nodes a and b, in which a has acknowledged the value 1 of counter 0, and both have shown
+// it. Each event begins with its period in seconds:
 //
 //	1-2 a update 2 unknown     1-2 a read 2          1-2 a transfer 2 34 (serial)     1-9 a down
 //	1-2 a doomed unknown       1-2 a lost            1-1 a wipe                       1-9 a cut
@@ -37,7 +37,8 @@ func parse(t *testing.T, text string, slowness int) History {
 		r := Read{Period: p, Server: server, State: Blank()}
 		switch kind := words[2]; kind {
 		case "update":
-			h.Updates = append(h.Updates, Update{Period: p, Node: server, Value: int(number(words[3])), Result: Result(words[4])})
+			u := Update{Period: p, Node: server, Value: int(number(words[3])), Result: Result(words[4])}
+			h.Updates = append(h.Updates, u)
 		case "doomed":
 			h.Updates = append(h.Updates, Update{Period: p, Node: server, Doomed: "it is", Result: Result(words[3])})
 		case "wipe":
@@ -103,10 +104,10 @@ func TestCheck(t *testing.T) {
 		{"a wiped node is as old as its peer", two + "2.1-9 a down, 2.2-2.2 a wipe, 5-6 a read 1", ""},
 		{"a wiped node is older than its peer", two + "2.1-2.2 b read 2, 3-9 a down, 4-4 a wipe, 5-6 a read 1", Served},
 		{"a wiped node denies all", "1-9 b down, 2-2 b wipe, 5-6 b read 0", Forward},
-		{"a wiped node has the serial of the file", "1-2 a serial 18, 1-2 b serial 18, 3-9 b down, 4-4 b wipe, 5-6 b serial 1", ""},
+		{"the file's serial after a wipe", "1-2 a serial 18, 1-2 b serial 18, 3-9 b down, 4-4 b wipe, 5-6 b serial 1", ""},
 		{"it keeps that serial", "1-2 a serial 18, 1-2 b serial 18, 3-9 b down, 4-4 b wipe, 10-11 b serial 1", Forward},
 		{"a serial falls after a kill", "1-2 b serial 18, 3-9 b down, 5-6 b serial 1", Forward},
-		{"an answer from before the wipe comes late", "1-4 a update 2 acknowledged, 2-9 a down, 3-3 a wipe, 5-6 a read 1", ""},
+		{"a late answer after a wipe", "1-4 a update 2 acknowledged, 2-9 a down, 3-3 a wipe, 5-6 a read 1", ""},
 		{"a read lasts over the wipe", two + "2.1-9 a down, 2.2-6 a read 1, 3-3 a wipe", ""},
 
 		{"another node follows in time", two + "2.9-3.5 b read 1", ""},

@@ -1,9 +1,9 @@
-// Package history checks a record of updates, reads and faults against the promises of docs/dynamic.md. It does no I/O, and has no
-// clock.
+// Package history checks a record of updates, reads and faults against the promises of docs/dynamic.md. It does no I/O,
+// and has no clock.
 //
-// The zone has a few counters, which begin at 0. Each has one client, which raises it by one, with the present value as the
-// prerequisite. If the client does not learn the result, it repeats the update. So a counter takes each value once, and a higher
-// value is a newer one.
+// The zone has a few counters, which begin at 0. Each has one client, which raises it by one, with the present value as
+// the prerequisite. If the client does not learn the result, it repeats the update. So a counter takes each value once,
+// and a higher value is a newer one.
 package history
 
 import (
@@ -105,7 +105,8 @@ type Wipe struct {
 // Beat is the time between two beats on an idle host.
 const Beat = 100 * time.Millisecond
 
-// Beats are the ticks of a clock that slows down with the host. All time limits count them, so a slow host breaks no promise.
+// Beats are the ticks of a clock that slows down with the host. All time limits count them, so a slow host breaks no
+// promise.
 type Beats []time.Time
 
 // Within returns how long a period would have lasted on an idle host.

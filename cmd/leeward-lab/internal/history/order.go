@@ -18,9 +18,9 @@ type moment struct {
 	play func()
 }
 
-// order checks that each read shows all that its server had acknowledged or shown before the read began. Kills and upgrades are no
-// excuse. A node that has lost its disk may go back, but only as far as the other nodes: it gets the records from one of them.
-// Until then it answers queries for the SOA with that of the file.
+// order checks that each read shows all that its server had acknowledged or shown before the read began. Kills and
+// upgrades are no excuse. A node that has lost its disk may go back, but only as far as the other nodes: it gets the
+// records from one of them. Until then it answers queries for the SOA with that of the file.
 func (c *checker) order() {
 	floors := map[string]*floor{}
 	of := func(server string) *floor {
@@ -64,7 +64,8 @@ func (c *checker) compare(r Read, f *floor) {
 		case s.value >= max(acknowledged, shown) || c.wipedIn(r.Server, r.Period):
 		case s.counter == Serial && r.State[0] == Unseen && c.mayLackRecords(r):
 		case s.value < acknowledged:
-			c.report(Served, r.From, "%s answered %s with %s, after it had acknowledged %d", r.Server, r.Way, s, acknowledged)
+			c.report(Served, r.From, "%s answered %s with %s, after it had acknowledged %d",
+				r.Server, r.Way, s, acknowledged)
 		default:
 			c.report(Forward, r.From, "%s answered %s with %s, after %d", r.Server, r.Way, s, shown)
 		}

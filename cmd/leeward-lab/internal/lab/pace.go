@@ -11,8 +11,9 @@ import (
 	"time"
 )
 
-// Pace calls beat until the context ends: once in each interval on an idle host, and less often on a busy one. A beat must get a
-// write to the disk of the nodes, and its interval grows with the number of threads that wait for each processor.
+// Pace calls beat until the context ends: once in each interval on an idle host, and less often on a busy one. A beat
+// must get a write to the disk of the nodes, and its interval grows with the number of threads that wait for each
+// processor.
 func (l *Lab) Pace(ctx context.Context, interval time.Duration, beat func(time.Time)) error {
 	file, err := os.Create(filepath.Join(l.Dir, "pace"))
 	if err != nil {

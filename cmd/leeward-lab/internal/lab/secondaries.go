@@ -34,11 +34,13 @@ func (l *Lab) StartSecondaries() error {
 	return nil
 }
 
-// DialServer connects to a secondary, or to the node in a colo. It does so from the server's own network, so that no fault matters.
+// DialServer connects to a secondary, or to the node in a colo. It does so from the server's own network, so that no
+// fault matters.
 func (l *Lab) DialServer(ctx context.Context, server, network string) (net.Conn, error) {
 	for _, s := range plan.Secondaries() {
 		if s.Name == server {
-			return l.namespaces[s.Eyeball.Name].Dial(ctx, network, s.Addr().String(), netip.AddrPortFrom(s.Addr(), 53).String())
+			to := netip.AddrPortFrom(s.Addr(), 53)
+			return l.namespaces[s.Eyeball.Name].Dial(ctx, network, s.Addr().String(), to.String())
 		}
 	}
 	return l.dialInside(ctx, server, network)

@@ -38,7 +38,8 @@ func (n *Node) RemoveState(name string) error {
 	return os.RemoveAll(filepath.Join(n.dir, stateDirectory, name))
 }
 
-// ForgetCrashes removes the list of crashes. After several kills in a row, a node would wait up to a minute at its start.
+// ForgetCrashes removes the list of crashes. After several kills in a row, a node would wait up to a minute at its
+// start.
 func (n *Node) ForgetCrashes() error { return n.RemoveState("crashes.json") }
 
 // TouchState creates an empty file in the state of a node.

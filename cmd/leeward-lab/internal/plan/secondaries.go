@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Secondary is another name server, which transfers the zone from all nodes. It has the address of the resolver in its network.
+// Secondary is another name server, which transfers the zone from all nodes. It has the address of the resolver in its
+// network.
 type Secondary struct {
 	Name    string
 	Eyeball Eyeball
@@ -26,8 +27,8 @@ func Secondaries() []Secondary {
 // Addr returns the address on which the secondary answers.
 func (s Secondary) Addr() netip.Addr { return s.Eyeball.Host(ResolverHost) }
 
-// Configuration returns the text of the secondary's configuration file. It asks for the serial every few seconds, because faults
-// drop NOTIFY messages.
+// Configuration returns the text of the secondary's configuration file. It asks for the serial every few seconds,
+// because faults drop NOTIFY messages.
 func (s Secondary) Configuration(w World, directory string) string {
 	return s.configure(s, w.servers(w.Uplinks()), directory)
 }
@@ -79,7 +80,8 @@ zone:
 `, s.Addr(), directory, &remotes, Origin, strings.Join(names, ", "))
 }
 
-// SignedDynamic returns the settings of nodes that sign the zone, accept all updates of it, and notify the secondaries. All vote.
+// SignedDynamic returns the settings of nodes that sign the zone, accept all updates of it, and notify the secondaries.
+// All vote.
 func (w World) SignedDynamic() map[string]Settings {
 	var secondaries []netip.Addr
 	for _, s := range Secondaries() {
@@ -99,8 +101,8 @@ func (w World) SignedDynamic() map[string]Settings {
 // SigningKey is the file with the secret from which nodes derive the keys of zones.
 const SigningKey = "signing.key"
 
-// CutStreamsInto drops the connections that other nodes open to those behind uplinks. Connections that these open work, and so does
-// gossip over UDP.
+// CutStreamsInto drops the connections that other nodes open to those behind uplinks. Connections that these open work,
+// and so does gossip over UDP.
 func CutStreamsInto(uplinks ...Uplink) Fault {
 	return into(uplinks, fmt.Sprintf("tcp dport %d %s", gossipPort, drop))
 }

@@ -22,7 +22,8 @@ func historyScenarios() []Scenario {
 	settings := plan.Three().SignedDynamic()
 	return []Scenario{
 		{Name: "history", Smoke: true,
-			About: "clients update and read three signed nodes, BIND and Knot, under kills, stops, splits, a wiped disk and upgrades: all promises hold",
+			About: "clients update and read three signed nodes, BIND and Knot, " +
+				"under kills, stops, splits, a wiped disk and upgrades: all promises hold",
 			world: plan.Three, settings: settings, bare: true,
 			play: func(s *stage) error { return recordHistory(s, usualFaults(), 0) }},
 		{Name: "history-long", Alone: true,
@@ -46,10 +47,14 @@ type chronicle struct {
 // recordHistory plays rounds with all faults in random order: one, and more until the duration is over.
 func recordHistory(s *stage, faults []historyFault, duration time.Duration) error {
 	seed := s.opts.Seed + uint64(s.out.Run-1)
-	r := &recording{acknowledged: map[string]time.Time{}, answered: map[string]time.Time{}, shown: map[string]history.State{}}
-	r.History.Nodes = s.World.Names()
-	c := &chronicle{stage: s, recording: r, clients: &clients{Lab: s.Lab, recording: r}, random: rand.New(rand.NewPCG(seed, 0))}
-	c.servers = s.World.Names()
+	r := &recording{
+		History:      history.History{Nodes: s.World.Names()},
+		acknowledged: map[string]time.Time{},
+		answered:     map[string]time.Time{},
+		shown:        map[string]history.State{},
+	}
+	c := &chronicle{stage: s, recording: r, clients: &clients{Lab: s.Lab, recording: r}, servers: s.World.Names()}
+	c.random = rand.New(rand.NewPCG(seed, 0))
 	for _, secondary := range plan.Secondaries() {
 		c.servers = append(c.servers, secondary.Name)
 	}
@@ -207,7 +212,7 @@ func (c *chronicle) agree(servers []string) error {
 				first = sets.text()
 			}
 			if r.Failure != "" || !slices.Equal(sets.text(), first) {
-				return fmt.Sprintf("%s differs from %s, with counters and serial %v %s", server, servers[0], r.State, r.Detail)
+				return fmt.Sprintf("%s differs from %s, with the state %v %s", server, servers[0], r.State, r.Detail)
 			}
 			if err := sets.verify(c.clients.keys, true, r.To); err != nil {
 				return fmt.Sprintf("%s: %v", server, err)

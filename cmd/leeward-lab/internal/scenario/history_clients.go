@@ -190,8 +190,8 @@ func (c *clients) readTCP(ctx context.Context, server string) {
 	}
 }
 
-// query asks for one value of a state. It uses UDP if kept is nil. Otherwise it opens that connection if necessary, and closes it
-// only after an error.
+// query asks for one value of a state. It uses UDP if kept is nil. Otherwise it opens that connection if necessary, and
+// closes it only after an error.
 func (c *clients) query(server string, kept *dns.Conn, q dns.Question, index int) history.Read {
 	r := history.Read{Period: history.Period{From: time.Now()}, Server: server, Way: overTCP, State: history.Blank()}
 	conn, network := kept, "tcp4"
@@ -215,7 +215,8 @@ func (c *clients) query(server string, kept *dns.Conn, q dns.Question, index int
 	case err != nil:
 		return unanswered(r, err)
 	case m.Rcode != dns.RcodeSuccess && m.Rcode != dns.RcodeNameError || m.Truncated:
-		return failed(r, history.Failed, fmt.Errorf("%s for %s, truncated: %t", dns.RcodeToString[m.Rcode], q.Name, m.Truncated))
+		err = fmt.Errorf("%s for %s, truncated: %t", dns.RcodeToString[m.Rcode], q.Name, m.Truncated)
+		return failed(r, history.Failed, err)
 	}
 	sets := rrsetsOf(m.Answer)
 	r.State[index], err = sets.value(q.Name, q.Qtype)

@@ -212,7 +212,8 @@ func (c *chronicle) splitOneWay() error {
 	return c.split(n, plan.CutOutOf)
 }
 
-// refuseConnections lets a node reach the leader, but not the leader that node. So its updates succeed, and it does not get them.
+// refuseConnections lets a node reach the leader, but not the leader that node. So its updates succeed, and it does not
+// get them.
 func (c *chronicle) refuseConnections() error {
 	nodes, err := c.roles()
 	if err != nil {

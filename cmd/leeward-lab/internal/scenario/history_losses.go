@@ -43,14 +43,15 @@ func (c *chronicle) checkUnready(n *lab.Node) error {
 	return c.await(n.Colo+" to say whether it is ready", func() string {
 		ready, err := n.Ready(c.ctx)
 		if ready {
-			c.lateErrors = append(c.lateErrors, fmt.Errorf("%s: %s is ready without records", time.Now().Format(clockTime), n.Colo))
+			now := time.Now().Format(clockTime)
+			c.lateErrors = append(c.lateErrors, fmt.Errorf("%s: %s is ready without records", now, n.Colo))
 		}
 		return unless(err == nil, fmt.Sprint(err))
 	})
 }
 
-// awaitVotes waits until no node reports a problem with a voting node. A node that has lost its log takes updates before it votes
-// again, and until then no other may fail.
+// awaitVotes waits until no node reports a problem with a voting node. A node that has lost its log takes updates
+// before it votes again, and until then no other may fail.
 func (c *chronicle) awaitVotes() error {
 	return c.awaitEach(c.World.Names(), "to report no problem", func(node string) string {
 		v, err := c.Lab.Nodes[node].Voting(c.ctx)
@@ -81,7 +82,8 @@ func (c *chronicle) afterLoss(restart func(nodes []*lab.Node) error) error {
 	}
 	c.random.Shuffle(len(nodes), func(i, k int) { nodes[i], nodes[k] = nodes[k], nodes[i] })
 	lose := func() error {
-		return steps(func() error { return c.agree(c.World.Names()) }, c.kill(nodes...), func() error { return restart(nodes) })
+		agree := func() error { return c.agree(c.World.Names()) }
+		return steps(agree, c.kill(nodes...), func() error { return restart(nodes) })
 	}
 	return steps(func() error { return c.withoutUpdates(lose) }, c.awaitVotes)
 }

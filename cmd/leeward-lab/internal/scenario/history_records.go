@@ -17,8 +17,8 @@ import (
 	"leeward/cmd/leeward-lab/internal/plan"
 )
 
-// A counter of package history has two TXT records with its value: one at a fixed name, and a mark at a name of that value. So each
-// update changes a record, adds a name and removes one. With the value 0, there are no records.
+// A counter of package history has two TXT records with its value: one at a fixed name, and a mark at a name of that
+// value. So each update changes a record, adds a name and removes one. With the value 0, there are no records.
 
 const apex = plan.Origin + "."
 
@@ -66,7 +66,8 @@ func forbiddenUpdate(number int) (m *dns.Msg, why string) {
 		m.RemoveRRset([]dns.RR{&dns.A{Hdr: dns.RR_Header{Name: "ns1." + apex, Rrtype: dns.TypeA}}})
 		return m, "it removes a record of the file"
 	default:
-		m.Insert([]dns.RR{&dns.NS{Hdr: dns.RR_Header{Name: apex, Rrtype: dns.TypeNS, Class: dns.ClassINET, Ttl: 3600}, Ns: "ns.example.net."}})
+		header := dns.RR_Header{Name: apex, Rrtype: dns.TypeNS, Class: dns.ClassINET, Ttl: 3600}
+		m.Insert([]dns.RR{&dns.NS{Hdr: header, Ns: "ns.example.net."}})
 		return m, "it adds an NS record to the zone itself"
 	}
 }
@@ -137,7 +138,8 @@ func (sets rrsets) value(name string, qtype uint16) (int64, error) {
 	return strconv.ParseInt(strings.Join(records[0].(*dns.TXT).Txt, ""), 10, 64)
 }
 
-// state returns the counters and the serial of a whole zone. The zone must have their marks, and no other dynamic names.
+// state returns the counters and the serial of a whole zone. The zone must have their marks, and no other dynamic
+// names.
 func (sets rrsets) state() (state history.State, err error) {
 	state[history.Serial], err = sets.value(apex, dns.TypeSOA)
 	want, got := map[string]bool{}, map[string]bool{}
@@ -154,7 +156,8 @@ func (sets rrsets) state() (state history.State, err error) {
 		}
 	}
 	if err == nil && !maps.Equal(got, want) {
-		err = fmt.Errorf("the counters are %v, but the dynamic names are %v", state[:history.Serial], slices.Sorted(maps.Keys(got)))
+		err = fmt.Errorf("the counters are %v, but the dynamic names are %v",
+			state[:history.Serial], slices.Sorted(maps.Keys(got)))
 	}
 	return state, err
 }

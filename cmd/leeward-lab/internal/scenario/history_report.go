@@ -27,9 +27,9 @@ func (c *chronicle) summarize(seed uint64) {
 			failures++
 		}
 	}
-	c.note("seed %d; %d updates: %d acknowledged, %d unmet, %d refused, %d with unknown result; %d reads, %d of them without records",
-		seed, len(c.Updates), results[history.Acknowledged], results[history.Unmet], results[history.Refused], results[history.Unknown],
-		len(c.Reads), failures)
+	c.note("seed %d; %d reads, %d of them without records", seed, len(c.Reads), failures)
+	c.note("%d updates: %d acknowledged, %d unmet, %d refused, %d with unknown result", len(c.Updates),
+		results[history.Acknowledged], results[history.Unmet], results[history.Refused], results[history.Unknown])
 
 	count, longest := map[string]int{}, map[string]time.Duration{}
 	for _, f := range c.Faults {
@@ -67,7 +67,8 @@ func (c *chronicle) violations() error {
 	var errs []error
 	for _, kind := range kinds {
 		first := found[kind][0]
-		errs = append(errs, fmt.Errorf("%s, %d times, first at %s: %s", kind, len(found[kind]), first.At.Format(clockTime), first.What))
+		errs = append(errs, fmt.Errorf("%s, %d times, first at %s: %s",
+			kind, len(found[kind]), first.At.Format(clockTime), first.What))
 	}
 	return errors.Join(errs...)
 }

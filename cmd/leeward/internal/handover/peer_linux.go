@@ -2,8 +2,8 @@ package handover
 
 import "golang.org/x/sys/unix"
 
-// KillCreator kills the process that has created the connection, which is the old process. It must still have its end open:
-// otherwise another process may have its ID.
+// KillCreator kills the process that has created the connection, which is the old process. It must still have its end
+// open: otherwise another process may have its ID.
 func (l *Line) KillCreator() error {
 	raw, err := l.conn.SyscallConn()
 	if err != nil {

@@ -70,8 +70,8 @@ type Takeover struct {
 // lastDatagram is how long a process of revision 0 may still answer over UDP after it has said yours.
 const lastDatagram = 500 * time.Millisecond
 
-// Replace tells the old process that this process answers queries. Then it handles messages from the old process until that process
-// ends.
+// Replace tells the old process that this process answers queries. Then it handles messages from the old process until
+// that process ends.
 func (p *Predecessor) Replace(ctx context.Context, t Takeover) {
 	p.replacing.Store(true)
 	release := sync.OnceFunc(t.Release)
@@ -145,11 +145,13 @@ func (t Takeover) takeConnections(ctx context.Context, m handover.Message, descr
 // FallsSilent reports whether there is an old process, which stops answering as soon as this one answers.
 func (p *Predecessor) FallsSilent() bool { return p != nil && p.revision > 0 }
 
-// AwaitTurn waits until this process may take orders and challenges, because the old one is silent. It returns false if the context
-// ends first. A process of revision 0 only needs to be silent over UDP, because its connections can last for many seconds.
+// AwaitTurn waits until this process may take orders and challenges, because the old one is silent. It returns false if
+// the context ends first. A process of revision 0 only needs to be silent over UDP, because its connections can last
+// for many seconds.
 func (p *Predecessor) AwaitTurn(ctx context.Context) bool { return p == nil || closes(ctx, p.turn) }
 
-// AwaitSilence waits until the old process answers no more queries. It returns false if that takes longer than the limit.
+// AwaitSilence waits until the old process answers no more queries. It returns false if that takes longer than the
+// limit.
 func (p *Predecessor) AwaitSilence(ctx context.Context, limit time.Duration) bool {
 	if p == nil {
 		return true

@@ -16,7 +16,13 @@ import (
 )
 
 func quietTakeover(limit time.Duration) Takeover {
-	return Takeover{Totals: func([]metrics.Total) {}, Main: func() {}, Release: func() {}, Limit: limit, Logger: slog.New(slog.DiscardHandler)}
+	return Takeover{
+		Totals:  func([]metrics.Total) {},
+		Main:    func() {},
+		Release: func() {},
+		Limit:   limit,
+		Logger:  slog.New(slog.DiscardHandler),
+	}
 }
 
 // replacing returns a process that is being replaced, and its end of the line, after it has said yours.
@@ -81,7 +87,8 @@ func TestUpdatesWaitForReleased(t *testing.T) {
 	}
 }
 
-// TestHangingProcessIsKilled runs this test as an old process that never ends, which starts it once more as the new one.
+// TestHangingProcessIsKilled runs this test as an old process that never ends, which starts it once more as the new
+// one.
 func TestHangingProcessIsKilled(t *testing.T) {
 	const role = "TEST_ROLE"
 	args := []string{"-test.run=^" + t.Name() + "$", "-test.timeout=1m"}

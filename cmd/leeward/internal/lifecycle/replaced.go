@@ -28,8 +28,8 @@ func (u *Upgrader) HandOver(c dnsserver.Connection) bool {
 	return err == nil && u.successor.Send(m, []int{c.Descriptor}) == nil
 }
 
-// Silent tells the new process that this one answers no more queries. It waits for the process before this one, which may still
-// do so.
+// Silent tells the new process that this one answers no more queries. It waits for the process before this one, which
+// may still do so.
 func (u *Upgrader) Silent(before *Predecessor) {
 	if !u.Replaced() {
 		return

@@ -15,15 +15,15 @@ import (
 	"leeward/zones/update"
 )
 
-// During an upgrade, two processes answer on the same sockets for a moment. No client may get an older answer after a newer one, so
-// the records do not change in that time:
+// During an upgrade, two processes answer on the same sockets for a moment. No client may get an older answer after a
+// newer one, so the records do not change in that time:
 //
 //	the old process                 the new process
 //	has handed over its state       answers with the same records; updates wait
 //	has stopped answering           continues the log, and takes updates
 //
-// The first releases answer until they end, and may acknowledge an update that they do not hand over. After them, the new process
-// continues the log before it answers, and only updates wait.
+// The first releases answer until they end, and may acknowledge an update that they do not hand over. After them, the
+// new process continues the log before it answers, and only updates wait.
 
 // takeover is what a node needs to pass from one process to the next.
 type takeover struct {
@@ -80,8 +80,8 @@ func (s *Service) updateChallenges(u dnsserver.Update) error {
 	return s.challenges.Update(u)
 }
 
-// awaitOperators waits until this process may answer on a socket of the admin API. A command that follows leeward upgrade must see
-// the log in service. Health checks use the other sockets, and cannot wait for that.
+// awaitOperators waits until this process may answer on a socket of the admin API. A command that follows leeward
+// upgrade must see the log in service. Health checks use the other sockets, and cannot wait for that.
 func (s *Service) awaitOperators(ctx context.Context, l httpListener) {
 	s.predecessor.AwaitTurn(ctx)
 	if s.takeover.continuesLog && l.socket.Addr().Network() == "unix" {
@@ -101,7 +101,8 @@ func (s *Service) takeOver(ctx context.Context) {
 	})
 }
 
-// linger returns how long TCP connections may stay open when this process ends. After an upgrade, transfers may go on for a while.
+// linger returns how long TCP connections may stay open when this process ends. After an upgrade, transfers may go on
+// for a while.
 func (s *Service) linger() time.Duration {
 	if s.upgrader.Replaced() {
 		return s.opts.Config.DNS.TCP.Idle

@@ -9,7 +9,8 @@ import (
 	"leeward/zones"
 )
 
-// TestNoChallengeAfterHandover: the next process would not have a challenge that this one takes after it has handed over its state.
+// TestNoChallengeAfterHandover: the next process would not have a challenge that this one takes after it has handed
+// over its state.
 func TestNoChallengeAfterHandover(t *testing.T) {
 	t.Parallel()
 	s, _ := newFixture(t).startLogged(t)
