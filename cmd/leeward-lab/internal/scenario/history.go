@@ -29,7 +29,7 @@ func historyScenarios() []Scenario {
 		{Name: "history-long", Alone: true,
 			About: "the same again and again, and the cluster also recovers from the loss of all logs, and of most nodes",
 			world: plan.Three, settings: settings, bare: true,
-			play: func(s *stage) error { return recordHistory(s, slices.Concat(usualFaults(), disasters()), s.opts.For) }},
+			play: func(s *stage) error { return recordHistory(s, allFaults(), s.opts.For) }},
 	}
 }
 

@@ -20,9 +20,9 @@ type historyFault struct {
 	play func(*chronicle) error
 }
 
+// usualFaults returns the faults of the short scenario.
 func usualFaults() []historyFault {
 	return []historyFault{
-		{"kill", (*chronicle).killOne},
 		{"kill of all", (*chronicle).killAll},
 		{"pause", (*chronicle).pause},
 		{"one-way split", (*chronicle).splitOneWay},
@@ -31,6 +31,16 @@ func usualFaults() []historyFault {
 		{"upgrades", (*chronicle).upgrade},
 		{"cuts and stops", (*chronicle).cutLeaders},
 	}
+}
+
+// allFaults also has the losses from which operators recover as docs/dynamic.md says.
+func allFaults() []historyFault {
+	return append(usualFaults(), []historyFault{
+		{"kill", (*chronicle).killOne},
+		{"loss of one log", (*chronicle).loseLog},
+		{"loss of all logs", (*chronicle).loseLogs},
+		{"loss of most nodes", (*chronicle).loseMajority},
+	}...)
 }
 
 // steps calls functions in order, until one fails.
@@ -259,7 +269,7 @@ func (c *chronicle) cutLeaders() error {
 		if err != nil {
 			return err
 		}
-		if err := steps(func() error { return c.split(nodes[0], plan.CutGossip) }, c.settle); err != nil {
+		if err := c.split(nodes[0], plan.CutGossip); err != nil {
 			return err
 		}
 		stops = append(stops, c.stop(nodes[0]), c.start(nodes[0]))

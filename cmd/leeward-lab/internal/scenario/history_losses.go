@@ -11,15 +11,6 @@ import (
 	"leeward/cmd/leeward-lab/internal/plan"
 )
 
-// disasters are the losses from which operators recover as docs/dynamic.md says.
-func disasters() []historyFault {
-	return []historyFault{
-		{"loss of one log", (*chronicle).loseLog},
-		{"loss of all logs", (*chronicle).loseLogs},
-		{"loss of most nodes", (*chronicle).loseMajority},
-	}
-}
-
 // wipe returns a step that removes the state of a node.
 func (c *chronicle) wipe(n *lab.Node) func() error {
 	return func() error {
