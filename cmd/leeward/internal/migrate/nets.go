@@ -84,7 +84,8 @@ func (w *netsWriter) add(s *Site, m Map, net *network) {
 	for _, n := range splitWholeSpace(m.Nets) {
 		colos := known(n.Colos)
 		if len(colos) == 0 {
-			s.Lose(n.At, fmt.Sprintf("nets: %s => %s", n.Prefix, strings.Join(n.Colos, ", ")), "no name has addresses there", "nothing is lost")
+			s.Lose(n.At, fmt.Sprintf("nets: %s => %s", n.Prefix, strings.Join(n.Colos, ", ")), "no name has addresses there",
+				"these clients get the same answers as others")
 			continue
 		}
 		byPrefix[n.Prefix], left.Nets = colos, append(left.Nets, n)

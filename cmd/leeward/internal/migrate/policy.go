@@ -29,6 +29,9 @@ func (s *Site) policy(name string, w *Want, m conversion) string {
 			s.Lose(w.At, name+": "+refused, more.meant, more.instead)
 		}
 	}
+	if strings.Contains(text, "; count=") {
+		s.noteCount(name, w)
+	}
 	if check := m.other.checkName(w.Check); check != "" && slices.ContainsFunc(w.Groups, func(g Group) bool { return g.Unprobed }) {
 		s.Lose(w.At, name+": "+w.Was, "some of these have no check, so they count as up", "check="+check+" probes all addresses: make sure that they answer it")
 	}
@@ -198,4 +201,28 @@ func ttl(t steering.TTL) string {
 		return fmt.Sprintf("ttl=%d", t.Max)
 	}
 	return fmt.Sprintf("ttl=%d/%d", t.Max, min(t.Min, t.Max))
+}
+
+// OtherFamily says in notes what happens if only some choices of a name have A records, or only some have AAAA records.
+const OtherFamily = "they get those of another colo, because A and AAAA are steered separately: add the missing " +
+	"addresses, or remove the others"
+
+// noteCount notes the rules whose clients get another number of addresses than count= gives to all clients.
+func (s *Site) noteCount(name string, w *Want) {
+	var places []string
+	for _, r := range slices.Concat(w.Countries, w.ASNs) {
+		addrs := 0
+		for _, g := range r.Groups {
+			addrs += len(w.Groups[g].Addrs)
+		}
+		if addrs < w.Count || addrs > w.Count && len(r.Groups) == 1 {
+			places = append(places, r.Of)
+		}
+	}
+
+	if len(places) > 0 {
+		s.Lose(w.At, fmt.Sprintf("%s: count=%d for %s", name, w.Count, strings.Join(firstOf(compact(places)), ", ")),
+			"these clients get all of their own addresses, and no others",
+			fmt.Sprintf("they get %d addresses, from other colos too if they have fewer: change or remove count=", w.Count))
+	}
 }

@@ -48,6 +48,9 @@ func (c *config) geoip(s source) (answer, error) {
 	if err != nil || a.want == nil {
 		return a, err
 	}
+	if filed && !m.nearestFirst {
+		c.noteLastResorts(s, m, w, general)
+	}
 	for _, country := range slices.Sorted(maps.Keys(m.countries)) {
 		if first := m.countries[country]; !filed || m.hasOthers(first, general) {
 			if skip && len(first) > 1 {
@@ -57,6 +60,18 @@ func (c *config) geoip(s source) (answer, error) {
 		}
 	}
 	return a, nil
+}
+
+// noteLastResorts notes datacenters that are only for some clients, such as one that drops abusive networks. The nets
+// file cannot keep other clients away from them.
+func (c *config) noteLastResorts(s source, m *geoMap, w *migrate.Want, general []string) {
+	for _, dc := range general {
+		used := slices.ContainsFunc(w.Groups, func(g migrate.Group) bool { return g.Colo == m.colo(dc) })
+		if used && !slices.Contains(m.order, dc) {
+			c.site.Lose(m.reference, s.name+": "+dc+" is not in the default order", "only clients whose order names it get it",
+				"all clients can get it when their colos are down: if they must not, remove its addresses from the name")
+		}
+	}
 }
 
 // union returns the words of both lists without duplicates.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"leeward/cmd/leeward/internal/migrate"
@@ -70,9 +71,27 @@ func (c *config) datacenters(s source, w *migrate.Want, names []string) (answer,
 		}
 	}
 	if len(w.Groups) > 0 {
+		c.noteFamilies(s, w.Groups)
 		return answer{want: w}, nil
 	}
 	return answer{cname: cname}, nil
+}
+
+// noteFamilies notes datacenters that lack a type of address which others have. gdnsd chooses one datacenter for both.
+func (c *config) noteFamilies(s source, groups []migrate.Group) {
+	for i, isOfType := range []func(netip.Addr) bool{netip.Addr.Is4, netip.Addr.Is6} {
+		var lacking []string
+		for _, g := range groups {
+			if !slices.ContainsFunc(g.Addrs, isOfType) {
+				lacking = append(lacking, g.Colo)
+			}
+		}
+
+		if rrtype := []string{"A", "AAAA"}[i]; len(lacking) > 0 && len(lacking) < len(groups) {
+			c.site.Lose(s.value.at, s.name+": no "+rrtype+" in "+strings.Join(lacking, ", "),
+				"their clients get no "+rrtype+" records", migrate.OtherFamily)
+		}
+	}
 }
 
 // addCNAME converts a datacenter that answers with a CNAME. If all clients try it last, it becomes the fallback.
@@ -122,9 +141,9 @@ func (c *config) datacenter(s source, name string) (a answer, err error) {
 				"the colo "+name+" is left out: add its addresses")
 			return answer{}, nil
 		}
-		a, err = p.read(c, s)
+		a, err = p.read(c, s.synthesized())
 	case v.kind == isArray:
-		a, err = c.multifo(s)
+		a, err = c.multifo(s.synthesized())
 	case strings.HasPrefix(v.text, "%") || strings.HasPrefix(v.text, "!"):
 		ref := strings.TrimPrefix(v.text, "%")
 		if strings.HasPrefix(ref, "!") {
@@ -141,14 +160,37 @@ func (c *config) datacenter(s source, name string) (a answer, err error) {
 	case nameOf(v) != "":
 		return answer{cname: nameOf(v)}, nil
 	default:
-		one := s
-		one.value = &value{at: v.at, kind: isArray, items: []*value{v}}
-		a, err = c.multifo(one)
+		a, err = c.multifo(s.synthesized())
 	}
 	if err == nil && a.want != nil && len(a.want.Groups) > 1 && (plugin == "simplefo" || plugin == "weighted") && v.kind != isArray {
 		c.site.Lose(v.at, s.name+": "+plugin, "one address of the datacenter is chosen", "an answer has all addresses of the colo "+name)
 	}
 	return a, err
+}
+
+// ownKeys are the keys of metafo and geoip that their datacenters do not inherit.
+var ownKeys = []string{"datacenters", "dcmap", "map", "skip_first", "undefined_datacenters_ok"}
+
+// synthesized returns a datacenter as gdnsd hands it to another plugin: a hash that also has the keys of the resource,
+// even those with addresses. Addresses without labels are numbered.
+func (s source) synthesized() source {
+	hash := &value{at: s.value.at, kind: isHash}
+	if s.value.kind != isHash {
+		for i, item := range s.value.list() {
+			hash.set(pair{strconv.Itoa(i + 1), item.at, item})
+		}
+	}
+	for _, p := range s.value.pairs {
+		hash.set(p)
+	}
+
+	for _, p := range s.parents[0].pairs {
+		if hash.get(p.key) == nil && !slices.Contains(ownKeys, p.key) {
+			hash.set(p)
+		}
+	}
+	s.value = hash
+	return s
 }
 
 // RESOURCE/DATACENTER means one datacenter of a resource. Only the addresses of this datacenter are returned.

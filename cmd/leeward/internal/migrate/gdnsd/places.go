@@ -70,7 +70,14 @@ func (c *config) country(m *geoMap, where string, v, general *value) ([]string, 
 	if v == nil {
 		v = general
 	}
-	if v == nil || v.kind == isString && v.text == "auto" {
+	if v == nil {
+		return nil, nil
+	}
+	if v.kind == isString && v.text == "auto" {
+		if !m.nearestFirst {
+			c.site.Lose(v.at, m.name+": map: auto", "these clients get the nearest datacenter",
+				"they get the default order: make auto the default of the map, and import again")
+		}
 		return nil, nil
 	}
 	first := texts(v.list())

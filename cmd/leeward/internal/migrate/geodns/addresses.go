@@ -144,6 +144,12 @@ func (z *zone) choice(w *migrate.Want, of string, n *node) error {
 	if most > 1 && w.Kind != steering.PolicyAll {
 		w.Count = most
 	}
+
+	weighted := slices.DeleteFunc(slices.Clone(w.Groups), func(g migrate.Group) bool { return g.Weight == 0 })
+	if w.Kind == steering.PolicyWeighted && len(weighted) < most {
+		z.site.Lose(n.at, quote(of)+": weight 0", "such addresses fill the answer up to max_hosts",
+			"they are in no answer: give them a weight")
+	}
 	w.Check, err = z.health(of, n)
 	return err
 }

@@ -40,8 +40,8 @@ func lex(code string) (all []token, err error) {
 		switch {
 		case c == ' ' || c == '\t' || c == '\n' || c == '\r':
 		case strings.HasPrefix(code, "--"):
-			if size = strings.IndexByte(code, '\n'); size < 0 {
-				size = len(code)
+			if size, err = commentSize(code); err != nil {
+				return nil, err
 			}
 		case c == '\'' || c == '"':
 			var t string
@@ -66,6 +66,23 @@ func lex(code string) (all []token, err error) {
 		code = code[size:]
 	}
 	return all, nil
+}
+
+// commentSize returns the size of the comment at the start of code. It ends with the line, unless it is in long
+// brackets such as --[[ ]] or --[=[ ]=].
+func commentSize(code string) (int, error) {
+	inner, long := strings.CutPrefix(code, "--[")
+	level := inner[:len(inner)-len(strings.TrimLeft(inner, "="))]
+	if !long || !strings.HasPrefix(inner[len(level):], "[") {
+		line, _, _ := strings.Cut(code, "\n")
+		return len(line), nil
+	}
+
+	_, rest, closed := strings.Cut(code, "]"+level+"]")
+	if !closed {
+		return 0, fmt.Errorf("unclosed comment")
+	}
+	return len(code) - len(rest), nil
 }
 
 func isLetter(c byte) bool { return c == '_' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' }

@@ -112,11 +112,9 @@ func (c carrier) convertFixed(z *migrate.Zone, r master.Record, of string, codes
 		return nil
 	}
 	c.noteJoined(s, codes)
-	r.Type, r.Data = of, []master.Word{{Raw: value}}
+	r.Type, r.Data, r.Origin = of, []master.Word{{Raw: value}}, "." // names in scripts are absolute
 	if of == "TXT" {
-		r.Data = []master.Word{{Raw: `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value) + `"`, Quoted: true}}
-	} else if !strings.HasSuffix(value, ".") {
-		r.Data[0].Raw += "." // names in scripts are absolute
+		r.Data = []master.Word{quoted(value)}
 	}
 	rr, err := r.RR(ttl)
 	if err != nil {
@@ -185,6 +183,13 @@ func (c carrier) branch(w *migrate.Want, b branch) error {
 	if len(places) == 0 {
 		return fmt.Errorf("unsupported condition %s", b.cond.text)
 	}
+	isContinent := func(code string) bool { return len(migrate.Countries(strings.ToUpper(code))) > 0 }
+	if strings.HasPrefix(b.cond.text, "continent") && !slices.ContainsFunc(places, isContinent) {
+		c.note(b.cond.text+" "+strings.Join(places, ", "), "no continent has this code, so the condition is never true",
+			"its addresses are left out")
+		return nil
+	}
+
 	aside, err := c.value(b.value)
 	if err != nil {
 		return err

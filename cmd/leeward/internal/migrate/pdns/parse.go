@@ -130,7 +130,7 @@ func (p *parser) statement() (script, error) {
 		for _, cond := range conds {
 			all = append(all, branch{cond, value})
 		}
-		if !p.take(name, "elseif") {
+		if !p.take(name, "elseif") && !p.takeNextIf() {
 			break
 		}
 	}
@@ -152,6 +152,14 @@ func (p *parser) statement() (script, error) {
 		all = append(all, branch{value: value})
 	}
 	return all, nil
+}
+
+// takeNextIf reads "end if". It means the same as elseif, because each branch returns.
+func (p *parser) takeNextIf() bool {
+	if len(p.tokens) < 2 || p.tokens[1] != (token{name, "if"}) {
+		return false
+	}
+	return p.take(name, "end") && p.take(name, "if")
 }
 
 func (p *parser) returned() (*expr, error) {

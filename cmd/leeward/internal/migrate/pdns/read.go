@@ -66,6 +66,10 @@ func readZone(site *migrate.Site, text, path, origin string, files *migrate.File
 		Origin: origin, TTL: defaultTTL, Files: files, Generate: true, RepeatTTL: true,
 		Comment: func(c string) { lines = append(lines, line{Record: master.Record{Comment: c}, comment: true}) },
 		Record: func(r master.Record) error {
+			r, err := decodeGeneric(r)
+			if err != nil {
+				return err
+			}
 			if r.Type == "SOA" && apex != "" && !strings.EqualFold(apex, r.Owner) {
 				return r.At.Errorf("%s: second SOA, but a file can have only one zone, here %s", r.Owner, apex)
 			}

@@ -1,6 +1,8 @@
 package pdns
 
 import (
+	"encoding/binary"
+	"encoding/hex"
 	"slices"
 	"strings"
 
@@ -46,6 +48,55 @@ func record(site *migrate.Site, z *migrate.Zone, r master.Record, code snippets)
 	}
 	z.Record(rr, r.Comment, r.At)
 	return nil
+}
+
+// Numbers of the types that only PowerDNS knows.
+const (
+	typeALIAS = "TYPE65401"
+	typeLUA   = "TYPE65402"
+)
+
+// decodeGeneric returns LUA and ALIAS records by their names. In a transfer that another program has saved, they have
+// the generic format (RFC 3597).
+func decodeGeneric(r master.Record) (master.Record, error) {
+	if r.Type != typeALIAS && r.Type != typeLUA {
+		return r, nil
+	}
+
+	var digits strings.Builder
+	for _, w := range r.Data[min(2, len(r.Data)):] { // after \# and the length
+		digits.WriteString(w.Raw)
+	}
+	invalid := r.At.Errorf("%s %s: invalid data", r.Owner, r.Type)
+	data, err := hex.DecodeString(digits.String())
+	if err != nil || len(data) < 3 {
+		return r, invalid
+	}
+
+	if r.Type == typeALIAS {
+		target, _, err := dns.UnpackDomainName(data, 0)
+		if err != nil {
+			return r, invalid
+		}
+		r.Type, r.Data = "ALIAS", []master.Word{{Raw: target}}
+		return r, nil
+	}
+
+	of := strings.Replace(dns.Type(binary.BigEndian.Uint16(data)).String(), typeLUA, "LUA", 1)
+	r.Type, r.Data = "LUA", []master.Word{{Raw: of}}
+	for rest := data[2:]; len(rest) > 0; {
+		end := 1 + int(rest[0])
+		if end > len(rest) {
+			return r, invalid
+		}
+		r.Data, rest = append(r.Data, quoted(string(rest[1:end]))), rest[end:]
+	}
+	return r, nil
+}
+
+// quoted returns text as one word.
+func quoted(text string) master.Word {
+	return master.Word{Raw: `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `"`, Quoted: true}
 }
 
 // oneString joins text without quotes, which is one string in PowerDNS.

@@ -19,6 +19,8 @@ func (z *zone) convertAddresses(owner string) {
 	v4, v6 := z.choices(owner, "A"), z.choices(owner, "AAAA")
 	z.noteEndpoints(slices.Concat(v4, v6))
 	z.noteDeadEnds(owner, slices.Concat(v4, v6))
+	z.noteFamily(v4, v6, "AAAA")
+	z.noteFamily(v6, v4, "A")
 	if isOnlyCNAMEs(v6) && len(v4) > len(v6) {
 		v6 = nil
 	} else if isOnlyCNAMEs(v4) && len(v6) > len(v4) {
@@ -36,6 +38,19 @@ func (z *zone) convertAddresses(owner string) {
 // isOnlyCNAMEs reports whether all choices are CNAMEs without known addresses. The other family has these too.
 func isOnlyCNAMEs(all []choice) bool {
 	return !slices.ContainsFunc(all, func(c choice) bool { return c.Type != "CNAME" || c.outside == "" })
+}
+
+// noteFamily notes CNAMEs whose targets lack the other type of address, although other choices have it.
+func (z *zone) noteFamily(all, other []choice, rrtype string) {
+	if isOnlyCNAMEs(other) {
+		return
+	}
+	for _, c := range all {
+		if c.Type == "CNAME" && !slices.ContainsFunc(other, func(o choice) bool { return o.recordSet == c.recordSet }) {
+			z.site.Lose(c.at, z.label(c.recordSet)+": no "+rrtype+" at "+c.target(),
+				"its clients get no "+rrtype+" records", migrate.OtherFamily)
+		}
+	}
 }
 
 // noteDeadEnds notes the CNAMEs of a name that are not among its choices.
@@ -118,6 +133,7 @@ func (z *zone) pair(v4, v6 []choice) (both []choice, ok bool) {
 //	none                              the policy
 //	all, or the primary               a CNAME to the preferred name, or a note
 //	the heaviest CNAME                a CNAME to its name, and a note
+//	all that have a weight            likewise, if a CNAME is possible
 //	the secondary                     fallback=, or a note
 //	others                            the policy of the rest, and a note
 //
@@ -134,9 +150,11 @@ func (z *zone) convertChoices(owner string, all []choice, alone bool) {
 	best := all[slices.Index(sets, preferred(sets))]
 	policy, _ := best.routing()
 	inside := slices.DeleteFunc(slices.Clone(all), func(c choice) bool { return c.outside != "" })
+	idle := policy == weighted && !slices.ContainsFunc(inside, func(c choice) bool { return *c.Weight > 0 }) &&
+		*best.Weight > 0 && z.hasOnlyAddresses(owner)
 	switch {
 	case len(inside) == 0, best.outside != "" &&
-		(policy == failover || policy == weighted && alone && best.Type == "CNAME"):
+		(policy == failover || policy == weighted && alone && (best.Type == "CNAME" || idle)):
 		z.choose(sets, "only addresses in the zone are steered")
 		z.leadOutside(owner, best, alone)
 		return
