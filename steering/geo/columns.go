@@ -3,6 +3,7 @@ package geo
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
@@ -154,6 +155,10 @@ func (t *table) netsRow(network *steering.Network) (clients, rule string, err er
 		return "", "", fmt.Errorf("the row has no prefix, AS number or country")
 	}
 
+	if err := t.refuseIgnoredClients(); err != nil {
+		return "", "", err
+	}
+
 	if rule, err = t.colos(network); rule != "" || err != nil {
 		return clients, rule, err
 	}
@@ -167,6 +172,34 @@ func (t *table) netsRow(network *steering.Network) (clients, rule string, err er
 		rule = "@" + strings.Replace(lat, ",", ".", 1) + "," + strings.Replace(lon, ",", ".", 1)
 	}
 	return clients, rule, nil
+}
+
+// refuseIgnoredClients returns an error if a column without a known name has networks that the present row is probably
+// about. Otherwise a row for one network could silently apply to its whole country.
+func (t *table) refuseIgnoredClients() error {
+	own := t.cell(prefixRole)
+	for _, c := range t.columns {
+		cell := t.cellAt(c.index)
+		switch {
+		case c.role != unnamed:
+		case isPrefix(cell) && (own == "" || strings.Contains(own, ":") != strings.Contains(cell, ":")):
+			return fmt.Errorf(`the column %q has the prefix %s: move it to a column "prefix", or name the column "note"`,
+				c.name, cell)
+		case own == "" && isRange(cell, t.cellAt(c.index+1)):
+			return fmt.Errorf(`the column %q begins a range of addresses: write prefixes, or name the column "note"`, c.name)
+		}
+	}
+	return nil
+}
+
+// isRange reports whether a cell, alone or with the next one, has the first and the last address of a range.
+func isRange(cell, next string) bool {
+	if first, last, found := strings.Cut(cell, "-"); found {
+		cell, next = strings.TrimSpace(first), strings.TrimSpace(last)
+	}
+	first, err := netip.ParseAddr(cell)
+	last, lastErr := netip.ParseAddr(next)
+	return err == nil && lastErr == nil && first.Is4() == last.Is4()
 }
 
 // colos returns the colos of the present row of a nets file. If theirs is the last column, they may go on in further

@@ -47,6 +47,7 @@ func TestNetsByColumnNames(t *testing.T) {
 		{"sep=;\nUS networks, 2031\n\nowner;network;colos\n\"a\nb\";;\nus;P;sin;iad\n", "(line 7): " + colos},
 		{"sep=;\nP;sin;iad\n", "(line 2): " + colos},
 		{"network,colo,otherwise\nP,sin,iad\n", "(line 2): " + colos},
+		{"parent,network,colos\n10.0.0.0/7,P,sin iad\n", "(line 2): " + colos},
 		{"lon;lat;network;colos\n4,8;52,3;P;\n", "(line 2): " + location},
 		{"location,network\n\"52.3, 4.8\",P\n", "(line 2): " + location},
 		{"colos or location,network\n\"@52.3,4.8\",P\n", "(line 2): " + location},
@@ -72,6 +73,10 @@ func TestTablesRefused(t *testing.T) {
 		{nets: "colo,network\n,P\n", want: "line 2: 10.0.0.0/8 must be followed by colos"},
 		{nets: "colo,asn\nams,64496\niad,AS64496", want: "line 3: AS64496 is already in line 2"},
 		{nets: "colo,network,otherwise\nams,P,iad\n", want: `line 2: the column "otherwise" has the colo iad`},
+		{nets: "route,country,colo\nP,DE,ams\n", want: `line 2: the column "route" has the prefix 10.0.0.0/8`},
+		{nets: "colo,prefix,v6\nams,P,2001:db8::/32\n", want: `line 2: the column "v6" has the prefix 2001:db8::/32`},
+		{nets: "from,to,asn,colo\n10.0.0.0,10.0.0.9,64496,ams\n", want: `line 2: the column "from" begins a range`},
+		{nets: "pool,country,colo\n10.0.0.0 - 10.0.0.9,DE,ams\n", want: `line 2: the column "pool" begins a range`},
 		{nets: "DE,ams\ncolo,network\nams,P\n", want: `line 2: "colo" is not a prefix`},
 	} {
 		_, err := geo.ParseNets(strings.ReplaceAll(row.nets, "P", "10.0.0.0/8"), "f", n)
