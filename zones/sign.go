@@ -42,6 +42,8 @@ func (z *Zone) Sign(how Signing) *Zone {
 	if err := apex.addKeys(z.origin, how.Keys); err != nil {
 		return Unready(z.origin, err.Error())
 	}
+	// The NSEC3PARAM of an earlier signer would make secondaries look for a chain that does not exist.
+	apex.sets = slices.DeleteFunc(slices.Clone(apex.sets), func(s *RRset) bool { return s.Type == dns.TypeNSEC3PARAM })
 	if how.NSEC3 {
 		apex.addRecords([]Record{{Owner: z.origin, Type: dns.TypeNSEC3PARAM, RData: nsec3Start[:5]}})
 	}
