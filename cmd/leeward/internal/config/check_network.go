@@ -67,7 +67,10 @@ func (k checker) suspectUplinks() {
 				}
 			}
 			for _, name := range up.Upstreams {
-				if meant := intendedUpstream(name, names); used[name] == 1 && meant != "" {
+				if used[name] > 1 || name == colo.Name { // imports name each upstream after its colo
+					continue
+				}
+				if meant := intendedUpstream(name, names); meant != "" {
 					k.warnKey(path+".upstreams", "no other uplink has %q: did you mean %q?", name, meant)
 				}
 			}
