@@ -10,6 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/zones"
+	"leeward/zones/signing"
 )
 
 // Flaw is a reason why resolvers reject answers of a zone, now or later, or a setting for signing that has no effect.
@@ -48,6 +49,7 @@ func (r *review) flaws() []Flaw {
 		if zone.Signer() != nil {
 			r.expire(zone)
 			r.keySet(zone)
+			r.requestedDS(zone)
 		}
 	}
 
@@ -120,6 +122,26 @@ func matchesAny(records []*dns.DS, keys []*dns.DNSKEY) bool {
 func Matches(ds *dns.DS, key *dns.DNSKEY) bool {
 	own := key.ToDS(ds.DigestType)
 	return own != nil && own.KeyTag == ds.KeyTag && own.Algorithm == ds.Algorithm && strings.EqualFold(own.Digest, ds.Digest)
+}
+
+// requestedDS checks that the CDS records include a key that signs the DNSKEY records here (RFC 7344 section 4.1).
+func (r *review) requestedDS(zone *zones.Zone) {
+	origin := zone.Origin()
+	if zone.SetAt(origin, dns.TypeCDS) == nil || zone.SetAt(origin, dns.TypeDNSKEY).SignedElsewhere() ||
+		r.draft && r.derives(zone) {
+		return
+	}
+
+	signers := zone.Signer().Keys().KeySigners()
+	for _, cds := range apexRecords[*dns.CDS](zone, dns.TypeCDS) {
+		removesDS := cds.Algorithm == 0
+		if removesDS || slices.ContainsFunc(signers, func(k *signing.Key) bool { return k.Tag() == cds.KeyTag }) {
+			return
+		}
+	}
+	r.add(Flaw{Kind: "cds-incomplete", Zone: origin, What: "no CDS record is for a key that signs the DNSKEY records here",
+		Why: "a registry that follows CDS removes the DS of that key, and resolvers then reject all answers",
+		Do:  "set cds: true, or correct SyncPublish and SyncDelete of the keys"})
 }
 
 // expire checks that other servers stop answering before their signatures end (RFC 6781 section 4.4.1).
