@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"unicode"
 
 	"leeward/steering"
@@ -53,7 +52,7 @@ type columnName struct {
 
 // columnNames lists the names that people give to columns. Of several columns with one role, the best name counts,
 // which is the first here.
-var columnNames = sync.OnceValue(func() (names []columnName) {
+func columnNames() (names []columnName) {
 	const (
 		client = `((client|source|ip|ipv[46]) ?)?`
 		nth    = `(first|second|third|primary|secondary|backup|fallback)`
@@ -81,14 +80,14 @@ var columnNames = sync.OnceValue(func() (names []columnName) {
 		names = append(names, columnName{n.role, regexp.MustCompile(`^(` + n.pattern + `)$`)})
 	}
 	return names
-})
+}
 
 // columnsOf returns the columns of a heading, with those of colos in the order of their ranks.
-func columnsOf(heading []string) []column {
+func columnsOf(heading []string, names []columnName) []column {
 	columns := make([]column, len(heading))
 	best := map[role]int{}
 	for i, name := range heading {
-		c := columnOf(steering.Cut(name), i)
+		c := columnOf(steering.Cut(name), i, names)
 		if match, seen := best[c.role]; !seen || c.match < match {
 			best[c.role] = c.match
 		}
@@ -104,15 +103,15 @@ func columnsOf(heading []string) []column {
 	return columns
 }
 
-func columnOf(name string, index int) column {
+func columnOf(name string, index int, names []columnName) column {
 	isGap := func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) }
 	plain := strings.Join(strings.FieldsFunc(strings.ToLower(name), isGap), " ")
-	match := slices.IndexFunc(columnNames(), func(n columnName) bool { return n.pattern.MatchString(plain) })
+	match := slices.IndexFunc(names, func(n columnName) bool { return n.pattern.MatchString(plain) })
 	if match < 0 {
 		return column{name: name, index: index}
 	}
 
-	c := column{name: name, index: index, role: columnNames()[match].role, match: match}
+	c := column{name: name, index: index, role: names[match].role, match: match}
 	if c.role == coloRole {
 		first, _, _ := strings.Cut(plain, " ")
 		number, _ := strconv.Atoi(strings.TrimLeftFunc(plain, func(c rune) bool { return !unicode.IsDigit(c) }))

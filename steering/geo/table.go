@@ -19,6 +19,8 @@ type table struct {
 	rest  string // text after the present row
 	lines uint32 // number of lines before rest
 	cells []string
+
+	names []columnName // compiled for the first line that may be a heading
 }
 
 const (
@@ -91,7 +93,11 @@ func (t *table) readHeading(line string) bool {
 		}
 		t.cells = slices.DeleteFunc(t.cells, func(cell string) bool { return cell == "" || t.isComment(cell) })
 	}
-	t.columns = columnsOf(t.cells)
+
+	if t.names == nil {
+		t.names = columnNames()
+	}
+	t.columns = columnsOf(t.cells, t.names)
 	return true
 }
 
