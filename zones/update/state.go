@@ -94,6 +94,11 @@ func (s *State) Records(origin zones.Name) iter.Seq[zones.Record] {
 	}
 }
 
+// Shares reports whether one state follows from the other by entries that do not concern a zone.
+func (s *State) Shares(other *State, origin zones.Name) bool {
+	return s.zones[origin] == other.zones[origin]
+}
+
 // Len returns the number of dynamic records of all zones.
 func (s *State) Len() (records int) {
 	for _, c := range s.zones {

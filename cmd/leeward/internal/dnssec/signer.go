@@ -58,6 +58,7 @@ type Signer struct {
 	served        map[zones.Name]*zones.Zone  // signed versions in service
 	network       *steering.Network           // network of the versions in service
 	keysFromFiles map[zones.Name]bool         // zones in service whose keys are in files
+	pending       []zones.Name                // zones whose previous versions are still in service
 	calendar      calendar
 
 	learned  uint64              // number of the last change of the states that was read
@@ -144,8 +145,16 @@ func (s *Signer) Sign(from Source) *zones.Set {
 	return set
 }
 
+// Pending returns the zones of which the last call of Sign has returned the previous version.
+func (s *Signer) Pending() []zones.Name {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.pending
+}
+
 // signAll does the work of Sign. The caller holds the lock.
 func (s *Signer) signAll(from Source) *zones.Set {
+	s.pending = nil
 	if len(s.rules) == 0 {
 		s.versions, s.served, s.keysFromFiles = map[*zones.Zone]*zones.Zone{}, nil, nil
 		s.waiting.Store(nil)
@@ -162,7 +171,7 @@ func (s *Signer) signAll(from Source) *zones.Set {
 		if next == nil && before != nil && isSlow(zone, before, rule) {
 			served[zone.Origin()] = before
 			if before = s.keepPrepared(versions, zone, rule); before == nil {
-				waiting = &from
+				waiting, s.pending = &from, append(s.pending, zone.Origin())
 				continue
 			}
 		}

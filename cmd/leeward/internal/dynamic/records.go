@@ -10,6 +10,7 @@ import (
 	"math"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -219,6 +220,15 @@ func (r *Records) AddTo(set *zones.Set, now time.Time) *zones.Set {
 		r.Logger.Error("some dynamic records have no effect", "error", err)
 	}
 	return with
+}
+
+// Postpone is called after AddTo, with the zones whose previous versions stay in service for now. If these lack some of the records,
+// the answers count as unchanged, so that updates wait.
+func (r *Records) Postpone(origins []zones.Name) {
+	shown := r.shown.Load()
+	if slices.ContainsFunc(origins, func(origin zones.Name) bool { return !r.added.state.Shares(shown.state, origin) }) {
+		r.added = shown
+	}
 }
 
 // Incomplete reports whether the zones from AddTo lack their dynamic records, because this node has no copy of them. It works for a nil

@@ -169,6 +169,9 @@ func (s *Service) addRecords(to *zoneSources) {
 		with = s.dynamic.AddTo(with, time.Now())
 	}
 	to.answers = s.signer.Sign(s.toSign(with, to.held))
+	if s.dynamic != nil {
+		s.dynamic.Postpone(s.signer.Pending())
+	}
 	to.services, to.overLimit = steering.Services(with.Services())
 }
 
