@@ -58,7 +58,7 @@ func (l *layer) Dial(name raft.ServerAddress, _ time.Duration) (net.Conn, error)
 	if err != nil {
 		return nil, err
 	}
-	return &pooled{conn, l, name, time.Now()}, nil
+	return &pooled{stream: conn, layer: l, name: name, used: time.Now()}, nil
 }
 
 func (l *layer) dial(name raft.ServerAddress) (*stream, error) {
@@ -72,9 +72,10 @@ type pooled struct {
 	layer *layer
 	name  raft.ServerAddress
 	used  time.Time
+	until time.Time // deadline of the present request
 }
 
-// SetDeadline is called by Raft before each request, unless Raft sends many without waiting for the replies.
+// SetDeadline is called by Raft before each request.
 func (p *pooled) SetDeadline(deadline time.Time) error {
 	if time.Since(p.used) > time.Second && p.ended() {
 		if conn, err := p.layer.dial(p.name); err == nil {
@@ -82,8 +83,19 @@ func (p *pooled) SetDeadline(deadline time.Time) error {
 			p.stream = conn
 		}
 	}
-	p.used = time.Now()
+	p.used, p.until = time.Now(), deadline
 	return p.stream.SetDeadline(deadline)
+}
+
+// Write gives a large entry more time. Raft allows the same for every message, and would repeat this one for ever.
+func (p *pooled) Write(b []byte) (int, error) {
+	if len(b) > messageOctets {
+		p.until = p.until.Add(time.Duration(len(b)/messageOctets) * ioTimeout)
+		if err := p.stream.SetDeadline(p.until); err != nil {
+			return 0, err
+		}
+	}
+	return p.stream.Write(b)
 }
 
 // ended reports whether the other node has closed the stream.

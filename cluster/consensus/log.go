@@ -147,7 +147,7 @@ func (l *Log) wait(ctx context.Context, condition func() bool) error {
 // Append adds an entry. It returns when the entry is on disk on a majority of the voting nodes, and applied on this node. After
 // ErrNotLeader the entry is nowhere. After any other error it may still appear.
 //
-// Entries should have at most a few MiB, because each must reach the other nodes within ioTimeout.
+// Entries should be small, because all later ones wait until they have reached the other nodes.
 func (l *Log) Append(ctx context.Context, entry []byte) error {
 	return l.asLeader(ctx, func(r *raft.Raft) error {
 		return r.ApplyLog(raft.Log{Data: entry, Extensions: checksum(entry)}, 0).Error()

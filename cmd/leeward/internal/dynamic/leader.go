@@ -157,9 +157,6 @@ func (r *Records) evaluate(requests []update.Request) (entry update.Entry, resul
 	return update.EvaluateSigned(r.Zones(), signed, r.logged.Load().state, requests)
 }
 
-// largestSaved limits the records with which a log can begin, because an entry must reach the other nodes in time.
-const largestSaved = 16 << 20 // octets
-
 // continueSaved begins an empty log with the newest records that a node served last. Otherwise they would be lost when operators remove
 // damaged logs. The first entry is a snapshot, so that the numbers of the versions also continue.
 //
@@ -174,7 +171,7 @@ func (r *Records) continueSaved(ctx context.Context) error {
 		if r.continued || served.number <= logged.number || !r.log.Status().Recovered {
 			return nil
 		}
-		return r.appendSaved(ctx, served.encode())
+		return r.append(ctx, served.encode())
 	}
 
 	asking, cancel := context.WithTimeout(ctx, copyTime)
@@ -188,15 +185,6 @@ func (r *Records) continueSaved(ctx context.Context) error {
 	}
 	if records == nil {
 		return nil
-	}
-	return r.appendSaved(ctx, records)
-}
-
-// appendSaved adds a whole version to the log.
-func (r *Records) appendSaved(ctx context.Context, records []byte) error {
-	if len(records) > largestSaved && r.Dial != nil {
-		return fmt.Errorf("the log lacks the dynamic records in service, and they are too many to add at once: save them with leeward zone records, "+
-			"stop all nodes, remove %s there, and add the records again", r.Directory)
 	}
 	return r.append(ctx, records)
 }

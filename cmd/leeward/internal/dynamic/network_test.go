@@ -68,7 +68,7 @@ func (l *listener) Close() error { close(l.closed); return nil }
 
 func (l *listener) Addr() net.Addr { return nil }
 
-// slowConn holds large messages back.
+// slowConn holds large messages back. Very large ones need a second for each MiB.
 type slowConn struct {
 	net.Conn
 	slow <-chan struct{}
@@ -78,6 +78,7 @@ func (c slowConn) Write(b []byte) (int, error) {
 	if len(b) > 1000 {
 		<-c.slow
 	}
+	time.Sleep(time.Duration(len(b)>>20) * time.Second)
 	return c.Conn.Write(b)
 }
 
