@@ -100,10 +100,14 @@ type uses struct {
 //	after Delete                          removed                nothing
 //
 // Each algorithm in the DNSKEY RRset must sign all RRsets (RFC 4035 section 2.2). Where BIND would leave RRsets
-// unsigned, another key of the algorithm signs: see addSigners. If the dates leave no key at all, Use ignores them. If
-// all keys have the revoke bit, the result has no key for the zone.
+// unsigned, another key of the algorithm signs: see addSigners. If the dates leave no key-signing key, the deleted
+// ones stay, because the parent zone may have their DS. If they leave no key at all, Use ignores them. If all keys have
+// the revoke bit, the result has no key for the zone.
 func Use(list []*Key, now time.Time) Keys {
 	keys := use(list, now)
+	if keys.Zone != nil && len(keys.EntryPoints()) == 0 {
+		keys = use(withDeletedEntries(list, now), now)
+	}
 	if keys.Zone != nil {
 		return keys
 	}
@@ -115,6 +119,19 @@ func Use(list []*Key, now time.Time) Keys {
 		undated = append(undated, &plain)
 	}
 	return use(undated, now)
+}
+
+// withDeletedEntries returns the keys, with key-signing keys that are inactive instead of deleted.
+func withDeletedEntries(list []*Key, now time.Time) []*Key {
+	list = distinct(list)
+	for i, key := range list {
+		if NeedsDS(key.dnskey) && !passed(key.dates.revoke, now) && passed(key.dates.remove, now) {
+			kept := *key
+			kept.dates.inactive, kept.dates.remove = key.dates.remove, time.Time{}
+			list[i] = &kept
+		}
+	}
+	return list
 }
 
 func use(list []*Key, now time.Time) Keys {

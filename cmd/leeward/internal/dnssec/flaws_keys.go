@@ -73,7 +73,7 @@ func (r *review) keySet(zone *zones.Zone) {
 	switch {
 	case set.SignedElsewhere():
 		r.offline(zone)
-	case len(keys.EntryPoints()) == 0:
+	case !slices.ContainsFunc(keys.Published, func(k *signing.Key) bool { return signing.NeedsDS(k.DNSKEY()) }):
 		r.add(Flaw{Kind: "keys-signature", Zone: origin, What: "no key-signing key signs the DNSKEY records",
 			Why: "resolvers reject all answers if the parent zone has the DS of such a key",
 			Do:  "add the key to zones.signing, or put its RRSIG record into the zone file"})

@@ -78,6 +78,7 @@ func TestFlaws(t *testing.T) {
 		{name: "the only key is inactive", rule: ruleOf(makeKey(t, now, "257 13 Inactive=-1")), want: "key-inactive"},
 		{name: "the only key is deleted", rule: ruleOf(makeKey(t, now, "257 13 Delete=-1")), want: "key-inactive"},
 
+		{name: "all key-signing keys are revoked", rule: ruleOf(makeKey(t, now, "385 13"), zsk), want: "keys-signature"},
 		{name: "offline", rule: onlyZSK, text: signedKeys(t, now, 9, ksk, zsk)},
 		{name: "offline, without one key", rule: ruleOf(zsk, other), text: signedKeys(t, now, 9, ksk, zsk), want: "key-unused"},
 		{name: "offline, without all keys", rule: onlyZSK, text: signedKeys(t, now, 9, ksk, other), want: "unsignable"},

@@ -170,6 +170,8 @@ func TestKeysInFiles(t *testing.T) {
 		{name: "revoke bit without a date", keys: "385 13,257 13,384 13", otherwise: true, want: "DNSKEY=ACb keys=Ab zone=b"},
 		{name: "no active zone-signing key", keys: "257 13,256 13" + old + " Inactive=-1", otherwise: true, want: "DNSKEY=ab keys=a zone=a"},
 		{name: "no active key of an algorithm", keys: "257 13,257 15 Created=-9 Publish=-1", otherwise: true, want: "DNSKEY=ab keys=ab zone=ab"},
+		{name: "no key-signing key left", keys: "257 13" + old + " Delete=-1,256 13" + old + " Delete=-1,256 13", otherwise: true,
+			want: "DNSKEY=ac keys=a zone=c"},
 		{name: "no key left", keys: "257 13" + old + " Delete=-1", otherwise: true, want: "DNSKEY=a keys=a zone=a"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
