@@ -39,6 +39,7 @@ type comparison struct {
 
 	mu       sync.Mutex
 	failures map[netip.AddrPort]failures
+	keyTTLs  map[zones.Name]time.Duration // longest TTL of the DNSKEY records of a zone on its secondaries
 }
 
 // failures are the failed queries to an address since its last answer.
@@ -48,10 +49,10 @@ type failures struct {
 }
 
 // compare describes zones, and asks all other members for their keys. While the key of a zone changes, it also asks its
-// secondaries. If a server lacks the next key, the next step is postponed.
+// secondaries. If a server lacks the next key, or gives its keys a long TTL, the next step is postponed.
 func (m *Monitor) compare(ctx context.Context, list []*zones.Zone) []admin.SignedZoneMembers {
 	c := &comparison{listen: m.Listen(), served: m.Zones(), lookUp: m.LookUp,
-		hosts: map[string]func() []netip.Addr{}, failures: map[netip.AddrPort]failures{}}
+		hosts: map[string]func() []netip.Addr{}, failures: map[netip.AddrPort]failures{}, keyTTLs: map[zones.Name]time.Duration{}}
 	c.members = slices.DeleteFunc(m.Members(), func(o cluster.Member) bool { return o.Name == m.Node })
 	if m.Notified != nil {
 		c.notified = m.Notified()
@@ -90,8 +91,11 @@ func (m *Monitor) compare(ctx context.Context, list []*zones.Zone) []admin.Signe
 	for i := range shown {
 		z := &shown[i]
 		z.Members, z.Secondaries = slices.DeleteFunc(z.Members, isOmitted), slices.DeleteFunc(z.Secondaries, isOmitted)
-		if r, ok := m.Signer.States.get(z.Zone); ok && r.Steps == z.Steps && isLate(z) {
-			if r = r.postponed(m.Signer.Now()); m.Signer.States.add(r) {
+		if r, ok := m.Signer.States.get(z.Zone); ok && r.Steps == z.Steps && r.awaitsKey() {
+			if r = r.withKeyTTL(c.keyTTLs[list[i].Origin()]); isLate(z) {
+				r = r.postponed(m.Signer.Now())
+			}
+			if m.Signer.States.add(r) {
 				z.Ready = &r.Ready
 			}
 		}
@@ -119,7 +123,7 @@ func (m *Monitor) findLate(ctx context.Context, complete map[zones.Name]uint32) 
 	var list []*zones.Zone
 	for name, zone := range m.Signer.signedZones() {
 		switch r, _, _ := m.Signer.stage(name); {
-		case r.Stage != Published || r.Used:
+		case !r.awaitsKey():
 		case complete[name] == r.Steps:
 			next[name] = r.Steps
 		default:

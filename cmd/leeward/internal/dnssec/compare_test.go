@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -191,6 +192,67 @@ func TestLateSecondaryPostpones(t *testing.T) {
 		if _, err := here.RollKey(exampleCom, admin.KeyRollRequest{Steps: 1}); (err != nil) != row.refused {
 			t.Errorf("%+v: %v", row, err)
 		}
+	}
+}
+
+// A second provider has the next key at once, but resolvers keep its DNSKEY records for a day.
+func TestLongTTLOfProviderPostpones(t *testing.T) {
+	here, provider := newKeyNode(t, withSecret(1)).roll(1), dnsserver.New()
+	text := apexSOA + "@ NS ns1\n"
+	for _, key := range here.SignedZones()[0].Keys {
+		text += strings.Replace(key.DNSKEY, " IN ", " 86400 IN ", 1) + "\n"
+	}
+	provider.Publish(&dnsserver.View{Zones: zones.NewSet(parseText(t, "example.com", text)), UDPSize: 1232})
+	at := peers.Serve(t, provider)
+	here.Notified = func() []transfer.Target { return []transfer.Target{{Addr: at}} }
+
+	for _, row := range []struct {
+		after   time.Duration
+		refused bool
+	}{{2 * time.Hour, true}, {22 * time.Hour, true}, {11 * time.Minute, false}} {
+		here.states.now = here.states.now.Add(row.after)
+		here.compared() // as the command does
+		if _, err := here.RollKey(exampleCom, admin.KeyRollRequest{Steps: 1}); (err != nil) != row.refused {
+			t.Fatalf("%+v: %v", row, err)
+		}
+	}
+}
+
+// DNSKEY records that are signed offline keep the TTL of the zone file.
+func TestLongTTLOfOfflineKeys(t *testing.T) {
+	now, rule := time.Now(), withSecret(1)
+	text := strings.ReplaceAll(signedKeys(t, now, 99, makeKey(t, now, "257 13"), derivedKey(rule, 0), derivedKey(rule, 1)),
+		"\t60\t", "\t172800\t")
+	from := sourceOf(parseText(t, "example", ownZone+text))
+	s := signerAt(&now, new([]KeyDate), rule)
+	s.Sign(from)
+
+	got := s.Roll([]Order{{Zone: from.Files[0].Origin()}}, from)[0]
+	if wait := got.Ready.Sub(now); got.Err != nil || wait != 48*time.Hour+10*time.Minute {
+		t.Errorf("the next key signs after %s (%v)", wait, got.Err)
+	}
+}
+
+// derivedKey returns the public part of a key of the zone example.
+func derivedKey(rule Rule, generation uint32) keyFiles {
+	const origin = "\x07example\x00"
+	key := rule.Secrets[0].Key(origin, rule.Algorithm, generation)
+	return keyFiles{Key: key, public: strings.Replace(recordText(origin, dns.TypeDNSKEY, key.DNSKEY()), " IN ", "\t60\tIN ", 1) + "\n"}
+}
+
+// Among 100,000 zones, some have a next key with the tag of the old one.
+func TestSecondaryHasOtherKeyWithSameTag(t *testing.T) {
+	zone := newKeyNode(t, withSecret(1)).Signer.signedZones()[exampleCom]
+	rdata := slices.Clone(zone.Signer().Keys().Zone.DNSKEY())
+	rdata[4], rdata[6] = rdata[6], rdata[4]
+	other, err := dns.NewRR(recordText(exampleCom, dns.TypeDNSKEY, rdata))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	keys := &dns.Msg{MsgHdr: dns.MsgHdr{Authoritative: true}, Answer: []dns.RR{other}}
+	if got := judgeSecondary(secondary{}, zone, [2]*dns.Msg{keys, {}}, nil); got.State != admin.SigningOther {
+		t.Errorf("%+v", got)
 	}
 }
 

@@ -30,6 +30,8 @@ type Rollover struct {
 	DSTTL  time.Duration `json:"ds_ttl,omitempty"` // longest TTL that a DS was seen with during this change of the key; 0: none was seen
 	Pinned time.Time     `json:"pinned,omitzero"`  // when the key was pinned; zero after the first step
 	Seen   uint32        `json:"seen,omitempty"`   // a recent day on which a node had the zone, in days since 1970; 0: unknown
+
+	KeyTTL time.Duration `json:"key_ttl,omitempty"` // TTL of DNSKEY records that Ready allows for; 0: dnskeyTTL
 }
 
 // KeyID identifies a key that is derived from a secret.
@@ -65,9 +67,10 @@ const (
 type Caches struct {
 	Zone   time.Duration // longest TTL in the zone
 	Parent time.Duration // TTL of the DS at the parent
+	Keys   time.Duration // TTL of the DNSKEY records
 }
 
-// dnskeyTTL is the TTL of the DNSKEY records.
+// dnskeyTTL is the TTL of the DNSKEY records, unless they are signed offline or by a second provider.
 const dnskeyTTL = time.Hour
 
 // keyTime is how long a new DNSKEY is published before it signs the zone. It consists of the TTL of DNSKEY records, and of the time
@@ -92,7 +95,8 @@ func (r Rollover) Advance(now time.Time, secrets []signing.Secret, caches Caches
 	switch r.Stage {
 	case Stable:
 		r.Stage, r.Next = Published, nextKey(r.Key, secrets)
-		r.Ready = now.Add(keyTime)
+		r.Ready, r.KeyTTL = now.Add(keyTime), 0
+		r = r.withKeyTTL(caches.Keys)
 	case Published:
 		r.Stage, r.Used, r.ParentTTL = Switched, true, 0
 	case Switched:
@@ -111,16 +115,28 @@ func (r Rollover) Advance(now time.Time, secrets []signing.Secret, caches Caches
 // zone had before: that one may have had a longer TTL (RFC 7583 section 3.3).
 func (r *Rollover) seeDS(ttl time.Duration) time.Duration {
 	longest := max(cmp.Or(r.DSTTL, unknownTTL), ttl)
-	if r.Stage == Stable || r.Stage == Published && !r.Used || r.DSTTL > 0 { // later, the TTL may be that of the new DS alone
+	if r.Stage == Stable || r.awaitsKey() || r.DSTTL > 0 { // later, the TTL may be that of the new DS alone
 		r.DSTTL = max(r.DSTTL, ttl)
 	}
 	return longest + parentDelay
 }
 
+// awaitsKey reports whether the next step waits until resolvers have the next key.
+func (r Rollover) awaitsKey() bool { return r.Stage == Published && !r.Used }
+
+// withKeyTTL returns the Rollover after DNSKEY records were seen with a TTL. Resolvers may keep those without the next key for so
+// long (RFC 7583 section 3.2.1, RFC 8901 section 6).
+func (r Rollover) withKeyTTL(ttl time.Duration) Rollover {
+	if more := ttl - max(r.KeyTTL, dnskeyTTL); more > 0 && r.awaitsKey() {
+		r.Ready, r.KeyTTL = r.Ready.Add(more), ttl
+	}
+	return r
+}
+
 // postponed returns the Rollover after a server was found without the next key. Resolvers can keep its answers for the TTL of the DNSKEY
 // records, and it may go on giving them until it is asked again.
 func (r Rollover) postponed(now time.Time) Rollover {
-	if safe := now.Add(dnskeyTTL + compareEvery); r.Stage == Published && !r.Used && safe.After(r.Ready) {
+	if safe := now.Add(max(r.KeyTTL, dnskeyTTL) + compareEvery); r.awaitsKey() && safe.After(r.Ready) {
 		r.Ready = safe.In(r.Ready.Location())
 	}
 	return r
@@ -162,7 +178,7 @@ func (r Rollover) Unsign(now time.Time, caches Caches, force bool) (Rollover, er
 	next := r
 	next.Steps++
 	next.Ready = now
-	if r.Stage == Published && !r.Used { // nothing depends on the next key yet
+	if r.awaitsKey() { // nothing depends on the next key yet
 		r.Stage, next.Next, next.DSTTL = Stable, KeyID{}, 0
 	}
 	switch r.Stage {

@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/miekg/dns"
+
 	"leeward/cluster"
 	"leeward/zones"
 )
@@ -183,7 +185,11 @@ func (s *Signer) step(o Order, zone *zones.Zone, rule *Rule) (Rollover, error) {
 	if before.Steps != o.Steps && !o.Pin {
 		return before, fmt.Errorf("another step has been taken in the meantime: look at it (leeward dnssec status %s) and try again", name)
 	}
-	next, err := o.apply(before, rule, Caches{Zone: zone.LongestTTL(), Parent: o.ParentTTL}, now)
+	caches := Caches{Zone: zone.LongestTTL(), Parent: o.ParentTTL}
+	if keys := zone.SetAt(o.Zone, dns.TypeDNSKEY); keys != nil && keys.SignedElsewhere() {
+		caches.Keys = time.Duration(keys.TTL) * time.Second
+	}
+	next, err := o.apply(before, rule, caches, now)
 	if err == nil && next.hasKey() {
 		err = checkOffline(zone, rule, next, o.Back)
 	}

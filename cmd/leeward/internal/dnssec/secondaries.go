@@ -2,11 +2,13 @@ package dnssec
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -129,6 +131,7 @@ func (c *comparison) askSecondary(ctx context.Context, server secondary, zone *z
 			var soa *dns.Msg
 			keys, err := c.ask(ctx, addrs[i:i+1], zone.Origin(), dns.TypeDNSKEY)
 			if err == nil {
+				c.seeKeyTTL(zone.Origin(), keys)
 				soa, err = c.ask(ctx, addrs[i:i+1], zone.Origin(), dns.TypeSOA)
 			}
 			answers[i] = judgeSecondary(server, zone, [2]*dns.Msg{keys, soa}, err)
@@ -144,6 +147,17 @@ func (c *comparison) askSecondary(ctx context.Context, server secondary, zone *z
 		}
 	}
 	return judgeSecondary(server, zone, [2]*dns.Msg{}, errors.New("it has no address"))
+}
+
+// seeKeyTTL notes the TTL of the DNSKEY records in an answer.
+func (c *comparison) seeKeyTTL(origin zones.Name, reply *dns.Msg) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, rr := range reply.Answer {
+		if key, is := rr.(*dns.DNSKEY); is && reply.Authoritative {
+			c.keyTTLs[origin] = max(c.keyTTLs[origin], time.Duration(key.Hdr.Ttl)*time.Second)
+		}
+	}
 }
 
 // judgeSecondary compares the answers of a secondary for DNSKEY and SOA with the zone on this node. The server may have
@@ -168,7 +182,7 @@ func judgeSecondary(server secondary, zone *zones.Zone, replies [2]*dns.Msg, err
 	var theirs []string
 	theirs, m.Tags = publicKeys(replies[0])
 	lacks := slices.ContainsFunc(zone.Signer().Keys().Published, func(key *signing.Key) bool {
-		return !slices.Contains(m.Tags, key.Tag())
+		return !hasKey(replies[0], key)
 	})
 	switch {
 	case !replies[0].Authoritative || len(theirs) == 0 && !hasSOA(replies[0], zone.Origin()):
@@ -184,4 +198,13 @@ func judgeSecondary(server secondary, zone *zones.Zone, replies [2]*dns.Msg, err
 		m.Do = fmt.Sprintf("let %s fetch the zone, or give it the DNSKEY records if it signs the zone itself", m.Name)
 	}
 	return m
+}
+
+// hasKey reports whether an answer has a DNSKEY record. The tag cannot tell, because the next key may have that of the old one.
+func hasKey(reply *dns.Msg, key *signing.Key) bool {
+	public := base64.StdEncoding.EncodeToString(key.DNSKEY()[4:])
+	return slices.ContainsFunc(reply.Answer, func(rr dns.RR) bool {
+		other, is := rr.(*dns.DNSKEY)
+		return is && other.KeyTag() == key.Tag() && other.PublicKey == public
+	})
 }

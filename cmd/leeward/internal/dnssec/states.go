@@ -209,12 +209,12 @@ func (r Rollover) replaces(other Rollover) bool {
 //	more steps
 //	pinned earlier        its DS is the one that may be published
 //	the greater text      of the fields that release 0.2.0 knows, because it decides so; a later Ready has the greater text
-//	the longer DSTTL      release 0.2.0 drops the field when it passes a rollover on
+//	the longer TTLs       release 0.2.0 drops these fields when it passes a rollover on
 func (r Rollover) compareSteps(other Rollover) int {
 	if c := cmp.Or(cmp.Compare(r.Steps, other.Steps), other.Pinned.Compare(r.Pinned)); c != 0 {
 		return c
 	}
-	return cmp.Or(bytes.Compare(r.oldText(), other.oldText()), cmp.Compare(r.DSTTL, other.DSTTL))
+	return cmp.Or(bytes.Compare(r.oldText(), other.oldText()), cmp.Compare(r.DSTTL, other.DSTTL), cmp.Compare(r.KeyTTL, other.KeyTTL))
 }
 
 // signsLike reports whether two rollovers lead to the same signed zone.
@@ -233,7 +233,7 @@ func (r Rollover) text() []byte {
 
 // oldText returns the rollover as release 0.2.0 writes it.
 func (r Rollover) oldText() []byte {
-	r.DSTTL, r.Pinned, r.Seen = 0, time.Time{}, 0
+	r.DSTTL, r.KeyTTL, r.Pinned, r.Seen = 0, 0, time.Time{}, 0
 	return r.text()
 }
 
