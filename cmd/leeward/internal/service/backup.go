@@ -31,10 +31,28 @@ func (s backups) Backup(ctx context.Context, to io.Writer) (err error) {
 	}}
 	if stale != nil {
 		b.Warning = "the backup may lack the last dynamic updates: " + stale.Error()
+	} else if why := s.whyKeysMayBeOld(); why != "" {
+		b.Warning = "the backup may lack the last changes of keys: " + why
 	}
 
 	if b.Files, err = backup.Files(s.state); err != nil {
 		return &admin.Refusal{Reason: fmt.Sprintf("the server cannot read its state: %v", err)}
 	}
 	return b.Write(to)
+}
+
+// whyKeysMayBeOld returns why other nodes may know newer keys than this one, or "".
+func (s backups) whyKeysMayBeOld() string {
+	cfg := s.applied.Load().config
+	if cfg.Cluster == nil || len(cfg.Zones.Signing) == 0 {
+		return ""
+	}
+
+	switch unread, _ := s.node.LedgerBehind(); {
+	case len(cfg.Cluster.Join) > 0 && len(s.livingNodes()) < 2:
+		return "this node hears no other"
+	case unread > 0:
+		return "this node is still reading them from the others"
+	}
+	return ""
 }
