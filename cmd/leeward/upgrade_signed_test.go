@@ -96,6 +96,28 @@ func TestUpgradeToSigned(t *testing.T) {
 	}
 }
 
+// TestUpgradeKeepsUnsavedKeys: the node has no state directory, and more changed keys than notes can carry.
+func TestUpgradeKeepsUnsavedKeys(t *testing.T) {
+	t.Parallel()
+	const count = 210
+	s := newSite(t)
+	for i := 1; i < count; i++ {
+		s.write(fmt.Sprintf("zones/z%d.test.zone", i), "$TTL 60\n@ SOA ns host 1 3600 600 604800 60\n@ NS ns\nns A 127.0.0.1\n")
+	}
+	ns1 := s.serve("ns1")
+	s.write("signing.key", "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n")
+	ns1.configure("directory: zones", "directory: zones, signing: [{secret_file: signing.key}]")
+	if out, code := ns1.run("dnssec", "roll", "--all", "--force"); code != 0 {
+		t.Fatal(out)
+	}
+
+	ns1.upgrade()
+	out, _ := ns1.run("dnssec", "status", "--json")
+	if got := strings.Count(out, `"stage": "published"`); got != count {
+		t.Errorf("%d of %d zones have kept their next key", got, count)
+	}
+}
+
 // All records of the test have this TTL. Caches count whole seconds, so they can keep a record a little longer.
 const (
 	ttl   = time.Second

@@ -32,6 +32,7 @@ type State struct {
 	Secret   []byte                `json:"secret"` // of DNS cookies, without a gossip key
 	Ready    bool                  `json:"ready"`  // as last reported to the hooks
 	Totals   []metrics.Total       `json:"totals"`
+	Keys     []byte                `json:"keys,omitempty"` // the ledger of keys, unless it is on the disk
 
 	OwnsSocket bool `json:"owns_socket"` // the node removes the file of the admin socket when it ends
 }

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"math"
 	"net"
 	"net/netip"
 	"time"
@@ -24,6 +25,15 @@ func (s *Service) loadKeyStates(states *dnssec.States) {
 		s.log.Error("cannot read all saved key changes: until another node sends them, resolvers may reject answers",
 			"error", err)
 	}
+}
+
+// unsavedKeyStates saves the states of keys for the next process. If it cannot, it returns them.
+func (s *Service) unsavedKeyStates() []byte {
+	if s.state != "" && s.signer.States.Save() == nil {
+		return nil
+	}
+	all, _ := s.signer.States.Changes(0, math.MaxInt)
+	return all
 }
 
 // newKeyMonitor returns the part that shows and changes the keys of zones.

@@ -200,6 +200,7 @@ func (s *Service) suspend() (node lifecycle.Suspended, err error) {
 	if node.State.Cluster, err = s.node.Suspend(s.running); err != nil {
 		return node, err
 	}
+	node.State.Keys = s.unsavedKeyStates()
 	loop := node.Resume
 	node.Resume = func() { s.node.Resume(); loop() }
 	gossip := node.State.Cluster.Sockets

@@ -80,6 +80,9 @@ func (s *Service) openSockets(a *appliedConfig) (err error) {
 		s.takeover.connections = make(chan dnsserver.Connection)
 		s.readiness.Resume(s.predecessor.State.Ready)
 		s.loadKeyStates(s.signer.States) // keys may have changed while the zones were loaded
+		if err := s.signer.States.Receive(s.predecessor.State.Keys); err != nil {
+			return fmt.Errorf("states of keys of the old process: %w", err)
+		}
 	}
 	if err := s.listen(); err != nil {
 		return err
