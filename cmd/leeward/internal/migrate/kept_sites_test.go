@@ -52,6 +52,7 @@ func TestKeptScripts(t *testing.T) {
 			[]string{`policy=spread`, `^www 60 IN A 192.0.2.2`, `!TYPE654`}},
 		{"transferred alias", zone(generic("a", 65401, "\x03ns1\x07example\x03com\x00")), 0,
 			[]string{`^a 60 IN ALIAS ns1.example.com.$`}},
+		{"end of a transfer", zone(soa), 0, []string{`!(?s)IN SOA.*IN SOA`}},
 		{"broken transferred script", zone(generic("www", 65402, "\x00\x01\x09'")), 0, []string{`TYPE65402: invalid data`}},
 		{"data that ends with no name", zone(`www 60 LUA HTTPS "'1 ns1.example.com alpn=h2'"`), 0,
 			[]string{`HTTPS 1 ns1.example.com. alpn="h2" `}},

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -61,6 +62,7 @@ type line struct {
 
 func readZone(site *migrate.Site, text, path, origin string, files *migrate.Files) error {
 	var lines []line
+	var soa []master.Word
 	apex := ""
 	err := master.Read(text, path, master.Options{
 		Origin: origin, TTL: defaultTTL, Files: files, Generate: true, RepeatTTL: true,
@@ -74,7 +76,10 @@ func readZone(site *migrate.Site, text, path, origin string, files *migrate.File
 				return r.At.Errorf("%s: second SOA, but a file can have only one zone, here %s", r.Owner, apex)
 			}
 			if r.Type == "SOA" {
-				apex = r.Owner
+				if apex != "" && slices.Equal(r.Data, soa) { // a transfer ends with it
+					return nil
+				}
+				apex, soa = r.Owner, r.Data
 			}
 			lines = append(lines, line{Record: r})
 			return nil
