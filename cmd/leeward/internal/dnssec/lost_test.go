@@ -105,3 +105,28 @@ func TestForgotten(t *testing.T) {
 		}
 	}
 }
+
+// Without the secret of the present key, a node can neither tell which key comes next, nor compare keys with others.
+func TestNoKeyChangeWithoutTheSecret(t *testing.T) {
+	m, from := withoutSecret(t)
+	published := stable(1, 1)
+	published.Stage, published.Next = Published, KeyID{Secret: signing.Secret{1}.Fingerprint(), Algorithm: signing.Ed25519}
+	m.Signer.States.add(published)
+
+	first, second := zones.Name(wire(t, "z0.example.")), zones.Name(wire(t, "z1.example."))
+	for _, row := range []struct {
+		order   Order
+		refused bool
+	}{
+		{Order{Zone: first}, true},
+		{Order{Zone: first, Force: true}, true},
+		{Order{Zone: first, Unsign: true}, false},
+		{Order{Zone: second, Steps: 1}, true},
+		{Order{Zone: second, Steps: 1, Force: true}, false},
+	} {
+		err := m.Signer.Roll([]Order{row.order}, from)[0].Err
+		if (err != nil) != row.refused || err != nil && !strings.Contains(err.Error(), "0a0b0c0d") {
+			t.Errorf("%+v: %v", row.order, err)
+		}
+	}
+}

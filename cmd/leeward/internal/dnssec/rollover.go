@@ -86,9 +86,15 @@ const unknownTTL = 24 * time.Hour
 // Advance returns the Rollover after the next step to another key. To advance from Switched, the caller must first check that the parent
 // zone has the DS of the next key.
 func (r Rollover) Advance(now time.Time, secrets []signing.Secret, caches Caches, force bool) (Rollover, error) {
+	// Without the secret, a node cannot tell which one follows it, and has no keys to compare with those of other servers.
+	if !slices.ContainsFunc(secrets, r.Key.isFrom) && (r.Stage == Stable || r.Stage == Published && !force) {
+		return r, fmt.Errorf("its key is from the secret %s, which this node lacks: put it back as the first line "+
+			"of the secret file, then: leeward reload --config-too", r.Key.Secret)
+	}
 	if now.Before(r.Ready) && !force {
 		return r, r.early()
 	}
+
 	r.Steps++
 	r.Ready = now
 	dsTime := r.seeDS(caches.Parent)
