@@ -87,13 +87,12 @@ func (p *pooled) SetDeadline(deadline time.Time) error {
 	return p.stream.SetDeadline(deadline)
 }
 
-// Write gives a large entry more time. Raft allows the same for every message, and would repeat this one for ever.
+// Write adds time for each part of a message. Raft allows the same for any size, and would repeat a large entry for
+// ever.
 func (p *pooled) Write(b []byte) (int, error) {
-	if len(b) > messageOctets {
-		p.until = p.until.Add(time.Duration(len(b)/messageOctets) * ioTimeout)
-		if err := p.stream.SetDeadline(p.until); err != nil {
-			return 0, err
-		}
+	p.until = p.until.Add(time.Duration(len(b)) * (ioTimeout / messageOctets))
+	if err := p.stream.SetDeadline(p.until); err != nil {
+		return 0, err
 	}
 	return p.stream.Write(b)
 }

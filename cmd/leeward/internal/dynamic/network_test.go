@@ -68,7 +68,7 @@ func (l *listener) Close() error { close(l.closed); return nil }
 
 func (l *listener) Addr() net.Addr { return nil }
 
-// slowConn holds large messages back. Very large ones need a second for each MiB.
+// slowConn holds large messages back. Then it sends them with a megabyte per second.
 type slowConn struct {
 	net.Conn
 	slow <-chan struct{}
@@ -77,8 +77,8 @@ type slowConn struct {
 func (c slowConn) Write(b []byte) (int, error) {
 	if len(b) > 1000 {
 		<-c.slow
+		time.Sleep(time.Duration(len(b)) * time.Microsecond)
 	}
-	time.Sleep(time.Duration(len(b)>>20) * time.Second)
 	return c.Conn.Write(b)
 }
 
