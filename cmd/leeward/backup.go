@@ -60,7 +60,7 @@ versions and serials of zones, drains, incidents and the audit log. One node's b
 The file has no secrets and no configuration, so back up /etc/leeward, too. An earlier backup in FILE is replaced only
 by a complete one, whose keys are not older. With - as FILE, the backup goes to standard output.
 
-The exit code is 1 if the backup was written, but may lack the last dynamic updates.`,
+The exit code is 1 if the backup was written, but may lack the last dynamic updates or changes of keys.`,
 		Example: `  leeward backup /var/backups/leeward.backup
   leeward backup - | ssh vault 'cat > leeward.backup'`,
 		Args: argCount(1, 1),
