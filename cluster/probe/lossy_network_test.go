@@ -161,8 +161,10 @@ func (w *lossyNetwork) listeners(sender *lossyNode) []*lossyNode {
 	for i := 0; i < len(reached); i++ {
 		for _, to := range w.nodes {
 			from := w.wayOut(reached[i], to.uplinks[0])
-			if !slices.Contains(reached, to) && (w.arrives(from, to.uplinks[0]) || w.arrives(from, to.uplinks[0])) {
-				reached = append(reached, to)
+			for range 2 { // attempts
+				if !slices.Contains(reached, to) && w.arrives(from, to.uplinks[0]) {
+					reached = append(reached, to)
+				}
 			}
 		}
 	}

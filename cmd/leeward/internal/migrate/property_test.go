@@ -97,8 +97,8 @@ func (g *generator) record(origin, format string) (rrtype, data string) {
 		"CNAME MARK."+target,
 		"NS MARK."+target, "NS MARK.example.", "MX 1 MARK."+target, "SRV 1 2 3 MARK."+target,
 		`NAPTR 1 2 "u" "MARK" "!a" .`), " ")
-	if strings.Contains(data, "MARK") {
-		data = strings.Replace(data, "MARK", g.mark(), 1)
+	if before, after, found := strings.Cut(data, "MARK"); found {
+		data = before + g.mark() + after
 	}
 	return rrtype, data
 }
