@@ -109,6 +109,7 @@ func TestAheadMayDiffer(t *testing.T) {
 		{"Verdicts", func(v *View) { v.Verdicts = steering.Judge(w.network, steering.Facts{}) }, false}, // new, with the same result
 		{"TTL", func(v *View) { v.TTL.Max++ }, true},
 		{"Preempt", func(v *View) { v.Preempt = !v.Preempt }, true},
+		{"Incomplete", func(v *View) { v.Incomplete = true }, true},
 		{"UDPSize", func(v *View) { v.UDPSize++ }, true},
 		{"Cookies", func(v *View) { v.Cookies = nil }, true},
 		{"Cookies", func(v *View) { v.Cookies = NewCookies([16]byte{1}, [16]byte{2}) }, false}, // responses ahead have none

@@ -124,7 +124,7 @@ func TestUpdate(t *testing.T) {
 		{"-_acme-challenge.file here", "", "_acme-challenge.file", "here"},
 		{"+_acme-challenge e, +_acme-challenge.sub f", "sub.example.org is delegated to ns1.example.org: ask there", "_acme-challenge", "d"},
 		{"-_acme-challenge, +_acme-challenge \x01", "_acme-challenge.example.org: the token has spaces", "_acme-challenge", "d"},
-		{"+_acme-challenge.\x01 e", "names in certificates have only letters", "_acme-challenge", "d"},
+		{"+_acme-challenge.\x01 e", "names with challenges have only letters", "_acme-challenge", "d"},
 		{"+_acme-challenge._acme-challenge e", "", "_acme-challenge._acme-challenge", "e"},
 	} {
 		u := dnsserver.Update{Zone: nameOf("example.org."), Key: nameOf("acme.example."), From: netip.MustParseAddr("127.0.0.1")}
