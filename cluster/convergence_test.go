@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 )
 
@@ -26,6 +27,7 @@ var (
 //
 //	go test ./cluster -run Convergence -v -timeout 0 -nodes 100 -moments 120
 func TestConvergence(t *testing.T) {
+	testenv.Long(t)
 	sizes := []int{10, 30}
 	if *convergenceNodes > 0 {
 		sizes = []int{*convergenceNodes}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // lossWorld simulates a network whose uplinks lose connections. Each colo has a node that probes every target once a
@@ -117,6 +119,7 @@ func northwayLoses(t *testing.T, seed uint64, share *float64) *lossWorld {
 
 // Each row limits how long all nodes may take to avoid all uplinks of a lossy upstream: the median and the maximum of ten simulations.
 func TestLossIsFound(t *testing.T) {
+	testenv.Long(t)
 	for _, c := range []struct {
 		name          string
 		share         float64

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // reference applies the rules literally, uplink by uplink. It has its own history, and shares only the types of its input with Judge.
@@ -277,6 +279,7 @@ func judgeBoth(t *testing.T, seed uint64) {
 
 // Judge agrees with a reference that applies the rules literally, on random networks with random histories.
 func TestJudgeAgainstReference(t *testing.T) {
+	testenv.Long(t)
 	for seed := range uint64(250) {
 		judgeBoth(t, seed)
 	}

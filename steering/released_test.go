@@ -9,11 +9,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // During an upgrade, nodes of an earlier release and of this one are in the same cluster, and must agree. This test
 // compares the digests of their verdicts.
 func TestJudgeAmongReleased(t *testing.T) {
+	testenv.Long(t)
 	t.Run("0.1.0", func(t *testing.T) {
 		judgeAmongReleased(t, "0.1.0", func(f *Facts) {
 			for i := range f.Sheets {

@@ -10,12 +10,14 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/zones/signing"
 )
 
 // TestSignedSince edits a zone at random while days pass. From each signed version, the difference must lead to the current version, on
 // every node.
 func TestSignedSince(t *testing.T) {
+	testenv.Long(t)
 	for _, nsec3 := range []bool{false, true} {
 		testSignedSince(t, nsec3)
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // TestNodes compares nodes with a map during random changes, with few and many nodes. A clone must stay as it was.
@@ -229,6 +231,7 @@ func checkSuccession(t *testing.T, seed uint64) {
 }
 
 func TestSuccession(t *testing.T) {
+	testenv.Long(t)
 	for seed := range uint64(200) {
 		checkSuccession(t, seed)
 	}

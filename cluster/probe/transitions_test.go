@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 )
 
@@ -183,6 +184,7 @@ func measureChanges(t *testing.T, hold, during time.Duration, flaps []flap) (wor
 
 // Votes change no more often than the package documentation says. The test uses the worst patterns.
 func TestFlappingIsDamped(t *testing.T) {
+	testenv.Long(t)
 	const s = time.Second
 	times := []time.Duration{s / 2, s, 2 * s, 3 * s, 5 * s, 6 * s, 10 * s, 20 * s, 120 * s}
 	var flaps []flap

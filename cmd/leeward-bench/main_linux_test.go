@@ -9,10 +9,12 @@ import (
 	"testing"
 
 	"leeward/cmd/leeward-bench/internal/wire"
+	"leeward/dnsserver/interop/testenv"
 )
 
 // TestSmoke runs some benchmarks briefly, with Leeward alone.
 func TestSmoke(t *testing.T) {
+	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("builds and starts leeward")
 	}
@@ -44,6 +46,7 @@ func TestSmoke(t *testing.T) {
 
 // TestInKernel runs the benchmark of answers in the kernel briefly, with Leeward alone.
 func TestInKernel(t *testing.T) {
+	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("builds and starts leeward")
 	}

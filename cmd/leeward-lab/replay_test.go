@@ -7,9 +7,12 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 func TestReplay(t *testing.T) {
+	testenv.Long(t)
 	file := filepath.Join(t.TempDir(), "replay.svg")
 	var stdout, stderr bytes.Buffer
 	if code := run([]string{"replay", "--csv", "--svg", file}, &stdout, &stderr); code != exitDone {

@@ -145,6 +145,7 @@ func (c *crashSite) files() []string {
 // server could write no report, and the queries beside it are not. If a zone or the configuration crashes the server, it starts with the
 // earlier one.
 func TestCrashes(t *testing.T) {
+	testenv.Long(t)
 	testenv.Tool(t, "dig")
 	t.Parallel()
 	program := buildPlanted(t)

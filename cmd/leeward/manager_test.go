@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/systemd"
+	"leeward/dnsserver/interop/testenv"
 )
 
 // TestManager checks the messages that a server sends to systemd: at the start, when it is ready, after reloads, during an upgrade, and
 // at the end. A process that hangs must send no message for the watchdog.
 func TestManager(t *testing.T) {
+	testenv.Long(t)
 	s := newSite(t)
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: s.path("notify"), Net: "unixgram"})
 	if err != nil {

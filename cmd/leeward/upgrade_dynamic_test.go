@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 const updateSecret = "dGhlIGtleSBvZiB0aGUgY2xpZW50cw=="
@@ -70,6 +72,7 @@ func (v *siteServer) whileUpgrading(do func(i int)) {
 // TestUpgradeKeepsRecords upgrades a server while a client updates a zone. From the moment when an update has
 // succeeded, all answers must have it: over UDP, on a new connection, and on one that was open before.
 func TestUpgradeKeepsRecords(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	ns1 := newSite(t).serve("ns1")
 	ns1.permitUpdates("dns: {", "dns: {tcp: {idle: 10m}, ")
@@ -134,6 +137,7 @@ func TestUpgradeFromReleasedKeepsRecords(t *testing.T) {
 // TestStopAfterUpgrade: when a server has ended, its ports are free, even if the process before it had an open
 // connection.
 func TestStopAfterUpgrade(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	stopAfterUpgrade(newSite(t), func() {})
 }

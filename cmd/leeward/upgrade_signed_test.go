@@ -17,6 +17,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/dnsserver/interop/peers"
+	"leeward/dnsserver/interop/testenv"
 	"leeward/zones"
 	"leeward/zones/signing"
 )
@@ -98,6 +99,7 @@ func TestUpgradeToSigned(t *testing.T) {
 
 // TestUpgradeKeepsUnsavedKeys: the node has no state directory, and more changed keys than notes can carry.
 func TestUpgradeKeepsUnsavedKeys(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	const count = 210
 	s := newSite(t)

@@ -159,6 +159,7 @@ func upgradeFromReleased(t *testing.T, r release) {
 // TestUpgradeRefused tries new processes that fail in many ways. Each time the old process must continue to answer queries, accept
 // drains and gossip.
 func TestUpgradeRefused(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	s := newSite(t)
 	ns2 := s.serve("ns2")

@@ -18,6 +18,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/dnsserver"
+	"leeward/dnsserver/interop/testenv"
 	"leeward/zones/tsig"
 )
 
@@ -33,6 +34,7 @@ const maxIdleGoroutines = 64
 // with a complete header, except responses. All answers must be well-formed, and valid queries in between must get their answers. The
 // server must not panic, and must not leak memory or goroutines.
 func TestMalformed(t *testing.T) {
+	testenv.Long(t)
 	files := zoneFiles(t, "testdata/zones")
 	server := leeward(t, files)
 	view := *server.View()

@@ -39,6 +39,7 @@ func (t tool) refuses(origin, file string) (bool, string) {
 
 // TestAsStrict: if one of the tools refuses a zone, this package must find an error in it.
 func TestAsStrict(t *testing.T) {
+	testenv.Long(t)
 	for _, tool := range tools {
 		testenv.Tool(t, tool.name)
 	}

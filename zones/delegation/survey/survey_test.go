@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/zones/delegation"
 	"leeward/zones/delegation/survey"
 )
@@ -130,6 +131,7 @@ func TestBroken(t *testing.T) {
 // The survey uses a resolver to find the parent, and name servers outside the zone. For name servers in the zone, it uses the parent's
 // glue.
 func TestLookedUp(t *testing.T) {
+	testenv.Long(t)
 	const root = "$TTL 3600\n@ SOA a. b. 1 14400 3600 1209600 3600\n@ NS a.\na. A 127.0.0.4\n"
 	// A server that is authoritative for all the names can replace a resolver here.
 	resolver := leeward(t, "127.0.0.4", map[string]string{".": root, "com": strings.Replace(parent, "127.0.0.4", "127.0.0.127", 1), "example.net": elsewhere})

@@ -7,12 +7,14 @@ import (
 	"sync"
 	"testing"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 )
 
 var played = sync.OnceValues(func() (*Result, error) { return Play(1) })
 
 func TestPlay(t *testing.T) {
+	testenv.Long(t)
 	r, err := played()
 	if err != nil {
 		t.Fatal(err)

@@ -47,6 +47,7 @@ func modules(t *testing.T) string {
 
 // TestDashboard tests the dashboard in a real browser: see dashboard.mjs. LEEWARD_PICTURES=DIR saves screenshots in DIR.
 func TestDashboard(t *testing.T) {
+	testenv.Long(t)
 	chromium, node := testenv.Tool(t, "chromium"), testenv.Tool(t, "node")
 	installed := modules(t)
 	d := begin(t)

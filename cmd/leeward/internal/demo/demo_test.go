@@ -20,6 +20,7 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/dnsserver/interop/peers"
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 )
 
@@ -118,6 +119,7 @@ func (d *Demo) check(t *testing.T, when string, want map[string]string, nodes ..
 
 // TestDemo runs the demo through all of its commands.
 func TestDemo(t *testing.T) {
+	testenv.Long(t)
 	d := begin(t)
 	all := []int{1, 2, 3, 4, 5, 6}
 	client := admin.AtURL(d.admin)

@@ -9,12 +9,14 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/zones"
 	"leeward/zones/update"
 )
 
 // The first entry of the new log has all records of the backup. It needs much longer than other entries to arrive.
 func TestUpdatesAfterLargeRestore(t *testing.T) {
+	testenv.Long(t)
 	const names = 300
 	set, saved := zones.NewSet(parseZone(t)), noRecords()
 	for i := range names {

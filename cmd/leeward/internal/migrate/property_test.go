@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 var sites = flag.Int("sites", 1, "random sites of each peer in TestRandomSites")
@@ -14,6 +16,7 @@ var sites = flag.Int("sites", 1, "random sites of each peer in TestRandomSites")
 // TestRandomSites imports sites with odd names, wrong records and extreme settings. leeward check must accept the
 // result, and each marked value must be in a zone or in the report.
 func TestRandomSites(t *testing.T) {
+	testenv.Long(t)
 	for peer, zone := range map[string]func(*generator, string) string{
 		"gdnsd": (*generator).gdnsd, "pdns": (*generator).pdns, "geodns": (*generator).geodns,
 		"route53": (*generator).route53,

@@ -60,6 +60,7 @@ func BenchmarkEditServedEverywhere(b *testing.B) {
 // A node follows two others, which both edit the same zone. The node must report this, take the zone from one of them, and not count as
 // behind. It must also report that a third node, which it should follow, does not exist.
 func TestEditedInTwoPlaces(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := &testCluster{dir: t.TempDir()}
 	first := c.startNode(t, "first", "directory: zones", "", "example.com 3", "both.test 1")
@@ -75,6 +76,7 @@ func TestEditedInTwoPlaces(t *testing.T) {
 
 // A follower also takes the zones that the followed node gets from a primary. If it has its own primary for a zone, it uses that one.
 func TestZonesOfPrimariesAreFollowed(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := &testCluster{dir: t.TempDir()}
 	primary := c.startNode(t, "primary", "directory: zones, transfer: [{prefixes: [127.0.0.1/32]}]", "", "example.com 5", "example.org 6")

@@ -150,6 +150,7 @@ func TestMetricNamesByPromtool(t *testing.T) {
 // TestPrometheus lets a real Prometheus scrape a real node. Prometheus must know every expression of the dashboard, and alert
 // when an upstream fails.
 func TestPrometheus(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	program := testenv.Tool(t, "prometheus")
 	p := newFixture(t)
