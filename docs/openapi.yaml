@@ -2691,7 +2691,7 @@ components:
           description: the error is that an edit waits for an operator
           type: boolean
         hidden:
-          description: number of dynamic records that are not served, because the file has other records there
+          description: number of dynamic records that are not served, because the file has other records there, or they are errors
           type: integer
         loaded:
           description: start of this version
@@ -2760,7 +2760,7 @@ components:
           description: that the file would be served with; the serial in service if nothing changes
           type: integer
         hidden:
-          description: dynamic records that are not served, because the file has other records there
+          description: dynamic records that are not served, because the file has other records there, or they are errors
           items:
             type: string
           type: array
@@ -2806,7 +2806,7 @@ components:
       description: ZoneRecords has the dynamic records of a zone, as lines of a zone file with full names.
       properties:
         hidden:
-          description: kept, but not in service, because the zone file has other records there
+          description: kept, but not in service, because the zone file has other records there, or they are errors
           items:
             type: string
           type: array

@@ -73,7 +73,7 @@ func printDiff(out io.Writer, d admin.ZoneDiff) {
 		fmt.Fprintf(out, "+ %s\n", line)
 	}
 	printDynamic(out, d.Origin, "dynamic records beside the file", d.Dynamic)
-	printDynamic(out, d.Origin, "dynamic records that the file hides", d.Hidden)
+	printDynamic(out, d.Origin, "dynamic records that the file hides, or that are errors", d.Hidden)
 }
 
 // mostDynamic limits how many dynamic records of each kind printDiff lists. There can be thousands.

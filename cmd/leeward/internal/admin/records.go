@@ -19,7 +19,7 @@ type RecordKeeper interface {
 type ZoneRecords struct {
 	Origin  string   `json:"origin"`
 	Records []string `json:"records"` // in service, beside the zone file
-	Hidden  []string `json:"hidden"`  // kept, but not in service, because the zone file has other records there
+	Hidden  []string `json:"hidden"`  // kept, but not in service, because the zone file has other records there, or they are errors
 }
 
 // Removal selects dynamic records to remove.

@@ -215,7 +215,7 @@ type Zone struct {
 
 	Waiting *WaitingEdit `json:"waiting"` // null: the newest version is in service
 	Dynamic int          `json:"dynamic"` // number of dynamic records, which are not in records
-	Hidden  int          `json:"hidden"`  // number of dynamic records that are not served, because the file has other records there
+	Hidden  int          `json:"hidden"`  // number of dynamic records that are not served, because the file has other records there, or they are errors
 }
 
 // WaitingEdit is the newest version of a zone, if it is not in service yet.

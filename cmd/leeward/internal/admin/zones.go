@@ -25,7 +25,7 @@ type ZoneDiff struct {
 	Removed    []string `json:"removed"`     // records that would go
 	Added      []string `json:"added"`       // records that would be added
 	Dynamic    []string `json:"dynamic"`     // dynamic records that are served beside the file
-	Hidden     []string `json:"hidden"`      // dynamic records that are not served, because the file has other records there
+	Hidden     []string `json:"hidden"`      // dynamic records that are not served, because the file has other records there, or they are errors
 }
 
 // Same reports whether the zone and its file are equal.

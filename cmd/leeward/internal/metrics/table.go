@@ -45,7 +45,7 @@ var (
 	notifiesTotal   = counter("dns_notifies_total", "NOTIFY messages received, `taken` or `refused`.", "result")
 	updatesTotal    = counter("dns_updates_total", "Dynamic updates received. `done`; `unmet`: a prerequisite does not hold; `refused`; `malformed`. Those with a bad signature are not counted.", "result")
 	challengesNow   = gauge("challenges", "ACME challenges on this node. `answered`; `barred`: their zone does not allow an answer.", "state")
-	dynamicRecords  = gauge("dynamic_records", "Dynamic records. `served`; `hidden`: not served, because the zone file has other records there. The `dynamic_` metrics are present if the node stores or gets dynamic records.", "state")
+	dynamicRecords  = gauge("dynamic_records", "Dynamic records. `served`; `hidden`: not served, because the zone file has other records there, or they are errors. The `dynamic_` metrics are present if the node stores or gets dynamic records.", "state")
 	dynamicBatches  = gauge("dynamic_batches", "Batches of updates in service, since the first update of the cluster. The same on all nodes, except for the last second.")
 	dynamicMajority = gauge("dynamic_majority", "1: the node reaches a majority of `cluster.voters`. 0: dynamic updates fail.")
 	dynamicMissing  = gauge("dynamic_voters_missing", "Nodes in `cluster.voters` that this node does not reach, or that have another configuration.")
