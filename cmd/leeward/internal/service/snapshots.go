@@ -170,6 +170,10 @@ func (s *Service) suspend() (node lifecycle.Suspended, err error) {
 	held := make(chan struct{})
 	var links []int
 	go s.order(holding, func() {
+		if s.dynamic != nil { // the new process begins with the newest records, which may wait for the end of a pause
+			s.renewRecords()
+			s.judge()
+		}
 		_ = s.kernel.Suspend() // without new views, its lease ends anyway
 		links = s.kernel.Links()
 		close(held)
