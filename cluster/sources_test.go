@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 )
 
@@ -98,6 +99,7 @@ func (t lostAddresses) dial(ctx context.Context, p path) (net.Conn, error) {
 // Two nodes on real sockets have two addresses each. If one address of each node fails, the nodes still reach each
 // other.
 func TestTwoAddressesEach(t *testing.T) {
+	testenv.Long(t)
 	onlyLinux(t)
 	var mu sync.Mutex
 	var dead []netip.Addr

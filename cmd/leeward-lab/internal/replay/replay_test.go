@@ -38,6 +38,7 @@ func TestPlay(t *testing.T) {
 // Without checks, an outage of northway in all areas cuts off all clients whose nearest colo uses only northway, and half of the
 // clients whose nearest colo has another upstream, too.
 func TestPeople(t *testing.T) {
+	testenv.Long(t)
 	r, err := played()
 	if err != nil {
 		t.Fatal(err)
