@@ -20,7 +20,7 @@ type moment struct {
 
 // order checks that each read shows all that its server had acknowledged or shown before the read began. Kills and
 // upgrades are no excuse. A node that has lost its disk may go back, but only as far as the other nodes: it gets the
-// records from one of them. Until then it answers queries for the SOA with that of the file.
+// records from one of them. Until then it answers queries for the SOA with the file's record.
 func (c *checker) order() {
 	floors := map[string]*floor{}
 	of := func(server string) *floor {

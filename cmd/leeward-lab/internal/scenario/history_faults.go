@@ -261,7 +261,7 @@ func (c *chronicle) replace(n *lab.Node) (failed error) {
 	return cmp.Or(err, failed)
 }
 
-// cutLeaders cuts the leader off until there is another, and then that one. Both must still end when they are told to.
+// cutLeaders cuts the leader off until there is another, and then that one. Both must still end on SIGTERM.
 func (c *chronicle) cutLeaders() error {
 	var stops []func() error
 	for range 2 {

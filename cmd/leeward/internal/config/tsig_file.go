@@ -99,7 +99,7 @@ func (k *TSIGKey) takeAlgorithm(text string) error {
 // keysInFile returns the TSIG keys in a file, at least one.
 //
 //	written by             text
-//	dnssec-keygen          Private-key-format: v1.3, Algorithm: 163, Key: SECRET; the file's name has that of the key
+//	dnssec-keygen          Private-key-format: v1.3, Algorithm: 163, Key: SECRET; the key's name is in the file name
 //	dnssec-keygen          NAME IN KEY 512 3 163 SECRET
 //	BIND                   key NAME { algorithm ALGORITHM; secret SECRET; };
 //	Knot, NSD              key: id: NAME algorithm: ALGORITHM secret: SECRET; NSD has name: for id:

@@ -105,12 +105,12 @@ func (m *Monitor) compare(ctx context.Context, list []*zones.Zone) []admin.Signe
 
 func isOmitted(m admin.SigningMember) bool { return m.Name == "" }
 
-// differs reports whether a server is known to sign a zone otherwise than this node.
+// differs reports whether a server is known to sign a zone differently from this node.
 func differs(m admin.SigningMember) bool {
 	return m.State == admin.SigningOther || m.State == admin.SigningUnsigned
 }
 
-// isLate reports whether any server is known to sign a zone otherwise than this node.
+// isLate reports whether any server is known to sign a zone differently from this node.
 func isLate(z *admin.SignedZoneMembers) bool {
 	return slices.ContainsFunc(z.Members, differs) || slices.ContainsFunc(z.Secondaries, differs)
 }

@@ -121,7 +121,7 @@ func (r Rollover) Advance(now time.Time, secrets []signing.Secret, caches Caches
 // zone had before: that one may have had a longer TTL (RFC 7583 section 3.3).
 func (r *Rollover) seeDS(ttl time.Duration) time.Duration {
 	longest := max(cmp.Or(r.DSTTL, unknownTTL), ttl)
-	if r.Stage == Stable || r.awaitsKey() || r.DSTTL > 0 { // later, the TTL may be that of the new DS alone
+	if r.Stage == Stable || r.awaitsKey() || r.DSTTL > 0 { // later, the parent may show only the TTL of the new DS
 		r.DSTTL = max(r.DSTTL, ttl)
 	}
 	return longest + parentDelay
