@@ -167,12 +167,13 @@ func (n *Notifications) incidents() []api.Incident {
 }
 
 // toAnnounce returns the incidents that a node may announce, newest first. An unconfirmed one is left to the node that
-// saw it, while that node is alone: afterwards the nodes either confirm it, or it ends. If it was announced, its end is
+// saw it, until that node hears another: then the nodes either confirm it, or it ends. If it was announced, its end is
 // sent anyway. The end of a very long one is sent, too, because the record of its announcement may have expired.
 func toAnnounce(log *incident.Log, node string, c contact, now time.Time) (list []api.Incident) {
 	for i := range log.Incidents {
 		of := &log.Incidents[i]
-		trusted := of.OnlySeenBy == "" || of.OnlySeenBy == node && c.alone() || of.End.Sub(of.Start) > sentKept/2
+		stillAlone := c.alone() && (of.Open || now.Sub(of.End) < c.silence)
+		trusted := of.OnlySeenBy == "" || of.OnlySeenBy == node && stillAlone || of.End.Sub(of.Start) > sentKept/2
 		if trusted && (of.Open || now.Sub(of.End) < sentKept) {
 			list = append(list, shown(of))
 		}
