@@ -129,11 +129,17 @@ func (l Lookup) after(family int, r result, now time.Time) Lookup {
 //	the result                                          wait
 //	has addresses, or says that the family has none     its TTL within the bounds, and a second for the resolver's cache
 //	is such an answer, but the name is in trouble       the same, at most 30 s
+//	is that no resolver answers, and none ever has      1 s
 //	is no answer                                        1 s, doubled each time up to 30 s
 func (l *Lookup) wait(family int, r result) time.Duration {
 	f, other := &l.Families[family], &l.Families[1-family]
-	if r.cause == Failed || r.cause == NoResolver {
+	switch {
+	case r.cause == Failed:
+		return min(firstRetry<<min(f.strikes-1, 5), longestRetry)
+	case r.cause == NoResolver && (f.answered || f.Addrs != nil):
 		return min(firstRetry<<min(f.failures-1, 5), longestRetry)
+	case r.cause == NoResolver:
+		return firstRetry
 	}
 
 	ttl := r.ttl

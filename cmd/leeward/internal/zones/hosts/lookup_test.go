@@ -41,7 +41,7 @@ func TestLookup(t *testing.T) {
 		{both + "6=empty 4=empty 6=empty 4=empty", "[192.0.2.1] [2001:db8::1]", unresolved, 30 * time.Second},
 		{both + "4=empty 6=2001:db8::1 4=empty", "[192.0.2.1] [2001:db8::1]", unresolved, 30 * time.Second},
 		{both + "6=failed 4=192.0.2.1 6=failed", "[192.0.2.1] [2001:db8::1]", 0, 2 * time.Second},
-		{only4 + "4=no-resolver 4=failed", "[192.0.2.1] []", 0, 2 * time.Second},
+		{only4 + "4=no-resolver 4=failed", "[192.0.2.1] []", 0, time.Second},
 		{both + "6=empty 4=192.0.2.1 4=empty 6=empty", "[192.0.2.1] [2001:db8::1]", unresolved, 30 * time.Second},
 		{both + "6=empty 4=192.0.2.1 6=empty", "[192.0.2.1] []", 0, 301 * time.Second},
 	} {
