@@ -14,6 +14,12 @@ type ballot struct {
 	lossReports map[string]lossReport // by observer; only observers that were heard recently and report losses
 	kept        []TargetID            // see findKept
 	blind       map[string]bool       // by observer
+	blindTo     map[observed]bool     // the targets in a family in which their observer is blind
+}
+
+type observed struct {
+	observer string
+	target   TargetID
 }
 
 type lossReport struct {
@@ -45,9 +51,15 @@ func (v *Verdicts) collectVotes(f Facts, blind map[string]bool) *ballot {
 		votes:       map[TargetID][]Counted{},
 		lossReports: map[string]lossReport{},
 		blind:       blind,
+		blindTo:     map[observed]bool{},
 		kept:        v.findKept(&f, blind),
 	}
 	for _, h := range f.Sheets {
+		if v.isConnected() {
+			for _, vote := range n.inBlindFamily(h.Sheet.Colo, h.Sheet.Votes) {
+				b.blindTo[observed{h.Sheet.Observer, vote.Target}] = true
+			}
+		}
 		if h.Age <= f.Stale && h.Losses != nil {
 			b.lossReports[h.Sheet.Observer] = lossReport{h.Sheet, h.Losses}
 		}
@@ -89,7 +101,7 @@ func (b *ballot) add(h *Heard, vote Vote, f *Facts) {
 			Vote:     vote,
 			Age:      h.Age,
 			Fresh:    h.Age <= f.Stale,
-			Blind:    b.blind[name],
+			Blind:    b.blind[name] || b.blindTo[observed{name, vote.Target}],
 		})
 	}
 	b.votes[vote.Target] = list
@@ -159,11 +171,15 @@ func (s visibility) blind() bool {
 	return !s.reachesTarget && !s.reachesWitness && (s.lostWitness || s.otherColos >= 3)
 }
 
-// CutOff reports whether an observer is cut off from the other colos. This is true if it is blind, or if it probes targets in three or
-// more other colos and reaches none of them. It may still reach a witness.
-func (n *Network) CutOff(colo string, votes []Vote) bool { return n.visibilityOf(colo, votes).cutOff() }
+// CutOff reports whether an observer is cut off from the other colos. This is true if it is blind, also in just one
+// family, or if it probes targets in three or more other colos and reaches none of them. It may still reach a witness.
+func (n *Network) CutOff(colo string, votes []Vote) bool {
+	return n.visibilityOf(colo, votes).cutOff() || n.inBlindFamily(colo, votes) != nil
+}
 
-func (s visibility) cutOff() bool { return s.blind() || !s.reachesTarget && s.otherColos >= 3 }
+func (s visibility) cutOff() bool {
+	return s.blind() || !s.reachesTarget && s.otherColos >= 3
+}
 
 // observersWhere returns the names of the observers whose visibility satisfies a condition.
 func (n *Network) observersWhere(sheets []Heard, is func(visibility) bool) map[string]bool {
@@ -176,14 +192,49 @@ func (n *Network) observersWhere(sheets []Heard, is func(visibility) bool) map[s
 	return names
 }
 
-// withoutDeadWitnesses returns the sheets without the votes that miss a witness which is dead: a node that reaches another
-// colo misses it, too, and no node reaches it.
+// inBlindFamily returns the votes of an observer in a family in which it has lost its witnesses, together with all other
+// colos.
+func (n *Network) inBlindFamily(colo string, votes []Vote) (blind []Vote) {
+	var of [families][]Vote
+	var troubled [families]bool
+	for _, w := range n.witnesses {
+		if vote, ok := findVote(votes, w.ID); ok {
+			f := familyOf(w.Addr.Addr())
+			of[f], troubled[f] = append(of[f], vote), troubled[f] || !vote.isClean()
+		}
+	}
+
+	for f := range families {
+		if !troubled[f] {
+			continue
+		}
+		for _, vote := range votes {
+			if t, known := n.Target(vote.Target); known && t.family() == f {
+				of[f] = append(of[f], vote)
+			}
+		}
+		if s := n.visibilityOf(colo, of[f]); s.otherColos > 0 && s.blind() {
+			blind = append(blind, of[f]...)
+		}
+	}
+	return blind
+}
+
+// withoutDeadWitnesses returns the sheets without the votes that miss a witness which is dead. That is so if no node
+// reaches it, and a node misses it that
+//
+//	reaches another colo, or
+//	has long reached a service in part, while no node hears the witness at all
 func (n *Network) withoutDeadWitnesses(f *Facts) []Heard {
 	dead := map[TargetID]bool{}
-	misses := func(v Vote) bool { return v.isLost() && n.isWitness(v.Target) && !f.anyReaches(v.Target) }
+	misses := func(v Vote) bool { return v.isLost() && n.isWitness(v.Target) && !f.anyVotes(v.Target, Vote.isClean) }
+	hears := func(v Vote) bool { return v.State != VoteDown }
+	reachesInPart := func(v Vote) bool { return v.Target&serviceBit != 0 && v.State == VoteLossy }
 	for _, h := range f.Sheets {
-		if h.Age <= f.Stale && slices.ContainsFunc(h.Sheet.Votes, misses) && n.visibilityOf(h.Sheet.Colo, h.Sheet.Votes).reachesTarget {
-			for _, v := range util.Filter(h.Sheet.Votes, misses) {
+		for _, v := range util.Filter(h.Sheet.Votes, misses) {
+			longSilent := f.Now.Sub(v.Since) > sameTrouble && !f.anyVotes(v.Target, hears)
+			if h.Age <= f.Stale && (n.visibilityOf(h.Sheet.Colo, h.Sheet.Votes).reachesTarget ||
+				longSilent && slices.ContainsFunc(h.Sheet.Votes, reachesInPart)) {
 				dead[v.Target] = true
 			}
 		}
@@ -199,11 +250,11 @@ func (n *Network) withoutDeadWitnesses(f *Facts) []Heard {
 	})
 }
 
-// anyReaches reports whether a node that is heard reaches a target without a loss.
-func (f *Facts) anyReaches(id TargetID) bool {
+// anyVotes reports whether a node that is heard has a certain kind of vote on a target.
+func (f *Facts) anyVotes(id TargetID, is func(Vote) bool) bool {
 	return slices.ContainsFunc(f.Sheets, func(h Heard) bool {
 		vote, ok := h.voteOn(id)
-		return ok && h.Age <= f.Stale && vote.isClean()
+		return ok && h.Age <= f.Stale && is(vote)
 	})
 }
 
@@ -227,7 +278,7 @@ func (n *Network) hasLossyLine(h *Heard, f *Facts) bool {
 		vote := h.Sheet.Votes[i]
 		if t, known := n.Target(vote.Target); known && n.ColoName(t.Uplink) != h.Sheet.Colo {
 			elsewhere, clean = true, vote.State == VoteUp && h.Losses.lossOf(t.ID).Minute.Failed == 0
-		} else if n.isWitness(vote.Target) && f.anyReaches(vote.Target) {
+		} else if n.isWitness(vote.Target) && f.anyVotes(vote.Target, Vote.isClean) {
 			lossy, clean = lossy || f.Now.Sub(vote.fell(f.Now)) < waveWithin, vote.isClean()
 		}
 	}

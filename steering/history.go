@@ -131,14 +131,15 @@ type standing struct {
 	state   VoteState // that a tie keeps: down if the target is confirmed, lossy if it was so, otherwise up
 	up      bool      // the last verdict was up
 	answers bool      // the failed probes got an answer
-	pending bool      // the votes are about to change: a node has just lost its up vote, as after an edit, or a cut has ended
+	awaits  bool      // further votes are about to come, see lastNewVoters
+	met     bool      // a cut has just ended, so the votes are about to change
 }
 
 // afterMeeting is how long the votes from the time of a cut take to show that a target answers again.
 const afterMeeting = 4 * time.Second
 
-func (v *Verdict) standing(t TargetID, voterLost, met, now time.Time) standing {
-	s := standing{pending: now.Sub(voterLost) < 2*tieDelay || now.Sub(met) < afterMeeting}
+func (v *Verdict) standing(t TargetID, newVoters, met, now time.Time) standing {
+	s := standing{awaits: now.Sub(newVoters) < 2*tieDelay, met: now.Sub(met) < afterMeeting}
 	s.up = v != nil && v.Measured == Up
 	s.answers = v != nil && v.answers
 	switch {
@@ -150,17 +151,27 @@ func (v *Verdict) standing(t TargetID, voterLost, met, now time.Time) standing {
 	return s
 }
 
-// lastVoterLost returns when a node that said up last lost its vote. v is the previous verdict, and may be nil.
-func (v *Verdict) lastVoterLost(votes []Counted, now time.Time) time.Time {
+// lastNewVoters returns when the voters last changed so that further votes are to be expected, as during an edit: a node
+// that can vote lost its up vote, or the first vote of a node on a new check is bad. v is the previous verdict, and may
+// be nil.
+func (v *Verdict) lastNewVoters(votes []Counted, now time.Time, canVote func(observer string) bool) time.Time {
 	if v == nil {
 		return time.Time{}
 	}
-	for _, was := range v.Votes {
-		if was.Vote.State == VoteUp && !slices.ContainsFunc(votes, func(c Counted) bool { return c.Observer == was.Observer }) {
-			return now
-		}
+
+	lacks := func(list []Counted, c Counted) bool {
+		return !slices.ContainsFunc(list, func(other Counted) bool { return other.Observer == c.Observer })
 	}
-	return v.voterLost
+	left := func(c Counted) bool { return c.Vote.State == VoteUp && lacks(votes, c) && canVote(c.Observer) }
+	joined := func(c Counted) bool { return c.Vote.State != VoteUp && lacks(v.Votes, c) }
+	if slices.ContainsFunc(v.Votes, left) || v.former != 0 && slices.ContainsFunc(votes, joined) {
+		return now
+	}
+	return v.newVoters
+}
+
+func (f *Facts) hearsOnTime(observer string) bool {
+	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Sheet.Observer == observer && h.Age <= f.Stale/2 })
 }
 
 // confirm returns when a full quorum last found each target down.

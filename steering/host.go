@@ -128,7 +128,10 @@ func (r *Reach) avoidFlawed(client *Client, v *Verdicts) {
 	hasFallback := r.fallbackRow() == RowFallback && !client.noFallback
 
 	flawed, missing := client.demoted, client.hidden
-	hasAny, hasBetter := false, false
+	hasAny, hasBetter, better := false, false, gradeUsable|gradeDrained
+	if client.Avoids&DeadIPv6 != 0 { // no IPv6 address is better than a lossy one
+		better &^= gradeLossy
+	}
 	for i := range r.runs {
 		run := &r.runs[i]
 		flaw, grade := r.flawOf(run.service, client, v), v.gradeTables[r.family].gradeOf(run, client)
@@ -142,7 +145,7 @@ func (r *Reach) avoidFlawed(client *Client, v *Verdicts) {
 		if flaw&NoAddress != 0 {
 			missing.add(run)
 		} else if grade != 0 && r.mayGet(client, run) {
-			hasAny, hasBetter = true, hasBetter || flaw == 0 && grade&(gradeUsable|gradeDrained) != 0
+			hasAny, hasBetter = true, hasBetter || flaw == 0 && grade&better != 0
 		}
 	}
 

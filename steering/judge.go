@@ -208,11 +208,13 @@ func (v *Verdicts) measure(u UplinkIndex, of []Target, votes map[TargetID][]Coun
 	for i := range of {
 		t := &of[i]
 		if v.countsNodes(*t, votes[t.ID]) {
-			v.sights.mark(t, votes[t.ID])
-			verdict.voterLost = before.lastVoterLost(votes[t.ID], f.Now)
+			v.sights.mark(t, votes[t.ID], f.Addresses)
+			verdict.newVoters = before.lastNewVoters(votes[t.ID], f.Now, func(observer string) bool {
+				return f.hearsOnTime(observer) && !v.sights[observer][t.family()].blind
+			})
 		}
 		verdict.Votes = append(verdict.Votes, votes[t.ID]...)
-		if found, ok := v.judgeTarget(*t, votes[t.ID], before.standing(t.ID, verdict.voterLost, v.met, f.Now)); ok && v.usesVotes(u) {
+		if found, ok := v.judgeTarget(*t, votes[t.ID], before.standing(t.ID, verdict.newVoters, v.met, f.Now)); ok && v.usesVotes(u) {
 			targets = append(targets, found)
 		}
 	}

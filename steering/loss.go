@@ -23,6 +23,7 @@ const (
 	maxCleanFor   = time.Hour
 	relapseWindow = time.Hour
 	ignoreFor     = 10 * time.Minute
+	clientsLeftIn = time.Minute // after which a loss that goes on is not due to clients that were sent back
 )
 
 // lossState is the record that a node keeps of the loss on an uplink. The zero value means no loss.
@@ -32,6 +33,7 @@ type lossState struct {
 	lastHigh     time.Time   // last time at which the loss was too high for clients to return
 	ended        []time.Time // ends of earlier losses within relapseWindow
 	ignoredUntil time.Time   // until this time, loss on the uplink moves no clients
+	received     bool        // it is ignored because it began when the clients of another uplink came
 }
 
 // update returns the state after new reports.
@@ -111,22 +113,29 @@ func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 			failing = append(failing, l)
 		}
 	}
+	related := func(l uplinkFamily) bool {
+		return slices.ContainsFunc(failing, func(other uplinkFamily) bool { return v.network.shareUpstream(l, other) })
+	}
 	for _, l := range uplinks {
-		is := v.summarizeLoss(l, b)
-		related := slices.ContainsFunc(failing, func(other uplinkFamily) bool { return v.network.shareUpstream(l, other) })
-		l.verdict.lossState, l.verdict.Loss = l.stateBefore().update(is, related, f.Now), is.recent
+		is := v.summarizeLoss(l, b, f.Before)
+		l.verdict.lossState, l.verdict.Loss = l.stateBefore().update(is, related(l), f.Now), is.recent
 	}
 	v.undoHarmfulMoves(uplinks, f)
+	stopIgnoring(uplinks, related, f.Now)
+
 	reports, others := b.countLossyReports(f.Self.Name)
 	for _, l := range uplinks {
 		nodes := reports[l.targets[0].ID]
 		if !l.verdict.lossState.since.IsZero() {
 			nodes++
 		}
+		reason, _ := LossWords(l.verdict.Loss)
 		if 2*nodes <= others+1 {
+			if !l.verdict.lossState.highSince.IsZero() && l.verdict.Measured != Down {
+				v.Uplinks[l.uplink].Reason += "; " + reason + ", but Leeward cannot tell yet whether a move would help"
+			}
 			continue
 		}
-		reason, _ := LossWords(l.verdict.Loss)
 		l.verdict.markLossy(reason)
 		if uplink := &v.Uplinks[l.uplink]; uplink != l.verdict {
 			uplink.Loss = max(uplink.Loss, l.verdict.Loss)
@@ -202,7 +211,25 @@ func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
 				continue
 			}
 			for _, l := range []uplinkFamily{from, to} {
-				l.verdict.lossState.since, l.verdict.lossState.ignoredUntil = time.Time{}, f.Now.Add(ignoreFor)
+				s := &l.verdict.lossState
+				s.since, s.ignoredUntil, s.received = time.Time{}, f.Now.Add(ignoreFor), l.uplink == to.uplink
+			}
+		}
+	}
+}
+
+// stopIgnoring corrects undoHarmfulMoves if the loss of the receiver has another cause: it goes on without the clients,
+// or another colo behind its upstream fails, too.
+func stopIgnoring(uplinks []uplinkFamily, related func(uplinkFamily) bool, now time.Time) {
+	for _, to := range uplinks {
+		s := to.verdict.lossState
+		if !s.received || !s.ignoredUntil.After(now) || s.highSince.IsZero() ||
+			now.Before(s.ignoredUntil.Add(clientsLeftIn-ignoreFor)) && !related(to) {
+			continue
+		}
+		for _, l := range uplinks {
+			if other := &l.verdict.lossState; other.ignoredUntil.Equal(s.ignoredUntil) {
+				other.ignoredUntil = time.Time{}
 			}
 		}
 	}

@@ -1,6 +1,10 @@
 package steering
 
-import "slices"
+import (
+	"slices"
+
+	"leeward/internal/util"
+)
 
 // lossSummary combines the losses that observers report for an uplink. Losses that they also have elsewhere are already subtracted.
 type lossSummary struct {
@@ -29,7 +33,7 @@ func (l *lossSummary) isLossy(related bool) bool {
 //
 // An observer's loss elsewhere is subtracted, unless it shares an upstream with the uplink. Then all its paths may lead through that
 // upstream. Nothing is subtracted if a witness shows that the observer's line is good.
-func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot) (sum lossSummary) {
+func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, before *Verdicts) (sum lossSummary) {
 	n := v.network
 	through := n.uplinks[l.uplink].Upstreams
 	var seen []Counted
@@ -43,7 +47,7 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot) (sum lossSummary) {
 			loss, shares := o.losses.lossOf(l.targets[i].ID), overlap(n.coloUpstreams(c.Colo), through)
 			recent, minute := loss.Recent.share(), loss.Minute.share()
 			if loss.Minute.Failed > 0 && !shares && !n.reachesWitness(o.sheet) {
-				ownRecent, ownMinute, compared := v.baselineLoss(o, through)
+				ownRecent, ownMinute, compared := v.baselineLoss(o, through, before)
 				if !compared {
 					ownRecent, ownMinute, compared = n.lossOnWayBack(l, o, b)
 				}
@@ -94,9 +98,9 @@ func (n *Network) haveCommonUpstream(l uplinkFamily, b *ballot) bool {
 // baselineLoss returns the average share of tries that an observer loses to other colos through other upstreams. If
 // some of these are not upstreams of the observer, only they count: the others do not show loss at its own border.
 //
-// Uplinks that are down play no part. Other targets that the observer reports down are left out of the average. If none
-// is left, compared is false.
-func (v *Verdicts) baselineLoss(o lossReport, through []string) (recent, minute float64, compared bool) {
+// Uplinks that are down play no part, and lossy ones only if there is no other. Targets that the observer reports down
+// are left out of the average. If none is left, compared is false. A wrong answer is no loss of the observer.
+func (v *Verdicts) baselineLoss(o lossReport, through []string, before *Verdicts) (recent, minute float64, compared bool) {
 	n := v.network
 	var own, foreign []Vote
 	for _, vote := range o.sheet.Votes {
@@ -116,9 +120,22 @@ func (v *Verdicts) baselineLoss(o lossReport, through []string) (recent, minute 
 		foreign = own
 	}
 
+	isClear := func(vote Vote) bool {
+		t, _ := n.Target(vote.Target)
+		was := before.verdictOn(n, t.Uplink).familyBefore(t.family())
+		return vote.State != VoteDown && (was == nil || !was.Lossy)
+	}
+	if slices.ContainsFunc(foreign, isClear) {
+		foreign = util.Filter(foreign, isClear)
+	}
+
 	var recents, minutes average
 	for _, vote := range foreign {
-		if loss := o.losses.lossOf(vote.Target); vote.State != VoteDown {
+		loss := o.losses.lossOf(vote.Target)
+		if vote.answered() {
+			loss = Loss{}
+		}
+		if vote.State != VoteDown {
 			recents, minutes = recents.with(loss.Recent.share()), minutes.with(loss.Minute.share())
 		}
 	}

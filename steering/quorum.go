@@ -11,6 +11,8 @@ import (
 // OneNode is in the reason of a verdict that rests on the silence which a single node finds.
 const OneNode = "one node cannot tell whether the server or the way to it fails"
 
+const oneGroup = "one provider group cannot tell whether the colo or its own upstream fails"
+
 // targetVerdict is the result of the votes on one target.
 type targetVerdict struct {
 	target    Target
@@ -74,6 +76,8 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was standing) (found t
 	foundSilence := func(c Counted) bool { return c.Vote.unanswered() || !was.answers && c.Vote.Detail == "" }
 	if found.state > Up && outside && (len(bad) == 1 || down.alone) && slices.ContainsFunc(bad, foundSilence) {
 		found.reason += "; " + OneNode
+	} else if found.state > Up && len(down.groups) == 1 && slices.ContainsFunc(bad, foundSilence) {
+		found.reason += "; " + oneGroup
 	}
 	if slices.ContainsFunc(votes, func(c Counted) bool { return c.doubted && !c.Blind }) && leftOut > 0 {
 		found.reason += fmt.Sprintf("; %s left out, with losses elsewhere, too", util.Plural(leftOut, "node"))

@@ -34,7 +34,7 @@ func (s *reference) findBadBorders() {
 		var paths []refPath
 		for _, t := range s.n.targets {
 			for _, h := range s.f.Sheets {
-				if t.Addr.Is4() == is4 && s.observes(h, t) && !s.isIgnored(h.Sheet) {
+				if t.Addr.Is4() == is4 && s.observes(h, t) && !s.isIgnored(h.Sheet, t) {
 					from, to := sorted(s.upstreamsOf(h.Sheet.Colo)), sorted(s.n.uplinks[t.Uplink].Upstreams)
 					paths = append(paths, refPath{from, to, t.ID, s.part(s.lossOn(h, t.ID).Recent)})
 				}

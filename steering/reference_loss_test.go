@@ -15,6 +15,7 @@ type refLossState struct {
 	lastHigh time.Time // when it last lost too much for clients to return
 	ended    []time.Time
 	spared   time.Time
+	received bool // it is spared because it got the clients of another
 }
 
 // refLoss combines the losses that observers report for an uplink.
@@ -70,7 +71,17 @@ func (s *reference) judgeLosses() {
 		for _, from := range s.probedVerdicts() {
 			if s.before(from).lossy && from.family == to.family && !s.sameUpstream(from, to) && s.receives(from) == s.name(to.u) {
 				for _, v := range []*refVerdict{from, to} {
-					v.loss.found, v.loss.spared = false, s.f.Now.Add(10*time.Minute)
+					v.loss.found, v.loss.spared, v.loss.received = false, s.f.Now.Add(10*time.Minute), v.u == to.u
+				}
+			}
+		}
+	}
+	for _, to := range s.probedVerdicts() {
+		left := to.loss.spared.Sub(s.f.Now)
+		if until := to.loss.spared; to.loss.received && left > 0 && !to.loss.high.IsZero() && (left <= 9*time.Minute || s.hasFailingPeer(to)) {
+			for _, v := range s.probedVerdicts() {
+				if v.loss.spared.Equal(until) {
+					v.loss.spared = time.Time{}
 				}
 			}
 		}
@@ -104,13 +115,17 @@ func (s *reference) judgeLosses() {
 // five and one are enough.
 func (s *reference) lossIsHigh(v *refVerdict, l refLoss) bool {
 	share, failed, again := .2, 10, 3
-	for _, other := range s.probedVerdicts() {
-		was := s.before(other)
-		if s.sameUpstream(v, other) && (was.loss.found || was.measured == Down && s.f.Now.Sub(was.fellAt) <= time.Minute) {
-			share, failed, again = .1, 5, 1
-		}
+	if s.hasFailingPeer(v) {
+		share, failed, again = .1, 5, 1
 	}
 	return l.recent >= share && l.failed >= failed && l.again >= again && l.agreed
+}
+
+func (s *reference) hasFailingPeer(v *refVerdict) bool {
+	return slices.ContainsFunc(s.probedVerdicts(), func(other *refVerdict) bool {
+		was := s.before(other)
+		return s.sameUpstream(v, other) && (was.loss.found || was.measured == Down && s.f.Now.Sub(was.fellAt) <= time.Minute)
+	})
 }
 
 // oneSided reports whether all other colos that vote on an uplink have an upstream in common.
@@ -190,7 +205,7 @@ func (s *reference) observedLoss(v *refVerdict) (sum refLoss) {
 	through := s.n.uplinks[v.u].Upstreams
 	for _, t := range s.targets(v.u, v.family) {
 		for _, h := range s.f.Sheets {
-			if !s.fresh(h) || s.isIgnored(h.Sheet) || h.Sheet.Colo == s.name(v.u) ||
+			if !s.fresh(h) || s.isIgnored(h.Sheet, t) || h.Sheet.Colo == s.name(v.u) ||
 				!slices.ContainsFunc(h.Sheet.Votes, func(v Vote) bool { return v.Target == t.ID }) ||
 				s.behindBadBorder(h.Sheet.Colo, t) {
 				continue
@@ -229,7 +244,8 @@ func (s *reference) observedLoss(v *refVerdict) (sum refLoss) {
 }
 
 // lossElsewhere returns an observer's average loss to other colos through other upstreams. It skips targets that the observer reports
-// down, uplinks that are down, and targets behind the observer's own upstreams if it probes any others.
+// down, uplinks that are down, and targets behind the observer's own upstreams if it probes any others. Lossy uplinks
+// count only if there is no other, and wrong answers are no loss.
 func (s *reference) lossElsewhere(h Heard, through []string) (recent, minute, ways float64) {
 	skipped := slices.Concat(through, s.upstreamsOf(h.Sheet.Colo))
 	counts := func(t Target) bool {
@@ -239,13 +255,21 @@ func (s *reference) lossElsewhere(h Heard, through []string) (recent, minute, wa
 	if !slices.ContainsFunc(s.n.targets, counts) {
 		skipped = through
 	}
-	for _, v := range h.Sheet.Votes {
-		for _, t := range s.n.targets {
-			if t.ID == v.Target && v.State != VoteDown && counts(t) {
-				ways++
-				recent += s.part(s.lossOn(h, t.ID).Recent)
-				minute += s.part(s.lossOn(h, t.ID).Minute)
+	for _, withLossy := range []bool{false, true} {
+		for _, v := range h.Sheet.Votes {
+			for _, t := range s.n.targets {
+				lossy := s.before(&refVerdict{u: int(t.Uplink), family: familyNames[familyOf(t.Addr)]}).lossy
+				if t.ID != v.Target || v.State == VoteDown || !counts(t) || lossy && !withLossy {
+					continue
+				}
+				if ways++; !v.answered() {
+					recent += s.part(s.lossOn(h, t.ID).Recent)
+					minute += s.part(s.lossOn(h, t.ID).Minute)
+				}
 			}
+		}
+		if ways > 0 {
+			break
 		}
 	}
 	if ways == 0 {

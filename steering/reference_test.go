@@ -209,10 +209,22 @@ func (s *reference) isCutOff(sheet *Sheet) bool {
 	return s.isBlind(sheet) || reached == 0 && len(colos) > 2
 }
 
-// isIgnored reports whether the bad votes of an observer are ignored. While the network is connected, this applies to all observers that
+// isBlindTo reports whether an observer is blind by its votes in the family of a target alone, which include a witness.
+func (s *reference) isBlindTo(sheet *Sheet, t Target) bool {
+	part := &Sheet{Colo: sheet.Colo, Votes: util.Filter(sheet.Votes, func(v Vote) bool {
+		return slices.ContainsFunc(s.n.targets, func(o Target) bool { return o.ID == v.Target && o.Addr.Is4() == t.Addr.Is4() }) ||
+			slices.ContainsFunc(s.n.witnesses, func(w Witness) bool { return w.ID == v.Target && w.Addr.Addr().Is4() == t.Addr.Is4() })
+	})}
+	colos, _, _, _ := s.reachedByObserver(part)
+	misses := func(v Vote) bool { return s.n.isWitness(v.Target) && !s.isCleanVote(v) }
+	return slices.ContainsFunc(part.Votes, misses) && len(colos) > 0 && s.isBlind(part)
+}
+
+// isIgnored reports whether the bad votes of an observer on a target are ignored.
+// While the network is connected, this applies to all observers that
 // are cut off. Otherwise it applies only to blind ones. It always applies to those with a lossy line.
-func (s *reference) isIgnored(sheet *Sheet) bool {
-	if s.hasLossyLine(sheet) || s.hasLostBoth(sheet) {
+func (s *reference) isIgnored(sheet *Sheet, t Target) bool {
+	if s.hasLossyLine(sheet) || s.hasLostBoth(sheet) || s.connected() && s.isBlindTo(sheet, t) {
 		return true
 	}
 	if s.connected() {

@@ -183,7 +183,7 @@ func (s *reference) votesOn(t Target) (votes []refVote, outside bool) {
 	trusted := 0
 	for _, h := range s.f.Sheets {
 		for _, v := range h.Sheet.Votes {
-			if v.Target == t.ID && s.fresh(h) && !s.isIgnored(h.Sheet) {
+			if v.Target == t.ID && s.fresh(h) && !s.isIgnored(h.Sheet, t) {
 				trusted++
 			}
 		}
@@ -194,7 +194,7 @@ func (s *reference) votesOn(t Target) (votes []refVote, outside bool) {
 			inside := h.Sheet.Colo == s.name(int(t.Uplink))
 			switch {
 			case v.Target != t.ID || !s.fresh(h):
-			case v.State != VoteUp && s.isIgnored(h.Sheet) && (trusted > 0 || !inside && s.connected()):
+			case v.State != VoteUp && s.isIgnored(h.Sheet, t) && (trusted > 0 || !inside && s.connected()):
 			case !inside && s.behindBadBorder(h.Sheet.Colo, t):
 			case inside:
 				in = append(in, refVote{h.Sheet.Colo, v})

@@ -28,19 +28,10 @@ func TestJudgeAmongReleased(t *testing.T) {
 		})
 	})
 
-	// Releases may differ in what they find lossy, because all obey the majority of these findings. So the judge gets
-	// no reason to find anything: tries never fail again.
 	t.Run("0.2.0", func(t *testing.T) {
 		judgeAmongReleased(t, "0.2.0", func(f *Facts) {
-			old := slices.IndexFunc(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale })
-			for i, h := range f.Sheets {
-				if h.Losses == nil {
-					continue
-				}
-				h.Losses.IgnoresBorders = i == old
-				for k := range h.Losses.Targets {
-					h.Losses.Targets[k].Again = 0
-				}
+			if old := slices.IndexFunc(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale }); old >= 0 && f.Sheets[old].Losses != nil {
+				f.Sheets[old].Losses.IgnoresBorders = true
 			}
 		})
 	})
@@ -69,16 +60,16 @@ func refuseAll(sheets []Heard) {
 // avoidCorrections changes the facts where release 0.4 has corrected a wrong verdict on an uplink, and nowhere else.
 //
 //	an observer                                                    the releases                 so here
-//	loses tries, and reaches a witness well                        subtract its other losses    it has no such vote
-//	loses tries, and is in one of only two colos                   ignore its losses            it loses none
+//	has lost its witnesses and all colos in one family             count its votes              it has no witnesses
 //	loses tries to all colos and witnesses                         count its votes              its witnesses are long down
 //	reaches nothing, but its witnesses died long before            call it blind                they have just fallen
 //	misses a witness that a node with sight misses, too            count that witness           it has no such vote
 //	has lost both other colos, which reach each other              count its votes              it has none
 //	is blind or cut off, and votes lossy                           count that vote              it votes down
 //
-// The first two rows matter only where the findings of loss are compared.
-func avoidCorrections(n *Network, f *Facts, findsLoss bool) {
+// Releases may also differ in what they find lossy, because all obey the majority of these findings. So the judge gets
+// no reason to find anything: tries never fail again.
+func avoidCorrections(n *Network, f *Facts) {
 	s := &reference{n: n, f: *f, legacy: !f.allReportLosses()}
 	s.forgetDeadWitnesses()
 	f.Sheets = s.f.Sheets
@@ -95,16 +86,12 @@ func avoidCorrections(n *Network, f *Facts, findsLoss bool) {
 	}
 
 	for _, h := range f.Sheets {
-		if !findsLoss || s.legacy || h.Losses == nil || len(h.Losses.Targets) == 0 {
-			continue
+		for i := 0; h.Losses != nil && i < len(h.Losses.Targets); i++ {
+			h.Losses.Targets[i].Again = 0
 		}
-		if _, inColo := n.Colo(h.Sheet.Colo); inColo && len(n.colos) == 2 {
-			h.Losses.Targets = nil
-			continue
+		if !s.isBlind(h.Sheet) && slices.ContainsFunc(n.targets, func(t Target) bool { return s.isBlindTo(h.Sheet, t) }) {
+			h.Sheet.Votes = slices.DeleteFunc(h.Sheet.Votes, func(v Vote) bool { return n.isWitness(v.Target) })
 		}
-		h.Sheet.Votes = slices.DeleteFunc(h.Sheet.Votes, func(v Vote) bool {
-			return s.hasCleanWitness(&Sheet{Colo: h.Sheet.Colo, Votes: []Vote{v}})
-		})
 	}
 
 	s.forgetDeadWitnesses() // no node may reach them any longer
@@ -159,7 +146,7 @@ func judgeAmongReleased(t *testing.T, version string, addOld func(*Facts)) {
 			if seed%2 == 1 {
 				refuseAll(f.Sheets)
 			}
-			avoidCorrections(w.n, &f, version == "0.3.0")
+			avoidCorrections(w.n, &f)
 			v = Judge(w.n, f)
 			want = append(want, fmt.Sprint(w.n.Digest(), " ", v.Digest()))
 			f.Before = nil

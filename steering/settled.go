@@ -27,7 +27,7 @@ type basis struct {
 func (s *ServiceVerdict) keptUntil(f *Facts) time.Time {
 	recent := func(c Counted) bool { return f.Now.Sub(c.Vote.Since) < f.Stale+settleTime }
 	calm := s.State == Up && !slices.ContainsFunc(s.Votes, func(c Counted) bool { return c.Vote.State != VoteUp })
-	if calm || f.Now.Sub(s.voterLost) < settleTime || s.Ramp.Active() || s.Turning || s.State == Drained || slices.ContainsFunc(s.Votes, recent) {
+	if calm || f.Now.Sub(s.newVoters) < settleTime || s.Ramp.Active() || s.Turning || s.State == Drained || slices.ContainsFunc(s.Votes, recent) {
 		return time.Time{}
 	}
 	return f.Now.Add(keepTime + time.Duration(s.ID%TargetID(keepTime)))

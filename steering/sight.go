@@ -1,6 +1,7 @@
 package steering
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -19,6 +20,7 @@ import (
 //	hosts in several networks    reaches no other host                             blind
 //	its witnesses, or hosts in several networks                                    doubtful: they count only if no other votes
 //	two hosts                    reaches no other host without a loss              doubtful
+//	a host                       two other nodes lose packets to its own address   doubtful
 //	anything else                                                                  trusted
 //
 // Only the losses of the last trouble count, and none that half of the other nodes have, too: that host is dead.
@@ -60,6 +62,8 @@ type survey struct {
 	losses    []loss // of these
 	witnesses []Vote // of this family, or of the other if there are none
 	colos     visibility
+	missed    bool // two other nodes lose packets to an address of the observer
+	doubted   bool // it was doubtful at the last judgement
 }
 
 // loss is a vote on a service that is silent, loses packets, or is about to.
@@ -74,12 +78,42 @@ func (v Vote) isClean() bool { return v.State == VoteUp && !v.Turning || v.answe
 // isLost reports whether a vote shows that nothing arrives, or soon will.
 func (v Vote) isLost() bool { return v.State == VoteDown && !v.answered() || v.Turning && v.Silent() }
 
+// mends reports whether a target works again, although the vote is not up yet.
+func (v Vote) mends() bool { return v.State != VoteUp && v.Detail == "" }
+
 // fell returns when a vote became down. Any other trouble goes on now.
 func (v Vote) fell(now time.Time) time.Time {
 	if v.State == VoteDown {
 		return v.Since
 	}
 	return now
+}
+
+// explainsSince returns since when the trouble with a witness may be the cause of down votes:
+//
+//	the witness                       explains those that fell
+//	has worked again for a moment     never
+//	has been just lossy for a moment  in the last seconds: a line that carries most packets causes no long silence
+//	any other                         since shortly before its trouble began
+func (v Vote) explainsSince(now time.Time) time.Time {
+	mends, age := v.mends(), now.Sub(v.Since)
+	switch {
+	case mends && age > 4*time.Second:
+		return endOfTime
+	case v.State == VoteLossy && !v.Turning && (age > 2*time.Second || mends):
+		return now.Add(-sameTrouble)
+	case v.State == VoteDown:
+		return v.troubleBegan(now).Add(-sameTrouble / 2)
+	}
+	return v.troubleBegan(now).Add(-sameTrouble)
+}
+
+// troubleBegan returns when a witness began to fail. One that is still up has answered less and less.
+func (v Vote) troubleBegan(now time.Time) time.Time {
+	if v.State == VoteUp {
+		return now
+	}
+	return v.Since.Add(-v.Doubt)
 }
 
 // reaches reports whether the observer reaches another host without a loss.
@@ -90,7 +124,7 @@ func (s *survey) reaches() bool {
 // hearsAny reports whether anything of another host arrives.
 func (s *survey) hearsAny() bool {
 	return s.reaches() || slices.ContainsFunc(s.losses, func(l loss) bool { return !l.isLost() }) ||
-		slices.ContainsFunc(s.witnesses, func(w Vote) bool { return !w.isLost() })
+		slices.ContainsFunc(s.witnesses, func(w Vote) bool { return !w.isLost() || w.mends() })
 }
 
 // findSights finds the sight of each observer, and returns the observers that are blind and reach nothing at all.
@@ -113,6 +147,8 @@ func (v *Verdicts) findSights(f *Facts) (blind map[string]bool) {
 					others = append(others, &f.Sheets[j])
 				}
 			}
+			surveys[i][family].missed = len(surveys[i][family].losses) > 0 && isMissed(i, family, surveys, f)
+			surveys[i][family].doubted = f.Before != nil && f.Before.sights[h.Sheet.Observer][family].doubtful
 			if reaching == nil {
 				reaching = others
 			}
@@ -127,6 +163,20 @@ func (v *Verdicts) findSights(f *Facts) (blind map[string]bool) {
 			!surveys[i][ipv4].hearsAny() && !surveys[i][ipv6].hearsAny()
 	}
 	return blind
+}
+
+// isMissed reports whether two other nodes, which are not cut off, lose packets to an address of an observer.
+func isMissed(observer, family int, surveys [][families]survey, f *Facts) bool {
+	own := f.Addresses[f.Sheets[observer].Sheet.Observer]
+	misses := func(l loss) bool { return l.unanswered() && slices.Contains(own, l.service.Addr) }
+
+	count := 0
+	for i := range surveys {
+		if s := &surveys[i][family]; f.Sheets[i].Age <= f.Stale && slices.ContainsFunc(s.losses, misses) && s.hearsAny() {
+			count++
+		}
+	}
+	return count >= 2
 }
 
 // surveyOf reads the votes of an observer on witnesses, and on the addresses outside colos that are not its own.
@@ -172,8 +222,11 @@ func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) 
 	}
 
 	for _, w := range v.network.witnesses {
-		// One that has just come back has not seen the losses of the last moments.
-		if vote, ok := h.voteOn(w.ID); ok && !(vote.Rose && v.now.Sub(vote.Since) < waveWithin/2) {
+		vote, ok := h.voteOn(w.ID)
+		if ok && vote.Rose && !vote.Turning && v.now.Sub(vote.Since) < waveWithin/2 { // its trouble has just ended
+			vote.State, vote.Since = VoteLossy, vote.Since.Add(-v.network.check.Interval*time.Duration(v.network.check.Rise))
+		}
+		if ok {
 			both[familyOf(w.Addr.Addr())].witnesses = append(both[familyOf(w.Addr.Addr())].witnesses, vote)
 		}
 	}
@@ -187,6 +240,24 @@ func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) 
 
 // sameTrouble is how far the falls of a witness and of a service may be apart, beyond the interval of the service.
 const sameTrouble = 10 * time.Second
+
+// A lossy vote says that its target works again after about probesToMend probes. The last losses to a witness and to a
+// service come within sameMending of each other.
+const (
+	probesToMend = 20
+	sameMending  = 6 * time.Second
+)
+
+// explains reports whether the trouble with a witness came at the same time as a loss.
+func (n *Network) explains(w Vote, l loss, now time.Time) bool {
+	_, interval := cutInterval(l.service.Check)
+	interval = cmp.Or(interval, n.checks[l.service.Check].Interval)
+	if w.mends() && l.State == VoteLossy {
+		return w.State == VoteDown || now.Sub(w.Since) <= sameMending+probesToMend*max(interval, n.check.Interval)
+	}
+	slack := sameTrouble + interval
+	return w.troubleBegan(now).Sub(l.fell(now)) <= slack && l.fell(now).Sub(w.fell(now)) <= slack
+}
 
 // sightOf applies the chart of sight. The losses that others share do not count.
 func (v *Verdicts) sightOf(s *survey, others []*Heard, now time.Time) (found sight) {
@@ -222,24 +293,19 @@ func (v *Verdicts) sightOf(s *survey, others []*Heard, now time.Time) (found sig
 
 	lostWitness := false
 	for _, w := range s.witnesses {
-		from, until := now, w.fell(now) // the witness has answered less and less
-		if w.State != VoteUp {
-			from = w.Since.Add(-w.Doubt)
+		// A witness that returns after a long time casts no doubt on what has fallen meanwhile.
+		explained := func(l loss) bool {
+			return (s.doubted || !w.mends() || l.State != VoteDown) && v.network.explains(w, l, now)
 		}
-		fellWith := func(l loss) bool {
-			_, interval := cutInterval(l.service.Check)
-			bothMend, slack := l.State == VoteLossy && w.Detail == "", sameTrouble+interval
-			return bothMend || from.Sub(l.fell(now)) <= slack && l.fell(now).Sub(until) <= slack
-		}
-		if isOwn(w) && slices.ContainsFunc(s.losses, fellWith) {
+		if isOwn(w) && slices.ContainsFunc(s.losses, explained) {
 			if lostWitness = true; len(networks) < several {
-				found.since = from.Add(-sameTrouble)
+				found.since = w.explainsSince(now)
 			}
 		}
 	}
 
 	strong := lostWitness || len(networks) == several || s.colos.otherColos > 0 && s.colos.cutOff()
-	found.blind, found.doubtful = strong && !s.hearsAny(), strong || len(hosts) > 1 && !s.reaches()
+	found.blind, found.doubtful = strong && !s.hearsAny(), strong || len(hosts) > 1 && !s.reaches() || len(hosts) > 0 && s.missed
 	return found
 }
 
@@ -273,8 +339,9 @@ func (f *few[T]) add(element T) {
 }
 
 // mark says which votes on a single address may be due to their observers. Only those outside colos can be blind.
-func (s sights) mark(t *Target, votes []Counted) {
+func (s sights) mark(t *Target, votes []Counted, hosts map[string][]netip.Addr) {
 	for i, c := range votes {
+		votes[i].fromItself = slices.Contains(hosts[c.Observer], t.Addr)
 		sight := s[c.Observer][t.family()]
 		if votes[i].doubted = sight.doubts(c.Vote); t.Uplink == NoUplink {
 			votes[i].Blind = votes[i].doubted && sight.blind

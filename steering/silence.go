@@ -49,7 +49,7 @@ func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
 //
 //	the votes                                                grade
 //	that are not up all see it work again                    recovering
-//	are not all down: it works sometimes, or for some        partial
+//	are not all down: it works sometimes, or for other hosts partial
 //	mostly get the page too late, or meet a rate limit       partial
 //	mostly get a wrong page or certificate                   wrong
 //	mostly get no answer                                     silent
@@ -61,10 +61,13 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 		}
 
 		grade, cause := gradeWrong, Vote{Detail: strings.TrimPrefix(commonCause(t.counted, VoteLossy), ": ")}
+		reaches := func(c Counted) bool {
+			return (c.Vote.State != VoteDown || c.Vote.Detail == "") && !(c.fromItself && cause.Silent() && t.state == Down)
+		}
 		switch {
 		case cause.Detail == "":
 			grade = gradeRecovering
-		case slices.ContainsFunc(t.counted, func(c Counted) bool { return c.Vote.State != VoteDown || c.Vote.Detail == "" }):
+		case slices.ContainsFunc(t.counted, reaches):
 			grade = gradePartial
 		case strings.HasPrefix(cause.Detail, overLimit), cause.Detail == "status 429":
 			grade = gradePartial
@@ -103,6 +106,8 @@ func (v *Verdicts) countsNodes(t Target, votes []Counted) bool {
 // countNodes counts the votes on a single address. Each node has one vote. The first row that fits applies:
 //
 //	nodes that say bad                                                          result
+//	see it work again, and the address is up                                    they count as up
+//	all silent, the address is up, and further votes are about to come          no quorum
 //	fewer than half                                                             no quorum
 //	the only voter; the address was just up, and other nodes are heard          no quorum: they may vote in a moment
 //	half or more, and the address already has that state                        quorum
@@ -116,7 +121,7 @@ func (v *Verdicts) countsNodes(t Target, votes []Counted) bool {
 // A node in a colo is known to be elsewhere. The further node is not awaited if only blind ones say up.
 // all also has the votes of nodes that are no longer heard.
 func (v *Verdicts) countNodes(t Target, votes, all []Counted, least VoteState, was standing) voteCount {
-	bad := util.Filter(votes, func(c Counted) bool { return c.Vote.State >= least })
+	bad := util.Filter(votes, func(c Counted) bool { return c.Vote.State >= least && !(was.up && c.Vote.mends()) })
 	of := util.Plural(len(votes), "node")
 	if len(bad) == 0 {
 		return voteCount{summary: fmt.Sprintf("up (%d of %s)", len(votes), of)}
@@ -159,7 +164,7 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteStat
 	seesUp := func(c Counted) bool { return c.Vote.State < least && !v.sights[c.Observer][t.family()].blind }
 
 	tie := 2*len(bad) == len(votes)
-	cut := slices.ContainsFunc(votes, seesUp) && (was.pending || slices.ContainsFunc(v.unread, lacksVote) ||
+	cut := slices.ContainsFunc(votes, seesUp) && (was.met || slices.ContainsFunc(v.unread, lacksVote) ||
 		slices.ContainsFunc(all, func(c Counted) bool { return !c.Fresh && c.Vote.State < least })) &&
 		!slices.ContainsFunc(bad, func(c Counted) bool { return c.Vote.answered() })
 	wins := slices.ContainsFunc(bad, func(c Counted) bool {
@@ -168,7 +173,8 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteStat
 	if 2*len(bad) < len(votes) || tie && (cut || coloSaysUp("") || !wins) {
 		return "no majority"
 	}
-	if len(all) == 1 && was.up && v.hearsOthers && bad[0].Vote.Silent() && !wins {
+	answered := slices.ContainsFunc(bad, func(c Counted) bool { return c.Vote.answered() })
+	if was.up && v.hearsOthers && !answered && (was.awaits || len(all) == 1 && bad[0].Vote.Silent() && !wins) {
 		return "no majority"
 	}
 

@@ -58,7 +58,7 @@ type Verdict struct {
 	answers       bool        // the failed probes got an answer, such as a refusal or a wrong page
 	failure       gradeSet    // how it fails while it is down or lossy, see failureOf
 	unreached     bool        // this node cannot judge it, and gets no answer from it
-	voterLost     time.Time   // when a node that said up last lost its vote
+	newVoters     time.Time   // see lastNewVoters
 	former        TargetID    // the service that this one has replaced; 0: none
 	inherited     bool        // Measured is from the check that this one has replaced, so one success ends it
 	measuredSince time.Time   // last change of Measured
@@ -81,7 +81,8 @@ type Counted struct {
 	Fresh    bool
 	Blind    bool // the observer reaches nothing outside its colo
 
-	doubted bool // the observer may be the cause of this vote, see sight
+	doubted    bool // the observer may be the cause of this vote, see sight
+	fromItself bool // the observer runs on the host of the target
 }
 
 // Verdicts is a node's judgement of the whole network. It is immutable.

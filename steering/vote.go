@@ -37,7 +37,7 @@ type Vote struct {
 	Turning bool
 	Rose    bool          // up, after the observer saw the target down
 	Falls   uint8         // remembered falls; each doubles the time to recover
-	Since   time.Time     // last change of State, or relapse of a service that is down; by the observer's clock, in milliseconds
+	Since   time.Time     // last change of State, relapse of a service that is down, or last loss of a witness that works again; by the observer's clock, in milliseconds
 	Doubt   time.Duration // of a down vote, or a bad one on a witness: from the start of the first failed probe to Since, in milliseconds
 	// Detail says why the last probe failed, such as "timeout", in at most 64 octets. It is empty while the target works
 	// again, even if the state is not up yet.

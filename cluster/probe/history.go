@@ -84,7 +84,7 @@ func (h *history) restore(v steering.Vote, now time.Time) {
 	h.vote.Turning = false
 	h.detail = v.Detail
 	if h.rules.scored && v.State == steering.VoteLossy {
-		h.score.points = lossyScore
+		h.score.points, h.score.recent = lossyScore, 0b111
 	}
 	if h.fallMemory.remember > 0 {
 		h.fallMemory.falls, h.fallMemory.last = min(int(v.Falls), h.fallMemory.limit), now

@@ -94,15 +94,16 @@ func reference(all []probeRecord, r rules, presumed, disputed bool) (steering.Vo
 		}
 		lost := util.Count(counted[max(cleared, len(counted)-30):], func(p probeRecord) bool { return p.outcome == failed || p.outcome == slow })
 		heavy := score.points > 0 && score.passes < 10 && (lost >= 11 || before.Turning && lost >= 8)
+		lately := util.Count(counted[max(0, len(counted)-20):], func(p probeRecord) bool { return p.outcome == failed || p.outcome == delayed })
 		v.Detail = wordsAfter(before, state, counted, r, needed(falls), !voted || state != before.State)
 		switch {
 		case state != steering.VoteLossy:
-		case before.State == state && before.Detail == "" && !score.again && row < 2:
+		case before.State == state && row < 2 && score.points > 0 && (lately <= 1 || before.Detail == "" && lately <= 2):
 			v.Detail = ""
 		case heavy:
 			v.Detail = lastLoss(counted)
 		}
-		if state == steering.VoteDown && score.passes >= 10 || score.passes >= 20 && score.points > 0 {
+		if state == steering.VoteDown && score.passes >= 10 {
 			v.Detail = ""
 		}
 		if r.scored && state == steering.VoteDown && voted && before.State == state && before.Detail == "" && v.Detail != "" {
@@ -111,7 +112,7 @@ func reference(all []probeRecord, r rules, presumed, disputed bool) (steering.Vo
 		voted, v.State = true, state
 		v.Falls = uint8(level(falls, at, r))
 		v.Turning = state == steering.VoteDown && float64(passesAtEnd(counted)) >= float64(needed(falls))/2 ||
-			state == steering.VoteLossy && (row >= 4 || heavy) || state == steering.VoteUp && (row >= 2 || at.Sub(score.shaky) < 30*time.Second)
+			state == steering.VoteLossy && (row >= 4 || heavy) || state == steering.VoteUp && (row >= 2 || at.Sub(score.shaky) < 30*time.Second && score.passes < 24)
 	}
 	return v, voted
 }

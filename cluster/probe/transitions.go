@@ -110,7 +110,8 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 //	vote                   results                               detail
 //	up                     fewer than two consecutive failures   none
 //	down, turning          any                                   none
-//	down or lossy          many consecutive successes            none: it works now
+//	down                   many consecutive successes            none: it works now
+//	lossy                  hardly any recent loss                none: it works now
 //	down                   a few regular ones after an outage    none
 //	state is new           any                                   of the last loss
 //	up or lossy, turning   any                                   of the last loss
@@ -125,11 +126,10 @@ func (h *history) nextDetail(changed bool) string {
 	switch {
 	case v.State == steering.VoteUp && h.failures < 2, down && v.Turning:
 		return ""
-	case down && (max(h.score.passes, h.passes) >= passesAfterDown || h.passes >= passesAfterOutage && !h.sporadic),
-		h.score.passes >= passesAfterLossy && h.score.points > 0:
+	case down && (max(h.score.passes, h.passes) >= passesAfterDown || h.passes >= passesAfterOutage && !h.sporadic):
 		return ""
-	case v.State == steering.VoteLossy && !changed && v.Detail == "" && !h.score.again && h.failures < 2:
-		return "" // a single loss does not show that the trouble is back
+	case v.State == steering.VoteLossy && !changed && h.failures < 2 && h.score.isMending(v.Detail == ""):
+		return ""
 	case changed, v.Turning:
 		return h.detail
 	case down && h.failures == 0:

@@ -94,6 +94,11 @@ func (p *Prober) Changed() <-chan struct{} { return p.changed }
 func (s *scheduler) publish(w *watch, v steering.Vote, now time.Time) {
 	before, voted := w.vote, w.voted
 	if w.witness.IsValid() && v.State != steering.VoteUp && voted && before.State != steering.VoteUp {
+		if v.Detail == "" && (before.Detail == "" || w.history.score.lastLoss.IsZero()) {
+			v.Since = before.Since
+		} else if v.Detail == "" {
+			v.Since = w.history.score.lastLoss.UTC().Truncate(time.Millisecond)
+		}
 		v.Doubt = v.Since.Sub(before.Since) + before.Doubt // down and lossy in turn are one trouble
 	}
 	if voted && before == v {
@@ -244,7 +249,7 @@ func (s *scheduler) regainSight(answered *watch, now time.Time) {
 			within = time.Duration(float64(within) * stretch)
 		}
 		if w.voted && w.vote.State == steering.VoteDown && !w.vote.Since.Before(since.Add(-within)) &&
-			w.history.resetDown() {
+			!w.history.score.isLossy() && w.history.resetDown() {
 			s.dropVote(w)
 			s.plan(w, now)
 		}

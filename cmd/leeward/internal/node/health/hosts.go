@@ -200,7 +200,13 @@ func (h *watchedHost) renew(from results, now time.Time) {
 		}
 		given.Probed = append(given.Probed, p)
 	}
-	vote := h.VoteOn(given.Probed, h.vote, now)
+
+	// Most clients have only IPv4, so IPv6 cannot save a host.
+	count4, decisive := len(given.A.Addrs()), given.Probed
+	if _, dead := steering.AddressesToGive(decisive[:count4], nil); dead {
+		decisive = decisive[:count4]
+	}
+	vote := h.VoteOn(decisive, h.vote, now)
 	h.vote, h.undecided = vote, vote != nil && vote == h.vote
 
 	if before == nil {
@@ -217,7 +223,6 @@ func (h *watchedHost) renew(from results, now time.Time) {
 		return cmp.Or(zones.NewAddresses(h.name, all.TTL, addrs))
 	}
 
-	count4 := len(given.A.Addrs())
 	if given.A != nil {
 		given.A = narrow(given.A, before.A, given.Probed[:count4], steering.DeadIPv4)
 	}

@@ -33,9 +33,10 @@ const (
 
 // The worlds that look the same from inside. docs/health.md has the pairs.
 const (
-	cutOrDead = "a cut or a dead server"
-	whoseLoss = "whose loss"
-	unseen    = "a fault that no node meets"
+	cutOrDead  = "a cut or a dead server"
+	whoseLoss  = "whose loss"
+	unseen     = "a fault that no node meets"
+	ownTraffic = "loss that follows the clients"
 )
 
 // lostState is the excuse for an incident that never ends, because the only node that knew of it has lost its state.
@@ -126,6 +127,32 @@ func (r *referee) fail(promise, format string, args ...any) {
 	if !slices.ContainsFunc(r.broken, func(b string) bool { return strings.HasPrefix(b, promise) }) {
 		r.broken = append(r.broken, promise+": "+fmt.Sprintf(format, args...))
 		r.note("!! %s", r.broken[len(r.broken)-1])
+		r.noteVotes()
+	}
+}
+
+// noteVotes puts the verdicts of each node into the timeline, with their votes.
+func (r *referee) noteVotes() {
+	votes := func(list []api.Vote) []string {
+		return util.Map(list, func(v api.Vote) string {
+			return strings.TrimSpace(fmt.Sprint(v.Observer, " ", v.State, " ", v.Detail, map[bool]string{true: " (blind)"}[v.Blind]))
+		})
+	}
+	for _, host := range letters(r.setup.nodes) {
+		if !r.nodes[host].serves() {
+			continue
+		}
+
+		st := r.nodes[host].service.control.Status()
+		for _, s := range st.Services {
+			if r.serverNamed(s.Address) != "" {
+				r.note("   %s says: %s is %s: %s %q", host, s.Address, s.Verdict, s.Reason, votes(s.Votes))
+			}
+		}
+		for _, c := range st.Colos {
+			u := c.Uplinks[0]
+			r.note("   %s says: %s is %s, with a loss of %.2f: %s %q", host, c.Name, u.Verdict, u.Failing, u.Reason, votes(u.Votes))
+		}
 	}
 }
 
@@ -219,7 +246,8 @@ func (r *referee) knowsOwnFault(host string, addr netip.Addr) bool {
 
 		switch {
 		case other == host || other == hostAt(addr) || at.Is6() && !r.hasIPv6(other):
-		case !isWitness && r.network.way(host, at, port) == inPart && r.network.site(internet, at) == dead: // all probes fail anyway
+		case !isWitness && r.network.way(host, at, port) == inPart && r.network.site(internet, at) != works: // probes fail anyway
+		case !isWitness && r.network.way(host, at, port) != works && r.otherMisses(host, at):
 		case r.network.way(host, at, port) == works && (!isWitness || addr.Is4()):
 			return false
 		case slices.Equal(r.network.faultsOn(host, at, port), r.network.faultsOn(host, addr, webPort)) &&
@@ -228,6 +256,13 @@ func (r *referee) knowsOwnFault(host string, addr netip.Addr) bool {
 		}
 	}
 	return others > 0
+}
+
+// otherMisses reports whether an address also fails for another node that a node hears, so that it seems to be at fault.
+func (r *referee) otherMisses(host string, addr netip.Addr) bool {
+	return slices.ContainsFunc(r.looks[host].hears[1:], func(h string) bool {
+		return r.canProbe(h, addr) && r.network.way(h, addr, webPort) != works
+	})
 }
 
 // hidden returns an excuse if an address works, but a node must think that it fails: half of the nodes that it hears,
@@ -259,6 +294,12 @@ func (r *referee) meets(host string, addr netip.Addr) bool {
 		own := r.network.way(h, addrOf(fallbackHost, addr.Is6()), webPort)
 		if r.nodes[h].edited != r.nodes[host].edited && r.states[addr].causes["status 502"] {
 			return false // it asks for another page
+		}
+		if r.has("hosts") && h != host && addr.Is6() {
+			return false // a vote on a host does not say which addresses the node has
+		}
+		if own == inPart && h != hostAt(addr) && r.now()-r.changedAt <= afterPartial {
+			return false // it takes long to tell silence from its own loss
 		}
 		return r.canProbe(h, addr) && r.network.site(h, addr) >= r.states[addr].quality &&
 			(own < r.states[addr].quality || h == hostAt(addr))
@@ -341,7 +382,8 @@ func (r *referee) look() {
 			r.ask(n, seen)
 		} else {
 			seen.asking = nil
-			seen.since, seen.standby, seen.gavePrimary = r.now(), 0, false
+			startsAlone := reached && n.service != nil && len(seen.hears) == 1
+			seen.since, seen.standby, seen.gavePrimary = r.now(), 0, startsAlone || seen.gavePrimary && reached && n.service != nil
 		}
 		if n.serves() && r.now()%(2*time.Second) == 0 && r.now() >= 0 {
 			r.checkStatus(host, n.service.control.Status())
@@ -457,6 +499,12 @@ func (r *referee) checkGiven(host string, addr netip.Addr) {
 		if excuse = r.hidden(host, other); !drained && !r.meets(host, addr) {
 			excuse = unseen
 		}
+		if left && r.hasLostWitnesses(host) {
+			excuse = cmp.Or(excuse, cutOrDead)
+		}
+		if s.quality == inPart && r.followsClients(host, addr) {
+			excuse = cmp.Or(excuse, ownTraffic)
+		}
 		if excuse == "" {
 			r.fail("working answers", "node %s gives %s, and not %s", host, addr, other)
 			return
@@ -465,6 +513,23 @@ func (r *referee) checkGiven(host string, addr netip.Addr) {
 	if excuse != "" {
 		r.failUnless(excuse, "working answers", "node %s gives %s", host, addr)
 	}
+}
+
+// hasLostWitnesses reports whether a node hears no other, and reaches no witness, although it has some.
+func (r *referee) hasLostWitnesses(host string) bool {
+	return len(r.looks[host].hears) == 1 && r.witnesses != "" && !slices.ContainsFunc(letters(r.witnesses), func(w string) bool {
+		return r.network.way(host, addrsOf(w)[0], witnessPort) != dead
+	})
+}
+
+// followsClients reports whether loss has hit colos of two upstreams, as if it moved with the clients, and the node says
+// that it does not know.
+func (r *referee) followsClients(host string, addr netip.Addr) bool {
+	elsewhere := func(other netip.Addr) bool {
+		return r.states[other].failed && r.upstreamOf[hostAt(other)] != r.upstreamOf[hostAt(addr)]
+	}
+	doubts := func(c api.Colo) bool { return c.Name == hostAt(addr) && strings.Contains(c.Uplinks[0].Reason, doubt) }
+	return slices.ContainsFunc(r.addresses, elsewhere) && slices.ContainsFunc(r.nodes[host].service.control.Status().Colos, doubts)
 }
 
 // namesServers reports whether the files say which IPv6 address belongs to a drained IPv4 address.
@@ -502,6 +567,9 @@ func (r *referee) checkReturn(host string, seen *nodeState, givesPrimary bool) {
 	}
 	seen.failedOver = seen.failedOver || seen.standby > 3*time.Second && r.states[addrsOf("a")[0]].failed
 	known := slices.ContainsFunc(seen.hears, func(h string) bool { return r.looks[h].failedOver })
+	if !seen.failedOver && r.network.way(host, addrsOf(fallbackHost)[0], gossipPort) == inPart && r.now()-r.changedAt <= afterPartial {
+		standbyHidden = cutOrDead // it may not have heard another node yet
+	}
 	if givesPrimary && known && (!seen.gavePrimary || r.now()-r.changedAt > afterFault) {
 		r.failUnless(standbyHidden, "return by hand", "node %s gives the primary again", host)
 	}
