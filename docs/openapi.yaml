@@ -3905,10 +3905,9 @@ paths:
     get:
       operationId: get_nic_update
       parameters:
-        - description: names, separated by commas
+        - description: 'names, separated by commas; default: the token''s only name, or the user name'
           in: query
           name: hostname
-          required: true
           schema:
             type: string
         - description: 'an IPv4 address, an IPv6 address, or both with a comma; default: that of the client'
@@ -3921,7 +3920,7 @@ paths:
           name: myipv4
           schema:
             type: string
-        - description: an IPv6 address
+        - description: 'an IPv6 address; empty: remove it'
           in: query
           name: myipv6
           schema:
@@ -3933,12 +3932,6 @@ paths:
               schema:
                 type: string
           description: Done.
-        "400":
-          content:
-            text/plain:
-              schema:
-                type: string
-          description: The code dnserr.
         "401":
           content:
             text/plain:
@@ -3951,12 +3944,12 @@ paths:
               schema:
                 type: string
           description: The code badauth.
-        "429":
+        "500":
           content:
             text/plain:
               schema:
                 type: string
-          description: The code abuse.
+          description: The code dnserr.
         "503":
           content:
             text/plain:
@@ -3968,6 +3961,69 @@ paths:
         - token: []
         - certificate: []
       summary: Set the addresses of names, for routers and ddclient (dyndns2)
+      tags:
+        - update
+      x-role: edit
+      x-scoped: true
+    post:
+      operationId: post_nic_update
+      parameters:
+        - description: 'names, separated by commas; default: the token''s only name, or the user name'
+          in: query
+          name: hostname
+          schema:
+            type: string
+        - description: 'an IPv4 address, an IPv6 address, or both with a comma; default: that of the client'
+          in: query
+          name: myip
+          schema:
+            type: string
+        - description: an IPv4 address
+          in: query
+          name: myipv4
+          schema:
+            type: string
+        - description: 'an IPv6 address; empty: remove it'
+          in: query
+          name: myipv6
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: Done.
+        "401":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: The code badauth.
+        "403":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: The code badauth.
+        "500":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: The code dnserr.
+        "503":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: The code 911.
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: The same as GET /nic/update
       tags:
         - update
       x-role: edit
@@ -5661,6 +5717,133 @@ paths:
       tags:
         - zones
       x-role: read
+      x-scoped: true
+  /v3/update:
+    get:
+      operationId: get_v3_update
+      parameters:
+        - description: 'names, separated by commas; default: the token''s only name, or the user name'
+          in: query
+          name: hostname
+          schema:
+            type: string
+        - description: 'an IPv4 address, an IPv6 address, or both with a comma; default: that of the client'
+          in: query
+          name: myip
+          schema:
+            type: string
+        - description: an IPv4 address
+          in: query
+          name: myipv4
+          schema:
+            type: string
+        - description: 'an IPv6 address; empty: remove it'
+          in: query
+          name: myipv6
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: Done.
+        "401":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: The code badauth.
+        "403":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: The code badauth.
+        "500":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: The code dnserr.
+        "503":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: The code 911.
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: The same as GET /nic/update
+      tags:
+        - update
+      x-role: edit
+      x-scoped: true
+    post:
+      operationId: post_v3_update
+      parameters:
+        - description: 'names, separated by commas; default: the token''s only name, or the user name'
+          in: query
+          name: hostname
+          schema:
+            type: string
+        - description: 'an IPv4 address, an IPv6 address, or both with a comma; default: that of the client'
+          in: query
+          name: myip
+          schema:
+            type: string
+        - description: an IPv4 address
+          in: query
+          name: myipv4
+          schema:
+            type: string
+        - description: 'an IPv6 address; empty: remove it'
+          in: query
+          name: myipv6
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: Done.
+        "401":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: The code badauth.
+        "403":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: The code badauth.
+        "500":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: The code dnserr.
+        "503":
+          content:
+            text/plain:
+              schema:
+                type: string
+          description: The code 911.
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: The same as GET /nic/update
+      tags:
+        - update
+      x-role: edit
       x-scoped: true
 servers:
   - url: http://127.0.0.1:9353

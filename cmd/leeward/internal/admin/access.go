@@ -82,7 +82,7 @@ func (c Caller) lacks(route *Route) string {
 	case c.Role < route.Role, c.Role == RoleEdit && route.Role != RoleEdit && !(route.Role == RoleRead && route.Scoped):
 		return fmt.Sprintf("%s has role %s, but this needs role %s", c, c.Role, route.Role)
 	case c.Role != RoleEdit:
-	case len(c.Zones) == 0 && route.Pattern != dynDNSPath && route.Pattern != callerPath:
+	case len(c.Zones) == 0 && !isDynDNS(route.Pattern) && route.Pattern != callerPath:
 		return fmt.Sprintf("%s can only be used for %s", c, dynDNSPath)
 	case route.AllZones && !c.hasAllZones():
 		return fmt.Sprintf("%s has only some zones, but this needs all", c)

@@ -56,7 +56,7 @@ func (r *recorder) Unwrap() http.ResponseWriter { return r.ResponseWriter }
 
 // changes reports whether a request can change something.
 func (route *Route) changes() bool {
-	return route.Method != http.MethodGet || route.Pattern == dynDNSPath
+	return route.Method != http.MethodGet || isDynDNS(route.Pattern)
 }
 
 // record writes a change, successful or not, to the audit log and to the server's log. If a caller at the TCP address fails too often
@@ -112,7 +112,7 @@ func requestLine(r *http.Request) string {
 	if !strings.HasPrefix(r.URL.Path, "/v1/") {
 		harmless := func(pair string) bool {
 			name, _, _ := strings.Cut(pair, "=")
-			return slices.Contains([]string{"hostname", "myip", "myipv6"}, name)
+			return slices.Contains([]paramKind{hostParam, addressParam, ipv6Param}, kindOfParam(name))
 		}
 		shown.RawQuery = strings.Join(util.Filter(strings.Split(shown.RawQuery, "&"), harmless), "&")
 	}

@@ -106,7 +106,7 @@ func (h *hoster) open(caller, request string, headers ...string) *http.Response 
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	if token := h.tokens[caller]; token != "" && strings.HasPrefix(words[1], "/nic/") {
+	if token := h.tokens[caller]; token != "" && strings.Contains(words[1], "/update") {
 		r.SetBasicAuth("anyone", token)
 	} else if token != "" {
 		r.Header.Set("X-API-Key", token)

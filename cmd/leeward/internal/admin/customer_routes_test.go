@@ -38,6 +38,9 @@ var rules = map[string]rule{
 	"GET /page/{file}":     {everyone, 200, ""},
 	"GET /v1/caller":       {known, 200, ""},
 	"GET /nic/update":      {editors + " router", 200, "?hostname=home.alice.test&myip=192.0.2.7"},
+	"POST /nic/update":     {editors + " router", 200, "?hostname=home.alice.test&myip=192.0.2.7"},
+	"GET /v3/update":       {editors + " router", 200, "?hostname=home.alice.test&myip=192.0.2.7"},
+	"POST /v3/update":      {editors + " router", 200, "?hostname=home.alice.test&myip=192.0.2.7"},
 	"GET /v1/openapi.yaml": {readers, 200, ""},
 
 	"GET /v1/status":                {readers, 200, ""},

@@ -137,21 +137,21 @@ func TestDynDNS(t *testing.T) {
 
 	const home = "hostname=home.a.test"
 	for _, tt := range []struct{ caller, query, header, want string }{
-		{"router", home, "", "400 dnserr"}, // a proxy that does not name its client
+		{"router", home, "", "500 dnserr"}, // a proxy that does not name its client
 		{"router", home + "&myip=", "X-Forwarded-For 10.0.0.1,192.0.2.9", "200 good 192.0.2.9"},
 		{"router", home + "&myip=2001:db8::1,192.0.2.1", "", "200 good 192.0.2.1,2001:db8::1"},
 		{"router", home + "&myip=192.0.2.1&myipv6=2001:db8::1", "", "200 nochg 192.0.2.1,2001:db8::1"},
-		{"router", "hostname=HOME.a.test.&myip=::ffff:192.0.2.2&myipv6=&pass=hunter2", "", "200 good 192.0.2.2"},
+		{"router", "hostname=HOME.a.test.&myip=::ffff:192.0.2.2&pass=hunter2", "", "200 good 192.0.2.2"},
 		{"router", home + ",two.a.test,other.a.test&myip=192.0.2.2", "", "200 nochg 192.0.2.2|good 192.0.2.2|nohost"},
 		{"router", "hostname=x.missing.test,cname.a.test,www.secret.test,home,a..b&myip=192.0.2.1", "", "200 nohost|dnserr|dnserr|notfqdn|notfqdn"},
 		{"router", "myip=192.0.2.1", "", "200 notfqdn"},
 		{"router", home + strings.Repeat(",home.a.test", 20), "", "200 numhost"},
-		{"router", home + "&myip=192.0.2.300", "", "400 dnserr"},
-		{"router", home + "&myip=0.0.0.0", "", "400 dnserr"},
-		{"router", home + "&myip=fe80::1", "", "400 dnserr"},
-		{"router", home + "&amp;myip=192.0.2.3", "", "400 dnserr"},
+		{"router", home + "&myip=192.0.2.300", "", "500 dnserr"},
+		{"router", home + "&myip=0.0.0.0", "", "500 dnserr"},
+		{"router", home + "&myip=169.254.0.1", "", "500 dnserr"},
+		{"router", home + "&amp;myip=192.0.2.3", "", "500 dnserr"},
 		{"router", home + "&myipv4=192.0.2.2", "", "200 nochg 192.0.2.2"},
-		{"router", home + "&myip=192.0.2.3,192.0.2.4", "", "400 dnserr"},
+		{"router", home + "&myip=192.0.2.3,192.0.2.4", "", "500 dnserr"},
 		{"router", home, "Sec-Fetch-Site cross-site", "403 badauth"},
 		{"router", home, "Referer http://page.example/", "403 badauth"},
 		{"wrong", home, "", "401 badauth"},
@@ -171,12 +171,15 @@ func TestDynDNS(t *testing.T) {
 	if status, _ := h.send("nobody", "GET /v1/caller", "Authorization", "Basic YTprZXktb2YtYWRtaW4="); status != 401 {
 		t.Errorf("the admin's token as a password: status %d", status)
 	}
-	testenv.WaitFor(t, "abuse", func() bool {
+	for range 12 {
+		h.expect("wrong", "GET /nic/update", 401, "badauth")
+	}
+	testenv.WaitFor(t, "the limit", func() bool {
 		for range 60 {
 			h.send("router", "GET /nic/update")
 		}
 		status, body := h.send("router", "GET /nic/update")
-		return status == 429 && body == "abuse\n"
+		return status == 503 && body == "911\n"
 	})
 }
 

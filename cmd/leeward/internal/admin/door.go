@@ -77,7 +77,7 @@ func tokenOf(r *http.Request) (token string, sent bool) {
 	}
 
 	// Only dyndns2 accepts a password, because browsers remember it, and send it with requests that other sites make.
-	if _, password, ok := r.BasicAuth(); ok && r.URL.Path == dynDNSPath {
+	if _, password, ok := r.BasicAuth(); ok && isDynDNS(r.URL.Path) {
 		return password, true
 	}
 
@@ -178,7 +178,7 @@ func (d Door) allows(route *Route, r *http.Request) (Caller, *denial) {
 	who, denied := d.caller(r)
 	lacks := who.lacks(route)
 	switch {
-	case route.Pattern == dynDNSPath && fromWebPage(r):
+	case isDynDNS(route.Pattern) && fromWebPage(r):
 		return who, &denial{refusedOrigin, http.StatusForbidden, "web pages must not set addresses"}
 	case denied != nil:
 		return who, denied

@@ -2,11 +2,10 @@ package admin
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/netip"
-	"net/url"
+	"path"
 	"slices"
 	"strings"
 
@@ -20,39 +19,60 @@ import (
 
 const (
 	dynDNSPath  = "/nic/update"
-	dynDNSHosts = 20 // names in one request
-	dynDNSTTL   = 60 // seconds, for a name that has no address of the family yet
+	dynV3Path   = "/v3/update" // Dyn's newer name for the same request
+	dynDNSHosts = 20           // names in one request
+	dynDNSTTL   = 60           // seconds, for a name that has no address of the family yet
 )
 
-// dynDNSRoutes returns the request of the dyndns2 protocol, with which routers report their addresses.
+// dynDNSRoutes returns the requests of the dyndns2 protocol, with which routers report their addresses.
 func dynDNSRoutes(node ZoneEditor) []Route {
-	return []Route{{
+	get := Route{
 		Method: "GET", Pattern: dynDNSPath, Role: RoleEdit, Reply: plain,
 		Summary: "Set the addresses of names, for routers and ddclient (dyndns2)",
 		Query: []Param{
-			{Name: "hostname", Words: "names, separated by commas", Required: true},
+			{Name: "hostname", Words: "names, separated by commas; default: the token's only name, or the user name"},
 			{Name: "myip", Words: "an IPv4 address, an IPv6 address, or both with a comma; default: that of the client"},
 			{Name: "myipv4", Words: "an IPv4 address"},
-			{Name: "myipv6", Words: "an IPv6 address"},
+			{Name: "myipv6", Words: "an IPv6 address; empty: remove it"},
 		},
 		Handle: func(w http.ResponseWriter, r *http.Request, who Caller) { dynDNS(w, r, who, who.editor(node)) },
-	}}
+	}
+
+	same := func(method, pattern string) Route {
+		route := get
+		route.Method, route.Pattern, route.Summary = method, pattern, "The same as GET "+dynDNSPath
+		return route
+	}
+	return []Route{get, same("POST", dynDNSPath), same("GET", dynV3Path), same("POST", dynV3Path)}
+}
+
+// isDynDNS reports whether a path is one for routers. It may have extra slashes.
+func isDynDNS(urlPath string) bool {
+	urlPath = path.Clean(urlPath)
+	return urlPath == dynDNSPath || urlPath == dynV3Path
 }
 
 // dynDNS answers with one line for each name. Clients read these lines only if the status is 200.
 func dynDNS(w http.ResponseWriter, r *http.Request, who Caller, editor pdns.Node) {
-	hosts := strings.Split(strings.Join(r.URL.Query()["hostname"], ","), ",")
-	if len(hosts) > dynDNSHosts {
+	report, err := readRouterReport(r)
+	var addrs []netip.Addr
+	if err == nil {
+		addrs, err = report.addrs(clientAddress(r))
+	}
+
+	user, _, _ := r.BasicAuth()
+	hosts := report.names(who, user)
+	switch {
+	case len(hosts) > dynDNSHosts:
 		failDynDNS(w, http.StatusOK, "numhost", fmt.Sprintf("more than %d names", dynDNSHosts))
 		return
-	}
-	addrs, err := reportedAddresses(r)
-	if err != nil {
-		failDynDNS(w, http.StatusBadRequest, "dnserr", err.Error())
+	case err != nil:
+		failDynDNS(w, http.StatusInternalServerError, "dnserr", err.Error())
 		return
 	}
 
-	shown := strings.Join(util.Map(addrs, netip.Addr.String), ",")
+	set := util.Filter(addrs, func(a netip.Addr) bool { return !a.IsUnspecified() })
+	shown := strings.Join(util.Map(set, netip.Addr.String), ",")
 	var lines, faults []string
 	changed := false
 	for _, host := range hosts {
@@ -61,7 +81,12 @@ func dynDNS(w http.ResponseWriter, r *http.Request, who Caller, editor pdns.Node
 			lines, faults = append(lines, code), append(faults, shorten(host)+": "+code+": "+why)
 			continue
 		}
-		lines, changed = append(lines, code+" "+shown), changed || code == "good"
+		lines, changed = append(lines, strings.TrimSpace(code+" "+shown)), changed || code == "good"
+	}
+
+	status := http.StatusOK
+	if slices.Contains(lines, "911") { // after 200, OPNsense assumes success, and inadyn's custom provider exits
+		status = http.StatusServiceUnavailable
 	}
 
 	if record, ok := w.(*recorder); ok {
@@ -69,11 +94,12 @@ func dynDNS(w http.ResponseWriter, r *http.Request, who Caller, editor pdns.Node
 		record.summary = strings.Join(lines, "; ")
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.WriteHeader(http.StatusOK)
+	w.WriteHeader(status)
 	fmt.Fprintln(w, strings.Join(lines, "\n"))
 }
 
 // failDynDNS answers with a code of the protocol. Clients expect nothing else, so only the audit log gets the reason.
+// The status must be 200, 401, 403 or 5xx: inadyn exits after any other, and tries again only after 5xx.
 func failDynDNS(w http.ResponseWriter, status int, code, why string) {
 	if record, ok := w.(*recorder); ok {
 		record.fault = code + ": " + why
@@ -81,36 +107,13 @@ func failDynDNS(w http.ResponseWriter, status int, code, why string) {
 	http.Error(w, code, status)
 }
 
-// reportedAddresses returns the addresses of a request, at most one of each family. Routers leave a parameter empty if
-// they lack an address of that family.
-func reportedAddresses(r *http.Request) (addrs []netip.Addr, err error) {
-	query, err := url.ParseQuery(r.URL.RawQuery)
-	if err != nil { // the unreadable part may have the address
-		return nil, errors.New("invalid query: it has a semicolon, or a % that is no escape")
+// failRequest is like Fail, but tells a router to try again. After the code "abuse" it would stop for good.
+func failRequest(w http.ResponseWriter, r *http.Request, status int, why string) {
+	if isDynDNS(r.URL.Path) {
+		failDynDNS(w, http.StatusServiceUnavailable, "911", why)
+		return
 	}
-
-	list := strings.Join(slices.Concat(query["myip"], query["myipv4"], query["myipv6"]), ",")
-	texts := strings.FieldsFunc(list, func(c rune) bool { return c == ',' || c == ' ' })
-	if len(texts) == 0 {
-		texts = []string{clientAddress(r)}
-		if loopbackHost(texts[0]) {
-			return nil, errors.New("no myip, and the request comes from loopback: let the proxy send X-Forwarded-For")
-		}
-	}
-
-	for _, text := range texts {
-		addr, err := netip.ParseAddr(text)
-		if addr = addr.Unmap(); err != nil || addr.Zone() != "" || !addr.IsGlobalUnicast() && !addr.IsLoopback() {
-			return nil, fmt.Errorf("invalid address %.60q", text)
-		}
-		addrs = util.AppendNew(addrs, addr)
-	}
-
-	slices.SortFunc(addrs, netip.Addr.Compare)
-	if len(addrs) > 2 || len(addrs) == 2 && addrs[0].Is4() == addrs[1].Is4() {
-		return nil, fmt.Errorf("more than one address of a family in %.200q", list)
-	}
-	return addrs, nil
+	Fail(w, status, why)
 }
 
 // clientAddress returns the address of the client, or the one that a proxy on this host reports. A false report gains
@@ -138,13 +141,21 @@ func setAddresses(editor pdns.Node, who Caller, host string, addrs []netip.Addr)
 	if name = name.Lower(); err != nil || name.Labels() < 2 {
 		return "notfqdn", "invalid domain name"
 	}
-	set := editor.Chain.Current().WithRecords
+	current := editor.Chain.Current()
+	set := current.WithRecords
 	if lacking := editor.Chain.Records.Lacking(); set == nil || lacking != "" {
 		return "911", cmp.Or(lacking, "the node is starting")
 	}
 	zone := set.Find([]byte(name), dns.TypeA)
 	if !set.Serves(name) || !who.Sees(zone.Origin()) && !slices.Contains(who.Names, name) {
 		return "nohost", "not among the names of the token, or not served here"
+	}
+
+	// A router that lacks a family cannot remove what the zone file has. That must not fail the other family.
+	if base := current.Bases.Find([]byte(name), dns.TypeA); base != nil && len(addrs) > 1 {
+		addrs = util.Filter(addrs, func(a netip.Addr) bool {
+			return !a.IsUnspecified() || base.SetAt(name, addressType(a)) == nil
+		})
 	}
 
 	// The update is sent even if nothing seems to change: this node may be behind, and the client would not try again.
@@ -162,23 +173,32 @@ func setAddresses(editor pdns.Node, who Caller, host string, addrs []netip.Addr)
 }
 
 // addressChanges returns the changes that give a name these addresses, and whether it has them already.
+// The zero address removes its family.
 func addressChanges(zone *zones.Zone, name zones.Name, addrs []netip.Addr) (changes []update.Record, same bool) {
 	same = true
 	for _, addr := range addrs {
-		record := zones.Record{Owner: name, Type: dns.TypeAAAA, TTL: dynDNSTTL, RData: string(addr.AsSlice())}
-		if addr.Is4() {
-			record.Type = dns.TypeA
+		rrset := zones.Record{Owner: name, Type: addressType(addr)}
+		changes = append(changes, update.Record{Record: rrset, Class: dns.ClassANY})
+		old := zone.SetAt(name, rrset.Type)
+		if addr.IsUnspecified() {
+			same = same && old == nil
+			continue
 		}
 
-		old := zone.SetAt(name, record.Type)
+		record := zones.Record{Owner: name, Type: rrset.Type, TTL: dynDNSTTL, RData: string(addr.AsSlice())}
 		if same = same && old != nil && slices.Equal(old.Addrs(), []netip.Addr{addr}); old != nil {
 			record.TTL = old.TTL
 		}
-		changes = append(changes,
-			update.Record{Record: zones.Record{Owner: name, Type: record.Type}, Class: dns.ClassANY},
-			update.Record{Record: record, Class: dns.ClassINET})
+		changes = append(changes, update.Record{Record: record, Class: dns.ClassINET})
 	}
 	return changes, same
+}
+
+func addressType(addr netip.Addr) uint16 {
+	if addr.Is4() {
+		return dns.TypeA
+	}
+	return dns.TypeAAAA
 }
 
 // fromWebPage reports whether a page has made a browser send a request. Browsers add remembered passwords and

@@ -95,14 +95,12 @@ func (g *Guard) refuse(w http.ResponseWriter, r *http.Request, who Caller, d *de
 	}
 
 	switch {
-	case r.URL.Path == dynDNSPath && d.status == http.StatusTooManyRequests:
-		failDynDNS(w, d.status, "abuse", d.words)
-	case r.URL.Path == dynDNSPath && d.status == http.StatusServiceUnavailable:
+	case isDynDNS(r.URL.Path) && d.status == http.StatusServiceUnavailable:
 		failDynDNS(w, d.status, "911", d.words)
-	case r.URL.Path == dynDNSPath:
-		if d.status == http.StatusUnauthorized {
-			w.Header().Set("WWW-Authenticate", `Basic realm="leeward"`)
-		}
+	case isDynDNS(r.URL.Path) && d.status != http.StatusForbidden:
+		w.Header().Set("WWW-Authenticate", `Basic realm="leeward"`)
+		failDynDNS(w, http.StatusUnauthorized, "badauth", d.words)
+	case isDynDNS(r.URL.Path):
 		failDynDNS(w, d.status, "badauth", d.words)
 	case d.status == http.StatusUnauthorized && isPowerDNS(r.URL.Path):
 		w.Header().Set("WWW-Authenticate", keyHeader+` realm="PowerDNS"`)

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 
@@ -24,6 +25,9 @@ func (d Door) handler(table []Route) http.Handler {
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { unknown(w, r, mux, table) })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		setSecurityHeaders(w.Header())
+		if isDynDNS(r.URL.Path) {
+			r.URL.Path = path.Clean(r.URL.Path) // routers follow no redirect
+		}
 		mux.ServeHTTP(w, r)
 	})
 }
@@ -51,7 +55,7 @@ func (d Door) serve(route *Route, w http.ResponseWriter, r *http.Request) {
 		who.ticket = ticket
 	}
 	if status, fault := checkRequest(route, w, r, who); fault != "" {
-		Fail(w, status, fault)
+		failRequest(w, r, status, fault)
 		return
 	}
 

@@ -159,14 +159,7 @@ func (b *meteredBody) Read(to []byte) (int, error) {
 // tooMany answers a request that is over a limit.
 func tooMany(w http.ResponseWriter, r *http.Request, wait time.Duration, err error) {
 	w.Header().Set("Retry-After", fmt.Sprint(int((wait+time.Second-1)/time.Second)))
-	switch {
-	case r.URL.Path != dynDNSPath:
-		Fail(w, http.StatusTooManyRequests, err.Error())
-	case errors.Is(err, errBusy): // others may be the cause, and routers try again only after this answer
-		failDynDNS(w, http.StatusServiceUnavailable, "911", err.Error())
-	default:
-		failDynDNS(w, http.StatusTooManyRequests, "abuse", err.Error())
-	}
+	failRequest(w, r, http.StatusTooManyRequests, err.Error())
 }
 
 // editor returns the zones of a node, with an Update that refuses to exceed the caller's limits. Operators and panels

@@ -160,10 +160,10 @@ func operation(s *schemas, route *Route, path string) object {
 		responses["404"] = object{"description": "There is no such zone or name.",
 			"content": jsonOf(object{"$ref": "#/components/schemas/Error"})}
 	}
-	if path == dynDNSPath {
+	if isDynDNS(path) {
 		responses = object{"200": done}
 		for status, code := range map[string]string{
-			"400": "dnserr", "401": "badauth", "403": "badauth", "429": "abuse", "503": "911",
+			"401": "badauth", "403": "badauth", "500": "dnserr", "503": "911",
 		} {
 			responses[status] = object{"description": "The code " + code + ".", "content": done["content"]}
 		}
@@ -243,7 +243,7 @@ func TestRoutes(t *testing.T) {
 			t.Errorf("%s has no reply or no handler", name)
 		case route.changes() && route.Role < RoleDrain:
 			t.Errorf("%s changes something, but needs only role read", name)
-		case !strings.HasPrefix(route.Pattern, "/v1/") && !isPowerDNS(route.Pattern) && route.Pattern != dynDNSPath &&
+		case !strings.HasPrefix(route.Pattern, "/v1/") && !isPowerDNS(route.Pattern) && !isDynDNS(route.Pattern) &&
 			route.changes():
 			t.Errorf("%s is a change outside /v1/", name)
 		}

@@ -76,7 +76,7 @@ func checkRequest(route *Route, w http.ResponseWriter, r *http.Request, who Call
 		return http.StatusBadRequest, "incomplete body: " + err.Error()
 	}
 	r.Body = newBody(text)
-	if len(text) == 0 {
+	if len(text) == 0 || isDynDNS(route.Pattern) {
 		return 0, ""
 	}
 	if route.Body == nil && !isPowerDNS(route.Pattern) {
