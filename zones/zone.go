@@ -108,6 +108,9 @@ func (z *Zone) LongestTTL() time.Duration {
 	return time.Duration(longest) * time.Second
 }
 
+// Network returns the network for which the zone is steered.
+func (z *Zone) Network() *steering.Network { return z.network }
+
 // Records returns the number of records.
 func (z *Zone) Records() int { return z.content.records }
 

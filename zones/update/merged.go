@@ -26,16 +26,16 @@ type merged struct {
 	unfit  []lint.Fault // dynamic records that are errors
 }
 
-// merge returns a zone file with these dynamic records. It begins with an earlier result for the same file, which may be
-// nil. If some records are not even valid in a zone file, the error says so, and the result has all others.
+// merge returns a zone file with these dynamic records. It begins with an earlier result, which may be nil, if it can.
+// If some records are not even valid in a zone file, the error says so, and the result has all others.
 func (c *content) merge(base *zones.Zone, from *merged, now time.Time) (*merged, error) {
-	if from != nil && from.base == base {
-		if m, err := from.withNames(c.names, c.offset, now); err == nil {
+	if c.continues(from, base) {
+		if m, err := from.withNames(base, c.names, c.offset, now); err == nil {
 			return m, nil
 		}
 	}
 	bare := &merged{base: base, whole: base, served: base}
-	m, err := bare.withNames(c.names, c.offset, now)
+	m, err := bare.withNames(base, c.names, c.offset, now)
 	if err == nil {
 		return m, nil
 	}
@@ -48,12 +48,27 @@ func (c *content) merge(base *zones.Zone, from *merged, now time.Time) (*merged,
 			valid = append(valid, n)
 		}
 	}
-	m, again := bare.withNames(names(nil).with(valid), c.offset, now)
+	m, again := bare.withNames(base, names(nil).with(valid), c.offset, now)
 	if again != nil {
 		return bare, again
 	}
 	m.names = c.names
 	return m, fmt.Errorf("invalid dynamic records are not served: %w", err)
+}
+
+// continues reports whether an earlier result, which may be nil, hides the same dynamic records as a base. All heads do.
+func (c *content) continues(from *merged, base *zones.Zone) bool {
+	if from == nil {
+		return false
+	}
+	return from.base == base ||
+		c.head != nil && isHead(from.base) && isHead(base) && from.base.Network() == base.Network()
+}
+
+// isHead reports whether a zone has only its SOA and NS records.
+func isHead(z *zones.Zone) bool {
+	ns := z.SetAt(z.Origin(), dns.TypeNS)
+	return ns != nil && z.Records() == 1+ns.Len()
 }
 
 // mergedWith returns a zone file with these dynamic records. Usually the overlay has made it already.
@@ -63,9 +78,11 @@ func (c *content) mergedWith(base *zones.Zone) *merged {
 	return m
 }
 
-// withNames returns the zone with other dynamic records.
-func (m *merged) withNames(dynamic names, offset uint32, now time.Time) (*merged, error) {
-	next, err := m.with(differences(m.names, dynamic), offset, now)
+// withNames returns the zone with other dynamic records, and maybe another head.
+func (m *merged) withNames(base *zones.Zone, dynamic names, offset uint32, now time.Time) (*merged, error) {
+	from := *m
+	from.base = base
+	next, err := from.with(differences(m.names, dynamic), offset, now)
 	if err == nil {
 		next.names = dynamic
 	}
@@ -109,11 +126,17 @@ func (m *merged) with(between iter.Seq2[*node, *node], offset uint32, now time.T
 
 // change returns the change of the whole zone for these differences between its dynamic records, and their names.
 func (m *merged) change(between iter.Seq2[*node, *node], offset uint32, now time.Time) (c *zones.Change, changed []zones.Name) {
-	c = &zones.Change{Before: soa(m.whole), After: soa(m.whole), At: now}
+	c = &zones.Change{Before: soa(m.whole), After: soa(m.base), At: now}
 	c.After.RData = withSerial(c.After.RData, m.base.Serial()+offset)
 	if digest := m.whole.SetAt(m.whole.Origin(), dns.TypeZONEMD); digest != nil {
 		for rdata := range digest.All() {
 			c.Removed = append(c.Removed, zones.Record{Owner: digest.Owner, Type: digest.Type, TTL: digest.TTL, RData: string(rdata)})
+		}
+	}
+
+	if isHead(m.base) {
+		if was, is := apexNS(m.whole), apexNS(m.base); !slices.Equal(was, is) {
+			c.Removed, c.Added, changed = append(c.Removed, was...), is, []zones.Name{m.base.Origin()}
 		}
 	}
 
@@ -129,6 +152,14 @@ func (m *merged) change(between iter.Seq2[*node, *node], offset uint32, now time
 		}
 	}
 	return c, changed
+}
+
+func apexNS(z *zones.Zone) (records []zones.Record) {
+	s := z.SetAt(z.Origin(), dns.TypeNS)
+	for rdata := range s.All() {
+		records = append(records, zones.Record{Owner: s.Owner, Type: s.Type, TTL: s.TTL, RData: string(rdata)})
+	}
+	return records
 }
 
 // childKey is the lint that compares CDS and CDNSKEY records with the keys of the zone.

@@ -38,7 +38,8 @@ type overlaid struct {
 //	same         others             is the last one with the difference, which is added to its history
 //	new          any                is built again, with the history of the last one
 //
-// A ZONEMD in the zone file is not served, because it covers only the records of the file.
+// A new head counts as a difference, and not as a new file. A ZONEMD in the zone file is not served, because it covers
+// only the records of the file.
 func (o *Overlay) AddTo(set *zones.Set, s *State, now time.Time) (*zones.Set, error) {
 	if o.zones == nil {
 		o.set, o.last, o.zones = &zones.Set{}, &zones.Set{}, map[zones.Name]overlaid{}
@@ -80,7 +81,7 @@ func (o *Overlay) zone(base *zones.Zone, c *content, now time.Time) (*merged, er
 	before := o.last.Zone(base.Origin())
 
 	m, err := c.merge(base, last.merged, now)
-	sameFile := last.merged != nil && last.base == base
+	sameFile := c.continues(last.merged, base)
 	switch history := m.served.History(); {
 	case m.served == before:
 	case before == nil:
