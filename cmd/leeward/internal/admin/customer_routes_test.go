@@ -90,6 +90,7 @@ var rules = map[string]rule{
 	"GET /v1/backup":                   {admins, 200, ""},
 
 	"GET /api":                               {readers, 200, ""},
+	"GET /api/docs":                          {readers, 200, ""},
 	"GET /api/v1":                            {readers, 200, ""},
 	"GET /api/v1/servers":                    {readers, 200, ""},
 	"GET ~":                                  {readers, 200, ""},
@@ -97,6 +98,7 @@ var rules = map[string]rule{
 	"GET ~/zones":                            {readers, 200, ""},
 	"GET ~/zones/{zone}":                     {readers, 200, ""},
 	"GET ~/zones/{zone}/export":              {readers, 200, ""},
+	"GET ~/zones/{zone}/metadata":            {readers, 200, ""},
 	"GET ~/zones/{zone}/cryptokeys":          {readers, 200, ""},
 	"GET ~/zones/{zone}/cryptokeys/{key}":    {readers, 404, ""},
 	"PUT ~/cache/flush":                      {editors, 200, "?domain=alice.test."},

@@ -53,6 +53,7 @@ func powerDNSRoutes(node ZoneEditor) (list []Route) {
 		"daemon_type": "authoritative", "version": "4.7.3-leeward", // clients choose their requests by this number
 	}
 	add("GET", "/api", "Versions of PowerDNS' API", always([]fields{{"url": "/api/v1", "version": 1}}))
+	add("GET", "/api/docs", "Description of PowerDNS' API for clients, as Swagger 2.0", always(pdns.Description()))
 	add("GET", "/api/v1", "Features of PowerDNS' API",
 		always([]fields{{"server_url": "/api/v1/servers{/server}", "api_features": []string{}}}))
 	add("GET", "/api/v1/servers", "List with the only server", always([]fields{about}))
@@ -74,6 +75,8 @@ func powerDNSRoutes(node ZoneEditor) (list []Route) {
 	add("DELETE", zone, "Delete a zone",
 		inZone(func(z *pdns.Zone, _ *http.Request) (any, error) { return nil, z.Delete() }))
 	add("GET", zone+"/export", "A zone as text", inZone(exportZone))
+	add("GET", zone+"/metadata", "Empty list: zones have no metadata",
+		inZone(func(*pdns.Zone, *http.Request) (any, error) { return []fields{}, nil }))
 	add("PUT", zone+"/notify", "Notify the secondaries", inZone(notifySecondaries))
 	add("PUT", zone+"/rectify", "Do nothing: zones need no rectifying",
 		inZone(func(*pdns.Zone, *http.Request) (any, error) { return fields{"result": "Rectified"}, nil }))
@@ -222,6 +225,8 @@ func failEdit(w http.ResponseWriter, r *http.Request, err error) {
 		w.Header().Set("Retry-After", "1")
 	case status == http.StatusUnprocessableEntity && !isPowerDNS(r.URL.Path):
 		status = http.StatusBadRequest
+	case status == http.StatusNotFound && isPowerDNS(r.URL.Path):
+		err = errors.New(http.StatusText(status)) // PowerDNS-Operator compares this text
 	}
 	Fail(w, status, err.Error())
 }

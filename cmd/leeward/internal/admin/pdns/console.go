@@ -16,6 +16,7 @@ import (
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/lint"
+	"leeward/zones/update"
 )
 
 // Page returns the RRsets that the parameters match, offset and limit select.
@@ -75,6 +76,10 @@ func (z *Zone) Check(p Patch) (api.CheckedChange, error) {
 	if result.RCode != dns.RcodeSuccess {
 		checked.Error = result.Why
 		return checked, nil
+	}
+
+	if slices.ContainsFunc(r.Changes, func(c update.Record) bool { return c.Record == placeholder(z.origin) }) {
+		checked.Warnings = append(checked.Warnings, "the zone would have no name server (add an NS record)")
 	}
 
 	known := map[string]bool{}

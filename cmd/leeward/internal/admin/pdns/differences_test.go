@@ -19,7 +19,7 @@ func differences() map[string][]request {
 	}
 	key := func(fields string) request { return request{"POST", "/zones/" + z + "/cryptokeys", "{" + fields + "}"} }
 	return map[string][]request{
-		"other features": {get("/tsigkeys"), get("/zones/" + z + "/metadata"), get("/config"), get("/statistics"),
+		"other features": {get("/tsigkeys"), get("/zones/" + z + "/metadata/X-A"), get("/config"), get("/statistics"),
 			get("/autoprimaries")},
 		"other kinds": {create(x, `"kind": "Slave", "nameservers": []`), create(x, `"kind": "Producer"`),
 			create(x, `"kind": "unknown"`)},
@@ -35,7 +35,7 @@ func differences() map[string][]request {
 			change(replace("_steer."+www, "TXT", `"nonsense"`))},
 		"likely mistakes":  {fromText(x, "k TXT hello; p=abc")},
 		"signer's records": {change(replace(x, "NSEC", "z.test. A")), fromText(x, "@ NSEC3PARAM 1 0 0 -")},
-		"apex NS":          {change(remove(z, "NS")), change(remove(z, "SOA"))},
+		"no SOA":           {change(remove(z, "SOA"))},
 		"odd values": {change(with(replace(x, "A", "192.0.2.1"), "ttl", -1)), change(remove("elsewhere.", "A")),
 			change(remove(www, "ANY")), put(`"account": 1`)},
 		"other notation": {change(replace(x, "MX", "10   mail.example.net.")), change(replace(x, "TXT", `"a"  "b"`)),

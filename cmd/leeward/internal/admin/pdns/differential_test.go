@@ -51,9 +51,9 @@ func startPowerDNS(t *testing.T) server {
 	return s
 }
 
-// stricter matches the errors of the rows "zone with an error" and "apex NS" of the manual. PowerDNS does not get
-// these requests, because its zones would differ from then on.
-var stricter = regexp.MustCompile(`needs at least one NS record|NS record at a wildcard`)
+// stricter matches the errors of the row "zone with an error" of the manual. PowerDNS does not get these requests,
+// because its zones would differ from then on.
+var stricter = regexp.MustCompile(`NS record at a wildcard`)
 
 // TestSameAsPowerDNS sends the same random requests to both servers. After each change it compares the zone, as the API
 // shows it and as it is transferred.
@@ -147,8 +147,9 @@ func transferred(s server, zone string) string {
 		case dns.TypeRRSIG, dns.TypeNSEC, dns.TypeDNSKEY:
 			lines[dns.TypeToString[h.Rrtype]] = true
 		default:
-			h.Name = strings.ToLower(h.Name)
-			lines[masked(rr.String()).(string)] = true
+			if h.Name = strings.ToLower(h.Name); !strings.HasSuffix(rr.String(), "\tno-name-server.invalid.") {
+				lines[masked(rr.String()).(string)] = true
+			}
 		}
 	}
 	return strings.Join(slices.Sorted(maps.Keys(lines)), "\n")

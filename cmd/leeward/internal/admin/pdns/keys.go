@@ -2,6 +2,7 @@ package pdns
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -94,11 +95,23 @@ type NewKey struct {
 	Content    string `json:"content"` // the earlier name of privatekey
 }
 
+// allows reports whether the algorithm and size, if the request has them, are those of a key that Leeward derives.
+func (k NewKey) allows(a signing.Algorithm) bool {
+	names := []string{"", strings.ToLower(a.String()), strconv.Itoa(int(a))}
+	if a == signing.ECDSAP256 {
+		names = append(names, "ecdsa256") // as pdnsutil calls it
+	}
+	return slices.Contains(names, strings.ToLower(k.Algorithm)) && (k.Bits == 0 || k.Bits == 256)
+}
+
 // AddKey turns signing on, and returns the key. DNSControl and PowerDNS-Admin do this by asking for a first key.
 func (z *Zone) AddKey(k NewKey) (Key, error) {
+	algorithm := z.view.node.Chain.Signer.Algorithm(z.origin)
 	switch kind := strings.ToLower(k.KeyType); {
-	case k.PrivateKey+k.Content+k.Algorithm != "" || k.Bits != 0:
-		return Key{}, Unsupported("a private key, algorithm or size in the API: configure zones.signing")
+	case k.PrivateKey+k.Content != "":
+		return Key{}, Unsupported("a private key in the API: configure zones.signing")
+	case !k.allows(algorithm):
+		return Key{}, fmt.Errorf("zones.signing makes %s keys for this zone: name no other algorithm or size", algorithm)
 	case kind != "csk" && kind != "ksk" || !k.Active || k.Published != nil && !*k.Published || z.signed().Signed():
 		return Key{}, Unsupported("other keys than one active csk: leeward dnssec roll changes it")
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"net/url"
 	"regexp"
@@ -50,10 +51,13 @@ type Details struct {
 }
 
 func (z *Zone) label(key string) string {
-	if z.head == nil {
-		return ""
+	switch {
+	case z.head != nil:
+		return z.head.Labels[key]
+	case key == "soa_edit_api": // DNSControl cannot read a zone in which it is empty
+		return defaultSOAEdit
 	}
-	return z.head.Labels[key]
+	return ""
 }
 
 // kind returns Slave for a zone from a primary, and otherwise the kind that a client has set.
@@ -170,7 +174,8 @@ func (z *Zone) selected(query url.Values) (sets [][]zones.Record, err error) {
 	}
 
 	for _, s := range node.Sets() {
-		if typ == dns.TypeANY || typ == s.Type {
+		first := zones.Record{Owner: name.Lower(), Type: s.Type, TTL: s.TTL, RData: string(s.RData(0))}
+		if (typ == dns.TypeANY || typ == s.Type) && !z.isPlaceholder(first) {
 			sets = append(sets, recordsOf(s, name))
 		}
 	}
@@ -185,10 +190,17 @@ func recordsOf(s *zones.RRset, owner zones.Name) (records []zones.Record) {
 	return records
 }
 
+// shown returns the records that clients see.
+func (z *Zone) shown() iter.Seq[zones.Record] {
+	return func(yield func(zones.Record) bool) {
+		z.records.All()(func(r zones.Record) bool { return z.isPlaceholder(r) || yield(r) })
+	}
+}
+
 // sets returns all records as written, grouped by name and type. The names below a name follow it.
 func (z *Zone) sets() [][]zones.Record {
 	sets := map[string][]zones.Record{} // by a key for sorting: Name.Compare would take most of the time
-	for r := range z.records.All() {
+	for r := range z.shown() {
 		r.Owner = r.Owner.Lower()
 		key := string([]byte{0, byte(r.Type >> 8), byte(r.Type)}) + string(r.Owner)
 		for rest := string(r.Owner); rest[0] != 0; rest = rest[1+int(rest[0]):] {
@@ -202,7 +214,7 @@ func (z *Zone) sets() [][]zones.Record {
 // Export returns the zone as text.
 func (z *Zone) Export() string {
 	var text strings.Builder
-	for r := range z.records.All() {
+	for r := range z.shown() {
 		fmt.Fprintf(&text, "%s\t%d\tIN\t%s\t%s\n", r.Owner.Lower(), r.TTL, zones.TypeName(r.Type), contentOf(r))
 	}
 	return text.String()
@@ -253,7 +265,7 @@ func (v *View) Search(ctx context.Context, query url.Values) ([]Found, error) {
 		if (want == "all" || want == "zone") && matches(zone) {
 			found = append(found, Found{Name: zone, ObjectType: "zone", ZoneID: id})
 		}
-		for r := range z.records.All() {
+		for r := range z.shown() {
 			if want != "all" && want != "record" || len(found) >= most || ctx.Err() != nil {
 				break
 			}

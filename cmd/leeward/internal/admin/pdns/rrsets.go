@@ -10,7 +10,6 @@ import (
 
 	"github.com/miekg/dns"
 
-	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
 )
@@ -170,6 +169,8 @@ func (z *Zone) request(p Patch) (update.Request, error) {
 //	REPLACE       has only empty comments          none
 //	REPLACE       is the same as in the file       none: tools send back what they have read
 //	REPLACE       any other                        remove the RRset, then add the records
+//
+// The placeholder replaces the last NS record of the zone itself.
 func (z *Zone) changes(s *RRset) ([]update.Record, error) {
 	var records []zones.Record
 	key, err := s.key(z.origin)
@@ -180,7 +181,7 @@ func (z *Zone) changes(s *RRset) ([]update.Record, error) {
 	case s.Records == nil && s.Comments == nil:
 		err = errors.New("REPLACE needs a list records")
 	default:
-		if records, err = s.parse(key); err == nil && (s.Records == nil || z.fileHas(records)) {
+		if records, err = s.parse(key); err == nil && (s.Records == nil || z.fileHas(key, records)) {
 			return nil, nil
 		}
 	}
@@ -191,19 +192,16 @@ func (z *Zone) changes(s *RRset) ([]update.Record, error) {
 		return nil, s.explain(err)
 	}
 
+	if len(records) == 0 && key.Owner == z.origin && key.Type == dns.TypeNS {
+		records = append(records, placeholder(z.origin))
+	}
 	added, err := additions(records)
 	return append([]update.Record{{Record: key, Class: dns.ClassANY}}, added...), err
 }
 
 // fileHas reports whether an RRset comes from the file, and has exactly these records.
-func (z *Zone) fileHas(records []zones.Record) bool {
-	if len(records) == 0 || z.file() == nil || z.file().SetAt(records[0].Owner, records[0].Type) == nil {
-		return false
-	}
-
-	data := util.Map(records, func(r zones.Record) string { return r.RData })
-	s := z.records.SetAt(records[0].Owner, records[0].Type) // the SOA has the serial that the client has read
-	return s != nil && s.TTL == records[0].TTL && s.AsWritten().Is(slices.Values(data))
+func (z *Zone) fileHas(key zones.Record, records []zones.Record) bool {
+	return z.file() != nil && z.file().SetAt(key.Owner, key.Type) != nil && z.has(key, records)
 }
 
 // checkFile returns an error if records of the file are in the way of a change. The log would refuse it, too, but does

@@ -3,6 +3,7 @@ package pdns
 import (
 	"cmp"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
 )
@@ -116,7 +118,7 @@ func (v *View) Create(s Settings) (*Zone, error) {
 // creation returns the update that creates a zone with the settings.
 func (s *Settings) creation(origin zones.Name) (r update.Request, err error) {
 	r = newRequest(origin, update.Create)
-	r.Signed, s.SOAEditAPI = s.DNSSEC, cmp.Or(s.SOAEditAPI, new("DEFAULT"))
+	r.Signed, s.SOAEditAPI = s.DNSSEC, cmp.Or(s.SOAEditAPI, new(defaultSOAEdit))
 	if r.Labels, err = s.labels(""); err != nil {
 		return r, err
 	}
@@ -128,8 +130,11 @@ func (s *Settings) creation(origin zones.Name) (r update.Request, err error) {
 	return r, err
 }
 
-// defaultTTL is the TTL of records for which a client gives none, in seconds.
-const defaultTTL = 3600
+// What applies if a client gives no value.
+const (
+	defaultTTL     = 3600 // seconds
+	defaultSOAEdit = "DEFAULT"
+)
 
 // records returns the records that a client has given for a new zone.
 func (s *Settings) records(origin zones.Name) (records []zones.Record, err error) {
@@ -145,11 +150,7 @@ func (s *Settings) records(origin zones.Name) (records []zones.Record, err error
 
 	sets := s.RRsets
 	if len(s.Nameservers) > 0 {
-		servers := RRset{Name: s.Name, Type: "NS", TTL: "3600"}
-		for _, name := range s.Nameservers {
-			servers.Records = append(servers.Records, Record{Content: name})
-		}
-		sets = append(slices.Clip(sets), servers)
+		sets = append(slices.Clip(sets), nameServers(origin, defaultTTL, s.Nameservers))
 	}
 
 	for i, set := range sets {
@@ -169,6 +170,12 @@ func (s *Settings) records(origin zones.Name) (records []zones.Record, err error
 	return records, nil
 }
 
+// nameServers returns the RRset for the field nameservers.
+func nameServers(origin zones.Name, ttl uint32, names []string) RRset {
+	records := util.Map(names, func(name string) Record { return Record{Content: name} })
+	return RRset{Name: origin.String(), Type: "NS", TTL: json.Number(fmt.Sprint(ttl)), Records: records}
+}
+
 // find returns the first record with a name and type, or nil.
 func find(records []zones.Record, name zones.Name, typ uint16) *zones.Record {
 	for i, r := range records {
@@ -179,8 +186,17 @@ func find(records []zones.Record, name zones.Name, typ uint16) *zones.Record {
 	return nil
 }
 
-// noServer is the name server of a zone that was created without one. Many panels add the NS records in a second step.
-const noServer = "\x0eno-name-server\x07invalid\x00"
+// placeholder returns the NS record of a zone to which clients have given none, because secondaries need one. Many
+// tools add the NS records in a second step, and remove them before the zone.
+func placeholder(origin zones.Name) zones.Record {
+	return zones.Record{Owner: origin, Type: dns.TypeNS, TTL: defaultTTL, RData: "\x0eno-name-server\x07invalid\x00"}
+}
+
+// isPlaceholder reports whether a record is the placeholder, and the zone has no other name server. Clients do not see
+// it, or they would keep it beside their own.
+func (z *Zone) isPlaceholder(r zones.Record) bool {
+	return r == placeholder(z.origin) && z.head != nil && z.records.SetAt(z.origin, dns.TypeNS).Len() == 1
+}
 
 // firstSerial returns the first serial of a day, in the form YYYYMMDD01.
 func firstSerial(now time.Time) uint32 {
@@ -191,7 +207,7 @@ func firstSerial(now time.Time) uint32 {
 // withApex adds the NS and SOA records that every zone needs, if they are missing.
 func withApex(origin zones.Name, records []zones.Record, serial uint32) []zones.Record {
 	if find(records, origin, dns.TypeNS) == nil {
-		records = append(records, zones.Record{Owner: origin, Type: dns.TypeNS, TTL: defaultTTL, RData: noServer})
+		records = append(records, placeholder(origin))
 	}
 	if find(records, origin, dns.TypeSOA) != nil {
 		return records
@@ -219,8 +235,8 @@ func (z *Zone) Patch(p Patch) error {
 
 // Set changes the settings of the zone.
 func (z *Zone) Set(s Settings) (err error) {
-	if len(s.RRsets)+len(s.Nameservers)+len(s.Text) > 0 {
-		return Unsupported("records in a PUT: change them with PATCH")
+	if !z.hasRecordsOf(s) {
+		return Unsupported("a change of records in a PUT: use PATCH")
 	}
 
 	r := newRequest(z.origin, update.Change)
@@ -235,12 +251,46 @@ func (z *Zone) Set(s Settings) (err error) {
 	// Other zones have no settings here, but a client may send back what it has read.
 	same := r.Signed == nil || *r.Signed == z.signed().Signed()
 	for key, value := range r.Labels {
-		same = same && (value == "" || key == "kind" && value == z.kind())
+		same = same && (value == "" || value == z.label(key) || key == "kind" && value == z.kind())
 	}
 	if !same {
 		return z.notFromAPI("the configuration has its settings")
 	}
 	return nil
+}
+
+// hasRecordsOf reports whether the RRsets in some settings are those of the zone. PowerDNS ignores them in a PUT, so
+// clients repeat what they have read or created.
+func (z *Zone) hasRecordsOf(s Settings) bool {
+	sets := s.RRsets
+	if len(s.Nameservers) > 0 {
+		ttl := z.records.SetAt(z.origin, dns.TypeNS).TTL
+		sets = append(slices.Clip(sets), nameServers(z.origin, ttl, s.Nameservers))
+	}
+
+	differs := func(set RRset) bool {
+		key, err := set.key(z.origin)
+		if err != nil {
+			return true
+		}
+		records, err := set.parse(key)
+		return err != nil || key.Type != dns.TypeSOA && !z.has(key, records) // each PUT may raise the serial
+	}
+	return s.Text == "" && !slices.ContainsFunc(sets, differs)
+}
+
+// has reports whether the RRset with a name and type has exactly these records.
+func (z *Zone) has(key zones.Record, records []zones.Record) bool {
+	s := z.records.SetAt(key.Owner, key.Type)
+	if s == nil {
+		return len(records) == 0
+	}
+
+	sorted := func(list []zones.Record) []string {
+		text := func(r zones.Record) string { return fmt.Sprint(r.TTL, " ", zones.Canonical(r.Type, r.RData)) }
+		return slices.Sorted(slices.Values(util.Map(list, text)))
+	}
+	return slices.Equal(sorted(records), sorted(recordsOf(s, key.Owner)))
 }
 
 // notFromAPI returns the error for a request that is only possible for zones that the API has made.

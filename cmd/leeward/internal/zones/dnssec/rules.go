@@ -1,6 +1,7 @@
 package dnssec
 
 import (
+	"cmp"
 	"iter"
 	"reflect"
 	"slices"
@@ -56,6 +57,21 @@ func (s *Signer) Covers(origin zones.Name) (named, general bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.named[origin] != nil, s.general != nil
+}
+
+// Algorithm returns the algorithm of the keys that a zone gets when its signing begins.
+func (s *Signer) Algorithm(origin zones.Name) signing.Algorithm {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	switch rule := cmp.Or(s.named[origin], s.general); {
+	case rule == nil:
+		return signing.ECDSAP256
+	case len(rule.Keys) > 0:
+		return rule.Keys[0].Algorithm()
+	default:
+		return rule.Algorithm
+	}
 }
 
 // Stopped reports whether an operator has taken all steps to stop signing a zone.
