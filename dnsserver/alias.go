@@ -33,7 +33,7 @@ func (s *addressSearch) found(set *zones.RRset) {
 }
 
 // answerAlias answers with the addresses that an ALIAS leads to, as if they belonged to its owner. Only a signer can
-// sign them: a zone that is signed in its file has no signatures for them.
+// sign them: a zone that is signed in its file has no signatures for them. ANY gets A, or else AAAA.
 //
 //	result of the search           answer
 //	the RRset                      its records (only those for the client if it is steered), with the lowest TTL on the way
@@ -43,7 +43,16 @@ func (s *addressSearch) found(set *zones.RRset) {
 func (a *responder) answerAlias() (rcode int) {
 	alias := a.found.Set
 	s := addressSearch{result: a.found, qtype: a.query.qtype, steers: true, ttl: alias.TTL}
-	if dead := a.resolveAddresses(&s); dead.text != "" {
+	if s.qtype == typeANY {
+		s.qtype = typeA
+	}
+	dead := a.resolveAddresses(&s)
+	if a.query.qtype == typeANY && dead.text == "" && s.result.Kind != zones.Answer {
+		s = addressSearch{result: a.found, qtype: typeAAAA, steers: true, ttl: s.ttl, varies: s.varies}
+		dead = a.resolveAddresses(&s)
+	}
+
+	if dead.text != "" {
 		if dead.text == lacksRecords {
 			return a.failIncomplete()
 		}

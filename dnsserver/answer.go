@@ -244,6 +244,12 @@ func (a *responder) answerName() (rcode int, more bool) {
 			a.reply.flags &^= flagAA
 			return rcodeServFail, false
 		}
+		if a.query.qtype == typeANY && found.Set == nil && firstOrdinary(found.Node.Sets()).Type == zones.TypeALIAS {
+			if alias := found.Zone.Lookup(a.name(), typeA); alias.Kind == zones.Alias {
+				*found = alias
+				return a.answerAlias(), false
+			}
+		}
 		return rcodeNoError, a.answerType()
 	case zones.Alias:
 		return a.answerAlias(), false
@@ -265,7 +271,7 @@ func (a *responder) answerName() (rcode int, more bool) {
 // all signatures of the name, which are one RRset for each type that they cover.
 func (a *responder) answerType() (more bool) {
 	if a.found.Set == nil { // the question is for ANY
-		a.found.Set = firstUnsigned(a.found.Node.Sets())
+		a.found.Set = firstOrdinary(a.found.Node.Sets())
 	}
 	if a.query.qtype != typeRRSIG {
 		if a.found.Set.Type == typeCNAME && a.found.Set.Targets() != nil {
@@ -296,10 +302,10 @@ func (a *responder) putSignaturesOf(set *zones.RRset, signer *zones.Signer) {
 	}
 }
 
-// firstUnsigned returns the first RRset that does not consist of signatures. If all do, it returns the first one.
-func firstUnsigned(sets []*zones.RRset) *zones.RRset {
+// firstOrdinary returns the first RRset that is neither signatures nor an ALIAS, or else the first one.
+func firstOrdinary(sets []*zones.RRset) *zones.RRset {
 	for _, set := range sets {
-		if set.Type != typeRRSIG {
+		if set.Type != typeRRSIG && set.Type != zones.TypeALIAS {
 			return set
 		}
 	}

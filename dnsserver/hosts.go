@@ -79,7 +79,13 @@ func (a *responder) putTarget(set *zones.RRset) (more bool) {
 // answer would be an error.
 func (v *View) Present(alias *zones.RRset) (addrs []netip.Addr, ok bool) {
 	a := responder{view: v, client: netip.IPv4Unspecified(), ahead: &regionClients{}}
+	owner := alias.Owner.Lower()
+	zone := v.Zones.Find([]byte(owner), typeA)
 	for _, qtype := range [...]uint16{typeA, typeAAAA} {
+		if zone != nil && (zone.SetAt(owner, qtype) != nil || zone.SetAt(owner, typeCNAME) != nil) {
+			continue // a zone from a primary may have these beside an ALIAS
+		}
+
 		s := addressSearch{result: zones.Result{Kind: zones.Alias, Set: alias}, qtype: qtype, steers: true}
 		if dead := a.resolveAddresses(&s); dead.text != "" {
 			return nil, false

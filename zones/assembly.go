@@ -21,6 +21,13 @@ func Assemble(origin Name) *Assembly {
 	return &Assembly{collector: newCollector(Source{Origin: origin}, time.Time{})}
 }
 
+// TolerateAliases accepts an ALIAS beside addresses, a CNAME or another ALIAS, also in later changes of the zone. Other
+// servers permit that, and a secondary cannot correct it. Call it before adding records.
+func (a *Assembly) TolerateAliases() *Assembly {
+	a.collector.anyAlias = true
+	return a
+}
+
 // Add adds a record. The order does not matter, and duplicates are ignored. Do not use the Assembly after an error.
 func (a *Assembly) Add(rr dns.RR) error { return a.keep(a.collector.addRR(rr, filePosition{})) }
 
@@ -46,6 +53,7 @@ func (a *Assembly) Zone(network *steering.Network) (*Zone, error) {
 	if err != nil {
 		return nil, a.collector.wrap(err)
 	}
+	data.anyAlias = a.collector.anyAlias
 	return data.build(network, data.serial), nil
 }
 

@@ -28,6 +28,26 @@ func (c *collector) checkAliases(data *content) {
 	}
 }
 
+// AliasWarnings describes some of the ALIAS records that a zone from a primary has, but that a zone file must not have.
+func (z *Zone) AliasWarnings() (warnings []string) {
+	const most = 10
+	for owner := range z.aliases {
+		has := func(typ uint16) bool { return z.SetAt(owner, typ) != nil }
+		switch alias := z.SetAt(owner, TypeALIAS); {
+		case alias == nil:
+		case z.content.signed:
+			warnings = append(warnings, owner.Bare()+": ALIAS in a signed zone: it gives no addresses")
+		case has(dns.TypeA), has(dns.TypeAAAA), has(dns.TypeCNAME):
+			warnings = append(warnings, owner.Bare()+": ALIAS beside A, AAAA or CNAME: these take precedence")
+		case alias.Len() > 1:
+			warnings = append(warnings, owner.Bare()+": several ALIAS records: only the first is used")
+		}
+	}
+
+	slices.Sort(warnings)
+	return warnings[:min(len(warnings), most)]
+}
+
 // checkPolicies rejects steering policies that are invalid, or that leave a name without addresses.
 func (c *collector) checkPolicies(data *content, n *steering.Network) {
 	all, errs := parsePolicies(data.sets(), n)

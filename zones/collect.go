@@ -23,6 +23,7 @@ type collector struct {
 
 	withoutFile bool // the text is not from a file, so $INCLUDE is refused and $GENERATE is limited
 	strict      bool // likely mistakes are errors, because nobody would see a warning
+	anyAlias    bool // see Assembly.TolerateAliases
 	generated   int  // octets that $GENERATE has expanded to
 
 	index        rrsetIndex
@@ -112,7 +113,7 @@ func (c *collector) add(owner Name, typ uint16, ttl uint32, rdata []byte, at fil
 	hash, last := c.index.hash(owner)
 	b := c.index.findFrom(last, owner, typ, covers)
 	if b == nil {
-		if reason := c.index.conflict(last, owner, typ); reason != "" {
+		if reason := c.conflict(last, owner, typ); reason != "" {
 			if typ == dns.TypeCNAME && owner.equalFold(c.origin) {
 				reason += ": at the apex, write ALIAS in place of CNAME"
 			}
@@ -131,7 +132,7 @@ func (c *collector) add(owner Name, typ uint16, ttl uint32, rdata []byte, at fil
 	if b.hasRecord(rdata) {
 		return nil
 	}
-	if reason := b.refuse(rdata); reason != "" {
+	if reason := b.refuse(rdata, c.anyAlias); reason != "" {
 		return c.recordFault(owner, at, "%s", reason)
 	}
 	c.arena.append(b, rdata)
@@ -142,13 +143,13 @@ func (c *collector) add(owner Name, typ uint16, ttl uint32, rdata []byte, at fil
 }
 
 // refuse returns why the RRset cannot have this record too, or "".
-func (b *rrsetBuilder) refuse(rdata []byte) (refused string) {
+func (b *rrsetBuilder) refuse(rdata []byte, anyAlias bool) (refused string) {
 	const second = "a second %s with different data, but only one is allowed"
 	switch typ := b.set.Type; {
 	case b.set.count == 0:
 	case typ == dns.TypeSOA, typ == dns.TypeDNAME:
 		return fmt.Sprintf(second, TypeName(typ))
-	case typ == dns.TypeCNAME, typ == TypeALIAS:
+	case typ == dns.TypeCNAME, typ == TypeALIAS && !anyAlias:
 		return fmt.Sprintf(second+": list several targets in hosts= of a policy", TypeName(typ))
 	}
 	if b.size += 2 + 10 + len(rdata); b.size > maxSet {

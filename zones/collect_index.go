@@ -65,13 +65,17 @@ func (x *rrsetIndex) add(b *rrsetBuilder, hash uint64, before int32) {
 //	yes      no       no           yes          yes
 //	no       yes      yes          any          yes: two sources of addresses
 //	any other                                   no
-func (x *rrsetIndex) conflict(at int32, owner Name, typ uint16) (refused string) {
-	has := roleOf(typ)
+func (c *collector) conflict(at int32, owner Name, typ uint16) (refused string) {
+	x, has := &c.index, roleOf(typ)
 	for ; at != noIndex; at = x.sets[at].previous {
 		if s := x.sets[at].set; s.Owner.equalFold(owner) {
 			has |= roleOf(s.Type)
 		}
 	}
+	if c.anyAlias {
+		has &^= roleALIAS
+	}
+
 	switch {
 	case has&roleCNAME != 0 && has != roleCNAME:
 		return "CNAME beside other data"

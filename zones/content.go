@@ -21,6 +21,7 @@ type content struct {
 	serial    uint32 // serial in the file
 	signed    bool   // the SOA has a signature
 	hasZONEMD bool   // the apex has a ZONEMD, which covers the whole zone
+	anyAlias  bool   // see Assembly.TolerateAliases
 }
 
 // newContent returns the content with these RRsets, which must form a valid zone.
@@ -50,7 +51,7 @@ func newContent(mem *arena, origin Name, sets []*RRset) *content {
 func (c *content) replace(old, fresh *content) *content {
 	next := &content{
 		origin: c.origin, top: c.top.with(old.sets(), fresh.sets()), serial: fresh.serial,
-		signed: fresh.signed, hasZONEMD: fresh.hasZONEMD,
+		signed: fresh.signed, hasZONEMD: fresh.hasZONEMD, anyAlias: c.anyAlias,
 		rrsets: c.rrsets - old.rrsets + fresh.rrsets, aliases: c.aliases - old.aliases + fresh.aliases,
 		records: c.records - old.records + fresh.records, size: c.size - old.size + fresh.size,
 	}

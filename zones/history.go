@@ -193,6 +193,7 @@ func (a *changeApplier) collect(c *Change) error {
 // apply returns the new content. It also returns the change, with the removed records exactly as the zone had them.
 func (a *changeApplier) apply(c *Change) (*content, *Change, error) {
 	r := newCollector(Source{Origin: a.zone.origin}, c.At)
+	r.anyAlias = a.zone.content.anyAlias
 	var old []*RRset
 	for _, owner := range a.owners {
 		old = append(old, a.zone.content.find(ownedBy, owner)...)

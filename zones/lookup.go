@@ -270,7 +270,7 @@ func (n *Node) result(z *Zone, qtype uint16) Result {
 			return r
 		case s.Type == dns.TypeCNAME:
 			r.Kind, r.Set = CNAME, s
-		case s.Type == TypeALIAS && address && !z.content.signed:
+		case s.Type == TypeALIAS && address && !z.content.signed && r.Kind != CNAME:
 			r.Kind, r.Set = Alias, s
 		}
 	}

@@ -45,7 +45,7 @@ func (d Directory) open(origin zones.Name) (*os.File, error) {
 // load reads a saved zone.
 func load(from io.Reader, origin zones.Name, network *steering.Network) (*zones.Zone, error) {
 	l := loader{reader: newReader(from), origin: origin}
-	assembly := zones.Assemble(l.origin)
+	assembly := zones.Assemble(l.origin).TolerateAliases() // it may be from a primary
 	history, at, err := l.readVersion(assembly.Put)
 	if err != nil {
 		return nil, err

@@ -141,6 +141,9 @@ func (f *fetch) transfer(ctx context.Context, p Primary) (zone *zones.Zone, err 
 	if s.outside > 0 {
 		f.log.Warn("ignored records outside the zone", "zone", f.origin.Bare(), "primary", p.Addr, "records", s.outside)
 	}
+	if s.badAlias != "" {
+		f.log.Warn("ignored an ALIAS without a valid target", "zone", f.origin.Bare(), "name", s.badAlias.Bare())
+	}
 	f.log.Info("zone transferred", "zone", f.origin.Bare(), "serial", zone.Serial(), "records", zone.Records(),
 		"primary", p.Addr, "by", s.format, "received", s.records, "took", time.Since(began).Round(time.Millisecond))
 	return zone, nil

@@ -171,6 +171,9 @@ func records(msg []byte, at int, count uint16) (all []record, end int, err error
 			return nil, at, errors.New("truncated message")
 		}
 		r, class, next, err := zones.Unpack(msg, at)
+		if err != nil && r.Type == zones.TypeALIAS && next <= len(msg) {
+			r.RData, err = "", nil // the type is for private use, so the primary may have other data in it
+		}
 		if err != nil {
 			return nil, at, fmt.Errorf("invalid record: %w", err)
 		}

@@ -74,6 +74,7 @@ func (z *secondary) status() Status {
 	}
 	if z.latest != nil {
 		st.Serial, st.Records, st.Steered, st.State = z.latest.Serial(), z.latest.Records(), z.latest.Steered(), Serving
+		st.Warnings = append(st.Warnings, z.latest.AliasWarnings()...)
 		if z.expired {
 			st.State = Expired
 		}

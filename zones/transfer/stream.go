@@ -39,12 +39,15 @@ func (f format) String() string {
 //	added        SOA of the zone, any other                         error
 //	end          any                                                error, except after "up to date"
 //	any          outside the zone                                   ignored, and counted
+//	any          ALIAS without a valid target                       ignored
 //	any          any other                                          added
 type stream struct {
 	origin  zones.Name
 	current *zones.Zone // the version whose changes were requested; nil: the whole zone was requested
 	records int         // number of records read so far
 	outside int         // number of records ignored because they are outside the zone
+
+	badAlias zones.Name // owner of the last ALIAS that was ignored; "": none
 
 	format         format
 	first          *zones.Record // the SOA at the start of the answer
@@ -82,6 +85,9 @@ func (s *stream) add(r record) error {
 	case !r.Owner.Within(s.origin):
 		s.outside++
 		return nil
+	case r.Type == zones.TypeALIAS && r.RData == "":
+		s.badAlias = r.Owner
+		return nil
 	}
 	return s.put(r.Record)
 }
@@ -103,7 +109,7 @@ func (s *stream) readSecond(r record) error {
 		s.format, s.removed = difference, []zones.Record{r.Record}
 		return nil
 	}
-	s.format, s.assembly = whole, zones.Assemble(s.origin)
+	s.format, s.assembly = whole, zones.Assemble(s.origin).TolerateAliases()
 	if err := s.assembly.Put(*s.first); err != nil {
 		return err
 	}
