@@ -67,7 +67,7 @@ func (e *exchange) read(msg []byte) (*message, error) {
 		err := e.signed.Verify(msg, time.Now())
 		switch {
 		case err != nil && m.rcode != dns.RcodeSuccess:
-			return nil, fmt.Errorf("%w: %w", &rcodeError{m.rcode}, err)
+			return nil, fmt.Errorf("%w: %w", &rcodeError{m.rcode, m.extended}, err)
 		case err != nil:
 			return nil, err
 		}

@@ -151,7 +151,10 @@ func (f *fetch) transfer(ctx context.Context, p Primary) (zone *zones.Zone, err 
 
 // receive receives an IXFR or, without a current version, an AXFR.
 func (f *fetch) receive(ctx context.Context, p Primary, have *zones.Zone) (*stream, error) {
-	t, m, err := ask(ctx, p, newTransfer(f.origin, have), f.limits)
+	t, m, err := ask(ctx, p, newTransfer(f.origin, have).withEDNS(), f.limits)
+	if mayRejectEDNS(err) {
+		t, m, err = ask(ctx, p, newTransfer(f.origin, have), f.limits)
+	}
 	if p.Channel == nil && hasRcode(err, dns.RcodeRefused) {
 		err = fmt.Errorf("%w: it may require another address, a key or TLS", err)
 	}
@@ -244,7 +247,7 @@ func (f *fetch) askSOA(ctx context.Context, p Primary) (*message, error) {
 	q := newQuery(f.origin, dns.TypeSOA)
 	q.askExpire()
 	m, err := send(q)
-	if hasRcode(err, dns.RcodeFormatError) || hasRcode(err, dns.RcodeNotImplemented) {
+	if mayRejectEDNS(err) {
 		q = newQuery(f.origin, dns.TypeSOA)
 		m, err = send(q)
 	}
@@ -254,6 +257,11 @@ func (f *fetch) askSOA(ctx context.Context, p Primary) (*message, error) {
 		return f.overTCP(ctx, p, q, err)
 	}
 	return m, err
+}
+
+// mayRejectEDNS reports whether an error is one with which old servers answer an OPT record.
+func mayRejectEDNS(err error) bool {
+	return hasRcode(err, dns.RcodeFormatError) || hasRcode(err, dns.RcodeNotImplemented)
 }
 
 // hasRcode reports whether an error is an answer with this rcode.

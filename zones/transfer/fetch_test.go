@@ -66,10 +66,10 @@ func TestFetch(t *testing.T) {
 		{"nothing newer after all", seven, transfers(func(q *dns.Msg, _ []byte, _ bool) [][]byte { return [][]byte{reply(t, q, "SOA 7")} }), "none", "SOA UDP, IXFR TCP"},
 		{"no IXFR: NOTIMP", seven, transfers(func(q *dns.Msg, _ []byte, _ bool) [][]byte {
 			return [][]byte{reply(t, q, "", rcode(dns.RcodeNotImplemented))}
-		}), "9", "SOA UDP, IXFR TCP, AXFR TCP"},
+		}), "9", "SOA UDP, IXFR TCP, IXFR TCP, AXFR TCP"},
 		{"no IXFR: FORMERR", seven, transfers(func(q *dns.Msg, _ []byte, _ bool) [][]byte {
 			return [][]byte{reply(t, q, "", rcode(dns.RcodeFormatError))}
-		}), "9", "SOA UDP, IXFR TCP, AXFR TCP"},
+		}), "9", "SOA UDP, IXFR TCP, IXFR TCP, AXFR TCP"},
 		{"no IXFR: closed", seven, transfers(func(*dns.Msg, []byte, bool) [][]byte { return nil }), "9", "SOA UDP, IXFR TCP, AXFR TCP"},
 		{"changes that do not fit", seven, transfers(func(q *dns.Msg, _ []byte, _ bool) [][]byte {
 			return [][]byte{reply(t, q, "SOA 9; SOA 7; www A 192.0.2.77; SOA 9; SOA 9")}

@@ -1,6 +1,8 @@
 package transfer
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -61,12 +63,17 @@ func appendSOA(msg []byte, z *zones.Zone) []byte {
 	return append(msg, soa.RData(0)...)
 }
 
-// askExpire adds an EDNS option that asks when the zone expires at the primary (RFC 7314).
-func (q *query) askExpire() {
+// withEDNS adds an OPT record with options in wire form. Only then may an answer have an extended error (RFC 8914).
+func (q *query) withEDNS(options ...byte) *query {
 	const size = 1232 // octets that pass every network over UDP
-	q.msg = append(q.msg, 0, 0, byte(dns.TypeOPT), size>>8, size&0xFF, 0, 0, 0, 0, 0, 4, 0, dns.EDNS0EXPIRE, 0, 0)
+	q.msg = append(q.msg, 0, 0, byte(dns.TypeOPT), size>>8, size&0xFF, 0, 0, 0, 0, 0, byte(len(options)))
+	q.msg = append(q.msg, options...)
 	q.msg[11]++ // ARCOUNT
+	return q
 }
+
+// askExpire adds an EDNS option that asks when the zone expires at the primary (RFC 7314).
+func (q *query) askExpire() { q.withEDNS(0, dns.EDNS0EXPIRE, 0, 0) }
 
 // check returns why a message does not match the query. Later messages of a transfer may omit the question (RFC 5936 section 2.2.1).
 func (q *query) check(m *message, first bool) error {
@@ -78,7 +85,7 @@ func (q *query) check(m *message, first bool) error {
 	case m.opcode != q.opcode:
 		return fmt.Errorf("a response with opcode %d", m.opcode)
 	case m.rcode != dns.RcodeSuccess:
-		return &rcodeError{m.rcode}
+		return &rcodeError{m.rcode, m.extended}
 	case len(m.questions) == 0 && (!first || q.opcode == dns.OpcodeNotify):
 		return nil
 	case len(m.questions) != 1 || m.questions[0] != question{q.origin, q.qtype, dns.ClassINET}:
@@ -88,9 +95,27 @@ func (q *query) check(m *message, first bool) error {
 }
 
 // rcodeError is an answer with an error code.
-type rcodeError struct{ rcode int }
+type rcodeError struct {
+	rcode    int
+	extended string // as in message
+}
 
-func (r *rcodeError) Error() string { return "it answers " + rcodeName(r.rcode) }
+func (r *rcodeError) Error() string {
+	if r.extended == "" {
+		return "it answers " + rcodeName(r.rcode)
+	}
+	return fmt.Sprintf("it answers %s (%s)", rcodeName(r.rcode), r.extended)
+}
+
+// extendedError describes the option of RFC 8914. It quotes the text, which goes to logs and terminals.
+func extendedError(option []byte) string {
+	code := binary.BigEndian.Uint16(option)
+	name := cmp.Or(dns.ExtendedErrorCodeToString[code], fmt.Sprint("extended error ", code))
+	if text := bytes.TrimRight(option[2:], "\x00"); len(text) > 0 {
+		return fmt.Sprintf("%s: %.200q", name, text)
+	}
+	return name
+}
 
 // randomID returns an unpredictable message ID.
 func randomID() uint16 {
@@ -113,6 +138,7 @@ type message struct {
 	questions     []question
 	answer        []record
 	expire        *uint32 // seconds until the zone expires at the sender (RFC 7314); nil: not reported
+	extended      string  // the first extended error, in words; "": none
 }
 
 type record struct {
@@ -182,7 +208,7 @@ func records(msg []byte, at int, count uint16) (all []record, end int, err error
 	return all, at, nil
 }
 
-// options reads EDNS: the upper bits of the rcode (RFC 6891 section 6.1.3), and when the zone expires.
+// options reads EDNS: the upper bits of the rcode (RFC 6891 section 6.1.3), the expiry, and extended errors.
 func (m *message) options(additional []record) {
 	for _, r := range additional {
 		if r.Type != dns.TypeOPT {
@@ -197,6 +223,9 @@ func (m *message) options(additional []record) {
 			if code == dns.EDNS0EXPIRE && size == 4 {
 				expire := binary.BigEndian.Uint32(options)
 				m.expire = &expire
+			}
+			if code == dns.EDNS0EDE && size >= 2 && m.extended == "" {
+				m.extended = extendedError(options[:size])
 			}
 			options = options[size:]
 		}

@@ -96,7 +96,7 @@ func TestNotifier(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		want("many versions at once", "192.0.2.1 example.com 12, 192.0.2.1 example.com 99")
-		h.set(&rcodeError{5}, 0)
+		h.set(&rcodeError{rcode: 5}, 0)
 		n.Serve(zones.NewSet(smallZone(t, 100, ""), net), nil)
 		time.Sleep(time.Minute)
 		want("a refusal", "192.0.2.1 example.com 100")
