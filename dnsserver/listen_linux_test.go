@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"leeward/dnsserver/interop/testenv"
+
+	"golang.org/x/sys/unix"
 )
 
 // TestSharedPort: there is a socket for every processor, and clients are distributed over them.
@@ -138,4 +140,38 @@ func TestBroadcast(t *testing.T) {
 		return s.countDropped(dropSend) == uint64(len(s.Listeners[0].udp))
 	})
 	exchangeUDP(t, s.dial(t, "udp", "127.0.0.1"), 2)
+}
+
+// Forged ICMP messages must not fragment answers, also on a socket from systemd or an earlier release.
+func TestPathMTUIsIgnored(t *testing.T) {
+	for at, option := range map[string][2]int{
+		"127.0.0.1:0": {unix.IPPROTO_IP, unix.IP_MTU_DISCOVER},
+		"[::1]:0":     {unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER},
+	} {
+		first, err := Listen(port(at), Sockets{Count: 2})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer first.Close()
+
+		check := func(what string, l *Listener) {
+			for _, s := range l.udp {
+				if got, err := unix.GetsockoptInt(s.fd, option[0], option[1]); got != unix.IP_PMTUDISC_OMIT {
+					t.Errorf("%s socket at %s: mode %d, %v", what, at, got, err)
+				}
+			}
+		}
+		check("new", first)
+
+		fd, err := first.udp[0].duplicateFD()
+		if err != nil || unix.SetsockoptInt(fd, option[0], option[1], unix.IP_PMTUDISC_WANT) != nil {
+			t.Fatal("cannot prepare the socket:", err)
+		}
+		inherited, err := inheritUDPSocket(fd, first.Addr().Addr())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer inherited.close()
+		check("inherited", &Listener{udp: []*udpSocket{inherited}})
+	}
 }
