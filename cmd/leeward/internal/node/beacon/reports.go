@@ -230,6 +230,7 @@ func (r nelReport) failure(v *dnsserver.View, colo string) (steering.UplinkIndex
 		return 0, 0, noFailure
 	}
 
+	// Not dns.address_changed: Chromium sends it with the same fields if a visitor aborts a request to a healthy address.
 	failed := body.Status == 0 && slices.Contains([]string{"tcp.timed_out", "tcp.refused", "tcp.reset", "tcp.closed",
 		"tcp.address_unreachable", "tcp.failed", "h2.ping_failed"}, body.Type)
 	u := v.Network.UplinkOf(parseHop(body.ServerIP))
