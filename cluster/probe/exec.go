@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"leeward/internal/util"
@@ -22,6 +24,7 @@ type execCheck struct {
 	command []string
 	timeout time.Duration
 	running chan struct{} // has an entry for each program that runs
+	worked  atomic.Bool   // the program has exited with 0, so it can run here
 }
 
 func newExec(c steering.Check) (checkFunc, error) {
@@ -39,7 +42,9 @@ func newExec(c steering.Check) (checkFunc, error) {
 // run runs the program for an address. Its output is dropped, because it may quote the target.
 //
 //	the program                                   the probe
-//	exits with 0 (OK) or 1 (warning)              passes
+//	exits with 0 (OK)                             passes
+//	was kept from running; see obstacle           does not count
+//	exits with 1 (warning)                        passes
 //	exits with 3 (unknown), or cannot start       does not count
 //	finds too many others running                 does not count
 //	exits with 2 (critical), or ends otherwise    fails
@@ -58,18 +63,69 @@ func (e *execCheck) run(ctx context.Context, addr netip.Addr) error {
 		command[i] = strings.ReplaceAll(command[i], "{address}", addr.Unmap().String())
 	}
 	began := time.Now()
-	_, err := util.Program{Command: command, Timeout: e.timeout}.Run(ctx)
+	output, err := util.Program{Command: command, Timeout: e.timeout}.Run(ctx)
 
 	exit, ended := errors.AsType[*exec.ExitError](err)
 	switch {
-	case err == nil, ended && exit.ExitCode() == 1:
+	case err == nil:
+		e.worked.Store(true)
 		return nil
 	case ctx.Err() != nil || time.Since(began) >= e.timeout:
 		return context.DeadlineExceeded
+	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.EACCES):
+		return invalidCheck{fmt.Errorf("%w; %s", err, hiddenFiles)}
 	case !ended:
 		return invalidCheck{err}
+	}
+
+	switch why := e.obstacle(exit, output); {
+	case why != "":
+		return invalidCheck{fmt.Errorf("%s %s", e.command[0], why)}
+	case exit.ExitCode() == 1:
+		return nil
 	case exit.ExitCode() == 3:
 		return invalidCheck{fmt.Errorf("%s exits with code 3 (unknown): run it by hand to see why", e.command[0])}
 	}
 	return detailError("the program ended with " + exit.String())
+}
+
+const hiddenFiles = "under systemd, ProtectHome hides /home and /root, and PrivateTmp hides /tmp"
+
+// obstacle returns what has kept a program from making its probe, and the setting to change, or "". Programs have no
+// exit code for that: in a sandbox, ping exits with 2, and check_icmp with 1.
+func (e *execCheck) obstacle(exit *exec.ExitError, output string) string {
+	says := func(texts ...string) bool {
+		return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(output, text) })
+	}
+
+	switch code := exit.ExitCode(); {
+	case says("cap_set_proc: Operation not permitted", "Failed to drop privileges"):
+		return "cannot drop its rights: under systemd, add SystemCallFilter=capset setuid"
+	case says("socket: Operation not permitted", "Could not interpret output from ping"):
+		return "cannot open a raw socket: under systemd, add AmbientCapabilities=CAP_NET_RAW and " +
+			"CapabilityBoundingSet=CAP_NET_RAW, or use a check of type icmp"
+	case says("MemoryChunk allocation failed"), crashed(exit) && !e.worked.Load():
+		return "crashes: under systemd, programs that compile code, such as Node, need MemoryDenyWriteExecute=no"
+	case says(`"no new privileges" flag`):
+		return "cannot gain rights under systemd's NoNewPrivileges: run it without sudo"
+	case code == 2: // a plugin may quote the errors below from its target
+	case says("Operation not permitted"):
+		return "lacks a permission: under systemd, see SystemCallFilter and AmbientCapabilities"
+	case says("Read-only file system"):
+		return "cannot write a file: under systemd, add its directory to ReadWritePaths"
+	case code == 126, code == 127: // from a shell or the dynamic loader
+		return "cannot start a command or load a library; " + hiddenFiles
+	}
+	return ""
+}
+
+// crashed reports whether a program has died of a fault. A shell reports that as 128 plus the signal.
+func crashed(exit *exec.ExitError) bool {
+	signal := syscall.Signal(exit.ExitCode() - 128)
+	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		signal = status.Signal()
+	}
+	return slices.Contains([]syscall.Signal{
+		syscall.SIGILL, syscall.SIGTRAP, syscall.SIGABRT, syscall.SIGBUS, syscall.SIGSEGV, syscall.SIGSYS,
+	}, signal)
 }
