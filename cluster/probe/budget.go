@@ -13,18 +13,22 @@ import (
 
 // Strain says where a node probes services less often than their checks ask for. The zero value says nowhere.
 type Strain struct {
-	Stretch  float64 // by which all their intervals are multiplied; 0: they are kept
+	Stretch  float64 // the highest of Stretched; 0: all intervals are kept
 	Sockets  bool    // the cause is a lack of open files or ports, not of processor time
 	Crowded  []Crowd // the worst first; must not be changed
 	Unprobed int     // services without a vote, because this node cannot probe them
 	Fault    string  // why it could not probe the last of them
+
+	// Stretched has, by owner, the factor by which all intervals are multiplied. It must not be changed.
+	Stretched map[string]float64
 }
 
-// Crowd is an address whose checks ask for more than MaxRate probes a second.
+// Crowd is the checks of one owner at an address that is asked for more than MaxRate probes a second.
 type Crowd struct {
 	Addr    netip.Addr
 	Checks  int
 	Stretch float64 // by which their intervals are multiplied, on average
+	Owner   string
 }
 
 // Strain returns where this node falls short.
@@ -34,7 +38,7 @@ func (p *Prober) Strain() Strain {
 	return p.strain
 }
 
-// Stretch returns the factor by which this node stretches the intervals of all services. It is 1 if the node keeps up.
+// Stretch returns the highest factor by which this node stretches the intervals of an owner. It is 1 if the node keeps up.
 func (p *Prober) Stretch() float64 { return max(1, p.Strain().Stretch) }
 
 const (
@@ -47,46 +51,46 @@ const (
 )
 
 // budget limits the sockets and the processor time of probes. Uplinks and witnesses never wait for it.
-// Regular probes leave a part of it to rechecks.
 type budget struct {
 	running, limit, most int // probes; limit is below most after the system has refused a socket
 
 	share float64       // processors that probes may use, by their estimated prices
 	paid  time.Duration // when this share has paid for all probes so far
 
-	sockets bool    // the last probe that had to wait lacked a socket
-	speed   float64 // average speed of the clock of regular probes; 1: it does not stop
+	sockets bool // the last probe that had to wait lacked a socket
 
-	reviewed struct{ at, cpu, lag, behind time.Duration }
+	reviewed struct{ at, cpu, lag time.Duration }
 }
 
 func newBudget(most int, cpu time.Duration) budget {
-	b := budget{limit: most, most: most, share: processors() / 2, speed: 1}
+	b := budget{limit: most, most: most, share: processors() / 2}
 	b.reviewed.cpu = cpu
 	return b
 }
 
 func processors() float64 { return float64(runtime.GOMAXPROCS(0)) }
 
-// nextRoom returns from when a probe of a rank may start. That is never, while it must wait for another to end.
-func (b *budget) nextRoom(r rank) time.Duration {
-	switch {
-	case r == ofNetwork:
-		return 0
-	case r == urgent && b.running < b.limit:
-		return nextTick(b.paid) - 8*tick
-	case r == routine && b.running < b.limit-b.limit/4:
-		return nextTick(b.paid) - 4*tick
+// nextRoom returns from when a probe of a service may start. That is never, while it must wait for another to end.
+func (b *budget) nextRoom() time.Duration {
+	if b.running >= b.limit {
+		return math.MaxInt64
 	}
-	return math.MaxInt64
+	return nextTick(b.paid) - 4*tick
 }
 
-func (b *budget) allows(r rank, now time.Duration) bool {
-	room := b.nextRoom(r)
+func (b *budget) allows(now time.Duration) bool {
+	room := b.nextRoom()
 	if room > now {
 		b.sockets = room == math.MaxInt64
 	}
 	return room <= now
+}
+
+// hasSocketFor keeps the last quarter of the sockets for rechecks, and half of that for owners who have few.
+func (b *budget) hasSocketFor(l *lane, r rank) bool {
+	has := b.running < b.limit-b.limit/4 || r == urgent && b.running < b.limit-b.limit/8 || l.running <= b.limit/32
+	b.sockets = b.sockets || !has
+	return has
 }
 
 func (b *budget) spend(w *watch, now time.Duration) {
@@ -114,7 +118,7 @@ func (s *scheduler) review(now time.Time, lag time.Duration) {
 		return
 	}
 	cpu, all := s.usedCPU(), processors()
-	b.reviewed.at, b.reviewed.cpu, b.reviewed.lag, b.reviewed.behind = at, cpu, lag, s.behind
+	b.reviewed.at, b.reviewed.cpu, b.reviewed.lag = at, cpu, lag
 
 	if float64(cpu-last.cpu) > 0.8*all*float64(elapsed) || lag-last.lag > elapsed/4 {
 		b.share = max(b.share*0.7, all/20)
@@ -123,28 +127,38 @@ func (s *scheduler) review(now time.Time, lag time.Duration) {
 	}
 	b.limit = min(b.limit+b.limit/100+1, b.most)
 
-	speed := 1 - float64(s.behind-last.behind)/float64(elapsed)
-	b.speed += (speed - b.speed) * min(1, float64(elapsed)/float64(stretchTime))
 	s.votesLog.flush(now)
+	stretched := s.lanes.stretches(elapsed)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.strain.Stretch, s.strain.Sockets = 0, false
-	if stretch := 1 / max(b.speed, 0.001); stretch >= leastStretch {
-		s.strain.Stretch, s.strain.Sockets = stretch, b.sockets
+	s.strain.Stretch, s.strain.Stretched, s.strain.Sockets = 0, stretched, b.sockets && stretched != nil
+	for _, stretch := range stretched {
+		s.strain.Stretch = max(s.strain.Stretch, stretch)
 	}
 }
 
-// reportCrowded lists the addresses whose checks cannot keep their intervals.
+// reportCrowded lists the checks that cannot keep their intervals because of their address. Its owners take turns, so
+// each gets what it asks for, up to an equal part of the rest.
 func (s *scheduler) reportCrowded() {
+	sharing := map[netip.Addr][]*host{}
+	for key, h := range s.hosts {
+		sharing[key.addr] = append(sharing[key.addr], h)
+	}
+
 	var list []Crowd
-	for addr, h := range s.hosts {
-		if stretch := h.rate / MaxRate; stretch > 1.001 { // the sum has rounding errors
-			list = append(list, Crowd{addr, h.checks, stretch})
+	for addr, hosts := range sharing {
+		slices.SortFunc(hosts, func(a, b *host) int { return cmp.Compare(a.rate, b.rate) })
+		left := float64(MaxRate)
+		for i, h := range hosts {
+			got := min(h.rate, left/float64(len(hosts)-i))
+			if left -= got; h.rate > 1.001*got { // the sums have rounding errors
+				list = append(list, Crowd{addr, h.checks, h.rate / got, h.lane.owner})
+			}
 		}
 	}
 	slices.SortFunc(list, func(a, b Crowd) int {
-		return cmp.Or(cmp.Compare(b.Stretch, a.Stretch), a.Addr.Compare(b.Addr))
+		return cmp.Or(cmp.Compare(b.Stretch, a.Stretch), a.Addr.Compare(b.Addr), cmp.Compare(a.Owner, b.Owner))
 	})
 
 	s.mu.Lock()

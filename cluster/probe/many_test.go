@@ -171,7 +171,7 @@ func TestAnAddressGetsTwentyProbesASecond(t *testing.T) {
 	if counts[uplink] != 60 || countDown(p) != 30 {
 		t.Errorf("the uplink got %d probes, want 60; %d votes are down, want 30", counts[uplink], countDown(p))
 	}
-	if s := p.Strain(); len(s.Crowded) != 1 || s.Crowded[0] != (Crowd{uplink.Addr, 60, 3.45}) || p.Stretch() != 1 {
+	if s := p.Strain(); len(s.Crowded) != 1 || s.Crowded[0] != (Crowd{uplink.Addr, 60, 3.45, ""}) || p.Stretch() != 1 {
 		t.Errorf("the strain is %+v", s)
 	}
 }
@@ -218,6 +218,55 @@ func TestLackOfSocketsStretchesAllIntervalsAlike(t *testing.T) {
 	}
 	if took := ofFailing[2].Sub(ofFailing[0]); took > 2500*time.Millisecond {
 		t.Errorf("the rechecks of a new failure had started after %v", took)
+	}
+}
+
+// Whatever one owner exhausts, another keeps its interval, and its failure is found as quickly as ever.
+func TestGreedyOwnerDelaysNoOther(t *testing.T) {
+	modest := steering.Target{ID: 3, Addr: netip.MustParseAddr("127.9.9.9"), Check: "http://a/"}
+	atOneAddress := services(990, "tcp://:81")
+	for i := range atOneAddress {
+		atOneAddress[i].Addr = modest.Addr
+	}
+
+	never := func(int) bool { return false }
+	for name, c := range map[string]struct {
+		greedy []steering.Target
+		silent func(count int) bool
+	}{
+		"an address":     {atOneAddress, never},
+		"processor time": {services(1000*runtime.GOMAXPROCS(0), "https://b/ interval=100ms"), never},
+		"sockets":        {services(1000, "tcp://:81"), func(int) bool { return true }},
+		"rechecks":       {services(1000, "tcp://:81"), func(count int) bool { return count%3 == 0 }},
+	} {
+		for _, owner := range []string{"", "bob"} {
+			p, a := New(Options{}), withURLs(c.greedy, []steering.Target{modest})
+			p.maxRunning, a.Owners = 200, map[steering.TargetID]string{modest.ID: owner}
+			for _, target := range c.greedy {
+				a.Owners[target.ID] = "alice"
+			}
+			p.Assign(a)
+
+			count, probes, fails := 0, 0, epoch.Add(20*time.Second)
+			drive(p, 26*time.Second, func(one probe) bool {
+				if count++; one.watch.target != modest {
+					return c.silent(count)
+				}
+				if one.at.Before(fails) {
+					probes++
+				}
+				return !one.at.Before(fails)
+			})
+
+			s := p.Strain()
+			if vote, _ := p.Vote(modest.ID); probes < 19 || vote.State != steering.VoteDown {
+				t.Errorf("%s: %q got %d probes in 20 s, and 6 s later the vote is %v", name, owner, probes, vote.State)
+			}
+			if crowded := len(s.Crowded) == 1 && s.Crowded[0].Owner == "alice"; s.Stretched[owner] > 0 ||
+				s.Stretched["alice"] == 0 && !crowded {
+				t.Errorf("%s: the strain is %+v", name, s)
+			}
+		}
 	}
 }
 

@@ -15,12 +15,13 @@ const (
 	routine               // a regular probe of a service
 )
 
-// slot is a planned probe of a watch, or the next turn of a host. It is in at most one queue.
+// slot is a planned probe of a watch, or the next turn of a host or lane. It is in at most one queue.
 type slot struct {
 	at    time.Duration // on the clock of its rank, see scheduler.clock
 	in    *queue
-	watch *watch // nil: the turn of host
+	watch *watch // nil: the turn of host or lane
 	host  *host
+	lane  *lane
 	index int32
 	rank  rank
 	kind  probeKind

@@ -76,7 +76,7 @@ func (r *runner) loop(ctx context.Context) {
 		now := r.now()
 		wait := r.wake(now).Sub(now)
 		if waiting {
-			clock := r.clock(routine, now)
+			clock := now.Sub(r.began)
 			wait = min(wait, nextTick(clock+1)-clock)
 		}
 

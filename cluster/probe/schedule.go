@@ -1,9 +1,9 @@
 package probe
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
-	"maps"
 	"math/bits"
 	"net/netip"
 	"time"
@@ -24,59 +24,83 @@ const (
 // scheduler decides when probes start, and counts their results. It does no I/O and reads no clock, so Run and
 // Simulation share it. One goroutine uses it.
 //
-// A probe waits in the queue of its rank until it is due and the budget has room for it. If its address has just been
-// probed, it then waits in the line of this host. Regular probes of services have their own clock, which stops while
-// they are late. So a node that cannot keep up stretches all their intervals by the same factor.
+// Uplinks and witnesses are probed when they are due. A probe of a service waits in the lane of its owner until it is
+// due, and the budget has room for it. If its address has just been probed, it then waits in the line of this host.
 type scheduler struct {
 	*Prober
 	began     time.Time
-	queues    [routine + 1]queue
-	behind    time.Duration // for how long the clock of regular probes has stopped
+	network   queue // the probes of uplinks and witnesses
+	lanes     lanes
 	budget    budget
 	planned   map[steering.TargetID]*watch // the assignment that the queues have
-	hosts     map[netip.Addr]*host
+	hosts     map[hostKey]*host
 	witnesses []*watch
 	faults    faultLog
 	votesLog  voteLog
 }
 
-// host is an address with services.
+// host is an address with services, as one owner has them.
 type host struct {
-	free   time.Duration // when it may be probed again
-	line   queue         // probes that wait for this
-	turn   slot          // in a queue while the line is not empty
-	checks int
-	rate   float64 // regular probes a second that its checks ask for
+	*address
+	lane     *lane
+	line     queue         // probes that wait for the address
+	turn     slot          // in a queue while the line is not empty
+	reserved time.Duration // when it is the turn of the line; 0: it has none
+	checks   int
+	rate     float64 // regular probes a second that its checks ask for
+}
+
+type hostKey struct {
+	addr netip.Addr
+	lane *lane
+}
+
+// address is what the owners of an address share. They take turns.
+type address struct {
+	free       time.Duration // when it may be probed again
+	unreserved time.Duration // from when no owner has a turn
 }
 
 func newScheduler(p *Prober, now time.Time) *scheduler {
-	return &scheduler{Prober: p, began: now, budget: newBudget(p.maxRunning, p.usedCPU()), hosts: map[netip.Addr]*host{},
+	return &scheduler{Prober: p, began: now, budget: newBudget(p.maxRunning, p.usedCPU()),
 		faults: faultLog{logger: p.logger}, votesLog: voteLog{logger: p.logger}}
 }
 
-// clock returns the time for the slots of a rank.
-func (s *scheduler) clock(r rank, now time.Time) time.Duration {
+// clock returns the time for the slots of a rank in a lane.
+func (s *scheduler) clock(l *lane, r rank, now time.Time) time.Duration {
 	if r == routine {
-		return now.Sub(s.began) - s.behind
+		return now.Sub(s.began) - l.behind
 	}
 	return now.Sub(s.began)
+}
+
+// put plans a slot.
+func (s *scheduler) put(l *lane, planned *slot, at time.Duration) {
+	if planned.rank == ofNetwork {
+		s.network.put(planned, at)
+		return
+	}
+	l.queues[planned.rank].put(planned, at)
+	s.lanes.plan(l)
 }
 
 // adopt changes to the newest assignment.
 func (s *scheduler) adopt(now time.Time) {
 	s.mu.Lock()
-	watches := s.watches
+	watches, owners := s.watches, s.owners
 	s.mu.Unlock()
 
 	for id, w := range s.planned {
-		if watches[id] != w {
+		if watches[id] != w || w.lane.owner != owners[id] {
 			s.remove(w)
 		}
 	}
 
 	s.witnesses = nil
+	s.lanes.keep(owners)
 	for id, w := range watches {
-		if s.planned[id] != w {
+		if s.planned[id] != w || w.gone {
+			w.lane = s.lanes.of[owners[id]]
 			s.add(w, len(watches), now)
 		}
 		if w.witness.IsValid() {
@@ -110,7 +134,7 @@ func (s *scheduler) add(w *watch, watches int, now time.Time) {
 		w.loss.extra = slot{watch: w, kind: extra}
 	}
 
-	clock := s.clock(w.regular.rank, now)
+	clock := s.clock(w.lane, w.regular.rank, now)
 	first := clock + phase(w.target.ID, s.seed, within)
 	w.next = clock + phase(w.target.ID, s.seed, w.check.Interval)
 	if w.isService() && w.check.isWeb() && w.next > first { // two requests close together can meet a rate limit
@@ -119,24 +143,40 @@ func (s *scheduler) add(w *watch, watches int, now time.Time) {
 	s.planRegular(w, first)
 }
 
-// findHosts gives each watch its host, if its address has services.
+// findHosts gives each service its host. An uplink shares the address if it has services.
 func (s *scheduler) findHosts() {
-	for _, h := range s.hosts {
-		h.checks, h.rate = 0, 0
+	before, addresses := s.hosts, map[netip.Addr]*address{}
+	for key, h := range before {
+		addresses[key.addr], h.checks, h.rate = h.address, 0, 0
 	}
-	for _, w := range s.planned {
-		if addr := w.target.Addr.Unmap(); w.isService() {
-			if s.hosts[addr] == nil {
-				s.hosts[addr] = &host{}
-			}
-			s.hosts[addr].checks++
-			s.hosts[addr].rate += 1 / w.check.Interval.Seconds()
+
+	s.hosts = make(map[hostKey]*host, len(before))
+	used := map[netip.Addr]bool{}
+	hostOf := func(w *watch) *host {
+		key := hostKey{w.target.Addr.Unmap(), w.lane}
+		if addresses[key.addr] == nil {
+			addresses[key.addr] = &address{}
 		}
+		if s.hosts[key] == nil {
+			s.hosts[key] = cmp.Or(before[key], &host{address: addresses[key.addr], lane: w.lane})
+		}
+		used[key.addr] = true
+		return s.hosts[key]
 	}
-	maps.DeleteFunc(s.hosts, func(_ netip.Addr, h *host) bool { return h.checks == 0 })
 
 	for _, w := range s.planned {
-		w.host = s.hosts[w.target.Addr.Unmap()]
+		if w.isService() {
+			w.host = hostOf(w)
+			w.host.checks++
+			w.host.rate += 1 / w.check.Interval.Seconds()
+		}
+	}
+	for _, w := range s.planned {
+		if !w.isService() {
+			if w.host = nil; used[w.target.Addr.Unmap()] {
+				w.host = hostOf(w)
+			}
+		}
 	}
 }
 
@@ -144,17 +184,17 @@ func (s *scheduler) planRegular(w *watch, at time.Duration) {
 	if w.isService() {
 		at = nextTick(at)
 	}
-	s.queues[w.regular.rank].put(&w.regular, at)
+	s.put(w.lane, &w.regular, at)
 }
 
 // plan plans or cancels the recheck and the extra probe of a watch.
 func (s *scheduler) plan(w *watch, now time.Time) {
 	set := func(planned *slot, at time.Time, needed bool) {
-		switch q := &s.queues[planned.rank]; {
+		switch {
 		case !needed || w.gone:
 			planned.leave()
-		case planned.in == nil || planned.in == q: // otherwise it keeps its place in the line of its host
-			q.put(planned, max(at.Sub(s.began), now.Sub(s.began)))
+		case w.host == nil || planned.in != &w.host.line: // otherwise it keeps its place there
+			s.put(w.lane, planned, max(at.Sub(s.began), now.Sub(s.began)))
 		}
 	}
 
@@ -168,31 +208,26 @@ func (s *scheduler) plan(w *watch, now time.Time) {
 
 // take returns the next probe to start now, if there is one. The caller must pass its result to finish.
 func (s *scheduler) take(now time.Time) (probe, bool) {
-	if q := s.queues[routine]; len(q) > 0 {
-		allowed := slack
-		if w := q[0].watch; w != nil {
-			allowed = min(slack, w.check.Interval/2) // a missed probe must count as a stretch
+	for at := now.Sub(s.began); ; {
+		var due *slot
+		if len(s.network) > 0 && s.network[0].at <= at {
+			due = s.network[0]
+		} else if due = s.lanes.next(&s.budget, at); due == nil {
+			return probe{}, false
 		}
-		s.behind += max(0, s.clock(routine, now)-q[0].at-allowed)
-	}
 
-	for r := ofNetwork; r <= routine; r++ {
-		q := &s.queues[r]
-		for len(*q) > 0 && (*q)[0].at <= s.clock(r, now) && s.budget.allows(r, now.Sub(s.began)) {
-			if due := s.passHost((*q)[0], now); due != nil {
-				if p, ok := s.start(due, now); ok {
-					return p, true
-				}
+		if due = s.passHost(due, now); due != nil {
+			if p, ok := s.start(due, now); ok {
+				return p, true
 			}
 		}
 	}
-	return probe{}, false
 }
 
 // passHost takes a slot that is due out of its queue, and returns the slot whose probe may start, or nil.
 func (s *scheduler) passHost(due *slot, now time.Time) *slot {
 	due.leave()
-	h := due.host
+	h, at := due.host, now.Sub(s.began)
 	if due.watch != nil {
 		if h = due.watch.host; h == nil {
 			return due
@@ -201,17 +236,30 @@ func (s *scheduler) passHost(due *slot, now time.Time) *slot {
 	}
 
 	var first *slot
-	if len(h.line) > 0 && h.free <= now.Sub(s.began) {
-		first, h.free = h.line[0], now.Sub(s.began)+hostGap
+	if len(h.line) > 0 && h.reserve(at) <= at {
+		first, h.free, h.reserved = h.line[0], at+hostGap, 0
 		first.leave()
 	}
 
-	h.turn.leave()
-	if len(h.line) > 0 {
-		h.turn.host, h.turn.rank = h, h.line[0].rank
-		s.queues[h.turn.rank].put(&h.turn, s.clock(h.turn.rank, now)+max(0, h.free-now.Sub(s.began)))
+	if h.turn.leave(); len(h.line) == 0 {
+		h.reserved = 0
+		return first
 	}
+	h.turn.host, h.turn.rank = h, h.line[0].rank
+	s.put(h.lane, &h.turn, s.clock(h.lane, h.turn.rank, now)+h.reserve(at)-at)
 	return first
+}
+
+// reserve returns when the first probe in the line may start. Uplinks have few, which pass all others.
+func (h *host) reserve(now time.Duration) time.Duration {
+	if h.reserved == 0 && h.line[0].rank != ofNetwork {
+		h.reserved = max(h.unreserved, h.free, now)
+		h.unreserved = h.reserved + hostGap
+	}
+	if h.line[0].rank == ofNetwork {
+		return max(h.free, now)
+	}
+	return max(h.reserved, h.free, now)
 }
 
 // start registers the probe of a slot, and plans the next ones. It skips a regular probe while Check.Fall probes run.
@@ -219,7 +267,7 @@ func (s *scheduler) passHost(due *slot, now time.Time) *slot {
 func (s *scheduler) start(due *slot, now time.Time) (p probe, ok bool) {
 	w := due.watch
 	if due.kind == regular {
-		if clock := s.clock(due.rank, now); w.next <= clock {
+		if clock := s.clock(w.lane, due.rank, now); w.next <= clock {
 			w.next = nextStart(w.next, clock, w.check.Interval)
 		}
 		s.planRegular(w, w.next)
@@ -228,6 +276,7 @@ func (s *scheduler) start(due *slot, now time.Time) (p probe, ok bool) {
 	if ok = due.kind != regular || w.inFlight < w.check.Fall; ok {
 		p = w.start(due.kind, now)
 		s.budget.spend(w, now.Sub(s.began))
+		s.lanes.charge(w)
 	}
 	s.plan(w, now)
 	return p, ok
@@ -235,12 +284,9 @@ func (s *scheduler) start(due *slot, now time.Time) (p probe, ok bool) {
 
 // wake returns when take may have the next probe, unless a probe ends earlier.
 func (s *scheduler) wake(now time.Time) time.Time {
-	at := now.Sub(s.began) + time.Second // for review
-	for r, q := range s.queues {
-		if len(q) > 0 {
-			stopped := now.Sub(s.began) - s.clock(rank(r), now)
-			at = min(at, max(q[0].at+stopped, s.budget.nextRoom(rank(r))))
-		}
+	at := min(now.Sub(s.began)+time.Second, s.lanes.wake(&s.budget)) // a second for review
+	if len(s.network) > 0 {
+		at = min(at, s.network[0].at)
 	}
 	return s.began.Add(at)
 }

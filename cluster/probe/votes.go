@@ -241,12 +241,12 @@ func (s *scheduler) regainSight(answered *watch, now time.Time) {
 		return
 	}
 
-	stretch := s.Stretch()
+	stretched := s.Strain().Stretched
 	for _, w := range s.planned {
 		// When a node goes blind, the votes of all targets fall within this time.
 		within := 2*w.check.Interval + 2*w.check.Timeout + time.Duration(w.check.Fall)*recheckEvery
 		if w.isService() {
-			within = time.Duration(float64(within) * stretch)
+			within = time.Duration(float64(within) * max(1, stretched[w.lane.owner]))
 		}
 		if w.voted && w.vote.State == steering.VoteDown && !w.vote.Since.Before(since.Add(-within)) &&
 			!w.history.score.isLossy() && w.history.resetDown() {

@@ -41,6 +41,7 @@ type watch struct {
 	witness netip.AddrPort  // address of the witness; zero: this watch probes a target
 	check   *check
 	history *history
+	lane    *lane      // of its owner
 	host    *host      // nil: the address has no services
 	loss    *lossWatch // nil for a service
 
@@ -78,6 +79,7 @@ type lossWatch struct {
 // probe is a probe that has started.
 type probe struct {
 	watch *watch
+	lane  *lane
 	order uint64 // its number in the history
 	kind  probeKind
 	at    time.Time
@@ -176,7 +178,7 @@ func (w *watch) nextExtra(now time.Time, isDoubtful func(steering.TargetID) bool
 
 // start registers a probe.
 func (w *watch) start(kind probeKind, now time.Time) probe {
-	p := probe{watch: w, kind: kind, at: now}
+	p := probe{watch: w, lane: w.lane, kind: kind, at: now}
 	if kind == recheck {
 		w.lastRecheck = now
 		fast := w.measures(now) && w.history.score.again
@@ -230,6 +232,7 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 	}
 
 	s.budget.release(e.localFault)
+	p.lane.running--
 	if e.result.outcome != void && !a.late && p.kind < knock {
 		w.countTime(a)
 	}
@@ -319,7 +322,7 @@ func (s *scheduler) askControls(failing *watch, measuring bool, now time.Time) {
 	}
 	asked := 0
 	for _, w := range s.planned {
-		if w.isService() && !w.own && w.host != failing.host && w.target.Addr.Is4() == failing.target.Addr.Is4() &&
+		if w.isService() && !w.own && w.target.Addr != failing.target.Addr && w.target.Addr.Is4() == failing.target.Addr.Is4() &&
 			w.vote.State == steering.VoteUp && w.check.Type != steering.CheckExec && asked < 2 {
 			asked++
 			ask(w)

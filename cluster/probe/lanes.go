@@ -1,0 +1,160 @@
+package probe
+
+import (
+	"math"
+	"time"
+
+	"leeward/steering"
+)
+
+// lane has the planned probes of one owner's services. Its regular probes have their own clock, which stops while they
+// are late. So an owner who asks for too much has all intervals stretched by the same factor, and no other owner has.
+type lane struct {
+	owner   string
+	queues  [routine + 1]queue // by rank
+	turn    slot               // in lanes.waiting or lanes.ready, while a queue is not empty
+	spent   time.Duration      // on its probes, see lanes.charge
+	running int
+
+	behind   time.Duration // for how long its clock has stopped
+	reviewed time.Duration // behind, at the last review
+	speed    float64       // average speed of its clock; 1: it does not stop
+}
+
+// due returns its next slot, a recheck if one is due, and when it is due. Without slots, it returns nil.
+func (l *lane) due(now time.Duration) (first *slot, at time.Duration) {
+	at = math.MaxInt64
+	if q := l.queues[routine]; len(q) > 0 {
+		first, at = q[0], q[0].at+l.behind
+	}
+	if q := l.queues[urgent]; len(q) > 0 && q[0].at <= max(at, now) {
+		first, at = q[0], q[0].at
+	}
+	return first, at
+}
+
+// lanes shares the budget among the owners: of those with a due probe, the one that has spent least goes first
+// (start-time fair queueing, Goyal and others 1996). The owner "" is the operator, who counts as much as all others.
+type lanes struct {
+	of      map[string]*lane
+	waiting queue         // turns, by when a probe is due
+	ready   queue         // turns of lanes with a due probe, by what they have spent
+	floor   time.Duration // what the last lane had spent at its turn; an idle lane saves nothing up
+	late    map[*lane]bool
+}
+
+// keep makes sure that the operator and these owners have lanes, and forgets all others.
+func (ls *lanes) keep(owners map[steering.TargetID]string) {
+	before := ls.of
+	ls.of = map[string]*lane{}
+	add := func(owner string) {
+		if ls.of[owner] == nil {
+			if ls.of[owner] = before[owner]; before[owner] == nil {
+				l := &lane{owner: owner, speed: 1}
+				l.turn.lane, ls.of[owner] = l, l
+			}
+		}
+	}
+
+	add("")
+	for _, owner := range owners {
+		add(owner)
+	}
+	if ls.late == nil {
+		ls.late = map[*lane]bool{}
+	}
+}
+
+// plan takes note of a new slot in a lane.
+func (ls *lanes) plan(l *lane) {
+	if _, at := l.due(0); l.turn.in == nil || l.turn.in == &ls.waiting && at < l.turn.at {
+		ls.waiting.put(&l.turn, at)
+	}
+}
+
+// next returns the slot whose turn it is, or nil.
+func (ls *lanes) next(b *budget, now time.Duration) *slot {
+	for len(ls.waiting) > 0 && ls.waiting[0].at <= now {
+		l := ls.waiting[0].lane
+		l.spent = max(l.spent, ls.floor)
+		ls.ready.put(&l.turn, l.spent)
+	}
+
+	for len(ls.ready) > 0 && b.allows(now) {
+		l := ls.ready[0].lane
+		ls.stopClock(l, now)
+		switch first, at := l.due(now); {
+		case first == nil:
+			l.turn.leave()
+		case at > now:
+			ls.waiting.put(&l.turn, at)
+		case !b.hasSocketFor(l, first.rank):
+			ls.waiting.put(&l.turn, nextTick(now+1))
+		default:
+			ls.floor = l.spent
+			return first
+		}
+	}
+	return nil
+}
+
+// stopClock stops the clock of a lane for as long as its next regular probe is late.
+func (ls *lanes) stopClock(l *lane, now time.Duration) {
+	q := l.queues[routine]
+	if len(q) == 0 {
+		return
+	}
+
+	allowed := slack
+	if w := q[0].watch; w != nil {
+		allowed = min(slack, w.check.Interval/2) // a missed probe must count as a stretch
+	}
+	if late := now - l.behind - q[0].at - allowed; late > 0 {
+		l.behind, ls.late[l] = l.behind+late, true
+	}
+}
+
+// charge counts the start of a probe.
+func (ls *lanes) charge(w *watch) {
+	l, price := w.lane, w.check.price
+	if l.running++; !w.isService() {
+		return
+	}
+
+	if l.owner == "" {
+		price = max(price/time.Duration(max(len(ls.of)-1, 1)), 1)
+	}
+	if l.spent += price; l.turn.in == &ls.ready {
+		ls.ready.put(&l.turn, l.spent)
+	}
+}
+
+// wake returns when next may have a slot, unless a probe ends earlier.
+func (ls *lanes) wake(b *budget) time.Duration {
+	switch {
+	case len(ls.ready) > 0:
+		return b.nextRoom()
+	case len(ls.waiting) > 0:
+		return ls.waiting[0].at
+	}
+	return math.MaxInt64
+}
+
+// stretches returns, by owner, the factor by which intervals were stretched lately, if it is notable.
+func (ls *lanes) stretches(elapsed time.Duration) (of map[string]float64) {
+	for l := range ls.late {
+		speed := 1 - float64(l.behind-l.reviewed)/float64(elapsed)
+		l.speed += (speed - l.speed) * min(1, float64(elapsed)/float64(stretchTime))
+		l.reviewed = l.behind
+
+		switch stretch := 1 / max(l.speed, 0.001); {
+		case ls.of[l.owner] != l, math.Abs(stretch-1) < 0.01 && speed == 1:
+			delete(ls.late, l)
+		case stretch >= leastStretch && of == nil:
+			of = map[string]float64{l.owner: stretch}
+		case stretch >= leastStretch:
+			of[l.owner] = stretch
+		}
+	}
+	return of
+}
