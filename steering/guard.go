@@ -40,6 +40,7 @@ type Author uint8
 const (
 	Operator Author = iota // a zone file, here or on a followed node
 	Stranger               // a primary, a catalog or a dynamic record
+	Customer               // a stranger who may have an address of its own inside a colo
 )
 
 // Refusal is why an address must not be probed. The zero value allows the probe.
@@ -47,9 +48,10 @@ type Refusal string
 
 // The reasons for a refusal.
 const (
-	refuseSpecial Refusal = "no zone may check link-local, multicast or unspecified addresses"
-	refuseSecret  Refusal = "only zone files may use a check with headers or a program outside the colos"
-	refusePrivate Refusal = "only zone files may check addresses that are not public"
+	refuseSpecial  Refusal = "no zone may check link-local, multicast or unspecified addresses"
+	refuseSecret   Refusal = "only zone files may use a check with headers or a program outside the colos"
+	refuseCustomer Refusal = "customers may not use a check with headers or a program"
+	refusePrivate  Refusal = "only zone files may check addresses that are not public"
 )
 
 // Advice returns the refusal of an address as a sentence, with what would allow it.
@@ -65,10 +67,13 @@ func (r Refusal) Advice(addr netip.Addr) string {
 //	is in Allow                            any                        any          allowed
 //	is link-local, multicast, unspecified  any                        any          refused
 //	any                                    any                        Operator     allowed
+//	any                                    has headers or a program   Customer     refused
 //	is in a colo                           is named                   Stranger     allowed
 //	any                                    has headers or a program   Stranger     refused
 //	is public                              any                        Stranger     allowed
 //	any other                              any                        Stranger     refused
+//
+// A Customer is a Stranger, too.
 func (n *Network) Refuses(addr netip.Addr, check string, by Author) Refusal {
 	addr = addr.Unmap()
 	named, isNamed := n.checks[check]
@@ -77,6 +82,8 @@ func (n *Network) Refuses(addr netip.Addr, check string, by Author) Refusal {
 		return ""
 	case isSpecial(to):
 		return refuseSpecial
+	case by == Customer && named.confidential():
+		return refuseCustomer
 	case by == Operator, isNamed && n.UplinkOf(addr) != NoUplink:
 		return ""
 	case named.confidential():
@@ -92,6 +99,8 @@ func (n *Network) RefusesService(s Service, by Author) Refusal {
 	switch {
 	case s.Host == "":
 		return n.Refuses(s.Addr, s.Check, by)
+	case by == Customer && n.checks[s.Check].confidential():
+		return refuseCustomer
 	case by == Stranger && s.Uplink == NoUplink && n.checks[s.Check].confidential():
 		return refuseSecret
 	}
@@ -100,6 +109,9 @@ func (n *Network) RefusesService(s Service, by Author) Refusal {
 
 // AdviceOn is like Advice, for a service.
 func (r Refusal) AdviceOn(s Service) string {
+	if s.Host != "" && r == refuseCustomer {
+		return fmt.Sprintf("%s must not be probed: %s", s.Host, r)
+	}
 	if s.Host != "" {
 		return fmt.Sprintf("%s must not be probed: %s (to allow it, add it to colos[].hosts)", s.Host, r)
 	}

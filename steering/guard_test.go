@@ -57,6 +57,14 @@ func TestRefuses(t *testing.T) {
 				if o, s := n.Refuses(addr, check, Operator), n.Refuses(addr, check, Stranger); o != row.operator || s != row.stranger {
 					t.Errorf("%s with %s: %q for the operator, %q for a stranger", addr, check, o, s)
 				}
+
+				want := row.stranger
+				if (check == "secret" || check == "program") && want != refuseSpecial && !containsAddr(n.guard.Allow, addr.Unmap()) {
+					want = refuseCustomer
+				}
+				if got := n.Refuses(addr, check, Customer); got != want {
+					t.Errorf("%s with %s: %q for a customer", addr, check, got)
+				}
 			}
 		}
 	}

@@ -64,6 +64,9 @@ func (s *State) Tokens() iter.Seq[Token] {
 	return func(yield func(Token) bool) { s.tokens.Values()(func(t *Token) bool { return yield(*t) }) }
 }
 
+// SameTokens reports whether two states have the same tokens. It is quick if one was made from the other.
+func (s *State) SameTokens(other *State) bool { return len(s.tokens.Changed(other.tokens)) == 0 }
+
 // grant adds a token.
 func (b *batch) grant(t Token) Result {
 	switch {

@@ -40,12 +40,13 @@ type Options struct {
 	Readiness  func() api.Readiness
 	WarnOfKeys func([]api.ZoneResult) // adds to the results of a reload what is wrong with keys
 	Challenges func() []api.Challenge
-	Current    func() *settings.Settings  // those in force
-	Dynamic    func() *api.Dynamic        // nil: this node has no dynamic records
-	Problems   func(*api.Findings)        // adds the problems of the other parts of the node
-	Confirms   func(since time.Time) bool // the node has had contact with other hosts; only for Observe
-	Apply      func()                     // computes and saves new verdicts
-	Orders     sync.Locker                // locked while an order is carried out
+	Current    func() *settings.Settings                     // those in force
+	Dynamic    func() *api.Dynamic                           // nil: this node has no dynamic records
+	Problems   func(*api.Findings)                           // adds the problems of the other parts of the node
+	StrainOf   func(f *api.Findings, owners map[string]bool) // adds where the probes of some owners are stretched
+	Confirms   func(since time.Time) bool                    // the node has had contact with other hosts; only for Observe
+	Apply      func()                                        // computes and saves new verdicts
+	Orders     sync.Locker                                   // locked while an order is carried out
 }
 
 // Control implements most of admin.Node.
@@ -56,8 +57,8 @@ type Control struct {
 	systems    systems
 	aliases    atomic.Pointer[aliases]
 	manual     dnsserver.ManualNames
-	unrecorded atomic.Pointer[string] // why a failover cannot be recorded; nil: all are
-	explainMu  sync.Mutex             // locked by Explain if a geo database is configured, because each explanation may read the whole database
+	unrecorded atomic.Pointer[map[string]string] // by name: why a failover cannot be recorded; nil: all are
+	explainMu  sync.Mutex                        // locked by Explain if a geo database is configured, because each explanation may read the whole database
 }
 
 // New returns the control of a node.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config/rules"
 	"leeward/dnsserver"
 	"leeward/steering"
 	"leeward/zones"
@@ -52,13 +53,14 @@ func (c *Customer) Status() api.Status {
 		Hosters: []api.Hoster{}, Outside: api.Outside{Names: []api.OutsideName{}}, Zones: []api.Zone{},
 	}
 
-	verdicts := map[steering.TargetID]*steering.ServiceVerdict{}
+	verdicts, owners, served := map[steering.TargetID]*steering.ServiceVerdict{}, map[string]bool{}, c.control.Zones.Current()
 	for zone := range c.view.Zones.Each() {
 		if !c.sees(zone.Origin()) || zone.Hidden() {
 			continue
 		}
 		st.Zones = append(st.Zones, c.zone(zone))
 		for _, s := range zone.Services() {
+			owners[served.Owners[s.ID]] = true
 			if v := c.view.Verdicts.OfService(s.ID); v != nil {
 				verdicts[s.ID] = &steering.ServiceVerdict{Service: s, Verdict: *v}
 				verdicts[s.ID].Reason = v.PublicReason()
@@ -77,11 +79,18 @@ func (c *Customer) Status() api.Status {
 	f := &api.Findings{}
 	nameProblems(f, st)
 	serviceProblems(f, st)
+	c.control.StrainOf(f, owners)
+	c.control.unrecordedProblems(f, c.hasName)
 	st.Findings, st.Problems = f.ByLevel(), append([]string{}, f.Texts()...)
 	for i := range st.Findings {
 		st.Findings[i].Do = "" // the advice is for operators
 	}
 	return st
+}
+
+func (c *Customer) hasName(name string) bool {
+	zone := c.view.Zones.Find([]byte(rules.Name(name)), 0)
+	return zone != nil && c.sees(zone.Origin())
 }
 
 // zone describes a zone in service, without its file or primary.

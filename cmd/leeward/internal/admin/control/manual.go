@@ -1,8 +1,10 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -20,6 +22,18 @@ import (
 // mostLeft limits the overrides that record failovers, including those that have ended. It leaves room for drains.
 const mostLeft = 900
 
+// mayRecord returns why an owner may not record another failover, given the counts of all owners. A customer may have
+// half as many as are still free. So the more customers are greedy, the less each gets, and some always remain.
+func mayRecord(owner string, counts map[string]int, total int) error {
+	switch free := mostLeft - total; {
+	case free <= 0:
+		return fmt.Errorf("at most %d failovers in 30 days can be recorded", mostLeft)
+	case owner != "" && (2*counts[owner] >= free || free <= mostLeft/20):
+		return fmt.Errorf("%s has used up its share of recorded failovers (%d in 30 days)", owner, counts[owner])
+	}
+	return nil
+}
+
 // recordDepartures issues an override for each address or colo that clients have just left. It omits failures from
 // before the last return: this node may not have heard yet of the recovery that the operator has seen. It also
 // omits all while this node may be cut off: then no client has left.
@@ -30,14 +44,15 @@ func (c *Control) recordDepartures(view *dnsserver.View) {
 		return
 	}
 
-	known := map[steering.Place]steering.Override{}
+	known, counts, ownerOf := map[steering.Place]steering.Override{}, map[string]int{}, c.Zones.Current().OwnerOfName
 	for _, o := range c.Cluster.Overrides() {
-		if _, _, ok := o.Place.Left(); ok {
+		if name, _, ok := o.Place.Left(); ok {
 			known[o.Place] = o
+			counts[ownerOf(name)]++
 		}
 	}
 
-	var failed *string
+	failed := map[string]string{}
 	alone := c.decidedWithout()
 	for _, d := range departures {
 		last, isKnown := known[d.Place]
@@ -47,22 +62,35 @@ func (c *Control) recordDepartures(view *dnsserver.View) {
 
 		o := steering.Override{Place: d.Place, Action: steering.Drain, By: c.By("leeward"), Issued: c.clusterTime(),
 			Reason: util.Truncate(d.Reason, 200) + alone}
-		err := fmt.Errorf("at most %d failovers in 30 days can be recorded", mostLeft)
-		if isKnown || len(known) < mostLeft {
-			err = c.Cluster.Override(o)
-		}
-
 		name, at, _ := d.Place.Left()
-		if err != nil {
-			failed = new(fmt.Sprintf("%s: clients will return to %s by themselves, despite return=manual: %s", name, at, err))
+		if !isKnown && failed[name] != "" {
 			continue
 		}
-		known[d.Place] = o
+		err := mayRecord(ownerOf(name), counts, len(known))
+		if isKnown || err == nil {
+			err = c.Cluster.Override(o)
+		}
+		if err != nil {
+			failed[name] = fmt.Sprintf("%s: clients will return to %s by themselves, despite return=manual: %s", name, at, err)
+			continue
+		}
+
+		if known[d.Place] = o; !isKnown {
+			counts[ownerOf(name)]++
+		}
 		c.Logger.Warn("clients stay away until leeward return", "name", name, "left", at, "reason", o.Reason)
 	}
 
-	if before := c.unrecorded.Swap(failed); before == nil && failed != nil {
-		c.Logger.Error("cannot record a failover", "error", *failed)
+	if before := c.unrecorded.Swap(&failed); len(failed) > 0 && (before == nil || len(*before) == 0) {
+		c.Logger.Error("cannot record a failover", "error", slices.Min(slices.Collect(maps.Values(failed))))
+	}
+}
+
+// unrecordedProblems reports the first of some names whose failover cannot be recorded.
+func (c *Control) unrecordedProblems(f *api.Findings, wanted func(name string) bool) {
+	failed := *cmp.Or(c.unrecorded.Load(), new(map[string]string))
+	if names := util.Filter(slices.Sorted(maps.Keys(failed)), wanted); len(names) > 0 {
+		f.Warn("%s", failed[names[0]]).Do("drain what must not get clients again: leeward drain address:IP, or host:NAME")
 	}
 }
 
@@ -174,9 +202,7 @@ func (c *Control) sendBack(ctx context.Context, name, by string) error {
 
 // leftProblems reports names whose clients wait for an operator.
 func (c *Control) leftProblems(f *api.Findings, left []api.Left) {
-	if failed := c.unrecorded.Load(); failed != nil {
-		f.Warn("%s", *failed).Do("drain what must not get clients again: leeward drain address:IP, or host:NAME")
-	}
+	c.unrecordedProblems(f, func(string) bool { return true })
 
 	left = util.Filter(left, func(l api.Left) bool { return !c.hasLeftMate(l, left) })
 	for _, l := range left[:min(len(left), api.ListedFirst)] {

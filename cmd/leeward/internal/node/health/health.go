@@ -41,6 +41,7 @@ type Monitor struct {
 	counters coloload.Counters // empty if no colo has a capacity or a load
 	demand   coloload.Demand
 	members  []steering.Member // among which the targets of probes are divided
+	owners   map[steering.TargetID]string
 	votes    ownVotes
 	hosts    hostWatch
 	sites    steering.Digest // of the client map that has located the hosts

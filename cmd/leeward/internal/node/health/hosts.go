@@ -15,11 +15,12 @@ import (
 // hostWatch probes the addresses that this node has of each host, and makes of the results its votes on the hosts, and
 // the addresses that it gives. Every node does so, because a provider may give each of them other addresses.
 type hostWatch struct {
-	roster *steering.Roster
-	named  *dnsserver.Hosts // from which the addresses were taken
-	hosts  map[steering.TargetID]*watchedHost
-	users  map[steering.TargetID][]*watchedHost // by probe
-	stale  map[*watchedHost]bool                // those with new addresses or results
+	roster  *steering.Roster
+	named   *dnsserver.Hosts           // from which the addresses were taken
+	trusted map[steering.TargetID]bool // the hosts whose private addresses may be probed
+	hosts   map[steering.TargetID]*watchedHost
+	users   map[steering.TargetID][]*watchedHost // by probe
+	stale   map[*watchedHost]bool                // those with new addresses or results
 
 	resting time.Time // until then, hosts that have probes keep their addresses
 	behind  bool      // one has done so, or is undecided
@@ -34,11 +35,12 @@ type hostWatch struct {
 // watchedHost is a service that is a host.
 type watchedHost struct {
 	steering.Service
-	name   zones.Name
-	all    *dnsserver.Host // nil: not known
-	probes []steering.Target
-	vote   *steering.Vote
-	given  *dnsserver.Host
+	name    zones.Name
+	trusted bool
+	all     *dnsserver.Host // nil: not known
+	probes  []steering.Target
+	vote    *steering.Vote
+	given   *dnsserver.Host
 
 	// undecided says that the vote is still that on earlier addresses. The host then keeps the present ones: a provider
 	// may replace them faster than they can rise or fall, and the vote would never change.
@@ -73,7 +75,7 @@ func (w *hostWatch) follow(
 	w.named, w.table, w.behind = named, nil, false
 	for _, h := range w.hosts {
 		if all := named.Named([]byte(h.name)); all != h.all || h.given == nil {
-			probes := probesOf(n, h.Service, all)
+			probes := h.probesOf(n, all)
 			moved := !slices.Equal(probes, h.probes)
 			if moved && h.probes != nil && (rests || h.undecided) {
 				w.behind = true
@@ -106,8 +108,8 @@ func (w *hostWatch) list(roster *steering.Roster) {
 		if h == nil {
 			h = &watchedHost{name: zones.HostName(s.Host)}
 		}
-		if h.Service != *s {
-			h.Service, h.all, h.probes = *s, nil, nil
+		if h.Service != *s || h.trusted != w.trusted[s.ID] {
+			h.Service, h.trusted, h.all, h.probes = *s, w.trusted[s.ID], nil, nil
 		}
 		w.hosts[s.ID], w.stale[h] = h, true
 	}
@@ -120,10 +122,10 @@ func addressesOf(h *dnsserver.Host) []netip.Addr {
 	return append(h.A.Addrs(), h.AAAA.Addrs()...)
 }
 
-func probesOf(n *steering.Network, s steering.Service, h *dnsserver.Host) (list []steering.Target) {
-	for _, addr := range addressesOf(h) {
-		if s.Check != "" && !slices.Contains(h.Unchecked, addr) {
-			list = append(list, n.ProbeOf(s, addr))
+func (h *watchedHost) probesOf(n *steering.Network, all *dnsserver.Host) (list []steering.Target) {
+	for _, addr := range addressesOf(all) {
+		if h.Check != "" && !slices.Contains(all.Unchecked, addr) && (h.trusted || n.Permits(addr)) {
+			list = append(list, n.ProbeOf(h.Service, addr))
 		}
 	}
 	return list
@@ -140,6 +142,28 @@ func (w *hostWatch) probes() (list []steering.Target, hostOf map[steering.Target
 		}
 	}
 	return list, hostOf
+}
+
+// withProbes returns the owners of services together with those of the hosts' probes. A probe of several owners goes to
+// the one with the fewest.
+func (w *hostWatch) withProbes(owners map[steering.TargetID]string) map[steering.TargetID]string {
+	if len(owners) == 0 || len(w.users) == 0 {
+		return owners
+	}
+
+	counts := map[string]int{}
+	for _, h := range w.hosts {
+		counts[owners[h.ID]] += len(h.probes)
+	}
+	counts[""] = 0
+
+	all := maps.Clone(owners)
+	for id, users := range w.users {
+		all[id] = owners[slices.MinFunc(users, func(a, b *watchedHost) int {
+			return cmp.Or(cmp.Compare(counts[owners[a.ID]], counts[owners[b.ID]]), cmp.Compare(owners[a.ID], owners[b.ID]))
+		}).ID]
+	}
+	return all
 }
 
 // vote returns the vote on a host, if there is one.

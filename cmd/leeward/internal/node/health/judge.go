@@ -13,6 +13,12 @@ import (
 	"leeward/steering"
 )
 
+// SetOwners says whose the services of the next call are, if not the operator's, and which hosts may be probed at
+// private addresses.
+func (m *Monitor) SetOwners(owners map[steering.TargetID]string, trusted map[steering.TargetID]bool) {
+	m.owners, m.hosts.trusted = owners, trusted
+}
+
 // Judge computes verdicts from all known facts, and puts them into a view that is not published yet.
 func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 	in, before := m.in, m.Verdicts()
@@ -127,6 +133,7 @@ func (m *Monitor) assign(services []steering.Service, hosts *dnsserver.Hosts, al
 		Lossy:     func(t steering.Target) bool { return m.Verdicts().WasLossy(t) },
 		BehindNAT: m.in.Config.IsBehindNAT(),
 		Own:       m.own,
+		Owners:    m.hosts.withProbes(m.owners),
 		Doubtful:  func(id steering.TargetID) bool { return m.Verdicts().IsDoubtful(id) },
 		Blind: func(votes []steering.Vote) bool {
 			return len(network.Colos()) > 0 && network.CutOff(m.self.Colo, votes)

@@ -1,6 +1,9 @@
 package health
 
 import (
+	"maps"
+	"slices"
+
 	"leeward/cluster/probe"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/util"
@@ -17,28 +20,58 @@ func (m *Monitor) Strain() probe.Strain {
 // mostCrowded is how many crowded addresses get a line of their own.
 const mostCrowded = 3
 
-// reportStrain says where this node probes less often than the zones ask for.
-func reportStrain(f *api.Findings, s probe.Strain) {
-	const stretched = "this node cannot keep the intervals of checks, and has stretched them %.1f times: it lacks %s"
-	switch {
-	case s.Stretch > 0 && s.Sockets:
-		f.Warn(stretched, s.Stretch, "open files or ports").
-			Do("raise LimitNOFILE or ulimit -n to 65536, set a longer interval=, or remove addresses that never answer")
-	case s.Stretch > 0:
-		f.Warn(stretched, s.Stretch, "processor time").Do("set a longer interval=, or add processors or nodes")
+// StrainOf reports where this node probes less often than some owners ask for. Any goroutine may call it.
+func (m *Monitor) StrainOf(f *api.Findings, owners map[string]bool) {
+	all, own := m.Strain(), probe.Strain{}
+	for owner := range owners {
+		own.Stretch = max(own.Stretch, all.Stretched[owner])
+	}
+	if own.Stretch > 0 {
+		f.Warn("your checks ask for more than your share of this node, so their intervals are stretched %.1f times; "+
+			"set a longer interval=, or check fewer addresses", own.Stretch)
 	}
 
-	for _, c := range s.Crowded[:min(len(s.Crowded), mostCrowded)] {
-		f.Warn("%s has %s, whose intervals are stretched %.1f times: a node sends an address at most %d probes a second",
-			c.Addr, util.Plural(c.Checks, "check"), c.Stretch, probe.MaxRate).
-			Do("give its names the same check=, with a host in the URL, so that they share one probe; or set a longer interval=")
+	for _, c := range util.Filter(all.Crowded, func(c probe.Crowd) bool { return owners[c.Owner] }) {
+		c.Owner = ""
+		own.Crowded = append(own.Crowded, c)
 	}
-	if more := len(s.Crowded) - mostCrowded; more > 0 {
-		f.Warn("the checks of other addresses are stretched, too: %d more", more)
+	reportCrowded(f, own.Crowded)
+}
+
+// reportStrain says where this node probes less often than the zones ask for.
+func reportStrain(f *api.Findings, s probe.Strain) {
+	const stretched = "this node cannot keep the intervals of checks%s, and has stretched them %.1f times: it lacks %s"
+	whose := ""
+	if len(s.Stretched) > 0 && s.Stretched[""] == 0 {
+		whose = " of " + util.FirstFew(slices.Sorted(maps.Keys(s.Stretched)), 3, ", ")
 	}
+
+	switch {
+	case s.Stretch > 0 && s.Sockets:
+		f.Warn(stretched, whose, s.Stretch, "open files or ports").
+			Do("raise LimitNOFILE or ulimit -n to 65536, set a longer interval=, or remove addresses that never answer")
+	case s.Stretch > 0:
+		f.Warn(stretched, whose, s.Stretch, "processor time").Do("set a longer interval=, or add processors or nodes")
+	}
+	reportCrowded(f, s.Crowded)
 
 	if s.Unprobed > 0 {
 		f.Warn("this node cannot make the probes of %s: %s", util.Plural(s.Unprobed, "check"), s.Fault).
 			Do("remove the cause on this node; until then, only the votes of other nodes count")
+	}
+}
+
+func reportCrowded(f *api.Findings, list []probe.Crowd) {
+	for _, c := range list[:min(len(list), mostCrowded)] {
+		checks := util.Plural(c.Checks, "check")
+		if c.Owner != "" {
+			checks += " of " + c.Owner
+		}
+		f.Warn("%s has %s, whose intervals are stretched %.1f times: a node sends an address at most %d probes a second",
+			c.Addr, checks, c.Stretch, probe.MaxRate).
+			Do("give its names the same check=, with a host in the URL, so that they share one probe; or set a longer interval=")
+	}
+	if more := len(list) - mostCrowded; more > 0 {
+		f.Warn("the checks of other addresses are stretched, too: %d more", more)
 	}
 }

@@ -220,6 +220,7 @@ func (s *Service) connectAdmin() {
 		Dynamic:    s.dynamic.Status,
 		Problems:   s.problems,
 		Confirms:   s.health.Confirms,
+		StrainOf:   s.health.StrainOf,
 		Apply:      s.saveNow,
 		Orders:     &s.orders,
 	})

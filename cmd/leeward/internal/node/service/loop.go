@@ -90,6 +90,12 @@ func (s *Service) loop(ctx context.Context) error {
 	return nil
 }
 
+func (s *Service) startHealth(ctx context.Context) {
+	zones := s.zones.Current()
+	s.health.SetOwners(zones.Owners, zones.Trusted)
+	s.health.Start(ctx, zones.Services)
+}
+
 // renew makes a view of the configuration, the zones and new verdicts, and publishes it. Only the loop calls it.
 func (s *Service) renew() {
 	in, before := s.inForce.Load(), s.health.Verdicts()
@@ -104,6 +110,7 @@ func (s *Service) renew() {
 	view := s.rules.View(in.Config, nodeKeys, earlier)
 	view.Cookies = cookies(s.node, s.takeover.secret)
 	s.zones.Fill(view)
+	s.health.SetOwners(zones.Owners, zones.Trusted)
 	s.health.Judge(view, zones.Services)
 	s.zones.Flatten(view)
 	view.MovesClients = in.Config.Beacon != nil && in.Config.Beacon.Mode == "on"
@@ -237,7 +244,7 @@ func (s *Service) install(next *settings.Settings) {
 	s.inForce.Store(next)
 	if next.Config != old.Config || !next.SameNetwork(old) {
 		s.zones.Configure()
-		s.health.Start(s.running, s.zones.Current().Services)
+		s.startHealth(s.running)
 	}
 	s.renew()
 }

@@ -53,7 +53,7 @@ func (s *Service) Run(ctx context.Context) error {
 	if !s.opts.Crashed.IsZero() && s.gate.JudgeCrash(s.edits(), s.opts.Ended, s.opts.Crashed) {
 		s.zones.Renew()
 	}
-	s.health.Start(ctx, s.zones.Current().Services)
+	s.startHealth(ctx)
 	s.zones.Refresh()
 
 	for _, run := range s.tasks() {

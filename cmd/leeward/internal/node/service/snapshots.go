@@ -2,6 +2,7 @@ package service
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -55,7 +56,11 @@ func (s *Service) metricValues() metrics.State {
 	values.Beacon, _ = s.control.Beacon() // the error only says that there is none
 	values.Reports, _ = s.beacon.Counts()
 	strain := s.health.Strain()
-	values.Stretch, values.Crowded = strain.Stretch, len(strain.Crowded)
+	crowded := map[netip.Addr]bool{}
+	for _, c := range strain.Crowded {
+		crowded[c.Addr] = true
+	}
+	values.Stretch, values.Crowded = strain.Stretch, len(crowded)
 	if at := s.judgedAt.Load(); at != 0 {
 		values.Judged = time.Unix(0, at)
 	}

@@ -25,10 +25,11 @@ import (
 // The network of a simulated world: hosts, the faults between them, and sockets in memory.
 
 const (
-	webPort     = 80
-	gossipPort  = 7946
-	witnessPort = 443
-	latency     = 10 * time.Millisecond
+	webPort       = 80
+	gossipPort    = 7946
+	witnessPort   = 443
+	customerPorts = 2000 // this one and the next accept connections
+	latency       = 10 * time.Millisecond
 )
 
 // Besides the hosts of its set-up, each world has these.
@@ -227,6 +228,8 @@ func (n *network) serverFor(f flow) func(*conn) {
 		return n.serveLookup
 	case f.to == webhookHost:
 		return n.serveWebhook
+	case f.port >= customerPorts:
+		return func(c *conn) { c.Close() }
 	case f.port == webPort && n.webFault(f, "refuse") == "":
 		return func(c *conn) { n.servePage(c, f) }
 	}

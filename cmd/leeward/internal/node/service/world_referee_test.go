@@ -143,7 +143,7 @@ func (r *referee) noteVotes() {
 			continue
 		}
 
-		st := r.nodes[host].service.control.Status()
+		st := r.nodes[host].status()
 		for _, s := range st.Services {
 			if r.serverNamed(s.Address) != "" {
 				r.note("   %s says: %s is %s: %s %q", host, s.Address, s.Verdict, s.Reason, votes(s.Votes))
@@ -386,7 +386,7 @@ func (r *referee) look() {
 			seen.since, seen.standby, seen.gavePrimary = r.now(), 0, startsAlone || seen.gavePrimary && reached && n.service != nil
 		}
 		if n.serves() && r.now()%(2*time.Second) == 0 && r.now() >= 0 {
-			r.checkStatus(host, n.service.control.Status())
+			r.checkStatus(host, n.status())
 		}
 	}
 	r.checkNotifications()
@@ -529,7 +529,7 @@ func (r *referee) followsClients(host string, addr netip.Addr) bool {
 		return r.states[other].failed && r.upstreamOf[hostAt(other)] != r.upstreamOf[hostAt(addr)]
 	}
 	doubts := func(c api.Colo) bool { return c.Name == hostAt(addr) && strings.Contains(c.Uplinks[0].Reason, doubt) }
-	return slices.ContainsFunc(r.addresses, elsewhere) && slices.ContainsFunc(r.nodes[host].service.control.Status().Colos, doubts)
+	return slices.ContainsFunc(r.addresses, elsewhere) && slices.ContainsFunc(r.nodes[host].status().Colos, doubts)
 }
 
 // namesServers reports whether the files say which IPv6 address belongs to a drained IPv4 address.
@@ -614,6 +614,17 @@ func (r *referee) upstreamFailed(name string) bool {
 		}) >= 2
 }
 
+// status returns the status of a node, without what concerns only the greedy customer.
+func (n *node) status() api.Status {
+	st := n.service.control.Status()
+	st.Services = util.Filter(st.Services, func(s api.Service) bool { return !strings.HasPrefix(s.Check, "tcp://:2") })
+	st.Left = util.Filter(st.Left, func(l api.Left) bool { return !strings.HasSuffix(l.Name, customerZone) })
+	st.Problems = util.Filter(st.Problems, func(p string) bool {
+		return !strings.Contains(p, customerZone) && !strings.HasPrefix(p, "clients have left")
+	})
+	return st
+}
+
 // claims returns the reasons of a status by the name of each server that it calls down or at risk.
 func claims(st api.Status) map[string]string {
 	list := map[string]string{}
@@ -691,7 +702,8 @@ func (r *referee) checkNotifications() {
 		if cause.Kind == "upstream" && !r.upstreamFailed(cause.Name) {
 			r.fail("true notifications", "%s blames upstream %s", m.Node, cause.Name)
 		}
-		if server := r.serverNamed(cause.Name); server != "" && cause.Kind != "operator" && r.drains[server] == nil {
+		if server := r.serverNamed(cause.Name); server != "" && cause.Kind != "operator" && r.drains[server] == nil &&
+			!strings.Contains(cause.Words, customerZone) {
 			if wrong, excuse := r.untrue(server, cause.Words); wrong != "" {
 				// In the first seconds of a fault, a node may not have noticed yet that it is its own.
 				if strings.Contains(cause.Words, doubt) && slices.ContainsFunc(r.addrs(server), missed) {
@@ -734,7 +746,7 @@ func (r *referee) everyNode(lacks func(s *Service, st api.Status) string) bool {
 		if r.lacking = "node " + host + " does not answer"; !r.nodes[host].serves() {
 			return false
 		}
-		if why := lacks(r.nodes[host].service, r.nodes[host].service.control.Status()); why != "" {
+		if why := lacks(r.nodes[host].service, r.nodes[host].status()); why != "" {
 			r.lacking = "node " + host + ": " + why
 			return false
 		}
@@ -767,7 +779,7 @@ func (r *referee) agreed() bool {
 	}
 
 	first := r.nodes[r.setup.nodes[:1]].service.control
-	for _, left := range first.Status().Left {
+	for _, left := range r.nodes[r.setup.nodes[:1]].status().Left {
 		if felt, excuse := r.troubleOf(r.serverNamed(left.Left)); !felt {
 			r.failUnless(excuse, "no move for good", "clients have left %s: %s", left.Left, left.Reason)
 		}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,9 +49,10 @@ type world struct {
 // node is a host that runs Leeward.
 type node struct {
 	host    string
-	edited  bool     // it has the new check
-	stops   int      // reasons why it does not run
-	service *Service // nil: it does not run
+	edited  bool                    // it has the new check
+	stops   int                     // reasons why it does not run
+	service *Service                // nil: it does not run
+	running atomic.Pointer[Service] // the same, for other goroutines
 	process *process
 	stop    func()
 }
@@ -144,6 +146,8 @@ func (w *world) actions(e *event) (begin, end func()) {
 		return func() { w.drain(e) }, func() { w.undrain(e) }
 	case "update":
 		return func() { w.update(e) }, nil
+	case "greed":
+		return func() { w.greed(e, dns.ClassINET) }, func() { w.greed(e, dns.ClassNONE) }
 	case "restart", "wipe":
 		return func() { w.halt(e.on, false) }, func() { w.start(e.on, e.kind == "wipe") }
 	case "host":
@@ -167,6 +171,9 @@ func (w *world) build(database string) {
 		w.write(host, "gossip.key", secretText)
 		w.write(host, "city.mmdb", database)
 		w.write(host, "zones/example.com.zone", w.zone("/"))
+		if w.has("voters") {
+			w.write(host, "zones/"+customerZone+".zone", "@ 30 SOA ns.example.com. host 1 14400 3600 604800 300\n@ 30 NS ns.example.com.\n")
+		}
 	}
 }
 
@@ -203,11 +210,16 @@ func (s *setup) configuration() string {
 	}
 	entry := func(host string) string { return fmt.Sprintf("{name: ns-%s, addresses: [%s]}", host, quoted(host)) }
 
-	text := fmt.Sprintf(`admin: {listen: "", socket: ""}
+	customer := ""
+	if s.has("voters") {
+		customer = fmt.Sprintf("{name: greedy, role: edit, zones: [%s], sha256: %s}", customerZone, strings.Repeat("ab", 32))
+	}
+
+	text := fmt.Sprintf(`admin: {listen: "", socket: "", tokens: [%s]}
 state: {directory: state}
 incidents: {webhooks: [{url: "http://%s/"}]}
 steering: {geo: {database: city.mmdb}, resolvers: [%s], allow_targets: [100.64.0.0/10, "3fff::/20"], witnesses: [%s]}
-`, addrsOf(webhookHost)[0], addrsOf(resolverHost)[0], each(s.witnesses, witness))
+`, customer, addrsOf(webhookHost)[0], addrsOf(resolverHost)[0], each(s.witnesses, witness))
 
 	files, voters := "zones: {directory: zones}\n", ""
 	if s.has("voters") {
@@ -327,6 +339,8 @@ func (w *world) start(host string, wiped bool) {
 	s := New(Options{Start: settings.Start{Config: cfg, Source: settings.Source{Read: load}}, Version: "0.4.0", Logger: log})
 	n.service, n.process = s, &process{w.network, host, make(chan struct{})}
 
+	n.running.Store(s)
+
 	ctx, cancel := context.WithCancel(virtual.With(context.Background(), n.process))
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -348,6 +362,7 @@ func (w *world) halt(host string, kill bool) {
 	}
 
 	state := filepath.Join(w.dir, host, "state")
+	n.running.Store(nil)
 	if n.service = nil; !kill {
 		n.stop()
 		close(n.process.killed)
@@ -416,6 +431,57 @@ func (w *world) update(e *event) {
 	})
 }
 
+const customerZone = "greedy.example"
+
+// greed adds or deletes the records of a customer: 200 checks on a server of others, and 960 failovers that would last.
+func (w *world) greed(e *event, class uint16) {
+	var changes []update.Record
+	add := func(name string, rrtype uint16, data string) {
+		changes = append(changes, update.Record{Class: class,
+			Record: zones.Record{Owner: rules.Name(name + "." + customerZone), Type: rrtype, RData: data}})
+		if class == dns.ClassINET {
+			changes[len(changes)-1].TTL = 30
+		}
+	}
+	steer := func(name, policy string, addrs ...netip.Addr) {
+		add("_steer."+name, dns.TypeTXT, string([]byte{byte(len(policy))})+policy)
+		for _, addr := range addrs {
+			add(name, dns.TypeA, string(addr.AsSlice()))
+		}
+	}
+
+	for i := range 200 {
+		steer(fmt.Sprint("many", i), fmt.Sprint("v=steer1; check=tcp://:", customerPorts+i), addrsOf(e.other)[0])
+	}
+	var addrs []netip.Addr
+	for i := range 12 {
+		addrs = append(addrs, netip.AddrFrom4([4]byte{100, 95, 0, byte(1 + i)}))
+	}
+	addrs = append(addrs, addrsOf(resolverHost)[0]) // only this one accepts
+	order := strings.Join(util.Map(addrs, netip.Addr.String), ",")
+	for i := range 80 {
+		steer(fmt.Sprint("left", i), "v=steer1; check=tcp://:53; policy=failover; return=manual; order="+order, addrs...)
+	}
+
+	// It tries until a leader has taken it.
+	w.pending.Go(func() {
+		for range 300 {
+			if s := w.nodes[e.on].running.Load(); s != nil && s.Ready() {
+				result := s.server.OnDynamicUpdate(update.Request{Zone: rules.Name(customerZone), Key: rules.Name("tools"), Changes: changes})
+				w.note("the customer's update returns %s %s", dns.RcodeToString[int(result.RCode)], result.Why)
+				if result.RCode != dns.RcodeSuccess && result.RCode != dns.RcodeServerFailure {
+					w.t.Error("the customer's update is refused:", result.Why)
+				}
+				if result.RCode != dns.RcodeServerFailure {
+					return
+				}
+			}
+			time.Sleep(time.Second)
+		}
+		w.t.Error("the customer's update has never succeeded")
+	})
+}
+
 // nodeLog puts the log of a node into the timeline.
 type nodeLog struct {
 	world *world
@@ -423,7 +489,8 @@ type nodeLog struct {
 }
 
 func (l nodeLog) Write(line []byte) (int, error) {
-	if text := strings.TrimSpace(string(line)); !strings.Contains(text, " 100.9") && !strings.Contains(text, "=100.9") {
+	if text := strings.TrimSpace(string(line)); !strings.Contains(text, " 100.9") && !strings.Contains(text, "=100.9") &&
+		!strings.Contains(text, "tcp://:2") {
 		l.world.note("   %s: %s", l.host, strings.TrimPrefix(text, "msg="))
 	}
 	return len(line), nil

@@ -51,6 +51,7 @@ func letters(hosts string) []string { return strings.Split(hosts, "") }
 //	restart   the node is stopped, and started at the end
 //	wipe      the same, and it loses its state
 //	update    the node gets a dynamic update
+//	greed     a customer puts many checks on the server other, and has many failovers with return=manual; needs voters
 type event struct {
 	at, lasts       time.Duration // a fault with at < 0 is there before the nodes start
 	kind, on, other string
@@ -169,6 +170,10 @@ func drawStory(seed uint64) *story {
 	}
 	if s.has("voters") {
 		s.events = append(s.events, &event{at: d.seconds(0, 60), kind: "update", on: d.host(s.nodes)})
+	}
+
+	if s.has("voters") && !s.hasColos() && !s.has("hosts") && d.chance(15) {
+		s.events = append(s.events, &event{at: -5 * time.Second, lasts: 2 * time.Minute, kind: "greed", on: s.nodes[:1], other: "a"})
 	}
 
 	slices.SortStableFunc(s.events, func(a, b *event) int { return cmp.Compare(a.at, b.at) })

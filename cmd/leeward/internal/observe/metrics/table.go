@@ -60,7 +60,7 @@ var (
 	outsideNow      = gauge("outside_names", "Names that the node asks resolvers for. `resolved`; `pending`; `kept`: the name fails, and its last good addresses stay; `unresolved`: it fails, and has none. Present if a zone has such names.", "state")
 	resolverTotal   = counter("resolver_questions_total", "Questions for outside names, by result. `addresses`; `empty`: no such name, or no address of the family; `failed`: such as SERVFAIL; `not-public`: no address may be used; `no-resolver`: none answers.", "result")
 	upstreamUp      = gauge("upstream_up", "1: up or unknown; 0: failing or drained.", "upstream")
-	probeStretch    = gauge("probe_stretch_ratio", "Factor by which this node stretches the intervals of `check=` policies, because it lacks processor time or open files. 1: it keeps them.")
+	probeStretch    = gauge("probe_stretch_ratio", "Highest factor by which this node stretches the intervals of `check=` policies, because it lacks processor time or open files. 1: it keeps them.")
 	probeCrowded    = gauge("probe_crowded_addresses",
 		"Addresses whose checks are stretched, because they ask for more than 20 probes a second.")
 	beaconCuts = gauge("beacon_cuts", "Client networks that cannot use the uplink. `moved`; `returning`: the cut is ending; "+

@@ -56,11 +56,15 @@ type Zones struct {
 	Services  []steering.Service // addresses of check= policies to probe
 	OverLimit int                // number of such addresses beyond the limit
 
+	Owners  map[steering.TargetID]string // of the services that are not the operator's, see ownerOf
+	Trusted map[steering.TargetID]bool   // the hosts that zone files check, whose addresses may be private
+
 	unchecked unchecked           // services that nobody probes, or that this node may be unable to probe
 	guardedBy *steering.Network   // whose rules have decided this
 	inFile    map[zones.Name]bool // the zones that come from files, here or on a followed node
 
 	records *update.State // in WithRecords
+	tokens  *tokenIndex
 	toSign  []*zones.Zone // the chosen zones that count as having a file
 
 	catalog   *zones.Zone         // lists the zones in files and those without one for secondary servers; nil: not configured
@@ -127,7 +131,7 @@ func NewChain(o Options) *Chain {
 	})
 	none := zones.NewSet()
 	c.current.Store(&Zones{Selection: &rollout.Selection{}, Shared: &follow.Zones{}, Bases: none, WithRecords: none, Signed: none,
-		records: &update.State{}})
+		records: &update.State{}, tokens: &tokenIndex{}})
 	return c
 }
 

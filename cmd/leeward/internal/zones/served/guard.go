@@ -16,7 +16,7 @@ import (
 type unchecked struct {
 	refused     map[steering.Refusal][]string // "ADDRESS in ZONE"
 	pinged      []string                      // the same for checks by ICMP
-	ofStrangers map[string]bool               // the hosts that a stranger's policy checks
+	ofStrangers map[string]bool               // the hosts that only the policies of strangers check
 }
 
 // zonesInFiles returns the chosen zones that the operator has written. All others come from strangers.
@@ -42,7 +42,8 @@ func (c *Chain) zonesInFiles(z Zones) map[zones.Name]bool {
 // asked is a service, and who wrote the policy that asks for it.
 type asked struct {
 	steering.Service
-	by steering.Author
+	by    steering.Author
+	owner string // see ownerOf
 }
 
 // demands has the services that the zones ask for. Only the node's loop uses it.
@@ -64,10 +65,14 @@ func (d *demands) update(z *Zones, origins []zones.Name, n *steering.Network) (c
 		zone, old := z.WithRecords.Zone(origin), d.of[origin]
 		wanted := map[asked]bool{}
 		if zone != nil {
+			by, owner := steering.Stranger, z.ownerOf(origin)
+			if owner != "" {
+				by = steering.Customer
+			}
 			for _, s := range zone.Services() {
-				a := asked{s, steering.Stranger}
+				a := asked{s, by, owner}
 				if z.inFile[origin] && z.Chosen.Zone(origin).HasService(s) {
-					a.by = steering.Operator
+					a.by, a.owner = steering.Operator, ""
 				}
 				wanted[a] = true
 			}
@@ -108,8 +113,8 @@ func (d *demands) guard(n *steering.Network) (services []steering.Service, u unc
 
 	for a, origins := range d.zones {
 		s := a.Service
-		if a.by == steering.Stranger && s.Host != "" && s.Check != "" {
-			u.ofStrangers[s.Host] = true
+		if others, seen := u.ofStrangers[s.Host]; s.Host != "" && s.Check != "" {
+			u.ofStrangers[s.Host] = a.by != steering.Operator && (others || !seen)
 		}
 
 		if why := n.RefusesService(s, a.by); why != "" {
@@ -138,6 +143,30 @@ func (d *demands) guard(n *steering.Network) (services []steering.Service, u unc
 	return services, u
 }
 
+// owners returns the values of Zones.Owners and Zones.Trusted. A service of several owners goes to the one with the
+// fewest, so that nobody can pull it into a crowded lane.
+func (d *demands) owners(n *steering.Network) (of map[steering.TargetID]string, trusted map[steering.TargetID]bool) {
+	counts := map[string]int{}
+	for a := range d.zones {
+		counts[a.owner]++
+	}
+	counts[""] = 0
+
+	of, trusted = map[steering.TargetID]string{}, map[steering.TargetID]bool{}
+	for a := range d.zones {
+		other, shared := of[a.ID]
+		fewer := cmp.Or(cmp.Compare(counts[a.owner], counts[other]), cmp.Compare(a.owner, other)) < 0
+		if (!shared || fewer) && n.RefusesService(a.Service, a.by) == "" {
+			of[a.ID] = a.owner
+		}
+		if a.by == steering.Operator && a.Host != "" {
+			trusted[a.ID] = true
+		}
+	}
+	maps.DeleteFunc(of, func(_ steering.TargetID, owner string) bool { return owner == "" })
+	return of, trusted
+}
+
 func inZone(s steering.Service, origin zones.Name) string {
 	return s.Label() + " in " + cmp.Or(origin.Bare(), ".")
 }
@@ -161,8 +190,8 @@ func (c *Chain) GuardProblems(f *api.Findings) {
 	}
 }
 
-// vouches returns whether a private address of a host in the zones may be probed: if both the address and all policies
-// that check the host are in zone files.
+// vouches returns whether a private address of a host in the zones may be probed: if the address is in a zone file, and not
+// only strangers check the host. Their own checks still leave it out, see Zones.Trusted.
 func (z Zones) vouches(n *steering.Network) func(zones.Name, zones.Result, netip.Addr) bool {
 	return func(host zones.Name, in zones.Result, addr netip.Addr) bool {
 		origin := in.Zone.Origin()

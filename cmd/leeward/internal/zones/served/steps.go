@@ -95,7 +95,9 @@ func (c *Chain) addRecords(z Zones) Zones {
 
 	before, network := c.Current(), c.Settings().Network
 	changed := z.WithRecords.Changed(before.WithRecords)
-	if z.Selection != before.Selection { // any zone may have another source now
+	var otherTokens bool
+	z.tokens, otherTokens = z.tokens.with(c.Settings().Config, z.records)
+	if z.Selection != before.Selection || otherTokens { // any zone may have another source or owner now
 		changed = slices.AppendSeq(changed, maps.Keys(c.demands.of))
 	} else {
 		changed = slices.DeleteFunc(changed, func(origin zones.Name) bool {
@@ -109,6 +111,7 @@ func (c *Chain) addRecords(z Zones) Zones {
 		var services []steering.Service
 		services, z.unchecked = c.demands.guard(network)
 		z.Services, z.OverLimit = steering.Services(services)
+		z.Owners, z.Trusted = c.demands.owners(network)
 		z.guardedBy = network
 	}
 	return z

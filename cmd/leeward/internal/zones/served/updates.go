@@ -60,6 +60,10 @@ func (c *Chain) admit(u *update.Request) string {
 		}
 	}
 
+	if why := c.refusedProbe(*u); why != "" {
+		return why
+	}
+
 	if len(c.nodesBefore(4)) == 0 {
 		return ""
 	}
