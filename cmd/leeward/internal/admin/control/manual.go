@@ -56,16 +56,14 @@ func (c *Control) recordDepartures(view *dnsserver.View) {
 	alone := c.decidedWithout()
 	for _, d := range departures {
 		last, isKnown := known[d.Place]
-		if last.Action == steering.Drain || d.Since.Before(last.Issued) || !c.Confirms(d.Since) {
+		name, at, _ := d.Place.Left()
+		if last.Action == steering.Drain || d.Since.Before(last.Issued) || !isKnown && failed[name] != "" ||
+			!c.Confirms(d.Since) {
 			continue
 		}
 
 		o := steering.Override{Place: d.Place, Action: steering.Drain, By: c.By("leeward"), Issued: c.clusterTime(),
 			Reason: util.Truncate(d.Reason, 200) + alone}
-		name, at, _ := d.Place.Left()
-		if !isKnown && failed[name] != "" {
-			continue
-		}
 		err := mayRecord(ownerOf(name), counts, len(known))
 		if isKnown || err == nil {
 			err = c.Cluster.Override(o)
