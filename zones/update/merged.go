@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/internal/util"
+	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/lint"
 )
@@ -209,3 +210,24 @@ func hasFault(z *zones.Zone, f lint.Fault) bool {
 
 // describe returns a fault as one line.
 func describe(f lint.Fault) string { return f.Record.Owner.Bare() + ": " + f.What }
+
+// Preview adds dynamic records to versions of zones that this node does not serve. It remembers its last result, so
+// that a small change is cheap. The zero value is ready. Only one goroutine may use it at a time.
+type Preview struct{ last map[zones.Name]*merged }
+
+// Zones returns some zones as a node with these files serves them, without signatures. Those that it lacks are nil.
+func (p *Preview) Zones(
+	origins []zones.Name, files *zones.Set, s *State, n *steering.Network,
+) map[zones.Name]*zones.Zone {
+	result, last := map[zones.Name]*zones.Zone{}, map[zones.Name]*merged{}
+	for _, origin := range origins {
+		z := baseOf(files, s, origin, n)
+		if c := s.zones.Get(origin); c != nil && z != nil && z.Bars(origin) == nil {
+			last[origin], _ = c.merge(z, p.last[origin], time.Time{}) // that node reports the error
+			z = last[origin].served
+		}
+		result[origin] = z
+	}
+	p.last = last
+	return result
+}

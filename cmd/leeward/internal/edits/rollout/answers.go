@@ -8,18 +8,22 @@ import (
 	"leeward/cmd/leeward/internal/observe/capture"
 	"leeward/dnsserver"
 	"leeward/zones"
+	"leeward/zones/update"
 )
 
 // triedAnswers compares the answers of the canary with those of the other nodes, which do not serve the newest edits yet. The canary
 // computes both, so nothing is sent. One goroutine uses it.
 type triedAnswers struct {
-	versions *Versions
-	tap      func(dnsserver.Tap) (end func())
-	compared *Selection // from which others was chosen
-	others   *zones.Set // the zones as other nodes serve them
-	queries  *capture.Queue
-	endTap   func() // nil: no edit is tried
-	answers  Answers
+	versions    *Versions
+	tap         func(dnsserver.Tap) (end func())
+	compared    *Selection   // from which files was chosen
+	files       *zones.Set   // the versions that other nodes have chosen
+	edited      []zones.Name // the zones in which these differ from those of the canary
+	preview     update.Preview
+	own, others *zones.Set // the zones with the same dynamic records, as this node and the others serve them
+	queries     *capture.Queue
+	endTap      func() // nil: no edit is tried
+	answers     Answers
 }
 
 // The most answers to compare in a second, and the size of the queue in octets.
@@ -35,6 +39,8 @@ func (t *triedAnswers) look(e Edits, tries bool) *Answers {
 		t.end()
 		return &t.answers
 	}
+
+	t.own, t.others = e.Served, e.Served.Replace(t.preview.Zones(t.edited, t.files, e.Records, e.Network))
 	if t.endTap == nil {
 		t.queries = capture.New(capture.Options{Size: comparedSize, Limit: true})
 		t.endTap = t.tap(t.queries.Offer)
@@ -59,6 +65,7 @@ func (t *triedAnswers) end() {
 		t.endTap()
 	}
 	t.endTap, t.answers = nil, Answers{}
+	t.own, t.others, t.preview = nil, nil, update.Preview{}
 }
 
 // chooseOthers chooses the zones that the other nodes serve, if the zones have changed. It must also be called while no edit is tried, to
@@ -69,7 +76,8 @@ func (t *triedAnswers) chooseOthers(e Edits) {
 	}
 	rules := e.Zones.Rules
 	rules.Now, rules.Wait, rules.Canary = time.Now(), e.For, false
-	t.compared, t.others = e.Zones, t.versions.Choose(e.Zones.Newest, e.Network, rules).Chosen
+	t.compared, t.files = e.Zones, t.versions.Choose(e.Zones.Newest, e.Network, rules).Chosen
+	t.edited = t.files.Changed(e.Zones.Chosen)
 }
 
 // compare counts an answer. It ignores errors that no zone causes, such as those for malformed queries and wrong signatures.
@@ -83,18 +91,27 @@ func (t *triedAnswers) compare(x *dnsserver.Exchange) {
 	default:
 		return
 	}
-	t.answers.Add(dns.RcodeToString[x.Rcode()], func() (rcode string) {
+
+	rcodeWith := func(set *zones.Set) (rcode string) {
 		defer func() {
 			if recover() != nil { // the canary has recovered from the same bug, and logged it
 				rcode = ""
 			}
 		}()
-		before := *x.View
-		before.Zones = t.others
-		e, err := before.Reason(asked.Name, asked.Type, asked.Asker)
+		view := *x.View
+		view.Zones = set
+		e, err := view.Reason(asked.Name, asked.Type, asked.Asker)
 		if err != nil {
 			return ""
 		}
 		return e.Rcode
+	}
+
+	rcode := dns.RcodeToString[x.Rcode()]
+	t.answers.Add(rcode, func() string {
+		if x.Rcode() != dns.RcodeServerFailure && rcodeWith(t.own) != rcode { // an update has added the name since
+			return rcode
+		}
+		return rcodeWith(t.others)
 	})
 }

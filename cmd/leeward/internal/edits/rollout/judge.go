@@ -12,12 +12,16 @@ import (
 	"leeward/cmd/leeward/internal/node/crash"
 	"leeward/internal/util"
 	"leeward/steering"
+	"leeward/zones"
+	"leeward/zones/update"
 )
 
 // Edits is a snapshot of the edits that a node serves, and of those that it keeps back.
 type Edits struct {
 	Policy
 	Zones   *Selection
+	Records *update.State // the dynamic records in service
+	Served  *zones.Set    // the chosen zones with these records, and the zones without a file
 	Network *steering.Network
 	InForce Sums   // of the configuration in force
 	Newest  Fate   // of the newest configuration

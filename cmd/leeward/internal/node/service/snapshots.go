@@ -22,10 +22,12 @@ import (
 
 // edits returns which edits the node serves, for the gate.
 func (s *Service) edits() rollout.Edits {
-	in := s.inForce.Load()
+	in, current := s.inForce.Load(), s.zones.Current()
 	e := rollout.Edits{
 		Policy:  in.Policy(),
-		Zones:   s.zones.Current().Selection,
+		Zones:   current.Selection,
+		Records: current.Records(),
+		Served:  current.WithRecords,
 		Network: in.Network,
 		InForce: in.Sums(),
 		Newest:  s.settings.Fate(),
