@@ -10,9 +10,18 @@ import (
 	"leeward/cmd/leeward/internal/config"
 )
 
-// LoadAccess returns who may use the admin address, and loads its TLS files. It accepts callers without a token or certificate only on
-// loopback. The address in use counts, because a new address in the configuration needs a restart.
+// LoadAccess is like AccessOf, and also loads the TLS files.
 func LoadAccess(c config.Admin, listen netip.AddrPort, log *slog.Logger) (a Access, err error) {
+	if a, err = AccessOf(c, listen); err != nil || c.TLS == nil {
+		return a, err
+	}
+	a.Identity, err = LoadIdentity(TLSFiles{Certificate: c.TLS.Certificate, Key: c.TLS.Key, ClientCA: c.TLS.ClientCA}, log)
+	return a, err
+}
+
+// AccessOf returns who may use the admin address. It accepts callers without a token or certificate only on loopback.
+// The address in use counts, because a new address in the configuration needs a restart.
+func AccessOf(c config.Admin, listen netip.AddrPort) (a Access, err error) {
 	a.Anonymous = c.Anonymous == config.AnonymousRead && listen.Addr().IsLoopback()
 	a.Limits = c.Limits
 	for _, t := range c.Tokens {
@@ -34,8 +43,7 @@ func LoadAccess(c config.Admin, listen netip.AddrPort, log *slog.Logger) (a Acce
 		}
 		a.Clients = append(a.Clients, Certified{Name: n.Name, Role: roleOf(n.Role), Zones: scope})
 	}
-	a.Identity, err = LoadIdentity(TLSFiles{Certificate: c.TLS.Certificate, Key: c.TLS.Key, ClientCA: c.TLS.ClientCA}, log)
-	return a, err
+	return a, nil
 }
 
 func roleOf(name string) Role {

@@ -88,7 +88,7 @@ func TestRevoke(t *testing.T) {
 	for _, row := range []struct{ name, text, want string }{
 		{"all is there", bad, all},
 		{"a token is gone", bad[:strings.Index(bad, "    - {name: bob")] + bad[strings.Index(bad, "status_page"):], strings.Replace(all, " bob", "", 1)},
-		{"a token has another role", strings.Replace(bad, "role: admin", "role: read", 1), strings.Replace(all, "alice ", "", 1)},
+		{"a token has no valid role", strings.Replace(bad, "role: admin", "role: red", 1), strings.Replace(all, "alice ", "", 1)},
 		{"a client is gone", strings.Replace(bad, "prometheus", "other", 1), strings.Replace(all, "prometheus", "", 1)},
 		{"another authority", strings.Replace(bad, "ca.crt", "cb.crt", 1), strings.Replace(all, "prometheus", "", 1)},
 		{"another certificate", strings.Replace(bad, "a.crt", "b.crt", 1), strings.NewReplacer("prometheus", "", " tls,", "").Replace(all)},

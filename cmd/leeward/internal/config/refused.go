@@ -152,46 +152,22 @@ func (r *Refused) Moved(good *Config) (keys []string) {
 	return keys
 }
 
-// Revoke removes tokens, certificates and keys from the last good configuration if the refused file lacks them, and returns them.
-// Somebody may have deleted them because they leaked. If the refused file is truncated, Revoke removes all except the gossip key, and
-// only the admin socket accepts commands.
+// Revoke removes rights, certificates and keys from the last good configuration if the refused file lacks them, and
+// returns them. Somebody may have deleted them because they leaked. If the refused file is truncated, Revoke removes
+// all except the gossip key and the rights that need only an address, and only the admin socket accepts commands.
 func (r *Refused) Revoke(good *Config) (gone []string) {
 	now := r.Read
-	if !r.Whole {
-		now = &Config{} // the keys in the file are not known; without a cluster, the code below keeps the gossip key
+	if !r.Whole { // the keys in the file are not known; without a cluster, the code below keeps the gossip key
+		now = &Config{Zones: good.Zones}
+		now.Zones.Keys, now.Zones.Secondary = nil, nil
 	}
 	lost := func(format string, args ...any) { gone = append(gone, fmt.Sprintf(format, args...)) }
 
-	a := &good.Admin
-	a.Tokens = slices.DeleteFunc(a.Tokens, func(t Token) bool {
-		gone := !listed(now.Admin.Tokens, t)
-		if gone {
-			lost("admin.tokens: %s", t.Name)
-		}
-		return gone
-	})
-	if now.Admin.Anonymous == AnonymousNone {
-		a.Anonymous = AnonymousNone
-	}
-	switch t, n := a.TLS, now.Admin.TLS; {
-	case t == nil:
-	case n == nil || n.Certificate != t.Certificate || n.Key != t.Key:
+	limited, gone := good.Within(now)
+	*good = *limited
+	if t, n := good.Admin.TLS, now.Admin.TLS; t != nil && (n == nil || n.Certificate != t.Certificate || n.Key != t.Key) {
 		lost("admin.tls: %s (admin.listen is off)", t.Certificate)
-		a.TLS, a.Listen = nil, netip.AddrPort{}
-	default:
-		t.Clients = slices.DeleteFunc(t.Clients, func(c Certified) bool {
-			gone := n.ClientCA != t.ClientCA || !listed(n.Clients, c)
-			if gone {
-				lost("admin.tls.clients: %s", c.Name)
-			}
-			return gone
-		})
-	}
-	for i := range good.Zones.Keys {
-		if key := &good.Zones.Keys[i]; !slices.ContainsFunc(now.Zones.Keys, key.sameKey) {
-			lost("zones.keys: %s", key.Name)
-			key.Secret = unusable()
-		}
+		good.Admin.TLS, good.Admin.Listen = nil, netip.AddrPort{}
 	}
 	revokeTLS(good, now, lost)
 	if c := good.Cluster; c != nil && (c.KeyFile != "" && c.Key == nil || now.Cluster != nil && now.Cluster.KeyFile != "" && c.KeyFile != now.Cluster.KeyFile) {
@@ -228,18 +204,13 @@ func revokeTLS(good, now *Config, lost func(string, ...any)) {
 	}
 }
 
-// listed reports whether a list has an entry that is the same in all fields.
-func listed[T any](list []T, entry T) bool {
-	return slices.ContainsFunc(list, func(other T) bool { return reflect.DeepEqual(other, entry) })
-}
-
 // sameKey reports whether two entries are the same key.
 func (k *TSIGKey) sameKey(other TSIGKey) bool {
 	const algorithm = "hmac-sha256" // the default
 	if k.Name != other.Name || k.SecretFile != other.SecretFile {
 		return false
 	}
-	if k.SecretFile != "" { // the file may name the algorithm
+	if k.SecretFile != "" && other.Secret == nil { // the file was not read, and may name the algorithm
 		return other.Algorithm == "" || cmp.Or(k.Algorithm, algorithm) == other.Algorithm
 	}
 	return cmp.Or(k.Algorithm, algorithm) == cmp.Or(other.Algorithm, algorithm) && bytes.Equal(k.Secret, other.Secret)

@@ -71,7 +71,8 @@ const (
 //	any other     waits, or was withdrawn       last good     any           the last good version
 //	any           any other                     any           any           the newest version
 //
-// A saved version runs without the tokens and keys that the newest one lacks: see Source.readSaved.
+// A saved version runs without the rights and keys that the newest one lacks: see Source.readSaved. The version in
+// force loses the rights that a pending one lacks.
 func Choose(f Facts) Version {
 	runs, pending := f.Phase == Running, f.Fate != rollout.Served
 	crashes := f.Crashes && f.Harmless && f.FallBack

@@ -28,6 +28,9 @@ type Options struct {
 	// Apply puts settings into force. It returns keys that need a restart, besides those that always do. If only the
 	// client map changes, Config is the same pointer as before, and Orders need not be locked.
 	Apply func(*Settings) (restart []string, err error)
+
+	// Limit puts settings into force that differ only in their rights. It reads no files, which may be gone.
+	Limit func(*Settings) error
 }
 
 // Keeper changes the settings of a node that runs.
@@ -93,6 +96,14 @@ func (k *Keeper) reload() (text string, err error) {
 		return "", err
 	}
 	text = k.pending.Load().words()
+	if limited, lost := k.InForce().Config.Within(next.Config); len(lost) > 0 {
+		settings := *k.InForce()
+		settings.Config = limited
+		if err := k.Limit(&settings); err != nil {
+			return "", err
+		}
+		text += "; removed rights have ended already: " + util.FirstFew(lost, 10, ", ")
+	}
 	k.Logger.Info("the configuration is " + text)
 	return text, nil
 }

@@ -95,6 +95,7 @@ func (s *Service) connectZones(sources *served.Sources) {
 		Writing: sources.Store.Writing,
 		Orders:  &s.orders,
 		Apply:   s.apply,
+		Limit:   s.limit,
 		Logger:  s.log,
 	}, s.started)
 

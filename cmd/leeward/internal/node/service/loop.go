@@ -233,6 +233,19 @@ func (s *Service) apply(next *settings.Settings) (restart []string, err error) {
 	return restart, nil
 }
 
+// limit applies settings that only have fewer rights, for settings.Keeper.
+func (s *Service) limit(next *settings.Settings) error {
+	access, err := admin.AccessOf(next.Config.Admin, s.opts.Config.Admin.Listen)
+	if err != nil {
+		return err
+	}
+
+	access.Identity = s.guard.Identity()
+	s.guard.Admit(access)
+	s.inLoop(s.running, func() { s.install(next) })
+	return nil
+}
+
 // install gives new settings to the parts that make the view, and publishes one. Only the loop calls it.
 func (s *Service) install(next *settings.Settings) {
 	old := s.inForce.Load()
