@@ -45,7 +45,16 @@ func (f *server) socketFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")
 }
 
-// find returns a client of the server that the options select.
+// find returns a client of the server that the options select. Unless JSON is printed, its replies are safe to print.
+func (f *server) find(cmd *cobra.Command) (*admin.Client, error) {
+	client, err := f.choose(cmd)
+	if err == nil && !f.json {
+		client.ForTerminal()
+	}
+	return client, err
+}
+
+// choose returns a client of the server that the options select.
 //
 //	options                 server
 //	more than one           error
@@ -54,7 +63,7 @@ func (f *server) socketFlags(cmd *cobra.Command) {
 //	--config                at the configured socket or, without one, at the configured address
 //	--config with errors    at the configured socket if it can be read, otherwise at the default socket; with a warning
 //	none                    as with --config and the default file or, without this file, at the default socket
-func (f *server) find(cmd *cobra.Command) (*admin.Client, error) {
+func (f *server) choose(cmd *cobra.Command) (*admin.Client, error) {
 	switch {
 	case f.url != "" && f.socket != "", f.url != "" && f.config != "", f.socket != "" && f.config != "":
 		return nil, usageError{errors.New("use only one of --socket, --admin and --config")}

@@ -37,7 +37,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	err := root.Execute()
 	code := exitCode(err)
 	if err != nil && !errors.Is(err, errBad) {
-		fmt.Fprintf(stderr, "leeward: %v\n", err)
+		fmt.Fprintf(stderr, "leeward: %s\n", util.Printable(err.Error(), "\n"))
 	}
 	return code
 }

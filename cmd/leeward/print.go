@@ -6,13 +6,21 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"leeward/internal/util"
 )
 
 func printJSON(out io.Writer, value any) error {
-	encoder := json.NewEncoder(out)
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
 	encoder.SetIndent("", "  ")
-	return encoder.Encode(value)
+	if err := encoder.Encode(value); err != nil {
+		return err
+	}
+
+	_, err := io.WriteString(out, util.Printable(text.String(), "\n")) // JSON escapes only the controls of ASCII
+	return err
 }
 
 // printResult prints a result as JSON, or with the function show. If the result is bad, it returns errBad.

@@ -14,6 +14,7 @@ import (
 	"net/http/httptrace"
 	"net/url"
 	"os"
+	"reflect"
 	"strings"
 	"syscall"
 	"time"
@@ -29,6 +30,7 @@ type Client struct {
 	base    string
 	token   string // "": none
 	http    *http.Client
+	escapes bool // see ForTerminal
 }
 
 // AtSocket returns a client for a Unix socket.
@@ -241,7 +243,7 @@ func (c *Client) Do(method, path string, body, into any) error {
 			return fmt.Errorf("%s: unexpected response %s to %s", c.address, response.Status, path)
 		}
 		switch response.StatusCode {
-		case http.StatusConflict, http.StatusForbidden, http.StatusNotFound:
+		case http.StatusConflict, http.StatusForbidden, http.StatusNotFound, http.StatusServiceUnavailable:
 			return &api.Refusal{Reason: f.Error}
 		}
 		return &BadRequest{f.Error}
@@ -251,6 +253,9 @@ func (c *Client) Do(method, path string, body, into any) error {
 		_, err = io.Copy(raw, response.Body)
 	} else if into != nil {
 		err = json.NewDecoder(response.Body).Decode(into)
+		if c.escapes {
+			escape(reflect.ValueOf(into), "")
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("invalid response of %s: %w", c.address, err)

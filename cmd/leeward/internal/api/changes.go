@@ -47,10 +47,10 @@ type ReloadRequest struct {
 
 // ReloadResult is the result of a reload.
 type ReloadResult struct {
-	Zones  []ZoneResult `json:"zones"`            // all zones that were read
-	Geo    []GeoResult  `json:"geo"`              // files of the client map
-	Config string       `json:"config,omitempty"` // result for the configuration, if requested
-	Error  string       `json:"error"`            // in the configuration
+	Zones  []ZoneResult `json:"zones"`              // all zones that were read
+	Geo    []GeoResult  `json:"geo"`                // files of the client map
+	Config string       `json:"config,omitempty"`   // result for the configuration, if requested
+	Error  string       `json:"error" text:"lines"` // in the configuration
 }
 
 // OK reports whether the latest content of all files is in service.
@@ -63,9 +63,9 @@ func (r ReloadResult) OK() bool {
 type GeoResult struct {
 	Key    string    `json:"key"` // database, asn, nets or latency
 	File   string    `json:"file"`
-	Action string    `json:"action"` // loaded, unchanged, failed, or waiting (valid, but used later)
-	Loaded time.Time `json:"loaded"` // when the content in service was read
-	Error  string    `json:"error"`  // "": none
+	Action string    `json:"action"`             // loaded, unchanged, failed, or waiting (valid, but used later)
+	Loaded time.Time `json:"loaded"`             // when the content in service was read
+	Error  string    `json:"error" text:"lines"` // "": none
 }
 
 // GeoWaiting is the action for a changed file that is not in use yet, or was withdrawn.
@@ -78,8 +78,8 @@ type ZoneResult struct {
 	Action   string   `json:"action"` // loaded, unchanged, failed, held (until it is confirmed), kept (file is gone, still served) or dropped; of check: good or bad
 	Serial   uint32   `json:"serial"` // in service
 	Records  int      `json:"records"`
-	Error    string   `json:"error"`    // "": none
-	Warnings []string `json:"warnings"` // of the file
+	Error    string   `json:"error" text:"lines"` // "": none
+	Warnings []string `json:"warnings"`           // of the file
 }
 
 // Bad reports whether the newest content of the file is not in service. It returns false for a zone whose file was removed.

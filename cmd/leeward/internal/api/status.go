@@ -255,13 +255,13 @@ type Zone struct {
 	Serial     uint32     `json:"serial"`      // in service
 	FileSerial uint32     `json:"file_serial"` // of the file
 	Records    int        `json:"records"`
-	Steered    int        `json:"steered"`  // number of steered RRsets
-	Loaded     time.Time  `json:"loaded"`   // start of this version; zero for the source api, until this process sees a change
-	Checked    *time.Time `json:"checked"`  // when a primary last confirmed this version; null: a file, or not yet
-	Expires    *time.Time `json:"expires"`  // end of service unless a primary confirms it again; null: a file, or never transferred
-	Error      string     `json:"error"`    // why the last edit or transfer is not in service; "": it is
-	Held       bool       `json:"held"`     // the error is that an edit is held
-	Warnings   []string   `json:"warnings"` // of the file
+	Steered    int        `json:"steered"`            // number of steered RRsets
+	Loaded     time.Time  `json:"loaded"`             // start of this version; zero for the source api, until this process sees a change
+	Checked    *time.Time `json:"checked"`            // when a primary last confirmed this version; null: a file, or not yet
+	Expires    *time.Time `json:"expires"`            // end of service unless a primary confirms it again; null: a file, or never transferred
+	Error      string     `json:"error" text:"lines"` // why the last edit or transfer is not in service; "": it is
+	Held       bool       `json:"held"`               // the error is that an edit is held
+	Warnings   []string   `json:"warnings"`           // of the file
 
 	Waiting *WaitingEdit `json:"waiting"` // null: the newest version is in service
 	Dynamic int          `json:"dynamic"` // number of dynamic records, which are not in records unless the source is api
