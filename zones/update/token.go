@@ -67,6 +67,28 @@ func (s *State) Tokens() iter.Seq[Token] {
 // SameTokens reports whether two states have the same tokens. It is quick if one was made from the other.
 func (s *State) SameTokens(other *State) bool { return len(s.tokens.Changed(other.tokens)) == 0 }
 
+// Revoked returns the hashes of the tokens that only an earlier state has.
+func (s *State) Revoked(before *State) (sums [][sha256.Size]byte) {
+	for _, sum := range s.hashes.Changed(before.hashes) {
+		if s.hashes.Get(sum) == nil {
+			sums = append(sums, before.hashes.Get(sum).SHA256)
+		}
+	}
+	return sums
+}
+
+// Without returns the state without the tokens that have these hashes, and the number of these tokens.
+func (s *State) Without(sums [][sha256.Size]byte) (next *State, removed int) {
+	var e Entry
+	for _, sum := range sums {
+		if t, found := s.Token(sum); found {
+			e.tokens = append(e.tokens, &Token{Name: t.Name})
+		}
+	}
+	next = s.With(e)
+	return next, s.tokens.Len() - next.tokens.Len()
+}
+
 // grant adds a token.
 func (b *batch) grant(t Token) Result {
 	switch {
@@ -79,6 +101,11 @@ func (b *batch) grant(t Token) Result {
 	}
 
 	t.Zones = append(Scope{}, t.Zones...)
+	for origin, head := range b.state.Deleted() { // for RestorableBy, because dates have whole seconds, and clocks differ
+		if !t.Created.After(head.Deleted) && t.Zones.Has(origin) {
+			t.Created = head.Deleted.Add(time.Second)
+		}
+	}
 	b.store(Entry{tokens: []*Token{&t}})
 	return Result{}
 }

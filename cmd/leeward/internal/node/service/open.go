@@ -209,6 +209,7 @@ func (s *Service) openRecords() (err error) {
 		Server:    func() update.Server { return s.zones.Server() },
 		Changed:   func() { util.Signal(s.newRecords) },
 		Logger:    s.log,
+		Revoked:   s.state.AddRevoked,
 	}
 	if rules.StoresRecords(cfg) && cfg.Cluster != nil {
 		o.Voters, o.Dial, o.Listener = cfg.Cluster.Voters, s.node.Dial, s.node.Streams()

@@ -19,6 +19,7 @@ import (
 type Restored struct {
 	Earlier   string // directory with the files that were replaced; "": there were none
 	NewerKeys int    // number of zones that keep the key of the state directory, because it is newer
+	Revoked   int    // number of tokens in the backup that stay revoked
 }
 
 // Restore writes the backup into a state directory, which the caller must own. It deletes nothing: the files that it replaces are
@@ -38,7 +39,15 @@ func (b *Backup) Restore(directory state.Directory, node string) (r Restored, er
 		return r, err
 	}
 	defer os.RemoveAll(staged)
-	if err := b.stage(state.Directory(staged), keys.All(), node); err != nil {
+
+	revoked, err := directory.Revoked()
+	if err == nil && b.Records != nil {
+		r.Revoked, err = dynamic.Restore(state.Directory(staged).Dynamic(), b.Records, revoked)
+	}
+	if err == nil {
+		err = b.stage(state.Directory(staged), keys.All(), node)
+	}
+	if err != nil {
 		return r, fmt.Errorf("nothing was restored: %w", err)
 	}
 
@@ -46,15 +55,10 @@ func (b *Backup) Restore(directory state.Directory, node string) (r Restored, er
 	return r, err
 }
 
-// stage writes the backup into an empty directory.
+// stage writes the backup, except for the dynamic records, into a directory.
 func (b *Backup) stage(d state.Directory, keys []dnssec.Rollover, node string) error {
 	if err := errors.Join(d.KeepRollovers(keys), d.KeepOverrides(b.Overrides), d.KeepNotes(b.Notes)); err != nil {
 		return err
-	}
-	if b.Records != nil {
-		if err := dynamic.Restore(d.Dynamic(), b.Records); err != nil {
-			return err
-		}
 	}
 
 	for name, content := range b.Files {

@@ -4,6 +4,7 @@ package dynamic
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"io/fs"
 	"log/slog"
@@ -40,6 +41,8 @@ type Options struct {
 	Server  func() update.Server // for decisions about requests
 	Changed func()               // puts new records into service
 	Logger  *slog.Logger
+
+	Revoked func(sums [][sha256.Size]byte) error // stores the hashes of revoked tokens, for a restore
 }
 
 // Records are the dynamic records of all zones.

@@ -2,6 +2,7 @@ package dynamic
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -260,11 +261,16 @@ func Decode(backup []byte) (*update.State, error) {
 // lostBatches is how many batches of updates a restore assumes to have happened after the backup.
 const lostBatches = 100_000
 
-// Restore writes the records of a backup into an empty directory. A node serves them from its start, and begins a new log with them.
-func Restore(directory string, backup []byte) error {
+// Restore writes the records of a backup into an empty directory, and returns how many revoked tokens it has left out.
+// A node serves the records from its start, and begins a new log with them.
+func Restore(directory string, backup []byte, revoked [][sha256.Size]byte) (removed int, err error) {
 	v, err := decodeVersion(backup)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	return newSavedFile(directory).write(&version{number: v.number + lostBatches, state: v.state.AfterBatches(lostBatches)})
+
+	// Each revocation counts as a batch, so the nodes take the records of the one that knows the most.
+	state, removed := v.state.AfterBatches(lostBatches).Without(revoked)
+	v = &version{number: v.number + lostBatches + uint64(removed), state: state}
+	return removed, newSavedFile(directory).write(v)
 }

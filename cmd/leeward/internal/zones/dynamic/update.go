@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"leeward/cluster/consensus"
@@ -34,6 +35,9 @@ func (r *Records) Update(u update.Request) update.Result {
 			why = consensus.ErrNoLeader.Error() + ": see leeward status"
 		}
 		result = update.Result{RCode: rcodeServFail, Why: why}
+	}
+	if result.RCode == rcodeServFail { // customers get this text, and must not see paths
+		result.Why = strings.ReplaceAll(result.Why, r.Directory+"/", "")
 	}
 	return result
 }

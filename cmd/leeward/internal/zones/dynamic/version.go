@@ -134,6 +134,12 @@ func (r *Records) take(next *version, entry []byte) {
 // serve writes records, and puts them into service. If an entry has made them from the version before, it gets both. The caller has the
 // lock.
 func (r *Records) serve(next, before *version, entry []byte) {
+	if sums := next.state.Revoked(r.served.Load().state); len(sums) > 0 {
+		if err := r.Revoked(sums); err != nil {
+			r.Logger.Error("cannot save which tokens are revoked: a restore would make them valid again", "error", err)
+		}
+	}
+
 	r.file.add(next, before, entry)
 	r.served.Store(next)
 	r.Changed()
