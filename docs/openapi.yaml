@@ -2461,7 +2461,7 @@ components:
       description: RRsetPage is a part of the RRsets of a zone, in canonical order.
       properties:
         file:
-          description: '"": none on this node'
+          description: '"": none on this node, or the caller has the role edit'
           type: string
         has_file:
           description: 'the zone comes from a file or another server; false: the API has made it'
@@ -5039,6 +5039,12 @@ paths:
           $ref: '#/components/responses/NotJSON'
         "429":
           $ref: '#/components/responses/TooMany'
+        "503":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Error'
+          description: The node lacks the log, or a majority of the voting nodes.
       security:
         - {}
         - token: []
@@ -5203,6 +5209,12 @@ paths:
           $ref: '#/components/responses/Refused'
         "429":
           $ref: '#/components/responses/TooMany'
+        "503":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Error'
+          description: The node lacks the log, or a majority of the voting nodes.
       security:
         - {}
         - token: []
@@ -5240,6 +5252,12 @@ paths:
           $ref: '#/components/responses/NotJSON'
         "429":
           $ref: '#/components/responses/TooMany'
+        "503":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Error'
+          description: The node lacks the log, or a majority of the voting nodes.
       security:
         - {}
         - token: []
@@ -5279,6 +5297,12 @@ paths:
           $ref: '#/components/responses/NotJSON'
         "429":
           $ref: '#/components/responses/TooMany'
+        "503":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Error'
+          description: The node lacks the log, or a majority of the voting nodes.
       security:
         - {}
         - token: []

@@ -1,7 +1,9 @@
 package update
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"iter"
 	"maps"
 	"slices"
@@ -34,6 +36,28 @@ type Head struct {
 type steered struct {
 	zone    *zones.Zone
 	network *steering.Network
+}
+
+// deletedBy is the label of a deleted zone that has the hash of the token that deleted it. Release 0.3 sets none.
+const deletedBy = "deleted by"
+
+// RestorableBy reports whether a token may see and restore a deleted zone, provided that it has the zone in its scope.
+// The domain may have a new owner, who must not get the records of the former one.
+//
+//	the token                                 may
+//	is empty, for an operator or a panel      yes
+//	has deleted the zone                      yes
+//	is in the log                             if it was created before the zone was deleted
+//	is in the configuration, and has no date  only if it is not known who has deleted the zone
+func (h *Head) RestorableBy(t Token) bool {
+	switch by := h.Labels[deletedBy]; {
+	case t.SHA256 == [sha256.Size]byte{}, by == hex.EncodeToString(t.SHA256[:]):
+		return true
+	case !t.Created.IsZero():
+		return !t.Created.After(h.Deleted)
+	default:
+		return by == ""
+	}
 }
 
 // clone returns a head that the caller may change before anyone else sees it.

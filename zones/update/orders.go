@@ -2,6 +2,7 @@ package update
 
 import (
 	"cmp"
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"slices"
@@ -225,6 +226,9 @@ func (b *batch) delete(r *Request) Result {
 
 	z := zoneEntry{origin: r.Zone, step: deleteZone, head: c.head.clone()}
 	z.head.Deleted, z.head.signing = b.Now.Truncate(time.Second).UTC(), b.addedToSerial(r.Zone)
+	z.head.Labels = map[string]string{}
+	maps.Copy(z.head.Labels, c.head.Labels)
+	z.head.Labels[deletedBy] = hex.EncodeToString(r.Token.SHA256[:])
 	if file {
 		z.offset = c.offset + serialStep
 	}
@@ -235,7 +239,7 @@ func (b *batch) delete(r *Request) Result {
 // restore puts a deleted zone into service again.
 func (b *batch) restore(r *Request) Result {
 	old := b.state.deleted.Get(r.Zone)
-	if old == nil || b.expired(old.head) {
+	if old == nil || b.expired(old.head) || !old.head.RestorableBy(r.Token) {
 		return Result{dns.RcodeNotAuth, fmt.Sprintf("no zone %s was deleted in the last 7 days", r.Zone.Bare())}
 	}
 	if result := b.mayBegin(r); result.RCode != dns.RcodeSuccess {
@@ -243,6 +247,7 @@ func (b *batch) restore(r *Request) Result {
 	}
 
 	z := zoneEntry{origin: r.Zone, step: restoreZone, head: old.head.clone(), offset: old.offset + serialStep}
+	delete(z.head.Labels, deletedBy)
 	b.store(Entry{zones: []zoneEntry{z}})
 	return Result{}
 }

@@ -32,7 +32,7 @@ type Request struct {
 	Signed *bool             // for the Head; nil: as before
 	Labels map[string]string // for the Head; other labels stay, and "" removes one
 	Scope  Scope             // for Create and Restore
-	Token  Token             // for Grant; Revoke needs only its name
+	Token  Token             // for Grant; Revoke needs only its name; for Delete and Restore, that of a customer
 }
 
 // Order says what a request does.

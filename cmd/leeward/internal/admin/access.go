@@ -48,8 +48,9 @@ type Caller struct {
 	Zones update.Scope // the zones of role edit; use Scope or Sees
 	Names []zones.Name // the names that role edit may set with /nic/update, if it has no zones
 
-	ticket       *ticket     // of a request with the role edit
-	stillAllowed func() bool // the caller would be admitted again, with the same rights
+	token        update.Token // only hash and date; for a certificate, the hash of its name
+	ticket       *ticket      // of a request with the role edit
+	stillAllowed func() bool  // the caller would be admitted again, with the same rights
 }
 
 // Scope returns the zones that the caller may know of.

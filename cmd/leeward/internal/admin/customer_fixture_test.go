@@ -55,6 +55,7 @@ admin:
   tokens:
 `, l.Addr(), limits)
 	roles := map[string]string{"read": "read", "drain": "drain", "admin": "admin", "panel": `edit, zones: "*"`}
+	roles["configured"] = "edit, zones: shop.test"
 	for name, role := range roles {
 		h.tokens[name] = "key-of-" + name
 		text += fmt.Sprintf("    - {name: secret-%s, role: %s, sha256: %x}\n", name, role, sha256.Sum256([]byte(h.tokens[name])))

@@ -94,6 +94,7 @@ func (d Door) byToken(who Caller, token string) (Caller, *denial) {
 	}
 
 	sum := sha256.Sum256([]byte(token))
+	who.token.SHA256 = sum
 	if t, ok := d.guard.access.Load().bearer(sum); ok {
 		who.Name, who.Role, who.Way, who.Zones, who.Names = t.Name, t.Role, ByToken, t.Zones, t.Names
 		return who, nil
@@ -104,6 +105,7 @@ func (d Door) byToken(who Caller, token string) (Caller, *denial) {
 			return who, &denial{refusedNothing, http.StatusServiceUnavailable, "this node does not know all tokens yet"}
 		case found:
 			who.Name, who.Role, who.Way, who.Zones, who.Names = t.Name, RoleEdit, ByCreatedToken, t.Zones, t.Names
+			who.token.Created = t.Created
 			return who, nil
 		}
 	}
@@ -136,6 +138,7 @@ func (a *Access) byCertificate(who Caller, chain []*x509.Certificate, g *Guard) 
 		for _, name := range names {
 			if name == c.Name {
 				who.Name, who.Role, who.Way, who.Zones = c.Name, c.Role, ByCertificate, c.Zones
+				who.token.SHA256 = sha256.Sum256([]byte(c.Name))
 				return who, nil
 			}
 		}

@@ -59,7 +59,15 @@ func (d Door) serve(route *Route, w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	who.stillAllowed = func() bool {
+		now, denied := d.allows(route, r)
+		return denied == nil && now.Role == who.Role && slices.Equal(now.Zones, who.Zones)
+	}
 	if route.changes() {
+		if !who.stillAllowed() { // a client can hold its body back
+			d.guard.refuse(w, r, who, &denial{refusedRole, http.StatusForbidden, "the caller's rights have just changed"})
+			return
+		}
 		if err := api.StillWanted(r.Context()); err != nil {
 			Reply(w, nil, err)
 			return
@@ -67,10 +75,6 @@ func (d Door) serve(route *Route, w http.ResponseWriter, r *http.Request) {
 	}
 	if route.Long {
 		w = withoutDeadline(w)
-	}
-	who.stillAllowed = func() bool {
-		now, denied := d.allows(route, r)
-		return denied == nil && now.Role == who.Role && slices.Equal(now.Zones, who.Zones)
 	}
 	record.edit = route.Role == RoleEdit
 	route.Handle(w, r, who)

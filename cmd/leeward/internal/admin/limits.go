@@ -170,6 +170,7 @@ func (c Caller) editor(node ZoneEditor) pdns.Node {
 		return editor
 	}
 
+	editor.Customer = c.token
 	chain, send := editor.Chain, editor.Update
 	editor.Update = func(r update.Request) update.Result {
 		after, _ := chain.Try(r) // if it fails, the leader most likely refuses too, and says why

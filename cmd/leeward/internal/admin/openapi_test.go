@@ -153,6 +153,10 @@ func operation(s *schemas, route *Route, path string) object {
 			responses[f.status] = object{"$ref": "#/components/responses/" + f.name}
 		}
 	}
+	if strings.HasPrefix(path, "/v1/tokens") || strings.HasPrefix(path, "/v1/records/") {
+		responses["503"] = object{"description": "The node lacks the log, or a majority of the voting nodes.",
+			"content": jsonOf(object{"$ref": "#/components/schemas/Error"})}
+	}
 	if path == "/v1/incidents/{id}" {
 		responses["404"] = object{"description": "There is no such incident.", "content": jsonOf(object{"$ref": "#/components/schemas/Error"})}
 	}

@@ -156,11 +156,14 @@ type failure struct {
 	Error string `json:"error"` // what is wrong, and what to do
 }
 
-// Reply writes a value, or an error: 409 for a refusal, 400 for any other.
+// Reply writes a value, or an error: 409 for a refusal, 503 for one that may pass, 400 for any other.
 func Reply(w http.ResponseWriter, value any, err error) {
 	if err != nil {
 		status := http.StatusBadRequest
-		if _, refused := errors.AsType[*api.Refusal](err); refused {
+		if r, refused := errors.AsType[*api.Refusal](err); refused && r.Later {
+			status = http.StatusServiceUnavailable
+			w.Header().Set("Retry-After", "1")
+		} else if refused {
 			status = http.StatusConflict
 		}
 		Fail(w, status, err.Error())

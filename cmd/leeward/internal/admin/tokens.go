@@ -67,7 +67,7 @@ func (i issuer) find(sum [sha256.Size]byte) (t update.Token, found bool, lacking
 func (i issuer) managed(who Caller) ([]update.Token, error) {
 	records := i.node.Editor().Chain.Records
 	if why := records.Lacking(); why != "" {
-		return nil, &api.Refusal{Reason: "ask another node instead of this one: " + why}
+		return nil, &api.Refusal{Reason: "ask another node instead of this one: " + why, Later: true}
 	}
 
 	others := func(t update.Token) bool { return who.Role != RoleAdmin && isPanel(t.Zones) }
@@ -105,6 +105,12 @@ func (i issuer) create(request api.TokenRequest, _ *http.Request, who Caller) (a
 }
 
 func (i issuer) revoke(r *http.Request, who Caller) (any, error) {
+	// Another node may just have created the token. An update without changes returns when this one has caught up.
+	result := i.node.Editor().Update(update.Request{Zone: zones.Root, Key: zones.Root})
+	if result.RCode == dns.RcodeServerFailure {
+		return nil, &api.Refusal{Reason: result.Why, Later: true}
+	}
+
 	tokens, err := i.managed(who)
 	if err != nil {
 		return nil, err
@@ -121,7 +127,7 @@ func (i issuer) revoke(r *http.Request, who Caller) (any, error) {
 
 func (i issuer) store(order update.Order, t update.Token) error {
 	if result := i.node.Editor().Update(update.Request{Order: order, Token: t}); result.RCode != dns.RcodeSuccess {
-		return &api.Refusal{Reason: result.Why}
+		return &api.Refusal{Reason: result.Why, Later: result.RCode == dns.RcodeServerFailure}
 	}
 	return nil
 }

@@ -5,7 +5,10 @@ package api
 import "context"
 
 // Refusal is the error of a valid request that the node refuses.
-type Refusal struct{ Reason string }
+type Refusal struct {
+	Reason string
+	Later  bool // the same request may succeed later, or on another node
+}
 
 func (r *Refusal) Error() string { return r.Reason }
 

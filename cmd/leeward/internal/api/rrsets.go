@@ -6,7 +6,7 @@ import "time"
 type RRsetPage struct {
 	Zone    string  `json:"zone"`
 	HasFile bool    `json:"has_file"` // the zone comes from a file or another server; false: the API has made it
-	File    string  `json:"file"`     // "": none on this node
+	File    string  `json:"file"`     // "": none on this node, or the caller has the role edit
 	Total   int     `json:"total"`    // number of RRsets that match
 	RRsets  []RRset `json:"rrsets"`
 }

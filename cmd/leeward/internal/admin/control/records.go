@@ -131,7 +131,8 @@ func (z *Zones) RemoveRecords(r api.Removal) (api.RemovedRecords, error) {
 		removed, changes := z.removal(origin, r)
 		for some := range slices.Chunk(changes, mostRemoved) {
 			if result := z.Dynamic.Update(update.Request{Zone: origin, Key: zones.Root, Changes: some, Forget: true}); result.RCode != dns.RcodeSuccess {
-				return removed, &api.Refusal{Reason: "the records cannot be removed: " + result.Why}
+				later := result.RCode == dns.RcodeServerFailure
+				return removed, &api.Refusal{Reason: "the records cannot be removed: " + result.Why, Later: later}
 			}
 		}
 		if len(changes) > 0 {

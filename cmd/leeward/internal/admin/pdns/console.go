@@ -25,7 +25,7 @@ func (z *Zone) Page(query url.Values) (api.RRsetPage, error) {
 	page := api.RRsetPage{
 		Zone:    z.origin.String(),
 		HasFile: file != nil,
-		File:    z.view.node.Chain.Store.File(z.origin),
+		File:    z.path(),
 		RRsets:  []api.RRset{},
 	}
 	offset, badOffset := strconv.Atoi(cmp.Or(query.Get("offset"), "0"))

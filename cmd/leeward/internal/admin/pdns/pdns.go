@@ -28,6 +28,8 @@ import (
 type Node struct {
 	Chain  *served.Chain
 	Update func(update.Request) update.Result // Chain.Update, also during an upgrade
+
+	Customer update.Token // hash and date of the client's token; empty for operators and panels
 }
 
 // Error is an error with the status of its response. All other errors of this package mean that the request is invalid.
@@ -152,6 +154,14 @@ func (z *Zone) signed() *zones.Zone {
 // file returns the zone as its file or primary has it, or nil if the API has made it.
 func (z *Zone) file() *zones.Zone {
 	return z.view.zones.Chosen.Zone(z.origin)
+}
+
+// path returns the path of the zone's file, or "" if this node has none, or the client is a customer.
+func (z *Zone) path() string {
+	if z.view.scope != nil {
+		return ""
+	}
+	return z.view.node.Chain.Store.File(z.origin)
 }
 
 // after returns the zone as it is after an update.

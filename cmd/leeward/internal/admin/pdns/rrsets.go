@@ -222,9 +222,9 @@ const maxParsed = 20_000
 
 // placeOf returns the file and line of an RRset, or else of another one with its name.
 func (z *Zone) placeOf(key zones.Record) string {
-	path := z.view.node.Chain.Store.File(z.origin)
+	path := z.path()
 	if path == "" {
-		return "it on the server that this zone comes from"
+		return "it in the file or on the server that this zone comes from"
 	}
 
 	place := path + ", or a file that it includes"

@@ -295,7 +295,7 @@ func (z *Zone) has(key zones.Record, records []zones.Record) bool {
 
 // notFromAPI returns the error for a request that is only possible for zones that the API has made.
 func (z *Zone) notFromAPI(advice string) error {
-	source := cmp.Or(z.view.node.Chain.Store.File(z.origin), "another server")
+	source := cmp.Or(z.path(), "a file or another server")
 	return fmt.Errorf("zone %s comes from %s: %s", z.origin, source, advice)
 }
 
@@ -304,7 +304,10 @@ func (z *Zone) Delete() error {
 	if z.view.node.Chain.Records.State().Head(z.origin) == nil && z.head == nil { // a file may hide such a zone
 		return z.notFromAPI("remove it there")
 	}
-	return errorOf(z.view.node.Update(newRequest(z.origin, update.Delete)))
+
+	r := newRequest(z.origin, update.Delete)
+	r.Token = z.view.node.Customer
+	return errorOf(z.view.node.Update(r))
 }
 
 // Notify sends NOTIFY to the secondaries.
@@ -315,7 +318,8 @@ func (v *View) Deleted(now time.Time) []api.DeletedZone {
 	list := []api.DeletedZone{}
 	for origin, head := range v.node.Chain.Records.State().Deleted() {
 		at := head.Deleted.UTC().Truncate(time.Second)
-		if until := at.Add(update.KeepDeleted); v.scope.Has(origin) && now.Before(until) {
+		until := at.Add(update.KeepDeleted)
+		if v.scope.Has(origin) && head.RestorableBy(v.node.Customer) && now.Before(until) {
 			list = append(list, api.DeletedZone{Zone: origin.String(), Deleted: at, Until: until})
 		}
 	}
@@ -332,7 +336,7 @@ func (v *View) Restore(id string) (restored api.RestoredZone, err error) {
 	}
 
 	r := newRequest(origin, update.Restore)
-	r.Scope = v.scope
+	r.Scope, r.Token = v.scope, v.node.Customer
 	result := update.Result{RCode: dns.RcodeNotAuth}
 	if v.scope.Has(origin) {
 		result = v.node.Update(r)

@@ -1,6 +1,7 @@
 package served
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -52,7 +53,8 @@ func (c *Chain) Server() update.Server {
 // configuration can tell.
 func (c *Chain) admit(u *update.Request) string {
 	if c.Records == nil {
-		return rules.WhyNoRecords(c.Settings().Config)
+		const restart = "this node cannot store changes until it is restarted with its new configuration"
+		return cmp.Or(rules.WhyNoRecords(c.Settings().Config), restart)
 	}
 	if u.Order == update.Create || u.Signed != nil {
 		if why := c.settleSigning(u); why != "" {

@@ -37,7 +37,7 @@ export function zonePage({ item, query }) {
   return {
     title: withoutDot(origin),
     badges: dnssec && badge('good', 'signed'),
-    about: [`Serial ${serial}`, hasFile && [' · from ', file ? h('code', null, file) : 'another server']],
+    about: [`Serial ${serial}`, hasFile && [' · from ', file ? h('code', null, file) : 'a file or another server']],
     actions: [
       button('Export', () => download(origin)),
       may('edit') && !hasFile && button('Delete zone', () => openDeleteZone(origin)),
@@ -154,10 +154,10 @@ function content(record) {
 
 function actionsOf({ origin, file, isEditable }, record) {
   if (record.in_file) {
-    return h('span', { class: 'locked', title: `Change this record in ${file || 'the server that it comes from'}.` },
+    return h('span', { class: 'locked', title: `Change this record in ${file || 'the file or server that it comes from'}.` },
       s('svg', { viewBox: '0 0 20 20', role: 'img', 'aria-label': 'locked' },
         s('path', { d: 'M4.5 9h11v8h-11zM7 9V6a3 3 0 0 1 6 0v3' })),
-      file.split('/').at(-1) || 'another server')
+      file.split('/').at(-1) || 'file or primary')
   }
 
   const words = `${relative(record.name, origin)} ${record.type} ${record.data.slice(0, 50)}`
