@@ -9,6 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
 )
@@ -54,11 +55,21 @@ type Server struct {
 
 // Evaluate decides about a batch of requests, like the function of the same name.
 func (server Server) Evaluate(s *State, requests []Request) (Entry, []Result) {
-	b := batch{Server: server, state: s, used: s.used, drafts: map[zones.Name]*draft{}}
+	return server.EvaluateGroups(s, []*Group{{Requests: requests}})
+}
+
+// EvaluateGroups does the same for the requests of some groups. It keeps the decisions of Prepare where they still hold.
+func (server Server) EvaluateGroups(s *State, groups []*Group) (Entry, []Result) {
+	b := server.newBatch(s)
 	b.purge()
-	results := make([]Result, len(requests))
-	for i := range requests {
-		results[i] = b.evaluate(&requests[i])
+	results := []Result{}
+	for _, g := range groups {
+		if g.decided != nil && b.holds(g) {
+			b.store(g.decided.entry)
+			results = append(results, g.results...)
+		} else {
+			results = append(results, b.evaluateAll(g.Requests)...)
+		}
 	}
 
 	for _, origin := range slices.Sorted(maps.Keys(b.drafts)) {
@@ -88,6 +99,14 @@ type batch struct {
 	drafts  map[zones.Name]*draft
 	used    size // by the state and the drafts
 	written int  // octets that the requests so far add to the entry
+}
+
+func (server Server) newBatch(s *State) *batch {
+	return &batch{Server: server, state: s, used: s.used, drafts: map[zones.Name]*draft{}}
+}
+
+func (b *batch) evaluateAll(requests []Request) []Result {
+	return util.Map(requests, func(r Request) Result { return b.evaluate(&r) })
 }
 
 // evaluate decides about a request.

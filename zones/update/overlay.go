@@ -78,31 +78,64 @@ func (o *Overlay) zone(base *zones.Zone, c *content, now time.Time) (*merged, er
 	if last.content == c && last.base == base {
 		return last.merged, nil
 	}
-	before := o.last.Zone(base.Origin())
 
-	m, err := c.merge(base, last.merged, now)
-	sameFile := c.continues(last.merged, base)
+	b := o.build(base, c)
+	if ahead := c.built.Swap(nil); ahead != nil && ahead.input == b.input {
+		b = ahead
+	} else {
+		b.run(now)
+	}
+	o.setFault(base.Origin(), b.fault)
+	return b.result, b.err
+}
+
+// build makes the next version of a zone, without access to the overlay.
+type build struct {
+	input
+	result *merged
+	fault  error // of its policies
+	err    error
+}
+
+type input struct {
+	base    *zones.Zone
+	content *content
+	last    *merged     // nil: the zone had no dynamic records
+	before  *zones.Zone // in service; nil: none
+	faulty  bool        // a policy of that zone is wrong
+}
+
+func (o *Overlay) build(base *zones.Zone, c *content) *build {
+	origin := base.Origin()
+	in := input{base: base, content: c, last: o.zones[origin].merged, faulty: o.faults.Get(origin) != ""}
+	if o.last != nil {
+		in.before = o.last.Zone(origin)
+	}
+	return &build{input: in}
+}
+
+func (b *build) run(now time.Time) {
+	m, err := b.content.merge(b.base, b.last, now)
+	sameFile := b.content.continues(b.last, b.base)
 	switch history := m.served.History(); {
-	case m.served == before:
-	case before == nil:
+	case m.served == b.before:
+	case b.before == nil:
 		m.served = m.served.WithHistory(ambiguity(m, now))
-	case len(m.unfit) == 0 && len(history) > 0 && history[len(history)-1].From() == before.Serial() &&
-		(before == base || sameFile && len(last.unfit) == 0 && err == nil): // the history continues already
+	case len(m.unfit) == 0 && len(history) > 0 && history[len(history)-1].From() == b.before.Serial() &&
+		(b.before == b.base || sameFile && len(b.last.unfit) == 0 && err == nil): // the history continues already
 	default:
-		m.served = m.served.After(before, now)
+		m.served = m.served.After(b.before, now)
 	}
 	if len(m.unfit) == 0 {
 		m.whole = m.served
 	}
 
-	if sameFile && o.faults.Get(base.Origin()) == "" { // an update cannot make a policy wrong
-		return m, err
+	if !sameFile || b.faulty { // an update cannot make a policy wrong
+		b.fault = policyError(m)
 	}
-	fault := policyError(m)
-	if o.setFault(base.Origin(), fault); sameFile {
-		return m, err
+	if b.result, b.err = m, err; !sameFile {
+		b.err = errors.Join(err, conflicts(m, b.before), b.fault)
 	}
-	return m, errors.Join(err, conflicts(m, before), fault)
 }
 
 func (o *Overlay) setFault(origin zones.Name, err error) {

@@ -38,6 +38,7 @@ type content struct {
 
 	// recent is the zone with these or earlier dynamic records; nil: none was made yet. It only saves time.
 	recent atomic.Pointer[merged]
+	built  atomic.Pointer[build] // by Overlay.Prepare, until the overlay takes it
 }
 
 // with returns the content after a change. The content before may be nil.

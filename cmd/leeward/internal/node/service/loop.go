@@ -28,7 +28,7 @@ const judgeEvery = 250 * time.Millisecond
 const (
 	recordsPause        = 9 // times the time that the last ones took beyond quickRecords
 	quickRecords        = 3 * time.Millisecond
-	longestRecordsPause = 500 * time.Millisecond
+	longestRecordsPause = 200 * time.Millisecond
 )
 
 // newsPause is the pause after a view for new votes, as a multiple of the time that the view took. With many addresses,

@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/miekg/dns"
 
 	"leeward/cluster/consensus"
+	"leeward/internal/util"
+	"leeward/zones"
 	"leeward/zones/update"
 )
 
@@ -70,12 +73,94 @@ func (r *Records) queue(ctx context.Context, request []byte) decision {
 	if err := w.UnmarshalBinary(request); err != nil {
 		return decision{Result: update.Result{RCode: rcodeServFail, Why: "the leader does not understand this update: " + err.Error()}}
 	}
+
+	busy := decision{Result: update.Result{RCode: rcodeServFail, Why: "the leader has too many updates"}}
+	lane := r.lanes.use(w.Zone, +1)
 	select {
-	case r.waiting <- w:
-		return <-w.result
 	case <-ctx.Done():
-		return decision{Result: update.Result{RCode: rcodeServFail, Why: "the leader has too many updates"}}
+		r.lanes.use(w.Zone, -1)
+		return busy
+	case lane.waiting <- w:
+		r.lanes.use(w.Zone, -1)
+		return <-w.result
+	case lane.turn <- struct{}{}:
 	}
+
+	g := newGroup(collect(w, lane.waiting), func() { <-lane.turn; r.lanes.use(w.Zone, -1) })
+	r.withoutPanic(func() { g.Prepare(r.Server(), r.logged.Load().state) })
+	select {
+	case r.waiting <- g:
+	case <-ctx.Done():
+		g.leave()
+		for _, other := range g.updates {
+			other.result <- busy
+		}
+	}
+	return <-w.result
+}
+
+// lanes let each zone have one group of updates under way. So a group can be prepared while others are stored.
+type lanes struct {
+	mu sync.Mutex
+	of map[zones.Name]*lane
+}
+
+type lane struct {
+	turn    chan struct{}      // one slot, for the update that begins a group
+	waiting chan waitingUpdate // the others join it
+	users   int
+}
+
+// use returns the lane of a zone, and changes the number of its users.
+func (l *lanes) use(origin zones.Name, users int) *lane {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	one := l.of[origin]
+	if one == nil {
+		one = &lane{turn: make(chan struct{}, 1), waiting: make(chan waitingUpdate)}
+		l.of[origin] = one
+	}
+	if one.users += users; one.users == 0 {
+		delete(l.of, origin)
+	}
+	return one
+}
+
+// group has updates of one zone.
+type group struct {
+	update.Group
+	updates []waitingUpdate
+	leave   func() // frees the lane
+}
+
+func newGroup(updates []waitingUpdate, leave func()) *group {
+	requests := util.Map(updates, func(w waitingUpdate) update.Request { return w.Request })
+	return &group{Group: update.Group{Requests: requests}, updates: updates, leave: leave}
+}
+
+func (w waitingUpdate) load() (updates, octets int) { return 1, w.size }
+
+func (g *group) load() (updates, octets int) {
+	for _, w := range g.updates {
+		octets += w.size
+	}
+	return len(g.updates), max(octets, g.Written())
+}
+
+// collect adds all that is waiting to the first, up to the limits of a batch.
+func collect[T interface{ load() (updates, octets int) }](first T, waiting chan T) []T {
+	all := []T{first}
+	for updates, octets := first.load(); updates < mostInBatch && octets < largestBatch; {
+		select {
+		case next := <-waiting:
+			more, size := next.load()
+			all, updates, octets = append(all, next), updates+more, octets+size
+		default:
+			return all
+		}
+	}
+	return all
 }
 
 // decide decides about updates until the context ends. While the log stores one batch, the next one collects.
@@ -85,38 +170,34 @@ func (r *Records) decide(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case first := <-r.waiting:
-			began, batch := time.Now(), r.collect(first)
+			began, batch := time.Now(), collect(first, r.waiting)
 			r.decideBatch(ctx, batch)
-			if len(batch) > 1 {
+			if len(batch) > 1 || len(first.updates) > 1 {
 				time.Sleep(time.Until(began.Add(collectTime)))
+			}
+			for _, g := range batch {
+				g.leave()
 			}
 		}
 	}
 }
 
-// collect adds all other waiting updates.
-func (r *Records) collect(first waitingUpdate) []waitingUpdate {
-	batch, size := []waitingUpdate{first}, first.size
-	for len(batch) < mostInBatch && size < largestBatch {
-		select {
-		case next := <-r.waiting:
-			batch, size = append(batch, next), size+next.size
-		default:
-			return batch
-		}
-	}
-	return batch
-}
-
 // decideBatch decides about some updates together. If the result cannot be stored, none of them has an answer: refusals may follow from the
 // changes of others in the batch.
-func (r *Records) decideBatch(ctx context.Context, batch []waitingUpdate) {
-	requests := make([]update.Request, len(batch))
-	for i, w := range batch {
-		requests[i] = w.Request
+func (r *Records) decideBatch(ctx context.Context, groups []*group) {
+	var batch []waitingUpdate
+	for _, g := range groups {
+		batch = append(batch, g.updates...)
 	}
 	err := r.continueSaved(ctx)
-	entry, results := r.evaluate(requests)
+
+	failed := update.Result{RCode: rcodeServFail, Why: "a bug: see the log of the node that leads the voting nodes"}
+	entry, results := update.Entry{}, slices.Repeat([]update.Result{failed}, len(batch))
+	r.withoutPanic(func() {
+		all := util.Map(groups, func(g *group) *update.Group { return &g.Group })
+		entry, results = r.Server().EvaluateGroups(r.logged.Load().state, all)
+	})
+
 	switch {
 	case err != nil:
 	case entry.Empty(): // another leader may have changed what these updates want or require
@@ -138,18 +219,16 @@ func (r *Records) decideBatch(ctx context.Context, batch []waitingUpdate) {
 	}
 }
 
-// evaluate decides about some updates. After a panic, they fail. Otherwise clients that repeat such an update would stop one leader after the
-// other.
-func (r *Records) evaluate(requests []update.Request) (entry update.Entry, results []update.Result) {
+// withoutPanic calls a function that decides about updates. After a panic, they fail. Otherwise clients that repeat such
+// an update would stop one leader after the other.
+func (r *Records) withoutPanic(decide func()) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			r.Logger.Error("a bug: dynamic updates failed", "panic", cause, "updates", len(requests), "stack", string(debug.Stack()))
-			failed := update.Result{RCode: rcodeServFail, Why: "a bug: see the log of the node that leads the voting nodes"}
-			entry, results = update.Entry{}, slices.Repeat([]update.Result{failed}, len(requests))
+			r.Logger.Error("a bug: dynamic updates failed", "panic", cause, "stack", string(debug.Stack()))
 		}
 	}()
 
-	return r.Server().Evaluate(r.logged.Load().state, requests)
+	decide()
 }
 
 // continueSaved begins an empty log with the newest records that a node served last. Otherwise they would be lost when operators remove

@@ -11,7 +11,6 @@ import (
 	"math"
 	"net"
 	"os"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -56,7 +55,8 @@ type Records struct {
 	served  watched    // the newest that this node has
 	shown   watched    // in the answers of this node
 	takeMu  sync.Mutex // locked while logged and served change
-	waiting chan waitingUpdate
+	lanes   lanes
+	waiting chan *group
 	file    *savedFile
 
 	wanted chan struct{} // closed when the log is needed
@@ -69,24 +69,29 @@ type Records struct {
 	behind  chan struct{} // one slot: the leader has entries that do not come
 	awaited atomic.Value  // string: the nodes that must answer before this one has a copy
 
+	building chan struct{} // each builder that works has a slot
+
 	updating  *semaphore.Weighted // each update takes one part, and Suspend all
 	blocked   bool                // Suspend has taken it
 	suspended atomic.Bool         // another process may use the directory
 
 	// Only the loop that computes verdicts uses the following fields.
-	heads   update.Heads
-	overlay update.Overlay
-	added   *version // that AddTo has used last
+	heads    update.Heads
+	overlay  update.Overlay
+	added    *version                // that AddTo has used last
+	builders map[zones.Name]*builder // of its late zones
 }
 
 // New returns the records that were served last. It starts nothing.
 func New(o Options) (r *Records, err error) {
 	r = &Records{
 		Options:  o,
-		waiting:  make(chan waitingUpdate),
+		lanes:    lanes{of: map[zones.Name]*lane{}},
+		waiting:  make(chan *group),
 		file:     newSavedFile(o.Directory),
 		wanted:   make(chan struct{}),
 		behind:   make(chan struct{}, 1),
+		building: make(chan struct{}, mostBuilders),
 		updating: semaphore.NewWeighted(math.MaxInt64),
 	}
 	if len(o.Voters) == 0 {
@@ -188,7 +193,7 @@ func (r *Records) Await(ctx context.Context) {
 	}
 	newest, err := r.newest(ctx, leaderTime)
 	switch served := r.served.Load(); {
-	case err == nil && !r.awaitShown(ctx, newest):
+	case err == nil && !(r.awaitServed(ctx, newest) && r.shown.await(ctx, newest)):
 		err = ctx.Err()
 	case err != nil && !served.missing:
 		r.shown.await(ctx, served.number)
@@ -255,7 +260,7 @@ func (r *Records) Numbered() (*update.State, uint64) {
 
 // AddTo returns the zones together with those that have no file: first without their dynamic records, and then with them.
 func (r *Records) AddTo(set *zones.Set, n *steering.Network, now time.Time) (bases, with *zones.Set, state *update.State) {
-	v := r.served.Load()
+	v := r.ready(update.Server{Files: set, Network: n, Now: now}, r.served.Load())
 	bases = r.heads.AddTo(set, v.state, n)
 	with, err := r.overlay.AddTo(bases, v.state, now)
 	r.added = v
@@ -264,15 +269,6 @@ func (r *Records) AddTo(set *zones.Set, n *steering.Network, now time.Time) (bas
 		r.Logger.Error("some dynamic records have no effect", "error", err)
 	}
 	return bases, with, v.state
-}
-
-// Postpone is called after AddTo, with the zones whose previous versions stay in service for now. If these lack some of the records,
-// the answers count as unchanged, so that updates wait.
-func (r *Records) Postpone(origins []zones.Name) {
-	shown := r.shown.Load()
-	if slices.ContainsFunc(origins, func(origin zones.Name) bool { return !r.added.state.Shares(shown.state, origin) }) {
-		r.added = shown
-	}
 }
 
 // Incomplete reports whether the zones from AddTo lack their dynamic records, because this node has no copy of them. It works for a nil

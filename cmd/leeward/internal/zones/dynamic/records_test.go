@@ -217,7 +217,7 @@ func TestBatchThatCannotBeStored(t *testing.T) {
 	absent := address
 	absent.Prerequisites = []update.Record{{Class: dns.ClassNONE, Record: zones.Record{Owner: name(t, "www.example.com"), Type: dns.TypeANY}}}
 	batch := []waitingUpdate{{Request: address, result: make(chan decision, 1)}, {Request: absent, result: make(chan decision, 1)}}
-	n.decideBatch(t.Context(), batch)
+	n.decideBatch(t.Context(), []*group{newGroup(batch, nil)})
 	for i, w := range batch {
 		if d := <-w.result; d.RCode != dns.RcodeServerFailure {
 			t.Errorf("update %d: %+v", i, d)

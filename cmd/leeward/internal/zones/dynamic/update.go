@@ -57,7 +57,8 @@ func (r *Records) carryOut(ctx context.Context, u update.Request) (result update
 		return d.Result, err
 	}
 
-	shown := r.dropAhead(ctx, before, d.version) && r.awaitShown(ctx, d.version)
+	shown := r.dropAhead(ctx, before, d.version) && r.awaitServed(ctx, d.version) &&
+		r.shown.until(ctx, func(v *version) bool { return !v.missing && v.numberOf(u.Zone) >= d.version })
 	switch {
 	case d.RCode != rcodeNoError:
 		return d.Result, nil
@@ -97,9 +98,9 @@ func (r *Records) dropAhead(ctx context.Context, before *version, decided uint64
 	return r.shown.until(ctx, func(v *version) bool { return v != before || v == now })
 }
 
-// awaitShown waits until the answers of this node have a version that the leader has named. If the entries do not come, it asks for a
+// awaitServed waits until this node has a version that the leader has named. If the entries do not come, it asks for a
 // copy of the records.
-func (r *Records) awaitShown(ctx context.Context, number uint64) bool {
+func (r *Records) awaitServed(ctx context.Context, number uint64) bool {
 	soon, cancel := context.WithTimeout(ctx, entriesTime)
 	defer cancel()
 	if r.served.Load().missing && number > 0 && r.logged.await(soon, number) {
@@ -108,5 +109,5 @@ func (r *Records) awaitShown(ctx context.Context, number uint64) bool {
 	if !r.served.await(soon, number) {
 		util.Signal(r.behind)
 	}
-	return r.shown.await(ctx, number)
+	return r.served.await(ctx, number)
 }

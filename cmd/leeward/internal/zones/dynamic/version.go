@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"leeward/zones"
 	"leeward/zones/update"
 )
 
@@ -16,6 +17,8 @@ type version struct {
 	number  uint64 // number of entries
 	state   *update.State
 	missing bool // it stands for records of which this node has no copy, and is empty
+
+	late map[zones.Name]uint64 // in answers: the zones that are still as in an earlier version, with its number
 }
 
 // noRecords returns the version before the first update.
@@ -27,7 +30,22 @@ func (v *version) with(e update.Entry) *version {
 }
 
 // has reports whether a version is at least as new as a number.
-func (v *version) has(number uint64) bool { return !v.missing && v.number >= number }
+func (v *version) has(number uint64) bool {
+	for _, late := range v.late {
+		if late < number {
+			return false
+		}
+	}
+	return !v.missing && v.number >= number
+}
+
+// numberOf returns the number of entries that a zone has.
+func (v *version) numberOf(origin zones.Name) uint64 {
+	if number, late := v.late[origin]; late {
+		return number
+	}
+	return v.number
+}
 
 func (v *version) encode() []byte {
 	octets, err := v.state.MarshalBinary()

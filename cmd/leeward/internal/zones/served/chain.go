@@ -213,7 +213,7 @@ func (c *Chain) Fill(view *dnsserver.View) {
 	}
 
 	if c.Records != nil {
-		state, files := c.Records.State(), z.Bases
+		state, files := z.records, z.Bases
 		view.Dynamic = func(origin, owner zones.Name, qtype uint16) bool {
 			base := files.Zone(origin)
 			return base != nil && state.Serves(base, owner, qtype)

@@ -151,7 +151,7 @@ func (c *Chain) listFileless(z Zones) Zones {
 	return z
 }
 
-// sign signs the zones as configured. A large zone may keep its previous version for a moment, and then updates wait.
+// sign signs the zones as configured. A large zone may keep its previous version for a moment, and then its updates wait.
 func (c *Chain) sign(z Zones) Zones {
 	z.Signed = c.Signer.Sign(c.signingSource(z.Raised, z))
 	if c.Records != nil {
