@@ -70,6 +70,26 @@ func (z *Zone) History() []*Change {
 	return z.history.changes
 }
 
+// HistoryOctets returns the size of the history.
+func (z *Zone) HistoryOctets() int {
+	if z.history == nil {
+		return 0
+	}
+	return z.history.octets
+}
+
+// WithShortHistory returns the same version with only the last changes that take half the size of the zone, or none.
+func (z *Zone) WithShortHistory() *Zone {
+	h := history{z.History(), z.HistoryOctets()}
+	for h.octets > z.content.size/2 {
+		h = history{h.changes[1:], h.octets - h.changes[0].octets()}
+	}
+
+	fresh := *z
+	fresh.history = &history{slices.Clone(h.changes), h.octets}
+	return &fresh
+}
+
 // Since returns all changes since the zone had this serial, combined into one (RFC 1995 section 6). It returns false if they are not
 // known. Then a client must fetch the whole zone. For the serial in service it returns an empty change.
 //

@@ -155,6 +155,16 @@ func (m *merged) change(between iter.Seq2[*node, *node], offset uint32, now time
 	return c, changed
 }
 
+func (m *merged) withShortHistory() *merged {
+	next := *m
+	if next.served = m.served.WithShortHistory(); m.whole == m.served {
+		next.whole = next.served
+	} else {
+		next.whole = m.whole.WithShortHistory()
+	}
+	return &next
+}
+
 func apexNS(z *zones.Zone) (records []zones.Record) {
 	s := z.SetAt(z.Origin(), dns.TypeNS)
 	for rdata := range s.All() {

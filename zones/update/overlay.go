@@ -22,7 +22,13 @@ type Overlay struct {
 	zones map[zones.Name]overlaid // zones with dynamic records in last
 
 	faults util.Table[zones.Name, string] // of the policies in those zones
+
+	history int // octets in the histories of those zones
 }
+
+// sharedHistory is the size of all histories from which a zone without a file keeps only its own share. Otherwise a
+// customer could fill the memory with the histories of many small zones.
+const sharedHistory = 32 << 20
 
 // overlaid is a zone with dynamic records.
 type overlaid struct {
@@ -52,6 +58,9 @@ func (o *Overlay) AddTo(set *zones.Set, s *State, now time.Time) (*zones.Set, er
 			continue
 		}
 		base, c := set.Zone(origin), s.zones.Get(origin)
+		if last := o.zones[origin]; last.merged != nil {
+			o.history -= last.served.HistoryOctets()
+		}
 		if c == nil || base == nil || base.Bars(origin) != nil {
 			if changes[origin] = base; c != nil {
 				c.recent.Store(nil)
@@ -62,6 +71,11 @@ func (o *Overlay) AddTo(set *zones.Set, s *State, now time.Time) (*zones.Set, er
 		}
 
 		m, err := o.zone(base, c, now)
+		if c.head != nil && o.history+m.served.HistoryOctets() > sharedHistory {
+			m = m.withShortHistory()
+		}
+		o.history += m.served.HistoryOctets()
+
 		c.recent.Store(m)
 		o.zones[origin], changes[origin], errs = overlaid{m, c}, m.served, append(errs, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -64,5 +65,71 @@ func TestNewHeadDoesNotRebuildZone(t *testing.T) {
 		if got, err := before.Apply(change); err != nil || !slices.Equal(records(got), records(want.Zone(r.Zone))) {
 			t.Errorf("%s: the history leads to another zone: %v", what, err)
 		}
+	}
+}
+
+func TestPreparedGroup(t *testing.T) {
+	const names = 2000
+	for what, tt := range map[string]struct {
+		meanwhile func(*keeper) Request
+		kept      bool
+	}{
+		"another zone":  {func(k *keeper) Request { return k.order(Create, "b.test.") }, true},
+		"the same zone": {func(k *keeper) Request { return k.order(Create, "a.test.") }, false},
+		"a zone below":  {func(k *keeper) Request { return k.order(Create, "below.a.test.") }, false},
+	} {
+		k := newKeeper(t)
+		r := k.withNames(k.order(Create, "a.test."), "h", names)
+		r.Scope = Scope{r.Zone}
+		g := &Group{Requests: []Request{r}}
+		g.Prepare(k.Server, k.state)
+		k.expect("NOERROR", tt.meanwhile(k))
+
+		var entry Entry
+		var results []Result
+		work := allocations(func() { entry, results = k.EvaluateGroups(k.state, []*Group{g}) })
+		wantEntry, want := k.Evaluate(k.state, g.Requests)
+		got, _ := entry.MarshalBinary()
+		if octets, _ := wantEntry.MarshalBinary(); !slices.Equal(got, octets) || !slices.Equal(results, want) {
+			t.Errorf("%s: got %v, want %v, or the entries differ", what, results, want)
+		}
+		if tt.kept && work > names/2 {
+			t.Errorf("%s: %d allocations in the batch", what, work)
+		}
+	}
+}
+
+func TestPreparedZone(t *testing.T) {
+	const names = 2000
+	k := newKeeper(t)
+	entry, _ := k.Evaluate(k.state, []Request{k.withNames(k.order(Create, "a.test."), "h", names)})
+	k.state = k.state.With(entry)
+	k.overlay.Prepare(k.Server, k.state, name(t, "a.test."))()
+
+	if work := allocations(func() { k.do() }); work > names/2 || k.zone("a.test.").Records() < names {
+		t.Errorf("%d allocations for %d records", work, k.zone("a.test.").Records())
+	}
+}
+
+func TestHistoriesOfManyZones(t *testing.T) {
+	k := newKeeper(t)
+	text := strings.Repeat("\xff"+strings.Repeat("x", 255), 200)
+	sum := 0
+	for i := range 50 {
+		origin := fmt.Sprint("z", i, ".test.")
+		k.expect("NOERROR", k.order(Create, origin))
+
+		add, remove := k.withNames(k.order(Change, origin), "h", 9), k.withNames(k.order(Change, origin), "h", 9)
+		for i := range add.Changes {
+			add.Changes[i].Type, add.Changes[i].RData = dns.TypeTXT, text
+			remove.Changes[i] = Record{zones.Record{Owner: add.Changes[i].Owner, Type: dns.TypeTXT}, dns.ClassANY}
+		}
+		k.expect("NOERROR", add)
+		k.expect("NOERROR", remove)
+		sum += k.zone(origin).HistoryOctets()
+	}
+
+	if sum > sharedHistory || sum < sharedHistory/2 || sum != k.overlay.history {
+		t.Errorf("the histories have %d octets, and count as %d", sum, k.overlay.history)
 	}
 }
