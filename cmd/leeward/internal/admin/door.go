@@ -19,6 +19,7 @@ type Door struct {
 	guard   *Guard
 	socket  bool
 	created tokenFinder // nil: there is no log
+	zones   ZoneEditor  // nil: there are none
 }
 
 // tokenFinder returns the token with a hash from the log of dynamic records. If the node lacks the log, it says why.

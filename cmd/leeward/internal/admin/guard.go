@@ -23,6 +23,7 @@ type Guard struct {
 	failedChanges refusedCallers // callers whose changes failed; listed by name
 	origin        *http.CrossOriginProtection
 	accounts      accounts
+	turns         turns
 }
 
 // GuardOptions are the options of a guard.
@@ -35,7 +36,7 @@ type GuardOptions struct {
 // NewGuard returns a guard. It refuses all callers at the TCP address until Admit is called.
 func NewGuard(o GuardOptions) *Guard {
 	g := &Guard{log: o.Logger, audit: o.Audit, clock: o.Clock, origin: http.NewCrossOriginProtection()}
-	g.accounts.open = map[string]*account{}
+	g.accounts.open, g.turns = map[string]*account{}, newTurns()
 	if g.clock == nil {
 		g.clock = time.Now
 	}

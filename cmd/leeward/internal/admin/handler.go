@@ -13,6 +13,7 @@ import (
 // Handler returns the handler for API requests that arrive through this door. Requests for /metrics go to the given handler.
 func Handler(node Node, metrics http.Handler, door Door) http.Handler {
 	door.created = issuer{node: node}.find
+	door.zones = node
 	return door.handler(routes(node, metrics, door.guard))
 }
 
@@ -63,21 +64,32 @@ func (d Door) serve(route *Route, w http.ResponseWriter, r *http.Request) {
 		now, denied := d.allows(route, r)
 		return denied == nil && now.Role == who.Role && slices.Equal(now.Zones, who.Zones)
 	}
-	if route.changes() {
-		if !who.stillAllowed() { // a client can hold its body back
+	if route.Pattern == eventsPath {
+		route.Handle(w, r, who)
+		return
+	}
+
+	answer := func(w http.ResponseWriter) {
+		// A client can hold its body back, and a request can wait for its turn.
+		if (route.changes() || who.ticket != nil) && !who.stillAllowed() {
 			d.guard.refuse(w, r, who, &denial{refusedRole, http.StatusForbidden, "the caller's rights have just changed"})
 			return
 		}
-		if err := api.StillWanted(r.Context()); err != nil {
-			Reply(w, nil, err)
-			return
+		if route.changes() {
+			if err := api.StillWanted(r.Context()); err != nil {
+				Reply(w, nil, err)
+				return
+			}
 		}
+
+		if route.Long {
+			w = withoutDeadline(w)
+		}
+		record.edit = route.Role == RoleEdit
+		route.Handle(w, r, who)
 	}
-	if route.Long {
-		w = withoutDeadline(w)
-	}
-	record.edit = route.Role == RoleEdit
-	route.Handle(w, r, who)
+	large := func() bool { return d.zones != nil && concernsLarge(d.zones, r, who) }
+	d.guard.turns.serve(w, r, who, weigh(route, r, who, large), answer)
 }
 
 // setSecurityHeaders forbids browsers to guess the type of a response, to embed it in other pages, and to store it. The console sets

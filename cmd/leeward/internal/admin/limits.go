@@ -29,6 +29,14 @@ func (l load) exceeds(most load) bool {
 	return l.requests > most.requests || l.streams > most.streams || l.bytes > most.bytes
 }
 
+// crowds reports whether a caller with this load would take from the last third of what all share. That is kept for
+// callers who use no more than an eighth of their own limit.
+func (l load) crowds(all, more load) bool {
+	return more.requests > 0 && l.requests > ownRequests/8 && all.requests > allRequests*2/3 ||
+		more.streams > 0 && l.streams > ownStreams/8 && all.streams > allStreams*2/3 ||
+		more.bytes > 0 && l.bytes > ownBytes/8 && all.bytes > allBytes*2/3
+}
+
 // Limits for each caller with the role edit, and for all of them. The rest of maxConnections is left to operators.
 const (
 	ownRequests, allRequests = 64, 192
@@ -116,6 +124,9 @@ func (t *ticket) take(more load) bool {
 	own.add(more, +1)
 	all.add(more, +1)
 	if own.exceeds(load{ownRequests, ownStreams, ownBytes}) || all.exceeds(load{allRequests, allStreams, allBytes}) {
+		return false
+	}
+	if own.crowds(all, more) {
 		return false
 	}
 

@@ -175,9 +175,7 @@ func Reply(w http.ResponseWriter, value any, err error) {
 func write(w http.ResponseWriter, status int, value any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	encoder := json.NewEncoder(w)
-	encoder.SetIndent("", " ")
-	_ = encoder.Encode(value) // fails if the client is gone
+	_ = encode(w, value) // fails if the client is gone
 }
 
 // Fail writes an error.
