@@ -102,7 +102,7 @@ Nodes that are cut off count again after they have recovered.`,
 	flags.IntVar(&set.ttl, "ttl", 5, "TTL of the steered names in seconds")
 	flags.DurationVar(&set.limit, "limit", 0, "time limit for all reachable name servers; clients have the TTL more (default: that of the scenario, mostly 10s)")
 	flags.DurationVar(&set.long, "for", time.Hour, "duration of the scenarios hour, endurance and history-long")
-	flags.Uint64Var(&set.seed, "seed", 1, "seed of the random faults of history and history-long; each repetition adds 1")
+	flags.Uint64Var(&set.seed, "seed", 1, "seed of the histories and of greedy-customer; each repetition adds 1")
 	flags.BoolVar(&set.keep, "keep", false, "also keep configurations and logs of runs that passed")
 	root.AddCommand(start, replayCommand(),
 		&cobra.Command{Use: "list", Short: "List the scenarios", Args: cobra.NoArgs,

@@ -100,3 +100,16 @@ func (n *Node) Cost() (cpu time.Duration, memory int, err error) {
 	const tick = 10 * time.Millisecond
 	return time.Duration(field(14)+field(15)) * tick, field(24) * os.Getpagesize(), nil
 }
+
+// PeakMemory returns the most memory that the node has used, in octets.
+func (n *Node) PeakMemory() (int, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.process.cmd.Process.Pid))
+	if err != nil {
+		return 0, err
+	}
+
+	var kib int
+	_, rest, _ := strings.Cut(string(text), "VmHWM:")
+	_, err = fmt.Sscan(rest, &kib)
+	return kib << 10, err
+}

@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -124,6 +125,14 @@ func newKey() string {
 	var key [32]byte
 	rand.Read(key[:]) // it never fails
 	return base64.StdEncoding.EncodeToString(key[:]) + "\n"
+}
+
+// Listen opens a TCP port in the node's colo.
+func (n *Node) Listen(addr string) (net.Listener, error) { return n.namespace.Listen(addr) }
+
+// Dial connects to a TCP port on the node's loopback interface.
+func (n *Node) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return n.namespace.Dial(ctx, "tcp4", "127.0.0.1", addr)
 }
 
 // HasXDP reports whether an XDP program is attached to an interface of the node's colo.

@@ -14,7 +14,7 @@ import (
 func All() []Scenario {
 	return slices.Concat(outages(), partialFaults(), loss(), recovery(), blindness(), nodes(), files(), smallNetworks(),
 		withoutColos(), fromInit(), withProviders(), flatTransfers(), manyNames(), floods(), updateScenarios(),
-		inKernel(), withBrowsers(), endurance())
+		customers(), inKernel(), withBrowsers(), endurance())
 }
 
 // Of returns the scenarios with these names. The names "all" and "smoke" mean several scenarios. If a name is unknown, Of returns it as
