@@ -216,9 +216,9 @@ func playGreedy(s *stage) error {
 	var edit time.Duration
 	var editErr error
 	running.Go(func() { edit, editErr = modest.keepEditing(ctx) })
-	requests, done := greedyRequests(), make([]int, 64)
+	requests, done, seed := greedyRequests(), make([]int, 64), s.opts.Seed+uint64(s.out.Run-1)
 	for i := range done {
-		running.Go(func() { done[i] = greedy.beGreedy(ctx, requests, rand.New(rand.NewPCG(s.opts.Seed, uint64(i)))) })
+		running.Go(func() { done[i] = greedy.beGreedy(ctx, requests, rand.New(rand.NewPCG(seed, uint64(i)))) })
 	}
 
 	failover, err := failOneByOne(s, servers[:failovers])
@@ -231,7 +231,7 @@ func playGreedy(s *stage) error {
 		sum += n
 	}
 	result := fmt.Sprintf("with seed %d and %d greedy requests: edits took up to %.2f s, failover %.1f s, the node %d MiB",
-		s.opts.Seed, sum, edit.Seconds(), failover.Seconds(), memory>>20)
+		seed, sum, edit.Seconds(), failover.Seconds(), memory>>20)
 	if s.note("%s", result); edit > editLimit || failover > failoverLimit || memory > nodeMemory {
 		err = errors.Join(err, errors.New(result))
 	}
