@@ -404,8 +404,14 @@ components:
       additionalProperties: false
       description: Comment is a comment on an RRset.
       properties:
+        account:
+          description: who has written it
+          type: string
         content:
-          description: must be empty, as PowerDNS-Admin sends it for records without a comment
+          description: any text
+          type: string
+        modified_at:
+          description: 'seconds since 1970; missing: now'
           type: string
       type: object
     CreatedToken:
@@ -2375,7 +2381,7 @@ components:
           description: REPLACE or DELETE
           type: string
         comments:
-          description: must be empty
+          description: 'missing: they stay as they are'
           items:
             $ref: '#/components/schemas/Comment'
           type: array
@@ -2402,7 +2408,7 @@ components:
           description: as in a zone file; names have a final dot, and texts have quotes
           type: string
         disabled:
-          description: must be false
+          description: kept, but not served
           type: boolean
         priority:
           description: must be 0
@@ -2434,6 +2440,16 @@ components:
     RRset:
       description: RRset has all records of one name and type, as written.
       properties:
+        comments:
+          description: what clients have noted about the RRset
+          items:
+            type: string
+          type: array
+        disabled:
+          description: the data of records that are kept, but not served
+          items:
+            type: string
+          type: array
         in_file:
           description: it comes from the file or another server, so the API cannot change it
           type: boolean
@@ -2441,7 +2457,7 @@ components:
           description: with a final dot
           type: string
         records:
-          description: the data of each record
+          description: the data of each record that is not disabled
           items:
             type: string
           type: array
@@ -2455,6 +2471,8 @@ components:
         - type
         - ttl
         - records
+        - disabled
+        - comments
         - in_file
       type: object
     RRsetPage:
@@ -5658,7 +5676,7 @@ paths:
           required: true
           schema:
             type: string
-        - description: a type, or a part of a name or of record data
+        - description: a type, or a part of a name, of record data or of a comment
           in: query
           name: match
           schema:

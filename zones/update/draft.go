@@ -20,7 +20,7 @@ type draft struct {
 	before  map[zones.Name][]rrset // the dynamic RRsets before the current update, of names that it has changed
 
 	zone    *merged // before the current update; nil: not needed yet
-	checked *merged // after the current update, if invalid has accepted it
+	checked *merged // after the current update, if validate has accepted it
 }
 
 func newDraft(base *zones.Zone, stored *content) *draft {

@@ -117,7 +117,7 @@ func (b *batch) evaluate(r *Request) Result {
 
 	switch r.Order {
 	case Create:
-		return b.create(r)
+		return b.withNotes(r, b.create)
 	case Delete:
 		return b.delete(r)
 	case Restore:
@@ -127,7 +127,7 @@ func (b *batch) evaluate(r *Request) Result {
 	case Revoke:
 		return b.revoke(r.Token.Name)
 	}
-	return b.update(r)
+	return b.withNotes(r, b.update)
 }
 
 // update decides about a change of records. If the result is NOERROR, the draft of its zone has its changes.
@@ -187,20 +187,10 @@ func (b *batch) change(d *draft, r *Request) Result {
 	result := d.apply(r)
 	records, octets, written := d.growth()
 	if result.RCode == dns.RcodeSuccess {
-		switch {
-		case written > maxEntryOctets:
-			result = refused("the changed names have more than %d MiB of dynamic records: send several updates", maxEntryOctets>>20)
-		case b.written+written > maxEntryOctets:
-			result = Result{dns.RcodeServerFailure, "too many records are changing at once: repeat the update"}
-		case records > 0 && b.used.records+records > MaxRecords:
-			result = refused("the zones would have more than %d dynamic records", MaxRecords)
-		case octets > 0 && b.used.octets+octets > maxOctets:
-			result = refused("the dynamic records would need more than %d MiB", maxOctets>>20)
-		case d.base.Bars(origin) == nil:
-			if why := d.invalid(r, b.signingKeys(origin), b.Files.Zone(origin) == nil); why != "" {
-				result = refused("%s", why)
-			}
-		}
+		result = cmp.Or(b.room(records, octets, written), result)
+	}
+	if result.RCode == dns.RcodeSuccess && d.base.Bars(origin) == nil {
+		result = cmp.Or(d.validate(r, b.signingKeys(origin), b.Files.Zone(origin) == nil), result)
 	}
 	if result.RCode != dns.RcodeSuccess {
 		d.undo()
@@ -210,6 +200,22 @@ func (b *batch) change(d *draft, r *Request) Result {
 	d.commit()
 	b.used, b.written = size{b.used.records + records, b.used.octets + octets}, b.written+written
 	return result
+}
+
+// room decides whether the state and the entry may grow by the numbers from draft.growth.
+func (b *batch) room(records, octets, written int) Result {
+	switch {
+	case written > maxEntryOctets:
+		return refused("the changed names have more than %d MiB of dynamic records: send several updates",
+			maxEntryOctets>>20)
+	case b.written+written > maxEntryOctets:
+		return Result{dns.RcodeServerFailure, "too many records are changing at once: repeat the update"}
+	case records > 0 && b.used.records+records > MaxRecords:
+		return refused("the zones would have more than %d dynamic records", MaxRecords)
+	case octets > 0 && b.used.octets+octets > maxOctets:
+		return refused("the dynamic records would need more than %d MiB", maxOctets>>20)
+	}
+	return Result{}
 }
 
 // refused returns the result REFUSED with a reason.
@@ -228,6 +234,9 @@ func tooLarge(r *Request) string {
 	}
 	for i := range r.Changes {
 		changed[r.Changes[i].Owner] = true
+	}
+	for _, n := range r.Notes {
+		changed[n.Owner] = true
 	}
 
 	mostOctets, mostNames := maxRequestOctets, maxNames

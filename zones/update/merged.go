@@ -16,9 +16,9 @@ import (
 
 // merged is a zone file together with dynamic records. It is immutable.
 //
-// Updates cannot make the zone wrong, but an edit of the file can, and earlier releases accepted more. Secondaries may
-// refuse the whole zone for one such record, so it is kept, but not served. Which records these are follows from the file
-// and the dynamic records alone, so it is the same on all nodes.
+// A dynamic record can be an error: after an edit of the file, while it waits for its target, or because an earlier
+// release accepted more. Secondaries may refuse the whole zone for one such record, so it is kept, but not served. Which
+// records these are follows from the file and the dynamic records alone, so it is the same on all nodes.
 type merged struct {
 	base   *zones.Zone
 	names  names        // the dynamic records

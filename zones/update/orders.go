@@ -264,6 +264,9 @@ func (b *batch) purge() {
 	for origin, head := range b.state.Deleted() {
 		if b.expired(head) {
 			e.zones = append(e.zones, zoneEntry{origin: origin, step: purgeZone})
+			if b.state.Head(origin) == nil {
+				e.zones = append(e.zones, b.dropNotes(notesOrigin(origin, true))...)
+			}
 		}
 	}
 	b.store(e)

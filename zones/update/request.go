@@ -31,6 +31,7 @@ type Request struct {
 	Strict bool              // refuse what RFC 2136 ignores; allow larger updates, and changes of the records in a Head
 	Signed *bool             // for the Head; nil: as before
 	Labels map[string]string // for the Head; other labels stay, and "" removes one
+	Notes  []Note            // for Create, and for a strict Change; release 0.3 does not understand them
 	Scope  Scope             // for Create and Restore
 	Token  Token             // for Grant; Revoke needs only its name; for Delete and Restore, that of a customer
 }
@@ -54,7 +55,7 @@ func (r *Request) Standard() bool { return r.Order == Change && !r.Strict && !r.
 // Result is the answer to an update.
 type Result struct {
 	RCode int
-	Why   string // why the update was refused, or which records were ignored; "": neither
+	Why   string // why the update was refused, or which records were ignored or must wait; "": neither
 }
 
 // SubtractSerial subtracts an offset from the serials of all SOA records. Clients know the serial of the signed zone, but Evaluate
@@ -127,7 +128,7 @@ func (r *Request) MarshalBinary() ([]byte, error) {
 	to = appendFlag(append(to, byte(r.Order)), r.Strict)
 	to = appendFlag(appendFlag(to, r.Signed != nil), r.Signed != nil && *r.Signed)
 	to = appendNames(appendFlag(appendLabels(to, r.Labels), r.Scope != nil), r.Scope)
-	return r.Token.encode(to), nil
+	return appendNotes(r.Token.encode(to), r.Notes), nil
 }
 
 // UnmarshalBinary decodes what MarshalBinary returned.
@@ -161,6 +162,7 @@ func (r *Request) UnmarshalBinary(octets []byte) error {
 			r.Scope = append(Scope{}, list...)
 		}
 		r.Token = *d.token()
+		r.Notes = d.notes()
 	}
 	return d.finalError()
 }

@@ -64,9 +64,9 @@ func (s *State) With(e Entry) *State {
 	live, deleted := editOf(s.zones), editOf(s.deleted)
 	for _, z := range e.zones {
 		c, old := live.get(z.origin), deleted.get(z.origin)
-		next.count(c, old, -1)
+		next.count(z.origin, c, old, -1)
 		c, old = z.apply(c, old)
-		next.count(c, old, +1)
+		next.count(z.origin, c, old, +1)
 		live.changes[z.origin], deleted.changes[z.origin] = c, old
 	}
 	next.zones, next.deleted = live.result(), deleted.result()
@@ -105,8 +105,8 @@ func (e edit[K, V]) get(key K) V {
 func (e edit[K, V]) result() util.Table[K, V] { return e.table.With(e.changes) }
 
 // count adds a zone and its deleted version to the sums, or subtracts them. Both may be nil.
-func (s *State) count(live, deleted *content, sign int) {
-	if live != nil {
+func (s *State) count(origin zones.Name, live, deleted *content, sign int) {
+	if live != nil && !isForNotes(origin) {
 		s.records += sign * live.records
 	}
 	for _, c := range []*content{live, deleted} {
@@ -147,7 +147,11 @@ func sizeOf(sets []rrset) (records, octets int) {
 }
 
 // Zones returns the origins of all zones that have dynamic records, or had some, in any order.
-func (s *State) Zones() iter.Seq[zones.Name] { return s.zones.Keys() }
+func (s *State) Zones() iter.Seq[zones.Name] {
+	return func(yield func(zones.Name) bool) {
+		s.zones.Keys()(func(origin zones.Name) bool { return isForNotes(origin) || yield(origin) })
+	}
+}
 
 // Records returns the dynamic records of a zone, including those that its file hides. The names below a name follow it.
 func (s *State) Records(origin zones.Name) iter.Seq[zones.Record] {
@@ -197,6 +201,20 @@ func (s *State) Serves(base *zones.Zone, name zones.Name, typ uint16) bool {
 	c := s.zones.Get(base.Origin())
 	return c != nil && slices.ContainsFunc(c.names.get(name), func(set rrset) bool { return set.typ == typ }) &&
 		Hides(base, name, typ) == "" && c.mergedWith(base).served.SetAt(name, typ) != nil
+}
+
+// WithUnfit returns a zone with its dynamic records, including those that are not served because they are errors. It
+// returns nil if there are no such records. The base may be nil.
+func (s *State) WithUnfit(base *zones.Zone) *zones.Zone {
+	if base == nil || base.Bars(base.Origin()) != nil {
+		return nil
+	}
+	if c := s.zones.Get(base.Origin()); c != nil {
+		if m := c.mergedWith(base); len(m.unfit) > 0 {
+			return m.whole
+		}
+	}
+	return nil
 }
 
 // AfterBatches returns the same records with the serials that their zones would have after more batches of updates. When records are

@@ -35,12 +35,21 @@ func (s *State) Usage(scope Scope, set *zones.Set) (u Usage) {
 		}
 	}
 
+	addNotes := func(origin zones.Name, hasHead bool) {
+		if c := s.zones.Get(notesOrigin(origin, hasHead)); c != nil {
+			add(c)
+		}
+	}
+
 	for origin, c := range inScope(s.zones, scope) {
 		add(c)
+		addNotes(origin, c.head != nil)
 		u.Targets += targetsOf(set.Zone(origin))
 	}
-	for _, c := range inScope(s.deleted, scope) {
-		add(c)
+	for origin, c := range inScope(s.deleted, scope) {
+		if add(c); s.Head(origin) == nil {
+			addNotes(origin, true)
+		}
 	}
 	return u
 }
@@ -55,7 +64,7 @@ func inScope(all util.Table[zones.Name, *content], scope Scope) iter.Seq2[zones.
 
 	return func(yield func(zones.Name, *content) bool) {
 		for origin := range origins {
-			if c := all.Get(origin); c != nil && scope.Has(origin) && !yield(origin, c) {
+			if c := all.Get(origin); c != nil && scope.Has(origin) && !isForNotes(origin) && !yield(origin, c) {
 				return
 			}
 		}
@@ -77,6 +86,9 @@ func (r *Request) Growth(before, after *zones.Zone) (u Usage) {
 	if before != nil && after != nil {
 		u.Records = max(0, after.Records()-before.Records())
 	}
+
+	notes := r.sizeOfNotes()
+	u.Records, u.Octets = u.Records+notes.records, u.Octets+notes.octets
 	u.Targets = max(0, targetsOf(after)-targetsOf(before))
 	return u
 }

@@ -12,19 +12,20 @@ import (
 
 	"leeward/steering"
 	"leeward/zones"
+	"leeward/zones/lint"
 )
 
-// invalid returns an error that leeward check would find in a zone file with the changes of the current update, and not
-// without them, or "". It checks only what the changes can affect, because a check of the whole zone for each update would
+// validate refuses the current update if leeward check would find an error in a zone file with its changes, and not
+// without them. It checks only what the changes can affect, because a check of the whole zone for each update would
 // take too long. keys has the DNSKEY records that signing adds.
 //
 // In a zone without a file, the name servers may lack addresses: tools create such a zone first, and delete it last.
-func (d *draft) invalid(r *Request, keys []zones.Record, fileless bool) string {
+func (d *draft) validate(r *Request, keys []zones.Record, fileless bool) Result {
 	together := zones.Assemble(d.base.Origin())
 	for name := range d.before {
 		for _, r := range d.appendRecords(nil, name) {
 			if err := together.Put(r); err != nil {
-				return err.Error()
+				return refused("%v", err)
 			}
 		}
 	}
@@ -41,14 +42,21 @@ func (d *draft) invalid(r *Request, keys []zones.Record, fileless bool) string {
 		}
 	}, d.stored.offset, time.Time{})
 	if err != nil {
-		return err.Error()
+		return refused("%v", err)
 	}
 	d.checked = next
-	return cmp.Or(newlyUnfit(d.zone, next, r), newError(d.zone, next, changed, keys, fileless))
+
+	why, waiting := newlyUnfit(d.zone, next, r)
+	if why = cmp.Or(why, newError(d.zone, next, changed, keys, fileless)); why != "" {
+		return refused("%s", why)
+	}
+	return Result{Why: waiting}
 }
 
 // newlyUnfit returns why a record would not be served after an update that adds it, or before which it was served.
-func newlyUnfit(before, after *merged, r *Request) string {
+// A strict update may leave some records to wait for their targets, because tools send RRsets in any order.
+func newlyUnfit(before, after *merged, r *Request) (refusal, waiting string) {
+	mayWait := r.Strict && r.Order == Change && len(after.unfit) <= maxWaiting
 	was := map[zones.Record]bool{}
 	for _, f := range before.unfit {
 		f.Record.TTL = 0
@@ -61,11 +69,27 @@ func newlyUnfit(before, after *merged, r *Request) string {
 	}
 
 	for _, f := range after.unfit {
-		if f.Record.TTL = 0; !was[f.Record] {
-			return describe(f)
+		switch f.Record.TTL = 0; {
+		case was[f.Record]:
+		case mayWait && lacksTarget(after.whole, f):
+			waiting = describe(f) + ": this record is not served until its target has an address"
+		default:
+			return describe(f), ""
 		}
 	}
-	return ""
+	return "", waiting
+}
+
+// maxWaiting limits the records of a zone that wait for their targets, because each update checks them again.
+const maxWaiting = 1000
+
+// lacksTarget reports whether an address at the target of a record would correct its fault.
+func lacksTarget(z *zones.Zone, f lint.Fault) bool {
+	if !slices.Contains([]string{"ns-target", "glue-missing", "alias-target"}, f.Lint) {
+		return false
+	}
+	kind := z.Lookup([]byte(zones.Name(f.Record.RData).Lower()), dns.TypeA).Kind
+	return kind == zones.NXDomain || kind == zones.NoData || kind == zones.Referral
 }
 
 // newError returns an error that the served zone has only after some names have changed, or "".

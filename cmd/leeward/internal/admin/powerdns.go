@@ -153,7 +153,7 @@ func editRoutes(node ZoneEditor) []Route {
 		Method: "GET", Pattern: "/v1/zones/{zone}/rrsets", Role: RoleRead, Scoped: true, Long: true,
 		Summary: "One page of the RRsets of a zone",
 		Query: []Param{
-			{Name: "match", Words: "a type, or a part of a name or of record data"},
+			{Name: "match", Words: "a type, or a part of a name, of record data or of a comment"},
 			{Name: "offset", Words: "number of RRsets to skip; default 0"},
 			{Name: "limit", Words: "number of RRsets, up to 1000; default 100"},
 		},

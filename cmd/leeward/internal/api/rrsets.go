@@ -13,11 +13,13 @@ type RRsetPage struct {
 
 // RRset has all records of one name and type, as written.
 type RRset struct {
-	Name    string   `json:"name"` // with a final dot
-	Type    string   `json:"type"`
-	TTL     uint32   `json:"ttl"`     // in seconds
-	Records []string `json:"records"` // the data of each record
-	InFile  bool     `json:"in_file"` // it comes from the file or another server, so the API cannot change it
+	Name     string   `json:"name"` // with a final dot
+	Type     string   `json:"type"`
+	TTL      uint32   `json:"ttl"`      // in seconds
+	Records  []string `json:"records"`  // the data of each record that is not disabled
+	Disabled []string `json:"disabled"` // the data of records that are kept, but not served
+	Comments []string `json:"comments"` // what clients have noted about the RRset
+	InFile   bool     `json:"in_file"`  // it comes from the file or another server, so the API cannot change it
 }
 
 // CheckedChange is what would happen to a change of RRsets.

@@ -13,7 +13,6 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
-	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/lint"
 	"leeward/zones/update"
@@ -34,26 +33,46 @@ func (z *Zone) Page(query url.Values) (api.RRsetPage, error) {
 		return page, errors.New("offset= must be a number from 0, and limit= one from 1 to 1000")
 	}
 
-	matches := func(r zones.Record) bool {
-		return strings.EqualFold(zones.TypeName(r.Type), match) ||
-			strings.Contains(strings.ToLower(r.Owner.String()+" "+contentOf(r)), match)
-	}
 	for _, s := range z.sets() {
-		if match != "" && !slices.ContainsFunc(s, matches) {
+		if match != "" && !matches(s.row(), match) {
 			continue
 		}
 		if page.Total++; page.Total > offset && len(page.RRsets) < limit {
-			name := s[0].Owner
-			page.RRsets = append(page.RRsets, api.RRset{
-				Name:    name.String(),
-				Type:    zones.TypeName(s[0].Type),
-				TTL:     s[0].TTL,
-				Records: util.Map(s, contentOf),
-				InFile:  file != nil && file.SetAt(name, s[0].Type) != nil,
-			})
+			row := s.row()
+			row.InFile = file != nil && file.SetAt(s.owner, s.typ) != nil
+			page.RRsets = append(page.RRsets, row)
 		}
 	}
 	return page, nil
+}
+
+// row returns the set for a page.
+func (s *set) row() api.RRset {
+	set := s.rrset()
+	ttl, _ := set.TTL.Int64()
+	row := api.RRset{Name: set.Name, Type: set.Type, TTL: uint32(ttl), Records: []string{}, Disabled: []string{}}
+	for _, r := range set.Records {
+		if r.Disabled {
+			row.Disabled = append(row.Disabled, r.Content)
+		} else {
+			row.Records = append(row.Records, r.Content)
+		}
+	}
+
+	row.Comments = []string{}
+	for _, c := range set.Comments {
+		if c.Content != "" {
+			row.Comments = append(row.Comments, c.Content)
+		}
+	}
+	return row
+}
+
+// matches reports whether a lower-case text is the type of an RRset, or a part of its name, data or comments.
+func matches(row api.RRset, text string) bool {
+	has := func(content string) bool { return strings.Contains(strings.ToLower(row.Name+" "+content), text) }
+	return strings.EqualFold(row.Type, text) ||
+		slices.ContainsFunc(slices.Concat(row.Records, row.Disabled, row.Comments), has)
 }
 
 const maxWarnings = 100
@@ -65,7 +84,7 @@ func (z *Zone) Check(p Patch) (api.CheckedChange, error) {
 	if err != nil {
 		checked.Error = err.Error()
 	}
-	if err != nil || len(r.Changes) == 0 {
+	if err != nil || len(r.Changes)+len(r.Notes) == 0 {
 		return checked, nil
 	}
 
@@ -78,6 +97,9 @@ func (z *Zone) Check(p Patch) (api.CheckedChange, error) {
 		return checked, nil
 	}
 
+	if result.Why != "" {
+		checked.Warnings = append(checked.Warnings, result.Why)
+	}
 	if slices.ContainsFunc(r.Changes, func(c update.Record) bool { return c.Record == placeholder(z.origin) }) {
 		checked.Warnings = append(checked.Warnings, "the zone would have no name server (add an NS record)")
 	}

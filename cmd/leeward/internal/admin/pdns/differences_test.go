@@ -27,11 +27,10 @@ func differences() map[string][]request {
 			put(`"dnssec": true, "nsec3param": "1 0 0 -"`)},
 		"other keys": {key(`"keytype": "csk", "active": false`),
 			key(`"keytype": "csk", "active": true, "algorithm": "ED25519"`)},
-		"extras of records": {change(record("disabled", true)), change(record("set-ptr", true)),
-			change(with(replace(x, "A", "192.0.2.1"), "comments", []object{{"content": "hi", "account": ""}})),
+		"extras of records": {change(record("set-ptr", true)), change(disable(replace(z, "SOA", "a. b. 1 2 3 4 5"), 0)),
 			change(replace(x, "LUA", `A "1"`)), change(replace(x, "HTTPS", "1 . ipv4hint=auto"))},
 		"records in a PUT": {put(`"rrsets": ` + encode([]object{replace(x, "A", "192.0.2.1")}))},
-		"zone with an error": {change(replace(x, "NS", "no.z.test.")), change(replace(x, "ALIAS", "no.z.test.")),
+		"zone with an error": {change(replace("*."+z, "NS", "example.net.")), change(replace(x, "ALIAS", x)),
 			change(replace("_steer."+www, "TXT", `"nonsense"`))},
 		"likely mistakes":  {fromText(x, "k TXT hello; p=abc")},
 		"signer's records": {change(replace(x, "NSEC", "z.test. A")), fromText(x, "@ NSEC3PARAM 1 0 0 -")},
@@ -41,7 +40,7 @@ func differences() map[string][]request {
 		"other notation": {change(replace(x, "MX", "10   mail.example.net.")), change(replace(x, "TXT", `"a"  "b"`)),
 			change(replace(x, "MX", "10 a_b.example.net."))},
 		"missing fields": {change(with(replace(www, "A"), "ttl", nil)), request{"PUT", "/cache/flush", ""}},
-		"empty REPLACE":  {change(replace(www, "CNAME"))},
+		"empty REPLACE":  {change(replace(www, "CNAME")), change(disable(replace(www, "CNAME", "example.net."), 0))},
 		"missing kind":   {create(x, `"kind": null`)},
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/cmd/leeward/internal/admin/pdns"
 	"leeward/dnsserver/interop/peers"
 	"leeward/dnsserver/interop/testenv"
 )
@@ -89,6 +90,9 @@ func TestSameAsPowerDNS(t *testing.T) {
 		if status != wantStatus {
 			compare(step, r, "status", fmt.Sprint(status, body), fmt.Sprint(wantStatus, wantBody))
 		}
+		if status == 200 && strings.Contains(r.path, "rrset_name") {
+			body, wantBody = withoutNotes(body), withoutNotes(wantBody)
+		}
 		compare(step, r, "response", comparable(status, body), comparable(wantStatus, wantBody))
 		if zone != "" {
 			read := get("/zones/" + strings.ReplaceAll(zone, "/", "=2F"))
@@ -112,6 +116,18 @@ func comparable(status int, body string) string {
 	return fmt.Sprint(status, encode(masked(value)))
 }
 
+// withoutNotes returns the RRsets of a response without comments and disabled records: see the row "rrset_name".
+func withoutNotes(body string) string {
+	var zone pdns.Details
+	_ = json.Unmarshal([]byte(body), &zone)
+	for i, s := range zone.RRsets {
+		zone.RRsets[i].Comments = nil
+		zone.RRsets[i].Records = slices.DeleteFunc(s.Records, func(r pdns.Record) bool { return r.Disabled })
+	}
+	zone.RRsets = slices.DeleteFunc(zone.RRsets, func(s pdns.RRset) bool { return len(s.Records) == 0 })
+	return encode(zone)
+}
+
 // soaData matches the primary and the serial of an SOA.
 var soaData = regexp.MustCompile(`\S+\. (\S+\.) \d+( \d+ \d+ \d+ \d+)`)
 
@@ -129,6 +145,10 @@ func masked(value any) any {
 		hidden := []string{"error", "version", "serial", "edited_serial", "notified_serial"}
 		if v["type"] == "Cryptokey" {
 			hidden = []string{"id", "dnskey", "ds"}
+		}
+		if v["object_type"] == "comment" {
+			delete(v, "disabled")
+			delete(v, "ttl")
 		}
 		for key := range v {
 			if v[key] = masked(v[key]); slices.Contains(hidden, key) {

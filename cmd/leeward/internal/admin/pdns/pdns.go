@@ -5,6 +5,7 @@
 //	format.go     names and records in PowerDNS' notation
 //	read.go       list, read, export, search
 //	rrsets.go     RRsets of a request become the changes of an update
+//	notes.go      comments, disabled records, and texts as they were sent
 //	write.go      create, change, delete, restore
 //	keys.go       DNSSEC keys
 //	console.go    pages of RRsets, and the check before saving
@@ -97,6 +98,9 @@ func (v *View) find(origin zones.Name) *Zone {
 	z := v.zones.WithRecords.Zone(origin)
 	if z == nil || z.Hidden() || !v.scope.Has(origin) {
 		return nil
+	}
+	if whole := v.zones.State().WithUnfit(v.zones.Bases.Zone(origin)); whole != nil { // tools read back what they wrote
+		z = whole
 	}
 	return &Zone{view: v, origin: origin, records: z, head: v.zones.Head(origin)}
 }

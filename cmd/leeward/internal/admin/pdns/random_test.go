@@ -28,7 +28,8 @@ var (
 		{"A", "192.0.2.1", "192.0.2.2", "198.51.100.7"},
 		{"AAAA", "2001:db8::1", "2001:db8:0:1::53"},
 		{"CNAME", "target.example.net.", "Other.example.net."},
-		{"TXT", `"v=spf1 -all"`, `"a" "b"`, `"semi; colon"`, `"<b>\"q\"</b>"`, `"grüße"`, `"back\\slash"`},
+		{"TXT", `"v=spf1 -all"`, `"a" "b"`, `"semi; colon"`, `"<b>\"q\"</b>"`, `"grüße"`, `"back\\slash"`,
+			`"a\;b"`, `"\195\188"`},
 		{"MX", "10 mail.example.net.", "20 mx.example.org."},
 		{"NS", "ns1.example.net.", "ns2.example.net."},
 		{"SRV", "0 5 5060 sip.example.net.", "1 0 443 www.example.net."},
@@ -64,6 +65,12 @@ func (d dice) rrset(zone string) object {
 		list = append(list, rarely(d, data[1+i], data[1], "nonsense", `"open`))
 	}
 	s := replace(rarely(d, name, "www.elsewhere.test.", "a b."+zone, "a.*."+zone, "ü."+zone), typ, list...)
+	if len(list) > 1 && d.IntN(2) == 0 { // for all of them, see the row "empty REPLACE"
+		s = disable(s, d.IntN(len(list)))
+	}
+	if d.IntN(5) == 0 {
+		s = comment(s, []string{"rack 4", "<b>"}[:d.IntN(3)]...)
+	}
 	s["ttl"] = rarely(d, pick[any](d, 0, 60, 3600, 86400), "120", nil)
 	s["changetype"] = rarely[any](d, "REPLACE", "replace", "ADD", nil)
 	s["records"] = rarely[any](d, s["records"], nil)

@@ -3,7 +3,6 @@ package pdns
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -19,6 +18,7 @@ import (
 	"leeward/cmd/leeward/internal/config/rules"
 	"leeward/internal/util"
 	"leeward/zones"
+	"leeward/zones/update"
 )
 
 // Summary is a zone in the list of zones.
@@ -134,15 +134,7 @@ func (z *Zone) Read(query url.Values) (d Details, err error) {
 	sets, err := z.selected(query)
 	d.RRsets = make([]RRset, len(sets))
 	for i, s := range sets {
-		d.RRsets[i] = RRset{
-			Comments: []Comment{},
-			Name:     s[0].Owner.String(),
-			TTL:      json.Number(fmt.Sprint(s[0].TTL)),
-			Type:     zones.TypeName(s[0].Type),
-		}
-		for _, r := range s {
-			d.RRsets[i].Records = append(d.RRsets[i].Records, Record{Content: contentOf(r)})
-		}
+		d.RRsets[i] = s.rrset()
 	}
 	return d, err
 }
@@ -155,7 +147,7 @@ func (z *Zone) nsec3Param() string {
 }
 
 // selected returns the RRsets with the name and type in a query. For one name, it does not look at the others.
-func (z *Zone) selected(query url.Values) (sets [][]zones.Record, err error) {
+func (z *Zone) selected(query url.Values) (sets []*set, err error) {
 	if !query.Has("rrset_name") {
 		return z.sets(), nil
 	}
@@ -168,21 +160,27 @@ func (z *Zone) selected(query url.Values) (sets [][]zones.Record, err error) {
 	if text := query.Get("rrset_type"); text != "" && text != "ANY" {
 		typ, err = parseType(text)
 	}
-	node := z.records.NodeAt(name.Lower())
-	if err != nil || node == nil {
+	if err != nil {
 		return nil, err
 	}
 
-	for _, s := range node.Sets() {
-		first := zones.Record{Owner: name.Lower(), Type: s.Type, TTL: s.TTL, RData: string(s.RData(0))}
-		if (typ == dns.TypeANY || typ == s.Type) && !z.isPlaceholder(first) {
-			sets = append(sets, recordsOf(s, name))
+	var records []zones.Record
+	if node := z.records.NodeAt(name.Lower()); node != nil {
+		for _, s := range node.Sets() {
+			records = append(records, recordsOf(s, name.Lower())...)
+		}
+	}
+	records = slices.DeleteFunc(records, z.isPlaceholder)
+
+	for _, s := range group(slices.Values(records), z.view.zones.State().Notes(z.origin, name.Lower())) {
+		if s.owner = name; typ == dns.TypeANY || typ == s.typ { // as the client has spelled it
+			sets = append(sets, s)
 		}
 	}
 	return sets, nil
 }
 
-// recordsOf returns the records of an RRset as written, with the owner as the client has spelled it.
+// recordsOf returns the records of an RRset as written.
 func recordsOf(s *zones.RRset, owner zones.Name) (records []zones.Record) {
 	for data := range s.AsWritten().All() {
 		records = append(records, zones.Record{Owner: owner, Type: s.Type, TTL: s.TTL, RData: string(data)})
@@ -197,30 +195,47 @@ func (z *Zone) shown() iter.Seq[zones.Record] {
 	}
 }
 
-// sets returns all records as written, grouped by name and type. The names below a name follow it.
-func (z *Zone) sets() [][]zones.Record {
-	sets := map[string][]zones.Record{} // by a key for sorting: Name.Compare would take most of the time
-	for r := range z.shown() {
-		r.Owner = r.Owner.Lower()
-		key := string([]byte{0, byte(r.Type >> 8), byte(r.Type)}) + string(r.Owner)
-		for rest := string(r.Owner); rest[0] != 0; rest = rest[1+int(rest[0]):] {
+// sets returns all RRsets as written.
+func (z *Zone) sets() []*set { return group(z.shown(), z.notes()) }
+
+// group groups records and notes by name and type. The names below a name follow it.
+func group(records iter.Seq[zones.Record], notes iter.Seq[update.Note]) []*set {
+	sets := map[string]*set{} // by a key for sorting: Name.Compare would take most of the time
+	setOf := func(owner zones.Name, typ uint16) *set {
+		key := string([]byte{0, byte(typ >> 8), byte(typ)}) + string(owner)
+		for rest := string(owner); rest[0] != 0; rest = rest[1+int(rest[0]):] {
 			key = rest[1:1+int(rest[0])] + "\x00" + key
 		}
-		sets[key] = append(sets[key], r)
+		if sets[key] == nil {
+			sets[key] = &set{owner: owner, typ: typ}
+		}
+		return sets[key]
 	}
-	return util.Map(slices.Sorted(maps.Keys(sets)), func(key string) []zones.Record { return sets[key] })
+
+	for r := range records {
+		s := setOf(r.Owner.Lower(), r.Type)
+		s.records = append(s.records, r)
+	}
+	for n := range notes {
+		s := setOf(n.Owner, n.Type)
+		s.notes = append(s.notes, n)
+	}
+
+	maps.DeleteFunc(sets, func(_ string, s *set) bool { return s.isEmpty() })
+	return util.Map(slices.Sorted(maps.Keys(sets)), func(key string) *set { return sets[key] })
 }
 
 // Export returns the zone as text.
 func (z *Zone) Export() string {
 	var text strings.Builder
+	sent := spellingsIn(z.notes())
 	for r := range z.shown() {
-		fmt.Fprintf(&text, "%s\t%d\tIN\t%s\t%s\n", r.Owner.Lower(), r.TTL, zones.TypeName(r.Type), contentOf(r))
+		fmt.Fprintf(&text, "%s\t%d\tIN\t%s\t%s\n", r.Owner.Lower(), r.TTL, zones.TypeName(r.Type), sent.contentOf(r))
 	}
 	return text.String()
 }
 
-// Found is a zone or a record that a search has found.
+// Found is a zone, a record or a comment that a search has found.
 type Found struct {
 	Name       string `json:"name"`
 	ObjectType string `json:"object_type"`
@@ -228,7 +243,7 @@ type Found struct {
 	*FoundRecord
 }
 
-// FoundRecord has the fields that only records have.
+// FoundRecord has the fields that zones lack.
 type FoundRecord struct {
 	Record
 	TTL  uint32 `json:"ttl"`
@@ -236,7 +251,8 @@ type FoundRecord struct {
 	Zone string `json:"zone"`
 }
 
-// Search returns the zones and records whose name or data matches the parameter q, in which * and ? are wildcards.
+// Search returns the zones, records and comments whose name or content matches the parameter q, in which * and ? are
+// wildcards.
 func (v *View) Search(ctx context.Context, query url.Values) ([]Found, error) {
 	q, want := query.Get("q"), cmp.Or(query.Get("object_type"), "all")
 	most, err := strconv.Atoi(cmp.Or(query.Get("max"), "100"))
@@ -265,18 +281,43 @@ func (v *View) Search(ctx context.Context, query url.Values) ([]Found, error) {
 		if (want == "all" || want == "zone") && matches(zone) {
 			found = append(found, Found{Name: zone, ObjectType: "zone", ZoneID: id})
 		}
-		for r := range z.shown() {
-			if want != "all" && want != "record" || len(found) >= most || ctx.Err() != nil {
+		for f := range z.searchable {
+			if want == "zone" || len(found) >= most || ctx.Err() != nil {
 				break
 			}
-			if name, content := r.Owner.Lower().String(), contentOf(r); matches(name) || matches(content) {
-				record := &FoundRecord{Record{Content: content}, r.TTL, zones.TypeName(r.Type), zone}
-				found = append(found, Found{name, "record", id, record})
+			if (want == "all" || want == f.ObjectType) && (matches(f.Name) || matches(f.Content)) {
+				f.ZoneID, f.Zone = id, zone
+				found = append(found, f)
 			}
 		}
-		if len(found) >= most {
+		if len(found) >= most || ctx.Err() != nil {
 			break
 		}
 	}
 	return found, ctx.Err()
+}
+
+// searchable yields the records of the zone, and then its disabled records and comments.
+func (z *Zone) searchable(yield func(Found) bool) {
+	sent := spellingsIn(z.notes())
+	for r := range z.shown() {
+		record := &FoundRecord{Record: Record{Content: sent.contentOf(r)}, TTL: r.TTL, Type: zones.TypeName(r.Type)}
+		if !yield(Found{Name: r.Owner.Lower().String(), ObjectType: "record", FoundRecord: record}) {
+			return
+		}
+	}
+
+	for _, s := range group(slices.Values([]zones.Record{}), z.notes()) {
+		row := s.row()
+		for i, content := range slices.Concat(row.Disabled, row.Comments) {
+			record := &FoundRecord{Record: Record{Content: content}, TTL: row.TTL, Type: row.Type}
+			f := Found{Name: row.Name, ObjectType: "comment", FoundRecord: record}
+			if i < len(row.Disabled) {
+				f.ObjectType, f.Disabled = "record", true
+			}
+			if !yield(f) {
+				return
+			}
+		}
+	}
 }

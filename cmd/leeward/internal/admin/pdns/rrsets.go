@@ -16,7 +16,7 @@ import (
 
 // RRset has the records of one name and type. acme.sh needs the records directly after the name.
 type RRset struct {
-	Comments   []Comment   `json:"comments"`             // must be empty
+	Comments   []Comment   `json:"comments"`             // missing: they stay as they are
 	Name       string      `json:"name"`                 // with a final dot
 	Records    []Record    `json:"records"`              // none: the RRset is removed
 	TTL        json.Number `json:"ttl"`                  // in seconds
@@ -27,14 +27,16 @@ type RRset struct {
 // Record is a record of an RRset.
 type Record struct {
 	Content  string `json:"content"`            // as in a zone file; names have a final dot, and texts have quotes
-	Disabled bool   `json:"disabled"`           // must be false
+	Disabled bool   `json:"disabled"`           // kept, but not served
 	SetPTR   bool   `json:"set-ptr,omitempty"`  // must be false
 	Priority int    `json:"priority,omitempty"` // must be 0
 }
 
 // Comment is a comment on an RRset.
 type Comment struct {
-	Content string `json:"content"` // must be empty, as PowerDNS-Admin sends it for records without a comment
+	Content    string      `json:"content"`     // any text
+	Account    string      `json:"account"`     // who has written it
+	ModifiedAt json.Number `json:"modified_at"` // seconds since 1970; missing: now
 }
 
 // Patch is a change of RRsets.
@@ -74,11 +76,25 @@ func (s *RRset) key(origin zones.Name) (key zones.Record, err error) {
 	return key, err
 }
 
-// parse returns the records of the RRset.
-func (s *RRset) parse(key zones.Record) (records []zones.Record, err error) {
-	if slices.ContainsFunc(s.Comments, func(c Comment) bool { return c.Content != "" }) {
-		return nil, Unsupported("comments")
+// parse returns the records of the RRset that are not disabled, and its notes.
+func (s *RRset) parse(key zones.Record) ([]zones.Record, []update.Note, error) {
+	if len(s.Comments) > maxRRset {
+		return nil, nil, fmt.Errorf("more than %d comments", maxRRset)
 	}
+	all, err := s.parseAll(key)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	enabled, notes := s.split(key, all)
+	if len(enabled) < len(all) { // it must be possible to enable them
+		_, err = additions(all)
+	}
+	return enabled, notes, err
+}
+
+// parseAll returns all records of the RRset.
+func (s *RRset) parseAll(key zones.Record) (records []zones.Record, err error) {
 	if err := checkCharacters(s.Name); err != nil || len(s.Records) == 0 {
 		return nil, err
 	}
@@ -90,8 +106,8 @@ func (s *RRset) parse(key zones.Record) (records []zones.Record, err error) {
 	key.TTL = uint32(ttl)
 	for _, r := range s.Records {
 		switch {
-		case r.Disabled:
-			return nil, Unsupported("disabled records")
+		case r.Disabled && key.Type == dns.TypeSOA:
+			return nil, Unsupported("a disabled SOA: delete the zone instead")
 		case r.SetPTR:
 			return nil, Unsupported("set-ptr: add the PTR record to its zone")
 		case r.Priority != 0:
@@ -151,52 +167,60 @@ func (z *Zone) request(p Patch) (update.Request, error) {
 		}
 		seen[id] = true
 
-		changes, err := z.changes(&s)
+		changes, notes, err := z.changes(&s)
 		if err != nil {
 			return r, err
 		}
-		if r.Changes = append(r.Changes, changes...); len(r.Changes) > maxChanges {
+		r.Changes, r.Notes = append(r.Changes, changes...), append(r.Notes, notes...)
+		if len(r.Changes) > maxChanges {
 			return r, errTooMany
 		}
+	}
+
+	isNew := func(n update.Note) bool { return !z.view.zones.State().HasNote(z.origin, n) }
+	if len(r.Changes) == 0 && !slices.ContainsFunc(r.Notes, isNew) { // this succeeds also where no update would
+		r.Notes = nil
 	}
 	return r, nil
 }
 
-// changes returns the part of an update for one RRset.
+// changes returns the changes and notes of an update for one RRset.
 //
 //	changetype    RRset                            changes
 //	DELETE        any                              remove the RRset
-//	REPLACE       has only empty comments          none
+//	REPLACE       has only comments                none
 //	REPLACE       is the same as in the file       none: tools send back what they have read
 //	REPLACE       any other                        remove the RRset, then add the records
 //
 // The placeholder replaces the last NS record of the zone itself.
-func (z *Zone) changes(s *RRset) ([]update.Record, error) {
+func (z *Zone) changes(s *RRset) (changes []update.Record, notes []update.Note, err error) {
 	var records []zones.Record
 	key, err := s.key(z.origin)
 	switch how := strings.ToUpper(s.ChangeType); {
-	case err != nil, how == "DELETE":
+	case err != nil:
+	case how == "DELETE":
+		_, notes = (&RRset{Records: []Record{}}).split(key, nil)
 	case how != "REPLACE":
 		err = fmt.Errorf("unknown changetype %.20q (use REPLACE or DELETE)", s.ChangeType)
 	case s.Records == nil && s.Comments == nil:
 		err = errors.New("REPLACE needs a list records")
 	default:
-		if records, err = s.parse(key); err == nil && (s.Records == nil || z.fileHas(key, records)) {
-			return nil, nil
+		if records, notes, err = s.parse(key); err == nil && (s.Records == nil || z.fileHas(key, records)) {
+			return nil, notes, nil
 		}
 	}
 	if err == nil {
 		err = z.checkFile(key, len(records) > 0)
 	}
 	if err != nil {
-		return nil, s.explain(err)
+		return nil, nil, s.explain(err)
 	}
 
 	if len(records) == 0 && key.Owner == z.origin && key.Type == dns.TypeNS {
 		records = append(records, placeholder(z.origin))
 	}
 	added, err := additions(records)
-	return append([]update.Record{{Record: key, Class: dns.ClassANY}}, added...), err
+	return append([]update.Record{{Record: key, Class: dns.ClassANY}}, added...), notes, err
 }
 
 // fileHas reports whether an RRset comes from the file, and has exactly these records.

@@ -123,8 +123,8 @@ func (s *Settings) creation(origin zones.Name) (r update.Request, err error) {
 		return r, err
 	}
 
-	records, err := s.records(origin)
-	if err == nil {
+	records, notes, err := s.records(origin)
+	if r.Notes = notes; err == nil {
 		r.Changes, err = additions(withApex(origin, records, cmp.Or(s.Serial, firstSerial(time.Now()))))
 	}
 	return r, err
@@ -136,16 +136,16 @@ const (
 	defaultSOAEdit = "DEFAULT"
 )
 
-// records returns the records that a client has given for a new zone.
-func (s *Settings) records(origin zones.Name) (records []zones.Record, err error) {
+// records returns the records and notes that a client has given for a new zone.
+func (s *Settings) records(origin zones.Name) (records []zones.Record, notes []update.Note, err error) {
 	if s.Text != "" && len(s.RRsets) > 0 {
-		return nil, errors.New("give either rrsets or zone, not both")
+		return nil, nil, errors.New("give either rrsets or zone, not both")
 	}
 	if len(s.Text) > maxText {
-		return nil, fmt.Errorf("the zone text is longer than %d MiB: add some records with PATCH", maxText>>20)
+		return nil, nil, fmt.Errorf("the zone text is longer than %d MiB: add some records with PATCH", maxText>>20)
 	}
 	if records, err = zones.ParseRecords(origin, s.Text, defaultTTL); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 
 	sets := s.RRsets
@@ -155,19 +155,20 @@ func (s *Settings) records(origin zones.Name) (records []zones.Record, err error
 
 	for i, set := range sets {
 		if i == len(s.RRsets) && find(records, origin, dns.TypeNS) != nil {
-			return nil, errors.New("give either nameservers or NS records of the zone itself, not both")
+			return nil, nil, errors.New("give either nameservers or NS records of the zone itself, not both")
 		}
 		key, err := set.key(origin)
 		if err != nil {
-			return nil, set.explain(err)
+			return nil, nil, set.explain(err)
 		}
-		more, err := set.parse(key)
+		more, its, err := set.parse(key)
 		if err != nil {
-			return nil, set.explain(err)
+			return nil, nil, set.explain(err)
 		}
-		records = append(records, more...)
+		isEmpty := func(n update.Note) bool { return len(n.Texts) == 0 }
+		records, notes = append(records, more...), append(notes, slices.DeleteFunc(its, isEmpty)...)
 	}
-	return records, nil
+	return records, notes, nil
 }
 
 // nameServers returns the RRset for the field nameservers.
@@ -227,7 +228,7 @@ func withApex(origin zones.Name, records []zones.Record, serial uint32) []zones.
 // Patch changes RRsets.
 func (z *Zone) Patch(p Patch) error {
 	r, err := z.request(p)
-	if err != nil || len(r.Changes) == 0 {
+	if err != nil || len(r.Changes)+len(r.Notes) == 0 {
 		return err
 	}
 	return errorOf(z.view.node.Update(r))
@@ -273,7 +274,7 @@ func (z *Zone) hasRecordsOf(s Settings) bool {
 		if err != nil {
 			return true
 		}
-		records, err := set.parse(key)
+		records, _, err := set.parse(key)
 		return err != nil || key.Type != dns.TypeSOA && !z.has(key, records) // each PUT may raise the serial
 	}
 	return s.Text == "" && !slices.ContainsFunc(sets, differs)

@@ -254,6 +254,9 @@ func (z *Zones) Head(origin zones.Name) *update.Head {
 	return z.records.Head(origin)
 }
 
+// State returns the dynamic records that these zones have.
+func (z *Zones) State() *update.State { return z.records }
+
 // Empty reports whether there is no zone to answer from.
 func (z *Zones) Empty() bool {
 	for zone := range z.Signed.Each() {

@@ -42,6 +42,9 @@ func (c *Chain) newestPart(u *update.Request) (what string, release int) {
 	if !u.Standard() {
 		what, release = "this request", 3
 	}
+	if len(u.Notes) > 0 {
+		what, release = "a change of comments or disabled records", 4
+	}
 	for _, r := range u.Changes {
 		if needs := r.Release(c.Settings().Network); r.Class == dns.ClassINET && needs > release {
 			what, release = r.Owner.Bare()+": the policy", needs

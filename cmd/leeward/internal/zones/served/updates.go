@@ -69,6 +69,14 @@ func (c *Chain) admit(u *update.Request) string {
 	if len(c.nodesBefore(4)) == 0 {
 		return ""
 	}
+
+	// The leader may not understand notes, so only those remain that the client would miss.
+	u.Notes = util.Filter(u.Notes, func(n update.Note) bool {
+		if u.Order == update.Create {
+			return n.Kind != update.Spellings && len(n.Texts) > 0
+		}
+		return n.Kind != update.Spellings && !c.Records.State().HasNote(u.Zone, n)
+	})
 	what, release := c.newestPart(u)
 	if nodes := c.nodesBefore(release); nodes != nil {
 		return fmt.Sprintf("%s needs release 0.%d on all nodes: upgrade %s", what, release, util.FirstFew(nodes, 5, ", "))

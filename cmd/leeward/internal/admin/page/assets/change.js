@@ -1,5 +1,6 @@
 // Dialogs that change records. They show what will be saved and what the node's checks say about it, while the user
-// types. An RRset is {name, type, ttl, records}, and one without records does not exist.
+// types. An RRset is {name, type, ttl, records, disabled}, and one without either does not exist. If a plan leaves out
+// disabled, these records stay.
 
 import { h } from './dom.js'
 import { call } from './api.js'
@@ -39,7 +40,12 @@ function newReader(zone) {
   return async name => {
     if (!names.has(name)) {
       const { rrsets } = dataOf(await call('GET', zonePath(zone) + queryOf({ rrset_name: name })))
-      const sets = rrsets.map(set => ({ ...set, records: set.records.map(r => r.content) }))
+      const sets = rrsets.filter(set => set.records.length).map(({ name, type, ttl, records }) => ({
+        name, type, ttl,
+        order: records.map(r => r.content),
+        records: records.filter(r => !r.disabled).map(r => r.content),
+        disabled: records.filter(r => r.disabled).map(r => r.content),
+      }))
       names.set(name, names.get(name) ?? sets)
     }
     return names.get(name)
@@ -48,14 +54,27 @@ function newReader(zone) {
 
 // rrsetAt returns the RRset with a name and type.
 export const rrsetAt = async (read, { name, type }) =>
-  (await read(name)).find(set => set.type === type) ?? { name, type, records: [] }
+  (await read(name)).find(set => set.type === type) ?? { name, type, order: [], records: [], disabled: [] }
 
-const contentOf = ({ ttl, records }) => JSON.stringify(records.length && [ttl, [...records].sort()])
+const textsOf = ({ records, disabled }) => [...records, ...disabled.map(data => `${data} (disabled)`)]
+const contentOf = set => JSON.stringify(textsOf(set).length && [set.ttl, textsOf(set).sort()])
+
+// completed returns a planned RRset with the disabled records that stay.
+const completed = (before, after) =>
+  ({ ...after, disabled: (after.disabled ?? before.disabled).filter(data => !after.records.includes(data)) })
+
+// replacementOf keeps the order of the records, because some panels pair them with the comments by position.
+function replacementOf({ before, after: { name, type, ttl, records, disabled } }) {
+  const all = new Set([...records, ...disabled])
+  const ordered = [...new Set([...before.order.filter(data => all.has(data)), ...all])]
+  const recordOf = content => ({ content, disabled: disabled.includes(content) })
+  return { name, type, ttl, changetype: 'REPLACE', records: ordered.map(recordOf) }
+}
 
 // The node applies RRsets in order, and a CNAME can only be added after the other records are gone.
 const patchOf = changes => ({
-  rrsets: changes.map(c => c.after).sort((a, b) => Math.sign(a.records.length) - Math.sign(b.records.length))
-    .map(set => ({ ...set, changetype: 'REPLACE', records: set.records.map(content => ({ content })) })),
+  rrsets: [...changes].sort((a, b) => Math.sign(a.after.records.length) - Math.sign(b.after.records.length))
+    .map(replacementOf),
 })
 
 // review returns {changes, error, warnings} for the RRsets that plan returns. Without them, changes is null.
@@ -66,7 +85,10 @@ async function review(zone, plan, read) {
     if (!wanted) return ''
 
     const pairs = []
-    for (const after of wanted) pairs.push({ before: await rrsetAt(read, after), after })
+    for (const after of wanted) {
+      const before = await rrsetAt(read, after)
+      pairs.push({ before, after: completed(before, after) })
+    }
     result.changes = pairs.filter(({ before, after }) => contentOf(before) !== contentOf(after))
     if (!result.changes.length) return ''
 
@@ -147,13 +169,14 @@ const mostKept = 5 // records that are shown although they stay as they are
 
 // linesOf returns the records that a change removes, keeps and adds. A new TTL changes all of them.
 function linesOf({ before, after }) {
-  const kept = new Set(before.ttl === after.ttl ? before.records.filter(data => after.records.includes(data)) : [])
+  const was = textsOf(before), is = textsOf(after)
+  const kept = new Set(before.ttl === after.ttl ? was.filter(data => is.includes(data)) : [])
   const line = (tone, sign, set) => data => h('li', { class: tone },
     h('span', null, sign), h('span', null, withoutDot(set.name)), h('span', null, ttlText(set.ttl)),
     h('span', null, set.type), h('span', null, data))
   return [
-    before.records.filter(data => !kept.has(data)).map(line('bad', '−', before)),
+    was.filter(data => !kept.has(data)).map(line('bad', '−', before)),
     kept.size <= mostKept && [...kept].map(line('quiet', '', after)),
-    after.records.filter(data => !kept.has(data)).map(line('good', '+', after)),
+    is.filter(data => !kept.has(data)).map(line('good', '+', after)),
   ]
 }

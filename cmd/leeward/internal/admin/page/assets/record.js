@@ -1,4 +1,4 @@
-// The dialogs that add, change and delete one record. A record is {name, type, ttl, data}.
+// The dialogs that add, change and delete one record. A record is {name, type, ttl, data, isDisabled}.
 
 import { h } from './dom.js'
 import { openChange, rrsetAt } from './change.js'
@@ -18,8 +18,9 @@ export const nameField = (zone, attributes) => field('Name', input('name', { pla
 // without returns the RRset of a record as it would be without the record.
 async function without(read, record) {
   const set = await rrsetAt(read, record)
-  if (!set.records.includes(record.data)) refuse('Someone else has changed or deleted this record. Close this dialog.')
-  return { ...set, records: set.records.filter(data => data !== record.data) }
+  const list = record.isDisabled ? 'disabled' : 'records'
+  if (!set[list].includes(record.data)) refuse('Someone else has changed or deleted this record. Close this dialog.')
+  return { ...set, [list]: set[list].filter(data => data !== record.data) }
 }
 
 // openRecord changes a record, or adds one.
@@ -74,6 +75,14 @@ export function openRecord(zone, old) {
 // textArea returns a field for a long text, which has the given one until the user types.
 export const textArea = (name, text, attributes) =>
   h('textarea', { name, rows: 3, spellcheck: 'false', autocapitalize: 'off', ...attributes, value: null }, text)
+
+export function openEnableRecord(zone, record) {
+  const plan = async read => {
+    const set = await without(read, record)
+    return [{ ...set, records: [...set.records, record.data] }]
+  }
+  openChange({ zone, title: 'Enable record', submit: 'Enable', plan, body: () => null })
+}
 
 export const openDeleteRecord = (zone, record) => openChange({
   zone,

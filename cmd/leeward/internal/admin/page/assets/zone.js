@@ -8,7 +8,7 @@ import { clock, count, number, withoutDot } from './format.js'
 import { healthBadge } from './names.js'
 import { openPolicy } from './policy.js'
 import { addressOf, ascii, dotted, plainText, relative, ttlText } from './rdata.js'
-import { openDeleteRecord, openRecord } from './record.js'
+import { openDeleteRecord, openEnableRecord, openRecord } from './record.js'
 import { href, link, queryOf } from './route.js'
 import { steeredBy } from './steer.js'
 import { badge, below, button, card, empty, loaded, notice, pager, paging, quiet, search, table } from './ui.js'
@@ -93,12 +93,20 @@ const unfolded = new Set()
 const keyOf = ({ name, type }) => `${name} ${type}`
 
 // rowsOf returns a row for each record of an RRset. Of a large one, it shows first those that the user searches for.
+// The first row has the comments, also if there is no record.
 function rowsOf(set) {
   const match = paging().match.toLowerCase()
   const rank = data => Number(!data.toLowerCase().includes(match))
-  const isFolded = set.records.length > mostRows && !unfolded.has(keyOf(set))
-  const shown = isFolded ? [...set.records].sort((a, b) => rank(a) - rank(b)).slice(0, mostRows) : set.records
-  return shown.map((data, i) => ({ ...set, data, more: i === shown.length - 1 && set.records.length - shown.length }))
+  const all = [...set.records, ...set.disabled]
+  const isFolded = all.length > mostRows && !unfolded.has(keyOf(set))
+  const shown = isFolded ? [...all].sort((a, b) => rank(a) - rank(b)).slice(0, mostRows) : all
+  return (shown.length ? shown : ['']).map((data, i) => ({
+    ...set,
+    data,
+    isDisabled: set.disabled.includes(data),
+    comments: i === 0 ? set.comments : [],
+    more: i === shown.length - 1 && all.length - shown.length,
+  }))
 }
 
 function recordTable(zone, rrsets) {
@@ -110,7 +118,7 @@ function recordTable(zone, rrsets) {
     const text = withoutDot(r.name === zone.origin ? r.name : relative(r.name, zone.origin))
     return steering(r) ? link('names', r.name, text) : text
   }
-  const health = r => steering(r) &&
+  const health = r => steering(r) && r.records.includes(r.data) &&
     h('a', { href: href('names', r.name), title: 'Health of the name' }, healthOf(r, steering(r)))
 
   return table({
@@ -122,7 +130,7 @@ function recordTable(zone, rrsets) {
       { head: 'Name', cell: name },
       { head: 'Type', class: 'plain type', cell: r => h('span', null, r.type) },
       { head: 'Content', class: 'wide plain content', cell: content },
-      { head: 'TTL', class: 'nowrap', cell: r => ttlText(r.ttl) },
+      { head: 'TTL', class: 'nowrap', cell: r => r.data && ttlText(r.ttl) },
       rrsets.some(r => steeredBy(r) || steering(r)) &&
         { head: 'Steering', class: 'plain', cell: r => (steeredBy(r) ? badge('info', 'policy') : health(r)) },
       (zone.isEditable || zone.hasFile) && { head: 'Actions', class: 'buttons', cell: r => actionsOf(zone, r) },
@@ -148,12 +156,14 @@ function content(record) {
   const start = h('summary', null, h('code', null, `${text.slice(0, 60)}…`))
   return [
     text.length > 200 ? h('details', null, start, whole) : whole,
+    record.isDisabled && [' ', badge('warn', 'disabled')],
+    record.comments.map(comment => below(h('bdi', null, comment))),
     record.more > 0 && below(button(`Show ${number(record.more)} more`, unfold, { class: 'small' })),
   ]
 }
 
 function actionsOf({ origin, file, isEditable }, record) {
-  if (record.in_file) {
+  if (record.in_file && !record.isDisabled) {
     return h('span', { class: 'locked', title: `Change this record in ${file || 'the file or server that it comes from'}.` },
       s('svg', { viewBox: '0 0 20 20', role: 'img', 'aria-label': 'locked' },
         s('path', { d: 'M4.5 9h11v8h-11zM7 9V6a3 3 0 0 1 6 0v3' })),
@@ -163,8 +173,8 @@ function actionsOf({ origin, file, isEditable }, record) {
   const words = `${relative(record.name, origin)} ${record.type} ${record.data.slice(0, 50)}`
   const action = (text, onclick) => button(text, onclick, { class: 'small', 'aria-label': `${text} ${words}` })
   const edit = () => (steeredBy(record) ? openPolicy(origin, steeredBy(record)) : openRecord(origin, record))
-  return isEditable && [
-    action('Edit', edit),
+  return isEditable && record.data && [
+    record.isDisabled ? action('Enable', () => openEnableRecord(origin, record)) : action('Edit', edit),
     record.type !== 'SOA' && action('Delete', () => openDeleteRecord(origin, record)),
   ]
 }

@@ -200,6 +200,27 @@ async function customer() {
   await everyPage()
 }
 
+// Comments and disabled records of a panel are shown, and survive an edit of the RRset.
+async function notes() {
+  const records = [{ content: '192.0.2.7', disabled: true }, { content: '192.0.2.8', disabled: false }]
+  const key = { name: 'db.shop.example.', type: 'A' }
+  await request('PATCH', `${zonesPath}/shop.example`,
+    { rrsets: [{ ...key, ttl: 300, changetype: 'REPLACE', records, comments: [{ content: markup }] }] })
+  await go('zones/shop.example')
+  await see('disabled', row('192.0.2.7'))
+  await see(markup, row('192.0.2.8'))
+  await picture('notes')
+
+  await press('Edit', row('192.0.2.8'))
+  await fill('IPv4 address', '192.0.2.9')
+  await save()
+  assert.deepEqual(await dig('db.shop.example', 'A'), ['192.0.2.9'])
+  await press('Enable', row('192.0.2.7'))
+  await save()
+  assert.deepEqual((await dig('db.shop.example', 'A')).sort(), ['192.0.2.7', '192.0.2.9'])
+  await see(markup, row('192.0.2.7'))
+}
+
 // The customer turns signing off and on, deletes the zone, and gets it back.
 async function wholeZone() {
   await go('zones/shop.example?view=dnssec')
@@ -253,8 +274,8 @@ async function everyPage() {
 
 const operator = () => signIn('operator')
 const plans = {
-  short: [failover, typing, outage, meanwhile, customer, markupForOperators],
-  all: [failover, typing, outage, records, meanwhile, file, customer, wholeZone, markupForOperators, others],
+  short: [failover, typing, outage, meanwhile, customer, notes, markupForOperators],
+  all: [failover, typing, outage, records, meanwhile, file, customer, notes, wholeZone, markupForOperators, others],
   scale: [operator, scale],
 }
 for (const step of plans[plan]) {

@@ -1,0 +1,227 @@
+package update
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/zones"
+	"leeward/zones/internal/rdata"
+)
+
+// The notes of a zone are stored as the dynamic records of a second zone, which has no file and no head. So release 0.3
+// keeps them in its log, files and backups without knowing them, and never serves them.
+//
+//	part of the record    content
+//	origin                notesPrefix, and a hash of the real origin
+//	owner                 a hash of the real owner, which could be too long for that origin
+//	type                  that of the RRset
+//	data                  the real owner, the kind, one text
+
+// Note has the texts of one kind that clients keep with an RRset. It has no effect on answers, and the RRset need not
+// exist.
+type Note struct {
+	Owner zones.Name // in lower case
+	Type  uint16
+	Kind  NoteKind
+	Texts []string // none: the note is removed
+}
+
+// NoteKind says what the texts of a note are. Each kind is replaced separately.
+type NoteKind uint8
+
+// The kinds of notes.
+const (
+	Comments  NoteKind = iota
+	Disabled           // records that are switched off
+	Spellings          // records as a client has written them; it has no use once they are gone
+)
+
+// MaxNoteText is the size of the longest text in a note, in octets.
+const MaxNoteText = 65_000
+
+// notesPrefix begins the origins for notes. Clients cannot create a zone with a blank in its name.
+const notesPrefix = "\x26notes "
+
+func hashOf(text string) string { return fmt.Sprintf("%.16x", sha256.Sum256([]byte(text))) }
+
+func isForNotes(origin zones.Name) bool { return strings.HasPrefix(string(origin), notesPrefix) }
+
+// notesOrigin returns the origin for the notes of a zone. It depends on whether the zone has a head, so that a file
+// does not inherit the notes of a deleted zone.
+func notesOrigin(origin zones.Name, hasHead bool) zones.Name {
+	return zones.Name(notesPrefix+hashOf(fmt.Sprint(hasHead, string(origin)))) + zones.Root
+}
+
+func notesName(in, owner zones.Name) zones.Name { return zones.Name("\x20"+hashOf(string(owner))) + in }
+
+// Notes returns the notes of a lower-case name in a zone, or those of all names if the owner is empty.
+func (s *State) Notes(origin, owner zones.Name) iter.Seq[Note] {
+	return func(yield func(Note) bool) {
+		in := notesOrigin(origin, s.Head(origin) != nil)
+		c := s.zones.Get(in)
+		if c == nil {
+			return
+		}
+
+		nodes := c.names.all()
+		if owner != "" {
+			nodes = slices.Values([]*node{{sets: c.names.get(notesName(in, owner))}})
+		}
+		for n := range nodes {
+			for _, note := range notesIn(n.sets) {
+				if !yield(note) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// HasNote reports whether a request with this note would leave it as it is.
+func (s *State) HasNote(origin zones.Name, n Note) bool {
+	for have := range s.Notes(origin, n.Owner) {
+		if have.Type == n.Type && have.Kind == n.Kind {
+			return slices.Equal(have.Texts, n.Texts)
+		}
+	}
+	return len(n.Texts) == 0
+}
+
+// notesIn decodes the notes of one name.
+func notesIn(sets []rrset) (notes []Note) {
+	for _, s := range sets {
+		for data := range s.all() {
+			end := rdata.NameSize([]byte(data[:min(len(data), 255)]))
+			if end < 0 || end == len(data) {
+				continue
+			}
+
+			kind := NoteKind(data[end])
+			if last := len(notes) - 1; last < 0 || notes[last].Type != s.typ || notes[last].Kind != kind {
+				notes = append(notes, Note{Owner: zones.Name(data[:end]), Type: s.typ, Kind: kind})
+			}
+			last := &notes[len(notes)-1]
+			last.Texts = append(last.Texts, data[end+1:])
+		}
+	}
+	return notes
+}
+
+// putInto returns the stored notes of a name, with this one in place of the earlier one of its type and kind.
+func (n Note) putInto(sets []rrset) []rrset {
+	at, found := slices.BinarySearchFunc(sets, n.Type, func(s rrset, typ uint16) int { return int(s.typ) - int(typ) })
+	if sets = slices.Clone(sets); !found {
+		sets = slices.Insert(sets, at, rrset{typ: n.Type})
+	}
+
+	// The kinds stay sorted, so that the same notes have the same octets.
+	prefix := string(n.Owner) + string([]byte{byte(n.Kind)})
+	data := []byte(sets[at].filter(func(have string) bool { return have < prefix }).data)
+	for _, text := range n.Texts {
+		size := len(prefix) + len(text)
+		data = append(append(append(data, byte(size>>8), byte(size)), prefix...), text...)
+	}
+	later := func(have string) bool { return have > prefix && !strings.HasPrefix(have, prefix) }
+	sets[at].data = string(data) + sets[at].filter(later).data
+
+	return slices.DeleteFunc(sets, func(s rrset) bool { return s.data == "" })
+}
+
+// sizeOfNotes returns what the notes of a request count for the limits.
+func (r *Request) sizeOfNotes() (s size) {
+	for _, n := range r.Notes {
+		for _, text := range n.Texts {
+			s.records, s.octets = s.records+1, s.octets+len(n.Owner)+1+len(text)
+		}
+	}
+	return s
+}
+
+// withNotes decides about a request that creates or changes a zone, and stores its notes if the result is NOERROR.
+func (b *batch) withNotes(r *Request, decide func(*Request) Result) Result {
+	if len(r.Notes) == 0 && r.Order != Create {
+		return decide(r)
+	}
+
+	in := notesOrigin(r.Zone, r.Order == Create || b.state.Head(r.Zone) != nil)
+	stored := b.state.zones.Get(in)
+	if stored == nil || r.Order == Create {
+		stored = &content{}
+	}
+
+	d := newDraft(zones.Unready(in, ""), stored)
+	for _, n := range r.Notes {
+		if slices.ContainsFunc(n.Texts, func(text string) bool { return len(text) > MaxNoteText }) {
+			return refused("%s %s: a comment or a disabled record is longer than %d octets",
+				n.Owner.Bare(), zones.TypeName(n.Type), MaxNoteText)
+		}
+		name := notesName(in, n.Owner)
+		d.setSets(name, n.putInto(d.sets(name)))
+	}
+	maps.DeleteFunc(d.before, func(name zones.Name, sets []rrset) bool { return slices.Equal(sets, d.changed[name]) })
+	records, octets, written := d.growth()
+
+	result := b.room(records, octets, written)
+	if result.RCode == dns.RcodeSuccess {
+		result = decide(r)
+	}
+	if result.RCode != dns.RcodeSuccess {
+		return result
+	}
+
+	e := Entry{}
+	if r.Order == Create {
+		e.zones = append(b.dropNotes(in), b.dropNotes(notesOrigin(r.Zone, false))...)
+	}
+	if len(d.before) > 0 { // the zone itself counts as changed, too
+		own := cmp.Or(b.state.zones.Get(r.Zone), &content{offset: serialStep})
+		e.zones = append(e.zones, zoneEntry{origin: r.Zone, offset: own.offset})
+	}
+	if e.zones = append(e.zones, d.entries()...); !e.Empty() {
+		b.store(e)
+		b.written += written
+	}
+	return result
+}
+
+// dropNotes returns the steps that remove an origin for notes. An entry can only remove a zone that has a head.
+func (b *batch) dropNotes(in zones.Name) []zoneEntry {
+	if b.state.zones.Get(in) == nil {
+		return nil
+	}
+
+	zeros := string(make([]byte, 2+serialFromEnd))
+	head := &Head{soa: rrset{typ: dns.TypeSOA}.with(zeros, 0), ns: rrset{typ: dns.TypeNS}.with(string(zones.Root), 0)}
+	return []zoneEntry{{origin: in, head: head}, {origin: in, step: deleteZone}, {origin: in, step: purgeZone}}
+}
+
+func appendNotes(to []byte, notes []Note) []byte {
+	for _, n := range notes {
+		to = append(append(to, n.Owner...), byte(n.Type>>8), byte(n.Type), byte(n.Kind))
+		to = binary.AppendUvarint(to, uint64(len(n.Texts)))
+		for _, text := range n.Texts {
+			to = appendText(to, text)
+		}
+	}
+	return to
+}
+
+// notes reads notes up to the end.
+func (d *decoder) notes() (notes []Note) {
+	for len(d.rest) > 0 && !d.invalid {
+		n := Note{Owner: d.name(), Type: d.uint16(), Kind: NoteKind(d.upTo(byte(Spellings)))}
+		for count := d.number(); count > 0 && !d.invalid; count-- {
+			n.Texts = append(n.Texts, d.text())
+		}
+		notes = append(notes, n)
+	}
+	return notes
+}
