@@ -77,7 +77,7 @@ func (m *Monitor) shareVotes(services []steering.Service, hosts *dnsserver.Hosts
 	bulletin := m.votes.bulletin(m.in.Network, m.facts())
 	m.cluster.PublishBulletin(bulletin)
 
-	votes := m.votes.sheetWith(bulletin)
+	votes := m.votes.sheetWith(bulletin, m.owners)
 	if vote, ok := m.Verdicts().Deaf(); ok && m.in.Config.Cluster.HasPeers() {
 		votes = append(votes, vote)
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -128,9 +127,7 @@ func (o *ownVotes) bulletin(n *steering.Network, f *steering.Facts) *steering.Bu
 			continue
 		}
 		listed := h.Sheet.Votes // it may repeat a bulletin that does not arrive
-		if h.Bulletin != nil && len(h.Bulletin.Votes) > mostRepeated {
-			listed = h.Bulletin.Votes
-		} else if h.Bulletin != nil {
+		if h.Bulletin != nil {
 			listed = slices.Concat(listed, h.Bulletin.Votes)
 		}
 
@@ -156,12 +153,27 @@ func (o *ownVotes) bulletin(n *steering.Network, f *steering.Facts) *steering.Bu
 // mostRepeated is the number of votes up to which the sheet repeats those of the bulletin.
 const mostRepeated = 20
 
-// sheetWith returns the votes for the sheet. Other nodes pass a sheet on, but no bulletin. So the sheet repeats a short
-// one, for a node that hears this one only through others.
-func (o *ownVotes) sheetWith(b *steering.Bulletin) []steering.Vote {
-	votes := slices.Collect(maps.Values(o.sheet))
-	if listed := util.Filter(b.Votes, func(v steering.Vote) bool { return v.State != steering.NoVote }); len(listed) <= mostRepeated {
-		votes = append(votes, listed...)
+// sheetWith returns the votes for the sheet. Other nodes pass a sheet on, but no bulletin. So the sheet repeats some of
+// its votes, for a node that hears this one only through others. These are the smallest groups by owner and state, so
+// that many dead addresses push nothing else out.
+func (o *ownVotes) sheetWith(b *steering.Bulletin, owners map[steering.TargetID]string) []steering.Vote {
+	type key struct {
+		owner string
+		state steering.VoteState
+	}
+	groups := map[key][]steering.Vote{}
+	for _, v := range b.Votes {
+		if k := (key{owners[v.Target], v.State}); v.State != steering.NoVote && len(groups[k]) <= mostRepeated {
+			groups[k] = append(groups[k], v)
+		}
+	}
+
+	votes, room := slices.Collect(maps.Values(o.sheet)), mostRepeated
+	smaller := func(a, b []steering.Vote) int { return cmp.Or(len(a)-len(b), cmp.Compare(a[0].Target, b[0].Target)) }
+	for _, group := range slices.SortedFunc(maps.Values(groups), smaller) {
+		if room -= len(group); room >= 0 {
+			votes = append(votes, group...)
+		}
 	}
 	return votes
 }
