@@ -54,7 +54,7 @@ func (d *draft) validate(r *Request, keys []zones.Record, fileless bool) Result 
 }
 
 // newlyUnfit returns why a record would not be served after an update that adds it, or before which it was served.
-// A strict update may leave some records to wait for their targets, because tools send RRsets in any order.
+// A strict update may leave some new RRsets to wait for their targets, because tools send RRsets in any order.
 func newlyUnfit(before, after *merged, r *Request) (refusal, waiting string) {
 	mayWait := r.Strict && r.Order == Change && len(after.unfit) <= maxWaiting
 	was := map[zones.Record]bool{}
@@ -71,7 +71,7 @@ func newlyUnfit(before, after *merged, r *Request) (refusal, waiting string) {
 	for _, f := range after.unfit {
 		switch f.Record.TTL = 0; {
 		case was[f.Record]:
-		case mayWait && lacksTarget(after.whole, f):
+		case mayWait && before.served.SetAt(f.Record.Owner.Lower(), f.Record.Type) == nil && lacksTarget(after.whole, f):
 			waiting = describe(f) + ": this record is not served until its target has an address"
 		default:
 			return describe(f), ""

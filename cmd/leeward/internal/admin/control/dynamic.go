@@ -45,8 +45,8 @@ func dynamicProblems(f *api.Findings, st api.Status, directory string, signed ma
 				zone, z.Dynamic, added).Do("raise the serial in the file by more than %d, sign it, then: leeward zone remove-records %s --below", added, zone)
 		} else if z.Hidden > 0 {
 			shown++
-			f.Warn("zone %s: %d of its %d dynamic records are not served, because its file has other records there, or they are errors (see the log)", zone, z.Hidden, z.Dynamic).
-				Do("correct the file, or remove them; to see them: leeward zone records %s", zone)
+			f.Warn("zone %s: %d of its %d dynamic records are not served, because their target has no address, its file has other records there, or they are errors (see the log)", zone, z.Hidden, z.Dynamic).
+				Do("add the address, correct the file, or remove them; to see them: leeward zone records %s", zone)
 		}
 	}
 }

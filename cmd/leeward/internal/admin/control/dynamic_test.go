@@ -80,7 +80,7 @@ func TestDynamicProblems(t *testing.T) {
 	}
 	f = &api.Findings{}
 	dynamicProblems(f, api.Status{Zones: []api.Zone{{Origin: "a.example.", Dynamic: 5}, {Origin: "b.example.", Dynamic: 5, Hidden: 2}}}, "/state", nil)
-	if len(f.ByLevel()) != 1 || f.ByLevel()[0].Text != "zone b.example: 2 of its 5 dynamic records are not served, because its file has other records there, or they are errors (see the log)" {
+	if len(f.ByLevel()) != 1 || f.ByLevel()[0].Text != "zone b.example: 2 of its 5 dynamic records are not served, because their target has no address, its file has other records there, or they are errors (see the log)" {
 		t.Errorf("hidden records: %q", f.Texts())
 	}
 	f = &api.Findings{}

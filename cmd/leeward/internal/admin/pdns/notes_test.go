@@ -144,9 +144,11 @@ func TestTargetComesLater(t *testing.T) {
 		}
 		s.expect(get("/v1/zones/a.test/records"), 200, `"hidden":[]`)
 
-		s.expect(patch(zone, remove(c.target, "A")), 204)
-		waits()
+		// What is served must not vanish.
+		s.expect(patch(zone, remove(c.target, "A")), 422)
+		s.expect(patch(zone, replace(sub, c.typ, "typo.a.test.")), 422)
 		s.expect(patch(zone, remove(sub, c.typ)), 204)
+		s.expect(patch(zone, remove(c.target, "A")), 204)
 	}
 
 	s.expect(patch(zone, replace("c.a.test.", "CNAME", "example.net."), replace(sub, "NS", "c.a.test.")), 422)
