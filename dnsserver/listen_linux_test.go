@@ -146,7 +146,7 @@ func TestBroadcast(t *testing.T) {
 func TestPathMTUIsIgnored(t *testing.T) {
 	for at, option := range map[string][2]int{
 		"127.0.0.1:0": {unix.IPPROTO_IP, unix.IP_MTU_DISCOVER},
-		"[::1]:0":     {unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER},
+		"[::1]:0":     {unix.IPPROTO_IP, unix.IP_MTU_DISCOVER},
 	} {
 		first, err := Listen(port(at), Sockets{Count: 2})
 		if err != nil {

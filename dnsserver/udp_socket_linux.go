@@ -62,19 +62,17 @@ func socketOptions(addr netip.Addr) func(network, address string, c syscall.RawC
 // ignorePathMTU makes a socket ignore what ICMP messages say about the MTU of a path. A forged one could otherwise
 // fragment answers, and a forged second fragment poison a resolver. It ignores errors, so that a server also starts in a
 // sandbox that lacks these options.
-func ignorePathMTU(fd int, addr netip.Addr) {
+//
+// IPv6 needs no such guard for answers of up to 1,232 octets, which fit every path. Larger ones need these messages,
+// because routers do not fragment them.
+func ignorePathMTU(fd int) {
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_OMIT) // IPv6 may carry IPv4, too
-	if addr.Is6() {
-		const minMTU = 1280 // routers do not fragment IPv6, so packets must fit every path
-		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER, unix.IPV6_PMTUDISC_OMIT)
-		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_MTU, minMTU)
-	}
 }
 
 // setOptions prepares a new or inherited socket. On a wildcard address, it must report the destination of each packet,
 // because the reply must come from that address.
 func setOptions(fd int, addr netip.Addr) error {
-	ignorePathMTU(fd, addr)
+	ignorePathMTU(fd)
 
 	switch {
 	case !addr.IsUnspecified():
