@@ -104,7 +104,8 @@ func (z *Zones) OwnerOfName(name string) string {
 func (c *Chain) refusedProbe(u update.Request) string {
 	z, n := c.Current(), c.Settings().Network
 	isSecret := func(check steering.Check) bool { return len(check.Headers) > 0 || check.Type == steering.CheckExec }
-	if !slices.ContainsFunc(slices.Collect(maps.Values(n.Checks())), isSecret) || z.ownerOf(u.Zone) == "" {
+	hasSecrets := slices.ContainsFunc(slices.Collect(maps.Values(n.Checks())), isSecret)
+	if !hasSecrets || u.Zone == "" || z.ownerOf(u.Zone) == "" { // a request about a token has no zone
 		return ""
 	}
 
