@@ -63,6 +63,10 @@ func readRouterReport(r *http.Request) (report routerReport, err error) {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		list := strings.Join(values[name], ",")
 		switch kind := kindOfParam(name); {
+		case kind == hostParam && name != "hostname" && values.Get("hostname") != "":
+		case kind == addressParam && !strings.HasPrefix(name, "myip") && values.Get("myip") != "": // may be the LAN's
+		case strings.EqualFold(name, "offline") && strings.EqualFold(list, "yes"):
+			report.unknown = "offline=YES"
 		case kind == hostParam:
 			report.hosts = append(report.hosts, strings.Split(list, ",")...)
 		case kind == addressParam, kind == ipv6Param:
@@ -83,10 +87,10 @@ func (report routerReport) names(who Caller, user string) []string {
 	switch {
 	case len(report.hosts) > 0:
 		return report.hosts
+	case report.unknown != "": // it may have the name
+		return []string{""} // invalid
 	case len(who.Names) == 1 && len(who.Zones) == 0:
 		return []string{who.Names[0].Bare()}
-	case report.unknown != "":
-		return []string{""} // invalid
 	}
 	return []string{user}
 }
@@ -97,7 +101,8 @@ func (report routerReport) names(who Caller, user string) []string {
 //	a usable address                         it is set
 //	the address ::                           IPv6 is removed, unless it is set
 //	0.0.0.0, or a link-local address         its family is removed, but an error if no address is set
-//	an empty parameter for IPv6              IPv6 is removed, unless it is set
+//	an empty parameter for IPv6              IPv6 is removed, if the request has another address
+//	a mistyped address, or a prefix          an error
 //	other text, such as a placeholder        ignored, but an error if no address is set
 //	no address, and an unknown parameter     an error
 //	no address                               the address of the client is set
@@ -114,7 +119,7 @@ func (report routerReport) addrs(client string) ([]netip.Addr, error) {
 	}
 
 	var set []netip.Addr
-	lacks4, lacks6, invalid := false, report.emptyIPv6, false
+	lacks4, lacks6, invalid := false, report.emptyIPv6 && len(report.addresses) > 0, false
 	for _, text := range texts {
 		addr, _ := netip.ParseAddr(text)
 		switch addr = addr.Unmap(); {
@@ -123,6 +128,8 @@ func (report routerReport) addrs(client string) ([]netip.Addr, error) {
 			invalid = invalid || !addr.IsUnspecified()
 		case addr.Zone() == "" && (addr.IsGlobalUnicast() || addr.IsLoopback()):
 			set = util.AppendNew(set, addr)
+		case strings.ContainsAny(text, ".:"):
+			return nil, fmt.Errorf("invalid address %.100q", text)
 		default:
 			invalid = true
 		}

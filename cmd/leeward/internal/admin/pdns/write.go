@@ -266,7 +266,8 @@ func (z *Zone) hasRecordsOf(s Settings) bool {
 	sets := s.RRsets
 	if len(s.Nameservers) > 0 {
 		ttl := z.records.SetAt(z.origin, dns.TypeNS).TTL
-		sets = append(slices.Clip(sets), nameServers(z.origin, ttl, s.Nameservers))
+		names := util.Map(s.Nameservers, dns.Fqdn) // PowerDNS-Operator sends no last dot
+		sets = append(slices.Clip(sets), nameServers(z.origin, ttl, names))
 	}
 
 	differs := func(set RRset) bool {

@@ -235,7 +235,8 @@ func FuzzAPI(f *testing.F) {
 			r.Header.Set("Content-Type", "application/json")
 			w := httptest.NewRecorder()
 			handler.ServeHTTP(w, r)
-			if w.Code >= 500 && w.Code != http.StatusServiceUnavailable {
+			retry := strings.HasPrefix(w.Body.String(), "dnserr") // routers try again only after such a status
+			if w.Code >= 500 && w.Code != http.StatusServiceUnavailable && !retry {
 				t.Errorf("%s %s: %d: %s", method, target, w.Code, w.Body)
 			}
 			_, _ = io.Copy(io.Discard, w.Body)
