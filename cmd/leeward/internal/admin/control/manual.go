@@ -23,12 +23,14 @@ import (
 const mostLeft = 900
 
 // mayRecord returns why an owner may not record another failover, given the counts of all owners. A customer may have
-// half as many as are still free. So the more customers are greedy, the less each gets, and some always remain.
+// half as many as are still free. The last ones are for customers who have few, and then for the operator.
 func mayRecord(owner string, counts map[string]int, total int) error {
+	const few, forFew, operatorsOwn = 4, 250, 20
+
 	switch free := mostLeft - total; {
 	case free <= 0:
 		return fmt.Errorf("at most %d failovers in 30 days can be recorded", mostLeft)
-	case owner != "" && (2*counts[owner] >= free || free <= mostLeft/20):
+	case owner != "" && (free <= operatorsOwn || counts[owner] >= few && (2*counts[owner] >= free || free <= forFew)):
 		return fmt.Errorf("%s has used up its share of recorded failovers (%d in 30 days)", owner, counts[owner])
 	}
 	return nil
