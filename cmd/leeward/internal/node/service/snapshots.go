@@ -26,7 +26,7 @@ func (s *Service) edits() rollout.Edits {
 	e := rollout.Edits{
 		Policy:  in.Policy(),
 		Zones:   current.Selection,
-		Records: current.Records(),
+		Records: current.State(),
 		Served:  current.WithRecords,
 		Network: in.Network,
 		InForce: in.Sums(),

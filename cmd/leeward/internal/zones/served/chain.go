@@ -238,9 +238,6 @@ func (c *Chain) Published() {
 	}
 }
 
-// Records returns the dynamic records in WithRecords.
-func (z *Zones) Records() *update.State { return z.records }
-
 // Fileless reports whether a zone in service was created by a request, and has no file.
 func (z *Zones) Fileless(origin zones.Name) bool {
 	return z.Chosen.Zone(origin) == nil && z.Bases.Zone(origin) != nil
