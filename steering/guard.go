@@ -40,7 +40,7 @@ type Author uint8
 const (
 	Operator Author = iota // a zone file, here or on a followed node
 	Stranger               // a primary, a catalog or a dynamic record
-	Customer               // a stranger who may have an address of its own inside a colo
+	Customer               // a stranger with a token; it may control an address inside a colo
 )
 
 // Refusal is why an address must not be probed. The zero value allows the probe.

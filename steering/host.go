@@ -129,7 +129,7 @@ func (r *Reach) avoidFlawed(client *Client, v *Verdicts) {
 
 	flawed, missing := client.demoted, client.hidden
 	hasAny, hasBetter, better := false, false, gradeUsable|gradeDrained
-	if client.Avoids&DeadIPv6 != 0 { // no IPv6 address is better than a lossy one
+	if client.Avoids&DeadIPv6 != 0 { // an empty AAAA answer is better than a lossy host
 		better &^= gradeLossy
 	}
 	for i := range r.runs {

@@ -293,7 +293,7 @@ func (v *Verdicts) sightOf(s *survey, others []*Heard, now time.Time) (found sig
 
 	lostWitness := false
 	for _, w := range s.witnesses {
-		// A witness that returns after a long time casts no doubt on what has fallen meanwhile.
+		// A witness that returns after a long time does not explain votes that went down meanwhile.
 		explained := func(l loss) bool {
 			return (s.doubted || !w.mends() || l.State != VoteDown) && v.network.explains(w, l, now)
 		}

@@ -91,7 +91,7 @@ func (e *execCheck) run(ctx context.Context, addr netip.Addr) error {
 
 const hiddenFiles = "under systemd, ProtectHome hides /home and /root, and PrivateTmp hides /tmp"
 
-// obstacle returns what has kept a program from making its probe, and the setting to change, or "". Programs have no
+// obstacle returns the reason why a program could not probe, and the setting to change, or "". Programs have no
 // exit code for that: in a sandbox, ping exits with 2, and check_icmp with 1.
 func (e *execCheck) obstacle(exit *exec.ExitError, output string) string {
 	says := func(texts ...string) bool {

@@ -8,7 +8,7 @@ import (
 )
 
 // lane has the planned probes of one owner's services. Its regular probes have their own clock, which stops while they
-// are late. So an owner who asks for too much has all intervals stretched by the same factor, and no other owner has.
+// are late. So too many probes stretch only the intervals of their owner, and all by the same factor.
 type lane struct {
 	owner   string
 	queues  [routine + 1]queue // by rank

@@ -33,7 +33,7 @@ const (
 	passesAfterLoss = 24
 	passesAfterDown = 10
 
-	// A lossy target works now if at most one of so many probes was lost.
+	// A lossy target works now if it has lost at most one of its last probesToMend probes.
 	probesToMend = 20
 
 	// So many regular probes are enough after a complete outage. With a steady loss, they often pass by chance.

@@ -11,7 +11,7 @@ import (
 	"leeward/internal/util"
 )
 
-// Within returns the configuration with only those rights that a newer one grants too, and names what has lost some.
+// Within returns the configuration with only those rights that a newer one also grants, and lists the reduced entries.
 // A node that runs an older configuration uses this, because an operator must be able to end a right at once.
 func (c *Config) Within(newer *Config) (limited *Config, lost []string) {
 	limited = new(*c)

@@ -35,7 +35,7 @@ type Record struct {
 // Comment is a comment on an RRset.
 type Comment struct {
 	Content    string      `json:"content"`     // any text
-	Account    string      `json:"account"`     // who has written it
+	Account    string      `json:"account"`     // the author
 	ModifiedAt json.Number `json:"modified_at"` // seconds since 1970; missing: now
 }
 

@@ -13,8 +13,8 @@ import (
 	"leeward/steering"
 )
 
-// SetOwners says whose the services of the next call are, if not the operator's, and which hosts may be probed at
-// private addresses.
+// SetOwners sets the owners of the customers' services, and the hosts that may be probed at private addresses. Call it
+// before Start or Judge.
 func (m *Monitor) SetOwners(owners map[steering.TargetID]string, trusted map[steering.TargetID]bool) {
 	m.owners, m.hosts.trusted = owners, trusted
 }

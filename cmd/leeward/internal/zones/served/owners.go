@@ -71,7 +71,7 @@ func parent(name zones.Name) zones.Name {
 // ownerOf returns whose share the policies in the dynamic records of a zone use:
 //
 //	the zone                                       its owner
-//	is that of a token, which is not a panel's     "token NAME"
+//	belongs to a token that is not a panel's       "token NAME"
 //	has no file, and there is a panel              "zone NAME": the panel's customers are not known
 //	is any other                                   "": the operator
 func (z *Zones) ownerOf(origin zones.Name) string {
