@@ -405,7 +405,7 @@ components:
       description: Comment is a comment on an RRset.
       properties:
         account:
-          description: who has written it
+          description: the author
           type: string
         content:
           description: any text
