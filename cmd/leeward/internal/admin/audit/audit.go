@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 )
@@ -107,14 +108,71 @@ func isTruncated(f *os.File) bool {
 	return err == nil && last[0] != '\n'
 }
 
-// rotate renames the file and its predecessors. The oldest file is overwritten.
+// rotate renames the file and its predecessors. The two oldest files become one.
 func rotate(file string) error {
+	if err := merge(numbered(file, rotated), numbered(file, rotated-1)); err != nil {
+		return err
+	}
 	for i := rotated - 1; i >= 0; i-- {
 		if err := os.Rename(numbered(file, i), numbered(file, i+1)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
 	return nil
+}
+
+// merge moves the records that fairShare keeps from the older file to the newer one.
+func merge(older, newer string) error {
+	var text []byte
+	for _, file := range []string{older, newer} {
+		part, err := os.ReadFile(file)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		text = append(append(text, part...), '\n') // the last line may be incomplete
+	}
+
+	// The older file is overwritten next, so it can hold the result until that is complete.
+	if err := os.WriteFile(older, fairShare(text), 0o640); err != nil {
+		return err
+	}
+	return os.Rename(older, newer)
+}
+
+// fairShare shortens a log to one full file. The callers who have the most lose their oldest records, so nobody can
+// push the records of another caller out by making many changes.
+func fairShare(text []byte) []byte {
+	type line struct {
+		text  []byte
+		index int
+		newer int // octets of the same caller after it
+	}
+
+	var lines []line
+	sizes := map[string]int{}
+	for i, text := range slices.Backward(slices.Collect(bytes.Lines(text))) {
+		var r struct{ Who, Way string }
+		if json.Unmarshal(text, &r) == nil {
+			caller := r.Way + " " + r.Who
+			lines = append(lines, line{text, i, sizes[caller]})
+			sizes[caller] += len(text)
+		}
+	}
+
+	slices.SortStableFunc(lines, func(a, b line) int { return a.newer - b.newer })
+	count := 0
+	for size := 0; count < len(lines) && size < full; count++ {
+		size += len(lines[count].text)
+	}
+
+	var kept []byte
+	for _, l := range slices.SortedFunc(slices.Values(lines[:count]), func(a, b line) int { return a.index - b.index }) {
+		kept = append(kept, l.text...)
+	}
+	return kept
 }
 
 func numbered(file string, i int) string {

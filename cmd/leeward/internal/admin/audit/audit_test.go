@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -132,4 +133,19 @@ func FuzzRecords(f *testing.F) {
 			t.Errorf("the last is %q", got)
 		}
 	})
+}
+
+func TestBusyCallerDisplacesOnlyItself(t *testing.T) {
+	l := New(t.TempDir())
+	busy := record(strings.Repeat("x", 100<<10))
+	busy.Who = "busy"
+	for _, r := range slices.Concat([]Record{record("first"), record("second")}, slices.Repeat([]Record{busy}, 100)) {
+		if err := l.Append(r); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if got := whats(t, l, 1000); len(got) > 60 || got[0] != "first" || got[1] != "second" {
+		t.Errorf("%d records, which begin with %.10q", len(got), got[:2])
+	}
 }
