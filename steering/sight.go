@@ -1,7 +1,6 @@
 package steering
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -251,7 +250,10 @@ const (
 // explains reports whether the trouble with a witness came at the same time as a loss.
 func (n *Network) explains(w Vote, l loss, now time.Time) bool {
 	_, interval := cutInterval(l.service.Check)
-	interval = cmp.Or(interval, n.checks[l.service.Check].Interval)
+	if named, ok := n.checks[l.service.Check]; ok {
+		interval = named.Interval
+	}
+
 	if w.mends() && l.State == VoteLossy {
 		return w.State == VoteDown || now.Sub(w.Since) <= sameMending+probesToMend*max(interval, n.check.Interval)
 	}

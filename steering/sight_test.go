@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 )
 
 // The test has the rows of the chart of sight, for node 1. The votes are those of judgeAddresses.
@@ -48,6 +49,20 @@ func TestSight(t *testing.T) {
 		}
 		if got != row.want || v.sights["1"][ipv6].doubtful {
 			t.Errorf("it has lost %s: %s, want %s; IPv6: %+v", row.what, got, row.want, v.sights["1"][ipv6])
+		}
+	}
+}
+
+// With a slow check, the falls of a service and of a witness can be further apart.
+func TestWitnessExplainsLossOfSlowCheck(t *testing.T) {
+	n := &Network{checks: map[string]Check{"slow": {Interval: time.Minute}, "quick": {Interval: time.Second}}}
+	now := time.Now()
+	witness := Vote{State: VoteDown, Since: now.Add(-time.Minute), Detail: "timeout"}
+	fell := Vote{State: VoteDown, Since: now.Add(-2 * time.Minute), Detail: "timeout"}
+
+	for check, want := range map[string]bool{"slow": true, "quick": false} {
+		if got := n.explains(witness, loss{fell, &Service{Target: Target{Check: check}}}, now); got != want {
+			t.Errorf("check %s: %t", check, got)
 		}
 	}
 }
