@@ -25,6 +25,11 @@ type State struct {
 	used    size // by all zones, with their heads
 }
 
+// Crowded reports whether less than a tenth of the room for dynamic records is free.
+func (s *State) Crowded() bool {
+	return s.used.records > MaxRecords/10*9 || s.used.octets > maxOctets/10*9
+}
+
 // size is what counts for the limits.
 type size struct{ records, octets int }
 

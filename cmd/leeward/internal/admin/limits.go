@@ -190,9 +190,10 @@ func (c Caller) editor(node ZoneEditor) pdns.Node {
 		// The order matters: an update of another request ends only after it is in the state.
 		running := c.ticket.announce(growth)
 		defer c.ticket.announce(update.Usage{})
-		total := running.Plus(chain.Records.State().Usage(c.Zones, chain.Current().WithRecords))
+		state := chain.Records.State()
+		total := running.Plus(state.Usage(c.Zones, chain.Current().WithRecords))
 
-		if what := exceeded(total, growth, c.ticket.limits); what != "" {
+		if what := exceeded(total, growth, c.ticket.limits, state.Crowded()); what != "" {
 			why := fmt.Sprintf("the zones of %s would have more than %s; deleted zones count for a week", c, what)
 			return update.Result{RCode: dns.RcodeRefused, Why: why}
 		}
@@ -216,15 +217,21 @@ func (t *ticket) announce(growth update.Usage) (sum update.Usage) {
 }
 
 // exceeded names the limit that a usage exceeds, or returns "". It ignores numbers that do not grow, so that a
-// caller who is over a limit can still remove and replace records.
-func exceeded(total, growth update.Usage, most config.Limits) string {
+// caller who is over a limit can still remove and replace records. If the cluster is crowded, the rest of its room is
+// kept for the operator, and for callers who use no more than an eighth of their limit.
+func exceeded(total, growth update.Usage, most config.Limits, crowded bool) string {
+	key := "admin.limits.records"
+	if crowded {
+		most.Records, key = most.Records/8, "the cluster is nearly full: ask its operator"
+	}
+
 	switch {
 	case growth.Zones > 0 && total.Zones > most.Zones:
 		return fmt.Sprintf("%d zones (admin.limits.zones)", most.Zones)
 	case growth.Records > 0 && total.Records > most.Records:
-		return fmt.Sprintf("%d records (admin.limits.records)", most.Records)
+		return fmt.Sprintf("%d records (%s)", most.Records, key)
 	case growth.Octets > 0 && total.Octets > most.Records*recordOctets:
-		return fmt.Sprintf("%d octets of records (admin.limits.records)", most.Records*recordOctets)
+		return fmt.Sprintf("%d octets of records (%s)", most.Records*recordOctets, key)
 	case growth.Targets > 0 && total.Targets > most.Targets:
 		return fmt.Sprintf("%d checked addresses, hosts and ALIAS records (admin.limits.targets)", most.Targets)
 	}

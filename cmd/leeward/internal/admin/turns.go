@@ -153,12 +153,22 @@ func concernsLarge(node ZoneEditor, r *http.Request, who Caller) bool {
 	return state.Usage(who.Scope(), set).Large()
 }
 
-// turns bounds the work on requests. A customer needs a turn in small or in large, and for a heavy request also one in
-// shared. So no customer can keep another waiting by itself. The operator waits only in shared.
-type turns struct{ small, large, shared *queue }
+// turns bounds the work on requests. A request first needs a turn among those of its own caller, which bounds the
+// memory of replies. A heavy request then needs a turn in shared until its reply begins. So no caller can keep another
+// waiting by itself.
+type turns struct {
+	small, large *queue // for each customer
+	whole        *queue // for the heavy requests of each caller who has all zones
+	shared       *queue
+}
 
 func newTurns() turns {
-	return turns{small: newQueue(8, math.MaxInt), large: newQueue(1, math.MaxInt), shared: newQueue(2, 2)}
+	return turns{
+		small:  newQueue(8, math.MaxInt),
+		large:  newQueue(1, math.MaxInt),
+		whole:  newQueue(2, math.MaxInt),
+		shared: newQueue(2, 2),
+	}
 }
 
 // turnTime is how long a request waits for its turn.
@@ -166,33 +176,36 @@ const turnTime = 30 * time.Second
 
 // serve calls a function when a request has its turn, or refuses the request.
 func (t turns) serve(w http.ResponseWriter, r *http.Request, who Caller, of weight, do func(http.ResponseWriter)) {
-	owner, queues := operator, []*queue{}
-	if !who.hasAllZones() {
-		if owner, queues = who.String(), []*queue{t.large}; of == light {
-			queues[0] = t.small
-		}
-	}
-	if of == heavy {
-		queues = append(queues, t.shared)
-	}
-
 	ctx, cancel := context.WithTimeout(r.Context(), turnTime)
 	defer cancel()
-	for _, q := range queues {
-		leave, ok := q.enter(ctx, owner)
+
+	own, owner := t.large, who.String()
+	switch {
+	case who.hasAllZones() && of != heavy:
+		do(w)
+		return
+	case who.hasAllZones():
+		own, owner = t.whole, operator
+	case of == light:
+		own = t.small
+	}
+
+	leave, ok := own.enter(ctx, who.String())
+	defer leave()
+	if ok && of == heavy {
+		leave, ok = t.shared.enter(ctx, owner)
 		defer leave()
-		if !ok {
-			tooMany(w, r, time.Second, errBusy)
-			return
-		}
-		if q == t.shared && owner != operator {
-			w = leavingReply{w, leave}
-		}
+		w = leavingReply{w, leave}
+	}
+
+	if !ok {
+		tooMany(w, r, time.Second, errBusy)
+		return
 	}
 	do(w)
 }
 
-// leavingReply ends a turn when the reply begins, so that a customer who reads slowly delays only itself.
+// leavingReply ends a turn when the reply begins, so that a caller who reads slowly delays only itself.
 type leavingReply struct {
 	http.ResponseWriter
 	leave func()

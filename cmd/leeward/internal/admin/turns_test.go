@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/config"
+	"leeward/zones/update"
 )
 
 func TestQueueOrder(t *testing.T) {
@@ -40,6 +41,7 @@ func TestQueueOrder(t *testing.T) {
 
 func TestTurns(t *testing.T) {
 	a, b, c, admin := customer("a"), customer("b"), customer("c"), Caller{Role: RoleAdmin}
+	panel := Caller{Name: "panel", Role: RoleAdmin, Way: ByToken}
 	type request struct {
 		who     Caller
 		weight  weight
@@ -58,6 +60,8 @@ func TestTurns(t *testing.T) {
 		"edit beside two":        {[]request{{a, heavy, false}, {b, heavy, false}}, request{c, uncertain, false}, false},
 		"beside slow readers":    {[]request{{a, heavy, true}, {b, heavy, true}}, request{c, heavy, false}, false},
 		"operator's third heavy": {slices.Repeat([]request{{admin, heavy, true}}, 2), request{admin, heavy, false}, true},
+		"beside a slow panel":    {slices.Repeat([]request{{panel, heavy, true}}, 2), request{a, heavy, false}, false},
+		"operator beside it":     {slices.Repeat([]request{{panel, heavy, true}}, 2), request{admin, heavy, false}, false},
 		"operator's light ones":  {slices.Repeat([]request{{admin, light, false}}, 99), request{admin, light, false}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -160,6 +164,24 @@ func TestLongListsAreEncodedInParts(t *testing.T) {
 		want, _ := json.MarshalIndent(value, "", " ")
 		if err := encode(&got, value); err != nil || got.String() != string(want)+"\n" || got.largest > 200 {
 			t.Errorf("value %d: %v, %d bytes at once: %.300s", i, err, got.largest, got.String())
+		}
+	}
+}
+
+func TestCrowdedClusterKeepsRoom(t *testing.T) {
+	limits, one := config.Limits{Records: 800}, update.Usage{Records: 1}
+	for what, tt := range map[string]struct {
+		records          int
+		growth           update.Usage
+		crowded, refused bool
+	}{
+		"with room":      {800, one, false, false},
+		"large customer": {101, one, true, true},
+		"small customer": {100, one, true, false},
+		"no growth":      {800, update.Usage{}, true, false},
+	} {
+		if got := exceeded(update.Usage{Records: tt.records}, tt.growth, limits, tt.crowded); (got != "") != tt.refused {
+			t.Errorf("%s: %q", what, got)
 		}
 	}
 }
