@@ -23,7 +23,7 @@ var (
 // TestConvergence measures how fast a changed sheet reaches all nodes, what share of the votes is fresh, and how much traffic and
 // memory this costs. It runs in virtual time, over a network with latencies of 5 to 150 ms.
 //
-// This command measures larger clusters, for docs/performance.md. It takes minutes for 100 nodes, and half an hour for 300:
+// This command measures larger clusters, for docs/internals/performance.md. It takes minutes for 100 nodes, and half an hour for 300:
 //
 //	go test ./cluster -run Convergence -v -timeout 0 -nodes 100 -moments 120
 func TestConvergence(t *testing.T) {

@@ -3,7 +3,7 @@ package docs
 
 import _ "embed"
 
-//go:embed openapi.yaml
+//go:embed reference/openapi.yaml
 var openAPI []byte
 
 // OpenAPI returns the description of the admin API in the OpenAPI format, as YAML.

@@ -25,14 +25,14 @@ func TestReplay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, err := os.ReadFile("../../docs/replay.svg")
+	want, err := os.ReadFile("../../docs/internals/replay.svg")
 	if err != nil {
 		t.Fatal(err)
 	}
 	// The test compares everything except the curves, which may differ invisibly, for example if a verdict comes one second earlier.
 	curve := regexp.MustCompile(` d="[^"]*"`)
 	if !bytes.Equal(curve.ReplaceAll(got, nil), curve.ReplaceAll(want, nil)) {
-		t.Error("docs/replay.svg is out of date: go run ./cmd/leeward-lab replay --svg docs/replay.svg")
+		t.Error("docs/internals/replay.svg is out of date: go run ./cmd/leeward-lab replay --svg docs/internals/replay.svg")
 	}
 }
 

@@ -19,7 +19,7 @@ func TestDocumentedBIRD(t *testing.T) {
 		}
 		t.Skip("this needs root and bird")
 	}
-	_, text, _ := strings.Cut(page(t, "network.md"), "\n## Readiness and anycast\n")
+	_, text, _ := strings.Cut(page(t, "guides/network.md"), "\n## Readiness and anycast\n")
 	parts := strings.Split(text, "```")
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
@@ -82,7 +82,7 @@ func TestDocumentedBIRD(t *testing.T) {
 
 // TestDocumentedAnycast checks the syntax of the documented BIRD configuration and shell scripts.
 func TestDocumentedAnycast(t *testing.T) {
-	_, text, _ := strings.Cut(page(t, "network.md"), "\n## Readiness and anycast\n")
+	_, text, _ := strings.Cut(page(t, "guides/network.md"), "\n## Readiness and anycast\n")
 	text, _, _ = strings.Cut(text, "\n## ")
 	parts := strings.Split(text, "```")
 	if len(parts) != 7 {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,7 +13,7 @@ import (
 
 // block is a code block of the manual, fenced or indented.
 type block struct {
-	page     string // such as zones.md
+	page     string // such as guides/zones.md
 	line     int
 	language string // "" if the block names none
 	text     string
@@ -20,16 +21,16 @@ type block struct {
 
 func (b block) String() string { return fmt.Sprintf("%s:%d", b.page, b.line) }
 
-// readManual returns the text of README.md and of the pages in docs, by their names.
+// readManual returns the text of README.md and of the pages in docs, by their paths below docs.
 func readManual() (map[string]string, error) {
-	files, err := filepath.Glob(filepath.Join(docsDir, "*.md"))
+	names, err := fs.Glob(os.DirFS(docsDir), "*/*.md")
 	pages := map[string]string{}
-	for _, file := range append(files, filepath.Join(docsDir, "../README.md")) {
-		text, err := os.ReadFile(file)
+	for _, name := range append(names, "../README.md") {
+		text, err := os.ReadFile(filepath.Join(docsDir, name))
 		if err != nil {
 			return nil, err
 		}
-		pages[filepath.Base(file)] = string(text)
+		pages[strings.TrimPrefix(name, "../")] = string(text)
 	}
 	return pages, err
 }
@@ -127,7 +128,7 @@ func scriptedBlocks(t *testing.T, pages map[string]string) (blocks []block) {
 			blocks = append(blocks, b)
 		}
 		if strings.Contains(string(text), "\nreadme\n") {
-			all := blocksOf("getting-started.md", pages["getting-started.md"])
+			all := blocksOf("start/getting-started.md", pages["start/getting-started.md"])
 			blocks = append(blocks, slices.DeleteFunc(all, func(b block) bool { return b.language != "sh" })...)
 		}
 	}

@@ -22,7 +22,7 @@ import (
 
 func isConfiguration(b block, pages map[string]string) bool {
 	key, _, _ := strings.Cut(b.text, ":")
-	return regexp.MustCompile("\n\\| `" + regexp.QuoteMeta(key) + "[.`]").MatchString(pages["configuration.md"])
+	return regexp.MustCompile("\n\\| `" + regexp.QuoteMeta(key) + "[.`]").MatchString(pages["reference/configuration.md"])
 }
 
 // checkConfiguration loads a block. It must give no warning, either.
@@ -37,7 +37,7 @@ func checkConfiguration(t *testing.T, b block, pages map[string]string) error {
 // loadWithExample loads the complete example of the manual with further keys. It creates the secrets that they name,
 // and completes a hash that ends in dots.
 func loadWithExample(t *testing.T, keys string, pages map[string]string) (*config.Config, error) {
-	example, err := findBlock(pages, "configuration.md", "witnesses:")
+	example, err := findBlock(pages, "reference/configuration.md", "witnesses:")
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ func TestDocumentedCommands(t *testing.T) {
 	asks, root := &cobra.Command{}, rootCommand()
 	new(server).flags(asks)
 	takers := strings.Join(askingCommands(root), "`, `")
-	before := page(t, "cli.md")
+	before := page(t, "reference/cli.md")
 	after := putBetween(t, before, "server options", fmt.Sprintf("`%s` accept %s.\n", takers, strings.Join(optionNames(asks, nil), " ")))
 	after = putBetween(t, after, "commands", "| command | does | options |\n|---|---|---|\n"+commandRows(root, asks))
 	if after == before {
@@ -25,7 +25,7 @@ func TestDocumentedCommands(t *testing.T) {
 	if !*update {
 		t.Fatal("cli.md is out of date: go test ./cmd/leeward -run TestDocumentedCommands -update")
 	}
-	if err := os.WriteFile(filepath.Join(docsDir, "cli.md"), []byte(after), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(docsDir, "reference/cli.md"), []byte(after), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }

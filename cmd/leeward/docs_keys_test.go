@@ -25,7 +25,7 @@ func TestDocumentedKeys(t *testing.T) {
 		tables[group] = append(tables[group], k)
 	}
 	const begin, end = "<!-- keys: ", "<!-- end of keys -->\n"
-	before := page(t, "configuration.md")
+	before := page(t, "reference/configuration.md")
 	var made strings.Builder
 	rest := before
 	for {
@@ -63,7 +63,7 @@ func TestDocumentedKeys(t *testing.T) {
 	if !*update {
 		t.Fatal("the tables of configuration.md are out of date: go test ./cmd/leeward -run TestDocumentedKeys -update")
 	}
-	if err := os.WriteFile(filepath.Join(docsDir, "configuration.md"), []byte(made.String()), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(docsDir, "reference/configuration.md"), []byte(made.String()), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -58,7 +58,7 @@ func timerFaults(t *testing.T, timers string) (faults []string) {
 		t.Fatal(err)
 	}
 
-	manual, err := os.ReadFile(filepath.Join(docsDir, "delegation.md"))
+	manual, err := os.ReadFile(filepath.Join(docsDir, "guides/delegation.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

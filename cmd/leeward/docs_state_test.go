@@ -45,7 +45,7 @@ func (table stateTable) find(file string) (inBackup, listed bool) {
 // was restored from a backup of the first, so it must have the files that the page promises, and no others.
 func documentedState(ts *testscript.TestScript, args []string) {
 	want(ts, args, "STATE", "RESTORED")
-	table := readStateTable(ts.ReadFile(path.Join(ts.Getenv("DOCS"), "backup.md")))
+	table := readStateTable(ts.ReadFile(path.Join(ts.Getenv("DOCS"), "running/backup.md")))
 	filesOf := func(directory string) (files []string) {
 		ts.Check(fs.WalkDir(os.DirFS(ts.MkAbs(directory)), ".", func(name string, e fs.DirEntry, err error) error {
 			if err == nil && !e.IsDir() {
@@ -74,7 +74,7 @@ func documentedState(ts *testscript.TestScript, args []string) {
 // TestDocumentedStateFiles checks that backup.md lists the files that package state names. Some of them are too rare
 // for state_files.txtar, which checks the files of a running node.
 func TestDocumentedStateFiles(t *testing.T) {
-	table := readStateTable(page(t, "backup.md"))
+	table := readStateTable(page(t, "running/backup.md"))
 	names := regexp.MustCompile(`"([\w-]+\.(?:json|log))"`).FindAllStringSubmatch(sourceOf(t, "cmd/leeward/internal/state"), -1)
 	if len(names) == 0 {
 		t.Fatal("package state names no files")

@@ -69,7 +69,7 @@ func TestDocumentedColumns(t *testing.T) {
 	}
 
 	var explained []string
-	for _, rows := range tableRows(page(t, "concepts.md"), "column") {
+	for _, rows := range tableRows(page(t, "start/concepts.md"), "column") {
 		var columns []string
 		for _, row := range rows {
 			columns = append(columns, inBackticks(row[0])...)
@@ -95,7 +95,7 @@ func TestDocumentedReasons(t *testing.T) {
 		source += string(text)
 		return err
 	})
-	tables := tableRows(page(t, "edits.md"), "status says")
+	tables := tableRows(page(t, "running/edits.md"), "status says")
 	if err != nil || len(tables) != 1 {
 		t.Fatalf("%d tables, %v", len(tables), err)
 	}

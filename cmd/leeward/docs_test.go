@@ -31,7 +31,7 @@ func page(t *testing.T, name string) string {
 
 // TestDocumentedExample loads the complete example configurations of the current documentation and of each release.
 func TestDocumentedExample(t *testing.T) {
-	_, example, _ := strings.Cut(page(t, "configuration.md"), "```yaml\n")
+	_, example, _ := strings.Cut(page(t, "reference/configuration.md"), "```yaml\n")
 	example, _, _ = strings.Cut(example, "```")
 	examples := []string{example}
 	for _, r := range releases() {
@@ -64,8 +64,8 @@ func TestDocumentedExample(t *testing.T) {
 
 // TestDocumentedFields checks that every JSON field is in the schemas of openapi.yaml, or in backticks on the API page.
 func TestDocumentedFields(t *testing.T) {
-	text := page(t, "api.md")
-	for _, m := range regexp.MustCompile(`(?m)^ {8}"?(\w+)"?:$`).FindAllStringSubmatch(page(t, "openapi.yaml"), -1) {
+	text := page(t, "reference/api.md")
+	for _, m := range regexp.MustCompile(`(?m)^ {8}"?(\w+)"?:$`).FindAllStringSubmatch(page(t, "reference/openapi.yaml"), -1) {
 		text += "`" + m[1] + "`"
 	}
 	for _, value := range []any{api.Status{}, dnsserver.Explanation{}, dnsserver.Forecast{}, api.ReloadResult{}, api.ReloadRequest{},
@@ -82,7 +82,7 @@ func TestDocumentedFields(t *testing.T) {
 
 // TestDocumentedRules checks that the manual lists every delegation check.
 func TestDocumentedRules(t *testing.T) {
-	_, text, _ := strings.Cut(page(t, "delegation.md"), "\n## Rules\n")
+	_, text, _ := strings.Cut(page(t, "guides/delegation.md"), "\n## Rules\n")
 	for _, rule := range delegation.Rules() {
 		if !strings.Contains(text, "`"+string(rule)+"`") {
 			t.Errorf("delegation.md lacks the rule %s", rule)
@@ -111,13 +111,13 @@ func jsonNames(of reflect.Type) []string {
 
 // TestDocumentedPages checks that the README links to every page.
 func TestDocumentedPages(t *testing.T) {
-	pages, err := filepath.Glob(filepath.Join(docsDir, "*.md"))
+	pages, err := fs.Glob(os.DirFS(docsDir), "*/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("%d pages, %v", len(pages), err)
 	}
 	readme := page(t, "../README.md")
-	for _, file := range pages {
-		if name := filepath.Base(file); !strings.Contains(readme, "](docs/"+name+")") {
+	for _, name := range pages {
+		if !strings.Contains(readme, "](docs/"+name+")") {
 			t.Errorf("README.md does not lead to docs/%s", name)
 		}
 	}

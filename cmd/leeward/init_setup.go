@@ -116,7 +116,7 @@ func parseHost(word string) (h setupHost, err error) {
 	for text := range strings.SplitSeq(strings.ReplaceAll(word, "+", ","), ",") {
 		if _, err := steering.ParseHost(text); err == nil {
 			return h, fmt.Errorf("%q is a host name: give the IP addresses of your name servers. "+
-				"To steer to a cloud balancer or CDN, see hosts= in docs/hosts.md", util.Cut(text))
+				"To steer to a cloud balancer or CDN, see hosts= in docs/guides/hosts.md", util.Cut(text))
 		}
 
 		a, err := netip.ParseAddr(strings.Trim(text, "[] "))

@@ -9,7 +9,7 @@ import (
 )
 
 // gettingStarted is the page whose commands the scripts run.
-const gettingStarted = "../../docs/getting-started.md"
+const gettingStarted = "../../docs/start/getting-started.md"
 
 // gettingStartedCommands runs "readme". It writes the shell blocks of the page to all.sh, with the ports replaced by $DNS, $WEB and
 // $GOSSIP. It also splits the first block: serve.sh has the command that starts the server, before.sh has the commands before it, and

@@ -50,7 +50,7 @@ func TestMain(m *testing.M) {
 //	fields TABLE FILE                  expect all fields that TABLE names in the JSON in FILE
 //	authority NAME PORT RESOLVER       start pebble, a certificate authority that looks up challenges at the resolver
 //	alike [-some] PORT PORT COUNT Q... ask both servers with dig, and expect the same records
-//	readme                             write the commands of docs/getting-started.md to all.sh, and those of
+//	readme                             write the commands of docs/start/getting-started.md to all.sh, and those of
 //	                                   its first block also to before.sh, serve.sh and after.sh
 //	world DATABASE MAPS CLIENTS        write a geo database, maps for gdnsd, and a file of client networks
 //	everywhere PORT PORT CLIENTS NAME...
@@ -58,7 +58,7 @@ func TestMain(m *testing.M) {
 //	recipe PAGE 'TEXT' FILE            write the code block of the manual that contains TEXT to a file
 //	merge KEYS CONFIG                  add the keys in one YAML file to another
 //	endpoints ADDR FILE                serve the records in a file to external-dns
-//	documented STATE RESTORED          expect that docs/backup.md lists the files of two state directories
+//	documented STATE RESTORED          expect that docs/running/backup.md lists the files of two state directories
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	runScripts(t, "testdata/script")

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// Every lint is documented in docs/zones.md.
+// Every lint is documented in docs/guides/zones.md.
 func TestDocumentedLints(t *testing.T) {
-	page, err := os.ReadFile("../../docs/zones.md")
+	page, err := os.ReadFile("../../docs/guides/zones.md")
 	if err != nil {
 		t.Fatal(err)
 	}

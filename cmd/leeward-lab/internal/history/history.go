@@ -1,4 +1,4 @@
-// Package history checks a record of updates, reads and faults against the promises of docs/dynamic.md. It does no I/O,
+// Package history checks a record of updates, reads and faults against the promises of docs/guides/dynamic.md. It does no I/O,
 // and has no clock.
 //
 // The zone has a few counters, which begin at 0. Each has one client, which raises it by one, with the present value as

@@ -46,7 +46,7 @@ func TestDocumentedRequests(t *testing.T) {
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", request, roles(&route), route.Summary)
 	}
 	b.WriteString("\n")
-	checkPart(t, "api.md", "<!-- requests -->\n", "<!-- end of requests -->", b.String())
+	checkPart(t, "reference/api.md", "<!-- requests -->\n", "<!-- end of requests -->", b.String())
 }
 
 // roles returns who may use a route, apart from higher roles.
@@ -211,7 +211,7 @@ func parameters(route *Route, path string) (list []any) {
 
 func jsonOf(schema object) object { return object{"application/json": object{"schema": schema}} }
 
-// TestOpenAPI compares docs/openapi.yaml with the program.
+// TestOpenAPI compares docs/reference/openapi.yaml with the program.
 func TestOpenAPI(t *testing.T) {
 	var b bytes.Buffer
 	b.WriteString("# Generated: go test ./cmd/leeward/internal/admin -run TestOpenAPI -update\n")
@@ -220,12 +220,12 @@ func TestOpenAPI(t *testing.T) {
 	if err := encoder.Encode(document(t)); err != nil {
 		t.Fatal(err)
 	}
-	const file = docsDir + "openapi.yaml"
+	const file = docsDir + "reference/openapi.yaml"
 	got, err := os.ReadFile(file)
 	switch {
 	case err == nil && bytes.Equal(got, b.Bytes()):
 	case !*rewrite:
-		t.Fatal("docs/openapi.yaml is out of date: go test ./cmd/leeward/internal/admin -run TestOpenAPI -update")
+		t.Fatal("docs/reference/openapi.yaml is out of date: go test ./cmd/leeward/internal/admin -run TestOpenAPI -update")
 	default:
 		if err := os.WriteFile(file, b.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
@@ -255,9 +255,9 @@ func TestRoutes(t *testing.T) {
 	}
 }
 
-// The linter redocly accepts docs/openapi.yaml.
+// The linter redocly accepts docs/reference/openapi.yaml.
 func TestOpenAPIIsValid(t *testing.T) {
-	out, err := exec.Command(testenv.Tool(t, "redocly"), "lint", "--extends=spec", docsDir+"openapi.yaml").CombinedOutput()
+	out, err := exec.Command(testenv.Tool(t, "redocly"), "lint", "--extends=spec", docsDir+"reference/openapi.yaml").CombinedOutput()
 	if err != nil {
 		t.Errorf("redocly lint: %v\n%s", err, out)
 	}

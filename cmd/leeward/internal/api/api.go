@@ -1,5 +1,5 @@
 // Package api has the JSON types and the errors of the admin API. The parts of a node return them, and the commands
-// print them. Package admin carries them over HTTP, and docs/openapi.yaml is generated from their comments.
+// print them. Package admin carries them over HTTP, and docs/reference/openapi.yaml is generated from their comments.
 package api
 
 import "context"

@@ -10,7 +10,7 @@ func adminKeys() []key {
 		{name: "listen", kind: orOff(addrPort()), fallback: "127.0.0.1:9353",
 			description: "admin API. Beyond loopback it requires `tls`, and `tokens` or `tls.clients`. `\"\"`: off"},
 		{name: "socket", kind: path(), fallback: defaultSocket,
-			description: "Unix socket of the admin API, at most 107 octets. All who can open it may do everything. Has another default [without root](process.md#without-root). `\"\"`: off"},
+			description: "Unix socket of the admin API, at most 107 octets. All who can open it may do everything. Has another default [without root](../running/process.md#without-root). `\"\"`: off"},
 		{name: "socket_mode", kind: fileMode(), fallback: "0660",
 			description: "mode of the socket"},
 		{name: "socket_group", kind: identifier(), defaultWords: "the server's",
@@ -23,12 +23,12 @@ func adminKeys() []key {
 				{name: "name", kind: identifier(), required: true,
 					description: "owner, as shown in the audit log and in drains"},
 				{name: "role", kind: oneOf("read", "drain", "edit", "admin"), required: true,
-					description: "`read`: view; `drain`: also drain and undrain; `edit`: [only its zones](security.md#customers); " +
+					description: "`read`: view; `drain`: also drain and undrain; `edit`: [only its zones](../running/security.md#customers); " +
 						"`admin`: everything"},
 				{name: "zones", kind: domainName(), list: true, acceptsSingle: true, defaultWords: "[]",
 					description: "zones of role `edit`. `*.example.com` is for all zones below `example.com`, and `*` for all"},
 				{name: "names", kind: domainName(), list: true, acceptsSingle: true, defaultWords: "[]",
-					description: "in place of `zones`: names whose addresses a [router](automation.md#routers) may set"},
+					description: "in place of `zones`: names whose addresses a [router](../guides/automation.md#routers) may set"},
 				{name: "sha256", kind: sum256(), required: true,
 					description: "SHA-256 of the token"},
 			}},
@@ -54,7 +54,7 @@ func adminKeys() []key {
 			}},
 		{name: "limits", keys: []key{
 			{name: "requests", kind: integer(1, 1_000_000_000), fallback: int64(30_000),
-				description: "[limit](security.md#limits) for each caller with role `edit`: requests in a minute, on each node"},
+				description: "[limit](../running/security.md#limits) for each caller with role `edit`: requests in a minute, on each node"},
 			{name: "zones", kind: integer(0, 1_000_000), fallback: int64(20_000),
 				description: "zones without a file that such a caller may have"},
 			{name: "records", kind: integer(0, 1_000_000), fallback: int64(100_000),
@@ -70,7 +70,7 @@ func incidentsKeys() []key {
 		{name: "link", kind: link(),
 			description: "link to an incident in messages, such as `https://ns1.example.net:9353/#{id}`"},
 		{name: "webhooks", list: true, defaultWords: "[]",
-			description: "URLs to notify when an incident [begins and ends](monitoring.md#notifications)",
+			description: "URLs to notify when an incident [begins and ends](../running/monitoring.md#notifications)",
 			keys: []key{
 				{name: "name", kind: identifier(), defaultWords: "the host in `url`",
 					description: "name in log and metrics"},
@@ -93,7 +93,7 @@ func incidentsKeys() []key {
 func stateKeys() []key {
 	return []key{
 		{name: "directory", kind: path(), fallback: "/var/lib/leeward",
-			description: "directory of the audit log, and of everything that must survive a restart. Created if missing. Has another default [without root](process.md#without-root). `\"\"`: keep nothing"},
+			description: "directory of the audit log, and of everything that must survive a restart. Created if missing. Has another default [without root](../running/process.md#without-root). `\"\"`: keep nothing"},
 	}
 }
 
@@ -105,7 +105,7 @@ func logKeys() []key {
 			description: "on standard error"},
 		{name: "queries", keys: []key{
 			{name: "sample", kind: integer(0, 1_000_000_000), fallback: int64(0),
-				description: "[log](monitoring.md#query-log) one out of this many queries. 0: none"},
+				description: "[log](../running/monitoring.md#query-log) one out of this many queries. 0: none"},
 			{name: "most", kind: integer(1, 10_000), fallback: int64(10),
 				description: "maximum number of queries to log per second"},
 			{name: "client", kind: oneOf("scope", "whole"), fallback: "scope",
@@ -117,7 +117,7 @@ func logKeys() []key {
 func dnstapKeys() []key {
 	return []key{
 		{name: "to", kind: destination(), defaultWords: "absent: off",
-			description: "reader of [dnstap](monitoring.md#dnstap) messages, or a file"},
+			description: "reader of [dnstap](../running/monitoring.md#dnstap) messages, or a file"},
 		{name: "queries", kind: boolean(), fallback: true,
 			description: "send queries"},
 		{name: "responses", kind: boolean(), fallback: true,
@@ -136,7 +136,7 @@ func dnstapKeys() []key {
 func statusPageKeys() []key {
 	return []key{
 		{name: "listen", kind: orOff(addrPort()), defaultWords: "absent: off",
-			description: "address of the [public status page](monitoring.md#public-status-page), HTTP"},
+			description: "address of the [public status page](../running/monitoring.md#public-status-page), HTTP"},
 		{name: "url", kind: url(),
 			description: "its public URL, such as `https://status.example.com/`. Required with `listen`"},
 		{name: "title", kind: line(), fallback: "Status",
@@ -164,7 +164,7 @@ func processKeys() []key {
 			description: "if root starts the server, it changes to this user, and can still bind low ports. `\"\"`: stay root"},
 		{name: "hooks", keys: []key{
 			{name: "ready", kind: argument(), list: true, acceptsSingle: true, defaultWords: "[]",
-				description: "program to run when this node becomes [ready](network.md#readiness-and-anycast) for queries"},
+				description: "program to run when this node becomes [ready](../guides/network.md#readiness-and-anycast) for queries"},
 			{name: "unready", kind: argument(), list: true, acceptsSingle: true, defaultWords: "[]",
 				description: "program to run when this node is no longer ready"},
 			{name: "timeout", kind: duration(time.Millisecond, time.Hour), fallback: "10s",

@@ -11,7 +11,7 @@ func nodeKeys() []key {
 		{name: "name", kind: identifier(), defaultWords: "host name", flag: "node-name",
 			description: "unique in the cluster"},
 		{name: "colo", kind: identifier(), flag: "node-colo",
-			description: "one of `colos`. Without it the node is an observer outside all colos, and with `beacon` an [outpost](beacon.md#outposts)"},
+			description: "one of `colos`. Without it the node is an observer outside all colos, and with `beacon` an [outpost](../guides/beacon.md#outposts)"},
 	}
 }
 
@@ -39,12 +39,12 @@ func dnsKeys() []key {
 			{name: "idle", kind: duration(time.Millisecond, maxDuration), fallback: "10s",
 				description: "time until a connection without a complete query is closed"},
 			{name: "connections", kind: integer(1, 1_000_000), fallback: int64(1000),
-				description: "[limit of connections](floods.md#tcp-connections) to all addresses together"},
+				description: "[limit of connections](../running/floods.md#tcp-connections) to all addresses together"},
 		}},
 		{name: "tls", keys: dnsTLSKeys()},
 		{name: "limit", keys: []key{
 			{name: "mode", kind: oneOf("off", "report", "on"), fallback: "report",
-				description: "[rate limiting](floods.md#rate-limiting) over UDP. `report`: only count the queries over the limit; `on`: truncate their answers"},
+				description: "[rate limiting](../running/floods.md#rate-limiting) over UDP. `report`: only count the queries over the limit; `on`: truncate their answers"},
 			{name: "rate", kind: integer(1, 1_000_000), fallback: int64(dnsserver.DefaultRate),
 				description: "queries a second from one address. Networks around it may send more"},
 			{name: "burst", kind: integer(1, 1_000_000), fallback: int64(dnsserver.DefaultBurst),
@@ -54,7 +54,7 @@ func dnsKeys() []key {
 		}},
 		{name: "xdp", keys: []key{
 			{name: "interfaces", kind: identifier(), list: true, acceptsSingle: true, defaultWords: "[]",
-				description: "network interfaces at which the kernel [answers](xdp.md) frequent queries itself, such as `eth0`"},
+				description: "network interfaces at which the kernel [answers](../guides/xdp.md) frequent queries itself, such as `eth0`"},
 		}},
 	}
 }
@@ -70,13 +70,13 @@ func zonesKeys() []key {
 				description: "its file"},
 		}},
 		{name: "serial", kind: oneOf("keep", "increment", "unixtime"), fallback: "keep",
-			description: "[serial](zones.md#serials) to publish when an edit does not increase it"},
+			description: "[serial](../guides/zones.md#serials) to publish when an edit does not increase it"},
 		{name: "hold", kind: boolean(), fallback: true,
-			description: "[hold](edits.md#held-edits) edits that remove at least half of a zone, and at least 10 records, until `leeward reload NAME`"},
+			description: "[hold](../running/edits.md#held-edits) edits that remove at least half of a zone, and at least 10 records, until `leeward reload NAME`"},
 		{name: "delay", kind: duration(0, 24*time.Hour), fallback: "0s",
-			description: "on one node: serve edits, and apply configurations, this much later than others. See [delayed node](edits.md#delayed-node)"},
+			description: "on one node: serve edits, and apply configurations, this much later than others. See [delayed node](../running/edits.md#delayed-node)"},
 		{name: "follow", kind: identifier(), list: true, defaultWords: "[]",
-			description: "nodes whose zones this node [serves too](replication.md#follow-a-node). Requires `cluster`"},
+			description: "nodes whose zones this node [serves too](../guides/replication.md#follow-a-node). Requires `cluster`"},
 		{name: "secondary", list: true, defaultWords: "[]",
 			description: "zones to transfer from other servers",
 			keys: []key{
@@ -89,7 +89,7 @@ func zonesKeys() []key {
 				{name: "catalog", kind: boolean(), defaultWords: "false",
 					description: "this is a catalog (RFC 9432): transfer its member zones too"},
 				{name: "tls", defaultWords: "absent: plain text", keys: primaryTLSKeys(),
-					description: "[transfer over TLS](tls.md#transfers), and never without"},
+					description: "[transfer over TLS](../guides/tls.md#transfers), and never without"},
 			}},
 		{name: "transfer", list: true, defaultWords: "[]",
 			description: "clients that may transfer zones. Others are refused",
@@ -101,17 +101,17 @@ func zonesKeys() []key {
 				{name: "key", kind: keyName(),
 					description: "their TSIG key"},
 				{name: "tls", kind: boolean(), defaultWords: "false",
-					description: "these clients get the zones only [over TLS](tls.md#transfers)"},
+					description: "these clients get the zones only [over TLS](../guides/tls.md#transfers)"},
 			}},
 		{name: "update", list: true, defaultWords: "[]",
-			description: "clients that may set [ACME challenges](acme.md) by dynamic update (RFC 2136). Same form as `transfer`, but `key` is required",
+			description: "clients that may set [ACME challenges](../guides/acme.md) by dynamic update (RFC 2136). Same form as `transfer`, but `key` is required",
 			keys: sameAs("zones.transfer[]", []key{
 				{name: "zones", kind: domainName(), list: true, acceptsSingle: true, defaultWords: "all"},
 				{name: "prefixes", kind: prefix(), list: true, acceptsSingle: true, defaultWords: "any"},
 				{name: "key", kind: keyName(), required: true},
 			})},
 		{name: "dynamic", list: true, defaultWords: "[]",
-			description: "clients that may change [records](dynamic.md) by dynamic update (RFC 2136). `zones`, `prefixes` and `key` are as in `update`. " +
+			description: "clients that may change [records](../guides/dynamic.md) by dynamic update (RFC 2136). `zones`, `prefixes` and `key` are as in `update`. " +
 				"With `cluster`, requires `cluster.voters`",
 			keys: append(sameAs("zones.transfer[]", []key{
 				{name: "zones", kind: domainName(), list: true, acceptsSingle: true, defaultWords: "all"},
@@ -146,10 +146,10 @@ func zonesKeys() []key {
 				{name: "secret", kind: secret(),
 					description: "at least 16 octets, as `leeward keys new` prints. This or `secret_file` is required"},
 				{name: "secret_file", kind: path(),
-					description: "file with the secret, or a [key file](replication.md#keys) of BIND, Knot or NSD"},
+					description: "file with the secret, or a [key file](../guides/replication.md#keys) of BIND, Knot or NSD"},
 			}},
 		{name: "signing", list: true, defaultWords: "[]",
-			description: "zones to sign with [DNSSEC](dnssec.md)",
+			description: "zones to sign with [DNSSEC](../guides/dnssec.md)",
 			keys: []key{
 				{name: "zones", kind: domainName(), list: true, acceptsSingle: true, defaultWords: "all that have a file or come by the API",
 					description: "the zones. Those that are signed in their files stay as they are"},
@@ -162,11 +162,11 @@ func zonesKeys() []key {
 				{name: "nsec3", kind: boolean(), defaultWords: "false",
 					description: "use NSEC3 (RFC 5155) instead of NSEC, to hide most names of the zone. Answers are larger"},
 				{name: "cds", kind: boolean(), defaultWords: "false",
-					description: "always publish CDS and CDNSKEY records (RFC 8078), from which some registries take the [first DS](dnssec.md#publish-the-ds). This pins the key"},
+					description: "always publish CDS and CDNSKEY records (RFC 8078), from which some registries take the [first DS](../guides/dnssec.md#publish-the-ds). This pins the key"},
 			}},
 		{name: "verify", keys: []key{
 			{name: "command", kind: argument(), list: true, acceptsSingle: true, defaultWords: "[]",
-				description: "[program](edits.md#accept-edits-with-a-program) that must accept a changed zone before it is served"},
+				description: "[program](../running/edits.md#accept-edits-with-a-program) that must accept a changed zone before it is served"},
 			{name: "timeout", kind: duration(time.Millisecond, time.Hour), fallback: "30s",
 				description: "time until the program is killed and the zone rejected"},
 		}},
@@ -176,7 +176,7 @@ func zonesKeys() []key {
 func canaryKeys() []key {
 	return []key{
 		{name: "node", kind: identifier(), defaultWords: "absent: none",
-			description: "name of the node that [tries edits and configurations](edits.md#canary) first. The same on all nodes"},
+			description: "name of the node that [tries edits and configurations](../running/edits.md#canary) first. The same on all nodes"},
 		{name: "for", kind: duration(time.Second, 24*time.Hour), fallback: "5m",
 			description: "how long it must be well with an edit before the other nodes serve the edit"},
 	}
@@ -188,11 +188,11 @@ func clusterKeys() []key {
 			description: "gossip, UDP and TCP"},
 		{name: "advertise", kind: advertised(), list: true, acceptsSingle: true, fallback: list{}, defaultWords: "found automatically",
 			description: "addresses at which other nodes reach this one, at most 4. Default: that of `listen`, or the local address from which this node reaches the first " +
-				"of `join`. Set it behind NAT, and with [several uplinks](network.md#gossip-over-several-uplinks): one address in each"},
+				"of `join`. Set it behind NAT, and with [several uplinks](../guides/network.md#gossip-over-several-uplinks): one address in each"},
 		{name: "join", kind: hostPort(), list: true, fallback: list{},
 			description: "some other nodes, default port 7946. All nodes may have the same list"},
 		{name: "nodes", list: true, defaultWords: "[]",
-			description: "all nodes, so that hosts can [share one file](two-servers.md#one-file-for-all-hosts). Each finds its entry by its " +
+			description: "all nodes, so that hosts can [share one file](../start/two-servers.md#one-file-for-all-hosts). Each finds its entry by its " +
 				"addresses. The list gives the defaults of `node.name`, `dns.listen`, `advertise` and `join`",
 			keys: []key{
 				{name: "name", kind: identifier(), required: true,
@@ -209,7 +209,7 @@ func clusterKeys() []key {
 		{name: "allow", kind: prefix(), list: true, fallback: list{},
 			description: "addresses that may send gossip. Empty: all that have the key"},
 		{name: "voters", kind: identifier(), list: true, defaultWords: "[]",
-			description: "names of the nodes that [must store](dynamic.md#voting-nodes) the records of `zones.dynamic` and of the API, such as " +
+			description: "names of the nodes that [must store](../guides/dynamic.md#voting-nodes) the records of `zones.dynamic` and of the API, such as " +
 				"`[ns1-ams, ns2-lhr, ns3-iad]`. The same on all nodes"},
 	}
 }

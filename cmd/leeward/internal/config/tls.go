@@ -40,7 +40,7 @@ const (
 func dnsTLSKeys() []key {
 	return []key{
 		{name: "listen", kind: addrPortLike("0.0.0.0:853, [::]:853"), list: true, acceptsSingle: true, defaultWords: "[]",
-			description: "addresses for [DNS over TLS](tls.md), such as `0.0.0.0:853` and `[::]:853`"},
+			description: "addresses for [DNS over TLS](../guides/tls.md), such as `0.0.0.0:853` and `[::]:853`"},
 		{name: "certificate", kind: path(), defaultWords: "the node makes its own",
 			description: "PEM file, with intermediate certificates. Changed files are loaded automatically"},
 		{name: "key", kind: path(), description: "PEM file. Required with `certificate`"},

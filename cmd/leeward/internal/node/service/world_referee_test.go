@@ -31,7 +31,7 @@ const (
 	toCalm       = 25 * time.Minute // the longest recovery delay, and the longest ramp
 )
 
-// The worlds that look the same from inside. docs/health.md has the pairs.
+// The worlds that look the same from inside. docs/internals/health.md has the pairs.
 const (
 	cutOrDead  = "a cut or a dead server"
 	whoseLoss  = "whose loss"

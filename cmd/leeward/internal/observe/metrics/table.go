@@ -11,7 +11,7 @@ type metric struct {
 	desc   *prometheus.Desc
 	kind   prometheus.ValueType
 	name   string
-	help   string // Markdown: docs/monitoring.md is made from it
+	help   string // Markdown: docs/running/monitoring.md is made from it
 	labels []string
 }
 

@@ -228,7 +228,7 @@ func (c *config) option(p pair) {
 			c.site.Lose(p.at, what, "", "a setting of the server: set "+key+" in the configuration")
 			return
 		}
-		c.site.Lose(p.at, what, "", "a setting of the server: see docs/configuration.md for those of Leeward")
+		c.site.Lose(p.at, what, "", "a setting of the server: see docs/reference/configuration.md for those of Leeward")
 	}
 }
 

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// docs/migrating.md lists every plugin.
+// docs/guides/migrating.md lists every plugin.
 func TestDocumentedPlugins(t *testing.T) {
-	page, err := os.ReadFile("../../../../../../docs/migrating.md")
+	page, err := os.ReadFile("../../../../../../docs/guides/migrating.md")
 	if err != nil {
 		t.Fatal(err)
 	}

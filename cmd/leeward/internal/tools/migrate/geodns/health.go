@@ -78,7 +78,7 @@ func (z *zone) noteHealth(of string, h *node, check *migrate.Check) {
 	for _, m := range h.members {
 		if !slices.Contains(known, m.key) {
 			z.site.Lose(m.at, fmt.Sprintf("%q: health: %s", of, m.key), "a setting of the test",
-				"the check has no such setting: see docs/configuration.md")
+				"the check has no such setting: see docs/reference/configuration.md")
 		}
 	}
 

@@ -126,7 +126,7 @@ func (z *zone) options(root *node) (err error) {
 		case !slices.Contains(known, m.key):
 			z.noteIgnored("option "+quote(m.key), m, known)
 		case m.key == "logging":
-			z.site.Lose(m.at, "logging", "", "see log and admin in docs/configuration.md")
+			z.site.Lose(m.at, "logging", "", "see log and admin in docs/reference/configuration.md")
 		case m.key == "targeting":
 			if z.targeting, err = kinds(m.node); err != nil {
 				return err

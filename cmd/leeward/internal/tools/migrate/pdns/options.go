@@ -64,7 +64,7 @@ func (c carrier) options(e *expr, check *migrate.Check) (selectors, error) {
 			}
 		default:
 			c.note(strings.TrimSpace(f.key+"="+value), "a setting of the probe",
-				"the check has no such setting: see docs/configuration.md")
+				"the check has no such setting: see docs/reference/configuration.md")
 		}
 	}
 
