@@ -35,6 +35,10 @@ func (e *Explanation) explainSteered(view *View, tr *trace, addr netip.Addr) {
 	}
 	if p := tr.set.Reach().Policy(); p != nil {
 		e.Steps = append(e.Steps, "its policy is "+p.Text)
+		if p.ByAddress() && len(n.Colos()) > 0 {
+			e.Steps = append(e.Steps, "the policy steers each address on its own, also outside all colos, because "+
+				p.WhyByAddress())
+		}
 		if _, pin := p.Pin(tr.client.Origin); pin != "" {
 			e.Steps = append(e.Steps, "the policy pins the client: "+pin)
 		}

@@ -255,3 +255,12 @@ func TestExplainRamp(t *testing.T) {
 		}
 	}
 }
+
+func TestExplainSaysWhyByAddress(t *testing.T) {
+	w, _ := worldByAddress(t)
+	e, err := w.server.Explain("\x03min\x07address\x07example\x00", dns.TypeA, Asker{})
+	const want = "steers each address on its own, also outside all colos, because it has min="
+	if err != nil || !strings.Contains(strings.Join(e.Steps, "\n"), want) {
+		t.Errorf("%+v, %v", e, err)
+	}
+}

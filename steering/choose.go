@@ -245,7 +245,7 @@ func (p *Policy) unpinnedPosition(client *Client, c ColoIndex) uint64 {
 	switch {
 	case client.reach != nil:
 		return client.reach.positionByDistance(client, c)
-	case p != nil && p.Kind == PolicyAll && p.byAddress:
+	case p != nil && p.Kind == PolicyAll && p.ByAddress():
 		return uint64(c) // the order does not matter, and a region has no rank for an address
 	case p == nil || p.rank == nil && p.weight == nil:
 		return uint64(client.Region.rank[c])

@@ -48,15 +48,16 @@ type Policy struct {
 	pinned        Traits // of clients, on which the pins depend
 	pinsContinent bool
 
-	colos     int // number of colos in the network
-	byAddress bool
-	byURL     *urlCheck                   // nil: check= is no URL
-	named     []endpoint                  // those that stand for themselves; their ColoIndex comes after those of colos
-	unchecked []endpoint                  // those that the check leaves out
-	weightOf  map[endpoint]float64        // among those of a place
-	only      map[endpoint][]netip.Prefix // senders that may get an endpoint
-	servers   [][2]netip.Addr             // the IPv4 and IPv6 addresses that + joins
-	lists     [][]netip.Addr              // the addresses in order= and in weight=, as written; nil: it has neither
+	colos        int                         // number of colos in the network
+	whyByAddress string                      // see findWhyByAddress; "": the policy chooses only among colos
+	escapes      bool                        // it has ;; for a semicolon
+	byURL        *urlCheck                   // nil: check= is no URL
+	named        []endpoint                  // those that stand for themselves; their ColoIndex comes after those of colos
+	unchecked    []endpoint                  // those that the check leaves out
+	weightOf     map[endpoint]float64        // among those of a place
+	only         map[endpoint][]netip.Prefix // senders that may get an endpoint
+	servers      [][2]netip.Addr             // the IPv4 and IPv6 addresses that + joins
+	lists        [][]netip.Addr              // the addresses in order= and in weight=, as written; nil: it has neither
 
 	hosts        []endpoint // hosts=, in the order of the list
 	fallbackHost string     // FallbackName, as ParseHost returns it
@@ -80,20 +81,31 @@ var policyNames = [...]string{PolicyNearest: "nearest", PolicyFailover: "failove
 
 func (k PolicyKind) String() string { return policyNames[k] }
 
-// ByAddress reports whether the policy steers single addresses, also outside all colos. This is so if it names an
-// address, has hosts=, a check= URL, a weight of 0, min=, only=, return= or a pin of a continent or state, or if
-// it has check= and the network has no colos.
-func (p *Policy) ByAddress() bool { return p != nil && p.byAddress }
+// ByAddress reports whether the policy steers single addresses, also outside all colos.
+func (p *Policy) ByAddress() bool { return p != nil && p.whyByAddress != "" }
+
+// WhyByAddress returns why the policy steers single addresses, such as "it has min=", or "" if it does not.
+func (p *Policy) WhyByAddress() string { return p.whyByAddress }
+
+// IdleWeights returns the addresses and hosts whose weight has no effect, because order= gives each a rank of its own.
+func (p *Policy) IdleWeights() (list []string) {
+	for at, e := range p.named {
+		if p.Kind == PolicyFailover && p.weightOf[e] >= 1 && p.Uses(ColoIndex(p.colos+at)) {
+			list = append(list, e.String())
+		}
+	}
+	return list
+}
 
 // IsNew reports whether releases before 0.3 cannot follow the policy: it steers by address, or has spare=.
-func (p *Policy) IsNew() bool { return p != nil && (p.byAddress || p.Spare != SpareNone) }
+func (p *Policy) IsNew() bool { return p != nil && (p.ByAddress() || p.Spare != SpareNone) }
 
 // Release returns the first release that can follow the policy: 4 stands for 0.4, and 0 for all releases.
 func (p *Policy) Release() int {
 	switch {
 	case !p.IsNew():
 		return 0
-	case p.servers != nil:
+	case p.servers != nil || p.escapes:
 		return 4
 	}
 	return 3

@@ -30,7 +30,6 @@ func (p *policyParser) parseAddress(word string) (netip.Addr, error) {
 	case addr.Is6() && word != "["+bare+"]":
 		return addr, fmt.Errorf("write an IPv6 address in brackets: [%s]", bare)
 	}
-	p.byAddress = true
 	return addr.Unmap(), nil
 }
 
@@ -99,7 +98,7 @@ func (p *policyParser) parseMin(value string) error {
 	if err != nil || n < 1 || n > MaxAddresses {
 		return fmt.Errorf("must be a number from 1 to %d", MaxAddresses)
 	}
-	p.Min, p.byAddress = n, true
+	p.Min = n
 	return nil
 }
 
@@ -107,7 +106,7 @@ func (p *policyParser) parseReturn(value string) error {
 	if value != "manual" && value != "auto" {
 		return errors.New("must be auto (clients return when an address is healthy again) or manual")
 	}
-	p.Manual, p.byAddress = value == "manual", true
+	p.Manual = value == "manual"
 	return nil
 }
 
@@ -167,7 +166,6 @@ func parseNetwork(text string) (netip.Prefix, error) {
 // checkAddressFields checks that the fields for single addresses fit the others.
 func (p *policyParser) checkAddressFields() error {
 	scheme := p.check.url.Scheme
-	p.byAddress = p.byAddress || p.network.checks[p.Check].byAddress()
 	for _, addr := range p.Fallback {
 		if slices.Contains(p.Addresses(), addr) {
 			return fmt.Errorf("%s cannot be the fallback and one of the steered addresses", addr)

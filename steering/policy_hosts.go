@@ -71,7 +71,6 @@ func (p *policyParser) parseHosts(value string) error {
 	if names, _ := p.Hosts(); names == nil {
 		return errors.New("must have a host name: to steer only addresses, write them as A and AAAA records")
 	}
-	p.byAddress = true
 	return nil
 }
 

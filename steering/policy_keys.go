@@ -118,7 +118,6 @@ func (p *policyParser) addWeight(name, number string) (err error) {
 		return fmt.Errorf("the weight of %s must be a number from 1 to %d, or 0 for a standby", name, maxWeight)
 	}
 	weight := max(float64(whole), standbyWeight)
-	p.byAddress = p.byAddress || whole == 0
 
 	switch isColo := e == (endpoint{}); {
 	case !isColo && p.weightOf[e] == 0:
@@ -145,7 +144,7 @@ func (p *policyParser) parseCheck(value string) error {
 	if IsURL(value) {
 		u, err := parseCheckURL(value)
 		if err == nil {
-			p.check.url, p.byURL, p.byAddress = *u, p.check, true
+			p.check.url, p.byURL = *u, p.check
 		}
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"unique"
@@ -20,35 +21,93 @@ const maxWeight = 1_000_000
 // standbyWeight stands for a weight of 0. It is so small that it loses every draw, except among standbys.
 const standbyWeight = 1e-100
 
-// policyField is a field of a policy with its parser.
-type policyField struct {
-	name  string
-	parse func(*policyParser, string) error
+// policySetting is a setting of a policy. The manual's reference of _steer is generated from these.
+type policySetting struct {
+	name    string
+	parse   func(*policyParser, string) error
+	with    []PolicyKind // the policies that allow it; nil: it depends on other settings
+	example string       // of a value
+	effect  string       // Markdown
 }
 
-// policyFields may follow the version in any order, each at most once.
-var policyFields = []policyField{
-	{"policy", (*policyParser).parsePolicy},
-	{"hosts", (*policyParser).parseHosts},
-	{"order", (*policyParser).parseOrder},
-	{"weight", (*policyParser).parseWeight},
-	{"colos", (*policyParser).parseColos},
-	{"not", (*policyParser).parseNot},
-	{"country", (*policyParser).parseCountry},
-	{"continent", (*policyParser).parseContinent},
-	{"asn", (*policyParser).parseASN},
-	{"count", (*policyParser).parseCount},
-	{"spare", (*policyParser).parseSpare},
-	{"check", (*policyParser).parseCheck},
-	{"expect", (*policyParser).parseExpect},
-	{"interval", (*policyParser).parseInterval},
-	{"unchecked", (*policyParser).parseUnchecked},
-	{"min", (*policyParser).parseMin},
-	{"only", (*policyParser).parseOnly},
-	{"return", (*policyParser).parseReturn},
-	{"ttl", (*policyParser).parseTTL},
-	{"empty", (*policyParser).parseEmpty},
-	{"fallback", (*policyParser).parseFallback},
+// The groups of policies that allow a setting.
+var (
+	steeringKinds = []PolicyKind{PolicyNearest, PolicyFailover, PolicyWeighted, PolicySpread, PolicyAll}
+	choosingKinds = []PolicyKind{PolicyNearest, PolicyFailover, PolicyWeighted, PolicySpread}
+	unlistedKinds = []PolicyKind{PolicyNearest, PolicySpread, PolicyAll} // no order= or weight= names their colos
+)
+
+// policySettings may follow the version in any order, each at most once.
+var policySettings = []policySetting{
+	{"policy", (*policyParser).parsePolicy, nil, "failover",
+		"how to choose among the healthy targets: see [Policies](#policies). The default is `nearest`"},
+	{"order", (*policyParser).parseOrder, []PolicyKind{PolicyFailover}, "192.0.2.10+[2001:db8::10],198.51.100.20",
+		"the targets, the preferred one first. `+` joins the IPv4 and the IPv6 address of one server. " +
+			"With `hosts=`, the default is the order of that list"},
+	{"weight", (*policyParser).parseWeight, []PolicyKind{PolicyWeighted, PolicyNearest, PolicyFailover},
+		"192.0.2.10:3,198.51.100.20:1",
+		"the share of each target, from 1 to 1,000,000. A target with 0 answers only while all others are down. " +
+			"`+` joins addresses as in `order=`. With `nearest` and `failover`, it only weighs the addresses " +
+			"within the chosen colo or location, where the default is 1"},
+	{"return", (*policyParser).parseReturn, []PolicyKind{PolicyFailover, PolicyWeighted}, "manual",
+		"after a failover, clients stay until you run `leeward return`. The default is `auto`"},
+	{"colos", (*policyParser).parseColos, unlistedKinds, "ams,iad", "use only these targets"},
+	{"not", (*policyParser).parseNot, unlistedKinds, "iad",
+		"use all targets except these. Cannot be used with `colos=`"},
+	{"country", (*policyParser).parseCountry, choosingKinds, "DE:ams+lhr,US-CA:sjc",
+		"clients in a country or state try these targets first. The codes are those of ISO 3166"},
+	{"continent", (*policyParser).parseContinent, choosingKinds, "EU:ams",
+		"the same for the continents `AF`, `AN`, `AS`, `EU`, `NA`, `OC` and `SA`"},
+	{"asn", (*policyParser).parseASN, choosingKinds, "AS64496:ams",
+		"the same for an autonomous system. It takes precedence over state, country and continent, in this order"},
+	{"count", (*policyParser).parseCount, choosingKinds, "2",
+		"answer with at most this many addresses, 1 to 8. They come from several colos if needed, and preferably " +
+			"have no upstream in common. A client always gets the same ones. With `hosts=`, it applies only to " +
+			"the addresses in the list"},
+	{"spare", (*policyParser).parseSpare, choosingKinds, "near",
+		"`near` adds an address behind another upstream, if one is about as near. `family` gives A and AAAA " +
+			"through different upstreams. Cannot be used with `count=`, `hosts=` or weights of addresses"},
+	{"hosts", (*policyParser).parseHosts, steeringKinds, "lb-eu.cloud.example.,lb-us.cloud.example.",
+		"steer a CNAME or an ALIAS among up to 128 host names and addresses"},
+	{"check", (*policyParser).parseCheck, steeringKinds, "https://www.example.com/healthz",
+		"probe each address with a URL or a named check: see [Checks](#checks)"},
+	{"expect", (*policyParser).parseExpect, nil, "all good",
+		"with an `http://` or `https://` check: the first MiB of the page must contain this text, " +
+			"of up to 256 octets. Write no quotes around it"},
+	{"interval", (*policyParser).parseInterval, nil, "10s",
+		"with a URL as the check: the time between two probes, from `100ms` to `1h`. The default is `1s`"},
+	{"unchecked", (*policyParser).parseUnchecked, nil, "198.51.100.20",
+		"with a check: these addresses or hosts count as healthy without probes, " +
+			"as for a standby that cannot answer the check"},
+	{"min", (*policyParser).parseMin, steeringKinds, "2",
+		"a colo or location counts only while this many of its addresses are healthy, so that the last server " +
+			"is not overrun: see [Too few healthy addresses](#too-few-healthy-addresses)"},
+	{"only", (*policyParser).parseOnly, steeringKinds, "10.0.0.5@10.0.0.0/8+192.168.0.0/16",
+		"only senders in these networks get the address or host. The client subnet does not count"},
+	{"ttl", (*policyParser).parseTTL, steeringKinds, "30/5",
+		"replaces `steering.ttl.max` and, after the slash, `steering.ttl.min`"},
+	{"empty", (*policyParser).parseEmpty, steeringKinds, "closed",
+		"if no target is healthy, answer without addresses. Resolvers keep this answer for `steering.ttl.min`. " +
+			"The default, `open`, gives the least bad target"},
+	{"fallback", (*policyParser).parseFallback, steeringKinds, "203.0.113.9",
+		"if no target is healthy, answer with these addresses, which must be outside all uplinks, or with " +
+			"a CNAME to this name. With a name, the steered name may have only A and AAAA records, " +
+			"and an ALIAS to it gets the addresses of the fallback"},
+}
+
+// namedCheckKeys are the keys that users may try in a policy, but that only a named check has.
+var namedCheckKeys = []string{
+	"command", "fall", "headers", "host", "path", "port", "qtype", "rise", "slow", "status", "timeout", "type", "verify",
+}
+
+// findSetting returns the setting with a name, or nil.
+func findSetting(name string) *policySetting {
+	for i := range policySettings {
+		if policySettings[i].name == name {
+			return &policySettings[i]
+		}
+	}
+	return nil
 }
 
 // policyParser contains a policy while it is parsed.
@@ -57,6 +116,7 @@ type policyParser struct {
 	network      Network
 	unknownColos []string // if there is no network: the colos that the policy names, in order of first mention
 	seen         map[string]bool
+	last         string      // the setting that was parsed last
 	orderOption  []ColoIndex // colos in order=
 	coloWeights  map[ColoIndex]float64
 	check        *urlCheck   // the fields of a check= URL
@@ -78,7 +138,7 @@ func ParsePolicy(text string, n *Network) (*Policy, error) {
 	if n != nil {
 		p.network = *n
 	}
-	for _, part := range fieldsInOrder(parts[1:]) {
+	for _, part := range fieldsInOrder(p.joinEscaped(parts[1:])) {
 		if err := p.parseField(part); err != nil {
 			return nil, err
 		}
@@ -93,17 +153,78 @@ func ParsePolicy(text string, n *Network) (*Policy, error) {
 		return nil, err
 	}
 
+	p.whyByAddress = p.findWhyByAddress()
 	if p.colos = len(p.network.colos); p.colos == 0 {
 		if usable, err := p.worksWithoutColos(n != nil); !usable {
 			return nil, err
 		}
 	}
 	p.bind()
-	if p.uses != nil && !slices.Contains(p.uses, true) && !p.byAddress {
+	if p.uses != nil && !slices.Contains(p.uses, true) && !p.ByAddress() {
 		return nil, fmt.Errorf("the policy excludes all colos")
 	}
 	p.markPinnedOnly()
 	return p.Policy, nil
+}
+
+// joinEscaped joins the parts of a URL or an expected text in which two semicolons stand for one. Before the name of a
+// setting, they are a typing error instead.
+func (p *policyParser) joinEscaped(parts []string) (joined []string) {
+	nameOf := func(part string) string {
+		name, _, _ := strings.Cut(part, "=")
+		return strings.TrimSpace(name)
+	}
+
+	for len(parts) > 0 {
+		n := 1
+		isText := nameOf(parts[0]) == "expect" || nameOf(parts[0]) == "check" && IsURL(parts[0])
+		for isText && n+1 < len(parts) && parts[n] == "" && findSetting(nameOf(parts[n+1])) == nil &&
+			strings.TrimSpace(parts[n+1]) != "" {
+			n, p.escapes = n+2, true
+		}
+		joined = append(joined, strings.ReplaceAll(strings.Join(parts[:n], ";"), ";;", ";"))
+		parts = parts[n:]
+	}
+	return joined
+}
+
+// findWhyByAddress decides whether a policy steers each address on its own, and says why in the user's words. Any other
+// policy chooses only among colos, and leaves out the addresses outside them. The first row that fits applies:
+//
+//	the policy                                            steers by address
+//	has hosts=, min=, return= or continent=               yes
+//	names an address                                      yes
+//	pins a state                                          yes
+//	has a weight of 0                                     yes
+//	has a URL as its check                                yes
+//	has a named check with headers, expect, icmp or exec  yes
+//	has a named check, and there are no colos             yes, unless it names a colo
+//	any other                                             no
+//
+// These are the features that release 0.2 lacks. So each policy that it accepts keeps its meaning.
+func (p *policyParser) findWhyByAddress() string {
+	for _, name := range []string{"hosts", "min", "return", "continent"} {
+		if p.seen[name] {
+			return "it has " + name + "="
+		}
+	}
+
+	check, isNamed := p.network.checks[p.Check]
+	switch {
+	case len(p.Addresses()) > 0 || p.servers != nil:
+		return "it names an address"
+	case p.pinned&TraitState != 0:
+		return "it pins a state"
+	case slices.Contains(slices.Collect(maps.Values(p.coloWeights)), standbyWeight):
+		return "it has a weight of 0"
+	case p.byURL != nil:
+		return "its check is a URL"
+	case check.confidential() || check.Expect != "" || check.Type == CheckICMP:
+		return "its check has headers or expect, or the type icmp or exec"
+	case isNamed && len(p.network.colos) == 0 && len(p.unknownColos) == 0:
+		return "it has a check, and there are no colos"
+	}
+	return ""
 }
 
 // fieldsInOrder returns the fields without spaces around them, hosts= first, because others refer to it.
@@ -126,9 +247,8 @@ func fieldsInOrder(parts []string) (fields []string) {
 func (p *policyParser) worksWithoutColos(configured bool) (bool, error) {
 	_, knownCheck := p.network.checks[p.Check]
 	switch {
-	case !p.byAddress:
-		p.byAddress = knownCheck && len(p.unknownColos) == 0
-		return p.byAddress, nil
+	case !p.ByAddress():
+		return false, nil
 	case !configured:
 		return len(p.unknownColos) == 0, nil
 	case len(p.unknownColos) > 0 && p.hosts != nil:
@@ -146,26 +266,40 @@ func (p *policyParser) worksWithoutColos(configured bool) (bool, error) {
 func (p *policyParser) parseField(part string) error {
 	name, value, ok := strings.Cut(part, "=")
 	name, value = strings.TrimSpace(name), strings.TrimSpace(value)
-	at := slices.IndexFunc(policyFields, func(w policyField) bool { return w.name == name })
+	setting := findSetting(name)
 	switch {
 	case part == "":
 		return fmt.Errorf("empty field between two semicolons")
-	case at < 0:
-		return fmt.Errorf("unknown field %q%s", util.Cut(name), util.Hint(name+"=", fieldNames()))
+	case setting == nil:
+		return p.unknownSetting(name)
 	case !ok || value == "":
-		return fmt.Errorf("%s= has no value", name)
+		return fmt.Errorf("%s= has no value (example: %[1]s=%s)", name, setting.example)
 	case p.seen[name]:
 		return fmt.Errorf("%s= is given twice", name)
 	}
-	p.seen[name] = true
-	if err := policyFields[at].parse(p, value); err != nil {
+
+	p.seen[name], p.last = true, name
+	if err := setting.parse(p, value); err != nil {
 		return fmt.Errorf("%s=%s: %w", name, util.Cut(value), err)
 	}
 	return nil
 }
 
-func fieldNames() []string {
-	return util.Map(policyFields, func(w policyField) string { return w.name + "=" })
+// unknownSetting returns an error that says what the user may have meant.
+func (p *policyParser) unknownSetting(name string) error {
+	names := util.Map(policySettings, func(s policySetting) string { return s.name + "=" })
+	hint := util.Hint(name+"=", names)
+	afterText := p.last == "expect" || p.last == "check" && p.byURL != nil
+
+	switch isCheckKey := slices.Contains(namedCheckKeys, name); {
+	case isCheckKey && name == "host":
+		hint = ": did you mean hosts=? For the Host header of a check, write the host into its URL"
+	case isCheckKey || name == "header":
+		hint = ": only a named check has this setting; add one to checks in the configuration, and write check=NAME"
+	case afterText && util.SimilarName(name+"=", names) == "":
+		hint += fmt.Sprintf("; if the semicolon belongs to %s=, write it twice", p.last)
+	}
+	return fmt.Errorf("unknown field %q%s", util.Cut(name), hint)
 }
 
 // checkFields checks that the fields fit together.
@@ -180,40 +314,19 @@ func fieldNames() []string {
 //
 // Only failover and weighted have a standby, and so allow return=.
 func (p *policyParser) checkFields() error {
-	kind := p.Kind.String()
-	steering := []PolicyKind{PolicyNearest, PolicyFailover, PolicyWeighted, PolicySpread, PolicyAll}
-	for _, rule := range []struct {
-		word string
-		of   []PolicyKind
-	}{
-		{"order", []PolicyKind{PolicyFailover}},
-		{"weight", []PolicyKind{PolicyWeighted, PolicyNearest, PolicyFailover}},
-		{"return", []PolicyKind{PolicyFailover, PolicyWeighted}},
-		{"colos", []PolicyKind{PolicyNearest, PolicySpread, PolicyAll}},
-		{"not", []PolicyKind{PolicyNearest, PolicySpread, PolicyAll}},
-		{"country", []PolicyKind{PolicyNearest, PolicyFailover, PolicyWeighted, PolicySpread}},
-		{"continent", []PolicyKind{PolicyNearest, PolicyFailover, PolicyWeighted, PolicySpread}},
-		{"asn", []PolicyKind{PolicyNearest, PolicyFailover, PolicyWeighted, PolicySpread}},
-		{"count", []PolicyKind{PolicyNearest, PolicyFailover, PolicyWeighted, PolicySpread}},
-		{"spare", []PolicyKind{PolicyNearest, PolicyFailover, PolicyWeighted, PolicySpread}},
-		{"hosts", steering},
-		{"check", steering},
-		{"min", steering},
-		{"only", steering},
-		{"ttl", steering},
-		{"empty", steering},
-		{"fallback", steering},
-	} {
-		needed := (rule.word == "order" || rule.word == "weight") && rule.of[0] == p.Kind
+	for _, s := range policySettings {
+		refused := p.seen[s.name] && s.with != nil && !slices.Contains(s.with, p.Kind)
+		needed := (s.name == "order" || s.name == "weight") && s.with[0] == p.Kind
 		switch {
-		case p.seen[rule.word] && !slices.Contains(rule.of, p.Kind) && !p.seen["policy"]:
-			return fmt.Errorf("%s= needs policy=%s", rule.word, rule.of[0])
-		case p.seen[rule.word] && !slices.Contains(rule.of, p.Kind):
-			return fmt.Errorf("%s= cannot be used with policy=%s", rule.word, kind)
-		case needed && !p.seen[rule.word]:
-			return fmt.Errorf("policy=%s needs %s=", kind, rule.word)
+		case refused && !p.seen["policy"]:
+			return fmt.Errorf("%s= needs policy=%s", s.name, s.with[0])
+		case refused:
+			return fmt.Errorf("%s= cannot be used with policy=%s", s.name, p.Kind)
+		case needed && !p.seen[s.name]:
+			return fmt.Errorf("policy=%s needs %s=", p.Kind, s.name)
 		}
 	}
+
 	if p.seen["colos"] && p.seen["not"] {
 		return fmt.Errorf("colos= and not= cannot be used together")
 	}

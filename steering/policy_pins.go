@@ -112,7 +112,7 @@ func (p *policyParser) parseCountry(value string) error {
 	return p.parsePins(value, "COUNTRY", func(word string) (pinned, error) {
 		o, err := parseCountryOrState(word)
 		if o.State != (Subdivision{}) {
-			p.pinned, p.byAddress = p.pinned|TraitState, true
+			p.pinned |= TraitState
 		}
 		return pinned{country: o.Country, state: o.State}, err
 	})
@@ -120,7 +120,7 @@ func (p *policyParser) parseCountry(value string) error {
 
 // parseContinent parses pins by continent, such as EU:ams.
 func (p *policyParser) parseContinent(value string) error {
-	p.pinned, p.pinsContinent, p.byAddress = p.pinned|TraitCountry, true, true
+	p.pinned, p.pinsContinent = p.pinned|TraitCountry, true
 	return p.parsePins(value, "CONTINENT", func(word string) (of pinned, err error) {
 		of.continent, err = parseContinent(word)
 		return of, err

@@ -119,7 +119,7 @@ func TestParsePolicy(t *testing.T) {
 		{"", `must begin with v=steer1, not ""`},
 		{"v=steer2; policy=nearest", `must begin with v=steer1, not "v=steer2"`},
 		{"v=steer1; polcy=nearest", `unknown field "polcy": did you mean policy=?`},
-		{"v=steer1; policy", `policy= has no value`},
+		{"v=steer1; policy", `policy= has no value (example: policy=failover)`},
 		{"v=steer1;; policy=all", `empty field between two semicolons`},
 		{"v=steer1; policy=all; policy=all", `policy= is given twice`},
 		{"v=steer1; policy=nearst", `policy=nearst: unknown policy "nearst": did you mean nearest?`},

@@ -96,9 +96,6 @@ func ExpandHeader(header string, secret func(path string) string) string {
 // confidential reports whether a check may give something away to the address: a secret, or a run of a program.
 func (c Check) confidential() bool { return len(c.Headers) > 0 || c.Type == CheckExec }
 
-// byAddress reports whether a policy with this named check steers by address.
-func (c Check) byAddress() bool { return c.confidential() || c.Expect != "" || c.Type == CheckICMP }
-
 // request describes in one line what a probe sends and expects. It omits the timing, so that nodes still vote on the same target while
 // a new timing is deployed.
 func (c Check) request() string {

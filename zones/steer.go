@@ -82,7 +82,7 @@ func parsePolicies(sets []*RRset, n *steering.Network) (all policies, errs []*po
 			err = fmt.Errorf("%d records, but only one is allowed", s.Len())
 		}
 		if err != nil {
-			errs = append(errs, &policyError{s, err})
+			errs = append(errs, &policyError{s, fmt.Errorf("%w (see docs/reference/steer.md)", err)})
 			continue
 		}
 		if all == nil {

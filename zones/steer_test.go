@@ -141,15 +141,15 @@ func TestPoliciesThatAreRefused(t *testing.T) {
 		{`_Steer.www TXT "v=steer1; policy=none"`, ""},
 		{`_steer TXT "v=steer1; not=ams"`, ""},
 		{`_steer.www A 192.0.2.1`, ""},
-		{`_steer.www TXT "v=steer1; polici=all"`, `z.zone:8: "_steer.www": unknown field "polici": did you mean policy=?`},
-		{"\n" + `_steer.www TXT "v=steer1; policy=failover; order=ams,idd"`, `z.zone:9: "_steer.www": order=ams,idd: unknown colo "idd": did you mean iad?`},
-		{`_steer TXT "v=spf1"`, `z.zone:8: "_steer": must begin with v=steer1, not "v=spf1"`},
-		{`_steer TXT "v=steer1"` + "\n" + `_steer TXT "v=steer1; policy=all"`, `z.zone:8: "_steer": 2 records, but only one is allowed`},
+		{`_steer.www TXT "v=steer1; polici=all"`, `z.zone:8: "_steer.www": unknown field "polici": did you mean policy=? (see docs/reference/steer.md)`},
+		{"\n" + `_steer.www TXT "v=steer1; policy=failover; order=ams,idd"`, `z.zone:9: "_steer.www": order=ams,idd: unknown colo "idd": did you mean iad? (see docs/reference/steer.md)`},
+		{`_steer TXT "v=spf1"`, `z.zone:8: "_steer": must begin with v=steer1, not "v=spf1" (see docs/reference/steer.md)`},
+		{`_steer TXT "v=steer1"` + "\n" + `_steer TXT "v=steer1; policy=all"`, `z.zone:8: "_steer": 2 records, but only one is allowed (see docs/reference/steer.md)`},
 		{"two A 192.0.2.6\ntwo A 192.0.2.71\n" + `_steer.two TXT "v=steer1; colos=iad"`,
 			`z.zone:8: "two": none of its A addresses is in a colo that its policy uses: v=steer1; colos=iad`},
 		{"two A 192.0.2.6\n" + `_steer.two TXT "v=steer1; colos=iad"`, ""},
 		{`_steer.www TXT "v=steer1; check=web"`, ""},
-		{`_steer.www TXT "v=steer1; check=wep"`, `z.zone:8: "_steer.www": check=wep: unknown check "wep": did you mean web?`},
+		{`_steer.www TXT "v=steer1; check=wep"`, `z.zone:8: "_steer.www": check=wep: unknown check "wep": did you mean web? (see docs/reference/steer.md)`},
 		{`_steer.m TXT "v=steer1; check=web"` + "\n$GENERATE 1-1001 m AAAA 2001:db8:1::$", ""},
 		{`_steer.www TXT "v=steer1; fallback=origin.example.net"`, ""},
 		{`_steer TXT "v=steer1; fallback=origin.example.net"` + "\n@ A 203.0.113.1", ""},
@@ -231,7 +231,7 @@ func TestPoliciesOfAnotherNetwork(t *testing.T) {
 		t.Fatal(got)
 	}
 	store.Resteer(elsewhere)
-	want := `zone z: _steer: order=iad,ams: unknown colo "iad" (allowed: ams): until this is fixed, clients of these names get the nearest colo`
+	want := `zone z: _steer: order=iad,ams: unknown colo "iad" (allowed: ams) (see docs/reference/steer.md): until this is fixed, clients of these names get the nearest colo`
 	if got := status(); got != want {
 		t.Errorf("status:\ngot  %s\nwant %s", got, want)
 	}

@@ -79,6 +79,7 @@ func (c *check) idlePolicies() {
 
 	for _, s := range policies {
 		c.missingSemicolon(s)
+		c.idleWeights(s, parsed[topOf(s)])
 		if top := topOf(s); parsed[top].HasHosts() {
 			c.hostsPolicy(s, parsed[top], governed[top])
 		} else if !endsHosts(top, parsed) {
@@ -115,6 +116,17 @@ func (c *check) missingSemicolon(s *zones.RRset) {
 			"put a semicolon before it"}, s, 0,
 			"%s= has no effect, because it is a part of the URL or the expected text", found[1])
 	}
+}
+
+// idleWeights checks for weights that move no client.
+func (c *check) idleWeights(s *zones.RRset, policy *steering.Policy) {
+	if policy == nil || len(policy.IdleWeights()) == 0 {
+		return
+	}
+
+	of := rule{"steer-idle", Warning, "with policy=failover, the first healthy target gets all clients",
+		"use policy=weighted, or remove weight="}
+	c.addFinding(of, s, 0, "weight= has no effect on %s", util.FirstFew(policy.IdleWeights(), 3, ", "))
 }
 
 // idlePolicy checks a policy against the addresses to which it applies. The first row that fits counts:

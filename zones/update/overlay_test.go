@@ -247,10 +247,10 @@ func TestPolicies(t *testing.T) {
 	}{
 		{[]string{`+_steer.www.z. 60 TXT "v=steer1; policy=failover; order=iad,ams"`}, "NOERROR"},
 		{[]string{`+_steer.app.z. 60 TXT "v=steer1; policy=failover; order=iad,ams"`}, "NOERROR"},
-		{[]string{`+_steer.www.z. 60 TXT "v=steer1; polici=all"`}, `REFUSED: "_steer.www": unknown field "polici": did you mean policy=?`},
-		{[]string{`+_steer.app.z. 60 TXT "v=steer1; colos=lhr"`}, `REFUSED: "_steer.app": colos=lhr: unknown colo "lhr" (allowed: ams, iad)`},
+		{[]string{`+_steer.www.z. 60 TXT "v=steer1; polici=all"`}, `REFUSED: "_steer.www": unknown field "polici": did you mean policy=? (see docs/reference/steer.md)`},
+		{[]string{`+_steer.app.z. 60 TXT "v=steer1; colos=lhr"`}, `REFUSED: "_steer.app": colos=lhr: unknown colo "lhr" (allowed: ams, iad) (see docs/reference/steer.md)`},
 		{[]string{`+_steer.app.z. 60 TXT "v=steer1"`, `+_steer.app.z. 60 TXT "v=steer1; policy=all"`},
-			`NOERROR|REFUSED: "_steer.app": 2 records, but only one is allowed`},
+			`NOERROR|REFUSED: "_steer.app": 2 records, but only one is allowed (see docs/reference/steer.md)`},
 		{[]string{`+_steer.app.z. 60 TXT "v=steer1; colos=iad"`, "/app.z. 0 A 198.51.100.1", "+app.z. 60 A 192.0.2.9"}, "NOERROR|NOERROR|NOERROR"},
 		{[]string{`+_steer.z. 60 TXT "v=steer1; fallback=x.example."`, "+app.z. 60 TXT x"}, `NOERROR|REFUSED: "app": fallback= with a name answers with a CNAME, ` +
 			"which cannot exist beside TXT records: use addresses, or a separate _steer record: v=steer1; fallback=x.example."},

@@ -1,0 +1,122 @@
+package steering
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"leeward/internal/util"
+)
+
+// The manual's table of settings is generated from the parser's.
+func TestManualHasAllSettings(t *testing.T) {
+	const file, begin, end = "../docs/reference/steer.md", "<!-- settings -->\n", "<!-- end of settings -->\n"
+	page, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	table := "\n| setting, with an example | effect | with `policy=` |\n|---|---|---|\n"
+	for _, s := range policySettings {
+		with := strings.Join(util.Map(s.with, PolicyKind.String), ", ")
+		if s.with == nil || slices.Equal(s.with, steeringKinds) {
+			with = "any"
+		}
+		table += fmt.Sprintf("| `%s=%s` | %s | %s |\n", s.name, s.example, s.effect, with)
+	}
+
+	before, _, _ := strings.Cut(string(page), begin)
+	_, after, _ := strings.Cut(string(page), end)
+	switch want := before + begin + table + "\n" + end + after; {
+	case want == string(page):
+	case !*update:
+		t.Error("steer.md is out of date: go test ./steering -run TestManualHasAllSettings -update")
+	default:
+		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestExamplesOfSettingsParse(t *testing.T) {
+	n := network(t, "ams: north", "iad: east", "lhr: north", "sjc: west")
+	for _, s := range policySettings {
+		text := "v=steer1; " + s.name + "=" + s.example
+		text += map[string]string{
+			"policy":    "; order=ams",
+			"order":     "; policy=failover",
+			"return":    "; policy=failover; order=ams",
+			"expect":    "; check=http:///",
+			"interval":  "; check=http:///",
+			"unchecked": "; check=http:///",
+		}[s.name]
+		if _, err := ParsePolicy(text, n); err != nil {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+// The test has the rows of the chart of findWhyByAddress.
+func TestWhyByAddress(t *testing.T) {
+	checks := map[string]Check{"plain": {Type: CheckTCP}, "ping": {Type: CheckICMP}}
+	colos, none := network(t, "ams: north", "iad: east"), &Network{checks: checks}
+	colos.checks = checks
+	for _, row := range []struct {
+		in         *Network
+		text, want string
+	}{
+		{colos, "hosts=a.example", "it has hosts="},
+		{colos, "min=1", "it has min="},
+		{colos, "policy=failover; order=ams; return=auto", "it has return="},
+		{colos, "continent=EU:ams", "it has continent="},
+		{colos, "not=203.0.113.1", "it names an address"},
+		{colos, "country=US-CA:iad", "it pins a state"},
+		{colos, "policy=weighted; weight=ams:1,iad:0", "it has a weight of 0"},
+		{colos, "check=tcp://:80", "its check is a URL"},
+		{colos, "check=ping", "its check has headers or expect, or the type icmp or exec"},
+		{none, "check=plain", "it has a check, and there are no colos"},
+		{colos, "check=plain; country=US:iad; fallback=203.0.113.1", ""},
+	} {
+		if p, err := ParsePolicy("v=steer1; "+row.text, row.in); err != nil || p.WhyByAddress() != row.want {
+			t.Errorf("%s: %+v, %v", row.text, p, err)
+		}
+	}
+}
+
+func TestSemicolonsAndUnknownSettings(t *testing.T) {
+	for text, want := range map[string]string{
+		"check=http:///a;;id=1;;b; ttl=5":   "4 http://www.example/a;id=1;b",
+		"check=http:///; expect=a;; b":      `4 http://www.example/ expect="a; b"`,
+		"check=http:///a":                   "3 http://www.example/a",
+		"check=http:///a;;ttl=5":            "empty field between two semicolons",
+		"check=http:///a;;":                 "empty field between two semicolons",
+		"check=http:///a;jsessionid=1":      "if the semicolon belongs to check=, write it twice",
+		"check=http:///; status=401":        "only a named check has this setting",
+		"check=http:///; timeout=5s":        "only a named check has this setting",
+		"check=http:///; host=shop.example": "write the host into its URL",
+	} {
+		p, err := ParsePolicy("v=steer1; "+text, &Network{})
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(p.Release(), " ", p.checkFor("www.example"))
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestIdleWeights(t *testing.T) {
+	n := network(t, "ams: north")
+	for text, want := range map[string]string{
+		"hosts=a.example,b.example; policy=failover; weight=a.example:9,b.example:1": "a.example b.example",
+		"hosts=a.example,b.example; policy=weighted; weight=a.example:9,b.example:1": "",
+		"policy=failover; order=ams,203.0.113.1; weight=10.0.0.1:3,203.0.113.1:2":    "203.0.113.1",
+	} {
+		if p, err := ParsePolicy("v=steer1; "+text, n); err != nil || strings.Join(p.IdleWeights(), " ") != want {
+			t.Errorf("%s: %+v, %v", text, p, err)
+		}
+	}
+}
