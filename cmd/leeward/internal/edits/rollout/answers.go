@@ -1,6 +1,9 @@
 package rollout
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/miekg/dns"
@@ -92,26 +95,70 @@ func (t *triedAnswers) compare(x *dnsserver.Exchange) {
 		return
 	}
 
-	rcodeWith := func(set *zones.Set) (rcode string) {
-		defer func() {
-			if recover() != nil { // the canary has recovered from the same bug, and logged it
-				rcode = ""
-			}
-		}()
-		view := *x.View
-		view.Zones = set
-		e, err := view.Reason(asked.Name, asked.Type, asked.Asker)
-		if err != nil {
-			return ""
-		}
-		return e.Rcode
+	if t.losesAddresses(x, asked) {
+		t.answers.Add(noData, func() string { return noError })
+		return
 	}
 
 	rcode := dns.RcodeToString[x.Rcode()]
 	t.answers.Add(rcode, func() string {
-		if x.Rcode() != dns.RcodeServerFailure && rcodeWith(t.own) != rcode { // an update has added the name since
+		own := func() string { return answerWith(t.own, x.View, asked).Rcode }
+		if x.Rcode() != dns.RcodeServerFailure && own() != rcode { // an update has added the name since
 			return rcode
 		}
-		return rcodeWith(t.others)
+		return answerWith(t.others, x.View, asked).Rcode
 	})
+}
+
+// losesAddresses reports whether an edit has left a name without addresses as a side effect, although it still exists.
+//
+//	the name                                                  result
+//	has no address of this family on the other nodes          false
+//	still has an address of either family                     false
+//	has other addresses, CNAME or ALIAS in its zone file      false: the edit says so
+//	any other, such as one whose target was removed           true
+func (t *triedAnswers) losesAddresses(x *dnsserver.Exchange, asked dnsserver.Question) bool {
+	if asked.Type != dns.TypeA && asked.Type != dns.TypeAAAA || !isNoData(x) {
+		return false
+	}
+
+	has := func(set *zones.Set, qtype uint16) bool {
+		asked.Type = qtype
+		isAddress := func(record string) bool { return strings.Fields(record)[3] == zones.TypeName(qtype) }
+		return slices.ContainsFunc(answerWith(set, x.View, asked).Answer, isAddress)
+	}
+	if !has(t.others, asked.Type) || has(t.own, dns.TypeA) || has(t.own, dns.TypeAAAA) {
+		return false
+	}
+
+	written := func(files *zones.Set, qtype uint16) string {
+		name := []byte(asked.Name.Lower())
+		if z := files.Find(name, qtype); z != nil && z.Unready() == "" {
+			if s := z.Lookup(name, qtype).Set; s != nil {
+				return fmt.Sprint(s.Type, slices.Collect(s.AsWritten().All()))
+			}
+		}
+		return ""
+	}
+	edited := func(qtype uint16) bool { return written(t.files, qtype) != written(t.compared.Chosen, qtype) }
+	return !edited(dns.TypeA) && !edited(dns.TypeAAAA)
+}
+
+// isNoData reports whether a response says that a name lacks the type (RFC 2308 section 2.2).
+func isNoData(x *dnsserver.Exchange) bool {
+	var m dns.Msg
+	isSOA := func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeSOA }
+	return x.Rcode() == dns.RcodeSuccess && m.Unpack(x.Response) == nil && slices.ContainsFunc(m.Ns, isSOA)
+}
+
+// answerWith returns the answer of a view with other zones. It is empty if there is none.
+func answerWith(set *zones.Set, v *dnsserver.View, asked dnsserver.Question) (answer dnsserver.Explanation) {
+	defer func() { _ = recover() }() // the canary has recovered from the same bug, and logged it
+
+	view := *v
+	view.Zones = set
+	if e, err := view.Reason(asked.Name, asked.Type, asked.Asker); err == nil {
+		answer = *e
+	}
+	return answer
 }

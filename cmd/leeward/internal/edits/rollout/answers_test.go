@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -34,6 +35,44 @@ func TestCompare(t *testing.T) {
 		tried.compare(&dnsserver.Exchange{Query: query, Response: []byte{0, 0, 128, byte(row.rcode), 0, 0, 0, 0, 0, 0, 0, 0}, View: view})
 		if got := tried.answers; got.All != row.all || len(got.Wrong) != row.wrong {
 			t.Errorf("%s: %+v", dns.RcodeToString[row.rcode], got)
+		}
+	}
+}
+
+// The test has the rows of the chart above losesAddresses.
+func TestLostAddresses(t *testing.T) {
+	parse := func(lines ...string) *zones.Set {
+		text := "$TTL 60\n@ SOA ns.test. h 1 2 3 4 5\n@ NS ns.test.\n" + strings.Join(lines, "\n") + "\n"
+		draft, err := zones.ParseDraft(zones.Source{Origin: "\x01a\x04test\x00", Text: text}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return zones.NewSet(draft.Zone)
+	}
+
+	const alias, cname, web, text = "www ALIAS web", "www CNAME web", "web A 192.0.2.1", "web TXT x\nx.www TXT x"
+	for _, row := range []struct {
+		name, before, after, dynamic string // the edit makes the dynamic records errors
+		wrong                        int
+	}{
+		{"target of a dynamic ALIAS", web, "", alias, 1},
+		{"target of a CNAME", cname + "\n" + web, cname, "", 1},
+		{"never had addresses", cname, cname, "", 0},
+		{"one family stays", cname + "\n" + web, cname + "\nweb AAAA 2001:db8::1", "", 0},
+		{"own address", "www A 192.0.2.1", "", "", 0},
+		{"own CNAME", cname + "\n" + web, "www CNAME x.www", "", 0},
+	} {
+		tried := triedAnswers{files: parse(text, row.before), others: parse(text, row.before, row.dynamic)}
+		tried.own = parse(text, row.after)
+		tried.compared = &Selection{Chosen: tried.own}
+
+		m := new(dns.Msg).SetQuestion("WWW.a.test.", dns.TypeA)
+		query, _ := m.Pack()
+		m.Ns = []dns.RR{&dns.SOA{Hdr: dns.RR_Header{Name: "a.test.", Rrtype: dns.TypeSOA}, Ns: ".", Mbox: "."}}
+		response, _ := m.Pack()
+		tried.compare(&dnsserver.Exchange{Query: query, Response: response, View: &dnsserver.View{UDPSize: 1232}})
+		if got := tried.answers; got.All != 1 || got.Wrong["NODATA"] != row.wrong {
+			t.Errorf("%s: %+v", row.name, got)
 		}
 	}
 }

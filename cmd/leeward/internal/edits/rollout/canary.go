@@ -128,6 +128,11 @@ type Answers struct {
 	Wrong map[string]int // answers with an error, by rcode
 }
 
+const (
+	noError = "NOERROR"
+	noData  = "NODATA" // counts as an rcode for a name that has lost its addresses
+)
+
 // Add counts an answer. It ignores errors that the other nodes give too, because anybody can cause as many as he likes.
 //
 //	the canary answers   the others answer   counted as
@@ -135,7 +140,6 @@ type Answers struct {
 //	with an error        without an error    one of all, and wrong
 //	with an error        with an error       nothing
 func (a *Answers) Add(rcode string, others func() (rcode string)) {
-	const noError = "NOERROR"
 	switch {
 	case rcode == noError:
 		a.All++
