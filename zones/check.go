@@ -103,7 +103,13 @@ func (c *collector) checkPolicies(data *content, n *steering.Network) {
 // PolicyFaults returns what is wrong with the steering policies among some records of the zone, in the network of the zone. These are the
 // errors for which a zone file with the same records is rejected. The records must be those of whole names.
 func (z *Zone) PolicyFaults(records iter.Seq[Record]) (faults []string) {
+	return z.PolicyFaultsWith(records, nil)
+}
+
+// PolicyFaultsWith is like PolicyFaults, but a policy may name a missing address for which disabled returns true.
+func (z *Zone) PolicyFaultsWith(records iter.Seq[Record], disabled func(netip.Addr) bool) []string {
 	c := newCollector(Source{Origin: z.origin}, time.Time{})
+	c.disabled = disabled
 	for r := range records {
 		if err := c.addRecord(r); err != nil {
 			return []string{err.Error()}

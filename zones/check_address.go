@@ -108,7 +108,9 @@ func (c *content) delegates(name Name) bool {
 // checkNamed rejects a policy that names an address that its names do not have.
 func (c *collector) checkNamed(policy *RRset, p *steering.Policy, has map[netip.Addr]bool) {
 	named := p.Addresses()
-	at := slices.IndexFunc(named, func(addr netip.Addr) bool { return !has[addr] })
+	at := slices.IndexFunc(named, func(addr netip.Addr) bool {
+		return !has[addr] && (c.disabled == nil || !c.disabled(addr))
+	})
 	if at < 0 {
 		return
 	}

@@ -2,6 +2,7 @@ package zones
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -25,6 +26,8 @@ type collector struct {
 	strict      bool // likely mistakes are errors, because nobody would see a warning
 	anyAlias    bool // see Assembly.TolerateAliases
 	generated   int  // octets that $GENERATE has expanded to
+
+	disabled func(netip.Addr) bool // see Zone.PolicyFaultsWith; nil: none
 
 	index        rrsetIndex
 	arena        *arena

@@ -95,7 +95,7 @@ func (o *Overlay) Prepare(server Server, s *State, origin zones.Name) func() {
 		return nil
 	}
 
-	b := o.build(base, c)
+	b := o.build(base, s)
 	return func() {
 		b.run(server.Now)
 		c.built.Store(b)

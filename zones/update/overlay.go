@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -70,7 +71,7 @@ func (o *Overlay) AddTo(set *zones.Set, s *State, now time.Time) (*zones.Set, er
 			continue
 		}
 
-		m, err := o.zone(base, c, now)
+		m, err := o.zone(base, s, now)
 		if c.head != nil && o.history+m.served.HistoryOctets() > sharedHistory {
 			m = m.withShortHistory()
 		}
@@ -87,13 +88,13 @@ func (o *Overlay) AddTo(set *zones.Set, s *State, now time.Time) (*zones.Set, er
 }
 
 // zone returns a zone with its dynamic records, and with a history that continues that of the last one.
-func (o *Overlay) zone(base *zones.Zone, c *content, now time.Time) (*merged, error) {
-	last := o.zones[base.Origin()]
+func (o *Overlay) zone(base *zones.Zone, s *State, now time.Time) (*merged, error) {
+	c, last := s.zones.Get(base.Origin()), o.zones[base.Origin()]
 	if last.content == c && last.base == base {
 		return last.merged, nil
 	}
 
-	b := o.build(base, c)
+	b := o.build(base, s)
 	if ahead := c.built.Swap(nil); ahead != nil && ahead.input == b.input {
 		b = ahead
 	} else {
@@ -106,9 +107,10 @@ func (o *Overlay) zone(base *zones.Zone, c *content, now time.Time) (*merged, er
 // build makes the next version of a zone, without access to the overlay.
 type build struct {
 	input
-	result *merged
-	fault  error // of its policies
-	err    error
+	disabled func(netip.Addr) bool
+	result   *merged
+	fault    error // of its policies
+	err      error
 }
 
 type input struct {
@@ -119,13 +121,14 @@ type input struct {
 	faulty  bool        // a policy of that zone is wrong
 }
 
-func (o *Overlay) build(base *zones.Zone, c *content) *build {
+func (o *Overlay) build(base *zones.Zone, s *State) *build {
 	origin := base.Origin()
+	c := s.zones.Get(origin)
 	in := input{base: base, content: c, last: o.zones[origin].merged, faulty: o.faults.Get(origin) != ""}
 	if o.last != nil {
 		in.before = o.last.Zone(origin)
 	}
-	return &build{input: in}
+	return &build{input: in, disabled: s.disabled(origin, nil)}
 }
 
 func (b *build) run(now time.Time) {
@@ -145,7 +148,7 @@ func (b *build) run(now time.Time) {
 	}
 
 	if !sameFile || b.faulty { // an update cannot make a policy wrong
-		b.fault = policyError(m)
+		b.fault = policyError(m, b.disabled)
 	}
 	if b.result, b.err = m, err; !sameFile {
 		b.err = errors.Join(err, conflicts(m, b.before), b.fault)
@@ -189,7 +192,7 @@ func conflicts(m *merged, before *zones.Zone) error {
 
 // policyError returns which dynamic steering policies do not fit the network, for example because a colo was removed. Such a policy has
 // no effect. If all fit, it returns where policies and other records do not fit together after an edit of the file.
-func policyError(m *merged) error {
+func policyError(m *merged, disabled func(netip.Addr) bool) error {
 	var errs []error
 	base := m.base
 	for n := range m.names.all() {
@@ -208,7 +211,7 @@ func policyError(m *merged) error {
 		return errors.Join(errs...)
 	}
 
-	faults := newPolicyFaults(base, m.served, m.names.list())
+	faults := newPolicyFaults(policyCheck{zone: base}, policyCheck{m.served, disabled}, m.names.list())
 	for _, fault := range faults[:min(len(faults), mostReported)] {
 		errs = append(errs, fmt.Errorf("zone %s: %s: the zone file and the dynamic records do not fit together", base.Origin().Bare(), fault))
 	}

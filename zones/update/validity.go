@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +21,7 @@ import (
 // take too long. keys has the DNSKEY records that signing adds.
 //
 // In a zone without a file, the name servers may lack addresses: tools create such a zone first, and delete it last.
-func (d *draft) validate(r *Request, keys []zones.Record, fileless bool) Result {
+func (d *draft) validate(r *Request, s *State, keys []zones.Record, fileless bool) Result {
 	together := zones.Assemble(d.base.Origin())
 	for name := range d.before {
 		for _, r := range d.appendRecords(nil, name) {
@@ -47,6 +48,11 @@ func (d *draft) validate(r *Request, keys []zones.Record, fileless bool) Result 
 	d.checked = next
 
 	why, waiting := newlyUnfit(d.zone, next, r)
+	was := policyCheck{d.zone.served, s.disabled(r.Zone, nil)}
+	is := policyCheck{next.served, s.disabled(r.Zone, r.Notes)}
+	if faults := newPolicyFaults(was, is, slices.Concat(changed, ownersOf(d.zone.unfit))); len(faults) > 0 {
+		why = cmp.Or(why, faults[0])
+	}
 	if why = cmp.Or(why, newError(d.zone, next, changed, keys, fileless)); why != "" {
 		return refused("%s", why)
 	}
@@ -96,9 +102,6 @@ func lacksTarget(z *zones.Zone, f lint.Fault) bool {
 func newError(before, after *merged, changed []zones.Name, keys []zones.Record, fileless bool) string {
 	was, is := before.served, after.served
 	changed = slices.Concat(changed, ownersOf(before.unfit))
-	if faults := newPolicyFaults(was, is, changed); len(faults) > 0 {
-		return faults[0]
-	}
 	for _, name := range slices.Sorted(maps.Keys(steeredNames(is, changed))) {
 		if why := is.RefusedTarget(name, was, after.base); why != "" {
 			return why
@@ -130,10 +133,16 @@ func newError(before, after *merged, changed []zones.Name, keys []zones.Record, 
 
 func isForParent(s *zones.RRset) bool { return s.Type == dns.TypeCDS || s.Type == dns.TypeCDNSKEY }
 
+// policyCheck is a version of a zone, with the addresses that its policies may name although it lacks them.
+type policyCheck struct {
+	zone     *zones.Zone
+	disabled func(netip.Addr) bool
+}
+
 // newPolicyFaults returns what is wrong with the steering policies of a zone only after some names have changed. A zone
 // from another server may have had invalid policies before.
-func newPolicyFaults(before, after *zones.Zone, changed []zones.Name) []string {
-	names := steeredNames(after, changed)
+func newPolicyFaults(before, after policyCheck, changed []zones.Name) []string {
+	names := steeredNames(after.zone, changed)
 	faults := policyFaults(after, names)
 	if len(faults) == 0 {
 		return nil
@@ -143,12 +152,12 @@ func newPolicyFaults(before, after *zones.Zone, changed []zones.Name) []string {
 }
 
 // policyFaults returns what is wrong with the steering policies among the records of some names.
-func policyFaults(z *zones.Zone, names map[zones.Name]bool) []string {
+func policyFaults(c policyCheck, names map[zones.Name]bool) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	v := view{base: z}
-	return z.PolicyFaults(func(yield func(zones.Record) bool) {
+	v := view{base: c.zone}
+	return c.zone.PolicyFaultsWith(func(yield func(zones.Record) bool) {
 		for _, name := range slices.Sorted(maps.Keys(names)) {
 			for _, r := range v.appendRecords(nil, name) {
 				if !yield(r) {
@@ -156,7 +165,7 @@ func policyFaults(z *zones.Zone, names map[zones.Name]bool) []string {
 				}
 			}
 		}
-	})
+	}, c.disabled)
 }
 
 // steerLabel is the first label of TXT records with a steering policy, in wire form.
