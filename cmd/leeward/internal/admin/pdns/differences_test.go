@@ -34,7 +34,7 @@ func differences() map[string][]request {
 			change(replace("_steer."+www, "TXT", `"nonsense"`))},
 		"likely mistakes":  {fromText(x, "k TXT hello; p=abc")},
 		"signer's records": {change(replace(x, "NSEC", "z.test. A")), fromText(x, "@ NSEC3PARAM 1 0 0 -")},
-		"no SOA":           {change(remove(z, "SOA"))},
+		"no SOA":           {change(replace(z, "SOA"))},
 		"odd values": {change(with(replace(x, "A", "192.0.2.1"), "ttl", -1)), change(remove("elsewhere.", "A")),
 			change(remove(www, "ANY")), put(`"account": 1`)},
 		"other notation": {change(replace(x, "MX", "10   mail.example.net.")), change(replace(x, "TXT", `"a"  "b"`)),

@@ -18,7 +18,7 @@ import (
 //	kind         each text is
 //	Comments     a Comment as JSON
 //	Disabled     the position of a record in its RRset, its TTL and its content, with a blank between them
-//	Spellings    the content of a record with quotes, which contentOf would write differently
+//	Spellings    the content of a record that contentOf would write with other quotes or escapes, or in another case
 
 // split divides the parsed records of an RRset into those to serve, and notes that replace its earlier ones. Without a
 // list of comments, these stay as long as the RRset has records.
@@ -26,7 +26,8 @@ func (s *RRset) split(key zones.Record, all []zones.Record) (enabled []zones.Rec
 	var disabled, spellings []string
 	for i, r := range all {
 		content, sent := contentOf(r), s.Records[i].Content
-		if sent != content && strings.Contains(sent, `"`) && len(sent) <= update.MaxNoteText {
+		kept := strings.Contains(sent, `"`) || strings.EqualFold(sent, content)
+		if sent != content && kept && len(sent) <= update.MaxNoteText {
 			content, spellings = sent, append(spellings, sent)
 		}
 

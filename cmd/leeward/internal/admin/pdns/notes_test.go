@@ -98,6 +98,29 @@ func TestDisabledRecords(t *testing.T) {
 	s.expect(get("/zones/a.test."), 200, "!192.0.2")
 }
 
+func TestDisabledAddressInPolicy(t *testing.T) {
+	t.Parallel()
+	s := startNode(t, nil, "")
+	const zone, www = "a.test.", "www.a.test."
+	two := func() object { return replace(www, "A", "192.0.2.1", "192.0.2.2") }
+	policy := func(order string) object {
+		return replace("_steer."+www, "TXT", `"v=steer1; policy=failover; order=`+order+`"`)
+	}
+	s.expect(create(zone, `"rrsets":`+encode([]object{two(), policy("192.0.2.1,192.0.2.2")})), 201)
+
+	s.expect(patch(zone, disable(two(), 0)), 204)
+	s.expectAnswer(zone, www, "A", "192.0.2.2")
+	s.expect(patch(zone, policy("192.0.2.2,192.0.2.1")), 204)
+	s.expect(patch(zone, policy("192.0.2.1,192.0.2.3")), 422, "names 192.0.2.3")
+	s.expect(patch(zone, replace(www, "A", "192.0.2.2", "192.0.2.4")), 422, "names 192.0.2.1")
+
+	// A restored zone is checked as after a start.
+	s.expect(request{"DELETE", "/zones/a.test.", ""}, 204)
+	s.expect(request{"POST", "/v1/zones/a.test/restore", ""}, 200)
+	s.expect(get("/v1/status"), 200, "!the policy names")
+	s.expect(patch(zone, two()), 204)
+}
+
 // Tools compare what they read with what they have sent.
 func TestTextsReturnAsSent(t *testing.T) {
 	t.Parallel()
@@ -110,6 +133,8 @@ func TestTextsReturnAsSent(t *testing.T) {
 		{"TXT", `"a;b"`}, {"TXT", `"a\059b"`}, {"TXT", `"gr\195\188n"  "x"`},
 		{"TXT", `"` + strings.Repeat("x", 300) + `"`},
 		{"CAA", `0 issue "ca.example\; id=1"`}, {"HTTPS", `1 . alpn="h2,h3"`},
+		{"SSHFP", "1 1 " + strings.Repeat("AB", 20)}, {"TLSA", "3 1 1 " + strings.Repeat("aB", 32)},
+		{"AAAA", "2001:DB8::1"},
 	} {
 		s.expect(patch(zone, replace(x, sent[0], sent[1])), 204)
 		for _, path := range []string{"/zones/a.test.", "/zones/a.test.?rrset_name=x.a.test.", "/search-data?q=x.*"} {

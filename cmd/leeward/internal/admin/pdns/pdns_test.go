@@ -122,6 +122,15 @@ func TestCheck(t *testing.T) {
 	s.expect(get("/zones/a.test."), 200, before)
 }
 
+func TestUnknownCheck(t *testing.T) {
+	t.Parallel()
+	s := startNode(t, nil, "")
+	s.expect(fromText("a.test.", `_steer TXT "v=steer1; check=web"`), 422, "unknown check")
+	s.expect(fromText("a.test.", "www A 192.0.2.1"), 201)
+	s.expect(patch("a.test.", replace("_steer.a.test.", "TXT", `"v=steer1; che" "ck = web;"`)), 422, "unknown check")
+	s.expect(patch("a.test.", replace("a.test.", "TXT", `"v=steer1; check=web"`)), 204)
+}
+
 func TestInvalidInput(t *testing.T) {
 	t.Parallel()
 	s := startNode(t, nil, "")

@@ -132,6 +132,9 @@ func (z *Zone) Read(query url.Values) (d Details, err error) {
 	}
 
 	sets, err := z.selected(query)
+	if z.label(hiddenSOA) != "" {
+		sets = slices.DeleteFunc(sets, func(s *set) bool { return s.typ == dns.TypeSOA })
+	}
 	d.RRsets = make([]RRset, len(sets))
 	for i, s := range sets {
 		d.RRsets[i] = s.rrset()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/update"
 )
@@ -167,6 +168,13 @@ func (z *Zone) request(p Patch) (update.Request, error) {
 		}
 		seen[id] = true
 
+		if key, _ := s.key(z.origin); key.Owner == z.origin && key.Type == dns.TypeSOA {
+			deletes := strings.EqualFold(s.ChangeType, "DELETE")
+			if r.Labels = z.hidingSOA(deletes); deletes {
+				continue
+			}
+		}
+
 		changes, notes, err := z.changes(&s)
 		if err != nil {
 			return r, err
@@ -177,11 +185,87 @@ func (z *Zone) request(p Patch) (update.Request, error) {
 		}
 	}
 
+	r.Changes = append(r.Changes, z.primaryFor(r.Changes)...)
 	isNew := func(n update.Note) bool { return !z.view.zones.State().HasNote(z.origin, n) }
 	if len(r.Changes) == 0 && !slices.ContainsFunc(r.Notes, isNew) { // this succeeds also where no update would
 		r.Notes = nil
 	}
-	return r, nil
+	return r, z.view.checkPolicies(r.Changes, z.records)
+}
+
+// hiddenSOA is the label of a zone whose SOA a client has deleted. DNSControl does so if its configuration has none,
+// and again for as long as it reads one. So the SOA is still served, but missing from the RRsets of the zone.
+const hiddenSOA = "hidden_soa"
+
+// hidingSOA returns the labels that hide or show the SOA. A zone with a file has no labels.
+func (z *Zone) hidingSOA(hide bool) map[string]string {
+	if z.head == nil {
+		return nil
+	}
+	return map[string]string{hiddenSOA: map[bool]string{true: "true"}[hide]}
+}
+
+// primaryFor returns the changes that put the first new name server into an SOA that still names the placeholder.
+func (z *Zone) primaryFor(changes []update.Record) []update.Record {
+	atApex := func(typ uint16) int {
+		return slices.IndexFunc(changes, func(c update.Record) bool {
+			return c.Owner == z.origin && c.Type == typ && c.Class == dns.ClassINET && c.Record != placeholder(z.origin)
+		})
+	}
+	ns := atApex(dns.TypeNS)
+	if z.head == nil || z.records.SOA() == nil || ns < 0 || atApex(dns.TypeSOA) >= 0 {
+		return nil
+	}
+
+	soa := recordsOf(z.records.SOA(), z.origin)[0]
+	rest, found := strings.CutPrefix(soa.RData, placeholder(z.origin).RData)
+	if !found {
+		return nil
+	}
+	soa.RData = changes[ns].RData + rest
+	removal := update.Record{Record: zones.Record{Owner: z.origin, Type: dns.TypeSOA}, Class: dns.ClassANY}
+	return []update.Record{removal, {Record: soa, Class: dns.ClassINET}}
+}
+
+// checkPolicies refuses a new policy with an unknown check. A node without colos would accept and ignore it, because a
+// zone file may be shared with nodes that have them. The present zone may be nil.
+func (v *View) checkPolicies(changes []update.Record, present *zones.Zone) error {
+	network := v.node.Chain.Settings().Network
+	if len(network.Colos()) > 0 {
+		return nil
+	}
+
+	for _, c := range changes {
+		if c.Type != dns.TypeTXT || !strings.HasPrefix(string(c.Owner), "\x06_steer") {
+			continue
+		}
+		if present != nil {
+			if s := present.SetAt(c.Owner, c.Type); s != nil && s.Contains([]byte(c.RData)) {
+				continue
+			}
+		}
+
+		name := checkOf(c.RData)
+		if _, known := network.CheckOf(name); !known && !steering.IsURL(name) {
+			return fmt.Errorf("%s: unknown check %.80q: write a URL, such as check=https://", c.Owner, name)
+		}
+	}
+	return nil
+}
+
+// checkOf returns the value of check= in the data of a policy, or "".
+func checkOf(data string) string {
+	var text string
+	for ; data != ""; data = data[1+int(data[0]):] {
+		text += data[1 : 1+int(data[0])]
+	}
+
+	for field := range strings.SplitSeq(text, ";") {
+		if name, value, _ := strings.Cut(field, "="); strings.TrimSpace(name) == "check" {
+			return strings.TrimSpace(value)
+		}
+	}
+	return ""
 }
 
 // changes returns the changes and notes of an update for one RRset.

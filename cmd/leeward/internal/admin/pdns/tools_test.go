@@ -50,6 +50,7 @@ func TestOperator(t *testing.T) {
 	put := func(body string) request { return request{"PUT", "/zones/a.test.", body} }
 	s.expect(create("a.test.", `"nameservers": ["ns1.example.net.", "ns2.example.net."]`), 201)
 	s.expect(put(`{"kind": "Master", "nameservers": ["NS2.example.net.", "ns1.example.net."]}`), 204)
+	s.expect(put(`{"nameservers": ["ns1.example.net", "ns2.example.net"]}`), 204)
 	s.expect(put(`{"nameservers": ["ns1.example.net."]}`), 422, "PATCH")
 
 	// Other clients send back all that they have read, with a serial that has risen since.
@@ -130,8 +131,32 @@ func TestZoneWithoutNameServers(t *testing.T) {
 	for _, removal := range []object{remove(zone, "NS"), replace(zone, "NS")} {
 		s.expect(patch(zone, remove(zone, "NS"), replace(zone, "NS", "ns1.example.net.")), 204)
 		s.expectAnswer(zone, zone, "NS", "ns1.example.net.")
+		s.expect(get("/zones/a.test."), 200, "ns1.example.net. hostmaster.a.test. ", "!invalid")
 		s.expect(check("a.test", removal), 200, `"error":""`, "no name server")
 		s.expect(patch(zone, removal), 204)
 		hasNone()
 	}
+}
+
+// DNSControl deletes each RRset that its configuration lacks, even the SOA, and then adds in a second request.
+func TestDNSControl(t *testing.T) {
+	t.Parallel()
+	s := startNode(t, map[string]string{"file.test.zone": fileZone}, "")
+	const zone, www = "a.test.", "www.a.test."
+	read := get("/zones/a.test.")
+	s.expect(read, 404)
+	s.expect(create(zone, `"nameservers": []`), 201, `"type":"SOA"`)
+
+	s.expect(patch(zone, remove(zone, "SOA")), 204)
+	s.expect(patch(zone, replace(zone, "NS", "ns1.example.net."), replace(www, "A", "192.0.2.1")), 204)
+	s.expect(read, 200, "192.0.2.1", `!"type":"SOA"`) // so the second plan is empty
+	s.expect(get("/zones/a.test./export"), 200, `SOA\tns1.example.net.`)
+
+	s.expect(patch(zone, replace(zone, "SOA", "ns1.example.net. me.a.test. 0 7200 900 1209600 60")), 204)
+	s.expect(read, 200, "me.a.test.")
+	s.expect(patch(zone, remove(zone, "SOA"), remove(zone, "NS"), remove(www, "A")), 204)
+	s.expect(read, 200, `"rrsets":[]`)
+
+	s.expect(patch("file.test.", remove("file.test.", "SOA")), 204)
+	s.expect(get("/zones/file.test."), 200, `"type":"SOA"`)
 }

@@ -101,6 +101,7 @@ func (v *View) Create(s Settings) (*Zone, error) {
 	}
 
 	r, err := s.creation(origin)
+	err = cmp.Or(err, v.checkPolicies(r.Changes, nil))
 	if err != nil && v.find(origin) != nil {
 		return nil, errorf(http.StatusConflict, "zone %s exists already", origin)
 	}
@@ -228,7 +229,7 @@ func withApex(origin zones.Name, records []zones.Record, serial uint32) []zones.
 // Patch changes RRsets.
 func (z *Zone) Patch(p Patch) error {
 	r, err := z.request(p)
-	if err != nil || len(r.Changes)+len(r.Notes) == 0 {
+	if err != nil || len(r.Changes)+len(r.Notes)+len(r.Labels) == 0 {
 		return err
 	}
 	return errorOf(z.view.node.Update(r))
