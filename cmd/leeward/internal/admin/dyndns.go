@@ -84,6 +84,13 @@ func dynDNS(w http.ResponseWriter, r *http.Request, who Caller, editor pdns.Node
 		lines, changed = append(lines, strings.TrimSpace(code+" "+shown)), changed || code == "good"
 	}
 
+	// The known family is set nevertheless, so that it does not go stale, too.
+	if stray, found := report.missed(addrs); found && faults == nil {
+		why := fmt.Sprintf("%s is in an unknown parameter, and was not set: use myip or myipv6", stray)
+		failDynDNS(w, http.StatusInternalServerError, "dnserr", why)
+		return
+	}
+
 	status := http.StatusOK
 	if slices.Contains(lines, "911") { // after 200, OPNsense assumes success, and inadyn's custom provider exits
 		status = http.StatusServiceUnavailable

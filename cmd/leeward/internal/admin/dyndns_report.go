@@ -45,9 +45,11 @@ func kindOfParam(name string) paramKind {
 // routerReport has the parameters of a router's request.
 type routerReport struct {
 	hosts     []string
-	addresses []string // as written
-	emptyIPv6 bool     // a parameter for IPv6 is empty
-	unknown   string   // an unknown parameter; "": none
+	emptyHost bool         // a name is empty
+	strays    []netip.Addr // public addresses in unknown parameters
+	addresses []string     // as written
+	emptyIPv6 bool         // a parameter for IPv6 is empty
+	unknown   string       // an unknown parameter; "": none
 }
 
 // readRouterReport reads the query and the body of a request, which may be a form.
@@ -68,18 +70,41 @@ func readRouterReport(r *http.Request) (report routerReport, err error) {
 		case strings.EqualFold(name, "offline") && strings.EqualFold(list, "yes"):
 			report.unknown = "offline=YES"
 		case kind == hostParam:
-			report.hosts = append(report.hosts, strings.Split(list, ",")...)
+			names := strings.FieldsFunc(list, isSeparator)
+			report.hosts, report.emptyHost = append(report.hosts, names...), report.emptyHost || len(names) == 0
 		case kind == addressParam, kind == ipv6Param:
-			texts := strings.FieldsFunc(list, func(c rune) bool { return c == ',' || c == ' ' })
+			texts := strings.FieldsFunc(list, isSeparator)
 			report.addresses = append(report.addresses, texts...)
 			report.emptyIPv6 = report.emptyIPv6 || kind == ipv6Param && len(texts) == 0
 		case kind == unknownParam && list == "": // the name may be a password
 			report.unknown = cmp.Or(report.unknown, "without a value")
 		case kind == unknownParam:
 			report.unknown = fmt.Sprintf("%.20q", name)
+			report.strays = append(report.strays, publicAddresses(list)...)
 		}
 	}
 	return report, nil
+}
+
+func isSeparator(c rune) bool { return c == ',' || c == ' ' }
+
+func publicAddresses(list string) (addrs []netip.Addr) {
+	for text := range strings.FieldsFuncSeq(list, isSeparator) {
+		if addr, _ := netip.ParseAddr(text); addr.IsGlobalUnicast() && !addr.IsPrivate() {
+			addrs = append(addrs, addr.Unmap())
+		}
+	}
+	return addrs
+}
+
+// missed returns an address in an unknown parameter whose family is not among some addresses. It may be the router's.
+func (report routerReport) missed(addrs []netip.Addr) (stray netip.Addr, found bool) {
+	for _, stray := range report.strays {
+		if !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return a.Is4() == stray.Is4() }) {
+			return stray, true
+		}
+	}
+	return netip.Addr{}, false
 }
 
 // names returns the names to set. Without any in the request, it is the token's only name, or else the user name.
@@ -91,6 +116,8 @@ func (report routerReport) names(who Caller, user string) []string {
 		return []string{""} // invalid
 	case len(who.Names) == 1 && len(who.Zones) == 0:
 		return []string{who.Names[0].Bare()}
+	case report.emptyHost: // a script may have lost the name, and the token permits others
+		return []string{""}
 	}
 	return []string{user}
 }

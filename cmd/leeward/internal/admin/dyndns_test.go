@@ -40,6 +40,11 @@ func TestRouterReports(t *testing.T) {
 		{get + "myip=&myipv6=", "200 good 192.0.2.9", "192.0.2.9 2001:db8::1"},
 		{get + "hostname=home.a.test&myip=192.0.2.2&ip=192.168.1.2&domain=a.test", "200 good", only},
 		{"GET /nic/update?name=other.a.test&myip=192.0.2.2", "200 notfqdn", old},
+		{get + "hostname=home.a.test&myipv6=2001:db8::1&wan=192.0.2.2", "500 dnserr", old},
+		{get + "hostname=home.a.test&myip=192.0.2.2&wan6=2001:db8::2", "500 dnserr", only},
+		{get + "hostname=home.a.test&myip=192.0.2.2&wan=192.0.2.3&lan=fd00::1&net=2001:db8::/64", "200 good", only},
+		{get + "hostname=&myip=192.0.2.2", "200 good", only},
+		{get + "hostname=&host=,home.a.test&myip=192.0.2.2", "200 good 192.0.2.2\n", only},
 		{get + "myip=fe80::1", "500 dnserr", old},
 		{get + "myip=none&myipv6=", "500 dnserr", old},
 		{get + "wan=192.0.2.2", "500 dnserr", old},
@@ -54,7 +59,7 @@ func TestRouterReports(t *testing.T) {
 		{`POST /nic/update {"ip": "192.0.2.2", "password": "hunter2"}`, "500 dnserr", old},
 		{"POST /nic/update " + strings.Repeat("x", 70_000), "503 911", old},
 	} {
-		h.expect("router", get+"myip=192.0.2.1,2001:db8::1", 200)
+		h.expect("panel", get+"hostname=home.a.test&myip=192.0.2.1,2001:db8::1", 200, "192.0.2.1")
 		status, body := h.send("router", tt.request, "X-Forwarded-For", "192.0.2.9")
 
 		var got []string
