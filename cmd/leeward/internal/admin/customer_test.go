@@ -190,3 +190,17 @@ func TestCustomerSeesWarnings(t *testing.T) {
 	h.expect("bob", `POST /api/v1/servers/localhost/zones {"name": "b.test.", "nameservers": ["ns.b.test."]}`, 201)
 	h.expect("bob", "GET /v1/zones", 200, "the name server ns does not exist")
 }
+
+func TestCustomerSeesWhatIsNotServed(t *testing.T) {
+	t.Parallel()
+	h := startHoster(t, "{}")
+	h.grant("alice", `"zones": ["a.test"]`)
+	h.grant("bob", `"zones": ["b.test"]`)
+	h.expect("bob", `POST /api/v1/servers/localhost/zones {"name": "b.test."}`, 201)
+	h.expect("bob", patch("b.test", "early ALIAS later.b.test."), 204)
+	h.expect("bob", patch("b.test", "shop ALIAS shop.example.net."), 204) // the resolver does not answer
+
+	h.expect("bob", "GET /v1/status", 200, "not served: early.b.test ALIAS", "add the address",
+		"shop.b.test answers SERVFAIL", "zone b.test: the zone has no name server", "!127.0.0.1")
+	h.expect("alice", "GET /v1/status", 200, "!b.test")
+}

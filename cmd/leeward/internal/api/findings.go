@@ -68,6 +68,13 @@ func (f *Findings) add(level, text string) Added {
 // Do says what the operator should do now.
 func (f Added) Do(format string, args ...any) { f.Finding.Do = fmt.Sprintf(format, args...) }
 
+// DropAdvice removes what to do from the findings so far.
+func (f *Findings) DropAdvice() {
+	for _, found := range f.list {
+		found.Do = ""
+	}
+}
+
 // Texts returns the texts in the order in which they were reported.
 func (f *Findings) Texts() (list []string) {
 	for _, found := range f.list {

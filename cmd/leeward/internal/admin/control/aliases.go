@@ -39,6 +39,12 @@ func aliasesOf(set *zones.Set) *aliases {
 	return found
 }
 
+// fails reports whether an ALIAS answers SERVFAIL.
+func fails(view *dnsserver.View, alias *zones.RRset) bool {
+	_, ok := view.Present(alias)
+	return !ok
+}
+
 // aliasProblems reports ALIAS records that answer SERVFAIL, and whether the resolver has validated what this node signs.
 func (c *Control) aliasProblems(f *api.Findings) {
 	view, all := c.Server.View(), c.aliases.Load()
@@ -50,10 +56,7 @@ func (c *Control) aliasProblems(f *api.Findings) {
 		c.aliases.Store(all)
 	}
 
-	failing := util.Filter(all.sets, func(s *zones.RRset) bool {
-		_, ok := view.Present(s)
-		return !ok
-	})
+	failing := util.Filter(all.sets, func(s *zones.RRset) bool { return fails(view, s) })
 	for _, s := range failing[:min(len(failing), mostLines)] {
 		why := "it has no address"
 		for _, qtype := range []uint16{dns.TypeAAAA, dns.TypeA} {

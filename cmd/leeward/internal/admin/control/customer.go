@@ -12,6 +12,7 @@ import (
 	"leeward/dnsserver"
 	"leeward/steering"
 	"leeward/zones"
+	"leeward/zones/update"
 )
 
 // Customer reports to the owner of some zones. It builds each value from these zones, and copies only the fields that
@@ -79,13 +80,48 @@ func (c *Customer) Status() api.Status {
 	f := &api.Findings{}
 	nameProblems(f, st)
 	serviceProblems(f, st)
-	c.control.StrainOf(f, owners)
 	c.control.unrecordedProblems(f, c.hasName)
+	f.DropAdvice() // it is for operators
+	c.control.StrainOf(f, owners)
+	c.recordProblems(f, st.Zones)
 	st.Findings, st.Problems = f.ByLevel(), append([]string{}, f.Texts()...)
-	for i := range st.Findings {
-		st.Findings[i].Do = "" // the advice is for operators
-	}
 	return st
+}
+
+// recordProblems reports records of some zones that clients do not get, and faults of their name servers.
+func (c *Customer) recordProblems(f *api.Findings, list []api.Zone) {
+	var failing, hidden, servers []string
+	bases, state := c.control.Zones.Served(), c.control.Zones.Dynamic.State()
+	for _, shown := range list {
+		origin := rules.Name(shown.Origin)
+		for _, warning := range shown.Warnings {
+			servers = append(servers, "zone "+origin.Bare()+": "+warning)
+		}
+		if base := bases.Zone(origin); base != nil {
+			for _, r := range update.Hidden(base, state) {
+				hidden = append(hidden, r.Owner.Bare()+" "+zones.TypeName(r.Type))
+			}
+		}
+		if zone := c.view.Zones.Zone(origin); zone != nil && zone.HasAliases() {
+			for _, s := range zone.Exits() {
+				if s.Type == zones.TypeALIAS && fails(c.view, s) {
+					failing = append(failing, s.Owner.Bare())
+				}
+			}
+		}
+	}
+
+	if slices.Sort(failing); len(failing) > 0 { // the reason could name other zones, or the operator's resolvers
+		f.Users("%s answers SERVFAIL, because its ALIAS leads to no address", firstOf(failing)).
+			Do("check that the target of the ALIAS has an address")
+	}
+	if len(hidden) > 0 {
+		f.Warn("these records are kept, but not served: %s", firstOf(slices.Compact(hidden))).
+			Do("add the address that their target lacks, or remove them")
+	}
+	for _, text := range servers[:min(len(servers), mostLines)] {
+		f.Warn("%s", text).Do("correct the NS records of the zone")
+	}
 }
 
 func (c *Customer) hasName(name string) bool {

@@ -34,6 +34,9 @@ func (z *Zones) fileless() (list []api.Zone) {
 func filelessWarnings(zone *zones.Zone) []string {
 	list := []string{}
 	if servers := zone.SetAt(zone.Origin(), dns.TypeNS); servers != nil {
+		if servers.Len() == 1 && zones.Name(servers.RData(0)).Lower().Within("\x07invalid\x00") { // placeholder
+			list = append(list, "the zone has no name server")
+		}
 		for _, f := range lint.Faults(zone, []*zones.RRset{servers}, lint.Beside{}) {
 			list = append(list, f.What)
 		}

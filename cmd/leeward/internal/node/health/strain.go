@@ -27,8 +27,8 @@ func (m *Monitor) StrainOf(f *api.Findings, owners map[string]bool) {
 		own.Stretch = max(own.Stretch, all.Stretched[owner])
 	}
 	if own.Stretch > 0 {
-		f.Warn("your checks ask for more than your share of this node, so their intervals are stretched %.1f times; "+
-			"set a longer interval=, or check fewer addresses", own.Stretch)
+		f.Warn("your checks ask for more than your share of this node, so their intervals are stretched %.1f times",
+			own.Stretch).Do("set a longer interval=, or check fewer addresses")
 	}
 
 	for _, c := range util.Filter(all.Crowded, func(c probe.Crowd) bool { return owners[c.Owner] }) {
