@@ -46,10 +46,11 @@ type Config struct {
 	LostCluster  bool     `mapstructure:"-"` // Cluster is nil only because its key cannot be read
 }
 
-// TakesZones reports whether tokens or certificates may create zones, so that the node needs no others to start.
+// TakesZones reports whether zones may be created on this node or on another one, so that it needs no others to start.
 func (c *Config) TakesZones() bool {
 	creates := func(role string) bool { return role == "edit" || role == "admin" }
-	return slices.ContainsFunc(c.Admin.Tokens, func(t Token) bool { return creates(t.Role) }) ||
+	return c.Cluster != nil && len(c.Cluster.Voters) > 0 ||
+		slices.ContainsFunc(c.Admin.Tokens, func(t Token) bool { return creates(t.Role) }) ||
 		c.Admin.TLS != nil && slices.ContainsFunc(c.Admin.TLS.Clients, func(n Certified) bool { return creates(n.Role) })
 }
 
