@@ -212,7 +212,7 @@ func printSavedRecords(out io.Writer, b *backup.Backup, zone string) error {
 		return fmt.Errorf("the backup has no dynamic records of the zone %s", origin.Bare())
 	}
 	for r := range records.Records(origin.Lower()) {
-		fmt.Fprintln(out, r.Common())
+		fmt.Fprintln(out, meaningOf(r.Common())+r.Common())
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/zones"
 )
 
 func zoneCommand() *cobra.Command {
@@ -193,15 +194,28 @@ Records that are not served, because the zone file has other records there or th
 	return cmd
 }
 
+// meaningOf returns a comment line for a record in the format for unknown types, or "". The record keeps that format,
+// because nsupdate knows neither ALIAS nor a comment after the data.
+func meaningOf(line string) string {
+	if !strings.Contains(line, " IN TYPE") {
+		return ""
+	}
+	records, err := zones.ParseRecords(zones.Root, line, 0)
+	if err != nil || len(records) != 1 || records[0].String() == line {
+		return ""
+	}
+	return fmt.Sprintf("; the next line means: %s %s\n", zones.TypeName(records[0].Type), records[0].Data())
+}
+
 func printRecords(out io.Writer, r api.ZoneRecords) {
 	for _, line := range r.Records {
-		fmt.Fprintln(out, line)
+		fmt.Fprintln(out, meaningOf(line)+line)
 	}
 	if len(r.Hidden) > 0 {
 		fmt.Fprintln(out, "; not served, because the zone file has other records there, or they are errors:")
 	}
 	for _, line := range r.Hidden {
-		fmt.Fprintf(out, "; %s\n", line)
+		fmt.Fprintf(out, "%s; %s\n", meaningOf(line), line)
 	}
 }
 
