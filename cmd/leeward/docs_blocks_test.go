@@ -25,7 +25,7 @@ func (b block) String() string { return fmt.Sprintf("%s:%d", b.page, b.line) }
 func readManual() (map[string]string, error) {
 	names, err := fs.Glob(os.DirFS(docsDir), "*/*.md")
 	pages := map[string]string{}
-	for _, name := range append(names, "../README.md") {
+	for _, name := range append(names, "index.md", "../README.md") {
 		text, err := os.ReadFile(filepath.Join(docsDir, name))
 		if err != nil {
 			return nil, err

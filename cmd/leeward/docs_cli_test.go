@@ -54,6 +54,7 @@ func commandRows(cmd, asks *cobra.Command) (rows string) {
 		if c.Name() == "help" {
 			continue
 		}
+		use = strings.ReplaceAll(use, " | ", " or ") // a bar would end the cell
 		if shells {
 			use += " SHELL"
 		}

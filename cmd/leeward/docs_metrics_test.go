@@ -23,16 +23,16 @@ func TestDocumentedMetrics(t *testing.T) {
 		}
 		fmt.Fprintf(&table, "| `%s` | %s |\n", m.Name, m.Help)
 	}
-	before := page(t, "running/monitoring.md")
+	before := page(t, "reference/metrics.md")
 	after := putBetween(t, before, "metrics", table.String())
 	after = putBetween(t, after, "alerts", alertList(t))
 	if after == before {
 		return
 	}
 	if !*update {
-		t.Fatal("the lists of monitoring.md are out of date: go test ./cmd/leeward -run TestDocumentedMetrics -update")
+		t.Fatal("the lists of metrics.md are out of date: go test ./cmd/leeward -run TestDocumentedMetrics -update")
 	}
-	if err := os.WriteFile(filepath.Join(docsDir, "running/monitoring.md"), []byte(after), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(docsDir, "reference/metrics.md"), []byte(after), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// stateTable has the patterns of the files that backup.md lists, and whether a backup has these files.
+// stateTable has the patterns of the files that state.md lists, and whether a backup has these files.
 type stateTable map[string]bool
 
 func readStateTable(text string) stateTable {
@@ -41,11 +41,11 @@ func (table stateTable) find(file string) (inBackup, listed bool) {
 	return false, false
 }
 
-// documentedState runs "documented STATE RESTORED". backup.md must list each file of both directories. The second one
+// documentedState runs "documented STATE RESTORED". state.md must list each file of both directories. The second one
 // was restored from a backup of the first, so it must have the files that the page promises, and no others.
 func documentedState(ts *testscript.TestScript, args []string) {
 	want(ts, args, "STATE", "RESTORED")
-	table := readStateTable(ts.ReadFile(path.Join(ts.Getenv("DOCS"), "running/backup.md")))
+	table := readStateTable(ts.ReadFile(path.Join(ts.Getenv("DOCS"), "reference/state.md")))
 	filesOf := func(directory string) (files []string) {
 		ts.Check(fs.WalkDir(os.DirFS(ts.MkAbs(directory)), ".", func(name string, e fs.DirEntry, err error) error {
 			if err == nil && !e.IsDir() {
@@ -60,21 +60,21 @@ func documentedState(ts *testscript.TestScript, args []string) {
 	for _, file := range slices.Concat(filesOf(args[0]), restored) {
 		inBackup, listed := table.find(file)
 		if !listed {
-			ts.Fatalf("backup.md lacks the file %s", file)
+			ts.Fatalf("state.md lacks the file %s", file)
 		}
 
 		// A restore puts the content of the log into the other file.
 		isRestored := slices.Contains(restored, strings.Replace(file, "rollovers.log", "rollovers.json", 1))
 		if inBackup != isRestored {
-			ts.Fatalf("%s: in the backup according to backup.md: %t, restored: %t", file, inBackup, isRestored)
+			ts.Fatalf("%s: in the backup according to state.md: %t, restored: %t", file, inBackup, isRestored)
 		}
 	}
 }
 
-// TestDocumentedStateFiles checks that backup.md lists the files that package state names. Some of them are too rare
+// TestDocumentedStateFiles checks that state.md lists the files that package state names. Some of them are too rare
 // for state_files.txtar, which checks the files of a running node.
 func TestDocumentedStateFiles(t *testing.T) {
-	table := readStateTable(page(t, "running/backup.md"))
+	table := readStateTable(page(t, "reference/state.md"))
 	names := regexp.MustCompile(`"([\w-]+\.(?:json|log))"`).FindAllStringSubmatch(sourceOf(t, "cmd/leeward/internal/state"), -1)
 	if len(names) == 0 {
 		t.Fatal("package state names no files")
@@ -82,7 +82,7 @@ func TestDocumentedStateFiles(t *testing.T) {
 
 	for _, m := range names {
 		if _, listed := table.find(m[1]); !listed {
-			t.Errorf("backup.md lacks the file %s", m[1])
+			t.Errorf("state.md lacks the file %s", m[1])
 		}
 	}
 }

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -8,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"leeward/cmd/leeward/internal/api"
@@ -54,7 +58,7 @@ func populate(v reflect.Value) {
 	}
 }
 
-// TestDocumentedColumns checks that concepts.md explains the tables that status prints, each with its columns in their
+// TestDocumentedColumns checks that status.md explains the tables that status prints, each with its columns in their
 // order, and no others.
 func TestDocumentedColumns(t *testing.T) {
 	var status api.Status
@@ -69,7 +73,7 @@ func TestDocumentedColumns(t *testing.T) {
 	}
 
 	var explained []string
-	for _, rows := range tableRows(page(t, "start/concepts.md"), "column") {
+	for _, rows := range tableRows(page(t, "reference/status.md"), "column") {
 		var columns []string
 		for _, row := range rows {
 			columns = append(columns, inBackticks(row[0])...)
@@ -80,32 +84,60 @@ func TestDocumentedColumns(t *testing.T) {
 	slices.Sort(printed)
 	slices.Sort(explained)
 	if len(printed) == 0 || !slices.Equal(printed, explained) {
-		t.Errorf("status prints\n%s\n\nbut concepts.md explains\n%s", strings.Join(printed, "\n"), strings.Join(explained, "\n"))
+		t.Errorf("status prints\n%s\n\nbut status.md explains\n%s", strings.Join(printed, "\n"), strings.Join(explained, "\n"))
 	}
 }
 
-// TestDocumentedReasons checks that the program still has the messages by which edits.md explains an old version.
-func TestDocumentedReasons(t *testing.T) {
-	source := sourceOf(t, "zones")
-	err := filepath.WalkDir("internal", func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-			return err
-		}
-		text, err := os.ReadFile(path)
-		source += string(text)
-		return err
-	})
-	tables := tableRows(page(t, "running/edits.md"), "status says")
-	if err != nil || len(tables) != 1 {
-		t.Fatalf("%d tables, %v", len(tables), err)
+// TestDocumentedMessages checks that the program still has each message that the page for troubleshooting quotes.
+func TestDocumentedMessages(t *testing.T) {
+	texts := programTexts(t)
+	for _, err := range []error{syscall.ECONNRESET, os.ErrDeadlineExceeded} { // the log passes these on
+		texts += err.Error() + "\n"
 	}
 
-	for _, row := range tables[0] {
+	rows := slices.Concat(tableRows(page(t, "running/troubleshooting.md"), "message")...)
+	if len(rows) < 50 {
+		t.Fatalf("only %d messages", len(rows))
+	}
+
+	for _, row := range rows {
+		if !strings.HasPrefix(row[0], "`") {
+			continue // a row for the case that there is no message
+		}
 		for _, message := range inBackticks(row[0]) {
-			inString := `"[^"\n]*` + strings.ReplaceAll(regexp.QuoteMeta(message), "…", `[^"\n]+`)
-			if !regexp.MustCompile(inString).MatchString(source) {
-				t.Errorf("edits.md quotes %q, but no message has these words", message)
+			if !regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(message), "…", "%.+")).MatchString(texts) {
+				t.Errorf("troubleshooting.md quotes %q, but no message has these words", message)
 			}
 		}
 	}
+}
+
+// programTexts returns the strings in the source of the program and its libraries, one on each line.
+func programTexts(t *testing.T) string {
+	var texts strings.Builder
+	read := func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+
+		for node := range ast.Preorder(file) {
+			if literal, ok := node.(*ast.BasicLit); ok && literal.Kind == token.STRING {
+				texts.WriteString(literal.Value + "\n")
+			}
+		}
+		return nil
+	}
+
+	for _, dir := range []string{".", "../../cluster", "../../dnsserver", "../../steering", "../../zones"} {
+		if err := filepath.WalkDir(dir, read); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	// A long message is written as a sum of strings.
+	return strings.ReplaceAll(texts.String(), " \"\n\"", " ")
 }

@@ -109,16 +109,47 @@ func jsonNames(of reflect.Type) []string {
 	return names
 }
 
-// TestDocumentedPages checks that the README links to every page.
+// TestDocumentedPages checks that the home page and the menu of the site lead to every page.
 func TestDocumentedPages(t *testing.T) {
 	pages, err := fs.Glob(os.DirFS(docsDir), "*/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("%d pages, %v", len(pages), err)
 	}
-	readme := page(t, "../README.md")
+
+	home, menu := page(t, "index.md"), page(t, "../mkdocs.yml")
 	for _, name := range pages {
-		if !strings.Contains(readme, "](docs/"+name+")") {
-			t.Errorf("README.md does not lead to docs/%s", name)
+		if !strings.Contains(home, "]("+name+")") || !strings.Contains(menu, " "+name+"\n") {
+			t.Errorf("docs/index.md and mkdocs.yml must both list %s", name)
+		}
+	}
+}
+
+// TestDocumentedMarkdown finds what a Git host and MkDocs would show differently.
+func TestDocumentedMarkdown(t *testing.T) {
+	pages, err := readManual()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for name, text := range pages {
+		anchors := headings(text)
+		for i, anchor := range anchors {
+			if strings.Contains("-"+anchor+"-", "--") || slices.Contains(anchors[:i], anchor) {
+				t.Errorf("%s: the anchor %s differs on the site: give the heading other words", name, anchor)
+			}
+		}
+
+		for _, table := range regexp.MustCompile(`(?m)(^\|.*\n)+`).FindAllString(text, -1) {
+			head, _, _ := strings.Cut(table, "\n")
+			for row := range strings.Lines(table) {
+				if strings.Count(row, "|") != strings.Count(head, "|") {
+					t.Errorf("%s: this row has other cells than the head of its table: %s", name, row)
+				}
+			}
+		}
+
+		if regexp.MustCompile("(?m)^ +```").MatchString(text) {
+			t.Errorf("%s has a code block in a list, which MkDocs shows as text", name)
 		}
 	}
 }
@@ -163,6 +194,8 @@ func TestDocumentedLinks(t *testing.T) {
 
 // headings returns the anchors of a page: its headings in lower case, with hyphens for spaces and without punctuation.
 func headings(text string) []string {
+	text = regexp.MustCompile("(?ms)^```.*?^```$").ReplaceAllString(text, "") // comments in code are no headings
+
 	var anchors []string
 	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(text, -1) {
 		anchor := regexp.MustCompile(`[^a-z0-9 _-]`).ReplaceAllString(strings.ToLower(m[1]), "")

@@ -196,7 +196,7 @@ func metricLines(*testing.T) (lines []string) {
 // policies returns the released and the documented _steer policies that the program accepts.
 func policies(t *testing.T) (lines []string) {
 	_, policies := readReleased(t, "policies")
-	for _, m := range regexp.MustCompile("`([a-z]+=[^`]*)`").FindAllStringSubmatch(page(t, "guides/steering.md"), -1) {
+	for _, m := range regexp.MustCompile("`([a-z]+=[^`]*)`").FindAllStringSubmatch(page(t, "reference/steer.md"), -1) {
 		policies = append(policies, m[1])
 	}
 	for _, p := range policies {

@@ -58,7 +58,7 @@ func TestMain(m *testing.M) {
 //	recipe PAGE 'TEXT' FILE            write the code block of the manual that contains TEXT to a file
 //	merge KEYS CONFIG                  add the keys in one YAML file to another
 //	endpoints ADDR FILE                serve the records in a file to external-dns
-//	documented STATE RESTORED          expect that docs/running/backup.md lists the files of two state directories
+//	documented STATE RESTORED          expect that docs/reference/state.md lists the files of two state directories
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	runScripts(t, "testdata/script")

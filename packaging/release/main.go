@@ -1,5 +1,6 @@
 // Command release builds the files of a release. For each system it writes a bill of materials, and an archive with the program,
-// manual pages, completions and licences. SHA256SUMS has the checksums of all files.
+// manual pages, completions and licences. One more archive has the manual as a site, for which mkdocs must be
+// installed. SHA256SUMS has the checksums of all files.
 //
 //	go run ./packaging/release --out dist
 //
@@ -91,6 +92,9 @@ func release(commit, out string, chosen []target, bom bool) error {
 	progress("building manual pages and completions")
 	common, err := src.commonFiles()
 	if err != nil {
+		return err
+	}
+	if err := src.releaseSite(temporary); err != nil {
 		return err
 	}
 	for _, t := range chosen {

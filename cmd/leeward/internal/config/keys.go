@@ -40,7 +40,7 @@ func keys() []key {
 			description: "all places that serve traffic, with or without a name server"},
 		{name: "check", keys: checkKeys()},
 		{name: "checks", keys: namedCheckKeys(), list: true, defaultWords: "[]",
-			description: "additional checks for [`check=` policies](../guides/steering.md#service-checks), with the same keys as `check`. `interval`, `timeout`, `fall`, " +
+			description: "additional checks for [`check=` policies](../guides/checks.md#named-checks), with the same keys as `check`. `interval`, `timeout`, `fall`, " +
 				"`rise` and `slow` default to the values of `check`"},
 		{name: "beacon", defaultWords: "absent: off", keys: beaconKeys(),
 			description: "enables evidence from clients. `beacon: {}` uses all defaults"},

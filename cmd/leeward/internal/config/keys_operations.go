@@ -23,12 +23,12 @@ func adminKeys() []key {
 				{name: "name", kind: identifier(), required: true,
 					description: "owner, as shown in the audit log and in drains"},
 				{name: "role", kind: oneOf("read", "drain", "edit", "admin"), required: true,
-					description: "`read`: view; `drain`: also drain and undrain; `edit`: [only its zones](../running/security.md#customers); " +
+					description: "`read`: view; `drain`: also drain and undrain; `edit`: [only its zones](../guides/customers.md); " +
 						"`admin`: everything"},
 				{name: "zones", kind: domainName(), list: true, acceptsSingle: true, defaultWords: "[]",
 					description: "zones of role `edit`. `*.example.com` is for all zones below `example.com`, and `*` for all"},
 				{name: "names", kind: domainName(), list: true, acceptsSingle: true, defaultWords: "[]",
-					description: "in place of `zones`: names whose addresses a [router](../guides/automation.md#routers) may set"},
+					description: "in place of `zones`: names whose addresses a [router](../guides/routers.md) may set"},
 				{name: "sha256", kind: sum256(), required: true,
 					description: "SHA-256 of the token"},
 			}},
@@ -54,7 +54,7 @@ func adminKeys() []key {
 			}},
 		{name: "limits", keys: []key{
 			{name: "requests", kind: integer(1, 1_000_000_000), fallback: int64(30_000),
-				description: "[limit](../running/security.md#limits) for each caller with role `edit`: requests in a minute, on each node"},
+				description: "[limit](access.md#limits-of-customers) for each caller with role `edit`: requests in a minute, on each node"},
 			{name: "zones", kind: integer(0, 1_000_000), fallback: int64(20_000),
 				description: "zones without a file that such a caller may have"},
 			{name: "records", kind: integer(0, 1_000_000), fallback: int64(100_000),

@@ -192,7 +192,7 @@ func clusterKeys() []key {
 		{name: "join", kind: hostPort(), list: true, fallback: list{},
 			description: "some other nodes, default port 7946. All nodes may have the same list"},
 		{name: "nodes", list: true, defaultWords: "[]",
-			description: "all nodes, so that hosts can [share one file](../start/two-servers.md#one-file-for-all-hosts). Each finds its entry by its " +
+			description: "all nodes, so that hosts can [share one file](../running/cluster.md#one-file-for-all-hosts). Each finds its entry by its " +
 				"addresses. The list gives the defaults of `node.name`, `dns.listen`, `advertise` and `join`",
 			keys: []key{
 				{name: "name", kind: identifier(), required: true,

@@ -11,7 +11,7 @@ type metric struct {
 	desc   *prometheus.Desc
 	kind   prometheus.ValueType
 	name   string
-	help   string // Markdown: docs/running/monitoring.md is made from it
+	help   string // Markdown: docs/reference/metrics.md is made from it
 	labels []string
 }
 
@@ -50,7 +50,7 @@ var (
 	dynamicBatches  = gauge("dynamic_batches", "Batches of updates in service, since the first update of the cluster. The same on all nodes, except for the last second.")
 	dynamicMajority = gauge("dynamic_majority", "1: the node reaches a majority of `cluster.voters`. 0: dynamic updates fail.")
 	dynamicMissing  = gauge("dynamic_voters_missing", "Nodes in `cluster.voters` that this node does not reach, or that have another configuration.")
-	steeredTotal    = counter("steered_answers_total", "Steered answers by colo and by the row that chose them, in the table under Steering, Choice, in the manual. Row 5 is the fallback of a policy; row 6 means that a policy gave no address. `colo` is empty for addresses outside all colos. Starts again at 0 when a reload changes colos or checks.", "colo", "row")
+	steeredTotal    = counter("steered_answers_total", "Steered answers by colo and by the row that chose them, in the table under Steered answers, Choice, in the manual. Row 5 is the fallback of a policy; row 6 means that a policy gave no address. `colo` is empty for addresses outside all colos. Starts again at 0 when a reload changes colos or checks.", "colo", "row")
 	uplinkUp        = gauge("uplink_up", "1: up or unknown; 0.5: at risk; 0: down or drained.", "colo", "uplink")
 	coloCapacity    = gauge("colo_capacity", "Configured capacity. The `colo_` metrics are present if any colo has a capacity or load.", "colo")
 	coloDemand      = gauge("colo_demand", "Steered answers per second that send clients to the colo, from all nodes.", "colo")

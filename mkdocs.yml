@@ -1,0 +1,90 @@
+# "mkdocs build --strict" builds the manual as a site, which works without a web server and without a network.
+site_name: Leeward
+use_directory_urls: false
+theme:
+  name: null
+  custom_dir: packaging/site
+  static_templates: [search.html, pages.js]
+plugins: [] # the search of MkDocs needs a web server, so the theme has its own
+markdown_extensions:
+  - sane_lists
+  - toc: {permalink: "#"}
+
+nav:
+  - Home: index.md
+  - Start:
+      - start/install.md
+      - start/two-servers.md
+      - start/getting-started.md
+      - start/concepts.md
+      - start/three-nodes.md
+  - Guides:
+      - guides/addresses.md
+      - guides/checks.md
+      - guides/hosts.md
+      - guides/steering.md
+      - guides/clients.md
+      - guides/beacon.md
+      - guides/zones.md
+      - guides/console.md
+      - guides/replication.md
+      - guides/delegation.md
+      - guides/dnssec.md
+      - guides/tls.md
+      - guides/acme.md
+      - guides/dynamic.md
+      - guides/automation.md
+      - guides/powerdns-api.md
+      - guides/customers.md
+      - guides/routers.md
+      - guides/network.md
+      - guides/xdp.md
+      - guides/migrating.md
+  - Running:
+      - running/operations.md
+      - running/troubleshooting.md
+      - running/monitoring.md
+      - running/edits.md
+      - running/cluster.md
+      - running/upgrading.md
+      - running/backup.md
+      - running/recovery.md
+      - running/security.md
+      - running/stolen-key.md
+      - running/floods.md
+      - running/process.md
+  - Reference:
+      - Settings of _steer: reference/steer.md
+      - reference/configuration.md
+      - reference/cli.md
+      - reference/status.md
+      - reference/checks.md
+      - reference/answers.md
+      - reference/client-map.md
+      - reference/hosts.md
+      - reference/zone-files.md
+      - reference/safeguards.md
+      - reference/transfers.md
+      - reference/dnssec.md
+      - reference/updates.md
+      - reference/api.md
+      - reference/powerdns-api.md
+      - reference/dyndns.md
+      - reference/access.md
+      - reference/console.md
+      - reference/incidents.md
+      - reference/metrics.md
+      - reference/beacon.md
+      - reference/state.md
+      - reference/imports.md
+      - reference/rfcs.md
+      - reference/comparison.md
+  - Internals:
+      - internals/architecture.md
+      - internals/development.md
+      - internals/laboratory.md
+      - internals/health.md
+      - internals/evidence.md
+      - internals/xdp.md
+      - internals/performance.md
+      - internals/client-tests.md
