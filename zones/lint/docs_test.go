@@ -14,7 +14,7 @@ func TestDocumentedLints(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, text, _ := strings.Cut(string(page), "\n## Check a file\n")
+	_, text, _ := strings.Cut(string(page), "\n## Rules of check\n")
 	text, _, _ = strings.Cut(text, "\n## ")
 	sources, err := filepath.Glob("*.go")
 	if err != nil {
