@@ -69,7 +69,7 @@ func TestSiteSearch(t *testing.T) {
 	} {
 		address := "file://" + filepath.Join(dir, "search.html") + "?q=" + url.QueryEscape(question)
 		shown, err := exec.Command(chromium, "--headless", "--no-sandbox", "--user-data-dir="+t.TempDir(),
-			"--host-resolver-rules=MAP * ~NOTFOUND", "--dump-dom", address).Output()
+			"--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND", "--dump-dom", address).Output()
 		if err != nil {
 			t.Fatal(err)
 		}
