@@ -47,17 +47,35 @@ const deletedBy = "deleted by"
 //	the token                                 may
 //	is empty, for an operator or a panel      yes
 //	has deleted the zone                      yes
-//	is in the log                             if it was created before the zone was deleted
-//	is in the configuration, and has no date  only if it is not known who has deleted the zone
+//	is in the configuration, and has no date  no
+//	is from the second of the deletion        unless release 0.3 has deleted the zone: see grant
+//	is any other                              if it was created before the zone was deleted
 func (h *Head) RestorableBy(t Token) bool {
 	switch by := h.Labels[deletedBy]; {
 	case t.SHA256 == [sha256.Size]byte{}, by == hex.EncodeToString(t.SHA256[:]):
 		return true
-	case !t.Created.IsZero():
-		return !t.Created.After(h.Deleted)
+	case t.Created.IsZero():
+		return false
+	case t.Created.Equal(h.Deleted):
+		return by != ""
 	default:
-		return by == ""
+		return t.Created.Before(h.Deleted)
 	}
+}
+
+// countsFor reports whether a deleted zone counts for the limits of a token: unless it is known to be a former owner's.
+// Otherwise a customer could fill the state with zones that count for nobody.
+func (h *Head) countsFor(t Token) bool {
+	return h.RestorableBy(t) || h.Labels[deletedBy] == "" && !t.Created.After(h.Deleted)
+}
+
+// withLabel returns a copy of a head that is not deleted, with one more label.
+func (h *Head) withLabel(key, value string) *Head {
+	next := h.clone()
+	next.Labels = map[string]string{}
+	maps.Copy(next.Labels, h.Labels)
+	next.Labels[key] = value
+	return next
 }
 
 // clone returns a head that the caller may change before anyone else sees it.
@@ -131,6 +149,14 @@ func (s *State) Deleted() iter.Seq2[zones.Name, *Head] {
 	return func(yield func(zones.Name, *Head) bool) {
 		s.deleted.All()(func(origin zones.Name, c *content) bool { return yield(origin, c.head) })
 	}
+}
+
+// DeletedHead returns the head of a deleted zone, or nil.
+func (s *State) DeletedHead(origin zones.Name) *Head {
+	if c := s.deleted.Get(origin); c != nil {
+		return c.head
+	}
+	return nil
 }
 
 // DeletedLenOf returns the number of dynamic records of a deleted zone.

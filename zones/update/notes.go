@@ -64,17 +64,30 @@ func notesOrigin(origin zones.Name, hasHead bool) zones.Name {
 
 func notesName(in, owner zones.Name) zones.Name { return zones.Name("\x20"+hashOf(string(owner))) + in }
 
+// hasNotes is the label of a head whose zone has had notes. Release 0.3 leaves the notes of a deleted zone behind when
+// it creates another with that origin. The new head lacks the label, so the next owner does not inherit them.
+const hasNotes = "has notes"
+
+// lacksNotes reports whether there is a head, and its zone has never had notes.
+func (h *Head) lacksNotes() bool { return h != nil && h.Labels[hasNotes] == "" }
+
+// storedNotes returns the notes of a zone, which may be empty. The head is nil for a zone that needs a file.
+func (s *State) storedNotes(origin zones.Name, head *Head) *content {
+	if c := s.zones.Get(notesOrigin(origin, head != nil)); c != nil && !head.lacksNotes() {
+		return c
+	}
+	return &content{}
+}
+
 // Notes returns the notes of a lower-case name in a zone, or those of all names if the owner is empty.
 func (s *State) Notes(origin, owner zones.Name) iter.Seq[Note] {
 	return func(yield func(Note) bool) {
-		in := notesOrigin(origin, s.Head(origin) != nil)
-		c := s.zones.Get(in)
-		if c == nil {
-			return
-		}
+		head := s.Head(origin)
+		c := s.storedNotes(origin, head)
 
 		nodes := c.names.all()
 		if owner != "" {
+			in := notesOrigin(origin, head != nil)
 			nodes = slices.Values([]*node{{sets: c.names.get(notesName(in, owner))}})
 		}
 		for n := range nodes {
@@ -157,14 +170,26 @@ func (n Note) putInto(sets []rrset) []rrset {
 	return slices.DeleteFunc(sets, func(s rrset) bool { return s.data == "" })
 }
 
-// sizeOfNotes returns what the notes of a request count for the limits.
-func (r *Request) sizeOfNotes() (s size) {
-	for _, n := range r.Notes {
-		for _, text := range n.Texts {
-			s.records, s.octets = s.records+1, s.octets+len(n.Owner)+1+len(text)
-		}
+// draftNotes returns the stored notes of a zone, with the changes that a request makes.
+func (s *State) draftNotes(r *Request) *draft {
+	head, stored := s.Head(r.Zone), &content{}
+	if r.Order != Create {
+		stored = s.storedNotes(r.Zone, head)
 	}
-	return s
+
+	in := notesOrigin(r.Zone, r.Order == Create || head != nil)
+	d := newDraft(zones.Unready(in, ""), stored)
+	for _, n := range r.Notes {
+		name := notesName(in, n.Owner)
+		d.setSets(name, n.putInto(d.sets(name)))
+	}
+	maps.DeleteFunc(d.before, func(name zones.Name, sets []rrset) bool { return slices.Equal(sets, d.changed[name]) })
+	return d
+}
+
+// tooLong reports whether a text of a note cannot be stored.
+func (n Note) tooLong() bool {
+	return slices.ContainsFunc(n.Texts, func(text string) bool { return len(text) > MaxNoteText })
 }
 
 // withNotes decides about a request that creates or changes a zone, and stores its notes if the result is NOERROR.
@@ -172,23 +197,12 @@ func (b *batch) withNotes(r *Request, decide func(*Request) Result) Result {
 	if len(r.Notes) == 0 && r.Order != Create {
 		return decide(r)
 	}
-
-	in := notesOrigin(r.Zone, r.Order == Create || b.state.Head(r.Zone) != nil)
-	stored := b.state.zones.Get(in)
-	if stored == nil || r.Order == Create {
-		stored = &content{}
+	if i := slices.IndexFunc(r.Notes, Note.tooLong); i >= 0 {
+		return refused("%s %s: a comment or a disabled record is longer than %d octets",
+			r.Notes[i].Owner.Bare(), zones.TypeName(r.Notes[i].Type), MaxNoteText)
 	}
 
-	d := newDraft(zones.Unready(in, ""), stored)
-	for _, n := range r.Notes {
-		if slices.ContainsFunc(n.Texts, func(text string) bool { return len(text) > MaxNoteText }) {
-			return refused("%s %s: a comment or a disabled record is longer than %d octets",
-				n.Owner.Bare(), zones.TypeName(n.Type), MaxNoteText)
-		}
-		name := notesName(in, n.Owner)
-		d.setSets(name, n.putInto(d.sets(name)))
-	}
-	maps.DeleteFunc(d.before, func(name zones.Name, sets []rrset) bool { return slices.Equal(sets, d.changed[name]) })
+	d := b.state.draftNotes(r)
 	records, octets, written := d.growth()
 
 	result := b.room(records, octets, written)
@@ -199,13 +213,19 @@ func (b *batch) withNotes(r *Request, decide func(*Request) Result) Result {
 		return result
 	}
 
-	e := Entry{}
+	e, own := Entry{}, cmp.Or(b.state.zones.Get(r.Zone), &content{offset: serialStep})
+	if own.head.lacksNotes() { // any that are stored belong to an earlier zone
+		e.zones = b.dropNotes(d.base.Origin())
+	}
 	if r.Order == Create {
-		e.zones = append(b.dropNotes(in), b.dropNotes(notesOrigin(r.Zone, false))...)
+		e.zones = append(e.zones, b.dropNotes(notesOrigin(r.Zone, false))...)
 	}
 	if len(d.before) > 0 { // the zone itself counts as changed, too
-		own := cmp.Or(b.state.zones.Get(r.Zone), &content{offset: serialStep})
-		e.zones = append(e.zones, zoneEntry{origin: r.Zone, offset: own.offset})
+		z := zoneEntry{origin: r.Zone, offset: own.offset}
+		if own.head.lacksNotes() {
+			z.head = own.head.withLabel(hasNotes, "yes")
+		}
+		e.zones = append(e.zones, z)
 	}
 	if e.zones = append(e.zones, d.entries()...); !e.Empty() {
 		b.store(e)

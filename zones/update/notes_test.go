@@ -75,3 +75,56 @@ func TestNotes(t *testing.T) {
 		t.Errorf("after a week, %v remain", s.used)
 	}
 }
+
+// Release 0.3 creates a zone without knowing of the notes of the deleted one.
+func TestNotesOfFormerOwner(t *testing.T) {
+	k, origin := newKeeper(t), name(t, "a.")
+	create := k.order(Create, "a.")
+	create.Notes = []Note{{name(t, "www.a."), dns.TypeA, Comments, []string{"former"}}}
+	k.do(create, k.order(Delete, "a."))
+
+	b := k.newBatch(k.state)
+	b.create(new(k.order(Create, "a.")))
+	k.state = b.state
+	if got := slices.Collect(k.state.Notes(origin, "")); got != nil {
+		t.Errorf("the next owner has %v", got)
+	}
+
+	change := k.order(Change, "a.", "+x.a. 60 TXT x")
+	change.Notes = []Note{{name(t, "x.a."), dns.TypeTXT, Comments, []string{"next"}}}
+	k.expect("NOERROR", change)
+	k.expect("NOERROR", k.order(Change, "a.", "+a. 60 NS ns.other."))
+	if got := slices.Collect(k.state.Notes(origin, "")); !reflect.DeepEqual(got, change.Notes) {
+		t.Errorf("after its first note, the next owner has %v", got)
+	}
+	if z := k.zone("a."); z.Records() != 5 {
+		t.Error(records(z))
+	}
+}
+
+func TestGrowthByNotes(t *testing.T) {
+	k, www := newKeeper(t), name(t, "www.a.")
+	disabled := func(texts ...string) Note { return Note{www, dns.TypeA, Disabled, texts} }
+	create := k.order(Create, "a.")
+	create.Notes = []Note{disabled("192.0.2.2")}
+	k.expect("NOERROR", create)
+
+	for what, row := range map[string]struct {
+		changes []string
+		notes   []Note
+		want    int
+	}{
+		"repeat":       {nil, []Note{disabled("192.0.2.2")}, 0},
+		"add":          {nil, []Note{disabled("192.0.2.2", "192.0.2.3")}, 1},
+		"disable":      {[]string{"%www.a. 0 A 192.0.2.1"}, []Note{disabled("192.0.2.1", "192.0.2.2")}, 0},
+		"enable":       {[]string{"+www.a. 60 A 192.0.2.2"}, []Note{disabled()}, 0},
+		"remove twice": {[]string{"+x.a. 60 TXT x", "+x.a. 60 TXT y"}, []Note{disabled(), disabled()}, 1},
+	} {
+		r := k.order(Change, "a.", row.changes...)
+		r.Notes = row.notes
+		after, _ := k.Try(k.state, r)
+		if got := k.state.Growth(&r, k.zone("a."), after).Records; got != row.want {
+			t.Errorf("%s: %d more records, want %d", what, got, row.want)
+		}
+	}
+}

@@ -224,11 +224,9 @@ func (b *batch) delete(r *Request) Result {
 		return Result{dns.RcodeNotAuth, fmt.Sprintf("there is no zone %s", r.Zone.Bare())}
 	}
 
-	z := zoneEntry{origin: r.Zone, step: deleteZone, head: c.head.clone()}
+	z := zoneEntry{origin: r.Zone, step: deleteZone}
+	z.head = c.head.withLabel(deletedBy, hex.EncodeToString(r.Token.SHA256[:]))
 	z.head.Deleted, z.head.signing = b.Now.Truncate(time.Second).UTC(), b.addedToSerial(r.Zone)
-	z.head.Labels = map[string]string{}
-	maps.Copy(z.head.Labels, c.head.Labels)
-	z.head.Labels[deletedBy] = hex.EncodeToString(r.Token.SHA256[:])
 	if file {
 		z.offset = c.offset + serialStep
 	}

@@ -154,6 +154,33 @@ func TestDeletedZone(t *testing.T) {
 	}
 }
 
+func TestOwnerOfDeletedZone(t *testing.T) {
+	token := func(id byte, created time.Time) Token { return Token{SHA256: [32]byte{id}, Created: created} }
+	configured := token(1, time.Time{})
+	known := &Head{Deleted: epoch, Labels: map[string]string{deletedBy: "01" + strings.Repeat("00", 31)}}
+	unknown := &Head{Deleted: epoch} // as release 0.3 leaves it
+
+	for what, row := range map[string]struct {
+		head             *Head
+		token            Token
+		restores, counts bool
+	}{
+		"operator":             {unknown, Token{}, true, true},
+		"deleter":              {known, configured, true, true},
+		"other configured":     {known, token(2, time.Time{}), false, false},
+		"configured, unknown":  {unknown, configured, false, true},
+		"same second":          {known, token(2, epoch), true, true},
+		"same second, unknown": {unknown, token(2, epoch), false, true},
+		"older":                {unknown, token(2, epoch.Add(-time.Second)), true, true},
+		"newer":                {unknown, token(2, epoch.Add(time.Second)), false, false},
+	} {
+		restores, counts := row.head.RestorableBy(row.token), row.head.countsFor(row.token)
+		if restores != row.restores || counts != row.counts {
+			t.Errorf("%s: may restore: %v, counts: %v", what, restores, counts)
+		}
+	}
+}
+
 // TestFileWins: a file replaces the head, and keeps the dynamic records until they are deleted with the head.
 func TestFileWins(t *testing.T) {
 	k := newKeeper(t)

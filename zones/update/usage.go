@@ -26,7 +26,10 @@ func (u Usage) Plus(v Usage) Usage {
 
 // Usage returns what the zones in a scope use. Deleted zones count while they are kept. The set has the zones with
 // their dynamic records.
-func (s *State) Usage(scope Scope, set *zones.Set) (u Usage) {
+func (s *State) Usage(scope Scope, set *zones.Set) Usage { return s.UsageOf(Token{Zones: scope}, set) }
+
+// UsageOf is like Usage for the zones of a token, without those that a former owner has deleted.
+func (s *State) UsageOf(t Token, set *zones.Set) (u Usage) {
 	add := func(c *content) {
 		head := c.head.size()
 		u.Records, u.Octets = u.Records+c.records+head.records, u.Octets+c.octets+head.octets
@@ -35,20 +38,17 @@ func (s *State) Usage(scope Scope, set *zones.Set) (u Usage) {
 		}
 	}
 
-	addNotes := func(origin zones.Name, hasHead bool) {
-		if c := s.zones.Get(notesOrigin(origin, hasHead)); c != nil {
-			add(c)
-		}
-	}
-
-	for origin, c := range inScope(s.zones, scope) {
+	for origin, c := range inScope(s.zones, t.Zones) {
 		add(c)
-		addNotes(origin, c.head != nil)
+		add(s.storedNotes(origin, c.head))
 		u.Targets += targetsOf(set.Zone(origin))
 	}
-	for origin, c := range inScope(s.deleted, scope) {
+	for origin, c := range inScope(s.deleted, t.Zones) {
+		if !c.head.countsFor(t) {
+			continue
+		}
 		if add(c); s.Head(origin) == nil {
-			addNotes(origin, true)
+			add(s.storedNotes(origin, c.head))
 		}
 	}
 	return u
@@ -73,7 +73,10 @@ func inScope(all util.Table[zones.Name, *content], scope Scope) iter.Seq2[zones.
 
 // Growth returns the most that a request adds to the usage. It takes the zone before and after the request; each is nil
 // if it does not exist, or is not known.
-func (r *Request) Growth(before, after *zones.Zone) (u Usage) {
+func (r *Request) Growth(before, after *zones.Zone) Usage { return (&State{}).Growth(r, before, after) }
+
+// Growth is like Request.Growth, but subtracts the notes that the request replaces in this state.
+func (s *State) Growth(r *Request, before, after *zones.Zone) (u Usage) {
 	for _, c := range r.Changes {
 		if c.Class == dns.ClassINET {
 			u.Records, u.Octets = u.Records+1, u.Octets+len(c.Owner)+len(c.RData)
@@ -84,11 +87,14 @@ func (r *Request) Growth(before, after *zones.Zone) (u Usage) {
 		u.Zones = 1
 	}
 	if before != nil && after != nil {
-		u.Records = max(0, after.Records()-before.Records())
+		u.Records = after.Records() - before.Records()
 	}
 
-	notes := r.sizeOfNotes()
-	u.Records, u.Octets = u.Records+notes.records, u.Octets+notes.octets
+	var records, octets int
+	if !slices.ContainsFunc(r.Notes, Note.tooLong) { // otherwise the request is refused
+		records, octets, _ = s.draftNotes(r).growth()
+	}
+	u.Records, u.Octets = max(0, u.Records+records), max(0, u.Octets+octets)
 	u.Targets = max(0, targetsOf(after)-targetsOf(before))
 	return u
 }

@@ -181,17 +181,18 @@ func (c Caller) editor(node ZoneEditor) pdns.Node {
 		return editor
 	}
 
-	editor.Customer = c.token
+	token := c.token
+	token.Zones, editor.Customer = c.Zones, c.token
 	chain, send := editor.Chain, editor.Update
 	editor.Update = func(r update.Request) update.Result {
 		after, _ := chain.Try(r) // if it fails, the leader most likely refuses too, and says why
-		growth := r.Growth(chain.Current().WithRecords.Zone(r.Zone), after)
+		growth := chain.Records.State().Growth(&r, chain.Current().WithRecords.Zone(r.Zone), after)
 
 		// The order matters: an update of another request ends only after it is in the state.
 		running := c.ticket.announce(growth)
 		defer c.ticket.announce(update.Usage{})
 		state := chain.Records.State()
-		total := running.Plus(state.Usage(c.Zones, chain.Current().WithRecords))
+		total := running.Plus(state.UsageOf(token, chain.Current().WithRecords))
 
 		if what := exceeded(total, growth, c.ticket.limits, state.Crowded()); what != "" {
 			why := fmt.Sprintf("the zones of %s would have more than %s; deleted zones count for a week", c, what)

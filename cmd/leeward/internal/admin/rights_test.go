@@ -39,6 +39,25 @@ func TestNextOwner(t *testing.T) {
 	}
 }
 
+// At the limit, a customer can still switch records off and on. The next owner of the domain starts from nothing.
+func TestRecordsAtTheLimit(t *testing.T) {
+	t.Parallel()
+	h := startHoster(t, "{records: 4}")
+	for _, owner := range []string{"former", "next"} {
+		h.grant(owner, `"zones": ["shop.test"]`)
+		h.expect(owner, create("shop.test"), 201)
+		both := patch("shop.test", "www A 192.0.2.1|192.0.2.2")
+		h.expect(owner, both, 204)
+		h.expect(owner, patch("shop.test", "more A 192.0.2.3"), 422)
+
+		for _, end := range []string{`.1"`, `.2"`} {
+			h.expect(owner, strings.Replace(both, end, end+`, "disabled": true`, 1), 204)
+		}
+		h.expect(owner, both, 204)
+		h.expect(owner, "DELETE "+zonesPath+"/shop.test.", 204)
+	}
+}
+
 func TestCustomersSeeNoPaths(t *testing.T) {
 	t.Parallel()
 	h := startHoster(t, "{}")

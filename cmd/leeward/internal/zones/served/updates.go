@@ -19,6 +19,11 @@ func (c *Chain) Update(u update.Request) update.Result {
 	if why := c.admit(&u); why != "" {
 		return update.Result{RCode: dns.RcodeRefused, Why: why}
 	}
+	if u.Order == update.Restore {
+		if result := c.mayRestore(u); result.RCode != dns.RcodeSuccess {
+			return result
+		}
+	}
 
 	var outside []zones.Name
 	for _, r := range u.Changes {
@@ -32,6 +37,20 @@ func (c *Chain) Update(u update.Request) update.Result {
 		c.Hosts.Await(ctx, outside)
 	}
 	return c.Records.Update(u)
+}
+
+// mayRestore decides whether the sender may have a deleted zone. A leader of release 0.3 would give it to anyone.
+func (c *Chain) mayRestore(u update.Request) update.Result {
+	// An update without changes returns when this node has caught up.
+	result := c.Records.Update(update.Request{Zone: zones.Root, Key: zones.Root})
+	if result.RCode == dns.RcodeServerFailure {
+		return result
+	}
+
+	if head := c.Records.State().DeletedHead(u.Zone); head == nil || !head.RestorableBy(u.Token) {
+		return update.Result{RCode: dns.RcodeNotAuth, Why: "there is no deleted zone " + u.Zone.Bare()}
+	}
+	return update.Result{}
 }
 
 // Try decides about a request like Update, but on this node alone, and changes nothing. It also returns the zone as it
