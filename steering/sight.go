@@ -240,12 +240,11 @@ func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) 
 // sameTrouble is how far the falls of a witness and of a service may be apart, beyond the interval of the service.
 const sameTrouble = 10 * time.Second
 
-// A lossy vote says that its target works again after about probesToMend probes. The last losses to a witness and to a
-// service come within sameMending of each other.
-const (
-	probesToMend = 20
-	sameMending  = 6 * time.Second
-)
+// ProbesToMend is the number of last probes of which a lossy target may lose one, and still count as working again.
+const ProbesToMend = 20
+
+// sameMending is how far the last losses to a witness and to a service may be apart.
+const sameMending = 6 * time.Second
 
 // explains reports whether the trouble with a witness came at the same time as a loss.
 func (n *Network) explains(w Vote, l loss, now time.Time) bool {
@@ -255,7 +254,7 @@ func (n *Network) explains(w Vote, l loss, now time.Time) bool {
 	}
 
 	if w.mends() && l.State == VoteLossy {
-		return w.State == VoteDown || now.Sub(w.Since) <= sameMending+probesToMend*max(interval, n.check.Interval)
+		return w.State == VoteDown || now.Sub(w.Since) <= sameMending+ProbesToMend*max(interval, n.check.Interval)
 	}
 	slack := sameTrouble + interval
 	return w.troubleBegan(now).Sub(l.fell(now)) <= slack && l.fell(now).Sub(w.fell(now)) <= slack

@@ -3,6 +3,8 @@ package probe
 import (
 	"math/bits"
 	"time"
+
+	"leeward/steering"
 )
 
 // lossScore finds out whether a target fails in part. Each lost probe raises it by lossWeight, and each success lowers
@@ -33,9 +35,6 @@ const (
 	passesAfterLoss = 24
 	passesAfterDown = 10
 
-	// A lossy target works now if it has lost at most one of its last probesToMend probes.
-	probesToMend = 20
-
 	// So many regular probes are enough after a complete outage. With a steady loss, they often pass by chance.
 	passesAfterOutage = 3
 )
@@ -65,7 +64,7 @@ func (s *lossScore) lose(inOutage bool, now time.Time) {
 
 // isMending reports whether a target that was lossy works now. If it was so before, it takes more losses to end this.
 func (s *lossScore) isMending(was bool) bool {
-	lost := bits.OnesCount32(s.recent & (1<<probesToMend - 1))
+	lost := bits.OnesCount32(s.recent & (1<<steering.ProbesToMend - 1))
 	return s.points > 0 && (lost <= 1 || was && lost <= 2)
 }
 
