@@ -82,11 +82,11 @@ func (n *Network) Refuses(addr netip.Addr, check string, by Author) Refusal {
 		return ""
 	case isSpecial(to):
 		return refuseSpecial
-	case by == Customer && named.confidential():
+	case by == Customer && named.Confidential():
 		return refuseCustomer
 	case by == Operator, isNamed && n.UplinkOf(addr) != NoUplink:
 		return ""
-	case named.confidential():
+	case named.Confidential():
 		return refuseSecret
 	case isPublic(to):
 		return ""
@@ -99,9 +99,9 @@ func (n *Network) RefusesService(s Service, by Author) Refusal {
 	switch {
 	case s.Host == "":
 		return n.Refuses(s.Addr, s.Check, by)
-	case by == Customer && n.checks[s.Check].confidential():
+	case by == Customer && n.checks[s.Check].Confidential():
 		return refuseCustomer
-	case by == Stranger && s.Uplink == NoUplink && n.checks[s.Check].confidential():
+	case by == Stranger && s.Uplink == NoUplink && n.checks[s.Check].Confidential():
 		return refuseSecret
 	}
 	return ""

@@ -219,7 +219,7 @@ func (p *policyParser) findWhyByAddress() string {
 		return "it has a weight of 0"
 	case p.byURL != nil:
 		return "its check is a URL"
-	case check.confidential() || check.Expect != "" || check.Type == CheckICMP:
+	case check.Confidential() || check.Expect != "" || check.Type == CheckICMP:
 		return "its check has headers or expect, or the type icmp or exec"
 	case isNamed && len(p.network.colos) == 0 && len(p.unknownColos) == 0:
 		return "it has a check, and there are no colos"

@@ -93,8 +93,8 @@ func ExpandHeader(header string, secret func(path string) string) string {
 	return before + secret(path) + ExpandHeader(after, secret)
 }
 
-// confidential reports whether a check may give something away to the address: a secret, or a run of a program.
-func (c Check) confidential() bool { return len(c.Headers) > 0 || c.Type == CheckExec }
+// Confidential reports whether a check may give something away to the address: a secret, or a run of a program.
+func (c Check) Confidential() bool { return len(c.Headers) > 0 || c.Type == CheckExec }
 
 // request describes in one line what a probe sends and expects. It omits the timing, so that nodes still vote on the same target while
 // a new timing is deployed.

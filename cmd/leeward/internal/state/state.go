@@ -31,6 +31,7 @@ const (
 	seenFile      = "seen.json"
 	hostsFile     = "hosts.json"
 	serialsFile   = "serials.json"
+	barredFile    = "barred.json"
 )
 
 // Directory is a state directory. With "" nothing is stored.
@@ -143,6 +144,23 @@ func (d Directory) KeepSerials(list []Serial) error {
 		return err
 	}
 	return save(d, serialsFile, list)
+}
+
+// Barred is a check with headers or a program that a customer's policy in a zone asks for.
+type Barred struct {
+	Zone  string `json:"zone"`
+	Check string `json:"check"`
+}
+
+// Barred returns the stored checks of customers.
+func (d Directory) Barred() ([]Barred, error) { return load[Barred](d, barredFile) }
+
+// KeepBarred replaces the stored checks of customers.
+func (d Directory) KeepBarred(list []Barred) error {
+	if err := d.Make(); err != nil {
+		return err
+	}
+	return save(d, barredFile, list)
 }
 
 // load reads a list. If the file is missing, the list is empty. It renames an invalid file, so that nobody uses or overwrites it.

@@ -122,6 +122,7 @@ type Chain struct {
 func NewChain(o Options) *Chain {
 	c := &Chain{Options: o, Notifier: transfer.NewNotifier(o.Logger), versions: rollout.NewVersions(o.Logger)}
 	c.flat, c.present = loadSerials(o), map[zones.Name]dnsserver.Flat{}
+	c.demands.barred = loadBarred(o)
 	c.Follower = follow.New(follow.Options{
 		Node:        o.Settings().Config.Node.Name,
 		Cluster:     o.Cluster,

@@ -15,6 +15,7 @@ import (
 // unchecked has what status says about the guard on probes. It is computed with the services, not for each view.
 type unchecked struct {
 	refused     map[steering.Refusal][]string // "ADDRESS in ZONE"
+	former      []string                      // the zones with barred checks, and without a customer
 	pinged      []string                      // the same for checks by ICMP
 	ofStrangers map[string]bool               // the hosts that only the policies of strangers check
 }
@@ -48,13 +49,15 @@ type asked struct {
 
 // demands has the services that the zones ask for. Only the node's loop uses it.
 type demands struct {
-	of    map[zones.Name][]asked
-	zones map[asked]map[zones.Name]bool
+	of     map[zones.Name][]asked
+	zones  map[asked]map[zones.Name]bool
+	barred barred
 }
 
 // update looks at some zones again. It reports whether guard may have another result now.
 //
-// A service is the operator's if a zone file asks for it without any dynamic record.
+// A service is the operator's if a zone file asks for it without any dynamic record. It stays a customer's after the
+// token is gone if its check is barred.
 func (d *demands) update(z *Zones, origins []zones.Name, n *steering.Network) (changed bool) {
 	if d.of == nil {
 		d.of, d.zones = map[zones.Name][]asked{}, map[asked]map[zones.Name]bool{}
@@ -65,16 +68,19 @@ func (d *demands) update(z *Zones, origins []zones.Name, n *steering.Network) (c
 		zone, old := z.WithRecords.Zone(origin), d.of[origin]
 		wanted := map[asked]bool{}
 		if zone != nil {
-			by, owner := steering.Stranger, z.ownerOf(origin)
-			if owner != "" {
-				by = steering.Customer
-			}
+			owner := z.ownerOf(origin)
 			for _, s := range zone.Services() {
-				a := asked{s, by, owner}
-				if z.inFile[origin] && z.Chosen.Zone(origin).HasService(s) {
+				a := asked{s, steering.Stranger, owner}
+				switch {
+				case z.inFile[origin] && z.Chosen.Zone(origin).HasService(s):
 					a.by, a.owner = steering.Operator, ""
+				case owner != "" || slices.Contains(d.barred.checks[origin], s.Check):
+					a.by = steering.Customer
 				}
 				wanted[a] = true
+			}
+			if zone.Unready() == "" && z.records.SerialOffset(origin) != 0 { // otherwise its policies may come back
+				d.barred.review(origin, wanted, n)
 			}
 		}
 
@@ -119,6 +125,9 @@ func (d *demands) guard(n *steering.Network) (services []steering.Service, u unc
 
 		if why := n.RefusesService(s, a.by); why != "" {
 			for origin := range origins {
+				if a.by == steering.Customer && a.owner == "" {
+					u.former = append(u.former, origin.Bare())
+				}
 				if first, ok := refused[s.ID]; !ok || origin < first.zone { // name the same zone each time
 					refused[s.ID] = refusal{s, why, origin}
 				}
@@ -181,6 +190,10 @@ func (c *Chain) GuardProblems(f *api.Findings) {
 	for _, why := range slices.Sorted(maps.Keys(u.refused)) {
 		f.Warn("not checked, and counted as healthy: %s: %s", some(u.refused[why]), why).
 			Do("if the probes are intended, add the addresses to steering.allow_targets on all nodes")
+	}
+	if len(u.former) > 0 {
+		f.Note("a former customer's policies are in %s: to take them over, remove them and add them again",
+			some(u.former))
 	}
 	if len(u.pinged) == 0 {
 		return

@@ -114,6 +114,9 @@ func (c *Chain) addRecords(z Zones) Zones {
 		z.Owners, z.Trusted = c.demands.owners(network)
 		z.guardedBy = network
 	}
+	if err := c.demands.barred.save(c.State); err != nil {
+		c.Logger.Error("cannot save which checks customers must not use", "error", err)
+	}
 	return z
 }
 
