@@ -43,7 +43,8 @@ Stop all nodes, restore the same file on each, then start them. If another node 
 backup: a node with an empty disk gets everything from it.
 
 The files that the backup replaces are kept in state.directory. A key that was changed after the backup stays, if the node
-still knows it. So does the revocation of a token. With - as FILE, the backup is read from standard input.`,
+still knows it. So does the revocation of a token, if the node has seen it with release 0.4 or later. With - as FILE,
+the backup is read from standard input.`,
 		Example: `  systemctl stop leeward && leeward restore leeward.backup
   leeward restore leeward.backup --print-records example.com    only print the dynamic records of a zone`,
 		Args: argCount(1, 1),
@@ -181,7 +182,8 @@ func printRestored(out io.Writer, s backupSummary, r backup.Restored, cfg *confi
 	}
 	if s.Tokens > r.Revoked {
 		fmt.Fprintln(out, "warning: a token that was revoked after the backup is valid again, unless a voting node "+
-			"has kept its disk; after the start, check: leeward tokens list")
+			"has seen that with release 0.4 or later, and has kept its disk; "+
+			"after the start, check: leeward tokens list")
 	}
 	if r.Earlier != "" {
 		fmt.Fprintln(out, "the earlier state is in", r.Earlier)
