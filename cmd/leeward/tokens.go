@@ -106,12 +106,22 @@ configuration. The nodes store only its hash, so it cannot be shown again.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Name = args[0]
 			send := func(c *admin.Client) (api.CreatedToken, error) { return c.CreateToken(request) }
-			return ask(cmd, &at, send, func(out io.Writer, t api.CreatedToken) { fmt.Fprintln(out, t.Secret) })
+			return ask(cmd, &at, send, func(out io.Writer, t api.CreatedToken) {
+				fmt.Fprintln(out, t.Secret)
+				printOverlaps(cmd.ErrOrStderr(), t.Overlaps)
+			})
 		},
 	}
 	at.flags(cmd)
 	rightsFlags(cmd, &request)
 	return cmd
+}
+
+func printOverlaps(out io.Writer, names []string) {
+	if len(names) > 0 {
+		fmt.Fprintf(out, "note: other tokens can change the same zones or names: %s; revoke those of a former owner\n",
+			util.FirstFew(names, 20, ", "))
+	}
 }
 
 func listTokensCommand() *cobra.Command {
@@ -145,8 +155,11 @@ func revokeTokenCommand() *cobra.Command {
 		Example: "  leeward tokens revoke alice",
 		Args:    argCount(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			send := func(c *admin.Client) (api.Token, error) { return c.RevokeToken(args[0]) }
-			return ask(cmd, &at, send, func(out io.Writer, t api.Token) { fmt.Fprintf(out, "%s is revoked\n", t.Name) })
+			send := func(c *admin.Client) (api.ChangedToken, error) { return c.RevokeToken(args[0]) }
+			return ask(cmd, &at, send, func(out io.Writer, t api.ChangedToken) {
+				fmt.Fprintf(out, "%s is revoked\n", t.Name)
+				printOverlaps(cmd.ErrOrStderr(), t.Overlaps)
+			})
 		},
 	}
 	at.flags(cmd)

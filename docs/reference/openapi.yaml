@@ -277,6 +277,40 @@ components:
         - nodes
         - silent
       type: object
+    ChangedToken:
+      description: ChangedToken is a token that was created or revoked.
+      properties:
+        by:
+          description: who created it
+          type: string
+        created:
+          format: date-time
+          type: string
+        name:
+          type: string
+        names:
+          description: as in TokenRequest
+          items:
+            type: string
+          type: array
+        overlaps:
+          description: other tokens that can change the same zones or names, except those with *
+          items:
+            type: string
+          type: array
+        zones:
+          description: as in TokenRequest
+          items:
+            type: string
+          type: array
+      required:
+        - name
+        - zones
+        - names
+        - created
+        - by
+        - overlaps
+      type: object
     CheckResult:
       description: CheckResult is the result of leeward check --json.
       properties:
@@ -430,6 +464,11 @@ components:
           items:
             type: string
           type: array
+        overlaps:
+          description: other tokens that can change the same zones or names, except those with *
+          items:
+            type: string
+          type: array
         token:
           description: what the customer sends; it cannot be shown again
           type: string
@@ -444,6 +483,7 @@ components:
         - names
         - created
         - by
+        - overlaps
         - token
       type: object
     Cut:
@@ -5299,7 +5339,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: '#/components/schemas/Token'
+                $ref: '#/components/schemas/ChangedToken'
           description: Done.
         "400":
           $ref: '#/components/responses/NoSense'

@@ -45,7 +45,7 @@ func tokenRoutes(node ZoneEditor, guard *Guard) []Route {
 	}, {
 		Method: "DELETE", Pattern: tokensPath + "/{name}", Role: RoleEdit, AllZones: true, Long: true,
 		Summary: "Revoke the token of a customer, on all nodes",
-		Reply:   api.Token{}, Handle: replyWith(tokens.revoke),
+		Reply:   api.ChangedToken{}, Handle: replyWith(tokens.revoke),
 	}}
 }
 
@@ -101,7 +101,7 @@ func (i issuer) create(request api.TokenRequest, _ *http.Request, who Caller) (a
 	var secret string
 	secret, token.SHA256 = NewToken()
 	token.Created, token.By = i.guard.clock().UTC().Truncate(time.Second), who.Name
-	return api.CreatedToken{Token: describeToken(token), Secret: secret}, i.store(update.Grant, token)
+	return api.CreatedToken{ChangedToken: i.describeChange(token, who), Secret: secret}, i.store(update.Grant, token)
 }
 
 func (i issuer) revoke(r *http.Request, who Caller) (any, error) {
@@ -122,7 +122,19 @@ func (i issuer) revoke(r *http.Request, who Caller) (any, error) {
 		return nil, &api.Refusal{Reason: fmt.Sprintf(
 			"there is no token %q; to revoke one of the configuration, remove it there", shorten(name))}
 	}
-	return describeToken(tokens[at]), i.store(update.Revoke, tokens[at])
+	return i.describeChange(tokens[at], who), i.store(update.Revoke, tokens[at])
+}
+
+// describeChange returns a token with those that overlap it. A panel does not see the tokens of the configuration.
+func (i issuer) describeChange(t update.Token, who Caller) api.ChangedToken {
+	overlaps := []string{}
+	for _, other := range i.node.Editor().Chain.Current().Overlaps(t) {
+		if who.Role == RoleAdmin || !other.Created.IsZero() {
+			overlaps = append(overlaps, other.Name)
+		}
+	}
+	slices.Sort(overlaps)
+	return api.ChangedToken{Token: describeToken(t), Overlaps: overlaps}
 }
 
 func (i issuer) store(order update.Order, t update.Token) error {
@@ -184,6 +196,6 @@ func (c *Client) CreateToken(r api.TokenRequest) (t api.CreatedToken, err error)
 }
 
 // RevokeToken revokes the token of a customer.
-func (c *Client) RevokeToken(name string) (t api.Token, err error) {
+func (c *Client) RevokeToken(name string) (t api.ChangedToken, err error) {
 	return t, c.Do("DELETE", tokensPath+"/"+url.PathEscape(name), nil, &t)
 }

@@ -26,8 +26,14 @@ type Token struct {
 	By      string    `json:"by"` // who created it
 }
 
+// ChangedToken is a token that was created or revoked.
+type ChangedToken struct {
+	Token
+	Overlaps []string `json:"overlaps"` // other tokens that can change the same zones or names, except those with *
+}
+
 // CreatedToken is the result of POST /v1/tokens.
 type CreatedToken struct {
-	Token
+	ChangedToken
 	Secret string `json:"token"` // what the customer sends; it cannot be shown again
 }

@@ -89,6 +89,7 @@ func (s *Service) problems(f *api.Findings) {
 	s.zones.Follower.Problems(f)
 	s.zones.EarlierProblems(f)
 	s.zones.GuardProblems(f)
+	s.zones.TokenProblems(f)
 	s.dynamic.Problems(f)
 	s.zones.Hosts.Problems(f)
 	health.StrictDefaults(f, s.config(), s.health.Verdicts())

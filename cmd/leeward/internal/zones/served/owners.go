@@ -6,6 +6,7 @@ import (
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/config/rules"
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/update"
@@ -27,29 +28,40 @@ func (x *tokenIndex) with(cfg *config.Config, records *update.State) (next *toke
 	}
 
 	x = &tokenIndex{map[zones.Name]string{}, cfg, records}
-	add := func(name string, entry zones.Name) {
-		if first, ok := x.byEntry[entry]; !ok || name < first {
-			x.byEntry[entry] = name
+	for t := range x.all {
+		for _, entry := range t.Zones {
+			if first, ok := x.byEntry[entry]; !ok || t.Name < first {
+				x.byEntry[entry] = t.Name
+			}
 		}
 	}
-	for t := range records.Tokens() {
-		for _, entry := range t.Zones {
-			add(t.Name, entry)
+	return x, true
+}
+
+// all yields the tokens of the log, and then the tokens and certificates of the configuration, which have no date.
+func (x *tokenIndex) all(yield func(update.Token) bool) {
+	if x.config == nil {
+		return
+	}
+	for t := range x.records.Tokens() {
+		if !yield(t) {
+			return
 		}
 	}
 
-	configured := slices.Clip(cfg.Admin.Tokens)
-	if cfg.Admin.TLS != nil {
-		for _, c := range cfg.Admin.TLS.Clients {
+	configured := slices.Clip(x.config.Admin.Tokens)
+	if tls := x.config.Admin.TLS; tls != nil {
+		for _, c := range tls.Clients {
 			configured = append(configured, config.Token{Name: c.Name, Zones: c.Zones})
 		}
 	}
 	for _, t := range configured {
-		for _, entry := range t.Zones {
-			add(t.Name, rules.Name(entry))
+		// The list of zones is never nil, which would mean all zones.
+		scope := util.NotNil(util.Map(t.Zones, rules.Name))
+		if !yield(update.Token{Name: t.Name, Zones: scope, Names: util.Map(t.Names, rules.Name)}) {
+			return
 		}
 	}
-	return x, true
 }
 
 // customer returns the token that names a zone most closely, or "". A panel, which has all zones, does not count.
@@ -103,8 +115,7 @@ func (z *Zones) OwnerOfName(name string) string {
 // other rules of the guard.
 func (c *Chain) refusedProbe(u update.Request) string {
 	z, n := c.Current(), c.Settings().Network
-	isSecret := func(check steering.Check) bool { return len(check.Headers) > 0 || check.Type == steering.CheckExec }
-	hasSecrets := slices.ContainsFunc(slices.Collect(maps.Values(n.Checks())), isSecret)
+	hasSecrets := slices.ContainsFunc(slices.Collect(maps.Values(n.Checks())), steering.Check.Confidential)
 	if !hasSecrets || u.Zone == "" || z.ownerOf(u.Zone) == "" { // a request about a token has no zone
 		return ""
 	}
