@@ -56,7 +56,7 @@ func (v *Verdicts) collectVotes(f Facts, blind map[string]bool) *ballot {
 	}
 	for _, h := range f.Sheets {
 		if v.isConnected() {
-			for _, vote := range n.inBlindFamily(h.Sheet.Colo, h.Sheet.Votes) {
+			for _, vote := range inBlindFamily(n, h.Sheet.Colo, h.Sheet.Votes) {
 				b.blindTo[observed{h.Sheet.Observer, vote.Target}] = true
 			}
 		}
@@ -132,7 +132,7 @@ type visibility struct {
 // endOfTime stands for the fall of a vote that has not fallen yet.
 var endOfTime = time.Unix(1<<40, 0)
 
-func (n *Network) visibilityOf(colo string, votes []Vote) (s visibility) {
+func visibilityOf(n *Network, colo string, votes []Vote) (s visibility) {
 	colos := map[ColoIndex]bool{}
 	var lastFall time.Time // of a target in another colo
 	var lostWitnesses []Vote
@@ -165,7 +165,7 @@ func (n *Network) visibilityOf(colo string, votes []Vote) (s visibility) {
 //	reaches neither, and lost a witness together with the other colos      blind
 //	reaches neither, and votes on targets in three other colos or more     blind
 //	anything else                                                          not blind: the few colos that it probes may be down
-func (n *Network) Blind(colo string, votes []Vote) bool { return n.visibilityOf(colo, votes).blind() }
+func (n *Network) Blind(colo string, votes []Vote) bool { return visibilityOf(n, colo, votes).blind() }
 
 func (s visibility) blind() bool {
 	return !s.reachesTarget && !s.reachesWitness && (s.lostWitness || s.otherColos >= 3)
@@ -174,7 +174,7 @@ func (s visibility) blind() bool {
 // CutOff reports whether an observer is cut off from the other colos. This is true if it is blind, also in just one
 // family, or if it probes targets in three or more other colos and reaches none of them. It may still reach a witness.
 func (n *Network) CutOff(colo string, votes []Vote) bool {
-	return n.visibilityOf(colo, votes).cutOff() || n.inBlindFamily(colo, votes) != nil
+	return visibilityOf(n, colo, votes).cutOff() || inBlindFamily(n, colo, votes) != nil
 }
 
 func (s visibility) cutOff() bool {
@@ -182,10 +182,10 @@ func (s visibility) cutOff() bool {
 }
 
 // observersWhere returns the names of the observers whose visibility satisfies a condition.
-func (n *Network) observersWhere(sheets []Heard, is func(visibility) bool) map[string]bool {
+func observersWhere(n *Network, sheets []Heard, is func(visibility) bool) map[string]bool {
 	names := map[string]bool{}
 	for _, h := range sheets {
-		if is(n.visibilityOf(h.Sheet.Colo, h.Sheet.Votes)) {
+		if is(visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes)) {
 			names[h.Sheet.Observer] = true
 		}
 	}
@@ -194,7 +194,7 @@ func (n *Network) observersWhere(sheets []Heard, is func(visibility) bool) map[s
 
 // inBlindFamily returns the votes of an observer in a family in which it has lost its witnesses, together with all other
 // colos.
-func (n *Network) inBlindFamily(colo string, votes []Vote) (blind []Vote) {
+func inBlindFamily(n *Network, colo string, votes []Vote) (blind []Vote) {
 	var of [families][]Vote
 	var troubled [families]bool
 	for _, w := range n.witnesses {
@@ -213,7 +213,7 @@ func (n *Network) inBlindFamily(colo string, votes []Vote) (blind []Vote) {
 				of[f] = append(of[f], vote)
 			}
 		}
-		if s := n.visibilityOf(colo, of[f]); s.otherColos > 0 && s.blind() {
+		if s := visibilityOf(n, colo, of[f]); s.otherColos > 0 && s.blind() {
 			blind = append(blind, of[f]...)
 		}
 	}
@@ -225,7 +225,7 @@ func (n *Network) inBlindFamily(colo string, votes []Vote) (blind []Vote) {
 //
 //	reaches another colo, or
 //	has long reached a service in part, while no node hears the witness at all
-func (n *Network) withoutDeadWitnesses(f *Facts) []Heard {
+func withoutDeadWitnesses(n *Network, f *Facts) []Heard {
 	dead := map[TargetID]bool{}
 	misses := func(v Vote) bool { return v.isLost() && n.isWitness(v.Target) && !f.anyVotes(v.Target, Vote.isClean) }
 	hears := func(v Vote) bool { return v.State != VoteDown }
@@ -233,7 +233,7 @@ func (n *Network) withoutDeadWitnesses(f *Facts) []Heard {
 	for _, h := range f.Sheets {
 		for _, v := range util.Filter(h.Sheet.Votes, misses) {
 			longSilent := f.Now.Sub(v.Since) > sameTrouble && !f.anyVotes(v.Target, hears)
-			if h.Age <= f.Stale && (n.visibilityOf(h.Sheet.Colo, h.Sheet.Votes).reachesTarget ||
+			if h.Age <= f.Stale && (visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes).reachesTarget ||
 				longSilent && slices.ContainsFunc(h.Sheet.Votes, reachesInPart)) {
 				dead[v.Target] = true
 			}
@@ -263,16 +263,16 @@ func (f *Facts) anyVotes(id TargetID, is func(Vote) bool) bool {
 //	it is heard, and hears nobody
 //	it loses packets to all other colos, and to each witness that another node reaches without a loss
 //	it has lost both other colos, and reaches no witness, while one of these colos reaches the other
-func (n *Network) addImpaired(names map[string]bool, f *Facts) {
+func addImpaired(n *Network, names map[string]bool, f *Facts) {
 	for i := range f.Sheets {
 		h := &f.Sheets[i]
-		if _, deaf := f.deafSince(h); deaf || n.hasLossyLine(h, f) || n.hasLostBoth(h, f) {
+		if _, deaf := f.deafSince(h); deaf || hasLossyLine(n, h, f) || hasLostBoth(n, h, f) {
 			names[h.Sheet.Observer] = true
 		}
 	}
 }
 
-func (n *Network) hasLossyLine(h *Heard, f *Facts) bool {
+func hasLossyLine(n *Network, h *Heard, f *Facts) bool {
 	lossy, elsewhere, clean := false, false, h.Losses == nil
 	for i := 0; i < len(h.Sheet.Votes) && !clean; i++ {
 		vote := h.Sheet.Votes[i]
@@ -285,12 +285,12 @@ func (n *Network) hasLossyLine(h *Heard, f *Facts) bool {
 	return lossy && elsewhere && !clean
 }
 
-func (n *Network) hasLostBoth(h *Heard, f *Facts) bool {
+func hasLostBoth(n *Network, h *Heard, f *Facts) bool {
 	if len(n.colos) != 3 {
 		return false
 	}
 
-	s := n.visibilityOf(h.Sheet.Colo, h.Sheet.Votes)
+	s := visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes)
 	reachesThird := func(other Heard) bool {
 		return other.Age <= f.Stale && other.Sheet.Colo != h.Sheet.Colo && slices.ContainsFunc(other.Sheet.Votes, func(v Vote) bool {
 			t, known := n.Target(v.Target)

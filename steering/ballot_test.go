@@ -39,7 +39,7 @@ func sheetOf(t testing.TB, n *Network, who, votes string) Heard {
 				}
 			}
 		} else {
-			vote.Target = n.targetsOf(n.uplinkNamed(t, name))[0].ID
+			vote.Target = targetsOf(n, n.uplinkNamed(t, name))[0].ID
 		}
 		state, vote.Turning = strings.CutSuffix(state, "?")
 		vote.State = map[string]VoteState{"up": VoteUp, "lossy": VoteLossy, "down": VoteDown}[state]

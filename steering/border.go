@@ -8,8 +8,8 @@ import (
 
 // badBorders returns the upstreams that lose packets at their border, as a full or attacked link to other networks
 // does. The colos of such an upstream reach each other, so their votes would hide the fault, and blame other colos.
-func (n *Network) badBorders(paths []path) []string {
-	return slices.DeleteFunc(suspects(paths), func(name string) bool { return !n.hasBadBorder(name, paths) })
+func badBorders(n *Network, paths []path) []string {
+	return slices.DeleteFunc(suspects(paths), func(name string) bool { return !hasBadBorder(n, name, paths) })
 }
 
 // allKnowBorders reports whether no node of release 0.2 is in the cluster. Such a node counts all votes, so all must.
@@ -25,7 +25,7 @@ func (b *ballot) allKnowBorders() bool {
 // badBorderOf returns the upstream with a bad border that keeps a colo from voting on a target in another colo, or "".
 func (v *Verdicts) badBorderOf(colo string, t Target) string {
 	for _, name := range v.badBorders[familyOf(t.Addr)] {
-		if slices.Contains(v.network.coloUpstreams(colo), name) {
+		if slices.Contains(coloUpstreams(v.network, colo), name) {
 			return name
 		}
 	}
@@ -62,7 +62,7 @@ func suspects(paths []path) []string {
 //	at most half of those out of it, if there are any         good: the servers may have failed
 //	at most half of all that do not use some other upstream   good: that upstream, or the link to it, may be the cause
 //	more than half in each of these counts                    bad
-func (n *Network) hasBadBorder(upstream string, paths []path) bool {
+func hasBadBorder(n *Network, upstream string, paths []path) bool {
 	only := []string{upstream}
 	into, outOf := farEnds{}, farEnds{}
 	var elsewhere []float64

@@ -34,7 +34,7 @@ type ColoDemand struct {
 	Shed     uint8   // number of slices that the colo sheds because of its load
 }
 
-// allocationInput is the input of an allocation, besides the verdicts. In the zero value no colo has a capacity or a
+// newAllocationInput is the input of an allocation, besides the verdicts. In the zero value no colo has a capacity or a
 // load.
 type allocationInput struct {
 	mapDigest Digest // of the client map
@@ -44,8 +44,8 @@ type allocationInput struct {
 	preempt   bool      // while any uplink is up, a colo that only has uplinks at risk is unhealthy
 }
 
-// allocationInput extracts the input from the facts.
-func (n *Network) allocationInput(f *Facts, loads []Load) (p allocationInput) {
+// newAllocationInput extracts the input from the facts.
+func newAllocationInput(n *Network, f *Facts, loads []Load) (p allocationInput) {
 	if f.Regions == nil {
 		return p
 	}
@@ -72,12 +72,12 @@ type coloRoom struct {
 //
 // A colo that sheds 10 of 100 slices gets room for 90 % of the demand that it would serve otherwise. It also sheds 10
 // slices of each region whose demand is unknown.
-func (v *Verdicts) allocate(input allocationInput, before *allocation) *allocation {
+func allocate(v *Verdicts, input allocationInput, before *allocation) *allocation {
 	n := v.network
 	if len(input.regions) == 0 {
 		return nil
 	}
-	rooms := v.coloRooms(input)
+	rooms := coloRooms(v, input)
 	key := input.digest(rooms)
 	if before != nil && before.key == key {
 		return before
@@ -117,7 +117,7 @@ func (v *Verdicts) allocate(input allocationInput, before *allocation) *allocati
 
 // coloRooms returns how much demand each colo can serve, before it sheds load. A colo is healthy if it has an uplink that is up or at
 // risk. With pre-emption, an uplink at risk counts only if no other uplink is up.
-func (v *Verdicts) coloRooms(input allocationInput) []coloRoom {
+func coloRooms(v *Verdicts, input allocationInput) []coloRoom {
 	rooms := make([]coloRoom, len(v.network.colos))
 	for c := range rooms {
 		rooms[c] = coloRoom{maxDemand: v.network.colos[c].Capacity, keptSlices: Slices}

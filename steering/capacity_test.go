@@ -139,8 +139,8 @@ func TestCapacityProperties(t *testing.T) {
 				v.Uplinks[u] = Verdict{State: Down, Measured: Down}
 			}
 		}
-		v.gradeTables[ipv4] = v.newGradeTable(ipv4)
-		p := v.allocate(wants, nil)
+		v.gradeTables[ipv4] = newGradeTable(v, ipv4)
+		p := allocate(v, wants, nil)
 		total, poured, room := 0., 0., false
 		for _, d := range wants.demand {
 			total += d

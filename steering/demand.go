@@ -56,7 +56,7 @@ func (r *Regions) total(sheets []Heard) []float64 {
 
 // coloLoads returns the load of each colo, and the slices that it sheds. For both, it takes the lower median of what the colo's nodes
 // report.
-func (n *Network) coloLoads(f *Facts) []Load {
+func coloLoads(n *Network, f *Facts) []Load {
 	reported := make([][]Load, len(n.colos))
 	for _, h := range f.Sheets {
 		c, ok := n.Colo(h.Sheet.Colo)

@@ -78,7 +78,7 @@ type serviceGrade struct {
 }
 
 // newGradeTable builds the table for answers with addresses of a family.
-func (v *Verdicts) newGradeTable(f family) (g gradeTable) {
+func newGradeTable(v *Verdicts, f family) (g gradeTable) {
 	g.uplinks, g.uplinkSlices = make([]gradeSet, len(v.Uplinks)), make([]uint8, len(v.Uplinks))
 	for u := range v.Uplinks {
 		verdict := v.Uplinks[u].forFamily(f)

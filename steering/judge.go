@@ -46,11 +46,11 @@ func Judge(n *Network, f Facts) *Verdicts {
 	v := &Verdicts{network: n, Uplinks: make([]Verdict, len(n.uplinks)), calm: f.indexServices(), now: f.Now}
 	f.Sheets = util.Map(f.Sheets, Heard.sorted)
 	f.Sheets = v.translate(&f)
-	f.Sheets = n.withoutDeadWitnesses(&f)
+	f.Sheets = withoutDeadWitnesses(n, &f)
 	v.unread = util.Map(util.Filter(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && h.Bulletin == nil }),
 		func(h Heard) string { return h.Sheet.Observer })
 	v.legacy, v.left, v.flaws = !f.allReportLosses(), f.leftByName(), f.Flaws
-	blind := n.observersWhere(f.Sheets, visibility.blind)
+	blind := observersWhere(n, f.Sheets, visibility.blind)
 	if forAddresses := v.findSights(&f); len(n.colos) == 0 {
 		blind = forAddresses
 	}
@@ -62,17 +62,17 @@ func Judge(n *Network, f Facts) *Verdicts {
 	}
 	v.hearsOthers = f.Self.Name != "" && v.Alone == ""
 	if v.isConnected() {
-		blind = n.observersWhere(f.Sheets, visibility.cutOff)
+		blind = observersWhere(n, f.Sheets, visibility.cutOff)
 	}
 	if !v.legacy {
-		n.addImpaired(blind, &f)
+		addImpaired(n, blind, &f)
 	}
 	b := v.collectVotes(f, blind)
 	if !v.legacy {
 		v.judgePaths(b)
 	}
 	for u := range v.Uplinks {
-		before, targets := f.Before.verdictOn(n, UplinkIndex(u)), n.targetsOf(UplinkIndex(u))
+		before, targets := f.Before.verdictOn(n, UplinkIndex(u)), targetsOf(n, UplinkIndex(u))
 		v.Uplinks[u] = v.judgeTargets(UplinkIndex(u), targets, b, before, &f)
 		if !v.legacy {
 			v.judgeFamilies(UplinkIndex(u), targets, b, before, &f)
@@ -102,11 +102,11 @@ func Judge(n *Network, f Facts) *Verdicts {
 	if f.Before != nil {
 		previous = f.Before.allocation
 	}
-	v.loads = n.coloLoads(&f)
-	return v.finish(n, n.allocationInput(&f, v.loads), previous)
+	v.loads = coloLoads(n, &f)
+	return v.finish(n, newAllocationInput(n, &f, v.loads), previous)
 }
 
-func (n *Network) targetsOf(u UplinkIndex) []Target {
+func targetsOf(n *Network, u UplinkIndex) []Target {
 	from := slices.IndexFunc(n.targets, func(t Target) bool { return t.Uplink == u })
 	if from < 0 {
 		return nil
@@ -199,7 +199,7 @@ func (v *Verdicts) judgeTargets(u UplinkIndex, targets []Target, b *ballot, befo
 	if len(targets) == 0 || targets[0].ID&serviceBit == 0 {
 		verdict.Lossy = false // for an uplink, only the findings of loss decide this
 	}
-	verdict.Ramp = v.network.uplinkRamp(u, verdict.Measured, found, before, *f)
+	verdict.Ramp = uplinkRamp(v.network, u, verdict.Measured, found, before, *f)
 	return verdict
 }
 

@@ -94,7 +94,7 @@ func (v *Verdicts) uplinkFamilies(before *Verdicts) (list []uplinkFamily) {
 	for i := range v.Uplinks {
 		u := UplinkIndex(i)
 		was := before.verdictOn(v.network, u)
-		for f, targets := range byFamily(v.network.targetsOf(u)) {
+		for f, targets := range byFamily(targetsOf(v.network, u)) {
 			if f := family(f); targets != nil {
 				list = append(list, uplinkFamily{u, f, targets, v.Uplinks[u].forFamily(f), was.familyBefore(f)})
 			}
@@ -114,7 +114,7 @@ func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 		}
 	}
 	related := func(l uplinkFamily) bool {
-		return slices.ContainsFunc(failing, func(other uplinkFamily) bool { return v.network.shareUpstream(l, other) })
+		return slices.ContainsFunc(failing, func(other uplinkFamily) bool { return shareUpstream(v.network, l, other) })
 	}
 	for _, l := range uplinks {
 		is := v.summarizeLoss(l, b, f.Before)
@@ -163,7 +163,7 @@ func (v *Verdict) markLossy(reason string) {
 }
 
 // shareUpstream reports whether two uplinks have the same upstream and address family, but are in different colos.
-func (n *Network) shareUpstream(a, b uplinkFamily) bool {
+func shareUpstream(n *Network, a, b uplinkFamily) bool {
 	return n.coloOf[a.uplink] != n.coloOf[b.uplink] && a.family == b.family && overlap(n.uplinks[a.uplink].Upstreams, n.uplinks[b.uplink].Upstreams)
 }
 
@@ -207,7 +207,7 @@ func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
 			continue
 		}
 		for _, from := range uplinks {
-			if from.before == nil || !from.before.Lossy || from.family != to.family || n.shareUpstream(from, to) || !n.receivedClientsOf(to, from, f.Before) {
+			if from.before == nil || !from.before.Lossy || from.family != to.family || shareUpstream(n, from, to) || !receivedClientsOf(n, to, from, f.Before) {
 				continue
 			}
 			for _, l := range []uplinkFamily{from, to} {
@@ -237,7 +237,7 @@ func stopIgnoring(uplinks []uplinkFamily, related func(uplinkFamily) bool, now t
 
 // receivedClientsOf reports whether most clients of a lossy uplink moved to the colo of the uplink receiver. Clients move to the
 // nearest colo with a usable uplink. If this is their own colo, they did not move.
-func (n *Network) receivedClientsOf(receiver, lossy uplinkFamily, before *Verdicts) bool {
+func receivedClientsOf(n *Network, receiver, lossy uplinkFamily, before *Verdicts) bool {
 	for _, c := range n.Nearest(n.colos[n.coloOf[lossy.uplink]].Location) {
 		for u := range n.uplinks {
 			if was := before.verdictOn(n, UplinkIndex(u)).familyBefore(receiver.family); n.coloOf[u] == c && was != nil && was.Usable() {

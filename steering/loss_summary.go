@@ -44,12 +44,12 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, before *Verdicts) (s
 			if !reports || c.Blind || inside || v.badBorderOf(c.Colo, l.targets[i]) != "" {
 				continue
 			}
-			loss, shares := o.losses.lossOf(l.targets[i].ID), overlap(n.coloUpstreams(c.Colo), through)
+			loss, shares := o.losses.lossOf(l.targets[i].ID), overlap(coloUpstreams(n, c.Colo), through)
 			recent, minute := loss.Recent.share(), loss.Minute.share()
-			if loss.Minute.Failed > 0 && !shares && !n.reachesWitness(o.sheet) {
+			if loss.Minute.Failed > 0 && !shares && !reachesWitness(n, o.sheet) {
 				ownRecent, ownMinute, compared := v.baselineLoss(o, through, before)
 				if !compared {
-					ownRecent, ownMinute, compared = n.lossOnWayBack(l, o, b)
+					ownRecent, ownMinute, compared = lossOnWayBack(n, l, o, b)
 				}
 				if !compared { // the observer itself may be losing packets
 					continue
@@ -76,18 +76,18 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, before *Verdicts) (s
 	}
 	sum.recent, sum.minute = sum.recent/float64(sum.observers), sum.minute/float64(sum.observers)
 	sum.agreed = sum.failures >= minFailures/2 &&
-		(overlap(through, v.badBorders[l.family]) || n.quorum(l.targets[0], seen, VoteLossy, false).reached)
-	sum.oneSided = sum.agreed && n.haveCommonUpstream(l, b)
+		(overlap(through, v.badBorders[l.family]) || countQuorum(n, l.targets[0], seen, VoteLossy, false).reached)
+	sum.oneSided = sum.agreed && haveCommonUpstream(n, l, b)
 	return sum
 }
 
 // haveCommonUpstream reports whether one upstream is used by all other colos that have a fresh vote on an uplink.
-func (n *Network) haveCommonUpstream(l uplinkFamily, b *ballot) bool {
+func haveCommonUpstream(n *Network, l uplinkFamily, b *ballot) bool {
 	common := slices.Clone(n.upstreams)
 	for _, t := range l.targets {
 		for _, c := range b.votes[t.ID] {
 			if c.Fresh && c.Colo != n.colos[n.coloOf[l.uplink]].Name {
-				used := n.coloUpstreams(c.Colo)
+				used := coloUpstreams(n, c.Colo)
 				common = slices.DeleteFunc(common, func(name string) bool { return !slices.Contains(used, name) })
 			}
 		}
@@ -110,7 +110,7 @@ func (v *Verdicts) baselineLoss(o lossReport, through []string, before *Verdicts
 		}
 		switch upstreams := n.uplinks[t.Uplink].Upstreams; {
 		case overlap(upstreams, through), v.Uplinks[t.Uplink].forFamily(familyOf(t.Addr)).Measured == Down:
-		case overlap(upstreams, n.coloUpstreams(o.sheet.Colo)):
+		case overlap(upstreams, coloUpstreams(n, o.sheet.Colo)):
 			own = append(own, vote)
 		default:
 			foreign = append(foreign, vote)
@@ -144,16 +144,16 @@ func (v *Verdicts) baselineLoss(o lossReport, through []string, before *Verdicts
 
 // reachesWitness reports whether a witness shows that the line of an observer loses nothing. Among more than two colos,
 // one behind the observer's own upstream does not, because the border of that upstream may be the cause.
-func (n *Network) reachesWitness(s *Sheet) bool {
+func reachesWitness(n *Network, s *Sheet) bool {
 	return slices.ContainsFunc(n.witnesses, func(w Witness) bool {
 		vote, ok := findVote(s.Votes, w.ID)
-		return ok && vote.isClean() && (len(n.colos) == 2 || !slices.Contains(n.coloUpstreams(s.Colo), w.Upstream))
+		return ok && vote.isClean() && (len(n.colos) == 2 || !slices.Contains(coloUpstreams(n, s.Colo), w.Upstream))
 	})
 }
 
 // lossOnWayBack is the baseline of an observer that probes no third colo. It is what the uplink's own nodes lose to
 // the observer's colo: a bad line spoils both directions, and a bad server only one.
-func (n *Network) lossOnWayBack(l uplinkFamily, o lossReport, b *ballot) (recent, minute float64, compared bool) {
+func lossOnWayBack(n *Network, l uplinkFamily, o lossReport, b *ballot) (recent, minute float64, compared bool) {
 	if len(n.colos) != 2 {
 		return 0, 0, false
 	}

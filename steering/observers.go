@@ -32,7 +32,7 @@ func (n *Network) Assign(self Member, alive []Member, services []Service) []Targ
 	}
 	upstreams := map[string][]string{}
 	for colo := range nodes {
-		upstreams[colo] = n.coloUpstreams(colo)
+		upstreams[colo] = coloUpstreams(n, colo)
 	}
 	own := n.coloOfMember(self)
 	var mine []Target
@@ -153,7 +153,7 @@ func (n *Network) AssignBuckets(r *Roster, f *Facts, present *[Buckets]bool) (mi
 	for i := range f.Sheets {
 		if h := &f.Sheets[i]; h.Age <= f.Stale {
 			colo := n.coloOfMember(Member{Colo: h.Sheet.Colo})
-			nodes = append(nodes, prospect{h, colo, n.coloUpstreams(colo), hashName(h.Sheet.Observer), h.Bulletin.gaps()})
+			nodes = append(nodes, prospect{h, colo, coloUpstreams(n, colo), hashName(h.Sheet.Observer), h.Bulletin.gaps()})
 		}
 	}
 

@@ -22,12 +22,12 @@ func (v *Verdicts) judgePaths(b *ballot) {
 	n := v.network
 	v.doubtful = map[TargetID]bool{}
 	for f := range families {
-		paths := n.paths(b, f)
+		paths := pathsOf(n, b, f)
 		for _, id := range doubtfulTargets(paths) {
 			v.doubtful[id] = true
 		}
 		if b.allKnowBorders() {
-			v.badBorders[f] = n.badBorders(paths)
+			v.badBorders[f] = badBorders(n, paths)
 		}
 	}
 }
@@ -42,8 +42,8 @@ func (b *ballot) anyLoss() bool {
 	return false
 }
 
-// paths returns the paths to the targets of one family, from the observers that were heard recently and are not blind.
-func (n *Network) paths(b *ballot, f family) []path {
+// pathsOf returns the paths to the targets of one family, from the observers that were heard recently and are not blind.
+func pathsOf(n *Network, b *ballot, f family) []path {
 	var list []path
 	for _, t := range n.targets {
 		for _, c := range b.votes[t.ID] {
@@ -52,7 +52,7 @@ func (n *Network) paths(b *ballot, f family) []path {
 				continue
 			}
 			list = append(list, path{
-				from:   n.coloUpstreams(c.Colo),
+				from:   coloUpstreams(n, c.Colo),
 				to:     n.uplinks[t.Uplink].Upstreams,
 				target: t.ID,
 				down:   c.Vote.State == VoteDown,

@@ -47,7 +47,7 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was standing) (found t
 		count = func(least VoteState) voteCount { return v.countNodes(t, used, votes, least, was) }
 	} else if outside {
 		count = func(least VoteState) voteCount {
-			return v.network.quorum(t, used, least, was.state == VoteDown && least == VoteDown)
+			return countQuorum(v.network, t, used, least, was.state == VoteDown && least == VoteDown)
 		}
 	}
 	found = targetVerdict{target: t, state: Up, counted: used}
@@ -148,7 +148,7 @@ func (g *group) majorityBad() bool { return 2*g.bad > g.all }
 
 func (g *group) name() string { return strings.Join(g.upstreams, "+") }
 
-// quorum counts the votes by provider group. Each colo has one vote, by the majority of its nodes, and each group has one, by the
+// countQuorum counts the votes by provider group. Each colo has one vote, by the majority of its nodes, and each group has one, by the
 // majority of its colos. A tie means up. A vote is bad if its state is the given one or worse.
 //
 //	groups that say bad                                                           result
@@ -163,8 +163,8 @@ func (g *group) name() string { return strings.Join(g.upstreams, "+") }
 // A target that is confirmed down stays down until the majority reports it up. Otherwise the votes of a colo that was
 // cut off, and is heard again, could change the state of the target to up, although the other colos have not seen it
 // recover.
-func (n *Network) quorum(t Target, votes []Counted, least VoteState, confirmed bool) voteCount {
-	r := voteCount{groups: n.groups(votes, least)}
+func countQuorum(n *Network, t Target, votes []Counted, least VoteState, confirmed bool) voteCount {
+	r := voteCount{groups: groupVotes(n, votes, least)}
 	bad, of := tally(r.groups, "")
 	r.summary = fmt.Sprintf("%d of %d provider groups say up", of, of)
 	if r.anyBad = bad > 0; !r.anyBad {
@@ -205,8 +205,8 @@ func tally(groups []group, excluded string) (bad, of int) {
 	return bad, of
 }
 
-// groups gives each colo one vote, and sorts the colos into provider groups. Nodes outside all colos count as a colo without upstreams.
-func (n *Network) groups(votes []Counted, least VoteState) []group {
+// groupVotes gives each colo one vote, and sorts the colos into provider groups. Nodes outside all colos count as a colo without upstreams.
+func groupVotes(n *Network, votes []Counted, least VoteState) []group {
 	nodes := map[string]*group{} // by colo; here bad and all count nodes instead of colos
 	for _, v := range votes {
 		colo := v.Colo
@@ -215,7 +215,7 @@ func (n *Network) groups(votes []Counted, least VoteState) []group {
 		}
 		g := nodes[colo]
 		if g == nil {
-			g = &group{upstreams: n.coloUpstreams(colo)}
+			g = &group{upstreams: coloUpstreams(n, colo)}
 			nodes[colo] = g
 		}
 		g.all++
@@ -241,7 +241,7 @@ func (n *Network) groups(votes []Counted, least VoteState) []group {
 }
 
 // coloUpstreams returns the upstreams of a colo, sorted, or nil if the network does not have the colo.
-func (n *Network) coloUpstreams(colo string) []string {
+func coloUpstreams(n *Network, colo string) []string {
 	if c, ok := n.byName[colo]; ok {
 		return n.upstreamsOf[c]
 	}

@@ -98,7 +98,7 @@ func median[T any](list []T, compare func(a, b T) int) T {
 //
 // The end of a drain starts no ramp, and ends a ramp that began earlier: operators expect their commands to work at
 // once.
-func (n *Network) uplinkRamp(u UplinkIndex, measured State, targets []targetVerdict, before *Verdict, f Facts) Ramp {
+func uplinkRamp(n *Network, u UplinkIndex, measured State, targets []targetVerdict, before *Verdict, f Facts) Ramp {
 	var r Ramp
 	switch {
 	case f.Ramp <= 0 || measured != Up && measured != AtRisk:

@@ -161,7 +161,7 @@ func (w *world) changeNetwork(before *Verdicts) {
 
 // shareBetween returns the share of the tries from a colo to a target that fail.
 func (w *world) shareBetween(colo string, t Target) float64 {
-	share, from := w.failedShare[t.Uplink][familyOf(t.Addr)], w.n.coloUpstreams(colo)
+	share, from := w.failedShare[t.Uplink][familyOf(t.Addr)], coloUpstreams(w.n, colo)
 	into := w.n.uplinks[t.Uplink].Has(w.border) && !slices.Contains(from, w.border)
 	outOf := !w.n.uplinks[t.Uplink].Has(w.border) && slices.Equal(from, []string{w.border})
 	if into || outOf {

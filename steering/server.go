@@ -36,7 +36,7 @@ func (n *Network) ReachOfBoth(name string, addrs [2][]netip.Addr, p *Policy) (or
 		}
 	}
 	if reach[0] != nil && reach[1] != nil {
-		n.join(reach[0], reach[1], p)
+		joinServers(n, reach[0], reach[1], p)
 	}
 
 	plain := reach
@@ -48,8 +48,8 @@ func (n *Network) ReachOfBoth(name string, addrs [2][]netip.Addr, p *Policy) (or
 	return order, reach
 }
 
-// join connects the new reaches of a name.
-func (n *Network) join(four, six *Reach, p *Policy) {
+// joinServers connects the new reaches of a name.
+func joinServers(n *Network, four, six *Reach, p *Policy) {
 	six.four, six.hides = four, six.hides || four.hides
 	m := matching{n, four, six}
 	if four.ByAddress() {
@@ -66,7 +66,7 @@ func (n *Network) join(four, six *Reach, p *Policy) {
 		six.unmatched = m.unmatched(p)
 	}
 	if four.policy.Kind == PolicyFailover && p.Count < 2 && six.unmatched == nil {
-		six.follows, six.inColos = n.followers(four, six), six.inColos || four.inColos
+		six.follows, six.inColos = followersOf(n, four, six), six.inColos || four.inColos
 		six.primary = four.Order(Client{})[0]
 	}
 }
@@ -187,9 +187,9 @@ func (m matching) unmatched(p *Policy) (list []netip.Addr) {
 	return list
 }
 
-// followers maps each ColoIndex of the A records to that of the AAAA records of the same server. It prefers the same
+// followersOf maps each ColoIndex of the A records to that of the AAAA records of the same server. It prefers the same
 // colo, and otherwise takes the mate, or the colo that has the address. Without any of these, the entry is unusedColo.
-func (n *Network) followers(four, six *Reach) []ColoIndex {
+func followersOf(n *Network, four, six *Reach) []ColoIndex {
 	follows := slices.Repeat([]ColoIndex{unusedColo}, int(four.runs[len(four.runs)-1].Colo)+1)
 	for _, a := range four.runs {
 		for _, b := range six.runs {

@@ -189,7 +189,7 @@ func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) 
 	implied := func(s *Service) bool { return s.Check != "" && r.probedBy(h, s.ID.Bucket()) }
 
 	for f := range both {
-		both[f].colos = v.network.visibilityOf(h.Sheet.Colo, h.Sheet.Votes)
+		both[f].colos = visibilityOf(v.network, h.Sheet.Colo, h.Sheet.Votes)
 		for bucket, size := range sizes[f] {
 			if r.probedBy(h, uint8(bucket)) {
 				both[f].probed += size
@@ -246,8 +246,8 @@ const ProbesToMend = 20
 // sameMending is how far the last losses to a witness and to a service may be apart.
 const sameMending = 6 * time.Second
 
-// explains reports whether the trouble with a witness came at the same time as a loss.
-func (n *Network) explains(w Vote, l loss, now time.Time) bool {
+// witnessExplains reports whether the trouble with a witness came at the same time as a loss.
+func witnessExplains(n *Network, w Vote, l loss, now time.Time) bool {
 	_, interval := cutInterval(l.service.Check)
 	if named, ok := n.checks[l.service.Check]; ok {
 		interval = named.Interval
@@ -296,7 +296,7 @@ func (v *Verdicts) sightOf(s *survey, others []*Heard, now time.Time) (found sig
 	for _, w := range s.witnesses {
 		// A witness that returns after a long time does not explain votes that went down meanwhile.
 		explained := func(l loss) bool {
-			return (s.doubted || !w.mends() || l.State != VoteDown) && v.network.explains(w, l, now)
+			return (s.doubted || !w.mends() || l.State != VoteDown) && witnessExplains(v.network, w, l, now)
 		}
 		if isOwn(w) && slices.ContainsFunc(s.losses, explained) {
 			if lostWitness = true; len(networks) < several {

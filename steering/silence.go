@@ -154,7 +154,7 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteStat
 	n := v.network
 	coloSaysUp := func(without string) bool {
 		return slices.ContainsFunc(votes, func(c Counted) bool {
-			upstreams := n.coloUpstreams(c.Colo)
+			upstreams := coloUpstreams(n, c.Colo)
 			return c.Vote.State < least && upstreams != nil && !slices.Contains(upstreams, without)
 		})
 	}
@@ -178,9 +178,9 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteStat
 		return "no majority"
 	}
 
-	for _, upstream := range n.coloUpstreams(bad[0].Colo) {
+	for _, upstream := range coloUpstreams(n, bad[0].Colo) {
 		unexplained := func(c Counted) bool {
-			return c.Vote.answered() || !slices.Contains(n.coloUpstreams(c.Colo), upstream)
+			return c.Vote.answered() || !slices.Contains(coloUpstreams(n, c.Colo), upstream)
 		}
 		if coloSaysUp(upstream) && !slices.ContainsFunc(bad, unexplained) {
 			return "but " + upstream + " alone would explain it"

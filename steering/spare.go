@@ -69,7 +69,7 @@ type spareSide struct {
 // apart reports whether two sets of upstreams are known, and have none in common.
 func apart(a, b uint64) bool { return a != 0 && b != 0 && a&b == 0 }
 
-func (n *Network) newSpareSide(r *Reach) spareSide {
+func newSpareSide(n *Network, r *Reach) spareSide {
 	side := spareSide{r, make([]uint64, len(r.runs))}
 	for i, run := range r.runs {
 		for _, name := range n.UpstreamsOf(run.Uplink) {
@@ -91,8 +91,8 @@ func (n *Network) WithSpare(r, other *Reach) *Reach {
 
 	s := &spareData{
 		network: n,
-		own:     n.newSpareSide(r),
-		other:   n.newSpareSide(other),
+		own:     newSpareSide(n, r),
+		other:   newSpareSide(n, other),
 		traits:  r.ClientTraits() | other.ClientTraits(),
 		spans:   r.Spans() || other.Spans(),
 		sliced:  r.Sliced() || max(r.mostInColo(n), other.mostInColo(n)) > r.policy.Spare.most(),

@@ -211,10 +211,10 @@ func (v *Verdicts) newEvidence(found upstreamFailure, before *UpstreamVerdict, n
 		e.Lossy = e.Lossy && v.Uplinks[u].Measured != Down
 	}
 	e.Seen, e.Groups = v.countGroups(found.through.down)
-	e.Down = v.network.namesOfLost(func(u UplinkIndex, _ string) bool { return slices.Contains(found.through.down, u) })
+	e.Down = namesOfLost(v.network, func(u UplinkIndex, _ string) bool { return slices.Contains(found.through.down, u) })
 	e.Lost = e.Down
 	if before.Measured == UpstreamFailing {
-		e.Lost = v.network.namesOfLost(func(_ UplinkIndex, name string) bool {
+		e.Lost = namesOfLost(v.network, func(_ UplinkIndex, name string) bool {
 			return slices.Contains(e.Down, name) || slices.Contains(before.Evidence.Lost, name)
 		})
 	}
@@ -259,7 +259,7 @@ func (v *Verdicts) countGroups(uplinks []UplinkIndex) (seen, of int) {
 
 // namesOfLost returns names for lost uplinks. If a colo has lost its only uplink, its name replaces that of the uplink, and comes
 // first.
-func (n *Network) namesOfLost(has func(u UplinkIndex, name string) bool) []string {
+func namesOfLost(n *Network, has func(u UplinkIndex, name string) bool) []string {
 	var colos, uplinks []string
 	for i := range n.uplinks {
 		u := UplinkIndex(i)

@@ -167,9 +167,9 @@ func (v *Verdicts) Colo(n *Network, c ColoIndex) State {
 // changed, finish uses the previous allocation.
 func (v *Verdicts) finish(n *Network, input allocationInput, before *allocation) *Verdicts {
 	for f := range v.gradeTables {
-		v.gradeTables[f] = v.newGradeTable(family(f))
+		v.gradeTables[f] = newGradeTable(v, family(f))
 	}
-	v.allocation = v.allocate(input, before)
+	v.allocation = allocate(v, input, before)
 	h := sha256.New()
 	for u := range v.Uplinks {
 		verdict := &v.Uplinks[u]

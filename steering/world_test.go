@@ -57,7 +57,7 @@ func (n *Network) uplinkNamed(t testing.TB, name string) UplinkIndex {
 // turning (up, but may soon change) or rising (down, but may soon change). With a ~ at the end, the sheet is stale.
 func sheets(t testing.TB, n *Network, uplink string, words ...string) []Heard {
 	t.Helper()
-	target := n.targetsOf(n.uplinkNamed(t, uplink))[0]
+	target := targetsOf(n, n.uplinkNamed(t, uplink))[0]
 	var heard []Heard
 	for _, word := range words {
 		who, state, _ := strings.Cut(word, "=")
