@@ -2,8 +2,40 @@ package steering
 
 import (
 	"math"
+	"net/netip"
 	"slices"
 )
+
+// Client has the properties of a client that determine the choice of a colo.
+type Client struct {
+	Region *Region
+	Key    Key    // only needed if Reach.Sliced, Verdicts.Sliced or Region.Sliced returns true
+	Origin Origin // only needed if Reach.Pins returns true
+
+	// The following fields are only needed if Reach.Needs says so.
+	At     Point
+	Draw   uint64     // random, and another for each query
+	Sender netip.Addr // of the query, whatever its client subnet
+
+	// Avoids has the flaws of hosts that matter for this query. 0: those that matter for the record of the name.
+	Avoids Flaw
+
+	// Reach.Prepare sets the following fields.
+	pin             *pinTarget // pin of the RRset's policy that applies to Origin; nil: none
+	hidden, demoted recordSet
+	noFallback      bool
+	follows         bool   // the choice for A has decided on the server
+	reach           *Reach // nil unless addresses outside all colos are ordered by distance
+	grades          *gradeTable
+	detour          *Region // whose avoided uplinks count as missing; nil: none do
+	returning       bool    // the client's network is returning to an uplink of the RRset
+}
+
+// HasLeft reports whether a client does not get the addresses of an uplink, because its network has left it. The client
+// must come from Reach.Prepare.
+func (c *Client) HasLeft(u UplinkIndex) bool {
+	return c.detour != nil && c.detour.avoids(u, c.Key.Slice())
+}
 
 // Row is the number of a row in the chart below.
 type Row uint8
@@ -303,4 +335,177 @@ func (r *Reach) settledUpTo(client *Client, v *Verdicts, last uint64) bool {
 		}
 	}
 	return true
+}
+
+// gradeOf returns the grade of a run for a client.
+func (g *gradeTable) gradeOf(run *Run, client *Client) gradeSet {
+	if run.service == 0 && client.detour == nil {
+		return g.uplinks[run.Uplink]
+	}
+	return g.specialGrade(run, client)
+}
+
+// specialGrade returns the grade of a single address, or for a client with a detour.
+func (g *gradeTable) specialGrade(run *Run, client *Client) gradeSet {
+	switch {
+	case client.HasLeft(run.Uplink):
+		return 0
+	case run.service == 0:
+		return g.uplinks[run.Uplink]
+	}
+
+	grade := gradeUp
+	if g.troubled {
+		grade = g.serverGrade(run)
+	}
+
+	switch {
+	case client.hidden.has(run):
+		return 0
+	case client.demoted.has(run):
+		return combineGrades(grade&^gradeDown, gradePartial)
+	default:
+		return grade
+	}
+}
+
+// slicesOf returns how many slices of clients have returned to the uplink or service of a run.
+func (g *gradeTable) slicesOf(run *Run) uint8 {
+	if run.service == 0 {
+		return g.uplinkSlices[run.Uplink]
+	}
+	return g.serviceGrade(run).slices
+}
+
+// serviceGrade returns the grade of the service of a run. Services without a verdict of their own have the grade of
+// their uplink.
+func (g *gradeTable) serviceGrade(run *Run) serviceGrade {
+	if len(g.services) > 0 {
+		if s := g.services[g.findPosition(run.service)]; s.id != 0 {
+			return s
+		}
+	}
+	return g.ofUplink(run.Uplink)
+}
+
+// pointOf returns the location of a run's address, if it is outside all colos.
+func (g *gradeTable) pointOf(run *Run) Point {
+	if g.points == nil {
+		return Point{}
+	}
+	return g.points[g.points.position(run.service)].at
+}
+
+// chooseInRamp chooses the first colo to which the client's slice has returned. It is used in row 1; without ramps, firstColo would be
+// chosen. It also returns whether other slices may get another colo.
+//
+//	colos that fit                                    choice                   sliced
+//	one                                               this colo                no
+//	several, but the slice has returned to none       the first                yes
+//	several, and the slice has returned to some       the first of these       if this colo, or one before it, is in a ramp
+func (r *Reach) chooseInRamp(client *Client, v *Verdicts, accepted gradeSet, minPosition uint64, firstColo ColoIndex, firstGrades gradeSet) (colo ColoIndex, grades gradeSet, sliced bool) {
+	const none = math.MaxUint64
+	position := uint64(none)
+	fits, firstRamp := 0, uint64(none) // colos that fit; position of the first one in a ramp
+	for i := 0; i < len(r.runs); {
+		this := r.runs[i].Colo
+		to, grade, back := r.nextColo(client, i, v, accepted)
+		i = to
+		at := r.policy.position(client, this)
+		if grade == 0 || at < minPosition || at == excludedPosition {
+			continue
+		}
+		fits++
+		if back < Slices {
+			firstRamp = min(firstRamp, at)
+		}
+		if uint8(client.Key.Slice()) < back && at < position {
+			position, colo, grades = at, this, grade
+		}
+	}
+	if position == none {
+		colo, grades = firstColo, firstGrades
+	}
+	return colo, grades, fits > 1 && firstRamp <= position
+}
+
+// nextColo examines one colo, whose first run has the index firstRun. It returns the index after its last run, the accepted grades of
+// its runs, and how many slices have returned: all, if an accepted uplink has no ramp.
+func (r *Reach) nextColo(
+	client *Client, firstRun int, v *Verdicts, accepted gradeSet,
+) (to int, grades gradeSet, back uint8) {
+	colo := r.runs[firstRun].Colo
+	for to = firstRun; to < len(r.runs) && r.runs[to].Colo == colo; to++ {
+		if grade := v.gradeTables[r.family].gradeOf(&r.runs[to], client); grade&accepted != 0 {
+			grades |= grade & accepted
+			back = max(back, v.gradeTables[r.family].slicesOf(&r.runs[to]))
+		}
+	}
+	return to, grades, back
+}
+
+// takeDetour applies the detour of a client's region, before the chart. The first row that fits decides about the uplinks
+// that the client's network has left:
+//
+//	the client is pinned                                        they count as usual
+//	the policy has return=manual                                as usual: a standby with its own data shares no clients
+//	this node is blind and alone                                as usual
+//	the RRset has no other address that is up or at risk        as usual
+//	otherwise                                                   they count as missing
+//
+// While a colo of the region is full, the order of the client map replaces a measured one, because demand is distributed
+// by that order.
+func (r *Reach) takeDetour(client *Client, v *Verdicts) {
+	region := client.Region
+	if v.allocation.skipsColos(region) {
+		client.Region = region.plain
+	}
+	if len(region.avoided) == 0 || client.pin != nil || r.manual != nil || v.homeColo != noColo {
+		return
+	}
+
+	concerned, other := false, false
+	for i := range r.runs {
+		run := &r.runs[i]
+		concerned = concerned || region.avoids(run.Uplink, Slices-1)
+		other = other || !region.avoids(run.Uplink, client.Key.Slice()) && r.isHealthy(run, client, v)
+	}
+	if client.returning = concerned && region.sliced; concerned && other {
+		client.detour = region
+	}
+}
+
+// isHealthy reports whether a client may get a run that is up or at risk.
+func (r *Reach) isHealthy(run *Run, client *Client, v *Verdicts) bool {
+	return v.gradeTables[r.family].gradeOf(run, client)&(gradeUp|gradeAtRisk) != 0 &&
+		r.policy.position(client, run.Colo) != excludedPosition
+}
+
+// overflow returns the position of the first colo that has room for the client, and whether that position differs
+// between slices of the region. The position is 0 if a policy, a pin or another row than row 1 chooses the colo,
+// because capacity never overrules them.
+func (r *Reach) overflow(client *Client, v *Verdicts, row Row) (minPosition uint64, sliced bool) {
+	if v.allocation == nil || row != RowHealthy || !r.policy.dependsOnRegion() || client.pin != nil {
+		return 0, false
+	}
+	minPosition, sliced = v.allocation.overflow(client)
+	if client.reach != nil {
+		minPosition <<= rankShift
+	}
+	return minPosition, sliced
+}
+
+// overflow returns how many of the nearest colos a client skips. It also reports whether other clients of its region skip a different
+// number.
+func (p *allocation) overflow(client *Client) (rank uint64, sliced bool) {
+	if p == nil || int(client.Region.number) >= len(p.steps) {
+		return 0, false
+	}
+	steps := p.steps[client.Region.number]
+	for _, s := range steps {
+		if uint8(client.Key.Slice()) < s.endSlice {
+			return uint64(s.rank), len(steps) > 1
+		}
+	}
+	return 0, false
 }

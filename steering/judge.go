@@ -130,24 +130,6 @@ func (v *Verdicts) verdictOn(n *Network, u UplinkIndex) *Verdict {
 	return nil
 }
 
-// family is an address family. An uplink can fail for one family alone.
-type family uint8
-
-const (
-	ipv4 family = iota
-	ipv6
-	families
-)
-
-var familyNames = [families]string{"IPv4", "IPv6"}
-
-func familyOf(addr netip.Addr) family {
-	if addr.Unmap().Is4() {
-		return ipv4
-	}
-	return ipv6
-}
-
 func byFamily(targets []Target) (of [families][]Target) {
 	for _, t := range targets {
 		of[familyOf(t.Addr)] = append(of[familyOf(t.Addr)], t)

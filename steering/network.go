@@ -1,10 +1,17 @@
 package steering
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
+	"maps"
+	"math"
 	"net/netip"
 	"slices"
 	"strings"
+
+	"leeward/internal/util"
 )
 
 // ColoIndex is the position of a colo in the configuration, from 0.
@@ -162,3 +169,288 @@ func (n *Network) uplinkOf(e endpoint) UplinkIndex {
 
 // Digest returns the digest of the network. Networks with the same digest are equal.
 func (n *Network) Digest() Digest { return n.digest }
+
+// NewNetwork validates the colos and builds the network. Errors name the colo and the uplink. Witnesses are not
+// validated.
+func NewNetwork(colos []Colo, check Check, witnesses ...Witness) (*Network, error) {
+	n := &Network{colos: colos, check: check, witnesses: witnesses, byID: map[TargetID]int{},
+		byName: make(map[string]ColoIndex, len(colos)), byPrefix: map[netip.Prefix]UplinkIndex{},
+		upstreamsOf: make([][]string, len(colos))}
+	n.goodStatus, n.byHost = goodStatus(), map[string]UplinkIndex{}
+	for c := range colos {
+		colo := &colos[c]
+		n.points = append(n.points, colo.Location.Point())
+		if err := n.checkColo(ColoIndex(c)); err != nil {
+			return nil, err
+		}
+		for u := range colo.Uplinks {
+			if len(n.uplinks) == int(NoUplink) {
+				return nil, fmt.Errorf("more than %d uplinks", NoUplink)
+			}
+			if err := n.addUplink(ColoIndex(c), colo.Uplinks[u]); err != nil {
+				return nil, fmt.Errorf("colo %s, uplink %s: %w", colo.Name, colo.Uplinks[u].Name(), err)
+			}
+			n.upstreamsOf[c] = append(n.upstreamsOf[c], colo.Uplinks[u].Upstreams...)
+		}
+		slices.Sort(n.upstreamsOf[c])
+		n.upstreamsOf[c] = slices.Compact(n.upstreamsOf[c])
+	}
+	slices.SortFunc(n.prefixLengths, func(a, b int) int { return b - a })
+	if err := n.checkProbes(); err != nil {
+		return nil, err
+	}
+	n.digest = n.computeDigest()
+	return n, nil
+}
+
+func (n *Network) checkColo(c ColoIndex) error {
+	colo := n.colos[c]
+	if err := checkName("colo", colo.Name); err != nil {
+		return err
+	}
+	if _, twice := n.byName[colo.Name]; twice {
+		return fmt.Errorf("colo %s is listed twice", colo.Name)
+	}
+	n.byName[colo.Name] = c
+	if !colo.Location.Valid() {
+		return fmt.Errorf("colo %s: invalid location %g, %g (latitude -90 to 90, longitude -180 to 180)",
+			colo.Name, colo.Location.Lat, colo.Location.Lon)
+	}
+	if len(colo.Uplinks) == 0 {
+		return fmt.Errorf("colo %s has no uplinks, addresses or hosts", colo.Name)
+	}
+	return nil
+}
+
+// checkName rejects names that would be ambiguous in drain targets, metrics or the status output.
+func checkName(what, name string) error {
+	if name == "" {
+		return fmt.Errorf("%s without a name", what)
+	}
+	if i := strings.IndexFunc(name, func(r rune) bool {
+		return r <= ' ' || r == 0x7f || strings.ContainsRune("/:+,\"", r)
+	}); i >= 0 {
+		return fmt.Errorf("%s %q: a name must not contain spaces or any of / : + , \"", what, util.Cut(name))
+	}
+	return nil
+}
+
+func (n *Network) addUplink(c ColoIndex, u Uplink) error {
+	if len(u.Upstreams) == 0 {
+		return fmt.Errorf("no upstreams")
+	}
+	for i, name := range u.Upstreams {
+		if err := checkName("upstream", name); err != nil {
+			return err
+		}
+		if slices.Contains(u.Upstreams[:i], name) {
+			return fmt.Errorf("upstream %s is listed twice", name)
+		}
+		n.upstreams = util.AppendNew(n.upstreams, name)
+	}
+	for i, other := range n.uplinks {
+		if n.coloOf[i] == c && sameSet(other.Upstreams, u.Upstreams) {
+			return fmt.Errorf("another uplink of the colo has the same upstreams: merge the two")
+		}
+	}
+	index := UplinkIndex(len(n.uplinks))
+	for _, p := range u.Prefixes {
+		if p != p.Masked() {
+			return fmt.Errorf("prefix %s has bits set beyond its length: did you mean %s?", p, p.Masked())
+		}
+		switch other, taken := n.byPrefix[p]; {
+		case taken && other == index:
+			return fmt.Errorf("prefix %s is listed twice", p)
+		case taken:
+			return fmt.Errorf("prefix %s already belongs to %s: an address can have one uplink only",
+				p, n.UplinkName(other))
+		}
+		n.byPrefix[p] = index
+		n.prefixLengths = util.AppendNew(n.prefixLengths, p.Bits())
+	}
+	n.uplinks = append(n.uplinks, u)
+	n.coloOf = append(n.coloOf, c)
+	for _, host := range u.Hosts {
+		if other, taken := n.byHost[host]; taken {
+			return fmt.Errorf("host %s already belongs to %s", host, n.UplinkName(other))
+		}
+		n.byHost[host] = index
+	}
+	for _, addr := range u.Probe {
+		t := Target{ID: n.newTargetID(index, addr, n.check), Uplink: index, Addr: addr}
+		if _, ok := n.byID[t.ID]; ok {
+			return fmt.Errorf("probe address %s is listed twice", addr)
+		}
+		n.byID[t.ID] = len(n.targets)
+		n.targets = append(n.targets, t)
+	}
+	return nil
+}
+
+// checkProbes rejects probe addresses that belong to another uplink.
+func (n *Network) checkProbes() error {
+	owner := map[netip.Addr]UplinkIndex{}
+	for _, t := range n.targets {
+		if u := n.UplinkOf(t.Addr); u != NoUplink && u != t.Uplink {
+			return fmt.Errorf("probe address %s of %s is in a prefix of %s",
+				t.Addr, n.UplinkName(t.Uplink), n.UplinkName(u))
+		}
+		if u, ok := owner[t.Addr]; ok {
+			return fmt.Errorf("probe address %s is listed in both %s and %s",
+				t.Addr, n.UplinkName(u), n.UplinkName(t.Uplink))
+		}
+		owner[t.Addr] = t.Uplink
+	}
+	return nil
+}
+
+func sameSet(a, b []string) bool {
+	return len(a) == len(b) && !slices.ContainsFunc(a, func(s string) bool { return !slices.Contains(b, s) })
+}
+
+// WithChecks returns a copy of the network with named checks, to which policies refer with check=.
+func (n *Network) WithChecks(checks map[string]Check) (*Network, error) {
+	with := *n
+	with.checks = maps.Clone(checks)
+	for _, name := range slices.Sorted(maps.Keys(checks)) {
+		if err := checkName("check", name); err != nil {
+			return nil, err
+		}
+	}
+	with.digest = with.computeDigest()
+	return &with, nil
+}
+
+// computeDigest hashes everything that two nodes must have in common to reach the same verdicts.
+func (n *Network) computeDigest() Digest {
+	h := sha256.New()
+	for _, c := range n.colos {
+		fmt.Fprintf(h, "colo %s %g %g %g\n", c.Name, c.Location.Lat, c.Location.Lon, c.Capacity)
+		if c.Unlocated {
+			fmt.Fprintln(h, "unlocated")
+		}
+		if c.Load != nil { // the file or URL may differ from node to node
+			fmt.Fprintf(h, "load %g %g\n", c.Load.Low, c.Load.High)
+		}
+		for _, u := range c.Uplinks {
+			fmt.Fprintf(h, "uplink %v %v %v\n", u.Upstreams, u.Prefixes, u.Probe)
+			if len(u.Hosts) > 0 {
+				fmt.Fprintf(h, "hosts %v\n", u.Hosts)
+			}
+		}
+	}
+	for _, w := range n.witnesses {
+		fmt.Fprintf(h, "witness %s %s\n", w.Upstream, w.Addr)
+	}
+	if len(n.guard.Allow) > 0 {
+		fmt.Fprintf(h, "allow %v\n", n.guard.Allow)
+	}
+	line := func(name string, c Check) {
+		fmt.Fprintf(h, "check%s %s %s %s %d %d %s\n", name, c.request(), c.Interval, c.Timeout, c.Fall, c.Rise, c.Slow)
+	}
+	line("", n.check)
+	for _, name := range slices.Sorted(maps.Keys(n.checks)) {
+		line(" "+name, n.checks[name])
+	}
+	return Digest(h.Sum(nil)[:8])
+}
+
+// Located returns a copy of the network in which the unlocated colos have the given locations, by ColoIndex.
+func (n *Network) Located(at []Location) *Network {
+	if !slices.ContainsFunc(n.colos, func(c Colo) bool { return c.Unlocated }) {
+		return n
+	}
+
+	with := *n
+	with.colos, with.points = slices.Clone(n.colos), slices.Clone(n.points)
+	for c := range with.colos {
+		if with.colos[c].Unlocated {
+			with.colos[c].Location, with.points[c] = at[c], at[c].Point()
+		}
+	}
+	with.digest = with.computeDigest()
+	return &with
+}
+
+// A server has an IPv4 and an IPv6 address, and clients use either. This file connects the two RRsets of a name when
+// zones are loaded, and server_choice.go makes AAAA fit A. Each address of a server is the mate of the other.
+
+// WithNodes returns a copy of the network that knows the addresses of each node. It drops witnesses among them: when
+// such a server dies, the others would think that they are cut off. Neither changes the digest, because nodes of
+// release 0.3 compare it.
+func (n *Network) WithNodes(nodes [][]netip.Addr) *Network {
+	with := *n
+	with.nodes = nodes
+	with.witnesses = slices.DeleteFunc(slices.Clone(n.witnesses), func(w Witness) bool {
+		return slices.Contains(slices.Concat(nodes...), w.Addr.Addr())
+	})
+	return &with
+}
+
+// Nearest returns all colos, sorted by their great-circle distance from a location. Colos at the same distance keep
+// the order of the configuration.
+func (n *Network) Nearest(from Location) []ColoIndex {
+	order := make([]ColoIndex, len(n.colos))
+	km := make([]float64, len(n.colos))
+	for i := range order {
+		order[i] = ColoIndex(i)
+		km[i] = from.Km(n.colos[i].Location)
+	}
+	slices.SortStableFunc(order, func(a, b ColoIndex) int { return cmp.Compare(km[a], km[b]) })
+	return order
+}
+
+// Pours reports whether any colo has a capacity or a load. Otherwise demand is not distributed over the colos.
+func (n *Network) Pours() bool {
+	return slices.ContainsFunc(n.colos, func(c Colo) bool { return c.Capacity > 0 || c.Load != nil })
+}
+
+// LoadSource is a file or URL that contains the load of a colo as a number.
+type LoadSource struct {
+	File, URL string
+	Marks     `mapstructure:",squash"`
+}
+
+// Marks are the loads at which a colo starts to shed clients (High) and to take them back (Low).
+type Marks struct{ Low, High float64 }
+
+// maxShed is the maximum number of slices that a colo sheds. Without it, a wrong reading could empty the colo.
+const maxShed = 90
+
+// Shed returns how many slices to shed next, given the number now, at which the load was measured.
+//
+//	load              slices to shed next
+//	above High        enough to bring the load down to High: at least one more than now, at most maxShed
+//	below Low         a fifth less than now, at least one less
+//	between           as many as now
+//
+// Clients move only when their answers expire. Call Shed again after that.
+func (m Marks) Shed(now uint8, load float64) uint8 {
+	now = min(now, maxShed)
+	switch {
+	case load > m.High:
+		keeps := math.Floor(float64(Slices-now) * m.High / load)
+		return uint8(min(max(Slices-keeps, float64(now)+1), maxShed))
+	case load < m.Low && now > 0:
+		return now - max(now/5, 1)
+	}
+	return now
+}
+
+// family is an address family. An uplink can fail for one family alone.
+type family uint8
+
+const (
+	ipv4 family = iota
+	ipv6
+	families
+)
+
+var familyNames = [families]string{"IPv4", "IPv6"}
+
+func familyOf(addr netip.Addr) family {
+	if addr.Unmap().Is4() {
+		return ipv4
+	}
+	return ipv6
+}

@@ -1,9 +1,15 @@
 package steering
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"net/netip"
+	"net/url"
 	"slices"
+	"strconv"
+	"strings"
+	"time"
 	"unique"
 )
 
@@ -175,3 +181,254 @@ func (p *Policy) Named() (colos []ColoIndex) {
 func (p *Policy) hasFallback() bool {
 	return p != nil && (p.Closed || len(p.Fallback) > 0 || p.FallbackName != nil)
 }
+
+// HasHosts reports whether the policy has hosts=. It then steers a CNAME or an ALIAS, and no A or AAAA records.
+func (p *Policy) HasHosts() bool { return p != nil && p.hosts != nil }
+
+// Hosts returns the host names and the addresses in hosts=, each in the order of the list.
+func (p *Policy) Hosts() (names []string, addrs []netip.Addr) {
+	for _, e := range p.hosts {
+		if e.host != "" {
+			names = append(names, e.host)
+		} else {
+			addrs = append(addrs, e.addr)
+		}
+	}
+	return names, addrs
+}
+
+// checkFor returns the name of the policy's check for a steered name.
+func (p *Policy) checkFor(name string) string {
+	c := p.byURL
+	if c == nil {
+		return p.Check
+	}
+
+	u := c.url
+	text := u.Scheme + "://" + u.Host
+	if u.Scheme == "http" || u.Scheme == "https" {
+		if u.Hostname() == "" {
+			u.Host = hostOf(name) + u.Host
+		}
+		text = u.String()
+	}
+
+	if c.expect != "" {
+		text += " expect=" + strconv.Quote(c.expect)
+	}
+	if c.interval != 0 {
+		text += " interval=" + c.interval.String()
+	}
+	return text
+}
+
+// hostOf returns the nearest name at or above a name that can be the host of a URL. For *.example.com, it is
+// example.com.
+func hostOf(name string) string {
+	name = strings.ToLower(strings.TrimSuffix(name, "."))
+	odd := strings.LastIndexFunc(name, func(r rune) bool {
+		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_' && r != '.'
+	})
+	if odd < 0 {
+		return name
+	}
+
+	_, above, _ := strings.Cut(strings.TrimPrefix(name[odd:], `\.`), ".") // an escaped dot does not end the label
+	return above
+}
+
+// A zone can write a check as a URL. Its name is then the URL in full, with expect= and interval= after it:
+//
+//	https://www.example.com/healthz expect="ok" interval=10s
+//
+// So a Target carries all that a node needs to probe it.
+
+// urlCheck is the check= of a policy that is a URL.
+type urlCheck struct {
+	url      url.URL // without a host name, the steered name counts
+	expect   string
+	interval time.Duration // 0: the default
+}
+
+// serverName returns the same name for addresses that + joins, so that a client draws one server in both families.
+func (p *Policy) serverName(e endpoint) string {
+	for _, server := range p.servers {
+		if server[1] == e.addr {
+			return server[0].String()
+		}
+	}
+	return e.String()
+}
+
+// limitTTL replaces the given limits by those that the policy sets.
+func (p *Policy) limitTTL(by TTL) TTL {
+	if p != nil && p.TTL.Max > 0 {
+		by.Max = p.TTL.Max
+	}
+	if p != nil && p.TTL.Min > 0 {
+		by.Min = p.TTL.Min
+	}
+	return by
+}
+
+// splitsRegions reports whether clients of one region may get different colos.
+func (p *Policy) splitsRegions() bool { return p != nil && p.weight != nil }
+
+// dependsOnRegion reports whether the answer depends on the client's region.
+func (p *Policy) dependsOnRegion() bool { return p == nil || p.Kind == PolicyNearest }
+
+// TTL limits the TTL of steered answers, in seconds.
+type TTL struct{ Min, Max uint32 }
+
+// Seconds converts a duration to a TTL, rounded down.
+func Seconds(d time.Duration) uint32 { return uint32(min(max(d, 0)/time.Second, 1<<31-1)) }
+
+// Of returns the TTL of a steered answer, given the TTL of the record.
+//
+//	the choice               TTL of the answer
+//	is settled               that of the record, at most Max
+//	may be about to change   that of the record, at most Min
+func (t TTL) Of(record uint32, settled bool) uint32 {
+	if settled {
+		return min(record, t.Max)
+	}
+	return min(record, t.Min, t.Max)
+}
+
+// A spare is an address behind another upstream that a client gets before anything fails. This file prepares spare=
+// when zones are loaded, and spare_choice.go applies it to a choice.
+
+// Spare is the value of spare=.
+type Spare uint8
+
+// The kinds of spares.
+const (
+	SpareNone   Spare = iota
+	SpareNear         // two addresses behind different upstreams, if the second is about as near as the first
+	SpareFamily       // A and AAAA through different upstreams
+)
+
+// most returns how many addresses an answer takes from one side of a pair.
+func (s Spare) most() int {
+	if s == SpareNear {
+		return 1
+	}
+	return MaxCount
+}
+
+// A policy that uses any of the settings for single addresses steers by address (see Policy.ByAddress). It extends the
+// choice among colos, and has the same chart:
+//
+//   - Each address has a run and a service of its own, and so a verdict of its own.
+//   - An address outside all colos, or one that the policy names, gets a ColoIndex beyond those of the network. So the
+//     chart orders it like a colo.
+//   - The addresses of one colo are one place. So are addresses outside all colos that have the same location.
+//
+// Prepare removes the addresses that must not count before the chart applies, and narrow, in place_choice.go,
+// picks among the addresses of the chosen place.
+
+// MaxAddresses is the limit of addresses in an RRset that is steered by address. Further ones are never given.
+const MaxAddresses = 128
+
+// MaxCount is the largest value of count=.
+const MaxCount = 8
+
+// pin gives some clients certain colos first. It is small, because a policy may have one for each country, and
+// thousands of zones may have the policy.
+type pin struct {
+	of     pinned
+	target uint16 // position in pinTargets
+}
+
+// pinned names the clients of a pin: an AS, a country, a country with a state, or a continent.
+type pinned struct {
+	asn       uint32
+	country   Country
+	state     Subdivision
+	continent continent
+}
+
+func (p pinned) String() string {
+	switch {
+	case p.asn != 0:
+		return fmt.Sprintf("AS%d", p.asn)
+	case p.continent != 0:
+		return "continent " + continents[p.continent-1].code
+	}
+	return strings.TrimSuffix(p.country.String()+"-"+p.state.String(), "-")
+}
+
+// pinTarget is a list of colos, shared by all pins that name it.
+type pinTarget struct {
+	text  string // as written in the policy: "ams+lhr"
+	colos []ColoIndex
+}
+
+func comparePins(a pin, b pinned) int {
+	if a.of.country != b.country {
+		return slices.Compare(a.of.country[:], b.country[:])
+	}
+	return cmp.Or(cmp.Compare(a.of.asn, b.asn), slices.Compare(a.of.state[:], b.state[:]),
+		cmp.Compare(a.of.continent, b.continent))
+}
+
+// pinIndex returns the index of the pin for an origin, or -1. The AS takes precedence, then the state, the country and
+// the continent.
+func (p *Policy) pinIndex(from Origin) int {
+	if p == nil || len(p.pins) == 0 {
+		return -1
+	}
+
+	for _, by := range [...]pinned{{asn: from.ASN}, {country: from.Country, state: from.State}, {country: from.Country}} {
+		if by == (pinned{}) {
+			continue
+		}
+		if at, found := slices.BinarySearchFunc(p.pins, by, comparePins); found {
+			return at
+		}
+	}
+	if p.pinsContinent {
+		if at, found := slices.BinarySearchFunc(p.pins, pinned{continent: from.Country.continent()}, comparePins); found {
+			return at
+		}
+	}
+	return -1
+}
+
+// PinsStateIn reports whether the policy pins a state of the country.
+func (p *Policy) PinsStateIn(c Country) bool {
+	at, _ := slices.BinarySearchFunc(p.pins, pinned{country: c, state: Subdivision{1}}, comparePins)
+	return c != Country{} && at < len(p.pins) && p.pins[at].of.country == c
+}
+
+// PinnedStates returns the states that the policy pins.
+func (p *Policy) PinnedStates() (states []Origin) {
+	for _, pin := range p.pins {
+		if pin.of.state != (Subdivision{}) {
+			states = append(states, Origin{Country: pin.of.country, State: pin.of.state})
+		}
+	}
+	return states
+}
+
+// pinFor returns the colos that clients from an origin try first, or nil.
+func (p *Policy) pinFor(from Origin) *pinTarget {
+	at := p.pinIndex(from)
+	if at < 0 {
+		return nil
+	}
+	return &p.pinTargets[p.pins[at].target]
+}
+
+// Pin returns the pin for clients from an origin: its number, from 1, and a description, such as "DE to ams, lhr".
+// Without a pin, it returns 0 and "".
+func (p *Policy) Pin(from Origin) (number int, description string) {
+	at := p.pinIndex(from)
+	if at < 0 {
+		return 0, ""
+	}
+	return 1 + at, p.pins[at].of.String() + " to " + strings.ReplaceAll(p.pinFor(from).text, "+", ", ")
+}
+
+// has reports whether a pin names a colo. t may be nil.
+func (t *pinTarget) has(c ColoIndex) bool { return t != nil && slices.Contains(t.colos, c) }

@@ -3,8 +3,10 @@ package steering
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"unique"
@@ -20,95 +22,6 @@ const maxWeight = 1_000_000
 
 // standbyWeight stands for a weight of 0. It is so small that it loses every draw, except among standbys.
 const standbyWeight = 1e-100
-
-// policySetting is a setting of a policy. The manual's reference of _steer is generated from these.
-type policySetting struct {
-	name    string
-	parse   func(*policyParser, string) error
-	with    []PolicyKind // the policies that allow it; nil: it depends on other settings
-	example string       // of a value
-	effect  string       // Markdown
-}
-
-// The groups of policies that allow a setting.
-var (
-	steeringKinds = []PolicyKind{PolicyNearest, PolicyFailover, PolicyWeighted, PolicySpread, PolicyAll}
-	choosingKinds = []PolicyKind{PolicyNearest, PolicyFailover, PolicyWeighted, PolicySpread}
-	unlistedKinds = []PolicyKind{PolicyNearest, PolicySpread, PolicyAll} // no order= or weight= names their colos
-)
-
-// policySettings may follow the version in any order, each at most once.
-var policySettings = []policySetting{
-	{"policy", (*policyParser).parsePolicy, nil, "failover",
-		"how to choose among the healthy targets: see [Policies](#policies). The default is `nearest`"},
-	{"order", (*policyParser).parseOrder, []PolicyKind{PolicyFailover}, "192.0.2.10+[2001:db8::10],198.51.100.20",
-		"the targets, the preferred one first. `+` joins the IPv4 and the IPv6 address of one server. " +
-			"With `hosts=`, the default is the order of that list"},
-	{"weight", (*policyParser).parseWeight, []PolicyKind{PolicyWeighted, PolicyNearest, PolicyFailover},
-		"192.0.2.10:3,198.51.100.20:1",
-		"the share of each target, from 1 to 1,000,000. A target with 0 answers only while all others are down. " +
-			"`+` joins addresses as in `order=`. With `nearest` and `failover`, it only weighs the addresses " +
-			"within the chosen colo or location, where the default is 1"},
-	{"return", (*policyParser).parseReturn, []PolicyKind{PolicyFailover, PolicyWeighted}, "manual",
-		"after a failover, clients stay until you run `leeward return`. The default is `auto`"},
-	{"colos", (*policyParser).parseColos, unlistedKinds, "ams,iad", "use only these targets"},
-	{"not", (*policyParser).parseNot, unlistedKinds, "iad",
-		"use all targets except these. Cannot be used with `colos=`"},
-	{"country", (*policyParser).parseCountry, choosingKinds, "DE:ams+lhr,US-CA:sjc",
-		"clients in a country or state try these targets first. The codes are those of ISO 3166"},
-	{"continent", (*policyParser).parseContinent, choosingKinds, "EU:ams",
-		"the same for the continents `AF`, `AN`, `AS`, `EU`, `NA`, `OC` and `SA`"},
-	{"asn", (*policyParser).parseASN, choosingKinds, "AS64496:ams",
-		"the same for an autonomous system. It takes precedence over state, country and continent, in this order"},
-	{"count", (*policyParser).parseCount, choosingKinds, "2",
-		"answer with at most this many addresses, 1 to 8. They come from several colos if needed, and preferably " +
-			"have no upstream in common. A client always gets the same ones. With `hosts=`, it applies only to " +
-			"the addresses in the list"},
-	{"spare", (*policyParser).parseSpare, choosingKinds, "near",
-		"`near` adds an address behind another upstream, if one is about as near. `family` gives A and AAAA " +
-			"through different upstreams. Cannot be used with `count=`, `hosts=` or weights of addresses"},
-	{"hosts", (*policyParser).parseHosts, steeringKinds, "lb-eu.cloud.example.,lb-us.cloud.example.",
-		"steer a CNAME or an ALIAS among up to 128 host names and addresses"},
-	{"check", (*policyParser).parseCheck, steeringKinds, "https://www.example.com/healthz",
-		"probe each address with a URL or a named check: see [Checks](#checks)"},
-	{"expect", (*policyParser).parseExpect, nil, "all good",
-		"with an `http://` or `https://` check: the first MiB of the page must contain this text, " +
-			"of up to 256 octets. Write no quotes around it"},
-	{"interval", (*policyParser).parseInterval, nil, "10s",
-		"with a URL as the check: the time between two probes, from `100ms` to `1h`. The default is `1s`"},
-	{"unchecked", (*policyParser).parseUnchecked, nil, "198.51.100.20",
-		"with a check: these addresses or hosts count as healthy without probes, " +
-			"as for a standby that cannot answer the check"},
-	{"min", (*policyParser).parseMin, steeringKinds, "2",
-		"a colo or location counts only while this many of its addresses are healthy, so that the last server " +
-			"is not overrun: see [Too few healthy addresses](#too-few-healthy-addresses)"},
-	{"only", (*policyParser).parseOnly, steeringKinds, "10.0.0.5@10.0.0.0/8+192.168.0.0/16",
-		"only senders in these networks get the address or host. The client subnet does not count"},
-	{"ttl", (*policyParser).parseTTL, steeringKinds, "30/5",
-		"replaces `steering.ttl.max` and, after the slash, `steering.ttl.min`"},
-	{"empty", (*policyParser).parseEmpty, steeringKinds, "closed",
-		"if no target is healthy, answer without addresses. Resolvers keep this answer for `steering.ttl.min`. " +
-			"The default, `open`, gives the least bad target"},
-	{"fallback", (*policyParser).parseFallback, steeringKinds, "203.0.113.9",
-		"if no target is healthy, answer with these addresses, which must be outside all uplinks, or with " +
-			"a CNAME to this name. With a name, the steered name may have only A and AAAA records, " +
-			"and an ALIAS to it gets the addresses of the fallback"},
-}
-
-// namedCheckKeys are the keys that users may try in a policy, but that only a named check has.
-var namedCheckKeys = []string{
-	"command", "fall", "headers", "host", "path", "port", "qtype", "rise", "slow", "status", "timeout", "type", "verify",
-}
-
-// findSetting returns the setting with a name, or nil.
-func findSetting(name string) *policySetting {
-	for i := range policySettings {
-		if policySettings[i].name == name {
-			return &policySettings[i]
-		}
-	}
-	return nil
-}
 
 // policyParser contains a policy while it is parsed.
 type policyParser struct {
@@ -384,16 +297,6 @@ func (p *policyParser) bind() {
 	}
 }
 
-// serverName returns the same name for addresses that + joins, so that a client draws one server in both families.
-func (p *Policy) serverName(e endpoint) string {
-	for _, server := range p.servers {
-		if server[1] == e.addr {
-			return server[0].String()
-		}
-	}
-	return e.String()
-}
-
 func saltOf(name string) uint64 {
 	sum := sha256.Sum256([]byte(name))
 	return binary.BigEndian.Uint64(sum[:])
@@ -417,5 +320,68 @@ func (p *policyParser) markPinnedOnly() {
 	}
 	for c, pinned := range p.pinnedOnly {
 		p.uses[c] = p.uses[c] || pinned
+	}
+}
+
+// unusedColo is the colo of an address that the policy does not use.
+const unusedColo = ColoIndex(math.MaxUint16)
+
+// checkAddressFields checks that the fields for single addresses fit the others.
+func (p *policyParser) checkAddressFields() error {
+	scheme := p.check.url.Scheme
+	for _, addr := range p.Fallback {
+		if slices.Contains(p.Addresses(), addr) {
+			return fmt.Errorf("%s cannot be the fallback and one of the steered addresses", addr)
+		}
+	}
+
+	switch {
+	case p.seen["expect"] && scheme != "http" && scheme != "https":
+		return errors.New("expect= needs check=http://… or check=https://…; a named check has its own key expect")
+	case p.seen["unchecked"] && p.Check == "":
+		return errors.New("unchecked= needs check=")
+	case p.seen["interval"] && scheme == "":
+		return errors.New("interval= needs a check= that is a URL; a named check has its own key interval")
+	case p.Kind != PolicyWeighted && len(p.coloWeights) > 0:
+		return fmt.Errorf("weight= cannot be used with policy=%s, except for addresses", p.Kind)
+	}
+	return nil
+}
+
+// checkSpare refuses the fields that select the addresses of an answer in another way.
+func (p *policyParser) checkSpare() error {
+	switch {
+	case p.Spare == SpareNone:
+	case p.seen["count"]:
+		return errors.New("spare= and count= cannot be used together: both select the addresses of an answer")
+	case p.seen["hosts"]:
+		return errors.New("spare= cannot be used with hosts=: an answer has only one host")
+	case len(p.weightOf) > 0:
+		return errors.New("spare= cannot be used with weights of addresses, which draw one address: weigh colos instead")
+	}
+	return nil
+}
+
+// completeHosts gives a failover without order= the order of hosts=, and checks that the other fields fit.
+func (p *policyParser) completeHosts() error {
+	if p.hosts == nil {
+		return nil
+	}
+	if _, addrs := p.Hosts(); p.Count > 0 && addrs == nil {
+		return errors.New("count= needs addresses in hosts=: an answer has only one host")
+	}
+
+	if p.Kind == PolicyFailover && !p.seen["order"] {
+		p.seen["order"], p.orderOption = true, util.Map(p.hosts, p.indexOf)
+	}
+	return nil
+}
+
+// weighAddresses lets addresses with a weight stand for themselves, unless their colo has a weight.
+func (p *policyParser) weighAddresses() {
+	for _, e := range slices.SortedFunc(maps.Keys(p.weightOf), endpoint.compare) {
+		if u := p.network.uplinkOf(e); u == NoUplink || p.coloWeights[p.network.coloOf[u]] == 0 {
+			p.coloWeights[p.indexOf(e)] = p.weightOf[e]
+		}
 	}
 }

@@ -1,0 +1,407 @@
+package steering
+
+import (
+	"cmp"
+	"math"
+	"math/bits"
+	"net/netip"
+	"slices"
+)
+
+// recordSet is a set of the records of an RRset that is steered by address.
+type recordSet [MaxAddresses / 64]uint64
+
+func (s *recordSet) add(run *Run) { s[run.From/64%2] |= 1 << (run.From % 64) }
+
+func (s *recordSet) has(run *Run) bool { return s[run.From/64%2]>>(run.From%64)&1 != 0 }
+
+func (s *recordSet) several() bool { return bits.OnesCount64(s[0])+bits.OnesCount64(s[1]) > 1 }
+
+// address has what a reach knows about one of its addresses or hosts.
+type address struct {
+	endpoint
+	home   int            // the colo of its uplink, or noColo
+	weight float64        // among the addresses of its place; 0: the policy gives it none
+	only   []netip.Prefix // senders that may get it; nil: all
+	mate   netip.Addr     // the server's address in the other family; zero: none
+}
+
+// placing returns the colo of each address, and the policy with tables that have all these colos.
+//
+//	the address                                   its colo
+//	is named in the policy                        its own
+//	is in a colo                                  that colo
+//	any other                                     its own, after those that the policy names
+//
+// If the policy would use none of the addresses, as for the IPv6 addresses of a name whose order= has only IPv4, all
+// healthy ones answer.
+func (p *Policy) placing(n *Network, list []endpoint) (*Policy, []ColoIndex) {
+	bound, colos, usesAny := p, make([]ColoIndex, len(list)), false
+	for i, e := range list {
+		switch at, u := slices.Index(p.named, e), n.uplinkOf(e); {
+		case at >= 0:
+			colos[i] = ColoIndex(len(n.colos) + at)
+		case u != NoUplink:
+			colos[i] = n.coloOf[u]
+		case p.listed || i >= MaxAddresses:
+			colos[i] = unusedColo
+		default:
+			bound, colos[i] = bound.withPlace(e), ColoIndex(len(n.colos)+len(p.named)+i)
+			if bound != p {
+				colos[i] = ColoIndex(len(n.colos) + len(bound.named) - 1)
+			}
+		}
+
+		if colos[i] != unusedColo && !bound.Uses(colos[i]) {
+			colos[i] = unusedColo
+		}
+		usesAny = usesAny || colos[i] != unusedColo && (bound.pinnedOnly == nil || !bound.pinnedOnly[colos[i]])
+	}
+	if usesAny {
+		return bound, colos
+	}
+
+	all := *p
+	all.Kind, all.Count, all.listed, all.pinned = PolicyAll, 0, false, 0
+	all.uses, all.rank, all.weight, all.pins, all.pinTargets, all.pinnedOnly, all.weightOf = nil, nil, nil, nil, nil, nil, nil
+	return all.placing(n, list)
+}
+
+// withPlace returns a policy whose tables also have an address that it does not name. A policy without tables stays.
+func (p *Policy) withPlace(e endpoint) *Policy {
+	if p.uses == nil && p.weight == nil {
+		return p
+	}
+
+	with := *p
+	with.named = append(slices.Clip(p.named), e)
+	if p.uses != nil {
+		with.uses = append(slices.Clip(p.uses), true)
+	}
+	if p.pinnedOnly != nil {
+		with.pinnedOnly = append(slices.Clip(p.pinnedOnly), false)
+	}
+	if p.weight != nil {
+		with.weight, with.salt = append(slices.Clip(p.weight), 1), append(slices.Clip(p.salt), saltOf(e.String()))
+	}
+	return &with
+}
+
+// ByAddress reports whether each address has a run and a verdict of its own. Then the colo of a run may be none of the
+// network's, and its uplink may be NoUplink: use NameOf and Address.
+func (r *Reach) ByAddress() bool { return r.addresses != nil }
+
+// Address returns the address of a run, if the reach is by address and the run is no host.
+func (r *Reach) Address(run Run) netip.Addr {
+	if !r.ByAddress() {
+		return netip.Addr{}
+	}
+	return r.addresses[run.From].addr
+}
+
+// NameOf returns the name of a colo of the reach. An address or host may stand for itself.
+func (r *Reach) NameOf(n *Network, c ColoIndex) string {
+	if int(c) < len(n.colos) {
+		return n.colos[c].Name
+	}
+	return r.addresses[r.firstRun(c)].String()
+}
+
+func (r *Reach) firstRun(c ColoIndex) int {
+	at := 0
+	for r.runs[at].Colo != c {
+		at++
+	}
+	return at
+}
+
+// Needs reports which optional fields of Client the choice uses: At, Draw and Sender.
+func (r *Reach) Needs() (at, draw, sender bool) {
+	return r.locates && len(r.runs) > 1, r.draws, r.hides
+}
+
+// Prepare returns the client with what the policy makes of it. Choose does so by itself.
+//
+//	an address                                       counts as
+//	is not for the sender of the query, by only=     missing, in every row
+//	is in a place with fewer healthy ones than min=  down
+//	is a host with a flaw                            see avoidFlawed
+//	was left in a failover, with return=manual       down, if any other is usable
+func (r *Reach) Prepare(client Client, v *Verdicts) Client {
+	r.prepare(&client, v)
+	return client
+}
+
+func (r *Reach) prepare(client *Client, v *Verdicts) {
+	if client.pin = nil; r.policy != nil && r.policy.pins != nil {
+		client.pin = r.policy.pinFor(client.Origin)
+	}
+	if r.locates {
+		client.reach, client.grades = r, &v.gradeTables[r.family]
+	}
+
+	if r.hides {
+		sender := client.Sender.Unmap().WithZone("")
+		for i := range r.addresses {
+			if only := r.addresses[i].only; only != nil && !containsAddr(only, sender) {
+				client.hidden.add(&r.runs[i])
+			}
+		}
+	}
+	r.demote(client, v)
+	if client.Region != nil && client.Region.plain != nil {
+		r.takeDetour(client, v)
+	}
+}
+
+// demote marks the addresses that count as down because of the policy.
+func (r *Reach) demote(client *Client, v *Verdicts) {
+	if r.applyMin(client, v); r.avoids != 0 && len(v.flaws) > 0 {
+		r.avoidFlawed(client, v)
+	}
+	if r.manual != nil && !client.follows {
+		r.stay(client, v)
+	}
+}
+
+// applyMin marks the addresses of places that have too few healthy ones. For a host, min= is a part of its votes.
+func (r *Reach) applyMin(client *Client, v *Verdicts) {
+	if r.policy == nil || r.policy.Min < 2 {
+		return
+	}
+
+	table := &v.gradeTables[r.family]
+	var counted, below recordSet
+	anyCounts := false
+	for i := range r.runs {
+		if counted.has(&r.runs[i]) || r.addresses[i].host != "" {
+			continue
+		}
+
+		var members recordSet
+		healthy, here := 0, r.placeOf(table, i)
+		for j := i; j < len(r.runs); j++ {
+			if run := &r.runs[j]; j == i ||
+				!counted.has(run) && r.addresses[j].host == "" && r.placeOf(table, j) == here {
+				members.add(run)
+				if table.gradeOf(run, client)&gradeUsable != 0 {
+					healthy++
+				}
+			}
+		}
+		anyCounts = anyCounts || healthy >= r.policy.Min
+		for word := range members {
+			if counted[word] |= members[word]; healthy > 0 && healthy < r.policy.Min {
+				below[word] |= members[word]
+			}
+		}
+	}
+
+	// To fail open spreads the load over all addresses of a place. But a failover among single addresses would give
+	// only the first, even if it is the one that is down.
+	ofSingles := r.policy.Kind == PolicyFailover && int(r.runs[0].Colo) >= len(r.network.colos) && !r.HasHosts()
+	if anyCounts || !ofSingles || r.policy.hasFallback() {
+		client.demoted = below
+	}
+}
+
+// place is where the address of a run is: in a colo, or outside all colos at a location.
+type place struct {
+	home int
+	at   Point
+}
+
+// placeOf returns the place of a run. The policy all ignores locations.
+func (r *Reach) placeOf(table *gradeTable, i int) place {
+	if home := r.addresses[i].home; home != noColo || r.policy.Kind == PolicyAll {
+		return place{home: home}
+	}
+	return place{noColo, table.pointOf(&r.runs[i])}
+}
+
+// AtOnePlace reports whether all addresses are at the same place, so that it does not matter where a client is. The
+// RRset must be steered by address.
+func (r *Reach) AtOnePlace(v *Verdicts) bool {
+	table := &v.gradeTables[r.family]
+	for i := 1; i < len(r.runs); i++ {
+		if r.placeOf(table, i) != r.placeOf(table, 0) {
+			return false
+		}
+	}
+	return r.spare == nil || r.spare.other.AtOnePlace(v)
+}
+
+// How the addresses of a reach are ordered by distance, and which of those at the chosen place answer.
+
+// rankShift makes room between the ranks of two colos, for the addresses that lie between them.
+const rankShift = 44
+
+// positionByDistance returns the position of a colo among addresses outside all colos. Colos keep the order of the
+// client's region. An address comes before the first colo that is farther away. Unlocated addresses come last.
+func (r *Reach) positionByDistance(client *Client, c ColoIndex) uint64 {
+	at := r.firstRun(c)
+	if home := r.addresses[at].home; home != noColo {
+		return uint64(client.Region.rank[home])<<rankShift | (1<<rankShift - 1<<16) | uint64(c)
+	}
+
+	distance := client.At.distance(client.grades.pointOf(&r.runs[at]))
+	rank := uint16(math.MaxUint16)
+	for i := 0; i < len(r.addresses) && r.inColos; i++ {
+		if home := r.addresses[i].home; home != noColo && client.At.distance(r.network.points[home]) > distance {
+			rank = min(rank, client.Region.rank[home])
+		}
+	}
+	return uint64(rank)<<rankShift | distance<<16 | uint64(c)
+}
+
+// narrow decides which addresses answer, after the chart has chosen a colo. Of the addresses that fit the row, it
+// takes:
+//
+//	the policy                                      addresses
+//	is all                                          every one
+//	is nearest or weighted, and no pin has chosen   those of the chosen place
+//	any other                                       those of the chosen colo
+//
+// Among them, standbys count only if there are no others, and addresses at risk only if none is up. If any of the rest
+// has a weight, one of them answers, drawn for this query.
+func (r *Reach) narrow(client *Client, v *Verdicts, accepted gradeSet, c *Choice) {
+	table, p := &v.gradeTables[r.family], r.policy
+	chosen := r.firstRun(c.Colo)
+	widens := (p.Kind == PolicyNearest || p.Kind == PolicyWeighted && r.addresses[chosen].weight > 0) &&
+		(client.pin == nil || !slices.Contains(client.pin.colos, c.Colo))
+	if !c.All && !widens && int(c.Colo) >= len(r.network.colos) { // a single address, as in most failovers
+		c.given.add(&r.runs[chosen])
+		return
+	}
+
+	best, total, here := 0, 0.0, r.placeOf(table, chosen)
+	for i := range r.runs {
+		run, weight := &r.runs[i], r.addresses[i].weight
+		if !c.All && run.Colo != c.Colo &&
+			(!widens || p.pinnedOnly != nil && p.pinnedOnly[run.Colo] || r.placeOf(table, i) != here) {
+			continue
+		}
+		grade := table.gradeOf(run, client)
+		c.Settled = c.Settled && grade&unsettled == 0
+		if grade&accepted == 0 {
+			continue
+		}
+
+		merit := 1
+		if weight != standbyWeight {
+			merit += 2
+		}
+		if c.Row == RowHealthy && grade&gradeUp != 0 {
+			merit++
+		}
+		if merit > best {
+			best, total, c.given = merit, 0, recordSet{}
+		}
+		if merit == best {
+			c.given.add(run)
+			total += cmp.Or(weight, 1)
+		}
+	}
+	if r.draws && c.given.several() {
+		r.draw(float64(client.Draw>>11)/(1<<53)*total, c)
+	}
+}
+
+// draw keeps one of the given addresses: that at which their weights add up to more than a number. If none of them has
+// a weight, all stay, unless the reach has hosts.
+func (r *Reach) draw(number float64, c *Choice) {
+	var drawn *Run
+	weighted := r.HasHosts()
+	for i := range r.runs {
+		if weight := r.addresses[i].weight; c.given.has(&r.runs[i]) {
+			if drawn == nil || number >= 0 {
+				drawn = &r.runs[i]
+			}
+			number, weighted = number-cmp.Or(weight, 1), weighted || weight > 0
+		}
+	}
+
+	if weighted {
+		c.Colo, c.given = drawn.Colo, recordSet{}
+		c.given.add(drawn)
+	}
+}
+
+// Chosen returns the run that answers for a reach with hosts, if the row of the choice is at most RowNearest.
+func (r *Reach) Chosen(c *Choice) *Run {
+	at := 0
+	for !c.given.has(&r.runs[at]) {
+		at++
+	}
+	return &r.runs[at]
+}
+
+// flawOf returns the flaws of a host that matter for a client. With return=manual, clients must not move for a moment,
+// or only at one node.
+func (r *Reach) flawOf(id TargetID, client *Client, v *Verdicts) Flaw {
+	flaw := v.flaws[id]
+	switch {
+	case r.manual != nil && flaw&NotAsked != 0:
+		return 0
+	case r.manual != nil || v.Blind:
+		flaw &^= DeadIPv4 | DeadIPv6
+	}
+
+	avoids := cmp.Or(client.Avoids, r.avoids)
+	if flaw&(Unresolved|NoAddress) == Unresolved|NoAddress {
+		// No node can probe it: the name is probably mistyped or deleted. Even a CNAME to a host that is down is
+		// better.
+		if verdict := v.OfService(id); verdict != nil && verdict.Measured == Unknown {
+			avoids |= NoAddress
+		}
+	}
+	return flaw & avoids
+}
+
+// avoidFlawed keeps a client from hosts with a flaw, as long as it gets something better:
+//
+//	a host                      and there is                                   counts as
+//	has no address              any other entry                                missing, in every row
+//	has any flaw                another entry that is not down                 down
+//	has no address, or no DNS   a fallback without a flaw                      down
+//	has any flaw                nothing else                                   its verdict says
+//
+// A fallback with a flaw does not replace rows 3 and 4 of the chart.
+func (r *Reach) avoidFlawed(client *Client, v *Verdicts) {
+	client.noFallback = r.flawOf(r.fallbackID, client, v) != 0
+	hasFallback := r.fallbackRow() == RowFallback && !client.noFallback
+
+	flawed, missing := client.demoted, client.hidden
+	hasAny, hasBetter, better := false, false, gradeUsable|gradeDrained
+	if client.Avoids&DeadIPv6 != 0 { // an empty AAAA answer is better than a lossy host
+		better &^= gradeLossy
+	}
+	for i := range r.runs {
+		run := &r.runs[i]
+		flaw, grade := r.flawOf(run.service, client, v), v.gradeTables[r.family].gradeOf(run, client)
+		if flaw != 0 {
+			flawed.add(run)
+		}
+		if hasFallback && flaw&(NoAddress|Unresolved) != 0 {
+			client.demoted.add(run)
+		}
+
+		if flaw&NoAddress != 0 {
+			missing.add(run)
+		} else if grade != 0 && r.mayGet(client, run) {
+			hasAny, hasBetter = true, hasBetter || flaw == 0 && grade&better != 0
+		}
+	}
+
+	if hasAny {
+		client.hidden = missing
+	}
+	if hasBetter {
+		client.demoted = flawed
+	}
+}
+
+// FlawOf returns the flaws of a run's host that matter for a client.
+func (r *Reach) FlawOf(run Run, client Client, v *Verdicts) Flaw {
+	return r.flawOf(run.service, &client, v)
+}

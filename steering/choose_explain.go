@@ -1,0 +1,267 @@
+package steering
+
+import (
+	"cmp"
+	"iter"
+	"math/bits"
+	"slices"
+	"strings"
+)
+
+// Given returns the ranges of records in the answer.
+func (r *Reach) Given(c *Choice, v *Verdicts) iter.Seq[Run] {
+	return func(yield func(Run) bool) {
+		if c.Row == RowFallback && !yield(r.fallback) || c.Row >= RowFallback {
+			return
+		}
+		for _, run := range r.runs {
+			if !c.Gives(&run, v) {
+				continue
+			}
+			if c.pickedCount == 0 {
+				if !yield(run) {
+					return
+				}
+				continue
+			}
+			for _, at := range c.picks[:c.pickedCount] {
+				if at >= run.From && at < run.To && !yield(run.oneRecord(at)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Full reports whether a client skips a colo because the colo is full or sheds the client.
+func (r *Reach) Full(client Client, v *Verdicts, colo ColoIndex) bool {
+	r.prepare(&client, v)
+	minPosition, _ := r.overflow(&client, v, RowHealthy)
+	return r.policy.position(&client, colo) < minPosition
+}
+
+// Back returns how many slices of clients have returned to a colo. Without a ramp, it returns Slices.
+func (r *Reach) Back(colo ColoIndex, v *Verdicts) int {
+	client := &Client{}
+	for i := 0; i < len(r.runs) && r.manual == nil; {
+		to, has, back := r.nextColo(client, i, v, gradeUp|gradeAtRisk)
+		if r.runs[i].Colo == colo && has != 0 {
+			return int(back)
+		}
+		i = to
+	}
+	return Slices
+}
+
+// Row returns the row of the chart that applies to clients without a pin. It is the same for all regions. If lossy is true, these
+// clients get addresses on lossy uplinks.
+func (r *Reach) Row(v *Verdicts) (row Row, lossy bool) {
+	best := len(chart) - 1
+	for i := range r.runs {
+		if colo := r.runs[i].Colo; r.policy == nil || r.policy.pinnedOnly == nil || !r.policy.pinnedOnly[colo] {
+			best = min(best, r.chartIndex(colo, v))
+		}
+	}
+	var client Client
+	r.demote(&client, v)
+	if row = chart[best].row; row >= RowFailOpen && !r.failsOpen(&client) {
+		return r.fallbackRow(), false
+	}
+	return row, chart[best].accepted&gradeLossy != 0
+}
+
+// RowOf returns the first row of the chart that a colo fits.
+func (r *Reach) RowOf(colo ColoIndex, v *Verdicts) Row { return chart[r.chartIndex(colo, v)].row }
+
+// Lossy reports whether the answer has addresses that work only in part, because there are no better ones.
+func (c *Choice) Lossy() bool { return c.givenGrades&gradeLossy != 0 }
+
+// Lossy reports whether a colo is reachable only through lossy uplinks.
+func (r *Reach) Lossy(colo ColoIndex, v *Verdicts) bool {
+	return chart[r.chartIndex(colo, v)].accepted&gradeLossy != 0
+}
+
+// chartIndex returns the position in the chart of the first row that a colo fits.
+func (r *Reach) chartIndex(colo ColoIndex, v *Verdicts) int {
+	grades, client := gradeSet(0), &Client{}
+	r.demote(client, v)
+	for i := range r.runs {
+		if r.runs[i].Colo == colo {
+			grades |= v.gradeTables[r.family].gradeOf(&r.runs[i], client)
+		}
+	}
+	if !r.failsOpen(client) && grades&gradeRecovering != 0 { // its row does not apply, so it must not hide later ones
+		grades = grades&^gradeRecovering | gradePartial
+	}
+	return min(firstFit(grades), len(chart)-1)
+}
+
+// Unsettled returns the runs whose verdicts may soon change the choice.
+func (r *Reach) Unsettled(client Client, v *Verdicts, c Choice) (list []Run) {
+	r.prepare(&client, v)
+	all := c.All || c.Row >= RowFallback || r.spare != nil
+	for i := range r.runs {
+		run := &r.runs[i]
+		if v.gradeTables[r.family].gradeOf(run, &client)&unsettled != 0 &&
+			(all || r.policy.position(&client, run.Colo) <= r.policy.position(&client, c.Colo)) {
+			list = append(list, *run)
+		}
+	}
+	return list
+}
+
+// Order returns the colos of the RRset in the order in which a client tries them. If the RRset is steered by address,
+// the client must come from Prepare.
+func (r *Reach) Order(client Client) []ColoIndex {
+	client.pin = r.policy.pinFor(client.Origin)
+	var order []ColoIndex
+	for i := range r.runs {
+		if !slices.Contains(order, r.runs[i].Colo) {
+			order = append(order, r.runs[i].Colo)
+		}
+	}
+	slices.SortStableFunc(order, func(a, b ColoIndex) int {
+		return cmp.Compare(r.policy.position(&client, a), r.policy.position(&client, b))
+	})
+	return order
+}
+
+// Gives reports whether the choice includes addresses of a run.
+func (c *Choice) Gives(run *Run, v *Verdicts) bool {
+	if c.pickedCount > 0 {
+		return c.pickedOf(run) > 0
+	}
+	if c.given != (recordSet{}) {
+		return c.given.has(run)
+	}
+	if c.detour != nil && c.detour.avoids(run.Uplink, c.slice) {
+		return false
+	}
+	if run.service != 0 {
+		return (c.All || run.Colo == c.Colo) && v.gradeTables[c.family].serviceGrade(run).grade&c.givenGrades != 0
+	}
+	return (c.All || run.Colo == c.Colo) && v.gradeTables[c.family].uplinks[run.Uplink]&c.givenGrades != 0
+}
+
+// GivesRecord reports whether the choice includes the record at a position of a run.
+func (c *Choice) GivesRecord(at uint16, run *Run, v *Verdicts) bool {
+	if c.pickedCount > 0 {
+		return slices.Contains(c.Picks(), at)
+	}
+	return c.Gives(run, v)
+}
+
+// Single returns the position of the only record of a choice by address, if it has just one.
+func (c *Choice) Single() (at int, ok bool) {
+	if c.given == (recordSet{}) || c.Spare || c.given.several() {
+		return 0, false
+	}
+	if c.given[0] == 0 {
+		return 64 + bits.TrailingZeros64(c.given[1]), true
+	}
+	return bits.TrailingZeros64(c.given[0]), true
+}
+
+// Picks returns the positions of the records that count= or spare= has picked. Otherwise it returns none, and the choice
+// includes all records of its runs.
+func (c *Choice) Picks() []uint16 { return c.picks[:c.pickedCount] }
+
+// pickedOf returns how many records of a run are picked.
+func (c *Choice) pickedOf(run *Run) (n int) {
+	for _, at := range c.picks[:c.pickedCount] {
+		if at >= run.From && at < run.To {
+			n++
+		}
+	}
+	return n
+}
+
+// What explanations and forecasts need to know about single addresses.
+
+const belowMin = "its place has fewer healthy addresses than min="
+
+// Restriction returns why the policy keeps a client from an address, although it may be healthy, or "".
+func (r *Reach) Restriction(run Run, client Client, v *Verdicts) string {
+	r.prepare(&client, v)
+	var plain Client
+	r.applyMin(&plain, v)
+
+	switch {
+	case (client.hidden.has(&run) || client.demoted.has(&run)) && r.FlawOf(run, client, v) != 0:
+		return r.FlawOf(run, client, v).String()
+	case client.hidden.has(&run):
+		return "only= does not allow it for this sender"
+	case !v.On(r, run).Usable():
+		return ""
+	case plain.demoted.has(&run):
+		return belowMin
+	case client.demoted.has(&run):
+		return "clients have left it, and stay away until: leeward return " + r.manual.name
+	case r.isStandby(int(run.From)):
+		return "it is a standby (weight 0)"
+	}
+	return ""
+}
+
+// Outcome is a choice, and the share of a client's queries that get it.
+type Outcome struct {
+	Choice
+	Share float64
+}
+
+// Outcomes returns all choices that Choose can make for a client. There are several if weights apply to each query.
+func (r *Reach) Outcomes(client Client, v *Verdicts, preempt bool) (list []Outcome) {
+	if !r.draws || r.counting != nil {
+		return []Outcome{{r.Choose(client, v, preempt), 1}}
+	}
+
+	plain := *r
+	plain.draws = false
+	all, total, weighted := plain.Choose(client, v, preempt), 0.0, r.HasHosts()
+	for i := range r.runs {
+		if weight := r.addresses[i].weight; all.given.has(&r.runs[i]) {
+			one := Outcome{all, cmp.Or(weight, 1)}
+			one.Colo, one.given = r.runs[i].Colo, recordSet{}
+			one.given.add(&r.runs[i])
+			list, total, weighted = append(list, one), total+one.Share, weighted || weight > 0
+		}
+	}
+	if !weighted || list == nil {
+		return []Outcome{{all, 1}}
+	}
+
+	for i := range list {
+		list[i].Share /= total
+	}
+	return list
+}
+
+// HasService reports whether an address or host has a verdict of its own in the RRset, so that a drain of it applies.
+func (r *Reach) HasService(p Place) bool {
+	e, ok := p.endpoint()
+	return ok && slices.ContainsFunc(r.Services(), func(s Service) bool { return s.endpoint() == e })
+}
+
+// PublicReason returns the evidence for a verdict without the names of nodes, and without the author and the reason of
+// a drain.
+func (v *Verdict) PublicReason() string {
+	switch {
+	case v.State == Drained:
+		return "drained by the operator; measured " + v.Measured.String()
+	case v.Reason == notChecked:
+		return notChecked
+	case v.State == Down:
+		return cmp.Or(CommonCause([]*Verdict{v}), "the probes fail")
+	}
+	return v.State.String()
+}
+
+// CommonCause returns why most probes behind some verdicts fail, such as "timeout", or "".
+func CommonCause(verdicts []*Verdict) string {
+	const sample = 3000 // votes: enough to find the commonest
+	var votes []Counted
+	for i := 0; i < len(verdicts) && len(votes) < sample; i++ {
+		votes = append(votes, verdicts[i].Votes...)
+	}
+	return strings.TrimPrefix(commonCause(votes, VoteDown), ": ")
+}

@@ -1,0 +1,233 @@
+package steering
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// manualReturn is what a reach with return=manual needs.
+type manualReturn struct {
+	name   string   // in lower case, without the last dot
+	units  []string // by run: the colo or address that clients leave as a whole
+	ofIPv6 bool
+	mates  []string // by run: the address that they leave with it; "": none
+}
+
+// join lets clients leave a run together with its mate, if they leave that as a single address. Each gets an override
+// of its own, because release 0.3 knows no servers. That release may record only the IPv6 address, which must not move
+// the clients of IPv4.
+func (m *manualReturn) join(run int, unit string, mate address) {
+	if unit == mate.String() {
+		m.mates[run] = unit
+	}
+}
+
+// isLeft reports whether a list of what clients have left has a run, or the IPv4 address of its server.
+func (m *manualReturn) isLeft(run int, left []string) bool {
+	return slices.Contains(left, m.units[run]) || m.ofIPv6 && slices.Contains(left, m.mates[run])
+}
+
+// newManualReturn returns nil without return=manual. Clients leave a colo in order= as a whole, unless its addresses
+// have weights. Otherwise they leave single addresses.
+func (r *Reach) newManualReturn(name string) *manualReturn {
+	if !r.policy.Manual {
+		return nil
+	}
+
+	m := &manualReturn{name: strings.ToLower(name), mates: make([]string, len(r.runs)), ofIPv6: r.family == ipv6}
+	for i, run := range r.runs {
+		unit := r.addresses[i].String()
+		if r.policy.Kind == PolicyFailover && r.addresses[i].weight == 0 {
+			unit = r.NameOf(r.network, run.Colo)
+		}
+		m.units = append(m.units, unit)
+	}
+	return m
+}
+
+// ManualName returns the name of the RRset if its policy has return=manual, otherwise "".
+func (r *Reach) ManualName() string {
+	if r == nil || r.manual == nil {
+		return ""
+	}
+	return r.manual.name
+}
+
+// stay marks what the clients have left as down, if this client can get anything else.
+func (r *Reach) stay(client *Client, v *Verdicts) {
+	left := v.left[r.manual.name]
+	if left == nil {
+		return
+	}
+
+	demoted, hasOther := client.demoted, false
+	for i := range r.runs {
+		run := &r.runs[i]
+		if r.manual.isLeft(i, left) {
+			demoted.add(run)
+		} else if v.gradeTables[r.family].gradeOf(run, client)&gradeUsable != 0 {
+			hasOther = hasOther || r.mayGet(client, run)
+		}
+	}
+	if hasOther {
+		client.demoted = demoted
+	}
+}
+
+// mayGet reports whether a run is not reserved for other clients by a pin.
+func (r *Reach) mayGet(client *Client, run *Run) bool {
+	return !r.isPinnedOnly(run) || client.pin != nil && slices.Contains(client.pin.colos, run.Colo)
+}
+
+func (r *Reach) isPinnedOnly(run *Run) bool {
+	return r.policy.pinnedOnly != nil && r.policy.pinnedOnly[run.Colo]
+}
+
+// Departure is an address or colo that the clients of a name with return=manual have just left.
+type Departure struct {
+	Place  Place
+	Reason string
+	Since  time.Time // of the newest bad verdict on any address of the name
+}
+
+// Departures returns what the clients have left by these verdicts, and no override records yet. The first row that fits
+// applies:
+//
+//	an address or colo                                   is left
+//	any, if no other is usable: nobody has moved         no
+//	any, if AAAA follows A, and A has a usable address   no
+//	is usable, is drained, or has only a stale verdict   no
+//	has weight 0, or comes later in order= than the one
+//	that answers, and no pin names it: it had no clients no
+//	any other                                            yes, with its mate
+func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
+	if r.follows != nil {
+		if row, _ := r.four.Row(v); row == RowHealthy {
+			return nil
+		}
+	}
+
+	left, client := v.left[r.manual.name], &Client{}
+	r.demote(client, v)
+	grades, since := map[string]gradeSet{}, time.Time{}
+	for i := range r.runs {
+		grades[r.manual.units[i]] |= v.gradeTables[r.family].gradeOf(&r.runs[i], client)
+		if verdict := v.On(r, r.runs[i]); verdict.State > Up && verdict.Since.After(since) {
+			since = verdict.Since
+		} else if verdict.unreached {
+			since = v.now.Add(-time.Second) // its state has not changed
+		}
+	}
+
+	accepted, last := r.answering(client, v, preempt)
+	for i, run := range r.runs {
+		unit, verdict := r.manual.units[i], v.On(r, run)
+		pinned := slices.ContainsFunc(r.policy.pinTargets, func(t pinTarget) bool {
+			return slices.Contains(t.colos, run.Colo)
+		})
+		drained := v.gradeTables[r.family].gradeOf(&run, client)&(gradeDrained|gradeDrainedDown) != 0
+		switch {
+		case accepted == 0, grades[unit]&(accepted|gradeUp) != 0, drained, verdict.Stale && !verdict.unreached:
+		case verdict.unreached && verdict.Measured == Unknown:
+		case r.manual.isLeft(i, left) && verdict.State <= Up, r.isStandby(i), r.rankOf(i) > last && !pinned:
+		default:
+			reason := verdict.Reason
+			if verdict.State <= Up {
+				reason = cmp.Or(r.FlawOf(run, *client, v).String(), belowMin)
+			}
+			for _, at := range []string{unit, r.manual.mates[i]} {
+				if at != "" && !slices.Contains(left, at) {
+					list = append(list, Departure{PlaceLeft(r.manual.name, at), reason, since})
+					left = append(slices.Clip(left), at)
+				}
+			}
+		}
+	}
+	return list
+}
+
+// answering returns the grades with which addresses answer that clients have not left; 0: there are none. It also
+// returns the last position in order= that any client gets. With only=, others may get a later one than the first.
+func (r *Reach) answering(client *Client, v *Verdicts, preempt bool) (accepted gradeSet, last int) {
+	rows := []gradeSet{gradeUp, gradeUp | gradeAtRisk, gradeMending, gradeLosing, gradeFailing, gradeUnreached}
+	if !preempt {
+		rows = rows[1:]
+	}
+
+	for _, accepted := range rows {
+		var all, public []int
+		for i := range r.runs {
+			run := &r.runs[i]
+			if v.gradeTables[r.family].gradeOf(run, client)&accepted == 0 || r.isPinnedOnly(run) ||
+				r.manual.isLeft(i, v.left[r.manual.name]) {
+				continue
+			}
+			if all = append(all, r.rankOf(i)); r.addresses[i].only == nil {
+				public = append(public, r.rankOf(i))
+			}
+		}
+		if public != nil {
+			all = public
+		}
+		if all != nil {
+			return accepted, slices.Min(all)
+		}
+	}
+	return 0, 0
+}
+
+// rankOf returns the position of a run in order=, or 0 if the policy has none.
+func (r *Reach) rankOf(i int) int {
+	if r.policy.rank == nil {
+		return 0
+	}
+	return int(r.policy.rank[r.runs[i].Colo])
+}
+
+// isStandby reports whether the address of a run, or its colo, has weight 0.
+func (r *Reach) isStandby(i int) bool {
+	return r.addresses[i].weight == standbyWeight ||
+		r.policy.weight != nil && r.policy.weight[r.runs[i].Colo] == standbyWeight
+}
+
+// Absence says what has become of an address or colo that clients have left. The worst comes last.
+type Absence uint8
+
+// The values of Absence.
+const (
+	AbsenceVoid      Absence = iota // the name does not have it, or no longer has return=manual
+	AbsenceInUse                    // it answers again, because nothing else is healthy
+	AbsenceRecovered                // it is healthy, and clients stay away
+	AbsenceFailing                  // it is not healthy
+)
+
+// AbsenceOf returns the present state of an address or colo that clients have left. Where AAAA follows A, only the
+// IPv4 address of a server counts.
+func (r *Reach) AbsenceOf(at string, v *Verdicts) Absence {
+	if r.follows != nil {
+		if absence := r.four.AbsenceOf(at, v); absence != AbsenceVoid {
+			return absence
+		}
+	}
+
+	var plain, staying Client
+	r.demote(&plain, v.Returning())
+	r.demote(&staying, v)
+
+	best, table := AbsenceVoid, &v.gradeTables[r.family]
+	for i := range r.runs {
+		absence := AbsenceFailing
+		switch {
+		case r.manual.units[i] != at && (r.manual.mates[i] != at || !r.manual.ofIPv6):
+			continue
+		case table.gradeOf(&r.runs[i], &staying)&gradeUsable != 0:
+			absence = AbsenceInUse
+		case table.gradeOf(&r.runs[i], &plain)&(gradeUp|gradeAtRisk|gradeDrained) != 0:
+			absence = AbsenceRecovered
+		}
+		best = min(cmp.Or(best, absence), absence)
+	}
+	return best
+}

@@ -1,0 +1,396 @@
+package steering
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"leeward/internal/util"
+)
+
+// Reach describes where the addresses of a steered RRset are: runs of records in the same uplink, colo by colo. It is computed when
+// zones are loaded, so that a query only has to choose among the runs. It is immutable.
+type Reach struct {
+	runs     []Run
+	fallback Run        // the policy's fallback addresses, after the runs
+	unused   int        // number of records at the end that are never in an answer: outside all uplinks, or in colos that the policy does not use
+	family   family     // of the addresses
+	policy   *Policy    // nil: nearest
+	counting *countData // nil: the policy has no count=
+	spare    *spareData // nil: no client gets a spare
+	services []Service  // addresses with verdicts of their own
+
+	// The following fields are set for AAAA, if the name also has steered A records.
+	four      *Reach
+	follows   []ColoIndex  // by ColoIndex of four: the colo of the same server, or unusedColo; nil: no failover of servers
+	primary   ColoIndex    // with follows: the first colo of four in order=
+	unmatched []netip.Addr // addresses whose server is not known
+
+	// The following fields are set if the RRset is steered by address.
+	network               *Network
+	addresses             []address     // by run
+	inColos               bool          // some address is in a colo
+	locates, draws, hides bool          // see Needs
+	manual                *manualReturn // nil: the policy has no return=manual
+	weighsStandby         bool          // of AAAA: an address has weight 0
+	addressTraits         Traits
+
+	// The following fields are set if the policy has hosts=.
+	avoids     Flaw     // the flaws that matter, unless the client has others
+	fallbackID TargetID // of the fallback name, for its flaws
+}
+
+// Run is a range of records in one uplink. To is the index after the last record. With check=, or if the RRset is
+// steered by address, each address has its own run.
+type Run struct {
+	Uplink   UplinkIndex
+	Colo     ColoIndex
+	From, To uint16
+	service  TargetID // probed by check=; 0: none
+	mate     TargetID // service of the server's address in the other family; 0: none
+}
+
+// oneRecord cuts a run down to the single record at the given position.
+func (r Run) oneRecord(at uint16) Run {
+	r.From, r.To = at, at+1
+	return r
+}
+
+// Service returns the ID of the service that check= probes, or 0.
+func (r Run) Service() TargetID { return r.service }
+
+// Reach sorts the addresses of an RRset into runs. The policy may be nil. The i-th record to serve is addrs[order[i]].
+// If order[i] is len(addrs) or more, the record is the policy's Fallback[order[i]-len(addrs)] instead. If the RRset is
+// not steered, but answered as written, both results are nil. The first row that fits applies:
+//
+//	policy                                 uplinks with addresses   of these, in colos that the policy uses   steered
+//	steers by address                      any number               any number                                yes: see ReachOf
+//	policy=none                            any number               any number                                no
+//	any other policy, or no policy         none                     -                                         no
+//	with fallback= or empty=closed         one                      one                                       yes
+//	with count=, and more addresses        one                      one                                       yes
+//	with check=, and several addresses     one                      one                                       yes
+//	any other policy, or no policy         one                      any number                                no
+//	any other policy, or no policy         several                  one or more                               yes
+//	any other policy                       several                  none                                      no: no address could be given
+func (n *Network) Reach(addrs []netip.Addr, p *Policy) (order []int, reach *Reach) {
+	if n != nil && p.ByAddress() {
+		return n.ReachOf("", addrs, p)
+	}
+	return n.reachInColos(addrs, p, false)
+}
+
+// reachInColos is Reach for a policy that does not steer by address. If the name's other family is steered, one uplink
+// is enough, provided that the policy uses all addresses.
+func (n *Network) reachInColos(addrs []netip.Addr, p *Policy, otherSteered bool) (order []int, reach *Reach) {
+	if n == nil || len(n.colos) == 0 || len(addrs) < 2 && !p.hasFallback() && !otherSteered || p != nil && p.Kind == PolicyNone {
+		return nil, nil
+	}
+	uplink := make([]UplinkIndex, len(addrs))
+	first, steered := NoUplink, p.hasFallback()
+	for i, a := range addrs {
+		u := n.UplinkOf(a)
+		if first == NoUplink {
+			first = u
+		}
+		steered = steered || u != NoUplink && u != first
+		if u != NoUplink && !p.Uses(n.coloOf[u]) {
+			u = NoUplink
+		}
+		uplink[i] = u
+		order = append(order, i)
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(uplink[a], uplink[b]) })
+	reach = &Reach{policy: p, family: familyOf(addrs[0])}
+	checked := p != nil && p.Check != ""
+	steered = steered || p != nil && p.Count > 0 && p.Count < len(addrs) || checked && len(addrs) > 1
+	for i, at := range order {
+		u := uplink[at]
+		switch last := len(reach.runs) - 1; {
+		case u == NoUplink:
+			reach.unused++
+		case last >= 0 && reach.runs[last].Uplink == u && !checked:
+			reach.runs[last].To++
+		default:
+			run := Run{Uplink: u, Colo: n.coloOf[u], From: uint16(i), To: uint16(i + 1)}
+			if checked {
+				s := n.service(u, addrs[at], p.Check)
+				run.service = s.ID
+				reach.services = append(reach.services, s)
+			}
+			reach.runs = append(reach.runs, run)
+		}
+	}
+	steered = steered || otherSteered && reach.unused == 0
+	if !steered || !slices.ContainsFunc(reach.runs, func(run Run) bool { return p == nil || p.pinnedOnly == nil || !p.pinnedOnly[run.Colo] }) {
+		return nil, nil
+	}
+	reach.counting = reach.newCounting(n)
+	return reach.appendFallback(order, addrs[0].Is4()), reach
+}
+
+// appendFallback adds the fallback addresses of a family after the runs.
+func (r *Reach) appendFallback(order []int, is4 bool) []int {
+	if r.policy == nil {
+		return order
+	}
+	given, at := len(order), len(order)-r.unused
+	r.fallback = Run{Uplink: NoUplink, From: uint16(at), To: uint16(at)}
+	for i, a := range r.policy.Fallback {
+		if a.Is4() == is4 {
+			order = slices.Insert(order, int(r.fallback.To), given+i)
+			r.fallback.To++
+		}
+	}
+	return order
+}
+
+// Everywhere returns the reach of an imaginary RRset without a policy, which has one address in every uplink. It shows how the network
+// steers clients by default. Without uplinks, Everywhere returns nil.
+func (n *Network) Everywhere() *Reach {
+	if n == nil || len(n.uplinks) == 0 {
+		return nil
+	}
+	r := &Reach{}
+	for u := range n.uplinks {
+		r.runs = append(r.runs, Run{Uplink: UplinkIndex(u), Colo: n.coloOf[u], From: uint16(u), To: uint16(u + 1)})
+	}
+	return r
+}
+
+// Runs returns the runs in the order of colos in the configuration. The caller must not change them.
+func (r *Reach) Runs() []Run { return r.runs }
+
+// Services returns the services that check= of the policy probes. The caller must not change them.
+func (r *Reach) Services() []Service {
+	if r == nil {
+		return nil
+	}
+	return r.services
+}
+
+// Fallback returns the records that RowFallback gives.
+func (r *Reach) Fallback() Run { return r.fallback }
+
+// Outside returns how many records at the end of the RRset are never given.
+func (r *Reach) Outside() int { return r.unused }
+
+// Policy returns the policy of the RRset, or nil for the nearest colo.
+func (r *Reach) Policy() *Policy { return r.policy }
+
+// Sliced reports whether the policy may give different colos to clients of one region.
+func (r *Reach) Sliced() bool {
+	return r.policy.splitsRegions() || r.counting != nil && r.counting.limits || r.spare != nil && r.spare.sliced
+}
+
+// TTL returns the TTL limits of the RRset: those of the policy, or else the limits in the parameter.
+func (r *Reach) TTL(by TTL) TTL { return r.policy.limitTTL(by) }
+
+// Spans reports whether there are several colos to choose from and the choice depends on the client's region.
+func (r *Reach) Spans() bool {
+	return r.spansColos() && r.policy.dependsOnRegion() || r.spare != nil && r.spare.spans
+}
+
+// Pins reports whether the choice depends on the client's country or AS number. It returns false if there is only one colo to choose.
+func (r *Reach) Pins() (country, asn bool) {
+	if r.policy == nil || !r.spansColos() && r.follows == nil {
+		return false, false
+	}
+	return r.policy.pinned&TraitCountry != 0, r.policy.pinned&TraitAS != 0
+}
+
+// spansColos reports whether the records are in more than one colo.
+func (r *Reach) spansColos() bool { return r.runs[0].Colo != r.runs[len(r.runs)-1].Colo }
+
+// ReachOf is like Reach, for the RRset of a host name. The name is the default for the host of a check= URL.
+func (n *Network) ReachOf(name string, addrs []netip.Addr, p *Policy) (order []int, reach *Reach) {
+	if n == nil || !p.ByAddress() {
+		return n.Reach(addrs, p)
+	}
+
+	order, reach = n.reachOf(name, util.Map(addrs, endpointOf), p)
+	return reach.appendFallback(order, addrs[0].Is4()), reach
+}
+
+func (n *Network) reachOf(name string, list []endpoint, p *Policy) (order []int, reach *Reach) {
+	p, colos := p.placing(n, list)
+	for i := range list {
+		order = append(order, i)
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(colos[a], colos[b]) })
+
+	reach = &Reach{policy: p, family: familyOf(list[0].addr), network: n}
+	check := p.checkFor(name)
+	for i, at := range order {
+		if colos[at] == unusedColo || i >= MaxAddresses {
+			reach.unused++
+			continue
+		}
+		e := list[at]
+		s := n.serviceOf(e, check, p)
+		a := address{endpoint: e, home: noColo, weight: p.weightOf[e], only: p.only[e]}
+		if s.Uplink != NoUplink {
+			a.home = int(n.coloOf[s.Uplink])
+		}
+
+		reach.runs = append(reach.runs, Run{
+			Uplink:  s.Uplink,
+			Colo:    colos[at],
+			From:    uint16(i),
+			To:      uint16(i + 1),
+			service: s.ID,
+		})
+		reach.services, reach.addresses = append(reach.services, s), append(reach.addresses, a)
+		reach.locates = reach.locates || p.Kind == PolicyNearest && int(colos[at]) >= len(n.colos)
+		reach.draws = reach.draws || a.weight > 0
+		reach.hides, reach.inColos = reach.hides || a.only != nil, reach.inColos || a.home != noColo
+	}
+	reach.counting, reach.addressTraits = reach.newCounting(n), reach.traitsOfAddresses()
+	reach.manual = reach.newManualReturn(name)
+	return order, reach
+}
+
+// serviceOf returns the service for an address or host of a policy.
+func (n *Network) serviceOf(e endpoint, check string, p *Policy) Service {
+	if slices.Contains(p.unchecked, e) {
+		check = ""
+	}
+	if e.host != "" {
+		return n.hostService(e.host, check, p.Min)
+	}
+	return n.addressService(e.addr, check)
+}
+
+// ReachOfBoth is like ReachOf, for the IPv4 and the IPv6 addresses of a name, in this order. Either may be missing. If
+// one family is steered, so is the other, unless it has addresses that the policy cannot use. It also applies spare=.
+func (n *Network) ReachOfBoth(name string, addrs [2][]netip.Addr, p *Policy) (order [2][]int, reach [2]*Reach) {
+	for f := range addrs {
+		if len(addrs[f]) > 0 {
+			order[f], reach[f] = n.ReachOf(name, addrs[f], p)
+		}
+	}
+	for f := range addrs {
+		if reach[f] == nil && reach[1-f] != nil && len(addrs[f]) > 0 {
+			order[f], reach[f] = n.reachInColos(addrs[f], p, true)
+		}
+	}
+	if reach[0] != nil && reach[1] != nil {
+		joinServers(n, reach[0], reach[1], p)
+	}
+
+	plain := reach
+	for f := range plain {
+		if plain[f] != nil && p != nil && p.Spare != SpareNone {
+			reach[f] = n.WithSpare(plain[f], plain[1-f])
+		}
+	}
+	return order, reach
+}
+
+// WithSpare returns the reach of an RRset with spare= applied, or r itself if no client can get a spare. other is the
+// reach of the name's other family, or nil.
+func (n *Network) WithSpare(r, other *Reach) *Reach {
+	if r.policy.Spare == SpareNear {
+		other = r
+	}
+	if other == nil || r.policy.Kind == PolicyAll || other.policy.Kind == PolicyAll { // see placing
+		return r
+	}
+
+	s := &spareData{
+		network: n,
+		own:     newSpareSide(n, r),
+		other:   newSpareSide(n, other),
+		traits:  r.ClientTraits() | other.ClientTraits(),
+		spans:   r.Spans() || other.Spans(),
+		sliced:  r.Sliced() || max(r.mostInColo(n), other.mostInColo(n)) > r.policy.Spare.most(),
+	}
+	pairs := s.pairs()
+	if len(pairs) == 0 {
+		return r
+	}
+	if r.policy.Spare == SpareNear && pairs[len(pairs)-1].distance > spareDistance {
+		s.traits |= TraitLocation
+	}
+
+	with := *r
+	with.spare, with.hides = s, r.hides || other.hides
+	return &with
+}
+
+// Traits returns what the choice needs to know about clients, and about its addresses outside all colos.
+func (r *Reach) Traits() Traits { return r.ClientTraits() | r.addressTraits }
+
+// ClientTraits returns what the choice needs to know about a client.
+func (r *Reach) ClientTraits() (t Traits) {
+	switch {
+	case r.policy == nil:
+		return 0
+	case r.spare != nil:
+		return r.spare.traits
+	case r.follows != nil:
+		return r.four.policy.pinned
+	case !r.spansColos():
+		return 0
+	case r.locates:
+		t = TraitLocation
+	}
+	return t | r.policy.pinned
+}
+
+// traitsOfAddresses returns what must be known about the addresses outside all colos.
+func (r *Reach) traitsOfAddresses() (t Traits) {
+	p := r.policy
+	for i := range r.addresses {
+		if r.addresses[i].home != noColo {
+			continue
+		}
+		if p.Check != "" {
+			t |= TraitHoster
+		}
+		if len(r.runs) > 1 && (p.Kind == PolicyNearest || p.Kind == PolicyWeighted && r.draws || p.Min > 1) {
+			t |= TraitLocation // to find the addresses of one place
+		}
+	}
+	return t
+}
+
+// InColos reports whether any address is in a colo.
+func (r *Reach) InColos() bool { return r.inColos || !r.ByAddress() }
+
+// HasStandby reports whether the reach is by address, and has addresses that answer only while others are down.
+func (r *Reach) HasStandby() bool {
+	return len(r.addresses) > 1 && (r.policy.Kind == PolicyFailover ||
+		slices.ContainsFunc(r.addresses, func(a address) bool { return a.weight == standbyWeight }))
+}
+
+// ReachOfHosts returns the reach of a name whose policy has hosts=. Its choices have one run. flat says that the name
+// has an ALIAS, and no CNAME.
+func (n *Network) ReachOfHosts(name string, p *Policy, flat bool) *Reach {
+	_, r := n.reachOf(name, p.hosts, p)
+	r.family, r.counting, r.avoids = ipv4, nil, Unresolved
+	r.draws = r.draws || len(r.runs) > 1 && (r.policy.Kind != PolicyFailover || r.inColos)
+	r.addressTraits &^= TraitHoster
+	if flat {
+		r.avoids = NoAddress
+	}
+	if p.FallbackName != nil {
+		r.fallbackID = HostID(p.fallbackHost)
+	}
+	return r
+}
+
+// HasHosts reports whether the reach comes from ReachOfHosts. Its runs then stand for the entries of hosts=, and not
+// for the records of an RRset.
+func (r *Reach) HasHosts() bool { return r != nil && r.avoids != 0 }
+
+// Host returns the host of a run, or "".
+func (r *Reach) Host(run Run) string {
+	if !r.ByAddress() {
+		return ""
+	}
+	return r.addresses[run.From].host
+}
+
+// Label returns the host or the address of a run. The reach must be by address.
+func (r *Reach) Label(run Run) string { return r.addresses[run.From].String() }

@@ -1,0 +1,335 @@
+package steering
+
+import (
+	"net/netip"
+	"slices"
+
+	"leeward/internal/util"
+)
+
+// joinServers connects the new reaches of a name.
+func joinServers(n *Network, four, six *Reach, p *Policy) {
+	six.four, six.hides = four, six.hides || four.hides
+	m := matching{n, four, six}
+	if four.ByAddress() {
+		m.match(p)
+		for i := range six.runs {
+			six.weighsStandby = six.weighsStandby || six.isStandby(i)
+		}
+	}
+	if p == nil || p.lists == nil {
+		return
+	}
+
+	if four.ByAddress() {
+		six.unmatched = m.unmatched(p)
+	}
+	if four.policy.Kind == PolicyFailover && p.Count < 2 && six.unmatched == nil {
+		six.follows, six.inColos = followersOf(n, four, six), six.inColos || four.inColos
+		six.primary = four.Order(Client{})[0]
+	}
+}
+
+// matching finds the servers among the addresses of a name.
+type matching struct {
+	*Network
+	four, six *Reach
+}
+
+// match finds the mates. Two addresses are one server by the first row that fits:
+//
+//	the policy joins them with +
+//	they are the only two that are left of an entry of cluster.nodes
+//	they are the only two that are left of a colo
+//	a list of the policy suggests it: see matchByPosition
+func (m matching) match(p *Policy) {
+	for _, server := range p.servers {
+		m.pair(m.four.runOf(server[0]), m.six.runOf(server[1]))
+	}
+
+	for _, groupOf := range []func(address) int{m.nodeOf, func(a address) int { return a.home }} {
+		for i, a := range m.four.addresses {
+			group := groupOf(a)
+			left := func(b address) bool { return !b.mate.IsValid() && groupOf(b) == group }
+			if group >= 0 && left(a) && util.Count(m.four.addresses, left) == 1 && util.Count(m.six.addresses, left) == 1 {
+				if j := slices.IndexFunc(m.six.addresses, left); m.mayPair(a, m.six.addresses[j]) {
+					m.pair(i, j)
+				}
+			}
+		}
+	}
+
+	for i := 0; i < len(p.lists) && p.servers == nil; i++ {
+		m.matchByPosition(p.lists[i])
+	}
+	for _, pin := range p.pinTargets {
+		m.matchByPosition(p.addressesOf(pin.colos))
+	}
+}
+
+// matchByPosition matches the addresses of a list, unless this contradicts anything that is known:
+//
+//	the list has                                                    an IPv6 address belongs to
+//	equally many of both families                                   the IPv4 address of the same rank
+//	each IPv6 address after an IPv4 one, and not only at its end    the IPv4 address before it
+func (m matching) matchByPosition(list []netip.Addr) {
+	fours, sixes := util.Filter(list, netip.Addr.Is4), util.Filter(list, netip.Addr.Is6)
+	if len(fours) != len(sixes) {
+		fours = nil
+		for i := 1; i < len(list); i++ {
+			if list[i].Is6() && list[i-1].Is4() {
+				fours = append(fours, list[i-1])
+			}
+		}
+		if len(fours) != len(sixes) || len(sixes) == 1 && list[len(list)-1].Is6() {
+			return
+		}
+	}
+
+	var pairs [][2]int
+	for k := range sixes {
+		i, j := m.four.runOf(fours[k]), m.six.runOf(sixes[k])
+		if i < 0 || j < 0 || m.four.addresses[i].mate == sixes[k] {
+			continue
+		}
+		if a, b := m.four.addresses[i], m.six.addresses[j]; a.weight != b.weight || !m.mayPair(a, b) {
+			return
+		}
+		pairs = append(pairs, [2]int{i, j})
+	}
+	for _, pair := range pairs {
+		m.pair(pair[0], pair[1])
+	}
+}
+
+// mayPair reports whether two addresses have no mates, and are not known to be on different nodes or in different colos.
+func (m matching) mayPair(a, b address) bool {
+	return !a.mate.IsValid() && !b.mate.IsValid() && !m.apart(a, b)
+}
+
+// apart reports whether two addresses are on different nodes or in different colos.
+func (m matching) apart(a, b address) bool {
+	differ := func(x, y int) bool { return x >= 0 && y >= 0 && x != y }
+	return differ(m.nodeOf(a), m.nodeOf(b)) || differ(a.home, b.home)
+}
+
+// pair makes two runs mates. A name below the policy may lack either, which is then -1.
+func (m matching) pair(i, j int) {
+	if i < 0 || j < 0 {
+		return
+	}
+
+	four, six := m.four, m.six
+	four.runs[i].mate, six.runs[j].mate = six.runs[j].service, four.runs[i].service
+	four.addresses[i].mate, six.addresses[j].mate = six.addresses[j].addr, four.addresses[i].addr
+	if four.manual != nil {
+		four.manual.join(i, six.manual.units[j], six.addresses[j])
+		six.manual.join(j, four.manual.units[i], four.addresses[i])
+	}
+}
+
+// nodeOf returns the position in cluster.nodes of the node with an address, or -1.
+func (m matching) nodeOf(a address) int {
+	return slices.IndexFunc(m.nodes, func(node []netip.Addr) bool { return slices.Contains(node, a.addr) })
+}
+
+// unmatched returns the IPv6 addresses whose server is not known. A policy with + leaves no doubt, and neither does a
+// colo that it lists.
+func (m matching) unmatched(p *Policy) (list []netip.Addr) {
+	for j, b := range m.six.addresses {
+		listedColo := int(m.six.runs[j].Colo) < len(m.colos) && p.Uses(m.six.runs[j].Colo)
+		mayPair := func(a address) bool { return m.mayPair(a, b) }
+		if p.servers == nil && !listedColo && slices.ContainsFunc(m.four.addresses, mayPair) {
+			list = append(list, b.addr)
+		}
+	}
+	return list
+}
+
+// followersOf maps each ColoIndex of the A records to that of the AAAA records of the same server. It prefers the same
+// colo, and otherwise takes the mate, or the colo that has the address. Without any of these, the entry is unusedColo.
+func followersOf(n *Network, four, six *Reach) []ColoIndex {
+	follows := slices.Repeat([]ColoIndex{unusedColo}, int(four.runs[len(four.runs)-1].Colo)+1)
+	for _, a := range four.runs {
+		for _, b := range six.runs {
+			inItsColo := a.mate == 0 && a.Uplink != NoUplink && n.coloOf[a.Uplink] == b.Colo
+			sameColo, isMate := a.Colo == b.Colo && int(a.Colo) < len(n.colos), a.mate != 0 && a.mate == b.service
+			if sameColo || follows[a.Colo] == unusedColo && (isMate || inItsColo) {
+				follows[a.Colo] = b.Colo
+			}
+		}
+	}
+	return follows
+}
+
+// runOf returns the position of the run with an address, or -1.
+func (r *Reach) runOf(addr netip.Addr) int {
+	return slices.IndexFunc(r.addresses, func(a address) bool { return a.addr == addr })
+}
+
+// MateOf returns the address of the RRset that is on one server with an address of the other family. r may be nil.
+func (r *Reach) MateOf(other netip.Addr) (own netip.Addr, ok bool) {
+	for i := 0; r != nil && i < len(r.addresses) && other.IsValid(); i++ {
+		if r.addresses[i].mate == other {
+			return r.addresses[i].addr, true
+		}
+	}
+	return own, false
+}
+
+// Unjoined returns, for an AAAA RRset, the addresses whose server is not known. If all are known, it returns the
+// addresses or colos of a failover that have no IPv4 address.
+func (r *Reach) Unjoined(n *Network) (unknown []netip.Addr, only6 []string) {
+	for _, run := range r.runs {
+		if r.follows != nil && !slices.Contains(r.follows, run.Colo) {
+			only6 = util.AppendNew(only6, r.NameOf(n, run.Colo))
+		}
+	}
+	return r.unmatched, only6
+}
+
+// Crossed returns, for an AAAA RRset, the servers that + joins although their addresses are known to be apart.
+func (r *Reach) Crossed(n *Network) (servers []string) {
+	m := matching{n, r.four, r}
+	for _, b := range r.addresses {
+		if r.four != nil && b.mate.IsValid() && m.apart(r.four.addresses[r.four.runOf(b.mate)], b) {
+			servers = append(servers, b.mate.String()+"+["+b.addr.String()+"]")
+		}
+	}
+	return servers
+}
+
+// gradeWorking has the grades of what serves at least some clients.
+const gradeWorking = gradeUsable | gradeRecovering | gradePartial | gradeDrained
+
+// chooseIPv6 is chooseColo for the AAAA RRset of a name that also has steered A records. Most clients have only IPv4,
+// and the others try IPv6 first. So A is chosen alone, and AAAA must do no harm. The first row that fits applies:
+//
+//	policy     A has                            AAAA has
+//	failover   nothing that works now           its own choice, if that is in a better row, or A has no steered address
+//	failover   any address                      the addresses of the same server if they are no worse, otherwise none
+//	other      a better choice that works       no address
+//	other      a healthy one with a weight      no address, if only standbys with weight 0 are healthy
+//	other      anything else                    its own choice
+//
+// A failover counts as other if its servers are not known, or if count= asks for several.
+func (r *Reach) chooseIPv6(client *Client, v *Verdicts, preempt bool, c *Choice) gradeSet {
+	if r.follows != nil {
+		return r.followIPv4(client, v, preempt, c)
+	}
+
+	if r.policy != nil || client.Region.plain != nil {
+		r.prepare(client, v)
+	}
+	accepted := r.chooseColo(client, v, preempt, c)
+	if c.givenGrades&(gradeUp|gradeAtRisk) != 0 && !r.weighsStandby {
+		return accepted
+	}
+
+	four := Client{Origin: client.Origin, Sender: client.Sender}
+	r.four.prepare(&four, v)
+	if r.weighsStandby && !r.hasRegular(client, v) && r.four.hasRegular(&four, v) {
+		*c = Choice{Row: RowClosed, Colo: c.Colo, OnlyIPv4: true, Sliced: c.Sliced}
+		return accepted
+	}
+
+	grades := gradeSet(0)
+	for i := range r.four.runs {
+		if run := &r.four.runs[i]; r.policy == nil || r.four.mayGet(&four, run) {
+			grades |= v.gradeTables[r.four.family].gradeOf(run, &four)
+		}
+	}
+	if !r.failsOpen(&four) {
+		grades &^= gradeDown
+	}
+	if firstFit(grades) < firstFit(c.givenGrades) && grades&gradeWorking != 0 {
+		*c = Choice{Row: RowClosed, Colo: c.Colo, OnlyIPv4: true, Sliced: c.Sliced}
+	}
+	return accepted
+}
+
+// hasRegular reports whether a client can get a healthy address that is no standby.
+func (r *Reach) hasRegular(client *Client, v *Verdicts) bool {
+	for i := range r.runs {
+		run := &r.runs[i]
+		if !r.isStandby(i) && r.mayGet(client, run) && v.gradeTables[r.family].gradeOf(run, client)&(gradeUp|gradeAtRisk) != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// followIPv4 applies the rows for a failover.
+func (r *Reach) followIPv4(client *Client, v *Verdicts, preempt bool, c *Choice) gradeSet {
+	four := client // most policies prepare a client in the same way for both families
+	if r.hides || r.manual != nil || r.policy.Min > 1 || client.Region != nil && client.Region.plain != nil {
+		four = new(*client)
+	}
+
+	lead := Choice{Row: RowHealthy, Colo: r.primary, Settled: true, givenGrades: gradeUp}
+	if four != client || r.four.policy.pins != nil || v.gradeTables[ipv4].troubled || v.homeColo != noColo {
+		lead = Choice{}
+		r.four.prepare(four, v)
+		r.four.chooseColo(four, v, preempt, &lead)
+	}
+	if lead.givenGrades&(gradeWorking&^gradePartial) == 0 {
+		own := *client
+		r.prepare(&own, v)
+		if accepted := r.chooseColo(&own, v, preempt, c); lead.Row > RowNearest ||
+			firstFit(c.givenGrades) < firstFit(lead.givenGrades) {
+			*client, c.Settled = own, false
+			return accepted
+		}
+	}
+
+	if client.follows = true; four != client {
+		r.prepare(client, v)
+	}
+	colo, grades := r.follows[lead.Colo], gradeSet(0)
+	for i := range r.runs {
+		if r.runs[i].Colo == colo {
+			grades |= v.gradeTables[r.family].gradeOf(&r.runs[i], client)
+		}
+	}
+
+	at, sliced := firstFit(grades), lead.Sliced || four.returning
+	if at == len(chart) || at > firstFit(lead.givenGrades) && lead.givenGrades&gradeWorking != 0 {
+		*c = Choice{Row: RowClosed, Colo: r.runs[0].Colo, OnlyIPv4: true, Sliced: sliced}
+		return 0
+	}
+	row := &chart[at]
+	c.Row, c.Colo, c.All, c.Home, c.Sliced, c.givenGrades = row.row, colo, false, lead.Home, sliced, grades&row.accepted
+	if row.row == RowHealthy {
+		c.givenGrades = bestGrades(c.givenGrades)
+	}
+	c.Settled = lead.Settled && four.detour == nil && !four.returning && c.givenGrades == gradeUp && grades&unsettled == 0
+	return row.accepted
+}
+
+// firstFit returns the position of the first row of the chart that accepts any of some grades, or len(chart).
+func firstFit(grades gradeSet) (at int) {
+	for at < len(chart) && grades&chart[at].accepted == 0 {
+		at++
+	}
+	return at
+}
+
+// serverGrade returns the grade of a single address. It is drained if its mate is. If no node probes it, as when none has
+// IPv6, it is no better than its mate.
+func (g *gradeTable) serverGrade(run *Run) gradeSet {
+	own := g.serviceGrade(run)
+	if run.mate == 0 || len(g.services) == 0 {
+		return own.grade
+	}
+
+	switch mate := &g.services[g.findPosition(run.mate)]; {
+	case own.unknown:
+		return combineGrades(own.grade, mate.grade&^ramping)
+	case mate.drained:
+		return combineGrades(own.grade, gradeDrained)
+	}
+	return own.grade
+}
+
+// FollowsIPv4 reports whether an AAAA RRset gives the server that A gives.
+func (r *Reach) FollowsIPv4() bool { return r.follows != nil }

@@ -1,0 +1,375 @@
+package steering
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// spareKm is how much farther than the chosen colo that of spare=near may be. It costs about 10 ms in a round trip.
+const spareKm = 1000
+
+// spareDistance is spareKm as a result of Point.distance. At this length, the chord is only 1 km shorter than the arc.
+const spareDistance = (1 << 24) * spareKm * spareKm / (6371 * 6371)
+
+// spareData has the data of an RRset for spare=.
+type spareData struct {
+	network *Network
+	own     spareSide
+	other   spareSide // the name's RRset of the other family, for spare=family
+
+	// What the choice may depend on, in either family.
+	traits        Traits
+	spans, sliced bool
+}
+
+// spareSide is an RRset with the upstreams of its addresses.
+type spareSide struct {
+	*Reach             // without the spare
+	upstreams []uint64 // by run: a bit for each upstream; 0 outside all colos, where upstreams are not known
+}
+
+// apart reports whether two sets of upstreams are known, and have none in common.
+func apart(a, b uint64) bool { return a != 0 && b != 0 && a&b == 0 }
+
+func newSpareSide(n *Network, r *Reach) spareSide {
+	side := spareSide{r, make([]uint64, len(r.runs))}
+	for i, run := range r.runs {
+		for _, name := range n.UpstreamsOf(run.Uplink) {
+			side.upstreams[i] |= 1 << (slices.Index(n.upstreams, name) % 64) // upstreams that share a bit count as one
+		}
+	}
+	return side
+}
+
+// mostInColo returns the highest number of records in one colo.
+func (r *Reach) mostInColo(n *Network) int {
+	records := make([]int, len(n.colos))
+	for _, run := range r.runs {
+		if run.Uplink != NoUplink {
+			records[n.coloOf[run.Uplink]] += int(run.To - run.From)
+		}
+	}
+	return slices.Max(append(records, 0))
+}
+
+// sparePair is two runs without a common upstream, of the sides own and other.
+type sparePair struct {
+	own, other int
+	distance   uint64 // between their colos
+}
+
+// pairs returns all pairs, those with the shortest distance first.
+func (s *spareData) pairs() (list []sparePair) {
+	for i, a := range s.own.runs {
+		for j, b := range s.other.runs {
+			if apart(s.own.upstreams[i], s.other.upstreams[j]) {
+				list = append(list, sparePair{i, j, s.pointOf(&a).distance(s.pointOf(&b))})
+			}
+		}
+	}
+	slices.SortStableFunc(list, func(a, b sparePair) int { return cmp.Compare(a.distance, b.distance) })
+	return list
+}
+
+// pointOf returns the location of the colo of a run.
+func (s *spareData) pointOf(run *Run) Point { return s.network.points[s.network.coloOf[run.Uplink]] }
+
+// WithoutSpare returns the reach that chooses as if the policy had no spare=.
+func (r *Reach) WithoutSpare() *Reach {
+	if r.spare == nil {
+		return r
+	}
+	return r.spare.own.Reach
+}
+
+// OtherFamily returns the reach of the name's other family if the choice depends on it, otherwise nil.
+func (r *Reach) OtherFamily() *Reach {
+	if r.spare == nil || r.policy.Spare != SpareFamily {
+		return r.four
+	}
+	return r.spare.other.Reach
+}
+
+// HasSpare reports whether spare= can apply to some client. If so, nearby tells whether it can pair colos that are
+// close enough for all their clients.
+func (r *Reach) HasSpare() (has, nearby bool) {
+	return r.spare != nil, r.spare != nil && r.spare.pairs()[0].distance <= spareDistance
+}
+
+// maxSpareAnswers limits the result of SpareAnswers, because pairs grow with the square of the addresses.
+const maxSpareAnswers = 128
+
+// SpareAnswers returns the likely answers with a spare, those of neighbouring colos first.
+func (r *Reach) SpareAnswers() (answers [][]Run) {
+	if r.spare == nil {
+		return nil
+	}
+
+	s := r.spare
+	add := func(runs []Run) {
+		known := slices.ContainsFunc(answers, func(a []Run) bool { return slices.Equal(a, runs) })
+		if !known && len(answers) < maxSpareAnswers {
+			answers = append(answers, runs)
+		}
+	}
+	for _, pair := range s.pairs() {
+		a, b := r.runs[pair.own], s.other.runs[pair.other]
+		if r.policy.Spare == SpareFamily {
+			var uplink, colo []Run
+			for i, run := range r.runs {
+				if run.Uplink == a.Uplink {
+					uplink = append(uplink, run)
+				}
+				if run.Colo == a.Colo && apart(s.own.upstreams[i], s.other.upstreams[pair.other]) {
+					colo = append(colo, run)
+				}
+			}
+			add(uplink)
+			add(colo)
+			continue
+		}
+
+		for i := a.From; i < a.To && pair.own < pair.other && len(answers) < maxSpareAnswers; i++ {
+			for j := b.From; j < b.To; j++ {
+				add([]Run{a.oneRecord(i), b.oneRecord(j)})
+			}
+		}
+	}
+	return answers
+}
+
+// chooseWithSpare chooses by the chart, and then applies spare=. The first row that fits decides:
+//
+//	spare=   the choice of the chart                           the answer
+//	any      is not in row 1, or the node is blind and alone   stays as it is
+//	near     has several addresses, all behind other upstreams stays as it is
+//	near     has an address with a partner                     this address and one of its partner
+//	family   has an AAAA record with a partner among the A     AAAA: those of its uplink. A: those of the partner
+//	any      any other                                         stays as it is
+//
+// The partner of an address is the first colo with addresses that have no upstream in common with it, and that may be a
+// spare (see position). Of several addresses, that with the best partner counts. A near answer has only two addresses,
+// because Chromium races only two, and resolvers reorder them.
+func (s *spareData) chooseWithSpare(client *Client, v *Verdicts, preempt bool) Choice {
+	own := spareSearch{data: s, side: &s.own, v: v}
+	own.begin(client, preempt)
+	if s.own.policy.Spare == SpareNear {
+		own.choice.AnyPlace = !s.own.locates
+		if own.usable() {
+			own.pairNear()
+		}
+		return own.choice
+	}
+
+	// Queries for A and AAAA make the same steps, so that their answers fit together.
+	other := spareSearch{data: s, side: &s.other, v: v}
+	other.begin(client, preempt)
+	switch {
+	case !own.usable() || !other.usable():
+	case s.own.family == ipv6:
+		pairFamilies(&own, &other)
+	default:
+		pairFamilies(&other, &own)
+	}
+	own.choice.Settled = own.choice.Settled && other.choice.Settled
+	own.choice.Sliced = own.choice.Sliced || other.choice.Sliced
+	return own.choice
+}
+
+// spareSearch is the search for a spare in one RRset, for one client.
+type spareSearch struct {
+	data   *spareData
+	side   *spareSide
+	v      *Verdicts
+	client Client
+	region *Region // of the client, with its detour even where the chart ignores it
+	choice Choice
+}
+
+func (s *spareSearch) begin(client *Client, preempt bool) {
+	s.choice = s.side.Choose(*client, s.v, preempt)
+	s.client, s.region = s.side.Prepare(*client, s.v), client.Region
+}
+
+// usable reports whether the chart has chosen addresses that are up or at risk, by the votes of all nodes.
+func (s *spareSearch) usable() bool {
+	return s.choice.Row == RowHealthy && !s.choice.Home && s.choice.givenGrades&gradeLossy == 0
+}
+
+// gives reports whether the chart has chosen a run.
+func (s *spareSearch) gives(i int) bool { return s.choice.Gives(&s.side.runs[i], s.v) }
+
+// position returns how good a run is as a spare, lowest first. The first row that fits decides:
+//
+//	the run                                                       position
+//	is in the choice of the chart                                 0
+//	is not up, or its colo is full                                excluded
+//	is a standby: by a weight of 0, or with return=manual         excluded
+//	is outside the pin that has chosen the colo                   excluded
+//	is on an uplink that the client has left, or not returned to  excluded
+//	any other                                                     that of its colo in the client's order, plus 1
+func (s *spareSearch) position(i int) uint64 {
+	if s.gives(i) {
+		return 0
+	}
+
+	run, p, client := &s.side.runs[i], s.side.policy, &s.client
+	table, slice := &s.v.gradeTables[s.side.family], client.Key.Slice()
+	at := p.position(client, run.Colo)
+	minPosition, _ := s.side.overflow(client, s.v, RowHealthy)
+	switch {
+	case at == excludedPosition, at < minPosition, s.v.allocation.isFull(s.data.network.coloOf[run.Uplink]),
+		p.Manual, p.weight != nil && p.weight[run.Colo] == standbyWeight,
+		client.pin.has(s.choice.Colo) && !client.pin.has(run.Colo):
+		return excludedPosition
+	case s.region.avoids(run.Uplink, Slices-1):
+		s.choice.Settled, s.choice.Sliced = false, s.choice.Sliced || s.region.sliced
+	}
+
+	if table.gradeOf(run, client)&gradeUp == 0 {
+		return excludedPosition
+	}
+	back := table.slicesOf(run)
+	s.choice.Sliced = s.choice.Sliced || back < Slices
+	if uint8(slice) >= back || s.region.avoids(run.Uplink, slice) {
+		return excludedPosition
+	}
+	return at + 1
+}
+
+// partner returns the best run without any of some upstreams. If there is none, its position is excludedPosition. If
+// near is not nil, the run must be about as near to the client as that one.
+func (s *spareSearch) partner(upstreams uint64, near *Run) candidate {
+	best := candidate{position: excludedPosition}
+
+	// Colos that are close to each other come first, because they are about as near to any client. If one of them is
+	// the best, the client's location does not matter, and the scope stays wide.
+	for _, far := range [...]bool{false, true} {
+		for i := range s.side.runs {
+			run := &s.side.runs[i]
+			if !apart(upstreams, s.side.upstreams[i]) ||
+				far != (near != nil && s.data.pointOf(near).distance(s.data.pointOf(run)) > spareDistance) {
+				continue
+			}
+			o := candidate{position: s.position(i), tieBreak: mix(uint64(s.client.Key) + uint64(i)), run: uint16(i)}
+			if o.position != excludedPosition && o.before(best) && (!far || s.aboutAsNear(near, run)) {
+				best = o
+			}
+		}
+	}
+	return best
+}
+
+// aboutAsNear reports whether a spare costs the client at most spareKm more than the chosen run. If it seems much
+// nearer than the nearest colo, then the nets file or measurements contradict the client's location, so that the
+// location proves nothing.
+func (s *spareSearch) aboutAsNear(chosen, spare *Run) bool {
+	s.choice.AnyPlace = false
+	at := s.client.At
+	more := at.km(s.data.pointOf(spare)) - at.km(s.data.pointOf(chosen))
+	return at != (Point{}) && more <= spareKm && (more >= -spareKm || !s.side.policy.dependsOnRegion())
+}
+
+// settle shortens the TTL if a verdict may soon change the partner.
+func (s *spareSearch) settle(partner candidate) {
+	last := uint64(math.MaxUint64)
+	if partner.position != excludedPosition {
+		last = max(partner.position, 1) - 1
+	}
+	s.choice.Settled = s.choice.Settled && s.side.settledUpTo(&s.client, s.v, last)
+}
+
+// pairNear applies spare=near.
+func (s *spareSearch) pairNear() {
+	runs, c := s.side.runs, &s.choice
+	records, seen, shared := 0, uint64(0), false
+	for i := range runs {
+		if size := int(runs[i].To - runs[i].From); s.gives(i) {
+			records, shared = records+size, shared || size > 1 || seen&s.side.upstreams[i] != 0
+			seen |= s.side.upstreams[i]
+		}
+	}
+	if records > 1 && !shared {
+		return
+	}
+
+	first, second := candidate{position: excludedPosition}, candidate{position: excludedPosition}
+	for i := range runs {
+		if !s.gives(i) {
+			continue
+		}
+		partner := s.partner(s.side.upstreams[i], &runs[i])
+		o := candidate{position: partner.position, tieBreak: mix(uint64(s.client.Key) - uint64(i)), run: uint16(i)}
+		if o.before(first) {
+			first, second = o, partner
+		}
+	}
+	if s.settle(second); second.position == excludedPosition {
+		return
+	}
+
+	spare := &runs[second.run]
+	for i := range runs {
+		c.Sliced = c.Sliced || runs[i].Colo == spare.Colo && (i != int(second.run) || spare.To-spare.From > 1)
+	}
+	c.picks[0], c.picks[1] = s.side.nextRecord(&s.client, c, &first), s.side.nextRecord(&s.client, c, &second)
+	c.pickedCount, c.Spare, c.Sliced = 2, true, c.Sliced || records > 1
+}
+
+// pairFamilies applies spare=family. AAAA stays in its colo, because clients that have both families try it first.
+func pairFamilies(six, four *spareSearch) {
+	first, second := 0, candidate{position: excludedPosition}
+	for i := range six.side.runs {
+		if !six.gives(i) {
+			continue
+		}
+		if o := four.partner(six.side.upstreams[i], nil); o.position < second.position {
+			first, second = i, o
+		}
+	}
+	if four.settle(second); second.position == excludedPosition {
+		return
+	}
+
+	upstreams := six.side.upstreams[first]
+	six.keep(func(i int) bool { return six.side.runs[i].Uplink == six.side.runs[first].Uplink && six.gives(i) })
+	four.keep(func(i int) bool {
+		return apart(upstreams, four.side.upstreams[i]) && four.position(i) == second.position
+	})
+	four.choice.Colo = four.side.runs[second.run].Colo
+}
+
+// keep replaces the records of the choice by those of some runs. If these are more than a choice can hold, each client
+// gets another part of them.
+func (s *spareSearch) keep(kept func(run int) bool) {
+	var picks [MaxCount]uint16
+	count := uint64(0)
+	for i, run := range s.side.runs {
+		for at := run.From; at < run.To && kept(i); at++ {
+			place := count
+			if count++; place >= MaxCount { // reservoir sampling: all records have the same chance
+				place = mix(uint64(s.client.Key)+count) % count
+			}
+			if place < MaxCount {
+				picks[place] = at
+			}
+		}
+	}
+
+	c := &s.choice
+	c.picks, c.pickedCount = picks, uint8(min(count, MaxCount))
+	c.Spare, c.Sliced = true, c.Sliced || count > MaxCount
+}
+
+// fullShare is the share of its capacity from which a colo has no room for spares, whose demand is not counted.
+const fullShare = 0.9
+
+// isFull reports whether a colo sheds clients, or is near its capacity. p may be nil.
+func (p *allocation) isFull(c ColoIndex) bool {
+	if p == nil {
+		return false
+	}
+	d := &p.coloDemands[c]
+	return d.Shed > 0 || d.Capacity > 0 && max(d.Natural, d.Demand) > fullShare*d.Capacity
+}

@@ -1,0 +1,298 @@
+package steering
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+)
+
+// Demand has the recent query rate of a node, by region of the client. All nodes add up their demands, to learn what each colo must
+// serve. The zero value means that there is none.
+type Demand struct {
+	Map     Digest // of the client map that numbers the regions
+	Regions []RegionDemand
+}
+
+// RegionDemand is the demand of one region.
+type RegionDemand struct {
+	Region uint32 // its number
+	Rate   uint32 // steered answers per minute
+}
+
+// Load is the load of a colo, as reported by one of its nodes. The zero value means that there is no report.
+type Load struct {
+	Known bool
+	Value float64 // in the unit of the colo's Marks
+	Shed  uint8   // number of slices that the colo sheds
+}
+
+// Regions lists all regions of a client map by number.
+type Regions struct {
+	Map  Digest
+	List []*Region
+}
+
+// total returns the demand in answers per second for each region, added up over all nodes with the same client map. It adds whole
+// numbers, because the order of the sheets must not matter.
+func (r *Regions) total(sheets []Heard) []float64 {
+	rates := make([]uint64, len(r.List))
+	for _, h := range sheets {
+		d := &h.Sheet.Demand
+		if d.Map != r.Map {
+			continue
+		}
+		for _, of := range d.Regions {
+			if int(of.Region) < len(rates) {
+				rates[of.Region] += uint64(of.Rate)
+			}
+		}
+	}
+	total := make([]float64, len(rates))
+	for i, rate := range rates {
+		total[i] = float64(rate) / 60
+	}
+	return total
+}
+
+// coloLoads returns the load of each colo, and the slices that it sheds. For both, it takes the lower median of what the colo's nodes
+// report.
+func coloLoads(n *Network, f *Facts) []Load {
+	reported := make([][]Load, len(n.colos))
+	for _, h := range f.Sheets {
+		c, ok := n.Colo(h.Sheet.Colo)
+		if ok && h.Sheet.Load.Known && h.Age <= f.Stale {
+			reported[c] = append(reported[c], h.Sheet.Load)
+		}
+	}
+	loads := make([]Load, len(n.colos))
+	for c, list := range reported {
+		if len(list) > 0 {
+			value := median(list, func(a, b Load) int { return cmp.Compare(a.Value, b.Value) }).Value
+			shed := median(list, func(a, b Load) int { return cmp.Compare(a.Shed, b.Shed) }).Shed
+			loads[c] = Load{Known: true, Value: value, Shed: min(shed, Slices)}
+		}
+	}
+	return loads
+}
+
+// shedSlices returns how many slices each colo sheds.
+func shedSlices(loads []Load) []uint8 {
+	shed := make([]uint8, len(loads))
+	for c, l := range loads {
+		shed[c] = l.Shed
+	}
+	return shed
+}
+
+// allocation determines which clients skip near colos that are full. It is immutable.
+type allocation struct {
+	input         allocationInput
+	steps         [][]overflowStep // by region number; nil: the nearest healthy colo serves the whole region
+	afterRamps    [][]overflowStep // steps after the end of all ramps; the digest uses them, because nodes differ in the progress of a ramp
+	coloDemands   []ColoDemand
+	total         float64 // sum of all demand
+	splitsRegions bool    // some region has several steps
+	key           Digest
+}
+
+// overflowStep says which colos the clients in some slices of a region skip. A step begins where the previous one ends. endSlice is the
+// first slice after the step.
+type overflowStep struct {
+	endSlice uint8  // at most Slices
+	rank     uint16 // position of the first colo that is not skipped, in the region's order
+}
+
+// ColoDemand is the demand on a colo, in steered answers per second.
+type ColoDemand struct {
+	Capacity float64 // 0: no limit
+	Natural  float64 // demand if every client got the nearest healthy colo
+	Demand   float64 // demand with capacities and loads taken into account
+	Shed     uint8   // number of slices that the colo sheds because of its load
+}
+
+// newAllocationInput is the input of an allocation, besides the verdicts. In the zero value no colo has a capacity or a
+// load.
+type allocationInput struct {
+	mapDigest Digest // of the client map
+	regions   []*Region
+	demand    []float64 // by region number, in answers per second
+	shed      []uint8   // by ColoIndex
+	preempt   bool      // while any uplink is up, a colo that only has uplinks at risk is unhealthy
+}
+
+// newAllocationInput extracts the input from the facts.
+func newAllocationInput(n *Network, f *Facts, loads []Load) (p allocationInput) {
+	if f.Regions == nil {
+		return p
+	}
+	p.mapDigest, p.regions, p.shed, p.preempt = f.Regions.Map, f.Regions.List, shedSlices(loads), f.Preempt
+	p.demand = f.Regions.total(f.Sheets)
+	return p
+}
+
+// coloRoom tells how much demand a colo can take.
+type coloRoom struct {
+	healthy        bool    // has a usable uplink
+	maxDemand      float64 // highest demand that the colo takes, in answers per second
+	returnedSlices uint8   // number of slices that have returned to the colo
+	keptSlices     uint8   // for regions with unknown demand: number of slices that the colo does not shed
+}
+
+// allocate distributes the demand over the healthy colos in rounds. In the first round the slices of each region go to
+// its nearest colo, in the second round the remaining slices go to the next colo, and so on. Each colo takes as many
+// slices as it has room for. During a ramp, it only takes slices that have returned. The slices that are left in the
+// end go to the nearest healthy colo, because a colo that is too full is better than none.
+//
+// So a colo serves its nearest clients before those from elsewhere. Within a round, regions come in the order of
+// their numbers.
+//
+// A colo that sheds 10 of 100 slices gets room for 90 % of the demand that it would serve otherwise. It also sheds 10
+// slices of each region whose demand is unknown.
+func allocate(v *Verdicts, input allocationInput, before *allocation) *allocation {
+	n := v.network
+	if len(input.regions) == 0 {
+		return nil
+	}
+	rooms := coloRooms(v, input)
+	key := input.digest(rooms)
+	if before != nil && before.key == key {
+		return before
+	}
+	p := &allocation{input: input, key: key, coloDemands: make([]ColoDemand, len(n.colos))}
+	unlimited := slices.Clone(rooms)
+	for c := range unlimited {
+		unlimited[c].maxDemand = math.Inf(1)
+	}
+	_, natural := distribute(input, unlimited)
+	var demand []float64
+	p.steps, demand = distribute(input, rooms)
+	if slices.ContainsFunc(input.shed, func(shed uint8) bool { return shed > 0 }) {
+		for c, shed := range input.shed {
+			if rooms[c].keptSlices = Slices - shed; shed > 0 {
+				rooms[c].maxDemand = min(rooms[c].maxDemand, demand[c]*float64(Slices-shed)/Slices)
+			}
+		}
+		p.steps, demand = distribute(input, rooms)
+	}
+	p.afterRamps = p.steps
+	if v.gradeTables[ipv4].ramping {
+		for c := range rooms {
+			rooms[c].returnedSlices = Slices
+		}
+		p.afterRamps, _ = distribute(input, rooms)
+	}
+	for c := range p.coloDemands {
+		p.coloDemands[c] = ColoDemand{n.colos[c].Capacity, natural[c], demand[c], input.shed[c]}
+	}
+	for _, d := range input.demand {
+		p.total += d
+	}
+	p.splitsRegions = slices.ContainsFunc(p.steps, func(s []overflowStep) bool { return len(s) > 1 })
+	return p
+}
+
+// coloRooms returns how much demand each colo can serve, before it sheds load. A colo is healthy if it has an uplink that is up or at
+// risk. With pre-emption, an uplink at risk counts only if no other uplink is up.
+func coloRooms(v *Verdicts, input allocationInput) []coloRoom {
+	rooms := make([]coloRoom, len(v.network.colos))
+	for c := range rooms {
+		rooms[c] = coloRoom{maxDemand: v.network.colos[c].Capacity, keptSlices: Slices}
+		if rooms[c].maxDemand == 0 {
+			rooms[c].maxDemand = math.Inf(1)
+		}
+	}
+	fit := gradeUp | gradeAtRisk
+	if input.preempt && slices.ContainsFunc(v.gradeTables[ipv4].uplinks, func(g gradeSet) bool { return g&gradeUp != 0 }) {
+		fit = gradeUp
+	}
+	for u, grade := range v.gradeTables[ipv4].uplinks {
+		if b := &rooms[v.network.coloOf[u]]; grade&fit != 0 {
+			b.healthy, b.returnedSlices = true, max(b.returnedSlices, v.gradeTables[ipv4].uplinkSlices[u])
+		}
+	}
+	return rooms
+}
+
+// digest returns a hash of the input and of the room in each colo. An equal hash means that the allocation is unchanged.
+func (p *allocationInput) digest(rooms []coloRoom) Digest {
+	h := sha256.New()
+	h.Write(p.mapDigest[:])
+	var b []byte
+	for _, d := range p.demand {
+		b = binary.BigEndian.AppendUint64(b, math.Float64bits(d))
+	}
+	h.Write(b)
+	fmt.Fprintln(h, rooms, p.shed)
+	return Digest(h.Sum(nil)[:8])
+}
+
+// distribute assigns the demand to colos. It returns the steps of each region, and the demand on each colo.
+func distribute(p allocationInput, rooms []coloRoom) (steps [][]overflowStep, demand []float64) {
+	steps, demand = make([][]overflowStep, len(p.regions)), make([]float64, len(rooms))
+	left := make([]uint8, len(p.regions)) // slices not assigned yet
+	for r := range left {
+		left[r] = Slices
+	}
+	for rank := range rooms {
+		for r, region := range p.regions {
+			c := region.order[rank]
+			if left[r] == 0 || !rooms[c].healthy {
+				continue
+			}
+			each := p.demand[r] / Slices
+			if fits := rooms[c].slicesThatFit(Slices-left[r], left[r], each, demand[c]); fits > 0 {
+				left[r] -= fits
+				demand[c] += each * float64(fits)
+				steps[r] = append(steps[r], overflowStep{Slices - left[r], uint16(rank)})
+			}
+		}
+	}
+	for r, region := range p.regions {
+		steps[r] = placeRest(steps[r], left[r], region, rooms, func(c ColoIndex) { demand[c] += p.demand[r] / Slices * float64(left[r]) })
+	}
+	return steps, demand
+}
+
+// slicesThatFit returns how many slices of a region a colo takes: as many as it has room for. If the demand of the region is unknown,
+// it takes all slices that it does not shed. During a ramp, it takes only slices that have returned.
+//
+// firstSlice is the first slice that is not assigned yet, and slicesLeft is the number of such slices. perSlice is the demand of one
+// slice, and served the demand that the colo already serves.
+func (b *coloRoom) slicesThatFit(firstSlice, slicesLeft uint8, perSlice, served float64) uint8 {
+	slicesLeft = min(slicesLeft, max(b.returnedSlices, firstSlice)-firstSlice)
+	room := b.maxDemand - served
+	switch {
+	case perSlice == 0:
+		return min(slicesLeft, max(b.keptSlices, firstSlice)-firstSlice)
+	case room <= 0:
+		return 0
+	case perSlice*float64(slicesLeft) <= room:
+		return slicesLeft
+	}
+	return uint8(room / perSlice)
+}
+
+// placeRest assigns the slices for which no colo has room to the nearest healthy colo. If all slices of the region go to that colo,
+// placeRest returns no steps.
+func placeRest(steps []overflowStep, left uint8, region *Region, rooms []coloRoom, assign func(ColoIndex)) []overflowStep {
+	first := slices.IndexFunc(region.order, func(c ColoIndex) bool { return rooms[c].healthy })
+	if first < 0 {
+		return nil
+	}
+	if left > 0 {
+		steps = append(steps, overflowStep{Slices, uint16(first)})
+		assign(region.order[first])
+	}
+	if len(steps) == 1 && int(steps[0].rank) == first {
+		return nil
+	}
+	return steps
+}
+
+// skipsColos reports whether some clients of a region skip a colo because it is full. p may be nil.
+func (p *allocation) skipsColos(r *Region) bool {
+	return p != nil && int(r.number) < len(p.steps) && p.steps[r.number] != nil
+}

@@ -1,0 +1,124 @@
+package steering
+
+import "cmp"
+
+// gradeSet is a set of grades. A grade stands for all verdicts that count alike when a colo is chosen.
+type gradeSet uint16
+
+// Grades from best to worst, and flags that are combined with them.
+const (
+	gradeUp          gradeSet = 1 << iota // up or unknown
+	gradeAtRisk                           // at risk
+	gradeMending                          // lossy, but it works now
+	gradeLosing                           // lossy
+	gradeFailing                          // lossy, and may soon be down
+	gradeUnreached                        // this node cannot judge it, and gets no answer from it
+	gradeRecovering                       // down, but it works now, and waits out its recovery delay
+	gradePartial                          // down, but it works sometimes or for some; or the policy counts it as down
+	gradeWrong                            // down: it answers with a wrong page or certificate
+	gradeSilent                           // down: it does not answer
+	gradeRefused                          // down: it refuses connections
+	gradeDrained                          // drained, and not measured down
+	gradeDrainedDown                      // drained and measured down
+	unsettled                             // flag: the verdict may change soon
+	ramping                               // flag: some clients are not back yet
+
+	gradeLossy  = gradeMending | gradeLosing | gradeFailing
+	gradeUsable = gradeUp | gradeAtRisk | gradeUnreached | gradeLossy // row 1 of the chart accepts these
+	gradeDown   = gradeRecovering | gradePartial | gradeWrong | gradeSilent | gradeRefused
+)
+
+func (v *Verdict) grade() gradeSet {
+	g := gradeUp
+	switch {
+	case v.State == Drained && v.Measured == Down:
+		g = gradeDrainedDown
+	case v.State == Drained:
+		g = gradeDrained
+	case v.State == Down:
+		g = cmp.Or(v.failure, gradeSilent)
+	case v.State == AtRisk && v.Lossy && v.failure == gradeRecovering:
+		g = gradeMending
+	case v.State == AtRisk && v.Lossy && v.Turning && v.failure != 0:
+		g = gradeFailing
+	case v.State == AtRisk && v.Lossy:
+		g = gradeLosing
+	case v.unreached:
+		g = gradeUnreached
+	case v.State == AtRisk:
+		g = gradeAtRisk
+	}
+	if v.Ramp.Active() {
+		g |= ramping
+	}
+	if v.Turning || v.Stale || v.unreached || v.State == AtRisk || v.Ramp.Active() {
+		g |= unsettled
+	}
+	return g
+}
+
+// gradeTable has the grades for the choice of a colo. They follow from the verdicts for one address family. Services are in a hash
+// table with open addressing.
+type gradeTable struct {
+	uplinks      []gradeSet     // by UplinkIndex
+	uplinkSlices []uint8        // by UplinkIndex: number of slices that are back
+	services     []serviceGrade // size is a power of two, less than half full; empty without services
+	points       pointTable     // of addresses outside all colos
+	troubled     bool           // some uplink or service is not up, or may change soon
+	ramping      bool           // some uplink or service has slices that are not back yet
+}
+
+// serviceGrade is the grade of a service, combined with the grade of its uplink.
+type serviceGrade struct {
+	id      TargetID // 0: no service is at this position
+	grade   gradeSet
+	slices  uint8
+	unknown bool // no node probes it
+	drained bool // the address itself, whatever its uplink is
+}
+
+// newGradeTable builds the table for answers with addresses of a family.
+func newGradeTable(v *Verdicts, f family) (g gradeTable) {
+	g.uplinks, g.uplinkSlices = make([]gradeSet, len(v.Uplinks)), make([]uint8, len(v.Uplinks))
+	for u := range v.Uplinks {
+		verdict := v.Uplinks[u].forFamily(f)
+		g.uplinks[u], g.uplinkSlices[u] = verdict.grade(), verdict.Ramp.slicesBack()
+		g.ramping = g.ramping || g.uplinkSlices[u] < Slices
+		g.troubled = g.troubled || g.uplinks[u] != gradeUp
+	}
+	if g.points = v.calm.points; len(v.Services) == 0 {
+		return g
+	}
+	size := 4
+	for size < 3*len(v.Services) {
+		size *= 2
+	}
+	g.services = make([]serviceGrade, size)
+	for i := range v.Services {
+		s := &v.Services[i]
+		at := g.findPosition(s.ID)
+		uplink := g.ofUplink(s.Uplink)
+		g.services[at] = serviceGrade{s.ID, combineGrades(uplink.grade, s.grade()),
+			min(uplink.slices, s.Ramp.slicesBack()), s.Measured == Unknown, s.State == Drained}
+		g.ramping = g.ramping || g.services[at].slices < Slices
+		g.troubled = g.troubled || g.services[at].grade != gradeUp
+	}
+	return g
+}
+
+// findPosition returns the position of a service in the table. If it is not there, findPosition returns the free position for it.
+func (g *gradeTable) findPosition(id TargetID) int {
+	at := int(id>>1) & (len(g.services) - 1)
+	for g.services[at].id != id && g.services[at].id != 0 {
+		at = (at + 1) & (len(g.services) - 1)
+	}
+	return at
+}
+
+// ofUplink returns the grade of an uplink. Outside all colos, only the service counts.
+func (g *gradeTable) ofUplink(u UplinkIndex) serviceGrade {
+	if u == NoUplink {
+		return serviceGrade{grade: gradeUp, slices: Slices}
+	}
+	return serviceGrade{grade: g.uplinks[u], slices: g.uplinkSlices[u]}
+}

@@ -1,0 +1,140 @@
+package steering
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// A host is steered like an address: it has a run, a service and a verdict. But its addresses come from the DNS, and
+// differ from node to node. So each node probes those that it has, and makes one vote on the host of the results. What
+// only one node knows of a host is a Flaw, and changes only the answers of that node.
+
+// Flaw is a set of reasons for a node to avoid a host, whatever its verdict.
+type Flaw uint8
+
+// The flaws.
+const (
+	Unresolved Flaw = 1 << iota // the DNS of the host fails, so clients could not follow a CNAME
+	NoAddress                   // the node has no address of it
+	NotAsked                    // it has NoAddress only because its first lookup has not ended
+	DeadIPv4                    // all IPv4 addresses that the node has of it are down
+	DeadIPv6                    // the same for IPv6
+)
+
+func (f Flaw) String() string {
+	switch {
+	case f&Unresolved != 0:
+		return "its DNS fails, so clients could not follow a CNAME"
+	case f&NoAddress != 0:
+		return "this node has no address of it"
+	case f == DeadIPv6:
+		return "all its IPv6 addresses that this node has fail"
+	case f != 0:
+		return "all its addresses that this node has are down"
+	}
+	return ""
+}
+
+// Probed is what a node knows of one address of a host.
+type Probed struct {
+	Addr    netip.Addr
+	Vote    Vote
+	Voted   bool
+	Pending bool // it has no vote yet, but will get one. Without a vote, any other address cannot be probed
+}
+
+// VoteOn returns the vote on a host, given its addresses and the vote before, which may be nil. The first row that fits
+// applies:
+//
+//	addresses that are not down                      the vote is
+//	are at least min=, not counting those pending    the worst vote among the best min= of them
+//	would reach min= with those that are pending     as before
+//	are unknown, because none can be probed          none
+//	are fewer                                        down
+func (s Service) VoteOn(addresses []Probed, before *Vote, now time.Time) *Vote {
+	var votes []Vote
+	pending, usable, least := 0, 0, max(int(s.least), 1)
+	for _, a := range addresses {
+		switch {
+		case a.Pending:
+			pending++
+		case a.Voted:
+			if votes = append(votes, a.Vote); a.Vote.State != VoteDown {
+				usable++
+			}
+		}
+	}
+	slices.SortStableFunc(votes, compareVotes)
+
+	var vote Vote
+	switch {
+	case usable < least && usable+pending >= least, len(votes) == 0 && pending > 0:
+		return before
+	case len(votes) == 0:
+		return nil
+	case len(votes) >= least:
+		vote = votes[least-1]
+	default:
+		vote = Vote{State: VoteDown, Detail: fmt.Sprintf("fewer addresses than min=%d", least)}
+	}
+
+	// The host keeps its own history, because its addresses come and go.
+	switch vote.Target = s.ID; {
+	case before != nil && before.State == vote.State:
+		vote.Since, vote.Rose, vote.Falls, vote.Doubt = before.Since, before.Rose, before.Falls, before.Doubt
+	case before != nil:
+		vote.Since, vote.Rose = now.Truncate(time.Millisecond), before.State == VoteDown && vote.State == VoteUp
+	case vote.Since.IsZero():
+		vote.Since = now.Truncate(time.Millisecond)
+	}
+	return &vote
+}
+
+// compareVotes orders votes from the best to the worst.
+func compareVotes(a, b Vote) int {
+	worse := func(v Vote) int {
+		if v.Turning == (v.State == VoteDown) {
+			return 0
+		}
+		return 1
+	}
+	return cmp.Or(cmp.Compare(a.State, b.State), worse(a)-worse(b))
+}
+
+// AddressesToGive returns which addresses of one family of a host an ALIAS gives, and whether all of them are down.
+// before is the last result. It takes the first of these that has any:
+//
+//	addresses that are up
+//	addresses that are lossy
+//	while some wait for their first probe: the last result, without those that are down now
+//	addresses without a vote
+//	all addresses
+func AddressesToGive(addresses []Probed, before []netip.Addr) (given []netip.Addr, dead bool) {
+	where := func(fits func(Probed) bool) (list []netip.Addr) {
+		for _, a := range addresses {
+			if fits(a) {
+				list = append(list, a.Addr)
+			}
+		}
+		return list
+	}
+	in := func(state VoteState) []netip.Addr {
+		return where(func(a Probed) bool { return a.Voted && a.Vote.State == state })
+	}
+
+	var bridge []netip.Addr
+	if down := in(VoteDown); slices.ContainsFunc(addresses, func(a Probed) bool { return a.Pending }) {
+		bridge = slices.DeleteFunc(slices.Clone(before), func(addr netip.Addr) bool {
+			return slices.Contains(down, addr)
+		})
+	}
+	for _, list := range [][]netip.Addr{in(VoteUp), in(VoteLossy), bridge, where(func(a Probed) bool { return !a.Voted })} {
+		if len(list) > 0 {
+			return list, false
+		}
+	}
+	return in(VoteDown), len(addresses) > 0
+}

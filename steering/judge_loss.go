@@ -1,0 +1,628 @@
+package steering
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"leeward/internal/util"
+)
+
+// Thresholds for lossy uplinks. lossyAt and cleanAt are average shares of failed tries over all observers. First, each observer's share
+// is reduced by baselineFactor times the share that it loses elsewhere.
+const (
+	lossyAt        = 0.20 // measured over the last 10 s
+	cleanAt        = 0.08 // measured over the last 60 s
+	baselineFactor = 1.5
+	minFailures    = 10
+	minRecurrences = 3 // number of times that tries must fail again after a success. A target without successes is down, not lossy
+
+	// oneSidedFor is how long a loss must last if all observers have an upstream in common. In this time they notice
+	// if they lose packets elsewhere, too.
+	oneSidedFor = 5 * time.Second
+
+	cleanFor      = time.Minute // time with little loss before clients return; each earlier loss within relapseWindow doubles this time
+	maxCleanFor   = time.Hour
+	relapseWindow = time.Hour
+	ignoreFor     = 10 * time.Minute
+	clientsLeftIn = time.Minute // after which a loss that goes on is not due to clients that were sent back
+)
+
+// lossState is the record that a node keeps of the loss on an uplink. The zero value means no loss.
+type lossState struct {
+	since        time.Time   // start of the present loss as this node sees it; zero: none
+	highSince    time.Time   // since when the observers have lost enough to move clients; zero: they do not
+	lastHigh     time.Time   // last time at which the loss was too high for clients to return
+	ended        []time.Time // ends of earlier losses within relapseWindow
+	ignoredUntil time.Time   // until this time, loss on the uplink moves no clients
+	received     bool        // it is ignored because it began when the clients of another uplink came
+}
+
+// update returns the state after new reports.
+//
+//	lossy before    the observers                                             lossy now
+//	no              lose enough to move clients, and loss is not ignored      yes; if one-sided, after 5 s
+//	yes             lost too much within the last minute                      yes
+//	yes             have lost little for a minute; each earlier loss          no
+//	                within the hour doubles this time
+//	any             report anything else, or there are none                   as before
+func (l lossState) update(is lossSummary, related bool, now time.Time) lossState {
+	l.ended = slices.DeleteFunc(slices.Clone(l.ended), func(at time.Time) bool { return now.Sub(at) > relapseWindow })
+	clean := min(maxCleanFor, cleanFor<<min(len(l.ended), 6))
+	if !is.isLossy(related) {
+		l.highSince = time.Time{}
+	} else if l.highSince.IsZero() {
+		l.highSince = now
+	}
+
+	switch {
+	case is.observers == 0:
+	case l.since.IsZero():
+		if !l.highSince.IsZero() && (!is.oneSided || now.Sub(l.highSince) >= oneSidedFor) && now.After(l.ignoredUntil) {
+			l.since, l.lastHigh = now, now
+		}
+	case is.minute >= cleanAt:
+		l.lastHigh = now
+	case now.Sub(l.since) >= clean && now.Sub(l.lastHigh) >= clean-cleanFor: // is.minute covers the last cleanFor
+		l.since, l.ended = time.Time{}, append(l.ended, now)
+	}
+	return l
+}
+
+// uplinkFamily is an uplink and an address family in which it is probed.
+type uplinkFamily struct {
+	uplink  UplinkIndex
+	family  family
+	targets []Target
+	verdict *Verdict
+	before  *Verdict // nil: none
+}
+
+// stateBefore returns the loss state of the previous verdict.
+func (l *uplinkFamily) stateBefore() lossState {
+	if l.before == nil {
+		return lossState{}
+	}
+	return l.before.lossState
+}
+
+// wasFailing reports whether the previous verdict was lossy, or down for at most a minute.
+func (l *uplinkFamily) wasFailing(now time.Time) bool {
+	return l.before != nil && (!l.before.lossState.since.IsZero() || l.before.Measured == Down && now.Sub(l.before.measuredSince) <= time.Minute)
+}
+
+// uplinkFamilies returns all uplinks, once for each family in which they are probed.
+func (v *Verdicts) uplinkFamilies(before *Verdicts) (list []uplinkFamily) {
+	for i := range v.Uplinks {
+		u := UplinkIndex(i)
+		was := before.verdictOn(v.network, u)
+		for f, targets := range byFamily(targetsOf(v.network, u)) {
+			if f := family(f); targets != nil {
+				list = append(list, uplinkFamily{u, f, targets, v.Uplinks[u].forFamily(f), was.familyBefore(f)})
+			}
+		}
+	}
+	return list
+}
+
+// judgeLoss finds uplinks on which too many connections fail. Each node reports the uplinks that it considers lossy, and all nodes
+// obey the majority. So no single node can move clients.
+func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
+	uplinks := v.uplinkFamilies(f.Before)
+	var failing []uplinkFamily // by the previous verdicts
+	for _, l := range uplinks {
+		if l.wasFailing(f.Now) {
+			failing = append(failing, l)
+		}
+	}
+	related := func(l uplinkFamily) bool {
+		return slices.ContainsFunc(failing, func(other uplinkFamily) bool { return shareUpstream(v.network, l, other) })
+	}
+	for _, l := range uplinks {
+		is := v.summarizeLoss(l, b, f.Before)
+		l.verdict.lossState, l.verdict.Loss = l.stateBefore().update(is, related(l), f.Now), is.recent
+	}
+	v.undoHarmfulMoves(uplinks, f)
+	stopIgnoring(uplinks, related, f.Now)
+
+	reports, others := b.countLossyReports(f.Self.Name)
+	for _, l := range uplinks {
+		nodes := reports[l.targets[0].ID]
+		if !l.verdict.lossState.since.IsZero() {
+			nodes++
+		}
+		reason, _ := LossWords(l.verdict.Loss)
+		if 2*nodes <= others+1 {
+			if !l.verdict.lossState.highSince.IsZero() && l.verdict.Measured != Down {
+				v.Uplinks[l.uplink].Reason += "; " + reason + ", but Leeward cannot tell yet whether a move would help"
+			}
+			continue
+		}
+		l.verdict.markLossy(reason)
+		if uplink := &v.Uplinks[l.uplink]; uplink != l.verdict {
+			uplink.Loss = max(uplink.Loss, l.verdict.Loss)
+			uplink.markLossy(familyNames[l.family] + ": " + reason)
+		}
+	}
+}
+
+// LossWords describes the current loss of a lossy uplink, and reports whether the loss has ended.
+func LossWords(share float64) (text string, ended bool) {
+	text = fmt.Sprintf("%.0f %% of connections fail", 100*share)
+	if share < cleanAt {
+		return text + " now; clients return if this lasts", true
+	}
+	return text, false
+}
+
+// markLossy marks a verdict as lossy, with the reason of the first lossy family. An uplink that is down stays down.
+func (v *Verdict) markLossy(reason string) {
+	if !v.Lossy && v.State != Down && v.State != Drained {
+		v.State = AtRisk
+		v.Reason = reason + "; " + v.Reason
+	}
+	v.Lossy, v.Ramp = true, Ramp{}
+}
+
+// shareUpstream reports whether two uplinks have the same upstream and address family, but are in different colos.
+func shareUpstream(n *Network, a, b uplinkFamily) bool {
+	return n.coloOf[a.uplink] != n.coloOf[b.uplink] && a.family == b.family && overlap(n.uplinks[a.uplink].Upstreams, n.uplinks[b.uplink].Upstreams)
+}
+
+// FindsLossy returns the uplinks that this node considers lossy, in the form of Losses.Lossy.
+func (v *Verdicts) FindsLossy() []TargetID {
+	if v == nil {
+		return nil
+	}
+	var list []TargetID
+	for _, l := range v.uplinkFamilies(nil) {
+		if !l.verdict.lossState.since.IsZero() {
+			list = append(list, l.targets[0].ID)
+		}
+	}
+	slices.Sort(list)
+	return list
+}
+
+// countLossyReports counts the other nodes that report losses and, for each uplink, those that consider it lossy. Uplinks are
+// identified as in Losses.Lossy.
+func (b *ballot) countLossyReports(self string) (reports map[TargetID]int, others int) {
+	reports = map[TargetID]int{}
+	for name, o := range b.lossReports {
+		if name == self {
+			continue
+		}
+		others++
+		for _, id := range slices.Compact(slices.Clone(o.losses.Lossy)) {
+			reports[id]++
+		}
+	}
+	return reports, others
+}
+
+// undoHarmfulMoves sends clients back if the colo that received them also becomes lossy. Then the clients themselves cause the loss.
+// For the time ignoreFor, the loss of both uplinks is ignored.
+func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
+	n := v.network
+	for _, to := range uplinks {
+		if !to.verdict.lossState.since.Equal(f.Now) {
+			continue
+		}
+		for _, from := range uplinks {
+			if from.before == nil || !from.before.Lossy || from.family != to.family || shareUpstream(n, from, to) || !receivedClientsOf(n, to, from, f.Before) {
+				continue
+			}
+			for _, l := range []uplinkFamily{from, to} {
+				s := &l.verdict.lossState
+				s.since, s.ignoredUntil, s.received = time.Time{}, f.Now.Add(ignoreFor), l.uplink == to.uplink
+			}
+		}
+	}
+}
+
+// stopIgnoring corrects undoHarmfulMoves if the loss of the receiver has another cause: it goes on without the clients,
+// or another colo behind its upstream fails, too.
+func stopIgnoring(uplinks []uplinkFamily, related func(uplinkFamily) bool, now time.Time) {
+	for _, to := range uplinks {
+		s := to.verdict.lossState
+		if !s.received || !s.ignoredUntil.After(now) || s.highSince.IsZero() ||
+			now.Before(s.ignoredUntil.Add(clientsLeftIn-ignoreFor)) && !related(to) {
+			continue
+		}
+		for _, l := range uplinks {
+			if other := &l.verdict.lossState; other.ignoredUntil.Equal(s.ignoredUntil) {
+				other.ignoredUntil = time.Time{}
+			}
+		}
+	}
+}
+
+// receivedClientsOf reports whether most clients of a lossy uplink moved to the colo of the uplink receiver. Clients move to the
+// nearest colo with a usable uplink. If this is their own colo, they did not move.
+func receivedClientsOf(n *Network, receiver, lossy uplinkFamily, before *Verdicts) bool {
+	for _, c := range n.Nearest(n.colos[n.coloOf[lossy.uplink]].Location) {
+		for u := range n.uplinks {
+			if was := before.verdictOn(n, UplinkIndex(u)).familyBefore(receiver.family); n.coloOf[u] == c && was != nil && was.Usable() {
+				return c == n.coloOf[receiver.uplink] && c != n.coloOf[lossy.uplink]
+			}
+		}
+	}
+	return false
+}
+
+// lossSummary combines the losses that observers report for an uplink. Losses that they also have elsewhere are already subtracted.
+type lossSummary struct {
+	observers             int
+	failures, recurrences int
+	recent, minute        float64 // average shares of failed tries, in the last 10 s and in the last 60 s
+	agreed                bool    // there is a quorum of provider groups that see the loss
+	oneSided              bool    // all observers have an upstream in common, which may be the cause
+}
+
+// isLossy reports whether the loss is high enough to move clients. If related is true, another colo behind the same upstream has begun
+// to fail, and half of the loss is enough.
+func (l *lossSummary) isLossy(related bool) bool {
+	share, failures, again := lossyAt, minFailures, minRecurrences
+	if related {
+		share, failures, again = share/2, failures/2, 1
+	}
+	return l.recent >= share && l.failures >= failures && l.recurrences >= again && l.agreed
+}
+
+// summarizeLoss combines the losses that observers report for an uplink.
+//
+// Observers that share an upstream with the uplink do not count for the average, because they may use paths that clients never take.
+// But all observers vote on whether there is any loss. So a bad link between two upstreams does not look like a bad upstream.
+// Behind a bad border they need not vote: many more tries have already shown that it is not such a link.
+//
+// An observer's loss elsewhere is subtracted, unless it shares an upstream with the uplink. Then all its paths may lead through that
+// upstream. Nothing is subtracted if a witness shows that the observer's line is good.
+func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, before *Verdicts) (sum lossSummary) {
+	n := v.network
+	through := n.uplinks[l.uplink].Upstreams
+	var seen []Counted
+	for i := range l.targets {
+		for _, c := range b.votes[l.targets[i].ID] {
+			o, reports := b.lossReports[c.Observer]
+			inside := c.Colo == n.colos[n.coloOf[l.uplink]].Name
+			if !reports || c.Blind || inside || v.badBorderOf(c.Colo, l.targets[i]) != "" {
+				continue
+			}
+			loss, shares := o.losses.lossOf(l.targets[i].ID), overlap(coloUpstreams(n, c.Colo), through)
+			recent, minute := loss.Recent.share(), loss.Minute.share()
+			if loss.Minute.Failed > 0 && !shares && !reachesWitness(n, o.sheet) {
+				ownRecent, ownMinute, compared := v.baselineLoss(o, through, before)
+				if !compared {
+					ownRecent, ownMinute, compared = lossOnWayBack(n, l, o, b)
+				}
+				if !compared { // the observer itself may be losing packets
+					continue
+				}
+				recent, minute = max(0, recent-baselineFactor*ownRecent), max(0, minute-baselineFactor*ownMinute)
+			}
+			c.Vote.State = VoteUp
+			if recent >= lossyAt/2 {
+				c.Vote.State = VoteLossy
+			}
+			seen = append(seen, c)
+			if shares {
+				continue
+			}
+			sum.observers++
+			sum.failures += int(loss.Recent.Failed)
+			sum.recurrences += int(loss.Again)
+			sum.recent += recent
+			sum.minute += minute
+		}
+	}
+	if sum.observers == 0 {
+		return lossSummary{}
+	}
+	sum.recent, sum.minute = sum.recent/float64(sum.observers), sum.minute/float64(sum.observers)
+	sum.agreed = sum.failures >= minFailures/2 &&
+		(overlap(through, v.badBorders[l.family]) || countQuorum(n, l.targets[0], seen, VoteLossy, false).reached)
+	sum.oneSided = sum.agreed && haveCommonUpstream(n, l, b)
+	return sum
+}
+
+// haveCommonUpstream reports whether one upstream is used by all other colos that have a fresh vote on an uplink.
+func haveCommonUpstream(n *Network, l uplinkFamily, b *ballot) bool {
+	common := slices.Clone(n.upstreams)
+	for _, t := range l.targets {
+		for _, c := range b.votes[t.ID] {
+			if c.Fresh && c.Colo != n.colos[n.coloOf[l.uplink]].Name {
+				used := coloUpstreams(n, c.Colo)
+				common = slices.DeleteFunc(common, func(name string) bool { return !slices.Contains(used, name) })
+			}
+		}
+	}
+	return len(common) > 0
+}
+
+// baselineLoss returns the average share of tries that an observer loses to other colos through other upstreams. If
+// some of these are not upstreams of the observer, only they count: the others do not show loss at its own border.
+//
+// Uplinks that are down play no part, and lossy ones only if there is no other. Targets that the observer reports down
+// are left out of the average. If none is left, compared is false. A wrong answer is no loss of the observer.
+func (v *Verdicts) baselineLoss(o lossReport, through []string, before *Verdicts) (recent, minute float64, compared bool) {
+	n := v.network
+	var own, foreign []Vote
+	for _, vote := range o.sheet.Votes {
+		t, known := n.Target(vote.Target)
+		if !known || n.colos[n.coloOf[t.Uplink]].Name == o.sheet.Colo {
+			continue
+		}
+		switch upstreams := n.uplinks[t.Uplink].Upstreams; {
+		case overlap(upstreams, through), v.Uplinks[t.Uplink].forFamily(familyOf(t.Addr)).Measured == Down:
+		case overlap(upstreams, coloUpstreams(n, o.sheet.Colo)):
+			own = append(own, vote)
+		default:
+			foreign = append(foreign, vote)
+		}
+	}
+	if foreign == nil {
+		foreign = own
+	}
+
+	isClear := func(vote Vote) bool {
+		t, _ := n.Target(vote.Target)
+		was := before.verdictOn(n, t.Uplink).familyBefore(t.family())
+		return vote.State != VoteDown && (was == nil || !was.Lossy)
+	}
+	if slices.ContainsFunc(foreign, isClear) {
+		foreign = util.Filter(foreign, isClear)
+	}
+
+	var recents, minutes average
+	for _, vote := range foreign {
+		loss := o.losses.lossOf(vote.Target)
+		if vote.answered() {
+			loss = Loss{}
+		}
+		if vote.State != VoteDown {
+			recents, minutes = recents.with(loss.Recent.share()), minutes.with(loss.Minute.share())
+		}
+	}
+	return recents.value(), minutes.value(), recents.count > 0
+}
+
+// reachesWitness reports whether a witness shows that the line of an observer loses nothing. Among more than two colos,
+// one behind the observer's own upstream does not, because the border of that upstream may be the cause.
+func reachesWitness(n *Network, s *Sheet) bool {
+	return slices.ContainsFunc(n.witnesses, func(w Witness) bool {
+		vote, ok := findVote(s.Votes, w.ID)
+		return ok && vote.isClean() && (len(n.colos) == 2 || !slices.Contains(coloUpstreams(n, s.Colo), w.Upstream))
+	})
+}
+
+// lossOnWayBack is the baseline of an observer that probes no third colo. It is what the uplink's own nodes lose to
+// the observer's colo: a bad line spoils both directions, and a bad server only one.
+func lossOnWayBack(n *Network, l uplinkFamily, o lossReport, b *ballot) (recent, minute float64, compared bool) {
+	if len(n.colos) != 2 {
+		return 0, 0, false
+	}
+
+	for _, t := range n.targets {
+		for _, c := range b.votes[t.ID] {
+			back, reports := b.lossReports[c.Observer]
+			if reports && c.Colo == n.ColoName(l.uplink) && n.ColoName(t.Uplink) == o.sheet.Colo && familyOf(t.Addr) == l.family &&
+				!c.Vote.answered() {
+				loss := back.losses.lossOf(t.ID)
+				recent, minute, compared = max(recent, loss.Recent.share()), max(minute, loss.Minute.share()), true
+			}
+		}
+	}
+	return recent, minute, compared
+}
+
+// doubtfulAt is the average loss on a target from which all observers measure it closely.
+const doubtfulAt = 0.05
+
+// path is the way from an observer to a target in another colo.
+type path struct {
+	from, to []string // upstreams of the observer's colo, and of the target's uplink
+	target   TargetID
+	down     bool    // the observer votes down
+	loss     float64 // share of the tries that failed in the last 10 s
+}
+
+// judgePaths finds the doubtful targets, and the upstreams with a bad border.
+func (v *Verdicts) judgePaths(b *ballot) {
+	if !b.anyLoss() {
+		return
+	}
+
+	n := v.network
+	v.doubtful = map[TargetID]bool{}
+	for f := range families {
+		paths := pathsOf(n, b, f)
+		for _, id := range doubtfulTargets(paths) {
+			v.doubtful[id] = true
+		}
+		if b.allKnowBorders() {
+			v.badBorders[f] = badBorders(n, paths)
+		}
+	}
+}
+
+// anyLoss reports whether any observer has lost a try in the last minute.
+func (b *ballot) anyLoss() bool {
+	for _, report := range b.lossReports {
+		if len(report.losses.Targets) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// pathsOf returns the paths to the targets of one family, from the observers that were heard recently and are not blind.
+func pathsOf(n *Network, b *ballot, f family) []path {
+	var list []path
+	for _, t := range n.targets {
+		for _, c := range b.votes[t.ID] {
+			report, heard := b.lossReports[c.Observer]
+			if !heard || c.Blind || familyOf(t.Addr) != f || c.Colo == n.colos[n.coloOf[t.Uplink]].Name {
+				continue
+			}
+			list = append(list, path{
+				from:   coloUpstreams(n, c.Colo),
+				to:     n.uplinks[t.Uplink].Upstreams,
+				target: t.ID,
+				down:   c.Vote.State == VoteDown,
+				loss:   report.losses.lossOf(t.ID).Recent.share(),
+			})
+		}
+	}
+	return list
+}
+
+// doubtfulTargets returns the targets of all upstreams in which some target shows signs of loss. Paths that are down do
+// not count, because they may stay so for days.
+func doubtfulTargets(paths []path) []TargetID {
+	losses := map[TargetID]average{}
+	for _, p := range paths {
+		if !p.down {
+			losses[p.target] = losses[p.target].with(p.loss)
+		}
+	}
+
+	upstreams := map[string]bool{}
+	for _, p := range paths {
+		for _, name := range p.to {
+			upstreams[name] = upstreams[name] || losses[p.target].value() >= doubtfulAt
+		}
+	}
+
+	var list []TargetID
+	for _, p := range paths {
+		if slices.ContainsFunc(p.to, func(name string) bool { return upstreams[name] }) {
+			list = append(list, p.target)
+		}
+	}
+	return list
+}
+
+// IsDoubtful reports whether a target, or another one behind its upstream, shows signs of loss. Then all observers
+// should probe it more often: one that waited for a failure of its own would delay the verdict. v may be nil.
+func (v *Verdicts) IsDoubtful(id TargetID) bool { return v != nil && v.doubtful[id] }
+
+// average is the mean of some numbers. Without numbers it is 0.
+type average struct{ sum, count float64 }
+
+func (a average) with(x float64) average { return average{a.sum + x, a.count + 1} }
+
+func (a average) value() float64 { return a.sum / max(a.count, 1) }
+
+// badBorders returns the upstreams that lose packets at their border, as a full or attacked link to other networks
+// does. The colos of such an upstream reach each other, so their votes would hide the fault, and blame other colos.
+func badBorders(n *Network, paths []path) []string {
+	return slices.DeleteFunc(suspects(paths), func(name string) bool { return !hasBadBorder(n, name, paths) })
+}
+
+// allKnowBorders reports whether no node of release 0.2 is in the cluster. Such a node counts all votes, so all must.
+func (b *ballot) allKnowBorders() bool {
+	for _, report := range b.lossReports {
+		if report.losses.IgnoresBorders {
+			return false
+		}
+	}
+	return true
+}
+
+// badBorderOf returns the upstream with a bad border that keeps a colo from voting on a target in another colo, or "".
+func (v *Verdicts) badBorderOf(colo string, t Target) string {
+	for _, name := range v.badBorders[familyOf(t.Addr)] {
+		if slices.Contains(coloUpstreams(v.network, colo), name) {
+			return name
+		}
+	}
+	return ""
+}
+
+// suspects returns the upstreams with a target that one of their own colos reaches with less than half of the loss
+// that outside observers have on average.
+func suspects(paths []path) []string {
+	outside := map[TargetID]average{}
+	for _, p := range paths {
+		if !overlap(p.from, p.to) {
+			outside[p.target] = outside[p.target].with(p.loss)
+		}
+	}
+
+	var names []string
+	for _, p := range paths {
+		if len(p.to) == 1 && overlap(p.from, p.to) && 2*p.loss < outside[p.target].value() {
+			names = append(names, p.to[0])
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// hasBadBorder decides whether connections fail where they cross the border of an upstream. Connections into it come
+// from colos that do not use it, and connections out of it from colos that use no other. Both are grouped by the
+// upstreams at the far end. A group is bad if it loses a tenth of its connections, beyond 1.5 times the usual loss
+// between other upstreams.
+//
+//	bad groups                                                the border is
+//	at most half of those into the upstream                   good
+//	at most half of those out of it, if there are any         good: the servers may have failed
+//	at most half of all that do not use some other upstream   good: that upstream, or the link to it, may be the cause
+//	more than half in each of these counts                    bad
+func hasBadBorder(n *Network, upstream string, paths []path) bool {
+	only := []string{upstream}
+	into, outOf := farEnds{}, farEnds{}
+	var elsewhere []float64
+	for _, p := range paths {
+		switch {
+		case overlap(p.from, p.to):
+		case slices.Equal(p.to, only):
+			into.add(p.from, p.loss)
+		case slices.Equal(p.from, only):
+			outOf.add(p.to, p.loss)
+		case !overlap(p.from, only) && !overlap(p.to, only):
+			elsewhere = append(elsewhere, p.loss)
+		}
+	}
+
+	limit := lossyAt / 2
+	if len(elsewhere) > 0 {
+		limit += baselineFactor * median(elsewhere, cmp.Compare[float64]) // a few dead targets do not change a median
+	}
+	in, out := into.groups(limit), outOf.groups(limit)
+	if !mostlyBad(in, "") || len(out) > 0 && !mostlyBad(out, "") {
+		return false
+	}
+
+	all := append(in, out...)
+	return !slices.ContainsFunc(n.upstreams, func(other string) bool { return !mostlyBad(all, other) })
+}
+
+// mostlyBad reports whether more than half of the groups that do not use the excluded upstream are bad.
+func mostlyBad(groups []group, excluded string) bool {
+	bad, of := tally(groups, excluded)
+	return 2*bad > of
+}
+
+// farEnds has the average loss of paths by the upstreams at their far end, sorted and joined by +.
+type farEnds map[string]average
+
+func (e farEnds) add(upstreams []string, loss float64) {
+	name := strings.Join(slices.Sorted(slices.Values(upstreams)), "+")
+	e[name] = e[name].with(loss)
+}
+
+// groups returns a group with one vote for each far end. The vote is bad if the loss reaches the limit.
+func (e farEnds) groups(limit float64) []group {
+	var list []group
+	for name, loss := range e {
+		g := group{upstreams: strings.Split(name, "+"), all: 1}
+		if loss.value() >= limit {
+			g.bad = 1
+		}
+		list = append(list, g)
+	}
+	return list
+}

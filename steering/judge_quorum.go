@@ -1,0 +1,445 @@
+package steering
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"leeward/internal/util"
+)
+
+// OneNode is in the reason of a verdict that rests on the silence which a single node finds.
+const OneNode = "one node cannot tell whether the server or the way to it fails"
+
+const oneGroup = "one provider group cannot tell whether the colo or its own upstream fails"
+
+// targetVerdict is the result of the votes on one target.
+type targetVerdict struct {
+	target    Target
+	state     State // Up, AtRisk or Down
+	reason    string
+	turning   bool
+	counted   []Counted // votes that were counted
+	groups    []group   // provider groups that were counted; none for votes from inside
+	byHistory bool      // down only because it was confirmed down before
+}
+
+// failsInPart reports whether the target is at risk because probes fail, and not because they take over Check.Slow.
+func (t *targetVerdict) failsInPart() bool {
+	return t.state == AtRisk && !strings.HasPrefix(commonCause(t.counted, VoteLossy), ": "+overLimit)
+}
+
+// judgeTarget judges one target by the votes that usableVotes returns. If there are none, ok is false.
+//
+//	a quorum of the votes says     verdict
+//	down                           down
+//	down or lossy                  at risk
+//	neither                        up
+//
+// If the votes come from inside the target's colo, each node has one vote.
+func (v *Verdicts) judgeTarget(t Target, votes []Counted, was standing) (found targetVerdict, ok bool) {
+	used, leftOut, outside := v.usableVotes(t, votes)
+	if len(used) == 0 {
+		return targetVerdict{}, false
+	}
+	count := func(least VoteState) voteCount { return countInside(used, least) }
+	if v.countsNodes(t, used) {
+		count = func(least VoteState) voteCount { return v.countNodes(t, used, votes, least, was) }
+	} else if outside {
+		count = func(least VoteState) voteCount {
+			return countQuorum(v.network, t, used, least, was.state == VoteDown && least == VoteDown)
+		}
+	}
+	found = targetVerdict{target: t, state: Up, counted: used}
+	found.turning = slices.ContainsFunc(used, func(v Counted) bool { return v.Vote.Turning })
+	down, lossy := count(VoteDown), count(VoteLossy)
+	found.groups, found.byHistory = down.groups, down.byHistory
+	switch {
+	case down.reached:
+		found.state, found.reason = Down, down.summary
+		if slices.ContainsFunc(used, func(c Counted) bool { return c.Vote.State == VoteDown && c.Vote.Turning }) &&
+			!strings.HasPrefix(found.reason, worksAgain) {
+			found.reason += "; some see it succeed again"
+		}
+	case lossy.reached:
+		found.state, found.reason = AtRisk, lossy.summary
+	case down.anyBad:
+		found.reason = down.summary
+	default:
+		found.reason = lossy.summary
+	}
+	if found.failsInPart() && t.ID&serviceBit != 0 {
+		found.reason = "works only in part: " + strings.TrimPrefix(found.reason, "slow: ")
+	}
+
+	bad := util.Filter(used, func(c Counted) bool { return c.Vote.State != VoteUp })
+	foundSilence := func(c Counted) bool { return c.Vote.unanswered() || !was.answers && c.Vote.Detail == "" }
+	if found.state > Up && outside && (len(bad) == 1 || down.alone) && slices.ContainsFunc(bad, foundSilence) {
+		found.reason += "; " + OneNode
+	} else if found.state > Up && len(down.groups) == 1 && slices.ContainsFunc(bad, foundSilence) {
+		found.reason += "; " + oneGroup
+	}
+	if slices.ContainsFunc(votes, func(c Counted) bool { return c.doubted && !c.Blind }) && leftOut > 0 {
+		found.reason += fmt.Sprintf("; %s left out, with losses elsewhere, too", util.Plural(leftOut, "node"))
+	} else if leftOut > 0 {
+		found.reason += fmt.Sprintf("; %s left out", util.Plural(leftOut, "blind observer"))
+	}
+	for _, name := range v.badBorders[familyOf(t.Addr)] {
+		found.reason += "; colos of " + name + " left out: it loses packets at its border"
+	}
+	return found, true
+}
+
+// usableVotes returns the votes that decide over a target: the fresh votes from outside its colo or, if there are
+// none, the fresh votes from inside.
+//
+//	fresh vote                                                              counts
+//	bad, by a blind observer, while others that are not blind vote, too     no
+//	bad, by a blind observer, on an address outside colos                   no
+//	silent, by a doubtful observer, while others that are not vote, too     no
+//	bad, by a cut-off observer outside the colo, while connected            no
+//	from another colo that uses an upstream with a bad border               no
+//	any other                                                               yes
+func (v *Verdicts) usableVotes(t Target, votes []Counted) (used []Counted, leftOut int, outside bool) {
+	seen := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && !c.Blind })
+	trusted := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && !c.doubted })
+	own := v.network.ColoName(t.Uplink)
+	var from [2][]Counted // inside, outside
+	var blind [2]int
+	for _, c := range votes {
+		side := 1
+		if c.Colo == own && own != "" {
+			side = 0
+		}
+		switch {
+		case !c.Fresh:
+		case side == 1 && v.badBorderOf(c.Colo, t) != "":
+		case c.doubted && trusted:
+			blind[side]++
+		case c.Blind && c.Vote.State != VoteUp && (seen || t.Uplink == NoUplink || side == 1 && v.isConnected()):
+			blind[side]++
+		default:
+			from[side] = append(from[side], c)
+		}
+	}
+	if len(from[1]) > 0 {
+		return from[1], blind[1], true
+	}
+	return from[0], blind[0] + blind[1], false
+}
+
+// voteCount is the result of counting votes for or against a bad state.
+type voteCount struct {
+	anyBad    bool // somebody votes for the bad state
+	reached   bool // there is a quorum for the bad state
+	alone     bool // the quorum is one node
+	summary   string
+	groups    []group // provider groups that were counted
+	byHistory bool    // the quorum exists only because the target was confirmed down before
+}
+
+// group is a provider group: all colos with the same set of upstreams. If an upstream fails, all of them may be wrong together.
+type group struct {
+	upstreams []string
+	bad, all  int // number of colos that vote for the bad state, and of all colos that vote
+}
+
+func (g *group) majorityBad() bool { return 2*g.bad > g.all }
+
+func (g *group) name() string { return strings.Join(g.upstreams, "+") }
+
+// countQuorum counts the votes by provider group. Each colo has one vote, by the majority of its nodes, and each group has one, by the
+// majority of its colos. A tie means up. A vote is bad if its state is the given one or worse.
+//
+//	groups that say bad                                                           result
+//	half or fewer                                                                 no quorum
+//	more than half, and the target is confirmed down                              quorum
+//	more than half, even without the groups behind any one other upstream         quorum
+//	more than half, but not without the groups behind a certain other upstream    no quorum
+//
+// Other upstreams are those that the target's uplink does not use. If such an upstream fails, the groups behind it may
+// report a target down that all others reach. An upstream that all groups use is not left out.
+//
+// A target that is confirmed down stays down until the majority reports it up. Otherwise the votes of a colo that was
+// cut off, and is heard again, could change the state of the target to up, although the other colos have not seen it
+// recover.
+func countQuorum(n *Network, t Target, votes []Counted, least VoteState, confirmed bool) voteCount {
+	r := voteCount{groups: groupVotes(n, votes, least)}
+	bad, of := tally(r.groups, "")
+	r.summary = fmt.Sprintf("%d of %d provider groups say up", of, of)
+	if r.anyBad = bad > 0; !r.anyBad {
+		return r
+	}
+	r.summary = fmt.Sprintf("%d of %d provider groups say %s%s", bad, of, least, commonCause(votes, least))
+	if 2*bad <= of {
+		r.summary += ", no majority"
+		return r
+	}
+	for _, upstream := range n.upstreams {
+		if n.uplinks[t.Uplink].Has(upstream) {
+			continue
+		}
+		if bad, of := tally(r.groups, upstream); of > 0 && 2*bad <= of {
+			if r.byHistory = confirmed; confirmed {
+				break
+			}
+			r.summary += ", but " + upstream + " alone would explain it"
+			return r
+		}
+	}
+	r.reached = true
+	return r
+}
+
+// tally counts the provider groups, and how many of them vote for the bad state. It omits the groups that use the excluded upstream.
+func tally(groups []group, excluded string) (bad, of int) {
+	for i := range groups {
+		if excluded != "" && slices.Contains(groups[i].upstreams, excluded) {
+			continue
+		}
+		of++
+		if groups[i].majorityBad() {
+			bad++
+		}
+	}
+	return bad, of
+}
+
+// groupVotes gives each colo one vote, and sorts the colos into provider groups. Nodes outside all colos count as a colo without upstreams.
+func groupVotes(n *Network, votes []Counted, least VoteState) []group {
+	nodes := map[string]*group{} // by colo; here bad and all count nodes instead of colos
+	for _, v := range votes {
+		colo := v.Colo
+		if _, ok := n.Colo(colo); !ok {
+			colo = ""
+		}
+		g := nodes[colo]
+		if g == nil {
+			g = &group{upstreams: coloUpstreams(n, colo)}
+			nodes[colo] = g
+		}
+		g.all++
+		if v.Vote.State >= least {
+			g.bad++
+		}
+	}
+	bySet := map[string]int{}
+	var groups []group
+	for _, colo := range nodes {
+		i, ok := bySet[colo.name()]
+		if !ok {
+			i = len(groups)
+			bySet[colo.name()] = i
+			groups = append(groups, group{upstreams: colo.upstreams})
+		}
+		groups[i].all++
+		if colo.majorityBad() {
+			groups[i].bad++
+		}
+	}
+	return groups
+}
+
+// coloUpstreams returns the upstreams of a colo, sorted, or nil if the network does not have the colo.
+func coloUpstreams(n *Network, colo string) []string {
+	if c, ok := n.byName[colo]; ok {
+		return n.upstreamsOf[c]
+	}
+	return nil
+}
+
+// countInside counts the votes from the target's own colo. The majority decides, and a tie means up.
+func countInside(votes []Counted, least VoteState) voteCount {
+	bad := 0
+	for _, v := range votes {
+		if v.Vote.State >= least {
+			bad++
+		}
+	}
+	if bad == 0 {
+		return voteCount{summary: fmt.Sprintf("no vote from outside the colo; %d of %d nodes in the colo say up", len(votes), len(votes))}
+	}
+	return voteCount{anyBad: true, reached: 2*bad > len(votes), summary: fmt.Sprintf("no vote from outside the colo; %d of %d nodes in the colo say %s%s",
+		bad, len(votes), least, commonCause(votes, least))}
+}
+
+// commonCause returns the most frequent cause of the bad votes, such as ": timeout".
+func commonCause(votes []Counted, least VoteState) string {
+	count, best := map[string]int{}, ""
+	for _, v := range votes {
+		if v.Vote.State < least || v.Vote.Detail == "" {
+			continue
+		}
+		d := v.Vote.Detail
+		count[d]++
+		if best == "" || count[d] > count[best] || count[d] == count[best] && d < best {
+			best = d
+		}
+	}
+	if best == "" {
+		return ""
+	}
+	return ": " + best
+}
+
+// nextAnswers reports whether most failed probes of the targets got an answer. A target that recovers has no failed
+// probe, so the finding of v, the previous verdict, stays.
+func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
+	answered, silent := 0, 0
+	for _, t := range targets {
+		answered += util.Count(t.counted, func(c Counted) bool { return c.Vote.answered() })
+		silent += util.Count(t.counted, func(c Counted) bool { return c.Vote.Silent() })
+	}
+
+	if answered+silent == 0 {
+		return v != nil && v.answers && (v.Measured > Up || v.Lossy || v.Loss > 0)
+	}
+	return answered >= silent
+}
+
+// failureOf returns the best grade among the targets that are down or lossy, or 0 if there are none. It decides the
+// choice if nothing is healthy. The first row that fits applies:
+//
+//	the votes                                                grade
+//	that are not up all see it work again                    recovering
+//	are not all down: it works sometimes, or for other hosts partial
+//	mostly get the page too late, or meet a rate limit       partial
+//	mostly get a wrong page or certificate                   wrong
+//	mostly get no answer                                     silent
+//	mostly are refused                                       refused
+func failureOf(targets []targetVerdict) (best gradeSet) {
+	for _, t := range targets {
+		if t.state != Down && (t.target.ID&serviceBit == 0 || !t.failsInPart()) {
+			continue
+		}
+
+		grade, cause := gradeWrong, Vote{Detail: strings.TrimPrefix(commonCause(t.counted, VoteLossy), ": ")}
+		reaches := func(c Counted) bool {
+			return (c.Vote.State != VoteDown || c.Vote.Detail == "") && !(c.fromItself && cause.Silent() && t.state == Down)
+		}
+		switch {
+		case cause.Detail == "":
+			grade = gradeRecovering
+		case slices.ContainsFunc(t.counted, reaches):
+			grade = gradePartial
+		case strings.HasPrefix(cause.Detail, overLimit), cause.Detail == "status 429":
+			grade = gradePartial
+		case cause.Silent():
+			grade = gradeSilent
+		case cause.Detail == refused:
+			grade = gradeRefused
+		}
+		best = min(cmp.Or(best, grade), grade)
+	}
+	return best
+}
+
+// Silent reports whether the verdict is down because probes get no answer. Only then may an upstream be the cause.
+func (v *Verdict) Silent() bool { return v.Measured == Down && !v.answers }
+
+// Recovering reports whether the verdict is down only because of the recovery delay.
+func (v *Verdict) Recovering() bool {
+	return v.Measured == Down && !v.Stale && v.failure == gradeRecovering
+}
+
+// countsNodes reports whether countNodes judges a target. It does so for an address outside all colos, and for one that
+// is steered by itself while no voter is in a colo: then there are no provider groups to count.
+func (v *Verdicts) countsNodes(t Target, votes []Counted) bool {
+	if t.Uplink == NoUplink {
+		return true
+	}
+	if t.ID&serviceBit == 0 || slices.ContainsFunc(votes, func(c Counted) bool { return c.Colo != "" }) {
+		return false
+	}
+
+	s := v.calm.roster.find(t.ID)
+	return s != nil && s.byAddress
+}
+
+// countNodes counts the votes on a single address. Each node has one vote. The first row that fits applies:
+//
+//	nodes that say bad                                                          result
+//	see it work again, and the address is up                                    they count as up
+//	all silent, the address is up, and further votes are about to come          no quorum
+//	fewer than half                                                             no quorum
+//	the only voter; the address was just up, and other nodes are heard          no quorum: they may vote in a moment
+//	half or more, and the address already has that state                        quorum
+//	half, and a node in a colo says up                                          no quorum
+//	half, but they see it work again, or silence has only just begun            no quorum
+//	half, all silent, and a further node last said up, or its votes are lost    no quorum
+//	more than half, all silent behind one upstream, and another colo says up    no quorum
+//	any other                                                                   quorum
+//
+// A tie is a quorum because a node outside all colos may run on the failed server, and reach it when nobody else does.
+// A node in a colo is known to be elsewhere. The further node is not awaited if only blind ones say up.
+// all also has the votes of nodes that are no longer heard.
+func (v *Verdicts) countNodes(t Target, votes, all []Counted, least VoteState, was standing) voteCount {
+	bad := util.Filter(votes, func(c Counted) bool { return c.Vote.State >= least && !(was.up && c.Vote.mends()) })
+	of := util.Plural(len(votes), "node")
+	if len(bad) == 0 {
+		return voteCount{summary: fmt.Sprintf("up (%d of %s)", len(votes), of)}
+	}
+
+	cause := cmp.Or(strings.TrimPrefix(commonCause(votes, least), ": "), least.String())
+	if cause == VoteDown.String() { // no last probe has failed
+		cause = worksAgain
+	}
+	r := voteCount{anyBad: true, summary: fmt.Sprintf("%s (%d of %s)", cause, len(bad), of)}
+	switch objection := v.objection(t, votes, bad, all, least, was); {
+	case objection == "":
+		r.reached = true
+	case was.state >= least && 2*len(bad) >= len(votes):
+		r.reached, r.byHistory = true, true
+	default:
+		r.summary += ", " + objection
+	}
+	r.alone = r.reached && len(bad) == 1
+	return r
+}
+
+const worksAgain = "works again, and waits out its recovery delay"
+
+// tieDelay is how long silence must last to win a tie. Within this time, other nodes say whether they reach the address.
+const tieDelay = 400 * time.Millisecond
+
+// objection says why the bad votes on an address are no quorum, or returns "".
+func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteState, was standing) string {
+	n := v.network
+	coloSaysUp := func(without string) bool {
+		return slices.ContainsFunc(votes, func(c Counted) bool {
+			upstreams := coloUpstreams(n, c.Colo)
+			return c.Vote.State < least && upstreams != nil && !slices.Contains(upstreams, without)
+		})
+	}
+	lacksVote := func(node string) bool {
+		return !slices.ContainsFunc(all, func(c Counted) bool { return c.Observer == node })
+	}
+	seesUp := func(c Counted) bool { return c.Vote.State < least && !v.sights[c.Observer][t.family()].blind }
+
+	tie := 2*len(bad) == len(votes)
+	cut := slices.ContainsFunc(votes, seesUp) && (was.met || slices.ContainsFunc(v.unread, lacksVote) ||
+		slices.ContainsFunc(all, func(c Counted) bool { return !c.Fresh && c.Vote.State < least })) &&
+		!slices.ContainsFunc(bad, func(c Counted) bool { return c.Vote.answered() })
+	wins := slices.ContainsFunc(bad, func(c Counted) bool {
+		return c.Vote.answered() || c.Vote.Silent() && v.now.Sub(c.Vote.Since).Abs() >= tieDelay
+	})
+	if 2*len(bad) < len(votes) || tie && (cut || coloSaysUp("") || !wins) {
+		return "no majority"
+	}
+	answered := slices.ContainsFunc(bad, func(c Counted) bool { return c.Vote.answered() })
+	if was.up && v.hearsOthers && !answered && (was.awaits || len(all) == 1 && bad[0].Vote.Silent() && !wins) {
+		return "no majority"
+	}
+
+	for _, upstream := range coloUpstreams(n, bad[0].Colo) {
+		unexplained := func(c Counted) bool {
+			return c.Vote.answered() || !slices.Contains(coloUpstreams(n, c.Colo), upstream)
+		}
+		if coloSaysUp(upstream) && !slices.ContainsFunc(bad, unexplained) {
+			return "but " + upstream + " alone would explain it"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,322 @@
+package steering
+
+import (
+	"cmp"
+	"hash/fnv"
+	"io"
+	"math"
+	"slices"
+	"sort"
+)
+
+// Roster is an index of the services of a node. It is immutable.
+type Roster struct {
+	services  []Service // as returned by Services
+	inSheets  []Service // those whose votes are in sheets
+	digests   [Buckets]uint64
+	sizes     [Buckets]int           // number of services whose votes are in bulletins
+	outside   [families][Buckets]int // number of those outside all colos
+	single    [families][Buckets]int // number of those that are steered by address, also in colos
+	byAddress []*Service
+}
+
+// RosterOf returns the index of a result of Services. If earlier is the index of the same slice, it returns earlier.
+func RosterOf(services []Service, earlier *Roster) *Roster {
+	if earlier != nil && len(services) == len(earlier.services) &&
+		(len(services) == 0 || &services[0] == &earlier.services[0]) {
+		return earlier
+	}
+
+	r := &Roster{services: services}
+	r.byAddress = r.sortByAddress()
+	for i := range services {
+		switch s := &services[i]; {
+		case s.Check == "":
+		case !s.byAddress && len(r.inSheets) < MaxServices:
+			r.inSheets = append(r.inSheets, *s)
+		default:
+			r.digests[s.ID.Bucket()] ^= mix(uint64(s.ID))
+			r.sizes[s.ID.Bucket()]++
+			if s.Uplink == NoUplink {
+				r.outside[s.family()][s.ID.Bucket()]++
+			}
+			if s.byAddress {
+				r.single[s.family()][s.ID.Bucket()]++
+			}
+		}
+	}
+	return r
+}
+
+func (r *Roster) sortByAddress() []*Service {
+	list := make([]*Service, len(r.services))
+	for i := range list {
+		list[i] = &r.services[i]
+	}
+	slices.SortFunc(list, func(a, b *Service) int { return a.endpoint().compare(b.endpoint()) })
+	return list
+}
+
+// with returns the services of an address or host.
+func (r *Roster) with(e endpoint) []*Service {
+	list := r.byAddress
+	from, _ := slices.BinarySearchFunc(list, e, func(s *Service, e endpoint) int { return s.endpoint().compare(e) })
+	to := from
+	for to < len(list) && list[to].endpoint() == e {
+		to++
+	}
+	return list[from:to]
+}
+
+// Hosts returns the services that are hosts. The caller must not change them.
+func (r *Roster) Hosts() []*Service {
+	return r.byAddress[:sort.Search(len(r.byAddress), func(i int) bool { return r.byAddress[i].Addr.IsValid() })]
+}
+
+// find returns a service, or nil.
+func (r *Roster) find(id TargetID) *Service {
+	if at, found := slices.BinarySearchFunc(r.services, id, compareServices); found {
+		return &r.services[at]
+	}
+	return nil
+}
+
+// InSheets returns the services whose votes are in sheets, where nodes of earlier releases read them. Network.Assign
+// tells who probes them. The caller must not change them.
+func (r *Roster) InSheets() []Service { return r.inSheets }
+
+// InBulletins reports whether a target is a service whose votes are in bulletins.
+func (r *Roster) InBulletins(id TargetID) bool {
+	s := r.find(id)
+	return s != nil && r.inBulletins(s)
+}
+
+// inBulletins reports whether the votes on a service of the roster are in bulletins.
+func (r *Roster) inBulletins(s *Service) bool {
+	return s.Check != "" && (s.byAddress || s.ID > r.inSheets[len(r.inSheets)-1].ID)
+}
+
+// Targets returns the services of some buckets whose votes are in bulletins.
+func (r *Roster) Targets(buckets *[Buckets]bool) (list []Target) {
+	for i := range r.services {
+		if s := &r.services[i]; buckets[s.ID.Bucket()] && r.inBulletins(s) {
+			list = append(list, s.Target)
+		}
+	}
+	return list
+}
+
+// Digest returns the digest of a bucket, for the bulletin of this node.
+func (r *Roster) Digest(bucket uint8) uint64 { return r.digests[bucket] }
+
+// sharedBy reports whether an observer has the same services in a bucket.
+func (r *Roster) sharedBy(h *Heard, bucket uint8) bool {
+	return h.Bulletin != nil && h.Bulletin.Buckets[bucket].Digest == r.digests[bucket]
+}
+
+// probedBy reports whether an observer has the same services in a bucket, and probes them.
+func (r *Roster) probedBy(h *Heard, bucket uint8) bool {
+	return r.sharedBy(h, bucket) && h.Bulletin.Buckets[bucket].Probed
+}
+
+// These constants limit how many nodes probe a target from outside its colo.
+const (
+	observerColos = 7 // colos per target
+	nodesPerColo  = 2 // nodes per colo
+)
+
+// Assign returns the targets that a node probes, including services that are not steered by address (for
+// those, see AssignBuckets). All nodes compute the same assignment from the list of live members, so they need not
+// negotiate.
+//
+//	the node is in the target's colo                                           it probes (inside view)
+//	its colo is one of the seven chosen for the target, and
+//	the node is one of the two chosen in that colo                             it probes (outside view)
+//	otherwise                                                                  it does not
+//
+// Colos with live members are chosen by rendezvous hashing. Colos that share no upstream with the target or with each
+// other are preferred. Nodes outside all colos count as one more colo, without upstreams.
+func (n *Network) Assign(self Member, alive []Member, services []Service) []Target {
+	nodes := map[string][]string{} // by colo
+	for _, m := range alive {
+		nodes[n.coloOfMember(m)] = append(nodes[n.coloOfMember(m)], m.Name)
+	}
+	upstreams := map[string][]string{}
+	for colo := range nodes {
+		upstreams[colo] = coloUpstreams(n, colo)
+	}
+	own := n.coloOfMember(self)
+	var mine []Target
+	for _, t := range n.allTargets(services) {
+		target := n.ColoName(t.Uplink)
+		if own == target {
+			mine = append(mine, t)
+			continue
+		}
+		colos := chooseColos(t, target, n.uplinks[t.Uplink].Upstreams, upstreams)
+		if slices.Contains(colos, own) && slices.Contains(first(nodesPerColo, byRendezvous(t, nodes[own])), self.Name) {
+			mine = append(mine, t)
+		}
+	}
+	return mine
+}
+
+// allTargets returns the targets of uplinks and services.
+func (n *Network) allTargets(services []Service) []Target {
+	list := slices.Clone(n.targets)
+	for i := range services {
+		if services[i].Check != "" && !services[i].byAddress {
+			list = append(list, services[i].Target)
+		}
+	}
+	return list
+}
+
+// coloOfMember returns the colo of a member, or "" if the network does not have it.
+func (n *Network) coloOfMember(m Member) string {
+	if _, ok := n.Colo(m.Colo); !ok {
+		return ""
+	}
+	return m.Colo
+}
+
+// chooseColos picks the colos that observe a target from outside. It prefers colos that share no upstream with the target, then colos
+// that share none with those already picked. Rendezvous hashing decides among equals.
+func chooseColos(t Target, own string, through []string, upstreams map[string][]string) []string {
+	var left, chosen []string
+	for colo := range upstreams {
+		if colo != own {
+			left = append(left, colo)
+		}
+	}
+	left = byRendezvous(t, left)
+	var used []string
+	for len(left) > 0 && len(chosen) < observerColos {
+		best, least := 0, 4
+		for i, colo := range left {
+			shared := 0
+			if overlap(upstreams[colo], through) {
+				shared += 2
+			}
+			if overlap(upstreams[colo], used) {
+				shared++
+			}
+			if shared < least {
+				best, least = i, shared
+			}
+		}
+		chosen = append(chosen, left[best])
+		used = append(used, upstreams[left[best]]...)
+		left = slices.Delete(left, best, best+1)
+	}
+	return chosen
+}
+
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
+}
+
+func first[T any](most int, list []T) []T { return list[:min(most, len(list))] }
+
+// byRendezvous sorts names by their hash with the target (highest random weight, Thaler and Ravishankar 1998). So a new or removed name
+// affects only its own targets.
+func byRendezvous(t Target, names []string) []string {
+	weight := make(map[string]uint64, len(names))
+	for _, name := range names {
+		weight[name] = mix(uint64(t.ID) ^ hashName(name))
+	}
+	sorted := slices.Clone(names)
+	slices.SortFunc(sorted, func(a, b string) int {
+		return cmp.Or(cmp.Compare(weight[b], weight[a]), cmp.Compare(a, b))
+	})
+	return sorted
+}
+
+func hashName(name string) uint64 {
+	h := fnv.New64a()
+	_, _ = io.WriteString(h, name)
+	return h.Sum64()
+}
+
+// bucketObservers is the number of nodes that probe a bucket. A node that cannot probe all of it, such as one without
+// IPv6, does not count, up to mostObservers.
+const (
+	bucketObservers = 3
+	mostObservers   = 8
+)
+
+// AssignBuckets returns the buckets that this node probes, given those that it probes now. Of the facts, it uses Self,
+// Before, Sheets and Stale.
+//
+// The candidates for a bucket are the nodes that are heard, and have the same services in it. So no address is left to
+// a node that is silent, lacks its zone, or runs an earlier release. Rendezvous hashing chooses three of them, in
+// different colos with different upstreams as far as there are any. A node that is no longer chosen goes on until
+// those that are have their votes. If an observer is in doubt, and services are few, more are chosen.
+func (n *Network) AssignBuckets(r *Roster, f *Facts, present *[Buckets]bool) (mine [Buckets]bool) {
+	var nodes, candidates []prospect
+	for i := range f.Sheets {
+		if h := &f.Sheets[i]; h.Age <= f.Stale {
+			colo := n.coloOfMember(Member{Colo: h.Sheet.Colo})
+			nodes = append(nodes, prospect{h, colo, coloUpstreams(n, colo), hashName(h.Sheet.Observer), h.Bulletin.gaps()})
+		}
+	}
+
+	wanted := bucketObservers
+	if f.Before != nil && f.Before.needsObservers && len(r.services) <= fewServices {
+		wanted = mostObservers
+	}
+	for bucket, size := range r.sizes {
+		if size == 0 {
+			continue
+		}
+		candidates = candidates[:0]
+		for _, c := range nodes {
+			if c.Sheet.Observer == f.Self.Name || r.sharedBy(c.Heard, uint8(bucket)) {
+				c.weight = mix(c.weight ^ mix(uint64(bucket)))
+				candidates = append(candidates, c)
+			}
+		}
+		mine[bucket] = slices.ContainsFunc(chooseObservers(candidates, bucket, wanted), func(c prospect) bool {
+			return c.Sheet.Observer == f.Self.Name || present[bucket] && !r.probedBy(c.Heard, uint8(bucket))
+		})
+	}
+	return mine
+}
+
+// prospect is a node that could probe a bucket.
+type prospect struct {
+	*Heard
+	colo      string
+	upstreams []string
+	weight    uint64
+	gaps      *[Buckets]bool
+}
+
+// chooseObservers moves the observers of a bucket to the front of the list, and returns them.
+func chooseObservers(list []prospect, bucket, wanted int) []prospect {
+	able := 0
+	for at := range first(mostObservers, list) {
+		best, least := at, math.MaxInt
+		for i := at; i < len(list); i++ {
+			shared := 0
+			for _, chosen := range list[:at] {
+				if chosen.colo == list[i].colo {
+					shared += bucketObservers
+				} else if overlap(chosen.upstreams, list[i].upstreams) {
+					shared++
+				}
+			}
+			if shared < least || shared == least && list[i].weight > list[best].weight {
+				best, least = i, shared
+			}
+		}
+
+		if list[at], list[best] = list[best], list[at]; !list[at].gaps[bucket] {
+			able++
+		}
+		if able == wanted {
+			return list[:at+1]
+		}
+	}
+	return first(mostObservers, list)
+}

@@ -1,0 +1,625 @@
+package steering
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"leeward/internal/util"
+)
+
+// UpstreamState is the state of an upstream.
+type UpstreamState uint8
+
+// States of an upstream.
+const (
+	UpstreamUnknown UpstreamState = iota // none of its uplinks was ever measured
+	UpstreamUp
+	UpstreamFailing
+	UpstreamDrained // drained by an operator
+)
+
+var upstreamStateNames = [...]string{"unknown", "up", "failing", "drained"}
+
+func (s UpstreamState) String() string { return upstreamStateNames[s] }
+
+// MarshalText returns the name of the state.
+func (s UpstreamState) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// UnmarshalText parses the name of a state.
+func (s *UpstreamState) UnmarshalText(b []byte) error {
+	i := slices.Index(upstreamStateNames[:], string(b))
+	if i < 0 {
+		return fmt.Errorf("unknown upstream state %q", b)
+	}
+	*s = UpstreamState(i)
+	return nil
+}
+
+// UpstreamVerdict is the verdict of a node on one upstream.
+type UpstreamVerdict struct {
+	State    UpstreamState // UpstreamDrained if the upstream is drained, otherwise the same as Measured
+	Measured UpstreamState // state that follows from the verdicts on its uplinks; drains do not matter
+	Reason   string
+	Since    time.Time // last change of State
+	Evidence Evidence  // of the present failure, or of the last one
+
+	changes         changeTimes    // recent changes of Measured
+	failingFamilies [families]bool // families in which its uplinks fail; set only while the upstream is failing
+}
+
+// judgeUpstreams finds the upstreams that are failing, and marks their remaining uplinks as at risk.
+//
+//	the upstream                            its state
+//	is drained                              drained
+//	is failing (found by func attribute)    failing
+//	has an uplink that was measured         up
+//	is any other                            unknown
+//
+// The measured state may not change more than maxChanges times within changeWindow, as with uplinks.
+func (v *Verdicts) judgeUpstreams(f Facts) {
+	n := v.network
+	v.Upstreams = make([]UpstreamVerdict, len(n.upstreams))
+	v.blamesAnswers = v.legacy || slices.ContainsFunc(f.Sheets, func(h Heard) bool {
+		return h.Age <= f.Stale && h.Losses.IgnoresBorders
+	})
+	a := v.attribute(f.Before)
+	for i, name := range n.upstreams {
+		before := f.Before.upstream(name)
+		if before == nil {
+			before = &UpstreamVerdict{}
+		}
+		verdict := &v.Upstreams[i]
+		v.measureUpstream(verdict, name, a, before, f.Now)
+		verdict.State = verdict.Measured
+		if o := activeDrain(placeOfUpstream(name), f.Overrides, f.Now); o != nil {
+			verdict.State = UpstreamDrained
+			verdict.Reason = fmt.Sprintf("%s; measured %s: %s", o, verdict.Measured, verdict.Reason)
+		}
+		verdict.Since = f.Now
+		if before.State == verdict.State && !before.Since.IsZero() {
+			verdict.Since = before.Since
+		}
+	}
+	v.markAtRisk()
+}
+
+// measureUpstream fills in the measured state of an upstream, with its reason and evidence.
+func (v *Verdicts) measureUpstream(u *UpstreamVerdict, name string, a attribution, before *UpstreamVerdict, now time.Time) {
+	through, elsewhere := v.countUplinks(name, attribution{})
+	found, failing := a.failedUpstreams[name]
+	failed := before.Measured == UpstreamFailing
+	u.changes, u.Evidence = before.changes.withinWindow(now), before.Evidence
+	kept := failed && !failing && u.changes.mustWait()
+	if failing != failed && !kept {
+		u.changes = append(u.changes, now)
+	}
+	switch {
+	case failing:
+		u.Measured, u.Evidence, u.failingFamilies = UpstreamFailing, v.newEvidence(found, before, now), v.familiesOf(found.through.down)
+		u.Reason = u.Evidence.summary(now)
+	case kept:
+		u.Measured, u.failingFamilies = UpstreamFailing, before.failingFamilies
+		u.Reason = fmt.Sprintf("kept: changed %s in a minute; %s", util.Plural(len(u.changes), "time"), a.summary(through, elsewhere))
+	case through.total() > 0:
+		u.Measured, u.Reason = UpstreamUp, a.summary(through, elsewhere)
+	default:
+		u.Reason = a.summary(through, elsewhere)
+	}
+	if failed && u.Measured != UpstreamFailing {
+		u.Evidence.Until = now
+	}
+	if answering := v.countAnswering(name); answering > 0 {
+		u.Reason += fmt.Sprintf("; not counted: %s where the servers answer wrongly", util.Plural(answering, "uplink"))
+	}
+	if past := u.Evidence.pastSummary(now); past != "" {
+		u.Reason += "; " + past
+	}
+}
+
+// countAnswering counts the uplinks of an upstream that are down, but not because of the upstream.
+func (v *Verdicts) countAnswering(upstream string) (count int) {
+	for u := range v.Uplinks {
+		if is := &v.Uplinks[u]; is.Measured == Down && is.answers && !v.blamesAnswers &&
+			v.network.uplinks[u].Has(upstream) {
+			count++
+		}
+	}
+	return count
+}
+
+// familiesOf returns the families in which any of the uplinks is down or lossy.
+func (v *Verdicts) familiesOf(uplinks []UplinkIndex) (failing [families]bool) {
+	for _, u := range uplinks {
+		for f := range families {
+			is := v.Uplinks[u].forFamily(f)
+			failing[f] = failing[f] || is.Measured == Down || is.Lossy
+		}
+	}
+	return failing
+}
+
+// markAtRisk marks the remaining uplinks of failing upstreams as at risk, because they may fail next. If an uplink has a verdict for
+// each address family, it marks only those of failing families.
+func (v *Verdicts) markAtRisk() {
+	n := v.network
+	for i, name := range n.upstreams {
+		if v.Upstreams[i].Measured != UpstreamFailing {
+			continue
+		}
+		for u := range n.uplinks {
+			if !n.uplinks[u].Has(name) {
+				continue
+			}
+			uplink := &v.Uplinks[u]
+			uplink.markAtRisk(name)
+			if uplink.Families == nil {
+				continue
+			}
+			for f, failing := range v.Upstreams[i].failingFamilies {
+				if failing {
+					uplink.Families[f].markAtRisk(name)
+				}
+			}
+		}
+	}
+}
+
+func (v *Verdict) markAtRisk(upstream string) {
+	if v.State == Up || v.State == Unknown {
+		v.State = AtRisk
+		v.Reason = "upstream " + upstream + " is failing; " + v.Reason
+	}
+}
+
+// upstream returns the verdict on an upstream by name, or nil.
+func (v *Verdicts) upstream(name string) *UpstreamVerdict {
+	if v == nil {
+		return nil
+	}
+	for i := range v.Upstreams {
+		if v.network.upstreams[i] == name {
+			return &v.Upstreams[i]
+		}
+	}
+	return nil
+}
+
+// Evidence explains why an upstream is considered failing. The zero value means that it never failed.
+type Evidence struct {
+	Down  []string  // what is down through the upstream: "lhr" for a colo without another uplink, otherwise an uplink such as "ams/northway"
+	Lost  []string  // everything that was down through the upstream during the failure, in the format of Down
+	Lossy bool      // nothing is down, but connections fail
+	Since time.Time // when the first uplink in Down began to fail
+	Until time.Time // end of the failure; zero while it lasts
+
+	Seen, Groups               int // number of provider groups that see the failure, and of all groups that vote on the upstream's uplinks
+	ElsewhereDown, ElsewhereOf int // measured uplinks of other upstreams: how many are down, and how many there are
+}
+
+// newEvidence collects the evidence for a failing upstream.
+func (v *Verdicts) newEvidence(found upstreamFailure, before *UpstreamVerdict, now time.Time) Evidence {
+	e := Evidence{Lossy: true, Since: now, ElsewhereDown: len(found.elsewhere.down), ElsewhereOf: found.elsewhere.total()}
+	if before.Measured == UpstreamFailing {
+		e.Since = before.Evidence.Since
+	}
+	for _, u := range found.through.down {
+		if since := v.Uplinks[u].failingSince(); !since.IsZero() && since.Before(e.Since) {
+			e.Since = since
+		}
+		e.Lossy = e.Lossy && v.Uplinks[u].Measured != Down
+	}
+	e.Seen, e.Groups = v.countGroups(found.through.down)
+	e.Down = namesOfLost(v.network, func(u UplinkIndex, _ string) bool { return slices.Contains(found.through.down, u) })
+	e.Lost = e.Down
+	if before.Measured == UpstreamFailing {
+		e.Lost = namesOfLost(v.network, func(_ UplinkIndex, name string) bool {
+			return slices.Contains(e.Down, name) || slices.Contains(before.Evidence.Lost, name)
+		})
+	}
+	return e
+}
+
+// failingSince returns since when an uplink has been down or lossy, as this node sees it. If it is neither, the time is zero.
+func (v *Verdict) failingSince() time.Time {
+	if v.Measured == Down {
+		return v.measuredSince
+	}
+	since := v.lossState.since
+	for f := range families {
+		if of := v.forFamily(f).lossState.since; since.IsZero() || !of.IsZero() && of.Before(since) {
+			since = of
+		}
+	}
+	return since
+}
+
+// countGroups counts the provider groups that vote on any of the uplinks, and those that find most of these uplinks down.
+func (v *Verdicts) countGroups(uplinks []UplinkIndex) (seen, of int) {
+	groups := map[string]*group{}
+	for _, u := range uplinks {
+		for name, down := range v.Uplinks[u].groupSaysDown {
+			if groups[name] == nil {
+				groups[name] = &group{}
+			}
+			groups[name].all++
+			if down {
+				groups[name].bad++
+			}
+		}
+	}
+	for _, g := range groups {
+		if g.majorityBad() {
+			seen++
+		}
+	}
+	return seen, len(groups)
+}
+
+// namesOfLost returns names for lost uplinks. If a colo has lost its only uplink, its name replaces that of the uplink, and comes
+// first.
+func namesOfLost(n *Network, has func(u UplinkIndex, name string) bool) []string {
+	var colos, uplinks []string
+	for i := range n.uplinks {
+		u := UplinkIndex(i)
+		colo := &n.colos[n.coloOf[u]]
+		switch name := n.UplinkName(u); {
+		case len(colo.Uplinks) == 1 && has(u, colo.Name):
+			colos = append(colos, colo.Name)
+		case len(colo.Uplinks) > 1 && has(u, name):
+			uplinks = append(uplinks, name)
+		}
+	}
+	return append(colos, uplinks...)
+}
+
+// summary describes a present failure, such as "lhr, iad, ams/northway down since 08:01:12, seen by 5 of 5 provider groups; elsewhere 0
+// of 5".
+func (e *Evidence) summary(now time.Time) string {
+	state := " down since "
+	if e.Lossy {
+		state = " lossy since "
+	}
+	text := strings.Join(e.Down, ", ") + state + util.Clock(e.Since, now)
+	if e.Groups > 0 && !e.Lossy {
+		text += fmt.Sprintf(", seen by %d of %d provider groups", e.Seen, e.Groups)
+	}
+	return text + fmt.Sprintf("; elsewhere %d of %d", e.ElsewhereDown, e.ElsewhereOf)
+}
+
+// pastSummary describes a past failure, such as "failed 08:01:12 to 08:09:31: lhr, iad, ams/northway". If there was none, it returns
+// "".
+func (e *Evidence) pastSummary(now time.Time) string {
+	if e.Until.IsZero() {
+		return ""
+	}
+	return fmt.Sprintf("failed %s to %s: %s", util.Clock(e.Since, now), util.Clock(e.Until, now), strings.Join(e.Lost, ", "))
+}
+
+// uplinkCount counts measured uplinks. Lossy uplinks count as down, and those that answer wrongly as healthy.
+type uplinkCount struct {
+	down    []UplinkIndex
+	healthy int
+	colos   map[ColoIndex]bool // colos in which at least one uplink is down
+}
+
+func (s uplinkCount) total() int { return s.healthy + len(s.down) }
+
+// attribution says which upstreams are failing, and which of them explains each uplink that is down.
+type attribution struct {
+	failedUpstreams map[string]upstreamFailure // by name of the upstream
+	explainedBy     map[UplinkIndex]string     // name of the upstream that explains the uplink
+	ignoredColos    map[ColoIndex]bool         // colos that have probably failed by themselves
+	notAccused      map[string]bool            // names of upstreams that were not failing before; stale verdicts do not count against them
+}
+
+// upstreamFailure has the counts that led to the verdict, for the uplinks through the failing upstream and for those elsewhere.
+type upstreamFailure struct{ through, elsewhere uplinkCount }
+
+// attribute finds the failing upstreams one by one. An upstream is a candidate if
+//
+//	its uplinks are down in at least two colos,
+//	at least two more of its uplinks are down than healthy,
+//	and its share of uplinks that are down is at least twice as high as the share among all other uplinks
+//
+// Each search finds one failing upstream: the candidate with the fewest healthy uplinks. If several have equally few,
+// it is the one with the most uplinks down, then the one that the configuration mentions first. This upstream explains
+// its uplinks that are down, so later searches do not count them. The search repeats until no candidate is left. So an
+// upstream is not blamed for uplinks that it shares with a failing one, and a second failing upstream is found, too.
+//
+// A colo that lost two or more uplinks, and has none left, has probably failed by itself and is ignored. An uplink
+// without usable votes keeps its last verdict. If that verdict is down, the uplink does not count against an upstream
+// that was not already failing. An uplink whose servers answer, though wrongly, counts as healthy: the way to it works.
+// Earlier releases count it as down, so all nodes do while one of these is in the cluster.
+//
+// While a node of release 0.1 is in the cluster, the rules of that release apply: no colo is ignored, and an upstream
+// can be a candidate as soon as 60 % of its uplinks are down.
+func (v *Verdicts) attribute(before *Verdicts) attribution {
+	a := attribution{failedUpstreams: map[string]upstreamFailure{}, explainedBy: map[UplinkIndex]string{}, ignoredColos: v.failedColos(), notAccused: map[string]bool{}}
+	for _, name := range v.network.upstreams {
+		was := before.upstream(name)
+		a.notAccused[name] = !v.legacy && (was == nil || was.Measured != UpstreamFailing)
+	}
+	for {
+		best := ""
+		var found upstreamFailure
+		for _, name := range v.network.upstreams {
+			through, elsewhere := v.countUplinks(name, a)
+			if through.isUpstreamFailure(elsewhere, v.legacy) && (best == "" || through.betterThan(found.through)) {
+				best, found = name, upstreamFailure{through, elsewhere}
+			}
+		}
+		if best == "" {
+			return a
+		}
+		a.failedUpstreams[best] = found
+		for _, u := range found.through.down {
+			a.explainedBy[u] = best
+		}
+	}
+}
+
+// failedColos returns the colos with several uplinks that are all down.
+func (v *Verdicts) failedColos() map[ColoIndex]bool {
+	lost := map[ColoIndex]bool{}
+	if v.legacy {
+		return lost
+	}
+	up := map[ColoIndex]bool{}
+	for u := range v.Uplinks {
+		if v.Uplinks[u].Measured != Down {
+			up[v.network.coloOf[u]] = true
+		}
+	}
+	for c := range v.network.colos {
+		if c := ColoIndex(c); !up[c] && len(v.network.colos[c].Uplinks) > 1 {
+			lost[c] = true
+		}
+	}
+	return lost
+}
+
+// isUpstreamFailure decides whether an upstream is failing. It compares the uplinks through this upstream with those elsewhere. If
+// legacy is true, it uses the rule of release 0.1.
+func (s uplinkCount) isUpstreamFailure(elsewhere uplinkCount, legacy bool) bool {
+	down := len(s.down)
+	enough := down >= s.healthy+2
+	if legacy {
+		enough = 10*down >= 6*s.total()
+	}
+	return len(s.colos) >= 2 && enough && twiceAsHigh(down, s.total(), len(elsewhere.down), elsewhere.total())
+}
+
+// twiceAsHigh reports whether the share down/of is at least twice as high as the share elsewhere.
+func twiceAsHigh(down, of, elsewhereDown, elsewhereOf int) bool {
+	return down*elsewhereOf >= 2*elsewhereDown*of
+}
+
+// betterThan reports whether a failure of this upstream explains the outage better than a failure of another one.
+func (s uplinkCount) betterThan(other uplinkCount) bool {
+	if s.healthy != other.healthy {
+		return s.healthy < other.healthy
+	}
+	return len(s.down) > len(other.down)
+}
+
+// countUplinks counts the measured uplinks through an upstream, and all others. It skips uplinks that a failing upstream already
+// explains, and uplinks of ignored colos.
+func (v *Verdicts) countUplinks(upstream string, a attribution) (through, elsewhere uplinkCount) {
+	n := v.network
+	through.colos, elsewhere.colos = map[ColoIndex]bool{}, map[ColoIndex]bool{}
+	for i := range n.uplinks {
+		u := UplinkIndex(i)
+		s := &elsewhere
+		if n.uplinks[u].Has(upstream) {
+			s = &through
+		}
+		switch is := &v.Uplinks[u]; {
+		case is.Measured == Unknown || a.explainedBy[u] != "" || a.ignoredColos[n.coloOf[u]]:
+		case is.Measured == Down && is.Stale && a.notAccused[upstream]:
+		case (is.Measured == Down || is.Lossy) && (!is.answers || v.blamesAnswers):
+			s.down = append(s.down, u)
+			s.colos[n.coloOf[u]] = true
+		default:
+			s.healthy++
+		}
+	}
+	return through, elsewhere
+}
+
+// summary describes an upstream that is not failing: how many of its uplinks are down, and which failing upstreams explain this.
+func (a attribution) summary(through, elsewhere uplinkCount) string {
+	explained := 0
+	var by []string
+	for _, u := range through.down {
+		name := a.explainedBy[u]
+		if name == "" {
+			continue
+		}
+		explained++
+		if !slices.Contains(by, name) {
+			by = append(by, name)
+		}
+	}
+	text := fmt.Sprintf("%d of %d uplinks down", len(through.down), through.total())
+	switch explained {
+	case 0:
+		return text + fmt.Sprintf(", elsewhere %d of %d", len(elsewhere.down), elsewhere.total())
+	case len(through.down):
+		return text + ", explained by " + strings.Join(by, " and ")
+	default:
+		return text + fmt.Sprintf(", %d of them explained by %s; elsewhere %d of %d",
+			explained, strings.Join(by, " and "), len(elsewhere.down), elsewhere.total())
+	}
+}
+
+// HosterVerdict says that a hoster is failing. A hoster is an autonomous system (AS), and the upstream of those of its
+// addresses that are outside all colos. The verdict explains an outage, and changes no answer.
+type HosterVerdict struct {
+	ASN   uint32
+	Name  string    // of the organization; "": not known
+	Since time.Time // when the first address of this failure fell silent
+
+	Down, Of                   int // its checked addresses: how many are silent, and how many there are
+	ElsewhereDown, ElsewhereOf int // the same for all other addresses outside colos
+
+	most int // highest value of Down in this failure
+}
+
+// AS returns the number as text, such as "AS64496".
+func (h *HosterVerdict) AS() string { return fmt.Sprintf("AS%d", h.ASN) }
+
+// Reason returns the evidence.
+func (h *HosterVerdict) Reason() string {
+	return fmt.Sprintf("%d of %d addresses do not answer; elsewhere %d of %d",
+		h.Down, h.Of, h.ElsewhereDown, h.ElsewhereOf)
+}
+
+// Hoster returns the verdict on an AS if it is failing, or nil.
+func (v *Verdicts) Hoster(asn uint32) *HosterVerdict {
+	if v != nil {
+		if at := slices.IndexFunc(v.Hosters, func(h HosterVerdict) bool { return h.ASN == asn }); at >= 0 {
+			return &v.Hosters[at]
+		}
+	}
+	return nil
+}
+
+const (
+	leastSilent = 3                // fewer addresses may be one server
+	wave        = 20               // so many addresses of a hoster do not fall silent together by chance
+	waveWithin  = time.Minute      // "together"
+	leftBehind  = 10 * time.Minute // from this age of a failure, a few addresses that never return do not prolong it
+)
+
+// judgeHosters finds the failing hosters, one by one, like attribute. Only silent addresses count against a hoster. The
+// first row that fits applies:
+//
+//	its silent addresses                                                  the hoster is
+//	are fewer than three                                                  not failing
+//	began a failure over ten minutes ago, and 90 % of them are back       not failing
+//	began a failure, and are not back                                     failing
+//	have less than twice the share that they have elsewhere               not failing
+//	are at least two more than its other addresses                        failing
+//	include 20 that fell silent in the last minute                        failing: it may have several data centers
+//	any other                                                             not failing
+func (v *Verdicts) judgeHosters(f *Facts) {
+	silent, all := v.silentByHoster(f)
+	if f.Before != nil {
+		v.census = f.Before.census
+	}
+	numbers := slices.DeleteFunc(slices.Collect(maps.Keys(silent)), func(asn uint32) bool {
+		return asn == 0 || len(silent[asn].since) < leastSilent
+	})
+	if len(numbers) == 0 {
+		return
+	}
+
+	v.census = v.census.renew(&v.calm)
+	slices.SortFunc(numbers, func(a, b uint32) int {
+		return cmp.Or(cmp.Compare(len(silent[b].since), len(silent[a].since)), cmp.Compare(a, b))
+	})
+	of := v.census.all
+	for _, asn := range numbers {
+		h := HosterVerdict{ASN: asn, Name: silent[asn].name, Down: len(silent[asn].since)}
+		h.Of = max(h.Down, v.census.byASN[asn])
+		h.ElsewhereDown, h.ElsewhereOf = all-h.Down, max(of-h.Of, all-h.Down)
+		if h.judge(silent[asn], f.Before.Hoster(asn), f.Now) {
+			v.Hosters = append(v.Hosters, h)
+			all, of = h.ElsewhereDown, h.ElsewhereOf
+		}
+	}
+}
+
+// judge reports whether the hoster is failing, and fills in since when.
+func (h *HosterVerdict) judge(silent silentAddresses, before *HosterVerdict, now time.Time) bool {
+	if before != nil {
+		left, _ := silent.after(before.Since.Add(-waveWithin))
+		h.Since, h.most = before.Since, max(before.most, left)
+		return left >= leastSilent && (now.Sub(h.Since) < leftBehind || 10*left > h.most)
+	}
+
+	recent, first := silent.after(now.Add(-waveWithin))
+	if recent < leastSilent {
+		_, first = silent.after(time.Time{})
+	}
+	h.Since = first
+	return twiceAsHigh(h.Down, h.Of, h.ElsewhereDown, h.ElsewhereOf) && (2*h.Down >= h.Of+2 || recent >= wave)
+}
+
+// silentAddresses are the silent addresses of one hoster.
+type silentAddresses struct {
+	name  string
+	since map[netip.Addr]time.Time
+}
+
+// after counts the addresses that fell silent after a time, and returns when the first of them did.
+func (s silentAddresses) after(t time.Time) (count int, first time.Time) {
+	for _, since := range s.since {
+		if !since.After(t) {
+			continue
+		}
+		if count++; first.IsZero() || since.Before(first) {
+			first = since
+		}
+	}
+	return count, first
+}
+
+// silentByHoster returns the silent addresses outside colos by AS, and their number. As with uplinks, stale verdicts
+// count only against a hoster that was failing already.
+func (v *Verdicts) silentByHoster(f *Facts) (silent map[uint32]silentAddresses, all int) {
+	silent = map[uint32]silentAddresses{}
+	for s := range v.TroubledServices() {
+		asn := s.Site.ASN
+		if s.Uplink != NoUplink || s.Host != "" || !s.Silent() || s.Stale && f.Before.Hoster(asn) == nil {
+			continue
+		}
+
+		if silent[asn].since == nil {
+			silent[asn] = silentAddresses{s.Site.ASName, map[netip.Addr]time.Time{}}
+		}
+		if since, known := silent[asn].since[s.Addr]; !known || s.measuredSince.After(since) {
+			silent[asn].since[s.Addr] = s.measuredSince
+		}
+	}
+
+	for _, of := range silent {
+		all += len(of.since)
+	}
+	return silent, all
+}
+
+// census counts the checked addresses outside colos. It is immutable.
+type census struct {
+	byASN map[uint32]int
+	all   int
+
+	roster    *Roster // what was counted
+	sitesFrom Digest
+}
+
+// renew returns c, unless the services or their sites have changed.
+func (c *census) renew(of *calmServices) *census {
+	if c != nil && c.roster == of.roster && c.sitesFrom == of.sitesFrom {
+		return c
+	}
+
+	c = &census{byASN: map[uint32]int{}, roster: of.roster, sitesFrom: of.sitesFrom}
+	counted := map[netip.Addr]bool{}
+	for _, s := range of.roster.services {
+		if s.Uplink == NoUplink && s.Host == "" && s.Check != "" && !counted[s.Addr] {
+			counted[s.Addr] = true
+			c.byASN[of.sites[s.ID].ASN]++
+		}
+	}
+	c.all = len(counted)
+	return c
+}
+
+// SiteOf returns the site of a service outside all colos.
+func (v *Verdicts) SiteOf(id TargetID) Site { return v.calm.sites[id] }

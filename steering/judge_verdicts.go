@@ -1,0 +1,674 @@
+package steering
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"iter"
+	"maps"
+	"math/bits"
+	"slices"
+	"sort"
+	"time"
+)
+
+// State is the state of an uplink or a colo.
+type State uint8
+
+// The states from best to worst, except for Unknown, which counts as up.
+const (
+	Unknown State = iota // no vote was ever received
+	Up
+	AtRisk
+	Down
+	Drained // drained by an operator; the votes do not matter
+)
+
+var stateNames = [...]string{Unknown: "unknown", Up: "up", AtRisk: "at-risk", Down: "down", Drained: "drained"}
+
+func (s State) String() string { return stateNames[s] }
+
+// MarshalText returns the name of the state.
+func (s State) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// UnmarshalText parses the name of a state.
+func (s *State) UnmarshalText(b []byte) error {
+	i := slices.Index(stateNames[:], string(b))
+	if i < 0 {
+		return fmt.Errorf("unknown state %q", b)
+	}
+	*s = State(i)
+	return nil
+}
+
+// Verdict is the conclusion of a node about one uplink.
+type Verdict struct {
+	State    State     // decides the answers: Drained during a drain, otherwise the same as Measured
+	Measured State     // state that follows from the votes; drains do not matter
+	Reason   string    // explanation for the operator
+	Since    time.Time // last change of State
+	Seen     time.Time // when a fresh vote last supported the verdict, in whole seconds; zero: not known
+	Stale    bool      // there are no fresh votes, and Measured is the last known state
+	Turning  bool      // the verdict may change soon
+	Ramp     Ramp      // gradual return of clients to the uplink
+	Votes    []Counted // all votes received, fresh or not
+	Lossy    bool      // many connections fail: used only if nothing better is left
+	Loss     float64   // share of connections that fail, beyond what the observers lose elsewhere
+
+	// Families has one verdict for IPv4 and one for IPv6. Answers use the verdict on their own family. If only one family is probed,
+	// Families is nil, and all answers use the verdict on the uplink.
+	Families *[2]Verdict
+
+	lossState     lossState
+	answers       bool        // the failed probes got an answer, such as a refusal or a wrong page
+	failure       gradeSet    // how it fails while it is down or lossy, see failureOf
+	unreached     bool        // this node cannot judge it, and gets no answer from it
+	newVoters     time.Time   // see lastNewVoters
+	former        TargetID    // the service that this one has replaced; 0: none
+	inherited     bool        // Measured is from the check that this one has replaced, so one success ends it
+	measuredSince time.Time   // last change of Measured
+	changes       changeTimes // recent changes of Measured
+	lastShared    pastVerdict // last verdict reached while connected
+	// by target: when a full quorum last found it down
+	confirmed     map[TargetID]time.Time
+	groupSaysDown map[string]bool // for each provider group that voted, whether it says down
+}
+
+// Usable reports whether clients are normally sent to the uplink: it is not down, drained or lossy.
+func (v *Verdict) Usable() bool { return v.State != Down && v.State != Drained && !v.Lossy }
+
+// Counted is the vote of one observer on a target, as used by Judge.
+type Counted struct {
+	Observer string
+	Colo     string
+	Vote     Vote
+	Age      time.Duration // of the sheet
+	Fresh    bool
+	Blind    bool // the observer reaches nothing outside its colo
+
+	doubted    bool // the observer may be the cause of this vote, see sight
+	fromItself bool // the observer runs on the host of the target
+}
+
+// Verdicts is a node's judgement of the whole network. It is immutable.
+type Verdicts struct {
+	Uplinks        []Verdict         // by UplinkIndex
+	Upstreams      []UpstreamVerdict // by position in Network.Upstreams
+	Services       []ServiceVerdict  // sorted by ID; among many, only the notable ones: see AllServices
+	Hosters        []HosterVerdict   // those that are failing, the largest failure first
+	Strangers      int               // votes on targets that the network does not have
+	Alone          string            // "" if this node hears nodes outside its colo, otherwise "alone" or "blind and alone"
+	Blind          bool              // this node reaches nothing outside its colo
+	unread         []string          // nodes that are heard, but whose bulletins do not arrive
+	hearsOthers    bool
+	needsObservers bool      // an observer has been in doubt since all votes were last up
+	met            time.Time // when this node last heard others again, after it was alone
+	aloneSince     time.Time
+	legacy         bool                // a node of release 0.1 is in the cluster: its rules apply
+	blamesAnswers  bool                // a node of release 0.1 or 0.2 is in the cluster: wrong answers count against upstreams
+	badBorders     [families][]string  // upstreams that lose packets at their border: their colos have no vote on others
+	doubtful       map[TargetID]bool   // targets that need extra probes
+	left           map[string][]string // by name with return=manual: the addresses and colos that its clients have left
+	flaws          map[TargetID]Flaw   // Facts.Flaws
+	network        *Network
+	basis          basis
+	calm           calmServices
+	homeColo       int // colo that answers before all others, or noColo
+	gradeTables    [families]gradeTable
+	allocation     *allocation // nil: no colo has a capacity or a load
+	loads          []Load      // by ColoIndex, as reported by the colos; nil: not known
+	sights         sights
+	now            time.Time
+	census         *census // nil: none was needed yet
+	digest         Digest
+	outside        Verdict // stands in for the uplink of an address outside all colos; always zero
+}
+
+// Digest returns a digest of the states of all uplinks, and of the distribution of demand. Nodes that agree have the same digest. It
+// omits services, because nodes may serve different zones.
+func (v *Verdicts) Digest() Digest { return v.digest }
+
+// Demand returns the steered answers per second for the clients of a region, and for all clients. Both are 0 if no colo has a capacity
+// or a load.
+func (v *Verdicts) Demand(r *Region) (rate, all float64) {
+	if v.allocation == nil || int(r.number) >= len(v.allocation.input.demand) {
+		return 0, 0
+	}
+	return v.allocation.input.demand[r.number], v.allocation.total
+}
+
+// Load returns the load that a colo reports.
+func (v *Verdicts) Load(c ColoIndex) Load {
+	if v.loads == nil {
+		return Load{}
+	}
+	return v.loads[c]
+}
+
+// Demands returns the demand on each colo, by ColoIndex, or nil if no colo has a capacity or a load.
+func (v *Verdicts) Demands() []ColoDemand {
+	if v.allocation == nil {
+		return nil
+	}
+	return v.allocation.coloDemands
+}
+
+// Colo returns the state of a colo's best uplink. From best to worst, the states are up, unknown, at risk, down and drained.
+func (v *Verdicts) Colo(n *Network, c ColoIndex) State {
+	best := Drained
+	for u := range n.uplinks {
+		if n.coloOf[u] != c {
+			continue
+		}
+		if v.Uplinks[u].State == Up {
+			return Up
+		}
+		best = min(best, v.Uplinks[u].State)
+	}
+	return best
+}
+
+// finish computes the digest and the tables for choosing colos. All verdicts must be in place. If the input of the allocation has not
+// changed, finish uses the previous allocation.
+func (v *Verdicts) finish(n *Network, input allocationInput, before *allocation) *Verdicts {
+	for f := range v.gradeTables {
+		v.gradeTables[f] = newGradeTable(v, family(f))
+	}
+	v.allocation = allocate(v, input, before)
+	h := sha256.New()
+	for u := range v.Uplinks {
+		verdict := &v.Uplinks[u]
+		fmt.Fprintf(h, "%s %s %s\n", n.UplinkName(UplinkIndex(u)), verdict.State, verdict.Measured)
+		if verdict.Lossy {
+			fmt.Fprintln(h, "lossy")
+		}
+		for f := range families {
+			if is := verdict.forFamily(f); is.State != verdict.State || is.Lossy != verdict.Lossy {
+				fmt.Fprintf(h, "%s %s %v\n", familyNames[f], is.State, is.Lossy)
+			}
+		}
+	}
+	if v.allocation != nil {
+		for r, steps := range v.allocation.afterRamps {
+			for _, s := range steps {
+				fmt.Fprintf(h, "region %d below %d from %d\n", r, s.endSlice, s.rank)
+			}
+		}
+	}
+	v.digest = Digest(h.Sum(nil)[:8])
+	return v
+}
+
+// Change is a verdict that differs from the previous one.
+type Change struct {
+	On       string // "ams/northway" or "upstream northway"
+	From, To string
+	Reason   string
+	Worse    bool
+}
+
+// Changes returns the verdicts that differ from the earlier ones. An uplink, service or upstream without an earlier verdict counts as
+// having been up.
+func (v *Verdicts) Changes(before *Verdicts) []Change {
+	var list []Change
+	n := v.network
+	for u := range v.Uplinks {
+		after, from := &v.Uplinks[u], Up
+		if b := before.verdictOn(n, UplinkIndex(u)); b != nil {
+			from = b.State
+		}
+		if after.State != from {
+			list = append(list, Change{n.UplinkName(UplinkIndex(u)), from.String(), after.State.String(), after.Reason, after.State > from && after.State > Up})
+		}
+	}
+	for i := range v.Services {
+		after, from := &v.Services[i], Up
+		if b := before.OfService(after.ID); b != nil {
+			from = b.State
+		}
+		if after.State != from {
+			list = append(list, Change{n.Service(after.Service), from.String(), after.State.String(), after.Reason, after.State > from && after.State > Up})
+		}
+	}
+	for i, name := range n.upstreams {
+		after, from := v.Upstreams[i], UpstreamUp
+		if b := before.upstream(name); b != nil {
+			from = b.State
+		}
+		if after.State != from {
+			list = append(list, Change{"upstream " + name, from.String(), after.State.String(), after.Reason, after.State > UpstreamUp})
+		}
+	}
+	return list
+}
+
+// IsDown reports whether the votes say that a service, or a target in n, is down. Without a verdict, it returns false.
+func (v *Verdicts) IsDown(n *Network, id TargetID) bool {
+	verdict := v.OfService(id)
+	if t, ok := n.Target(id); ok {
+		verdict = v.verdictOn(n, t.Uplink)
+	}
+	if verdict == nil || verdict.inherited {
+		return false
+	}
+	_, down := verdict.confirmed[id]
+	return down || len(verdict.confirmed) == 0 && verdict.Measured == Down // a restored verdict does not say which targets are down
+}
+
+// Suppose returns the verdicts as they would be if some uplinks were down and others drained. If this made an upstream fail, its
+// remaining uplinks would be at risk. Suppose does not predict changes that will happen anyway.
+//
+//	an uplink is      supposed down             supposed drained
+//	drained           drained, measured down    drained
+//	anything else     down                      drained, measured as before
+func (v *Verdicts) Suppose(down, drained []UplinkIndex) *Verdicts {
+	w := &Verdicts{
+		Uplinks:   slices.Clone(v.Uplinks),
+		Upstreams: slices.Clone(v.Upstreams),
+		Services:  v.Services,
+		calm:      v.calm,
+		legacy:    v.legacy,
+		network:   v.network,
+		homeColo:  v.homeColo,
+	}
+	w.left, w.flaws, w.Hosters, w.blamesAnswers = v.left, v.flaws, v.Hosters, v.blamesAnswers
+	for u := range w.Uplinks {
+		w.Uplinks[u].copyFamilies()
+	}
+	for _, u := range down {
+		verdict := &w.Uplinks[u]
+		verdict.Measured, verdict.Ramp, verdict.Turning, verdict.Stale, verdict.Families = Down, Ramp{}, false, false, nil
+		verdict.answers = false
+		if verdict.State != Drained {
+			verdict.State, verdict.Reason = Down, "assumed down"
+		}
+	}
+	for _, u := range drained {
+		verdict := &w.Uplinks[u]
+		verdict.drain()
+		verdict.Reason = "assumed drained"
+	}
+	for name, found := range w.attribute(v).failedUpstreams {
+		upstream := &w.Upstreams[slices.Index(w.network.upstreams, name)]
+		upstream.Measured, upstream.failingFamilies = UpstreamFailing, w.familiesOf(found.through.down)
+	}
+	w.markAtRisk()
+	input := allocationInput{}
+	if v.allocation != nil {
+		input = v.allocation.input
+	}
+	return w.finish(w.network, input, v.allocation)
+}
+
+// Of returns the verdict on a run for both address families. This is the worse of the verdicts on its uplink and its service.
+func (v *Verdicts) Of(run Run) *Verdict { return v.worstFor(v.ofUplink(run.Uplink), run) }
+
+// On returns the verdict on a run, like Of, but only for the address family of the RRset. For a usable address of a
+// drained server, it returns the verdict on the address that was drained.
+func (v *Verdicts) On(r *Reach, run Run) *Verdict {
+	own := v.worstFor(v.ofUplink(run.Uplink).forFamily(r.family), run)
+	if run.mate != 0 && own.Usable() {
+		if mate := v.listed(run.mate); mate != nil && mate.State == Drained {
+			return &mate.Verdict
+		}
+	}
+	return own
+}
+
+// ofUplink returns the verdict on an uplink. For NoUplink, its state is unknown.
+func (v *Verdicts) ofUplink(u UplinkIndex) *Verdict {
+	if u == NoUplink {
+		return &v.outside
+	}
+	return &v.Uplinks[u]
+}
+
+func (v *Verdicts) worstFor(uplink *Verdict, run Run) *Verdict {
+	if run.service == 0 {
+		return uplink
+	}
+	if s := v.OfService(run.service); s != nil && (s.State > uplink.State || run.Uplink == NoUplink) {
+		return s
+	}
+	return uplink
+}
+
+// combineGrades returns the grade of a service in an uplink. This is the worse of the two, or gradeDrainedDown if one
+// is drained and the other down. The result has the flags of both.
+func combineGrades(uplink, service gradeSet) gradeSet {
+	const flags = unsettled | ramping
+	both := uplink | service
+	if both&gradeDown != 0 && both&gradeDrained != 0 {
+		both |= gradeDrainedDown
+	}
+	return 1<<(bits.Len16(uint16(both&^flags))-1) | both&flags
+}
+
+func (v *Verdicts) listedServices() []ServiceVerdict {
+	if v == nil {
+		return nil
+	}
+	return v.Services
+}
+
+// listed returns the verdict on a service if it has one of its own, or nil.
+func (v *Verdicts) listed(id TargetID) *ServiceVerdict {
+	at, found := sort.Find(len(v.Services), func(i int) int { return cmp.Compare(id, v.Services[i].ID) })
+	if !found {
+		return nil
+	}
+	return &v.Services[at]
+}
+
+// OfService returns the verdict on a service, or nil.
+func (v *Verdicts) OfService(id TargetID) *Verdict {
+	if v == nil {
+		return nil
+	}
+	if s := v.listed(id); s != nil {
+		return &s.Verdict
+	}
+	if v.calm.buckets != nil {
+		if s := v.calm.roster.find(id); s != nil {
+			return v.calm.of(s)
+		}
+	}
+	return nil
+}
+
+// AllServices returns the verdicts on all services, in the order of their IDs. There may be 100,000, so work for each
+// new view should use TroubledServices.
+func (v *Verdicts) AllServices() iter.Seq[*ServiceVerdict] {
+	return func(yield func(*ServiceVerdict) bool) {
+		listed := v.Services
+		for i := range v.ServiceCount() {
+			var next *ServiceVerdict
+			if v.calm.buckets == nil || len(listed) > 0 && listed[0].ID == v.calm.roster.services[i].ID {
+				next, listed = &listed[0], listed[1:]
+			} else {
+				s := &v.calm.roster.services[i]
+				next = &ServiceVerdict{Service: *s, Verdict: *v.calm.of(s), Site: v.calm.sites[s.ID]}
+			}
+			if !yield(next) {
+				return
+			}
+		}
+	}
+}
+
+// ServiceCount returns the number of all services.
+func (v *Verdicts) ServiceCount() int {
+	if v.calm.buckets == nil {
+		return len(v.Services)
+	}
+	return len(v.calm.roster.services)
+}
+
+// TroubledServices returns the verdicts on the services that are at risk, down or drained, in a ramp, or that
+// this node cannot reach.
+func (v *Verdicts) TroubledServices() iter.Seq[*ServiceVerdict] {
+	return func(yield func(*ServiceVerdict) bool) {
+		for i := range v.Services {
+			if s := &v.Services[i]; s.isTroubled() && !yield(s) {
+				return
+			}
+		}
+	}
+}
+
+func (v *Verdict) isTroubled() bool { return v.State > Up || v.Ramp.Active() || v.unreached }
+
+// Unprobed counts the services with a check on which no node has voted since a time, and returns one of them. It omits
+// hosts without an address, which have nothing to probe.
+func (v *Verdicts) Unprobed(since time.Time) (count int, example Service) {
+	probed := func(s *Service) bool { return s.Check != "" && v.flaws[s.ID]&NoAddress == 0 }
+	lacksVote := func(v *Verdict) bool {
+		return v.Measured == Unknown && v.Since.Before(since) || v.Stale && v.Seen.Before(since)
+	}
+	for i := range v.Services {
+		if s := &v.Services[i]; probed(&s.Service) && lacksVote(&s.Verdict) {
+			count, example = count+1, s.Service
+		}
+	}
+	if !slices.ContainsFunc(v.calm.buckets, func(b Verdict) bool { return lacksVote(&b) }) {
+		return count, example
+	}
+
+	for i := range v.calm.roster.services {
+		if s := &v.calm.roster.services[i]; probed(s) && lacksVote(v.calm.of(s)) && v.listed(s.ID) == nil {
+			count, example = count+1, *s
+		}
+	}
+	return count, example
+}
+
+// ServicesAt returns the services of an address or host. The caller must not change them.
+func (v *Verdicts) ServicesAt(p Place) []*Service {
+	e, ok := p.endpoint()
+	if !ok || v == nil || v.calm.roster == nil {
+		return nil
+	}
+	return v.calm.roster.with(e)
+}
+
+// SupposePlaces is like Suppose, for single addresses and hosts. One that is down fails all its checks.
+func (v *Verdicts) SupposePlaces(down, drained []Place) *Verdicts {
+	if len(down)+len(drained) == 0 {
+		return v
+	}
+
+	w := *v
+	w.Services = slices.Clone(v.Services)
+	for service := range v.AllServices() {
+		isDown, isDrained := slices.Contains(down, service.Place()), slices.Contains(drained, service.Place())
+		if !isDown && !isDrained {
+			continue
+		}
+
+		s := *service
+		if isDown {
+			s.Verdict = Verdict{State: max(s.State, Down), Measured: Down, Reason: "assumed down"}
+		}
+		if isDrained {
+			s.drain()
+		}
+		at, listed := slices.BinarySearchFunc(w.Services, s.ID, func(s ServiceVerdict, id TargetID) int {
+			return cmp.Compare(s.ID, id)
+		})
+		if !listed {
+			w.Services = slices.Insert(w.Services, at, s)
+		}
+		w.Services[at] = s
+	}
+	return w.Suppose(nil, nil)
+}
+
+// Returning returns the verdicts as they would be if the clients of all names were sent back.
+func (v *Verdicts) Returning() *Verdicts {
+	w := *v
+	w.left = nil
+	return &w
+}
+
+// Sliced reports whether clients of one region may get different colos, because a ramp is under way or a colo is
+// full.
+func (v *Verdicts) Sliced() bool {
+	return v.gradeTables[ipv4].ramping || v.gradeTables[ipv6].ramping || v.allocation != nil && v.allocation.splitsRegions
+}
+
+// ChoosesLike reports whether two verdicts lead to the same answers for all clients. It may return false although they do.
+func (v *Verdicts) ChoosesLike(w *Verdicts) bool {
+	if v == nil || w == nil {
+		return v == w
+	}
+	if v.network != w.network || v.homeColo != w.homeColo || v.allocation != w.allocation || len(v.Services) != len(w.Services) {
+		return false
+	}
+	for f := range v.gradeTables {
+		if !v.gradeTables[f].equals(&w.gradeTables[f]) {
+			return false
+		}
+		for u := range v.Uplinks {
+			if !v.Uplinks[u].forFamily(family(f)).looksLike(w.Uplinks[u].forFamily(family(f))) {
+				return false
+			}
+		}
+	}
+	for i := range v.Services {
+		if s, t := &v.Services[i], &w.Services[i]; s.ID != t.ID || s.Site != t.Site || !s.looksLike(&t.Verdict) {
+			return false
+		}
+	}
+	return v.calm.looksLike(&w.calm) && maps.EqualFunc(v.left, w.left, slices.Equal) &&
+		maps.Equal(v.flaws, w.flaws) && (len(v.flaws) == 0 || v.Blind == w.Blind)
+}
+
+func (c *calmServices) looksLike(d *calmServices) bool {
+	return c.buckets == nil && d.buckets == nil || c.roster == d.roster && c.sitesFrom == d.sitesFrom &&
+		slices.EqualFunc(c.buckets, d.buckets, func(v, w Verdict) bool { return v.looksLike(&w) })
+}
+
+func (g *gradeTable) equals(h *gradeTable) bool {
+	return slices.Equal(g.uplinks, h.uplinks) && slices.Equal(g.uplinkSlices, h.uplinkSlices) && slices.Equal(g.services, h.services)
+}
+
+// looksLike compares what an answer says about a verdict (RFC 8914).
+func (v *Verdict) looksLike(w *Verdict) bool { return v.State == w.State && v.Stale == w.Stale }
+
+// Remembered is the part of a verdict that is saved in the state directory. Seen and CompanySeen are rounded down to the minute, so
+// that the file does not change all the time. Zero means not known.
+type Remembered struct {
+	Uplink      Place     `json:"uplink"`
+	Service     TargetID  `json:"service,omitempty"` // ID of a service in the uplink; 0: the uplink itself
+	Measured    State     `json:"measured"`
+	Lossy       bool      `json:"lossy,omitempty"` // of a service
+	Since       time.Time `json:"since"`
+	Seen        time.Time `json:"seen"`
+	Company     State     `json:"company"` // last state reached while connected; unknown: none
+	CompanySeen time.Time `json:"company_seen"`
+}
+
+// Remember returns the verdicts to save: those on all uplinks that have ever been measured, and on services that are
+// not up. The list is never nil, because an empty one must replace the failures that were saved before.
+func (v *Verdicts) Remember() []Remembered {
+	list := []Remembered{}
+	for u := range v.Uplinks {
+		list = v.Uplinks[u].remember(list, v.network.placeOf(UplinkIndex(u)), 0)
+	}
+	for i := range v.Services {
+		if s := &v.Services[i]; max(s.Measured, s.lastShared.measured) > Up {
+			list = s.remember(list, v.network.placeOf(s.Uplink), s.ID)
+		}
+	}
+	return list
+}
+
+func (v *Verdict) remember(list []Remembered, uplink Place, service TargetID) []Remembered {
+	if v.Measured == Unknown && v.lastShared.measured == Unknown {
+		return list
+	}
+	return append(list, Remembered{Uplink: uplink, Service: service, Measured: v.Measured, Since: v.Since,
+		Lossy: v.Lossy && service != 0, Seen: v.Seen.Truncate(time.Minute), Company: v.lastShared.measured, CompanySeen: v.lastShared.seen.Truncate(time.Minute)})
+}
+
+// verdict restores a saved verdict.
+func (r *Remembered) verdict() Verdict {
+	v := Verdict{State: r.Measured, Measured: r.Measured, Since: r.Since, Seen: r.Seen, Lossy: r.Lossy,
+		Stale: r.Measured != Unknown, measuredSince: r.Since, lastShared: pastVerdict{r.Company, r.CompanySeen}}
+	if r.Lossy {
+		v.failure = gradePartial
+	}
+	return v
+}
+
+// Recall restores the verdicts of an earlier run as input for the next judgement. All of them are stale. It omits uplinks and services
+// that no longer exist.
+func Recall(n *Network, services []Service, list []Remembered) *Verdicts {
+	v := &Verdicts{network: n, homeColo: noColo, Uplinks: make([]Verdict, len(n.uplinks)), Upstreams: make([]UpstreamVerdict, len(n.upstreams))}
+	for _, r := range list {
+		if at, found := slices.BinarySearchFunc(services, r.Service, compareServices); found {
+			v.Services = append(v.Services, ServiceVerdict{Service: services[at], Verdict: r.verdict()})
+		}
+		for u := range v.Uplinks {
+			if r.Service == 0 && n.placeOf(UplinkIndex(u)) == r.Uplink {
+				v.Uplinks[u] = r.verdict()
+			}
+		}
+	}
+	slices.SortFunc(v.Services, func(a, b ServiceVerdict) int { return cmp.Compare(a.ID, b.ID) })
+	return v.finish(n, allocationInput{}, nil)
+}
+
+// RecallLate adds the saved verdicts on services that have appeared since Recall, as those of dynamic records and of
+// zones from primaries do. It also returns the saved verdicts on services that are still missing.
+func (v *Verdicts) RecallLate(services []Service, list []Remembered) (with *Verdicts, missing []Remembered) {
+	var late []ServiceVerdict
+	for _, r := range list {
+		switch at, found := slices.BinarySearchFunc(services, r.Service, compareServices); {
+		case !found && r.Service != 0:
+			missing = append(missing, r)
+		case found && v.OfService(r.Service) == nil:
+			late = append(late, ServiceVerdict{Service: services[at], Verdict: r.verdict()})
+		}
+	}
+	if late == nil {
+		return v, missing
+	}
+
+	w := *v
+	w.Services = append(late, v.Services...)
+	slices.SortFunc(w.Services, func(a, b ServiceVerdict) int { return cmp.Compare(a.ID, b.ID) })
+	return &w, missing
+}
+
+// Bare returns the verdicts without the votes behind them. This takes little memory, and answers need no more.
+func (v *Verdicts) Bare() *Verdicts {
+	bare := *v
+	bare.basis = basis{}
+	bare.Uplinks, bare.Services = slices.Clone(v.Uplinks), slices.Clone(v.Services)
+	for u := range bare.Uplinks {
+		bare.Uplinks[u].copyFamilies()
+		bare.Uplinks[u].dropVotes()
+	}
+	for i := range bare.Services {
+		bare.Services[i].dropVotes()
+	}
+	return &bare
+}
+
+// dropVotes removes the votes behind a verdict.
+func (v *Verdict) dropVotes() {
+	v.Votes, v.confirmed, v.groupSaysDown = nil, nil, nil
+	if v.Families != nil {
+		v.Families[ipv4].dropVotes()
+		v.Families[ipv6].dropVotes()
+	}
+}
+
+// drainBy marks the verdict on a service as drained. The measured state stays visible.
+func (v *Verdict) drainBy(o Override) {
+	v.drain()
+	v.Reason = fmt.Sprintf("%s; measured %s: %s", o, v.Measured, v.Reason)
+}
+
+// drainedAddresses returns the active drains of single addresses and hosts.
+func (f *Facts) drainedAddresses() map[endpoint]Override {
+	drains := map[endpoint]Override{}
+	for _, o := range f.Overrides {
+		if e, ok := o.Place.endpoint(); ok && o.Active(f.Now) {
+			drains[e] = o
+		}
+	}
+	return drains
+}
+
+// leftByName returns the addresses and colos that the clients of each name have left.
+func (f *Facts) leftByName() map[string][]string {
+	left := map[string][]string{}
+	for _, o := range f.Overrides {
+		if name, at, ok := o.Place.Left(); ok && o.Active(f.Now) {
+			left[name] = append(left[name], at)
+		}
+	}
+	return left
+}

@@ -1,0 +1,285 @@
+package steering
+
+import (
+	"cmp"
+	"iter"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+)
+
+// VoteState is the state of a target as an observer sees it.
+type VoteState uint8
+
+// States of a vote.
+const (
+	VoteUp    VoteState = iota
+	VoteLossy           // many probes fail or are slow, and others pass
+	VoteDown            // Check.Fall consecutive probes failed, and the target has not recovered
+)
+
+func (s VoteState) String() string {
+	switch s {
+	case VoteUp:
+		return "up"
+	case VoteLossy:
+		return "lossy"
+	default:
+		return "down"
+	}
+}
+
+// Vote is what one observer says about one target.
+type Vote struct {
+	Target TargetID
+	State  VoteState
+	// Turning means that the state may soon change: up after two consecutive failures, lossy after four or a heavy loss, and down after
+	// half of the successes that the target needs to recover.
+	Turning bool
+	Rose    bool          // up, after the observer saw the target down
+	Falls   uint8         // remembered falls; each doubles the time to recover
+	Since   time.Time     // last change of State, relapse of a service that is down, or last loss of a witness that works again; by the observer's clock, in milliseconds
+	Doubt   time.Duration // of a down vote, or a bad one on a witness: from the start of the first failed probe to Since, in milliseconds
+	// Detail says why the last probe failed, such as "timeout", in at most 64 octets. It is empty while the target works
+	// again, even if the state is not up yet.
+	Detail string
+}
+
+// Sheet has the current votes of one observer. It is immutable. Each change makes a new sheet with the next number.
+type Sheet struct {
+	Observer    string
+	Colo        string // "" for a node outside all colos
+	Incarnation uint64 // grows with each start of the observer
+	Number      uint64 // grows with each change within an incarnation
+	Votes       []Vote
+	Demand      Demand
+	Load        Load // of the observer's colo
+}
+
+// Heard is a sheet as received by a node.
+type Heard struct {
+	Sheet *Sheet
+	Age   time.Duration // since the last heartbeat that named this sheet, by the receiver's monotonic clock
+
+	Losses *Losses // in the last minute; nil: the observer's release does not report losses
+
+	Bulletin *Bulletin // further votes on services; nil: none is known
+}
+
+// sorted returns h with the votes of its sheet sorted by target, as those from gossip are. votes and voteOn need this.
+func (h Heard) sorted() Heard {
+	if !slices.IsSortedFunc(h.Sheet.Votes, byTarget) {
+		h.Sheet = new(*h.Sheet)
+		h.Sheet.Votes = slices.SortedStableFunc(slices.Values(h.Sheet.Votes), byTarget)
+	}
+	return h
+}
+
+func byTarget(a, b Vote) int { return cmp.Compare(a.Target, b.Target) }
+
+// votes returns the votes in the sheet, and the others that the bulletin lists.
+func (h *Heard) votes() iter.Seq[Vote] {
+	return func(yield func(Vote) bool) {
+		for _, vote := range h.Sheet.Votes {
+			if !yield(vote) {
+				return
+			}
+		}
+		for i := 0; h.Bulletin != nil && i < len(h.Bulletin.Votes); i++ {
+			if _, both := findVote(h.Sheet.Votes, h.Bulletin.Votes[i].Target); !both && !yield(h.Bulletin.Votes[i]) {
+				return
+			}
+		}
+	}
+}
+
+// voteOn returns the vote on a target that the sheet or the bulletin lists.
+func (h *Heard) voteOn(id TargetID) (Vote, bool) {
+	if vote, ok := findVote(h.Sheet.Votes, id); ok || h.Bulletin == nil {
+		return vote, ok
+	}
+	return findVote(h.Bulletin.Votes, id)
+}
+
+// findVote searches a list that is sorted by target.
+func findVote(votes []Vote, id TargetID) (Vote, bool) {
+	at, found := slices.BinarySearchFunc(votes, id, func(v Vote, id TargetID) int { return cmp.Compare(v.Target, id) })
+	if !found {
+		return Vote{}, false
+	}
+	return votes[at], true
+}
+
+// Member is a live node of the cluster.
+type Member struct {
+	Name string
+	Colo string // "" for a node outside all colos
+}
+
+// Losses reports the failed probes of an observer in the last minute. It shows targets that answer only some probes. Votes show targets
+// that answer none.
+type Losses struct {
+	Targets []Loss     // targets with a failed try, sorted
+	Lossy   []TargetID // uplinks that the observer considers lossy, sorted; each uplink is given by its first target in the lossy family
+
+	// IgnoresBorders marks an observer of release 0.2, which does not look for loss at the borders of upstreams.
+	IgnoresBorders bool
+}
+
+// Loss counts the failed tries for one target.
+type Loss struct {
+	Target TargetID
+	Recent Tries // in the last 10 s
+	Minute Tries // in the last 60 s
+	Again  uint8 // in the last 10 s: how often tries failed again within 3 s of a recovery
+}
+
+// Tries counts connection attempts and requests.
+type Tries struct{ Failed, Made uint16 }
+
+func (t Tries) share() float64 {
+	if t.Made == 0 {
+		return 0
+	}
+	return float64(t.Failed) / float64(t.Made)
+}
+
+// lossOf returns the loss of a target. Targets that are not listed lost nothing.
+func (l *Losses) lossOf(id TargetID) Loss {
+	at, found := slices.BinarySearchFunc(l.Targets, id, func(l Loss, id TargetID) int { return cmp.Compare(l.Target, id) })
+	if !found {
+		return Loss{Target: id}
+	}
+	return l.Targets[at]
+}
+
+// Bulletin has an observer's votes on the services that are too many for its sheet. It lists only the exceptions, so
+// its size does not depend on the number of healthy addresses. It is immutable.
+//
+//	a service is                                                              the observer's vote is
+//	listed                                                                    as listed
+//	not listed; its bucket is probed, and has the digest of the reader's      up
+//	any other                                                                 none
+type Bulletin struct {
+	Buckets [Buckets]Bucket
+	Votes   []Vote // sorted by target
+}
+
+// Bucket is what an observer says about the services in one bucket.
+type Bucket struct {
+	Digest uint64 // of the services that the observer has in the bucket; 0: it has none
+	Probed bool   // it probes all of them, and lists those that it does not find simply up
+}
+
+// NoVote is the state of a vote in a bulletin whose observer has not probed the service yet, or cannot probe it.
+const NoVote = VoteDown + 1
+
+// lists reports whether the bulletin has an entry for a service.
+func (b *Bulletin) lists(id TargetID) bool {
+	_, found := findVote(b.Votes, id)
+	return found
+}
+
+// gaps returns the buckets in which the observer lacks a vote. b may be nil.
+func (b *Bulletin) gaps() *[Buckets]bool {
+	var gaps [Buckets]bool
+	for i := 0; b != nil && i < len(b.Votes); i++ {
+		if b.Votes[i].State == NoVote {
+			gaps[b.Votes[i].Target.Bucket()] = true
+		}
+	}
+	return &gaps
+}
+
+// namedPort returns the port that a vote names.
+func (v Vote) namedPort() (e endpoint, port string, ok bool) {
+	host, rest, _ := strings.Cut(v.Detail, " port ")
+	port, fault, _ := strings.Cut(rest, " ")
+	if fault != portSilent && fault != portDoubted && fault != portRefuses {
+		return e, "", false
+	}
+
+	if e.addr, _ = netip.ParseAddr(host); !e.addr.IsValid() {
+		e.host = host
+	}
+	return e, port, true
+}
+
+// Plain reports whether a vote says no more than "up", so that a bulletin can omit it. ramp is Facts.Ramp.
+func (v Vote) Plain(ramp time.Duration, now time.Time) bool {
+	return v.State == VoteUp && !v.Turning &&
+		(!v.Rose || !targetRamp([]Counted{{Vote: v}}, Facts{Ramp: ramp, Now: now}).Active())
+}
+
+// isClean reports whether a vote shows a way that works. A wrong answer does so, too.
+func (v Vote) isClean() bool { return v.State == VoteUp && !v.Turning || v.answered() }
+
+// isLost reports whether a vote shows that nothing arrives, or soon will.
+func (v Vote) isLost() bool { return v.State == VoteDown && !v.answered() || v.Turning && v.Silent() }
+
+// mends reports whether a target works again, although the vote is not up yet.
+func (v Vote) mends() bool { return v.State != VoteUp && v.Detail == "" }
+
+// fell returns when a vote became down. Any other trouble goes on now.
+func (v Vote) fell(now time.Time) time.Time {
+	if v.State == VoteDown {
+		return v.Since
+	}
+	return now
+}
+
+// explainsSince returns since when the trouble with a witness may be the cause of down votes:
+//
+//	the witness                       explains those that fell
+//	has worked again for a moment     never
+//	has been just lossy for a moment  in the last seconds: a line that carries most packets causes no long silence
+//	any other                         since shortly before its trouble began
+func (v Vote) explainsSince(now time.Time) time.Time {
+	mends, age := v.mends(), now.Sub(v.Since)
+	switch {
+	case mends && age > 4*time.Second:
+		return endOfTime
+	case v.State == VoteLossy && !v.Turning && (age > 2*time.Second || mends):
+		return now.Add(-sameTrouble)
+	case v.State == VoteDown:
+		return v.troubleBegan(now).Add(-sameTrouble / 2)
+	}
+	return v.troubleBegan(now).Add(-sameTrouble)
+}
+
+// troubleBegan returns when a witness began to fail. One that is still up has answered less and less.
+func (v Vote) troubleBegan(now time.Time) time.Time {
+	if v.State == VoteUp {
+		return now
+	}
+	return v.Since.Add(-v.Doubt)
+}
+
+// A probe fails in one of two ways. A refusal, a wrong page or a bad certificate comes from the server, so the way
+// there works. Silence can have any cause: the server, an upstream, or the observer's own connection.
+
+// Silent reports whether the last probe got no answer from the target in time. It reads the detail, because this is all
+// that the votes of earlier releases say.
+func (v Vote) Silent() bool {
+	return v.Detail == "timeout" || strings.HasPrefix(v.Detail, "slow: ") ||
+		strings.Contains(v.Detail, " route") || strings.HasSuffix(v.Detail, "unreachable")
+}
+
+// unanswered reports whether the probes or their packets are lost.
+func (v Vote) unanswered() bool { return v.Silent() && !strings.HasPrefix(v.Detail, overLimit) }
+
+// answered reports whether the last probe failed although the target answered.
+func (v Vote) answered() bool { return v.Detail != "" && !v.Silent() }
+
+// overLimit begins the detail of a probe that passed, but took longer than Check.Slow.
+const overLimit = "slow: over "
+
+// The detail of a vote that names a port ends in one of these. Earlier releases read "unreachable" as silence.
+const (
+	portSilent  = "unreachable"
+	portDoubted = "seems unreachable" // the observer may be the cause: others answer the vote, but do not count it
+	portRefuses = "refuses"
+
+	refused = "connection refused"
+)

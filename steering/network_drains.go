@@ -1,0 +1,350 @@
+package steering
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"leeward/internal/util"
+)
+
+// Place is what an operator can drain, written "address:192.0.2.10", "host:lb.example.net", "colo:ams",
+// "uplink:ams/northway" (several upstreams are joined by +) or "upstream:northway".
+// Parsed places are in canonical form and can be compared.
+type Place string
+
+// ParsePlace checks the syntax of a place. An address or a host needs no prefix. Network.Find tells whether the network
+// has the place.
+func ParsePlace(s string) (Place, error) {
+	if bare, err := parseAddressPlace(s); err == nil {
+		return bare, nil
+	}
+	if first, _, ok := CutServer(s); ok {
+		return PlaceOfAddress(first), nil
+	}
+	if host, err := ParseHost(s); err == nil {
+		return PlaceOfHost(host), nil
+	}
+
+	kind, name, ok := strings.Cut(s, ":")
+	if !ok {
+		return "", fmt.Errorf("invalid target %q: must be address:IP, host:NAME, colo:NAME, uplink:COLO/UPSTREAM or upstream:NAME", s)
+	}
+	names := []string{name}
+	switch kind {
+	case "address":
+		if host, err := ParseHost(name); err == nil {
+			return "", fmt.Errorf("%q is not an address: for a host, write host:%s", name, host)
+		}
+		return parseAddressPlace(name)
+	case "host":
+		if place, err := parseAddressPlace(name); err == nil {
+			return "", fmt.Errorf("%q is not a host name: for an address, write %s", name, place)
+		}
+		host, err := ParseHost(name)
+		if err != nil {
+			return "", err
+		}
+		return PlaceOfHost(host), nil
+	case "name":
+		return PlaceOfName(name), nil
+	case "left":
+		if _, _, ok := Place(s).Left(); !ok {
+			return "", fmt.Errorf("invalid target %q", s)
+		}
+		return Place(s), nil
+	case "colo", "upstream":
+	case "uplink":
+		colo, upstreams, ok := strings.Cut(name, "/")
+		if !ok {
+			return "", fmt.Errorf("invalid target %q: an uplink is written uplink:COLO/UPSTREAM", s)
+		}
+		list := strings.Split(upstreams, "+")
+		slices.Sort(list)
+		names = append(list, colo)
+		s = "uplink:" + colo + "/" + strings.Join(list, "+")
+	default:
+		return "", fmt.Errorf("invalid target %q: %s is not address, host, colo, uplink or upstream", s, kind)
+	}
+	for _, name := range names {
+		if err := checkName(kind, name); err != nil {
+			return "", err
+		}
+	}
+	return Place(s), nil
+}
+
+func placeOfUpstream(name string) Place { return Place("upstream:" + name) }
+
+// placeOf returns an uplink as a place in canonical form, or "" for NoUplink.
+func (n *Network) placeOf(u UplinkIndex) Place {
+	if u == NoUplink {
+		return ""
+	}
+	list := slices.Sorted(slices.Values(n.uplinks[u].Upstreams))
+	return Place("uplink:" + n.colos[n.coloOf[u]].Name + "/" + strings.Join(list, "+"))
+}
+
+// Covers returns the uplinks that a drain of the place affects. If the network does not have the place, there are none.
+func (n *Network) Covers(p Place) []UplinkIndex {
+	var covered []UplinkIndex
+	for u := range n.uplinks {
+		if slices.Contains(n.placesOf(UplinkIndex(u)), p) {
+			covered = append(covered, UplinkIndex(u))
+		}
+	}
+	return covered
+}
+
+// Find returns the uplinks that a place covers. If the network does not have the place, the error suggests a similar
+// one and lists all places.
+func (n *Network) Find(p Place) ([]UplinkIndex, error) {
+	covered := n.Covers(p)
+	if len(covered) > 0 {
+		return covered, nil
+	}
+	if len(n.colos) == 0 {
+		return nil, fmt.Errorf("unknown target %s: no colos are configured, so write address:IP or host:NAME",
+			util.Cut(string(p)))
+	}
+
+	known := util.Map(n.Places(), func(p Place) string { return string(p) })
+	hint := ""
+	if near := util.SimilarName(string(p), known); near != "" {
+		hint = ": did you mean " + near + "?"
+	}
+	return nil, fmt.Errorf("unknown target %s%s (targets: %s)", util.Cut(string(p)), hint, strings.Join(known, ", "))
+}
+
+// placesOf returns all places whose drain affects the uplink: its colo, the uplink itself and its upstreams.
+func (n *Network) placesOf(u UplinkIndex) []Place {
+	if u == NoUplink {
+		return nil
+	}
+	list := []Place{Place("colo:" + n.colos[n.coloOf[u]].Name), n.placeOf(u)}
+	for _, name := range n.uplinks[u].Upstreams {
+		list = append(list, placeOfUpstream(name))
+	}
+	return list
+}
+
+// Places returns all places of the network: colos, uplinks and upstreams.
+func (n *Network) Places() []Place {
+	var list []Place
+	for u := range n.uplinks {
+		list = util.AppendNew(list, n.placesOf(UplinkIndex(u))...)
+	}
+	return list
+}
+
+// drainOn returns the active drain of an uplink, or nil. If several drains apply, it prefers that of the colo.
+func (n *Network) drainOn(u UplinkIndex, overrides []Override, now time.Time) *Override {
+	for _, p := range n.placesOf(u) {
+		if o := activeDrain(p, overrides, now); o != nil {
+			return o
+		}
+	}
+	return nil
+}
+
+// activeDrain returns the active drain of a place, or nil.
+func activeDrain(p Place, overrides []Override, now time.Time) *Override {
+	for i := range overrides {
+		if o := &overrides[i]; o.Place == p && o.Active(now) {
+			return o
+		}
+	}
+	return nil
+}
+
+// lastUndrained returns the time at which the last drain of any of the places ended or expired; zero: never.
+func lastUndrained(places []Place, overrides []Override, now time.Time) (last time.Time) {
+	for i := range overrides {
+		end := overrides[i].Issued
+		if overrides[i].Action == Drain {
+			end = overrides[i].Until
+		}
+		if slices.Contains(places, overrides[i].Place) && !overrides[i].Active(now) && end.After(last) {
+			last = end
+		}
+	}
+	return last
+}
+
+// Action is the effect of an override.
+type Action string
+
+// The actions. Undrain is kept as a tombstone, which tells nodes that still know the drain that it has ended.
+const (
+	Drain   Action = "drain"
+	Undrain Action = "undrain"
+)
+
+// Override is a drain, or the end of a drain. It takes precedence over all votes.
+type Override struct {
+	Place   Place
+	Action  Action
+	By      string // user@node
+	Reason  string
+	Issued  time.Time // UTC
+	Until   time.Time // UTC; zero: until undrained
+	Version uint64    // of all overrides of a place, the one with the highest version applies
+	Issuer  string    // node that accepted the command; breaks ties between equal versions
+}
+
+// String describes the override: the place, the user, the reason and the end.
+func (o Override) String() string {
+	s := fmt.Sprintf("%s drained by %s (%s)", o.Place, o.By, o.Reason)
+	if !o.Until.IsZero() {
+		s += " until " + o.Until.UTC().Format(time.RFC3339)
+	}
+	return s
+}
+
+// Beats reports whether o replaces p, an override of the same place.
+func (o Override) Beats(p Override) bool {
+	return cmp.Or(cmp.Compare(o.Version, p.Version), cmp.Compare(o.Issuer, p.Issuer)) > 0
+}
+
+// Active reports whether the override drains at the given time.
+func (o Override) Active(now time.Time) bool {
+	return o.Action == Drain && (o.Until.IsZero() || now.Before(o.Until))
+}
+
+// Drains reports whether the override is active, and is an operator's drain rather than the record of a failover.
+func (o Override) Drains(now time.Time) bool {
+	_, _, left := o.Place.Left()
+	return !left && o.Active(now)
+}
+
+// tombstoneLife is how long the end of an override is remembered. No operator would tolerate a partition that lasts longer.
+const tombstoneLife = 30 * 24 * time.Hour
+
+// Forgettable reports whether an override ended so long ago that all nodes have heard of its end.
+func (o Override) Forgettable(now time.Time) bool {
+	end := o.Issued
+	if o.Action == Drain {
+		end = o.Until
+	}
+	return !o.Active(now) && now.Sub(end) > tombstoneLife
+}
+
+// PlaceOfAddress returns the place of a single address.
+func PlaceOfAddress(addr netip.Addr) Place { return Place("address:" + addr.Unmap().String()) }
+
+// parseAddressPlace parses an address. IPv6 may be in brackets.
+func parseAddressPlace(text string) (Place, error) {
+	bare := text
+	if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
+		bare = text[1 : len(text)-1]
+	}
+
+	addr, err := netip.ParseAddr(bare)
+	if err != nil || addr.Zone() != "" {
+		return "", fmt.Errorf("%q is not an address (examples: address:192.0.2.10, address:2001:db8::10)",
+			util.Cut(text))
+	}
+	return PlaceOfAddress(addr), nil
+}
+
+// CutServer returns the addresses of a target that is written like a server in order=: 192.0.2.10+[2001:db8::10].
+func CutServer(target string) (first, second netip.Addr, ok bool) {
+	a, b, _ := strings.Cut(strings.TrimPrefix(target, "address:"), "+")
+	first, errA := netip.ParseAddr(strings.Trim(a, "[] "))
+	second, errB := netip.ParseAddr(strings.Trim(b, "[] "))
+	return first, second, errA == nil && errB == nil && first.Is4() != second.Is4() && first.Zone()+second.Zone() == ""
+}
+
+// Address returns the address of a place, if the place is a single address.
+func (p Place) Address() (addr netip.Addr, ok bool) {
+	if text, is := strings.CutPrefix(string(p), "address:"); is {
+		addr, _ = netip.ParseAddr(text) // the zero address if it fails
+	}
+	return addr, addr.IsValid()
+}
+
+// PlaceOfHost returns the place of a host, as ParseHost returns it.
+func PlaceOfHost(host string) Place { return Place("host:" + host) }
+
+// Host returns the host of a place, if the place is a host.
+func (p Place) Host() (host string, ok bool) { return strings.CutPrefix(string(p), "host:") }
+
+// endpoint returns the address or host of a place, if it is one.
+func (p Place) endpoint() (e endpoint, ok bool) {
+	if host, is := p.Host(); is {
+		return endpoint{host: host}, true
+	}
+	e.addr, ok = p.Address()
+	return e, ok
+}
+
+// Single returns the address or host of a place, if it is one.
+func (p Place) Single() (label string, ok bool) {
+	e, ok := p.endpoint()
+	return e.String(), ok
+}
+
+// Stored returns a place as gossip and state files have it. Releases 0.1 and 0.2 refuse a whole message if it has a
+// kind of place that they do not know. So newer kinds are disguised as an upstream, which these nodes keep and pass on.
+func (p Place) Stored() string {
+	if !p.isNewKind() {
+		return string(p)
+	}
+	return "upstream:" + url.QueryEscape(string(p))
+}
+
+// StoredPlace is the reverse of Place.Stored.
+func StoredPlace(text string) Place {
+	if name, ok := strings.CutPrefix(text, "upstream:"); ok {
+		if plain, err := url.QueryUnescape(name); err == nil && Place(plain).isNewKind() {
+			return Place(plain)
+		}
+	}
+	return Place(text)
+}
+
+func (p Place) isNewKind() bool {
+	_, isSingle := p.endpoint()
+	_, _, isLeft := p.Left()
+	return isSingle || isLeft
+}
+
+// MarshalText returns the place as it is stored.
+func (p Place) MarshalText() ([]byte, error) { return []byte(p.Stored()), nil }
+
+// UnmarshalText reads a place as it is stored.
+func (p *Place) UnmarshalText(text []byte) error {
+	*p = StoredPlace(string(text))
+	return nil
+}
+
+// With return=manual, clients stay where a failover has sent them. A node that sees the failover issues an override for
+// the place "left:AT/NAME", where AT is the address or colo that the clients of NAME have left. So all nodes know it
+// and keep it like a drain, until an operator ends it.
+//
+//	what the clients have left is   anything that they have not left is   clients get
+//	any state                       healthy or lossy                      that: they stay
+//	healthy                         down or drained, all of it            what they have left, until another recovers
+//	down                            down or drained, all of it            the later rows of the chart, as usual
+
+// PlaceOfName returns the place that stands for all that the clients of a name have left. It can only be undrained.
+func PlaceOfName(name string) Place {
+	return Place("name:" + strings.ToLower(strings.TrimSuffix(name, ".")))
+}
+
+// Name returns the name of a place from PlaceOfName.
+func (p Place) Name() (name string, ok bool) { return strings.CutPrefix(string(p), "name:") }
+
+// PlaceLeft returns the place which records that the clients of a name have left an address or colo.
+func PlaceLeft(name, at string) Place { return Place("left:" + at + "/" + name) }
+
+// Left returns the name, and the address or colo, if the place records that clients have left.
+func (p Place) Left() (name, at string, ok bool) {
+	rest, ok := strings.CutPrefix(string(p), "left:")
+	at, name, _ = strings.Cut(rest, "/")
+	return name, at, ok && name != "" && at != ""
+}

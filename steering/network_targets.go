@@ -1,0 +1,439 @@
+package steering
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"leeward/internal/util"
+)
+
+// TargetID is a hash of colo, upstreams, address and check. So all nodes compute the same ID for a target.
+type TargetID uint64
+
+func (t TargetID) String() string { return fmt.Sprintf("%016x", uint64(t)) }
+
+// Target is an address and the check that probes it.
+type Target struct {
+	ID     TargetID
+	Uplink UplinkIndex // NoUplink for a service outside all colos
+	Addr   netip.Addr
+	Check  string // name of the check, see Network.CheckOf; "": the check of all uplinks, or none for a service
+	Host   string // of a service that is a host, as ParseHost returns it; then Addr is zero
+}
+
+// Label returns the host or the address of a target.
+func (t *Target) Label() string { return t.endpoint().String() }
+
+// family returns the family of the address. A host counts as IPv4.
+func (t *Target) family() family {
+	if t.Host != "" {
+		return ipv4
+	}
+	return familyOf(t.Addr)
+}
+
+func (t *Target) endpoint() endpoint { return endpoint{t.Addr.Unmap(), t.Host} }
+
+// CheckType is the protocol of a probe.
+type CheckType string
+
+// Check types, as written in the configuration.
+const (
+	CheckTCP   CheckType = "tcp"
+	CheckHTTP  CheckType = "http"
+	CheckHTTPS CheckType = "https"
+	CheckDNS   CheckType = "dns"
+	CheckICMP  CheckType = "icmp"
+	CheckExec  CheckType = "exec"
+)
+
+// Check configures how an address is probed, and how many probes change a vote.
+type Check struct {
+	Type CheckType
+	Port uint16
+
+	Interval time.Duration // between regular probes
+	Timeout  time.Duration // of one probe
+	Fall     int           // consecutive failures before the vote becomes down
+	Rise     int           // consecutive successes before it becomes up
+	Slow     time.Duration // slower answers count towards the state lossy, but never towards down; 0: off
+
+	Path   string // http, https: request target
+	Host   string // http, https: Host header and TLS server name; "": the address
+	Status []int  // http, https: status codes that count as success
+	Expect string // http, https: text that the body must contain; "": any body
+	Verify bool   // https: verify the certificate
+
+	Headers []string // http, https: "Name: value", where {file:PATH} stands for a secret
+	Secrets Secrets  `json:"-" mapstructure:"-"` // of Headers; while one is missing, this node does not probe
+
+	Name  string // dns: name to query
+	Qtype string // dns: type to query, such as SOA
+
+	Command []string // exec: the program and its arguments
+}
+
+// Secrets has the contents of the files that headers name, by their paths as written. It is never printed, and is no
+// part of any ID or digest.
+type Secrets map[string]string
+
+// Format hides the secrets.
+func (Secrets) Format(f fmt.State, _ rune) { fmt.Fprint(f, "(hidden)") }
+
+// ExpandHeader replaces each {file:PATH} in a header by what secret returns for the path.
+func ExpandHeader(header string, secret func(path string) string) string {
+	before, rest, _ := strings.Cut(header, "{file:")
+	path, after, found := strings.Cut(rest, "}")
+	if !found {
+		return header
+	}
+	return before + secret(path) + ExpandHeader(after, secret)
+}
+
+// Confidential reports whether a check may give something away to the address: a secret, or a run of a program.
+func (c Check) Confidential() bool { return len(c.Headers) > 0 || c.Type == CheckExec }
+
+// request describes in one line what a probe sends and expects. It omits the timing, so that nodes still vote on the same target while
+// a new timing is deployed.
+func (c Check) request() string {
+	switch c.Type {
+	case CheckHTTP, CheckHTTPS:
+		status := slices.Clone(c.Status)
+		slices.Sort(status)
+		line := fmt.Sprintf("%s %d %q %q %v %v", c.Type, c.Port, c.Host, c.Path, slices.Compact(status), c.Verify)
+		if c.Expect != "" || len(c.Headers) > 0 { // other checks have the IDs that earlier releases give them
+			line += fmt.Sprintf(" %q %q", c.Expect, c.Headers)
+		}
+		return line
+	case CheckExec:
+		return fmt.Sprintf("%s %q", c.Type, c.Command)
+	case CheckDNS:
+		return fmt.Sprintf("%s %d %q %s", c.Type, c.Port, c.Name, c.Qtype)
+	default:
+		return fmt.Sprintf("%s %d", c.Type, c.Port)
+	}
+}
+
+func (n *Network) newTargetID(u UplinkIndex, addr netip.Addr, check Check) TargetID {
+	upstreams := slices.Sorted(slices.Values(n.uplinks[u].Upstreams))
+	sum := sha256.Sum256(fmt.Appendf(nil, "target\x00%s\x00%s\x00%s\x00%s",
+		n.colos[n.coloOf[u]].Name, strings.Join(upstreams, "+"), addr, check.request()))
+	return hashToID(sum)
+}
+
+// hashToID makes the ID of a target that is no service.
+func hashToID(sum [32]byte) TargetID { return TargetID(binary.BigEndian.Uint64(sum[:])) &^ serviceBit }
+
+// Witness is an address outside the network. A node that reaches neither a witness nor another colo is blind: it cannot tell whether
+// others have failed.
+type Witness struct {
+	ID       TargetID // as used in votes; equal on all nodes
+	Upstream string
+	Addr     netip.AddrPort // TCP; any reply shows that the witness is reachable, even a refusal
+}
+
+// NewWitness returns a witness behind an upstream.
+func NewWitness(upstream string, addr netip.AddrPort) Witness {
+	sum := sha256.Sum256(fmt.Appendf(nil, "witness\x00%s\x00%s", upstream, addr))
+	return Witness{hashToID(sum), upstream, addr}
+}
+
+func (n *Network) isWitness(id TargetID) bool {
+	for i := range n.witnesses {
+		if n.witnesses[i].ID == id {
+			return true
+		}
+	}
+	return false
+}
+
+// endpoint is what a policy can name besides colos: an address or a host.
+type endpoint struct {
+	addr netip.Addr
+	host string // in lower case, without the last dot
+}
+
+func endpointOf(addr netip.Addr) endpoint { return endpoint{addr: addr.Unmap()} }
+
+func (e endpoint) String() string {
+	if e.host != "" {
+		return e.host
+	}
+	return e.addr.String()
+}
+
+func (e endpoint) compare(other endpoint) int {
+	return cmp.Or(e.addr.Compare(other.addr), strings.Compare(e.host, other.host))
+}
+
+// ParseHost returns a host name in lower case, without the last dot. The name is always a full one.
+func ParseHost(text string) (string, error) {
+	if _, err := wireName(text); err != nil {
+		return "", err
+	}
+	return strings.ToLower(strings.TrimSuffix(text, ".")), nil
+}
+
+const (
+	maxLabel = 63
+	maxName  = 255
+)
+
+// wireName converts a host name to lower-case wire format. The name must have at least two labels, and may have underscores (RFC 1123,
+// section 2.1).
+func wireName(text string) ([]byte, error) {
+	labels := strings.Split(strings.ToLower(strings.TrimSuffix(text, ".")), ".")
+	last := labels[len(labels)-1]
+	switch {
+	case strings.Contains(text, "://"):
+		return nil, fmt.Errorf("%q is a URL: write only the host name", util.Cut(text))
+	case strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII && unicode.IsLetter(r) }):
+		return nil, fmt.Errorf("%q is an international name: write its ASCII form, with xn--", util.Cut(text))
+	case len(labels) < 2:
+		return nil, fmt.Errorf("%q is neither an address nor a name with a dot: write the full name", util.Cut(text))
+	case strings.Trim(last, "0123456789") == "":
+		return nil, fmt.Errorf("%q is neither an address nor a host name", util.Cut(text))
+	}
+
+	var wire []byte
+	for _, label := range labels {
+		if len(label) == 0 || len(label) > maxLabel || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
+			return nil, fmt.Errorf("%q is neither an address nor a host name", util.Cut(text))
+		}
+		wire = append(append(wire, byte(len(label))), label...)
+	}
+	if wire = append(wire, 0); len(wire) > maxName {
+		return nil, fmt.Errorf("%q is too long for a name", util.Cut(text))
+	}
+	return wire, nil
+}
+
+// The defaults and limits of such checks. They suit web sites.
+const (
+	urlInterval    = time.Second
+	urlTimeout     = 2 * time.Second
+	urlFall        = 3               // failures; with more, silence would take over 5 s to be known
+	urlRiseTime    = 5 * time.Second // of successes, but two to five of them
+	minURLInterval = 100 * time.Millisecond
+	maxURLInterval = time.Hour
+	maxExpect      = 256 // octets
+)
+
+// IsURL reports whether the name of a check is a URL, and not a name from the configuration.
+func IsURL(check string) bool { return strings.Contains(check, "://") }
+
+// parseCheckURL parses the URL of a check.
+//
+//	scheme         host and port                     path
+//	http, https    Host header and certificate name  any
+//	tcp            only the port counts              none
+//	icmp           none                              none
+func parseCheckURL(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if inner, ok := errors.AsType[*url.Error](err); ok {
+		return nil, fmt.Errorf("invalid URL: %w (example: https://www.example.com/healthz)", inner.Err)
+	}
+
+	port, portErr := strconv.ParseUint(u.Port(), 10, 16)
+	web, bare := u.Scheme == "http" || u.Scheme == "https", strings.Trim(u.Path, "/")+u.RawQuery == ""
+	switch schemes := []string{"http", "https", "tcp", "icmp"}; {
+	case !slices.Contains(schemes, u.Scheme):
+		return nil, fmt.Errorf("unknown scheme %q%s", util.Cut(u.Scheme), util.Hint(u.Scheme, schemes))
+	case u.User != nil:
+		return nil, errors.New("a zone is public, so the URL must not have a password: use a named check with headers")
+	case strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' || r == '#' || r == '"' }):
+		return nil, errors.New(`write spaces, # and " in the URL with %, as in %20, and host names in ASCII`)
+	case u.Port() != "" && (portErr != nil || port == 0):
+		return nil, errors.New("the port must be a number from 1 to 65535")
+	case u.Scheme == "tcp" && (u.Port() == "" || !bare):
+		return nil, errors.New("must have a port, and no path (example: tcp://:5432)")
+	case u.Scheme == "icmp" && (u.Port() != "" || !bare):
+		return nil, errors.New("must have no port and no path: write icmp://")
+	case !web:
+		return &url.URL{Scheme: u.Scheme, Host: strings.TrimSuffix(":"+u.Port(), ":")}, nil
+	}
+	u.Host, u.Path = strings.ToLower(u.Host), cmp.Or(u.Path, "/")
+	return u, nil
+}
+
+// cutInterval splits the name of a URL check into what it asks, and how often.
+func cutInterval(name string) (request string, interval time.Duration) {
+	if at := strings.LastIndex(name, " interval="); at >= 0 && !strings.HasSuffix(name, `"`) {
+		interval, _ = time.ParseDuration(name[at+len(" interval="):]) // checkFor has written it
+		return name[:at], interval
+	}
+	return name, urlInterval
+}
+
+// CheckOf returns the check of a target by its name: that of uplinks for "", a named one, or a URL.
+func (n *Network) CheckOf(name string) (c Check, ok bool) {
+	if name == "" {
+		return n.check, true
+	}
+	if !IsURL(name) {
+		c, ok = n.checks[name]
+		return c, ok
+	}
+
+	request, interval := cutInterval(name)
+	text, quoted, _ := strings.Cut(request, " expect=")
+	u, err := parseCheckURL(text)
+	if err != nil {
+		return c, false
+	}
+
+	c = Check{Type: CheckType(u.Scheme), Interval: interval, Timeout: urlTimeout, Fall: urlFall}
+	c.Rise = min(max(int(urlRiseTime/max(interval, minURLInterval)), 2), 5)
+	c.Expect, _ = strconv.Unquote(quoted) // "" if there is none
+	if c.Type == CheckHTTP || c.Type == CheckHTTPS {
+		c.Host, c.Path, c.Status, c.Verify, c.Port = u.Host, u.RequestURI(), n.goodStatus, c.Type == CheckHTTPS, 80
+	}
+	if c.Verify {
+		c.Port = 443
+	}
+	if port, err := strconv.ParseUint(u.Port(), 10, 16); err == nil {
+		c.Port = uint16(port)
+	}
+	return c, true
+}
+
+// goodStatus returns the status codes with which a URL check passes. A redirect shows that the site works.
+func goodStatus() (codes []int) {
+	for code := 200; code < 400; code++ {
+		codes = append(codes, code)
+	}
+	return codes
+}
+
+// Service is an address or host with a verdict of its own: one that the check= of a policy probes, or any address of an
+// RRset that is steered by address. It can be down while its uplink is up. Without a check, it is not probed.
+type Service struct {
+	Target
+	byAddress bool  // its policy steers by address, so earlier releases do not know it
+	least     uint8 // healthy addresses that a host needs; 0: one
+}
+
+// MaxChecked is the limit of services in all zones together. Further addresses have the verdict of their uplink.
+const MaxChecked = 250_000
+
+// MaxServices is the limit of services whose votes are in sheets, and the limit of all services in releases 0.1 and
+// 0.2. The votes on further ones are in bulletins.
+const MaxServices = 1000
+
+// service returns the service for an address and a check.
+func (n *Network) service(u UplinkIndex, addr netip.Addr, check string) Service {
+	return Service{
+		Target: Target{ID: serviceBit | n.newTargetID(u, addr, n.checks[check]), Uplink: u, Addr: addr, Check: check},
+	}
+}
+
+// addressService returns the service for an address of an RRset that is steered by address. Its ID depends only on the
+// address and on what the check asks, so equal probes of several names are made once.
+func (n *Network) addressService(addr netip.Addr, check string) Service {
+	id := hashToID(sha256.Sum256([]byte("address\x00" + addr.String() + "\x00" + n.requestOf(check))))
+	return Service{
+		Target:    Target{ID: serviceBit | id, Uplink: n.UplinkOf(addr), Addr: addr, Check: check},
+		byAddress: true,
+	}
+}
+
+// requestOf returns what a check asks, given its name or URL.
+func (n *Network) requestOf(check string) string {
+	if named, ok := n.checks[check]; ok {
+		return named.request()
+	}
+	request, _ := cutInterval(check)
+	return request
+}
+
+// serviceBit is set only in the IDs of services. So a node recognizes votes on services that it does not serve. Other unknown votes
+// come from nodes with another network.
+const serviceBit = 1
+
+// Services sorts services, and drops duplicates: of equal probes, the most frequent one stays.
+// It keeps at most MaxChecked, and returns how many others there were.
+func Services(list []Service) (sorted []Service, over int) {
+	slices.SortFunc(list, func(a, b Service) int {
+		if a.ID != b.ID {
+			return cmp.Compare(a.ID, b.ID)
+		}
+		_, first := cutInterval(a.Check)
+		_, second := cutInterval(b.Check)
+		return cmp.Or(cmp.Compare(first, second), cmp.Compare(a.Check, b.Check))
+	})
+	sorted = slices.CompactFunc(list, func(a, b Service) bool { return a.ID == b.ID })
+	if over = len(sorted) - MaxChecked; over > 0 {
+		return sorted[:MaxChecked], over
+	}
+	return sorted, 0
+}
+
+func compareServices(s Service, id TargetID) int { return cmp.Compare(s.ID, id) }
+
+// Service returns a name for a service: "web of 192.0.2.10 in ams/northway", or "web of 192.0.2.10" outside all colos.
+func (n *Network) Service(s Service) string {
+	if s.Uplink == NoUplink {
+		return fmt.Sprintf("%s of %s", s.Check, s.Label())
+	}
+	return fmt.Sprintf("%s of %s in %s", s.Check, s.Label(), n.UplinkName(s.Uplink))
+}
+
+// ByAddress reports whether a service belongs to an RRset that is steered by address. Releases 0.1 and 0.2 have only
+// the other services.
+func (s Service) ByAddress() bool { return s.byAddress }
+
+// Place returns the place whose drain applies to a service.
+func (s Service) Place() Place {
+	if s.Host != "" {
+		return PlaceOfHost(s.Host)
+	}
+	return PlaceOfAddress(s.Addr)
+}
+
+// Buckets is the number of parts into which the services are divided by their IDs. Nodes share the probes by buckets.
+const Buckets = 256
+
+// Bucket returns the bucket of a service.
+func (t TargetID) Bucket() uint8 { return uint8(t >> 56) }
+
+// HostID returns the ID under which Facts.Flaws has a host that is a fallback, and so has no service.
+func HostID(host string) TargetID { return hostID(host, "", 0) }
+
+func hostID(host, request string, least int) TargetID {
+	return serviceBit | hashToID(sha256.Sum256(fmt.Appendf(nil, "host\x00%s\x00%s\x00%d", host, request, least)))
+}
+
+// hostService returns the service for a host. least is the number of healthy addresses that it needs.
+func (n *Network) hostService(host, check string, least int) Service {
+	if check == "" || least < 2 {
+		least = 0
+	}
+	t := Target{
+		ID:     hostID(host, n.requestOf(check), least),
+		Uplink: n.uplinkOf(endpoint{host: host}),
+		Host:   host,
+		Check:  check,
+	}
+	return Service{Target: t, byAddress: true, least: uint8(least)}
+}
+
+// ProbeOf returns the probe of one address of a host. Hosts with the same address and check share it.
+func (n *Network) ProbeOf(s Service, addr netip.Addr) Target {
+	id := hashToID(sha256.Sum256([]byte("of a host\x00" + addr.String() + "\x00" + s.Check)))
+	return Target{ID: serviceBit | id, Uplink: NoUplink, Addr: addr, Check: s.Check}
+}
+
+func (n *Network) portOf(s *Service) uint16 {
+	check, _ := n.CheckOf(s.Check) // an invalid one has no port
+	return check.Port
+}
