@@ -1,9 +1,31 @@
-// Package steering decides where clients go. It judges from the votes of all observers which uplinks work, and
-// chooses for each client the nearest colo that can serve it.
+// Package steering decides where clients go. It judges from the votes of all observers which uplinks and addresses
+// work, and chooses for each client the best of them.
 //
-// In the order of the data: vote.go, ballot.go, judge.go and verdict.go turn votes into verdicts; reach.go and
-// choose.go choose a colo for a client; place.go extends this choice to single addresses.
+// The package has four jobs, and the name of a file begins with its job. A job refers only to earlier ones, except
+// that Verdicts.Of and Verdicts.On look up a Run:
+//
+//  1. network: colos, uplinks, the targets to probe, drains, and where clients are. Start at network.go.
+//  2. policy: the _steer record of a name. Start at policy.go.
+//  3. judge: from votes to verdicts. Start at Judge in judge.go.
+//  4. choose: from verdicts and a client to an answer. Start at Reach.Choose in choose.go.
+//
+// To learn why an address is down, read judge.go, judge_services.go (which addresses are judged), judge_sight.go (whose
+// votes count), judge_quorum.go (how they are counted) and judge_history.go (how earlier verdicts delay a change).
 //
 // The package is pure: it opens no file, reads no clock, takes no lock and starts no goroutine. Equal values give
 // equal verdicts on every node.
+//
+// # Terms
+//
+//   - An observer is a node that probes. Its vote is its opinion on one target, and its sheet is the list of its votes.
+//     A verdict is the result of all votes.
+//   - A witness is an address outside the network. An observer that reaches no witness and no other host is blind.
+//   - A service is one address or host of a name, with the check that probes it.
+//   - The Roster lists all services, and divides them into buckets. A bulletin has an observer's votes on the services
+//     that its sheet leaves out.
+//   - A Reach is a steered RRset, prepared for the choice: its policy, and its records in runs. A run is a sequence of
+//     records with one uplink and one service.
+//   - A Place is what an operator can drain: a colo, an uplink, an upstream, an address or a host.
+//   - A locality is a group of addresses that are equally near to every client: those of one colo or one location.
+//   - A Flaw is a reason that only this node has to avoid a host, such as a failed lookup.
 package steering

@@ -17,7 +17,7 @@ import (
 	"leeward/steering"
 )
 
-// This file has the side of return=manual that is not pure. steering/manual.go has the design.
+// This file has the side of return=manual that is not pure. steering/choose_manual.go has the design.
 
 // mostLeft limits the overrides that record failovers, including those that have ended. It leaves room for drains.
 const mostLeft = 900
