@@ -86,6 +86,8 @@ var forbidden = []struct {
 	{inside + "edits/clientmap", "", "leeward/cluster", "the client map is made from files"},
 	{"leeward", "leeward/zones", "github.com/fsnotify/fsnotify", "only the zone store watches files"},
 	{"leeward", "leeward/dnsserver/interop/peers", "leeward/dnsserver/interop/testenv", "it is for tests"},
+	{"leeward", "leeward/dnsserver/interop leeward/cmd/leeward-lab leeward/cmd/leeward-bench",
+		"leeward/internal/nameserver", "Leeward runs no other name servers"},
 }
 
 // TestImports checks the imports of all packages, without their tests.

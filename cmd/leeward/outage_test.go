@@ -2,15 +2,16 @@ package main
 
 import (
 	"fmt"
-	"os/exec"
-	"strings"
+	"net/netip"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/miekg/dns"
 
+	"leeward/dnsserver/interop/peers"
 	"leeward/dnsserver/interop/testenv"
+	"leeward/internal/nameserver"
 )
 
 // TestStopBehindResolver stops one of two nodes behind a real resolver. All resolutions must succeed, during the stop and afterwards.
@@ -23,7 +24,11 @@ func TestStopBehindResolver(t *testing.T) {
 	ns2 := s.serve("ns2")
 	ns1 := s.serve("ns1", ns2.talk)
 	leaving := s.pids[len(s.pids)-1]
-	resolver := s.resolver(ns1.dns, ns2.dns)
+	servers := []netip.AddrPort{netip.MustParseAddrPort(ns1.dns), netip.MustParseAddrPort(ns2.dns)}
+	resolver := peers.StartResolver(t, nameserver.Unbound(nameserver.Config{
+		Options: []string{`module-config: "iterator"`},
+		Zones:   []nameserver.Zone{{Name: "example.com", From: servers}},
+	}), "w.example.com.").Addr.String()
 
 	asked, failed, slowest := 0, 0, time.Duration(0)
 	resolve := func() {
@@ -57,42 +62,4 @@ func TestStopBehindResolver(t *testing.T) {
 	until(func() bool { return hasEnded(leaving) }, 100)
 	until(func() bool { return true }, 200)
 	t.Logf("%d resolutions, %d failed; the slowest took %s", asked, failed, slowest)
-}
-
-// resolver starts a resolver that forwards queries for the zone to these servers.
-func (s *site) resolver(servers ...string) (addr string) {
-	s.Helper()
-	addr = s.freeAddr()
-	var stubs strings.Builder
-	for _, server := range servers {
-		fmt.Fprintf(&stubs, "  stub-addr: %s\n", strings.Replace(server, ":", "@", 1))
-	}
-	s.write("unbound.conf", fmt.Sprintf(`server:
-  interface: %s
-  directory: %q
-  do-not-query-localhost: no
-  module-config: "iterator"
-  num-threads: 1
-  chroot: ""
-  username: ""
-  pidfile: ""
-  use-syslog: no
-  do-daemonize: no
-remote-control:
-  control-enable: no
-stub-zone:
-  name: example.com
-%s`, strings.Replace(addr, ":", "@", 1), s.dir, stubs.String()))
-	cmd := exec.Command("unbound", "-d", "-c", s.path("unbound.conf"))
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
-		s.Fatal(err)
-	}
-	s.pids = append(s.pids, cmd.Process.Pid)
-	go func() { _ = cmd.Wait() }()
-	s.await("the resolver answers", func() bool {
-		reply, _, err := new(dns.Client).Exchange(new(dns.Msg).SetQuestion("w.example.com.", dns.TypeSOA), addr)
-		return err == nil && reply.Rcode == dns.RcodeSuccess
-	})
-	return addr
 }

@@ -63,23 +63,20 @@ func cookieOf(m *dns.Msg) string {
 	return ""
 }
 
-// strictPeers has the peers. They require a valid cookie if they support that.
-var strictPeers = []product{
-	products[0],
-	{"Knot", "knotd", func(dir string, addr netip.AddrPort, zones []zoneFile) string {
-		return "mod-cookies:\n  - id: strict\n    secret: 0x" + cookieSecret + "\n" + strings.Replace(knotSettings(dir, addr, zones),
-			"  - id: default\n", "  - id: default\n    global-module: mod-cookies/strict\n", 1)
-	}, products[1].args},
-	{"BIND", "named", func(dir string, addr netip.AddrPort, zones []zoneFile) string {
-		return strings.Replace(bindSettings(dir, addr, zones), "recursion no;", "recursion no; require-server-cookie yes;", 1)
-	}, products[2].args},
+// strictPeers returns the peers. They require a valid cookie if they support that.
+func strictPeers() []product {
+	nsd, knot, bind := products[0], products[1], products[2]
+	knot.config.Sections = "mod-cookies:\n  - id: strict\n    secret: 0x" + cookieSecret + "\n" +
+		knot.config.Sections + "    global-module: mod-cookies/strict"
+	bind.config.Options = append([]string{"require-server-cookie yes"}, bind.config.Options...)
+	return []product{nsd, knot, bind}
 }
 
 // TestCookies: servers with the same secret accept each other's cookies (RFC 9018). For an invalid cookie, Knot and BIND answer
 // BADCOOKIE, while NSD and Leeward answer with a new cookie.
 func TestCookies(t *testing.T) {
 	requireInstalled(t)
-	for _, p := range strictPeers {
+	for _, p := range strictPeers() {
 		t.Run(p.name, func(t *testing.T) {
 			running := start(t, p, zoneFiles(t, "testdata/root"))
 			accepts := func(cookie string) bool {

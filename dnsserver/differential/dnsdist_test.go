@@ -11,17 +11,20 @@ import (
 
 	"leeward/dnsserver"
 	"leeward/dnsserver/interop/testenv"
+	"leeward/internal/nameserver"
 )
 
 // dnsdist returns a dnsdist that sends PROXY headers to a server. While its health checks of the server fail, it answers SERVFAIL.
-func dnsdist(server netip.AddrPort) product {
-	return product{"dnsdist", "dnsdist", func(_ string, addr netip.AddrPort, _ []zoneFile) string {
+func dnsdist(server netip.AddrPort) nameserver.Program {
+	args := []string{"--supervised", "--disable-syslog", "-C"}
+	settings := func(_ string, addr netip.AddrPort) string {
 		return fmt.Sprintf(`setLocal(%q)
 setSecurityPollSuffix("")
 setServFailWhenNoServer(true)
 newServer({address=%q, useProxyProtocol=true, checkName="example.test.", checkType="SOA", checkInterval=1, mustResolve=true})
 `, addr, server)
-	}, []string{"--supervised", "--disable-syslog", "-C"}}
+	}
+	return nameserver.Program{Name: "dnsdist", Path: "dnsdist", Args: args, Settings: settings}
 }
 
 // TestDnsdist: behind dnsdist, Leeward sees the client addresses if it trusts the proxy, over UDP and TCP. Otherwise it treats PROXY
@@ -42,7 +45,7 @@ func TestDnsdist(t *testing.T) {
 			view := *server.View()
 			view.Proxy = []netip.Prefix{netip.MustParsePrefix(row.listed)}
 			server.Publish(&view)
-			front, err := launch(t, dnsdist(serve(t, server)), files)
+			front, err := launch(t, dnsdist(serve(t, server)))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -4,11 +4,10 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	"leeward/dnsserver/interop/peers"
+	"leeward/internal/nameserver"
 )
 
 // patience is the longest time that a test waits for an expected event.
@@ -30,10 +29,11 @@ func requireInstalled(t *testing.T) {
 }
 
 // programFor returns the program of the product, configured with the zones.
-func (p product) programFor(zones []zoneFile) peers.Program {
-	return peers.Program{Name: p.name, Path: p.program, Args: p.args, Settings: func(dir string, addr netip.AddrPort) string {
-		return p.settings(dir, addr, zones)
-	}}
+func (p product) programFor(zones []zoneFile) nameserver.Program {
+	for _, z := range zones {
+		p.config.Zones = append(p.config.Zones, nameserver.Zone{Name: z.origin, File: z.path})
+	}
+	return p.with(p.config)
 }
 
 // start starts a product and waits until it serves all zones. The test's cleanup stops it.
@@ -42,13 +42,13 @@ func start(t *testing.T, p product, zones []zoneFile) *peer {
 	return &peer{p, running, running.Addr, running.Ended}
 }
 
-// launch starts a product without waiting until it is ready. The test's cleanup stops it.
-func launch(t *testing.T, p product, zones []zoneFile) (*peer, error) {
-	running, err := peers.Launch(t, p.programFor(zones))
+// launch starts a program without waiting until it is ready. The test's cleanup stops it.
+func launch(t *testing.T, p nameserver.Program) (*peer, error) {
+	running, err := peers.Launch(t, p)
 	if err != nil {
 		return nil, err
 	}
-	return &peer{p, running, running.Addr, running.Ended}, nil
+	return &peer{product{name: p.Name}, running, running.Addr, running.Ended}, nil
 }
 
 // ready waits until the peer gives authoritative answers for every zone.
@@ -73,121 +73,38 @@ const (
 // product is another name server.
 type product struct {
 	name, program string
-	settings      func(dir string, addr netip.AddrPort, zones []zoneFile) string
-	args          []string // arguments before the path of the settings file
+	with          func(nameserver.Config) nameserver.Program
+	config        nameserver.Config // without zones
 }
 
 // products has the peers, configured as similarly as possible: minimal responses with additional sections, full answers to ANY if
 // supported, and the same identity. Each has one worker, so that responses come in the order of the queries.
 var products = []product{
-	{"NSD", "nsd", nsdSettings, []string{"-d", "-c"}},
-	{"Knot", "knotd", knotSettings, []string{"-c"}},
-	{"BIND", "named", bindSettings, []string{"-g", "-n", "1", "-c"}},
-}
-
-func nsdSettings(dir string, addr netip.AddrPort, zones []zoneFile) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, `server:
-	ip-address: %s@%d
-	username: ""
-	chroot: ""
-	zonesdir: "%[3]s"
-	database: ""
-	pidfile: "%[3]s/nsd.pid"
-	zonelistfile: "%[3]s/zone.list"
-	xfrdfile: "%[3]s/xfrd.state"
-	xfrdir: "%[3]s"
-	server-count: 1
-	refuse-any: no
-	minimal-responses: yes
-	rrl-ratelimit: 0
-	rrl-whitelist-ratelimit: 0
-	tcp-query-count: 0
-	ipv4-edns-size: %d
-	identity: "%s"
-	version: "%[5]s"
-	nsid: "ascii_%[5]s"
-	answer-cookie: yes
-	cookie-secret: "%[6]s"
-remote-control:
-	control-enable: no
-`, addr.Addr(), addr.Port(), dir, udpSize, identity, cookieSecret)
-	for _, z := range zones {
-		fmt.Fprintf(&b, "zone:\n\tname: \"%s\"\n\tzonefile: \"%s\"\n", z.origin, z.path)
-	}
-	return b.String()
-}
-
-func knotSettings(dir string, addr netip.AddrPort, zones []zoneFile) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, `server:
-    listen: %s@%d
-    rundir: "%[3]s"
-    pidfile: "%[3]s/knot.pid"
-    identity: "%s"
-    version: "%[4]s"
-    nsid: "%[4]s"
-    udp-workers: 1
-    tcp-workers: 1
-    udp-max-payload: %d
-    edns-client-subnet: on
-control:
-    listen: "%[3]s/knot.sock"
-database:
-    storage: "%[3]s"
-template:
-  - id: default
-    storage: "%[3]s"
-    semantic-checks: off
-    journal-content: none
-    zonefile-sync: -1
-zone:
-`, addr.Addr(), addr.Port(), dir, identity, udpSize)
-	for _, z := range zones {
-		fmt.Fprintf(&b, "  - domain: \"%s\"\n    file: \"%s\"\n", z.origin, z.path)
-	}
-	return b.String()
-}
-
-func bindSettings(dir string, addr netip.AddrPort, zones []zoneFile) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, `options {
-	directory "%s";
-	pid-file "%[1]s/named.pid";
-	session-keyfile "%[1]s/session.key";
-	listen-on port %d { %s; };
-	listen-on-v6 { none; };
-	recursion no;
-	minimal-responses no-auth;
-	minimal-any no;
-	notify no;
-	allow-transfer { none; };
-	dnssec-validation no;
-	empty-zones-enable no;
-	edns-udp-size %d;
-	max-udp-size %[4]d;
-	nocookie-udp-size %[4]d;
-	answer-cookie yes;
-	cookie-algorithm siphash24;
-	cookie-secret "%[6]s";
-	version "%[5]s";
-	hostname "%[5]s";
-	server-id "%[5]s";
-	check-names primary ignore;
-	check-mx ignore;
-	check-mx-cname ignore;
-	check-srv-cname ignore;
-	check-integrity no;
-	check-sibling no;
-	check-dup-records ignore;
-	check-wildcard no;
-	max-records-per-type 0;
-};
-controls { };
-logging { category security { null; }; category query-errors { null; }; }; // otherwise each REFUSED is logged
-`, dir, addr.Port(), addr.Addr(), udpSize, identity, cookieSecret)
-	for _, z := range zones {
-		fmt.Fprintf(&b, "zone \"%s\" { type primary; file \"%s\"; };\n", z.origin, filepath.Clean(z.path))
-	}
-	return b.String()
+	{"NSD", "nsd", nameserver.NSD, nameserver.Config{Options: []string{
+		"refuse-any: no", "minimal-responses: yes", fmt.Sprint("ipv4-edns-size: ", udpSize),
+		"rrl-ratelimit: 0", "rrl-whitelist-ratelimit: 0", "tcp-query-count: 0",
+		"identity: " + identity, "version: " + identity, "nsid: ascii_" + identity,
+		"answer-cookie: yes", "cookie-secret: " + cookieSecret,
+	}}},
+	{"Knot", "knotd", nameserver.Knot, nameserver.Config{
+		Options: []string{
+			"identity: " + identity, "version: " + identity, "nsid: " + identity,
+			fmt.Sprint("udp-max-payload: ", udpSize), "edns-client-subnet: on",
+		},
+		Sections: "template:\n  - id: default\n" +
+			"    semantic-checks: off\n    journal-content: none\n    zonefile-sync: -1\n",
+	}},
+	{"BIND", "named", nameserver.BIND, nameserver.Config{
+		Options: []string{
+			"minimal-responses no-auth", "minimal-any no", "notify no", "allow-transfer { none; }",
+			fmt.Sprintf("edns-udp-size %d; max-udp-size %[1]d; nocookie-udp-size %[1]d", udpSize),
+			fmt.Sprintf("version %q; hostname %[1]q; server-id %[1]q", identity),
+			"answer-cookie yes", "cookie-algorithm siphash24", fmt.Sprintf("cookie-secret %q", cookieSecret),
+			"check-names primary ignore", "check-mx ignore", "check-mx-cname ignore", "check-srv-cname ignore",
+			"check-integrity no", "check-sibling no", "check-dup-records ignore", "check-wildcard no",
+			"max-records-per-type 0",
+		},
+		// Otherwise each REFUSED is logged.
+		Sections: "logging { category security { null; }; category query-errors { null; }; };",
+	}},
 }

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"syscall"
 	"testing"
@@ -16,22 +15,15 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/dnsserver/interop/testenv"
+	"leeward/internal/nameserver"
 )
 
 // Patience limits how long a test waits for an expected event. It is long, because only a failing test reaches it.
 const Patience = 2 * time.Minute
 
-// Program is a name server with its configuration.
-type Program struct {
-	Name, Path string
-	Args       []string // arguments before the path of the settings file
-	Settings   func(dir string, addr netip.AddrPort) string
-	Env        []string // added to the environment
-}
-
 // Peer is a running name server.
 type Peer struct {
-	Program
+	nameserver.Program
 	Addr  netip.AddrPort // for UDP and TCP
 	Dir   string         // its working directory
 	Ended chan struct{}  // closed when it has exited
@@ -55,7 +47,7 @@ func Installed(t testing.TB, programs ...string) {
 }
 
 // Start starts a program and waits until it serves all zones. The test's cleanup stops it.
-func Start(t testing.TB, p Program, origins ...string) *Peer {
+func Start(t testing.TB, p nameserver.Program, origins ...string) *Peer {
 	t.Helper()
 	const tries = 3 // another process may take the port first
 	for try := 1; ; try++ {
@@ -74,7 +66,7 @@ func Start(t testing.TB, p Program, origins ...string) *Peer {
 }
 
 // StartResolver starts a resolver and waits until it answers a query for the addresses of a name. The test's cleanup stops it.
-func StartResolver(t testing.TB, p Program, name string) *Peer {
+func StartResolver(t testing.TB, p nameserver.Program, name string) *Peer {
 	t.Helper()
 	running, err := Launch(t, p)
 	if err != nil {
@@ -88,7 +80,7 @@ func StartResolver(t testing.TB, p Program, name string) *Peer {
 }
 
 // Launch starts a program without waiting until it is ready. The test's cleanup stops it.
-func Launch(t testing.TB, p Program) (*Peer, error) {
+func Launch(t testing.TB, p nameserver.Program) (*Peer, error) {
 	port, err := FreePort()
 	if err != nil {
 		return nil, err
@@ -96,20 +88,18 @@ func Launch(t testing.TB, p Program) (*Peer, error) {
 	addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port)
 	running := &Peer{Program: p, Addr: addr, Dir: t.TempDir()}
 	t.Cleanup(running.Stop)
-	if err := os.WriteFile(running.settings(), []byte(p.Settings(running.Dir, addr)), 0o600); err != nil {
-		return nil, err
-	}
 	return running, running.Again()
 }
 
-func (p *Peer) settings() string { return filepath.Join(p.Dir, "settings") }
-
 // Again restarts a program that has exited, in the same directory.
 func (p *Peer) Again() error {
+	cmd, err := p.Command(p.Dir, p.Addr)
+	if err != nil {
+		return err
+	}
+
 	ended := make(chan struct{})
-	cmd := exec.Command(p.Path, append(p.Args, p.settings())...)
-	cmd.Stdout, cmd.Stderr, cmd.Dir = &p.log, &p.log, p.Dir
-	cmd.Env = append(os.Environ(), p.Env...)
+	cmd.Stdout, cmd.Stderr = &p.log, &p.log
 	cmd.SysProcAttr = childAttributes()
 	started := make(chan error)
 	go func() {

@@ -31,9 +31,11 @@ func TestCatalogIn(t *testing.T) {
 			var o *peer
 			if p.name == "Knot" {
 				for i := range members {
-					members[i].more = "    catalog-role: member\n    catalog-zone: " + catalogOrigin + "\n"
+					members[i].more = []string{"catalog-role: member", "catalog-zone: " + catalogOrigin}
 				}
-				o = start(t, p, l.Addr(), append(members, zoneAt{origin: catalogOrigin, key: "sha256", more: "    catalog-role: generate\n", hidden: true}))
+				catalog := zoneAt{origin: catalogOrigin, key: "sha256", hidden: true}
+				catalog.more = []string{"catalog-role: generate"}
+				o = start(t, p, l.Addr(), append(members, catalog))
 			} else {
 				file := write(t, dir, catalogOrigin, 1, listing(members...))
 				o = start(t, p, l.Addr(), append(members, zoneAt{origin: catalogOrigin, key: "sha256", file: file}))

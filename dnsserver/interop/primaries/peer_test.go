@@ -39,9 +39,7 @@ func start(t *testing.T, p primary, node netip.AddrPort, all []zoneAt) *peer {
 			origins = append(origins, z.origin)
 		}
 	}
-	running := peers.Start(t, peers.Program{Name: p.name, Path: p.program, Args: p.args, Settings: func(dir string, addr netip.AddrPort) string {
-		return p.settings(dir, addr, node, all)
-	}}, origins...)
+	running := peers.Start(t, p.programFor(node, all), origins...)
 	return &peer{p, running, all}
 }
 
@@ -108,7 +106,7 @@ func (o *peer) update(t *testing.T, m *dns.Msg) {
 // hangUp sends SIGHUP to the process in NSD's pid file.
 func (o *peer) hangUp(t *testing.T) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(o.Dir, "nsd.pid"))
+	text, err := os.ReadFile(filepath.Join(o.Dir, "pid"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,86 +13,43 @@ import (
 	"leeward/dnsserver"
 	"leeward/dnsserver/interop/peers"
 	"leeward/dnsserver/interop/testenv"
+	"leeward/internal/nameserver"
 	"leeward/zones"
 	"leeward/zones/transfer"
 )
 
-// consumers are the servers that support catalog zones.
-var consumers = []peers.Program{
-	{Name: "Knot", Path: "knotd", Args: []string{"-c"}},
-	{Name: "BIND", Path: "named", Args: []string{"-g", "-n", "1", "-c"}},
+// consumerOf returns the configuration of a server that gets the catalog zone from Leeward, with options of that zone.
+func consumerOf(leeward netip.AddrPort, options ...string) nameserver.Config {
+	zone := nameserver.Zone{Name: catalogOrigin, File: "catalog.zone", Options: options}
+	zone.From, zone.Key = []netip.AddrPort{leeward}, "sha256.key"
+	return nameserver.Config{Keys: peerKeys(), Zones: []nameserver.Zone{zone}}
 }
 
-func knotConsumer(dir string, addr, leeward netip.AddrPort) string {
-	return fmt.Sprintf(`server:
-    listen: %s@%d
-    rundir: "%[3]s"
-    pidfile: "%[3]s/knot.pid"
-    udp-workers: 1
-    tcp-workers: 1
-control:
-    listen: "%[3]s/knot.sock"
-database:
-    storage: "%[3]s"
-log:
-  - target: stderr
-    any: info
-key:
-  - id: sha256.key
-    algorithm: hmac-sha256
-    secret: %[4]s
-remote:
-  - id: leeward
-    address: %[5]s@%[6]d
-    key: sha256.key
-acl:
-  - id: notify
-    key: sha256.key
-    action: notify
-template:
-  - id: default
-    storage: "%[3]s"
-  - id: member
-    storage: "%[3]s"
-    master: leeward
-    acl: notify
-zone:
-  - domain: %[7]s
-    master: leeward
-    acl: notify
-    catalog-role: interpret
-    catalog-template: member
-`, addr.Addr(), addr.Port(), dir, base64Secret, leeward.Addr(), leeward.Port(), catalogOrigin)
+func knotConsumer(leeward netip.AddrPort) nameserver.Program {
+	c := consumerOf(leeward, "acl: notify", "catalog-role: interpret", "catalog-template: member")
+	c.Sections = "acl:\n  - id: notify\n    key: sha256.key\n    action: notify\n" +
+		"template:\n  - id: member\n    storage: .\n    acl: notify\n    master: " + nameserver.At(leeward)
+	return nameserver.Knot(c)
 }
 
-func bindConsumer(dir string, addr, leeward netip.AddrPort) string {
-	return fmt.Sprintf(`key sha256.key { algorithm hmac-sha256; secret "%s"; };
-options {
-	directory "%s";
-	pid-file "%[2]s/named.pid";
-	session-keyfile "%[2]s/session.key";
-	listen-on port %d { %s; };
-	listen-on-v6 { none; };
-	recursion no;
-	dnssec-validation no;
-	empty-zones-enable no;
-	allow-notify { key sha256.key; };
-	catalog-zones { zone "%[5]s" default-primaries { %[6]s port %[7]d key sha256.key; } min-update-interval 1; };
-};
-controls { };
-zone "%[5]s" { type secondary; file "catalog"; primaries { %[6]s port %[7]d key sha256.key; }; };
-`, base64Secret, dir, addr.Port(), addr.Addr(), catalogOrigin, leeward.Addr(), leeward.Port())
+func bindConsumer(leeward netip.AddrPort) nameserver.Program {
+	c := consumerOf(leeward)
+	c.Options = []string{
+		"allow-notify { key sha256.key; }",
+		fmt.Sprintf("catalog-zones { zone %q default-primaries %s min-update-interval 1; }",
+			catalogOrigin, nameserver.BINDServers("sha256.key", leeward)),
+	}
+	return nameserver.BIND(c)
 }
 
 // TestCatalogOut: other servers apply Leeward's catalog zone. They serve the initial members, and add and remove members after NOTIFY.
 func TestCatalogOut(t *testing.T) {
-	for i, settings := range []func(dir string, addr, leeward netip.AddrPort) string{knotConsumer, bindConsumer} {
-		p := consumers[i]
-		t.Run(p.Name, func(t *testing.T) {
-			peers.Installed(t, p.Path)
+	for _, consumer := range []func(netip.AddrPort) nameserver.Program{knotConsumer, bindConsumer} {
+		unconfigured := consumer(netip.AddrPort{})
+		t.Run(unconfigured.Name, func(t *testing.T) {
+			peers.Installed(t, unconfigured.Path)
 			l := listen(t)
 			server := dnsserver.New()
-			p.Settings = func(dir string, addr netip.AddrPort) string { return settings(dir, addr, l.Addr()) }
 			var members []*zones.Zone
 			for i := range 3 {
 				members = append(members, smallZone(t, fmt.Sprintf("member%d.test.", i)))
@@ -114,7 +71,7 @@ func TestCatalogOut(t *testing.T) {
 					}
 				}
 			})
-			peer := peers.Start(t, p, "member0.test.", "member1.test.")
+			peer := peers.Start(t, consumer(l.Addr()), "member0.test.", "member1.test.")
 			notifier.Targets([]transfer.Target{{Addr: peer.Addr, Key: key(t, "sha256")}})
 			notifier.Serve(zones.NewSet(serve(members[1:])...), nil)
 			if err := peer.Ready(t.Context(), "member2.test."); err != nil {

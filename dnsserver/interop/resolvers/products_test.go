@@ -4,15 +4,13 @@ import (
 	"fmt"
 	"net/netip"
 
-	"leeward/dnsserver/interop/peers"
+	"leeward/internal/nameserver"
 )
 
 // product is a resolver that shortens and forwards the client subnets that it receives.
 type product struct {
 	name, program string
-	path          string
-	args          []string // arguments before the path of the settings file
-	settings      func(dir string, addr, leeward netip.AddrPort, cut lengths) string
+	resolverOf    func(server netip.AddrPort, cut lengths) nameserver.Program // configured to query a server
 }
 
 // lengths are the prefix lengths of client subnets that a resolver sends and caches.
@@ -27,46 +25,31 @@ func (l lengths) subnetOf(client netip.Addr) netip.Prefix {
 	return netip.PrefixFrom(client, bits).Masked()
 }
 
-var products = []product{
-	{"unbound", "unbound", "unbound", []string{"-d", "-c"}, unboundSettings},
-	// PowerDNS Recursor requires the file name recursor.conf, and a short path for its socket.
-	{"pdns-recursor", "pdns_recursor", "sh", []string{"-c", "ln -s settings recursor.conf && exec pdns_recursor --config-dir=."}, recursorSettings},
+var products = []product{{"unbound", "unbound", unbound}, {"pdns-recursor", "pdns_recursor", recursor}}
+
+func unbound(server netip.AddrPort, cut lengths) nameserver.Program {
+	return nameserver.Unbound(nameserver.Config{
+		Options: []string{
+			`module-config: "subnetcache iterator"`,
+			"send-client-subnet: 127.0.0.1", "client-subnet-always-forward: yes",
+			fmt.Sprint("max-client-subnet-ipv4: ", cut.v4), "max-ecs-tree-size-ipv4: 1000",
+			fmt.Sprint("max-client-subnet-ipv6: ", cut.v6), "max-ecs-tree-size-ipv6: 1000",
+		},
+		Zones: []nameserver.Zone{{Name: origin, From: []netip.AddrPort{server}}},
+	})
 }
 
-// resolverOf returns the resolver, configured to query a server.
-func (p product) resolverOf(server netip.AddrPort, cut lengths) peers.Program {
-	return peers.Program{Name: p.name, Path: p.path, Args: p.args, Settings: func(dir string, addr netip.AddrPort) string {
-		return p.settings(dir, addr, server, cut)
-	}}
+// recursor returns PowerDNS Recursor. It requires the file name recursor.conf, and a short path for its socket.
+func recursor(server netip.AddrPort, cut lengths) nameserver.Program {
+	return nameserver.Program{
+		Name:     "pdns-recursor",
+		Path:     "sh",
+		Args:     []string{"-c", "ln -s settings recursor.conf && exec pdns_recursor --config-dir=."},
+		Settings: func(_ string, addr netip.AddrPort) string { return recursorSettings(addr, server, cut) },
+	}
 }
 
-func unboundSettings(dir string, addr, server netip.AddrPort, cut lengths) string {
-	return fmt.Sprintf(`server:
-  interface: %s@%d
-  directory: "%s"
-  module-config: "subnetcache iterator"
-  send-client-subnet: 127.0.0.1
-  client-subnet-always-forward: yes
-  max-client-subnet-ipv4: %d
-  max-client-subnet-ipv6: %d
-  max-ecs-tree-size-ipv4: 1000
-  max-ecs-tree-size-ipv6: 1000
-  do-not-query-localhost: no
-  num-threads: 1
-  chroot: ""
-  username: ""
-  pidfile: ""
-  use-syslog: no
-  do-daemonize: no
-remote-control:
-  control-enable: no
-stub-zone:
-  name: %s
-  stub-addr: %s@%d
-`, addr.Addr(), addr.Port(), dir, cut.v4, cut.v6, origin, server.Addr(), server.Port())
-}
-
-func recursorSettings(_ string, addr, server netip.AddrPort, cut lengths) string {
+func recursorSettings(addr, server netip.AddrPort, cut lengths) string {
 	return fmt.Sprintf(`local-address=%s
 local-port=%d
 socket-dir=.

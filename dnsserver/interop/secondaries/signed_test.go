@@ -92,8 +92,7 @@ func verifyWithLDNS(z *zones.Zone, glue string) (out []byte, err error) {
 func TestWrongZONEMD(t *testing.T) {
 	peers.Installed(t, "knotd")
 	leeward := newPrimary(t, withZONEMD(t, firstVersion(t)), nil)
-	knot := product{"Knot", "knotd", []string{"-c"}, knotSettings}
-	peer, err := peers.Launch(t, knot.programFor(secondary{origin: origin, from: leeward.addr, verify: true}))
+	peer, err := peers.Launch(t, knot(secondary{origin: origin, from: leeward.addr, verify: true}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package updates
 import (
 	"fmt"
 	"math/rand/v2"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,65 +13,42 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/dnsserver/interop/peers"
+	"leeward/internal/nameserver"
 	"leeward/zones"
 	"leeward/zones/update"
 )
 
 const zoneFile = "z. 60 IN SOA ns.z. host.z. 1 3600 600 86400 60\nz. 60 IN NS ns.x.\n"
 
-// products has the servers to compare with. Updates and transfers are open to everybody on the loopback address.
-var products = []peers.Program{
-	{Name: "BIND", Path: "named", Args: []string{"-g", "-n", "1", "-c"}, Settings: func(dir string, addr netip.AddrPort) string {
-		return fmt.Sprintf(`options {
-	directory "%s";
-	pid-file "%[1]s/named.pid";
-	session-keyfile "%[1]s/session.key";
-	listen-on port %d { %s; };
-	listen-on-v6 { none; };
-	recursion no;
-	notify no;
-	dnssec-validation no;
-	check-integrity no;
-	max-records-per-type 0;
-};
-controls { };
-zone "z" { type primary; file "%[4]s"; allow-update { any; }; allow-transfer { any; }; };
-`, dir, addr.Port(), addr.Addr(), writeZone(dir))
-	}},
-	{Name: "Knot", Path: "knotd", Args: []string{"-c"}, Settings: func(dir string, addr netip.AddrPort) string {
-		return fmt.Sprintf(`server:
-    listen: %s@%d
-    rundir: "%[3]s"
-    pidfile: "%[3]s/knot.pid"
-control:
-    listen: "%[3]s/knot.sock"
-database:
-    storage: "%[3]s"
-acl:
-  - id: all
-    address: 127.0.0.0/8
-    action: [transfer, update]
-zone:
-  - domain: "z."
-    file: "%[4]s"
-    zonefile-sync: -1
-    journal-content: none
-    acl: all
-`, addr.Addr(), addr.Port(), dir, writeZone(dir))
-	}},
+// products returns the servers to compare with. Updates and transfers are open to everybody on the loopback address.
+func products(t *testing.T) []nameserver.Program {
+	zone := func(options ...string) []nameserver.Zone {
+		return []nameserver.Zone{{Name: "z.", File: writeZone(t), Options: options}}
+	}
+
+	return []nameserver.Program{
+		nameserver.BIND(nameserver.Config{
+			Options: []string{"notify no", "check-integrity no", "max-records-per-type 0"},
+			Zones:   zone("allow-update { any; }", "allow-transfer { any; }"),
+		}),
+		nameserver.Knot(nameserver.Config{
+			Sections: "acl:\n  - id: all\n    address: 127.0.0.0/8\n    action: [transfer, update]",
+			Zones:    zone("zonefile-sync: -1", "journal-content: none", "acl: all"),
+		}),
+	}
 }
 
-func writeZone(dir string) string {
-	file := filepath.Join(dir, "z.zone")
+func writeZone(t *testing.T) string {
+	file := filepath.Join(t.TempDir(), "z.zone")
 	if err := os.WriteFile(file, []byte(zoneFile), 0o600); err != nil {
-		panic(err)
+		t.Fatal(err)
 	}
 	return file
 }
 
 // TestUpdates sends random updates to other servers, and compares their rcodes and zones with ours after each.
 func TestUpdates(t *testing.T) {
-	for _, p := range products {
+	for _, p := range products(t) {
 		t.Run(p.Name, func(t *testing.T) {
 			peers.Installed(t, p.Path)
 			peer := peers.Start(t, p, "z.")
@@ -125,7 +101,7 @@ func parse(t *testing.T) *zones.Zone {
 	if err != nil {
 		t.Fatal(err)
 	}
-	zone, _, err := zones.Parse(zones.Source{Origin: origin, File: writeZone(t.TempDir())})
+	zone, _, err := zones.Parse(zones.Source{Origin: origin, File: writeZone(t)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/dnsserver/interop/peers"
+	"leeward/internal/nameserver"
 )
 
 // product is a validating resolver.
@@ -25,7 +26,7 @@ func products() (list []product) {
 }
 
 // resolverOf returns the resolver with settings to query this server.
-func (p product) resolverOf(leeward netip.AddrPort, anchor *dns.DS, subnets bool) peers.Program {
+func (p product) resolverOf(leeward netip.AddrPort, anchor *dns.DS, subnets bool) nameserver.Program {
 	known := peers.Validation{Anchor: anchor, Subnets: subnets}
 	for _, zone := range servedZones {
 		known.Zones = append(known.Zones, peers.ForwardedZone{Name: zone, Servers: []netip.AddrPort{leeward}})

@@ -1,22 +1,18 @@
 package survey_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
-	"github.com/miekg/dns"
-
 	"leeward/dnsserver"
+	"leeward/dnsserver/interop/peers"
+	"leeward/internal/nameserver"
 	"leeward/zones"
 )
 
@@ -67,120 +63,42 @@ func write(t *testing.T, text string) string {
 	return file
 }
 
-// free returns a loopback address with a free port. The system does not use this port for outgoing connections, so no other process gets
-// it before the server opens it.
+// free returns a loopback address with a free port.
 func free(t *testing.T, addr string) netip.AddrPort {
 	t.Helper()
-	for range 100 {
-		at := netip.AddrPortFrom(netip.MustParseAddr(addr), uint16(10_000+rand.IntN(20_000)))
-		if l, err := dnsserver.Listen(at, dnsserver.Sockets{}); err == nil {
-			l.Close()
-			return at
-		}
+	port, err := peers.FreePort()
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal("no free port")
-	return netip.AddrPort{}
+	return netip.AddrPortFrom(netip.MustParseAddr(addr), port)
 }
 
-// product starts another name server with its settings, and waits until the server answers. The server runs until the
-// test ends.
-func product(t *testing.T, at netip.AddrPort, settings string, program string, args ...string) {
+// product starts another name server, and waits until it serves a zone. The server runs until the test ends.
+func product(t *testing.T, p nameserver.Program, origin string) netip.AddrPort {
 	t.Helper()
-	if os.Getenv("CI") == "" {
-		t.Skip("surveys other servers: runs only with CI=true")
-	}
-	if _, err := exec.LookPath(program); err != nil {
-		t.Fatal(err)
-	}
-	var log bytes.Buffer
-	cmd := exec.Command(program, append(args, write(t, settings))...)
-	cmd.Stdout, cmd.Stderr = &log, &log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	ended := make(chan struct{})
-	go func() {
-		_ = cmd.Wait() // how it ends is of no interest
-		close(ended)
-	}()
-	t.Cleanup(func() {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // it may have ended
-		<-ended
-		if t.Failed() {
-			t.Log(log.String())
-		}
-	})
-	next, over := time.NewTicker(20*time.Millisecond), time.After(patience)
-	defer next.Stop()
-	client := &dns.Client{Timeout: time.Second}
-	for {
-		if _, _, err := client.Exchange(new(dns.Msg).SetQuestion("example.com.", dns.TypeSOA), at.String()); err == nil {
-			return
-		}
-		select {
-		case <-ended:
-			t.Fatalf("%s has ended", program)
-		case <-over:
-			t.Fatalf("%s does not answer", program)
-		case <-next.C:
-		}
-	}
+	peers.Installed(t, p.Path)
+	return peers.Start(t, p, origin).Addr
 }
 
-// nsd serves a zone with NSD.
-func nsd(t *testing.T, at netip.AddrPort, text string) {
-	dir := t.TempDir()
-	product(t, at, fmt.Sprintf(`server:
-	ip-address: %s@%d
-	username: ""
-	chroot: ""
-	zonesdir: "%[3]s"
-	database: ""
-	pidfile: "%[3]s/nsd.pid"
-	zonelistfile: "%[3]s/zone.list"
-	xfrdfile: "%[3]s/xfrd.state"
-	xfrdir: "%[3]s"
-	server-count: 1
-remote-control:
-	control-enable: no
-zone:
-	name: example.com
-	zonefile: "%[4]s"
-`, at.Addr(), at.Port(), dir, write(t, text)), "nsd", "-d", "-c")
+// nsd serves example.com with NSD.
+func nsd(t *testing.T, text string) netip.AddrPort {
+	c := nameserver.Config{Zones: []nameserver.Zone{{Name: "example.com", File: write(t, text)}}}
+	return product(t, nameserver.NSD(c), "example.com")
 }
 
-// knot runs Knot without any zone.
-func knot(t *testing.T, at netip.AddrPort) {
-	dir := t.TempDir()
-	product(t, at, fmt.Sprintf(`server:
-    listen: %s@%d
-    rundir: "%[3]s"
-control:
-    listen: "%[3]s/knot.sock"
-database:
-    storage: "%[3]s"
-`, at.Addr(), at.Port(), dir), "knotd", "-c")
+// knot runs Knot with another zone than example.com.
+func knot(t *testing.T) netip.AddrPort {
+	c := nameserver.Config{Zones: []nameserver.Zone{{Name: "example.org", File: write(t, child)}}}
+	return product(t, nameserver.Knot(c), "example.org")
 }
 
-// bind serves a zone with BIND, with recursion and transfers for everybody.
-func bind(t *testing.T, at netip.AddrPort, text string) {
-	dir := t.TempDir()
-	product(t, at, fmt.Sprintf(`options {
-	directory "%s";
-	pid-file "%[1]s/named.pid";
-	session-keyfile "%[1]s/session.key";
-	listen-on port %d { %s; };
-	listen-on-v6 { none; };
-	recursion yes;
-	allow-recursion { any; };
-	allow-transfer { any; };
-	notify no;
-	dnssec-validation no;
-	qname-minimization off;
-};
-zone "." { type hint; file "%[5]s"; };
-controls { };
-zone "example.com" { type primary; file "%[4]s"; };
-`, dir, at.Port(), at.Addr(), write(t, text), write(t, ". 3600 IN NS ns.root.\nns.root. 3600 IN A 127.0.0.127\n")), "named", "-g", "-n", "1", "-c")
+// bind serves example.com with BIND, with recursion and transfers for everybody.
+func bind(t *testing.T) netip.AddrPort {
+	hints := write(t, ". 3600 IN NS ns.root.\nns.root. 3600 IN A 127.0.0.127\n")
+	return product(t, nameserver.BINDResolver(nameserver.Config{
+		Options: []string{"recursion yes", "allow-recursion { any; }", "allow-transfer { any; }", "notify no",
+			"dnssec-validation no", "qname-minimization off"},
+		Sections: fmt.Sprintf(`zone "." { type hint; file %q; };`, hints),
+		Zones:    []nameserver.Zone{{Name: "example.com", File: write(t, child)}},
+	}), "example.com")
 }

@@ -93,25 +93,13 @@ func TestBroken(t *testing.T) {
 		want   []string
 	}{
 		{"NSD with another edition", func(t *testing.T) netip.AddrPort {
-			at := free(t, "127.0.0.3")
-			nsd(t, at, edited)
-			return at
+			return nsd(t, edited)
 		}, []string{"error glue", "error glue-same", "error serial", "error soa"}},
 		{"NSD with another NS set", func(t *testing.T) netip.AddrPort {
-			at := free(t, "127.0.0.3")
-			nsd(t, at, child+"@ NS ns3\nns3 A 127.0.0.5\n")
-			return at
+			return nsd(t, child+"@ NS ns3\nns3 A 127.0.0.5\n")
 		}, []string{"error glue-same", "error ns", "error parent-ns", "error tcp", "error udp"}},
-		{"Knot without the zone", func(t *testing.T) netip.AddrPort {
-			at := free(t, "127.0.0.3")
-			knot(t, at)
-			return at
-		}, []string{"error authority"}},
-		{"BIND open to everybody", func(t *testing.T) netip.AddrPort {
-			at := free(t, "127.0.0.1") // BIND listens on addresses of interfaces only
-			bind(t, at, child)
-			return at
-		}, []string{"error recursion", "warning transfer"}},
+		{"Knot without the zone", knot, []string{"error authority"}},
+		{"BIND open to everybody", bind, []string{"error recursion", "warning transfer"}},
 		{"nobody", func(t *testing.T) netip.AddrPort { return free(t, "127.0.0.3") }, []string{"error tcp", "error udp"}},
 		{"no TCP, answers by another address", otherAddress, []string{"error source", "error tcp"}},
 		{"deaf to EDNS", startWithoutEDNS, []string{"error edns", "error tcp"}},

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"leeward/internal/nameserver"
 )
 
 // Names returns the names of all peers, in the order of tables.
@@ -46,38 +48,27 @@ func (p *Program) Version() string {
 }
 
 func nsd(s *Site) ([]string, error) {
-	limit := " rrl-ratelimit: 0"
+	limit := "rrl-ratelimit: 0"
 	if s.Limit {
-		limit = " rrl-ratelimit: 200"
+		limit = "rrl-ratelimit: 200"
 	}
-	file, err := s.write("nsd.conf", "server:",
-		" server-count: 1", ` database: ""`, ` username: ""`, limit, " minimal-responses: yes",
-		fmt.Sprintf(" ip-address: %s@%d", s.listen.Addr(), s.listen.Port()),
-		fmt.Sprintf(` zonesdir: "%s"`, s.Zones),
-		fmt.Sprintf(` pidfile: "%s/pid"`, s.dir), fmt.Sprintf(` xfrdfile: "%s/xfrd"`, s.dir),
-		fmt.Sprintf(` zonelistfile: "%s/list"`, s.dir), fmt.Sprintf(` xfrdir: "%s"`, s.dir),
-		s.tlsLines(" ip-address: %s@%d\n tls-port: %[2]d\n tls-service-key: %[3]q\n tls-service-pem: %[3]q"),
-		"remote-control:", " control-enable: no",
-		s.zoneLines("zone:\n name: %q\n zonefile: %q"))
-	return []string{"-d", "-c", file}, err
+	secure := s.tlsLines("ip-address: %s@%d\n  tls-port: %[2]d\n  tls-service-key: %[3]q\n  tls-service-pem: %[3]q")
+	return s.configure(nameserver.NSD, nameserver.Config{
+		Options: []string{limit, "minimal-responses: yes", secure},
+		ZoneDir: s.Zones,
+	})
 }
 
 func knot(s *Site) ([]string, error) {
-	user := ""
+	c := nameserver.Config{Sections: "log:\n - target: stderr\n   any: error\n"}
 	if os.Geteuid() == 0 {
-		user = " user: root:root"
+		c.Options = []string{"user: root:root"}
 	}
-	limit := ""
 	if s.Limit {
-		limit = "mod-rrl:\n - id: default\n   rate-limit: 200\ntemplate:\n - id: default\n   global-module: mod-rrl/default"
+		c.Sections += "mod-rrl:\n - id: default\n   rate-limit: 200\n" +
+			"template:\n - id: default\n   global-module: mod-rrl/default"
 	}
-	file, err := s.write("knot.conf", "server:", user,
-		fmt.Sprintf(" rundir: %s", s.dir), fmt.Sprintf(" listen: %s@%d", s.listen.Addr(), s.listen.Port()),
-		" udp-workers: 1", " tcp-workers: 1", " background-workers: 1",
-		"database:", " storage: "+s.dir,
-		"log:", " - target: stderr", "   any: error", limit,
-		"zone:", s.zoneLines(" - domain: %s\n   file: %q"))
-	return []string{"-c", file}, err
+	return s.configure(nameserver.Knot, c)
 }
 
 func bind(s *Site) ([]string, error) {
@@ -86,18 +77,24 @@ func bind(s *Site) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	file, err := s.write("named.conf", fmt.Sprintf(`options { directory "%s"; pid-file "%s/pid"; session-keyfile "%s/key";`, s.dir, s.dir, s.dir),
-		fmt.Sprintf("listen-on port %d { %s; }; listen-on-v6 { none; };", s.listen.Port(), s.listen.Addr()),
-		s.tlsLines("listen-on port %[2]d tls own { %[1]s; };"),
-		"recursion no; dnssec-validation no; empty-zones-enable no; notify no; minimal-responses no-auth; };",
-		s.tlsLines("tls own { key-file %[3]q; cert-file %[3]q; };"),
-		fmt.Sprintf("controls {};\nzone \".\" { type hint; file %q; };", hint),
-		s.zoneLines("zone %q { type primary; file %q; };"))
-	return []string{"-n", "1", "-g", "-c", file}, err
+
+	c := nameserver.Config{
+		Options:  []string{"notify no", "minimal-responses no-auth"},
+		Sections: fmt.Sprintf(`zone "." { type hint; file %q; };`, hint),
+	}
+	if s.TLS != "" {
+		c.Options = append(c.Options, s.tlsLines("listen-on port %[2]d tls own { %[1]s; }"))
+		c.Sections += s.tlsLines("\ntls own { key-file %[3]q; cert-file %[3]q; };")
+	}
+	return s.configure(nameserver.BIND, c)
 }
 
 func pdns(s *Site) ([]string, error) {
-	zones, err := s.write("zones.conf", s.zoneLines("zone %q { type master; file %q; };"))
+	lines := ""
+	for _, z := range s.zoneFiles() {
+		lines += fmt.Sprintf("zone %q { type master; file %q; };\n", z.Name, z.File)
+	}
+	zones, err := s.write("zones.conf", lines)
 	if err != nil {
 		return nil, err
 	}

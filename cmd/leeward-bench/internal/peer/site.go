@@ -6,6 +6,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"leeward/internal/nameserver"
+	"leeward/internal/util"
 )
 
 // Site describes the data that a server serves, and its address.
@@ -70,11 +73,18 @@ func (s *Site) tlsLines(format string) string {
 	return fmt.Sprintf(format, s.secure.Addr(), s.secure.Port(), s.TLS)
 }
 
-// zoneLines returns a line for every zone. The arguments of format are the zone's name and the path of its file.
-func (s *Site) zoneLines(format string) string {
-	var b strings.Builder
-	for _, origin := range s.Origins {
-		fmt.Fprintf(&b, format+"\n", origin, filepath.Join(s.Zones, origin+".zone"))
+// configure writes the configuration of a program with the site's zones, and returns its arguments.
+func (s *Site) configure(program func(nameserver.Config) nameserver.Program, c nameserver.Config) ([]string, error) {
+	c.Zones = s.zoneFiles()
+	cmd, err := program(c).Command(s.dir, s.listen)
+	if err != nil {
+		return nil, err
 	}
-	return b.String()
+	return cmd.Args[1:], nil
+}
+
+func (s *Site) zoneFiles() []nameserver.Zone {
+	return util.Map(s.Origins, func(origin string) nameserver.Zone {
+		return nameserver.Zone{Name: origin, File: filepath.Join(s.Zones, origin+".zone")}
+	})
 }

@@ -16,6 +16,7 @@ import (
 
 	"leeward/cmd/internal/netns"
 	"leeward/cmd/leeward-lab/internal/plan"
+	"leeward/internal/nameserver"
 	"leeward/internal/util"
 )
 
@@ -52,13 +53,17 @@ func (l *Lab) startResolvers(ctx context.Context) error {
 
 // startResolver starts an unbound at an address of an eyeball network.
 func (l *Lab) startResolver(e plan.Eyeball, addr netip.Addr) error {
-	dir := filepath.Join(l.Dir, fmt.Sprintf("%s-%s", e.Name, addr))
-	file := filepath.Join(dir, "unbound.conf")
-	if err := write(file, l.World.Resolver(addr, dir)); err != nil {
+	return l.startNameServer(e.Name, plan.Port53(addr), l.World.Resolver(addr))
+}
+
+// startNameServer starts another program at an address of a host.
+func (l *Lab) startNameServer(host string, at netip.AddrPort, program nameserver.Program) error {
+	cmd, err := program.Command(filepath.Join(l.Dir, fmt.Sprintf("%s-%s-%s", host, program.Path, at.Addr())), at)
+	if err != nil {
 		return err
 	}
 
-	p, err := start(l.namespaces[e.Name], dir, logFile, nil, "unbound", "-d", "-c", file)
+	p, err := startCommand(l.namespaces[host], cmd, logFile, nil)
 	if err == nil {
 		l.helpers = append(l.helpers, p)
 	}

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -91,20 +90,13 @@ func (l *Lab) SetChallenge(ctx context.Context, colo, token string) error {
 // StartSecondaries starts BIND and Knot. The laboratory must be bare, because they have the addresses of resolvers.
 func (l *Lab) StartSecondaries() error {
 	for _, s := range plan.Secondaries() {
-		if _, err := exec.LookPath(s.Command[0]); err != nil {
-			return fmt.Errorf("missing program %s: apt-get install bind9 knot", s.Command[0])
+		program := s.Program(l.World)
+		if _, err := exec.LookPath(program.Path); err != nil {
+			return fmt.Errorf("missing program %s: apt-get install bind9 knot", program.Path)
 		}
-		dir := filepath.Join(l.Dir, s.Name)
-		file := filepath.Join(dir, s.Name+".conf")
-		if err := write(file, s.Configuration(l.World, dir)); err != nil {
+		if err := l.startNameServer(s.Eyeball.Name, plan.Port53(s.Addr()), program); err != nil {
 			return err
 		}
-
-		p, err := start(l.namespaces[s.Eyeball.Name], dir, logFile, nil, s.Command[0], append(s.Command[1:], file)...)
-		if err != nil {
-			return err
-		}
-		l.helpers = append(l.helpers, p)
 	}
 	return nil
 }

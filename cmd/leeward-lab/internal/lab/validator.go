@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -18,17 +17,7 @@ import (
 )
 
 func (l *Lab) startUnbound(host string, at netip.AddrPort, key string) error {
-	dir := filepath.Join(l.Dir, host+"-unbound")
-	file := filepath.Join(dir, "unbound.conf")
-	if err := write(file, l.World.ProviderResolver(at, dir, key)); err != nil {
-		return err
-	}
-
-	p, err := start(l.namespaces[host], dir, logFile, nil, "unbound", "-d", "-c", file)
-	if err == nil {
-		l.helpers = append(l.helpers, p)
-	}
-	return err
+	return l.startNameServer(host, at, l.World.ProviderResolver(at.Addr(), key))
 }
 
 // Validator is the name of the validating resolver, for Query.

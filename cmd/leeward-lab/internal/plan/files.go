@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"leeward/internal/nameserver"
 	"leeward/internal/util"
 )
 
@@ -144,30 +145,31 @@ const (
 	UpdateSecret = "c2l4dGVlbiBvY3RldHMhIQ=="
 )
 
-// Resolver returns the text of unbound.conf for a resolver. Only ResolverHost sends client subnets.
-func (w World) Resolver(addr netip.Addr, directory string) string {
-	var b strings.Builder
-	host := addr.As4()[3]
-	modules := "iterator"
-	if host == ResolverHost {
-		modules = "subnetcache iterator"
-	}
-	fmt.Fprintf(&b, "server:\n  interface: %s\n  outgoing-interface: %[1]s\n  directory: \"%s\"\n  module-config: \"%s\"\n",
-		addr, directory, modules)
+// Resolver returns the resolver for an address. Only ResolverHost sends client subnets.
+func (w World) Resolver(addr netip.Addr) nameserver.Program {
+	options := []string{"outgoing-interface: " + addr.String(), "do-ip6: no", "qname-minimisation: no",
+		"cache-min-ttl: 0", "prefetch: no", "serve-expired: no"}
 	for _, e := range w.Eyeballs {
-		fmt.Fprintf(&b, "  access-control: %s allow\n", e.Prefix)
+		options = append(options, fmt.Sprintf("access-control: %s allow", e.Prefix))
 	}
-	b.WriteString("  chroot: \"\"\n  username: \"\"\n  pidfile: \"\"\n  use-syslog: no\n  do-daemonize: no\n  do-ip6: no\n")
-	b.WriteString("  num-threads: 1\n  cache-min-ttl: 0\n  prefetch: no\n  serve-expired: no\n  qname-minimisation: no\n")
-	if host == ResolverHost {
-		b.WriteString("  send-client-subnet: 10.0.0.0/8\n  client-subnet-always-forward: yes\n")
+	if addr.As4()[3] == ResolverHost {
+		options = append(options, `module-config: "subnetcache iterator"`,
+			"send-client-subnet: 10.0.0.0/8", "client-subnet-always-forward: yes")
+	} else {
+		options = append(options, `module-config: "iterator"`)
 	}
-	fmt.Fprintf(&b, "remote-control:\n  control-enable: no\nstub-zone:\n  name: %s\n  stub-prime: no\n  stub-no-cache: no\n", Origin)
-	for _, addr := range w.servers(w.Uplinks()) {
-		fmt.Fprintf(&b, "  stub-addr: %s\n", addr)
-	}
-	return b.String()
+
+	zone := w.zoneFromNodes("stub-prime: no", "stub-no-cache: no")
+	return nameserver.Unbound(nameserver.Config{Options: options, Zones: []nameserver.Zone{zone}})
 }
+
+// zoneFromNodes returns the zone for another name server, which gets it from all nodes.
+func (w World) zoneFromNodes(options ...string) nameserver.Zone {
+	return nameserver.Zone{Name: Origin, From: util.Map(w.servers(w.Uplinks()), Port53), Options: options}
+}
+
+// Port53 returns where a name server with an address listens.
+func Port53(addr netip.Addr) netip.AddrPort { return netip.AddrPortFrom(addr, 53) }
 
 func (w World) servers(uplinks []Uplink) []netip.Addr {
 	return util.Map(uplinks, w.Server)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+
+	"leeward/internal/nameserver"
 )
 
 // Provider runs load balancers or a CDN, with a name server of its own. All providers are in the first eyeball network.
@@ -99,26 +101,21 @@ var (
 	Transferred = ", transfer: [{prefixes: [0.0.0.0/0]}]"
 )
 
-// ProviderResolver returns the text of unbound.conf for a resolver that knows the providers. If it gets the key of the
-// zone, it validates the zone, and caches so briefly that clients see nearly every answer of the nodes.
-func (w World) ProviderResolver(at netip.AddrPort, directory, key string) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "server:\n  interface: %s@%d\n  directory: %q\n  access-control: 0.0.0.0/0 allow\n",
-		at.Addr(), at.Port(), directory)
-	b.WriteString("  chroot: \"\"\n  username: \"\"\n  pidfile: \"\"\n  use-syslog: no\n  do-daemonize: no\n  do-ip6: no\n")
-	b.WriteString("  qname-minimisation: no\n  val-log-level: 2\n")
-	b.WriteString("  infra-host-ttl: 2\n") // or it would avoid a server that was silent for a quarter of an hour
+// ProviderResolver returns a resolver for an address that knows the providers. If it gets the key of the zone, it
+// validates the zone, and caches so briefly that clients see nearly every answer of the nodes.
+func (w World) ProviderResolver(addr netip.Addr, key string) nameserver.Program {
+	options := []string{
+		"access-control: 0.0.0.0/0 allow", "do-ip6: no", "qname-minimisation: no", "val-log-level: 2",
+		"infra-host-ttl: 2", // or it would avoid a server that was silent for a quarter of an hour
+	}
 	if key != "" {
-		fmt.Fprintf(&b, "  outgoing-interface: %s\n  trust-anchor: %q\n  cache-max-ttl: 1\n", at.Addr(), key)
+		options = append(options,
+			"outgoing-interface: "+addr.String(), fmt.Sprintf("trust-anchor: %q", key), "cache-max-ttl: 1")
 	}
 
-	b.WriteString("remote-control:\n  control-enable: no\n")
+	zones := []nameserver.Zone{w.zoneFromNodes()}
 	for p := range Provider(Providers) {
-		fmt.Fprintf(&b, "stub-zone:\n  name: %s\n  stub-addr: %s\n", p.Zone(), p.Server())
+		zones = append(zones, nameserver.Zone{Name: p.Zone(), From: []netip.AddrPort{Port53(p.Server())}})
 	}
-	fmt.Fprintf(&b, "stub-zone:\n  name: %s\n", Origin)
-	for _, addr := range w.servers(w.Uplinks()) {
-		fmt.Fprintf(&b, "  stub-addr: %s\n", addr)
-	}
-	return b.String()
+	return nameserver.Unbound(nameserver.Config{Options: options, Zones: zones})
 }

@@ -3,8 +3,8 @@ package plan
 import (
 	"fmt"
 	"net/netip"
-	"strings"
 
+	"leeward/internal/nameserver"
 	"leeward/internal/util"
 )
 
@@ -13,73 +13,38 @@ import (
 type Secondary struct {
 	Name    string
 	Eyeball Eyeball
-	Command []string // the name of the configuration file follows
 
-	configure func(s Secondary, primaries []netip.Addr, directory string) string
+	// Program asks for the serial every few seconds, because faults drop NOTIFY messages.
+	Program func(World) nameserver.Program
 }
 
 // Secondaries returns BIND and Knot.
 func Secondaries() []Secondary {
-	return []Secondary{
-		{"bind", europe, []string{"named", "-g", "-4", "-n", "1", "-c"}, configureBIND},
-		{"knot", america, []string{"knotd", "-c"}, configureKnot},
-	}
+	return []Secondary{{"bind", europe, World.bind}, {"knot", america, World.knot}}
 }
 
 // Addr returns the address on which the secondary answers.
 func (s Secondary) Addr() netip.Addr { return s.Eyeball.Host(ResolverHost) }
 
-// Configuration returns the text of the secondary's configuration file. It asks for the serial every few seconds,
-// because faults drop NOTIFY messages.
-func (s Secondary) Configuration(w World, directory string) string {
-	return s.configure(s, w.servers(w.Uplinks()), directory)
+func (w World) bind() nameserver.Program {
+	zone := w.zoneFromNodes(fmt.Sprintf("allow-notify { %s; }", colosPrefix))
+	zone.File = "secondary.zone"
+	return nameserver.BIND(nameserver.Config{
+		Options: []string{"notify no", "allow-transfer { any; }", "max-journal-size 1m",
+			"min-refresh-time 1", "max-refresh-time 3", "min-retry-time 1", "max-retry-time 1",
+			"max-transfer-time-in 1", "max-transfer-idle-in 1"},
+		Zones: []nameserver.Zone{zone},
+	})
 }
 
-func configureBIND(s Secondary, primaries []netip.Addr, directory string) string {
-	return fmt.Sprintf(`options {
-	directory %q; pid-file none; session-keyfile none; listen-on { %s; };
-	recursion no; notify no; dnssec-validation no; empty-zones-enable no; allow-transfer { any; };
-	min-refresh-time 1; max-refresh-time 3; min-retry-time 1; max-retry-time 1; max-journal-size 1m;
-	max-transfer-time-in 1; max-transfer-idle-in 1;
-};
-controls { };
-zone %q { type secondary; file "secondary.zone"; primaries { %s; }; allow-notify { %s; }; };
-`, directory, s.Addr(), Origin, strings.ReplaceAll(list(primaries), ",", ";"), colosPrefix)
-}
-
-func configureKnot(s Secondary, primaries []netip.Addr, directory string) string {
-	var remotes strings.Builder
-	var names []string
-	for i, addr := range primaries {
-		names = append(names, fmt.Sprint("node", i+1))
-		fmt.Fprintf(&remotes, "  - id: %s\n    address: %s\n", names[i], addr)
-	}
-	return fmt.Sprintf(`server:
-    listen: %s@53
-    rundir: %q
-    udp-workers: 1
-    tcp-workers: 1
-    background-workers: 1
-log:
-  - target: stderr
-    any: info
-database:
-    storage: %[2]q
-remote:
-%sacl:
-  - id: all
-    address: 0.0.0.0/0
-    action: [notify, transfer]
-zone:
-  - domain: %s
-    storage: %[2]q
-    master: [%[5]s]
-    acl: all
-    zonefile-sync: -1
-    journal-content: none
-    refresh-max-interval: 3
-    retry-max-interval: 1
-`, s.Addr(), directory, &remotes, Origin, strings.Join(names, ", "))
+func (w World) knot() nameserver.Program {
+	zone := w.zoneFromNodes("acl: all", "zonefile-sync: -1", "journal-content: none",
+		"refresh-max-interval: 3", "retry-max-interval: 1")
+	return nameserver.Knot(nameserver.Config{
+		Sections: "log:\n  - target: stderr\n    any: info\n" +
+			"acl:\n  - id: all\n    address: 0.0.0.0/0\n    action: [notify, transfer]",
+		Zones: []nameserver.Zone{zone},
+	})
 }
 
 // SignedDynamic returns the settings of nodes that sign the zone, accept all updates of it, and notify the secondaries.

@@ -17,6 +17,7 @@ import (
 	"leeward/cmd/leeward/internal/admin/pdns"
 	"leeward/dnsserver/interop/peers"
 	"leeward/dnsserver/interop/testenv"
+	"leeward/internal/nameserver"
 )
 
 var (
@@ -37,7 +38,7 @@ func startPowerDNS(t *testing.T) server {
 			--negquery-cache-ttl=0 --distributor-threads=1 --signing-threads=1`,
 			addr, s.key, netip.MustParseAddrPort(s.web).Port())
 	}
-	program := peers.Program{Name: "PowerDNS", Path: "sh", Args: []string{"-c", start}, Settings: settings}
+	program := nameserver.Program{Name: "PowerDNS", Path: "sh", Args: []string{"-c", start}, Settings: settings}
 	peer, err := peers.Launch(t, program)
 	if err != nil {
 		t.Fatal(err)
