@@ -106,72 +106,163 @@ func Judge(n *Network, f Facts) *Verdicts {
 	return v.finish(n, newAllocationInput(n, &f, v.loads), previous)
 }
 
-func targetsOf(n *Network, u UplinkIndex) []Target {
-	from := slices.IndexFunc(n.targets, func(t Target) bool { return t.Uplink == u })
-	if from < 0 {
-		return nil
-	}
-	return n.targets[from : from+len(n.uplinks[u].Probe)]
-}
-
-// verdictOn returns the verdict on an uplink of n, or nil. v may belong to another network.
-func (v *Verdicts) verdictOn(n *Network, u UplinkIndex) *Verdict {
-	if v == nil {
-		return nil
-	}
-	if v.network == n {
-		return &v.Uplinks[u]
-	}
-	for i := range v.Uplinks {
-		if v.network.placeOf(UplinkIndex(i)) == n.placeOf(u) {
-			return &v.Uplinks[i]
+// allReportLosses reports whether all observers that were heard recently send loss reports. Otherwise a node of release 0.1 is in the
+// cluster, and its rules apply.
+func (f *Facts) allReportLosses() bool {
+	any := false
+	for _, h := range f.Sheets {
+		if h.Age > f.Stale {
+			continue
 		}
+		if h.Losses == nil {
+			return false
+		}
+		any = true
 	}
-	return nil
+	return any
 }
 
-func byFamily(targets []Target) (of [families][]Target) {
-	for _, t := range targets {
-		of[familyOf(t.Addr)] = append(of[familyOf(t.Addr)], t)
-	}
-	return of
-}
+// Values of Verdicts.Alone.
+const (
+	alone         = "alone"
+	blindAndAlone = "blind and alone"
+)
 
-// forFamily returns the verdict for addresses of a family. If only one family is probed, this is the verdict on the uplink.
-func (v *Verdict) forFamily(f family) *Verdict {
-	if v.Families == nil {
-		return v
-	}
-	return &v.Families[f]
-}
+// noColo is the value of homeColo while no colo is preferred.
+const noColo = -1
 
-// familyBefore is like forFamily, for a previous verdict that may be nil.
-func (v *Verdict) familyBefore(f family) *Verdict {
-	if v == nil {
-		return nil
-	}
-	return v.forFamily(f)
-}
-
-// judgeFamilies judges each family separately if the uplink has probe addresses of both. The uplink gets the worse state.
-func (v *Verdicts) judgeFamilies(u UplinkIndex, targets []Target, b *ballot, before *Verdict, f *Facts) {
-	of := byFamily(targets)
-	if of[ipv4] == nil || of[ipv6] == nil {
+// findIsolation finds out whether this node hears nodes outside its colo. Nodes of its own colo do not count, because
+// one fault may cut off all of them.
+//
+//	nodes heard outside its colo     blind nodes in its colo     this node is
+//	some                             any number                  connected
+//	none                             not all                     alone: the votes of its colo decide
+//	none                             all                         blind and alone: its answers prefer its colo
+//
+// A node that is blind and alone judges its own colo by the votes from inside, and all other colos by the last
+// verdicts reached while connected. It prefers its own colo, because clients that reach the node also reach that colo.
+func (v *Verdicts) findIsolation(f Facts, blind map[string]bool) {
+	v.homeColo = noColo
+	if f.Self.Name == "" {
 		return
 	}
-	both := &[families]Verdict{}
-	for i := range both {
-		both[i] = v.judgeTargets(u, of[i], b, before.familyBefore(family(i)), f)
-	}
-	uplink := &v.Uplinks[u]
-	uplink.Families = both
-	if down4 := both[ipv4].Measured == Down; down4 != (both[ipv6].Measured == Down) {
-		worse := ipv6
-		if down4 {
-			worse = ipv4
+	v.Blind = blind[f.Self.Name]
+	allBlind := v.Blind
+	for _, h := range f.Sheets {
+		switch {
+		case h.Sheet.Observer == f.Self.Name || h.Age > f.Stale:
+		case h.Sheet.Colo == "" || h.Sheet.Colo != f.Self.Colo:
+			return
+		default:
+			allBlind = allBlind && blind[h.Sheet.Observer]
 		}
-		uplink.Reason = familyNames[worse] + " only: " + uplink.Reason
 	}
+	if v.Alone, v.aloneSince = alone, f.Now.Truncate(time.Millisecond); f.Before != nil && f.Before.Alone != "" {
+		v.aloneSince = f.Before.aloneSince
+	}
+	if allBlind {
+		v.Alone = blindAndAlone
+		if c, ok := v.network.Colo(f.Self.Colo); ok {
+			v.homeColo = int(c)
+		}
+	}
+}
+
+// isConnected reports whether this node hears nodes outside its colo, and all nodes report losses. If so, down votes of cut-off observers
+// are ignored: this node can hear these observers again, so their votes are out of date.
+func (v *Verdicts) isConnected() bool { return !v.legacy && v.Alone == "" }
+
+// usesVotes reports whether this node may use votes on the uplink. A node that is blind and alone uses only votes on uplinks of its own
+// colo. For addresses outside colos, see sight.
+func (v *Verdicts) usesVotes(u UplinkIndex) bool {
+	return u == NoUplink || v.Alone != blindAndAlone || int(v.network.coloOf[u]) == v.homeColo
+}
+
+// ballot contains everything that the observers report.
+type ballot struct {
+	votes       map[TargetID][]Counted
+	lossReports map[string]lossReport // by observer; only observers that were heard recently and report losses
+	kept        []TargetID            // see findKept
+	blind       map[string]bool       // by observer
+	blindTo     map[observed]bool     // the targets in a family in which their observer is blind
+}
+
+type observed struct {
+	observer string
+	target   TargetID
+}
+
+type lossReport struct {
+	sheet  *Sheet
+	losses *Losses
+}
+
+// collectVotes groups the votes by target. Votes on unknown targets are only counted, in Strangers. Votes on witnesses are omitted,
+// because they only serve to find blind nodes, and so are votes on services of zones that this node does not serve.
+func (v *Verdicts) collectVotes(f Facts, blind map[string]bool) *ballot {
+	n := v.network
+	b := &ballot{
+		votes:       map[TargetID][]Counted{},
+		lossReports: map[string]lossReport{},
+		blind:       blind,
+		blindTo:     map[observed]bool{},
+		kept:        v.findKept(&f, blind),
+	}
+	for _, h := range f.Sheets {
+		if v.isConnected() {
+			for _, vote := range inBlindFamily(n, h.Sheet.Colo, h.Sheet.Votes) {
+				b.blindTo[observed{h.Sheet.Observer, vote.Target}] = true
+			}
+		}
+		if h.Age <= f.Stale && h.Losses != nil {
+			b.lossReports[h.Sheet.Observer] = lossReport{h.Sheet, h.Losses}
+		}
+		for _, vote := range h.Sheet.Votes {
+			if _, ok := n.byID[vote.Target]; !ok && v.calm.roster.find(vote.Target) == nil {
+				if vote.Target&serviceBit == 0 && !n.isWitness(vote.Target) {
+					v.Strangers++
+				}
+				continue
+			}
+			b.add(&h, vote, &f)
+		}
+		if h.Bulletin == nil {
+			continue
+		}
+		for _, vote := range h.Bulletin.Votes {
+			if !b.keeps(vote.Target) && v.calm.roster.find(vote.Target) != nil {
+				b.add(&h, vote, &f)
+			}
+		}
+	}
+	for _, list := range b.votes {
+		sortByObserver(list)
+	}
+	return b
+}
+
+// add adds a vote, unless the observer has already voted on the target: the vote on a service may move between its
+// sheet and its bulletin. For NoVote, add only notes the target.
+func (b *ballot) add(h *Heard, vote Vote, f *Facts) {
+	list, name := b.votes[vote.Target], h.Sheet.Observer
+	again := vote.Target&serviceBit != 0 && slices.ContainsFunc(list, func(c Counted) bool {
+		return c.Observer == name
+	})
+	if vote.State != NoVote && !again {
+		list = append(list, Counted{
+			Observer: name,
+			Colo:     h.Sheet.Colo,
+			Vote:     vote,
+			Age:      h.Age,
+			Fresh:    h.Age <= f.Stale,
+			Blind:    b.blind[name] || b.blindTo[observed{name, vote.Target}],
+		})
+	}
+	b.votes[vote.Target] = list
+}
+
+func sortByObserver(list []Counted) {
+	slices.SortFunc(list, func(a, b Counted) int { return cmp.Compare(a.Observer, b.Observer) })
 }
 
 // judgeTargets returns the verdict that follows from some targets of an uplink, and from the previous verdict.
@@ -261,12 +352,80 @@ func combine(targets []targetVerdict) (State, string) {
 	return AtRisk, reason
 }
 
+// judgeFamilies judges each family separately if the uplink has probe addresses of both. The uplink gets the worse state.
+func (v *Verdicts) judgeFamilies(u UplinkIndex, targets []Target, b *ballot, before *Verdict, f *Facts) {
+	of := byFamily(targets)
+	if of[ipv4] == nil || of[ipv6] == nil {
+		return
+	}
+	both := &[families]Verdict{}
+	for i := range both {
+		both[i] = v.judgeTargets(u, of[i], b, before.familyBefore(family(i)), f)
+	}
+	uplink := &v.Uplinks[u]
+	uplink.Families = both
+	if down4 := both[ipv4].Measured == Down; down4 != (both[ipv6].Measured == Down) {
+		worse := ipv6
+		if down4 {
+			worse = ipv4
+		}
+		uplink.Reason = familyNames[worse] + " only: " + uplink.Reason
+	}
+}
+
+func byFamily(targets []Target) (of [families][]Target) {
+	for _, t := range targets {
+		of[familyOf(t.Addr)] = append(of[familyOf(t.Addr)], t)
+	}
+	return of
+}
+
+// forFamily returns the verdict for addresses of a family. If only one family is probed, this is the verdict on the uplink.
+func (v *Verdict) forFamily(f family) *Verdict {
+	if v.Families == nil {
+		return v
+	}
+	return &v.Families[f]
+}
+
+// familyBefore is like forFamily, for a previous verdict that may be nil.
+func (v *Verdict) familyBefore(f family) *Verdict {
+	if v == nil {
+		return nil
+	}
+	return v.forFamily(f)
+}
+
 // copyFamilies gives a copied verdict its own Families, so that a change does not affect the original.
 func (v *Verdict) copyFamilies() {
 	if v.Families != nil {
 		both := *v.Families
 		v.Families = &both
 	}
+}
+
+func targetsOf(n *Network, u UplinkIndex) []Target {
+	from := slices.IndexFunc(n.targets, func(t Target) bool { return t.Uplink == u })
+	if from < 0 {
+		return nil
+	}
+	return n.targets[from : from+len(n.uplinks[u].Probe)]
+}
+
+// verdictOn returns the verdict on an uplink of n, or nil. v may belong to another network.
+func (v *Verdicts) verdictOn(n *Network, u UplinkIndex) *Verdict {
+	if v == nil {
+		return nil
+	}
+	if v.network == n {
+		return &v.Uplinks[u]
+	}
+	for i := range v.Uplinks {
+		if v.network.placeOf(UplinkIndex(i)) == n.placeOf(u) {
+			return &v.Uplinks[i]
+		}
+	}
+	return nil
 }
 
 // drain marks a verdict as drained, in both families.
@@ -276,4 +435,32 @@ func (v *Verdict) drain() {
 		v.Families[ipv4].drain()
 		v.Families[ipv6].drain()
 	}
+}
+
+// drainBy marks the verdict on a service as drained. The measured state stays visible.
+func (v *Verdict) drainBy(o Override) {
+	v.drain()
+	v.Reason = fmt.Sprintf("%s; measured %s: %s", o, v.Measured, v.Reason)
+}
+
+// drainedAddresses returns the active drains of single addresses and hosts.
+func (f *Facts) drainedAddresses() map[endpoint]Override {
+	drains := map[endpoint]Override{}
+	for _, o := range f.Overrides {
+		if e, ok := o.Place.endpoint(); ok && o.Active(f.Now) {
+			drains[e] = o
+		}
+	}
+	return drains
+}
+
+// leftByName returns the addresses and colos that the clients of each name have left.
+func (f *Facts) leftByName() map[string][]string {
+	left := map[string][]string{}
+	for _, o := range f.Overrides {
+		if name, at, ok := o.Place.Left(); ok && o.Active(f.Now) {
+			left[name] = append(left[name], at)
+		}
+	}
+	return left
 }

@@ -1,6 +1,10 @@
 package steering
 
-import "cmp"
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+)
 
 // gradeSet is a set of grades. A grade stands for all verdicts that count alike when a colo is chosen.
 type gradeSet uint16
@@ -55,6 +59,17 @@ func (v *Verdict) grade() gradeSet {
 		g |= unsettled
 	}
 	return g
+}
+
+// combineGrades returns the grade of a service in an uplink. This is the worse of the two, or gradeDrainedDown if one
+// is drained and the other down. The result has the flags of both.
+func combineGrades(uplink, service gradeSet) gradeSet {
+	const flags = unsettled | ramping
+	both := uplink | service
+	if both&gradeDown != 0 && both&gradeDrained != 0 {
+		both |= gradeDrainedDown
+	}
+	return 1<<(bits.Len16(uint16(both&^flags))-1) | both&flags
 }
 
 // gradeTable has the grades for the choice of a colo. They follow from the verdicts for one address family. Services are in a hash
@@ -121,4 +136,8 @@ func (g *gradeTable) ofUplink(u UplinkIndex) serviceGrade {
 		return serviceGrade{grade: gradeUp, slices: Slices}
 	}
 	return serviceGrade{grade: g.uplinks[u], slices: g.uplinkSlices[u]}
+}
+
+func (g *gradeTable) equals(h *gradeTable) bool {
+	return slices.Equal(g.uplinks, h.uplinks) && slices.Equal(g.uplinkSlices, h.uplinkSlices) && slices.Equal(g.services, h.services)
 }

@@ -9,6 +9,90 @@ import (
 	"leeward/internal/util"
 )
 
+// standing is what the past says about a tie of votes.
+type standing struct {
+	state   VoteState // that a tie keeps: down if the target is confirmed, lossy if it was so, otherwise up
+	up      bool      // the last verdict was up
+	answers bool      // the failed probes got an answer
+	awaits  bool      // further votes are about to come, see lastNewVoters
+	met     bool      // a cut has just ended, so the votes are about to change
+}
+
+// afterMeeting is how long the votes from the time of a cut take to show that a target answers again.
+const afterMeeting = 4 * time.Second
+
+func (v *Verdict) standing(t TargetID, newVoters, met, now time.Time) standing {
+	s := standing{awaits: now.Sub(newVoters) < 2*tieDelay, met: now.Sub(met) < afterMeeting}
+	s.up = v != nil && v.Measured == Up
+	s.answers = v != nil && v.answers
+	switch {
+	case v.isConfirmed(t, now):
+		s.state = VoteDown
+	case v != nil && v.Lossy:
+		s.state = VoteLossy
+	}
+	return s
+}
+
+// lastNewVoters returns when the voters last changed so that further votes are to be expected, as during an edit: a node
+// that can vote lost its up vote, or the first vote of a node on a new check is bad. v is the previous verdict, and may
+// be nil.
+func (v *Verdict) lastNewVoters(votes []Counted, now time.Time, canVote func(observer string) bool) time.Time {
+	if v == nil {
+		return time.Time{}
+	}
+
+	lacks := func(list []Counted, c Counted) bool {
+		return !slices.ContainsFunc(list, func(other Counted) bool { return other.Observer == c.Observer })
+	}
+	left := func(c Counted) bool { return c.Vote.State == VoteUp && lacks(votes, c) && canVote(c.Observer) }
+	joined := func(c Counted) bool { return c.Vote.State != VoteUp && lacks(v.Votes, c) }
+	if slices.ContainsFunc(v.Votes, left) || v.former != 0 && slices.ContainsFunc(votes, joined) {
+		return now
+	}
+	return v.newVoters
+}
+
+func (f *Facts) hearsOnTime(observer string) bool {
+	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Sheet.Observer == observer && h.Age <= f.Stale/2 })
+}
+
+// confirmedFor is how long a simple majority can keep a target down after a full quorum found it down. It is longer than the slowest
+// recovery.
+const confirmedFor = 10 * time.Minute
+
+// isConfirmed reports whether a full quorum found the target down, at most confirmedFor ago, and the target has stayed down since. A
+// node that has just started does not know of this quorum, but agrees with the others again when this time has passed.
+func (v *Verdict) isConfirmed(t TargetID, now time.Time) bool {
+	if v == nil {
+		return false
+	}
+	at, ok := v.confirmed[t]
+	return ok && now.Sub(at) <= confirmedFor
+}
+
+// confirm returns when a full quorum last found each target down.
+//
+//	the target is                                   last full quorum
+//	not down                                        -
+//	down, with a full quorum                        now
+//	down, because it was confirmed before           as before
+func (v *Verdict) confirm(targets []targetVerdict, now time.Time) map[TargetID]time.Time {
+	var list map[TargetID]time.Time
+	for _, t := range targets {
+		if t.state != Down {
+			continue
+		}
+		if list == nil {
+			list = map[TargetID]time.Time{}
+		}
+		if list[t.target.ID] = now; t.byHistory {
+			list[t.target.ID] = v.confirmed[t.target.ID]
+		}
+	}
+	return list
+}
+
 // pastVerdict is an earlier verdict on an uplink. The zero value means none.
 type pastVerdict struct {
 	measured State
@@ -61,31 +145,6 @@ func (v *Verdict) carryOver(before *Verdict, shared bool, now time.Time) {
 	}
 }
 
-// A verdict changes at most maxChanges times within changeWindow. The last two changes are reserved for getting worse, from up to at
-// risk to down. Improvements must wait while only these two are left.
-const (
-	maxChanges   = 8
-	changeWindow = time.Minute
-)
-
-// changeTimes lists when a verdict changed within changeWindow, oldest first. It is immutable.
-type changeTimes []time.Time
-
-// withinWindow returns the times within the window. It also drops times in the future: they come from a clock that was set back, and
-// would never expire.
-func (f changeTimes) withinWindow(now time.Time) changeTimes {
-	var list changeTimes
-	for _, t := range f {
-		if age := now.Sub(t); age >= 0 && age < changeWindow {
-			list = append(list, t)
-		}
-	}
-	return list
-}
-
-// mustWait reports whether an improvement must wait.
-func (f changeTimes) mustWait() bool { return len(f) >= maxChanges-2 }
-
 // limitChanges keeps a verdict from changing too often. Unknown counts as up.
 //
 //	the measured state is               recent changes               the verdict is
@@ -112,213 +171,122 @@ func (v *Verdict) limitChanges(before *Verdict, now time.Time) {
 	}
 }
 
-// confirmedFor is how long a simple majority can keep a target down after a full quorum found it down. It is longer than the slowest
-// recovery.
-const confirmedFor = 10 * time.Minute
+// A verdict changes at most maxChanges times within changeWindow. The last two changes are reserved for getting worse, from up to at
+// risk to down. Improvements must wait while only these two are left.
+const (
+	maxChanges   = 8
+	changeWindow = time.Minute
+)
 
-// isConfirmed reports whether a full quorum found the target down, at most confirmedFor ago, and the target has stayed down since. A
-// node that has just started does not know of this quorum, but agrees with the others again when this time has passed.
-func (v *Verdict) isConfirmed(t TargetID, now time.Time) bool {
-	if v == nil {
-		return false
-	}
-	at, ok := v.confirmed[t]
-	return ok && now.Sub(at) <= confirmedFor
-}
+// changeTimes lists when a verdict changed within changeWindow, oldest first. It is immutable.
+type changeTimes []time.Time
 
-// standing is what the past says about a tie of votes.
-type standing struct {
-	state   VoteState // that a tie keeps: down if the target is confirmed, lossy if it was so, otherwise up
-	up      bool      // the last verdict was up
-	answers bool      // the failed probes got an answer
-	awaits  bool      // further votes are about to come, see lastNewVoters
-	met     bool      // a cut has just ended, so the votes are about to change
-}
-
-// afterMeeting is how long the votes from the time of a cut take to show that a target answers again.
-const afterMeeting = 4 * time.Second
-
-func (v *Verdict) standing(t TargetID, newVoters, met, now time.Time) standing {
-	s := standing{awaits: now.Sub(newVoters) < 2*tieDelay, met: now.Sub(met) < afterMeeting}
-	s.up = v != nil && v.Measured == Up
-	s.answers = v != nil && v.answers
-	switch {
-	case v.isConfirmed(t, now):
-		s.state = VoteDown
-	case v != nil && v.Lossy:
-		s.state = VoteLossy
-	}
-	return s
-}
-
-// lastNewVoters returns when the voters last changed so that further votes are to be expected, as during an edit: a node
-// that can vote lost its up vote, or the first vote of a node on a new check is bad. v is the previous verdict, and may
-// be nil.
-func (v *Verdict) lastNewVoters(votes []Counted, now time.Time, canVote func(observer string) bool) time.Time {
-	if v == nil {
-		return time.Time{}
-	}
-
-	lacks := func(list []Counted, c Counted) bool {
-		return !slices.ContainsFunc(list, func(other Counted) bool { return other.Observer == c.Observer })
-	}
-	left := func(c Counted) bool { return c.Vote.State == VoteUp && lacks(votes, c) && canVote(c.Observer) }
-	joined := func(c Counted) bool { return c.Vote.State != VoteUp && lacks(v.Votes, c) }
-	if slices.ContainsFunc(v.Votes, left) || v.former != 0 && slices.ContainsFunc(votes, joined) {
-		return now
-	}
-	return v.newVoters
-}
-
-func (f *Facts) hearsOnTime(observer string) bool {
-	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Sheet.Observer == observer && h.Age <= f.Stale/2 })
-}
-
-// confirm returns when a full quorum last found each target down.
-//
-//	the target is                                   last full quorum
-//	not down                                        -
-//	down, with a full quorum                        now
-//	down, because it was confirmed before           as before
-func (v *Verdict) confirm(targets []targetVerdict, now time.Time) map[TargetID]time.Time {
-	var list map[TargetID]time.Time
-	for _, t := range targets {
-		if t.state != Down {
-			continue
-		}
-		if list == nil {
-			list = map[TargetID]time.Time{}
-		}
-		if list[t.target.ID] = now; t.byHistory {
-			list[t.target.ID] = v.confirmed[t.target.ID]
+// withinWindow returns the times within the window. It also drops times in the future: they come from a clock that was set back, and
+// would never expire.
+func (f changeTimes) withinWindow(now time.Time) changeTimes {
+	var list changeTimes
+	for _, t := range f {
+		if age := now.Sub(t); age >= 0 && age < changeWindow {
+			list = append(list, t)
 		}
 	}
 	return list
 }
 
-// Ramp is the gradual return of clients to an uplink that recovered. The zero value means that all clients are back.
-type Ramp struct {
-	Start, End time.Time
-	Back       uint8 // number of slices that are back, from slice 0 on
+// mustWait reports whether an improvement must wait.
+func (f changeTimes) mustWait() bool { return len(f) >= maxChanges-2 }
+
+// In a mass failure, tens of thousands of services are down, and few of them change from one judgement to the next.
+// So Judge keeps a verdict whose votes are the same, unless the passing of time may change it.
+
+const (
+	// settleTime is the age from which the age of a vote no longer matters, in addition to Facts.Stale.
+	settleTime = 3 * time.Second
+	// keepTime is how long a verdict is kept, so that its times stay recent. Some are kept up to twice as long, to
+	// spread the work.
+	keepTime = 10 * time.Second
+)
+
+// basis is what the verdicts on services were made from. It is immutable.
+type basis struct {
+	sheets []Heard
+	common string // describes all else that matters to them, except for the time and the roster
 }
 
-// maxRampFactor limits the length of a ramp, as a multiple of Facts.Ramp.
-const maxRampFactor = 10
-
-// Active reports whether some clients are not back yet.
-func (r Ramp) Active() bool { return !r.End.IsZero() }
-
-// slicesBack returns how many slices are back.
-func (r Ramp) slicesBack() uint8 {
-	if r.Active() {
-		return r.Back
+// keptUntil returns until when a new verdict on a service stays as it is, if its basis does.
+func (s *ServiceVerdict) keptUntil(f *Facts) time.Time {
+	recent := func(c Counted) bool { return f.Now.Sub(c.Vote.Since) < f.Stale+settleTime }
+	calm := s.State == Up && !slices.ContainsFunc(s.Votes, func(c Counted) bool { return c.Vote.State != VoteUp })
+	if calm || f.Now.Sub(s.newVoters) < settleTime || s.Ramp.Active() || s.Turning || s.State == Drained || slices.ContainsFunc(s.Votes, recent) {
+		return time.Time{}
 	}
-	return Slices
+	return f.Now.Add(keepTime + time.Duration(s.ID%TargetID(keepTime)))
 }
 
-// summary describes the progress of a ramp.
-func (r Ramp) summary(now time.Time) string {
-	return fmt.Sprintf("clients return until %s: %d of %d slices are back", util.Clock(r.End, now), r.Back, Slices)
+// findKept sets the basis of the verdicts, and returns the IDs of the services whose earlier verdicts stay, sorted.
+func (v *Verdicts) findKept(f *Facts, blind map[string]bool) (kept []TargetID) {
+	if len(f.Services) <= fewServices {
+		return nil
+	}
+
+	common := fmt.Append(nil, v.Alone, f.Now.Sub(v.met) < afterMeeting, v.legacy, blind, v.sights,
+		f.Stale, f.Ramp, f.Map, f.drainedAddresses())
+	for _, h := range f.Sheets {
+		common = fmt.Append(common, h.Sheet.Observer, h.Sheet.Colo, h.Age <= f.Stale, h.Bulletin != nil)
+	}
+	v.basis = basis{slices.Clone(f.Sheets), string(common)}
+
+	old := f.Before
+	if old == nil || old.basis.common != v.basis.common || old.network != v.network ||
+		old.calm.roster != v.calm.roster ||
+		len(old.badBorders[ipv4])+len(old.badBorders[ipv6]) > 0 {
+		return nil
+	}
+
+	changed, buckets := v.basis.changesSince(&old.basis)
+	for i := range old.Services {
+		s := &old.Services[i]
+		if left := s.kept.Sub(f.Now); left > 0 && left <= 2*keepTime && !changed[s.ID] && !buckets[s.ID.Bucket()] {
+			kept = append(kept, s.ID)
+		}
+	}
+	return kept
 }
 
-// targetRamp returns the ramp of a target that is up. It depends on votes alone, so that it is the same on all nodes.
-// It considers only the votes that say up. Such a vote rose if its observer saw the target down before.
-//
-//	Facts.Ramp is 0                                                   no ramp
-//	at most half of the votes rose                                    no ramp
-//	the ramp would be over                                            no ramp
-//	it would start in the future, by more time than a ramp takes      no ramp: a clock is wrong
-//	it would start in the future                                      it starts now
-//	otherwise                                                         it starts at the median of the times at which votes rose
-//
-// After one fall, the ramp takes the time Facts.Ramp. Each further fall doubles this time, up to maxRampFactor times
-// Facts.Ramp. The number of falls is the median of the votes that rose.
-func targetRamp(counted []Counted, f Facts) Ramp {
-	up := 0
-	var rose []Vote
-	for _, c := range counted {
-		if c.Vote.State != VoteUp {
+// changesSince returns the targets and buckets on which votes may have changed. Both have the same observers.
+func (b *basis) changesSince(old *basis) (targets map[TargetID]bool, buckets [Buckets]bool) {
+	targets = map[TargetID]bool{}
+	for i, h := range b.sheets {
+		was := old.sheets[i]
+		addDifferences(targets, was.Sheet.Votes, h.Sheet.Votes)
+		if h.Bulletin == was.Bulletin {
 			continue
 		}
-		up++
-		if c.Vote.Rose {
-			rose = append(rose, c.Vote)
+
+		addDifferences(targets, was.Bulletin.Votes, h.Bulletin.Votes)
+		for j := range buckets {
+			buckets[j] = buckets[j] || was.Bulletin.Buckets[j] != h.Bulletin.Buckets[j]
 		}
 	}
-	if f.Ramp <= 0 || 2*len(rose) <= up {
-		return Ramp{}
-	}
-	start := median(rose, func(a, b Vote) int { return a.Since.Compare(b.Since) }).Since
-	falls := median(rose, func(a, b Vote) int { return int(a.Falls) - int(b.Falls) }).Falls
-	length := f.Ramp * maxRampFactor
-	if falls <= 4 { // the fifth fall would make it 16 times as long
-		length = min(length, f.Ramp<<(max(falls, 1)-1))
-	}
-	if start.Sub(f.Now) > length {
-		return Ramp{}
-	}
-	if start.After(f.Now) {
-		start = f.Now
-	}
-	gone := f.Now.Sub(start)
-	if gone >= length {
-		return Ramp{}
-	}
-	return Ramp{Start: start, End: start.Add(length), Back: uint8(Slices * gone / length)}
+	return targets, buckets
 }
 
-// median returns the lower median of a list that is not empty.
-func median[T any](list []T, compare func(a, b T) int) T {
-	return slices.SortedFunc(slices.Values(list), compare)[(len(list)-1)/2]
-}
-
-// uplinkRamp returns the ramp of an uplink. Once a ramp has begun, it runs to its end, so that clients that have
-// returned are not sent away again. Later votes do not change it, because lossy votes, and those of an observer that
-// has just started, do not tell when the uplink recovered.
-//
-//	the uplink is       a ramp is under way    the ramp is
-//	down, or unknown    any                    none
-//	up or at risk       yes                    the same ramp, until it ends
-//	up or at risk       no, and it was lossy   from now, for Facts.Ramp; judgeLoss ends it if the uplink is still lossy
-//	up                  no                     the ramp of the target whose ramp ends last
-//	at risk             no                     none
-//
-// The end of a drain starts no ramp, and ends a ramp that began earlier: operators expect their commands to work at
-// once.
-func uplinkRamp(n *Network, u UplinkIndex, measured State, targets []targetVerdict, before *Verdict, f Facts) Ramp {
-	var r Ramp
-	switch {
-	case f.Ramp <= 0 || measured != Up && measured != AtRisk:
-	case before != nil && before.Ramp.atTime(f.Now).Active():
-		r = before.Ramp.atTime(f.Now)
-	case before != nil && before.Lossy:
-		r = Ramp{Start: f.Now, End: f.Now.Add(f.Ramp)}
-	case measured == Up:
-		for _, t := range targets {
-			if of := targetRamp(t.counted, f); of.End.After(r.End) {
-				r = of
-			}
+// addDifferences adds the targets on which two lists of votes differ. If the lists are not sorted, it adds too many.
+func addDifferences(targets map[TargetID]bool, a, b []Vote) {
+	for len(a)+len(b) > 0 {
+		switch {
+		case len(a) > 0 && len(b) > 0 && a[0] == b[0]:
+			a, b = a[1:], b[1:]
+		case len(b) == 0 || len(a) > 0 && a[0].Target < b[0].Target:
+			targets[a[0].Target], a = true, a[1:]
+		default:
+			targets[b[0].Target], b = true, b[1:]
 		}
 	}
-	if !r.Active() {
-		return r
-	}
-
-	places := n.placesOf(u)
-	if len(targets) == 1 && targets[0].target.ID&serviceBit != 0 {
-		places = append(places, Service{Target: targets[0].target}.Place())
-	}
-	if lastUndrained(places, f.Overrides, f.Now).After(r.Start) {
-		return Ramp{}
-	}
-	return r
 }
 
-// atTime returns the ramp at a later time, or none if it is over.
-func (r Ramp) atTime(now time.Time) Ramp {
-	if !r.End.After(now) {
-		return Ramp{}
-	}
-	r.Back = uint8(Slices * max(now.Sub(r.Start), 0) / r.End.Sub(r.Start))
-	return r
+// keeps reports whether the earlier verdict on a service stays, so that its votes need not be counted.
+func (b *ballot) keeps(id TargetID) bool {
+	_, found := slices.BinarySearch(b.kept, id)
+	return found
 }

@@ -531,16 +531,6 @@ func (b *ballot) allKnowBorders() bool {
 	return true
 }
 
-// badBorderOf returns the upstream with a bad border that keeps a colo from voting on a target in another colo, or "".
-func (v *Verdicts) badBorderOf(colo string, t Target) string {
-	for _, name := range v.badBorders[familyOf(t.Addr)] {
-		if slices.Contains(coloUpstreams(v.network, colo), name) {
-			return name
-		}
-	}
-	return ""
-}
-
 // suspects returns the upstreams with a target that one of their own colos reaches with less than half of the loss
 // that outside observers have on average.
 func suspects(paths []path) []string {

@@ -10,11 +10,6 @@ import (
 	"leeward/internal/util"
 )
 
-// OneNode is in the reason of a verdict that rests on the silence which a single node finds.
-const OneNode = "one node cannot tell whether the server or the way to it fails"
-
-const oneGroup = "one provider group cannot tell whether the colo or its own upstream fails"
-
 // targetVerdict is the result of the votes on one target.
 type targetVerdict struct {
 	target    Target
@@ -92,6 +87,11 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was standing) (found t
 	return found, true
 }
 
+// OneNode is in the reason of a verdict that rests on the silence which a single node finds.
+const OneNode = "one node cannot tell whether the server or the way to it fails"
+
+const oneGroup = "one provider group cannot tell whether the colo or its own upstream fails"
+
 // usableVotes returns the votes that decide over a target: the fresh votes from outside its colo or, if there are
 // none, the fresh votes from inside.
 //
@@ -130,6 +130,16 @@ func (v *Verdicts) usableVotes(t Target, votes []Counted) (used []Counted, leftO
 	return from[0], blind[0] + blind[1], false
 }
 
+// badBorderOf returns the upstream with a bad border that keeps a colo from voting on a target in another colo, or "".
+func (v *Verdicts) badBorderOf(colo string, t Target) string {
+	for _, name := range v.badBorders[familyOf(t.Addr)] {
+		if slices.Contains(coloUpstreams(v.network, colo), name) {
+			return name
+		}
+	}
+	return ""
+}
+
 // voteCount is the result of counting votes for or against a bad state.
 type voteCount struct {
 	anyBad    bool // somebody votes for the bad state
@@ -138,210 +148,6 @@ type voteCount struct {
 	summary   string
 	groups    []group // provider groups that were counted
 	byHistory bool    // the quorum exists only because the target was confirmed down before
-}
-
-// group is a provider group: all colos with the same set of upstreams. If an upstream fails, all of them may be wrong together.
-type group struct {
-	upstreams []string
-	bad, all  int // number of colos that vote for the bad state, and of all colos that vote
-}
-
-func (g *group) majorityBad() bool { return 2*g.bad > g.all }
-
-func (g *group) name() string { return strings.Join(g.upstreams, "+") }
-
-// countQuorum counts the votes by provider group. Each colo has one vote, by the majority of its nodes, and each group has one, by the
-// majority of its colos. A tie means up. A vote is bad if its state is the given one or worse.
-//
-//	groups that say bad                                                           result
-//	half or fewer                                                                 no quorum
-//	more than half, and the target is confirmed down                              quorum
-//	more than half, even without the groups behind any one other upstream         quorum
-//	more than half, but not without the groups behind a certain other upstream    no quorum
-//
-// Other upstreams are those that the target's uplink does not use. If such an upstream fails, the groups behind it may
-// report a target down that all others reach. An upstream that all groups use is not left out.
-//
-// A target that is confirmed down stays down until the majority reports it up. Otherwise the votes of a colo that was
-// cut off, and is heard again, could change the state of the target to up, although the other colos have not seen it
-// recover.
-func countQuorum(n *Network, t Target, votes []Counted, least VoteState, confirmed bool) voteCount {
-	r := voteCount{groups: groupVotes(n, votes, least)}
-	bad, of := tally(r.groups, "")
-	r.summary = fmt.Sprintf("%d of %d provider groups say up", of, of)
-	if r.anyBad = bad > 0; !r.anyBad {
-		return r
-	}
-	r.summary = fmt.Sprintf("%d of %d provider groups say %s%s", bad, of, least, commonCause(votes, least))
-	if 2*bad <= of {
-		r.summary += ", no majority"
-		return r
-	}
-	for _, upstream := range n.upstreams {
-		if n.uplinks[t.Uplink].Has(upstream) {
-			continue
-		}
-		if bad, of := tally(r.groups, upstream); of > 0 && 2*bad <= of {
-			if r.byHistory = confirmed; confirmed {
-				break
-			}
-			r.summary += ", but " + upstream + " alone would explain it"
-			return r
-		}
-	}
-	r.reached = true
-	return r
-}
-
-// tally counts the provider groups, and how many of them vote for the bad state. It omits the groups that use the excluded upstream.
-func tally(groups []group, excluded string) (bad, of int) {
-	for i := range groups {
-		if excluded != "" && slices.Contains(groups[i].upstreams, excluded) {
-			continue
-		}
-		of++
-		if groups[i].majorityBad() {
-			bad++
-		}
-	}
-	return bad, of
-}
-
-// groupVotes gives each colo one vote, and sorts the colos into provider groups. Nodes outside all colos count as a colo without upstreams.
-func groupVotes(n *Network, votes []Counted, least VoteState) []group {
-	nodes := map[string]*group{} // by colo; here bad and all count nodes instead of colos
-	for _, v := range votes {
-		colo := v.Colo
-		if _, ok := n.Colo(colo); !ok {
-			colo = ""
-		}
-		g := nodes[colo]
-		if g == nil {
-			g = &group{upstreams: coloUpstreams(n, colo)}
-			nodes[colo] = g
-		}
-		g.all++
-		if v.Vote.State >= least {
-			g.bad++
-		}
-	}
-	bySet := map[string]int{}
-	var groups []group
-	for _, colo := range nodes {
-		i, ok := bySet[colo.name()]
-		if !ok {
-			i = len(groups)
-			bySet[colo.name()] = i
-			groups = append(groups, group{upstreams: colo.upstreams})
-		}
-		groups[i].all++
-		if colo.majorityBad() {
-			groups[i].bad++
-		}
-	}
-	return groups
-}
-
-// coloUpstreams returns the upstreams of a colo, sorted, or nil if the network does not have the colo.
-func coloUpstreams(n *Network, colo string) []string {
-	if c, ok := n.byName[colo]; ok {
-		return n.upstreamsOf[c]
-	}
-	return nil
-}
-
-// countInside counts the votes from the target's own colo. The majority decides, and a tie means up.
-func countInside(votes []Counted, least VoteState) voteCount {
-	bad := 0
-	for _, v := range votes {
-		if v.Vote.State >= least {
-			bad++
-		}
-	}
-	if bad == 0 {
-		return voteCount{summary: fmt.Sprintf("no vote from outside the colo; %d of %d nodes in the colo say up", len(votes), len(votes))}
-	}
-	return voteCount{anyBad: true, reached: 2*bad > len(votes), summary: fmt.Sprintf("no vote from outside the colo; %d of %d nodes in the colo say %s%s",
-		bad, len(votes), least, commonCause(votes, least))}
-}
-
-// commonCause returns the most frequent cause of the bad votes, such as ": timeout".
-func commonCause(votes []Counted, least VoteState) string {
-	count, best := map[string]int{}, ""
-	for _, v := range votes {
-		if v.Vote.State < least || v.Vote.Detail == "" {
-			continue
-		}
-		d := v.Vote.Detail
-		count[d]++
-		if best == "" || count[d] > count[best] || count[d] == count[best] && d < best {
-			best = d
-		}
-	}
-	if best == "" {
-		return ""
-	}
-	return ": " + best
-}
-
-// nextAnswers reports whether most failed probes of the targets got an answer. A target that recovers has no failed
-// probe, so the finding of v, the previous verdict, stays.
-func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
-	answered, silent := 0, 0
-	for _, t := range targets {
-		answered += util.Count(t.counted, func(c Counted) bool { return c.Vote.answered() })
-		silent += util.Count(t.counted, func(c Counted) bool { return c.Vote.Silent() })
-	}
-
-	if answered+silent == 0 {
-		return v != nil && v.answers && (v.Measured > Up || v.Lossy || v.Loss > 0)
-	}
-	return answered >= silent
-}
-
-// failureOf returns the best grade among the targets that are down or lossy, or 0 if there are none. It decides the
-// choice if nothing is healthy. The first row that fits applies:
-//
-//	the votes                                                grade
-//	that are not up all see it work again                    recovering
-//	are not all down: it works sometimes, or for other hosts partial
-//	mostly get the page too late, or meet a rate limit       partial
-//	mostly get a wrong page or certificate                   wrong
-//	mostly get no answer                                     silent
-//	mostly are refused                                       refused
-func failureOf(targets []targetVerdict) (best gradeSet) {
-	for _, t := range targets {
-		if t.state != Down && (t.target.ID&serviceBit == 0 || !t.failsInPart()) {
-			continue
-		}
-
-		grade, cause := gradeWrong, Vote{Detail: strings.TrimPrefix(commonCause(t.counted, VoteLossy), ": ")}
-		reaches := func(c Counted) bool {
-			return (c.Vote.State != VoteDown || c.Vote.Detail == "") && !(c.fromItself && cause.Silent() && t.state == Down)
-		}
-		switch {
-		case cause.Detail == "":
-			grade = gradeRecovering
-		case slices.ContainsFunc(t.counted, reaches):
-			grade = gradePartial
-		case strings.HasPrefix(cause.Detail, overLimit), cause.Detail == "status 429":
-			grade = gradePartial
-		case cause.Silent():
-			grade = gradeSilent
-		case cause.Detail == refused:
-			grade = gradeRefused
-		}
-		best = min(cmp.Or(best, grade), grade)
-	}
-	return best
-}
-
-// Silent reports whether the verdict is down because probes get no answer. Only then may an upstream be the cause.
-func (v *Verdict) Silent() bool { return v.Measured == Down && !v.answers }
-
-// Recovering reports whether the verdict is down only because of the recovery delay.
-func (v *Verdict) Recovering() bool {
-	return v.Measured == Down && !v.Stale && v.failure == gradeRecovering
 }
 
 // countsNodes reports whether countNodes judges a target. It does so for an address outside all colos, and for one that
@@ -442,4 +248,230 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteStat
 		}
 	}
 	return ""
+}
+
+// countQuorum counts the votes by provider group. Each colo has one vote, by the majority of its nodes, and each group has one, by the
+// majority of its colos. A tie means up. A vote is bad if its state is the given one or worse.
+//
+//	groups that say bad                                                           result
+//	half or fewer                                                                 no quorum
+//	more than half, and the target is confirmed down                              quorum
+//	more than half, even without the groups behind any one other upstream         quorum
+//	more than half, but not without the groups behind a certain other upstream    no quorum
+//
+// Other upstreams are those that the target's uplink does not use. If such an upstream fails, the groups behind it may
+// report a target down that all others reach. An upstream that all groups use is not left out.
+//
+// A target that is confirmed down stays down until the majority reports it up. Otherwise the votes of a colo that was
+// cut off, and is heard again, could change the state of the target to up, although the other colos have not seen it
+// recover.
+func countQuorum(n *Network, t Target, votes []Counted, least VoteState, confirmed bool) voteCount {
+	r := voteCount{groups: groupVotes(n, votes, least)}
+	bad, of := tally(r.groups, "")
+	r.summary = fmt.Sprintf("%d of %d provider groups say up", of, of)
+	if r.anyBad = bad > 0; !r.anyBad {
+		return r
+	}
+	r.summary = fmt.Sprintf("%d of %d provider groups say %s%s", bad, of, least, commonCause(votes, least))
+	if 2*bad <= of {
+		r.summary += ", no majority"
+		return r
+	}
+	for _, upstream := range n.upstreams {
+		if n.uplinks[t.Uplink].Has(upstream) {
+			continue
+		}
+		if bad, of := tally(r.groups, upstream); of > 0 && 2*bad <= of {
+			if r.byHistory = confirmed; confirmed {
+				break
+			}
+			r.summary += ", but " + upstream + " alone would explain it"
+			return r
+		}
+	}
+	r.reached = true
+	return r
+}
+
+// group is a provider group: all colos with the same set of upstreams. If an upstream fails, all of them may be wrong together.
+type group struct {
+	upstreams []string
+	bad, all  int // number of colos that vote for the bad state, and of all colos that vote
+}
+
+func (g *group) majorityBad() bool { return 2*g.bad > g.all }
+
+func (g *group) name() string { return strings.Join(g.upstreams, "+") }
+
+// groupVotes gives each colo one vote, and sorts the colos into provider groups. Nodes outside all colos count as a colo without upstreams.
+func groupVotes(n *Network, votes []Counted, least VoteState) []group {
+	nodes := map[string]*group{} // by colo; here bad and all count nodes instead of colos
+	for _, v := range votes {
+		colo := v.Colo
+		if _, ok := n.Colo(colo); !ok {
+			colo = ""
+		}
+		g := nodes[colo]
+		if g == nil {
+			g = &group{upstreams: coloUpstreams(n, colo)}
+			nodes[colo] = g
+		}
+		g.all++
+		if v.Vote.State >= least {
+			g.bad++
+		}
+	}
+	bySet := map[string]int{}
+	var groups []group
+	for _, colo := range nodes {
+		i, ok := bySet[colo.name()]
+		if !ok {
+			i = len(groups)
+			bySet[colo.name()] = i
+			groups = append(groups, group{upstreams: colo.upstreams})
+		}
+		groups[i].all++
+		if colo.majorityBad() {
+			groups[i].bad++
+		}
+	}
+	return groups
+}
+
+// tally counts the provider groups, and how many of them vote for the bad state. It omits the groups that use the excluded upstream.
+func tally(groups []group, excluded string) (bad, of int) {
+	for i := range groups {
+		if excluded != "" && slices.Contains(groups[i].upstreams, excluded) {
+			continue
+		}
+		of++
+		if groups[i].majorityBad() {
+			bad++
+		}
+	}
+	return bad, of
+}
+
+// coloUpstreams returns the upstreams of a colo, sorted, or nil if the network does not have the colo.
+func coloUpstreams(n *Network, colo string) []string {
+	if c, ok := n.byName[colo]; ok {
+		return n.upstreamsOf[c]
+	}
+	return nil
+}
+
+// countInside counts the votes from the target's own colo. The majority decides, and a tie means up.
+func countInside(votes []Counted, least VoteState) voteCount {
+	bad := 0
+	for _, v := range votes {
+		if v.Vote.State >= least {
+			bad++
+		}
+	}
+	if bad == 0 {
+		return voteCount{summary: fmt.Sprintf("no vote from outside the colo; %d of %d nodes in the colo say up", len(votes), len(votes))}
+	}
+	return voteCount{anyBad: true, reached: 2*bad > len(votes), summary: fmt.Sprintf("no vote from outside the colo; %d of %d nodes in the colo say %s%s",
+		bad, len(votes), least, commonCause(votes, least))}
+}
+
+// commonCause returns the most frequent cause of the bad votes, such as ": timeout".
+func commonCause(votes []Counted, least VoteState) string {
+	count, best := map[string]int{}, ""
+	for _, v := range votes {
+		if v.Vote.State < least || v.Vote.Detail == "" {
+			continue
+		}
+		d := v.Vote.Detail
+		count[d]++
+		if best == "" || count[d] > count[best] || count[d] == count[best] && d < best {
+			best = d
+		}
+	}
+	if best == "" {
+		return ""
+	}
+	return ": " + best
+}
+
+// A probe fails in one of two ways. A refusal, a wrong page or a bad certificate comes from the server, so the way
+// there works. Silence can have any cause: the server, an upstream, or the observer's own connection.
+
+// Silent reports whether the last probe got no answer from the target in time. It reads the detail, because this is all
+// that the votes of earlier releases say.
+func (v Vote) Silent() bool {
+	return v.Detail == "timeout" || strings.HasPrefix(v.Detail, "slow: ") ||
+		strings.Contains(v.Detail, " route") || strings.HasSuffix(v.Detail, "unreachable")
+}
+
+// unanswered reports whether the probes or their packets are lost.
+func (v Vote) unanswered() bool { return v.Silent() && !strings.HasPrefix(v.Detail, overLimit) }
+
+// answered reports whether the last probe failed although the target answered.
+func (v Vote) answered() bool { return v.Detail != "" && !v.Silent() }
+
+// mends reports whether a target works again, although the vote is not up yet.
+func (v Vote) mends() bool { return v.State != VoteUp && v.Detail == "" }
+
+// overLimit begins the detail of a probe that passed, but took longer than Check.Slow.
+const overLimit = "slow: over "
+
+// nextAnswers reports whether most failed probes of the targets got an answer. A target that recovers has no failed
+// probe, so the finding of v, the previous verdict, stays.
+func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
+	answered, silent := 0, 0
+	for _, t := range targets {
+		answered += util.Count(t.counted, func(c Counted) bool { return c.Vote.answered() })
+		silent += util.Count(t.counted, func(c Counted) bool { return c.Vote.Silent() })
+	}
+
+	if answered+silent == 0 {
+		return v != nil && v.answers && (v.Measured > Up || v.Lossy || v.Loss > 0)
+	}
+	return answered >= silent
+}
+
+// failureOf returns the best grade among the targets that are down or lossy, or 0 if there are none. It decides the
+// choice if nothing is healthy. The first row that fits applies:
+//
+//	the votes                                                grade
+//	that are not up all see it work again                    recovering
+//	are not all down: it works sometimes, or for other hosts partial
+//	mostly get the page too late, or meet a rate limit       partial
+//	mostly get a wrong page or certificate                   wrong
+//	mostly get no answer                                     silent
+//	mostly are refused                                       refused
+func failureOf(targets []targetVerdict) (best gradeSet) {
+	for _, t := range targets {
+		if t.state != Down && (t.target.ID&serviceBit == 0 || !t.failsInPart()) {
+			continue
+		}
+
+		grade, cause := gradeWrong, Vote{Detail: strings.TrimPrefix(commonCause(t.counted, VoteLossy), ": ")}
+		reaches := func(c Counted) bool {
+			return (c.Vote.State != VoteDown || c.Vote.Detail == "") && !(c.fromItself && cause.Silent() && t.state == Down)
+		}
+		switch {
+		case cause.Detail == "":
+			grade = gradeRecovering
+		case slices.ContainsFunc(t.counted, reaches):
+			grade = gradePartial
+		case strings.HasPrefix(cause.Detail, overLimit), cause.Detail == "status 429":
+			grade = gradePartial
+		case cause.Silent():
+			grade = gradeSilent
+		case cause.Detail == refused:
+			grade = gradeRefused
+		}
+		best = min(cmp.Or(best, grade), grade)
+	}
+	return best
+}
+
+// Silent reports whether the verdict is down because probes get no answer. Only then may an upstream be the cause.
+func (v *Verdict) Silent() bool { return v.Measured == Down && !v.answers }
+
+// Recovering reports whether the verdict is down only because of the recovery delay.
+func (v *Verdict) Recovering() bool {
+	return v.Measured == Down && !v.Stale && v.failure == gradeRecovering
 }

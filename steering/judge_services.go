@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -18,19 +19,6 @@ type ServiceVerdict struct {
 	Site Site // of an address outside all colos
 
 	kept time.Time // see keptUntil
-}
-
-// fewServices is the number of services up to which each is judged by itself.
-const fewServices = 100
-
-// calmServices has what Verdicts knows about the services that it does not list. It is immutable.
-type calmServices struct {
-	roster    *Roster
-	sites     map[TargetID]Site // of the services that are located
-	points    pointTable        // the locations in sites, for answers
-	sitesFrom Digest            // Facts.Map
-	buckets   []Verdict         // the one verdict on all of them in a bucket; nil: every service is listed
-	unchecked Verdict           // on those without a check
 }
 
 // judgeServices judges each service like an uplink with one target. Services do not count for upstreams, because a
@@ -89,6 +77,9 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 const FirstAnswer = time.Second
 
 const notChecked = "not checked"
+
+// fewServices is the number of services up to which each is judged by itself.
+const fewServices = 100
 
 // notableServices returns the services that need a verdict of their own, sorted by ID. These are all if there are few.
 // Otherwise they are those with a vote in a sheet or bulletin, those that are drained, and those with a recent history.
@@ -197,6 +188,24 @@ func (v *Verdicts) judgeBuckets(f *Facts) {
 	}
 }
 
+// calmServices has what Verdicts knows about the services that it does not list. It is immutable.
+type calmServices struct {
+	roster    *Roster
+	sites     map[TargetID]Site // of the services that are located
+	points    pointTable        // the locations in sites, for answers
+	sitesFrom Digest            // Facts.Map
+	buckets   []Verdict         // the one verdict on all of them in a bucket; nil: every service is listed
+	unchecked Verdict           // on those without a check
+}
+
+// of returns the verdict on a service that is not listed.
+func (c *calmServices) of(s *Service) *Verdict {
+	if s.Check == "" {
+		return &c.unchecked
+	}
+	return &c.buckets[s.ID.Bucket()]
+}
+
 // indexServices returns the index and the sites of the services. It locates only those that earlier verdicts lack.
 func (f *Facts) indexServices() calmServices {
 	var before calmServices
@@ -241,109 +250,6 @@ func (f *Facts) locate(s *Service) Site {
 		return Site{At: f.HostsAt[s.Host]}
 	}
 	return f.Locate(s.Addr)
-}
-
-// of returns the verdict on a service that is not listed.
-func (c *calmServices) of(s *Service) *Verdict {
-	if s.Check == "" {
-		return &c.unchecked
-	}
-	return &c.buckets[s.ID.Bucket()]
-}
-
-// In a mass failure, tens of thousands of services are down, and few of them change from one judgement to the next.
-// So Judge keeps a verdict whose votes are the same, unless the passing of time may change it.
-
-const (
-	// settleTime is the age from which the age of a vote no longer matters, in addition to Facts.Stale.
-	settleTime = 3 * time.Second
-	// keepTime is how long a verdict is kept, so that its times stay recent. Some are kept up to twice as long, to
-	// spread the work.
-	keepTime = 10 * time.Second
-)
-
-// basis is what the verdicts on services were made from. It is immutable.
-type basis struct {
-	sheets []Heard
-	common string // describes all else that matters to them, except for the time and the roster
-}
-
-// keptUntil returns until when a new verdict on a service stays as it is, if its basis does.
-func (s *ServiceVerdict) keptUntil(f *Facts) time.Time {
-	recent := func(c Counted) bool { return f.Now.Sub(c.Vote.Since) < f.Stale+settleTime }
-	calm := s.State == Up && !slices.ContainsFunc(s.Votes, func(c Counted) bool { return c.Vote.State != VoteUp })
-	if calm || f.Now.Sub(s.newVoters) < settleTime || s.Ramp.Active() || s.Turning || s.State == Drained || slices.ContainsFunc(s.Votes, recent) {
-		return time.Time{}
-	}
-	return f.Now.Add(keepTime + time.Duration(s.ID%TargetID(keepTime)))
-}
-
-// findKept sets the basis of the verdicts, and returns the IDs of the services whose earlier verdicts stay, sorted.
-func (v *Verdicts) findKept(f *Facts, blind map[string]bool) (kept []TargetID) {
-	if len(f.Services) <= fewServices {
-		return nil
-	}
-
-	common := fmt.Append(nil, v.Alone, f.Now.Sub(v.met) < afterMeeting, v.legacy, blind, v.sights,
-		f.Stale, f.Ramp, f.Map, f.drainedAddresses())
-	for _, h := range f.Sheets {
-		common = fmt.Append(common, h.Sheet.Observer, h.Sheet.Colo, h.Age <= f.Stale, h.Bulletin != nil)
-	}
-	v.basis = basis{slices.Clone(f.Sheets), string(common)}
-
-	old := f.Before
-	if old == nil || old.basis.common != v.basis.common || old.network != v.network ||
-		old.calm.roster != v.calm.roster ||
-		len(old.badBorders[ipv4])+len(old.badBorders[ipv6]) > 0 {
-		return nil
-	}
-
-	changed, buckets := v.basis.changesSince(&old.basis)
-	for i := range old.Services {
-		s := &old.Services[i]
-		if left := s.kept.Sub(f.Now); left > 0 && left <= 2*keepTime && !changed[s.ID] && !buckets[s.ID.Bucket()] {
-			kept = append(kept, s.ID)
-		}
-	}
-	return kept
-}
-
-// changesSince returns the targets and buckets on which votes may have changed. Both have the same observers.
-func (b *basis) changesSince(old *basis) (targets map[TargetID]bool, buckets [Buckets]bool) {
-	targets = map[TargetID]bool{}
-	for i, h := range b.sheets {
-		was := old.sheets[i]
-		addDifferences(targets, was.Sheet.Votes, h.Sheet.Votes)
-		if h.Bulletin == was.Bulletin {
-			continue
-		}
-
-		addDifferences(targets, was.Bulletin.Votes, h.Bulletin.Votes)
-		for j := range buckets {
-			buckets[j] = buckets[j] || was.Bulletin.Buckets[j] != h.Bulletin.Buckets[j]
-		}
-	}
-	return targets, buckets
-}
-
-// addDifferences adds the targets on which two lists of votes differ. If the lists are not sorted, it adds too many.
-func addDifferences(targets map[TargetID]bool, a, b []Vote) {
-	for len(a)+len(b) > 0 {
-		switch {
-		case len(a) > 0 && len(b) > 0 && a[0] == b[0]:
-			a, b = a[1:], b[1:]
-		case len(b) == 0 || len(a) > 0 && a[0].Target < b[0].Target:
-			targets[a[0].Target], a = true, a[1:]
-		default:
-			targets[b[0].Target], b = true, b[1:]
-		}
-	}
-}
-
-// keeps reports whether the earlier verdict on a service stays, so that its votes need not be counted.
-func (b *ballot) keeps(id TargetID) bool {
-	_, found := slices.BinarySearch(b.kept, id)
-	return found
 }
 
 // An edit of check= makes new services, but the servers are the same. So a new service begins with the verdict on the
@@ -412,6 +318,29 @@ func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
 		vote.Detail = detail
 	}
 	return vote
+}
+
+// The detail of a vote that names a port ends in one of these. Earlier releases read "unreachable" as silence.
+const (
+	portSilent  = "unreachable"
+	portDoubted = "seems unreachable" // the observer may be the cause: others answer the vote, but do not count it
+	portRefuses = "refuses"
+
+	refused = "connection refused"
+)
+
+// namedPort returns the port that a vote names.
+func (v Vote) namedPort() (e endpoint, port string, ok bool) {
+	host, rest, _ := strings.Cut(v.Detail, " port ")
+	port, fault, _ := strings.Cut(rest, " ")
+	if fault != portSilent && fault != portDoubted && fault != portRefuses {
+		return e, "", false
+	}
+
+	if e.addr, _ = netip.ParseAddr(host); !e.addr.IsValid() {
+		e.host = host
+	}
+	return e, port, true
 }
 
 // Concerned returns the services for which a vote of another node counts.

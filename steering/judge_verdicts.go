@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"maps"
-	"math/bits"
 	"slices"
 	"sort"
 	"time"
@@ -333,17 +332,6 @@ func (v *Verdicts) worstFor(uplink *Verdict, run Run) *Verdict {
 	return uplink
 }
 
-// combineGrades returns the grade of a service in an uplink. This is the worse of the two, or gradeDrainedDown if one
-// is drained and the other down. The result has the flags of both.
-func combineGrades(uplink, service gradeSet) gradeSet {
-	const flags = unsettled | ramping
-	both := uplink | service
-	if both&gradeDown != 0 && both&gradeDrained != 0 {
-		both |= gradeDrainedDown
-	}
-	return 1<<(bits.Len16(uint16(both&^flags))-1) | both&flags
-}
-
 func (v *Verdicts) listedServices() []ServiceVerdict {
 	if v == nil {
 		return nil
@@ -528,10 +516,6 @@ func (c *calmServices) looksLike(d *calmServices) bool {
 		slices.EqualFunc(c.buckets, d.buckets, func(v, w Verdict) bool { return v.looksLike(&w) })
 }
 
-func (g *gradeTable) equals(h *gradeTable) bool {
-	return slices.Equal(g.uplinks, h.uplinks) && slices.Equal(g.uplinkSlices, h.uplinkSlices) && slices.Equal(g.services, h.services)
-}
-
 // looksLike compares what an answer says about a verdict (RFC 8914).
 func (v *Verdict) looksLike(w *Verdict) bool { return v.State == w.State && v.Stale == w.Stale }
 
@@ -643,32 +627,4 @@ func (v *Verdict) dropVotes() {
 		v.Families[ipv4].dropVotes()
 		v.Families[ipv6].dropVotes()
 	}
-}
-
-// drainBy marks the verdict on a service as drained. The measured state stays visible.
-func (v *Verdict) drainBy(o Override) {
-	v.drain()
-	v.Reason = fmt.Sprintf("%s; measured %s: %s", o, v.Measured, v.Reason)
-}
-
-// drainedAddresses returns the active drains of single addresses and hosts.
-func (f *Facts) drainedAddresses() map[endpoint]Override {
-	drains := map[endpoint]Override{}
-	for _, o := range f.Overrides {
-		if e, ok := o.Place.endpoint(); ok && o.Active(f.Now) {
-			drains[e] = o
-		}
-	}
-	return drains
-}
-
-// leftByName returns the addresses and colos that the clients of each name have left.
-func (f *Facts) leftByName() map[string][]string {
-	left := map[string][]string{}
-	for _, o := range f.Overrides {
-		if name, at, ok := o.Place.Left(); ok && o.Active(f.Now) {
-			left[name] = append(left[name], at)
-		}
-	}
-	return left
 }

@@ -3,9 +3,7 @@ package steering
 import (
 	"cmp"
 	"iter"
-	"net/netip"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -192,94 +190,8 @@ func (b *Bulletin) gaps() *[Buckets]bool {
 	return &gaps
 }
 
-// namedPort returns the port that a vote names.
-func (v Vote) namedPort() (e endpoint, port string, ok bool) {
-	host, rest, _ := strings.Cut(v.Detail, " port ")
-	port, fault, _ := strings.Cut(rest, " ")
-	if fault != portSilent && fault != portDoubted && fault != portRefuses {
-		return e, "", false
-	}
-
-	if e.addr, _ = netip.ParseAddr(host); !e.addr.IsValid() {
-		e.host = host
-	}
-	return e, port, true
-}
-
 // Plain reports whether a vote says no more than "up", so that a bulletin can omit it. ramp is Facts.Ramp.
 func (v Vote) Plain(ramp time.Duration, now time.Time) bool {
 	return v.State == VoteUp && !v.Turning &&
 		(!v.Rose || !targetRamp([]Counted{{Vote: v}}, Facts{Ramp: ramp, Now: now}).Active())
 }
-
-// isClean reports whether a vote shows a way that works. A wrong answer does so, too.
-func (v Vote) isClean() bool { return v.State == VoteUp && !v.Turning || v.answered() }
-
-// isLost reports whether a vote shows that nothing arrives, or soon will.
-func (v Vote) isLost() bool { return v.State == VoteDown && !v.answered() || v.Turning && v.Silent() }
-
-// mends reports whether a target works again, although the vote is not up yet.
-func (v Vote) mends() bool { return v.State != VoteUp && v.Detail == "" }
-
-// fell returns when a vote became down. Any other trouble goes on now.
-func (v Vote) fell(now time.Time) time.Time {
-	if v.State == VoteDown {
-		return v.Since
-	}
-	return now
-}
-
-// explainsSince returns since when the trouble with a witness may be the cause of down votes:
-//
-//	the witness                       explains those that fell
-//	has worked again for a moment     never
-//	has been just lossy for a moment  in the last seconds: a line that carries most packets causes no long silence
-//	any other                         since shortly before its trouble began
-func (v Vote) explainsSince(now time.Time) time.Time {
-	mends, age := v.mends(), now.Sub(v.Since)
-	switch {
-	case mends && age > 4*time.Second:
-		return endOfTime
-	case v.State == VoteLossy && !v.Turning && (age > 2*time.Second || mends):
-		return now.Add(-sameTrouble)
-	case v.State == VoteDown:
-		return v.troubleBegan(now).Add(-sameTrouble / 2)
-	}
-	return v.troubleBegan(now).Add(-sameTrouble)
-}
-
-// troubleBegan returns when a witness began to fail. One that is still up has answered less and less.
-func (v Vote) troubleBegan(now time.Time) time.Time {
-	if v.State == VoteUp {
-		return now
-	}
-	return v.Since.Add(-v.Doubt)
-}
-
-// A probe fails in one of two ways. A refusal, a wrong page or a bad certificate comes from the server, so the way
-// there works. Silence can have any cause: the server, an upstream, or the observer's own connection.
-
-// Silent reports whether the last probe got no answer from the target in time. It reads the detail, because this is all
-// that the votes of earlier releases say.
-func (v Vote) Silent() bool {
-	return v.Detail == "timeout" || strings.HasPrefix(v.Detail, "slow: ") ||
-		strings.Contains(v.Detail, " route") || strings.HasSuffix(v.Detail, "unreachable")
-}
-
-// unanswered reports whether the probes or their packets are lost.
-func (v Vote) unanswered() bool { return v.Silent() && !strings.HasPrefix(v.Detail, overLimit) }
-
-// answered reports whether the last probe failed although the target answered.
-func (v Vote) answered() bool { return v.Detail != "" && !v.Silent() }
-
-// overLimit begins the detail of a probe that passed, but took longer than Check.Slow.
-const overLimit = "slow: over "
-
-// The detail of a vote that names a port ends in one of these. Earlier releases read "unreachable" as silence.
-const (
-	portSilent  = "unreachable"
-	portDoubted = "seems unreachable" // the observer may be the cause: others answer the vote, but do not count it
-	portRefuses = "refuses"
-
-	refused = "connection refused"
-)
