@@ -1,14 +1,11 @@
 package zones
 
 import (
-	"bytes"
-	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/miekg/dns"
-
-	"leeward/internal/util"
 )
 
 // Change is the difference between one version of a zone and the next, like a difference sequence of IXFR (RFC 1995 section 4). It is
@@ -40,14 +37,6 @@ func (c *Change) Check(origin Name) error {
 		}
 	}
 	return nil
-}
-
-// Serial returns the serial of an SOA, and 0 for other records.
-func (r *Record) Serial() uint32 {
-	if len(r.RData) < 20 {
-		return 0
-	}
-	return binary.BigEndian.Uint32([]byte(r.RData[len(r.RData)-20:]))
 }
 
 // forward reports whether the change increased the serial. Secondaries can only get such changes.
@@ -168,111 +157,54 @@ func (s *RRset) appendMissingFrom(other *RRset, to []Record) []Record {
 	return to
 }
 
-// maxLookAhead is the maximum number of RRsets that lookAhead compares.
-const maxLookAhead = 64
-
-// pairRRsets finds RRsets with the same key in two lists. For each RRset of the second list, it calls pair with its partner in the
-// first list, or nil, and with its index. It returns the RRsets of the first list without a partner.
-//
-// Two versions of a zone have their RRsets in nearly the same order. So pairRRsets walks both lists side by side, and needs a map only
-// for the few RRsets that have moved.
-func pairRRsets(before, after []*RRset, pair func(was *RRset, at int)) (gone []*RRset) {
-	var lost []*RRset
-	var found []int
-	i, j := 0, 0
-	for i < len(before) && j < len(after) {
-		if before[i].sameKey(after[j]) {
-			pair(before[i], j)
-			i, j = i+1, j+1
-			continue
-		}
-		skip, leap := lookAhead(before[i:], after[j]), lookAhead(after[j:], before[i])
-		if skip < 0 && leap < 0 {
-			skip, leap = 1, 1
-		} else if leap < 0 || skip >= 0 && skip <= leap {
-			leap = 0
-		} else {
-			skip = 0
-		}
-		lost = append(lost, before[i:i+skip]...)
-		for ; leap > 0; leap-- {
-			found = append(found, j)
-			j++
-		}
-		i += skip
-	}
-	lost = append(lost, before[i:]...)
-	for ; j < len(after); j++ {
-		found = append(found, j)
-	}
-	return pairRest(lost, after, found, pair)
-}
-
-// lookAhead returns the index of the RRset with the same key as s. It searches only the first maxLookAhead RRsets, and returns -1 if
-// they do not have it.
-func lookAhead(list []*RRset, s *RRset) int {
-	for i, other := range list[:min(len(list), maxLookAhead)] {
-		if other.sameKey(s) {
-			return i
+// NewChange returns a change of a zone. It takes the two lists of an IXFR difference sequence, each of which begins with an SOA (RFC
+// 1995 section 4).
+func NewChange(origin Name, removed, added []dns.RR) (*Change, error) {
+	c := newCollector(Source{Origin: origin}, time.Time{})
+	var lists [2][]Record
+	for i, rrs := range [...][]dns.RR{removed, added} {
+		for _, rr := range rrs {
+			rec, err := c.recordOf(rr, filePosition{})
+			if err != nil {
+				return nil, c.wrap(err)
+			}
+			lists[i] = append(lists[i], rec)
 		}
 	}
-	return -1
+	return ChangeOf(origin, lists[0], lists[1])
 }
 
-// pairRest pairs the RRsets that pairRRsets did not find side by side.
-func pairRest(lost, after []*RRset, found []int, pair func(was *RRset, at int)) (gone []*RRset) {
-	byKey := make(map[rrsetKey]*RRset, len(lost))
-	for _, s := range lost {
-		byKey[s.key()] = s
-	}
-	for _, at := range found {
-		key := after[at].key()
-		pair(byKey[key], at)
-		delete(byKey, key)
-	}
-	return util.Filter(lost, func(s *RRset) bool { return byKey[s.key()] == s })
-}
-
-func (s *RRset) key() rrsetKey { return rrsetKey{s.Owner.Lower(), s.Type, s.Covers()} }
-
-// sameKey reports whether two RRsets have the same key.
-func (s *RRset) sameKey(other *RRset) bool {
-	return s == other || s.Type == other.Type && s.Covers() == other.Covers() && s.Owner.equalFold(other.Owner)
-}
-
-// equal reports whether two RRsets have the same records in the same order.
-func (s *RRset) equal(other *RRset) bool {
-	switch {
-	case s == other:
-		return true
-	case s == nil || other == nil || s.Owner != other.Owner || s.Type != other.Type || s.TTL != other.TTL,
-		!bytes.Equal(s.octets(), other.octets()):
-		return false
-	}
-	return s.Signatures().equal(other.Signatures())
-}
-
-// reuseRRsets lets the next version of a zone share all unchanged RRsets with the last version. In the second list, which must be new,
-// it replaces unchanged RRsets by those of the first list. It copies the others, so that the memory of the parser can be freed. It
-// returns the lower-case owners of all RRsets that differ, except for the SOA.
-func reuseRRsets(before, after []*RRset) (touched map[Name]bool) {
-	touched = map[Name]bool{}
-	touch := func(s *RRset) {
-		if s.Type != dns.TypeSOA {
-			touched[s.Owner.Lower()] = true
+// ChangeOf does the same as NewChange for records in wire form.
+func ChangeOf(origin Name, removed, added []Record) (*Change, error) {
+	c := newCollector(Source{Origin: origin}, time.Time{})
+	for _, list := range [...][]Record{removed, added} {
+		for i := range list {
+			if err := c.checkRecord(list[i]); err != nil {
+				return nil, c.wrap(err)
+			}
+			list[i].TTL = c.validTTL(list[i].Owner, list[i].TTL, filePosition{})
+		}
+		isSOA := func(rec Record) bool { return rec.Type == dns.TypeSOA }
+		if len(list) == 0 || !isSOA(list[0]) || slices.ContainsFunc(list[1:], isSOA) {
+			return nil, c.wrap(fmt.Errorf("a difference must start with an SOA and contain no other SOA"))
 		}
 	}
-	gone := pairRRsets(before, after, func(was *RRset, at int) {
-		if was.equal(after[at]) {
-			after[at] = was
-			return
-		}
-		touch(after[at])
-		after[at] = after[at].clone()
-	})
-	for _, s := range gone {
-		touch(s)
-	}
-	sign(&arena{}, after)
-	return touched
+	return &Change{Before: removed[0], After: added[0], Removed: removed[1:], Added: added[1:]}, nil
 }
+
+// After returns the digest of the zone after a change, if d is the digest before the change.
+func (d Digest) After(c *Change) Digest {
+	for _, r := range append([]Record{c.Before}, c.Removed...) {
+		d.remove(r)
+	}
+	for _, r := range append([]Record{c.After}, c.Added...) {
+		d.add(r.Owner, r.Type, r.TTL, []byte(r.RData))
+	}
+	return d
+}
+
+// Before returns the digest of the zone before a change, if d is the digest after the change.
+func (d Digest) Before(c *Change) Digest { return d.After(c.inverse()) }
+
+// Ahead reports whether serial a is greater than b (RFC 1982 section 3.2). If they differ by exactly half the range, neither is.
+func Ahead(a, b uint32) bool { return a != b && a-b < 1<<31 }

@@ -5,22 +5,31 @@
 // The package builds no DNS messages and writes no files. It does not choose addresses for a client: a steered RRset
 // only says in which uplinks its addresses are.
 //
-// How a file becomes an answer:
+// After name.go and record.go, the name of a file begins with its job. Read the jobs in this order:
 //
-//	parse.go, scanner.go, entry.go, collect.go    the text of a file becomes RRsets
-//	content.go, tree.go                           the RRsets become the tree of one version
-//	steer.go, hosts.go                            policies give RRsets their runs and targets
-//	lookup.go, denial.go                          a query finds its zone, its node, its RRset, and proofs
+//  1. rrset: the records of one name and type. Start at rrset.go.
+//  2. zone: one version of a zone, and how a query finds its answer there. Start at zone.go and zone_lookup.go.
+//  3. tree: from RRsets to the nodes of a version. Start at tree.go.
+//  4. parse: from the text of a file to checked RRsets. Start at Parse in parse.go.
+//  5. change: the differences between versions, and the history of a zone. Start at change.go.
+//  6. sign: DNSSEC signatures, made when an answer needs them. Start at Zone.Sign in sign.go.
+//  7. store: from a directory of files to the zones in service. Start at store.go.
 //
-// What happens after an edit:
+// After an edit, an event starts a scan (store_run.go). The scan lists the files (store_files.go), reads the changed
+// ones, and holds or verifies each new version (store_read.go). Then it saves the version for the next start
+// (store_keep.go) and puts it into service (store_scan.go).
 //
-//	store_run.go, store_scan.go                   an event starts a scan of all files
-//	store_files.go, store_read.go                 changed files are read
-//	store_accept.go                               the new version is held, or verified
-//	store_apply.go, store_keep.go                 it goes into service, and is saved for the next start
+// The time to apply a Change does not depend on the size of the zone. The changed RRsets become a layer on top of the
+// others (zone_content.go). The new tree and NSEC chain share all unchanged parts with the old ones (tree_update.go,
+// sign_chain.go).
 //
-// How a change becomes the next version, in time that does not depend on the size of the zone:
+// # Terms
 //
-//	history.go, layers.go                         the changed RRsets become a layer on top of the others
-//	tree_update.go, chain_update.go               the tree and the NSEC chain share all parts that stay
+//   - A version is the immutable state of a zone. It is in service while queries get their answers from it.
+//   - The content of a version is its records as written, before steering and signing.
+//   - An edit is held if the file is valid, but the store waits for an operator to accept it.
+//   - An unready zone is configured, but has no data.
+//   - A zone cut or DNAME occludes the names below it: their records do not answer queries.
+//   - A stamp is the metadata of a file that shows whether the file has changed.
+//   - Reach, run and service are terms of package steering.
 package zones

@@ -172,3 +172,52 @@ func ALabels(s string) (string, error) {
 	}
 	return asked, nil
 }
+
+// equalFold reports whether two names are equal, ignoring case (RFC 4343).
+func (n Name) equalFold(other Name) bool {
+	return len(n) == len(other) && (n == other || n.Lower() == other.Lower())
+}
+
+// countLabels returns the number of labels of a name in wire form, not counting the root.
+func countLabels(name []byte) int {
+	count := 0
+	for len(name) > 0 && name[0] != 0 && int(name[0]) < len(name) {
+		name = name[1+int(name[0]):]
+		count++
+	}
+	return count
+}
+
+// skipLabels returns the name without its first labels.
+func skipLabels(name []byte, count int) []byte {
+	for ; count > 0 && len(name) > 1 && int(name[0])+1 < len(name); count-- {
+		name = name[1+int(name[0]):]
+	}
+	return name
+}
+
+// sortKey appends a key for a lower-case name. Keys sort in the canonical order of names (RFC 4034 section 6.1). A key has the labels
+// from the root down, each followed by the octet 0. Octets 0 and 1 in labels become 1 1 and 1 2.
+func sortKey(key, name []byte) []byte {
+	var starts [maxName / 2]uint8
+	count := 0
+	for at := 0; name[at] != 0; at += 1 + int(name[at]) {
+		starts[count] = uint8(at)
+		count++
+	}
+	for count > 0 {
+		count--
+		at := int(starts[count])
+		for _, c := range name[at+1 : at+1+int(name[at])] {
+			if c < 2 {
+				key = append(key, 1)
+				c++
+			}
+			key = append(key, c)
+		}
+		key = append(key, 0)
+	}
+	return key
+}
+
+func isWildcard(name Name) bool { return name[0] == 1 && name[1] == '*' }

@@ -2,13 +2,17 @@ package zones
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/miekg/dns"
 
 	"leeward/steering"
+	"leeward/zones/internal/rdata"
 )
 
 // Source is a zone file to parse.
@@ -123,4 +127,186 @@ func (c *collector) checkZONEMD(data *content) error {
 	}
 	c.warn(at, "%s", warning)
 	return nil
+}
+
+// Draft is a zone that was parsed for inspection. It knows the position of each record in the file.
+type Draft struct {
+	Zone      *Zone
+	Warnings  []Warning // warnings from parsing the file
+	sets      []*RRset
+	collector *collector
+}
+
+// Entry is an entry of a zone file (RFC 1035 section 5.1).
+type Entry struct {
+	File   string
+	Line   int      // number of its first line
+	Words  []string // without quotes, parentheses and comments, but with escapes
+	Bare   bool     // it starts with a blank, so it has the owner of the previous entry
+	Record dns.RR   // nil for a directive, and for an entry without words
+	Saved  string   // encoding of the file, if other name servers cannot read it; then only File and Line are also set
+
+	CR     bool   // lines of the file end in CR or CRLF; then only File and Line are also set
+	Text   string // as written, with comments
+	Quoted []bool // by word: it is in quotes
+}
+
+// ParseDraft parses a zone like Parse, and calls look() for each entry, in the order of the file.
+func ParseDraft(src Source, look func(Entry)) (*Draft, error) {
+	c := newCollector(src, time.Now())
+	c.onEntry, c.places = look, map[*RRset][]filePosition{}
+	data, err := c.parseFile(src)
+	if err != nil {
+		return nil, err
+	}
+	return &Draft{Zone: data.build(src.Network, data.serial), Warnings: c.warnings, sets: data.sets(), collector: c}, nil
+}
+
+// Sets returns all RRsets as written, without steering, in the order of their first records. The caller must not change them.
+func (d *Draft) Sets() []*RRset { return d.sets }
+
+// Place returns the position of a record, given its RRset from Sets and its index in that RRset.
+func (d *Draft) Place(s *RRset, record int) (file string, line int) {
+	at := d.collector.places[s][record]
+	return at.file, at.line
+}
+
+// Relative returns a name as the file would write it: "www", "@", or in full if it is outside the zone.
+func (d *Draft) Relative(n Name) string { return n.relative(d.collector.origin) }
+
+// Dotless reports whether a name ends in the origin of the zone twice, as happens when a final dot is missing.
+func (d *Draft) Dotless(n Name) bool { return n.Lower().repeatsOrigin(d.collector.origin) }
+
+// maxGeneratedText limits the octets that all $GENERATE directives of a text without a file expand to.
+const maxGeneratedText = 4 << 20
+
+// ParseRecords parses zone text that is not in a file, and that a stranger may have written. The text cannot include
+// files, and needs no SOA or NS records. Records get the given TTL until the text has one.
+func ParseRecords(origin Name, text string, ttl uint32) (records []Record, err error) {
+	c := newCollector(Source{Origin: origin}, time.Now())
+	f := &fileParser{collector: c, file: "text", origin: c.origin, ttl: defaultTTL{seconds: ttl, known: true}}
+	c.withoutFile, c.strict = true, true
+	f.parseBytes([]byte(text))
+	if err := c.err(); err != nil {
+		return nil, err
+	}
+
+	for _, s := range c.rrsets() {
+		for data := range s.All() {
+			records = append(records, s.recordWith(data))
+		}
+	}
+	return records, nil
+}
+
+// ParseData parses the data of one record, and returns its wire form. It is stricter than a zone file where a mistake
+// would give other data than intended: names must end in a dot, texts need quotes, and there are no comments.
+func ParseData(typ uint16, text string) (string, error) {
+	if strings.ContainsAny(text, "\r\n") {
+		return "", errors.New("must be one line")
+	}
+
+	s, e := scanner{text: text + "\n"}, entry{}
+	if _, err := s.next(&e); err != nil {
+		return "", err
+	}
+	if e.comment != "" {
+		return "", errors.New("a semicolon must be in quotes")
+	}
+	if err := checkPlain(e.words); err != nil {
+		return "", err
+	}
+	if err := checkHINFO(typ, e.words); err != nil {
+		return "", err
+	}
+	for _, w := range e.words {
+		if (typ == dns.TypeTXT || typ == dns.TypeSPF) && !w.Quoted && e.words[0].Text != `\#` {
+			return "", fmt.Errorf("%.40s must be in double quotes", w.Text)
+		}
+	}
+
+	data, err := rdata.Parse(typ, e.words, string(Root))
+	if err != nil {
+		return "", err
+	}
+	if other, _ := rdata.Parse(typ, e.words, "\x01x\x00"); other != data { // only a relative name depends on the origin
+		return "", errors.New("names must end in a dot")
+	}
+	return data, checkRData(typ, []byte(data))
+}
+
+// checkHINFO refuses an HINFO record without exactly two strings. Only in a zone file does the parser guess them.
+func checkHINFO(typ uint16, words []rdata.Word) error {
+	if typ != dns.TypeHINFO || len(words) == 2 || len(words) > 0 && words[0].Text == `\#` {
+		return nil
+	}
+	return fmt.Errorf(`HINFO needs two strings, not %d: write "cpu" "system"`, len(words))
+}
+
+// checkPlain refuses words without quotes that are not printable ASCII. Clients would never ask for such a name.
+func checkPlain(words []rdata.Word) error {
+	for _, w := range words {
+		if w.Quoted || !strings.ContainsFunc(w.Text, func(c rune) bool { return c < ' ' || c > '~' }) {
+			continue
+		}
+
+		switch ascii, err := ALabels(w.Text); {
+		case unusualCharacter(w) != "":
+			return fmt.Errorf("%.80q contains %s: remove it, or write the plain character", w.Text, unusualCharacter(w))
+		case strings.ContainsFunc(w.Text, unicode.IsControl):
+			return fmt.Errorf("%.80q contains a control character", w.Text)
+		case err != nil:
+			return fmt.Errorf("%.80q is not in ASCII: put a text in quotes", w.Text)
+		default:
+			return fmt.Errorf("%.80q is not in ASCII: write %.255s for a name, or put a text in quotes", w.Text, ascii)
+		}
+	}
+	return nil
+}
+
+// Assembly builds a zone from records, for example from a transfer. The rules are those for zone files.
+type Assembly struct {
+	collector *collector
+	err       error
+}
+
+// Assemble starts a zone without records.
+func Assemble(origin Name) *Assembly {
+	return &Assembly{collector: newCollector(Source{Origin: origin}, time.Time{})}
+}
+
+// TolerateAliases accepts an ALIAS beside addresses, a CNAME or another ALIAS, also in later changes of the zone. Other
+// servers permit that, and a secondary cannot correct it. Call it before adding records.
+func (a *Assembly) TolerateAliases() *Assembly {
+	a.collector.anyAlias = true
+	return a
+}
+
+// Add adds a record. The order does not matter, and duplicates are ignored. Do not use the Assembly after an error.
+func (a *Assembly) Add(rr dns.RR) error { return a.keep(a.collector.addRR(rr, filePosition{})) }
+
+// Put adds a record in wire form.
+func (a *Assembly) Put(r Record) error { return a.keep(a.collector.addRecord(r)) }
+
+func (a *Assembly) keep(err error) error {
+	if err != nil && a.err == nil {
+		a.err = a.collector.wrap(err)
+	}
+	return a.err
+}
+
+// Zone returns the zone with all added records, steered for this network, which may be nil. Do not use the Assembly afterwards.
+func (a *Assembly) Zone(network *steering.Network) (*Zone, error) {
+	if a.err != nil {
+		return nil, a.err
+	}
+	data, err := a.collector.content("")
+	if err == nil {
+		err = a.collector.checkZONEMD(data)
+	}
+	if err != nil {
+		return nil, a.collector.wrap(err)
+	}
+	data.anyAlias = a.collector.anyAlias
+	return data.build(network, data.serial), nil
 }

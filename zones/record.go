@@ -1,12 +1,11 @@
 package zones
 
 import (
-	"bufio"
+	"bytes"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
-	"iter"
 
 	"github.com/miekg/dns"
 
@@ -31,26 +30,6 @@ type Record struct {
 	RData string
 }
 
-// All returns the records of the zone as written, without steering. First comes the SOA, with the serial in service, then all others,
-// grouped by RRset. This includes records below delegations, but not the records that Sign adds. An unready zone has none.
-func (z *Zone) All() iter.Seq[Record] {
-	return func(yield func(Record) bool) {
-		if z.soa == nil || !yield(z.soa.record(0)) {
-			return
-		}
-		for _, s := range z.content.sets() {
-			if s.Type == dns.TypeSOA {
-				continue
-			}
-			for rdata := range s.All() {
-				if !yield(s.recordWith(rdata)) {
-					return
-				}
-			}
-		}
-	}
-}
-
 // Unpack parses the record at an offset of a message, and returns its class and end. Without rdata, a record is valid only if its class
 // is not IN, as in updates (RFC 2136 section 2.5).
 func Unpack(msg []byte, at int) (r Record, class uint16, end int, err error) {
@@ -72,16 +51,6 @@ func Unpack(msg []byte, at int) (r Record, class uint16, end int, err error) {
 		return r, class, end, fmt.Errorf("%s %s: %w", r.Owner.Bare(), TypeName(r.Type), err)
 	}
 	return r, class, end, nil
-}
-
-// record returns one record of the RRset.
-func (s *RRset) record(i int) Record {
-	return s.recordWith(s.RData(i))
-}
-
-// recordWith returns the record of the RRset that has this rdata.
-func (s *RRset) recordWith(rdata []byte) Record {
-	return Record{Owner: s.Owner, Type: s.Type, TTL: s.TTL, RData: string(rdata)}
 }
 
 // identity has the fields that DNS compares to find equal records. It ignores the TTL, and the case of names (RFC 2181 section 5, RFC
@@ -125,17 +94,128 @@ func (r Record) Data() string {
 	return rdata.Opaque(r.RData)
 }
 
-// WriteTo writes the zone as a zone file (RFC 1035 section 5), with one record per line, full names and the serial in service, without
-// steering. If some servers do not know a type by name, it uses the notation for unknown types (RFC 3597 section 5).
-func (z *Zone) WriteTo(to io.Writer) (int64, error) {
-	w := bufio.NewWriter(to)
-	written := int64(0)
-	for r := range z.All() {
-		n, err := fmt.Fprintln(w, r.Common())
-		written += int64(n)
-		if err != nil {
-			return written, err
+// Serial returns the serial of an SOA, and 0 for other records.
+func (r *Record) Serial() uint32 {
+	if len(r.RData) < 20 {
+		return 0
+	}
+	return binary.BigEndian.Uint32([]byte(r.RData[len(r.RData)-20:]))
+}
+
+// checkRData rejects rdata that clients could not parse, and NSEC3 parameters that make answers expensive.
+func checkRData(t uint16, data []byte) error {
+	if err := rdata.Check(t, data); err != nil {
+		return err
+	}
+	if (t == dns.TypeNSEC3 || t == dns.TypeNSEC3PARAM) && binary.BigEndian.Uint16(data[2:]) > maxIterations {
+		return fmt.Errorf("more than %d iterations of its hash, which would slow down each negative answer", maxIterations)
+	}
+	return nil
+}
+
+// maxIterations limits NSEC3 hashing to what RFC 5155 section 10.3 allows for the largest keys.
+const maxIterations = 2500
+
+// nameSize returns the size of the name at the start of wire data, or -1 if there is none.
+func nameSize(wire []byte) int { return rdata.NameSize(wire) }
+
+// canonical returns the rdata with all names in lower case. Two records of an RRset are equal if canonical returns the same for both.
+func canonical(t uint16, data []byte) string {
+	return string(lowerNames(t, data, func(bool) bool { return true }))
+}
+
+// Canonical returns the rdata of a record with all names in lower case. Two records of an RRset are equal if Canonical returns the same
+// for both.
+func Canonical(typ uint16, data string) string {
+	if !rdata.HasNames(typ) {
+		return data
+	}
+	return canonical(typ, []byte(data))
+}
+
+// canonicalForm returns the rdata as signatures and digests cover it. Only older types have their names in lower case (RFC 4034 section
+// 6.2, RFC 6840 section 5.1, RFC 3597 section 7). The result may be the argument itself.
+func canonicalForm(t uint16, data []byte) []byte {
+	return lowerNames(t, data, func(old bool) bool { return old })
+}
+
+// lowerNames returns the rdata with names in lower case. The function selects these names.
+func lowerNames(t uint16, data []byte, which func(old bool) bool) []byte {
+	if !rdata.HasNames(t) {
+		return data
+	}
+	data = bytes.Clone(data)
+	rdata.Names(t, data, func(name []byte, old bool) {
+		if which(old) {
+			copy(name, toLower(name))
+		}
+	})
+	return data
+}
+
+// sameRData reports whether two records are equal, apart from the case of their names.
+func sameRData(t uint16, a, b []byte) bool {
+	switch {
+	case len(a) != len(b):
+		return false
+	case bytes.Equal(a, b):
+		return true
+	}
+	for i := range a {
+		if a[i] != b[i] && (a[i]|0x20 != b[i]|0x20 || !isUpper(a[i]&^0x20)) {
+			return false
 		}
 	}
-	return written, w.Flush()
+	return canonical(t, a) == canonical(t, b)
+}
+
+// eachTarget visits the names to which an NS, MX, SRV, SVCB or HTTPS RRset refers, in lower case. It skips the root, which means "none"
+// (RFC 7505, RFC 2782). In SVCB and HTTPS records with a priority above 0, the root means the owner (RFC 9460 section 2.5.2), so it
+// visits the owner. The visitor must not change the name.
+func eachTarget(s *RRset, visit func(target []byte)) {
+	at := 0 // offset of the target
+	switch s.Type {
+	case dns.TypeNS:
+	case dns.TypeMX, dns.TypeSVCB, dns.TypeHTTPS:
+		at = 2
+	case dns.TypeSRV:
+		at = 6
+	default:
+		return
+	}
+	for data := range s.All() {
+		name := data[at : at+nameSize(data[at:])] // valid: checked when the record was read
+		switch {
+		case len(name) > 1:
+			visit(toLower(name))
+		case (s.Type == dns.TypeSVCB || s.Type == dns.TypeHTTPS) && data[0]|data[1] != 0:
+			visit([]byte(s.Owner.Lower()))
+		}
+	}
+}
+
+// coveredType returns the type that a signature covers (RFC 4034 section 3.1.1). For other records it returns 0.
+func coveredType(t uint16, rdata []byte) uint16 {
+	if t != dns.TypeRRSIG || len(rdata) < 2 {
+		return 0
+	}
+	return binary.BigEndian.Uint16(rdata)
+}
+
+// isMeta reports whether no zone can have records of a type (RFC 6895 section 3.1).
+func isMeta(t uint16) bool { return t == 0 || t == dns.TypeOPT || t >= 128 && t <= 255 }
+
+// library returns the record in the form of the dns library, as an unknown type if the library cannot parse it.
+func (r *Record) library() dns.RR {
+	wire := binary.BigEndian.AppendUint16([]byte(r.Owner), r.Type)
+	wire = binary.BigEndian.AppendUint16(wire, dns.ClassINET)
+	wire = binary.BigEndian.AppendUint32(wire, r.TTL)
+	rr, _, err := dns.UnpackRR(appendRecord(wire, []byte(r.RData)), 0)
+	if err != nil {
+		return &dns.RFC3597{
+			Hdr:   dns.RR_Header{Name: r.Owner.String(), Rrtype: r.Type, Class: dns.ClassINET, Ttl: r.TTL, Rdlength: uint16(len(r.RData))},
+			Rdata: hex.EncodeToString([]byte(r.RData)),
+		}
+	}
+	return rr
 }

@@ -1,9 +1,14 @@
 package zones
 
 import (
+	"bytes"
 	"encoding/binary"
 	"iter"
+	"slices"
+	"strings"
 	"unsafe"
+
+	"github.com/miekg/dns"
 
 	"leeward/steering"
 )
@@ -185,4 +190,134 @@ func (c *Cursor) Next() []byte {
 	rdata := c.rest[2:end:end]
 	c.rest = c.rest[end:]
 	return rdata
+}
+
+// clone returns a copy of an RRset in its own memory. So the chunks of the original can be freed.
+func (s *RRset) clone() *RRset {
+	fresh := s.copyTo(&RRset{})
+	fresh.Owner = Name(strings.Clone(string(s.Owner)))
+	fresh.records = pack(slices.Clone(s.octets()))
+	return fresh
+}
+
+// record returns one record of the RRset.
+func (s *RRset) record(i int) Record {
+	return s.recordWith(s.RData(i))
+}
+
+// recordWith returns the record of the RRset that has this rdata.
+func (s *RRset) recordWith(rdata []byte) Record {
+	return Record{Owner: s.Owner, Type: s.Type, TTL: s.TTL, RData: string(rdata)}
+}
+
+type rrsetKey struct {
+	owner  Name
+	typ    uint16
+	covers uint16 // signatures of different types are different RRsets (RFC 4035 section 3.1.1)
+}
+
+func (s *RRset) key() rrsetKey { return rrsetKey{s.Owner.Lower(), s.Type, s.Covers()} }
+
+// sameKey reports whether two RRsets have the same key.
+func (s *RRset) sameKey(other *RRset) bool {
+	return s == other || s.Type == other.Type && s.Covers() == other.Covers() && s.Owner.equalFold(other.Owner)
+}
+
+// equal reports whether two RRsets have the same records in the same order.
+func (s *RRset) equal(other *RRset) bool {
+	switch {
+	case s == other:
+		return true
+	case s == nil || other == nil || s.Owner != other.Owner || s.Type != other.Type || s.TTL != other.TTL,
+		!bytes.Equal(s.octets(), other.octets()):
+		return false
+	}
+	return s.Signatures().equal(other.Signatures())
+}
+
+// Is reports whether the RRset has exactly these records, which may contain duplicates.
+func (s *RRset) Is(rdata iter.Seq[string]) bool {
+	want := map[string]bool{}
+	for r := range rdata {
+		want[canonical(s.Type, []byte(r))] = true
+	}
+	for have := range s.All() {
+		if !want[canonical(s.Type, have)] {
+			return false
+		}
+	}
+	return len(want) == s.Len()
+}
+
+// Contains reports whether the RRset has a record with exactly this data.
+func (s *RRset) Contains(rdata []byte) bool {
+	for have := range s.All() {
+		if string(have) == string(rdata) {
+			return true
+		}
+	}
+	return false
+}
+
+// Without appends the rdata of an NSEC or NSEC3, and clears the given types in its bitmaps. The types must be lower than RRSIG, so that
+// the bitmaps keep their size.
+func (s *RRset) Without(to []byte, types ...uint16) []byte {
+	start := len(to)
+	to = append(to, s.RData(0)...)
+	bitmaps := to[start:][bitmapsOffset(s.Type, to[start:]):]
+	for len(bitmaps) > 0 {
+		for _, t := range types {
+			if byte(t>>8) == bitmaps[0] && byte(t)/8 < bitmaps[1] {
+				bitmaps[2+byte(t)/8] &^= 0x80 >> (t % 8)
+			}
+		}
+		bitmaps = bitmaps[2+int(bitmaps[1]):]
+	}
+	return to
+}
+
+// bitmapsOffset returns where the type bitmaps begin in the rdata of an NSEC or NSEC3.
+func bitmapsOffset(rrtype uint16, rdata []byte) int {
+	if rrtype == dns.TypeNSEC3 {
+		at := 5 + int(rdata[4])
+		return at + 1 + int(rdata[at])
+	}
+	return nameSize(rdata)
+}
+
+// SignedElsewhere reports whether the file has a signature for this DNSKEY, CDS or CDNSKEY RRset, made with a key that is kept offline.
+// Leeward signs the rest of the zone.
+func (s *RRset) SignedElsewhere() bool {
+	return (s.Type == dns.TypeDNSKEY || s.Type == dns.TypeCDS || s.Type == dns.TypeCDNSKEY) && s.Signatures() != nil
+}
+
+// isOldSignature reports whether the RRset has signatures from the zone file that Sign replaces by its own.
+func (s *RRset) isOldSignature() bool {
+	covers := s.Covers()
+	return covers != 0 && covers != dns.TypeDNSKEY && covers != dns.TypeCDS && covers != dns.TypeCDNSKEY
+}
+
+// canonical returns the rdata of all records in canonical form and order (RFC 4034 sections 6.2 and 6.3).
+func (s *RRset) canonical() [][]byte {
+	list := make([][]byte, 0, s.Len())
+	for rdata := range s.All() {
+		list = append(list, canonicalForm(s.Type, rdata))
+	}
+	slices.SortFunc(list, bytes.Compare)
+	return list
+}
+
+// withSerial returns the SOA with another serial.
+func withSerial(soa *RRset, serial uint32) *RRset {
+	fresh := soa.copyTo(&RRset{})
+	octets := slices.Clone(soa.octets())
+	binary.BigEndian.PutUint32(octets[len(octets)-20:], serial)
+	fresh.records = pack(octets)
+	return fresh
+}
+
+// negativeTTL returns the TTL of an SOA in negative answers.
+func negativeTTL(soa *RRset) uint32 {
+	octets := soa.octets()
+	return min(soa.TTL, binary.BigEndian.Uint32(octets[len(octets)-4:]))
 }

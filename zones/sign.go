@@ -1,7 +1,11 @@
 package zones
 
 import (
+	"crypto/sha1"
+	"encoding/base32"
+	"encoding/binary"
 	"slices"
+	"strings"
 
 	"github.com/miekg/dns"
 
@@ -123,4 +127,157 @@ func (z *Zone) signs(s *RRset) bool {
 	var buf [maxName]byte
 	n := z.nodes.find(appendLower(buf[:0], s.Owner))
 	return s.Type != dns.TypeRRSIG && (n == nil || n.occluder == nil || n.isCut && (s.Type == dns.TypeDS || s.Type == dns.TypeNSEC))
+}
+
+// newDenial returns the chain of a zone that is being signed.
+func (z *Zone) newDenial(how *Signing) *denial {
+	if names, few := how.changedNames(z); few {
+		return how.Before.denial.withNames(z, slices.Values(names))
+	}
+	return z.newChain(how.NSEC3)
+}
+
+// newChain returns the NSEC or NSEC3 records that prove which names and types do not exist.
+func (z *Zone) newChain(hashed bool) *denial {
+	type link struct {
+		key  string
+		name Name
+		node *Node
+	}
+	d := &denial{}
+	if hashed {
+		d.hashed = &nsec3Hash{} // no salt and no additional iterations (RFC 9276)
+	}
+	size := 0
+	for name := range z.nodes.allNodes() {
+		size += max(len(name), sha1.Size)
+	}
+	var keys strings.Builder // one allocation for all keys
+	keys.Grow(size)
+	var list []link
+	for name, n := range z.nodes.allNodes() {
+		if !d.includes(n) {
+			continue
+		}
+		start := keys.Len()
+		keys.WriteString(d.keyOfName(name))
+		list = append(list, link{keys.String()[start:], name, n})
+	}
+	slices.SortFunc(list, func(x, y link) int { return strings.Compare(x.key, y.key) })
+	links := make([]denialLink, len(list))
+	sets := make([]RRset, len(list))
+	for i, l := range list {
+		next := list[(i+1)%len(list)]
+		sets[i] = z.newProof(d, l.key, l.name, l.node, d.nextField(next.key, next.name))
+		links[i] = newLink(l.key, &sets[i], l.node)
+	}
+	d.links = chainOf(links)
+	return d
+}
+
+// newProof returns the NSEC or NSEC3 of a node. It has the TTL of negative answers (RFC 9077).
+func (z *Zone) newProof(d *denial, key string, name Name, n *Node, next string) RRset {
+	set := RRset{Owner: name, Type: dns.TypeNSEC, TTL: z.negative}
+	if d.hashed != nil {
+		label := base32.HexEncoding.EncodeToString([]byte(key))
+		set.Owner, set.Type = Name(string([]byte{byte(len(label))})+strings.ToLower(label))+z.origin, dns.TypeNSEC3
+	}
+	set.records = pack(appendRecord(nil, appendTypes([]byte(next), n.types(set.Type))))
+	return set
+}
+
+// replaceZONEMD removes the ZONEMD RRset from the apex, and prepares a new one. A zone with ALIAS records gets none: in transfers,
+// addresses replace these records, and can change without a new serial.
+func (z *Zone) replaceZONEMD(apex *Node) {
+	old := apex.rrset(dns.TypeZONEMD)
+	if old == nil {
+		return
+	}
+	apex.sets = slices.DeleteFunc(slices.Clone(apex.sets), func(s *RRset) bool { return s == old })
+	fresh := signedDigest{ttl: old.TTL}
+	for rdata := range old.All() {
+		if len(rdata) >= zonemdHeader && zonemdHash(rdata[4], rdata[5]) != nil && !slices.Contains(fresh.hashes, rdata[5]) {
+			fresh.hashes = append(fresh.hashes, rdata[5])
+		}
+	}
+	if len(fresh.hashes) > 0 && !z.hasALIAS() {
+		apex.ownExtras().digest = &fresh
+	}
+}
+
+// MakeZONEMD makes the ZONEMD RRset of a large zone before the zone is in service. Otherwise transfers would pause for seconds, and
+// some secondaries would cancel them.
+//
+// It does nothing if the ZONEMD of the previous version is not made yet, or if that version had other keys. Then most signatures are
+// missing too, and the zone must not wait for them.
+func (z *Zone) MakeZONEMD(previous *Zone) {
+	if previous != nil && previous.apex.ZONEMD() != nil && z.signer != nil && len(z.signer.earlierSerials) > 0 {
+		z.makeZONEMD()
+	}
+}
+
+// makeZONEMD returns the ZONEMD RRset of a zone signed by Sign, or nil if it has none. It takes no lock, because concurrent calls make
+// the same RRset.
+func (z *Zone) makeZONEMD() *RRset {
+	d := z.apex.digest()
+	if d == nil || d.made.Load() != nil {
+		return z.apex.ZONEMD()
+	}
+	var entries []digestEntry
+	t := signedTransfer{zone: z}
+	for s := range t.sets() {
+		entries = append(entries, digestEntry{set: s})
+		if t.signs(s) {
+			entries = append(entries, digestEntry{set: s, signer: z.signer})
+		}
+	}
+	sortEntries(entries)
+	var octets []byte
+	for _, algorithm := range d.hashes {
+		rdata := append(binary.BigEndian.AppendUint32(nil, z.serial), simpleScheme, algorithm)
+		octets = appendRecord(octets, append(rdata, digestOf(entries, zonemdHash(simpleScheme, algorithm))...))
+	}
+	d.made.Store(&RRset{Owner: z.origin, Type: dns.TypeZONEMD, TTL: d.ttl, records: pack(octets)})
+	return d.made.Load()
+}
+
+// SignAhead makes the signatures for today's answers, and for the answers after the next likely failure. Otherwise an outage would
+// cause many signatures at once. SignAhead stops when more() returns false.
+func (z *Zone) SignAhead(more func() bool) { z.SignAheadSince(nil, more) }
+
+// SignAheadSince does the same as SignAhead, after this was completed for an earlier version, which may be nil. If it
+// can, it looks only at the names that have changed.
+func (z *Zone) SignAheadSince(before *Zone, more func() bool) {
+	if z.signer == nil {
+		return
+	}
+	steered := z.SteeredSets()
+	part, _ := z.differingParts(before)
+	if part != nil {
+		steered = slices.Values(z.steeredSetsAt(part.names))
+	}
+
+	none := func(*RRset, uint16) *RRset { return nil }
+	for range z.signedRecords(part, none) { // the loop makes the signatures of all records
+		if !more() {
+			return
+		}
+	}
+	for s := range steered {
+		if !z.signer.signSteered(s, more) {
+			return
+		}
+	}
+}
+
+// steeredSetsAt returns the steered RRsets of some lower-case names.
+func (z *Zone) steeredSetsAt(names []Name) (sets []*RRset) {
+	for _, name := range names {
+		for _, typ := range []uint16{dns.TypeA, dns.TypeAAAA, dns.TypeCNAME} {
+			if s := z.SetAt(name, typ); s != nil && s.Reach() != nil {
+				sets = append(sets, s)
+			}
+		}
+	}
+	return sets
 }

@@ -202,3 +202,21 @@ func StampOf(path string) FileStamp { return FileStamp{watch.StampOf(path)} }
 
 // Old reports whether any later change will give the file another stamp. Just after a change, the next one may give it the same stamp.
 func (s FileStamp) Old(at time.Time) bool { return s.stamp.Old(at) }
+
+func (st *state) unchanged() bool {
+	for i := range st.inputs {
+		if !st.inputs[i].isUnchanged() {
+			return false
+		}
+	}
+	return true
+}
+
+// sameContent reads all files again, even after it has found a difference, because it must update all stamps.
+func (st *state) sameContent(now time.Time, mem *arena) bool {
+	same := true
+	for i := range st.inputs {
+		same = st.inputs[i].sameContent(now, mem) && same
+	}
+	return same
+}

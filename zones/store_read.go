@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"leeward/internal/util"
 	"leeward/zones/internal/watch"
 )
 
@@ -184,4 +185,114 @@ func (s *Store) justChanged(path string) bool {
 func isMissing(path string) bool {
 	_, err := os.Stat(path)
 	return errors.Is(err, fs.ErrNotExist)
+}
+
+// decide sets the version to serve after a zone was read. It returns an error if Config.Verify rejects the version in
+// the file.
+//
+//	the file has                                                     next version
+//	the content in service, with the same serial                     the one in service; a note about a held edit is removed
+//	an edit that must be held                                        the one in service, with a note about it
+//	the content of a rollback, with a serial that is not higher      the one in service, now noted as the version of the file
+//	anything else                                                    the version in the file, if Config.Verify accepts it
+func (s *Store) decide(ctx context.Context, sc scan, r *readResult, before *Zone, mem *arena) error {
+	switch {
+	case before == nil:
+	case before.isFrom(r.content):
+		if before.note != nil && !before.rolledBack() {
+			r.next = before.WithNote(Note{FileSerial: r.content.serial})
+		}
+		return nil
+	case s.mustHold(sc, before, r.content):
+		r.next = before.withHeld(r.content)
+		return nil
+	case before.rolledBack() && before.content.digest == r.content.digest && !Ahead(r.content.serial, before.serial):
+		r.next = before.WithNote(Note{FileSerial: r.content.serial})
+		return nil
+	}
+	serial, warning := s.config.Serial.choose(before, r.content, r.at)
+	next := s.buildVersion(before, r, serial, mem)
+	if err := s.verify(ctx, next); err != nil {
+		if r.interrupted = wasInterrupted(ctx); r.interrupted {
+			err = fmt.Errorf("zones.verify: %w", errInterrupted)
+		}
+		return err
+	}
+	r.next, r.serialWarning = next, warning
+	return nil
+}
+
+// buildVersion returns the next version, with the content of the file. It continues the history of the previous version, which may be
+// nil.
+func (s *Store) buildVersion(before *Zone, r *readResult, serial uint32, mem *arena) *Zone {
+	switch {
+	case before == nil || before.soa == nil:
+		return r.content.buildIn(mem, s.network, serial)
+	case before.network != s.network:
+		return r.content.buildIn(mem, s.network, serial).After(before, r.at)
+	}
+	return before.nextVersion(r.content, serial).After(before, r.at)
+}
+
+// minRemoved is the minimum number of records that an edit must remove before it can be held.
+const minRemoved = 10
+
+// RemovesHalf reports whether an edit removes at least half of the records. This is probably an incomplete copy of a file.
+func RemovesHalf(served, left int) bool { return served-left >= minRemoved && 2*left <= served }
+
+// mustHold reports whether this content is held until an operator confirms it.
+//
+//	the content                                      Reload of this zone    held
+//	an operator rolled back from it                  any                    yes
+//	has a valid ZONEMD                               any                    no
+//	any other, and Hold is off                       any                    no
+//	is already held, perhaps since before a start    no                     yes
+//	removes half of the zone, in the first scan      no                     no
+//	removes half of the zone                         no                     yes
+//	any other                                        any                    no
+func (s *Store) mustHold(sc scan, before *Zone, data *content) bool {
+	known := before.Note().isHeld(data)
+	switch {
+	case known && before.rolledBack():
+		return true
+	case !s.hold, sc.byName, !known && (sc.firstScan || !RemovesHalf(before.Records(), data.records)):
+		return false
+	}
+	return !data.hasValidDigest()
+}
+
+// Hold sets whether an edit that removes half of a zone is held until Reload accepts it.
+func (s *Store) Hold(hold bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hold = hold
+}
+
+// verify runs Config.Verify in another thread. The program would inherit the low priority of this thread.
+func (s *Store) verify(ctx context.Context, z *Zone) error {
+	verdict := make(chan error, 1)
+	go func() { verdict <- s.config.Verify.Check(ctx, z) }()
+	return <-verdict
+}
+
+// Verify is a program that must accept a changed zone before it is served. It gets the zone as a zone file on standard input, and the
+// variables LEEWARD_ZONE and LEEWARD_SERIAL. Exit code 0 means that it accepts the zone. Without a command, all zones are accepted.
+type Verify struct {
+	Command []string
+	Timeout time.Duration // 0 is 30 s
+}
+
+// Check runs the program. The error is the first line of its standard error, or why it did not run to its end.
+func (v Verify) Check(ctx context.Context, z *Zone) error {
+	if len(v.Command) == 0 {
+		return nil
+	}
+	check := util.Program{
+		Command: v.Command, Input: z, ErrorsOnly: true, Timeout: cmp.Or(v.Timeout, 30*time.Second),
+		Variables: []string{"LEEWARD_ZONE=" + z.origin.Bare(), fmt.Sprintf("LEEWARD_SERIAL=%d", z.serial)},
+	}
+	if _, err := check.Run(ctx); err != nil {
+		return fmt.Errorf("zones.verify: %w", err)
+	}
+	return nil
 }

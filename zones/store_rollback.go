@@ -1,13 +1,11 @@
 package zones
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -67,15 +65,6 @@ func (s *Store) misnamed(zone string) string {
 	return ""
 }
 
-// stateOf returns the state of a zone, or nil.
-func (p *publishedState) stateOf(origin Name) *publicState {
-	at, there := slices.BinarySearchFunc(p.states, origin.Lower(), func(s publicState, origin Name) int { return cmp.Compare(s.origin, origin) })
-	if !there {
-		return nil
-	}
-	return &p.states[at]
-}
-
 // Rollback serves an earlier version again: the last version with this serial, or the previous version if the serial is
 // 0. The restored version gets a higher serial than the version in service, so that secondaries take it. The current
 // file is served only after another edit, or after UndoRollback.
@@ -131,48 +120,6 @@ func (s *Store) rollbackWarnings(before, next *Zone) (warnings []Warning) {
 		warnings = append(warnings, Warning{Text: "nothing is saved (state.directory): a restart serves the file again"})
 	}
 	return warnings
-}
-
-// rollbackTarget finds the version to go back to. It returns the index of the change that followed this version.
-func (z *Zone) rollbackTarget(serial uint32) (int, error) {
-	history := z.History()
-	digests := make([]Digest, len(history)+1) // of the version before each change, and of the current version
-	digests[len(history)] = z.Digest()
-	for i := len(history) - 1; i >= 0; i-- {
-		digests[i] = digests[i+1].Before(history[i])
-	}
-	if serial != 0 {
-		for i := len(history) - 1; i >= 0; i-- {
-			if history[i].From() == serial {
-				return i, nil
-			}
-		}
-		if serial == z.serial {
-			return 0, fmt.Errorf("serial %d is in service", serial)
-		}
-		return 0, fmt.Errorf("no version with serial %d is kept", serial)
-	}
-	at := len(history)
-	if z.rolledBack() {
-		at = max(0, lastOf(digests[:at], z.Digest()))
-	}
-	for at > 0 && digests[at-1] == z.Digest() { // only the serial changed
-		at--
-	}
-	if at == 0 {
-		return 0, fmt.Errorf("no earlier version is kept")
-	}
-	return at - 1, nil
-}
-
-// lastOf returns the last index of a digest, or -1.
-func lastOf(digests []Digest, d Digest) int {
-	for i := len(digests) - 1; i >= 0; i-- {
-		if digests[i] == d {
-			return i
-		}
-	}
-	return -1
 }
 
 // rollbackVersion returns the next version of the zone. It undoes the change with this index in the history, and all later ones.

@@ -3,6 +3,7 @@ package zones
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -160,4 +161,72 @@ func (s *Store) directories() map[string]string {
 		}
 	}
 	return all
+}
+
+// maxInspected is the maximum number of records to inspect after each scan. This takes less than a second. Larger zones are not
+// inspected.
+const maxInspected = 50_000
+
+// inspectNew inspects each new version once, and adds the findings to its warnings. The version is already in service, so no edit has
+// to wait.
+func (s *Store) inspectNew() (found bool) {
+	if s.config.Inspect == nil {
+		return false
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		LowerPriority()
+		for _, st := range s.nextToInspect() {
+			found = s.inspectZone(st) || found
+		}
+	}()
+	<-done
+	if found {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.publish()
+	}
+	return found
+}
+
+// nextToInspect returns copies of the states of the next zones to inspect.
+func (s *Store) nextToInspect() (next []state) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	records := 0
+	for _, st := range s.states {
+		if st.zone == nil || st.zone.content == st.inspected || st.err() != nil || st.missing {
+			continue
+		}
+		if size := st.zone.content.records; size <= maxInspected {
+			if records += size; records > maxInspected {
+				continue // it is inspected after the next scan
+			}
+			next = append(next, *st)
+		}
+		st.inspected = st.zone.content
+	}
+	return next
+}
+
+// inspectZone adds warnings to a zone if its version is still in service. It omits warnings about lines that already have one.
+func (s *Store) inspectZone(of state) (found bool) {
+	warnings := s.config.Inspect(Source{Origin: of.id.origin, File: of.file, Network: of.zone.network})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	st := s.states[of.id]
+	if len(warnings) == 0 || st == nil || st.zone == nil || st.zone.content != of.zone.content {
+		return false
+	}
+	known := st.problems.allWarnings()
+	for _, w := range warnings {
+		if slices.ContainsFunc(known, func(k Warning) bool { return k.File == w.File && k.Line == w.Line }) {
+			continue
+		}
+		s.config.Log.Warn(w.String(), "zone", of.id.origin.Bare())
+		st.setWarnings(append(slices.Clone(st.warnings()), w))
+		found = true
+	}
+	return found
 }

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/miekg/dns"
 
@@ -140,28 +141,6 @@ func (b *treeBuilder) setNode(name Name, n *Node) {
 	}
 }
 
-func isWildcard(name Name) bool { return name[0] == 1 && name[1] == '*' }
-
-// ownExtras returns the extras of a node, so that the caller can change them. It copies them first, because other versions may share
-// them.
-func (n *Node) ownExtras() *nodeExtras {
-	own := nodeExtras{}
-	if n.extras != nil {
-		own = *n.extras
-	}
-	n.extras = &own
-	return n.extras
-}
-
-func (n *Node) rrset(t uint16) *RRset {
-	for _, s := range n.sets {
-		if s.Type == t {
-			return s
-		}
-	}
-	return nil
-}
-
 // connect sets the fields that a node derives from other nodes. All RRsets must be in the tree.
 func (b *treeBuilder) connect(made iter.Seq2[Name, *Node]) {
 	for name, n := range made {
@@ -204,4 +183,150 @@ func (b *treeBuilder) findOccluder(name Name, n *Node) {
 		}
 	}
 	n.hasDNAME = n.rrset(dns.TypeDNAME) != nil
+}
+
+// addAdditional links the RRsets of a node to the addresses that a client asks for next, and prepares referrals.
+//
+//	RRset               target                      its addresses become
+//	NS of a zone cut    at or below that cut        Glue
+//	NS                  below another cut           Additional (sibling glue)
+//	NS, MX, SRV         in the zone's own data      Additional, unless steered
+//	SVCB, HTTPS         in the zone's own data      Additional, unless steered; also its RRset of the same type (RFC 9460 section 4.1)
+//	any                 elsewhere                   nothing
+func (b *treeBuilder) addAdditional(n *Node) {
+	if n.occluder != nil && !n.isCut {
+		return
+	}
+	for i, s := range n.sets {
+		var glue, additional []*RRset
+		eachTarget(s, func(target []byte) {
+			at := b.zone.nodes.find(target)
+			switch {
+			case at == nil:
+			case s.Type == dns.TypeNS && at.occluder == s:
+				glue = at.appendAddresses(glue)
+			case at.occluder == nil, s.Type == dns.TypeNS && at.occluder.Type == dns.TypeNS:
+				additional = at.appendServices(s, at.appendAddresses(additional))
+			}
+		})
+		if len(additional) > 0 && !b.isTarget(s) {
+			s = b.arena.copy(s)
+			n.sets[i] = s
+		}
+		if len(additional) > 0 {
+			b.arena.linksOf(s).additional = append(b.arena.rrsetList(len(additional)), additional...)
+		}
+		if n.isCut && s == n.occluder {
+			s.delegate(n.rrset(dns.TypeDS), glue)
+		}
+	}
+}
+
+// addDenial finds the NSEC or NSEC3 chain of a signed zone, and links each node to the record that proves which types
+// the node has.
+//
+//	at the apex                            chain
+//	no signature of the SOA                none: the zone is not signed
+//	NSEC3PARAM with SHA-1 and no flags     NSEC3 with its salt and iterations (RFC 5155 section 4)
+//	no such NSEC3PARAM, but NSEC           NSEC
+//	neither                                none
+func (b *treeBuilder) addDenial() {
+	z := b.zone
+	if !z.content.signed {
+		return
+	}
+	d := &denial{hashed: nsec3HashOf(z.apex.rrset(dns.TypeNSEC3PARAM))}
+	var links []denialLink
+	for _, s := range z.content.sets() {
+		if key, ok := d.keyOf(s); ok {
+			links = append(links, denialLink{key: key, set: s})
+		}
+	}
+	if len(links) == 0 {
+		return
+	}
+	slices.SortFunc(links, func(x, y denialLink) int { return strings.Compare(x.key, y.key) })
+	z.denial, d.links = d, chainOf(links)
+	for name, n := range z.nodes.allNodes() {
+		if n.occluder != nil && !n.isCut {
+			continue // the name is below a zone cut or DNAME, so it is not in the chain
+		}
+		set, matches := d.cover([]byte(name))
+		if matches || d.hashed == nil { // the previous NSEC proves an empty non-terminal (RFC 4035 section 3.1.3.1)
+			n.ownExtras().proof = set
+		}
+	}
+}
+
+// treeEdit contains the parts of a new tree that it does not share with the last version.
+type treeEdit struct {
+	ownShards map[int]bool   // indices of shards that were copied
+	ownNodes  map[Name]*Node // nodes that are new, or were copied
+	newNodes  map[Name]*Node // new nodes, whose RRsets have to be added
+}
+
+// newEdit returns a builder for changing a copy of a zone. The original still uses the same tree.
+func newEdit(z *Zone) *treeBuilder {
+	return &treeBuilder{zone: z, network: z.network, arena: &arena{}, edit: &treeEdit{map[int]bool{}, map[Name]*Node{}, map[Name]*Node{}}}
+}
+
+// ownShard copies the shard of a name if other versions share it, so that it can be changed.
+func (b *treeBuilder) ownShard(name Name) {
+	if b.edit == nil || b.zone.nodes.shards == nil {
+		return
+	}
+	if at := b.zone.nodes.shards.indexOf(name); !b.edit.ownShards[at] {
+		b.zone.nodes.shards.copyShard(at)
+		b.edit.ownShards[at] = true
+	}
+}
+
+// ownNode returns the existing node of a name, so that it can be changed. If other versions share it, this is a copy.
+func (b *treeBuilder) ownNode(name Name) *Node {
+	n := b.zone.nodes.findName(name)
+	if b.edit == nil || b.edit.ownNodes[name] == n {
+		return n
+	}
+	fresh := *n
+	if len(n.sets) == 1 {
+		fresh.sets = fresh.single[:] // a slice of the old node would keep that node in memory
+	}
+	b.edit.ownNodes[name] = &fresh
+	b.setNode(name, &fresh)
+	return &fresh
+}
+
+// addNode adds a new node.
+func (b *treeBuilder) addNode(name Name, n *Node) {
+	if b.edit != nil {
+		b.edit.ownNodes[name], b.edit.newNodes[name] = n, n
+	}
+	b.setNode(name, n)
+}
+
+// prune removes a node without RRsets and children, and the nodes above that existed only because of it.
+func (b *treeBuilder) prune(name Name) {
+	for name != b.zone.origin {
+		n := b.zone.nodes.findName(name)
+		if n == nil || len(n.sets) > 0 || n.children > 0 {
+			return
+		}
+		b.ownShard(name)
+		b.zone.nodes.remove(name)
+		delete(b.edit.ownNodes, name)
+		delete(b.edit.newNodes, name)
+		parent := b.ownNode(name.parent())
+		parent.children--
+		if isWildcard(name) {
+			parent.ownExtras().wildcard = nil
+		}
+		name = name.parent()
+	}
+}
+
+// replaceSOA gives the apex the SOA of the new content, and leaves its other RRsets as they are.
+func (b *treeBuilder) replaceSOA() {
+	apex := b.ownNode(b.zone.origin)
+	apex.sets = slices.DeleteFunc(slices.Clone(apex.sets), func(s *RRset) bool { return s.Type == dns.TypeSOA })
+	b.add(b.zone.content.soa())
 }

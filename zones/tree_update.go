@@ -1,12 +1,26 @@
 package zones
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
+
+	"leeward/internal/util"
+	"leeward/steering"
 )
+
+// Resteer returns the same zone for another network, without parsing it again.
+func (z *Zone) Resteer(network *steering.Network) *Zone {
+	if z.soa == nil {
+		return z
+	}
+	fresh := z.content.build(network, z.serial)
+	fresh.fileSerial, fresh.note, fresh.history, fresh.hidden = z.fileSerial, z.note, z.history, z.hidden
+	return fresh
+}
 
 // nextVersion returns the next version of the zone. The content must be new, because nextVersion replaces some of its RRsets by equal
 // ones of this version.
@@ -59,13 +73,6 @@ func (z *Zone) updateTree(data *content, serial uint32, touched map[Name]bool) *
 	b.policies, _ = parsePolicies(fresh.policiesOver(maps.Keys(affected)), z.network)
 	b.connect(maps.All(b.edit.newNodes))
 	return fresh
-}
-
-// replaceSOA gives the apex the SOA of the new content, and leaves its other RRsets as they are.
-func (b *treeBuilder) replaceSOA() {
-	apex := b.ownNode(b.zone.origin)
-	apex.sets = slices.DeleteFunc(slices.Clone(apex.sets), func(s *RRset) bool { return s.Type == dns.TypeSOA })
-	b.add(b.zone.content.soa())
 }
 
 // affectedNames returns the names whose nodes change when some owners are touched, each with its RRsets. The names are in lower case.
@@ -142,68 +149,295 @@ func (a *affectedNames) addSubtree(top Name) {
 	}
 }
 
-// treeEdit contains the parts of a new tree that it does not share with the last version.
-type treeEdit struct {
-	ownShards map[int]bool   // indices of shards that were copied
-	ownNodes  map[Name]*Node // nodes that are new, or were copied
-	newNodes  map[Name]*Node // new nodes, whose RRsets have to be added
+// Dependents returns the RRsets that a change can make right or wrong, as written. The zone differs from the version
+// before only at these lower-case names. The result may have a few more RRsets, but its size does not depend on the zone.
+//
+//	an RRset is a dependent if                                     because
+//	its owner has changed                                          it or its neighbours differ
+//	it is below a changed name that has or had NS or DNAME         it may be occluded, or no longer
+//	it refers to a name whose lookup may end in another way        its target may be missing
+//	it is an ALIAS that leads to such a name through others        the same
+func (z *Zone) Dependents(before *Zone, changed []Name) []*RRset {
+	d := dependents{zone: z, known: map[*RRset]bool{}, searched: map[search]bool{}}
+	for _, name := range changed {
+		d.add(ownedBy, name)
+		was, is := before.setsAt(name), z.setsAt(name)
+		if slices.EqualFunc(was, is, func(a, b *RRset) bool { return a.Type == b.Type }) &&
+			!slices.ContainsFunc(is, (*RRset).leadsOn) {
+			continue
+		}
+
+		below := z.occludes(name, was) || z.occludes(name, is)
+		if below {
+			d.add(ownedBy|anyBelow, name)
+		}
+
+		// A name that comes or goes decides whether a wildcard answers for the names below it.
+		top := name
+		for n := name; (before.NodeAt(n) == nil) != (z.NodeAt(n) == nil); n = n.parent() {
+			top, below = n, true
+		}
+		d.addReferrers(top, below)
+	}
+	return d.sets
 }
 
-// newEdit returns a builder for changing a copy of a zone. The original still uses the same tree.
-func newEdit(z *Zone) *treeBuilder {
-	return &treeBuilder{zone: z, network: z.network, arena: &arena{}, edit: &treeEdit{map[int]bool{}, map[Name]*Node{}, map[Name]*Node{}}}
+// dependents collects RRsets, each once.
+type dependents struct {
+	zone     *Zone
+	sets     []*RRset
+	known    map[*RRset]bool
+	searched map[search]bool
 }
 
-// ownShard copies the shard of a name if other versions share it, so that it can be changed.
-func (b *treeBuilder) ownShard(name Name) {
-	if b.edit == nil || b.zone.nodes.shards == nil {
-		return
+type search struct {
+	relation relation
+	name     Name
+}
+
+// add adds the RRsets that have a relation to a name, and returns them. It returns none if they were added before.
+func (d *dependents) add(r relation, name Name) []*RRset {
+	if d.searched[search{r, name}] {
+		return nil
 	}
-	if at := b.zone.nodes.shards.indexOf(name); !b.edit.ownShards[at] {
-		b.zone.nodes.shards.copyShard(at)
-		b.edit.ownShards[at] = true
+	d.searched[search{r, name}] = true
+
+	found := d.zone.content.find(r, name)
+	for _, s := range found {
+		if !d.known[s] {
+			d.known[s], d.sets = true, append(d.sets, s)
+		}
+	}
+	return found
+}
+
+// addReferrers adds the RRsets that refer to a name, and those that refer to a name below it, if they are wanted.
+func (d *dependents) addReferrers(name Name, below bool) {
+	if isWildcard(name) && name != d.zone.origin {
+		name, below = name.parent(), true
+	}
+
+	scopes := []relation{0, anyBelow}
+	if !below {
+		scopes = scopes[:1]
+	}
+	for _, scope := range scopes {
+		d.add(servedBy|scope, name)
+		if !d.zone.hasALIAS() { // a CNAME may lead nowhere
+			continue
+		}
+		for _, alias := range d.add(aliasFor|scope, name) {
+			d.addReferrers(alias.Owner.Lower(), false)
+		}
 	}
 }
 
-// ownNode returns the existing node of a name, so that it can be changed. If other versions share it, this is a copy.
-func (b *treeBuilder) ownNode(name Name) *Node {
-	n := b.zone.nodes.findName(name)
-	if b.edit == nil || b.edit.ownNodes[name] == n {
-		return n
+// Bars returns why the zone cannot answer with an additional record at a name, or nil if it can. The name is in lower
+// case, at or below the origin.
+//
+//	the zone         the name                               result
+//	is not ready     any                                    error, for the same reason
+//	is hidden        any                                    error
+//	is signed        any                                    error: without a signature the record is bogus (RFC 4035 section 5)
+//	any other        is at or below a zone cut              error: other servers answer
+//	any other        is below a DNAME, or has a CNAME       error: clients ask for another name
+//	any other        any other                              nil
+func (z *Zone) Bars(name Name) error {
+	switch {
+	case z.unready != "":
+		return fmt.Errorf("zone %s is not ready: %s", z.origin.Bare(), z.unready)
+	case z.hidden:
+		return fmt.Errorf("zone %s is only for transfers to other servers", z.origin.Bare())
+	case z.content.signed:
+		return fmt.Errorf("zone %s is signed in its file: a record without a signature would be bogus; add it to the zone file, and sign it", z.origin.Bare())
 	}
-	fresh := *n
-	if len(n.sets) == 1 {
-		fresh.sets = fresh.single[:] // a slice of the old node would keep that node in memory
+	r := z.Lookup([]byte(name), dns.TypeTXT)
+	switch {
+	case r.Kind == Referral:
+		return fmt.Errorf("%s is delegated to %s: ask there", r.Set.Owner.Bare(), targets(r.Set))
+	case r.Kind == DNAME:
+		return fmt.Errorf("%s has a DNAME to %s: clients look up %s there", r.Set.Owner.Bare(), targets(r.Set), name.Bare())
+	case r.Kind == CNAME && !r.Wildcard:
+		return fmt.Errorf("%s has a CNAME to %s: clients look it up there", name.Bare(), targets(r.Set))
 	}
-	b.edit.ownNodes[name] = &fresh
-	b.setNode(name, &fresh)
+	return nil
+}
+
+// targets returns the names in an NS, CNAME or DNAME RRset.
+func targets(s *RRset) string {
+	var names []string
+	for rdata := range s.All() {
+		names = append(names, Name(rdata).Bare())
+	}
+	return strings.Join(names, ", ")
+}
+
+// With returns the same version with additional records in its answers. Their types must not refer to other names, and Bars must permit
+// their owners. Transfers, files, digests and counts do not have these records.
+//
+// A new name has only the additional records. It may create empty non-terminals above it. If a wildcard covered them before, it still
+// answers for them and for other names below them. RFC 4592 would not apply the wildcard any more.
+func (z *Zone) With(records []Record) *Zone {
+	fresh := *z
+	fresh.nodes, fresh.withoutAdded = z.nodes.clone(), z
+	b := newEdit(&fresh)
+	sets := map[Name]map[uint16][]Record{}
+	for _, r := range records {
+		owner := r.Owner.Lower()
+		if sets[owner] == nil {
+			sets[owner] = map[uint16][]Record{}
+		}
+		sets[owner][r.Type] = append(sets[owner][r.Type], r)
+	}
+	fresh.extraNames = make(map[Name]bool, len(sets))
+	for owner, of := range sets {
+		fresh.extraNames[owner] = true
+		b.nodeOf(owner)
+		n := b.ownNode(owner)
+		for _, list := range of {
+			n.addRecords(list)
+		}
+	}
+	for name, n := range b.edit.newNodes {
+		b.findOccluder(name, n)
+	}
+	for name, n := range maps.Clone(b.edit.newNodes) {
+		r := z.Lookup([]byte(name), dns.TypeANY)
+		switch {
+		case !r.Wildcard || sets[name] != nil:
+		case fresh.signer != nil: // signatures of a wildcard prove only answers for names that do not exist
+			n.sets = withOwner(r.Node.sets, name)
+			below := "\x01*" + name
+			b.nodeOf(below)
+			b.ownNode(below).sets = withOwner(r.Node.sets, below)
+		default:
+			n.sets, n.ownExtras().wildcard = r.Node.sets, r.Node
+		}
+	}
+	if fresh.signer != nil {
+		fresh.denial = z.denial.withNames(&fresh, func(yield func(Name) bool) {
+			for name := range b.edit.newNodes {
+				if sets[name] == nil && !yield(name) {
+					return
+				}
+			}
+			for name := range sets {
+				if !yield(name) {
+					return
+				}
+			}
+		})
+	}
 	return &fresh
 }
 
-// addNode adds a new node.
-func (b *treeBuilder) addNode(name Name, n *Node) {
-	if b.edit != nil {
-		b.edit.ownNodes[name], b.edit.newNodes[name] = n, n
+// withOwner returns copies of these RRsets with another owner.
+func withOwner(sets []*RRset, owner Name) []*RRset {
+	list := make([]*RRset, len(sets))
+	for i, s := range sets {
+		list[i] = s.copyTo(&RRset{})
+		list[i].Owner = owner
 	}
-	b.setNode(name, n)
+	return list
 }
 
-// prune removes a node without RRsets and children, and the nodes above that existed only because of it.
-func (b *treeBuilder) prune(name Name) {
-	for name != b.zone.origin {
-		n := b.zone.nodes.findName(name)
-		if n == nil || len(n.sets) > 0 || n.children > 0 {
+// WithoutAdded returns the zone as it was before With added records.
+func (z *Zone) WithoutAdded() *Zone {
+	for z.withoutAdded != nil {
+		z = z.withoutAdded
+	}
+	return z
+}
+
+// Adds reports whether With added records at a lower-case name.
+func (z *Zone) Adds(name Name) bool { return z.extraNames[name] }
+
+// reuseRRsets lets the next version of a zone share all unchanged RRsets with the last version. In the second list, which must be new,
+// it replaces unchanged RRsets by those of the first list. It copies the others, so that the memory of the parser can be freed. It
+// returns the lower-case owners of all RRsets that differ, except for the SOA.
+func reuseRRsets(before, after []*RRset) (touched map[Name]bool) {
+	touched = map[Name]bool{}
+	touch := func(s *RRset) {
+		if s.Type != dns.TypeSOA {
+			touched[s.Owner.Lower()] = true
+		}
+	}
+	gone := pairRRsets(before, after, func(was *RRset, at int) {
+		if was.equal(after[at]) {
+			after[at] = was
 			return
 		}
-		b.ownShard(name)
-		b.zone.nodes.remove(name)
-		delete(b.edit.ownNodes, name)
-		delete(b.edit.newNodes, name)
-		parent := b.ownNode(name.parent())
-		parent.children--
-		if isWildcard(name) {
-			parent.ownExtras().wildcard = nil
-		}
-		name = name.parent()
+		touch(after[at])
+		after[at] = after[at].clone()
+	})
+	for _, s := range gone {
+		touch(s)
 	}
+	sign(&arena{}, after)
+	return touched
+}
+
+// maxLookAhead is the maximum number of RRsets that lookAhead compares.
+const maxLookAhead = 64
+
+// pairRRsets finds RRsets with the same key in two lists. For each RRset of the second list, it calls pair with its partner in the
+// first list, or nil, and with its index. It returns the RRsets of the first list without a partner.
+//
+// Two versions of a zone have their RRsets in nearly the same order. So pairRRsets walks both lists side by side, and needs a map only
+// for the few RRsets that have moved.
+func pairRRsets(before, after []*RRset, pair func(was *RRset, at int)) (gone []*RRset) {
+	var lost []*RRset
+	var found []int
+	i, j := 0, 0
+	for i < len(before) && j < len(after) {
+		if before[i].sameKey(after[j]) {
+			pair(before[i], j)
+			i, j = i+1, j+1
+			continue
+		}
+		skip, leap := lookAhead(before[i:], after[j]), lookAhead(after[j:], before[i])
+		if skip < 0 && leap < 0 {
+			skip, leap = 1, 1
+		} else if leap < 0 || skip >= 0 && skip <= leap {
+			leap = 0
+		} else {
+			skip = 0
+		}
+		lost = append(lost, before[i:i+skip]...)
+		for ; leap > 0; leap-- {
+			found = append(found, j)
+			j++
+		}
+		i += skip
+	}
+	lost = append(lost, before[i:]...)
+	for ; j < len(after); j++ {
+		found = append(found, j)
+	}
+	return pairRest(lost, after, found, pair)
+}
+
+// lookAhead returns the index of the RRset with the same key as s. It searches only the first maxLookAhead RRsets, and returns -1 if
+// they do not have it.
+func lookAhead(list []*RRset, s *RRset) int {
+	for i, other := range list[:min(len(list), maxLookAhead)] {
+		if other.sameKey(s) {
+			return i
+		}
+	}
+	return -1
+}
+
+// pairRest pairs the RRsets that pairRRsets did not find side by side.
+func pairRest(lost, after []*RRset, found []int, pair func(was *RRset, at int)) (gone []*RRset) {
+	byKey := make(map[rrsetKey]*RRset, len(lost))
+	for _, s := range lost {
+		byKey[s.key()] = s
+	}
+	for _, at := range found {
+		key := after[at].key()
+		pair(byKey[key], at)
+		delete(byKey, key)
+	}
+	return util.Filter(lost, func(s *RRset) bool { return byKey[s.key()] == s })
 }

@@ -1,10 +1,13 @@
 package zones
 
 import (
+	"bufio"
+	"fmt"
+	"io"
 	"iter"
-	"maps"
-	"slices"
 	"time"
+
+	"github.com/miekg/dns"
 
 	"leeward/steering"
 )
@@ -114,32 +117,59 @@ func (z *Zone) Network() *steering.Network { return z.network }
 // Records returns the number of records.
 func (z *Zone) Records() int { return z.content.records }
 
-// Steered returns the number of steered RRsets.
-func (z *Zone) Steered() int { return int(z.steered) }
-
-// ByAddress reports whether the zone steers an RRset by address.
-func (z *Zone) ByAddress() bool { return z.byAddress > 0 }
-
-// HasNewPolicy reports whether the zone steers an RRset in a way that releases before 0.3 do not know.
-func (z *Zone) HasNewPolicy() bool { return z.newPolicies > 0 }
-
-// Release returns the first release that can follow all policies of the zone, like steering.Policy.Release.
-func (z *Zone) Release() int {
-	switch {
-	case z.joining > 0:
-		return 4
-	case z.newPolicies > 0:
-		return 3
+// Unready returns a zone without records, for a configured zone that has no data. Queries for it get SERVFAIL. why is the reason.
+func Unready(origin Name, why string) *Zone {
+	z := &Zone{content: &content{origin: origin.Lower()}, origin: origin.Lower(), apex: &Node{}, unready: why}
+	if why == "" {
+		z.unready = "unknown reason"
 	}
-	return 0
+	return z
 }
 
-// SteeredSets returns the steered RRsets, in no order.
-func (z *Zone) SteeredSets() iter.Seq[*RRset] {
-	return func(yield func(*RRset) bool) {
-		for _, n := range z.nodes.allNodes() {
-			for _, s := range n.sets {
-				if s.Reach() != nil && !yield(s) {
+// Unready returns why the zone cannot answer, or "" if it can.
+func (z *Zone) Unready() string { return z.unready }
+
+// Hidden reports whether the zone is hidden, like a catalog (RFC 9432 section 7). Then only clients that may transfer it get answers.
+func (z *Zone) Hidden() bool { return z.hidden }
+
+// WithHidden returns the same version of the zone, hidden or not.
+func (z *Zone) WithHidden(hidden bool) *Zone {
+	fresh := *z
+	fresh.hidden = hidden
+	return &fresh
+}
+
+// Digest returns the digest of the zone.
+func (z *Zone) Digest() Digest { return z.content.digest }
+
+// isFrom reports whether the version has this content, and comes from a file with the same serial.
+func (z *Zone) isFrom(data *content) bool {
+	return z.content.digest == data.digest && z.fileSerial == data.serial
+}
+
+// withHeld returns the version with a note that this content is held.
+func (z *Zone) withHeld(data *content) *Zone {
+	if z.Note().isHeld(data) {
+		return z
+	}
+	return z.WithNote(Note{FileSerial: z.fileSerial, Rejected: data.digest, RejectedSerial: data.serial})
+}
+
+func (z *Zone) hasALIAS() bool { return z.content.aliases > 0 }
+
+// All returns the records of the zone as written, without steering. First comes the SOA, with the serial in service, then all others,
+// grouped by RRset. This includes records below delegations, but not the records that Sign adds. An unready zone has none.
+func (z *Zone) All() iter.Seq[Record] {
+	return func(yield func(Record) bool) {
+		if z.soa == nil || !yield(z.soa.record(0)) {
+			return
+		}
+		for _, s := range z.content.sets() {
+			if s.Type == dns.TypeSOA {
+				continue
+			}
+			for rdata := range s.All() {
+				if !yield(s.recordWith(rdata)) {
 					return
 				}
 			}
@@ -147,15 +177,73 @@ func (z *Zone) SteeredSets() iter.Seq[*RRset] {
 	}
 }
 
-// Services returns the services that nodes probe for check= in the zone's policies. They have no order, and may contain duplicates.
-func (z *Zone) Services() (list []steering.Service) { return slices.Collect(maps.Keys(z.services)) }
-
-// Resteer returns the same zone for another network, without parsing it again.
-func (z *Zone) Resteer(network *steering.Network) *Zone {
-	if z.soa == nil {
-		return z
+// WriteTo writes the zone as a zone file (RFC 1035 section 5), with one record per line, full names and the serial in service, without
+// steering. If some servers do not know a type by name, it uses the notation for unknown types (RFC 3597 section 5).
+func (z *Zone) WriteTo(to io.Writer) (int64, error) {
+	w := bufio.NewWriter(to)
+	written := int64(0)
+	for r := range z.All() {
+		n, err := fmt.Fprintln(w, r.Common())
+		written += int64(n)
+		if err != nil {
+			return written, err
+		}
 	}
-	fresh := z.content.build(network, z.serial)
-	fresh.fileSerial, fresh.note, fresh.history, fresh.hidden = z.fileSerial, z.note, z.history, z.hidden
-	return fresh
+	return written, w.Flush()
+}
+
+// Contains reports whether a lower-case name is at or below the origin.
+func (z *Zone) Contains(name Name) bool { return name.isWithin(z.origin) }
+
+// SetAt returns the RRset of this type at a lower-case name, or nil. It also finds RRsets below a zone cut, and ignores
+// wildcards.
+func (z *Zone) SetAt(name Name, typ uint16) *RRset {
+	if n := z.nodes.findName(name); n != nil {
+		return n.rrset(typ)
+	}
+	return nil
+}
+
+// setsAt returns the RRsets of a lower-case name.
+func (z *Zone) setsAt(name Name) []*RRset {
+	if n := z.NodeAt(name); n != nil {
+		return n.sets
+	}
+	return nil
+}
+
+// NodeAt returns the node of a lower-case name, or nil. Like SetAt, it finds every name with records, and the empty non-terminals.
+func (z *Zone) NodeAt(name Name) *Node { return z.nodes.findName(name) }
+
+// NamesBelow returns the names below a lower-case name, in no order. It omits those that With added.
+func (z *Zone) NamesBelow(name Name) iter.Seq[Name] {
+	return func(yield func(Name) bool) {
+		if n := z.nodes.findName(name); n == nil || !n.HasBelow() {
+			return
+		}
+		seen := map[Name]bool{name: true}
+		for _, s := range z.content.find(ownedBy|anyBelow, name) {
+			for below := s.Owner.Lower(); !seen[below]; below = below.parent() {
+				if seen[below] = true; z.nodes.findName(below) != nil && !yield(below) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// InUse reports whether a lower-case name has any records.
+func (z *Zone) InUse(name Name) bool {
+	n := z.nodes.findName(name)
+	return n != nil && len(n.sets) > 0
+}
+
+// CNAMEsTo returns the lower-case owners of the CNAMEs that point to a lower-case name, which may be in another zone.
+func (z *Zone) CNAMEsTo(name Name) (owners []Name) {
+	for _, s := range z.content.find(aliasFor, name) {
+		if s.Type == dns.TypeCNAME {
+			owners = append(owners, s.Owner.Lower())
+		}
+	}
+	return owners
 }

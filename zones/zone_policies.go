@@ -1,11 +1,11 @@
 package zones
 
 import (
-	"cmp"
 	"fmt"
 	"iter"
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -13,18 +13,6 @@ import (
 
 	"leeward/steering"
 )
-
-// steerLabel is the first label of TXT records with a steering policy. RFC 8552 requires the underscore. The nearest policy at or above
-// a name applies to it, within its zone.
-const steerLabel = "\x06_steer"
-
-// isSteer reports whether an RRset is a steering policy, and returns the highest name that the policy applies to.
-func (s *RRset) isSteer() (below Name, is bool) {
-	if s.Type != dns.TypeTXT || len(s.Owner) <= len(steerLabel) || !strings.EqualFold(string(s.Owner[:len(steerLabel)]), steerLabel) {
-		return "", false
-	}
-	return s.Owner.Lower().parent(), true
-}
 
 // policies has the steering policies of a zone. The key is the highest name to which a policy applies. A policy that
 // needs colos is nil in a network without them.
@@ -143,90 +131,6 @@ func textOf(rdata []byte) (parts []string) {
 	return parts
 }
 
-// steer sorts the addresses of a node by uplink, and finds the uplinks of its hints. It does not steer glue (RFC 9471), and signed
-// RRsets: validators would reject a part of them.
-func (b *treeBuilder) steer(n *Node) {
-	if n.occluder != nil {
-		return
-	}
-	for i, s := range n.sets {
-		if s.leadsOn() {
-			if b.network != nil {
-				n.sets[i] = b.steerHosts(s)
-			}
-			b.zone.countSteered(n.sets[i], 1)
-		}
-		if b.network == nil {
-			continue
-		}
-
-		if s.isService() {
-			b.addHints(s)
-		}
-	}
-	if b.network != nil {
-		b.steerAddresses(n)
-	}
-}
-
-// steerAddresses replaces the A and AAAA RRsets of a node by their steered forms.
-func (b *treeBuilder) steerAddresses(n *Node) {
-	written := families{n.rrset(dns.TypeA), n.rrset(dns.TypeAAAA)}
-	first := cmp.Or(written.a, written.aaaa)
-	if first == nil {
-		return
-	}
-
-	steered := b.steerFamilies(written, b.policyOf(first), false)
-	for i, s := range n.sets {
-		switch {
-		case s != written.a && s != written.aaaa, steered.of(s.Type) == s:
-		case s.Signatures() != nil:
-			b.zone.unsteerable = append(b.zone.unsteerable, s)
-		default:
-			n.sets[i] = steered.of(s.Type)
-			b.zone.countSteered(n.sets[i], 1)
-		}
-	}
-}
-
-// steerFamilies returns the RRsets of a name, each in its steered form if it has one. listed says that the policy has
-// the addresses in hosts=.
-func (b *treeBuilder) steerFamilies(f families, policy *steering.Policy, listed bool) families {
-	sets, owner, name := [2]*RRset{f.a, f.aaaa}, cmp.Or(f.a, f.aaaa).Owner, ""
-	for i, s := range sets {
-		if b.addrs[i] = b.addrs[i][:0]; s != nil {
-			b.addrs[i] = appendAddrs(b.addrs[i], s)
-		}
-	}
-	if policy.ByAddress() {
-		if name = owner.Bare(); !listed && !b.policies.concerns(b.network, policy, owner.Lower(), b.addrs) {
-			return f
-		}
-	}
-
-	order, reach := b.network.ReachOfBoth(name, b.addrs, policy)
-	for i, s := range sets {
-		if reach[i] != nil {
-			sets[i] = b.ordered(s, order[i], reach[i], reach[1-i])
-		}
-	}
-	return families{sets[0], sets[1]}
-}
-
-// ordered returns the steered form of an A or AAAA RRset, given the results of steering.Network.ReachOfBoth.
-func (b *treeBuilder) ordered(s *RRset, order []int, reach, other *steering.Reach) *RRset {
-	octets := make([]byte, 0, len(s.octets()))
-	for _, at := range order {
-		if at < s.Len() {
-			octets = appendRecord(octets, s.RData(at))
-		} else {
-			octets = appendRecord(octets, reach.Policy().Fallback[at-s.Len()].AsSlice())
-		}
-	}
-	return &RRset{Owner: s.Owner, Type: s.Type, TTL: s.TTL, links: b.linksFor(s.Type, reach, other), records: pack(octets)}
-}
-
 // countSteered counts an RRset and its services if it is steered: by 1 when the zone gets it, by -1 when it loses it.
 func (z *Zone) countSteered(s *RRset, by int) {
 	if z.countAlias(s, by); s.Reach() == nil {
@@ -257,42 +161,148 @@ func (z *Zone) countSteered(s *RRset, by int) {
 	}
 }
 
-// Traits returns what the steered RRsets of all zones need from the client map.
-func (s *Set) Traits() (traits steering.Traits) {
-	for z := range s.Each() {
-		traits |= z.traits
-	}
-	return traits
-}
-
-// AsWritten returns the RRset without the fallback addresses of its policy.
-func (s *RRset) AsWritten() *RRset {
-	reach := s.Reach()
-	if reach == nil || reach.Fallback().From == reach.Fallback().To {
-		return s
-	}
-	var octets []byte
-	for i := range s.Len() {
-		if i < int(reach.Fallback().From) || i >= int(reach.Fallback().To) {
-			octets = appendRecord(octets, s.RData(i))
-		}
-	}
-	return &RRset{Owner: s.Owner, Type: s.Type, TTL: s.TTL, records: pack(octets)}
-}
-
-// policyOf returns the policy that applies to an RRset, or nil.
-func (b *treeBuilder) policyOf(s *RRset) *steering.Policy {
-	if len(b.policies) == 0 {
+// hostsOf returns the policy with hosts= that steers a CNAME or ALIAS, or nil. Below its own name, a policy steers only
+// those whose target is in its list.
+func (p policies) hostsOf(s *RRset, origin Name) *steering.Policy {
+	if len(p) == 0 {
 		return nil
 	}
-	return b.policies.policyOf(s.Owner.Lower(), b.zone.origin)
+
+	policy := p.nearest(s.Owner.Lower(), origin, func(*steering.Policy) bool { return true })
+	if !policy.HasHosts() {
+		return nil
+	}
+	hosts, _ := policy.Hosts()
+	if p[s.Owner.Lower()] != policy && !slices.Contains(hosts, Name(s.RData(0)).Lower().Bare()) {
+		return nil
+	}
+	return policy
 }
 
-// appendAddrs appends the addresses of an A or AAAA RRset.
-func appendAddrs(to []netip.Addr, s *RRset) []netip.Addr {
-	for rdata := range s.All() {
-		addr, _ := netip.AddrFromSlice(rdata) // 4 or 16 octets: checked when the record was read
-		to = append(to, addr)
+// familiesByAddress returns the addresses of the names whose policy steers by address.
+func (p policies) familiesByAddress(data *content) map[Name]families {
+	names := map[Name]families{}
+	for _, s := range data.sets() {
+		if s.Type != dns.TypeA && s.Type != dns.TypeAAAA || !p.policyOf(s.Owner.Lower(), data.origin).ByAddress() {
+			continue
+		}
+		f := names[s.Owner.Lower()]
+		if s.Type == dns.TypeA {
+			f.a = s
+		} else {
+			f.aaaa = s
+		}
+		names[s.Owner.Lower()] = f
 	}
-	return to
+	return names
 }
+
+// countAlias notes that the zone has got or lost an ALIAS, or a steered CNAME.
+func (z *Zone) countAlias(s *RRset, by int) {
+	if s.Type != TypeALIAS && s.Targets() == nil {
+		return
+	}
+	if z.sharesAliases || z.aliases == nil {
+		shared := z.aliases
+		z.aliases, z.sharesAliases = make(map[Name]*RRset, len(shared)), false
+		maps.Copy(z.aliases, shared)
+	}
+
+	if by > 0 {
+		z.aliases[s.Owner.Lower()] = s
+	} else {
+		delete(z.aliases, s.Owner.Lower())
+	}
+}
+
+// Steered returns the number of steered RRsets.
+func (z *Zone) Steered() int { return int(z.steered) }
+
+// ByAddress reports whether the zone steers an RRset by address.
+func (z *Zone) ByAddress() bool { return z.byAddress > 0 }
+
+// HasNewPolicy reports whether the zone steers an RRset in a way that releases before 0.3 do not know.
+func (z *Zone) HasNewPolicy() bool { return z.newPolicies > 0 }
+
+// Release returns the first release that can follow all policies of the zone, like steering.Policy.Release.
+func (z *Zone) Release() int {
+	switch {
+	case z.joining > 0:
+		return 4
+	case z.newPolicies > 0:
+		return 3
+	}
+	return 0
+}
+
+// SteeredSets returns the steered RRsets, in no order.
+func (z *Zone) SteeredSets() iter.Seq[*RRset] {
+	return func(yield func(*RRset) bool) {
+		for _, n := range z.nodes.allNodes() {
+			for _, s := range n.sets {
+				if s.Reach() != nil && !yield(s) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Services returns the services that nodes probe for check= in the zone's policies. They have no order, and may contain duplicates.
+func (z *Zone) Services() (list []steering.Service) { return slices.Collect(maps.Keys(z.services)) }
+
+// RefusedTarget returns why a dynamic update must not make this version of the zone, or "". It looks at the probes of a
+// lower-case name that none of the other versions has.
+func (z *Zone) RefusedTarget(name Name, others ...*Zone) string {
+	for _, rrtype := range []uint16{dns.TypeA, dns.TypeAAAA, dns.TypeCNAME, TypeALIAS} {
+		for _, s := range z.servicesAt(name, rrtype) {
+			has := func(other *Zone) bool { return slices.Contains(other.servicesAt(name, rrtype), s) }
+			if why := z.network.RefusesService(s, steering.Stranger); why != "" && !slices.ContainsFunc(others, has) {
+				return fmt.Sprintf("%s: %s", name.Bare(), why.AdviceOn(s))
+			}
+		}
+	}
+	return ""
+}
+
+func (z *Zone) servicesAt(name Name, rrtype uint16) []steering.Service {
+	if s := z.SetAt(name, rrtype); s != nil {
+		return s.services()
+	}
+	return nil
+}
+
+// HasService reports whether a policy of the zone asks for a service.
+func (z *Zone) HasService(s steering.Service) bool { return z.services[s] > 0 }
+
+// ServiceCount returns the length of Services.
+func (z *Zone) ServiceCount() int { return len(z.services) }
+
+// SameServices reports whether two versions of a zone, which may be nil, have the same services. This is quick if one
+// was made from the other without a change to them.
+func (z *Zone) SameServices(other *Zone) bool {
+	if z == nil || other == nil {
+		return z == other
+	}
+	return reflect.ValueOf(z.services).UnsafePointer() == reflect.ValueOf(other.services).UnsafePointer() ||
+		maps.EqualFunc(z.services, other.services, func(int, int) bool { return true })
+}
+
+// Exits returns those ALIAS records and steered CNAMEs of the zone whose trail has hosts=, or may leave the zone.
+// One that ends nowhere may go on in a zone below, which needs no delegation to be served.
+func (z *Zone) Exits() (list []*RRset) {
+	alone := NewSet(z)
+	for owner, s := range z.aliases {
+		trail := alone.Follow(owner, func(Name) Name { return "" })
+		if trail.Leaves || trail.Outside != nil || trail.Ends == nil {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// HasAliases reports whether Exits may return anything.
+func (z *Zone) HasAliases() bool { return len(z.aliases) > 0 && !z.content.signed && !z.hidden }
+
+// AliasCount returns the number of ALIAS records and steered CNAMEs.
+func (z *Zone) AliasCount() int { return len(z.aliases) }

@@ -112,21 +112,3 @@ func (c *collector) open(path, root string) ([]byte, error) {
 	c.inputs = append(c.inputs, in)
 	return data, err
 }
-
-func (st *state) unchanged() bool {
-	for i := range st.inputs {
-		if !st.inputs[i].isUnchanged() {
-			return false
-		}
-	}
-	return true
-}
-
-// sameContent reads all files again, even after it has found a difference, because it must update all stamps.
-func (st *state) sameContent(now time.Time, mem *arena) bool {
-	same := true
-	for i := range st.inputs {
-		same = st.inputs[i].sameContent(now, mem) && same
-	}
-	return same
-}

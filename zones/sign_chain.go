@@ -1,51 +1,11 @@
 package zones
 
 import (
-	"crypto/sha1"
-	"encoding/base32"
+	"iter"
 	"slices"
-	"strings"
 
 	"github.com/miekg/dns"
 )
-
-// newChain returns the NSEC or NSEC3 records that prove which names and types do not exist.
-func (z *Zone) newChain(hashed bool) *denial {
-	type link struct {
-		key  string
-		name Name
-		node *Node
-	}
-	d := &denial{}
-	if hashed {
-		d.hashed = &nsec3Hash{} // no salt and no additional iterations (RFC 9276)
-	}
-	size := 0
-	for name := range z.nodes.allNodes() {
-		size += max(len(name), sha1.Size)
-	}
-	var keys strings.Builder // one allocation for all keys
-	keys.Grow(size)
-	var list []link
-	for name, n := range z.nodes.allNodes() {
-		if !d.includes(n) {
-			continue
-		}
-		start := keys.Len()
-		keys.WriteString(d.keyOfName(name))
-		list = append(list, link{keys.String()[start:], name, n})
-	}
-	slices.SortFunc(list, func(x, y link) int { return strings.Compare(x.key, y.key) })
-	links := make([]denialLink, len(list))
-	sets := make([]RRset, len(list))
-	for i, l := range list {
-		next := list[(i+1)%len(list)]
-		sets[i] = z.newProof(d, l.key, l.name, l.node, d.nextField(next.key, next.name))
-		links[i] = newLink(l.key, &sets[i], l.node)
-	}
-	d.links = chainOf(links)
-	return d
-}
 
 // newLink returns the link of a node.
 func newLink(key string, proof *RRset, n *Node) denialLink {
@@ -82,26 +42,6 @@ func (d *denial) nextField(key string, name Name) string {
 		return nsec3Start + key
 	}
 	return string(name)
-}
-
-// newProof returns the NSEC or NSEC3 of a node. It has the TTL of negative answers (RFC 9077).
-func (z *Zone) newProof(d *denial, key string, name Name, n *Node, next string) RRset {
-	set := RRset{Owner: name, Type: dns.TypeNSEC, TTL: z.negative}
-	if d.hashed != nil {
-		label := base32.HexEncoding.EncodeToString([]byte(key))
-		set.Owner, set.Type = Name(string([]byte{byte(len(label))})+strings.ToLower(label))+z.origin, dns.TypeNSEC3
-	}
-	set.records = pack(appendRecord(nil, appendTypes([]byte(next), n.types(set.Type))))
-	return set
-}
-
-// bitmapsOffset returns where the type bitmaps begin in the rdata of an NSEC or NSEC3.
-func bitmapsOffset(rrtype uint16, rdata []byte) int {
-	if rrtype == dns.TypeNSEC3 {
-		at := 5 + int(rdata[4])
-		return at + 1 + int(rdata[at])
-	}
-	return nameSize(rdata)
 }
 
 // types returns all types that answers for the name can have in any state of health, sorted. Resolvers conclude that the name has no
@@ -146,11 +86,6 @@ func (n *Node) withProofTypes(types []uint16, proof uint16) []uint16 {
 	return slices.Compact(types)
 }
 
-// hasFallbackName reports whether the policy of these addresses can answer with a CNAME instead.
-func (s *RRset) hasFallbackName() bool {
-	return s.Reach() != nil && s.Targets() == nil && s.Reach().Policy() != nil && s.Reach().Policy().FallbackName != nil
-}
-
 // appendTypes appends the type bitmaps for sorted types (RFC 4034 section 4.1.2).
 func appendTypes(to []byte, types []uint16) []byte {
 	for len(types) > 0 {
@@ -168,19 +103,62 @@ func appendTypes(to []byte, types []uint16) []byte {
 	return to
 }
 
-// Without appends the rdata of an NSEC or NSEC3, and clears the given types in its bitmaps. The types must be lower than RRSIG, so that
-// the bitmaps keep their size.
-func (s *RRset) Without(to []byte, types ...uint16) []byte {
-	start := len(to)
-	to = append(to, s.RData(0)...)
-	bitmaps := to[start:][bitmapsOffset(s.Type, to[start:]):]
-	for len(bitmaps) > 0 {
-		for _, t := range types {
-			if byte(t>>8) == bitmaps[0] && byte(t)/8 < bitmaps[1] {
-				bitmaps[2+byte(t)/8] &^= 0x80 >> (t % 8)
-			}
-		}
-		bitmaps = bitmaps[2+int(bitmaps[1]):]
+// maxChainEdits is the maximum number of changed names for which Sign updates the chain of the previous version. This takes milliseconds
+// in a zone with a million names, where a new chain takes seconds.
+const maxChainEdits = 10_000
+
+// Fast reports whether Sign takes little time for a zone, because few of its names differ from the previous signed version.
+func (how *Signing) Fast(z *Zone) bool {
+	_, few := how.changedNames(z)
+	return few
+}
+
+// changedNames returns the names that differ from the previous signed version. It returns false if there are too many, or if they are
+// not known.
+func (how *Signing) changedNames(z *Zone) (names []Name, few bool) {
+	b := how.Before
+	if b == nil || b.signer == nil || (b.denial.hashed != nil) != how.NSEC3 || b.negative != z.negative {
+		return nil, false
 	}
-	return to
+	return z.nodes.changedSince(&b.nodes, maxChainEdits)
+}
+
+// withNames returns a copy of the chain for another version of the zone, in which only these names differ.
+func (d *denial) withNames(z *Zone, names iter.Seq[Name]) *denial {
+	var edits []denialLink // a link without an RRset is for a name that must not be in the chain
+	for name := range names {
+		edit := denialLink{key: d.keyOfName(name)}
+		if n := z.nodes.findName(name); n != nil && d.includes(n) {
+			set := z.newProof(d, edit.key, name, n, d.nextField(edit.key, name))
+			edit = newLink(edit.key, &set, n)
+		}
+		edits = append(edits, edit)
+	}
+	keys := make([]string, len(edits))
+	for i, edit := range edits {
+		keys[i] = edit.key
+	}
+	links := d.links.with(edits)
+
+	// The next name may differ for each new link, and for the link before each edit.
+	var relinked []denialLink
+	for _, key := range keys {
+		at := links.find([]byte(key))
+		relinked = append(relinked, d.relink(links, at))
+		if links.at(at).key == key {
+			relinked = append(relinked, d.relink(links, links.previous(at)))
+		}
+	}
+	return &denial{links: links.with(relinked), hashed: d.hashed}
+}
+
+// relink returns a copy of a link whose RRset refers to the next link.
+func (d *denial) relink(links chain, at chainPosition) denialLink {
+	l, next := *links.at(at), links.at(links.next(at))
+	set := *l.set
+	rdata := set.RData(0)
+	bitmaps := rdata[bitmapsOffset(set.Type, rdata):]
+	set.records = pack(appendRecord(nil, append([]byte(d.nextField(next.key, next.set.Owner)), bitmaps...)))
+	l.set = &set
+	return l
 }

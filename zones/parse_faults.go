@@ -151,3 +151,6 @@ func (c *collector) addWarning(at filePosition, w Warning, text string, args []a
 	w.File, w.Line, w.Text = at.file, at.line, fmt.Sprintf(text, args...)
 	c.warnings = append(c.warnings, w)
 }
+
+// maxWarnings is the maximum number of warnings that are kept for a zone.
+const maxWarnings = 100

@@ -6,7 +6,73 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+
+	"github.com/miekg/dns"
 )
+
+// content contains the records of a zone version, before steering. It is immutable.
+type content struct {
+	origin    Name
+	top       *layer // has an RRset for each owner and type, as in the file, without steering and links to glue
+	rrsets    int
+	aliases   int // number of ALIAS records
+	records   int
+	size      int // octets of all records, without compression
+	digest    Digest
+	serial    uint32 // serial in the file
+	signed    bool   // the SOA has a signature
+	hasZONEMD bool   // the apex has a ZONEMD, which covers the whole zone
+	anyAlias  bool   // see Assembly.TolerateAliases
+}
+
+// newContent returns the content with these RRsets, which must form a valid zone.
+func newContent(mem *arena, origin Name, sets []*RRset) *content {
+	data := mem.content(len(sets))
+	*data = content{origin: origin, top: &layer{sets: sets}, rrsets: len(sets)}
+	for _, s := range sets {
+		data.records += s.Len()
+		if s.Type == dns.TypeSOA {
+			soa := s.record(0)
+			data.serial = soa.Serial()
+			data.signed = s.Signatures() != nil
+		}
+		if s.Type == TypeALIAS {
+			data.aliases++
+		}
+		data.hasZONEMD = data.hasZONEMD || s.Type == dns.TypeZONEMD && s.Owner.Lower() == origin
+		for rdata := range s.All() {
+			data.size += len(s.Owner) + 10 + len(rdata)
+			data.digest.add(s.Owner, s.Type, s.TTL, rdata)
+		}
+	}
+	return data
+}
+
+// replace returns the content after an edit: the RRsets in fresh have replaced those in old, and the others are unchanged.
+func (c *content) replace(old, fresh *content) *content {
+	next := &content{
+		origin: c.origin, top: c.top.with(old.sets(), fresh.sets()), serial: fresh.serial,
+		signed: fresh.signed, hasZONEMD: fresh.hasZONEMD, anyAlias: c.anyAlias,
+		rrsets: c.rrsets - old.rrsets + fresh.rrsets, aliases: c.aliases - old.aliases + fresh.aliases,
+		records: c.records - old.records + fresh.records, size: c.size - old.size + fresh.size,
+	}
+	for i := range next.digest {
+		next.digest[i] = c.digest[i] - old.digest[i] + fresh.digest[i]
+	}
+	return next
+}
+
+// soa returns the SOA RRset, with the serial of the file.
+func (c *content) soa() *RRset { return c.apexSet(dns.TypeSOA) }
+
+// apexSet returns an RRset of the apex, or nil. These are in the top layer, because each change has an SOA.
+func (c *content) apexSet(typ uint16) *RRset {
+	at := slices.IndexFunc(c.top.sets, func(s *RRset) bool { return s.Type == typ && s.Owner.Lower() == c.origin })
+	if at < 0 {
+		return nil
+	}
+	return c.top.sets[at]
+}
 
 // layer is an immutable list of RRsets that replace some of those in the layers below it. A zone file has one layer.
 // Each change adds another, so that it need not copy the list. Layers of similar size are merged, so there are only few.
@@ -194,3 +260,16 @@ func newNameIndex(origin Name, sets []*RRset) *nameIndex {
 func (x *nameIndex) bucket(r relation, name []byte) uint32 {
 	return uint32((maphash.Bytes(x.seed, name) + uint64(r)) % uint64(len(x.starts)-1))
 }
+
+// delegates reports whether a lower-case name is at or below a delegation.
+func (c *content) delegates(name Name) bool {
+	for ; len(name) > len(c.origin); name = name.parent() {
+		if slices.ContainsFunc(c.find(ownedBy, name), func(s *RRset) bool { return s.Type == dns.TypeNS }) {
+			return true
+		}
+	}
+	return false
+}
+
+// coversSerial reports whether signatures or a digest cover the serial. Then no other serial can be served.
+func (c *content) coversSerial() bool { return c.signed || c.hasZONEMD }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/internal/util"
 	"leeward/zones/internal/rdata"
 	"leeward/zones/textfile"
 )
@@ -233,4 +234,23 @@ func (f *fileParser) absoluteName(word string) ([]byte, error) {
 		return nil, errors.New(wrong)
 	}
 	return name, nil
+}
+
+// report passes an entry to the function that inspects a draft, if any.
+func (f *fileParser) report(e *entry, r *Record) {
+	if f.onEntry == nil {
+		return
+	}
+	seen := Entry{File: f.file, Line: e.line, Words: texts(e.words), Bare: e.inheritsOwner, Text: e.text}
+	for _, w := range e.words {
+		seen.Quoted = append(seen.Quoted, w.Quoted)
+	}
+	if r != nil {
+		seen.Record = r.library()
+	}
+	f.onEntry(seen)
+}
+
+func texts(words []rdata.Word) []string {
+	return util.Map(words, func(w rdata.Word) string { return w.Text })
 }

@@ -1,11 +1,93 @@
 package zones
 
 import (
+	"crypto/sha1"
+	"encoding/base32"
+	"encoding/binary"
 	"iter"
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/miekg/dns"
 )
+
+// denial is the NSEC (RFC 4034 section 4) or NSEC3 (RFC 5155) chain of a signed zone, which proves that names and types
+// do not exist.
+type denial struct {
+	links  chain
+	hashed *nsec3Hash // nil for NSEC
+}
+
+type denialLink struct {
+	key      string // the hash for NSEC3, the sortKey of the owner for NSEC
+	set      *RRset
+	variable *Node // in a zone signed by Sign: the node, if its types depend on an ALIAS or on a policy
+}
+
+// nsec3Hash contains the parameters that NSEC3 hashes names with (RFC 5155 section 5).
+type nsec3Hash struct {
+	salt       []byte
+	iterations int
+}
+
+// nsec3HashOf returns the parameters in an NSEC3PARAM RRset, or nil.
+func nsec3HashOf(param *RRset) *nsec3Hash {
+	if param == nil {
+		return nil
+	}
+	for i := range param.Len() {
+		rdata := param.RData(i)
+		if rdata[0] == dns.SHA1 && rdata[1] == 0 {
+			return &nsec3Hash{salt: rdata[5:], iterations: int(binary.BigEndian.Uint16(rdata[2:]))}
+		}
+	}
+	return nil
+}
+
+// keyOf returns the key of an RRset, and false if it is not part of the chain.
+func (d *denial) keyOf(s *RRset) (key string, ok bool) {
+	if d.hashed == nil {
+		return string(sortKey(nil, []byte(s.Owner.Lower()))), s.Type == dns.TypeNSEC
+	}
+	if s.Type != dns.TypeNSEC3 || !d.hashed.matches(s.RData(0)) {
+		return "", false
+	}
+	hash, err := base32.HexEncoding.DecodeString(strings.ToUpper(string(s.Owner[1 : 1+s.Owner[0]])))
+	return string(hash), err == nil && len(hash) == sha1.Size
+}
+
+// matches reports whether an NSEC3 was made with these parameters.
+func (h *nsec3Hash) matches(rdata []byte) bool {
+	salt := rdata[5 : 5+int(rdata[4])]
+	return rdata[0] == dns.SHA1 && int(binary.BigEndian.Uint16(rdata[2:])) == h.iterations && string(salt) == string(h.salt)
+}
+
+// cover returns the RRset of the chain that matches a lower-case name, or else the one that covers it.
+func (d *denial) cover(name []byte) (set *RRset, matches bool) {
+	if d.hashed != nil {
+		hash := d.hashed.sum(name)
+		return d.find(hash[:])
+	}
+	var buf [2 * maxName]byte
+	return d.find(sortKey(buf[:0], name))
+}
+
+// find returns the RRset with this key, or else the one before it.
+func (d *denial) find(key []byte) (set *RRset, matches bool) {
+	link := d.links.at(d.links.find(key))
+	return link.set, link.key == string(key)
+}
+
+// sum returns the hash of a lower-case name.
+func (h *nsec3Hash) sum(name []byte) (hash [sha1.Size]byte) {
+	var buf [2 * maxName]byte
+	hash = sha1.Sum(append(append(buf[:0], name...), h.salt...))
+	for range h.iterations {
+		hash = sha1.Sum(append(append(buf[:0], hash[:]...), h.salt...))
+	}
+	return hash
+}
 
 // chain is an immutable list of links, sorted by key. It is a circle: the last link comes before the first (RFC 5155
 // section 3.1.7). It consists of blocks, none of them empty, so that a new version copies only the blocks that change.

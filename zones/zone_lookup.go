@@ -1,135 +1,10 @@
 package zones
 
 import (
-	"cmp"
-	"iter"
 	"slices"
-	"strings"
 
 	"github.com/miekg/dns"
-
-	"leeward/internal/util"
-	"leeward/steering"
 )
-
-// Set is a set of zones to serve. It is immutable, and its zero value is empty.
-type Set struct {
-	zones util.Table[Name, *Zone] // by origin
-	depth int                     // no origin has more labels
-}
-
-// NewSet returns a set of these zones. If two have the same origin, the later one counts.
-func NewSet(zones ...*Zone) *Set { return (&Set{}).With(zones...) }
-
-// Find returns the zone that answers for a name, or nil. This is the zone with the longest origin at or above the name. For a DS query,
-// the parent zone answers for the apex (RFC 4035 section 3.1.4.1), if it is served and delegates the name. The name must be in lower
-// case and uncompressed wire form. Find does not allocate.
-func (s *Set) Find(name []byte, qtype uint16) *Zone {
-	z, rest := s.longest(name)
-	if z == nil || qtype != dns.TypeDS || len(rest) != len(name) || len(name) == 1 {
-		return z
-	}
-	parent, _ := s.longest(skipLabels(name, 1))
-	if parent == nil {
-		return z
-	}
-	if r := parent.Lookup(name, qtype); r.Node == nil || r.Wildcard {
-		return z
-	}
-	return parent
-}
-
-// longest returns the zone with the longest origin at or above the name, and the part of the name that equals this origin.
-func (s *Set) longest(name []byte) (*Zone, []byte) {
-	name = skipLabels(name, countLabels(name)-s.depth)
-	for {
-		if z := s.zones.Find(name); z != nil {
-			return z, name
-		}
-		if len(name) <= 1 {
-			return nil, nil
-		}
-		name = skipLabels(name, 1)
-	}
-}
-
-// Zone returns the zone with this origin, or nil.
-func (s *Set) Zone(origin Name) *Zone { return s.zones.Get(origin.Lower()) }
-
-// All returns the zones sorted by origin.
-func (s *Set) All() []*Zone {
-	return slices.SortedFunc(s.zones.Values(), func(a, b *Zone) int {
-		return strings.Compare(string(a.origin), string(b.origin))
-	})
-}
-
-// Len returns the number of zones.
-func (s *Set) Len() int { return s.zones.Len() }
-
-// Each returns the zones in no order.
-func (s *Set) Each() iter.Seq[*Zone] { return s.zones.Values() }
-
-// Services returns the services that nodes probe for check= in the policies of all zones. They have no order, and may contain
-// duplicates.
-func (s *Set) Services() (list []steering.Service) {
-	for z := range s.Each() {
-		list = append(list, z.Services()...)
-	}
-	return list
-}
-
-// With returns a set that also has these zones, which replace earlier versions.
-func (s *Set) With(zones ...*Zone) *Set {
-	changes := make(map[Name]*Zone, len(zones))
-	for _, z := range zones {
-		changes[z.origin] = z
-	}
-	return s.Replace(changes)
-}
-
-// Replace returns a set with other zones for some origins, which must be in lower case. nil removes a zone. Without
-// changes, the result is the set itself.
-func (s *Set) Replace(changes map[Name]*Zone) *Set {
-	if len(changes) == 0 {
-		return s
-	}
-	fresh := &Set{zones: s.zones.With(changes), depth: s.depth}
-	for origin := range changes {
-		fresh.depth = max(fresh.depth, origin.Labels())
-	}
-	return fresh
-}
-
-// Changed returns the origins of the zones that differ in an earlier set, or that only one of them has. If the sets share
-// most zones because one was made from the other, Changed looks at few of these. The earlier set may be nil.
-func (s *Set) Changed(before *Set) []Name {
-	if s == before {
-		return nil
-	}
-	return s.zones.Changed(cmp.Or(before, &Set{}).zones)
-}
-
-// Unready returns a zone without records, for a configured zone that has no data. Queries for it get SERVFAIL. why is the reason.
-func Unready(origin Name, why string) *Zone {
-	z := &Zone{content: &content{origin: origin.Lower()}, origin: origin.Lower(), apex: &Node{}, unready: why}
-	if why == "" {
-		z.unready = "unknown reason"
-	}
-	return z
-}
-
-// Unready returns why the zone cannot answer, or "" if it can.
-func (z *Zone) Unready() string { return z.unready }
-
-// Hidden reports whether the zone is hidden, like a catalog (RFC 9432 section 7). Then only clients that may transfer it get answers.
-func (z *Zone) Hidden() bool { return z.hidden }
-
-// WithHidden returns the same version of the zone, hidden or not.
-func (z *Zone) WithHidden(hidden bool) *Zone {
-	fresh := *z
-	fresh.hidden = hidden
-	return &fresh
-}
 
 // Kind is the kind of a lookup result.
 type Kind uint8
@@ -208,24 +83,6 @@ func (z *Zone) closest(name []byte) (node *Node, exact bool) {
 	return z.apex, exact
 }
 
-// countLabels returns the number of labels of a name in wire form, not counting the root.
-func countLabels(name []byte) int {
-	count := 0
-	for len(name) > 0 && name[0] != 0 && int(name[0]) < len(name) {
-		name = name[1+int(name[0]):]
-		count++
-	}
-	return count
-}
-
-// skipLabels returns the name without its first labels.
-func skipLabels(name []byte, count int) []byte {
-	for ; count > 0 && len(name) > 1 && int(name[0])+1 < len(name); count-- {
-		name = name[1+int(name[0]):]
-	}
-	return name
-}
-
 // result returns the result for a type at a node that is not occluded.
 //
 //	queried type     node                         result
@@ -287,3 +144,111 @@ func (n *Node) occludedResult(z *Zone, rule *RRset) Result {
 
 // MaxChain is the maximum number of CNAME, DNAME and ALIAS records that an answer follows, as in resolvers.
 const MaxChain = 12
+
+// Proof contains the RRsets that prove that a name or type does not exist, without duplicates.
+type Proof struct {
+	sets  [3]*RRset
+	size  int
+	types *RRset
+}
+
+// Types returns the NSEC of the name itself if the result was NoData, in a zone signed by Sign. Otherwise it returns nil, as for
+// an empty non-terminal, which has no NSEC.
+func (p *Proof) Types() *RRset { return p.types }
+
+// Sets returns the RRsets. There are none if the zone has no NSEC or NSEC3 chain.
+func (p *Proof) Sets() []*RRset { return p.sets[:p.size] }
+
+func (p *Proof) add(s *RRset) {
+	if s != nil && !slices.Contains(p.sets[:p.size], s) {
+		p.sets[p.size] = s
+		p.size++
+	}
+}
+
+// Proof returns the RRsets that prove a result of Lookup for this name (RFC 4035 section 3.1.3, RFC 5155 section 7.2).
+// It takes no lock and does not allocate. The proof of a closest encloser consists of two RRsets: one matches the
+// closest encloser, and the other covers the next closer name. With NSEC, the second is enough.
+//
+//	result                   RRsets
+//	Referral with a DS       none: the DS is the proof
+//	Referral without a DS    the RRset of the zone cut; if it has none (opt-out), the two of its closest encloser
+//	NoData                   the RRset of the name; if it has none (opt-out), the two of its closest encloser
+//	NXDomain                 the two of the closest encloser, and the one that covers * below it
+//	NoData by wildcard       the two of the closest encloser, and the RRset of the wildcard
+//	any other by wildcard    the one that covers the next closer name
+//	any other                none
+func (z *Zone) Proof(name []byte, r *Result) (p Proof) {
+	var buf [maxName + 2]byte
+	switch {
+	case z.denial == nil:
+	case r.Kind == Referral:
+		if r.Set.DS() == nil {
+			z.proveMissingType(&p, name[len(name)-len(r.Set.Owner):])
+		}
+	case r.Kind == NoData && !r.Wildcard:
+		z.proveMissingType(&p, name)
+	case r.Kind == NXDomain:
+		encloser := z.proveEncloser(&p, name)
+		p.add(z.covering(append(append(buf[:0], 1, '*'), encloser...)))
+	case r.Kind == NoData:
+		encloser := z.proveEncloser(&p, name)
+		z.proveTypes(&p, append(append(buf[:0], 1, '*'), encloser...), r.Node)
+	case r.Wildcard:
+		_, next := z.encloser(name)
+		p.add(z.covering(next))
+	}
+	return p
+}
+
+// proveMissingType proves that an existing name lacks a type. If the chain is broken at the apex, there is no proof.
+func (z *Zone) proveMissingType(p *Proof, name []byte) {
+	n := z.nodes.find(name)
+	if !z.proveTypes(p, name, n) && n != z.apex {
+		z.proveEncloser(p, name)
+	}
+}
+
+// proveTypes adds the RRset that proves which types a node has. It returns false if there is none. In zones signed by Sign, the chain
+// has it. In other zones, the node has a link to it.
+func (z *Zone) proveTypes(p *Proof, name []byte, n *Node) bool {
+	proof := n.proof()
+	if z.signer != nil {
+		var matches bool
+		if proof, matches = z.denial.cover(name); matches {
+			p.types = proof
+		}
+	}
+	p.add(proof)
+	return proof != nil
+}
+
+// proveEncloser adds the closest encloser proof (RFC 5155 section 7.2.1). With NSEC, this is only the RRset that covers the next closer
+// name.
+func (z *Zone) proveEncloser(p *Proof, name []byte) (encloser []byte) {
+	encloser, next := z.encloser(name)
+	if z.denial.hashed != nil {
+		z.proveTypes(p, encloser, z.nodes.find(encloser))
+		p.types = nil
+	}
+	p.add(z.covering(next))
+	return encloser
+}
+
+// encloser returns the closest encloser of a name that the chain can prove, and the next closer name. It never returns the name itself
+// as the closest encloser.
+func (z *Zone) encloser(name []byte) (encloser, next []byte) {
+	next = skipLabels(name, countLabels(name)-int(z.depth)-1)
+	for {
+		encloser = skipLabels(next, 1)
+		if n := z.nodes.find(encloser); n == z.apex || n != nil && (n.proof() != nil || z.signer != nil) {
+			return encloser, next
+		}
+		next = encloser
+	}
+}
+
+func (z *Zone) covering(name []byte) *RRset {
+	set, _ := z.denial.cover(name)
+	return set
+}

@@ -3,7 +3,6 @@ package zones
 import (
 	"fmt"
 	"iter"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -48,58 +47,6 @@ func (z *Zone) AliasWarnings() (warnings []string) {
 	return warnings[:min(len(warnings), most)]
 }
 
-// checkPolicies rejects steering policies that are invalid, or that leave a name without addresses.
-func (c *collector) checkPolicies(data *content, n *steering.Network) {
-	all, errs := parsePolicies(data.sets(), n)
-	for _, wrong := range errs {
-		c.addSetFault(wrong.set, "%v", wrong.err)
-	}
-	if len(all) == 0 || len(errs) > 0 {
-		return
-	}
-	c.warnUnusedPolicies(data, all, c.checkHosts(data, all, n))
-	c.checkPings(data, all, n)
-	families := all.familiesByAddress(data)
-	c.checkAddresses(data, all, families)
-	var addrs []netip.Addr
-	probed := map[steering.TargetID]bool{}
-	hiding := map[Name]*steering.Policy{} // policies by name, for the names whose answer may be a CNAME
-	for _, s := range data.sets() {
-		if s.Type != dns.TypeA && s.Type != dns.TypeAAAA {
-			continue
-		}
-		p := all.policyOf(s.Owner.Lower(), data.origin)
-		if p == nil || p.Kind == steering.PolicyNone {
-			continue
-		}
-		addrs = appendAddrs(addrs[:0], s)
-		var with *steering.Reach
-		both := [2][]netip.Addr{addrs, families[s.Owner.Lower()].other(s).Addrs()}
-		if n == nil || !p.ByAddress() || all.concerns(n, p, s.Owner.Lower(), both) {
-			_, with = n.ReachOf(s.Owner.Bare(), addrs, p)
-		}
-		if _, without := n.Reach(addrs, nil); with == nil && without != nil {
-			c.addSetFault(s, "none of its %s addresses is in a colo that its policy uses: %s", TypeName(s.Type), p.Text)
-		}
-		c.checkTargets(s, with, n)
-		for _, service := range with.Services() {
-			probed[service.ID] = true
-		}
-		if len(probed) > steering.MaxChecked {
-			c.addSetFault(s, "check=%s is for more than %d addresses: "+
-				"set it only for the names that need it, in _steer records of their own", p.Check, steering.MaxChecked)
-			return
-		}
-		if with != nil && p.FallbackName != nil {
-			hiding[s.Owner.Lower()] = p
-		}
-		if with != nil && Name(p.FallbackName) == s.Owner.Lower() {
-			c.addSetFault(s, "its fallback is the name itself: %s", p.Text)
-		}
-	}
-	c.checkFallbackNames(data, n, hiding)
-}
-
 // PolicyFaults returns what is wrong with the steering policies among some records of the zone, in the network of the zone. These are the
 // errors for which a zone file with the same records is rejected. The records must be those of whole names.
 func (z *Zone) PolicyFaults(records iter.Seq[Record]) (faults []string) {
@@ -118,66 +65,6 @@ func (z *Zone) PolicyFaultsWith(records iter.Seq[Record], disabled func(netip.Ad
 	c.checkPolicies(&content{origin: c.origin, top: &layer{sets: c.rrsets()}}, z.network)
 	return util.Map(c.faults, (*Fault).Error)
 }
-
-// warnUnusedPolicies warns about a policy if there is no address at its name or below. It accepts a policy for the whole zone, because
-// the addresses may come later. withHosts has the policies with hosts= that have an effect.
-func (c *collector) warnUnusedPolicies(data *content, all policies, withHosts map[*steering.Policy]bool) {
-	idle := maps.Clone(all)
-	maps.DeleteFunc(idle, func(below Name, p *steering.Policy) bool {
-		endsHosts := (p == nil || p.Kind == steering.PolicyNone) &&
-			all.nearest(below, data.origin, (*steering.Policy).HasHosts) != nil
-		return below == data.origin || p.HasHosts() || endsHosts
-	})
-	for _, s := range data.sets() {
-		if len(idle) == 0 {
-			break
-		}
-		if s.Type != dns.TypeA && s.Type != dns.TypeAAAA {
-			continue
-		}
-		for name := s.Owner.Lower(); name != data.origin; name = name.parent() {
-			delete(idle, name)
-		}
-	}
-	for _, s := range data.sets() {
-		if below, is := s.isSteer(); is {
-			if p := all[below]; p.HasHosts() && !withHosts[p] {
-				c.addWarning(c.placeOf(s), Warning{Idle: true},
-					"%q: the policy has no effect: %s has no CNAME or ALIAS, and no name below it has one to a host of the list",
-					[]any{s.Owner.relative(c.origin), below.relative(c.origin)})
-			}
-			if _, without := idle[below]; without {
-				c.addWarning(c.placeOf(s), Warning{Idle: true},
-					"%q: the policy has no effect: neither %s nor a name below it has an address",
-					[]any{s.Owner.relative(c.origin), below.relative(c.origin)})
-			}
-		}
-	}
-}
-
-// checkFallbackNames checks policies whose fallback is a name. Their answer is a CNAME, which hides all other data of the owner in
-// caches (RFC 1034 section 3.6.2). So the owners to which the policy applies must have no other data.
-func (c *collector) checkFallbackNames(data *content, n *steering.Network, hiding map[Name]*steering.Policy) {
-	if len(hiding) == 0 {
-		return
-	}
-	for _, s := range data.sets() {
-		p := hiding[s.Owner.Lower()]
-		if p == nil || s.Type == dns.TypeRRSIG || s.Type == dns.TypeNSEC {
-			continue
-		}
-		if s.Type == dns.TypeA || s.Type == dns.TypeAAAA {
-			if _, steered := n.Reach(appendAddrs(nil, s), p); steered != nil {
-				continue // the CNAME may also replace these addresses
-			}
-		}
-		c.addSetFault(s, "fallback= with a name answers with a CNAME, which cannot exist beside %s records: use addresses, or a separate _steer record: %s",
-			TypeName(s.Type), p.Text)
-	}
-}
-
-// maxWarnings is the maximum number of warnings that are kept for a zone.
-const maxWarnings = 100
 
 // check warns about records that are valid but cannot work: name servers, mail servers and services of this zone
 // without addresses, and addresses that are never in an answer. It returns all warnings.
@@ -309,3 +196,6 @@ func (z *Zone) AliasEnd(alias *RRset) (beyond Name, fault string) {
 	}
 	return "", "leads to a loop, or through too many names"
 }
+
+// Draft returns the zone for inspection. It has no file, so the draft has no Sets and no Place.
+func (z *Zone) Draft() *Draft { return &Draft{Zone: z, collector: &collector{origin: z.origin}} }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/steering"
 	"leeward/zones/signing"
 )
 
@@ -190,4 +191,60 @@ func (c *Covered) canonical(owner Name) (octets []byte) {
 		octets = appendRecord(octets, rdata)
 	}
 	return octets
+}
+
+// signSteered signs the likely answers for a steered RRset. It returns false if more() has stopped it.
+func (s *Signer) signSteered(set *RRset, more func() bool) bool {
+	switch {
+	case set.Type == TypeALIAS: // its addresses are not in the zone
+	case set.Targets() != nil:
+		return !slices.ContainsFunc(set.Targets().sets(), func(to *RRset) bool { return !s.signSteered(to, more) })
+	case set.Reach() == nil:
+		s.signRuns(set, []steering.Run{{To: uint16(set.Len())}})
+	default:
+		for _, runs := range likelyRuns(set.Reach()) {
+			if !more() {
+				return false
+			}
+			s.signRuns(set, runs)
+		}
+	}
+	return more()
+}
+
+// likelyRuns returns the combinations of addresses that answers are likely to have: all of a colo, those of a colo without one uplink,
+// those with a spare, and the fallback addresses. Policies with count= have too many combinations: these are signed
+// when an answer needs them.
+func likelyRuns(reach *steering.Reach) (parts [][]steering.Run) {
+	runs, parts := reach.Runs(), reach.SpareAnswers()
+	for len(runs) > 0 {
+		colo := runs[0].Colo
+		end := slices.IndexFunc(runs, func(r steering.Run) bool { return r.Colo != colo })
+		if end < 0 {
+			end = len(runs)
+		}
+		parts = append(parts, runs[:end])
+		for i := range end {
+			if end > 1 {
+				parts = append(parts, slices.Concat(runs[:i], runs[i+1:end]))
+			}
+		}
+		runs = runs[end:]
+	}
+	if fallback := reach.Fallback(); fallback.To > fallback.From {
+		parts = append(parts, []steering.Run{fallback})
+	}
+	return parts
+}
+
+// signRuns makes the signatures for an answer that has only these runs of a steered RRset.
+func (s *Signer) signRuns(set *RRset, runs []steering.Run) {
+	covered := set.Covered()
+	covered.Records = nil
+	for _, run := range runs {
+		for at := run.From; at < run.To; at++ {
+			covered.Records = appendRecord(covered.Records, set.RData(int(at)))
+		}
+	}
+	s.Sign(&covered)
 }

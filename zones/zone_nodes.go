@@ -1,10 +1,12 @@
 package zones
 
 import (
+	"bytes"
 	"hash/maphash"
 	"iter"
 	"maps"
 	"math/bits"
+	"reflect"
 	"slices"
 
 	"github.com/miekg/dns"
@@ -222,3 +224,101 @@ func (n *nodes) clone() nodes {
 
 // copyShard copies a shard, so that it can be changed.
 func (s *shards) copyShard(at int) { s.maps[at] = maps.Clone(s.maps[at]) }
+
+// ownExtras returns the extras of a node, so that the caller can change them. It copies them first, because other versions may share
+// them.
+func (n *Node) ownExtras() *nodeExtras {
+	own := nodeExtras{}
+	if n.extras != nil {
+		own = *n.extras
+	}
+	n.extras = &own
+	return n.extras
+}
+
+func (n *Node) rrset(t uint16) *RRset {
+	for _, s := range n.sets {
+		if s.Type == t {
+			return s
+		}
+	}
+	return nil
+}
+
+// addRecords adds records of one type to a node that only this version uses. All get the lowest TTL (RFC 2181 section 5.2).
+func (n *Node) addRecords(records []Record) {
+	set := &RRset{Owner: records[0].Owner, Type: records[0].Type, TTL: records[0].TTL}
+	var octets []byte
+	if old := n.rrset(set.Type); old != nil {
+		set.TTL = min(set.TTL, old.TTL)
+		octets = slices.Clone(old.octets())
+		set.records = old.records
+	}
+	for _, r := range records {
+		set.TTL = min(set.TTL, r.TTL)
+		if !slices.ContainsFunc(slices.Collect(set.All()), func(have []byte) bool { return bytes.Equal(have, []byte(r.RData)) }) {
+			octets = appendRecord(octets, []byte(r.RData))
+			set.records = pack(octets)
+		}
+	}
+	n.sets = slices.DeleteFunc(slices.Clone(n.sets), func(s *RRset) bool { return s.Type == set.Type })
+	at, _ := slices.BinarySearchFunc(n.sets, set, func(a, b *RRset) int { return int(a.Type) - int(b.Type) })
+	n.sets = slices.Insert(n.sets, at, set)
+}
+
+// appendAddresses appends the unsteered addresses of the node, without duplicates.
+func (n *Node) appendAddresses(to []*RRset) []*RRset {
+	for _, s := range n.sets {
+		if (s.Type == dns.TypeA || s.Type == dns.TypeAAAA) && s.Reach() == nil && !slices.Contains(to, s) {
+			to = append(to, s)
+		}
+	}
+	return to
+}
+
+// appendServices appends the SVCB or HTTPS RRset of the node, if an RRset of the same type refers to it.
+func (n *Node) appendServices(from *RRset, to []*RRset) []*RRset {
+	if !from.isService() {
+		return to
+	}
+	if s := n.rrset(from.Type); s != nil && s != from && s.Hints() == nil && !slices.Contains(to, s) {
+		to = append(to, s)
+	}
+	return to
+}
+
+// changedSince returns the names whose nodes differ from those of an earlier version. It returns false if there are more than most, or
+// if the versions share no shards.
+func (n *nodes) changedSince(before *nodes, most int) (names []Name, few bool) {
+	is, was := n.shards, before.shards
+	if is == nil || was == nil || is.seed != was.seed || len(is.maps) != len(was.maps) {
+		return nil, false
+	}
+	for i, shard := range is.maps {
+		if reflect.ValueOf(shard).Pointer() == reflect.ValueOf(was.maps[i]).Pointer() {
+			continue
+		}
+		gone := len(was.maps[i])
+		for name, node := range shard {
+			old := was.maps[i][name]
+			if old != nil {
+				gone--
+			}
+			if old != node {
+				names = append(names, Name(name))
+			}
+		}
+		for name := range was.maps[i] {
+			if gone == 0 {
+				break
+			}
+			if shard[name] == nil {
+				names, gone = append(names, Name(name)), gone-1
+			}
+		}
+		if len(names) > most {
+			return nil, false
+		}
+	}
+	return names, true
+}

@@ -7,43 +7,6 @@ import (
 	"github.com/miekg/dns"
 )
 
-// addAdditional links the RRsets of a node to the addresses that a client asks for next, and prepares referrals.
-//
-//	RRset               target                      its addresses become
-//	NS of a zone cut    at or below that cut        Glue
-//	NS                  below another cut           Additional (sibling glue)
-//	NS, MX, SRV         in the zone's own data      Additional, unless steered
-//	SVCB, HTTPS         in the zone's own data      Additional, unless steered; also its RRset of the same type (RFC 9460 section 4.1)
-//	any                 elsewhere                   nothing
-func (b *treeBuilder) addAdditional(n *Node) {
-	if n.occluder != nil && !n.isCut {
-		return
-	}
-	for i, s := range n.sets {
-		var glue, additional []*RRset
-		eachTarget(s, func(target []byte) {
-			at := b.zone.nodes.find(target)
-			switch {
-			case at == nil:
-			case s.Type == dns.TypeNS && at.occluder == s:
-				glue = at.appendAddresses(glue)
-			case at.occluder == nil, s.Type == dns.TypeNS && at.occluder.Type == dns.TypeNS:
-				additional = at.appendServices(s, at.appendAddresses(additional))
-			}
-		})
-		if len(additional) > 0 && !b.isTarget(s) {
-			s = b.arena.copy(s)
-			n.sets[i] = s
-		}
-		if len(additional) > 0 {
-			b.arena.linksOf(s).additional = append(b.arena.rrsetList(len(additional)), additional...)
-		}
-		if n.isCut && s == n.occluder {
-			s.delegate(n.rrset(dns.TypeDS), glue)
-		}
-	}
-}
-
 // delegate marks this RRset as the NS RRset of a zone cut. It allocates everything that a referral needs at once.
 func (s *RRset) delegate(ds *RRset, glue []*RRset) {
 	both := &struct {
@@ -52,27 +15,6 @@ func (s *RRset) delegate(ds *RRset, glue []*RRset) {
 	}{*s.existingLinks(), cut{ds: ds, glue: glue}}
 	s.links, both.links.cut = &both.links, &both.cut
 	both.referral = packReferral(s)
-}
-
-// appendAddresses appends the unsteered addresses of the node, without duplicates.
-func (n *Node) appendAddresses(to []*RRset) []*RRset {
-	for _, s := range n.sets {
-		if (s.Type == dns.TypeA || s.Type == dns.TypeAAAA) && s.Reach() == nil && !slices.Contains(to, s) {
-			to = append(to, s)
-		}
-	}
-	return to
-}
-
-// appendServices appends the SVCB or HTTPS RRset of the node, if an RRset of the same type refers to it.
-func (n *Node) appendServices(from *RRset, to []*RRset) []*RRset {
-	if !from.isService() {
-		return to
-	}
-	if s := n.rrset(from.Type); s != nil && s != from && s.Hints() == nil && !slices.Contains(to, s) {
-		to = append(to, s)
-	}
-	return to
 }
 
 // Ready has records in the form of a message. Only the compression pointers (RFC 1035 section 4.1.4) are missing, because they depend

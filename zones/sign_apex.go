@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/miekg/dns"
@@ -116,12 +117,6 @@ func (n *Node) setKeyData(origin Name, rrtype uint16, list []string) {
 	n.addRecords(records)
 }
 
-// SignedElsewhere reports whether the file has a signature for this DNSKEY, CDS or CDNSKEY RRset, made with a key that is kept offline.
-// Leeward signs the rest of the zone.
-func (s *RRset) SignedElsewhere() bool {
-	return (s.Type == dns.TypeDNSKEY || s.Type == dns.TypeCDS || s.Type == dns.TypeCDNSKEY) && s.Signatures() != nil
-}
-
 // signedElsewhereUntil returns when the first signature expires that was made elsewhere, or the zero time.
 func (n *Node) signedElsewhereUntil() (first time.Time) {
 	for _, s := range n.sets {
@@ -137,12 +132,33 @@ func (n *Node) signedElsewhereUntil() (first time.Time) {
 	return first
 }
 
-// Contains reports whether the RRset has a record with exactly this data.
-func (s *RRset) Contains(rdata []byte) bool {
-	for have := range s.All() {
-		if string(have) == string(rdata) {
-			return true
-		}
+// signedDigest makes the ZONEMD RRset of a zone that Sign signs, because the digests in the zone file cover the unsigned zone. It makes
+// the new digests when they are first needed, because this takes seconds for a large zone.
+type signedDigest struct {
+	hashes []byte // the hash algorithms in the zone file
+	ttl    uint32
+	made   atomic.Pointer[RRset] // nil: not made yet
+}
+
+// digest returns the signedDigest of the apex, or nil.
+func (n *Node) digest() *signedDigest {
+	if n.extras == nil {
+		return nil
 	}
-	return false
+	return n.extras.digest
+}
+
+// renewDigest prepares the digests of another version.
+func (n *Node) renewDigest() {
+	if old := n.digest(); old != nil {
+		n.ownExtras().digest = &signedDigest{hashes: old.hashes, ttl: old.ttl}
+	}
+}
+
+// ZONEMD returns the ZONEMD RRset of the apex in a zone signed by Sign, or nil if there is none, or if it is not made yet.
+func (n *Node) ZONEMD() *RRset {
+	if d := n.digest(); d != nil {
+		return d.made.Load()
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package zones
 
 import (
 	"fmt"
+	"hash/maphash"
 	"net/netip"
 	"strings"
 	"time"
@@ -45,12 +46,6 @@ type rrsetBuilder struct {
 	size          int             // octets of the records in an answer
 	packed        []byte          // all records, in the format of type records
 	previous      int32           // index of the previous RRset whose owner has the same hash, or none
-}
-
-type rrsetKey struct {
-	owner  Name
-	typ    uint16
-	covers uint16 // signatures of different types are different RRsets (RFC 4035 section 3.1.1)
 }
 
 // maxSet is the maximum size of an RRset's records in an answer: 64 KiB minus the header, the longest question, the longest owner and
@@ -225,5 +220,182 @@ func (c *collector) ownerName(owner []byte) Name {
 	return c.lastOwner
 }
 
-// isMeta reports whether no zone can have records of a type (RFC 6895 section 3.1).
-func isMeta(t uint16) bool { return t == 0 || t == dns.TypeOPT || t >= 128 && t <= 255 }
+// addRecord adds a record in wire form, or returns why the zone cannot have it.
+func (c *collector) addRecord(rec Record) error {
+	if err := c.checkRecord(rec); err != nil {
+		return err
+	}
+	owner := c.ownerName(c.recordBuffer[:len(rec.Owner)])
+	return c.add(owner, rec.Type, c.validTTL(owner, rec.TTL, filePosition{}), c.recordBuffer[len(rec.Owner):], filePosition{})
+}
+
+// checkRecord returns an error if a record cannot be in a zone with this origin, whatever the other records.
+func (c *collector) checkRecord(rec Record) error {
+	c.recordBuffer = append(append(c.recordBuffer[:0], rec.Owner...), rec.RData...)
+	owner, data := c.recordBuffer[:len(rec.Owner)], c.recordBuffer[len(rec.Owner):]
+	if nameSize(owner) != len(owner) {
+		return fmt.Errorf("invalid owner name")
+	}
+	if len(data) > 1<<16-1 {
+		return c.recordFault(rec.Owner, filePosition{}, "%s: rdata of more than 65535 octets", TypeName(rec.Type))
+	}
+	return c.checkPlace(rec.Owner, rec.Type, filePosition{}, checkRData(rec.Type, data))
+}
+
+// recordOf returns a record in wire form, or an error if no zone with this origin can have the record.
+func (c *collector) recordOf(rr dns.RR, at filePosition) (Record, error) {
+	owner, rdata, err := c.checkRR(rr, at)
+	if err != nil {
+		return Record{}, err
+	}
+	h := rr.Header()
+	return Record{Owner: owner, Type: h.Rrtype, TTL: c.validTTL(owner, h.Ttl, at), RData: string(rdata)}, nil
+}
+
+// rrsetIndex finds collected RRsets by key. It maps the hash of an owner to the last RRset with this hash. Each RRset has the index of
+// the previous one. The map has no pointers, so it is small, and the garbage collector skips it.
+type rrsetIndex struct {
+	last map[uint64]int32 // index in sets, by hash
+	sets []*rrsetBuilder
+	seed maphash.Seed
+}
+
+// newRRsetIndex returns an index with room for this number of owners.
+func newRRsetIndex(owners int) rrsetIndex {
+	return rrsetIndex{last: make(map[uint64]int32, owners), seed: maphash.MakeSeed()}
+}
+
+// noIndex stands for a missing index.
+const noIndex = -1
+
+// hash returns the hash of an owner, and the index of the last RRset with that hash.
+func (x *rrsetIndex) hash(owner Name) (hash uint64, at int32) {
+	var buf [maxName]byte
+	hash = maphash.Bytes(x.seed, appendLower(buf[:0], owner))
+	at, there := x.last[hash]
+	if !there {
+		at = noIndex
+	}
+	return hash, at
+}
+
+// find returns the RRset with this key, or nil.
+func (x *rrsetIndex) find(owner Name, typ, covers uint16) *rrsetBuilder {
+	_, at := x.hash(owner)
+	return x.findFrom(at, owner, typ, covers)
+}
+
+func (x *rrsetIndex) findFrom(at int32, owner Name, typ, covers uint16) *rrsetBuilder {
+	for ; at != noIndex; at = x.sets[at].previous {
+		if s := x.sets[at].set; s.Type == typ && s.Covers() == covers && s.Owner.equalFold(owner) {
+			return x.sets[at]
+		}
+	}
+	return nil
+}
+
+// add adds an RRset whose owner has this hash.
+func (x *rrsetIndex) add(b *rrsetBuilder, hash uint64, before int32) {
+	b.previous = before
+	x.last[hash] = int32(len(x.sets))
+	x.sets = append(x.sets, b)
+}
+
+// conflict returns why an owner cannot have an RRset of a new type, or "". Only RRSIG and NSEC records may be beside a
+// CNAME (RFC 2181 section 10.1, RFC 4034 sections 3 and 4).
+//
+//	CNAME    ALIAS    A or AAAA    any other    conflict
+//	yes      yes      any          any          yes
+//	yes      no       yes          any          yes
+//	yes      no       no           yes          yes
+//	no       yes      yes          any          yes: two sources of addresses
+//	any other                                   no
+func (c *collector) conflict(at int32, owner Name, typ uint16) (refused string) {
+	x, has := &c.index, roleOf(typ)
+	for ; at != noIndex; at = x.sets[at].previous {
+		if s := x.sets[at].set; s.Owner.equalFold(owner) {
+			has |= roleOf(s.Type)
+		}
+	}
+	if c.anyAlias {
+		has &^= roleALIAS
+	}
+
+	switch {
+	case has&roleCNAME != 0 && has != roleCNAME:
+		return "CNAME beside other data"
+	case has&roleALIAS != 0 && has&roleAddress != 0:
+		return "ALIAS beside A or AAAA: which addresses does the name have?"
+	default:
+		return ""
+	}
+}
+
+// nodeRole says which kinds of RRsets an owner has. Each kind has a bit.
+type nodeRole uint8
+
+const (
+	roleCNAME nodeRole = 1 << iota
+	roleALIAS
+	roleAddress
+	roleOther
+)
+
+// roleOf returns the kind of an RRset.
+func roleOf(typ uint16) nodeRole {
+	switch typ {
+	case dns.TypeCNAME:
+		return roleCNAME
+	case TypeALIAS:
+		return roleALIAS
+	case dns.TypeA, dns.TypeAAAA:
+		return roleAddress
+	case dns.TypeRRSIG, dns.TypeNSEC:
+		return 0
+	default:
+		return roleOther
+	}
+}
+
+// checkSignatures gives each RRSIG RRset the TTL of the RRset that it covers (RFC 4034 section 3). If an RRset is too large for an
+// answer with its signatures, it rejects the RRset.
+func (c *collector) checkSignatures() error {
+	for _, b := range c.index.sets {
+		if b.set.Type != dns.TypeRRSIG {
+			continue
+		}
+		of := c.index.find(b.set.Owner, b.set.Covers(), 0)
+		if of == nil {
+			continue
+		}
+		if b.set.TTL = of.set.TTL; b.size+of.size > maxSet {
+			return c.recordFault(of.set.Owner, of.firstPosition, "the RRset of type %s does not fit into an answer of 64 KiB with its signatures", TypeName(of.set.Type))
+		}
+	}
+	return nil
+}
+
+// sign links every RRset to the signatures that cover it. Most zones have no signatures.
+func sign(mem *arena, sets []*RRset) {
+	var byKey map[rrsetKey]*RRset
+	for _, s := range sets {
+		if s.Type != dns.TypeRRSIG {
+			continue
+		}
+		if byKey == nil {
+			byKey = map[rrsetKey]*RRset{}
+		}
+		byKey[rrsetKey{owner: s.Owner.Lower(), typ: s.Covers()}] = s
+	}
+	if byKey == nil {
+		return
+	}
+	for _, s := range sets {
+		if s.Type == dns.TypeRRSIG {
+			continue
+		}
+		if by := byKey[rrsetKey{owner: s.Owner.Lower(), typ: s.Type}]; s.Signatures() != by {
+			mem.linksOf(s).signatures = by
+		}
+	}
+}

@@ -3,6 +3,7 @@ package zones
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"crypto/sha512"
 	"encoding/binary"
 	"encoding/hex"
@@ -13,6 +14,48 @@ import (
 
 	"github.com/miekg/dns"
 )
+
+// Digest identifies the content of a zone: its records in any order, without the serial. It is the sum of the SHA-256 of each record,
+// so that after a change only the changed records must be hashed. Zones with equal Digests differ at most in their serials, unless
+// somebody has constructed a collision.
+type Digest [4]uint64
+
+// String returns the digest in hexadecimal.
+func (d Digest) String() string {
+	var octets []byte
+	for _, word := range d {
+		octets = binary.BigEndian.AppendUint64(octets, word)
+	}
+	return hex.EncodeToString(octets)
+}
+
+func (d *Digest) add(owner Name, typ uint16, ttl uint32, rdata []byte) {
+	for i, word := range hashOf(owner, typ, ttl, rdata) {
+		d[i] += word
+	}
+}
+
+func (d *Digest) remove(r Record) {
+	for i, word := range hashOf(r.Owner, r.Type, r.TTL, []byte(r.RData)) {
+		d[i] -= word
+	}
+}
+
+func hashOf(owner Name, typ uint16, ttl uint32, rdata []byte) (words Digest) {
+	var buf [512]byte
+	record := append(buf[:0], owner...) // the owner needs no length: a name ends with an empty label
+	record = binary.BigEndian.AppendUint16(record, typ)
+	record = binary.BigEndian.AppendUint32(record, ttl)
+	record = append(record, rdata...)
+	if typ == dns.TypeSOA {
+		binary.BigEndian.PutUint32(record[len(record)-20:], 0)
+	}
+	sum := sha256.Sum256(record)
+	for i := range words {
+		words[i] = binary.BigEndian.Uint64(sum[8*i:])
+	}
+	return words
+}
 
 // Fields of a ZONEMD record (RFC 8976 section 2.2).
 const (
@@ -169,12 +212,8 @@ func digestOf(entries []digestEntry, sum hash.Hash) []byte {
 	return sum.Sum(nil)
 }
 
-// canonical returns the rdata of all records in canonical form and order (RFC 4034 sections 6.2 and 6.3).
-func (s *RRset) canonical() [][]byte {
-	list := make([][]byte, 0, s.Len())
-	for rdata := range s.All() {
-		list = append(list, canonicalForm(s.Type, rdata))
-	}
-	slices.SortFunc(list, bytes.Compare)
-	return list
+// hasValidDigest reports whether a ZONEMD proves that the content is complete.
+func (c *content) hasValidDigest() bool {
+	warning, err := c.verifyZONEMD()
+	return c.hasZONEMD && warning == "" && err == nil
 }

@@ -1,9 +1,6 @@
 package zones
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // arena allocates the parts of a zone in large chunks, because allocating millions of small objects takes longer than parsing. Chunks
 // also save a quarter of the memory, because freed objects leave no gaps.
@@ -75,14 +72,6 @@ func (a *arena) append(b *rrsetBuilder, rdata []byte) {
 		b.packed = appendRecord(b.packed, rdata)
 	}
 	b.set.extend(b.packed, len(rdata))
-}
-
-// clone returns a copy of an RRset in its own memory. So the chunks of the original can be freed.
-func (s *RRset) clone() *RRset {
-	fresh := s.copyTo(&RRset{})
-	fresh.Owner = Name(strings.Clone(string(s.Owner)))
-	fresh.records = pack(slices.Clone(s.octets()))
-	return fresh
 }
 
 // allocate returns an object from a chunk. If the chunk is used up, it starts another one for the given number of objects.

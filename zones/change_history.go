@@ -302,3 +302,54 @@ func (z *Zone) Earlier(changes int) (*Zone, error) {
 	}
 	return before, nil
 }
+
+// fileSerials returns the serials in the history of the file, newest first.
+func (z *Zone) fileSerials() (list []uint32) {
+	changes := z.History()
+	for i := len(changes) - 1; i >= 0 && changes[i].forward(); i-- {
+		list = append(list, changes[i].From())
+	}
+	return list
+}
+
+// rollbackTarget finds the version to go back to. It returns the index of the change that followed this version.
+func (z *Zone) rollbackTarget(serial uint32) (int, error) {
+	history := z.History()
+	digests := make([]Digest, len(history)+1) // of the version before each change, and of the current version
+	digests[len(history)] = z.Digest()
+	for i := len(history) - 1; i >= 0; i-- {
+		digests[i] = digests[i+1].Before(history[i])
+	}
+	if serial != 0 {
+		for i := len(history) - 1; i >= 0; i-- {
+			if history[i].From() == serial {
+				return i, nil
+			}
+		}
+		if serial == z.serial {
+			return 0, fmt.Errorf("serial %d is in service", serial)
+		}
+		return 0, fmt.Errorf("no version with serial %d is kept", serial)
+	}
+	at := len(history)
+	if z.rolledBack() {
+		at = max(0, lastOf(digests[:at], z.Digest()))
+	}
+	for at > 0 && digests[at-1] == z.Digest() { // only the serial changed
+		at--
+	}
+	if at == 0 {
+		return 0, fmt.Errorf("no earlier version is kept")
+	}
+	return at - 1, nil
+}
+
+// lastOf returns the last index of a digest, or -1.
+func lastOf(digests []Digest, d Digest) int {
+	for i := len(digests) - 1; i >= 0; i-- {
+		if digests[i] == d {
+			return i
+		}
+	}
+	return -1
+}

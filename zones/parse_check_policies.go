@@ -1,0 +1,237 @@
+package zones
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/miekg/dns"
+
+	"leeward/internal/util"
+	"leeward/steering"
+)
+
+// checkPolicies rejects steering policies that are invalid, or that leave a name without addresses.
+func (c *collector) checkPolicies(data *content, n *steering.Network) {
+	all, errs := parsePolicies(data.sets(), n)
+	for _, wrong := range errs {
+		c.addSetFault(wrong.set, "%v", wrong.err)
+	}
+	if len(all) == 0 || len(errs) > 0 {
+		return
+	}
+	c.warnUnusedPolicies(data, all, c.checkHosts(data, all, n))
+	c.checkPings(data, all, n)
+	families := all.familiesByAddress(data)
+	c.checkAddresses(data, all, families)
+	var addrs []netip.Addr
+	probed := map[steering.TargetID]bool{}
+	hiding := map[Name]*steering.Policy{} // policies by name, for the names whose answer may be a CNAME
+	for _, s := range data.sets() {
+		if s.Type != dns.TypeA && s.Type != dns.TypeAAAA {
+			continue
+		}
+		p := all.policyOf(s.Owner.Lower(), data.origin)
+		if p == nil || p.Kind == steering.PolicyNone {
+			continue
+		}
+		addrs = appendAddrs(addrs[:0], s)
+		var with *steering.Reach
+		both := [2][]netip.Addr{addrs, families[s.Owner.Lower()].other(s).Addrs()}
+		if n == nil || !p.ByAddress() || all.concerns(n, p, s.Owner.Lower(), both) {
+			_, with = n.ReachOf(s.Owner.Bare(), addrs, p)
+		}
+		if _, without := n.Reach(addrs, nil); with == nil && without != nil {
+			c.addSetFault(s, "none of its %s addresses is in a colo that its policy uses: %s", TypeName(s.Type), p.Text)
+		}
+		c.checkTargets(s, with, n)
+		for _, service := range with.Services() {
+			probed[service.ID] = true
+		}
+		if len(probed) > steering.MaxChecked {
+			c.addSetFault(s, "check=%s is for more than %d addresses: "+
+				"set it only for the names that need it, in _steer records of their own", p.Check, steering.MaxChecked)
+			return
+		}
+		if with != nil && p.FallbackName != nil {
+			hiding[s.Owner.Lower()] = p
+		}
+		if with != nil && Name(p.FallbackName) == s.Owner.Lower() {
+			c.addSetFault(s, "its fallback is the name itself: %s", p.Text)
+		}
+	}
+	c.checkFallbackNames(data, n, hiding)
+}
+
+// warnUnusedPolicies warns about a policy if there is no address at its name or below. It accepts a policy for the whole zone, because
+// the addresses may come later. withHosts has the policies with hosts= that have an effect.
+func (c *collector) warnUnusedPolicies(data *content, all policies, withHosts map[*steering.Policy]bool) {
+	idle := maps.Clone(all)
+	maps.DeleteFunc(idle, func(below Name, p *steering.Policy) bool {
+		endsHosts := (p == nil || p.Kind == steering.PolicyNone) &&
+			all.nearest(below, data.origin, (*steering.Policy).HasHosts) != nil
+		return below == data.origin || p.HasHosts() || endsHosts
+	})
+	for _, s := range data.sets() {
+		if len(idle) == 0 {
+			break
+		}
+		if s.Type != dns.TypeA && s.Type != dns.TypeAAAA {
+			continue
+		}
+		for name := s.Owner.Lower(); name != data.origin; name = name.parent() {
+			delete(idle, name)
+		}
+	}
+	for _, s := range data.sets() {
+		if below, is := s.isSteer(); is {
+			if p := all[below]; p.HasHosts() && !withHosts[p] {
+				c.addWarning(c.placeOf(s), Warning{Idle: true},
+					"%q: the policy has no effect: %s has no CNAME or ALIAS, and no name below it has one to a host of the list",
+					[]any{s.Owner.relative(c.origin), below.relative(c.origin)})
+			}
+			if _, without := idle[below]; without {
+				c.addWarning(c.placeOf(s), Warning{Idle: true},
+					"%q: the policy has no effect: neither %s nor a name below it has an address",
+					[]any{s.Owner.relative(c.origin), below.relative(c.origin)})
+			}
+		}
+	}
+}
+
+// checkFallbackNames checks policies whose fallback is a name. Their answer is a CNAME, which hides all other data of the owner in
+// caches (RFC 1034 section 3.6.2). So the owners to which the policy applies must have no other data.
+func (c *collector) checkFallbackNames(data *content, n *steering.Network, hiding map[Name]*steering.Policy) {
+	if len(hiding) == 0 {
+		return
+	}
+	for _, s := range data.sets() {
+		p := hiding[s.Owner.Lower()]
+		if p == nil || s.Type == dns.TypeRRSIG || s.Type == dns.TypeNSEC {
+			continue
+		}
+		if s.Type == dns.TypeA || s.Type == dns.TypeAAAA {
+			if _, steered := n.Reach(appendAddrs(nil, s), p); steered != nil {
+				continue // the CNAME may also replace these addresses
+			}
+		}
+		c.addSetFault(s, "fallback= with a name answers with a CNAME, which cannot exist beside %s records: use addresses, or a separate _steer record: %s",
+			TypeName(s.Type), p.Text)
+	}
+}
+
+// checkHosts rejects policies with hosts= that cannot work, and returns those that steer something.
+func (c *collector) checkHosts(data *content, all policies, n *steering.Network) (used map[*steering.Policy]bool) {
+	used = map[*steering.Policy]bool{}
+	for _, s := range data.sets() {
+		p, own := (*steering.Policy)(nil), all[s.Owner.Lower()]
+		if s.leadsOn() {
+			p = all.hostsOf(s, data.origin)
+		}
+		if own.HasHosts() && (s.Type == dns.TypeA || s.Type == dns.TypeAAAA) {
+			c.addSetFault(s, "hosts= steers a CNAME or an ALIAS, not %s records: replace them by one of these, "+
+				"and list their addresses in hosts=", TypeName(s.Type))
+		}
+		if p == nil {
+			continue
+		}
+
+		used[p] = true
+		if n != nil {
+			c.checkTargets(s, n.ReachOfHosts(s.Owner.Bare(), p, false), n)
+		}
+		hosts, _ := p.Hosts()
+		if self := s.Owner.Lower(); slices.Contains(hosts, self.Bare()) || Name(p.FallbackName) == self {
+			c.addSetFault(s, "its policy leads to the name itself: %s", p.Text)
+		}
+	}
+	return used
+}
+
+// checkAddresses rejects policies that steer by address, but do not fit the addresses to which they apply:
+//
+//	the policy names an address that none of its names has
+//	an RRset has more than steering.MaxAddresses
+//	only= cannot hide an address, because the file has signatures, or because the address is glue
+//
+// A policy without any address only gets a warning, because updates may add them.
+func (c *collector) checkAddresses(data *content, all policies, names map[Name]families) {
+	has := map[*steering.Policy]map[netip.Addr]bool{}
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		p := all.policyOf(name, data.origin)
+		if has[p] == nil {
+			has[p] = map[netip.Addr]bool{}
+		}
+
+		for _, s := range []*RRset{names[name].a, names[name].aaaa} {
+			if s == nil {
+				continue
+			}
+			addrs := appendAddrs(nil, s)
+			for _, addr := range addrs {
+				has[p][addr.Unmap()] = true
+			}
+			switch {
+			case len(addrs) > steering.MaxAddresses:
+				c.addSetFault(s, "%d addresses, but its policy can steer at most %d of a family: %s",
+					len(addrs), steering.MaxAddresses, p.Text)
+			case data.signed && slices.ContainsFunc(addrs, p.Hides):
+				c.addSetFault(s,
+					"only= cannot hide an address in a zone that is signed in its file: let Leeward sign the zone")
+			case slices.ContainsFunc(addrs, p.Hides) && data.delegates(name):
+				c.addSetFault(s,
+					"only= cannot hide glue, which every referral has: give the name server another address")
+			}
+		}
+	}
+
+	for _, s := range data.sets() {
+		if below, is := s.isSteer(); is && has[all[below]] != nil {
+			c.checkNamed(s, all[below], has[all[below]])
+		}
+	}
+}
+
+// checkNamed rejects a policy that names an address that its names do not have.
+func (c *collector) checkNamed(policy *RRset, p *steering.Policy, has map[netip.Addr]bool) {
+	named := p.Addresses()
+	at := slices.IndexFunc(named, func(addr netip.Addr) bool {
+		return !has[addr] && (c.disabled == nil || !c.disabled(addr))
+	})
+	if at < 0 {
+		return
+	}
+
+	known := util.Map(slices.SortedFunc(maps.Keys(has), netip.Addr.Compare), netip.Addr.String)
+	below, _ := policy.isSteer()
+	c.addSetFault(policy, "the policy names %s, but no record at or below %s has this address: correct it "+
+		"(the most similar one is %s), or add a record for it", named[at], below.Bare(),
+		util.NearestName(named[at].String(), known))
+}
+
+// checkPings rejects policies that send ICMP, if this node has no right to do so.
+func (c *collector) checkPings(data *content, all policies, n *steering.Network) {
+	if n == nil {
+		return
+	}
+
+	mayPing := sync.OnceValue(n.MayPing)
+	for _, s := range data.sets() {
+		if below, is := s.isSteer(); is && all[below] != nil && n.Pings(all[below].Check) && mayPing() != nil {
+			c.addSetFault(s, "check=%s: %v", all[below].Check, mayPing())
+			c.refusedProbes = true
+		}
+	}
+}
+
+// checkTargets rejects probes that no zone may ask for. If an RRset is steered only by colo, they are merely not sent,
+// because earlier releases accepted such zones.
+func (c *collector) checkTargets(s *RRset, reach *steering.Reach, n *steering.Network) {
+	for _, service := range reach.Services() {
+		if why := n.RefusesService(service, steering.Operator); why != "" && reach.ByAddress() {
+			c.addSetFault(s, "%s", why.AdviceOn(service))
+			c.refusedProbes = true
+		}
+	}
+}

@@ -1,0 +1,227 @@
+package zones
+
+import (
+	"encoding/binary"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/steering"
+)
+
+// families has the A and the AAAA records of a name. Either may be nil.
+type families struct{ a, aaaa *RRset }
+
+// of returns the RRset that answers a question of a type, or nil.
+func (f families) of(qtype uint16) *RRset {
+	switch {
+	case qtype == dns.TypeA, qtype == dns.TypeANY && f.a != nil:
+		return f.a
+	case qtype == dns.TypeAAAA, qtype == dns.TypeANY:
+		return f.aaaa
+	}
+	return nil
+}
+
+// other returns the RRset of the other family.
+func (f families) other(s *RRset) *RRset {
+	if s.Type == dns.TypeA {
+		return f.aaaa
+	}
+	return f.a
+}
+
+// Targets has the answers of a CNAME or ALIAS whose policy has hosts=. The RRset itself keeps the record as written,
+// and its Reach has a run for each entry of the list. Targets is immutable.
+type Targets struct {
+	names        []*RRset // by run: the CNAME to its host; nil for an address
+	own          families // the addresses in the list, steered among themselves
+	fallback     families
+	fallbackName *RRset
+}
+
+// Targets returns what a CNAME or ALIAS may be replaced by, or nil if it is not steered.
+func (s *RRset) Targets() *Targets { return s.existingLinks().targets }
+
+// Of returns the RRset that answers a question, by a choice of the reach. This is a CNAME, addresses of the type in the
+// question, or nil for no data. For a host, Of also returns its service.
+func (t *Targets) Of(reach *steering.Reach, c *steering.Choice, qtype uint16) (*RRset, steering.TargetID) {
+	switch {
+	case c.Row == steering.RowClosed:
+		return nil, 0
+	case c.Row == steering.RowFallback && t.fallbackName != nil:
+		return t.fallbackName, 0
+	case c.Row == steering.RowFallback:
+		return t.fallback.of(qtype), 0
+	}
+
+	if run := reach.Chosen(c); t.names[run.From] != nil {
+		return t.names[run.From], run.Service()
+	}
+	return t.own.of(qtype), 0
+}
+
+// sets returns all RRsets that may answer.
+func (t *Targets) sets() []*RRset {
+	all := append(slices.Clone(t.names), t.own.a, t.own.aaaa, t.fallback.a, t.fallback.aaaa, t.fallbackName)
+	return slices.DeleteFunc(all, func(s *RRset) bool { return s == nil })
+}
+
+// hasAddresses reports whether addresses may answer in place of the CNAME. t may be nil.
+func (t *Targets) hasAddresses() bool {
+	return t != nil && (t.own != families{} || t.fallback != families{})
+}
+
+// HostName returns the name of a host that steering.ParseHost has returned.
+func HostName(host string) Name {
+	name, _ := ParseName(host + ".") // the parser of hosts is the stricter one
+	return name
+}
+
+// NewAddresses returns the A and the AAAA RRset of some addresses. A family without any has nil.
+func NewAddresses(owner Name, ttl uint32, addrs []netip.Addr) (a, aaaa *RRset) {
+	var v4, v6 []byte
+	for _, addr := range addrs {
+		if addr.Is4() {
+			v4 = appendRecord(v4, addr.AsSlice())
+		} else {
+			v6 = appendRecord(v6, addr.AsSlice())
+		}
+	}
+
+	if v4 != nil {
+		a = &RRset{Owner: owner, Type: dns.TypeA, TTL: ttl, records: pack(v4)}
+	}
+	if v6 != nil {
+		aaaa = &RRset{Owner: owner, Type: dns.TypeAAAA, TTL: ttl, records: pack(v6)}
+	}
+	return a, aaaa
+}
+
+// Addrs returns the addresses of an A or AAAA RRset, which may be nil.
+func (s *RRset) Addrs() []netip.Addr {
+	if s == nil {
+		return nil
+	}
+	return appendAddrs(nil, s)
+}
+
+// appendAddrs appends the addresses of an A or AAAA RRset.
+func appendAddrs(to []netip.Addr, s *RRset) []netip.Addr {
+	for rdata := range s.All() {
+		addr, _ := netip.AddrFromSlice(rdata) // 4 or 16 octets: checked when the record was read
+		to = append(to, addr)
+	}
+	return to
+}
+
+// leadsOn reports whether the RRset is a CNAME or an ALIAS.
+func (s *RRset) leadsOn() bool { return s.Type == dns.TypeCNAME || s.Type == TypeALIAS }
+
+// services returns the services of a steered RRset.
+func (s *RRset) services() []steering.Service {
+	list := s.Reach().Services()
+	if t := s.Targets(); t != nil {
+		for _, own := range t.sets() {
+			list = append(slices.Clip(list), own.Reach().Services()...)
+		}
+	}
+	return list
+}
+
+// AsWritten returns the RRset without the fallback addresses of its policy.
+func (s *RRset) AsWritten() *RRset {
+	reach := s.Reach()
+	if reach == nil || reach.Fallback().From == reach.Fallback().To {
+		return s
+	}
+	var octets []byte
+	for i := range s.Len() {
+		if i < int(reach.Fallback().From) || i >= int(reach.Fallback().To) {
+			octets = appendRecord(octets, s.RData(i))
+		}
+	}
+	return &RRset{Owner: s.Owner, Type: s.Type, TTL: s.TTL, records: pack(octets)}
+}
+
+// hasFallbackName reports whether the policy of these addresses can answer with a CNAME instead.
+func (s *RRset) hasFallbackName() bool {
+	return s.Reach() != nil && s.Targets() == nil && s.Reach().Policy() != nil && s.Reach().Policy().FallbackName != nil
+}
+
+// steerLabel is the first label of TXT records with a steering policy. RFC 8552 requires the underscore. The nearest policy at or above
+// a name applies to it, within its zone.
+const steerLabel = "\x06_steer"
+
+// isSteer reports whether an RRset is a steering policy, and returns the highest name that the policy applies to.
+func (s *RRset) isSteer() (below Name, is bool) {
+	if s.Type != dns.TypeTXT || len(s.Owner) <= len(steerLabel) || !strings.EqualFold(string(s.Owner[:len(steerLabel)]), steerLabel) {
+		return "", false
+	}
+	return s.Owner.Lower().parent(), true
+}
+
+// Parameters of SVCB and HTTPS records that matter here (RFC 9460 section 14.3.2).
+const (
+	ParamMandatory = 0
+	ParamIPv4Hint  = 4
+	ParamIPv6Hint  = 6
+)
+
+// Hints has the uplinks of the addresses in ipv4hint and ipv6hint of an SVCB or HTTPS RRset (RFC 9460 section 7.3). It is immutable.
+type Hints struct {
+	uplinks []steering.UplinkIndex // one for each hint, in the order of the records
+}
+
+// Uplink returns the uplink of a hint, or steering.NoUplink. Hints are numbered from 0 across all records.
+func (h *Hints) Uplink(i int) steering.UplinkIndex { return h.uplinks[i] }
+
+// Len returns the number of hints.
+func (h *Hints) Len() int { return len(h.uplinks) }
+
+// eachHint visits the address hints in the rdata of an SVCB or HTTPS record.
+func eachHint(rdata []byte, visit func(netip.Addr)) {
+	for params := ParamsOf(rdata); len(params) > 0; {
+		key, value, rest, _ := NextParam(params) // valid: checked when the record was read
+		params = rest
+		for size := HintSize(key); size > 0 && len(value) > 0; value = value[size:] {
+			addr, _ := netip.AddrFromSlice(value[:size])
+			visit(addr)
+		}
+	}
+}
+
+// ParamsOf returns the parameters in the rdata of an SVCB or HTTPS record. They follow the priority and the target (RFC 9460 section
+// 2.2).
+func ParamsOf(rdata []byte) []byte {
+	return rdata[2+nameSize(rdata[2:]):]
+}
+
+// NextParam splits off the first parameter. It returns false if the parameters are truncated.
+func NextParam(params []byte) (key uint16, value, rest []byte, ok bool) {
+	if len(params) < 4 {
+		return 0, nil, nil, false
+	}
+	end := 4 + int(binary.BigEndian.Uint16(params[2:]))
+	if end > len(params) {
+		return 0, nil, nil, false
+	}
+	return binary.BigEndian.Uint16(params), params[4:end], params[end:], true
+}
+
+// HintSize returns the size of each address in this parameter, or 0 if the parameter has no addresses.
+func HintSize(key uint16) int {
+	switch key {
+	case ParamIPv4Hint:
+		return 4
+	case ParamIPv6Hint:
+		return 16
+	default:
+		return 0
+	}
+}
+
+// isService reports whether the type has address hints.
+func (s *RRset) isService() bool { return s.Type == dns.TypeSVCB || s.Type == dns.TypeHTTPS }

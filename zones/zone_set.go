@@ -1,0 +1,224 @@
+package zones
+
+import (
+	"cmp"
+	"iter"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/internal/util"
+	"leeward/steering"
+)
+
+// Set is a set of zones to serve. It is immutable, and its zero value is empty.
+type Set struct {
+	zones util.Table[Name, *Zone] // by origin
+	depth int                     // no origin has more labels
+}
+
+// NewSet returns a set of these zones. If two have the same origin, the later one counts.
+func NewSet(zones ...*Zone) *Set { return (&Set{}).With(zones...) }
+
+// Find returns the zone that answers for a name, or nil. This is the zone with the longest origin at or above the name. For a DS query,
+// the parent zone answers for the apex (RFC 4035 section 3.1.4.1), if it is served and delegates the name. The name must be in lower
+// case and uncompressed wire form. Find does not allocate.
+func (s *Set) Find(name []byte, qtype uint16) *Zone {
+	z, rest := s.longest(name)
+	if z == nil || qtype != dns.TypeDS || len(rest) != len(name) || len(name) == 1 {
+		return z
+	}
+	parent, _ := s.longest(skipLabels(name, 1))
+	if parent == nil {
+		return z
+	}
+	if r := parent.Lookup(name, qtype); r.Node == nil || r.Wildcard {
+		return z
+	}
+	return parent
+}
+
+// longest returns the zone with the longest origin at or above the name, and the part of the name that equals this origin.
+func (s *Set) longest(name []byte) (*Zone, []byte) {
+	name = skipLabels(name, countLabels(name)-s.depth)
+	for {
+		if z := s.zones.Find(name); z != nil {
+			return z, name
+		}
+		if len(name) <= 1 {
+			return nil, nil
+		}
+		name = skipLabels(name, 1)
+	}
+}
+
+// Zone returns the zone with this origin, or nil.
+func (s *Set) Zone(origin Name) *Zone { return s.zones.Get(origin.Lower()) }
+
+// All returns the zones sorted by origin.
+func (s *Set) All() []*Zone {
+	return slices.SortedFunc(s.zones.Values(), func(a, b *Zone) int {
+		return strings.Compare(string(a.origin), string(b.origin))
+	})
+}
+
+// Len returns the number of zones.
+func (s *Set) Len() int { return s.zones.Len() }
+
+// Each returns the zones in no order.
+func (s *Set) Each() iter.Seq[*Zone] { return s.zones.Values() }
+
+// Services returns the services that nodes probe for check= in the policies of all zones. They have no order, and may contain
+// duplicates.
+func (s *Set) Services() (list []steering.Service) {
+	for z := range s.Each() {
+		list = append(list, z.Services()...)
+	}
+	return list
+}
+
+// With returns a set that also has these zones, which replace earlier versions.
+func (s *Set) With(zones ...*Zone) *Set {
+	changes := make(map[Name]*Zone, len(zones))
+	for _, z := range zones {
+		changes[z.origin] = z
+	}
+	return s.Replace(changes)
+}
+
+// Replace returns a set with other zones for some origins, which must be in lower case. nil removes a zone. Without
+// changes, the result is the set itself.
+func (s *Set) Replace(changes map[Name]*Zone) *Set {
+	if len(changes) == 0 {
+		return s
+	}
+	fresh := &Set{zones: s.zones.With(changes), depth: s.depth}
+	for origin := range changes {
+		fresh.depth = max(fresh.depth, origin.Labels())
+	}
+	return fresh
+}
+
+// Changed returns the origins of the zones that differ in an earlier set, or that only one of them has. If the sets share
+// most zones because one was made from the other, Changed looks at few of these. The earlier set may be nil.
+func (s *Set) Changed(before *Set) []Name {
+	if s == before {
+		return nil
+	}
+	return s.zones.Changed(cmp.Or(before, &Set{}).zones)
+}
+
+// Traits returns what the steered RRsets of all zones need from the client map.
+func (s *Set) Traits() (traits steering.Traits) {
+	for z := range s.Each() {
+		traits |= z.traits
+	}
+	return traits
+}
+
+// Follow returns the trail of a lower-case name. back returns the name in these zones to which an outside name is known
+// to lead, or "".
+func (s *Set) Follow(name Name, back func(Name) Name) Trail {
+	f := follower{set: s, back: back, Trail: Trail{TTL: math.MaxUint32}}
+	f.visit(name, nil, false)
+	return f.Trail
+}
+
+// EndsUnseen reports whether a lower-case name may get its addresses from a zone for which sees is false.
+func (s *Set) EndsUnseen(name Name, sees func(origin Name) bool) bool {
+	trail := s.Follow(name, func(Name) Name { return "" })
+	return slices.ContainsFunc(trail.Ends, func(end Result) bool { return !sees(end.Zone.Origin()) })
+}
+
+// Serves reports whether a lower-case name is in one of the zones, and not delegated.
+func (s *Set) Serves(name Name) bool {
+	z := s.Find([]byte(name), dns.TypeA)
+	return z != nil && !z.hidden && (z.unready != "" || z.Lookup([]byte(name), dns.TypeA).Kind != Referral)
+}
+
+// Trail is everything that the search for the addresses of a name can reach, for any client and in any state of health.
+type Trail struct {
+	Ends    []Result // the A and AAAA RRsets in the zones
+	Outside []Name   // the names that other servers have, in lower case
+	TTL     uint32   // the lowest on the way
+	Steered bool     // a policy chooses among the ways or the addresses
+	Leaves  bool     // the way leads outside or through hosts=, and not only by the fallback of addresses
+	Loops   bool     // it leads in a circle, or through more than MaxChain names
+}
+
+// maxVisited limits the names of one trail, because each policy can fork it.
+const maxVisited = 1000
+
+type follower struct {
+	Trail
+	set     *Set
+	back    func(Name) Name
+	visited []visit
+}
+
+// visit is a name that was followed. It is followed again if another way to it is no spare one.
+type visit struct {
+	name  Name
+	spare bool
+}
+
+// visit follows a name that is reached by a path. spare says that the path has the fallback of addresses.
+func (f *follower) visit(name Name, path []Name, spare bool) {
+	if slices.Contains(path, name) || len(path) == MaxChain {
+		f.Loops = f.Loops || !spare
+		return
+	}
+	if slices.Contains(f.visited, visit{name, spare}) || len(f.visited) == maxVisited {
+		return
+	}
+	f.visited, path = append(f.visited, visit{name, spare}), append(path, name)
+
+	if !f.set.Serves(name) {
+		f.Outside, f.Leaves = util.AppendNew(f.Outside, name), f.Leaves || !spare
+		if next := f.back(name); next != "" {
+			f.visit(next, path, spare)
+		}
+		return
+	}
+
+	zone := f.set.Find([]byte(name), dns.TypeA)
+	if zone.unready != "" {
+		return
+	}
+	for _, rrtype := range [...]uint16{dns.TypeA, dns.TypeAAAA} {
+		found := zone.Lookup([]byte(name), rrtype)
+		if found.Set != nil {
+			f.take(name, found, path, spare)
+		}
+		if found.Kind != Answer && found.Kind != NoData {
+			return
+		}
+	}
+}
+
+// take follows the RRset that was found for a name.
+func (f *follower) take(name Name, found Result, path []Name, spare bool) {
+	s := found.Set
+	f.TTL, f.Steered = min(f.TTL, s.TTL), f.Steered || s.Reach() != nil
+
+	switch {
+	case s.Targets() != nil:
+		f.Leaves = f.Leaves || !spare
+		for _, found.Set = range s.Targets().sets() {
+			f.take(name, found, path, spare)
+		}
+	case s.leadsOn():
+		f.visit(Name(s.RData(0)).Lower(), path, spare)
+	case s.Type == dns.TypeDNAME:
+		if next := name[:len(name)-len(s.Owner)] + Name(s.RData(0)).Lower(); len(next) <= maxName {
+			f.visit(next, path, spare)
+		}
+	default:
+		f.Ends = util.AppendNew(f.Ends, found)
+		if s.hasFallbackName() {
+			f.visit(Name(s.Reach().Policy().FallbackName), path, true)
+		}
+	}
+}
