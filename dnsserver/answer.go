@@ -1,75 +1,16 @@
 package dnsserver
 
 import (
+	"bytes"
 	"net/netip"
+	"slices"
+
+	"github.com/miekg/dns"
 
 	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/tsig"
 )
-
-// Answer writes the response to a query into out, which must have length 0, and returns it. An empty result means that there is no
-// response. Answer does not allocate if out has room for 65,535 octets over TCP, or View.UDPSize over UDP. After it has returned, it
-// does not use msg or out.
-//
-// Signed queries, NOTIFY, updates and transfers take the slow path, which may allocate, read the clock and call functions of the
-// server. For a dynamic update, Answer waits until OnDynamicUpdate has returned.
-func (s *Server) Answer(msg []byte, client netip.Addr, transport Transport, out []byte) []byte {
-	response, later := s.answerNow(msg, client, transport, out)
-	if later != nil {
-		return append(out, later.make()...)
-	}
-	return response
-}
-
-// answerNow does the same as Answer, but never waits: it returns a pending reply instead.
-func (s *Server) answerNow(msg []byte, client netip.Addr, transport Transport, out []byte) (response []byte, later *pendingReply) {
-	if s.isPoison(msg) {
-		return s.answerPoison(msg, client, transport, out), nil
-	}
-	var a responder // not a composite literal, which the compiler would build elsewhere and copy
-	a.view, a.client = s.current(), client
-	rcode, respond := a.query.parse(msg)
-	if !respond {
-		s.counts.dropped[dropReason(msg)].Add(1)
-		return out, nil
-	}
-	if a.query.needsSlowPath() {
-		if a.query.opcode() == opcodeUpdate {
-			return s.answerUpdate(msg, client, transport, out)
-		}
-		return s.answerSlowPath(msg, client, transport, out), nil
-	}
-	s.counts.queries[transport][a.query.counter()].Add(1)
-	if a.query.edns.cookie != nil {
-		s.checkCookie(&a)
-	}
-	a.limited = s.limits(&a, transport)
-	a.beginReply(rcode, transport, out, 0)
-	if rcode == rcodeNoError {
-		rcode = a.respond()
-	}
-	if a.manual && a.view.Contact != nil && a.view.Contact.note(client) && a.view.Waits {
-		s.counts.queries[transport][a.query.counter()].Add(^uint64(0)) // it is counted with its answer
-		return nil, s.hold(msg, client, transport)
-	}
-	if a.view.Lookups != nil && a.query.edns.subnet.source == 0 {
-		a.view.Lookups.note(a.query.name, client)
-	}
-	s.counts.responses[transport][min(rcode, rcodeOther)].Add(1)
-	return a.finishReply(rcode), nil
-}
-
-// emptyView is used until a view is published. It answers SERVFAIL to every query.
-var emptyView = View{UDPSize: 512}
-
-// current returns the published view, or emptyView if no view has been published yet.
-func (s *Server) current() *View {
-	if v := s.view.Load(); v != nil {
-		return v
-	}
-	return &emptyView
-}
 
 const maxChain = zones.MaxChain
 
@@ -348,4 +289,108 @@ func (a *responder) putAdditional(set *zones.RRset, rotation uint16) {
 		rs.signer = a.found.Zone.SignerOf(set)
 	}
 	a.reply.put(additionalSection, &rs)
+}
+
+// beginNextLookup prepares the lookup of the target of the last CNAME. It returns false if the chain is too long or forms a loop, or if
+// no compression pointer can reach the target (RFC 1035 4.1.4), which will be the owner of the next records. The client then queries
+// the target itself.
+func (a *responder) beginNextLookup(target []byte) bool {
+	a.chain[a.hops] = a.ownerAt
+	a.hops++
+	if a.hops == maxChain || a.reply.lastName == 0 {
+		return false
+	}
+	for _, at := range a.chain[:a.hops] {
+		if sameName(a.reply.out, at, target) {
+			return false
+		}
+	}
+	a.nameLen = len(lower(a.nameBuf[:], target))
+	a.ownerAt = a.reply.lastName
+	return true
+}
+
+// followDNAME writes a DNAME, unless the response already has it. It then writes a CNAME to the new name. In the new
+// name, the target of the DNAME replaces the owner of the DNAME (RFC 6672 3.1). The CNAME has no signature
+// (RFC 6672 5.3.1).
+//
+//	applied before to a shorter name      ends: the DNAME leads below itself, and the chain would be endless
+//	result longer than 255 octets         YXDOMAIN
+//	question for CNAME or ANY             ends: the CNAME is the answer
+//	otherwise                             looks up the new name
+func (a *responder) followDNAME() (rcode int, more bool) {
+	dname := a.found.Set
+	before := slices.Index(a.dnames[:a.hops], dname)
+	if before >= 0 && a.nameLen > int(a.dnameLens[before]) {
+		return rcodeNoError, false
+	}
+	if before < 0 && !a.reply.put(answerSection, &outRRset{set: dname, ttl: dname.TTL, signed: a.query.edns.do, signer: a.found.Zone.Signer()}) {
+		a.reply.flags |= flagTC
+		return rcodeNoError, false
+	}
+	a.dnames[a.hops], a.dnameLens[a.hops] = dname, uint8(a.nameLen)
+	var buf [maxName]byte
+	prefix, target := a.nameLen-len(dname.Owner), dname.RData(0)
+	if prefix+len(target) > maxName {
+		return rcodeYXDomain, false
+	}
+	name := append(a.reply.appendLabels(buf[:0], a.ownerAt, prefix), target...)
+	if !a.reply.putCNAME(a.ownerAt, dname.TTL, name) {
+		a.reply.flags |= flagTC
+		return rcodeNoError, false
+	}
+	if a.query.qtype == typeCNAME || a.query.qtype == typeANY {
+		return rcodeNoError, false
+	}
+	return rcodeNoError, a.beginNextLookup(name)
+}
+
+// denies reports whether the result of a lookup says that records do not exist. A wildcard says so about the name itself, and resolvers
+// use an NSEC to deny other names and types (RFC 8198).
+func denies(found *zones.Result, qtype uint16) bool {
+	return found.Kind == zones.NXDomain || found.Kind == zones.NoData || found.Wildcard ||
+		found.Kind == zones.Answer && qtype == dns.TypeNSEC
+}
+
+// failIncomplete makes the response an error. It removes the CNAMEs that led to the name, which would look like a denial.
+func (a *responder) failIncomplete() (rcode int) {
+	a.reply.undo(answerSection, mark{size: headerSize + len(a.query.question)})
+	a.reply.flags &^= flagAA
+	a.reason = extendedError{extendedNotReady, lacksRecords}
+	return rcodeServFail
+}
+
+// answerChaos answers questions about the server itself in class CH (RFC 4892, and the older names of BIND).
+//
+//	question                            answer
+//	version.bind, version.server        View.Version, or REFUSED if it is empty
+//	id.server, hostname.bind            View.NSID, or REFUSED if it is empty
+//	any other name                      REFUSED
+//	type other than TXT and ANY         no data
+func (a *responder) answerChaos() (rcode int) {
+	var buf [maxName]byte
+	text := ""
+	switch name := lower(buf[:], a.query.name); {
+	case bytes.Equal(name, []byte("\x07version\x04bind\x00")), bytes.Equal(name, []byte("\x07version\x06server\x00")):
+		text = a.view.Version
+	case bytes.Equal(name, []byte("\x02id\x06server\x00")), bytes.Equal(name, []byte("\x08hostname\x04bind\x00")):
+		text = a.view.NSID
+	}
+	if text == "" {
+		return rcodeRefused
+	}
+	r := &a.reply
+	r.flags |= flagAA
+	if a.query.qtype != typeTXT && a.query.qtype != typeANY {
+		return rcodeNoError
+	}
+	text = text[:min(len(text), 255)]
+	if len(r.out)+13+len(text) > r.limit {
+		r.flags |= flagTC
+		return rcodeNoError
+	}
+	r.out = append(r.out, 0xC0, headerSize, 0, typeTXT, 0, classCH, 0, 0, 0, 0, 0, byte(len(text)+1), byte(len(text)))
+	r.out = append(r.out, text...)
+	r.count(answerSection)
+	return rcodeNoError
 }

@@ -4,138 +4,16 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
 
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/geo"
 	"leeward/zones"
 )
-
-// Explanation is why a client gets its answer.
-type Explanation struct {
-	Name      string          `json:"name"`
-	Type      string          `json:"type"`
-	Zone      string          `json:"zone"`       // zone of the first name; "": none here
-	Client    ExplainedClient `json:"client"`     // that the answer is for
-	Region    string          `json:"region"`     // order of colos for this client, nearest first, at most eight; "": the answer is not steered
-	Scope     int             `json:"scope"`      // scope of the client subnet in the answer
-	TTL       uint32          `json:"ttl"`        // of the last RRset of the answer, in seconds
-	TTLReason string          `json:"ttl_reason"` // what limits the TTL
-	Colos     []ExplainedColo `json:"colos"`      // colos in which the RRset has an address, nearest first
-	Colo      string          `json:"colo"`       // that answers; "": the answer is not steered
-	Row       int             `json:"row"`        // row of the table of choice, 1 to 4; 5: fallback of a policy; 6: no address because of a policy; 0: the answer is not steered
-	Answer    []string        `json:"answer"`     // records as text
-	Rcode     string          `json:"rcode"`      // of the response
-	Steps     []string        `json:"steps"`      // what happened, in order
-	Reason    string          `json:"reason"`     // the last step
-
-	Addresses []ExplainedAddress `json:"addresses,omitempty"` // if the RRset is steered by address, in the client's order
-	Hosts     []ExplainedHost    `json:"hosts,omitempty"`     // those of the policy, and the one to which an ALIAS leads
-}
-
-// ExplainedClient is the client that an answer is for.
-type ExplainedClient struct {
-	Address   string             `json:"address"`            // client subnet, or address of the resolver
-	Source    string             `json:"source"`             // ecs or resolver
-	Location  *ExplainedLocation `json:"location,omitempty"` // null: there are no colos, or the geo database has changed since the client map was made
-	LocatedBy string             `json:"located_by"`         // file or entry that locates the client
-}
-
-// ExplainedLocation is a place on the earth in degrees.
-type ExplainedLocation struct {
-	Lat float64 `json:"lat"` // north is positive
-	Lon float64 `json:"lon"` // east is positive
-}
-
-// ExplainedColo is a colo as the choice saw it.
-type ExplainedColo struct {
-	Name      string            `json:"name"`
-	Km        float64           `json:"km"`             // distance from the client; from the nearest colo if the client has no location
-	Uplinks   []ExplainedUplink `json:"uplinks"`        // with addresses of the RRset
-	Addresses []string          `json:"addresses"`      // of the RRset in this colo
-	Row       int               `json:"row"`            // that the colo matches by itself
-	Ramp      *ExplainedRamp    `json:"ramp,omitempty"` // while clients return to it
-}
-
-// ExplainedRamp is the gradual return of clients to a colo.
-type ExplainedRamp struct {
-	Back       int  `json:"back"`        // slices that are back, of 100
-	Slice      int  `json:"slice"`       // slice of the client; it is back if below back
-	PassedOver bool `json:"passed_over"` // the slice of the client is not back, and another colo answers
-}
-
-// ExplainedUplink is an uplink as the choice saw it.
-type ExplainedUplink struct {
-	Upstreams []string       `json:"upstreams"`
-	Verdict   steering.State `json:"verdict"` // up, at-risk, down, drained or unknown
-	Reason    string         `json:"reason"`  // evidence for the verdict
-}
-
-// trace records the steps to an answer.
-type trace struct {
-	locate *geo.Map                     // finds the location of the client; may be nil
-	sees   func(origin zones.Name) bool // the zones of a Part; nil: the reader is an operator
-	left   bool                         // the answer has led into a zone that the reader does not see
-
-	dynamic func(origin, owner zones.Name, qtype uint16) bool // as in View
-	zone    *zones.Zone                                       // zone that contains the name in the question
-	steps   []string
-	set     *zones.RRset // first steered RRset of the answer; nil: none
-	ttl     uint32       // TTL of this RRset before steering
-	choice  steering.Choice
-	client  steering.Client
-	hosts   []zones.Name // those whose addresses were taken
-	result  string       // the step with these addresses, which follows those of the policy
-}
-
-// lookup adds a step with the result for one name.
-func (tr *trace) lookup(name []byte, found *zones.Result) {
-	result := ""
-	switch found.Kind {
-	case zones.Answer:
-		result = "has the records"
-	case zones.CNAME:
-		result = "has a CNAME"
-	case zones.Alias:
-		result = "has an ALIAS to " + zones.Name(found.Set.RData(0)).String()
-	case zones.DNAME:
-		result = "has a DNAME at " + found.Set.Owner.String()
-	case zones.Referral:
-		result = "delegates " + found.Set.Owner.String()
-	case zones.NXDomain:
-		result = "does not have the name"
-	default:
-		result = "has the name, but not this type"
-	}
-	if found.Wildcard {
-		result += ", from a wildcard"
-	}
-	if set := found.Set; set != nil && tr.dynamic != nil && tr.dynamic(found.Zone.Origin(), set.Owner.Lower(), set.Type) {
-		result += ", from a dynamic update"
-	}
-	if found.Zone.Adds(zones.Name(name)) {
-		result += ", with added challenge tokens"
-	}
-	if tr.zone == nil {
-		tr.zone = found.Zone
-	}
-	tr.steps = append(tr.steps, fmt.Sprintf("%s: zone %s %s", zones.Name(name), found.Zone.Origin(), result))
-}
-
-// steer records the choice for the first steered RRset, and ignores later RRsets.
-func (tr *trace) steer(set *zones.RRset, ttl uint32, choice steering.Choice, client steering.Client) {
-	if tr.set == nil {
-		tr.set, tr.ttl, tr.choice, tr.client = set, ttl, choice, client
-	}
-}
-
-// Asker is the source of a question: a resolver, and the subnet of its client if the resolver sends it (RFC 7871).
-type Asker struct {
-	Resolver netip.Addr
-	Subnet   netip.Prefix // zero value: the resolver sent none
-}
 
 // Explain answers a question like Answer, and explains the answer.
 func (s *Server) Explain(name zones.Name, qtype uint16, asker Asker) (*Explanation, error) {
@@ -295,4 +173,102 @@ func (e *Explanation) explainUnsteered(rcode int, a *responder) {
 	if len(e.Answer) == 0 {
 		e.TTLReason = ""
 	}
+}
+
+// explainHosts adds the hosts of the policy, its fallback, and the hosts whose addresses were taken. The view does not
+// have the age of addresses.
+func (e *Explanation) explainHosts(v *View, tr *trace) {
+	others := tr.hosts
+	if tr.set != nil && tr.set.Targets() != nil {
+		for _, s := range tr.set.Reach().Services() {
+			e.addHost(s.Host, s.Check, v.Hosts.OfService(s.ID))
+		}
+		others = append([]zones.Name{zones.Name(tr.set.Reach().Policy().FallbackName)}, others...)
+	}
+	for _, name := range others {
+		if host := v.Hosts.Named([]byte(name)); host != nil {
+			e.addHost(name.Bare(), "", host)
+		}
+	}
+
+	if tr.result == "" {
+		return
+	}
+	switch e.Steps = append(e.Steps, tr.result); {
+	case len(e.Answer) == 0:
+	case tr.set == nil:
+		e.TTLReason = "the lower of the TTLs of the ALIAS and of its target"
+	default:
+		e.TTLReason += "; never more than the TTLs of the ALIAS and of the host"
+	}
+}
+
+func (e *Explanation) addHost(name, check string, h *Host) {
+	if h == nil || slices.ContainsFunc(e.Hosts, func(known ExplainedHost) bool { return known.Name == name }) {
+		return
+	}
+
+	shown := ExplainedHost{Name: name, Check: check, Problem: h.Flaw.String(), Addresses: []ExplainedHostAddress{}}
+	for _, p := range h.Probed {
+		a := ExplainedHostAddress{Address: p.Addr.String(), State: "unchecked"}
+		if p.Voted {
+			a.State, a.Detail = p.Vote.State.String(), p.Vote.Detail
+		} else if p.Pending {
+			a.State = "pending"
+		}
+		shown.Addresses = append(shown.Addresses, a)
+	}
+	if h.Probed == nil {
+		for _, addr := range h.addrs() {
+			shown.Addresses = append(shown.Addresses, ExplainedHostAddress{Address: addr.String(), State: "unchecked"})
+		}
+	}
+	e.Hosts = append(e.Hosts, shown)
+}
+
+// Part shows some zones to their owner, who must learn nothing about the other zones or the operator. It is immutable.
+type Part struct {
+	view   *View
+	sees   func(origin zones.Name) bool
+	groups []*nameGroup
+}
+
+// Part returns the part of a view that has the zones for which sees is true.
+func (s *Server) Part(v *View, sees func(origin zones.Name) bool) *Part {
+	own := func(g *nameGroup) bool { return sees(g.origin) }
+	return &Part{view: v, sees: sees, groups: util.Filter(s.steeredNames.groupsOf(v.Zones), own)}
+}
+
+// Names is like Server.Names.
+func (p *Part) Names(match string, most int) NameList {
+	if p.view.Network == nil {
+		return NameList{Names: []NameHealth{}}
+	}
+	return p.view.namesOf(p.groups, match, most, func(*nameGroup, Health) bool { return true })
+}
+
+// NameServices is like Server.NameServices.
+func (p *Part) NameServices(of map[steering.TargetID]*ServiceNames) { nameServices(p.groups, of) }
+
+// Explain is like View.Explain, but treats other zones as missing. So a chain of names ends where it enters one.
+func (p *Part) Explain(name zones.Name, qtype uint16, asker Asker) (*Explanation, error) {
+	tr := &trace{locate: p.view.Map, sees: p.sees}
+	e, err := p.view.explain(name, qtype, asker, tr)
+	if err != nil {
+		return nil, err
+	}
+
+	// The hosts have the addresses of names in other zones, too.
+	foreign := func(host zones.Name) bool { return p.view.Zones.EndsUnseen(host, p.sees) }
+	e.Hosts = slices.DeleteFunc(e.Hosts, func(h ExplainedHost) bool { return foreign(zones.HostName(h.Name)) })
+
+	// Without the other zone, an ALIAS seems to fail, although clients get an answer.
+	if tr.left && e.Rcode == "SERVFAIL" || slices.ContainsFunc(tr.hosts, foreign) {
+		reason := fmt.Sprintf("the addresses of %s come from outside your zones: ask a resolver for the answer", e.Name)
+		e = &Explanation{
+			Name: e.Name, Type: e.Type, Zone: e.Zone, Client: e.Client, Addresses: e.Addresses,
+			Colos: []ExplainedColo{}, Answer: []string{}, Steps: []string{reason}, Reason: reason,
+		}
+	}
+	return e, nil
 }

@@ -10,14 +10,6 @@ import (
 	"leeward/steering"
 )
 
-// ExplainedAddress is an address or host of an RRset that is steered by address, as the choice saw it.
-type ExplainedAddress struct {
-	Address string         `json:"address"` // or the name of a host
-	Verdict steering.State `json:"verdict"` // up, at-risk, down, drained or unknown
-	Reason  string         `json:"reason"`  // evidence for the verdict, or why the policy keeps the client away
-	Share   float64        `json:"share"`   // of this client's queries whose answer has the address, 0 to 1
-}
-
 // explainAddresses explains the answer for an RRset that is steered by address.
 func (e *Explanation) explainAddresses(view *View, tr *trace) {
 	reach, v := tr.set.Reach(), view.Verdicts

@@ -289,3 +289,11 @@ func regionName(n *steering.Network, r *steering.Region) string {
 	}
 	return strings.Join(names, " ")
 }
+
+// reason returns as much of the evidence for a verdict as the reader of the explanation may see.
+func (tr *trace) reason(v *steering.Verdict) string {
+	if tr.sees != nil {
+		return v.PublicReason()
+	}
+	return v.Reason
+}

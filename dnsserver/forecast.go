@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
+
+	"github.com/miekg/dns"
 
 	"leeward/internal/util"
 	"leeward/steering"
@@ -119,154 +120,131 @@ func (v *View) cover(places []steering.Place, names, unaffected *[]string) (c co
 	return c, nil
 }
 
-// Forecast is how steered answers would change if uplinks were down or drained. It changes nothing.
-type Forecast struct {
-	Down    []string         `json:"down"`             // uplinks, addresses and hosts assumed to be down
-	Drained []string         `json:"drained"`          // uplinks, addresses and hosts assumed to be drained
-	Already []string         `json:"already_drained"`  // uplinks, addresses and hosts that are drained now, and stay so
-	Failing []string         `json:"failing"`          // upstreams that would be failing
-	Lost    ForecastLost     `json:"lost"`             // names that would have no healthy colo
-	Demand  []ForecastDemand `json:"demand"`           // of all colos; none: no colo has a capacity or load
-	Names   int              `json:"names"`            // number of steered RRsets
-	Changes []ForecastChange `json:"changes"`          // those of most RRsets first
-	Single  []ForecastSingle `json:"single"`           // RRsets that would newly depend on a single upstream
-	Client  *ForecastClient  `json:"client,omitempty"` // null: none was given
-
-	Unaffected []string `json:"unaffected,omitempty"` // at most 8 names that would keep an address or host, because they do not steer it
+// FlowsOf selects the flows to calculate.
+type FlowsOf struct {
+	View   *View
+	Name   zones.Name // owner of a steered RRset; "": assume an RRset with an address in every uplink
+	Type   uint16
+	Before *steering.Verdicts // earlier verdicts on the same network and client map; nil: unknown
 }
 
-// ForecastLost is the steered names that would have no healthy colo.
-type ForecastLost struct {
-	Now   int          `json:"now"`   // number that have none now, and would be no worse off
-	Then  int          `json:"then"`  // number with those that would lose their last, or be worse off
-	Names []NameHealth `json:"names"` // some of the latter, as they would be
+// Flows returns where clients are sent, and where they would be sent with the earlier verdicts. The error is a
+// *NotSteered if the name has no steered RRset.
+func (s *Server) Flows(of FlowsOf) (*Flows, error) {
+	view := of.View
+	if view == nil {
+		return nil, fmt.Errorf("the server is still starting")
+	}
+	f := &Flows{Colos: []FlowColo{}, Flows: []Flow{}}
+	if view.Network == nil {
+		return f, nil
+	}
+	reach := view.Network.Everywhere()
+	if of.Name != "" {
+		set := view.steeredSet(of.Name, of.Type)
+		if set == nil {
+			return nil, &NotSteered{of.Name.String(), dns.Type(of.Type).String()}
+		}
+		reach, f.Name = set.Reach(), set.Owner.String()+" "+zones.TypeName(set.Type)
+	}
+	f.Compared = of.Before != nil
+	then := *view
+	if f.Compared {
+		then.Verdicts = of.Before
+	}
+	all := &flowSum{comparison: s.newComparison(view, &then), flows: f, at: map[flowKey]int{}, colos: map[string]int{}}
+	for i, colo := range view.Network.Colos() {
+		f.Colos, all.colos[colo.Name] = append(f.Colos, FlowColo{Name: colo.Name}), i
+	}
+	if reach != nil {
+		all.gather(reach)
+	}
+	f.limit()
+	return f, nil
 }
 
-// ForecastChange is RRsets whose clients would move in the same way.
-type ForecastChange struct {
-	Names    int            `json:"names"`    // number of RRsets
-	Examples []string       `json:"examples"` // at most 8, such as "www.example.com. A"
-	Moves    []ForecastMove `json:"moves"`    // the largest first
+// NotSteered is the error for a name without a steered RRset of the type.
+type NotSteered struct{ Name, Type string }
+
+func (e *NotSteered) Error() string {
+	return fmt.Sprintf("%s has no steered %s: steered names have addresses in two or more uplinks", e.Name, e.Type)
 }
 
-// ForecastMove is clients that would be sent elsewhere.
-type ForecastMove struct {
-	From        string   `json:"from"`           // as to
-	To          string   `json:"to"`             // a colo, or several joined by +; "fallback" or "nothing"; with " (failing open)" if nothing there is healthy
-	Drained     bool     `json:"to_drained"`     // they would be sent to a drained colo, because nothing is healthy
-	DemandShare float64  `json:"demand_share"`   // share of recent steered answers, 0 to 1; 0: not known
-	ClientShare float64  `json:"client_share"`   // share of all IPv4 addresses, not of your users, 0 to 1
-	Regions     []string `json:"regions"`        // order of colos for these clients: at most 4, the largest first; none: clients everywhere
-	InAll       int      `json:"regions_in_all"` // number of regions
+// steeredSet returns the steered RRset that answers a question, or nil. It may be a CNAME or an ALIAS.
+func (v *View) steeredSet(name zones.Name, qtype uint16) *zones.RRset {
+	wire := []byte(name.Lower())
+	zone := v.Zones.Find(wire, qtype)
+	if zone == nil {
+		return nil
+	}
+	if found := zone.Lookup(wire, qtype); found.Set != nil && found.Set.Reach() != nil {
+		return found.Set
+	}
+	return nil
 }
 
-// maxRegions limits the regions listed for a move.
-const maxRegions = 4
+// Moved compares the answers of two views of the same network. With many names this may take long, so Moved stops when enough() returns
+// true.
+func (s *Server) Moved(before, after *View, enough func() bool) Moved {
+	w := s.newComparison(before, after)
+	w.gather()
+	touched := make([]*steering.Reach, 0, len(w.sets))
+	for reach := range w.sets {
+		if w.isAffected(reach) {
+			touched = append(touched, reach)
+		}
+	}
+	slices.SortFunc(touched, func(a, b *steering.Reach) int { // begin with the choices that most RRsets share, in case there is not enough time for all
+		return cmp.Or(cmp.Compare(len(w.sets[b]), len(w.sets[a])), cmp.Compare(examples(w.sets[a])[0], examples(w.sets[b])[0]))
+	})
+	m := Moved{Complete: true, Counted: w.totalDemand() > 0}
+	clients, demands := 0., 0.
+	var movedNames []movedName
+	for _, reach := range touched {
+		if enough() {
+			m.Complete = false
+			break
+		}
+		sets, share, demand := w.sets[reach], 0., 0.
+		for _, move := range w.moves(reach) {
+			if differentPlace(move.From, move.To) {
+				share += move.ClientShare
+				demand += move.DemandShare
+			}
+		}
+		clients += float64(len(sets)) * share
+		demands += float64(len(sets)) * demand
+		m.Total += len(sets)
+		for _, name := range examples(sets) {
+			movedNames = append(movedNames, movedName{name, share, demand})
+		}
+		for _, set := range sets {
+			m.TTL = max(m.TTL, reach.TTL(before.TTL).Of(set.TTL, true))
+		}
+	}
+	if m.Total == 0 {
+		return m
+	}
 
-// ForecastDemand is the traffic of a colo, in steered answers per second.
-type ForecastDemand struct {
-	Colo     string  `json:"colo"`
-	Capacity float64 `json:"capacity"` // as configured; 0: none
-	Now      float64 `json:"now"`      // at present
-	Then     float64 `json:"then"`     // after the change
+	m.Share, m.Demand = min(1, clients/float64(m.Total)), min(1, demands/float64(m.Total))
+	slices.SortFunc(movedNames, func(a, b movedName) int {
+		return cmp.Or(cmp.Compare(b.demand, a.demand), cmp.Compare(b.share, a.share), cmp.Compare(a.name, b.name))
+	})
+	m.Worst, m.WorstDemand = min(1, movedNames[0].share), min(1, movedNames[0].demand)
+	for _, h := range movedNames[:min(len(movedNames), maxExamples)] {
+		m.Names = append(m.Names, h.name)
+	}
+	return m
 }
 
-// ForecastSingle describes the RRsets that would depend on a single upstream.
-type ForecastSingle struct {
-	Upstream string   `json:"upstream"`
-	Names    int      `json:"names"`    // number of RRsets
-	Examples []string `json:"examples"` // at most 8
-}
-
-// ForecastClient is how the answers of one client would change.
-type ForecastClient struct {
-	Address string           `json:"address"`
-	Answers []ForecastAnswer `json:"answers"` // at most 1000
-	Same    int              `json:"same"`    // number of RRsets with the same answer
-}
-
-// ForecastAnswer is the addresses or hosts of an RRset for the client.
-type ForecastAnswer struct {
-	Name   string   `json:"name"`   // of the RRset
-	Type   string   `json:"type"`   // A, AAAA, CNAME or ALIAS
-	Before []string `json:"before"` // now
-	After  []string `json:"after"`  // after the change
-}
-
-// comparison compares the answers of two views.
-type comparison struct {
-	now, then    *View
-	byAddress    bool // answers differ if they have other addresses, even in the same colo
-	groups       *clientGroups
-	pinnedGroups map[groupsKey][]clientGroup
-	regionShares map[*steering.Region]float64       // share of all clients that are in each region
-	sets         map[*steering.Reach][]*zones.RRset // steered RRsets by Reach; RRsets with the same Reach get the same choices
+// movedName is an RRset with the shares of the IPv4 addresses and of the demand that were moved.
+type movedName struct {
+	name   string
+	share  float64
+	demand float64
 }
 
 func (s *Server) newComparison(now, then *View) *comparison {
 	return &comparison{now: now, then: then, groups: &s.clientGroups, pinnedGroups: map[groupsKey][]clientGroup{},
 		regionShares: map[*steering.Region]float64{}, sets: map[*steering.Reach][]*zones.RRset{}}
-}
-
-// gather collects all steered RRsets and returns their number.
-func (w *comparison) gather() (count int) {
-	for _, z := range w.now.Zones.All() {
-		for set := range z.SteeredSets() {
-			w.sets[set.Reach()] = append(w.sets[set.Reach()], set)
-			count++
-		}
-	}
-	return count
-}
-
-// compare finds the changes, and merges equal changes.
-func (w *comparison) compare(f *Forecast) {
-	alike, single := map[string]*ForecastChange{}, map[string]*ForecastSingle{}
-	for reach, sets := range w.sets {
-		if !reach.InColos() && !w.differs(reach) {
-			continue
-		}
-		if upstream := w.now.singleUpstream(reach); upstream == "" {
-			if upstream = w.then.singleUpstream(reach); upstream != "" {
-				if single[upstream] == nil {
-					single[upstream] = &ForecastSingle{Upstream: upstream}
-				}
-				single[upstream].Names += len(sets)
-				single[upstream].Examples = append(single[upstream].Examples, examples(sets)...)
-			}
-		}
-		moves := w.moves(reach)
-		if len(moves) == 0 {
-			continue
-		}
-		key := fmt.Sprint(moves)
-		if alike[key] == nil {
-			alike[key] = &ForecastChange{Moves: moves}
-		}
-		alike[key].Names += len(sets)
-		alike[key].Examples = append(alike[key].Examples, examples(sets)...)
-	}
-	for _, c := range alike {
-		c.Examples = firstFew(c.Examples)
-		f.Changes = append(f.Changes, *c)
-	}
-	for _, s := range single {
-		s.Examples = firstFew(s.Examples)
-		f.Single = append(f.Single, *s)
-	}
-	slices.SortFunc(f.Changes, func(a, b ForecastChange) int {
-		return cmp.Or(cmp.Compare(b.Names, a.Names), strings.Compare(a.Examples[0], b.Examples[0]))
-	})
-	slices.SortFunc(f.Single, func(a, b ForecastSingle) int { return strings.Compare(a.Upstream, b.Upstream) })
-}
-
-// examples returns the names of the first RRsets in alphabetical order.
-func examples(sets []*zones.RRset) []string {
-	names := util.Map(sets, func(s *zones.RRset) string { return s.Owner.String() + " " + zones.TypeName(s.Type) })
-	return firstFew(names)
-}
-
-func firstFew(names []string) []string {
-	slices.Sort(names)
-	return slices.Clone(names[:min(len(names), maxExamples)])
 }

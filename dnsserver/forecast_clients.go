@@ -171,14 +171,3 @@ func (v *View) addresses(set *zones.RRset, client steering.Client) []string {
 	}
 	return list
 }
-
-func addressesIn(set *zones.RRset, run steering.Run) (list []string) {
-	if set.Targets() != nil {
-		return []string{set.Reach().Label(run)}
-	}
-	for i := run.From; i < run.To; i++ {
-		addr, _ := netip.AddrFromSlice(set.RData(int(i)))
-		list = append(list, addr.String())
-	}
-	return list
-}

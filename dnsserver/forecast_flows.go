@@ -7,120 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/miekg/dns"
-
 	"leeward/steering"
 	"leeward/steering/geo"
-	"leeward/zones"
 )
-
-// Flows is where clients are sent.
-type Flows struct {
-	Name      string     `json:"name"`                  // steered RRset, such as "www.example.com. A"; "": one with addresses in every uplink
-	Compared  bool       `json:"compared"`              // whether before is known
-	Colos     []FlowColo `json:"colos"`                 // in the order of the configuration
-	Flows     []Flow     `json:"flows"`                 // the largest first, at most 200; small ones to the same colos are merged
-	Moved     float64    `json:"moved_client_share"`    // share of all IPv4 addresses that are sent elsewhere than before
-	LeftOut   float64    `json:"left_out_client_share"` // their share of all IPv4 addresses
-	LeftOutOf int        `json:"left_out"`              // number of flows not listed
-
-	MovedDemand float64 `json:"moved_demand_share"` // share of recent steered answers that changed; 0: none, or not known
-}
-
-// FlowColo is the share of the clients that a colo has. A client with several colos counts in part for each.
-type FlowColo struct {
-	Name   string  `json:"name"`
-	Now    float64 `json:"now_client_share"`    // share of all IPv4 addresses, 0 to 1
-	Before float64 `json:"before_client_share"` // share of all IPv4 addresses, 0 to 1
-
-	NowDemand    float64 `json:"now_demand_share"`    // share of recent steered answers, 0 to 1; 0: none, or not known
-	BeforeDemand float64 `json:"before_demand_share"` // share of recent steered answers, 0 to 1; 0: none, or not known
-}
-
-// Flow is clients of one region that are sent to the same colos.
-type Flow struct {
-	Region      string             `json:"region"`       // order of colos for these clients, or the number of merged regions
-	Location    *ExplainedLocation `json:"location"`     // middle of the region; null: not known
-	Now         FlowEnd            `json:"now"`          // where they are sent
-	Before      *FlowEnd           `json:"before"`       // where they were sent; null: not known
-	ClientShare float64            `json:"client_share"` // share of all IPv4 addresses, not of your users, 0 to 1
-	DemandShare float64            `json:"demand_share"` // share of recent steered answers, 0 to 1; 0: not known
-}
-
-// FlowEnd is where clients are sent.
-type FlowEnd struct {
-	Colos []string `json:"colos"` // none: no colo
-	Words string   `json:"words"` // as ForecastMove.to
-
-	drained bool // drained colos answer
-}
 
 // maxChoices limits the number of choices to calculate for one RRset. If there are many regions, each is represented by a sample of its
 // clients.
 const maxChoices = 200_000
-
-// FlowsOf selects the flows to calculate.
-type FlowsOf struct {
-	View   *View
-	Name   zones.Name // owner of a steered RRset; "": assume an RRset with an address in every uplink
-	Type   uint16
-	Before *steering.Verdicts // earlier verdicts on the same network and client map; nil: unknown
-}
-
-// Flows returns where clients are sent, and where they would be sent with the earlier verdicts. The error is a
-// *NotSteered if the name has no steered RRset.
-func (s *Server) Flows(of FlowsOf) (*Flows, error) {
-	view := of.View
-	if view == nil {
-		return nil, fmt.Errorf("the server is still starting")
-	}
-	f := &Flows{Colos: []FlowColo{}, Flows: []Flow{}}
-	if view.Network == nil {
-		return f, nil
-	}
-	reach := view.Network.Everywhere()
-	if of.Name != "" {
-		set := view.steeredSet(of.Name, of.Type)
-		if set == nil {
-			return nil, &NotSteered{of.Name.String(), dns.Type(of.Type).String()}
-		}
-		reach, f.Name = set.Reach(), set.Owner.String()+" "+zones.TypeName(set.Type)
-	}
-	f.Compared = of.Before != nil
-	then := *view
-	if f.Compared {
-		then.Verdicts = of.Before
-	}
-	all := &flowSum{comparison: s.newComparison(view, &then), flows: f, at: map[flowKey]int{}, colos: map[string]int{}}
-	for i, colo := range view.Network.Colos() {
-		f.Colos, all.colos[colo.Name] = append(f.Colos, FlowColo{Name: colo.Name}), i
-	}
-	if reach != nil {
-		all.gather(reach)
-	}
-	f.limit()
-	return f, nil
-}
-
-// NotSteered is the error for a name without a steered RRset of the type.
-type NotSteered struct{ Name, Type string }
-
-func (e *NotSteered) Error() string {
-	return fmt.Sprintf("%s has no steered %s: steered names have addresses in two or more uplinks", e.Name, e.Type)
-}
-
-// steeredSet returns the steered RRset that answers a question, or nil. It may be a CNAME or an ALIAS.
-func (v *View) steeredSet(name zones.Name, qtype uint16) *zones.RRset {
-	wire := []byte(name.Lower())
-	zone := v.Zones.Find(wire, qtype)
-	if zone == nil {
-		return nil
-	}
-	if found := zone.Lookup(wire, qtype); found.Set != nil && found.Set.Reach() != nil {
-		return found.Set
-	}
-	return nil
-}
 
 // flowSum adds up flows.
 type flowSum struct {

@@ -263,3 +263,20 @@ func (l *Listener) Close() {
 		_ = l.tcp.Close()
 	}
 }
+
+// ListenTLS opens the socket of an address for DNS over TLS (RFC 7858), or uses an inherited one. The listener has no UDP
+// sockets.
+func ListenTLS(addr netip.AddrPort, inherited []int) (*Listener, error) {
+	l := &Listener{transport: TLS, sockets: Sockets{TCP: inherited}}
+	if err := l.openTCP(addr); err != nil {
+		l.Close()
+		return nil, listenError("dns.tls.listen", addr, err)
+	}
+	return l, nil
+}
+
+// addrOf returns an end of a TCP connection, with IPv4 addresses as such.
+func addrOf(end net.Addr) netip.AddrPort {
+	tcp, _ := end.(*net.TCPAddr)
+	return netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), tcp.AddrPort().Port())
+}

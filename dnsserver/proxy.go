@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"hash/crc32"
 	"net/netip"
+	"slices"
 )
 
 // The header of PROXY protocol version 2 (haproxy, doc/proxy-protocol.txt, section 2.2) consists of: signature, version and command,
@@ -164,4 +165,9 @@ func (t *Transports) proxyDropped(sender netip.Addr, why string) {
 	if t.proxyLog.allow() {
 		t.Logger.Warn("dropped data from a proxy that dns.proxy lists", "from", sender, "reason", why)
 	}
+}
+
+// isProxy reports whether packets and connections from addr must begin with a PROXY header.
+func (t *Transports) isProxy(addr netip.Addr) bool {
+	return slices.ContainsFunc(t.Server.current().Proxy, func(p netip.Prefix) bool { return p.Contains(addr) })
 }

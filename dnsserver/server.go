@@ -2,30 +2,13 @@ package dnsserver
 
 import (
 	"net/netip"
+	"slices"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/singleflight"
 
-	"leeward/steering"
-	"leeward/steering/evidence"
-	"leeward/steering/geo"
-	"leeward/zones"
 	"leeward/zones/update"
 )
-
-// Transport is the protocol that carried a query.
-type Transport uint8
-
-// The transports.
-const (
-	UDP Transport = iota
-	TCP
-	TLS // on TCP, or a stream between nodes
-	transports
-)
-
-func (t Transport) String() string { return [...]string{"udp", "tcp", "tls"}[t] }
 
 // Server answers queries from the published view. Set its functions before you use the server. Each may be nil.
 type Server struct {
@@ -55,51 +38,6 @@ type Server struct {
 	steeredNames steeredNames
 }
 
-// View is everything that an answer depends on. It is immutable: to change anything, publish a new view.
-type View struct {
-	Zones     *zones.Set
-	Unsigned  *zones.Set          // the zones without signatures, for servers that sign them too (Access.Signers); nil: the same as Zones
-	Network   *steering.Network   // nil: nothing is steered, and Map, Verdicts and Tally may be nil too
-	Map       *geo.Map            // finds the region of a client
-	Lacks     steering.Traits     // that Map does not have yet
-	Verdicts  *steering.Verdicts  // verdicts on the uplinks of Network
-	Hosts     *Hosts              // addresses of outside names, and of the hosts of policies
-	Flat      map[zones.Name]Flat // for transfers, by origin
-	TTL       steering.TTL        // limits for steered answers
-	Preempt   bool                // choose a colo that is up, even if a colo at risk is nearer
-	NSID      string              // identity of the server: sent as NSID (RFC 5001), and as id.server in class CH (RFC 4892); "": not sent
-	Version   string              // sent as version.server in class CH; "": refused
-	UDPSize   uint16              // largest UDP response in octets, 512 to 4096
-	KeepAlive time.Duration       // idle timeout of TCP connections, as sent to clients (RFC 7828)
-	Tally     *Tally              // counts steered answers on Network
-	Asked     *Asked              // counts steered answers by region; nil: not counted
-	Proxy     []netip.Prefix      // addresses of proxies; their packets and connections must begin with a PROXY header
-	Cookies   *Cookies            // RFC 7873; nil: cookies are ignored
-	Limit     *RateLimiter        // limits answers over UDP; nil: no limit
-	Access    *Access             // rules for transfers, NOTIFY and updates; nil: nobody is permitted
-
-	// Evidence has the verdicts on client networks, or is nil without a beacon. It only explains answers: if clients are to
-	// move, Map has their detours.
-	Evidence     *evidence.Verdicts
-	MovesClients bool     // by that evidence: the mode of the beacon is on
-	Lookups      *Lookups // notes the resolvers that ask for unique names without a client subnet; nil: none are noted
-
-	// Contact notes queries for names with return=manual; nil: none are noted. With Waits, those from other hosts wait for a
-	// later view, because the node may not know yet what the others have decided.
-	Contact *Contact
-	Waits   bool
-
-	// Incomplete means that the zones may lack dynamic records. The server then answers SERVFAIL instead of saying that something does not
-	// exist, and transfers none of the zones that can have such records.
-	Incomplete bool
-
-	// Expires returns when a zone from another server expires, and the zero time for other zones. It is called for answers, so it must
-	// not block. It may be nil if the server has no zones from other servers.
-	Expires func(origin zones.Name) time.Time
-	// Dynamic reports whether an RRset of a zone is dynamic. Only explanations use it. It may be nil if the server has no dynamic records.
-	Dynamic func(origin, owner zones.Name, qtype uint16) bool
-}
-
 // New returns a server that answers SERVFAIL until a view is published.
 func New() *Server { return &Server{} }
 
@@ -108,3 +46,196 @@ func (s *Server) Publish(v *View) { s.view.Store(v) }
 
 // View returns the published view, or nil if no view has been published yet.
 func (s *Server) View() *View { return s.view.Load() }
+
+// current returns the published view, or emptyView if no view has been published yet.
+func (s *Server) current() *View {
+	if v := s.view.Load(); v != nil {
+		return v
+	}
+	return &emptyView
+}
+
+// Answer writes the response to a query into out, which must have length 0, and returns it. An empty result means that there is no
+// response. Answer does not allocate if out has room for 65,535 octets over TCP, or View.UDPSize over UDP. After it has returned, it
+// does not use msg or out.
+//
+// Signed queries, NOTIFY, updates and transfers take the slow path, which may allocate, read the clock and call functions of the
+// server. For a dynamic update, Answer waits until OnDynamicUpdate has returned.
+func (s *Server) Answer(msg []byte, client netip.Addr, transport Transport, out []byte) []byte {
+	response, later := s.answerNow(msg, client, transport, out)
+	if later != nil {
+		return append(out, later.make()...)
+	}
+	return response
+}
+
+// answerNow does the same as Answer, but never waits: it returns a pending reply instead.
+func (s *Server) answerNow(msg []byte, client netip.Addr, transport Transport, out []byte) (response []byte, later *pendingReply) {
+	if s.isPoison(msg) {
+		return s.answerPoison(msg, client, transport, out), nil
+	}
+	var a responder // not a composite literal, which the compiler would build elsewhere and copy
+	a.view, a.client = s.current(), client
+	rcode, respond := a.query.parse(msg)
+	if !respond {
+		s.counts.dropped[dropReason(msg)].Add(1)
+		return out, nil
+	}
+	if a.query.needsSlowPath() {
+		if a.query.opcode() == opcodeUpdate {
+			return s.answerUpdate(msg, client, transport, out)
+		}
+		return s.answerSlowPath(msg, client, transport, out), nil
+	}
+	s.counts.queries[transport][a.query.counter()].Add(1)
+	if a.query.edns.cookie != nil {
+		s.checkCookie(&a)
+	}
+	a.limited = s.limits(&a, transport)
+	a.beginReply(rcode, transport, out, 0)
+	if rcode == rcodeNoError {
+		rcode = a.respond()
+	}
+	if a.manual && a.view.Contact != nil && a.view.Contact.note(client) && a.view.Waits {
+		s.counts.queries[transport][a.query.counter()].Add(^uint64(0)) // it is counted with its answer
+		return nil, s.hold(msg, client, transport)
+	}
+	if a.view.Lookups != nil && a.query.edns.subnet.source == 0 {
+		a.view.Lookups.note(a.query.name, client)
+	}
+	s.counts.responses[transport][min(rcode, rcodeOther)].Add(1)
+	return a.finishReply(rcode), nil
+}
+
+// checkCookie creates the cookie for the response (RFC 7873 5.2). The server answers questions even if the cookie is not valid. With
+// BADCOOKIE instead, clients whose address keeps changing would get no answer.
+func (s *Server) checkCookie(a *responder) {
+	if a.view.Cookies == nil {
+		a.query.edns.cookie = nil
+		return
+	}
+	var state cookieState
+	a.cookie, state = a.view.Cookies.answer(a.query.edns.cookie, a.client)
+	a.badCookie, a.known = state == cookieBad, state == cookieGood
+	s.counts.cookies[state].Add(1)
+}
+
+// limits reports whether a query gets a truncated answer, because its sender is over the limit. Queries over TCP, with a valid cookie or
+// with a signature have no limit.
+func (s *Server) limits(a *responder, transport Transport) bool {
+	l := a.view.Limit
+	if l == nil || transport != UDP || a.known || a.query.signed || !l.exceeded(a.client) {
+		return false
+	}
+	s.counts.limited.Add(1)
+	return l.Enforce
+}
+
+// hold returns a query whose answer must wait, see View.Waits.
+func (s *Server) hold(msg []byte, client netip.Addr, transport Transport) *pendingReply {
+	a := &slowPath{responder: responder{client: client}, server: s, transport: transport, msg: slices.Clone(msg)}
+	return &pendingReply{slowPath: a, held: true}
+}
+
+// answerSlowPath answers a query other than an update with a single message. parse() must have accepted the query.
+func (s *Server) answerSlowPath(msg []byte, client netip.Addr, transport Transport, out []byte) (response []byte) {
+	_ = s.answerInMessages(msg, client, transport, out, messageSink{
+		beginSeveral: func() bool { return true },
+		send:         func(first []byte) error { response = first; return errFirstOnly },
+	})
+	return response
+}
+
+// answerInMessages answers a query other than an update with one or more messages. Each message overwrites the previous one in out.
+func (s *Server) answerInMessages(msg []byte, client netip.Addr, transport Transport, out []byte, to messageSink) error {
+	a := &slowPath{responder: responder{view: s.current(), client: client}, server: s, transport: transport, msg: msg}
+	a.oldTLS = to.oldTLS
+	rcode := a.begin(out)
+	if rcode == rcodeNoError && a.isTransfer() {
+		p, verdict := a.plan()
+		if verdict == rcodeNoError {
+			return a.transfer(p, to)
+		}
+		rcode = verdict
+		a.countTransfer(transferRefused)
+	} else if rcode == rcodeNoError {
+		rcode = a.respond()
+	}
+	a.reportRefusal(rcode)
+	return to.send(a.end(rcode))
+}
+
+// answerUpdate answers an update. If OnDynamicUpdate must decide, which may take seconds, answerUpdate returns the pending update instead.
+func (s *Server) answerUpdate(msg []byte, client netip.Addr, transport Transport, out []byte) (response []byte, later *pendingReply) {
+	a := &slowPath{responder: responder{view: s.current(), client: client}, server: s, transport: transport, msg: slices.Clone(msg)}
+	rcode := a.begin(make([]byte, 0, usualUpdateResponse))
+	if rcode == rcodeNoError {
+		var dynamic *update.Request
+		if rcode, dynamic = a.update(); dynamic != nil {
+			return nil, &pendingReply{slowPath: a, request: *dynamic}
+		}
+		a.countUpdate(rcode)
+	}
+	a.reportRefusal(rcode)
+	return append(out, a.end(rcode)...), nil
+}
+
+// usualUpdateResponse is the size in octets for which most responses to updates have room.
+const usualUpdateResponse = 512
+
+// answerDefect answers a query for which the server has panicked.
+func (s *Server) answerDefect(msg []byte, client netip.Addr, transport Transport, out []byte) []byte {
+	return s.answerError(msg, client, transport, out, rcodeServFail, extendedError{extendedOther, "a bug: the log of the server has the query"})
+}
+
+// answerError answers a query with an error, without looking at the zones. If the server panics again, the response is only a header.
+func (s *Server) answerError(msg []byte, client netip.Addr, transport Transport, out []byte, rcode int, why extendedError) (reply []byte) {
+	if len(msg) < headerSize || get16(msg, 2)&flagQR != 0 {
+		return out // responses must not cause responses
+	}
+	defer func() {
+		if recover() != nil {
+			flags := flagQR | get16(msg, 2)&(0xF<<11|flagRD) | uint16(rcode)
+			reply = append(out, msg[0], msg[1], byte(flags>>8), byte(flags), 0, 0, 0, 0, 0, 0, 0, 0)
+		}
+	}()
+	var a responder
+	a.view, a.client, a.reason = s.current(), client, why
+	a.query.parse(msg)
+	if a.query.edns.cookie != nil {
+		s.checkCookie(&a)
+	}
+	a.beginReply(rcode, transport, out, 0)
+	s.counts.responses[transport][rcode].Add(1)
+	return a.finishReply(rcode)
+}
+
+// Refuse makes the server answer REFUSED to queries that have crashed it, and to no others. Call it before you use the server.
+func (s *Server) Refuse(queries []Recorded) {
+	s.poison = nil
+	for _, q := range queries {
+		s.poison = append(s.poison, newPattern(q))
+	}
+}
+
+// isPoison reports whether Refuse has named the query.
+func (s *Server) isPoison(msg []byte) bool {
+	return s.poison != nil && slices.ContainsFunc(s.poison, func(p pattern) bool { return p.matches(msg, len(msg)) })
+}
+
+func (s *Server) answerPoison(msg []byte, client netip.Addr, transport Transport, out []byte) []byte {
+	s.counts.dropped[dropPoison].Add(1)
+	return s.answerError(msg, client, transport, out, rcodeRefused, extendedError{extendedProhibited, "this query has crashed the server"})
+}
+
+// Tap sets the function that receives all exchanges from now on. nil removes it. Without a tap, the cost is one atomic load.
+func (s *Server) Tap(tap Tap) {
+	if tap == nil {
+		s.tap.Store(nil)
+		return
+	}
+	s.tap.Store(&tap)
+}
+
+// Ahead returns an Ahead that answers from a view.
+func (s *Server) Ahead(v *View) *Ahead { return &Ahead{server: s, view: v} }

@@ -215,3 +215,60 @@ func (c *tcpConn) flushLocked() error {
 	c.buf, c.out = nil, nil
 	return c.writeErr
 }
+
+// writer returns where the answers go.
+func (c *tcpConn) writer() io.Writer {
+	if c.secure != nil {
+		return c.secure
+	}
+	return c.conn
+}
+
+// answerLater answers an update when it is made. Answers to later queries may come before it (RFC 7766 6.2.1.1). It returns a response
+// if it must be sent now.
+func (c *tcpConn) answerLater(pending *pendingReply) (refused []byte) {
+	return c.startUpdate(pending, &c.running, func(reply []byte) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.queue(reply)
+		if !c.conns.beginWrite(c.entry, c.Idle) { // the server is stopping
+			_ = c.conn.SetWriteDeadline(time.Now().Add(closeGrace))
+		}
+		_ = c.flushLocked() // serve handles the error
+	})
+}
+
+// showExchange shows the tap one exchange over TCP.
+func (c *tcpConn) showExchange(tap *Tap, msg, reply []byte, view *View, taken time.Time) {
+	if c.Server.View() != view {
+		view = nil
+	}
+	client := addrOf(c.conn.RemoteAddr())
+	if c.client != client.Addr() {
+		client = netip.AddrPortFrom(c.client, 0)
+	}
+	(*tap)([]Exchange{{Query: msg, Response: reply, Client: client, Transport: c.transport, View: view, Taken: taken,
+		Answered: time.Now(), Server: addrOf(c.conn.LocalAddr())}})
+}
+
+var errHandOver = errors.New("another process continues the connection")
+
+// waitQuery waits for a query that this process may answer. It checks again after the wait: a client may have sent the
+// query because the other process has acknowledged an update.
+func (c *tcpConn) waitQuery() (err error) {
+	if !c.conns.handing.Load() {
+		err = c.in.waitMessage()
+	}
+	if c.conns.handing.Load() {
+		return errHandOver
+	}
+	return err
+}
+
+// handOver offers the connection to another process, and reports whether that has taken it.
+func (c *tcpConn) handOver() (taken bool) {
+	_ = c.in.raw.Control(func(fd uintptr) { // fails if the connection is closed
+		taken = c.HandOver(Connection{Descriptor: int(fd), Client: c.client, Unread: c.in.unread})
+	})
+	return taken
+}

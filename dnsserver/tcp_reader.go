@@ -178,3 +178,30 @@ func (s *tcpReader) close() {
 		s.records.release()
 	}
 }
+
+// decrypt adds the content of all records that have arrived to the unread data. If there is none, it waits.
+func (s *tcpReader) decrypt() error {
+	for {
+		before := len(s.unread)
+		var err error
+		for s.compact(); err == nil && len(s.unread) < len(s.buf); {
+			if err = s.readSource(); err == nil {
+				s.records.overhead = 0
+			}
+		}
+
+		switch {
+		case len(s.unread) > before:
+			return nil
+		case err != errNoRecords:
+			return err
+		case before < maxPartial:
+			partial := append([]byte(nil), s.unread...)
+			s.release()
+			s.unread = partial
+		}
+		if err := s.records.fill(); err != nil {
+			return err
+		}
+	}
+}

@@ -1,28 +1,11 @@
 package dnsserver
 
 import (
-	"context"
 	"crypto/tls"
-	"errors"
-	"fmt"
-	"io"
 	"net"
-	"net/netip"
 	"os"
-	"sync"
 	"time"
 )
-
-// ListenTLS opens the socket of an address for DNS over TLS (RFC 7858), or uses an inherited one. The listener has no UDP
-// sockets.
-func ListenTLS(addr netip.AddrPort, inherited []int) (*Listener, error) {
-	l := &Listener{transport: TLS, sockets: Sockets{TCP: inherited}}
-	if err := l.openTCP(addr); err != nil {
-		l.Close()
-		return nil, listenError("dns.tls.listen", addr, err)
-	}
-	return l, nil
-}
 
 // tlsConfig returns the configuration of all connections. They share it, because it holds the keys for resumption.
 func (t *Transports) tlsConfig() *tls.Config {
@@ -171,63 +154,4 @@ func (c *tcpConn) shakeHands() bool {
 	c.Server.counts.handshakes[result].Add(1)
 	c.secure, c.in = secure, &tcpReader{source: secure, records: c.in}
 	return true
-}
-
-// decrypt adds the content of all records that have arrived to the unread data. If there is none, it waits.
-func (s *tcpReader) decrypt() error {
-	for {
-		before := len(s.unread)
-		var err error
-		for s.compact(); err == nil && len(s.unread) < len(s.buf); {
-			if err = s.readSource(); err == nil {
-				s.records.overhead = 0
-			}
-		}
-
-		switch {
-		case len(s.unread) > before:
-			return nil
-		case err != errNoRecords:
-			return err
-		case before < maxPartial:
-			partial := append([]byte(nil), s.unread...)
-			s.release()
-			s.unread = partial
-		}
-		if err := s.records.fill(); err != nil {
-			return err
-		}
-	}
-}
-
-// writer returns where the answers go.
-func (c *tcpConn) writer() io.Writer {
-	if c.secure != nil {
-		return c.secure
-	}
-	return c.conn
-}
-
-// serveStreams answers on the streams of other nodes until ctx ends. Open ones end when connCtx ends.
-func (t *Transports) serveStreams(ctx, connCtx context.Context) error {
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer context.AfterFunc(ctx, func() { _ = t.Streams.Close() })()
-	latency := t.Server.latencies.add(TLS)
-
-	for {
-		conn, err := t.Streams.Accept()
-		if errors.Is(err, net.ErrClosed) {
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("streams of other nodes: %w", err)
-		}
-
-		running.Go(func() {
-			c := &tcpConn{Transports: t, conn: conn, transport: TLS, client: addrOf(conn.RemoteAddr()).Addr(), latency: latency}
-			c.recorder = t.Lanes.newRecorder()
-			t.serveConn(connCtx, c, nil)
-		})
-	}
 }

@@ -1,5 +1,7 @@
 package dnsserver
 
+import "encoding/binary"
+
 // The DNS header (RFC 1035 4.1.1).
 const (
 	headerSize = 12
@@ -67,3 +69,70 @@ const (
 	maxMessage = 65535
 	maxUDP     = 4096 // upper limit of View.UDPSize
 )
+
+// Transport is the protocol that carried a query.
+type Transport uint8
+
+// The transports.
+const (
+	UDP Transport = iota
+	TCP
+	TLS // on TCP, or a stream between nodes
+	transports
+)
+
+func (t Transport) String() string { return [...]string{"udp", "tcp", "tls"}[t] }
+
+const (
+	maxType    = 260 // higher types are counted together
+	rcodeOther = 17  // this rcode and higher ones are counted together
+)
+
+// Sizes of the COOKIE option (RFC 7873 4).
+const (
+	clientCookie  = 8
+	shortestWhole = clientCookie + 8
+	longestWhole  = clientCookie + 32
+	wholeCookie   = clientCookie + 16 // size of a client cookie with a server cookie in the format of RFC 9018 4
+)
+
+// skipName returns the offset after the name at an offset, or -1 if the name is malformed. It accepts compression pointers only if
+// pointers is true.
+func skipName(msg []byte, at int, pointers bool) int {
+	for size := 0; at < len(msg); {
+		n := int(msg[at])
+		switch {
+		case n == 0:
+			return at + 1
+		case n >= 0xC0:
+			if !pointers || at+2 > len(msg) {
+				return -1
+			}
+			return at + 2
+		case n > 63:
+			return -1
+		}
+		at += 1 + n
+		if size += 1 + n; size >= maxName {
+			return -1
+		}
+	}
+	return -1
+}
+
+// lower copies a name in wire form to dst, in lower case (RFC 4343). Length octets need no special treatment, because
+// they are less than 'A'.
+func lower(dst, name []byte) []byte {
+	dst = dst[:len(name)]
+	for i, c := range name {
+		if 'A' <= c && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		dst[i] = c
+	}
+	return dst
+}
+
+func get16(b []byte, at int) uint16 { return binary.BigEndian.Uint16(b[at:]) }
+
+func put16(b []byte, at int, v uint16) { binary.BigEndian.PutUint16(b[at:], v) }

@@ -35,7 +35,7 @@ func TestParseReport(t *testing.T) {
 	}
 }
 
-// lane returns a lane as a process leaves it. See dnsserver/lanes.go.
+// lane returns a lane as a process leaves it. See dnsserver/server_crashes.go.
 func lane(goroutine byte, slow bool, query string) []byte {
 	l := make([]byte, dnsserver.LaneSize)
 	l[0], l[8], l[12] = goroutine, byte(len(query)), 1

@@ -1,4 +1,4 @@
-// Server cookies (RFC 7873), in the format of RFC 9018. dnsserver/cookie.go does the same.
+// Server cookies (RFC 7873), in the format of RFC 9018. dnsserver/view_cookies.go does the same.
 
 #define COOKIE_VERSION 1
 #define COOKIE_RENEWED (30 * 60) // from this age in seconds on, the sockets answer with a new cookie

@@ -1,0 +1,293 @@
+package dnsserver
+
+import (
+	"net/netip"
+
+	"leeward/steering"
+	"leeward/zones"
+)
+
+// addressSearch follows CNAME, DNAME and ALIAS records to the addresses of a name. These records are not in the
+// response.
+type addressSearch struct {
+	qtype  uint16
+	steers bool // policies choose the way; otherwise the search follows the records as written
+
+	result     zones.Result  // for the last name; at first, the ALIAS
+	ttl        uint32        // lowest TTL on the way, in seconds
+	varies     bool          // a policy or an outside name is on the way, so missing addresses may soon be there
+	unanswered bool          // the search has ended at a host for which no resolver has answered yet
+	buf        [maxName]byte // the last name, in lower case
+	size       int
+	returns    int // how often an outside name has led back into the zones
+}
+
+func (s *addressSearch) name() []byte { return s.buf[:s.size] }
+
+func (s *addressSearch) setName(name []byte) { s.size = len(lower(s.buf[:], name)) }
+
+// found sets the result to an RRset that is not in the zones, or to no data for nil.
+func (s *addressSearch) found(set *zones.RRset) {
+	s.result, s.varies = zones.Result{Kind: zones.Answer, Set: set}, true
+	if set == nil {
+		s.result.Kind = zones.NoData
+	}
+}
+
+// answerAlias answers with the addresses that an ALIAS leads to, as if they belonged to its owner. Only a signer can
+// sign them: a zone that is signed in its file has no signatures for them. ANY gets A, or else AAAA.
+//
+//	result of the search           answer
+//	the RRset                      its records (only those for the client if it is steered), with the lowest TTL on the way
+//	a name without the type        no data, with the SOA of the zone that has the ALIAS
+//	anything else                  SERVFAIL, which is not cached for long: zones may load at different times, and another
+//	                               server may have the target. After a CNAME, NOERROR: the client looks up the target of the CNAME
+func (a *responder) answerAlias() (rcode int) {
+	alias := a.found.Set
+	s := addressSearch{result: a.found, qtype: a.query.qtype, steers: true, ttl: alias.TTL}
+	if s.qtype == typeANY {
+		s.qtype = typeA
+	}
+	dead := a.resolveAddresses(&s)
+	if a.query.qtype == typeANY && dead.text == "" && s.result.Kind != zones.Answer {
+		s = addressSearch{result: a.found, qtype: typeAAAA, steers: true, ttl: s.ttl, varies: s.varies}
+		dead = a.resolveAddresses(&s)
+	}
+
+	if dead.text != "" {
+		if dead.text == lacksRecords {
+			return a.failIncomplete()
+		}
+		if a.hops > 0 {
+			return rcodeNoError
+		}
+		a.reason = dead
+		a.reply.flags &^= flagAA
+		return rcodeServFail
+	}
+
+	a.found.Kind, a.found.Set = s.result.Kind, s.result.Set
+	if s.result.Kind == zones.Answer {
+		a.putAnswer(s.result.Set, min(s.ttl, s.result.Set.TTL), alias)
+		return rcodeNoError
+	}
+	if s.varies {
+		a.closedTTL = max(1, s.ttl)
+	}
+	a.collectProofs()
+	return rcodeNoError
+}
+
+// resolveAddresses searches for addresses, in the hosts and in all zones that the client may see. If the search fails,
+// dead has the reason. It is empty if the search ends at an existing name, even one without addresses.
+//
+//	result for the last name                     search
+//	has the type, or exists without it           ends, unless its policy answers with the fallback name
+//	has a CNAME or ALIAS, or is below a DNAME    continues, up to maxChain names
+//	does not exist                               dead
+func (a *responder) resolveAddresses(s *addressSearch) (dead extendedError) {
+	for names := 0; dead.text == ""; names++ {
+		switch found := &s.result; found.Kind {
+		case zones.Answer, zones.NoData:
+			if !a.followFallback(s) {
+				return dead
+			}
+		case zones.NXDomain:
+			return deadEnd("the ALIAS leads to a name that does not exist")
+		case zones.DNAME:
+			if s.ttl = min(s.ttl, found.Set.TTL); !s.applyDNAME(found.Set) {
+				return deadEnd("the ALIAS leads through a DNAME to a name longer than 255 octets")
+			}
+		default:
+			if named, dead := a.followAlias(s); !named {
+				if dead.text != "" {
+					return dead
+				}
+				continue
+			}
+		}
+
+		if names >= maxChain {
+			return deadEnd(aliasLoops)
+		}
+		dead = a.findName(s)
+	}
+	return dead
+}
+
+// followAlias continues at the target of the CNAME or ALIAS that was found. If named is false, a policy has chosen
+// addresses, or a host whose addresses are known, and these are the result.
+func (a *responder) followAlias(s *addressSearch) (named bool, dead extendedError) {
+	set := s.result.Set
+	if s.ttl = min(s.ttl, set.TTL); set.Targets() == nil || !s.steers {
+		s.setName(set.RData(0))
+		return true, dead
+	}
+
+	avoids := steering.NoAddress | steering.DeadIPv4
+	if s.qtype == typeAAAA && set.Reach().Policy().Kind != steering.PolicyFailover { // in a failover, IPv4 leads
+		avoids = steering.NoAddress | steering.DeadIPv6
+	}
+	to, service, ttl := a.chooseTarget(set, s.qtype, avoids)
+	if s.ttl, s.varies = min(s.ttl, ttl), true; to == nil || to.Type != typeCNAME {
+		s.found(to)
+		return false, dead
+	}
+
+	s.setName(to.RData(0))
+	if host := a.view.Hosts.OfService(service); host != nil && host.Next == "" {
+		return false, a.takeHost(s, host)
+	}
+	return true, dead
+}
+
+// findName looks up the last name of the search.
+//
+//	the name is                                       result
+//	in a zone that is not ready                       dead, with the reason of the zone
+//	denied by a zone that may lack records            dead
+//	in a zone, and not delegated                      the zone's result
+//	an outside name that leads back into the zones    as for a CNAME
+//	any other outside name                            the host's addresses
+func (a *responder) findName(s *addressSearch) (dead extendedError) {
+	zone := a.view.Zones.Find(s.name(), s.qtype)
+	switch a.checkZone(zone) {
+	case rcodeServFail:
+		return a.reason
+	case rcodeRefused:
+		return a.findOutside(s)
+	}
+
+	s.result = zone.Lookup(s.name(), s.qtype)
+	if a.trace != nil {
+		a.trace.lookup(s.name(), &s.result)
+	}
+	switch {
+	case a.view.Incomplete && a.view.mayLack(zone) && denies(&s.result, s.qtype):
+		return extendedError{extendedNotReady, lacksRecords}
+	case s.result.Kind == zones.Referral:
+		return a.findOutside(s)
+	}
+	return dead
+}
+
+// findOutside looks up the last name among the hosts.
+func (a *responder) findOutside(s *addressSearch) (dead extendedError) {
+	host := a.view.Hosts.Named(s.name())
+	switch {
+	case host == nil:
+		return deadEnd("the ALIAS leads to a name outside the zones of this server, which is not resolved")
+	case host.Next == "":
+		return a.takeHost(s, host)
+	}
+
+	if s.returns++; s.returns > maxChain {
+		return deadEnd(aliasLoops)
+	}
+	s.size, s.varies = copy(s.buf[:], host.Next), true
+	return a.findName(s)
+}
+
+// takeHost makes the addresses of a host the result. Without IPv6 addresses, clients can still use IPv4. So only the
+// lack of these may be an error, and dead IPv6 addresses are left out while IPv4 works.
+func (a *responder) takeHost(s *addressSearch, host *Host) (dead extendedError) {
+	if a.trace != nil {
+		a.trace.host(s.name(), host)
+	}
+
+	set, other := host.A, host.AAAA
+	if s.qtype == typeAAAA {
+		if set, other = other, set; other != nil && host.Flaw&(steering.DeadIPv4|steering.DeadIPv6) == steering.DeadIPv6 {
+			set, s.ttl = nil, min(s.ttl, a.view.TTL.Min)
+		}
+	}
+	switch {
+	case set == nil && host.Fault != "" && (other == nil || s.qtype == typeA):
+		s.unanswered = host.Unanswered
+		return extendedError{extendedOther, host.Fault}
+	case set == nil && other != nil:
+		s.ttl = min(s.ttl, other.TTL)
+	}
+	s.found(set)
+	return dead
+}
+
+// followFallback reports whether the policy of the addresses answers with its fallback name. If so, it continues the
+// search at this name.
+func (a *responder) followFallback(s *addressSearch) bool {
+	if s.result.Kind != zones.Answer || s.result.Set.Reach() == nil || !s.steers {
+		return false
+	}
+	reach := s.result.Set.Reach()
+	if p := reach.Policy(); p == nil || p.FallbackName == nil {
+		return false
+	}
+
+	var client steering.Client
+	var choice steering.Choice
+	a.choose(reach, &client, &choice)
+	if choice.Row != steering.RowFallback {
+		return false
+	}
+	if a.trace != nil {
+		a.trace.steer(s.result.Set, s.result.Set.TTL, choice, client)
+	}
+	s.ttl, s.varies = reach.TTL(a.view.TTL).Of(min(s.ttl, s.result.Set.TTL), choice.Settled), true
+	s.setName(reach.Policy().FallbackName)
+	return true
+}
+
+const aliasLoops = "the ALIAS leads to a loop, or through too many names"
+
+func deadEnd(text string) extendedError { return extendedError{extendedInvalid, text} }
+
+// applyDNAME replaces the end of the name, which is the owner of the DNAME, by the target (RFC 6672 3.1). It returns
+// false if the result is too long.
+func (s *addressSearch) applyDNAME(dname *zones.RRset) (fits bool) {
+	prefix, target := s.size-len(dname.Owner), dname.RData(0)
+	if prefix+len(target) > maxName {
+		return false
+	}
+	s.size = prefix + len(lower(s.buf[prefix:], target))
+	return true
+}
+
+// Present returns the addresses that an ALIAS gives now to a client of which nothing is known. It returns false if the
+// answer would be an error.
+func (v *View) Present(alias *zones.RRset) (addrs []netip.Addr, ok bool) {
+	a := responder{view: v, client: netip.IPv4Unspecified(), ahead: &regionClients{}}
+	owner := alias.Owner.Lower()
+	zone := v.Zones.Find([]byte(owner), typeA)
+	for _, qtype := range [...]uint16{typeA, typeAAAA} {
+		if zone != nil && (zone.SetAt(owner, qtype) != nil || zone.SetAt(owner, typeCNAME) != nil) {
+			continue // a zone from a primary may have these beside an ALIAS
+		}
+
+		s := addressSearch{result: zones.Result{Kind: zones.Alias, Set: alias}, qtype: qtype, steers: true}
+		if dead := a.resolveAddresses(&s); dead.text != "" {
+			return nil, false
+		}
+		if s.result.Kind != zones.Answer {
+			continue
+		}
+
+		all, reach := s.result.Set.Addrs(), s.result.Set.Reach()
+		if reach == nil {
+			addrs = append(addrs, all...)
+			continue
+		}
+		var choice steering.Choice
+		a.choose(reach, &steering.Client{}, &choice)
+		for run := range reach.Given(&choice, v.Verdicts) {
+			addrs = append(addrs, all[run.From:run.To]...)
+		}
+	}
+	return addrs, true
+}
+
+// Awaits reports whether an ALIAS has no addresses only because no resolver has answered yet.
+func (v *View) Awaits(alias *zones.RRset) bool {
+	a := responder{view: v, client: netip.IPv4Unspecified(), ahead: &regionClients{}}
+	s := addressSearch{result: zones.Result{Kind: zones.Alias, Set: alias}, qtype: typeA, steers: true}
+	return a.resolveAddresses(&s).text != "" && s.unanswered
+}

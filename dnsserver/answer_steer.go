@@ -1,0 +1,323 @@
+package dnsserver
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"net/netip"
+
+	"leeward/steering"
+	"leeward/zones"
+)
+
+// steer chooses the records of a steered RRset for the client of the query, limits their TTL and counts the answer.
+func (a *responder) steer(rs *outRRset) {
+	var client steering.Client
+	a.decide(rs, &client)
+	a.record(rs, &client)
+}
+
+// decide makes the choice for a steered RRset, and limits its TTL.
+func (a *responder) decide(rs *outRRset, client *steering.Client) {
+	reach := rs.set.Reach()
+	a.choose(reach, client, &rs.choice)
+	rs.verdicts, rs.fullTTL = a.view.Verdicts, rs.ttl
+	rs.ttl = reach.TTL(a.view.TTL).Of(rs.ttl, rs.choice.Settled)
+}
+
+// record counts a choice, or notes it for an explanation.
+func (a *responder) record(rs *outRRset, client *steering.Client) {
+	if a.trace != nil {
+		a.trace.steer(rs.set, rs.fullTTL, rs.choice, *client)
+		return
+	}
+
+	view := a.view
+	queries := uint64(1)
+	if a.ahead != nil {
+		queries = a.ahead.queries
+	}
+	view.Tally.add(rs, queries)
+	view.Asked.add(client.Region, queries)
+}
+
+// choose makes the choice for the client. It looks up only those properties of the client that the choice depends on. The scope
+// of the response covers only clients that get the same answer:
+//
+//	the choice depends on        scope, at least
+//	the region of the client     prefix length in the client map
+//	the network of the client    the same, while any network avoids an uplink
+//	the slice of the client      length of the prefix that is hashed. Slices count while a colo is full or clients
+//	                             return to one, and for policies with weights or count=
+//	country, state, AS or place  prefix length in the client map. The place does not count if all addresses are at one,
+//	                             or if spare= has not needed it
+//	a trait that the map lacks   that of the client subnet, and the TTL is short: the answer is about to change
+//	none of these                0
+func (a *responder) choose(reach *steering.Reach, client *steering.Client, choice *steering.Choice) {
+	view, addr := a.view, a.clientAddr()
+	var region *steering.Region
+	depth, sliced := 0, view.Verdicts.Sliced() || reach.Sliced()
+	if reach.InColos() || sliced || view.Asked != nil || a.trace != nil {
+		region, depth = view.Map.Lookup(addr)
+	}
+	if a.ahead != nil && a.ahead.region != nil {
+		region, depth = a.ahead.region, 1
+	}
+	client.Region = region
+	sliceDepth, traitDepth := depth, 0
+	if sliced || region.Sliced() {
+		client.Key, sliceDepth = steering.KeyOf(addr, depth)
+	}
+
+	traits, regional := reach.ClientTraits(), reach.InColos()
+	if reach.ByAddress() {
+		a.describe(reach, client)
+		a.manual = a.manual || reach.ManualName() != ""
+		scoped := a.query.edns.subnet.source != 0 || a.ahead != nil // only then does it matter who else gets the answer
+		if scoped && traits&steering.TraitLocation != 0 && reach.AtOnePlace(view.Verdicts) {
+			traits, regional = traits&^steering.TraitLocation, false
+		}
+	}
+	if traits != 0 {
+		traitDepth = view.lookUp(addr, traits, reach.Policy(), client)
+	}
+
+	*choice = reach.Choose(*client, view.Verdicts, view.Preempt)
+	if choice.AnyPlace && traits&steering.TraitLocation != 0 {
+		traits &^= steering.TraitLocation
+		traitDepth = view.lookUp(addr, traits, reach.Policy(), client)
+	}
+	a.noteChoice(reach, choice)
+	provisional := reach.Traits()&view.Lacks&^steering.TraitHoster != 0
+	if provisional {
+		choice.Settled, a.scope = false, max(a.scope, a.query.edns.subnet.source)
+	}
+	if a.ahead != nil {
+		a.ahead.differ = a.ahead.differ || choice.Sliced || traits != 0 || provisional
+	}
+
+	if a.query.edns.subnet.source == 0 {
+		return
+	}
+	switch {
+	case choice.Sliced:
+		depth = sliceDepth
+	case regional && reach.Spans(), view.Map.Avoids() && reach.InColos():
+	case traits == 0:
+		return
+	default:
+		depth = 0
+	}
+	depth = max(depth, traitDepth)
+	if addr.Is4In6() {
+		depth += 96 // the client subnet was sent as IPv6, whose prefixes are 96 bits longer
+	}
+	a.scope = max(a.scope, uint8(depth))
+}
+
+// describe adds the properties of the query that an RRset needs if it is steered by address.
+func (a *responder) describe(reach *steering.Reach, client *steering.Client) {
+	at, draw, sender := reach.Needs()
+	if draw && a.ahead == nil {
+		client.Draw = rand.Uint64()
+	}
+	if client.Sender = a.client; a.ahead != nil {
+		a.ahead.differ = a.ahead.differ || at || draw || sender
+	}
+}
+
+// clientAddr returns the address to choose a colo for: the client subnet, or the address that sent the query.
+func (a *responder) clientAddr() netip.Addr {
+	if addr, ok := a.query.edns.subnet.addr(); ok {
+		return addr
+	}
+	return a.client
+}
+
+// noteChoice keeps the data for the extended error of the response.
+func (a *responder) noteChoice(reach *steering.Reach, choice *steering.Choice) {
+	if choice.OnlyIPv4 { // the name works, so this is no error
+		a.row = max(a.row, steering.RowHealthy)
+		return
+	}
+	if choice.Row > a.row {
+		a.row, a.rowByAddress = choice.Row, reach.ByAddress()
+	}
+	if choice.Settled || a.stale {
+		return
+	}
+	for _, run := range reach.Runs() {
+		a.stale = a.stale || choice.Gives(&run, a.view.Verdicts) && a.view.Verdicts.On(reach, run).Stale
+	}
+}
+
+// putFallback writes a CNAME to the fallback name of a policy in place of addresses.
+func (a *responder) putFallback(rs *outRRset) (more bool) {
+	target, before := rs.set.Reach().Policy().FallbackName, a.reply.mark(answerSection)
+	if !a.reply.putCNAME(a.ownerAt, rs.ttl, target) || !a.signCNAME(rs, target) {
+		a.reply.undo(answerSection, before)
+		a.reply.flags |= flagTC
+		return false
+	}
+	return a.query.qtype != typeANY && a.beginNextLookup(target)
+}
+
+// signCNAME writes the signature of a CNAME that stands in for a steered RRset.
+func (a *responder) signCNAME(rs *outRRset, target []byte) bool {
+	if !rs.signed || rs.signer == nil {
+		return true
+	}
+	var buf [2 + maxName]byte
+	covered := rs.set.Covered()
+	covered.Type, covered.Records = typeCNAME, append(append(buf[:0], 0, byte(len(target))), target...)
+	return a.reply.sign(answerSection, rs, &covered)
+}
+
+// regionClients are the clients for which a response is made ahead.
+type regionClients struct {
+	region  *steering.Region // nil: not known
+	queries uint64           // number of queries that the response counts for
+	differ  bool             // the response is not the same for all clients of the region
+}
+
+// chooseTarget returns the RRset that replaces a CNAME or ALIAS whose policy has hosts=, or nil for no data. It also
+// returns the service of the chosen host, and the TTL.
+func (a *responder) chooseTarget(
+	set *zones.RRset, qtype uint16, avoids steering.Flaw,
+) (*zones.RRset, steering.TargetID, uint32) {
+	rs, client := outRRset{set: set, ttl: set.TTL}, steering.Client{Avoids: avoids}
+	a.decide(&rs, &client)
+
+	to, service := set.Targets().Of(set.Reach(), &rs.choice, qtype)
+	if to == nil || to.Reach() == nil || a.trace != nil { // steered addresses are counted when they are written
+		a.record(&rs, &client)
+	}
+	return to, service, rs.ttl
+}
+
+// putTarget writes the answer for a steered CNAME. If more is true, the caller must look up the target.
+func (a *responder) putTarget(set *zones.RRset) (more bool) {
+	to, _, ttl := a.chooseTarget(set, a.query.qtype, steering.Unresolved)
+	if to == nil {
+		a.found.Kind, a.closedTTL = zones.NoData, max(1, ttl)
+		a.collectProofs()
+		return false
+	}
+
+	asked := to.Type == a.query.qtype || a.query.qtype == typeANY
+	if a.found.Set = to; asked {
+		a.found.Kind = zones.Answer
+	}
+	if more = a.putAnswer(to, ttl, nil); asked {
+		return more
+	}
+	return !a.reply.truncated() && a.beginNextLookup(to.RData(0))
+}
+
+// hintTarget is the A or AAAA RRset that hints refer to, and what was chosen from it for the client.
+type hintTarget struct {
+	name   []byte // target name as in the rdata; nil: no target has been looked up yet
+	set    *zones.RRset
+	reach  *steering.Reach // nil: the RRset is not steered, or not in a zone of this server
+	choice steering.Choice
+}
+
+// steerHints selects the address hints of an SVCB or HTTPS RRset that match the client's answer for the A or AAAA RRset
+// of the target.
+//
+//	A or AAAA RRset                hint                              selected
+//	not steered, or in no zone     any                               yes
+//	steered                        one of its addresses              if the answer has this address
+//	steered                        other address in an uplink        if the answer has an address in this uplink
+//	steered                        address in no uplink              if the answer is a fallback with this address
+func (a *responder) steerHints(rs *outRRset) {
+	hints, count := rs.set.Hints(), 0
+	rs.filterHints = true
+	var guides [2]hintTarget // for ipv4hint and ipv6hint
+	for rdata := rs.set.From(0); count < min(hints.Len(), maxHints); {
+		record := rdata.Next()
+		target := record[2:skipName(record, 2, false)]
+		for params := zones.ParamsOf(record); len(params) > 0; {
+			key, value, rest, _ := zones.NextParam(params)
+			params = rest
+			size := zones.HintSize(key)
+			if size == 0 {
+				continue
+			}
+			g, qtype := &guides[0], uint16(typeA)
+			if key == zones.ParamIPv6Hint {
+				g, qtype = &guides[1], typeAAAA
+			}
+			for ; len(value) > 0; value, count = value[size:], count+1 {
+				if count < maxHints && a.givesHint(rs, count, value[:size], g, target, qtype) {
+					rs.hints.add(count)
+				}
+			}
+		}
+	}
+}
+
+// givesHint reports whether a hint is selected. It looks up the target first, unless g already has the result for it.
+func (a *responder) givesHint(rs *outRRset, hint int, addr []byte, g *hintTarget, target []byte, qtype uint16) bool {
+	if !bytes.Equal(g.name, target) {
+		*g = hintTarget{name: target}
+		a.findHintTarget(rs, g, qtype)
+	}
+	return g.reach == nil || g.targetHas(addr, rs.set.Hints().Uplink(hint), a.view.Verdicts)
+}
+
+// targetHas reports whether the answer for the target has this address. If the target's RRset does not have the address at all, another
+// address in the same uplink is enough.
+func (g *hintTarget) targetHas(addr []byte, uplink steering.UplinkIndex, v *steering.Verdicts) (given bool) {
+	runs := g.reach.Runs()
+	if g.reach.ByAddress() { // an address that the policy leaves out must not appear as a hint either
+		for at := range g.set.Len() {
+			if bytes.Equal(g.set.RData(at), addr) && (at < len(runs) || at >= int(g.reach.Fallback().To)) {
+				return at < len(runs) && g.choice.GivesRecord(uint16(at), &runs[at], v)
+			}
+		}
+	}
+	if uplink == steering.NoUplink {
+		fallback := g.reach.Fallback()
+		for at := fallback.From; at < fallback.To; at++ {
+			given = given || bytes.Equal(g.set.RData(int(at)), addr)
+		}
+		return given && g.choice.Row == steering.RowFallback
+	}
+	for i := range runs {
+		run := &runs[i]
+		if run.Uplink != uplink {
+			continue
+		}
+		for at := run.From; at < run.To; at++ {
+			if bytes.Equal(g.set.RData(int(at)), addr) {
+				return g.choice.GivesRecord(at, run, v)
+			}
+		}
+		given = given || g.choice.Gives(run, v)
+	}
+	return given
+}
+
+// findHintTarget looks up the addresses of a target, and chooses among them for the client. The choice also limits the TTL and scope of
+// the answer with the hints.
+func (a *responder) findHintTarget(rs *outRRset, g *hintTarget, qtype uint16) {
+	s := addressSearch{qtype: qtype}
+	if s.setName(g.name); s.size == 1 { // the target "." stands for the owner (RFC 9460 2.5.2)
+		s.setName(a.name())
+	}
+	if a.findName(&s).text == "" && a.resolveAddresses(&s).text == "" && s.result.Kind == zones.Answer {
+		g.set, g.reach = s.result.Set, s.result.Set.Reach()
+	}
+	if a.trace != nil {
+		a.trace.hint(s.name(), qtype, g.reach != nil)
+	}
+	if g.reach == nil {
+		return
+	}
+	var client steering.Client
+	a.choose(g.reach, &client, &g.choice)
+	if a.trace != nil {
+		a.trace.steer(s.result.Set, rs.ttl, g.choice, client)
+	}
+	rs.ttl = g.reach.TTL(a.view.TTL).Of(rs.ttl, g.choice.Settled)
+}

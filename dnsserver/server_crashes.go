@@ -1,0 +1,213 @@
+package dnsserver
+
+import (
+	"bytes"
+	"context"
+	"runtime"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+	"unsafe"
+
+	"leeward/internal/util"
+)
+
+// Lanes has the queries that are being answered, in memory that outlives the process. So the next process can find the query that
+// crashed this one.
+type Lanes struct{ lanes []lane }
+
+// LaneSize is the size of a lane in octets.
+const LaneSize = 4096
+
+// lane contains one query. Only the goroutine that owns the lane writes to it, except to slow.
+type lane struct {
+	owner atomic.Uint64 // number of the goroutine; 0: the lane is free
+	state atomic.Uint64 // number of the query in this lane << 32 | size of the query
+	slow  atomic.Uint64 // the value of state when its query had taken longer than a second
+	query [LaneSize - 24]byte
+}
+
+// NewLanes returns the lanes in memory, which must begin at an address that is a multiple of 8. New lanes are zero.
+func NewLanes(memory []byte) *Lanes {
+	if len(memory) < LaneSize {
+		return &Lanes{}
+	}
+	return &Lanes{unsafe.Slice((*lane)(unsafe.Pointer(&memory[0])), len(memory)/LaneSize)}
+}
+
+// Recorded is a query from a lane.
+type Recorded struct {
+	Octets []byte // without the end of a query that is longer than a lane
+	Size   int    // of the whole query
+}
+
+func (l *lane) recorded() Recorded {
+	size := int(uint32(l.state.Load()))
+	return Recorded{slices.Clone(l.query[:min(size, len(l.query))]), size}
+}
+
+// Of returns the query that a goroutine was answering. ok is false if there is none.
+func (l *Lanes) Of(goroutine uint64) (query Recorded, ok bool) {
+	for i := range l.lanes {
+		if goroutine != 0 && l.lanes[i].owner.Load() == goroutine {
+			return l.lanes[i].recorded(), true
+		}
+	}
+	return Recorded{}, false
+}
+
+// Slow returns the queries that were being answered for longer than a second.
+func (l *Lanes) Slow() (list []Recorded) {
+	for i := range l.lanes {
+		if lane := &l.lanes[i]; lane.owner.Load() != 0 && lane.slow.Load() != 0 && lane.slow.Load() == lane.state.Load() {
+			list = append(list, lane.recorded())
+		}
+	}
+	return list
+}
+
+// A query is slow if watch finds it slowAfter times in a row. A pause of the whole process counts only once.
+const (
+	watchEvery = 250 * time.Millisecond
+	slowAfter  = 5
+)
+
+// watch marks slow queries until the context ends. So the answer path needs no clock.
+func (l *Lanes) watch(ctx context.Context) error {
+	w := laneWatcher{lanes: l.lanes, seen: make([]sighting, len(l.lanes))}
+	for range util.Every(ctx, watchEvery) {
+		w.look()
+	}
+	return nil
+}
+
+type laneWatcher struct {
+	lanes []lane
+	seen  []sighting // by lane
+}
+
+// sighting is how often in a row a lane had the same query.
+type sighting struct {
+	state uint64
+	times int
+}
+
+func (w *laneWatcher) look() {
+	for i := range w.lanes {
+		l, seen := &w.lanes[i], &w.seen[i]
+		state := l.state.Load()
+		if l.owner.Load() == 0 || state != seen.state {
+			*seen = sighting{state: state}
+		}
+		if seen.times++; seen.times == slowAfter {
+			l.slow.Store(state)
+		}
+	}
+}
+
+// recorder writes the queries of one goroutine to a lane. The goroutine owns the lane only while it answers.
+type recorder struct {
+	lanes     []lane
+	goroutine uint64
+	next      int   // index of the lane that the goroutine used last, which is probably free
+	lane      *lane // nil: none
+}
+
+// newRecorder returns the recorder of the calling goroutine. It takes ten times as long as an answer.
+func (l *Lanes) newRecorder() recorder {
+	n := goroutineNumber()
+	if l == nil || len(l.lanes) == 0 || n == 0 {
+		return recorder{}
+	}
+	return recorder{lanes: l.lanes, goroutine: n, next: int(n % uint64(len(l.lanes)))}
+}
+
+// begin records the query that the goroutine answers next.
+func (r *recorder) begin(msg []byte) {
+	if r.lane == nil && !r.take() {
+		return
+	}
+	copy(r.lane.query[:], msg)
+	r.lane.state.Store((r.lane.state.Load()>>32+1)<<32 | uint64(len(msg)))
+}
+
+// take looks for a free lane. If there is none, the query is not recorded.
+func (r *recorder) take() bool {
+	for range r.lanes {
+		if l := &r.lanes[r.next]; l.owner.CompareAndSwap(0, r.goroutine) {
+			r.lane = l
+			return true
+		}
+		r.next = (r.next + 1) % len(r.lanes)
+	}
+	return false
+}
+
+// end frees the lane.
+func (r *recorder) end() {
+	if r.lane != nil {
+		r.lane.owner.Store(0)
+		r.lane = nil
+	}
+}
+
+// goroutineNumber returns the number of this goroutine in Go's reports of crashes, 0 if it is unknown.
+func goroutineNumber() uint64 {
+	var buf [64]byte
+	text, _ := bytes.CutPrefix(buf[:runtime.Stack(buf[:], false)], []byte("goroutine "))
+	digits, _, _ := bytes.Cut(text, []byte(" "))
+	n, err := strconv.ParseUint(string(digits), 10, 64)
+	if err != nil {
+		return 0
+	}
+	return n
+}
+
+// pattern matches a query however often it is repeated. Clients choose these parts at random each time:
+//
+//	message ID
+//	case of the letters in the name (0x20)
+//	content of the cookie, but not its size
+type pattern struct {
+	Recorded
+	fixed []byte // for each octet, the bits that are the same in all repetitions
+}
+
+func newPattern(r Recorded) pattern {
+	var q query
+	other := slices.Clone(r.Octets) // a repetition in which everything random has changed
+	if q.parse(other); len(other) >= 2 {
+		other[0], other[1] = ^other[0], ^other[1]
+	}
+	for i, c := range q.name {
+		if 'A' <= c && c <= 'Z' || 'a' <= c && c <= 'z' {
+			q.name[i] ^= 'a' - 'A'
+		}
+	}
+	for i, octet := range q.edns.cookie {
+		q.edns.cookie[i] = ^octet
+	}
+	for i := range other {
+		other[i] = ^(other[i] ^ r.Octets[i])
+	}
+	return pattern{r, other}
+}
+
+// matches compares the pattern with a query, whose end may be missing in msg.
+func (p pattern) matches(msg []byte, size int) bool {
+	if size != p.Size || len(msg) < len(p.Octets) {
+		return false
+	}
+	for i, octet := range p.Octets {
+		if (msg[i]^octet)&p.fixed[i] != 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// Repeats reports whether two queries are the same, except for what clients choose at random.
+func (r Recorded) Repeats(other Recorded) bool {
+	return newPattern(r).matches(other.Octets, other.Size)
+}

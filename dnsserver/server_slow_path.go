@@ -1,0 +1,296 @@
+package dnsserver
+
+import (
+	"errors"
+	"net/netip"
+	"slices"
+	"time"
+
+	"leeward/zones"
+	"leeward/zones/tsig"
+	"leeward/zones/update"
+)
+
+// slowPath answers the queries that are not plain questions: NOTIFY, transfers, signed queries, and updates (update.go).
+type slowPath struct {
+	responder
+	server    *Server
+	transport Transport
+	msg       []byte
+	session   *tsig.Session // signs the response; nil: the query is not signed
+	scratch   []byte
+	reported  bool // OnUpdateRefused was called
+	oldTLS    bool // the query came over TLS 1.2
+	lacksTLS  bool // see Refusal
+}
+
+// errFirstOnly stops a response after its first message.
+var errFirstOnly = errors.New("one message is enough")
+
+// isTransfer reports whether the query is for AXFR or IXFR.
+func (a *slowPath) isTransfer() bool {
+	q := &a.query
+	return a.view != &emptyView && q.opcode() == opcodeQuery && q.qclass == classIN && (q.qtype == typeAXFR || q.qtype == typeIXFR)
+}
+
+// begin verifies the signature of the query, if it has one, and begins the response.
+//
+//	message                                rcode
+//	malformed message, or two signatures   FORMERR
+//	signature not valid                    NOTAUTH (RFC 8945 5.2)
+//	otherwise                              the result of parse
+func (a *slowPath) begin(out []byte) (rcode int) {
+	rcode, _ = a.query.parse(a.msg)
+	a.server.counts.queries[a.transport][a.query.counter()].Add(1)
+	if a.query.signed && a.view != &emptyView && rcode != rcodeFormErr {
+		_, session, verdict := tsig.Open(a.msg, a.view.Access.keys(), time.Now())
+		if verdict != rcodeNoError {
+			rcode = verdict
+		}
+		a.session, a.key = session, session.Key()
+		if a.view.Unsigned != nil && a.key != nil && slices.Contains(a.view.Access.Signers, a.key.Name) {
+			unsigned := *a.view
+			unsigned.Zones, unsigned.Incomplete = a.view.Unsigned, false // they never have dynamic records
+			unsigned.Flat, a.view = nil, &unsigned
+		}
+	}
+	if a.query.edns.cookie != nil {
+		a.server.checkCookie(&a.responder)
+	}
+	a.limited = a.server.limits(&a.responder, a.transport)
+	aside := 0
+	if a.session != nil {
+		aside = a.session.Size()
+	}
+	a.beginReply(rcode, a.transport, out, aside)
+	return rcode
+}
+
+// respond answers a query after begin has accepted its signature, or found none.
+func (a *slowPath) respond() (rcode int) {
+	if a.view != &emptyView && a.query.opcode() == opcodeNotify {
+		return a.notify()
+	}
+	if a.view != &emptyView && a.answerUnsteered() {
+		return rcodeNoError
+	}
+	return a.responder.respond()
+}
+
+// end counts and signs the finished response.
+func (a *slowPath) end(rcode int) []byte {
+	a.server.counts.responses[a.transport][min(rcode, rcodeOther)].Add(1)
+	return a.sign(a.finishReply(rcode))
+}
+
+func (a *slowPath) sign(response []byte) []byte {
+	if a.session == nil {
+		return response
+	}
+	return a.session.Sign(response, time.Now())
+}
+
+func (a *slowPath) countTransfer(result int) {
+	kind := 0
+	if a.query.qtype == typeIXFR {
+		kind = 1
+	}
+	a.server.counts.transfers[kind][result].Add(1)
+}
+
+// Refusal describes a refused transfer, update or NOTIFY. Any client can cause refusals, so limit how many you log.
+type Refusal struct {
+	What string // "transfer", "update" or "NOTIFY"
+	Zone zones.Name
+	Key  zones.Name // name of the key that signed the query, which may be unknown here; "": not signed
+	From netip.Addr
+	Why  string
+
+	LacksTLS bool // the client would get the transfer over TLS 1.3
+}
+
+// reportRefusal calls OnRefused if a transfer, update or NOTIFY gets REFUSED or NOTAUTH. It skips updates that OnUpdateRefused has
+// reported.
+func (a *slowPath) reportRefusal(rcode int) {
+	what := a.operation()
+	if a.server.OnRefused == nil || what == "" || a.reported || rcode != rcodeRefused && rcode != rcodeNotAuth {
+		return
+	}
+	r := Refusal{What: what, Zone: zones.Name(a.query.name).Lower(), From: a.client, Why: a.reason.text, LacksTLS: a.lacksTLS}
+	if r.Why == "" {
+		r.Why = "this server does not have the zone"
+	}
+	if a.session != nil {
+		r.Key = a.session.KeyName()
+		if a.key == nil {
+			r.Why = signatureFaults[a.session.Code()]
+		}
+	}
+	a.server.OnRefused(r)
+}
+
+var signatureFaults = map[tsig.Code]string{
+	tsig.BadKey:   "no key with this name and algorithm is configured (BADKEY)",
+	tsig.BadSig:   "the key has a different secret here (BADSIG)",
+	tsig.BadTime:  "the clocks differ by more than 5 minutes (BADTIME)",
+	tsig.BadTrunc: "the signature is truncated (BADTRUNC)",
+}
+
+// operation returns Refusal.What for the query, or "" if the query is a question.
+func (a *slowPath) operation() string {
+	switch {
+	case a.isTransfer():
+		return "transfer"
+	case a.query.opcode() == opcodeNotify:
+		return "NOTIFY"
+	case a.query.opcode() == opcodeUpdate:
+		return "update"
+	}
+	return ""
+}
+
+// messageSink receives the messages of a response.
+type messageSink struct {
+	beginSeveral func() bool            // asks for permission to send more than one message; it is called before the first one
+	send         func(msg []byte) error // sends a message; an error ends the response
+	oldTLS       bool                   // the messages go over TLS 1.2
+}
+
+// Notice is a message from a primary that a zone has changed (RFC 1996).
+type Notice struct {
+	Zone      zones.Name // origin in lower case
+	From      netip.Addr
+	Serial    uint32 // current serial of the primary, as a hint: it is not verified
+	HasSerial bool
+}
+
+// notify answers a NOTIFY.
+//
+//	message                         rcode
+//	no question                     FORMERR
+//	class other than IN             REFUSED
+//	type other than SOA             FORMERR
+//	no zone with this origin        NOTAUTH
+//	not permitted                   REFUSED
+//	otherwise                       NOERROR, and OnNotify is called
+func (a *slowPath) notify() (rcode int) {
+	q := &a.query
+	origin := zones.Name(q.name).Lower()
+	switch {
+	case q.question == nil:
+		return a.countNotice(noticeRefused, rcodeFormErr)
+	case q.qclass != classIN:
+		return a.countNotice(noticeRefused, rcodeRefused)
+	case q.qtype != typeSOA:
+		return a.countNotice(noticeRefused, rcodeFormErr)
+	case a.view.Zones.Zone(origin) == nil:
+		return a.countNotice(noticeRefused, rcodeNotAuth)
+	}
+	if p := a.view.Access.notify(origin, a.client, a.key); p != allowed {
+		a.reason = p.refusal("NOTIFY for this zone", a.key)
+		return a.countNotice(noticeRefused, rcodeRefused)
+	}
+	a.reply.flags |= flagAA
+	if a.server.OnNotify != nil {
+		serial, ok := serialIn(a.msg, answerSection)
+		a.server.OnNotify(Notice{Zone: origin, From: a.client, Serial: serial, HasSerial: ok})
+	}
+	return a.countNotice(noticeTaken, rcodeNoError)
+}
+
+func (a *slowPath) countNotice(result, rcode int) int {
+	a.server.counts.notices[result].Add(1)
+	return rcode
+}
+
+// answerUnsteered answers a question about a steered RRset that the client may update. Programs such as Terraform compare the answer with
+// what they have written, so they get all records, with the TTL of the zone. It returns false if the usual answer applies:
+//
+//	RRset                       signed with a key that may update it    answer
+//	steered, or with hints      yes                                     all records
+//	steered, or with hints      no                                      usual
+//	a steered CNAME             yes                                     the CNAME as written, for any type
+//	made from a wildcard        -                                       usual
+//	any other, or none          -                                       usual
+func (a *slowPath) answerUnsteered() (ok bool) {
+	q := &a.query
+	if a.key == nil || q.question == nil || q.qclass != classIN {
+		return false
+	}
+	name := zones.Name(q.name).Lower()
+	zone := a.view.Zones.Find([]byte(name), q.qtype)
+	if a.checkZone(zone) != rcodeNoError {
+		return false
+	}
+	found := zone.Lookup([]byte(name), q.qtype)
+	if q.qtype == typeANY && zone.SetAt(name, typeCNAME) != nil {
+		found = zone.Lookup([]byte(name), typeCNAME)
+	}
+	if found.Kind != zones.Answer && found.Kind != zones.CNAME || found.Set == nil || found.Wildcard ||
+		found.Set.Reach() == nil && found.Set.Hints() == nil {
+		return false
+	}
+	_, rules := a.view.Access.dynamic(zone.Origin(), a.client, a.key)
+	if refused, _ := rules.refused(zone, []update.Record{{Record: zones.Record{Owner: name, Type: found.Set.Type}}}); refused != nil {
+		return false
+	}
+	a.zone = zone
+	a.reply.flags |= flagAA
+	rs := outRRset{set: found.Set.AsWritten(), owner: headerSize, ttl: found.Set.TTL, signed: q.edns.do, signer: zone.Signer()}
+	if !a.reply.put(answerSection, &rs) {
+		a.reply.flags |= flagTC
+	}
+	return true
+}
+
+// pendingReply is a dynamic update that the client is permitted to make, or a query that is held.
+type pendingReply struct {
+	*slowPath
+	request update.Request
+	held    bool
+	tooMany bool // too many others are being made, so this one must fail
+}
+
+// make calls OnDynamicUpdate, and returns the response. If a client repeats its message because the response takes long, make returns the
+// result of the first one. Otherwise the prerequisites of the repetition could fail because of the first one's changes.
+func (p *pendingReply) make() []byte {
+	switch {
+	case p.held:
+		return p.answerHeld()
+	case p.server.OnDynamicUpdate == nil:
+		return p.answer(update.Result{RCode: rcodeRefused, Why: "this server accepts dynamic updates only after a restart"})
+	case p.tooMany:
+		return p.answer(update.Result{RCode: rcodeServFail, Why: "too many updates are waiting: try again later"})
+	}
+	result, _, _ := p.server.pending.Do(string(p.msg), func() (any, error) { return p.server.OnDynamicUpdate(p.request), nil })
+	return p.answer(result.(update.Result))
+}
+
+// answer returns the response for a result.
+func (p *pendingReply) answer(r update.Result) []byte {
+	p.reason = extendedError{extendedOther, r.Why}
+	if r.RCode == rcodeNoError {
+		p.reply.flags |= flagAA
+	} else if r.Why == "" {
+		p.reason.text = "the update was not made"
+	}
+	p.countUpdate(r.RCode)
+	p.reportRefusal(r.RCode)
+	return p.end(r.RCode)
+}
+
+// longestHold limits how long a query waits. Unbound drops replies that take 1.9 s.
+const longestHold = 1500 * time.Millisecond
+
+// answerHeld answers such a query when the view no longer waits. If too many wait, the client must ask again.
+func (p *pendingReply) answerHeld() []byte {
+	if p.tooMany {
+		p.server.counts.dropped[dropCutOff].Add(1)
+		return nil
+	}
+
+	for began := time.Now(); p.server.current().Waits && time.Since(began) < longestHold; {
+		time.Sleep(10 * time.Millisecond)
+	}
+	return p.server.answerSlowPath(p.msg, p.client, p.transport, nil)
+}

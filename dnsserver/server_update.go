@@ -1,0 +1,271 @@
+package dnsserver
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/zones"
+	"leeward/zones/update"
+)
+
+// update answers an update, or returns what OnDynamicUpdate must decide.
+//
+//	update                                     rcode
+//	no view is published                       SERVFAIL
+//	no rule permits any update                 NOTIMP
+//	no question, or type other than SOA        FORMERR (RFC 2136 3.1.1)
+//	class other than IN                        NOTAUTH
+//	no zone with this origin                   NOTAUTH
+//	otherwise                                  the result of updateZone
+func (a *slowPath) update() (rcode int, dynamic *update.Request) {
+	q, access := &a.query, a.view.Access
+	switch {
+	case a.view == &emptyView:
+		return rcodeServFail, nil
+	case access == nil || len(access.Update) == 0 && len(access.Dynamic) == 0:
+		return rcodeNotImp, nil
+	case q.question == nil, q.qtype != typeSOA:
+		return rcodeFormErr, nil
+	case q.qclass != classIN:
+		return rcodeNotAuth, nil
+	}
+	if zone := a.view.Zones.Zone(zones.Name(q.name).Lower()); zone != nil {
+		return a.updateZone(zone)
+	}
+	return rcodeNotAuth, nil
+}
+
+// updateZone answers an update of a zone, or returns what OnDynamicUpdate must decide. It checks all permissions before the
+// prerequisites, because their result reveals the content of the zone.
+//
+//	update                                                          rcode
+//	neither Access.Update nor Access.Dynamic permits any            REFUSED
+//	zone hidden or not ready                                        as for a question
+//	malformed                                                       FORMERR
+//	permitted within limits, but dynamic records may be missing     SERVFAIL: the rights depend on them
+//	permitted, and only of challenges at names with a CNAME         the result of updateChallenges
+//	Access.Dynamic permits all changes                              the result of OnDynamicUpdate
+//	Access.Dynamic refuses a challenge, and Access.Update permits   the result of updateChallenges
+//	Access.Dynamic refuses any other change                         REFUSED
+//	only Access.Update permits updates                              the result of updateChallenges
+func (a *slowPath) updateZone(zone *zones.Zone) (rcode int, dynamic *update.Request) {
+	ofChallenges := a.view.Access.update(zone.Origin(), a.client, a.key)
+	ofRecords, rules := a.view.Access.dynamic(zone.Origin(), a.client, a.key)
+	if p := max(ofChallenges, ofRecords); p != allowed {
+		a.reason = p.refusal("update of this zone", a.key)
+		return rcodeRefused, nil
+	}
+	if rcode := a.checkZone(zone); rcode != rcodeNoError {
+		return rcode, nil
+	}
+	prerequisites, changes, err := update.Read(a.msg, headerSize+len(a.query.question))
+	if err != nil {
+		a.reason = extendedError{extendedOther, err.Error()}
+		return rcodeFormErr, nil
+	}
+	r := &update.Request{Zone: zone.Origin(), Key: a.key.Name, From: a.client, Prerequisites: prerequisites, Changes: changes}
+	if ofRecords == allowed {
+		refused, why := rules.refused(zone, changes)
+		if refused == nil && a.view.mayLack(zone) && !rules.unlimited() {
+			a.reason = extendedError{extendedNotReady, lacksRecords}
+			return rcodeServFail, nil
+		}
+		if refused == nil && behindCNAME(zone, changes) {
+			return a.updateChallenges(zone, r), nil
+		}
+		if refused == nil {
+			r.SubtractSerial(zone.SerialOffset())
+			return rcodeNoError, r
+		}
+		if ofChallenges != allowed || !takesChallenges(a.view.Zones, refused.Owner) {
+			a.reason = extendedError{extendedProhibited, why}
+			return rcodeRefused, nil
+		}
+	}
+	return a.updateChallenges(zone, r), nil
+}
+
+// countUpdate counts the result of an update.
+//
+//	rcode                                   counted as
+//	NOERROR                                 done
+//	NXDOMAIN, YXDOMAIN, NXRRSET, YXRRSET    unmet
+//	REFUSED, NOTAUTH, SERVFAIL              refused
+//	NOTIMP                                  not counted
+//	other                                   malformed
+func (a *slowPath) countUpdate(rcode int) {
+	result := updateMalformed
+	switch rcode {
+	case rcodeNoError:
+		result = updateDone
+	case rcodeNXDomain, rcodeYXDomain, rcodeNXRRSet, rcodeYXRRSet:
+		result = updateUnmet
+	case rcodeRefused, rcodeNotAuth, rcodeServFail:
+		result = updateRefused
+	case rcodeNotImp:
+		return
+	}
+	a.server.counts.updates[result].Add(1)
+}
+
+// ChallengeLabel is the label _acme-challenge in wire form. Certificate authorities look for tokens at names that begin with it (RFC 8555
+// 8.4).
+const ChallengeLabel = "\x0f_acme-challenge"
+
+func isChallenge(name zones.Name) bool { return strings.HasPrefix(string(name), ChallengeLabel) }
+
+// ChallengePlace returns the name at which certificate authorities find the tokens for a lower-case name. This is the end
+// of its CNAMEs, as far as they stay in these zones.
+func ChallengePlace(set *zones.Set, name zones.Name) zones.Name {
+	zone := set.Find([]byte(name), typeTXT)
+	for i := 0; zone != nil && i < zones.MaxChain; i++ {
+		found := zone.Lookup([]byte(name), typeTXT)
+		if found.Kind != zones.CNAME || found.Wildcard { // a challenge takes the place of a wildcard
+			break
+		}
+		target := zones.Name(found.Set.RData(0)).Lower()
+		if zone = set.Find([]byte(target), typeTXT); zone != nil {
+			name = target
+		}
+	}
+	return name
+}
+
+// IsChallengeTarget reports whether CNAMEs in these zones lead from an _acme-challenge name to a lower-case name.
+func IsChallengeTarget(set *zones.Set, name zones.Name) bool {
+	targets := []zones.Name{name}
+	for range zones.MaxChain {
+		var owners []zones.Name
+		for _, target := range targets {
+			for zone := range set.Each() {
+				owners = append(owners, zone.CNAMEsTo(target)...)
+			}
+		}
+		if slices.ContainsFunc(owners, isChallenge) {
+			return true
+		}
+		targets = owners[:min(len(owners), mostChallengeLinks)]
+	}
+	return false
+}
+
+// mostChallengeLinks limits the CNAMEs that IsChallengeTarget follows back in a step, because each takes a look at all zones.
+const mostChallengeLinks = 8
+
+// takesChallenges reports whether updates of challenges may change a lower-case name.
+func takesChallenges(set *zones.Set, name zones.Name) bool {
+	return isChallenge(name) || IsChallengeTarget(set, name)
+}
+
+// behindCNAME reports whether an update changes only TXT records of challenge names that have a CNAME. As dynamic
+// records they would be ignored (RFC 2136 3.4.2.2), and the client would take that for success.
+func behindCNAME(zone *zones.Zone, changes []update.Record) bool {
+	for _, c := range changes {
+		if c.Type != typeTXT || !isChallenge(c.Owner) || !zone.Contains(c.Owner) {
+			return false
+		}
+		if found := zone.Lookup([]byte(c.Owner), typeTXT); found.Kind != zones.CNAME || found.Wildcard {
+			return false
+		}
+	}
+	return len(changes) > 0
+}
+
+// Update is an update of challenges that the client is permitted to make.
+type Update struct {
+	Zone    zones.Name // origin in lower case
+	Key     zones.Name // name of the key that signed the update, in lower case
+	From    netip.Addr
+	Changes []TokenChange // in order; apply all of them, or none
+}
+
+// TokenChange adds a token to a challenge name, or removes it.
+type TokenChange struct {
+	Name   zones.Name // in lower case; see ChallengePlace
+	Token  string     // string of the TXT record; "": remove all tokens of the name
+	Remove bool
+}
+
+// updateChallenges answers an update of challenges.
+//
+//	update                           rcode
+//	a prerequisite fails             its rcode (RFC 2136 3.2)
+//	a change is malformed            FORMERR or NOTZONE (RFC 2136 3.4.1)
+//	a change is not supported        REFUSED
+//	OnUpdate returns an error        REFUSED, with the error
+//	otherwise                        NOERROR, after the update was applied
+func (a *slowPath) updateChallenges(zone *zones.Zone, r *update.Request) (rcode int) {
+	if unmet := update.CheckPrerequisites(zone, r.Prerequisites); unmet.RCode != rcodeNoError {
+		return unmet.RCode
+	}
+	if malformed := update.Prescan(r.Zone, r.Changes); malformed.RCode != rcodeNoError {
+		return malformed.RCode
+	}
+	u := Update{Zone: r.Zone, Key: r.Key, From: r.From}
+	for i := range r.Changes {
+		c, why := a.tokenChange(&r.Changes[i])
+		if why.text != "" {
+			return a.refuseChallenges(u, why)
+		}
+		u.Changes = append(u.Changes, c)
+	}
+	if len(u.Changes) > 0 {
+		if a.server.OnUpdate == nil {
+			return a.refuseChallenges(u, extendedError{extendedNotSupported, "this server does not accept updates"})
+		}
+		if err := a.server.OnUpdate(u); err != nil {
+			return a.refuseChallenges(u, extendedError{extendedOther, err.Error()})
+		}
+	}
+	a.reply.flags |= flagAA
+	return rcodeNoError
+}
+
+// refuseChallenges reports why an update is refused.
+func (a *slowPath) refuseChallenges(u Update, why extendedError) (rcode int) {
+	a.reason = why
+	if a.reported = a.server.OnUpdateRefused != nil; a.reported {
+		a.server.OnUpdateRefused(u, why.text)
+	}
+	return rcodeRefused
+}
+
+// tokenChange returns the change of a challenge, or the reason why a well-formed change is not supported.
+//
+//	record to add or remove                       result
+//	not at a challenge name, or its CNAME target  not supported
+//	type other than TXT and ANY                   not supported
+//	not exactly one string of 1 to 255 octets     not supported
+//	belongs into a zone that is not permitted     prohibited
+//	class IN                                      add the token
+//	class NONE                                    remove the token
+//	class ANY                                     remove all tokens of the name
+func (a *slowPath) tokenChange(r *update.Record) (c TokenChange, why extendedError) {
+	set := a.view.Zones
+	c = TokenChange{Name: ChallengePlace(set, r.Owner), Remove: r.Class != classIN}
+	origin := set.Find([]byte(c.Name), typeTXT).Origin() // there is one: the owner is in the zone of the update
+	permission := a.view.Access.update(origin, a.client, a.key)
+	if _, rules := a.view.Access.dynamic(origin, a.client, a.key); rules.permits(c.Name, typeTXT) {
+		permission = allowed // the client could add the record there itself
+	}
+
+	switch {
+	case !takesChallenges(set, r.Owner):
+		why = extendedError{extendedNotSupported,
+			r.Owner.Bare() + ": only _acme-challenge names can be updated (others need zones.dynamic)"}
+	case r.Type != typeTXT && r.Type != typeANY:
+		why = extendedError{extendedNotSupported, fmt.Sprintf("%s %s: only TXT records can be updated", r.Owner.Bare(), zones.TypeName(r.Type))}
+	case permission != allowed:
+		why = permission.refusal(fmt.Sprintf("the challenge belongs at %s, and update of zone %s", c.Name.Bare(), origin.Bare()), a.key)
+	case r.Class == dns.ClassANY:
+	case len(r.RData) < 2 || int(r.RData[0]) != len(r.RData)-1:
+		why = extendedError{extendedNotSupported, fmt.Sprintf("%s: requires a TXT record with one string that is not empty", r.Owner.Bare())}
+	default:
+		c.Token = r.RData[1:]
+	}
+	return c, why
+}

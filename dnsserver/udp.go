@@ -1,0 +1,169 @@
+package dnsserver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"runtime"
+	"sync"
+	"time"
+)
+
+// udpLoop answers the queries that arrive on one UDP socket.
+type udpLoop struct {
+	*Transports
+	socket  *udpSocket
+	batch   *udpBatch
+	listen  netip.AddrPort
+	latency *latencyHistogram
+	recorder
+	running sync.WaitGroup // pending updates
+	behind  int            // number of batches in a row after which queries still waited in large numbers
+	tapped  []Exchange     // exchanges that the tap has not received yet
+}
+
+func (t *Transports) serveUDP(ctx context.Context, l *Listener, s *udpSocket) error {
+	batch, err := newUDPBatch(s, cmp.Or(l.sockets.Batch, defaultBatch))
+	if err == nil {
+		u := &udpLoop{Transports: t, socket: s, batch: batch, listen: l.addr, latency: t.Server.latencies.add(UDP), recorder: t.Lanes.newRecorder()}
+		err = u.run(ctx)
+		u.running.Wait()
+	}
+	if err != nil {
+		return fmt.Errorf("UDP %s: %w", l.addr, err)
+	}
+	return nil
+}
+
+// yieldEvery is how often a loop runs before it calls Gosched. The runtime preempts goroutines that do not yield for 10 ms. A goroutine
+// in a system call, where the loop nearly always is, is then preempted every 20 µs, which would cost a fifth of the throughput.
+const yieldEvery = 16
+
+func (u *udpLoop) run(ctx context.Context) error {
+	failures := 0
+	for n := uint32(1); ; n++ {
+		u.socket.loops.Store(n)
+		if n%yieldEvery == 0 {
+			runtime.Gosched()
+		}
+		received, lost, err := u.batch.exchange()
+		if lost > 0 {
+			u.Server.counts.dropped[dropSend].Add(uint64(lost))
+		}
+		switch {
+		case ctx.Err() != nil:
+			u.answerBatch(received, false)
+			u.send()
+			return nil
+		case errors.Is(err, net.ErrClosed):
+			return err
+		case err != nil:
+			// A lack of memory is temporary, but a socket that fails for a whole second is broken.
+			if failures++; failures > 100 {
+				return err
+			}
+			backOff(ctx)
+			continue
+		}
+		failures = 0
+		u.answerBatch(received, n%yieldEvery == 0)
+	}
+}
+
+// answerBatch answers the received queries. Usually the next call of exchange sends the answers. If a tap or a time measurement needs
+// them now, answerBatch sends them.
+func (u *udpLoop) answerBatch(received int, measure bool) {
+	tap := u.Server.tap.Load()
+	if received == 0 || !measure && tap == nil {
+		u.answerQueries(received, false)
+		return
+	}
+	start, view := time.Now(), u.Server.View()
+	u.answerQueries(received, tap != nil)
+	u.send()
+	end := time.Now()
+	if measure {
+		u.latency.observe(end.Sub(start), received)
+	}
+	if tap != nil {
+		u.showExchanges(*tap, view, start, end)
+	}
+}
+
+// overloadedAfter is the number of batches in a row after which a loop that is behind counts as overloaded. After a short pause, it
+// catches up sooner.
+const overloadedAfter = 4
+
+// answerQueries answers the received queries. An overloaded loop sends no errors, such as answers for names that do not exist.
+// So it has more time for all other queries, which would get lost otherwise: most of the time is needed for sending.
+func (u *udpLoop) answerQueries(received int, tapped bool) {
+	if u.behind++; !u.batch.isBehind(received) {
+		u.behind = 0
+	}
+	for i := range received {
+		msg, sender := u.batch.query(i)
+		client := sender.Unmap()
+		if u.isProxy(client) {
+			var ok bool
+			if msg, client, ok = u.unwrap(msg, client); !ok {
+				continue
+			}
+		}
+		u.recorder.begin(msg)
+		reply, pending := u.answer(msg, client, UDP, u.batch.answerBuffer())
+		if pending != nil {
+			reply = u.answerLater(i, pending)
+		}
+		if u.behind > overloadedAfter && isError(reply) {
+			u.Server.counts.dropped[dropOverload].Add(1)
+			reply = nil
+		}
+		if tapped {
+			u.keepExchange(i, msg, client, reply)
+		}
+		if len(reply) > 0 {
+			u.batch.addAnswer(i, reply)
+		}
+	}
+	u.recorder.end()
+}
+
+// isError reports whether a reply has an rcode other than NOERROR.
+func isError(reply []byte) bool { return len(reply) >= headerSize && reply[3]&15 != rcodeNoError }
+
+func (u *udpLoop) send() { u.Server.counts.dropped[dropSend].Add(uint64(u.batch.send())) }
+
+// answerLater answers query i of the batch when its update is made. It returns a response if it must be sent now.
+func (u *udpLoop) answerLater(i int, pending *pendingReply) (refused []byte) {
+	alone := u.batch.detach(i)
+	return u.startUpdate(pending, &u.running, func(reply []byte) {
+		alone.addAnswer(0, reply)
+		u.Server.counts.dropped[dropSend].Add(uint64(alone.send()))
+	})
+}
+
+// keepExchange keeps a query and its response until showExchanges passes them to the tap.
+func (u *udpLoop) keepExchange(i int, msg []byte, client netip.Addr, reply []byte) {
+	sender, server := u.batch.endpoints(i, u.listen)
+	if client != sender.Addr() {
+		sender = netip.AddrPortFrom(client, 0)
+	}
+	u.tapped = append(u.tapped, Exchange{Query: msg, Response: reply, Client: sender, Server: server, Transport: UDP})
+}
+
+// showExchanges passes the kept exchanges to the tap. view is the view that was published before the first answer.
+func (u *udpLoop) showExchanges(tap Tap, view *View, taken, answered time.Time) {
+	if u.Server.View() != view {
+		view = nil
+	}
+	for i := range u.tapped {
+		e := &u.tapped[i]
+		e.View, e.Taken, e.Answered = view, taken, answered
+	}
+	tap(u.tapped)
+	clear(u.tapped) // releases the view
+	u.tapped = u.tapped[:0]
+}

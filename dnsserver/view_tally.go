@@ -1,0 +1,207 @@
+package dnsserver
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"iter"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+
+	"leeward/steering"
+	"leeward/steering/evidence"
+	"leeward/zones"
+)
+
+// Tally counts the steered answers of a network by colo and by row of the table of choice.
+type Tally struct {
+	network *steering.Network
+	counts  [][steering.Rows]atomic.Uint64 // the last are those of addresses outside all colos
+}
+
+// NewTally returns a Tally for a network.
+func NewTally(n *steering.Network) *Tally {
+	return &Tally{network: n, counts: make([][steering.Rows]atomic.Uint64, len(n.Colos())+1)}
+}
+
+// add counts n equal answers for each colo that has an address in them. If there is none, they count for the first colo.
+func (t *Tally) add(rs *outRRset, n uint64) {
+	c := &rs.choice
+	if c.Row == steering.RowClosed && c.OnlyIPv4 { // the query for A counts
+		return
+	}
+	if c.Spare {
+		t.addWithSpare(rs, n)
+		return
+	}
+	if rs.set.Reach().ByAddress() {
+		t.addByAddress(rs, n)
+		return
+	}
+	t.counts[c.Colo][c.Row-1].Add(n)
+	if !c.All {
+		return
+	}
+	last := c.Colo
+	for _, run := range rs.set.Reach().Runs() {
+		if run.Colo != last && run.Colo != c.Colo && c.Gives(&run, rs.verdicts) {
+			last = run.Colo
+			t.counts[last][c.Row-1].Add(n)
+		}
+	}
+}
+
+// addWithSpare counts answers for the one or two colos that spare= has picked from.
+func (t *Tally) addWithSpare(rs *outRRset, n uint64) {
+	last := -1
+	for _, run := range rs.set.Reach().Runs() {
+		if rs.choice.Gives(&run, rs.verdicts) && int(t.network.ColoOf(run.Uplink)) != last {
+			last = int(t.network.ColoOf(run.Uplink))
+			t.counts[last][rs.choice.Row-1].Add(n)
+		}
+	}
+}
+
+// addByAddress counts answers for the colo of their first address.
+func (t *Tally) addByAddress(rs *outRRset, n uint64) {
+	colo, runs := len(t.counts)-1, rs.set.Reach().Runs()
+	for i := 0; i < len(runs) && rs.set.Reach().InColos(); i++ {
+		if run := &runs[i]; rs.choice.Gives(run, rs.verdicts) {
+			if run.Uplink != steering.NoUplink {
+				colo = int(t.network.ColoOf(run.Uplink))
+			}
+			break
+		}
+	}
+	t.counts[colo][rs.choice.Row-1].Add(n)
+}
+
+// Count returns how often a row of the table of choice has led to an answer with addresses of a colo. The index after
+// the last colo stands for all addresses outside colos.
+func (t *Tally) Count(colo steering.ColoIndex, row steering.Row) uint64 {
+	return t.counts[colo][row-1].Load()
+}
+
+// Asked counts the steered answers by the region of the client. A nil Asked counts nothing.
+type Asked struct{ counts []atomic.Uint64 }
+
+// NewAsked returns an Asked for this number of regions.
+func NewAsked(regions int) *Asked { return &Asked{make([]atomic.Uint64, regions)} }
+
+// Add counts an answer to a client of the region.
+func (a *Asked) Add(r *steering.Region) { a.add(r, 1) }
+
+func (a *Asked) add(r *steering.Region, n uint64) {
+	if a != nil {
+		a.counts[r.Number()].Add(n)
+	}
+}
+
+// Count returns the number of answers to clients of the region with this number.
+func (a *Asked) Count(region int) uint64 { return a.counts[region].Load() }
+
+// Regions returns the number of regions.
+func (a *Asked) Regions() int { return len(a.counts) }
+
+// Lookups notes which resolvers ask for unique names. A client makes up such a name, looks it up and reports it, which
+// ties the client to its resolver. A unique name has 16 hexadecimal digits, followed by a fixed parent name.
+type Lookups struct {
+	parent zones.Name
+	slots  [1024]struct{ id, resolver atomic.Uint64 } // by ID; a lookup is dropped if its slot is in use
+}
+
+// IDs that no unique name may have.
+const (
+	freeSlot = iota
+	busySlot // a query is writing to it
+)
+
+const idDigits = 16
+
+// NewLookups returns a Lookups for the unique names below a parent.
+func NewLookups(parent zones.Name) *Lookups { return &Lookups{parent: parent.Lower()} }
+
+// note keeps the resolver's subnet if a name is a unique name. It neither allocates nor waits.
+func (l *Lookups) note(name []byte, resolver netip.Addr) {
+	if len(name) != 1+idDigits+len(l.parent) || name[0] != idDigits {
+		return
+	}
+	var buf [maxName]byte
+	var octets [8]byte
+	name = lower(buf[:], name)
+	if _, err := hex.Decode(octets[:], name[1:1+idDigits]); err != nil || string(name[1+idDigits:]) != string(l.parent) {
+		return
+	}
+
+	id := binary.BigEndian.Uint64(octets[:])
+	slot := &l.slots[id%uint64(len(l.slots))]
+	if id > busySlot && slot.id.CompareAndSwap(freeSlot, busySlot) {
+		slot.resolver.Store(packSubnet(resolver))
+		slot.id.Store(id)
+	}
+}
+
+// Take returns and forgets the lookups since the last call: the number in each name, and the subnet of its resolver. Only
+// one goroutine may call it.
+func (l *Lookups) Take() iter.Seq2[uint64, netip.Prefix] {
+	return func(yield func(uint64, netip.Prefix) bool) {
+		for i := range l.slots {
+			slot := &l.slots[i]
+			id := slot.id.Load()
+			if id <= busySlot {
+				continue
+			}
+
+			resolver := unpackSubnet(slot.resolver.Load())
+			slot.id.Store(freeSlot)
+			if !yield(id, resolver) {
+				return
+			}
+		}
+	}
+}
+
+// packSubnet returns the subnet of an address in the upper bits of a number. The lowest bit is 1 for IPv6.
+func packSubnet(addr netip.Addr) uint64 {
+	addr = evidence.SubnetOf(addr).Addr()
+	b := addr.As16()
+	if addr.Is4() {
+		return binary.BigEndian.Uint64(b[8:]) << 32
+	}
+	return binary.BigEndian.Uint64(b[:]) | 1
+}
+
+func unpackSubnet(packed uint64) netip.Prefix {
+	var b [16]byte
+	binary.BigEndian.PutUint64(b[:], packed)
+	if packed&1 == 0 {
+		return evidence.SubnetOf(netip.AddrFrom4([4]byte(b[:])))
+	}
+	return evidence.SubnetOf(netip.AddrFrom16(b))
+}
+
+// Contact records queries for names with return=manual. They show a node that hears no other whether its link works,
+// and whether a failover has moved any client.
+type Contact struct {
+	own            []netip.Addr
+	remote, anyone atomic.Bool
+}
+
+// NewContact returns a Contact for a host with these addresses.
+func NewContact(own []netip.Addr) *Contact { return &Contact{own: own} }
+
+// Asked reports whether another host has asked since the last call, and whether anyone has.
+func (c *Contact) Asked() (remote, anyone bool) { return c.remote.Swap(false), c.anyone.Swap(false) }
+
+// note takes the sender of a query, and reports whether it is another host.
+func (c *Contact) note(sender netip.Addr) bool {
+	sender = sender.Unmap()
+	remote := sender.IsGlobalUnicast() && !slices.Contains(c.own, sender)
+	if remote && !c.remote.Load() {
+		c.remote.Store(true)
+	}
+	if !c.anyone.Load() {
+		c.anyone.Store(true)
+	}
+	return remote
+}

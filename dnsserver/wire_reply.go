@@ -1,0 +1,398 @@
+package dnsserver
+
+import (
+	"leeward/steering"
+	"leeward/zones"
+)
+
+// section is a section of a message. The value is the offset of the section's record count in the header.
+type section int
+
+const (
+	answerSection     section = 6
+	authoritySection  section = 8
+	additionalSection section = 10
+)
+
+// reply encodes a response. If an RRset does not fit, reply omits it with its signatures (RFC 2181 9).
+type reply struct {
+	out           []byte // the message
+	limit         int    // maximum size in octets, without the OPT record
+	flags         uint16
+	names         nameTable
+	transferNames *nameIndex // compression for transfers, which have many names; nil: use names
+	lastName      int        // offset of the last name in rdata; 0: too far for a compression pointer
+}
+
+// begin writes the header and the question. It copies the opcode and RD from the query (RFC 1035 4.1.1), but not CD (RFC 4035 3.1.6).
+func (r *reply) begin(q *query, limit int) {
+	r.limit = limit
+	r.out = append(r.out, byte(q.id>>8), byte(q.id), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0)
+	r.flags = flagQR | q.flags&(0xF<<11|flagRD)
+	if q.question != nil {
+		put16(r.out, 4, 1)
+		r.out = append(r.out, q.question...)
+		r.names.addWithSuffixes(q.name, headerSize)
+	}
+}
+
+// finish writes the flags and the OPT record, and returns the message.
+func (r *reply) finish(q *query, rcode int, opt *responseOPT) []byte {
+	put16(r.out, 2, r.flags|uint16(rcode&15))
+	if q.edns.present {
+		r.out = opt.append(r.out, &q.edns, rcode)
+		r.count(additionalSection)
+	}
+	return r.out
+}
+
+func (r *reply) count(s section) { put16(r.out, int(s), get16(r.out, int(s))+1) }
+
+func (r *reply) truncated() bool { return r.flags&flagTC != 0 }
+
+// outRRset is an RRset with the options for writing it.
+type outRRset struct {
+	set      *zones.RRset
+	owner    int           // offset of the owner name in the message; 0: write set.Owner
+	ttl      uint32        // seconds
+	fullTTL  uint32        // of a steered RRset: its TTL before steering
+	rotation uint16        // how many records to move from the beginning to the end
+	signed   bool          // add the signatures, if there are any
+	signer   *zones.Signer // makes the signatures; nil: use those in the zone
+	alias    *zones.RRset  // the ALIAS that was replaced by this RRset: signatures need its owner and TTL; nil: none
+	choice   steering.Choice
+	verdicts *steering.Verdicts // nil: write all records; otherwise: write only those that choice selects
+
+	filterHints bool // for SVCB and HTTPS: write only the address hints that are in hints
+	hints       hintSet
+}
+
+// put writes an RRset to a section. If it does not fit, put writes nothing and returns false.
+func (r *reply) put(s section, rs *outRRset) bool {
+	before := r.mark(s)
+	if !r.putAll(s, rs) || !r.putSignatures(s, rs, before.size) {
+		r.undo(s, before)
+		return false
+	}
+	return true
+}
+
+// mark is a position in the reply, to which undo can return.
+type mark struct {
+	size, names int
+	count       uint16
+}
+
+func (r *reply) mark(s section) mark { return mark{len(r.out), r.names.n, get16(r.out, int(s))} }
+
+// undo removes everything that was written to a section since the mark.
+func (r *reply) undo(s section, to mark) {
+	r.out, r.names.n = r.out[:to.size], to.names
+	put16(r.out, int(s), to.count)
+}
+
+// putSignatures writes the signatures of an RRset. records is the offset of the RRset's records in the message.
+func (r *reply) putSignatures(s section, rs *outRRset, records int) bool {
+	switch {
+	case !rs.signed:
+		return true
+	case rs.signer != nil && !rs.set.SignedElsewhere():
+		covered := rs.set.Covered()
+		if rs.verdicts != nil || rs.filterHints { // the message may have only some records of the RRset
+			covered.Records, covered.Gap = r.out[records:], headGap
+		}
+		if rs.alias != nil {
+			covered.Owner, covered.TTL = rs.alias.Owner, rs.alias.TTL
+		}
+		return r.sign(s, rs, &covered)
+	case rs.alias != nil || rs.set.Signatures() == nil:
+		return true
+	}
+	signatures := outRRset{set: rs.set.Signatures(), owner: rs.owner, ttl: rs.ttl}
+	return r.putRotated(s, &signatures)
+}
+
+// headGap is the number of octets in a record before the rdata length, if the owner is a compression pointer.
+const headGap = 10
+
+// sign makes signatures, and writes them with the owner and the TTL of the RRset (RFC 4034 3).
+func (r *reply) sign(s section, rs *outRRset, covered *zones.Covered) bool {
+	for signatures := rs.signer.Sign(covered); signatures.More(); {
+		at := r.putHead(s, rs, typeRRSIG)
+		r.out = append(r.out, signatures.Next()...)
+		put16(r.out, at-2, uint16(len(r.out)-at))
+	}
+	return len(r.out) <= r.limit
+}
+
+func (r *reply) putAll(s section, rs *outRRset) bool {
+	switch {
+	case rs.filterHints:
+		return r.putSVCB(s, rs)
+	case rs.verdicts != nil:
+		return r.putChosen(s, rs)
+	}
+	return r.putRotated(s, rs)
+}
+
+// putRotated writes all records of an RRset, beginning with the one that the rotation selects.
+func (r *reply) putRotated(s section, rs *outRRset) bool {
+	total := rs.set.Len()
+	start := int(rs.rotation) % total
+	return r.putRun(s, rs, start, total) && r.putRun(s, rs, 0, start)
+}
+
+// putRun writes a range of records of an RRset. The range ends before the index to.
+func (r *reply) putRun(s section, rs *outRRset, from, to int) bool {
+	at := rs.set.From(from)
+	for i := from; i < to; i++ {
+		if rs.owner != 0 && !hasNames(rs.set.Type) {
+			return r.putPlain(s, rs, at, to-i)
+		}
+		if !r.putRecord(s, rs, at.Next()) {
+			return false
+		}
+	}
+	return true
+}
+
+// putPlain writes count records whose rdata has no names. It encodes their common beginning only once, because an RRset may have many
+// records.
+func (r *reply) putPlain(s section, rs *outRRset, at zones.Cursor, count int) bool {
+	owner, t, ttl := rs.owner, rs.set.Type, rs.ttl
+	head := [...]byte{0xC0 | byte(owner>>8), byte(owner), byte(t >> 8), byte(t), 0, classIN,
+		byte(ttl >> 24), byte(ttl >> 16), byte(ttl >> 8), byte(ttl)}
+	out := r.out
+	for i := range count {
+		if len(out) > r.limit {
+			count = i
+			break
+		}
+		rdata := at.NextSized()
+		out = append(append(out, head[:]...), rdata...)
+	}
+	r.out = out
+	put16(r.out, int(s), get16(r.out, int(s))+uint16(count))
+	return len(r.out) <= r.limit
+}
+
+func (r *reply) putRecord(s section, rs *outRRset, rdata []byte) bool {
+	at := r.putHead(s, rs, rs.set.Type)
+	r.putRData(rs.set.Type, rdata)
+	put16(r.out, at-2, uint16(len(r.out)-at))
+	return len(r.out) <= r.limit
+}
+
+// putHead writes the beginning of a record of type t, and returns the offset of the rdata. The caller must then write the rdata, and
+// store its length in the two octets before it.
+func (r *reply) putHead(s section, rs *outRRset, t uint16) (rdata int) {
+	if rs.owner == 0 {
+		rs.owner = r.putName([]byte(rs.set.Owner))
+	} else {
+		r.out = append(r.out, 0xC0|byte(rs.owner>>8), byte(rs.owner))
+	}
+	ttl := rs.ttl
+	r.out = append(r.out, byte(t>>8), byte(t), 0, classIN, byte(ttl>>24), byte(ttl>>16), byte(ttl>>8), byte(ttl), 0, 0)
+	r.count(s)
+	return len(r.out)
+}
+
+// hasNames reports whether rdata of a type has names that may be compressed. Only types of RFC 1035 do (RFC 3597 4).
+func hasNames(t uint16) bool {
+	switch t {
+	case typeNS, typeMD, typeMF, typeCNAME, typeMB, typeMG, typeMR, typePTR, typeMX, typeSOA, typeMINFO:
+		return true
+	}
+	return false
+}
+
+// putRData writes rdata, and compresses its names if the type permits it.
+func (r *reply) putRData(t uint16, rdata []byte) {
+	before, names := 0, 0
+	switch t {
+	case typeNS, typeMD, typeMF, typeCNAME, typeMB, typeMG, typeMR, typePTR:
+		names = 1
+	case typeMX:
+		before, names = 2, 1
+	case typeSOA, typeMINFO:
+		names = 2
+	}
+	r.out = append(r.out, rdata[:before]...)
+	rest := rdata[before:]
+	for range names {
+		end := skipName(rest, 0, false)
+		r.lastName = r.putName(rest[:end])
+		rest = rest[end:]
+	}
+	r.out = append(r.out, rest...)
+}
+
+// putChosen writes the chosen records of a steered RRset, rotated.
+func (r *reply) putChosen(s section, rs *outRRset) bool {
+	if rs.choice.Row == steering.RowFallback {
+		fallback := rs.set.Reach().Fallback()
+		return r.putRun(s, rs, int(fallback.From), int(fallback.To))
+	}
+	if picks := rs.choice.Picks(); len(picks) > 0 { // the policy has count= or spare=
+		for i := range picks {
+			record := picks[(i+int(rs.rotation))%len(picks)]
+			if !r.putRecord(s, rs, rs.set.RData(int(record))) {
+				return false
+			}
+		}
+		return true
+	}
+	if at, ok := rs.choice.Single(); ok {
+		return r.putRun(s, rs, at, at+1)
+	}
+
+	total, runs := 0, rs.set.Reach().Runs()
+	for i := range runs {
+		if run := &runs[i]; rs.choice.Gives(run, rs.verdicts) {
+			total += int(run.To - run.From)
+		}
+	}
+	// Rotate the records: go through the chosen records twice, and write those with the numbers start to start+total.
+	start, at := int(rs.rotation)%total, 0
+	for at < start+total {
+		for i := range runs {
+			run := &runs[i]
+			if at == start+total || !rs.choice.Gives(run, rs.verdicts) {
+				continue
+			}
+			for i := run.From; i < run.To; i++ {
+				if at >= start && at < start+total && !r.putRecord(s, rs, rs.set.RData(int(i))) {
+					return false
+				}
+				at++
+			}
+		}
+	}
+	return true
+}
+
+// putCNAME writes a CNAME that no zone contains, because it follows from a DNAME or a policy.
+func (r *reply) putCNAME(owner int, ttl uint32, target []byte) bool {
+	size, names := len(r.out), r.names.n
+	r.out = append(r.out, 0xC0|byte(owner>>8), byte(owner), 0, typeCNAME, 0, classIN,
+		byte(ttl>>24), byte(ttl>>16), byte(ttl>>8), byte(ttl), 0, 0)
+	at := len(r.out)
+	r.lastName = r.putName(target)
+	put16(r.out, at-2, uint16(len(r.out)-at))
+	if len(r.out) > r.limit {
+		r.out, r.names.n = r.out[:size], names
+		return false
+	}
+	r.count(answerSection)
+	return true
+}
+
+// appendLabels appends the first size octets of the name at an offset of the message, in its letter case (RFC 1034 3.1). These octets
+// must be whole labels. The name may be compressed.
+func (r *reply) appendLabels(to []byte, at, size int) []byte {
+	for size > 0 {
+		for r.out[at] >= 0xC0 {
+			at = int(get16(r.out, at)) & maxPointer
+		}
+		label := 1 + int(r.out[at])
+		to = append(to, r.out[at:at+label]...)
+		at, size = at+label, size-label
+	}
+	return to
+}
+
+// putPrepared copies encoded records, and corrects their compression pointers. In the encoded records, each pointer is relative to the
+// owner of the zone cut or to the start of the referral.
+func (r *reply) putPrepared(s section, ready zones.Ready, owner, start int) {
+	at := len(r.out)
+	r.out = append(r.out, ready.Octets...)
+	for i := 0; i < len(ready.Pointers); i += 2 {
+		pointer := int(get16(ready.Pointers, i))
+		to := int(get16(ready.Octets, pointer))
+		if to&zones.FromOwner != 0 {
+			to += owner - zones.FromOwner
+		} else {
+			to += start
+		}
+		put16(r.out, at+pointer, 0xC000|uint16(to))
+	}
+	put16(r.out, int(s), get16(r.out, int(s))+ready.Records)
+}
+
+// hintSet is a set of address hints of an RRset, by their index in zones.Hints. Hints with an index of maxHints or more do not fit, and
+// are omitted from the response.
+type hintSet [4]uint64
+
+const maxHints = len(hintSet{}) * 64
+
+func (h *hintSet) add(i int) { h[i/64] |= 1 << (i % 64) }
+
+func (h *hintSet) has(i int) bool { return i < maxHints && h[i/64]&(1<<(i%64)) != 0 }
+
+// putSVCB writes an SVCB or HTTPS RRset with the selected hints.
+func (r *reply) putSVCB(s section, rs *outRRset) bool {
+	hint := 0
+	at := rs.set.From(0)
+	for range rs.set.Len() {
+		rdata := at.Next()
+		end := r.putHead(s, rs, rs.set.Type)
+		hint = r.putSVCBData(rdata, hint, &rs.hints)
+		if put16(r.out, end-2, uint16(len(r.out)-end)); len(r.out) > r.limit {
+			return false
+		}
+	}
+	return true
+}
+
+// putSVCBData writes the rdata of an SVCB or HTTPS record. hint is the index of its first hint, and the result is the index of the next
+// record's first hint. A parameter without selected hints is omitted, also from the mandatory list (RFC 9460 8).
+func (r *reply) putSVCBData(rdata []byte, hint int, given *hintSet) (next int) {
+	params := zones.ParamsOf(rdata)
+	r.out = append(r.out, rdata[:len(rdata)-len(params)]...)
+	mandatory := -1 // offset of the mandatory list in the reply; -1: there is none
+	for len(params) > 0 {
+		key, value, rest, _ := zones.NextParam(params)
+		size, whole := zones.HintSize(key), params[:len(params)-len(rest)]
+		if params = rest; size == 0 {
+			if key == zones.ParamMandatory {
+				mandatory = len(r.out)
+			}
+			r.out = append(r.out, whole...)
+			continue
+		}
+		at := len(r.out)
+		r.out = append(r.out, whole[:4]...)
+		for ; len(value) > 0; value, hint = value[size:], hint+1 {
+			if given.has(hint) {
+				r.out = append(r.out, value[:size]...)
+			}
+		}
+		if put16(r.out, at+2, uint16(len(r.out)-at-4)); len(r.out) == at+4 {
+			r.out = r.out[:at]
+			mandatory = r.dropMandatory(mandatory, key)
+		}
+	}
+	return hint
+}
+
+// dropMandatory removes a key from the mandatory list, which begins at a given offset. If the list becomes empty, it removes the list.
+// It returns the offset of the list, or -1 if there is none.
+func (r *reply) dropMandatory(at int, key uint16) (list int) {
+	if at < 0 {
+		return at
+	}
+	size := int(get16(r.out, at+2))
+	for i := at + 4; i < at+4+size; i += 2 {
+		if get16(r.out, i) != key {
+			continue
+		}
+		if size == 2 {
+			r.out = append(r.out[:at], r.out[i+2:]...)
+			return -1
+		}
+		put16(r.out, at+2, uint16(size-2))
+		r.out = append(r.out[:i], r.out[i+2:]...)
+		break
+	}
+	return at
+}
