@@ -14,21 +14,22 @@ type history struct {
 	octets  int
 }
 
-// A history has at most maxChanges changes. Together they take at most minOctets octets, or half the size of the zone if this is more.
-// The last change is always kept, so that it can be undone.
+// A history has at most maxChanges changes. Together they take at most minOctets octets, or half the size of the zone
+// if this is more. The last change is always kept, so that it can be undone.
 const (
 	maxChanges = 1000
 	minOctets  = 1 << 20
 )
 
-// After returns the zone with a history: that of an earlier version, and the change from it to this version. If before is nil or an
-// unready zone, the history is empty.
+// After returns the zone with the history of an earlier version, followed by the change from that version to this one.
+// If before is nil or an unready zone, the history is empty.
 func (z *Zone) After(before *Zone, at time.Time) *Zone {
 	fresh := *z
 	fresh.history = nil
 	if before == nil || before.soa == nil || z.soa == nil {
 		return &fresh
 	}
+
 	fresh.history = before.history
 	if c := Between(before, z); c != nil {
 		c.At = at
@@ -54,6 +55,7 @@ func (z *Zone) remember(c *Change) {
 		h.octets += z.history.octets
 	}
 	h.changes = append(slices.Clone(z.History()), c)
+
 	most := max(minOctets, z.content.size/2)
 	for len(h.changes) > 1 && (len(h.changes) > maxChanges || h.octets > most) {
 		h.octets -= h.changes[0].octets()
@@ -78,7 +80,8 @@ func (z *Zone) HistoryOctets() int {
 	return z.history.octets
 }
 
-// WithShortHistory returns the same version with only the last changes that take half the size of the zone, or none.
+// WithShortHistory returns the same version with a shorter history. It drops the oldest changes until the history takes
+// at most half the size of the zone. The history may become empty.
 func (z *Zone) WithShortHistory() *Zone {
 	h := history{z.History(), z.HistoryOctets()}
 	for h.octets > z.content.size/2 {
@@ -90,17 +93,20 @@ func (z *Zone) WithShortHistory() *Zone {
 	return &fresh
 }
 
-// Since returns all changes since the zone had this serial, combined into one (RFC 1995 section 6). It returns false if they are not
-// known. Then a client must fetch the whole zone. For the serial in service it returns an empty change.
+// Since returns all changes since the zone had this serial, combined into one (RFC 1995 section 6). It returns false if
+// they are not known. Then a client must fetch the whole zone. For the serial in service it returns an empty change.
 //
-// A change that did not increase the serial (RFC 1982) hides all earlier ones, because serials before it are ambiguous.
+// Since does not look back past a change that did not increase the serial (RFC 1982), because earlier serials
+// are ambiguous.
 func (z *Zone) Since(serial uint32) (*Change, bool) {
 	if z.soa == nil {
 		return nil, false
 	}
+
 	if serial == z.serial {
 		return &Change{Before: z.soa.record(0), After: z.soa.record(0)}, true
 	}
+
 	changes := z.History()
 	for i := len(changes) - 1; i >= 0 && changes[i].forward(); i-- {
 		if changes[i].From() == serial {
@@ -111,9 +117,9 @@ func (z *Zone) Since(serial uint32) (*Change, bool) {
 	return nil, false
 }
 
-// Apply returns the next version of the zone, with the change at the end of its history. It fails if the change begins with another
-// serial, removes missing records, adds existing ones, or leads to an invalid zone. To find the records to remove, Apply ignores TTLs
-// and case.
+// Apply returns the next version of the zone, with the change at the end of its history. It fails if the change begins
+// with another serial, removes missing records, adds existing ones, or leads to an invalid zone. To find the records to
+// remove, Apply ignores TTLs and case.
 func (z *Zone) Apply(c *Change) (*Zone, error) {
 	next, err := z.apply([]*Change{c}, c)
 	if err != nil {
@@ -122,18 +128,21 @@ func (z *Zone) Apply(c *Change) (*Zone, error) {
 	return next, nil
 }
 
-// Replay returns the zone after several changes, and adds all of them to its history. It hardly takes longer than Apply with a single
-// change. The changes must come from Apply or After.
+// Replay returns the zone after several changes, and adds all of them to its history. It takes about as long as Apply
+// with a single change. The changes must come from Apply or After.
 func (z *Zone) Replay(changes []*Change) (*Zone, error) {
 	if len(changes) == 0 {
 		return z, nil
 	}
+
 	whole := Condense(changes)
 	for i, c := range changes[1:] {
 		if c.From() != changes[i].To() {
-			return nil, fmt.Errorf("zone %s: the change from serial %d does not continue the one before it, which ends at %d", z.origin.Bare(), c.From(), changes[i].To())
+			return nil, fmt.Errorf("zone %s: the change from serial %d does not continue the one before it, "+
+				"which ends at %d", z.origin.Bare(), c.From(), changes[i].To())
 		}
 	}
+
 	next, err := z.apply(changes, whole)
 	if err != nil {
 		return nil, fmt.Errorf("zone %s: %d changes from serial %d to %d: %w",
@@ -142,7 +151,8 @@ func (z *Zone) Replay(changes []*Change) (*Zone, error) {
 	return next, nil
 }
 
-// apply returns the next version after the change c. It adds steps to the history: the changes that c combines, or only c.
+// apply returns the next version after the change c. It adds steps to the history. These are the changes that c
+// combines, or c itself.
 func (z *Zone) apply(steps []*Change, c *Change) (*Zone, error) {
 	if z.soa == nil {
 		return nil, fmt.Errorf("there is no zone to change")
@@ -150,10 +160,12 @@ func (z *Zone) apply(steps []*Change, c *Change) (*Zone, error) {
 	if c.From() != z.serial {
 		return nil, fmt.Errorf("the zone has serial %d", z.serial)
 	}
+
 	e := changeApplier{zone: z, owners: []Name{z.origin}, removed: map[identity]bool{}, added: map[identity]bool{}}
 	if err := e.collect(c); err != nil {
 		return nil, err
 	}
+
 	data, exact, err := e.apply(c)
 	if err != nil {
 		return nil, err
@@ -161,8 +173,10 @@ func (z *Zone) apply(steps []*Change, c *Change) (*Zone, error) {
 	if _, err := data.verifyZONEMD(); err != nil {
 		return nil, err
 	}
+
 	next := z.updateTree(data, data.serial, e.touched)
 	next.hidden = z.hidden
+
 	if len(steps) == 1 {
 		exact.At = c.At
 		steps = []*Change{exact}
@@ -174,8 +188,8 @@ func (z *Zone) apply(steps []*Change, c *Change) (*Zone, error) {
 	return next, nil
 }
 
-// changeApplier applies a change. It collects all RRsets of the changed owners again, with the rules for zone files. All other RRsets
-// are shared with the last version.
+// changeApplier applies a change. It collects all RRsets of the changed owners again, with the rules for zone files.
+// All other RRsets are shared with the last version.
 type changeApplier struct {
 	zone    *Zone
 	owners  []Name            // lower-case owners of all records in the change, each once
@@ -198,6 +212,7 @@ func (a *changeApplier) collect(c *Change) error {
 		addOwner(id.owner)
 		a.added[id] = true
 	}
+
 	for i := range c.Removed {
 		r := &c.Removed[i]
 		id := r.identity()
@@ -214,15 +229,18 @@ func (a *changeApplier) collect(c *Change) error {
 func (a *changeApplier) apply(c *Change) (*content, *Change, error) {
 	r := newCollector(Source{Origin: a.zone.origin}, c.At)
 	r.anyAlias = a.zone.content.anyAlias
+
 	var old []*RRset
 	for _, owner := range a.owners {
 		old = append(old, a.zone.content.find(ownedBy, owner)...)
 	}
+
 	for _, s := range old {
 		if err := a.keepRest(s, r); err != nil {
 			return nil, nil, err
 		}
 	}
+
 	if c.After.Type != dns.TypeSOA {
 		return nil, nil, fmt.Errorf("it has no SOA")
 	}
@@ -231,17 +249,20 @@ func (a *changeApplier) apply(c *Change) (*content, *Change, error) {
 			return nil, nil, fmt.Errorf("it removes %s, which does not exist", c.Removed[i].shortName(a.zone.origin))
 		}
 	}
+
 	for _, rec := range append([]Record{c.After}, c.Added...) {
 		if err := r.addRecord(rec); err != nil {
 			return nil, nil, err
 		}
 	}
+
 	data, err := r.content("")
 	if err != nil {
 		return nil, nil, err
 	}
+
 	exact := &Change{Before: a.zone.soa.record(0), After: data.soa().record(0)}
-	exact.differ(old, data.sets())
+	exact.addDifferences(old, data.sets())
 	a.touched = reuseRRsets(old, data.sets())
 	return a.zone.content.replace(newContent(&arena{}, data.origin, old), data), exact, nil
 }
@@ -251,6 +272,7 @@ func (a *changeApplier) keepRest(s *RRset, c *collector) error {
 	if s.Type == dns.TypeSOA {
 		return nil
 	}
+
 	for rdata := range s.All() {
 		rec := s.recordWith(rdata)
 		id := rec.identity()
@@ -258,6 +280,7 @@ func (a *changeApplier) keepRest(s *RRset, c *collector) error {
 			a.removed[id] = true
 			continue
 		}
+
 		if a.added[id] {
 			return fmt.Errorf("it adds %s, which exists already", rec.shortName(a.zone.origin))
 		}
@@ -268,8 +291,8 @@ func (a *changeApplier) keepRest(s *RRset, c *collector) error {
 	return nil
 }
 
-// At returns the version that was in service at a time, with the serial and the history that it had. If the history does not reach back
-// that far, At returns the oldest known version.
+// At returns the version that was in service at a time, with the serial and the history that it had. If the history
+// does not reach back that far, At returns the oldest known version.
 func (z *Zone) At(t time.Time) (*Zone, error) {
 	later := 0
 	for _, c := range z.History() {
@@ -278,20 +301,24 @@ func (z *Zone) At(t time.Time) (*Zone, error) {
 			later = 0
 		}
 	}
+
 	return z.Earlier(later)
 }
 
-// Earlier returns the version before the last changes of the history, with the serial and the history that it had.
+// Earlier undoes this number of the latest changes. It returns that version with the serial and the
+// history that it had.
 func (z *Zone) Earlier(changes int) (*Zone, error) {
 	if changes == 0 {
 		return z, nil
 	}
+
 	kept := len(z.History()) - changes
 	undo := Condense(z.History()[kept:]).inverse()
 	before, err := z.apply(nil, undo)
 	if err != nil {
 		return nil, fmt.Errorf("zone %s: going back to serial %d: %w", z.origin.Bare(), undo.To(), err)
 	}
+
 	before.fileSerial, before.history = before.serial, nil
 	if kept > 0 {
 		h := history{changes: z.History()[:kept:kept]}
@@ -320,17 +347,20 @@ func (z *Zone) rollbackTarget(serial uint32) (int, error) {
 	for i := len(history) - 1; i >= 0; i-- {
 		digests[i] = digests[i+1].Before(history[i])
 	}
+
 	if serial != 0 {
 		for i := len(history) - 1; i >= 0; i-- {
 			if history[i].From() == serial {
 				return i, nil
 			}
 		}
+
 		if serial == z.serial {
 			return 0, fmt.Errorf("serial %d is in service", serial)
 		}
 		return 0, fmt.Errorf("no version with serial %d is kept", serial)
 	}
+
 	at := len(history)
 	if z.rolledBack() {
 		at = max(0, lastOf(digests[:at], z.Digest()))
@@ -338,6 +368,7 @@ func (z *Zone) rollbackTarget(serial uint32) (int, error) {
 	for at > 0 && digests[at-1] == z.Digest() { // only the serial changed
 		at--
 	}
+
 	if at == 0 {
 		return 0, fmt.Errorf("no earlier version is kept")
 	}

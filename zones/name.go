@@ -62,7 +62,8 @@ func toLower(name []byte) []byte {
 	return name
 }
 
-// isUpper reports whether an octet is an upper-case letter. Length octets in names are never letters, because they are at most 63.
+// isUpper reports whether an octet is an upper-case letter. Length octets in names are never letters, because they
+// are at most 63.
 func isUpper(c byte) bool { return 'A' <= c && c <= 'Z' }
 
 // ParseName parses the presentation form of a name and keeps its case. Every name is absolute, with or without a final
@@ -103,8 +104,8 @@ func within(name []byte, ancestor Name) bool {
 // Labels returns the number of labels, not counting the root.
 func (n Name) Labels() int { return countLabels([]byte(n)) }
 
-// relative returns the name as in a zone file: "www", "@", or an absolute name if it is outside the origin. If a name has the origin
-// twice, relative returns the whole name, so that the mistake is visible.
+// relative returns the name as in a zone file: "www", "@", or an absolute name if it is outside the origin. If a name
+// has the origin twice, relative returns the whole name, so that the mistake is visible.
 func (n Name) relative(origin Name) string {
 	lower := n.Lower()
 	switch {
@@ -117,10 +118,11 @@ func (n Name) relative(origin Name) string {
 	}
 }
 
-// repeatsOrigin reports whether a lower-case name ends in the origin twice, because a final dot is missing in the zone file. It returns
-// false for an origin of one label, because names often repeat such a label.
+// repeatsOrigin reports whether a lower-case name ends in the origin twice, because a final dot is missing in the zone
+// file. It returns false for an origin of one label, because names often repeat such a label.
 func (n Name) repeatsOrigin(origin Name) bool {
-	return origin.Labels() > 1 && len(n) > len(origin) && n.isWithin(origin) && (n[:len(n)-len(origin)] + Root).isWithin(origin)
+	return origin.Labels() > 1 && len(n) > len(origin) && n.isWithin(origin) &&
+		(n[:len(n)-len(origin)] + Root).isWithin(origin)
 }
 
 // missingDotHint returns a hint for names that end in the origin twice, otherwise "".
@@ -131,7 +133,7 @@ func (n Name) missingDotHint(origin Name) string {
 	return ""
 }
 
-// Bare returns the presentation form without the final dot, as people write names and files are named.
+// Bare returns the presentation form without the final dot. People write names in this form, and file names use it.
 func (n Name) Bare() string {
 	if n == Root {
 		return "."
@@ -155,12 +157,13 @@ func ParseOrigin(s string) (Name, error) {
 	return ParseName(asked)
 }
 
-// ALabels returns the ASCII form of a name (RFC 5890 section 2.3.2.1): xn--mnchen-3ya.example for münchen.example. It does not change
-// names in ASCII.
+// ALabels returns the ASCII form of a name (RFC 5890 section 2.3.2.1): xn--mnchen-3ya.example for münchen.example. It
+// does not change names in ASCII.
 func ALabels(s string) (string, error) {
 	if strings.IndexFunc(s, func(c rune) bool { return c >= utf8.RuneSelf }) < 0 {
 		return s, nil
 	}
+
 	asked, err := idna.New(idna.MapForLookup(), idna.BidiRule(), idna.StrictDomainName(false)).ToASCII(s)
 	switch {
 	case !utf8.ValidString(s):
@@ -196,8 +199,8 @@ func skipLabels(name []byte, count int) []byte {
 	return name
 }
 
-// sortKey appends a key for a lower-case name. Keys sort in the canonical order of names (RFC 4034 section 6.1). A key has the labels
-// from the root down, each followed by the octet 0. Octets 0 and 1 in labels become 1 1 and 1 2.
+// sortKey appends a key for a lower-case name. Keys sort in the canonical order of names (RFC 4034 section 6.1). A key
+// has the labels from the root down, each followed by the octet 0. Octets 0 and 1 in labels become 1 1 and 1 2.
 func sortKey(key, name []byte) []byte {
 	var starts [maxName / 2]uint8
 	count := 0
@@ -205,6 +208,7 @@ func sortKey(key, name []byte) []byte {
 		starts[count] = uint8(at)
 		count++
 	}
+
 	for count > 0 {
 		count--
 		at := int(starts[count])

@@ -60,10 +60,12 @@ func (c *collector) parseFile(src Source) (*content, error) {
 		c.addFault(filePosition{file: src.File}.fault("", fileError(err)))
 		return nil, c.err()
 	}
+
 	t, err := c.parse(src.File, data)
 	if err != nil {
 		return nil, err
 	}
+
 	c.checkPolicies(t, src.Network)
 	return t, c.err()
 }
@@ -77,12 +79,14 @@ func (c *collector) parse(file string, data []byte) (*content, error) {
 		c.addFault(filePosition{file: file}.fault("", "the file is empty"))
 		return nil, c.err()
 	}
+
 	c.index = newRRsetIndex(len(data) / perOwner)
 	f := &fileParser{collector: c, file: file, dir: ".", includedBy: []string{filepath.Clean(file)}, origin: c.origin}
 	f.parseBytes(data)
-	if err := c.err(); err != nil { // errors about the whole zone may only follow from these errors
+	if err := c.err(); err != nil { // skip the checks of the whole zone, which could report mere consequences
 		return nil, err
 	}
+
 	t, err := c.content(file)
 	if err == nil {
 		c.checkAliases(t)
@@ -99,6 +103,7 @@ func (c *collector) content(file string) (*content, error) {
 			return nil, filePosition{file: file}.fault("@", fmt.Sprintf("no %s record at the apex", TypeName(needed)))
 		}
 	}
+
 	if err := c.checkSignatures(); err != nil {
 		return nil, err
 	}
@@ -111,7 +116,7 @@ func (c *collector) rrsets() []*RRset {
 	for _, b := range c.index.sets {
 		sets = append(sets, b.set)
 	}
-	sign(c.arena, sets)
+	linkSignatures(c.arena, sets)
 	return sets
 }
 
@@ -121,6 +126,7 @@ func (c *collector) checkZONEMD(data *content) error {
 	if warning == "" && err == nil {
 		return nil
 	}
+
 	at := c.index.find(c.origin, dns.TypeZONEMD, 0).firstPosition
 	if err != nil {
 		return at.fault("@", err.Error())
@@ -142,32 +148,35 @@ type Entry struct {
 	File   string
 	Line   int      // number of its first line
 	Words  []string // without quotes, parentheses and comments, but with escapes
-	Bare   bool     // it starts with a blank, so it has the owner of the previous entry
+	Bare   bool     // the entry starts with a blank, so it has the owner of the previous entry
 	Record dns.RR   // nil for a directive, and for an entry without words
-	Saved  string   // encoding of the file, if other name servers cannot read it; then only File and Line are also set
+	Saved  string   // encoding of the file, if other name servers cannot read it; comes with File and Line only
 
-	CR     bool   // lines of the file end in CR or CRLF; then only File and Line are also set
+	CR     bool   // lines of the file end in CR or CRLF; comes with File and Line only
 	Text   string // as written, with comments
-	Quoted []bool // by word: it is in quotes
+	Quoted []bool // for each word, whether it is in quotes
 }
 
 // ParseDraft parses a zone like Parse, and calls look() for each entry, in the order of the file.
 func ParseDraft(src Source, look func(Entry)) (*Draft, error) {
 	c := newCollector(src, time.Now())
-	c.onEntry, c.places = look, map[*RRset][]filePosition{}
+	c.onEntry, c.positions = look, map[*RRset][]filePosition{}
 	data, err := c.parseFile(src)
 	if err != nil {
 		return nil, err
 	}
-	return &Draft{Zone: data.build(src.Network, data.serial), Warnings: c.warnings, sets: data.sets(), collector: c}, nil
+
+	zone := data.build(src.Network, data.serial)
+	return &Draft{Zone: zone, Warnings: c.warnings, sets: data.sets(), collector: c}, nil
 }
 
-// Sets returns all RRsets as written, without steering, in the order of their first records. The caller must not change them.
+// Sets returns all RRsets as written, without steering, in the order of their first records. The caller must
+// not change them.
 func (d *Draft) Sets() []*RRset { return d.sets }
 
 // Place returns the position of a record, given its RRset from Sets and its index in that RRset.
 func (d *Draft) Place(s *RRset, record int) (file string, line int) {
-	at := d.collector.places[s][record]
+	at := d.collector.positions[s][record]
 	return at.file, at.line
 }
 
@@ -180,8 +189,8 @@ func (d *Draft) Dotless(n Name) bool { return n.Lower().repeatsOrigin(d.collecto
 // maxGeneratedText limits the octets that all $GENERATE directives of a text without a file expand to.
 const maxGeneratedText = 4 << 20
 
-// ParseRecords parses zone text that is not in a file, and that a stranger may have written. The text cannot include
-// files, and needs no SOA or NS records. Records get the given TTL until the text has one.
+// ParseRecords parses zone text that is not in a file, and that may come from an untrusted source. The text cannot
+// include files, and needs no SOA or NS records. ttl is the default TTL until the text sets one.
 func ParseRecords(origin Name, text string, ttl uint32) (records []Record, err error) {
 	c := newCollector(Source{Origin: origin}, time.Now())
 	f := &fileParser{collector: c, file: "text", origin: c.origin, ttl: defaultTTL{seconds: ttl, known: true}}
@@ -213,7 +222,8 @@ func ParseData(typ uint16, text string) (string, error) {
 	if e.comment != "" {
 		return "", errors.New("a semicolon must be in quotes")
 	}
-	if err := checkPlain(e.words); err != nil {
+
+	if err := checkASCII(e.words); err != nil {
 		return "", err
 	}
 	if err := checkHINFO(typ, e.words); err != nil {
@@ -229,13 +239,15 @@ func ParseData(typ uint16, text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	if other, _ := rdata.Parse(typ, e.words, "\x01x\x00"); other != data { // only a relative name depends on the origin
 		return "", errors.New("names must end in a dot")
 	}
 	return data, checkRData(typ, []byte(data))
 }
 
-// checkHINFO refuses an HINFO record without exactly two strings. Only in a zone file does the parser guess them.
+// checkHINFO refuses an HINFO record that does not have exactly two strings. The parser tolerates such a record only in
+// a zone file, where it guesses the strings.
 func checkHINFO(typ uint16, words []rdata.Word) error {
 	if typ != dns.TypeHINFO || len(words) == 2 || len(words) > 0 && words[0].Text == `\#` {
 		return nil
@@ -243,8 +255,8 @@ func checkHINFO(typ uint16, words []rdata.Word) error {
 	return fmt.Errorf(`HINFO needs two strings, not %d: write "cpu" "system"`, len(words))
 }
 
-// checkPlain refuses words without quotes that are not printable ASCII. Clients would never ask for such a name.
-func checkPlain(words []rdata.Word) error {
+// checkASCII refuses words without quotes that are not printable ASCII. Clients would never ask for such a name.
+func checkASCII(words []rdata.Word) error {
 	for _, w := range words {
 		if w.Quoted || !strings.ContainsFunc(w.Text, func(c rune) bool { return c < ' ' || c > '~' }) {
 			continue
@@ -275,8 +287,9 @@ func Assemble(origin Name) *Assembly {
 	return &Assembly{collector: newCollector(Source{Origin: origin}, time.Time{})}
 }
 
-// TolerateAliases accepts an ALIAS beside addresses, a CNAME or another ALIAS, also in later changes of the zone. Other
-// servers permit that, and a secondary cannot correct it. Call it before adding records.
+// TolerateAliases accepts an ALIAS beside addresses, a CNAME or another ALIAS. This also applies to later changes of
+// the zone. Other servers permit such records, and a secondary cannot correct them. Call TolerateAliases before
+// adding records.
 func (a *Assembly) TolerateAliases() *Assembly {
 	a.collector.anyAlias = true
 	return a
@@ -288,6 +301,7 @@ func (a *Assembly) Add(rr dns.RR) error { return a.keep(a.collector.addRR(rr, fi
 // Put adds a record in wire form.
 func (a *Assembly) Put(r Record) error { return a.keep(a.collector.addRecord(r)) }
 
+// keep stores the first error, and returns it.
 func (a *Assembly) keep(err error) error {
 	if err != nil && a.err == nil {
 		a.err = a.collector.wrap(err)
@@ -295,11 +309,13 @@ func (a *Assembly) keep(err error) error {
 	return a.err
 }
 
-// Zone returns the zone with all added records, steered for this network, which may be nil. Do not use the Assembly afterwards.
+// Zone returns the zone with all added records, steered for this network, which may be nil. Do not use the
+// Assembly afterwards.
 func (a *Assembly) Zone(network *steering.Network) (*Zone, error) {
 	if a.err != nil {
 		return nil, a.err
 	}
+
 	data, err := a.collector.content("")
 	if err == nil {
 		err = a.collector.checkZONEMD(data)
@@ -307,6 +323,7 @@ func (a *Assembly) Zone(network *steering.Network) (*Zone, error) {
 	if err != nil {
 		return nil, a.collector.wrap(err)
 	}
+
 	data.anyAlias = a.collector.anyAlias
 	return data.build(network, data.serial), nil
 }

@@ -14,12 +14,13 @@ import (
 	"leeward/steering"
 )
 
-// checkAliases rejects ALIAS records in a zone that is signed in its file. No signature covers the addresses in their answers, and the
-// NSEC or NSEC3 records say that there are none.
+// checkAliases rejects ALIAS records in a zone that is signed in its file. No signature covers the addresses in their
+// answers, and the NSEC or NSEC3 records say that there are none.
 func (c *collector) checkAliases(data *content) {
 	if !data.signed {
 		return
 	}
+
 	for _, s := range data.sets() {
 		if s.Type == TypeALIAS {
 			c.addSetFault(s, "ALIAS in a signed zone: no signature would cover its addresses")
@@ -27,7 +28,8 @@ func (c *collector) checkAliases(data *content) {
 	}
 }
 
-// AliasWarnings describes some of the ALIAS records that a zone from a primary has, but that a zone file must not have.
+// AliasWarnings returns up to ten warnings about ALIAS records. A zone file must not have these records, but a zone
+// from a primary may.
 func (z *Zone) AliasWarnings() (warnings []string) {
 	const most = 10
 	for owner := range z.aliases {
@@ -47,13 +49,15 @@ func (z *Zone) AliasWarnings() (warnings []string) {
 	return warnings[:min(len(warnings), most)]
 }
 
-// PolicyFaults returns what is wrong with the steering policies among some records of the zone, in the network of the zone. These are the
-// errors for which a zone file with the same records is rejected. The records must be those of whole names.
+// PolicyFaults checks the steering policies among some records against the network of the zone. It returns the
+// errors for which a zone file with these records would be rejected. The caller must pass either all records of a
+// name, or none.
 func (z *Zone) PolicyFaults(records iter.Seq[Record]) (faults []string) {
 	return z.PolicyFaultsWith(records, nil)
 }
 
-// PolicyFaultsWith is like PolicyFaults, but a policy may name a missing address for which disabled returns true.
+// PolicyFaultsWith is like PolicyFaults, but allows a policy to name a missing address if disabled returns true
+// for that address.
 func (z *Zone) PolicyFaultsWith(records iter.Seq[Record], disabled func(netip.Addr) bool) []string {
 	c := newCollector(Source{Origin: z.origin}, time.Time{})
 	c.disabled = disabled
@@ -62,6 +66,7 @@ func (z *Zone) PolicyFaultsWith(records iter.Seq[Record], disabled func(netip.Ad
 			return []string{err.Error()}
 		}
 	}
+
 	c.checkPolicies(&content{origin: c.origin, top: &layer{sets: c.rrsets()}}, z.network)
 	return util.Map(c.faults, (*Fault).Error)
 }
@@ -96,10 +101,12 @@ func (c *collector) check(zone *Zone) []Warning {
 		default:
 			continue
 		}
+
 		node := zone.nodes.findName(b.set.Owner.Lower())
 		if node.occluder != nil && !node.isCut {
 			continue
 		}
+
 		set := node.rrset(b.set.Type)
 		eachTarget(set, func(target []byte) {
 			if !within(target, c.origin) {
@@ -111,6 +118,7 @@ func (c *collector) check(zone *Zone) []Warning {
 			}
 		})
 	}
+
 	if more := len(c.warnings) + c.droppedWarnings - maxWarnings; more > 0 {
 		return append(c.warnings[:maxWarnings:maxWarnings], Warning{Text: fmt.Sprintf("%d more warnings", more)})
 	}
@@ -124,9 +132,11 @@ func (c *collector) checkSteered(zone *Zone, b *rrsetBuilder) {
 		c.warn(b.firstPosition, "%q: the RRset of type %s is signed, and therefore not steered",
 			b.set.Owner.relative(c.origin), TypeName(b.set.Type))
 	}
+
 	if set.Reach() == nil || set.Reach().ByAddress() {
 		return
 	}
+
 	for i := set.Len() - set.Reach().Outside(); i < set.Len(); i++ {
 		addr, _ := netip.AddrFromSlice(set.RData(i))
 		if zone.network.UplinkOf(addr) != steering.NoUplink {
@@ -167,6 +177,7 @@ func (z *Zone) AliasEnd(alias *RRset) (beyond Name, fault string) {
 	if served := z.aliases[alias.Owner.Lower()]; served != nil {
 		alias = served
 	}
+
 	for range MaxChain {
 		if alias.Targets() != nil {
 			return "", ""
@@ -175,6 +186,7 @@ func (z *Zone) AliasEnd(alias *RRset) (beyond Name, fault string) {
 		if !target.isWithin(z.origin) {
 			return target, ""
 		}
+
 		switch found := z.Lookup([]byte(target), dns.TypeA); found.Kind {
 		case Alias, CNAME:
 			alias = found.Set

@@ -18,16 +18,19 @@ func (c *collector) checkPolicies(data *content, n *steering.Network) {
 	for _, wrong := range errs {
 		c.addSetFault(wrong.set, "%v", wrong.err)
 	}
+
 	if len(all) == 0 || len(errs) > 0 {
 		return
 	}
+
 	c.warnUnusedPolicies(data, all, c.checkHosts(data, all, n))
 	c.checkPings(data, all, n)
 	families := all.familiesByAddress(data)
 	c.checkAddresses(data, all, families)
+
 	var addrs []netip.Addr
 	probed := map[steering.TargetID]bool{}
-	hiding := map[Name]*steering.Policy{} // policies by name, for the names whose answer may be a CNAME
+	hiding := map[Name]*steering.Policy{} // the policy of each name whose answer may be a fallback CNAME
 	for _, s := range data.sets() {
 		if s.Type != dns.TypeA && s.Type != dns.TypeAAAA {
 			continue
@@ -36,6 +39,7 @@ func (c *collector) checkPolicies(data *content, n *steering.Network) {
 		if p == nil || p.Kind == steering.PolicyNone {
 			continue
 		}
+
 		addrs = appendAddrs(addrs[:0], s)
 		var with *steering.Reach
 		both := [2][]netip.Addr{addrs, families[s.Owner.Lower()].other(s).Addrs()}
@@ -45,15 +49,18 @@ func (c *collector) checkPolicies(data *content, n *steering.Network) {
 		if _, without := n.Reach(addrs, nil); with == nil && without != nil {
 			c.addSetFault(s, "none of its %s addresses is in a colo that its policy uses: %s", TypeName(s.Type), p.Text)
 		}
+
 		c.checkTargets(s, with, n)
 		for _, service := range with.Services() {
 			probed[service.ID] = true
 		}
+
 		if len(probed) > steering.MaxChecked {
 			c.addSetFault(s, "check=%s is for more than %d addresses: "+
 				"set it only for the names that need it, in _steer records of their own", p.Check, steering.MaxChecked)
 			return
 		}
+
 		if with != nil && p.FallbackName != nil {
 			hiding[s.Owner.Lower()] = p
 		}
@@ -61,11 +68,13 @@ func (c *collector) checkPolicies(data *content, n *steering.Network) {
 			c.addSetFault(s, "its fallback is the name itself: %s", p.Text)
 		}
 	}
+
 	c.checkFallbackNames(data, n, hiding)
 }
 
-// warnUnusedPolicies warns about a policy if there is no address at its name or below. It accepts a policy for the whole zone, because
-// the addresses may come later. withHosts has the policies with hosts= that have an effect.
+// warnUnusedPolicies warns about a policy if there is no address at its name or below. It does not warn about a policy
+// for the whole zone, because the addresses may be added later. It also warns about a policy with hosts= that steers
+// nothing, which is one that is not in withHosts.
 func (c *collector) warnUnusedPolicies(data *content, all policies, withHosts map[*steering.Policy]bool) {
 	idle := maps.Clone(all)
 	maps.DeleteFunc(idle, func(below Name, p *steering.Policy) bool {
@@ -73,10 +82,12 @@ func (c *collector) warnUnusedPolicies(data *content, all policies, withHosts ma
 			all.nearest(below, data.origin, (*steering.Policy).HasHosts) != nil
 		return below == data.origin || p.HasHosts() || endsHosts
 	})
+
 	for _, s := range data.sets() {
 		if len(idle) == 0 {
 			break
 		}
+
 		if s.Type != dns.TypeA && s.Type != dns.TypeAAAA {
 			continue
 		}
@@ -84,15 +95,18 @@ func (c *collector) warnUnusedPolicies(data *content, all policies, withHosts ma
 			delete(idle, name)
 		}
 	}
+
 	for _, s := range data.sets() {
 		if below, is := s.isSteer(); is {
 			if p := all[below]; p.HasHosts() && !withHosts[p] {
-				c.addWarning(c.placeOf(s), Warning{Idle: true},
-					"%q: the policy has no effect: %s has no CNAME or ALIAS, and no name below it has one to a host of the list",
+				c.addWarning(c.positionOf(s), Warning{Idle: true},
+					"%q: the policy has no effect: %s has no CNAME or ALIAS, "+
+						"and no name below it has one to a host of the list",
 					[]any{s.Owner.relative(c.origin), below.relative(c.origin)})
 			}
+
 			if _, without := idle[below]; without {
-				c.addWarning(c.placeOf(s), Warning{Idle: true},
+				c.addWarning(c.positionOf(s), Warning{Idle: true},
 					"%q: the policy has no effect: neither %s nor a name below it has an address",
 					[]any{s.Owner.relative(c.origin), below.relative(c.origin)})
 			}
@@ -100,35 +114,40 @@ func (c *collector) warnUnusedPolicies(data *content, all policies, withHosts ma
 	}
 }
 
-// checkFallbackNames checks policies whose fallback is a name. Their answer is a CNAME, which hides all other data of the owner in
-// caches (RFC 1034 section 3.6.2). So the owners to which the policy applies must have no other data.
+// checkFallbackNames checks policies whose fallback is a name. Such a fallback answers with a CNAME, which hides
+// all other data of the owner in caches (RFC 1034 section 3.6.2). So the owners to which the policy applies must
+// have no other data.
 func (c *collector) checkFallbackNames(data *content, n *steering.Network, hiding map[Name]*steering.Policy) {
 	if len(hiding) == 0 {
 		return
 	}
+
 	for _, s := range data.sets() {
 		p := hiding[s.Owner.Lower()]
 		if p == nil || s.Type == dns.TypeRRSIG || s.Type == dns.TypeNSEC {
 			continue
 		}
+
 		if s.Type == dns.TypeA || s.Type == dns.TypeAAAA {
 			if _, steered := n.Reach(appendAddrs(nil, s), p); steered != nil {
 				continue // the CNAME may also replace these addresses
 			}
 		}
-		c.addSetFault(s, "fallback= with a name answers with a CNAME, which cannot exist beside %s records: use addresses, or a separate _steer record: %s",
-			TypeName(s.Type), p.Text)
+
+		c.addSetFault(s, "fallback= with a name answers with a CNAME, which cannot exist beside %s records: "+
+			"use addresses, or a separate _steer record: %s", TypeName(s.Type), p.Text)
 	}
 }
 
-// checkHosts rejects policies with hosts= that cannot work, and returns those that steer something.
+// checkHosts rejects policies with hosts= that cannot work. It returns the policies that steer at least one RRset.
 func (c *collector) checkHosts(data *content, all policies, n *steering.Network) (used map[*steering.Policy]bool) {
 	used = map[*steering.Policy]bool{}
 	for _, s := range data.sets() {
 		p, own := (*steering.Policy)(nil), all[s.Owner.Lower()]
-		if s.leadsOn() {
+		if s.isAlias() {
 			p = all.hostsOf(s, data.origin)
 		}
+
 		if own.HasHosts() && (s.Type == dns.TypeA || s.Type == dns.TypeAAAA) {
 			c.addSetFault(s, "hosts= steers a CNAME or an ALIAS, not %s records: replace them by one of these, "+
 				"and list their addresses in hosts=", TypeName(s.Type))
@@ -141,6 +160,7 @@ func (c *collector) checkHosts(data *content, all policies, n *steering.Network)
 		if n != nil {
 			c.checkTargets(s, n.ReachOfHosts(s.Owner.Bare(), p, false), n)
 		}
+
 		hosts, _ := p.Hosts()
 		if self := s.Owner.Lower(); slices.Contains(hosts, self.Bare()) || Name(p.FallbackName) == self {
 			c.addSetFault(s, "its policy leads to the name itself: %s", p.Text)
@@ -151,7 +171,7 @@ func (c *collector) checkHosts(data *content, all policies, n *steering.Network)
 
 // checkAddresses rejects policies that steer by address, but do not fit the addresses to which they apply:
 //
-//	the policy names an address that none of its names has
+//	the policy mentions an address that none of its RRsets contains
 //	an RRset has more than steering.MaxAddresses
 //	only= cannot hide an address, because the file has signatures, or because the address is glue
 //
@@ -168,10 +188,12 @@ func (c *collector) checkAddresses(data *content, all policies, names map[Name]f
 			if s == nil {
 				continue
 			}
+
 			addrs := appendAddrs(nil, s)
 			for _, addr := range addrs {
 				has[p][addr.Unmap()] = true
 			}
+
 			switch {
 			case len(addrs) > steering.MaxAddresses:
 				c.addSetFault(s, "%d addresses, but its policy can steer at most %d of a family: %s",
@@ -193,7 +215,7 @@ func (c *collector) checkAddresses(data *content, all policies, names map[Name]f
 	}
 }
 
-// checkNamed rejects a policy that names an address that its names do not have.
+// checkNamed rejects a policy that mentions an address which none of its RRsets contains.
 func (c *collector) checkNamed(policy *RRset, p *steering.Policy, has map[netip.Addr]bool) {
 	named := p.Addresses()
 	at := slices.IndexFunc(named, func(addr netip.Addr) bool {
@@ -210,7 +232,7 @@ func (c *collector) checkNamed(policy *RRset, p *steering.Policy, has map[netip.
 		util.NearestName(named[at].String(), known))
 }
 
-// checkPings rejects policies that send ICMP, if this node has no right to do so.
+// checkPings rejects policies that probe with ICMP if this node lacks the privilege to send it.
 func (c *collector) checkPings(data *content, all policies, n *steering.Network) {
 	if n == nil {
 		return
@@ -225,8 +247,8 @@ func (c *collector) checkPings(data *content, all policies, n *steering.Network)
 	}
 }
 
-// checkTargets rejects probes that no zone may ask for. If an RRset is steered only by colo, they are merely not sent,
-// because earlier releases accepted such zones.
+// checkTargets rejects an RRset whose policy asks for a forbidden probe. An RRset that is steered only by colo is
+// accepted, because earlier releases accepted such zones. Its forbidden probes are not sent.
 func (c *collector) checkTargets(s *RRset, reach *steering.Reach, n *steering.Network) {
 	for _, service := range reach.Services() {
 		if why := n.RefusesService(service, steering.Operator); why != "" && reach.ByAddress() {

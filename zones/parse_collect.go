@@ -10,7 +10,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// collector collects the records of a zone into RRsets, from files or from a transfer. It also collects all errors and warnings.
+// collector collects the records of a zone into RRsets, from files or from a transfer. It also collects all
+// errors and warnings.
 type collector struct {
 	origin          Name
 	root            string // directory of the zone file, which $INCLUDE cannot leave
@@ -19,9 +20,9 @@ type collector struct {
 	faults          []*Fault
 	warnings        []Warning
 	droppedWarnings int                       // number of warnings that were not kept
-	refusedProbes   bool                      // a fault depends on rights or steering.allow_targets, which may change
-	onEntry         func(Entry)               // called for each entry of a draft; nil: this is not a draft, and places stays empty
-	places          map[*RRset][]filePosition // positions of all records of a draft
+	refusedProbes   bool                      // a fault may go away when privileges or steering.allow_targets change
+	onEntry         func(Entry)               // called for each entry of a draft; nil: this is not a draft
+	positions       map[*RRset][]filePosition // of all records; only in a draft
 
 	withoutFile bool // the text is not from a file, so $INCLUDE is refused and $GENERATE is limited
 	strict      bool // likely mistakes are errors, because nobody would see a warning
@@ -41,15 +42,15 @@ type collector struct {
 // rrsetBuilder is an RRset that may get more records.
 type rrsetBuilder struct {
 	set           *RRset
-	seen          map[string]bool // canonical rdata of all records, to find duplicates; nil while there are few records
+	seen          map[string]bool // canonical rdata, to find duplicates; nil while there are few records
 	firstPosition filePosition    // position of the first record
 	size          int             // octets of the records in an answer
 	packed        []byte          // all records, in the format of type records
-	previous      int32           // index of the previous RRset whose owner has the same hash, or none
+	previous      int32           // index of the previous RRset whose owner has the same hash, or noIndex
 }
 
-// maxSet is the maximum size of an RRset's records in an answer: 64 KiB minus the header, the longest question, the longest owner and
-// the options.
+// maxSet is the maximum size of an RRset's records in an answer: 64 KiB minus the header, the longest question, the
+// longest owner and the options.
 const maxSet = 1<<16 - 1 - 12 - (maxName + 4) - maxName - 128
 
 // addRR adds a record, or returns why the zone cannot have it.
@@ -62,12 +63,14 @@ func (c *collector) addRR(rr dns.RR, at filePosition) error {
 	return c.add(owner, h.Rrtype, c.validTTL(owner, h.Ttl, at), rdata, at)
 }
 
-// checkRR returns the owner and rdata of a record in wire form. It returns an error if a zone with this origin cannot have the record.
+// checkRR returns the owner and rdata of a record in wire form. It returns an error if a zone with this origin cannot
+// have the record.
 func (c *collector) checkRR(rr dns.RR, at filePosition) (owner Name, rdata []byte, err error) {
 	h := rr.Header()
 	if h.Name == "" {
 		return "", nil, at.fault("", "record without a name")
 	}
+
 	owner, rdata, err = c.pack(rr)
 	if owner == "" {
 		return "", nil, at.fault(strings.TrimSuffix(h.Name, "."), err.Error())
@@ -75,12 +78,12 @@ func (c *collector) checkRR(rr dns.RR, at filePosition) (owner Name, rdata []byt
 	if h.Class != dns.ClassINET {
 		return "", nil, c.recordFault(owner, at, "class %s, but only IN is supported", dns.Class(h.Class))
 	}
-	return owner, rdata, c.checkPlace(owner, h.Rrtype, at, err)
+	return owner, rdata, c.checkOwnerAndType(owner, h.Rrtype, at, err)
 }
 
-// checkPlace returns an error if a zone with this origin cannot have a record of this owner and type. Otherwise it returns the error in
-// the record's rdata, if any.
-func (c *collector) checkPlace(owner Name, typ uint16, at filePosition, bad error) error {
+// checkOwnerAndType returns an error if a zone with this origin cannot have a record of this owner and type. Otherwise
+// it reports bad, the error that the caller has found in the rdata, which may be nil.
+func (c *collector) checkOwnerAndType(owner Name, typ uint16, at filePosition, bad error) error {
 	lower := owner.Lower()
 	switch {
 	case isMeta(typ):
@@ -98,14 +101,15 @@ func (c *collector) checkPlace(owner Name, typ uint16, at filePosition, bad erro
 // validTTL returns the TTL of a record, or 0 if it is too large (RFC 2181 section 8).
 func (c *collector) validTTL(owner Name, ttl uint32, at filePosition) uint32 {
 	if ttl>>31 != 0 {
-		c.suspect(at, Warning{}, "%q: TTL %d counts as 0, because it is above 2147483647", owner.relative(c.origin), ttl)
+		c.suspect(at, Warning{}, "%q: TTL %d counts as 0, because it is above 2147483647",
+			owner.relative(c.origin), ttl)
 		return 0
 	}
 	return ttl
 }
 
-// add adds a checked record to its RRset. If the record conflicts with others, it returns the reason. It copies the rdata, but not the
-// owner.
+// add adds a checked record to its RRset. If the record conflicts with others, it returns the reason. It copies the
+// rdata, but not the owner.
 func (c *collector) add(owner Name, typ uint16, ttl uint32, rdata []byte, at filePosition) error {
 	covers := coveredType(typ, rdata)
 	hash, last := c.index.hash(owner)
@@ -117,30 +121,34 @@ func (c *collector) add(owner Name, typ uint16, ttl uint32, rdata []byte, at fil
 			}
 			return c.recordFault(owner, at, "%s", reason)
 		}
+
 		b = c.arena.rrsetBuilder()
 		*b.set = RRset{Owner: owner, Type: typ, TTL: ttl}
 		b.firstPosition = at
 		c.index.add(b, hash, last)
 	}
+
 	if ttl != b.set.TTL && typ != dns.TypeRRSIG { // the TTL of an RRSIG is set by checkSignatures
 		c.warn(at, "%q: TTLs %d and %d in one RRset of type %s: the lowest applies to all",
 			owner.relative(c.origin), b.set.TTL, ttl, TypeName(typ))
 	}
 	b.set.TTL = min(b.set.TTL, ttl)
+
 	if b.hasRecord(rdata) {
 		return nil
 	}
 	if reason := b.refuse(rdata, c.anyAlias); reason != "" {
 		return c.recordFault(owner, at, "%s", reason)
 	}
+
 	c.arena.append(b, rdata)
 	if c.onEntry != nil {
-		c.places[b.set] = append(c.places[b.set], at)
+		c.positions[b.set] = append(c.positions[b.set], at)
 	}
 	return nil
 }
 
-// refuse returns why the RRset cannot have this record too, or "".
+// refuse returns why this record cannot be added to the RRset, or "".
 func (b *rrsetBuilder) refuse(rdata []byte, anyAlias bool) (refused string) {
 	const second = "a second %s with different data, but only one is allowed"
 	switch typ := b.set.Type; {
@@ -150,13 +158,14 @@ func (b *rrsetBuilder) refuse(rdata []byte, anyAlias bool) (refused string) {
 	case typ == dns.TypeCNAME, typ == TypeALIAS && !anyAlias:
 		return fmt.Sprintf(second+": list several targets in hosts= of a policy", TypeName(typ))
 	}
+
 	if b.size += 2 + 10 + len(rdata); b.size > maxSet {
 		return fmt.Sprintf("the RRset of type %s does not fit into an answer of 64 KiB", TypeName(b.set.Type))
 	}
 	return ""
 }
 
-// fewRecords is the number of records from which an RRset has a map to find duplicates. In smaller RRsets, a new record is compared
+// fewRecords is the size at which an RRset gets a map to find duplicates. In a smaller RRset, a new record is compared
 // with all others.
 const fewRecords = 8
 
@@ -170,12 +179,14 @@ func (b *rrsetBuilder) hasRecord(rdata []byte) bool {
 		}
 		return false
 	}
+
 	if b.seen == nil {
 		b.seen = map[string]bool{}
 		for other := range b.set.All() {
 			b.seen[canonical(b.set.Type, other)] = true
 		}
 	}
+
 	one := canonical(b.set.Type, rdata)
 	if b.seen[one] {
 		return true
@@ -184,18 +195,20 @@ func (b *rrsetBuilder) hasRecord(rdata []byte) bool {
 	return false
 }
 
-// pack returns the owner and rdata of a record in wire form. The next call overwrites the rdata. If only the rdata is invalid, pack
-// returns the owner with the error.
+// pack returns the owner and rdata of a record in wire form. The next call overwrites the rdata. If only the rdata is
+// invalid, pack returns the owner with the error.
 func (c *collector) pack(rr dns.RR) (owner Name, rdata []byte, err error) {
 	const most = 1<<16 + maxName + 10
 	if c.buffer == nil {
 		c.buffer = make([]byte, 1<<10)
 	}
+
 	size, err := dns.PackDomainName(rr.Header().Name, c.buffer, 0, nil, false)
 	if err != nil || size > maxName {
 		return "", nil, fmt.Errorf("invalid domain name, or longer than %d octets", maxName)
 	}
 	c.ownerName(c.buffer[:size])
+
 	end, err := dns.PackRR(rr, c.buffer, 0, nil, false)
 	if err != nil && len(c.buffer) < most {
 		c.buffer = make([]byte, most) // few zones need that much
@@ -204,6 +217,7 @@ func (c *collector) pack(rr dns.RR) (owner Name, rdata []byte, err error) {
 	if err != nil {
 		return c.lastOwner, nil, fmt.Errorf("%s", strings.TrimPrefix(err.Error(), "dns: "))
 	}
+
 	rdata = c.buffer[size+10 : end]
 	return c.lastOwner, rdata, checkRData(rr.Header().Rrtype, rdata)
 }
@@ -226,10 +240,11 @@ func (c *collector) addRecord(rec Record) error {
 		return err
 	}
 	owner := c.ownerName(c.recordBuffer[:len(rec.Owner)])
-	return c.add(owner, rec.Type, c.validTTL(owner, rec.TTL, filePosition{}), c.recordBuffer[len(rec.Owner):], filePosition{})
+	ttl := c.validTTL(owner, rec.TTL, filePosition{})
+	return c.add(owner, rec.Type, ttl, c.recordBuffer[len(rec.Owner):], filePosition{})
 }
 
-// checkRecord returns an error if a record cannot be in a zone with this origin, whatever the other records.
+// checkRecord returns an error if a zone with this origin cannot have the record. It does not look at other records.
 func (c *collector) checkRecord(rec Record) error {
 	c.recordBuffer = append(append(c.recordBuffer[:0], rec.Owner...), rec.RData...)
 	owner, data := c.recordBuffer[:len(rec.Owner)], c.recordBuffer[len(rec.Owner):]
@@ -239,7 +254,8 @@ func (c *collector) checkRecord(rec Record) error {
 	if len(data) > 1<<16-1 {
 		return c.recordFault(rec.Owner, filePosition{}, "%s: rdata of more than 65535 octets", TypeName(rec.Type))
 	}
-	return c.checkPlace(rec.Owner, rec.Type, filePosition{}, checkRData(rec.Type, data))
+
+	return c.checkOwnerAndType(rec.Owner, rec.Type, filePosition{}, checkRData(rec.Type, data))
 }
 
 // recordOf returns a record in wire form, or an error if no zone with this origin can have the record.
@@ -252,8 +268,8 @@ func (c *collector) recordOf(rr dns.RR, at filePosition) (Record, error) {
 	return Record{Owner: owner, Type: h.Rrtype, TTL: c.validTTL(owner, h.Ttl, at), RData: string(rdata)}, nil
 }
 
-// rrsetIndex finds collected RRsets by key. It maps the hash of an owner to the last RRset with this hash. Each RRset has the index of
-// the previous one. The map has no pointers, so it is small, and the garbage collector skips it.
+// rrsetIndex finds collected RRsets by key. It maps the hash of an owner to the last RRset with this hash. Each RRset
+// has the index of the previous one. The map has no pointers, so it is small, and the garbage collector skips it.
 type rrsetIndex struct {
 	last map[uint64]int32 // index in sets, by hash
 	sets []*rrsetBuilder
@@ -265,7 +281,7 @@ func newRRsetIndex(owners int) rrsetIndex {
 	return rrsetIndex{last: make(map[uint64]int32, owners), seed: maphash.MakeSeed()}
 }
 
-// noIndex stands for a missing index.
+// noIndex means that there is no such RRset.
 const noIndex = -1
 
 // hash returns the hash of an owner, and the index of the last RRset with that hash.
@@ -317,6 +333,7 @@ func (c *collector) conflict(at int32, owner Name, typ uint16) (refused string) 
 			has |= roleOf(s.Type)
 		}
 	}
+
 	if c.anyAlias {
 		has &^= roleALIAS
 	}
@@ -357,31 +374,36 @@ func roleOf(typ uint16) nodeRole {
 	}
 }
 
-// checkSignatures gives each RRSIG RRset the TTL of the RRset that it covers (RFC 4034 section 3). If an RRset is too large for an
-// answer with its signatures, it rejects the RRset.
+// checkSignatures gives each RRSIG RRset the TTL of the RRset that it covers (RFC 4034 section 3). If an RRset is too
+// large for an answer with its signatures, it rejects the RRset.
 func (c *collector) checkSignatures() error {
 	for _, b := range c.index.sets {
 		if b.set.Type != dns.TypeRRSIG {
 			continue
 		}
+
 		of := c.index.find(b.set.Owner, b.set.Covers(), 0)
 		if of == nil {
 			continue
 		}
+
 		if b.set.TTL = of.set.TTL; b.size+of.size > maxSet {
-			return c.recordFault(of.set.Owner, of.firstPosition, "the RRset of type %s does not fit into an answer of 64 KiB with its signatures", TypeName(of.set.Type))
+			return c.recordFault(of.set.Owner, of.firstPosition,
+				"the RRset of type %s does not fit into an answer of 64 KiB with its signatures", TypeName(of.set.Type))
 		}
 	}
 	return nil
 }
 
-// sign links every RRset to the signatures that cover it. Most zones have no signatures.
-func sign(mem *arena, sets []*RRset) {
+// linkSignatures links every RRset to the signatures that cover it. Most zones have no signatures.
+func linkSignatures(mem *arena, sets []*RRset) {
 	var byKey map[rrsetKey]*RRset
+
 	for _, s := range sets {
 		if s.Type != dns.TypeRRSIG {
 			continue
 		}
+
 		if byKey == nil {
 			byKey = map[rrsetKey]*RRset{}
 		}
@@ -390,6 +412,7 @@ func sign(mem *arena, sets []*RRset) {
 	if byKey == nil {
 		return
 	}
+
 	for _, s := range sets {
 		if s.Type == dns.TypeRRSIG {
 			continue

@@ -13,11 +13,13 @@ import (
 func (f *fileParser) parseDirective(e *entry) error {
 	at, args := filePosition{f.file, e.line}, texts(e.words)
 	f.report(e, nil)
+
 	switch directive := strings.ToUpper(args[0]); directive {
 	case "$TTL":
 		if len(args) != 2 {
 			return at.fault(directive, "must be followed by one TTL")
 		}
+
 		seconds, ok := parseTTL(strings.ToUpper(args[1]))
 		if f.ttl = (defaultTTL{seconds, true, true}); !ok {
 			return at.fault(args[1], notTTL)
@@ -27,6 +29,7 @@ func (f *fileParser) parseDirective(e *entry) error {
 		if len(args) != 2 {
 			return at.fault(directive, "must be followed by one name")
 		}
+
 		origin, err := f.absoluteName(args[1])
 		if err != nil {
 			return at.fault(args[1], err.Error())
@@ -42,7 +45,8 @@ func (f *fileParser) parseDirective(e *entry) error {
 	}
 }
 
-// include parses another file here. Its $ORIGIN, $TTL and last owner do not apply to the rest of this file.
+// include parses the file of an $INCLUDE. The $ORIGIN, $TTL and last owner of that file do not apply to the
+// rest of this one.
 func (f *fileParser) include(at filePosition, args []string) error {
 	if f.withoutFile {
 		return at.fault("$INCLUDE", "is only possible in a zone file")
@@ -50,10 +54,12 @@ func (f *fileParser) include(at filePosition, args []string) error {
 	if len(args) != 1 && len(args) != 2 {
 		return at.fault("$INCLUDE", "must be followed by a file, and optionally an origin")
 	}
+
 	name, origin := args[0], f.origin
 	if !filepath.IsLocal(name) || slices.Contains(strings.Split(name, "/"), "..") {
 		return at.fault(name, "$INCLUDE must be a relative path without .., below the directory of the zone file")
 	}
+
 	if len(args) == 2 {
 		wire, err := f.absoluteName(args[1])
 		if err != nil {
@@ -61,6 +67,7 @@ func (f *fileParser) include(at filePosition, args []string) error {
 		}
 		origin = Name(wire)
 	}
+
 	rel := path.Join(f.dir, name)
 	shown := filepath.Join(f.root, rel)
 	if slices.Contains(f.includedBy, shown) {
@@ -69,10 +76,12 @@ func (f *fileParser) include(at filePosition, args []string) error {
 	if len(f.includedBy) > maxInclude {
 		return at.fault(name, fmt.Sprintf("files include each other more than %d levels deep", maxInclude))
 	}
+
 	data, err := f.open(shown, f.root)
 	if err != nil {
 		return at.fault(name, fileError(err))
 	}
+
 	sub := &fileParser{
 		collector: f.collector, file: shown, dir: path.Dir(rel), includedBy: append(slices.Clone(f.includedBy), shown),
 		origin: origin, ttl: f.ttl,
@@ -92,11 +101,13 @@ func (f *fileParser) generate(at filePosition, text string) error {
 		if line, err = g.next(); line == "" {
 			break
 		}
+
 		if f.generated += len(line); f.withoutFile && f.generated > maxGeneratedText {
 			return at.fault("$GENERATE", fmt.Sprintf("makes more than %d MiB of text", maxGeneratedText>>20))
 		}
 		f.parseEntries(scanner{file: f.file, text: line, line: at.line})
 	}
+
 	if err != nil {
 		return at.fault("$GENERATE", err.Error())
 	}
@@ -117,10 +128,12 @@ func newGenerator(entry string) (*generator, error) {
 	if strings.Contains(entry, "\n") {
 		return nil, fmt.Errorf("must be on one line")
 	}
+
 	fields := strings.Fields(entry)
 	if len(fields) < 4 {
 		return nil, fmt.Errorf("must be $GENERATE START-END[/STEP] OWNER TYPE RDATA")
 	}
+
 	bad := fmt.Errorf("invalid range %q: must be START-END[/STEP] with at most %d steps", fields[1], maxGenerated)
 	between, stepText, stepped := strings.Cut(fields[1], "/")
 	from, to, ok := strings.Cut(between, "-")
@@ -132,6 +145,7 @@ func newGenerator(entry string) (*generator, error) {
 	if !stepped {
 		numbers = numbers[:2]
 	}
+
 	for _, n := range numbers {
 		value, err := strconv.ParseUint(n.text, 10, 31)
 		if err != nil || !ok {
@@ -139,9 +153,11 @@ func newGenerator(entry string) (*generator, error) {
 		}
 		*n.into = int64(value)
 	}
+
 	if g.step == 0 || g.end < g.number || (g.end-g.number)/g.step >= maxGenerated {
 		return nil, bad
 	}
+
 	_, rest, _ := strings.Cut(entry, fields[1])
 	g.template = strings.TrimLeft(rest, " \t")
 	return g, nil
@@ -152,6 +168,7 @@ func (g *generator) next() (string, error) {
 	if g.number > g.end {
 		return "", nil
 	}
+
 	var line []byte
 	for rest := g.template; rest != ""; {
 		switch {
@@ -169,6 +186,7 @@ func (g *generator) next() (string, error) {
 			line, rest = append(line, rest[0]), rest[1:]
 		}
 	}
+
 	if line[0] == '$' {
 		return "", fmt.Errorf("cannot generate directives")
 	}
@@ -176,15 +194,18 @@ func (g *generator) next() (string, error) {
 	return string(append(line, '\n')), nil
 }
 
-// value expands $ or ${OFFSET[,WIDTH[,BASE]]} at the start of the text. It returns the result, and the length of the replaced part.
+// value expands $ or ${OFFSET[,WIDTH[,BASE]]} at the start of the text. It returns the result, and the length of the
+// replaced part.
 func (g *generator) value(text string) (string, int, error) {
 	if !strings.HasPrefix(text, "${") {
 		return strconv.FormatInt(g.number, 10), 1, nil
 	}
+
 	end := strings.IndexByte(text, '}')
 	if end < 0 {
 		return "", 0, fmt.Errorf("%q: ${ without }", text)
 	}
+
 	modifier := text[:end+1]
 	bad := fmt.Errorf("invalid %q: must be ${OFFSET,WIDTH,BASE} with BASE d, o, x or X", modifier)
 	parts := strings.Split(text[2:end], ",")
@@ -192,6 +213,7 @@ func (g *generator) value(text string) (string, int, error) {
 	if err != nil || len(parts) > 3 || g.number+offset < 0 {
 		return "", 0, bad
 	}
+
 	width, base := uint64(0), "d"
 	if len(parts) > 1 {
 		if width, err = strconv.ParseUint(parts[1], 10, 8); err != nil {
@@ -201,8 +223,10 @@ func (g *generator) value(text string) (string, int, error) {
 	if len(parts) > 2 {
 		base = parts[2]
 	}
+
 	if len(base) != 1 || !strings.Contains("doxX", base) {
 		return "", 0, bad
 	}
+
 	return fmt.Sprintf("%0*"+base, int(width), g.number+offset), len(modifier), nil
 }

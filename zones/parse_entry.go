@@ -40,12 +40,14 @@ func (f *fileParser) parseBytes(data []byte) {
 		f.addFault(filePosition{file: f.file}.fault("", err.Error()))
 		return
 	}
+
 	if saved != "" && f.onEntry != nil {
 		f.onEntry(Entry{File: f.file, Line: 1, Saved: saved})
 	}
 	if saved == "" && f.onEntry != nil && bytes.IndexByte(data, '\r') >= 0 {
 		f.onEntry(Entry{File: f.file, Line: 1, CR: true})
 	}
+
 	if !strings.HasSuffix(text, "\n") {
 		text += "\n"
 	}
@@ -61,8 +63,8 @@ func (f *fileParser) parseEntries(s scanner) {
 		case !more:
 			return
 		case err != nil:
-		case f.strict && checkPlain(e.words) != nil:
-			err = filePosition{f.file, e.line}.fault("", checkPlain(e.words).Error())
+		case f.strict && checkASCII(e.words) != nil:
+			err = filePosition{f.file, e.line}.fault("", checkASCII(e.words).Error())
 		case !e.inheritsOwner && strings.HasPrefix(e.words[0].Text, "$"):
 			err = f.parseDirective(&e)
 		default:
@@ -82,33 +84,40 @@ func (f *fileParser) parseRecord(e *entry) error {
 		}
 		f.owner, words = f.ownerName(owner), words[1:]
 	}
+
 	switch {
 	case f.badOwner:
 		return nil
 	case f.owner == "":
 		return at.fault("", "record without a name, and no earlier record to take it from")
 	}
+
 	h, words, err := f.parseHeader(e, words)
 	if err != nil {
 		return err
 	}
-	if err := f.checkPlace(f.owner, h.typ, at, nil); err != nil {
+
+	if err := f.checkOwnerAndType(f.owner, h.typ, at, nil); err != nil {
 		return err
 	}
 	if err := checkHINFO(h.typ, words); f.strict && err != nil {
 		return at.fault("", err.Error())
 	}
+
 	data, err := rdata.Parse(h.typ, words, string(f.origin))
 	if err == nil && (h.typ == dns.TypeNSEC3 || h.typ == dns.TypeNSEC3PARAM) {
 		err = checkRData(h.typ, []byte(data))
 	}
 	if err != nil {
-		f.ttl.known = f.ttl.known || h.typ == dns.TypeSOA // a valid SOA would have given a TTL: do not report that the TTL is missing
+		// A valid SOA would have given a TTL, so do not report that the TTL is missing.
+		f.ttl.known = f.ttl.known || h.typ == dns.TypeSOA
 		return f.dataFault(e, h.typ, words, err)
 	}
+
 	if h.ttl, err = f.ttlOf(h, data, at); err != nil {
 		return err
 	}
+
 	f.warnSuspicious(e, h.typ, words)
 	if err := f.add(f.owner, h.typ, f.validTTL(f.owner, h.ttl, at), []byte(data), at); err != nil {
 		return err
@@ -147,6 +156,7 @@ func (f *fileParser) parseHeader(e *entry, words []rdata.Word) (h header, data [
 			return h, words[i+1:], nil
 		}
 	}
+
 	return h, nil, filePosition{f.file, e.line}.fault(e.words[0].Text, e.explain("", "record without type and data"))
 }
 
@@ -183,17 +193,19 @@ func parseTTL(s string) (seconds uint32, ok bool) {
 			}
 			continue
 		}
+
 		if i == 0 || s[i-1] > '9' {
 			return 0, false
 		}
 		total, number = total+unit*number, 0
 	}
+
 	total += number
 	return uint32(total), s != "" && total <= math.MaxUint32
 }
 
-// ttlOf returns the TTL of a record. If the SOA has no TTL, and no $TTL comes before it, the minimum field of the SOA applies, as in
-// old zone files (RFC 1035 section 3.3.13, RFC 2308 section 4).
+// ttlOf returns the TTL of a record. If the SOA has no TTL, and no $TTL comes before it, the minimum field of the SOA
+// applies, as in old zone files (RFC 1035 section 3.3.13, RFC 2308 section 4).
 func (f *fileParser) ttlOf(h header, data string, at filePosition) (uint32, error) {
 	switch {
 	case h.hasTTL && !f.ttl.directive:
@@ -217,17 +229,20 @@ func (f *fileParser) dataFault(e *entry, typ uint16, data []rdata.Word, err erro
 	if ok && wrong.Word < len(data) {
 		token, at.line = data[wrong.Word].Text, e.line+data[wrong.Word].Line
 	}
+
 	if ok && wrong.Field != "" {
 		return at.fault(token, e.explain(token, TypeName(typ)+" "+err.Error()))
 	}
 	return at.fault(token, e.explain(token, TypeName(typ)+": "+err.Error()))
 }
 
-// absoluteName converts a word to a name, and appends the origin to relative names. The next call overwrites the result.
+// absoluteName converts a word to a name, and appends the origin to relative names. The next call
+// overwrites the result.
 func (f *fileParser) absoluteName(word string) ([]byte, error) {
 	if word == "@" {
 		return []byte(f.origin), nil
 	}
+
 	name, wrong := rdata.AppendName(f.collector.nameBuffer[:0], word, string(f.origin))
 	f.collector.nameBuffer = name
 	if wrong != "" {
@@ -241,12 +256,13 @@ func (f *fileParser) report(e *entry, r *Record) {
 	if f.onEntry == nil {
 		return
 	}
+
 	seen := Entry{File: f.file, Line: e.line, Words: texts(e.words), Bare: e.inheritsOwner, Text: e.text}
 	for _, w := range e.words {
 		seen.Quoted = append(seen.Quoted, w.Quoted)
 	}
 	if r != nil {
-		seen.Record = r.library()
+		seen.Record = r.toRR()
 	}
 	f.onEntry(seen)
 }

@@ -48,7 +48,7 @@ func (f *Fault) Error() string {
 // Refused lists the errors that make a zone file invalid.
 type Refused struct {
 	Origin Name
-	Faults []*Fault // in the order of the file; of very many, only the first ones
+	Faults []*Fault // in the order of the file; parsing stops after 100 errors
 }
 
 // Error returns the first error, and the number of others.
@@ -72,6 +72,7 @@ func (c *collector) addFault(err error) {
 	if err == nil {
 		return
 	}
+
 	fault, ok := errors.AsType[*Fault](err)
 	if !ok {
 		fault = &Fault{Reason: err.Error()}
@@ -96,7 +97,7 @@ type Warning struct {
 	Line   int // from 1; 0: the whole file
 	Text   string
 	Strict bool // BIND, Knot or NSD rejects the file because of this problem
-	Idle   bool // the warning is about a policy without addresses, which package lint judges with more knowledge
+	Idle   bool // the warning is about a policy without effect; package lint has a more exact check for this
 }
 
 // String returns the position of the warning, if it has one, and its text.
@@ -116,11 +117,11 @@ func (c *collector) recordFault(owner Name, at filePosition, reason string, args
 
 // addSetFault adds an error about an RRset.
 func (c *collector) addSetFault(s *RRset, reason string, args ...any) {
-	c.addFault(c.recordFault(s.Owner, c.placeOf(s), reason, args...))
+	c.addFault(c.recordFault(s.Owner, c.positionOf(s), reason, args...))
 }
 
-// placeOf returns the position of the first record of an RRset.
-func (c *collector) placeOf(s *RRset) filePosition {
+// positionOf returns the position of the first record of an RRset.
+func (c *collector) positionOf(s *RRset) filePosition {
 	return c.index.find(s.Owner, s.Type, s.Covers()).firstPosition
 }
 
@@ -128,7 +129,8 @@ func (c *collector) warn(at filePosition, text string, args ...any) {
 	c.addWarning(at, Warning{}, text, args)
 }
 
-// suspect reports a record that is probably not read as its author meant it.
+// suspect reports a record that the parser probably does not read as its author intended. This is an error in strict
+// mode, and otherwise a warning.
 func (c *collector) suspect(at filePosition, w Warning, text string, args ...any) {
 	if c.strict {
 		c.addFault(at.fault("", fmt.Sprintf(text, args...)))

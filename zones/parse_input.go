@@ -28,11 +28,13 @@ func (in *input) read(now time.Time, into []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
 	stamp := watch.StampOfFile(f) // before reading, so that later changes show
+
 	if int64(cap(into)) < info.Size()+bytes.MinRead {
 		into = make([]byte, 0, info.Size()+bytes.MinRead)
 	}
@@ -40,6 +42,7 @@ func (in *input) read(now time.Time, into []byte) ([]byte, error) {
 	if _, err := data.ReadFrom(f); err != nil {
 		return nil, err
 	}
+
 	in.stamp, in.sum = stamp, sha256.Sum256(data.Bytes())
 	return data.Bytes(), nil
 }
@@ -56,15 +59,18 @@ func (in *input) open() (*os.File, error) {
 		}
 		return os.Open(in.path)
 	}
+
 	root, err := os.OpenRoot(in.root)
 	if err != nil {
 		return nil, err
 	}
 	defer root.Close()
+
 	rel, err := filepath.Rel(in.root, in.path)
 	if err != nil {
 		return nil, err
 	}
+
 	info, err := root.Stat(rel)
 	if err != nil {
 		return nil, err
@@ -75,8 +81,8 @@ func (in *input) open() (*os.File, error) {
 	return root.Open(rel)
 }
 
-// isUnchanged reports whether the file has the same stamp. It does not read the file, so it may return false although the content is
-// the same.
+// isUnchanged reports whether the file has the same stamp. It does not read the file, so it may return false although
+// the content is the same.
 func (in *input) isUnchanged() bool {
 	if in.stamp == (watch.Stamp{}) || !in.stamp.Old(time.Unix(0, in.readAt)) {
 		return false

@@ -49,11 +49,12 @@ var byteClass = func() (does [256]uint8) {
 	return does
 }()
 
-// next reads the next entry into e, and uses its memory again. At the end it returns false. After an error it continues with the next
-// entry that has an owner.
+// next reads the next entry into e, and reuses the memory of e. At the end of the text it returns false. After an
+// error, the next call continues with the next entry that has an owner.
 func (s *scanner) next(e *entry) (more bool, err error) {
 	*e = entry{words: e.words[:0]}
 	from, depth, open := s.at, 0, scanner{}
+
 	for s.at < len(s.text) {
 		switch s.text[s.at] {
 		case ' ', '\t':
@@ -92,6 +93,7 @@ func (s *scanner) next(e *entry) (more bool, err error) {
 			}
 		}
 	}
+
 	if depth > 0 {
 		return true, s.skipFault(open, "(", "not closed")
 	}
@@ -113,6 +115,7 @@ func (s *scanner) readWord(e *entry) error {
 	if s.text[s.at] == '"' {
 		return s.readQuoted(e)
 	}
+
 	end := s.at
 	for ; byteClass[s.text[end]] != wordEnd; end++ {
 		switch byteClass[s.text[end]] {
@@ -124,13 +127,14 @@ func (s *scanner) readWord(e *entry) error {
 			e.nonASCII = true
 		}
 	}
+
 	e.words = append(e.words, rdata.Word{Text: s.text[s.at:end], Line: s.line - e.line})
 	s.at = end
 	return nil
 }
 
-// readQuoted appends a quoted word, which may have several lines. If other text directly follows such a word, quoted returns an error.
-// Probably a quote is missing, and the records on these lines would be lost.
+// readQuoted appends a quoted word, which may have several lines. It returns an error if other text directly follows a
+// word of several lines. Then a quote is probably missing, and the records on these lines would be lost.
 func (s *scanner) readQuoted(e *entry) error {
 	end, lines := s.at+1, 0
 	for ; end < len(s.text) && s.text[end] != '"'; end++ {
@@ -141,9 +145,11 @@ func (s *scanner) readQuoted(e *entry) error {
 			lines++
 		}
 	}
+
 	if end >= len(s.text) || lines > 0 && (s.text[end+1] == '"' || byteClass[s.text[end+1]] != wordEnd) {
 		return s.skipFault(*s, `"`, "not closed")
 	}
+
 	e.words = append(e.words, rdata.Word{Text: s.text[s.at+1 : end], Quoted: true, Line: s.line - e.line})
 	e.multiline = e.multiline || lines > 0
 	s.at, s.line = end+1, s.line+lines
@@ -160,5 +166,6 @@ func (s *scanner) skipFault(open scanner, token, reason string) error {
 			break
 		}
 	}
+
 	return filePosition{s.file, open.line}.fault(token, reason)
 }

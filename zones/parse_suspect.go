@@ -30,22 +30,27 @@ func (f *fileParser) warnSuspicious(e *entry, typ uint16, data []rdata.Word) {
 	if !e.nonASCII && !e.multiline && e.comment == "" && !isText(typ) {
 		return
 	}
+
 	for _, w := range e.words {
 		at := filePosition{f.file, e.line + w.Line}
 		if sign := unusualCharacter(w); e.nonASCII && sign != "" {
-			f.warnStrict(at, "%q contains %s, which is read as part of the word: replace it by the plain character", w.Text, sign)
+			f.warnStrict(at, "%q contains %s, which is read as part of the word: replace it by the plain character",
+				w.Text, sign)
 			return
 		}
 		if lines := strings.Count(w.Text, "\n"); lines > 0 {
-			f.warnStrict(at, "%q: a quoted text continues for %d more lines: is its closing quote missing?", f.shownOwner(), lines)
+			f.warnStrict(at, "%q: a quoted text continues for %d more lines: is its closing quote missing?",
+				f.shownOwner(), lines)
 			return
 		}
 	}
+
 	if (typ == dns.TypeSVCB || typ == dns.TypeHTTPS) && endsBetweenParameters(e, data) {
 		f.suspect(filePosition{f.file, e.line}, Warning{},
 			"%q: the %s ends at the first semicolon, which starts a comment: separate parameters with blanks",
 			f.shownOwner(), TypeName(typ))
 	}
+
 	if isText(typ) && len(data) > 0 {
 		if wrong := textFault(e, data); wrong != "" {
 			f.suspect(filePosition{f.file, e.line}, Warning{}, "%q: the %s %s", f.shownOwner(), TypeName(typ), wrong)
@@ -79,11 +84,14 @@ func textFault(e *entry, data []rdata.Word) string {
 		return "is in backticks, which are part of it: use double quotes"
 	case len(data) > 1 && first.Quoted && first.Text == "" && !data[1].Quoted:
 		return `starts with two quotes, so its words are joined without blanks: use one`
-	case len(data) > 1 && !first.Quoted && !data[1].Quoted && first.Line == data[1].Line && strings.HasPrefix(strings.ToLower(first.Text), "v="):
+	case len(data) > 1 && !first.Quoted && !data[1].Quoted && first.Line == data[1].Line &&
+		strings.HasPrefix(strings.ToLower(first.Text), "v="):
 		return "has several words, which are joined without blanks: put the text in quotes"
 	}
+
 	for _, w := range data {
-		if _, isType := rdata.Type(w.Text); isType && w.Line > first.Line && !w.Quoted && w.Text == strings.ToUpper(w.Text) {
+		_, isType := rdata.Type(w.Text)
+		if isType && w.Line > first.Line && !w.Quoted && w.Text == strings.ToUpper(w.Text) {
 			return "seems to contain another record: is a closing parenthesis missing?"
 		}
 	}
@@ -108,6 +116,7 @@ func (e *entry) explain(word, reason string) string {
 			return fmt.Sprintf("%s; it contains %s instead of a plain one", reason, sign)
 		}
 	}
+
 	for _, look := range []struct{ begins, has, what string }{
 		{begins: "<<<<<<<", what: "a merge conflict marker"},
 		{begins: "|||||||", what: "a merge conflict marker"},
@@ -123,6 +132,7 @@ func (e *entry) explain(word, reason string) string {
 			return reason + ": this looks like " + look.what
 		}
 	}
+
 	for _, text := range []string{e.text, word} {
 		if strings.HasPrefix(text, "#") || strings.HasPrefix(text, "//") {
 			return reason + ": this looks like a comment, which starts with ; in a zone file"
@@ -131,7 +141,7 @@ func (e *entry) explain(word, reason string) string {
 	return reason
 }
 
-// explainType describes a word that is in the place of a type, but is none.
+// explainType returns the error text for a word that should be a record type, but is not.
 func (e *entry) explainType(word string) string {
 	const reason = "unknown record type"
 	switch word {
@@ -142,6 +152,7 @@ func (e *entry) explainType(word string) string {
 	case "ANAME":
 		return reason + ": did you mean ALIAS?"
 	}
+
 	if explained := e.explain(word, reason); explained != reason {
 		return explained
 	}

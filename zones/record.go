@@ -12,8 +12,8 @@ import (
 	"leeward/zones/internal/rdata"
 )
 
-// TypeALIAS is the type of ALIAS records, which give their owner the addresses of another name. Number and format are those of
-// PowerDNS. The number is from the private range (RFC 6895 section 3.1).
+// TypeALIAS is the type of ALIAS records, which give their owner the addresses of another name. PowerDNS uses the same
+// number and format. The number is from the private range (RFC 6895 section 3.1).
 const TypeALIAS = 65401
 
 // TypeName returns the mnemonic of a type, or TYPE65280 (RFC 3597 section 5) if it has none.
@@ -22,7 +22,8 @@ func TypeName(t uint16) string { return rdata.Name(t) }
 // ParseType parses a mnemonic in any case, or TYPE65280.
 func ParseType(s string) (t uint16, ok bool) { return rdata.Type(s) }
 
-// Record is a record in wire form, with uncompressed names (RFC 3597 section 4). Records with different letter case are not equal.
+// Record is a record in wire form, with uncompressed names (RFC 3597 section 4). Records with different letter case
+// are not equal.
 type Record struct {
 	Owner Name // with the case of the zone
 	Type  uint16
@@ -30,15 +31,18 @@ type Record struct {
 	RData string
 }
 
-// Unpack parses the record at an offset of a message, and returns its class and end. Without rdata, a record is valid only if its class
-// is not IN, as in updates (RFC 2136 section 2.5).
+// Unpack parses the record at an offset of a message, and returns its class and end. Without rdata, a record is valid
+// only if its class is not IN, as in updates (RFC 2136 section 2.5).
 func Unpack(msg []byte, at int) (r Record, class uint16, end int, err error) {
 	owner, size := rdata.UnpackName(msg, at)
 	at += size
 	if size < 0 || at+10 > len(msg) {
 		return r, 0, 0, errors.New("truncated record, or invalid owner")
 	}
-	r.Owner, r.Type, class, r.TTL = Name(owner), binary.BigEndian.Uint16(msg[at:]), binary.BigEndian.Uint16(msg[at+2:]), binary.BigEndian.Uint32(msg[at+4:])
+
+	r.Owner, r.Type = Name(owner), binary.BigEndian.Uint16(msg[at:])
+	class, r.TTL = binary.BigEndian.Uint16(msg[at+2:]), binary.BigEndian.Uint32(msg[at+4:])
+
 	from := at + 10
 	end = from + int(binary.BigEndian.Uint16(msg[at+8:]))
 	switch {
@@ -53,8 +57,8 @@ func Unpack(msg []byte, at int) (r Record, class uint16, end int, err error) {
 	return r, class, end, nil
 }
 
-// identity has the fields that DNS compares to find equal records. It ignores the TTL, and the case of names (RFC 2181 section 5, RFC
-// 4343).
+// identity has the fields that DNS compares to find equal records. It ignores the TTL, and the case of names (RFC 2181
+// section 5, RFC 4343).
 type identity struct {
 	owner Name
 	typ   uint16
@@ -108,7 +112,8 @@ func checkRData(t uint16, data []byte) error {
 		return err
 	}
 	if (t == dns.TypeNSEC3 || t == dns.TypeNSEC3PARAM) && binary.BigEndian.Uint16(data[2:]) > maxIterations {
-		return fmt.Errorf("more than %d iterations of its hash, which would slow down each negative answer", maxIterations)
+		return fmt.Errorf("more than %d iterations of its hash, which would slow down each negative answer",
+			maxIterations)
 	}
 	return nil
 }
@@ -119,13 +124,14 @@ const maxIterations = 2500
 // nameSize returns the size of the name at the start of wire data, or -1 if there is none.
 func nameSize(wire []byte) int { return rdata.NameSize(wire) }
 
-// canonical returns the rdata with all names in lower case. Two records of an RRset are equal if canonical returns the same for both.
+// canonical returns the rdata with all names in lower case. Two records of an RRset are equal if canonical returns the
+// same for both.
 func canonical(t uint16, data []byte) string {
 	return string(lowerNames(t, data, func(bool) bool { return true }))
 }
 
-// Canonical returns the rdata of a record with all names in lower case. Two records of an RRset are equal if Canonical returns the same
-// for both.
+// Canonical returns the rdata of a record with all names in lower case. Two records of an RRset are equal if Canonical
+// returns the same for both.
 func Canonical(typ uint16, data string) string {
 	if !rdata.HasNames(typ) {
 		return data
@@ -133,17 +139,19 @@ func Canonical(typ uint16, data string) string {
 	return canonical(typ, []byte(data))
 }
 
-// canonicalForm returns the rdata as signatures and digests cover it. Only older types have their names in lower case (RFC 4034 section
-// 6.2, RFC 6840 section 5.1, RFC 3597 section 7). The result may be the argument itself.
+// canonicalForm returns the rdata in the form that signatures and digests cover. In this form, only older types have
+// their names in lower case (RFC 4034 section 6.2, RFC 6840 section 5.1, RFC 3597 section 7). The result may be the
+// argument itself.
 func canonicalForm(t uint16, data []byte) []byte {
 	return lowerNames(t, data, func(old bool) bool { return old })
 }
 
-// lowerNames returns the rdata with names in lower case. The function selects these names.
+// lowerNames returns the rdata with names in lower case. It changes only the names for which the function returns true.
 func lowerNames(t uint16, data []byte, which func(old bool) bool) []byte {
 	if !rdata.HasNames(t) {
 		return data
 	}
+
 	data = bytes.Clone(data)
 	rdata.Names(t, data, func(name []byte, old bool) {
 		if which(old) {
@@ -161,6 +169,7 @@ func sameRData(t uint16, a, b []byte) bool {
 	case bytes.Equal(a, b):
 		return true
 	}
+
 	for i := range a {
 		if a[i] != b[i] && (a[i]|0x20 != b[i]|0x20 || !isUpper(a[i]&^0x20)) {
 			return false
@@ -169,9 +178,9 @@ func sameRData(t uint16, a, b []byte) bool {
 	return canonical(t, a) == canonical(t, b)
 }
 
-// eachTarget visits the names to which an NS, MX, SRV, SVCB or HTTPS RRset refers, in lower case. It skips the root, which means "none"
-// (RFC 7505, RFC 2782). In SVCB and HTTPS records with a priority above 0, the root means the owner (RFC 9460 section 2.5.2), so it
-// visits the owner. The visitor must not change the name.
+// eachTarget visits the names to which an NS, MX, SRV, SVCB or HTTPS RRset refers, in lower case. It skips the root,
+// which means "none" (RFC 7505, RFC 2782). In SVCB and HTTPS records with a priority above 0, the root means the owner
+// (RFC 9460 section 2.5.2), so it visits the owner. The visitor must not change the name.
 func eachTarget(s *RRset, visit func(target []byte)) {
 	at := 0 // offset of the target
 	switch s.Type {
@@ -183,6 +192,7 @@ func eachTarget(s *RRset, visit func(target []byte)) {
 	default:
 		return
 	}
+
 	for data := range s.All() {
 		name := data[at : at+nameSize(data[at:])] // valid: checked when the record was read
 		switch {
@@ -202,18 +212,25 @@ func coveredType(t uint16, rdata []byte) uint16 {
 	return binary.BigEndian.Uint16(rdata)
 }
 
-// isMeta reports whether no zone can have records of a type (RFC 6895 section 3.1).
+// isMeta reports whether a type is reserved or occurs only in messages, and so never in a zone (RFC 6895 section 3.1).
 func isMeta(t uint16) bool { return t == 0 || t == dns.TypeOPT || t >= 128 && t <= 255 }
 
-// library returns the record in the form of the dns library, as an unknown type if the library cannot parse it.
-func (r *Record) library() dns.RR {
+// toRR returns the record as a dns.RR. If package dns cannot parse the rdata, the result has the form for
+// unknown types.
+func (r *Record) toRR() dns.RR {
 	wire := binary.BigEndian.AppendUint16([]byte(r.Owner), r.Type)
 	wire = binary.BigEndian.AppendUint16(wire, dns.ClassINET)
 	wire = binary.BigEndian.AppendUint32(wire, r.TTL)
 	rr, _, err := dns.UnpackRR(appendRecord(wire, []byte(r.RData)), 0)
 	if err != nil {
 		return &dns.RFC3597{
-			Hdr:   dns.RR_Header{Name: r.Owner.String(), Rrtype: r.Type, Class: dns.ClassINET, Ttl: r.TTL, Rdlength: uint16(len(r.RData))},
+			Hdr: dns.RR_Header{
+				Name:     r.Owner.String(),
+				Rrtype:   r.Type,
+				Class:    dns.ClassINET,
+				Ttl:      r.TTL,
+				Rdlength: uint16(len(r.RData)),
+			},
 			Rdata: hex.EncodeToString([]byte(r.RData)),
 		}
 	}

@@ -60,8 +60,8 @@ func (s *RRset) cut() *cut {
 	return &noCut
 }
 
-// Reach returns where the addresses of a steered RRset are, and nil for other RRsets. The records of a steered RRset are in the order
-// of the runs in its Reach, unless it has Targets.
+// Reach returns where the addresses of a steered RRset are, and nil for other RRsets. The records of a steered RRset
+// are in the order of the runs in its Reach, unless it has Targets.
 func (s *RRset) Reach() *steering.Reach { return s.existingLinks().reach }
 
 // Hints returns the uplinks of the address hints in an SVCB or HTTPS RRset. It returns nil if there are no hints,
@@ -74,11 +74,12 @@ func (s *RRset) Signatures() *RRset { return s.existingLinks().signatures }
 // DS returns the DS RRset of a zone cut, given its NS RRset, or nil for an unsigned delegation.
 func (s *RRset) DS() *RRset { return s.cut().ds }
 
-// Glue returns the addresses of the name servers at or below a zone cut, given its NS RRset. A referral needs all of them (RFC 9471).
+// Glue returns the addresses of the name servers at or below a zone cut, given its NS RRset. A referral needs all of
+// them (RFC 9471).
 func (s *RRset) Glue() []*RRset { return s.cut().glue }
 
-// Additional returns RRsets of this zone that a client probably needs next: addresses for NS, MX, SRV, SVCB and HTTPS, and further
-// service records for SVCB and HTTPS. An answer may omit them. They are never steered, and have no Hints.
+// Additional returns RRsets of this zone that a client probably needs next: addresses for NS, MX, SRV, SVCB and HTTPS,
+// and further service records for SVCB and HTTPS. An answer may omit them. They are never steered, and have no Hints.
 func (s *RRset) Additional() []*RRset { return s.existingLinks().additional }
 
 // Covers returns the type that an RRSIG RRset covers, and 0 for any other RRset.
@@ -99,8 +100,8 @@ func (s *RRset) copyTo(to *RRset) *RRset {
 	return to
 }
 
-// records has the packed rdata of an RRset: each record follows its length in two octets, as in a message. A slice for each record
-// would take three times the memory.
+// records has the packed rdata of an RRset: each record follows its length in two octets, as in a message. A slice for
+// each record would take three times the memory.
 type records struct {
 	first    *byte
 	size     uint32 // octets of all records
@@ -117,7 +118,7 @@ func pack(octets []byte) (r records) {
 	return r
 }
 
-// extend replaces the packed records by octets that have one more record at the end. Its rdata has the given length.
+// extend points r to octets, which contain its records and one more at the end. length is the size of the new rdata.
 func (r *records) extend(octets []byte, length int) {
 	r.first, r.size = unsafe.SliceData(octets), uint32(len(octets))
 	if r.count++; r.count == 1 {
@@ -138,8 +139,8 @@ func (r *records) octets() []byte { return unsafe.Slice(r.first, r.size) }
 // Len returns the number of records, at least 1.
 func (r *records) Len() int { return int(r.count) }
 
-// RData returns the rdata of a record in wire form, with uncompressed names (RFC 3597 section 4). The caller must not change it. To
-// read several records, use From, because RData may have to skip all earlier ones.
+// RData returns the rdata of a record in wire form, with uncompressed names (RFC 3597 section 4). The caller must not
+// change it. To read several records, use From, because RData may have to skip all earlier ones.
 func (r *records) RData(i int) []byte {
 	at := r.From(i)
 	return at.Next()
@@ -151,6 +152,7 @@ func (r *records) From(i int) Cursor {
 	if r.eachSize > 0 {
 		return Cursor{rest[i*(2+int(r.eachSize)):]}
 	}
+
 	c := Cursor{rest}
 	for range i {
 		c.Next()
@@ -172,8 +174,8 @@ func (r *records) All() iter.Seq[[]byte] {
 // Cursor reads one record after another.
 type Cursor struct{ rest []byte }
 
-// NextSized returns the next record as in a message: the length of the rdata in two octets, then the rdata. There must be a next
-// record.
+// NextSized returns the next record as in a message: the length of the rdata in two octets, then the rdata. There must
+// be a next record.
 func (c *Cursor) NextSized() []byte {
 	end := 2 + int(binary.BigEndian.Uint16(c.rest))
 	sized := c.rest[:end:end]
@@ -192,7 +194,7 @@ func (c *Cursor) Next() []byte {
 	return rdata
 }
 
-// clone returns a copy of an RRset in its own memory. So the chunks of the original can be freed.
+// clone returns a copy of an RRset in its own memory, so that the chunks of the original can be freed.
 func (s *RRset) clone() *RRset {
 	fresh := s.copyTo(&RRset{})
 	fresh.Owner = Name(strings.Clone(string(s.Owner)))
@@ -235,12 +237,13 @@ func (s *RRset) equal(other *RRset) bool {
 	return s.Signatures().equal(other.Signatures())
 }
 
-// Is reports whether the RRset has exactly these records, which may contain duplicates.
+// Is reports whether the RRset has exactly the given records. The sequence may contain duplicates.
 func (s *RRset) Is(rdata iter.Seq[string]) bool {
 	want := map[string]bool{}
 	for r := range rdata {
 		want[canonical(s.Type, []byte(r))] = true
 	}
+
 	for have := range s.All() {
 		if !want[canonical(s.Type, have)] {
 			return false
@@ -259,11 +262,12 @@ func (s *RRset) Contains(rdata []byte) bool {
 	return false
 }
 
-// Without appends the rdata of an NSEC or NSEC3, and clears the given types in its bitmaps. The types must be lower than RRSIG, so that
-// the bitmaps keep their size.
+// Without appends the rdata of an NSEC or NSEC3, and clears the given types in its bitmaps. The types must be lower
+// than RRSIG, so that the bitmaps keep their size.
 func (s *RRset) Without(to []byte, types ...uint16) []byte {
 	start := len(to)
 	to = append(to, s.RData(0)...)
+
 	bitmaps := to[start:][bitmapsOffset(s.Type, to[start:]):]
 	for len(bitmaps) > 0 {
 		for _, t := range types {
@@ -285,8 +289,8 @@ func bitmapsOffset(rrtype uint16, rdata []byte) int {
 	return nameSize(rdata)
 }
 
-// SignedElsewhere reports whether the file has a signature for this DNSKEY, CDS or CDNSKEY RRset, made with a key that is kept offline.
-// Leeward signs the rest of the zone.
+// SignedElsewhere reports whether the file has a signature for this DNSKEY, CDS or CDNSKEY RRset, made with a key that
+// is kept offline. Leeward signs the rest of the zone.
 func (s *RRset) SignedElsewhere() bool {
 	return (s.Type == dns.TypeDNSKEY || s.Type == dns.TypeCDS || s.Type == dns.TypeCDNSKEY) && s.Signatures() != nil
 }

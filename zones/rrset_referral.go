@@ -17,9 +17,10 @@ func (s *RRset) delegate(ds *RRset, glue []*RRset) {
 	both.referral = packReferral(s)
 }
 
-// Ready has records in the form of a message. Only the compression pointers (RFC 1035 section 4.1.4) are missing, because they depend
-// on the position in the message. Instead, Octets has offsets from the first record of the referral, or from the owner's name if the
-// bit FromOwner is set. Ready is immutable.
+// Ready contains records in the form that they have in a message. Only the compression pointers (RFC 1035
+// section 4.1.4) are missing, because they depend on the position in the message. Where a pointer belongs, Octets has
+// an offset. It counts from the first record of the referral, or from the owner's name if the bit FromOwner is set.
+// Ready is immutable.
 type Ready struct {
 	Octets   []byte
 	Pointers []byte // positions in Octets where a pointer belongs, 2 octets each
@@ -34,15 +35,16 @@ const maxReferral = 1024
 
 // referral is the common part of all referrals to a zone cut, in one piece of memory.
 type referral struct {
-	octets             []byte // NS records, address records, pointers of the NS records, pointers of the address records
+	octets             []byte // NS records, address records, then the pointers of both in the same order
 	serverOctets, size uint16 // size of the NS records, and of all records; size is 0 if nothing is prepared
 	serverPointers     uint16 // size of the pointers in NS records
 	servers, addresses uint16 // number of records
 }
 
-// Referral returns the NS records of a zone cut, given its NS RRset, and the addresses in Glue and Additional. Their names are
-// compressed for a question at or below the cut. Do not use them if Result.Below is set, because the question may allow better
-// compression. Referral returns false if one of these RRsets is signed, or if the referral is larger than maxReferral.
+// Referral returns the prepared referral of a zone cut, given its NS RRset: the NS records, and the addresses from Glue
+// and Additional. Their names are compressed for a question at or below the cut. Do not use them if Result.Below is
+// set, because the question may allow better compression. Referral returns false if one of these RRsets is signed, or
+// if the referral is larger than maxReferral.
 func (s *RRset) Referral() (servers, addresses Ready, ok bool) {
 	r := &s.cut().referral
 	records, pointers := r.octets[:r.size], r.octets[r.size:]
@@ -61,7 +63,7 @@ type referralWriter struct {
 // writtenName is a lower-case name that pointers can lead to.
 type writtenName struct {
 	name       Name
-	nameOffset uint16 // offset of the name, in the form that stands for a pointer in Ready.Octets
+	nameOffset uint16 // offset of the name, encoded as in Ready.Octets
 }
 
 // packReferral prepares the referral to the zone cut of an NS RRset.
@@ -70,8 +72,10 @@ func packReferral(ns *RRset) (r referral) {
 	for name := ns.Owner.Lower(); name != Root; name = name.parent() {
 		w.names = append(w.names, writtenName{name, FromOwner | uint16(len(ns.Owner)-len(name))})
 	}
+
 	w.put(ns)
 	r.servers, r.serverOctets, r.serverPointers = ns.count, uint16(len(w.octets)), uint16(len(w.pointers))
+
 	w.start = len(w.octets)
 	for _, s := range slices.Concat(ns.Glue(), ns.Additional()) {
 		if s.Signatures() != nil {
@@ -80,6 +84,7 @@ func packReferral(ns *RRset) (r referral) {
 		w.put(s)
 		r.addresses += s.count
 	}
+
 	if len(w.octets) > maxReferral || ns.Signatures() != nil {
 		return referral{}
 	}
@@ -93,10 +98,12 @@ func (w *referralWriter) put(s *RRset) {
 		if len(w.octets) > maxReferral {
 			return
 		}
+
 		w.putName(s.Owner)
 		w.octets = binary.BigEndian.AppendUint16(w.octets, s.Type)
 		w.octets = binary.BigEndian.AppendUint16(w.octets, dns.ClassINET)
 		w.octets = binary.BigEndian.AppendUint32(w.octets, s.TTL)
+
 		w.octets = append(w.octets, 0, 0)
 		at := len(w.octets)
 		if s.Type == dns.TypeNS {
@@ -117,6 +124,7 @@ func (w *referralWriter) putName(name Name) {
 			w.octets = binary.BigEndian.AppendUint16(w.octets, w.names[i].nameOffset)
 			return
 		}
+
 		w.names = append(w.names, writtenName{lower, uint16(len(w.octets))})
 		w.octets = append(w.octets, name[:1+int(name[0])]...)
 	}

@@ -33,20 +33,20 @@ func (f families) other(s *RRset) *RRset {
 	return f.a
 }
 
-// Targets has the answers of a CNAME or ALIAS whose policy has hosts=. The RRset itself keeps the record as written,
-// and its Reach has a run for each entry of the list. Targets is immutable.
+// Targets contains the possible answers of a CNAME or ALIAS whose policy has hosts=. The RRset itself keeps the record
+// as written, and its Reach has a run for each entry of the list. Targets is immutable.
 type Targets struct {
-	names        []*RRset // by run: the CNAME to its host; nil for an address
-	own          families // the addresses in the list, steered among themselves
+	names        []*RRset // for each run, the CNAME to its host; nil if the run is an address
+	own          families // the addresses in hosts=; steering chooses among them as among other addresses
 	fallback     families
 	fallbackName *RRset
 }
 
-// Targets returns what a CNAME or ALIAS may be replaced by, or nil if it is not steered.
+// Targets returns the possible answers of a steered CNAME or ALIAS, and nil for other RRsets.
 func (s *RRset) Targets() *Targets { return s.existingLinks().targets }
 
-// Of returns the RRset that answers a question, by a choice of the reach. This is a CNAME, addresses of the type in the
-// question, or nil for no data. For a host, Of also returns its service.
+// Of returns the RRset that answers a question after steering has made the choice c. The result is a CNAME, addresses
+// of the type in the question, or nil for no data. If a host was chosen, Of also returns its service.
 func (t *Targets) Of(reach *steering.Reach, c *steering.Choice, qtype uint16) (*RRset, steering.TargetID) {
 	switch {
 	case c.Row == steering.RowClosed:
@@ -74,13 +74,13 @@ func (t *Targets) hasAddresses() bool {
 	return t != nil && (t.own != families{} || t.fallback != families{})
 }
 
-// HostName returns the name of a host that steering.ParseHost has returned.
+// HostName converts a host from steering.ParseHost to a Name.
 func HostName(host string) Name {
-	name, _ := ParseName(host + ".") // the parser of hosts is the stricter one
+	name, _ := ParseName(host + ".") // cannot fail, because ParseHost is stricter than ParseName
 	return name
 }
 
-// NewAddresses returns the A and the AAAA RRset of some addresses. A family without any has nil.
+// NewAddresses returns the A and the AAAA RRset with these addresses. The RRset of a family without addresses is nil.
 func NewAddresses(owner Name, ttl uint32, addrs []netip.Addr) (a, aaaa *RRset) {
 	var v4, v6 []byte
 	for _, addr := range addrs {
@@ -117,8 +117,8 @@ func appendAddrs(to []netip.Addr, s *RRset) []netip.Addr {
 	return to
 }
 
-// leadsOn reports whether the RRset is a CNAME or an ALIAS.
-func (s *RRset) leadsOn() bool { return s.Type == dns.TypeCNAME || s.Type == TypeALIAS }
+// isAlias reports whether the RRset is a CNAME or an ALIAS.
+func (s *RRset) isAlias() bool { return s.Type == dns.TypeCNAME || s.Type == TypeALIAS }
 
 // services returns the services of a steered RRset.
 func (s *RRset) services() []steering.Service {
@@ -137,6 +137,7 @@ func (s *RRset) AsWritten() *RRset {
 	if reach == nil || reach.Fallback().From == reach.Fallback().To {
 		return s
 	}
+
 	var octets []byte
 	for i := range s.Len() {
 		if i < int(reach.Fallback().From) || i >= int(reach.Fallback().To) {
@@ -151,13 +152,14 @@ func (s *RRset) hasFallbackName() bool {
 	return s.Reach() != nil && s.Targets() == nil && s.Reach().Policy() != nil && s.Reach().Policy().FallbackName != nil
 }
 
-// steerLabel is the first label of TXT records with a steering policy. RFC 8552 requires the underscore. The nearest policy at or above
-// a name applies to it, within its zone.
+// steerLabel is the first label of TXT records with a steering policy. RFC 8552 requires the underscore. The nearest
+// policy at or above a name applies to it, within its zone.
 const steerLabel = "\x06_steer"
 
 // isSteer reports whether an RRset is a steering policy, and returns the highest name that the policy applies to.
 func (s *RRset) isSteer() (below Name, is bool) {
-	if s.Type != dns.TypeTXT || len(s.Owner) <= len(steerLabel) || !strings.EqualFold(string(s.Owner[:len(steerLabel)]), steerLabel) {
+	if s.Type != dns.TypeTXT || len(s.Owner) <= len(steerLabel) ||
+		!strings.EqualFold(string(s.Owner[:len(steerLabel)]), steerLabel) {
 		return "", false
 	}
 	return s.Owner.Lower().parent(), true
@@ -170,7 +172,8 @@ const (
 	ParamIPv6Hint  = 6
 )
 
-// Hints has the uplinks of the addresses in ipv4hint and ipv6hint of an SVCB or HTTPS RRset (RFC 9460 section 7.3). It is immutable.
+// Hints has the uplinks of the addresses in ipv4hint and ipv6hint of an SVCB or HTTPS RRset (RFC 9460 section 7.3).
+// It is immutable.
 type Hints struct {
 	uplinks []steering.UplinkIndex // one for each hint, in the order of the records
 }
@@ -193,8 +196,8 @@ func eachHint(rdata []byte, visit func(netip.Addr)) {
 	}
 }
 
-// ParamsOf returns the parameters in the rdata of an SVCB or HTTPS record. They follow the priority and the target (RFC 9460 section
-// 2.2).
+// ParamsOf returns the parameters in the rdata of an SVCB or HTTPS record. They follow the priority and the target
+// (RFC 9460 section 2.2).
 func ParamsOf(rdata []byte) []byte {
 	return rdata[2+nameSize(rdata[2:]):]
 }
@@ -204,6 +207,7 @@ func NextParam(params []byte) (key uint16, value, rest []byte, ok bool) {
 	if len(params) < 4 {
 		return 0, nil, nil, false
 	}
+
 	end := 4 + int(binary.BigEndian.Uint16(params[2:]))
 	if end > len(params) {
 		return 0, nil, nil, false

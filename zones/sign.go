@@ -25,23 +25,26 @@ type Signing struct {
 	Before *Zone // the previous signed version; nil: none, or unknown
 }
 
-// Sign returns the signed version of a zone. Signatures are made when an answer needs them, and kept in the cache. Sign does not change
-// unready zones, and zones that are signed in their files.
+// Sign returns the signed version of a zone. Signatures are made when an answer needs them, and kept in the cache. Sign
+// does not change unready zones, and zones that are signed in their files.
 //
-// The signed serial is the serial of the file, plus the seconds since the start of 2026 in whole days, so it increases when signatures
-// are renewed. NSEC3 adds half a day, CDS a quarter, and each change of keys 32 days. On the day of a date in a key
-// file, its time of day is added too. All nodes compute the same serial. Two nodes can use one serial for different
-// contents only if a node has missed an edit for more than a day.
+// The signed serial is the serial of the file plus an offset in seconds. The offset grows by one day for each day since
+// the start of 2026, so the serial increases when signatures are renewed. NSEC3 adds half a day, CDS a quarter of a
+// day, and each change of keys 32 days. If a key file has a date that falls on the current day, the time of day of that
+// date is added too. All nodes compute the same serial. Two nodes can use one serial for different contents only if a
+// node has missed an edit for more than a day.
 func (z *Zone) Sign(how Signing) *Zone {
 	if z.soa == nil || z.content.signed {
 		return z
 	}
+
 	if how.Keys.Zone == nil {
 		offset := serialOffset(how.Day, how.Keys, how.NSEC3)
 		unsigned := *z.renumbered(z.serial + offset)
 		unsigned.offset = z.offset + offset
 		return &unsigned
 	}
+
 	signed := *z
 	signed.history, signed.nodes, signed.signer = nil, z.nodes.clone(), newSigner(z, how)
 	apex := newEdit(&signed).ownNode(z.origin)
@@ -49,11 +52,13 @@ func (z *Zone) Sign(how Signing) *Zone {
 	if err := apex.addKeys(z.origin, how.Keys); err != nil {
 		return Unready(z.origin, err.Error())
 	}
+
 	// The NSEC3PARAM of an earlier signer would make secondaries look for a chain that does not exist.
 	apex.sets = slices.DeleteFunc(slices.Clone(apex.sets), func(s *RRset) bool { return s.Type == dns.TypeNSEC3PARAM })
 	if how.NSEC3 {
 		apex.addRecords([]Record{{Owner: z.origin, Type: dns.TypeNSEC3PARAM, RData: nsec3Start[:5]}})
 	}
+
 	signed.signer.elsewhere = apex.signedElsewhereUntil()
 	signed.denial = signed.newDenial(&how)
 	return signed.Renew(how.Day)
@@ -66,9 +71,11 @@ func (z *Zone) Renew(day uint32) *Zone {
 		signer.earlierSerials = signer.appendSerial(z.serial)
 	}
 	signer.day = day
+
 	renewed.signer, renewed.nodes = &signer, z.nodes.clone()
 	renewed.serial = signer.unsigned.serial + serialOffset(day, signer.keys, z.denial.hashed != nil)
 	renewed.soa = withSerial(z.soa, renewed.serial)
+
 	apex := newEdit(&renewed).ownNode(z.origin)
 	apex.renewDigest()
 	apex.sets = slices.Clone(apex.sets)
@@ -80,7 +87,8 @@ func (z *Zone) Renew(day uint32) *Zone {
 	return &renewed
 }
 
-// renumbered returns the zone with another serial, without its history. It has no ZONEMD, because the digest covers the serial.
+// renumbered returns the zone with another serial, and without its history. It removes the ZONEMD, because the digest
+// covers the serial.
 func (z *Zone) renumbered(serial uint32) *Zone {
 	change := Change{Before: z.soa.record(0), After: withSerial(z.soa, serial).record(0)}
 	if digests := z.apex.rrset(dns.TypeZONEMD); digests != nil {
@@ -88,6 +96,7 @@ func (z *Zone) renumbered(serial uint32) *Zone {
 			change.Removed = append(change.Removed, digests.recordWith(rdata))
 		}
 	}
+
 	fresh, err := z.Apply(&change)
 	if err != nil {
 		return z // never happens, because all records are from the zone
@@ -96,7 +105,7 @@ func (z *Zone) renumbered(serial uint32) *Zone {
 	return fresh
 }
 
-// Raised returns an unsigned zone with an offset on its serial, without its history and its ZONEMD.
+// Raised returns an unsigned zone with the offset added to its serial. The result has no history and no ZONEMD.
 func (z *Zone) Raised(offset uint32) *Zone {
 	raised := *z.renumbered(z.serial + offset)
 	raised.offset = offset
@@ -122,11 +131,13 @@ func (z *Zone) SignerOf(s *RRset) *Signer {
 	return z.signer
 }
 
-// signs reports whether an RRset gets signatures. Only RRsets for which the zone is authoritative get them (RFC 4035 section 2.2).
+// signs reports whether an RRset gets signatures. Only RRsets for which the zone is authoritative get them
+// (RFC 4035 section 2.2).
 func (z *Zone) signs(s *RRset) bool {
 	var buf [maxName]byte
 	n := z.nodes.find(appendLower(buf[:0], s.Owner))
-	return s.Type != dns.TypeRRSIG && (n == nil || n.occluder == nil || n.isCut && (s.Type == dns.TypeDS || s.Type == dns.TypeNSEC))
+	return s.Type != dns.TypeRRSIG &&
+		(n == nil || n.occluder == nil || n.isCut && (s.Type == dns.TypeDS || s.Type == dns.TypeNSEC))
 }
 
 // newDenial returns the chain of a zone that is being signed.
@@ -144,26 +155,31 @@ func (z *Zone) newChain(hashed bool) *denial {
 		name Name
 		node *Node
 	}
+
 	d := &denial{}
 	if hashed {
 		d.hashed = &nsec3Hash{} // no salt and no additional iterations (RFC 9276)
 	}
+
 	size := 0
 	for name := range z.nodes.allNodes() {
 		size += max(len(name), sha1.Size)
 	}
 	var keys strings.Builder // one allocation for all keys
 	keys.Grow(size)
+
 	var list []link
 	for name, n := range z.nodes.allNodes() {
 		if !d.includes(n) {
 			continue
 		}
+
 		start := keys.Len()
 		keys.WriteString(d.keyOfName(name))
 		list = append(list, link{keys.String()[start:], name, n})
 	}
 	slices.SortFunc(list, func(x, y link) int { return strings.Compare(x.key, y.key) })
+
 	links := make([]denialLink, len(list))
 	sets := make([]RRset, len(list))
 	for i, l := range list {
@@ -186,43 +202,47 @@ func (z *Zone) newProof(d *denial, key string, name Name, n *Node, next string) 
 	return set
 }
 
-// replaceZONEMD removes the ZONEMD RRset from the apex, and prepares a new one. A zone with ALIAS records gets none: in transfers,
-// addresses replace these records, and can change without a new serial.
+// replaceZONEMD removes the ZONEMD RRset from the apex, and prepares a new one. A zone with ALIAS records gets no
+// ZONEMD. Transfers replace these records by addresses, which can change without a new serial.
 func (z *Zone) replaceZONEMD(apex *Node) {
 	old := apex.rrset(dns.TypeZONEMD)
 	if old == nil {
 		return
 	}
 	apex.sets = slices.DeleteFunc(slices.Clone(apex.sets), func(s *RRset) bool { return s == old })
+
 	fresh := signedDigest{ttl: old.TTL}
 	for rdata := range old.All() {
-		if len(rdata) >= zonemdHeader && zonemdHash(rdata[4], rdata[5]) != nil && !slices.Contains(fresh.hashes, rdata[5]) {
+		known := len(rdata) >= zonemdHeader && zonemdHash(rdata[4], rdata[5]) != nil
+		if known && !slices.Contains(fresh.hashes, rdata[5]) {
 			fresh.hashes = append(fresh.hashes, rdata[5])
 		}
 	}
+
 	if len(fresh.hashes) > 0 && !z.hasALIAS() {
 		apex.ownExtras().digest = &fresh
 	}
 }
 
-// MakeZONEMD makes the ZONEMD RRset of a large zone before the zone is in service. Otherwise transfers would pause for seconds, and
-// some secondaries would cancel them.
+// MakeZONEMD makes the ZONEMD RRset of a large zone before the zone is in service. Otherwise transfers would pause for
+// seconds, and some secondaries would cancel them.
 //
-// It does nothing if the ZONEMD of the previous version is not made yet, or if that version had other keys. Then most signatures are
-// missing too, and the zone must not wait for them.
+// It does nothing if the ZONEMD of the previous version is not made yet, or if that version had other keys. Then most
+// signatures are missing too, and the zone must not wait for them.
 func (z *Zone) MakeZONEMD(previous *Zone) {
 	if previous != nil && previous.apex.ZONEMD() != nil && z.signer != nil && len(z.signer.earlierSerials) > 0 {
 		z.makeZONEMD()
 	}
 }
 
-// makeZONEMD returns the ZONEMD RRset of a zone signed by Sign, or nil if it has none. It takes no lock, because concurrent calls make
-// the same RRset.
+// makeZONEMD returns the ZONEMD RRset of a zone signed by Sign, or nil if it has none. It takes no lock, because
+// concurrent calls make the same RRset.
 func (z *Zone) makeZONEMD() *RRset {
 	d := z.apex.digest()
 	if d == nil || d.made.Load() != nil {
 		return z.apex.ZONEMD()
 	}
+
 	var entries []digestEntry
 	t := signedTransfer{zone: z}
 	for s := range t.sets() {
@@ -232,6 +252,7 @@ func (z *Zone) makeZONEMD() *RRset {
 		}
 	}
 	sortEntries(entries)
+
 	var octets []byte
 	for _, algorithm := range d.hashes {
 		rdata := append(binary.BigEndian.AppendUint32(nil, z.serial), simpleScheme, algorithm)
@@ -241,16 +262,17 @@ func (z *Zone) makeZONEMD() *RRset {
 	return d.made.Load()
 }
 
-// SignAhead makes the signatures for today's answers, and for the answers after the next likely failure. Otherwise an outage would
-// cause many signatures at once. SignAhead stops when more() returns false.
+// SignAhead makes the signatures for today's answers, and for the answers after the next likely failure. Otherwise an
+// outage would cause many signatures at once. SignAhead stops when more() returns false.
 func (z *Zone) SignAhead(more func() bool) { z.SignAheadSince(nil, more) }
 
-// SignAheadSince does the same as SignAhead, after this was completed for an earlier version, which may be nil. If it
-// can, it looks only at the names that have changed.
+// SignAheadSince is like SignAhead, but tries to look only at the names that have changed since before. SignAhead must
+// have finished for that earlier version. before may be nil.
 func (z *Zone) SignAheadSince(before *Zone, more func() bool) {
 	if z.signer == nil {
 		return
 	}
+
 	steered := z.SteeredSets()
 	part, _ := z.differingParts(before)
 	if part != nil {
@@ -263,6 +285,7 @@ func (z *Zone) SignAheadSince(before *Zone, more func() bool) {
 			return
 		}
 	}
+
 	for s := range steered {
 		if !z.signer.signSteered(s, more) {
 			return

@@ -23,7 +23,7 @@ const (
 const keyTTL = 3600
 
 // addKeys adds the DNSKEY, CDS and CDNSKEY records to the apex of a zone that is being signed. If the DNSKEY RRset is
-// signed elsewhere, it adds nothing, because only the key there can sign these types.
+// signed elsewhere, it adds nothing, because only the offline key can sign these types.
 func (n *Node) addKeys(origin Name, keys signing.Keys) error {
 	if in := n.rrset(dns.TypeDNSKEY); in != nil && in.SignedElsewhere() {
 		for _, key := range keys.ZoneSigners() {
@@ -36,7 +36,8 @@ func (n *Node) addKeys(origin Name, keys signing.Keys) error {
 	}
 
 	foreign := without(n.keyData(dns.TypeDNSKEY), slices.Concat(keys.Published, keys.Retired()))
-	n.setKeyData(origin, dns.TypeDNSKEY, append(without(n.keyData(dns.TypeDNSKEY), keys.Retired()), dnskeys(keys.Published)...))
+	kept := without(n.keyData(dns.TypeDNSKEY), keys.Retired())
+	n.setKeyData(origin, dns.TypeDNSKEY, append(kept, dnskeys(keys.Published)...))
 	if keys.Withdrawn {
 		n.setKeyData(origin, dns.TypeCDS, []string{deleteCDS})
 		n.setKeyData(origin, dns.TypeCDNSKEY, []string{deleteCDNSKEY})
@@ -56,15 +57,15 @@ func (n *Node) addKeys(origin Name, keys signing.Keys) error {
 }
 
 // requestedKeys returns the keys for which Sign adds CDS and CDNSKEY records. A registry replaces all DS records by
-// these, so they must not leave out a second provider, whose keys are the foreign ones. written has the CDS and
-// CDNSKEY records of the file.
+// these, so they must include the keys of a second provider. foreign contains the keys of other providers, and written
+// contains the CDS and CDNSKEY records of the file.
 //
 //	the file has                            result
-//	a request to remove all DS records      none: that request must stand alone (RFC 8078 section 4)
-//	other CDS or CDNSKEY records            the own keys
-//	foreign key-signing keys                the own keys, and these
+//	a request to remove all DS records      none: that request must be the only record (RFC 8078 section 4)
+//	other CDS or CDNSKEY records            our keys
+//	foreign key-signing keys                our keys and the foreign ones
 //	only foreign zone-signing keys          none, unless the configuration or a key file asks for CDS
-//	none of these                           the own keys
+//	none of these                           our keys
 func requestedKeys(keys signing.Keys, foreign, written []string) []string {
 	own := dnskeys(keys.ForCDS())
 	entries := slices.DeleteFunc(slices.Clone(foreign), func(key string) bool { return !signing.NeedsDS([]byte(key)) })
@@ -106,6 +107,7 @@ func (n *Node) setKeyData(origin Name, rrtype uint16, list []string) {
 		if old.SignedElsewhere() {
 			return
 		}
+
 		ttl = min(ttl, old.TTL)
 		n.sets = slices.DeleteFunc(slices.Clone(n.sets), func(s *RRset) bool { return s == old })
 	}
@@ -117,14 +119,17 @@ func (n *Node) setKeyData(origin Name, rrtype uint16, list []string) {
 	n.addRecords(records)
 }
 
-// signedElsewhereUntil returns when the first signature expires that was made elsewhere, or the zero time.
+// signedElsewhereUntil returns the earliest expiry of the signatures that were made elsewhere, or the zero time if
+// there are none.
 func (n *Node) signedElsewhereUntil() (first time.Time) {
 	for _, s := range n.sets {
 		if !s.SignedElsewhere() {
 			continue
 		}
+
 		for rdata := range s.Signatures().All() {
-			if ends := time.Unix(int64(binary.BigEndian.Uint32(rdata[8:])), 0).UTC(); first.IsZero() || ends.Before(first) {
+			ends := time.Unix(int64(binary.BigEndian.Uint32(rdata[8:])), 0).UTC()
+			if first.IsZero() || ends.Before(first) {
 				first = ends
 			}
 		}
@@ -132,8 +137,8 @@ func (n *Node) signedElsewhereUntil() (first time.Time) {
 	return first
 }
 
-// signedDigest makes the ZONEMD RRset of a zone that Sign signs, because the digests in the zone file cover the unsigned zone. It makes
-// the new digests when they are first needed, because this takes seconds for a large zone.
+// signedDigest makes a new ZONEMD RRset for a zone that Sign signs, because the digests in the zone file cover the
+// unsigned zone. The digests are computed when they are first needed, because this takes seconds for a large zone.
 type signedDigest struct {
 	hashes []byte // the hash algorithms in the zone file
 	ttl    uint32
@@ -148,14 +153,15 @@ func (n *Node) digest() *signedDigest {
 	return n.extras.digest
 }
 
-// renewDigest prepares the digests of another version.
+// renewDigest discards the computed digests, so that a new version of the zone computes its own.
 func (n *Node) renewDigest() {
 	if old := n.digest(); old != nil {
 		n.ownExtras().digest = &signedDigest{hashes: old.hashes, ttl: old.ttl}
 	}
 }
 
-// ZONEMD returns the ZONEMD RRset of the apex in a zone signed by Sign, or nil if there is none, or if it is not made yet.
+// ZONEMD returns the ZONEMD RRset of the apex in a zone signed by Sign, or nil if there is none, or if it
+// is not made yet.
 func (n *Node) ZONEMD() *RRset {
 	if d := n.digest(); d != nil {
 		return d.made.Load()

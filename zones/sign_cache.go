@@ -6,7 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// SignatureCache has the signatures of all zones. When it is full, new signatures replace old ones. Reading takes no lock.
+// SignatureCache has the signatures of all zones. When it is full, new signatures replace old ones. Reading
+// takes no lock.
 type SignatureCache struct {
 	slots atomic.Pointer[[]atomic.Pointer[cachedSignature]] // the number of slots is a power of 2
 	seeds [2]maphash.Seed
@@ -15,7 +16,7 @@ type SignatureCache struct {
 // cachedSignature has the signatures of an RRset.
 type cachedSignature struct {
 	key     signatureKey
-	day     uint32 // on which the signatures were made, counted from 1970
+	day     uint32 // when the signatures were made, in days since 1970
 	records []byte // packed RRSIG records
 }
 
@@ -43,6 +44,7 @@ func (c *SignatureCache) Grow(count int) {
 	if len(before) >= count {
 		return
 	}
+
 	c.slots.Store(newSlots(count))
 	for i := range before {
 		if known := before[i].Load(); known != nil {
@@ -59,6 +61,7 @@ func (c *SignatureCache) keyOf(id uint64, r *Covered) (key signatureKey) {
 			rdata, rest = r.next(rest)
 			sum += maphash.Bytes(seed, rdata)
 		}
+
 		high, low := bits.Mul64(maphash.String(seed, string(r.Owner))^uint64(r.Type)<<32^uint64(r.TTL), sum^id)
 		key[i] = high ^ low
 	}
@@ -81,7 +84,8 @@ func slotOf(slots []atomic.Pointer[cachedSignature], key signatureKey, i int) *a
 	return &slots[(key[0]^uint64(i))&uint64(len(slots)-1)]
 }
 
-// add stores signatures. They replace older ones with the same key. Otherwise they take a free slot, or replace the oldest signatures.
+// add stores signatures. It replaces older signatures with the same key. If there are none, it uses a free slot, or
+// else the slot with the oldest signatures.
 func (c *SignatureCache) add(made *cachedSignature) {
 	slots := *c.slots.Load()
 	var oldest *atomic.Pointer[cachedSignature]
@@ -95,9 +99,11 @@ func (c *SignatureCache) add(made *cachedSignature) {
 			}
 			return
 		}
+
 		if known.day < day {
 			oldest, day = slot, known.day
 		}
 	}
+
 	oldest.Store(made)
 }

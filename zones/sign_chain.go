@@ -17,8 +17,8 @@ func newLink(key string, proof *RRset, n *Node) denialLink {
 	return l
 }
 
-// includes reports whether a node has an NSEC or NSEC3. Names below a zone cut or DNAME have neither. Empty non-terminals have only an
-// NSEC3 (RFC 5155 section 7.1).
+// includes reports whether a node has an NSEC or NSEC3. Names below a zone cut or DNAME have neither. Empty
+// non-terminals have only an NSEC3 (RFC 5155 section 7.1).
 func (d *denial) includes(n *Node) bool {
 	return (len(n.sets) > 0 || d.hashed != nil) && (n.occluder == nil || n.isCut)
 }
@@ -33,10 +33,12 @@ func (d *denial) keyOfName(name Name) string {
 	return string(sortKey(buf[:0], []byte(name)))
 }
 
-// nsec3Start begins the rdata of every NSEC3: SHA-1, no flags, no iterations, no salt, and the size of the hash that follows.
+// nsec3Start begins the rdata of every NSEC3: SHA-1, no flags, no iterations, no salt, and the size of the
+// hash that follows.
 const nsec3Start = "\x01\x00\x00\x00\x00\x14"
 
-// nextField returns the rdata of an NSEC or NSEC3 up to its type bitmaps. The key and the name are those of the next record.
+// nextField returns the part of the rdata of an NSEC or NSEC3 before its type bitmaps. This part refers to the next
+// record of the chain, which has the given key and name.
 func (d *denial) nextField(key string, name Name) string {
 	if d.hashed != nil {
 		return nsec3Start + key
@@ -44,8 +46,8 @@ func (d *denial) nextField(key string, name Name) string {
 	return string(name)
 }
 
-// types returns all types that answers for the name can have in any state of health, sorted. Resolvers conclude that the name has no
-// other types (RFC 8198).
+// types returns the sorted types that answers for the name can have, whichever addresses are up or down. Resolvers
+// conclude that the name has no other types (RFC 8198).
 //
 //	the name has       types
 //	a zone cut         NS, DS (RFC 4035 section 2.3)
@@ -68,6 +70,7 @@ func (n *Node) types(proof uint16) []uint16 {
 		}
 		types = append(types, s.Type)
 	}
+
 	return n.withProofTypes(types, proof)
 }
 
@@ -82,6 +85,7 @@ func (n *Node) withProofTypes(types []uint16, proof uint16) []uint16 {
 	if unsigned := n.isCut && n.rrset(dns.TypeDS) == nil || len(n.sets) == 0; !unsigned || proof == dns.TypeNSEC {
 		types = append(types, dns.TypeRRSIG)
 	}
+
 	slices.Sort(types)
 	return slices.Compact(types)
 }
@@ -98,23 +102,25 @@ func appendTypes(to []byte, types []uint16) []byte {
 			size = int(low/8) + 1
 			types = types[1:]
 		}
+
 		to = append(append(to, byte(window), byte(size)), bitmap[:size]...)
 	}
 	return to
 }
 
-// maxChainEdits is the maximum number of changed names for which Sign updates the chain of the previous version. This takes milliseconds
-// in a zone with a million names, where a new chain takes seconds.
+// maxChainEdits is the maximum number of changed names for which Sign updates the chain of the previous version. In a
+// zone with a million names, an update takes milliseconds, and a new chain takes seconds.
 const maxChainEdits = 10_000
 
-// Fast reports whether Sign takes little time for a zone, because few of its names differ from the previous signed version.
+// Fast reports whether Sign takes little time for a zone, because few of its names differ from the previous
+// signed version.
 func (how *Signing) Fast(z *Zone) bool {
 	_, few := how.changedNames(z)
 	return few
 }
 
-// changedNames returns the names that differ from the previous signed version. It returns false if there are too many, or if they are
-// not known.
+// changedNames returns the names that differ from the previous signed version. It returns false if there are too many,
+// or if they are not known.
 func (how *Signing) changedNames(z *Zone) (names []Name, few bool) {
 	b := how.Before
 	if b == nil || b.signer == nil || (b.denial.hashed != nil) != how.NSEC3 || b.negative != z.negative {
@@ -134,13 +140,14 @@ func (d *denial) withNames(z *Zone, names iter.Seq[Name]) *denial {
 		}
 		edits = append(edits, edit)
 	}
+
 	keys := make([]string, len(edits))
 	for i, edit := range edits {
 		keys[i] = edit.key
 	}
 	links := d.links.with(edits)
 
-	// The next name may differ for each new link, and for the link before each edit.
+	// Correct the reference to the next link in each new link, and in the link before each edit.
 	var relinked []denialLink
 	for _, key := range keys {
 		at := links.find([]byte(key))

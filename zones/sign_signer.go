@@ -21,9 +21,9 @@ type Signer struct {
 	unsigned       *Zone    // the zone without signatures
 	day            uint32   // current day, counted from 1970
 	id             uint64   // identifies the keys in the cache
-	earlierSerials []uint32 // of signed versions with the same keys, newest last; other servers can get differences from them
+	earlierSerials []uint32 // of versions with the same keys, newest last; IXFR can start from these
 	cache          *SignatureCache
-	elsewhere      time.Time // when the first signature expires that was made elsewhere (SignedElsewhere); zero: there is none
+	elsewhere      time.Time // earliest expiry of the signatures made elsewhere (see SignedElsewhere); zero: none
 }
 
 func newSigner(z *Zone, how Signing) *Signer {
@@ -36,18 +36,22 @@ func newSigner(z *Zone, how Signing) *Signer {
 		}
 		sum.Write([]byte{0})
 	}
+
 	s.id = binary.BigEndian.Uint64(sum.Sum(nil))
+
 	if b := how.Before; b != nil && b.signer != nil && b.signer.signsLike(s) && (b.denial.hashed != nil) == how.NSEC3 {
 		s.earlierSerials = b.signer.appendSerial(b.serial)
 	}
 	return s
 }
 
-// signsLike reports whether two signers give a version of a zone the same records and the same serial on a day.
+// signsLike reports whether two signers produce the same records and the same serial, given the same version of a zone
+// and the same day.
 func (s *Signer) signsLike(other *Signer) bool {
 	a, b := s.keys, other.keys
 	return s.id == other.id && a.Dated.Equal(b.Dated) && a.CDS == b.CDS &&
-		slices.Equal(dnskeys(a.ForCDS()), dnskeys(b.ForCDS())) && slices.Equal(dnskeys(a.Retired()), dnskeys(b.Retired()))
+		slices.Equal(dnskeys(a.ForCDS()), dnskeys(b.ForCDS())) &&
+		slices.Equal(dnskeys(a.Retired()), dnskeys(b.Retired()))
 }
 
 // serialOffset returns what signing adds to the serial of a zone on a day.
@@ -77,8 +81,8 @@ func (s *Signer) appendSerial(serial uint32) []uint32 {
 // Keys returns the keys that sign the zone.
 func (s *Signer) Keys() signing.Keys { return s.keys }
 
-// ValidUntil returns the earliest time at which a signature in service can expire. Normally, this is more than a week ahead. It can be
-// earlier if the zone file has signatures that were made elsewhere.
+// ValidUntil returns the earliest time at which a signature in service can expire. Normally, this is more than a week
+// ahead. It can be earlier if the zone file has signatures that were made elsewhere.
 func (s *Signer) ValidUntil() time.Time {
 	own := time.Unix(int64(s.day-(renewAfter-1)+validFor)*daySeconds, 0).UTC()
 	if !s.elsewhere.IsZero() && s.elsewhere.Before(own) {
@@ -87,23 +91,25 @@ func (s *Signer) ValidUntil() time.Time {
 	return own
 }
 
-// Signatures are renewed after renewAfter days, and expire validFor days after they are made. They are already valid one day before,
-// for validators with slow clocks. Each owner name has its own day of the week, so a seventh of the zone is signed each day.
+// Signatures are renewed after renewAfter days, and expire validFor days after they are made. They are already valid
+// one day before, for validators with slow clocks. Each owner name has its own day of the week, so a seventh of the
+// zone is signed each day.
 const (
 	renewAfter = 7
 	validFor   = 15
 	daySeconds = 24 * 60 * 60
 )
 
-// ShortestValidity is the time for which all signatures that a Signer makes are still valid when they are served.
+// ShortestValidity is the minimum time for which a signature from a Signer is still valid when it is served.
 const ShortestValidity = (validFor - renewAfter) * daySeconds * time.Second
 
-// Covered is an RRset as it is in an answer, possibly with only some of its records. A signature covers exactly these records.
+// Covered is an RRset as it is in an answer, possibly with only some of its records. A signature covers exactly
+// these records.
 type Covered struct {
 	Owner   Name // owner name in the zone; if a wildcard matched, the name of the wildcard
 	Type    uint16
 	TTL     uint32 // in seconds: the highest TTL of any answer with these records
-	Records []byte // each record has Gap octets, which are skipped, then the rdata length in two octets, then the rdata
+	Records []byte // for each record: Gap octets to skip, the rdata length in two octets, and the rdata
 	Gap     int
 }
 
@@ -119,12 +125,14 @@ func (s *RRset) Covered() Covered {
 	return Covered{Owner: s.Owner, Type: s.Type, TTL: s.TTL, Records: s.octets()}
 }
 
-// Sign returns the rdata of the RRSIG records for an RRset. It allocates memory only if the signatures are not in the cache.
+// Sign returns the rdata of the RRSIG records for an RRset. It allocates memory only if the signatures are
+// not in the cache.
 func (s *Signer) Sign(c *Covered) Cursor {
 	key := s.cache.keyOf(s.id, c)
 	if known := s.cache.find(key); known != nil && s.day-known.day < renewAfter {
 		return Cursor{known.records}
 	}
+
 	made := &cachedSignature{key: key, day: s.dayOf(c.Owner)}
 	made.records = s.sign(c, made.day)
 	s.cache.add(made)
@@ -142,7 +150,8 @@ func (s *Signer) dayOf(owner Name) uint32 {
 	return s.day - (s.day+crc32.ChecksumIEEE([]byte(owner.Lower())))%renewAfter
 }
 
-// sign returns packed RRSIG records for an RRset, with the validity of the day made (RFC 4034 section 3.1).
+// sign returns packed RRSIG records for an RRset (RFC 4034 section 3.1). Their validity is counted from
+// the day in made.
 func (s *Signer) sign(covered *Covered, made uint32) (packed []byte) {
 	c := *covered
 	c.Records = bytes.Clone(c.Records) // a copy, so that the caller can keep its records on the stack
@@ -151,6 +160,7 @@ func (s *Signer) sign(covered *Covered, made uint32) (packed []byte) {
 	if isWildcard(owner) {
 		labels--
 	}
+
 	signers := s.keys.ZoneSigners()
 	switch c.Type {
 	case dns.TypeDNSKEY, dns.TypeCDS, dns.TypeCDNSKEY:
@@ -158,11 +168,13 @@ func (s *Signer) sign(covered *Covered, made uint32) (packed []byte) {
 			signers = s.keys.KeySigners()
 		}
 	}
+
 	records := c.canonical(owner)
 	for _, key := range signers {
 		if key.Revoked() && c.Type != dns.TypeDNSKEY {
 			continue
 		}
+
 		rdata := binary.BigEndian.AppendUint16(nil, c.Type)
 		rdata = append(rdata, byte(key.Algorithm()), byte(labels))
 		rdata = binary.BigEndian.AppendUint32(rdata, c.TTL)
@@ -183,6 +195,7 @@ func (c *Covered) canonical(owner Name) (octets []byte) {
 		list = append(list, canonicalForm(c.Type, rdata))
 	}
 	slices.SortFunc(list, bytes.Compare)
+
 	for _, rdata := range list {
 		octets = append(octets, owner...)
 		octets = binary.BigEndian.AppendUint16(octets, c.Type)
@@ -212,9 +225,9 @@ func (s *Signer) signSteered(set *RRset, more func() bool) bool {
 	return more()
 }
 
-// likelyRuns returns the combinations of addresses that answers are likely to have: all of a colo, those of a colo without one uplink,
-// those with a spare, and the fallback addresses. Policies with count= have too many combinations: these are signed
-// when an answer needs them.
+// likelyRuns returns the combinations of addresses that answers are likely to have. These are all addresses of a colo,
+// the same without one uplink, the answers with a spare address, and the fallback addresses. Policies with count= have
+// too many combinations, so their answers are signed on demand.
 func likelyRuns(reach *steering.Reach) (parts [][]steering.Run) {
 	runs, parts := reach.Runs(), reach.SpareAnswers()
 	for len(runs) > 0 {
@@ -223,6 +236,7 @@ func likelyRuns(reach *steering.Reach) (parts [][]steering.Run) {
 		if end < 0 {
 			end = len(runs)
 		}
+
 		parts = append(parts, runs[:end])
 		for i := range end {
 			if end > 1 {
@@ -231,6 +245,7 @@ func likelyRuns(reach *steering.Reach) (parts [][]steering.Run) {
 		}
 		runs = runs[end:]
 	}
+
 	if fallback := reach.Fallback(); fallback.To > fallback.From {
 		parts = append(parts, []steering.Run{fallback})
 	}
@@ -246,5 +261,6 @@ func (s *Signer) signRuns(set *RRset, runs []steering.Run) {
 			covered.Records = appendRecord(covered.Records, set.RData(int(at)))
 		}
 	}
+
 	s.Sign(&covered)
 }

@@ -10,9 +10,9 @@ import (
 // Addresses returns the A or AAAA RRset to which an ALIAS leads, or nil if there is none.
 type Addresses func(alias *RRset, rrtype uint16) *RRset
 
-// ForTransfer returns the records that other servers get. For an unsigned zone, these are the records of All. For a zone signed by
-// Sign, ForTransfer adds the signatures. It replaces each ALIAS by addresses, which can be signed, and lists exactly the transferred
-// types in NSEC records.
+// ForTransfer returns the records that other servers get. For an unsigned zone, it returns the same as All. For a zone
+// signed by Sign, it adds the signatures, and replaces each ALIAS by addresses, which can be signed. The NSEC records
+// then list exactly the types in the transfer.
 func (z *Zone) ForTransfer(addresses Addresses) iter.Seq[Record] {
 	switch {
 	case z.signer == nil:
@@ -23,7 +23,8 @@ func (z *Zone) ForTransfer(addresses Addresses) iter.Seq[Record] {
 	return z.signedRecords(nil, addresses)
 }
 
-// signedRecords returns the records of a signed zone for a transfer: those of the apex and of a part, or all for nil.
+// signedRecords returns the records of a signed zone for a transfer. If part is not nil, it returns only the records of
+// the apex and of that part.
 func (z *Zone) signedRecords(part *signedPart, addresses Addresses) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		t := signedTransfer{zone: z, part: part, addresses: addresses, yield: yield, addressTypes: map[Name][]uint16{}}
@@ -37,37 +38,43 @@ type signedTransfer struct {
 	part         *signedPart // nil: the whole zone
 	addresses    Addresses
 	yield        func(Record) bool
-	addressTypes map[Name][]uint16 // by the owner of each ALIAS, the types of its addresses: A, AAAA or both
+	addressTypes map[Name][]uint16 // for the owner of each ALIAS, the types of its addresses: A, AAAA or both
 }
 
-// run yields all RRsets, each followed by its signatures. The ZONEMD is the last one, because its digest covers all others.
+// run yields all RRsets, each followed by its signatures. The ZONEMD is the last one, because its digest
+// covers all others.
 func (t *signedTransfer) run() {
 	for s := range t.sets() {
 		if !t.put(s) {
 			return
 		}
 	}
+
 	if digest := t.zone.makeZONEMD(); digest != nil {
 		t.put(digest)
 	}
 }
 
-// sets returns the SOA, the other RRsets of the apex except its ZONEMD, all other RRsets, and the NSEC or NSEC3 records.
+// sets returns the SOA, the other RRsets of the apex except its ZONEMD, all other RRsets, and the NSEC or
+// NSEC3 records.
 func (t *signedTransfer) sets() iter.Seq[*RRset] {
 	return func(yield func(*RRset) bool) {
 		if !yield(t.zone.soa) {
 			return
 		}
+
 		for _, s := range t.zone.apex.sets {
 			if s.Type != dns.TypeSOA && !s.isOldSignature() && !yield(s.AsWritten()) {
 				return
 			}
 		}
+
 		for _, s := range t.content() {
 			if s.Owner.Lower() != t.zone.origin && !s.isOldSignature() && !yield(s) {
 				return
 			}
 		}
+
 		changeable := t.variableNodes()
 		skipped := t.skippedLinks(changeable)
 		for l := range t.links() {
@@ -75,7 +82,8 @@ func (t *signedTransfer) sets() iter.Seq[*RRset] {
 			if n := changeable[l.key]; n != nil {
 				proof = t.exactProof(proof, n)
 			}
-			if proof = skipped.relink(t.zone.denial.nextField(l.key, proof.Owner), proof); proof != nil && !yield(proof) {
+			proof = skipped.relink(t.zone.denial.nextField(l.key, proof.Owner), proof)
+			if proof != nil && !yield(proof) {
 				return
 			}
 		}
@@ -109,11 +117,13 @@ func (t *signedTransfer) put(s *RRset) bool {
 	if s.Type == TypeALIAS {
 		return t.putAddresses(s)
 	}
+
 	for rdata := range s.All() {
 		if !t.yield(s.recordWith(rdata)) {
 			return false
 		}
 	}
+
 	if !t.signs(s) {
 		return true
 	}
@@ -132,6 +142,7 @@ func (t *signedTransfer) putAddresses(alias *RRset) bool {
 		if to == nil {
 			continue
 		}
+
 		t.addressTypes[alias.Owner] = append(t.addressTypes[alias.Owner], rrtype)
 		if !t.put(&RRset{Owner: alias.Owner, Type: rrtype, TTL: min(alias.TTL, to.TTL), records: to.records}) {
 			return false
@@ -140,7 +151,8 @@ func (t *signedTransfer) putAddresses(alias *RRset) bool {
 	return true
 }
 
-// variableNodes returns the nodes whose types depend on an ALIAS or on a policy. The keys are those of the NSEC or NSEC3 chain.
+// variableNodes returns the nodes whose types depend on an ALIAS or on a policy. The keys are those of the NSEC
+// or NSEC3 chain.
 func (t *signedTransfer) variableNodes() map[string]*Node {
 	list := map[string]*Node{}
 	for l := range t.links() {
@@ -176,8 +188,9 @@ func (t *signedTransfer) exactProof(proof *RRset, n *Node) *RRset {
 	return &exact
 }
 
-// shortcuts has the links that a chain leaves out. It maps the next field that refers to such a link to the next field
-// of that link.
+// shortcuts contains the links that a transfer omits from the chain. A next field is the part of an NSEC or NSEC3 that
+// refers to the next link. The key is the next field that refers to an omitted link. The value is the next field in the
+// omitted link itself.
 type shortcuts map[string]string
 
 // skippedLinks returns the links of names that do not exist in the transfer, because their ALIAS has no addresses. With
@@ -188,13 +201,15 @@ func (t *signedTransfer) skippedLinks(variable map[string]*Node) shortcuts {
 		if len(t.typesOf(n)) > 0 {
 			continue
 		}
+
 		name := n.sets[0].Owner.Lower()
 		gone[name] = true
 		for ; d.hashed != nil && name != t.zone.origin; name = name[1+int(name[0]):] {
 			gone[name] = true
 		}
 	}
-	if len(gone) == 0 || t.part != nil { // other servers get no differences of a zone with ALIAS
+
+	if len(gone) == 0 || t.part != nil { // a zone with ALIAS is never transferred incrementally
 		return nil
 	}
 
@@ -215,8 +230,8 @@ func (t *signedTransfer) skippedLinks(variable map[string]*Node) shortcuts {
 	return skipped
 }
 
-// relink returns an NSEC or NSEC3 that refers to the next link that is not skipped. It returns nil if this link is
-// skipped itself. self is the next field that refers to it.
+// relink returns an NSEC or NSEC3 that refers to the next link that is not skipped. It returns nil if proof itself is
+// skipped. self is the next field that refers to proof.
 func (s shortcuts) relink(self string, proof *RRset) *RRset {
 	if s[self] != "" {
 		return nil
@@ -237,12 +252,12 @@ func (s shortcuts) relink(self string, proof *RRset) *RRset {
 	return &linked
 }
 
-// maxCompared is the maximum number of records in a signed zone of which all are compared for a difference. In larger zones, only changed
-// names are compared.
+// maxCompared is the maximum number of records for which SignedSince compares two whole versions. In larger zones, it
+// compares only the changed names.
 const maxCompared = 20_000
 
-// SignedSince returns the difference from the signed version with this serial, or false if other servers must fetch the whole zone. It
-// signs the earlier version again, which gives the same signatures.
+// SignedSince returns the difference from the signed version with this serial, or false if other servers must fetch the
+// whole zone. It signs the earlier version again, which gives the same signatures.
 //
 //	serial                                       result
 //	of this zone and day                         an empty change
@@ -255,36 +270,43 @@ func (z *Zone) SignedSince(serial uint32) (*Change, bool) {
 	if z.withoutAdded != nil {
 		return z.withoutAdded.SignedSince(serial)
 	}
+
 	if serial == z.serial {
 		return &Change{Before: z.soa.record(0), After: z.soa.record(0)}, true
 	}
+
 	if !slices.Contains(z.signer.earlierSerials, serial) {
 		return nil, false
 	}
 	if z.hasALIAS() {
 		return nil, false
 	}
+
 	before := z.versionWithSerial(serial)
 	if before == nil || before.hasALIAS() {
 		return nil, false
 	}
+
 	change := &Change{Before: before.soa.record(0), After: z.soa.record(0)}
 	is, was := z.differingParts(before)
 	old := map[Record]bool{}
 	for r := range before.signedRecords(was, nil) {
 		old[r] = true
 	}
+
 	for r := range z.signedRecords(is, nil) {
 		if !old[r] && r.Type != dns.TypeSOA {
 			change.Added = append(change.Added, r)
 		}
 		delete(old, r)
 	}
+
 	for r := range old {
 		if r.Type != dns.TypeSOA {
 			change.Removed = append(change.Removed, r)
 		}
 	}
+
 	if len(change.Added)+len(change.Removed) >= z.Records()+2*z.denial.links.len() {
 		return nil, false // the whole zone is smaller
 	}
@@ -297,7 +319,7 @@ type signedPart struct {
 	links []denialLink
 }
 
-// differingParts returns the parts of this and another signed version in which they can differ, besides the apex. It
+// differingParts returns the parts in which this and another signed version can differ, not counting the apex. It
 // returns nil if they can differ anywhere.
 func (z *Zone) differingParts(other *Zone) (own, others *signedPart) {
 	how := Signing{NSEC3: z.denial.hashed != nil, Before: other}
@@ -311,7 +333,8 @@ func (z *Zone) differingParts(other *Zone) (own, others *signedPart) {
 		&signedPart{names, other.denial.links.without(z.denial.links)}
 }
 
-// versionWithSerial returns the signed version that had this serial, or nil if it is not known, or takes long to compare.
+// versionWithSerial returns the signed version that had this serial. It returns nil if that version is unknown, or if
+// comparing it would take long.
 func (z *Zone) versionWithSerial(serial uint32) *Zone {
 	plain := z.signer.unsigned
 	for _, from := range append([]uint32{plain.serial}, plain.fileSerials()...) {
@@ -319,18 +342,28 @@ func (z *Zone) versionWithSerial(serial uint32) *Zone {
 		if age > renewAfter*2 || serialOffset(z.signer.day-age, z.signer.keys, z.denial.hashed != nil) != serial-from {
 			continue
 		}
+
 		if from != plain.serial {
 			change, ok := plain.Since(from)
 			if !ok {
 				return nil
 			}
+
 			earlier, err := plain.Apply(change.inverse())
 			if err != nil {
 				return nil
 			}
 			plain = earlier
 		}
-		how := Signing{Keys: z.signer.keys, NSEC3: z.denial.hashed != nil, Day: z.signer.day - age, Cache: z.signer.cache, Before: z}
+
+		how := Signing{
+			Keys:   z.signer.keys,
+			NSEC3:  z.denial.hashed != nil,
+			Day:    z.signer.day - age,
+			Cache:  z.signer.cache,
+			Before: z,
+		}
+
 		if z.Records() > maxCompared && (age > 0 || z.apex.digest() != nil || !how.Fast(plain)) {
 			return nil
 		}

@@ -45,27 +45,28 @@ type Config struct {
 
 	Processors int // number of processors that read files; 0: all that the runtime uses
 
-	// MayBeEmpty reports whether the directory needs no files, because zones can come in another way.
-	MayBeEmpty func() bool // nil: it needs some
+	// MayBeEmpty reports whether an empty directory is acceptable, because the server has other sources of zones.
+	MayBeEmpty func() bool // nil: an empty directory is an error
 
 	// Inspect examines the file of a zone in service more closely, and returns warnings.
 	Inspect func(Source) []Warning // nil: none
 
-	// Beside returns other files that Run must watch, so that Writing() knows about them. It is called before each scan.
+	// Beside returns other files that Run must watch, so that Writing() knows about them. It is called
+	// before each scan.
 	Beside func() []string // nil: none
 
-	// Progress is called before files are read. It returns a function that the store calls once for each file, always from the same
-	// goroutine.
+	// Progress is called before files are read. It returns a function that the store calls once for each file, always
+	// from the same goroutine.
 	Progress func() func(done, total int) // nil: none
 
 	noEvents   bool          // for tests: the file system reports no events
-	settleTime time.Duration // for tests: how long a file must be unchanged if the system does not report its closing; 0: 3 s
+	settleTime time.Duration // for tests: how long a file must be unchanged without an event for its closing; 0: 3 s
 }
 
 // Store keeps zone files loaded. Several goroutines may use it at the same time.
 //
-// If an edit cannot be served, the version in service stays. If the file of a zone is missing, the zone stays in service until Load
-// drops it.
+// If an edit cannot be served, the version in service stays. If the file of a zone is missing, the zone stays in
+// service until Load drops it.
 type Store struct {
 	config    Config
 	published atomic.Pointer[publishedState]
@@ -89,7 +90,7 @@ type publishedState struct {
 	states []publicState // sorted by origin
 }
 
-// state contains the data of the store about one zone.
+// state contains what the store knows about one zone.
 type state struct {
 	id id
 	publicState
@@ -114,6 +115,7 @@ func NewStore(config Config) *Store {
 	if config.Processors == 0 {
 		config.Processors = runtime.GOMAXPROCS(0)
 	}
+
 	if config.Progress == nil {
 		config.Progress = func() func(int, int) { return func(int, int) {} }
 	}
@@ -123,6 +125,7 @@ func NewStore(config Config) *Store {
 	if config.Keeper == nil {
 		config.Keeper = noKeeper{}
 	}
+
 	for _, d := range []struct {
 		option    *time.Duration
 		otherwise time.Duration
@@ -136,7 +139,14 @@ func NewStore(config Config) *Store {
 			*d.option = d.otherwise
 		}
 	}
-	s := &Store{config: config, network: config.Network, hold: config.Hold, states: map[id]*state{}, interrupts: newInterrupter()}
+
+	s := &Store{
+		config:     config,
+		network:    config.Network,
+		hold:       config.Hold,
+		states:     map[id]*state{},
+		interrupts: newInterrupter(),
+	}
 	s.published.Store(&publishedState{set: NewSet()})
 	return s
 }
@@ -148,6 +158,7 @@ func (s *Store) Set() *Set { return s.published.Load().set }
 func (s *Store) Resteer(network *steering.Network) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.network = network
 	for _, st := range s.states {
 		if st.zone != nil {
@@ -158,6 +169,7 @@ func (s *Store) Resteer(network *steering.Network) {
 			st.checkPolicies(network)
 		}
 	}
+
 	s.publish()
 }
 
@@ -171,6 +183,7 @@ func (s *Store) publish() {
 		}
 		p.states = append(p.states, st.publicState)
 	}
+
 	p.set = NewSet(zones...)
 	s.published.Store(p)
 }
@@ -245,6 +258,7 @@ func (s *publicState) status() Status {
 		status.Records, status.Steered = z.Records(), z.Steered()
 		status.RolledBack = z.Note().RolledBack
 	}
+
 	if err := s.err(); err != nil {
 		status.Error, status.Held = err.Error(), s.isHeld()
 	}
@@ -292,6 +306,7 @@ func (s *publicState) update(change func(*problems)) {
 		f = *s.problems
 	}
 	change(&f)
+
 	s.problems = nil
 	if f.err != nil || f.saveErr != nil || len(f.warnings) > 0 {
 		s.problems = &f
@@ -319,7 +334,8 @@ func (f *problems) allWarnings() []Warning {
 
 // stateOf returns the state of a zone, or nil.
 func (p *publishedState) stateOf(origin Name) *publicState {
-	at, there := slices.BinarySearchFunc(p.states, origin.Lower(), func(s publicState, origin Name) int { return cmp.Compare(s.origin, origin) })
+	compare := func(s publicState, origin Name) int { return cmp.Compare(s.origin, origin) }
+	at, there := slices.BinarySearchFunc(p.states, origin.Lower(), compare)
 	if !there {
 		return nil
 	}

@@ -16,7 +16,7 @@ import (
 // zoneSuffix ends the name of each zone file.
 const zoneSuffix = ".zone"
 
-// zoneFile is a zone file, or an error in its place.
+// zoneFile is a zone file, or the error that makes it unusable.
 type zoneFile struct {
 	id   id
 	file string
@@ -29,16 +29,18 @@ type id struct {
 	path   string
 }
 
-// listFiles returns the zone files sorted by origin. If several files have the same origin, it returns an error instead of them. It
-// omits missing files of known zones, because handleMissing reports them. If always is true, it reads the directory again even if it
-// looks unchanged. The caller must not change the list.
+// listFiles returns the zone files sorted by origin. Several files with the same origin become one entry with an error.
+// Missing files of known zones are omitted, because handleMissing reports them. If always is true, listFiles reads the
+// directory again even if it looks unchanged. The caller must not change the list.
 func (s *Store) listFiles(always bool, known func(id) bool) (files []zoneFile, dirErr error) {
 	if s.config.Directory != "" {
 		files, dirErr = s.directory.list(s.config.Directory, s.config.Now(), always)
 	}
+
 	if len(s.config.Files) == 0 {
 		return files, dirErr
 	}
+
 	files = slices.Clone(files)
 	for _, f := range s.config.Files {
 		zone := id{origin: f.Origin.Lower()}
@@ -54,6 +56,7 @@ func (s *Store) listFiles(always bool, known func(id) bool) (files []zoneFile, d
 func (s *Store) Origins() (origins []Name) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	files, _ := s.listFiles(false, func(id) bool { return false })
 	for _, f := range files {
 		if f.id.origin != "" {
@@ -73,6 +76,7 @@ func sortFiles(files []zoneFile) []zoneFile {
 			once = append(once, f)
 			continue
 		}
+
 		once[last].err = fmt.Errorf("zone %s: two files, %s and %s", f.id.origin.Bare(), once[last].file, f.file)
 	}
 	return once
@@ -99,21 +103,22 @@ func (i id) isIn(files []zoneFile) bool {
 	return there
 }
 
-// directoryCache has the last list of files in a directory. If the stamp of the directory has not changed, the list is still correct.
-// With very many zones, listing them would be most of the work of a scan.
+// directoryCache has the last list of files in a directory. If the stamp of the directory has not changed, the list is
+// still correct. With very many zones, listing them would be most of the work of a scan.
 type directoryCache struct {
 	stamp watch.Stamp
 	at    time.Time
 	files []zoneFile // nil unless all are plain files
 }
 
-// list returns the sorted zone files of a directory. It reads the directory only if it may have changed. The caller must not change the
-// list.
-func (l *directoryCache) list(directory string, at time.Time, anew bool) ([]zoneFile, error) {
+// list returns the sorted zone files of a directory. It reads the directory only if it may have changed. The caller
+// must not change the list.
+func (l *directoryCache) list(directory string, at time.Time, always bool) ([]zoneFile, error) {
 	now := watch.StampOf(directory)
-	if !anew && l.stamp != (watch.Stamp{}) && now == l.stamp && now.Old(l.at) {
+	if !always && l.stamp != (watch.Stamp{}) && now == l.stamp && now.Old(l.at) {
 		return l.files, nil
 	}
+
 	*l = directoryCache{}
 	files, plain, err := listDirectory(directory)
 	files = sortFiles(files)
@@ -123,19 +128,21 @@ func (l *directoryCache) list(directory string, at time.Time, anew bool) ([]zone
 	return files, err
 }
 
-// listDirectory lists the zone files of a directory, and reports whether all are plain files. It accepts only names of the form
-// NAME.zone, and ignores hidden files, temporary files of editors, and directories.
+// listDirectory lists the zone files of a directory, and reports whether all are plain files. It accepts only names of
+// the form NAME.zone, and ignores hidden files, temporary files of editors, and directories.
 func listDirectory(directory string) (files []zoneFile, plain bool, err error) {
 	entries, err := os.ReadDir(directory)
 	if err != nil {
 		return nil, false, fmt.Errorf("zones.directory %s: %w", directory, util.WithoutPath(err))
 	}
+
 	plain = true
 	for _, e := range entries {
 		text, ok := strings.CutSuffix(e.Name(), zoneSuffix)
 		if !ok || text == "" || strings.ContainsAny(text[:1], ".#") || e.IsDir() {
 			continue
 		}
+
 		file := filepath.Join(directory, e.Name())
 		if !e.Type().IsRegular() { // a link, which may lead to a directory
 			plain = false
@@ -143,6 +150,7 @@ func listDirectory(directory string) (files []zoneFile, plain bool, err error) {
 				continue
 			}
 		}
+
 		origin, err := ParseOrigin(text)
 		if err != nil {
 			files = append(files, zoneFile{id{path: file}, file, fmt.Errorf("%s: invalid zone name: %w", file, err)})
@@ -153,37 +161,44 @@ func listDirectory(directory string) (files []zoneFile, plain bool, err error) {
 	return files, plain, nil
 }
 
-// PassedOver returns the files in the directory that no zone uses, because their names do not end in .zone and no zone includes them.
-// Somebody may expect the server to serve them. It omits hidden files and backups of editors.
+// PassedOver returns the files in the directory that no zone uses: their names do not end in .zone, and no
+// zone includes them. An operator may wrongly expect them to be served. PassedOver omits hidden files and
+// backups of editors.
 func (s *Store) PassedOver() []string {
 	if s.config.Directory == "" {
 		return nil
 	}
+
 	entries, err := os.ReadDir(s.config.Directory)
 	if err != nil {
 		return nil // Load reports this error
 	}
+
 	var files []string
 	for _, e := range entries {
 		name := e.Name()
-		if e.Type().IsRegular() && !strings.HasSuffix(name, zoneSuffix) && !strings.ContainsAny(name[:1], ".#") && !strings.HasSuffix(name, "~") {
+		hiddenOrBackup := strings.ContainsAny(name[:1], ".#") || strings.HasSuffix(name, "~")
+		if e.Type().IsRegular() && !strings.HasSuffix(name, zoneSuffix) && !hiddenOrBackup {
 			files = append(files, filepath.Join(s.config.Directory, name))
 		}
 	}
 	if len(files) == 0 {
 		return nil
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	read := map[string]bool{}
 	for _, f := range s.config.Files {
 		read[filepath.Clean(f.File)] = true
 	}
+
 	for _, st := range s.states {
 		for _, in := range st.inputs {
 			read[filepath.Clean(in.path)] = true
 		}
 	}
+
 	missed := files[:0]
 	for _, file := range files {
 		if !read[file] {
@@ -193,14 +208,15 @@ func (s *Store) PassedOver() []string {
 	return missed
 }
 
-// FileStamp identifies the content of a file by its metadata. If two stamps are equal, and Old returns true, the content is the same.
-// The zero FileStamp means that there is no file.
+// FileStamp identifies the content of a file by its metadata. If two stamps are equal, and Old returns true, the
+// content is the same. The zero FileStamp means that there is no file.
 type FileStamp struct{ stamp watch.Stamp }
 
 // StampOf returns the stamp of the file at a path, or zero if there is none.
 func StampOf(path string) FileStamp { return FileStamp{watch.StampOf(path)} }
 
-// Old reports whether any later change will give the file another stamp. Just after a change, the next one may give it the same stamp.
+// Old reports whether the stamp is old enough that any later change will give the file another stamp. Two changes in
+// quick succession may give it the same stamp.
 func (s FileStamp) Old(at time.Time) bool { return s.stamp.Old(at) }
 
 func (st *state) unchanged() bool {

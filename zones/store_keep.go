@@ -14,7 +14,8 @@ import (
 
 // Keeper saves zones across restarts, each with its history and note.
 type Keeper interface {
-	// Load returns the saved version of a zone, or fs.ErrNotExist. If a part of it is lost, Load returns the rest and an error.
+	// Load returns the saved version of a zone, or fs.ErrNotExist. If a part of the saved data is lost, Load returns
+	// the rest and an error.
 	Load(origin Name, network *steering.Network) (*Zone, error)
 
 	// Recall describes the saved version without reading its records, which is much faster.
@@ -51,9 +52,9 @@ func (noKeeper) Drop(Name) error { return nil }
 
 func (noKeeper) Names() ([]Name, error) { return nil, nil }
 
-// restore returns the saved version of a zone that is not in service yet, or nil. If a part is lost, it also returns an error. data is
-// the content of the zone file, or nil if the file is invalid. If the saved version has the same content, restore does not read its
-// records.
+// restore returns the saved version of a zone that is not in service yet, or nil. If a part is lost, it also returns an
+// error. data is the content of the zone file, or nil if the file is invalid. If the saved version has the same
+// content, restore does not read its records.
 func (s *Store) restore(origin Name, data *content) (*Zone, error) {
 	if data != nil {
 		kept, lost := s.config.Keeper.Recall(origin)
@@ -61,6 +62,7 @@ func (s *Store) restore(origin Name, data *content) (*Zone, error) {
 			return data.build(s.network, kept.Serial).WithNote(kept.Note).WithHistory(kept.History), nil
 		}
 	}
+
 	z, err := s.config.Keeper.Load(origin, s.network)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -68,18 +70,20 @@ func (s *Store) restore(origin Name, data *content) (*Zone, error) {
 	return z, err
 }
 
-// restoreMissing puts saved zones into service at the start if their files are missing. Somebody may have emptied the directory, or not
-// mounted it. A later reload can drop these zones.
+// restoreMissing puts saved zones into service at the start if their files are missing. Somebody may have emptied the
+// directory, or not mounted it. A later reload can drop these zones.
 func (s *Store) restoreMissing(there []zoneFile) {
 	names, err := s.config.Keeper.Names()
 	if err != nil {
 		s.config.Log.Warn("cannot read saved zones", "error", err)
 	}
+
 	for _, origin := range names {
 		zone := id{origin: origin}
 		if zone.isIn(there) {
 			continue
 		}
+
 		kept, lost := s.restore(origin, nil)
 		if lost != nil {
 			s.config.Log.Warn(lost.Error(), "zone", origin.Bare())
@@ -87,6 +91,7 @@ func (s *Store) restoreMissing(there []zoneFile) {
 		if kept == nil {
 			continue
 		}
+
 		st := s.state(zone)
 		st.restore(kept, s.config.Now())
 		st.file = s.fileOf(origin)
@@ -111,13 +116,15 @@ func (s *Store) save(st *state) {
 	if st.zone == nil || st.saved == st.zone {
 		return
 	}
+
 	err := s.config.Keeper.Save(st.zone)
 	switch {
 	case err == nil:
 		st.saved = st.zone
 		st.setSaveError(nil)
 	case st.saveError() == nil:
-		s.config.Log.Error(err.Error()+": until this is fixed, a restart continues with an older version and its serial, and forgets rollbacks", "zone", st.id.origin.Bare())
+		s.config.Log.Error(err.Error()+": until this is fixed, a restart continues with an older version "+
+			"and its serial, and forgets rollbacks", "zone", st.id.origin.Bare())
 		st.setSaveError(err)
 	}
 }
@@ -126,6 +133,7 @@ func (s *Store) save(st *state) {
 func (s *Store) KeepAll() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.saveAll(func(*state) bool { return true }) {
 		s.publish()
 	}
@@ -133,11 +141,11 @@ func (s *Store) KeepAll() error {
 	return errors.Join(errs...)
 }
 
-// maxSaves is how many zones are saved at the same time. Mostly, they wait for the disk.
+// maxSaves is the number of zones that are saved at the same time. Saving mostly waits for the disk.
 const maxSaves = 8
 
 // saveAll saves the versions of the chosen states, and reports whether the number of unsaved versions changed.
-func (s *Store) saveAll(chosen func(*state) bool) (news bool) {
+func (s *Store) saveAll(chosen func(*state) bool) (changed bool) {
 	var group errgroup.Group
 	group.SetLimit(maxSaves)
 	faults := s.countUnsaved()
@@ -146,6 +154,7 @@ func (s *Store) saveAll(chosen func(*state) bool) (news bool) {
 			group.Go(func() error { s.save(st); return nil })
 		}
 	}
+
 	_ = group.Wait() // each state records its own error
 	return s.countUnsaved() != faults
 }

@@ -27,7 +27,7 @@ type readResult struct {
 	next          *Zone  // the version to serve; nil: the one in service
 	serialWarning string // about the serial of next
 	warnings      []Warning
-	rejected      bool // the error comes from Config.Verify or the guard on probes, so it may go away by itself
+	rejected      bool // the error comes from Config.Verify or a refused probe, so it may go away without an edit
 	interrupted   bool // Config.Verify was interrupted
 	unfinished    bool // the error is that a file is still being written
 }
@@ -48,6 +48,7 @@ func (s *Store) readAll(ctx context.Context, sc scan, files []zoneFile) []*readR
 			}
 		})
 	}
+
 	progress := s.config.Progress()
 	for i := range files {
 		work <- i
@@ -74,6 +75,7 @@ func (s *Store) read(ctx context.Context, sc scan, f zoneFile, mem *arena) *read
 	if known && !sc.requested && st.unchanged() {
 		return nil
 	}
+
 	var inputs []input
 	if st != nil {
 		inputs = st.inputs
@@ -81,6 +83,7 @@ func (s *Store) read(ctx context.Context, sc scan, f zoneFile, mem *arena) *read
 	if r, wait := s.stillWritten(sc, f, inputs); wait {
 		return r
 	}
+
 	if known && !sc.byName {
 		if st.sameContent(s.config.Now(), mem) && !(sc.requested && (st.rejected || st.isHeld())) {
 			if st.err() == nil {
@@ -89,6 +92,7 @@ func (s *Store) read(ctx context.Context, sc scan, f zoneFile, mem *arena) *read
 			return &readResult{err: st.err(), unchanged: true}
 		}
 	}
+
 	r := &readResult{at: s.config.Now(), err: f.err}
 	var c *collector
 	if f.err == nil {
@@ -98,20 +102,24 @@ func (s *Store) read(ctx context.Context, sc scan, f zoneFile, mem *arena) *read
 			return r
 		}
 	}
+
 	var before *Zone
 	if st != nil {
 		before = st.zone
 	}
+
 	if before == nil && f.id.origin != "" {
 		r.restored, r.restoreErr = s.restore(f.id.origin, r.content)
 		before = r.restored
 	}
+
 	if r.err == nil {
 		if err := s.decide(ctx, sc, r, before, mem); err != nil {
 			r.err, r.rejected = c.wrap(err), true
 		} else if version := cmp.Or(r.next, before); version.isFrom(r.content) {
 			if sc.firstScan && before != nil && RemovesHalf(before.Records(), version.Records()) {
-				c.warn(filePosition{file: f.file}, "the zone has %d records, but had %d before the restart", version.Records(), before.Records())
+				c.warn(filePosition{file: f.file}, "the zone has %d records, but had %d before the restart",
+					version.Records(), before.Records())
 			}
 			r.warnings = c.check(version)
 		}
@@ -119,8 +127,8 @@ func (s *Store) read(ctx context.Context, sc scan, f zoneFile, mem *arena) *read
 	return r // r must not refer to the collector, which is several times as large as the zone
 }
 
-// stillWritten reports whether a zone must wait, because one of its files is still being written. If an operator should know, it also
-// returns a result with an error.
+// stillWritten reports whether a zone must wait, because one of its files is still being written. If an operator should
+// know, it also returns a result with an error.
 //
 //	a file                                              requested    the zone
 //	has a writer                                        yes          waits, with an error
@@ -133,15 +141,18 @@ func (s *Store) stillWritten(sc scan, f zoneFile, inputs []input) (r *readResult
 	if sc.firstScan || f.err != nil || !w.AnyWriter() && !sc.noEvents {
 		return nil, false
 	}
+
 	paths := []string{f.file}
 	for i := range inputs {
 		paths = append(paths, inputs[i].path)
 	}
+
 	for _, path := range paths {
 		since, writing := w.Writing(path)
 		switch {
 		case writing && (sc.requested || time.Since(since) >= s.config.Rescan):
-			return s.tooEarly(f, "%s has been open for writing since %s: it will be read after it is closed", path, since.UTC().Format(time.TimeOnly+"Z")), true
+			return s.unfinishedResult(f, "%s has been open for writing since %s: it will be read after it is closed",
+				path, since.UTC().Format(time.TimeOnly+"Z")), true
 		case writing:
 			return nil, true
 		case sc.noEvents && !sc.requested && s.justChanged(path):
@@ -152,27 +163,31 @@ func (s *Store) stillWritten(sc scan, f zoneFile, inputs []input) (r *readResult
 	return nil, false
 }
 
-// writtenMeanwhile is like stillWritten, but after a zone was read: a file may have been written in the meantime.
+// writtenMeanwhile is like stillWritten, but is called after a zone was read. It also detects files that were written
+// during the read.
 func (s *Store) writtenMeanwhile(sc scan, f zoneFile, inputs []input) (r *readResult, wait bool) {
 	if r, wait = s.stillWritten(sc, f, inputs); wait || sc.firstScan {
 		return r, wait
 	}
+
 	for i := range inputs {
 		if !inputs[i].wasWritten() {
 			continue
 		}
+
 		s.retry.Store(true)
 		if sc.requested {
-			r = s.tooEarly(f, "%s changed while it was read: reading it again", inputs[i].path)
+			r = s.unfinishedResult(f, "%s changed while it was read: reading it again", inputs[i].path)
 		}
 		return r, true
 	}
 	return nil, false
 }
 
-// tooEarly returns the result for a file that cannot be read yet.
-func (s *Store) tooEarly(f zoneFile, reason string, args ...any) *readResult {
-	return &readResult{at: s.config.Now(), err: fmt.Errorf("zone %s: "+reason, append([]any{f.id.origin.Bare()}, args...)...), unfinished: true}
+// unfinishedResult returns the result for a file that cannot be read yet.
+func (s *Store) unfinishedResult(f zoneFile, reason string, args ...any) *readResult {
+	err := fmt.Errorf("zone %s: "+reason, append([]any{f.id.origin.Bare()}, args...)...)
+	return &readResult{at: s.config.Now(), err: err, unfinished: true}
 }
 
 // justChanged reports whether a file changed so recently that its writer may not have finished.
@@ -191,10 +206,10 @@ func isMissing(path string) bool {
 // the file.
 //
 //	the file has                                                     next version
-//	the content in service, with the same serial                     the one in service; a note about a held edit is removed
+//	the content in service, with the same serial                     the one in service, without a note of a held edit
 //	an edit that must be held                                        the one in service, with a note about it
-//	the content of a rollback, with a serial that is not higher      the one in service, now noted as the version of the file
-//	anything else                                                    the version in the file, if Config.Verify accepts it
+//	the content of a rollback, with a serial that is not higher      the one in service, noted as that of the file
+//	anything else                                                    the file's, if Config.Verify accepts it
 func (s *Store) decide(ctx context.Context, sc scan, r *readResult, before *Zone, mem *arena) error {
 	switch {
 	case before == nil:
@@ -210,6 +225,7 @@ func (s *Store) decide(ctx context.Context, sc scan, r *readResult, before *Zone
 		r.next = before.WithNote(Note{FileSerial: r.content.serial})
 		return nil
 	}
+
 	serial, warning := s.config.Serial.choose(before, r.content, r.at)
 	next := s.buildVersion(before, r, serial, mem)
 	if err := s.verify(ctx, next); err != nil {
@@ -218,12 +234,13 @@ func (s *Store) decide(ctx context.Context, sc scan, r *readResult, before *Zone
 		}
 		return err
 	}
+
 	r.next, r.serialWarning = next, warning
 	return nil
 }
 
-// buildVersion returns the next version, with the content of the file. It continues the history of the previous version, which may be
-// nil.
+// buildVersion returns the next version, with the content of the file. It continues the history of the previous
+// version, which may be nil.
 func (s *Store) buildVersion(before *Zone, r *readResult, serial uint32, mem *arena) *Zone {
 	switch {
 	case before == nil || before.soa == nil:
@@ -237,7 +254,8 @@ func (s *Store) buildVersion(before *Zone, r *readResult, serial uint32, mem *ar
 // minRemoved is the minimum number of records that an edit must remove before it can be held.
 const minRemoved = 10
 
-// RemovesHalf reports whether an edit removes at least half of the records. This is probably an incomplete copy of a file.
+// RemovesHalf reports whether an edit removes at least half of the records. This is probably an incomplete
+// copy of a file.
 func RemovesHalf(served, left int) bool { return served-left >= minRemoved && 2*left <= served }
 
 // mustHold reports whether this content is held until an operator confirms it.
@@ -258,6 +276,7 @@ func (s *Store) mustHold(sc scan, before *Zone, data *content) bool {
 	case !s.hold, sc.byName, !known && (sc.firstScan || !RemovesHalf(before.Records(), data.records)):
 		return false
 	}
+
 	return !data.hasValidDigest()
 }
 
@@ -268,25 +287,28 @@ func (s *Store) Hold(hold bool) {
 	s.hold = hold
 }
 
-// verify runs Config.Verify in another thread. The program would inherit the low priority of this thread.
+// verify runs Config.Verify in another thread, so that the program does not inherit the low priority of this thread.
 func (s *Store) verify(ctx context.Context, z *Zone) error {
 	verdict := make(chan error, 1)
 	go func() { verdict <- s.config.Verify.Check(ctx, z) }()
 	return <-verdict
 }
 
-// Verify is a program that must accept a changed zone before it is served. It gets the zone as a zone file on standard input, and the
-// variables LEEWARD_ZONE and LEEWARD_SERIAL. Exit code 0 means that it accepts the zone. Without a command, all zones are accepted.
+// Verify is a program that must accept a changed zone before it is served. It gets the zone as a zone file on standard
+// input, and the variables LEEWARD_ZONE and LEEWARD_SERIAL. Exit code 0 means that it accepts the zone. Without a
+// command, all zones are accepted.
 type Verify struct {
 	Command []string
 	Timeout time.Duration // 0 is 30 s
 }
 
-// Check runs the program. The error is the first line of its standard error, or why it did not run to its end.
+// Check runs the program. The error contains the first line of its standard error, or says why the program
+// did not finish.
 func (v Verify) Check(ctx context.Context, z *Zone) error {
 	if len(v.Command) == 0 {
 		return nil
 	}
+
 	check := util.Program{
 		Command: v.Command, Input: z, ErrorsOnly: true, Timeout: cmp.Or(v.Timeout, 30*time.Second),
 		Variables: []string{"LEEWARD_ZONE=" + z.origin.Bare(), fmt.Sprintf("LEEWARD_SERIAL=%d", z.serial)},

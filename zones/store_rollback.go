@@ -27,11 +27,13 @@ func (s *Store) Versions(origin Name) ([]Version, error) {
 	if z == nil {
 		return nil, s.notServed(origin)
 	}
+
 	history := z.History()
 	versions := []Version{{Serial: z.Serial()}}
 	if len(history) > 0 {
 		versions[0].Serial = history[0].From()
 	}
+
 	for _, c := range history {
 		versions = append(versions, Version{Serial: c.To(), At: c.At, Removed: len(c.Removed), Added: len(c.Added)})
 	}
@@ -44,6 +46,7 @@ func (s *Store) notServed(origin Name) error {
 	if st := s.published.Load().stateOf(origin); st != nil && st.err() != nil {
 		return fmt.Errorf("%w (no version of it is in service)", st.err())
 	}
+
 	hint := ""
 	if file := s.misnamed(origin.Bare()); file != "" {
 		hint = fmt.Sprintf(": to serve %s, rename it to %s%s", file, origin.Bare(), zoneSuffix)
@@ -51,11 +54,13 @@ func (s *Store) notServed(origin Name) error {
 	return fmt.Errorf("zone %s: no such zone is served from a file%s", origin.Bare(), hint)
 }
 
-// misnamed returns the file of a zone that is named as for other servers, or "".
+// misnamed returns the file of a zone if it has a name that other servers use, such as db.example.com. Otherwise
+// it returns "".
 func (s *Store) misnamed(zone string) string {
 	if s.config.Directory == "" || strings.Contains(zone, "/") {
 		return ""
 	}
+
 	for _, name := range []string{zone, "db." + zone, zone + ".db", zone + ".txt"} {
 		file := filepath.Join(s.config.Directory, name)
 		if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
@@ -78,18 +83,22 @@ func (s *Store) misnamed(zone string) string {
 func (s *Store) Rollback(origin Name, serial uint32) (Outcome, error) {
 	s.interrupts.lock(&s.mu)
 	defer s.mu.Unlock()
+
 	st := s.states[id{origin: origin.Lower()}]
 	if st == nil || st.zone == nil {
 		return Outcome{}, s.notServed(origin)
 	}
+
 	at, err := st.zone.rollbackTarget(serial)
 	if err != nil {
 		return Outcome{}, fmt.Errorf("zone %s: %w", origin.Bare(), err)
 	}
+
 	next, err := s.rollbackVersion(st.zone, at)
 	if err != nil {
 		return Outcome{}, err
 	}
+
 	before := st.zone
 	st.zone, st.loaded = next, s.config.Now()
 	st.setWarnings(s.rollbackWarnings(before, next))
@@ -98,8 +107,10 @@ func (s *Store) Rollback(origin Name, serial uint32) (Outcome, error) {
 		action = Held
 		st.hold(0)
 	}
+
 	s.save(st)
 	s.publish()
+
 	o := st.outcome(action)
 	o.Warnings = st.problems.allWarnings()
 	o.setChangedNames(before, next)
@@ -110,19 +121,24 @@ func (s *Store) Rollback(origin Name, serial uint32) (Outcome, error) {
 	return o, nil
 }
 
-// rollbackWarnings returns a warning if secondaries will not notice the rollback, and another if a restart will undo it.
+// rollbackWarnings returns a warning if secondaries will not notice the rollback, and another if a
+// restart will undo it.
 func (s *Store) rollbackWarnings(before, next *Zone) (warnings []Warning) {
 	if !Ahead(next.serial, before.serial) {
-		warnings = append(warnings, Warning{Text: fmt.Sprintf("rolled back to a signed version with its own serial, %d, which is not higher than %d: "+
-			"secondaries will not notice", next.serial, before.serial)})
+		text := fmt.Sprintf("rolled back to a signed version with its own serial, %d, which is not higher than %d: "+
+			"secondaries will not notice", next.serial, before.serial)
+		warnings = append(warnings, Warning{Text: text})
 	}
+
 	if s.config.Keeper == (noKeeper{}) {
-		warnings = append(warnings, Warning{Text: "nothing is saved (state.directory): a restart serves the file again"})
+		const text = "nothing is saved (state.directory): a restart serves the file again"
+		warnings = append(warnings, Warning{Text: text})
 	}
 	return warnings
 }
 
-// rollbackVersion returns the next version of the zone. It undoes the change with this index in the history, and all later ones.
+// rollbackVersion returns the next version of the zone. It undoes the change with this index in the history, and
+// all later ones.
 func (s *Store) rollbackVersion(z *Zone, at int) (*Zone, error) {
 	c := Condense(z.History()[at:]).inverse()
 	c.At = s.config.Now()
@@ -130,12 +146,14 @@ func (s *Store) rollbackVersion(z *Zone, at int) (*Zone, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if !next.content.coversSerial() {
 		c.After = withSerial(next.soa, s.config.Serial.higherSerial(z.serial, c.At)).record(0)
 		if next, err = z.Apply(c); err != nil {
 			return nil, err
 		}
 	}
+
 	n := z.Note()
 	if n.Rejected == (Digest{}) {
 		n.Rejected, n.RejectedSerial = z.Digest(), n.FileSerial
@@ -148,6 +166,7 @@ func (s *Store) rollbackVersion(z *Zone, at int) (*Zone, error) {
 func (s *Store) UndoRollback(origin Name) (Outcome, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	st := s.states[id{origin: origin.Lower()}]
 	if st == nil || st.zone == nil {
 		return Outcome{}, s.notServed(origin)
@@ -155,29 +174,34 @@ func (s *Store) UndoRollback(origin Name) (Outcome, error) {
 	if !st.zone.rolledBack() {
 		return Outcome{}, fmt.Errorf("zone %s: it was not rolled back", origin.Bare())
 	}
+
 	st.zone = st.zone.WithNote(Note{FileSerial: st.zone.FileSerial()})
 	defer s.publish()
 	return s.reloadFile(scan{requested: true, byName: true}, zoneFile{id: st.id, file: st.file}), nil
 }
 
-// Diff returns the change between the version in service and the file, or nil. It returns an error if the file is invalid.
+// Diff returns the change between the version in service and the file, or nil. It returns an error if the
+// file is invalid.
 func (s *Store) Diff(origin Name) (*Change, error) {
 	p := s.published.Load() // without the lock: a scan may take long
 	zone, st := p.set.Zone(origin), p.stateOf(origin)
 	if zone == nil || st == nil {
 		return nil, s.notServed(origin)
 	}
+
 	_, data, err := parseZone(Source{Origin: zone.origin, File: st.file, Network: zone.network}, s.config.Now())
 	if err != nil {
 		return nil, err
 	}
+
 	if zone.isFrom(data) {
 		return nil, nil
 	}
 	return Between(zone, data.build(nil, data.serial)), nil
 }
 
-// interrupter lets a rollback interrupt a scan. The rollback needs the lock of the scan, which may wait long for Config.Verify.
+// interrupter lets a rollback interrupt a scan. The rollback needs the lock that the scan holds, and the scan may wait
+// a long time for Config.Verify.
 type interrupter struct {
 	mutex       sync.Mutex
 	waiting     int
@@ -198,7 +222,9 @@ func (i *interrupter) lock(lock sync.Locker) {
 		i.cancel(errInterrupted)
 	}
 	i.mutex.Unlock()
+
 	lock.Lock()
+
 	i.mutex.Lock()
 	i.waiting--
 	i.mutex.Unlock()
@@ -213,6 +239,7 @@ func (i *interrupter) begin(ctx context.Context) (context.Context, func()) {
 	if i.waiting > 0 {
 		cut(errInterrupted)
 	}
+
 	return ctx, func() {
 		i.mutex.Lock()
 		defer i.mutex.Unlock()

@@ -11,23 +11,25 @@ import (
 	"leeward/zones/internal/watch"
 )
 
-// Run watches for edits until the context ends, and then returns nil. After each scan that changed a zone or its status, it calls
-// changed().
+// Run watches for edits until the context ends, and then returns nil. After each scan that changed a zone or its
+// status, it calls changed().
 //
-// It watches directories, not files, so that it notices replaced files and symbolic links. Without events, it scans all files every
-// Rescan.
+// It watches directories, not files, so that it notices replaced files and symbolic links. Without events, it scans all
+// files every Rescan.
 func (s *Store) Run(ctx context.Context, changed func()) error {
 	w := s.startWatching(ctx)
 	var listening sync.WaitGroup
 	listening.Go(w.Run)
 	defer listening.Wait()
 	defer s.stopWatching()
+
 	rescan := time.NewTicker(s.config.Rescan)
 	defer rescan.Stop()
 	quiet := time.NewTimer(time.Hour) // fires when there was no event for a while
 	defer quiet.Stop()
 	unseen := time.NewTimer(0) // fires when there may be edits without events, for example since Load
 	defer unseen.Stop()
+
 	var first time.Time // first event since the last scan
 	for {
 		sc := scan{noEvents: !watch.ReportsClose}
@@ -48,21 +50,27 @@ func (s *Store) Run(ctx context.Context, changed func()) error {
 		case <-rescan.C:
 			sc.noEvents = true
 		}
+
 		w.Watch(s.directories())
 		outcomes := s.scan(ctx, sc)
+
 		added, full := w.Watch(s.directories())
 		if w != nil {
 			s.setWatchError(full)
 		}
+
 		if added {
-			unseen.Reset(s.config.Quiesce) // scan again soon, because the system did not report edits in a new directory before it was watched
+			// Scan again soon, because the system did not report edits in a new directory before it was watched.
+			unseen.Reset(s.config.Quiesce)
 		}
 		if s.retry.Swap(false) {
 			unseen.Reset(s.config.settleTime)
 		}
+
 		for _, o := range outcomes {
 			s.logOutcome(o)
 		}
+
 		if len(outcomes) > 0 {
 			changed()
 		}
@@ -83,7 +91,8 @@ func (s *Store) startWatching(ctx context.Context) *watch.Watcher {
 	return w
 }
 
-// setWatchError stores why the system does not report all edits, or nil. It logs an error only if there was none before.
+// setWatchError stores why the system does not report all edits, or nil. It logs an error only if there
+// was none before.
 func (s *Store) setWatchError(err error) {
 	if err == nil {
 		s.watchError.Store(nil)
@@ -92,8 +101,8 @@ func (s *Store) setWatchError(err error) {
 	}
 }
 
-// Late returns the maximum delay before an edit is read, and the reason for the delay. If edits are read immediately, the reason is
-// nil.
+// Late returns the maximum delay before an edit is read, and the reason for the delay. If edits are read immediately,
+// the reason is nil.
 func (s *Store) Late() (after time.Duration, err error) {
 	if why := s.watchError.Load(); why != nil {
 		return s.config.Rescan, *why
@@ -103,7 +112,7 @@ func (s *Store) Late() (after time.Duration, err error) {
 
 func (s *Store) stopWatching() { s.watcher.Swap(nil).Close() }
 
-// Writing reports whether a watched file is being written, if the system says so.
+// Writing reports whether a watched file is being written. It returns false on systems that do not report this.
 func (s *Store) Writing(file string) bool {
 	w := s.watcher.Load()
 	if !w.AnyWriter() {
@@ -118,10 +127,12 @@ func (s *Store) Writing(file string) bool {
 //   - the directories of other files that are read
 //   - directories of symbolic links on the way to these
 //
-// The value is the only name in the directory that matters, or "" if all names do.
+// The paths are the keys of the map. Each value is the only file name that matters in that directory, or "" if
+// all names matter.
 func (s *Store) directories() map[string]string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	all, seen := map[string]string{}, map[string]bool{}
 	add := func(dir, name string) {
 		if before, ok := all[dir]; ok && before != name {
@@ -129,6 +140,7 @@ func (s *Store) directories() map[string]string {
 		}
 		all[dir] = name
 	}
+
 	trace := func(path string) (real string) {
 		found, real := watch.Symlinks(path)
 		for _, l := range found {
@@ -136,10 +148,12 @@ func (s *Store) directories() map[string]string {
 		}
 		return real
 	}
+
 	if d := s.config.Directory; d != "" {
 		add(trace(filepath.Dir(filepath.Clean(d))), filepath.Base(d))
 		add(trace(d), "")
 	}
+
 	file := func(path string) {
 		if dir := filepath.Dir(path); !seen[dir] {
 			seen[dir] = true
@@ -149,6 +163,7 @@ func (s *Store) directories() map[string]string {
 			add(filepath.Dir(trace(path)), "")
 		}
 	}
+
 	for _, f := range s.config.Files {
 		file(f.File)
 	}
@@ -163,16 +178,17 @@ func (s *Store) directories() map[string]string {
 	return all
 }
 
-// maxInspected is the maximum number of records to inspect after each scan. This takes less than a second. Larger zones are not
-// inspected.
+// maxInspected is the maximum number of records to inspect after each scan. This takes less than a second. Larger zones
+// are not inspected.
 const maxInspected = 50_000
 
-// inspectNew inspects each new version once, and adds the findings to its warnings. The version is already in service, so no edit has
-// to wait.
+// inspectNew inspects each new version once, and adds the findings to its warnings. The version is already in service,
+// so the inspection does not delay it.
 func (s *Store) inspectNew() (found bool) {
 	if s.config.Inspect == nil {
 		return false
 	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -182,6 +198,7 @@ func (s *Store) inspectNew() (found bool) {
 		}
 	}()
 	<-done
+
 	if found {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -194,11 +211,13 @@ func (s *Store) inspectNew() (found bool) {
 func (s *Store) nextToInspect() (next []state) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	records := 0
 	for _, st := range s.states {
 		if st.zone == nil || st.zone.content == st.inspected || st.err() != nil || st.missing {
 			continue
 		}
+
 		if size := st.zone.content.records; size <= maxInspected {
 			if records += size; records > maxInspected {
 				continue // it is inspected after the next scan
@@ -210,20 +229,24 @@ func (s *Store) nextToInspect() (next []state) {
 	return next
 }
 
-// inspectZone adds warnings to a zone if its version is still in service. It omits warnings about lines that already have one.
+// inspectZone adds warnings to a zone if its version is still in service. It omits warnings about lines that
+// already have one.
 func (s *Store) inspectZone(of state) (found bool) {
 	warnings := s.config.Inspect(Source{Origin: of.id.origin, File: of.file, Network: of.zone.network})
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.states[of.id]
 	if len(warnings) == 0 || st == nil || st.zone == nil || st.zone.content != of.zone.content {
 		return false
 	}
+
 	known := st.problems.allWarnings()
 	for _, w := range warnings {
 		if slices.ContainsFunc(known, func(k Warning) bool { return k.File == w.File && k.Line == w.Line }) {
 			continue
 		}
+
 		s.config.Log.Warn(w.String(), "zone", of.id.origin.Bare())
 		st.setWarnings(append(slices.Clone(st.warnings()), w))
 		found = true

@@ -38,8 +38,9 @@ const (
 	Dropped   Action = "dropped"   // the file is missing, and the zone is no longer served
 )
 
-// Load reads all zone files again and returns the outcome of each, sorted by origin. It drops zones whose files are missing, unless
-// many are: that is probably an accident, such as an unmounted disk. If force is true, Load drops them even then.
+// Load reads all zone files again and returns the outcome of each, sorted by origin. It drops zones whose files are
+// missing, unless many are: that is probably an accident, such as an unmounted disk. If force is true, Load drops
+// them even then.
 //
 //	missing                                         force    outcome
 //	at most half of the zones, or the only one      any      Dropped
@@ -52,7 +53,7 @@ const (
 // The first Load is a start, not a reload, and drops nothing: zones whose files are missing or invalid are served as
 // they were saved.
 //
-// Load also logs errors and changed zones, because those who read the log may not see the result.
+// Load also logs errors and changed zones, because the reader of the log may not see the result of the call.
 func (s *Store) Load(force bool) []Outcome {
 	outcomes := s.scan(context.Background(), scan{requested: true, force: force})
 	for _, o := range outcomes {
@@ -64,21 +65,23 @@ func (s *Store) Load(force bool) []Outcome {
 	return outcomes
 }
 
-// Reload reads one zone again, and accepts its file even if this removes most of the zone. If the file is missing, Reload drops the
-// zone. It returns an error if there is neither a zone nor a file.
+// Reload reads one zone again, and accepts its file even if this removes most of the zone. If the file is missing,
+// Reload drops the zone. It returns an error if there is neither a zone nor a file.
 func (s *Store) Reload(origin Name, force bool) (Outcome, error) {
 	outcomes, errs := s.ReloadEach([]Name{origin}, force)
 	return outcomes[0], errs[0]
 }
 
-// ReloadEach is like Reload, for several zones. All new versions go into service together. It returns an outcome and an error for each
-// zone.
+// ReloadEach is like Reload, for several zones. All new versions go into service together. It returns an outcome and an
+// error for each zone.
 func (s *Store) ReloadEach(origins []Name, force bool) ([]Outcome, []error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.publish()
+
 	sc := scan{requested: true, byName: true, force: force}
 	files, dirErr := s.listFiles(true, func(zone id) bool { return s.states[zone] != nil })
+
 	outcomes, errs := make([]Outcome, len(origins)), make([]error, len(origins))
 	for i, origin := range origins {
 		zone := id{origin: origin.Lower()}
@@ -110,7 +113,7 @@ func (sc scan) keepsMissing(err error) bool {
 	return err != nil && (!sc.force || !errors.Is(err, fs.ErrNotExist))
 }
 
-// scan configures a check of all files.
+// scan contains the options of one check of the zone files.
 type scan struct {
 	requested bool // by an operator: read every file, and drop missing zones
 	byName    bool // requested for this zone: accept edits that would be held
@@ -119,22 +122,26 @@ type scan struct {
 	noEvents  bool // programs may write files without an event
 }
 
-// scan checks all files, and serves what has changed. If an operator requested the scan, it returns the outcomes of all zones,
-// otherwise only of changed ones.
+// scan checks all files, and serves what has changed. If an operator requested the scan, it returns the outcomes of all
+// zones, otherwise only of changed ones.
 //
-// A new version is saved before it is served. Otherwise a crash could lead to two versions with the same serial. New zones are served
-// first, because saving all of them takes time. The zones of the first scan are saved by the next one.
+// A new version is saved before it is served. Otherwise a crash could lead to two versions with the same serial. Only
+// new zones are served before they are saved, because saving many zones takes time. The zones of the first scan are
+// saved by the second scan.
 func (s *Store) scan(ctx context.Context, sc scan) []Outcome {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ctx, end := s.interrupts.begin(ctx)
 	defer end()
+
 	sc.firstScan, s.loaded = !s.loaded, true
-	files, dirErr := s.listFiles(sc.requested, func(zone id) bool { return s.states[zone] != nil && s.states[zone].zone != nil })
+	inService := func(zone id) bool { return s.states[zone] != nil && s.states[zone].zone != nil }
+	files, dirErr := s.listFiles(sc.requested, inService)
 	outcomes := s.reportDirectory(sc, files, dirErr)
 	if sc.firstScan {
 		s.restoreMissing(files)
 	}
+
 	changed := s.saveAll(func(st *state) bool { return st.saveError() != nil })
 	results := s.readAll(ctx, sc, files)
 	for i, f := range files {
@@ -145,6 +152,7 @@ func (s *Store) scan(ctx context.Context, sc scan) []Outcome {
 		}
 	}
 	outcomes = append(outcomes, s.handleMissing(sc, files, sc.keepsMissing(dirErr))...)
+
 	changed = s.saveAll(func(st *state) bool { return st.saved != nil }) || changed
 	if len(outcomes) > 0 || changed {
 		s.publish()
@@ -152,18 +160,21 @@ func (s *Store) scan(ctx context.Context, sc scan) []Outcome {
 	if !sc.firstScan && s.saveAll(func(st *state) bool { return st.saved == nil }) {
 		s.publish()
 	}
-	slices.SortStableFunc(outcomes, func(a, b Outcome) int { return strings.Compare(a.Origin.String(), b.Origin.String()) })
+
+	byOrigin := func(a, b Outcome) int { return strings.Compare(a.Origin.String(), b.Origin.String()) }
+	slices.SortStableFunc(outcomes, byOrigin)
 	return outcomes
 }
 
-// reportDirectory stores an error about the directory itself. In the status, the error has its own entry, with the path of the
-// directory.
+// reportDirectory stores an error about the directory itself. In the status, the error has its own entry, with the path
+// of the directory.
 func (s *Store) reportDirectory(sc scan, files []zoneFile, err error) []Outcome {
 	at := id{path: s.config.Directory}
 	empty := sc.requested && len(files) == 0 && s.config.Directory != ""
 	if err == nil && empty && (s.config.MayBeEmpty == nil || !s.config.MayBeEmpty()) {
 		err = fmt.Errorf("zones.directory %s: no zone files (NAME.zone)", s.config.Directory)
 	}
+
 	before := s.states[at]
 	if err == nil {
 		if before == nil || !sc.requested && len(files) == 0 {
@@ -173,16 +184,18 @@ func (s *Store) reportDirectory(sc scan, files []zoneFile, err error) []Outcome 
 		s.publish()
 		return nil
 	}
+
 	if before != nil && !sc.requested && before.err().Error() == err.Error() {
 		return nil
 	}
+
 	st := s.state(at)
 	st.file = at.path
 	st.setErr(err)
 	return []Outcome{st.outcome(Failed)}
 }
 
-// apply applies the result of reading a zone.
+// apply updates the state of a zone with the result of reading it.
 func (s *Store) apply(sc scan, f zoneFile, r *readResult) []Outcome {
 	st := s.state(f.id)
 	if r.restoreErr != nil {
@@ -192,26 +205,32 @@ func (s *Store) apply(sc scan, f zoneFile, r *readResult) []Outcome {
 		}
 		s.config.Log.Warn(lost, "zone", f.id.origin.Bare())
 	}
+
 	if st.zone == nil && r.restored != nil {
 		st.restore(r.restored, s.config.Now())
 		if r.restoreErr != nil {
 			st.saved = nil
 		}
 	}
+
 	if r.err != nil {
 		return st.refuse(sc, f, r)
 	}
+
 	st.missing, st.rejected, st.reread, st.file, st.inputs = false, false, false, f.file, r.inputs
 	st.setErr(nil)
+
 	if r.next != nil && !r.next.isFrom(r.content) {
 		st.zone = r.next
 		st.hold(r.content.records)
 		return []Outcome{st.outcome(Held)}
 	}
+
 	if r.next == nil { // only a comment changed, or an error was undone
 		st.setWarnings(r.warnings)
 		return []Outcome{st.outcome(Unchanged)}
 	}
+
 	before := st.zone
 	st.zone, st.loaded = r.next, r.at
 	warnings := r.warnings
@@ -219,6 +238,7 @@ func (s *Store) apply(sc scan, f zoneFile, r *readResult) []Outcome {
 		warnings = append([]Warning{{File: f.file, Text: r.serialWarning}}, warnings...)
 	}
 	st.setWarnings(warnings)
+
 	o := st.outcome(Loaded)
 	o.setChangedNames(before, st.zone)
 	return []Outcome{o}
@@ -233,6 +253,7 @@ func (o *Outcome) setChangedNames(before, after *Zone) {
 	if before == nil || before.content == after.content || len(history) == 0 {
 		return
 	}
+
 	names := map[Name]bool{}
 	c := history[len(history)-1]
 	for _, list := range [][]Record{c.Removed, c.Added} {
@@ -243,6 +264,7 @@ func (o *Outcome) setChangedNames(before, after *Zone) {
 	if len(names) == 0 { // only the SOA changed
 		names[after.origin] = true
 	}
+
 	if o.Touched = len(names); o.Touched > maxNames {
 		return
 	}
@@ -252,7 +274,8 @@ func (o *Outcome) setChangedNames(before, after *Zone) {
 	slices.Sort(o.Names)
 }
 
-// refuse stores an error, and keeps the version in service. It reports a known error again only if an operator requested the scan.
+// refuse stores an error, and keeps the version in service. It reports a known error again only if an operator
+// requested the scan.
 func (st *state) refuse(sc scan, f zoneFile, r *readResult) []Outcome {
 	known := !sc.requested && !st.missing && st.err() != nil && st.err().Error() == r.err.Error()
 	st.missing, st.file = false, f.file
@@ -263,6 +286,7 @@ func (st *state) refuse(sc scan, f zoneFile, r *readResult) []Outcome {
 			st.inputs, st.rejected = r.inputs, r.rejected
 		}
 	}
+
 	switch {
 	case known:
 		return nil
@@ -272,7 +296,8 @@ func (st *state) refuse(sc scan, f zoneFile, r *readResult) []Outcome {
 	return []Outcome{st.outcome(Failed)}
 }
 
-// handleMissing handles zones whose files are missing. If keep is true, their directory cannot be read, and the files may still exist.
+// handleMissing handles zones whose files are missing. If keep is true, their directory cannot be read, and the files
+// may still exist.
 func (s *Store) handleMissing(sc scan, there []zoneFile, keep bool) []Outcome {
 	var lost []*state
 	var outcomes []Outcome
@@ -281,15 +306,18 @@ func (s *Store) handleMissing(sc scan, there []zoneFile, keep bool) []Outcome {
 		if st.zone != nil {
 			served++
 		}
+
 		switch {
 		case st.id.isIn(there), st.id.path == s.config.Directory && st.id.origin == "":
 		case st.zone == nil: // it was never in service
 			delete(s.states, st.id)
-			outcomes = append(outcomes, Outcome{Origin: st.id.origin, File: st.file, Action: Dropped, Err: st.goneError()})
+			dropped := Outcome{Origin: st.id.origin, File: st.file, Action: Dropped, Err: st.goneError()}
+			outcomes = append(outcomes, dropped)
 		default:
 			lost = append(lost, st)
 		}
 	}
+
 	slices.SortFunc(lost, compareStates)
 	many := served > 1 && 2*len(lost) > served
 	for _, st := range lost {
@@ -309,19 +337,21 @@ func (s *Store) dropOrKeep(st *state, sc scan, l missingFiles) []Outcome {
 	known := st.missing && !sc.requested
 	st.missing = true
 	why := st.goneError()
+
 	switch {
 	case known:
 		return nil
 	case l.unreadable:
 		st.setErr(fmt.Errorf("%w, and its directory cannot be read: the last version stays in service", why))
 	case sc.requested && !sc.firstScan && l.many:
-		st.setErr(fmt.Errorf("%w (%d of %d zone files are missing): the last version stays in service (reload with --force to drop them)",
-			why, l.missing, l.served))
+		st.setErr(fmt.Errorf("%w (%d of %d zone files are missing): the last version stays in service "+
+			"(reload with --force to drop them)", why, l.missing, l.served))
 	case sc.requested && !sc.firstScan:
 		s.drop(st)
 		return []Outcome{{Origin: st.id.origin, File: st.file, Action: Dropped, Err: why}}
 	default:
-		st.setErr(fmt.Errorf("%w: the last version stays in service; restore the file, or reload to drop the zone", why))
+		st.setErr(fmt.Errorf("%w: the last version stays in service; restore the file, or reload to drop the zone",
+			why))
 	}
 	return []Outcome{st.outcome(Kept)}
 }
@@ -345,12 +375,13 @@ func (st *state) outcome(action Action) Outcome {
 	return o
 }
 
-// checkPolicies sets an error if a policy in service does not fit a new network. The file of the zone stays valid, because the mistake
-// may be in the network.
+// checkPolicies sets an error if a policy in service does not fit a new network. The file of the zone stays valid,
+// because the mistake may be in the network.
 func (st *state) checkPolicies(n *steering.Network) {
 	if st.err() != nil && !st.badPolicy {
 		return
 	}
+
 	_, errs := parsePolicies(st.zone.content.sets(), n)
 	st.badPolicy = len(errs) > 0
 	st.setErr(nil)
@@ -377,6 +408,7 @@ func (s *Store) logChange(o Outcome) {
 	if len(o.Names) > 0 {
 		attrs = append(attrs, "names", strings.Join(o.Names, ", "))
 	}
+
 	s.config.Log.Info(fmt.Sprintf("zone %s: %s", o.Origin.Bare(), o.Action), attrs...)
 }
 
@@ -386,9 +418,11 @@ func (s *Store) logProblems(o Outcome) {
 		s.config.Log.Error(o.Err.Error())
 		return
 	}
+
 	for _, w := range o.Warnings {
 		s.config.Log.Warn(w.String(), "zone", o.Origin.Bare())
 	}
+
 	switch {
 	case o.Err == nil:
 	case o.Action == Dropped:
@@ -404,11 +438,12 @@ func (s *Store) logProblems(o Outcome) {
 func (st *state) hold(records int) {
 	n, zone := st.zone.Note(), st.id.origin.Bare()
 	if st.zone.rolledBack() {
-		st.setHeld(fmt.Errorf("zone %s: rolled back at %s: the content of %s (serial %d) is not served until the file is edited, "+
-			"or accepted with: leeward zone rollback --undo %s",
+		st.setHeld(fmt.Errorf("zone %s: rolled back at %s: the content of %s (serial %d) is not served "+
+			"until the file is edited, or accepted with: leeward zone rollback --undo %s",
 			zone, n.RolledBack.UTC().Format(time.DateTime+"Z"), st.file, n.RejectedSerial, zone))
 		return
 	}
-	st.setHeld(fmt.Errorf("zone %s: the file has %d records, but the version in service has %d: it is not loaded. To accept it: leeward reload %s",
-		zone, records, st.zone.Records(), zone))
+
+	st.setHeld(fmt.Errorf("zone %s: the file has %d records, but the version in service has %d: it is not loaded. "+
+		"To accept it: leeward reload %s", zone, records, st.zone.Records(), zone))
 }

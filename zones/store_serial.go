@@ -12,7 +12,7 @@ type SerialPolicy uint8
 const (
 	Keep      SerialPolicy = iota // the serial in the file
 	Increment                     // one more than the serial in service
-	UnixTime                      // the seconds since 1970, or one more than the serial in service if the time is not higher
+	UnixTime                      // the seconds since 1970; like Increment if that is not a higher serial
 )
 
 // ParseSerialPolicy parses keep, increment or unixtime. "" is keep.
@@ -29,8 +29,8 @@ func ParseSerialPolicy(s string) (SerialPolicy, error) {
 	}
 }
 
-// choose returns the serial for changed content. It also returns a warning if secondaries will not notice the change, or if the serial
-// in the file is too low. before is the version in service, or nil.
+// choose returns the serial for changed content. It also returns a warning if secondaries will not notice the change,
+// or if the serial in the file is too low. before is the version in service, or nil.
 //
 //	before    serial in the file                keep            keep, and another one is served    increment, unixtime
 //	none      any                               the file's      -                                  the file's
@@ -48,10 +48,12 @@ func (p SerialPolicy) choose(before *Zone, data *content, now time.Time) (serial
 	if before == nil || Ahead(data.serial, before.serial) {
 		return data.serial, ""
 	}
+
 	was := before.FileSerial()
 	if serial = data.serial; !data.coversSerial() && (p != Keep || before.serial != was) {
 		serial = p.higherSerial(before.serial, now)
 	}
+
 	switch {
 	case data.serial != was && !Ahead(data.serial, was):
 		return serial, fmt.Sprintf("the serial went back from %d to %d%s", was, data.serial, serialNote(serial, before))
@@ -61,8 +63,8 @@ func (p SerialPolicy) choose(before *Zone, data *content, now time.Time) (serial
 		return serial, fmt.Sprintf("the zone changed but its serial %d is not higher than the %d in service%s",
 			data.serial, before.serial, serialNote(serial, before))
 	case p == Keep:
-		return serial, fmt.Sprintf("the serial %d is not higher than the %d in service: serving %d instead; use a higher one",
-			data.serial, before.serial, serial)
+		return serial, fmt.Sprintf("the serial %d is not higher than the %d in service: "+
+			"serving %d instead; use a higher one", data.serial, before.serial, serial)
 	default:
 		return serial, ""
 	}

@@ -12,7 +12,8 @@ import (
 	"leeward/steering"
 )
 
-// treeBuilder builds the tree of a zone version. With the tree, queries need not search.
+// treeBuilder builds the tree of a zone version. The tree links related records in advance, so that queries need not
+// search for them.
 type treeBuilder struct {
 	zone         *Zone
 	network      *steering.Network
@@ -37,18 +38,27 @@ func (c *content) buildIn(mem *arena, network *steering.Network, serial uint32) 
 	b := treeBuilder{zone: mem.zone(c.rrsets), network: network, arena: mem}
 	sets := c.sets()
 	b.policies, _ = parsePolicies(sets, network) // a policy that does not fit this network counts as none
-	*b.zone = Zone{content: c, origin: c.origin, network: network, serial: serial, fileSerial: c.serial, nodes: newNodes(mem, c.rrsets)}
+	*b.zone = Zone{
+		content:    c,
+		origin:     c.origin,
+		network:    network,
+		serial:     serial,
+		fileSerial: c.serial,
+		nodes:      newNodes(mem, c.rrsets),
+	}
+
 	b.nodeOf(c.origin)
 	for _, s := range sets {
 		b.add(s)
 	}
+
 	b.connect(b.zone.nodes.allNodes())
 	b.addDenial()
 	return b.zone
 }
 
-// add adds an RRset to its node. Versions share RRsets, so an RRset must be copied before it gets links. add copies it if other nodes
-// refer to it. Otherwise it is copied when it gets links.
+// add adds an RRset to its node. Versions share RRsets, so an RRset must be copied before it gets links. If other nodes
+// will refer to the RRset, add copies it now. Other RRsets are copied when they get links.
 func (b *treeBuilder) add(s *RRset) {
 	switch s.Type {
 	case dns.TypeSOA:
@@ -59,21 +69,26 @@ func (b *treeBuilder) add(s *RRset) {
 	case dns.TypeNSEC3:
 		return // its owner is not a name of the zone (RFC 5155 section 7.2.8)
 	}
+
 	if s.Covers() == dns.TypeNSEC3 {
 		return
 	}
-	if b.isTarget(s) {
+
+	if b.isReferenced(s) {
 		s = b.arena.copy(s)
 	}
+
 	n := b.nodeOf(s.Owner.Lower())
 	if n.sets == nil {
 		n.single[0] = s
 		n.sets = n.single[:]
 		return
 	}
+
 	at, _ := slices.BinarySearchFunc(n.sets, s, func(x, y *RRset) int {
 		return cmp.Or(cmp.Compare(x.Type, y.Type), cmp.Compare(x.Covers(), y.Covers()))
 	})
+
 	if len(n.sets) == 1 {
 		size := 2 // A and AAAA
 		if n == b.zone.apex {
@@ -84,8 +99,8 @@ func (b *treeBuilder) add(s *RRset) {
 	n.sets = slices.Insert(n.sets, at, s)
 }
 
-// isTarget reports whether other nodes refer to this RRset, which may get links later.
-func (b *treeBuilder) isTarget(s *RRset) bool {
+// isReferenced reports whether other nodes may refer to this RRset before it gets its links.
+func (b *treeBuilder) isReferenced(s *RRset) bool {
 	switch s.Type {
 	case dns.TypeNS:
 		return s.Owner.Lower() != b.zone.origin // a zone cut
@@ -95,11 +110,13 @@ func (b *treeBuilder) isTarget(s *RRset) bool {
 	return false
 }
 
-// nodeOf returns the node of a lower-case name. If necessary, it creates the node, and the empty non-terminals above it.
+// nodeOf returns the node of a lower-case name. If necessary, it creates the node, and the empty
+// non-terminals above it.
 func (b *treeBuilder) nodeOf(name Name) *Node {
 	if n := b.zone.nodes.findName(name); n != nil {
 		return n
 	}
+
 	b.zone.depth = max(b.zone.depth, uint8(name.Labels()))
 	n := b.arena.node()
 	if name != b.zone.origin {
@@ -115,13 +132,14 @@ func (b *treeBuilder) parentOf(name Name) *Node {
 	if n := b.recentParent(parent); n != nil {
 		return n
 	}
+
 	b.nodeOf(parent)
 	b.lastParentName, b.lastParent = parent, b.ownNode(parent)
 	return b.lastParent
 }
 
-// recentParent returns the node of a name if parentOf or findOccluder found it last, otherwise nil. Most names have the same parent as
-// the previous name.
+// recentParent returns the node of a name if parentOf or findOccluder found it last, otherwise nil. Most names have the
+// same parent as the previous name.
 func (b *treeBuilder) recentParent(name Name) *Node {
 	if b.edit == nil && b.lastParent != nil && name == b.lastParentName {
 		return b.lastParent
@@ -166,17 +184,20 @@ func (b *treeBuilder) findOccluder(name Name, n *Node) {
 		return
 	}
 	n.resolved = true
+
 	if n != b.zone.apex {
 		parent := b.recentParent(name.parent())
 		if parent == nil {
 			parent = b.zone.nodes.findName(name.parent())
 			b.lastParentName, b.lastParent = name.parent(), parent
 		}
+
 		b.findOccluder(name.parent(), parent)
 		n.occluder = parent.occluderBelow()
 		if n.occluder != nil {
 			return
 		}
+
 		if ns := n.rrset(dns.TypeNS); ns != nil {
 			n.occluder, n.isCut = ns, true
 			return
@@ -191,12 +212,14 @@ func (b *treeBuilder) findOccluder(name Name, n *Node) {
 //	NS of a zone cut    at or below that cut        Glue
 //	NS                  below another cut           Additional (sibling glue)
 //	NS, MX, SRV         in the zone's own data      Additional, unless steered
-//	SVCB, HTTPS         in the zone's own data      Additional, unless steered; also its RRset of the same type (RFC 9460 section 4.1)
+//	SVCB, HTTPS         in the zone's own data      Additional, unless steered; also its RRset of the same type
+//	                                                (RFC 9460 section 4.1)
 //	any                 elsewhere                   nothing
 func (b *treeBuilder) addAdditional(n *Node) {
 	if n.occluder != nil && !n.isCut {
 		return
 	}
+
 	for i, s := range n.sets {
 		var glue, additional []*RRset
 		eachTarget(s, func(target []byte) {
@@ -209,13 +232,15 @@ func (b *treeBuilder) addAdditional(n *Node) {
 				additional = at.appendServices(s, at.appendAddresses(additional))
 			}
 		})
-		if len(additional) > 0 && !b.isTarget(s) {
+
+		if len(additional) > 0 && !b.isReferenced(s) {
 			s = b.arena.copy(s)
 			n.sets[i] = s
 		}
 		if len(additional) > 0 {
 			b.arena.linksOf(s).additional = append(b.arena.rrsetList(len(additional)), additional...)
 		}
+
 		if n.isCut && s == n.occluder {
 			s.delegate(n.rrset(dns.TypeDS), glue)
 		}
@@ -235,6 +260,7 @@ func (b *treeBuilder) addDenial() {
 	if !z.content.signed {
 		return
 	}
+
 	d := &denial{hashed: nsec3HashOf(z.apex.rrset(dns.TypeNSEC3PARAM))}
 	var links []denialLink
 	for _, s := range z.content.sets() {
@@ -245,12 +271,15 @@ func (b *treeBuilder) addDenial() {
 	if len(links) == 0 {
 		return
 	}
+
 	slices.SortFunc(links, func(x, y denialLink) int { return strings.Compare(x.key, y.key) })
 	z.denial, d.links = d, chainOf(links)
+
 	for name, n := range z.nodes.allNodes() {
 		if n.occluder != nil && !n.isCut {
 			continue // the name is below a zone cut or DNAME, so it is not in the chain
 		}
+
 		set, matches := d.cover([]byte(name))
 		if matches || d.hashed == nil { // the previous NSEC proves an empty non-terminal (RFC 4035 section 3.1.3.1)
 			n.ownExtras().proof = set
@@ -267,7 +296,8 @@ type treeEdit struct {
 
 // newEdit returns a builder for changing a copy of a zone. The original still uses the same tree.
 func newEdit(z *Zone) *treeBuilder {
-	return &treeBuilder{zone: z, network: z.network, arena: &arena{}, edit: &treeEdit{map[int]bool{}, map[Name]*Node{}, map[Name]*Node{}}}
+	edit := &treeEdit{ownShards: map[int]bool{}, ownNodes: map[Name]*Node{}, newNodes: map[Name]*Node{}}
+	return &treeBuilder{zone: z, network: z.network, arena: &arena{}, edit: edit}
 }
 
 // ownShard copies the shard of a name if other versions share it, so that it can be changed.
@@ -287,6 +317,7 @@ func (b *treeBuilder) ownNode(name Name) *Node {
 	if b.edit == nil || b.edit.ownNodes[name] == n {
 		return n
 	}
+
 	fresh := *n
 	if len(n.sets) == 1 {
 		fresh.sets = fresh.single[:] // a slice of the old node would keep that node in memory
@@ -311,10 +342,12 @@ func (b *treeBuilder) prune(name Name) {
 		if n == nil || len(n.sets) > 0 || n.children > 0 {
 			return
 		}
+
 		b.ownShard(name)
 		b.zone.nodes.remove(name)
 		delete(b.edit.ownNodes, name)
 		delete(b.edit.newNodes, name)
+
 		parent := b.ownNode(name.parent())
 		parent.children--
 		if isWildcard(name) {

@@ -10,14 +10,15 @@ import (
 	"leeward/steering"
 )
 
-// steer sorts the addresses of a node by uplink, and finds the uplinks of its hints. It does not steer glue (RFC 9471), and signed
-// RRsets: validators would reject a part of them.
+// steer sorts the addresses of a node by uplink, and finds the uplinks of its hints. It does not steer glue (RFC 9471).
+// It does not steer signed RRsets either, because validators would reject an answer with only some of their records.
 func (b *treeBuilder) steer(n *Node) {
 	if n.occluder != nil {
 		return
 	}
+
 	for i, s := range n.sets {
-		if s.leadsOn() {
+		if s.isAlias() {
 			if b.network != nil {
 				n.sets[i] = b.steerHosts(s)
 			}
@@ -31,6 +32,7 @@ func (b *treeBuilder) steer(n *Node) {
 			b.addHints(s)
 		}
 	}
+
 	if b.network != nil {
 		b.steerAddresses(n)
 	}
@@ -65,8 +67,8 @@ func (b *treeBuilder) policyOf(s *RRset) *steering.Policy {
 	return b.policies.policyOf(s.Owner.Lower(), b.zone.origin)
 }
 
-// steerFamilies returns the RRsets of a name, each in its steered form if it has one. listed says that the policy has
-// the addresses in hosts=.
+// steerFamilies returns the A and AAAA RRsets of a name, and replaces each steered one by its steered form. listed is
+// true if the addresses come from hosts= in the policy.
 func (b *treeBuilder) steerFamilies(f families, policy *steering.Policy, listed bool) families {
 	sets, owner, name := [2]*RRset{f.a, f.aaaa}, cmp.Or(f.a, f.aaaa).Owner, ""
 	for i, s := range sets {
@@ -74,6 +76,7 @@ func (b *treeBuilder) steerFamilies(f families, policy *steering.Policy, listed 
 			b.addrs[i] = appendAddrs(b.addrs[i], s)
 		}
 	}
+
 	if policy.ByAddress() {
 		if name = owner.Bare(); !listed && !b.policies.concerns(b.network, policy, owner.Lower(), b.addrs) {
 			return f
@@ -99,7 +102,9 @@ func (b *treeBuilder) ordered(s *RRset, order []int, reach, other *steering.Reac
 			octets = appendRecord(octets, reach.Policy().Fallback[at-s.Len()].AsSlice())
 		}
 	}
-	return &RRset{Owner: s.Owner, Type: s.Type, TTL: s.TTL, links: b.linksFor(s.Type, reach, other), records: pack(octets)}
+
+	shared := b.linksFor(s.Type, reach, other)
+	return &RRset{Owner: s.Owner, Type: s.Type, TTL: s.TTL, links: shared, records: pack(octets)}
 }
 
 // linksKey is the same for two RRsets if they have the same type, policy and sequence of uplinks.
@@ -109,8 +114,9 @@ type linksKey struct {
 	runs   string
 }
 
-// linksFor returns the links of a steered RRset. RRsets with addresses in the same uplinks, as most in a zone, share the same links.
-// These stay in the processor's cache. other is the reach of the name's other family, or nil.
+// linksFor returns the links of a steered RRset. Most RRsets of a zone have their addresses in the same uplinks. Such
+// RRsets share their links, which therefore stay in the processor's cache. other is the Reach of the name's other
+// address family, or nil.
 func (b *treeBuilder) linksFor(rrtype uint16, reach, other *steering.Reach) *links {
 	key := appendRuns(nil, reach)
 	if other != nil {
@@ -119,9 +125,11 @@ func (b *treeBuilder) linksFor(rrtype uint16, reach, other *steering.Reach) *lin
 	key = binary.BigEndian.AppendUint16(key, reach.Fallback().To)
 	key = binary.BigEndian.AppendUint16(key, uint16(reach.Outside()))
 	key = append(key, reach.ManualName()...) // each such name has its own failovers
+
 	if b.steeredLinks == nil {
 		b.steeredLinks = map[linksKey]*links{}
 	}
+
 	at := linksKey{rrtype, reach.Policy(), string(key)}
 	l := b.steeredLinks[at]
 	if l == nil {
@@ -140,7 +148,7 @@ func appendRuns(key []byte, reach *steering.Reach) []byte {
 	return key
 }
 
-// steerHosts returns a CNAME or ALIAS with the links for its policy, if it has one.
+// steerHosts returns the steered form of a CNAME or ALIAS. If no policy steers the RRset, it returns the RRset itself.
 func (b *treeBuilder) steerHosts(s *RRset) *RRset {
 	policy := b.policies.hostsOf(s, b.zone.origin)
 	switch {
@@ -154,6 +162,7 @@ func (b *treeBuilder) steerHosts(s *RRset) *RRset {
 	cname := func(to Name) *RRset {
 		return &RRset{Owner: s.Owner, Type: dns.TypeCNAME, TTL: s.TTL, records: pack(appendRecord(nil, []byte(to)))}
 	}
+
 	reach := b.network.ReachOfHosts(s.Owner.Bare(), policy, s.Type == TypeALIAS)
 	t := &Targets{names: make([]*RRset, len(reach.Runs()))}
 	for i, run := range reach.Runs() {
@@ -161,6 +170,7 @@ func (b *treeBuilder) steerHosts(s *RRset) *RRset {
 			t.names[i] = cname(HostName(host))
 		}
 	}
+
 	if policy.FallbackName != nil {
 		t.fallbackName = cname(Name(policy.FallbackName))
 	}
@@ -178,12 +188,14 @@ func (b *treeBuilder) addHints(s *RRset) {
 	if s.Signatures() != nil {
 		return
 	}
+
 	h := &Hints{}
 	for rdata := range s.All() {
 		eachHint(rdata, func(addr netip.Addr) {
 			h.uplinks = append(h.uplinks, b.network.UplinkOf(addr))
 		})
 	}
+
 	if len(h.uplinks) > 0 {
 		b.arena.linksOf(s).hints = h
 	}

@@ -22,32 +22,32 @@ func (z *Zone) Resteer(network *steering.Network) *Zone {
 	return fresh
 }
 
-// nextVersion returns the next version of the zone. The content must be new, because nextVersion replaces some of its RRsets by equal
-// ones of this version.
+// nextVersion returns the next version of the zone. Nobody else may use the content yet, because nextVersion replaces
+// some of its RRsets by equal ones of this version.
 func (z *Zone) nextVersion(data *content, serial uint32) *Zone {
 	return z.updateTree(data, serial, reuseRRsets(z.content.sets(), data.sets()))
 }
 
-// updateTree returns the next version of the zone, and copies only the changed parts of the tree. The touched names are the lower-case
-// owners whose RRsets differ. The apex is one of them only if more than the SOA has changed. Both versions must share all other RRsets.
+// updateTree returns the next version of the zone, and copies only the changed parts of the tree. touched contains the
+// lower-case owners whose RRsets differ. It contains the apex only if more than the SOA has changed there. Both
+// versions must share all other RRsets.
 func (z *Zone) updateTree(data *content, serial uint32, touched map[Name]bool) *Zone {
 	if z.content.signed || data.signed || touched[steerLabel+z.origin] || z.nodes.needsSplit(data.rrsets) ||
 		touched[z.origin] && (z.apex.occluderBelow() != nil || data.apexSet(dns.TypeDNAME) != nil) {
 		return data.build(z.network, serial)
 	}
+
 	affected := z.affectedNames(data, touched)
 	if len(affected) > 64+data.rrsets/4 { // this would be as much work as a new tree
 		return data.build(z.network, serial)
 	}
 
-	fresh := &Zone{content: data, origin: z.origin, network: z.network, serial: serial, nodes: z.nodes.clone(), apex: z.apex,
-		depth: z.depth, steered: z.steered, byAddress: z.byAddress, newPolicies: z.newPolicies, joining: z.joining,
-		services: z.services, sharesServices: true}
-	fresh.fileSerial, fresh.traits, fresh.aliases, fresh.sharesAliases = data.serial, z.traits, z.aliases, true
+	fresh := z.successor(data, serial)
 	b := newEdit(fresh)
 	if _, again := affected[z.origin]; !again {
 		b.replaceSOA()
 	}
+
 	for name := range affected {
 		if n := fresh.nodes.findName(name); n != nil {
 			for _, s := range n.sets {
@@ -56,33 +56,62 @@ func (z *Zone) updateTree(data *content, serial uint32, touched map[Name]bool) *
 			b.addNode(name, &Node{children: n.children, extras: n.extras})
 		}
 	}
+
 	for _, s := range z.unsteerable {
 		if _, made := affected[s.Owner.Lower()]; !made {
 			fresh.unsteerable = append(fresh.unsteerable, s)
 		}
 	}
+
 	for _, sets := range affected {
 		for _, s := range sets {
 			b.add(s)
 		}
 	}
+
 	for name := range affected {
 		b.prune(name)
 	}
 
-	b.policies, _ = parsePolicies(fresh.policiesOver(maps.Keys(affected)), z.network)
+	b.policies, _ = parsePolicies(fresh.policiesAbove(maps.Keys(affected)), z.network)
 	b.connect(maps.All(b.edit.newNodes))
 	return fresh
 }
 
-// affectedNames returns the names whose nodes change when some owners are touched, each with its RRsets. The names are in lower case.
+// successor returns a version with new content that still has the tree and the counts of this version.
+func (z *Zone) successor(data *content, serial uint32) *Zone {
+	return &Zone{
+		content:    data,
+		origin:     z.origin,
+		network:    z.network,
+		serial:     serial,
+		fileSerial: data.serial,
+
+		nodes: z.nodes.clone(),
+		apex:  z.apex,
+		depth: z.depth,
+
+		steered:        z.steered,
+		byAddress:      z.byAddress,
+		newPolicies:    z.newPolicies,
+		needRelease4:   z.needRelease4,
+		traits:         z.traits,
+		services:       z.services,
+		sharesServices: true,
+		aliases:        z.aliases,
+		sharesAliases:  true,
+	}
+}
+
+// affectedNames returns the names whose nodes change when some owners are touched, each with its RRsets. The names are
+// in lower case.
 //
 //	a name is affected if                                            because
 //	it is touched                                                    its RRsets change
 //	it is below a touched name that has or had NS or DNAME           what occludes it may change
 //	it is at or below the name of a touched policy                   its policy may change
 //	its NS, MX, SRV, SVCB or HTTPS refers to a name in a row above   that name's addresses may change
-//	its SVCB or HTTPS refers to any affected name that has such      that name's SVCB or HTTPS changes
+//	its SVCB or HTTPS refers to an affected name with SVCB or HTTPS  that name's SVCB or HTTPS changes
 //	it is below a name with NS in the two rows above                 the NS of the cut above it changes
 func (z *Zone) affectedNames(data *content, touched map[Name]bool) map[Name][]*RRset {
 	a := affectedNames{data: data, sets: map[Name][]*RRset{}, withBelow: map[Name]bool{}}
@@ -102,6 +131,7 @@ func (z *Zone) affectedNames(data *content, touched map[Name]bool) map[Name][]*R
 		if i >= changed && !slices.ContainsFunc(a.sets[name], (*RRset).isService) {
 			continue
 		}
+
 		for _, s := range data.find(servedBy, name) {
 			if owner := s.Owner.Lower(); i < changed || s.isService() {
 				if a.add(owner); z.occludes(owner, a.sets[owner]) && owner != z.origin {
@@ -149,13 +179,14 @@ func (a *affectedNames) addSubtree(top Name) {
 	}
 }
 
-// Dependents returns the RRsets that a change can make right or wrong, as written. The zone differs from the version
-// before only at these lower-case names. The result may have a few more RRsets, but its size does not depend on the zone.
+// Dependents returns the RRsets that must be checked again after a change, as they are written in the zone. changed
+// lists the lower-case names at which the zone differs from the version before. The result may have a few more RRsets
+// than necessary, but its size does not depend on the size of the zone.
 //
 //	an RRset is a dependent if                                     because
 //	its owner has changed                                          it or its neighbours differ
 //	it is below a changed name that has or had NS or DNAME         it may be occluded, or no longer
-//	it refers to a name whose lookup may end in another way        its target may be missing
+//	it refers to a name whose lookup may have another result       its target may be missing
 //	it is an ALIAS that leads to such a name through others        the same
 func (z *Zone) Dependents(before *Zone, changed []Name) []*RRset {
 	d := dependents{zone: z, known: map[*RRset]bool{}, searched: map[search]bool{}}
@@ -163,7 +194,7 @@ func (z *Zone) Dependents(before *Zone, changed []Name) []*RRset {
 		d.add(ownedBy, name)
 		was, is := before.setsAt(name), z.setsAt(name)
 		if slices.EqualFunc(was, is, func(a, b *RRset) bool { return a.Type == b.Type }) &&
-			!slices.ContainsFunc(is, (*RRset).leadsOn) {
+			!slices.ContainsFunc(is, (*RRset).isAlias) {
 			continue
 		}
 
@@ -172,7 +203,7 @@ func (z *Zone) Dependents(before *Zone, changed []Name) []*RRset {
 			d.add(ownedBy|anyBelow, name)
 		}
 
-		// A name that comes or goes decides whether a wildcard answers for the names below it.
+		// If a name was added or removed, a wildcard may stop or start to answer for the names below it.
 		top := name
 		for n := name; (before.NodeAt(n) == nil) != (z.NodeAt(n) == nil); n = n.parent() {
 			top, below = n, true
@@ -195,7 +226,8 @@ type search struct {
 	name     Name
 }
 
-// add adds the RRsets that have a relation to a name, and returns them. It returns none if they were added before.
+// add adds the RRsets that have a relation to a name, and returns them. It returns nil if the same search
+// was made before.
 func (d *dependents) add(r relation, name Name) []*RRset {
 	if d.searched[search{r, name}] {
 		return nil
@@ -211,7 +243,8 @@ func (d *dependents) add(r relation, name Name) []*RRset {
 	return found
 }
 
-// addReferrers adds the RRsets that refer to a name, and those that refer to a name below it, if they are wanted.
+// addReferrers adds the RRsets that refer to a name. If below is true, it also adds those that refer to a
+// name below it.
 func (d *dependents) addReferrers(name Name, below bool) {
 	if isWildcard(name) && name != d.zone.origin {
 		name, below = name.parent(), true
@@ -223,7 +256,7 @@ func (d *dependents) addReferrers(name Name, below bool) {
 	}
 	for _, scope := range scopes {
 		d.add(servedBy|scope, name)
-		if !d.zone.hasALIAS() { // a CNAME may lead nowhere
+		if !d.zone.hasALIAS() { // CNAMEs matter only on the path of an ALIAS: they need no valid target
 			continue
 		}
 		for _, alias := range d.add(aliasFor|scope, name) {
@@ -238,7 +271,7 @@ func (d *dependents) addReferrers(name Name, below bool) {
 //	the zone         the name                               result
 //	is not ready     any                                    error, for the same reason
 //	is hidden        any                                    error
-//	is signed        any                                    error: without a signature the record is bogus (RFC 4035 section 5)
+//	is signed        any                                    error: an unsigned record is bogus (RFC 4035 section 5)
 //	any other        is at or below a zone cut              error: other servers answer
 //	any other        is below a DNAME, or has a CNAME       error: clients ask for another name
 //	any other        any other                              nil
@@ -249,14 +282,17 @@ func (z *Zone) Bars(name Name) error {
 	case z.hidden:
 		return fmt.Errorf("zone %s is only for transfers to other servers", z.origin.Bare())
 	case z.content.signed:
-		return fmt.Errorf("zone %s is signed in its file: a record without a signature would be bogus; add it to the zone file, and sign it", z.origin.Bare())
+		return fmt.Errorf("zone %s is signed in its file: a record without a signature would be bogus; "+
+			"add it to the zone file, and sign it", z.origin.Bare())
 	}
+
 	r := z.Lookup([]byte(name), dns.TypeTXT)
 	switch {
 	case r.Kind == Referral:
 		return fmt.Errorf("%s is delegated to %s: ask there", r.Set.Owner.Bare(), targets(r.Set))
 	case r.Kind == DNAME:
-		return fmt.Errorf("%s has a DNAME to %s: clients look up %s there", r.Set.Owner.Bare(), targets(r.Set), name.Bare())
+		return fmt.Errorf("%s has a DNAME to %s: clients look up %s there",
+			r.Set.Owner.Bare(), targets(r.Set), name.Bare())
 	case r.Kind == CNAME && !r.Wildcard:
 		return fmt.Errorf("%s has a CNAME to %s: clients look it up there", name.Bare(), targets(r.Set))
 	}
@@ -272,15 +308,16 @@ func targets(s *RRset) string {
 	return strings.Join(names, ", ")
 }
 
-// With returns the same version with additional records in its answers. Their types must not refer to other names, and Bars must permit
-// their owners. Transfers, files, digests and counts do not have these records.
+// With returns the same version with additional records in its answers. The records must not be of a type that refers
+// to other names, and Bars must permit their owners. Transfers, files, digests and counts do not include these records.
 //
-// A new name has only the additional records. It may create empty non-terminals above it. If a wildcard covered them before, it still
-// answers for them and for other names below them. RFC 4592 would not apply the wildcard any more.
+// A new name has only the additional records. Adding it may create empty non-terminals above it. A wildcard that
+// covered these names before still answers for them, and for other names below them. This differs from RFC 4592.
 func (z *Zone) With(records []Record) *Zone {
 	fresh := *z
 	fresh.nodes, fresh.withoutAdded = z.nodes.clone(), z
 	b := newEdit(&fresh)
+
 	sets := map[Name]map[uint16][]Record{}
 	for _, r := range records {
 		owner := r.Owner.Lower()
@@ -289,6 +326,7 @@ func (z *Zone) With(records []Record) *Zone {
 		}
 		sets[owner][r.Type] = append(sets[owner][r.Type], r)
 	}
+
 	fresh.extraNames = make(map[Name]bool, len(sets))
 	for owner, of := range sets {
 		fresh.extraNames[owner] = true
@@ -298,9 +336,11 @@ func (z *Zone) With(records []Record) *Zone {
 			n.addRecords(list)
 		}
 	}
+
 	for name, n := range b.edit.newNodes {
 		b.findOccluder(name, n)
 	}
+
 	for name, n := range maps.Clone(b.edit.newNodes) {
 		r := z.Lookup([]byte(name), dns.TypeANY)
 		switch {
@@ -314,6 +354,7 @@ func (z *Zone) With(records []Record) *Zone {
 			n.sets, n.ownExtras().wildcard = r.Node.sets, r.Node
 		}
 	}
+
 	if fresh.signer != nil {
 		fresh.denial = z.denial.withNames(&fresh, func(yield func(Name) bool) {
 			for name := range b.edit.newNodes {
@@ -352,9 +393,10 @@ func (z *Zone) WithoutAdded() *Zone {
 // Adds reports whether With added records at a lower-case name.
 func (z *Zone) Adds(name Name) bool { return z.extraNames[name] }
 
-// reuseRRsets lets the next version of a zone share all unchanged RRsets with the last version. In the second list, which must be new,
-// it replaces unchanged RRsets by those of the first list. It copies the others, so that the memory of the parser can be freed. It
-// returns the lower-case owners of all RRsets that differ, except for the SOA.
+// reuseRRsets lets the next version of a zone share all unchanged RRsets with the last version. It modifies the list
+// after, which nobody else may use yet. Each unchanged RRset is replaced by the one from before. Each changed RRset is
+// replaced by a copy, so that the memory of the parser can be freed. The result has the lower-case owners of all RRsets
+// that differ, except for the SOA.
 func reuseRRsets(before, after []*RRset) (touched map[Name]bool) {
 	touched = map[Name]bool{}
 	touch := func(s *RRset) {
@@ -362,6 +404,7 @@ func reuseRRsets(before, after []*RRset) (touched map[Name]bool) {
 			touched[s.Owner.Lower()] = true
 		}
 	}
+
 	gone := pairRRsets(before, after, func(was *RRset, at int) {
 		if was.equal(after[at]) {
 			after[at] = was
@@ -370,21 +413,23 @@ func reuseRRsets(before, after []*RRset) (touched map[Name]bool) {
 		touch(after[at])
 		after[at] = after[at].clone()
 	})
+
 	for _, s := range gone {
 		touch(s)
 	}
-	sign(&arena{}, after)
+
+	linkSignatures(&arena{}, after)
 	return touched
 }
 
 // maxLookAhead is the maximum number of RRsets that lookAhead compares.
 const maxLookAhead = 64
 
-// pairRRsets finds RRsets with the same key in two lists. For each RRset of the second list, it calls pair with its partner in the
-// first list, or nil, and with its index. It returns the RRsets of the first list without a partner.
+// pairRRsets finds RRsets with the same key in two lists. It calls pair for each RRset in after. The arguments are the
+// matching RRset in before, or nil, and the index in after. It returns the RRsets in before that have no match.
 //
-// Two versions of a zone have their RRsets in nearly the same order. So pairRRsets walks both lists side by side, and needs a map only
-// for the few RRsets that have moved.
+// Two versions of a zone have their RRsets in nearly the same order. So pairRRsets walks both lists side by side, and
+// needs a map only for the few RRsets that have moved.
 func pairRRsets(before, after []*RRset, pair func(was *RRset, at int)) (gone []*RRset) {
 	var lost []*RRset
 	var found []int
@@ -395,6 +440,7 @@ func pairRRsets(before, after []*RRset, pair func(was *RRset, at int)) (gone []*
 			i, j = i+1, j+1
 			continue
 		}
+
 		skip, leap := lookAhead(before[i:], after[j]), lookAhead(after[j:], before[i])
 		if skip < 0 && leap < 0 {
 			skip, leap = 1, 1
@@ -403,6 +449,7 @@ func pairRRsets(before, after []*RRset, pair func(was *RRset, at int)) (gone []*
 		} else {
 			skip = 0
 		}
+
 		lost = append(lost, before[i:i+skip]...)
 		for ; leap > 0; leap-- {
 			found = append(found, j)
@@ -410,6 +457,7 @@ func pairRRsets(before, after []*RRset, pair func(was *RRset, at int)) (gone []*
 		}
 		i += skip
 	}
+
 	lost = append(lost, before[i:]...)
 	for ; j < len(after); j++ {
 		found = append(found, j)
@@ -417,8 +465,8 @@ func pairRRsets(before, after []*RRset, pair func(was *RRset, at int)) (gone []*
 	return pairRest(lost, after, found, pair)
 }
 
-// lookAhead returns the index of the RRset with the same key as s. It searches only the first maxLookAhead RRsets, and returns -1 if
-// they do not have it.
+// lookAhead returns the index of the RRset with the same key as s. It searches only the first maxLookAhead RRsets, and
+// returns -1 if they do not have it.
 func lookAhead(list []*RRset, s *RRset) int {
 	for i, other := range list[:min(len(list), maxLookAhead)] {
 		if other.sameKey(s) {
@@ -434,6 +482,7 @@ func pairRest(lost, after []*RRset, found []int, pair func(was *RRset, at int)) 
 	for _, s := range lost {
 		byKey[s.key()] = s
 	}
+
 	for _, at := range found {
 		key := after[at].key()
 		pair(byKey[key], at)

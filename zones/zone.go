@@ -28,14 +28,14 @@ type Zone struct {
 	offset         uint32          // what Raised, or Sign without keys, has added to the serial
 	negative       uint32          // TTL of the SOA in negative answers, in seconds
 	steered        uint32          // number of steered RRsets
-	byAddress      uint32          // number of those that are steered by address
-	newPolicies    uint32          // number of those with a policy that is new in release 0.3
-	joining        uint32          // number of those that need release 0.4
+	byAddress      uint32          // number of RRsets that are steered by address
+	newPolicies    uint32          // number of RRsets with a policy that is new in release 0.3
+	needRelease4   uint32          // number of RRsets with a policy that needs release 0.4
 	depth          uint8           // no name of the zone has more labels than this
 	traits         steering.Traits // what steered RRsets need from the client map, or needed before an update
 	hidden         bool
 	services       map[steering.Service]int // what nodes probe for check=, with the number of RRsets that need it
-	sharesServices bool                     // the map of services belongs to an earlier version, and must be copied before a change
+	sharesServices bool                     // services is shared with an earlier version: copy it before a change
 	aliases        map[Name]*RRset          // ALIAS records and steered CNAMEs, by lower-case owner
 	sharesAliases  bool                     // like sharesServices
 
@@ -50,11 +50,11 @@ type Zone struct {
 type Note struct {
 	FileSerial uint32 // serial of the file that the version was read from
 
-	// Rejected is the digest of a file that is held, and RejectedSerial its serial. The file is served only after another edit, or when
-	// an operator accepts it.
+	// Rejected is the digest of a file that is held, and RejectedSerial its serial. The file is served only after
+	// another edit, or when an operator accepts it.
 	Rejected       Digest
 	RejectedSerial uint32
-	RolledBack     time.Time // when an operator rolled back from the file; zero: the file is held because it removes half of the zone
+	RolledBack     time.Time // time of the rollback; zero: the file is held because it removes half of the zone
 }
 
 // isHeld reports whether the note says that this content is held.
@@ -89,17 +89,19 @@ func (z *Zone) Origin() Name { return z.origin }
 // Serial returns the serial in service.
 func (z *Zone) Serial() uint32 { return z.serial }
 
-// FileSerial returns the serial in the zone file. The serial in service may differ after a rollback, or because of the serial policy.
+// FileSerial returns the serial in the zone file. The serial in service may differ after a rollback, or because of the
+// serial policy.
 func (z *Zone) FileSerial() uint32 { return z.fileSerial }
 
 // SOA returns the SOA RRset with the serial in service, or nil if the zone is not ready.
 func (z *Zone) SOA() *RRset { return z.soa }
 
-// NegativeTTL returns the TTL of the SOA in negative answers, in seconds. This is the lower of the TTL of the SOA and its minimum field
-// (RFC 2308 sections 3 and 5).
+// NegativeTTL returns the TTL of the SOA in negative answers, in seconds. This is the lower of the TTL of the SOA and
+// its minimum field (RFC 2308 sections 3 and 5).
 func (z *Zone) NegativeTTL() uint32 { return z.negative }
 
-// Signed reports whether the zone is signed: in its file, whose SOA then has a signature, or by Sign.
+// Signed reports whether the zone is signed, either by Sign or in its file. A file is signed if its SOA
+// has a signature.
 func (z *Zone) Signed() bool { return z.content.signed || z.signer != nil }
 
 // LongestTTL returns the longest TTL of all records.
@@ -117,7 +119,8 @@ func (z *Zone) Network() *steering.Network { return z.network }
 // Records returns the number of records.
 func (z *Zone) Records() int { return z.content.records }
 
-// Unready returns a zone without records, for a configured zone that has no data. Queries for it get SERVFAIL. why is the reason.
+// Unready returns a zone without records, for a configured zone that has no data. Queries for it get SERVFAIL. why
+// is the reason.
 func Unready(origin Name, why string) *Zone {
 	z := &Zone{content: &content{origin: origin.Lower()}, origin: origin.Lower(), apex: &Node{}, unready: why}
 	if why == "" {
@@ -129,7 +132,8 @@ func Unready(origin Name, why string) *Zone {
 // Unready returns why the zone cannot answer, or "" if it can.
 func (z *Zone) Unready() string { return z.unready }
 
-// Hidden reports whether the zone is hidden, like a catalog (RFC 9432 section 7). Then only clients that may transfer it get answers.
+// Hidden reports whether the zone is hidden, like a catalog (RFC 9432 section 7). Then only clients that may transfer
+// it get answers.
 func (z *Zone) Hidden() bool { return z.hidden }
 
 // WithHidden returns the same version of the zone, hidden or not.
@@ -157,13 +161,15 @@ func (z *Zone) withHeld(data *content) *Zone {
 
 func (z *Zone) hasALIAS() bool { return z.content.aliases > 0 }
 
-// All returns the records of the zone as written, without steering. First comes the SOA, with the serial in service, then all others,
-// grouped by RRset. This includes records below delegations, but not the records that Sign adds. An unready zone has none.
+// All returns the records of the zone as written, without steering. First comes the SOA, with the serial in service,
+// then all others, grouped by RRset. This includes records below delegations, but not the records that Sign adds. An
+// unready zone has none.
 func (z *Zone) All() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		if z.soa == nil || !yield(z.soa.record(0)) {
 			return
 		}
+
 		for _, s := range z.content.sets() {
 			if s.Type == dns.TypeSOA {
 				continue
@@ -177,8 +183,9 @@ func (z *Zone) All() iter.Seq[Record] {
 	}
 }
 
-// WriteTo writes the zone as a zone file (RFC 1035 section 5), with one record per line, full names and the serial in service, without
-// steering. If some servers do not know a type by name, it uses the notation for unknown types (RFC 3597 section 5).
+// WriteTo writes the zone as a zone file (RFC 1035 section 5), with one record per line, full names and the serial in
+// service, without steering. If some servers do not know a type by name, it uses the notation for unknown types
+// (RFC 3597 section 5).
 func (z *Zone) WriteTo(to io.Writer) (int64, error) {
 	w := bufio.NewWriter(to)
 	written := int64(0)
@@ -212,15 +219,17 @@ func (z *Zone) setsAt(name Name) []*RRset {
 	return nil
 }
 
-// NodeAt returns the node of a lower-case name, or nil. Like SetAt, it finds every name with records, and the empty non-terminals.
+// NodeAt returns the node of a lower-case name, or nil. Like SetAt, it finds every name with records, and the empty
+// non-terminals.
 func (z *Zone) NodeAt(name Name) *Node { return z.nodes.findName(name) }
 
-// NamesBelow returns the names below a lower-case name, in no order. It omits those that With added.
+// NamesBelow returns the names below a lower-case name, in no order. It omits the names that With added.
 func (z *Zone) NamesBelow(name Name) iter.Seq[Name] {
 	return func(yield func(Name) bool) {
 		if n := z.nodes.findName(name); n == nil || !n.HasBelow() {
 			return
 		}
+
 		seen := map[Name]bool{name: true}
 		for _, s := range z.content.find(ownedBy|anyBelow, name) {
 			for below := s.Owner.Lower(); !seen[below]; below = below.parent() {

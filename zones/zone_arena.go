@@ -2,11 +2,11 @@ package zones
 
 import "strings"
 
-// arena allocates the parts of a zone in large chunks, because allocating millions of small objects takes longer than parsing. Chunks
-// also save a quarter of the memory, because freed objects leave no gaps.
+// arena allocates the parts of a zone in large chunks, because allocating millions of small objects takes longer than
+// parsing. Chunks also save a quarter of the memory, because freed objects leave no gaps.
 //
-// Zones that are parsed one after another share chunks. A chunk stays in memory while anything in it is used, so the old version of an
-// edited zone keeps its memory while other zones use the same chunk.
+// Zones that are parsed one after another share chunks. A chunk stays in memory while anything in it is used, so the
+// old version of an edited zone keeps its memory while other zones use the same chunk.
 type arena struct {
 	// Each of these lists is the unused rest of its current chunk.
 	sets     []RRset
@@ -27,8 +27,8 @@ type arena struct {
 	made   int           // number of RRsets so far, which determines the size of chunks
 }
 
-// chunk returns how many objects the next chunk has, if an RRset typically needs perRRset of them. Chunks grow with the number of
-// RRsets, up to a limit, so that small zones waste little memory.
+// chunk returns the number of objects for the next chunk. perRRset is the number that a typical RRset needs. Chunks
+// grow with the number of RRsets, up to a limit, so that small zones waste little memory.
 func (a *arena) chunk(perRRset int) int { return perRRset * min(max(a.made, 4), 512) }
 
 // rrsetBuilder returns a new rrsetBuilder with its RRset.
@@ -45,6 +45,7 @@ func (a *arena) name(name []byte) Name {
 		a.names = strings.Builder{}
 		a.names.Grow(max(len(name), a.chunk(16)))
 	}
+
 	a.names.Write(name) // never fails
 	all := a.names.String()
 	return Name(all[len(all)-len(name):])
@@ -71,13 +72,15 @@ func (a *arena) append(b *rrsetBuilder, rdata []byte) {
 		}
 		b.packed = appendRecord(b.packed, rdata)
 	}
+
 	b.set.extend(b.packed, len(rdata))
 }
 
-// allocate returns an object from a chunk. If the chunk is used up, it starts another one for the given number of objects.
-func allocate[T any](free *[]T, piece int) *T {
+// allocate returns an object from a chunk. If the chunk is used up, it starts a new chunk with room for
+// chunkSize objects.
+func allocate[T any](free *[]T, chunkSize int) *T {
 	if len(*free) == 0 {
-		*free = make([]T, max(1, piece))
+		*free = make([]T, max(1, chunkSize))
 	}
 	first := &(*free)[0]
 	*free = (*free)[1:]
@@ -85,9 +88,9 @@ func allocate[T any](free *[]T, piece int) *T {
 }
 
 // allocateList returns an empty list with this capacity, from a chunk.
-func allocateList[T any](free *[]T, size, piece int) []T {
+func allocateList[T any](free *[]T, size, chunkSize int) []T {
 	if len(*free) < size {
-		*free = make([]T, max(size, piece))
+		*free = make([]T, max(size, chunkSize))
 	}
 	empty := (*free)[:0:size]
 	*free = (*free)[size:]
@@ -97,8 +100,8 @@ func allocateList[T any](free *[]T, size, piece int) []T {
 // node returns a new node.
 func (a *arena) node() *Node { return allocate(&a.nodes, a.chunk(1)) }
 
-// zone returns a new Zone for this number of RRsets. A large zone gets its own memory. Otherwise a small zone in the same chunk could
-// keep the data of the large one in memory.
+// zone returns a new Zone for this number of RRsets. A large zone gets its own memory. Otherwise a small zone in the
+// same chunk could keep the data of the large one in memory.
 func (a *arena) zone(sets int) *Zone {
 	if sets > maxList {
 		return &Zone{}
@@ -115,8 +118,8 @@ func (a *arena) content(sets int) *content {
 	return allocate(&a.contents, a.chunk(1)/8)
 }
 
-// linksOf returns the links of an RRset, so that the caller can change them. It allocates them if necessary. No other version of the
-// zone may use the RRset.
+// linksOf returns the links of an RRset, so that the caller can change them. It allocates them if necessary. No other
+// version of the zone may use the RRset.
 func (a *arena) linksOf(s *RRset) *links {
 	if s.links == nil {
 		s.links = allocate(&a.links, a.chunk(1)/8)

@@ -22,7 +22,7 @@ type denial struct {
 type denialLink struct {
 	key      string // the hash for NSEC3, the sortKey of the owner for NSEC
 	set      *RRset
-	variable *Node // in a zone signed by Sign: the node, if its types depend on an ALIAS or on a policy
+	variable *Node // the node, if Sign made the chain and its types depend on an ALIAS or on a policy
 }
 
 // nsec3Hash contains the parameters that NSEC3 hashes names with (RFC 5155 section 5).
@@ -36,6 +36,7 @@ func nsec3HashOf(param *RRset) *nsec3Hash {
 	if param == nil {
 		return nil
 	}
+
 	for i := range param.Len() {
 		rdata := param.RData(i)
 		if rdata[0] == dns.SHA1 && rdata[1] == 0 {
@@ -50,6 +51,7 @@ func (d *denial) keyOf(s *RRset) (key string, ok bool) {
 	if d.hashed == nil {
 		return string(sortKey(nil, []byte(s.Owner.Lower()))), s.Type == dns.TypeNSEC
 	}
+
 	if s.Type != dns.TypeNSEC3 || !d.hashed.matches(s.RData(0)) {
 		return "", false
 	}
@@ -60,7 +62,8 @@ func (d *denial) keyOf(s *RRset) (key string, ok bool) {
 // matches reports whether an NSEC3 was made with these parameters.
 func (h *nsec3Hash) matches(rdata []byte) bool {
 	salt := rdata[5 : 5+int(rdata[4])]
-	return rdata[0] == dns.SHA1 && int(binary.BigEndian.Uint16(rdata[2:])) == h.iterations && string(salt) == string(h.salt)
+	return rdata[0] == dns.SHA1 && int(binary.BigEndian.Uint16(rdata[2:])) == h.iterations &&
+		string(salt) == string(h.salt)
 }
 
 // cover returns the RRset of the chain that matches a lower-case name, or else the one that covers it.
@@ -150,8 +153,8 @@ func (c chain) next(p chainPosition) chainPosition {
 	return chainPosition{(p.block + 1) % len(c), 0}
 }
 
-// with returns the chain with these links, which replace those with the same keys. A link without an RRset only
-// removes. with sorts the edits.
+// with returns a copy of the chain with these edits. An edit replaces the link with the same key, or adds a link. An
+// edit without an RRset removes the link. The list of edits is sorted in place.
 func (c chain) with(edits []denialLink) chain {
 	slices.SortFunc(edits, func(x, y denialLink) int { return strings.Compare(x.key, y.key) })
 	edits = slices.CompactFunc(edits, func(x, y denialLink) bool { return x.key == y.key })
@@ -175,17 +178,19 @@ func (c chain) with(edits []denialLink) chain {
 	return next
 }
 
-// mergeLinks returns a copy of a block with sorted edits.
+// mergeLinks returns a copy of a block to which the edits are applied. The edits must be sorted.
 func mergeLinks(block, edits []denialLink) []denialLink {
 	merged := make([]denialLink, 0, len(block)+len(edits))
 	for _, edit := range edits {
 		at, known := slices.BinarySearchFunc(block, edit.key, func(l denialLink, key string) int {
 			return strings.Compare(l.key, key)
 		})
+
 		merged = append(merged, block[:at]...)
 		if edit.set != nil {
 			merged = append(merged, edit)
 		}
+
 		if known {
 			at++
 		}
@@ -194,20 +199,22 @@ func mergeLinks(block, edits []denialLink) []denialLink {
 	return append(merged, block...)
 }
 
-// without returns the links that another version of the chain does not share. It skips the blocks that both share.
+// without returns the links of this chain that another version of it does not have. It skips the blocks
+// that both share.
 func (c chain) without(other chain) (links []denialLink) {
 	rest := other
 	for _, block := range c {
 		for len(rest) > 1 && rest[1][0].key <= block[0].key {
 			rest = rest[1:]
 		}
+
 		if &rest[0][0] == &block[0] && len(rest[0]) == len(block) {
 			continue
 		}
 
 		at := other.find([]byte(block[0].key))
 		for _, l := range block {
-			if other.at(at).set != l.set { // mostly it is the next one
+			if other.at(at).set != l.set { // usually the next link matches, and no search is needed
 				at = other.find([]byte(l.key))
 			}
 			if other.at(at).set != l.set {

@@ -13,7 +13,7 @@ import (
 // content contains the records of a zone version, before steering. It is immutable.
 type content struct {
 	origin    Name
-	top       *layer // has an RRset for each owner and type, as in the file, without steering and links to glue
+	top       *layer // all RRsets as in the file, without steering and without links to glue
 	rrsets    int
 	aliases   int // number of ALIAS records
 	records   int
@@ -29,6 +29,7 @@ type content struct {
 func newContent(mem *arena, origin Name, sets []*RRset) *content {
 	data := mem.content(len(sets))
 	*data = content{origin: origin, top: &layer{sets: sets}, rrsets: len(sets)}
+
 	for _, s := range sets {
 		data.records += s.Len()
 		if s.Type == dns.TypeSOA {
@@ -36,10 +37,12 @@ func newContent(mem *arena, origin Name, sets []*RRset) *content {
 			data.serial = soa.Serial()
 			data.signed = s.Signatures() != nil
 		}
+
 		if s.Type == TypeALIAS {
 			data.aliases++
 		}
 		data.hasZONEMD = data.hasZONEMD || s.Type == dns.TypeZONEMD && s.Owner.Lower() == origin
+
 		for rdata := range s.All() {
 			data.size += len(s.Owner) + 10 + len(rdata)
 			data.digest.add(s.Owner, s.Type, s.TTL, rdata)
@@ -48,7 +51,7 @@ func newContent(mem *arena, origin Name, sets []*RRset) *content {
 	return data
 }
 
-// replace returns the content after an edit: the RRsets in fresh have replaced those in old, and the others are unchanged.
+// replace returns the content after an edit that replaces the RRsets in old by those in fresh.
 func (c *content) replace(old, fresh *content) *content {
 	next := &content{
 		origin: c.origin, top: c.top.with(old.sets(), fresh.sets()), serial: fresh.serial,
@@ -56,6 +59,7 @@ func (c *content) replace(old, fresh *content) *content {
 		rrsets: c.rrsets - old.rrsets + fresh.rrsets, aliases: c.aliases - old.aliases + fresh.aliases,
 		records: c.records - old.records + fresh.records, size: c.size - old.size + fresh.size,
 	}
+
 	for i := range next.digest {
 		next.digest[i] = c.digest[i] - old.digest[i] + fresh.digest[i]
 	}
@@ -65,7 +69,8 @@ func (c *content) replace(old, fresh *content) *content {
 // soa returns the SOA RRset, with the serial of the file.
 func (c *content) soa() *RRset { return c.apexSet(dns.TypeSOA) }
 
-// apexSet returns an RRset of the apex, or nil. These are in the top layer, because each change has an SOA.
+// apexSet returns an RRset of the apex, or nil. The RRsets of the apex are always in the top layer, because every
+// change replaces the SOA.
 func (c *content) apexSet(typ uint16) *RRset {
 	at := slices.IndexFunc(c.top.sets, func(s *RRset) bool { return s.Type == typ && s.Owner.Lower() == c.origin })
 	if at < 0 {
@@ -74,8 +79,9 @@ func (c *content) apexSet(typ uint16) *RRset {
 	return c.top.sets[at]
 }
 
-// layer is an immutable list of RRsets that replace some of those in the layers below it. A zone file has one layer.
-// Each change adds another, so that it need not copy the list. Layers of similar size are merged, so there are only few.
+// layer is an immutable list of RRsets that replace some RRsets of the layers below it. A parsed zone file has one
+// layer. Each change adds a layer, so that the whole list need not be copied. Layers of similar size are merged, which
+// keeps their number small.
 type layer struct {
 	sets     []*RRset
 	replaced map[*RRset]bool // RRsets of the layers below that no longer count
@@ -84,10 +90,10 @@ type layer struct {
 }
 
 const (
-	// smallLayer is the number of RRsets up to which a layer is searched without an index, and copied for each change.
+	// smallLayer is the maximum size of a layer that is searched without an index, and copied for each change.
 	smallLayer = 64
 
-	// layerRatio is how many times a layer must be larger than the one above it.
+	// layerRatio is the minimum ratio between the size of a layer and the size of the layer above it.
 	layerRatio = 4
 )
 
@@ -106,7 +112,7 @@ func (l *layer) with(old, fresh []*RRset) *layer {
 
 func (l *layer) size() int { return len(l.sets) + len(l.replaced) }
 
-// merged returns one layer in place of this one and the next below it.
+// merged returns a layer that combines this layer and the one below it.
 func (l *layer) merged() *layer {
 	both := &layer{sets: make([]*RRset, 0, len(l.below.sets)+len(l.sets)), below: l.below.below}
 	deeper := maps.Clone(l.replaced)
@@ -126,13 +132,14 @@ func (l *layer) merged() *layer {
 	return both
 }
 
-// sets returns all RRsets, in the order of the file. Those of names that were changed later come last. The caller must
-// not change the list.
+// sets returns all RRsets, in the order of the file. The RRsets of names that were changed later come last. The caller
+// must not change the list.
 func (c *content) sets() []*RRset {
 	l := c.top
 	if l == nil {
 		return nil
 	}
+
 	for l.below != nil {
 		l = l.merged()
 	}
@@ -147,11 +154,12 @@ const (
 	servedBy                 // the name is a target of its NS, MX, SRV, SVCB or HTTPS records
 	aliasFor                 // the name is the target of its CNAME or ALIAS
 
-	anyBelow relation = 4 // added to one of the above: the relation is to any name below this one
+	anyBelow relation = 4 // a flag for the values above: they apply to any name below the given one
 )
 
-// eachRelation visits the lower-case names to which an RRset relates. Of those outside the zone, it visits only the
-// targets of aliases. It leaves out that the owner is below the apex, which is true for nearly all.
+// eachRelation visits the lower-case names to which an RRset relates. It visits a name outside the zone only if that
+// name is the target of an alias. It does not report that the owner is below the apex, because this is true for
+// nearly all RRsets.
 func (s *RRset) eachRelation(origin Name, buffer []byte, visit func(relation, []byte)) {
 	withAncestors := func(r relation, name []byte) {
 		inside := within(name, origin)
@@ -167,7 +175,7 @@ func (s *RRset) eachRelation(origin Name, buffer []byte, visit func(relation, []
 
 	withAncestors(ownedBy, appendLower(buffer[:0], s.Owner))
 	eachTarget(s, func(target []byte) { withAncestors(servedBy, target) })
-	if s.leadsOn() {
+	if s.isAlias() {
 		withAncestors(aliasFor, toLower(s.RData(0)))
 	}
 }
@@ -182,7 +190,9 @@ func (c *content) find(r relation, name Name) (found []*RRset) {
 	for l := c.top; l != nil; l = l.below {
 		for s := range l.candidates(c.origin, r, name) {
 			related := false
-			s.eachRelation(c.origin, buffer, func(is relation, to []byte) { related = related || is == r && Name(to) == name })
+			s.eachRelation(c.origin, buffer, func(is relation, to []byte) {
+				related = related || is == r && Name(to) == name
+			})
 			if related && !c.top.replaces(s, l) {
 				found = append(found, s)
 			}
@@ -191,7 +201,7 @@ func (c *content) find(r relation, name Name) (found []*RRset) {
 	return found
 }
 
-// replaces reports whether this layer, or one between it and a lower layer, replaces an RRset of the lower layer.
+// replaces reports whether s, an RRset of a lower layer, is replaced by this layer or by a layer between the two.
 func (l *layer) replaces(s *RRset, lower *layer) bool {
 	for ; l != lower; l = l.below {
 		if l.replaced[s] {
@@ -210,10 +220,11 @@ func (l *layer) candidates(origin Name, r relation, name Name) iter.Seq[*RRset] 
 		}
 
 		x := l.index.Load()
-		if x == nil { // concurrent calls make indexes that are equally good
+		if x == nil { // no lock is needed: concurrent calls build equivalent indexes
 			x = newNameIndex(origin, l.sets)
 			l.index.Store(x)
 		}
+
 		bucket := x.bucket(r, []byte(name))
 		positions := x.positions[x.starts[bucket]:x.starts[bucket+1]]
 		for i, at := range positions {
@@ -249,6 +260,7 @@ func newNameIndex(origin Name, sets []*RRset) *nameIndex {
 	for i := range len(sets) {
 		x.starts[i+1] += x.starts[i]
 	}
+
 	x.positions = make([]uint32, len(entries))
 	for _, e := range slices.Backward(entries) {
 		x.starts[e.bucket]--

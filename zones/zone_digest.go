@@ -15,9 +15,9 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Digest identifies the content of a zone: its records in any order, without the serial. It is the sum of the SHA-256 of each record,
-// so that after a change only the changed records must be hashed. Zones with equal Digests differ at most in their serials, unless
-// somebody has constructed a collision.
+// Digest identifies the content of a zone: its records in any order, without the serial. It is the sum of the SHA-256
+// of each record, so that after a change only the changed records must be hashed. Zones with equal Digests differ at
+// most in their serials, unless somebody has constructed a collision.
 type Digest [4]uint64
 
 // String returns the digest in hexadecimal.
@@ -50,6 +50,7 @@ func hashOf(owner Name, typ uint16, ttl uint32, rdata []byte) (words Digest) {
 	if typ == dns.TypeSOA {
 		binary.BigEndian.PutUint32(record[len(record)-20:], 0)
 	}
+
 	sum := sha256.Sum256(record)
 	for i := range words {
 		words[i] = binary.BigEndian.Uint64(sum[8*i:])
@@ -86,17 +87,19 @@ func zonemdHash(scheme, algorithm byte) hash.Hash {
 //	any other                                                   error
 //
 // A signer also signs the ZONEMD (RFC 8976 section 3.4). If that signature is missing, somebody removed signatures that
-// the digest covers, so the digest cannot match. Whether a signature is valid is not checked here. Unless a validator
-// checks it, the digest protects only against accidents.
+// the digest covers, so the digest cannot match. verifyZONEMD does not validate the signature. Unless a validator does,
+// the digest protects only against accidents.
 func (c *content) verifyZONEMD() (warning string, err error) {
 	if !c.hasZONEMD {
 		return "", nil
 	}
+
 	set := c.apexSet(dns.TypeZONEMD)
 	if set.Signatures() == nil && c.apexSet(dns.TypeDNSKEY) != nil {
 		return "ZONEMD cannot be verified: it is not signed although the zone has keys, so signatures were removed " +
 			"after the digest was made", nil
 	}
+
 	var wrong []string
 	for i := range set.Len() {
 		reason, known := c.mismatch(set, i)
@@ -107,33 +110,39 @@ func (c *content) verifyZONEMD() (warning string, err error) {
 			wrong = append(wrong, reason)
 		}
 	}
+
 	if len(wrong) == 0 {
 		return "ZONEMD cannot be verified: unknown scheme or hash (known is SIMPLE with SHA-384 or SHA-512)", nil
 	}
 	return "", fmt.Errorf("%s: update the digest, or remove the ZONEMD", strings.Join(wrong, "; "))
 }
 
-// mismatch returns why a ZONEMD record does not match the zone. The second result is false if the scheme or hash is unknown.
+// mismatch returns why a ZONEMD record does not match the zone. The second result is false if the scheme or
+// hash is unknown.
 func (c *content) mismatch(set *RRset, i int) (reason string, known bool) {
 	rdata := set.RData(i)
 	if len(rdata) < zonemdHeader {
 		return "ZONEMD: truncated", true
 	}
+
 	scheme, algorithm, digest := rdata[4], rdata[5], rdata[zonemdHeader:]
 	sum := zonemdHash(scheme, algorithm)
 	if sum == nil {
 		return "", false
 	}
+
 	for other := range set.Len() {
 		if r := set.RData(other); other != i && len(r) > 5 && r[4] == scheme && r[5] == algorithm {
 			return "ZONEMD: two records with the same scheme and hash", true
 		}
 	}
+
 	if serial := binary.BigEndian.Uint32(rdata); serial != c.serial {
 		return fmt.Sprintf("ZONEMD: its serial is %d, but the zone has %d", serial, c.serial), true
 	}
 	if got := c.simpleDigest(sum); !bytes.Equal(got, digest) {
-		return fmt.Sprintf("ZONEMD: the digest of the zone is %s, not %s", digestPrefix(got), digestPrefix(digest)), true
+		return fmt.Sprintf("ZONEMD: the digest of the zone is %s, not %s",
+			digestPrefix(got), digestPrefix(digest)), true
 	}
 	return "", true
 }
@@ -147,7 +156,8 @@ func digestPrefix(digest []byte) string {
 	return hex.EncodeToString(digest[:most]) + "..."
 }
 
-// simpleDigest returns the digest of all records except the ZONEMD at the apex and its signature (RFC 8976 section 3.3).
+// simpleDigest returns the digest of all records except the ZONEMD at the apex and its signature
+// (RFC 8976 section 3.3).
 func (c *content) simpleDigest(sum hash.Hash) []byte {
 	entries := make([]digestEntry, 0, c.rrsets)
 	for _, s := range c.sets() {
@@ -155,6 +165,7 @@ func (c *content) simpleDigest(sum hash.Hash) []byte {
 			entries = append(entries, digestEntry{set: s})
 		}
 	}
+
 	sortEntries(entries)
 	return digestOf(entries, sum)
 }
@@ -184,6 +195,7 @@ func sortEntries(entries []digestEntry) {
 		}
 		entries[i].key = string(sortKey(buf[:0], []byte(entries[i].set.Owner.Lower())))
 	}
+
 	slices.SortFunc(entries, func(a, b digestEntry) int {
 		aType, aCovers := a.types()
 		bType, bCovers := b.types()
@@ -199,6 +211,7 @@ func digestOf(entries []digestEntry, sum hash.Hash) []byte {
 		if e.signer != nil {
 			set = e.signer.signaturesOf(set)
 		}
+
 		owner := set.Owner.Lower()
 		for _, rdata := range set.canonical() {
 			record = append(record[:0], owner...)

@@ -25,14 +25,14 @@ type Result struct {
 	Kind Kind
 	Zone *Zone
 
-	// Set is the RRset that was found. For Referral, this is the NS RRset of the zone cut. For NoData, NXDomain, and queries of type
-	// ANY it is nil.
+	// Set is the RRset that was found. For Referral, this is the NS RRset of the zone cut. For NoData, NXDomain, and
+	// queries of type ANY it is nil.
 	Set *RRset
 
 	// Node is the node of the name for Answer, NoData, CNAME and Alias, otherwise nil.
 	Node *Node
 
-	// Below is set for a Referral if a name below the zone cut exists and is the closest encloser of the queried name. Such names exist
+	// Below is set for a Referral if the closest encloser of the queried name is below the zone cut. Such names exist
 	// because of glue.
 	Below bool
 
@@ -74,6 +74,7 @@ func (z *Zone) closest(name []byte) (node *Node, exact bool) {
 	if extra := countLabels(name) - int(z.depth); extra > 0 { // the name has more labels than any name of the zone
 		name, exact = skipLabels(name, extra), false
 	}
+
 	for len(name) > len(z.origin) {
 		if n := z.nodes.find(name); n != nil {
 			return n, exact
@@ -101,6 +102,7 @@ func (n *Node) result(z *Zone, qtype uint16) Result {
 		}
 		return r
 	}
+
 	if z.signer != nil && len(n.sets) > 0 {
 		switch qtype {
 		case dns.TypeRRSIG:
@@ -119,6 +121,7 @@ func (n *Node) result(z *Zone, qtype uint16) Result {
 			}
 		}
 	}
+
 	address := qtype == dns.TypeA || qtype == dns.TypeAAAA
 	for _, s := range n.sets {
 		switch {
@@ -152,8 +155,8 @@ type Proof struct {
 	types *RRset
 }
 
-// Types returns the NSEC of the name itself if the result was NoData, in a zone signed by Sign. Otherwise it returns nil, as for
-// an empty non-terminal, which has no NSEC.
+// Types returns the NSEC of the queried name, if the result was NoData and Sign has signed the zone. Otherwise it
+// returns nil. It also returns nil for an empty non-terminal, which has no NSEC.
 func (p *Proof) Types() *RRset { return p.types }
 
 // Sets returns the RRsets. There are none if the zone has no NSEC or NSEC3 chain.
@@ -209,8 +212,8 @@ func (z *Zone) proveMissingType(p *Proof, name []byte) {
 	}
 }
 
-// proveTypes adds the RRset that proves which types a node has. It returns false if there is none. In zones signed by Sign, the chain
-// has it. In other zones, the node has a link to it.
+// proveTypes adds the RRset that proves which types a node has, and returns false if there is none. If Sign has signed
+// the zone, proveTypes searches the chain. Otherwise the node has a link to the RRset.
 func (z *Zone) proveTypes(p *Proof, name []byte, n *Node) bool {
 	proof := n.proof()
 	if z.signer != nil {
@@ -219,12 +222,13 @@ func (z *Zone) proveTypes(p *Proof, name []byte, n *Node) bool {
 			p.types = proof
 		}
 	}
+
 	p.add(proof)
 	return proof != nil
 }
 
-// proveEncloser adds the closest encloser proof (RFC 5155 section 7.2.1). With NSEC, this is only the RRset that covers the next closer
-// name.
+// proveEncloser adds the closest encloser proof (RFC 5155 section 7.2.1). With NSEC, this is only the RRset that covers
+// the next closer name.
 func (z *Zone) proveEncloser(p *Proof, name []byte) (encloser []byte) {
 	encloser, next := z.encloser(name)
 	if z.denial.hashed != nil {
@@ -235,10 +239,11 @@ func (z *Zone) proveEncloser(p *Proof, name []byte) (encloser []byte) {
 	return encloser
 }
 
-// encloser returns the closest encloser of a name that the chain can prove, and the next closer name. It never returns the name itself
-// as the closest encloser.
+// encloser returns the closest encloser of a name that the chain can prove, and the next closer name. It never returns
+// the name itself as the closest encloser.
 func (z *Zone) encloser(name []byte) (encloser, next []byte) {
 	next = skipLabels(name, countLabels(name)-int(z.depth)-1)
+
 	for {
 		encloser = skipLabels(next, 1)
 		if n := z.nodes.find(encloser); n == z.apex || n != nil && (n.proof() != nil || z.signer != nil) {

@@ -1,7 +1,6 @@
 package zones
 
 import (
-	"bytes"
 	"hash/maphash"
 	"iter"
 	"maps"
@@ -15,8 +14,8 @@ import (
 // Node is a name of a zone. It has RRsets, or is an empty non-terminal.
 type Node struct {
 	sets     []*RRset    // sorted by type; signatures by the type they cover
-	single   [1]*RRset   // storage for the field sets if there is only one RRset, so that queries read no memory outside the node
-	occluder *RRset      // the NS of the highest zone cut at or above, or the highest DNAME above; nil: the node has its own data
+	single   [1]*RRset   // backs sets if there is one RRset, so that queries read no memory outside the node
+	occluder *RRset      // NS of the highest zone cut at or above, or the highest DNAME above; nil: not occluded
 	extras   *nodeExtras // nil: none
 	children uint32      // number of nodes directly below
 	isCut    bool        // occluder is the NS of this node
@@ -47,7 +46,8 @@ func (n *Node) proof() *RRset {
 	return n.extras.proof
 }
 
-// occluderBelow returns the RRset that hides the names below this node: the NS of a zone cut, or a DNAME. Otherwise it returns nil.
+// occluderBelow returns the RRset that hides the names below this node: the NS of a zone cut, or a DNAME. Otherwise
+// it returns nil.
 func (n *Node) occluderBelow() *RRset {
 	if n.hasDNAME {
 		return n.rrset(dns.TypeDNAME)
@@ -61,8 +61,8 @@ func (n *Node) Sets() []*RRset { return n.sets }
 // HasBelow reports whether the zone has names below this one.
 func (n *Node) HasBelow() bool { return n.children > 0 }
 
-// nodes finds the nodes of a zone by their lower-case names, including empty non-terminals. Small zones use a list. Large zones use
-// shards, so that a new version can share unchanged ones with the last version.
+// nodes finds the nodes of a zone by their lower-case names, including empty non-terminals. Small zones use a list.
+// Large zones use shards, so that a new version can share unchanged ones with the last version.
 type nodes struct {
 	list   []namedNode
 	shards *shards // nil: all nodes are in the list
@@ -82,8 +82,8 @@ const (
 	// maxList is the maximum length of the list.
 	maxList = 8
 
-	// perShard is the average number of nodes in a shard. Such a shard can be copied in microseconds, and nearly fills a Go map with
-	// room for 896 nodes.
+	// perShard is the average number of nodes in a shard. Such a shard can be copied in microseconds, and nearly fills
+	// a Go map with room for 896 nodes.
 	perShard = 800
 )
 
@@ -103,6 +103,7 @@ func (n *nodes) shard(count int) {
 	for i := range n.shards.maps {
 		n.shards.maps[i] = make(map[string]*Node, count/len(n.shards.maps))
 	}
+
 	for _, f := range n.list {
 		n.set(f.name, f.node)
 	}
@@ -155,8 +156,8 @@ func (s *shards) indexOf(name Name) int {
 }
 
 func (s *shards) indexOfHash(hash uint64) int {
-	place, _ := bits.Mul64(hash, uint64(len(s.maps)))
-	return int(place)
+	index, _ := bits.Mul64(hash, uint64(len(s.maps)))
+	return int(index)
 }
 
 func (n *nodes) set(name Name, node *Node) {
@@ -172,6 +173,7 @@ func (n *nodes) set(name Name, node *Node) {
 		}
 		n.shard(2 * maxList)
 	}
+
 	n.shards.shardOf(name)[string(name)] = node
 }
 
@@ -200,6 +202,7 @@ func (n *nodes) allNodes() iter.Seq2[Name, *Node] {
 				return
 			}
 		}
+
 		if n.shards == nil {
 			return
 		}
@@ -225,8 +228,8 @@ func (n *nodes) clone() nodes {
 // copyShard copies a shard, so that it can be changed.
 func (s *shards) copyShard(at int) { s.maps[at] = maps.Clone(s.maps[at]) }
 
-// ownExtras returns the extras of a node, so that the caller can change them. It copies them first, because other versions may share
-// them.
+// ownExtras returns the extras of a node, so that the caller can change them. It copies them first, because other
+// versions may share them.
 func (n *Node) ownExtras() *nodeExtras {
 	own := nodeExtras{}
 	if n.extras != nil {
@@ -245,7 +248,8 @@ func (n *Node) rrset(t uint16) *RRset {
 	return nil
 }
 
-// addRecords adds records of one type to a node that only this version uses. All get the lowest TTL (RFC 2181 section 5.2).
+// addRecords adds records of one type to a node that only this version uses. All get the lowest TTL
+// (RFC 2181 section 5.2).
 func (n *Node) addRecords(records []Record) {
 	set := &RRset{Owner: records[0].Owner, Type: records[0].Type, TTL: records[0].TTL}
 	var octets []byte
@@ -254,13 +258,15 @@ func (n *Node) addRecords(records []Record) {
 		octets = slices.Clone(old.octets())
 		set.records = old.records
 	}
+
 	for _, r := range records {
 		set.TTL = min(set.TTL, r.TTL)
-		if !slices.ContainsFunc(slices.Collect(set.All()), func(have []byte) bool { return bytes.Equal(have, []byte(r.RData)) }) {
+		if !set.Contains([]byte(r.RData)) {
 			octets = appendRecord(octets, []byte(r.RData))
 			set.records = pack(octets)
 		}
 	}
+
 	n.sets = slices.DeleteFunc(slices.Clone(n.sets), func(s *RRset) bool { return s.Type == set.Type })
 	at, _ := slices.BinarySearchFunc(n.sets, set, func(a, b *RRset) int { return int(a.Type) - int(b.Type) })
 	n.sets = slices.Insert(n.sets, at, set)
@@ -287,17 +293,19 @@ func (n *Node) appendServices(from *RRset, to []*RRset) []*RRset {
 	return to
 }
 
-// changedSince returns the names whose nodes differ from those of an earlier version. It returns false if there are more than most, or
-// if the versions share no shards.
-func (n *nodes) changedSince(before *nodes, most int) (names []Name, few bool) {
+// changedSince returns the names whose nodes differ from those of an earlier version. It returns false if more names
+// than the limit differ, or if the versions share no shards.
+func (n *nodes) changedSince(before *nodes, limit int) (names []Name, few bool) {
 	is, was := n.shards, before.shards
 	if is == nil || was == nil || is.seed != was.seed || len(is.maps) != len(was.maps) {
 		return nil, false
 	}
+
 	for i, shard := range is.maps {
 		if reflect.ValueOf(shard).Pointer() == reflect.ValueOf(was.maps[i]).Pointer() {
 			continue
 		}
+
 		gone := len(was.maps[i])
 		for name, node := range shard {
 			old := was.maps[i][name]
@@ -308,6 +316,7 @@ func (n *nodes) changedSince(before *nodes, most int) (names []Name, few bool) {
 				names = append(names, Name(name))
 			}
 		}
+
 		for name := range was.maps[i] {
 			if gone == 0 {
 				break
@@ -316,7 +325,8 @@ func (n *nodes) changedSince(before *nodes, most int) (names []Name, few bool) {
 				names, gone = append(names, Name(name)), gone-1
 			}
 		}
-		if len(names) > most {
+
+		if len(names) > limit {
 			return nil, false
 		}
 	}

@@ -23,11 +23,12 @@ func (p policies) policyOf(name, origin Name) *steering.Policy {
 	return p.nearest(name, origin, func(policy *steering.Policy) bool { return !policy.HasHosts() })
 }
 
-// nearest returns the first policy that fits, at or above a lower-case name, or nil.
+// nearest returns the nearest policy at or above a lower-case name for which fits returns true, or nil.
 func (p policies) nearest(name, origin Name, fits func(*steering.Policy) bool) *steering.Policy {
 	if len(p) == 0 {
 		return nil
 	}
+
 	for ; ; name = name.parent() {
 		if policy, given := p[name]; given && fits(policy) {
 			return policy
@@ -44,8 +45,8 @@ func (p policies) concerns(n *steering.Network, policy *steering.Policy, name Na
 	return p[name] == policy || policy.Concerns(n, addrs[0], all) || policy.Concerns(n, addrs[1], all)
 }
 
-// policiesOver returns the RRsets of the policies at or above some lower-case names.
-func (z *Zone) policiesOver(names iter.Seq[Name]) (sets []*RRset) {
+// policiesAbove returns the RRsets of the policies at or above some lower-case names.
+func (z *Zone) policiesAbove(names iter.Seq[Name]) (sets []*RRset) {
 	seen := map[Name]bool{}
 	for name := range names {
 		for ; !seen[name] && len(name) >= len(z.origin); name = name.parent() {
@@ -58,13 +59,15 @@ func (z *Zone) policiesOver(names iter.Seq[Name]) (sets []*RRset) {
 	return sets
 }
 
-// parsePolicies parses the policies among some RRsets for a network. It omits invalid ones, and returns an error for each.
+// parsePolicies parses the policies among some RRsets for a network. It omits invalid ones, and returns an
+// error for each.
 func parsePolicies(sets []*RRset, n *steering.Network) (all policies, errs []*policyError) {
 	for _, s := range sets {
 		below, is := s.isSteer()
 		if !is {
 			continue
 		}
+
 		policy, err := steering.ParsePolicy(strings.Join(textOf(s.RData(0)), ""), n)
 		if s.Len() > 1 {
 			err = fmt.Errorf("%d records, but only one is allowed", s.Len())
@@ -73,6 +76,7 @@ func parsePolicies(sets []*RRset, n *steering.Network) (all policies, errs []*po
 			errs = append(errs, &policyError{s, fmt.Errorf("%w (see docs/reference/steer.md)", err)})
 			continue
 		}
+
 		if all == nil {
 			all = policies{}
 		}
@@ -97,10 +101,10 @@ func (z *Zone) LeastAddresses(policy string) int {
 	return 2
 }
 
-// IsNewPolicy reports whether the record is a policy that releases before 0.3 cannot follow in a network.
+// IsNewPolicy reports whether the record is a policy that releases before 0.3 do not support in this network.
 func (r Record) IsNewPolicy(n *steering.Network) bool { return r.policy(n).IsNew() }
 
-// Release returns the first release that can follow the record as a policy, like steering.Policy.Release.
+// Release returns the first release that supports the policy in this record. See steering.Policy.Release.
 func (r Record) Release(n *steering.Network) int { return r.policy(n).Release() }
 
 // ListsHosts reports whether a record would be a policy with hosts= in the zone.
@@ -112,7 +116,7 @@ func (z *Zone) ListsHostsAt(name Name) bool {
 	return s != nil && z.ListsHosts(Record{Owner: name, Type: s.Type, RData: string(s.RData(0))})
 }
 
-// policy returns the policy that the record is in a network, or nil.
+// policy parses the record as a steering policy for a network. It returns nil if the record is not a valid policy.
 func (r Record) policy(n *steering.Network) *steering.Policy {
 	if _, is := (&RRset{Owner: r.Owner, Type: r.Type}).isSteer(); !is || checkRData(r.Type, []byte(r.RData)) != nil {
 		return nil
@@ -131,11 +135,13 @@ func textOf(rdata []byte) (parts []string) {
 	return parts
 }
 
-// countSteered counts an RRset and its services if it is steered: by 1 when the zone gets it, by -1 when it loses it.
+// countSteered updates the counts of steered RRsets and of services. by is 1 if the zone gains the RRset, and -1
+// if it loses it.
 func (z *Zone) countSteered(s *RRset, by int) {
 	if z.countAlias(s, by); s.Reach() == nil {
 		return
 	}
+
 	z.steered += uint32(by)
 	z.traits |= s.Reach().Traits()
 	if s.Reach().ByAddress() {
@@ -145,7 +151,7 @@ func (z *Zone) countSteered(s *RRset, by int) {
 		z.newPolicies += uint32(by)
 	}
 	if s.Reach().Policy().Release() > 3 {
-		z.joining += uint32(by)
+		z.needRelease4 += uint32(by)
 	}
 
 	for _, service := range s.services() {
@@ -161,8 +167,8 @@ func (z *Zone) countSteered(s *RRset, by int) {
 	}
 }
 
-// hostsOf returns the policy with hosts= that steers a CNAME or ALIAS, or nil. Below its own name, a policy steers only
-// those whose target is in its list.
+// hostsOf returns the policy with hosts= that steers a CNAME or ALIAS, or nil. A policy of a higher name applies only
+// if its list contains the target of the record.
 func (p policies) hostsOf(s *RRset, origin Name) *steering.Policy {
 	if len(p) == 0 {
 		return nil
@@ -172,6 +178,7 @@ func (p policies) hostsOf(s *RRset, origin Name) *steering.Policy {
 	if !policy.HasHosts() {
 		return nil
 	}
+
 	hosts, _ := policy.Hosts()
 	if p[s.Owner.Lower()] != policy && !slices.Contains(hosts, Name(s.RData(0)).Lower().Bare()) {
 		return nil
@@ -186,6 +193,7 @@ func (p policies) familiesByAddress(data *content) map[Name]families {
 		if s.Type != dns.TypeA && s.Type != dns.TypeAAAA || !p.policyOf(s.Owner.Lower(), data.origin).ByAddress() {
 			continue
 		}
+
 		f := names[s.Owner.Lower()]
 		if s.Type == dns.TypeA {
 			f.a = s
@@ -197,11 +205,12 @@ func (p policies) familiesByAddress(data *content) map[Name]families {
 	return names
 }
 
-// countAlias notes that the zone has got or lost an ALIAS, or a steered CNAME.
+// countAlias updates z.aliases when the zone gains (by > 0) or loses an ALIAS or a steered CNAME.
 func (z *Zone) countAlias(s *RRset, by int) {
 	if s.Type != TypeALIAS && s.Targets() == nil {
 		return
 	}
+
 	if z.sharesAliases || z.aliases == nil {
 		shared := z.aliases
 		z.aliases, z.sharesAliases = make(map[Name]*RRset, len(shared)), false
@@ -224,10 +233,10 @@ func (z *Zone) ByAddress() bool { return z.byAddress > 0 }
 // HasNewPolicy reports whether the zone steers an RRset in a way that releases before 0.3 do not know.
 func (z *Zone) HasNewPolicy() bool { return z.newPolicies > 0 }
 
-// Release returns the first release that can follow all policies of the zone, like steering.Policy.Release.
+// Release returns the first release that supports all policies of the zone. See steering.Policy.Release.
 func (z *Zone) Release() int {
 	switch {
-	case z.joining > 0:
+	case z.needRelease4 > 0:
 		return 4
 	case z.newPolicies > 0:
 		return 3
@@ -248,11 +257,12 @@ func (z *Zone) SteeredSets() iter.Seq[*RRset] {
 	}
 }
 
-// Services returns the services that nodes probe for check= in the zone's policies. They have no order, and may contain duplicates.
+// Services returns the services that nodes probe for check= in the zone's policies. They have no order, and may
+// contain duplicates.
 func (z *Zone) Services() (list []steering.Service) { return slices.Collect(maps.Keys(z.services)) }
 
-// RefusedTarget returns why a dynamic update must not make this version of the zone, or "". It looks at the probes of a
-// lower-case name that none of the other versions has.
+// RefusedTarget returns why a dynamic update must not create this version of the zone, or "". It checks whether the
+// probes for a lower-case name are allowed. It skips probes that the name already has in one of the other versions.
 func (z *Zone) RefusedTarget(name Name, others ...*Zone) string {
 	for _, rrtype := range []uint16{dns.TypeA, dns.TypeAAAA, dns.TypeCNAME, TypeALIAS} {
 		for _, s := range z.servicesAt(name, rrtype) {
@@ -278,8 +288,8 @@ func (z *Zone) HasService(s steering.Service) bool { return z.services[s] > 0 }
 // ServiceCount returns the length of Services.
 func (z *Zone) ServiceCount() int { return len(z.services) }
 
-// SameServices reports whether two versions of a zone, which may be nil, have the same services. This is quick if one
-// was made from the other without a change to them.
+// SameServices reports whether two versions of a zone have the same services. Either may be nil. The comparison is
+// quick if one version was made from the other, and the services did not change.
 func (z *Zone) SameServices(other *Zone) bool {
 	if z == nil || other == nil {
 		return z == other
@@ -288,8 +298,8 @@ func (z *Zone) SameServices(other *Zone) bool {
 		maps.EqualFunc(z.services, other.services, func(int, int) bool { return true })
 }
 
-// Exits returns those ALIAS records and steered CNAMEs of the zone whose trail has hosts=, or may leave the zone.
-// One that ends nowhere may go on in a zone below, which needs no delegation to be served.
+// Exits returns the ALIAS records and steered CNAMEs whose trail uses hosts=, or may leave the zone. This includes
+// trails that find no address: they may continue in a zone below this one, which is served even without a delegation.
 func (z *Zone) Exits() (list []*RRset) {
 	alone := NewSet(z)
 	for owner, s := range z.aliases {

@@ -22,25 +22,28 @@ type Set struct {
 // NewSet returns a set of these zones. If two have the same origin, the later one counts.
 func NewSet(zones ...*Zone) *Set { return (&Set{}).With(zones...) }
 
-// Find returns the zone that answers for a name, or nil. This is the zone with the longest origin at or above the name. For a DS query,
-// the parent zone answers for the apex (RFC 4035 section 3.1.4.1), if it is served and delegates the name. The name must be in lower
-// case and uncompressed wire form. Find does not allocate.
+// Find returns the zone that answers for a name, or nil. This is the zone with the longest origin at or above the name.
+// For a DS query, the parent zone answers for the apex (RFC 4035 section 3.1.4.1), if it is served and delegates the
+// name. The name must be in lower case and uncompressed wire form. Find does not allocate.
 func (s *Set) Find(name []byte, qtype uint16) *Zone {
 	z, rest := s.longest(name)
 	if z == nil || qtype != dns.TypeDS || len(rest) != len(name) || len(name) == 1 {
 		return z
 	}
+
 	parent, _ := s.longest(skipLabels(name, 1))
 	if parent == nil {
 		return z
 	}
+
 	if r := parent.Lookup(name, qtype); r.Node == nil || r.Wildcard {
 		return z
 	}
 	return parent
 }
 
-// longest returns the zone with the longest origin at or above the name, and the part of the name that equals this origin.
+// longest returns the zone with the longest origin at or above the name, and the part of the name that
+// equals this origin.
 func (s *Set) longest(name []byte) (*Zone, []byte) {
 	name = skipLabels(name, countLabels(name)-s.depth)
 	for {
@@ -70,8 +73,8 @@ func (s *Set) Len() int { return s.zones.Len() }
 // Each returns the zones in no order.
 func (s *Set) Each() iter.Seq[*Zone] { return s.zones.Values() }
 
-// Services returns the services that nodes probe for check= in the policies of all zones. They have no order, and may contain
-// duplicates.
+// Services returns the services that nodes probe for check= in the policies of all zones. They have no order, and may
+// contain duplicates.
 func (s *Set) Services() (list []steering.Service) {
 	for z := range s.Each() {
 		list = append(list, z.Services()...)
@@ -88,12 +91,13 @@ func (s *Set) With(zones ...*Zone) *Set {
 	return s.Replace(changes)
 }
 
-// Replace returns a set with other zones for some origins, which must be in lower case. nil removes a zone. Without
-// changes, the result is the set itself.
+// Replace returns a copy of the set in which some zones are added or replaced. The keys are lower-case origins, and a
+// nil value removes the zone. Without changes, Replace returns the set itself.
 func (s *Set) Replace(changes map[Name]*Zone) *Set {
 	if len(changes) == 0 {
 		return s
 	}
+
 	fresh := &Set{zones: s.zones.With(changes), depth: s.depth}
 	for origin := range changes {
 		fresh.depth = max(fresh.depth, origin.Labels())
@@ -101,8 +105,8 @@ func (s *Set) Replace(changes map[Name]*Zone) *Set {
 	return fresh
 }
 
-// Changed returns the origins of the zones that differ in an earlier set, or that only one of them has. If the sets share
-// most zones because one was made from the other, Changed looks at few of these. The earlier set may be nil.
+// Changed returns the origins of the zones that were added, replaced or removed since an earlier set, which may be nil.
+// If one set was made from the other, Changed skips most of the zones that they share.
 func (s *Set) Changed(before *Set) []Name {
 	if s == before {
 		return nil
@@ -118,15 +122,15 @@ func (s *Set) Traits() (traits steering.Traits) {
 	return traits
 }
 
-// Follow returns the trail of a lower-case name. back returns the name in these zones to which an outside name is known
-// to lead, or "".
+// Follow returns the trail of a lower-case name. It calls back for each name outside the zones. back returns the name
+// in these zones to which the outside name is known to lead, or "".
 func (s *Set) Follow(name Name, back func(Name) Name) Trail {
 	f := follower{set: s, back: back, Trail: Trail{TTL: math.MaxUint32}}
 	f.visit(name, nil, false)
 	return f.Trail
 }
 
-// EndsUnseen reports whether a lower-case name may get its addresses from a zone for which sees is false.
+// EndsUnseen reports whether a lower-case name may get its addresses from a zone for which sees returns false.
 func (s *Set) EndsUnseen(name Name, sees func(origin Name) bool) bool {
 	trail := s.Follow(name, func(Name) Name { return "" })
 	return slices.ContainsFunc(trail.Ends, func(end Result) bool { return !sees(end.Zone.Origin()) })
@@ -138,19 +142,21 @@ func (s *Set) Serves(name Name) bool {
 	return z != nil && !z.hidden && (z.unready != "" || z.Lookup([]byte(name), dns.TypeA).Kind != Referral)
 }
 
-// Trail is everything that the search for the addresses of a name can reach, for any client and in any state of health.
+// Trail describes all paths that a lookup of the addresses of a name can take, for any client and whichever addresses
+// are up or down.
 type Trail struct {
-	Ends    []Result // the A and AAAA RRsets in the zones
-	Outside []Name   // the names that other servers have, in lower case
-	TTL     uint32   // the lowest on the way
-	Steered bool     // a policy chooses among the ways or the addresses
-	Leaves  bool     // the way leads outside or through hosts=, and not only by the fallback of addresses
-	Loops   bool     // it leads in a circle, or through more than MaxChain names
+	Ends    []Result // the A and AAAA RRsets at which paths end in our zones
+	Outside []Name   // the lower-case names on the paths that other servers answer for
+	TTL     uint32   // the lowest TTL on any path
+	Steered bool     // a policy chooses among the paths or the addresses
+	Leaves  bool     // a path leaves our zones or uses hosts=; paths through the fallback of addresses do not count
+	Loops   bool     // a path has a loop, or more than MaxChain names
 }
 
-// maxVisited limits the names of one trail, because each policy can fork it.
+// maxVisited limits the number of names in one trail, because each policy can add branches.
 const maxVisited = 1000
 
+// follower collects a Trail.
 type follower struct {
 	Trail
 	set     *Set
@@ -158,27 +164,29 @@ type follower struct {
 	visited []visit
 }
 
-// visit is a name that was followed. It is followed again if another way to it is no spare one.
+// visit records that a name was followed. A name may be followed twice: once through a fallback, and once without.
 type visit struct {
-	name  Name
-	spare bool
+	name        Name
+	viaFallback bool
 }
 
-// visit follows a name that is reached by a path. spare says that the path has the fallback of addresses.
-func (f *follower) visit(name Name, path []Name, spare bool) {
+// visit follows a name. path has the names that led to it. viaFallback is true if the path uses the fallback name of
+// steered addresses.
+func (f *follower) visit(name Name, path []Name, viaFallback bool) {
 	if slices.Contains(path, name) || len(path) == MaxChain {
-		f.Loops = f.Loops || !spare
+		f.Loops = f.Loops || !viaFallback
 		return
 	}
-	if slices.Contains(f.visited, visit{name, spare}) || len(f.visited) == maxVisited {
+	if slices.Contains(f.visited, visit{name, viaFallback}) || len(f.visited) == maxVisited {
 		return
 	}
-	f.visited, path = append(f.visited, visit{name, spare}), append(path, name)
+
+	f.visited, path = append(f.visited, visit{name, viaFallback}), append(path, name)
 
 	if !f.set.Serves(name) {
-		f.Outside, f.Leaves = util.AppendNew(f.Outside, name), f.Leaves || !spare
+		f.Outside, f.Leaves = util.AppendNew(f.Outside, name), f.Leaves || !viaFallback
 		if next := f.back(name); next != "" {
-			f.visit(next, path, spare)
+			f.visit(next, path, viaFallback)
 		}
 		return
 	}
@@ -187,10 +195,11 @@ func (f *follower) visit(name Name, path []Name, spare bool) {
 	if zone.unready != "" {
 		return
 	}
+
 	for _, rrtype := range [...]uint16{dns.TypeA, dns.TypeAAAA} {
 		found := zone.Lookup([]byte(name), rrtype)
 		if found.Set != nil {
-			f.take(name, found, path, spare)
+			f.take(name, found, path, viaFallback)
 		}
 		if found.Kind != Answer && found.Kind != NoData {
 			return
@@ -199,21 +208,21 @@ func (f *follower) visit(name Name, path []Name, spare bool) {
 }
 
 // take follows the RRset that was found for a name.
-func (f *follower) take(name Name, found Result, path []Name, spare bool) {
+func (f *follower) take(name Name, found Result, path []Name, viaFallback bool) {
 	s := found.Set
 	f.TTL, f.Steered = min(f.TTL, s.TTL), f.Steered || s.Reach() != nil
 
 	switch {
 	case s.Targets() != nil:
-		f.Leaves = f.Leaves || !spare
+		f.Leaves = f.Leaves || !viaFallback
 		for _, found.Set = range s.Targets().sets() {
-			f.take(name, found, path, spare)
+			f.take(name, found, path, viaFallback)
 		}
-	case s.leadsOn():
-		f.visit(Name(s.RData(0)).Lower(), path, spare)
+	case s.isAlias():
+		f.visit(Name(s.RData(0)).Lower(), path, viaFallback)
 	case s.Type == dns.TypeDNAME:
 		if next := name[:len(name)-len(s.Owner)] + Name(s.RData(0)).Lower(); len(next) <= maxName {
-			f.visit(next, path, spare)
+			f.visit(next, path, viaFallback)
 		}
 	default:
 		f.Ends = util.AppendNew(f.Ends, found)
