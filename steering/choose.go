@@ -14,25 +14,25 @@ type Client struct {
 
 	// The following fields are only needed if Reach.Needs says so.
 	At     Point
-	Draw   uint64     // random, and another for each query
-	Sender netip.Addr // of the query, whatever its client subnet
+	Draw   uint64     // a new random number for each query
+	Sender netip.Addr // source address of the query, not its client subnet
 
-	// Avoids has the flaws of hosts that matter for this query. 0: those that matter for the record of the name.
+	// Avoids has the flaws that make this query avoid a host. 0: the default for the name's CNAME or ALIAS.
 	Avoids Flaw
 
 	// Reach.Prepare sets the following fields.
 	pin             *pinTarget // pin of the RRset's policy that applies to Origin; nil: none
 	hidden, demoted recordSet
 	noFallback      bool
-	follows         bool   // the choice for A has decided on the server
+	follows         bool   // the AAAA answer follows the server chosen for A
 	reach           *Reach // nil unless addresses outside all colos are ordered by distance
 	grades          *gradeTable
-	detour          *Region // whose avoided uplinks count as missing; nil: none do
+	detour          *Region // the client skips the uplinks that this region avoids; nil: it skips none
 	returning       bool    // the client's network is returning to an uplink of the RRset
 }
 
-// HasLeft reports whether a client does not get the addresses of an uplink, because its network has left it. The client
-// must come from Reach.Prepare.
+// HasLeft reports whether the client's network has left an uplink, so that the client does not get its addresses. The
+// client must come from Reach.Prepare.
 func (c *Client) HasLeft(u UplinkIndex) bool {
 	return c.detour != nil && c.detour.avoids(u, c.Key.Slice())
 }
@@ -63,19 +63,19 @@ type Choice struct {
 	Home        bool // the node prefers its own colo, because it is blind and alone
 	Sliced      bool // the answer may differ between slices of the same region
 	Spare       bool // spare= has picked the records
-	AnyPlace    bool // spare= has not needed the location of the client
-	OnlyIPv4    bool // the row is RowClosed, so that clients use the A records
+	AnyPlace    bool // spare= did not need the location of the client
+	OnlyIPv4    bool // an empty AAAA answer (RowClosed) that makes clients use the A records
 	givenGrades gradeSet
 	family      family
 	slice       Slice // of the client, if it has a detour
 	pickedCount uint8 // records picked by count= or spare=
 	picks       [MaxCount]uint16
 	given       recordSet // for an RRset that is steered by address, without count=
-	detour      *Region   // whose avoided uplinks are not given; nil: none
+	detour      *Region   // the answer omits the uplinks that this region avoids; nil: it omits none
 }
 
-// chart decides which colo answers. The row that applies is the first one that fits any colo of the RRset. Of the colos
-// that fit this row, the nearest answers. It gives all its addresses on the uplinks in the last column.
+// chart decides which colo answers. The first row that fits any colo of the RRset applies. Among the colos that fit
+// this row, the nearest answers. The last column says which of its addresses are in the answer.
 //
 //	row  the nearest colo with an uplink that is     gives its addresses on uplinks that are
 //	1    up or at risk                               up; at risk only if it has none up
@@ -148,7 +148,7 @@ func (r *Reach) Choose(client Client, v *Verdicts, preempt bool) (c Choice) {
 	return c
 }
 
-// chooseColo applies the first row that any colo fits, and returns the grades that this row accepts.
+// chooseColo applies the first row that any colo fits. It returns the grades that this row accepts.
 func (r *Reach) chooseColo(client *Client, v *Verdicts, preempt bool, c *Choice) gradeSet {
 	if v.homeColo != noColo && r.chooseHome(client, v, c) {
 		return chart[0].accepted
@@ -156,13 +156,15 @@ func (r *Reach) chooseColo(client *Client, v *Verdicts, preempt bool, c *Choice)
 	if preempt && r.chooseInRow(client, v, RowHealthy, gradeUp, c) {
 		return gradeUp
 	}
+
 	for i := range chart {
 		row := &chart[i]
 		if (row.row < RowFailOpen || r.failsOpen(client)) && r.chooseInRow(client, v, row.row, row.accepted, c) {
 			return row.accepted
 		}
 	}
-	*c = r.fallbackChoice(client) // or only= leaves no address for this client
+
+	*c = r.fallbackChoice(client) // the policy has a fallback, or only= hides every address from this client
 	return 0
 }
 
@@ -177,15 +179,18 @@ func (r *Reach) chooseHome(client *Client, v *Verdicts, c *Choice) bool {
 	if grades == 0 {
 		return false
 	}
+
 	*c = Choice{Row: RowHealthy, Colo: ColoIndex(v.homeColo), Home: true, givenGrades: bestGrades(grades)}
 	return true
 }
 
-// fallbackChoice returns the choice if the policy replaces rows 3 and 4. Its colo is the first in the client's order.
+// fallbackChoice returns the choice for a policy that replaces rows 3 and 4. The colo of the choice is the first in the
+// client's order.
 func (r *Reach) fallbackChoice(client *Client) Choice {
 	c := Choice{Row: r.fallbackRow(), Colo: r.runs[0].Colo, Sliced: r.policy.splitsRegions()}
+	// Search all runs, because runs[0] may be in a colo that this client never gets.
 	for i := range r.runs {
-		if r.policy.position(client, r.runs[i].Colo) < r.policy.position(client, c.Colo) { // runs[0] may be in an excluded colo
+		if r.policy.position(client, r.runs[i].Colo) < r.policy.position(client, c.Colo) {
 			c.Colo = r.runs[i].Colo
 		}
 	}
@@ -205,17 +210,22 @@ func (r *Reach) chooseInRow(client *Client, v *Verdicts, row Row, accepted grade
 	if r.policy != nil && r.policy.Kind == PolicyAll {
 		return r.chooseAll(client, v, row, accepted, c)
 	}
+
 	if v.allocation == nil {
 		return r.chooseNearest(client, v, row, accepted, 0, c)
 	}
+
 	minPosition, sliced := r.overflow(client, v, row)
-	ok := r.chooseNearest(client, v, row, accepted, minPosition, c) || minPosition > 0 && r.chooseNearest(client, v, row, accepted, 0, c)
+	ok := r.chooseNearest(client, v, row, accepted, minPosition, c) ||
+		minPosition > 0 && r.chooseNearest(client, v, row, accepted, 0, c)
 	c.Sliced = c.Sliced || sliced
 	return ok
 }
 
 // chooseNearest chooses the first colo with a run of an accepted grade. It skips colos before minPosition.
-func (r *Reach) chooseNearest(client *Client, v *Verdicts, row Row, accepted gradeSet, minPosition uint64, c *Choice) bool {
+func (r *Reach) chooseNearest(
+	client *Client, v *Verdicts, row Row, accepted gradeSet, minPosition uint64, c *Choice,
+) bool {
 	var colo ColoIndex
 	position, grades := uint64(math.MaxUint64), gradeSet(0)
 	for i := range r.runs {
@@ -224,6 +234,7 @@ func (r *Reach) chooseNearest(client *Client, v *Verdicts, row Row, accepted gra
 		if grade == 0 {
 			continue
 		}
+
 		switch at := r.policy.position(client, run.Colo); {
 		case at < minPosition, at == excludedPosition:
 		case at < position:
@@ -232,18 +243,21 @@ func (r *Reach) chooseNearest(client *Client, v *Verdicts, row Row, accepted gra
 			grades |= grade
 		}
 	}
+
 	if grades == 0 {
 		return false
 	}
+
 	sliced := r.policy.splitsRegions()
 	if row == RowHealthy {
-		if v.gradeTables[r.family].ramping && r.manual == nil { // a standby with its own data shares no clients
+		if v.gradeTables[r.family].ramping && r.manual == nil { // a standby may have its own data, so no ramp
 			var ramps bool
 			colo, grades, ramps = r.chooseInRamp(client, v, accepted, minPosition, colo, grades)
 			position, sliced = r.policy.position(client, colo), sliced || ramps
 		}
 		grades = bestGrades(grades)
 	}
+
 	c.Row, c.Colo, c.Sliced, c.givenGrades = row, colo, sliced, grades
 	c.Settled = row == RowHealthy && grades == gradeUp && r.settledUpTo(client, v, position)
 	return true
@@ -252,12 +266,13 @@ func (r *Reach) chooseNearest(client *Client, v *Verdicts, row Row, accepted gra
 // excludedPosition is the position of a colo that a client never gets.
 const excludedPosition = math.MaxUint64
 
-// position returns the position of a colo in the client's order, lowest first. Colos to which the client is pinned come first.
-// Positions are different, except those of excluded colos.
+// position returns the position of a colo in the client's order, lowest first. Colos to which the client is pinned come
+// first. No two colos have the same position, except for excludedPosition.
 func (p *Policy) position(client *Client, c ColoIndex) uint64 {
 	if p == nil || len(p.pins) == 0 {
 		return p.unpinnedPosition(client, c)
 	}
+
 	if client.pin != nil {
 		if at := slices.Index(client.pin.colos, c); at >= 0 {
 			return uint64(at)
@@ -266,6 +281,7 @@ func (p *Policy) position(client *Client, c ColoIndex) uint64 {
 	if p.pinnedOnly != nil && p.pinnedOnly[c] {
 		return excludedPosition
 	}
+
 	if client.pin == nil {
 		return p.unpinnedPosition(client, c)
 	}
@@ -284,8 +300,9 @@ func (p *Policy) unpinnedPosition(client *Client, c ColoIndex) uint64 {
 	case p.rank != nil:
 		return uint64(p.rank[c])
 	}
-	// Draw from the exponential distribution, with the weight as its rate. The lowest draw wins, so each colo wins in proportion to its
-	// weight.
+
+	// Draw from the exponential distribution, with the weight as its rate. The lowest draw wins, so each colo wins in
+	// proportion to its weight.
 	drawn := (float64(mix(uint64(client.Key)^p.salt[c])>>11) + 0.5) / (1 << 53)
 	if p.weight[c] == standbyWeight {
 		return math.Float64bits(drawn/standbyWeight)&^(1<<16-1) | uint64(c) // only the order among standbys matters
@@ -293,8 +310,8 @@ func (p *Policy) unpinnedPosition(client *Client, c ColoIndex) uint64 {
 	return math.Float64bits(-math.Log(drawn)/p.weight[c])&^(1<<16-1) | uint64(c)
 }
 
-// bestGrades returns only the grade up if the set has it, otherwise the whole set. So in row 1, a colo with an uplink that is up gives
-// no addresses of other uplinks.
+// bestGrades returns gradeUp alone if the set contains it, and otherwise the whole set. So in row 1, if a colo has an
+// uplink that is up, the answer omits the colo's uplinks that are not up.
 func bestGrades(grades gradeSet) gradeSet {
 	if grades&gradeUp != 0 {
 		return gradeUp
@@ -316,6 +333,7 @@ func (r *Reach) chooseAll(client *Client, v *Verdicts, row Row, accepted gradeSe
 			c.givenGrades |= grade
 		}
 	}
+
 	if row == RowHealthy {
 		c.givenGrades = bestGrades(c.givenGrades)
 	}
@@ -323,11 +341,13 @@ func (r *Reach) chooseAll(client *Client, v *Verdicts, row Row, accepted gradeSe
 	return c.givenGrades != 0
 }
 
-// settledUpTo reports whether the verdicts on all colos up to a position are settled. Later colos cannot change the answer.
+// settledUpTo reports whether the verdicts on all colos up to a position are settled. Later colos cannot change the
+// answer.
 func (r *Reach) settledUpTo(client *Client, v *Verdicts, last uint64) bool {
 	if !v.gradeTables[r.family].troubled {
 		return true
 	}
+
 	for i := range r.runs {
 		run := &r.runs[i]
 		if v.gradeTables[r.family].gradeOf(run, client)&unsettled != 0 && r.policy.position(client, run.Colo) <= last {
@@ -345,7 +365,7 @@ func (g *gradeTable) gradeOf(run *Run, client *Client) gradeSet {
 	return g.specialGrade(run, client)
 }
 
-// specialGrade returns the grade of a single address, or for a client with a detour.
+// specialGrade is the slow path of gradeOf: the run is a single address, or the client has a detour.
 func (g *gradeTable) specialGrade(run *Run, client *Client) gradeSet {
 	switch {
 	case client.HasLeft(run.Uplink):
@@ -396,14 +416,16 @@ func (g *gradeTable) pointOf(run *Run) Point {
 	return g.points[g.points.position(run.service)].at
 }
 
-// chooseInRamp chooses the first colo to which the client's slice has returned. It is used in row 1; without ramps, firstColo would be
-// chosen. It also returns whether other slices may get another colo.
+// chooseInRamp chooses, in row 1, the first colo to which the client's slice has returned. firstColo is the choice
+// without ramps. The result sliced is true if other slices may get another colo.
 //
-//	colos that fit                                    choice                   sliced
-//	one                                               this colo                no
-//	several, but the slice has returned to none       the first                yes
-//	several, and the slice has returned to some       the first of these       if this colo, or one before it, is in a ramp
-func (r *Reach) chooseInRamp(client *Client, v *Verdicts, accepted gradeSet, minPosition uint64, firstColo ColoIndex, firstGrades gradeSet) (colo ColoIndex, grades gradeSet, sliced bool) {
+//	colos that fit                                choice               sliced
+//	one                                           this colo            no
+//	several, but the slice has returned to none   the first            yes
+//	several, and the slice has returned to some   the first of these   if this colo, or one before it, is in a ramp
+func (r *Reach) chooseInRamp(
+	client *Client, v *Verdicts, accepted gradeSet, minPosition uint64, firstColo ColoIndex, firstGrades gradeSet,
+) (colo ColoIndex, grades gradeSet, sliced bool) {
 	const none = math.MaxUint64
 	position := uint64(none)
 	fits, firstRamp := 0, uint64(none) // colos that fit; position of the first one in a ramp
@@ -411,10 +433,12 @@ func (r *Reach) chooseInRamp(client *Client, v *Verdicts, accepted gradeSet, min
 		this := r.runs[i].Colo
 		to, grade, back := r.nextColo(client, i, v, accepted)
 		i = to
+
 		at := r.policy.position(client, this)
 		if grade == 0 || at < minPosition || at == excludedPosition {
 			continue
 		}
+
 		fits++
 		if back < Slices {
 			firstRamp = min(firstRamp, at)
@@ -423,14 +447,16 @@ func (r *Reach) chooseInRamp(client *Client, v *Verdicts, accepted gradeSet, min
 			position, colo, grades = at, this, grade
 		}
 	}
+
 	if position == none {
 		colo, grades = firstColo, firstGrades
 	}
 	return colo, grades, fits > 1 && firstRamp <= position
 }
 
-// nextColo examines one colo, whose first run has the index firstRun. It returns the index after its last run, the accepted grades of
-// its runs, and how many slices have returned: all, if an accepted uplink has no ramp.
+// nextColo examines the colo whose runs start at the index firstRun. It returns the index after the colo's last run,
+// the accepted grades of its runs, and how many slices have returned to it. If any accepted uplink has no ramp, all
+// slices count as returned.
 func (r *Reach) nextColo(
 	client *Client, firstRun int, v *Verdicts, accepted gradeSet,
 ) (to int, grades gradeSet, back uint8) {
@@ -444,17 +470,18 @@ func (r *Reach) nextColo(
 	return to, grades, back
 }
 
-// takeDetour applies the detour of a client's region, before the chart. The first row that fits decides about the uplinks
-// that the client's network has left:
+// takeDetour applies the detour of the client's region. It runs before the chart, and decides whether the client skips
+// the uplinks that its network has left. The first row that fits applies:
 //
-//	the client is pinned                                        they count as usual
-//	the policy has return=manual                                as usual: a standby with its own data shares no clients
-//	this node is blind and alone                                as usual
-//	the RRset has no other address that is up or at risk        as usual
-//	otherwise                                                   they count as missing
+//	condition                                              the client skips them
+//	the client is pinned                                   no
+//	the policy has return=manual                           no: a standby may have its own data
+//	this node is blind and alone                           no
+//	the RRset has no other address that is up or at risk   no
+//	otherwise                                              yes
 //
-// While a colo of the region is full, the order of the client map replaces a measured one, because demand is distributed
-// by that order.
+// While a colo of the region is full, the client uses the order of the client map instead of a measured order, because
+// demand is distributed by the order of the map.
 func (r *Reach) takeDetour(client *Client, v *Verdicts) {
 	region := client.Region
 	if v.allocation.skipsColos(region) {
@@ -470,24 +497,26 @@ func (r *Reach) takeDetour(client *Client, v *Verdicts) {
 		concerned = concerned || region.avoids(run.Uplink, Slices-1)
 		other = other || !region.avoids(run.Uplink, client.Key.Slice()) && r.isHealthy(run, client, v)
 	}
+
 	if client.returning = concerned && region.sliced; concerned && other {
 		client.detour = region
 	}
 }
 
-// isHealthy reports whether a client may get a run that is up or at risk.
+// isHealthy reports whether a run is up or at risk, and not reserved for other clients by a pin.
 func (r *Reach) isHealthy(run *Run, client *Client, v *Verdicts) bool {
 	return v.gradeTables[r.family].gradeOf(run, client)&(gradeUp|gradeAtRisk) != 0 &&
 		r.policy.position(client, run.Colo) != excludedPosition
 }
 
 // overflow returns the position of the first colo that has room for the client, and whether that position differs
-// between slices of the region. The position is 0 if a policy, a pin or another row than row 1 chooses the colo,
-// because capacity never overrules them.
+// between slices of the region. Capacity matters only in row 1, for the policy nearest, and for clients without a pin.
+// In all other cases the position is 0.
 func (r *Reach) overflow(client *Client, v *Verdicts, row Row) (minPosition uint64, sliced bool) {
 	if v.allocation == nil || row != RowHealthy || !r.policy.dependsOnRegion() || client.pin != nil {
 		return 0, false
 	}
+
 	minPosition, sliced = v.allocation.overflow(client)
 	if client.reach != nil {
 		minPosition <<= rankShift
@@ -495,12 +524,13 @@ func (r *Reach) overflow(client *Client, v *Verdicts, row Row) (minPosition uint
 	return minPosition, sliced
 }
 
-// overflow returns how many of the nearest colos a client skips. It also reports whether other clients of its region skip a different
-// number.
+// overflow returns how many of the nearest colos a client skips. It also reports whether other clients of its region
+// skip a different number.
 func (p *allocation) overflow(client *Client) (rank uint64, sliced bool) {
 	if p == nil || int(client.Region.number) >= len(p.steps) {
 		return 0, false
 	}
+
 	steps := p.steps[client.Region.number]
 	for _, s := range steps {
 		if uint8(client.Key.Slice()) < s.endSlice {

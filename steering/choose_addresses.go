@@ -17,25 +17,25 @@ func (s *recordSet) has(run *Run) bool { return s[run.From/64%2]>>(run.From%64)&
 
 func (s *recordSet) several() bool { return bits.OnesCount64(s[0])+bits.OnesCount64(s[1]) > 1 }
 
-// address has what a reach knows about one of its addresses or hosts.
+// address describes one address or host of an RRset that is steered by address.
 type address struct {
 	endpoint
 	home   int            // the colo of its uplink, or noColo
-	weight float64        // among the addresses of its place; 0: the policy gives it none
+	weight float64        // within its locality; 0: the policy gives it no weight
 	only   []netip.Prefix // senders that may get it; nil: all
 	mate   netip.Addr     // the server's address in the other family; zero: none
 }
 
-// placing returns the colo of each address, and the policy with tables that have all these colos.
+// assignColos returns the ColoIndex of each address, and a policy whose tables have entries for all these indexes.
 //
 //	the address                                   its colo
 //	is named in the policy                        its own
 //	is in a colo                                  that colo
 //	any other                                     its own, after those that the policy names
 //
-// If the policy would use none of the addresses, as for the IPv6 addresses of a name whose order= has only IPv4, all
-// healthy ones answer.
-func (p *Policy) placing(n *Network, list []endpoint) (*Policy, []ColoIndex) {
+// A policy may use none of the addresses, for example those of an AAAA RRset if order= has only IPv4 addresses. Then
+// assignColos returns the policy all, so that every healthy address answers.
+func (p *Policy) assignColos(n *Network, list []endpoint) (*Policy, []ColoIndex) {
 	bound, colos, usesAny := p, make([]ColoIndex, len(list)), false
 	for i, e := range list {
 		switch at, u := slices.Index(p.named, e), n.uplinkOf(e); {
@@ -46,7 +46,7 @@ func (p *Policy) placing(n *Network, list []endpoint) (*Policy, []ColoIndex) {
 		case p.listed || i >= MaxAddresses:
 			colos[i] = unusedColo
 		default:
-			bound, colos[i] = bound.withPlace(e), ColoIndex(len(n.colos)+len(p.named)+i)
+			bound, colos[i] = bound.withEndpoint(e), ColoIndex(len(n.colos)+len(p.named)+i)
 			if bound != p {
 				colos[i] = ColoIndex(len(n.colos) + len(bound.named) - 1)
 			}
@@ -63,12 +63,14 @@ func (p *Policy) placing(n *Network, list []endpoint) (*Policy, []ColoIndex) {
 
 	all := *p
 	all.Kind, all.Count, all.listed, all.pinned = PolicyAll, 0, false, 0
-	all.uses, all.rank, all.weight, all.pins, all.pinTargets, all.pinnedOnly, all.weightOf = nil, nil, nil, nil, nil, nil, nil
-	return all.placing(n, list)
+	all.uses, all.rank, all.weight, all.weightOf = nil, nil, nil, nil
+	all.pins, all.pinTargets, all.pinnedOnly = nil, nil, nil
+	return all.assignColos(n, list)
 }
 
-// withPlace returns a policy whose tables also have an address that it does not name. A policy without tables stays.
-func (p *Policy) withPlace(e endpoint) *Policy {
+// withEndpoint returns a copy of the policy with table entries for an endpoint that it does not name. If the policy has
+// no tables, it returns p itself.
+func (p *Policy) withEndpoint(e endpoint) *Policy {
 	if p.uses == nil && p.weight == nil {
 		return p
 	}
@@ -87,11 +89,12 @@ func (p *Policy) withPlace(e endpoint) *Policy {
 	return &with
 }
 
-// ByAddress reports whether each address has a run and a verdict of its own. Then the colo of a run may be none of the
-// network's, and its uplink may be NoUplink: use NameOf and Address.
+// ByAddress reports whether each address has its own run and verdict. If so, Run.Colo may not be a colo of the network,
+// and Run.Uplink may be NoUplink. Use NameOf and Address to describe such a run.
 func (r *Reach) ByAddress() bool { return r.addresses != nil }
 
-// Address returns the address of a run, if the reach is by address and the run is no host.
+// Address returns the address of a run. It returns the zero address for a host, or if the RRset is not steered by
+// address.
 func (r *Reach) Address(run Run) netip.Addr {
 	if !r.ByAddress() {
 		return netip.Addr{}
@@ -99,7 +102,7 @@ func (r *Reach) Address(run Run) netip.Addr {
 	return r.addresses[run.From].addr
 }
 
-// NameOf returns the name of a colo of the reach. An address or host may stand for itself.
+// NameOf returns the name of the colo, address or host that a ColoIndex stands for.
 func (r *Reach) NameOf(n *Network, c ColoIndex) string {
 	if int(c) < len(n.colos) {
 		return n.colos[c].Name
@@ -120,13 +123,14 @@ func (r *Reach) Needs() (at, draw, sender bool) {
 	return r.locates && len(r.runs) > 1, r.draws, r.hides
 }
 
-// Prepare returns the client with what the policy makes of it. Choose does so by itself.
+// Prepare applies the policy to a client: it finds the client's pin, and marks the addresses to avoid. Callers of
+// Choose need not call it.
 //
-//	an address                                       counts as
-//	is not for the sender of the query, by only=     missing, in every row
-//	is in a place with fewer healthy ones than min=  down
-//	is a host with a flaw                            see avoidFlawed
-//	was left in a failover, with return=manual       down, if any other is usable
+//	an address that                                          counts as
+//	only= does not allow for the sender of the query         missing, in every row
+//	is in a locality with fewer healthy addresses than min=  down
+//	is a host with a flaw                                    see avoidFlawed
+//	clients left in a failover, with return=manual           down, if any other is usable
 func (r *Reach) Prepare(client Client, v *Verdicts) Client {
 	r.prepare(&client, v)
 	return client
@@ -148,6 +152,7 @@ func (r *Reach) prepare(client *Client, v *Verdicts) {
 			}
 		}
 	}
+
 	r.demote(client, v)
 	if client.Region != nil && client.Region.plain != nil {
 		r.takeDetour(client, v)
@@ -160,11 +165,12 @@ func (r *Reach) demote(client *Client, v *Verdicts) {
 		r.avoidFlawed(client, v)
 	}
 	if r.manual != nil && !client.follows {
-		r.stay(client, v)
+		r.demoteLeft(client, v)
 	}
 }
 
-// applyMin marks the addresses of places that have too few healthy ones. For a host, min= is a part of its votes.
+// applyMin marks the addresses of localities that have too few healthy addresses. It skips hosts, because the votes on
+// a host already take min= into account.
 func (r *Reach) applyMin(client *Client, v *Verdicts) {
 	if r.policy == nil || r.policy.Min < 2 {
 		return
@@ -179,16 +185,17 @@ func (r *Reach) applyMin(client *Client, v *Verdicts) {
 		}
 
 		var members recordSet
-		healthy, here := 0, r.placeOf(table, i)
+		healthy, here := 0, r.localityOf(table, i)
 		for j := i; j < len(r.runs); j++ {
 			if run := &r.runs[j]; j == i ||
-				!counted.has(run) && r.addresses[j].host == "" && r.placeOf(table, j) == here {
+				!counted.has(run) && r.addresses[j].host == "" && r.localityOf(table, j) == here {
 				members.add(run)
 				if table.gradeOf(run, client)&gradeUsable != 0 {
 					healthy++
 				}
 			}
 		}
+
 		anyCounts = anyCounts || healthy >= r.policy.Min
 		for word := range members {
 			if counted[word] |= members[word]; healthy > 0 && healthy < r.policy.Min {
@@ -197,47 +204,47 @@ func (r *Reach) applyMin(client *Client, v *Verdicts) {
 		}
 	}
 
-	// To fail open spreads the load over all addresses of a place. But a failover among single addresses would give
-	// only the first, even if it is the one that is down.
+	// If no locality has enough healthy addresses, failing open spreads the load over all addresses of one locality.
+	// But a failover among single addresses would give only its first address, even if that one is down. So min= is
+	// ignored in that case, unless there is a fallback.
 	ofSingles := r.policy.Kind == PolicyFailover && int(r.runs[0].Colo) >= len(r.network.colos) && !r.HasHosts()
 	if anyCounts || !ofSingles || r.policy.hasFallback() {
 		client.demoted = below
 	}
 }
 
-// place is where the address of a run is: in a colo, or outside all colos at a location.
-type place struct {
+// locality is where the address of a run is: in a colo, or outside all colos at a location.
+type locality struct {
 	home int
 	at   Point
 }
 
-// placeOf returns the place of a run. The policy all ignores locations.
-func (r *Reach) placeOf(table *gradeTable, i int) place {
+// localityOf returns the locality of a run. With policy=all, all addresses outside the colos form one locality.
+func (r *Reach) localityOf(table *gradeTable, i int) locality {
 	if home := r.addresses[i].home; home != noColo || r.policy.Kind == PolicyAll {
-		return place{home: home}
+		return locality{home: home}
 	}
-	return place{noColo, table.pointOf(&r.runs[i])}
+	return locality{noColo, table.pointOf(&r.runs[i])}
 }
 
-// AtOnePlace reports whether all addresses are at the same place, so that it does not matter where a client is. The
+// AtOnePlace reports whether all addresses are in the same locality, so that it does not matter where a client is. The
 // RRset must be steered by address.
 func (r *Reach) AtOnePlace(v *Verdicts) bool {
 	table := &v.gradeTables[r.family]
 	for i := 1; i < len(r.runs); i++ {
-		if r.placeOf(table, i) != r.placeOf(table, 0) {
+		if r.localityOf(table, i) != r.localityOf(table, 0) {
 			return false
 		}
 	}
 	return r.spare == nil || r.spare.other.AtOnePlace(v)
 }
 
-// How the addresses of a reach are ordered by distance, and which of those at the chosen place answer.
-
 // rankShift makes room between the ranks of two colos, for the addresses that lie between them.
 const rankShift = 44
 
-// positionByDistance returns the position of a colo among addresses outside all colos. Colos keep the order of the
-// client's region. An address comes before the first colo that is farther away. Unlocated addresses come last.
+// positionByDistance returns the position of a colo or an address, for an RRset with addresses outside all colos. Colos
+// keep the order of the client's region. An address comes before the first colo that is farther away. Addresses without
+// a location come last.
 func (r *Reach) positionByDistance(client *Client, c ColoIndex) uint64 {
 	at := r.firstRun(c)
 	if home := r.addresses[at].home; home != noColo {
@@ -259,11 +266,11 @@ func (r *Reach) positionByDistance(client *Client, c ColoIndex) uint64 {
 //
 //	the policy                                      addresses
 //	is all                                          every one
-//	is nearest or weighted, and no pin has chosen   those of the chosen place
+//	is nearest or weighted, and no pin has chosen   those of the chosen locality
 //	any other                                       those of the chosen colo
 //
-// Among them, standbys count only if there are no others, and addresses at risk only if none is up. If any of the rest
-// has a weight, one of them answers, drawn for this query.
+// Among these, it drops standbys if there are other addresses, and addresses at risk if any is up. If a remaining
+// address has a weight, narrow draws a single address for this query.
 func (r *Reach) narrow(client *Client, v *Verdicts, accepted gradeSet, c *Choice) {
 	table, p := &v.gradeTables[r.family], r.policy
 	chosen := r.firstRun(c.Colo)
@@ -274,11 +281,11 @@ func (r *Reach) narrow(client *Client, v *Verdicts, accepted gradeSet, c *Choice
 		return
 	}
 
-	best, total, here := 0, 0.0, r.placeOf(table, chosen)
+	best, total, here := 0, 0.0, r.localityOf(table, chosen)
 	for i := range r.runs {
 		run, weight := &r.runs[i], r.addresses[i].weight
 		if !c.All && run.Colo != c.Colo &&
-			(!widens || p.pinnedOnly != nil && p.pinnedOnly[run.Colo] || r.placeOf(table, i) != here) {
+			(!widens || p.pinnedOnly != nil && p.pinnedOnly[run.Colo] || r.localityOf(table, i) != here) {
 			continue
 		}
 		grade := table.gradeOf(run, client)
@@ -294,6 +301,7 @@ func (r *Reach) narrow(client *Client, v *Verdicts, accepted gradeSet, c *Choice
 		if c.Row == RowHealthy && grade&gradeUp != 0 {
 			merit++
 		}
+
 		if merit > best {
 			best, total, c.given = merit, 0, recordSet{}
 		}
@@ -302,13 +310,14 @@ func (r *Reach) narrow(client *Client, v *Verdicts, accepted gradeSet, c *Choice
 			total += cmp.Or(weight, 1)
 		}
 	}
+
 	if r.draws && c.given.several() {
 		r.draw(float64(client.Draw>>11)/(1<<53)*total, c)
 	}
 }
 
-// draw keeps one of the given addresses: that at which their weights add up to more than a number. If none of them has
-// a weight, all stay, unless the reach has hosts.
+// draw keeps only one of the addresses in c.given. It adds up their weights in order, and keeps the address at which
+// the sum exceeds number. If no address has a weight, it keeps them all, unless the policy has hosts=.
 func (r *Reach) draw(number float64, c *Choice) {
 	var drawn *Run
 	weighted := r.HasHosts()
@@ -327,7 +336,7 @@ func (r *Reach) draw(number float64, c *Choice) {
 	}
 }
 
-// Chosen returns the run that answers for a reach with hosts, if the row of the choice is at most RowNearest.
+// Chosen returns the run that answers for a policy with hosts=. The row of the choice must be at most RowNearest.
 func (r *Reach) Chosen(c *Choice) *Run {
 	at := 0
 	for !c.given.has(&r.runs[at]) {
@@ -336,8 +345,8 @@ func (r *Reach) Chosen(c *Choice) *Run {
 	return &r.runs[at]
 }
 
-// flawOf returns the flaws of a host that matter for a client. With return=manual, clients must not move for a moment,
-// or only at one node.
+// flawOf returns the flaws of a host that matter for a client. With return=manual, it ignores flaws that are brief or
+// that only this node sees, because they must not move clients.
 func (r *Reach) flawOf(id TargetID, client *Client, v *Verdicts) Flaw {
 	flaw := v.flaws[id]
 	switch {
@@ -349,8 +358,8 @@ func (r *Reach) flawOf(id TargetID, client *Client, v *Verdicts) Flaw {
 
 	avoids := cmp.Or(client.Avoids, r.avoids)
 	if flaw&(Unresolved|NoAddress) == Unresolved|NoAddress {
-		// No node can probe it: the name is probably mistyped or deleted. Even a CNAME to a host that is down is
-		// better.
+		// No node can probe the host, so its name is probably mistyped or deleted. Even a CNAME to a host that is down
+		// is better.
 		if verdict := v.OfService(id); verdict != nil && verdict.Measured == Unknown {
 			avoids |= NoAddress
 		}
@@ -358,7 +367,7 @@ func (r *Reach) flawOf(id TargetID, client *Client, v *Verdicts) Flaw {
 	return flaw & avoids
 }
 
-// avoidFlawed keeps a client from hosts with a flaw, as long as it gets something better:
+// avoidFlawed steers a client away from hosts with a flaw, as long as there is something better:
 //
 //	a host                      and there is                                   counts as
 //	has no address              any other entry                                missing, in every row
@@ -366,7 +375,7 @@ func (r *Reach) flawOf(id TargetID, client *Client, v *Verdicts) Flaw {
 //	has no address, or no DNS   a fallback without a flaw                      down
 //	has any flaw                nothing else                                   its verdict says
 //
-// A fallback with a flaw does not replace rows 3 and 4 of the chart.
+// If the fallback itself has a flaw, it does not replace rows 3 and 4 of the chart.
 func (r *Reach) avoidFlawed(client *Client, v *Verdicts) {
 	client.noFallback = r.flawOf(r.fallbackID, client, v) != 0
 	hasFallback := r.fallbackRow() == RowFallback && !client.noFallback
@@ -376,6 +385,7 @@ func (r *Reach) avoidFlawed(client *Client, v *Verdicts) {
 	if client.Avoids&DeadIPv6 != 0 { // an empty AAAA answer is better than a lossy host
 		better &^= gradeLossy
 	}
+
 	for i := range r.runs {
 		run := &r.runs[i]
 		flaw, grade := r.flawOf(run.service, client, v), v.gradeTables[r.family].gradeOf(run, client)

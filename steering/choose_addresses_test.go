@@ -144,7 +144,7 @@ func TestByAddress(t *testing.T) {
 	}
 }
 
-// Between places, a client stays where it is. Within a place, each query draws again. Both add up to the weights.
+// A client always gets the same locality. Within it, each query draws again. Both draws follow the weights.
 func TestWeightsOfAddresses(t *testing.T) {
 	w := newSteeredName(t, "policy=weighted; weight=192.0.2.1:5,192.0.2.2:1,192.0.2.3:9,192.0.2.4:0,192.0.2.10:4",
 		"192.0.2.1 192.0.2.2 192.0.2.3 192.0.2.4 192.0.2.10")

@@ -5,10 +5,11 @@ import "slices"
 // maxSets limits the number of different sets of upstreams in one RRset. More sets are merged into the last one.
 const maxSets = 64
 
-// maxTried limits the number of steps in a search for runs without a common upstream. After that, the best result so far is used.
+// maxTried limits the number of steps in a search for runs without a common upstream. After that, the best result so
+// far is used.
 const maxTried = 500
 
-// countData has the data of an RRset for count=, especially which of its runs share an upstream.
+// countData is prepared for an RRset with count=. It mainly records which runs share an upstream.
 type countData struct {
 	count       int
 	limits      bool     // the RRset has more records than count= asks for
@@ -22,6 +23,7 @@ func (r *Reach) newCounting(n *Network) *countData {
 	if r.policy == nil || r.policy.Count == 0 {
 		return nil
 	}
+
 	k := &countData{count: r.policy.Count}
 	var sets [][]string
 	records := 0
@@ -31,6 +33,7 @@ func (r *Reach) newCounting(n *Network) *countData {
 		if run.Uplink == NoUplink {
 			set = []string{r.Label(run)}
 		}
+
 		at := slices.IndexFunc(sets, func(s []string) bool { return slices.Equal(s, set) })
 		if at < 0 && len(sets) == maxSets {
 			at = maxSets - 1
@@ -43,6 +46,7 @@ func (r *Reach) newCounting(n *Network) *countData {
 		k.setOf = append(k.setOf, uint8(at))
 	}
 	k.limits = records > k.count
+
 	k.conflicts = make([]uint64, len(sets))
 	for i, a := range sets {
 		for j, b := range sets {
@@ -57,7 +61,7 @@ func (r *Reach) newCounting(n *Network) *countData {
 
 // candidate is the first run with a certain set of upstreams.
 type candidate struct {
-	position uint64 // position of its colo in the client's order
+	position uint64 // of its colo in the client's order
 	tieBreak uint64 // orders the runs of a colo, differently for each client
 	run      uint16
 	set      uint8
@@ -67,9 +71,9 @@ func (o candidate) before(p candidate) bool {
 	return o.position < p.position || o.position == p.position && o.tieBreak < p.tieBreak
 }
 
-// pickRecords picks as many records as count= asks for, from any colos that fit the row of the choice. In rounds, it picks one record
-// from each of several runs, if possible without a common upstream, in the client's order of colos. It ends when there are enough
-// records, or none are left.
+// pickRecords picks as many records as count= asks for, from all colos that fit the row of the choice. It works in
+// rounds. Each round picks one record from each of several runs that have no upstream in common, in the client's order
+// of colos. The rounds end when there are enough records, or none are left.
 func (r *Reach) pickRecords(client *Client, v *Verdicts, c *Choice, accepted gradeSet) {
 	c.All = true
 	last, rounds := uint64(0), 0
@@ -79,6 +83,7 @@ func (r *Reach) pickRecords(client *Client, v *Verdicts, c *Choice, accepted gra
 		if s.size == 0 {
 			break
 		}
+
 		rounds++
 		s.run(r.counting.anyConflict)
 		for _, at := range s.best[:s.bestSize] {
@@ -88,6 +93,7 @@ func (r *Reach) pickRecords(client *Client, v *Verdicts, c *Choice, accepted gra
 			last = max(last, o.position)
 		}
 	}
+
 	c.Sliced = c.Sliced || r.counting.limits || v.Sliced()
 	if rounds != 1 || int(c.pickedCount) < r.counting.count {
 		last = 1<<64 - 1 // a change of any run may change the picks
@@ -95,7 +101,8 @@ func (r *Reach) pickRecords(client *Client, v *Verdicts, c *Choice, accepted gra
 	c.Settled = c.Settled && r.settledUpTo(client, v, last)
 }
 
-// findCandidates collects the candidates for the next round. For each set of upstreams, this is the first run that still has records.
+// findCandidates collects the candidates for the next round. For each set of upstreams, this is the first run that
+// still has records.
 func (r *Reach) findCandidates(client *Client, v *Verdicts, c *Choice, accepted gradeSet, s *search) {
 	minPosition, _ := r.overflow(client, v, c.Row)
 	for i := 0; i < len(r.runs); {
@@ -106,16 +113,19 @@ func (r *Reach) findCandidates(client *Client, v *Verdicts, c *Choice, accepted 
 		if grades == 0 || (c.Home || client.follows) && colo != c.Colo {
 			continue
 		}
+
 		if c.Row == RowHealthy {
 			grades = bestGrades(grades)
 			if uint8(client.Key.Slice()) >= back && colo != c.Colo {
 				continue
 			}
 		}
+
 		position := r.policy.position(client, colo)
 		if position < minPosition && colo != c.Colo || position == excludedPosition {
 			continue
 		}
+
 		for at := from; at < to; at++ {
 			run := &r.runs[at]
 			if v.gradeTables[r.family].gradeOf(run, client)&grades != 0 && c.pickedOf(run) < int(run.To-run.From) {
@@ -159,6 +169,7 @@ func (s *search) add(o candidate) {
 			break
 		}
 	}
+
 	for ; at > 0 && o.before(s.candidates[at-1]); at-- {
 		s.candidates[at] = s.candidates[at-1]
 	}
@@ -172,13 +183,14 @@ func (s *search) run(anyConflict bool) {
 		s.extend(0, 0)
 		return
 	}
+
 	for s.bestSize = 0; s.bestSize < min(s.want, s.size); s.bestSize++ {
 		s.best[s.bestSize] = uint8(s.bestSize)
 	}
 }
 
-// extend adds candidates to the current selection, beginning at the index start. It skips the sets of upstreams in barred, which share
-// an upstream with the selection. It returns true when the search is over.
+// extend adds candidates to the current selection, beginning at the index start. barred has a bit for each set that
+// shares an upstream with the selection; extend skips these sets. It returns true when the search is over.
 func (s *search) extend(start int, barred uint64) bool {
 	if s.currentSize > s.bestSize {
 		s.best, s.bestSize = s.current, s.currentSize
@@ -186,6 +198,7 @@ func (s *search) extend(start int, barred uint64) bool {
 	if s.bestSize == s.want {
 		return true
 	}
+
 	for i := start; i < s.size && s.currentSize+s.size-i > s.bestSize; i++ {
 		set := s.candidates[i].set
 		if barred>>set&1 != 0 {
@@ -194,6 +207,7 @@ func (s *search) extend(start int, barred uint64) bool {
 		if s.tried++; s.tried > maxTried {
 			return true
 		}
+
 		s.current[s.currentSize] = uint8(i)
 		s.currentSize++
 		if s.extend(i+1, barred|s.conflicts[set]) {

@@ -14,6 +14,7 @@ func (r *Reach) Given(c *Choice, v *Verdicts) iter.Seq[Run] {
 		if c.Row == RowFallback && !yield(r.fallback) || c.Row >= RowFallback {
 			return
 		}
+
 		for _, run := range r.runs {
 			if !c.Gives(&run, v) {
 				continue
@@ -33,7 +34,7 @@ func (r *Reach) Given(c *Choice, v *Verdicts) iter.Seq[Run] {
 	}
 }
 
-// Full reports whether a client skips a colo because the colo is full or sheds the client.
+// Full reports whether a client skips a colo because the colo is full or sheds the client's slice.
 func (r *Reach) Full(client Client, v *Verdicts, colo ColoIndex) bool {
 	r.prepare(&client, v)
 	minPosition, _ := r.overflow(&client, v, RowHealthy)
@@ -53,8 +54,8 @@ func (r *Reach) Back(colo ColoIndex, v *Verdicts) int {
 	return Slices
 }
 
-// Row returns the row of the chart that applies to clients without a pin. It is the same for all regions. If lossy is true, these
-// clients get addresses on lossy uplinks.
+// Row returns the row of the chart that applies to clients without a pin. The row is the same in all regions. If lossy
+// is true, these clients get addresses on lossy uplinks.
 func (r *Reach) Row(v *Verdicts) (row Row, lossy bool) {
 	best := len(chart) - 1
 	for i := range r.runs {
@@ -62,6 +63,7 @@ func (r *Reach) Row(v *Verdicts) (row Row, lossy bool) {
 			best = min(best, r.chartIndex(colo, v))
 		}
 	}
+
 	var client Client
 	r.demote(&client, v)
 	if row = chart[best].row; row >= RowFailOpen && !r.failsOpen(&client) {
@@ -90,7 +92,9 @@ func (r *Reach) chartIndex(colo ColoIndex, v *Verdicts) int {
 			grades |= v.gradeTables[r.family].gradeOf(&r.runs[i], client)
 		}
 	}
-	if !r.failsOpen(client) && grades&gradeRecovering != 0 { // its row does not apply, so it must not hide later ones
+
+	// The row for gradeRecovering does not apply to this client, so it must not hide the rows after it.
+	if !r.failsOpen(client) && grades&gradeRecovering != 0 {
 		grades = grades&^gradeRecovering | gradePartial
 	}
 	return min(firstFit(grades), len(chart)-1)
@@ -114,12 +118,14 @@ func (r *Reach) Unsettled(client Client, v *Verdicts, c Choice) (list []Run) {
 // the client must come from Prepare.
 func (r *Reach) Order(client Client) []ColoIndex {
 	client.pin = r.policy.pinFor(client.Origin)
+
 	var order []ColoIndex
 	for i := range r.runs {
 		if !slices.Contains(order, r.runs[i].Colo) {
 			order = append(order, r.runs[i].Colo)
 		}
 	}
+
 	slices.SortStableFunc(order, func(a, b ColoIndex) int {
 		return cmp.Compare(r.policy.position(&client, a), r.policy.position(&client, b))
 	})
@@ -137,6 +143,7 @@ func (c *Choice) Gives(run *Run, v *Verdicts) bool {
 	if c.detour != nil && c.detour.avoids(run.Uplink, c.slice) {
 		return false
 	}
+
 	if run.service != 0 {
 		return (c.All || run.Colo == c.Colo) && v.gradeTables[c.family].serviceGrade(run).grade&c.givenGrades != 0
 	}
@@ -151,7 +158,8 @@ func (c *Choice) GivesRecord(at uint16, run *Run, v *Verdicts) bool {
 	return c.Gives(run, v)
 }
 
-// Single returns the position of the only record of a choice by address, if it has just one.
+// Single returns the position of the record if a choice has exactly one. It works only for RRsets that are steered by
+// address.
 func (c *Choice) Single() (at int, ok bool) {
 	if c.given == (recordSet{}) || c.Spare || c.given.several() {
 		return 0, false
@@ -162,8 +170,8 @@ func (c *Choice) Single() (at int, ok bool) {
 	return bits.TrailingZeros64(c.given[0]), true
 }
 
-// Picks returns the positions of the records that count= or spare= has picked. Otherwise it returns none, and the choice
-// includes all records of its runs.
+// Picks returns the positions of the records that count= or spare= has picked. Otherwise it returns none, and the
+// choice includes all records of its runs.
 func (c *Choice) Picks() []uint16 { return c.picks[:c.pickedCount] }
 
 // pickedOf returns how many records of a run are picked.
@@ -176,11 +184,9 @@ func (c *Choice) pickedOf(run *Run) (n int) {
 	return n
 }
 
-// What explanations and forecasts need to know about single addresses.
-
 const belowMin = "its place has fewer healthy addresses than min="
 
-// Restriction returns why the policy keeps a client from an address, although it may be healthy, or "".
+// Restriction returns why the policy withholds an address from a client even if the address is healthy, or "".
 func (r *Reach) Restriction(run Run, client Client, v *Verdicts) string {
 	r.prepare(&client, v)
 	var plain Client
@@ -209,7 +215,8 @@ type Outcome struct {
 	Share float64
 }
 
-// Outcomes returns all choices that Choose can make for a client. There are several if weights apply to each query.
+// Outcomes returns all choices that Choose can make for a client. There are several if each query draws an address by
+// weight.
 func (r *Reach) Outcomes(client Client, v *Verdicts, preempt bool) (list []Outcome) {
 	if !r.draws || r.counting != nil {
 		return []Outcome{{r.Choose(client, v, preempt), 1}}
@@ -236,7 +243,7 @@ func (r *Reach) Outcomes(client Client, v *Verdicts, preempt bool) (list []Outco
 	return list
 }
 
-// HasService reports whether an address or host has a verdict of its own in the RRset, so that a drain of it applies.
+// HasService reports whether an address or host has its own verdict in the RRset. Only then does a drain of it apply.
 func (r *Reach) HasService(p Place) bool {
 	e, ok := p.endpoint()
 	return ok && slices.ContainsFunc(r.Services(), func(s Service) bool { return s.endpoint() == e })
@@ -256,12 +263,13 @@ func (v *Verdict) PublicReason() string {
 	return v.State.String()
 }
 
-// CommonCause returns why most probes behind some verdicts fail, such as "timeout", or "".
+// CommonCause returns the most common reason why the probes of these verdicts fail, such as "timeout", or "".
 func CommonCause(verdicts []*Verdict) string {
-	const sample = 3000 // votes: enough to find the commonest
+	const sample = 3000 // enough votes to find the most common reason
 	var votes []Counted
 	for i := 0; i < len(verdicts) && len(votes) < sample; i++ {
 		votes = append(votes, verdicts[i].Votes...)
 	}
+
 	return strings.TrimPrefix(commonCause(votes, VoteDown), ": ")
 }

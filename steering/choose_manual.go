@@ -7,30 +7,31 @@ import (
 	"time"
 )
 
-// manualReturn is what a reach with return=manual needs.
+// manualReturn is prepared for an RRset whose policy has return=manual.
 type manualReturn struct {
 	name   string   // in lower case, without the last dot
 	units  []string // by run: the colo or address that clients leave as a whole
 	ofIPv6 bool
-	mates  []string // by run: the address that they leave with it; "": none
+	mates  []string // by run: the address of the other family that clients leave with it; "": none
 }
 
-// join lets clients leave a run together with its mate, if they leave that as a single address. Each gets an override
-// of its own, because release 0.3 knows no servers. That release may record only the IPv6 address, which must not move
-// the clients of IPv4.
+// join makes clients leave a run together with its mate. It does nothing if the mate's unit is a whole colo. Each of
+// the two addresses gets its own override, because release 0.3 does not know mates.
 func (m *manualReturn) join(run int, unit string, mate address) {
 	if unit == mate.String() {
 		m.mates[run] = unit
 	}
 }
 
-// isLeft reports whether a list of what clients have left has a run, or the IPv4 address of its server.
+// isLeft reports whether clients have left a run, given the units that they have left. An IPv6 address is also left if
+// its IPv4 mate is. The reverse is not true: release 0.3 may record only the IPv6 address, and that must not move IPv4
+// clients.
 func (m *manualReturn) isLeft(run int, left []string) bool {
 	return slices.Contains(left, m.units[run]) || m.ofIPv6 && slices.Contains(left, m.mates[run])
 }
 
-// newManualReturn returns nil without return=manual. Clients leave a colo in order= as a whole, unless its addresses
-// have weights. Otherwise they leave single addresses.
+// newManualReturn prepares return=manual, or returns nil if the policy does not have it. Clients leave a colo in order=
+// as a whole, unless its addresses have weights. In all other cases they leave single addresses.
 func (r *Reach) newManualReturn(name string) *manualReturn {
 	if !r.policy.Manual {
 		return nil
@@ -55,8 +56,13 @@ func (r *Reach) ManualName() string {
 	return r.manual.name
 }
 
-// stay marks what the clients have left as down, if this client can get anything else.
-func (r *Reach) stay(client *Client, v *Verdicts) {
+// demoteLeft marks the runs that clients have left as down, if this client can get another run.
+//
+//	the runs that were left are   the other runs are      clients get
+//	in any state                  healthy or lossy        the other runs
+//	healthy                       all down or drained     the runs that they left, until another run recovers
+//	down                          all down or drained     the later rows of the chart, as usual
+func (r *Reach) demoteLeft(client *Client, v *Verdicts) {
 	left := v.left[r.manual.name]
 	if left == nil {
 		return
@@ -71,12 +77,13 @@ func (r *Reach) stay(client *Client, v *Verdicts) {
 			hasOther = hasOther || r.mayGet(client, run)
 		}
 	}
+
 	if hasOther {
 		client.demoted = demoted
 	}
 }
 
-// mayGet reports whether a run is not reserved for other clients by a pin.
+// mayGet reports whether a client may get a run. It may not if a pin reserves the run for other clients.
 func (r *Reach) mayGet(client *Client, run *Run) bool {
 	return !r.isPinnedOnly(run) || client.pin != nil && slices.Contains(client.pin.colos, run.Colo)
 }
@@ -89,11 +96,11 @@ func (r *Reach) isPinnedOnly(run *Run) bool {
 type Departure struct {
 	Place  Place
 	Reason string
-	Since  time.Time // of the newest bad verdict on any address of the name
+	Since  time.Time // time of the newest bad verdict on any address of the name
 }
 
-// Departures returns what the clients have left by these verdicts, and no override records yet. The first row that fits
-// applies:
+// Departures returns the addresses and colos that clients leave under these verdicts, and that no override records yet.
+// The first row that fits applies:
 //
 //	an address or colo                                   is left
 //	any, if no other is usable: nobody has moved         no
@@ -111,6 +118,7 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 
 	left, client := v.left[r.manual.name], &Client{}
 	r.demote(client, v)
+
 	grades, since := map[string]gradeSet{}, time.Time{}
 	for i := range r.runs {
 		grades[r.manual.units[i]] |= v.gradeTables[r.family].gradeOf(&r.runs[i], client)
@@ -128,6 +136,7 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 			return slices.Contains(t.colos, run.Colo)
 		})
 		drained := v.gradeTables[r.family].gradeOf(&run, client)&(gradeDrained|gradeDrainedDown) != 0
+
 		switch {
 		case accepted == 0, grades[unit]&(accepted|gradeUp) != 0, drained, verdict.Stale && !verdict.unreached:
 		case verdict.unreached && verdict.Measured == Unknown:
@@ -137,6 +146,7 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 			if verdict.State <= Up {
 				reason = cmp.Or(r.FlawOf(run, *client, v).String(), belowMin)
 			}
+
 			for _, at := range []string{unit, r.manual.mates[i]} {
 				if at != "" && !slices.Contains(left, at) {
 					list = append(list, Departure{PlaceLeft(r.manual.name, at), reason, since})
@@ -148,8 +158,9 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 	return list
 }
 
-// answering returns the grades with which addresses answer that clients have not left; 0: there are none. It also
-// returns the last position in order= that any client gets. With only=, others may get a later one than the first.
+// answering looks at the addresses that clients have not left. It returns the grades with which they answer, or 0 if
+// none of them can. It also returns the last position in order= that any client gets. Clients that only= excludes from
+// the first address get a later one.
 func (r *Reach) answering(client *Client, v *Verdicts, preempt bool) (accepted gradeSet, last int) {
 	rows := []gradeSet{gradeUp, gradeUp | gradeAtRisk, gradeMending, gradeLosing, gradeFailing, gradeUnreached}
 	if !preempt {
@@ -168,6 +179,7 @@ func (r *Reach) answering(client *Client, v *Verdicts, preempt bool) (accepted g
 				public = append(public, r.rankOf(i))
 			}
 		}
+
 		if public != nil {
 			all = public
 		}
@@ -192,12 +204,12 @@ func (r *Reach) isStandby(i int) bool {
 		r.policy.weight != nil && r.policy.weight[r.runs[i].Colo] == standbyWeight
 }
 
-// Absence says what has become of an address or colo that clients have left. The worst comes last.
+// Absence is the state of an address or colo that clients have left. Higher values are worse.
 type Absence uint8
 
 // The values of Absence.
 const (
-	AbsenceVoid      Absence = iota // the name does not have it, or no longer has return=manual
+	AbsenceVoid      Absence = iota // the name no longer has it, or no longer has return=manual
 	AbsenceInUse                    // it answers again, because nothing else is healthy
 	AbsenceRecovered                // it is healthy, and clients stay away
 	AbsenceFailing                  // it is not healthy

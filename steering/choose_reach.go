@@ -8,12 +8,12 @@ import (
 	"leeward/internal/util"
 )
 
-// Reach describes where the addresses of a steered RRset are: runs of records in the same uplink, colo by colo. It is computed when
-// zones are loaded, so that a query only has to choose among the runs. It is immutable.
+// Reach describes where the addresses of a steered RRset are. It divides the records into runs, sorted by colo. It is
+// computed when zones are loaded, so that a query only has to choose among the runs. It is immutable.
 type Reach struct {
 	runs     []Run
 	fallback Run        // the policy's fallback addresses, after the runs
-	unused   int        // number of records at the end that are never in an answer: outside all uplinks, or in colos that the policy does not use
+	unused   int        // records at the end that never answer: outside all uplinks, or in unused colos
 	family   family     // of the addresses
 	policy   *Policy    // nil: nearest
 	counting *countData // nil: the policy has no count=
@@ -21,9 +21,9 @@ type Reach struct {
 	services []Service  // addresses with verdicts of their own
 
 	// The following fields are set for AAAA, if the name also has steered A records.
-	four      *Reach
-	follows   []ColoIndex  // by ColoIndex of four: the colo of the same server, or unusedColo; nil: no failover of servers
-	primary   ColoIndex    // with follows: the first colo of four in order=
+	four      *Reach       // of the A records
+	follows   []ColoIndex  // by ColoIndex of four: the same server's colo, or unusedColo; nil: AAAA chooses alone
+	primary   ColoIndex    // if follows is set: the first colo of four in order=
 	unmatched []netip.Addr // addresses whose server is not known
 
 	// The following fields are set if the RRset is steered by address.
@@ -32,12 +32,12 @@ type Reach struct {
 	inColos               bool          // some address is in a colo
 	locates, draws, hides bool          // see Needs
 	manual                *manualReturn // nil: the policy has no return=manual
-	weighsStandby         bool          // of AAAA: an address has weight 0
+	weighsStandby         bool          // only for AAAA: some address has weight 0
 	addressTraits         Traits
 
 	// The following fields are set if the policy has hosts=.
-	avoids     Flaw     // the flaws that matter, unless the client has others
-	fallbackID TargetID // of the fallback name, for its flaws
+	avoids     Flaw     // default for Client.Avoids
+	fallbackID TargetID // key of the fallback name in Facts.Flaws
 }
 
 // Run is a range of records in one uplink. To is the index after the last record. With check=, or if the RRset is
@@ -60,19 +60,20 @@ func (r Run) oneRecord(at uint16) Run {
 func (r Run) Service() TargetID { return r.service }
 
 // Reach sorts the addresses of an RRset into runs. The policy may be nil. The i-th record to serve is addrs[order[i]].
-// If order[i] is len(addrs) or more, the record is the policy's Fallback[order[i]-len(addrs)] instead. If the RRset is
-// not steered, but answered as written, both results are nil. The first row that fits applies:
+// If order[i] is len(addrs) or more, the record is the policy's Fallback[order[i]-len(addrs)] instead.
 //
-//	policy                                 uplinks with addresses   of these, in colos that the policy uses   steered
-//	steers by address                      any number               any number                                yes: see ReachOf
-//	policy=none                            any number               any number                                no
-//	any other policy, or no policy         none                     -                                         no
-//	with fallback= or empty=closed         one                      one                                       yes
-//	with count=, and more addresses        one                      one                                       yes
-//	with check=, and several addresses     one                      one                                       yes
-//	any other policy, or no policy         one                      any number                                no
-//	any other policy, or no policy         several                  one or more                               yes
-//	any other policy                       several                  none                                      no: no address could be given
+// If the RRset is not steered, both results are nil, and it is answered as written. The first row that fits applies:
+//
+//	policy                               uplinks with addresses   of these, in used colos   steered
+//	steers by address                    any number               any number                yes: see ReachOf
+//	policy=none                          any number               any number                no
+//	any other policy, or no policy       none                     -                         no
+//	with fallback= or empty=closed       one                      one                       yes
+//	with count=, and more addresses      one                      one                       yes
+//	with check=, and several addresses   one                      one                       yes
+//	any other policy, or no policy       one                      any number                no
+//	any other policy, or no policy       several                  one or more               yes
+//	any other policy                     several                  none                      no: no address is left
 func (n *Network) Reach(addrs []netip.Addr, p *Policy) (order []int, reach *Reach) {
 	if n != nil && p.ByAddress() {
 		return n.ReachOf("", addrs, p)
@@ -80,12 +81,14 @@ func (n *Network) Reach(addrs []netip.Addr, p *Policy) (order []int, reach *Reac
 	return n.reachInColos(addrs, p, false)
 }
 
-// reachInColos is Reach for a policy that does not steer by address. If the name's other family is steered, one uplink
-// is enough, provided that the policy uses all addresses.
+// reachInColos implements Reach for a policy that does not steer by address. If the name's other family is steered,
+// this RRset is steered even with one uplink, provided that the policy uses all its addresses.
 func (n *Network) reachInColos(addrs []netip.Addr, p *Policy, otherSteered bool) (order []int, reach *Reach) {
-	if n == nil || len(n.colos) == 0 || len(addrs) < 2 && !p.hasFallback() && !otherSteered || p != nil && p.Kind == PolicyNone {
+	noChoice := len(addrs) < 2 && !p.hasFallback() && !otherSteered
+	if n == nil || len(n.colos) == 0 || noChoice || p != nil && p.Kind == PolicyNone {
 		return nil, nil
 	}
+
 	uplink := make([]UplinkIndex, len(addrs))
 	first, steered := NoUplink, p.hasFallback()
 	for i, a := range addrs {
@@ -101,6 +104,7 @@ func (n *Network) reachInColos(addrs []netip.Addr, p *Policy, otherSteered bool)
 		order = append(order, i)
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(uplink[a], uplink[b]) })
+
 	reach = &Reach{policy: p, family: familyOf(addrs[0])}
 	checked := p != nil && p.Check != ""
 	steered = steered || p != nil && p.Count > 0 && p.Count < len(addrs) || checked && len(addrs) > 1
@@ -121,10 +125,13 @@ func (n *Network) reachInColos(addrs []netip.Addr, p *Policy, otherSteered bool)
 			reach.runs = append(reach.runs, run)
 		}
 	}
+
 	steered = steered || otherSteered && reach.unused == 0
-	if !steered || !slices.ContainsFunc(reach.runs, func(run Run) bool { return p == nil || p.pinnedOnly == nil || !p.pinnedOnly[run.Colo] }) {
+	needsNoPin := func(run Run) bool { return p == nil || p.pinnedOnly == nil || !p.pinnedOnly[run.Colo] }
+	if !steered || !slices.ContainsFunc(reach.runs, needsNoPin) {
 		return nil, nil
 	}
+
 	reach.counting = reach.newCounting(n)
 	return reach.appendFallback(order, addrs[0].Is4()), reach
 }
@@ -134,6 +141,7 @@ func (r *Reach) appendFallback(order []int, is4 bool) []int {
 	if r.policy == nil {
 		return order
 	}
+
 	given, at := len(order), len(order)-r.unused
 	r.fallback = Run{Uplink: NoUplink, From: uint16(at), To: uint16(at)}
 	for i, a := range r.policy.Fallback {
@@ -145,12 +153,13 @@ func (r *Reach) appendFallback(order []int, is4 bool) []int {
 	return order
 }
 
-// Everywhere returns the reach of an imaginary RRset without a policy, which has one address in every uplink. It shows how the network
-// steers clients by default. Without uplinks, Everywhere returns nil.
+// Everywhere returns the Reach of an imaginary RRset without a policy, which has one address in every uplink. It shows
+// how the network steers clients by default. Without uplinks, Everywhere returns nil.
 func (n *Network) Everywhere() *Reach {
 	if n == nil || len(n.uplinks) == 0 {
 		return nil
 	}
+
 	r := &Reach{}
 	for u := range n.uplinks {
 		r.runs = append(r.runs, Run{Uplink: UplinkIndex(u), Colo: n.coloOf[u], From: uint16(u), To: uint16(u + 1)})
@@ -172,7 +181,7 @@ func (r *Reach) Services() []Service {
 // Fallback returns the records that RowFallback gives.
 func (r *Reach) Fallback() Run { return r.fallback }
 
-// Outside returns how many records at the end of the RRset are never given.
+// Outside returns how many records at the end of the RRset are never in an answer.
 func (r *Reach) Outside() int { return r.unused }
 
 // Policy returns the policy of the RRset, or nil for the nearest colo.
@@ -183,7 +192,7 @@ func (r *Reach) Sliced() bool {
 	return r.policy.splitsRegions() || r.counting != nil && r.counting.limits || r.spare != nil && r.spare.sliced
 }
 
-// TTL returns the TTL limits of the RRset: those of the policy, or else the limits in the parameter.
+// TTL returns the TTL limits of the RRset: the given limits, overridden by any that the policy sets.
 func (r *Reach) TTL(by TTL) TTL { return r.policy.limitTTL(by) }
 
 // Spans reports whether there are several colos to choose from and the choice depends on the client's region.
@@ -191,7 +200,8 @@ func (r *Reach) Spans() bool {
 	return r.spansColos() && r.policy.dependsOnRegion() || r.spare != nil && r.spare.spans
 }
 
-// Pins reports whether the choice depends on the client's country or AS number. It returns false if there is only one colo to choose.
+// Pins reports whether the choice depends on the client's country or AS number. It returns false if there is only one
+// colo to choose.
 func (r *Reach) Pins() (country, asn bool) {
 	if r.policy == nil || !r.spansColos() && r.follows == nil {
 		return false, false
@@ -212,8 +222,9 @@ func (n *Network) ReachOf(name string, addrs []netip.Addr, p *Policy) (order []i
 	return reach.appendFallback(order, addrs[0].Is4()), reach
 }
 
+// reachOf builds the Reach for a policy that steers by address, with one run for each entry of the list.
 func (n *Network) reachOf(name string, list []endpoint, p *Policy) (order []int, reach *Reach) {
-	p, colos := p.placing(n, list)
+	p, colos := p.assignColos(n, list)
 	for i := range list {
 		order = append(order, i)
 	}
@@ -226,6 +237,7 @@ func (n *Network) reachOf(name string, list []endpoint, p *Policy) (order []int,
 			reach.unused++
 			continue
 		}
+
 		e := list[at]
 		s := n.serviceOf(e, check, p)
 		a := address{endpoint: e, home: noColo, weight: p.weightOf[e], only: p.only[e]}
@@ -240,11 +252,13 @@ func (n *Network) reachOf(name string, list []endpoint, p *Policy) (order []int,
 			To:      uint16(i + 1),
 			service: s.ID,
 		})
+
 		reach.services, reach.addresses = append(reach.services, s), append(reach.addresses, a)
 		reach.locates = reach.locates || p.Kind == PolicyNearest && int(colos[at]) >= len(n.colos)
 		reach.draws = reach.draws || a.weight > 0
 		reach.hides, reach.inColos = reach.hides || a.only != nil, reach.inColos || a.home != noColo
 	}
+
 	reach.counting, reach.addressTraits = reach.newCounting(n), reach.traitsOfAddresses()
 	reach.manual = reach.newManualReturn(name)
 	return order, reach
@@ -261,19 +275,22 @@ func (n *Network) serviceOf(e endpoint, check string, p *Policy) Service {
 	return n.addressService(e.addr, check)
 }
 
-// ReachOfBoth is like ReachOf, for the IPv4 and the IPv6 addresses of a name, in this order. Either may be missing. If
-// one family is steered, so is the other, unless it has addresses that the policy cannot use. It also applies spare=.
+// ReachOfBoth is like ReachOf, for the IPv4 addresses (index 0) and the IPv6 addresses (index 1) of a name. Either list
+// may be empty. If one family is steered, the other is steered too, unless it has addresses that the policy cannot use.
+// ReachOfBoth also applies spare=.
 func (n *Network) ReachOfBoth(name string, addrs [2][]netip.Addr, p *Policy) (order [2][]int, reach [2]*Reach) {
 	for f := range addrs {
 		if len(addrs[f]) > 0 {
 			order[f], reach[f] = n.ReachOf(name, addrs[f], p)
 		}
 	}
+
 	for f := range addrs {
 		if reach[f] == nil && reach[1-f] != nil && len(addrs[f]) > 0 {
 			order[f], reach[f] = n.reachInColos(addrs[f], p, true)
 		}
 	}
+
 	if reach[0] != nil && reach[1] != nil {
 		joinServers(n, reach[0], reach[1], p)
 	}
@@ -287,13 +304,13 @@ func (n *Network) ReachOfBoth(name string, addrs [2][]netip.Addr, p *Policy) (or
 	return order, reach
 }
 
-// WithSpare returns the reach of an RRset with spare= applied, or r itself if no client can get a spare. other is the
-// reach of the name's other family, or nil.
+// WithSpare returns a copy of r with spare= applied, or r itself if no client can get a spare. other is the Reach of
+// the name's other family, or nil.
 func (n *Network) WithSpare(r, other *Reach) *Reach {
 	if r.policy.Spare == SpareNear {
 		other = r
 	}
-	if other == nil || r.policy.Kind == PolicyAll || other.policy.Kind == PolicyAll { // see placing
+	if other == nil || r.policy.Kind == PolicyAll || other.policy.Kind == PolicyAll { // see assignColos
 		return r
 	}
 
@@ -305,6 +322,7 @@ func (n *Network) WithSpare(r, other *Reach) *Reach {
 		spans:   r.Spans() || other.Spans(),
 		sliced:  r.Sliced() || max(r.mostInColo(n), other.mostInColo(n)) > r.policy.Spare.most(),
 	}
+
 	pairs := s.pairs()
 	if len(pairs) == 0 {
 		return r
@@ -318,10 +336,10 @@ func (n *Network) WithSpare(r, other *Reach) *Reach {
 	return &with
 }
 
-// Traits returns what the choice needs to know about clients, and about its addresses outside all colos.
+// Traits returns what the client map must know for this RRset, about clients and about addresses outside all colos.
 func (r *Reach) Traits() Traits { return r.ClientTraits() | r.addressTraits }
 
-// ClientTraits returns what the choice needs to know about a client.
+// ClientTraits returns what the client map must know about clients for this RRset.
 func (r *Reach) ClientTraits() (t Traits) {
 	switch {
 	case r.policy == nil:
@@ -338,7 +356,7 @@ func (r *Reach) ClientTraits() (t Traits) {
 	return t | r.policy.pinned
 }
 
-// traitsOfAddresses returns what must be known about the addresses outside all colos.
+// traitsOfAddresses returns what the client map must know about the addresses outside all colos.
 func (r *Reach) traitsOfAddresses() (t Traits) {
 	p := r.policy
 	for i := range r.addresses {
@@ -349,7 +367,7 @@ func (r *Reach) traitsOfAddresses() (t Traits) {
 			t |= TraitHoster
 		}
 		if len(r.runs) > 1 && (p.Kind == PolicyNearest || p.Kind == PolicyWeighted && r.draws || p.Min > 1) {
-			t |= TraitLocation // to find the addresses of one place
+			t |= TraitLocation // to group the addresses into localities
 		}
 	}
 	return t
@@ -358,19 +376,20 @@ func (r *Reach) traitsOfAddresses() (t Traits) {
 // InColos reports whether any address is in a colo.
 func (r *Reach) InColos() bool { return r.inColos || !r.ByAddress() }
 
-// HasStandby reports whether the reach is by address, and has addresses that answer only while others are down.
+// HasStandby reports whether the RRset is steered by address, and has addresses that answer only while others are down.
 func (r *Reach) HasStandby() bool {
 	return len(r.addresses) > 1 && (r.policy.Kind == PolicyFailover ||
 		slices.ContainsFunc(r.addresses, func(a address) bool { return a.weight == standbyWeight }))
 }
 
-// ReachOfHosts returns the reach of a name whose policy has hosts=. Its choices have one run. flat says that the name
-// has an ALIAS, and no CNAME.
+// ReachOfHosts returns the Reach of a name whose policy has hosts=. Every choice from it has exactly one run. flat is
+// true if the name has an ALIAS rather than a CNAME.
 func (n *Network) ReachOfHosts(name string, p *Policy, flat bool) *Reach {
 	_, r := n.reachOf(name, p.hosts, p)
 	r.family, r.counting, r.avoids = ipv4, nil, Unresolved
 	r.draws = r.draws || len(r.runs) > 1 && (r.policy.Kind != PolicyFailover || r.inColos)
 	r.addressTraits &^= TraitHoster
+
 	if flat {
 		r.avoids = NoAddress
 	}
@@ -380,7 +399,7 @@ func (n *Network) ReachOfHosts(name string, p *Policy, flat bool) *Reach {
 	return r
 }
 
-// HasHosts reports whether the reach comes from ReachOfHosts. Its runs then stand for the entries of hosts=, and not
+// HasHosts reports whether r comes from ReachOfHosts. Its runs then stand for the entries of hosts=, and not
 // for the records of an RRset.
 func (r *Reach) HasHosts() bool { return r != nil && r.avoids != 0 }
 
@@ -392,5 +411,5 @@ func (r *Reach) Host(run Run) string {
 	return r.addresses[run.From].host
 }
 
-// Label returns the host or the address of a run. The reach must be by address.
+// Label returns the host or the address of a run. The RRset must be steered by address.
 func (r *Reach) Label(run Run) string { return r.addresses[run.From].String() }

@@ -7,7 +7,8 @@ import (
 	"leeward/internal/util"
 )
 
-// joinServers connects the new reaches of a name.
+// joinServers connects the A and AAAA RRsets of a name when zones are loaded, so that chooseIPv6 can make the AAAA
+// answer fit the A answer. A server has an IPv4 and an IPv6 address, and each is the mate of the other.
 func joinServers(n *Network, four, six *Reach, p *Policy) {
 	six.four, six.hides = four, six.hides || four.hides
 	m := matching{n, four, six}
@@ -17,6 +18,7 @@ func joinServers(n *Network, four, six *Reach, p *Policy) {
 			six.weighsStandby = six.weighsStandby || six.isStandby(i)
 		}
 	}
+
 	if p == nil || p.lists == nil {
 		return
 	}
@@ -30,17 +32,17 @@ func joinServers(n *Network, four, six *Reach, p *Policy) {
 	}
 }
 
-// matching finds the servers among the addresses of a name.
+// matching finds out which IPv4 and IPv6 addresses of a name belong to the same server.
 type matching struct {
 	*Network
 	four, six *Reach
 }
 
-// match finds the mates. Two addresses are one server by the first row that fits:
+// match finds the mates. It tries these rules in order. Two addresses belong to one server if:
 //
 //	the policy joins them with +
-//	they are the only two that are left of an entry of cluster.nodes
-//	they are the only two that are left of a colo
+//	they are the only two addresses without a mate in an entry of cluster.nodes
+//	they are the only two addresses without a mate in a colo
 //	a list of the policy suggests it: see matchByPosition
 func (m matching) match(p *Policy) {
 	for _, server := range p.servers {
@@ -51,7 +53,8 @@ func (m matching) match(p *Policy) {
 		for i, a := range m.four.addresses {
 			group := groupOf(a)
 			left := func(b address) bool { return !b.mate.IsValid() && groupOf(b) == group }
-			if group >= 0 && left(a) && util.Count(m.four.addresses, left) == 1 && util.Count(m.six.addresses, left) == 1 {
+			if group >= 0 && left(a) &&
+				util.Count(m.four.addresses, left) == 1 && util.Count(m.six.addresses, left) == 1 {
 				if j := slices.IndexFunc(m.six.addresses, left); m.mayPair(a, m.six.addresses[j]) {
 					m.pair(i, j)
 				}
@@ -62,12 +65,14 @@ func (m matching) match(p *Policy) {
 	for i := 0; i < len(p.lists) && p.servers == nil; i++ {
 		m.matchByPosition(p.lists[i])
 	}
+
 	for _, pin := range p.pinTargets {
 		m.matchByPosition(p.addressesOf(pin.colos))
 	}
 }
 
-// matchByPosition matches the addresses of a list, unless this contradicts anything that is known:
+// matchByPosition pairs addresses by their positions in a list. If any pair contradicts what is already known, it pairs
+// none.
 //
 //	the list has                                                    an IPv6 address belongs to
 //	equally many of both families                                   the IPv4 address of the same rank
@@ -97,12 +102,14 @@ func (m matching) matchByPosition(list []netip.Addr) {
 		}
 		pairs = append(pairs, [2]int{i, j})
 	}
+
 	for _, pair := range pairs {
 		m.pair(pair[0], pair[1])
 	}
 }
 
-// mayPair reports whether two addresses have no mates, and are not known to be on different nodes or in different colos.
+// mayPair reports whether two addresses have no mates, and are not known to be on different nodes or in different
+// colos.
 func (m matching) mayPair(a, b address) bool {
 	return !a.mate.IsValid() && !b.mate.IsValid() && !m.apart(a, b)
 }
@@ -113,7 +120,7 @@ func (m matching) apart(a, b address) bool {
 	return differ(m.nodeOf(a), m.nodeOf(b)) || differ(a.home, b.home)
 }
 
-// pair makes two runs mates. A name below the policy may lack either, which is then -1.
+// pair makes two runs mates. It does nothing if an index is -1: a name below the policy's name may lack either address.
 func (m matching) pair(i, j int) {
 	if i < 0 || j < 0 {
 		return
@@ -133,8 +140,8 @@ func (m matching) nodeOf(a address) int {
 	return slices.IndexFunc(m.nodes, func(node []netip.Addr) bool { return slices.Contains(node, a.addr) })
 }
 
-// unmatched returns the IPv6 addresses whose server is not known. A policy with + leaves no doubt, and neither does a
-// colo that it lists.
+// unmatched returns the IPv6 addresses whose server is not known. It returns none if the policy joins addresses with +,
+// and it skips addresses in colos that the policy uses.
 func (m matching) unmatched(p *Policy) (list []netip.Addr) {
 	for j, b := range m.six.addresses {
 		listedColo := int(m.six.runs[j].Colo) < len(m.colos) && p.Uses(m.six.runs[j].Colo)
@@ -146,8 +153,9 @@ func (m matching) unmatched(p *Policy) (list []netip.Addr) {
 	return list
 }
 
-// followersOf maps each ColoIndex of the A records to that of the AAAA records of the same server. It prefers the same
-// colo, and otherwise takes the mate, or the colo that has the address. Without any of these, the entry is unusedColo.
+// followersOf maps each ColoIndex of the A records to the ColoIndex of the AAAA records of the same server. It prefers
+// the same colo. Otherwise it takes the mate, or the colo that contains the IPv4 address. If there is none of these,
+// the entry is unusedColo.
 func followersOf(n *Network, four, six *Reach) []ColoIndex {
 	follows := slices.Repeat([]ColoIndex{unusedColo}, int(four.runs[len(four.runs)-1].Colo)+1)
 	for _, a := range four.runs {
@@ -167,7 +175,7 @@ func (r *Reach) runOf(addr netip.Addr) int {
 	return slices.IndexFunc(r.addresses, func(a address) bool { return a.addr == addr })
 }
 
-// MateOf returns the address of the RRset that is on one server with an address of the other family. r may be nil.
+// MateOf takes an address of the other family, and returns its mate in this RRset. r may be nil.
 func (r *Reach) MateOf(other netip.Addr) (own netip.Addr, ok bool) {
 	for i := 0; r != nil && i < len(r.addresses) && other.IsValid(); i++ {
 		if r.addresses[i].mate == other {
@@ -177,7 +185,7 @@ func (r *Reach) MateOf(other netip.Addr) (own netip.Addr, ok bool) {
 	return own, false
 }
 
-// Unjoined returns, for an AAAA RRset, the addresses whose server is not known. If all are known, it returns the
+// Unjoined returns the addresses of an AAAA RRset whose server is not known. If all servers are known, only6 lists the
 // addresses or colos of a failover that have no IPv4 address.
 func (r *Reach) Unjoined(n *Network) (unknown []netip.Addr, only6 []string) {
 	for _, run := range r.runs {
@@ -188,7 +196,8 @@ func (r *Reach) Unjoined(n *Network) (unknown []netip.Addr, only6 []string) {
 	return r.unmatched, only6
 }
 
-// Crossed returns, for an AAAA RRset, the servers that + joins although their addresses are known to be apart.
+// Crossed returns the pairs of addresses that + joins although they are on different nodes or in different colos. Call
+// it on the AAAA RRset.
 func (r *Reach) Crossed(n *Network) (servers []string) {
 	m := matching{n, r.four, r}
 	for _, b := range r.addresses {
@@ -199,11 +208,12 @@ func (r *Reach) Crossed(n *Network) (servers []string) {
 	return servers
 }
 
-// gradeWorking has the grades of what serves at least some clients.
+// gradeWorking contains the grades of uplinks and services that work for at least some clients.
 const gradeWorking = gradeUsable | gradeRecovering | gradePartial | gradeDrained
 
 // chooseIPv6 is chooseColo for the AAAA RRset of a name that also has steered A records. Most clients have only IPv4,
-// and the others try IPv6 first. So A is chosen alone, and AAAA must do no harm. The first row that fits applies:
+// so A is chosen without regard to AAAA. The other clients try IPv6 first, so the AAAA answer must not be worse than
+// the A answer. The first row that fits applies:
 //
 //	policy     A has                            AAAA has
 //	failover   nothing that works now           its own choice, if that is in a better row, or A has no steered address
@@ -212,7 +222,7 @@ const gradeWorking = gradeUsable | gradeRecovering | gradePartial | gradeDrained
 //	other      a healthy one with a weight      no address, if only standbys with weight 0 are healthy
 //	other      anything else                    its own choice
 //
-// A failover counts as other if its servers are not known, or if count= asks for several.
+// A failover counts as "other" if its servers are not known, or if count= asks for several addresses.
 func (r *Reach) chooseIPv6(client *Client, v *Verdicts, preempt bool, c *Choice) gradeSet {
 	if r.follows != nil {
 		return r.followIPv4(client, v, preempt, c)
@@ -242,24 +252,26 @@ func (r *Reach) chooseIPv6(client *Client, v *Verdicts, preempt bool, c *Choice)
 	if !r.failsOpen(&four) {
 		grades &^= gradeDown
 	}
+
 	if firstFit(grades) < firstFit(c.givenGrades) && grades&gradeWorking != 0 {
 		*c = Choice{Row: RowClosed, Colo: c.Colo, OnlyIPv4: true, Sliced: c.Sliced}
 	}
 	return accepted
 }
 
-// hasRegular reports whether a client can get a healthy address that is no standby.
+// hasRegular reports whether a client can get a healthy address that is not a standby.
 func (r *Reach) hasRegular(client *Client, v *Verdicts) bool {
 	for i := range r.runs {
 		run := &r.runs[i]
-		if !r.isStandby(i) && r.mayGet(client, run) && v.gradeTables[r.family].gradeOf(run, client)&(gradeUp|gradeAtRisk) != 0 {
+		if !r.isStandby(i) && r.mayGet(client, run) &&
+			v.gradeTables[r.family].gradeOf(run, client)&(gradeUp|gradeAtRisk) != 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// followIPv4 applies the rows for a failover.
+// followIPv4 applies the two rows for failover in the table at chooseIPv6.
 func (r *Reach) followIPv4(client *Client, v *Verdicts, preempt bool, c *Choice) gradeSet {
 	four := client // most policies prepare a client in the same way for both families
 	if r.hides || r.manual != nil || r.policy.Min > 1 || client.Region != nil && client.Region.plain != nil {
@@ -272,6 +284,7 @@ func (r *Reach) followIPv4(client *Client, v *Verdicts, preempt bool, c *Choice)
 		r.four.prepare(four, v)
 		r.four.chooseColo(four, v, preempt, &lead)
 	}
+
 	if lead.givenGrades&(gradeWorking&^gradePartial) == 0 {
 		own := *client
 		r.prepare(&own, v)
@@ -285,6 +298,7 @@ func (r *Reach) followIPv4(client *Client, v *Verdicts, preempt bool, c *Choice)
 	if client.follows = true; four != client {
 		r.prepare(client, v)
 	}
+
 	colo, grades := r.follows[lead.Colo], gradeSet(0)
 	for i := range r.runs {
 		if r.runs[i].Colo == colo {
@@ -297,16 +311,20 @@ func (r *Reach) followIPv4(client *Client, v *Verdicts, preempt bool, c *Choice)
 		*c = Choice{Row: RowClosed, Colo: r.runs[0].Colo, OnlyIPv4: true, Sliced: sliced}
 		return 0
 	}
+
 	row := &chart[at]
-	c.Row, c.Colo, c.All, c.Home, c.Sliced, c.givenGrades = row.row, colo, false, lead.Home, sliced, grades&row.accepted
+	c.Row, c.Colo, c.All, c.Home = row.row, colo, false, lead.Home
+	c.Sliced, c.givenGrades = sliced, grades&row.accepted
 	if row.row == RowHealthy {
 		c.givenGrades = bestGrades(c.givenGrades)
 	}
-	c.Settled = lead.Settled && four.detour == nil && !four.returning && c.givenGrades == gradeUp && grades&unsettled == 0
+
+	c.Settled = lead.Settled && four.detour == nil && !four.returning &&
+		c.givenGrades == gradeUp && grades&unsettled == 0
 	return row.accepted
 }
 
-// firstFit returns the position of the first row of the chart that accepts any of some grades, or len(chart).
+// firstFit returns the position of the first row of the chart that accepts any of the grades, or len(chart).
 func firstFit(grades gradeSet) (at int) {
 	for at < len(chart) && grades&chart[at].accepted == 0 {
 		at++
@@ -314,8 +332,9 @@ func firstFit(grades gradeSet) (at int) {
 	return at
 }
 
-// serverGrade returns the grade of a single address. It is drained if its mate is. If no node probes it, as when none has
-// IPv6, it is no better than its mate.
+// serverGrade returns the grade of a single address, taking its mate into account. If the mate is drained, the address
+// is drained too. If no node probes the address, for example because none has IPv6, its grade is no better than the
+// mate's.
 func (g *gradeTable) serverGrade(run *Run) gradeSet {
 	own := g.serviceGrade(run)
 	if run.mate == 0 || len(g.services) == 0 {
@@ -331,5 +350,5 @@ func (g *gradeTable) serverGrade(run *Run) gradeSet {
 	return own.grade
 }
 
-// FollowsIPv4 reports whether an AAAA RRset gives the server that A gives.
+// FollowsIPv4 reports whether the AAAA answer always has the same server as the A answer.
 func (r *Reach) FollowsIPv4() bool { return r.follows != nil }

@@ -6,13 +6,15 @@ import (
 	"slices"
 )
 
-// spareKm is how much farther than the chosen colo that of spare=near may be. It costs about 10 ms in a round trip.
+// spareKm is how much farther away the spare of spare=near may be than the chosen colo. This distance adds about 10 ms
+// to a round trip.
 const spareKm = 1000
 
-// spareDistance is spareKm as a result of Point.distance. At this length, the chord is only 1 km shorter than the arc.
+// spareDistance is spareKm in the unit of Point.distance. At this length, the straight line is only 1 km shorter than
+// the arc.
 const spareDistance = (1 << 24) * spareKm * spareKm / (6371 * 6371)
 
-// spareData has the data of an RRset for spare=.
+// spareData is prepared for an RRset with spare=.
 type spareData struct {
 	network *Network
 	own     spareSide
@@ -53,7 +55,7 @@ func (r *Reach) mostInColo(n *Network) int {
 	return slices.Max(append(records, 0))
 }
 
-// sparePair is two runs without a common upstream, of the sides own and other.
+// sparePair is a run of spareData.own and a run of spareData.other that have no upstream in common.
 type sparePair struct {
 	own, other int
 	distance   uint64 // between their colos
@@ -75,7 +77,7 @@ func (s *spareData) pairs() (list []sparePair) {
 // pointOf returns the location of the colo of a run.
 func (s *spareData) pointOf(run *Run) Point { return s.network.points[s.network.coloOf[run.Uplink]] }
 
-// WithoutSpare returns the reach that chooses as if the policy had no spare=.
+// WithoutSpare returns the Reach that chooses as if the policy had no spare=.
 func (r *Reach) WithoutSpare() *Reach {
 	if r.spare == nil {
 		return r
@@ -83,7 +85,7 @@ func (r *Reach) WithoutSpare() *Reach {
 	return r.spare.own.Reach
 }
 
-// OtherFamily returns the reach of the name's other family if the choice depends on it, otherwise nil.
+// OtherFamily returns the Reach of the name's other family if the choice depends on it, otherwise nil.
 func (r *Reach) OtherFamily() *Reach {
 	if r.spare == nil || r.policy.Spare != SpareFamily {
 		return r.four
@@ -91,8 +93,8 @@ func (r *Reach) OtherFamily() *Reach {
 	return r.spare.other.Reach
 }
 
-// HasSpare reports whether spare= can apply to some client. If so, nearby tells whether it can pair colos that are
-// close enough for all their clients.
+// HasSpare reports whether any client can get a spare. nearby is true if some pair of colos is so close together that
+// the spare suits clients at any location.
 func (r *Reach) HasSpare() (has, nearby bool) {
 	return r.spare != nil, r.spare != nil && r.spare.pairs()[0].distance <= spareDistance
 }
@@ -113,6 +115,7 @@ func (r *Reach) SpareAnswers() (answers [][]Run) {
 			answers = append(answers, runs)
 		}
 	}
+
 	for _, pair := range s.pairs() {
 		a, b := r.runs[pair.own], s.other.runs[pair.other]
 		if r.policy.Spare == SpareFamily {
@@ -148,9 +151,9 @@ func (r *Reach) SpareAnswers() (answers [][]Run) {
 //	family   has an AAAA record with a partner among the A     AAAA: those of its uplink. A: those of the partner
 //	any      any other                                         stays as it is
 //
-// The partner of an address is the first colo with addresses that have no upstream in common with it, and that may be a
-// spare (see position). Of several addresses, that with the best partner counts. A near answer has only two addresses,
-// because Chromium races only two, and resolvers reorder them.
+// The partner of an address is the first colo whose addresses may be a spare (see position) and have no upstream in
+// common with that address. If the choice has several addresses, the address with the best partner is used. An answer
+// with spare=near has only two addresses, because Chromium races only two, and resolvers reorder them.
 func (s *spareData) chooseWithSpare(client *Client, v *Verdicts, preempt bool) Choice {
 	own := spareSearch{data: s, side: &s.own, v: v}
 	own.begin(client, preempt)
@@ -172,6 +175,7 @@ func (s *spareData) chooseWithSpare(client *Client, v *Verdicts, preempt bool) C
 	default:
 		pairFamilies(&other, &own)
 	}
+
 	own.choice.Settled = own.choice.Settled && other.choice.Settled
 	own.choice.Sliced = own.choice.Sliced || other.choice.Sliced
 	return own.choice
@@ -183,7 +187,7 @@ type spareSearch struct {
 	side   *spareSide
 	v      *Verdicts
 	client Client
-	region *Region // of the client, with its detour even where the chart ignores it
+	region *Region // the client's region, with its detour even if the chart ignores that
 	choice Choice
 }
 
@@ -192,7 +196,7 @@ func (s *spareSearch) begin(client *Client, preempt bool) {
 	s.client, s.region = s.side.Prepare(*client, s.v), client.Region
 }
 
-// usable reports whether the chart has chosen addresses that are up or at risk, by the votes of all nodes.
+// usable reports whether the chart has chosen addresses that are up or at risk, and this node is not blind and alone.
 func (s *spareSearch) usable() bool {
 	return s.choice.Row == RowHealthy && !s.choice.Home && s.choice.givenGrades&gradeLossy == 0
 }
@@ -230,6 +234,7 @@ func (s *spareSearch) position(i int) uint64 {
 	if table.gradeOf(run, client)&gradeUp == 0 {
 		return excludedPosition
 	}
+
 	back := table.slicesOf(run)
 	s.choice.Sliced = s.choice.Sliced || back < Slices
 	if uint8(slice) >= back || s.region.avoids(run.Uplink, slice) {
@@ -238,13 +243,13 @@ func (s *spareSearch) position(i int) uint64 {
 	return at + 1
 }
 
-// partner returns the best run without any of some upstreams. If there is none, its position is excludedPosition. If
-// near is not nil, the run must be about as near to the client as that one.
+// partner returns the best run that uses none of the given upstreams. If there is no such run, the position of the
+// result is excludedPosition. If near is not nil, the run must be about as near to the client as near is.
 func (s *spareSearch) partner(upstreams uint64, near *Run) candidate {
 	best := candidate{position: excludedPosition}
 
-	// Colos that are close to each other come first, because they are about as near to any client. If one of them is
-	// the best, the client's location does not matter, and the scope stays wide.
+	// Try the colos close to near first, because they are about as near to any client. If one of them is the best, the
+	// client's location does not matter, and the answer keeps a wide ECS scope.
 	for _, far := range [...]bool{false, true} {
 		for i := range s.side.runs {
 			run := &s.side.runs[i]
@@ -252,6 +257,7 @@ func (s *spareSearch) partner(upstreams uint64, near *Run) candidate {
 				far != (near != nil && s.data.pointOf(near).distance(s.data.pointOf(run)) > spareDistance) {
 				continue
 			}
+
 			o := candidate{position: s.position(i), tieBreak: mix(uint64(s.client.Key) + uint64(i)), run: uint16(i)}
 			if o.position != excludedPosition && o.before(best) && (!far || s.aboutAsNear(near, run)) {
 				best = o
@@ -261,9 +267,9 @@ func (s *spareSearch) partner(upstreams uint64, near *Run) candidate {
 	return best
 }
 
-// aboutAsNear reports whether a spare costs the client at most spareKm more than the chosen run. If it seems much
-// nearer than the nearest colo, then the nets file or measurements contradict the client's location, so that the
-// location proves nothing.
+// aboutAsNear reports whether a spare is at most spareKm farther from the client than the chosen run. It also returns
+// false if the spare seems much nearer than the nearest colo. In that case the nets file or measurements contradict the
+// client's location, so the location cannot be trusted.
 func (s *spareSearch) aboutAsNear(chosen, spare *Run) bool {
 	s.choice.AnyPlace = false
 	at := s.client.At
@@ -305,6 +311,7 @@ func (s *spareSearch) pairNear() {
 			first, second = o, partner
 		}
 	}
+
 	if s.settle(second); second.position == excludedPosition {
 		return
 	}
@@ -313,6 +320,7 @@ func (s *spareSearch) pairNear() {
 	for i := range runs {
 		c.Sliced = c.Sliced || runs[i].Colo == spare.Colo && (i != int(second.run) || spare.To-spare.From > 1)
 	}
+
 	c.picks[0], c.picks[1] = s.side.nextRecord(&s.client, c, &first), s.side.nextRecord(&s.client, c, &second)
 	c.pickedCount, c.Spare, c.Sliced = 2, true, c.Sliced || records > 1
 }
@@ -328,6 +336,7 @@ func pairFamilies(six, four *spareSearch) {
 			first, second = i, o
 		}
 	}
+
 	if four.settle(second); second.position == excludedPosition {
 		return
 	}
@@ -340,19 +349,19 @@ func pairFamilies(six, four *spareSearch) {
 	four.choice.Colo = four.side.runs[second.run].Colo
 }
 
-// keep replaces the records of the choice by those of some runs. If these are more than a choice can hold, each client
-// gets another part of them.
+// keep replaces the records of the choice with the records of the runs for which kept returns true. If there are more
+// than MaxCount, it takes a sample that differs from client to client.
 func (s *spareSearch) keep(kept func(run int) bool) {
 	var picks [MaxCount]uint16
 	count := uint64(0)
 	for i, run := range s.side.runs {
 		for at := run.From; at < run.To && kept(i); at++ {
-			place := count
-			if count++; place >= MaxCount { // reservoir sampling: all records have the same chance
-				place = mix(uint64(s.client.Key)+count) % count
+			slot := count
+			if count++; slot >= MaxCount { // reservoir sampling: all records have the same chance
+				slot = mix(uint64(s.client.Key)+count) % count
 			}
-			if place < MaxCount {
-				picks[place] = at
+			if slot < MaxCount {
+				picks[slot] = at
 			}
 		}
 	}
@@ -362,7 +371,8 @@ func (s *spareSearch) keep(kept func(run int) bool) {
 	c.Spare, c.Sliced = true, c.Sliced || count > MaxCount
 }
 
-// fullShare is the share of its capacity from which a colo has no room for spares, whose demand is not counted.
+// fullShare is the share of its capacity above which a colo is not used as a spare. The margin is needed because demand
+// from spares is not counted.
 const fullShare = 0.9
 
 // isFull reports whether a colo sheds clients, or is near its capacity. p may be nil.

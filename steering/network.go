@@ -23,7 +23,7 @@ type UplinkIndex uint16
 // NoUplink is the uplink of an address outside all prefixes.
 const NoUplink = UplinkIndex(1<<16 - 1)
 
-// Colo is a place that serves traffic.
+// Colo is a site that serves traffic, such as a data centre.
 type Colo struct {
 	Name     string
 	Location Location
@@ -31,9 +31,10 @@ type Colo struct {
 	Load     *LoadSource // nil: not measured
 	Uplinks  []Uplink
 
-	// Unlocated says that the configuration has no location. The client map then finds it: see Network.Located.
+	// Unlocated is true if the configuration gives no location. The client map then finds one: see Network.Located.
 	Unlocated bool
-	// The next fields are the short form of an uplink in the configuration. Uplinks must have it, too.
+
+	// The next fields are the configuration's short form for a single uplink. That uplink must also be in Uplinks.
 	Addresses []netip.Prefix
 	Hosts     []string
 	Upstreams []string
@@ -46,7 +47,7 @@ type Uplink struct {
 	Prefixes  []netip.Prefix
 	Probe     []netip.Addr
 	Hosts     []string // as ParseHost returns them
-	Beacon    string   // ping URL, or ""; not part of the digest, so a Network that is kept may have an old one
+	Beacon    string   // ping URL, or ""; not in the digest, so a reused Network may have an outdated URL
 }
 
 // Name returns the upstreams joined by +, in the order of the configuration.
@@ -141,7 +142,8 @@ func (n *Network) Target(id TargetID) (Target, bool) {
 	return n.targets[i], true
 }
 
-// Witnesses returns addresses outside the network. A node that cannot reach them may be blind. The caller must not change the list.
+// Witnesses returns the addresses outside the network with which a node tests whether it is blind. The caller must not
+// change the list.
 func (n *Network) Witnesses() []Witness { return n.witnesses }
 
 // UplinkOf returns the uplink with the longest prefix that contains the address, or NoUplink.
@@ -156,6 +158,7 @@ func (n *Network) UplinkOf(addr netip.Addr) UplinkIndex {
 			return u
 		}
 	}
+
 	return NoUplink
 }
 
@@ -173,16 +176,25 @@ func (n *Network) Digest() Digest { return n.digest }
 // NewNetwork validates the colos and builds the network. Errors name the colo and the uplink. Witnesses are not
 // validated.
 func NewNetwork(colos []Colo, check Check, witnesses ...Witness) (*Network, error) {
-	n := &Network{colos: colos, check: check, witnesses: witnesses, byID: map[TargetID]int{},
-		byName: make(map[string]ColoIndex, len(colos)), byPrefix: map[netip.Prefix]UplinkIndex{},
-		upstreamsOf: make([][]string, len(colos))}
-	n.goodStatus, n.byHost = goodStatus(), map[string]UplinkIndex{}
+	n := &Network{
+		colos:       colos,
+		check:       check,
+		witnesses:   witnesses,
+		byID:        map[TargetID]int{},
+		byName:      make(map[string]ColoIndex, len(colos)),
+		byPrefix:    map[netip.Prefix]UplinkIndex{},
+		byHost:      map[string]UplinkIndex{},
+		upstreamsOf: make([][]string, len(colos)),
+		goodStatus:  goodStatus(),
+	}
+
 	for c := range colos {
 		colo := &colos[c]
 		n.points = append(n.points, colo.Location.Point())
 		if err := n.checkColo(ColoIndex(c)); err != nil {
 			return nil, err
 		}
+
 		for u := range colo.Uplinks {
 			if len(n.uplinks) == int(NoUplink) {
 				return nil, fmt.Errorf("more than %d uplinks", NoUplink)
@@ -192,10 +204,12 @@ func NewNetwork(colos []Colo, check Check, witnesses ...Witness) (*Network, erro
 			}
 			n.upstreamsOf[c] = append(n.upstreamsOf[c], colo.Uplinks[u].Upstreams...)
 		}
+
 		slices.Sort(n.upstreamsOf[c])
 		n.upstreamsOf[c] = slices.Compact(n.upstreamsOf[c])
 	}
 	slices.SortFunc(n.prefixLengths, func(a, b int) int { return b - a })
+
 	if err := n.checkProbes(); err != nil {
 		return nil, err
 	}
@@ -212,6 +226,7 @@ func (n *Network) checkColo(c ColoIndex) error {
 		return fmt.Errorf("colo %s is listed twice", colo.Name)
 	}
 	n.byName[colo.Name] = c
+
 	if !colo.Location.Valid() {
 		return fmt.Errorf("colo %s: invalid location %g, %g (latitude -90 to 90, longitude -180 to 180)",
 			colo.Name, colo.Location.Lat, colo.Location.Lon)
@@ -248,11 +263,13 @@ func (n *Network) addUplink(c ColoIndex, u Uplink) error {
 		}
 		n.upstreams = util.AppendNew(n.upstreams, name)
 	}
+
 	for i, other := range n.uplinks {
 		if n.coloOf[i] == c && sameSet(other.Upstreams, u.Upstreams) {
 			return fmt.Errorf("another uplink of the colo has the same upstreams: merge the two")
 		}
 	}
+
 	index := UplinkIndex(len(n.uplinks))
 	for _, p := range u.Prefixes {
 		if p != p.Masked() {
@@ -268,6 +285,7 @@ func (n *Network) addUplink(c ColoIndex, u Uplink) error {
 		n.byPrefix[p] = index
 		n.prefixLengths = util.AppendNew(n.prefixLengths, p.Bits())
 	}
+
 	n.uplinks = append(n.uplinks, u)
 	n.coloOf = append(n.coloOf, c)
 	for _, host := range u.Hosts {
@@ -276,6 +294,7 @@ func (n *Network) addUplink(c ColoIndex, u Uplink) error {
 		}
 		n.byHost[host] = index
 	}
+
 	for _, addr := range u.Probe {
 		t := Target{ID: n.newTargetID(index, addr, n.check), Uplink: index, Addr: addr}
 		if _, ok := n.byID[t.ID]; ok {
@@ -295,6 +314,7 @@ func (n *Network) checkProbes() error {
 			return fmt.Errorf("probe address %s of %s is in a prefix of %s",
 				t.Addr, n.UplinkName(t.Uplink), n.UplinkName(u))
 		}
+
 		if u, ok := owner[t.Addr]; ok {
 			return fmt.Errorf("probe address %s is listed in both %s and %s",
 				t.Addr, n.UplinkName(u), n.UplinkName(t.Uplink))
@@ -308,7 +328,7 @@ func sameSet(a, b []string) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(s string) bool { return !slices.Contains(b, s) })
 }
 
-// WithChecks returns a copy of the network with named checks, to which policies refer with check=.
+// WithChecks returns a copy of the network with named checks. Policies refer to these with check=.
 func (n *Network) WithChecks(checks map[string]Check) (*Network, error) {
 	with := *n
 	with.checks = maps.Clone(checks)
@@ -317,6 +337,7 @@ func (n *Network) WithChecks(checks map[string]Check) (*Network, error) {
 			return nil, err
 		}
 	}
+
 	with.digest = with.computeDigest()
 	return &with, nil
 }
@@ -339,12 +360,14 @@ func (n *Network) computeDigest() Digest {
 			}
 		}
 	}
+
 	for _, w := range n.witnesses {
 		fmt.Fprintf(h, "witness %s %s\n", w.Upstream, w.Addr)
 	}
 	if len(n.guard.Allow) > 0 {
 		fmt.Fprintf(h, "allow %v\n", n.guard.Allow)
 	}
+
 	line := func(name string, c Check) {
 		fmt.Fprintf(h, "check%s %s %s %s %d %d %s\n", name, c.request(), c.Interval, c.Timeout, c.Fall, c.Rise, c.Slow)
 	}
@@ -352,10 +375,11 @@ func (n *Network) computeDigest() Digest {
 	for _, name := range slices.Sorted(maps.Keys(n.checks)) {
 		line(" "+name, n.checks[name])
 	}
+
 	return Digest(h.Sum(nil)[:8])
 }
 
-// Located returns a copy of the network in which the unlocated colos have the given locations, by ColoIndex.
+// Located returns a copy of the network in which each unlocated colo c has the location at[c].
 func (n *Network) Located(at []Location) *Network {
 	if !slices.ContainsFunc(n.colos, func(c Colo) bool { return c.Unlocated }) {
 		return n
@@ -372,12 +396,9 @@ func (n *Network) Located(at []Location) *Network {
 	return &with
 }
 
-// A server has an IPv4 and an IPv6 address, and clients use either. This file connects the two RRsets of a name when
-// zones are loaded, and server_choice.go makes AAAA fit A. Each address of a server is the mate of the other.
-
-// WithNodes returns a copy of the network that knows the addresses of each node. It drops witnesses among them: when
-// such a server dies, the others would think that they are cut off. Neither changes the digest, because nodes of
-// release 0.3 compare it.
+// WithNodes returns a copy of the network that knows the addresses of each node. It drops witnesses that are nodes: if
+// such a node died, the other nodes would think that they are cut off. The digest does not change, because nodes of
+// release 0.3 compare it with their own.
 func (n *Network) WithNodes(nodes [][]netip.Addr) *Network {
 	with := *n
 	with.nodes = nodes
@@ -396,11 +417,12 @@ func (n *Network) Nearest(from Location) []ColoIndex {
 		order[i] = ColoIndex(i)
 		km[i] = from.Km(n.colos[i].Location)
 	}
+
 	slices.SortStableFunc(order, func(a, b ColoIndex) int { return cmp.Compare(km[a], km[b]) })
 	return order
 }
 
-// Pours reports whether any colo has a capacity or a load. Otherwise demand is not distributed over the colos.
+// Pours reports whether any colo has a capacity or a load source. Only then is demand distributed over the colos.
 func (n *Network) Pours() bool {
 	return slices.ContainsFunc(n.colos, func(c Colo) bool { return c.Capacity > 0 || c.Load != nil })
 }
@@ -417,7 +439,7 @@ type Marks struct{ Low, High float64 }
 // maxShed is the maximum number of slices that a colo sheds. Without it, a wrong reading could empty the colo.
 const maxShed = 90
 
-// Shed returns how many slices to shed next, given the number now, at which the load was measured.
+// Shed returns how many slices a colo should shed next. now is how many it was shedding when load was measured.
 //
 //	load              slices to shed next
 //	above High        enough to bring the load down to High: at least one more than now, at most maxShed

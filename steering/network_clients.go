@@ -16,7 +16,7 @@ import (
 	"leeward/internal/util"
 )
 
-// Location is a place on earth in degrees: Lat from -90 to 90, Lon from -180 to 180.
+// Location is a position on earth in degrees: Lat from -90 to 90, Lon from -180 to 180.
 type Location struct{ Lat, Lon float64 }
 
 // earthRadius is the mean radius of the earth in km (IUGG).
@@ -42,7 +42,7 @@ type Region struct {
 	rank   []uint16    // by ColoIndex: position in order
 	number uint32
 
-	// The following fields are set in the variant of a region for clients with a detour.
+	// Detoured sets the following fields.
 	plain   *Region
 	avoided []Avoided
 	sliced  bool
@@ -64,7 +64,8 @@ func (r *Region) Numbered(n uint32) *Region {
 	return &fresh
 }
 
-// Number returns the number of the region in its client map. A variant with a detour has that of its plain region.
+// Number returns the number of the region in its client map. A variant with a detour has the same number as its plain
+// region.
 func (r *Region) Number() uint32 { return r.number }
 
 // Order returns all colos of the network, nearest first. The caller must not change them.
@@ -82,24 +83,27 @@ func (k Key) Slice() Slice { return Slice(k % Slices) }
 // Slice is one of the parts into which clients are divided.
 type Slice uint8
 
-// Shorter prefixes are extended to these lengths before they are hashed. So large regions are divided into slices, too.
+// KeyOf hashes at least this many bits of an address, so that large prefixes are divided into slices, too.
 const (
 	sliceBits4 = 16
 	sliceBits6 = 32
 )
 
-// KeyOf returns the key of a client, and on how many bits of the address it depends. This is depth, the prefix length of the client's
-// region in the map, but at least 16 for IPv4 and 32 for IPv6. An IPv4-mapped address counts as IPv4. KeyOf does not allocate.
+// KeyOf returns the key of a client, and the number of address bits that the key depends on. This number is depth (the
+// prefix length of the client's region in the map), but at least 16 for IPv4 and 32 for IPv6. An IPv4-mapped address
+// counts as IPv4. KeyOf does not allocate.
 func KeyOf(client netip.Addr, depth int) (key Key, bits int) {
 	client = client.Unmap()
 	bits = max(depth, sliceBits6)
 	if client.Is4() {
 		bits = max(depth, sliceBits4)
 	}
+
 	prefix, err := client.Prefix(bits)
 	if err != nil || !prefix.IsValid() {
-		return 0, depth // no address, or a depth beyond its length
+		return 0, depth // the address is invalid, or shorter than depth
 	}
+
 	b := prefix.Addr().As16()
 	return Key(mix(binary.BigEndian.Uint64(b[:8]) ^ mix(binary.BigEndian.Uint64(b[8:])) ^ uint64(bits))), bits
 }
@@ -124,13 +128,14 @@ func (c Country) String() string {
 }
 
 // countries lists the assigned codes in order, and XK, which geo databases use for Kosovo.
-const countries = "AD AE AF AG AI AL AM AO AQ AR AS AT AU AW AX AZ BA BB BD BE BF BG BH BI BJ BL BM BN BO BQ BR BS BT BV BW BY BZ " +
-	"CA CC CD CF CG CH CI CK CL CM CN CO CR CU CV CW CX CY CZ DE DJ DK DM DO DZ EC EE EG EH ER ES ET FI FJ FK FM FO FR " +
-	"GA GB GD GE GF GG GH GI GL GM GN GP GQ GR GS GT GU GW GY HK HM HN HR HT HU ID IE IL IM IN IO IQ IR IS IT JE JM JO JP " +
-	"KE KG KH KI KM KN KP KR KW KY KZ LA LB LC LI LK LR LS LT LU LV LY MA MC MD ME MF MG MH MK ML MM MN MO MP MQ MR MS MT " +
-	"MU MV MW MX MY MZ NA NC NE NF NG NI NL NO NP NR NU NZ OM PA PE PF PG PH PK PL PM PN PR PS PT PW PY QA RE RO RS RU RW " +
-	"SA SB SC SD SE SG SH SI SJ SK SL SM SN SO SR SS ST SV SX SY SZ TC TD TF TG TH TJ TK TL TM TN TO TR TT TV TW TZ " +
-	"UA UG UM US UY UZ VA VC VE VG VI VN VU WF WS XK YE YT ZA ZM ZW"
+const countries = "" +
+	"AD AE AF AG AI AL AM AO AQ AR AS AT AU AW AX AZ BA BB BD BE BF BG BH BI BJ BL BM BN BO BQ BR BS BT BV BW BY " +
+	"BZ CA CC CD CF CG CH CI CK CL CM CN CO CR CU CV CW CX CY CZ DE DJ DK DM DO DZ EC EE EG EH ER ES ET FI FJ FK " +
+	"FM FO FR GA GB GD GE GF GG GH GI GL GM GN GP GQ GR GS GT GU GW GY HK HM HN HR HT HU ID IE IL IM IN IO IQ IR " +
+	"IS IT JE JM JO JP KE KG KH KI KM KN KP KR KW KY KZ LA LB LC LI LK LR LS LT LU LV LY MA MC MD ME MF MG MH MK " +
+	"ML MM MN MO MP MQ MR MS MT MU MV MW MX MY MZ NA NC NE NF NG NI NL NO NP NR NU NZ OM PA PE PF PG PH PK PL PM " +
+	"PN PR PS PT PW PY QA RE RO RS RU RW SA SB SC SD SE SG SH SI SJ SK SL SM SN SO SR SS ST SV SX SY SZ TC TD TF " +
+	"TG TH TJ TK TL TM TN TO TR TT TV TW TZ UA UG UM US UY UZ VA VC VE VG VI VN VU WF WS XK YE YT ZA ZM ZW"
 
 // longCountries lists the codes of three letters, in the order of countries.
 const longCountries = "" +
@@ -145,8 +150,8 @@ const longCountries = "" +
 	"STP SLV SXM SYR SWZ TCA TCD ATF TGO THA TJK TKL TLS TKM TUN TON TUR TTO TUV TWN TZA UKR UGA UMI USA URY " +
 	"UZB VAT VCT VEN VGB VIR VNM VUT WLF WSM XKX YEM MYT ZAF ZMB ZWE"
 
-// ParseCountry parses a country code in capitals. An error suggests a code only if the word is another name of that
-// country, because every pair of letters is one edit away from some code.
+// ParseCountry parses a country code in capitals. The error suggests a code only if the word is another name for that
+// country. It does not guess at typing errors, because any two letters are one edit away from some code.
 func ParseCountry(word string) (Country, error) {
 	if c, ok := countryOf(word); ok {
 		return c, nil
@@ -162,7 +167,7 @@ func countryOf(code string) (Country, bool) {
 	return c, c.Assigned()
 }
 
-// countryAdvice says what to write instead of a word that is no country code.
+// countryAdvice says what to write instead of a word that is not a country code.
 func countryAdvice(word string) string {
 	code := strings.ToUpper(strings.TrimSpace(word))
 	if i := slices.Index(strings.Fields(longCountries), code); i >= 0 {
@@ -190,7 +195,9 @@ func countryAdvice(word string) string {
 
 // Assigned reports whether the code belongs to a country.
 func (c Country) Assigned() bool {
-	_, found := sort.Find((len(countries)+1)/3, func(i int) int { return strings.Compare(string(c[:]), countries[3*i:3*i+2]) })
+	_, found := sort.Find((len(countries)+1)/3, func(i int) int {
+		return strings.Compare(string(c[:]), countries[3*i:3*i+2])
+	})
 	return found
 }
 
@@ -200,11 +207,13 @@ func ParseASN(word string) (uint32, error) {
 	if len(word) > 2 && strings.EqualFold(word[:2], "AS") {
 		digits = word[2:]
 	}
+
 	high, low, dotted := strings.Cut(digits, ".")
 	n, err := strconv.ParseUint(digits, 10, 32)
 	if dotted { // asdot
 		n, err = asdot(high, low)
 	}
+
 	switch plain := fmt.Sprintf("AS%d", n); {
 	case errors.Is(err, strconv.ErrRange):
 		return 0, fmt.Errorf("%q is above the highest AS number, AS%d", util.Cut(word), uint32(math.MaxUint32))
@@ -306,8 +315,8 @@ func parseContinent(word string) (continent, error) {
 		"NA (North America), OC (Oceania) or SA (South America)", util.Cut(word))
 }
 
-// Traits is a set of things that the client map can know about an address, apart from its region. Each costs time and
-// memory, so a node builds only those that its zones need.
+// Traits is a set of facts that the client map can store about an address, besides its region. Each trait costs time
+// and memory, so a node builds only the traits that its zones need.
 type Traits uint8
 
 // The traits.
@@ -323,40 +332,44 @@ const (
 type Site struct {
 	At     Point  // zero: not known
 	ASN    uint32 // 0: not known
-	ASName string // of the organization that has the AS; "": not known
+	ASName string // name of the organization that owns the AS; "": not known
 }
 
-// Point is a location as a vector of length 1, with which distances are quick to compare. The zero value is unknown.
+// Point is a location as a vector of length 1. This form makes distances quick to compare. The zero value means
+// unknown.
 type Point struct{ x, y, z float32 }
 
-// Point converts a location.
+// Point converts the location to a Point.
 func (a Location) Point() Point {
 	const rad = math.Pi / 180
 	lat, lon := a.Lat*rad, a.Lon*rad
 	return Point{float32(math.Cos(lat) * math.Cos(lon)), float32(math.Cos(lat) * math.Sin(lon)), float32(math.Sin(lat))}
 }
 
-// Location converts a point back. For an unknown point, ok is false.
+// Location converts the point to a Location. For an unknown point, ok is false.
 func (p Point) Location() (l Location, ok bool) {
 	const degrees = 180 / math.Pi
 	x, y, z := float64(p.x), float64(p.y), float64(p.z)
 	return Location{Lat: math.Atan2(z, math.Hypot(x, y)) * degrees, Lon: math.Atan2(y, x) * degrees}, p != Point{}
 }
 
-// unknownDistance is more than the distance of any two points.
+// unknownDistance is greater than the distance between any two known points.
 const unknownDistance = 1 << 27
 
-// distance returns a number that grows with the distance of two points: the square of their chord.
+// distance returns the square of the straight line between two points, scaled to an integer. Use it to compare
+// distances.
 func (p Point) distance(q Point) uint64 {
 	if p == (Point{}) || q == (Point{}) {
 		return unknownDistance
 	}
+
 	x, y, z := p.x-q.x, p.y-q.y, p.z-q.z
-	return uint64(int32((float32(x*x) + float32(y*y) + float32(z*z)) * (1 << 24))) // the conversions keep all processors equal
+	// The conversions to float32 prevent fused operations, so that all processors round in the same way.
+	return uint64(int32((float32(x*x) + float32(y*y) + float32(z*z)) * (1 << 24)))
 }
 
-// pointTable has the locations of services, in a hash table with open addressing. IDs are hashes already, so an answer
-// finds a location several times faster than in a map. The size is a power of two, or 0.
+// pointTable stores the locations of services in a hash table with open addressing. IDs are already hashes, so a lookup
+// is several times faster than in a Go map. The size is a power of two, or 0.
 type pointTable []struct {
 	id TargetID // 0: the position is free
 	at Point
@@ -366,6 +379,7 @@ func newPointTable(sites map[TargetID]Site) pointTable {
 	if len(sites) == 0 {
 		return nil
 	}
+
 	t := make(pointTable, 2<<bits.Len(uint(len(sites))))
 	for id, site := range sites {
 		at := t.position(id)
@@ -374,7 +388,7 @@ func newPointTable(sites map[TargetID]Site) pointTable {
 	return t
 }
 
-// position returns the position of a service, or the free one for it.
+// position returns the index of a service in the table or, if it is missing, the free index where it belongs.
 func (t pointTable) position(id TargetID) int {
 	at := int(id>>1) & (len(t) - 1)
 	for t[at].id != id && t[at].id != 0 {
@@ -383,13 +397,14 @@ func (t pointTable) position(id TargetID) int {
 	return at
 }
 
-// km returns the great-circle distance of two points that are known.
+// km returns the great-circle distance between two points. Both must be known.
 func (p Point) km(q Point) float64 {
 	return 2 * earthRadius * math.Asin(min(1, math.Sqrt(float64(p.distance(q))/(1<<24))/2))
 }
 
-// ClientNetwork is a group of clients that leave an uplink together: an autonomous system or, if the client map knows
-// none, an IPv4 /16 or IPv6 /32. The zero value is no network. Equal networks have the same number on all nodes.
+// ClientNetwork is a group of clients that leave an uplink together. It is an autonomous system or, if the client map
+// has no AS number for the clients, an IPv4 /16 or IPv6 /32. The zero value means no network. A network has the same
+// value on all nodes.
 type ClientNetwork uint64
 
 // The upper half of a ClientNetwork is its kind, and the lower half its AS number or the first bits of its addresses.
@@ -447,10 +462,10 @@ func (n ClientNetwork) String() string {
 // Detours says which clients get other answers than the client map gives them. It is immutable.
 type Detours struct {
 	Networks  map[ClientNetwork]Detour
-	Resolvers map[netip.Prefix]ClientNetwork // resolvers that move only with the network that they serve; 0: none
+	Resolvers map[netip.Prefix]ClientNetwork // resolvers that follow the detour of the network they serve; 0: no detour
 }
 
-// Detour is how the answers for one client network differ from those for its neighbours.
+// Detour describes how the answers for one client network differ from the answers for the rest of its region.
 type Detour struct {
 	Avoided []Avoided // sorted by uplink
 	Faster  []Faster  // sorted by Nearest
@@ -462,8 +477,8 @@ type Avoided struct {
 	Back   uint8 // number of slices that have returned, less than Slices
 }
 
-// Faster is the measured order of some colos, for those clients of a network that have the same first colo in the client
-// map. As in the latency table, all other colos keep their places.
+// Faster is a measured order of some colos. It applies to the clients of a network whose first colo in the client map
+// is Nearest. As in the latency table, all other colos keep their positions.
 type Faster struct {
 	Nearest ColoIndex
 	Order   []ColoIndex // fastest first
@@ -475,8 +490,8 @@ func (d Detour) Equal(e Detour) bool {
 	return slices.Equal(d.Avoided, e.Avoided) && slices.EqualFunc(d.Faster, e.Faster, same)
 }
 
-// Detoured returns a variant of a region, with the same number. Its clients have another order of colos, unless that is
-// nil, and avoid some uplinks.
+// Detoured returns a variant of the region with the same number. Its clients avoid the given uplinks. If order is not
+// nil, it replaces the order of colos.
 func (r *Region) Detoured(order []ColoIndex, avoided []Avoided) *Region {
 	variant := *r
 	if order != nil {

@@ -17,8 +17,8 @@ import (
 // Parsed places are in canonical form and can be compared.
 type Place string
 
-// ParsePlace checks the syntax of a place. An address or a host needs no prefix. Network.Find tells whether the network
-// has the place.
+// ParsePlace parses a place and checks its syntax. An address or a host may be written without "address:" or "host:".
+// Use Network.Find to check that the network has the place.
 func ParsePlace(s string) (Place, error) {
 	if bare, err := parseAddressPlace(s); err == nil {
 		return bare, nil
@@ -32,8 +32,10 @@ func ParsePlace(s string) (Place, error) {
 
 	kind, name, ok := strings.Cut(s, ":")
 	if !ok {
-		return "", fmt.Errorf("invalid target %q: must be address:IP, host:NAME, colo:NAME, uplink:COLO/UPSTREAM or upstream:NAME", s)
+		return "", fmt.Errorf("invalid target %q: "+
+			"must be address:IP, host:NAME, colo:NAME, uplink:COLO/UPSTREAM or upstream:NAME", s)
 	}
+
 	names := []string{name}
 	switch kind {
 	case "address":
@@ -70,6 +72,7 @@ func ParsePlace(s string) (Place, error) {
 	default:
 		return "", fmt.Errorf("invalid target %q: %s is not address, host, colo, uplink or upstream", s, kind)
 	}
+
 	for _, name := range names {
 		if err := checkName(kind, name); err != nil {
 			return "", err
@@ -89,7 +92,7 @@ func (n *Network) placeOf(u UplinkIndex) Place {
 	return Place("uplink:" + n.colos[n.coloOf[u]].Name + "/" + strings.Join(list, "+"))
 }
 
-// Covers returns the uplinks that a drain of the place affects. If the network does not have the place, there are none.
+// Covers returns the uplinks that a drain of the place affects, or nil if the network does not have the place.
 func (n *Network) Covers(p Place) []UplinkIndex {
 	var covered []UplinkIndex
 	for u := range n.uplinks {
@@ -125,6 +128,7 @@ func (n *Network) placesOf(u UplinkIndex) []Place {
 	if u == NoUplink {
 		return nil
 	}
+
 	list := []Place{Place("colo:" + n.colos[n.coloOf[u]].Name), n.placeOf(u)}
 	for _, name := range n.uplinks[u].Upstreams {
 		list = append(list, placeOfUpstream(name))
@@ -141,7 +145,7 @@ func (n *Network) Places() []Place {
 	return list
 }
 
-// drainOn returns the active drain of an uplink, or nil. If several drains apply, it prefers that of the colo.
+// drainOn returns the active drain of an uplink, or nil. If several drains apply, it prefers the drain of the colo.
 func (n *Network) drainOn(u UplinkIndex, overrides []Override, now time.Time) *Override {
 	for _, p := range n.placesOf(u) {
 		if o := activeDrain(p, overrides, now); o != nil {
@@ -168,6 +172,7 @@ func lastUndrained(places []Place, overrides []Override, now time.Time) (last ti
 		if overrides[i].Action == Drain {
 			end = overrides[i].Until
 		}
+
 		if slices.Contains(places, overrides[i].Place) && !overrides[i].Active(now) && end.After(last) {
 			last = end
 		}
@@ -178,7 +183,7 @@ func lastUndrained(places []Place, overrides []Override, now time.Time) (last ti
 // Action is the effect of an override.
 type Action string
 
-// The actions. Undrain is kept as a tombstone, which tells nodes that still know the drain that it has ended.
+// The actions. An Undrain is kept as a tombstone: it ends the drain on nodes that have not heard of the end yet.
 const (
 	Drain   Action = "drain"
 	Undrain Action = "undrain"
@@ -192,7 +197,7 @@ type Override struct {
 	Reason  string
 	Issued  time.Time // UTC
 	Until   time.Time // UTC; zero: until undrained
-	Version uint64    // of all overrides of a place, the one with the highest version applies
+	Version uint64    // among the overrides of a place, the highest version applies
 	Issuer  string    // node that accepted the command; breaks ties between equal versions
 }
 
@@ -205,23 +210,25 @@ func (o Override) String() string {
 	return s
 }
 
-// Beats reports whether o replaces p, an override of the same place.
+// Beats reports whether o replaces p. Both must be overrides of the same place.
 func (o Override) Beats(p Override) bool {
 	return cmp.Or(cmp.Compare(o.Version, p.Version), cmp.Compare(o.Issuer, p.Issuer)) > 0
 }
 
-// Active reports whether the override drains at the given time.
+// Active reports whether the override is a drain that has not expired at the given time.
 func (o Override) Active(now time.Time) bool {
 	return o.Action == Drain && (o.Until.IsZero() || now.Before(o.Until))
 }
 
-// Drains reports whether the override is active, and is an operator's drain rather than the record of a failover.
+// Drains reports whether the override is an active drain by an operator. It returns false for the record of a failover
+// (see PlaceLeft).
 func (o Override) Drains(now time.Time) bool {
 	_, _, left := o.Place.Left()
 	return !left && o.Active(now)
 }
 
-// tombstoneLife is how long the end of an override is remembered. No operator would tolerate a partition that lasts longer.
+// tombstoneLife is how long nodes remember the end of an override. It must outlast any network partition that an
+// operator would tolerate.
 const tombstoneLife = 30 * 24 * time.Hour
 
 // Forgettable reports whether an override ended so long ago that all nodes have heard of its end.
@@ -267,13 +274,13 @@ func (p Place) Address() (addr netip.Addr, ok bool) {
 	return addr, addr.IsValid()
 }
 
-// PlaceOfHost returns the place of a host, as ParseHost returns it.
+// PlaceOfHost returns the place of a host. The host must be in the form that ParseHost returns.
 func PlaceOfHost(host string) Place { return Place("host:" + host) }
 
 // Host returns the host of a place, if the place is a host.
 func (p Place) Host() (host string, ok bool) { return strings.CutPrefix(string(p), "host:") }
 
-// endpoint returns the address or host of a place, if it is one.
+// endpoint returns the address or host of a place. For other kinds of places, ok is false.
 func (p Place) endpoint() (e endpoint, ok bool) {
 	if host, is := p.Host(); is {
 		return endpoint{host: host}, true
@@ -282,14 +289,15 @@ func (p Place) endpoint() (e endpoint, ok bool) {
 	return e, ok
 }
 
-// Single returns the address or host of a place, if it is one.
+// Single returns the address or host of a place as text. For other kinds of places, ok is false.
 func (p Place) Single() (label string, ok bool) {
 	e, ok := p.endpoint()
 	return e.String(), ok
 }
 
-// Stored returns a place as gossip and state files have it. Releases 0.1 and 0.2 refuse a whole message if it has a
-// kind of place that they do not know. So newer kinds are disguised as an upstream, which these nodes keep and pass on.
+// Stored returns the form of a place for gossip and state files. Releases 0.1 and 0.2 refuse a whole message if it
+// contains a kind of place that they do not know. So Stored disguises newer kinds as an upstream, which those releases
+// keep and pass on.
 func (p Place) Stored() string {
 	if !p.isNewKind() {
 		return string(p)
@@ -307,6 +315,7 @@ func StoredPlace(text string) Place {
 	return Place(text)
 }
 
+// isNewKind reports whether releases 0.1 and 0.2 do not know this kind of place.
 func (p Place) isNewKind() bool {
 	_, isSingle := p.endpoint()
 	_, _, isLeft := p.Left()
@@ -322,16 +331,8 @@ func (p *Place) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// With return=manual, clients stay where a failover has sent them. A node that sees the failover issues an override for
-// the place "left:AT/NAME", where AT is the address or colo that the clients of NAME have left. So all nodes know it
-// and keep it like a drain, until an operator ends it.
-//
-//	what the clients have left is   anything that they have not left is   clients get
-//	any state                       healthy or lossy                      that: they stay
-//	healthy                         down or drained, all of it            what they have left, until another recovers
-//	down                            down or drained, all of it            the later rows of the chart, as usual
-
-// PlaceOfName returns the place that stands for all that the clients of a name have left. It can only be undrained.
+// PlaceOfName returns the place that stands for every address and colo that the clients of a name have left. An
+// operator can undrain it, but cannot drain it.
 func PlaceOfName(name string) Place {
 	return Place("name:" + strings.ToLower(strings.TrimSuffix(name, ".")))
 }
@@ -339,10 +340,13 @@ func PlaceOfName(name string) Place {
 // Name returns the name of a place from PlaceOfName.
 func (p Place) Name() (name string, ok bool) { return strings.CutPrefix(string(p), "name:") }
 
-// PlaceLeft returns the place which records that the clients of a name have left an address or colo.
+// PlaceLeft returns the place "left:AT/NAME", which records that the clients of a name have left an address or colo.
+//
+// With return=manual, clients stay where a failover has sent them. A node that sees the failover issues an override for
+// this place. So all nodes learn of the failover and store it like a drain, until an operator ends it.
 func PlaceLeft(name, at string) Place { return Place("left:" + at + "/" + name) }
 
-// Left returns the name, and the address or colo, if the place records that clients have left.
+// Left returns the two arguments of PlaceLeft. For other kinds of places, ok is false.
 func (p Place) Left() (name, at string, ok bool) {
 	rest, ok := strings.CutPrefix(string(p), "left:")
 	at, name, _ = strings.Cut(rest, "/")

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Guard limits the probes that zones can ask for, so that they are no way into the network.
+// Guard limits the probes that zones can ask for, so that nobody can use probes to get into the internal network.
 type Guard struct {
 	Allow   []netip.Prefix // steering.allow_targets
 	MayPing func() error   // says why this node cannot send ICMP now; nil: it can
@@ -39,11 +39,11 @@ type Author uint8
 // The authors of probes.
 const (
 	Operator Author = iota // a zone file, here or on a followed node
-	Stranger               // a primary, a catalog or a dynamic record
+	Stranger               // a primary server, a catalog zone or a dynamic record
 	Customer               // a stranger with a token; it may control an address inside a colo
 )
 
-// Refusal is why an address must not be probed. The zero value allows the probe.
+// Refusal is the reason why an address must not be probed. The zero value allows the probe.
 type Refusal string
 
 // The reasons for a refusal.
@@ -54,13 +54,13 @@ const (
 	refusePrivate  Refusal = "only zone files may check addresses that are not public"
 )
 
-// Advice returns the refusal of an address as a sentence, with what would allow it.
+// Advice returns a sentence that says why the address is refused, and how to allow it.
 func (r Refusal) Advice(addr netip.Addr) string {
 	return fmt.Sprintf("%s must not be probed: %s (to allow it, add it to steering.allow_targets)", addr, r)
 }
 
-// Refuses decides whether an author may have an address probed with a check, given its name or URL. The first row that
-// fits applies:
+// Refuses returns why an author may not have an address probed, or "" if the probe is allowed. check is the name or URL
+// of the check. The first row that fits applies:
 //
 //	the address                            the check                  the author   the probe is
 //	any                                    none                       any          not needed
@@ -73,10 +73,11 @@ func (r Refusal) Advice(addr netip.Addr) string {
 //	is public                              any                        Stranger     allowed
 //	any other                              any                        Stranger     refused
 //
-// A Customer is a Stranger, too.
+// The rows for a Stranger also apply to a Customer.
 func (n *Network) Refuses(addr netip.Addr, check string, by Author) Refusal {
 	addr = addr.Unmap()
 	named, isNamed := n.checks[check]
+
 	switch to := destination(addr); {
 	case check == "" || containsAddr(n.guard.Allow, addr):
 		return ""
@@ -94,7 +95,8 @@ func (n *Network) Refuses(addr netip.Addr, check string, by Author) Refusal {
 	return refusePrivate
 }
 
-// RefusesService is like Refuses. The addresses of a host are not known yet: see Permits.
+// RefusesService is like Refuses, for a service. The addresses of a host are not known yet, so Permits checks them
+// later.
 func (n *Network) RefusesService(s Service, by Author) Refusal {
 	switch {
 	case s.Host == "":
@@ -135,14 +137,14 @@ func destination(addr netip.Addr) netip.Addr {
 	return addr
 }
 
-// isSpecial reports whether an address is none that a server can have, or has a meaning only on one link, like the
-// metadata service of clouds. Broadcast counts as multicast, and all of 0.0.0.0/8 as unspecified.
+// isSpecial reports whether no server can have an address, or the address is valid on one link only, like that of a
+// cloud's metadata service. Broadcast counts as multicast, and all of 0.0.0.0/8 as unspecified.
 func isSpecial(addr netip.Addr) bool {
 	return !addr.IsGlobalUnicast() && !addr.IsLoopback() || addr.Is4() && addr.As4()[0] == 0
 }
 
-// isPublic reports whether an address belongs to the Internet (RFC 6890). Networks for documentation do, so that
-// examples work, and because nothing should be listening there.
+// isPublic reports whether an address belongs to the Internet (RFC 6890). The documentation networks count as public,
+// so that examples work. Nothing should be listening there.
 func isPublic(addr netip.Addr) bool {
 	if addr.Is6() {
 		b := addr.As16()

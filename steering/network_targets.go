@@ -27,8 +27,8 @@ type Target struct {
 	ID     TargetID
 	Uplink UplinkIndex // NoUplink for a service outside all colos
 	Addr   netip.Addr
-	Check  string // name of the check, see Network.CheckOf; "": the check of all uplinks, or none for a service
-	Host   string // of a service that is a host, as ParseHost returns it; then Addr is zero
+	Check  string // see Network.CheckOf; "": the check of all uplinks or, for a service, no check
+	Host   string // set instead of Addr if the service is a host; in the form that ParseHost returns
 }
 
 // Label returns the host or the address of a target.
@@ -75,7 +75,7 @@ type Check struct {
 	Verify bool   // https: verify the certificate
 
 	Headers []string // http, https: "Name: value", where {file:PATH} stands for a secret
-	Secrets Secrets  `json:"-" mapstructure:"-"` // of Headers; while one is missing, this node does not probe
+	Secrets Secrets  `json:"-" mapstructure:"-"` // for Headers; if one is missing, this node does not probe
 
 	Name  string // dns: name to query
 	Qtype string // dns: type to query, such as SOA
@@ -83,14 +83,14 @@ type Check struct {
 	Command []string // exec: the program and its arguments
 }
 
-// Secrets has the contents of the files that headers name, by their paths as written. It is never printed, and is no
-// part of any ID or digest.
+// Secrets maps each PATH of a {file:PATH} in a header to the contents of that file. Secrets are never printed, and are
+// not part of any ID or digest.
 type Secrets map[string]string
 
 // Format hides the secrets.
 func (Secrets) Format(f fmt.State, _ rune) { fmt.Fprint(f, "(hidden)") }
 
-// ExpandHeader replaces each {file:PATH} in a header by what secret returns for the path.
+// ExpandHeader replaces each {file:PATH} in a header with the result of secret(PATH).
 func ExpandHeader(header string, secret func(path string) string) string {
 	before, rest, _ := strings.Cut(header, "{file:")
 	path, after, found := strings.Cut(rest, "}")
@@ -100,18 +100,19 @@ func ExpandHeader(header string, secret func(path string) string) string {
 	return before + secret(path) + ExpandHeader(after, secret)
 }
 
-// Confidential reports whether a check may give something away to the address: a secret, or a run of a program.
+// Confidential reports whether the check sends headers, which may contain secrets, or runs a program. The owner of a
+// probed address could abuse either.
 func (c Check) Confidential() bool { return len(c.Headers) > 0 || c.Type == CheckExec }
 
-// request describes in one line what a probe sends and expects. It omits the timing, so that nodes still vote on the same target while
-// a new timing is deployed.
+// request describes in one line what a probe sends and expects. It omits the timing, so that nodes still vote on the
+// same target while a new timing is deployed.
 func (c Check) request() string {
 	switch c.Type {
 	case CheckHTTP, CheckHTTPS:
 		status := slices.Clone(c.Status)
 		slices.Sort(status)
 		line := fmt.Sprintf("%s %d %q %q %v %v", c.Type, c.Port, c.Host, c.Path, slices.Compact(status), c.Verify)
-		if c.Expect != "" || len(c.Headers) > 0 { // other checks have the IDs that earlier releases give them
+		if c.Expect != "" || len(c.Headers) > 0 { // only then, so that other checks keep their IDs across releases
 			line += fmt.Sprintf(" %q %q", c.Expect, c.Headers)
 		}
 		return line
@@ -131,11 +132,11 @@ func (n *Network) newTargetID(u UplinkIndex, addr netip.Addr, check Check) Targe
 	return hashToID(sum)
 }
 
-// hashToID makes the ID of a target that is no service.
+// hashToID converts a hash to a TargetID without serviceBit.
 func hashToID(sum [32]byte) TargetID { return TargetID(binary.BigEndian.Uint64(sum[:])) &^ serviceBit }
 
-// Witness is an address outside the network. A node that reaches neither a witness nor another colo is blind: it cannot tell whether
-// others have failed.
+// Witness is an address outside the network. A node that reaches neither a witness nor another colo is blind: it cannot
+// tell whether others have failed.
 type Witness struct {
 	ID       TargetID // as used in votes; equal on all nodes
 	Upstream string
@@ -157,7 +158,7 @@ func (n *Network) isWitness(id TargetID) bool {
 	return false
 }
 
-// endpoint is what a policy can name besides colos: an address or a host.
+// endpoint is an address or a host. A policy can name endpoints as well as colos.
 type endpoint struct {
 	addr netip.Addr
 	host string // in lower case, without the last dot
@@ -176,7 +177,7 @@ func (e endpoint) compare(other endpoint) int {
 	return cmp.Or(e.addr.Compare(other.addr), strings.Compare(e.host, other.host))
 }
 
-// ParseHost returns a host name in lower case, without the last dot. The name is always a full one.
+// ParseHost returns a host name in lower case, without the last dot. It treats every name as fully qualified.
 func ParseHost(text string) (string, error) {
 	if _, err := wireName(text); err != nil {
 		return "", err
@@ -189,8 +190,8 @@ const (
 	maxName  = 255
 )
 
-// wireName converts a host name to lower-case wire format. The name must have at least two labels, and may have underscores (RFC 1123,
-// section 2.1).
+// wireName converts a host name to lower-case wire format. The name must have at least two labels, and may have
+// underscores (RFC 1123, section 2.1).
 func wireName(text string) ([]byte, error) {
 	labels := strings.Split(strings.ToLower(strings.TrimSuffix(text, ".")), ".")
 	last := labels[len(labels)-1]
@@ -207,23 +208,25 @@ func wireName(text string) ([]byte, error) {
 
 	var wire []byte
 	for _, label := range labels {
-		if len(label) == 0 || len(label) > maxLabel || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
+		invalid := strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-_") != ""
+		if len(label) == 0 || len(label) > maxLabel || invalid {
 			return nil, fmt.Errorf("%q is neither an address nor a host name", util.Cut(text))
 		}
 		wire = append(append(wire, byte(len(label))), label...)
 	}
+
 	if wire = append(wire, 0); len(wire) > maxName {
 		return nil, fmt.Errorf("%q is too long for a name", util.Cut(text))
 	}
 	return wire, nil
 }
 
-// The defaults and limits of such checks. They suit web sites.
+// The defaults and limits of checks that are written as URLs. They suit web sites.
 const (
 	urlInterval    = time.Second
 	urlTimeout     = 2 * time.Second
-	urlFall        = 3               // failures; with more, silence would take over 5 s to be known
-	urlRiseTime    = 5 * time.Second // of successes, but two to five of them
+	urlFall        = 3               // failures; with more, detecting a silent server would take over 5 s
+	urlRiseTime    = 5 * time.Second // how long probes must succeed; limited to between 2 and 5 probes
 	minURLInterval = 100 * time.Millisecond
 	maxURLInterval = time.Hour
 	maxExpect      = 256 // octets
@@ -262,20 +265,21 @@ func parseCheckURL(text string) (*url.URL, error) {
 	case !web:
 		return &url.URL{Scheme: u.Scheme, Host: strings.TrimSuffix(":"+u.Port(), ":")}, nil
 	}
+
 	u.Host, u.Path = strings.ToLower(u.Host), cmp.Or(u.Path, "/")
 	return u, nil
 }
 
-// cutInterval splits the name of a URL check into what it asks, and how often.
+// cutInterval splits the name of a URL check into its request and its interval.
 func cutInterval(name string) (request string, interval time.Duration) {
 	if at := strings.LastIndex(name, " interval="); at >= 0 && !strings.HasSuffix(name, `"`) {
-		interval, _ = time.ParseDuration(name[at+len(" interval="):]) // checkFor has written it
+		interval, _ = time.ParseDuration(name[at+len(" interval="):]) // always valid, because checkFor wrote it
 		return name[:at], interval
 	}
 	return name, urlInterval
 }
 
-// CheckOf returns the check of a target by its name: that of uplinks for "", a named one, or a URL.
+// CheckOf returns the check with a name. The name is one from the configuration, a URL, or "" for the check of uplinks.
 func (n *Network) CheckOf(name string) (c Check, ok bool) {
 	if name == "" {
 		return n.check, true
@@ -295,6 +299,7 @@ func (n *Network) CheckOf(name string) (c Check, ok bool) {
 	c = Check{Type: CheckType(u.Scheme), Interval: interval, Timeout: urlTimeout, Fall: urlFall}
 	c.Rise = min(max(int(urlRiseTime/max(interval, minURLInterval)), 2), 5)
 	c.Expect, _ = strconv.Unquote(quoted) // "" if there is none
+
 	if c.Type == CheckHTTP || c.Type == CheckHTTPS {
 		c.Host, c.Path, c.Status, c.Verify, c.Port = u.Host, u.RequestURI(), n.goodStatus, c.Type == CheckHTTPS, 80
 	}
@@ -315,19 +320,20 @@ func goodStatus() (codes []int) {
 	return codes
 }
 
-// Service is an address or host with a verdict of its own: one that the check= of a policy probes, or any address of an
-// RRset that is steered by address. It can be down while its uplink is up. Without a check, it is not probed.
+// Service is an address or host with its own verdict, so it can be down while its uplink is up. An address is a service
+// if the check= of a policy probes it, or if its RRset is steered by address. A service without a check is not probed.
 type Service struct {
 	Target
-	byAddress bool  // its policy steers by address, so earlier releases do not know it
+	byAddress bool  // its policy steers by address, so releases 0.1 and 0.2 do not know the service
 	least     uint8 // healthy addresses that a host needs; 0: one
 }
 
-// MaxChecked is the limit of services in all zones together. Further addresses have the verdict of their uplink.
+// MaxChecked is the maximum number of services in all zones together. Further addresses get the verdict of their
+// uplink.
 const MaxChecked = 250_000
 
-// MaxServices is the limit of services whose votes are in sheets, and the limit of all services in releases 0.1 and
-// 0.2. The votes on further ones are in bulletins.
+// MaxServices is the maximum number of services whose votes are in sheets. Votes on further services are in bulletins.
+// Releases 0.1 and 0.2 support no more than this number of services.
 const MaxServices = 1000
 
 // service returns the service for an address and a check.
@@ -337,8 +343,8 @@ func (n *Network) service(u UplinkIndex, addr netip.Addr, check string) Service 
 	}
 }
 
-// addressService returns the service for an address of an RRset that is steered by address. Its ID depends only on the
-// address and on what the check asks, so equal probes of several names are made once.
+// addressService returns the service for an address of an RRset that is steered by address. The ID depends only on the
+// address and on the request of the check, so names with the same address and request share one probe.
 func (n *Network) addressService(addr netip.Addr, check string) Service {
 	id := hashToID(sha256.Sum256([]byte("address\x00" + addr.String() + "\x00" + n.requestOf(check))))
 	return Service{
@@ -347,7 +353,7 @@ func (n *Network) addressService(addr netip.Addr, check string) Service {
 	}
 }
 
-// requestOf returns what a check asks, given its name or URL.
+// requestOf describes what a check sends and expects, given its name or URL.
 func (n *Network) requestOf(check string) string {
 	if named, ok := n.checks[check]; ok {
 		return named.request()
@@ -356,12 +362,12 @@ func (n *Network) requestOf(check string) string {
 	return request
 }
 
-// serviceBit is set only in the IDs of services. So a node recognizes votes on services that it does not serve. Other unknown votes
-// come from nodes with another network.
+// serviceBit is set only in the IDs of services. So a node recognizes votes on services that it does not serve. Other
+// unknown votes come from nodes with another network.
 const serviceBit = 1
 
-// Services sorts services, and drops duplicates: of equal probes, the most frequent one stays.
-// It keeps at most MaxChecked, and returns how many others there were.
+// Services sorts services by ID and drops duplicates. Among duplicates, it keeps the service with the shortest
+// interval. It returns at most MaxChecked services, and the number that it dropped because of this limit.
 func Services(list []Service) (sorted []Service, over int) {
 	slices.SortFunc(list, func(a, b Service) int {
 		if a.ID != b.ID {
@@ -371,6 +377,7 @@ func Services(list []Service) (sorted []Service, over int) {
 		_, second := cutInterval(b.Check)
 		return cmp.Or(cmp.Compare(first, second), cmp.Compare(a.Check, b.Check))
 	})
+
 	sorted = slices.CompactFunc(list, func(a, b Service) bool { return a.ID == b.ID })
 	if over = len(sorted) - MaxChecked; over > 0 {
 		return sorted[:MaxChecked], over
@@ -406,7 +413,7 @@ const Buckets = 256
 // Bucket returns the bucket of a service.
 func (t TargetID) Bucket() uint8 { return uint8(t >> 56) }
 
-// HostID returns the ID under which Facts.Flaws has a host that is a fallback, and so has no service.
+// HostID returns the key in Facts.Flaws for a fallback host. Such a host has no service, and so no other ID.
 func HostID(host string) TargetID { return hostID(host, "", 0) }
 
 func hostID(host, request string, least int) TargetID {
@@ -418,6 +425,7 @@ func (n *Network) hostService(host, check string, least int) Service {
 	if check == "" || least < 2 {
 		least = 0
 	}
+
 	t := Target{
 		ID:     hostID(host, n.requestOf(check), least),
 		Uplink: n.uplinkOf(endpoint{host: host}),

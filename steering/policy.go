@@ -16,10 +16,10 @@ import (
 // Policy is a _steer record: how to choose among the colos of a name. It belongs to one network and is immutable.
 //
 //	policy     the colo that answers
-//	nearest    the nearest to the client, by the chart of choose.go
-//	failover   the first of order=, by the chart
-//	weighted   a colo by a hash of the client's prefix, as often as its weight says; if it does not fit the row, the next colo
-//	           by the same hash
+//	nearest    the nearest to the client, by the chart in choose.go
+//	failover   the first in order=, by the chart
+//	weighted   a colo drawn by a hash of the client's prefix, in proportion to its weight; if it does not fit the row
+//	           of the chart, the next colo by the same hash
 //	spread     as for weighted, with equal weights
 //	all        all colos that fit the row that applies
 //	none       all colos, whatever the verdicts: the addresses are given as written in the zone
@@ -28,11 +28,11 @@ import (
 // moves only its own clients, and a new weight moves as few clients as possible (weighted rendezvous hashing).
 type Policy struct {
 	Kind     PolicyKind
-	TTL      TTL          // limits that replace those of the configuration; 0: not replaced
+	TTL      TTL          // replaces the limits in the configuration; a limit of 0 replaces nothing
 	Count    int          // number of addresses in an answer, from several colos if necessary; 0: all of one colo
-	Spare    Spare        // an address behind another upstream, before anything fails
+	Spare    Spare        // adds an address behind another upstream, before anything fails
 	Check    string       // name or URL of the check that probes the addresses; "": probe only their uplinks
-	Min      int          // healthy addresses that a place needs in order to count; 0: one
+	Min      int          // healthy addresses that a locality needs in order to count; 0: one
 	Manual   bool         // clients do not return by themselves after a failover
 	Closed   bool         // if no colo fits row 1 or 2, give no address
 	Fallback []netip.Addr // addresses to give if no colo fits row 1 or 2
@@ -51,16 +51,16 @@ type Policy struct {
 	pins          []pin // sorted
 	pinTargets    []pinTarget
 	pinnedOnly    []bool // by ColoIndex: colos that only pinned clients get; nil: none
-	pinned        Traits // of clients, on which the pins depend
+	pinned        Traits // the traits of clients that the pins depend on
 	pinsContinent bool
 
 	colos        int                         // number of colos in the network
 	whyByAddress string                      // see findWhyByAddress; "": the policy chooses only among colos
-	escapes      bool                        // it has ;; for a semicolon
-	byURL        *urlCheck                   // nil: check= is no URL
-	named        []endpoint                  // those that stand for themselves; their ColoIndex comes after those of colos
-	unchecked    []endpoint                  // those that the check leaves out
-	weightOf     map[endpoint]float64        // among those of a place
+	escapes      bool                        // Text has ;; for a semicolon
+	byURL        *urlCheck                   // nil: check= is not a URL
+	named        []endpoint                  // endpoints with their own ColoIndex, numbered after the colos
+	unchecked    []endpoint                  // endpoints that the check does not probe
+	weightOf     map[endpoint]float64        // weight of an endpoint within its locality
 	only         map[endpoint][]netip.Prefix // senders that may get an endpoint
 	servers      [][2]netip.Addr             // the IPv4 and IPv6 addresses that + joins
 	lists        [][]netip.Addr              // the addresses in order= and in weight=, as written; nil: it has neither
@@ -82,12 +82,27 @@ const (
 	PolicyNone
 )
 
-var policyNames = [...]string{PolicyNearest: "nearest", PolicyFailover: "failover", PolicyWeighted: "weighted",
-	PolicySpread: "spread", PolicyAll: "all", PolicyNone: "none"}
+var policyNames = [...]string{
+	PolicyNearest:  "nearest",
+	PolicyFailover: "failover",
+	PolicyWeighted: "weighted",
+	PolicySpread:   "spread",
+	PolicyAll:      "all",
+	PolicyNone:     "none",
+}
 
 func (k PolicyKind) String() string { return policyNames[k] }
 
-// ByAddress reports whether the policy steers single addresses, also outside all colos.
+// ByAddress reports whether the policy steers single addresses, which may be outside all colos. Such a policy extends
+// the choice among colos, and uses the same chart:
+//
+//   - Each address has its own run, service and verdict.
+//   - An address gets its own ColoIndex, after those of the network, if it is outside all colos or the policy names
+//     it. So the chart treats it like a colo.
+//   - The addresses of one colo form a locality. So do addresses outside all colos that have the same location.
+//
+// Before the chart applies, Reach.Prepare marks the addresses that must not count. Afterwards, Reach.narrow picks among
+// the addresses of the chosen locality.
 func (p *Policy) ByAddress() bool { return p != nil && p.whyByAddress != "" }
 
 // WhyByAddress returns why the policy steers single addresses, such as "it has min=", or "" if it does not.
@@ -117,7 +132,7 @@ func (p *Policy) Release() int {
 	return 3
 }
 
-// addressesOf returns the addresses that stand for themselves among some colos.
+// addressesOf returns the addresses in a list of colos, that is, the entries that stand for a single address.
 func (p *Policy) addressesOf(colos []ColoIndex) (list []netip.Addr) {
 	for _, c := range colos {
 		if at := int(c) - p.colos; at >= 0 && at < len(p.named) && p.named[at].host == "" {
@@ -135,13 +150,14 @@ func (p *Policy) Addresses() (list []netip.Addr) {
 			list = append(list, e.addr)
 		}
 	}
+
 	slices.SortFunc(list, netip.Addr.Compare)
 	return slices.Compact(list)
 }
 
-// Concerns reports whether a policy that steers by address also does so for an RRset below its own name. all has the
-// IPv4 and IPv6 addresses of that RRset's owner. So a policy at the apex leaves the name servers and mail servers
-// alone. The first row that fits applies:
+// Concerns reports whether a policy that steers by address also steers an RRset below the policy's own name. addrs are
+// the addresses of the RRset, and all are the IPv4 and IPv6 addresses of its name. The rules keep a policy at the apex
+// from steering name servers and mail servers. The first row that fits applies:
 //
 //	the RRset                                                                  is steered
 //	has an address of only=                                                    yes
@@ -153,18 +169,18 @@ func (p *Policy) Concerns(n *Network, addrs, all []netip.Addr) bool {
 		u := n.UplinkOf(addr)
 		return slices.Contains(p.named, endpointOf(addr)) || u != NoUplink && p.Uses(n.coloOf[u])
 	}
+
 	return slices.ContainsFunc(addrs, p.Hides) ||
 		(!p.listed || slices.ContainsFunc(all, used)) && (len(addrs) > 1 || p.hasFallback())
 }
 
-// Hides reports whether only= keeps an address from some clients.
+// Hides reports whether only= hides an address from some clients.
 func (p *Policy) Hides(addr netip.Addr) bool { return p != nil && p.only[endpointOf(addr)] != nil }
 
 // Uses reports whether the policy uses a colo.
 func (p *Policy) Uses(c ColoIndex) bool { return p == nil || p.uses == nil || p.uses[c] }
 
-// Named returns the colos to which the policy sends clients by name: those in order=, weight=, colos= and pins. A colo
-// may be there several times.
+// Named returns the colos that the policy names in order=, weight=, colos= and pins. The list may have duplicates.
 func (p *Policy) Named() (colos []ColoIndex) {
 	for c, used := range p.uses {
 		if used && p.listed {
@@ -174,6 +190,7 @@ func (p *Policy) Named() (colos []ColoIndex) {
 	for _, target := range p.pinTargets {
 		colos = append(colos, target.colos...)
 	}
+
 	return slices.DeleteFunc(colos, func(c ColoIndex) bool { return int(c) >= p.colos })
 }
 
@@ -182,7 +199,8 @@ func (p *Policy) hasFallback() bool {
 	return p != nil && (p.Closed || len(p.Fallback) > 0 || p.FallbackName != nil)
 }
 
-// HasHosts reports whether the policy has hosts=. It then steers a CNAME or an ALIAS, and no A or AAAA records.
+// HasHosts reports whether the policy has hosts=. Such a policy steers a CNAME or an ALIAS instead of A and AAAA
+// records.
 func (p *Policy) HasHosts() bool { return p != nil && p.hosts != nil }
 
 // Hosts returns the host names and the addresses in hosts=, each in the order of the list.
@@ -197,7 +215,12 @@ func (p *Policy) Hosts() (names []string, addrs []netip.Addr) {
 	return names, addrs
 }
 
-// checkFor returns the name of the policy's check for a steered name.
+// checkFor returns the name of the policy's check for a steered name. If the check is a URL, its name is the full URL,
+// followed by expect= and interval=:
+//
+//	https://www.example.com/healthz expect="ok" interval=10s
+//
+// So a Target contains everything that a node needs to probe it.
 func (p *Policy) checkFor(name string) string {
 	c := p.byURL
 	if c == nil {
@@ -222,8 +245,8 @@ func (p *Policy) checkFor(name string) string {
 	return text
 }
 
-// hostOf returns the nearest name at or above a name that can be the host of a URL. For *.example.com, it is
-// example.com.
+// hostOf removes labels from the left of a name until the rest is valid as the host of a URL. For example,
+// *.example.com becomes example.com.
 func hostOf(name string) string {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))
 	odd := strings.LastIndexFunc(name, func(r rune) bool {
@@ -237,20 +260,15 @@ func hostOf(name string) string {
 	return above
 }
 
-// A zone can write a check as a URL. Its name is then the URL in full, with expect= and interval= after it:
-//
-//	https://www.example.com/healthz expect="ok" interval=10s
-//
-// So a Target carries all that a node needs to probe it.
-
-// urlCheck is the check= of a policy that is a URL.
+// urlCheck is a check that a policy writes as a URL.
 type urlCheck struct {
-	url      url.URL // without a host name, the steered name counts
+	url      url.URL // if it has no host, the steered name is used
 	expect   string
 	interval time.Duration // 0: the default
 }
 
-// serverName returns the same name for addresses that + joins, so that a client draws one server in both families.
+// serverName returns the name that is hashed for the weighted draw. Addresses that + joins get the same name, so that a
+// client draws the same server in both families.
 func (p *Policy) serverName(e endpoint) string {
 	for _, server := range p.servers {
 		if server[1] == e.addr {
@@ -260,7 +278,7 @@ func (p *Policy) serverName(e endpoint) string {
 	return e.String()
 }
 
-// limitTTL replaces the given limits by those that the policy sets.
+// limitTTL returns the given limits, overridden by any that the policy sets.
 func (p *Policy) limitTTL(by TTL) TTL {
 	if p != nil && p.TTL.Max > 0 {
 		by.Max = p.TTL.Max
@@ -295,10 +313,8 @@ func (t TTL) Of(record uint32, settled bool) uint32 {
 	return min(record, t.Min, t.Max)
 }
 
-// A spare is an address behind another upstream that a client gets before anything fails. This file prepares spare=
-// when zones are loaded, and spare_choice.go applies it to a choice.
-
-// Spare is the value of spare=.
+// Spare is the value of spare=. A spare is an address behind another upstream, which a client gets before anything
+// fails.
 type Spare uint8
 
 // The kinds of spares.
@@ -308,7 +324,7 @@ const (
 	SpareFamily       // A and AAAA through different upstreams
 )
 
-// most returns how many addresses an answer takes from one side of a pair.
+// most returns the maximum number of addresses that an answer takes from one side of a sparePair.
 func (s Spare) most() int {
 	if s == SpareNear {
 		return 1
@@ -316,25 +332,15 @@ func (s Spare) most() int {
 	return MaxCount
 }
 
-// A policy that uses any of the settings for single addresses steers by address (see Policy.ByAddress). It extends the
-// choice among colos, and has the same chart:
-//
-//   - Each address has a run and a service of its own, and so a verdict of its own.
-//   - An address outside all colos, or one that the policy names, gets a ColoIndex beyond those of the network. So the
-//     chart orders it like a colo.
-//   - The addresses of one colo are one place. So are addresses outside all colos that have the same location.
-//
-// Prepare removes the addresses that must not count before the chart applies, and narrow, in place_choice.go,
-// picks among the addresses of the chosen place.
-
-// MaxAddresses is the limit of addresses in an RRset that is steered by address. Further ones are never given.
+// MaxAddresses is the maximum number of addresses in an RRset that is steered by address. Further addresses are never
+// in an answer.
 const MaxAddresses = 128
 
 // MaxCount is the largest value of count=.
 const MaxCount = 8
 
-// pin gives some clients certain colos first. It is small, because a policy may have one for each country, and
-// thousands of zones may have the policy.
+// pin makes some clients try certain colos first. The struct is kept small, because a policy may have a pin for each
+// country, and thousands of zones may have that policy.
 type pin struct {
 	of     pinned
 	target uint16 // position in pinTargets
@@ -379,7 +385,8 @@ func (p *Policy) pinIndex(from Origin) int {
 		return -1
 	}
 
-	for _, by := range [...]pinned{{asn: from.ASN}, {country: from.Country, state: from.State}, {country: from.Country}} {
+	candidates := [...]pinned{{asn: from.ASN}, {country: from.Country, state: from.State}, {country: from.Country}}
+	for _, by := range candidates {
 		if by == (pinned{}) {
 			continue
 		}
@@ -387,8 +394,10 @@ func (p *Policy) pinIndex(from Origin) int {
 			return at
 		}
 	}
+
 	if p.pinsContinent {
-		if at, found := slices.BinarySearchFunc(p.pins, pinned{continent: from.Country.continent()}, comparePins); found {
+		by := pinned{continent: from.Country.continent()}
+		if at, found := slices.BinarySearchFunc(p.pins, by, comparePins); found {
 			return at
 		}
 	}

@@ -20,10 +20,10 @@ const steerVersion = "v=steer1"
 // maxWeight is the highest weight of a colo.
 const maxWeight = 1_000_000
 
-// standbyWeight stands for a weight of 0. It is so small that it loses every draw, except among standbys.
+// standbyWeight replaces a weight of 0. It is so small that a standby loses the draw against every other weight.
 const standbyWeight = 1e-100
 
-// policyParser contains a policy while it is parsed.
+// policyParser holds the state while a policy is parsed.
 type policyParser struct {
 	*Policy
 	network      Network
@@ -37,9 +37,9 @@ type policyParser struct {
 	notOption    []ColoIndex // colos in not=
 }
 
-// ParsePolicy parses a policy such as "v=steer1; policy=failover; order=ams,iad". For an unknown field or value, the error has a
-// Hint. If there is no network, or it has no colos, ParsePolicy only checks the syntax of a policy that needs colos,
-// and returns nil.
+// ParsePolicy parses a policy such as "v=steer1; policy=failover; order=ams,iad". For an unknown field or value, the
+// error has a Hint. If the policy needs colos, but n is nil or has none, ParsePolicy only checks the syntax and returns
+// nil.
 func ParsePolicy(text string, n *Network) (*Policy, error) {
 	shared := unique.Make(text)
 	text = shared.Value()
@@ -47,6 +47,7 @@ func ParsePolicy(text string, n *Network) (*Policy, error) {
 	if strings.TrimSpace(parts[0]) != steerVersion {
 		return nil, fmt.Errorf("must begin with %s, not %q", steerVersion, util.Cut(strings.TrimSpace(parts[0])))
 	}
+
 	p := &policyParser{Policy: &Policy{Text: text, shared: shared}, seen: map[string]bool{}, check: &urlCheck{}}
 	if n != nil {
 		p.network = *n
@@ -56,6 +57,7 @@ func ParsePolicy(text string, n *Network) (*Policy, error) {
 			return nil, err
 		}
 	}
+
 	if err := p.completeHosts(); err != nil {
 		return nil, err
 	}
@@ -72,6 +74,7 @@ func ParsePolicy(text string, n *Network) (*Policy, error) {
 			return nil, err
 		}
 	}
+
 	p.bind()
 	if p.uses != nil && !slices.Contains(p.uses, true) && !p.ByAddress() {
 		return nil, fmt.Errorf("the policy excludes all colos")
@@ -80,8 +83,8 @@ func ParsePolicy(text string, n *Network) (*Policy, error) {
 	return p.Policy, nil
 }
 
-// joinEscaped joins the parts of a URL or an expected text in which two semicolons stand for one. Before the name of a
-// setting, they are a typing error instead.
+// joinEscaped undoes the split at ";;" in a check URL or an expected text, where two semicolons stand for one. If the
+// name of a setting follows them, it treats them as a typing error and does not join.
 func (p *policyParser) joinEscaped(parts []string) (joined []string) {
 	nameOf := func(part string) string {
 		name, _, _ := strings.Cut(part, "=")
@@ -101,8 +104,9 @@ func (p *policyParser) joinEscaped(parts []string) (joined []string) {
 	return joined
 }
 
-// findWhyByAddress decides whether a policy steers each address on its own, and says why in the user's words. Any other
-// policy chooses only among colos, and leaves out the addresses outside them. The first row that fits applies:
+// findWhyByAddress decides whether a policy steers each address on its own, and returns the reason as text for the
+// user. Any other policy chooses only among colos, and leaves out addresses outside them. The first row that fits
+// applies:
 //
 //	the policy                                            steers by address
 //	has hosts=, min=, return= or continent=               yes
@@ -114,7 +118,7 @@ func (p *policyParser) joinEscaped(parts []string) (joined []string) {
 //	has a named check, and there are no colos             yes, unless it names a colo
 //	any other                                             no
 //
-// These are the features that release 0.2 lacks. So each policy that it accepts keeps its meaning.
+// Release 0.2 has none of these features. So every policy that is valid in 0.2 keeps its meaning.
 func (p *policyParser) findWhyByAddress() string {
 	for _, name := range []string{"hosts", "min", "return", "continent"} {
 		if p.seen[name] {
@@ -140,7 +144,7 @@ func (p *policyParser) findWhyByAddress() string {
 	return ""
 }
 
-// fieldsInOrder returns the fields without spaces around them, hosts= first, because others refer to it.
+// fieldsInOrder trims the spaces around the fields. It moves hosts= to the front, because other fields refer to it.
 func fieldsInOrder(parts []string) (fields []string) {
 	for i, part := range parts {
 		part = strings.TrimSpace(part)
@@ -156,7 +160,7 @@ func fieldsInOrder(parts []string) (fields []string) {
 }
 
 // worksWithoutColos reports whether a policy has an effect in a network without colos. A policy that was written for
-// colos has none, and is no error: the zone may come from a server that has them.
+// colos has no effect. That is not an error, because the zone may come from a server that has colos.
 func (p *policyParser) worksWithoutColos(configured bool) (bool, error) {
 	_, knownCheck := p.network.checks[p.Check]
 	switch {
@@ -251,6 +255,7 @@ func (p *policyParser) bind() {
 	if p.Kind == PolicyWeighted {
 		p.weighAddresses()
 	}
+
 	all := len(p.network.colos) + len(p.named)
 	use := func(list []ColoIndex) {
 		p.uses = make([]bool, all)
@@ -258,6 +263,7 @@ func (p *policyParser) bind() {
 			p.uses[c] = true
 		}
 	}
+
 	switch {
 	case p.seen["order"]:
 		use(p.orderOption)
@@ -280,9 +286,11 @@ func (p *policyParser) bind() {
 		}
 	}
 	p.listed = p.uses != nil && !p.seen["not"]
+
 	if p.Kind != PolicyWeighted && p.Kind != PolicySpread {
 		return
 	}
+
 	p.weight, p.salt = make([]float64, all), make([]uint64, all)
 	for c := range all {
 		p.weight[c] = 1
@@ -307,6 +315,7 @@ func (p *policyParser) markPinnedOnly() {
 	if p.uses == nil {
 		return
 	}
+
 	for _, o := range p.pinTargets {
 		for _, c := range o.colos {
 			if p.uses[c] {
@@ -318,6 +327,7 @@ func (p *policyParser) markPinnedOnly() {
 			p.pinnedOnly[c] = true
 		}
 	}
+
 	for c, pinned := range p.pinnedOnly {
 		p.uses[c] = p.uses[c] || pinned
 	}
@@ -348,7 +358,7 @@ func (p *policyParser) checkAddressFields() error {
 	return nil
 }
 
-// checkSpare refuses the fields that select the addresses of an answer in another way.
+// checkSpare refuses spare= together with other fields that select the addresses of an answer.
 func (p *policyParser) checkSpare() error {
 	switch {
 	case p.Spare == SpareNone:
@@ -357,12 +367,13 @@ func (p *policyParser) checkSpare() error {
 	case p.seen["hosts"]:
 		return errors.New("spare= cannot be used with hosts=: an answer has only one host")
 	case len(p.weightOf) > 0:
-		return errors.New("spare= cannot be used with weights of addresses, which draw one address: weigh colos instead")
+		return errors.New("spare= cannot be used with weights of addresses, which draw one address: " +
+			"weigh colos instead")
 	}
 	return nil
 }
 
-// completeHosts gives a failover without order= the order of hosts=, and checks that the other fields fit.
+// completeHosts checks that count= fits hosts=. If a failover has no order=, it uses the order of hosts=.
 func (p *policyParser) completeHosts() error {
 	if p.hosts == nil {
 		return nil
@@ -377,7 +388,7 @@ func (p *policyParser) completeHosts() error {
 	return nil
 }
 
-// weighAddresses lets addresses with a weight stand for themselves, unless their colo has a weight.
+// weighAddresses gives each address with a weight its own ColoIndex, unless its colo has a weight.
 func (p *policyParser) weighAddresses() {
 	for _, e := range slices.SortedFunc(maps.Keys(p.weightOf), endpoint.compare) {
 		if u := p.network.uplinkOf(e); u == NoUplink || p.coloWeights[p.network.coloOf[u]] == 0 {

@@ -29,7 +29,7 @@ var (
 	unlistedKinds = []PolicyKind{PolicyNearest, PolicySpread, PolicyAll} // no order= or weight= names their colos
 )
 
-// policySettings may follow the version in any order, each at most once.
+// policySettings lists all settings. They may follow the version in any order, each at most once.
 var policySettings = []policySetting{
 	{"policy", (*policyParser).parsePolicy, nil, "failover",
 		"how to choose among the healthy targets: see [Policies](#policies). The default is `nearest`"},
@@ -89,7 +89,8 @@ var policySettings = []policySetting{
 
 // namedCheckKeys are the keys that users may try in a policy, but that only a named check has.
 var namedCheckKeys = []string{
-	"command", "fall", "headers", "host", "path", "port", "qtype", "rise", "slow", "status", "timeout", "type", "verify",
+	"command", "fall", "headers", "host", "path", "port", "qtype",
+	"rise", "slow", "status", "timeout", "type", "verify",
 }
 
 // findSetting returns the setting with a name, or nil.
@@ -120,6 +121,7 @@ func (p *policyParser) parseOrder(value string) (err error) {
 		}
 		words = append(words, server...)
 	}
+
 	p.orderOption, err = p.parseColoList(strings.Join(words, ","), ",")
 	return err
 }
@@ -149,7 +151,8 @@ func (p *policyParser) parseColoList(value, between string) (list []ColoIndex, e
 	return list, nil
 }
 
-// findColo returns the index of a colo, an address or a host. A colo of that name comes first.
+// findColo returns the ColoIndex of a colo, an address or a host. If a name could be either a colo or a host, the colo
+// wins.
 func (p *policyParser) findColo(name string) (ColoIndex, error) {
 	if c, ok := p.network.Colo(name); ok {
 		return c, nil
@@ -166,6 +169,7 @@ func (p *policyParser) findColo(name string) (ColoIndex, error) {
 		p.unknownColos = util.AppendNew(p.unknownColos, name)
 		return unusedColo - ColoIndex(slices.Index(p.unknownColos, name)), nil
 	}
+
 	names := util.Map(p.network.colos, func(colo Colo) string { return colo.Name })
 	return 0, fmt.Errorf("unknown colo %q%s", util.Cut(name), util.Hint(name, names))
 }
@@ -179,6 +183,7 @@ func (p *policyParser) parseWeight(value string) error {
 		if at < 0 || strings.HasSuffix(pair, "]") {
 			return fmt.Errorf("%q must be COLO:WEIGHT or ADDRESS:WEIGHT", util.Cut(pair))
 		}
+
 		server, err := p.parseServer(pair[:at])
 		for i := 0; i < len(server) && err == nil; i++ {
 			err = p.addWeight(server[i], pair[at+1:])
@@ -244,13 +249,15 @@ func (p *policyParser) parseCheck(value string) error {
 	if err := checkName("check", value); err != nil {
 		return err
 	}
+
 	if _, known := p.network.checks[value]; known || len(p.network.colos) == 0 {
 		return nil
 	}
 	if len(p.network.checks) == 0 {
 		return fmt.Errorf("unknown check %q: the configuration has no checks", util.Cut(value))
 	}
-	return fmt.Errorf("unknown check %q%s", util.Cut(value), util.Hint(value, slices.Sorted(maps.Keys(p.network.checks))))
+	known := slices.Sorted(maps.Keys(p.network.checks))
+	return fmt.Errorf("unknown check %q%s", util.Cut(value), util.Hint(value, known))
 }
 
 func (p *policyParser) parseTTL(value string) error {
@@ -262,12 +269,14 @@ func (p *policyParser) parseTTL(value string) error {
 		if bound.to == &p.TTL.Min && !both {
 			continue
 		}
+
 		seconds, err := strconv.ParseUint(bound.text, 10, 31)
 		if err != nil || seconds == 0 {
 			return fmt.Errorf("must be MAX or MAX/MIN in seconds (example: 30/5)")
 		}
 		*bound.to = uint32(seconds)
 	}
+
 	if p.TTL.Min > p.TTL.Max {
 		return fmt.Errorf("MIN is higher than MAX")
 	}
@@ -298,8 +307,10 @@ func (p *policyParser) parseFallback(value string) error {
 			p.FallbackName, p.fallbackHost = name, strings.ToLower(strings.TrimSuffix(text, "."))
 			continue
 		}
+
 		if u := p.network.UplinkOf(addr); u != NoUplink {
-			return fmt.Errorf("%s is in %s: fallback addresses must be outside all uplinks", addr, p.network.UplinkName(u))
+			return fmt.Errorf("%s is in %s: fallback addresses must be outside all uplinks",
+				addr, p.network.UplinkName(u))
 		}
 		addr = addr.Unmap()
 		switch {
@@ -310,6 +321,7 @@ func (p *policyParser) parseFallback(value string) error {
 		}
 		p.Fallback = append(p.Fallback, addr)
 	}
+
 	if p.FallbackName != nil && strings.Contains(value, ",") {
 		return fmt.Errorf("must be addresses or a single name")
 	}
@@ -367,15 +379,17 @@ func (p *policyParser) parsePins(value, form string, origin func(string) (pinned
 		if err != nil {
 			return err
 		}
+
 		order, known := orders[colos]
 		if !known {
 			first, err := p.parseColoList(colos, "+")
 			if err != nil {
 				return err
 			}
-			order = uint16(len(p.pinTargets)) // fits into 16 bits, because a TXT record is too short for more pins
+			order = uint16(len(p.pinTargets)) // fits into 16 bits: a TXT record cannot hold more pins
 			orders[colos], p.pinTargets = order, append(p.pinTargets, pinTarget{colos, first})
 		}
+
 		at, twice := slices.BinarySearchFunc(p.pins, of, comparePins)
 		if twice {
 			return fmt.Errorf("%s is listed twice", word)
@@ -425,7 +439,7 @@ func (p *policyParser) parseListed(word string) (e endpoint, err error) {
 	return e, err
 }
 
-// namesEndpoint reports whether a word that is no colo was meant as an address or a host.
+// namesEndpoint reports whether a word was meant as an address or a host. The caller has ruled out a colo.
 func (p *policyParser) namesEndpoint(word string) bool {
 	return looksLikeAddress(word) || strings.Contains(word, ".") && (p.hosts != nil || strings.HasSuffix(word, "."))
 }
@@ -447,14 +461,13 @@ func (p *policyParser) parseEndpoint(word string) (endpoint, error) {
 	return e, err
 }
 
-// The fields of a policy that concern single addresses.
-
 // looksLikeAddress reports whether a word was meant as an address, so that an error can say what is wrong with it.
 func looksLikeAddress(word string) bool {
 	return strings.ContainsAny(word, "[:") || strings.Count(word, ".") >= 2 && strings.Trim(word, "0123456789./") == ""
 }
 
-// parseAddress parses an IPv4 address, or an IPv6 address in brackets. Without them, a colon would be ambiguous.
+// parseAddress parses an IPv4 address, or an IPv6 address in brackets. Without brackets, its colons could be mistaken
+// for separators.
 func (p *policyParser) parseAddress(word string) (netip.Addr, error) {
 	bare := strings.TrimSuffix(strings.TrimPrefix(word, "["), "]")
 	addr, err := netip.ParseAddr(bare)
@@ -467,7 +480,7 @@ func (p *policyParser) parseAddress(word string) (netip.Addr, error) {
 	return addr.Unmap(), nil
 }
 
-// parseServer returns the words of an entry of order= or weight=, and notes the addresses that it joins with +.
+// parseServer splits an entry of order= or weight= at +. If the entry joins two addresses, it adds them to p.servers.
 func (p *policyParser) parseServer(entry string) (words []string, err error) {
 	if !strings.Contains(entry, "+") {
 		return []string{entry}, nil
@@ -483,12 +496,14 @@ func (p *policyParser) parseServer(entry string) (words []string, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("+ joins the addresses of one server: %w", err)
 		}
+
 		f := 0
 		if addr.Is6() {
 			f = 1
 		}
 		if server[f].IsValid() {
-			return nil, fmt.Errorf("+ joins one IPv4 and one IPv6 address: put a comma between %s and %s", server[f], addr)
+			return nil, fmt.Errorf("+ joins one IPv4 and one IPv6 address: put a comma between %s and %s",
+				server[f], addr)
 		}
 		server[f] = addr
 	}
@@ -504,7 +519,7 @@ func (p *policyParser) parseServer(entry string) (words []string, err error) {
 	return words, nil
 }
 
-// indexOf returns the index with which an address or host stands for itself among the colos.
+// indexOf returns the ColoIndex that stands for a single address or host, and assigns one if necessary.
 func (p *policyParser) indexOf(e endpoint) ColoIndex {
 	p.named = util.AppendNew(p.named, e)
 	return ColoIndex(len(p.network.colos) + slices.Index(p.named, e))
@@ -556,7 +571,8 @@ func (p *policyParser) parseUnchecked(value string) error {
 	return nil
 }
 
-// parseOnly parses who may get which addresses, such as 10.0.0.5@10.0.0.0/8+192.168.0.0/16,10.0.0.6@10.0.0.0/8.
+// parseOnly parses which senders may get which addresses, such as
+// 10.0.0.5@10.0.0.0/8+192.168.0.0/16,10.0.0.6@10.0.0.0/8.
 func (p *policyParser) parseOnly(value string) error {
 	p.only = map[endpoint][]netip.Prefix{}
 	for rule := range strings.SplitSeq(value, ",") {

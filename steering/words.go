@@ -6,7 +6,7 @@ import (
 	"leeward/internal/util"
 )
 
-// Clock formats a time of day in UTC, with the date if it is a day ago or more.
+// Clock formats t as a time of day in UTC. It adds the date if t is far from now.
 func Clock(t, now time.Time) string { return util.Clock(t, now) }
 
 // MostQuoted is the maximum number of octets of a word that an error quotes.
@@ -15,10 +15,10 @@ const MostQuoted = util.MostQuoted
 // Cut shortens a word for an error message to MostQuoted octets and "…".
 func Cut(word string) string { return util.Cut(word) }
 
-// NearestName returns the name with the fewest edits from word. Of several, it returns the first, and without names "".
+// NearestName returns the name with the fewest edits from word, or "" if there are no names. In a tie, the first wins.
 func NearestName(word string, names []string) string { return util.NearestName(word, names) }
 
-// SimilarName returns the nearest of the names of which word is a near miss, or "".
+// SimilarName returns the name that word is most likely a typing error for, or "" if no name is close enough.
 func SimilarName(word string, names []string) string { return util.SimilarName(word, names) }
 
 // Hint returns the end of an error about an unknown word: the name that was probably meant, or the allowed names.
