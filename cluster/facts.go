@@ -36,7 +36,7 @@ type facts struct {
 	losses        *steering.Losses // this node's own losses
 	sentNoLosses  bool             // the last message about losses reported none, and that this node is in service
 	peers         map[string]*peer
-	overrides     overrides
+	overrides     *overrides
 	notes         notes
 	steady        monotonicClock
 	clockChecked  time.Time // when checkClock was last called
@@ -56,7 +56,7 @@ func newFacts(o *Options, maxMessage int) *facts {
 		changed:     make(chan struct{}, 1),
 		network:     o.NetworkDigest,
 		peers:       map[string]*peer{},
-		overrides:   overrides{},
+		overrides:   newOverrides(),
 		steady:      newSteady(now),
 		losses:      &steering.Losses{},
 	}
@@ -101,7 +101,7 @@ func (f *facts) currentBeat(now time.Time) beat {
 	return beat{
 		Name: f.name, Incarnation: f.incarnation, Counter: f.counter, Number: f.sheet.Number,
 		Leaving: f.leaving, Large: f.large, Ready: f.inService,
-		Network: f.network, Verdicts: f.verdicts, Overrides: f.overrides.digest(), Notes: f.notes.digest(),
+		Network: f.network, Verdicts: f.verdicts, Overrides: f.overrides.digest, Notes: f.notes.digest(),
 		Key: f.key, Next: f.next, Wall: now.UnixMilli(), Zones: f.zones,
 	}
 }

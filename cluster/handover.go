@@ -109,7 +109,7 @@ func (f *facts) ownSnapshot(now time.Time) *snapshot {
 	defer f.mu.Unlock()
 	f.overrides.forget(f.clusterTime(now))
 	f.forgetNotes(now)
-	return &snapshot{Beats: []agedBeat{{Beat: f.currentBeat(now)}}, Sheets: []*steering.Sheet{f.sheet}, Overrides: f.overrides.list(), Notes: f.notes.sortedNotes()}
+	return &snapshot{Beats: []agedBeat{{Beat: f.currentBeat(now)}}, Sheets: []*steering.Sheet{f.sheet}, Overrides: f.overrides.list, Notes: f.notes.sortedNotes()}
 }
 
 // resume restores the state of the previous process of this node: incarnation, sheet, overrides and notes. It returns an error if the

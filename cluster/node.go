@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -260,9 +261,9 @@ func (n *Node) Sheets() []steering.Heard {
 // Members returns all members by name, including this node and those that left or died.
 func (n *Node) Members() []Member { return n.facts.members(n.ownAddrs(), n.now()) }
 
-// Overrides returns the newest override of each place, ordered by place, including expired overrides and tombstones. Store the list,
-// and pass it in Options at the next start.
-func (n *Node) Overrides() []steering.Override { return n.facts.listOverrides(n.now()) }
+// Overrides returns the newest override of each place, ordered by place, including expired overrides and tombstones.
+// Store the list, and pass it in Options at the next start.
+func (n *Node) Overrides() []steering.Override { return slices.Clone(n.facts.listOverrides(n.now())) }
 
 // Override issues an override: it sets Version and Issuer, and sends the override to all members. The error says why
 // the override is invalid.

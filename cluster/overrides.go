@@ -74,7 +74,19 @@ func (r *reader) override() (o steering.Override) {
 }
 
 // overrides contains the newest override of each place, including tombstones.
-type overrides map[steering.Place]steering.Override
+type overrides struct {
+	byPlace map[steering.Place]steering.Override
+
+	// Many read these, and changes are rare. So they are computed at a change.
+	list   []steering.Override // replaced, never changed
+	digest steering.Digest     // the same on all nodes that have the same overrides
+}
+
+func newOverrides(list ...steering.Override) *overrides {
+	s := &overrides{byPlace: map[steering.Place]steering.Override{}}
+	s.put(list...)
+	return s
+}
 
 // merge adds the overrides that are new or replace a present one, and returns those that it added.
 //
@@ -83,52 +95,65 @@ type overrides map[steering.Place]steering.Override
 //	none            within the limit            yes
 //	same place      replaces it                 yes
 //	same place      does not replace it         no
-func (s overrides) merge(list []steering.Override, now time.Time) (taken []steering.Override) {
+func (s *overrides) merge(list []steering.Override, now time.Time) (taken []steering.Override) {
 	for _, o := range list {
-		old, ok := s[o.Place]
-		if o.Forgettable(now) || ok && !o.Beats(old) || !ok && len(s) >= maxOverrides {
+		old, ok := s.byPlace[o.Place]
+		if o.Forgettable(now) || ok && !o.Beats(old) || !ok && len(s.byPlace) >= maxOverrides {
 			continue
 		}
-		s[o.Place] = o
+		s.byPlace[o.Place] = o
 		taken = append(taken, o)
+	}
+
+	if len(taken) > 0 {
+		s.sort()
 	}
 	return taken
 }
 
-func (s overrides) forget(now time.Time) {
-	maps.DeleteFunc(s, func(_ steering.Place, o steering.Override) bool { return o.Forgettable(now) })
+func (s *overrides) put(list ...steering.Override) {
+	for _, o := range list {
+		s.byPlace[o.Place] = o
+	}
+	s.sort()
 }
 
-// list returns the overrides, ordered by place as it is stored, so that the digest is that of earlier releases.
-func (s overrides) list() []steering.Override {
-	byStored := make(map[string]steering.Override, len(s))
-	for place, o := range s {
+func (s *overrides) forget(now time.Time) {
+	for _, o := range s.list {
+		if o.Forgettable(now) {
+			delete(s.byPlace, o.Place)
+		}
+	}
+	if len(s.byPlace) < len(s.list) {
+		s.sort()
+	}
+}
+
+// sort computes the list and the digest. It orders by place as it is stored, so that the digest is that of earlier
+// releases.
+func (s *overrides) sort() {
+	byStored := make(map[string]steering.Override, len(s.byPlace))
+	for place, o := range s.byPlace {
 		byStored[place.Stored()] = o
 	}
 
 	var list []steering.Override
-	for _, stored := range slices.Sorted(maps.Keys(byStored)) {
-		list = append(list, byStored[stored])
-	}
-	return list
-}
-
-// digest returns the same value on all nodes that have the same overrides.
-func (s overrides) digest() steering.Digest {
 	h := sha256.New()
-	for _, o := range s.list() {
-		fmt.Fprintf(h, "%q %d %q\n", o.Place.Stored(), o.Version, o.Issuer)
+	for _, stored := range slices.Sorted(maps.Keys(byStored)) {
+		o := byStored[stored]
+		list = append(list, o)
+		fmt.Fprintf(h, "%q %d %q\n", stored, o.Version, o.Issuer)
 	}
-	return steering.Digest(h.Sum(nil)[:8])
+	s.list, s.digest = slices.Clip(list), steering.Digest(h.Sum(nil)[:8])
 }
 
 // issue completes a new override of this node, so that it replaces the present one for the same place.
-func (s overrides) issue(o steering.Override, issuer string, now time.Time) (steering.Override, error) {
+func (s *overrides) issue(o steering.Override, issuer string, now time.Time) (steering.Override, error) {
 	place, err := steering.ParsePlace(string(o.Place))
 	if err != nil {
 		return o, err
 	}
-	old, ok := s[place]
+	old, ok := s.byPlace[place]
 	switch {
 	case o.Action != steering.Drain && o.Action != steering.Undrain:
 		return o, fmt.Errorf("unknown action %q: must be drain or undrain", o.Action)
@@ -138,7 +163,7 @@ func (s overrides) issue(o steering.Override, issuer string, now time.Time) (ste
 		return o, fmt.Errorf("the issuer's name has more than %d octets", maxBy)
 	case len(o.Reason) > maxReason:
 		return o, fmt.Errorf("the reason has more than %d octets", maxReason)
-	case !ok && len(s) >= maxOverrides:
+	case !ok && len(s.byPlace) >= maxOverrides:
 		return o, fmt.Errorf("the limit of %d overrides is reached", maxOverrides)
 	case old.Version >= maxRevision:
 		return o, fmt.Errorf("%s cannot be overridden again: its version has reached the maximum", place)
@@ -177,7 +202,7 @@ func (f *facts) issueOverride(o steering.Override, now time.Time) (steering.Over
 	if err != nil {
 		return o, err
 	}
-	f.overrides[o.Place] = o
+	f.overrides.put(o)
 	f.poke()
 	return o, nil
 }
@@ -186,5 +211,5 @@ func (f *facts) listOverrides(now time.Time) []steering.Override {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.overrides.forget(f.clusterTime(now))
-	return f.overrides.list()
+	return f.overrides.list
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -12,10 +13,10 @@ import (
 func TestMergeOverrides(t *testing.T) {
 	now := time.Now()
 	const year = 365 * 24 * time.Hour
-	full := overrides{}
+	full := newOverrides()
 	for i := range maxOverrides {
 		place := steering.Place("colo:" + strings.Repeat("x", i+1))
-		full[place] = steering.Override{Place: place, Version: 1}
+		full.byPlace[place] = steering.Override{Place: place, Version: 1}
 	}
 	drain := func(version uint64, issuer string) steering.Override {
 		return steering.Override{Place: "colo:ams", Action: steering.Drain, Version: version, Issuer: issuer, Issued: now}
@@ -24,17 +25,17 @@ func TestMergeOverrides(t *testing.T) {
 	ended.Until = now.Add(-year)
 	for _, c := range []struct {
 		name     string
-		present  overrides
+		present  *overrides
 		newcomer steering.Override
 		taken    bool
 	}{
-		{"to be forgotten", overrides{}, ended, false},
-		{"none there", overrides{}, drain(1, "a"), true},
+		{"to be forgotten", newOverrides(), ended, false},
+		{"none there", newOverrides(), drain(1, "a"), true},
 		{"none there, at the limit", full, drain(1, "a"), false},
-		{"beats by version", overrides{"colo:ams": drain(1, "b")}, drain(2, "a"), true},
-		{"beats by issuer", overrides{"colo:ams": drain(1, "a")}, drain(1, "b"), true},
-		{"the same", overrides{"colo:ams": drain(1, "a")}, drain(1, "a"), false},
-		{"beaten", overrides{"colo:ams": drain(2, "a")}, drain(1, "b"), false},
+		{"beats by version", newOverrides(drain(1, "b")), drain(2, "a"), true},
+		{"beats by issuer", newOverrides(drain(1, "a")), drain(1, "b"), true},
+		{"the same", newOverrides(drain(1, "a")), drain(1, "a"), false},
+		{"beaten", newOverrides(drain(2, "a")), drain(1, "b"), false},
 	} {
 		if got := len(c.present.merge([]steering.Override{c.newcomer}, now)) == 1; got != c.taken {
 			t.Errorf("%s: %v", c.name, got)
@@ -53,7 +54,7 @@ func TestIssueRefuses(t *testing.T) {
 		"cannot be overridden again": {Place: "colo:iad", Action: steering.Drain},
 		"ended at":                   {Place: "colo:ams", Action: steering.Drain, Until: now.AddDate(-1, 0, 0)},
 	} {
-		s := overrides{"colo:iad": {Place: "colo:iad", Version: maxRevision}}
+		s := newOverrides(steering.Override{Place: "colo:iad", Version: maxRevision})
 		if _, err := s.issue(o, "n1", now); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", want, err)
 		}
@@ -62,8 +63,30 @@ func TestIssueRefuses(t *testing.T) {
 
 // A drain may name its upstreams in any order: issue() sorts them.
 func TestIssueIsCanonical(t *testing.T) {
-	o, err := overrides{}.issue(steering.Override{Place: "uplink:ams/b+a", Action: steering.Drain}, "n1", time.Now())
+	o, err := newOverrides().issue(steering.Override{Place: "uplink:ams/b+a", Action: steering.Drain}, "n1", time.Now())
 	if err != nil || o.Place != "uplink:ams/a+b" || o.Version < uint64(time.Now().Add(-time.Hour).Unix()) || o.Issuer != "n1" || o.Issued.IsZero() {
 		t.Errorf("%+v, %v", o, err)
+	}
+}
+
+func TestOverridesAreSortedOnlyAtAChange(t *testing.T) {
+	now, s := time.Now(), newOverrides()
+	for i := range 300 {
+		o := steering.Override{Place: steering.Place(fmt.Sprint("colo:c", i)), Action: steering.Drain}
+		o.Until = now.Add(time.Hour)
+		s.merge([]steering.Override{o}, now)
+	}
+
+	list := s.list
+	if count := testing.AllocsPerRun(10, func() { s.forget(now) }); count > 0 || &s.list[0] != &list[0] {
+		t.Errorf("without a change, the list was made again: %v allocations", count)
+	}
+
+	s.forget(now.AddDate(1, 0, 0))
+	if len(s.list) > 0 || s.digest != newOverrides().digest {
+		t.Errorf("%d overrides are left, with digest %v", len(s.list), s.digest)
+	}
+	if list[0].Place != "colo:c0" || list[299].Place != "colo:c99" {
+		t.Errorf("the earlier list now goes from %s to %s", list[0].Place, list[299].Place)
 	}
 }

@@ -80,7 +80,7 @@ func (f *facts) dueRequests(now time.Time) []addressedRequest {
 			list = append(list, of.request(putRequest(header(kindRequest), &a)))
 		}
 	}
-	if p := f.peerToAsk(now, f.overrides.digest(), &f.askedOverrides, (*peer).overrides); p != nil {
+	if p := f.peerToAsk(now, f.overrides.digest, &f.askedOverrides, (*peer).overrides); p != nil {
 		list = append(list, p.request(putRequest(header(kindRequest), &request{From: f.name})))
 	}
 	if p := f.peerToAsk(now, f.notes.digest(), &f.askedNotes, (*peer).notes); p != nil {
@@ -136,7 +136,7 @@ func (f *facts) answer(a request, now time.Time) []byte {
 	defer f.mu.Unlock()
 	if a.Origin == "" {
 		f.overrides.forget(f.clusterTime(now))
-		return putOverrides(header(kindOverridesReply), f.overrides.list())
+		return putOverrides(header(kindOverridesReply), f.overrides.list)
 	}
 	sheet := f.sheet
 	if a.Origin != f.name {
@@ -256,7 +256,7 @@ func (f *facts) snapshot(now time.Time) *snapshot {
 	defer f.mu.Unlock()
 	f.overrides.forget(f.clusterTime(now))
 	f.forgetNotes(now)
-	s := &snapshot{Overrides: f.overrides.list(), Notes: f.notes.newestNotes()}
+	s := &snapshot{Overrides: f.overrides.list, Notes: f.notes.newestNotes()}
 	s.Beats = append(s.Beats, agedBeat{Beat: f.currentBeat(now)})
 	size := 0
 	add := func(sheet *steering.Sheet) {
