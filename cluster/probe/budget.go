@@ -9,6 +9,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"leeward/steering"
 )
 
 // Strain says where a node probes services less often than their checks ask for. The zero value says nowhere.
@@ -36,6 +38,29 @@ func (p *Prober) Strain() Strain {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.strain
+}
+
+// StrainOf returns the Stretch of some services, and the Crowded that they are part of, without owners.
+func (p *Prober) StrainOf(services []steering.TargetID) (own Strain) {
+	p.mu.Lock()
+	all, watches, owners := p.strain, p.watches, p.owners
+	p.mu.Unlock()
+
+	probed := map[Crowd]bool{}
+	for _, id := range services {
+		if w := watches[id]; w != nil {
+			own.Stretch = max(own.Stretch, all.Stretched[owners[id]])
+			probed[Crowd{Addr: w.target.Addr.Unmap(), Owner: owners[id]}] = true
+		}
+	}
+
+	for _, c := range all.Crowded {
+		if probed[Crowd{Addr: c.Addr, Owner: c.Owner}] {
+			c.Owner = ""
+			own.Crowded = append(own.Crowded, c)
+		}
+	}
+	return own
 }
 
 // Stretch returns the highest factor by which this node stretches the intervals of an owner. It is 1 if the node keeps up.

@@ -1,7 +1,10 @@
 package probe
 
 import (
+	"cmp"
 	"math"
+	"net/netip"
+	"slices"
 	"time"
 
 	"leeward/steering"
@@ -41,6 +44,57 @@ type lanes struct {
 	ready   queue         // turns of lanes with a due probe, by what they have spent
 	floor   time.Duration // what the last lane had spent at its turn; an idle lane saves nothing up
 	late    map[*lane]bool
+}
+
+// chooseOwners returns in whose lane each service runs. Of several owners, it chooses the one who asks for the smallest
+// part of its share: of the processors or of the address, whichever part is larger. If any of them keeps within its
+// shares, the service therefore keeps its interval. Among those who do, it chooses the one who can need fewest sockets.
+func chooseOwners(
+	watches map[steering.TargetID]*watch, owners map[steering.TargetID][]string,
+) map[steering.TargetID]string {
+	type ownerAt struct {
+		owner string
+		addr  netip.Addr
+	}
+	cpu, rates, crowds := map[string]float64{"": 0}, map[ownerAt]float64{}, map[netip.Addr]float64{}
+	sockets := map[string]float64{}
+	for id, w := range watches {
+		list := owners[id]
+		if len(list) == 0 && w.isService() {
+			list = []string{""}
+		}
+		for _, owner := range list {
+			at, rate := ownerAt{owner, w.target.Addr.Unmap()}, 1/w.check.Interval.Seconds()
+			if rates[at] == 0 {
+				crowds[at.addr]++
+			}
+			rates[at] += rate
+			cpu[owner] += rate * w.check.price.Seconds()
+			sockets[owner] += rate * w.check.Timeout.Seconds()
+		}
+	}
+
+	// The sums have rounding errors, which must not move a service at each assignment.
+	compare := func(a, b float64) int { return cmp.Compare(float32(a), float32(b)) }
+	chosen, half := make(map[steering.TargetID]string, len(owners)), processors()/4 // of what probes get
+	for id, list := range owners {
+		w := watches[id]
+		if w == nil || len(list) == 0 {
+			continue
+		}
+
+		part := func(owner string) float64 {
+			addr, share := w.target.Addr.Unmap(), half
+			if owner != "" {
+				share /= float64(len(cpu) - 1)
+			}
+			return max(1, cpu[owner]/share, rates[ownerAt{owner, addr}]*crowds[addr]/MaxRate)
+		}
+		chosen[id] = slices.MinFunc(list, func(a, b string) int {
+			return cmp.Or(compare(part(a), part(b)), compare(sockets[a], sockets[b]), cmp.Compare(a, b))
+		})
+	}
+	return chosen
 }
 
 // keep makes sure that the operator and these owners have lanes, and forgets all others.

@@ -239,11 +239,12 @@ func TestGreedyOwnerDelaysNoOther(t *testing.T) {
 		"sockets":        {services(1000, "tcp://:81"), func(int) bool { return true }},
 		"rechecks":       {services(1000, "tcp://:81"), func(count int) bool { return count%3 == 0 }},
 	} {
-		for _, owner := range []string{"", "bob"} {
+		for _, owners := range [][]string{{""}, {"bob"}, {"alice", "bob"}, {"alice", ""}} {
+			owner := owners[len(owners)-1]
 			p, a := New(Options{}), withURLs(c.greedy, []steering.Target{modest})
-			p.maxRunning, a.Owners = 200, map[steering.TargetID]string{modest.ID: owner}
+			p.maxRunning, a.Owners = 200, map[steering.TargetID][]string{modest.ID: owners}
 			for _, target := range c.greedy {
-				a.Owners[target.ID] = "alice"
+				a.Owners[target.ID] = []string{"alice"}
 			}
 			p.Assign(a)
 
@@ -265,6 +266,48 @@ func TestGreedyOwnerDelaysNoOther(t *testing.T) {
 			if crowded := len(s.Crowded) == 1 && s.Crowded[0].Owner == "alice"; s.Stretched[owner] > 0 ||
 				s.Stretched["alice"] == 0 && !crowded {
 				t.Errorf("%s: the strain is %+v", name, s)
+			}
+			if own := p.StrainOf([]steering.TargetID{modest.ID}); own.Stretch > 0 || own.Crowded != nil {
+				t.Errorf("%s: %q are told of %+v", name, owners, own)
+			}
+			if own := p.StrainOf([]steering.TargetID{c.greedy[0].ID}); own.Stretch == 0 && own.Crowded == nil {
+				t.Errorf("%s: alice is told nothing", name)
+			}
+		}
+	}
+}
+
+// The cost of an owner's checks decides, not their number.
+func TestSharedProbeHasTheBestPace(t *testing.T) {
+	shared := steering.Target{ID: 3, Addr: netip.MustParseAddr("127.9.9.9"), Check: "http://a/"}
+	few := 100 * runtime.GOMAXPROCS(0)
+	for name, change := range map[string]func(*steering.Target){
+		"processor time": func(t *steering.Target) { t.Check = "https://b/ interval=100ms" },
+		"an address":     func(t *steering.Target) { t.Addr = shared.Addr },
+	} {
+		for _, greedy := range []string{"alice", ""} {
+			targets := services(3*few, "tcp://:81")
+			owners := map[steering.TargetID][]string{shared.ID: {greedy, "bob"}}
+			for i := range targets {
+				if owners[targets[i].ID] = []string{"bob"}; i < few {
+					owners[targets[i].ID] = []string{greedy}
+					change(&targets[i])
+				}
+			}
+
+			p, a := New(Options{}), withURLs(targets, []steering.Target{shared})
+			a.Owners = owners
+			p.Assign(a)
+
+			probes := 0
+			drive(p, 20*time.Second, func(one probe) bool {
+				if one.watch.target == shared {
+					probes++
+				}
+				return false
+			})
+			if own := p.StrainOf([]steering.TargetID{shared.ID}); probes < 19 || own.Stretch > 0 || own.Crowded != nil {
+				t.Errorf("%q exhausts %s: %d probes in 20 s, and the strain is %+v", greedy, name, probes, own)
 			}
 		}
 	}

@@ -55,9 +55,9 @@ type Prober struct {
 	reached  atomic.Pointer[time.Time] // see Reached
 
 	mu         sync.Mutex
-	checks     map[string]*check            // by name: those of the Options, and those of the assigned targets
-	watches    map[steering.TargetID]*watch // replaced, never changed
-	owners     map[steering.TargetID]string
+	checks     map[string]*check                   // by name: those of the Options, and those of the assigned targets
+	watches    map[steering.TargetID]*watch        // replaced, never changed
+	owners     map[steering.TargetID]string        // in whose lane a service runs; replaced, never changed
 	sentinels  []*watch                            // whose votes show whether this node is blind, sorted by target
 	news       map[steering.TargetID]struct{}      // the targets whose votes have changed since the last call of News
 	restored   map[steering.TargetID]steering.Vote // votes that Recall has set for the next assignment
@@ -123,9 +123,9 @@ type Assignment struct {
 	// Lossy reports whether a new service is known to fail in part. It then begins with that vote, if another
 	// check of this node has trouble with the address. Lossy may be nil.
 	Lossy func(steering.Target) bool
-	// Owners has the owner of each service that is not the operator's. If probes must wait, owners take turns. It must
-	// not change later.
-	Owners map[steering.TargetID]string
+	// Owners has the owners of each service that is not only the operator's; "" is the operator. If probes must wait,
+	// owners take turns. A service of several owners gets the best pace that one of them has.
+	Owners map[steering.TargetID][]string
 	// Own has the addresses of this host. If it is BehindNAT, one that has never answered gets no vote.
 	Own       []netip.Addr
 	BehindNAT bool
@@ -196,7 +196,7 @@ func (p *Prober) Assign(a Assignment) {
 		}
 	}
 	p.checks, p.watches, p.sentinels, p.restored = checks, watches, chooseSentinels(watches), nil
-	p.down, p.doubtful, p.blind, p.owners = a.Down, a.Doubtful, a.Blind, a.Owners
+	p.down, p.doubtful, p.blind, p.owners = a.Down, a.Doubtful, a.Blind, chooseOwners(watches, a.Owners)
 	p.updateBlind()
 	util.Signal(p.assigned)
 }

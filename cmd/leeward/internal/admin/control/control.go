@@ -40,13 +40,13 @@ type Options struct {
 	Readiness  func() api.Readiness
 	WarnOfKeys func([]api.ZoneResult) // adds to the results of a reload what is wrong with keys
 	Challenges func() []api.Challenge
-	Current    func() *settings.Settings                     // those in force
-	Dynamic    func() *api.Dynamic                           // nil: this node has no dynamic records
-	Problems   func(*api.Findings)                           // adds the problems of the other parts of the node
-	StrainOf   func(f *api.Findings, owners map[string]bool) // adds where the probes of some owners are stretched
-	Confirms   func(since time.Time) bool                    // the node has had contact with other hosts; only for Observe
-	Apply      func()                                        // computes and saves new verdicts
-	Orders     sync.Locker                                   // locked while an order is carried out
+	Current    func() *settings.Settings                           // those in force
+	Dynamic    func() *api.Dynamic                                 // nil: this node has no dynamic records
+	Problems   func(*api.Findings)                                 // adds the problems of the other parts of the node
+	StrainOf   func(f *api.Findings, services []steering.TargetID) // adds where their probes are stretched
+	Confirms   func(since time.Time) bool                          // the node has had contact with other hosts; only for Observe
+	Apply      func()                                              // computes and saves new verdicts
+	Orders     sync.Locker                                         // locked while an order is carried out
 }
 
 // Control implements most of admin.Node.

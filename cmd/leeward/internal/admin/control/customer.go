@@ -54,14 +54,13 @@ func (c *Customer) Status() api.Status {
 		Hosters: []api.Hoster{}, Outside: api.Outside{Names: []api.OutsideName{}}, Zones: []api.Zone{},
 	}
 
-	verdicts, owners, served := map[steering.TargetID]*steering.ServiceVerdict{}, map[string]bool{}, c.control.Zones.Current()
+	verdicts := map[steering.TargetID]*steering.ServiceVerdict{}
 	for zone := range c.view.Zones.Each() {
 		if !c.sees(zone.Origin()) || zone.Hidden() {
 			continue
 		}
 		st.Zones = append(st.Zones, c.zone(zone))
 		for _, s := range zone.Services() {
-			owners[served.Owners[s.ID]] = true
 			if v := c.view.Verdicts.OfService(s.ID); v != nil {
 				verdicts[s.ID] = &steering.ServiceVerdict{Service: s, Verdict: *v}
 				verdicts[s.ID].Reason = v.PublicReason()
@@ -82,7 +81,7 @@ func (c *Customer) Status() api.Status {
 	serviceProblems(f, st)
 	c.control.unrecordedProblems(f, c.hasName)
 	f.DropAdvice() // it is for operators
-	c.control.StrainOf(f, owners)
+	c.control.StrainOf(f, slices.Collect(maps.Keys(verdicts)))
 	c.recordProblems(f, st.Zones)
 	st.Findings, st.Problems = f.ByLevel(), append([]string{}, f.Texts()...)
 	return st

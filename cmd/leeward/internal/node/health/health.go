@@ -32,6 +32,7 @@ type Monitor struct {
 	running  atomic.Pointer[probe.Prober]   // the prober that was started last
 
 	witnesses atomic.Pointer[[]steering.Witness]
+	probesOf  atomic.Pointer[map[steering.TargetID][]steering.Target] // by host
 
 	active   bool // there is something to judge, or was since the last change of the network
 	in       *settings.Settings
@@ -41,7 +42,7 @@ type Monitor struct {
 	counters coloload.Counters // empty if no colo has a capacity or a load
 	demand   coloload.Demand
 	members  []steering.Member // among which the targets of probes are divided
-	owners   map[steering.TargetID]string
+	owners   map[steering.TargetID][]string
 	votes    ownVotes
 	hosts    hostWatch
 	sites    steering.Digest // of the client map that has located the hosts

@@ -144,24 +144,30 @@ func (w *hostWatch) probes() (list []steering.Target, hostOf map[steering.Target
 	return list, hostOf
 }
 
-// withProbes returns the owners of services together with those of the hosts' probes. A probe of several owners goes to
-// the one with the fewest.
-func (w *hostWatch) withProbes(owners map[steering.TargetID]string) map[steering.TargetID]string {
+func (w *hostWatch) probesByHost() map[steering.TargetID][]steering.Target {
+	all := make(map[steering.TargetID][]steering.Target, len(w.hosts))
+	for id, h := range w.hosts {
+		all[id] = h.probes
+	}
+	return all
+}
+
+// withProbes returns the owners of services together with those of the hosts' probes.
+func (w *hostWatch) withProbes(owners map[steering.TargetID][]string) map[steering.TargetID][]string {
 	if len(owners) == 0 || len(w.users) == 0 {
 		return owners
 	}
 
-	counts := map[string]int{}
-	for _, h := range w.hosts {
-		counts[owners[h.ID]] += len(h.probes)
-	}
-	counts[""] = 0
-
 	all := maps.Clone(owners)
 	for id, users := range w.users {
-		all[id] = owners[slices.MinFunc(users, func(a, b *watchedHost) int {
-			return cmp.Or(cmp.Compare(counts[owners[a.ID]], counts[owners[b.ID]]), cmp.Compare(owners[a.ID], owners[b.ID]))
-		}).ID]
+		var list []string
+		for _, h := range users {
+			if list = append(list, owners[h.ID]...); owners[h.ID] == nil {
+				list = append(list, "")
+			}
+		}
+		slices.Sort(list)
+		all[id] = slices.Compact(list)
 	}
 	return all
 }

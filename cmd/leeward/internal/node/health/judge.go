@@ -15,7 +15,7 @@ import (
 
 // SetOwners sets the owners of the customers' services, and the hosts that may be probed at private addresses. Call it
 // before Start or Judge.
-func (m *Monitor) SetOwners(owners map[steering.TargetID]string, trusted map[steering.TargetID]bool) {
+func (m *Monitor) SetOwners(owners map[steering.TargetID][]string, trusted map[steering.TargetID]bool) {
 	m.owners, m.hosts.trusted = owners, trusted
 }
 
@@ -123,6 +123,7 @@ func (m *Monitor) assign(services []steering.Service, hosts *dnsserver.Hosts, al
 		inSheet = slices.Concat(network.Targets(), others)
 	}
 	ofHosts, hostOf := m.hosts.probes()
+	m.probesOf.Store(new(m.hosts.probesByHost()))
 	addresses := util.Filter(inBulletin, func(t steering.Target) bool { return t.Host == "" })
 	m.prober.Recall(m.recalled.votes)
 	m.prober.Assign(probe.Assignment{

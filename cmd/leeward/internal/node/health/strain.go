@@ -7,6 +7,7 @@ import (
 	"leeward/cluster/probe"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/util"
+	"leeward/steering"
 )
 
 // Strain returns where this node probes less often than the zones ask for. Any goroutine may call it.
@@ -20,20 +21,24 @@ func (m *Monitor) Strain() probe.Strain {
 // mostCrowded is how many crowded addresses get a line of their own.
 const mostCrowded = 3
 
-// StrainOf reports where this node probes less often than some owners ask for. Any goroutine may call it.
-func (m *Monitor) StrainOf(f *api.Findings, owners map[string]bool) {
-	all, own := m.Strain(), probe.Strain{}
-	for owner := range owners {
-		own.Stretch = max(own.Stretch, all.Stretched[owner])
+// StrainOf reports where this node probes less often than some services ask for. Any goroutine may call it.
+func (m *Monitor) StrainOf(f *api.Findings, services []steering.TargetID) {
+	p, probesOf := m.running.Load(), m.probesOf.Load()
+	if p == nil || probesOf == nil {
+		return
 	}
+
+	probes := slices.Clone(services)
+	for _, id := range services {
+		for _, t := range (*probesOf)[id] {
+			probes = append(probes, t.ID)
+		}
+	}
+
+	own := p.StrainOf(probes)
 	if own.Stretch > 0 {
 		f.Warn("your checks ask for more than your share of this node, so their intervals are stretched %.1f times",
 			own.Stretch).Do("set a longer interval=, or check fewer addresses")
-	}
-
-	for _, c := range util.Filter(all.Crowded, func(c probe.Crowd) bool { return owners[c.Owner] }) {
-		c.Owner = ""
-		own.Crowded = append(own.Crowded, c)
 	}
 	reportCrowded(f, own.Crowded)
 }

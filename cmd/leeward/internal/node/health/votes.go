@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"leeward/steering"
@@ -154,16 +155,17 @@ func (o *ownVotes) bulletin(n *steering.Network, f *steering.Facts) *steering.Bu
 const mostRepeated = 20
 
 // sheetWith returns the votes for the sheet. Other nodes pass a sheet on, but no bulletin. So the sheet repeats some of
-// its votes, for a node that hears this one only through others. These are the smallest groups by owner and state, so
+// its votes, for a node that hears this one only through others. These are the smallest groups by owners and state, so
 // that many dead addresses push nothing else out.
-func (o *ownVotes) sheetWith(b *steering.Bulletin, owners map[steering.TargetID]string) []steering.Vote {
+func (o *ownVotes) sheetWith(b *steering.Bulletin, owners map[steering.TargetID][]string) []steering.Vote {
 	type key struct {
-		owner string
-		state steering.VoteState
+		owners string
+		state  steering.VoteState
 	}
 	groups := map[key][]steering.Vote{}
 	for _, v := range b.Votes {
-		if k := (key{owners[v.Target], v.State}); v.State != steering.NoVote && len(groups[k]) <= mostRepeated {
+		k := key{strings.Join(owners[v.Target], "\n"), v.State}
+		if v.State != steering.NoVote && len(groups[k]) <= mostRepeated {
 			groups[k] = append(groups[k], v)
 		}
 	}

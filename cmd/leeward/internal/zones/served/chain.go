@@ -56,8 +56,8 @@ type Zones struct {
 	Services  []steering.Service // addresses of check= policies to probe
 	OverLimit int                // number of such addresses beyond the limit
 
-	Owners  map[steering.TargetID]string // of the services that are not the operator's, see ownerOf
-	Trusted map[steering.TargetID]bool   // the hosts that zone files check, whose addresses may be private
+	Owners  map[steering.TargetID][]string // of the services that are not only the operator's, see ownerOf
+	Trusted map[steering.TargetID]bool     // the hosts that zone files check, whose addresses may be private
 
 	unchecked unchecked           // services that nobody probes, or that this node may be unable to probe
 	guardedBy *steering.Network   // whose rules have decided this

@@ -152,27 +152,24 @@ func (d *demands) guard(n *steering.Network) (services []steering.Service, u unc
 	return services, u
 }
 
-// owners returns the values of Zones.Owners and Zones.Trusted. A service of several owners goes to the one with the
-// fewest, so that nobody can pull it into a crowded lane.
-func (d *demands) owners(n *steering.Network) (of map[steering.TargetID]string, trusted map[steering.TargetID]bool) {
-	counts := map[string]int{}
+// owners returns the values of Zones.Owners and Zones.Trusted.
+func (d *demands) owners(n *steering.Network) (of map[steering.TargetID][]string, trusted map[steering.TargetID]bool) {
+	of, trusted = map[steering.TargetID][]string{}, map[steering.TargetID]bool{}
 	for a := range d.zones {
-		counts[a.owner]++
-	}
-	counts[""] = 0
-
-	of, trusted = map[steering.TargetID]string{}, map[steering.TargetID]bool{}
-	for a := range d.zones {
-		other, shared := of[a.ID]
-		fewer := cmp.Or(cmp.Compare(counts[a.owner], counts[other]), cmp.Compare(a.owner, other)) < 0
-		if (!shared || fewer) && n.RefusesService(a.Service, a.by) == "" {
-			of[a.ID] = a.owner
+		if n.RefusesService(a.Service, a.by) == "" {
+			of[a.ID] = append(of[a.ID], a.owner)
 		}
 		if a.by == steering.Operator && a.Host != "" {
 			trusted[a.ID] = true
 		}
 	}
-	maps.DeleteFunc(of, func(_ steering.TargetID, owner string) bool { return owner == "" })
+
+	for id, list := range of {
+		slices.Sort(list)
+		if of[id] = slices.Compact(list); slices.Equal(of[id], []string{""}) {
+			delete(of, id)
+		}
+	}
 	return of, trusted
 }
 
