@@ -64,10 +64,20 @@ func (b *batch) touchesOthers(origin zones.Name, scope Scope) bool {
 	if scope == nil || slices.Contains(scope, wildcardLabel+zones.Root) {
 		return false
 	}
-	foreign := func(other zones.Name) bool {
-		return (other.Within(origin) || origin.Within(other)) && !scope.Has(other)
+	hasAllBelow := slices.Contains(scope, wildcardLabel+origin)
+	for other := range above(origin) {
+		deleted := b.state.deleted.Get(other)
+		exists := b.Files.Zone(other) != nil || b.state.Head(other) != nil || deleted != nil && !b.expired(deleted.head)
+		if exists && !scope.Has(other) {
+			return true
+		}
+		hasAllBelow = hasAllBelow || slices.Contains(scope, wildcardLabel+other)
+	}
+	if hasAllBelow { // a customer with many zones must not hold up the log with a search through all
+		return false
 	}
 
+	foreign := func(other zones.Name) bool { return other.Within(origin) && !scope.Has(other) }
 	for z := range b.Files.Each() {
 		if foreign(z.Origin()) {
 			return true

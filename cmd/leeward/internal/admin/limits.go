@@ -191,10 +191,15 @@ func (c Caller) editor(node ZoneEditor) pdns.Node {
 		// The order matters: an update of another request ends only after it is in the state.
 		running := c.ticket.announce(growth)
 		defer c.ticket.announce(update.Usage{})
-		state := chain.Records.State()
-		total := running.Plus(state.UsageOf(token, chain.Current().WithRecords))
+		state, set := chain.Records.State(), chain.Current().WithRecords
+		over := func(u update.Usage) string {
+			return exceeded(running.Plus(u), growth, c.ticket.limits, state.Crowded())
+		}
+		if over(chain.Meter.Usage(state, c.Zones, set)) == "" { // quick, and never too low
+			return send(r)
+		}
 
-		if what := exceeded(total, growth, c.ticket.limits, state.Crowded()); what != "" {
+		if what := over(state.UsageOf(token, set)); what != "" {
 			why := fmt.Sprintf("the zones of %s would have more than %s; deleted zones count for a week", c, what)
 			return update.Result{RCode: dns.RcodeRefused, Why: why}
 		}

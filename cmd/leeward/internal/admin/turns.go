@@ -150,7 +150,7 @@ func concernsLarge(node ZoneEditor, r *http.Request, who Caller) bool {
 		octets := state.Usage(update.Scope{origin}, set).Octets
 		return update.Usage{Records: set.Zone(origin).Records(), Octets: octets}.Large()
 	}
-	return state.Usage(who.Scope(), set).Large()
+	return chain.Meter.Usage(state, who.Scope(), set).Large()
 }
 
 // turns bounds the work on requests. A request first needs a turn among those of its own caller, which bounds the

@@ -104,6 +104,7 @@ type Chain struct {
 	Options
 	Follower *follow.Follower   // transfers the zones of other nodes
 	Notifier *transfer.Notifier // reports changed zones to secondary servers
+	Meter    update.Meter       // for the limits of customers
 
 	current     atomic.Pointer[Zones]
 	versions    *rollout.Versions
@@ -155,6 +156,7 @@ func (c *Chain) renew(first step) {
 		z = do(z)
 	}
 	c.current.Store(&z)
+	c.Meter.Follow(z.records, z.WithRecords)
 }
 
 // Configure applies the settings in force, and runs all steps.
