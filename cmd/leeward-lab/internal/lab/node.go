@@ -31,15 +31,17 @@ type Node struct {
 	namespace    *netns.Namespace
 	record       *Record
 	process      *process
-	ownsDisk     bool // its state is in a small file system of its own
+	environment  []string // in addition to that of the laboratory
+	ownsDisk     bool     // its state is in a small file system of its own
 }
 
 const logFile = "log"
 
 // Start starts the node, with additional flags.
 func (n *Node) Start(flags ...string) (err error) {
-	n.process, err = start(n.namespace, n.dir, logFile, func(line []byte) { n.record.readLog(n.Colo, line) },
-		n.program, append([]string{"serve", "--config", Configuration}, flags...)...)
+	cmd := exec.Command(n.program, append([]string{"serve", "--config", Configuration}, flags...)...)
+	cmd.Dir, cmd.Env = n.dir, append(os.Environ(), n.environment...)
+	n.process, err = startCommand(n.namespace, cmd, logFile, func(line []byte) { n.record.readLog(n.Colo, line) })
 	return err
 }
 

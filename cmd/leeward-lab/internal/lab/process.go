@@ -21,14 +21,7 @@ type process struct {
 	stopping atomic.Bool   // the laboratory has asked the process to exit
 }
 
-// start starts a program in a directory. Each output line goes to the log and to onLine, which may be nil.
-func start(namespace *netns.Namespace, dir, log string, onLine func(line []byte), program string, args ...string) (*process, error) {
-	cmd := exec.Command(program, args...)
-	cmd.Dir = dir
-	return startCommand(namespace, cmd, log, onLine)
-}
-
-// startCommand is like start, for a command that has its directory.
+// startCommand starts a command that has its directory. Each output line goes to the log and to onLine, unless nil.
 func startCommand(namespace *netns.Namespace, cmd *exec.Cmd, log string, onLine func(line []byte)) (*process, error) {
 	out, err := os.OpenFile(filepath.Join(cmd.Dir, log), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
