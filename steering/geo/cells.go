@@ -9,8 +9,8 @@ import (
 	"leeward/internal/util"
 )
 
-// readRow reads the cells of the next row. A cell in quotes may have separators, doubled quotes and several lines
-// (RFC 4180).
+// readRow reads the cells of the next row. A cell in quotes may contain separators, doubled quotes and line breaks (RFC
+// 4180).
 func (t *table) readRow() error {
 	blanks, ends := strings.Replace(" \t\r", string(t.separator), "", 1), string(t.separator)+"\n"
 	if t.separator == ' ' {
@@ -43,6 +43,7 @@ func (t *table) readCell(blanks, ends string) (string, error) {
 	if comment {
 		ends = "\n"
 	}
+
 	if !strings.HasPrefix(text, `"`) {
 		end := strings.IndexAny(text, ends)
 		if end < 0 {
@@ -60,6 +61,7 @@ func (t *table) readCell(blanks, ends string) (string, error) {
 		}
 		end += length + len(`""`)
 	}
+
 	t.lines += uint32(strings.Count(text[:end], "\n"))
 	if t.rest = text[end:]; t.separator != ' ' {
 		t.rest = strings.TrimLeft(t.rest, blanks)
@@ -70,7 +72,7 @@ func (t *table) readCell(blanks, ends string) (string, error) {
 	return text[1 : end-1], nil
 }
 
-// cellAt returns a cell of the present row without its comment, or "".
+// cellAt returns a cell of the current row without its comment, or "".
 func (t *table) cellAt(index int) string {
 	if index >= len(t.cells) {
 		return ""
@@ -78,7 +80,7 @@ func (t *table) cellAt(index int) string {
 	return strings.TrimSpace(stripComment(t.cells[index], unicode.IsSpace))
 }
 
-// cell returns the cell of the present row in the column with a role, or "".
+// cell returns the cell of the current row in the column with the given role, or "".
 func (t *table) cell(of role) string {
 	for _, c := range t.columns {
 		if c.role == of {
@@ -88,7 +90,7 @@ func (t *table) cell(of role) string {
 	return ""
 }
 
-// surplus returns the cells of the present row to the right of the heading, up to a comment.
+// surplus returns the cells of the current row that lie beyond the last column of the heading, up to a comment.
 func (t *table) surplus() string {
 	last := len(t.columns) - 1
 	if len(t.cells) <= len(t.columns) || t.cellAt(last) != t.cells[last] {
@@ -97,7 +99,7 @@ func (t *table) surplus() string {
 	return strings.TrimSpace(stripComment(strings.Join(t.cells[last+1:], " "), unicode.IsSpace))
 }
 
-// refuseSurplus returns an error if the present row has more cells than the heading, because then its cells may be in
+// refuseSurplus returns an error if the current row has more cells than the heading, because then its cells may be in
 // the wrong columns.
 func (t *table) refuseSurplus() error {
 	if more := t.surplus(); more != "" {

@@ -19,7 +19,7 @@ type role uint8
 
 const (
 	unnamed role = iota // its name is unknown
-	remark              // its name says that it is for people
+	remark              // its name marks it as a comment for people
 	prefixRole
 	asnRole
 	countryRole
@@ -30,7 +30,7 @@ const (
 	msRole
 )
 
-// need is a column that a file must have, in one of several roles.
+// need is a column that a file must have. Any one of the roles satisfies it.
 type need struct {
 	name  string
 	roles []role
@@ -45,19 +45,20 @@ type column struct {
 	match int // position of its name in columnNames
 }
 
-// columnName is a pattern for names of columns, in small letters and with one blank between words.
+// columnName is a pattern for the name of a column. It matches lower-case names with one space between words.
 type columnName struct {
 	role    role
 	pattern *regexp.Regexp
 }
 
-// columnNames lists the names that people give to columns. Of several columns with one role, the best name counts,
-// which is the first here.
+// columnNames lists the names that people give to columns. If several columns have the same role, the column whose name
+// comes first in this list is used.
 func columnNames() (names []columnName) {
 	const (
 		client = `((client|source|ip|ipv[46]) ?)?`
 		nth    = `(first|second|third|primary|secondary|backup|fallback)`
 	)
+
 	for _, n := range []struct {
 		role    role
 		pattern string
@@ -83,7 +84,7 @@ func columnNames() (names []columnName) {
 	return names
 }
 
-// columnsOf returns the columns of a heading, with those of colos in the order of their ranks.
+// columnsOf returns the columns of a heading. Columns of colos are sorted by rank.
 func columnsOf(heading []string, names []columnName) []column {
 	columns := make([]column, len(heading))
 	best := map[role]int{}
@@ -100,6 +101,7 @@ func columnsOf(heading []string, names []columnName) []column {
 			columns[i].role = unnamed
 		}
 	}
+
 	slices.SortStableFunc(columns, func(a, b column) int { return cmp.Compare(a.rank, b.rank) })
 	return columns
 }
@@ -116,13 +118,15 @@ func columnOf(name string, index int, names []columnName) column {
 	if c.role == coloRole {
 		first, _, _ := strings.Cut(plain, " ")
 		number, _ := strconv.Atoi(strings.TrimLeftFunc(plain, func(c rune) bool { return !unicode.IsDigit(c) }))
-		ranks := map[string]int{"first": 1, "primary": 1, "second": 2, "secondary": 2, "third": 3, "backup": 98, "fallback": 99}
+		ranks := map[string]int{
+			"first": 1, "primary": 1, "second": 2, "secondary": 2, "third": 3, "backup": 98, "fallback": 99,
+		}
 		c.rank = cmp.Or(number, ranks[first])
 	}
 	return c
 }
 
-// checkColumns refuses two columns that mean the same. Only colos can have several.
+// checkColumns refuses two columns with the same role. Only colos, remarks and unknown names may repeat.
 func checkColumns(columns []column) error {
 	for i, c := range columns {
 		if c.role == unnamed || c.role == remark || c.role == coloRole {
@@ -135,7 +139,7 @@ func checkColumns(columns []column) error {
 	return nil
 }
 
-// keepRoles makes remarks of all columns that have another role than these.
+// keepRoles turns every column with a known role into a remark, unless its role is one of these.
 func (t *table) keepRoles(roles ...role) {
 	for i, c := range t.columns {
 		if c.role != unnamed && !slices.Contains(roles, c.role) {
@@ -144,8 +148,8 @@ func (t *table) keepRoles(roles ...role) {
 	}
 }
 
-// netsRow returns the two parts of a line of the nets file from the present row. The clients are its prefix, or else
-// its AS number, or else its country. The rule is its colos, or else its location.
+// netsRow converts the current row to the two parts of a line of the nets file. clients is the row's prefix, or else
+// its AS number, or else its country. rule is the row's colos, or else its location.
 func (t *table) netsRow(network *steering.Network) (clients, rule string, err error) {
 	asn := t.cell(asnRole)
 	if asn != "" && unicode.IsDigit(rune(asn[0])) {
@@ -162,6 +166,7 @@ func (t *table) netsRow(network *steering.Network) (clients, rule string, err er
 	if rule, err = t.colos(network); rule != "" || err != nil {
 		return clients, rule, err
 	}
+
 	if location := t.cell(locationRole); location != "" {
 		if _, err := parseRule(location, network); err != nil {
 			location = "@" + strings.TrimPrefix(strings.ReplaceAll(location, ", ", ","), "@")
@@ -174,8 +179,8 @@ func (t *table) netsRow(network *steering.Network) (clients, rule string, err er
 	return clients, rule, nil
 }
 
-// refuseIgnoredClients returns an error if a column without a known name has networks that the present row is probably
-// about. Otherwise a row for one network could silently apply to its whole country.
+// refuseIgnoredClients returns an error if the current row seems to have its networks in a column with an unknown name.
+// Without this check, a row for one network could silently apply to its whole country.
 func (t *table) refuseIgnoredClients() error {
 	own := t.cell(prefixRole)
 	for _, c := range t.columns {
@@ -183,10 +188,12 @@ func (t *table) refuseIgnoredClients() error {
 		switch {
 		case c.role != unnamed:
 		case isPrefix(cell) && (own == "" || strings.Contains(own, ":") != strings.Contains(cell, ":")):
-			return fmt.Errorf(`the column %q has the prefix %s: move it to a column "prefix", or name the column "note"`,
+			return fmt.Errorf(
+				`the column %q has the prefix %s: move it to a column "prefix", or name the column "note"`,
 				c.name, cell)
 		case own == "" && isRange(cell, t.cellAt(c.index+1)):
-			return fmt.Errorf(`the column %q begins a range of addresses: write prefixes, or name the column "note"`, c.name)
+			return fmt.Errorf(`the column %q begins a range of addresses: write prefixes, or name the column "note"`,
+				c.name)
 		}
 	}
 	return nil
@@ -197,13 +204,14 @@ func isRange(cell, next string) bool {
 	if first, last, found := strings.Cut(cell, "-"); found {
 		cell, next = strings.TrimSpace(first), strings.TrimSpace(last)
 	}
+
 	first, err := netip.ParseAddr(cell)
 	last, lastErr := netip.ParseAddr(next)
 	return err == nil && lastErr == nil && first.Is4() == last.Is4()
 }
 
-// colos returns the colos of the present row of a nets file. If theirs is the last column, they may go on in further
-// cells. Colos in a column without a known name are an error, because nobody would notice that they are ignored.
+// colos returns the colos in the current row of a nets file. If the last column is for colos, the list may continue in
+// further cells. A colo in a column with an unknown name is an error, because nobody would notice that it is ignored.
 func (t *table) colos(network *steering.Network) (list string, err error) {
 	open := false
 	for _, c := range t.columns {
@@ -217,7 +225,8 @@ func (t *table) colos(network *steering.Network) (list string, err error) {
 		case c.role == unnamed && network != nil:
 			first, _ := cutWord(cell, isSpaceOrComma)
 			if _, isColo := network.Colo(first); isColo {
-				return "", fmt.Errorf(`the column %q has the colo %s: name it "colo 2" to use it, or "note" to ignore it`,
+				return "", fmt.Errorf(
+					`the column %q has the colo %s: name it "colo 2" to use it, or "note" to ignore it`,
 					c.name, first)
 			}
 		}

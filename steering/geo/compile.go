@@ -20,15 +20,15 @@ type Options struct {
 	// Traits adds states, locations or the names of autonomous systems. Every map has countries and AS numbers.
 	Traits steering.Traits
 
-	// Reopen opens Database again for Explain. Then the map need not keep the Database, which may take a hundred megabytes. An error
-	// says why the database is not available. If Reopen is nil, the map keeps Database.
+	// Reopen opens Database again for Explain, so that the map need not keep it in memory: it may take a hundred
+	// megabytes. An error says why the database is not available. If Reopen is nil, the map keeps Database.
 	Reopen func() (*Database, error)
 
 	// Progress is called often with the amount of work that Compile has done. It may be nil.
 	Progress func(done, total int)
 }
 
-// reopen returns the function by which the map gets its database for Explain.
+// reopen returns the function that the map calls to get its database for Explain.
 func (o *Options) reopen() func() (*Database, error) {
 	d := o.Database
 	switch {
@@ -58,8 +58,8 @@ type Fault struct {
 	Err error
 }
 
-// Compile builds the client map of a network. Clients with the same order of colos share a region. Compile fails if the options do not
-// fit together, or if a database is damaged. An error in one source wraps a *Fault.
+// Compile builds the client map of a network. Clients with the same order of colos share a region. Compile fails if the
+// options do not fit together, or if a database is damaged. An error in one source wraps a *Fault.
 func Compile(o Options) (*Map, error) {
 	if o.Nets == nil {
 		o.Nets = &Nets{network: o.Network, rules: make([]rule, 1)}
@@ -70,6 +70,7 @@ func Compile(o Options) (*Map, error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
+
 	m := &Map{nets: o.Nets, latency: o.Latency, database: o.reopen()}
 	m.locateColos(&o)
 	if m.fallback = o.Fallback; m.fallback != (steering.Location{}) {
@@ -81,11 +82,13 @@ func Compile(o Options) (*Map, error) {
 		return nil, err
 	}
 	if len(all.list) > valueMask+1 {
-		return nil, fmt.Errorf("%d regions exceed the limit of %d: use fewer colos or a coarser database", len(all.list), valueMask+1)
+		return nil, fmt.Errorf("%d regions exceed the limit of %d: use fewer colos or a coarser database",
+			len(all.list), valueMask+1)
 	}
+
 	m.regions, m.unknown, m.middles = all.list, all.list[all.fallback], all.middles
 	m.countries, m.asns = all.countries.values, all.asns.values
-	m.states, m.points, m.asNames = all.places.states.values, all.places.points.values, all.asNames
+	m.states, m.points, m.asNames = all.locations.states.values, all.locations.points.values, all.asNames
 	if len(m.points) > valueMask+1 {
 		return nil, fmt.Errorf("%d locations exceed the limit of %d: use a coarser database",
 			len(m.points), valueMask+1)
@@ -118,6 +121,7 @@ func sameColos(a, b *steering.Network) bool {
 	if a == b {
 		return true
 	}
+
 	names := func(n *steering.Network) (list []string) {
 		if n != nil {
 			for _, c := range n.Colos() {
@@ -131,33 +135,48 @@ func sameColos(a, b *steering.Network) bool {
 
 // compileTries builds the tries of both families, IPv4 first.
 func (m *Map) compileTries(o Options, all *regionBuilder) (err error) {
-	places, asns := &searchTree{}, &searchTree{}
+	locations, asns := &searchTree{}, &searchTree{}
 	if o.Database != nil {
-		places = &o.Database.tree
+		locations = &o.Database.tree
 	}
 	if o.ASNs != nil {
 		asns = &o.ASNs.tree
 	}
+
 	before := uint32(0)
 	progress := func(visited uint32) {
 		if o.Progress != nil {
-			o.Progress(int(before)+int(visited), int(places.count))
+			o.Progress(int(before)+int(visited), int(locations.count))
 		}
 	}
-	v4 := &compiler{locations: places.walk4(progress), asns: asns.walk4(nil), nets: &o.Nets.prefixes.v4, latency: &o.Latency.prefixes.v4,
-		regions: all, width: 32}
+
+	v4 := &compiler{
+		locations: locations.walk4(progress),
+		asns:      asns.walk4(nil),
+		nets:      &o.Nets.prefixes.v4,
+		latency:   &o.Latency.prefixes.v4,
+		regions:   all,
+		width:     32,
+	}
 	if m.v4, err = v4.compile(); err != nil {
 		return err
 	}
+
 	before = v4.locations.visited
-	v6 := &compiler{locations: places.walk6(progress), asns: asns.walk6(nil), nets: &o.Nets.prefixes.v6, latency: &o.Latency.prefixes.v6,
-		regions: all, width: 128}
+	v6 := &compiler{
+		locations: locations.walk6(progress),
+		asns:      asns.walk6(nil),
+		nets:      &o.Nets.prefixes.v6,
+		latency:   &o.Latency.prefixes.v6,
+		regions:   all,
+		width:     128,
+	}
 	m.v6, err = v6.compile()
 	return err
 }
 
-// compiler builds the tries of one family. It walks the databases, the nets file and the latency table together, depth first. On the
-// way back it merges equal halves, so that the tries have no unnecessary nodes.
+// compiler builds the tries of one family. It walks the databases, the nets file and the latency table together, depth
+// first. On the way back it merges equal halves, so that the tries have no unnecessary nodes.
 type compiler struct {
 	locations, asns treeWalk
 	nets, latency   *prefixList
@@ -176,10 +195,16 @@ type prefixState struct {
 
 // compile builds the tries from the root.
 func (f *compiler) compile() (made family, err error) {
-	root, err := f.compilePrefix(prefixState{location: f.locations.root, asn: f.asns.root, nets: f.nets.wholeSpan(), latency: f.latency.wholeSpan()})
+	root, err := f.compilePrefix(prefixState{
+		location: f.locations.root,
+		asn:      f.asns.root,
+		nets:     f.nets.wholeSpan(),
+		latency:  f.latency.wholeSpan(),
+	})
 	if err != nil {
 		return made, err
 	}
+
 	for i := range made {
 		made[i] = newTrie(slices.Clone(f.nodes[i]), withDepth(root[i], 0))
 	}
@@ -191,6 +216,7 @@ func (f *compiler) compilePrefix(p prefixState) (trieValues, error) {
 	if p.nets.empty() && p.latency.empty() && !f.locations.isNode(p.location) && !f.asns.isNode(p.asn) {
 		return f.compileLeaf(&p)
 	}
+
 	halves, err := f.split(&p)
 	if err != nil {
 		return trieValues{}, err
@@ -203,6 +229,7 @@ func (f *compiler) compilePrefix(p prefixState) (trieValues, error) {
 	if err != nil {
 		return right, err
 	}
+
 	return f.join(left, right, p.depth+1), nil
 }
 
@@ -219,11 +246,11 @@ const (
 	countryTrie
 	asnTrie
 	stateTrie
-	placeTrie
+	pointTrie
 	tries
 )
 
-// compileLeaf returns the values for a prefix whose addresses are all alike.
+// compileLeaf returns the values for a prefix that no source divides any further.
 func (f *compiler) compileLeaf(p *prefixState) (trieValues, error) {
 	all := prefixSources{location: p.location, asn: p.asn}
 	if f.width == 32 {
@@ -237,6 +264,7 @@ func (f *compiler) compileLeaf(p *prefixState) (trieValues, error) {
 	if at, ok := f.latency.valueOf(p.latency); ok {
 		all.measured = f.regions.Latency.measuredAt(at)
 	}
+
 	v, err := f.regions.resolve(all)
 	if err != nil {
 		return v, f.wrapError(p, err)
@@ -249,7 +277,7 @@ func (f *compiler) compileLeaf(p *prefixState) (trieValues, error) {
 
 // split returns the two halves of a prefix.
 func (f *compiler) split(p *prefixState) (halves [2]prefixState, err error) {
-	places, err := f.locations.split(p.location, f.width-p.depth)
+	locations, err := f.locations.split(p.location, f.width-p.depth)
 	if err != nil {
 		return halves, f.wrapError(p, &Fault{FromDatabase, err})
 	}
@@ -257,16 +285,17 @@ func (f *compiler) split(p *prefixState) (halves [2]prefixState, err error) {
 	if err != nil {
 		return halves, f.wrapError(p, &Fault{FromASNs, fmt.Errorf("AS database: %w", err)})
 	}
+
 	nets, latency := f.nets.split(p.nets, p.depth), f.latency.split(p.latency, p.depth)
 	for i := range halves {
-		halves[i] = prefixState{p.path, p.depth + 1, places[i], asns[i], nets[i], latency[i]}
+		halves[i] = prefixState{p.path, p.depth + 1, locations[i], asns[i], nets[i], latency[i]}
 	}
 	halves[1].path = p.path.setBit(p.depth)
 	return halves, nil
 }
 
-// join combines the values of two halves of a prefix. Two equal leaves become one leaf, and other values a new node. depth is the
-// prefix length of the halves.
+// join combines the values of the two halves of a prefix. Two equal leaves become one leaf. Any other pair becomes a
+// new node. depth is the prefix length of the halves.
 func (f *compiler) join(left, right trieValues, depth int) trieValues {
 	for i := range left {
 		if left[i] == right[i] && left[i]&leafBit != 0 {

@@ -12,15 +12,17 @@ import (
 	"leeward/steering"
 )
 
-// Database finds the location of an address. It keeps a MaxMind DB in memory. It is immutable, so several goroutines may use it.
+// Database finds the location of an address. It keeps a MaxMind DB in memory. It is immutable, so several goroutines
+// may use it.
 type Database struct {
 	mmdb
 	countries map[string]steering.Location
 }
 
-// Open opens a MaxMind DB (format version 2). The caller must not change data afterwards. Records need
-// location.latitude and location.longitude or country.iso_code (MaxMind's layout), or latitude and longitude, lat and
-// lng, country_code or country (flat layouts). A database without any of these is an error.
+// Open opens a MaxMind DB (format version 2). The caller must not change data afterwards.
+//
+// In MaxMind's layout, records need location.latitude and location.longitude, or country.iso_code. In a flat layout,
+// they need latitude and longitude, lat and lng, country_code, or country. A database without any of these is an error.
 func Open(data []byte) (*Database, error) {
 	d := &Database{}
 	var err error
@@ -30,6 +32,7 @@ func Open(data []byte) (*Database, error) {
 	if d.countries, err = parseCountries(countriesCSV); err != nil {
 		return nil, err
 	}
+
 	used, err := d.anyRecord(func(at uint32) (bool, error) {
 		p, err := d.locationAt(at)
 		return p.source != unknown, err
@@ -43,12 +46,13 @@ func Open(data []byte) (*Database, error) {
 	return d, nil
 }
 
-// locationAt returns the location in a record. The entry at of the search tree points to the record.
+// locationAt returns the location in the record that an entry of the search tree points to.
 func (d *Database) locationAt(at uint32) (recordLocation, error) {
 	var r record
 	if found, err := d.decode(at, &r); !found {
 		return recordLocation{}, err
 	}
+
 	p, err := d.locationOf(&r)
 	if err != nil {
 		return recordLocation{}, d.recordError(at, err)
@@ -56,8 +60,8 @@ func (d *Database) locationAt(at uint32) (recordLocation, error) {
 	return p, nil
 }
 
-// Locate returns the location of an address, and its source, such as "GeoLite2-City: 51.5, -0.1" or "country GB". If the location is
-// unknown, ok is false, and the reason replaces the source. An IPv4-mapped address counts as IPv4.
+// Locate returns the location of an address. by names the source, such as "GeoLite2-City: 51.5, -0.1" or "country GB".
+// If the location is unknown, ok is false, and by says why. An IPv4-mapped address counts as IPv4.
 func (d *Database) Locate(addr netip.Addr) (loc steering.Location, by string, ok bool) {
 	p, err := d.find(addr)
 	switch {
@@ -98,8 +102,8 @@ type record struct {
 
 type country struct{ Code string }
 
-// UnmarshalMaxMindDBCursor reads a country code. The database has a map with an iso_code, or a text. It ignores a text that does not
-// have two characters.
+// UnmarshalMaxMindDBCursor reads a country code from a string, or from a map with an iso_code. It ignores a value that
+// does not have two characters.
 func (c *country) UnmarshalMaxMindDBCursor(at mmdbdata.Cursor) (next mmdbdata.Cursor, err error) {
 	text, next, err := textIn(at, "iso_code")
 	if len(text) == 2 {
@@ -108,8 +112,8 @@ func (c *country) UnmarshalMaxMindDBCursor(at mmdbdata.Cursor) (next mmdbdata.Cu
 	return next, err
 }
 
-// code returns the country code in capitals, or "". It prefers the country in which the network is located to the country in which it
-// is registered.
+// code returns the country code in capitals, or "". It prefers the country in which the network is located to the
+// country in which it is registered.
 func (r *record) code() string {
 	for _, code := range [...]string{r.Country.Code, r.CountryCode, r.Registered.Code} {
 		if code != "" {
@@ -122,11 +126,13 @@ func (r *record) code() string {
 // coordinates returns the coordinates of the record. ok is false unless the record has both latitude and longitude.
 func (r *record) coordinates() (loc steering.Location, ok bool, err error) {
 	var pair [2]any
-	for _, pair = range [][2]any{{r.Location.Latitude, r.Location.Longitude}, {r.Latitude, r.Longitude}, {r.Lat, r.Lng}} {
+	layouts := [][2]any{{r.Location.Latitude, r.Location.Longitude}, {r.Latitude, r.Longitude}, {r.Lat, r.Lng}}
+	for _, pair = range layouts {
 		if pair != [2]any{} {
 			break
 		}
 	}
+
 	var degrees [2]float64
 	for i, v := range pair {
 		switch v := v.(type) {
@@ -147,6 +153,7 @@ func (r *record) coordinates() (loc steering.Location, ok bool, err error) {
 			return loc, false, fmt.Errorf("coordinate has type %T: must be a float or text", v)
 		}
 	}
+
 	loc = steering.Location{Lat: degrees[0], Lon: degrees[1]}
 	return loc, true, onEarth(loc)
 }
@@ -157,7 +164,7 @@ type recordLocation struct {
 	country  string // code, or ""
 }
 
-// locationSource tells which fields gave the location.
+// locationSource says which fields of a record gave the location.
 type locationSource uint8
 
 const (
@@ -178,6 +185,7 @@ func (d *Database) locationOf(r *record) (recordLocation, error) {
 	if err != nil {
 		return p, err
 	}
+
 	if ok {
 		p.location, p.source = at, byCoordinates
 		return p, nil
@@ -193,6 +201,7 @@ func (p recordLocation) countryCode() steering.Country {
 	if len(p.country) != 2 {
 		return steering.Country{}
 	}
+
 	c := steering.Country{p.country[0], p.country[1]}
 	if !c.Assigned() {
 		return steering.Country{}

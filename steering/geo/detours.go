@@ -27,10 +27,11 @@ func (m *Map) HasDetours() bool { return m.plain != nil }
 // Avoids reports whether some clients avoid an uplink. Then even answers that ignore distance depend on the region.
 func (m *Map) Avoids() bool { return m.avoids }
 
-// Detoured returns a map in which clients with a detour are in variants of their regions. So a lookup costs about the
-// same, and scopes stay exact. Colos that the nets file names keep their places. The detours replace those that m has.
+// Detoured returns a map in which clients with a detour are in variants of their regions. So a lookup costs about as
+// much as without detours, and scopes stay exact. Colos that the nets file names keep their positions. The new detours
+// replace any that m has.
 //
-// If a detour is for an autonomous system, the time grows with the size of the AS database.
+// If any detour is for an autonomous system, Detoured takes time in proportion to the size of the AS database.
 func (m *Map) Detoured(d steering.Detours) *Map {
 	m = m.Plain()
 	if len(d.Networks) == 0 {
@@ -57,7 +58,7 @@ type detourBuilder struct {
 	prefixes prefixLists       // networks and resolvers; values are positions in detours
 	variants map[variant]uint32
 
-	// The following fields are for the present family.
+	// The following fields are for the family that is being built.
 	plain        *family
 	listed, nets *prefixList
 	width        int
@@ -70,7 +71,7 @@ type variant struct {
 	named          int // number of colos that the nets file puts first
 }
 
-// isResolver marks the prefix of a resolver, which has no line number.
+// isResolver, stored as the line number, marks the prefix of a resolver.
 const isResolver = 1
 
 func newDetourBuilder(made *Map, d steering.Detours) *detourBuilder {
@@ -110,6 +111,7 @@ func keyOfDetour(d steering.Detour) string {
 	for _, a := range d.Avoided {
 		key = append(binary.AppendUvarint(key, uint64(a.Uplink)), a.Back)
 	}
+
 	for _, f := range d.Faster {
 		key = binary.AppendUvarint(binary.AppendUvarint(key, uint64(f.Nearest)), uint64(len(f.Order)))
 		for _, colo := range f.Order {
@@ -190,7 +192,8 @@ func withoutDepth(at uint32) uint32 {
 	return at
 }
 
-// detourOf returns the detour of a prefix, if all its addresses have the same. The first row that fits applies:
+// detourOf returns the detour of a prefix. alike is false if its addresses may have different detours. The first row
+// that fits applies:
 //
 //	the address                                       has the detour of
 //	is that of a resolver that serves one network     that network
@@ -214,8 +217,8 @@ func (b *detourBuilder) detourOf(p *detourState) (detour uint32, alike bool) {
 	}
 }
 
-// namedColos returns how many colos the nets file puts first for a prefix, if all its addresses have the same line. That
-// only matters for a detour that changes the order.
+// namedColos returns how many colos the nets file puts first for a prefix. alike is false if different lines may apply
+// to its addresses. The number only matters for a detour that changes the order.
 func (b *detourBuilder) namedColos(p *detourState, detour uint32) (named int, alike bool) {
 	nets := b.made.nets
 	if len(b.detours[detour].Faster) == 0 || nets.Len() == 0 {
@@ -230,8 +233,8 @@ func (b *detourBuilder) namedColos(p *detourState, detour uint32) (named int, al
 	return len(nets.rules[line.rule].colos), true
 }
 
-// variantOf returns the position of a variant among the regions of the new map, and adds it if it is missing. If the
-// detour changes nothing for the region, it is the region itself.
+// variantOf returns the position of a variant among the regions of the new map, and adds the variant if it is missing.
+// If the detour changes nothing for the region, it returns the position of the plain region.
 func (b *detourBuilder) variantOf(v variant) uint32 {
 	if at, ok := b.variants[v]; ok {
 		return at
@@ -244,11 +247,13 @@ func (b *detourBuilder) variantOf(v variant) uint32 {
 		at, m.regions = uint32(len(m.regions)), append(m.regions, plain.Detoured(order, detour.Avoided))
 		m.avoids = m.avoids || len(detour.Avoided) > 0
 	}
+
 	b.variants[v] = at
 	return at
 }
 
-// measuredOrder returns an order of colos as measurements change it, or nil if they do not. The first colos stay.
+// measuredOrder returns the order of colos after applying measurements, or nil if they change nothing. staying is the
+// number of colos at the front that keep their positions.
 func measuredOrder(plain []steering.ColoIndex, staying int, all []steering.Faster) []steering.ColoIndex {
 	at := slices.IndexFunc(all, func(f steering.Faster) bool { return len(plain) > 0 && f.Nearest == plain[0] })
 	if at < 0 {
@@ -259,6 +264,7 @@ func measuredOrder(plain []steering.ColoIndex, staying int, all []steering.Faste
 	for i, colo := range all[at].Order {
 		ranks = append(ranks, measurement{float32(i), colo})
 	}
+
 	order := slices.Clone(plain)
 	if reorder(order[staying:], ranks); slices.Equal(order, plain) {
 		return nil

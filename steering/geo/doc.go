@@ -1,9 +1,12 @@
-// Package geo builds the client map. For every client address the map knows the region, the country and the AS number.
-// For each of these three, it also knows the scope (RFC 7871): the largest network around the address in which all
-// clients have the same value. On request it also knows the state and the location, with their scopes (places.go).
+// Package geo builds the client map. For every client address, the map knows the region, the country and the AS number.
+// On request it also knows the state and the location. With each value it returns the scope (RFC 7871): the largest
+// network around the address in which all clients have that value.
 //
 // The package parses geo and AS databases (MaxMind DB, in MaxMind's layout or a flat one), the nets file and the
 // latency table. Compile turns them into tries. The package opens no files, and does not know which colos are healthy.
+//
+// Read map.go first, then compile.go and regions.go, which build the map. The sources are parsed in database.go,
+// nets.go and latency.go. detours.go changes a finished map for some client networks.
 //
 // # The nets file
 //
@@ -19,8 +22,9 @@
 //
 // All other colos follow, nearest first from the location in the database. Only one line applies to a client: the line
 // for the longest prefix, otherwise for its AS number, otherwise for its country, otherwise for 0.0.0.0/0 or ::/0.
-// Errors are prefixes with bits set beyond their length, unknown countries or colos, duplicate entries, duplicate colos
-// in a line, invalid locations, and AS numbers or countries without a database that has them.
+//
+// The parser rejects prefixes with bits set beyond their length, unknown countries or colos, duplicate entries,
+// duplicate colos in a line, and invalid locations. AS numbers and countries need a database that has them.
 //
 // # The latency table
 //
@@ -31,13 +35,17 @@
 //	192.0.2.0/24    iad  12
 //	2001:db8::/32,  sin, 31       ; with commas or without
 //
-// Measured colos are sorted by latency; the others keep their place by distance. So a single line changes nothing, and
-// a full table determines the order. Colos named in the nets file still come first, and the table sorts the rest. Only
-// the lines of the longest prefix that contains a client apply. The same mistakes as in the nets file are errors.
-// Milliseconds that are not above 0 are an error, too.
+// Measured colos are sorted by latency. The other colos keep the positions that their distance gives them. So a single
+// line changes nothing, and a full table determines the order. Colos named in the nets file still come first, and the
+// table sorts the rest. Only the lines of the longest prefix that contains a client apply. The parser rejects the same
+// mistakes as in the nets file, and milliseconds that are not above 0.
 //
-// In both files, comments start with # or ; at the start of a word. Blank lines and a byte order mark are skipped.
-// Both files may come from a spreadsheet: with quotes, and commas, semicolons or tabs between cells. The latency table
-// may then have decimal commas. After a line with semicolons, comments start with # only. A file with a heading is read
-// by the names of its columns (columns.go), and may have titles above the heading, and further columns.
+// # Syntax of both files
+//
+// Comments start with # or ; at the start of a word. Blank lines and a byte order mark are skipped.
+//
+// A file may come from a spreadsheet. Its cells may then be in quotes, and be separated by commas, semicolons or tabs.
+// The latency table may have decimal commas. After a line with semicolons between its cells, only # starts a comment.
+// If a file has a heading, the names of the columns say what they mean (columns.go). Such a file may have titles above
+// the heading, and additional columns.
 package geo

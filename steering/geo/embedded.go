@@ -16,8 +16,8 @@ import (
 //go:embed data/country.mmdb.gz
 var countryMap []byte
 
-// Embedded opens the country map that is part of the program. It knows in which country a network is registered. data/README.md names
-// its source and licence. Each call decompresses 8 MB.
+// Embedded opens the country map that is part of the program. It knows in which country a network is registered.
+// data/README.md names its source and licence. Each call decompresses 8 MB.
 func Embedded() (*Database, error) {
 	r, err := gzip.NewReader(bytes.NewReader(countryMap))
 	if err != nil {
@@ -27,6 +27,7 @@ func Embedded() (*Database, error) {
 	if err != nil {
 		return nil, fmt.Errorf("embedded country map: %w", err)
 	}
+
 	d, err := Open(data)
 	if err != nil {
 		return nil, fmt.Errorf("embedded country map: %w", err)
@@ -41,16 +42,18 @@ var countriesCSV string
 // parseCountries parses the countries table. After a heading, each line has a country (ISO 3166-1 alpha-2), its
 // latitude and longitude, and an unused column.
 func parseCountries(text string) (map[string]steering.Location, error) {
-	places := map[string]steering.Location{}
+	locations := map[string]steering.Location{}
 	line := 0
 	for s := range strings.Lines(text) {
 		if line++; line == 1 {
 			continue
 		}
+
 		row := strings.Split(s, ",")
 		if len(row) != 4 {
 			return nil, fmt.Errorf("countries table: line %d: %d columns, not 4", line, len(row))
 		}
+
 		loc, err := parseLocation(row[1], row[2])
 		if err != nil {
 			return nil, fmt.Errorf("countries table: line %d: %w", line, err)
@@ -58,9 +61,9 @@ func parseCountries(text string) (map[string]steering.Location, error) {
 		if _, err := steering.ParseCountry(row[0]); err != nil {
 			return nil, fmt.Errorf("countries table: line %d: %w", line, err)
 		}
-		places[row[0]] = loc
+		locations[row[0]] = loc
 	}
-	return places, nil
+	return locations, nil
 }
 
 // parseLocation parses latitude and longitude in decimal degrees.

@@ -8,8 +8,8 @@ import (
 	"leeward/steering"
 )
 
-// Explain returns where the map locates a client, and why: the lines and databases that determine its order of colos,
-// first to last.
+// Explain returns the location of a client, and a text that lists the sources of its order of colos. The source that
+// takes precedence comes first:
 //
 //	nets file (line 3): ams iad, then latency table (line 9): iad 12 ms, sin 80 ms, then country GB
 //	nets file (line 4): AS64496 iad, then GeoLite2-City: 51.5, -0.1
@@ -23,6 +23,7 @@ func (m *Map) Explain(addr netip.Addr) (loc steering.Location, by string, ok boo
 	if !addr.IsValid() {
 		return m.locateByDatabase(addr)
 	}
+
 	o, _ := m.Origin(addr)
 	rule, line := m.nets.ruleFor(addr, o)
 	var words []string
@@ -32,6 +33,7 @@ func (m *Map) Explain(addr netip.Addr) (loc steering.Location, by string, ok boo
 	if measured := m.latency.describe(addr); measured != "" {
 		words = append(words, measured)
 	}
+
 	if rule.hasLocation {
 		loc, by, ok = rule.location, line, true
 	} else {
@@ -49,6 +51,7 @@ func (m *Map) locateByDatabase(addr netip.Addr) (loc steering.Location, by strin
 	if m.database == nil {
 		return m.fallback, "default", true
 	}
+
 	d, err := m.database()
 	if err != nil {
 		return loc, "unknown: " + err.Error(), false
@@ -59,14 +62,16 @@ func (m *Map) locateByDatabase(addr netip.Addr) (loc steering.Location, by strin
 	return loc, by, true
 }
 
-// lineFor returns the line for a client, and its subject unless that is a prefix. The longest prefix takes precedence, then
-// the AS number, then the country, then 0.0.0.0/0 or ::/0. The address must not be IPv4-mapped.
+// lineFor returns the line of the nets file that applies to a client. If the line is for an AS or a country, it also
+// returns which one. The longest prefix takes precedence, then the AS number, then the country, then 0.0.0.0/0 or ::/0.
+// The address must not be IPv4-mapped.
 func (n *Nets) lineFor(addr netip.Addr, o steering.Origin) (ruleLine, subject) {
 	l := n.prefixes.forAddr(addr)
 	i, ok := l.longestMatch(addr)
 	if ok && l.length[i] > 0 {
 		return ruleLine{l.value[i], l.line[i]}, subject{}
 	}
+
 	if at, ok := n.asns[o.ASN]; ok {
 		return at, subject{asn: o.ASN}
 	}
@@ -79,7 +84,7 @@ func (n *Nets) lineFor(addr netip.Addr, o steering.Origin) (ruleLine, subject) {
 	return ruleLine{}, subject{}
 }
 
-// ruleFor returns the rule for a client, and a description with its line, or "".
+// ruleFor returns the rule for a client, and a description with its line number. Without a rule, the description is "".
 func (n *Nets) ruleFor(addr netip.Addr, o steering.Origin) (r rule, line string) {
 	at, of := n.lineFor(addr, o)
 	whom := ""
@@ -96,14 +101,15 @@ func (n *Nets) ruleFor(addr netip.Addr, o steering.Origin) (r rule, line string)
 	return r, fmt.Sprintf("nets file (line %d): %s%s", at.line, whom, r.text)
 }
 
-// describe returns the measurements for a client, such as "latency table (line 9): iad 12 ms, ams 80 ms", or "". The address must not
-// be IPv4-mapped.
+// describe returns the measurements for a client, such as "latency table (line 9): iad 12 ms, ams 80 ms", or "". The
+// address must not be IPv4-mapped.
 func (l *Latency) describe(addr netip.Addr) string {
 	list := l.prefixes.forAddr(addr)
 	i, ok := list.longestMatch(addr)
 	if !ok {
 		return ""
 	}
+
 	var each []string
 	for _, m := range l.measuredAt(list.value[i]) {
 		each = append(each, fmt.Sprintf("%s %g ms", l.network.Colos()[m.colo].Name, m.ms))

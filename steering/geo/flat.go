@@ -2,21 +2,24 @@ package geo
 
 import "encoding/binary"
 
-// Flat returns the numbers of all regions as a single array of nodes, in which a program in the kernel can search. Each node has eight
-// octets: its two children, by the next bit of the address, as little-endian numbers. A child is the position of a node or, with the
-// highest bit set, a leaf. The next 8 bits of a leaf are its depth, and the last 23 bits the number of the region.
+// Flat returns the numbers of all regions as a single array of nodes, in which a program in the kernel can search. Each
+// node has eight octets: its two children, by the next bit of the address, as little-endian numbers. A child is the
+// position of a node or, with the highest bit set, a leaf. The next 8 bits of a leaf are its depth, and the last 23
+// bits the number of the region.
 //
-// A search starts at the node with the number that the first 15 bits of the address give, plus 32768 for IPv6.
+// A search starts at the node whose position is the first 15 bits of the address, plus 32768 for IPv6.
 func (m *Map) Flat() []byte {
 	const starts = 1 << (maxSkip - 1) // for each family
 	tries := [...]*trie{&m.v4[regionTrie], &m.v6[regionTrie]}
 	first := [...]uint32{2 * starts, 2*starts + uint32(len(tries[0].nodes))} // position of the family's first node
 	flat := make([]byte, 0, 8*(int(first[1])+len(tries[1].nodes)))
+
 	for i, t := range tries {
 		for bits := range uint32(2 * starts) {
 			flat = binary.LittleEndian.AppendUint32(flat, moved(t.valueAfter(bits), first[i]))
 		}
 	}
+
 	for i, t := range tries {
 		for _, node := range t.nodes {
 			flat = binary.LittleEndian.AppendUint32(flat, moved(node[0], first[i]))
@@ -26,7 +29,7 @@ func (m *Map) Flat() []byte {
 	return flat
 }
 
-// moved returns an entry for a trie whose nodes begin at the given position.
+// moved adjusts an entry for a trie whose nodes begin at the position first.
 func moved(entry, first uint32) uint32 {
 	if entry&leafBit != 0 {
 		return entry

@@ -16,7 +16,7 @@ type Latency struct {
 	network  *steering.Network
 	file     string
 	prefixes prefixLists // values are positions in starts
-	starts   []uint32    // by prefix: position of its first measurement in measured; the last entry is the number of measurements
+	starts   []uint32    // by prefix: position of its first measurement in measured; ends with len(measured)
 	measured []measurement
 }
 
@@ -34,11 +34,12 @@ type measurement struct {
 	colo steering.ColoIndex
 }
 
-// ParseLatency parses a latency table in the format of the package documentation. Errors contain the file name. The network may be nil.
-// The result is valid for all networks with the same colos.
+// ParseLatency parses a latency table in the format of the package documentation. Errors contain the file name. The
+// network may be nil. The result is valid for all networks with the same colos.
 func ParseLatency(text, file string, network *steering.Network) (*Latency, error) {
 	needs := []need{{"prefix", []role{prefixRole}}, {"colo", []role{coloRole}}, {"ms", []role{msRole}}}
 	t := findTable(text, file, needs, func(string) bool { return false })
+
 	byName := func() (*Latency, error) {
 		p := newLatencyParser(text, file, network)
 		p.lines.semicolons = t.separator == ';'
@@ -61,7 +62,7 @@ func newLatencyParser(text, file string, network *steering.Network) *latencyPars
 	}
 }
 
-// result returns the table after all lines are read, or the error of reading them.
+// result finishes the table after all lines are read. err is the error from reading them, if any.
 func (p *latencyParser) result(err error) (*Latency, error) {
 	if err != nil {
 		return nil, err
@@ -74,7 +75,7 @@ func (p *latencyParser) result(err error) (*Latency, error) {
 
 func isSpaceOrComma(c rune) bool { return c == ',' || unicode.IsSpace(c) }
 
-// latencyParser contains a latency table while it is parsed. The values in prefixLines are positions in measured.
+// latencyParser holds the state while a latency table is parsed. The values in prefixLines are positions in measured.
 type latencyParser struct {
 	*Latency
 	lines       lineReader
@@ -83,18 +84,20 @@ type latencyParser struct {
 	measured    []measurement
 }
 
-// parseLine parses prefix, colo and milliseconds. Lines at the top that have no digits are a heading with unknown names.
+// parseLine parses prefix, colo and milliseconds. It skips lines without digits at the top of the file, as a heading
+// with unknown names.
 func (p *latencyParser) parseLine(content string, line uint32) error {
 	if len(p.prefixLines) == 0 && !strings.ContainsAny(content, "0123456789") {
 		return nil
 	}
+
 	word, rest := cutWord(content, isSpaceOrComma)
 	name, rest := cutWord(rest, isSpaceOrComma)
 	number, more := cutWord(rest, unicode.IsSpace)
 	return p.add(latencyLine{word, name, number, more}, line)
 }
 
-// parseRow parses the present row of a table.
+// parseRow parses the current row of a table.
 func (p *latencyParser) parseRow(t *table, line uint32) error {
 	if err := t.refuseSurplus(); err != nil {
 		return err
@@ -102,7 +105,7 @@ func (p *latencyParser) parseRow(t *table, line uint32) error {
 
 	l := latencyLine{prefix: t.cell(prefixRole), ms: t.cell(msRole)}
 	for _, c := range t.columns {
-		if c.role == coloRole { // several are no name of a colo, and so an error
+		if c.role == coloRole { // several colos are joined into an unknown name, which add rejects
 			l.colo = strings.TrimSpace(l.colo + " " + t.cellAt(c.index))
 		}
 	}
@@ -117,6 +120,7 @@ func (p *latencyParser) add(l latencyLine, line uint32) error {
 	if err != nil {
 		return err
 	}
+
 	if l.colo == "" {
 		return fmt.Errorf("%s must be followed by a colo and milliseconds", l.prefix)
 	}
@@ -135,6 +139,7 @@ func (p *latencyParser) add(l latencyLine, line uint32) error {
 	if err != nil {
 		return err
 	}
+
 	p.prefixLines = append(p.prefixLines, newPrefixLine(prefix, line, uint32(len(p.measured))))
 	p.measured = append(p.measured, measurement{ms, colo})
 	return nil
@@ -147,8 +152,10 @@ func (p *latencyParser) finish() error {
 	same := func(a, b *prefixLine) bool { return a.samePrefix(b) && colo(a) == colo(b) }
 	if before, again, found := findDuplicate(p.prefixLines, same); found {
 		name := p.network.Colos()[colo(&again)].Name
-		return lineError(p.file, again.line, fmt.Errorf("%s %s is already in line %d", again.prefix(), name, before.line))
+		return lineError(p.file, again.line,
+			fmt.Errorf("%s %s is already in line %d", again.prefix(), name, before.line))
 	}
+
 	all := make([]measurement, 0, len(p.prefixLines))
 	prefixes := p.prefixLines[:0]
 	for i := 0; i < len(p.prefixLines); {
@@ -158,11 +165,13 @@ func (p *latencyParser) finish() error {
 			all = append(all, p.measured[p.prefixLines[i].value])
 			d.line = min(d.line, p.prefixLines[i].line)
 		}
+
 		slices.SortStableFunc(all[start:], func(a, b measurement) int { return cmp.Compare(a.ms, b.ms) })
 		d.value = uint32(len(p.starts))
 		p.starts = append(p.starts, uint32(start))
 		prefixes = append(prefixes, d)
 	}
+
 	p.Latency.measured, p.starts = all, append(p.starts, uint32(len(all)))
 	p.prefixes = newPrefixLists(prefixes)
 	return nil
@@ -173,19 +182,20 @@ func (l *Latency) measuredAt(value uint32) []measurement {
 	return l.measured[l.starts[value]:l.starts[value+1]]
 }
 
-// reorder sorts the colos that have a measurement, lowest latency first. All others keep their places. Colos with equal latency keep
-// their order.
+// reorder sorts the colos that have a measurement, lowest latency first. All others keep their positions. Colos with
+// equal latency keep their order.
 func reorder(order []steering.ColoIndex, all []measurement) {
-	var places []int
+	var positions []int
 	var found []measurement
-	for place, colo := range order {
+	for at, colo := range order {
 		if i := slices.IndexFunc(all, func(m measurement) bool { return m.colo == colo }); i >= 0 {
-			places = append(places, place)
+			positions = append(positions, at)
 			found = append(found, all[i])
 		}
 	}
+
 	slices.SortStableFunc(found, func(a, b measurement) int { return cmp.Compare(a.ms, b.ms) })
 	for i, m := range found {
-		order[places[i]] = m.colo
+		order[positions[i]] = m.colo
 	}
 }

@@ -20,8 +20,8 @@ type lineReader struct {
 	declared   rune            // separator in a first line such as sep=|; 0: none
 }
 
-// eachLine passes every line with content to do(), without its comment. It skips a byte order mark. Errors get the file name and line
-// number.
+// eachLine calls do for every line with content, after removing its comment. It skips a byte order mark, and adds the
+// file name and line number to errors.
 func (l *lineReader) eachLine(text string, do func(content string, line uint32) error) error {
 	line := uint32(0)
 	for s := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
@@ -30,6 +30,7 @@ func (l *lineReader) eachLine(text string, do func(content string, line uint32) 
 			l.declared, l.semicolons = rune(separator), separator == ';'
 			continue
 		}
+
 		content := strings.TrimFunc(stripComment(l.cells(s), l.isSpace), l.isSpace)
 		if content == "" {
 			continue
@@ -41,8 +42,8 @@ func (l *lineReader) eachLine(text string, do func(content string, line uint32) 
 	return nil
 }
 
-// cells returns a line with tabs between its cells, and without quotes around them. A comma or semicolon after the first word is the
-// separator.
+// cells replaces the separators in a line with tabs, and removes the quotes around cells. If a comma or semicolon
+// follows the first word, that character is the separator.
 func (l *lineReader) cells(s string) string {
 	s = strings.TrimSpace(s)
 	behind := strings.TrimLeft(s[len(s)-len(strings.TrimLeftFunc(s, inWord)):], " \t")
@@ -57,6 +58,7 @@ func (l *lineReader) cells(s string) string {
 	case !strings.Contains(s, `"`):
 		return s
 	}
+
 	quoted := false
 	return strings.Map(func(c rune) rune {
 		switch {
@@ -81,6 +83,7 @@ func stripComment(s string, isSpace func(rune) bool) string {
 	if !strings.ContainsAny(s, "#;") {
 		return s
 	}
+
 	for i, c := range s {
 		if c != '#' && c != ';' {
 			continue
@@ -112,6 +115,7 @@ func parsePrefix(word string) (netip.Prefix, error) {
 		}
 		return p, fmt.Errorf("%q is not a prefix", util.Cut(word))
 	}
+
 	if p.Addr().Is4In6() {
 		return p, fmt.Errorf("%q is an IPv4-mapped prefix: write it as IPv4", word)
 	}
@@ -121,28 +125,33 @@ func parsePrefix(word string) (netip.Prefix, error) {
 	return p, nil
 }
 
-// numberReader parses decimal numbers. Depending on the language, spreadsheets write 12.5 or 12,5, and 1,234 or 1.234 for 1234.
+// numberReader parses decimal numbers. Depending on the language, spreadsheets write 12.5 or 12,5, and 1,234 or 1.234
+// for 1234.
 type numberReader struct {
 	separator     byte   // decimal separator, a point or comma; 0: not seen yet
 	hasIntegers   bool   // at least one number has no separator
-	hasDecimals   bool   // a number has more or fewer than three digits after the separator, so the separator is for decimals
+	hasDecimals   bool   // some number has more or fewer than 3 digits after the separator, so it is decimal
 	ambiguousLine uint32 // line of the first number whose separator may be for thousands; 0: none
 	ambiguous     string // the number in that line
 }
 
-// milliseconds parses a decimal number above 0. In a table whose cells are separated by semicolons, a comma can be the decimal point.
+// milliseconds parses a decimal number above 0. In a table whose cells are separated by semicolons, a comma can be the
+// decimal point.
 func (n *numberReader) milliseconds(word string, line uint32, semicolons bool) (float32, error) {
 	ms, err := strconv.ParseFloat(strings.Replace(word, ",", ".", 1), 32)
 	if err != nil || strings.Trim(word, "0123456789.,eE+-") != "" || ms <= 0 {
 		return 0, fmt.Errorf("%q: milliseconds must be a decimal number above 0 (example: 12.5)", util.Cut(word))
 	}
+
 	at := strings.IndexAny(word, ".,")
 	if at < 0 {
 		n.hasIntegers = true
 		return float32(ms), nil
 	}
+
 	if n.separator = cmp.Or(n.separator, word[at]); n.separator != word[at] {
-		return 0, fmt.Errorf("%q: earlier numbers have %q before decimals: write all numbers alike, without thousands separators", util.Cut(word), n.separator)
+		return 0, fmt.Errorf("%q: earlier numbers have %q before decimals: "+
+			"write all numbers alike, without thousands separators", util.Cut(word), n.separator)
 	}
 	switch {
 	case len(word)-at-1 != len("000"):
@@ -158,7 +167,8 @@ func (n *numberReader) check() error {
 	if n.ambiguousLine == 0 || n.hasDecimals || !n.hasIntegers {
 		return nil
 	}
-	return fmt.Errorf("%q is ambiguous: write it with fewer than three decimals, or without %q", util.Cut(n.ambiguous), n.separator)
+	return fmt.Errorf("%q is ambiguous: write it with fewer than three decimals, or without %q",
+		util.Cut(n.ambiguous), n.separator)
 }
 
 // unknownColo returns the error for an unknown colo. It suggests a similar name or, if there is none, lists all colos.

@@ -34,8 +34,9 @@ type Map struct {
 	avoids bool // some clients avoid an uplink
 }
 
-// Lookup returns the region of a client, and the length of the longest prefix whose clients all have this region. This is the scope of
-// RFC 7871: 0 to 32 for IPv4, 0 to 128 for IPv6. An IPv4-mapped address counts as IPv4. Lookup does not allocate or lock.
+// Lookup returns the region of a client and its scope (RFC 7871). The scope is the prefix length of the largest network
+// around the address in which all clients have this region: 0 to 32 for IPv4, 0 to 128 for IPv6. An IPv4-mapped address
+// counts as IPv4. Lookup does not allocate or lock.
 func (m *Map) Lookup(addr netip.Addr) (*steering.Region, int) {
 	if !addr.IsValid() {
 		return m.unknown, 0
@@ -44,42 +45,45 @@ func (m *Map) Lookup(addr netip.Addr) (*steering.Region, int) {
 	return m.regions[region], depth
 }
 
-// Country returns the country of a client, and the length of the longest prefix around it with the same country. An unknown country is
-// the zero value. An IPv4-mapped address counts as IPv4. Country does not allocate or lock.
+// Country returns the country of a client and its scope, like Lookup. An unknown country is the zero value. An
+// IPv4-mapped address counts as IPv4. Country does not allocate or lock.
 func (m *Map) Country(addr netip.Addr) (c steering.Country, depth int) {
 	i, depth := m.find(addr, countryTrie)
 	return m.countries[i], depth
 }
 
-// ASN returns the AS number of a client, and the length of the longest prefix around it with the same number. An unknown number is 0.
-// An IPv4-mapped address counts as IPv4. ASN does not allocate or lock.
+// ASN returns the AS number of a client and its scope, like Lookup. An unknown number is 0. An IPv4-mapped address
+// counts as IPv4. ASN does not allocate or lock.
 func (m *Map) ASN(addr netip.Addr) (asn uint32, depth int) {
 	i, depth := m.find(addr, asnTrie)
 	return m.asns[i], depth
 }
 
-// Origin returns the country and AS number of a client, and the length of the longest prefix around it with the same origin. An
-// IPv4-mapped address counts as IPv4. Origin does not allocate or lock.
+// Origin returns the country and AS number of a client, and the scope in which both are the same. An IPv4-mapped
+// address counts as IPv4. Origin does not allocate or lock.
 func (m *Map) Origin(addr netip.Addr) (o steering.Origin, depth int) {
 	country, ofCountry := m.Country(addr)
 	asn, ofASN := m.ASN(addr)
 	return steering.Origin{Country: country, ASN: asn}, max(ofCountry, ofASN)
 }
 
-// Regions returns all regions by number, followed by their variants for clients with a detour. The caller must not change them.
+// Regions returns all regions by number, followed by their variants for clients with a detour. The caller must not
+// change them.
 func (m *Map) Regions() []*steering.Region { return m.regions }
 
-// Place returns the middle of a region's clients, weighted by the number of IPv4 addresses. ok is false if the region has only IPv6
-// clients, or none with a known location.
+// Place returns the geographic centre of a region's clients, weighted by the number of IPv4 addresses. It returns false
+// if the region has only IPv6 clients, or none with a known location.
 func (m *Map) Place(r *steering.Region) (steering.Location, bool) {
 	return m.middles[r.Number()].Location()
 }
 
-// find returns the value of an address in one of the tries, and its depth. For the zero address, it returns the first value.
+// find returns the value of an address in one of the tries, and the depth of its leaf. For the zero address, it returns
+// 0, 0.
 func (m *Map) find(addr netip.Addr, which int) (value uint32, depth int) {
 	if !addr.IsValid() {
 		return 0, 0
 	}
+
 	addr = addr.Unmap()
 	f := &m.v6
 	if addr.Is4() {
@@ -126,26 +130,27 @@ func (b bits) setBit(depth int) bits {
 	return b
 }
 
-// prefix returns the network of the first n bits. Width is the length of addresses in bits.
+// prefix returns the network of the first n bits. width is the length of an address: 32 or 128.
 func (b bits) prefix(n, width int) netip.Prefix {
 	var a [16]byte
 	binary.BigEndian.PutUint64(a[:8], b.hi)
 	binary.BigEndian.PutUint64(a[8:], b.lo)
+
 	if width == 32 {
 		return netip.PrefixFrom(netip.AddrFrom4([4]byte(a[:4])), n).Masked()
 	}
 	return netip.PrefixFrom(netip.AddrFrom16(a), n).Masked()
 }
 
-// trie maps every address of a family to a number, which identifies a region, a country or an AS. It consists of two
-// flat arrays without pointers, which the garbage collector need not scan, and takes eight bytes a node.
+// trie maps every address of a family to a number, which identifies a region, a country or an AS. It takes eight bytes
+// per node. Its two flat arrays have no pointers, so the garbage collector need not scan them.
 //
-// An entry is the position of a node or, with leafBit set, a leaf: its depth and its number. Two leaves of the same
-// node never have the same number. So the depth of a leaf is the exact scope.
+// An entry is the position of a node or, if leafBit is set, a leaf with a depth and a number. Two leaves of the same
+// node never have the same number, so the depth of a leaf is the exact scope.
 type trie struct {
 	root  uint32      // entry of the whole address space
-	top   []uint32    // entries by the first bits of an address, with which a search starts instead of the root
-	skip  int         // number of these bits, 0 to maxSkip; lower in a small trie, so that top is no larger than nodes
+	top   []uint32    // entries by the first bits of an address; a search starts here instead of at root
+	skip  int         // number of these bits, 0 to maxSkip; lower in a small trie, to keep top no larger than nodes
 	nodes [][2]uint32 // the two children of each node, by the next bit
 }
 
@@ -164,7 +169,7 @@ func newTrie(nodes [][2]uint32, root uint32) trie {
 	return t
 }
 
-// fill writes the entries below an entry to a part of the table top. The length of this part is a power of two.
+// fill writes the descendants of the entry at into a part of t.top. The length of the part must be a power of two.
 func (t *trie) fill(top []uint32, at uint32) {
 	if len(top) > 1 && at&leafBit == 0 {
 		half := len(top) / 2
@@ -172,6 +177,7 @@ func (t *trie) fill(top []uint32, at uint32) {
 		t.fill(top[half:], t.nodes[at][1])
 		return
 	}
+
 	for i := range top {
 		top[i] = at
 	}
@@ -193,7 +199,8 @@ func (t *trie) find(a bits) (value uint32, depth int) {
 
 func depthOf(leaf uint32) int { return int(leaf >> depthShift & 0xff) }
 
-// valueAfter returns the entry that a search reaches after the first maxSkip bits of an address, or a leaf that it has reached earlier.
+// valueAfter returns the entry that a search reaches after the first maxSkip bits of an address. If the search reaches
+// a leaf earlier, it returns that leaf.
 func (t *trie) valueAfter(first uint32) uint32 {
 	at := t.top[first>>(maxSkip-t.skip)]
 	for bit := maxSkip - t.skip - 1; bit >= 0 && at&leafBit == 0; bit-- {
@@ -210,9 +217,10 @@ func (t *trie) child(at uint32, bit int) uint32 {
 	return t.nodes[at][bit]
 }
 
-// leaf returns an entry for a value, without a depth. Later, withDepth adds the depth to leaves. It does not change positions of nodes.
+// leaf returns the entry for a value. It has no depth yet: see withDepth.
 func leaf(value uint32) uint32 { return leafBit | value }
 
+// withDepth adds the depth to an entry if it is a leaf.
 func withDepth(at uint32, depth int) uint32 {
 	if at&leafBit != 0 {
 		at |= uint32(depth) << depthShift
@@ -220,8 +228,8 @@ func withDepth(at uint32, depth int) uint32 {
 	return at
 }
 
-// vector is a point on a sphere of radius 1, or a sum of points. With degrees, the middle of the longitudes 179 and -179 would be 0,
-// not 180.
+// vector is a point on a sphere of radius 1, or a sum of such points. Degrees cannot be averaged: the middle of the
+// longitudes 179 and -179 would be 0 instead of 180.
 type vector struct{ x, y, z float64 }
 
 func onSphere(l steering.Location) vector {
@@ -247,16 +255,26 @@ func (m *Middle) Location() (steering.Location, bool) {
 	if math.Hypot(flat, m.sum.z) == 0 {
 		return steering.Location{}, false
 	}
-	return steering.Location{Lat: math.Atan2(m.sum.z, flat) * degrees, Lon: math.Atan2(m.sum.y, m.sum.x) * degrees}, true
+
+	lat, lon := math.Atan2(m.sum.z, flat), math.Atan2(m.sum.y, m.sum.x)
+	return steering.Location{Lat: lat * degrees, Lon: lon * degrees}, true
 }
 
 // Empty returns a map that knows nothing about any client, for a network without colos.
 func Empty() *Map {
 	region, none := steering.NewRegion(nil), newTrie(nil, leaf(0))
-	m := &Map{nets: &Nets{}, latency: &Latency{}, regions: []*steering.Region{region}, unknown: region,
+	m := &Map{
+		nets:      &Nets{},
+		latency:   &Latency{},
+		regions:   []*steering.Region{region},
+		unknown:   region,
 		middles:   make([]Middle, 1),
-		countries: make([]steering.Country, 1), asns: make([]uint32, 1),
-		states: make([]steering.Origin, 1), points: make([]steering.Point, 1)}
+		countries: make([]steering.Country, 1),
+		asns:      make([]uint32, 1),
+		states:    make([]steering.Origin, 1),
+		points:    make([]steering.Point, 1),
+	}
+
 	for i := range tries {
 		m.v4[i], m.v6[i] = none, none
 	}

@@ -27,6 +27,7 @@ func openMMDB(data []byte) (mmdb, error) {
 	if err != nil {
 		return mmdb{}, err
 	}
+
 	d := mmdb{reader: reader, tree: t, name: reader.Metadata.DatabaseType}
 	d.name = cmp.Or(d.name, "database")
 	return d, nil
@@ -37,6 +38,7 @@ func (d *mmdb) decode(at uint32, into any) (bool, error) {
 	if at == d.tree.count {
 		return false, nil
 	}
+
 	offset, err := d.tree.offset(at)
 	if err != nil {
 		return false, err
@@ -52,14 +54,14 @@ func (d *mmdb) recordError(at uint32, err error) error {
 	return fmt.Errorf("record at %d of the data: %w", at-d.tree.count-separator, err)
 }
 
-// anyRecord calls ofUse for each record, until ofUse returns true or an error.
-func (d *mmdb) anyRecord(ofUse func(at uint32) (bool, error)) (bool, error) {
+// anyRecord calls match for each record, until match returns true or an error.
+func (d *mmdb) anyRecord(match func(at uint32) (bool, error)) (bool, error) {
 	for node := range d.tree.count {
 		for _, at := range d.tree.children(node) {
 			if d.tree.isNode(at) {
 				continue
 			}
-			if ok, err := ofUse(at); ok || err != nil {
+			if ok, err := match(at); ok || err != nil {
 				return ok, err
 			}
 		}
@@ -70,8 +72,8 @@ func (d *mmdb) anyRecord(ofUse func(at uint32) (bool, error)) (bool, error) {
 // searchTree reads the search tree of a MaxMind DB node by node. The library only offers a list of networks. That
 // list does not show the shape of the tree, which Compile needs, and a damaged file can make it endless.
 //
-// An entry of the tree is a number. If it is below count, it is the number of a node. If it is equal to count, there is no record.
-// Higher numbers point into the data section. The zero value is an empty tree.
+// An entry of the tree is a number. If it is below count, it is the number of a node. If it is equal to count, there is
+// no record. Higher numbers point into the data section. The zero value is an empty tree.
 type searchTree struct {
 	data   []byte
 	count  uint32 // number of nodes
@@ -85,19 +87,23 @@ const separator = 16
 func newTree(data []byte, meta maxminddb.Metadata) (searchTree, error) {
 	switch {
 	case meta.BinaryFormatMajorVersion != 2:
-		return searchTree{}, fmt.Errorf("MaxMind DB format version %d: only version 2 is supported", meta.BinaryFormatMajorVersion)
+		return searchTree{}, fmt.Errorf("MaxMind DB format version %d: only version 2 is supported",
+			meta.BinaryFormatMajorVersion)
 	case meta.RecordSize != 24 && meta.RecordSize != 28 && meta.RecordSize != 32:
 		return searchTree{}, fmt.Errorf("search tree with records of %d bits: must be 24, 28 or 32", meta.RecordSize)
 	case meta.IPVersion != 4 && meta.IPVersion != 6:
 		return searchTree{}, fmt.Errorf("database for IP version %d", meta.IPVersion)
 	case meta.NodeCount > 1<<32-1 || meta.NodeCount*meta.RecordSize/4 > uint(len(data)):
-		return searchTree{}, fmt.Errorf("search tree of %d nodes does not fit in the file (%d bytes)", meta.NodeCount, len(data))
+		return searchTree{}, fmt.Errorf("search tree of %d nodes does not fit in the file (%d bytes)",
+			meta.NodeCount, len(data))
 	}
+
 	t := searchTree{data: data, count: uint32(meta.NodeCount), size: meta.RecordSize}
 	if meta.IPVersion == 4 {
 		t.v6 = t.count
 		return t, nil
 	}
+
 	for depth := 0; depth < 96 && t.isNode(t.v4); depth++ {
 		t.v4 = t.children(t.v4)[0]
 	}
@@ -111,7 +117,10 @@ func (t *searchTree) children(node uint32) [2]uint32 {
 	switch t.size {
 	case 24:
 		b := t.data[int(node)*6:][:6]
-		return [2]uint32{uint32(b[0])<<16 | uint32(b[1])<<8 | uint32(b[2]), uint32(b[3])<<16 | uint32(b[4])<<8 | uint32(b[5])}
+		return [2]uint32{
+			uint32(b[0])<<16 | uint32(b[1])<<8 | uint32(b[2]),
+			uint32(b[3])<<16 | uint32(b[4])<<8 | uint32(b[5]),
+		}
 	case 28: // the middle byte has the four highest bits of both records
 		b := t.data[int(node)*7:][:7]
 		return [2]uint32{
@@ -155,17 +164,20 @@ func (t *searchTree) find(addr netip.Addr) (at uint32, ok bool) {
 	if !addr.IsValid() {
 		return 0, false
 	}
+
 	at, halves := t.v6, t.childrenIPv6
 	if addr.Is4() {
 		at, halves = t.v4, t.children
 	}
+
 	a := bitsOf(addr)
 	for depth := addr.BitLen(); depth > 0 && t.isNode(at); depth-- {
 		at = halves(at)[a.first()]
 		a = a.shift()
 	}
+
 	if t.isNode(at) {
-		return t.count, true // damaged: deeper than addresses are long; Compile reports that
+		return t.count, true // the tree is damaged: it is deeper than an address is long. Compile reports that
 	}
 	return at, true
 }
@@ -193,8 +205,9 @@ func (t *searchTree) walk6(progress func(visited uint32)) treeWalk {
 
 func (w *treeWalk) isNode(at uint32) bool { return w.tree.isNode(at) }
 
-// split returns the two halves of a position. bitsLeft is how many bits of an address follow. To end the walk of a damaged tree, split
-// rejects trees with more levels than an address has bits, and trees in which the walk reaches a node twice.
+// split returns the two children of an entry. bitsLeft is the number of address bits that remain. A damaged tree could
+// make the walk endless, so split fails if the tree is deeper than an address is long, or if the walk has visited more
+// nodes than the tree has.
 func (w *treeWalk) split(at uint32, bitsLeft int) ([2]uint32, error) {
 	if !w.isNode(at) {
 		return [2]uint32{at, at}, nil
@@ -202,6 +215,7 @@ func (w *treeWalk) split(at uint32, bitsLeft int) ([2]uint32, error) {
 	if w.visited++; bitsLeft == 0 || w.visited > w.tree.count {
 		return [2]uint32{}, fmt.Errorf("the search tree is damaged: it does not end")
 	}
+
 	if w.progress != nil && w.visited%progressEvery == 0 {
 		w.progress(w.visited)
 	}
@@ -211,14 +225,16 @@ func (w *treeWalk) split(at uint32, bitsLeft int) ([2]uint32, error) {
 // ASNs finds the AS number of an address. It keeps a MaxMind DB in memory. It is immutable and safe for concurrent use.
 type ASNs struct{ mmdb }
 
-// OpenASNs opens a MaxMind DB (format version 2). The caller must not change data afterwards. Records need autonomous_system_number
-// (MaxMind and DB-IP) or asn (ipinfo), as a number or as text such as "64496" or "AS64496". A database without AS numbers is an error.
+// OpenASNs opens a MaxMind DB (format version 2). The caller must not change data afterwards. Records need
+// autonomous_system_number (MaxMind and DB-IP) or asn (ipinfo), as a number or as text such as "64496" or "AS64496". A
+// database without AS numbers is an error.
 func OpenASNs(data []byte) (*ASNs, error) {
 	d := &ASNs{}
 	var err error
 	if d.mmdb, err = openMMDB(data); err != nil {
 		return nil, err
 	}
+
 	used, err := d.anyRecord(func(at uint32) (bool, error) {
 		n, err := d.number(at)
 		return n != 0, err
@@ -232,7 +248,7 @@ func OpenASNs(data []byte) (*ASNs, error) {
 	return d, nil
 }
 
-// number returns the AS number in a record, or 0. The entry at of the search tree points to the record.
+// number returns the AS number in the record that an entry of the search tree points to, or 0.
 func (d *ASNs) number(at uint32) (uint32, error) {
 	var r struct {
 		MaxMind any `maxminddb:"autonomous_system_number"`
@@ -241,6 +257,7 @@ func (d *ASNs) number(at uint32) (uint32, error) {
 	if found, err := d.decode(at, &r); !found {
 		return 0, err
 	}
+
 	value := r.MaxMind
 	if value == nil {
 		value = r.Flat
@@ -261,6 +278,7 @@ func asNumber(field any) (uint32, error) {
 	if field == nil || text == "" {
 		return 0, nil
 	}
+
 	n, err := strconv.ParseUint(text, 10, 32)
 	if err != nil {
 		return 0, fmt.Errorf("AS number %v has type %T: must be a number below 2^32", field, field)

@@ -27,7 +27,8 @@ func (n *Nets) Len() int {
 	return n.lines
 }
 
-// rule is the second part of a line: the colos that come first for the clients in the first part, or their location.
+// rule is the second part of a line. It has either the colos that the line's clients try first, or the location of
+// these clients.
 type rule struct {
 	text        string // as written
 	colos       []steering.ColoIndex
@@ -38,17 +39,19 @@ type rule struct {
 // ruleLine is a rule and its line number. The zero value means none.
 type ruleLine struct{ rule, line uint32 }
 
-// ParseNets parses a nets file in the format of the package documentation. Errors contain the file name. The network may be nil. The
-// result is valid for all networks with the same colos.
+// ParseNets parses a nets file in the format of the package documentation. Errors contain the file name. The network
+// may be nil. The result is valid for all networks with the same colos.
 func ParseNets(text, file string, network *steering.Network) (*Nets, error) {
 	isEntry := func(line string) bool {
 		nets, err := parseNetsLines(line, file, network)
 		return err == nil && nets.Len() > 0
 	}
+
 	needs := []need{
 		{"prefix, asn or country", []role{prefixRole, asnRole, countryRole}},
 		{"colos or location", []role{coloRole, locationRole, latitudeRole}},
 	}
+
 	t := findTable(text, file, needs, isEntry)
 	return parseFile(t,
 		func() (*Nets, error) { return parseNetsTable(t, network) },
@@ -67,6 +70,7 @@ func parseNetsLines(text, file string, network *steering.Network) (*Nets, error)
 func parseNetsTable(t *table, network *steering.Network) (*Nets, error) {
 	p := newNetsParser(t.rest, t.file, network)
 	t.keepRoles(prefixRole, asnRole, countryRole, coloRole, locationRole, latitudeRole, longitudeRole)
+
 	err := t.eachRow(func(line uint32) error {
 		clients, rule, err := t.netsRow(network)
 		if err != nil {
@@ -80,7 +84,7 @@ func parseNetsTable(t *table, network *steering.Network) (*Nets, error) {
 	return p.Nets, p.finish()
 }
 
-// netsParser contains a nets file while it is parsed.
+// netsParser holds the state while a nets file is parsed.
 type netsParser struct {
 	*Nets
 	ruleIndex   map[string]uint32 // by text
@@ -90,8 +94,13 @@ type netsParser struct {
 
 func newNetsParser(text, file string, network *steering.Network) *netsParser {
 	return &netsParser{
-		Nets: &Nets{network: network, file: file, rules: make([]rule, 1),
-			asns: map[uint32]ruleLine{}, countries: map[steering.Country]ruleLine{}},
+		Nets: &Nets{
+			network:   network,
+			file:      file,
+			rules:     make([]rule, 1),
+			asns:      map[uint32]ruleLine{},
+			countries: map[steering.Country]ruleLine{},
+		},
 		ruleIndex:   map[string]uint32{},
 		prefixLines: make([]prefixLine, 0, maxLines(text)),
 	}
@@ -116,10 +125,12 @@ func (p *netsParser) add(word, text string, line uint32) error {
 	if text == "" {
 		return fmt.Errorf("%s must be followed by colos or a location (@LAT,LON)", word)
 	}
+
 	rule, err := p.addRule(text)
 	if err != nil {
 		return err
 	}
+
 	switch {
 	case w.asn != 0:
 		return addOnce(p.asns, w.asn, ruleLine{rule, line}, word)
@@ -131,8 +142,8 @@ func (p *netsParser) add(word, text string, line uint32) error {
 	}
 }
 
-// isHeading reports whether the first line is a heading with unknown names. Its first word must be invalid, and so must
-// be the rest. A line with digits is no heading, but an entry with two mistakes.
+// isHeading reports whether the first line is a heading with unknown names. That is so if neither its first word nor
+// the rest can be parsed. But a line with digits counts as an entry with two mistakes.
 func (p *netsParser) isHeading(word, text string) bool {
 	if _, err := parseSubject(word); err == nil || text == "" || strings.ContainsAny(word+text, "0123456789@") {
 		return false
@@ -146,6 +157,7 @@ func (p *netsParser) addRule(text string) (uint32, error) {
 	if i, ok := p.ruleIndex[text]; ok {
 		return i, nil
 	}
+
 	r, err := parseRule(text, p.network)
 	if err != nil {
 		return 0, err
@@ -181,17 +193,19 @@ func (n *Nets) checkNoASNs() error {
 	if !ok {
 		return nil
 	}
-	return &Fault{FromNets, lineError(n.file, r.line, fmt.Errorf("AS%d: AS numbers need an AS database (steering.geo.asn)", asn))}
+	err := fmt.Errorf("AS%d: AS numbers need an AS database (steering.geo.asn)", asn)
+	return &Fault{FromNets, lineError(n.file, r.line, err)}
 }
 
-// checkCountries rejects lines with countries if the geo database has none. The list of known countries begins with the zero value, for
-// an unknown country.
+// checkCountries rejects lines with countries if the geo database has none. The list of known countries begins with the
+// zero value, for an unknown country.
 func (n *Nets) checkCountries(known []steering.Country) error {
 	country, r, ok := firstLine(n.countries)
 	if !ok || len(known) > 1 {
 		return nil
 	}
-	return &Fault{FromNets, lineError(n.file, r.line, fmt.Errorf("%s: the geo database has no country codes (steering.geo.database)", country))}
+	err := fmt.Errorf("%s: the geo database has no country codes (steering.geo.database)", country)
+	return &Fault{FromNets, lineError(n.file, r.line, err)}
 }
 
 // firstLine returns the entry with the lowest line number.

@@ -7,8 +7,8 @@ import (
 	"sort"
 )
 
-// prefixList is the sorted list of the prefixes of one family in a file. A prefix comes before those that it contains. The list
-// consists of flat arrays without pointers, with 17 bytes for an IPv4 prefix and 25 for IPv6.
+// prefixList is the sorted list of a file's prefixes in one family. A prefix comes before the prefixes that it
+// contains. The list consists of flat arrays without pointers, with 17 bytes for an IPv4 prefix and 25 for IPv6.
 type prefixList struct {
 	hi, lo []uint64 // address bits; lo is nil for IPv4
 	length []uint8
@@ -57,8 +57,8 @@ func (l *prefixList) wholeSpan() span { return span{to: uint32(len(l.hi))} }
 
 func (s span) empty() bool { return s.from == s.to }
 
-// enter adjusts a span when a walk reaches its prefix, which has the length depth. If the list has this prefix, covering now refers to
-// it.
+// enter updates a span when a walk reaches its prefix, whose length is depth. If the list contains exactly this prefix,
+// it becomes the covering prefix.
 func (l *prefixList) enter(s span, depth int) span {
 	if !s.empty() && int(l.length[s.from]) == depth {
 		s.from++
@@ -80,7 +80,9 @@ func (l *prefixList) split(s span, depth int) [2]span {
 	if s.empty() {
 		return [2]span{s, s}
 	}
-	middle := s.from + uint32(sort.Search(int(s.to-s.from), func(i int) bool { return l.bits(s.from+uint32(i)).bitAt(depth) == 1 }))
+
+	inUpperHalf := func(i int) bool { return l.bits(s.from+uint32(i)).bitAt(depth) == 1 }
+	middle := s.from + uint32(sort.Search(int(s.to-s.from), inUpperHalf))
 	return [2]span{{s.from, middle, s.covering}, {middle, s.to, s.covering}}
 }
 
@@ -105,7 +107,13 @@ type prefixLine struct {
 }
 
 func newPrefixLine(p netip.Prefix, line, value uint32) prefixLine {
-	return prefixLine{addr: bitsOf(p.Addr()), line: line, value: value, length: uint8(p.Bits()), is4: p.Addr().Is4()}
+	return prefixLine{
+		addr:   bitsOf(p.Addr()),
+		line:   line,
+		value:  value,
+		length: uint8(p.Bits()),
+		is4:    p.Addr().Is4(),
+	}
 }
 
 func (d *prefixLine) prefix() netip.Prefix {
@@ -123,14 +131,15 @@ func (d *prefixLine) samePrefix(other *prefixLine) bool {
 
 // sortLines sorts lines as in a prefixList, IPv4 first. Lines that have the same prefix are sorted by the given
 // function.
-func sortLines(drafts []prefixLine, also func(a, b prefixLine) int) {
-	slices.SortFunc(drafts, func(a, b prefixLine) int {
+func sortLines(lines []prefixLine, also func(a, b prefixLine) int) {
+	slices.SortFunc(lines, func(a, b prefixLine) int {
 		if a.is4 != b.is4 {
 			if a.is4 {
 				return -1
 			}
 			return 1
 		}
+
 		if c := cmp.Compare(a.addr.hi, b.addr.hi); c != 0 {
 			return c
 		}
@@ -140,6 +149,7 @@ func sortLines(drafts []prefixLine, also func(a, b prefixLine) int) {
 		if c := cmp.Compare(a.length, b.length); c != 0 {
 			return c
 		}
+
 		if c := also(a, b); c != 0 {
 			return c
 		}
@@ -148,9 +158,9 @@ func sortLines(drafts []prefixLine, also func(a, b prefixLine) int) {
 }
 
 // findDuplicate finds the first line that repeats an earlier one. The lines must be sorted.
-func findDuplicate(drafts []prefixLine, same func(a, b *prefixLine) bool) (before, again prefixLine, found bool) {
-	for i := 1; i < len(drafts); i++ {
-		a, b := &drafts[i-1], &drafts[i]
+func findDuplicate(lines []prefixLine, same func(a, b *prefixLine) bool) (before, again prefixLine, found bool) {
+	for i := 1; i < len(lines); i++ {
+		a, b := &lines[i-1], &lines[i]
 		if same(a, b) && (!found || b.line < again.line) {
 			before, again, found = *a, *b, true
 		}
@@ -159,14 +169,15 @@ func findDuplicate(drafts []prefixLine, same func(a, b *prefixLine) bool) (befor
 }
 
 // newPrefixLists builds the lists from sorted lines with distinct prefixes.
-func newPrefixLists(drafts []prefixLine) prefixLists {
-	is4 := sort.Search(len(drafts), func(i int) bool { return !drafts[i].is4 })
-	all := prefixLists{v4: newPrefixList(is4), v6: newPrefixList(len(drafts) - is4)}
-	for _, d := range drafts[:is4] {
+func newPrefixLists(lines []prefixLine) prefixLists {
+	is4 := sort.Search(len(lines), func(i int) bool { return !lines[i].is4 })
+	all := prefixLists{v4: newPrefixList(is4), v6: newPrefixList(len(lines) - is4)}
+	for _, d := range lines[:is4] {
 		all.v4.add(d)
 	}
-	all.v6.lo = make([]uint64, 0, len(drafts)-is4)
-	for _, d := range drafts[is4:] {
+
+	all.v6.lo = make([]uint64, 0, len(lines)-is4)
+	for _, d := range lines[is4:] {
 		all.v6.add(d)
 	}
 	return all
@@ -174,5 +185,10 @@ func newPrefixLists(drafts []prefixLine) prefixLists {
 
 // newPrefixList returns an empty list with capacity for n prefixes.
 func newPrefixList(n int) prefixList {
-	return prefixList{hi: make([]uint64, 0, n), length: make([]uint8, 0, n), line: make([]uint32, 0, n), value: make([]uint32, 0, n)}
+	return prefixList{
+		hi:     make([]uint64, 0, n),
+		length: make([]uint8, 0, n),
+		line:   make([]uint32, 0, n),
+		value:  make([]uint32, 0, n),
+	}
 }

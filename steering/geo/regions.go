@@ -8,8 +8,8 @@ import (
 	"leeward/steering"
 )
 
-// regionBuilder collects the regions of a client map, each with a different order of colos. The position in list identifies a region.
-// The maps cache results, because many networks have the same record or rule.
+// regionBuilder collects the regions of a client map, each with a different order of colos. The position in list
+// identifies a region. The maps cache results, because many networks have the same record or rule.
 type regionBuilder struct {
 	Options
 	list     []*steering.Region
@@ -23,18 +23,17 @@ type regionBuilder struct {
 	countries numbering[steering.Country]
 	asns      numbering[uint32]
 	asNames   map[uint32]string
-	places    *placeBuilder
+	locations *locationBuilder
 
 	tableIndexes map[string]uint32 // by the order that the measurements give; 0: none
 	byAdjustment map[adjustment]uint32
 }
 
-// prefixSources has what all sources say about a prefix whose clients are all alike. location and asn are positions in the search
-// trees. rule is the rule for the longest prefix in the nets file (0: none). defaultRule applies if there is no other rule.
+// prefixSources has what the sources say about a prefix that none of them divides any further.
 type prefixSources struct {
-	location, asn uint32
-	rule          uint32
-	defaultRule   uint32
+	location, asn uint32 // positions in the search trees
+	rule          uint32 // for the longest prefix in the nets file; 0: none
+	defaultRule   uint32 // applies if there is no other rule
 	measured      []measurement
 	share         float64 // of all IPv4 addresses
 }
@@ -42,15 +41,14 @@ type prefixSources struct {
 // recordInfo contains the region and the country of a record in the geo database, with the rule for that country.
 type recordInfo struct {
 	region, country, rule uint32
-	state, place          uint32
+	state, point          uint32
 	location              vector // zero: unknown
 }
 
 // asInfo contains the position of an AS number in the list of all AS numbers, and the rule for that number.
 type asInfo struct{ asn, rule uint32 }
 
-// adjustment identifies the region that results from a rule and a table of measurements. region is the region without them. A rule or
-// table of 0 changes nothing.
+// adjustment is a region, with a rule and a table of measurements to apply to it. A rule or table of 0 changes nothing.
 type adjustment struct{ region, rule, table uint32 }
 
 func newRegionBuilder(o Options) *regionBuilder {
@@ -60,10 +58,11 @@ func newRegionBuilder(o Options) *regionBuilder {
 		byRecord:     map[uint32]recordInfo{},
 		byASN:        map[uint32]asInfo{},
 		asNames:      map[uint32]string{},
-		places:       newPlaceBuilder(),
+		locations:    newLocationBuilder(),
 		tableIndexes: map[string]uint32{"": 0},
 		byAdjustment: map[adjustment]uint32{},
 	}
+
 	r.fallback = r.forOrder(r.nearest(o.Fallback))
 	r.countries.number(steering.Country{})
 	r.asns.number(0)
@@ -86,6 +85,7 @@ func (r *regionBuilder) forOrder(order []steering.ColoIndex) uint32 {
 	if i, ok := r.byOrder[string(r.key)]; ok {
 		return i
 	}
+
 	i := uint32(len(r.list))
 	r.list = append(r.list, steering.NewRegion(order).Numbered(i))
 	r.middles = append(r.middles, Middle{})
@@ -108,13 +108,20 @@ func (r *regionBuilder) resolve(f prefixSources) (v trieValues, err error) {
 	if err != nil {
 		return v, &Fault{FromASNs, fmt.Errorf("AS database: %w", err)}
 	}
+
 	rule := cmp.Or(f.rule, system.rule, from.rule, f.defaultRule)
-	v = trieValues{regionTrie: r.adjustRegion(from.region, rule, f.measured), countryTrie: from.country, asnTrie: system.asn}
-	v[stateTrie], v[placeTrie] = from.state, from.place
+	v = trieValues{
+		regionTrie:  r.adjustRegion(from.region, rule, f.measured),
+		countryTrie: from.country,
+		asnTrie:     system.asn,
+		stateTrie:   from.state,
+		pointTrie:   from.point,
+	}
+
 	if matched := r.Nets.rules[rule]; matched.hasLocation {
 		from.location = onSphere(matched.location)
 		if r.Traits&steering.TraitLocation != 0 {
-			v[placeTrie] = r.places.points.number(matched.location.Point())
+			v[pointTrie] = r.locations.points.number(matched.location.Point())
 		}
 	}
 	r.middles[v[regionTrie]].add(from.location, f.share)
@@ -129,10 +136,12 @@ func (r *regionBuilder) forRecord(at uint32) (recordInfo, error) {
 	if o, ok := r.byRecord[at]; ok {
 		return o, nil
 	}
+
 	p, err := r.Database.locationAt(at)
 	if err != nil {
 		return recordInfo{}, err
 	}
+
 	country := p.countryCode()
 	o := recordInfo{region: r.fallback, country: r.countries.number(country), rule: r.Nets.countries[country].rule}
 	if p.source != unknown {
@@ -141,12 +150,12 @@ func (r *regionBuilder) forRecord(at uint32) (recordInfo, error) {
 
 	if r.Traits&(steering.TraitState|steering.TraitLocation) != 0 {
 		var d details
-		_, _ = r.Database.decode(at, &d) // a field of another type is no reason to refuse a database that works
+		_, _ = r.Database.decode(at, &d) // ignore errors: the database is usable without these details
 		if r.Traits&steering.TraitState != 0 {
-			o.state = r.places.stateOf(p, &d)
+			o.state = r.locations.stateOf(p, &d)
 		}
 		if r.Traits&steering.TraitLocation != 0 {
-			o.place = r.places.placeOf(p, &d)
+			o.point = r.locations.pointOf(p, &d)
 		}
 	}
 	r.byRecord[at] = o
@@ -161,6 +170,7 @@ func (r *regionBuilder) forASN(at uint32) (asInfo, error) {
 	if s, ok := r.byASN[at]; ok {
 		return s, nil
 	}
+
 	asn, err := r.ASNs.number(at)
 	if err != nil {
 		return asInfo{}, err
@@ -179,6 +189,7 @@ func (r *regionBuilder) adjustRegion(from, rule uint32, measured []measurement) 
 	if s.rule == 0 && s.table == 0 {
 		return from
 	}
+
 	i, ok := r.byAdjustment[s]
 	if !ok {
 		i = r.forOrder(r.adjustedOrder(from, &r.Nets.rules[rule], measured))
@@ -187,25 +198,28 @@ func (r *regionBuilder) adjustRegion(from, rule uint32, measured []measurement) 
 	return i
 }
 
-// adjustedOrder returns the order of colos that results from a rule and measurements. First come the colos that the rule names. The
-// others follow, nearest first from the location in the rule, if it has one. Measured colos among these are then sorted by latency.
+// adjustedOrder returns the order of colos that results from a rule and measurements. First come the colos that the
+// rule names. The others follow, nearest first from the location in the rule, if it has one. Measured colos among these
+// are then sorted by latency.
 func (r *regionBuilder) adjustedOrder(from uint32, rule *rule, measured []measurement) []steering.ColoIndex {
 	others := r.list[from].Order()
 	if rule.hasLocation {
 		others = r.nearest(rule.location)
 	}
+
 	order := slices.Clone(rule.colos)
 	for _, colo := range others {
 		if !slices.Contains(rule.colos, colo) {
 			order = append(order, colo)
 		}
 	}
+
 	reorder(order[len(rule.colos):], measured)
 	return order
 }
 
-// tableIndex numbers the orders in which measurements sort the colos: equal orders have the same number. For a single measurement, it
-// returns 0.
+// tableIndex returns a number for the order in which measurements sort the colos. Equal orders get the same number.
+// Fewer than two measurements change no order, and get 0.
 func (r *regionBuilder) tableIndex(all []measurement) uint32 {
 	r.key = r.key[:0]
 	if len(all) > 1 {
@@ -217,6 +231,7 @@ func (r *regionBuilder) tableIndex(all []measurement) uint32 {
 			r.key = append(r.key, byte(m.colo>>8), byte(m.colo), equal)
 		}
 	}
+
 	i, ok := r.tableIndexes[string(r.key)]
 	if !ok {
 		i = uint32(len(r.tableIndexes))

@@ -31,6 +31,7 @@ func parseSubject(word string) (w subject, err error) {
 		behind = word[2:]
 	}
 	digit := '0' <= behind[0] && behind[0] <= '9'
+
 	switch ofPrefix := strings.ContainsAny(word, "/.:"); {
 	case digit && (!ofPrefix || behind != word):
 		w.asn, err = steering.ParseASN(word)
@@ -44,7 +45,7 @@ func parseSubject(word string) (w subject, err error) {
 	return w, err
 }
 
-// parseRule parses the rest of a line.
+// parseRule parses the part of a line after its subject.
 func parseRule(text string, network *steering.Network) (rule, error) {
 	words := strings.Fields(text)
 	r := rule{text: strings.Clone(strings.Join(words, " "))} // clone it, so that the text of the file can be freed
@@ -59,6 +60,7 @@ func (r *rule) parseLocation(words []string) error {
 	if len(words) > 1 {
 		return fmt.Errorf("unexpected %q after the location", util.Cut(words[1]))
 	}
+
 	lat, lon, ok := strings.Cut(words[0][1:], ",")
 	if !ok {
 		return fmt.Errorf("%q: a location is written @LAT,LON without a space", util.Cut(words[0]))
@@ -67,6 +69,7 @@ func (r *rule) parseLocation(words []string) error {
 	if err != nil {
 		return fmt.Errorf("%q: %w", util.Cut(words[0]), err)
 	}
+
 	r.location, r.hasLocation = at, true
 	return nil
 }

@@ -13,8 +13,8 @@ type Class struct {
 	At     steering.Point
 }
 
-// Shares returns the share of all IPv4 addresses in each class. The sum is 1. If country or asn is true, clients with different
-// countries or AS numbers are in different classes.
+// Shares returns the share of all IPv4 addresses in each class. The sum is 1. If country or asn is true, clients with
+// different countries or AS numbers are in different classes.
 func (m *Map) Shares(country, asn bool) map[Class]float64 {
 	var by steering.Traits
 	if country {
@@ -26,8 +26,8 @@ func (m *Map) Shares(country, asn bool) map[Class]float64 {
 	return m.SharesBy(by)
 }
 
-// SharesBy is like Shares, for any traits of clients. If the map has many locations, they are rounded, so that there
-// are few classes.
+// SharesBy is like Shares, for any traits of clients. If the map has many locations, it rounds them to limit the number
+// of classes.
 func (m *Map) SharesBy(by steering.Traits) map[Class]float64 {
 	s := &shareCounter{m: m, sums: map[trieValues]float64{}}
 	s.uses = trieValues{
@@ -35,7 +35,7 @@ func (m *Map) SharesBy(by steering.Traits) map[Class]float64 {
 		countryTrie: uint32(by & steering.TraitCountry),
 		asnTrie:     uint32(by & steering.TraitAS),
 		stateTrie:   uint32(by & steering.TraitState),
-		placeTrie:   uint32(by & steering.TraitLocation),
+		pointTrie:   uint32(by & steering.TraitLocation),
 	}
 	s.addPrefix(0, 0)
 
@@ -44,7 +44,7 @@ func (m *Map) SharesBy(by steering.Traits) map[Class]float64 {
 		c := Class{Region: m.regions[at[regionTrie]], Origin: m.states[at[stateTrie]]}
 		c.Origin.Country, c.Origin.ASN = m.countries[at[countryTrie]], m.asns[at[asnTrie]]
 		if by&steering.TraitLocation != 0 {
-			c.At = m.clientPoint(at[placeTrie])
+			c.At = m.clientPoint(at[pointTrie])
 		}
 		if l, ok := c.At.Location(); ok && len(m.points) > manyPoints {
 			c.At = steering.Location{Lat: math.Round(l.Lat/grid) * grid, Lon: math.Round(l.Lon/grid) * grid}.Point()
@@ -54,7 +54,7 @@ func (m *Map) SharesBy(by steering.Traits) map[Class]float64 {
 	return shares
 }
 
-// A map with more than manyPoints locations has its shares on a grid of this many degrees.
+// If a map has more than manyPoints locations, SharesBy rounds them to multiples of grid degrees.
 const manyPoints, grid = 1000, 3
 
 // shareCounter adds up shares.
@@ -75,6 +75,7 @@ func (s *shareCounter) addPrefix(first uint32, length int) {
 		at[i] = s.m.v4[i].valueAfter(first << (maxSkip - length))
 		whole = whole && at[i]&leafBit != 0 && depthOf(at[i]) <= length
 	}
+
 	switch part := 1 / float64(uint32(1)<<length); {
 	case whole:
 		s.add(at, part)
@@ -88,10 +89,11 @@ func (s *shareCounter) addPrefix(first uint32, length int) {
 
 // addChildren adds the shares of all clients below these entries, one entry in each trie.
 func (s *shareCounter) addChildren(at trieValues, part float64) {
-	if at[regionTrie]&at[countryTrie]&at[asnTrie]&at[stateTrie]&at[placeTrie]&leafBit != 0 {
+	if at[regionTrie]&at[countryTrie]&at[asnTrie]&at[stateTrie]&at[pointTrie]&leafBit != 0 {
 		s.add(at, part)
 		return
 	}
+
 	for bit := range 2 {
 		half := at
 		for i := range half {
@@ -101,7 +103,8 @@ func (s *shareCounter) addChildren(at trieValues, part float64) {
 	}
 }
 
-// add adds a share to the class of clients that these leaves stand for. Only the numbers in the leaves count, not their depths.
+// add adds a share to the class of clients that these leaves stand for. Only the numbers in the leaves count, not their
+// depths.
 func (s *shareCounter) add(at trieValues, part float64) {
 	for i := range at {
 		at[i] &= valueMask

@@ -11,16 +11,16 @@ import (
 // table reads a file with a heading, row by row.
 type table struct {
 	file      string
-	separator byte // between cells; a blank stands for any number of blanks and tabs
+	separator byte // between cells; a space stands for any number of spaces and tabs
 	columns   []column
-	heading   uint32 // its line
-	missing   []need // for which the heading has no column
+	heading   uint32 // line number of the heading
+	missing   []need // required columns that the heading lacks
 
-	rest  string // text after the present row
+	rest  string // text after the current row
 	lines uint32 // number of lines before rest
 	cells []string
 
-	names []columnName // compiled for the first line that may be a heading
+	names []columnName // compiled only when a line may be a heading
 }
 
 const (
@@ -28,8 +28,9 @@ const (
 	maxHeading = 1 << 14 // octets of a heading or title
 )
 
-// findTable returns the table below the first line that names a column for each of the needs. Otherwise it returns,
-// from the lines above the first entry, the last that comes close, or nil.
+// findTable looks for a heading that has a column for each of the needs, and returns the table below it. The search
+// ends at the first entry. If no line has all columns, it returns the table below the last line that comes close, or
+// nil.
 func findTable(text, file string, needs []need, isEntry func(line string) bool) (near *table) {
 	text = strings.TrimPrefix(text, "\ufeff")
 	separators := ";\t,| "
@@ -38,7 +39,8 @@ func findTable(text, file string, needs []need, isEntry func(line string) bool) 
 		if declared, ok := declaredSeparator(line); ok {
 			separators = string(declared)
 		}
-		if len(line) > maxHeading || isEntry(line) || slices.ContainsFunc(strings.FieldsFunc(line, isAnySeparator), isPrefix) {
+		if len(line) > maxHeading || isEntry(line) ||
+			slices.ContainsFunc(strings.FieldsFunc(line, isAnySeparator), isPrefix) {
 			break
 		}
 
@@ -62,7 +64,7 @@ func findTable(text, file string, needs []need, isEntry func(line string) bool) 
 	return near
 }
 
-// declaredSeparator reads a line such as sep=; which Excel understands.
+// declaredSeparator parses a line such as "sep=;", which tells Excel the separator.
 func declaredSeparator(line string) (byte, bool) {
 	line = strings.Trim(line, "\"\r\n")
 	const key = "sep="
@@ -79,8 +81,8 @@ func isPrefix(word string) bool {
 	return err == nil
 }
 
-// readHeading takes the next row as the heading, and reports whether it can be one. A column of row numbers may have
-// the name #.
+// readHeading reads the next row as the heading, and reports whether it can be one. A heading may begin with #, as the
+// name of a column of row numbers.
 func (t *table) readHeading(line string) bool {
 	numbered := t.separator != ' ' && strings.HasPrefix(line, "#"+string(t.separator))
 	if t.isComment(line) && !numbered || t.readRow() != nil {
@@ -89,7 +91,7 @@ func (t *table) readHeading(line string) bool {
 
 	if t.separator == ' ' {
 		if strings.ContainsAny(stripComment(line, unicode.IsSpace), ",;|") {
-			return false // these separate the cells, and the words in a cell are no columns
+			return false // the line has another separator, so spaces do not separate its columns
 		}
 		t.cells = slices.DeleteFunc(t.cells, func(cell string) bool { return cell == "" || t.isComment(cell) })
 	}
@@ -111,7 +113,8 @@ func (t *table) isComment(line string) bool {
 	return strings.HasPrefix(line, "#") || strings.HasPrefix(line, ";") && t.separator != ';'
 }
 
-// eachRow calls do() for each row that has something in a column with a role. Errors get the file name and line number.
+// eachRow calls do for each row that has content in a column with a role. It adds the file name and line number to
+// errors.
 func (t *table) eachRow(do func(line uint32) error) error {
 	if err := checkColumns(t.columns); err != nil {
 		return lineError(t.file, t.heading, err)
@@ -137,8 +140,8 @@ func (t *table) eachRow(do func(line uint32) error) error {
 	return nil
 }
 
-// parseFile parses a file by the names of its columns if its heading has them all, and otherwise by their positions. Positions
-// also count if the rows do not fit the heading, but are all valid without it.
+// parseFile parses a file by the names of its columns if the heading has all required columns, and otherwise by their
+// positions. It also falls back to positions if the rows do not fit the heading, but are all valid without it.
 func parseFile[T any](t *table, byName, byPosition func() (T, error)) (T, error) {
 	if t == nil {
 		return byPosition()

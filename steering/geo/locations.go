@@ -11,11 +11,11 @@ import (
 	"leeward/steering"
 )
 
-// At returns the location of a client, and the length of the longest prefix around it with the same location. A client
-// that no file locates is at the fallback. Without one, or without steering.TraitLocation, the point is zero. At does
-// not allocate or lock.
+// At returns the location of a client and its scope, like Lookup. If no file locates the client, it returns the
+// fallback location. The point is zero if there is no fallback, or if the map lacks steering.TraitLocation. At does not
+// allocate or lock.
 func (m *Map) At(addr netip.Addr) (at steering.Point, depth int) {
-	i, depth := m.find(addr, placeTrie)
+	i, depth := m.find(addr, pointTrie)
 	return m.clientPoint(i), depth
 }
 
@@ -26,8 +26,8 @@ func (m *Map) clientPoint(i uint32) steering.Point {
 	return m.points[i]
 }
 
-// State returns the state of a client, and the length of the longest prefix around it with the same state. It needs
-// steering.TraitState. State does not allocate or lock.
+// State returns the state of a client and its scope, like Lookup. It needs steering.TraitState. State does not allocate
+// or lock.
 func (m *Map) State(addr netip.Addr) (s steering.Subdivision, depth int) {
 	i, depth := m.find(addr, stateTrie)
 	return m.states[i].State, depth
@@ -39,17 +39,18 @@ func (m *Map) HasState(o steering.Origin) bool { return slices.Contains(m.states
 // Site returns what the map knows about the address of a server. The fallback location does not apply. Site does not
 // allocate or lock.
 func (m *Map) Site(addr netip.Addr) steering.Site {
-	place, _ := m.find(addr, placeTrie)
+	point, _ := m.find(addr, pointTrie)
 	system, _ := m.find(addr, asnTrie)
-	return steering.Site{At: m.points[place], ASN: m.asns[system], ASName: m.asNames[m.asns[system]]}
+	return steering.Site{At: m.points[point], ASN: m.asns[system], ASName: m.asNames[m.asns[system]]}
 }
 
-// Colos returns the location of each colo, and the names of those that have none and that no file locates. These are
-// at the fallback. The caller must not change the results.
+// Colos returns the location of each colo. unknown names the colos that neither the configuration nor any file locates;
+// they get the fallback location. The caller must not change the results.
 func (m *Map) Colos() (at []steering.Location, unknown []string) { return m.colos, m.unknownColos }
 
-// locateColos finds the colos that have no location, and replaces the network of the options. If there is no fallback
-// because the first colo has no location, it becomes the first location that is known.
+// locateColos finds a location for each colo that has none, and stores the resulting network in o. The fallback
+// defaults to the location of the first colo. If that colo is unlocated and o has no fallback, the first known location
+// is used.
 func (m *Map) locateColos(o *Options) {
 	if o.Network == nil {
 		return
@@ -75,8 +76,8 @@ func (m *Map) locateColos(o *Options) {
 	o.Network = o.Network.Located(m.colos)
 }
 
-// locateColo returns the location of the first prefix of a colo that has one. It ignores damaged records, which Compile
-// reports later.
+// locateColo returns the location of the colo's first prefix that has a known location. It ignores damaged records,
+// which Compile reports later.
 func (o *Options) locateColo(colo steering.Colo) (steering.Location, bool) {
 	for _, uplink := range colo.Uplinks {
 		for _, prefix := range uplink.Prefixes {
@@ -101,7 +102,7 @@ func (o *Options) locateColo(colo steering.Colo) (steering.Location, bool) {
 	return steering.Location{}, false
 }
 
-// details has the fields of a record that only states and places need, in all layouts.
+// details has the fields of a record that are only needed for states and locations, in all layouts.
 type details struct {
 	Subdivisions []struct {
 		Code  string `maxminddb:"iso_code"`
@@ -115,16 +116,16 @@ type details struct {
 	RegionCode string   `maxminddb:"region_code"`
 }
 
-// cityName is a text, or the English one of a map with names.
+// cityName is the name of a city. A database has it as a string, or as a map of names by language.
 type cityName struct{ text string }
 
-// UnmarshalMaxMindDBCursor reads the name, and skips all other languages.
+// UnmarshalMaxMindDBCursor reads the English name, and skips all other languages.
 func (c *cityName) UnmarshalMaxMindDBCursor(at mmdbdata.Cursor) (next mmdbdata.Cursor, err error) {
 	c.text, next, err = textIn(at, "names", "en")
 	return next, err
 }
 
-// textIn reads a text, or the text that is below the keys in nested maps.
+// textIn reads a string. If the cursor is at a map instead, it follows the keys through nested maps to the string.
 func textIn(at mmdbdata.Cursor, keys ...string) (text string, next mmdbdata.Cursor, err error) {
 	if kind, err := at.Kind(); len(keys) == 0 || err == nil && kind == mmdbdata.KindString {
 		return at.ReadString()
@@ -159,8 +160,8 @@ const stateNames = "US-AL Alabama,US-AK Alaska,US-AZ Arizona,US-AR Arkansas,US-C
 	"CA-NS Nova Scotia,CA-NT Northwest Territories,CA-NU Nunavut,CA-ON Ontario,CA-PE Prince Edward Island," +
 	"CA-QC Quebec,CA-QC Québec,CA-SK Saskatchewan,CA-YT Yukon"
 
-// placeBuilder numbers the states and the places of a map.
-type placeBuilder struct {
+// locationBuilder numbers the states and the locations of a map.
+type locationBuilder struct {
 	states    numbering[steering.Origin]
 	points    numbering[steering.Point]
 	stateCode map[area]string
@@ -170,10 +171,11 @@ type placeBuilder struct {
 // area is a state or a city.
 type area struct{ country, name string }
 
-func newPlaceBuilder() *placeBuilder {
-	b := &placeBuilder{stateCode: map[area]string{}, cities: map[area][]steering.Location{}}
+func newLocationBuilder() *locationBuilder {
+	b := &locationBuilder{stateCode: map[area]string{}, cities: map[area][]steering.Location{}}
 	b.states.number(steering.Origin{})
 	b.points.number(steering.Point{})
+
 	for state := range strings.SplitSeq(stateNames, ",") {
 		b.stateCode[area{state[:2], state[6:]}] = state[3:5]
 	}
@@ -181,7 +183,7 @@ func newPlaceBuilder() *placeBuilder {
 }
 
 // stateOf returns the number of a record's state.
-func (b *placeBuilder) stateOf(p recordLocation, d *details) uint32 {
+func (b *locationBuilder) stateOf(p recordLocation, d *details) uint32 {
 	code, name := d.RegionCode, cmp.Or(d.State, d.Region)
 	if len(d.Subdivisions) > 0 {
 		code, name = d.Subdivisions[0].Code, d.Subdivisions[0].Names.English
@@ -194,12 +196,12 @@ func (b *placeBuilder) stateOf(p recordLocation, d *details) uint32 {
 	return b.states.number(steering.Origin{Country: p.countryCode(), State: state})
 }
 
-// cityKm is the distance beyond which two cities of one name are different cities.
+// cityKm is the distance beyond which two records with the same city name are in different cities.
 const cityKm = 60
 
-// placeOf returns the number of a record's place. Databases have coordinates for each postal code or district, so all
-// records of a city get those of its first one.
-func (b *placeBuilder) placeOf(p recordLocation, d *details) uint32 {
+// pointOf returns the number of a record's location. Databases have separate coordinates for each postal code or
+// district. To make a city one location, all its records get the coordinates of its first record.
+func (b *locationBuilder) pointOf(p recordLocation, d *details) uint32 {
 	if p.source == unknown {
 		return 0
 	}
@@ -222,6 +224,6 @@ func (d *ASNs) organization(at uint32) string {
 		Flat    string `maxminddb:"as_name"`
 		Short   string `maxminddb:"name"`
 	}
-	_, _ = d.decode(at, &r) // the number is enough
+	_, _ = d.decode(at, &r) // the name is optional, so an error does not matter
 	return strings.Join(strings.Fields(cmp.Or(r.MaxMind, r.Flat, r.Short)), " ")
 }
