@@ -1,7 +1,7 @@
-// Package steering decides where clients go. It judges from the votes of all observers which uplinks and addresses
-// work, and chooses for each client the best of them.
+// Package steering decides where clients go. From the votes of all observers, it judges which uplinks and addresses
+// work. Then it chooses the best of these for each client.
 //
-// The package has four jobs, and the name of a file begins with its job. A job refers only to earlier ones, except
+// The package has four jobs, and each file name begins with its job. A job refers only to earlier jobs, except
 // that Verdicts.Of and Verdicts.On look up a Run:
 //
 //  1. network: colos, uplinks, the targets to probe, drains, and where clients are. Start at network.go.
@@ -26,6 +26,14 @@
 //   - A Reach is a steered RRset, prepared for the choice: its policy, and its records in runs. A run is a sequence of
 //     records with one uplink and one service.
 //   - A Place is what an operator can drain: a colo, an uplink, an upstream, an address or a host.
-//   - A locality is a group of addresses that are equally near to every client: those of one colo or one location.
+//   - A locality is a group of addresses that are equally near to every client, because they are in one colo or at one
+//     location.
+//   - The chart is the table in choose.go that says which colo answers. Its rows accept grades. A grade stands for all
+//     verdicts that count the same in this choice.
+//   - A Region is a set of clients with the same order of colos. Clients are also divided into 100 slices, so that
+//     they can be moved a few at a time. In a ramp, they return to a recovered uplink slice by slice.
+//   - A pin makes the clients of a country, state, continent or AS try certain colos first.
+//   - A Detour makes one client network avoid an uplink, or use a measured order of colos.
+//   - The IPv4 and the IPv6 address of one server are mates.
 //   - A Flaw is a reason that only this node has to avoid a host, such as a failed lookup.
 package steering
