@@ -323,6 +323,7 @@ func bestGrades(grades gradeSet) gradeSet {
 func (r *Reach) chooseAll(client *Client, v *Verdicts, row Row, accepted gradeSet, c *Choice) bool {
 	settled := true
 	c.Row, c.All, c.givenGrades = row, true, 0
+
 	for i := range r.runs {
 		run := &r.runs[i]
 		settled = settled && v.gradeTables[r.family].gradeOf(run, client)&unsettled == 0

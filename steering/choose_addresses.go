@@ -77,6 +77,7 @@ func (p *Policy) withEndpoint(e endpoint) *Policy {
 
 	with := *p
 	with.named = append(slices.Clip(p.named), e)
+
 	if p.uses != nil {
 		with.uses = append(slices.Clip(p.uses), true)
 	}
@@ -86,6 +87,7 @@ func (p *Policy) withEndpoint(e endpoint) *Policy {
 	if p.weight != nil {
 		with.weight, with.salt = append(slices.Clip(p.weight), 1), append(slices.Clip(p.salt), saltOf(e.String()))
 	}
+
 	return &with
 }
 
@@ -288,6 +290,7 @@ func (r *Reach) narrow(client *Client, v *Verdicts, accepted gradeSet, c *Choice
 			(!widens || p.pinnedOnly != nil && p.pinnedOnly[run.Colo] || r.localityOf(table, i) != here) {
 			continue
 		}
+
 		grade := table.gradeOf(run, client)
 		c.Settled = c.Settled && grade&unsettled == 0
 		if grade&accepted == 0 {

@@ -45,6 +45,7 @@ func (r *Reach) newCounting(n *Network) *countData {
 		}
 		k.setOf = append(k.setOf, uint8(at))
 	}
+
 	k.limits = records > k.count
 
 	k.conflicts = make([]uint64, len(sets))
@@ -56,6 +57,7 @@ func (r *Reach) newCounting(n *Network) *countData {
 			}
 		}
 	}
+
 	return k
 }
 

@@ -19,12 +19,14 @@ func (r *Reach) Given(c *Choice, v *Verdicts) iter.Seq[Run] {
 			if !c.Gives(&run, v) {
 				continue
 			}
+
 			if c.pickedCount == 0 {
 				if !yield(run) {
 					return
 				}
 				continue
 			}
+
 			for _, at := range c.picks[:c.pickedCount] {
 				if at >= run.From && at < run.To && !yield(run.oneRecord(at)) {
 					return
@@ -111,6 +113,7 @@ func (r *Reach) Unsettled(client Client, v *Verdicts, c Choice) (list []Run) {
 			list = append(list, *run)
 		}
 	}
+
 	return list
 }
 
@@ -206,6 +209,7 @@ func (r *Reach) Restriction(run Run, client Client, v *Verdicts) string {
 	case r.isStandby(int(run.From)):
 		return "it is a standby (weight 0)"
 	}
+
 	return ""
 }
 
@@ -225,6 +229,7 @@ func (r *Reach) Outcomes(client Client, v *Verdicts, preempt bool) (list []Outco
 	plain := *r
 	plain.draws = false
 	all, total, weighted := plain.Choose(client, v, preempt), 0.0, r.HasHosts()
+
 	for i := range r.runs {
 		if weight := r.addresses[i].weight; all.given.has(&r.runs[i]) {
 			one := Outcome{all, cmp.Or(weight, 1)}
@@ -233,6 +238,7 @@ func (r *Reach) Outcomes(client Client, v *Verdicts, preempt bool) (list []Outco
 			list, total, weighted = append(list, one), total+one.Share, weighted || weight > 0
 		}
 	}
+
 	if !weighted || list == nil {
 		return []Outcome{{all, 1}}
 	}

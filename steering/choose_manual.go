@@ -239,7 +239,9 @@ func (r *Reach) AbsenceOf(at string, v *Verdicts) Absence {
 		case table.gradeOf(&r.runs[i], &plain)&(gradeUp|gradeAtRisk|gradeDrained) != 0:
 			absence = AbsenceRecovered
 		}
+
 		best = min(cmp.Or(best, absence), absence)
 	}
+
 	return best
 }

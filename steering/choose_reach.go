@@ -103,11 +103,13 @@ func (n *Network) reachInColos(addrs []netip.Addr, p *Policy, otherSteered bool)
 		uplink[i] = u
 		order = append(order, i)
 	}
+
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(uplink[a], uplink[b]) })
 
 	reach = &Reach{policy: p, family: familyOf(addrs[0])}
 	checked := p != nil && p.Check != ""
 	steered = steered || p != nil && p.Count > 0 && p.Count < len(addrs) || checked && len(addrs) > 1
+
 	for i, at := range order {
 		u := uplink[at]
 		switch last := len(reach.runs) - 1; {
@@ -353,6 +355,7 @@ func (r *Reach) ClientTraits() (t Traits) {
 	case r.locates:
 		t = TraitLocation
 	}
+
 	return t | r.policy.pinned
 }
 
@@ -370,6 +373,7 @@ func (r *Reach) traitsOfAddresses() (t Traits) {
 			t |= TraitLocation // to group the addresses into localities
 		}
 	}
+
 	return t
 }
 

@@ -86,6 +86,7 @@ func (m matching) matchByPosition(list []netip.Addr) {
 				fours = append(fours, list[i-1])
 			}
 		}
+
 		if len(fours) != len(sixes) || len(sixes) == 1 && list[len(list)-1].Is6() {
 			return
 		}
@@ -97,6 +98,7 @@ func (m matching) matchByPosition(list []netip.Addr) {
 		if i < 0 || j < 0 || m.four.addresses[i].mate == sixes[k] {
 			continue
 		}
+
 		if a, b := m.four.addresses[i], m.six.addresses[j]; a.weight != b.weight || !m.mayPair(a, b) {
 			return
 		}
@@ -167,6 +169,7 @@ func followersOf(n *Network, four, six *Reach) []ColoIndex {
 			}
 		}
 	}
+
 	return follows
 }
 

@@ -128,6 +128,7 @@ func (r *Reach) SpareAnswers() (answers [][]Run) {
 					colo = append(colo, run)
 				}
 			}
+
 			add(uplink)
 			add(colo)
 			continue
@@ -168,6 +169,7 @@ func (s *spareData) chooseWithSpare(client *Client, v *Verdicts, preempt bool) C
 	// Queries for A and AAAA make the same steps, so that their answers fit together.
 	other := spareSearch{data: s, side: &s.other, v: v}
 	other.begin(client, preempt)
+
 	switch {
 	case !own.usable() || !other.usable():
 	case s.own.family == ipv6:
@@ -222,6 +224,7 @@ func (s *spareSearch) position(i int) uint64 {
 	table, slice := &s.v.gradeTables[s.side.family], client.Key.Slice()
 	at := p.position(client, run.Colo)
 	minPosition, _ := s.side.overflow(client, s.v, RowHealthy)
+
 	switch {
 	case at == excludedPosition, at < minPosition, s.v.allocation.isFull(s.data.network.coloOf[run.Uplink]),
 		p.Manual, p.weight != nil && p.weight[run.Colo] == standbyWeight,
@@ -296,6 +299,7 @@ func (s *spareSearch) pairNear() {
 			seen |= s.side.upstreams[i]
 		}
 	}
+
 	if records > 1 && !shared {
 		return
 	}
@@ -305,6 +309,7 @@ func (s *spareSearch) pairNear() {
 		if !s.gives(i) {
 			continue
 		}
+
 		partner := s.partner(s.side.upstreams[i], &runs[i])
 		o := candidate{position: partner.position, tieBreak: mix(uint64(s.client.Key) - uint64(i)), run: uint16(i)}
 		if o.before(first) {

@@ -254,6 +254,7 @@ func (n *Network) addUplink(c ColoIndex, u Uplink) error {
 	if len(u.Upstreams) == 0 {
 		return fmt.Errorf("no upstreams")
 	}
+
 	for i, name := range u.Upstreams {
 		if err := checkName("upstream", name); err != nil {
 			return err
@@ -282,6 +283,7 @@ func (n *Network) addUplink(c ColoIndex, u Uplink) error {
 			return fmt.Errorf("prefix %s already belongs to %s: an address can have one uplink only",
 				p, n.UplinkName(other))
 		}
+
 		n.byPrefix[p] = index
 		n.prefixLengths = util.AppendNew(n.prefixLengths, p.Bits())
 	}
@@ -353,6 +355,7 @@ func (n *Network) computeDigest() Digest {
 		if c.Load != nil { // the file or URL may differ from node to node
 			fmt.Fprintf(h, "load %g %g\n", c.Load.Low, c.Load.High)
 		}
+
 		for _, u := range c.Uplinks {
 			fmt.Fprintf(h, "uplink %v %v %v\n", u.Upstreams, u.Prefixes, u.Probe)
 			if len(u.Hosts) > 0 {

@@ -182,6 +182,7 @@ func countryAdvice(word string) string {
 	case "EU", "OC", "AN", "AP":
 		return "continents have no code, so list their countries (AF, AS, NA and SA are countries, too)"
 	}
+
 	if _, ok := countryOf(code); ok {
 		return "did you mean " + code + "?"
 	}
@@ -224,6 +225,7 @@ func ParseASN(word string) (uint32, error) {
 	case word != plain:
 		return 0, fmt.Errorf("%q: did you mean %s?", util.Cut(word), plain)
 	}
+
 	return uint32(n), nil
 }
 

@@ -65,6 +65,7 @@ func ParsePlace(s string) (Place, error) {
 		if !ok {
 			return "", fmt.Errorf("invalid target %q: an uplink is written uplink:COLO/UPSTREAM", s)
 		}
+
 		list := strings.Split(upstreams, "+")
 		slices.Sort(list)
 		names = append(list, colo)

@@ -92,6 +92,7 @@ func (n *Network) Refuses(addr netip.Addr, check string, by Author) Refusal {
 	case isPublic(to):
 		return ""
 	}
+
 	return refusePrivate
 }
 

@@ -306,9 +306,11 @@ func (n *Network) CheckOf(name string) (c Check, ok bool) {
 	if c.Verify {
 		c.Port = 443
 	}
+
 	if port, err := strconv.ParseUint(u.Port(), 10, 16); err == nil {
 		c.Port = uint16(port)
 	}
+
 	return c, true
 }
 

@@ -98,9 +98,11 @@ func (p *policyParser) joinEscaped(parts []string) (joined []string) {
 			strings.TrimSpace(parts[n+1]) != "" {
 			n, p.escapes = n+2, true
 		}
+
 		joined = append(joined, strings.ReplaceAll(strings.Join(parts[:n], ";"), ";;", ";"))
 		parts = parts[n:]
 	}
+
 	return joined
 }
 
@@ -141,6 +143,7 @@ func (p *policyParser) findWhyByAddress() string {
 	case isNamed && len(p.network.colos) == 0 && len(p.unknownColos) == 0:
 		return "it has a check, and there are no colos"
 	}
+
 	return ""
 }
 
@@ -156,6 +159,7 @@ func fieldsInOrder(parts []string) (fields []string) {
 			fields = append(fields, part)
 		}
 	}
+
 	return fields
 }
 
@@ -177,6 +181,7 @@ func (p *policyParser) worksWithoutColos(configured bool) (bool, error) {
 		return false, fmt.Errorf("unknown check %q: write a URL, or add it to checks in the configuration",
 			util.Cut(p.Check))
 	}
+
 	return true, nil
 }
 
@@ -184,6 +189,7 @@ func (p *policyParser) parseField(part string) error {
 	name, value, ok := strings.Cut(part, "=")
 	name, value = strings.TrimSpace(name), strings.TrimSpace(value)
 	setting := findSetting(name)
+
 	switch {
 	case part == "":
 		return fmt.Errorf("empty field between two semicolons")
@@ -285,6 +291,7 @@ func (p *policyParser) bind() {
 			p.uses[c] = true
 		}
 	}
+
 	p.listed = p.uses != nil && !p.seen["not"]
 
 	if p.Kind != PolicyWeighted && p.Kind != PolicySpread {
@@ -297,6 +304,7 @@ func (p *policyParser) bind() {
 		if p.Kind == PolicyWeighted {
 			p.weight[c] = p.coloWeights[ColoIndex(c)]
 		}
+
 		if c < p.colos {
 			p.salt[c] = saltOf(p.network.colos[c].Name)
 		} else {
@@ -355,6 +363,7 @@ func (p *policyParser) checkAddressFields() error {
 	case p.Kind != PolicyWeighted && len(p.coloWeights) > 0:
 		return fmt.Errorf("weight= cannot be used with policy=%s, except for addresses", p.Kind)
 	}
+
 	return nil
 }
 

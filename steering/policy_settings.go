@@ -146,8 +146,10 @@ func (p *policyParser) parseColoList(value, between string) (list []ColoIndex, e
 		if slices.Contains(list, c) {
 			return nil, fmt.Errorf("%s is listed twice", strings.TrimSpace(name))
 		}
+
 		list = append(list, c)
 	}
+
 	return list, nil
 }
 
@@ -312,6 +314,7 @@ func (p *policyParser) parseFallback(value string) error {
 			return fmt.Errorf("%s is in %s: fallback addresses must be outside all uplinks",
 				addr, p.network.UplinkName(u))
 		}
+
 		addr = addr.Unmap()
 		switch {
 		case addr.IsUnspecified() || addr.IsMulticast() || addr == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
@@ -319,6 +322,7 @@ func (p *policyParser) parseFallback(value string) error {
 		case slices.Contains(p.Fallback, addr):
 			return fmt.Errorf("%s is listed twice", addr)
 		}
+
 		p.Fallback = append(p.Fallback, addr)
 	}
 
@@ -375,6 +379,7 @@ func (p *policyParser) parsePins(value, form string, origin func(string) (pinned
 		if !ok {
 			return fmt.Errorf("%q must be %s:COLO or %s:COLO+COLO", util.Cut(text), form, form)
 		}
+
 		of, err := origin(word)
 		if err != nil {
 			return err
@@ -411,6 +416,7 @@ func (p *policyParser) parseHosts(value string) error {
 		case len(p.hosts) == MaxAddresses:
 			return fmt.Errorf("must have at most %d entries", MaxAddresses)
 		}
+
 		p.hosts = append(p.hosts, e)
 	}
 
@@ -436,6 +442,7 @@ func (p *policyParser) parseListed(word string) (e endpoint, err error) {
 	default:
 		e.addr, err = p.parseAddress(word)
 	}
+
 	return e, err
 }
 
@@ -501,6 +508,7 @@ func (p *policyParser) parseServer(entry string) (words []string, err error) {
 		if addr.Is6() {
 			f = 1
 		}
+
 		if server[f].IsValid() {
 			return nil, fmt.Errorf("+ joins one IPv4 and one IPv6 address: put a comma between %s and %s",
 				server[f], addr)
@@ -580,6 +588,7 @@ func (p *policyParser) parseOnly(value string) error {
 		if !ok {
 			return fmt.Errorf("%q must be ADDRESS@NETWORK or ADDRESS@NETWORK+NETWORK", util.Cut(rule))
 		}
+
 		e, err := p.parseEndpoint(word)
 		if err != nil {
 			return err

@@ -81,6 +81,7 @@ func columnNames() (names []columnName) {
 	} {
 		names = append(names, columnName{n.role, regexp.MustCompile(`^(` + n.pattern + `)$`)})
 	}
+
 	return names
 }
 
@@ -123,6 +124,7 @@ func columnOf(name string, index int, names []columnName) column {
 		}
 		c.rank = cmp.Or(number, ranks[first])
 	}
+
 	return c
 }
 
@@ -173,6 +175,7 @@ func (t *table) netsRow(network *steering.Network) (clients, rule string, err er
 		}
 		return clients, location, nil
 	}
+
 	if lat, lon := t.cell(latitudeRole), t.cell(longitudeRole); lat != "" || lon != "" {
 		rule = "@" + strings.Replace(lat, ",", ".", 1) + "," + strings.Replace(lon, ",", ".", 1)
 	}
@@ -196,6 +199,7 @@ func (t *table) refuseIgnoredClients() error {
 				c.name)
 		}
 	}
+
 	return nil
 }
 

@@ -89,6 +89,7 @@ func Compile(o Options) (*Map, error) {
 	m.regions, m.unknown, m.middles = all.list, all.list[all.fallback], all.middles
 	m.countries, m.asns = all.countries.values, all.asns.values
 	m.states, m.points, m.asNames = all.locations.states.values, all.locations.points.values, all.asNames
+
 	if len(m.points) > valueMask+1 {
 		return nil, fmt.Errorf("%d locations exceed the limit of %d: use a coarser database",
 			len(m.points), valueMask+1)
@@ -96,6 +97,7 @@ func Compile(o Options) (*Map, error) {
 	if err := o.Nets.checkCountries(m.countries); err != nil {
 		return nil, err
 	}
+
 	return m, nil
 }
 
@@ -110,6 +112,7 @@ func (o *Options) check() error {
 	if !sameColos(o.Latency.network, o.Network) {
 		return errors.New("the latency table was parsed for other colos")
 	}
+
 	if o.ASNs == nil {
 		return o.Nets.checkNoASNs()
 	}
@@ -221,6 +224,7 @@ func (f *compiler) compilePrefix(p prefixState) (trieValues, error) {
 	if err != nil {
 		return trieValues{}, err
 	}
+
 	left, err := f.compilePrefix(halves[0])
 	if err != nil {
 		return left, err

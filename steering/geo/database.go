@@ -43,6 +43,7 @@ func Open(data []byte) (*Database, error) {
 	if !used {
 		return nil, fmt.Errorf("%s has neither coordinates nor country codes", d.name)
 	}
+
 	return d, nil
 }
 

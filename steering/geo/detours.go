@@ -84,6 +84,7 @@ func newDetourBuilder(made *Map, d steering.Detours) *detourBuilder {
 		if positions[key] == 0 {
 			positions[key], b.detours = uint32(len(b.detours)), append(b.detours, detour)
 		}
+
 		of[network] = positions[key]
 		if prefix := network.Prefix(); prefix.IsValid() {
 			lines = append(lines, newPrefixLine(prefix, 0, of[network]))
@@ -171,6 +172,7 @@ func (b *detourBuilder) walk(p detourState) uint32 {
 		if bit == 1 {
 			half.path = p.path.setBit(p.depth)
 		}
+
 		halves[bit] = b.walk(half)
 		same = same && halves[bit] == withoutDepth(half.region)
 	}

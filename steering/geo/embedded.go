@@ -61,8 +61,10 @@ func parseCountries(text string) (map[string]steering.Location, error) {
 		if _, err := steering.ParseCountry(row[0]); err != nil {
 			return nil, fmt.Errorf("countries table: line %d: %w", line, err)
 		}
+
 		locations[row[0]] = loc
 	}
+
 	return locations, nil
 }
 

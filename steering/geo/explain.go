@@ -78,6 +78,7 @@ func (n *Nets) lineFor(addr netip.Addr, o steering.Origin) (ruleLine, subject) {
 	if at, ok := n.countries[o.Country]; ok {
 		return at, subject{country: o.Country}
 	}
+
 	if ok {
 		return ruleLine{l.value[i], l.line[i]}, subject{}
 	}

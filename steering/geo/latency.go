@@ -46,10 +46,12 @@ func ParseLatency(text, file string, network *steering.Network) (*Latency, error
 		t.keepRoles(prefixRole, coloRole, msRole)
 		return p.result(t.eachRow(func(line uint32) error { return p.parseRow(t, line) }))
 	}
+
 	byPosition := func() (*Latency, error) {
 		p := newLatencyParser(text, file, network)
 		return p.result(p.lines.eachLine(text, p.parseLine))
 	}
+
 	return parseFile(t, byName, byPosition)
 }
 
@@ -135,6 +137,7 @@ func (p *latencyParser) add(l latencyLine, line uint32) error {
 	if l.more != "" {
 		return fmt.Errorf("unexpected %q after the milliseconds", util.Cut(l.more))
 	}
+
 	ms, err := p.numbers.milliseconds(l.ms, line, p.lines.semicolons)
 	if err != nil {
 		return err

@@ -153,12 +153,14 @@ func (n *numberReader) milliseconds(word string, line uint32, semicolons bool) (
 		return 0, fmt.Errorf("%q: earlier numbers have %q before decimals: "+
 			"write all numbers alike, without thousands separators", util.Cut(word), n.separator)
 	}
+
 	switch {
 	case len(word)-at-1 != len("000"):
 		n.hasDecimals = true
 	case n.ambiguousLine == 0 && (semicolons || n.separator == ','):
 		n.ambiguousLine, n.ambiguous = line, strings.Clone(word)
 	}
+
 	return float32(ms), nil
 }
 

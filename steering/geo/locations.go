@@ -63,6 +63,7 @@ func (m *Map) locateColos(o *Options) {
 		if colo.Unlocated {
 			at, ok = o.locateColo(colo)
 		}
+
 		if m.colos = append(m.colos, at); !ok {
 			unknown = append(unknown, c)
 		} else if colos[0].Unlocated {
@@ -85,6 +86,7 @@ func (o *Options) locateColo(colo steering.Colo) (steering.Location, bool) {
 			if o.Database != nil {
 				found, _ = o.Database.find(prefix.Addr())
 			}
+
 			from := steering.Origin{Country: found.countryCode()}
 			if o.ASNs != nil {
 				at, _ := o.ASNs.tree.find(prefix.Addr())
@@ -144,6 +146,7 @@ func textIn(at mmdbdata.Cursor, keys ...string) (text string, next mmdbdata.Curs
 			next, err = value.Skip()
 		}
 	}
+
 	return "", next, err
 }
 

@@ -194,6 +194,7 @@ func (t *trie) find(a bits) (value uint32, depth int) {
 		at = t.nodes[at][word>>63]
 		word <<= 1
 	}
+
 	return at & valueMask, depthOf(at)
 }
 

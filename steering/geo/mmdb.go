@@ -66,6 +66,7 @@ func (d *mmdb) anyRecord(match func(at uint32) (bool, error)) (bool, error) {
 			}
 		}
 	}
+
 	return false, nil
 }
 
@@ -245,6 +246,7 @@ func OpenASNs(data []byte) (*ASNs, error) {
 	if !used {
 		return nil, fmt.Errorf("%s has no AS numbers", d.name)
 	}
+
 	return d, nil
 }
 

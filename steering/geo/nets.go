@@ -81,6 +81,7 @@ func parseNetsTable(t *table, network *steering.Network) (*Nets, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return p.Nets, p.finish()
 }
 

@@ -158,6 +158,7 @@ func (r *regionBuilder) forRecord(at uint32) (recordInfo, error) {
 			o.point = r.locations.pointOf(p, &d)
 		}
 	}
+
 	r.byRecord[at] = o
 	return o, nil
 }
@@ -175,10 +176,12 @@ func (r *regionBuilder) forASN(at uint32) (asInfo, error) {
 	if err != nil {
 		return asInfo{}, err
 	}
+
 	s := asInfo{asn: r.asns.number(asn), rule: r.Nets.asns[asn].rule}
 	if r.Traits&steering.TraitHoster != 0 && asn != 0 && r.asNames[asn] == "" {
 		r.asNames[asn] = r.ASNs.organization(at)
 	}
+
 	r.byASN[at] = s
 	return s, nil
 }
@@ -256,5 +259,6 @@ func (x *numbering[V]) number(v V) uint32 {
 		x.known[v] = i
 		x.values = append(x.values, v)
 	}
+
 	return i
 }

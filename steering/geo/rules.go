@@ -42,6 +42,7 @@ func parseSubject(word string) (w subject, err error) {
 	default:
 		err = fmt.Errorf("%q is not a prefix, an AS number (AS64496) or a country (DE)", util.Cut(word))
 	}
+
 	return w, err
 }
 
@@ -84,8 +85,10 @@ func (r *rule) parseColos(words []string, network *steering.Network) error {
 		if slices.Contains(r.colos, colo) {
 			return fmt.Errorf("colo %q is listed twice", name)
 		}
+
 		r.colos = append(r.colos, colo)
 	}
+
 	return nil
 }
 

@@ -43,6 +43,7 @@ func (m *Map) SharesBy(by steering.Traits) map[Class]float64 {
 	for at, part := range s.sums {
 		c := Class{Region: m.regions[at[regionTrie]], Origin: m.states[at[stateTrie]]}
 		c.Origin.Country, c.Origin.ASN = m.countries[at[countryTrie]], m.asns[at[asnTrie]]
+
 		if by&steering.TraitLocation != 0 {
 			c.At = m.clientPoint(at[pointTrie])
 		}
@@ -51,6 +52,7 @@ func (m *Map) SharesBy(by steering.Traits) map[Class]float64 {
 		}
 		shares[c] += part
 	}
+
 	return shares
 }
 

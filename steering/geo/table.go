@@ -34,6 +34,7 @@ const (
 func findTable(text, file string, needs []need, isEntry func(line string) bool) (near *table) {
 	text = strings.TrimPrefix(text, "\ufeff")
 	separators := ";\t,| "
+
 	for above := uint32(0); text != "" && above < maxTitles; above++ {
 		line, rest, _ := strings.Cut(text, "\n")
 		if declared, ok := declaredSeparator(line); ok {
@@ -59,8 +60,10 @@ func findTable(text, file string, needs []need, isEntry func(line string) bool) 
 				near = t
 			}
 		}
+
 		text = rest
 	}
+
 	return near
 }
 
