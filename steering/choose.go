@@ -263,6 +263,178 @@ func (r *Reach) chooseNearest(
 	return true
 }
 
+// chooseInRamp chooses, in row 1, the first colo to which the client's slice has returned. firstColo is the choice
+// without ramps. The result sliced is true if other slices may get another colo.
+//
+//	colos that fit                                choice               sliced
+//	one                                           this colo            no
+//	several, but the slice has returned to none   the first            yes
+//	several, and the slice has returned to some   the first of these   if this colo, or one before it, is in a ramp
+func (r *Reach) chooseInRamp(
+	client *Client, v *Verdicts, accepted gradeSet, minPosition uint64, firstColo ColoIndex, firstGrades gradeSet,
+) (colo ColoIndex, grades gradeSet, sliced bool) {
+	const none = math.MaxUint64
+	position := uint64(none)
+	fits, firstRamp := 0, uint64(none) // colos that fit; position of the first one in a ramp
+	for i := 0; i < len(r.runs); {
+		this := r.runs[i].Colo
+		to, grade, back := r.nextColo(client, i, v, accepted)
+		i = to
+
+		at := r.policy.position(client, this)
+		if grade == 0 || at < minPosition || at == excludedPosition {
+			continue
+		}
+
+		fits++
+		if back < Slices {
+			firstRamp = min(firstRamp, at)
+		}
+		if uint8(client.Key.Slice()) < back && at < position {
+			position, colo, grades = at, this, grade
+		}
+	}
+
+	if position == none {
+		colo, grades = firstColo, firstGrades
+	}
+	return colo, grades, fits > 1 && firstRamp <= position
+}
+
+// nextColo examines the colo whose runs start at the index firstRun. It returns the index after the colo's last run,
+// the accepted grades of its runs, and how many slices have returned to it. If any accepted uplink has no ramp, all
+// slices count as returned.
+func (r *Reach) nextColo(
+	client *Client, firstRun int, v *Verdicts, accepted gradeSet,
+) (to int, grades gradeSet, back uint8) {
+	colo := r.runs[firstRun].Colo
+	for to = firstRun; to < len(r.runs) && r.runs[to].Colo == colo; to++ {
+		if grade := v.gradeTables[r.family].gradeOf(&r.runs[to], client); grade&accepted != 0 {
+			grades |= grade & accepted
+			back = max(back, v.gradeTables[r.family].slicesOf(&r.runs[to]))
+		}
+	}
+	return to, grades, back
+}
+
+// chooseAll chooses every colo with a run of an accepted grade.
+func (r *Reach) chooseAll(client *Client, v *Verdicts, row Row, accepted gradeSet, c *Choice) bool {
+	settled := true
+	c.Row, c.All, c.givenGrades = row, true, 0
+
+	for i := range r.runs {
+		run := &r.runs[i]
+		settled = settled && v.gradeTables[r.family].gradeOf(run, client)&unsettled == 0
+		if grade := v.gradeTables[r.family].gradeOf(run, client) & accepted; grade != 0 {
+			if c.givenGrades == 0 {
+				c.Colo = run.Colo
+			}
+			c.givenGrades |= grade
+		}
+	}
+
+	if row == RowHealthy {
+		c.givenGrades = bestGrades(c.givenGrades)
+	}
+	c.Settled = settled && row == RowHealthy && c.givenGrades == gradeUp
+	return c.givenGrades != 0
+}
+
+// bestGrades returns gradeUp alone if the set contains it, and otherwise the whole set. So in row 1, if a colo has an
+// uplink that is up, the answer omits the colo's uplinks that are not up.
+func bestGrades(grades gradeSet) gradeSet {
+	if grades&gradeUp != 0 {
+		return gradeUp
+	}
+	return grades
+}
+
+// settledUpTo reports whether the verdicts on all colos up to a position are settled. Later colos cannot change the
+// answer.
+func (r *Reach) settledUpTo(client *Client, v *Verdicts, last uint64) bool {
+	if !v.gradeTables[r.family].troubled {
+		return true
+	}
+
+	for i := range r.runs {
+		run := &r.runs[i]
+		if v.gradeTables[r.family].gradeOf(run, client)&unsettled != 0 && r.policy.position(client, run.Colo) <= last {
+			return false
+		}
+	}
+	return true
+}
+
+// overflow returns the position of the first colo that has room for the client, and whether that position differs
+// between slices of the region. Capacity matters only in row 1, for the policy nearest, and for clients without a pin.
+// In all other cases the position is 0.
+func (r *Reach) overflow(client *Client, v *Verdicts, row Row) (minPosition uint64, sliced bool) {
+	if v.allocation == nil || row != RowHealthy || !r.policy.dependsOnRegion() || client.pin != nil {
+		return 0, false
+	}
+
+	minPosition, sliced = v.allocation.overflow(client)
+	if client.reach != nil {
+		minPosition <<= rankShift
+	}
+	return minPosition, sliced
+}
+
+// overflow returns how many of the nearest colos a client skips. It also reports whether other clients of its region
+// skip a different number.
+func (p *allocation) overflow(client *Client) (rank uint64, sliced bool) {
+	if p == nil || int(client.Region.number) >= len(p.steps) {
+		return 0, false
+	}
+
+	steps := p.steps[client.Region.number]
+	for _, s := range steps {
+		if uint8(client.Key.Slice()) < s.endSlice {
+			return uint64(s.rank), len(steps) > 1
+		}
+	}
+	return 0, false
+}
+
+// takeDetour applies the detour of the client's region. It runs before the chart, and decides whether the client skips
+// the uplinks that its network has left. The first row that fits applies:
+//
+//	condition                                              the client skips them
+//	the client is pinned                                   no
+//	the policy has return=manual                           no: a standby may have its own data
+//	this node is blind and alone                           no
+//	the RRset has no other address that is up or at risk   no
+//	otherwise                                              yes
+//
+// While a colo of the region is full, the client uses the order of the client map instead of a measured order, because
+// demand is distributed by the order of the map.
+func (r *Reach) takeDetour(client *Client, v *Verdicts) {
+	region := client.Region
+	if v.allocation.skipsColos(region) {
+		client.Region = region.plain
+	}
+	if len(region.avoided) == 0 || client.pin != nil || r.manual != nil || v.homeColo != noColo {
+		return
+	}
+
+	concerned, other := false, false
+	for i := range r.runs {
+		run := &r.runs[i]
+		concerned = concerned || region.avoids(run.Uplink, Slices-1)
+		other = other || !region.avoids(run.Uplink, client.Key.Slice()) && r.isHealthy(run, client, v)
+	}
+
+	if client.returning = concerned && region.sliced; concerned && other {
+		client.detour = region
+	}
+}
+
+// isHealthy reports whether a run is up or at risk, and not reserved for other clients by a pin.
+func (r *Reach) isHealthy(run *Run, client *Client, v *Verdicts) bool {
+	return v.gradeTables[r.family].gradeOf(run, client)&(gradeUp|gradeAtRisk) != 0 &&
+		r.policy.position(client, run.Colo) != excludedPosition
+}
+
 // excludedPosition is the position of a colo that a client never gets.
 const excludedPosition = math.MaxUint64
 
@@ -308,54 +480,6 @@ func (p *Policy) unpinnedPosition(client *Client, c ColoIndex) uint64 {
 		return math.Float64bits(drawn/standbyWeight)&^(1<<16-1) | uint64(c) // only the order among standbys matters
 	}
 	return math.Float64bits(-math.Log(drawn)/p.weight[c])&^(1<<16-1) | uint64(c)
-}
-
-// bestGrades returns gradeUp alone if the set contains it, and otherwise the whole set. So in row 1, if a colo has an
-// uplink that is up, the answer omits the colo's uplinks that are not up.
-func bestGrades(grades gradeSet) gradeSet {
-	if grades&gradeUp != 0 {
-		return gradeUp
-	}
-	return grades
-}
-
-// chooseAll chooses every colo with a run of an accepted grade.
-func (r *Reach) chooseAll(client *Client, v *Verdicts, row Row, accepted gradeSet, c *Choice) bool {
-	settled := true
-	c.Row, c.All, c.givenGrades = row, true, 0
-
-	for i := range r.runs {
-		run := &r.runs[i]
-		settled = settled && v.gradeTables[r.family].gradeOf(run, client)&unsettled == 0
-		if grade := v.gradeTables[r.family].gradeOf(run, client) & accepted; grade != 0 {
-			if c.givenGrades == 0 {
-				c.Colo = run.Colo
-			}
-			c.givenGrades |= grade
-		}
-	}
-
-	if row == RowHealthy {
-		c.givenGrades = bestGrades(c.givenGrades)
-	}
-	c.Settled = settled && row == RowHealthy && c.givenGrades == gradeUp
-	return c.givenGrades != 0
-}
-
-// settledUpTo reports whether the verdicts on all colos up to a position are settled. Later colos cannot change the
-// answer.
-func (r *Reach) settledUpTo(client *Client, v *Verdicts, last uint64) bool {
-	if !v.gradeTables[r.family].troubled {
-		return true
-	}
-
-	for i := range r.runs {
-		run := &r.runs[i]
-		if v.gradeTables[r.family].gradeOf(run, client)&unsettled != 0 && r.policy.position(client, run.Colo) <= last {
-			return false
-		}
-	}
-	return true
 }
 
 // gradeOf returns the grade of a run for a client.
@@ -415,128 +539,4 @@ func (g *gradeTable) pointOf(run *Run) Point {
 		return Point{}
 	}
 	return g.points[g.points.position(run.service)].at
-}
-
-// chooseInRamp chooses, in row 1, the first colo to which the client's slice has returned. firstColo is the choice
-// without ramps. The result sliced is true if other slices may get another colo.
-//
-//	colos that fit                                choice               sliced
-//	one                                           this colo            no
-//	several, but the slice has returned to none   the first            yes
-//	several, and the slice has returned to some   the first of these   if this colo, or one before it, is in a ramp
-func (r *Reach) chooseInRamp(
-	client *Client, v *Verdicts, accepted gradeSet, minPosition uint64, firstColo ColoIndex, firstGrades gradeSet,
-) (colo ColoIndex, grades gradeSet, sliced bool) {
-	const none = math.MaxUint64
-	position := uint64(none)
-	fits, firstRamp := 0, uint64(none) // colos that fit; position of the first one in a ramp
-	for i := 0; i < len(r.runs); {
-		this := r.runs[i].Colo
-		to, grade, back := r.nextColo(client, i, v, accepted)
-		i = to
-
-		at := r.policy.position(client, this)
-		if grade == 0 || at < minPosition || at == excludedPosition {
-			continue
-		}
-
-		fits++
-		if back < Slices {
-			firstRamp = min(firstRamp, at)
-		}
-		if uint8(client.Key.Slice()) < back && at < position {
-			position, colo, grades = at, this, grade
-		}
-	}
-
-	if position == none {
-		colo, grades = firstColo, firstGrades
-	}
-	return colo, grades, fits > 1 && firstRamp <= position
-}
-
-// nextColo examines the colo whose runs start at the index firstRun. It returns the index after the colo's last run,
-// the accepted grades of its runs, and how many slices have returned to it. If any accepted uplink has no ramp, all
-// slices count as returned.
-func (r *Reach) nextColo(
-	client *Client, firstRun int, v *Verdicts, accepted gradeSet,
-) (to int, grades gradeSet, back uint8) {
-	colo := r.runs[firstRun].Colo
-	for to = firstRun; to < len(r.runs) && r.runs[to].Colo == colo; to++ {
-		if grade := v.gradeTables[r.family].gradeOf(&r.runs[to], client); grade&accepted != 0 {
-			grades |= grade & accepted
-			back = max(back, v.gradeTables[r.family].slicesOf(&r.runs[to]))
-		}
-	}
-	return to, grades, back
-}
-
-// takeDetour applies the detour of the client's region. It runs before the chart, and decides whether the client skips
-// the uplinks that its network has left. The first row that fits applies:
-//
-//	condition                                              the client skips them
-//	the client is pinned                                   no
-//	the policy has return=manual                           no: a standby may have its own data
-//	this node is blind and alone                           no
-//	the RRset has no other address that is up or at risk   no
-//	otherwise                                              yes
-//
-// While a colo of the region is full, the client uses the order of the client map instead of a measured order, because
-// demand is distributed by the order of the map.
-func (r *Reach) takeDetour(client *Client, v *Verdicts) {
-	region := client.Region
-	if v.allocation.skipsColos(region) {
-		client.Region = region.plain
-	}
-	if len(region.avoided) == 0 || client.pin != nil || r.manual != nil || v.homeColo != noColo {
-		return
-	}
-
-	concerned, other := false, false
-	for i := range r.runs {
-		run := &r.runs[i]
-		concerned = concerned || region.avoids(run.Uplink, Slices-1)
-		other = other || !region.avoids(run.Uplink, client.Key.Slice()) && r.isHealthy(run, client, v)
-	}
-
-	if client.returning = concerned && region.sliced; concerned && other {
-		client.detour = region
-	}
-}
-
-// isHealthy reports whether a run is up or at risk, and not reserved for other clients by a pin.
-func (r *Reach) isHealthy(run *Run, client *Client, v *Verdicts) bool {
-	return v.gradeTables[r.family].gradeOf(run, client)&(gradeUp|gradeAtRisk) != 0 &&
-		r.policy.position(client, run.Colo) != excludedPosition
-}
-
-// overflow returns the position of the first colo that has room for the client, and whether that position differs
-// between slices of the region. Capacity matters only in row 1, for the policy nearest, and for clients without a pin.
-// In all other cases the position is 0.
-func (r *Reach) overflow(client *Client, v *Verdicts, row Row) (minPosition uint64, sliced bool) {
-	if v.allocation == nil || row != RowHealthy || !r.policy.dependsOnRegion() || client.pin != nil {
-		return 0, false
-	}
-
-	minPosition, sliced = v.allocation.overflow(client)
-	if client.reach != nil {
-		minPosition <<= rankShift
-	}
-	return minPosition, sliced
-}
-
-// overflow returns how many of the nearest colos a client skips. It also reports whether other clients of its region
-// skip a different number.
-func (p *allocation) overflow(client *Client) (rank uint64, sliced bool) {
-	if p == nil || int(client.Region.number) >= len(p.steps) {
-		return 0, false
-	}
-
-	steps := p.steps[client.Region.number]
-	for _, s := range steps {
-		if uint8(client.Key.Slice()) < s.endSlice {
-			return uint64(s.rank), len(steps) > 1
-		}
-	}
-	return 0, false
 }

@@ -138,82 +138,6 @@ func (n *Network) reachInColos(addrs []netip.Addr, p *Policy, otherSteered bool)
 	return reach.appendFallback(order, addrs[0].Is4()), reach
 }
 
-// appendFallback adds the fallback addresses of a family after the runs.
-func (r *Reach) appendFallback(order []int, is4 bool) []int {
-	if r.policy == nil {
-		return order
-	}
-
-	given, at := len(order), len(order)-r.unused
-	r.fallback = Run{Uplink: NoUplink, From: uint16(at), To: uint16(at)}
-	for i, a := range r.policy.Fallback {
-		if a.Is4() == is4 {
-			order = slices.Insert(order, int(r.fallback.To), given+i)
-			r.fallback.To++
-		}
-	}
-	return order
-}
-
-// Everywhere returns the Reach of an imaginary RRset without a policy, which has one address in every uplink. It shows
-// how the network steers clients by default. Without uplinks, Everywhere returns nil.
-func (n *Network) Everywhere() *Reach {
-	if n == nil || len(n.uplinks) == 0 {
-		return nil
-	}
-
-	r := &Reach{}
-	for u := range n.uplinks {
-		r.runs = append(r.runs, Run{Uplink: UplinkIndex(u), Colo: n.coloOf[u], From: uint16(u), To: uint16(u + 1)})
-	}
-	return r
-}
-
-// Runs returns the runs in the order of colos in the configuration. The caller must not change them.
-func (r *Reach) Runs() []Run { return r.runs }
-
-// Services returns the services that check= of the policy probes. The caller must not change them.
-func (r *Reach) Services() []Service {
-	if r == nil {
-		return nil
-	}
-	return r.services
-}
-
-// Fallback returns the records that RowFallback gives.
-func (r *Reach) Fallback() Run { return r.fallback }
-
-// Outside returns how many records at the end of the RRset are never in an answer.
-func (r *Reach) Outside() int { return r.unused }
-
-// Policy returns the policy of the RRset, or nil for the nearest colo.
-func (r *Reach) Policy() *Policy { return r.policy }
-
-// Sliced reports whether the policy may give different colos to clients of one region.
-func (r *Reach) Sliced() bool {
-	return r.policy.splitsRegions() || r.counting != nil && r.counting.limits || r.spare != nil && r.spare.sliced
-}
-
-// TTL returns the TTL limits of the RRset: the given limits, overridden by any that the policy sets.
-func (r *Reach) TTL(by TTL) TTL { return r.policy.limitTTL(by) }
-
-// Spans reports whether there are several colos to choose from and the choice depends on the client's region.
-func (r *Reach) Spans() bool {
-	return r.spansColos() && r.policy.dependsOnRegion() || r.spare != nil && r.spare.spans
-}
-
-// Pins reports whether the choice depends on the client's country or AS number. It returns false if there is only one
-// colo to choose.
-func (r *Reach) Pins() (country, asn bool) {
-	if r.policy == nil || !r.spansColos() && r.follows == nil {
-		return false, false
-	}
-	return r.policy.pinned&TraitCountry != 0, r.policy.pinned&TraitAS != 0
-}
-
-// spansColos reports whether the records are in more than one colo.
-func (r *Reach) spansColos() bool { return r.runs[0].Colo != r.runs[len(r.runs)-1].Colo }
-
 // ReachOf is like Reach, for the RRset of a host name. The name is the default for the host of a check= URL.
 func (n *Network) ReachOf(name string, addrs []netip.Addr, p *Policy) (order []int, reach *Reach) {
 	if n == nil || !p.ByAddress() {
@@ -338,6 +262,99 @@ func (n *Network) WithSpare(r, other *Reach) *Reach {
 	return &with
 }
 
+// ReachOfHosts returns the Reach of a name whose policy has hosts=. Every choice from it has exactly one run. flat is
+// true if the name has an ALIAS rather than a CNAME.
+func (n *Network) ReachOfHosts(name string, p *Policy, flat bool) *Reach {
+	_, r := n.reachOf(name, p.hosts, p)
+	r.family, r.counting, r.avoids = ipv4, nil, Unresolved
+	r.draws = r.draws || len(r.runs) > 1 && (r.policy.Kind != PolicyFailover || r.inColos)
+	r.addressTraits &^= TraitHoster
+
+	if flat {
+		r.avoids = NoAddress
+	}
+	if p.FallbackName != nil {
+		r.fallbackID = HostID(p.fallbackHost)
+	}
+	return r
+}
+
+// appendFallback adds the fallback addresses of a family after the runs.
+func (r *Reach) appendFallback(order []int, is4 bool) []int {
+	if r.policy == nil {
+		return order
+	}
+
+	given, at := len(order), len(order)-r.unused
+	r.fallback = Run{Uplink: NoUplink, From: uint16(at), To: uint16(at)}
+	for i, a := range r.policy.Fallback {
+		if a.Is4() == is4 {
+			order = slices.Insert(order, int(r.fallback.To), given+i)
+			r.fallback.To++
+		}
+	}
+	return order
+}
+
+// Everywhere returns the Reach of an imaginary RRset without a policy, which has one address in every uplink. It shows
+// how the network steers clients by default. Without uplinks, Everywhere returns nil.
+func (n *Network) Everywhere() *Reach {
+	if n == nil || len(n.uplinks) == 0 {
+		return nil
+	}
+
+	r := &Reach{}
+	for u := range n.uplinks {
+		r.runs = append(r.runs, Run{Uplink: UplinkIndex(u), Colo: n.coloOf[u], From: uint16(u), To: uint16(u + 1)})
+	}
+	return r
+}
+
+// Runs returns the runs in the order of colos in the configuration. The caller must not change them.
+func (r *Reach) Runs() []Run { return r.runs }
+
+// Services returns the services that check= of the policy probes. The caller must not change them.
+func (r *Reach) Services() []Service {
+	if r == nil {
+		return nil
+	}
+	return r.services
+}
+
+// Fallback returns the records that RowFallback gives.
+func (r *Reach) Fallback() Run { return r.fallback }
+
+// Outside returns how many records at the end of the RRset are never in an answer.
+func (r *Reach) Outside() int { return r.unused }
+
+// Policy returns the policy of the RRset, or nil for the nearest colo.
+func (r *Reach) Policy() *Policy { return r.policy }
+
+// Sliced reports whether the policy may give different colos to clients of one region.
+func (r *Reach) Sliced() bool {
+	return r.policy.splitsRegions() || r.counting != nil && r.counting.limits || r.spare != nil && r.spare.sliced
+}
+
+// TTL returns the TTL limits of the RRset: the given limits, overridden by any that the policy sets.
+func (r *Reach) TTL(by TTL) TTL { return r.policy.limitTTL(by) }
+
+// Spans reports whether there are several colos to choose from and the choice depends on the client's region.
+func (r *Reach) Spans() bool {
+	return r.spansColos() && r.policy.dependsOnRegion() || r.spare != nil && r.spare.spans
+}
+
+// Pins reports whether the choice depends on the client's country or AS number. It returns false if there is only one
+// colo to choose.
+func (r *Reach) Pins() (country, asn bool) {
+	if r.policy == nil || !r.spansColos() && r.follows == nil {
+		return false, false
+	}
+	return r.policy.pinned&TraitCountry != 0, r.policy.pinned&TraitAS != 0
+}
+
+// spansColos reports whether the records are in more than one colo.
+func (r *Reach) spansColos() bool { return r.runs[0].Colo != r.runs[len(r.runs)-1].Colo }
+
 // Traits returns what the client map must know for this RRset, about clients and about addresses outside all colos.
 func (r *Reach) Traits() Traits { return r.ClientTraits() | r.addressTraits }
 
@@ -384,23 +401,6 @@ func (r *Reach) InColos() bool { return r.inColos || !r.ByAddress() }
 func (r *Reach) HasStandby() bool {
 	return len(r.addresses) > 1 && (r.policy.Kind == PolicyFailover ||
 		slices.ContainsFunc(r.addresses, func(a address) bool { return a.weight == standbyWeight }))
-}
-
-// ReachOfHosts returns the Reach of a name whose policy has hosts=. Every choice from it has exactly one run. flat is
-// true if the name has an ALIAS rather than a CNAME.
-func (n *Network) ReachOfHosts(name string, p *Policy, flat bool) *Reach {
-	_, r := n.reachOf(name, p.hosts, p)
-	r.family, r.counting, r.avoids = ipv4, nil, Unresolved
-	r.draws = r.draws || len(r.runs) > 1 && (r.policy.Kind != PolicyFailover || r.inColos)
-	r.addressTraits &^= TraitHoster
-
-	if flat {
-		r.avoids = NoAddress
-	}
-	if p.FallbackName != nil {
-		r.fallbackID = HostID(p.fallbackHost)
-	}
-	return r
 }
 
 // HasHosts reports whether r comes from ReachOfHosts. Its runs then stand for the entries of hosts=, and not

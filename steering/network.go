@@ -173,6 +173,25 @@ func (n *Network) uplinkOf(e endpoint) UplinkIndex {
 // Digest returns the digest of the network. Networks with the same digest are equal.
 func (n *Network) Digest() Digest { return n.digest }
 
+// Nearest returns all colos, sorted by their great-circle distance from a location. Colos at the same distance keep
+// the order of the configuration.
+func (n *Network) Nearest(from Location) []ColoIndex {
+	order := make([]ColoIndex, len(n.colos))
+	km := make([]float64, len(n.colos))
+	for i := range order {
+		order[i] = ColoIndex(i)
+		km[i] = from.Km(n.colos[i].Location)
+	}
+
+	slices.SortStableFunc(order, func(a, b ColoIndex) int { return cmp.Compare(km[a], km[b]) })
+	return order
+}
+
+// Pours reports whether any colo has a capacity or a load source. Only then is demand distributed over the colos.
+func (n *Network) Pours() bool {
+	return slices.ContainsFunc(n.colos, func(c Colo) bool { return c.Capacity > 0 || c.Load != nil })
+}
+
 // NewNetwork validates the colos and builds the network. Errors name the colo and the uplink. Witnesses are not
 // validated.
 func NewNetwork(colos []Colo, check Check, witnesses ...Witness) (*Network, error) {
@@ -344,6 +363,35 @@ func (n *Network) WithChecks(checks map[string]Check) (*Network, error) {
 	return &with, nil
 }
 
+// Located returns a copy of the network in which each unlocated colo c has the location at[c].
+func (n *Network) Located(at []Location) *Network {
+	if !slices.ContainsFunc(n.colos, func(c Colo) bool { return c.Unlocated }) {
+		return n
+	}
+
+	with := *n
+	with.colos, with.points = slices.Clone(n.colos), slices.Clone(n.points)
+	for c := range with.colos {
+		if with.colos[c].Unlocated {
+			with.colos[c].Location, with.points[c] = at[c], at[c].Point()
+		}
+	}
+	with.digest = with.computeDigest()
+	return &with
+}
+
+// WithNodes returns a copy of the network that knows the addresses of each node. It drops witnesses that are nodes: if
+// such a node died, the other nodes would think that they are cut off. The digest does not change, because nodes of
+// release 0.3 compare it with their own.
+func (n *Network) WithNodes(nodes [][]netip.Addr) *Network {
+	with := *n
+	with.nodes = nodes
+	with.witnesses = slices.DeleteFunc(slices.Clone(n.witnesses), func(w Witness) bool {
+		return slices.Contains(slices.Concat(nodes...), w.Addr.Addr())
+	})
+	return &with
+}
+
 // computeDigest hashes everything that two nodes must have in common to reach the same verdicts.
 func (n *Network) computeDigest() Digest {
 	h := sha256.New()
@@ -380,54 +428,6 @@ func (n *Network) computeDigest() Digest {
 	}
 
 	return Digest(h.Sum(nil)[:8])
-}
-
-// Located returns a copy of the network in which each unlocated colo c has the location at[c].
-func (n *Network) Located(at []Location) *Network {
-	if !slices.ContainsFunc(n.colos, func(c Colo) bool { return c.Unlocated }) {
-		return n
-	}
-
-	with := *n
-	with.colos, with.points = slices.Clone(n.colos), slices.Clone(n.points)
-	for c := range with.colos {
-		if with.colos[c].Unlocated {
-			with.colos[c].Location, with.points[c] = at[c], at[c].Point()
-		}
-	}
-	with.digest = with.computeDigest()
-	return &with
-}
-
-// WithNodes returns a copy of the network that knows the addresses of each node. It drops witnesses that are nodes: if
-// such a node died, the other nodes would think that they are cut off. The digest does not change, because nodes of
-// release 0.3 compare it with their own.
-func (n *Network) WithNodes(nodes [][]netip.Addr) *Network {
-	with := *n
-	with.nodes = nodes
-	with.witnesses = slices.DeleteFunc(slices.Clone(n.witnesses), func(w Witness) bool {
-		return slices.Contains(slices.Concat(nodes...), w.Addr.Addr())
-	})
-	return &with
-}
-
-// Nearest returns all colos, sorted by their great-circle distance from a location. Colos at the same distance keep
-// the order of the configuration.
-func (n *Network) Nearest(from Location) []ColoIndex {
-	order := make([]ColoIndex, len(n.colos))
-	km := make([]float64, len(n.colos))
-	for i := range order {
-		order[i] = ColoIndex(i)
-		km[i] = from.Km(n.colos[i].Location)
-	}
-
-	slices.SortStableFunc(order, func(a, b ColoIndex) int { return cmp.Compare(km[a], km[b]) })
-	return order
-}
-
-// Pours reports whether any colo has a capacity or a load source. Only then is demand distributed over the colos.
-func (n *Network) Pours() bool {
-	return slices.ContainsFunc(n.colos, func(c Colo) bool { return c.Capacity > 0 || c.Load != nil })
 }
 
 // LoadSource is a file or URL that contains the load of a colo as a number.

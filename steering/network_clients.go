@@ -108,6 +108,13 @@ func KeyOf(client netip.Addr, depth int) (key Key, bits int) {
 	return Key(mix(binary.BigEndian.Uint64(b[:8]) ^ mix(binary.BigEndian.Uint64(b[8:])) ^ uint64(bits))), bits
 }
 
+// mix spreads every bit of x over all bits (the finalizer of SplitMix64).
+func mix(x uint64) uint64 {
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
+
 // Origin is the country and state of a client, and the autonomous system that announces its address. Unknown fields are
 // zero.
 type Origin struct {
@@ -370,6 +377,11 @@ func (p Point) distance(q Point) uint64 {
 	return uint64(int32((float32(x*x) + float32(y*y) + float32(z*z)) * (1 << 24)))
 }
 
+// km returns the great-circle distance between two points. Both must be known.
+func (p Point) km(q Point) float64 {
+	return 2 * earthRadius * math.Asin(min(1, math.Sqrt(float64(p.distance(q))/(1<<24))/2))
+}
+
 // pointTable stores the locations of services in a hash table with open addressing. IDs are already hashes, so a lookup
 // is several times faster than in a Go map. The size is a power of two, or 0.
 type pointTable []struct {
@@ -397,11 +409,6 @@ func (t pointTable) position(id TargetID) int {
 		at = (at + 1) & (len(t) - 1)
 	}
 	return at
-}
-
-// km returns the great-circle distance between two points. Both must be known.
-func (p Point) km(q Point) float64 {
-	return 2 * earthRadius * math.Asin(min(1, math.Sqrt(float64(p.distance(q))/(1<<24))/2))
 }
 
 // ClientNetwork is a group of clients that leave an uplink together. It is an autonomous system or, if the client map
@@ -522,11 +529,4 @@ func (r *Region) avoids(u UplinkIndex, slice Slice) bool {
 		}
 	}
 	return false
-}
-
-// mix spreads every bit of x over all bits (the finalizer of SplitMix64).
-func mix(x uint64) uint64 {
-	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
-	x = (x ^ x>>27) * 0x94d049bb133111eb
-	return x ^ x>>31
 }

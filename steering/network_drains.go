@@ -82,6 +82,119 @@ func ParsePlace(s string) (Place, error) {
 	return Place(s), nil
 }
 
+// PlaceOfAddress returns the place of a single address.
+func PlaceOfAddress(addr netip.Addr) Place { return Place("address:" + addr.Unmap().String()) }
+
+// parseAddressPlace parses an address. IPv6 may be in brackets.
+func parseAddressPlace(text string) (Place, error) {
+	bare := text
+	if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
+		bare = text[1 : len(text)-1]
+	}
+
+	addr, err := netip.ParseAddr(bare)
+	if err != nil || addr.Zone() != "" {
+		return "", fmt.Errorf("%q is not an address (examples: address:192.0.2.10, address:2001:db8::10)",
+			util.Cut(text))
+	}
+	return PlaceOfAddress(addr), nil
+}
+
+// CutServer returns the addresses of a target that is written like a server in order=: 192.0.2.10+[2001:db8::10].
+func CutServer(target string) (first, second netip.Addr, ok bool) {
+	a, b, _ := strings.Cut(strings.TrimPrefix(target, "address:"), "+")
+	first, errA := netip.ParseAddr(strings.Trim(a, "[] "))
+	second, errB := netip.ParseAddr(strings.Trim(b, "[] "))
+	return first, second, errA == nil && errB == nil && first.Is4() != second.Is4() && first.Zone()+second.Zone() == ""
+}
+
+// Address returns the address of a place, if the place is a single address.
+func (p Place) Address() (addr netip.Addr, ok bool) {
+	if text, is := strings.CutPrefix(string(p), "address:"); is {
+		addr, _ = netip.ParseAddr(text) // the zero address if it fails
+	}
+	return addr, addr.IsValid()
+}
+
+// PlaceOfHost returns the place of a host. The host must be in the form that ParseHost returns.
+func PlaceOfHost(host string) Place { return Place("host:" + host) }
+
+// Host returns the host of a place, if the place is a host.
+func (p Place) Host() (host string, ok bool) { return strings.CutPrefix(string(p), "host:") }
+
+// endpoint returns the address or host of a place. For other kinds of places, ok is false.
+func (p Place) endpoint() (e endpoint, ok bool) {
+	if host, is := p.Host(); is {
+		return endpoint{host: host}, true
+	}
+	e.addr, ok = p.Address()
+	return e, ok
+}
+
+// Single returns the address or host of a place as text. For other kinds of places, ok is false.
+func (p Place) Single() (label string, ok bool) {
+	e, ok := p.endpoint()
+	return e.String(), ok
+}
+
+// PlaceOfName returns the place that stands for every address and colo that the clients of a name have left. An
+// operator can undrain it, but cannot drain it.
+func PlaceOfName(name string) Place {
+	return Place("name:" + strings.ToLower(strings.TrimSuffix(name, ".")))
+}
+
+// Name returns the name of a place from PlaceOfName.
+func (p Place) Name() (name string, ok bool) { return strings.CutPrefix(string(p), "name:") }
+
+// PlaceLeft returns the place "left:AT/NAME", which records that the clients of a name have left an address or colo.
+//
+// With return=manual, clients stay where a failover has sent them. A node that sees the failover issues an override for
+// this place. So all nodes learn of the failover and store it like a drain, until an operator ends it.
+func PlaceLeft(name, at string) Place { return Place("left:" + at + "/" + name) }
+
+// Left returns the two arguments of PlaceLeft. For other kinds of places, ok is false.
+func (p Place) Left() (name, at string, ok bool) {
+	rest, ok := strings.CutPrefix(string(p), "left:")
+	at, name, _ = strings.Cut(rest, "/")
+	return name, at, ok && name != "" && at != ""
+}
+
+// Stored returns the form of a place for gossip and state files. Releases 0.1 and 0.2 refuse a whole message if it
+// contains a kind of place that they do not know. So Stored disguises newer kinds as an upstream, which those releases
+// keep and pass on.
+func (p Place) Stored() string {
+	if !p.isNewKind() {
+		return string(p)
+	}
+	return "upstream:" + url.QueryEscape(string(p))
+}
+
+// StoredPlace is the reverse of Place.Stored.
+func StoredPlace(text string) Place {
+	if name, ok := strings.CutPrefix(text, "upstream:"); ok {
+		if plain, err := url.QueryUnescape(name); err == nil && Place(plain).isNewKind() {
+			return Place(plain)
+		}
+	}
+	return Place(text)
+}
+
+// isNewKind reports whether releases 0.1 and 0.2 do not know this kind of place.
+func (p Place) isNewKind() bool {
+	_, isSingle := p.endpoint()
+	_, _, isLeft := p.Left()
+	return isSingle || isLeft
+}
+
+// MarshalText returns the place as it is stored.
+func (p Place) MarshalText() ([]byte, error) { return []byte(p.Stored()), nil }
+
+// UnmarshalText reads a place as it is stored.
+func (p *Place) UnmarshalText(text []byte) error {
+	*p = StoredPlace(string(text))
+	return nil
+}
+
 func placeOfUpstream(name string) Place { return Place("upstream:" + name) }
 
 // placeOf returns an uplink as a place in canonical form, or "" for NoUplink.
@@ -146,41 +259,6 @@ func (n *Network) Places() []Place {
 	return list
 }
 
-// drainOn returns the active drain of an uplink, or nil. If several drains apply, it prefers the drain of the colo.
-func (n *Network) drainOn(u UplinkIndex, overrides []Override, now time.Time) *Override {
-	for _, p := range n.placesOf(u) {
-		if o := activeDrain(p, overrides, now); o != nil {
-			return o
-		}
-	}
-	return nil
-}
-
-// activeDrain returns the active drain of a place, or nil.
-func activeDrain(p Place, overrides []Override, now time.Time) *Override {
-	for i := range overrides {
-		if o := &overrides[i]; o.Place == p && o.Active(now) {
-			return o
-		}
-	}
-	return nil
-}
-
-// lastUndrained returns the time at which the last drain of any of the places ended or expired; zero: never.
-func lastUndrained(places []Place, overrides []Override, now time.Time) (last time.Time) {
-	for i := range overrides {
-		end := overrides[i].Issued
-		if overrides[i].Action == Drain {
-			end = overrides[i].Until
-		}
-
-		if slices.Contains(places, overrides[i].Place) && !overrides[i].Active(now) && end.After(last) {
-			last = end
-		}
-	}
-	return last
-}
-
 // Action is the effect of an override.
 type Action string
 
@@ -241,115 +319,37 @@ func (o Override) Forgettable(now time.Time) bool {
 	return !o.Active(now) && now.Sub(end) > tombstoneLife
 }
 
-// PlaceOfAddress returns the place of a single address.
-func PlaceOfAddress(addr netip.Addr) Place { return Place("address:" + addr.Unmap().String()) }
-
-// parseAddressPlace parses an address. IPv6 may be in brackets.
-func parseAddressPlace(text string) (Place, error) {
-	bare := text
-	if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
-		bare = text[1 : len(text)-1]
-	}
-
-	addr, err := netip.ParseAddr(bare)
-	if err != nil || addr.Zone() != "" {
-		return "", fmt.Errorf("%q is not an address (examples: address:192.0.2.10, address:2001:db8::10)",
-			util.Cut(text))
-	}
-	return PlaceOfAddress(addr), nil
-}
-
-// CutServer returns the addresses of a target that is written like a server in order=: 192.0.2.10+[2001:db8::10].
-func CutServer(target string) (first, second netip.Addr, ok bool) {
-	a, b, _ := strings.Cut(strings.TrimPrefix(target, "address:"), "+")
-	first, errA := netip.ParseAddr(strings.Trim(a, "[] "))
-	second, errB := netip.ParseAddr(strings.Trim(b, "[] "))
-	return first, second, errA == nil && errB == nil && first.Is4() != second.Is4() && first.Zone()+second.Zone() == ""
-}
-
-// Address returns the address of a place, if the place is a single address.
-func (p Place) Address() (addr netip.Addr, ok bool) {
-	if text, is := strings.CutPrefix(string(p), "address:"); is {
-		addr, _ = netip.ParseAddr(text) // the zero address if it fails
-	}
-	return addr, addr.IsValid()
-}
-
-// PlaceOfHost returns the place of a host. The host must be in the form that ParseHost returns.
-func PlaceOfHost(host string) Place { return Place("host:" + host) }
-
-// Host returns the host of a place, if the place is a host.
-func (p Place) Host() (host string, ok bool) { return strings.CutPrefix(string(p), "host:") }
-
-// endpoint returns the address or host of a place. For other kinds of places, ok is false.
-func (p Place) endpoint() (e endpoint, ok bool) {
-	if host, is := p.Host(); is {
-		return endpoint{host: host}, true
-	}
-	e.addr, ok = p.Address()
-	return e, ok
-}
-
-// Single returns the address or host of a place as text. For other kinds of places, ok is false.
-func (p Place) Single() (label string, ok bool) {
-	e, ok := p.endpoint()
-	return e.String(), ok
-}
-
-// Stored returns the form of a place for gossip and state files. Releases 0.1 and 0.2 refuse a whole message if it
-// contains a kind of place that they do not know. So Stored disguises newer kinds as an upstream, which those releases
-// keep and pass on.
-func (p Place) Stored() string {
-	if !p.isNewKind() {
-		return string(p)
-	}
-	return "upstream:" + url.QueryEscape(string(p))
-}
-
-// StoredPlace is the reverse of Place.Stored.
-func StoredPlace(text string) Place {
-	if name, ok := strings.CutPrefix(text, "upstream:"); ok {
-		if plain, err := url.QueryUnescape(name); err == nil && Place(plain).isNewKind() {
-			return Place(plain)
+// drainOn returns the active drain of an uplink, or nil. If several drains apply, it prefers the drain of the colo.
+func (n *Network) drainOn(u UplinkIndex, overrides []Override, now time.Time) *Override {
+	for _, p := range n.placesOf(u) {
+		if o := activeDrain(p, overrides, now); o != nil {
+			return o
 		}
 	}
-	return Place(text)
-}
-
-// isNewKind reports whether releases 0.1 and 0.2 do not know this kind of place.
-func (p Place) isNewKind() bool {
-	_, isSingle := p.endpoint()
-	_, _, isLeft := p.Left()
-	return isSingle || isLeft
-}
-
-// MarshalText returns the place as it is stored.
-func (p Place) MarshalText() ([]byte, error) { return []byte(p.Stored()), nil }
-
-// UnmarshalText reads a place as it is stored.
-func (p *Place) UnmarshalText(text []byte) error {
-	*p = StoredPlace(string(text))
 	return nil
 }
 
-// PlaceOfName returns the place that stands for every address and colo that the clients of a name have left. An
-// operator can undrain it, but cannot drain it.
-func PlaceOfName(name string) Place {
-	return Place("name:" + strings.ToLower(strings.TrimSuffix(name, ".")))
+// activeDrain returns the active drain of a place, or nil.
+func activeDrain(p Place, overrides []Override, now time.Time) *Override {
+	for i := range overrides {
+		if o := &overrides[i]; o.Place == p && o.Active(now) {
+			return o
+		}
+	}
+	return nil
 }
 
-// Name returns the name of a place from PlaceOfName.
-func (p Place) Name() (name string, ok bool) { return strings.CutPrefix(string(p), "name:") }
+// lastUndrained returns the time at which the last drain of any of the places ended or expired; zero: never.
+func lastUndrained(places []Place, overrides []Override, now time.Time) (last time.Time) {
+	for i := range overrides {
+		end := overrides[i].Issued
+		if overrides[i].Action == Drain {
+			end = overrides[i].Until
+		}
 
-// PlaceLeft returns the place "left:AT/NAME", which records that the clients of a name have left an address or colo.
-//
-// With return=manual, clients stay where a failover has sent them. A node that sees the failover issues an override for
-// this place. So all nodes learn of the failover and store it like a drain, until an operator ends it.
-func PlaceLeft(name, at string) Place { return Place("left:" + at + "/" + name) }
-
-// Left returns the two arguments of PlaceLeft. For other kinds of places, ok is false.
-func (p Place) Left() (name, at string, ok bool) {
-	rest, ok := strings.CutPrefix(string(p), "left:")
-	at, name, _ = strings.Cut(rest, "/")
-	return name, at, ok && name != "" && at != ""
+		if slices.Contains(places, overrides[i].Place) && !overrides[i].Active(now) && end.After(last) {
+			last = end
+		}
+	}
+	return last
 }

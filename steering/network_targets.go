@@ -22,6 +22,12 @@ type TargetID uint64
 
 func (t TargetID) String() string { return fmt.Sprintf("%016x", uint64(t)) }
 
+// Buckets is the number of parts into which the services are divided by their IDs. Nodes share the probes by buckets.
+const Buckets = 256
+
+// Bucket returns the bucket of a service.
+func (t TargetID) Bucket() uint8 { return uint8(t >> 56) }
+
 // Target is an address and the check that probes it.
 type Target struct {
 	ID     TargetID
@@ -330,6 +336,18 @@ type Service struct {
 	least     uint8 // healthy addresses that a host needs; 0: one
 }
 
+// ByAddress reports whether a service belongs to an RRset that is steered by address. Releases 0.1 and 0.2 have only
+// the other services.
+func (s Service) ByAddress() bool { return s.byAddress }
+
+// Place returns the place whose drain applies to a service.
+func (s Service) Place() Place {
+	if s.Host != "" {
+		return PlaceOfHost(s.Host)
+	}
+	return PlaceOfAddress(s.Addr)
+}
+
 // MaxChecked is the maximum number of services in all zones together. Further addresses get the verdict of their
 // uplink.
 const MaxChecked = 250_000
@@ -353,6 +371,34 @@ func (n *Network) addressService(addr netip.Addr, check string) Service {
 		Target:    Target{ID: serviceBit | id, Uplink: n.UplinkOf(addr), Addr: addr, Check: check},
 		byAddress: true,
 	}
+}
+
+// hostService returns the service for a host. least is the number of healthy addresses that it needs.
+func (n *Network) hostService(host, check string, least int) Service {
+	if check == "" || least < 2 {
+		least = 0
+	}
+
+	t := Target{
+		ID:     hostID(host, n.requestOf(check), least),
+		Uplink: n.uplinkOf(endpoint{host: host}),
+		Host:   host,
+		Check:  check,
+	}
+	return Service{Target: t, byAddress: true, least: uint8(least)}
+}
+
+func hostID(host, request string, least int) TargetID {
+	return serviceBit | hashToID(sha256.Sum256(fmt.Appendf(nil, "host\x00%s\x00%s\x00%d", host, request, least)))
+}
+
+// HostID returns the key in Facts.Flaws for a fallback host. Such a host has no service, and so no other ID.
+func HostID(host string) TargetID { return hostID(host, "", 0) }
+
+// ProbeOf returns the probe of one address of a host. Hosts with the same address and check share it.
+func (n *Network) ProbeOf(s Service, addr netip.Addr) Target {
+	id := hashToID(sha256.Sum256([]byte("of a host\x00" + addr.String() + "\x00" + s.Check)))
+	return Target{ID: serviceBit | id, Uplink: NoUplink, Addr: addr, Check: s.Check}
 }
 
 // requestOf describes what a check sends and expects, given its name or URL.
@@ -395,52 +441,6 @@ func (n *Network) Service(s Service) string {
 		return fmt.Sprintf("%s of %s", s.Check, s.Label())
 	}
 	return fmt.Sprintf("%s of %s in %s", s.Check, s.Label(), n.UplinkName(s.Uplink))
-}
-
-// ByAddress reports whether a service belongs to an RRset that is steered by address. Releases 0.1 and 0.2 have only
-// the other services.
-func (s Service) ByAddress() bool { return s.byAddress }
-
-// Place returns the place whose drain applies to a service.
-func (s Service) Place() Place {
-	if s.Host != "" {
-		return PlaceOfHost(s.Host)
-	}
-	return PlaceOfAddress(s.Addr)
-}
-
-// Buckets is the number of parts into which the services are divided by their IDs. Nodes share the probes by buckets.
-const Buckets = 256
-
-// Bucket returns the bucket of a service.
-func (t TargetID) Bucket() uint8 { return uint8(t >> 56) }
-
-// HostID returns the key in Facts.Flaws for a fallback host. Such a host has no service, and so no other ID.
-func HostID(host string) TargetID { return hostID(host, "", 0) }
-
-func hostID(host, request string, least int) TargetID {
-	return serviceBit | hashToID(sha256.Sum256(fmt.Appendf(nil, "host\x00%s\x00%s\x00%d", host, request, least)))
-}
-
-// hostService returns the service for a host. least is the number of healthy addresses that it needs.
-func (n *Network) hostService(host, check string, least int) Service {
-	if check == "" || least < 2 {
-		least = 0
-	}
-
-	t := Target{
-		ID:     hostID(host, n.requestOf(check), least),
-		Uplink: n.uplinkOf(endpoint{host: host}),
-		Host:   host,
-		Check:  check,
-	}
-	return Service{Target: t, byAddress: true, least: uint8(least)}
-}
-
-// ProbeOf returns the probe of one address of a host. Hosts with the same address and check share it.
-func (n *Network) ProbeOf(s Service, addr netip.Addr) Target {
-	id := hashToID(sha256.Sum256([]byte("of a host\x00" + addr.String() + "\x00" + s.Check)))
-	return Target{ID: serviceBit | id, Uplink: NoUplink, Addr: addr, Check: s.Check}
 }
 
 func (n *Network) portOf(s *Service) uint16 {

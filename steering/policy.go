@@ -93,6 +93,13 @@ var policyNames = [...]string{
 
 func (k PolicyKind) String() string { return policyNames[k] }
 
+// MaxAddresses is the maximum number of addresses in an RRset that is steered by address. Further addresses are never
+// in an answer.
+const MaxAddresses = 128
+
+// MaxCount is the largest value of count=.
+const MaxCount = 8
+
 // ByAddress reports whether the policy steers single addresses, which may be outside all colos. Such a policy extends
 // the choice among colos, and uses the same chart:
 //
@@ -215,6 +222,13 @@ func (p *Policy) Hosts() (names []string, addrs []netip.Addr) {
 	return names, addrs
 }
 
+// urlCheck is a check that a policy writes as a URL.
+type urlCheck struct {
+	url      url.URL // if it has no host, the steered name is used
+	expect   string
+	interval time.Duration // 0: the default
+}
+
 // checkFor returns the name of the policy's check for a steered name. If the check is a URL, its name is the full URL,
 // followed by expect= and interval=:
 //
@@ -258,13 +272,6 @@ func hostOf(name string) string {
 
 	_, above, _ := strings.Cut(strings.TrimPrefix(name[odd:], `\.`), ".") // an escaped dot does not end the label
 	return above
-}
-
-// urlCheck is a check that a policy writes as a URL.
-type urlCheck struct {
-	url      url.URL // if it has no host, the steered name is used
-	expect   string
-	interval time.Duration // 0: the default
 }
 
 // serverName returns the name that is hashed for the weighted draw. Addresses that + joins get the same name, so that a
@@ -332,13 +339,6 @@ func (s Spare) most() int {
 	return MaxCount
 }
 
-// MaxAddresses is the maximum number of addresses in an RRset that is steered by address. Further addresses are never
-// in an answer.
-const MaxAddresses = 128
-
-// MaxCount is the largest value of count=.
-const MaxCount = 8
-
 // pin makes some clients try certain colos first. The struct is kept small, because a policy may have a pin for each
 // country, and thousands of zones may have that policy.
 type pin struct {
@@ -369,6 +369,9 @@ type pinTarget struct {
 	text  string // as written in the policy: "ams+lhr"
 	colos []ColoIndex
 }
+
+// has reports whether a pin names a colo. t may be nil.
+func (t *pinTarget) has(c ColoIndex) bool { return t != nil && slices.Contains(t.colos, c) }
 
 func comparePins(a pin, b pinned) int {
 	if a.of.country != b.country {
@@ -438,6 +441,3 @@ func (p *Policy) Pin(from Origin) (number int, description string) {
 	}
 	return 1 + at, p.pins[at].of.String() + " to " + strings.ReplaceAll(p.pinFor(from).text, "+", ", ")
 }
-
-// has reports whether a pin names a colo. t may be nil.
-func (t *pinTarget) has(c ColoIndex) bool { return t != nil && slices.Contains(t.colos, c) }

@@ -23,6 +23,9 @@ const maxWeight = 1_000_000
 // standbyWeight replaces a weight of 0. It is so small that a standby loses the draw against every other weight.
 const standbyWeight = 1e-100
 
+// unusedColo is the colo of an address that the policy does not use.
+const unusedColo = ColoIndex(math.MaxUint16)
+
 // policyParser holds the state while a policy is parsed.
 type policyParser struct {
 	*Policy
@@ -106,47 +109,6 @@ func (p *policyParser) joinEscaped(parts []string) (joined []string) {
 	return joined
 }
 
-// findWhyByAddress decides whether a policy steers each address on its own, and returns the reason as text for the
-// user. Any other policy chooses only among colos, and leaves out addresses outside them. The first row that fits
-// applies:
-//
-//	the policy                                            steers by address
-//	has hosts=, min=, return= or continent=               yes
-//	names an address                                      yes
-//	pins a state                                          yes
-//	has a weight of 0                                     yes
-//	has a URL as its check                                yes
-//	has a named check with headers, expect, icmp or exec  yes
-//	has a named check, and there are no colos             yes, unless it names a colo
-//	any other                                             no
-//
-// Release 0.2 has none of these features. So every policy that is valid in 0.2 keeps its meaning.
-func (p *policyParser) findWhyByAddress() string {
-	for _, name := range []string{"hosts", "min", "return", "continent"} {
-		if p.seen[name] {
-			return "it has " + name + "="
-		}
-	}
-
-	check, isNamed := p.network.checks[p.Check]
-	switch {
-	case len(p.Addresses()) > 0 || p.servers != nil:
-		return "it names an address"
-	case p.pinned&TraitState != 0:
-		return "it pins a state"
-	case slices.Contains(slices.Collect(maps.Values(p.coloWeights)), standbyWeight):
-		return "it has a weight of 0"
-	case p.byURL != nil:
-		return "its check is a URL"
-	case check.Confidential() || check.Expect != "" || check.Type == CheckICMP:
-		return "its check has headers or expect, or the type icmp or exec"
-	case isNamed && len(p.network.colos) == 0 && len(p.unknownColos) == 0:
-		return "it has a check, and there are no colos"
-	}
-
-	return ""
-}
-
 // fieldsInOrder trims the spaces around the fields. It moves hosts= to the front, because other fields refer to it.
 func fieldsInOrder(parts []string) (fields []string) {
 	for i, part := range parts {
@@ -161,28 +123,6 @@ func fieldsInOrder(parts []string) (fields []string) {
 	}
 
 	return fields
-}
-
-// worksWithoutColos reports whether a policy has an effect in a network without colos. A policy that was written for
-// colos has no effect. That is not an error, because the zone may come from a server that has colos.
-func (p *policyParser) worksWithoutColos(configured bool) (bool, error) {
-	_, knownCheck := p.network.checks[p.Check]
-	switch {
-	case !p.ByAddress():
-		return false, nil
-	case !configured:
-		return len(p.unknownColos) == 0, nil
-	case len(p.unknownColos) > 0 && p.hosts != nil:
-		return false, fmt.Errorf("%q is not in hosts=, and the configuration has no colos", util.Cut(p.unknownColos[0]))
-	case len(p.unknownColos) > 0:
-		return false, fmt.Errorf("%q is not an address, and the configuration has no colos",
-			util.Cut(p.unknownColos[0]))
-	case p.Check != "" && p.byURL == nil && !knownCheck:
-		return false, fmt.Errorf("unknown check %q: write a URL, or add it to checks in the configuration",
-			util.Cut(p.Check))
-	}
-
-	return true, nil
 }
 
 func (p *policyParser) parseField(part string) error {
@@ -225,6 +165,21 @@ func (p *policyParser) unknownSetting(name string) error {
 	return fmt.Errorf("unknown field %q%s", util.Cut(name), hint)
 }
 
+// completeHosts checks that count= fits hosts=. If a failover has no order=, it uses the order of hosts=.
+func (p *policyParser) completeHosts() error {
+	if p.hosts == nil {
+		return nil
+	}
+	if _, addrs := p.Hosts(); p.Count > 0 && addrs == nil {
+		return errors.New("count= needs addresses in hosts=: an answer has only one host")
+	}
+
+	if p.Kind == PolicyFailover && !p.seen["order"] {
+		p.seen["order"], p.orderOption = true, util.Map(p.hosts, p.indexOf)
+	}
+	return nil
+}
+
 // checkFields checks that the fields fit together.
 //
 //	policy             order=     weight=    colos= or not=               count=, spare=, pins      other fields
@@ -254,6 +209,107 @@ func (p *policyParser) checkFields() error {
 		return fmt.Errorf("colos= and not= cannot be used together")
 	}
 	return p.checkSpare()
+}
+
+// checkSpare refuses spare= together with other fields that select the addresses of an answer.
+func (p *policyParser) checkSpare() error {
+	switch {
+	case p.Spare == SpareNone:
+	case p.seen["count"]:
+		return errors.New("spare= and count= cannot be used together: both select the addresses of an answer")
+	case p.seen["hosts"]:
+		return errors.New("spare= cannot be used with hosts=: an answer has only one host")
+	case len(p.weightOf) > 0:
+		return errors.New("spare= cannot be used with weights of addresses, which draw one address: " +
+			"weigh colos instead")
+	}
+	return nil
+}
+
+// checkAddressFields checks that the fields for single addresses fit the others.
+func (p *policyParser) checkAddressFields() error {
+	scheme := p.check.url.Scheme
+	for _, addr := range p.Fallback {
+		if slices.Contains(p.Addresses(), addr) {
+			return fmt.Errorf("%s cannot be the fallback and one of the steered addresses", addr)
+		}
+	}
+
+	switch {
+	case p.seen["expect"] && scheme != "http" && scheme != "https":
+		return errors.New("expect= needs check=http://… or check=https://…; a named check has its own key expect")
+	case p.seen["unchecked"] && p.Check == "":
+		return errors.New("unchecked= needs check=")
+	case p.seen["interval"] && scheme == "":
+		return errors.New("interval= needs a check= that is a URL; a named check has its own key interval")
+	case p.Kind != PolicyWeighted && len(p.coloWeights) > 0:
+		return fmt.Errorf("weight= cannot be used with policy=%s, except for addresses", p.Kind)
+	}
+
+	return nil
+}
+
+// findWhyByAddress decides whether a policy steers each address on its own, and returns the reason as text for the
+// user. Any other policy chooses only among colos, and leaves out addresses outside them. The first row that fits
+// applies:
+//
+//	the policy                                            steers by address
+//	has hosts=, min=, return= or continent=               yes
+//	names an address                                      yes
+//	pins a state                                          yes
+//	has a weight of 0                                     yes
+//	has a URL as its check                                yes
+//	has a named check with headers, expect, icmp or exec  yes
+//	has a named check, and there are no colos             yes, unless it names a colo
+//	any other                                             no
+//
+// Release 0.2 has none of these features. So every policy that is valid in 0.2 keeps its meaning.
+func (p *policyParser) findWhyByAddress() string {
+	for _, name := range []string{"hosts", "min", "return", "continent"} {
+		if p.seen[name] {
+			return "it has " + name + "="
+		}
+	}
+
+	check, isNamed := p.network.checks[p.Check]
+	switch {
+	case len(p.Addresses()) > 0 || p.servers != nil:
+		return "it names an address"
+	case p.pinned&TraitState != 0:
+		return "it pins a state"
+	case slices.Contains(slices.Collect(maps.Values(p.coloWeights)), standbyWeight):
+		return "it has a weight of 0"
+	case p.byURL != nil:
+		return "its check is a URL"
+	case check.Confidential() || check.Expect != "" || check.Type == CheckICMP:
+		return "its check has headers or expect, or the type icmp or exec"
+	case isNamed && len(p.network.colos) == 0 && len(p.unknownColos) == 0:
+		return "it has a check, and there are no colos"
+	}
+
+	return ""
+}
+
+// worksWithoutColos reports whether a policy has an effect in a network without colos. A policy that was written for
+// colos has no effect. That is not an error, because the zone may come from a server that has colos.
+func (p *policyParser) worksWithoutColos(configured bool) (bool, error) {
+	_, knownCheck := p.network.checks[p.Check]
+	switch {
+	case !p.ByAddress():
+		return false, nil
+	case !configured:
+		return len(p.unknownColos) == 0, nil
+	case len(p.unknownColos) > 0 && p.hosts != nil:
+		return false, fmt.Errorf("%q is not in hosts=, and the configuration has no colos", util.Cut(p.unknownColos[0]))
+	case len(p.unknownColos) > 0:
+		return false, fmt.Errorf("%q is not an address, and the configuration has no colos",
+			util.Cut(p.unknownColos[0]))
+	case p.Check != "" && p.byURL == nil && !knownCheck:
+		return false, fmt.Errorf("unknown check %q: write a URL, or add it to checks in the configuration",
+			util.Cut(p.Check))
+	}
+
+	return true, nil
 }
 
 // bind converts the fields to tables by ColoIndex.
@@ -313,6 +369,15 @@ func (p *policyParser) bind() {
 	}
 }
 
+// weighAddresses gives each address with a weight its own ColoIndex, unless its colo has a weight.
+func (p *policyParser) weighAddresses() {
+	for _, e := range slices.SortedFunc(maps.Keys(p.weightOf), endpoint.compare) {
+		if u := p.network.uplinkOf(e); u == NoUplink || p.coloWeights[p.network.coloOf[u]] == 0 {
+			p.coloWeights[p.indexOf(e)] = p.weightOf[e]
+		}
+	}
+}
+
 func saltOf(name string) uint64 {
 	sum := sha256.Sum256([]byte(name))
 	return binary.BigEndian.Uint64(sum[:])
@@ -338,70 +403,5 @@ func (p *policyParser) markPinnedOnly() {
 
 	for c, pinned := range p.pinnedOnly {
 		p.uses[c] = p.uses[c] || pinned
-	}
-}
-
-// unusedColo is the colo of an address that the policy does not use.
-const unusedColo = ColoIndex(math.MaxUint16)
-
-// checkAddressFields checks that the fields for single addresses fit the others.
-func (p *policyParser) checkAddressFields() error {
-	scheme := p.check.url.Scheme
-	for _, addr := range p.Fallback {
-		if slices.Contains(p.Addresses(), addr) {
-			return fmt.Errorf("%s cannot be the fallback and one of the steered addresses", addr)
-		}
-	}
-
-	switch {
-	case p.seen["expect"] && scheme != "http" && scheme != "https":
-		return errors.New("expect= needs check=http://… or check=https://…; a named check has its own key expect")
-	case p.seen["unchecked"] && p.Check == "":
-		return errors.New("unchecked= needs check=")
-	case p.seen["interval"] && scheme == "":
-		return errors.New("interval= needs a check= that is a URL; a named check has its own key interval")
-	case p.Kind != PolicyWeighted && len(p.coloWeights) > 0:
-		return fmt.Errorf("weight= cannot be used with policy=%s, except for addresses", p.Kind)
-	}
-
-	return nil
-}
-
-// checkSpare refuses spare= together with other fields that select the addresses of an answer.
-func (p *policyParser) checkSpare() error {
-	switch {
-	case p.Spare == SpareNone:
-	case p.seen["count"]:
-		return errors.New("spare= and count= cannot be used together: both select the addresses of an answer")
-	case p.seen["hosts"]:
-		return errors.New("spare= cannot be used with hosts=: an answer has only one host")
-	case len(p.weightOf) > 0:
-		return errors.New("spare= cannot be used with weights of addresses, which draw one address: " +
-			"weigh colos instead")
-	}
-	return nil
-}
-
-// completeHosts checks that count= fits hosts=. If a failover has no order=, it uses the order of hosts=.
-func (p *policyParser) completeHosts() error {
-	if p.hosts == nil {
-		return nil
-	}
-	if _, addrs := p.Hosts(); p.Count > 0 && addrs == nil {
-		return errors.New("count= needs addresses in hosts=: an answer has only one host")
-	}
-
-	if p.Kind == PolicyFailover && !p.seen["order"] {
-		p.seen["order"], p.orderOption = true, util.Map(p.hosts, p.indexOf)
-	}
-	return nil
-}
-
-// weighAddresses gives each address with a weight its own ColoIndex, unless its colo has a weight.
-func (p *policyParser) weighAddresses() {
-	for _, e := range slices.SortedFunc(maps.Keys(p.weightOf), endpoint.compare) {
-		if u := p.network.uplinkOf(e); u == NoUplink || p.coloWeights[p.network.coloOf[u]] == 0 {
-			p.coloWeights[p.indexOf(e)] = p.weightOf[e]
-		}
 	}
 }

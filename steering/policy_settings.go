@@ -126,56 +126,6 @@ func (p *policyParser) parseOrder(value string) (err error) {
 	return err
 }
 
-func (p *policyParser) parseColos(value string) (err error) {
-	p.colosOption, err = p.parseColoList(value, ",")
-	return err
-}
-
-func (p *policyParser) parseNot(value string) (err error) {
-	p.notOption, err = p.parseColoList(value, ",")
-	return err
-}
-
-// parseColoList parses the names of colos, or addresses, joined by a separator.
-func (p *policyParser) parseColoList(value, between string) (list []ColoIndex, err error) {
-	for name := range strings.SplitSeq(value, between) {
-		c, err := p.findColo(strings.TrimSpace(name))
-		if err != nil {
-			return nil, err
-		}
-		if slices.Contains(list, c) {
-			return nil, fmt.Errorf("%s is listed twice", strings.TrimSpace(name))
-		}
-
-		list = append(list, c)
-	}
-
-	return list, nil
-}
-
-// findColo returns the ColoIndex of a colo, an address or a host. If a name could be either a colo or a host, the colo
-// wins.
-func (p *policyParser) findColo(name string) (ColoIndex, error) {
-	if c, ok := p.network.Colo(name); ok {
-		return c, nil
-	}
-	if p.namesEndpoint(name) {
-		e, err := p.parseEndpoint(name)
-		return p.indexOf(e), err
-	}
-
-	if err := checkName("colo", name); err != nil {
-		return 0, err
-	}
-	if len(p.network.colos) == 0 {
-		p.unknownColos = util.AppendNew(p.unknownColos, name)
-		return unusedColo - ColoIndex(slices.Index(p.unknownColos, name)), nil
-	}
-
-	names := util.Map(p.network.colos, func(colo Colo) string { return colo.Name })
-	return 0, fmt.Errorf("unknown colo %q%s", util.Cut(name), util.Hint(name, names))
-}
-
 func (p *policyParser) parseWeight(value string) error {
 	p.coloWeights, p.weightOf = map[ColoIndex]float64{}, map[endpoint]float64{}
 	p.lists = [][]netip.Addr{nil}
@@ -226,12 +176,124 @@ func (p *policyParser) addWeight(name, number string) (err error) {
 	return nil
 }
 
+func (p *policyParser) parseReturn(value string) error {
+	if value != "manual" && value != "auto" {
+		return errors.New("must be auto (clients return when an address is healthy again) or manual")
+	}
+	p.Manual = value == "manual"
+	return nil
+}
+
+func (p *policyParser) parseColos(value string) (err error) {
+	p.colosOption, err = p.parseColoList(value, ",")
+	return err
+}
+
+func (p *policyParser) parseNot(value string) (err error) {
+	p.notOption, err = p.parseColoList(value, ",")
+	return err
+}
+
+// parseCountry parses pins by country or state, such as DE:ams+lhr,US-CA:sjc,US:iad.
+func (p *policyParser) parseCountry(value string) error {
+	p.pinned |= TraitCountry
+	return p.parsePins(value, "COUNTRY", func(word string) (pinned, error) {
+		o, err := parseCountryOrState(word)
+		if o.State != (Subdivision{}) {
+			p.pinned |= TraitState
+		}
+		return pinned{country: o.Country, state: o.State}, err
+	})
+}
+
+// parseContinent parses pins by continent, such as EU:ams.
+func (p *policyParser) parseContinent(value string) error {
+	p.pinned, p.pinsContinent = p.pinned|TraitCountry, true
+	return p.parsePins(value, "CONTINENT", func(word string) (of pinned, err error) {
+		of.continent, err = parseContinent(word)
+		return of, err
+	})
+}
+
+// parseASN parses pins by AS number, such as AS64496:ams.
+func (p *policyParser) parseASN(value string) error {
+	p.pinned |= TraitAS
+	return p.parsePins(value, "AS64496", func(word string) (of pinned, err error) {
+		of.asn, err = ParseASN(word)
+		return of, err
+	})
+}
+
+func (p *policyParser) parsePins(value, form string, origin func(string) (pinned, error)) error {
+	p.pins = slices.Grow(p.pins, 1+strings.Count(value, ","))
+	orders := map[string]uint16{}
+	for text := range strings.SplitSeq(value, ",") {
+		word, colos, ok := strings.Cut(strings.TrimSpace(text), ":")
+		if !ok {
+			return fmt.Errorf("%q must be %s:COLO or %s:COLO+COLO", util.Cut(text), form, form)
+		}
+
+		of, err := origin(word)
+		if err != nil {
+			return err
+		}
+
+		order, known := orders[colos]
+		if !known {
+			first, err := p.parseColoList(colos, "+")
+			if err != nil {
+				return err
+			}
+			order = uint16(len(p.pinTargets)) // fits into 16 bits: a TXT record cannot hold more pins
+			orders[colos], p.pinTargets = order, append(p.pinTargets, pinTarget{colos, first})
+		}
+
+		at, twice := slices.BinarySearchFunc(p.pins, of, comparePins)
+		if twice {
+			return fmt.Errorf("%s is listed twice", word)
+		}
+		p.pins = slices.Insert(p.pins, at, pin{of, order})
+	}
+	return nil
+}
+
 func (p *policyParser) parseCount(value string) error {
 	n, err := strconv.ParseUint(value, 10, 8)
 	if err != nil || n < 1 || n > MaxCount {
 		return fmt.Errorf("must be a number from 1 to %d", MaxCount)
 	}
 	p.Count = int(n)
+	return nil
+}
+
+func (p *policyParser) parseSpare(value string) error {
+	at := slices.Index([]string{SpareNear: "near", SpareFamily: "family"}, value)
+	if at <= 0 {
+		return errors.New("must be near (add an address from nearby) or family (A and AAAA by different upstreams)")
+	}
+	p.Spare = Spare(at)
+	return nil
+}
+
+// parseHosts parses the targets that a CNAME or ALIAS may have. It runs before the fields that name them.
+func (p *policyParser) parseHosts(value string) error {
+	for word := range strings.SplitSeq(value, ",") {
+		e, err := p.parseListed(strings.TrimSpace(word))
+		switch {
+		case err != nil:
+			return err
+		case slices.Contains(p.hosts, e):
+			return fmt.Errorf("%s is listed twice", e)
+		case len(p.hosts) == MaxAddresses:
+			return fmt.Errorf("must have at most %d entries", MaxAddresses)
+		}
+
+		p.hosts = append(p.hosts, e)
+	}
+
+	if names, _ := p.Hosts(); names == nil {
+		return errors.New("must have a host name: to steer only addresses, write them as A and AAAA records")
+	}
 	return nil
 }
 
@@ -260,6 +322,87 @@ func (p *policyParser) parseCheck(value string) error {
 	}
 	known := slices.Sorted(maps.Keys(p.network.checks))
 	return fmt.Errorf("unknown check %q%s", util.Cut(value), util.Hint(value, known))
+}
+
+func (p *policyParser) parseExpect(value string) error {
+	if len(value) > maxExpect {
+		return fmt.Errorf("must have at most %d octets", maxExpect)
+	}
+	p.check.expect = value
+	return nil
+}
+
+func (p *policyParser) parseInterval(value string) error {
+	interval, err := time.ParseDuration(value)
+	if err != nil || interval < minURLInterval || interval > maxURLInterval {
+		return errors.New("must be a time from 100ms to 1h (example: 10s)")
+	}
+	p.check.interval = interval
+	return nil
+}
+
+// parseUnchecked parses the addresses that check= leaves out.
+func (p *policyParser) parseUnchecked(value string) error {
+	for word := range strings.SplitSeq(value, ",") {
+		e, err := p.parseEndpoint(strings.TrimSpace(word))
+		if err != nil {
+			return err
+		}
+		p.unchecked = append(p.unchecked, e)
+	}
+	return nil
+}
+
+func (p *policyParser) parseMin(value string) error {
+	n, err := strconv.Atoi(value)
+	if err != nil || n < 1 || n > MaxAddresses {
+		return fmt.Errorf("must be a number from 1 to %d", MaxAddresses)
+	}
+	p.Min = n
+	return nil
+}
+
+// parseOnly parses which senders may get which addresses, such as
+// 10.0.0.5@10.0.0.0/8+192.168.0.0/16,10.0.0.6@10.0.0.0/8.
+func (p *policyParser) parseOnly(value string) error {
+	p.only = map[endpoint][]netip.Prefix{}
+	for rule := range strings.SplitSeq(value, ",") {
+		word, networks, ok := strings.Cut(strings.TrimSpace(rule), "@")
+		if !ok {
+			return fmt.Errorf("%q must be ADDRESS@NETWORK or ADDRESS@NETWORK+NETWORK", util.Cut(rule))
+		}
+
+		e, err := p.parseEndpoint(word)
+		if err != nil {
+			return err
+		}
+
+		for text := range strings.SplitSeq(networks, "+") {
+			network, err := parseNetwork(text)
+			if err != nil {
+				return err
+			}
+			p.only[e] = append(p.only[e], network)
+		}
+	}
+	return nil
+}
+
+// parseNetwork parses a prefix or a single address. An IPv6 address may be in brackets.
+func parseNetwork(text string) (netip.Prefix, error) {
+	bare := strings.NewReplacer("[", "", "]", "").Replace(strings.TrimSpace(text))
+	if addr, err := netip.ParseAddr(bare); err == nil {
+		bare = fmt.Sprintf("%s/%d", addr, addr.BitLen())
+	}
+
+	network, err := netip.ParsePrefix(bare)
+	switch {
+	case err != nil || network.Addr().Is4In6():
+		return network, fmt.Errorf("%q is not a network (example: 10.0.0.0/8)", util.Cut(text))
+	case network != network.Masked():
+		return network, fmt.Errorf("%s has bits set beyond its length: did you mean %s?", network, network.Masked())
+	}
+	return network, nil
 }
 
 func (p *policyParser) parseTTL(value string) error {
@@ -332,159 +475,50 @@ func (p *policyParser) parseFallback(value string) error {
 	return nil
 }
 
-func (p *policyParser) parseSpare(value string) error {
-	at := slices.Index([]string{SpareNear: "near", SpareFamily: "family"}, value)
-	if at <= 0 {
-		return errors.New("must be near (add an address from nearby) or family (A and AAAA by different upstreams)")
-	}
-	p.Spare = Spare(at)
-	return nil
-}
-
-// parseCountry parses pins by country or state, such as DE:ams+lhr,US-CA:sjc,US:iad.
-func (p *policyParser) parseCountry(value string) error {
-	p.pinned |= TraitCountry
-	return p.parsePins(value, "COUNTRY", func(word string) (pinned, error) {
-		o, err := parseCountryOrState(word)
-		if o.State != (Subdivision{}) {
-			p.pinned |= TraitState
-		}
-		return pinned{country: o.Country, state: o.State}, err
-	})
-}
-
-// parseContinent parses pins by continent, such as EU:ams.
-func (p *policyParser) parseContinent(value string) error {
-	p.pinned, p.pinsContinent = p.pinned|TraitCountry, true
-	return p.parsePins(value, "CONTINENT", func(word string) (of pinned, err error) {
-		of.continent, err = parseContinent(word)
-		return of, err
-	})
-}
-
-// parseASN parses pins by AS number, such as AS64496:ams.
-func (p *policyParser) parseASN(value string) error {
-	p.pinned |= TraitAS
-	return p.parsePins(value, "AS64496", func(word string) (of pinned, err error) {
-		of.asn, err = ParseASN(word)
-		return of, err
-	})
-}
-
-func (p *policyParser) parsePins(value, form string, origin func(string) (pinned, error)) error {
-	p.pins = slices.Grow(p.pins, 1+strings.Count(value, ","))
-	orders := map[string]uint16{}
-	for text := range strings.SplitSeq(value, ",") {
-		word, colos, ok := strings.Cut(strings.TrimSpace(text), ":")
-		if !ok {
-			return fmt.Errorf("%q must be %s:COLO or %s:COLO+COLO", util.Cut(text), form, form)
-		}
-
-		of, err := origin(word)
+// parseColoList parses the names of colos, or addresses, joined by a separator.
+func (p *policyParser) parseColoList(value, between string) (list []ColoIndex, err error) {
+	for name := range strings.SplitSeq(value, between) {
+		c, err := p.findColo(strings.TrimSpace(name))
 		if err != nil {
-			return err
+			return nil, err
+		}
+		if slices.Contains(list, c) {
+			return nil, fmt.Errorf("%s is listed twice", strings.TrimSpace(name))
 		}
 
-		order, known := orders[colos]
-		if !known {
-			first, err := p.parseColoList(colos, "+")
-			if err != nil {
-				return err
-			}
-			order = uint16(len(p.pinTargets)) // fits into 16 bits: a TXT record cannot hold more pins
-			orders[colos], p.pinTargets = order, append(p.pinTargets, pinTarget{colos, first})
-		}
-
-		at, twice := slices.BinarySearchFunc(p.pins, of, comparePins)
-		if twice {
-			return fmt.Errorf("%s is listed twice", word)
-		}
-		p.pins = slices.Insert(p.pins, at, pin{of, order})
+		list = append(list, c)
 	}
-	return nil
+
+	return list, nil
 }
 
-// parseHosts parses the targets that a CNAME or ALIAS may have. It runs before the fields that name them.
-func (p *policyParser) parseHosts(value string) error {
-	for word := range strings.SplitSeq(value, ",") {
-		e, err := p.parseListed(strings.TrimSpace(word))
-		switch {
-		case err != nil:
-			return err
-		case slices.Contains(p.hosts, e):
-			return fmt.Errorf("%s is listed twice", e)
-		case len(p.hosts) == MaxAddresses:
-			return fmt.Errorf("must have at most %d entries", MaxAddresses)
-		}
-
-		p.hosts = append(p.hosts, e)
+// findColo returns the ColoIndex of a colo, an address or a host. If a name could be either a colo or a host, the colo
+// wins.
+func (p *policyParser) findColo(name string) (ColoIndex, error) {
+	if c, ok := p.network.Colo(name); ok {
+		return c, nil
+	}
+	if p.namesEndpoint(name) {
+		e, err := p.parseEndpoint(name)
+		return p.indexOf(e), err
 	}
 
-	if names, _ := p.Hosts(); names == nil {
-		return errors.New("must have a host name: to steer only addresses, write them as A and AAAA records")
+	if err := checkName("colo", name); err != nil {
+		return 0, err
 	}
-	return nil
+	if len(p.network.colos) == 0 {
+		p.unknownColos = util.AppendNew(p.unknownColos, name)
+		return unusedColo - ColoIndex(slices.Index(p.unknownColos, name)), nil
+	}
+
+	names := util.Map(p.network.colos, func(colo Colo) string { return colo.Name })
+	return 0, fmt.Errorf("unknown colo %q%s", util.Cut(name), util.Hint(name, names))
 }
 
-// parseListed parses an address or a host name.
-func (p *policyParser) parseListed(word string) (e endpoint, err error) {
-	_, port, _ := strings.Cut(word, ":")
-	switch isHost := !looksLikeAddress(word) || strings.Contains(word, "://"); {
-	case word == "":
-		err = errors.New("an entry is empty: remove the comma")
-	case strings.ContainsAny(word, " \t"):
-		err = fmt.Errorf("%q has a space: separate the entries with commas", util.Cut(word))
-	case isHost:
-		e.host, err = ParseHost(word)
-	case strings.Contains(word, ".") && port != "" && strings.Trim(port, "0123456789") == "":
-		err = fmt.Errorf("%q has a port: write it into check=, as in https://:%s/, or a weight into weight=",
-			util.Cut(word), port)
-	default:
-		e.addr, err = p.parseAddress(word)
-	}
-
-	return e, err
-}
-
-// namesEndpoint reports whether a word was meant as an address or a host. The caller has ruled out a colo.
-func (p *policyParser) namesEndpoint(word string) bool {
-	return looksLikeAddress(word) || strings.Contains(word, ".") && (p.hosts != nil || strings.HasSuffix(word, "."))
-}
-
-// parseEndpoint parses an address, or an entry of hosts=.
-func (p *policyParser) parseEndpoint(word string) (endpoint, error) {
-	if p.hosts == nil {
-		if !looksLikeAddress(word) && p.namesEndpoint(word) {
-			return endpoint{}, fmt.Errorf("%q is a host name: list it in hosts=, too", util.Cut(word))
-		}
-		addr, err := p.parseAddress(word)
-		return endpoint{addr: addr}, err
-	}
-
-	e, err := p.parseListed(word)
-	if err == nil && !slices.Contains(p.hosts, e) {
-		err = fmt.Errorf("%s is not in hosts=%s", e, util.Hint(e.String(), util.Map(p.hosts, endpoint.String)))
-	}
-	return e, err
-}
-
-// looksLikeAddress reports whether a word was meant as an address, so that an error can say what is wrong with it.
-func looksLikeAddress(word string) bool {
-	return strings.ContainsAny(word, "[:") || strings.Count(word, ".") >= 2 && strings.Trim(word, "0123456789./") == ""
-}
-
-// parseAddress parses an IPv4 address, or an IPv6 address in brackets. Without brackets, its colons could be mistaken
-// for separators.
-func (p *policyParser) parseAddress(word string) (netip.Addr, error) {
-	bare := strings.TrimSuffix(strings.TrimPrefix(word, "["), "]")
-	addr, err := netip.ParseAddr(bare)
-	switch {
-	case err != nil || addr.Zone() != "":
-		return addr, fmt.Errorf("%q is not an address (examples: 192.0.2.10, [2001:db8::10])", util.Cut(word))
-	case addr.Is6() && word != "["+bare+"]":
-		return addr, fmt.Errorf("write an IPv6 address in brackets: [%s]", bare)
-	}
-	return addr.Unmap(), nil
+// indexOf returns the ColoIndex that stands for a single address or host, and assigns one if necessary.
+func (p *policyParser) indexOf(e endpoint) ColoIndex {
+	p.named = util.AppendNew(p.named, e)
+	return ColoIndex(len(p.network.colos) + slices.Index(p.named, e))
 }
 
 // parseServer splits an entry of order= or weight= at +. If the entry joins two addresses, it adds them to p.servers.
@@ -527,97 +561,63 @@ func (p *policyParser) parseServer(entry string) (words []string, err error) {
 	return words, nil
 }
 
-// indexOf returns the ColoIndex that stands for a single address or host, and assigns one if necessary.
-func (p *policyParser) indexOf(e endpoint) ColoIndex {
-	p.named = util.AppendNew(p.named, e)
-	return ColoIndex(len(p.network.colos) + slices.Index(p.named, e))
+// namesEndpoint reports whether a word was meant as an address or a host. The caller has ruled out a colo.
+func (p *policyParser) namesEndpoint(word string) bool {
+	return looksLikeAddress(word) || strings.Contains(word, ".") && (p.hosts != nil || strings.HasSuffix(word, "."))
 }
 
-func (p *policyParser) parseExpect(value string) error {
-	if len(value) > maxExpect {
-		return fmt.Errorf("must have at most %d octets", maxExpect)
-	}
-	p.check.expect = value
-	return nil
+// looksLikeAddress reports whether a word was meant as an address, so that an error can say what is wrong with it.
+func looksLikeAddress(word string) bool {
+	return strings.ContainsAny(word, "[:") || strings.Count(word, ".") >= 2 && strings.Trim(word, "0123456789./") == ""
 }
 
-func (p *policyParser) parseInterval(value string) error {
-	interval, err := time.ParseDuration(value)
-	if err != nil || interval < minURLInterval || interval > maxURLInterval {
-		return errors.New("must be a time from 100ms to 1h (example: 10s)")
-	}
-	p.check.interval = interval
-	return nil
-}
-
-func (p *policyParser) parseMin(value string) error {
-	n, err := strconv.Atoi(value)
-	if err != nil || n < 1 || n > MaxAddresses {
-		return fmt.Errorf("must be a number from 1 to %d", MaxAddresses)
-	}
-	p.Min = n
-	return nil
-}
-
-func (p *policyParser) parseReturn(value string) error {
-	if value != "manual" && value != "auto" {
-		return errors.New("must be auto (clients return when an address is healthy again) or manual")
-	}
-	p.Manual = value == "manual"
-	return nil
-}
-
-// parseUnchecked parses the addresses that check= leaves out.
-func (p *policyParser) parseUnchecked(value string) error {
-	for word := range strings.SplitSeq(value, ",") {
-		e, err := p.parseEndpoint(strings.TrimSpace(word))
-		if err != nil {
-			return err
+// parseEndpoint parses an address, or an entry of hosts=.
+func (p *policyParser) parseEndpoint(word string) (endpoint, error) {
+	if p.hosts == nil {
+		if !looksLikeAddress(word) && p.namesEndpoint(word) {
+			return endpoint{}, fmt.Errorf("%q is a host name: list it in hosts=, too", util.Cut(word))
 		}
-		p.unchecked = append(p.unchecked, e)
+		addr, err := p.parseAddress(word)
+		return endpoint{addr: addr}, err
 	}
-	return nil
+
+	e, err := p.parseListed(word)
+	if err == nil && !slices.Contains(p.hosts, e) {
+		err = fmt.Errorf("%s is not in hosts=%s", e, util.Hint(e.String(), util.Map(p.hosts, endpoint.String)))
+	}
+	return e, err
 }
 
-// parseOnly parses which senders may get which addresses, such as
-// 10.0.0.5@10.0.0.0/8+192.168.0.0/16,10.0.0.6@10.0.0.0/8.
-func (p *policyParser) parseOnly(value string) error {
-	p.only = map[endpoint][]netip.Prefix{}
-	for rule := range strings.SplitSeq(value, ",") {
-		word, networks, ok := strings.Cut(strings.TrimSpace(rule), "@")
-		if !ok {
-			return fmt.Errorf("%q must be ADDRESS@NETWORK or ADDRESS@NETWORK+NETWORK", util.Cut(rule))
-		}
-
-		e, err := p.parseEndpoint(word)
-		if err != nil {
-			return err
-		}
-
-		for text := range strings.SplitSeq(networks, "+") {
-			network, err := parseNetwork(text)
-			if err != nil {
-				return err
-			}
-			p.only[e] = append(p.only[e], network)
-		}
+// parseListed parses an address or a host name.
+func (p *policyParser) parseListed(word string) (e endpoint, err error) {
+	_, port, _ := strings.Cut(word, ":")
+	switch isHost := !looksLikeAddress(word) || strings.Contains(word, "://"); {
+	case word == "":
+		err = errors.New("an entry is empty: remove the comma")
+	case strings.ContainsAny(word, " \t"):
+		err = fmt.Errorf("%q has a space: separate the entries with commas", util.Cut(word))
+	case isHost:
+		e.host, err = ParseHost(word)
+	case strings.Contains(word, ".") && port != "" && strings.Trim(port, "0123456789") == "":
+		err = fmt.Errorf("%q has a port: write it into check=, as in https://:%s/, or a weight into weight=",
+			util.Cut(word), port)
+	default:
+		e.addr, err = p.parseAddress(word)
 	}
-	return nil
+
+	return e, err
 }
 
-// parseNetwork parses a prefix or a single address. An IPv6 address may be in brackets.
-func parseNetwork(text string) (netip.Prefix, error) {
-	bare := strings.NewReplacer("[", "", "]", "").Replace(strings.TrimSpace(text))
-	if addr, err := netip.ParseAddr(bare); err == nil {
-		bare = fmt.Sprintf("%s/%d", addr, addr.BitLen())
-	}
-
-	network, err := netip.ParsePrefix(bare)
+// parseAddress parses an IPv4 address, or an IPv6 address in brackets. Without brackets, its colons could be mistaken
+// for separators.
+func (p *policyParser) parseAddress(word string) (netip.Addr, error) {
+	bare := strings.TrimSuffix(strings.TrimPrefix(word, "["), "]")
+	addr, err := netip.ParseAddr(bare)
 	switch {
-	case err != nil || network.Addr().Is4In6():
-		return network, fmt.Errorf("%q is not a network (example: 10.0.0.0/8)", util.Cut(text))
-	case network != network.Masked():
-		return network, fmt.Errorf("%s has bits set beyond its length: did you mean %s?", network, network.Masked())
+	case err != nil || addr.Zone() != "":
+		return addr, fmt.Errorf("%q is not an address (examples: 192.0.2.10, [2001:db8::10])", util.Cut(word))
+	case addr.Is6() && word != "["+bare+"]":
+		return addr, fmt.Errorf("write an IPv6 address in brackets: [%s]", bare)
 	}
-	return network, nil
+	return addr.Unmap(), nil
 }

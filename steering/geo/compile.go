@@ -58,6 +58,10 @@ type Fault struct {
 	Err error
 }
 
+func (f *Fault) Error() string { return f.Err.Error() }
+
+func (f *Fault) Unwrap() error { return f.Err }
+
 // Compile builds the client map of a network. Clients with the same order of colos share a region. Compile fails if the
 // options do not fit together, or if a database is damaged. An error in one source wraps a *Fault.
 func Compile(o Options) (*Map, error) {
@@ -236,10 +240,6 @@ func (f *compiler) compilePrefix(p prefixState) (trieValues, error) {
 
 	return f.join(left, right, p.depth+1), nil
 }
-
-func (f *Fault) Error() string { return f.Err.Error() }
-
-func (f *Fault) Unwrap() error { return f.Err }
 
 // trieValues has a value for each trie: a leaf whose depth is not set yet, or the position of a node.
 type trieValues [tries]uint32
