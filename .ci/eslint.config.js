@@ -4,4 +4,7 @@ import globals from 'globals'
 export default [
   js.configs.recommended,
   { languageOptions: { globals: { ...globals.browser, ...globals.node } } },
+  // pages.js is a template. It defines the pages that search.js reads.
+  { ignores: ['packaging/site/pages.js'] },
+  { files: ['packaging/site/search.js'], languageOptions: { globals: { pages: 'readonly' } } },
 ]
