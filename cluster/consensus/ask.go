@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	askAgain   = 100 * time.Millisecond // after the supposed leader has refused a request
-	replyAfter = time.Second            // time for the reply of a node that no longer leads
+	askAgain   = 100 * time.Millisecond // wait after a node has refused a request because it does not lead
+	replyAfter = time.Second            // how long to wait for the reply of a node that no longer leads
 )
 
 // question is a request for the leader.
@@ -32,12 +32,14 @@ func (s *service) Ask(q question, a *answer) error {
 		defer cancel()
 		ctx = limited
 	}
+
 	a.Reply, a.Led = s.log.handle(ctx, q.Request)
 	return nil
 }
 
-// Ask lets the leader handle a request, and returns its reply. Without a leader, it waits for one until the context ends, and returns
-// ErrNoLeader. It sends the request at most once: if it cannot know whether the request has been handled, it returns ErrUnknown.
+// Ask sends a request to the leader, and returns the reply. Without a leader, it waits for one, and returns ErrNoLeader
+// if the context ends first. A request is handled at most once: if Ask cannot know whether it has been handled, Ask
+// returns ErrUnknown.
 func (l *Log) Ask(ctx context.Context, request []byte) ([]byte, error) {
 	reason := errors.New("no majority of the voting nodes is connected")
 	for {
@@ -51,6 +53,7 @@ func (l *Log) Ask(ctx context.Context, request []byte) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrNoLeader, reason)
 		}
+
 		if reply, led := l.handle(ctx, request); led {
 			return reply, nil
 		}
@@ -65,6 +68,7 @@ func (l *Log) Ask(ctx context.Context, request []byte) ([]byte, error) {
 				reason = err
 			}
 		}
+
 		select {
 		case <-time.After(askAgain):
 		case <-ctx.Done():
@@ -78,6 +82,7 @@ func (l *Log) send(ctx context.Context, leader string, request []byte) (a *answe
 	if deadline, ok := ctx.Deadline(); ok {
 		q.Timeout = time.Until(deadline)
 	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
@@ -85,6 +90,7 @@ func (l *Log) send(ctx context.Context, leader string, request []byte) (a *answe
 			time.AfterFunc(replyAfter, func() { cancel(ErrNotLeader) })
 		}
 	}()
+
 	a = new(answer)
 	sent, err = l.streams.call(ctx, leader, "Ask", q, a)
 	return a, sent, err
@@ -101,6 +107,7 @@ func (l *Log) handle(ctx context.Context, request []byte) (reply []byte, led boo
 	l.handling++
 	l.mu.Unlock()
 	defer l.update(func() { l.handling-- })
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(lead.ctx, cancel)()

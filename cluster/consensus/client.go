@@ -8,8 +8,8 @@ import (
 // serviceName is the name of service in requests.
 const serviceName = "Log"
 
-// service answers the requests of other nodes. Package net/rpc calls its methods, each in a goroutine of its own. Package encoding/gob
-// encodes the parameters, and ignores fields that the receiver does not know.
+// service answers the requests of other nodes. Package net/rpc calls each method in its own goroutine. Package
+// encoding/gob encodes the parameters, and ignores fields that the receiver does not know.
 type service struct {
 	log *Log
 	ctx context.Context
@@ -21,14 +21,15 @@ type client struct {
 	conn *stream
 }
 
-// call sends a request to a node at most once, and waits for the reply. It reports whether the node may have got the request. If it
-// returns an error, the reply may still change.
+// call sends a request to a node at most once, and waits for the reply. It reports whether the node may have received
+// the request. After an error the caller must not read reply, because package rpc may still write to it.
 func (s *streams) call(ctx context.Context, name, method string, request, reply any) (sent bool, err error) {
 	for ctx.Err() == nil {
 		c, err := s.client(ctx, name)
 		if err != nil {
 			return false, err
 		}
+
 		result := make(chan error, 1)
 		go func() { result <- c.Call(serviceName+"."+method, request, reply) }()
 		select {
@@ -36,10 +37,11 @@ func (s *streams) call(ctx context.Context, name, method string, request, reply 
 		case <-ctx.Done():
 			return true, context.Cause(ctx)
 		}
+
 		if _, refused := err.(rpc.ServerError); err != nil && !refused {
 			s.drop(name, c)
 		}
-		if err != rpc.ErrShutdown { // which means that the stream had ended before the request was sent: see drop
+		if err != rpc.ErrShutdown { // ErrShutdown: the stream ended before the request was sent; see drop
 			return true, err
 		}
 	}
@@ -54,10 +56,12 @@ func (s *streams) client(ctx context.Context, name string) (*client, error) {
 	if c != nil {
 		return c, nil
 	}
+
 	conn, err := s.dial(ctx, name, nil, forRequests)
 	if err != nil {
 		return nil, err
 	}
+
 	s.mu.Lock()
 	other := s.clients[name]
 	if other == nil {
@@ -65,6 +69,7 @@ func (s *streams) client(ctx context.Context, name string) (*client, error) {
 		s.clients[name] = c
 	}
 	s.mu.Unlock()
+
 	if other != nil { // another request has opened a stream meanwhile
 		conn.Close()
 		return other, nil
@@ -72,8 +77,8 @@ func (s *streams) client(ctx context.Context, name string) (*client, error) {
 	return c, nil
 }
 
-// drop closes a stream that has failed. It does not close the rpc.Client, which would return rpc.ErrShutdown for requests that have been
-// sent, too.
+// drop closes a stream that has failed. It does not close the rpc.Client: a closed client returns rpc.ErrShutdown even
+// for requests that it has sent.
 func (s *streams) drop(name string, c *client) {
 	s.mu.Lock()
 	if s.clients[name] == c {

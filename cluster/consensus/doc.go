@@ -1,20 +1,36 @@
-// Package consensus keeps a log that is the same on all nodes. An entry counts when a majority of the voting nodes has it on disk. All
-// other nodes get the log, too. On each node, the entries change a Machine. Package raft does the work.
+// Package consensus keeps a log that is the same on all nodes. An entry is committed when a majority of the voting
+// nodes has it on disk. The other nodes get the log, too. Each node applies the entries to its Machine. Package raft
+// implements the protocol.
 //
-// One of the voting nodes leads: only the leader appends entries. Any node can Ask the leader to handle a request. If the leader stops,
-// it hands over at once; if it dies, the others choose a new one within 2 to 7 seconds.
+// One of the voting nodes leads: only the leader appends entries. Any node can Ask the leader to handle a request. If
+// the leader stops, it hands the leadership over at once. If it dies, the others elect a new leader within 2 to 7
+// seconds.
 //
-// At the first start, the voting nodes begin the log when each has reached all others, and found that all have the same list of voting
-// nodes. Later, a majority is enough. When the list changes, the leader applies it in small steps: see nextChange.
+// At the first start, the voting nodes begin the log only when all of them have contacted each other, and all have the
+// same list of voting nodes. Later, a majority is enough. When the list changes, the leader applies the change in small
+// steps: see nextChange.
 //
-// What operators do when nodes are lost:
+// # Lost nodes
 //
-//	lost                                then
-//	the disk of a voting node           remove what is left of the directory, and start the node: it gets the log from the others
-//	a voting node, for good             list another node in its place, on all nodes
-//	most voting nodes, for good         choose the remaining one with the highest Status.Index, create the file "recover" in its directory,
-//	                                    and restart it. It becomes the only voting node, and keeps its entries. The others get the log
-//	                                    from it, and the listed ones vote again. Newer entries of lost nodes are lost.
+//   - If a voting node has lost its disk, remove what is left of the directory, and start the node. It gets the log
+//     from the others.
+//   - If a voting node is lost permanently, replace it with another node in the list, on all nodes.
+//   - If most voting nodes are lost permanently, choose the remaining one with the highest Status.Index. Create the
+//     file "recover" in its directory, and restart it. It becomes the only voting node, and keeps its entries. The
+//     others get the log from it, and the listed nodes vote again. Entries that only the lost nodes had are lost.
 //
-// Never restore the directory of a voting node from a backup while others live: it would have forgotten what it has confirmed.
+// Never restore the directory of a voting node from a backup while other nodes run: the node would forget entries
+// that it has confirmed.
+//
+// # Order of reading
+//
+// Start with log.go, which has the API. Then read run.go and session.go (running Raft), start.go (the first start and
+// recovery), lead.go (the leader's work) and peers.go (greetings and requests between nodes). The other files connect
+// Raft to the disk, the network, the Machine and the logger.
+//
+// # Terms
+//
+//   - A session is a period in which Raft runs on this node.
+//   - A member is a node that gets the log. A listed node is in Options.Voters.
+//   - The saved state is the state that a node has outside the log. An empty log begins with the newest one.
 package consensus

@@ -20,7 +20,7 @@ const (
 type greeting = struct {
 	Voters  []string // its list of voting nodes, sorted
 	Cluster string   // the name of its cluster; a node with an empty log proposes one
-	Index   uint64   // its last entry; 0: none; 1: only the list of voting nodes
+	Index   uint64   // index of its last entry; 0: none; 1: only the list of voting nodes
 	Leader  string   // empty if unknown
 	Saved   uint64   // see Options
 	Missing bool     // see Options; release 0.2 does not send it
@@ -29,9 +29,9 @@ type greeting = struct {
 // contact is the result of greeting another voting node.
 type contact struct {
 	greeting greeting
-	greeted  bool      // false: not even tried yet
-	time     time.Time // of the last answer; zero: none yet
-	problem  string    // with the last greeting; empty: none
+	greeted  bool      // false: this node has not tried yet
+	time     time.Time // time of the last answer; zero: none yet
+	problem  string    // what was wrong with the last greeting; empty: nothing
 }
 
 // Greet answers with this node's greeting.
@@ -39,11 +39,13 @@ func (s *service) Greet(_ string, g *greeting) error {
 	l := s.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	g.Voters, g.Leader = l.listed, l.leader
-	g.Missing = l.Missing != nil && l.Missing() // first, because the state may arrive meanwhile
+	g.Missing = l.Missing != nil && l.Missing() // before Saved, because the state may arrive between the two calls
 	if l.Saved != nil {
 		g.Saved = l.Saved()
 	}
+
 	switch {
 	case l.session != nil:
 		g.Cluster, g.Index = l.session.cluster, l.session.raft.LastIndex()
@@ -61,6 +63,7 @@ func (l *Log) greetAll(ctx context.Context) {
 		l.mu.Lock()
 		listed := l.listed
 		l.mu.Unlock()
+
 		var all sync.WaitGroup
 		for _, name := range listed {
 			if name != l.Self {
@@ -68,6 +71,7 @@ func (l *Log) greetAll(ctx context.Context) {
 			}
 		}
 		all.Wait()
+
 		l.rejoin(ctx)
 		later, cancel := context.WithTimeout(ctx, greetLater)
 		l.wait(later, func() bool { return l.leader == "" })
@@ -79,20 +83,24 @@ func (l *Log) greetAll(ctx context.Context) {
 	}
 }
 
-// greet greets a node, and records the result if the node votes. It returns what the node says about its saved state, or 0.
+// greet greets a node, and records the result if it is a voting node. It returns the Saved value of the node's
+// greeting, or 0.
 func (l *Log) greet(ctx context.Context, name string) (saved uint64) {
 	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
 	defer cancel()
+
 	g := new(greeting)
 	_, err := l.streams.call(ctx, name, "Greet", l.Self, g)
 	if err == nil {
 		saved = g.Saved
 	}
+
 	l.update(func() {
 		c := l.contacts[name]
 		if c == nil {
 			return // no longer listed
 		}
+
 		c.greeted = true
 		if err != nil {
 			c.problem = err.Error()
@@ -103,7 +111,7 @@ func (l *Log) greet(ctx context.Context, name string) (saved uint64) {
 	return saved
 }
 
-// allGreeted reports whether all other voting nodes have been tried. The caller has the lock.
+// allGreeted reports whether this node has tried to greet each other voting node. The caller has the lock.
 func (l *Log) allGreeted() bool {
 	for _, c := range l.contacts {
 		if !c.greeted {
@@ -113,15 +121,16 @@ func (l *Log) allGreeted() bool {
 	return true
 }
 
-// outdatedAfter protects the majority from an operator who recovers the log on another node by mistake.
+// outdatedAfter is how long a node must be without a leader before it gives up its log for a recovered one. This
+// protects a working majority if an operator recovers the log on another node by mistake.
 const outdatedAfter = time.Minute
 
 var errOutdated = errors.New("the cluster has been recovered without this node")
 
-// compare returns what is wrong with the greeting of another node. The caller has the lock.
+// compare checks the greeting of another node, and returns the problem, or "". The caller has the lock.
 //
 //	this node                        the other node                      then
-//	has had no leader for a minute   has the log after a recovery        this node's log is outdated, and will be replaced
+//	has had no leader for a minute   has the log after a recovery        this node's log is outdated: replace it
 //	has a log                        has another one                     a problem: two logs cannot become one
 //	-                                has another list of voting nodes    a problem
 //	-                                anything else                       no problem
@@ -130,8 +139,10 @@ func (l *Log) compare(g greeting) string {
 		if l.leader == "" && time.Since(l.lost) >= outdatedAfter && strings.HasPrefix(g.Cluster, s.cluster+"/") {
 			s.store.fail(errOutdated)
 		}
-		return fmt.Sprintf("it has another log: stop one of the two nodes, and remove its directory (here %s)", l.Directory)
+		return fmt.Sprintf("it has another log: stop one of the two nodes, and remove its directory (here %s)",
+			l.Directory)
 	}
+
 	if !slices.Equal(g.Voters, l.listed) {
 		return "its list of voting nodes is different: " + strings.Join(g.Voters, ", ")
 	}

@@ -8,35 +8,38 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// applicant is a node that wants the log.
+// applicant is a node that asks to become a member.
 type applicant = struct {
 	Name    string
 	Cluster string // the name of its cluster
 	Empty   bool   // it has no entries
 }
 
-// joinWithin is the time that a leader takes to accept a new member, which includes the time until the leader itself is ready.
+// joinWithin limits how long a leader may take to accept a new member. It includes the wait until the leader is ready.
 const joinWithin = ioTimeout / 2
 
 var errOtherCluster = errors.New("this node has the log of another cluster")
 
-// Join makes a node a member, and returns the name of the cluster. Only the leader does.
+// Join makes a node a member, and returns the name of the cluster. It fails unless this node leads.
 //
-// A voter without entries has lost its directory, and so forgotten what it has confirmed. If it went on to vote, entries could be lost.
-// Therefore it loses its vote first, and gets it back as a new member.
+// A voter without entries has lost its directory, and has forgotten the entries that it confirmed. If it kept its vote,
+// entries could be lost. So Join removes it and adds it as a new member, which gets its vote back later.
 func (s *service) Join(a applicant, cluster *string) error {
 	ctx, cancel := context.WithTimeout(s.ctx, joinWithin)
 	defer cancel()
+
 	s.log.wait(ctx, func() bool { return s.log.lead != nil && s.log.lead.decides })
 	session := s.log.leading()
 	if session == nil {
 		return ErrNotLeader
 	}
+
 	return session.confirm(ctx, func() error {
 		*cluster = session.cluster
 		if !a.Empty && a.Cluster != session.cluster {
 			return errOtherCluster
 		}
+
 		id := raft.ServerID(a.Name)
 		members := session.raft.GetConfiguration().Configuration().Servers
 		i := slices.IndexFunc(members, func(m raft.Server) bool { return m.ID == id })
@@ -46,6 +49,7 @@ func (s *service) Join(a applicant, cluster *string) error {
 			}
 			i = -1
 		}
+
 		if i >= 0 {
 			return nil
 		}
@@ -57,6 +61,7 @@ func (s *service) Join(a applicant, cluster *string) error {
 func (l *Log) askToJoin(ctx context.Context, leader string, a applicant) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
 	defer cancel()
+
 	cluster := new(string)
 	if _, err := l.streams.call(ctx, leader, "Join", a, cluster); err != nil {
 		return "", err
@@ -64,8 +69,8 @@ func (l *Log) askToJoin(ctx context.Context, leader string, a applicant) (string
 	return *cluster, nil
 }
 
-// rejoin asks for the log if this node has one, but no leader sends new entries: it may have been away for so long that the others have
-// forgotten it.
+// rejoin asks the leader to make this node a member again, if this node has a log but no leader sends to it. The node
+// may have been away for so long that the others have removed it.
 func (l *Log) rejoin(ctx context.Context) {
 	a, leader := applicant{Name: l.Self}, ""
 	l.mu.Lock()
@@ -78,6 +83,7 @@ func (l *Log) rejoin(ctx context.Context) {
 		}
 	}
 	l.mu.Unlock()
+
 	if leader == "" {
 		return
 	}

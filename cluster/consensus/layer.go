@@ -17,7 +17,7 @@ type layer struct {
 	ctx      context.Context // ends with Close
 	end      context.CancelFunc
 	incoming chan net.Conn
-	cluster  [sha256.Size]byte // hash of the cluster's name: streams of others are refused
+	cluster  [sha256.Size]byte // hash of the cluster's name; streams of other clusters are refused
 }
 
 func (s *streams) newLayer() *layer {
@@ -26,7 +26,7 @@ func (s *streams) newLayer() *layer {
 	return l
 }
 
-// open lets the layer get the streams of a cluster.
+// open makes the layer receive the incoming streams of a cluster.
 func (l *layer) open(cluster string) {
 	l.cluster = sha256.Sum256([]byte(cluster))
 	l.streams.mu.Lock()
@@ -65,8 +65,9 @@ func (l *layer) dial(name raft.ServerAddress) (*stream, error) {
 	return l.streams.dial(l.ctx, string(name), l, append([]byte{forRaft}, l.cluster[:]...)...)
 }
 
-// pooled is a stream that Raft keeps for later requests. Raft does not notice when the other node restarts meanwhile, and its next request
-// fails, which can be a vote. Therefore pooled opens a new stream then.
+// pooled is a stream that Raft keeps for later requests. If the other node restarts meanwhile, Raft does not notice,
+// and its next request fails. That request could be a request for a vote. So pooled replaces a stream that the other
+// node has closed.
 type pooled struct {
 	*stream
 	layer *layer
@@ -83,12 +84,13 @@ func (p *pooled) SetDeadline(deadline time.Time) error {
 			p.stream = conn
 		}
 	}
+
 	p.used, p.until = time.Now(), deadline
 	return p.stream.SetDeadline(deadline)
 }
 
-// Write adds time for each part of a message. Raft allows the same for any size, and would repeat a large entry for
-// ever.
+// Write extends the deadline in proportion to the size of b. Raft allows the same time for messages of any size, so it
+// would repeat a large entry forever.
 func (p *pooled) Write(b []byte) (int, error) {
 	p.until = p.until.Add(time.Duration(len(b)) * (ioTimeout / messageOctets))
 	if err := p.stream.SetDeadline(p.until); err != nil {

@@ -9,14 +9,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// errTransferFailed ends a session. After a transfer of the leadership has failed, Raft can believe for ever that it is in progress, and
-// refuse all entries.
+// errTransferFailed ends a session. After a failed transfer of the leadership, Raft can believe forever that the
+// transfer is in progress, and refuse all entries.
 var errTransferFailed = errors.New("the leadership could not be handed over")
 
-// finishWithin is the time that requests have to end before this node stops.
+// finishWithin is how long running requests may take to finish before this node stops.
 const finishWithin = time.Second
 
-// leadership is a time in which this node leads.
+// leadership is a period in which this node leads.
 type leadership struct {
 	ctx   context.Context // ends with the leadership
 	end   context.CancelFunc
@@ -27,17 +27,20 @@ type leadership struct {
 	accepts bool // new requests are handled
 }
 
-// startLeading lets this node handle requests as soon as all earlier entries are applied here, and the requests of its earlier leaderships
-// have ended. So each entry is decided by a node that knows all entries before it.
+// startLeading begins a leadership. This node handles requests only after it has applied all earlier entries, and after
+// the requests of its earlier leaderships have ended. So the node that creates an entry always knows all entries before
+// it.
 func (s *session) startLeading() {
 	l := s.log
 	lead := &leadership{}
 	lead.ctx, lead.end = context.WithCancel(context.Background())
 	l.update(func() { l.lead = lead })
+
 	lead.ended.Go(func() {
 		if l.wait(lead.ctx, func() bool { return l.handling == 0 }) != nil {
 			return
 		}
+
 		l.update(func() { s.pending++ })
 		if err := s.confirm(lead.ctx, func() error { return s.raft.Barrier(0).Error() }); err != nil {
 			if errors.Is(err, raft.ErrLeadershipTransferInProgress) { // from an earlier leadership
@@ -45,6 +48,7 @@ func (s *session) startLeading() {
 			}
 			return
 		}
+
 		l.update(func() { lead.decides, lead.accepts = true, true })
 		s.changeMembers(lead.ctx)
 	})
@@ -55,16 +59,18 @@ func (l *Log) stopLeading() {
 	if l.lead == nil {
 		return
 	}
+
 	l.lead.end()
 	l.lead.ended.Wait()
 	l.update(func() { l.lead.decides, l.lead.accepts = false, false })
 }
 
-// finishRequests refuses new requests, and waits a moment for the others.
+// finishRequests refuses new requests, and waits up to finishWithin for the running ones.
 func (l *Log) finishRequests() {
 	if l.lead == nil {
 		return
 	}
+
 	l.update(func() { l.lead.accepts = false })
 	ctx, cancel := context.WithTimeout(l.lead.ctx, finishWithin)
 	defer cancel()
@@ -78,6 +84,7 @@ func (l *Log) leading() *session {
 	if l.session == nil || l.lead == nil || !l.lead.decides {
 		return nil
 	}
+
 	l.session.pending++
 	return l.session
 }

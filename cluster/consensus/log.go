@@ -13,10 +13,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Machine is what the entries change. Its methods are called by one goroutine at a time.
+// Machine is the state to which the entries are applied. Its methods are called by one goroutine at a time.
 type Machine interface {
-	// Apply and Restore return an error if this release does not understand the entry or the snapshot. The node then takes no part in the
-	// log until it is upgraded.
+	// Apply and Restore return an error if this release does not understand the entry or the snapshot. The node then
+	// stops taking part in the log until it is upgraded.
 	Apply(entry []byte) error
 	Snapshot() []byte
 	Restore(snapshot []byte) error
@@ -33,13 +33,20 @@ type Options struct {
 	Members  func() []string // living nodes
 
 	Machine Machine
-	Saved   func() uint64 // how new the state is with which this node would begin an empty log; nil: it has none
-	State   func() []byte // this state, for NewerState of other nodes
-	Missing func() bool   // this node may have lost its state, so Saved says nothing; may be nil
-	// Handle answers a request of any node. It is called on the leader only, and may be called concurrently. Its context ends when this
-	// node no longer leads. It must not return before the entries that it causes are appended or refused: until then, this node does not
-	// lead again. So an entry never depends on a state that another leader has changed. Only Append and Verify prove that this node still
-	// leads: another reply can be some seconds out of date.
+
+	// These describe the saved state: the state with which this node would begin an empty log.
+	Saved   func() uint64 // returns how new the state is; nil: this node has none
+	State   func() []byte // returns the state, for NewerState on other nodes
+	Missing func() bool   // reports that this node may have lost its state, so that Saved means nothing; may be nil
+
+	// Handle answers a request of any node. It is called on the leader only, and may be called concurrently. Its
+	// context ends when this node no longer leads.
+	//
+	// Handle must not return before all its entries are appended or refused. This node does not lead again until Handle
+	// has returned, so an entry never depends on a state that another leader has changed.
+	//
+	// Only Append and Verify prove that this node still leads. A reply that used neither can be some seconds out of
+	// date.
 	Handle func(ctx context.Context, request []byte) (reply []byte)
 	Logger *slog.Logger
 }
@@ -49,8 +56,8 @@ var (
 	ErrNoLeader = errors.New("no leader can be reached")
 	// ErrNotLeader means that this node does not lead. The entry has not been appended.
 	ErrNotLeader = errors.New("another node leads")
-	// ErrUnknown means that the connection, the leadership or the disk failed at the wrong moment. The request or entry may have taken
-	// effect, or may still do so.
+	// ErrUnknown means that the connection, the leadership or the disk failed at the wrong moment. The request or entry
+	// may have taken effect, or may still do so.
 	ErrUnknown = errors.New("outcome unknown")
 )
 
@@ -63,13 +70,13 @@ type Log struct {
 	mu       sync.Mutex
 	changed  chan struct{}       // closed and replaced after each change of the fields below
 	listed   []string            // names of the voting nodes, sorted
-	contacts map[string]*contact // with the other voting nodes
+	contacts map[string]*contact // for each other voting node
 	waiting  string              // cluster name that this node proposes while its directory is empty
 	session  *session            // nil while Raft does not run
 	lead     *leadership         // present or last leadership of this node; nil before the first one
-	handling int                 // requests that this node handles, also for earlier leaderships
+	handling int                 // number of running requests, including those of earlier leaderships
 	leader   string              // empty if unknown
-	lost     time.Time           // when this node last had a leader, if it has none; at first, when Raft started
+	lost     time.Time           // when the leader last changed; at first, when Raft started
 	problem  string              // why Raft does not run
 
 	unused    bool // see Status
@@ -78,7 +85,7 @@ type Log struct {
 	open      bool // Run uses the directory
 }
 
-// notStarted is the problem of a log before Run has opened the directory.
+// notStarted is the problem that Status reports before Run has opened the directory.
 const notStarted = "not started"
 
 // New returns a log. It starts nothing.
@@ -102,6 +109,7 @@ func (l *Log) SetVoters(names []string) error {
 	case !slices.Equal(listed, []string{l.Self}) && (l.Dial == nil || l.Listener == nil || l.Members == nil):
 		return errors.New("several nodes need a network")
 	}
+
 	l.update(func() {
 		l.listed = listed
 		contacts := map[string]*contact{}
@@ -116,7 +124,7 @@ func (l *Log) SetVoters(names []string) error {
 	return nil
 }
 
-// update changes the state, and wakes those who wait for it.
+// update calls change under the lock, and wakes all callers of wait.
 func (l *Log) update(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -131,6 +139,7 @@ func (l *Log) wait(ctx context.Context, condition func() bool) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
+
 		l.mu.Lock()
 		ok, changed := condition(), l.changed
 		l.mu.Unlock()
@@ -144,18 +153,18 @@ func (l *Log) wait(ctx context.Context, condition func() bool) error {
 	}
 }
 
-// Append adds an entry. It returns when the entry is on disk on a majority of the voting nodes, and applied on this node. After
-// ErrNotLeader the entry is nowhere. After any other error it may still appear.
+// Append adds an entry. It returns when the entry is on disk on a majority of the voting nodes, and applied on this
+// node. After ErrNotLeader, no node has the entry. After any other error, the entry may still appear.
 //
-// Entries should be small, because all later ones wait until they have reached the other nodes.
+// Entries should be small, because all later entries wait until a large one has reached the other nodes.
 func (l *Log) Append(ctx context.Context, entry []byte) error {
 	return l.asLeader(ctx, func(r *raft.Raft) error {
 		return r.ApplyLog(raft.Log{Data: entry, Extensions: checksum(entry)}, 0).Error()
 	})
 }
 
-// Verify returns nil if a majority of the voting nodes confirms that this node still leads. It costs as much as an entry: Raft's cheaper
-// way also counts nodes that do not vote.
+// Verify returns nil if a majority of the voting nodes confirms that this node still leads. It costs as much as an
+// entry. Raft has a cheaper check, but that check also counts nodes that do not vote.
 func (l *Log) Verify(ctx context.Context) error {
 	return l.asLeader(ctx, func(r *raft.Raft) error { return r.Barrier(0).Error() })
 }
@@ -166,6 +175,7 @@ func (l *Log) asLeader(ctx context.Context, do func(r *raft.Raft) error) error {
 	if s == nil {
 		return ErrNotLeader
 	}
+
 	err := s.confirm(ctx, func() error { return do(s.raft) })
 	switch {
 	case err == nil:

@@ -8,20 +8,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// machine adapts a Machine to Raft. It remembers the last entry that was applied, and stores its index before each snapshot. So the
-// Machine does not go back in time when the directory is opened again.
+// machine adapts a Machine to Raft. It remembers the index of the last applied entry, and writes that index at the
+// start of each snapshot. So the Machine does not return to an older state when the directory is opened again.
 type machine struct {
 	Machine
 	applied uint64
-	cluster string      // the name of the cluster that they are from; empty at first
-	refused error       // why the entry after applied had no effect; nil: all had
+	cluster string      // name of the cluster that the applied entries are from; empty at first
+	refused error       // why the Machine refused the next entry; nil: it refused none
 	fail    func(error) // ends the session
 }
 
-// begin prepares for a session, which fail can end.
+// begin prepares the machine for a new session. Calling fail ends that session.
 func (m *machine) begin(fail func(error)) { m.refused, m.fail = nil, fail }
 
-// continueIn checks that the entries to come belong to those that have been applied.
+// continueIn checks that the next entries come from the same cluster as the applied ones.
 func (m *machine) continueIn(cluster string) error {
 	if m.cluster != "" && m.applied > 0 && !sameLine(m.cluster, cluster) {
 		return errors.New("the directory has been replaced: restart this node")
@@ -34,6 +34,7 @@ func (m *machine) Apply(entry *raft.Log) any {
 	if entry.Index <= m.applied || m.refused != nil {
 		return nil
 	}
+
 	if m.refused = m.Machine.Apply(entry.Data); m.refused != nil {
 		m.fail(m.refused)
 		return nil
@@ -42,7 +43,8 @@ func (m *machine) Apply(entry *raft.Log) any {
 	return nil
 }
 
-// StoreConfiguration exists because Raft takes no snapshot while the last entry is a configuration that the machine has not seen.
+// StoreConfiguration exists because Raft takes no snapshot while the last entry is a configuration that the machine has
+// not seen.
 func (m *machine) StoreConfiguration(uint64, raft.Configuration) {}
 
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
@@ -60,10 +62,12 @@ func (m *machine) Restore(source io.ReadCloser) error {
 	if len(content) < 8 {
 		return errors.New("snapshot is too short")
 	}
+
 	applied := binary.BigEndian.Uint64(content)
 	if applied < m.applied {
 		return nil
 	}
+
 	if err := m.Machine.Restore(content[8:]); err != nil {
 		m.fail(err)
 		return err

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	changeEvery = time.Second        // how often the leader compares the members of the log with the list of voting nodes
-	forgetAfter = 3 * 24 * time.Hour // how long a node must be gone until it is no longer a member; it can become one again
+	changeEvery = time.Second        // how often the leader compares the members with the list of voting nodes
+	forgetAfter = 3 * 24 * time.Hour // how long a member must be gone before it is removed; it can join again
 )
 
 // The changes that a leader makes.
@@ -22,8 +22,8 @@ const (
 	handOver = "let another node lead"
 )
 
-// nextChange returns the next step towards the listed voters. No step needs the consent of a dead node, or leaves fewer living voters than
-// before unless there are more than listed.
+// nextChange returns the next step that brings Raft's voters closer to the list of voting nodes. No step needs the
+// consent of a dead node. No step reduces the number of living voters, unless there are more voters than listed nodes.
 //
 //	present members                                                    step
 //	a dead voter is not listed                                         demote it
@@ -32,13 +32,16 @@ const (
 //	the leader is not listed, and there are more voters than listed    hand over: the next leader demotes this one
 //	a node that does not vote has been gone for days                   forget it
 //	anything else                                                      nothing
-func nextChange(members []raft.Server, leader string, listed []string, living, gone map[string]bool) (step, node string) {
+func nextChange(
+	members []raft.Server, leader string, listed []string, living, gone map[string]bool,
+) (step, node string) {
 	voters := 0
 	for _, m := range members {
 		if m.Suffrage == raft.Voter {
 			voters++
 		}
 	}
+
 	first := func(is func(name string, votes, wanted bool) bool) bool {
 		for _, m := range members {
 			if node = string(m.ID); is(node, m.Suffrage == raft.Voter, slices.Contains(listed, node)) {
@@ -48,6 +51,7 @@ func nextChange(members []raft.Server, leader string, listed []string, living, g
 		node = ""
 		return false
 	}
+
 	switch more := voters > len(listed); {
 	case first(func(name string, votes, wanted bool) bool { return votes && !wanted && !living[name] }):
 		return demote, node
@@ -67,6 +71,7 @@ func nextChange(members []raft.Server, leader string, listed []string, living, g
 func (s *session) changeMembers(ctx context.Context) {
 	ticker := time.NewTicker(changeEvery)
 	defer ticker.Stop()
+
 	seen := map[string]time.Time{}
 	for {
 		select {
@@ -78,7 +83,7 @@ func (s *session) changeMembers(ctx context.Context) {
 	}
 }
 
-// changeMember makes one step. It keeps in seen when each member was last alive.
+// changeMember makes at most one change. It records in seen when each member was last alive.
 func (s *session) changeMember(ctx context.Context, seen map[string]time.Time) {
 	l := s.log
 	members := s.raft.GetConfiguration().Configuration().Servers
@@ -88,6 +93,7 @@ func (s *session) changeMember(ctx context.Context, seen map[string]time.Time) {
 			living[name] = true
 		}
 	}
+
 	for _, m := range members {
 		name := string(m.ID)
 		if _, known := seen[name]; living[name] || !known {
@@ -95,6 +101,7 @@ func (s *session) changeMember(ctx context.Context, seen map[string]time.Time) {
 		}
 		gone[name] = time.Since(seen[name]) > forgetAfter
 	}
+
 	l.mu.Lock()
 	listed := l.listed
 	l.mu.Unlock()
@@ -102,6 +109,7 @@ func (s *session) changeMember(ctx context.Context, seen map[string]time.Time) {
 	if step == nothing {
 		return
 	}
+
 	l.update(func() { s.pending++ })
 	err := s.confirm(ctx, func() error {
 		id := raft.ServerID(name)
@@ -115,15 +123,18 @@ func (s *session) changeMember(ctx context.Context, seen map[string]time.Time) {
 		}
 		return s.raft.LeadershipTransfer().Error()
 	})
+
 	if ctx.Err() != nil {
 		return // another node leads
 	}
 	if err != nil {
-		l.Logger.Warn("could not change the members of the log of dynamic zones", "change", step, "node", name, "error", err)
+		l.Logger.Warn("could not change the members of the log of dynamic zones",
+			"change", step, "node", name, "error", err)
 		if step == handOver {
 			s.store.fail(errTransferFailed)
 		}
 		return
 	}
+
 	l.Logger.Info("changed the members of the log of dynamic zones", "change", step, "node", name)
 }

@@ -8,11 +8,12 @@ import (
 	"sync"
 )
 
-// statelessKey is the key under which the store keeps the names of the other voting nodes that had no state outside the log when this node
-// began or joined it. Only the log gives them one.
+// statelessKey is a key in the store. Its value lists the other voting nodes that had no saved state when this node
+// began or joined the log. These nodes can get a state only from the log.
 var statelessKey = []byte("Stateless")
 
-// enter stores the name of the cluster whose log this node begins or joins, and which other voting nodes have no state outside it.
+// enter stores the name of the cluster whose log this node begins or joins. It also stores which other voting nodes
+// have no saved state.
 func (s *session) enter(cluster string) error {
 	var names []string
 	s.log.mu.Lock()
@@ -22,6 +23,7 @@ func (s *session) enter(cluster string) error {
 		}
 	}
 	s.log.mu.Unlock()
+
 	if err := s.store.Set(statelessKey, []byte(strings.Join(names, "\n"))); err != nil {
 		return err
 	}
@@ -36,18 +38,19 @@ func (l *Log) stateless() []string {
 	if s == nil {
 		return nil
 	}
+
 	names, _ := s.store.Get(statelessKey) // after an error, all voting nodes must answer
 	return strings.Split(string(names), "\n")
 }
 
-// State answers with the state with which this node would begin an empty log.
+// State answers with this node's saved state.
 func (s *service) State(_ string, state *[]byte) error {
 	*state = s.log.State()
 	return nil
 }
 
-// NewerState returns the newest state that another node has outside the log, or nil if none is newer than that of this node. An empty log
-// should begin with it, because all nodes may have lost an earlier log.
+// NewerState returns the newest saved state of any other node, or nil if none is newer than this node's. An empty log
+// should begin with that state, because all nodes may have lost an earlier log.
 //
 //	another node                                              then
 //	votes, and has not answered since this node started       an error: it may have the newest state
@@ -61,6 +64,7 @@ func (l *Log) NewerState(ctx context.Context) ([]byte, error) {
 			newest, node = saved, name
 		}
 	}
+
 	if l.Members != nil {
 		var all sync.WaitGroup
 		for _, name := range l.Members() {
@@ -71,6 +75,7 @@ func (l *Log) NewerState(ctx context.Context) ([]byte, error) {
 		}
 		all.Wait()
 	}
+
 	stateless, unknown := l.stateless(), ""
 	l.mu.Lock()
 	for name, c := range l.contacts {
@@ -80,12 +85,14 @@ func (l *Log) NewerState(ctx context.Context) ([]byte, error) {
 		compare(name, c.greeting.Saved)
 	}
 	l.mu.Unlock()
+
 	if unknown != "" {
 		return nil, fmt.Errorf("%s has not answered yet: start that node, or remove it from cluster.voters", unknown)
 	}
 	if node == "" {
 		return nil, nil
 	}
+
 	state, err := l.StateOf(ctx, node)
 	if err != nil {
 		return nil, fmt.Errorf("%s has it: start that node, or remove it from cluster.voters: %w", node, err)

@@ -11,26 +11,31 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Peer is what a node says about its log, and about its state outside the log.
+// Peer describes the log and the saved state of a node, as that node reports them.
 type Peer struct {
 	Name  string
 	Votes bool
-	Err   error // why it has not answered; nil: it has
+	Err   error // why the node has not answered; nil: it has answered
 
 	Closed  bool   // its log is not in service, so the following fields are unknown. StateOf still works
-	Index   uint64 // its last entry; 0: none; 1: only the list of voting nodes
+	Index   uint64 // index of its last entry; 0: none; 1: only the list of voting nodes
 	Saved   uint64 // see Options
 	Missing bool   // see Options
-	Related bool   // its state can replace that of this node: both have the same log, or this node has none that it can use
+	// Related is true if the node's state can replace this node's state: both have the same log, or this node has no
+	// usable log.
+	Related bool
 }
 
-// Peers asks the voting nodes, and also all living nodes if all is set. It needs no leader. The first result is about this node.
+// Peers asks the voting nodes about their logs. If all is set, it also asks all other living nodes. It needs no leader.
+// The first result describes this node.
 func (l *Log) Peers(ctx context.Context, all bool) []Peer {
 	var own greeting
 	closed := (&service{log: l}).Greet("", &own) != nil
+
 	l.mu.Lock()
 	listed := l.listed
-	failed := closed && l.problem != "" && l.problem != notStarted && !strings.HasSuffix(l.problem, errLocked.Error())
+	locked := strings.HasSuffix(l.problem, errLocked.Error())
+	failed := closed && l.problem != "" && l.problem != notStarted && !locked
 	l.mu.Unlock()
 
 	names := slices.Clone(listed)
@@ -70,7 +75,7 @@ func peerOf(name string, g greeting) Peer {
 	return Peer{Name: name, Index: g.Index, Saved: g.Saved, Missing: g.Missing}
 }
 
-// StateOf returns the state that another node has outside the log: see Options.
+// StateOf returns the saved state of another node: see Options.State.
 func (l *Log) StateOf(ctx context.Context, name string) ([]byte, error) {
 	state := new([]byte)
 	if _, err := l.streams.call(ctx, name, "State", l.Self, state); err != nil {
@@ -79,11 +84,12 @@ func (l *Log) StateOf(ctx context.Context, name string) ([]byte, error) {
 	return *state, nil
 }
 
-// isUnused reports whether there is a log, and none of its entries is for the Machine.
+// isUnused reports whether a log exists but has no entry for the Machine.
 func (s *session) isUnused() bool {
 	if snapshots, err := s.snapshots.List(); err != nil || len(snapshots) > 0 {
 		return false
 	}
+
 	last, err := s.store.LastIndex()
 	for i := last; i > 0 && err == nil; i-- {
 		var entry raft.Log

@@ -21,7 +21,8 @@ func newRaftLogger(logger *slog.Logger) hclog.Logger {
 // logAdapter converts Raft's messages.
 type logAdapter struct{ *slog.Logger }
 
-// Accept logs a message. Most of Raft's warnings belong to every restart of a node, or repeat what Status says.
+// Accept logs a message of Raft, usually at level debug. Most of Raft's warnings appear at every restart of a node, or
+// repeat what Status says.
 //
 //	message                                                level
 //	a snapshot could not be written, opened or restored    warn
@@ -35,9 +36,11 @@ func (a logAdapter) Accept(_ string, _ hclog.Level, message string, args ...any)
 			level = slog.LevelWarn
 		}
 	}
+
 	if !a.Enabled(context.Background(), level) {
 		return
 	}
+
 	for i, arg := range args {
 		if f, ok := arg.(hclog.Format); ok {
 			args[i] = fmt.Sprintf(f[0].(string), f[1:]...)

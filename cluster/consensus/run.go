@@ -10,14 +10,16 @@ import (
 	"time"
 )
 
-// refuseFor is how long a node refuses requests after it has handed over the leadership, because other nodes may not know it yet.
+// refuseFor is how long a node keeps refusing requests after it has handed over the leadership. Other nodes may not
+// know the new leader yet.
 const refuseFor = 500 * time.Millisecond
 
 // retryAfter is the time until the directory is opened again after a failure.
 const retryAfter = 5 * time.Second
 
-// Run takes part in the log until the context ends. It returns when another process can open the directory. A failure of the disk does
-// not end it: see Status. The network should work until Run returns, so that another node can take over at once. Run can be called once.
+// Run takes part in the log until the context ends. When it returns, another process can open the directory. A failure
+// of the disk does not end Run: see Status. The network should work until Run returns, so that another node can take
+// over at once. Run may be called only once.
 func (l *Log) Run(ctx context.Context) error {
 	network, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var group sync.WaitGroup
@@ -25,6 +27,7 @@ func (l *Log) Run(ctx context.Context) error {
 	group.Go(func() { l.greetAll(network) })
 	defer group.Wait()
 	defer stop()
+
 	for l.wait(ctx, l.mayOpen) == nil {
 		err := l.serve(ctx)
 		l.update(func() { l.open = false })
@@ -33,7 +36,7 @@ func (l *Log) Run(ctx context.Context) error {
 			err = l.setAside()
 		case errors.Is(err, errLocked):
 			l.report(err)
-			err = nil // it has waited already
+			err = nil // openStore has already waited for the lock
 		case errors.Is(err, errTransferFailed):
 			l.Logger.Info("opening the log of dynamic zones again", "reason", err)
 			err = nil
@@ -42,6 +45,7 @@ func (l *Log) Run(ctx context.Context) error {
 			l.awaitRepair(ctx)
 			err = nil
 		}
+
 		for err != nil && ctx.Err() == nil {
 			l.report(err)
 			select {
@@ -54,8 +58,8 @@ func (l *Log) Run(ctx context.Context) error {
 	return nil
 }
 
-// Suspend closes the directory, so that another process can continue this node's part. Before that, it hands the leadership over. Until
-// Resume, this node has no leader. If Suspend returns an error, the directory is closed later.
+// Suspend closes the directory, so that another process can continue this node's part. Before that, it hands the
+// leadership over. Until Resume, this node has no leader. If Suspend returns an error, the directory is closed later.
 func (l *Log) Suspend(ctx context.Context) error {
 	l.update(func() { l.suspended = true })
 	return l.wait(ctx, func() bool { return !l.open })
@@ -64,7 +68,7 @@ func (l *Log) Suspend(ctx context.Context) error {
 // Resume opens the directory again after Suspend.
 func (l *Log) Resume() { l.update(func() { l.suspended = false }) }
 
-// mayOpen reports whether Run may open the directory, and records that it does. The caller has the lock.
+// mayOpen reports whether Run may open the directory. If so, it marks the directory as open. The caller has the lock.
 func (l *Log) mayOpen() bool {
 	l.open = !l.suspended
 	return l.open
@@ -77,6 +81,7 @@ func (l *Log) report(err error) {
 	if l.problem == err.Error() {
 		return
 	}
+
 	l.problem = err.Error()
 	level := slog.LevelError
 	if errors.Is(err, errLocked) || errors.Is(err, errWaiting) {
@@ -85,8 +90,8 @@ func (l *Log) report(err error) {
 	l.Logger.Log(context.Background(), level, "the log of dynamic zones is not in service", "reason", err)
 }
 
-// awaitRepair waits until the damaged file with the entries is changed or removed. Each attempt to open it can leave it mapped into
-// memory.
+// awaitRepair waits until somebody changes or removes the damaged file of entries. It does not try to open the file,
+// because each attempt can leave the file mapped into memory.
 func (l *Log) awaitRepair(ctx context.Context) {
 	path := filepath.Join(l.Directory, logName, entriesName)
 	before, _ := os.Stat(path)
@@ -96,17 +101,21 @@ func (l *Log) awaitRepair(ctx context.Context) {
 			return
 		case <-time.After(retryAfter):
 		}
-		if now, err := os.Stat(path); err != nil || !os.SameFile(before, now) || !now.ModTime().Equal(before.ModTime()) {
+
+		now, err := os.Stat(path)
+		if err != nil || !os.SameFile(before, now) || !now.ModTime().Equal(before.ModTime()) {
 			return
 		}
 	}
 }
 
-// tryDisk checks that a directory has space for a megabyte. Otherwise a full disk would look like a good one until the next entry.
+// tryDisk checks that a directory has space for a megabyte. Otherwise the node would not notice a full disk until the
+// next entry.
 func tryDisk(directory string) error {
 	if err := os.MkdirAll(directory, 0o700); err != nil {
 		return err
 	}
+
 	path := filepath.Join(directory, "try")
 	file, err := os.Create(path)
 	if err != nil {
@@ -114,14 +123,15 @@ func tryDisk(directory string) error {
 	}
 	defer os.Remove(path)
 	defer file.Close()
+
 	if _, err := file.Write(make([]byte, 1<<20)); err != nil {
 		return err
 	}
 	return file.Sync()
 }
 
-// setAside renames the directory with this node's log, because the cluster has been recovered without this node. The node then gets the
-// log of the others.
+// setAside renames the directory with this node's log, because the cluster has been recovered without this node. The
+// node then gets the log of the others.
 func (l *Log) setAside() error {
 	old := filepath.Join(l.Directory, "outdated")
 	if err := os.RemoveAll(old); err != nil {
@@ -130,6 +140,7 @@ func (l *Log) setAside() error {
 	if err := os.Rename(filepath.Join(l.Directory, logName), old); err != nil {
 		return err
 	}
+
 	l.machine.applied = 0
 	l.Logger.Warn("this node's log of dynamic zones was outdated: getting the log of the others", "old", old)
 	return nil

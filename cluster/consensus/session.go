@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// heartbeatTimeout is the time without a message from the leader after which a node wants to lead. Nodes add a random time of up to the
-// same length. It fits round trips of 200 ms, and nodes that stall for a second.
+// heartbeatTimeout is how long a node waits for a message from the leader before it starts an election. Each node adds
+// a random time of up to the same length. The value tolerates round trips of 200 ms, and nodes that stall for a second.
 const heartbeatTimeout = 1500 * time.Millisecond
 
 // reportMissing is the time after which a missing leader is logged.
@@ -20,23 +20,24 @@ const reportMissing = 10 * time.Second
 // applyDelay is how long other nodes may take to apply an entry that the leader has applied, if no other entry follows.
 const applyDelay = 200 * time.Millisecond
 
-// These limits bound a message with several entries, which must arrive within ioTimeout. Otherwise Raft would repeat it forever.
+// These limits keep a message with several entries small enough to arrive within ioTimeout. Otherwise Raft would repeat
+// it forever.
 const (
 	messageEntries = 16
 	messageOctets  = 1 << 20
 )
 
-// These limits keep the directory small. With larger entries, it grows to a few times their size.
+// These limits keep the directory small. If entries are large, the directory grows to a few times their size.
 const (
 	snapshotEntries  = 1024 // entries after which a snapshot is taken
 	trailingEntries  = 1024 // entries that are kept after a snapshot, for nodes that were away for a short time
 	snapshotInterval = 10 * time.Second
 )
 
-// logName is the name of the directory with the entries and snapshots, below the directory of the options.
+// logName is the subdirectory of Options.Directory that has the entries and snapshots.
 const logName = "log"
 
-// session is a time in which Raft runs.
+// session is a period in which Raft runs.
 type session struct {
 	log       *Log
 	directory string
@@ -45,10 +46,10 @@ type session struct {
 	layer     *layer
 	transport *transport
 	raft      *raft.Raft
-	cluster   string // the name of the cluster: see start.go
+	cluster   string // name of the cluster: see clusterKey
 	pending   int    // changes that Raft has not confirmed yet; protected by the log's lock
 
-	handedOver bool // another node leads, because this one stops
+	handedOver bool // this node has handed over the leadership because it stops
 }
 
 // serve opens the directory, and runs Raft until the context ends, the log is suspended, or the disk fails.
@@ -59,12 +60,14 @@ func (l *Log) serve(ctx context.Context) error {
 		l.wait(ctx, func() bool { return l.suspended })
 		end()
 	}()
+
 	s := &session{log: l, directory: filepath.Join(l.Directory, logName)}
 	defer func() {
 		if s.handedOver {
 			time.Sleep(refuseFor)
 		}
 	}()
+
 	if err := os.MkdirAll(s.directory, 0o700); err != nil {
 		return err
 	}
@@ -73,6 +76,7 @@ func (l *Log) serve(ctx context.Context) error {
 		return err
 	}
 	defer s.store.close()
+
 	l.machine.begin(s.store.fail)
 	if err := s.start(ctx); err != nil {
 		if ctx.Err() != nil {
@@ -81,6 +85,7 @@ func (l *Log) serve(ctx context.Context) error {
 		return err
 	}
 	defer s.stop()
+
 	if s.isRenamed() {
 		l.Logger.Info("this node has a new name: it continues its log of dynamic zones")
 		return os.WriteFile(filepath.Join(l.Directory, recoverName), nil, 0o600)
@@ -88,8 +93,8 @@ func (l *Log) serve(ctx context.Context) error {
 	return s.watchLeader(ctx)
 }
 
-// isRenamed reports whether the log is that of a single node with another name. The host name is the default name, and each new container
-// has another one.
+// isRenamed reports whether the log belongs to a single node whose name has changed. This is common in containers: the
+// default name is the host name, and each new container has another host name.
 func (s *session) isRenamed() bool {
 	servers := s.raft.GetConfiguration().Configuration().Servers
 	s.log.mu.Lock()
@@ -122,11 +127,17 @@ func (s *session) start(ctx context.Context) (err error) {
 	config.TrailingLogs = trailingEntries
 	config.ShutdownOnRemove = false
 	config.NoLegacyTelemetry = true
+
 	s.layer = s.log.streams.newLayer()
 	s.transport = &transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: s.layer, MaxPool: 3, Timeout: ioTimeout, Logger: logger,
-		MaxRPCsInFlight: 1, // no pipeline: it can block for ever after a reply that says no, and then Raft cannot stop
+		Stream:  s.layer,
+		MaxPool: 3,
+		Timeout: ioTimeout,
+		Logger:  logger,
+		// No pipeline: it can block forever after a negative reply, and then Raft cannot stop.
+		MaxRPCsInFlight: 1,
 	}), s.layer.ctx, s.isOver}
+
 	if err = s.prepare(ctx, config); err == nil {
 		err = s.log.machine.continueIn(s.cluster)
 	}
@@ -141,9 +152,11 @@ func (s *session) start(ctx context.Context) (err error) {
 		s.transport.Close()
 		return err
 	}
+
 	s.log.update(func() { s.log.session, s.log.problem = s, "" })
-	if servers := s.raft.GetConfiguration().Configuration().Servers; len(servers) == 1 && servers[0].ID == config.LocalID {
-		// Raft checks a shorter timeout at once, so a single node leads without waiting.
+	servers := s.raft.GetConfiguration().Configuration().Servers
+	if len(servers) == 1 && servers[0].ID == config.LocalID {
+		// When its timeout becomes shorter, Raft checks it at once. So a single node leads without waiting.
 		reload := s.raft.ReloadableConfig()
 		reload.HeartbeatTimeout = heartbeatTimeout
 		s.raft.ReloadConfig(reload)
@@ -158,13 +171,14 @@ func (s *session) isOver(term uint64) bool {
 	return s.log.session != s || s.raft.CurrentTerm() != term
 }
 
-// watchLeader watches who leads, until the context ends or the disk fails.
+// watchLeader tracks which node leads, until the context ends or the disk fails.
 func (s *session) watchLeader(ctx context.Context) error {
 	leaders := make(chan raft.Observation, 1)
 	s.raft.RegisterObserver(raft.NewObserver(leaders, false, func(o *raft.Observation) bool {
 		_, ok := o.Data.(raft.LeaderObservation)
 		return ok
 	}))
+
 	var missing <-chan time.Time
 	for first := true; ; first = false {
 		_, id := s.raft.LeaderWithID()
@@ -177,6 +191,7 @@ func (s *session) watchLeader(ctx context.Context) error {
 				s.log.Logger.Info("the log of dynamic zones has a leader", "leader", leader)
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -189,12 +204,14 @@ func (s *session) watchLeader(ctx context.Context) error {
 			}
 		case <-leaders:
 		case <-missing:
-			s.log.Logger.Warn("the log of dynamic zones has no leader, because no majority of the voting nodes is connected")
+			s.log.Logger.Warn("the log of dynamic zones has no leader, " +
+				"because no majority of the voting nodes is connected")
 		}
 	}
 }
 
-// confirm calls a function that sends a change to Raft and waits until Raft has confirmed it. The caller has counted it as pending.
+// confirm calls change, which sends a change to Raft and waits for the result. The caller must have counted the change
+// as pending. confirm returns early if the context ends or the store fails.
 func (s *session) confirm(ctx context.Context, change func() error) error {
 	result := make(chan error, 1)
 	go func() {
@@ -202,6 +219,7 @@ func (s *session) confirm(ctx context.Context, change func() error) error {
 		s.log.update(func() { s.pending-- })
 		result <- err
 	}()
+
 	select {
 	case err := <-result:
 		return err
@@ -214,16 +232,18 @@ func (s *session) confirm(ctx context.Context, change func() error) error {
 
 // These limits bound the steps of a stop. Raft normally needs a few round trips.
 const (
-	handOverWithin = 2*heartbeatTimeout + 100*time.Millisecond // Raft itself gives up before
+	handOverWithin = 2*heartbeatTimeout + 100*time.Millisecond // longer than Raft's own limit
 	stopWithin     = 2 * time.Second
 )
 
-// stop hands the leadership over, and stops Raft. Raft forgets to answer when it is stopped, so nothing should be pending then. If Raft
-// hangs, stop leaves it behind: without its store and its streams, it has no effect.
+// stop hands the leadership over, and stops Raft. A stopped Raft never answers pending changes, so stop waits for them
+// first. If Raft hangs, stop abandons it: without its store and its streams, it has no effect.
 func (s *session) stop() {
 	l := s.log
 	l.finishRequests()
-	if s.store.ctx.Err() == nil && s.raft.State() == raft.Leader { // after a failure of the disk, Raft may never answer
+
+	// After a failure of the disk, Raft may never answer.
+	if s.store.ctx.Err() == nil && s.raft.State() == raft.Leader {
 		ctx, cancel := context.WithTimeout(context.Background(), handOverWithin)
 		defer cancel()
 		l.update(func() { s.pending++ })
@@ -243,6 +263,7 @@ func (s *session) stop() {
 		shutdown.Error()
 		s.transport.Close()
 	}()
+
 	select {
 	case <-stopped:
 	case <-time.After(stopWithin):

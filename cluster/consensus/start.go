@@ -13,8 +13,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// clusterKey is the key under which the store keeps the name of the cluster, which is random text. It prevents that nodes mix two logs.
-// Each recovery appends "/" and more random text, so that nodes can tell that their log is outdated.
+// clusterKey is the key under which the store keeps the name of the cluster. The name is random text, and keeps nodes
+// from mixing two logs. Each recovery appends "/" and more random text, so that nodes can tell that their log is
+// outdated.
 var clusterKey = []byte("Cluster")
 
 // recoverName is the name of the file with which an operator makes a node the only voter.
@@ -22,19 +23,22 @@ const recoverName = "recover"
 
 var errWaiting = errors.New("waiting")
 
-// prepare makes sure that there is a log. If there is none, the voting nodes must agree to begin one, or this node joins the others.
+// prepare makes sure that there is a log. If there is none, the voting nodes must agree to begin one, or this node
+// joins the others.
 func (s *session) prepare(ctx context.Context, config *raft.Config) error {
 	l := s.log
 	exists, err := raft.HasExistingState(s.store, s.store, s.snapshots)
 	if err != nil {
 		return err
 	}
+
 	cluster, err := s.store.Get(clusterKey)
 	if s.cluster = string(cluster); err != nil {
 		if err := s.rename(rand.Text()[:8]); err != nil {
 			return err
 		}
 	}
+
 	path := filepath.Join(l.Directory, recoverName)
 	switch _, err := os.Stat(path); {
 	case err == nil && exists:
@@ -44,6 +48,7 @@ func (s *session) prepare(ctx context.Context, config *raft.Config) error {
 	case exists:
 		return nil
 	}
+
 	l.update(func() { l.waiting = s.cluster })
 	defer l.update(func() { l.waiting = "" })
 	for {
@@ -54,13 +59,15 @@ func (s *session) prepare(ctx context.Context, config *raft.Config) error {
 		listed, changed := l.listed, l.changed
 		step := begin(l.Self, s.cluster, listed, l.contacts)
 		l.mu.Unlock()
+
 		switch {
 		case step.begin != "":
 			if err := s.enter(step.begin); err != nil {
 				return err
 			}
 			return s.store.guard(func() error {
-				return raft.BootstrapCluster(config, s.store, s.store, s.snapshots, s.transport, configuration(listed))
+				voters := configuration(listed)
+				return raft.BootstrapCluster(config, s.store, s.store, s.snapshots, s.transport, voters)
 			})
 		case step.join != "":
 			cluster, err := l.askToJoin(ctx, step.join, applicant{l.Self, s.cluster, true})
@@ -69,6 +76,7 @@ func (s *session) prepare(ctx context.Context, config *raft.Config) error {
 			}
 			step.wait = fmt.Sprintf("for the log of %s: %v", step.join, err)
 		}
+
 		l.report(fmt.Errorf("%w %s", errWaiting, step.wait))
 		select {
 		case <-changed:
@@ -92,15 +100,16 @@ func configuration(voters []string) (c raft.Configuration) {
 	return c
 }
 
-// firstStep is what a node without a log does. One field is set.
+// firstStep is the action of a node that has no log. Exactly one field is set.
 type firstStep struct {
 	begin string // begin the log of the cluster with this name
 	join  string // ask this node for the log
-	wait  string // for what
+	wait  string // wait; the text says for what
 }
 
-// begin decides what a node without a log does. Entries after the first one, which is the list of voting nodes, prove that the cluster is
-// in use. A voting node that has lost its directory must not begin a second log then.
+// begin decides what a node without a log does. The first entry of a log is the list of voting nodes, and any further
+// entry proves that the cluster is in use. In that case, a voting node that has lost its directory must not begin a
+// second log.
 //
 //	the other voting nodes                     step
 //	one has entries, and knows the leader      join
@@ -108,7 +117,7 @@ type firstStep struct {
 //	one has not been reached                   wait for it
 //	one has another list of voting nodes       wait until all have the same
 //	all agree, but this node is not listed     wait until they begin
-//	all agree                                  begin, with the name that the first one has proposed or that is in use already
+//	all agree                                  begin, with the name in use, or else the proposal of the first node
 func begin(self, cluster string, listed []string, contacts map[string]*contact) firstStep {
 	first := func(is func(c *contact) bool) (string, *contact) {
 		for _, name := range listed {
@@ -118,22 +127,27 @@ func begin(self, cluster string, listed []string, contacts map[string]*contact) 
 		}
 		return "", nil
 	}
+
 	used := func(c *contact) bool { return c.greeting.Index > 1 }
 	if _, c := first(func(c *contact) bool { return used(c) && c.greeting.Leader != "" }); c != nil {
 		return firstStep{join: c.greeting.Leader}
 	}
 	if name, c := first(used); c != nil {
-		return firstStep{wait: fmt.Sprintf("for a leader: %s has the log, but no majority of the voting nodes is connected", name)}
+		const format = "for a leader: %s has the log, but no majority of the voting nodes is connected"
+		return firstStep{wait: fmt.Sprintf(format, name)}
 	}
+
 	if name, c := first(func(c *contact) bool { return c.time.IsZero() }); c != nil {
 		return firstStep{wait: fmt.Sprintf("for the first contact with %s: %s", name, c.problem)}
 	}
 	if name, c := first(func(c *contact) bool { return !slices.Equal(c.greeting.Voters, listed) }); c != nil {
-		return firstStep{wait: fmt.Sprintf("until all nodes have the same list of voting nodes: %s has %s", name, strings.Join(c.greeting.Voters, ", "))}
+		const format = "until all nodes have the same list of voting nodes: %s has %s"
+		return firstStep{wait: fmt.Sprintf(format, name, strings.Join(c.greeting.Voters, ", "))}
 	}
 	if !slices.Contains(listed, self) {
 		return firstStep{wait: "until the voting nodes have begun"}
 	}
+
 	if _, c := first(func(c *contact) bool { return c.greeting.Index == 1 }); c != nil {
 		cluster = c.greeting.Cluster
 	} else if listed[0] != self {
@@ -142,29 +156,33 @@ func begin(self, cluster string, listed []string, contacts map[string]*contact) 
 	return firstStep{begin: cluster}
 }
 
-// recover makes this node the only voter, as the operator has asked for with a file.
+// recover makes this node the only voter. The operator has requested this by creating the file at path.
 func (s *session) recover(config *raft.Config, path string) error {
 	if err := s.rename(s.cluster + "/" + rand.Text()[:8]); err != nil {
 		return err
 	}
+
 	err := s.store.guard(func() error {
-		return raft.RecoverCluster(config, s.log.machine, s.store, s.store, s.snapshots, s.transport, configuration([]string{s.log.Self}))
+		voters := configuration([]string{s.log.Self})
+		return raft.RecoverCluster(config, s.log.machine, s.store, s.store, s.snapshots, s.transport, voters)
 	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
+
 	s.log.update(func() { s.log.recovered = true })
 	s.log.Logger.Warn("this node is now the only voting node of the log of dynamic zones", "file", path)
 	return os.Remove(path)
 }
 
-// removeOldEntries removes all entries if they end before the newest snapshot, which then is from the leader. Raft has no time to do so if
-// the process ends right after it got the snapshot.
+// removeOldEntries removes all entries if they end before the newest snapshot. Such a snapshot came from the leader.
+// Raft normally removes the entries itself, but the process may have ended right after it received the snapshot.
 func (s *session) removeOldEntries() error {
 	snapshots, err := s.snapshots.List()
 	if err != nil || len(snapshots) == 0 {
 		return err
 	}
+
 	last, err := s.store.LastIndex()
 	if err != nil || last >= snapshots[0].Index {
 		return err

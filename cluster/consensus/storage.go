@@ -39,8 +39,8 @@ func (s *store) DeleteRange(first, last uint64) error {
 	return s.try(func() error { return s.bolt.DeleteRange(first, last) })
 }
 
-// IsMonotonic makes Raft remove all old entries when it gets a snapshot from the leader. Otherwise there would be a gap between them and
-// the next entries.
+// IsMonotonic makes Raft remove all old entries when it gets a snapshot from the leader. Otherwise there would be a gap
+// between them and the next entries.
 func (s *store) IsMonotonic() bool { return true }
 
 func (s *store) Set(key, value []byte) error {
@@ -61,7 +61,7 @@ func (s *store) GetUint64(key []byte) (value uint64, err error) {
 	return value, err
 }
 
-// snapshots stores snapshots that only this user can read.
+// snapshots stores snapshots so that only the user of this process can read them.
 type snapshots struct {
 	*raft.FileSnapshotStore
 	directory string
@@ -73,6 +73,7 @@ func openSnapshots(directory string, logger hclog.Logger) (*snapshots, error) {
 	if err := os.MkdirAll(s.directory, 0o700); err != nil {
 		return nil, err
 	}
+
 	unfinished, err := filepath.Glob(filepath.Join(s.directory, "*.tmp"))
 	if err != nil {
 		return nil, err
@@ -82,11 +83,14 @@ func openSnapshots(directory string, logger hclog.Logger) (*snapshots, error) {
 			return nil, err
 		}
 	}
+
 	s.FileSnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(directory, 2, logger)
 	return s, err
 }
 
-func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configured uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (s *snapshots) Create(
+	version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configured uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
 	sink, err := s.FileSnapshotStore.Create(version, index, term, c, configured, t)
 	if err != nil {
 		return nil, err

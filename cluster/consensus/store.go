@@ -22,10 +22,11 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// store keeps Raft's entries and votes in a file. After a failure it refuses everything, because the file may differ from what Raft has in
-// mind. The session then ends, and the next one reads the file again.
+// store keeps Raft's entries and votes in a file. After a failure it refuses everything, because the file may differ
+// from Raft's state in memory. The session then ends, and the next session reads the file again.
 //
-// Raft panics if it cannot save its term or read an entry. As the name server must go on, the store ends only the goroutine.
+// Raft panics if it cannot save its term or read an entry. The name server must keep running, so in these cases the
+// store ends the calling goroutine and does not return the error.
 type store struct {
 	bolt *raftboltdb.BoltStore
 	ctx  context.Context // ends with the first failure, which is its cause
@@ -47,6 +48,7 @@ var (
 func openStore(directory string) (*store, error) {
 	s := &store{}
 	s.ctx, s.fail = context.WithCancelCause(context.Background())
+
 	var file *os.File
 	options := *bbolt.DefaultOptions
 	options.Timeout = time.Second // for the lock
@@ -55,6 +57,7 @@ func openStore(directory string) (*store, error) {
 		file, err = os.OpenFile(path, flag, mode)
 		return file, err
 	}
+
 	path := filepath.Join(directory, entriesName)
 	err := s.guard(func() (err error) {
 		if err := checkMeta(path, options); err != nil {
@@ -66,6 +69,7 @@ func openStore(directory string) (*store, error) {
 		}
 		return damage(s.check())
 	})
+
 	switch {
 	case err == nil:
 		return s, nil
@@ -81,7 +85,7 @@ func openStore(directory string) (*store, error) {
 	return nil, fmt.Errorf("%s: %w", path, err)
 }
 
-// damage marks an error in reading the file as errDamaged, unless its cause is the system or the lock.
+// damage wraps an error from reading the file in errDamaged, unless the operating system or the lock caused it.
 func damage(err error) error {
 	if err == nil || errors.Is(err, bolterrors.ErrTimeout) || errors.As(err, new(syscall.Errno)) {
 		return err
@@ -94,23 +98,26 @@ func (s *store) close() {
 	s.bolt.Close()
 }
 
-// checkMeta checks the first two pages of the file, which refer to the data before and after the last change. If one is damaged, bbolt
-// uses the other, and the last change may be lost.
+// checkMeta checks the first two pages of the file. They point to the data before and after the last change. If one
+// page is damaged, bbolt uses the other, and the last change may be lost.
 func checkMeta(path string, options bbolt.Options) error {
 	if info, err := os.Stat(path); err != nil || info.Size() == 0 {
 		return nil // a new file
 	}
+
 	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
+
 	options.ReadOnly = true
 	locked, err := bbolt.Open(path, 0o600, &options)
 	if err != nil {
 		return err
 	}
 	defer locked.Close()
+
 	const header, size = 16, 56
 	for page := range int64(2) {
 		meta := make([]byte, size+8)
@@ -132,6 +139,7 @@ func (s *store) check() error {
 	if err != nil || first == 0 {
 		return err
 	}
+
 	last, err := s.bolt.LastIndex()
 	for i := first; i <= last && err == nil; i++ {
 		err = s.read(i, new(raft.Log))
@@ -144,7 +152,9 @@ func (s *store) read(index uint64, entry *raft.Log) error {
 	if err := s.bolt.GetLog(index, entry); err != nil {
 		return fmt.Errorf("entry %d: %w", index, err)
 	}
-	if entry.Index != index || entry.Type == raft.LogCommand && !bytes.Equal(entry.Extensions, checksum(entry.Data)) {
+
+	badSum := entry.Type == raft.LogCommand && !bytes.Equal(entry.Extensions, checksum(entry.Data))
+	if entry.Index != index || badSum {
 		return fmt.Errorf("entry %d is damaged", index)
 	}
 	return nil
@@ -155,7 +165,7 @@ func checksum(entry []byte) []byte {
 	return binary.BigEndian.AppendUint32(nil, crc32.Checksum(entry, crc32.MakeTable(crc32.Castagnoli)))
 }
 
-// guard calls f, which may panic or be ended by the store. Both make an error.
+// guard calls f in a new goroutine. It returns an error if f panics, or if the store ends that goroutine.
 func (s *store) guard(f func() error) (err error) {
 	done := make(chan struct{})
 	go func() {
@@ -177,11 +187,13 @@ func protect(f func() error) (err error) {
 	return f()
 }
 
-// try calls f unless the store has failed. It fails if f does. It is no failure if an entry or value does not exist.
+// try calls f unless the store has failed. If f returns an error, the store fails. A missing entry or value does not
+// count as an error here.
 func (s *store) try(f func() error) error {
 	if s.ctx.Err() != nil {
 		return context.Cause(s.ctx)
 	}
+
 	err := protect(f)
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		s.fail(err)

@@ -13,8 +13,8 @@ import (
 
 // The first octet of a stream says what the stream is for.
 const (
-	forRaft     = 'r' // then follows the hash of the cluster's name
-	forRequests = 'q' // then follow the messages of package net/rpc
+	forRaft     = 'r' // followed by the hash of the cluster's name
+	forRequests = 'q' // followed by the messages of package net/rpc
 )
 
 // ioTimeout limits how long a node may take to accept a stream, and to answer a message of Raft.
@@ -35,7 +35,7 @@ func newStreams(l *Log) *streams {
 	return &streams{log: l, open: map[*stream]bool{}, clients: map[string]*client{}}
 }
 
-// stream is a connection that ends with its owner.
+// stream is a connection that is closed when its owner ends.
 type stream struct {
 	net.Conn
 	streams *streams
@@ -57,15 +57,18 @@ func (s *streams) add(conn net.Conn, owner *layer) (*stream, error) {
 		conn.Close()
 		return nil, net.ErrClosed
 	}
+
 	added := &stream{conn, s, owner}
 	s.open[added] = true
 	return added, nil
 }
 
-// closeAll closes the streams of an owner, or all streams. Each can take some seconds if the other node is dead.
+// closeAll closes the streams of an owner, or all streams if owner is nil. It closes them in parallel, because closing
+// can take some seconds if the other node is dead.
 func (s *streams) closeAll(owner *layer) {
 	var closing sync.WaitGroup
 	defer closing.Wait()
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for conn := range s.open {
@@ -100,6 +103,7 @@ func (s *streams) run(ctx context.Context) {
 		})
 		defer listener.Close()
 	}
+
 	<-ctx.Done()
 	s.mu.Lock()
 	s.closed = true
@@ -107,21 +111,22 @@ func (s *streams) run(ctx context.Context) {
 	s.closeAll(nil)
 }
 
-// accept passes a stream on.
+// accept registers and serves an incoming stream. It then closes the stream, unless Raft has taken it.
 func (s *streams) accept(ctx context.Context, conn net.Conn) {
 	if added, err := s.add(conn, nil); err == nil && !s.serve(ctx, added) {
 		added.Close()
 	}
 }
 
-// serve reads the beginning of a stream and answers its requests. If the stream is for Raft, it returns true at once, and Raft closes the
-// stream.
+// serve reads the beginning of a stream and answers its requests. If the stream is for Raft, it returns true at once,
+// and Raft closes the stream.
 func (s *streams) serve(ctx context.Context, conn *stream) bool {
 	conn.SetReadDeadline(time.Now().Add(ioTimeout))
 	head := make([]byte, 1+sha256.Size)
 	if _, err := io.ReadFull(conn, head[:1]); err != nil {
 		return false
 	}
+
 	switch head[0] {
 	case forRequests:
 		conn.SetReadDeadline(time.Time{})
@@ -133,6 +138,7 @@ func (s *streams) serve(ctx context.Context, conn *stream) bool {
 			return false
 		}
 		conn.SetReadDeadline(time.Time{})
+
 		s.mu.Lock()
 		layer := s.raft
 		conn.layer = layer
@@ -147,16 +153,19 @@ func (s *streams) dial(ctx context.Context, name string, owner *layer, head ...b
 	if s.log.Dial == nil {
 		return nil, errors.New("this node has no network")
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
 	defer cancel()
 	conn, err := s.log.Dial(ctx, name)
 	if err != nil {
 		return nil, err
 	}
+
 	added, err := s.add(conn, owner)
 	if err != nil {
 		return nil, err
 	}
+
 	conn.SetWriteDeadline(time.Now().Add(ioTimeout))
 	if _, err := conn.Write(head); err != nil {
 		added.Close()
