@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// Streams returns the listener for the streams that other nodes open with Dial. The RemoteAddr of a stream is the name that the other
-// node claims. Streams that are not accepted within two seconds are closed.
+// Streams returns the listener for the streams that other nodes open with Dial. The RemoteAddr of a stream is the name
+// that the other node claims. Streams that are not accepted within two seconds are closed.
 //
 // The listener stays open while gossip is suspended. When Run ends, Accept returns net.ErrClosed.
 func (n *Node) Streams() net.Listener { return n.streams }
 
-// DNSStreams is like Streams, for those that other nodes open with DialDNS. Their RemoteAddr is a TCP address.
+// DNSStreams is like Streams, for the streams that other nodes open with DialDNS. Their RemoteAddr is a TCP address.
 func (n *Node) DNSStreams() net.Listener { return n.dnsStreams }
 
 // acceptor delivers the streams that other nodes open.
@@ -43,6 +43,7 @@ func (a *acceptor) Accept() (net.Conn, error) {
 				continue
 			}
 			s.SetDeadline(time.Time{})
+
 			if s.isForDNS() {
 				return dnsStream{s.Conn}, nil
 			}
@@ -57,6 +58,7 @@ func (a *acceptor) Accept() (net.Conn, error) {
 func (a *acceptor) offer(ctx context.Context, s *memberStream) {
 	ctx, stop := context.WithTimeout(ctx, streamTimeout)
 	defer stop()
+
 	select {
 	case a.opened <- s:
 		return
@@ -66,7 +68,7 @@ func (a *acceptor) offer(ctx context.Context, s *memberStream) {
 	s.Close()
 }
 
-// Close lets Accept return net.ErrClosed. All further streams are refused.
+// Close makes Accept return net.ErrClosed, and refuses all further streams.
 func (a *acceptor) Close() error {
 	a.once.Do(func() { close(a.closed) })
 	return nil
@@ -74,12 +76,13 @@ func (a *acceptor) Close() error {
 
 func (a *acceptor) Addr() net.Addr { return a.self }
 
-// demux separates the incoming streams of a transport: memberlist gets its own, and the acceptor gets those that nodes open with Dial.
+// demux separates the incoming streams of a transport. Memberlist gets the streams of gossip, and the acceptors get the
+// streams that nodes open with Dial or DialDNS.
 type demux struct {
 	transport
 	node   *Node
 	gossip chan net.Conn // streams for memberlist
-	logger *log.Logger   // logs and counts unreadable streams, as for memberlist
+	logger *log.Logger   // memberlist's logger, which also logs and counts unreadable streams
 	ctx    context.Context
 	stop   context.CancelFunc
 	all    sync.WaitGroup
@@ -116,7 +119,7 @@ func (d *demux) run() {
 // tlsHandshake is the first octet of the streams that nodes open with Dial. No stream of memberlist begins with it.
 const tlsHandshake = 22
 
-// receive decides by the first octet of a stream who gets it.
+// receive reads the first octet of a stream, and passes the stream to its receiver.
 //
 //	first octet     then
 //	none in time    closed
@@ -127,6 +130,7 @@ func (d *demux) receive(conn net.Conn) {
 	first := make([]byte, 4096)
 	size, err := conn.Read(first)
 	begun := &begunConn{conn, first[:size]}
+
 	switch {
 	case size == 0:
 		d.refuse(conn, err)
@@ -141,7 +145,8 @@ func (d *demux) receive(conn net.Conn) {
 	}
 }
 
-// greet makes an encrypted stream of a connection and offers it to the acceptor, if the peer proves that it has a gossip key.
+// greet starts TLS on a connection. If the peer proves that it has a gossip key, greet offers the stream to an
+// acceptor.
 func (d *demux) greet(conn net.Conn, begun *begunConn) {
 	conn.SetDeadline(time.Now().Add(streamTimeout))
 	s := &memberStream{Conn: tls.Server(begun, d.node.tlsConfig(forDNS)), self: d.node.streams.self}
@@ -150,6 +155,7 @@ func (d *demux) greet(conn net.Conn, begun *begunConn) {
 		d.refuse(conn, err)
 		return
 	}
+
 	d.trust(conn)
 	if s.isForDNS() {
 		d.node.dnsStreams.offer(d.ctx, s)
@@ -158,9 +164,10 @@ func (d *demux) greet(conn net.Conn, begun *begunConn) {
 	}
 }
 
-// refuse closes a stream. Unless the peer has given up, or this node has closed the stream, it logs and counts the error.
+// refuse closes a stream, and logs and counts the error. It logs nothing if either end had closed the stream already.
 func (d *demux) refuse(conn net.Conn, err error) {
 	conn.Close()
+
 	switch {
 	case isOtherKey(err):
 		err = errOtherKey
@@ -170,9 +177,9 @@ func (d *demux) refuse(conn net.Conn, err error) {
 	d.logger.Printf("[ERR] failed to receive: %v from=%s", err, conn.RemoteAddr())
 }
 
-// begunConn is a connection whose first octets have been read already. The first read takes all that has arrived, not just one octet:
-// memberlist may answer and close the connection after its own first read. If octets were still unread then, the system would reset the
-// connection, and the peer could lose the answer.
+// begunConn is a connection whose first octets have been read already. The first read takes all that has arrived, not
+// just one octet: memberlist may answer and close the connection after its own first read. If octets were still unread
+// then, the system would reset the connection, and the peer could lose the answer.
 type begunConn struct {
 	net.Conn
 	first []byte // the octets that were read

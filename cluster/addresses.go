@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// advertisedAddrs returns the addresses at which peers reach this node. bound is the address on which this node listens.
+// advertisedAddrs returns the addresses at which peers reach this node. bound is the address on which this node
+// listens.
 func (n *Node) advertisedAddrs(ctx context.Context, bound netip.AddrPort) []netip.AddrPort {
 	var list []netip.AddrPort
 	for _, a := range n.options.Advertise {
@@ -23,6 +24,7 @@ func (n *Node) advertisedAddrs(ctx context.Context, bound netip.AddrPort) []neti
 	if len(list) > 0 {
 		return list
 	}
+
 	addr := bound.Addr()
 	if addr.IsUnspecified() {
 		addr = n.outboundAddress(ctx, addr.Is4())
@@ -33,8 +35,8 @@ func (n *Node) advertisedAddrs(ctx context.Context, bound netip.AddrPort) []neti
 	return []netip.AddrPort{netip.AddrPortFrom(addr.Unmap(), bound.Port())}
 }
 
-// outboundAddress returns the source address of this host's packets to the first configured peer. Without peers, it returns the first
-// global address of this host, or loopback.
+// outboundAddress returns the source address of this host's packets to the first configured peer. Without peers, it
+// returns the first global address of this host, or loopback.
 func (n *Node) outboundAddress(ctx context.Context, v4 bool) netip.Addr {
 	j := &joiner{Node: n, loggedUnresolved: map[string]bool{}}
 	for _, peer := range j.resolve(ctx) {
@@ -43,12 +45,14 @@ func (n *Node) outboundAddress(ctx context.Context, v4 bool) netip.Addr {
 		if err != nil {
 			continue
 		}
+
 		addr := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
 		conn.Close()
 		if addr != peer.Addr() && (addr.Is4() || !v4) {
 			return addr.WithZone("")
 		}
 	}
+
 	var loopback netip.Addr
 	for _, addr := range localAddrs() {
 		switch {
@@ -95,6 +99,7 @@ type resolver func(ctx context.Context, host string) ([]netip.Addr, error)
 func (j *joiner) resolve(ctx context.Context) []netip.AddrPort {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
+
 	var peers []netip.AddrPort
 	for _, peer := range j.options.Join {
 		host, port, _ := splitPeer(peer) // cannot fail: New() has checked each peer
@@ -102,11 +107,14 @@ func (j *joiner) resolve(ctx context.Context) []netip.AddrPort {
 			peers = append(peers, netip.AddrPortFrom(addr.Unmap(), port))
 			continue
 		}
+
 		addrs, err := j.options.lookup(ctx, host)
 		if err != nil && !j.loggedUnresolved[host] {
-			j.logger.Warn("cannot resolve the name of a peer", "peer", host, "again_every", j.options.Rejoin, "error", err)
+			j.logger.Warn("cannot resolve the name of a peer",
+				"peer", host, "again_every", j.options.Rejoin, "error", err)
 		}
 		j.loggedUnresolved[host] = err != nil
+
 		for _, addr := range addrs {
 			if addr = addr.Unmap(); j.options.Listen.Addr().Is6() || addr.Is4() {
 				peers = append(peers, netip.AddrPortFrom(addr, port))
@@ -119,8 +127,12 @@ func (j *joiner) resolve(ctx context.Context) []netip.AddrPort {
 // isSelf reports whether an address is this node's own. The configured list of peers may include this node.
 func (j *joiner) isSelf(peer netip.AddrPort) bool {
 	own, listen := j.ownAddrs(), j.options.Listen.Addr()
-	return slices.Contains(own, peer) || slices.ContainsFunc(own, func(a netip.AddrPort) bool { return a.Port() == peer.Port() }) &&
-		(peer.Addr() == listen || listen.IsUnspecified() && isLocal(peer.Addr()))
+	if slices.Contains(own, peer) {
+		return true
+	}
+
+	ownPort := slices.ContainsFunc(own, func(a netip.AddrPort) bool { return a.Port() == peer.Port() })
+	return ownPort && (peer.Addr() == listen || listen.IsUnspecified() && isLocal(peer.Addr()))
 }
 
 // splitPeer splits "host:port", "host", "2001:db8::1" or "[2001:db8::1]:port".
@@ -128,6 +140,7 @@ func splitPeer(peer string) (host string, port uint16, err error) {
 	if addr, err := netip.ParseAddr(strings.Trim(peer, "[]")); err == nil {
 		return addr.String(), DefaultPort, nil
 	}
+
 	host, text, err := net.SplitHostPort(peer)
 	if err != nil {
 		if peer == "" || strings.ContainsAny(peer, "[]: /") {
@@ -135,6 +148,7 @@ func splitPeer(peer string) (host string, port uint16, err error) {
 		}
 		return peer, DefaultPort, nil
 	}
+
 	n, err := strconv.ParseUint(text, 10, 16)
 	if err != nil || n == 0 || host == "" {
 		return "", 0, errors.New("cluster.join: " + strconv.Quote(peer) + " is neither a host nor host:port")

@@ -9,15 +9,16 @@ import (
 	"leeward/internal/util"
 )
 
-// Memberlist sends each broadcast several times: updateSends or beatSends, multiplied by the number of digits of the cluster's size.
+// Memberlist sends each broadcast several times: updateSends or beatSends, multiplied by the number of digits of the
+// cluster's size.
 //
-// For updates (sheets, overrides, notes), the cluster counts as having at least updateNodes nodes, so they are sent at least 12 times.
-// With only 3 sends, a few percent of the updates missed a node of six. A node can request a missed update only after the next
-// heartbeat.
+// For updates (sheets, overrides, notes), the cluster counts as having at least updateNodes nodes, so they are sent at
+// least 12 times. With only 3 sends, a few percent of the updates missed a node of six. A node can request a missed
+// update only after the next heartbeat.
 //
-// Heartbeats also go directly to every member. The broadcast helps members that miss the direct packet. It is sent 6 times, because
-// votes become stale after two missed heartbeats. In clusters with more than smallCluster nodes it is sent only 3 times, to save space
-// in the packets.
+// Heartbeats also go directly to every member. The broadcast helps members that miss the direct packet. It is sent 6
+// times, because votes become stale after two missed heartbeats. In clusters with more than smallCluster nodes it is
+// sent only 3 times, to save space in the packets.
 const (
 	updateSends  = 4
 	updateNodes  = 999
@@ -52,12 +53,12 @@ func (b broadcast) Invalidates(other memberlist.Broadcast) bool {
 	return ok && o.name == b.name
 }
 
-// newQueue returns a queue of broadcasts. The number of times that it sends each broadcast is sends, multiplied by the number of digits
-// of nodes().
+// newQueue returns a queue that sends each broadcast several times: sends, multiplied by the number of digits of
+// nodes().
 //
-// The queue always contains a message that is too large for any packet, because an empty queue of memberlist numbers its messages from
-// 1 again. It can then lose a message that has the same number as another one. Without this trick, other nodes sometimes heard nothing
-// for several seconds.
+// The queue always contains one message that is too large for any packet, so that it is never empty. When a queue of
+// memberlist becomes empty, it numbers its messages from 1 again, and can then lose a message that has the same number
+// as another one. Other nodes may then hear nothing for several seconds.
 func newQueue(sends int, nodes func() int) *memberlist.TransmitLimitedQueue {
 	q := &memberlist.TransmitLimitedQueue{NumNodes: nodes, RetransmitMult: sends}
 	q.QueueBroadcast(broadcast{"bottom", make([]byte, packetSize)})
@@ -72,11 +73,11 @@ func (n *Node) enqueue(queue *memberlist.TransmitLimitedQueue, name string, msg 
 	}
 }
 
-// GetBroadcasts returns the messages for one packet. Of eight packets, four begin with updates, three with heartbeats, and one with
-// notes.
+// GetBroadcasts returns the messages for one packet. Of eight packets, four begin with updates, three with heartbeats,
+// and one with notes.
 //
-// This order leaves space for everything. After a failure that many nodes notice, updates alone would fill all packets for seconds, and
-// all votes would become stale because no heartbeats arrive.
+// This order gives each kind of message a share. After a failure that many nodes notice, updates alone would fill all
+// packets for seconds. No heartbeats would arrive, and all votes would become stale.
 func (d delegate) GetBroadcasts(overhead, limit int) (msgs [][]byte) {
 	updates, beats, notes := d.n.updateQueue, d.n.beatQueue, d.n.noteQueue
 	order := [...]*memberlist.TransmitLimitedQueue{updates, beats, notes}
@@ -86,6 +87,7 @@ func (d delegate) GetBroadcasts(overhead, limit int) (msgs [][]byte) {
 	case number%2 == 0:
 		order = [...]*memberlist.TransmitLimitedQueue{beats, updates, notes}
 	}
+
 	for _, q := range order {
 		for _, m := range q.GetBroadcasts(overhead, limit) {
 			limit -= overhead + len(m)
@@ -95,8 +97,8 @@ func (d delegate) GetBroadcasts(overhead, limit int) (msgs [][]byte) {
 	return msgs
 }
 
-// announce sends this node's heartbeats, sheets, losses and notes directly to every living member. They are also broadcast, for members
-// that miss the direct packet.
+// announce sends this node's heartbeats, sheets, losses and notes directly to every living member. They are also
+// broadcast, for members that miss the direct packet.
 //
 // Broadcasts alone would be too slow: they wait in a queue, for several seconds if many nodes notice a failure at once.
 func (n *Node) announce(ctx context.Context, m *memberlist.Memberlist) {

@@ -13,19 +13,19 @@ import (
 	"leeward/steering"
 )
 
-// A node keeps the changes of its bulletin in a numbered log, and uses the messages of the ledger to tell of them. It
-// sends each change to all members at once if it fits into a packet, and the number of the last one each heartbeat. A
-// member that finds a gap asks for the rest. When the log has grown to twice the size of the bulletin, the node begins
-// a new epoch, whose log begins with the whole bulletin.
+// A node keeps the changes of its bulletin in a numbered log, and sends them in the same format as changes of the
+// ledger. It sends each change to all members at once if the change fits into a packet. In each heartbeat interval, it
+// also sends the number of its last change. A member that finds a gap requests the missing changes. When the log has
+// grown to twice the size of the bulletin, the node begins a new log (a new epoch) with the whole bulletin.
 
 const (
-	// lostBeats is a number of heartbeats. A copy that has not been up to date for so long is no longer used.
+	// lostBeats is the number of heartbeat intervals for which an outdated copy of a bulletin is still used.
 	lostBeats = 8
 	// minLog is the size up to which a log may always grow, in octets.
 	minLog = 64 << 10
 )
 
-// bulletins has the bulletin of this node, and the copies of those of other members.
+// bulletins contains the bulletin of this node, and copies of the bulletins of other members.
 type bulletins struct {
 	name     string
 	requests chan ledgerRequest
@@ -44,16 +44,22 @@ type bulletins struct {
 type bulletinCopy struct {
 	head      ledgerHead
 	read      uint64
-	unapplied []bulletinChange // read, but only a part of what the member has; alone they would imply wrong votes
+	unapplied []bulletinChange // changes that are read but incomplete; they would give wrong votes
 	base      *steering.Bulletin
-	current   *steering.Bulletin // the last complete one, perhaps of an earlier epoch; nil: none
+	current   *steering.Bulletin // the last complete bulletin, perhaps of an earlier epoch; nil: none
 	confirmed time.Time          // when it was last up to date
 	pull      pull
 }
 
 func newBulletins(name string) *bulletins {
-	return &bulletins{name: name, requests: make(chan ledgerRequest, 64), wake: make(chan struct{}, 1),
-		own: &steering.Bulletin{}, epoch: rand.Uint64(), copies: map[string]*bulletinCopy{}}
+	return &bulletins{
+		name:     name,
+		requests: make(chan ledgerRequest, 64),
+		wake:     make(chan struct{}, 1),
+		own:      &steering.Bulletin{},
+		epoch:    rand.Uint64(),
+		copies:   map[string]*bulletinCopy{},
+	}
 }
 
 // PublishBulletin sets the bulletin of this node, which Sheets returns on all nodes. Only its changes are sent.
@@ -62,6 +68,7 @@ func (n *Node) PublishBulletin(b *steering.Bulletin) { n.bulletins.publish(b) }
 func (s *bulletins) publish(next *steering.Bulletin) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	change := changeBetween(s.own, next)
 	if change.isEmpty() {
 		return
@@ -72,13 +79,15 @@ func (s *bulletins) publish(next *steering.Bulletin) {
 		s.epoch, s.log, s.logSize, s.told = rand.Uint64(), nil, 0, 0
 		change = changeBetween(&steering.Bulletin{}, s.own)
 	}
+
 	for part := range change.parts() {
 		s.log, s.logSize = append(s.log, part), s.logSize+len(part)
 	}
 	util.Signal(s.wake)
 }
 
-// after returns the changes after a number, until they have size octets or more. The caller has the lock.
+// after returns the changes that follow the given number. It stops when they have size octets or more. The caller has
+// the lock.
 func (s *bulletins) after(number uint64, size int) *ledgerReply {
 	reply := &ledgerReply{From: ledgerHead{Name: s.name, Epoch: s.epoch, Last: uint64(len(s.log))}}
 	reply.After = min(number, reply.From.Last)
@@ -91,11 +100,12 @@ func (s *bulletins) after(number uint64, size int) *ledgerReply {
 	return reply
 }
 
-// news returns the message for all members: the changes that were not sent yet if they fit, and the number of the last
-// one. Without such changes, it returns nil unless always is true.
+// news returns the message to send to all members. It has the number of the last change, and the unsent changes if they
+// fit into size octets. If all changes are sent, news returns nil unless always is true.
 func (s *bulletins) news(size int, always bool) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	last := uint64(len(s.log))
 	if last == 0 || s.told == last && !always {
 		return nil
@@ -124,6 +134,7 @@ func (n *Node) receiveBulletin(r *reader) error {
 	if err := r.end(); err != nil {
 		return err
 	}
+
 	changes, err := reply.bulletinChanges()
 	if err != nil {
 		return err
@@ -139,6 +150,7 @@ func (n *Node) receiveBulletin(r *reader) error {
 func (s *bulletins) take(reply *ledgerReply, changes []bulletinChange, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	c := s.copies[reply.From.Name]
 	if c == nil {
 		c = &bulletinCopy{}
@@ -156,7 +168,7 @@ func (s *bulletins) take(reply *ledgerReply, changes []bulletinChange, now time.
 	if c.read < c.head.Last {
 		util.Signal(s.wake)
 	}
-	if c.read != reply.From.Last && c.read != c.head.Last { // only these numbers are known to end a whole bulletin
+	if c.read != reply.From.Last && c.read != c.head.Last { // a bulletin is complete only at these numbers
 		return false
 	}
 
@@ -172,6 +184,7 @@ func (s *bulletins) take(reply *ledgerReply, changes []bulletinChange, now time.
 func (s *bulletins) dueRequests(peers []peer, now time.Time, heartbeat time.Duration) (list []addressedRequest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	copies := make(map[string]*bulletinCopy, len(peers))
 	for i := range peers {
 		c := s.copies[peers[i].name]
@@ -185,6 +198,7 @@ func (s *bulletins) dueRequests(peers []peer, now time.Time, heartbeat time.Dura
 			list = append(list, peers[i].request(putLedgerRequest(header(kindBulletinRequest), request)))
 		}
 	}
+
 	s.copies = copies
 	return list
 }
@@ -203,11 +217,13 @@ func (s *bulletins) addTo(sheets []steering.Heard, since time.Time) []steering.H
 	return sheets
 }
 
-// syncBulletins tells other nodes of the changes of this node's bulletin, and asks for those that it has missed.
+// syncBulletins sends the changes of this node's bulletin to other nodes, and requests the changes of their bulletins
+// that this node has missed.
 func (n *Node) syncBulletins(ctx context.Context, m *memberlist.Memberlist) {
 	tick := time.NewTicker(n.options.Heartbeat / ticks)
 	defer tick.Stop()
 	var toldAt time.Time
+
 	for {
 		now, peers := n.now(), n.facts.ledgerPeers()
 		if msg := n.bulletins.news(n.facts.maxMessage, now.Sub(toldAt) >= n.options.Heartbeat); msg != nil {

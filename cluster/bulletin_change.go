@@ -23,7 +23,7 @@ const usualVote = 48
 
 func (c bulletinChange) isEmpty() bool { return len(c.buckets)+len(c.votes) == 0 }
 
-// changeBetween returns the change from a bulletin with canonical votes to another bulletin.
+// changeBetween returns the change that turns old into next. The votes of old must be canonical.
 func changeBetween(old, next *steering.Bulletin) bulletinChange {
 	c := bulletinChange{buckets: map[uint8]steering.Bucket{}}
 	for i, bucket := range next.Buckets {
@@ -75,7 +75,8 @@ func combineChanges(list []bulletinChange) bulletinChange {
 	return all
 }
 
-// pairs returns the votes of two sorted lists by target. If a list has none for the target, its vote is nil.
+// pairs walks two lists that are sorted by target, and yields their votes for each target. It yields nil for a list
+// that has no vote for the target.
 func pairs(a, b []steering.Vote) iter.Seq2[*steering.Vote, *steering.Vote] {
 	return func(yield func(x, y *steering.Vote) bool) {
 		for len(a)+len(b) > 0 {
@@ -88,6 +89,7 @@ func pairs(a, b []steering.Vote) iter.Seq2[*steering.Vote, *steering.Vote] {
 			default:
 				x, y, a, b = &a[0], &b[0], a[1:], b[1:]
 			}
+
 			if !yield(x, y) {
 				return
 			}
@@ -109,6 +111,7 @@ func (c bulletinChange) parts() iter.Seq[string] {
 			for i := range n {
 				b = putVote(b, &c.votes[i])
 			}
+
 			if c = (bulletinChange{votes: c.votes[n:]}); !yield(string(b)) {
 				return
 			}
@@ -122,6 +125,7 @@ func (r *reader) bulletinChange() bulletinChange {
 		i := r.octet()
 		c.buckets[i] = steering.Bucket{Digest: r.uint64(), Probed: r.bool()}
 	}
+
 	for range r.count(maxVotes, minVote) {
 		c.votes = append(c.votes, r.vote(unlisted))
 	}

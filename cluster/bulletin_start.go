@@ -23,7 +23,8 @@ func (s *bulletins) resume(exported []byte) error {
 	return err
 }
 
-// LacksBulletins reports whether the bulletin of a living member has not arrived. Members without services send none.
+// LacksBulletins reports whether the bulletin of a living member has not arrived. A member without services sends no
+// bulletin.
 func (n *Node) LacksBulletins() bool {
 	peers, s := n.facts.ledgerPeers(), n.bulletins
 	s.mu.Lock()

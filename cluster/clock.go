@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Nodes use cluster time where they must agree on a moment, such as the end of a drain. Cluster time is the lower median of the
-// members' clocks, so a single wrong clock has no effect among three or more nodes. Of two nodes, the earlier clock counts. A node that
-// has not heard from others uses its own clock.
+// Nodes use cluster time where they must agree on a moment, such as the end of a drain. Cluster time is the lower
+// median of the members' clocks, so a single wrong clock has no effect among three or more nodes. Of two nodes, the
+// earlier clock counts. A node that has not heard from others uses its own clock.
 //
 // A lost member counts until it is removed from the table, so that its loss does not end a drain early.
 
@@ -29,6 +29,7 @@ func (f *facts) clusterTime(now time.Time) time.Time {
 			skews = append(skews, f.skew(p, now))
 		}
 	}
+
 	slices.Sort(skews)
 	return now.Add(skews[(len(skews)-1)/2])
 }
@@ -41,8 +42,8 @@ func (f *facts) skew(p *peer, now time.Time) time.Duration {
 	return (p.clock.ahead() - now.Round(0).Sub(f.steady.at(now))).Round(time.Millisecond)
 }
 
-// monotonicClock is a clock that nobody can set: the time at its start plus the time since then. This node compares members' clocks
-// with it, because its own clock may be set.
+// monotonicClock is a clock that nobody can set: it shows its start time plus the time that has passed since. This node
+// compares the members' clocks with it, because somebody may set the system clock.
 type monotonicClock struct {
 	began time.Time // includes the monotonic reading
 	wall  time.Time // without the monotonic reading
@@ -52,11 +53,11 @@ func newSteady(now time.Time) monotonicClock { return monotonicClock{now, now.Ro
 
 func (s monotonicClock) at(now time.Time) time.Time { return s.wall.Add(now.Sub(s.began)) }
 
-// clock estimates how far a member's clock is ahead of the monotonic clock. Each heartbeat yields this difference minus the delay of
-// the heartbeat, so the largest value is the most accurate.
+// clock estimates how far a member's clock is ahead of the monotonic clock. The delay of a heartbeat makes the measured
+// difference too small, so the largest value is the most accurate.
 //
-// The largest value is kept for a period, not for a number of heartbeats, because many old heartbeats arrive at once after a pause of
-// this node.
+// The largest value is kept for a period, not for a number of heartbeats, because many old heartbeats arrive at once
+// after a pause of this node.
 type clock struct {
 	heard       bool
 	incarnation uint64        // when the member started; a restart discards the values
@@ -64,8 +65,8 @@ type clock struct {
 	now, before time.Duration // largest value of the present and of the previous period
 }
 
-// add records the value of a new heartbeat. If the member has restarted, add discards the older values, because the member's clock may
-// have been set.
+// add records the value of a new heartbeat. If the member has restarted, add discards the older values, because the
+// member's clock may have been set.
 func (c *clock) add(incarnation uint64, ahead time.Duration, at time.Time, period time.Duration) {
 	switch {
 	case !c.heard || c.incarnation != incarnation:
@@ -82,8 +83,8 @@ func (c *clock) ahead() time.Duration { return max(c.now, c.before) }
 // If checkClock is called later than expected by more than suspendedAfter, this node was suspended.
 const suspendedAfter = time.Second
 
-// checkClock resets the ages of the members' recent heartbeats if this node was suspended, because the members kept running. It does
-// not change ages that were already high.
+// checkClock detects that this node was suspended. The members kept running meanwhile, so checkClock resets the ages of
+// their heartbeats. If an age was already high, it only subtracts the length of the pause.
 //
 // Call it several times a second. The caller has the lock.
 func (f *facts) checkClock(now time.Time) {
@@ -92,6 +93,7 @@ func (f *facts) checkClock(now time.Time) {
 	if before.IsZero() || now.Sub(before) <= f.heartbeat/ticks+suspendedAfter {
 		return
 	}
+
 	f.suspended = true
 	for _, p := range f.peers {
 		if !p.differs.IsZero() {
@@ -113,6 +115,7 @@ func (f *facts) checkClock(now time.Time) {
 func (f *facts) wasSuspended(now time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.checkClock(now)
 	suspended := f.suspended
 	f.suspended = false

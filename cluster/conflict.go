@@ -11,7 +11,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// nameConflict is another node with the same name as this node. The other node may be running, or other nodes may only remember it.
+// nameConflict is another node with the same name as this node. The other node may be running, or other nodes may only
+// remember it.
 type nameConflict struct {
 	addr        netip.AddrPort
 	incarnation uint64
@@ -36,10 +37,12 @@ func (j *joiner) resolveConflict(ctx context.Context, c nameConflict) (taken boo
 				clear(j.loggedConflicts)
 			}
 			j.loggedConflicts[c] = true
-			j.logger.Warn("another node uses this node's name (node.name); it started later and is refused", "address", c.addr)
+			j.logger.Warn("another node uses this node's name (node.name); it started later and is refused",
+				"address", c.addr)
 		}
 		return false, nil
 	}
+
 	const tries = 3 // each takes at most half a second, the probe timeout of memberlist
 	for range tries {
 		if ctx.Err() != nil {
@@ -56,6 +59,7 @@ func (j *joiner) resolveConflict(ctx context.Context, c nameConflict) (taken boo
 func (j *joiner) resolveConflicts(ctx context.Context) error {
 	j.nameTaken = false
 	seen := map[nameConflict]bool{}
+
 	for {
 		select {
 		case c := <-j.conflicts:
@@ -82,8 +86,11 @@ func isNameTaken(err error) bool {
 // nameRetry is how long a node stays out of the cluster if another node turns out to have its name.
 const nameRetry = time.Minute
 
-// awaitName waits until this node should try to return to the cluster. It must not end: if somebody connects a copy of a cluster, for
-// example from backups, all nodes of the real one may have started later. awaitName returns false if the context ends.
+// awaitName waits until this node should try to rejoin the cluster after a name conflict. It returns false if the
+// context ends.
+//
+// The node must keep running. Somebody may have connected a copy of the cluster, for example from backups. If the copy
+// started earlier, every node of the real cluster loses its name.
 func (n *Node) awaitName(ctx context.Context) bool {
 	n.options.Sockets = Sockets{} // the session has closed them
 	select {
@@ -104,6 +111,7 @@ func (n *Node) reportConflict(other *memberlist.Node) {
 	if err != nil || slices.Contains(n.ownAddrs(), addr) {
 		return
 	}
+
 	select {
 	case n.conflicts <- nameConflict{addr, m.Incarnation}:
 	default: // the conflict will be reported again
@@ -116,8 +124,8 @@ func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 	}
 }
 
-// NotifyMerge receives all nodes that a peer knows, whenever this node or the peer joins the other. Unlike NotifyConflict, it also
-// receives a suspect or dead node with this node's name.
+// NotifyMerge receives all nodes that a peer knows, whenever this node or the peer joins the other. Unlike
+// NotifyConflict, it also receives a suspect or dead node with this node's name.
 func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	for _, node := range nodes {
 		if node.Name == d.n.options.Name && node.State != memberlist.StateLeft {

@@ -18,19 +18,21 @@ import (
 // dialTimeout limits Dial if its context does not.
 const dialTimeout = 10 * time.Second
 
-// ErrNoStreams means that a member lives, but does not accept streams: it has no use for them, or it is starting.
+// ErrNoStreams means that a member is alive but does not accept streams: it does not use them, or it is starting.
 var ErrNoStreams = errors.New("it accepts no streams")
 
-// Dial opens an encrypted stream to another member, at the first of its addresses that answers. It returns when the member has accepted
-// the stream (see Streams). The stream's RemoteAddr is the name of the member.
+// Dial opens an encrypted stream to another member, at the first of its addresses that answers. It returns when the
+// member has accepted the stream (see Streams). The stream's RemoteAddr is the name of the member.
 //
-// If its path dies, the stream fails on both nodes after about 20 seconds. Outside Linux, this takes longer while sent data is not
-// confirmed. Callers that must know earlier set deadlines. Suspend and the end of Run close all streams.
+// If its network path fails, the stream fails on both nodes after about 20 seconds. On systems other than Linux, this
+// takes longer if sent data is not acknowledged. Callers that must know earlier should set deadlines. Suspend and the
+// end of Run close all streams.
 func (n *Node) Dial(ctx context.Context, member string) (net.Conn, error) {
 	return n.open(ctx, member, nil)
 }
 
-// DialDNS is like Dial, for DNS messages. The member gets the stream from DNSStreams. It must not run release 0.1 or 0.2.
+// DialDNS is like Dial, for DNS messages. The member gets the stream from DNSStreams. The member must not run release
+// 0.1 or 0.2.
 func (n *Node) DialDNS(ctx context.Context, member string) (net.Conn, error) {
 	return n.open(ctx, member, []string{forDNS})
 }
@@ -38,6 +40,7 @@ func (n *Node) DialDNS(ctx context.Context, member string) (net.Conn, error) {
 func (n *Node) open(ctx context.Context, member string, protocols []string) (net.Conn, error) {
 	ctx, stop := context.WithTimeout(ctx, dialTimeout)
 	defer stop()
+
 	s, err := n.dial(ctx, member, protocols)
 	if err != nil {
 		return nil, fmt.Errorf("cannot open a stream to node %s: %w", member, err)
@@ -54,15 +57,18 @@ func (n *Node) dial(ctx context.Context, member string, protocols []string) (*me
 	if err != nil {
 		return nil, err
 	}
+
 	conn, err := t.dialPeer(ctx, memberlist.Address{Name: member, Addr: addr.String()})
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := n.greet(ctx, tls.Client(conn, n.tlsConfig(protocols...)), member)
 	if err != nil {
 		conn.Close()
 		return nil, fmt.Errorf("%s: %w", conn.RemoteAddr(), err)
 	}
+
 	t.trust(conn)
 	return s, nil
 }
@@ -77,6 +83,7 @@ func (n *Node) dial(ctx context.Context, member string, protocols []string) (*me
 func (f *facts) streamAddr(member string) (netip.AddrPort, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	p, ok := f.peers[member]
 	switch {
 	case member == f.name:
@@ -97,6 +104,7 @@ func (n *Node) greet(ctx context.Context, conn *tls.Conn, member string) (*membe
 	if err == nil {
 		err = s.readName()
 	}
+
 	switch {
 	case !finish():
 		return nil, fmt.Errorf("no answer: %w", ctx.Err())
@@ -124,7 +132,8 @@ func (s *memberStream) explain(err error) error {
 	case errors.As(err, &header):
 		return errors.New("it does not answer with TLS: it runs another program, or a release without streams")
 	case isClosed(err) && !s.ConnectionState().HandshakeComplete:
-		return errors.New("it closed the connection: its cluster.allow lacks this node, or it runs a release without streams")
+		return errors.New("it closed the connection: its cluster.allow lacks this node, " +
+			"or it runs a release without streams")
 	case isClosed(err):
 		return fmt.Errorf("%w at present", ErrNoStreams)
 	}

@@ -11,8 +11,8 @@ import (
 	"leeward/steering"
 )
 
-// facts is this node's copy of the replicated state. It does no I/O and calls no other component, so memberlist may call it while it
-// has its lock.
+// facts is this node's copy of the replicated state. It does no I/O and calls no other component, so memberlist may
+// call it while holding memberlist's lock.
 type facts struct {
 	name, colo, version string
 	incarnation         uint64
@@ -49,7 +49,9 @@ type facts struct {
 func newFacts(o *Options, maxMessage int) *facts {
 	now := o.Now()
 	f := &facts{
-		name: o.Name, colo: o.Colo, version: o.Version,
+		name:        o.Name,
+		colo:        o.Colo,
+		version:     o.Version,
 		incarnation: uint64(now.UnixNano()),
 		heartbeat:   o.Heartbeat,
 		maxMessage:  maxMessage,
@@ -60,23 +62,27 @@ func newFacts(o *Options, maxMessage int) *facts {
 		steady:      newSteady(now),
 		losses:      &steering.Losses{},
 	}
+
 	f.sheet = &steering.Sheet{Observer: f.name, Colo: f.colo, Incarnation: f.incarnation}
 	f.overrides.merge(o.Overrides, now)
 	f.notes.restore(o.Notes, now)
 	return f
 }
 
+// poke tells the reader of Node.Changed that something has changed.
 func (f *facts) poke() { util.Signal(f.changed) }
 
 // publish makes this node's next sheet and returns it, or nil if nothing has changed.
 func (f *facts) publish(votes []steering.Vote, demand steering.Demand, load steering.Load) *steering.Sheet {
 	votes, demand = canonical(votes), busiestRegions(demand)
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.sheet.Number > 0 && sameVotes(f.sheet.Votes, votes) && f.sheet.Load == load &&
 		f.sheet.Demand.Map == demand.Map && slices.Equal(f.sheet.Demand.Regions, demand.Regions) {
 		return nil
 	}
+
 	next := *f.sheet
 	next.Number++
 	next.Votes, next.Demand, next.Load = votes, demand, load
@@ -90,6 +96,7 @@ func (f *facts) publish(votes []steering.Vote, demand steering.Demand, load stee
 func (f *facts) nextBeat(leaving bool, now time.Time) beat {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.counter++
 	f.leaving = f.leaving || leaving
 	f.overrides.forget(f.clusterTime(now))
@@ -99,10 +106,21 @@ func (f *facts) nextBeat(leaving bool, now time.Time) beat {
 
 func (f *facts) currentBeat(now time.Time) beat {
 	return beat{
-		Name: f.name, Incarnation: f.incarnation, Counter: f.counter, Number: f.sheet.Number,
-		Leaving: f.leaving, Large: f.large, Ready: f.inService,
-		Network: f.network, Verdicts: f.verdicts, Overrides: f.overrides.digest, Notes: f.notes.digest(),
-		Key: f.key, Next: f.next, Wall: now.UnixMilli(), Zones: f.zones,
+		Name:        f.name,
+		Incarnation: f.incarnation,
+		Counter:     f.counter,
+		Number:      f.sheet.Number,
+		Leaving:     f.leaving,
+		Large:       f.large,
+		Ready:       f.inService,
+		Network:     f.network,
+		Verdicts:    f.verdicts,
+		Overrides:   f.overrides.digest,
+		Notes:       f.notes.digest(),
+		Key:         f.key,
+		Next:        f.next,
+		Wall:        now.UnixMilli(),
+		Zones:       f.zones,
 	}
 }
 
@@ -110,6 +128,7 @@ func (f *facts) currentBeat(now time.Time) beat {
 func (f *facts) receiveBeat(b *beat, age time.Duration, now time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	p, ok := f.peers[b.Name]
 	if !ok {
 		if b.Name != f.name && age == 0 && !b.Leaving {
@@ -117,6 +136,7 @@ func (f *facts) receiveBeat(b *beat, age time.Duration, now time.Time) bool {
 		}
 		return false
 	}
+
 	at := now.Add(-age)
 	if !p.accepts(b, now, silence*f.heartbeat) {
 		return false
@@ -124,6 +144,7 @@ func (f *facts) receiveBeat(b *beat, age time.Duration, now time.Time) bool {
 	if !p.gone.IsZero() && age == 0 && !b.Leaving {
 		f.strangerHeard = now
 	}
+
 	changed := now.Sub(p.confirmed) > 2*f.heartbeat || !p.beat.Zones.equal(&b.Zones)
 	p.storeBeat(b, at)
 	p.clock.add(b.Incarnation, time.UnixMilli(b.Wall).Add(age).Sub(f.steady.at(now)), now, 8*f.heartbeat)
@@ -169,10 +190,12 @@ func (f *facts) sheets(now time.Time) []steering.Heard {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.checkClock(now)
+
 	list := []steering.Heard{{Sheet: f.sheet, Losses: f.losses}}
 	for _, p := range f.sorted() {
 		if p.sheet != nil && !p.confirmed.IsZero() {
-			list = append(list, steering.Heard{Sheet: p.sheet, Age: now.Sub(p.confirmed), Losses: p.lossesOf(now, f.heartbeat)})
+			losses := p.lossesOf(now, f.heartbeat)
+			list = append(list, steering.Heard{Sheet: p.sheet, Age: now.Sub(p.confirmed), Losses: losses})
 		}
 	}
 	return list

@@ -14,9 +14,10 @@ type gate struct {
 	encrypted bool           // gossip is encrypted
 	refused   *refusals
 
-	seed          maphash.Seed
-	mu            sync.Mutex
-	recentPackets [2]map[uint64]struct{} // hashes of recent packets, in two sets; when the first set is full, it replaces the second
+	seed maphash.Seed
+	mu   sync.Mutex
+	// recentPackets has the hashes of recent packets in two sets. When the first set is full, it replaces the second.
+	recentPackets [2]map[uint64]struct{}
 }
 
 // minRemembered is the minimum number of recent packets that the gate remembers.
@@ -33,8 +34,8 @@ const (
 	minEncrypted = 1 + 12 + 16
 )
 
-// encryptionVersion is the version of memberlist's encryption that nodes use. Packets of the older version 0 are refused, because
-// memberlist panics if their padding is malformed.
+// encryptionVersion is the version of memberlist's encryption that nodes use. Packets of the older version 0 are
+// refused, because memberlist panics if their padding is malformed.
 const encryptionVersion = 1
 
 // admits decides whether a packet is accepted.
@@ -70,11 +71,13 @@ func (g *gate) isNew(packet []byte) bool {
 	hash := maphash.Bytes(g.seed, packet)
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	for _, seen := range g.recentPackets {
 		if _, ok := seen[hash]; ok {
 			return false
 		}
 	}
+
 	if len(g.recentPackets[0]) >= minRemembered {
 		clear(g.recentPackets[1])
 		g.recentPackets[0], g.recentPackets[1] = g.recentPackets[1], g.recentPackets[0]
@@ -85,7 +88,9 @@ func (g *gate) isNew(packet []byte) bool {
 
 // Refusals counts refused packets and streams by cause.
 type Refusals struct {
-	Key       uint64 // packets encrypted with another key, or sent by a node that uses encryption while this one does not, or the reverse
+	// Key counts packets that are encrypted with another key. It also counts packets from a node that uses encryption
+	// while this node does not, or the reverse.
+	Key       uint64
 	Allow     uint64 // from an address that is not allowed
 	Malformed uint64 // not readable
 	Crowd     uint64 // streams that exceeded a limit on their number or size
@@ -111,5 +116,10 @@ type refusals [refusalKinds]atomic.Uint64
 func (r *refusals) add(why refusal) { r[why].Add(1) }
 
 func (r *refusals) read() Refusals {
-	return Refusals{Key: r[refusedKey].Load(), Allow: r[refusedAllow].Load(), Malformed: r[refusedMalformed].Load(), Crowd: r[refusedCrowd].Load()}
+	return Refusals{
+		Key:       r[refusedKey].Load(),
+		Allow:     r[refusedAllow].Load(),
+		Malformed: r[refusedMalformed].Load(),
+		Crowd:     r[refusedCrowd].Load(),
+	}
 }

@@ -11,8 +11,8 @@ import (
 	"leeward/steering"
 )
 
-// Handover is the state with which another process can continue as this node, so that other nodes notice nothing. Everything except the
-// sockets can be encoded as JSON.
+// Handover is the state with which another process can continue as this node, so that other nodes notice nothing.
+// Everything except the sockets can be encoded as JSON.
 type Handover struct {
 	Sockets Sockets          `json:"-"` // empty without gossip; the receiver owns them
 	State   []byte           `json:"state"`
@@ -32,18 +32,20 @@ type suspendResult struct {
 // errSuspended ends a session so that another process can continue it.
 var errSuspended = errors.New("gossip was handed over")
 
-// Suspend stops gossip without telling the other nodes, and returns the state with which another process can continue. Data that
-// arrives in the meantime waits in the sockets. This node sends and receives nothing until Resume is called.
+// Suspend stops gossip without telling the other nodes, and returns the state with which another process can continue.
+// Data that arrives in the meantime waits in the sockets. This node sends and receives nothing until Resume is called.
 func (n *Node) Suspend(ctx context.Context) (Handover, error) {
 	if n.options.isStandalone() {
 		return n.exportHandover(), nil
 	}
+
 	request := suspendRequest{make(chan suspendResult, 1)}
 	select {
 	case n.suspend <- request:
 	case <-ctx.Done():
 		return Handover{}, ctx.Err()
 	}
+
 	select {
 	case s := <-request.result:
 		return s.handover, s.err
@@ -67,6 +69,7 @@ func (n *Node) exportHandover() Handover {
 		State:    putSnapshot(header(kindSnapshot), n.facts.ownSnapshot(n.now())),
 		Bulletin: n.bulletins.export(),
 	}
+
 	living, _ := n.facts.livingAndLost(n.now())
 	for _, m := range living {
 		h.Peers = append(h.Peers, m.addr)
@@ -84,6 +87,7 @@ func (n *Node) endSession(t transport, end func()) suspendResult {
 		give.close()
 		return suspendResult{err: fmt.Errorf("handing over gossip: %w", err)}
 	}
+
 	end()
 	n.options.Sockets = keep
 	h := n.exportHandover()
@@ -103,21 +107,29 @@ func (n *Node) awaitResume(ctx context.Context) bool {
 	}
 }
 
-// ownSnapshot returns this node's heartbeat and sheet, and all overrides and notes, because other nodes may lack some of them.
+// ownSnapshot returns this node's heartbeat and sheet, and all overrides and notes, because other nodes may lack some
+// of them.
 func (f *facts) ownSnapshot(now time.Time) *snapshot {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.overrides.forget(f.clusterTime(now))
 	f.forgetNotes(now)
-	return &snapshot{Beats: []agedBeat{{Beat: f.currentBeat(now)}}, Sheets: []*steering.Sheet{f.sheet}, Overrides: f.overrides.list, Notes: f.notes.sortedNotes()}
+	return &snapshot{
+		Beats:     []agedBeat{{Beat: f.currentBeat(now)}},
+		Sheets:    []*steering.Sheet{f.sheet},
+		Overrides: f.overrides.list,
+		Notes:     f.notes.sortedNotes(),
+	}
 }
 
-// resume restores the state of the previous process of this node: incarnation, sheet, overrides and notes. It returns an error if the
-// state comes from another node or another version of the program. Then this node starts without it.
+// resume restores the state of the previous process of this node: incarnation, sheet, overrides and notes. It returns
+// an error if the state comes from another node or has another format. The node then starts without that state.
 func (f *facts) resume(msg []byte, now time.Time) error {
 	if msg == nil {
 		return nil
 	}
+
 	k, r, err := splitHeader(msg)
 	if err != nil {
 		return err
@@ -125,6 +137,7 @@ func (f *facts) resume(msg []byte, now time.Time) error {
 	if k != kindSnapshot {
 		return errBounds
 	}
+
 	s := r.snapshot()
 	if err := r.end(); err != nil {
 		return err
@@ -132,6 +145,7 @@ func (f *facts) resume(msg []byte, now time.Time) error {
 	if len(s.Beats) != 1 || len(s.Sheets) != 1 || s.Beats[0].Beat.Name != f.name {
 		return errors.New("it belongs to another node")
 	}
+
 	beat, sheet := &s.Beats[0].Beat, s.Sheets[0]
 	f.incarnation, f.counter, f.inService = beat.Incarnation, beat.Counter, beat.Ready
 	f.sheet = sheet
@@ -146,6 +160,7 @@ func (f *facts) skipNumbers() {
 	const far = 1 << 20
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.counter += far
 	next := *f.sheet
 	next.Number += far

@@ -46,6 +46,7 @@ func putBeat(b []byte, v *beat) []byte {
 	b = binary.BigEndian.AppendUint64(b, v.Incarnation)
 	b = binary.AppendUvarint(b, v.Counter)
 	b = binary.AppendUvarint(b, v.Number)
+
 	var flags byte
 	if v.Leaving {
 		flags |= flagLeaving
@@ -57,6 +58,7 @@ func putBeat(b []byte, v *beat) []byte {
 		flags |= flagReady
 	}
 	b = append(b, flags)
+
 	b = append(b, v.Network[:]...)
 	b = append(b, v.Verdicts[:]...)
 	b = append(b, v.Overrides[:]...)
@@ -72,11 +74,13 @@ func (r *reader) beat() (v beat) {
 	v.Incarnation = r.uint64()
 	v.Counter = r.uvarint()
 	v.Number = r.uvarint()
+
 	flags := r.octet()
 	if flags&^(flagLeaving|flagLarge|flagReady) != 0 {
 		r.fail(errBounds)
 	}
 	v.Leaving, v.Large, v.Ready = flags&flagLeaving != 0, flags&flagLarge != 0, flags&flagReady != 0
+
 	v.Network, v.Verdicts, v.Overrides, v.Notes = r.digest(), r.digest(), r.digest(), r.digest()
 	v.Key, v.Next = r.fingerprint(), r.fingerprint()
 	v.Wall = r.varint()
@@ -88,6 +92,7 @@ func (r *reader) beat() (v beat) {
 func (n *Node) maintain(ctx context.Context, m *memberlist.Memberlist) {
 	tick := time.NewTicker(n.options.Heartbeat / ticks)
 	defer tick.Stop()
+
 	joined := n.now() // when this node last looked for members that it may have missed
 	for i := 0; ; i++ {
 		now := n.now()
@@ -95,6 +100,7 @@ func (n *Node) maintain(ctx context.Context, m *memberlist.Memberlist) {
 			n.logger.Warn("this node was paused for more than a second: it was stopped, suspended or swapped out")
 			util.Signal(n.rejoin)
 		}
+
 		if i%ticks == 0 {
 			n.beatIfReady()
 			n.facts.removeGone(now)
@@ -102,6 +108,7 @@ func (n *Node) maintain(ctx context.Context, m *memberlist.Memberlist) {
 		if i%ticks == 0 || n.facts.size() == 1 {
 			n.callLost(m, now)
 		}
+
 		for _, q := range n.facts.dueRequests(now) {
 			// If a request is lost, dueRequests returns it again later.
 			m.SendBestEffort(recipient(q.name, q.to), q.msg)
@@ -110,8 +117,10 @@ func (n *Node) maintain(ctx context.Context, m *memberlist.Memberlist) {
 			joined = now
 			util.Signal(n.rejoin)
 		}
+
 		n.rotateKey(now)
 		n.logStateChanges(now)
+
 		select {
 		case <-ctx.Done():
 			return
@@ -120,8 +129,8 @@ func (n *Node) maintain(ctx context.Context, m *memberlist.Memberlist) {
 	}
 }
 
-// callLost sends a heartbeat to one of the lost members. If it arrives, that member joins this node at once. So the nodes meet
-// within a moment after a cut, and need not wait for the next round of joins.
+// callLost sends a heartbeat to a random lost member. If the heartbeat arrives, that member joins this node at once. So
+// the nodes find each other right after a network partition ends, and need not wait for the next round of joins.
 func (n *Node) callLost(m *memberlist.Memberlist, now time.Time) {
 	if _, lost := n.facts.livingAndLost(now); len(lost) > 0 {
 		b, to := n.facts.nextBeat(false, now), lost[rand.IntN(len(lost))]
@@ -135,13 +144,15 @@ func (n *Node) beat(leaving bool) {
 	msg := putBeat(header(kindBeat), &b)
 	n.enqueue(n.beatQueue, "beat "+b.Name, msg)
 	n.announceNext(&n.newBeat, msg)
+
 	if msg := n.facts.lossesMessage(); msg != nil {
 		n.enqueue(n.beatQueue, "losses "+b.Name, msg)
 		n.announceNext(&n.newLosses, msg)
 	}
 }
 
-// beatIfReady sends a heartbeat if this node has joined. Before it joins, this node cannot know whether its name is already in use.
+// beatIfReady sends a heartbeat if this node has joined. Before it joins, this node cannot know whether its name is
+// already in use.
 func (n *Node) beatIfReady() {
 	if n.isReady() {
 		n.beat(false)
@@ -190,6 +201,7 @@ func (r *reader) zones() (v ZoneState) {
 	} else {
 		r.fail(errBounds)
 	}
+
 	for range r.count(maxLags, minLag) {
 		v.Lags = append(v.Lags, Lag{Zone: r.text(maxZoneName), Serial: r.uint32(), Newest: r.uint32()})
 	}

@@ -23,7 +23,8 @@ type NameError struct {
 }
 
 func (e *NameError) Error() string {
-	return fmt.Sprintf("a node named %s is already running at %s: node.name must be unique in the cluster", e.Name, e.Addr)
+	return fmt.Sprintf("a node named %s is already running at %s: node.name must be unique in the cluster",
+		e.Name, e.Addr)
 }
 
 // KeyError is the error of Run if all peers that answered at the start use another gossip key.
@@ -32,11 +33,12 @@ type KeyError struct {
 }
 
 func (e *KeyError) Error() string {
-	return fmt.Sprintf("%s cannot decrypt our messages: the gossip keys differ (cluster.key_file)", strings.Join(e.Peers, ", "))
+	return fmt.Sprintf("%s cannot decrypt our messages: the gossip keys differ (cluster.key_file)",
+		strings.Join(e.Peers, ", "))
 }
 
-// joiner joins all peers at the start, and later regularly joins peers that are not members. Otherwise a network partition would last
-// forever, because memberlist forgets dead nodes.
+// joiner joins all peers at the start, and later regularly joins peers that are not members. Otherwise a network
+// partition would last forever, because memberlist forgets dead nodes.
 type joiner struct {
 	*Node
 	list             *memberlist.Memberlist
@@ -54,10 +56,14 @@ type joinResult struct {
 
 // run joins peers until the context ends or a fatal error occurs.
 func (j *joiner) run(ctx context.Context, all *sync.WaitGroup) error {
-	j.loggedFailures, j.loggedConflicts, j.loggedUnresolved = map[netip.AddrPort]string{}, map[nameConflict]bool{}, map[string]bool{}
+	j.loggedFailures = map[netip.AddrPort]string{}
+	j.loggedConflicts = map[nameConflict]bool{}
+	j.loggedUnresolved = map[string]bool{}
+
 	if err := j.joinAtStart(ctx, all); err != nil {
 		return err
 	}
+
 	for tries := 0; ; tries++ {
 		timer := time.NewTimer(j.pause(tries))
 		var err error
@@ -72,6 +78,7 @@ func (j *joiner) run(ctx context.Context, all *sync.WaitGroup) error {
 		case <-j.rejoin:
 			err = j.joinRound(ctx, all, j.missingAndOneMember(ctx))
 		}
+
 		timer.Stop()
 		if err != nil || ctx.Err() != nil {
 			return err
@@ -113,6 +120,7 @@ func (j *joiner) joinAtStart(ctx context.Context, all *sync.WaitGroup) error {
 			refused, joined, err = j.joinOnce(ctx, all)
 		}
 	}
+
 	switch {
 	case err != nil || ctx.Err() != nil || joined:
 		return err
@@ -123,8 +131,8 @@ func (j *joiner) joinAtStart(ctx context.Context, all *sync.WaitGroup) error {
 	return nil
 }
 
-// joinOnce tries to join all peers. It returns the peers that refused this node's key, and whether it joined any peer. After the first
-// success it marks this node as ready.
+// joinOnce tries to join all peers. It returns the peers that refused this node's key, and whether it joined any peer.
+// After the first success it marks this node as ready.
 func (j *joiner) joinOnce(ctx context.Context, all *sync.WaitGroup) (refused []string, joined bool, err error) {
 	for a := range j.joinPeers(ctx, all, j.withPrevious(j.missingPeers(ctx))) {
 		switch {
@@ -168,6 +176,7 @@ func (j *joiner) joinPeers(ctx context.Context, all *sync.WaitGroup, peers []joi
 			}
 		})
 	}
+
 	all.Go(func() {
 		joining.Wait()
 		close(results)
@@ -175,7 +184,8 @@ func (j *joiner) joinPeers(ctx context.Context, all *sync.WaitGroup, peers []joi
 	return results
 }
 
-// logFailure logs why this node cannot join a peer. It does not repeat the same reason until the reason changes or a join succeeds.
+// logFailure logs why this node cannot join a peer. It does not repeat the same reason until the reason changes or a
+// join succeeds.
 func (j *joiner) logFailure(a joinResult) {
 	why := "peer does not answer"
 	switch {
@@ -188,12 +198,14 @@ func (j *joiner) logFailure(a joinResult) {
 	case isKeyMismatch(a.err.Error()):
 		why = "peer cannot decrypt our messages: the gossip keys differ (cluster.key_file)"
 	}
+
 	if j.loggedFailures[a.peer.addr] == why {
 		return
 	}
 	if len(j.loggedFailures) >= maxPeers {
 		clear(j.loggedFailures)
 	}
+
 	j.loggedFailures[a.peer.addr] = why
 	j.logger.Warn(why, "peer", a.peer.addr, "again_every", j.options.Rejoin, "error", errors.Unwrap(a.err))
 }
@@ -206,12 +218,14 @@ func (j *joiner) missingPeers(ctx context.Context) []joinTarget {
 	_, lost := j.facts.livingAndLost(j.now())
 	rand.Shuffle(len(lost), func(a, b int) { lost[a], lost[b] = lost[b], lost[a] })
 	peers := lost[:min(len(lost), lostAtOnce)]
+
 	for _, addr := range j.resolve(ctx) {
 		// While nameTaken is set, the members do not accept this node yet. So it joins them again.
 		if j.nameTaken || !j.facts.isMemberAddr(addr) {
 			peers = append(peers, joinTarget{addr: addr})
 		}
 	}
+
 	seen := map[netip.AddrPort]bool{}
 	return slices.DeleteFunc(peers, func(p joinTarget) bool {
 		again := seen[p.addr]
@@ -220,7 +234,7 @@ func (j *joiner) missingPeers(ctx context.Context) []joinTarget {
 	})
 }
 
-// withPrevious adds the members from before a handover, because they may not be configured as peers.
+// withPrevious adds the members that this node knew before a handover, because cluster.join may not list them.
 func (j *joiner) withPrevious(peers []joinTarget) []joinTarget {
 	for _, addr := range j.previousPeers[:min(len(j.previousPeers), lostAtOnce)] {
 		if t := (joinTarget{addr: addr}); !slices.Contains(peers, t) && !j.isSelf(addr) {
@@ -230,8 +244,8 @@ func (j *joiner) withPrevious(peers []joinTarget) []joinTarget {
 	return peers
 }
 
-// missingAndOneMember returns the peers that are not members, and one living member. That member may know others that this node has
-// missed.
+// missingAndOneMember returns the peers that are not members, and one living member. That member may know others that
+// this node has missed.
 func (j *joiner) missingAndOneMember(ctx context.Context) []joinTarget {
 	peers := j.missingPeers(ctx)
 	if living, _ := j.facts.livingAndLost(j.now()); len(living) > 0 {
@@ -254,7 +268,8 @@ func (t joinTarget) String() string {
 	return t.name + "/" + t.addr.String()
 }
 
-// livingAndLost returns the living members, and the members that were lost without a farewell.
+// livingAndLost returns the living members and the lost ones. A lost member has disappeared without saying that it
+// leaves.
 func (f *facts) livingAndLost(now time.Time) (living, lost []joinTarget) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -30,10 +30,12 @@ func NewKey() string {
 func ParseKey(text string) ([]byte, error) {
 	key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text))
 	if err != nil {
-		return nil, errors.New("not base64 (make a key with: leeward keys new > FILE)") // the decoder's error would show a part of the key
+		// The decoder's error would show a part of the key.
+		return nil, errors.New("not base64 (make a key with: leeward keys new > FILE)")
 	}
 	if len(key) != keySize {
-		return nil, fmt.Errorf("the key has %d octets instead of %d (make a key with: leeward keys new > FILE)", len(key), keySize)
+		return nil, fmt.Errorf("the key has %d octets instead of %d (make a key with: leeward keys new > FILE)",
+			len(key), keySize)
 	}
 	return key, nil
 }
@@ -41,7 +43,8 @@ func ParseKey(text string) ([]byte, error) {
 // checkKey checks the length of a key.
 func checkKey(key []byte) error {
 	if len(key) != keySize {
-		return fmt.Errorf("cluster.key_file: a gossip key must have %d octets, not %d (make one with: leeward keys new)", keySize, len(key))
+		return fmt.Errorf("cluster.key_file: a gossip key must have %d octets, not %d "+
+			"(make one with: leeward keys new)", keySize, len(key))
 	}
 	return nil
 }
@@ -73,8 +76,8 @@ func (r *reader) fingerprint() (f Fingerprint) {
 
 // keyring contains the gossip keys of a node. The node encrypts with one key, and can decrypt with all.
 //
-// To change keys without a gap, every node gets the next key before any node encrypts with it, and keeps the old key while any node
-// still uses it.
+// To change keys without a gap, every node gets the next key before any node encrypts with it, and keeps the old key
+// while any node still uses it.
 type keyring struct {
 	facts      *facts
 	mu         sync.Mutex
@@ -88,6 +91,7 @@ func newKeyring(f *facts, keys [][]byte, next []byte) *keyring {
 	if len(keys) == 0 {
 		return r
 	}
+
 	r.memberlist, _ = memberlist.NewKeyring(keys, keys[0]) // fails only for keys of a wrong size
 	if len(next) > 0 {
 		r.next = slices.Clone(next)
@@ -102,8 +106,8 @@ func (r *keyring) updateBeat() {
 	r.facts.setKeys(FingerprintOf(r.memberlist.GetPrimaryKey()), FingerprintOf(r.next))
 }
 
-// set replaces all keys by current and next. If this node already encrypts with next, it continues to do so. Otherwise it encrypts with
-// current.
+// set replaces all keys by current and next. If this node already encrypts with next, it continues to do so. Otherwise
+// it encrypts with current.
 func (r *keyring) set(current, next []byte) error {
 	if err := checkKey(current); err != nil {
 		return err
@@ -113,21 +117,26 @@ func (r *keyring) set(current, next []byte) error {
 			return err
 		}
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.memberlist == nil {
 		return errors.New("cluster.key_file: this node was started without a gossip key; restart it to use one")
 	}
+
 	current, next = slices.Clone(current), slices.Clone(next)
 	wanted := func(key []byte) bool { return bytes.Equal(key, current) || next != nil && bytes.Equal(key, next) }
 	if !wanted(r.memberlist.GetPrimaryKey()) {
 		r.memberlist.AddKey(current)
 		r.memberlist.UseKey(current)
 	}
+
 	// Remove from the end: removing from the middle would move keys that memberlist's readers are using.
-	for keys := r.memberlist.GetKeys(); slices.ContainsFunc(keys, func(key []byte) bool { return !wanted(key) }); keys = r.memberlist.GetKeys() {
+	unwanted := func(key []byte) bool { return !wanted(key) }
+	for keys := r.memberlist.GetKeys(); slices.ContainsFunc(keys, unwanted); keys = r.memberlist.GetKeys() {
 		r.memberlist.RemoveKey(keys[len(keys)-1])
 	}
+
 	r.memberlist.AddKey(current)
 	if r.next = next; next != nil {
 		r.memberlist.AddKey(next)
@@ -136,10 +145,12 @@ func (r *keyring) set(current, next []byte) error {
 	return nil
 }
 
-// useNext starts to encrypt with the next key. It returns false if there is no next key, or if this node already uses it.
+// useNext starts to encrypt with the next key. It returns false if there is no next key, or if this node already uses
+// it.
 func (r *keyring) useNext() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.next == nil || bytes.Equal(r.memberlist.GetPrimaryKey(), r.next) {
 		return false
 	}
@@ -148,8 +159,8 @@ func (r *keyring) useNext() bool {
 	return true
 }
 
-// Derive returns a secret of 32 octets for each gossip key of this node, beginning with the key in use. All nodes with the same key get
-// the same secret for a purpose. Without a key, Derive returns none.
+// Derive returns a secret of 32 octets for each gossip key of this node, beginning with the key in use. All nodes with
+// the same key get the same secret for a purpose. Without a key, Derive returns none.
 //
 // A secret reveals nothing about the key or about secrets for other purposes (HKDF, RFC 5869).
 func (n *Node) Derive(purpose string) (secrets [][]byte) {

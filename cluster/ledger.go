@@ -13,10 +13,12 @@ import (
 	"leeward/steering"
 )
 
-// Ledger is a set of entries without a limit, of which each node keeps a copy. This package does not interpret the
-// entries. A node numbers the changes of its copy, whatever their origin, and other nodes ask it for the changes after
-// the last number that they have. So the traffic is proportional to the changes. A node that restarts and differs from
-// its peers reads their whole copies once.
+// Ledger is a set of any number of entries, of which each node keeps a copy. This package does not interpret the
+// entries.
+//
+// Each node numbers the changes of its own copy, wherever they came from. Other nodes request the changes after the
+// last number that they have read, so the traffic is proportional to the changes. If a node restarts and differs from
+// its peers, it reads their whole copies once.
 type Ledger interface {
 	// Head returns the number of the last change, and a digest that is the same on nodes with the same entries.
 	Head() (last uint64, digest steering.Digest)
@@ -27,7 +29,7 @@ type Ledger interface {
 	Receive(entries []byte) error
 }
 
-// Earlier reports whether a release is 0.1 or 0.2. These can neither steer by address nor keep the ledger.
+// Earlier reports whether a release is 0.1 or 0.2. These releases can neither steer by address nor keep the ledger.
 func Earlier(version string) bool { return !keepsLedger(version) }
 
 // keepsLedger reports whether a release has the ledger.
@@ -35,7 +37,7 @@ func keepsLedger(version string) bool {
 	return !strings.HasPrefix(version, "0.1.") && !strings.HasPrefix(version, "0.2.")
 }
 
-// ledgerSync knows how much of the ledgers of other nodes this node has read.
+// ledgerSync tracks how far this node has read the ledger of each other node.
 type ledgerSync struct {
 	Ledger
 	name     string
@@ -45,21 +47,27 @@ type ledgerSync struct {
 
 	mu      sync.Mutex
 	cursors map[string]*cursor // by living member
-	waiting *cursor            // of the member that was asked last, until it replies
+	waiting *cursor            // cursor of the member that was asked last
 }
 
 // cursor is the position of this node in the changes of a member.
 type cursor struct {
 	head  ledgerHead // the newest that the member has sent; zero: none yet
 	read  uint64     // this node has all changes up to this number
-	asked time.Time  // when a request was sent that is not answered yet; zero: there is none
+	asked time.Time  // when the unanswered request was sent; zero: there is none
 }
 
 func (c *cursor) isBehind() bool { return c.head.Name == "" || c.read < c.head.Last }
 
 func newLedgerSync(name string, l Ledger) *ledgerSync {
-	return &ledgerSync{Ledger: l, name: name, epoch: rand.Uint64(), requests: make(chan ledgerRequest, 64),
-		replied: make(chan struct{}, 1), cursors: map[string]*cursor{}}
+	return &ledgerSync{
+		Ledger:   l,
+		name:     name,
+		epoch:    rand.Uint64(),
+		requests: make(chan ledgerRequest, 64),
+		replied:  make(chan struct{}, 1),
+		cursors:  map[string]*cursor{},
+	}
 }
 
 func (s *ledgerSync) head() ledgerHead {
@@ -67,7 +75,8 @@ func (s *ledgerSync) head() ledgerHead {
 	return ledgerHead{s.name, s.epoch, last, digest}
 }
 
-// hear notes the head of a member, and returns its cursor, or nil if it is no living member. The caller has the lock.
+// hear records the head of a member's ledger, and returns the cursor for that member. It returns nil if the sender is
+// not a living member. The caller has the lock.
 func (s *ledgerSync) hear(h ledgerHead) *cursor {
 	c := s.cursors[h.Name]
 	if c == nil {
@@ -87,6 +96,7 @@ func (s *ledgerSync) receive(k kind, r *reader) error {
 	if s.Ledger == nil {
 		return nil
 	}
+
 	switch k {
 	case kindLedgerHead:
 		h := r.ledgerHead()
@@ -119,6 +129,7 @@ func (s *ledgerSync) receive(k kind, r *reader) error {
 func (s *ledgerSync) take(reply *ledgerReply) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	c := s.hear(reply.From)
 	if c == nil {
 		return nil
@@ -150,12 +161,15 @@ func (s *ledgerSync) answer(request *ledgerRequest) []byte {
 	return putLedgerReply(header(kindLedgerReply), &reply)
 }
 
-// nextRequest returns the request to send now, if any. Only one is open at a time, because the reply of one member
-// usually makes those of the others needless. The member that replied last comes first, for the same reason. A member
-// that does not reply has to wait until all others had their turn.
+// nextRequest returns the request to send now, or nil.
+//
+// Only one request is open at a time, because one member's reply usually has the changes of all others too. For the
+// same reason, nextRequest prefers the member that replied last. If a member does not reply, it is asked again only
+// after all others.
 func (s *ledgerSync) nextRequest(peers []peer, now time.Time, patience time.Duration) *addressedRequest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	own, cursors := s.head(), make(map[string]*cursor, len(peers))
 	var next *cursor
 	var to *peer
@@ -183,8 +197,8 @@ func (s *ledgerSync) nextRequest(peers []peer, now time.Time, patience time.Dura
 	return &request
 }
 
-// ledgerPeers returns the living members that know the ledger and bulletins. Others would count their messages as
-// faults.
+// ledgerPeers returns the living members whose release knows the ledger and bulletins. Older releases would count such
+// messages as unreadable.
 func (f *facts) ledgerPeers() (list []peer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -196,12 +210,13 @@ func (f *facts) ledgerPeers() (list []peer) {
 	return list
 }
 
-// syncLedger tells other nodes of the changes of the ledger, and asks for theirs.
+// syncLedger tells other nodes when this node's ledger has changed, and requests the changes of their ledgers.
 func (n *Node) syncLedger(ctx context.Context, m *memberlist.Memberlist) {
 	tick := time.NewTicker(n.options.Heartbeat / ticks)
 	defer tick.Stop()
 	var told ledgerHead
 	var toldAt time.Time
+
 	for {
 		now, own, peers := n.now(), n.ledger.head(), n.facts.ledgerPeers()
 		if own.Last > 0 && (own != told || now.Sub(toldAt) >= n.options.Heartbeat) {
@@ -223,8 +238,8 @@ func (n *Node) syncLedger(ctx context.Context, m *memberlist.Memberlist) {
 	}
 }
 
-// LedgerBehind counts the living members whose ledger has changes that this node has not read yet, and those that have
-// not told whether it has any.
+// LedgerBehind returns two numbers of living members: unread have changes in their ledger that this node has not read
+// yet, and unheard have not reported the state of their ledger.
 func (n *Node) LedgerBehind() (unread, unheard int) {
 	if n.options.Ledger == nil {
 		return 0, 0

@@ -14,13 +14,13 @@ type ledgerHead struct {
 	Digest steering.Digest
 }
 
-// ledgerRequest asks a node for the changes after a number of one of its epochs.
+// ledgerRequest asks a node for the changes that follow number After in the given epoch.
 type ledgerRequest struct {
 	From         ledgerHead
 	Epoch, After uint64
 }
 
-// ledgerReply has the changes after one number and up to another.
+// ledgerReply contains the changes with the numbers from After+1 to UpTo.
 type ledgerReply struct {
 	From        ledgerHead
 	After, UpTo uint64

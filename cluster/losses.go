@@ -9,8 +9,8 @@ import (
 	"leeward/steering"
 )
 
-// losses is a message that a node sends with its heartbeats. It reports the connections that the node lost recently, and whether the
-// node is out of service, which the heartbeats of release 0.1 have no room for.
+// losses is a message that a node sends with its heartbeats. It reports the connections that the node lost recently. It
+// also says whether the node is out of service, because the heartbeat format of release 0.1 has no field for that.
 type losses struct {
 	Name        string
 	Incarnation uint64
@@ -27,8 +27,9 @@ const (
 	minLoss   = 8 + 4 + 1
 )
 
-// bordersMarker is the target of an empty first entry in the list of losses. It says that the sender looks for loss at
-// the borders of upstreams. Release 0.2 refuses messages with more fields, but ignores targets that it does not know.
+// bordersMarker is the target of an empty first entry in the list of losses. This entry says that the sender looks for
+// loss at the borders of upstreams. A new field cannot say so: release 0.2 refuses messages with more fields, but it
+// ignores unknown targets.
 const bordersMarker steering.TargetID = 0
 
 func putLosses(b []byte, v *losses) []byte {
@@ -37,6 +38,7 @@ func putLosses(b []byte, v *losses) []byte {
 	b = binary.AppendUvarint(b, v.Counter)
 	b = putBool(b, v.Out)
 	b = putBool(b, v.Delayed)
+
 	b = binary.AppendUvarint(b, uint64(len(v.Losses.Lossy)))
 	for _, id := range v.Losses.Lossy {
 		b = binary.BigEndian.AppendUint64(b, uint64(id))
@@ -66,13 +68,15 @@ func (r *reader) losses() (v losses) {
 
 	v.Losses.IgnoresBorders = true
 	for i := range r.count(maxLosses, minLoss) {
-		l := steering.Loss{Target: steering.TargetID(r.uint64()), Recent: r.tries(), Minute: r.tries(), Again: r.octet()}
+		l := steering.Loss{Target: steering.TargetID(r.uint64())}
+		l.Recent, l.Minute, l.Again = r.tries(), r.tries(), r.octet()
 		if i == 0 && l == (steering.Loss{Target: bordersMarker}) {
 			v.Losses.IgnoresBorders = false
 			continue
 		}
 		v.Losses.Targets = append(v.Losses.Targets, l)
 	}
+
 	if !slices.IsSorted(v.Losses.Lossy) || !slices.IsSortedFunc(v.Losses.Targets, byTarget) {
 		r.fail(errBounds)
 	}
@@ -89,8 +93,8 @@ func (r *reader) tries() steering.Tries {
 
 func byTarget(a, b steering.Loss) int { return cmp.Compare(a.Target, b.Target) }
 
-// SetLosses sets the losses that this node sends with its heartbeats. It keeps the 49 targets with the most failures. If the set of
-// lossy uplinks changes, this node sends the losses at once.
+// SetLosses sets the losses that this node sends with its heartbeats. It keeps the 49 targets with the most failures.
+// If the set of lossy uplinks changes, this node sends the losses at once.
 func (n *Node) SetLosses(l steering.Losses) {
 	if len(l.Targets) >= maxLosses {
 		l.Targets = slices.SortedFunc(slices.Values(l.Targets), func(a, b steering.Loss) int {
@@ -98,6 +102,7 @@ func (n *Node) SetLosses(l steering.Losses) {
 		})[:maxLosses-1]
 		slices.SortFunc(l.Targets, byTarget)
 	}
+
 	l.Lossy = l.Lossy[:min(len(l.Lossy), maxLossy)]
 	if n.facts.setLosses(l) {
 		n.beatIfReady()
@@ -135,13 +140,15 @@ func (f *facts) setOut(out bool) (changed bool) {
 	return changed
 }
 
-// noLossesEvery is the interval, in heartbeats, at which a node in service without losses says so.
+// noLossesEvery is how often a node sends the message about losses if it has nothing to report, in heartbeats.
 const noLossesEvery = 10
 
-// lossesMessage returns the message about losses to send with this node's newest heartbeat, or nil if nothing has changed.
+// lossesMessage returns the message about losses to send with this node's newest heartbeat, or nil if nothing has
+// changed.
 func (f *facts) lossesMessage() []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	empty := len(f.losses.Targets)+len(f.losses.Lossy) == 0 && !f.out && !f.delayed
 	if empty && f.sentNoLosses && f.counter%noLossesEvery != 0 {
 		return nil
@@ -154,10 +161,12 @@ func (f *facts) lossesMessage() []byte {
 func (f *facts) receiveLosses(v *losses, now time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	p, ok := f.peers[v.Name]
 	if !ok || v.Incarnation != p.incarnation {
 		return false
 	}
+
 	reported := p.currentLosses(now)
 	if reported.losses != nil && v.Counter <= reported.counter {
 		return false
@@ -165,6 +174,7 @@ func (f *facts) receiveLosses(v *losses, now time.Time) bool {
 	if reported.losses == nil || !slices.Equal(reported.losses.Lossy, v.Losses.Lossy) {
 		f.poke()
 	}
+
 	reported.losses, reported.counter, reported.out, reported.delayed = &v.Losses, v.Counter, v.Out, v.Delayed
 	return true
 }
@@ -186,12 +196,12 @@ func (p *peer) currentLosses(now time.Time) *peerLosses {
 	return &p.losses
 }
 
-// silentBeats is a number of heartbeats. If a member sends no message about losses during that time, it runs release 0.1, which never
-// sends one.
+// silentBeats is how long to wait for a member's first message about losses, in heartbeats. A member that sends none in
+// that time runs release 0.1, which does not have this message.
 const silentBeats = 2*noLossesEvery + 1
 
-// isOut reports whether a member is out of service. A member that has not said so, such as one of release 0.1, is out of service
-// unless it is ready.
+// isOut reports whether a member is out of service. If the member has sent no message about losses (release 0.1 never
+// does), it counts as out of service unless it is ready.
 func (p *peer) isOut(now time.Time) bool {
 	reported := p.currentLosses(now)
 	return !p.beat.Ready && (reported.losses == nil || reported.out)

@@ -11,21 +11,21 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Sizes in octets. packetSize is the largest UDP payload that an IPv6 path never fragments: the minimum MTU is 1280. overhead is what
-// memberlist adds to a message: a checksum, the header and length field of a compound message, the type octet, and encryption.
-// Memberlist's own limit does not include the checksum.
+// Sizes in octets. packetSize is the largest UDP payload that an IPv6 path never fragments: the minimum MTU is 1280.
+// overhead is what memberlist adds to a message: a checksum, the header and length field of a compound message, the
+// type octet, and encryption. Memberlist's own limit does not include the checksum.
 const (
 	packetSize = 1232
 	checksum   = 5
 	overhead   = checksum + 2 + 2 + 1 + 29
 )
 
-// delegate receives memberlist's callbacks. They only copy data and signal channels. They must not call memberlist, because it has
-// its lock during some of them.
+// delegate receives memberlist's callbacks. The callbacks only copy data and signal channels. They must not call
+// memberlist, because memberlist holds its lock during some of them.
 type delegate struct{ n *Node }
 
-// config returns memberlist's configuration. It is faster than the LAN defaults: a change reaches tens of nodes in 0.2 to 0.3 s, and a
-// killed node is declared dead after about 5 s.
+// config returns memberlist's configuration. It is faster than the LAN defaults: a change reaches tens of nodes in 0.2
+// to 0.3 s, and a killed node is declared dead after about 5 s.
 func (n *Node) config(t *multipath, self netip.AddrPort) *memberlist.Config {
 	d := delegate{n}
 	c := memberlist.DefaultLANConfig()
@@ -63,10 +63,17 @@ func ipNet(p netip.Prefix) net.IPNet {
 
 func (d delegate) NodeMeta(int) []byte {
 	f := d.n.facts
-	return putMeta(nil, &meta{Incarnation: f.incarnation, Colo: f.colo, Version: f.version, Addrs: d.n.ownAddrs(), DNS: d.n.options.DNS})
+	return putMeta(nil, &meta{
+		Incarnation: f.incarnation,
+		Colo:        f.colo,
+		Version:     f.version,
+		Addrs:       d.n.ownAddrs(),
+		DNS:         d.n.options.DNS,
+	})
 }
 
-// maxAddrs is the maximum number of addresses of a member. More would not fit into the 512 octets of metadata that memberlist allows.
+// maxAddrs is the maximum number of addresses of a member. More would not fit into the 512 octets of metadata that
+// memberlist allows.
 const maxAddrs = 4
 
 // meta is a member's metadata, which memberlist distributes.
@@ -75,7 +82,7 @@ type meta struct {
 	Colo        string
 	Version     string
 	Addrs       []netip.AddrPort // addresses for peers, including the one that memberlist uses
-	DNS         []netip.AddrPort // addresses at which the member answers queries; an unspecified address (0.0.0.0 or ::) means the addresses in Addrs
+	DNS         []netip.AddrPort // addresses at which the member answers queries; 0.0.0.0 or :: means Addrs
 	unreadable  bool             // the metadata could not be decoded: the member uses another format version
 }
 
@@ -102,9 +109,11 @@ func readMeta(b []byte) (v meta, err error) {
 	if f := r.octet(); r.err == nil && f != format {
 		return v, errFormat
 	}
+
 	v.Incarnation = r.uint64()
 	v.Colo, v.Version = r.text(maxName), r.text(maxVersion)
 	v.Addrs, v.DNS = r.addrPorts(), r.addrPorts()
+
 	for _, a := range v.Addrs {
 		if a.Addr().IsUnspecified() {
 			r.fail(errBounds)
@@ -125,6 +134,7 @@ func (r *reader) addrPort() netip.AddrPort {
 	if !ok || addr.Is4In6() || addr.IsMulticast() {
 		r.fail(errBounds)
 	}
+
 	var port uint16
 	if b := r.take(2); b != nil {
 		port = binary.BigEndian.Uint16(b)
@@ -143,14 +153,15 @@ func (v *meta) addressesOf(first netip.AddrPort) []netip.AddrPort {
 	return list
 }
 
-// dns returns the addresses at which a member answers queries. If it listens on an unspecified address (0.0.0.0 or ::), dns returns the
-// addresses at which peers reach the member.
+// dns returns the addresses at which a member answers queries. If it listens on an unspecified address (0.0.0.0 or ::),
+// dns returns the addresses at which peers reach the member.
 func (p *peer) dns() (list []netip.AddrPort) {
 	add := func(a netip.AddrPort) {
 		if !slices.Contains(list, a) {
 			list = append(list, a)
 		}
 	}
+
 	remote := len(p.addrs) > 0 && !p.addrs[0].Addr().IsLoopback() &&
 		slices.ContainsFunc(p.meta.DNS, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
 	for _, named := range p.meta.DNS {
@@ -161,6 +172,7 @@ func (p *peer) dns() (list []netip.AddrPort) {
 			add(named)
 			continue
 		}
+
 		for _, a := range p.addrs {
 			if a.Addr().Is4() == named.Addr().Is4() {
 				add(netip.AddrPortFrom(a.Addr(), named.Port()))
@@ -206,6 +218,7 @@ func (n *Node) memberAlive(node *memberlist.Node) {
 	if node.Name == n.options.Name {
 		return
 	}
+
 	m, err := readMeta(node.Meta)
 	if err != nil {
 		m = meta{unreadable: true}

@@ -11,7 +11,8 @@ import (
 
 // memberlistLogger returns a logger for memberlist that writes to the node's log.
 func (n *Node) memberlistLogger() *log.Logger {
-	return log.New(&logAdapter{logger: n.logger, now: n.now, refused: n.refused.add, last: map[string]time.Time{}}, "", 0)
+	adapter := &logAdapter{logger: n.logger, now: n.now, refused: n.refused.add, last: map[string]time.Time{}}
+	return log.New(adapter, "", 0)
 }
 
 // logAdapter converts memberlist's log lines, one per call, into structured messages.
@@ -42,6 +43,7 @@ func (t *logAdapter) Write(line []byte) (int, error) {
 			level, text = slog.LevelWarn, rest
 		}
 	}
+
 	text = strings.TrimPrefix(text, "[DEBUG] ")
 	text = strings.TrimPrefix(text, "[INFO] ")
 	text = strings.TrimPrefix(text, "memberlist: ")
@@ -50,13 +52,16 @@ func (t *logAdapter) Write(line []byte) (int, error) {
 	if len(prefix) > 40 {
 		prefix = prefix[:40]
 	}
+
 	switch {
 	case level == slog.LevelWarn && isDecodingError(text):
 		t.refused(refusalOf(text))
-		prefix, text = "unreadable", "received gossip that cannot be read, from a node with another key or another program: "+text
+		prefix = "unreadable"
+		text = "received gossip that cannot be read, from a node with another key or another program: " + text
 	case strings.HasPrefix(text, "Conflicting address"), strings.HasPrefix(text, "Refuting a "):
 		level = slog.LevelDebug
 	}
+
 	if level == slog.LevelWarn && !t.allow(prefix) {
 		level = slog.LevelDebug
 	}
@@ -74,7 +79,9 @@ func refusalOf(text string) refusal {
 
 // isDecodingError reports whether a line is about a packet or stream that could not be read.
 func isDecodingError(text string) bool {
-	for _, start := range []string{"Decrypt packet failed", "failed to receive", "Failed to decode", "msg type (", "Failed to receive"} {
+	for _, start := range []string{
+		"Decrypt packet failed", "failed to receive", "Failed to decode", "msg type (", "Failed to receive",
+	} {
 		if strings.HasPrefix(text, start) {
 			return true
 		}
@@ -87,6 +94,7 @@ func (t *logAdapter) allow(prefix string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.now()
+
 	if last, ok := t.last[prefix]; ok && now.Sub(last) < logEvery {
 		return false
 	}
@@ -97,14 +105,14 @@ func (t *logAdapter) allow(prefix string) bool {
 	return true
 }
 
-// peerDroppedKey reports whether a memberlist error means that the peer can no longer decrypt this node's messages, because it has
-// dropped the old key. This node can still read the peer's answer.
+// peerDroppedKey reports whether a memberlist error means that the peer can no longer decrypt this node's messages,
+// because it has dropped the old key. This node can still read the peer's answer.
 func peerDroppedKey(text string) bool {
 	return strings.Contains(text, "remote error: no installed keys could decrypt the message")
 }
 
-// isKeyMismatch reports whether the text of an error means that the nodes have no common key. Memberlist exports no types for its
-// errors.
+// isKeyMismatch reports whether the text of an error means that the nodes have no common key. Memberlist exports no
+// types for its errors.
 func isKeyMismatch(text string) bool {
 	for _, s := range []string{
 		"no installed keys could decrypt the message",

@@ -13,7 +13,7 @@ import (
 // State is the state of a member.
 type State string
 
-// The states of a member. Heartbeats show Suspect and Left, which memberlist does not report.
+// The states of a member. Memberlist does not report Suspect and Left, so this package derives them from heartbeats.
 const (
 	Alive   State = "alive"
 	Suspect State = "suspect" // no heartbeat for three intervals, but not declared dead
@@ -32,26 +32,29 @@ type Member struct {
 	NetworkDigest steering.Digest
 	VerdictDigest steering.Digest
 	Version       string
-	Ready         bool          // the member is in service and healthy
-	Withdrawn     bool          // the member is out of service: clients should not query it
-	Delayed       bool          // the member serves edits later than others
-	SheetNumber   uint64        // number of the member's newest sheet, from the member's heartbeat
-	SheetAge      time.Duration // time since a heartbeat confirmed that the sheet is up to date; HeartbeatAge if there is no sheet; 0 for this node
-	// Differs is how long the member's verdicts have differed from this node's verdicts. It is 0 while they agree, and while they
-	// cannot be compared because the member is gone or has another network configuration.
+	Ready         bool   // the member is in service and healthy
+	Withdrawn     bool   // the member is out of service: clients should not query it
+	Delayed       bool   // the member serves edits later than others
+	SheetNumber   uint64 // number of the member's newest sheet, from the member's heartbeat
+	// SheetAge is the time since a heartbeat confirmed that the sheet is up to date. It equals HeartbeatAge if there is
+	// no sheet, and is 0 for this node.
+	SheetAge time.Duration
+	// Differs is how long the member's verdicts have differed from this node's verdicts. It is 0 while they agree, and
+	// while they cannot be compared because the member is gone or has another network configuration.
 	Differs time.Duration
-	// ClockSkew estimates how far the member's clock is ahead of this node's clock. Each heartbeat yields a value that is too low by
-	// its delay, so the largest recent value counts. Without heartbeats it is 0.
+	// ClockSkew estimates how far the member's clock is ahead of this node's clock. The delay of a heartbeat makes the
+	// measured value too low, so the largest recent value counts. Without heartbeats it is 0.
 	ClockSkew time.Duration
 	DNS       []netip.AddrPort // addresses at which the member answers queries; empty for this node
 	Zones     ZoneState        // from its last heartbeat
-	// OtherNotes reports whether the member's last heartbeat had a different digest of notes than this node has now. After the nodes
-	// have exchanged notes, it remains true until the next heartbeat.
+	// OtherNotes reports whether the digest of notes in the member's last heartbeat differs from this node's digest.
+	// After the nodes have exchanged notes, it remains true until the next heartbeat.
 	OtherNotes bool
-	// TellsLosses is false for nodes of release 0.1, which do not send their losses. Rules that need losses apply only when all members
-	// send them.
+	// TellsLosses is false for nodes of release 0.1, which do not send their losses. Rules that need losses apply only
+	// when all members send them.
 	TellsLosses bool
-	// IgnoresBorders is true for nodes of release 0.2. While there are any, no node finds loss at the border of an upstream.
+	// IgnoresBorders is true for nodes of release 0.2. While the cluster has such a node, no node finds loss at the
+	// border of an upstream.
 	IgnoresBorders bool
 }
 
@@ -59,24 +62,52 @@ func (f *facts) members(self []netip.AddrPort, now time.Time) []Member {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.checkClock(now)
+
 	own := f.notes.digest()
 	list := []Member{{
-		Name: f.name, Colo: f.colo, Addr: self[0], Addrs: self, State: Alive,
-		NetworkDigest: f.network, VerdictDigest: f.verdicts, Version: f.version, Ready: f.inService, Withdrawn: f.out, Delayed: f.delayed,
-		SheetNumber: f.sheet.Number, Zones: f.zones, TellsLosses: true,
+		Name:          f.name,
+		Colo:          f.colo,
+		Addr:          self[0],
+		Addrs:         self,
+		State:         Alive,
+		NetworkDigest: f.network,
+		VerdictDigest: f.verdicts,
+		Version:       f.version,
+		Ready:         f.inService,
+		Withdrawn:     f.out,
+		Delayed:       f.delayed,
+		SheetNumber:   f.sheet.Number,
+		Zones:         f.zones,
+		TellsLosses:   true,
 	}}
+
 	for _, p := range f.peers {
 		losses := p.lossesOf(now, f.heartbeat)
 		list = append(list, Member{
-			Name: p.name, Colo: p.meta.Colo, Addr: p.addrs[0], Addrs: p.addrs,
-			State: p.state(now, f.heartbeat), HeartbeatAge: now.Sub(util.Later(p.heard, p.joined)),
-			NetworkDigest: p.beat.Network, VerdictDigest: p.beat.Verdicts, Version: p.meta.Version, Ready: p.beat.Ready, Withdrawn: p.isOut(now),
-			Delayed:     p.currentLosses(now).delayed,
-			SheetNumber: p.beat.Number, SheetAge: p.sheetAge(now),
-			Differs: p.differsFor(now), ClockSkew: f.skew(p, now), DNS: p.dns(), Zones: p.beat.Zones,
-			OtherNotes: p.beat.Notes != own, TellsLosses: losses != nil, IgnoresBorders: losses != nil && losses.IgnoresBorders,
+			Name:           p.name,
+			Colo:           p.meta.Colo,
+			Addr:           p.addrs[0],
+			Addrs:          p.addrs,
+			State:          p.state(now, f.heartbeat),
+			HeartbeatAge:   now.Sub(util.Later(p.heard, p.joined)),
+			NetworkDigest:  p.beat.Network,
+			VerdictDigest:  p.beat.Verdicts,
+			Version:        p.meta.Version,
+			Ready:          p.beat.Ready,
+			Withdrawn:      p.isOut(now),
+			Delayed:        p.currentLosses(now).delayed,
+			SheetNumber:    p.beat.Number,
+			SheetAge:       p.sheetAge(now),
+			Differs:        p.differsFor(now),
+			ClockSkew:      f.skew(p, now),
+			DNS:            p.dns(),
+			Zones:          p.beat.Zones,
+			OtherNotes:     p.beat.Notes != own,
+			TellsLosses:    losses != nil,
+			IgnoresBorders: losses != nil && losses.IgnoresBorders,
 		})
 	}
+
 	slices.SortFunc(list, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
 	return list
 }
@@ -90,11 +121,13 @@ const (
 	minGone   = time.Minute    // how long a member must be gone before it may be evicted
 )
 
-// memberAlive adds or updates a member that memberlist reports as alive. If the table is full, the new member replaces the one that has
-// been gone for longest. If none has been gone for minGone, memberAlive returns false. This limits how fast members can be replaced.
+// memberAlive adds or updates a member that memberlist reports as alive. If the table is full, the new member replaces
+// the member that has been gone the longest. If no member has been gone for minGone, memberAlive returns false. This
+// limits how fast members can be replaced.
 func (f *facts) memberAlive(name string, addr netip.AddrPort, m meta, now time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	p, ok := f.peers[name]
 	if !ok {
 		if len(f.peers) >= maxPeers && !f.evictMember(now) {
@@ -103,6 +136,7 @@ func (f *facts) memberAlive(name string, addr netip.AddrPort, m meta, now time.T
 		p = &peer{name: name, joined: now}
 		f.peers[name] = p
 	}
+
 	p.alive(addr, m, now)
 	f.poke()
 	return true
@@ -157,6 +191,7 @@ type stateChange struct {
 func (f *facts) stateChanges(now time.Time) []stateChange {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	var list []stateChange
 	for _, p := range f.sorted() {
 		s, unread := p.state(now, f.heartbeat), p.meta.unreadable && !p.loggedUnreadable
@@ -165,6 +200,7 @@ func (f *facts) stateChanges(now time.Time) []stateChange {
 			list = append(list, stateChange{p.name, p.addrs[0], s, unread})
 		}
 	}
+
 	if len(list) > 0 {
 		f.poke()
 	}
@@ -175,14 +211,17 @@ func (f *facts) stateChanges(now time.Time) []stateChange {
 func (f *facts) removeGone(now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	for name, p := range f.peers {
 		if p.gone.IsZero() {
 			continue
 		}
+
 		keep := keepDead
 		if p.beat.Leaving {
 			keep = keepLeft
 		}
+
 		away := now.Sub(p.gone)
 		if p.sheet != nil && away > keepSheet {
 			p.sheet = nil
@@ -209,6 +248,7 @@ func (f *facts) addrsOf(name string) []netip.AddrPort {
 func (f *facts) livingAddr(name string) (netip.AddrPort, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	p, ok := f.peers[name]
 	if !ok || !p.gone.IsZero() {
 		return netip.AddrPort{}, false
@@ -220,6 +260,7 @@ func (f *facts) livingAddr(name string) (netip.AddrPort, bool) {
 func (f *facts) isMemberAddr(addr netip.AddrPort) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	for _, p := range f.peers {
 		if p.gone.IsZero() && slices.Contains(p.addrs, addr) {
 			return true
@@ -232,6 +273,7 @@ func (f *facts) isMemberAddr(addr netip.AddrPort) bool {
 func (f *facts) size() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	n := 1
 	for _, p := range f.peers {
 		if p.gone.IsZero() {
@@ -248,6 +290,7 @@ func (n *Node) logStateChanges(now time.Time) {
 		if t.unreadable {
 			log.Warn("member uses another version of the gossip protocol: it counts as alive, but its votes are ignored")
 		}
+
 		switch t.state {
 		case Alive:
 			log.Info("member is alive")

@@ -23,11 +23,11 @@ const (
 	kindNote                            // notes, sent to all members
 	kindNoteRequest                     // request for notes, with the sender's digests
 	kindNotesReply                      // reply with the requested notes
-	kindLosses                          // connections that a node lost recently, sent to all members; release 0.1 does not know this kind
+	kindLosses                          // a node's lost connections, sent to all members; unknown to release 0.1
 	kindLedgerHead                      // state of the sender's ledger, sent to all members that keep one
 	kindLedgerRequest                   // request for changes of the ledger
 	kindLedgerReply                     // reply with the requested changes
-	kindBulletin                        // changes of the sender's bulletin, sent to all members that keep a ledger, or as a reply
+	kindBulletin                        // changes of a bulletin, sent to all members with a ledger, or as a reply
 	kindBulletinRequest                 // request for changes of a bulletin
 	kindSums                            // counts of a node, sent to all members that keep a ledger
 )
@@ -53,6 +53,7 @@ func (n *Node) receive(msg []byte) error {
 	if err != nil {
 		return err
 	}
+
 	now, name, queue := n.now(), "", n.updateQueue
 	switch k {
 	case kindBeat:
@@ -131,13 +132,15 @@ func (n *Node) receive(msg []byte) error {
 	default:
 		return fmt.Errorf("unknown kind of message: %d", k)
 	}
+
 	if name != "" {
 		n.enqueue(queue, name, append([]byte(nil), msg...))
 	}
 	return nil
 }
 
-// request asks for the sheet of an origin that has at least the given number. Without an origin, it asks for all overrides.
+// request asks for the sheet of the node Origin, with at least the given number. If Origin is empty, it asks for all
+// overrides.
 type request struct {
 	From        string
 	Origin      string

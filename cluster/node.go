@@ -48,7 +48,7 @@ type Node struct {
 	ledger        *ledgerSync
 	bulletins     *bulletins
 	sumsOut       chan [][]byte             // one slot
-	sumsIn        atomic.Pointer[chan Sums] // nil: nobody reads them
+	sumsIn        atomic.Pointer[chan Sums] // nil: nobody has called Sums
 	refused       refusals
 	dropped       atomic.Uint64
 }
@@ -59,6 +59,7 @@ func New(o Options) (*Node, error) {
 		return nil, err
 	}
 	o.setDefaults()
+
 	n := &Node{
 		options:       o,
 		now:           o.Now,
@@ -81,9 +82,11 @@ func New(o Options) (*Node, error) {
 		bulletins:     newBulletins(o.Name),
 		sumsOut:       make(chan [][]byte, 1),
 	}
+
 	if err := errors.Join(n.facts.resume(o.Resume.State, o.Now()), n.bulletins.resume(o.Resume.Bulletin)); err != nil {
 		n.logger.Warn("cannot read the state of the previous process: starting without its votes", "error", err)
 	}
+
 	n.updateQueue = newQueue(updateSends, func() int { return max(n.facts.size(), updateNodes) })
 	n.noteQueue = newQueue(updateSends, func() int { return max(n.facts.size(), updateNodes) })
 	n.beatQueue = newQueue(beatSends, func() int { return beatNodes(n.facts.size()) })
@@ -95,11 +98,12 @@ func New(o Options) (*Node, error) {
 // leaveTimeout limits how long a node announces that it leaves.
 const leaveTimeout = time.Second
 
-// Run takes part in the cluster until the context ends. Then it tells the other nodes that this node leaves, which takes at most one
-// second, and waits for all its goroutines. Run may be called only once.
+// Run takes part in the cluster until the context ends. Then it tells the other nodes that this node leaves, which
+// takes at most one second, and waits for all its goroutines. Run may be called only once.
 //
-// Run returns an error early if it cannot listen. It returns a *NameError if a node with the same name is running at the start, and a
-// *KeyError if all peers that answer at the start use another gossip key. If no peer answers, Run keeps trying.
+// Run returns an error early if it cannot listen. It returns a *NameError if a node with the same name is running at
+// the start, and a *KeyError if all peers that answer at the start use another gossip key. If no peer answers, Run
+// keeps trying.
 func (n *Node) Run(ctx context.Context) error {
 	defer n.streams.Close()
 	defer n.dnsStreams.Close()
@@ -108,6 +112,7 @@ func (n *Node) Run(ctx context.Context) error {
 		<-ctx.Done()
 		return nil
 	}
+
 	for again := true; again; {
 		switch err := n.session(ctx); {
 		case err == errSuspended:
@@ -128,6 +133,7 @@ func (n *Node) session(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	n.addrs.Store(&self)
 	n.link.Store(t)
 	defer n.link.Store(nil)
@@ -136,12 +142,14 @@ func (n *Node) session(ctx context.Context) error {
 		t.Shutdown()
 		return err
 	}
+
 	parent := ctx
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer m.Shutdown() // aborts open joins and replies
+
 	var maintaining sync.WaitGroup
 	maintaining.Go(func() { n.maintain(ctx, m) })
 	all.Go(func() { n.announce(ctx, m) })
@@ -172,9 +180,10 @@ func (n *Node) session(ctx context.Context) error {
 			}
 		}
 	}
+
 	maintaining.Wait()
 	if err := context.Cause(ctx); err != context.Cause(parent) {
-		return err // do not announce the leave: other nodes could think that the other node with the same name leaves
+		return err // without announceLeave: others could think that the node with the same name leaves
 	}
 	n.announceLeave(m)
 	return nil
@@ -185,6 +194,7 @@ func (n *Node) announceLeave(m *memberlist.Memberlist) {
 	if !n.isReady() {
 		return
 	}
+
 	n.beat(true)
 	if err := m.Leave(leaveTimeout); err != nil {
 		n.logger.Debug("could not inform all nodes that this node leaves", "error", err)
@@ -207,8 +217,8 @@ func (n *Node) isReady() bool {
 	}
 }
 
-// Ready returns a channel that is closed after the first exchange with a peer. If there are no peers, or none answers at the start, the
-// channel is closed too.
+// Ready returns a channel that is closed after the first exchange with a peer. If there are no peers, or none answers
+// at the start, the channel is closed too.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
 // Addr returns the first address at which peers reach this node. Before Run has opened its sockets, Addr returns the
@@ -225,11 +235,13 @@ func (n *Node) ownAddrs() []netip.AddrPort {
 // Refused counts the packets and streams that were refused, by cause.
 func (n *Node) Refused() Refusals { return n.refused.read() }
 
-// Dropped counts messages from members that could not be decoded, because they were malformed or had another format version.
+// Dropped counts messages from members that could not be decoded, because they were malformed or had another format
+// version.
 func (n *Node) Dropped() uint64 { return n.dropped.Load() }
 
-// Publish sets the votes, the demand and the load of this node's sheet. A new sheet is sent only if something has changed. The sheet
-// has at most 3000 votes (the lowest target IDs), the 500 busiest regions, and 64 octets of each detail.
+// Publish sets the votes, the demand and the load of this node's sheet. A new sheet is sent only if something has
+// changed. The sheet has at most 3000 votes (the lowest target IDs), the 500 busiest regions, and 64 octets of each
+// detail.
 func (n *Node) Publish(votes []steering.Vote, demand steering.Demand, load steering.Load) {
 	if s := n.facts.publish(votes, demand, load); s != nil {
 		msg := putSheet(header(kindSheet), s)
@@ -251,8 +263,8 @@ func (n *Node) SetReady(ready bool) {
 	}
 }
 
-// Sheets returns this node's sheet, with age 0, and then the sheets of all other members by name. The sheet of a member that left or
-// died is kept for a minute, and its age grows.
+// Sheets returns this node's sheet, with age 0, and then the sheets of all other members by name. The sheet of a member
+// that left or died is kept for a minute, and its age grows.
 func (n *Node) Sheets() []steering.Heard {
 	now := n.now()
 	return n.bulletins.addTo(n.facts.sheets(now), now.Add(-lostBeats*n.options.Heartbeat))
@@ -262,7 +274,7 @@ func (n *Node) Sheets() []steering.Heard {
 func (n *Node) Members() []Member { return n.facts.members(n.ownAddrs(), n.now()) }
 
 // Overrides returns the newest override of each place, ordered by place, including expired overrides and tombstones.
-// Store the list, and pass it in Options at the next start.
+// The caller should store the list, and pass it in Options at the next start.
 func (n *Node) Overrides() []steering.Override { return slices.Clone(n.facts.listOverrides(n.now())) }
 
 // Override issues an override: it sets Version and Issuer, and sends the override to all members. The error says why
@@ -277,6 +289,7 @@ func (n *Node) Override(o steering.Override) error {
 	return nil
 }
 
-// Changed delivers a value after a change of a sheet, a member, an override or a note, and when a silent member is heard again. One
-// value can stand for several changes, so a single reader must receive it and check everything.
+// Changed delivers a value after a change of a sheet, a member, an override or a note, and when a silent member is
+// heard again. Several changes may produce only one value. So there must be a single reader, and it must check
+// everything.
 func (n *Node) Changed() <-chan struct{} { return n.facts.changed }

@@ -33,13 +33,13 @@ const (
 	TopicChallenge                  // ACME challenge for a name
 	TopicTold                       // a webhook was notified
 	TopicTelling                    // a node is notifying a webhook
-	TopicRollover                   // stage in which the key of a zone is
+	TopicRollover                   // stage of the rollover of a zone's key
 	TopicRollout                    // edits that all nodes withdraw
 	TopicAccepted                   // edits that all nodes serve at once
 )
 
-// topics is the number of topics that messages may contain. This node also replicates notes of topics that it does not know yet,
-// because newer nodes may use them.
+// topics is the number of topics that messages may contain. This node also replicates notes of unknown topics, because
+// newer releases may use them.
 const topics = 16
 
 // topicLimits are the limits of a topic.
@@ -60,14 +60,17 @@ func (t Topic) limits() topicLimits {
 	case TopicTold:
 		return topicLimits{"notifications of webhooks", 512, 256, 30 * 24 * time.Hour, true}
 	case TopicRollover:
-		return topicLimits{"states of keys", 256, 256, 30 * 24 * time.Hour, true} // as for unknown topics, except for perHour
-	default: // TopicTelling and the topics after TopicRollover have the same limits, because older nodes apply them to unknown topics
+		// Except for perHour, these are the limits of unknown topics.
+		return topicLimits{"states of keys", 256, 256, 30 * 24 * time.Hour, true}
+	default:
+		// Older nodes apply these limits to unknown topics. So TopicTelling and the topics after TopicRollover must
+		// have them too.
 		return topicLimits{"notes", 256, 64, 30 * 24 * time.Hour, true}
 	}
 }
 
-// maxAhead limits how far in the future a note may be issued. It exceeds any clock error that operators tolerate. Without this limit, a
-// node whose clock is years ahead could issue notes that no other note can replace.
+// maxAhead limits how far in the future a note may be issued. It exceeds any clock error that operators tolerate.
+// Without this limit, a node whose clock is years ahead could issue notes that no other note can replace.
 const maxAhead = 24 * time.Hour
 
 // Limits of a note, in octets.
@@ -103,6 +106,7 @@ func (r *reader) note() (n Note) {
 	n.Until = r.unixMilli()
 	n.Version = r.uint64()
 	n.Issuer = r.text(maxName)
+
 	if n.Topic >= topics || n.Key == "" || n.Version > maxUnix*1e6 {
 		r.fail(errBounds)
 		return Note{}
@@ -137,14 +141,14 @@ func (n *Note) hash() uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// replaces reports whether n replaces o, a note with the same key. Nodes never issue two notes with the same key, version and issuer.
-// If two arrive nevertheless, the hash decides, so that all nodes choose the same one.
+// replaces reports whether n replaces o, a note with the same key. Nodes never issue two notes with the same key,
+// version and issuer. If two arrive nevertheless, the hash decides, so that all nodes choose the same one.
 func (n *storedNote) replaces(o *storedNote) bool {
 	return cmp.Or(cmp.Compare(n.Version, o.Version), cmp.Compare(n.Issuer, o.Issuer), cmp.Compare(n.sum, o.sum)) > 0
 }
 
-// withinLimits reports whether this node accepts a note from another node or from disk. It compares the note with the limits of its
-// topic, and with this node's clock.
+// withinLimits reports whether this node accepts a note from another node or from disk. It compares the note with the
+// limits of its topic, and with this node's clock.
 //
 //	expires                        issued                          accepted
 //	before now                     -                               no
@@ -152,10 +156,11 @@ func (n *storedNote) replaces(o *storedNote) bool {
 //	in time                        more than a day in the future   no
 //	in time                        otherwise                       yes
 func (n *Note) withinLimits(now time.Time) bool {
-	return n.Until.After(now) && !n.Until.After(n.Issued.Add(n.Topic.limits().maxLife)) && !n.Issued.After(now.Add(maxAhead))
+	latest := n.Issued.Add(n.Topic.limits().maxLife)
+	return n.Until.After(now) && !n.Until.After(latest) && !n.Issued.After(now.Add(maxAhead))
 }
 
-// validate returns what is wrong with a note that this node shall issue.
+// validate checks a note before this node issues it.
 func (n *Note) validate() error {
 	switch what := n.Topic.limits().plural; {
 	case n.Topic == 0 || n.Topic > TopicAccepted:
@@ -163,25 +168,28 @@ func (n *Note) validate() error {
 	case n.Key == "" || len(n.Key) > maxNoteKey:
 		return fmt.Errorf("%s: the key has %d octets, must be 1 to %d", what, len(n.Key), maxNoteKey)
 	case len(n.Value) > maxNoteValue:
-		return fmt.Errorf("%s: %.40s: the value has %d octets, at most %d are allowed", what, n.Key, len(n.Value), maxNoteValue)
+		return fmt.Errorf("%s: %.40s: the value has %d octets, at most %d are allowed",
+			what, n.Key, len(n.Value), maxNoteValue)
 	}
 	return nil
 }
 
-// Put issues a note and sends it to all members. It sets Issued, Version and Issuer. A note with Deleted set removes the note with the
-// same key, and needs no Value or Until. A note never expires sooner than the note that it replaces. If Put returns an error, nothing
-// has changed.
+// Put issues a note and sends it to all members. It sets Issued, Version and Issuer. A note with Deleted set removes
+// the note with the same key, and needs no Value or Until. A note never expires sooner than the note that it replaces.
+// If Put returns an error, nothing has changed.
 func (n *Node) Put(note Note) (Note, error) {
 	list := []Note{note}
 	err := n.PutAll(list)
 	return list[0], err
 }
 
-// PutAll issues all notes, or none if it returns an error. On success, it updates the notes in list to what was issued.
+// PutAll issues all notes, or none if it returns an error. On success, it replaces the notes in list with the issued
+// ones.
 func (n *Node) PutAll(list []Note) error {
 	if err := n.facts.putAll(list, n.now()); err != nil {
 		return err
 	}
+
 	for i := range list {
 		msg := putNotes(header(kindNote), list[i:i+1])
 		n.enqueue(n.noteQueue, list[i].name(), msg)
@@ -209,9 +217,12 @@ func (f *facts) putAll(list []Note, now time.Time) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.forgetNotes(now)
+
 	if ahead := f.clockAhead(now); ahead > maxAhead {
-		return fmt.Errorf("the clock of this node is %v ahead of all others, so they would refuse the note", ahead.Round(time.Minute))
+		return fmt.Errorf("the clock of this node is %v ahead of all others, so they would refuse the note",
+			ahead.Round(time.Minute))
 	}
+
 	issued, before := slices.Clone(list), f.notes.clone()
 	for i := range issued {
 		var err error
@@ -220,17 +231,20 @@ func (f *facts) putAll(list []Note, now time.Time) error {
 			return err
 		}
 	}
+
 	copy(list, issued)
 	f.poke()
 	return nil
 }
 
-// clockAhead returns how far this node's clock is ahead of the next fastest clock, or 0 if this clock is not the fastest.
+// clockAhead returns how far this node's clock is ahead of the next fastest clock, or 0 if this clock is not the
+// fastest.
 func (f *facts) clockAhead(now time.Time) (least time.Duration) {
 	for _, p := range f.peers {
 		if !p.gone.IsZero() || !p.clock.heard {
 			continue
 		}
+
 		ahead := -f.skew(p, now)
 		if ahead <= 0 {
 			return 0

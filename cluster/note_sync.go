@@ -10,7 +10,8 @@ import (
 	"leeward/steering"
 )
 
-// buckets contains the digests of 64 groups of notes. The topic and key of a note determine its group, called bucket.
+// buckets contains the digests of 64 groups of notes. Such a group is a bucket. The topic and key of a note determine
+// its bucket.
 type buckets [64]steering.Digest
 
 func bucketOf(topic Topic, key string) int {
@@ -21,8 +22,8 @@ func bucketOf(topic Topic, key string) int {
 	return int((h ^ h>>16) % uint32(len(buckets{})))
 }
 
-// toggleNote adds a note to the digest of its bucket. A second call removes it again, because the digest is the XOR of the hashes of
-// all notes in the bucket.
+// toggleNote adds a note to the digest of its bucket. A second call removes it again, because the digest is the XOR of
+// the hashes of all notes in the bucket.
 func (b *buckets) toggleNote(h *storedNote) {
 	d := &b[bucketOf(h.Topic, h.Key)]
 	binary.BigEndian.PutUint64(d[:], binary.BigEndian.Uint64(d[:])^h.sum)
@@ -50,15 +51,15 @@ func (r *reader) noteRequest() (v noteRequest) {
 	return v
 }
 
-// Limits in octets: maxAnswered for the notes in a reply, and maxExchanged for the notes in a snapshot. Snapshots have fewer notes,
-// because nodes exchange them regularly.
+// Limits in octets: maxAnswered for the notes in a reply, and maxExchanged for the notes in a snapshot. Snapshots have
+// fewer notes, because nodes exchange them regularly.
 const (
 	maxAnswered  = 256 << 10
 	maxExchanged = 32 << 10
 )
 
-// differingNotes returns the notes from buckets whose digests differ, up to the size of a reply. It starts at a random bucket, because notes
-// that the receiver refuses could otherwise fill every reply.
+// differingNotes returns the notes from buckets whose digests differ, up to the size of a reply. It starts at a random
+// bucket, because notes that the receiver refuses could otherwise fill every reply.
 func (s *notes) differingNotes(theirs *buckets) (list []Note) {
 	var in [len(buckets{})][]*storedNote
 	for _, of := range s.byTopic {
@@ -68,6 +69,7 @@ func (s *notes) differingNotes(theirs *buckets) (list []Note) {
 			}
 		}
 	}
+
 	first, size := rand.IntN(len(in)), 0
 	for i := range in {
 		for _, h := range in[(first+i)%len(in)] {
@@ -80,8 +82,8 @@ func (s *notes) differingNotes(theirs *buckets) (list []Note) {
 	return list
 }
 
-// newestNotes returns the notes that were issued last, up to the limit of a snapshot. Rollovers come first, because a node must not sign
-// a zone with an old key.
+// newestNotes returns the notes that were issued last, up to the limit of a snapshot. Rollovers come first, because a
+// node must not sign a zone with an old key.
 func (s *notes) newestNotes() []Note {
 	list := s.sortedNotes()
 	other := func(n *Note) int {
@@ -91,6 +93,7 @@ func (s *notes) newestNotes() []Note {
 		return 1
 	}
 	slices.SortFunc(list, func(a, b Note) int { return cmp.Or(other(&a)-other(&b), cmp.Compare(b.Version, a.Version)) })
+
 	size := 0
 	for i := range list {
 		if size += len(putNote(nil, &list[i])); size > maxExchanged {
@@ -104,6 +107,7 @@ func (s *notes) newestNotes() []Note {
 func (f *facts) answerNotes(a *noteRequest, now time.Time) []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.forgetNotes(now)
 	if list := f.notes.differingNotes(&a.Buckets); len(list) > 0 {
 		return putNotes(header(kindNotesReply), list)

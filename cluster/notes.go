@@ -21,7 +21,7 @@ type notes struct {
 type storedNote struct {
 	Note
 	sum     uint64    // hash of all fields
-	expires time.Time // by the monotonic clock, so that the note does not last longer if the clock is set back
+	expires time.Time // by the monotonic clock, so that setting the clock back does not prolong the note
 }
 
 // hasExpired reports whether a note has expired, by the clock or by the time that has passed since the note arrived.
@@ -33,7 +33,8 @@ func newStoredNote(n Note, now time.Time) *storedNote {
 	return &storedNote{Note: n, sum: n.hash(), expires: now.Add(n.Until.Sub(now))}
 }
 
-// clone returns a copy, which can be restored if a change fails. The copy shares the stored notes, because these never change.
+// clone returns a copy, which can be restored if a change fails. The copy shares the stored notes, because these never
+// change.
 func (s *notes) clone() notes {
 	fresh := *s
 	for t := range fresh.byTopic {
@@ -59,6 +60,7 @@ func (s *notes) put(h *storedNote) {
 	if old, ok := s.byTopic[h.Topic][h.Key]; ok {
 		s.buckets.toggleNote(old)
 	}
+
 	s.byTopic[h.Topic][h.Key] = h
 	s.buckets.toggleNote(h)
 	s.lists[h.Topic] = nil
@@ -80,8 +82,8 @@ func (s *notes) drop(h *storedNote) {
 //	no such key, full     older than all                   ignored
 //	no such key, full     newer than the oldest            added, and the oldest is evicted
 //
-// Age is compared by (Version, Key). A note is never older than the note that it replaces. So all nodes end up with the same notes,
-// whatever the order in which these arrive.
+// Age is compared by (Version, Key). A note is never older than the note that it replaces. So all nodes end up with the
+// same notes, whatever the order in which these arrive.
 func (s *notes) merge(list []Note, now time.Time) (taken []Note) {
 	for _, n := range list {
 		if n.withinLimits(now) && s.add(newStoredNote(n, now)) {
@@ -114,6 +116,7 @@ func (s *notes) add(h *storedNote) bool {
 		}
 		s.drop(oldest)
 	}
+
 	s.put(h)
 	return true
 }
@@ -144,8 +147,8 @@ func (s *notes) expire(now time.Time) (lived bool) {
 	return lived
 }
 
-// list returns the notes of a topic, including tombstones, ordered by key. It caches the list, because reads are much more frequent
-// than changes.
+// list returns the notes of a topic, including tombstones, ordered by key. It caches the list, because reads are much
+// more frequent than changes.
 func (s *notes) list(t Topic) []Note {
 	if s.lists[t] == nil {
 		for _, key := range slices.Sorted(maps.Keys(s.byTopic[t])) {
@@ -173,7 +176,7 @@ func (s *notes) sortedNotes() (list []Note) {
 	return list
 }
 
-// issue completes a new note of this node so that it wins against the present one, and adds it.
+// issue completes a new note of this node so that it replaces the stored note with the same key, and adds it.
 //
 //	present                       new note                        then
 //	-                             invalid, or expires too late    error
@@ -184,17 +187,20 @@ func (s *notes) sortedNotes() (list []Note) {
 //	no such key, full             oldest may be evicted           replaces the oldest
 //	no such key, full             oldest may not be evicted       error
 //
-// A note must not expire sooner than the one it replaces: otherwise the old one could return from a node that was away.
+// A note must not expire sooner than the note that it replaces. Otherwise a node that was away could bring the old note
+// back.
 func (s *notes) issue(n Note, issuer string, now time.Time) (Note, error) {
 	if err := n.validate(); err != nil {
 		return n, err
 	}
+
 	limits, old := n.Topic.limits(), s.byTopic[n.Topic][n.Key]
 	n.Version = uint64(max(now.UnixMicro(), 0))
 	n.Until = n.Until.UTC().Truncate(time.Millisecond)
 	if n.Deleted {
 		n.Value, n.Until = nil, time.Time{}
 	}
+
 	switch {
 	case n.Deleted && (old == nil || old.Deleted):
 		return n, fmt.Errorf("%s: %s does not exist", limits.plural, n.Key)
@@ -208,14 +214,17 @@ func (s *notes) issue(n Note, issuer string, now time.Time) (Note, error) {
 			return n, err
 		}
 	}
+
 	n.Issued, n.Issuer = issueTime(n.Version), issuer
 	switch {
 	case !n.Until.After(now):
-		return n, fmt.Errorf("%s: %s would already have expired at %s", limits.plural, n.Key, n.Until.Format(time.RFC3339))
+		return n, fmt.Errorf("%s: %s would already have expired at %s",
+			limits.plural, n.Key, n.Until.Format(time.RFC3339))
 	case n.Until.After(n.Issued.Add(limits.maxLife)):
 		return n, fmt.Errorf("%s: %s may last at most %v", limits.plural, n.Key, limits.maxLife)
 	case !s.add(newStoredNote(n, now)):
-		return n, fmt.Errorf("%s: the limit of %d is reached, and there is no older one to replace, because other nodes' clocks are ahead of this node's", limits.plural, limits.count)
+		return n, fmt.Errorf("%s: the limit of %d is reached, and there is no older one to replace, "+
+			"because other nodes' clocks are ahead of this node's", limits.plural, limits.count)
 	}
 	return n, nil
 }
@@ -226,6 +235,7 @@ func (s *notes) checkQuota(t Topic, issuer string, now time.Time) error {
 	if len(s.byTopic[t]) >= limits.count && !limits.evictOldest {
 		return fmt.Errorf("%s: the limit of %d is reached", limits.plural, limits.count)
 	}
+
 	for _, h := range s.byTopic[t] {
 		if h.Issuer == issuer && h.Issued.After(now.Add(-time.Hour)) {
 			own++

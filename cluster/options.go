@@ -23,15 +23,19 @@ type Options struct {
 	Name string // unique in the cluster
 	Colo string // "" for a node outside all colos
 
-	Listen    netip.AddrPort   // zero: run alone, without gossip; port 0: any free port (see Addr)
-	Sockets   Sockets          // sockets that are already bound to Listen; zero: open new sockets
-	Advertise []netip.AddrPort // addresses at which peers reach this node, at most 4; port 0: the port of Listen; empty: derived from Listen and the routes to the peers
-	Join      []string         // peers as host or host:port; names are resolved at every attempt; the node skips itself
-	Keys      [][]byte         // 32 octets each; this node encrypts with the first key, and can decrypt with all
-	Next      []byte           // the next key, with which nodes encrypt once all nodes have it; nil: none
-	Allow     []netip.Prefix   // addresses that may connect; empty: all
+	Listen  netip.AddrPort // zero: run alone, without gossip; port 0: any free port (see Addr)
+	Sockets Sockets        // sockets that are already bound to Listen; zero: open new sockets
+	// Advertise has up to 4 addresses at which peers reach this node. Port 0 means the port of Listen. If the list is
+	// empty, the node derives an address from Listen and from the routes to the peers.
+	Advertise []netip.AddrPort
+	Join      []string       // peers as host or host:port; names are resolved at every attempt; the node skips itself
+	Keys      [][]byte       // 32 octets each; this node encrypts with the first key, and can decrypt with all
+	Next      []byte         // the next key, with which nodes encrypt once all nodes have it; nil: none
+	Allow     []netip.Prefix // addresses that may connect; empty: all
 
-	DNS []netip.AddrPort // addresses at which this node answers queries, at most 4, for nodes that follow its zones; an unspecified address means those at which peers reach this node
+	// DNS has up to 4 addresses at which this node answers queries, for nodes that follow its zones. An unspecified
+	// address (0.0.0.0 or ::) means the addresses at which peers reach this node.
+	DNS []netip.AddrPort
 
 	NetworkDigest steering.Digest // used until SetDigests is called
 	Version       string          // version of the program
@@ -39,7 +43,8 @@ type Options struct {
 	Notes         []Note // stored notes, as returned by AllNotes
 	Ledger        Ledger // nil: this node keeps none
 
-	Resume Handover // state of the previous process of this node, without its sockets (see Sockets); zero: there is none
+	// Resume is the state of the previous process of this node, or zero. Pass the sockets of that process in Sockets.
+	Resume Handover
 
 	Logger *slog.Logger     // nil: silent
 	Now    func() time.Time // nil: time.Now; needs a monotonic reading
@@ -71,6 +76,7 @@ func (o *Options) check() error {
 	if len(o.Colo) > maxName {
 		return fmt.Errorf("node.colo: %.20s... has more than %d octets", o.Colo, maxName)
 	}
+
 	if o.isStandalone() {
 		return nil
 	}
@@ -80,6 +86,7 @@ func (o *Options) check() error {
 	if err := o.checkAdvertise(); err != nil {
 		return err
 	}
+
 	for _, peer := range o.Join {
 		if _, _, err := splitPeer(peer); err != nil {
 			return err
@@ -94,6 +101,7 @@ func (o *Options) checkKeys() error {
 			return err
 		}
 	}
+
 	switch {
 	case o.Next == nil:
 	case len(o.Keys) == 0:
@@ -103,6 +111,7 @@ func (o *Options) checkKeys() error {
 			return err
 		}
 	}
+
 	if len(o.Keys) == 0 && !o.Listen.Addr().IsLoopback() {
 		return errors.New("cluster.key_file: a gossip key is required unless cluster.listen is a loopback address " +
 			"(make one with: leeward keys new)")
@@ -128,6 +137,7 @@ func (o *Options) checkAdvertise() error {
 func (o *Options) setDefaults() {
 	o.Version = util.Truncate(o.Version, maxVersion)
 	o.DNS = o.DNS[:min(len(o.DNS), maxAddrs)]
+
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -142,6 +152,7 @@ func (o *Options) setDefaults() {
 			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 		}
 	}
+
 	o.Heartbeat = cmp.Or(max(o.Heartbeat, 0), time.Second)
 	o.Rejoin = cmp.Or(max(o.Rejoin, 0), 10*time.Second)
 	o.Gossip = cmp.Or(max(o.Gossip, 0), 50*time.Millisecond)

@@ -31,6 +31,7 @@ func putOverrides(b []byte, list []steering.Override) []byte {
 			action = 1
 		}
 		b = append(b, action)
+
 		b = putText(b, o.By)
 		b = putText(b, o.Reason)
 		b = putTime(b, o.Issued)
@@ -63,11 +64,14 @@ func (r *reader) override() (o steering.Override) {
 	default:
 		r.fail(errBounds)
 	}
+
 	o.By, o.Reason = r.text(maxBy), r.text(maxReason)
 	o.Issued, o.Until = r.time(), r.time()
 	o.Version = r.uvarint()
 	o.Issuer = r.text(maxName)
-	if place, err := steering.ParsePlace(string(o.Place)); r.err == nil && (err != nil || place != o.Place || o.Version > maxRevision) {
+
+	place, err := steering.ParsePlace(string(o.Place))
+	if r.err == nil && (err != nil || place != o.Place || o.Version > maxRevision) {
 		r.fail(errBounds)
 	}
 	return o
@@ -168,13 +172,16 @@ func (s *overrides) issue(o steering.Override, issuer string, now time.Time) (st
 	case old.Version >= maxRevision:
 		return o, fmt.Errorf("%s cannot be overridden again: its version has reached the maximum", place)
 	}
-	// The version also depends on the clock, because this node may have missed a newer override, or removed an expired one.
+
+	// The version also depends on the clock, because this node may have missed a newer override, or removed an expired
+	// one.
 	o.Version = max(old.Version+1, uint64(max(now.Unix(), 0)))
 	o.Place, o.Issuer = place, issuer
 	if o.Issued.IsZero() {
 		o.Issued = now
 	}
 	o.Issued, o.Until = o.Issued.UTC().Round(0), o.Until.UTC().Round(0)
+
 	if o.Forgettable(now) {
 		return o, fmt.Errorf("%s: the override would already have ended at %s", place, o.Until.Format(time.RFC3339))
 	}

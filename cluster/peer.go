@@ -8,8 +8,8 @@ import (
 	"leeward/steering"
 )
 
-// silence is a number of heartbeat intervals. If a node sends no heartbeat for longer, a node that has the same name and started later
-// can replace it.
+// silence is how many heartbeat intervals a node must be silent before another node can replace it. The other node must
+// have the same name, and must have started later.
 const silence = 2
 
 // peer is the record that this node keeps of another member. Memberlist decides who is a member.
@@ -24,7 +24,9 @@ type peer struct {
 	beat        beat   // the newest heartbeat; zero: none yet
 	heard       time.Time
 	clock       clock
-	differs     time.Time // since when the member's verdicts have differed from this node's; zero: they agree, or cannot be compared
+	// differs is when the member's verdicts began to differ from this node's. It is zero if they agree, or if they
+	// cannot be compared.
+	differs time.Time
 
 	sheet     *steering.Sheet // nil: none yet
 	confirmed time.Time       // when a heartbeat last confirmed the sheet
@@ -41,13 +43,13 @@ type peer struct {
 
 // accepts decides whether a heartbeat counts.
 //
-//	its incarnation    its counter    incarnation in the metadata    since the last heartbeat    counts
-//	the present one    higher         any                            any                         yes
-//	the present one    not higher     any                            any                         no: it is old
-//	another            any            the same                       any                         yes: memberlist decided
-//	higher             any            another, not received yet      more than silence           yes: the node restarted
-//	higher             any            another                        less                        no: the name is in use
-//	lower              any            another                        any                         no: it is old
+//	its incarnation    its counter    incarnation in the metadata    since the last heartbeat  counts
+//	the present one    higher         any                            any                       yes
+//	the present one    not higher     any                            any                       no: it is old
+//	another            any            the same                       any                       yes: memberlist decided
+//	higher             any            another, not received yet      more than silence         yes: the node restarted
+//	higher             any            another                        less                      no: the name is in use
+//	lower              any            another                        any                       no: it is old
 //
 // Without the required silence, a second node with the same name would replace the first one until it notices the
 // conflict.
@@ -68,6 +70,7 @@ func (p *peer) storeBeat(b *beat, at time.Time) {
 		p.incarnation = b.Incarnation
 		p.sheetPull, p.overridesPull, p.notesPull = pull{}, pull{}, pull{}
 	}
+
 	p.beat, p.heard = *b, util.Later(at, p.heard)
 	if p.sheet != nil && p.sheet.Incarnation == b.Incarnation && b.Number <= p.sheet.Number {
 		p.confirmed = p.heard
@@ -82,11 +85,13 @@ func (p *peer) storeSheet(s *steering.Sheet) bool {
 	if p.sheet != nil && p.sheet.Incarnation == s.Incarnation && s.Number <= p.sheet.Number {
 		return false
 	}
+
 	p.sheet = s
-	// A sheet may arrive before the heartbeat that announces it. Then it counts as old as the last heartbeat.
+	// A sheet may arrive before the heartbeat that announces it. It then gets the age of the last heartbeat.
 	if s.Number >= p.beat.Number {
 		p.confirmed = p.heard
 	}
+
 	if !p.lacksSheet() {
 		p.sheetPull = pull{}
 	}
@@ -107,6 +112,7 @@ func (p *peer) alive(addr netip.AddrPort, m meta, now time.Time) {
 		p.incarnation, p.beat, p.differs = m.Incarnation, beat{}, time.Time{}
 		p.sheetPull, p.overridesPull, p.notesPull = pull{}, pull{}, pull{}
 	}
+
 	if !p.gone.IsZero() {
 		p.joined = now
 	}
@@ -141,8 +147,9 @@ func (p *peer) state(now time.Time, heartbeat time.Duration) State {
 //	the same                                  the same     no
 //	the same                                  different    yes, since this was first seen
 func (f *facts) compareVerdicts(p *peer, now time.Time) {
+	sameNetwork := p.beat.Network == f.network && p.beat.Network != steering.Digest{}
 	switch {
-	case p.beat.Counter == 0, p.beat.Network != f.network, p.beat.Network == steering.Digest{}, p.beat.Verdicts == f.verdicts:
+	case p.beat.Counter == 0, !sameNetwork, p.beat.Verdicts == f.verdicts:
 		p.differs = time.Time{}
 	case p.differs.IsZero():
 		p.differs = now
@@ -157,8 +164,8 @@ func (p *peer) differsFor(now time.Time) time.Duration {
 	return now.Sub(p.differs)
 }
 
-// sheetAge returns the time since a heartbeat last confirmed that this node has the peer's newest sheet. If the peer has no sheet yet,
-// it returns the age of the last heartbeat.
+// sheetAge returns the time since a heartbeat last confirmed that this node has the peer's newest sheet. If the peer
+// has no sheet yet, it returns the age of the last heartbeat.
 func (p *peer) sheetAge(now time.Time) time.Duration {
 	if p.beat.Counter > 0 && p.beat.Number == 0 {
 		return now.Sub(p.heard)

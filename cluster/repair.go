@@ -15,8 +15,8 @@ import (
 // ticks is the number of times per heartbeat interval that a node checks for missing data.
 const ticks = 5
 
-// pull tracks the requests for one kind of data that this node lacks: a sheet, the overrides or the notes. In the zero value, nothing
-// is missing.
+// pull tracks the requests for one kind of data that this node lacks: a sheet, the overrides or the notes. The zero
+// value means that nothing is missing.
 type pull struct {
 	since   time.Time
 	asked   time.Time
@@ -43,6 +43,7 @@ func (w *pull) requestDue(now time.Time, grace, heartbeat time.Duration) bool {
 	if w.tries > 0 && now.Sub(w.asked) < heartbeat/2<<min(w.tries-1, 5) {
 		return false
 	}
+
 	w.asked = now
 	w.tries++
 	return true
@@ -57,16 +58,18 @@ type addressedRequest struct {
 
 func (p *peer) request(msg []byte) addressedRequest { return addressedRequest{p.addrs[0], p.name, msg} }
 
-// dueRequests returns the requests to send now. It requests a sheet from its origin and from another living member in turns, because
-// the origin may be unreachable. It requests overrides and notes from one node at a time.
+// dueRequests returns the requests to send now. It requests a sheet alternately from its origin and from another living
+// member, because the origin may be unreachable. It requests overrides and notes from one node at a time.
 func (f *facts) dueRequests(now time.Time) []addressedRequest {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	var list []addressedRequest
 	for _, p := range f.peers {
 		if !p.gone.IsZero() || !p.lacksSheet() {
 			continue
 		}
+
 		grace := f.heartbeat / 4
 		if p.beat.Large {
 			grace = 0
@@ -89,9 +92,10 @@ func (f *facts) dueRequests(now time.Time) []addressedRequest {
 	return list
 }
 
-// overrides returns the digest of a peer's overrides, and the state of requests for these overrides. notes() does this for notes.
+// overrides returns the digest of a peer's overrides, and the state of the requests for them.
 func (p *peer) overrides() (steering.Digest, *pull) { return p.beat.Overrides, &p.overridesPull }
 
+// notes returns the digest of a peer's notes, and the state of the requests for them.
 func (p *peer) notes() (steering.Digest, *pull) { return p.beat.Notes, &p.notesPull }
 
 // anotherMember returns a random living member other than the origin, or the origin if there is none.
@@ -107,18 +111,23 @@ func (f *facts) anotherMember(origin *peer) *peer {
 	return picked
 }
 
-// peerToAsk returns a peer from which to request overrides or notes now, or nil. The peer's heartbeats must have another digest than
-// this node.
-func (f *facts) peerToAsk(now time.Time, own steering.Digest, asked *time.Time, of func(*peer) (steering.Digest, *pull)) *peer {
+// peerToAsk returns a peer from which to request overrides or notes now, or nil. It chooses only peers whose last
+// heartbeat has a digest other than own.
+func (f *facts) peerToAsk(
+	now time.Time, own steering.Digest, asked *time.Time, of func(*peer) (steering.Digest, *pull),
+) *peer {
 	for _, p := range f.peers {
 		theirs, w := of(p)
 		if !p.gone.IsZero() || p.beat.Counter == 0 || theirs == own {
 			*w = pull{}
 			continue
 		}
+
 		if about := [2]steering.Digest{own, theirs}; w.digests != about {
-			*w = pull{digests: about, since: w.since} // if the data changes all the time, the wait must not restart each time
+			// Keep the start of the wait. Otherwise data that changes all the time would never be requested.
+			*w = pull{digests: about, since: w.since}
 		}
+
 		if now.Sub(*asked) < f.heartbeat/2 {
 			continue
 		}
@@ -134,10 +143,12 @@ func (f *facts) peerToAsk(now time.Time, own steering.Digest, asked *time.Time, 
 func (f *facts) answer(a request, now time.Time) []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if a.Origin == "" {
 		f.overrides.forget(f.clusterTime(now))
 		return putOverrides(header(kindOverridesReply), f.overrides.list)
 	}
+
 	sheet := f.sheet
 	if a.Origin != f.name {
 		p, ok := f.peers[a.Origin]
@@ -146,14 +157,15 @@ func (f *facts) answer(a request, now time.Time) []byte {
 		}
 		sheet = p.sheet
 	}
+
 	if sheet.Incarnation != a.Incarnation || sheet.Number < a.Number || sheet.Number == 0 {
 		return nil
 	}
 	return putSheet(header(kindSheetReply), sheet)
 }
 
-// heardStranger reports whether an unknown or lost node has sent a heartbeat since the given time. Then this node may
-// have missed that it joined.
+// heardStranger reports whether an unknown or lost node has sent a heartbeat since the given time. If so, this node may
+// have missed the join of that node.
 func (f *facts) heardStranger(since time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -194,7 +206,7 @@ func (n *Node) reply(m *memberlist.Memberlist, name string, answer func() []byte
 	}
 }
 
-// agedBeat is a heartbeat in a snapshot. Its age prevents dead nodes from appearing alive to the receiver.
+// agedBeat is a heartbeat in a snapshot. It carries its age, so that a dead node does not look alive to the receiver.
 type agedBeat struct {
 	Beat beat
 	Age  time.Duration // to the millisecond
@@ -227,6 +239,7 @@ func putSnapshot(b []byte, s *snapshot) []byte {
 	for i := range s.Beats {
 		b = putAgedBeat(b, &s.Beats[i])
 	}
+
 	b = putOverrides(b, s.Overrides)
 	b = binary.AppendUvarint(b, uint64(len(s.Sheets)))
 	for _, sheet := range s.Sheets {
@@ -242,6 +255,7 @@ func (r *reader) snapshot() *snapshot {
 	for range r.count(maxPeers+1, minBeat+1) {
 		s.Beats = append(s.Beats, r.agedBeat())
 	}
+
 	s.Overrides = r.overrides()
 	for range r.count(maxPeers+1, minSheet) {
 		s.Sheets = append(s.Sheets, r.sheet())
@@ -258,6 +272,7 @@ func (f *facts) snapshot(now time.Time) *snapshot {
 	f.forgetNotes(now)
 	s := &snapshot{Overrides: f.overrides.list, Notes: f.notes.newestNotes()}
 	s.Beats = append(s.Beats, agedBeat{Beat: f.currentBeat(now)})
+
 	size := 0
 	add := func(sheet *steering.Sheet) {
 		if size += len(putSheet(nil, sheet)); size <= maxSnapshot {
@@ -267,6 +282,7 @@ func (f *facts) snapshot(now time.Time) *snapshot {
 	if f.sheet.Number > 0 {
 		add(f.sheet)
 	}
+
 	for _, p := range f.sorted() {
 		if !p.gone.IsZero() || p.heard.IsZero() {
 			continue

@@ -36,6 +36,7 @@ func putSheet(b []byte, s *steering.Sheet) []byte {
 	b = putText(b, s.Colo)
 	b = binary.BigEndian.AppendUint64(b, s.Incarnation)
 	b = binary.AppendUvarint(b, s.Number)
+
 	b = binary.AppendUvarint(b, uint64(len(s.Votes)))
 	for i := range s.Votes {
 		b = putVote(b, &s.Votes[i])
@@ -45,6 +46,7 @@ func putSheet(b []byte, s *steering.Sheet) []byte {
 
 func putVote(b []byte, v *steering.Vote) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(v.Target))
+
 	state := byte(v.State)
 	if v.Turning {
 		state |= voteTurning
@@ -52,6 +54,7 @@ func putVote(b []byte, v *steering.Vote) []byte {
 	if v.Rose {
 		state |= voteRose
 	}
+
 	b = append(b, state, v.Falls)
 	b = binary.AppendVarint(b, v.Since.UnixMilli())
 	b = binary.AppendUvarint(b, uint64(v.Doubt/time.Millisecond))
@@ -83,13 +86,14 @@ func (r *reader) load() steering.Load {
 	return steering.Load{Known: true, Shed: shed, Value: value}
 }
 
-// putDemand encodes the demand: the digest of the client map, and for each region its number and its rate. The number is encoded as the
-// difference from the previous one.
+// putDemand encodes the demand: the digest of the client map, and for each region its number and its rate. The number
+// is encoded as the difference from the previous one.
 func putDemand(b []byte, d *steering.Demand) []byte {
 	b = binary.AppendUvarint(b, uint64(len(d.Regions)))
 	if len(d.Regions) == 0 {
 		return b
 	}
+
 	b = append(b, d.Map[:]...)
 	last := uint32(0)
 	for _, of := range d.Regions {
@@ -105,9 +109,11 @@ func (r *reader) demand() (d steering.Demand) {
 	if n == 0 {
 		return d
 	}
+
 	d.Map = r.digest()
 	d.Regions = make([]steering.RegionDemand, 0, n)
 	last := uint64(0)
+
 	for range n {
 		further, rate := r.uvarint(), r.uvarint()
 		if last += min(further, 1<<32); last > math.MaxUint32 || rate > math.MaxUint32 {
@@ -121,6 +127,7 @@ func (r *reader) demand() (d steering.Demand) {
 
 func (r *reader) sheet() *steering.Sheet {
 	s := &steering.Sheet{Observer: r.text(maxName), Colo: r.text(maxName), Incarnation: r.uint64(), Number: r.uvarint()}
+
 	n := r.count(maxVotes, minVote)
 	if n > 0 {
 		s.Votes = make([]steering.Vote, 0, n)
@@ -128,6 +135,7 @@ func (r *reader) sheet() *steering.Sheet {
 	for range n {
 		s.Votes = append(s.Votes, r.vote(steering.VoteDown))
 	}
+
 	s.Load = r.load()
 	s.Demand = r.demand()
 	return s
@@ -142,6 +150,7 @@ func (r *reader) vote(last steering.VoteState) (v steering.Vote) {
 	if v.State > last {
 		r.fail(errBounds)
 	}
+
 	v.Falls = r.octet()
 	v.Since = r.unixMilli()
 	v.Doubt = r.duration(maxDoubt)
@@ -155,6 +164,7 @@ func canonical(votes []steering.Vote) []steering.Vote {
 	for i := range votes {
 		votes[i] = canonicalVote(votes[i])
 	}
+
 	slices.SortStableFunc(votes, func(a, b steering.Vote) int { return cmp.Compare(a.Target, b.Target) })
 	return votes[:min(len(votes), maxVotes)]
 }
@@ -166,11 +176,12 @@ func canonicalVote(v steering.Vote) steering.Vote {
 	return v
 }
 
-// busiestRegions returns the regions with the highest rates, which are sent to other nodes. They are ordered by number.
+// busiestRegions returns the regions with the highest rates, ordered by number. Only these are sent to other nodes.
 func busiestRegions(d steering.Demand) steering.Demand {
 	byRate := func(a, b steering.RegionDemand) int {
 		return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(a.Region, b.Region))
 	}
+
 	list := slices.SortedFunc(slices.Values(d.Regions), byRate)
 	list = list[:min(len(list), maxDemand)]
 	slices.SortFunc(list, func(a, b steering.RegionDemand) int { return cmp.Compare(a.Region, b.Region) })

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// limitUnconfirmed lets a connection fail if sent data is not confirmed in time. Otherwise Linux repeats the data for 15 minutes, and
-// sends no keepalives meanwhile.
+// limitUnconfirmed makes a connection fail if sent data is not acknowledged in time. Otherwise Linux retransmits the
+// data for 15 minutes, and sends no keepalives meanwhile.
 func limitUnconfirmed(conn *net.TCPConn, limit time.Duration) {
 	if raw, err := conn.SyscallConn(); err == nil {
 		raw.Control(func(fd uintptr) { // fails only if the connection is closed

@@ -19,8 +19,8 @@ import (
 	"leeward/internal/virtual"
 )
 
-// sockets is the real transport: a UDP socket and a TCP listener at one address. It replaces memberlist's transport, which allocates 64
-// KiB for every packet, hides the cause of errors, and does not limit streams.
+// sockets is the real transport: a UDP socket and a TCP listener at one address. It replaces memberlist's transport,
+// which allocates 64 KiB for every packet, hides the cause of errors, and does not limit streams.
 type sockets struct {
 	gate      *gate
 	localAddr netip.AddrPort // local address
@@ -49,6 +49,7 @@ func openSockets(ctx context.Context, listen netip.AddrPort, g *gate, open Socke
 		streams: map[*stream]bool{},
 		budget:  maxStreamed,
 	}
+
 	var err error
 	if len(open.UDP)+len(open.TCP) > 0 {
 		err = t.inherit(open)
@@ -64,9 +65,11 @@ func openSockets(ctx context.Context, listen netip.AddrPort, g *gate, open Socke
 	if err != nil {
 		return nil, err
 	}
+
 	at := t.udp.LocalAddr().(*net.UDPAddr).AddrPort()
 	t.localAddr = netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
 	t.udp.SetReadBuffer(2 << 20) // the system may grant less
+
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	t.all.Go(t.readPackets)
 	t.all.Go(t.acceptStreams)
@@ -83,11 +86,14 @@ func (t *sockets) listen(at netip.AddrPort) (err error) {
 	if at.Addr().Is4() {
 		family = "4" // otherwise 0.0.0.0 would mean both families
 	}
+
 	if t.tcp, err = net.ListenTCP("tcp"+family, net.TCPAddrFromAddrPort(at)); err != nil {
 		return err
 	}
+
 	port := t.tcp.Addr().(*net.TCPAddr).AddrPort().Port()
-	if t.udp, err = net.ListenUDP("udp"+family, net.UDPAddrFromAddrPort(netip.AddrPortFrom(at.Addr(), port))); err != nil {
+	udpAddr := net.UDPAddrFromAddrPort(netip.AddrPortFrom(at.Addr(), port))
+	if t.udp, err = net.ListenUDP("udp"+family, udpAddr); err != nil {
 		t.tcp.Close()
 	}
 	return err
@@ -105,11 +111,17 @@ func (t *sockets) readPackets() {
 			}
 			continue
 		}
+
 		from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
 		if !t.gate.admits(buf[:size], from.Addr()) {
 			continue
 		}
-		p := &memberlist.Packet{Buf: slices.Clone(buf[:size]), From: net.UDPAddrFromAddrPort(from), Timestamp: time.Now()}
+
+		p := &memberlist.Packet{
+			Buf:       slices.Clone(buf[:size]),
+			From:      net.UDPAddrFromAddrPort(from),
+			Timestamp: time.Now(),
+		}
 		select {
 		case t.packets <- p:
 		case <-t.ctx.Done():
@@ -127,12 +139,14 @@ func (t *sockets) acceptStreams() {
 			}
 			continue
 		}
+
 		from := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
 		s := t.admit(conn, from)
 		if s == nil {
 			conn.Close()
 			continue
 		}
+
 		select {
 		case t.conns <- s:
 		case <-t.ctx.Done():
@@ -164,6 +178,7 @@ func (t *sockets) send(packet []byte, p path) error {
 	default:
 		control = (&ipv6.ControlMessage{Src: p.from.AsSlice()}).Marshal()
 	}
+
 	_, _, err := t.udp.WriteMsgUDPAddrPort(packet, control, p.to)
 	return err
 }
@@ -176,6 +191,7 @@ func (t *sockets) dial(ctx context.Context, p path) (net.Conn, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	defer context.AfterFunc(t.ctx, stop)()
+
 	from := p.from
 	if !from.IsValid() && !t.localAddr.Addr().IsUnspecified() {
 		from = t.localAddr.Addr() // the same source as for packets
@@ -184,10 +200,12 @@ func (t *sockets) dial(ctx context.Context, p path) (net.Conn, error) {
 	if from.IsValid() {
 		d.LocalAddr = &net.TCPAddr{IP: from.AsSlice()}
 	}
+
 	conn, err := virtual.Dial(virtual.With(ctx, t.host), &d, "tcp", p.to.String())
 	if err != nil {
 		return nil, err
 	}
+
 	if s := t.track(conn, false, p.to.Addr()); s != nil {
 		return s, nil
 	}
@@ -204,11 +222,13 @@ func (t *sockets) Shutdown() error {
 		open = append(open, s)
 	}
 	t.mu.Unlock()
+
 	t.tcp.Close()
 	t.udp.Close()
 	for _, s := range open {
 		s.Close()
 	}
+
 	t.all.Wait()
 	return nil
 }
@@ -229,6 +249,7 @@ func (t *sockets) inherit(open Sockets) error {
 	if len(udp) != 1 || len(tcp) != 1 {
 		return fmt.Errorf("inherited %d UDP and %d TCP sockets, expected one of each", len(udp), len(tcp))
 	}
+
 	listener, err := util.Inherit(tcp[0], "gossip", net.FileListener)
 	if err != nil {
 		return err
@@ -237,11 +258,13 @@ func (t *sockets) inherit(open Sockets) error {
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
+
 	var isTCP, isUDP bool
 	t.tcp, isTCP = listener.(*net.TCPListener)
 	t.udp, isUDP = conn.(*net.UDPConn)
 	if !isTCP || !isUDP {
-		return errors.Join(errors.New("the inherited sockets are not a UDP and a listening TCP socket"), listener.Close(), conn.Close())
+		err := errors.New("the inherited sockets are not a UDP and a listening TCP socket")
+		return errors.Join(err, listener.Close(), conn.Close())
 	}
 	return nil
 }

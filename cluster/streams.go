@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// These limits bound the memory that unknown hosts can use. Memberlist stores up to twice the octets that it has read from a stream.
+// These limits bound the memory that unknown hosts can use. Memberlist stores up to twice the octets that it has read
+// from a stream.
 const (
 	maxStreams  = 64       // incoming streams open at a time
 	maxStream   = 4 << 20  // octets per stream
@@ -32,6 +33,7 @@ func (s *stream) Read(b []byte) (int, error) {
 	if !s.t.charge(s, n) {
 		return 0, errors.New("stream exceeds the size limit")
 	}
+
 	if more := headSize - len(s.head); more > 0 && n > 0 {
 		s.head = append(s.head, b[:min(n, more)]...)
 		if !validHead(s.head) {
@@ -48,7 +50,8 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
-// An encrypted stream begins with memberlist's message type and the length of the rest. Then comes the version of the encryption.
+// An encrypted stream begins with memberlist's message type and the length of the rest. Then comes the version of the
+// encryption.
 const (
 	encryptedStream = 10
 	headSize        = 1 + 4 + 1
@@ -84,17 +87,19 @@ func (t *sockets) track(conn net.Conn, incoming bool, from netip.Addr) *stream {
 	if t.ctx.Err() != nil {
 		return nil
 	}
+
 	if incoming {
 		t.evictStream()
 	}
+
 	t.lastStream++
 	s := &stream{Conn: conn, t: t, incoming: incoming, from: from, number: t.lastStream}
 	t.streams[s] = true
 	return s
 }
 
-// evictStream closes the oldest stream of the address with the most streams, if the limit of streams is reached. So a single address
-// cannot block the others. The caller has the lock.
+// evictStream closes one incoming stream if their limit is reached. It closes the oldest stream of the address that has
+// the most streams, so that a single address cannot block the others. The caller has the lock.
 func (t *sockets) evictStream() {
 	count := map[netip.Addr]int{}
 	all := 0
@@ -107,6 +112,7 @@ func (t *sockets) evictStream() {
 	if all < maxStreams {
 		return
 	}
+
 	var victim *stream
 	for s := range t.streams {
 		if s.incoming && (victim == nil || count[s.from] > count[victim.from] ||
@@ -114,6 +120,7 @@ func (t *sockets) evictStream() {
 			victim = s
 		}
 	}
+
 	t.gate.refused.add(refusedCrowd)
 	t.removeStream(victim)
 	victim.Conn.Close()
@@ -126,10 +133,12 @@ func (t *sockets) charge(s *stream, n int) bool {
 	if s.trusted {
 		return true
 	}
+
 	s.read += n
 	if s.incoming && t.streams[s] {
 		t.budget -= n
 	}
+
 	enough := s.read <= maxStream && (!s.incoming || t.budget >= 0)
 	if !enough {
 		t.gate.refused.add(refusedCrowd)
@@ -137,16 +146,16 @@ func (t *sockets) charge(s *stream, n int) bool {
 	return enough
 }
 
-// maxSilence is the time after which a stream between nodes fails if the other node's system confirms nothing.
+// maxSilence is the time after which a stream between nodes fails if the other host acknowledges nothing.
 const maxSilence = 20 * time.Second
 
-// trust lifts the limits of a stream whose peer has a gossip key. From now on the stream ends only if a node closes it, or if its path
-// dies.
+// trust lifts the limits of a stream whose peer has a gossip key. From now on the stream ends only if a node closes it,
+// or if its network path fails.
 func (t *sockets) trust(conn net.Conn) {
 	s := conn.(*stream)
 	if tcp, ok := s.Conn.(*net.TCPConn); ok {
-		// This fails only if the stream is closed.
-		tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: maxSilence / 2, Interval: maxSilence / 4, Count: 2})
+		keepAlive := net.KeepAliveConfig{Enable: true, Idle: maxSilence / 2, Interval: maxSilence / 4, Count: 2}
+		tcp.SetKeepAliveConfig(keepAlive) // fails only if the stream is closed
 		limitUnconfirmed(tcp, maxSilence)
 	}
 

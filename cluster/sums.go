@@ -8,18 +8,19 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Sums is a packet in which a node tells what it has counted. This package does not interpret it, and does not repair
-// losses: the sender repeats what still matters.
+// Sums is a packet with counts that a node has collected. This package does not interpret it, and does not resend lost
+// packets: the sender repeats the counts that still matter.
 type Sums struct {
 	From string
 	Data []byte
 }
 
-// queuedSums limits the packets of sums that wait to be read. Further ones are dropped.
+// queuedSums limits how many packets of sums wait to be read. Further packets are dropped.
 const queuedSums = 1024
 
-// sumsPause follows each packet of sums. At the receiver, sums share the socket's buffer and memberlist's queue with
-// heartbeats, and both drop what does not fit. Linux's usual buffer has room for fewer than 200 packets.
+// sumsPause is the pause after sending each packet of sums. At the receiver, sums and heartbeats share the socket's
+// buffer and memberlist's queue, which drop packets when they are full. Linux's usual buffer holds fewer than 200
+// packets.
 const sumsPause = 5 * time.Millisecond
 
 // SumsSize returns how many octets a packet for SendSums may have.
@@ -27,8 +28,8 @@ func (n *Node) SumsSize() int {
 	return n.facts.maxMessage - len(putText(header(kindSums), n.options.Name))
 }
 
-// SendSums sends packets to all living members, except those of releases 0.1 and 0.2. It does not wait. It drops the
-// packets if those of the last call are not sent yet.
+// SendSums sends packets to all living members, except members that run release 0.1 or 0.2. It does not wait. If the
+// packets of the previous call are still queued, it drops the new packets.
 func (n *Node) SendSums(packets [][]byte) {
 	select {
 	case n.sumsOut <- packets:

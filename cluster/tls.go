@@ -17,12 +17,13 @@ var errOtherKey = errors.New("the gossip keys differ (cluster.key_file)")
 
 // isOtherKey reports whether this node or its peer refused the other's key.
 func isOtherKey(err error) bool {
-	return errors.Is(err, errOtherKey) || strings.HasSuffix(err.Error(), "remote error: tls: bad certificate") // crypto/tls exports no type
+	// crypto/tls exports no type for the peer's refusal.
+	return errors.Is(err, errOtherKey) || strings.HasSuffix(err.Error(), "remote error: tls: bad certificate")
 }
 
-// tlsConfig returns the configuration of both ends of a stream between nodes. Each gossip key yields a key pair that all nodes with the
-// gossip key have in common. A node proves the pair of the key that it encrypts with, and accepts those of all its keys. Certificates
-// only carry the public key: their names and times do not matter.
+// tlsConfig returns the TLS configuration for both ends of a stream between nodes. All nodes derive the same key pair
+// from a gossip key. A node authenticates with the pair of the gossip key that it encrypts with. It accepts the pair of
+// any gossip key that it has. Certificates only carry the public key: their names and times do not matter.
 //
 // Without a gossip key, the pair is well known. This is safe, because gossip then uses only loopback.
 func (n *Node) tlsConfig(protocols ...string) *tls.Config {
@@ -30,10 +31,12 @@ func (n *Node) tlsConfig(protocols ...string) *tls.Config {
 	if len(seeds) == 0 {
 		seeds = [][]byte{make([]byte, ed25519.SeedSize)}
 	}
+
 	var accepted []ed25519.PublicKey
 	for _, seed := range seeds {
 		accepted = append(accepted, ed25519.NewKeyFromSeed(seed).Public().(ed25519.PublicKey))
 	}
+
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		NextProtos:             protocols,
@@ -42,7 +45,8 @@ func (n *Node) tlsConfig(protocols ...string) *tls.Config {
 		InsecureSkipVerify:     true, // VerifyConnection checks the key
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
-			if !slices.ContainsFunc(accepted, func(k ed25519.PublicKey) bool { return k.Equal(s.PeerCertificates[0].PublicKey) }) {
+			isPeers := func(k ed25519.PublicKey) bool { return k.Equal(s.PeerCertificates[0].PublicKey) }
+			if !slices.ContainsFunc(accepted, isPeers) {
 				return errOtherKey
 			}
 			return nil
@@ -60,20 +64,22 @@ func selfSigned(key ed25519.PrivateKey) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-// memberStream is an encrypted stream between two nodes. It begins with the name of each node. The accepting node sends its name when it
-// has accepted the stream.
+// memberStream is an encrypted stream between two nodes. It begins with the name of each node. The accepting node sends
+// its name when it has accepted the stream.
 type memberStream struct {
 	*tls.Conn
 	self, peer memberAddr
 }
 
-// forDNS is the protocol (ALPN) of streams with DNS messages. Other streams name none.
+// forDNS is the protocol (ALPN) of streams with DNS messages. Other streams do not name a protocol.
 const forDNS = "dot"
 
-// dnsStream is an accepted stream with DNS messages. It has the addresses of its connection, for rules and logs.
+// dnsStream is an accepted stream with DNS messages. It reports the TCP addresses of its connection, which access rules
+// and logs need.
 type dnsStream struct{ *tls.Conn }
 
-// Close sends no alert, for which it might have to wait. DNS messages show by themselves whether they are complete.
+// Close closes the connection without a TLS alert, because sending the alert could block. The peer can tell from the
+// DNS messages themselves whether they are complete.
 func (s dnsStream) Close() error { return s.NetConn().Close() }
 
 func (s *memberStream) isForDNS() bool { return s.ConnectionState().NegotiatedProtocol == forDNS }
@@ -99,6 +105,7 @@ func (s *memberStream) readName() error {
 	if _, err := io.ReadFull(s, size); err != nil {
 		return err
 	}
+
 	name := make([]byte, size[0])
 	_, err := io.ReadFull(s, name)
 	s.peer = memberAddr(name)

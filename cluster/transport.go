@@ -21,8 +21,10 @@ type transport interface {
 	bound() netip.AddrPort // local address
 	PacketCh() <-chan *memberlist.Packet
 	StreamCh() <-chan net.Conn
-	trust(conn net.Conn)          // lifts the limits of a stream whose peer has proved that it has a gossip key
-	duplicates() (Sockets, error) // duplicates the descriptors of its sockets; the caller must close them, even after an error
+	// trust lifts the limits of a stream whose peer has proved that it has a gossip key.
+	trust(conn net.Conn)
+	// duplicates duplicates the descriptors of the sockets. The caller must close them, even after an error.
+	duplicates() (Sockets, error)
 	Shutdown() error
 }
 
@@ -48,11 +50,14 @@ func (n *Node) listen(ctx context.Context) (*multipath, []netip.AddrPort, error)
 	if err != nil {
 		return nil, nil, n.listenError(err)
 	}
+
 	list := n.advertisedAddrs(ctx, t.bound())
 	if len(list) == 0 {
 		t.Shutdown()
-		return nil, nil, errors.New("cluster.advertise: cannot find an address of this host that peers could reach: set one")
+		return nil, nil, errors.New("cluster.advertise: " +
+			"cannot find an address of this host that peers could reach: set one")
 	}
+
 	p := &multipath{transport: n.demultiplex(t), peer: n.facts.addrsOf, allows: g.allows}
 	if t.bound().Addr().IsUnspecified() {
 		p.sources = list
@@ -66,12 +71,13 @@ type path struct {
 	to   netip.AddrPort
 }
 
-// multipath is the transport that memberlist uses. It sends each packet on all paths at once: from each address of this node to each
-// address of the peer. So packets arrive even if an upstream is dead, and no node has to find out which one. The receiver's gate drops
-// duplicates.
+// multipath is the transport that memberlist uses. It sends each packet on all paths at once: from each address of this
+// node to each address of the peer. So packets arrive even if an upstream is dead, and no node has to find out which
+// one. The receiver's gate drops duplicates.
 type multipath struct {
 	transport
-	sources []netip.AddrPort                   // this node's addresses; in a family with only one, the host's routes choose the source
+	// sources has this node's addresses. If an address family has only one, the host's routes choose the source.
+	sources []netip.AddrPort
 	peer    func(name string) []netip.AddrPort // all addresses of a member; nil: unknown member
 	allows  func(addr netip.Addr) bool
 }
@@ -82,10 +88,12 @@ func (t *multipath) addrsOf(a memberlist.Address) ([]netip.AddrPort, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	known := t.peer(a.Name)
 	if len(known) == 0 || len(known) == 1 && known[0] == first {
 		return []netip.AddrPort{first}, nil
 	}
+
 	list := []netip.AddrPort{first}
 	for _, to := range known {
 		if to != first && t.allows(to.Addr()) && (to.Addr().Is4() || t.bound().Addr().Is6()) {
@@ -104,6 +112,7 @@ func (t *multipath) sourcesFor(to netip.AddrPort) []netip.Addr {
 			list = append(list, a.Addr())
 		}
 	}
+
 	if len(list) < 2 {
 		return nil
 	}
@@ -116,24 +125,28 @@ func (t *multipath) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 	if err != nil {
 		return now, err
 	}
+
 	var errs []error
 	for _, to := range peer {
 		if err := t.sendTo(b, to); err != nil {
 			errs = append(errs, err)
 		}
 	}
+
 	if len(errs) < len(peer) {
 		return now, nil
 	}
 	return now, errs[0]
 }
 
-// sendTo sends a packet to one address, from each source address. If the host has lost all of these, its routes choose the source.
+// sendTo sends a packet to one address, from each source address. If the host has lost all its source addresses, its
+// routes choose the source.
 func (t *multipath) sendTo(b []byte, to netip.AddrPort) error {
 	sent := false
 	for _, from := range t.sourcesFor(to) {
 		sent = t.send(b, path{from, to}) == nil || sent
 	}
+
 	if sent {
 		return nil
 	}
@@ -160,10 +173,12 @@ func (t *multipath) dialPeer(ctx context.Context, a memberlist.Address) (net.Con
 func (t *multipath) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	ctx, stop := context.WithTimeout(context.Background(), timeout)
 	defer stop()
+
 	conn, err := t.dialPeer(ctx, a)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		conn.Close()
 		return nil, err
@@ -171,13 +186,15 @@ func (t *multipath) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	return conn, nil
 }
 
-// pathsTo returns all paths to a peer. The first paths have no address in common. The last ones have no source address: the host's
-// routes choose it. They still work if the host has lost its configured addresses.
+// pathsTo returns all paths to a peer, in the order in which to try them. The first paths have no address in common.
+// The last paths leave the source address to the host's routes, so they still work if the host has lost its configured
+// addresses.
 func (t *multipath) pathsTo(peer []netip.AddrPort) []path {
 	type candidate struct {
 		path
 		rank int
 	}
+
 	var list []candidate
 	for i, to := range peer {
 		own := t.sourcesFor(to)
@@ -186,6 +203,7 @@ func (t *multipath) pathsTo(peer []netip.AddrPort) []path {
 		}
 		list = append(list, candidate{path{to: to}, len(own)})
 	}
+
 	slices.SortStableFunc(list, func(a, b candidate) int { return cmp.Compare(a.rank, b.rank) })
 	paths := make([]path, len(list))
 	for i, c := range list {
@@ -197,21 +215,24 @@ func (t *multipath) pathsTo(peer []netip.AddrPort) []path {
 // stagger is the time after which the next path is tried in parallel.
 const stagger = 250 * time.Millisecond
 
-// race dials the paths in order, and returns the first stream that opens. It starts the next path after the time stagger, or earlier if
-// the previous one fails.
+// race dials the paths in order, and returns the first stream that opens. It starts the next path when stagger has
+// passed, or earlier if a path fails.
 func (t *multipath) race(ctx context.Context, paths []path) (net.Conn, error) {
 	if len(paths) == 1 {
 		return t.dial(ctx, paths[0])
 	}
+
 	type result struct {
 		conn net.Conn
 		err  error
 	}
+
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	results := make(chan result)
 	next := time.NewTimer(0)
 	defer next.Stop()
+
 	var won net.Conn
 	var errs []error
 	for started, running := 0, 0; ; {
@@ -219,6 +240,7 @@ func (t *multipath) race(ctx context.Context, paths []path) (net.Conn, error) {
 		if !more && running == 0 {
 			break
 		}
+
 		select {
 		case <-next.C:
 			if more {
@@ -244,6 +266,7 @@ func (t *multipath) race(ctx context.Context, paths []path) (net.Conn, error) {
 			}
 		}
 	}
+
 	switch {
 	case won != nil:
 		return won, nil

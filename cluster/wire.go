@@ -32,8 +32,8 @@ var (
 	errBounds = errors.New("message has a value out of range")
 )
 
-// reader decodes a message. After the first error it returns zero values. It never allocates more than the size of the message
-// justifies, even if the message claims larger lengths.
+// reader decodes a message. After the first error it returns zero values. It allocates memory in proportion to the real
+// size of the message, even if the message claims larger lengths.
 type reader struct {
 	b   []byte
 	err error
@@ -126,6 +126,7 @@ func (r *reader) count(limit, size int) int {
 		r.fail(errBounds)
 		return 0
 	}
+
 	if int(n)*size > len(r.b) {
 		r.fail(errShort)
 		return 0
