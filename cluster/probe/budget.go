@@ -13,34 +13,37 @@ import (
 	"leeward/steering"
 )
 
-// Strain says where a node probes services less often than their checks ask for. The zero value says nowhere.
+// Strain describes the services that a node probes less often than their checks require. The zero value means that
+// there are none.
 type Strain struct {
-	Stretch  float64 // the highest of Stretched; 0: all intervals are kept
+	Stretch  float64 // the highest factor in Stretched; 0: all intervals are kept
 	Sockets  bool    // the cause is a lack of open files or ports, not of processor time
 	Crowded  []Crowd // the worst first; must not be changed
 	Unprobed int     // services without a vote, because this node cannot probe them
-	Fault    string  // why it could not probe the last of them
+	Fault    string  // why this node could not probe the last of these services
 
-	// Stretched has, by owner, the factor by which all intervals are multiplied. It must not be changed.
+	// Stretched has, for each owner, the factor by which its intervals are multiplied. It must not be changed.
 	Stretched map[string]float64
 }
 
-// Crowd is the checks of one owner at an address that is asked for more than MaxRate probes a second.
+// Crowd describes the checks of one owner at an overloaded address. All checks of that address together require more
+// than MaxRate probes a second.
 type Crowd struct {
 	Addr    netip.Addr
 	Checks  int
-	Stretch float64 // by which their intervals are multiplied, on average
+	Stretch float64 // average factor by which the intervals of these checks are multiplied
 	Owner   string
 }
 
-// Strain returns where this node falls short.
+// Strain reports which services this node probes too rarely, or not at all.
 func (p *Prober) Strain() Strain {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.strain
 }
 
-// StrainOf returns the Stretch of some services, and the Crowded that they are part of, without owners.
+// StrainOf returns the part of the strain that affects some services: their highest stretch, and the crowds that they
+// belong to. It omits the names of owners.
 func (p *Prober) StrainOf(services []steering.TargetID) (own Strain) {
 	p.mu.Lock()
 	all, watches, owners := p.strain, p.watches, p.owners
@@ -63,24 +66,27 @@ func (p *Prober) StrainOf(services []steering.TargetID) (own Strain) {
 	return own
 }
 
-// Stretch returns the highest factor by which this node stretches the intervals of an owner. It is 1 if the node keeps up.
+// Stretch returns the highest factor by which this node stretches the intervals of an owner. It is 1 if the node keeps
+// up.
 func (p *Prober) Stretch() float64 { return max(1, p.Strain().Stretch) }
 
 const (
-	mostRunning   = 16384 // half of them bind an odd port, and a host has about 14,000 of these
+	// Limits of the number of running probes. Half of the probes bind an odd port, and a host has about 14,000 odd
+	// ports for outgoing connections.
+	mostRunning   = 16384
 	fewestRunning = 16
 
 	reviewEvery  = 100 * time.Millisecond
 	stretchTime  = 8 * time.Second // the stretch is an average over about this time
-	leastStretch = 1.2             // a smaller one comes from a single pause, and is not reported
+	leastStretch = 1.2             // a smaller stretch comes from a single pause, and is not reported
 )
 
 // budget limits the sockets and the processor time of probes. Uplinks and witnesses never wait for it.
 type budget struct {
-	running, limit, most int // probes; limit is below most after the system has refused a socket
+	running, limit, most int // numbers of probes; limit drops below most when the system refuses a socket
 
-	share float64       // processors that probes may use, by their estimated prices
-	paid  time.Duration // when this share has paid for all probes so far
+	share float64       // number of processors that probes may use, going by their estimated prices
+	paid  time.Duration // time at which the share has covered the prices of all probes so far
 
 	sockets bool // the last probe that had to wait lacked a socket
 
@@ -95,7 +101,8 @@ func newBudget(most int, cpu time.Duration) budget {
 
 func processors() float64 { return float64(runtime.GOMAXPROCS(0)) }
 
-// nextRoom returns from when a probe of a service may start. That is never, while it must wait for another to end.
+// nextRoom returns the earliest time at which a probe of a service may start. If the probe must wait until another one
+// ends, nextRoom returns the maximum time.
 func (b *budget) nextRoom() time.Duration {
 	if b.running >= b.limit {
 		return math.MaxInt64
@@ -111,7 +118,8 @@ func (b *budget) allows(now time.Duration) bool {
 	return room <= now
 }
 
-// hasSocketFor keeps the last quarter of the sockets for rechecks, and half of that for owners who have few.
+// hasSocketFor reports whether a lane may use a socket for a probe of this rank. The last quarter of the sockets is
+// reserved for rechecks, and for owners with few running probes. The last eighth is only for those owners.
 func (b *budget) hasSocketFor(l *lane, r rank) bool {
 	has := b.running < b.limit-b.limit/4 || r == urgent && b.running < b.limit-b.limit/8 || l.running <= b.limit/32
 	b.sockets = b.sockets || !has
@@ -124,7 +132,8 @@ func (b *budget) spend(w *watch, now time.Duration) {
 	}
 }
 
-// release counts the end of a probe. If the system had no socket for it, others need the rest.
+// release counts the end of a probe. If the system had no socket for the probe, release lowers the limit, so that the
+// rest of the program still gets sockets.
 func (b *budget) release(fault error) {
 	b.running--
 	if errors.Is(fault, syscall.EMFILE) || errors.Is(fault, syscall.ENFILE) || errors.Is(fault, syscall.EADDRINUSE) {
@@ -135,13 +144,14 @@ func (b *budget) release(fault error) {
 // review adapts the budget, and measures the stretch. lag is the total of the lag meter.
 //
 // Probes get half of the processors. While the process is busy or runs late, they get less, down to a twentieth. This
-// leaves time for answers, also if the prices of probes are estimated too low.
+// leaves time for DNS answers, even if the estimated prices of probes are too low.
 func (s *scheduler) review(now time.Time, lag time.Duration) {
 	b, at := &s.budget, now.Sub(s.began)
 	last, elapsed := b.reviewed, at-b.reviewed.at
 	if elapsed < reviewEvery {
 		return
 	}
+
 	cpu, all := s.usedCPU(), processors()
 	b.reviewed.at, b.reviewed.cpu, b.reviewed.lag = at, cpu, lag
 
@@ -163,8 +173,9 @@ func (s *scheduler) review(now time.Time, lag time.Duration) {
 	}
 }
 
-// reportCrowded lists the checks that cannot keep their intervals because of their address. Its owners take turns, so
-// each gets what it asks for, up to an equal part of the rest.
+// reportCrowded lists the checks that cannot keep their intervals because their address gets too many probes. The
+// owners of an address take turns. So each owner gets the rate that it requires, but at most an equal share of what is
+// left.
 func (s *scheduler) reportCrowded() {
 	sharing := map[netip.Addr][]*host{}
 	for key, h := range s.hosts {
@@ -182,6 +193,7 @@ func (s *scheduler) reportCrowded() {
 			}
 		}
 	}
+
 	slices.SortFunc(list, func(a, b Crowd) int {
 		return cmp.Or(cmp.Compare(b.Stretch, a.Stretch), a.Addr.Compare(b.Addr), cmp.Compare(a.Owner, b.Owner))
 	})
@@ -191,8 +203,9 @@ func (s *scheduler) reportCrowded() {
 	s.strain.Crowded = list
 }
 
-// setFaults sets how many probes of a watch in a row this node could not make, and counts the services that lose their
-// vote. A missing route does not count: many hosts have no IPv6, and other nodes probe these addresses.
+// setFaults records that this node could not make n probes of a watch in a row, and counts the services that lose their
+// vote for that reason. It does not count a missing route: many hosts have no IPv6, and other nodes probe these
+// addresses.
 func (s *scheduler) setFaults(w *watch, n int, fault error) {
 	_, unrouted := errors.AsType[noRoute](fault)
 	was := w.unprobed

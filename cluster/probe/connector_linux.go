@@ -12,17 +12,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// connector makes TCP probes like newTCP, at a fraction of the cost: it needs no goroutine, timer or net.Conn for each.
-// It never blocks, so it makes raw system calls: others wake the monitor thread of the runtime, which costs a tenth
-// more. The methods collect and close accept a nil connector.
+// connector makes the same TCP probes as newTCP, but much more cheaply: a probe needs no goroutine, timer or net.Conn.
+// Its system calls never block, so it uses raw ones. Normal system calls wake the monitor thread of the runtime, which
+// costs a tenth more. The methods collect and close accept a nil connector.
 type connector struct {
 	epoll   int
 	open    map[int32]probe // by socket
 	events  [batch]syscall.EpollEvent
-	expired time.Time // when timeouts were last looked for
+	expired time.Time // when collect last looked for timeouts
 }
 
-// newConnector returns nil if the system refuses. Probes then take the slower way.
+// newConnector returns a connector, or nil if the system cannot create one. Each probe then needs a goroutine.
 func newConnector() *connector {
 	epoll, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
 	if err != nil {
@@ -49,39 +49,44 @@ func (c *connector) connect(p probe) error {
 	if err == nil {
 		err = callWith(unix.SYS_CONNECT, fd, to)
 	}
+
 	if err == nil || err == syscall.EINPROGRESS {
 		event := syscall.EpollEvent{Events: syscall.EPOLLOUT, Fd: int32(fd)}
 		if err = syscall.EpollCtl(c.epoll, syscall.EPOLL_CTL_ADD, fd, &event); err != nil {
-			err = syscall.ENOMEM // whatever it was, the target is not at fault
+			err = syscall.ENOMEM // reports a local fault: the target did not cause this error
 		}
 	}
+
 	if err != nil {
 		syscall.RawSyscall(unix.SYS_CLOSE, uintptr(fd), 0, 0)
 		return explain(err, to)
 	}
+
 	c.open[int32(fd)] = p
 	return nil
 }
 
 // callWith makes a system call that takes a socket and an address.
 func callWith(call uintptr, fd int, a netip.AddrPort) error {
-	var raw [syscall.SizeofSockaddrInet6]byte // longer than that of IPv4, which does no harm
+	var raw [syscall.SizeofSockaddrInet6]byte // longer than an IPv4 address needs, which does no harm
 	family, at := uint16(syscall.AF_INET6), 8
 	if a.Addr().Is4() {
 		family, at = syscall.AF_INET, 4
 	}
+
 	binary.NativeEndian.PutUint16(raw[:], family)
 	binary.BigEndian.PutUint16(raw[2:], a.Port())
 	copy(raw[at:], a.Addr().AsSlice())
 
-	if _, _, errno := syscall.RawSyscall(call, uintptr(fd), uintptr(unsafe.Pointer(&raw)), uintptr(len(raw))); errno != 0 {
+	_, _, errno := syscall.RawSyscall(call, uintptr(fd), uintptr(unsafe.Pointer(&raw)), uintptr(len(raw)))
+	if errno != 0 {
 		return errno
 	}
 	return nil
 }
 
-// collect ends the probes that have an answer or have timed out, and reports whether others still wait. It reads
-// answers first, so a node that comes late does not take them for timeouts.
+// collect ends the probes that have an answer or have timed out, and reports whether other probes still wait. It reads
+// answers first. So if this node runs late, it does not count answered probes as timeouts.
 func (c *connector) collect(now time.Time, end func(ended)) (waiting bool) {
 	if c == nil || len(c.open) == 0 {
 		return false
@@ -112,8 +117,8 @@ func (c *connector) collect(now time.Time, end func(ended)) (waiting bool) {
 	return len(c.open) > 0
 }
 
-// handshake returns the time of the handshake, or 0, and whether it was repeated. Only the kernel knows this, because
-// answers are collected later.
+// handshake returns how long the handshake took, or 0, and whether it was repeated. Only the kernel knows this, because
+// collect reads the answers later.
 func handshake(fd int32) (took time.Duration, repeated bool) {
 	var info syscall.TCPInfo
 	size := uint32(syscall.SizeofTCPInfo)
@@ -131,7 +136,7 @@ func (c *connector) failure(event syscall.EpollEvent) error {
 	switch errno := syscall.Errno(code); {
 	case err != nil:
 		return err
-	case errno == syscall.ECONNRESET, errno == syscall.EPIPE: // the server accepted the connection before it ended it
+	case errno == syscall.ECONNRESET, errno == syscall.EPIPE: // the server accepted, and then closed
 		return nil
 	default:
 		return explain(errno, c.open[event.Fd].addrPort())
@@ -143,7 +148,7 @@ func (c *connector) finish(fd int32, a reply) ended {
 	p := c.open[fd]
 	delete(c.open, fd)
 
-	// Closing alone would leave the socket in the set while a new child process still has a copy of it.
+	// Closing alone would leave the socket in the epoll set while a new child process still has a copy of it.
 	_ = syscall.EpollCtl(c.epoll, syscall.EPOLL_CTL_DEL, int(fd), nil)
 	if a.err == nil {
 		reset := syscall.Linger{Onoff: 1}

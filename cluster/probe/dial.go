@@ -14,7 +14,8 @@ import (
 	"leeward/steering"
 )
 
-// checkFunc probes an address once. It returns nil if the check passes, otherwise the reason. When ctx ends, it returns soon.
+// checkFunc probes an address once. It returns nil if the check passes, otherwise the reason. When ctx ends, it returns
+// soon.
 type checkFunc func(ctx context.Context, addr netip.Addr) error
 
 // reachFunc probes a witness once, and returns the result like a checkFunc.
@@ -40,10 +41,11 @@ func newCheckFunc(c steering.Check, d *dialer) (checkFunc, error) {
 // userAgent is sent with HTTP probes.
 const userAgent = "leeward-probe"
 
-// firstRepeat is the time after which TCP repeats a lost handshake (RFC 6298, section 2.1). No path takes that long.
+// firstRepeat is the time after which TCP repeats a lost handshake (RFC 6298, section 2.1). No round trip takes that
+// long.
 const firstRepeat = time.Second
 
-// replyKey is the key under which a context has the reply of its probe, in which dial notes how the handshake went.
+// replyKey is the context key for the reply of a probe. dial records in that reply how the handshake went.
 type replyKey struct{}
 
 // dialer opens connections for probes.
@@ -51,23 +53,27 @@ type dialer struct {
 	control func(network, address string, c syscall.RawConn) error
 }
 
-// dial connects to addr. When ctx ends, reads and writes fail. The caller must call the returned function to close the connection.
+// dial connects to addr. When ctx ends, reads and writes fail. The caller must call the returned function to close the
+// connection.
 //
-// This function closes TCP connections with a reset (SO_LINGER 0). A normal close would keep a TIME_WAIT state for a minute, here or on
-// the target. With one probe a second, each target would cause 60 of them.
+// This function closes TCP connections with a reset (SO_LINGER 0). A normal close would keep a TIME_WAIT state for a
+// minute, here or on the target. With one probe a second, each target would cause 60 of them.
 //
-// Half of the connections are bound to a port before they connect. Linux then chooses an odd port, and otherwise an even one. A router
-// that balances connections by their ports might otherwise send all probes over the same path.
+// Half of the connections are bound to a port before they connect. Linux chooses an odd port for these, and an even
+// port for the others. If all ports were even, a router that balances connections by port might send all probes over
+// the same path.
 func (d *dialer) dial(ctx context.Context, network string, addr netip.AddrPort) (net.Conn, func(), error) {
 	dialer := net.Dialer{Control: d.control, KeepAlive: -1}
 	if network == "tcp" && rand.N(2) == 0 {
 		dialer.LocalAddr = &net.TCPAddr{}
 	}
+
 	began := time.Now()
 	conn, err := virtual.Dial(ctx, &dialer, network, addr.String())
 	if err != nil {
 		return nil, nil, explain(err, addr)
 	}
+
 	if a, ok := ctx.Value(replyKey{}).(*reply); ok {
 		a.connected, a.repeated = true, a.repeated || time.Since(began) >= firstRepeat
 	}
@@ -75,6 +81,7 @@ func (d *dialer) dial(ctx context.Context, network string, addr netip.AddrPort) 
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0) // on error the connection is closed normally
 	}
+
 	woken := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		_ = conn.SetDeadline(time.Unix(1, 0)) // fails only on a closed connection
@@ -88,7 +95,7 @@ func (d *dialer) dial(ctx context.Context, network string, addr netip.AddrPort) 
 	}, nil
 }
 
-// explain tells apart the causes of a failed connection that have the same error number.
+// explain distinguishes causes of a failed connection that have the same error number.
 func explain(err error, addr netip.AddrPort) error {
 	switch {
 	case errors.Is(err, syscall.EAFNOSUPPORT), errors.Is(err, syscall.ENETUNREACH) && !hasRoute(addr):
@@ -99,8 +106,8 @@ func explain(err error, addr netip.AddrPort) error {
 	return err
 }
 
-// errProhibited means that a router on the path rejects the connection (ICMPv6 administratively prohibited and similar). Linux has the
-// same error number for a route of this host that prohibits connections.
+// errProhibited means that a router on the path rejects the connection (ICMPv6 administratively prohibited and
+// similar). Linux returns the same error number if a route of this host prohibits the connection.
 const errProhibited = detailError("prohibited by a router")
 
 // noRoute means that this host itself has no route to an address.
@@ -108,8 +115,8 @@ type noRoute struct{ to netip.Addr }
 
 func (e noRoute) Error() string { return "this host has no route to " + e.to.String() }
 
-// hasRoute reports whether this host has a route to an address, and the route permits connections. The error of a failed connection does
-// not show this, because a router on the path may have caused it.
+// hasRoute reports whether this host has a route to an address, and the route permits connections. The error of a
+// failed connection does not show this, because a router on the path may have caused it.
 //
 // Connecting a UDP socket uses only this host's routing table, and sends nothing.
 func hasRoute(addr netip.AddrPort) bool {
@@ -133,7 +140,7 @@ func newTCP(c steering.Check, d *dialer) checkFunc {
 	}
 }
 
-// reach reports by TCP whether an address can be reached at all. The first matching row applies:
+// reach probes a witness: it tests by TCP whether an address can be reached at all. The first matching row applies:
 //
 //	answer                                       reached
 //	connection                                   yes
@@ -147,6 +154,7 @@ func (d *dialer) reach(ctx context.Context, addr netip.AddrPort) error {
 	defer heard.close()
 	listening := dialer{control: heard.control(d.control)}
 	_, closeConn, err := listening.dial(ctx, "tcp", addr)
+
 	switch {
 	case err == nil:
 		closeConn()
@@ -157,6 +165,7 @@ func (d *dialer) reach(ctx context.Context, addr netip.AddrPort) error {
 		}
 		return nil
 	}
+
 	if _, ok := errors.AsType[noRoute](err); ok {
 		return detailError("this host has no route")
 	}

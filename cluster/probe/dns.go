@@ -14,12 +14,12 @@ import (
 	"leeward/steering"
 )
 
-// maxAnswer is the size of the largest answer that a check reads, in octets. Without EDNS a server sends at most 512 (RFC 1035, section
-// 4.2.1).
+// maxAnswer is the size of the largest answer that a check reads, in octets. Without EDNS a server sends at most 512
+// (RFC 1035, section 4.2.1).
 const maxAnswer = 4096
 
-// newDNS returns a check that queries a name and type over UDP, without recursion. It passes if the answer is
-// authoritative (AA) and NOERROR, even if it is truncated.
+// newDNS returns a check that queries a name and type over UDP, without recursion. The check passes if the answer is
+// authoritative (AA) and NOERROR, even if the answer is truncated.
 func newDNS(c steering.Check, d *dialer) (checkFunc, error) {
 	qtype, ok := queryType(c.Qtype)
 	if !ok {
@@ -28,6 +28,7 @@ func newDNS(c steering.Check, d *dialer) (checkFunc, error) {
 	if _, ok := dns.IsDomainName(c.Name); !ok || c.Name == "" {
 		return nil, fmt.Errorf("check.name %q: not a domain name", c.Name)
 	}
+
 	question := dns.Question{Name: dns.Fqdn(c.Name), Qtype: qtype, Qclass: dns.ClassINET}
 	return func(ctx context.Context, addr netip.Addr) error {
 		return d.query(ctx, netip.AddrPortFrom(addr.Unmap(), c.Port), question)
@@ -46,14 +47,15 @@ func queryType(name string) (uint16, bool) {
 	return uint16(qtype), ok && err == nil
 }
 
-// query sends a question and waits for the matching answer. It skips other messages, because anybody can send them. If no answer
-// matches in time, the error describes the last skipped message.
+// query sends a question and waits for the matching answer. It skips other messages, because anybody can send them. If
+// no answer matches in time, the error describes the last skipped message.
 func (d *dialer) query(ctx context.Context, server netip.AddrPort, question dns.Question) error {
 	query := dns.Msg{MsgHdr: dns.MsgHdr{Id: dns.Id()}, Question: []dns.Question{question}}
 	packed, err := query.Pack()
 	if err != nil {
 		return err
 	}
+
 	conn, closeConn, err := d.dial(ctx, "udp", server)
 	if err != nil {
 		return err
@@ -62,6 +64,7 @@ func (d *dialer) query(ctx context.Context, server netip.AddrPort, question dns.
 	if _, err := conn.Write(packed); err != nil {
 		return err
 	}
+
 	buf := make([]byte, maxAnswer)
 	var skipped error
 	for {
@@ -72,6 +75,7 @@ func (d *dialer) query(ctx context.Context, server netip.AddrPort, question dns.
 		if err != nil {
 			return err
 		}
+
 		matches, err := judge(buf[:n], query.Id, question)
 		if matches {
 			return err
@@ -96,6 +100,7 @@ func judge(octets []byte, id uint16, question dns.Question) (bool, error) {
 	if err != nil {
 		return false, detailError("malformed answer")
 	}
+
 	rcode := cmp.Or(dns.RcodeToString[m.Rcode], fmt.Sprint(m.Rcode))
 	switch {
 	case !m.Response || m.Id != id || m.Opcode != dns.OpcodeQuery:

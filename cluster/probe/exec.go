@@ -52,7 +52,7 @@ func (e *execCheck) run(ctx context.Context, addr netip.Addr) error {
 	select {
 	case e.running <- struct{}{}:
 		defer func() { <-e.running }()
-	case <-time.After(e.timeout / 4): // the rest would be too short for a fair probe
+	case <-time.After(e.timeout / 4): // the rest of the timeout would be too short for a probe
 		return invalidCheck{fmt.Errorf("%s runs %d times already: raise the interval", e.command[0], cap(e.running))}
 	case <-ctx.Done():
 		return ctx.Err()
@@ -91,8 +91,8 @@ func (e *execCheck) run(ctx context.Context, addr netip.Addr) error {
 
 const hiddenFiles = "under systemd, ProtectHome hides /home and /root, and PrivateTmp hides /tmp"
 
-// obstacle returns the reason why a program could not probe, and the setting to change, or "". Programs have no
-// exit code for that: in a sandbox, ping exits with 2, and check_icmp with 1.
+// obstacle returns why a program could not probe and which setting to change, or "". It reads the output, because
+// programs have no exit code for this case: in a sandbox, ping exits with 2, and check_icmp with 1.
 func (e *execCheck) obstacle(exit *exec.ExitError, output string) string {
 	says := func(texts ...string) bool {
 		return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(output, text) })
@@ -108,7 +108,7 @@ func (e *execCheck) obstacle(exit *exec.ExitError, output string) string {
 		return "crashes: under systemd, programs that compile code, such as Node, need MemoryDenyWriteExecute=no"
 	case says(`"no new privileges" flag`):
 		return "cannot gain rights under systemd's NoNewPrivileges: run it without sudo"
-	case code == 2: // a plugin may quote the errors below from its target
+	case code == 2: // critical: the errors below may be quoted from the target
 	case says("Operation not permitted"):
 		return "lacks a permission: under systemd, see SystemCallFilter and AmbientCapabilities"
 	case says("Read-only file system"):
@@ -119,7 +119,8 @@ func (e *execCheck) obstacle(exit *exec.ExitError, output string) string {
 	return ""
 }
 
-// crashed reports whether a program has died of a fault. A shell reports that as 128 plus the signal.
+// crashed reports whether a signal such as SIGSEGV has ended a program. A shell reports this with an exit code of 128
+// plus the signal.
 func crashed(exit *exec.ExitError) bool {
 	signal := syscall.Signal(exit.ExitCode() - 128)
 	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {

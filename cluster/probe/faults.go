@@ -19,8 +19,8 @@ var errLate = errors.New("this node has too little CPU time")
 // invalidCheck means that this node cannot make the probes of a check.
 type invalidCheck struct{ error }
 
-// isLocalFault reports whether this node caused an error: it has no free descriptor, memory, port or source address, no route at all
-// (such as a host without IPv6), or a packet filter.
+// isLocalFault reports whether this node caused an error: it has no free descriptor, memory, port or source address, no
+// route at all (such as a host without IPv6), or a packet filter.
 func isLocalFault(err error) bool {
 	if _, ok := errors.AsType[noRoute](err); ok {
 		return true
@@ -28,6 +28,7 @@ func isLocalFault(err error) bool {
 	if _, ok := errors.AsType[invalidCheck](err); ok {
 		return true
 	}
+
 	var errno syscall.Errno
 	if !errors.As(err, &errno) {
 		return false
@@ -43,8 +44,8 @@ func isLocalFault(err error) bool {
 // faultLogInterval is the minimum time between two warnings that this node cannot probe.
 const faultLogInterval = time.Minute
 
-// faultLog warns about faults of this node. It logs at most one warning a minute, because a node without free descriptors fails
-// hundreds of probes a second.
+// faultLog warns about faults of this node. It logs at most one warning a minute, because a node without free
+// descriptors fails hundreds of probes a second.
 type faultLog struct {
 	logger *slog.Logger
 	last   time.Time
@@ -56,12 +57,14 @@ func (c *faultLog) report(t steering.Target, err error, now time.Time) {
 	if !c.last.IsZero() && now.Sub(c.last) < faultLogInterval {
 		return
 	}
+
 	c.logger.Warn("this node cannot probe: discarding results, and removing its votes if this continues",
 		"error", err, "address", t.Addr, "discarded", c.since)
 	c.last, c.since = now, 0
 }
 
-// The clock is checked every lagTick. A late check shows that this node was stopped, swapped out or short of CPU time.
+// The lagMeter checks the clock every lagTick. A late check shows that this node was stopped, swapped out or short of
+// CPU time.
 const (
 	lagTick = 50 * time.Millisecond
 	maxLag  = time.Second // a probe that ran during a longer lag does not count
@@ -69,8 +72,8 @@ const (
 
 // lagMeter measures for how long this node did not run. During that time it could not read answers.
 //
-// It uses the monotonic clock, which continues while a process is stopped, but not while the host is suspended. A suspended host needs
-// no correction, because its timeouts stop too.
+// It uses the monotonic clock, which continues while a process is stopped, but not while the host is suspended. A
+// suspended host needs no correction, because its timeouts stop too.
 type lagMeter struct {
 	now func() time.Time
 
@@ -79,11 +82,12 @@ type lagMeter struct {
 	lag  time.Duration
 }
 
-// total returns the total time in which this node did not run. It checks the clock itself, because the regular check may come too late
-// after a pause.
+// total returns the total time in which this node did not run. It checks the clock itself, because the regular check
+// may come too late after a pause.
 func (p *lagMeter) total() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	now := p.now()
 	if !p.last.IsZero() {
 		p.lag += max(0, now.Sub(p.last)-lagTick)
@@ -99,7 +103,8 @@ func (p *lagMeter) run(ctx context.Context) {
 	for range util.Every(ctx, lagTick) {
 		p.total()
 
-		// A goroutine that a timer wakes runs first, but one that an answer wakes waits behind all others.
+		// The runtime runs a goroutine first if a timer has woken it. A goroutine that an answer has woken waits behind
+		// all others. Yielding measures that wait.
 		yielded := time.Now()
 		runtime.Gosched()
 		p.add(time.Since(yielded) - lagTick)

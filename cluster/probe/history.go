@@ -13,8 +13,12 @@ type outcome uint8
 const (
 	pending outcome = iota // still running
 	passed
-	slow    // passed, but took longer than Check.Slow: counts as a loss in the share of losses, otherwise as a success
-	delayed // passed, but its handshake was lost and repeated: counts as a loss in the score, otherwise as a success
+	// slow passed, but took longer than Check.Slow. It counts as a loss in the share of losses, and otherwise as a
+	// success.
+	slow
+	// delayed passed, but its handshake was lost and repeated. It counts as a loss in the score, and otherwise as a
+	// success.
+	delayed
 	failed
 	void // the result does not count, because the probe was cancelled or this node was at fault
 )
@@ -40,14 +44,14 @@ type rules struct {
 	fall     int           // consecutive failures until the vote falls, at least 1
 	rise     int           // consecutive regular successes until the vote rises, at least 1
 	remember time.Duration // how long a fall is remembered; 0: not at all
-	scored   bool          // losses count for a lossScore; those of uplinks are reported instead, see Prober.Losses
+	scored   bool          // losses count in a lossScore; false for uplinks, see Prober.Losses
 }
 
 // history turns the results of one target's probes into a vote.
 //
-// Probes overlap: a refusal may arrive before an earlier probe has timed out. So results are counted in the order in which the probes
-// started, and each result waits until all earlier probes have ended. Otherwise it would not be clear which failures are consecutive.
-// The wait is at most one timeout.
+// Probes overlap: a refusal may arrive before an earlier probe has timed out. So results are counted in the order in
+// which the probes started, and each result waits until all earlier probes have ended. Otherwise it would not be clear
+// which failures are consecutive. The wait is at most one timeout.
 type history struct {
 	rules  rules
 	probes []pendingProbe // in order of start; the first is pending
@@ -60,12 +64,14 @@ type history struct {
 	detail       string    // detail of the last loss
 	sameDetail   int       // number of consecutive losses with this detail
 	hangs        bool      // the last probe of a web server connected, and then timed out
-	late         string    // detail of such probes if a patient one has got the page; "": none has
+	late         string    // detail for such timeouts, if a patient probe has got the page; otherwise ""
 	losses       window
-	score        lossScore // stays zero unless the rules say scored
+	score        lossScore // stays zero unless rules.scored is set
 	fallMemory   fallMemory
 
-	silentSince time.Time // when the address fell silent for another check, if it was so when this one began
+	// silentSince is set if another check had found the address silent before this history began. It is the time at
+	// which that silence began.
+	silentSince time.Time
 
 	presumed bool // the target is presumed down; only used while there is no vote
 	disputed bool // the vote is down, but the verdict is not: past falls do not delay the rise
@@ -73,16 +79,19 @@ type history struct {
 	vote     steering.Vote
 }
 
-// newHistory returns a history without a vote. If the target is presumed down, it needs several successes before it is voted up.
+// newHistory returns a history without a vote. If the target is presumed down, it needs several successes before it is
+// voted up.
 func newHistory(target steering.TargetID, r rules, presumedDown bool) *history {
 	return &history{rules: r, fallMemory: newFallMemory(r), presumed: presumedDown, vote: steering.Vote{Target: target}}
 }
 
-// restore starts with the vote of the previous process. It does not restore results that had not changed the vote yet.
+// restore starts the history with the vote of the previous process. Results that had not changed that vote yet are
+// lost.
 func (h *history) restore(v steering.Vote, now time.Time) {
 	h.voted, h.vote, h.presumed = true, v, false
 	h.vote.Turning = false
 	h.detail = v.Detail
+
 	if h.rules.scored && v.State == steering.VoteLossy {
 		h.score.points, h.score.recent = lossyScore, 0b111
 	}
@@ -97,6 +106,7 @@ func (h *history) resetDown() bool {
 	if !h.down() {
 		return false
 	}
+
 	open, oldest := h.probes, h.oldest
 	*h = *newHistory(h.vote.Target, h.rules, false)
 	h.probes, h.oldest = open, oldest
@@ -109,13 +119,14 @@ func (h *history) start(recheck bool, now time.Time) uint64 {
 	return h.oldest + uint64(len(h.probes)-1)
 }
 
-// finish records the result of a probe. It returns the vote, and whether there is one yet. It ignores unknown and finished probes.
-// Times must not decrease.
+// finish records the result of a probe. It returns the vote, and whether there is one yet. It ignores unknown and
+// finished probes. Times must not decrease.
 func (h *history) finish(r result, now time.Time) (steering.Vote, bool) {
 	at := r.order - h.oldest
 	if at < uint64(len(h.probes)) && h.probes[at].outcome == pending {
 		h.probes[at].outcome, h.probes[at].detail = r.outcome, r.detail
 	}
+
 	for len(h.probes) > 0 && h.probes[0].outcome != pending {
 		p := h.probes[0]
 		h.probes = h.probes[1:]
@@ -129,19 +140,21 @@ func (h *history) finish(r result, now time.Time) (steering.Vote, bool) {
 
 func (h *history) down() bool { return h.voted && h.vote.State == steering.VoteDown }
 
-// mayBeLate reports whether a target that is down may still serve clients, who wait longer than probes.
+// mayBeLate reports whether a target that is down may only be slow. It may still serve clients, because they wait
+// longer than probes.
 func (h *history) mayBeLate() bool { return h.down() && h.hangs }
 
 func (h *history) downFor(d time.Duration, now time.Time) bool {
 	return h.down() && now.Sub(h.vote.Since) >= d
 }
 
-// needsRecheck reports whether another recheck should start. This is the case if there are failures after the last success, but too few
-// for a fall, even if all running probes fail.
+// needsRecheck reports whether another recheck should start. One should if probes have failed since the last success,
+// but the vote would not fall even if all running probes failed too.
 func (h *history) needsRecheck() bool {
 	if h.down() {
 		return false
 	}
+
 	failures, waiting := h.failures, 0
 	for _, p := range h.probes {
 		switch p.outcome {
@@ -156,8 +169,8 @@ func (h *history) needsRecheck() bool {
 	return failures > 0 && failures+waiting < h.failuresToFall()
 }
 
-// failuresToFall returns how many consecutive failures make the vote down. A target that is known to fail in part often
-// has Check.Fall of them by chance.
+// failuresToFall returns how many consecutive failures make the vote down. A target that is known to fail in part needs
+// more, because it often has Check.Fall consecutive failures by chance.
 func (h *history) failuresToFall() int {
 	if h.voted && h.vote.State == steering.VoteLossy && h.score.points > 0 {
 		return h.rules.fall + 2
@@ -165,7 +178,7 @@ func (h *history) failuresToFall() int {
 	return h.rules.fall
 }
 
-// measures reports whether more probes would soon show if the target fails in part. This is so after a loss, and when a
+// measures reports whether more probes would soon show if the target fails in part. They would after a loss, and when a
 // target that is down answers again.
 func (h *history) measures() bool {
 	switch {
@@ -205,6 +218,7 @@ func (h *history) count(p pendingProbe, now time.Time) {
 		h.sameDetail++
 	}
 	h.losses.add(lost && p.outcome != delayed)
+
 	switch {
 	case !h.rules.scored:
 	case p.outcome == failed, p.outcome == delayed:
@@ -218,7 +232,8 @@ func (h *history) count(p pendingProbe, now time.Time) {
 	}
 }
 
-// countKnock counts a probe that has only connected. It shows a loss of packets, but not whether the check passes.
+// countKnock counts a probe that only opened a connection. Such a probe can show a loss of packets, but not whether the
+// check passes.
 func (h *history) countKnock(r result, now time.Time) {
 	switch {
 	case !h.voted || h.vote.State != steering.VoteUp:
@@ -251,18 +266,19 @@ func (w *window) add(failed bool) {
 	w.known = min(w.known+1, windowSize)
 }
 
-// isLossy reports whether the window is full and more than 30 % of it were lost.
+// isLossy reports whether the window is full and more than 30 % of its probes were lost.
 func (w *window) isLossy() bool {
 	return w.known == windowSize && bits.OnesCount32(w.lost)*100 > 30*windowSize
 }
 
-// isHeavy reports whether so much is lost that any other lossy target is better. It takes less to stay so.
+// isHeavy reports whether so many probes are lost that any other lossy target is better. The threshold is lower if the
+// loss was already heavy.
 func (w *window) isHeavy(was bool) bool {
 	lost := bits.OnesCount32(w.lost)
 	return lost >= 11 || was && lost >= 8
 }
 
-// isClean reports whether the window is full and less than 10 % of it were lost.
+// isClean reports whether the window is full and less than 10 % of its probes were lost.
 func (w *window) isClean() bool {
 	return w.known == windowSize && bits.OnesCount32(w.lost)*100 < 10*windowSize
 }

@@ -22,23 +22,24 @@ import (
 )
 
 const (
-	// minRequest is the minimum length of a request in octets. It is larger than any packet, so the check fails if the path silently
-	// loses large packets.
+	// minRequest is the minimum length of a request in octets. It is larger than any packet, so the check fails if the
+	// path silently loses large packets.
 	minRequest = 1500
 
 	maxHeader   = 300 << 10 // octets of a response header, as in curl
 	maxBody     = 64 << 10  // octets of a body that are read
-	maxSearched = 1 << 20   // the same if the check expects a text
+	maxSearched = 1 << 20   // octets of a body that are read if the check expects a text
 
 	errMalformed  = detailError("malformed HTTP response")
 	errLongHeader = detailError("response header too long")
 )
 
-// httpCheck requests a path, on a new connection each time. It uses HTTP/2 only if the server refuses HTTP/1.1, because many
-// healthy servers have faults or other rules in HTTP/2. It does not follow redirects.
+// httpCheck requests a path, on a new connection each time. It uses HTTP/2 only if the server refuses HTTP/1.1, because
+// many healthy servers have faults or other rules in HTTP/2. It does not follow redirects.
 //
-// It passes if the status is an expected one, and up to 64 KiB of the body arrive in time. It fails on a path that loses only large
-// packets, because the request or the body is lost. A check that expects a text reads until it has found the text.
+// The check passes if the status is an expected one, and the first 64 KiB of the body arrive in time. It fails on a
+// path that loses only large packets, because the request or the body is lost. A check that expects a text reads until
+// it has found the text.
 type httpCheck struct {
 	check  steering.Check
 	dialer *dialer
@@ -60,6 +61,7 @@ func newHTTPCheck(c steering.Check, d *dialer) (*httpCheck, error) {
 	if err != nil || !strings.HasPrefix(c.Path, "/") {
 		return nil, fmt.Errorf("check.path %q: must begin with /", c.Path)
 	}
+
 	h := &httpCheck{check: c, dialer: d, path: path, quirks: quirkCache{keep: quirkIntervals * c.Interval}}
 	if strings.ContainsAny(c.Host, "/@ ") {
 		return nil, fmt.Errorf("check.host %q: must be a name or an address, with or without a port", c.Host)
@@ -77,8 +79,8 @@ func (h *httpCheck) run(ctx context.Context, addr netip.Addr) error {
 	}
 
 	// HTTP/2 needs TLS and has no upgrades, and exchangeHTTP2 sends the header in one frame.
-	canHTTP2 := h.check.Type == steering.CheckHTTPS && !slices.Contains(h.check.Status, http.StatusSwitchingProtocols) &&
-		len(request) <= 8<<10
+	canHTTP2 := h.check.Type == steering.CheckHTTPS &&
+		!slices.Contains(h.check.Status, http.StatusSwitchingProtocols) && len(request) <= 8<<10
 
 	known := h.quirks.get(addr)
 	for q := known; ; {
@@ -107,6 +109,7 @@ func (h *httpCheck) send(ctx context.Context, addr netip.Addr, request []byte, q
 		if err := secure.Handshake(); err != nil { // limited by the connection's deadline
 			return handshakeFailure{handshakeError(err)}
 		}
+
 		switch secure.ConnectionState().NegotiatedProtocol {
 		case "h2":
 			exchange = exchangeHTTP2
@@ -137,7 +140,7 @@ func (h *httpCheck) tlsConfig(addr netip.Addr, q quirks) *tls.Config {
 		NextProtos:         []string{"http/1.1"},
 		Renegotiation:      tls.RenegotiateFreelyAsClient, // some servers renegotiate to request a client certificate
 
-		DynamicRecordSizingDisabled: true, // or the request is sent in two parts, neither of which fills a packet
+		DynamicRecordSizingDisabled: true, // otherwise the request has two parts, and neither fills a packet
 	}
 	if q.decline {
 		config.Renegotiation = tls.RenegotiateNever
@@ -151,8 +154,8 @@ func (h *httpCheck) tlsConfig(addr netip.Addr, q quirks) *tls.Config {
 	return config
 }
 
-// inOwnWords replaces an error that may quote the target, as those of net/http, crypto/tls and crypto/x509 do. Whoever
-// chooses the address must not learn from a message what it has sent.
+// inOwnWords replaces an error that may quote the target, as the errors of net/http, crypto/tls and crypto/x509 do.
+// Otherwise a user who can choose the address could read the target's data in error messages.
 func inOwnWords(err error, instead detailError) error {
 	_, ours := err.(detailError)
 	if _, network := errors.AsType[*net.OpError](err); err == nil || ours || network ||
@@ -173,8 +176,8 @@ func handshakeError(err error) error {
 	return inOwnWords(err, "TLS handshake failed")
 }
 
-// ciphers returns the TLS 1.2 cipher suites that browsers and curl accept. Go disables those without forward secrecy by default, but a
-// check without headers sends no secrets.
+// ciphers returns the TLS 1.2 cipher suites that browsers and curl accept. By default, Go disables the suites without
+// forward secrecy. They are safe here, because a check without headers sends no secrets.
 func ciphers() (list []uint16) {
 	for _, c := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
 		if strings.Contains(c.Name, "_AES_") || strings.Contains(c.Name, "_CHACHA20_") {
@@ -184,12 +187,13 @@ func ciphers() (list []uint16) {
 	return list
 }
 
-// host returns the Host field. This is the configured name or the address, with the port unless it is the default port (RFC 9110,
-// section 4.2).
+// host returns the Host field. This is the configured name or the address, with the port unless it is the default port
+// (RFC 9110, section 4.2).
 func (h *httpCheck) host(addr netip.Addr) string {
 	if h.check.Host != "" {
 		return h.check.Host
 	}
+
 	at := netip.AddrPortFrom(addr.Unmap().WithZone(""), h.check.Port)
 	usual := uint16(80)
 	if h.check.Type == steering.CheckHTTPS {
@@ -218,8 +222,9 @@ func (h *httpCheck) request(host string) ([]byte, error) {
 		Header: http.Header{"User-Agent": {userAgent}, "Accept": {"*/*"}},
 		Close:  true,
 	}
+
 	if host == "" {
-		r.Host = "localhost" // only checks the other fields
+		r.Host = "localhost" // a placeholder, so that the other fields can be checked
 	}
 	if err := h.addHeaders(r.Header); err != nil {
 		return nil, err
@@ -230,10 +235,10 @@ func (h *httpCheck) request(host string) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// errNoSecret keeps a node from voting. Without the secret, it would find all addresses down.
+// errNoSecret keeps a node from voting. Without the secret, the node would find all addresses down.
 var errNoSecret error = invalidCheck{errors.New("the file of a secret header could not be read")}
 
-// addHeaders adds the configured fields, with their secrets. They replace those of the same name.
+// addHeaders adds the configured fields, with their secrets. They replace default fields of the same name.
 func (h *httpCheck) addHeaders(to http.Header) (err error) {
 	secret := func(path string) string {
 		if h.check.Secrets[path] == "" {
@@ -251,14 +256,14 @@ func (h *httpCheck) addHeaders(to http.Header) (err error) {
 	return err
 }
 
-// response is what a probe needs of a response.
+// response has the parts of an HTTP response that a probe needs.
 type response struct {
 	status int
 	gzip   bool // the body is compressed
 	body   io.Reader
 }
 
-// isFinal reports whether no other response follows, as one does after 103 (Early Hints).
+// isFinal reports whether this is the last response. For example, 103 (Early Hints) is followed by another one.
 func (r response) isFinal() bool { return r.status >= 200 || r.status == http.StatusSwitchingProtocols }
 
 // mayHaveBody reports whether a status allows a body (RFC 9110, section 6.4.1).
@@ -279,7 +284,7 @@ func (h *httpCheck) judge(r response) error {
 	}
 
 	body := &io.LimitedReader{R: r.body, N: maxSearched}
-	if r.gzip { // some servers have the page only in this form
+	if r.gzip { // some servers have only a compressed page
 		page, err := gzip.NewReader(io.LimitReader(r.body, maxSearched))
 		if err != nil {
 			return err
@@ -298,7 +303,7 @@ func (h *httpCheck) judge(r response) error {
 	return detailError("the page lacks the expected text")
 }
 
-// find reads until it has seen a text. It returns io.EOF if there is none.
+// find reads until it has seen a text. It returns io.EOF if the text does not occur.
 func find(r io.Reader, text []byte) error {
 	window := make([]byte, 0, 4096+len(text))
 	for {

@@ -13,7 +13,8 @@ import (
 
 // exchangeHTTP1 sends a request, and reads the header of the final response.
 //
-// It does not use http.ReadResponse. That is strict in order to protect proxies, and refuses responses that curl and browsers accept.
+// It does not use http.ReadResponse, which is strict in order to protect proxies. That function refuses responses that
+// curl and browsers accept.
 func exchangeHTTP1(conn io.ReadWriter, request []byte, padded bool) (r response, err error) {
 	if padded {
 		request = pad(request)
@@ -30,7 +31,8 @@ func exchangeHTTP1(conn io.ReadWriter, request []byte, padded bool) (r response,
 	if limit.N == 0 {
 		return r, errLongHeader
 	}
-	limit.N = 2 * maxSearched // ends a chunk size or a trailer without end
+
+	limit.N = 2 * maxSearched // stops reading an endless chunk size or trailer
 	return r, err
 }
 
@@ -48,6 +50,7 @@ func readHeader(reader *bufio.Reader) (r response, err error) {
 	if err != nil {
 		return r, err
 	}
+
 	var version string
 	_, _ = fmt.Sscanf(line, "%s %d", &version, &r.status)
 	_, _, ok := http.ParseHTTPVersion(version)
@@ -106,13 +109,15 @@ func bodyOf(reader *bufio.Reader, status int, header map[string][]string) (io.Re
 	}
 
 	var length int64
-	if _, err := fmt.Sscanf(strings.Join(lengths, " "), "%d", &length); err != nil || length < 0 || len(lengths) > 1 {
+	_, err := fmt.Sscanf(strings.Join(lengths, " "), "%d", &length)
+	if err != nil || length < 0 || len(lengths) > 1 {
 		return nil, errMalformed
 	}
 	return &pieces{from: reader, left: length, next: func() (io.Reader, int64, error) { return nil, 0, io.EOF }}, nil
 }
 
-// chunks returns a function that finds the next chunk. Unlike httputil.NewChunkedReader, it accepts lines that end without CR.
+// chunks returns a function that finds the next chunk. Unlike httputil.NewChunkedReader, it accepts lines that end
+// without CR.
 func chunks(reader *bufio.Reader) func() (io.Reader, int64, error) {
 	first := true
 	return func() (io.Reader, int64, error) {

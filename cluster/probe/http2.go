@@ -15,14 +15,23 @@ import (
 
 const errStreamReset = detailError("HTTP/2 stream reset")
 
-// exchangeHTTP2 is exchangeHTTP1 for HTTP/2. It does not use the client of net/http, whose goroutines would outlive the probe.
+// exchangeHTTP2 is like exchangeHTTP1, for HTTP/2. It does not use the client of net/http, whose goroutines would
+// outlive the probe.
 func exchangeHTTP2(conn io.ReadWriter, request []byte, padded bool) (response, error) {
 	const window = 1 << 30 // more than a probe reads, so it needs no update
 	out := bytes.NewBufferString(http2.ClientPreface)
 	first := http2.NewFramer(out, nil) // writes to memory, and cannot fail
-	_ = first.WriteSettings(http2.Setting{ID: http2.SettingEnablePush}, http2.Setting{ID: http2.SettingInitialWindowSize, Val: window})
+	_ = first.WriteSettings(
+		http2.Setting{ID: http2.SettingEnablePush},
+		http2.Setting{ID: http2.SettingInitialWindowSize, Val: window},
+	)
 	_ = first.WriteWindowUpdate(0, window)
-	_ = first.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: headerBlock(request, padded), EndStream: true, EndHeaders: true})
+	_ = first.WriteHeaders(http2.HeadersFrameParam{
+		StreamID:      1,
+		BlockFragment: headerBlock(request, padded),
+		EndStream:     true,
+		EndHeaders:    true,
+	})
 	if _, err := out.WriteTo(conn); err != nil {
 		return response{}, inOwnWords(err, "TLS error")
 	}
@@ -31,6 +40,7 @@ func exchangeHTTP2(conn io.ReadWriter, request []byte, padded bool) (response, e
 	s.framer.ReadMetaHeaders, s.framer.MaxHeaderListSize = hpack.NewDecoder(4096, nil), maxHeader
 	s.framer.SetMaxReadFrameSize(16 << 10) // the default of the protocol
 	s.body = &pieces{next: s.next}
+
 	for !s.isFinal() {
 		if _, n, err := s.next(); err != nil || n > 0 {
 			return response{}, cmp.Or[error](err, errMalformed)
@@ -39,7 +49,7 @@ func exchangeHTTP2(conn io.ReadWriter, request []byte, padded bool) (response, e
 	return s.response, nil
 }
 
-// headerBlock translates a request of HTTP/1.1 (RFC 9113, sections 8.2 and 8.3).
+// headerBlock translates an HTTP/1.1 request into a header block of HTTP/2 (RFC 9113, sections 8.2 and 8.3).
 func headerBlock(request []byte, padded bool) []byte {
 	var block bytes.Buffer
 	encoder := hpack.NewEncoder(&block)
@@ -57,15 +67,17 @@ func headerBlock(request []byte, padded bool) []byte {
 			add(name, value)
 		}
 	}
+
 	if padded {
-		add("x-padding", strings.Repeat("X", max(0, minRequest-block.Len()))) // HPACK would compress a small x
+		add("x-padding", strings.Repeat("X", max(0, minRequest-block.Len()))) // HPACK would compress a lower-case x
 	}
 	return block.Bytes()
 }
 
 // isConnectionField reports whether a field is one that HTTP/2 forbids (RFC 9113, section 8.2.2).
 func isConnectionField(name string) bool {
-	return slices.Contains([]string{"connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"}, name)
+	forbidden := []string{"connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"}
+	return slices.Contains(forbidden, name)
 }
 
 // stream reads the only response on a connection.
@@ -82,6 +94,7 @@ func (s *stream) next() (io.Reader, int64, error) {
 	if s.ended {
 		return nil, 0, cmp.Or(s.lengthError(), io.EOF)
 	}
+
 	frame, err := s.framer.ReadFrame()
 	if err == io.EOF {
 		err = io.ErrUnexpectedEOF
@@ -139,7 +152,8 @@ func (s *stream) readHeader(f *http2.MetaHeadersFrame) (err error) {
 	return err
 }
 
-// lengthError returns an error if the body is longer than declared, or has ended and is shorter (RFC 9113, section 8.1.1).
+// lengthError returns an error if the body is longer than declared, or has ended and is shorter (RFC 9113, section
+// 8.1.1).
 func (s *stream) lengthError() error {
 	switch {
 	case s.sized && s.due < 0:

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// quirkIntervals is for how many intervals of a check its quirks are remembered at most.
+// quirkIntervals is how long a check remembers quirks at most, in intervals.
 const quirkIntervals = 60
 
 // quirks says how the requests to an address must differ from the usual ones.
@@ -21,8 +21,8 @@ type quirks struct {
 	down     bool // the request without padding failed, too
 }
 
-// after returns the quirks of an address after a request has ended with err, and whether the probe must repeat the request. retried
-// means that this probe has already dropped the padding. The first matching row applies:
+// after returns the quirks of an address after a request has ended with err. It also reports whether the probe must
+// repeat the request. retried means that this probe has already dropped the padding. The first matching row applies:
 //
 //	request    result                       then
 //	TLS        HTTP/1.1 refused             repeat, and offer HTTP/2 if the check can use it
@@ -31,7 +31,7 @@ type quirks struct {
 //	retried    failed, but not timed out    the server is down; keep to one request a probe
 //	any        passed                       if the server was down, pad again
 func (q quirks) after(err error, retried, canHTTP2 bool) (_ quirks, repeat bool) {
-	_, early := errors.AsType[handshakeFailure](err) // the request is not its cause
+	_, early := errors.AsType[handshakeFailure](err) // the handshake failed, so the request is not the cause
 	switch {
 	case !q.http2 && canHTTP2 && refusesHTTP1(err):
 		q.http2, repeat = true, true
@@ -39,25 +39,27 @@ func (q quirks) after(err error, retried, canHTTP2 bool) (_ quirks, repeat bool)
 		q.decline, repeat = true, true
 	case !q.unpadded && !early && mayRefusePadding(err):
 		q.unpadded, repeat = true, true
-	case retried && err != nil && detail(err, netip.Addr{}) != timeout: // a timeout may come from the time for two requests
-		q.down = true
+	case retried && err != nil && detail(err, netip.Addr{}) != timeout:
+		q.down = true // not after a timeout: two requests may have taken too long
 	case q.down && err == nil:
 		q.unpadded, q.down = false, false
 	}
 	return q, repeat
 }
 
-// refusesHTTP1 reports whether err is how a server that speaks only HTTP/2 refuses HTTP/1.1.
+// refusesHTTP1 reports whether err suggests that the server speaks only HTTP/2.
 func refusesHTTP1(err error) bool {
 	_, unanswered := errors.AsType[noHTTP1](err)
-	return unanswered || err == statusError(426) || err == statusError(505) || isAlert(err, "remote error: tls: no application protocol")
+	return unanswered || err == statusError(426) || err == statusError(505) ||
+		isAlert(err, "remote error: tls: no application protocol")
 }
 
-// mayRefusePadding reports whether err is how servers and firewalls refuse a long or unknown header field. A timeout is not, because
-// it is the sign of lost large packets.
+// mayRefusePadding reports whether err suggests that a server or firewall refuses a long or unknown header field. A
+// timeout does not: it is the sign that large packets are lost.
 func mayRefusePadding(err error) bool {
 	switch err {
-	case statusError(400), statusError(403), statusError(406), statusError(413), statusError(414), statusError(431), errStreamReset:
+	case statusError(400), statusError(403), statusError(406), statusError(413), statusError(414), statusError(431),
+		errStreamReset:
 		return true
 	}
 	return isClosed(err)
@@ -65,7 +67,8 @@ func mayRefusePadding(err error) bool {
 
 // isClosed reports whether the server has closed or reset the connection.
 func isClosed(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 // handshakeFailure is an error of the first TLS handshake.
@@ -73,20 +76,20 @@ type handshakeFailure struct{ error }
 
 func (e handshakeFailure) Unwrap() error { return e.error }
 
-// noHTTP1 is the error of a server that chose no protocol in the TLS handshake, and then closed the connection or sent something
-// other than HTTP/1.1. A server that does so after it chose HTTP/1.1 is down.
+// noHTTP1 is the error of a server that chose no protocol in the TLS handshake, and then closed the connection or did
+// not answer in HTTP/1.1. If a server chose HTTP/1.1 and then does this, it is down.
 type noHTTP1 struct{ error }
 
 func (e noHTTP1) Unwrap() error { return e.error }
 
-// isAlert reports whether crypto/tls has sent or received an alert. It has no exported type for this.
+// isAlert reports whether err is the TLS alert with this text. Package crypto/tls has no exported type for alerts.
 func isAlert(err error, text string) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	return ok && op.Error() == text
 }
 
-// declining is a TLS connection that continues to read after it has declined a renegotiation. That alert is only a warning (RFC 5246,
-// section 7.2.2).
+// declining is a TLS connection that continues to read after it has declined a renegotiation. The alert with which it
+// declines is only a warning (RFC 5246, section 7.2.2).
 type declining struct{ net.Conn }
 
 func (c declining) Read(to []byte) (int, error) {
@@ -97,8 +100,8 @@ func (c declining) Read(to []byte) (int, error) {
 	return n, err
 }
 
-// quirkCache remembers quirks, so that a probe needs only one connection. It forgets all of them now and then, because servers change
-// and addresses go away.
+// quirkCache remembers quirks, so that a probe needs only one connection. It regularly forgets all quirks, because
+// servers change and addresses go away.
 type quirkCache struct {
 	keep time.Duration
 

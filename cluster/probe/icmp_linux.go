@@ -9,22 +9,25 @@ import (
 	"syscall"
 )
 
-// icmpErrors finds out who sent the ICMP error that ended a connection attempt. Packet filters often reject with "port unreachable",
-// which looks like a refusal by the host itself.
+// icmpErrors finds out who sent the ICMP error that ended a connection attempt. Packet filters often reject with "port
+// unreachable", which looks like a refusal by the host itself.
 //
-// The kernel stores such errors with the socket (IP_RECVERR), but package net closes a socket that failed to connect. So icmpErrors
-// keeps a duplicate of the descriptor. The zero value has none.
+// The kernel stores such errors with the socket (IP_RECVERR), but package net closes a socket that failed to connect.
+// So icmpErrors keeps a duplicate of the descriptor. The zero value has none.
 type icmpErrors struct{ fd int }
 
-// control returns a control function for a dialer, which keeps the socket open. The control function first calls next, unless next is
-// nil.
-func (i *icmpErrors) control(next func(network, address string, c syscall.RawConn) error) func(network, address string, c syscall.RawConn) error {
+// control returns a control function for a dialer, which keeps the socket open. The control function first calls next,
+// unless next is nil.
+func (i *icmpErrors) control(
+	next func(network, address string, c syscall.RawConn) error,
+) func(network, address string, c syscall.RawConn) error {
 	return func(network, address string, c syscall.RawConn) error {
 		if next != nil {
 			if err := next(network, address, c); err != nil {
 				return err
 			}
 		}
+
 		var failed error
 		err := c.Control(func(fd uintptr) { failed = i.watch(int(fd), network) })
 		return errors.Join(err, failed)
@@ -32,12 +35,14 @@ func (i *icmpErrors) control(next func(network, address string, c syscall.RawCon
 }
 
 func (i *icmpErrors) watch(fd int, network string) (err error) {
-	// If these options cannot be set, the sender stays unknown, and every refusal counts as a refusal by the target's host.
+	// If these options cannot be set, the sender stays unknown, and every refusal counts as a refusal by the target's
+	// host.
 	if network == "tcp6" {
 		_ = syscall.SetsockoptInt(fd, syscall.IPPROTO_IPV6, syscall.IPV6_RECVERR, 1)
 	} else {
 		_ = syscall.SetsockoptInt(fd, syscall.IPPROTO_IP, syscall.IP_RECVERR, 1)
 	}
+
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	if i.fd, err = syscall.Dup(fd); err == nil {
@@ -57,6 +62,7 @@ func (i *icmpErrors) senderOf() netip.Addr {
 	if i.fd <= 0 {
 		return netip.Addr{}
 	}
+
 	oob := make([]byte, 512)
 	_, n, _, _, err := syscall.Recvmsg(i.fd, nil, oob, syscall.MSG_ERRQUEUE|syscall.MSG_DONTWAIT)
 	if err != nil {
@@ -66,6 +72,7 @@ func (i *icmpErrors) senderOf() netip.Addr {
 	if err != nil {
 		return netip.Addr{}
 	}
+
 	for _, m := range messages {
 		if m.Header.Level == syscall.IPPROTO_IP && m.Header.Type == syscall.IP_RECVERR ||
 			m.Header.Level == syscall.IPPROTO_IPV6 && m.Header.Type == syscall.IPV6_RECVERR {
@@ -75,12 +82,13 @@ func (i *icmpErrors) senderOf() netip.Addr {
 	return netip.Addr{}
 }
 
-// offender returns the address of the sender. It follows the 16 octets of a struct sock_extended_err.
+// offender returns the sender of an ICMP error. Its address follows the 16 octets of a struct sock_extended_err.
 func offender(b []byte) netip.Addr {
 	const origin, icmp, icmp6, address = 4, 2, 3, 16
 	if len(b) < address+16 || b[origin] != icmp && b[origin] != icmp6 {
 		return netip.Addr{}
 	}
+
 	b = b[address:]
 	switch family := binary.NativeEndian.Uint16(b); {
 	case family == syscall.AF_INET:
@@ -91,7 +99,8 @@ func offender(b []byte) netip.Addr {
 	return netip.Addr{}
 }
 
-// dialEcho opens an ICMP socket of the kind that needs no capability, only a group in net.ipv4.ping_group_range.
+// dialEcho opens an unprivileged ICMP socket. The process needs no capability for it, only a group in
+// net.ipv4.ping_group_range.
 func (d *dialer) dialEcho(addr netip.Addr) (net.Conn, error) {
 	network, family, protocol := "ip4", syscall.AF_INET, syscall.IPPROTO_ICMP
 	var to syscall.Sockaddr
@@ -115,6 +124,7 @@ func (d *dialer) dialEcho(addr netip.Addr) (net.Conn, error) {
 			return nil, err
 		}
 	}
+
 	if err := syscall.Connect(fd, to); err != nil {
 		return nil, os.NewSyscallError("connect", err)
 	}

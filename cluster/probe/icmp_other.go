@@ -9,10 +9,13 @@ import (
 	"syscall"
 )
 
-// icmpErrors cannot find the sender of an error on this system. So every refusal counts as a refusal by the target's host.
+// icmpErrors cannot find the sender of an error on this system. So every refusal counts as a refusal by the target's
+// host.
 type icmpErrors struct{}
 
-func (icmpErrors) control(next func(network, address string, c syscall.RawConn) error) func(network, address string, c syscall.RawConn) error {
+func (icmpErrors) control(
+	next func(network, address string, c syscall.RawConn) error,
+) func(network, address string, c syscall.RawConn) error {
 	return next
 }
 

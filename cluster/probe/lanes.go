@@ -10,21 +10,22 @@ import (
 	"leeward/steering"
 )
 
-// lane has the planned probes of one owner's services. Its regular probes have their own clock, which stops while they
-// are late. So too many probes stretch only the intervals of their owner, and all by the same factor.
+// lane has the scheduled probes of one owner's services. Its regular probes follow the lane's own clock, which stops
+// while they are late. So if an owner has too many probes, only that owner's intervals stretch, all by the same factor.
 type lane struct {
 	owner   string
 	queues  [routine + 1]queue // by rank
 	turn    slot               // in lanes.waiting or lanes.ready, while a queue is not empty
-	spent   time.Duration      // on its probes, see lanes.charge
+	spent   time.Duration      // total price of its probes, see lanes.charge
 	running int
 
 	behind   time.Duration // for how long its clock has stopped
-	reviewed time.Duration // behind, at the last review
+	reviewed time.Duration // value of behind at the last review
 	speed    float64       // average speed of its clock; 1: it does not stop
 }
 
-// due returns its next slot, a recheck if one is due, and when it is due. Without slots, it returns nil.
+// due returns the lane's next slot and the time at which it is due. A recheck that is due comes first. If the lane has
+// no slots, due returns nil.
 func (l *lane) due(now time.Duration) (first *slot, at time.Duration) {
 	at = math.MaxInt64
 	if q := l.queues[routine]; len(q) > 0 {
@@ -36,19 +37,22 @@ func (l *lane) due(now time.Duration) (first *slot, at time.Duration) {
 	return first, at
 }
 
-// lanes shares the budget among the owners: of those with a due probe, the one that has spent least goes first
-// (start-time fair queueing, Goyal and others 1996). The owner "" is the operator, who counts as much as all others.
+// lanes shares the budget among the owners. Among the owners with a due probe, the one that has spent least goes first
+// (start-time fair queueing, Goyal and others 1996). The owner "" is the operator, whose share is as large as that of
+// all other owners together.
 type lanes struct {
 	of      map[string]*lane
-	waiting queue         // turns, by when a probe is due
-	ready   queue         // turns of lanes with a due probe, by what they have spent
-	floor   time.Duration // what the last lane had spent at its turn; an idle lane saves nothing up
+	waiting queue         // turns of lanes, ordered by when their next probe is due
+	ready   queue         // turns of lanes with a due probe, ordered by what the lanes have spent
+	floor   time.Duration // what the last lane had spent at its turn, so that idle lanes gain no credit
 	late    map[*lane]bool
 }
 
-// chooseOwners returns in whose lane each service runs. Of several owners, it chooses the one who asks for the smallest
-// part of its share: of the processors or of the address, whichever part is larger. If any of them keeps within its
-// shares, the service therefore keeps its interval. Among those who do, it chooses the one who can need fewest sockets.
+// chooseOwners returns, for each service, the owner in whose lane it runs.
+//
+// If a service has several owners, chooseOwners picks the one who is least over its share. An owner has a share of the
+// processors and a share of the address, and the one that it exceeds more counts. So the service keeps its interval if
+// any of its owners stays within both shares. Among such owners, it picks the one whose probes need the fewest sockets.
 func chooseOwners(
 	watches map[steering.TargetID]*watch, owners map[steering.TargetID][]string,
 ) map[steering.TargetID]string {
@@ -76,7 +80,7 @@ func chooseOwners(
 
 	// The sums have rounding errors, which must not move a service at each assignment.
 	compare := func(a, b float64) int { return cmp.Compare(float32(a), float32(b)) }
-	chosen, half := make(map[steering.TargetID]string, len(owners)), processors()/4 // of what probes get
+	chosen, half := make(map[steering.TargetID]string, len(owners)), processors()/4 // half of what probes get
 	for id, list := range owners {
 		w := watches[id]
 		if w == nil || len(list) == 0 {
@@ -119,7 +123,7 @@ func (ls *lanes) keep(owners map[steering.TargetID]string) {
 	}
 }
 
-// plan takes note of a new slot in a lane.
+// plan updates the turn of a lane after the lane got a new slot.
 func (ls *lanes) plan(l *lane) {
 	if _, at := l.due(0); l.turn.in == nil || l.turn.in == &ls.waiting && at < l.turn.at {
 		ls.waiting.put(&l.turn, at)
@@ -183,7 +187,7 @@ func (ls *lanes) charge(w *watch) {
 	}
 }
 
-// wake returns when next may have a slot, unless a probe ends earlier.
+// wake returns the earliest time at which next may return a slot. The end of a probe can make that time earlier.
 func (ls *lanes) wake(b *budget) time.Duration {
 	switch {
 	case len(ls.ready) > 0:
@@ -194,7 +198,8 @@ func (ls *lanes) wake(b *budget) time.Duration {
 	return math.MaxInt64
 }
 
-// stretches returns, by owner, the factor by which intervals were stretched lately, if it is notable.
+// stretches returns, for each owner, the factor by which its intervals were stretched recently. It omits factors below
+// leastStretch.
 func (ls *lanes) stretches(elapsed time.Duration) (of map[string]float64) {
 	for l := range ls.late {
 		speed := 1 - float64(l.behind-l.reviewed)/float64(elapsed)

@@ -16,17 +16,19 @@ const (
 	maxExtra = 4 // extra probes of a target that may run at the same time
 )
 
-// minute is the number of past seconds for which probes are counted. recentPeriod is how long the results of single probes are kept.
+// minute is the number of past seconds for which probes are counted. recentPeriod is how long the results of single
+// probes are kept.
 const (
 	minute       = 60
 	recentPeriod = 10 * time.Second
 )
 
-// sameLoss is the longest time between two failures that count as one loss of packets. A later failure counts as a new outage.
+// sameLoss is the longest time between two failures that count as one loss of packets. A later failure counts as a new
+// outage.
 const sameLoss = 3 * time.Second
 
-// lossCounter counts the regular and extra probes of a target. It ignores rechecks, because many of them start after a failure. The
-// zero value is empty.
+// lossCounter counts the regular and extra probes of a target. It ignores rechecks, because many of them start after a
+// failure. The zero value is empty.
 type lossCounter struct {
 	recent []attempt // in order of start
 	began  time.Time // start of second 0
@@ -41,22 +43,25 @@ type attempt struct {
 
 func (t *lossCounter) second(at time.Time) int { return int(at.Sub(t.began) / time.Second) }
 
-// add counts a probe. The time is that of its start.
+// add counts a probe that started at the given time.
 func (t *lossCounter) add(at time.Time, failed bool) {
 	if t.began.IsZero() {
 		t.began = at
 	}
 	t.recent = slices.DeleteFunc(t.recent, func(one attempt) bool { return at.Sub(one.at) >= recentPeriod })
-	behind := len(t.recent) // position of the probe: newer successes may come before it, because a failure takes longer
+	// Find the position of the probe. Newer successes may have been added already, because a failure takes longer.
+	behind := len(t.recent)
 	for behind > 0 && t.recent[behind-1].at.After(at) {
 		behind--
 	}
 	t.recent = slices.Insert(t.recent, behind, attempt{at, failed})
+
 	s := t.second(at)
 	t.advance(s)
 	if s < 0 || s <= t.last-minute {
 		return
 	}
+
 	count := &t.counts[s%minute]
 	count.Made++
 	if failed {
@@ -81,6 +86,7 @@ func (t *lossCounter) loss(id steering.TargetID, now time.Time) steering.Loss {
 	if t.began.IsZero() {
 		return l
 	}
+
 	s := t.second(now)
 	t.advance(s)
 	for i := max(0, t.last-minute+1); i <= t.last; i++ {
@@ -88,6 +94,7 @@ func (t *lossCounter) loss(id steering.TargetID, now time.Time) steering.Loss {
 		l.Minute.Made += count.Made
 		l.Minute.Failed += count.Failed
 	}
+
 	var failed time.Time // start of the last failure
 	passed := false      // whether the previous probe succeeded
 	for _, one := range t.recent {
@@ -111,6 +118,7 @@ func (t *lossCounter) loss(id steering.TargetID, now time.Time) steering.Loss {
 func (p *Prober) Losses() []steering.Loss {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	var list []steering.Loss
 	now := p.now()
 	for _, w := range p.sentinels {
@@ -130,6 +138,7 @@ func (p *Prober) countAttempt(attempt probe, failed bool, now time.Time) {
 	if failed {
 		loss.lastFailure = now
 	}
+
 	if attempt.kind != recheck {
 		p.mu.Lock()
 		defer p.mu.Unlock()

@@ -26,7 +26,7 @@ func MayPing() bool {
 	return !errors.Is(err, os.ErrPermission)
 }
 
-// dialICMP opens an unprivileged ICMP socket, or else a raw one. It receives only what comes from the address.
+// dialICMP opens an unprivileged ICMP socket, or else a raw one. The socket receives only packets from addr.
 func (d *dialer) dialICMP(ctx context.Context, addr netip.Addr) (net.Conn, error) {
 	conn, err := d.dialEcho(addr)
 	if call, ok := errors.AsType[*os.SyscallError](err); err != errors.ErrUnsupported &&
@@ -51,14 +51,16 @@ func (d *dialer) ping(ctx context.Context, addr netip.Addr) error {
 		return err
 	}
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })() // fails only on a closed connection
+	// SetDeadline fails only on a closed connection.
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 
 	request, reply := icmp.Type(ipv4.ICMPTypeEcho), byte(ipv4.ICMPTypeEchoReply)
 	if addr.Is6() {
 		request, reply = ipv6.ICMPTypeEchoRequest, byte(ipv6.ICMPTypeEchoReply)
 	}
 
-	// The data identifies the reply, because the kernel may replace the ID. For IPv6, it also adds the checksum.
+	// The data identifies the reply, because the kernel may replace the ID. For IPv6, the kernel also adds the
+	// checksum.
 	data := []byte(rand.Text())
 	echo := &icmp.Echo{ID: int(data[0])<<8 | int(data[1]), Seq: 1, Data: data}
 	packet, err := (&icmp.Message{Type: request, Body: echo}).Marshal(nil)
@@ -74,6 +76,7 @@ func (d *dialer) ping(ctx context.Context, addr netip.Addr) error {
 			return nil
 		}
 	}
+
 	if errors.Is(err, syscall.EACCES) && addr.Is6() {
 		return errProhibited
 	}

@@ -22,23 +22,24 @@ type Options struct {
 	Check steering.Check
 	// Checks are the named checks of services, with the same defaults.
 	Checks map[string]steering.Check
-	// Observer is the name of this node. It determines at which moment of the interval this node probes a target. Because observers
-	// probe at different moments, one of them notices a failure early.
+	// Observer is the name of this node. It determines at which moment of the interval this node probes a target.
+	// Because observers probe at different moments, one of them notices a failure early.
 	Observer string
 	// Hold is the recovery delay: how long a fall is remembered. Each remembered fall doubles the number of successes
 	// that a target needs after its next fall. 0: falls are not remembered.
 	Hold time.Duration
 	// Logger receives changes of votes, and faults of this node that prevent probes. nil: silent.
 	Logger *slog.Logger
-	// Control is called for each socket before it connects, as in net.Dialer. It can set a mark, or bind the socket to a device. If it
-	// returns an error, the probe fails. It may be nil.
+	// Control is called for each socket before it connects, as in net.Dialer. It can set a mark, or bind the socket to
+	// a device. If it returns an error, the probe fails. It may be nil.
 	Control func(network, address string, c syscall.RawConn) error
 }
 
 // Prober probes targets and witnesses, and has a vote on each. Its methods may be called from several goroutines.
 type Prober struct {
-	named      map[string]*check // those of the Options; "" is the check of uplinks, and its pace also applies to witnesses
-	seed       uint64            // makes phase() return other times for each observer
+	// named has the checks of the Options. "" is the check of uplinks, and its pace also applies to witnesses.
+	named      map[string]*check
+	seed       uint64 // makes phase() return other times for each observer
 	remember   time.Duration
 	maxRunning int // probes at the same time; each needs an open file
 	logger     *slog.Logger
@@ -57,8 +58,8 @@ type Prober struct {
 	mu         sync.Mutex
 	checks     map[string]*check                   // by name: those of the Options, and those of the assigned targets
 	watches    map[steering.TargetID]*watch        // replaced, never changed
-	owners     map[steering.TargetID]string        // in whose lane a service runs; replaced, never changed
-	sentinels  []*watch                            // whose votes show whether this node is blind, sorted by target
+	owners     map[steering.TargetID]string        // see chooseOwners; replaced, never changed
+	sentinels  []*watch                            // see chooseSentinels; sorted by target
 	news       map[steering.TargetID]struct{}      // the targets whose votes have changed since the last call of News
 	restored   map[steering.TargetID]steering.Vote // votes that Recall has set for the next assignment
 	down       func(steering.TargetID) bool
@@ -77,6 +78,7 @@ func New(o Options) *Prober {
 	for name, c := range o.Checks {
 		checks[name] = newCheck(c)
 	}
+
 	return &Prober{
 		named:      checks,
 		checks:     checks,
@@ -116,34 +118,35 @@ type Assignment struct {
 	CheckOf func(name string) (steering.Check, bool)
 	// Witnesses are probed by TCP at the pace of the default check. Any answer of the host counts as a success.
 	Witnesses []steering.Witness
-	// Down reports whether a target is down, by its current or stored verdict. It is called from several goroutines. A new target that is
-	// down needs several successes before it is voted up. Past falls delay the return only of targets that are down. nil: no new target
-	// is down, and all that fail later are.
+	// Down reports whether the current or stored verdict on a target is down. It is called from several goroutines. A
+	// new target that is down needs several successes before it is voted up. Past falls delay the rise of a vote only
+	// while the verdict is down. If Down is nil, no new target counts as down, and every target that fails later does.
 	Down func(steering.TargetID) bool
-	// Lossy reports whether a new service is known to fail in part. It then begins with that vote, if another
-	// check of this node has trouble with the address. Lossy may be nil.
+	// Lossy reports whether a new service is known to fail in part. The service then begins with a lossy vote, if
+	// another check of this node also finds its address down or lossy. Lossy may be nil.
 	Lossy func(steering.Target) bool
-	// Owners has the owners of each service that is not only the operator's; "" is the operator. If probes must wait,
-	// owners take turns. A service of several owners gets the best pace that one of them has.
+	// Owners has the owners of each service, and may omit services that only the operator has. "" is the operator. If
+	// probes must wait, owners take turns. A service with several owners gets the best pace that one of them has.
 	Owners map[steering.TargetID][]string
-	// Own has the addresses of this host. If it is BehindNAT, one that has never answered gets no vote.
+	// Own has the addresses of this host. If BehindNAT is set, such an address gets no vote until it has answered once.
 	Own       []netip.Addr
 	BehindNAT bool
 	// Doubtful reports whether the cluster sees signs of loss on a target. Then it gets extra probes, even if this node
 	// has seen no failure yet. It is called from several goroutines, and may be nil.
 	Doubtful func(steering.TargetID) bool
-	// Blind reports whether the node is cut off, judging by its votes. Of many services, it gets only a sample. If
-	// Blind is nil, the node never counts as cut off.
+	// Blind reports whether the node is cut off, judging by its votes. If there are many services, Blind gets only a
+	// sample of their votes. If Blind is nil, the node never counts as cut off.
 	Blind func([]steering.Vote) bool
 }
 
-// Assign replaces the targets and witnesses to probe. Those that were already assigned keep their histories and votes. The votes of
-// those that are no longer assigned are removed at once.
+// Assign replaces the targets and witnesses to probe. If one was already assigned, it keeps its history and vote. If
+// one is no longer assigned, its vote is removed at once.
 func (p *Prober) Assign(a Assignment) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	found := map[netip.Addr]steering.Vote{} // by another check, which also holds for a new one
+	// If a check has found a problem at an address, new checks of that address begin with this knowledge.
+	found := map[netip.Addr]steering.Vote{}
 	for _, w := range p.watches {
 		if w.isService() && w.voted && w.vote.State != steering.VoteUp && !found[w.target.Addr].Silent() {
 			found[w.target.Addr] = w.vote
@@ -168,18 +171,21 @@ func (p *Prober) Assign(a Assignment) {
 			w = p.newWatch(t, c, a.Down != nil && a.Down(t.ID))
 			w.own = slices.Contains(a.Own, t.Addr)
 			w.behindNAT = w.own && a.BehindNAT
+
 			before, troubled := found[t.Addr]
 			if before.Silent() {
 				w.history.silentSince = before.Since
 			}
 			if troubled && w.isService() && a.Lossy != nil && a.Lossy(t) {
 				now := p.now().UTC().Truncate(time.Millisecond)
-				w.vote, w.voted = steering.Vote{Target: t.ID, State: steering.VoteLossy, Since: now, Detail: before.Detail}, true
+				w.vote = steering.Vote{Target: t.ID, State: steering.VoteLossy, Since: now, Detail: before.Detail}
+				w.voted = true
 			}
 			p.restoreVote(w)
 		}
 		checks[t.Check], watches[t.ID] = c, w
 	}
+
 	for _, witness := range a.Witnesses {
 		w := p.watches[witness.ID]
 		if w == nil {
@@ -201,8 +207,8 @@ func (p *Prober) Assign(a Assignment) {
 	util.Signal(p.assigned)
 }
 
-// Recall sets votes for the targets of the next assignment: those that the previous process of this node published. They stay until
-// probes show something else.
+// Recall restores the votes that the previous process of this node published. They apply to the targets of the next
+// assignment, and stay until probes show something else.
 func (p *Prober) Recall(votes []steering.Vote) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -212,8 +218,8 @@ func (p *Prober) Recall(votes []steering.Vote) {
 	}
 }
 
-// restoreVote starts a new watch with the vote from Recall, or with that from before its interval changed. The caller
-// has the lock.
+// restoreVote gives a new watch its first vote. This is the target's previous vote if its check has changed, or else
+// the vote from Recall. The caller has the lock.
 func (p *Prober) restoreVote(w *watch) {
 	if vote, ok := p.restored[w.target.ID]; ok {
 		w.vote, w.voted = vote, true
@@ -227,15 +233,16 @@ func (p *Prober) restoreVote(w *watch) {
 	}
 }
 
-// Forget discards what this node has concluded from silence since a time at which it was cut off. These services and
-// witnesses have no vote until they are probed again.
+// Forget discards the votes that result from unanswered probes since the given time, at which this node was cut off.
+// The affected services and witnesses have no vote until they are probed again.
 func (p *Prober) Forget(since time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
 	watches := maps.Clone(p.watches)
 	for id, w := range watches {
-		if w.voted && (w.isService() || w.witness.IsValid()) && w.vote.Silent() && (w.vote.Turning || !w.vote.Since.Before(since)) {
+		silent := w.voted && (w.isService() || w.witness.IsValid()) && w.vote.Silent()
+		if silent && (w.vote.Turning || !w.vote.Since.Before(since)) {
 			next := p.newWatch(w.target, w.check, false)
 			next.witness, next.own, next.history.rules.scored = w.witness, w.own, true
 			next.behindNAT = w.behindNAT
@@ -252,7 +259,8 @@ func (p *Prober) Forget(since time.Time) {
 // Reached returns the start of the last probe that another host has answered, or zero.
 func (p *Prober) Reached() time.Time { return *cmp.Or(p.reached.Load(), &time.Time{}) }
 
-// isDown reports whether the verdict on a target is down. Without verdicts, it uses the vote, which is down when isDown is called.
+// isDown reports whether the verdict on a target is down. Without verdicts it returns true, because callers ask only
+// about targets whose vote is down.
 func (p *Prober) isDown(id steering.TargetID) bool {
 	p.mu.Lock()
 	down := p.down

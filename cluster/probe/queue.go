@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// rank decides which probe goes first if several must wait. The lowest does.
+// rank decides which probe goes first if several must wait. The lowest rank goes first.
 type rank uint8
 
 const (
@@ -15,11 +15,11 @@ const (
 	routine               // a regular probe of a service
 )
 
-// slot is a planned probe of a watch, or the next turn of a host or lane. It is in at most one queue.
+// slot is a scheduled probe of a watch, or the next turn of a host or lane. It is in at most one queue.
 type slot struct {
 	at    time.Duration // on the clock of its rank, see scheduler.clock
 	in    *queue
-	watch *watch // nil: the turn of host or lane
+	watch *watch // nil: the slot is the turn of a host or lane
 	host  *host
 	lane  *lane
 	index int32

@@ -65,9 +65,11 @@ func conclude(order uint64, a reply, addr netip.Addr, limit time.Duration) finis
 }
 
 const (
-	timeout     = "timeout"
-	overLimit   = "slow: over "
-	packetsLost = "slow: packets are lost" // by its first word, earlier releases know that the server is not the cause
+	timeout   = "timeout"
+	overLimit = "slow: over "
+
+	// Earlier releases see from the first word that the server is not the cause.
+	packetsLost = "slow: packets are lost"
 )
 
 // detail describes briefly why a probe failed. The first matching row applies:
@@ -104,17 +106,19 @@ func detail(err error, addr netip.Addr) string {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "connection closed"
 	}
+
 	if w := certificateProblem(err, time.Now()); w != "" {
 		return clip(w)
 	}
+
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)
 	}
 	return clip(err.Error())
 }
 
-// certificateProblem describes what is wrong with a certificate, or says that the port does not use TLS. For other errors it returns
-// "".
+// certificateProblem describes what is wrong with a certificate, or says that the port does not use TLS. For other
+// errors it returns "".
 func certificateProblem(err error, now time.Time) string {
 	var invalid x509.CertificateInvalidError
 	var authority x509.UnknownAuthorityError
@@ -132,7 +136,9 @@ func certificateProblem(err error, now time.Time) string {
 	case errors.As(err, &record):
 		return "not a TLS server"
 	}
-	if _, why, ok := strings.Cut(err.Error(), "failed to parse certificate from server: "); ok { // crypto/tls has no exported type for this
+
+	// crypto/tls has no exported type for this error.
+	if _, why, ok := strings.Cut(err.Error(), "failed to parse certificate from server: "); ok {
 		return "malformed certificate: " + strings.TrimPrefix(why, "x509: ")
 	}
 	return ""

@@ -14,8 +14,8 @@ import (
 // batch is how many probes start before results are read again.
 const batch = 256
 
-// runner makes the probes that its scheduler asks for. TCP probes of services go to the connector. Any other probe has
-// a goroutine while it runs.
+// runner makes the probes that its scheduler asks for. TCP probes of services go to the connector. Every other probe
+// runs in its own goroutine.
 type runner struct {
 	*scheduler
 	dialer    *dialer
@@ -33,8 +33,8 @@ type ended struct {
 // Run probes the assigned targets until ctx ends, and waits for running probes. It returns an error at once if Run is
 // already running.
 //
-// An invalid check leaves only its own targets without a vote. If it is one of the Options, Run returns its error in
-// the end.
+// If a check is invalid, its targets get no vote, and all other checks continue. If the invalid check is in the
+// Options, Run returns its error when ctx ends.
 func (p *Prober) Run(ctx context.Context) error {
 	if !p.running.CompareAndSwap(false, true) {
 		return errors.New("the prober is already running")
@@ -49,6 +49,7 @@ func (p *Prober) Run(ctx context.Context) error {
 	if p.control == nil && p.checkFunc == nil && virtual.HostOf(ctx) == nil {
 		r.connector = newConnector()
 	}
+
 	var invalid error
 	for _, c := range p.named {
 		invalid = errors.Join(invalid, r.prepare(c))
@@ -115,7 +116,7 @@ func (r *runner) startDue(ctx context.Context) {
 	}
 }
 
-// prepare makes the function of a check when it is first needed, and returns what is wrong with the check.
+// prepare makes the function of a check when it is first needed. It returns an error if the check is invalid.
 func (r *runner) prepare(c *check) error {
 	switch {
 	case r.checkFunc != nil:
@@ -149,7 +150,7 @@ func (r *runner) ask(ctx context.Context, p probe) (a reply) {
 	return a
 }
 
-// end passes a reply to the scheduler, with what the lag meter says about it.
+// end passes a reply to the scheduler. It marks the reply as late or cancelled if this node lagged during the probe.
 func (r *runner) end(e ended) {
 	late := r.lag.total() - e.lag
 	e.cancelled, e.late = e.cancelled || late > maxLag, late > e.watch.check.Timeout/5
@@ -184,7 +185,7 @@ func newCheck(c steering.Check) *check {
 	return made
 }
 
-// connects reports whether a check only connects, and needs no exact time of the answer.
+// connects reports whether a check only opens a connection, and does not need the exact time of the answer.
 func (c *check) connects() bool { return c.Type == steering.CheckTCP && c.Slow == 0 }
 
 func (c *check) isWeb() bool { return c.Type == steering.CheckHTTP || c.Type == steering.CheckHTTPS }

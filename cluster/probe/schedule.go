@@ -11,41 +11,45 @@ import (
 	"leeward/steering"
 )
 
-// MaxRate is how many probes a second an address with services gets at most from one node.
+// MaxRate limits how many probes a second one node sends to an address with services.
 const MaxRate = 20
 
 const (
-	hostGap     = time.Second / MaxRate  // between two probes of such an address
-	tick        = 20 * time.Millisecond  // regular probes of services start together this often: waking costs more than a probe
-	firstProbes = 100 * time.Millisecond // the first probes of a few services start within this time
-	slack       = 250 * time.Millisecond // how late they may be before their clock stops
+	// hostGap is the minimum time between two probes of an address with services.
+	hostGap = time.Second / MaxRate
+	// Regular probes of services start together once per tick, because waking up costs more than a probe.
+	tick = 20 * time.Millisecond
+	// If there are few services, their first probes start within firstProbes.
+	firstProbes = 100 * time.Millisecond
+	// slack is how late the regular probes of a lane may be before the lane's clock stops.
+	slack = 250 * time.Millisecond
 )
 
 // scheduler decides when probes start, and counts their results. It does no I/O and reads no clock, so Run and
 // Simulation share it. One goroutine uses it.
 //
 // Uplinks and witnesses are probed when they are due. A probe of a service waits in the lane of its owner until it is
-// due, and the budget has room for it. If its address has just been probed, it then waits in the line of this host.
+// due and the budget allows it. If its address has just been probed, the probe then waits in the line of that host.
 type scheduler struct {
 	*Prober
 	began     time.Time
 	network   queue // the probes of uplinks and witnesses
 	lanes     lanes
 	budget    budget
-	planned   map[steering.TargetID]*watch // the assignment that the queues have
+	planned   map[steering.TargetID]*watch // the assignment whose probes are in the queues
 	hosts     map[hostKey]*host
 	witnesses []*watch
 	faults    faultLog
 	votesLog  voteLog
 }
 
-// host is an address with services, as one owner has them.
+// host has the state of one owner's services at one address.
 type host struct {
 	*address
 	lane     *lane
 	line     queue         // probes that wait for the address
 	turn     slot          // in a queue while the line is not empty
-	reserved time.Duration // when it is the turn of the line; 0: it has none
+	reserved time.Duration // time of the line's next turn; 0: it has none
 	checks   int
 	rate     float64 // regular probes a second that its checks ask for
 }
@@ -55,15 +59,20 @@ type hostKey struct {
 	lane *lane
 }
 
-// address is what the owners of an address share. They take turns.
+// address has the state that all owners of an address share. The owners take turns.
 type address struct {
 	free       time.Duration // when it may be probed again
-	unreserved time.Duration // from when no owner has a turn
+	unreserved time.Duration // end of the last turn that an owner has reserved
 }
 
 func newScheduler(p *Prober, now time.Time) *scheduler {
-	return &scheduler{Prober: p, began: now, budget: newBudget(p.maxRunning, p.usedCPU()),
-		faults: faultLog{logger: p.logger}, votesLog: voteLog{logger: p.logger}}
+	return &scheduler{
+		Prober:   p,
+		began:    now,
+		budget:   newBudget(p.maxRunning, p.usedCPU()),
+		faults:   faultLog{logger: p.logger},
+		votesLog: voteLog{logger: p.logger},
+	}
 }
 
 // clock returns the time for the slots of a rank in a lane.
@@ -74,7 +83,7 @@ func (s *scheduler) clock(l *lane, r rank, now time.Time) time.Duration {
 	return now.Sub(s.began)
 }
 
-// put plans a slot.
+// put queues a slot for the given time.
 func (s *scheduler) put(l *lane, planned *slot, at time.Duration) {
 	if planned.rank == ofNetwork {
 		s.network.put(planned, at)
@@ -84,7 +93,7 @@ func (s *scheduler) put(l *lane, planned *slot, at time.Duration) {
 	s.lanes.plan(l)
 }
 
-// adopt changes to the newest assignment.
+// adopt switches the scheduler to the newest assignment.
 func (s *scheduler) adopt(now time.Time) {
 	s.mu.Lock()
 	watches, owners := s.watches, s.owners
@@ -107,6 +116,7 @@ func (s *scheduler) adopt(now time.Time) {
 			s.witnesses = append(s.witnesses, w)
 		}
 	}
+
 	s.planned = watches
 	s.findHosts()
 	s.reportCrowded()
@@ -122,7 +132,7 @@ func (s *scheduler) remove(w *watch) {
 	}
 }
 
-// add plans the first probe of a watch. A service gets it soon, even if its interval is long.
+// add schedules the first probe of a watch. A service gets its first probe soon, even if its interval is long.
 func (s *scheduler) add(w *watch, watches int, now time.Time) {
 	w.gone = false
 	w.regular, w.recheck = slot{watch: w, kind: regular}, slot{watch: w, kind: recheck}
@@ -137,13 +147,13 @@ func (s *scheduler) add(w *watch, watches int, now time.Time) {
 	clock := s.clock(w.lane, w.regular.rank, now)
 	first := clock + phase(w.target.ID, s.seed, within)
 	w.next = clock + phase(w.target.ID, s.seed, w.check.Interval)
-	if w.isService() && w.check.isWeb() && w.next > first { // two requests close together can meet a rate limit
+	if w.isService() && w.check.isWeb() && w.next > first { // two close requests can hit a rate limit
 		w.next = max(w.next, first+min(w.check.Interval, 600*time.Millisecond))
 	}
 	s.planRegular(w, first)
 }
 
-// findHosts gives each service its host. An uplink shares the address if it has services.
+// findHosts gives each service its host. An uplink or witness gets a host only if services have the same address.
 func (s *scheduler) findHosts() {
 	before, addresses := s.hosts, map[netip.Addr]*address{}
 	for key, h := range before {
@@ -171,6 +181,7 @@ func (s *scheduler) findHosts() {
 			w.host.rate += 1 / w.check.Interval.Seconds()
 		}
 	}
+
 	for _, w := range s.planned {
 		if !w.isService() {
 			if w.host = nil; used[w.target.Addr.Unmap()] {
@@ -187,13 +198,13 @@ func (s *scheduler) planRegular(w *watch, at time.Duration) {
 	s.put(w.lane, &w.regular, at)
 }
 
-// plan plans or cancels the recheck and the extra probe of a watch.
+// plan schedules or cancels the recheck and the extra probe of a watch.
 func (s *scheduler) plan(w *watch, now time.Time) {
 	set := func(planned *slot, at time.Time, needed bool) {
 		switch {
 		case !needed || w.gone:
 			planned.leave()
-		case w.host == nil || planned.in != &w.host.line: // otherwise it keeps its place there
+		case w.host == nil || planned.in != &w.host.line: // a slot in the line keeps its position
 			s.put(w.lane, planned, max(at.Sub(s.began), now.Sub(s.began)))
 		}
 	}
@@ -224,7 +235,8 @@ func (s *scheduler) take(now time.Time) (probe, bool) {
 	}
 }
 
-// passHost takes a slot that is due out of its queue, and returns the slot whose probe may start, or nil.
+// passHost applies the rate limit of an address to a slot that is due. It takes the slot out of its queue, and returns
+// the slot whose probe may start now, or nil.
 func (s *scheduler) passHost(due *slot, now time.Time) *slot {
 	due.leave()
 	h, at := due.host, now.Sub(s.began)
@@ -245,12 +257,13 @@ func (s *scheduler) passHost(due *slot, now time.Time) *slot {
 		h.reserved = 0
 		return first
 	}
+
 	h.turn.host, h.turn.rank = h, h.line[0].rank
 	s.put(h.lane, &h.turn, s.clock(h.lane, h.turn.rank, now)+h.reserve(at)-at)
 	return first
 }
 
-// reserve returns when the first probe in the line may start. Uplinks have few, which pass all others.
+// reserve returns when the first probe in the line may start. Probes of uplinks are few, so they go before all others.
 func (h *host) reserve(now time.Duration) time.Duration {
 	if h.reserved == 0 && h.line[0].rank != ofNetwork {
 		h.reserved = max(h.unreserved, h.free, now)
@@ -262,8 +275,8 @@ func (h *host) reserve(now time.Duration) time.Duration {
 	return max(h.reserved, h.free, now)
 }
 
-// start registers the probe of a slot, and plans the next ones. It skips a regular probe while Check.Fall probes run.
-// This does not delay a fall, which needs only that many failures.
+// start registers the probe of a slot, and schedules the next probes. It skips a regular probe while Check.Fall probes
+// are running. This does not delay a fall, which needs only that many failures.
 func (s *scheduler) start(due *slot, now time.Time) (p probe, ok bool) {
 	w := due.watch
 	if due.kind == regular {
@@ -282,9 +295,9 @@ func (s *scheduler) start(due *slot, now time.Time) (p probe, ok bool) {
 	return p, ok
 }
 
-// wake returns when take may have the next probe, unless a probe ends earlier.
+// wake returns the earliest time at which take may return a probe. The end of a probe can make that time earlier.
 func (s *scheduler) wake(now time.Time) time.Time {
-	at := min(now.Sub(s.began)+time.Second, s.lanes.wake(&s.budget)) // a second for review
+	at := min(now.Sub(s.began)+time.Second, s.lanes.wake(&s.budget)) // review must run at least once a second
 	if len(s.network) > 0 {
 		at = min(at, s.network[0].at)
 	}
@@ -293,8 +306,8 @@ func (s *scheduler) wake(now time.Time) time.Time {
 
 func nextTick(at time.Duration) time.Duration { return (at + tick - 1).Truncate(tick) }
 
-// phase returns when the regular probes of a target start within the interval. A hash spreads these times evenly over targets and
-// observers.
+// phase returns when the regular probes of a target start within the interval. A hash spreads these times evenly over
+// targets and observers.
 func phase(id steering.TargetID, seed uint64, interval time.Duration) time.Duration {
 	hi, _ := bits.Mul64(uint64(id)^seed, uint64(interval))
 	return time.Duration(hi)

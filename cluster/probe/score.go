@@ -7,19 +7,19 @@ import (
 	"leeward/steering"
 )
 
-// lossScore finds out whether a target fails in part. Each lost probe raises it by lossWeight, and each success lowers
-// it by one, so it grows while more than one probe in eight is lost (a cumulative sum, Page 1954). A quarter of lost
-// probes reaches lossyScore after about 30 probes; 2 % do so once in millions.
+// lossScore finds out whether a target fails in part. Each lost probe raises the score by lossWeight, and each success
+// lowers it by one. So the score grows while more than one probe in eight is lost (a cumulative sum, Page 1954). A loss
+// of 25 % reaches lossyScore after about 30 probes. A loss of 2 % reaches it once in millions of probes.
 //
-// The zero value has lost nothing.
+// The zero value means that no probe was lost.
 type lossScore struct {
 	points    int
 	lost      bool   // a probe was lost since the last outage
-	again     bool   // and another soon after a success, so it may fail in part
+	again     bool   // another probe was lost soon after a success, so the target may fail in part
 	passes    int    // consecutive successes
 	recent    uint32 // one bit for each result, the newest in the lowest; 1: lost
 	lastLoss  time.Time
-	shakyFrom time.Time // of the last loss that reached shakyScore
+	shakyFrom time.Time // time of the last loss that reached shakyScore
 }
 
 const (
@@ -29,13 +29,15 @@ const (
 	mostScore  = 60 // so a minute of successes ends the state lossy, at the default interval
 
 	shakyTime = 30 * time.Second
-	soon      = 12 // successes between two losses that belong together
+	soon      = 12 // two losses belong together if at most this many successes are between them
 
-	// So many consecutive successes show that a loss was a single one, and that a target which is down works now.
+	// This many consecutive successes show that a loss was a single event.
 	passesAfterLoss = 24
+	// This many consecutive successes show that a target works again, although its vote is down.
 	passesAfterDown = 10
 
-	// So many regular probes are enough after a complete outage. With a steady loss, they often pass by chance.
+	// This many regular successes are enough after a complete outage. They are not enough after a steady loss, because
+	// so few probes often pass by chance.
 	passesAfterOutage = 3
 )
 
@@ -43,7 +45,7 @@ func (s *lossScore) pass() {
 	s.points, s.passes, s.recent = max(s.points-1, 0), s.passes+1, s.recent<<1
 }
 
-// lose counts a lost probe. One that only continues a complete outage adds no points.
+// lose counts a lost probe. The probe adds no points if it only continues a complete outage.
 func (s *lossScore) lose(inOutage bool, now time.Time) {
 	s.recent, s.lastLoss = s.recent<<1|1, now
 	switch {
@@ -62,7 +64,7 @@ func (s *lossScore) lose(inOutage bool, now time.Time) {
 	}
 }
 
-// isMending reports whether a target that was lossy works now. If it was so before, it takes more losses to end this.
+// isMending reports whether a lossy target works now. If the previous result was true (was), one more loss is allowed.
 func (s *lossScore) isMending(was bool) bool {
 	lost := bits.OnesCount32(s.recent & (1<<steering.ProbesToMend - 1))
 	return s.points > 0 && (lost <= 1 || was && lost <= 2)
@@ -70,7 +72,7 @@ func (s *lossScore) isMending(was bool) bool {
 
 func (s *lossScore) isLossy() bool { return s.points >= lossyScore }
 
-// isShaky reports whether the target has recently lost some probes, if too few to be lossy.
+// isShaky reports whether the target has recently lost some probes, even if they are too few to make it lossy.
 func (s *lossScore) isShaky(now time.Time) bool {
 	return !s.shakyFrom.IsZero() && now.Sub(s.shakyFrom) < shakyTime && s.passes < passesAfterLoss
 }

@@ -10,8 +10,8 @@ import (
 	"leeward/steering"
 )
 
-// Simulation is a Prober in virtual time. A function replaces the network, and the caller moves the clock. It produces the same votes
-// and losses as a Prober, and starts no goroutine.
+// Simulation is a Prober in virtual time. A function replaces the network, and the caller moves the clock. It produces
+// the same votes and losses as a Prober, and starts no goroutine.
 type Simulation struct {
 	scheduler *scheduler
 	now       time.Time
@@ -46,6 +46,7 @@ func (s *Simulation) Run(until time.Time) {
 		if len(s.timeouts) > 0 && s.timeouts[0].deadline().Before(due) {
 			due = s.timeouts[0].deadline()
 		}
+
 		if !due.Before(until) {
 			s.now = until
 			return

@@ -48,13 +48,16 @@ func (h *history) updateVote(state steering.VoteState, now time.Time) {
 	if changed {
 		h.changeState(state, now)
 	}
+
 	h.vote.Falls = h.fallMemory.count(now)
 	h.vote.Turning = h.mayChangeSoon(now)
 
-	// A target that has worked again has a new trouble, which must be compared with that of other hosts at this time.
+	// If a target that is down has worked in between, this is a new failure. It gets a new time, so that it can be
+	// compared with failures of other hosts at the same time.
 	detail := h.nextDetail(changed)
 	if h.rules.scored && state == steering.VoteDown && !changed && h.vote.Detail == "" && detail != "" {
-		h.vote.Since, h.vote.Doubt = now.UTC().Truncate(time.Millisecond), now.Sub(h.failingSince).Truncate(time.Millisecond)
+		h.vote.Since = now.UTC().Truncate(time.Millisecond)
+		h.vote.Doubt = now.Sub(h.failingSince).Truncate(time.Millisecond)
 	}
 	h.vote.Detail = detail
 }
@@ -66,14 +69,15 @@ func (h *history) updateVote(state steering.VoteState, now time.Time) {
 //	lossy    four consecutive failures, or the heavy loss of a service
 //	down     half of the successes that are needed to rise
 //
-// A single result is not enough, because each change of a vote sends a new sheet. Otherwise a target that loses some probes would cause
-// a new sheet with every probe.
+// A single result is not enough, because each change of a vote sends a new sheet. Otherwise a target that loses some
+// probes would cause a new sheet with every probe.
 func (h *history) mayChangeSoon(now time.Time) bool {
 	switch h.vote.State {
 	case steering.VoteUp:
 		return h.failures >= 2 || h.score.isShaky(now)
 	case steering.VoteLossy:
-		return h.failures >= 4 || h.score.points > 0 && h.score.passes < passesAfterDown && h.losses.isHeavy(h.vote.Turning)
+		return h.failures >= 4 ||
+			h.score.points > 0 && h.score.passes < passesAfterDown && h.losses.isHeavy(h.vote.Turning)
 	default:
 		return 2*h.passes >= h.successesToRise(now)
 	}
@@ -85,6 +89,7 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 	wasDown := h.voted && v.State == steering.VoteDown || !h.voted && h.presumed
 	v.State, v.Since, v.Doubt = state, now.UTC().Truncate(time.Millisecond), 0
 	v.Rose = wasDown && state == steering.VoteUp
+
 	switch {
 	case state == steering.VoteDown:
 		if !h.score.isLossy() { // otherwise its score delays the return of clients
@@ -142,9 +147,10 @@ func (h *history) nextDetail(changed bool) string {
 
 // successesToRise returns how many consecutive regular successes the target needs to rise.
 //
-// Past falls delay the return of clients to a target that fails again and again. If the verdict is not down, no clients have left. Then
-// other observers reach the target, and the fault was on the way from this node. The vote must not stay down for long after this fault,
-// or it could make the next fault look like one of the target.
+// Past falls delay the return of clients to a target that fails again and again. They do not count if the verdict is
+// not down. In that case no clients have left: other observers reach the target, and the fault was on the path from
+// this node. If the vote stayed down for long after such a fault, the next fault could look like a failure of the
+// target.
 func (h *history) successesToRise(now time.Time) int {
 	if h.disputed {
 		return h.rules.rise
@@ -152,18 +158,22 @@ func (h *history) successesToRise(now time.Time) int {
 	return h.fallMemory.successesToRise(now)
 }
 
-// longestRise limits how long a target needs to rise, however often it has fallen. If a first fall already requires more time, that
-// time applies.
+// longestRise limits how long a target needs to rise, however often it has fallen. If Check.Rise successes alone take
+// longer, their time is the limit.
 const longestRise = 10 * time.Minute
 
 // fallMemory remembers how often a target has fallen recently. After more falls, a target needs more successes to rise.
 //
-// Each fall adds one to the number of remembered falls. Each recovery delay without a fall subtracts one, even while the target is down.
+// Each fall adds one to the number of remembered falls. Each recovery delay without a fall subtracts one, even while
+// the target is down.
 type fallMemory struct {
 	remember time.Duration // 0: nothing is remembered
 	rise     int           // successes required after one fall
 	maxRise  int           // maximum of required successes
-	limit    int           // number of falls at which maxRise is reached; more falls are not counted, because it would take hours to forget them
+
+	// limit is the number of falls at which maxRise is reached. More falls are not counted, because it would take hours
+	// to forget them.
+	limit int
 
 	falls int // number of remembered falls at the time of the last fall
 	last  time.Time
@@ -185,8 +195,8 @@ func (f *fallMemory) fall(now time.Time) {
 	}
 }
 
-// successesToRise returns how many consecutive regular successes a target needs to rise. Each remembered fall after the first doubles
-// this number, up to maxRise.
+// successesToRise returns how many consecutive regular successes a target needs to rise. Each remembered fall after the
+// first doubles this number, up to maxRise.
 func (f *fallMemory) successesToRise(now time.Time) int {
 	return min(f.rise<<max(f.remembered(now)-1, 0), f.maxRise)
 }

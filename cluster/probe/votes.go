@@ -10,11 +10,12 @@ import (
 	"leeward/steering"
 )
 
-// Votes returns the current votes, sorted by target. New targets and witnesses have no vote yet. While this node cannot probe a target,
-// the target has none.
+// Votes returns the current votes, sorted by target. New targets and witnesses have no vote yet. A target also has no
+// vote while this node cannot probe it.
 func (p *Prober) Votes() []steering.Vote {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	votes := make([]steering.Vote, 0, len(p.watches))
 	for _, id := range slices.Sorted(maps.Keys(p.watches)) {
 		if w := p.watches[id]; w.voted {
@@ -34,7 +35,8 @@ func (p *Prober) Vote(id steering.TargetID) (steering.Vote, bool) {
 	return steering.Vote{}, false
 }
 
-// ProbeTime returns how long the recent probes of a target took. It is 0 if there are none, or the last one has failed.
+// ProbeTime returns the average duration of the recent probes of a target. It returns 0 if there are none, or if the
+// last one has failed.
 func (p *Prober) ProbeTime(id steering.TargetID) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -44,7 +46,8 @@ func (p *Prober) ProbeTime(id steering.TargetID) time.Duration {
 	return 0
 }
 
-// Pending reports whether a target has no vote yet, and this node has not failed to probe it.
+// Pending reports whether a target still waits for its first vote. It returns false if this node cannot probe the
+// target.
 func (p *Prober) Pending(id steering.TargetID) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -52,11 +55,12 @@ func (p *Prober) Pending(id steering.TargetID) bool {
 	return w != nil && !w.voted && !w.unable
 }
 
-// setUnable notes whether this node cannot probe a target.
+// setUnable records whether this node is unable to probe a target.
 func (p *Prober) setUnable(w *watch, unable bool) {
 	if w.unable == unable {
 		return
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if w.unable = unable; unable && !w.voted {
@@ -64,11 +68,13 @@ func (p *Prober) setUnable(w *watch, unable bool) {
 	}
 }
 
-// News returns the votes that have changed since the last call, and the targets that have lost their vote or will get
-// none, both sorted by target. Its cost grows with the changes, not with the targets.
+// News returns the votes that have changed since the last call. It also returns the targets that have lost their vote
+// or will get none. Both lists are sorted by target. The cost depends on the number of changes, not on the number of
+// targets.
 func (p *Prober) News() (changed []steering.Vote, dropped []steering.TargetID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for _, id := range slices.Sorted(maps.Keys(p.news)) {
 		if w := p.watches[id]; w != nil && w.voted {
 			changed = append(changed, w.vote)
@@ -80,14 +86,14 @@ func (p *Prober) News() (changed []steering.Vote, dropped []steering.TargetID) {
 	return changed, dropped
 }
 
-// announce notes that the vote on a target has changed or is gone. The caller has the lock.
+// announce records that the vote on a target has changed or is gone. The caller has the lock.
 func (p *Prober) announce(id steering.TargetID) {
 	p.news[id] = struct{}{}
 	util.Signal(p.changed)
 }
 
-// Changed delivers a value after a change of Votes. One value can stand for several changes, so only one goroutine may receive from the
-// channel.
+// Changed delivers a value after a change of Votes. Several changes may produce only one value, so only one goroutine
+// may receive from the channel.
 func (p *Prober) Changed() <-chan struct{} { return p.changed }
 
 // publish sets the vote of a watch, and logs a change of its state.
@@ -99,8 +105,9 @@ func (s *scheduler) publish(w *watch, v steering.Vote, now time.Time) {
 		} else if v.Detail == "" {
 			v.Since = w.history.score.lastLoss.UTC().Truncate(time.Millisecond)
 		}
-		v.Doubt = v.Since.Sub(before.Since) + before.Doubt // down and lossy in turn are one trouble
+		v.Doubt = v.Since.Sub(before.Since) + before.Doubt // changes between down and lossy are one failure
 	}
+
 	if voted && before == v {
 		return
 	}
@@ -135,7 +142,8 @@ func (p *Prober) setVote(w *watch, v steering.Vote, voted bool) bool {
 	return true
 }
 
-// The log gets this many changes of votes on services in this time, and then their number.
+// The log gets at most voteLogLines changes of votes on services in each voteLogPeriod. Further changes are only
+// counted.
 const (
 	voteLogLines  = 20
 	voteLogPeriod = 10 * time.Second
@@ -145,7 +153,7 @@ const (
 type voteLog struct {
 	logger  *slog.Logger
 	since   time.Time
-	changes int // of votes on services, since then
+	changes int // changes of votes on services in this period
 }
 
 func (l *voteLog) add(w *watch, from string, now time.Time) {
@@ -158,15 +166,17 @@ func (l *voteLog) add(w *watch, from string, now time.Time) {
 			return
 		}
 	}
+
 	l.logger.Info("a vote changed", "target", w.target.ID, "address", w.target.Addr,
 		"from", from, "to", w.vote.State.String(), "detail", w.vote.Detail, "falls", w.vote.Falls)
 }
 
-// flush begins a new period, if it is time.
+// flush begins a new period if the current one is over, and logs how many changes were omitted.
 func (l *voteLog) flush(now time.Time) {
 	if now.Sub(l.since) < voteLogPeriod {
 		return
 	}
+
 	if l.changes > voteLogLines {
 		l.logger.Info("more votes changed", "count", l.changes-voteLogLines)
 	}
@@ -176,8 +186,8 @@ func (l *voteLog) flush(now time.Time) {
 // sampleSize is how many services are sentinels.
 const sampleSize = 64
 
-// chooseSentinels returns all uplinks and witnesses, and a sample of the services. IDs are hashes, so the lowest are a
-// random sample.
+// chooseSentinels returns the watches whose votes show whether this node is blind: all uplinks and witnesses, and a
+// sample of the services. IDs are hashes, so the lowest IDs are a random sample.
 func chooseSentinels(watches map[steering.TargetID]*watch) (list []*watch) {
 	services := 0
 	for _, id := range slices.Sorted(maps.Keys(watches)) {
@@ -192,8 +202,8 @@ func chooseSentinels(watches map[steering.TargetID]*watch) (list []*watch) {
 	return list
 }
 
-// isBlind reports whether the votes of the sentinels show that this node is blind. It takes answered, which may be nil,
-// as up. The caller has the lock.
+// isBlind reports whether the votes of the sentinels show that this node is blind. If answered is not nil, that watch
+// counts as up. The caller has the lock.
 func (p *Prober) isBlind(answered *watch) bool {
 	if p.blind == nil {
 		return false
@@ -222,14 +232,14 @@ func (p *Prober) updateBlind() {
 	}
 }
 
-// regainSight is called when a target with a down vote answers. Failures that a blind node has seen say nothing about
-// the targets, even after it sees again. So the votes that fell when it went blind are discarded, and the targets have
-// no vote until they are up or have fallen again.
+// regainSight is called when a target with a down vote answers. Failures that a node has seen while it was blind say
+// nothing about the targets. So if the node is no longer blind, regainSight discards the votes that fell when it went
+// blind. These targets have no vote until they are up or have fallen again.
 //
 //	the node was blind    and with this answer it is             votes that are down
 //	no                    -                                      stay
 //	yes                   still blind: its own colo answered     stay
-//	yes                   no longer blind                        are discarded if they fell when it went blind, or since
+//	yes                   no longer blind                        are discarded if they fell since it went blind
 //
 // A target that fell long before stays down until it rises.
 func (s *scheduler) regainSight(answered *watch, now time.Time) {

@@ -8,10 +8,11 @@ import (
 	"leeward/steering"
 )
 
-// The time between rechecks. A URL falls after fewer failures, which must still span more than a moment.
+// Times between rechecks. The vote on a URL falls after fewer failures, so its rechecks are further apart: the failures
+// must still span more than a moment.
 //
-// A service that has lost a probe gets a few more, below the usual rate limits of web servers. Only if it loses another,
-// it gets many.
+// A service that has lost a probe gets a few more probes, slowly enough for the usual rate limits of web servers. It
+// gets many probes only if it loses another one.
 const (
 	recheckEvery    = 100 * time.Millisecond
 	recheckURLEvery = 300 * time.Millisecond
@@ -26,33 +27,33 @@ type probeKind uint8
 const (
 	regular probeKind = iota // once in each interval
 	recheck                  // right after a failure
-	extra                    // after a failure, or if the target is doubtful, to measure loss; does not count for the vote
+	extra                    // measures loss after a failure, or on a doubtful target; does not count for the vote
 	knock                    // only connects to a web server, to show whether this node's line loses packets
 	patient                  // waits up to longestWait for a web server that connects, but sends no page in time
 )
 
-// watch is the state of one target or witness. Only the scheduler changes it, and takes the Prober's lock to change the
-// vote and the counted losses.
+// watch is the state of one target or witness. Only the scheduler changes it. The scheduler takes the Prober's lock to
+// change the vote and the counted losses.
 //
-// It gets one regular probe per interval, at its own moment (see phase). After a failure, rechecks start at once, and
-// for an uplink, extra probes measure the loss for a while.
+// A watch gets one regular probe per interval, at its own moment (see phase). After a failure, rechecks start at once.
+// An uplink then also gets extra probes for a while, which measure the loss.
 type watch struct {
 	target  steering.Target // a witness has only ID and address
 	witness netip.AddrPort  // address of the witness; zero: this watch probes a target
 	check   *check
 	history *history
-	lane    *lane      // of its owner
+	lane    *lane      // the lane of its owner
 	host    *host      // nil: the address has no services
 	loss    *lossWatch // nil for a service
 
 	regular, recheck slot
 	next             time.Duration // when the next regular probe is due
 	lastRecheck      time.Time
-	lastHurried      time.Time // like lastRecheck, but only of those that send a request
-	unhurried        string    // detail of the last failure that hurry cannot have caused
+	lastHurried      time.Time // start of the last recheck that made the full check
+	unhurried        string    // detail of the last failure that fast rechecks cannot have caused
 	limited          time.Time // when the server last seemed to limit the rate of probes
-	answered         bool      // ever
-	behindNAT        bool      // the address is that of this host, as others reach it
+	answered         bool      // the target has answered at least once
+	behindNAT        bool      // the address is this host's public address, behind NAT
 	inFlight         int       // running probes that count for the vote
 	localFaults      int       // consecutive probes that failed because of this node
 	asked            int       // rechecks that failing targets have asked for, see askControls
@@ -115,8 +116,9 @@ func (p *Prober) newWatch(t steering.Target, c *check, presumedDown bool) *watch
 
 func (w *watch) isService() bool { return w.loss == nil }
 
-// nextRecheck returns when the next recheck starts, if one is needed. One of Check.Fall running probes is left for the
-// regular ones. A service that this node cannot probe gets no rechecks, which would keep other services waiting.
+// nextRecheck returns when the next recheck starts, and whether one is needed. Check.Fall probes may run at once, and
+// rechecks leave one of them free for a regular probe. A service that this node cannot probe gets no rechecks, because
+// they would keep other services waiting.
 func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 	h, every := w.history, recheckEvery
 	needed := h.needsRecheck() && w.inFlight < h.failuresToFall()-1
@@ -142,8 +144,8 @@ func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 	return w.lastRecheck.Add(every), needed && !futile
 }
 
-// A server that limits the rate of probes is not measured for limitedFor. While it may still count the last
-// rechecks, it gets no more, and its refusals do not count.
+// If a server limits the rate of probes, this node does not measure its loss for limitedFor. The server may count the
+// last rechecks for limitWindow. During that time it gets no more rechecks, and its refusals do not count.
 const (
 	limitedFor  = time.Hour
 	limitWindow = 12 * time.Second
@@ -153,14 +155,20 @@ func (w *watch) measures(now time.Time) bool {
 	return w.history.measures() && now.Sub(w.limited) > limitedFor
 }
 
-// isLimited reports whether a failure is a rate limit that hurried probes have caused. Servers say so with 429 or 403,
-// and nginx with 503. That may also be a real failure, so it is excused only for a moment.
+// isLimited reports whether a failure is a rate limit that fast rechecks have caused. Servers signal a rate limit with
+// status 429 or 403, and nginx with 503. A 503 may also be a real failure, so it counts as a rate limit only for a
+// second after a recheck.
 func (w *watch) isLimited(detail string, now time.Time) bool {
-	within := map[string]time.Duration{"status 429": limitWindow, "status 403": limitWindow, "status 503": time.Second}[detail]
+	within := map[string]time.Duration{
+		"status 429": limitWindow,
+		"status 403": limitWindow,
+		"status 503": time.Second,
+	}[detail]
 	if detail == w.unhurried || now.Sub(w.lastHurried) >= within {
 		w.unhurried = detail
 		return false
 	}
+
 	w.limited = now
 	return true
 }
@@ -202,12 +210,13 @@ func (w *watch) start(kind probeKind, now time.Time) probe {
 	case knock, patient:
 		return p
 	}
+
 	w.inFlight++
 	p.order = w.history.start(kind == recheck, now)
 	return p
 }
 
-// finish counts the reply to a probe, and plans what follows from it.
+// finish counts the reply to a probe, and schedules the probes that the result calls for.
 func (s *scheduler) finish(p probe, a reply, now time.Time) {
 	w, limit := p.watch, p.watch.check.Slow
 	if w.witness.IsValid() {
@@ -216,10 +225,12 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 	a.repeated = a.repeated && w.history.rules.scored
 	a.cancelled = a.cancelled || w.gone
 	e := conclude(p.order, a, w.target.Addr, limit)
+
 	silent := steering.Vote{Detail: e.result.detail}.Silent()
 	switch {
 	case e.result.outcome == void:
-	case e.result.outcome == failed && silent && w.behindNAT && !w.answered: // many routers do not lead back
+	case e.result.outcome == failed && silent && w.behindNAT && !w.answered:
+		// Many NAT routers do not let a host reach its own public address.
 		e = finishedProbe{result{order: p.order, outcome: void}, noRoute{w.target.Addr}}
 	case e.result.outcome == failed && silent:
 	default:
@@ -240,6 +251,7 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 	if !w.isService() && e.result.outcome != void {
 		s.countAttempt(p, e.result.outcome == failed, now)
 	}
+
 	switch {
 	case p.kind == extra:
 		w.loss.measuring--
@@ -253,13 +265,14 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 		}
 	default:
 		w.inFlight--
-		w.history.hangs = a.connected && e.result.detail == timeout && w.check.isWeb() && w.isService() && w.check.Timeout < longestWait
+		w.history.hangs = a.connected && e.result.detail == timeout &&
+			w.check.isWeb() && w.isService() && w.check.Timeout < longestWait
 		s.updateVote(w, e, now)
 	}
 	s.plan(w, now)
 }
 
-// countTime adds the time of a probe to a moving average. A failure begins a new one.
+// countTime adds the duration of a probe to a moving average. A failure resets the average.
 func (w *watch) countTime(a reply) {
 	switch before := w.took.Load(); {
 	case a.err != nil:
@@ -297,14 +310,16 @@ func (s *scheduler) updateVote(w *watch, e finishedProbe, now time.Time) {
 		s.publish(w, h.vote, now)
 	}
 
-	began, measuring := !doubted && h.needsRecheck(), h.measures() && !h.down() && steering.Vote{Detail: h.detail}.Silent()
+	began := !doubted && h.needsRecheck()
+	measuring := h.measures() && !h.down() && steering.Vote{Detail: h.detail}.Silent()
 	if (began || measuring && w.asked == 0 && e.result.outcome != passed) && !w.witness.IsValid() {
 		s.askControls(w, measuring, now)
 	}
 }
 
-// askControls probes other hosts after a failure. If this node is the cause, they must show it before the vote changes.
-// Two failures show in a vote. To show a loss of packets takes more probes.
+// askControls schedules probes of other hosts after a failure. If this node is the cause, their votes must show this
+// before the vote on the failing target changes. Two failures are enough to show in a vote, but a loss of packets needs
+// more probes.
 func (s *scheduler) askControls(failing *watch, measuring bool, now time.Time) {
 	ask := func(w *watch) {
 		if w.asked = max(w.asked, min(w.asked+1, 2)); measuring {
@@ -312,17 +327,20 @@ func (s *scheduler) askControls(failing *watch, measuring bool, now time.Time) {
 		}
 		s.plan(w, now)
 	}
+
 	for _, w := range s.witnesses {
 		ask(w)
 	}
 
-	// Among many services, some are probed at any moment.
+	// If there are many services, some are being probed at any moment anyway.
 	if !measuring || len(s.planned) > sampleSize {
 		return
 	}
+
 	asked := 0
 	for _, w := range s.planned {
-		if w.isService() && !w.own && w.target.Addr != failing.target.Addr && w.target.Addr.Is4() == failing.target.Addr.Is4() &&
+		otherHost := !w.own && w.target.Addr != failing.target.Addr
+		if w.isService() && otherHost && w.target.Addr.Is4() == failing.target.Addr.Is4() &&
 			w.vote.State == steering.VoteUp && w.check.Type != steering.CheckExec && asked < 2 {
 			asked++
 			ask(w)
