@@ -3,16 +3,16 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
-	"leeward/steering"
+	"leeward/internal/util"
 )
 
 // Node is this node's view of the cluster. Without gossip it is a cluster of one, with its own sheet, overrides and
@@ -217,14 +217,6 @@ func (n *Node) isReady() bool {
 	}
 }
 
-// Ready returns a channel that is closed after the first exchange with a peer. If there are no peers, or none answers
-// at the start, the channel is closed too.
-func (n *Node) Ready() <-chan struct{} { return n.ready }
-
-// Addr returns the first address at which peers reach this node. Before Run has opened its sockets, Addr returns the
-// configured address, or zero.
-func (n *Node) Addr() netip.AddrPort { return n.ownAddrs()[0] }
-
 func (n *Node) ownAddrs() []netip.AddrPort {
 	if list := *n.addrs.Load(); len(list) > 0 {
 		return list
@@ -232,64 +224,119 @@ func (n *Node) ownAddrs() []netip.AddrPort {
 	return make([]netip.AddrPort, 1)
 }
 
-// Refused counts the packets and streams that were refused, by cause.
-func (n *Node) Refused() Refusals { return n.refused.read() }
+// Handover is the state with which another process can continue as this node, so that other nodes notice nothing.
+// Everything except the sockets can be encoded as JSON.
+type Handover struct {
+	Sockets Sockets          `json:"-"` // empty without gossip; the receiver owns them
+	State   []byte           `json:"state"`
+	Peers   []netip.AddrPort `json:"peers"` // addresses of living members
 
-// Dropped counts messages from members that could not be decoded, because they were malformed or had another format
-// version.
-func (n *Node) Dropped() uint64 { return n.dropped.Load() }
+	Bulletin []byte `json:"bulletin,omitempty"`
+}
 
-// Publish sets the votes, the demand and the load of this node's sheet. A new sheet is sent only if something has
-// changed. The sheet has at most 3000 votes (the lowest target IDs), the 500 busiest regions, and 64 octets of each
-// detail.
-func (n *Node) Publish(votes []steering.Vote, demand steering.Demand, load steering.Load) {
-	if s := n.facts.publish(votes, demand, load); s != nil {
-		msg := putSheet(header(kindSheet), s)
-		n.enqueue(n.updateQueue, "sheet "+s.Observer, msg)
-		n.announceNext(&n.newSheet, msg)
-		n.beatIfReady()
+// suspendRequest asks the session to end for a handover.
+type suspendRequest struct{ result chan suspendResult }
+
+type suspendResult struct {
+	handover Handover
+	err      error
+}
+
+// errSuspended ends a session so that another process can continue it.
+var errSuspended = errors.New("gossip was handed over")
+
+// Suspend stops gossip without telling the other nodes, and returns the state with which another process can continue.
+// Data that arrives in the meantime waits in the sockets. This node sends and receives nothing until Resume is called.
+func (n *Node) Suspend(ctx context.Context) (Handover, error) {
+	if n.options.isStandalone() {
+		return n.exportHandover(), nil
+	}
+
+	request := suspendRequest{make(chan suspendResult, 1)}
+	select {
+	case n.suspend <- request:
+	case <-ctx.Done():
+		return Handover{}, ctx.Err()
+	}
+
+	select {
+	case s := <-request.result:
+		return s.handover, s.err
+	case <-ctx.Done():
+		return Handover{}, ctx.Err()
 	}
 }
 
-// SetDigests sets the digests that this node sends with its heartbeats. Other nodes compare them with their own.
-func (n *Node) SetDigests(network, verdicts steering.Digest) {
-	n.facts.setDigests(network, verdicts, n.now())
+// Resume starts gossip again after Suspend, if no other process has taken over.
+func (n *Node) Resume() {
+	if n.options.isStandalone() {
+		return
+	}
+	n.facts.skipNumbers()
+	util.Signal(n.resume)
 }
 
-// SetReady sets whether this node is in service and healthy. A change is sent at once.
-func (n *Node) SetReady(ready bool) {
-	if n.facts.setReady(ready) {
-		n.beatIfReady()
+// exportHandover returns the state to hand over, without the sockets.
+func (n *Node) exportHandover() Handover {
+	h := Handover{
+		State:    putSnapshot(header(kindSnapshot), n.facts.ownSnapshot(n.now())),
+		Bulletin: n.bulletins.export(),
+	}
+
+	living, _ := n.facts.livingAndLost(n.now())
+	for _, m := range living {
+		h.Peers = append(h.Peers, m.addr)
+	}
+	return h
+}
+
+// endSession ends a session for a handover. It makes two copies of the sockets: one for the other process, and one for
+// a later session of this process.
+func (n *Node) endSession(t transport, end func()) suspendResult {
+	keep, err := t.duplicates()
+	give, err2 := t.duplicates()
+	if err := errors.Join(err, err2); err != nil {
+		keep.close()
+		give.close()
+		return suspendResult{err: fmt.Errorf("handing over gossip: %w", err)}
+	}
+
+	end()
+	n.options.Sockets = keep
+	h := n.exportHandover()
+	n.previousPeers = h.Peers
+	h.Sockets = give
+	return suspendResult{handover: h}
+}
+
+// awaitResume waits until Resume is called. It returns false if the context ends first.
+func (n *Node) awaitResume(ctx context.Context) bool {
+	select {
+	case <-n.resume:
+		return true
+	case <-ctx.Done():
+		n.options.Sockets.close()
+		return false
 	}
 }
 
-// Sheets returns this node's sheet, with age 0, and then the sheets of all other members by name. The sheet of a member
-// that left or died is kept for a minute, and its age grows.
-func (n *Node) Sheets() []steering.Heard {
-	now := n.now()
-	return n.bulletins.addTo(n.facts.sheets(now), now.Add(-lostBeats*n.options.Heartbeat))
-}
-
-// Members returns all members by name, including this node and those that left or died.
-func (n *Node) Members() []Member { return n.facts.members(n.ownAddrs(), n.now()) }
-
-// Overrides returns the newest override of each place, ordered by place, including expired overrides and tombstones.
-// The caller should store the list, and pass it in Options at the next start.
-func (n *Node) Overrides() []steering.Override { return slices.Clone(n.facts.listOverrides(n.now())) }
-
-// Override issues an override: it sets Version and Issuer, and sends the override to all members. The error says why
-// the override is invalid.
-func (n *Node) Override(o steering.Override) error {
-	o, err := n.facts.issueOverride(o, n.now())
-	if err != nil {
-		return err
+// awaitName waits until this node should try to rejoin the cluster after a name conflict. It returns false if the
+// context ends.
+//
+// The node must keep running. Somebody may have connected a copy of the cluster, for example from backups. If the copy
+// started earlier, every node of the real cluster loses its name.
+func (n *Node) awaitName(ctx context.Context) bool {
+	n.options.Sockets = Sockets{} // the session has closed them
+	select {
+	case <-time.After(nameRetry):
+		return true
+	case request := <-n.suspend:
+		request.result <- suspendResult{handover: n.exportHandover()}
+		return n.awaitResume(ctx)
+	case <-ctx.Done():
+		return false
 	}
-	n.enqueue(n.updateQueue, "override "+string(o.Place), putOverrides(header(kindOverride), []steering.Override{o}))
-	n.beatIfReady()
-	return nil
 }
 
-// Changed delivers a value after a change of a sheet, a member, an override or a note, and when a silent member is
-// heard again. Several changes may produce only one value. So there must be a single reader, and it must check
-// everything.
-func (n *Node) Changed() <-chan struct{} { return n.facts.changed }
+// nameRetry is how long a node stays out of the cluster if another node turns out to have its name.
+const nameRetry = time.Minute

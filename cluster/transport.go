@@ -3,12 +3,10 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -31,39 +29,6 @@ type transport interface {
 // opener opens a transport at an address, or with sockets that are already open. The gate filters what the transport
 // receives.
 type opener func(ctx context.Context, listen netip.AddrPort, g *gate, open Sockets) (transport, error)
-
-// listenError explains why gossip cannot listen.
-func (n *Node) listenError(err error) error {
-	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("cluster.listen: %s is in use by another program", n.options.Listen)
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return fmt.Errorf("cluster.listen: %s is not an address of this host", n.options.Listen)
-	}
-	return fmt.Errorf("cluster.listen: %s: %w", n.options.Listen, err)
-}
-
-// listen opens the node's transport, and returns it with the addresses at which peers reach this node.
-func (n *Node) listen(ctx context.Context) (*multipath, []netip.AddrPort, error) {
-	g := newGate(n.options.Allow, len(n.options.Keys) > 0, &n.refused)
-	t, err := n.options.open(ctx, n.options.Listen, g, n.options.Sockets)
-	if err != nil {
-		return nil, nil, n.listenError(err)
-	}
-
-	list := n.advertisedAddrs(ctx, t.bound())
-	if len(list) == 0 {
-		t.Shutdown()
-		return nil, nil, errors.New("cluster.advertise: " +
-			"cannot find an address of this host that peers could reach: set one")
-	}
-
-	p := &multipath{transport: n.demultiplex(t), peer: n.facts.addrsOf, allows: g.allows}
-	if t.bound().Addr().IsUnspecified() {
-		p.sources = list
-	}
-	return p, list, nil
-}
 
 // path is a pair of addresses between this node and a peer.
 type path struct {

@@ -8,6 +8,61 @@ import (
 	"leeward/steering"
 )
 
+// format is the version of all messages: the first octet of every message and of every member's metadata.
+const format = 1
+
+// kind is the type of a message: its second octet.
+type kind byte
+
+const (
+	kindBeat            kind = 1 + iota // heartbeat, sent to all members
+	kindSheet                           // sheet, sent to all members
+	kindRequest                         // request for a sheet or for all overrides
+	kindSheetReply                      // reply with the requested sheet
+	kindOverride                        // overrides, sent to all members
+	kindOverridesReply                  // reply with the requested overrides
+	kindSnapshot                        // everything a node knows, exchanged when nodes join
+	kindNote                            // notes, sent to all members
+	kindNoteRequest                     // request for notes, with the sender's digests
+	kindNotesReply                      // reply with the requested notes
+	kindLosses                          // a node's lost connections, sent to all members; unknown to release 0.1
+	kindLedgerHead                      // state of the sender's ledger, sent to all members that keep one
+	kindLedgerRequest                   // request for changes of the ledger
+	kindLedgerReply                     // reply with the requested changes
+	kindBulletin                        // changes of a bulletin, sent to all members with a ledger, or as a reply
+	kindBulletinRequest                 // request for changes of a bulletin
+	kindSums                            // counts of a node, sent to all members that keep a ledger
+)
+
+var errFormat = errors.New("message has another format version")
+
+func header(k kind) []byte { return []byte{format, byte(k)} }
+
+// splitHeader checks the format of a message, and returns its kind and a reader of the rest.
+func splitHeader(msg []byte) (kind, *reader, error) {
+	if len(msg) < 2 {
+		return 0, nil, errShort
+	}
+	if msg[0] != format {
+		return 0, nil, errFormat
+	}
+	return kind(msg[1]), &reader{b: msg[2:]}, nil
+}
+
+// Limits in octets. The metadata of a node must fit into the 512 octets that memberlist allows.
+const (
+	maxName    = 128
+	maxVersion = 64
+)
+
+// These limits bound the memory that unknown hosts can use. Memberlist stores up to twice the octets that it has read
+// from a stream.
+const (
+	maxStreams  = 64       // incoming streams open at a time
+	maxStream   = 4 << 20  // octets per stream
+	maxStreamed = 16 << 20 // octets of all open incoming streams
+)
+
 // In messages, most numbers are varints (encoding/binary), and texts and lists begin with their length.
 
 func putText(b []byte, s string) []byte {

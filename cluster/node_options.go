@@ -9,6 +9,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"leeward/internal/util"
@@ -59,12 +61,6 @@ type Options struct {
 
 // isStandalone reports whether the node runs without gossip.
 func (o *Options) isStandalone() bool { return !o.Listen.IsValid() }
-
-// Limits in octets. The metadata of a node must fit into the 512 octets that memberlist allows.
-const (
-	maxName    = 128
-	maxVersion = 64
-)
 
 func (o *Options) check() error {
 	if o.Name == "" {
@@ -156,4 +152,28 @@ func (o *Options) setDefaults() {
 	o.Heartbeat = cmp.Or(max(o.Heartbeat, 0), time.Second)
 	o.Rejoin = cmp.Or(max(o.Rejoin, 0), 10*time.Second)
 	o.Gossip = cmp.Or(max(o.Gossip, 0), 50*time.Millisecond)
+}
+
+// resolver returns the addresses of a host name.
+type resolver func(ctx context.Context, host string) ([]netip.Addr, error)
+
+// splitPeer splits "host:port", "host", "2001:db8::1" or "[2001:db8::1]:port".
+func splitPeer(peer string) (host string, port uint16, err error) {
+	if addr, err := netip.ParseAddr(strings.Trim(peer, "[]")); err == nil {
+		return addr.String(), DefaultPort, nil
+	}
+
+	host, text, err := net.SplitHostPort(peer)
+	if err != nil {
+		if peer == "" || strings.ContainsAny(peer, "[]: /") {
+			return "", 0, errors.New("cluster.join: " + strconv.Quote(peer) + " is neither a host nor host:port")
+		}
+		return peer, DefaultPort, nil
+	}
+
+	n, err := strconv.ParseUint(text, 10, 16)
+	if err != nil || n == 0 || host == "" {
+		return "", 0, errors.New("cluster.join: " + strconv.Quote(peer) + " is neither a host nor host:port")
+	}
+	return host, uint16(n), nil
 }

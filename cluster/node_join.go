@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -254,32 +255,117 @@ func (j *joiner) missingAndOneMember(ctx context.Context) []joinTarget {
 	return peers
 }
 
-// joinTarget is a peer to join.
-type joinTarget struct {
-	name string // name of a member whose addresses are all tried; "": try only addr
-	addr netip.AddrPort
-}
+// resolveTimeout limits how long it may take to resolve the names of all peers.
+const resolveTimeout = 2 * time.Second
 
-// String returns the form that memberlist expects.
-func (t joinTarget) String() string {
-	if t.name == "" || strings.Contains(t.name, "/") {
-		return t.addr.String()
-	}
-	return t.name + "/" + t.addr.String()
-}
+// resolve returns the addresses of the configured peers.
+func (j *joiner) resolve(ctx context.Context) []netip.AddrPort {
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
 
-// livingAndLost returns the living members and the lost ones. A lost member has disappeared without saying that it
-// leaves.
-func (f *facts) livingAndLost(now time.Time) (living, lost []joinTarget) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, p := range f.peers {
-		switch p.state(now, f.heartbeat) {
-		case Alive, Suspect:
-			living = append(living, joinTarget{p.name, p.addrs[0]})
-		case Dead:
-			lost = append(lost, joinTarget{p.name, p.addrs[0]})
+	var peers []netip.AddrPort
+	for _, peer := range j.options.Join {
+		host, port, _ := splitPeer(peer) // cannot fail: New() has checked each peer
+		if addr, err := netip.ParseAddr(host); err == nil {
+			peers = append(peers, netip.AddrPortFrom(addr.Unmap(), port))
+			continue
+		}
+
+		addrs, err := j.options.lookup(ctx, host)
+		if err != nil && !j.loggedUnresolved[host] {
+			j.logger.Warn("cannot resolve the name of a peer",
+				"peer", host, "again_every", j.options.Rejoin, "error", err)
+		}
+		j.loggedUnresolved[host] = err != nil
+
+		for _, addr := range addrs {
+			if addr = addr.Unmap(); j.options.Listen.Addr().Is6() || addr.Is4() {
+				peers = append(peers, netip.AddrPortFrom(addr, port))
+			}
 		}
 	}
-	return living, lost
+	return peers
+}
+
+// isSelf reports whether an address is this node's own. The configured list of peers may include this node.
+func (j *joiner) isSelf(peer netip.AddrPort) bool {
+	own, listen := j.ownAddrs(), j.options.Listen.Addr()
+	if slices.Contains(own, peer) {
+		return true
+	}
+
+	ownPort := slices.ContainsFunc(own, func(a netip.AddrPort) bool { return a.Port() == peer.Port() })
+	return ownPort && (peer.Addr() == listen || listen.IsUnspecified() && isLocal(peer.Addr()))
+}
+
+// nameConflict is another node with the same name as this node. The other node may be running, or other nodes may only
+// remember it.
+type nameConflict struct {
+	addr        netip.AddrPort
+	incarnation uint64
+}
+
+// resolveConflict decides which of two nodes with the same name keeps the name. If taken is true, this node must join
+// its peers again until they forget the other node.
+//
+//	the other started    and answers    then
+//	later                -              this node continues, and logs the conflict once
+//	earlier              yes            the session ends with a *NameError
+//	earlier              no             this node continues, and taken is true
+//
+// The last row applies to a node that was killed and came back at another address. For some seconds the other nodes
+// still count the killed node as alive, and refuse the new one as a member. They accept the new node's heartbeats as
+// soon as the killed node has been silent for long enough. If both started at the same time, their addresses decide.
+func (j *joiner) resolveConflict(ctx context.Context, c nameConflict) (taken bool, err error) {
+	f := j.facts
+	if c.incarnation > f.incarnation || c.incarnation == f.incarnation && j.Addr().Compare(c.addr) < 0 {
+		if !j.loggedConflicts[c] {
+			if len(j.loggedConflicts) >= maxPeers {
+				clear(j.loggedConflicts)
+			}
+			j.loggedConflicts[c] = true
+			j.logger.Warn("another node uses this node's name (node.name); it started later and is refused",
+				"address", c.addr)
+		}
+		return false, nil
+	}
+
+	const tries = 3 // each takes at most half a second, the probe timeout of memberlist
+	for range tries {
+		if ctx.Err() != nil {
+			return false, nil
+		}
+		if _, err := j.list.Ping(f.name, net.UDPAddrFromAddrPort(c.addr)); err == nil {
+			return false, &NameError{Name: f.name, Addr: c.addr}
+		}
+	}
+	return true, nil
+}
+
+// resolveConflicts resolves all conflicts reported so far.
+func (j *joiner) resolveConflicts(ctx context.Context) error {
+	j.nameTaken = false
+	seen := map[nameConflict]bool{}
+
+	for {
+		select {
+		case c := <-j.conflicts:
+			if seen[c] {
+				continue
+			}
+			seen[c] = true
+			taken, err := j.resolveConflict(ctx, c)
+			if err != nil {
+				return err
+			}
+			j.nameTaken = j.nameTaken || taken
+		default:
+			return nil
+		}
+	}
+}
+
+func isNameTaken(err error) bool {
+	var taken *NameError
+	return errors.As(err, &taken)
 }

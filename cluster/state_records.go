@@ -2,8 +2,11 @@ package cluster
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -245,4 +248,173 @@ func (s *notes) checkQuota(t Topic, issuer string, now time.Time) error {
 		return fmt.Errorf("%s: this node has reached its limit of %d per hour", limits.plural, own)
 	}
 	return nil
+}
+
+// replaces reports whether n replaces o, a note with the same key. Nodes never issue two notes with the same key,
+// version and issuer. If two arrive nevertheless, the hash decides, so that all nodes choose the same one.
+func (n *storedNote) replaces(o *storedNote) bool {
+	return cmp.Or(cmp.Compare(n.Version, o.Version), cmp.Compare(n.Issuer, o.Issuer), cmp.Compare(n.sum, o.sum)) > 0
+}
+
+// toggleNote adds a note to the digest of its bucket. A second call removes it again, because the digest is the XOR of
+// the hashes of all notes in the bucket.
+func (b *buckets) toggleNote(h *storedNote) {
+	d := &b[bucketOf(h.Topic, h.Key)]
+	binary.BigEndian.PutUint64(d[:], binary.BigEndian.Uint64(d[:])^h.sum)
+}
+
+// differingNotes returns the notes from buckets whose digests differ, up to the size of a reply. It starts at a random
+// bucket, because notes that the receiver refuses could otherwise fill every reply.
+func (s *notes) differingNotes(theirs *buckets) (list []Note) {
+	var in [len(buckets{})][]*storedNote
+	for _, of := range s.byTopic {
+		for _, h := range of {
+			if i := bucketOf(h.Topic, h.Key); theirs[i] != s.buckets[i] {
+				in[i] = append(in[i], h)
+			}
+		}
+	}
+
+	first, size := rand.IntN(len(in)), 0
+	for i := range in {
+		for _, h := range in[(first+i)%len(in)] {
+			if size += len(putNote(nil, &h.Note)); size > maxAnswered {
+				return list
+			}
+			list = append(list, h.Note)
+		}
+	}
+	return list
+}
+
+// newestNotes returns the notes that were issued last, up to the limit of a snapshot. Rollovers come first, because a
+// node must not sign a zone with an old key.
+func (s *notes) newestNotes() []Note {
+	list := s.sortedNotes()
+	other := func(n *Note) int {
+		if n.Topic == TopicRollover {
+			return 0
+		}
+		return 1
+	}
+	slices.SortFunc(list, func(a, b Note) int { return cmp.Or(other(&a)-other(&b), cmp.Compare(b.Version, a.Version)) })
+
+	size := 0
+	for i := range list {
+		if size += len(putNote(nil, &list[i])); size > maxExchanged {
+			return list[:i]
+		}
+	}
+	return list
+}
+
+// overrides contains the newest override of each place, including tombstones.
+type overrides struct {
+	byPlace map[steering.Place]steering.Override
+
+	// Many read these, and changes are rare. So they are computed at a change.
+	list   []steering.Override // replaced, never changed
+	digest steering.Digest     // the same on all nodes that have the same overrides
+}
+
+func newOverrides(list ...steering.Override) *overrides {
+	s := &overrides{byPlace: map[steering.Place]steering.Override{}}
+	s.put(list...)
+	return s
+}
+
+// merge adds the overrides that are new or replace a present one, and returns those that it added.
+//
+//	present         new override                added
+//	anything        has expired                 no
+//	none            within the limit            yes
+//	same place      replaces it                 yes
+//	same place      does not replace it         no
+func (s *overrides) merge(list []steering.Override, now time.Time) (taken []steering.Override) {
+	for _, o := range list {
+		old, ok := s.byPlace[o.Place]
+		if o.Forgettable(now) || ok && !o.Beats(old) || !ok && len(s.byPlace) >= maxOverrides {
+			continue
+		}
+		s.byPlace[o.Place] = o
+		taken = append(taken, o)
+	}
+
+	if len(taken) > 0 {
+		s.sort()
+	}
+	return taken
+}
+
+func (s *overrides) put(list ...steering.Override) {
+	for _, o := range list {
+		s.byPlace[o.Place] = o
+	}
+	s.sort()
+}
+
+func (s *overrides) forget(now time.Time) {
+	for _, o := range s.list {
+		if o.Forgettable(now) {
+			delete(s.byPlace, o.Place)
+		}
+	}
+	if len(s.byPlace) < len(s.list) {
+		s.sort()
+	}
+}
+
+// sort computes the list and the digest. It orders by place as it is stored, so that the digest is that of earlier
+// releases.
+func (s *overrides) sort() {
+	byStored := make(map[string]steering.Override, len(s.byPlace))
+	for place, o := range s.byPlace {
+		byStored[place.Stored()] = o
+	}
+
+	var list []steering.Override
+	h := sha256.New()
+	for _, stored := range slices.Sorted(maps.Keys(byStored)) {
+		o := byStored[stored]
+		list = append(list, o)
+		fmt.Fprintf(h, "%q %d %q\n", stored, o.Version, o.Issuer)
+	}
+	s.list, s.digest = slices.Clip(list), steering.Digest(h.Sum(nil)[:8])
+}
+
+// issue completes a new override of this node, so that it replaces the present one for the same place.
+func (s *overrides) issue(o steering.Override, issuer string, now time.Time) (steering.Override, error) {
+	place, err := steering.ParsePlace(string(o.Place))
+	if err != nil {
+		return o, err
+	}
+	old, ok := s.byPlace[place]
+	switch {
+	case o.Action != steering.Drain && o.Action != steering.Undrain:
+		return o, fmt.Errorf("unknown action %q: must be drain or undrain", o.Action)
+	case len(place.Stored()) > maxPlace:
+		return o, fmt.Errorf("%.40s... has more than %d octets", place, maxPlace)
+	case len(o.By) > maxBy:
+		return o, fmt.Errorf("the issuer's name has more than %d octets", maxBy)
+	case len(o.Reason) > maxReason:
+		return o, fmt.Errorf("the reason has more than %d octets", maxReason)
+	case !ok && len(s.byPlace) >= maxOverrides:
+		return o, fmt.Errorf("the limit of %d overrides is reached", maxOverrides)
+	case old.Version >= maxRevision:
+		return o, fmt.Errorf("%s cannot be overridden again: its version has reached the maximum", place)
+	}
+
+	// The version also depends on the clock, because this node may have missed a newer override, or removed an expired
+	// one.
+	o.Version = max(old.Version+1, uint64(max(now.Unix(), 0)))
+	o.Place, o.Issuer = place, issuer
+	if o.Issued.IsZero() {
+		o.Issued = now
+	}
+	o.Issued, o.Until = o.Issued.UTC().Round(0), o.Until.UTC().Round(0)
+
+	if o.Forgettable(now) {
+		return o, fmt.Errorf("%s: the override would already have ended at %s", place, o.Until.Format(time.RFC3339))
+	}
+	return o, nil
 }

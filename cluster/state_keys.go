@@ -2,16 +2,15 @@ package cluster
 
 import (
 	"bytes"
-	"crypto/hkdf"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -49,9 +48,6 @@ func checkKey(key []byte) error {
 	return nil
 }
 
-// Fingerprint identifies a gossip key without revealing it. The zero value means no key.
-type Fingerprint [4]byte
-
 // FingerprintOf returns the fingerprint of a gossip key, zero for an empty one.
 func FingerprintOf(key []byte) Fingerprint {
 	if len(key) == 0 {
@@ -59,19 +55,6 @@ func FingerprintOf(key []byte) Fingerprint {
 	}
 	sum := sha256.Sum256(append([]byte("leeward gossip key\x00"), key...))
 	return Fingerprint(sum[:4])
-}
-
-// String returns eight hexadecimal digits, or "none".
-func (f Fingerprint) String() string {
-	if f == (Fingerprint{}) {
-		return "none"
-	}
-	return hex.EncodeToString(f[:])
-}
-
-func (r *reader) fingerprint() (f Fingerprint) {
-	copy(f[:], r.take(len(f)))
-	return f
 }
 
 // keyring contains the gossip keys of a node. The node encrypts with one key, and can decrypt with all.
@@ -159,25 +142,93 @@ func (r *keyring) useNext() bool {
 	return true
 }
 
-// Derive returns a secret of 32 octets for each gossip key of this node, beginning with the key in use. All nodes with
-// the same key get the same secret for a purpose. Without a key, Derive returns none.
-//
-// A secret reveals nothing about the key or about secrets for other purposes (HKDF, RFC 5869).
-func (n *Node) Derive(purpose string) (secrets [][]byte) {
-	for _, key := range n.keys.keys() {
-		secret, err := hkdf.Key(sha256.New, key, nil, "leeward "+purpose, sha256.Size)
-		if err != nil {
-			panic(err) // fails only for more output than the hash allows
-		}
-		secrets = append(secrets, secret)
-	}
-	return secrets
-}
-
 // keys returns all keys, beginning with the one in use.
 func (r *keyring) keys() [][]byte {
 	if r.memberlist == nil {
 		return nil
 	}
 	return r.memberlist.GetKeys()
+}
+
+// Keys describes the rotation of gossip keys, as this node sees it. This node has finished a rotation when InUse equals
+// Next. All nodes have finished it when Behind is also empty. Then the old key can be removed everywhere.
+type Keys struct {
+	InUse Fingerprint // key that this node encrypts with; zero: none
+	Next  Fingerprint // next key, which this node may already use; zero: none
+	// Lacking has the members that do not have the next key, as far as this node knows. Without a next key, it is
+	// empty.
+	Lacking []string
+	// Behind has the members that do not yet encrypt with the next key. Without a next key, it has the members that
+	// encrypt with another key than this node.
+	Behind []string
+	// Turned has the members that already encrypt with the next key.
+	Turned []string
+}
+
+// rememberKeys is how long a lost member counts in a key rotation. It may still be running behind a network partition,
+// and could not return if the others changed keys without it.
+const rememberKeys = time.Hour
+
+// rotationPeers returns the other members that count in a key rotation. The caller has the lock.
+func (f *facts) rotationPeers(now time.Time) []*peer {
+	return slices.DeleteFunc(f.sorted(), func(p *peer) bool {
+		return !p.gone.IsZero() && (p.beat.Leaving || now.Sub(p.gone) > rememberKeys)
+	})
+}
+
+// keyStatus returns the state of the key rotation.
+func (f *facts) keyStatus(now time.Time) Keys {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	k := Keys{InUse: f.key, Next: f.next}
+	goal := f.key
+	if f.next != (Fingerprint{}) {
+		goal = f.next
+	}
+
+	for _, p := range f.rotationPeers(now) {
+		if f.next != (Fingerprint{}) && !p.hasKey(f.next) {
+			k.Lacking = append(k.Lacking, p.name)
+		}
+		if p.beat.Key != goal {
+			k.Behind = append(k.Behind, p.name)
+		}
+		if f.next != (Fingerprint{}) && p.beat.Key == f.next {
+			k.Turned = append(k.Turned, p.name)
+		}
+	}
+	return k
+}
+
+// canUseNextKey decides whether this node may switch encryption to its next key.
+//
+//	next key           other members that count                    peers configured    then
+//	none               -                                           -                   no
+//	already in use     -                                           -                   no
+//	not in use         one lacks it, or has sent no heartbeat      -                   no: it could not read this node
+//	not in use         all have it by their last heartbeats        -                   yes
+//	not in use         none                                        yes                 no: there may be a partition
+//	not in use         none                                        no                  yes
+//
+// A member counts while it is alive, and for an hour after it was lost. A member that has left does not count.
+func (f *facts) canUseNextKey(peers bool, now time.Time) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if f.next == (Fingerprint{}) || f.next == f.key {
+		return false
+	}
+
+	others := f.rotationPeers(now)
+	if len(others) == 0 {
+		return !peers
+	}
+	return !slices.ContainsFunc(others, func(p *peer) bool { return !p.hasKey(f.next) })
+}
+
+func (f *facts) setKeys(key, next Fingerprint) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.key, f.next = key, next
 }

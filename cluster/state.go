@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -203,4 +204,186 @@ func (f *facts) sheets(now time.Time) []steering.Heard {
 
 func (f *facts) sorted() []*peer {
 	return slices.SortedFunc(maps.Values(f.peers), func(a, b *peer) int { return cmp.Compare(a.name, b.name) })
+}
+
+// compareVerdicts records since when a peer's verdicts have differed from this node's. The caller has the lock.
+//
+//	network configuration in its heartbeat    verdicts     differ
+//	no heartbeat yet                          -            no
+//	another                                   -            no: they cannot be compared
+//	the same                                  the same     no
+//	the same                                  different    yes, since this was first seen
+func (f *facts) compareVerdicts(p *peer, now time.Time) {
+	sameNetwork := p.beat.Network == f.network && p.beat.Network != steering.Digest{}
+	switch {
+	case p.beat.Counter == 0, !sameNetwork, p.beat.Verdicts == f.verdicts:
+		p.differs = time.Time{}
+	case p.differs.IsZero():
+		p.differs = now
+	}
+}
+
+func (f *facts) setZones(v ZoneState) (changed bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	changed = !f.zones.equal(&v)
+	f.zones = v
+	return changed
+}
+
+// setLosses stores this node's losses, and reports whether they must be sent at once.
+func (f *facts) setLosses(l steering.Losses) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	changed := !slices.Equal(f.losses.Lossy, l.Lossy)
+	f.losses = &l
+	return changed
+}
+
+func (f *facts) setOut(out bool) (changed bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	changed = f.out != out
+	f.out = out
+	return changed
+}
+
+// noLossesEvery is how often a node sends the message about losses if it has nothing to report, in heartbeats.
+const noLossesEvery = 10
+
+// lossesMessage returns the message about losses to send with this node's newest heartbeat, or nil if nothing has
+// changed.
+func (f *facts) lossesMessage() []byte {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	empty := len(f.losses.Targets)+len(f.losses.Lossy) == 0 && !f.out && !f.delayed
+	if empty && f.sentNoLosses && f.counter%noLossesEvery != 0 {
+		return nil
+	}
+	f.sentNoLosses = empty
+	return putLosses(header(kindLosses), &losses{f.name, f.incarnation, f.counter, f.out, f.delayed, *f.losses})
+}
+
+// receiveLosses stores the losses of a member, and reports whether they were new.
+func (f *facts) receiveLosses(v *losses, now time.Time) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	p, ok := f.peers[v.Name]
+	if !ok || v.Incarnation != p.incarnation {
+		return false
+	}
+
+	reported := p.currentLosses(now)
+	if reported.losses != nil && v.Counter <= reported.counter {
+		return false
+	}
+	if reported.losses == nil || !slices.Equal(reported.losses.Lossy, v.Losses.Lossy) {
+		f.poke()
+	}
+
+	reported.losses, reported.counter, reported.out, reported.delayed = &v.Losses, v.Counter, v.Out, v.Delayed
+	return true
+}
+
+func (f *facts) putAll(list []Note, now time.Time) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.forgetNotes(now)
+
+	if ahead := f.clockAhead(now); ahead > maxAhead {
+		return fmt.Errorf("the clock of this node is %v ahead of all others, so they would refuse the note",
+			ahead.Round(time.Minute))
+	}
+
+	issued, before := slices.Clone(list), f.notes.clone()
+	for i := range issued {
+		var err error
+		if issued[i], err = f.notes.issue(issued[i], f.name, now); err != nil {
+			f.notes = before
+			return err
+		}
+	}
+
+	copy(list, issued)
+	f.poke()
+	return nil
+}
+
+// clockAhead returns how far this node's clock is ahead of the next fastest clock, or 0 if this clock is not the
+// fastest.
+func (f *facts) clockAhead(now time.Time) (least time.Duration) {
+	for _, p := range f.peers {
+		if !p.gone.IsZero() || !p.clock.heard {
+			continue
+		}
+
+		ahead := -f.skew(p, now)
+		if ahead <= 0 {
+			return 0
+		}
+		if least == 0 || ahead < least {
+			least = ahead
+		}
+	}
+	return least
+}
+
+func (f *facts) listNotes(now time.Time, list func(*notes) []Note) []Note {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.forgetNotes(now)
+	return list(&f.notes)
+}
+
+// forgetNotes removes expired notes. The caller has the lock.
+func (f *facts) forgetNotes(now time.Time) {
+	if f.notes.expire(now) {
+		f.poke()
+	}
+}
+
+// mergeNotes merges notes and returns the new ones.
+func (f *facts) mergeNotes(list []Note, now time.Time) []Note {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	taken := f.notes.merge(list, now)
+	if len(taken) > 0 {
+		f.poke()
+	}
+	return taken
+}
+
+// mergeOverrides merges overrides and returns the new ones.
+func (f *facts) mergeOverrides(list []steering.Override, now time.Time) []steering.Override {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	taken := f.overrides.merge(list, f.clusterTime(now))
+	if len(taken) > 0 {
+		f.poke()
+	}
+	return taken
+}
+
+// issueOverride issues an override at this node.
+func (f *facts) issueOverride(o steering.Override, now time.Time) (steering.Override, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	now = f.clusterTime(now)
+	f.overrides.forget(now)
+	o, err := f.overrides.issue(o, f.name, now)
+	if err != nil {
+		return o, err
+	}
+	f.overrides.put(o)
+	f.poke()
+	return o, nil
+}
+
+func (f *facts) listOverrides(now time.Time) []steering.Override {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.overrides.forget(f.clusterTime(now))
+	return f.overrides.list
 }

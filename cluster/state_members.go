@@ -2,23 +2,15 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"leeward/internal/util"
 	"leeward/steering"
-)
-
-// State is the state of a member.
-type State string
-
-// The states of a member. Memberlist does not report Suspect and Left, so this package derives them from heartbeats.
-const (
-	Alive   State = "alive"
-	Suspect State = "suspect" // no heartbeat for three intervals, but not declared dead
-	Dead    State = "dead"
-	Left    State = "left"
 )
 
 // Member describes a node of the cluster.
@@ -283,27 +275,6 @@ func (f *facts) size() int {
 	return n
 }
 
-// logStateChanges logs members whose state changed.
-func (n *Node) logStateChanges(now time.Time) {
-	for _, t := range n.facts.stateChanges(now) {
-		log := n.logger.With("member", t.name, "address", t.addr)
-		if t.unreadable {
-			log.Warn("member uses another version of the gossip protocol: it counts as alive, but its votes are ignored")
-		}
-
-		switch t.state {
-		case Alive:
-			log.Info("member is alive")
-		case Suspect:
-			log.Warn("member is silent")
-		case Dead:
-			log.Warn("member is dead")
-		case Left:
-			log.Info("member left")
-		}
-	}
-}
-
 // livingPeers returns the names and addresses of the living members.
 func (f *facts) livingPeers() (to []peer) {
 	f.mu.Lock()
@@ -314,4 +285,165 @@ func (f *facts) livingPeers() (to []peer) {
 		}
 	}
 	return to
+}
+
+func (f *facts) isPeer(name string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.peers[name] != nil
+}
+
+// Earlier reports whether a release is 0.1 or 0.2. These releases can neither steer by address nor keep the ledger.
+func Earlier(version string) bool { return !keepsLedger(version) }
+
+// keepsLedger reports whether a release has the ledger.
+func keepsLedger(version string) bool {
+	return !strings.HasPrefix(version, "0.1.") && !strings.HasPrefix(version, "0.2.")
+}
+
+// ledgerPeers returns the living members whose release knows the ledger and bulletins. Older releases would count such
+// messages as unreadable.
+func (f *facts) ledgerPeers() (list []peer) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, p := range f.peers {
+		if p.gone.IsZero() && !p.meta.unreadable && keepsLedger(p.meta.Version) {
+			list = append(list, peer{name: p.name, addrs: p.addrs})
+		}
+	}
+	return list
+}
+
+// streamAddr returns the address for a stream to a member.
+//
+//	the name           then
+//	this node's own    an error
+//	unknown            an error: perhaps this node or the member has not joined yet
+//	of release 0.1     an error: the member cannot accept the stream, and would raise an alarm about it
+//	any other          its address, even if the member seems to be dead
+func (f *facts) streamAddr(member string) (netip.AddrPort, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	p, ok := f.peers[member]
+	switch {
+	case member == f.name:
+		return netip.AddrPort{}, errors.New("that is this node")
+	case !ok:
+		return netip.AddrPort{}, errors.New("no such member is known; it may not have joined yet")
+	case strings.HasPrefix(p.meta.Version, "0.1."):
+		return netip.AddrPort{}, fmt.Errorf("it runs release %s, so %w: upgrade it", p.meta.Version, ErrNoStreams)
+	}
+	return p.addrs[0], nil
+}
+
+// ErrNoStreams means that a member is alive but does not accept streams: it does not use them, or it is starting.
+var ErrNoStreams = errors.New("it accepts no streams")
+
+// joinTarget is a peer to join.
+type joinTarget struct {
+	name string // name of a member whose addresses are all tried; "": try only addr
+	addr netip.AddrPort
+}
+
+// String returns the form that memberlist expects.
+func (t joinTarget) String() string {
+	if t.name == "" || strings.Contains(t.name, "/") {
+		return t.addr.String()
+	}
+	return t.name + "/" + t.addr.String()
+}
+
+// livingAndLost returns the living members and the lost ones. A lost member has disappeared without saying that it
+// leaves.
+func (f *facts) livingAndLost(now time.Time) (living, lost []joinTarget) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, p := range f.peers {
+		switch p.state(now, f.heartbeat) {
+		case Alive, Suspect:
+			living = append(living, joinTarget{p.name, p.addrs[0]})
+		case Dead:
+			lost = append(lost, joinTarget{p.name, p.addrs[0]})
+		}
+	}
+	return living, lost
+}
+
+// heardStranger reports whether an unknown or lost node has sent a heartbeat since the given time. If so, this node may
+// have missed the join of that node.
+func (f *facts) heardStranger(since time.Time) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.strangerHeard.After(since)
+}
+
+// time returns the cluster time.
+func (f *facts) time(now time.Time) time.Time {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.clusterTime(now)
+}
+
+// clusterTime returns the cluster time. The caller has the lock.
+func (f *facts) clusterTime(now time.Time) time.Time {
+	skews := []time.Duration{0}
+	for _, p := range f.peers {
+		if p.clock.heard {
+			skews = append(skews, f.skew(p, now))
+		}
+	}
+
+	slices.Sort(skews)
+	return now.Add(skews[(len(skews)-1)/2])
+}
+
+// skew returns a member's clock minus this node's, or 0 if the member has sent no heartbeat.
+func (f *facts) skew(p *peer, now time.Time) time.Duration {
+	if !p.clock.heard {
+		return 0
+	}
+	return (p.clock.ahead() - now.Round(0).Sub(f.steady.at(now))).Round(time.Millisecond)
+}
+
+// If checkClock is called later than expected by more than suspendedAfter, this node was suspended.
+const suspendedAfter = time.Second
+
+// checkClock detects that this node was suspended. The members kept running meanwhile, so checkClock resets the ages of
+// their heartbeats. If an age was already high, it only subtracts the length of the pause.
+//
+// Call it several times a second. The caller has the lock.
+func (f *facts) checkClock(now time.Time) {
+	before := f.clockChecked
+	f.clockChecked = now
+	if before.IsZero() || now.Sub(before) <= f.heartbeat/ticks+suspendedAfter {
+		return
+	}
+
+	f.suspended = true
+	for _, p := range f.peers {
+		if !p.differs.IsZero() {
+			p.differs = p.differs.Add(now.Sub(before))
+		}
+		for _, at := range []*time.Time{&p.heard, &p.confirmed} {
+			switch {
+			case at.IsZero():
+			case before.Sub(*at) <= silence*f.heartbeat:
+				*at = now
+			default:
+				*at = at.Add(now.Sub(before))
+			}
+		}
+	}
+}
+
+// wasSuspended reports whether this node was suspended since the last call.
+func (f *facts) wasSuspended(now time.Time) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	f.checkClock(now)
+	suspended := f.suspended
+	f.suspended = false
+	return suspended
 }

@@ -1,14 +1,14 @@
 package cluster
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"time"
+
+	"leeward/steering"
 )
 
 // Note is a small record that one node issues and all nodes keep until it expires. This package does not interpret it.
@@ -141,12 +141,6 @@ func (n *Note) hash() uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// replaces reports whether n replaces o, a note with the same key. Nodes never issue two notes with the same key,
-// version and issuer. If two arrive nevertheless, the hash decides, so that all nodes choose the same one.
-func (n *storedNote) replaces(o *storedNote) bool {
-	return cmp.Or(cmp.Compare(n.Version, o.Version), cmp.Compare(n.Issuer, o.Issuer), cmp.Compare(n.sum, o.sum)) > 0
-}
-
 // withinLimits reports whether this node accepts a note from another node or from disk. It compares the note with the
 // limits of its topic, and with this node's clock.
 //
@@ -174,109 +168,70 @@ func (n *Note) validate() error {
 	return nil
 }
 
-// Put issues a note and sends it to all members. It sets Issued, Version and Issuer. A note with Deleted set removes
-// the note with the same key, and needs no Value or Until. A note never expires sooner than the note that it replaces.
-// If Put returns an error, nothing has changed.
-func (n *Node) Put(note Note) (Note, error) {
-	list := []Note{note}
-	err := n.PutAll(list)
-	return list[0], err
-}
-
-// PutAll issues all notes, or none if it returns an error. On success, it replaces the notes in list with the issued
-// ones.
-func (n *Node) PutAll(list []Note) error {
-	if err := n.facts.putAll(list, n.now()); err != nil {
-		return err
-	}
-
-	for i := range list {
-		msg := putNotes(header(kindNote), list[i:i+1])
-		n.enqueue(n.noteQueue, list[i].name(), msg)
-		select {
-		case n.newNotes <- msg:
-		default: // too many at once, or gossip is not running: the broadcast is enough
-		}
-	}
-	return nil
-}
-
-// Notes returns the notes of a topic, ordered by key, without tombstones.
-func (n *Node) Notes(t Topic) []Note {
-	return n.facts.listNotes(n.now(), func(s *notes) []Note { return s.withoutTombstones(t) })
-}
-
-// AllNotes returns all notes, including tombstones, ordered by topic and key. Store them, and pass them in Options at
-// the next start.
-func (n *Node) AllNotes() []Note { return n.facts.listNotes(n.now(), (*notes).sortedNotes) }
-
 // name returns the name of the note's broadcast.
 func (n *Note) name() string { return "note " + strconv.Itoa(int(n.Topic)) + " " + n.Key }
 
-func (f *facts) putAll(list []Note, now time.Time) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.forgetNotes(now)
+// Limits of overrides. maxOverrides is their number. The sizes of their fields are in octets.
+const (
+	maxOverrides = 1024
+	maxPlace     = 512
+	maxBy        = 128
+	maxReason    = 512
+	minOverride  = 4 + 1 + 1 + 1 + 2 + 2 + 1 + 1
+	maxRevision  = math.MaxUint64 >> 1 // highest version: adding 1 to it does not overflow
+)
 
-	if ahead := f.clockAhead(now); ahead > maxAhead {
-		return fmt.Errorf("the clock of this node is %v ahead of all others, so they would refuse the note",
-			ahead.Round(time.Minute))
-	}
-
-	issued, before := slices.Clone(list), f.notes.clone()
-	for i := range issued {
-		var err error
-		if issued[i], err = f.notes.issue(issued[i], f.name, now); err != nil {
-			f.notes = before
-			return err
+func putOverrides(b []byte, list []steering.Override) []byte {
+	b = binary.AppendUvarint(b, uint64(len(list)))
+	for _, o := range list {
+		b = putText(b, o.Place.Stored())
+		action := byte(0)
+		if o.Action == steering.Drain {
+			action = 1
 		}
-	}
+		b = append(b, action)
 
-	copy(list, issued)
-	f.poke()
-	return nil
+		b = putText(b, o.By)
+		b = putText(b, o.Reason)
+		b = putTime(b, o.Issued)
+		b = putTime(b, o.Until)
+		b = binary.AppendUvarint(b, o.Version)
+		b = putText(b, o.Issuer)
+	}
+	return b
 }
 
-// clockAhead returns how far this node's clock is ahead of the next fastest clock, or 0 if this clock is not the
-// fastest.
-func (f *facts) clockAhead(now time.Time) (least time.Duration) {
-	for _, p := range f.peers {
-		if !p.gone.IsZero() || !p.clock.heard {
-			continue
-		}
-
-		ahead := -f.skew(p, now)
-		if ahead <= 0 {
-			return 0
-		}
-		if least == 0 || ahead < least {
-			least = ahead
-		}
+func (r *reader) overrides() []steering.Override {
+	n := r.count(maxOverrides, minOverride)
+	var list []steering.Override
+	if n > 0 {
+		list = make([]steering.Override, 0, n)
 	}
-	return least
+	for range n {
+		list = append(list, r.override())
+	}
+	return list
 }
 
-func (f *facts) listNotes(now time.Time, list func(*notes) []Note) []Note {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.forgetNotes(now)
-	return list(&f.notes)
-}
-
-// forgetNotes removes expired notes. The caller has the lock.
-func (f *facts) forgetNotes(now time.Time) {
-	if f.notes.expire(now) {
-		f.poke()
+func (r *reader) override() (o steering.Override) {
+	o.Place = steering.StoredPlace(r.text(maxPlace))
+	switch r.octet() {
+	case 0:
+		o.Action = steering.Undrain
+	case 1:
+		o.Action = steering.Drain
+	default:
+		r.fail(errBounds)
 	}
-}
 
-// mergeNotes merges notes and returns the new ones.
-func (f *facts) mergeNotes(list []Note, now time.Time) []Note {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	taken := f.notes.merge(list, now)
-	if len(taken) > 0 {
-		f.poke()
+	o.By, o.Reason = r.text(maxBy), r.text(maxReason)
+	o.Issued, o.Until = r.time(), r.time()
+	o.Version = r.uvarint()
+	o.Issuer = r.text(maxName)
+
+	place, err := steering.ParsePlace(string(o.Place))
+	if r.err == nil && (err != nil || place != o.Place || o.Version > maxRevision) {
+		r.fail(errBounds)
 	}
-	return taken
+	return o
 }

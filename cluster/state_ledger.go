@@ -1,17 +1,190 @@
 package cluster
 
 import (
-	"context"
 	"math/rand/v2"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/hashicorp/memberlist"
-
 	"leeward/internal/util"
 	"leeward/steering"
 )
+
+// Ledger is a set of any number of entries, of which each node keeps a copy. This package does not interpret the
+// entries.
+//
+// Each node numbers the changes of its own copy, wherever they came from. Other nodes request the changes after the
+// last number that they have read, so the traffic is proportional to the changes. If a node restarts and differs from
+// its peers, it reads their whole copies once.
+type Ledger interface {
+	// Head returns the number of the last change, and a digest that is the same on nodes with the same entries.
+	Head() (last uint64, digest steering.Digest)
+	// Changes returns the entries that changed after a number, and the number of the last change that they include. It
+	// stops when it has size octets or more.
+	Changes(after uint64, size int) (entries []byte, upTo uint64)
+	// Receive merges the result of Changes on another node.
+	Receive(entries []byte) error
+}
+
+// ledgerSync tracks how far this node has read the ledger of each other node.
+type ledgerSync struct {
+	Ledger
+	name     string
+	epoch    uint64
+	requests chan ledgerRequest
+	replied  chan struct{} // one slot
+
+	mu      sync.Mutex
+	cursors map[string]*cursor // by living member
+	waiting *cursor            // cursor of the member that was asked last
+}
+
+// cursor is the position of this node in the changes of a member.
+type cursor struct {
+	head  ledgerHead // the newest that the member has sent; zero: none yet
+	read  uint64     // this node has all changes up to this number
+	asked time.Time  // when the unanswered request was sent; zero: there is none
+}
+
+func (c *cursor) isBehind() bool { return c.head.Name == "" || c.read < c.head.Last }
+
+func newLedgerSync(name string, l Ledger) *ledgerSync {
+	return &ledgerSync{
+		Ledger:   l,
+		name:     name,
+		epoch:    rand.Uint64(),
+		requests: make(chan ledgerRequest, 64),
+		replied:  make(chan struct{}, 1),
+		cursors:  map[string]*cursor{},
+	}
+}
+
+func (s *ledgerSync) head() ledgerHead {
+	last, digest := s.Head()
+	return ledgerHead{s.name, s.epoch, last, digest}
+}
+
+// hear records the head of a member's ledger, and returns the cursor for that member. It returns nil if the sender is
+// not a living member. The caller has the lock.
+func (s *ledgerSync) hear(h ledgerHead) *cursor {
+	c := s.cursors[h.Name]
+	if c == nil {
+		return nil
+	}
+
+	if h.Epoch != c.head.Epoch {
+		c.head, c.read = h, 0
+	} else if h.Last > c.head.Last {
+		c.head = h
+	}
+	return c
+}
+
+// receive processes a message about the ledger.
+func (s *ledgerSync) receive(k kind, r *reader) error {
+	if s.Ledger == nil {
+		return nil
+	}
+
+	switch k {
+	case kindLedgerHead:
+		h := r.ledgerHead()
+		if err := r.end(); err != nil {
+			return err
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.hear(h)
+	case kindLedgerRequest:
+		request := r.ledgerRequest()
+		if err := r.end(); err != nil {
+			return err
+		}
+		select {
+		case s.requests <- request:
+		default: // the sender repeats the request
+		}
+	default:
+		reply := r.ledgerReply()
+		if err := r.end(); err != nil {
+			return err
+		}
+		return s.take(&reply)
+	}
+	return nil
+}
+
+// take merges the entries of a reply.
+func (s *ledgerSync) take(reply *ledgerReply) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	c := s.hear(reply.From)
+	if c == nil {
+		return nil
+	}
+	if err := s.Receive([]byte(reply.Entries)); err != nil {
+		return err
+	}
+
+	if reply.After <= c.read {
+		c.read = max(c.read, reply.UpTo)
+	}
+	c.asked = time.Time{}
+	util.Signal(s.replied)
+	return nil
+}
+
+// answer returns the reply to a request.
+func (s *ledgerSync) answer(request *ledgerRequest) []byte {
+	reply := ledgerReply{From: s.head()}
+	if request.From.Digest == reply.From.Digest {
+		reply.UpTo = reply.From.Last
+	} else {
+		if request.Epoch == s.epoch {
+			reply.After = request.After
+		}
+		entries, upTo := s.Changes(reply.After, maxAnswered)
+		reply.Entries, reply.UpTo = string(entries), upTo
+	}
+	return putLedgerReply(header(kindLedgerReply), &reply)
+}
+
+// nextRequest returns the request to send now, or nil.
+//
+// Only one request is open at a time, because one member's reply usually has the changes of all others too. For the
+// same reason, nextRequest prefers the member that replied last. If a member does not reply, it is asked again only
+// after all others.
+func (s *ledgerSync) nextRequest(peers []peer, now time.Time, patience time.Duration) *addressedRequest {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	own, cursors := s.head(), make(map[string]*cursor, len(peers))
+	var next *cursor
+	var to *peer
+	for i := range peers {
+		c := s.cursors[peers[i].name]
+		if c == nil {
+			c = &cursor{}
+		}
+		cursors[peers[i].name] = c
+
+		if c.head.Name != "" && c.head.Digest == own.Digest {
+			c.read = max(c.read, c.head.Last)
+		}
+		if c.isBehind() && (next == nil || c.asked.Before(next.asked) || c == s.waiting && c.asked.IsZero()) {
+			next, to = c, &peers[i]
+		}
+	}
+	s.cursors = cursors
+	if next == nil || s.waiting != nil && now.Sub(s.waiting.asked) < patience {
+		return nil
+	}
+
+	s.waiting, next.asked = next, now
+	request := to.request(putLedgerRequest(header(kindLedgerRequest), &ledgerRequest{own, next.head.Epoch, next.read}))
+	return &request
+}
 
 // A node keeps the changes of its bulletin in a numbered log, and sends them in the same format as changes of the
 // ledger. It sends each change to all members at once if the change fits into a packet. In each heartbeat interval, it
@@ -61,9 +234,6 @@ func newBulletins(name string) *bulletins {
 		copies:   map[string]*bulletinCopy{},
 	}
 }
-
-// PublishBulletin sets the bulletin of this node, which Sheets returns on all nodes. Only its changes are sent.
-func (n *Node) PublishBulletin(b *steering.Bulletin) { n.bulletins.publish(b) }
 
 func (s *bulletins) publish(next *steering.Bulletin) {
 	s.mu.Lock()
@@ -126,24 +296,6 @@ func (s *bulletins) answer(request *ledgerRequest) []byte {
 		request.After = 0
 	}
 	return putLedgerReply(header(kindBulletin), s.after(request.After, 4*maxAnswered))
-}
-
-// receiveBulletin processes changes of a member's bulletin.
-func (n *Node) receiveBulletin(r *reader) error {
-	reply := r.ledgerReply()
-	if err := r.end(); err != nil {
-		return err
-	}
-
-	changes, err := reply.bulletinChanges()
-	if err != nil {
-		return err
-	}
-
-	if _, living := n.facts.livingAddr(reply.From.Name); living && n.bulletins.take(&reply, changes, n.now()) {
-		n.facts.poke()
-	}
-	return nil
 }
 
 // take stores changes, and reports whether the copy has changed.
@@ -217,30 +369,18 @@ func (s *bulletins) addTo(sheets []steering.Heard, since time.Time) []steering.H
 	return sheets
 }
 
-// syncBulletins sends the changes of this node's bulletin to other nodes, and requests the changes of their bulletins
-// that this node has missed.
-func (n *Node) syncBulletins(ctx context.Context, m *memberlist.Memberlist) {
-	tick := time.NewTicker(n.options.Heartbeat / ticks)
-	defer tick.Stop()
-	var toldAt time.Time
+// export encodes the bulletin of this node for the process that replaces this one.
+func (s *bulletins) export() []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return []byte(strings.Join(s.log, ""))
+}
 
-	for {
-		now, peers := n.now(), n.facts.ledgerPeers()
-		if msg := n.bulletins.news(n.facts.maxMessage, now.Sub(toldAt) >= n.options.Heartbeat); msg != nil {
-			toldAt = now
-			for _, p := range peers {
-				m.SendBestEffort(recipient(p.name, p.addrs[0]), msg)
-			}
-		}
-		for _, q := range n.bulletins.dueRequests(peers, now, n.options.Heartbeat) {
-			m.SendBestEffort(recipient(q.name, q.to), q.msg) // if it is lost, dueRequests returns it again
-		}
-
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		case <-n.bulletins.wake:
-		}
+// resume publishes the bulletin that the previous process has exported.
+func (s *bulletins) resume(exported []byte) error {
+	changes, err := readChanges(exported)
+	if err == nil {
+		s.publish(combineChanges(changes).applyTo(&steering.Bulletin{}))
 	}
+	return err
 }

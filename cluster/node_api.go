@@ -1,0 +1,262 @@
+package cluster
+
+import (
+	"cmp"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"net/netip"
+	"slices"
+	"time"
+
+	"leeward/steering"
+)
+
+// Ready returns a channel that is closed after the first exchange with a peer. If there are no peers, or none answers
+// at the start, the channel is closed too.
+func (n *Node) Ready() <-chan struct{} { return n.ready }
+
+// Addr returns the first address at which peers reach this node. Before Run has opened its sockets, Addr returns the
+// configured address, or zero.
+func (n *Node) Addr() netip.AddrPort { return n.ownAddrs()[0] }
+
+// Changed delivers a value after a change of a sheet, a member, an override or a note, and when a silent member is
+// heard again. Several changes may produce only one value. So there must be a single reader, and it must check
+// everything.
+func (n *Node) Changed() <-chan struct{} { return n.facts.changed }
+
+// Members returns all members by name, including this node and those that left or died.
+func (n *Node) Members() []Member { return n.facts.members(n.ownAddrs(), n.now()) }
+
+// Nodes use cluster time where they must agree on a moment, such as the end of a drain. Cluster time is the lower
+// median of the members' clocks, so a single wrong clock has no effect among three or more nodes. Of two nodes, the
+// earlier clock counts. A node that has not heard from others uses its own clock.
+//
+// A lost member counts until it is removed from the table, so that its loss does not end a drain early.
+
+// Time returns the cluster time.
+func (n *Node) Time() time.Time { return n.facts.time(n.now()) }
+
+// Refused counts the packets and streams that were refused, by cause.
+func (n *Node) Refused() Refusals { return n.refused.read() }
+
+// Dropped counts messages from members that could not be decoded, because they were malformed or had another format
+// version.
+func (n *Node) Dropped() uint64 { return n.dropped.Load() }
+
+// Publish sets the votes, the demand and the load of this node's sheet. A new sheet is sent only if something has
+// changed. The sheet has at most 3000 votes (the lowest target IDs), the 500 busiest regions, and 64 octets of each
+// detail.
+func (n *Node) Publish(votes []steering.Vote, demand steering.Demand, load steering.Load) {
+	if s := n.facts.publish(votes, demand, load); s != nil {
+		msg := putSheet(header(kindSheet), s)
+		n.enqueue(n.updateQueue, "sheet "+s.Observer, msg)
+		n.announceNext(&n.newSheet, msg)
+		n.beatIfReady()
+	}
+}
+
+// PublishBulletin sets the bulletin of this node, which Sheets returns on all nodes. Only its changes are sent.
+func (n *Node) PublishBulletin(b *steering.Bulletin) { n.bulletins.publish(b) }
+
+// Sheets returns this node's sheet, with age 0, and then the sheets of all other members by name. The sheet of a member
+// that left or died is kept for a minute, and its age grows.
+func (n *Node) Sheets() []steering.Heard {
+	now := n.now()
+	return n.bulletins.addTo(n.facts.sheets(now), now.Add(-lostBeats*n.options.Heartbeat))
+}
+
+// LacksBulletins reports whether the bulletin of a living member has not arrived. A member without services sends no
+// bulletin.
+func (n *Node) LacksBulletins() bool {
+	peers, s := n.facts.ledgerPeers(), n.bulletins
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(peers, func(p peer) bool {
+		return s.copies[p.name] == nil || s.copies[p.name].current == nil
+	})
+}
+
+// SetDigests sets the digests that this node sends with its heartbeats. Other nodes compare them with their own.
+func (n *Node) SetDigests(network, verdicts steering.Digest) {
+	n.facts.setDigests(network, verdicts, n.now())
+}
+
+// SetReady sets whether this node is in service and healthy. A change is sent at once.
+func (n *Node) SetReady(ready bool) {
+	if n.facts.setReady(ready) {
+		n.beatIfReady()
+	}
+}
+
+// SetWithdrawn sets whether this node is out of service, so that clients should not query it. A change is sent at once.
+func (n *Node) SetWithdrawn(outOfService bool) {
+	if n.facts.setOut(outOfService) {
+		n.beatIfReady()
+	}
+}
+
+// SetDelayed sets whether this node serves edits later than others. The others learn it with the next heartbeat.
+func (n *Node) SetDelayed(delayed bool) {
+	n.facts.mu.Lock()
+	defer n.facts.mu.Unlock()
+	n.facts.delayed = delayed
+}
+
+// SetZones sets the zone state in this node's heartbeats. A change is sent at once.
+func (n *Node) SetZones(v ZoneState) {
+	if n.facts.setZones(v.withMaxLags()) {
+		n.beatIfReady()
+	}
+}
+
+// SetLosses sets the losses that this node sends with its heartbeats. It keeps the 49 targets with the most failures.
+// If the set of lossy uplinks changes, this node sends the losses at once.
+func (n *Node) SetLosses(l steering.Losses) {
+	if len(l.Targets) >= maxLosses {
+		l.Targets = slices.SortedFunc(slices.Values(l.Targets), func(a, b steering.Loss) int {
+			return cmp.Or(cmp.Compare(b.Minute.Failed, a.Minute.Failed), byTarget(a, b))
+		})[:maxLosses-1]
+		slices.SortFunc(l.Targets, byTarget)
+	}
+
+	l.Lossy = l.Lossy[:min(len(l.Lossy), maxLossy)]
+	if n.facts.setLosses(l) {
+		n.beatIfReady()
+	}
+}
+
+// Overrides returns the newest override of each place, ordered by place, including expired overrides and tombstones.
+// The caller should store the list, and pass it in Options at the next start.
+func (n *Node) Overrides() []steering.Override { return slices.Clone(n.facts.listOverrides(n.now())) }
+
+// Override issues an override: it sets Version and Issuer, and sends the override to all members. The error says why
+// the override is invalid.
+func (n *Node) Override(o steering.Override) error {
+	o, err := n.facts.issueOverride(o, n.now())
+	if err != nil {
+		return err
+	}
+	n.enqueue(n.updateQueue, "override "+string(o.Place), putOverrides(header(kindOverride), []steering.Override{o}))
+	n.beatIfReady()
+	return nil
+}
+
+// Put issues a note and sends it to all members. It sets Issued, Version and Issuer. A note with Deleted set removes
+// the note with the same key, and needs no Value or Until. A note never expires sooner than the note that it replaces.
+// If Put returns an error, nothing has changed.
+func (n *Node) Put(note Note) (Note, error) {
+	list := []Note{note}
+	err := n.PutAll(list)
+	return list[0], err
+}
+
+// PutAll issues all notes, or none if it returns an error. On success, it replaces the notes in list with the issued
+// ones.
+func (n *Node) PutAll(list []Note) error {
+	if err := n.facts.putAll(list, n.now()); err != nil {
+		return err
+	}
+
+	for i := range list {
+		msg := putNotes(header(kindNote), list[i:i+1])
+		n.enqueue(n.noteQueue, list[i].name(), msg)
+		select {
+		case n.newNotes <- msg:
+		default: // too many at once, or gossip is not running: the broadcast is enough
+		}
+	}
+	return nil
+}
+
+// Notes returns the notes of a topic, ordered by key, without tombstones.
+func (n *Node) Notes(t Topic) []Note {
+	return n.facts.listNotes(n.now(), func(s *notes) []Note { return s.withoutTombstones(t) })
+}
+
+// AllNotes returns all notes, including tombstones, ordered by topic and key. Store them, and pass them in Options at
+// the next start.
+func (n *Node) AllNotes() []Note { return n.facts.listNotes(n.now(), (*notes).sortedNotes) }
+
+// LedgerBehind returns two numbers of living members: unread have changes in their ledger that this node has not read
+// yet, and unheard have not reported the state of their ledger.
+func (n *Node) LedgerBehind() (unread, unheard int) {
+	if n.options.Ledger == nil {
+		return 0, 0
+	}
+	peers := n.facts.ledgerPeers()
+
+	n.ledger.mu.Lock()
+	defer n.ledger.mu.Unlock()
+	for _, p := range peers {
+		switch c := n.ledger.cursors[p.name]; {
+		case c == nil || c.head.Name == "":
+			unheard++
+		case c.isBehind():
+			unread++
+		}
+	}
+	return unread, unheard
+}
+
+// Sums is a packet with counts that a node has collected. This package does not interpret it, and does not resend lost
+// packets: the sender repeats the counts that still matter.
+type Sums struct {
+	From string
+	Data []byte
+}
+
+// queuedSums limits how many packets of sums wait to be read. Further packets are dropped.
+const queuedSums = 1024
+
+// SumsSize returns how many octets a packet for SendSums may have.
+func (n *Node) SumsSize() int {
+	return n.facts.maxMessage - len(putText(header(kindSums), n.options.Name))
+}
+
+// SendSums sends packets to all living members, except members that run release 0.1 or 0.2. It does not wait. If the
+// packets of the previous call are still queued, it drops the new packets.
+func (n *Node) SendSums(packets [][]byte) {
+	select {
+	case n.sumsOut <- packets:
+	default:
+	}
+}
+
+// Sums delivers the packets of other members. It returns the same channel each time. Before the first call, packets are
+// dropped.
+func (n *Node) Sums() <-chan Sums {
+	if n.sumsIn.Load() == nil {
+		n.sumsIn.CompareAndSwap(nil, new(make(chan Sums, queuedSums)))
+	}
+	return *n.sumsIn.Load()
+}
+
+// Keys returns the state of the gossip keys.
+func (n *Node) Keys() Keys { return n.facts.keyStatus(n.now()) }
+
+// SetKeys replaces this node's gossip keys with current and next; next may be nil. If this node already encrypts with
+// next, it continues to do so. Otherwise it encrypts with current. The error says which key is invalid. SetKeys may be
+// called at any time.
+func (n *Node) SetKeys(current, next []byte) error {
+	if err := n.keys.set(current, next); err != nil {
+		return err
+	}
+	n.logger.Info("gossip keys changed", "in_use", n.Keys().InUse, "next", n.Keys().Next)
+	n.beatIfReady()
+	return nil
+}
+
+// Derive returns a secret of 32 octets for each gossip key of this node, beginning with the key in use. All nodes with
+// the same key get the same secret for a purpose. Without a key, Derive returns none.
+//
+// A secret reveals nothing about the key or about secrets for other purposes (HKDF, RFC 5869).
+func (n *Node) Derive(purpose string) (secrets [][]byte) {
+	for _, key := range n.keys.keys() {
+		secret, err := hkdf.Key(sha256.New, key, nil, "leeward "+purpose, sha256.Size)
+		if err != nil {
+			panic(err) // fails only for more output than the hash allows
+		}
+		secrets = append(secrets, secret)
+	}
+	return secrets
+}

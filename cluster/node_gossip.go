@@ -1,0 +1,476 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"leeward/internal/util"
+)
+
+// maintain sends the heartbeats, requests what this node lacks, and notices when this node was suspended.
+func (n *Node) maintain(ctx context.Context, m *memberlist.Memberlist) {
+	tick := time.NewTicker(n.options.Heartbeat / ticks)
+	defer tick.Stop()
+
+	joined := n.now() // when this node last looked for members that it may have missed
+	for i := 0; ; i++ {
+		now := n.now()
+		if n.facts.wasSuspended(now) {
+			n.logger.Warn("this node was paused for more than a second: it was stopped, suspended or swapped out")
+			util.Signal(n.rejoin)
+		}
+
+		if i%ticks == 0 {
+			n.beatIfReady()
+			n.facts.removeGone(now)
+		}
+		if i%ticks == 0 || n.facts.size() == 1 {
+			n.callLost(m, now)
+		}
+
+		for _, q := range n.facts.dueRequests(now) {
+			// If a request is lost, dueRequests returns it again later.
+			m.SendBestEffort(recipient(q.name, q.to), q.msg)
+		}
+		if now.Sub(joined) > silence*n.options.Heartbeat && n.facts.heardStranger(joined) {
+			joined = now
+			util.Signal(n.rejoin)
+		}
+
+		n.rotateKey(now)
+		n.logStateChanges(now)
+
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// callLost sends a heartbeat to a random lost member. If the heartbeat arrives, that member joins this node at once. So
+// the nodes find each other right after a network partition ends, and need not wait for the next round of joins.
+func (n *Node) callLost(m *memberlist.Memberlist, now time.Time) {
+	if _, lost := n.facts.livingAndLost(now); len(lost) > 0 {
+		b, to := n.facts.nextBeat(false, now), lost[rand.IntN(len(lost))]
+		m.SendBestEffort(recipient(to.name, to.addr), putBeat(header(kindBeat), &b))
+	}
+}
+
+// beat sends a heartbeat.
+func (n *Node) beat(leaving bool) {
+	b := n.facts.nextBeat(leaving, n.now())
+	msg := putBeat(header(kindBeat), &b)
+	n.enqueue(n.beatQueue, "beat "+b.Name, msg)
+	n.announceNext(&n.newBeat, msg)
+
+	if msg := n.facts.lossesMessage(); msg != nil {
+		n.enqueue(n.beatQueue, "losses "+b.Name, msg)
+		n.announceNext(&n.newLosses, msg)
+	}
+}
+
+// beatIfReady sends a heartbeat if this node has joined. Before it joins, this node cannot know whether its name is
+// already in use.
+func (n *Node) beatIfReady() {
+	if n.isReady() {
+		n.beat(false)
+	}
+}
+
+// rotateKey switches to the next key once all other members have it.
+func (n *Node) rotateKey(now time.Time) {
+	if n.facts.canUseNextKey(n.hasPeers, now) && n.keys.useNext() {
+		n.logger.Info("all members have the next gossip key: now encrypting with it", "in_use", n.Keys().InUse)
+		n.beatIfReady()
+	}
+}
+
+// logStateChanges logs members whose state changed.
+func (n *Node) logStateChanges(now time.Time) {
+	for _, t := range n.facts.stateChanges(now) {
+		log := n.logger.With("member", t.name, "address", t.addr)
+		if t.unreadable {
+			log.Warn("member uses another version of the gossip protocol: it counts as alive, but its votes are ignored")
+		}
+
+		switch t.state {
+		case Alive:
+			log.Info("member is alive")
+		case Suspect:
+			log.Warn("member is silent")
+		case Dead:
+			log.Warn("member is dead")
+		case Left:
+			log.Info("member left")
+		}
+	}
+}
+
+// Memberlist sends each broadcast several times: updateSends or beatSends, multiplied by the number of digits of the
+// cluster's size.
+//
+// For updates (sheets, overrides, notes), the cluster counts as having at least updateNodes nodes, so they are sent at
+// least 12 times. With only 3 sends, a few percent of the updates missed a node of six. A node can request a missed
+// update only after the next heartbeat.
+//
+// Heartbeats also go directly to every member. The broadcast helps members that miss the direct packet. It is sent 6
+// times, because votes become stale after two missed heartbeats. In clusters with more than smallCluster nodes it is
+// sent only 3 times, to save space in the packets.
+const (
+	updateSends  = 4
+	updateNodes  = 999
+	beatSends    = 3
+	smallCluster = 99
+)
+
+// beatNodes returns the cluster size that memberlist uses to compute how many times it sends a heartbeat.
+func beatNodes(members int) int {
+	if members <= smallCluster {
+		return 99
+	}
+	return 9
+}
+
+// broadcast is a message in the queue. A newer message with the same name replaces it.
+type broadcast struct {
+	name string
+	msg  []byte
+}
+
+func (b broadcast) Name() string { return b.name }
+
+func (b broadcast) Message() []byte { return b.msg }
+
+func (b broadcast) Finished() {}
+
+// Invalidates reports whether b replaces another broadcast. Memberlist does not call this method for broadcasts that
+// have names.
+func (b broadcast) Invalidates(other memberlist.Broadcast) bool {
+	o, ok := other.(broadcast)
+	return ok && o.name == b.name
+}
+
+// newQueue returns a queue that sends each broadcast several times: sends, multiplied by the number of digits of
+// nodes().
+//
+// The queue always contains one message that is too large for any packet, so that it is never empty. When a queue of
+// memberlist becomes empty, it numbers its messages from 1 again, and can then lose a message that has the same number
+// as another one. Other nodes may then hear nothing for several seconds.
+func newQueue(sends int, nodes func() int) *memberlist.TransmitLimitedQueue {
+	q := &memberlist.TransmitLimitedQueue{NumNodes: nodes, RetransmitMult: sends}
+	q.QueueBroadcast(broadcast{"bottom", make([]byte, packetSize)})
+	return q
+}
+
+// enqueue queues a message for broadcast. It skips a message that is too large, because memberlist would keep it
+// forever and never send it.
+func (n *Node) enqueue(queue *memberlist.TransmitLimitedQueue, name string, msg []byte) {
+	if !n.options.isStandalone() && len(msg) <= n.facts.maxMessage {
+		queue.QueueBroadcast(broadcast{name, msg})
+	}
+}
+
+// GetBroadcasts returns the messages for one packet. Of eight packets, four begin with updates, three with heartbeats,
+// and one with notes.
+//
+// This order gives each kind of message a share. After a failure that many nodes notice, updates alone would fill all
+// packets for seconds. No heartbeats would arrive, and all votes would become stale.
+func (d delegate) GetBroadcasts(overhead, limit int) (msgs [][]byte) {
+	updates, beats, notes := d.n.updateQueue, d.n.beatQueue, d.n.noteQueue
+	order := [...]*memberlist.TransmitLimitedQueue{updates, beats, notes}
+	switch number := d.n.packets.Add(1); {
+	case number%8 == 0:
+		order = [...]*memberlist.TransmitLimitedQueue{notes, beats, updates}
+	case number%2 == 0:
+		order = [...]*memberlist.TransmitLimitedQueue{beats, updates, notes}
+	}
+
+	for _, q := range order {
+		for _, m := range q.GetBroadcasts(overhead, limit) {
+			limit -= overhead + len(m)
+			msgs = append(msgs, m)
+		}
+	}
+	return msgs
+}
+
+// announce sends this node's heartbeats, sheets, losses and notes directly to every living member. They are also
+// broadcast, for members that miss the direct packet.
+//
+// Broadcasts alone would be too slow: they wait in a queue, for several seconds if many nodes notice a failure at once.
+func (n *Node) announce(ctx context.Context, m *memberlist.Memberlist) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case msg := <-n.newNotes:
+			n.sendToAll(m, msg)
+		case <-n.toAnnounce:
+			for _, next := range []*atomic.Pointer[[]byte]{&n.newSheet, &n.newBeat, &n.newLosses} {
+				if msg := next.Swap(nil); msg != nil && len(*msg) <= n.facts.maxMessage {
+					n.sendToAll(m, *msg)
+				}
+			}
+		}
+	}
+}
+
+// sendToAll sends a message to each living member. A member that misses the packet gets the message by broadcast.
+func (n *Node) sendToAll(m *memberlist.Memberlist, msg []byte) {
+	for _, p := range n.facts.livingPeers() {
+		m.SendBestEffort(recipient(p.name, p.addrs[0]), msg)
+	}
+}
+
+// announceNext sets the next message to announce. It replaces a message that was not sent yet.
+func (n *Node) announceNext(next *atomic.Pointer[[]byte], msg []byte) {
+	next.Store(&msg)
+	util.Signal(n.toAnnounce)
+}
+
+// syncBulletins sends the changes of this node's bulletin to other nodes, and requests the changes of their bulletins
+// that this node has missed.
+func (n *Node) syncBulletins(ctx context.Context, m *memberlist.Memberlist) {
+	tick := time.NewTicker(n.options.Heartbeat / ticks)
+	defer tick.Stop()
+	var toldAt time.Time
+
+	for {
+		now, peers := n.now(), n.facts.ledgerPeers()
+		if msg := n.bulletins.news(n.facts.maxMessage, now.Sub(toldAt) >= n.options.Heartbeat); msg != nil {
+			toldAt = now
+			for _, p := range peers {
+				m.SendBestEffort(recipient(p.name, p.addrs[0]), msg)
+			}
+		}
+		for _, q := range n.bulletins.dueRequests(peers, now, n.options.Heartbeat) {
+			m.SendBestEffort(recipient(q.name, q.to), q.msg) // if it is lost, dueRequests returns it again
+		}
+
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		case <-n.bulletins.wake:
+		}
+	}
+}
+
+// syncLedger tells other nodes when this node's ledger has changed, and requests the changes of their ledgers.
+func (n *Node) syncLedger(ctx context.Context, m *memberlist.Memberlist) {
+	tick := time.NewTicker(n.options.Heartbeat / ticks)
+	defer tick.Stop()
+	var told ledgerHead
+	var toldAt time.Time
+
+	for {
+		now, own, peers := n.now(), n.ledger.head(), n.facts.ledgerPeers()
+		if own.Last > 0 && (own != told || now.Sub(toldAt) >= n.options.Heartbeat) {
+			told, toldAt = own, now
+			for _, p := range peers {
+				m.SendBestEffort(recipient(p.name, p.addrs[0]), putLedgerHead(header(kindLedgerHead), &own))
+			}
+		}
+		if q := n.ledger.nextRequest(peers, now, n.options.Heartbeat); q != nil {
+			m.SendBestEffort(recipient(q.name, q.to), q.msg) // if it is lost, nextRequest returns it again
+		}
+
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		case <-n.ledger.replied:
+		}
+	}
+}
+
+// sumsPause is the pause after sending each packet of sums. At the receiver, sums and heartbeats share the socket's
+// buffer and memberlist's queue, which drop packets when they are full. Linux's usual buffer holds fewer than 200
+// packets.
+const sumsPause = 5 * time.Millisecond
+
+// sendSums sends this node's sums. It has a goroutine of its own, so that heartbeats never wait for them.
+func (n *Node) sendSums(ctx context.Context, m *memberlist.Memberlist) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case packets := <-n.sumsOut:
+			peers := n.facts.ledgerPeers()
+			for _, data := range packets {
+				msg := append(putText(header(kindSums), n.options.Name), data...)
+				for _, p := range peers {
+					m.SendBestEffort(recipient(p.name, p.addrs[0]), msg)
+				}
+				time.Sleep(sumsPause)
+			}
+		}
+	}
+}
+
+// receive processes a message, and passes it on if it was a broadcast with new content.
+func (n *Node) receive(msg []byte) error {
+	k, r, err := splitHeader(msg)
+	if err != nil {
+		return err
+	}
+
+	now, name, queue := n.now(), "", n.updateQueue
+	switch k {
+	case kindBeat:
+		b := r.beat()
+		if err := r.end(); err != nil {
+			return err
+		}
+		if n.facts.receiveBeat(&b, 0, now) {
+			name, queue = "beat "+b.Name, n.beatQueue
+		}
+	case kindSheet, kindSheetReply:
+		s := r.sheet()
+		if err := r.end(); err != nil {
+			return err
+		}
+		if n.facts.receiveSheet(s) && k == kindSheet {
+			name = "sheet " + s.Observer
+		}
+	case kindOverride, kindOverridesReply:
+		list := r.overrides()
+		if err := r.end(); err != nil {
+			return err
+		}
+		if taken := n.facts.mergeOverrides(list, now); len(taken) > 0 && k == kindOverride {
+			name = "override " + string(taken[0].Place)
+		}
+	case kindNote, kindNotesReply:
+		list := r.notes()
+		if err := r.end(); err != nil {
+			return err
+		}
+		if taken := n.facts.mergeNotes(list, now); len(taken) > 0 && k == kindNote {
+			name, queue = taken[0].name(), n.noteQueue
+		}
+	case kindLosses:
+		l := r.losses()
+		if err := r.end(); err != nil {
+			return err
+		}
+		if n.facts.receiveLosses(&l, now) {
+			name, queue = "losses "+l.Name, n.beatQueue
+		}
+	case kindNoteRequest:
+		a := r.noteRequest()
+		if err := r.end(); err != nil {
+			return err
+		}
+		select {
+		case n.noteRequests <- a:
+		default: // the sender repeats the request
+		}
+	case kindRequest:
+		a := r.request()
+		if err := r.end(); err != nil {
+			return err
+		}
+		select {
+		case n.requests <- a:
+		default: // the sender repeats the request
+		}
+	case kindLedgerHead, kindLedgerRequest, kindLedgerReply:
+		return n.ledger.receive(k, r)
+	case kindBulletin:
+		return n.receiveBulletin(r)
+	case kindSums:
+		return n.receiveSums(r)
+	case kindBulletinRequest:
+		a := r.ledgerRequest()
+		if err := r.end(); err != nil {
+			return err
+		}
+		select {
+		case n.bulletins.requests <- a:
+		default: // the sender repeats the request
+		}
+	default:
+		return fmt.Errorf("unknown kind of message: %d", k)
+	}
+
+	if name != "" {
+		n.enqueue(queue, name, append([]byte(nil), msg...))
+	}
+	return nil
+}
+
+// receiveBulletin processes changes of a member's bulletin.
+func (n *Node) receiveBulletin(r *reader) error {
+	reply := r.ledgerReply()
+	if err := r.end(); err != nil {
+		return err
+	}
+
+	changes, err := reply.bulletinChanges()
+	if err != nil {
+		return err
+	}
+
+	if _, living := n.facts.livingAddr(reply.From.Name); living && n.bulletins.take(&reply, changes, n.now()) {
+		n.facts.poke()
+	}
+	return nil
+}
+
+func (n *Node) receiveSums(r *reader) error {
+	from := r.text(maxName)
+	data := r.b
+	if r.b = nil; r.end() != nil {
+		return r.end()
+	}
+
+	if in := n.sumsIn.Load(); in != nil && n.facts.isPeer(from) {
+		select {
+		case *in <- Sums{from, bytes.Clone(data)}:
+		default:
+		}
+	}
+	return nil
+}
+
+// answerers is the number of replies that may be sent at the same time.
+const answerers = 4
+
+// answer replies to requests of members.
+func (n *Node) answer(ctx context.Context, m *memberlist.Memberlist) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case a := <-n.requests:
+			n.reply(m, a.From, func() []byte { return n.facts.answer(a, n.now()) })
+		case a := <-n.noteRequests:
+			n.reply(m, a.From, func() []byte { return n.facts.answerNotes(&a, n.now()) })
+		case a := <-n.ledger.requests:
+			n.reply(m, a.From.Name, func() []byte { return n.ledger.answer(&a) })
+		case a := <-n.bulletins.requests:
+			n.reply(m, a.From.Name, func() []byte { return n.bulletins.answer(&a) })
+		}
+	}
+}
+
+// reply calls answer(), and sends the result to a member. If the result is nil, it sends nothing.
+func (n *Node) reply(m *memberlist.Memberlist, name string, answer func() []byte) {
+	to, ok := n.facts.livingAddr(name)
+	if !ok {
+		return
+	}
+	if msg := answer(); msg != nil {
+		if err := m.SendReliable(recipient(name, to), msg); err != nil {
+			n.logger.Debug("cannot send reply", "member", name, "error", err)
+		}
+	}
+}

@@ -1,0 +1,413 @@
+package cluster
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"math/big"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+)
+
+// dialTimeout limits Dial if its context does not.
+const dialTimeout = 10 * time.Second
+
+// Dial opens an encrypted stream to another member, at the first of its addresses that answers. It returns when the
+// member has accepted the stream (see Streams). The stream's RemoteAddr is the name of the member.
+//
+// If its network path fails, the stream fails on both nodes after about 20 seconds. On systems other than Linux, this
+// takes longer if sent data is not acknowledged. Callers that must know earlier should set deadlines. Suspend and the
+// end of Run close all streams.
+func (n *Node) Dial(ctx context.Context, member string) (net.Conn, error) {
+	return n.open(ctx, member, nil)
+}
+
+// DialDNS is like Dial, for DNS messages. The member gets the stream from DNSStreams. The member must not run release
+// 0.1 or 0.2.
+func (n *Node) DialDNS(ctx context.Context, member string) (net.Conn, error) {
+	return n.open(ctx, member, []string{forDNS})
+}
+
+func (n *Node) open(ctx context.Context, member string, protocols []string) (net.Conn, error) {
+	ctx, stop := context.WithTimeout(ctx, dialTimeout)
+	defer stop()
+
+	s, err := n.dial(ctx, member, protocols)
+	if err != nil {
+		return nil, fmt.Errorf("cannot open a stream to node %s: %w", member, err)
+	}
+	return s, nil
+}
+
+func (n *Node) dial(ctx context.Context, member string, protocols []string) (*memberStream, error) {
+	t := n.link.Load()
+	if t == nil {
+		return nil, errors.New("gossip is not running on this node")
+	}
+	addr, err := n.facts.streamAddr(member)
+	if err != nil {
+		return nil, err
+	}
+
+	conn, err := t.dialPeer(ctx, memberlist.Address{Name: member, Addr: addr.String()})
+	if err != nil {
+		return nil, err
+	}
+
+	s, err := n.greet(ctx, tls.Client(conn, n.tlsConfig(protocols...)), member)
+	if err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("%s: %w", conn.RemoteAddr(), err)
+	}
+
+	t.trust(conn)
+	return s, nil
+}
+
+// greet begins a stream to a member, and waits until the member has accepted it.
+func (n *Node) greet(ctx context.Context, conn *tls.Conn, member string) (*memberStream, error) {
+	finish := context.AfterFunc(ctx, func() { conn.NetConn().Close() })
+	s := &memberStream{Conn: conn, self: n.streams.self}
+	err := s.sendName()
+	if err == nil {
+		err = s.readName()
+	}
+
+	switch {
+	case !finish():
+		return nil, fmt.Errorf("no answer: %w", ctx.Err())
+	case err != nil:
+		return nil, s.explain(err)
+	case s.peer != memberAddr(member):
+		return nil, fmt.Errorf("node %s answers there", s.peer)
+	}
+	return s, nil
+}
+
+// explain returns an error that tells operators why a member did not accept a stream.
+//
+//	the member                                  cause
+//	has no key of this node, or the reverse     the gossip keys differ
+//	does not answer with TLS                    it runs another program, or a release without streams
+//	closes the connection at once               its cluster.allow lacks this node, or as above
+//	closes the stream after the handshake       it does not call Accept
+//	does anything else                          as in the error
+func (s *memberStream) explain(err error) error {
+	var header tls.RecordHeaderError
+	switch {
+	case isOtherKey(err):
+		return errOtherKey
+	case errors.As(err, &header):
+		return errors.New("it does not answer with TLS: it runs another program, or a release without streams")
+	case isClosed(err) && !s.ConnectionState().HandshakeComplete:
+		return errors.New("it closed the connection: its cluster.allow lacks this node, " +
+			"or it runs a release without streams")
+	case isClosed(err):
+		return fmt.Errorf("%w at present", ErrNoStreams)
+	}
+	return err
+}
+
+// isClosed reports whether an error means that the peer has closed the connection.
+func isClosed(err error) bool {
+	for _, closed := range []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE} {
+		if errors.Is(err, closed) {
+			return true
+		}
+	}
+	return false
+}
+
+// Streams returns the listener for the streams that other nodes open with Dial. The RemoteAddr of a stream is the name
+// that the other node claims. Streams that are not accepted within two seconds are closed.
+//
+// The listener stays open while gossip is suspended. When Run ends, Accept returns net.ErrClosed.
+func (n *Node) Streams() net.Listener { return n.streams }
+
+// DNSStreams is like Streams, for the streams that other nodes open with DialDNS. Their RemoteAddr is a TCP address.
+func (n *Node) DNSStreams() net.Listener { return n.dnsStreams }
+
+// acceptor delivers the streams that other nodes open.
+type acceptor struct {
+	self   memberAddr
+	opened chan *memberStream
+	closed chan struct{}
+	once   sync.Once
+}
+
+func newAcceptor(name string) *acceptor {
+	return &acceptor{self: memberAddr(name), opened: make(chan *memberStream), closed: make(chan struct{})}
+}
+
+// Accept waits for a stream, and tells the other node that the stream is accepted.
+func (a *acceptor) Accept() (net.Conn, error) {
+	for {
+		select {
+		case s := <-a.opened:
+			s.SetDeadline(time.Now().Add(streamTimeout))
+			if err := s.sendName(); err != nil {
+				s.Close()
+				continue
+			}
+			s.SetDeadline(time.Time{})
+
+			if s.isForDNS() {
+				return dnsStream{s.Conn}, nil
+			}
+			return s, nil
+		case <-a.closed:
+			return nil, net.ErrClosed
+		}
+	}
+}
+
+// offer passes a stream to Accept, or closes it.
+func (a *acceptor) offer(ctx context.Context, s *memberStream) {
+	ctx, stop := context.WithTimeout(ctx, streamTimeout)
+	defer stop()
+
+	select {
+	case a.opened <- s:
+		return
+	case <-a.closed:
+	case <-ctx.Done():
+	}
+	s.Close()
+}
+
+// Close makes Accept return net.ErrClosed, and refuses all further streams.
+func (a *acceptor) Close() error {
+	a.once.Do(func() { close(a.closed) })
+	return nil
+}
+
+func (a *acceptor) Addr() net.Addr { return a.self }
+
+// demux separates the incoming streams of a transport. Memberlist gets the streams of gossip, and the acceptors get the
+// streams that nodes open with Dial or DialDNS.
+type demux struct {
+	transport
+	node   *Node
+	gossip chan net.Conn // streams for memberlist
+	logger *log.Logger   // memberlist's logger, which also logs and counts unreadable streams
+	ctx    context.Context
+	stop   context.CancelFunc
+	all    sync.WaitGroup
+}
+
+func (n *Node) demultiplex(t transport) *demux {
+	d := &demux{transport: t, node: n, gossip: make(chan net.Conn), logger: n.memberlistLogger()}
+	d.ctx, d.stop = context.WithCancel(context.Background())
+	d.all.Go(d.run)
+	return d
+}
+
+func (d *demux) StreamCh() <-chan net.Conn { return d.gossip }
+
+// Shutdown closes the transport and waits for the goroutines.
+func (d *demux) Shutdown() error {
+	d.stop()
+	err := d.transport.Shutdown()
+	d.all.Wait()
+	return err
+}
+
+func (d *demux) run() {
+	for {
+		select {
+		case conn := <-d.transport.StreamCh():
+			d.all.Go(func() { d.receive(conn) })
+		case <-d.ctx.Done():
+			return
+		}
+	}
+}
+
+// tlsHandshake is the first octet of the streams that nodes open with Dial. No stream of memberlist begins with it.
+const tlsHandshake = 22
+
+// receive reads the first octet of a stream, and passes the stream to its receiver.
+//
+//	first octet     then
+//	none in time    closed
+//	tlsHandshake    the acceptor gets the stream if the peer proves in time that it has a gossip key
+//	another         memberlist gets the stream
+func (d *demux) receive(conn net.Conn) {
+	conn.SetDeadline(time.Now().Add(streamTimeout))
+	first := make([]byte, 4096)
+	size, err := conn.Read(first)
+	begun := &begunConn{conn, first[:size]}
+
+	switch {
+	case size == 0:
+		d.refuse(conn, err)
+	case first[0] == tlsHandshake:
+		d.greet(conn, begun)
+	default:
+		select {
+		case d.gossip <- begun:
+		case <-d.ctx.Done():
+			conn.Close()
+		}
+	}
+}
+
+// greet starts TLS on a connection. If the peer proves that it has a gossip key, greet offers the stream to an
+// acceptor.
+func (d *demux) greet(conn net.Conn, begun *begunConn) {
+	conn.SetDeadline(time.Now().Add(streamTimeout))
+	s := &memberStream{Conn: tls.Server(begun, d.node.tlsConfig(forDNS)), self: d.node.streams.self}
+	if err := s.readName(); err != nil {
+		io.Copy(io.Discard, conn) // closing at once could reset the connection before the peer has read the reason
+		d.refuse(conn, err)
+		return
+	}
+
+	d.trust(conn)
+	if s.isForDNS() {
+		d.node.dnsStreams.offer(d.ctx, s)
+	} else {
+		d.node.streams.offer(d.ctx, s)
+	}
+}
+
+// refuse closes a stream, and logs and counts the error. It logs nothing if either end had closed the stream already.
+func (d *demux) refuse(conn net.Conn, err error) {
+	conn.Close()
+
+	switch {
+	case isOtherKey(err):
+		err = errOtherKey
+	case isClosed(err) || errors.Is(err, net.ErrClosed):
+		return
+	}
+	d.logger.Printf("[ERR] failed to receive: %v from=%s", err, conn.RemoteAddr())
+}
+
+// begunConn is a connection whose first octets have been read already. The first read takes all that has arrived, not
+// just one octet: memberlist may answer and close the connection after its own first read. If octets were still unread
+// then, the system would reset the connection, and the peer could lose the answer.
+type begunConn struct {
+	net.Conn
+	first []byte // the octets that were read
+}
+
+func (c *begunConn) Read(b []byte) (int, error) {
+	if len(c.first) == 0 {
+		return c.Conn.Read(b)
+	}
+	n := copy(b, c.first)
+	c.first = c.first[n:]
+	return n, nil
+}
+
+var errOtherKey = errors.New("the gossip keys differ (cluster.key_file)")
+
+// isOtherKey reports whether this node or its peer refused the other's key.
+func isOtherKey(err error) bool {
+	// crypto/tls exports no type for the peer's refusal.
+	return errors.Is(err, errOtherKey) || strings.HasSuffix(err.Error(), "remote error: tls: bad certificate")
+}
+
+// tlsConfig returns the TLS configuration for both ends of a stream between nodes. All nodes derive the same key pair
+// from a gossip key. A node authenticates with the pair of the gossip key that it encrypts with. It accepts the pair of
+// any gossip key that it has. Certificates only carry the public key: their names and times do not matter.
+//
+// Without a gossip key, the pair is well known. This is safe, because gossip then uses only loopback.
+func (n *Node) tlsConfig(protocols ...string) *tls.Config {
+	seeds := n.Derive("streams")
+	if len(seeds) == 0 {
+		seeds = [][]byte{make([]byte, ed25519.SeedSize)}
+	}
+
+	var accepted []ed25519.PublicKey
+	for _, seed := range seeds {
+		accepted = append(accepted, ed25519.NewKeyFromSeed(seed).Public().(ed25519.PublicKey))
+	}
+
+	return &tls.Config{
+		MinVersion:             tls.VersionTLS13,
+		NextProtos:             protocols,
+		Certificates:           []tls.Certificate{selfSigned(ed25519.NewKeyFromSeed(seeds[0]))},
+		ClientAuth:             tls.RequireAnyClientCert,
+		InsecureSkipVerify:     true, // VerifyConnection checks the key
+		SessionTicketsDisabled: true,
+		VerifyConnection: func(s tls.ConnectionState) error {
+			isPeers := func(k ed25519.PublicKey) bool { return k.Equal(s.PeerCertificates[0].PublicKey) }
+			if !slices.ContainsFunc(accepted, isPeers) {
+				return errOtherKey
+			}
+			return nil
+		},
+	}
+}
+
+// selfSigned returns a certificate for a key.
+func selfSigned(key ed25519.PrivateKey) tls.Certificate {
+	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		panic(err) // fails only for an invalid template
+	}
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
+}
+
+// memberStream is an encrypted stream between two nodes. It begins with the name of each node. The accepting node sends
+// its name when it has accepted the stream.
+type memberStream struct {
+	*tls.Conn
+	self, peer memberAddr
+}
+
+// forDNS is the protocol (ALPN) of streams with DNS messages. Other streams do not name a protocol.
+const forDNS = "dot"
+
+// dnsStream is an accepted stream with DNS messages. It reports the TCP addresses of its connection, which access rules
+// and logs need.
+type dnsStream struct{ *tls.Conn }
+
+// Close closes the connection without a TLS alert, because sending the alert could block. The peer can tell from the
+// DNS messages themselves whether they are complete.
+func (s dnsStream) Close() error { return s.NetConn().Close() }
+
+func (s *memberStream) isForDNS() bool { return s.ConnectionState().NegotiatedProtocol == forDNS }
+
+// memberAddr is the name of a node, as the address of a stream.
+type memberAddr string
+
+func (memberAddr) Network() string { return "leeward" }
+
+func (a memberAddr) String() string { return string(a) }
+
+func (s *memberStream) LocalAddr() net.Addr { return s.self }
+
+func (s *memberStream) RemoteAddr() net.Addr { return s.peer }
+
+func (s *memberStream) sendName() error {
+	_, err := s.Write(append([]byte{byte(len(s.self))}, s.self...))
+	return err
+}
+
+func (s *memberStream) readName() error {
+	size := make([]byte, 1)
+	if _, err := io.ReadFull(s, size); err != nil {
+		return err
+	}
+
+	name := make([]byte, size[0])
+	_, err := io.ReadFull(s, name)
+	s.peer = memberAddr(name)
+	return err
+}

@@ -1,0 +1,224 @@
+package cluster
+
+import (
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"leeward/steering"
+)
+
+// dueRequests returns the requests to send now. It requests a sheet alternately from its origin and from another living
+// member, because the origin may be unreachable. It requests overrides and notes from one node at a time.
+func (f *facts) dueRequests(now time.Time) []addressedRequest {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	var list []addressedRequest
+	for _, p := range f.peers {
+		if !p.gone.IsZero() || !p.lacksSheet() {
+			continue
+		}
+
+		grace := f.heartbeat / 4
+		if p.beat.Large {
+			grace = 0
+		}
+		if p.sheetPull.requestDue(now, grace, f.heartbeat) {
+			of := p
+			if p.sheetPull.tries%2 == 0 {
+				of = f.anotherMember(p)
+			}
+			a := request{From: f.name, Origin: p.name, Incarnation: p.beat.Incarnation, Number: p.beat.Number}
+			list = append(list, of.request(putRequest(header(kindRequest), &a)))
+		}
+	}
+	if p := f.peerToAsk(now, f.overrides.digest, &f.askedOverrides, (*peer).overrides); p != nil {
+		list = append(list, p.request(putRequest(header(kindRequest), &request{From: f.name})))
+	}
+	if p := f.peerToAsk(now, f.notes.digest(), &f.askedNotes, (*peer).notes); p != nil {
+		list = append(list, p.request(putNoteRequest(header(kindNoteRequest), &noteRequest{f.name, f.notes.buckets})))
+	}
+	return list
+}
+
+// anotherMember returns a random living member other than the origin, or the origin if there is none.
+func (f *facts) anotherMember(origin *peer) *peer {
+	picked, n := origin, 0
+	for _, p := range f.peers {
+		if p != origin && p.gone.IsZero() {
+			if n++; rand.IntN(n) == 0 {
+				picked = p
+			}
+		}
+	}
+	return picked
+}
+
+// peerToAsk returns a peer from which to request overrides or notes now, or nil. It chooses only peers whose last
+// heartbeat has a digest other than own.
+func (f *facts) peerToAsk(
+	now time.Time, own steering.Digest, asked *time.Time, of func(*peer) (steering.Digest, *pull),
+) *peer {
+	for _, p := range f.peers {
+		theirs, w := of(p)
+		if !p.gone.IsZero() || p.beat.Counter == 0 || theirs == own {
+			*w = pull{}
+			continue
+		}
+
+		if about := [2]steering.Digest{own, theirs}; w.digests != about {
+			// Keep the start of the wait. Otherwise data that changes all the time would never be requested.
+			*w = pull{digests: about, since: w.since}
+		}
+
+		if now.Sub(*asked) < f.heartbeat/2 {
+			continue
+		}
+		if w.requestDue(now, f.heartbeat/2, f.heartbeat) {
+			*asked = now
+			return p
+		}
+	}
+	return nil
+}
+
+// answer returns the reply to a request, or nil if this node does not have the requested sheet.
+func (f *facts) answer(a request, now time.Time) []byte {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if a.Origin == "" {
+		f.overrides.forget(f.clusterTime(now))
+		return putOverrides(header(kindOverridesReply), f.overrides.list)
+	}
+
+	sheet := f.sheet
+	if a.Origin != f.name {
+		p, ok := f.peers[a.Origin]
+		if !ok || p.sheet == nil {
+			return nil
+		}
+		sheet = p.sheet
+	}
+
+	if sheet.Incarnation != a.Incarnation || sheet.Number < a.Number || sheet.Number == 0 {
+		return nil
+	}
+	return putSheet(header(kindSheetReply), sheet)
+}
+
+// answerNotes returns the reply to a request for notes, or nil if nothing is missing.
+func (f *facts) answerNotes(a *noteRequest, now time.Time) []byte {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	f.forgetNotes(now)
+	if list := f.notes.differingNotes(&a.Buckets); len(list) > 0 {
+		return putNotes(header(kindNotesReply), list)
+	}
+	return nil
+}
+
+// snapshot returns everything that this node knows.
+func (f *facts) snapshot(now time.Time) *snapshot {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.overrides.forget(f.clusterTime(now))
+	f.forgetNotes(now)
+	s := &snapshot{Overrides: f.overrides.list, Notes: f.notes.newestNotes()}
+	s.Beats = append(s.Beats, agedBeat{Beat: f.currentBeat(now)})
+
+	size := 0
+	add := func(sheet *steering.Sheet) {
+		if size += len(putSheet(nil, sheet)); size <= maxSnapshot {
+			s.Sheets = append(s.Sheets, sheet)
+		}
+	}
+	if f.sheet.Number > 0 {
+		add(f.sheet)
+	}
+
+	for _, p := range f.sorted() {
+		if !p.gone.IsZero() || p.heard.IsZero() {
+			continue
+		}
+		s.Beats = append(s.Beats, agedBeat{Beat: p.beat, Age: now.Sub(p.heard)})
+		if p.sheet != nil {
+			add(p.sheet)
+		}
+	}
+	return s
+}
+
+// mergeSnapshot merges another node's snapshot.
+func (f *facts) mergeSnapshot(s *snapshot, now time.Time) {
+	for i := range s.Beats {
+		f.receiveBeat(&s.Beats[i].Beat, s.Beats[i].Age, now)
+	}
+	for _, sheet := range s.Sheets {
+		f.receiveSheet(sheet)
+	}
+	f.mergeOverrides(s.Overrides, now)
+	f.mergeNotes(s.Notes, now)
+}
+
+// ownSnapshot returns this node's heartbeat and sheet, and all overrides and notes, because other nodes may lack some
+// of them.
+func (f *facts) ownSnapshot(now time.Time) *snapshot {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	f.overrides.forget(f.clusterTime(now))
+	f.forgetNotes(now)
+	return &snapshot{
+		Beats:     []agedBeat{{Beat: f.currentBeat(now)}},
+		Sheets:    []*steering.Sheet{f.sheet},
+		Overrides: f.overrides.list,
+		Notes:     f.notes.sortedNotes(),
+	}
+}
+
+// resume restores the state of the previous process of this node: incarnation, sheet, overrides and notes. It returns
+// an error if the state comes from another node or has another format. The node then starts without that state.
+func (f *facts) resume(msg []byte, now time.Time) error {
+	if msg == nil {
+		return nil
+	}
+
+	k, r, err := splitHeader(msg)
+	if err != nil {
+		return err
+	}
+	if k != kindSnapshot {
+		return errBounds
+	}
+
+	s := r.snapshot()
+	if err := r.end(); err != nil {
+		return err
+	}
+	if len(s.Beats) != 1 || len(s.Sheets) != 1 || s.Beats[0].Beat.Name != f.name {
+		return errors.New("it belongs to another node")
+	}
+
+	beat, sheet := &s.Beats[0].Beat, s.Sheets[0]
+	f.incarnation, f.counter, f.inService = beat.Incarnation, beat.Counter, beat.Ready
+	f.sheet = sheet
+	f.sheet.Colo = f.colo
+	f.overrides.merge(s.Overrides, now)
+	f.notes.restore(s.Notes, now)
+	return nil
+}
+
+// skipNumbers skips the numbers of heartbeats and sheets that another process may have used for this node.
+func (f *facts) skipNumbers() {
+	const far = 1 << 20
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	f.counter += far
+	next := *f.sheet
+	next.Number += far
+	f.sheet = &next
+}

@@ -1,0 +1,334 @@
+package cluster
+
+import (
+	"cmp"
+	"encoding/binary"
+	"encoding/hex"
+	"math"
+	"net/netip"
+	"slices"
+
+	"leeward/steering"
+)
+
+// beat is a heartbeat: a node sends it every second, and after a change.
+type beat struct {
+	Name        string
+	Incarnation uint64 // when the node started, in Unix nanoseconds
+	Counter     uint64 // increases with each heartbeat since the start
+	Number      uint64 // number of the node's newest sheet; 0: no sheet yet
+	Leaving     bool   // the node stops: this is its last heartbeat
+	Large       bool   // the newest sheet is too large for a broadcast, so receivers must request it
+	Ready       bool   // the node is in service and healthy
+	Network     steering.Digest
+	Verdicts    steering.Digest
+	Overrides   steering.Digest
+	Notes       steering.Digest
+	Key         Fingerprint // fingerprint of the gossip key in use; zero: no key
+	Next        Fingerprint // fingerprint of the next gossip key; zero: there is none
+	Wall        int64       // clock of the node in Unix milliseconds
+	Zones       ZoneState
+}
+
+const (
+	flagLeaving = 1 << iota
+	flagLarge
+	flagReady
+)
+
+const minBeat = 1 + 8 + 1 + 1 + 1 + 4*8 + 2*4 + 1 + minZones // octets
+
+func putBeat(b []byte, v *beat) []byte {
+	b = putText(b, v.Name)
+	b = binary.BigEndian.AppendUint64(b, v.Incarnation)
+	b = binary.AppendUvarint(b, v.Counter)
+	b = binary.AppendUvarint(b, v.Number)
+
+	var flags byte
+	if v.Leaving {
+		flags |= flagLeaving
+	}
+	if v.Large {
+		flags |= flagLarge
+	}
+	if v.Ready {
+		flags |= flagReady
+	}
+	b = append(b, flags)
+
+	b = append(b, v.Network[:]...)
+	b = append(b, v.Verdicts[:]...)
+	b = append(b, v.Overrides[:]...)
+	b = append(b, v.Notes[:]...)
+	b = append(b, v.Key[:]...)
+	b = append(b, v.Next[:]...)
+	b = binary.AppendVarint(b, v.Wall)
+	return putZones(b, &v.Zones)
+}
+
+func (r *reader) beat() (v beat) {
+	v.Name = r.text(maxName)
+	v.Incarnation = r.uint64()
+	v.Counter = r.uvarint()
+	v.Number = r.uvarint()
+
+	flags := r.octet()
+	if flags&^(flagLeaving|flagLarge|flagReady) != 0 {
+		r.fail(errBounds)
+	}
+	v.Leaving, v.Large, v.Ready = flags&flagLeaving != 0, flags&flagLarge != 0, flags&flagReady != 0
+
+	v.Network, v.Verdicts, v.Overrides, v.Notes = r.digest(), r.digest(), r.digest(), r.digest()
+	v.Key, v.Next = r.fingerprint(), r.fingerprint()
+	v.Wall = r.varint()
+	v.Zones = r.zones()
+	return v
+}
+
+// Fingerprint identifies a gossip key without revealing it. The zero value means no key.
+type Fingerprint [4]byte
+
+// String returns eight hexadecimal digits, or "none".
+func (f Fingerprint) String() string {
+	if f == (Fingerprint{}) {
+		return "none"
+	}
+	return hex.EncodeToString(f[:])
+}
+
+func (r *reader) fingerprint() (f Fingerprint) {
+	copy(f[:], r.take(len(f)))
+	return f
+}
+
+// ZoneState is the state of a node's zones, sent in every heartbeat.
+type ZoneState struct {
+	Edition uint32 // version of the node's zone files, different after every change; 0: no zone files
+	Behind  int    // number of followed zones that the node serves in an old version
+	Lags    []Lag  // the zones counted in Behind, or as many of them as fit into a heartbeat
+}
+
+// Lag describes a zone that a node copies from another node, but serves in an older version.
+type Lag struct {
+	Zone   string // name of the zone
+	Serial uint32 // serial that the node serves; 0: none yet
+	Newest uint32 // serial that the followed node serves
+}
+
+// Limits of the zone state, to keep heartbeats small.
+const (
+	maxLags     = 4
+	maxLagsSize = 256  // octets
+	maxZoneName = 1024 // octets of a name as text, where an escaped octet takes four
+	minLag      = 1 + 4 + 4
+	minZones    = 4 + 1 + 1
+)
+
+func putZones(b []byte, v *ZoneState) []byte {
+	b = binary.BigEndian.AppendUint32(b, v.Edition)
+	b = binary.AppendUvarint(b, uint64(v.Behind))
+	b = binary.AppendUvarint(b, uint64(len(v.Lags)))
+	for _, l := range v.Lags {
+		b = putText(b, l.Zone)
+		b = binary.BigEndian.AppendUint32(b, l.Serial)
+		b = binary.BigEndian.AppendUint32(b, l.Newest)
+	}
+	return b
+}
+
+func (r *reader) zones() (v ZoneState) {
+	v.Edition = r.uint32()
+	if n := r.uvarint(); n <= math.MaxInt32 {
+		v.Behind = int(n)
+	} else {
+		r.fail(errBounds)
+	}
+
+	for range r.count(maxLags, minLag) {
+		v.Lags = append(v.Lags, Lag{Zone: r.text(maxZoneName), Serial: r.uint32(), Newest: r.uint32()})
+	}
+	return v
+}
+
+// withMaxLags returns the state with as many lags as a heartbeat may have.
+func (v ZoneState) withMaxLags() ZoneState {
+	lags, size := v.Lags, 0
+	v.Lags = nil
+	for _, l := range lags {
+		size += minLag + len(l.Zone)
+		if len(v.Lags) == maxLags || size > maxLagsSize {
+			break
+		}
+		v.Lags = append(v.Lags, l)
+	}
+	return v
+}
+
+func (v *ZoneState) equal(w *ZoneState) bool {
+	return v.Edition == w.Edition && v.Behind == w.Behind && slices.Equal(v.Lags, w.Lags)
+}
+
+// losses is a message that a node sends with its heartbeats. It reports the connections that the node lost recently. It
+// also says whether the node is out of service, because the heartbeat format of release 0.1 has no field for that.
+type losses struct {
+	Name        string
+	Incarnation uint64
+	Counter     uint64 // number of the heartbeat with which the losses are sent
+	Out         bool   // out of service: clients should not query the node
+	Delayed     bool   // the node serves edits later than others
+	Losses      steering.Losses
+}
+
+// Limits that let the message about losses fit into a packet, even with the longest name.
+const (
+	maxLosses = 50 // including the marker
+	maxLossy  = 20
+	minLoss   = 8 + 4 + 1
+)
+
+// bordersMarker is the target of an empty first entry in the list of losses. This entry says that the sender looks for
+// loss at the borders of upstreams. A new field cannot say so: release 0.2 refuses messages with more fields, but it
+// ignores unknown targets.
+const bordersMarker steering.TargetID = 0
+
+func putLosses(b []byte, v *losses) []byte {
+	b = putText(b, v.Name)
+	b = binary.BigEndian.AppendUint64(b, v.Incarnation)
+	b = binary.AppendUvarint(b, v.Counter)
+	b = putBool(b, v.Out)
+	b = putBool(b, v.Delayed)
+
+	b = binary.AppendUvarint(b, uint64(len(v.Losses.Lossy)))
+	for _, id := range v.Losses.Lossy {
+		b = binary.BigEndian.AppendUint64(b, uint64(id))
+	}
+
+	targets := v.Losses.Targets
+	if !v.Losses.IgnoresBorders {
+		targets = append([]steering.Loss{{Target: bordersMarker}}, targets...)
+	}
+	b = binary.AppendUvarint(b, uint64(len(targets)))
+	for _, l := range targets {
+		b = binary.BigEndian.AppendUint64(b, uint64(l.Target))
+		for _, n := range []uint16{l.Recent.Failed, l.Recent.Made, l.Minute.Failed, l.Minute.Made} {
+			b = binary.AppendUvarint(b, uint64(n))
+		}
+		b = append(b, l.Again)
+	}
+	return b
+}
+
+func (r *reader) losses() (v losses) {
+	v.Name, v.Incarnation, v.Counter = r.text(maxName), r.uint64(), r.uvarint()
+	v.Out, v.Delayed = r.bool(), r.bool()
+	for range r.count(maxLossy, 8) {
+		v.Losses.Lossy = append(v.Losses.Lossy, steering.TargetID(r.uint64()))
+	}
+
+	v.Losses.IgnoresBorders = true
+	for i := range r.count(maxLosses, minLoss) {
+		l := steering.Loss{Target: steering.TargetID(r.uint64())}
+		l.Recent, l.Minute, l.Again = r.tries(), r.tries(), r.octet()
+		if i == 0 && l == (steering.Loss{Target: bordersMarker}) {
+			v.Losses.IgnoresBorders = false
+			continue
+		}
+		v.Losses.Targets = append(v.Losses.Targets, l)
+	}
+
+	if !slices.IsSorted(v.Losses.Lossy) || !slices.IsSortedFunc(v.Losses.Targets, byTarget) {
+		r.fail(errBounds)
+	}
+	return v
+}
+
+func (r *reader) tries() steering.Tries {
+	failed, made := r.uvarint(), r.uvarint()
+	if failed > made || made > 1<<16-1 {
+		r.fail(errBounds)
+	}
+	return steering.Tries{Failed: uint16(failed), Made: uint16(made)}
+}
+
+func byTarget(a, b steering.Loss) int { return cmp.Compare(a.Target, b.Target) }
+
+// maxAddrs is the maximum number of addresses of a member. More would not fit into the 512 octets of metadata that
+// memberlist allows.
+const maxAddrs = 4
+
+// meta is a member's metadata, which memberlist distributes.
+type meta struct {
+	Incarnation uint64
+	Colo        string
+	Version     string
+	Addrs       []netip.AddrPort // addresses for peers, including the one that memberlist uses
+	DNS         []netip.AddrPort // addresses at which the member answers queries; 0.0.0.0 or :: means Addrs
+	unreadable  bool             // the metadata could not be decoded: the member uses another format version
+}
+
+func putMeta(b []byte, v *meta) []byte {
+	b = append(b, format)
+	b = binary.BigEndian.AppendUint64(b, v.Incarnation)
+	b = putText(b, v.Colo)
+	b = putText(b, v.Version)
+	b = putAddrPorts(b, v.Addrs)
+	return putAddrPorts(b, v.DNS)
+}
+
+func putAddrPorts(b []byte, list []netip.AddrPort) []byte {
+	b = append(b, byte(len(list)))
+	for _, a := range list {
+		b = putText(b, string(a.Addr().AsSlice()))
+		b = binary.BigEndian.AppendUint16(b, a.Port())
+	}
+	return b
+}
+
+func readMeta(b []byte) (v meta, err error) {
+	r := &reader{b: b}
+	if f := r.octet(); r.err == nil && f != format {
+		return v, errFormat
+	}
+
+	v.Incarnation = r.uint64()
+	v.Colo, v.Version = r.text(maxName), r.text(maxVersion)
+	v.Addrs, v.DNS = r.addrPorts(), r.addrPorts()
+
+	for _, a := range v.Addrs {
+		if a.Addr().IsUnspecified() {
+			r.fail(errBounds)
+		}
+	}
+	return v, r.end()
+}
+
+func (r *reader) addrPorts() (list []netip.AddrPort) {
+	for range r.count(maxAddrs, 1+4+2) {
+		list = append(list, r.addrPort())
+	}
+	return list
+}
+
+func (r *reader) addrPort() netip.AddrPort {
+	addr, ok := netip.AddrFromSlice([]byte(r.text(16)))
+	if !ok || addr.Is4In6() || addr.IsMulticast() {
+		r.fail(errBounds)
+	}
+
+	var port uint16
+	if b := r.take(2); b != nil {
+		port = binary.BigEndian.Uint16(b)
+	}
+	return netip.AddrPortFrom(addr, port)
+}
+
+// addressesOf returns the addresses of a member, beginning with the one that memberlist uses.
+func (v *meta) addressesOf(first netip.AddrPort) []netip.AddrPort {
+	list := []netip.AddrPort{first}
+	for _, a := range v.Addrs {
+		if !slices.Contains(list, a) {
+			list = append(list, a)
+		}
+	}
+	return list
+}
