@@ -38,6 +38,7 @@ func (c *connector) connect(p probe) error {
 	if to.Addr().Is4() {
 		family, unspecified = syscall.AF_INET, netip.IPv4Unspecified()
 	}
+
 	fd, err := syscall.Socket(family, syscall.SOCK_STREAM|syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return explain(err, to)
@@ -99,6 +100,7 @@ func (c *connector) collect(now time.Time, end func(ended)) (waiting bool) {
 		if errno != 0 {
 			return true
 		}
+
 		for _, event := range c.events[:n] {
 			a := reply{err: c.failure(event)}
 			a.took, a.repeated = handshake(event.Fd)
@@ -114,6 +116,7 @@ func (c *connector) collect(now time.Time, end func(ended)) (waiting bool) {
 			}
 		}
 	}
+
 	return len(c.open) > 0
 }
 
@@ -132,6 +135,7 @@ func (c *connector) failure(event syscall.EpollEvent) error {
 	if event.Events&syscall.EPOLLERR == 0 {
 		return nil
 	}
+
 	code, err := syscall.GetsockoptInt(int(event.Fd), syscall.SOL_SOCKET, syscall.SO_ERROR)
 	switch errno := syscall.Errno(code); {
 	case err != nil:
@@ -155,6 +159,7 @@ func (c *connector) finish(fd int32, a reply) ended {
 		syscall.RawSyscall6(unix.SYS_SETSOCKOPT, uintptr(fd), syscall.SOL_SOCKET, syscall.SO_LINGER,
 			uintptr(unsafe.Pointer(&reset)), syscall.SizeofLinger, 0)
 	}
+
 	syscall.RawSyscall(unix.SYS_CLOSE, uintptr(fd), 0, 0) // the result of the probe is known by now
 	return ended{p, a}
 }

@@ -18,8 +18,8 @@ import (
 // soon.
 type checkFunc func(ctx context.Context, addr netip.Addr) error
 
-// reachFunc probes a witness once, and returns the result like a checkFunc.
-type reachFunc func(ctx context.Context, addr netip.AddrPort) error
+// witnessFunc probes a witness once, and returns the result like a checkFunc.
+type witnessFunc func(ctx context.Context, addr netip.AddrPort) error
 
 // newCheckFunc returns the function for a check. Its error names the invalid configuration key.
 func newCheckFunc(c steering.Check, d *dialer) (checkFunc, error) {
@@ -87,6 +87,7 @@ func (d *dialer) dial(ctx context.Context, network string, addr netip.AddrPort) 
 		_ = conn.SetDeadline(time.Unix(1, 0)) // fails only on a closed connection
 		close(woken)
 	})
+
 	return conn, func() {
 		if !stop() {
 			<-woken
@@ -140,7 +141,8 @@ func newTCP(c steering.Check, d *dialer) checkFunc {
 	}
 }
 
-// reach probes a witness: it tests by TCP whether an address can be reached at all. The first matching row applies:
+// probeWitness probes a witness: it tests by TCP whether an address can be reached at all. The first matching row
+// applies:
 //
 //	answer                                       reached
 //	connection                                   yes
@@ -148,7 +150,7 @@ func newTCP(c steering.Check, d *dialer) checkFunc {
 //	refusal or reset by the host                 yes, whatever the host runs
 //	none: this host has no route                 no: this node is cut off from the address
 //	none, or another error from a router         no
-func (d *dialer) reach(ctx context.Context, addr netip.AddrPort) error {
+func (d *dialer) probeWitness(ctx context.Context, addr netip.AddrPort) error {
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 	var heard icmpErrors
 	defer heard.close()

@@ -33,6 +33,7 @@ func isLocalFault(err error) bool {
 	if !errors.As(err, &errno) {
 		return false
 	}
+
 	switch errno {
 	case syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EADDRNOTAVAIL, syscall.EADDRINUSE,
 		syscall.EPERM, syscall.EACCES:

@@ -135,6 +135,7 @@ func (h *history) finish(r result, now time.Time) (steering.Vote, bool) {
 			h.count(p, now)
 		}
 	}
+
 	return h.vote, h.voted
 }
 
@@ -204,6 +205,7 @@ func (h *history) count(p pendingProbe, now time.Time) {
 			h.passes++
 		}
 	}
+
 	if !h.mayBeLate() {
 		h.late = ""
 	} else if h.late != "" && p.detail == timeout {
@@ -232,9 +234,9 @@ func (h *history) count(p pendingProbe, now time.Time) {
 	}
 }
 
-// countKnock counts a probe that only opened a connection. Such a probe can show a loss of packets, but not whether the
-// check passes.
-func (h *history) countKnock(r result, now time.Time) {
+// countConnectOnly counts a probe that only opened a connection. Such a probe can show a loss of packets, but not
+// whether the check passes.
+func (h *history) countConnectOnly(r result, now time.Time) {
 	switch {
 	case !h.voted || h.vote.State != steering.VoteUp:
 		return

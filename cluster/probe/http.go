@@ -89,6 +89,7 @@ func (h *httpCheck) run(ctx context.Context, addr netip.Addr) error {
 		if next != q {
 			h.quirks.set(addr, next)
 		}
+
 		if q = next; !repeat {
 			return err
 		}
@@ -116,6 +117,7 @@ func (h *httpCheck) send(ctx context.Context, addr netip.Addr, request []byte, q
 		case "":
 			unnegotiated = true
 		}
+
 		if conn = secure; q.decline {
 			conn = declining{conn}
 		}
@@ -142,6 +144,7 @@ func (h *httpCheck) tlsConfig(addr netip.Addr, q quirks) *tls.Config {
 
 		DynamicRecordSizingDisabled: true, // otherwise the request has two parts, and neither fills a packet
 	}
+
 	if q.decline {
 		config.Renegotiation = tls.RenegotiateNever
 	}
@@ -151,6 +154,7 @@ func (h *httpCheck) tlsConfig(addr netip.Addr, q quirks) *tls.Config {
 	if len(h.check.Headers) == 0 {
 		config.CipherSuites = ciphers()
 	}
+
 	return config
 }
 
@@ -199,6 +203,7 @@ func (h *httpCheck) host(addr netip.Addr) string {
 	if h.check.Type == steering.CheckHTTPS {
 		usual = 443
 	}
+
 	if at.Port() == usual {
 		return strings.TrimSuffix(at.String(), fmt.Sprintf(":%d", at.Port()))
 	}
@@ -314,6 +319,7 @@ func find(r io.Reader, text []byte) error {
 		if err != nil {
 			return err
 		}
+
 		window = append(window[:0], window[max(0, len(window)-len(text)):]...) // the text may begin here
 	}
 }

@@ -81,9 +81,11 @@ func readFields(reader *bufio.Reader) (map[string][]string, error) {
 		if line[0] != ' ' && line[0] != '\t' { // otherwise the line continues the previous field
 			name, value, ok = strings.Cut(line, ":")
 		}
+
 		if !ok || strings.Contains(line, "\x00") {
 			return nil, errMalformed
 		}
+
 		if name == "content-length" || name == "content-encoding" || name == "transfer-encoding" {
 			header[name] = append(header[name], strings.Fields(strings.ReplaceAll(value, ",", " "))...)
 		}

@@ -59,6 +59,7 @@ func headerBlock(request []byte, padded bool) []byte {
 	add(":method", "GET")
 	add(":scheme", "https")
 	add(":path", strings.TrimSuffix(strings.TrimPrefix(lines[0], "GET "), " HTTP/1.1"))
+
 	for _, line := range lines[1:] {
 		name, value, _ := strings.Cut(line, ": ")
 		if name = strings.ToLower(name); name == "host" { // net/http writes it first
@@ -140,6 +141,7 @@ func (s *stream) readHeader(f *http2.MetaHeadersFrame) (err error) {
 		}
 		header.Add(field.Name, field.Value)
 	}
+
 	if s.status, err = strconv.Atoi(f.PseudoValue("status")); err != nil {
 		return errMalformed
 	}

@@ -68,6 +68,7 @@ func (i *icmpErrors) senderOf() netip.Addr {
 	if err != nil {
 		return netip.Addr{}
 	}
+
 	messages, err := syscall.ParseSocketControlMessage(oob[:n])
 	if err != nil {
 		return netip.Addr{}

@@ -62,11 +62,13 @@ func chooseOwners(
 	}
 	cpu, rates, crowds := map[string]float64{"": 0}, map[ownerAt]float64{}, map[netip.Addr]float64{}
 	sockets := map[string]float64{}
+
 	for id, w := range watches {
 		list := owners[id]
 		if len(list) == 0 && w.isService() {
 			list = []string{""}
 		}
+
 		for _, owner := range list {
 			at, rate := ownerAt{owner, w.target.Addr.Unmap()}, 1/w.check.Interval.Seconds()
 			if rates[at] == 0 {
@@ -94,10 +96,12 @@ func chooseOwners(
 			}
 			return max(1, cpu[owner]/share, rates[ownerAt{owner, addr}]*crowds[addr]/MaxRate)
 		}
+
 		chosen[id] = slices.MinFunc(list, func(a, b string) int {
 			return cmp.Or(compare(part(a), part(b)), compare(sockets[a], sockets[b]), cmp.Compare(a, b))
 		})
 	}
+
 	return chosen
 }
 
@@ -105,6 +109,7 @@ func chooseOwners(
 func (ls *lanes) keep(owners map[steering.TargetID]string) {
 	before := ls.of
 	ls.of = map[string]*lane{}
+
 	add := func(owner string) {
 		if ls.of[owner] == nil {
 			if ls.of[owner] = before[owner]; before[owner] == nil {
@@ -123,8 +128,8 @@ func (ls *lanes) keep(owners map[steering.TargetID]string) {
 	}
 }
 
-// plan updates the turn of a lane after the lane got a new slot.
-func (ls *lanes) plan(l *lane) {
+// reschedule updates the turn of a lane after the lane got a new slot.
+func (ls *lanes) reschedule(l *lane) {
 	if _, at := l.due(0); l.turn.in == nil || l.turn.in == &ls.waiting && at < l.turn.at {
 		ls.waiting.put(&l.turn, at)
 	}

@@ -48,7 +48,9 @@ func (t *lossCounter) add(at time.Time, failed bool) {
 	if t.began.IsZero() {
 		t.began = at
 	}
+
 	t.recent = slices.DeleteFunc(t.recent, func(one attempt) bool { return at.Sub(one.at) >= recentPeriod })
+
 	// Find the position of the probe. Newer successes may have been added already, because a failure takes longer.
 	behind := len(t.recent)
 	for behind > 0 && t.recent[behind-1].at.After(at) {
@@ -97,10 +99,12 @@ func (t *lossCounter) loss(id steering.TargetID, now time.Time) steering.Loss {
 
 	var failed time.Time // start of the last failure
 	passed := false      // whether the previous probe succeeded
+
 	for _, one := range t.recent {
 		if now.Sub(one.at) >= recentPeriod {
 			continue
 		}
+
 		l.Recent.Made++
 		if one.failed {
 			if passed && !failed.IsZero() && one.at.Sub(failed) < sameLoss {
@@ -111,6 +115,7 @@ func (t *lossCounter) loss(id steering.TargetID, now time.Time) steering.Loss {
 		}
 		passed = !one.failed
 	}
+
 	return l
 }
 
@@ -125,10 +130,12 @@ func (p *Prober) Losses() []steering.Loss {
 		if w.isService() {
 			continue
 		}
+
 		if l := w.loss.loss(w.target.ID, now); l.Minute.Failed > 0 {
 			list = append(list, l)
 		}
 	}
+
 	return list
 }
 

@@ -50,6 +50,7 @@ func (d *dialer) ping(ctx context.Context, addr netip.Addr) error {
 	} else if err != nil {
 		return err
 	}
+
 	defer conn.Close()
 	// SetDeadline fails only on a closed connection.
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()

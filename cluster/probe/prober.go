@@ -38,17 +38,17 @@ type Options struct {
 // Prober probes targets and witnesses, and has a vote on each. Its methods may be called from several goroutines.
 type Prober struct {
 	// named has the checks of the Options. "" is the check of uplinks, and its pace also applies to witnesses.
-	named      map[string]*check
-	seed       uint64 // makes phase() return other times for each observer
-	remember   time.Duration
-	maxRunning int // probes at the same time; each needs an open file
-	logger     *slog.Logger
-	control    func(network, address string, c syscall.RawConn) error
-	checkFunc  checkFunc // nil: made from the check
-	reachFunc  reachFunc // nil: by TCP
-	lag        *lagMeter
-	now        func() time.Time
-	usedCPU    func() time.Duration
+	named       map[string]*check
+	seed        uint64 // makes phase() return other times for each observer
+	remember    time.Duration
+	maxRunning  int // probes at the same time; each needs an open file
+	logger      *slog.Logger
+	control     func(network, address string, c syscall.RawConn) error
+	checkFunc   checkFunc   // nil: made from the check
+	witnessFunc witnessFunc // nil: by TCP
+	lag         *lagMeter
+	now         func() time.Time
+	usedCPU     func() time.Duration
 
 	assigned chan struct{} // one slot: the watches have changed
 	changed  chan struct{} // one slot: a vote has changed
@@ -155,6 +155,7 @@ func (p *Prober) Assign(a Assignment) {
 
 	checks := maps.Clone(p.named)
 	watches := make(map[steering.TargetID]*watch, len(a.Targets)+len(a.Witnesses))
+
 	for _, t := range a.Targets {
 		c := cmp.Or(checks[t.Check], p.checks[t.Check])
 		if c == nil && a.CheckOf != nil {
@@ -181,8 +182,10 @@ func (p *Prober) Assign(a Assignment) {
 				w.vote = steering.Vote{Target: t.ID, State: steering.VoteLossy, Since: now, Detail: before.Detail}
 				w.voted = true
 			}
+
 			p.restoreVote(w)
 		}
+
 		checks[t.Check], watches[t.ID] = c, w
 	}
 
@@ -201,6 +204,7 @@ func (p *Prober) Assign(a Assignment) {
 			p.announce(id)
 		}
 	}
+
 	p.checks, p.watches, p.sentinels, p.restored = checks, watches, chooseSentinels(watches), nil
 	p.down, p.doubtful, p.blind, p.owners = a.Down, a.Doubtful, a.Blind, chooseOwners(watches, a.Owners)
 	p.updateBlind()
@@ -227,6 +231,7 @@ func (p *Prober) restoreVote(w *watch) {
 	if old := p.watches[w.target.ID]; old != nil {
 		w.vote, w.voted = old.vote, old.voted
 	}
+
 	if w.voted {
 		w.history.restore(w.vote, p.now())
 		p.announce(w.target.ID)

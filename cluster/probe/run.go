@@ -135,13 +135,13 @@ func (r *runner) ask(ctx context.Context, p probe) (a reply) {
 
 	began := time.Now()
 	switch {
-	case w.witness.IsValid() && r.reachFunc != nil:
-		a.err = r.reachFunc(limited, w.witness)
+	case w.witness.IsValid() && r.witnessFunc != nil:
+		a.err = r.witnessFunc(limited, w.witness)
 	case w.witness.IsValid():
-		a.err = r.dialer.reach(limited, w.witness)
+		a.err = r.dialer.probeWitness(limited, w.witness)
 	case r.checkFunc != nil:
 		a.err = r.checkFunc(limited, w.target.Addr)
-	case p.kind == knock:
+	case p.kind == connectOnly:
 		a.err = newTCP(w.check.Check, r.dialer)(limited, w.target.Addr)
 	default:
 		a.err = w.check.run(limited, w.target.Addr)

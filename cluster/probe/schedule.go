@@ -36,7 +36,7 @@ type scheduler struct {
 	network   queue // the probes of uplinks and witnesses
 	lanes     lanes
 	budget    budget
-	planned   map[steering.TargetID]*watch // the assignment whose probes are in the queues
+	scheduled map[steering.TargetID]*watch // the assignment whose probes are in the queues
 	hosts     map[hostKey]*host
 	witnesses []*watch
 	faults    faultLog
@@ -84,13 +84,13 @@ func (s *scheduler) clock(l *lane, r rank, now time.Time) time.Duration {
 }
 
 // put queues a slot for the given time.
-func (s *scheduler) put(l *lane, planned *slot, at time.Duration) {
-	if planned.rank == ofNetwork {
-		s.network.put(planned, at)
+func (s *scheduler) put(l *lane, scheduled *slot, at time.Duration) {
+	if scheduled.rank == ofNetwork {
+		s.network.put(scheduled, at)
 		return
 	}
-	l.queues[planned.rank].put(planned, at)
-	s.lanes.plan(l)
+	l.queues[scheduled.rank].put(scheduled, at)
+	s.lanes.reschedule(l)
 }
 
 // adopt switches the scheduler to the newest assignment.
@@ -99,7 +99,7 @@ func (s *scheduler) adopt(now time.Time) {
 	watches, owners := s.watches, s.owners
 	s.mu.Unlock()
 
-	for id, w := range s.planned {
+	for id, w := range s.scheduled {
 		if watches[id] != w || w.lane.owner != owners[id] {
 			s.remove(w)
 		}
@@ -107,17 +107,19 @@ func (s *scheduler) adopt(now time.Time) {
 
 	s.witnesses = nil
 	s.lanes.keep(owners)
+
 	for id, w := range watches {
-		if s.planned[id] != w || w.gone {
+		if s.scheduled[id] != w || w.gone {
 			w.lane = s.lanes.of[owners[id]]
 			s.add(w, len(watches), now)
 		}
+
 		if w.witness.IsValid() {
 			s.witnesses = append(s.witnesses, w)
 		}
 	}
 
-	s.planned = watches
+	s.scheduled = watches
 	s.findHosts()
 	s.reportCrowded()
 }
@@ -136,6 +138,7 @@ func (s *scheduler) remove(w *watch) {
 func (s *scheduler) add(w *watch, watches int, now time.Time) {
 	w.gone = false
 	w.regular, w.recheck = slot{watch: w, kind: regular}, slot{watch: w, kind: recheck}
+
 	within := w.check.Interval
 	if w.isService() {
 		w.regular.rank, w.recheck.rank = routine, urgent
@@ -150,7 +153,7 @@ func (s *scheduler) add(w *watch, watches int, now time.Time) {
 	if w.isService() && w.check.isWeb() && w.next > first { // two close requests can hit a rate limit
 		w.next = max(w.next, first+min(w.check.Interval, 600*time.Millisecond))
 	}
-	s.planRegular(w, first)
+	s.scheduleRegular(w, first)
 }
 
 // findHosts gives each service its host. An uplink or witness gets a host only if services have the same address.
@@ -162,6 +165,7 @@ func (s *scheduler) findHosts() {
 
 	s.hosts = make(map[hostKey]*host, len(before))
 	used := map[netip.Addr]bool{}
+
 	hostOf := func(w *watch) *host {
 		key := hostKey{w.target.Addr.Unmap(), w.lane}
 		if addresses[key.addr] == nil {
@@ -170,11 +174,12 @@ func (s *scheduler) findHosts() {
 		if s.hosts[key] == nil {
 			s.hosts[key] = cmp.Or(before[key], &host{address: addresses[key.addr], lane: w.lane})
 		}
+
 		used[key.addr] = true
 		return s.hosts[key]
 	}
 
-	for _, w := range s.planned {
+	for _, w := range s.scheduled {
 		if w.isService() {
 			w.host = hostOf(w)
 			w.host.checks++
@@ -182,7 +187,7 @@ func (s *scheduler) findHosts() {
 		}
 	}
 
-	for _, w := range s.planned {
+	for _, w := range s.scheduled {
 		if !w.isService() {
 			if w.host = nil; used[w.target.Addr.Unmap()] {
 				w.host = hostOf(w)
@@ -191,21 +196,21 @@ func (s *scheduler) findHosts() {
 	}
 }
 
-func (s *scheduler) planRegular(w *watch, at time.Duration) {
+func (s *scheduler) scheduleRegular(w *watch, at time.Duration) {
 	if w.isService() {
 		at = nextTick(at)
 	}
 	s.put(w.lane, &w.regular, at)
 }
 
-// plan schedules or cancels the recheck and the extra probe of a watch.
-func (s *scheduler) plan(w *watch, now time.Time) {
-	set := func(planned *slot, at time.Time, needed bool) {
+// reschedule schedules or cancels the recheck and the extra probe of a watch.
+func (s *scheduler) reschedule(w *watch, now time.Time) {
+	set := func(scheduled *slot, at time.Time, needed bool) {
 		switch {
 		case !needed || w.gone:
-			planned.leave()
-		case w.host == nil || planned.in != &w.host.line: // a slot in the line keeps its position
-			s.put(w.lane, planned, max(at.Sub(s.began), now.Sub(s.began)))
+			scheduled.leave()
+		case w.host == nil || scheduled.in != &w.host.line: // a slot in the line keeps its position
+			s.put(w.lane, scheduled, max(at.Sub(s.began), now.Sub(s.began)))
 		}
 	}
 
@@ -283,7 +288,7 @@ func (s *scheduler) start(due *slot, now time.Time) (p probe, ok bool) {
 		if clock := s.clock(w.lane, due.rank, now); w.next <= clock {
 			w.next = nextStart(w.next, clock, w.check.Interval)
 		}
-		s.planRegular(w, w.next)
+		s.scheduleRegular(w, w.next)
 	}
 
 	if ok = due.kind != regular || w.inFlight < w.check.Fall; ok {
@@ -291,7 +296,7 @@ func (s *scheduler) start(due *slot, now time.Time) (p probe, ok bool) {
 		s.budget.spend(w, now.Sub(s.began))
 		s.lanes.charge(w)
 	}
-	s.plan(w, now)
+	s.reschedule(w, now)
 	return p, ok
 }
 

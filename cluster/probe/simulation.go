@@ -69,6 +69,7 @@ func (s *Simulation) step() {
 			s.scheduler.finish(p, reply{}, s.now)
 			continue
 		}
+
 		at := len(s.timeouts)
 		for at > 0 && s.timeouts[at-1].deadline().After(p.deadline()) {
 			at--

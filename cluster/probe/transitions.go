@@ -95,6 +95,7 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 		if !h.score.isLossy() { // otherwise its score delays the return of clients
 			h.fallMemory.fall(now)
 		}
+
 		v.Doubt = now.Sub(h.failingSince).Truncate(time.Millisecond)
 		if !h.voted && h.rules.scored && h.detail == timeout {
 			v.Since = cmp.Or(h.silentSince, v.Since)
@@ -105,6 +106,7 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 			h.losses = window{} // the failures of an outage must not make the vote lossy when the outage is over
 		}
 	}
+
 	h.voted = true
 }
 

@@ -82,6 +82,7 @@ func (p *Prober) News() (changed []steering.Vote, dropped []steering.TargetID) {
 			dropped = append(dropped, id)
 		}
 	}
+
 	p.news = map[steering.TargetID]struct{}{}
 	return changed, dropped
 }
@@ -161,6 +162,7 @@ func (l *voteLog) add(w *watch, from string, now time.Time) {
 		if from == "none" && w.vote.State == steering.VoteUp {
 			return
 		}
+
 		l.flush(now)
 		if l.changes++; l.changes > voteLogLines {
 			return
@@ -195,10 +197,12 @@ func chooseSentinels(watches map[steering.TargetID]*watch) (list []*watch) {
 		if w.isService() {
 			services++
 		}
+
 		if w.sentinel = !w.isService() || services <= sampleSize; w.sentinel {
 			list = append(list, w)
 		}
 	}
+
 	return list
 }
 
@@ -215,10 +219,12 @@ func (p *Prober) isBlind(answered *watch) bool {
 			votes = append(votes, w.vote)
 		}
 	}
+
 	if answered != nil {
 		at := util.Count(votes, func(v steering.Vote) bool { return v.Target < answered.target.ID })
 		votes = slices.Insert(votes, at, steering.Vote{Target: answered.target.ID, State: steering.VoteUp})
 	}
+
 	return p.blind(votes)
 }
 
@@ -232,9 +238,9 @@ func (p *Prober) updateBlind() {
 	}
 }
 
-// regainSight is called when a target with a down vote answers. Failures that a node has seen while it was blind say
-// nothing about the targets. So if the node is no longer blind, regainSight discards the votes that fell when it went
-// blind. These targets have no vote until they are up or have fallen again.
+// discardBlindVotes is called when a target with a down vote answers. Failures that a node has seen while it was blind
+// say nothing about the targets. So if the node is no longer blind, discardBlindVotes discards the votes that fell when
+// it went blind. These targets have no vote until they are up or have fallen again.
 //
 //	the node was blind    and with this answer it is             votes that are down
 //	no                    -                                      stay
@@ -242,7 +248,7 @@ func (p *Prober) updateBlind() {
 //	yes                   no longer blind                        are discarded if they fell since it went blind
 //
 // A target that fell long before stays down until it rises.
-func (s *scheduler) regainSight(answered *watch, now time.Time) {
+func (s *scheduler) discardBlindVotes(answered *watch, now time.Time) {
 	s.mu.Lock()
 	since := s.blindSince
 	sees := !since.IsZero() && answered.voted && !s.isBlind(answered)
@@ -252,16 +258,17 @@ func (s *scheduler) regainSight(answered *watch, now time.Time) {
 	}
 
 	stretched := s.Strain().Stretched
-	for _, w := range s.planned {
+	for _, w := range s.scheduled {
 		// When a node goes blind, the votes of all targets fall within this time.
 		within := 2*w.check.Interval + 2*w.check.Timeout + time.Duration(w.check.Fall)*recheckEvery
 		if w.isService() {
 			within = time.Duration(float64(within) * max(1, stretched[w.lane.owner]))
 		}
+
 		if w.voted && w.vote.State == steering.VoteDown && !w.vote.Since.Before(since.Add(-within)) &&
 			!w.history.score.isLossy() && w.history.resetDown() {
 			s.dropVote(w)
-			s.plan(w, now)
+			s.reschedule(w, now)
 		}
 	}
 }

@@ -25,11 +25,11 @@ const (
 type probeKind uint8
 
 const (
-	regular probeKind = iota // once in each interval
-	recheck                  // right after a failure
-	extra                    // measures loss after a failure, or on a doubtful target; does not count for the vote
-	knock                    // only connects to a web server, to show whether this node's line loses packets
-	patient                  // waits up to longestWait for a web server that connects, but sends no page in time
+	regular     probeKind = iota // once in each interval
+	recheck                      // right after a failure
+	extra                        // measures loss after a failure, or on a doubtful target; does not count for the vote
+	connectOnly                  // only connects to a web server, to show whether this node's line loses packets
+	patient                      // waits up to longestWait for a web server that connects, but sends no page in time
 )
 
 // watch is the state of one target or witness. Only the scheduler changes it. The scheduler takes the Prober's lock to
@@ -49,14 +49,14 @@ type watch struct {
 	regular, recheck slot
 	next             time.Duration // when the next regular probe is due
 	lastRecheck      time.Time
-	lastHurried      time.Time // start of the last recheck that made the full check
-	unhurried        string    // detail of the last failure that fast rechecks cannot have caused
+	lastFullRecheck  time.Time // start of the last recheck that made the full check
+	realFailure      string    // detail of the last failure that fast rechecks cannot have caused
 	limited          time.Time // when the server last seemed to limit the rate of probes
 	answered         bool      // the target has answered at least once
 	behindNAT        bool      // the address is this host's public address, behind NAT
 	inFlight         int       // running probes that count for the vote
 	localFaults      int       // consecutive probes that failed because of this node
-	asked            int       // rechecks that failing targets have asked for, see askControls
+	asked            int       // rechecks that failing targets have asked for, see probeOtherHosts
 	unprobed         bool      // counted in Strain.Unprobed
 	own              bool      // the address is on this host
 	gone             bool      // no longer assigned
@@ -164,8 +164,9 @@ func (w *watch) isLimited(detail string, now time.Time) bool {
 		"status 403": limitWindow,
 		"status 503": time.Second,
 	}[detail]
-	if detail == w.unhurried || now.Sub(w.lastHurried) >= within {
-		w.unhurried = detail
+
+	if detail == w.realFailure || now.Sub(w.lastFullRecheck) >= within {
+		w.realFailure = detail
 		return false
 	}
 
@@ -190,13 +191,14 @@ func (w *watch) start(kind probeKind, now time.Time) probe {
 	if kind == recheck {
 		w.lastRecheck = now
 		fast := w.measures(now) && w.history.score.again
+
 		switch {
 		case w.history.mayBeLate():
 			p.kind = patient
 		case w.asked > 0 && w.check.isWeb() && w.isService() && !fast && !w.history.needsRecheck():
-			p.kind = knock
+			p.kind = connectOnly
 		default:
-			w.lastHurried = now
+			w.lastFullRecheck = now
 		}
 		w.asked = max(w.asked-1, 0)
 	} else if !w.isService() {
@@ -207,7 +209,7 @@ func (w *watch) start(kind probeKind, now time.Time) probe {
 	case extra:
 		w.loss.measuring++
 		return p
-	case knock, patient:
+	case connectOnly, patient:
 		return p
 	}
 
@@ -244,7 +246,7 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 
 	s.budget.release(e.localFault)
 	p.lane.running--
-	if e.result.outcome != void && !a.late && p.kind < knock {
+	if e.result.outcome != void && !a.late && p.kind < connectOnly {
 		w.countTime(a)
 	}
 
@@ -255,8 +257,8 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 	switch {
 	case p.kind == extra:
 		w.loss.measuring--
-	case p.kind == knock:
-		if w.history.countKnock(e.result, now); w.voted {
+	case p.kind == connectOnly:
+		if w.history.countConnectOnly(e.result, now); w.voted {
 			s.publish(w, w.history.vote, now)
 		}
 	case p.kind == patient:
@@ -269,7 +271,7 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 			w.check.isWeb() && w.isService() && w.check.Timeout < longestWait
 		s.updateVote(w, e, now)
 	}
-	s.plan(w, now)
+	s.reschedule(w, now)
 }
 
 // countTime adds the duration of a probe to a moving average. A failure resets the average.
@@ -300,7 +302,7 @@ func (s *scheduler) updateVote(w *watch, e finishedProbe, now time.Time) {
 	h.disputed = h.down() && !w.witness.IsValid() && !s.isDown(w.target.ID)
 	h.finish(e.result, now)
 	if h.down() && e.result.outcome != failed && e.result.outcome != void {
-		s.regainSight(w, now)
+		s.discardBlindVotes(w, now)
 	}
 
 	switch {
@@ -313,19 +315,19 @@ func (s *scheduler) updateVote(w *watch, e finishedProbe, now time.Time) {
 	began := !doubted && h.needsRecheck()
 	measuring := h.measures() && !h.down() && steering.Vote{Detail: h.detail}.Silent()
 	if (began || measuring && w.asked == 0 && e.result.outcome != passed) && !w.witness.IsValid() {
-		s.askControls(w, measuring, now)
+		s.probeOtherHosts(w, measuring, now)
 	}
 }
 
-// askControls schedules probes of other hosts after a failure. If this node is the cause, their votes must show this
-// before the vote on the failing target changes. Two failures are enough to show in a vote, but a loss of packets needs
-// more probes.
-func (s *scheduler) askControls(failing *watch, measuring bool, now time.Time) {
+// probeOtherHosts schedules probes of other hosts after a failure. If this node is the cause, their votes must show
+// this before the vote on the failing target changes. Two failures are enough to show in a vote, but a loss of packets
+// needs more probes.
+func (s *scheduler) probeOtherHosts(failing *watch, measuring bool, now time.Time) {
 	ask := func(w *watch) {
 		if w.asked = max(w.asked, min(w.asked+1, 2)); measuring {
 			w.asked = 2 * lossWeight
 		}
-		s.plan(w, now)
+		s.reschedule(w, now)
 	}
 
 	for _, w := range s.witnesses {
@@ -333,12 +335,12 @@ func (s *scheduler) askControls(failing *watch, measuring bool, now time.Time) {
 	}
 
 	// If there are many services, some are being probed at any moment anyway.
-	if !measuring || len(s.planned) > sampleSize {
+	if !measuring || len(s.scheduled) > sampleSize {
 		return
 	}
 
 	asked := 0
-	for _, w := range s.planned {
+	for _, w := range s.scheduled {
 		otherHost := !w.own && w.target.Addr != failing.target.Addr
 		if w.isService() && otherHost && w.target.Addr.Is4() == failing.target.Addr.Is4() &&
 			w.vote.State == steering.VoteUp && w.check.Type != steering.CheckExec && asked < 2 {

@@ -36,8 +36,8 @@ func TestWitnessIsReachedByWhateverTheHostAnswers(t *testing.T) {
 	} {
 		d := &dialer{control: c.control}
 		at := netip.MustParseAddrPort(c.at)
-		reach := func(ctx context.Context, _ netip.Addr) error { return d.reach(ctx, at) }
-		if got := try(t, reach, at.Addr(), longTimeout); got != c.want {
+		check := func(ctx context.Context, _ netip.Addr) error { return d.probeWitness(ctx, at) }
+		if got := try(t, check, at.Addr(), longTimeout); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}
@@ -68,7 +68,7 @@ func TestWitnessFallsAndRisesLikeATarget(t *testing.T) {
 		p := New(Options{Check: steering.Check{Slow: time.Millisecond}})
 		p.checkFunc = passes
 		dies := worldWithOutages(silent, 40*time.Second, 50*time.Second).ask(time.Now())
-		p.reachFunc = func(ctx context.Context, at netip.AddrPort) error {
+		p.witnessFunc = func(ctx context.Context, at netip.AddrPort) error {
 			if at != w.Addr {
 				t.Errorf("%v was asked", at)
 			}
@@ -108,7 +108,7 @@ func probeDuringOutage(t *testing.T, start, end time.Duration, act func(p *Probe
 			}
 			return out(ctx, addr)
 		}
-		p.reachFunc = func(ctx context.Context, at netip.AddrPort) error { return out(ctx, at.Addr()) }
+		p.witnessFunc = func(ctx context.Context, at netip.AddrPort) error { return out(ctx, at.Addr()) }
 		w := lateWitness()
 		p.Assign(Assignment{Targets: targets(0, 1, 2), Witnesses: []steering.Witness{w}, Blind: func(votes []steering.Vote) bool {
 			for _, v := range votes {
