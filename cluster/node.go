@@ -124,6 +124,7 @@ func (n *Node) Run(ctx context.Context) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -161,6 +162,7 @@ func (n *Node) session(ctx context.Context) error {
 	for range answerers {
 		all.Go(func() { n.answer(ctx, m) })
 	}
+
 	all.Go(func() { end((&joiner{Node: n, list: m}).run(ctx, &all)) })
 
 	for ctx.Err() == nil {

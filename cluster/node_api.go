@@ -27,13 +27,13 @@ func (n *Node) Changed() <-chan struct{} { return n.facts.changed }
 // Members returns all members by name, including this node and those that left or died.
 func (n *Node) Members() []Member { return n.facts.members(n.ownAddrs(), n.now()) }
 
+// Time returns the cluster time.
+//
 // Nodes use cluster time where they must agree on a moment, such as the end of a drain. Cluster time is the lower
 // median of the members' clocks, so a single wrong clock has no effect among three or more nodes. Of two nodes, the
 // earlier clock counts. A node that has not heard from others uses its own clock.
 //
 // A lost member counts until it is removed from the table, so that its loss does not end a drain early.
-
-// Time returns the cluster time.
 func (n *Node) Time() time.Time { return n.facts.time(n.now()) }
 
 // Refused counts the packets and streams that were refused, by cause.
@@ -187,6 +187,7 @@ func (n *Node) LedgerBehind() (unread, unheard int) {
 
 	n.ledger.mu.Lock()
 	defer n.ledger.mu.Unlock()
+
 	for _, p := range peers {
 		switch c := n.ledger.cursors[p.name]; {
 		case c == nil || c.head.Name == "":
@@ -195,6 +196,7 @@ func (n *Node) LedgerBehind() (unread, unheard int) {
 			unread++
 		}
 	}
+
 	return unread, unheard
 }
 

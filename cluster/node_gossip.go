@@ -38,7 +38,7 @@ func (n *Node) maintain(ctx context.Context, m *memberlist.Memberlist) {
 			// If a request is lost, dueRequests returns it again later.
 			m.SendBestEffort(recipient(q.name, q.to), q.msg)
 		}
-		if now.Sub(joined) > silence*n.options.Heartbeat && n.facts.heardStranger(joined) {
+		if now.Sub(joined) > silence*n.options.Heartbeat && n.facts.heardNonMember(joined) {
 			joined = now
 			util.Signal(n.rejoin)
 		}
@@ -97,7 +97,8 @@ func (n *Node) logStateChanges(now time.Time) {
 	for _, t := range n.facts.stateChanges(now) {
 		log := n.logger.With("member", t.name, "address", t.addr)
 		if t.unreadable {
-			log.Warn("member uses another version of the gossip protocol: it counts as alive, but its votes are ignored")
+			log.Warn("member uses another version of the gossip protocol: " +
+				"it counts as alive, but its votes are ignored")
 		}
 
 		switch t.state {
@@ -240,16 +241,17 @@ func (n *Node) announceNext(next *atomic.Pointer[[]byte], msg []byte) {
 func (n *Node) syncBulletins(ctx context.Context, m *memberlist.Memberlist) {
 	tick := time.NewTicker(n.options.Heartbeat / ticks)
 	defer tick.Stop()
-	var toldAt time.Time
+	var sentAt time.Time
 
 	for {
 		now, peers := n.now(), n.facts.ledgerPeers()
-		if msg := n.bulletins.news(n.facts.maxMessage, now.Sub(toldAt) >= n.options.Heartbeat); msg != nil {
-			toldAt = now
+		if msg := n.bulletins.nextMessage(n.facts.maxMessage, now.Sub(sentAt) >= n.options.Heartbeat); msg != nil {
+			sentAt = now
 			for _, p := range peers {
 				m.SendBestEffort(recipient(p.name, p.addrs[0]), msg)
 			}
 		}
+
 		for _, q := range n.bulletins.dueRequests(peers, now, n.options.Heartbeat) {
 			m.SendBestEffort(recipient(q.name, q.to), q.msg) // if it is lost, dueRequests returns it again
 		}
@@ -267,17 +269,18 @@ func (n *Node) syncBulletins(ctx context.Context, m *memberlist.Memberlist) {
 func (n *Node) syncLedger(ctx context.Context, m *memberlist.Memberlist) {
 	tick := time.NewTicker(n.options.Heartbeat / ticks)
 	defer tick.Stop()
-	var told ledgerHead
-	var toldAt time.Time
+	var lastSent ledgerHead
+	var sentAt time.Time
 
 	for {
 		now, own, peers := n.now(), n.ledger.head(), n.facts.ledgerPeers()
-		if own.Last > 0 && (own != told || now.Sub(toldAt) >= n.options.Heartbeat) {
-			told, toldAt = own, now
+		if own.Last > 0 && (own != lastSent || now.Sub(sentAt) >= n.options.Heartbeat) {
+			lastSent, sentAt = own, now
 			for _, p := range peers {
 				m.SendBestEffort(recipient(p.name, p.addrs[0]), putLedgerHead(header(kindLedgerHead), &own))
 			}
 		}
+
 		if q := n.ledger.nextRequest(peers, now, n.options.Heartbeat); q != nil {
 			m.SendBestEffort(recipient(q.name, q.to), q.msg) // if it is lost, nextRequest returns it again
 		}
@@ -420,7 +423,7 @@ func (n *Node) receiveBulletin(r *reader) error {
 	}
 
 	if _, living := n.facts.livingAddr(reply.From.Name); living && n.bulletins.take(&reply, changes, n.now()) {
-		n.facts.poke()
+		n.facts.signalChange()
 	}
 	return nil
 }
@@ -468,6 +471,7 @@ func (n *Node) reply(m *memberlist.Memberlist, name string, answer func() []byte
 	if !ok {
 		return
 	}
+
 	if msg := answer(); msg != nil {
 		if err := m.SendReliable(recipient(name, to), msg); err != nil {
 			n.logger.Debug("cannot send reply", "member", name, "error", err)

@@ -146,8 +146,10 @@ func (j *joiner) joinOnce(ctx context.Context, all *sync.WaitGroup) (refused []s
 		case a.err != nil && isKeyMismatch(a.err.Error()):
 			refused = append(refused, a.peer.addr.String())
 		}
+
 		j.logFailure(a)
 	}
+
 	return refused, joined, nil
 }
 
@@ -167,6 +169,7 @@ func (j *joiner) joinPeers(ctx context.Context, all *sync.WaitGroup, peers []joi
 	results := make(chan joinResult, len(peers))
 	slots := make(chan struct{}, joinsAtOnce)
 	var joining sync.WaitGroup
+
 	for _, peer := range peers {
 		joining.Go(func() {
 			slots <- struct{}{}
@@ -339,6 +342,7 @@ func (j *joiner) resolveConflict(ctx context.Context, c nameConflict) (taken boo
 			return false, &NameError{Name: f.name, Addr: c.addr}
 		}
 	}
+
 	return true, nil
 }
 
@@ -353,6 +357,7 @@ func (j *joiner) resolveConflicts(ctx context.Context) error {
 			if seen[c] {
 				continue
 			}
+
 			seen[c] = true
 			taken, err := j.resolveConflict(ctx, c)
 			if err != nil {

@@ -60,6 +60,7 @@ func (n *Node) advertisedAddrs(ctx context.Context, bound netip.AddrPort) []neti
 		}
 		list = append(list, netip.AddrPortFrom(a.Addr().Unmap(), a.Port()))
 	}
+
 	if len(list) > 0 {
 		return list
 	}
@@ -125,6 +126,7 @@ func isLocal(addr netip.Addr) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -202,6 +204,7 @@ func (d delegate) MergeRemoteState(msg []byte, _ bool) {
 			return
 		}
 	}
+
 	d.n.dropped.Add(1)
 }
 
@@ -399,5 +402,6 @@ func isKeyMismatch(text string) bool {
 			return true
 		}
 	}
+
 	return false
 }

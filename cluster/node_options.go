@@ -119,6 +119,7 @@ func (o *Options) checkAdvertise() error {
 	if len(o.Advertise) > maxAddrs {
 		return fmt.Errorf("cluster.advertise: %d addresses, at most %d are allowed", len(o.Advertise), maxAddrs)
 	}
+
 	for i, a := range o.Advertise {
 		switch {
 		case !a.Addr().IsValid() || a.Addr().IsUnspecified() || a.Addr().IsMulticast():
@@ -127,6 +128,7 @@ func (o *Options) checkAdvertise() error {
 			return fmt.Errorf("cluster.advertise: %s is listed twice", a)
 		}
 	}
+
 	return nil
 }
 

@@ -248,16 +248,16 @@ func (d *demux) receive(conn net.Conn) {
 	conn.SetDeadline(time.Now().Add(streamTimeout))
 	first := make([]byte, 4096)
 	size, err := conn.Read(first)
-	begun := &begunConn{conn, first[:size]}
+	peeked := &peekedConn{conn, first[:size]}
 
 	switch {
 	case size == 0:
 		d.refuse(conn, err)
 	case first[0] == tlsHandshake:
-		d.greet(conn, begun)
+		d.greet(conn, peeked)
 	default:
 		select {
-		case d.gossip <- begun:
+		case d.gossip <- peeked:
 		case <-d.ctx.Done():
 			conn.Close()
 		}
@@ -266,9 +266,9 @@ func (d *demux) receive(conn net.Conn) {
 
 // greet starts TLS on a connection. If the peer proves that it has a gossip key, greet offers the stream to an
 // acceptor.
-func (d *demux) greet(conn net.Conn, begun *begunConn) {
+func (d *demux) greet(conn net.Conn, peeked *peekedConn) {
 	conn.SetDeadline(time.Now().Add(streamTimeout))
-	s := &memberStream{Conn: tls.Server(begun, d.node.tlsConfig(forDNS)), self: d.node.streams.self}
+	s := &memberStream{Conn: tls.Server(peeked, d.node.tlsConfig(forDNS)), self: d.node.streams.self}
 	if err := s.readName(); err != nil {
 		io.Copy(io.Discard, conn) // closing at once could reset the connection before the peer has read the reason
 		d.refuse(conn, err)
@@ -296,15 +296,15 @@ func (d *demux) refuse(conn net.Conn, err error) {
 	d.logger.Printf("[ERR] failed to receive: %v from=%s", err, conn.RemoteAddr())
 }
 
-// begunConn is a connection whose first octets have been read already. The first read takes all that has arrived, not
+// peekedConn is a connection whose first octets have been read already. The first read takes all that has arrived, not
 // just one octet: memberlist may answer and close the connection after its own first read. If octets were still unread
 // then, the system would reset the connection, and the peer could lose the answer.
-type begunConn struct {
+type peekedConn struct {
 	net.Conn
 	first []byte // the octets that were read
 }
 
-func (c *begunConn) Read(b []byte) (int, error) {
+func (c *peekedConn) Read(b []byte) (int, error) {
 	if len(c.first) == 0 {
 		return c.Conn.Read(b)
 	}
@@ -345,8 +345,8 @@ func (n *Node) tlsConfig(protocols ...string) *tls.Config {
 		InsecureSkipVerify:     true, // VerifyConnection checks the key
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
-			isPeers := func(k ed25519.PublicKey) bool { return k.Equal(s.PeerCertificates[0].PublicKey) }
-			if !slices.ContainsFunc(accepted, isPeers) {
+			matchesPeer := func(k ed25519.PublicKey) bool { return k.Equal(s.PeerCertificates[0].PublicKey) }
+			if !slices.ContainsFunc(accepted, matchesPeer) {
 				return errOtherKey
 			}
 			return nil

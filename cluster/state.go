@@ -21,28 +21,28 @@ type facts struct {
 	maxMessage          int           // largest message that fits into a packet, in octets
 	changed             chan struct{} // one slot
 
-	mu            sync.Mutex
-	counter       uint64 // number of heartbeats sent
-	sheet         *steering.Sheet
-	large         bool // this node's sheet does not fit into a packet
-	leaving       bool // this node is leaving the cluster
-	inService     bool // this node is in service and healthy
-	out           bool // this node is out of service
-	delayed       bool // this node serves edits later than others
-	network       steering.Digest
-	verdicts      steering.Digest
-	key           Fingerprint // fingerprint of the gossip key in use
-	next          Fingerprint // fingerprint of the next gossip key; zero: there is none
-	zones         ZoneState
-	losses        *steering.Losses // this node's own losses
-	sentNoLosses  bool             // the last message about losses reported none, and that this node is in service
-	peers         map[string]*peer
-	overrides     *overrides
-	notes         notes
-	steady        monotonicClock
-	clockChecked  time.Time // when checkClock was last called
-	suspended     bool      // this node was suspended, and wasSuspended has not reported this yet
-	strangerHeard time.Time // arrival of the last heartbeat from a node that is not a member
+	mu             sync.Mutex
+	counter        uint64 // number of heartbeats sent
+	sheet          *steering.Sheet
+	large          bool // this node's sheet does not fit into a packet
+	leaving        bool // this node is leaving the cluster
+	inService      bool // this node is in service and healthy
+	out            bool // this node is out of service
+	delayed        bool // this node serves edits later than others
+	network        steering.Digest
+	verdicts       steering.Digest
+	key            Fingerprint // fingerprint of the gossip key in use
+	next           Fingerprint // fingerprint of the next gossip key; zero: there is none
+	zones          ZoneState
+	losses         *steering.Losses // this node's own losses
+	sentNoLosses   bool             // the last message about losses reported none, and that this node is in service
+	peers          map[string]*peer
+	overrides      *overrides
+	notes          notes
+	monotonic      monotonicClock
+	clockChecked   time.Time // when checkClock was last called
+	suspended      bool      // this node was suspended, and wasSuspended has not reported this yet
+	nonMemberHeard time.Time // arrival of the last heartbeat from a node that is not a member
 
 	askedOverrides, askedNotes time.Time // when this node last requested overrides and notes
 }
@@ -60,7 +60,7 @@ func newFacts(o *Options, maxMessage int) *facts {
 		network:     o.NetworkDigest,
 		peers:       map[string]*peer{},
 		overrides:   newOverrides(),
-		steady:      newSteady(now),
+		monotonic:   newMonotonicClock(now),
 		losses:      &steering.Losses{},
 	}
 
@@ -70,8 +70,8 @@ func newFacts(o *Options, maxMessage int) *facts {
 	return f
 }
 
-// poke tells the reader of Node.Changed that something has changed.
-func (f *facts) poke() { util.Signal(f.changed) }
+// signalChange tells the reader of Node.Changed that something has changed.
+func (f *facts) signalChange() { util.Signal(f.changed) }
 
 // publish makes this node's next sheet and returns it, or nil if nothing has changed.
 func (f *facts) publish(votes []steering.Vote, demand steering.Demand, load steering.Load) *steering.Sheet {
@@ -89,7 +89,7 @@ func (f *facts) publish(votes []steering.Vote, demand steering.Demand, load stee
 	next.Votes, next.Demand, next.Load = votes, demand, load
 	f.sheet = &next
 	f.large = len(putSheet(header(kindSheet), f.sheet)) > f.maxMessage
-	f.poke()
+	f.signalChange()
 	return f.sheet
 }
 
@@ -133,7 +133,7 @@ func (f *facts) receiveBeat(b *beat, age time.Duration, now time.Time) bool {
 	p, ok := f.peers[b.Name]
 	if !ok {
 		if b.Name != f.name && age == 0 && !b.Leaving {
-			f.strangerHeard = now
+			f.nonMemberHeard = now
 		}
 		return false
 	}
@@ -143,15 +143,15 @@ func (f *facts) receiveBeat(b *beat, age time.Duration, now time.Time) bool {
 		return false
 	}
 	if !p.gone.IsZero() && age == 0 && !b.Leaving {
-		f.strangerHeard = now
+		f.nonMemberHeard = now
 	}
 
 	changed := now.Sub(p.confirmed) > 2*f.heartbeat || !p.beat.Zones.equal(&b.Zones)
 	p.storeBeat(b, at)
-	p.clock.add(b.Incarnation, time.UnixMilli(b.Wall).Add(age).Sub(f.steady.at(now)), now, 8*f.heartbeat)
+	p.clock.add(b.Incarnation, time.UnixMilli(b.Wall).Add(age).Sub(f.monotonic.at(now)), now, 8*f.heartbeat)
 	f.compareVerdicts(p, now)
 	if changed {
-		f.poke()
+		f.signalChange()
 	}
 	return true
 }
@@ -164,7 +164,7 @@ func (f *facts) receiveSheet(s *steering.Sheet) bool {
 	if !ok || !p.storeSheet(s) {
 		return false
 	}
-	f.poke()
+	f.signalChange()
 	return true
 }
 
@@ -280,7 +280,7 @@ func (f *facts) receiveLosses(v *losses, now time.Time) bool {
 		return false
 	}
 	if reported.losses == nil || !slices.Equal(reported.losses.Lossy, v.Losses.Lossy) {
-		f.poke()
+		f.signalChange()
 	}
 
 	reported.losses, reported.counter, reported.out, reported.delayed = &v.Losses, v.Counter, v.Out, v.Delayed
@@ -307,7 +307,7 @@ func (f *facts) putAll(list []Note, now time.Time) error {
 	}
 
 	copy(list, issued)
-	f.poke()
+	f.signalChange()
 	return nil
 }
 
@@ -323,10 +323,12 @@ func (f *facts) clockAhead(now time.Time) (least time.Duration) {
 		if ahead <= 0 {
 			return 0
 		}
+
 		if least == 0 || ahead < least {
 			least = ahead
 		}
 	}
+
 	return least
 }
 
@@ -340,7 +342,7 @@ func (f *facts) listNotes(now time.Time, list func(*notes) []Note) []Note {
 // forgetNotes removes expired notes. The caller has the lock.
 func (f *facts) forgetNotes(now time.Time) {
 	if f.notes.expire(now) {
-		f.poke()
+		f.signalChange()
 	}
 }
 
@@ -350,7 +352,7 @@ func (f *facts) mergeNotes(list []Note, now time.Time) []Note {
 	defer f.mu.Unlock()
 	taken := f.notes.merge(list, now)
 	if len(taken) > 0 {
-		f.poke()
+		f.signalChange()
 	}
 	return taken
 }
@@ -361,7 +363,7 @@ func (f *facts) mergeOverrides(list []steering.Override, now time.Time) []steeri
 	defer f.mu.Unlock()
 	taken := f.overrides.merge(list, f.clusterTime(now))
 	if len(taken) > 0 {
-		f.poke()
+		f.signalChange()
 	}
 	return taken
 }
@@ -370,14 +372,16 @@ func (f *facts) mergeOverrides(list []steering.Override, now time.Time) []steeri
 func (f *facts) issueOverride(o steering.Override, now time.Time) (steering.Override, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	now = f.clusterTime(now)
 	f.overrides.forget(now)
 	o, err := f.overrides.issue(o, f.name, now)
 	if err != nil {
 		return o, err
 	}
+
 	f.overrides.put(o)
-	f.poke()
+	f.signalChange()
 	return o, nil
 }
 

@@ -75,13 +75,13 @@ func (l *listener) receiveHeartbeats(clocks map[string]time.Duration) {
 	l.now, l.counter = l.now.Add(time.Second), l.counter+1
 	for name, ahead := range clocks {
 		l.memberAlive(name, at(1), meta{Incarnation: 1}, l.now)
-		l.receiveBeat(&beat{Name: name, Incarnation: 1, Counter: l.counter, Wall: l.steady.at(l.now).Add(ahead).UnixMilli()}, 0, l.now)
+		l.receiveBeat(&beat{Name: name, Incarnation: 1, Counter: l.counter, Wall: l.monotonic.at(l.now).Add(ahead).UnixMilli()}, 0, l.now)
 	}
 }
 
 // clockError returns how far the cluster time is ahead of the true time.
 func (l *listener) clockError() time.Duration {
-	return l.time(l.now).Sub(l.steady.at(l.now)).Round(time.Millisecond)
+	return l.time(l.now).Sub(l.monotonic.at(l.now)).Round(time.Millisecond)
 }
 
 func TestClusterTime(t *testing.T) {
@@ -105,7 +105,7 @@ func TestClusterTime(t *testing.T) {
 	} {
 		l := newListener()
 		l.receiveHeartbeats(c.others)
-		l.steady.wall = l.steady.wall.Add(-c.own) // has the same effect as setting this node's clock after its start
+		l.monotonic.wall = l.monotonic.wall.Add(-c.own) // has the same effect as setting this node's clock after its start
 		if got := l.clockError(); got != c.want {
 			t.Errorf("%s: %v ahead, want %v", c.name, got, c.want)
 		}
@@ -126,7 +126,7 @@ func TestClusterTimeIsSteady(t *testing.T) {
 			l.now = l.now.Add(time.Hour)
 			for late := range 1000 {
 				for name := range clocks {
-					l.receiveBeat(&beat{Name: name, Incarnation: 1, Counter: 100 + uint64(late), Wall: l.steady.at(l.now).Add(time.Duration(late-3600) * time.Second).UnixMilli()}, 0, l.now)
+					l.receiveBeat(&beat{Name: name, Incarnation: 1, Counter: 100 + uint64(late), Wall: l.monotonic.at(l.now).Add(time.Duration(late-3600) * time.Second).UnixMilli()}, 0, l.now)
 				}
 			}
 		},
@@ -135,7 +135,7 @@ func TestClusterTimeIsSteady(t *testing.T) {
 		for range 5 {
 			l.receiveHeartbeats(clocks)
 		}
-		l.steady.wall = l.steady.wall.Add(2 * time.Hour) // this node's clock is behind
+		l.monotonic.wall = l.monotonic.wall.Add(2 * time.Hour) // this node's clock is behind
 		happens(l)
 		if got := l.clockError(); got != 0 {
 			t.Errorf("%s: %v ahead", name, got)

@@ -32,6 +32,7 @@ func ParseKey(text string) ([]byte, error) {
 		// The decoder's error would show a part of the key.
 		return nil, errors.New("not base64 (make a key with: leeward keys new > FILE)")
 	}
+
 	if len(key) != keySize {
 		return nil, fmt.Errorf("the key has %d octets instead of %d (make a key with: leeward keys new > FILE)",
 			len(key), keySize)
@@ -198,6 +199,7 @@ func (f *facts) keyStatus(now time.Time) Keys {
 			k.Turned = append(k.Turned, p.name)
 		}
 	}
+
 	return k
 }
 

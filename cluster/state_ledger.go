@@ -64,9 +64,9 @@ func (s *ledgerSync) head() ledgerHead {
 	return ledgerHead{s.name, s.epoch, last, digest}
 }
 
-// hear records the head of a member's ledger, and returns the cursor for that member. It returns nil if the sender is
-// not a living member. The caller has the lock.
-func (s *ledgerSync) hear(h ledgerHead) *cursor {
+// recordHead records the head of a member's ledger, and returns the cursor for that member. It returns nil if the
+// sender is not a living member. The caller has the lock.
+func (s *ledgerSync) recordHead(h ledgerHead) *cursor {
 	c := s.cursors[h.Name]
 	if c == nil {
 		return nil
@@ -94,7 +94,7 @@ func (s *ledgerSync) receive(k kind, r *reader) error {
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.hear(h)
+		s.recordHead(h)
 	case kindLedgerRequest:
 		request := r.ledgerRequest()
 		if err := r.end(); err != nil {
@@ -119,7 +119,7 @@ func (s *ledgerSync) take(reply *ledgerReply) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	c := s.hear(reply.From)
+	c := s.recordHead(reply.From)
 	if c == nil {
 		return nil
 	}
@@ -147,6 +147,7 @@ func (s *ledgerSync) answer(request *ledgerRequest) []byte {
 		entries, upTo := s.Changes(reply.After, maxAnswered)
 		reply.Entries, reply.UpTo = string(entries), upTo
 	}
+
 	return putLedgerReply(header(kindLedgerReply), &reply)
 }
 
@@ -162,6 +163,7 @@ func (s *ledgerSync) nextRequest(peers []peer, now time.Time, patience time.Dura
 	own, cursors := s.head(), make(map[string]*cursor, len(peers))
 	var next *cursor
 	var to *peer
+
 	for i := range peers {
 		c := s.cursors[peers[i].name]
 		if c == nil {
@@ -176,6 +178,7 @@ func (s *ledgerSync) nextRequest(peers []peer, now time.Time, patience time.Dura
 			next, to = c, &peers[i]
 		}
 	}
+
 	s.cursors = cursors
 	if next == nil || s.waiting != nil && now.Sub(s.waiting.asked) < patience {
 		return nil
@@ -204,13 +207,13 @@ type bulletins struct {
 	requests chan ledgerRequest
 	wake     chan struct{} // one slot: there is something to send
 
-	mu      sync.Mutex
-	own     *steering.Bulletin
-	epoch   uint64
-	log     []string // change number i is at i-1
-	logSize int      // in octets
-	told    uint64   // number of the last change that was sent to all
-	copies  map[string]*bulletinCopy
+	mu       sync.Mutex
+	own      *steering.Bulletin
+	epoch    uint64
+	log      []string // change number i is at i-1
+	logSize  int      // in octets
+	lastSent uint64   // number of the last change that was sent to all
+	copies   map[string]*bulletinCopy
 }
 
 // bulletinCopy is the bulletin of a member, as far as this node has read it.
@@ -246,7 +249,7 @@ func (s *bulletins) publish(next *steering.Bulletin) {
 
 	s.own = change.applyTo(s.own)
 	if s.logSize > minLog+2*usualVote*len(s.own.Votes) {
-		s.epoch, s.log, s.logSize, s.told = rand.Uint64(), nil, 0, 0
+		s.epoch, s.log, s.logSize, s.lastSent = rand.Uint64(), nil, 0, 0
 		change = changeBetween(&steering.Bulletin{}, s.own)
 	}
 
@@ -270,19 +273,19 @@ func (s *bulletins) after(number uint64, size int) *ledgerReply {
 	return reply
 }
 
-// news returns the message to send to all members. It has the number of the last change, and the unsent changes if they
-// fit into size octets. If all changes are sent, news returns nil unless always is true.
-func (s *bulletins) news(size int, always bool) []byte {
+// nextMessage returns the message to send to all members. It has the number of the last change, and the unsent changes
+// if they fit into size octets. If all changes are sent, it returns nil unless always is true.
+func (s *bulletins) nextMessage(size int, always bool) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	last := uint64(len(s.log))
-	if last == 0 || s.told == last && !always {
+	if last == 0 || s.lastSent == last && !always {
 		return nil
 	}
 
-	msg := putLedgerReply(header(kindBulletin), s.after(s.told, size))
-	if s.told = last; len(msg) > size {
+	msg := putLedgerReply(header(kindBulletin), s.after(s.lastSent, size))
+	if s.lastSent = last; len(msg) > size {
 		msg = putLedgerReply(header(kindBulletin), s.after(last, 0))
 	}
 	return msg
@@ -317,6 +320,7 @@ func (s *bulletins) take(reply *ledgerReply, changes []bulletinChange, now time.
 		c.unapplied = append(c.unapplied, changes[c.read-reply.After:]...)
 		c.read, c.pull = reply.UpTo, pull{}
 	}
+
 	if c.read < c.head.Last {
 		util.Signal(s.wake)
 	}
@@ -359,6 +363,7 @@ func (s *bulletins) dueRequests(peers []peer, now time.Time, heartbeat time.Dura
 func (s *bulletins) addTo(sheets []steering.Heard, since time.Time) []steering.Heard {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for i := range sheets {
 		if name := sheets[i].Sheet.Observer; name == s.name {
 			sheets[i].Bulletin = s.own
@@ -366,6 +371,7 @@ func (s *bulletins) addTo(sheets []steering.Heard, since time.Time) []steering.H
 			sheets[i].Bulletin = c.current
 		}
 	}
+
 	return sheets
 }
 

@@ -104,9 +104,8 @@ func (f *facts) members(self []netip.AddrPort, now time.Time) []Member {
 	return list
 }
 
-// Limits of the member table.
+// How long the member table keeps members that are gone.
 const (
-	maxPeers  = 1024
 	keepSheet = time.Minute    // how long to keep the sheet of a member that is gone
 	keepLeft  = time.Hour      // how long to keep a member that left
 	keepDead  = 72 * time.Hour // how long to keep a member that was lost, and to try to join it
@@ -130,7 +129,7 @@ func (f *facts) memberAlive(name string, addr netip.AddrPort, m meta, now time.T
 	}
 
 	p.alive(addr, m, now)
-	f.poke()
+	f.signalChange()
 	return true
 }
 
@@ -167,7 +166,7 @@ func (f *facts) memberGone(name string, now time.Time) {
 	defer f.mu.Unlock()
 	if p, ok := f.peers[name]; ok && p.gone.IsZero() {
 		p.gone = now
-		f.poke()
+		f.signalChange()
 	}
 }
 
@@ -194,7 +193,7 @@ func (f *facts) stateChanges(now time.Time) []stateChange {
 	}
 
 	if len(list) > 0 {
-		f.poke()
+		f.signalChange()
 	}
 	return list
 }
@@ -217,11 +216,12 @@ func (f *facts) removeGone(now time.Time) {
 		away := now.Sub(p.gone)
 		if p.sheet != nil && away > keepSheet {
 			p.sheet = nil
-			f.poke()
+			f.signalChange()
 		}
+
 		if away > keep {
 			delete(f.peers, name)
-			f.poke()
+			f.signalChange()
 		}
 	}
 }
@@ -359,6 +359,7 @@ func (t joinTarget) String() string {
 func (f *facts) livingAndLost(now time.Time) (living, lost []joinTarget) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	for _, p := range f.peers {
 		switch p.state(now, f.heartbeat) {
 		case Alive, Suspect:
@@ -367,15 +368,16 @@ func (f *facts) livingAndLost(now time.Time) (living, lost []joinTarget) {
 			lost = append(lost, joinTarget{p.name, p.addrs[0]})
 		}
 	}
+
 	return living, lost
 }
 
-// heardStranger reports whether an unknown or lost node has sent a heartbeat since the given time. If so, this node may
-// have missed the join of that node.
-func (f *facts) heardStranger(since time.Time) bool {
+// heardNonMember reports whether an unknown or lost node has sent a heartbeat since the given time. If so, this node
+// may have missed the join of that node.
+func (f *facts) heardNonMember(since time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.strangerHeard.After(since)
+	return f.nonMemberHeard.After(since)
 }
 
 // time returns the cluster time.
@@ -385,7 +387,7 @@ func (f *facts) time(now time.Time) time.Time {
 	return f.clusterTime(now)
 }
 
-// clusterTime returns the cluster time. The caller has the lock.
+// clusterTime returns the cluster time: see Node.Time. The caller has the lock.
 func (f *facts) clusterTime(now time.Time) time.Time {
 	skews := []time.Duration{0}
 	for _, p := range f.peers {
@@ -403,7 +405,7 @@ func (f *facts) skew(p *peer, now time.Time) time.Duration {
 	if !p.clock.heard {
 		return 0
 	}
-	return (p.clock.ahead() - now.Round(0).Sub(f.steady.at(now))).Round(time.Millisecond)
+	return (p.clock.ahead() - now.Round(0).Sub(f.monotonic.at(now))).Round(time.Millisecond)
 }
 
 // If checkClock is called later than expected by more than suspendedAfter, this node was suspended.
@@ -425,6 +427,7 @@ func (f *facts) checkClock(now time.Time) {
 		if !p.differs.IsZero() {
 			p.differs = p.differs.Add(now.Sub(before))
 		}
+
 		for _, at := range []*time.Time{&p.heard, &p.confirmed} {
 			switch {
 			case at.IsZero():

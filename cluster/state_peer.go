@@ -179,6 +179,7 @@ func (p *peer) dns() (list []netip.AddrPort) {
 
 	remote := len(p.addrs) > 0 && !p.addrs[0].Addr().IsLoopback() &&
 		slices.ContainsFunc(p.meta.DNS, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
+
 	for _, named := range p.meta.DNS {
 		if remote && named.Addr().IsLoopback() {
 			continue // this would reach our own host
@@ -262,9 +263,11 @@ func (w *pull) requestDue(now time.Time, grace, heartbeat time.Duration) bool {
 	if w.since.IsZero() {
 		w.since = now
 	}
+
 	if w.tries == 0 && now.Sub(w.since) < grace {
 		return false
 	}
+
 	if w.tries > 0 && now.Sub(w.asked) < heartbeat/2<<min(w.tries-1, 5) {
 		return false
 	}
@@ -296,7 +299,7 @@ type monotonicClock struct {
 	wall  time.Time // without the monotonic reading
 }
 
-func newSteady(now time.Time) monotonicClock { return monotonicClock{now, now.Round(0)} }
+func newMonotonicClock(now time.Time) monotonicClock { return monotonicClock{now, now.Round(0)} }
 
 func (s monotonicClock) at(now time.Time) time.Time { return s.wall.Add(now.Sub(s.began)) }
 

@@ -244,6 +244,7 @@ func (s *notes) checkQuota(t Topic, issuer string, now time.Time) error {
 			own++
 		}
 	}
+
 	if own >= limits.perHour {
 		return fmt.Errorf("%s: this node has reached its limit of %d per hour", limits.plural, own)
 	}
@@ -284,6 +285,7 @@ func (s *notes) differingNotes(theirs *buckets) (list []Note) {
 			list = append(list, h.Note)
 		}
 	}
+
 	return list
 }
 
@@ -312,7 +314,7 @@ func (s *notes) newestNotes() []Note {
 type overrides struct {
 	byPlace map[steering.Place]steering.Override
 
-	// Many read these, and changes are rare. So they are computed at a change.
+	// These are read often and change rarely, so sort computes them after each change.
 	list   []steering.Override // replaced, never changed
 	digest steering.Digest     // the same on all nodes that have the same overrides
 }
@@ -364,8 +366,8 @@ func (s *overrides) forget(now time.Time) {
 	}
 }
 
-// sort computes the list and the digest. It orders by place as it is stored, so that the digest is that of earlier
-// releases.
+// sort computes the list and the digest. It orders the overrides by the stored form of their place, so that the digest
+// is the same as in earlier releases.
 func (s *overrides) sort() {
 	byStored := make(map[string]steering.Override, len(s.byPlace))
 	for place, o := range s.byPlace {

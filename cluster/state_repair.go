@@ -24,6 +24,7 @@ func (f *facts) dueRequests(now time.Time) []addressedRequest {
 		if p.beat.Large {
 			grace = 0
 		}
+
 		if p.sheetPull.requestDue(now, grace, f.heartbeat) {
 			of := p
 			if p.sheetPull.tries%2 == 0 {
@@ -33,12 +34,14 @@ func (f *facts) dueRequests(now time.Time) []addressedRequest {
 			list = append(list, of.request(putRequest(header(kindRequest), &a)))
 		}
 	}
+
 	if p := f.peerToAsk(now, f.overrides.digest, &f.askedOverrides, (*peer).overrides); p != nil {
 		list = append(list, p.request(putRequest(header(kindRequest), &request{From: f.name})))
 	}
 	if p := f.peerToAsk(now, f.notes.digest(), &f.askedNotes, (*peer).notes); p != nil {
 		list = append(list, p.request(putNoteRequest(header(kindNoteRequest), &noteRequest{f.name, f.notes.buckets})))
 	}
+
 	return list
 }
 
@@ -80,6 +83,7 @@ func (f *facts) peerToAsk(
 			return p
 		}
 	}
+
 	return nil
 }
 
@@ -135,6 +139,7 @@ func (f *facts) snapshot(now time.Time) *snapshot {
 			s.Sheets = append(s.Sheets, sheet)
 		}
 	}
+
 	if f.sheet.Number > 0 {
 		add(f.sheet)
 	}
@@ -143,11 +148,13 @@ func (f *facts) snapshot(now time.Time) *snapshot {
 		if !p.gone.IsZero() || p.heard.IsZero() {
 			continue
 		}
+
 		s.Beats = append(s.Beats, agedBeat{Beat: p.beat, Age: now.Sub(p.heard)})
 		if p.sheet != nil {
 			add(p.sheet)
 		}
 	}
+
 	return s
 }
 

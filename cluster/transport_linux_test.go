@@ -20,7 +20,7 @@ func TestUnconfirmedDataIsLimited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	far := accepted.(*memberStream).NetConn().(*begunConn).Conn
+	far := accepted.(*memberStream).NetConn().(*peekedConn).Conn
 	near := (<-dialled).(*memberStream).NetConn()
 	for _, conn := range []net.Conn{near, far} {
 		defer conn.Close()

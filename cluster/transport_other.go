@@ -7,5 +7,5 @@ import (
 	"time"
 )
 
-// limitUnconfirmed does nothing: only Linux has such a limit.
-func limitUnconfirmed(*net.TCPConn, time.Duration) {}
+// limitUnacknowledged does nothing: only Linux has such a limit.
+func limitUnacknowledged(*net.TCPConn, time.Duration) {}

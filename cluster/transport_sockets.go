@@ -57,12 +57,14 @@ func openSockets(ctx context.Context, listen netip.AddrPort, g *gate, open Socke
 	} else {
 		err = t.listen(listen)
 	}
+
 	for range 9 { // a port that is free for TCP may be in use for UDP
 		if listen.Port() != 0 || !errors.Is(err, syscall.EADDRINUSE) {
 			break
 		}
 		err = t.listen(listen)
 	}
+
 	if err != nil {
 		return nil, err
 	}
@@ -162,6 +164,7 @@ func (t *sockets) backOff(err error) bool {
 	if errors.Is(err, net.ErrClosed) {
 		return true
 	}
+
 	select {
 	case <-time.After(10 * time.Millisecond):
 		return false
@@ -278,6 +281,13 @@ func (t *sockets) duplicates() (copied Sockets, err error) {
 	return copied, err
 }
 
+// These limits and maxStream bound the memory that unknown hosts can use. Memberlist stores up to twice the octets that
+// it has read from a stream.
+const (
+	maxStreams  = 64       // incoming streams open at a time
+	maxStreamed = 16 << 20 // octets of all open incoming streams
+)
+
 // stream is a TCP connection that ends with the transport and limits how much is read.
 type stream struct {
 	net.Conn
@@ -371,6 +381,7 @@ func (t *sockets) evictStream() {
 			all++
 		}
 	}
+
 	if all < maxStreams {
 		return
 	}
@@ -418,7 +429,7 @@ func (t *sockets) trust(conn net.Conn) {
 	if tcp, ok := s.Conn.(*net.TCPConn); ok {
 		keepAlive := net.KeepAliveConfig{Enable: true, Idle: maxSilence / 2, Interval: maxSilence / 4, Count: 2}
 		tcp.SetKeepAliveConfig(keepAlive) // fails only if the stream is closed
-		limitUnconfirmed(tcp, maxSilence)
+		limitUnacknowledged(tcp, maxSilence)
 	}
 
 	t.mu.Lock()

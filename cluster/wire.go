@@ -55,13 +55,11 @@ const (
 	maxVersion = 64
 )
 
-// These limits bound the memory that unknown hosts can use. Memberlist stores up to twice the octets that it has read
-// from a stream.
-const (
-	maxStreams  = 64       // incoming streams open at a time
-	maxStream   = 4 << 20  // octets per stream
-	maxStreamed = 16 << 20 // octets of all open incoming streams
-)
+// maxStream limits the size of a stream, and so of a message, in octets.
+const maxStream = 4 << 20
+
+// maxPeers limits the number of other members.
+const maxPeers = 1024
 
 // In messages, most numbers are varints (encoding/binary), and texts and lists begin with their length.
 

@@ -128,11 +128,13 @@ func putZones(b []byte, v *ZoneState) []byte {
 	b = binary.BigEndian.AppendUint32(b, v.Edition)
 	b = binary.AppendUvarint(b, uint64(v.Behind))
 	b = binary.AppendUvarint(b, uint64(len(v.Lags)))
+
 	for _, l := range v.Lags {
 		b = putText(b, l.Zone)
 		b = binary.BigEndian.AppendUint32(b, l.Serial)
 		b = binary.BigEndian.AppendUint32(b, l.Newest)
 	}
+
 	return b
 }
 
@@ -154,6 +156,7 @@ func (r *reader) zones() (v ZoneState) {
 func (v ZoneState) withMaxLags() ZoneState {
 	lags, size := v.Lags, 0
 	v.Lags = nil
+
 	for _, l := range lags {
 		size += minLag + len(l.Zone)
 		if len(v.Lags) == maxLags || size > maxLagsSize {
@@ -161,6 +164,7 @@ func (v ZoneState) withMaxLags() ZoneState {
 		}
 		v.Lags = append(v.Lags, l)
 	}
+
 	return v
 }
 
@@ -207,6 +211,7 @@ func putLosses(b []byte, v *losses) []byte {
 	if !v.Losses.IgnoresBorders {
 		targets = append([]steering.Loss{{Target: bordersMarker}}, targets...)
 	}
+
 	b = binary.AppendUvarint(b, uint64(len(targets)))
 	for _, l := range targets {
 		b = binary.BigEndian.AppendUint64(b, uint64(l.Target))
@@ -215,6 +220,7 @@ func putLosses(b []byte, v *losses) []byte {
 		}
 		b = append(b, l.Again)
 	}
+
 	return b
 }
 
@@ -233,6 +239,7 @@ func (r *reader) losses() (v losses) {
 			v.Losses.IgnoresBorders = false
 			continue
 		}
+
 		v.Losses.Targets = append(v.Losses.Targets, l)
 	}
 

@@ -207,9 +207,11 @@ func (r *reader) overrides() []steering.Override {
 	if n > 0 {
 		list = make([]steering.Override, 0, n)
 	}
+
 	for range n {
 		list = append(list, r.override())
 	}
+
 	return list
 }
 

@@ -81,6 +81,7 @@ func (r *reader) load() steering.Load {
 	if shed > steering.Slices {
 		r.fail(errBounds)
 	}
+
 	value := math.Float64frombits(r.uint64())
 	if math.IsNaN(value) || math.IsInf(value, 0) {
 		r.fail(errBounds)
@@ -122,8 +123,10 @@ func (r *reader) demand() (d steering.Demand) {
 			r.fail(errBounds)
 			return steering.Demand{}
 		}
+
 		d.Regions = append(d.Regions, steering.RegionDemand{Region: uint32(last), Rate: uint32(rate)})
 	}
+
 	return d
 }
 
