@@ -3,6 +3,8 @@ package consensus
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -87,4 +89,242 @@ func (l *Log) leading() *session {
 
 	l.session.pending++
 	return l.session
+}
+
+const (
+	changeEvery = time.Second        // how often the leader compares the members with the list of voting nodes
+	forgetAfter = 3 * 24 * time.Hour // how long a member must be gone before it is removed; it can join again
+)
+
+// The changes that a leader makes.
+const (
+	nothing  = ""
+	promote  = "let the node vote"
+	demote   = "let the node no longer vote"
+	forget   = "forget the node"
+	handOver = "let another node lead"
+)
+
+// nextChange returns the next step that brings Raft's voters closer to the list of voting nodes. No step needs the
+// consent of a dead node. No step reduces the number of living voters, unless there are more voters than listed nodes.
+//
+//	present members                                                    step
+//	a dead voter is not listed                                         demote it
+//	a voter is not listed, and there are more voters than listed       demote it, but not the leader
+//	a listed node does not vote, and lives                             promote it
+//	the leader is not listed, and there are more voters than listed    hand over: the next leader demotes this one
+//	a node that does not vote has been gone for days                   forget it
+//	anything else                                                      nothing
+func nextChange(
+	members []raft.Server, leader string, listed []string, living, gone map[string]bool,
+) (step, node string) {
+	voters := 0
+	for _, m := range members {
+		if m.Suffrage == raft.Voter {
+			voters++
+		}
+	}
+
+	first := func(is func(name string, votes, wanted bool) bool) bool {
+		for _, m := range members {
+			if node = string(m.ID); is(node, m.Suffrage == raft.Voter, slices.Contains(listed, node)) {
+				return true
+			}
+		}
+		node = ""
+		return false
+	}
+
+	switch more := voters > len(listed); {
+	case first(func(name string, votes, wanted bool) bool { return votes && !wanted && !living[name] }):
+		return demote, node
+	case more && first(func(name string, votes, wanted bool) bool { return votes && !wanted && name != leader }):
+		return demote, node
+	case first(func(name string, votes, wanted bool) bool { return !votes && wanted && living[name] }):
+		return promote, node
+	case more && !slices.Contains(listed, leader):
+		return handOver, ""
+	case first(func(name string, votes, wanted bool) bool { return !votes && gone[name] }):
+		return forget, node
+	}
+	return nothing, ""
+}
+
+// changeMembers changes Raft's members until the context ends, one at a time.
+func (s *session) changeMembers(ctx context.Context) {
+	ticker := time.NewTicker(changeEvery)
+	defer ticker.Stop()
+
+	seen := map[string]time.Time{}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		s.changeMember(ctx, seen)
+	}
+}
+
+// changeMember makes at most one change. It records in seen when each member was last alive.
+func (s *session) changeMember(ctx context.Context, seen map[string]time.Time) {
+	l := s.log
+	members := s.raft.GetConfiguration().Configuration().Servers
+	living, gone := map[string]bool{l.Self: true}, map[string]bool{}
+	if l.Members != nil {
+		for _, name := range l.Members() {
+			living[name] = true
+		}
+	}
+
+	for _, m := range members {
+		name := string(m.ID)
+		if _, known := seen[name]; living[name] || !known {
+			seen[name] = time.Now()
+		}
+		gone[name] = time.Since(seen[name]) > forgetAfter
+	}
+
+	l.mu.Lock()
+	listed := l.listed
+	l.mu.Unlock()
+	step, name := nextChange(members, l.Self, listed, living, gone)
+	if step == nothing {
+		return
+	}
+
+	l.update(func() { s.pending++ })
+	err := s.confirm(ctx, func() error {
+		id := raft.ServerID(name)
+		switch step {
+		case promote:
+			return s.raft.AddVoter(id, raft.ServerAddress(name), 0, 0).Error()
+		case demote:
+			return s.raft.DemoteVoter(id, 0, 0).Error()
+		case forget:
+			return s.raft.RemoveServer(id, 0, 0).Error()
+		}
+		return s.raft.LeadershipTransfer().Error()
+	})
+
+	if ctx.Err() != nil {
+		return // another node leads
+	}
+	if err != nil {
+		l.Logger.Warn("could not change the members of the log of dynamic zones",
+			"change", step, "node", name, "error", err)
+		if step == handOver {
+			s.store.fail(errTransferFailed)
+		}
+		return
+	}
+
+	l.Logger.Info("changed the members of the log of dynamic zones", "change", step, "node", name)
+}
+
+const (
+	askAgain   = 100 * time.Millisecond // wait after a node has refused a request because it does not lead
+	replyAfter = time.Second            // how long to wait for the reply of a node that no longer leads
+)
+
+// question is a request for the leader.
+type question = struct {
+	Request []byte
+	Timeout time.Duration // 0: none
+}
+
+// answer is the reply to a question.
+type answer = struct {
+	Led   bool // false: the node does not lead, and has ignored the request
+	Reply []byte
+}
+
+// Ask answers a question of another node.
+func (s *service) Ask(q question, a *answer) error {
+	ctx := s.ctx
+	if q.Timeout != 0 {
+		limited, cancel := context.WithTimeout(ctx, q.Timeout)
+		defer cancel()
+		ctx = limited
+	}
+
+	a.Reply, a.Led = s.log.handle(ctx, q.Request)
+	return nil
+}
+
+// Ask sends a request to the leader, and returns the reply. Without a leader, it waits for one, and returns ErrNoLeader
+// if the context ends first. A request is handled at most once: if Ask cannot know whether it has been handled, Ask
+// returns ErrUnknown.
+func (l *Log) Ask(ctx context.Context, request []byte) ([]byte, error) {
+	reason := errors.New("no majority of the voting nodes is connected")
+	for {
+		leader := ""
+		err := l.wait(ctx, func() bool {
+			if leader = l.leader; l.problem != "" {
+				reason = errors.New(l.problem)
+			}
+			return leader != "" && (leader != l.Self || l.lead != nil && l.lead.accepts)
+		})
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrNoLeader, reason)
+		}
+
+		if reply, led := l.handle(ctx, request); led {
+			return reply, nil
+		}
+		if leader != l.Self {
+			a, sent, err := l.send(ctx, leader, request)
+			switch {
+			case sent && err != nil:
+				return nil, fmt.Errorf("%w: %s: %w", ErrUnknown, leader, err)
+			case sent && a.Led:
+				return a.Reply, nil
+			case err != nil:
+				reason = err
+			}
+		}
+
+		select {
+		case <-time.After(askAgain):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// send sends a request to the leader. It gives up soon after another node has become the leader.
+func (l *Log) send(ctx context.Context, leader string, request []byte) (a *answer, sent bool, err error) {
+	q := question{Request: request}
+	if deadline, ok := ctx.Deadline(); ok {
+		q.Timeout = time.Until(deadline)
+	}
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		if l.wait(ctx, func() bool { return l.leader != "" && l.leader != leader }) == nil {
+			time.AfterFunc(replyAfter, func() { cancel(ErrNotLeader) })
+		}
+	}()
+
+	a = new(answer)
+	sent, err = l.streams.call(ctx, leader, "Ask", q, a)
+	return a, sent, err
+}
+
+// handle handles a request if this node leads.
+func (l *Log) handle(ctx context.Context, request []byte) (reply []byte, led bool) {
+	l.mu.Lock()
+	lead := l.lead
+	if lead == nil || !lead.accepts {
+		l.mu.Unlock()
+		return nil, false
+	}
+	l.handling++
+	l.mu.Unlock()
+	defer l.update(func() { l.handling-- })
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(lead.ctx, cancel)()
+	return l.Handle(ctx, request), true
 }

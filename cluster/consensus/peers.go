@@ -3,13 +3,243 @@ package consensus
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/rpc"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
+
+// A node greets the others every second while there is no leader, and rarely while there is one.
+const (
+	greetSoon  = time.Second
+	greetLater = 10 * time.Second
+)
+
+// greeting is what a node tells the others about its log.
+type greeting = struct {
+	Voters  []string // its list of voting nodes, sorted
+	Cluster string   // the name of its cluster; a node with an empty log proposes one
+	Index   uint64   // index of its last entry; 0: none; 1: only the list of voting nodes
+	Leader  string   // empty if unknown
+	Saved   uint64   // see Options
+	Missing bool     // see Options; release 0.2 does not send it
+}
+
+// contact is the result of greeting another voting node.
+type contact struct {
+	greeting greeting
+	greeted  bool      // false: this node has not tried yet
+	time     time.Time // time of the last answer; zero: none yet
+	problem  string    // what was wrong with the last greeting; empty: nothing
+}
+
+// Greet answers with this node's greeting.
+func (s *service) Greet(_ string, g *greeting) error {
+	l := s.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	g.Voters, g.Leader = l.listed, l.leader
+	g.Missing = l.Missing != nil && l.Missing() // before Saved, because the state may arrive between the two calls
+	if l.Saved != nil {
+		g.Saved = l.Saved()
+	}
+
+	switch {
+	case l.session != nil:
+		g.Cluster, g.Index = l.session.cluster, l.session.raft.LastIndex()
+	case l.waiting != "":
+		g.Cluster = l.waiting
+	default:
+		return errors.New("its log of dynamic zones is not in service")
+	}
+	return nil
+}
+
+// greetAll greets the other voting nodes until the context ends.
+func (l *Log) greetAll(ctx context.Context) {
+	for ctx.Err() == nil {
+		l.mu.Lock()
+		listed := l.listed
+		l.mu.Unlock()
+
+		var all sync.WaitGroup
+		for _, name := range listed {
+			if name != l.Self {
+				all.Go(func() { l.greet(ctx, name) })
+			}
+		}
+		all.Wait()
+
+		l.rejoin(ctx)
+		later, cancel := context.WithTimeout(ctx, greetLater)
+		l.wait(later, func() bool { return l.leader == "" })
+		cancel()
+		select {
+		case <-ctx.Done():
+		case <-time.After(greetSoon):
+		}
+	}
+}
+
+// greet greets a node, and records the result if it is a voting node. It returns the Saved value of the node's
+// greeting, or 0.
+func (l *Log) greet(ctx context.Context, name string) (saved uint64) {
+	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
+	defer cancel()
+
+	g := new(greeting)
+	_, err := l.streams.call(ctx, name, "Greet", l.Self, g)
+	if err == nil {
+		saved = g.Saved
+	}
+
+	l.update(func() {
+		c := l.contacts[name]
+		if c == nil {
+			return // no longer listed
+		}
+
+		c.greeted = true
+		if err != nil {
+			c.problem = err.Error()
+			return
+		}
+		c.greeting, c.time, c.problem = *g, time.Now(), l.compare(*g)
+	})
+	return saved
+}
+
+// allGreeted reports whether this node has tried to greet each other voting node. The caller has the lock.
+func (l *Log) allGreeted() bool {
+	for _, c := range l.contacts {
+		if !c.greeted {
+			return false
+		}
+	}
+	return true
+}
+
+// outdatedAfter is how long a node must be without a leader before it gives up its log for a recovered one. This
+// protects a working majority if an operator recovers the log on another node by mistake.
+const outdatedAfter = time.Minute
+
+var errOutdated = errors.New("the cluster has been recovered without this node")
+
+// compare checks the greeting of another node, and returns the problem, or "". The caller has the lock.
+//
+//	this node                        the other node                      then
+//	has had no leader for a minute   has the log after a recovery        this node's log is outdated: replace it
+//	has a log                        has another one                     a problem: two logs cannot become one
+//	-                                has another list of voting nodes    a problem
+//	-                                anything else                       no problem
+func (l *Log) compare(g greeting) string {
+	if s := l.session; s != nil && g.Index > 0 && g.Cluster != s.cluster {
+		if l.leader == "" && time.Since(l.lost) >= outdatedAfter && strings.HasPrefix(g.Cluster, s.cluster+"/") {
+			s.store.fail(errOutdated)
+		}
+		return fmt.Sprintf("it has another log: stop one of the two nodes, and remove its directory (here %s)",
+			l.Directory)
+	}
+
+	if !slices.Equal(g.Voters, l.listed) {
+		return "its list of voting nodes is different: " + strings.Join(g.Voters, ", ")
+	}
+	return ""
+}
+
+// sameLine reports whether two names belong to the same cluster, before or after a recovery.
+func sameLine(a, b string) bool {
+	return a == b || strings.HasPrefix(a, b+"/") || strings.HasPrefix(b, a+"/")
+}
+
+// applicant is a node that asks to become a member.
+type applicant = struct {
+	Name    string
+	Cluster string // the name of its cluster
+	Empty   bool   // it has no entries
+}
+
+// joinWithin limits how long a leader may take to accept a new member. It includes the wait until the leader is ready.
+const joinWithin = ioTimeout / 2
+
+var errOtherCluster = errors.New("this node has the log of another cluster")
+
+// Join makes a node a member, and returns the name of the cluster. It fails unless this node leads.
+//
+// A voter without entries has lost its directory, and has forgotten the entries that it confirmed. If it kept its vote,
+// entries could be lost. So Join removes it and adds it as a new member, which gets its vote back later.
+func (s *service) Join(a applicant, cluster *string) error {
+	ctx, cancel := context.WithTimeout(s.ctx, joinWithin)
+	defer cancel()
+
+	s.log.wait(ctx, func() bool { return s.log.lead != nil && s.log.lead.decides })
+	session := s.log.leading()
+	if session == nil {
+		return ErrNotLeader
+	}
+
+	return session.confirm(ctx, func() error {
+		*cluster = session.cluster
+		if !a.Empty && a.Cluster != session.cluster {
+			return errOtherCluster
+		}
+
+		id := raft.ServerID(a.Name)
+		members := session.raft.GetConfiguration().Configuration().Servers
+		i := slices.IndexFunc(members, func(m raft.Server) bool { return m.ID == id })
+		if i >= 0 && a.Empty && members[i].Suffrage == raft.Voter {
+			if err := session.raft.RemoveServer(id, 0, 0).Error(); err != nil {
+				return err
+			}
+			i = -1
+		}
+
+		if i >= 0 {
+			return nil
+		}
+		return session.raft.AddNonvoter(id, raft.ServerAddress(a.Name), 0, 0).Error()
+	})
+}
+
+// askToJoin asks the leader for the log, and returns the name of the cluster.
+func (l *Log) askToJoin(ctx context.Context, leader string, a applicant) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
+	defer cancel()
+
+	cluster := new(string)
+	if _, err := l.streams.call(ctx, leader, "Join", a, cluster); err != nil {
+		return "", err
+	}
+	return *cluster, nil
+}
+
+// rejoin asks the leader to make this node a member again, if this node has a log but no leader sends to it. The node
+// may have been away for so long that the others have removed it.
+func (l *Log) rejoin(ctx context.Context) {
+	a, leader := applicant{Name: l.Self}, ""
+	l.mu.Lock()
+	if l.session != nil && l.leader == "" {
+		a.Cluster = l.session.cluster
+		for _, c := range l.contacts {
+			if c.greeting.Leader != "" && c.greeting.Leader != l.Self {
+				leader = c.greeting.Leader
+			}
+		}
+	}
+	l.mu.Unlock()
+
+	if leader == "" {
+		return
+	}
+	if _, err := l.askToJoin(ctx, leader, a); err != nil {
+		l.Logger.Debug("could not get the log of dynamic zones", "leader", leader, "error", err)
+	}
+}
 
 // Peer describes the log and the saved state of a node, as that node reports them.
 type Peer struct {
@@ -84,18 +314,72 @@ func (l *Log) StateOf(ctx context.Context, name string) ([]byte, error) {
 	return *state, nil
 }
 
-// isUnused reports whether a log exists but has no entry for the Machine.
-func (s *session) isUnused() bool {
-	if snapshots, err := s.snapshots.List(); err != nil || len(snapshots) > 0 {
-		return false
+// stateless returns the names that enter has stored.
+func (l *Log) stateless() []string {
+	l.mu.Lock()
+	s := l.session
+	l.mu.Unlock()
+	if s == nil {
+		return nil
 	}
 
-	last, err := s.store.LastIndex()
-	for i := last; i > 0 && err == nil; i-- {
-		var entry raft.Log
-		if err = s.store.read(i, &entry); entry.Type == raft.LogCommand {
-			return false
+	names, _ := s.store.Get(statelessKey) // after an error, all voting nodes must answer
+	return strings.Split(string(names), "\n")
+}
+
+// State answers with this node's saved state.
+func (s *service) State(_ string, state *[]byte) error {
+	*state = s.log.State()
+	return nil
+}
+
+// NewerState returns the newest saved state of any other node, or nil if none is newer than this node's. An empty log
+// should begin with that state, because all nodes may have lost an earlier log.
+//
+//	another node                                              then
+//	votes, and has not answered since this node started       an error: it may have the newest state
+//	the same, but it had no state when the log began          ignore it
+//	votes or lives, and said that it has the newest state     ask it for the state; an error if it does not answer
+//	any other                                                 ignore it
+func (l *Log) NewerState(ctx context.Context) ([]byte, error) {
+	newest, node := l.Saved(), ""
+	compare := func(name string, saved uint64) {
+		if saved > newest {
+			newest, node = saved, name
 		}
 	}
-	return last > 0 && err == nil
+
+	if l.Members != nil {
+		var all sync.WaitGroup
+		for _, name := range l.Members() {
+			all.Go(func() {
+				saved := l.greet(ctx, name)
+				l.update(func() { compare(name, saved) })
+			})
+		}
+		all.Wait()
+	}
+
+	stateless, unknown := l.stateless(), ""
+	l.mu.Lock()
+	for name, c := range l.contacts {
+		if c.time.IsZero() && !slices.Contains(stateless, name) {
+			unknown = name
+		}
+		compare(name, c.greeting.Saved)
+	}
+	l.mu.Unlock()
+
+	if unknown != "" {
+		return nil, fmt.Errorf("%s has not answered yet: start that node, or remove it from cluster.voters", unknown)
+	}
+	if node == "" {
+		return nil, nil
+	}
+
+	state, err := l.StateOf(ctx, node)
+	if err != nil {
+		return nil, fmt.Errorf("%s has it: start that node, or remove it from cluster.voters: %w", node, err)
+	}
+	return state, nil
 }

@@ -145,3 +145,44 @@ func (l *Log) setAside() error {
 	l.Logger.Warn("this node's log of dynamic zones was outdated: getting the log of the others", "old", old)
 	return nil
 }
+
+// serve opens the directory, and runs Raft until the context ends, the log is suspended, or the disk fails.
+func (l *Log) serve(ctx context.Context) error {
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	go func() {
+		l.wait(ctx, func() bool { return l.suspended })
+		end()
+	}()
+
+	s := &session{log: l, directory: filepath.Join(l.Directory, logName)}
+	defer func() {
+		if s.handedOver {
+			time.Sleep(refuseFor)
+		}
+	}()
+
+	if err := os.MkdirAll(s.directory, 0o700); err != nil {
+		return err
+	}
+	var err error
+	if s.store, err = openStore(s.directory); err != nil {
+		return err
+	}
+	defer s.store.close()
+
+	l.machine.begin(s.store.fail)
+	if err := s.start(ctx); err != nil {
+		if ctx.Err() != nil {
+			return nil
+		}
+		return err
+	}
+	defer s.stop()
+
+	if s.isRenamed() {
+		l.Logger.Info("this node has a new name: it continues its log of dynamic zones")
+		return os.WriteFile(filepath.Join(l.Directory, recoverName), nil, 0o600)
+	}
+	return s.watchLeader(ctx)
+}

@@ -2,8 +2,6 @@ package consensus
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -50,47 +48,6 @@ type session struct {
 	pending   int    // changes that Raft has not confirmed yet; protected by the log's lock
 
 	handedOver bool // this node has handed over the leadership because it stops
-}
-
-// serve opens the directory, and runs Raft until the context ends, the log is suspended, or the disk fails.
-func (l *Log) serve(ctx context.Context) error {
-	ctx, end := context.WithCancel(ctx)
-	defer end()
-	go func() {
-		l.wait(ctx, func() bool { return l.suspended })
-		end()
-	}()
-
-	s := &session{log: l, directory: filepath.Join(l.Directory, logName)}
-	defer func() {
-		if s.handedOver {
-			time.Sleep(refuseFor)
-		}
-	}()
-
-	if err := os.MkdirAll(s.directory, 0o700); err != nil {
-		return err
-	}
-	var err error
-	if s.store, err = openStore(s.directory); err != nil {
-		return err
-	}
-	defer s.store.close()
-
-	l.machine.begin(s.store.fail)
-	if err := s.start(ctx); err != nil {
-		if ctx.Err() != nil {
-			return nil
-		}
-		return err
-	}
-	defer s.stop()
-
-	if s.isRenamed() {
-		l.Logger.Info("this node has a new name: it continues its log of dynamic zones")
-		return os.WriteFile(filepath.Join(l.Directory, recoverName), nil, 0o600)
-	}
-	return s.watchLeader(ctx)
 }
 
 // isRenamed reports whether the log belongs to a single node whose name has changed. This is common in containers: the
@@ -269,4 +226,20 @@ func (s *session) stop() {
 	case <-time.After(stopWithin):
 		l.Logger.Warn("the log of dynamic zones did not stop in time: closing it anyway")
 	}
+}
+
+// isUnused reports whether a log exists but has no entry for the Machine.
+func (s *session) isUnused() bool {
+	if snapshots, err := s.snapshots.List(); err != nil || len(snapshots) > 0 {
+		return false
+	}
+
+	last, err := s.store.LastIndex()
+	for i := last; i > 0 && err == nil; i-- {
+		var entry raft.Log
+		if err = s.store.read(i, &entry); entry.Type == raft.LogCommand {
+			return false
+		}
+	}
+	return last > 0 && err == nil
 }

@@ -189,3 +189,25 @@ func (s *session) removeOldEntries() error {
 	}
 	return s.store.DeleteRange(0, last)
 }
+
+// statelessKey is a key in the store. Its value lists the other voting nodes that had no saved state when this node
+// began or joined the log. These nodes can get a state only from the log.
+var statelessKey = []byte("Stateless")
+
+// enter stores the name of the cluster whose log this node begins or joins. It also stores which other voting nodes
+// have no saved state.
+func (s *session) enter(cluster string) error {
+	var names []string
+	s.log.mu.Lock()
+	for name, c := range s.log.contacts {
+		if !c.time.IsZero() && c.greeting.Saved == 0 {
+			names = append(names, name)
+		}
+	}
+	s.log.mu.Unlock()
+
+	if err := s.store.Set(statelessKey, []byte(strings.Join(names, "\n"))); err != nil {
+		return err
+	}
+	return s.rename(cluster)
+}
