@@ -25,8 +25,8 @@
 // # Order of reading
 //
 // Start with log.go, which has the API. Then read run.go and session.go (running Raft), start.go (the first start and
-// recovery), lead.go (the leader's work) and peers.go (greetings and requests between nodes). The other files connect
-// Raft to the disk, the network, the Machine and the logger.
+// recovery), lead.go (the leader's work, and Ask) and peers.go (greetings, joins and saved states). The other files
+// connect Raft to the disk, the network, the Machine and the logger.
 //
 // # Terms
 //
