@@ -8,7 +8,8 @@ import (
 	"leeward/steering"
 )
 
-// excuse says when failures at an uplink last had a cause outside the clients' networks.
+// excuse records when an uplink was last unhealthy, and when its ping URL was last broken. Failures from these times
+// are not the fault of the clients' networks.
 type excuse struct{ unhealthy, broken instant }
 
 // excuseUplinks notes the uplinks that are not healthy, or whose ping URL is broken.
@@ -19,7 +20,7 @@ func (j *judge) excuseUplinks() {
 		e := &j.v.excuses[u]
 		e.unhealthy, e.broken = min(e.unhealthy, j.now), min(e.broken, j.now) // the clock may have been set back
 
-		// The news of an overload can come after its failures.
+		// The report of an overload can arrive after the failures that it has caused.
 		if e.broken <= j.overloaded(uint16(u)) {
 			e.broken = 0
 		}
@@ -53,10 +54,11 @@ func (j *judge) overloaded(uplink uint16) instant {
 	return j.Table.overloads[j.Table.network.ColoOf(steering.UplinkIndex(uplink))]
 }
 
-// poll counts the networks that have tried an uplink within a window, and those whose last subnets have failed.
+// poll counts the networks that have tried an uplink within a window. It also counts the networks whose latest vote is
+// a failure, and the failed subnets in these networks.
 type poll struct{ networks, failing, subnets int }
 
-// pollSize is the number of networks from which a short window is preferred to a longer one.
+// pollSize is the number of networks that a window must have. The shortest such window decides.
 const pollSize = 20
 
 // pollNetworks returns the polls of each uplink, from the shortest window to the longest.
@@ -95,7 +97,9 @@ func (j *judge) excusedUntil(source Source, uplink uint16) instant {
 // start returns the time after which the votes of a tally count.
 func (j *judge) start(about topic) instant {
 	start := max(j.now.add(-about.kind.horizon()), j.excusedUntil(Source(about.kind), about.index))
-	if about.kind == kindScript { // an overload is no excuse for earlier cuts, or a flood would end them
+
+	// An overload discards votes here, and not in excusedUntil. Otherwise a flood would end the existing cuts.
+	if about.kind == kindScript {
 		start = max(start, j.overloaded(about.index).add(Grace))
 	}
 	return start
@@ -109,7 +113,7 @@ func (j *judge) judgeCuts(g *group) {
 			break
 		}
 
-		// Evidence from before the end of a cut cannot begin the next.
+		// Votes from before the end of a cut cannot begin the next cut.
 		d := j.get(subject{g.owner, topic{kindScript, 0, t.index}})
 		start := j.start(t.topic)
 		if !d.holds(j.now) {
@@ -140,18 +144,20 @@ func (j *judge) judgeCuts(g *group) {
 	}
 }
 
-// byScript returns the finding against an uplink, or says that it works. If the votes are unclear, it does neither.
+// byScript judges an uplink by the votes of the script. It returns a finding if the uplink fails, and true if it works.
+// If the votes are unclear, it returns neither.
 func (j *judge) byScript(g *group, uplink uint16, votes []vote) (f finding, works bool) {
 	if works = j.works(g, uplink, votes); works || count(votes, vote.bad) < MinSubnets {
 		return finding{}, works
 	}
+
 	usual := j.elsewhere(g, uplink)
 	if usual.all-usual.bad < MinSubnets || j.now < j.Table.started.add(WarmUp) {
 		return finding{}, false
 	}
 
-	// Find the shortest run of the newest votes that is too bad. Failures are also tested alone, because they stand out
-	// even in a network that often stalls.
+	// Add votes from new to old until too many of them are bad. Also test the failures without the stalls, because
+	// failures stand out even in a network that often stalls.
 	var run sums
 	usualBad := max(usual.rate(usual.bad), usual.stalls/float64(usual.all))
 	least := len(newest(votes, j.now.add(-MinWindow), MinTried))
@@ -168,7 +174,7 @@ func (j *judge) byScript(g *group, uplink uint16, votes []vote) (f finding, work
 	return finding{}, false
 }
 
-// works reports whether the newest votes of the script on an uplink are good, or as good as at the other colos.
+// works reports whether the newest votes of the script on an uplink are good, or as good as those on other colos.
 func (j *judge) works(g *group, uplink uint16, votes []vote) bool {
 	votes = newest(votes, j.now.add(-GoodWindow), MinSubnets)
 	if len(votes) < MinSubnets {
@@ -186,7 +192,7 @@ func (j *judge) works(g *group, uplink uint16, votes []vote) bool {
 // sums counts votes. The bad ones are those that have failed or stalled.
 type sums struct {
 	all, bad, failed int
-	stalls           float64 // expected from earlier votes, which matters if there are few subnets
+	stalls           float64 // number of stalls to expect from earlier votes; it matters if there are few subnets
 }
 
 func (s *sums) add(votes ...vote) {
@@ -195,7 +201,7 @@ func (s *sums) add(votes ...vote) {
 	s.failed += count(votes, func(v vote) bool { return Outcome(v.class) == Failed })
 }
 
-// rate returns a high estimate of the rate at which n of all votes came about.
+// rate estimates the true rate of an outcome that n of the votes had. The estimate errs on the high side.
 func (s *sums) rate(n int) float64 {
 	return max(MinUsualRate, (float64(n)+2*math.Sqrt(float64(n))-2)/float64(s.all))
 }
@@ -221,8 +227,8 @@ func tooMany(bad, n int, usual float64) bool {
 	return bad >= MinSubnets && atLeast(bad, MinBadShare, n) && surprise(bad, n, usual) >= MinSurprise
 }
 
-// surprise returns n times the Kullback-Leibler divergence of bad/n from rate. The chance of that many bad votes is at
-// most e to the power of minus this number (Chernoff).
+// surprise measures how unlikely it is that bad of n votes are bad, given the usual rate. It returns n times the
+// Kullback-Leibler divergence of bad/n from rate. The probability is at most e^-surprise (Chernoff bound).
 func surprise(bad, n int, rate float64) float64 {
 	share := float64(bad) / float64(n)
 	if share <= rate {
@@ -236,14 +242,14 @@ func surprise(bad, n int, rate float64) float64 {
 	return sum
 }
 
-// byNEL returns the finding against an uplink from its reported failures after a time.
+// byNEL judges an uplink by the failures that NEL has reported after start. It returns a finding if there are too many.
 func (j *judge) byNEL(g *group, t *tally, start instant) finding {
 	windows := min(j.Table.windows-1, nelWindows)
 	if windows < 1 || len(t.after(start)) < MinSubnets || j.scriptWorks(g, t.index, NELWindow) {
 		return finding{}
 	}
 
-	// The fewer windows the node has seen, the higher the usual number may really be.
+	// If the node has seen few windows, the true usual number may be higher than the measured one. So add a margin.
 	n, seen := float64(t.subnets(start)), g.usualNEL*float64(windows)
 	usual := (seen + math.Sqrt(seen) + 1) / float64(windows)
 	if n < NELFactor*usual || n*math.Log(n/usual)-n+usual < MinSurprise {
@@ -252,7 +258,8 @@ func (j *judge) byNEL(g *group, t *tally, start instant) finding {
 	return finding{source: NEL, failed: uint32(n), tried: uint32(n)}
 }
 
-// byOutposts returns the finding against an uplink, or says that an outpost reaches it.
+// byOutposts judges an uplink by the votes of outposts. It returns a finding if all of them fail, and true if one of
+// them reaches the uplink.
 func (j *judge) byOutposts(g *group, uplink uint16, votes []vote) (f finding, works bool) {
 	if works = count(votes, vote.bad) < len(votes); works || j.scriptWorks(g, uplink, GoodWindow) {
 		return finding{}, works
@@ -261,7 +268,8 @@ func (j *judge) byOutposts(g *group, uplink uint16, votes []vote) (f finding, wo
 	return finding{source: Outpost, lossy: Outcome(votes[0].class) == Stalled, failed: n, tried: n}, false
 }
 
-// scriptWorks reports whether the script's votes within a window contradict another source.
+// scriptWorks reports whether the script's votes within a window show that an uplink works. If so, the failures that
+// another source reports do not count.
 func (j *judge) scriptWorks(g *group, uplink uint16, window time.Duration) bool {
 	return j.works(g, uplink, g.tally(topic{kindScript, 0, uplink}).after(j.now.add(-window)))
 }

@@ -19,18 +19,18 @@ func (a subject) compare(b subject) int {
 	return a.topic.compare(b.topic)
 }
 
-// decision is a cut, the overtake by one colo, or the tie of a resolver to a network. Any node may begin, confirm or
-// end it. The others adopt the latest change, so they agree even if they have missed some of the evidence.
+// decision is a cut, an overtake by one colo, or the tie of a resolver to a network. Any node may begin, confirm or end
+// it. The other nodes adopt the latest change, so they agree even if they have missed some of the evidence.
 type decision struct {
 	subject
 	since     instant
 	confirmed instant // time of the newest evidence
 	ended     instant // 0: not ended, though it may have expired
 	repeats   uint8   // number of earlier decisions on the subject that were still remembered
-	share     uint32  // of all clients, the millionths in the network
+	share     uint32  // the network's share of all clients, in millionths
 	finding
 
-	noted instant // when this node last changed it, or in Table.heard received it; not sent
+	noted instant // when this node last changed it or, in Table.heard, received it; not sent
 }
 
 // finding sums up the evidence for a decision.
@@ -41,10 +41,11 @@ type finding struct {
 	value         uint64 // two round trips as in a vote, or the network of a resolver
 }
 
-// confirmInterval is the least time between two confirmations, because each is sent to all nodes.
+// confirmInterval is the shortest time between two confirmations. It limits traffic, because each confirmation is sent
+// to all nodes.
 const confirmInterval = 20 * time.Second
 
-// doubled returns a time that doubles with each repeat.
+// doubled returns base, doubled once for each repeat of the decision, up to MaxDoublings times.
 func (d *decision) doubled(base time.Duration) time.Duration {
 	return base << min(d.repeats, MaxDoublings)
 }
@@ -65,7 +66,8 @@ func (d *decision) end() instant {
 // holds reports whether the decision has neither ended nor expired.
 func (d *decision) holds(now instant) bool { return d.ended == 0 && now < d.end() }
 
-// merge returns the decision with the later change. If two nodes have begun it, the earlier start counts.
+// merge returns whichever of two decisions has changed later. If two nodes have begun the same decision, the earlier
+// start counts.
 func (d decision) merge(e decision) decision {
 	if slices.Compare(d.rank(), e.rank()) < 0 {
 		d, e = e, d
@@ -76,7 +78,7 @@ func (d decision) merge(e decision) decision {
 	return d
 }
 
-// rank returns the time of the last change, followed by all that can break a tie.
+// rank returns the sort key for merge: the time of the last change, and then all other fields that may differ.
 func (d *decision) rank() []int64 {
 	return []int64{
 		int64(max(d.confirmed, d.ended)), int64(d.ended), int64(d.confirmed), int64(d.repeats), int64(d.share),

@@ -1,9 +1,9 @@
-// Package evidence finds paths that are broken or slow only for some clients, from what clients and outposts report.
-// It has no clock, lock or I/O. One goroutine uses a Table.
+// Package evidence finds paths that are broken or slow for only some clients. It uses the reports of clients and
+// outposts. The package has no clock, lock or I/O. Only one goroutine may use a Table. Read the files in this order:
 //
 //	limits.go      all thresholds and limits
 //	report.go      what a client has seen
-//	tally.go       a sketch of distinct subnets, in which each has one vote
+//	tally.go       a sample of subnets, each with one vote
 //	table.go       counts reports in tallies
 //	lookups.go     ties clients to their resolvers
 //	packets.go     exchanges tallies and decisions with other nodes, in the format of wire.go
@@ -11,4 +11,15 @@
 //	judge.go       makes decisions; cuts.go and overtakes.go have the rules
 //	list.go        lists the decisions that apply, and limits the share of moved clients
 //	verdicts.go    the result, and the detours that follow from it
+//
+// # Terms
+//
+//   - A network is the client network (AS or prefix) of a report. Each subnet (/24 or /48) in it has one vote.
+//   - The script is beacon.js, which runs in browsers and fetches the ping URLs of some uplinks. A beacon is the server
+//     that answers these fetches. NEL is Network Error Logging. An outpost is a node outside all colos.
+//   - A stall is a fetch that worked, but took as long as if a packet was lost.
+//   - A cut says that the clients of one network cannot use a healthy uplink.
+//   - An overtake says that the clients of one network reach another colo faster than their nearest colo.
+//   - A tie links a resolver to the network of most of its clients, so that both are moved together.
+//   - A decision is a cut, an overtake or a tie.
 package evidence

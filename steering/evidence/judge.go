@@ -14,11 +14,11 @@ type Facts struct {
 	Table    *Table
 	Before   *Verdicts          // the previous result, or nil
 	Health   *steering.Verdicts // on the uplinks; nil: all are usable
-	MaxShare float64            // of all clients, the most that may be moved
+	MaxShare float64            // largest share of all clients that may be moved
 	Ramp     time.Duration      // the time in which clients return after a cut
 	Now      time.Time
 
-	NetworkOf func(netip.Addr) steering.ClientNetwork // finds the network in which a resolver stands
+	NetworkOf func(netip.Addr) steering.ClientNetwork // returns the network that contains a resolver's address
 }
 
 // judge holds the state of one call of Judge.
@@ -55,8 +55,8 @@ const million = 1_000_000
 //	nothing has confirmed the overtake for OvertakeLifetime        no overtake
 //	otherwise                                                      as before
 //
-// Networks then move as long as their shares fit into MaxShare: cuts before overtakes, and older ones first. The others
-// are OverLimit.
+// Networks are then moved as long as their shares fit into MaxShare. Cuts come before overtakes, and older decisions
+// before newer ones. The rest are marked as OverLimit.
 func Judge(f Facts) *Verdicts {
 	network := f.Table.network
 	if f.Before == nil || f.Before.network != network.Digest() {
@@ -84,8 +84,8 @@ func Judge(f Facts) *Verdicts {
 	return j.v
 }
 
-// recall merges the earlier decisions with those of other nodes, and leaves out those that no longer matter.
-// It ends the overtakes by colos that are full.
+// recall merges this node's earlier decisions with those of other nodes, and drops the decisions that no longer matter.
+// It also ends each overtake by a colo that is full.
 func (j *judge) recall() {
 	j.decisions = make([]decision, 0, len(j.Before.decisions))
 	j.positions = make(map[subject]int, len(j.Before.decisions))
@@ -134,7 +134,7 @@ func (j *judge) put(d decision) {
 	}
 }
 
-// confirm begins a decision or extends it. The newest evidence for it is from the given time.
+// confirm begins a decision or extends it. at is the time of the newest evidence for it.
 func (j *judge) confirm(d decision, f finding, at instant) {
 	switch {
 	case !d.holds(j.now):
@@ -147,10 +147,11 @@ func (j *judge) confirm(d decision, f finding, at instant) {
 	default:
 		f.source = d.source
 	}
+
 	d.finding, d.confirmed, d.noted = f, at, j.now
 
-	// Small changes of the share are ignored, or a network close to the limit would move back and forth. A node
-	// that has just started knows too few subnets to correct the share.
+	// Ignore small changes of the share. Otherwise a network close to the limit would move back and forth. A node that
+	// has just started knows too few subnets to correct the share.
 	informed := j.Table.started <= max(d.since, j.now.add(-MaxWindow))
 	if share := j.share(d); informed && math.Abs(share-float64(d.share)) > float64(d.share)/4 {
 		d.share = uint32(share)
@@ -167,7 +168,7 @@ func (j *judge) subnets(g *group) int {
 	return g.tally(topic{kind: kindSize}).subnets(j.now.add(-MaxWindow))
 }
 
-// share returns the millionths of all clients that are in the network of a decision.
+// share returns the share of all clients that are in the network of a decision, in millionths.
 func (j *judge) share(d decision) float64 {
 	all := float64(max(j.v.Subnets, 1))
 	if own := j.subnets(j.Table.networks[d.owner]); own > 0 {
@@ -176,9 +177,9 @@ func (j *judge) share(d decision) float64 {
 	return million * min(AssumedShare, float64(d.failed)/all)
 }
 
-// judgeResolvers ties resolvers to the networks that they mainly serve, for networks that have a cut or an overtake.
-// A resolver that stands in such a network but mainly serves others is tied to network 0, so that it stays. A tie ends
-// only when the share is clearly past that at which it begins.
+// judgeResolvers ties each resolver to the network that it mainly serves, if that network has a cut or an overtake. A
+// resolver may be located in such a network, but mainly serve others. It is then tied to network 0, which means that it
+// is not moved. To avoid flapping, a tie ends only when the share is clearly past the threshold at which it began.
 func (j *judge) judgeResolvers() {
 	moved := map[owner]bool{}
 	for i := range j.decisions {
@@ -196,6 +197,7 @@ func (j *judge) judgeResolvers() {
 		if len(votes) < MinSubnets || votes[0].at <= max(d.confirmed, d.ended) {
 			continue
 		}
+
 		network, home := steering.ClientNetwork(d.value), j.home(o)
 		if !d.holds(j.now) || network == 0 {
 			network = majority(votes)
@@ -205,6 +207,7 @@ func (j *judge) judgeResolvers() {
 		local := count(votes, func(v vote) bool { return v.network() == home })
 		serves := moved[owner(network)] && own >= MinSubnets && atLeast(own, ResolverShare, len(votes))
 		tied, stays := d.holds(j.now) && d.value != 0, d.holds(j.now) && d.value == 0
+
 		switch {
 		case tied && !atLeast(own, ResolverShare-0.15, len(votes)),
 			stays && (serves || atLeast(local, HomeShare+0.15, len(votes))):
@@ -217,7 +220,7 @@ func (j *judge) judgeResolvers() {
 	}
 }
 
-// home returns the network in which a resolver stands, or 0.
+// home returns the network that contains a resolver's address, or 0.
 func (j *judge) home(resolver owner) steering.ClientNetwork {
 	if j.NetworkOf == nil {
 		return 0

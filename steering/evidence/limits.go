@@ -2,29 +2,34 @@ package evidence
 
 import "time"
 
-// What makes a cut.
+// Thresholds for the start of a cut.
 const (
-	// MinSubnets is the least number of subnets behind any decision, except those of outposts.
+	// MinSubnets is the smallest number of subnets that can cause a decision. It does not apply to outposts.
 	MinSubnets = 5
-	// A cut rests on the newest votes of the script. These cover at least MinWindow and MinTried subnets, so that a few
-	// fast senders cannot outrun the others. If fewer subnets have voted within MaxWindow, all of them count.
+
+	// A cut is based on the newest votes of the script. These votes must cover at least MinWindow and MinTried subnets,
+	// so that a few fast senders cannot outvote the others. If fewer subnets voted within MaxWindow, all of them count.
 	MinWindow = 5 * time.Second
 	MaxWindow = 5 * time.Minute
 	MinTried  = 12
-	// MinBadShare is the least share of these votes that must be failures or stalls.
+
+	// MinBadShare is the smallest share of these votes that must be failures or stalls.
 	MinBadShare = 0.4
+
 	// MinSurprise says how unlikely the votes must be at the network's usual rate of failures: e^-19, or about 1 in 200
 	// million. That rate is measured at the other colos, and is at least MinUsualRate. In a clean network, 5 of 5
 	// subnets are enough, or 7 of 12.
 	MinSurprise  = 19
 	MinUsualRate = 0.02
-	// WarmUp is how long a new table listens before the script can make a cut. Clients that fail post to another node
-	// than those that succeed, so a node's own reports are no fair sample.
+
+	// WarmUp is how long a new table waits for the votes of other nodes before the script can cause a cut. A node's own
+	// reports are not a fair sample, because clients that fail report to a different node than clients that succeed.
 	WarmUp = 2 * time.Second
 
-	// NEL reports no successes. So the subnets that failed within NELWindow must be NELFactor times as many as usual
-	// for the network, and reach MinSurprise. The usual number is the mean over NELMemory. A node makes no cuts from
-	// NEL in its first two windows. It then needs 13 subnets, and MinSubnets when it has run for about NELMemory.
+	// NEL reports no successes. So a cut needs NELFactor times as many failed subnets within NELWindow as is usual for
+	// the network, and their number must reach MinSurprise. The usual number is the mean over NELMemory. A node makes
+	// no cuts from NEL in its first two windows. After that it needs 13 subnets. This number falls to MinSubnets when
+	// the node has run for about NELMemory.
 	NELWindow = 2 * time.Minute
 	NELFactor = 4
 	NELMemory = time.Hour
@@ -37,60 +42,64 @@ const (
 	Grace    = 5 * time.Second
 	NELGrace = 150 * time.Second
 
-	// A ping URL is broken if it fails in BrokenShare of the networks that have tried it last, and for BrokenSubnets
-	// subnets, of which at most three count in each network.
+	// A ping URL is broken if it fails in BrokenShare of the networks that have recently tried it, and in at least
+	// BrokenSubnets subnets. At most three subnets count in each network.
 	BrokenShare   = 0.9
 	BrokenSubnets = 8
 )
 
-// What ends a cut. Hold and Lifetime double each time that a cut comes back within Memory, up to MaxDoublings times.
+// Thresholds for the end of a cut. Hold and Lifetime double each time that a cut comes back within Memory, up to
+// MaxDoublings times.
 const (
 	// Clients return when at most MaxGoodShare of the votes in GoodWindow are bad, or no more than at the other colos.
 	GoodWindow   = 15 * time.Second
 	MaxGoodShare = 0.1
 
-	Hold         = 30 * time.Second // the shortest cut
+	Hold         = 30 * time.Second // shortest duration of a cut
 	Lifetime     = 10 * time.Minute // of a cut that no new evidence confirms
 	Memory       = 30 * time.Minute // how long nodes remember a decision after its end
 	MaxDoublings = 3
 )
 
-// Latency.
+// Thresholds for overtakes.
 const (
-	// A colo overtakes the nearest if it is faster by Margin and by MarginShare, for FasterShare of the subnets, for
-	// the time Lasting. That time doubles like Hold. It ends when most subnets gain less than half the margin.
+	// A colo overtakes the nearest colo if FasterShare of the subnets find it faster by both Margin and MarginShare.
+	// This must hold for the time Lasting, which doubles like Hold. The overtake ends when most subnets gain less than
+	// half the margin.
 	Margin      = 20 * time.Millisecond
 	MarginShare = 0.2
 	FasterShare = 0.8
 	Lasting     = 2 * time.Minute
 
 	OvertakeLifetime = 30 * time.Minute // of an overtake that no new evidence confirms
-	FullShare        = 0.9              // of its capacity, from which a colo overtakes no other
+	FullShare        = 0.9              // a colo that uses this share of its capacity overtakes no other colo
 )
 
 // Resolvers and shares.
 const (
-	// A resolver's subnet moves with a network that has ResolverShare of the client subnets seen behind it within
-	// ResolverMemory. It does not move with the network in which it stands if that has less than HomeShare.
+	// A resolver's subnet is moved together with a network if that network has ResolverShare of the resolver's client
+	// subnets, as seen within ResolverMemory. The resolver is not moved with the network that contains its address if
+	// that network has less than HomeShare of them.
 	ResolverShare  = 0.8
 	HomeShare      = 0.5
 	ResolverMemory = 6 * time.Hour
-	// The subnets of one network share this many votes on a resolver. Otherwise a liar with a large prefix could
-	// outvote the clients of all other networks, and move them.
+
+	// ResolverVoters is the most votes that the subnets of one network have on a resolver. Without this limit, an
+	// attacker with a large prefix could outvote the clients of all other networks, and move them.
 	ResolverVoters = 64
 
-	// AssumedShare is the most that a network counts for if none of its clients runs the script. Otherwise its share is
-	// that of the subnets which ran the script within MaxWindow.
+	// AssumedShare is the largest share of all clients that is assumed for a network in which no client runs the
+	// script. For other networks, the share comes from the subnets that ran the script within MaxWindow.
 	AssumedShare = 0.05
 )
 
-// Limits of memory and traffic. A full table refuses new tallies. Every 10 s, it then drops those with a single vote,
-// and those with fewer than MinSubnets that have had no vote for a minute.
+// Limits of memory and traffic. A full table refuses new tallies. Every 10 s, it drops the tallies with a single vote.
+// It also drops those with fewer than MinSubnets votes, if none of these is from the last minute.
 const (
-	MaxVotes     = 32      // in a tally, at 16 octets each; of more subnets, it keeps a fair sample
-	MaxTallies   = 200_000 // a network has one, and one for each uplink, source and pair of colos that it reports on
+	MaxVotes     = 32      // in a tally, at 16 octets each; if more subnets vote, the tally keeps a fair sample
+	MaxTallies   = 200_000 // a network needs one for its size, and one for each uplink and source, or pair of colos
 	MaxResolvers = 20_000  // subnets of resolvers, with one tally each
-	MaxLookups   = 20_000  // unique names that wait for their other half, for 10 to 20 s; as many again are older
+	MaxLookups   = 20_000  // unique names in each of the two generations of lookups; a name stays for 10 to 20 s
 	MaxDecisions = 50_000  // cuts, overtakes and ties of resolvers, including those that have ended
 	MaxPackets   = 40      // for each call of Packets
 

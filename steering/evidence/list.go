@@ -36,7 +36,8 @@ func (j *judge) listCuts() {
 	}
 }
 
-// listOvertakes lists the colos that are faster than the same nearest colo together, the fastest first.
+// listOvertakes lists the overtakes. Colos that overtake the same nearest colo for the same network share one entry,
+// with the fastest colo first.
 func (j *judge) listOvertakes() {
 	var found []*decision
 	for i := range j.decisions {
@@ -76,6 +77,7 @@ func (j *judge) limit() {
 		share   float64
 		over    *bool
 	}
+
 	claims := make([]claim, 0, len(j.v.Cuts)+len(j.v.Overtakes))
 	for i := range j.v.Cuts {
 		c := &j.v.Cuts[i]
@@ -85,6 +87,7 @@ func (j *judge) limit() {
 		o := &j.v.Overtakes[i]
 		claims = append(claims, claim{o.Since.UnixMilli(), o.Network, o.Share, &o.OverLimit})
 	}
+
 	older := func(a, b claim) int { return cmp.Compare(a.since, b.since) }
 	slices.SortStableFunc(claims[:len(j.v.Cuts)], older)
 	slices.SortStableFunc(claims[len(j.v.Cuts):], older)
@@ -99,7 +102,8 @@ func (j *judge) limit() {
 	}
 }
 
-// listResolvers lists the tied resolvers that serve, or stand in, a network that has a cut or an overtake.
+// listResolvers lists the tied resolvers that are affected by a cut or an overtake: in the network that they serve, or
+// in the network that contains their address.
 func (j *judge) listResolvers() {
 	for i := range j.decisions {
 		d := &j.decisions[i]

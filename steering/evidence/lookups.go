@@ -8,14 +8,15 @@ import (
 	"leeward/steering"
 )
 
-// lookup is what a node knows about a unique name: the resolver that asked for it, its client, or both.
+// lookup links a resolver to a client, through a unique name that the script looks up. It has two halves, which arrive
+// separately: the resolver that asked for the name, and the client that reported it.
 type lookup struct {
 	resolver owner
 	network  steering.ClientNetwork
 	subnet   uint64
 }
 
-// lookups holds unique names for a short time.
+// lookups holds unique names for a short time, in two generations. rotate drops the older one.
 type lookups struct {
 	young, old map[uint64]lookup
 	unsent     []sighting
@@ -28,12 +29,12 @@ type sighting struct {
 	unsent   uint8
 }
 
-// maxSightings is about the number that fits into the share of one call of Packets.
+// maxSightings is about the number of sightings for which one call of Packets has room.
 const maxSightings = 256
 
 func (l *lookups) rotate() { l.young, l.old = nil, l.young }
 
-// AddLookup notes that a resolver, which sent no client subnet, has asked this node for a unique name.
+// AddLookup notes that a resolver has asked this node for a unique name, without sending a client subnet.
 func (t *Table) AddLookup(id uint64, resolver netip.Prefix, now time.Time) {
 	t.sweep(instantOf(now))
 	code := subnetCode(resolver)
@@ -42,13 +43,14 @@ func (t *Table) AddLookup(id uint64, resolver netip.Prefix, now time.Time) {
 	}
 }
 
-// join adds one half of a lookup. With both halves, the client's subnet votes on the network that the resolver serves.
-// It reports whether the half is new and still waits for the other.
+// join adds one half of a lookup. Once both halves are known, the client's subnet votes that the resolver serves the
+// client's network. join reports whether the half is new and still waits for the other half.
 func (t *Table) join(id uint64, half lookup, now instant) (waits bool) {
 	l, known := t.lookups.young[id]
 	if !known {
 		l = t.lookups.old[id]
 	}
+
 	switch {
 	case id == 0:
 		return false
@@ -72,8 +74,8 @@ func (t *Table) join(id uint64, half lookup, now instant) (waits bool) {
 	}
 
 	v := vote{at: now, class: uint8(l.network >> 32), value: uint32(l.network)}
-	place := (l.subnet>>32 + l.subnet>>8) % ResolverVoters // neighbouring subnets differ, in both families
-	t.cast(subject{l.resolver, topic{kind: kindResolver}}, uint64(l.network)*ResolverVoters+place, v)
+	slot := (l.subnet>>32 + l.subnet>>8) % ResolverVoters // neighbouring subnets get different slots, in both families
+	t.cast(subject{l.resolver, topic{kind: kindResolver}}, uint64(l.network)*ResolverVoters+slot, v)
 	return false
 }
 
@@ -82,7 +84,8 @@ func (v vote) network() steering.ClientNetwork {
 	return steering.ClientNetwork(v.class)<<32 | steering.ClientNetwork(v.value)
 }
 
-// subnetCode returns the IP version in the first octet, and then the /24 or /48 of a prefix. It is 0 for no prefix.
+// subnetCode encodes a prefix as a number: the IP version in the first octet, and then the /24 or /48. It returns 0 for
+// an invalid prefix.
 func subnetCode(p netip.Prefix) owner {
 	addr := p.Addr().Unmap()
 	b := addr.As16()
@@ -95,7 +98,7 @@ func subnetCode(p netip.Prefix) owner {
 	return 0
 }
 
-// subnet reverses subnetCode. For any other number, the result has another code.
+// subnet reverses subnetCode. If o is not a valid code, subnetCode of the result differs from o.
 func (o owner) subnet() netip.Prefix {
 	var b [16]byte
 	binary.BigEndian.PutUint64(b[:], uint64(o)<<8)

@@ -7,7 +7,7 @@ import (
 	"leeward/steering"
 )
 
-// Memo carries decisions to another process, or to another configuration of the colos.
+// Memo saves decisions, so that they survive a restart or a change of the colos.
 type Memo struct {
 	Version   int       `json:"version"` // of packets
 	At        time.Time `json:"at"`
@@ -16,7 +16,7 @@ type Memo struct {
 	Decisions []byte    `json:"decisions"` // as in a packet
 }
 
-// Memo returns the decisions behind verdicts for a network.
+// Memo returns the decisions behind the verdicts. n is the network for which they were made.
 func (v *Verdicts) Memo(n *steering.Network, now time.Time) Memo {
 	m := Memo{Version: version, At: now}
 	m.Colos, m.Uplinks = namesOf(n)
@@ -26,8 +26,8 @@ func (v *Verdicts) Memo(n *steering.Network, now time.Time) Memo {
 	return m
 }
 
-// Recall adds the decisions of a memo as if another node had sent them. It leaves out those on uplinks and colos whose
-// names the table's network does not have.
+// Recall adds the decisions of a memo as if another node had sent them. It skips decisions on uplinks and colos that
+// are no longer configured.
 func (t *Table) Recall(m Memo, now time.Time) {
 	t.sweep(instantOf(now))
 	colos, uplinks := namesOf(t.network)
@@ -43,6 +43,7 @@ func (t *Table) Recall(m Memo, now time.Time) {
 		case d.kind == kindLatency:
 			nearest, index = slices.Index(colos, m.Colos[d.nearest]), slices.Index(colos, m.Colos[d.index])
 		}
+
 		if min(nearest, index) >= 0 {
 			d.nearest, d.index, d.noted = steering.ColoIndex(nearest), uint16(index), instantOf(now)
 			t.heard[d.subject] = d

@@ -10,13 +10,13 @@ func roundTrips(value uint32) (nearest, other time.Duration) {
 	return time.Duration(value>>16) * time.Millisecond, time.Duration(uint16(value)) * time.Millisecond
 }
 
-// gain returns how much faster than the nearest colo the other is.
+// gain returns how much faster the other colo is than the nearest colo.
 func gain(value uint32) time.Duration {
 	nearest, other := roundTrips(value)
 	return nearest - other
 }
 
-// faster returns the number of votes in which the other colo wins by a part of the margin.
+// faster counts the votes in which the other colo is faster by at least part times the margin.
 func faster(votes []vote, part float64) int {
 	return count(votes, func(v vote) bool {
 		nearest, other := roundTrips(v.value)
@@ -45,7 +45,8 @@ func (j *judge) judgeOvertakes(g *group) {
 	}
 }
 
-// followLead notes since when a colo has been faster. It overtakes if the second half of the time confirms the lead.
+// followLead notes since when a colo has been faster. It begins an overtake once the lead has lasted long enough, if
+// the votes from the second half of that time confirm it.
 func (j *judge) followLead(d decision, votes []vote) {
 	since, known := j.Before.leads[d.subject]
 	if !known || since < d.end() {
@@ -70,8 +71,8 @@ func clearlyFaster(votes []vote) bool {
 	return n >= MinSubnets && atLeast(n, FasterShare, len(votes))
 }
 
-// typical returns the round trips of the vote with the median gain. It keeps the earlier ones if they are close, so
-// that two colos with the same gain do not keep changing places.
+// typical returns the round trips of the vote with the median gain. If that gain is close to the one in before, it
+// returns before, so that two colos with the same gain do not keep swapping.
 func typical(votes []vote, before finding) finding {
 	var room [MaxVotes]vote
 	sorted := append(room[:0], votes...)

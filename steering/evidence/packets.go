@@ -11,16 +11,18 @@ import (
 )
 
 const (
-	newsTime      = 1500 * time.Millisecond // how long a changed decision is sent before others
-	roundInterval = 2 * time.Second         // the least time in which all decisions are repeated
-	fewDecisions  = 32                      // these fit into a packet, and are repeated with each call
+	newsTime      = 1500 * time.Millisecond // for this time, a changed decision is sent before the others
+	roundInterval = 2 * time.Second         // shortest time between two rounds that repeat all decisions
+	fewDecisions  = 32                      // up to this many decisions fit into a packet, and every call repeats them
 	votesPerItem  = 8                       // so that each item fits into a packet of 200 octets
 )
 
-// Packets returns what to send to all other nodes now: at most MaxPackets packets of size octets, which must be 200 or
-// more. Call it twice a second, even if there are no other nodes, with the latest verdicts or nil.
+// Packets returns the packets to send to all other nodes now. It returns at most MaxPackets packets of at most size
+// octets; size must be 200 or more. Call it twice a second, even if there are no other nodes. v is the latest result of
+// Judge, or nil.
 //
-// Each part can use the room that the earlier ones have left. Without new reports or decisions, there are no packets.
+// Each kind of item has a share of the packets, and can also use the room that earlier kinds have left. Without new
+// reports or decisions, there are no packets.
 func (t *Table) Packets(v *Verdicts, size int, now time.Time) [][]byte {
 	w := &writer{size: size, now: instantOf(now)}
 	w.header = appendNumbers(append([]byte{version}, t.digest[:]...), uint64(w.now))
@@ -39,6 +41,7 @@ func (t *Table) Packets(v *Verdicts, size int, now time.Time) [][]byte {
 			break
 		}
 	}
+
 	w.limit = MaxPackets * 4 / 10
 	t.sendVotes(w, w.now.add(-MinWindow))
 	w.limit = MaxPackets * 5 / 10
@@ -51,8 +54,8 @@ func (t *Table) Packets(v *Verdicts, size int, now time.Time) [][]byte {
 	return w.packets
 }
 
-// sendVotes sends the new votes of the groups that had an alarm at the given time or later. It sends the good votes
-// with the bad ones, so that a lack of room does not make a network look worse.
+// sendVotes sends the new votes of the groups that had an alarm at the given time or later. It sends a group's good and
+// bad votes together, so that a lack of room does not make a network look worse than it is.
 func (t *Table) sendVotes(w *writer, alarm instant) {
 	var again []*group
 	room := true
@@ -118,7 +121,8 @@ func (w *writer) add(item []byte) bool {
 	return true
 }
 
-// addGroup appends the unsent votes of a group. It reports whether some must be sent again, and whether all had room.
+// addGroup appends the unsent votes of a group. It reports whether some votes must be sent again, and whether there was
+// room for all.
 func (w *writer) addGroup(g *group) (again, room bool) {
 	for _, t := range g.tallies {
 		votes := make([]vote, 0, MaxVotes)
@@ -179,7 +183,9 @@ func (t *Table) receiveItem(r *reader, now instant) {
 				bad++
 			}
 		}
-		if s.kind == kindScript && bad >= 2 && 2*bad > number { // the sender may lack this node's good votes
+
+		// The sender may lack this node's good votes, so send them soon.
+		if s.kind == kindScript && bad >= 2 && 2*bad > number {
 			t.networks[s.owner].alarm = now
 		}
 

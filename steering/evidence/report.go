@@ -30,7 +30,7 @@ const (
 
 func (s Source) String() string { return [...]string{"script", "nel", "outpost"}[s] }
 
-// Result is how a client fared with one uplink.
+// Result is the outcome of a client's fetches through one uplink.
 type Result struct {
 	Uplink  steering.UplinkIndex
 	Outcome Outcome
@@ -47,7 +47,7 @@ const (
 	Failed
 )
 
-// SubnetOf returns the /24 or /48 of an address. All clients in it have one vote together.
+// SubnetOf returns the /24 or /48 of an address. All clients in this subnet share one vote.
 func SubnetOf(addr netip.Addr) netip.Prefix {
 	addr = addr.Unmap().WithZone("")
 	if addr.Is4() {

@@ -16,7 +16,7 @@ import (
 type Options struct {
 	Network *steering.Network
 	Node    string   // the name of this node
-	Secret  [16]byte // the same on all nodes; keys the hashes of subnets
+	Secret  [16]byte // key for the hashes of subnets; the same on all nodes
 }
 
 // Table holds the evidence of all nodes.
@@ -25,15 +25,15 @@ type Table struct {
 	outpost uint64          // identifies this node as a voter
 	digest  steering.Digest // of the network and the secret
 	cipher  cipher.Block
-	block   [aes.BlockSize]byte // for the cipher; on the stack it would be allocated
+	block   [aes.BlockSize]byte // buffer for the cipher; a local variable would escape to the heap
 
 	networks   map[owner]*group
 	resolvers  map[owner]*group
-	tallies    int // of all networks
+	tallies    int // number of tallies in all networks
 	lookups    lookups
 	heard      map[subject]decision // recently received from other nodes
 	overloads  []instant            // by colo: when a beacon there last refused connections
-	overloaded instant              // the same for this node
+	overloaded instant              // when this node last refused connections
 	colo       steering.ColoIndex   // of this node, once it has been overloaded
 
 	unsent  []*group // groups with votes to send, the longest waiting first
@@ -49,10 +49,10 @@ type Table struct {
 type group struct {
 	owner    owner
 	tallies  []tally // sorted by topic
-	queued   bool    // it is in Table.unsent
-	alarm    instant // when failures last came in a row
-	sent     instant // when it was last sent
-	usualNEL float64 // subnets that report failures in a NELWindow
+	queued   bool    // the group is in Table.unsent
+	alarm    instant // when several recent votes were last bad; such groups are sent first
+	sent     instant // when the group was last sent
+	usualNEL float64 // usual number of subnets that report failures in a NELWindow
 	lastNEL  float64 // the same for the last window, which is not part of usualNEL yet
 }
 
@@ -80,7 +80,7 @@ func NewTable(o Options) *Table {
 	}
 }
 
-// Add counts a report. It ignores results for uplinks that the network does not have.
+// Add counts a report. It ignores results for uplinks that are not configured.
 func (t *Table) Add(r Report, now time.Time) {
 	t.sweep(instantOf(now))
 	network, at, voter := owner(r.Network), instantOf(now).add(-max(r.Age, 0)), t.outpost
@@ -97,6 +97,7 @@ func (t *Table) Add(r Report, now time.Time) {
 	if slices.ContainsFunc(r.Results, unknown) {
 		r.Results = slices.DeleteFunc(slices.Clone(r.Results), unknown)
 	}
+
 	for _, result := range r.Results {
 		if t.counts(r, result) {
 			about := topic{kind: kind(r.Source), index: uint16(result.Uplink)}
@@ -111,13 +112,14 @@ func (t *Table) Add(r Report, now time.Time) {
 	}
 }
 
-// AddOverload notes that this node, in the given colo, has refused connections. Clients take that for a broken path.
+// AddOverload notes that this node, in the given colo, has refused connections. To clients, this looks like a broken
+// path.
 func (t *Table) AddOverload(colo steering.ColoIndex, now time.Time) {
 	t.overloads[colo], t.overloaded, t.colo = instantOf(now), instantOf(now), colo
 }
 
-// counts reports whether a result is evidence. A failure is not, unless the client has reached another colo: its own
-// line may be dead. The arrival of a NEL report shows that.
+// counts reports whether a result is evidence. A failure counts only if the client has reached another colo, because
+// otherwise the client's own line may be dead. A NEL report proves this by arriving, since it is sent to another colo.
 func (t *Table) counts(r Report, result Result) bool {
 	if r.Source == NEL {
 		return result.Outcome == Failed
@@ -150,7 +152,8 @@ func (t *Table) addLatency(r Report, voter uint64, at instant) {
 	}
 }
 
-// cast counts a vote that this node has received itself. A subnet has another tag in each tally.
+// cast counts a vote that this node has received directly. It replaces the voter with a tag, which differs from tally
+// to tally.
 func (t *Table) cast(s subject, voter uint64, v vote) {
 	binary.BigEndian.PutUint64(t.block[:], voter)
 	binary.BigEndian.PutUint64(t.block[8:], s.number())
@@ -163,7 +166,7 @@ func (t *Table) cast(s subject, voter uint64, v vote) {
 	}
 }
 
-// merge counts a vote. It returns the owner's group if that has changed.
+// merge counts a vote. It returns the owner's group if the vote has changed it, and otherwise nil.
 func (t *Table) merge(s subject, v vote) *group {
 	groups, full := t.networks, t.tallies >= MaxTallies && s.kind != kindOutpost
 	if s.kind == kindResolver {
@@ -180,6 +183,7 @@ func (t *Table) merge(s subject, v vote) *group {
 			g = &group{owner: s.owner}
 			groups[s.owner] = g
 		}
+
 		i, _ := g.search(s.topic)
 		g.tallies = slices.Insert(g.tallies, i, tally{topic: s.topic})
 		in = &g.tallies[i]
@@ -219,17 +223,19 @@ func (g *group) ofKind(k kind) []tally {
 	return g.tallies[from:to]
 }
 
-// sweep forgets old evidence, if it has not done so within sweepInterval.
+// sweep forgets old evidence. It does its work at most once in each sweepInterval.
 func (t *Table) sweep(now instant) {
 	if t.swept != 0 && now.sub(t.swept).Abs() < sweepInterval {
 		return
 	}
+
 	if t.swept == 0 || t.swept > now {
 		t.started, t.learned = now, now
 		for c, at := range t.overloads {
 			t.overloads[c] = min(at, now)
 		}
 	}
+
 	t.swept = now
 	t.learnNEL(now)
 	t.lookups.rotate()
@@ -243,7 +249,8 @@ func (t *Table) sweep(now instant) {
 	})
 }
 
-// sweepGroups drops old votes, and those from before the clock was set back. It returns the number of tallies left.
+// sweepGroups drops old votes. It also drops votes from the future, which appear if the clock is set back. It returns
+// the number of tallies that are left.
 func sweepGroups(groups map[owner]*group, full bool, now instant) (left int) {
 	for o, g := range groups {
 		for i := range g.tallies {
@@ -254,6 +261,7 @@ func sweepGroups(groups map[owner]*group, full bool, now instant) (left int) {
 				t.stalls += (float32(count(t.votes, vote.stalled))/float32(len(t.votes)) - t.stalls) / 12
 			}
 		}
+
 		g.tallies = slices.DeleteFunc(g.tallies, func(t tally) bool {
 			weak := len(t.votes) == 1 || len(t.votes) < MinSubnets && len(t.after(now.add(-time.Minute))) == 0
 			return len(t.votes) == 0 || full && weak && t.kind != kindOutpost
@@ -268,7 +276,7 @@ func sweepGroups(groups map[owner]*group, full bool, now instant) (left int) {
 }
 
 // learnNEL updates the usual number of failures of each network, at the end of a NELWindow. It adds up all uplinks,
-// because clients take their failures with them when they move.
+// because clients that are moved to another uplink keep their usual failures.
 func (t *Table) learnNEL(now instant) {
 	if now.sub(t.learned) < NELWindow {
 		return
@@ -286,6 +294,7 @@ func (t *Table) learnNEL(now instant) {
 			g.lastNEL = min(g.lastNEL, NELFactor*g.usualNEL+MinSubnets)
 		}
 	}
+
 	t.learned = now
 	t.windows++
 }

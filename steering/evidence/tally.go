@@ -34,7 +34,8 @@ func (k kind) horizon() time.Duration {
 	return [...]time.Duration{MaxWindow, NELWindow, OutpostWindow, OvertakeLifetime, ResolverMemory, MaxWindow}[k]
 }
 
-// decay returns the age, in milliseconds, at which a vote has 1/e of a new vote's chance to be in a full tally.
+// decay returns an age in milliseconds. The chance of a vote to stay in a full tally falls by the factor e each time
+// the vote ages by this much.
 func (k kind) decay() float64 {
 	return [...]float64{4e3, 60e3, 1e3, 20e3, 3600e3, 150e3}[k]
 }
@@ -74,9 +75,9 @@ func (v vote) compare(w vote) int {
 	return cmp.Or(cmp.Compare(v.tag, w.tag), cmp.Compare(v.class, w.class), cmp.Compare(v.value, w.value))
 }
 
-// tally is a sketch of distinct subnets: a priority sample with forward decay. It keeps the MaxVotes votes with the
-// highest priority, which depends only on a vote's time and tag. So the result does not depend on the order in which
-// votes arrive, or on how often, and a subnet gains no second place by posting often or to many nodes.
+// tally is a sample of distinct subnets: a priority sample with forward decay. It keeps the MaxVotes votes with the
+// highest priority. The priority depends only on a vote's time and tag. So the result does not depend on the order in
+// which votes arrive, or on how often they do. A subnet cannot gain a second vote by reporting often, or to many nodes.
 type tally struct {
 	topic
 	stalls float32 // moving average of the share of stalls, over about two minutes; not sent
@@ -91,7 +92,7 @@ func (t *tally) priority(v vote) float64 {
 func (t *tally) weakest() (position int, priority float64) {
 	priority = math.Inf(1)
 	for i, v := range slices.Backward(t.votes) {
-		if float64(v.at) >= priority { // no priority is lower than its vote's time
+		if float64(v.at) >= priority { // a priority is never lower than the time of its vote
 			break
 		}
 		if p := t.priority(v); p < priority {
@@ -138,7 +139,7 @@ func votesAfter(votes []vote, start instant) []vote {
 	return votes[:n]
 }
 
-// newest returns the votes after a time, and older ones if that is needed to have the given number.
+// newest returns the votes after start. If these are fewer than number, it adds older votes up to that number.
 func newest(votes []vote, start instant, number int) []vote {
 	return votes[:min(len(votes), max(number, len(votesAfter(votes, start))))]
 }
@@ -150,7 +151,7 @@ func (t *tally) subnets(start instant) int {
 		return len(votes)
 	}
 
-	// Each vote counts for the inverse of its chance to be in the sample.
+	// Weight each vote by the inverse of its chance to be in the sample.
 	weakest, lowest := t.weakest()
 	sum := 0.0
 	for i, v := range votes {

@@ -11,10 +11,10 @@ import (
 type Verdicts struct {
 	Cuts      []Cut                                   // sorted by network and uplink
 	Overtakes []Overtake                              // sorted by network and nearest colo
-	Resolvers map[netip.Prefix]steering.ClientNetwork // the network that a resolver moves with; 0: none
+	Resolvers map[netip.Prefix]steering.ClientNetwork // the network that a resolver is moved with; 0: it is not moved
 	Broken    []steering.UplinkIndex                  // healthy uplinks whose ping URL fails in nearly all networks
 	Subnets   int                                     // about how many subnets have reported recently
-	Share     float64                                 // of these, the share in networks that are moved
+	Share     float64                                 // share of these subnets that are in moved networks
 
 	network   steering.Digest
 	decisions []decision          // sorted by subject; includes those that have ended within Memory
@@ -26,14 +26,14 @@ type Verdicts struct {
 type Cut struct {
 	Network       steering.ClientNetwork
 	Uplink        steering.UplinkIndex
-	Source        Source  // whose evidence has decided
+	Source        Source  // source of the evidence that caused the cut
 	Lossy         bool    // most of the failures are stalls
 	Failed, Tried int     // subnets, or outposts, in the evidence that last confirmed the cut
-	Share         float64 // of all clients, the share in this network
+	Share         float64 // the network's share of all clients
 	Since         time.Time
 	Expires       time.Time     // when clients begin to return, unless new evidence confirms the cut
-	Ramp          steering.Ramp // active while they return
-	OverLimit     bool          // the network stays, because too many clients are moved already
+	Ramp          steering.Ramp // active while clients return
+	OverLimit     bool          // the network is not moved, because too many clients are moved already
 }
 
 // Overtake says that some clients of a network reach another colo faster than their nearest.
@@ -41,7 +41,7 @@ type Overtake struct {
 	Network   steering.ClientNetwork
 	Nearest   steering.ColoIndex
 	Order     []Latency // the measured colos, in the order that now applies
-	Share     float64   // of all clients, the share in this network
+	Share     float64   // the network's share of all clients
 	Since     time.Time
 	OverLimit bool
 }
@@ -52,7 +52,7 @@ type Latency struct {
 	RTT  time.Duration
 }
 
-// rampStep is the number of slices that return together, because each step makes a new client map.
+// rampStep is the number of slices that return together. Steps are large because each one needs a new client map.
 const rampStep = 10
 
 // Detours returns the effect of the verdicts on answers. Nil verdicts have none.

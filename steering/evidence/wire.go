@@ -58,10 +58,10 @@ func appendSighting(b []byte, s sighting) []byte {
 	return appendNumbers(binary.BigEndian.AppendUint64(append(b, itemSighting), s.id), uint64(s.resolver))
 }
 
-// reader decodes a packet. After the first mistake, invalid is set and the results mean nothing.
+// reader decodes a packet. After the first error, invalid is set and all results are meaningless.
 type reader struct {
 	rest           []byte
-	colos, uplinks int // how many there are
+	colos, uplinks int // numbers of colos and uplinks, to check indexes
 	sent           instant
 	invalid        bool
 }
