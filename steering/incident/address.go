@@ -13,20 +13,22 @@ import (
 //	addresses:many        more addresses have failed than are reported one by one
 //	hoster:AS64496        the addresses of a hoster are silent; a hoster counts as an upstream
 //
-// The first three may last for months, because customers abandon their servers. When the number of failed checks has
-// doubled, a further subject such as "addresses:many #64" begins, so that an old failure hides no new outage.
+// The first three kinds of failure may last for months, because customers abandon their servers. So each time the
+// number of failed checks doubles, a further subject such as "addresses:many #64" begins. Otherwise an old failure
+// would hide a new outage.
 
 // ManyAddresses is the subject for all failed addresses that have no report of their own.
 const ManyAddresses = "addresses:many"
 
-// OnAddresses reports whether a subject is one of those for single addresses.
+// OnAddresses reports whether a subject is an address, a host, many addresses or a hoster.
 func OnAddresses(on string) bool {
 	kind, _, _ := strings.Cut(on, ":")
 	return kind == "address" || kind == "host" || kind == "addresses" || kind == "hoster"
 }
 
-// hiddenKind is put before the kind of such a report on a page. Releases 0.1 and 0.2 ignore kinds that they do not
-// know. They would report an unknown subject as no longer configured, and show a drained address to the public.
+// hiddenKind is a prefix for the kind of a report on addresses. It hides the report from releases 0.1 and 0.2, which
+// ignore unknown kinds. Without it, they would report the subject as no longer configured, and show a drained address
+// to the public.
 const hiddenKind = "a-"
 
 func (p *trouble) isOnAddresses() bool { return p.isVerdictOn("address") || p.isVerdictOn("addresses") }
@@ -64,7 +66,7 @@ func HosterName(as, name string) string {
 	return as + " (" + name + ")"
 }
 
-// hitNames returns the start of a message on the names of an event, such as "www.example.com: ".
+// hitNames returns the names that an event affects, as the start of a message such as "www.example.com: ".
 func hitNames(e Event) string {
 	if len(e.Names) == 0 {
 		return ""
@@ -77,7 +79,7 @@ func hitNames(e Event) string {
 	return first + ": "
 }
 
-// otherAddresses lists the addresses of an outage besides its cause, for the end of a title.
+// otherAddresses lists the failed addresses of an outage, except for its cause. The text goes at the end of a title.
 func (o *outage) otherAddresses() string {
 	var names []string
 	for _, p := range o.main {
@@ -92,8 +94,9 @@ func (o *outage) otherAddresses() string {
 	return "; also " + joinNames(names)
 }
 
-// addHitNames takes the names from the reports on addresses, unless moved clients were counted. A count covers all that
-// failed at the time, so it does not apply to an address if it has other names, too.
+// addHitNames takes the affected names from the reports on addresses, if no report of kind Moved has counted them. A
+// Moved report covers everything that failed at the time. So if the cause is one address, and the Moved report has more
+// names than that address, addHitNames replaces its count, too.
 func (i *Incident) addHitNames(o *outage) {
 	var names []string
 	total := 0

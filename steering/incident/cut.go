@@ -8,17 +8,17 @@ import (
 	"leeward/internal/util"
 )
 
-// Reports of kind Cut say that some client networks cannot use a healthy uplink. They have one subject for each uplink,
-// such as clients:ams/northway, however many networks fail. While the trouble lasts, a report with a higher Number
-// replaces the list of networks. Releases 0.1 and 0.2 ignore the kind.
+// Reports of kind Cut say that some client networks cannot use a healthy uplink. Each uplink has one subject, such as
+// clients:ams/northway, no matter how many networks fail. While the trouble lasts, a report with a higher Number
+// replaces the list of networks. Releases 0.1 and 0.2 ignore this kind.
 
 // Values of a report of kind Cut.
 const (
 	CutOff   = "cut"
-	Cleared  = "cleared"   // not "up": a node that has not seen a cut must not retract it
-	NotMoved = "not moved" // as Label: some of the clients still get the uplink
+	Cleared  = "cleared"   // differs from "up", so that a node that has not seen a cut does not retract it
+	NotMoved = "not moved" // value of Label: some of the clients are still sent to the uplink
 
-	CauseClients = "clients" // kind of the cause, and start of the subject
+	CauseClients = "clients" // value of Cause.Kind, and prefix of the subject
 )
 
 // Last returns the last change of a thing, or the zero event.
@@ -38,8 +38,9 @@ func (l *Log) Count(kind Kind, since time.Time) (n int) {
 	return n
 }
 
-// cutCause returns the cause and the title of an outage that consists of cuts. While it is open, the words are about
-// the present. The name covers the whole outage, because a new name is notified again.
+// cutCause returns the cause and the title of an outage that consists of cuts. While the outage is open, the text
+// describes only the open cuts. Cause.Name covers the whole outage, because each change of the name sends a new
+// notification.
 func (o *outage) cutCause() (c Cause, title string) {
 	troubles, verb := util.Filter(o.main, func(p *trouble) bool { return p.open }), " cannot reach "
 	if len(troubles) == 0 {
@@ -64,7 +65,8 @@ func (o *outage) cutCause() (c Cause, title string) {
 	return Cause{Kind: CauseClients, Name: name, Words: title + ": " + events[len(events)-1].Reason}, title
 }
 
-// cutNetworks lists the networks of some events. Each event names only a few, so the sum may not be known.
+// cutNetworks lists the client networks of some events. Each event names only a few of its networks, so the total may
+// be only a lower bound.
 func cutNetworks(events []Event) string {
 	const listed = 3
 	var names []string

@@ -26,23 +26,23 @@ type Incident struct {
 	First   time.Time // when the first probe failed
 	End     time.Time
 	Updated time.Time
-	Failed  int // number of failures, with at least half a minute between them
+	Failed  int // number of separate failures; at least half a minute lies between two of them
 
 	Colos, Upstreams []string // affected, sorted
 	Family           string   // "IPv4" or "IPv6" if only clients of that family were affected
 	Names            []string // some of the names whose answers changed, the most affected first
 	Total            int      // number of names whose answers changed
 	Share            float64  // share of all IPv4 addresses that moved, on average over these names, 0 to 1
-	Worst            float64  // that share for Names[0]; 0: none, or not known
-	Demand           Demand   // the same shares of the queries
+	Worst            float64  // the share for Names[0] alone; 0: none, or not known
+	Demand           Demand   // like Share and Worst, but as shares of the queries
 	Known            bool     // Names, Total and Share are known
-	Part             bool     // not all names were counted, for lack of time
+	Part             bool     // there was not enough time to count all names
 
 	Detected time.Duration // from First to Start; 0: not known (also in the next two fields)
 	Agreed   time.Duration // from First until all members had the same verdict
 	Moved    time.Duration // from First until the TTL of the old answers ends, which may lie in the future
 
-	Events []Event // the first and the last ones, oldest first
+	Events []Event // oldest first; a long list has only the first and the last events
 	ids    []string
 }
 
@@ -62,7 +62,14 @@ const (
 
 // newIncident describes an outage. Short failures before the outage appear only in its list of events.
 func newIncident(o *outage) Incident {
-	i := Incident{Failed: o.failures, Family: o.family(), ID: newID(o.troubles[0].events[0].Report), Start: o.main[0].start, Open: slices.ContainsFunc(o.main, func(p *trouble) bool { return p.open })}
+	i := Incident{
+		ID:     newID(o.troubles[0].events[0].Report),
+		Open:   slices.ContainsFunc(o.main, func(p *trouble) bool { return p.open }),
+		Start:  o.main[0].start,
+		Failed: o.failures,
+		Family: o.family(),
+	}
+
 	for _, p := range o.troubles {
 		for _, e := range p.events {
 			i.addEvent(e)
@@ -74,6 +81,7 @@ func newIncident(o *outage) Incident {
 			i.End = p.end
 		}
 	}
+
 	if o.cause.kind == Cut {
 		i.Cause, i.Title = o.cutCause()
 	} else {
@@ -83,12 +91,14 @@ func newIncident(o *outage) Incident {
 	if e := o.lastOfCause().worstEvent(); e.Alone() {
 		i.OnlySeenBy = e.Node
 	}
+
 	slices.SortStableFunc(i.Events, func(a, b Event) int { return compare(a.Report, b.Report) })
 	i.Events = trimEvents(dropRepeats(i.Events))
 	for _, list := range []*[]string{&i.Colos, &i.Upstreams} {
 		slices.Sort(*list)
 		*list = slices.Compact(*list)
 	}
+
 	if !i.First.IsZero() {
 		i.Detected = i.Start.Sub(i.First)
 	}
@@ -115,20 +125,25 @@ func (i *Incident) addTrouble(p *trouble) {
 		i.Colos = append(i.Colos, p.colo)
 	}
 	i.Upstreams = append(i.Upstreams, p.upstreams...)
+
 	for _, e := range p.events {
 		if p.kind == Override && e.Colo != "" {
 			i.Colos = append(i.Colos, strings.Split(e.Colo, "+")...)
 		}
-		if e.Kind == Verdict && e.Kind.isTrouble(e.To) && !e.First.IsZero() && !e.First.After(i.Start) && i.Start.Sub(e.First) < maxDetection && (i.First.IsZero() || e.First.Before(i.First)) {
+
+		failed := e.Kind == Verdict && e.Kind.isTrouble(e.To)
+		plausible := !e.First.IsZero() && !e.First.After(i.Start) && i.Start.Sub(e.First) < maxDetection
+		if failed && plausible && (i.First.IsZero() || e.First.Before(i.First)) {
 			i.First = e.First
 		}
 	}
 }
 
-// maxDetection is the longest time from a failed probe to the verdict based on it. Longer times are errors of a clock.
+// maxDetection is the longest plausible time from a failed probe to its verdict. A longer time means that a clock is
+// wrong.
 const maxDetection = 10 * time.Minute
 
-// If several nodes report the same problem of a zone, dropRepeats keeps only the first report.
+// dropRepeats keeps only the first report if several nodes report the same problem of a zone.
 func dropRepeats(sorted []Event) (list []Event) {
 	type problem struct{ to, reason string }
 	last := map[string]problem{}
@@ -149,18 +164,20 @@ func trimEvents(list []Event) []Event {
 	return list
 }
 
-// newID returns the ID of an incident that begins with this report: the date and a hash. All nodes compute the same ID, and it stays
-// the same while the incident grows.
+// newID returns the ID of an incident that begins with this report: the date and a hash. All nodes compute the same ID,
+// and it stays the same while the incident grows.
 func newID(r Report) string {
-	sum := sha256.Sum256([]byte(fmt.Sprint(r.At.Format(time.RFC3339Nano), " ", r.Kind, " ", r.On, " ", r.Number, " ", r.Issuer)))
+	text := fmt.Sprint(r.At.Format(time.RFC3339Nano), " ", r.Kind, " ", r.On, " ", r.Number, " ", r.Issuer)
+	sum := sha256.Sum256([]byte(text))
 	return r.At.Format(time.DateOnly) + "-" + strings.ToLower(base32.StdEncoding.EncodeToString(sum[:])[:5])
 }
 
-// addMeasures adds the reports of kind Agreed and Moved that belong to the incident. things has everything that was in trouble, with
-// the time at which its next trouble begins (zero: none). Reports after this time belong to the next trouble.
+// addMeasures adds the reports of kind Agreed and Moved that belong to the incident. things maps each subject of the
+// incident to the start of its next trouble, or to the zero time if there is none. Later reports belong to that next
+// trouble.
 //
-// Of the Agreed reports, the first counts, or the last if more things went down within a minute. Of the Moved reports, the one with the
-// most affected names counts.
+// The first Agreed report counts. If more things went down within a minute, the last one counts instead. Among the
+// Moved reports, the one with the most affected names counts.
 func (i *Incident) addMeasures(sorted []Report, things map[string]time.Time) {
 	agreed := map[string]bool{} // by the thing that went down first
 	for _, r := range sorted {
@@ -168,9 +185,13 @@ func (i *Incident) addMeasures(sorted []Report, things map[string]time.Time) {
 			until, ok := things[on]
 			return ok && (until.IsZero() || r.At.Before(until.Add(-reportSkew)))
 		}
-		if !of(r.On) && !(r.Kind == Agreed && slices.ContainsFunc(r.Names, of)) || r.At.Before(i.Start.Add(-reportSkew)) || !i.Open && r.At.After(i.End.Add(newIncidentAfter)) {
+		concerned := of(r.On) || r.Kind == Agreed && slices.ContainsFunc(r.Names, of)
+		tooEarly := r.At.Before(i.Start.Add(-reportSkew))
+		tooLate := !i.Open && r.At.After(i.End.Add(newIncidentAfter))
+		if !concerned || tooEarly || tooLate {
 			continue
 		}
+
 		switch r.Kind {
 		case Agreed:
 			switch {
@@ -190,6 +211,7 @@ func (i *Incident) addMeasures(sorted []Report, things map[string]time.Time) {
 		}
 		i.Updated = util.Later(i.Updated, r.At)
 	}
+
 	if i.Agreed == 0 || i.Total == 0 || i.First.IsZero() {
 		i.Moved = 0
 	}

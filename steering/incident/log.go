@@ -13,7 +13,7 @@ import (
 // Log is the result of all reports. It is immutable.
 type Log struct {
 	Incidents []Incident // newest first
-	Withdrawn []Incident // made of retracted reports, which somebody may have been notified of; all have ended
+	Withdrawn []Incident // from retracted reports, kept because notifications may have gone out; all have ended
 	Loose     []Event    // events that belong to no incident, newest first
 
 	timelines map[string]timeline
@@ -24,20 +24,24 @@ type Log struct {
 func Fold(reports []Report) *Log {
 	reports = slices.SortedFunc(slices.Values(reports), compare)
 	reports = slices.CompactFunc(reports, func(a, b Report) bool { return compare(a, b) == 0 })
+
 	changes, retracted := timelines(reports)
 	l := &Log{timelines: changes, Withdrawn: withdrawn(retracted)}
 	maps.DeleteFunc(l.timelines, func(_ string, t timeline) bool { return len(t) == 0 })
+
 	var all []*trouble
 	for _, t := range l.timelines {
 		all = append(all, t.troubles()...)
 	}
 	l.endForLostNodes(all)
 	slices.SortFunc(all, compareTroubles)
+
 	for _, r := range reports {
 		if r.Kind == Agreed || r.Kind == Moved {
 			l.measures = append(l.measures, r)
 		}
 	}
+
 	used := map[string]bool{} // events that belong to an incident
 	again := nextStarts(all)
 	for _, o := range joinRelapses(groupTroubles(all)) {
@@ -50,6 +54,7 @@ func Fold(reports []Report) *Log {
 				used[e.key()] = true
 			}
 		}
+
 		i.addMeasures(l.measures, things)
 		i.addHitNames(o)
 		if i.OnlySeenBy != "" {
@@ -57,8 +62,11 @@ func Fold(reports []Report) *Log {
 		}
 		l.Incidents = append(l.Incidents, i)
 	}
-	slices.SortFunc(l.Incidents, func(a, b Incident) int { return cmp.Or(b.Start.Compare(a.Start), strings.Compare(a.ID, b.ID)) })
+	slices.SortFunc(l.Incidents, func(a, b Incident) int {
+		return cmp.Or(b.Start.Compare(a.Start), strings.Compare(a.ID, b.ID))
+	})
 	l.Incidents = l.Incidents[:min(len(l.Incidents), maxIncidents)]
+
 	for _, t := range l.timelines {
 		for _, e := range t {
 			if !used[e.key()] {
@@ -71,7 +79,7 @@ func Fold(reports []Report) *Log {
 	return l
 }
 
-// withdrawn returns the incidents that retracted troubles have caused.
+// withdrawn builds incidents from the troubles that were retracted.
 func withdrawn(retracted []*trouble) []Incident {
 	slices.SortFunc(retracted, compareTroubles)
 	return util.Map(joinRelapses(groupTroubles(retracted)), func(o *outage) Incident {
@@ -81,7 +89,7 @@ func withdrawn(retracted []*trouble) []Incident {
 	})
 }
 
-// nextStarts returns when the next trouble of the same thing begins, for each trouble that has a next one.
+// nextStarts maps each trouble to the start of the next trouble of the same thing, if there is one.
 func nextStarts(sorted []*trouble) map[*trouble]time.Time {
 	next, later := map[*trouble]time.Time{}, map[string]*trouble{}
 	for _, p := range slices.Backward(sorted) {
@@ -102,6 +110,7 @@ func (l *Log) endForLostNodes(all []*trouble) {
 		if p.kind != Zone || !p.open {
 			continue
 		}
+
 		if to, at := l.timelines[string(Member)+" member:"+p.node].lastState(); to == Dead || to == Left {
 			p.open, p.end = false, at
 			if at.Before(p.start) {
@@ -111,8 +120,8 @@ func (l *Log) endForLostNodes(all []*trouble) {
 	}
 }
 
-// State returns the present state of a thing, and when it last changed. Without reports, the state is "". The node matters only for
-// zones.
+// State returns the present state of a thing, and when it last changed. Without reports, the state is "". The node
+// matters only for zones.
 func (l *Log) State(kind Kind, on, node string) (to string, at time.Time) {
 	r := Report{Kind: kind, On: on, Node: node}
 	return l.timelines[r.subject()].lastState()
@@ -161,8 +170,8 @@ func (l *Log) BadNodes() (list []string) {
 	return slices.Compact(list)
 }
 
-// Serials returns when a new version of a zone was last reported, and how many new versions of all zones were reported since the given
-// time.
+// Serials returns when a new version of a zone was last reported. It also returns how many new versions of any zone
+// were reported since the given time.
 func (l *Log) Serials(on string, since time.Time) (last time.Time, all int) {
 	for _, t := range l.timelines {
 		for i := range t {
@@ -179,9 +188,11 @@ func (l *Log) Serials(on string, since time.Time) (last time.Time, all int) {
 	return last, all
 }
 
-// Told reports whether the log already has the change of an override, or the serial of a zone.
+// Told reports whether the log already has a report's change of an override, or its serial of a zone.
 func (l *Log) Told(r Report) bool {
-	return slices.ContainsFunc(l.timelines[r.subject()], func(e Event) bool { return e.To == r.To && e.Number == r.Number && e.Issuer == r.Issuer })
+	return slices.ContainsFunc(l.timelines[r.subject()], func(e Event) bool {
+		return e.To == r.To && e.Number == r.Number && e.Issuer == r.Issuer
+	})
 }
 
 // Changes returns how often a thing has changed since a time.
@@ -193,12 +204,17 @@ func (l *Log) Changes(kind Kind, on, node string, since time.Time) int {
 // Accused reports whether a thing was ever in trouble after a time.
 func (l *Log) Accused(kind Kind, on string, since time.Time) bool {
 	r := Report{Kind: kind, On: on}
-	return slices.ContainsFunc(l.timelines[r.subject()], func(e Event) bool { return e.At.After(since) && e.Kind.isTrouble(e.To) })
+	return slices.ContainsFunc(l.timelines[r.subject()], func(e Event) bool {
+		return e.At.After(since) && e.Kind.isTrouble(e.To)
+	})
 }
 
-// Measured reports whether there is a report of kind Agreed or Moved about a thing since a given time. The name "" means any thing.
+// Measured reports whether there is a report of kind Agreed or Moved about a thing since a given time. If on is "", a
+// report about any thing counts.
 func (l *Log) Measured(kind Kind, on string, since time.Time) bool {
-	return slices.ContainsFunc(l.measures, func(r Report) bool { return r.Kind == kind && (on == "" || r.On == on) && !r.At.Before(since) })
+	return slices.ContainsFunc(l.measures, func(r Report) bool {
+		return r.Kind == kind && (on == "" || r.On == on) && !r.At.Before(since)
+	})
 }
 
 // Find returns the incident with an ID, or nil. If the incident has become part of another one, Find returns that one.

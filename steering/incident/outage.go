@@ -11,7 +11,7 @@ import (
 // outage is a group of troubles with one cause, including repeated failures.
 type outage struct {
 	troubles  []*trouble // in order of their beginnings
-	main      []*trouble // troubles, except short failures before the outage began
+	main      []*trouble // the same, without the short failures before the outage began
 	failures  int
 	causeKind string // kind of the cause, as in Cause.Kind
 	cause     *trouble
@@ -21,22 +21,23 @@ func newOutage(troubles []*trouble) *outage {
 	slices.SortFunc(troubles, compareTroubles)
 	failures := failures(troubles)
 	start := firstLasting(failures).start
+
 	o := &outage{troubles: troubles, failures: len(failures)}
 	o.main = slices.DeleteFunc(slices.Clone(troubles), func(p *trouble) bool { return !p.open && p.end.Before(start) })
 	o.causeKind, o.cause = findCause(o.main)
 	return o
 }
 
-// relatedWithin is the longest time between the beginnings of two related troubles in the same place.
+// relatedWithin is the longest time between the starts of two related troubles.
 const relatedWithin = time.Minute
 
 // findParent returns the trouble that p belongs to, or nil. The list is sorted by start time. The first row that fits
 // applies:
 //
 //	the trouble of                   belongs to the trouble of
-//	a zone                           the same zone at another node, if it is open or ended less than newIncidentAfter before
+//	a zone                           the same zone at another node, if it is open or ended within newIncidentAfter
 //	a drain                          something that the drain covers: the operator reacts to that trouble
-//	an uplink, a service             an upstream of it that is found failing, unless the uplink or service failed long before
+//	an uplink, a service             its failing upstream, unless the uplink or service failed long before
 //	an uplink, a service, upstream   a drain that covers it: there is maintenance
 //	a service                        its uplink, while that trouble lasts
 //	an uplink, a service             an uplink or service in the same colo or through the same upstream, or a service
@@ -44,14 +45,15 @@ const relatedWithin = time.Minute
 //	a cut                            a cut in the same colo or through the same upstream, while that lasts
 //	a colo                           the last of its uplinks that failed before the colo did
 //
-// An address counts as a service, but has an upstream only if it is silent. So a new outage is a separate
-// incident, even if it affects a colo that was already in trouble.
+// An address counts as a service, but has an upstream only if it is silent. Because of the time limits, a new outage is
+// a separate incident, even if it affects a colo that was already in trouble.
 func (p *trouble) findParent(sorted []*trouble) *trouble {
 	for _, row := range p.parentRules() {
 		if at := slices.IndexFunc(sorted, func(q *trouble) bool { return q != p && row(q) }); at >= 0 {
 			return sorted[at]
 		}
 	}
+
 	if p.isVerdictOn("colo") {
 		for _, q := range slices.Backward(sorted) {
 			if q.isVerdictOn("uplink") && q.colo == p.colo && q.activeAt(p.start) {
@@ -62,25 +64,30 @@ func (p *trouble) findParent(sorted []*trouble) *trouble {
 	return nil
 }
 
-// parentRules returns the rows of the table above findParent() that apply to the trouble, except for the last row.
+// parentRules returns the rows of the chart above findParent that apply to the trouble, except for the last row.
 func (p *trouble) parentRules() []func(q *trouble) bool {
 	switch {
 	case p.kind == Zone:
 		return []func(q *trouble) bool{func(q *trouble) bool {
-			return q.kind == Zone && q.on == p.on && !q.start.After(p.start) && (q.open || p.start.Sub(q.end) < newIncidentAfter)
+			return q.kind == Zone && q.on == p.on && !q.start.After(p.start) &&
+				(q.open || p.start.Sub(q.end) < newIncidentAfter)
 		}}
+
 	case p.kind == Override:
 		return []func(q *trouble) bool{func(q *trouble) bool {
 			return q.kind == Verdict && (p.covers(q) || p.on == q.on) && q.start.Before(p.start) && q.activeAt(p.start)
 		}}
+
 	case p.kind == Cut:
 		return []func(q *trouble) bool{func(q *trouble) bool {
 			return q.kind == Cut && p.isRelated(q) && q.activeAt(p.start)
 		}}
+
 	case p.isLink():
 		return []func(q *trouble) bool{
 			func(q *trouble) bool {
-				return q.isVerdictOn("upstream") && q.covers(p) && p.start.After(q.start.Add(-relatedWithin)) && (q.open || !p.start.After(q.end))
+				return q.isVerdictOn("upstream") && q.covers(p) &&
+					p.start.After(q.start.Add(-relatedWithin)) && (q.open || !p.start.After(q.end))
 			},
 			func(q *trouble) bool { return q.kind == Override && q.covers(p) && q.activeAt(p.start) },
 			func(q *trouble) bool { return p.uplink != "" && q.on == "uplink:"+p.uplink && q.activeAt(p.start) },
@@ -88,8 +95,11 @@ func (p *trouble) parentRules() []func(q *trouble) bool {
 				return q.isLink() && p.isRelated(q) && !q.start.After(p.start) && p.start.Sub(q.start) <= relatedWithin
 			},
 		}
+
 	case p.isVerdictOn("upstream"):
-		return []func(q *trouble) bool{func(q *trouble) bool { return q.kind == Override && q.on == p.on && q.activeAt(p.start) }}
+		return []func(q *trouble) bool{func(q *trouble) bool {
+			return q.kind == Override && q.on == p.on && q.activeAt(p.start)
+		}}
 	}
 	return nil
 }
@@ -120,6 +130,7 @@ func (p *trouble) checkName() string {
 // groupTroubles combines troubles that belong together into outages. The troubles must be sorted by start time, and the
 // outages are sorted in the same way.
 func groupTroubles(sorted []*trouble) (outages []*outage) {
+	// head links each trouble to another of its group, and of follows the links to their end (union-find).
 	head := make(map[*trouble]*trouble, len(sorted))
 	var of func(p *trouble) *trouble
 	of = func(p *trouble) *trouble {
@@ -132,17 +143,21 @@ func groupTroubles(sorted []*trouble) (outages []*outage) {
 	for _, p := range sorted {
 		head[p] = p
 	}
+
 	var near []*trouble // troubles that may be the parent of p: they did not begin too late, or end too early
 	next := 0
 	for _, p := range sorted {
 		for ; next < len(sorted) && !sorted[next].start.After(p.start.Add(relatedWithin)); next++ {
 			near = append(near, sorted[next])
 		}
-		near = slices.DeleteFunc(near, func(q *trouble) bool { return !q.open && q.end.Before(p.start.Add(-newIncidentAfter)) })
+		past := p.start.Add(-newIncidentAfter)
+		near = slices.DeleteFunc(near, func(q *trouble) bool { return !q.open && q.end.Before(past) })
+
 		if q := p.findParent(near); q != nil {
 			head[of(p)] = of(q)
 		}
 	}
+
 	at := map[*trouble]int{}
 	var groups [][]*trouble
 	for _, p := range sorted {
@@ -157,11 +172,11 @@ func groupTroubles(sorted []*trouble) (outages []*outage) {
 	return util.Map(groups, newOutage)
 }
 
-// flapWindow is how long everything must work before the next failure counts as a new one. If something fails earlier, it flaps, and
-// the old failure continues.
+// flapWindow is how long everything must work before the next failure counts as a new one. An earlier failure is a
+// flap, and continues the old failure.
 const flapWindow = 30 * time.Second
 
-// failure is a time in which something was always in trouble. It may have gaps of up to flapWindow.
+// failure is a period during which at least one thing was in trouble. It may have gaps of up to flapWindow.
 type failure struct {
 	start, end time.Time
 	open       bool
@@ -181,9 +196,9 @@ func failures(troubles []*trouble) (list []failure) {
 	return list
 }
 
-// firstLasting returns the failure with which an outage begins: the first that lasted a minute or is still open, or else the longest.
-// For example, a provider fails for a few seconds, and a minute later it fails for long. Then the outage begins with the second
-// failure.
+// firstLasting returns the failure with which an outage begins. This is the first failure that lasted a minute or is
+// still open or, if there is none, the longest. For example, a provider fails for a few seconds, and a minute later it
+// fails for an hour. The outage then begins with the second failure.
 func firstLasting(list []failure) failure {
 	longest := list[0]
 	for _, f := range list {
@@ -218,11 +233,13 @@ func joinRelapses(outages []*outage) (incidents []*outage) {
 			}
 		}
 		recent = slices.DeleteFunc(recent, func(earlier *outage) bool { return earlier.endedBy(past) })
+
 		for _, continues := range []func(earlier *outage) bool{
 			func(earlier *outage) bool { return earlier.cause.on == o.cause.on && o.repeats(earlier, o.cause.on) },
 			func(earlier *outage) bool { return o.repeats(earlier, o.cause.on) },
 			func(earlier *outage) bool {
-				return earlier.isBrief() && earlier.cause.kind == Verdict && o.cause.kind == Verdict && o.cause.covers(earlier.cause)
+				return earlier.isBrief() && earlier.cause.kind == Verdict && o.cause.kind == Verdict &&
+					o.cause.covers(earlier.cause)
 			},
 		} {
 			joined := o.troubles
@@ -238,16 +255,18 @@ func joinRelapses(outages []*outage) (incidents []*outage) {
 				break
 			}
 		}
+
 		recent = append(recent, o)
 	}
 	return append(incidents, recent...)
 }
 
-// repeats reports whether something that recovered in an earlier outage failed again in this one, before newIncidentAfter had passed.
+// repeats reports whether a thing recovered in an earlier outage, and failed again in o within newIncidentAfter.
 func (o *outage) repeats(earlier *outage, on string) bool {
 	if o.cause.kind == Override || earlier.cause.kind == Override {
 		return false
 	}
+
 	return slices.ContainsFunc(earlier.troubles, func(q *trouble) bool {
 		return q.on == on && !q.open && slices.ContainsFunc(o.troubles, func(p *trouble) bool {
 			return p.on == on && !p.start.Before(q.end) && p.start.Sub(q.end) < newIncidentAfter

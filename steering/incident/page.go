@@ -22,13 +22,14 @@ const (
 	maxName   = 64
 )
 
-// pageLine is a report on a page: a JSON object on its own line. It does not have the node, because each page belongs to one node.
+// pageLine is a report on a page: a JSON object on its own line. It does not have the node, because each page belongs
+// to one node.
 type pageLine struct {
-	At     int64    `json:"t"` // Unix milliseconds, as First
+	At     int64    `json:"t"` // in Unix milliseconds, like First
 	Kind   Kind     `json:"k"`
 	On     string   `json:"o"`
 	To     string   `json:"w,omitempty"`
-	Lossy  bool     `json:"q,omitempty"` // nodes of release 0.1 do not know lossy, and read at risk instead
+	Lossy  bool     `json:"q,omitempty"` // To is "at-risk" in this case, because release 0.1 does not know "lossy"
 	Family string   `json:"g,omitempty"`
 	Reason string   `json:"r,omitempty"`
 	First  int64    `json:"f,omitempty"`
@@ -37,9 +38,9 @@ type pageLine struct {
 	Number uint64   `json:"n,omitempty"`
 	Colo   string   `json:"c,omitempty"`
 	Took   int64    `json:"d,omitempty"` // milliseconds
-	Share  int      `json:"s,omitempty"` // of 10000
-	Worst  int      `json:"v,omitempty"` // of 10000
-	Demand *[2]int  `json:"m,omitempty"` // Share and Worst, of 10000
+	Share  int      `json:"s,omitempty"` // in units of 1/10000
+	Worst  int      `json:"v,omitempty"` // in units of 1/10000
+	Demand *[2]int  `json:"m,omitempty"` // Share and Worst, in units of 1/10000
 	Names  []string `json:"x,omitempty"`
 	Total  int      `json:"y,omitempty"`
 	TTL    int64    `json:"l,omitempty"` // seconds
@@ -52,25 +53,7 @@ type pageLine struct {
 
 // Append appends a report to the page of a node, and shortens long texts. If the page has no room, fits is false.
 func Append(page []byte, r Report) (longer []byte, fits bool) {
-	l := pageLine{At: r.At.UnixMilli(), Kind: r.Kind, On: clean(r.On, maxOn), To: clean(r.To, maxWord), Family: clean(r.Family, maxWord), Reason: clean(r.Reason, maxReason),
-		By: clean(r.By, maxBy), Issuer: clean(r.Issuer, maxBy), Number: r.Number, Colo: clean(r.Colo, maxBy), Took: r.Took.Milliseconds(),
-		Share: int(math.Round(r.Share * 10000)), Worst: int(math.Round(r.Worst * 10000)), Total: r.Total, TTL: int64(r.TTL / time.Second), Part: r.Part}
-	l.Through, l.Label, l.Heard = clean(r.Through, maxBy), clean(r.Label, maxName), r.Heard
-	if OnAddresses(r.On) {
-		l.Kind = hiddenKind + r.Kind
-	}
-	if r.To == Lossy {
-		l.To, l.Lossy = atRisk, true
-	}
-	if r.Demand.Known {
-		l.Demand = &[2]int{int(math.Round(r.Demand.Share * 10000)), int(math.Round(r.Demand.Worst * 10000))}
-	}
-	if !r.First.IsZero() {
-		l.First = r.First.UnixMilli()
-	}
-	for _, name := range r.Names[:min(len(r.Names), maxNames)] {
-		l.Names = append(l.Names, clean(name, maxName))
-	}
+	l := newPageLine(r)
 	for { // shorten reports that do not even fit on an empty page
 		var text bytes.Buffer
 		encoder := json.NewEncoder(&text)
@@ -78,6 +61,7 @@ func Append(page []byte, r Report) (longer []byte, fits bool) {
 		if err := encoder.Encode(l); err != nil {
 			return page, false
 		}
+
 		switch {
 		case len(page)+text.Len() <= MaxPage:
 			return append(page[:len(page):len(page)], text.Bytes()...), true
@@ -93,8 +77,51 @@ func Append(page []byte, r Report) (longer []byte, fits bool) {
 	}
 }
 
-// clean shortens a text to a number of octets, without splitting a character. It removes invalid and control characters, which Read
-// would reject.
+// newPageLine converts a report to a line, and shortens its texts to their limits.
+func newPageLine(r Report) pageLine {
+	l := pageLine{
+		At:      r.At.UnixMilli(),
+		Kind:    r.Kind,
+		On:      clean(r.On, maxOn),
+		To:      clean(r.To, maxWord),
+		Family:  clean(r.Family, maxWord),
+		Reason:  clean(r.Reason, maxReason),
+		By:      clean(r.By, maxBy),
+		Issuer:  clean(r.Issuer, maxBy),
+		Number:  r.Number,
+		Colo:    clean(r.Colo, maxBy),
+		Took:    r.Took.Milliseconds(),
+		Share:   int(math.Round(r.Share * 10000)),
+		Worst:   int(math.Round(r.Worst * 10000)),
+		Total:   r.Total,
+		TTL:     int64(r.TTL / time.Second),
+		Part:    r.Part,
+		Through: clean(r.Through, maxBy),
+		Label:   clean(r.Label, maxName),
+		Heard:   r.Heard,
+	}
+
+	if OnAddresses(r.On) {
+		l.Kind = hiddenKind + r.Kind
+	}
+	if r.To == Lossy {
+		l.To, l.Lossy = atRisk, true
+	}
+
+	if r.Demand.Known {
+		l.Demand = &[2]int{int(math.Round(r.Demand.Share * 10000)), int(math.Round(r.Demand.Worst * 10000))}
+	}
+	if !r.First.IsZero() {
+		l.First = r.First.UnixMilli()
+	}
+	for _, name := range r.Names[:min(len(r.Names), maxNames)] {
+		l.Names = append(l.Names, clean(name, maxName))
+	}
+	return l
+}
+
+// clean shortens a text to a number of octets, without splitting a character. It removes invalid and control
+// characters, which Read would reject.
 func clean(text string, most int) string {
 	text = strings.Map(func(c rune) rune {
 		if isControl(c) {
@@ -108,8 +135,8 @@ func clean(text string, most int) string {
 // isControl reports whether a character is a control character.
 func isControl(c rune) bool { return c < ' ' || c == 0x7f }
 
-// Read parses the page of a node. It skips lines that it does not understand, which may come from a newer release. The error is about
-// the last of them.
+// Read parses the page of a node. It skips lines that it does not understand, because they may come from a newer
+// release. The error describes the last skipped line.
 func Read(node string, page []byte) (list []Report, err error) {
 	for text := range bytes.Lines(page) {
 		var l pageLine
@@ -117,6 +144,7 @@ func Read(node string, page []byte) (list []Report, err error) {
 			err = fmt.Errorf("a report of %s: %w", node, bad)
 			continue
 		}
+
 		if r, ok := l.report(node); ok {
 			list = append(list, r)
 		} else {
@@ -140,10 +168,30 @@ var (
 
 // report converts the line to a report, and checks whether its values are plausible.
 func (l *pageLine) report(node string) (Report, bool) {
-	r := Report{Node: node, At: time.UnixMilli(l.At).UTC(), Kind: l.Kind, On: l.On, To: l.To, Family: l.Family, Reason: l.Reason, By: l.By,
-		Issuer: l.Issuer, Number: l.Number, Colo: l.Colo, Took: time.Duration(l.Took) * time.Millisecond, Share: float64(l.Share) / 10000, Worst: float64(l.Worst) / 10000,
-		Names: l.Names, Total: l.Total, TTL: time.Duration(l.TTL) * time.Second, Part: l.Part, Heard: l.Heard}
-	r.Kind, r.Through, r.Label = Kind(strings.TrimPrefix(string(l.Kind), hiddenKind)), l.Through, l.Label
+	r := Report{
+		Node:    node,
+		At:      time.UnixMilli(l.At).UTC(),
+		Kind:    Kind(strings.TrimPrefix(string(l.Kind), hiddenKind)),
+		On:      l.On,
+		To:      l.To,
+		Heard:   l.Heard,
+		Family:  l.Family,
+		Reason:  l.Reason,
+		By:      l.By,
+		Issuer:  l.Issuer,
+		Number:  l.Number,
+		Colo:    l.Colo,
+		Through: l.Through,
+		Label:   l.Label,
+		Took:    time.Duration(l.Took) * time.Millisecond,
+		Share:   float64(l.Share) / 10000,
+		Names:   l.Names,
+		Worst:   float64(l.Worst) / 10000,
+		Total:   l.Total,
+		TTL:     time.Duration(l.TTL) * time.Second,
+		Part:    l.Part,
+	}
+
 	if l.Lossy {
 		r.To = Lossy
 	}
@@ -156,6 +204,7 @@ func (l *pageLine) report(node string) (Report, bool) {
 		}
 		r.Demand = Demand{Known: true, Share: float64(d[0]) / 10000, Worst: float64(d[1]) / 10000}
 	}
+
 	plain := func(text string, most int) bool {
 		return len(text) <= most && !strings.ContainsFunc(text, isControl)
 	}
@@ -164,9 +213,12 @@ func (l *pageLine) report(node string) (Report, bool) {
 			return r, false
 		}
 	}
-	return r, r.At.After(earliest) && r.At.Before(latest) && plain(l.On, maxOn) && l.On != "" && plain(string(l.Kind), maxWord) &&
-		plain(l.To, maxWord) && plain(l.Family, maxWord) && plain(l.Reason, maxReason) && plain(l.By, maxBy) && plain(l.Issuer, maxBy) && plain(l.Colo, maxBy) &&
-		plain(l.Through, maxBy) && plain(l.Label, maxName) &&
-		(l.First == 0 || r.At.Sub(r.First).Abs() < year) && l.Took >= 0 && r.Took <= maxTook && l.Took <= int64(maxTook/time.Millisecond) &&
-		l.Share >= 0 && l.Share <= 10000 && l.Worst >= 0 && l.Worst <= 10000 && len(l.Names) <= maxNames && l.Total >= 0 && l.TTL >= 0 && l.TTL <= int64(maxTTL/time.Second)
+
+	textsFit := l.On != "" && plain(l.On, maxOn) && plain(string(l.Kind), maxWord) && plain(l.To, maxWord) &&
+		plain(l.Family, maxWord) && plain(l.Reason, maxReason) && plain(l.By, maxBy) && plain(l.Issuer, maxBy) &&
+		plain(l.Colo, maxBy) && plain(l.Through, maxBy) && plain(l.Label, maxName) && len(l.Names) <= maxNames
+	timesFit := r.At.After(earliest) && r.At.Before(latest) && (l.First == 0 || r.At.Sub(r.First).Abs() < year) &&
+		l.Took >= 0 && l.Took <= int64(maxTook/time.Millisecond) && l.TTL >= 0 && l.TTL <= int64(maxTTL/time.Second)
+	numbersFit := l.Share >= 0 && l.Share <= 10000 && l.Worst >= 0 && l.Worst <= 10000 && l.Total >= 0
+	return r, textsFit && timesFit && numbersFit
 }

@@ -11,7 +11,7 @@ import (
 // Kind is the type of thing or event that a report describes.
 type Kind string
 
-// Kinds of reports. Agreed and Moved report the effect of a change, and all others a change.
+// Kinds of reports. Agreed and Moved report the effect of a change. All other kinds report the change itself.
 const (
 	Verdict  Kind = "verdict"  // on an uplink, an upstream, a colo or a service
 	Override Kind = "override" // a drain or its end
@@ -32,7 +32,7 @@ const (
 
 	Drained   = "drain"
 	Undrained = "undrain"
-	Expired   = "expired" // a drain, or a zone that is fetched from elsewhere
+	Expired   = "expired" // a drain has expired, or a zone that comes from a primary
 
 	Refused  = "refused"  // the latest version of a zone was rejected, and an older one is served
 	Unserved = "unserved" // no version of the zone is served
@@ -44,33 +44,45 @@ const (
 	Alive = "alive"
 )
 
-// Report is a change that a node reports. Zero times mean not known.
+// Report is a change that a node reports. Zero times mean not known. Many fields apply only to some reports; their
+// comments begin with the kind or subject of these reports.
 type Report struct {
 	Node string // node that reports the change
 	At   time.Time
 	Kind Kind
-	On   string // uplink:ams/northway, upstream:northway, colo:ams, service:..., zone:example.com., member:ns1-ams; see also address.go
-	To   string // new state
 
-	Heard  int    // verdict: number of nodes that the node heard, with itself; 0: there are no others, or not known
-	Family string // of a verdict on an uplink: "IPv4" or "IPv6" if only this family is affected
+	// On is the subject, such as uplink:ams/northway, upstream:northway, colo:ams, service:..., zone:example.com. or
+	// member:ns1-ams. address.go and cut.go describe further subjects.
+	On string
+
+	To     string // new state
+	Heard  int    // verdict: number of nodes that the node heard, including itself; 0: no others exist, or not known
+	Family string // verdict on an uplink: "IPv4" or "IPv6" if only this family is affected
 	Reason string
-	First  time.Time // verdict down: when the first probe failed; verdict up: since when the thing is up (later reports of trouble are retracted)
-	By     string    // override: user
-	Issuer string    // override: node that accepted the command
-	Number uint64    // override: version; zone: serial; cut: revision
-	Colo   string    // member: its colo; address: its uplink
+
+	// First has two meanings. For a down verdict, it is when the first probe failed. For an up verdict, it is since
+	// when the thing has been up, and it retracts all reports of trouble after that time.
+	First time.Time
+
+	By     string // override: user
+	Issuer string // override: node that accepted the command
+	Number uint64 // override: version; zone: serial; cut: revision
+	Colo   string // member: its colo; address: its uplink
 
 	Through string // address: the upstreams or the hoster that may be the cause, joined by +; "": the server answers
 	Label   string // hoster: its name; cut: NotMoved or ""
 
 	Took  time.Duration // agreed: time since the first failure
 	Share float64       // moved: share of all IPv4 addresses, on average over the affected names, 0 to 1
-	Names []string      // moved, address, hoster: some of the affected names, worst first; agreed: what else went down; cut: networks
-	Worst float64       // moved: that share for the first name; 0 if the node has an older release
-	Total int           // moved, address, hoster: number of affected names; cut: of networks
+
+	// Names has some of the affected names, worst first, in reports of kind Moved and in those on an address or hoster.
+	// For Agreed, it has the other things that went down. For Cut, it has client networks.
+	Names []string
+
+	Worst float64       // moved: the share for Names[0] alone; 0 if the node runs an older release
+	Total int           // moved, address, hoster: number of affected names; cut: number of networks
 	TTL   time.Duration // moved: how long resolvers keep the old answers
-	Part  bool          // moved: not all names were counted, for lack of time
+	Part  bool          // moved: there was not enough time to count all names
 
 	Demand Demand // moved
 }
@@ -82,34 +94,56 @@ type Demand struct {
 	Worst float64 // for the most affected name
 }
 
-// compare orders reports by time, and then by all other fields, so that all nodes have the same order. It returns 0 only for equal
-// reports.
+// compare orders reports by time, and then by all other fields, so that all nodes have the same order. It returns 0
+// only for equal reports.
 func compare(a, b Report) int {
-	if a.At.Equal(b.At) && a.Kind == b.Kind && a.On == b.On && a.Node == b.Node {
-		return cmp.Or(strings.Compare(a.To, b.To), strings.Compare(a.Family, b.Family), strings.Compare(a.Reason, b.Reason), cmp.Compare(a.Number, b.Number), a.First.Compare(b.First),
-			strings.Compare(a.By, b.By), strings.Compare(a.Issuer, b.Issuer), strings.Compare(a.Colo, b.Colo), cmp.Compare(a.Took, b.Took),
-			strings.Compare(a.Through, b.Through), strings.Compare(a.Label, b.Label), cmp.Compare(a.Heard, b.Heard),
-			cmp.Compare(a.Share, b.Share), cmp.Compare(a.Worst, b.Worst), cmp.Compare(a.Total, b.Total), cmp.Compare(a.TTL, b.TTL), slices.Compare(a.Names, b.Names),
-			strings.Compare(strconv.FormatBool(a.Part), strconv.FormatBool(b.Part)),
-			strings.Compare(strconv.FormatBool(a.Demand.Known), strconv.FormatBool(b.Demand.Known)),
-			cmp.Compare(a.Demand.Share, b.Demand.Share), cmp.Compare(a.Demand.Worst, b.Demand.Worst))
+	if !a.At.Equal(b.At) || a.Kind != b.Kind || a.On != b.On || a.Node != b.Node {
+		return cmp.Or(
+			a.At.Compare(b.At),
+			strings.Compare(string(a.Kind), string(b.Kind)),
+			strings.Compare(a.On, b.On),
+			strings.Compare(a.Node, b.Node),
+		)
 	}
-	return cmp.Or(a.At.Compare(b.At), strings.Compare(string(a.Kind), string(b.Kind)), strings.Compare(a.On, b.On), strings.Compare(a.Node, b.Node))
+
+	return cmp.Or(
+		strings.Compare(a.To, b.To),
+		strings.Compare(a.Family, b.Family),
+		strings.Compare(a.Reason, b.Reason),
+		cmp.Compare(a.Number, b.Number),
+		a.First.Compare(b.First),
+		strings.Compare(a.By, b.By),
+		strings.Compare(a.Issuer, b.Issuer),
+		strings.Compare(a.Colo, b.Colo),
+		cmp.Compare(a.Took, b.Took),
+		strings.Compare(a.Through, b.Through),
+		strings.Compare(a.Label, b.Label),
+		cmp.Compare(a.Heard, b.Heard),
+		cmp.Compare(a.Share, b.Share),
+		cmp.Compare(a.Worst, b.Worst),
+		cmp.Compare(a.Total, b.Total),
+		cmp.Compare(a.TTL, b.TTL),
+		slices.Compare(a.Names, b.Names),
+		strings.Compare(strconv.FormatBool(a.Part), strconv.FormatBool(b.Part)),
+		strings.Compare(strconv.FormatBool(a.Demand.Known), strconv.FormatBool(b.Demand.Known)),
+		cmp.Compare(a.Demand.Share, b.Demand.Share),
+		cmp.Compare(a.Demand.Worst, b.Demand.Worst),
+	)
 }
 
 // State returns the new state, with the family if there is one.
 func (r *Report) State() string { return strings.TrimSpace(r.To + " " + r.Family) }
 
-// Alone reports whether the node heard none of the other nodes. Its own network may have been the cause.
+// Alone reports whether the reporting node heard no other node. If so, its own network may have caused the failure.
 func (r *Report) Alone() bool { return r.Heard == 1 }
 
-// isTrouble reports whether a new state is a trouble.
+// isTrouble reports whether a new state counts as trouble. These states do:
 //
 //	a verdict     at risk, lossy, down, failing
 //	an override   drain
 //	a zone        refused, unserved, expired
 //	a cut         cut
-//	a member      never: verdicts report what is down because of it
+//	a member      none: if a dead node causes an outage, verdicts report it
 func (k Kind) isTrouble(to string) bool {
 	switch k {
 	case Verdict:

@@ -17,8 +17,8 @@ type Event struct {
 // timeline lists the changes of one thing, such as an uplink, in order.
 type timeline []Event
 
-// subject identifies what a report is about. For errors of a zone this includes the node, because other nodes may serve the zone
-// properly.
+// subject identifies what a report is about. For errors of a zone this includes the node, because other nodes may serve
+// the zone properly.
 func (r *Report) subject() string {
 	switch {
 	case r.Kind == Zone && r.To == Serial:
@@ -39,6 +39,7 @@ func timelines(sorted []Report) (all map[string]timeline, retracted []*trouble) 
 			of[r.subject()] = append(of[r.subject()], r)
 		}
 	}
+
 	all = make(map[string]timeline, len(of))
 	for id, reports := range of {
 		switch reports[0].Kind {
@@ -47,15 +48,17 @@ func timelines(sorted []Report) (all map[string]timeline, retracted []*trouble) 
 		case Zone:
 			all[id] = zoneChanges(reports)
 		default:
-			t, removed := stateChanges(reports, cmp.Or(map[Kind]string{Member: Alive, Cut: Cleared}[reports[0].Kind], up))
+			initial := cmp.Or(map[Kind]string{Member: Alive, Cut: Cleared}[reports[0].Kind], up)
+			t, removed := stateChanges(reports, initial)
 			all[id], retracted = t, append(retracted, removed...)
 		}
 	}
 	return all, retracted
 }
 
-// stateChanges returns the changes of something that always has a state. If several nodes report the same change, the
-// first report counts, unless its node was alone: then a later one confirms the failure, or corrects the recovery.
+// stateChanges returns the changes of something that always has a state. first is its initial state. If several nodes
+// report the same change, the first report counts. But if that report came from a node that was alone, a later one
+// confirms the failure, or corrects the time of the recovery.
 func stateChanges(sorted []Report, first string) (t timeline, retracted []*trouble) {
 	for _, r := range sorted {
 		if kept := t.keptBy(r); kept < len(t) {
@@ -67,6 +70,7 @@ func stateChanges(sorted []Report, first string) (t timeline, retracted []*troub
 		if last >= 0 {
 			from, state = t[last].To, t[last].State()
 		}
+
 		switch {
 		case r.Kind == Cut && r.Number > 0: // a revision, which must not reopen a cut that has ended meanwhile
 			if state == CutOff && r.Number > t[last].Number {
@@ -83,8 +87,9 @@ func stateChanges(sorted []Report, first string) (t timeline, retracted []*troub
 	return t, retracted
 }
 
-// keptBy returns how many changes remain after a report. A report that the thing has been up since some time retracts
-// the later changes, which came from a node that was cut off. If the first of them is a recovery, it remains.
+// keptBy returns how many changes remain after a report. If the report says that the thing has been up since some time,
+// it retracts the changes after that time, because they came from a node that was cut off. If the first of these
+// changes is a recovery, it remains.
 func (t timeline) keptBy(r Report) int {
 	if r.First.IsZero() || r.Kind.isTrouble(r.To) {
 		return len(t)
@@ -95,18 +100,19 @@ func (t timeline) keptBy(r Report) int {
 	case at < 0:
 		return len(t)
 	case r.Heard == 0 && slices.ContainsFunc(t[at:], func(e Event) bool { return e.Alone() }):
-		return len(t) // a node of release 0.3 also retracts when it was cut off itself
+		return len(t) // ignore it: a node of release 0.3 retracts even if it was cut off itself
 	case !t[at].Kind.isTrouble(t[at].To):
 		at++
 	}
 	return at
 }
 
-// zoneChanges returns the changes of a zone on one node, or the versions of a zone on all nodes. A new reason for the same error is
-// also a change, because somebody has edited the zone.
+// zoneChanges returns the changes of a zone on one node, or the versions of a zone on all nodes. A new reason for the
+// same error is also a change, because somebody has edited the zone.
 func zoneChanges(sorted []Report) (t timeline) {
 	from, reason := Mended, ""
 	seen := map[uint64]bool{}
+
 	for _, r := range sorted {
 		switch {
 		case r.To == Serial && !seen[r.Number]:
@@ -122,12 +128,17 @@ func zoneChanges(sorted []Report) (t timeline) {
 	return t
 }
 
-// overrideChanges returns the changes of a place's drain, ordered by version. If clocks disagree, a change gets the time of the
-// previous one, so that times never go back.
+// overrideChanges returns the changes of the drain on one thing, ordered by version. If clocks disagree, a change gets
+// the time of the previous change, so that times never go back.
 func overrideChanges(sorted []Report) (t timeline) {
 	slices.SortStableFunc(sorted, func(a, b Report) int {
-		return cmp.Or(cmp.Compare(a.Number, b.Number), strings.Compare(a.Issuer, b.Issuer), cmp.Compare(expiryRank(a), expiryRank(b)))
+		return cmp.Or(
+			cmp.Compare(a.Number, b.Number),
+			strings.Compare(a.Issuer, b.Issuer),
+			cmp.Compare(expiryRank(a), expiryRank(b)),
+		)
 	})
+
 	from := Undrained
 	var last Report
 	for _, r := range sorted {
@@ -138,6 +149,7 @@ func overrideChanges(sorted []Report) (t timeline) {
 		case r.At.Before(last.At):
 			r.At = last.At
 		}
+
 		t = append(t, Event{Report: r, From: from})
 		from, last = r.To, r
 	}
@@ -160,7 +172,7 @@ func (t timeline) lastState() (to string, at time.Time) {
 	return t[len(t)-1].State(), t[len(t)-1].At
 }
 
-// newIncidentAfter is how long something must be fine before its next trouble is a new incident.
+// newIncidentAfter is how long something must work before its next trouble starts a new incident.
 const newIncidentAfter = 5 * time.Minute
 
 // trouble is the time from a failure of one thing to its recovery.
@@ -207,6 +219,7 @@ func (t timeline) troubles() (list []*trouble) {
 func newTrouble(e Event) *trouble {
 	p := &trouble{kind: e.Kind, on: e.On, start: e.At, open: true}
 	kind, name, _ := strings.Cut(e.On, ":")
+
 	switch {
 	case e.Kind == Zone:
 		p.node = e.Node
@@ -234,8 +247,8 @@ func parseUplink(name string) (colo string, upstreams []string) {
 	return colo, strings.Split(joined, "+")
 }
 
-// isVerdictOn reports whether the trouble is a verdict on a kind of thing, such as "uplink". A hoster is an upstream,
-// too, and a host is an address.
+// isVerdictOn reports whether the trouble is a verdict on a kind of thing, such as "uplink". A hoster also counts as an
+// upstream, and a host as an address.
 func (p *trouble) isVerdictOn(kind string) bool {
 	if kind == "upstream" && p.isVerdictOn("hoster") || kind == "address" && p.isVerdictOn("host") {
 		return true
@@ -243,8 +256,8 @@ func (p *trouble) isVerdictOn(kind string) bool {
 	return p.kind == Verdict && strings.HasPrefix(p.on, kind) && strings.HasPrefix(p.on[len(kind):], ":")
 }
 
-// activeAt reports whether the trouble was open at a time or just before it, because related changes are not reported at the same
-// moment.
+// activeAt reports whether the trouble was open at a time or just before it, because related changes are not reported
+// at the same moment.
 func (p *trouble) activeAt(at time.Time) bool {
 	return !p.start.After(at) && (p.open || !p.end.Before(at.Add(-reportSkew)))
 }
@@ -252,7 +265,7 @@ func (p *trouble) activeAt(at time.Time) bool {
 // reportSkew is the largest time between two reports of the same event.
 const reportSkew = 2 * time.Second
 
-// covers reports whether p is a drain or failure of the address, the colo, the uplink or an upstream of q.
+// covers reports whether the subject of p is the address, the colo, the uplink or an upstream of q.
 func (p *trouble) covers(q *trouble) bool {
 	kind, name, _ := strings.Cut(p.on, ":")
 	switch kind {
@@ -269,6 +282,11 @@ func (p *trouble) covers(q *trouble) bool {
 }
 
 func compareTroubles(p, q *trouble) int {
-	return cmp.Or(p.start.Compare(q.start), strings.Compare(string(p.kind), string(q.kind)), strings.Compare(p.on, q.on), strings.Compare(p.node, q.node),
-		compare(p.events[0].Report, q.events[0].Report))
+	return cmp.Or(
+		p.start.Compare(q.start),
+		strings.Compare(string(p.kind), string(q.kind)),
+		strings.Compare(p.on, q.on),
+		strings.Compare(p.node, q.node),
+		compare(p.events[0].Report, q.events[0].Report),
+	)
 }

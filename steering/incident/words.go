@@ -33,6 +33,8 @@ func findCause(troubles []*trouble) (kind string, of *trouble) {
 	}
 	upstream, colo, uplink, service := has("upstream"), has("colo"), has("uplink"), has("service")
 	apart := func(p *trouble) bool { return p.kind == Verdict && p.colo != colo.colo }
+	isDown := func(e Event) bool { return e.To == down }
+
 	switch {
 	case troubles[0].kind == Override:
 		return "operator", troubles[0]
@@ -40,7 +42,7 @@ func findCause(troubles []*trouble) (kind string, of *trouble) {
 		return CauseClients, troubles[0]
 	case upstream != nil:
 		return "upstream", upstream
-	case colo != nil && slices.ContainsFunc(colo.events, func(e Event) bool { return e.To == down }) && !slices.ContainsFunc(troubles, apart):
+	case colo != nil && slices.ContainsFunc(colo.events, isDown) && !slices.ContainsFunc(troubles, apart):
 		return "colo", colo
 	case uplink != nil:
 		return "uplink", uplink
@@ -62,6 +64,7 @@ func (o *outage) describeCause() Cause {
 	if o.causeKind == "operator" {
 		c.Name = o.cause.on
 	}
+
 	last := o.lastOfCause()
 	c.Words = o.sentence(c, last, last.open)
 	switch reason := last.reason(); {
@@ -101,11 +104,12 @@ func (o *outage) uplinksAt(upstream, worst string) (names []string) {
 	return names
 }
 
-// lossyUplinks returns the lossy uplinks through an upstream, or none if one of its uplinks was down. It omits uplinks that have
-// recovered, unless all have.
+// lossyUplinks returns the lossy uplinks of an upstream, or nil if one of its uplinks was down. It omits uplinks that
+// have recovered, unless all of them have.
 func (o *outage) lossyUplinks(upstream string) []string {
 	lasting := *o
 	lasting.main = slices.DeleteFunc(slices.Clone(o.main), func(p *trouble) bool { return !p.open })
+
 	for _, of := range []*outage{&lasting, o} {
 		if len(of.uplinksAt(upstream, down)) > 0 {
 			return nil
@@ -123,6 +127,7 @@ func (o *outage) family() (only string) {
 		if !p.isVerdictOn("uplink") || p.worstState() == atRisk {
 			continue
 		}
+
 		of := p.worstEvent().Family
 		if of == "" || only != "" && of != only {
 			return ""
@@ -150,12 +155,13 @@ func (p *trouble) worstState() string { return p.worstEvent().To }
 // reason returns the reason for the worst state.
 func (p *trouble) reason() string { return p.worstEvent().Reason }
 
-// worstEvent returns the last event with the worst state. If the thing is lossy now, it returns the last event, even if the thing was
-// down earlier.
+// worstEvent returns the last event with the worst state. If the thing is lossy now, it returns the last event, even if
+// the thing was down earlier.
 func (p *trouble) worstEvent() (worst Event) {
 	if last := p.events[len(p.events)-1]; last.To == Lossy {
 		return last
 	}
+
 	rank := []string{"", atRisk, Lossy, Refused, Expired, Unserved, down, failing, Drained}
 	for _, e := range p.events {
 		if e.Kind.isTrouble(e.To) && slices.Index(rank, e.To) >= slices.Index(rank, worst.To) {
@@ -179,6 +185,7 @@ func (o *outage) sentence(c Cause, p *trouble, open bool) string {
 	if family != "" {
 		family = " for " + family
 	}
+
 	switch worst := p.worstState(); {
 	case c.Kind == "operator":
 		return strings.Replace(c.Name, ":", " ", 1) + " " + is + " drained"
@@ -222,6 +229,7 @@ func (o *outage) title(c Cause) string {
 	case "zone":
 		return text
 	}
+
 	if still := o.listUnresolved(); !last.open && still != "" {
 		return text + ", and " + still
 	}
@@ -231,6 +239,7 @@ func (o *outage) title(c Cause) string {
 	if OnAddresses(last.on) {
 		return c.Words
 	}
+
 	if colos := o.affectedColos(); len(colos) > 0 && (c.Kind == "upstream" || len(colos) > 1) {
 		text += ": " + joinNames(colos)
 	}
@@ -249,24 +258,28 @@ func (o *outage) affectedColos() (colos []string) {
 			break
 		}
 	}
+
 	slices.Sort(colos)
 	return slices.Compact(colos)
 }
 
-// listUnresolved lists the things that have not recovered. If all have recovered, it lists those that are still drained, or returns "".
+// listUnresolved lists the things that have not recovered. If all have recovered, it lists those that are still
+// drained, or returns "".
 func (o *outage) listUnresolved() string {
-	for _, kind := range []string{"uplink", "service", "address", "addresses", "upstream", "colo"} { // colos last: their state follows from their uplinks
+	// Colos come last, because their state follows from their uplinks.
+	for _, kind := range []string{"uplink", "service", "address", "addresses", "upstream", "colo"} {
 		if list := o.openNames(func(p *trouble) bool { return p.isVerdictOn(kind) }); len(list) > 0 {
 			return joinWithVerb(list, "has not recovered", "have not recovered")
 		}
 	}
+
 	if list := o.openNames(func(p *trouble) bool { return p.kind == Override }); len(list) > 0 {
 		return joinWithVerb(list, "is still drained", "are still drained")
 	}
 	return ""
 }
 
-// openNames returns the names of things with open troubles. It skips troubles for which the function returns false.
+// openNames returns the names of the things whose trouble is open and satisfies a condition.
 func (o *outage) openNames(these func(p *trouble) bool) (list []string) {
 	for _, p := range o.main {
 		if p.open && these(p) {
