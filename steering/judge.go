@@ -13,26 +13,31 @@ import (
 // Facts is the input of Judge.
 type Facts struct {
 	Sheets    []Heard                 // of all observers, including this node
-	Preempt   bool                    // steering.preempt: decides where demand goes
-	Regions   *Regions                // regions whose demand is distributed over the colos; nil: no colo has a capacity or a load
-	Services  []Service               // of all names, as returned by Services
-	Locate    func(netip.Addr) Site   // locates a service outside all colos; nil: none is known
-	HostsAt   map[string]Point        // where the addresses of hosts are
-	Flaws     map[TargetID]Flaw       // of hosts, by service or HostID; it must not change later
-	Map       Digest                  // of Locate and HostsAt; while it is that of Before, only new services are located
+	Self      Member                  // this node
+	Addresses map[string][]netip.Addr // by observer: the addresses of its host, as far as known
 	Overrides []Override              // all known overrides, including those that have ended
 	Before    *Verdicts               // previous verdicts, of this or another network; nil: none
-	Self      Member                  // this node
-	Addresses map[string][]netip.Addr // of the hosts of the observers, as far as known
-	Pending   func(TargetID) bool     // reports whether this node waits for the first result of a service; may be nil
-	Stale     time.Duration           // votes are fresh while their sheet is at most this old
-	Ramp      time.Duration           // duration of the ramp after the first fall; 0: all clients return at once
-	Now       time.Time               // present time, which determines the active drains, and the times of new changes
+
+	Services []Service             // of all names, as returned by Services
+	Pending  func(TargetID) bool   // reports whether this node waits for the first result of a service; may be nil
+	Flaws    map[TargetID]Flaw     // of hosts, by service or HostID; the caller must not change the map later
+	Locate   func(netip.Addr) Site // locates a service outside all colos; nil: no location is known
+	HostsAt  map[string]Point      // by host: the location of its addresses
+	Map      Digest                // of Locate and HostsAt; while it is unchanged, Judge locates only new services
+
+	Regions *Regions // regions whose demand is distributed over the colos; nil: no colo has a capacity or a load
+	Preempt bool     // steering.preempt: demand avoids uplinks that are at risk
+
+	Stale time.Duration // votes are fresh while their sheet is at most this old
+	Ramp  time.Duration // duration of the ramp after the first failure; 0: all clients return at once
+	Now   time.Time     // present time; it decides which drains are active, and is the time of new changes
 }
 
-// Judge computes the verdicts on all uplinks, upstreams and services from votes and drains. The targets of an uplink
-// are judged by address family, because a client of one family cannot use addresses of the other. Targets without a
-// fresh vote are ignored:
+// Judge computes the verdicts on all uplinks, upstreams and services from votes and drains. For a single address, the
+// calls are judgeServices, judgeTargets, measure, judgeTarget and countNodes.
+//
+// The targets of an uplink are judged by address family, because a client of one family cannot use addresses of the
+// other. Targets without a fresh vote are ignored:
 //
 //	the targets of the uplink                  the uplink is measured
 //	all targets of one family are down         down
@@ -43,30 +48,38 @@ type Facts struct {
 // The remaining uplinks of a failing upstream are at risk. A drain overrides the measured state, which stays visible.
 // Later judgements build on the measured state alone.
 func Judge(n *Network, f Facts) *Verdicts {
-	v := &Verdicts{network: n, Uplinks: make([]Verdict, len(n.uplinks)), calm: f.indexServices(), now: f.Now}
+	v := &Verdicts{network: n, Uplinks: make([]Verdict, len(n.uplinks)), index: f.indexServices(), now: f.Now}
+
+	// Prepare the sheets.
 	f.Sheets = util.Map(f.Sheets, Heard.sorted)
 	f.Sheets = v.translate(&f)
 	f.Sheets = withoutDeadWitnesses(n, &f)
 	v.unread = util.Map(util.Filter(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && h.Bulletin == nil }),
 		func(h Heard) string { return h.Sheet.Observer })
 	v.legacy, v.left, v.flaws = !f.allReportLosses(), f.leftByName(), f.Flaws
+
+	// Find the observers whose own connection may be at fault (judge_trust.go).
 	blind := observersWhere(n, f.Sheets, visibility.blind)
-	if forAddresses := v.findSights(&f); len(n.colos) == 0 {
+	if forAddresses := v.findTrust(&f); len(n.colos) == 0 {
 		blind = forAddresses
 	}
 	v.findIsolation(f, blind)
 	if old := f.Before; old != nil {
-		if v.met = old.met; v.Alone == "" && old.Alone != "" && f.Now.Sub(old.aloneSince) > time.Second {
-			v.met = f.Now
+		v.reconnected = old.reconnected
+		if v.Alone == "" && old.Alone != "" && f.Now.Sub(old.aloneSince) > time.Second {
+			v.reconnected = f.Now
 		}
 	}
 	v.hearsOthers = f.Self.Name != "" && v.Alone == ""
+
 	if v.isConnected() {
 		blind = observersWhere(n, f.Sheets, visibility.cutOff)
 	}
 	if !v.legacy {
 		addImpaired(n, blind, &f)
 	}
+
+	// Judge the uplinks, and then the upstreams, services and hosters.
 	b := v.collectVotes(f, blind)
 	if !v.legacy {
 		v.judgePaths(b)
@@ -81,23 +94,27 @@ func Judge(n *Network, f Facts) *Verdicts {
 	if !v.legacy {
 		v.judgeLoss(b, &f)
 	}
+
 	v.judgeUpstreams(f)
 	v.judgeServices(b, &f)
 	v.judgeHosters(&f)
+
+	// Apply the drains of uplinks, and note when each state began.
 	for u := range v.Uplinks {
 		verdict := &v.Uplinks[u]
 		if o := n.drainOn(UplinkIndex(u), f.Overrides, f.Now); o != nil {
-			verdict.drain()
-			verdict.Reason = fmt.Sprintf("%s; measured %s: %s", o, verdict.Measured, verdict.Reason)
+			verdict.drainBy(*o)
 		}
 		if verdict.Ramp.Active() {
 			verdict.Reason += "; " + verdict.Ramp.summary(f.Now)
 		}
+
 		verdict.Since = f.Now
 		if before := f.Before.verdictOn(n, UplinkIndex(u)); before != nil && before.State == verdict.State {
 			verdict.Since = before.Since
 		}
 	}
+
 	var previous *allocation
 	if f.Before != nil {
 		previous = f.Before.allocation
@@ -106,8 +123,8 @@ func Judge(n *Network, f Facts) *Verdicts {
 	return v.finish(n, newAllocationInput(n, &f, v.loads), previous)
 }
 
-// allReportLosses reports whether all observers that were heard recently send loss reports. Otherwise a node of release 0.1 is in the
-// cluster, and its rules apply.
+// allReportLosses reports whether all observers that were heard recently send loss reports. If one does not, it runs
+// release 0.1, and all nodes follow the rules of that release.
 func (f *Facts) allReportLosses() bool {
 	any := false
 	for _, h := range f.Sheets {
@@ -131,21 +148,23 @@ const (
 // noColo is the value of homeColo while no colo is preferred.
 const noColo = -1
 
-// findIsolation finds out whether this node hears nodes outside its colo. Nodes of its own colo do not count, because
-// one fault may cut off all of them.
+// findIsolation sets Alone and Blind: it checks whether this node hears nodes outside its colo. Nodes of its own colo
+// do not count, because one fault may cut off all of them.
 //
 //	nodes heard outside its colo     blind nodes in its colo     this node is
 //	some                             any number                  connected
 //	none                             not all                     alone: the votes of its colo decide
 //	none                             all                         blind and alone: its answers prefer its colo
 //
-// A node that is blind and alone judges its own colo by the votes from inside, and all other colos by the last
-// verdicts reached while connected. It prefers its own colo, because clients that reach the node also reach that colo.
+// A node that is blind and alone judges its own colo by the votes from inside. For all other colos, it keeps the last
+// verdicts that it made while connected. It prefers its own colo, because clients that reach the node also reach that
+// colo.
 func (v *Verdicts) findIsolation(f Facts, blind map[string]bool) {
 	v.homeColo = noColo
 	if f.Self.Name == "" {
 		return
 	}
+
 	v.Blind = blind[f.Self.Name]
 	allBlind := v.Blind
 	for _, h := range f.Sheets {
@@ -157,7 +176,9 @@ func (v *Verdicts) findIsolation(f Facts, blind map[string]bool) {
 			allBlind = allBlind && blind[h.Sheet.Observer]
 		}
 	}
-	if v.Alone, v.aloneSince = alone, f.Now.Truncate(time.Millisecond); f.Before != nil && f.Before.Alone != "" {
+
+	v.Alone, v.aloneSince = alone, f.Now.Truncate(time.Millisecond)
+	if f.Before != nil && f.Before.Alone != "" {
 		v.aloneSince = f.Before.aloneSince
 	}
 	if allBlind {
@@ -168,23 +189,23 @@ func (v *Verdicts) findIsolation(f Facts, blind map[string]bool) {
 	}
 }
 
-// isConnected reports whether this node hears nodes outside its colo, and all nodes report losses. If so, down votes of cut-off observers
-// are ignored: this node can hear these observers again, so their votes are out of date.
+// isConnected reports whether this node hears nodes outside its colo, and no node runs release 0.1. A connected node
+// ignores the down votes of cut-off observers: it hears these observers again, so their votes are out of date.
 func (v *Verdicts) isConnected() bool { return !v.legacy && v.Alone == "" }
 
-// usesVotes reports whether this node may use votes on the uplink. A node that is blind and alone uses only votes on uplinks of its own
-// colo. For addresses outside colos, see sight.
+// usesVotes reports whether this node may use votes on the uplink. A node that is blind and alone uses only votes on
+// uplinks of its own colo. For addresses outside colos, the type trust has the rules.
 func (v *Verdicts) usesVotes(u UplinkIndex) bool {
 	return u == NoUplink || v.Alone != blindAndAlone || int(v.network.coloOf[u]) == v.homeColo
 }
 
-// ballot contains everything that the observers report.
+// ballot holds the votes and loss reports of all observers, for one call of Judge.
 type ballot struct {
 	votes       map[TargetID][]Counted
 	lossReports map[string]lossReport // by observer; only observers that were heard recently and report losses
-	kept        []TargetID            // see findKept
+	kept        []TargetID            // services that keep their previous verdict, see findKept
 	blind       map[string]bool       // by observer
-	blindTo     map[observed]bool     // the targets in a family in which their observer is blind
+	blindTo     map[observed]bool     // the observer is blind in the address family of the target
 }
 
 type observed struct {
@@ -197,8 +218,9 @@ type lossReport struct {
 	losses *Losses
 }
 
-// collectVotes groups the votes by target. Votes on unknown targets are only counted, in Strangers. Votes on witnesses are omitted,
-// because they only serve to find blind nodes, and so are votes on services of zones that this node does not serve.
+// collectVotes groups the votes by target. It omits votes on witnesses, which only help to find blind nodes, and votes
+// on services of zones that this node does not serve. It also omits votes on other unknown targets, and counts them in
+// Strangers.
 func (v *Verdicts) collectVotes(f Facts, blind map[string]bool) *ballot {
 	n := v.network
 	b := &ballot{
@@ -208,6 +230,7 @@ func (v *Verdicts) collectVotes(f Facts, blind map[string]bool) *ballot {
 		blindTo:     map[observed]bool{},
 		kept:        v.findKept(&f, blind),
 	}
+
 	for _, h := range f.Sheets {
 		if v.isConnected() {
 			for _, vote := range inBlindFamily(n, h.Sheet.Colo, h.Sheet.Votes) {
@@ -217,8 +240,9 @@ func (v *Verdicts) collectVotes(f Facts, blind map[string]bool) *ballot {
 		if h.Age <= f.Stale && h.Losses != nil {
 			b.lossReports[h.Sheet.Observer] = lossReport{h.Sheet, h.Losses}
 		}
+
 		for _, vote := range h.Sheet.Votes {
-			if _, ok := n.byID[vote.Target]; !ok && v.calm.roster.find(vote.Target) == nil {
+			if _, ok := n.byID[vote.Target]; !ok && v.index.roster.find(vote.Target) == nil {
 				if vote.Target&serviceBit == 0 && !n.isWitness(vote.Target) {
 					v.Strangers++
 				}
@@ -226,28 +250,31 @@ func (v *Verdicts) collectVotes(f Facts, blind map[string]bool) *ballot {
 			}
 			b.add(&h, vote, &f)
 		}
+
 		if h.Bulletin == nil {
 			continue
 		}
 		for _, vote := range h.Bulletin.Votes {
-			if !b.keeps(vote.Target) && v.calm.roster.find(vote.Target) != nil {
+			if !b.keeps(vote.Target) && v.index.roster.find(vote.Target) != nil {
 				b.add(&h, vote, &f)
 			}
 		}
 	}
+
 	for _, list := range b.votes {
 		sortByObserver(list)
 	}
 	return b
 }
 
-// add adds a vote, unless the observer has already voted on the target: the vote on a service may move between its
-// sheet and its bulletin. For NoVote, add only notes the target.
+// add adds a vote, unless the observer has already voted on the target. That can happen while the vote on a service
+// moves between the sheet and the bulletin. For NoVote, add only creates an entry for the target.
 func (b *ballot) add(h *Heard, vote Vote, f *Facts) {
 	list, name := b.votes[vote.Target], h.Sheet.Observer
 	again := vote.Target&serviceBit != 0 && slices.ContainsFunc(list, func(c Counted) bool {
 		return c.Observer == name
 	})
+
 	if vote.State != NoVote && !again {
 		list = append(list, Counted{
 			Observer: name,
@@ -265,29 +292,34 @@ func sortByObserver(list []Counted) {
 	slices.SortFunc(list, func(a, b Counted) int { return cmp.Compare(a.Observer, b.Observer) })
 }
 
-// judgeTargets returns the verdict that follows from some targets of an uplink, and from the previous verdict.
+// judgeTargets returns the verdict on a service, or on some targets of an uplink. It counts the votes, and then applies
+// the previous verdict and the ramp.
 func (v *Verdicts) judgeTargets(u UplinkIndex, targets []Target, b *ballot, before *Verdict, f *Facts) Verdict {
 	verdict, found := v.measure(u, targets, b.votes, before, f)
 	verdict.carryOver(before, v.Alone == "", f.Now)
 	if len(targets) == 0 || targets[0].ID&serviceBit == 0 {
-		verdict.Lossy = false // for an uplink, only the findings of loss decide this
+		verdict.Lossy = false // only judgeLoss can make an uplink lossy
 	}
 	verdict.Ramp = uplinkRamp(v.network, u, verdict.Measured, found, before, *f)
 	return verdict
 }
 
 // measure judges an uplink, or a service, by the votes on its targets. Without usable votes the last verdict stays.
-func (v *Verdicts) measure(u UplinkIndex, of []Target, votes map[TargetID][]Counted, before *Verdict, f *Facts) (verdict Verdict, targets []targetVerdict) {
+func (v *Verdicts) measure(
+	u UplinkIndex, of []Target, votes map[TargetID][]Counted, before *Verdict, f *Facts,
+) (verdict Verdict, targets []targetVerdict) {
 	for i := range of {
 		t := &of[i]
 		if v.countsNodes(*t, votes[t.ID]) {
-			v.sights.mark(t, votes[t.ID], f.Addresses)
+			v.trust.mark(t, votes[t.ID], f.Addresses)
 			verdict.newVoters = before.lastNewVoters(votes[t.ID], f.Now, func(observer string) bool {
-				return f.hearsOnTime(observer) && !v.sights[observer][t.family()].blind
+				return f.hearsOnTime(observer) && !v.trust[observer][t.family()].blind
 			})
 		}
+
 		verdict.Votes = append(verdict.Votes, votes[t.ID]...)
-		if found, ok := v.judgeTarget(*t, votes[t.ID], before.standing(t.ID, verdict.newVoters, v.met, f.Now)); ok && v.usesVotes(u) {
+		was := before.historyOf(t.ID, verdict.newVoters, v.reconnected, f.Now)
+		if found, ok := v.judgeTarget(*t, votes[t.ID], was); ok && v.usesVotes(u) {
 			targets = append(targets, found)
 		}
 	}
@@ -316,6 +348,7 @@ func (v *Verdict) conclude(targets []targetVerdict, before *Verdict, now time.Ti
 	v.Lossy = v.Measured == AtRisk && targets[0].target.ID&serviceBit != 0 && targets[0].failsInPart()
 	v.confirmed, v.answers = before.confirm(targets, now), before.nextAnswers(targets)
 	v.Seen = now.Truncate(time.Second)
+
 	v.groupSaysDown = map[string]bool{}
 	for _, t := range targets {
 		v.Turning = v.Turning || t.turning
@@ -325,7 +358,8 @@ func (v *Verdict) conclude(targets []targetVerdict, before *Verdict, now time.Ti
 	}
 }
 
-// combine returns the state of an uplink with these targets, and the reason of the target that decides.
+// combine returns the state that follows from the verdicts on the targets, and the reason of the worst target. The
+// chart above Judge has the rules.
 func combine(targets []targetVerdict) (State, string) {
 	worst := slices.MaxFunc(targets, func(a, b targetVerdict) int { return cmp.Compare(a.state, b.state) })
 	reason := worst.reason
@@ -335,6 +369,7 @@ func combine(targets []targetVerdict) (State, string) {
 	if worst.state != Down {
 		return worst.state, reason
 	}
+
 	for _, is4 := range []bool{true, false} {
 		of, down := 0, 0
 		for _, t := range targets {
@@ -352,16 +387,19 @@ func combine(targets []targetVerdict) (State, string) {
 	return AtRisk, reason
 }
 
-// judgeFamilies judges each family separately if the uplink has probe addresses of both. The uplink gets the worse state.
+// judgeFamilies judges each family separately if the uplink has probe addresses of both. The uplink gets the worse
+// state.
 func (v *Verdicts) judgeFamilies(u UplinkIndex, targets []Target, b *ballot, before *Verdict, f *Facts) {
 	of := byFamily(targets)
 	if of[ipv4] == nil || of[ipv6] == nil {
 		return
 	}
+
 	both := &[families]Verdict{}
 	for i := range both {
 		both[i] = v.judgeTargets(u, of[i], b, before.familyBefore(family(i)), f)
 	}
+
 	uplink := &v.Uplinks[u]
 	uplink.Families = both
 	if down4 := both[ipv4].Measured == Down; down4 != (both[ipv6].Measured == Down) {
@@ -380,7 +418,7 @@ func byFamily(targets []Target) (of [families][]Target) {
 	return of
 }
 
-// forFamily returns the verdict for addresses of a family. If only one family is probed, this is the verdict on the uplink.
+// forFamily returns the verdict for the addresses of one family. If only one family is probed, it returns v itself.
 func (v *Verdict) forFamily(f family) *Verdict {
 	if v.Families == nil {
 		return v
@@ -420,6 +458,7 @@ func (v *Verdicts) verdictOn(n *Network, u UplinkIndex) *Verdict {
 	if v.network == n {
 		return &v.Uplinks[u]
 	}
+
 	for i := range v.Uplinks {
 		if v.network.placeOf(UplinkIndex(i)) == n.placeOf(u) {
 			return &v.Uplinks[i]
@@ -437,7 +476,7 @@ func (v *Verdict) drain() {
 	}
 }
 
-// drainBy marks the verdict on a service as drained. The measured state stays visible.
+// drainBy marks a verdict as drained by an override. The measured state stays visible in the reason.
 func (v *Verdict) drainBy(o Override) {
 	v.drain()
 	v.Reason = fmt.Sprintf("%s; measured %s: %s", o, v.Measured, v.Reason)
@@ -454,7 +493,7 @@ func (f *Facts) drainedAddresses() map[endpoint]Override {
 	return drains
 }
 
-// leftByName returns the addresses and colos that the clients of each name have left.
+// leftByName returns, for each name with return=manual, the addresses and colos that its clients have left.
 func (f *Facts) leftByName() map[string][]string {
 	left := map[string][]string{}
 	for _, o := range f.Overrides {

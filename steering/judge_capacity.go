@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// Demand has the recent query rate of a node, by region of the client. All nodes add up their demands, to learn what each colo must
-// serve. The zero value means that there is none.
+// Demand has the recent query rate of a node, by region of the client. Each node adds up the demands of all nodes, to
+// learn how much each colo must serve. The zero value means no demand.
 type Demand struct {
 	Map     Digest // of the client map that numbers the regions
 	Regions []RegionDemand
@@ -35,8 +35,8 @@ type Regions struct {
 	List []*Region
 }
 
-// total returns the demand in answers per second for each region, added up over all nodes with the same client map. It adds whole
-// numbers, because the order of the sheets must not matter.
+// total returns the demand in answers per second for each region, added up over all nodes with the same client map. It
+// adds whole numbers, because the order of the sheets must not matter.
 func (r *Regions) total(sheets []Heard) []float64 {
 	rates := make([]uint64, len(r.List))
 	for _, h := range sheets {
@@ -50,6 +50,7 @@ func (r *Regions) total(sheets []Heard) []float64 {
 			}
 		}
 	}
+
 	total := make([]float64, len(rates))
 	for i, rate := range rates {
 		total[i] = float64(rate) / 60
@@ -57,8 +58,8 @@ func (r *Regions) total(sheets []Heard) []float64 {
 	return total
 }
 
-// coloLoads returns the load of each colo, and the slices that it sheds. For both, it takes the lower median of what the colo's nodes
-// report.
+// coloLoads returns the load of each colo, and the number of slices that it sheds. Each is the lower median of the
+// values that the colo's nodes report.
 func coloLoads(n *Network, f *Facts) []Load {
 	reported := make([][]Load, len(n.colos))
 	for _, h := range f.Sheets {
@@ -67,6 +68,7 @@ func coloLoads(n *Network, f *Facts) []Load {
 			reported[c] = append(reported[c], h.Sheet.Load)
 		}
 	}
+
 	loads := make([]Load, len(n.colos))
 	for c, list := range reported {
 		if len(list) > 0 {
@@ -89,17 +91,21 @@ func shedSlices(loads []Load) []uint8 {
 
 // allocation determines which clients skip near colos that are full. It is immutable.
 type allocation struct {
-	input         allocationInput
-	steps         [][]overflowStep // by region number; nil: the nearest healthy colo serves the whole region
-	afterRamps    [][]overflowStep // steps after the end of all ramps; the digest uses them, because nodes differ in the progress of a ramp
+	input allocationInput
+	steps [][]overflowStep // by region number; nil: the nearest healthy colo serves the whole region
+
+	// afterRamps has the steps that apply once all ramps have ended. The digest of the verdicts uses these, because
+	// nodes differ in the progress of a ramp.
+	afterRamps [][]overflowStep
+
 	coloDemands   []ColoDemand
 	total         float64 // sum of all demand
 	splitsRegions bool    // some region has several steps
 	key           Digest
 }
 
-// overflowStep says which colos the clients in some slices of a region skip. A step begins where the previous one ends. endSlice is the
-// first slice after the step.
+// overflowStep says which colos the clients in some slices of a region skip. A step begins where the previous one ends.
+// endSlice is the first slice after the step.
 type overflowStep struct {
 	endSlice uint8  // at most Slices
 	rank     uint16 // position of the first colo that is not skipped, in the region's order
@@ -113,8 +119,8 @@ type ColoDemand struct {
 	Shed     uint8   // number of slices that the colo sheds because of its load
 }
 
-// newAllocationInput is the input of an allocation, besides the verdicts. In the zero value no colo has a capacity or a
-// load.
+// allocationInput is the input of an allocation, besides the verdicts. The zero value means that no colo has a capacity
+// or a load.
 type allocationInput struct {
 	mapDigest Digest // of the client map
 	regions   []*Region
@@ -156,17 +162,20 @@ func allocate(v *Verdicts, input allocationInput, before *allocation) *allocatio
 	if len(input.regions) == 0 {
 		return nil
 	}
+
 	rooms := coloRooms(v, input)
 	key := input.digest(rooms)
 	if before != nil && before.key == key {
 		return before
 	}
+
 	p := &allocation{input: input, key: key, coloDemands: make([]ColoDemand, len(n.colos))}
 	unlimited := slices.Clone(rooms)
 	for c := range unlimited {
 		unlimited[c].maxDemand = math.Inf(1)
 	}
 	_, natural := distribute(input, unlimited)
+
 	var demand []float64
 	p.steps, demand = distribute(input, rooms)
 	if slices.ContainsFunc(input.shed, func(shed uint8) bool { return shed > 0 }) {
@@ -177,6 +186,7 @@ func allocate(v *Verdicts, input allocationInput, before *allocation) *allocatio
 		}
 		p.steps, demand = distribute(input, rooms)
 	}
+
 	p.afterRamps = p.steps
 	if v.gradeTables[ipv4].ramping {
 		for c := range rooms {
@@ -184,6 +194,7 @@ func allocate(v *Verdicts, input allocationInput, before *allocation) *allocatio
 		}
 		p.afterRamps, _ = distribute(input, rooms)
 	}
+
 	for c := range p.coloDemands {
 		p.coloDemands[c] = ColoDemand{n.colos[c].Capacity, natural[c], demand[c], input.shed[c]}
 	}
@@ -194,8 +205,8 @@ func allocate(v *Verdicts, input allocationInput, before *allocation) *allocatio
 	return p
 }
 
-// coloRooms returns how much demand each colo can serve, before it sheds load. A colo is healthy if it has an uplink that is up or at
-// risk. With pre-emption, an uplink at risk counts only if no other uplink is up.
+// coloRooms returns how much demand each colo can serve, before it sheds load. A colo is healthy if it has an uplink
+// that is up or at risk. With pre-emption, an uplink at risk counts only if no other uplink is up.
 func coloRooms(v *Verdicts, input allocationInput) []coloRoom {
 	rooms := make([]coloRoom, len(v.network.colos))
 	for c := range rooms {
@@ -204,8 +215,10 @@ func coloRooms(v *Verdicts, input allocationInput) []coloRoom {
 			rooms[c].maxDemand = math.Inf(1)
 		}
 	}
+
 	fit := gradeUp | gradeAtRisk
-	if input.preempt && slices.ContainsFunc(v.gradeTables[ipv4].uplinks, func(g gradeSet) bool { return g&gradeUp != 0 }) {
+	isUp := func(g gradeSet) bool { return g&gradeUp != 0 }
+	if input.preempt && slices.ContainsFunc(v.gradeTables[ipv4].uplinks, isUp) {
 		fit = gradeUp
 	}
 	for u, grade := range v.gradeTables[ipv4].uplinks {
@@ -216,15 +229,18 @@ func coloRooms(v *Verdicts, input allocationInput) []coloRoom {
 	return rooms
 }
 
-// digest returns a hash of the input and of the room in each colo. An equal hash means that the allocation is unchanged.
+// digest returns a hash of the input and of the room in each colo. An equal hash means that the allocation is
+// unchanged.
 func (p *allocationInput) digest(rooms []coloRoom) Digest {
 	h := sha256.New()
 	h.Write(p.mapDigest[:])
+
 	var b []byte
 	for _, d := range p.demand {
 		b = binary.BigEndian.AppendUint64(b, math.Float64bits(d))
 	}
 	h.Write(b)
+
 	fmt.Fprintln(h, rooms, p.shed)
 	return Digest(h.Sum(nil)[:8])
 }
@@ -236,12 +252,14 @@ func distribute(p allocationInput, rooms []coloRoom) (steps [][]overflowStep, de
 	for r := range left {
 		left[r] = Slices
 	}
+
 	for rank := range rooms {
 		for r, region := range p.regions {
 			c := region.order[rank]
 			if left[r] == 0 || !rooms[c].healthy {
 				continue
 			}
+
 			each := p.demand[r] / Slices
 			if fits := rooms[c].slicesThatFit(Slices-left[r], left[r], each, demand[c]); fits > 0 {
 				left[r] -= fits
@@ -250,17 +268,19 @@ func distribute(p allocationInput, rooms []coloRoom) (steps [][]overflowStep, de
 			}
 		}
 	}
+
 	for r, region := range p.regions {
-		steps[r] = placeRest(steps[r], left[r], region, rooms, func(c ColoIndex) { demand[c] += p.demand[r] / Slices * float64(left[r]) })
+		assign := func(c ColoIndex) { demand[c] += p.demand[r] / Slices * float64(left[r]) }
+		steps[r] = assignRest(steps[r], left[r], region, rooms, assign)
 	}
 	return steps, demand
 }
 
-// slicesThatFit returns how many slices of a region a colo takes: as many as it has room for. If the demand of the region is unknown,
-// it takes all slices that it does not shed. During a ramp, it takes only slices that have returned.
+// slicesThatFit returns how many slices of a region a colo takes: as many as it has room for. If the demand of the
+// region is unknown, it takes all slices that it does not shed. During a ramp, it takes only slices that have returned.
 //
-// firstSlice is the first slice that is not assigned yet, and slicesLeft is the number of such slices. perSlice is the demand of one
-// slice, and served the demand that the colo already serves.
+// firstSlice is the first slice that is not assigned yet, and slicesLeft is the number of such slices. perSlice is the
+// demand of one slice, and served the demand that the colo already serves.
 func (b *coloRoom) slicesThatFit(firstSlice, slicesLeft uint8, perSlice, served float64) uint8 {
 	slicesLeft = min(slicesLeft, max(b.returnedSlices, firstSlice)-firstSlice)
 	room := b.maxDemand - served
@@ -275,13 +295,16 @@ func (b *coloRoom) slicesThatFit(firstSlice, slicesLeft uint8, perSlice, served 
 	return uint8(room / perSlice)
 }
 
-// placeRest assigns the slices for which no colo has room to the nearest healthy colo. If all slices of the region go to that colo,
-// placeRest returns no steps.
-func placeRest(steps []overflowStep, left uint8, region *Region, rooms []coloRoom, assign func(ColoIndex)) []overflowStep {
+// assignRest assigns the slices for which no colo has room to the nearest healthy colo. If all slices of the region go
+// to that colo, assignRest returns no steps.
+func assignRest(
+	steps []overflowStep, left uint8, region *Region, rooms []coloRoom, assign func(ColoIndex),
+) []overflowStep {
 	first := slices.IndexFunc(region.order, func(c ColoIndex) bool { return rooms[c].healthy })
 	if first < 0 {
 		return nil
 	}
+
 	if left > 0 {
 		steps = append(steps, overflowStep{Slices, uint16(first)})
 		assign(region.order[first])

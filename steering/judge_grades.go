@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// gradeSet is a set of grades. A grade stands for all verdicts that count alike when a colo is chosen.
+// gradeSet is a set of grades. A grade ranks a verdict for the choice of a colo: verdicts with the same grade are
+// equally good.
 type gradeSet uint16
 
 // Grades from best to worst, and flags that are combined with them.
@@ -28,7 +29,7 @@ const (
 	ramping                               // flag: some clients are not back yet
 
 	gradeLossy  = gradeMending | gradeLosing | gradeFailing
-	gradeUsable = gradeUp | gradeAtRisk | gradeUnreached | gradeLossy // row 1 of the chart accepts these
+	gradeUsable = gradeUp | gradeAtRisk | gradeUnreached | gradeLossy // row 1 of the chart in choose.go
 	gradeDown   = gradeRecovering | gradePartial | gradeWrong | gradeSilent | gradeRefused
 )
 
@@ -52,6 +53,7 @@ func (v *Verdict) grade() gradeSet {
 	case v.State == AtRisk:
 		g = gradeAtRisk
 	}
+
 	if v.Ramp.Active() {
 		g |= ramping
 	}
@@ -72,8 +74,8 @@ func combineGrades(uplink, service gradeSet) gradeSet {
 	return 1<<(bits.Len16(uint16(both&^flags))-1) | both&flags
 }
 
-// gradeTable has the grades for the choice of a colo. They follow from the verdicts for one address family. Services are in a hash
-// table with open addressing.
+// gradeTable has the grades of all uplinks and services in one address family, for the choice of a colo. The services
+// are in a hash table with open addressing.
 type gradeTable struct {
 	uplinks      []gradeSet     // by UplinkIndex
 	uplinkSlices []uint8        // by UplinkIndex: number of slices that are back
@@ -89,7 +91,7 @@ type serviceGrade struct {
 	grade   gradeSet
 	slices  uint8
 	unknown bool // no node probes it
-	drained bool // the address itself, whatever its uplink is
+	drained bool // the address itself is drained, whatever the state of its uplink
 }
 
 // newGradeTable builds the table for answers with addresses of a family.
@@ -101,14 +103,17 @@ func newGradeTable(v *Verdicts, f family) (g gradeTable) {
 		g.ramping = g.ramping || g.uplinkSlices[u] < Slices
 		g.troubled = g.troubled || g.uplinks[u] != gradeUp
 	}
-	if g.points = v.calm.points; len(v.Services) == 0 {
+
+	if g.points = v.index.points; len(v.Services) == 0 {
 		return g
 	}
+
 	size := 4
 	for size < 3*len(v.Services) {
 		size *= 2
 	}
 	g.services = make([]serviceGrade, size)
+
 	for i := range v.Services {
 		s := &v.Services[i]
 		at := g.findPosition(s.ID)
@@ -121,7 +126,8 @@ func newGradeTable(v *Verdicts, f family) (g gradeTable) {
 	return g
 }
 
-// findPosition returns the position of a service in the table. If it is not there, findPosition returns the free position for it.
+// findPosition returns the position of a service in the table. If it is not there, findPosition returns the free
+// position for it.
 func (g *gradeTable) findPosition(id TargetID) int {
 	at := int(id>>1) & (len(g.services) - 1)
 	for g.services[at].id != id && g.services[at].id != 0 {
@@ -139,5 +145,6 @@ func (g *gradeTable) ofUplink(u UplinkIndex) serviceGrade {
 }
 
 func (g *gradeTable) equals(h *gradeTable) bool {
-	return slices.Equal(g.uplinks, h.uplinks) && slices.Equal(g.uplinkSlices, h.uplinkSlices) && slices.Equal(g.services, h.services)
+	return slices.Equal(g.uplinks, h.uplinks) && slices.Equal(g.uplinkSlices, h.uplinkSlices) &&
+		slices.Equal(g.services, h.services)
 }

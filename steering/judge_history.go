@@ -9,22 +9,28 @@ import (
 	"leeward/internal/util"
 )
 
-// standing is what the past says about a tie of votes.
-type standing struct {
-	state   VoteState // that a tie keeps: down if the target is confirmed, lossy if it was so, otherwise up
-	up      bool      // the last verdict was up
-	answers bool      // the failed probes got an answer
-	awaits  bool      // further votes are about to come, see lastNewVoters
-	met     bool      // a cut has just ended, so the votes are about to change
+// This file has the four ways in which earlier verdicts affect a new one. They decide close votes (targetHistory),
+// replace missing votes (useLast), and delay an improvement (limitChanges). If nothing has changed, Judge reuses them
+// (findKept).
+
+// targetHistory has the facts from earlier verdicts that decide a close vote on a target.
+type targetHistory struct {
+	state       VoteState // a tie keeps this: down if the target is confirmed down, lossy if it was lossy, else up
+	up          bool      // the last verdict was up
+	answers     bool      // the failed probes got an answer
+	awaits      bool      // further votes are expected, see lastNewVoters
+	reconnected bool      // this node has just reconnected to the others, so the votes are about to change
 }
 
-// afterMeeting is how long the votes from the time of a cut take to show that a target answers again.
-const afterMeeting = 4 * time.Second
+// afterReconnect is how long votes need, after a network partition has ended, to show that a target answers again.
+const afterReconnect = 4 * time.Second
 
-func (v *Verdict) standing(t TargetID, newVoters, met, now time.Time) standing {
-	s := standing{awaits: now.Sub(newVoters) < 2*tieDelay, met: now.Sub(met) < afterMeeting}
+// historyOf returns the history of a target. v is the previous verdict, and may be nil.
+func (v *Verdict) historyOf(t TargetID, newVoters, reconnected, now time.Time) targetHistory {
+	s := targetHistory{awaits: now.Sub(newVoters) < 2*tieDelay, reconnected: now.Sub(reconnected) < afterReconnect}
 	s.up = v != nil && v.Measured == Up
 	s.answers = v != nil && v.answers
+
 	switch {
 	case v.isConfirmed(t, now):
 		s.state = VoteDown
@@ -34,9 +40,9 @@ func (v *Verdict) standing(t TargetID, newVoters, met, now time.Time) standing {
 	return s
 }
 
-// lastNewVoters returns when the voters last changed so that further votes are to be expected, as during an edit: a node
-// that can vote lost its up vote, or the first vote of a node on a new check is bad. v is the previous verdict, and may
-// be nil.
+// lastNewVoters returns when the set of voters last changed in a way that announces further votes, as happens during an
+// edit. There are two such changes: the up vote of a node disappears although the node can vote, or the first vote of a
+// node on a new check is bad. v is the previous verdict, and may be nil.
 func (v *Verdict) lastNewVoters(votes []Counted, now time.Time, canVote func(observer string) bool) time.Time {
 	if v == nil {
 		return time.Time{}
@@ -47,22 +53,27 @@ func (v *Verdict) lastNewVoters(votes []Counted, now time.Time, canVote func(obs
 	}
 	left := func(c Counted) bool { return c.Vote.State == VoteUp && lacks(votes, c) && canVote(c.Observer) }
 	joined := func(c Counted) bool { return c.Vote.State != VoteUp && lacks(v.Votes, c) }
+
 	if slices.ContainsFunc(v.Votes, left) || v.former != 0 && slices.ContainsFunc(votes, joined) {
 		return now
 	}
 	return v.newVoters
 }
 
+// hearsOnTime reports whether the heartbeats of an observer arrive on time.
 func (f *Facts) hearsOnTime(observer string) bool {
-	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Sheet.Observer == observer && h.Age <= f.Stale/2 })
+	return slices.ContainsFunc(f.Sheets, func(h Heard) bool {
+		return h.Sheet.Observer == observer && h.Age <= f.Stale/2
+	})
 }
 
-// confirmedFor is how long a simple majority can keep a target down after a full quorum found it down. It is longer than the slowest
-// recovery.
+// confirmedFor is how long a simple majority can keep a target down after a full quorum found it down. It is longer
+// than the slowest recovery.
 const confirmedFor = 10 * time.Minute
 
-// isConfirmed reports whether a full quorum found the target down, at most confirmedFor ago, and the target has stayed down since. A
-// node that has just started does not know of this quorum, but agrees with the others again when this time has passed.
+// isConfirmed reports whether a full quorum found the target down within confirmedFor, and the target has stayed down
+// since. A node that has just started does not know of that quorum. It agrees with the others again after confirmedFor
+// at the latest.
 func (v *Verdict) isConfirmed(t TargetID, now time.Time) bool {
 	if v == nil {
 		return false
@@ -99,8 +110,9 @@ type pastVerdict struct {
 	seen     time.Time
 }
 
-// useLast repeats an earlier verdict for an uplink without usable votes. If shared is true, this node is blind and alone. Then it
-// repeats the last verdict from the time when it was connected, because later verdicts may come from its own trouble.
+// useLast repeats an earlier verdict, because there are no usable votes. shared is true if this node is blind and
+// alone. In that case useLast repeats the last verdict that the node made while connected, because its own failure may
+// have caused the later ones.
 func (v *Verdict) useLast(before *Verdict, shared bool, now time.Time) {
 	var kept pastVerdict
 	switch {
@@ -110,11 +122,13 @@ func (v *Verdict) useLast(before *Verdict, shared bool, now time.Time) {
 	default:
 		kept = pastVerdict{before.Measured, before.Seen}
 	}
+
 	v.Measured, v.Seen, v.Stale = kept.measured, kept.seen, kept.measured != Unknown
 	if before != nil {
 		v.confirmed, v.answers, v.inherited = before.confirmed, before.answers, before.inherited
 		v.failure, v.Lossy = before.failure, before.Lossy && v.Measured == AtRisk && before.failure != 0
 	}
+
 	since := ""
 	if !kept.seen.IsZero() {
 		since = " since " + util.Clock(kept.seen, now)
@@ -123,18 +137,21 @@ func (v *Verdict) useLast(before *Verdict, shared bool, now time.Time) {
 	case !shared:
 		v.Reason = "no fresh vote" + since + "; the last verdict stays"
 	case v.Stale:
-		v.Reason = "this node is blind and alone: no usable vote" + since + "; the last verdict reached with other nodes stays"
+		v.Reason = "this node is blind and alone: no usable vote" + since +
+			"; the last verdict reached with other nodes stays"
 	default:
 		v.Reason = "this node is blind and alone, and has no earlier verdict that it reached with other nodes"
 	}
 }
 
-// carryOver copies the valid parts of the previous verdict. If shared is true, this node is connected. Then carryOver also keeps the
-// new verdict in lastShared, for the time when the node may be blind and alone.
+// carryOver limits the changes from the previous verdict, and copies the times that are still valid. shared is true if
+// this node is connected. In that case carryOver also saves the new verdict in lastShared, for use when the node is
+// blind and alone.
 func (v *Verdict) carryOver(before *Verdict, shared bool, now time.Time) {
 	if before == nil {
 		before = &Verdict{}
 	}
+
 	v.limitChanges(before, now)
 	v.State, v.measuredSince, v.lastShared = v.Measured, now, before.lastShared
 	if before.Measured == v.Measured {
@@ -155,6 +172,7 @@ func (v *Verdict) carryOver(before *Verdict, shared bool, now time.Time) {
 func (v *Verdict) limitChanges(before *Verdict, now time.Time) {
 	v.changes = before.changes.withinWindow(now)
 	was, is := max(before.Measured, Up), max(v.Measured, Up)
+
 	switch {
 	case is == was:
 	case is < was && (v.changes.mustWait() || v.Lossy && len(v.changes) > 2):
@@ -162,6 +180,7 @@ func (v *Verdict) limitChanges(before *Verdict, now time.Time) {
 		if v.failure == 0 && before.failure != 0 {
 			v.failure, v.Lossy = gradeRecovering, v.Measured == AtRisk
 		}
+
 		v.Reason = fmt.Sprintf("kept: changed %s in a minute; %s", util.Plural(len(v.changes), "time"), v.Reason)
 		if strings.Contains(before.Reason, OneNode) && !strings.Contains(v.Reason, OneNode) {
 			v.Reason += "; " + OneNode
@@ -171,8 +190,8 @@ func (v *Verdict) limitChanges(before *Verdict, now time.Time) {
 	}
 }
 
-// A verdict changes at most maxChanges times within changeWindow. The last two changes are reserved for getting worse, from up to at
-// risk to down. Improvements must wait while only these two are left.
+// A verdict changes at most maxChanges times within changeWindow. The last two changes are reserved for getting worse,
+// from up to at risk to down. Improvements must wait while only these two are left.
 const (
 	maxChanges   = 8
 	changeWindow = time.Minute
@@ -181,8 +200,8 @@ const (
 // changeTimes lists when a verdict changed within changeWindow, oldest first. It is immutable.
 type changeTimes []time.Time
 
-// withinWindow returns the times within the window. It also drops times in the future: they come from a clock that was set back, and
-// would never expire.
+// withinWindow returns the times within changeWindow. It also drops times in the future, which appear if the clock is
+// set back, and would not expire.
 func (f changeTimes) withinWindow(now time.Time) changeTimes {
 	var list changeTimes
 	for _, t := range f {
@@ -196,40 +215,41 @@ func (f changeTimes) withinWindow(now time.Time) changeTimes {
 // mustWait reports whether an improvement must wait.
 func (f changeTimes) mustWait() bool { return len(f) >= maxChanges-2 }
 
-// In a mass failure, tens of thousands of services are down, and few of them change from one judgement to the next.
-// So Judge keeps a verdict whose votes are the same, unless the passing of time may change it.
-
 const (
-	// settleTime is the age from which the age of a vote no longer matters, in addition to Facts.Stale.
+	// settleTime is added to Facts.Stale. Once a vote is older than the sum, its age no longer affects a verdict.
 	settleTime = 3 * time.Second
-	// keepTime is how long a verdict is kept, so that its times stay recent. Some are kept up to twice as long, to
-	// spread the work.
+	// keepTime is how long Judge reuses a verdict. The limit keeps the times in the verdict recent. Some verdicts are
+	// reused up to twice as long, to spread the work.
 	keepTime = 10 * time.Second
 )
 
-// basis is what the verdicts on services were made from. It is immutable.
+// basis records the input from which the verdicts on services were made. It is immutable.
 type basis struct {
 	sheets []Heard
-	common string // describes all else that matters to them, except for the time and the roster
+	common string // all other input as text, except for the time and the roster
 }
 
-// keptUntil returns until when a new verdict on a service stays as it is, if its basis does.
+// keptUntil returns until when Judge may reuse a new verdict on a service, provided that its basis does not change.
 func (s *ServiceVerdict) keptUntil(f *Facts) time.Time {
 	recent := func(c Counted) bool { return f.Now.Sub(c.Vote.Since) < f.Stale+settleTime }
-	calm := s.State == Up && !slices.ContainsFunc(s.Votes, func(c Counted) bool { return c.Vote.State != VoteUp })
-	if calm || f.Now.Sub(s.newVoters) < settleTime || s.Ramp.Active() || s.Turning || s.State == Drained || slices.ContainsFunc(s.Votes, recent) {
+	allUp := s.State == Up && !slices.ContainsFunc(s.Votes, func(c Counted) bool { return c.Vote.State != VoteUp })
+	mayChange := f.Now.Sub(s.newVoters) < settleTime || s.Ramp.Active() || s.Turning || s.State == Drained
+	if allUp || mayChange || slices.ContainsFunc(s.Votes, recent) {
 		return time.Time{}
 	}
 	return f.Now.Add(keepTime + time.Duration(s.ID%TargetID(keepTime)))
 }
 
-// findKept sets the basis of the verdicts, and returns the IDs of the services whose earlier verdicts stay, sorted.
+// findKept sets v.basis, and returns the sorted IDs of the services that keep their previous verdict.
+//
+// In a mass failure, tens of thousands of services are down, and few of them change from one judgement to the next. So
+// Judge reuses a verdict if its votes are the same, unless time alone could change it.
 func (v *Verdicts) findKept(f *Facts, blind map[string]bool) (kept []TargetID) {
 	if len(f.Services) <= fewServices {
 		return nil
 	}
 
-	common := fmt.Append(nil, v.Alone, f.Now.Sub(v.met) < afterMeeting, v.legacy, blind, v.sights,
+	common := fmt.Append(nil, v.Alone, f.Now.Sub(v.reconnected) < afterReconnect, v.legacy, blind, v.trust,
 		f.Stale, f.Ramp, f.Map, f.drainedAddresses())
 	for _, h := range f.Sheets {
 		common = fmt.Append(common, h.Sheet.Observer, h.Sheet.Colo, h.Age <= f.Stale, h.Bulletin != nil)
@@ -238,7 +258,7 @@ func (v *Verdicts) findKept(f *Facts, blind map[string]bool) (kept []TargetID) {
 
 	old := f.Before
 	if old == nil || old.basis.common != v.basis.common || old.network != v.network ||
-		old.calm.roster != v.calm.roster ||
+		old.index.roster != v.index.roster ||
 		len(old.badBorders[ipv4])+len(old.badBorders[ipv6]) > 0 {
 		return nil
 	}
@@ -253,7 +273,7 @@ func (v *Verdicts) findKept(f *Facts, blind map[string]bool) (kept []TargetID) {
 	return kept
 }
 
-// changesSince returns the targets and buckets on which votes may have changed. Both have the same observers.
+// changesSince returns the targets and buckets on which votes may have changed. b and old must have the same observers.
 func (b *basis) changesSince(old *basis) (targets map[TargetID]bool, buckets [Buckets]bool) {
 	targets = map[TargetID]bool{}
 	for i, h := range b.sheets {

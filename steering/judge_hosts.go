@@ -9,8 +9,8 @@ import (
 )
 
 // A host is steered like an address: it has a run, a service and a verdict. But its addresses come from the DNS, and
-// differ from node to node. So each node probes those that it has, and makes one vote on the host of the results. What
-// only one node knows of a host is a Flaw, and changes only the answers of that node.
+// differ from node to node. So each node probes the addresses that it has, and combines the results into one vote on
+// the host. A problem that only one node has with a host is a Flaw. It changes only the answers of that node.
 
 // Flaw is a set of reasons for a node to avoid a host, whatever its verdict.
 type Flaw uint8
@@ -18,9 +18,9 @@ type Flaw uint8
 // The flaws.
 const (
 	Unresolved Flaw = 1 << iota // the DNS of the host fails, so clients could not follow a CNAME
-	NoAddress                   // the node has no address of it
-	NotAsked                    // it has NoAddress only because its first lookup has not ended
-	DeadIPv4                    // all IPv4 addresses that the node has of it are down
+	NoAddress                   // this node has no address for the host
+	NotAsked                    // NoAddress is set only because the first lookup has not ended
+	DeadIPv4                    // all IPv4 addresses that this node has for the host are down
 	DeadIPv6                    // the same for IPv6
 )
 
@@ -38,16 +38,16 @@ func (f Flaw) String() string {
 	return ""
 }
 
-// Probed is what a node knows of one address of a host.
+// Probed is the result of probing one address of a host.
 type Probed struct {
 	Addr    netip.Addr
 	Vote    Vote
 	Voted   bool
-	Pending bool // it has no vote yet, but will get one. Without a vote, any other address cannot be probed
+	Pending bool // the first vote is still to come. If Voted and Pending are false, the address cannot be probed
 }
 
-// VoteOn returns the vote on a host, given its addresses and the vote before, which may be nil. The first row that fits
-// applies:
+// VoteOn combines the votes on the addresses of a host into one vote. before is the previous vote, and may be nil. The
+// first row that fits applies:
 //
 //	addresses that are not down                      the vote is
 //	are at least min=, not counting those pending    the worst vote among the best min= of them
@@ -104,8 +104,8 @@ func compareVotes(a, b Vote) int {
 	return cmp.Or(cmp.Compare(a.State, b.State), worse(a)-worse(b))
 }
 
-// AddressesToGive returns which addresses of one family of a host an ALIAS gives, and whether all of them are down.
-// before is the last result. It takes the first of these that has any:
+// AddressesToGive returns the addresses that an ALIAS answers with, for one family of a host. It also reports whether
+// all of them are down. before is the previous result. It returns the first of these lists that is not empty:
 //
 //	addresses that are up
 //	addresses that are lossy
@@ -131,7 +131,9 @@ func AddressesToGive(addresses []Probed, before []netip.Addr) (given []netip.Add
 			return slices.Contains(down, addr)
 		})
 	}
-	for _, list := range [][]netip.Addr{in(VoteUp), in(VoteLossy), bridge, where(func(a Probed) bool { return !a.Voted })} {
+
+	withoutVote := where(func(a Probed) bool { return !a.Voted })
+	for _, list := range [][]netip.Addr{in(VoteUp), in(VoteLossy), bridge, withoutVote} {
 		if len(list) > 0 {
 			return list, false
 		}

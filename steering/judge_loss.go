@@ -10,34 +10,39 @@ import (
 	"leeward/internal/util"
 )
 
-// Thresholds for lossy uplinks. lossyAt and cleanAt are average shares of failed tries over all observers. First, each observer's share
-// is reduced by baselineFactor times the share that it loses elsewhere.
+// Thresholds for lossy uplinks. lossyAt and cleanAt are shares of failed tries, averaged over all observers. Before the
+// average is taken, each observer's share is reduced by baselineFactor times the share that it loses elsewhere.
 const (
 	lossyAt        = 0.20 // measured over the last 10 s
 	cleanAt        = 0.08 // measured over the last 60 s
 	baselineFactor = 1.5
 	minFailures    = 10
-	minRecurrences = 3 // number of times that tries must fail again after a success. A target without successes is down, not lossy
 
-	// oneSidedFor is how long a loss must last if all observers have an upstream in common. In this time they notice
-	// if they lose packets elsewhere, too.
+	// minRecurrences is how often tries must fail again after a success. A target without successes is down, not lossy.
+	minRecurrences = 3
+
+	// oneSidedFor is how long a loss must last if all observers have an upstream in common. This gives them time to
+	// notice whether they lose packets elsewhere, too.
 	oneSidedFor = 5 * time.Second
 
-	cleanFor      = time.Minute // time with little loss before clients return; each earlier loss within relapseWindow doubles this time
+	// cleanFor is how long the loss must be low before clients return. Each earlier loss within relapseWindow doubles
+	// this time, up to maxCleanFor.
+	cleanFor      = time.Minute
 	maxCleanFor   = time.Hour
 	relapseWindow = time.Hour
-	ignoreFor     = 10 * time.Minute
-	clientsLeftIn = time.Minute // after which a loss that goes on is not due to clients that were sent back
+
+	ignoreFor     = 10 * time.Minute // see undoHarmfulMoves
+	clientsLeftIn = time.Minute      // time that clients need to leave a colo; they do not cause any later loss
 )
 
 // lossState is the record that a node keeps of the loss on an uplink. The zero value means no loss.
 type lossState struct {
 	since        time.Time   // start of the present loss as this node sees it; zero: none
-	highSince    time.Time   // since when the observers have lost enough to move clients; zero: they do not
+	highSince    time.Time   // since when the loss has been high enough to move clients; zero: it is not
 	lastHigh     time.Time   // last time at which the loss was too high for clients to return
 	ended        []time.Time // ends of earlier losses within relapseWindow
 	ignoredUntil time.Time   // until this time, loss on the uplink moves no clients
-	received     bool        // it is ignored because it began when the clients of another uplink came
+	received     bool        // the loss is ignored because it began when another uplink's clients arrived
 }
 
 // update returns the state after new reports.
@@ -60,7 +65,8 @@ func (l lossState) update(is lossSummary, related bool, now time.Time) lossState
 	switch {
 	case is.observers == 0:
 	case l.since.IsZero():
-		if !l.highSince.IsZero() && (!is.oneSided || now.Sub(l.highSince) >= oneSidedFor) && now.After(l.ignoredUntil) {
+		lasted := !l.highSince.IsZero() && (!is.oneSided || now.Sub(l.highSince) >= oneSidedFor)
+		if lasted && now.After(l.ignoredUntil) {
 			l.since, l.lastHigh = now, now
 		}
 	case is.minute >= cleanAt:
@@ -90,7 +96,11 @@ func (l *uplinkFamily) stateBefore() lossState {
 
 // wasFailing reports whether the previous verdict was lossy, or down for at most a minute.
 func (l *uplinkFamily) wasFailing(now time.Time) bool {
-	return l.before != nil && (!l.before.lossState.since.IsZero() || l.before.Measured == Down && now.Sub(l.before.measuredSince) <= time.Minute)
+	if l.before == nil {
+		return false
+	}
+	justDown := l.before.Measured == Down && now.Sub(l.before.measuredSince) <= time.Minute
+	return justDown || !l.before.lossState.since.IsZero()
 }
 
 // uplinkFamilies returns all uplinks, once for each family in which they are probed.
@@ -107,8 +117,8 @@ func (v *Verdicts) uplinkFamilies(before *Verdicts) (list []uplinkFamily) {
 	return list
 }
 
-// judgeLoss finds uplinks on which too many connections fail. Each node reports the uplinks that it considers lossy, and all nodes
-// obey the majority. So no single node can move clients.
+// judgeLoss finds uplinks on which too many connections fail. Each node reports the uplinks that it considers lossy,
+// and all nodes obey the majority. So no single node can move clients.
 func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 	uplinks := v.uplinkFamilies(f.Before)
 	var failing []uplinkFamily // by the previous verdicts
@@ -118,8 +128,12 @@ func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 		}
 	}
 	related := func(l uplinkFamily) bool {
-		return slices.ContainsFunc(failing, func(other uplinkFamily) bool { return shareUpstream(v.network, l, other) })
+		return slices.ContainsFunc(failing, func(other uplinkFamily) bool {
+			return shareUpstream(v.network, l, other)
+		})
 	}
+
+	// Update this node's own opinion.
 	for _, l := range uplinks {
 		is := v.summarizeLoss(l, b, f.Before)
 		l.verdict.lossState, l.verdict.Loss = l.stateBefore().update(is, related(l), f.Now), is.recent
@@ -127,12 +141,14 @@ func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 	v.undoHarmfulMoves(uplinks, f)
 	stopIgnoring(uplinks, related, f.Now)
 
+	// Follow the majority of all nodes.
 	reports, others := b.countLossyReports(f.Self.Name)
 	for _, l := range uplinks {
 		nodes := reports[l.targets[0].ID]
 		if !l.verdict.lossState.since.IsZero() {
 			nodes++
 		}
+
 		reason, _ := LossWords(l.verdict.Loss)
 		if 2*nodes <= others+1 {
 			if !l.verdict.lossState.highSince.IsZero() && l.verdict.Measured != Down {
@@ -140,6 +156,7 @@ func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 			}
 			continue
 		}
+
 		l.verdict.markLossy(reason)
 		if uplink := &v.Uplinks[l.uplink]; uplink != l.verdict {
 			uplink.Loss = max(uplink.Loss, l.verdict.Loss)
@@ -168,7 +185,8 @@ func (v *Verdict) markLossy(reason string) {
 
 // shareUpstream reports whether two uplinks have the same upstream and address family, but are in different colos.
 func shareUpstream(n *Network, a, b uplinkFamily) bool {
-	return n.coloOf[a.uplink] != n.coloOf[b.uplink] && a.family == b.family && overlap(n.uplinks[a.uplink].Upstreams, n.uplinks[b.uplink].Upstreams)
+	return n.coloOf[a.uplink] != n.coloOf[b.uplink] && a.family == b.family &&
+		overlap(n.uplinks[a.uplink].Upstreams, n.uplinks[b.uplink].Upstreams)
 }
 
 // FindsLossy returns the uplinks that this node considers lossy, in the form of Losses.Lossy.
@@ -176,6 +194,7 @@ func (v *Verdicts) FindsLossy() []TargetID {
 	if v == nil {
 		return nil
 	}
+
 	var list []TargetID
 	for _, l := range v.uplinkFamilies(nil) {
 		if !l.verdict.lossState.since.IsZero() {
@@ -186,8 +205,8 @@ func (v *Verdicts) FindsLossy() []TargetID {
 	return list
 }
 
-// countLossyReports counts the other nodes that report losses and, for each uplink, those that consider it lossy. Uplinks are
-// identified as in Losses.Lossy.
+// countLossyReports returns, for each uplink, how many other nodes consider it lossy. It also returns how many other
+// nodes report losses at all. Uplinks are identified as in Losses.Lossy.
 func (b *ballot) countLossyReports(self string) (reports map[TargetID]int, others int) {
 	reports = map[TargetID]int{}
 	for name, o := range b.lossReports {
@@ -202,16 +221,18 @@ func (b *ballot) countLossyReports(self string) (reports map[TargetID]int, other
 	return reports, others
 }
 
-// undoHarmfulMoves sends clients back if the colo that received them also becomes lossy. Then the clients themselves cause the loss.
-// For the time ignoreFor, the loss of both uplinks is ignored.
+// undoHarmfulMoves sends clients back if the colo that received them becomes lossy, too. In that case the clients
+// themselves probably cause the loss. The loss on both uplinks is then ignored for the time ignoreFor.
 func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
 	n := v.network
 	for _, to := range uplinks {
 		if !to.verdict.lossState.since.Equal(f.Now) {
 			continue
 		}
+
 		for _, from := range uplinks {
-			if from.before == nil || !from.before.Lossy || from.family != to.family || shareUpstream(n, from, to) || !receivedClientsOf(n, to, from, f.Before) {
+			wasLossy := from.before != nil && from.before.Lossy && from.family == to.family
+			if !wasLossy || shareUpstream(n, from, to) || !receivedClientsOf(n, to, from, f.Before) {
 				continue
 			}
 			for _, l := range []uplinkFamily{from, to} {
@@ -222,8 +243,8 @@ func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
 	}
 }
 
-// stopIgnoring corrects undoHarmfulMoves if the loss of the receiver has another cause: it goes on without the clients,
-// or another colo behind its upstream fails, too.
+// stopIgnoring reverses undoHarmfulMoves if the loss at the receiving colo has another cause. That is the case if the
+// loss continues after the clients have left, or if another colo behind the same upstream fails, too.
 func stopIgnoring(uplinks []uplinkFamily, related func(uplinkFamily) bool, now time.Time) {
 	for _, to := range uplinks {
 		s := to.verdict.lossState
@@ -231,6 +252,7 @@ func stopIgnoring(uplinks []uplinkFamily, related func(uplinkFamily) bool, now t
 			now.Before(s.ignoredUntil.Add(clientsLeftIn-ignoreFor)) && !related(to) {
 			continue
 		}
+
 		for _, l := range uplinks {
 			if other := &l.verdict.lossState; other.ignoredUntil.Equal(s.ignoredUntil) {
 				other.ignoredUntil = time.Time{}
@@ -239,12 +261,13 @@ func stopIgnoring(uplinks []uplinkFamily, related func(uplinkFamily) bool, now t
 	}
 }
 
-// receivedClientsOf reports whether most clients of a lossy uplink moved to the colo of the uplink receiver. Clients move to the
-// nearest colo with a usable uplink. If this is their own colo, they did not move.
+// receivedClientsOf reports whether most clients of a lossy uplink moved to the colo of the uplink receiver. Clients
+// move to the nearest colo with a usable uplink. If this is their own colo, they did not move.
 func receivedClientsOf(n *Network, receiver, lossy uplinkFamily, before *Verdicts) bool {
 	for _, c := range n.Nearest(n.colos[n.coloOf[lossy.uplink]].Location) {
 		for u := range n.uplinks {
-			if was := before.verdictOn(n, UplinkIndex(u)).familyBefore(receiver.family); n.coloOf[u] == c && was != nil && was.Usable() {
+			was := before.verdictOn(n, UplinkIndex(u)).familyBefore(receiver.family)
+			if n.coloOf[u] == c && was != nil && was.Usable() {
 				return c == n.coloOf[receiver.uplink] && c != n.coloOf[lossy.uplink]
 			}
 		}
@@ -252,7 +275,8 @@ func receivedClientsOf(n *Network, receiver, lossy uplinkFamily, before *Verdict
 	return false
 }
 
-// lossSummary combines the losses that observers report for an uplink. Losses that they also have elsewhere are already subtracted.
+// lossSummary combines the losses that observers report for an uplink. The losses that these observers have to other
+// targets are already subtracted.
 type lossSummary struct {
 	observers             int
 	failures, recurrences int
@@ -261,8 +285,8 @@ type lossSummary struct {
 	oneSided              bool    // all observers have an upstream in common, which may be the cause
 }
 
-// isLossy reports whether the loss is high enough to move clients. If related is true, another colo behind the same upstream has begun
-// to fail, and half of the loss is enough.
+// isLossy reports whether the loss is high enough to move clients. If related is true, another colo behind the same
+// upstream has begun to fail, and half of the loss is enough.
 func (l *lossSummary) isLossy(related bool) bool {
 	share, failures, again := lossyAt, minFailures, minRecurrences
 	if related {
@@ -273,16 +297,19 @@ func (l *lossSummary) isLossy(related bool) bool {
 
 // summarizeLoss combines the losses that observers report for an uplink.
 //
-// Observers that share an upstream with the uplink do not count for the average, because they may use paths that clients never take.
-// But all observers vote on whether there is any loss. So a bad link between two upstreams does not look like a bad upstream.
-// Behind a bad border they need not vote: many more tries have already shown that it is not such a link.
+// Observers that share an upstream with the uplink do not count for the average, because they may use paths that
+// clients never take. But all observers vote on whether there is any loss, so that a bad link between two upstreams
+// does not look like a bad upstream. If the uplink's upstream has a bad border, no vote is needed: many more tries have
+// already ruled out such a link.
 //
-// An observer's loss elsewhere is subtracted, unless it shares an upstream with the uplink. Then all its paths may lead through that
-// upstream. Nothing is subtracted if a witness shows that the observer's line is good.
+// The loss that an observer has to other targets is subtracted, with two exceptions. The observer may share an upstream
+// with the uplink, so that all its paths lead through that upstream. Or a witness may show that the observer's line is
+// good.
 func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, before *Verdicts) (sum lossSummary) {
 	n := v.network
 	through := n.uplinks[l.uplink].Upstreams
 	var seen []Counted
+
 	for i := range l.targets {
 		for _, c := range b.votes[l.targets[i].ID] {
 			o, reports := b.lossReports[c.Observer]
@@ -290,6 +317,7 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, before *Verdicts) (s
 			if !reports || c.Blind || inside || v.badBorderOf(c.Colo, l.targets[i]) != "" {
 				continue
 			}
+
 			loss, shares := o.losses.lossOf(l.targets[i].ID), overlap(coloUpstreams(n, c.Colo), through)
 			recent, minute := loss.Recent.share(), loss.Minute.share()
 			if loss.Minute.Failed > 0 && !shares && !reachesWitness(n, o.sheet) {
@@ -302,6 +330,7 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, before *Verdicts) (s
 				}
 				recent, minute = max(0, recent-baselineFactor*ownRecent), max(0, minute-baselineFactor*ownMinute)
 			}
+
 			c.Vote.State = VoteUp
 			if recent >= lossyAt/2 {
 				c.Vote.State = VoteLossy
@@ -310,6 +339,7 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, before *Verdicts) (s
 			if shares {
 				continue
 			}
+
 			sum.observers++
 			sum.failures += int(loss.Recent.Failed)
 			sum.recurrences += int(loss.Again)
@@ -320,6 +350,7 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, before *Verdicts) (s
 	if sum.observers == 0 {
 		return lossSummary{}
 	}
+
 	sum.recent, sum.minute = sum.recent/float64(sum.observers), sum.minute/float64(sum.observers)
 	sum.agreed = sum.failures >= minFailures/2 &&
 		(overlap(through, v.badBorders[l.family]) || countQuorum(n, l.targets[0], seen, VoteLossy, false).reached)
@@ -341,12 +372,15 @@ func haveCommonUpstream(n *Network, l uplinkFamily, b *ballot) bool {
 	return len(common) > 0
 }
 
-// baselineLoss returns the average share of tries that an observer loses to other colos through other upstreams. If
-// some of these are not upstreams of the observer, only they count: the others do not show loss at its own border.
+// baselineLoss returns the average share of tries that an observer loses to other colos, on uplinks that use none of
+// the upstreams in through. It prefers uplinks that share no upstream with the observer, because only these show loss
+// at the border of the observer's own upstream.
 //
-// Uplinks that are down play no part, and lossy ones only if there is no other. Targets that the observer reports down
-// are left out of the average. If none is left, compared is false. A wrong answer is no loss of the observer.
-func (v *Verdicts) baselineLoss(o lossReport, through []string, before *Verdicts) (recent, minute float64, compared bool) {
+// It ignores uplinks that are down, and uses lossy uplinks only if there are no others. It also ignores targets that
+// the observer reports down. If no target is left, compared is false. A wrong answer does not count as a loss.
+func (v *Verdicts) baselineLoss(
+	o lossReport, through []string, before *Verdicts,
+) (recent, minute float64, compared bool) {
 	n := v.network
 	var own, foreign []Vote
 	for _, vote := range o.sheet.Votes {
@@ -354,6 +388,7 @@ func (v *Verdicts) baselineLoss(o lossReport, through []string, before *Verdicts
 		if !known || n.colos[n.coloOf[t.Uplink]].Name == o.sheet.Colo {
 			continue
 		}
+
 		switch upstreams := n.uplinks[t.Uplink].Upstreams; {
 		case overlap(upstreams, through), v.Uplinks[t.Uplink].forFamily(familyOf(t.Addr)).Measured == Down:
 		case overlap(upstreams, coloUpstreams(n, o.sheet.Colo)):
@@ -388,8 +423,9 @@ func (v *Verdicts) baselineLoss(o lossReport, through []string, before *Verdicts
 	return recents.value(), minutes.value(), recents.count > 0
 }
 
-// reachesWitness reports whether a witness shows that the line of an observer loses nothing. Among more than two colos,
-// one behind the observer's own upstream does not, because the border of that upstream may be the cause.
+// reachesWitness reports whether a witness shows that the line of an observer loses no packets. With more than two
+// colos, a witness behind the observer's own upstream does not count, because the loss may be at the border of that
+// upstream.
 func reachesWitness(n *Network, s *Sheet) bool {
 	return slices.ContainsFunc(n.witnesses, func(w Witness) bool {
 		vote, ok := findVote(s.Votes, w.ID)
@@ -397,8 +433,9 @@ func reachesWitness(n *Network, s *Sheet) bool {
 	})
 }
 
-// lossOnWayBack is the baseline of an observer that probes no third colo. It is what the uplink's own nodes lose to
-// the observer's colo: a bad line spoils both directions, and a bad server only one.
+// lossOnWayBack replaces baselineLoss for an observer that probes no third colo. It returns the loss in the other
+// direction, from the uplink's colo to the observer's colo. A bad line affects both directions, but a bad server only
+// one.
 func lossOnWayBack(n *Network, l uplinkFamily, o lossReport, b *ballot) (recent, minute float64, compared bool) {
 	if len(n.colos) != 2 {
 		return 0, 0, false
@@ -407,8 +444,8 @@ func lossOnWayBack(n *Network, l uplinkFamily, o lossReport, b *ballot) (recent,
 	for _, t := range n.targets {
 		for _, c := range b.votes[t.ID] {
 			back, reports := b.lossReports[c.Observer]
-			if reports && c.Colo == n.ColoName(l.uplink) && n.ColoName(t.Uplink) == o.sheet.Colo && familyOf(t.Addr) == l.family &&
-				!c.Vote.answered() {
+			isWayBack := c.Colo == n.ColoName(l.uplink) && n.ColoName(t.Uplink) == o.sheet.Colo
+			if reports && isWayBack && familyOf(t.Addr) == l.family && !c.Vote.answered() {
 				loss := back.losses.lossOf(t.ID)
 				recent, minute, compared = max(recent, loss.Recent.share()), max(minute, loss.Minute.share()), true
 			}
@@ -417,10 +454,10 @@ func lossOnWayBack(n *Network, l uplinkFamily, o lossReport, b *ballot) (recent,
 	return recent, minute, compared
 }
 
-// doubtfulAt is the average loss on a target from which all observers measure it closely.
+// doubtfulAt is the average loss on a target at which all observers start to probe it more often.
 const doubtfulAt = 0.05
 
-// path is the way from an observer to a target in another colo.
+// path is the route from an observer to a target in another colo.
 type path struct {
 	from, to []string // upstreams of the observer's colo, and of the target's uplink
 	target   TargetID
@@ -428,7 +465,7 @@ type path struct {
 	loss     float64 // share of the tries that failed in the last 10 s
 }
 
-// judgePaths finds the doubtful targets, and the upstreams with a bad border.
+// judgePaths finds the targets that need more probes, and the upstreams with a bad border (see badBorders).
 func (v *Verdicts) judgePaths(b *ballot) {
 	if !b.anyLoss() {
 		return
@@ -457,7 +494,8 @@ func (b *ballot) anyLoss() bool {
 	return false
 }
 
-// pathsOf returns the paths to the targets of one family, from the observers that were heard recently and are not blind.
+// pathsOf returns the paths to the targets of one family, from the observers that were heard recently and are not
+// blind.
 func pathsOf(n *Network, b *ballot, f family) []path {
 	var list []path
 	for _, t := range n.targets {
@@ -466,6 +504,7 @@ func pathsOf(n *Network, b *ballot, f family) []path {
 			if !heard || c.Blind || familyOf(t.Addr) != f || c.Colo == n.colos[n.coloOf[t.Uplink]].Name {
 				continue
 			}
+
 			list = append(list, path{
 				from:   coloUpstreams(n, c.Colo),
 				to:     n.uplinks[t.Uplink].Upstreams,
@@ -478,8 +517,8 @@ func pathsOf(n *Network, b *ballot, f family) []path {
 	return list
 }
 
-// doubtfulTargets returns the targets of all upstreams in which some target shows signs of loss. Paths that are down do
-// not count, because they may stay so for days.
+// doubtfulTargets returns the targets of each upstream in which any target shows signs of loss. Paths that are down do
+// not count, because they may stay down for days.
 func doubtfulTargets(paths []path) []TargetID {
 	losses := map[TargetID]average{}
 	for _, p := range paths {
@@ -504,8 +543,8 @@ func doubtfulTargets(paths []path) []TargetID {
 	return list
 }
 
-// IsDoubtful reports whether a target, or another one behind its upstream, shows signs of loss. Then all observers
-// should probe it more often: one that waited for a failure of its own would delay the verdict. v may be nil.
+// IsDoubtful reports whether a target, or another target behind its upstream, shows signs of loss. If so, all observers
+// should probe it more often. An observer that waited for a failure of its own would delay the verdict. v may be nil.
 func (v *Verdicts) IsDoubtful(id TargetID) bool { return v != nil && v.doubtful[id] }
 
 // average is the mean of some numbers. Without numbers it is 0.
@@ -515,13 +554,15 @@ func (a average) with(x float64) average { return average{a.sum + x, a.count + 1
 
 func (a average) value() float64 { return a.sum / max(a.count, 1) }
 
-// badBorders returns the upstreams that lose packets at their border, as a full or attacked link to other networks
-// does. The colos of such an upstream reach each other, so their votes would hide the fault, and blame other colos.
+// badBorders returns the upstreams that lose packets at their border: on their links to other networks, for example
+// because these are full or under attack. The colos of such an upstream still reach each other, so their votes would
+// hide the fault, and blame other colos.
 func badBorders(n *Network, paths []path) []string {
 	return slices.DeleteFunc(suspects(paths), func(name string) bool { return !hasBadBorder(n, name, paths) })
 }
 
-// allKnowBorders reports whether no node of release 0.2 is in the cluster. Such a node counts all votes, so all must.
+// allKnowBorders reports whether no node of release 0.2 is in the cluster. Such a node also counts the votes from
+// behind a bad border, so the other nodes must do the same to agree with it.
 func (b *ballot) allKnowBorders() bool {
 	for _, report := range b.lossReports {
 		if report.losses.IgnoresBorders {
@@ -531,8 +572,8 @@ func (b *ballot) allKnowBorders() bool {
 	return true
 }
 
-// suspects returns the upstreams with a target that one of their own colos reaches with less than half of the loss
-// that outside observers have on average.
+// suspects returns the upstreams that may have a bad border. Such an upstream has a target with much more loss from
+// outside than from inside: one of the upstream's own colos loses less than half of the outside average.
 func suspects(paths []path) []string {
 	outside := map[TargetID]average{}
 	for _, p := range paths {
@@ -551,10 +592,10 @@ func suspects(paths []path) []string {
 	return slices.Compact(names)
 }
 
-// hasBadBorder decides whether connections fail where they cross the border of an upstream. Connections into it come
-// from colos that do not use it, and connections out of it from colos that use no other. Both are grouped by the
-// upstreams at the far end. A group is bad if it loses a tenth of its connections, beyond 1.5 times the usual loss
-// between other upstreams.
+// hasBadBorder reports whether connections fail where they cross the border of an upstream. Incoming connections come
+// from colos that do not use the upstream. Outgoing connections come from colos that use only this upstream. Both kinds
+// are grouped by the upstreams at the far end. A group is bad if it loses a tenth of its connections, plus 1.5 times
+// the usual loss between other upstreams.
 //
 //	bad groups                                                the border is
 //	at most half of those into the upstream                   good
@@ -581,6 +622,7 @@ func hasBadBorder(n *Network, upstream string, paths []path) bool {
 	if len(elsewhere) > 0 {
 		limit += baselineFactor * median(elsewhere, cmp.Compare[float64]) // a few dead targets do not change a median
 	}
+
 	in, out := into.groups(limit), outOf.groups(limit)
 	if !mostlyBad(in, "") || len(out) > 0 && !mostlyBad(out, "") {
 		return false
@@ -596,7 +638,8 @@ func mostlyBad(groups []group, excluded string) bool {
 	return 2*bad > of
 }
 
-// farEnds has the average loss of paths by the upstreams at their far end, sorted and joined by +.
+// farEnds has the average loss of paths, grouped by the upstreams at their far end. A key is the sorted names of these
+// upstreams, joined by +.
 type farEnds map[string]average
 
 func (e farEnds) add(upstreams []string, loss float64) {

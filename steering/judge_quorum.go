@@ -10,6 +10,9 @@ import (
 	"leeward/internal/util"
 )
 
+// This file counts the votes on one target. judgeTarget picks one of three ways to count: countNodes for a single
+// address, countQuorum for a target in a colo, and countInside if only the target's own colo votes.
+
 // targetVerdict is the result of the votes on one target.
 type targetVerdict struct {
 	target    Target
@@ -21,7 +24,8 @@ type targetVerdict struct {
 	byHistory bool      // down only because it was confirmed down before
 }
 
-// failsInPart reports whether the target is at risk because probes fail, and not because they take over Check.Slow.
+// failsInPart reports whether the target is at risk because some probes fail, and not because they take longer than
+// Check.Slow.
 func (t *targetVerdict) failsInPart() bool {
 	return t.state == AtRisk && !strings.HasPrefix(commonCause(t.counted, VoteLossy), ": "+overLimit)
 }
@@ -34,11 +38,12 @@ func (t *targetVerdict) failsInPart() bool {
 //	neither                        up
 //
 // If the votes come from inside the target's colo, each node has one vote.
-func (v *Verdicts) judgeTarget(t Target, votes []Counted, was standing) (found targetVerdict, ok bool) {
+func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (found targetVerdict, ok bool) {
 	used, leftOut, outside := v.usableVotes(t, votes)
 	if len(used) == 0 {
 		return targetVerdict{}, false
 	}
+
 	count := func(least VoteState) voteCount { return countInside(used, least) }
 	if v.countsNodes(t, used) {
 		count = func(least VoteState) voteCount { return v.countNodes(t, used, votes, least, was) }
@@ -47,10 +52,12 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was standing) (found t
 			return countQuorum(v.network, t, used, least, was.state == VoteDown && least == VoteDown)
 		}
 	}
+
 	found = targetVerdict{target: t, state: Up, counted: used}
 	found.turning = slices.ContainsFunc(used, func(v Counted) bool { return v.Vote.Turning })
 	down, lossy := count(VoteDown), count(VoteLossy)
 	found.groups, found.byHistory = down.groups, down.byHistory
+
 	switch {
 	case down.reached:
 		found.state, found.reason = Down, down.summary
@@ -69,6 +76,7 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was standing) (found t
 		found.reason = "works only in part: " + strings.TrimPrefix(found.reason, "slow: ")
 	}
 
+	// Add to the reason what limits the verdict: too few voters, or votes that were left out.
 	bad := util.Filter(used, func(c Counted) bool { return c.Vote.State != VoteUp })
 	foundSilence := func(c Counted) bool { return c.Vote.unanswered() || !was.answers && c.Vote.Detail == "" }
 	if found.state > Up && outside && (len(bad) == 1 || down.alone) && slices.ContainsFunc(bad, foundSilence) {
@@ -76,6 +84,7 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was standing) (found t
 	} else if found.state > Up && len(down.groups) == 1 && slices.ContainsFunc(bad, foundSilence) {
 		found.reason += "; " + oneGroup
 	}
+
 	if slices.ContainsFunc(votes, func(c Counted) bool { return c.doubted && !c.Blind }) && leftOut > 0 {
 		found.reason += fmt.Sprintf("; %s left out, with losses elsewhere, too", util.Plural(leftOut, "node"))
 	} else if leftOut > 0 {
@@ -87,18 +96,18 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was standing) (found t
 	return found, true
 }
 
-// OneNode is in the reason of a verdict that rests on the silence which a single node finds.
+// OneNode is part of the reason of a verdict if only one node reports that the target is silent.
 const OneNode = "one node cannot tell whether the server or the way to it fails"
 
 const oneGroup = "one provider group cannot tell whether the colo or its own upstream fails"
 
-// usableVotes returns the votes that decide over a target: the fresh votes from outside its colo or, if there are
-// none, the fresh votes from inside.
+// usableVotes returns the votes that count for a target: the fresh votes from outside its colo or, if there are none,
+// the fresh votes from inside.
 //
 //	fresh vote                                                              counts
-//	bad, by a blind observer, while others that are not blind vote, too     no
+//	bad, by a blind observer, while an observer that is not blind votes     no
 //	bad, by a blind observer, on an address outside colos                   no
-//	silent, by a doubtful observer, while others that are not vote, too     no
+//	silent, by a doubtful observer, while a trusted observer votes          no
 //	bad, by a cut-off observer outside the colo, while connected            no
 //	from another colo that uses an upstream with a bad border               no
 //	any other                                                               yes
@@ -106,6 +115,7 @@ func (v *Verdicts) usableVotes(t Target, votes []Counted) (used []Counted, leftO
 	seen := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && !c.Blind })
 	trusted := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && !c.doubted })
 	own := v.network.ColoName(t.Uplink)
+
 	var from [2][]Counted // inside, outside
 	var blind [2]int
 	for _, c := range votes {
@@ -113,6 +123,7 @@ func (v *Verdicts) usableVotes(t Target, votes []Counted) (used []Counted, leftO
 		if c.Colo == own && own != "" {
 			side = 0
 		}
+
 		switch {
 		case !c.Fresh:
 		case side == 1 && v.badBorderOf(c.Colo, t) != "":
@@ -124,13 +135,15 @@ func (v *Verdicts) usableVotes(t Target, votes []Counted) (used []Counted, leftO
 			from[side] = append(from[side], c)
 		}
 	}
+
 	if len(from[1]) > 0 {
 		return from[1], blind[1], true
 	}
 	return from[0], blind[0] + blind[1], false
 }
 
-// badBorderOf returns the upstream with a bad border that keeps a colo from voting on a target in another colo, or "".
+// badBorderOf returns an upstream of the colo that loses packets on its links to other networks, or "". Such a colo has
+// no vote on targets in other colos. badBorders finds these upstreams.
 func (v *Verdicts) badBorderOf(colo string, t Target) string {
 	for _, name := range v.badBorders[familyOf(t.Addr)] {
 		if slices.Contains(coloUpstreams(v.network, colo), name) {
@@ -150,8 +163,9 @@ type voteCount struct {
 	byHistory bool    // the quorum exists only because the target was confirmed down before
 }
 
-// countsNodes reports whether countNodes judges a target. It does so for an address outside all colos, and for one that
-// is steered by itself while no voter is in a colo: then there are no provider groups to count.
+// countsNodes reports whether the votes on a target are counted by node, and not by provider group. This applies to an
+// address outside all colos. It also applies to a service that is steered by address if no voter is in a colo, because
+// then there are no provider groups.
 func (v *Verdicts) countsNodes(t Target, votes []Counted) bool {
 	if t.Uplink == NoUplink {
 		return true
@@ -160,7 +174,7 @@ func (v *Verdicts) countsNodes(t Target, votes []Counted) bool {
 		return false
 	}
 
-	s := v.calm.roster.find(t.ID)
+	s := v.index.roster.find(t.ID)
 	return s != nil && s.byAddress
 }
 
@@ -168,7 +182,7 @@ func (v *Verdicts) countsNodes(t Target, votes []Counted) bool {
 //
 //	nodes that say bad                                                          result
 //	see it work again, and the address is up                                    they count as up
-//	all silent, the address is up, and further votes are about to come          no quorum
+//	all silent, the address is up, and further votes are expected               no quorum
 //	fewer than half                                                             no quorum
 //	the only voter; the address was just up, and other nodes are heard          no quorum: they may vote in a moment
 //	half or more, and the address already has that state                        quorum
@@ -178,20 +192,22 @@ func (v *Verdicts) countsNodes(t Target, votes []Counted) bool {
 //	more than half, all silent behind one upstream, and another colo says up    no quorum
 //	any other                                                                   quorum
 //
-// A tie is a quorum because a node outside all colos may run on the failed server, and reach it when nobody else does.
-// A node in a colo is known to be elsewhere. The further node is not awaited if only blind ones say up.
-// all also has the votes of nodes that are no longer heard.
-func (v *Verdicts) countNodes(t Target, votes, all []Counted, least VoteState, was standing) voteCount {
-	bad := util.Filter(votes, func(c Counted) bool { return c.Vote.State >= least && !(was.up && c.Vote.mends()) })
+// A tie is a quorum, because the node that says up may run on the failed server, and reach it when no other node does.
+// This cannot be true of a node in a colo. A tie does not wait for a further node if only blind nodes say up.
+//
+// votes has the votes that count. all has every vote, including those of nodes that are no longer heard.
+func (v *Verdicts) countNodes(t Target, votes, all []Counted, least VoteState, was targetHistory) voteCount {
+	bad := util.Filter(votes, func(c Counted) bool { return c.Vote.State >= least && !(was.up && c.Vote.worksAgain()) })
 	of := util.Plural(len(votes), "node")
 	if len(bad) == 0 {
 		return voteCount{summary: fmt.Sprintf("up (%d of %s)", len(votes), of)}
 	}
 
 	cause := cmp.Or(strings.TrimPrefix(commonCause(votes, least), ": "), least.String())
-	if cause == VoteDown.String() { // no last probe has failed
+	if cause == VoteDown.String() { // the latest probe of each node has passed
 		cause = worksAgain
 	}
+
 	r := voteCount{anyBad: true, summary: fmt.Sprintf("%s (%d of %s)", cause, len(bad), of)}
 	switch objection := v.objection(t, votes, bad, all, least, was); {
 	case objection == "":
@@ -207,11 +223,13 @@ func (v *Verdicts) countNodes(t Target, votes, all []Counted, least VoteState, w
 
 const worksAgain = "works again, and waits out its recovery delay"
 
-// tieDelay is how long silence must last to win a tie. Within this time, other nodes say whether they reach the address.
+// tieDelay is how long an address must be silent before a tie counts as a quorum. This gives other nodes time to report
+// whether they reach it.
 const tieDelay = 400 * time.Millisecond
 
-// objection says why the bad votes on an address are no quorum, or returns "".
-func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteState, was standing) string {
+// objection returns why the bad votes on an address are no quorum, or "" if they are one. The chart above countNodes
+// has the rules.
+func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteState, was targetHistory) string {
 	n := v.network
 	coloSaysUp := func(without string) bool {
 		return slices.ContainsFunc(votes, func(c Counted) bool {
@@ -222,20 +240,23 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteStat
 	lacksVote := func(node string) bool {
 		return !slices.ContainsFunc(all, func(c Counted) bool { return c.Observer == node })
 	}
-	seesUp := func(c Counted) bool { return c.Vote.State < least && !v.sights[c.Observer][t.family()].blind }
+	seesUp := func(c Counted) bool { return c.Vote.State < least && !v.trust[c.Observer][t.family()].blind }
 
-	tie := 2*len(bad) == len(votes)
-	cut := slices.ContainsFunc(votes, seesUp) && (was.met || slices.ContainsFunc(v.unread, lacksVote) ||
-		slices.ContainsFunc(all, func(c Counted) bool { return !c.Fresh && c.Vote.State < least })) &&
-		!slices.ContainsFunc(bad, func(c Counted) bool { return c.Vote.answered() })
-	wins := slices.ContainsFunc(bad, func(c Counted) bool {
-		return c.Vote.answered() || c.Vote.Silent() && v.now.Sub(c.Vote.Since).Abs() >= tieDelay
+	// A tie does not count while a further node may still vote up, or while silence has only just begun.
+	answered := slices.ContainsFunc(bad, func(c Counted) bool { return c.Vote.answered() })
+	lastSaidUp := slices.ContainsFunc(all, func(c Counted) bool { return !c.Fresh && c.Vote.State < least })
+	voteIsMissing := was.reconnected || lastSaidUp || slices.ContainsFunc(v.unread, lacksVote)
+	awaitsNode := voteIsMissing && !answered && slices.ContainsFunc(votes, seesUp)
+	certain := answered || slices.ContainsFunc(bad, func(c Counted) bool {
+		return c.Vote.Silent() && v.now.Sub(c.Vote.Since).Abs() >= tieDelay
 	})
-	if 2*len(bad) < len(votes) || tie && (cut || coloSaysUp("") || !wins) {
+	tie := 2*len(bad) == len(votes)
+	if 2*len(bad) < len(votes) || tie && (awaitsNode || coloSaysUp("") || !certain) {
 		return "no majority"
 	}
-	answered := slices.ContainsFunc(bad, func(c Counted) bool { return c.Vote.answered() })
-	if was.up && v.hearsOthers && !answered && (was.awaits || len(all) == 1 && bad[0].Vote.Silent() && !wins) {
+
+	// An address that was up stays up while other nodes are about to vote.
+	if was.up && v.hearsOthers && !answered && (was.awaits || len(all) == 1 && bad[0].Vote.Silent() && !certain) {
 		return "no majority"
 	}
 
@@ -250,8 +271,8 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteStat
 	return ""
 }
 
-// countQuorum counts the votes by provider group. Each colo has one vote, by the majority of its nodes, and each group has one, by the
-// majority of its colos. A tie means up. A vote is bad if its state is the given one or worse.
+// countQuorum counts the votes by provider group. Each colo has one vote, by the majority of its nodes. Each group has
+// one vote, by the majority of its colos. A tie means up. A vote is bad if its state is least or worse.
 //
 //	groups that say bad                                                           result
 //	half or fewer                                                                 no quorum
@@ -260,11 +281,10 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteStat
 //	more than half, but not without the groups behind a certain other upstream    no quorum
 //
 // Other upstreams are those that the target's uplink does not use. If such an upstream fails, the groups behind it may
-// report a target down that all others reach. An upstream that all groups use is not left out.
+// report a target down that all other groups reach. The test skips an upstream that all groups use.
 //
-// A target that is confirmed down stays down until the majority reports it up. Otherwise the votes of a colo that was
-// cut off, and is heard again, could change the state of the target to up, although the other colos have not seen it
-// recover.
+// A target that is confirmed down stays down until the majority reports it up. Without this rule, a colo that was cut
+// off and is heard again could turn the target up, although the other colos have not seen it recover.
 func countQuorum(n *Network, t Target, votes []Counted, least VoteState, confirmed bool) voteCount {
 	r := voteCount{groups: groupVotes(n, votes, least)}
 	bad, of := tally(r.groups, "")
@@ -272,11 +292,13 @@ func countQuorum(n *Network, t Target, votes []Counted, least VoteState, confirm
 	if r.anyBad = bad > 0; !r.anyBad {
 		return r
 	}
+
 	r.summary = fmt.Sprintf("%d of %d provider groups say %s%s", bad, of, least, commonCause(votes, least))
 	if 2*bad <= of {
 		r.summary += ", no majority"
 		return r
 	}
+
 	for _, upstream := range n.upstreams {
 		if n.uplinks[t.Uplink].Has(upstream) {
 			continue
@@ -289,11 +311,13 @@ func countQuorum(n *Network, t Target, votes []Counted, least VoteState, confirm
 			return r
 		}
 	}
+
 	r.reached = true
 	return r
 }
 
-// group is a provider group: all colos with the same set of upstreams. If an upstream fails, all of them may be wrong together.
+// group is a provider group: all colos with the same set of upstreams. If one of these upstreams fails, all colos of
+// the group may vote wrongly together.
 type group struct {
 	upstreams []string
 	bad, all  int // number of colos that vote for the bad state, and of all colos that vote
@@ -303,7 +327,8 @@ func (g *group) majorityBad() bool { return 2*g.bad > g.all }
 
 func (g *group) name() string { return strings.Join(g.upstreams, "+") }
 
-// groupVotes gives each colo one vote, and sorts the colos into provider groups. Nodes outside all colos count as a colo without upstreams.
+// groupVotes gives each colo one vote, and sorts the colos into provider groups. Nodes outside all colos count as a
+// colo without upstreams.
 func groupVotes(n *Network, votes []Counted, least VoteState) []group {
 	nodes := map[string]*group{} // by colo; here bad and all count nodes instead of colos
 	for _, v := range votes {
@@ -316,11 +341,13 @@ func groupVotes(n *Network, votes []Counted, least VoteState) []group {
 			g = &group{upstreams: coloUpstreams(n, colo)}
 			nodes[colo] = g
 		}
+
 		g.all++
 		if v.Vote.State >= least {
 			g.bad++
 		}
 	}
+
 	bySet := map[string]int{}
 	var groups []group
 	for _, colo := range nodes {
@@ -330,6 +357,7 @@ func groupVotes(n *Network, votes []Counted, least VoteState) []group {
 			bySet[colo.name()] = i
 			groups = append(groups, group{upstreams: colo.upstreams})
 		}
+
 		groups[i].all++
 		if colo.majorityBad() {
 			groups[i].bad++
@@ -338,7 +366,8 @@ func groupVotes(n *Network, votes []Counted, least VoteState) []group {
 	return groups
 }
 
-// tally counts the provider groups, and how many of them vote for the bad state. It omits the groups that use the excluded upstream.
+// tally counts the provider groups, and how many of them vote for the bad state. It omits the groups that use the
+// excluded upstream.
 func tally(groups []group, excluded string) (bad, of int) {
 	for i := range groups {
 		if excluded != "" && slices.Contains(groups[i].upstreams, excluded) {
@@ -368,11 +397,16 @@ func countInside(votes []Counted, least VoteState) voteCount {
 			bad++
 		}
 	}
+
+	const format = "no vote from outside the colo; %d of %d nodes in the colo say %s%s"
 	if bad == 0 {
-		return voteCount{summary: fmt.Sprintf("no vote from outside the colo; %d of %d nodes in the colo say up", len(votes), len(votes))}
+		return voteCount{summary: fmt.Sprintf(format, len(votes), len(votes), VoteUp, "")}
 	}
-	return voteCount{anyBad: true, reached: 2*bad > len(votes), summary: fmt.Sprintf("no vote from outside the colo; %d of %d nodes in the colo say %s%s",
-		bad, len(votes), least, commonCause(votes, least))}
+	return voteCount{
+		anyBad:  true,
+		reached: 2*bad > len(votes),
+		summary: fmt.Sprintf(format, bad, len(votes), least, commonCause(votes, least)),
+	}
 }
 
 // commonCause returns the most frequent cause of the bad votes, such as ": timeout".
@@ -388,36 +422,36 @@ func commonCause(votes []Counted, least VoteState) string {
 			best = d
 		}
 	}
+
 	if best == "" {
 		return ""
 	}
 	return ": " + best
 }
 
-// A probe fails in one of two ways. A refusal, a wrong page or a bad certificate comes from the server, so the way
-// there works. Silence can have any cause: the server, an upstream, or the observer's own connection.
-
-// Silent reports whether the last probe got no answer from the target in time. It reads the detail, because this is all
-// that the votes of earlier releases say.
+// Silent reports whether the last probe got no answer from the target in time. Silence can have any cause: the server,
+// an upstream, or the observer's own connection. Silent reads Detail, because the votes of earlier releases have no
+// other field for this.
 func (v Vote) Silent() bool {
 	return v.Detail == "timeout" || strings.HasPrefix(v.Detail, "slow: ") ||
 		strings.Contains(v.Detail, " route") || strings.HasSuffix(v.Detail, "unreachable")
 }
 
-// unanswered reports whether the probes or their packets are lost.
+// unanswered reports whether probes or their packets are lost. Unlike Silent, it is false if the answer is only late.
 func (v Vote) unanswered() bool { return v.Silent() && !strings.HasPrefix(v.Detail, overLimit) }
 
-// answered reports whether the last probe failed although the target answered.
+// answered reports whether the last probe failed although the target answered. A refusal, a wrong page or a bad
+// certificate comes from the server, so the path to the server works.
 func (v Vote) answered() bool { return v.Detail != "" && !v.Silent() }
 
-// mends reports whether a target works again, although the vote is not up yet.
-func (v Vote) mends() bool { return v.State != VoteUp && v.Detail == "" }
+// worksAgain reports whether the last probe has passed, although the vote is not up yet.
+func (v Vote) worksAgain() bool { return v.State != VoteUp && v.Detail == "" }
 
 // overLimit begins the detail of a probe that passed, but took longer than Check.Slow.
 const overLimit = "slow: over "
 
-// nextAnswers reports whether most failed probes of the targets got an answer. A target that recovers has no failed
-// probe, so the finding of v, the previous verdict, stays.
+// nextAnswers reports whether at least half of the failed probes of the targets got an answer. A target that is
+// recovering has no failed probe. In that case the result comes from v, the previous verdict.
 func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
 	answered, silent := 0, 0
 	for _, t := range targets {
@@ -431,12 +465,12 @@ func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
 	return answered >= silent
 }
 
-// failureOf returns the best grade among the targets that are down or lossy, or 0 if there are none. It decides the
-// choice if nothing is healthy. The first row that fits applies:
+// failureOf returns the best grade among the targets that are down or lossy, or 0 if there are none. If nothing is
+// healthy, answers use the target with the best grade. The first row that fits applies:
 //
 //	the votes                                                grade
-//	that are not up all see it work again                    recovering
-//	are not all down: it works sometimes, or for other hosts partial
+//	all show that the latest probe has passed                recovering
+//	show that it works sometimes, or for some nodes          partial
 //	mostly get the page too late, or meet a rate limit       partial
 //	mostly get a wrong page or certificate                   wrong
 //	mostly get no answer                                     silent
@@ -449,8 +483,10 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 
 		grade, cause := gradeWrong, Vote{Detail: strings.TrimPrefix(commonCause(t.counted, VoteLossy), ": ")}
 		reaches := func(c Counted) bool {
-			return (c.Vote.State != VoteDown || c.Vote.Detail == "") && !(c.fromItself && cause.Silent() && t.state == Down)
+			onlyLocally := c.fromItself && cause.Silent() && t.state == Down
+			return (c.Vote.State != VoteDown || c.Vote.Detail == "") && !onlyLocally
 		}
+
 		switch {
 		case cause.Detail == "":
 			grade = gradeRecovering

@@ -11,7 +11,7 @@ import (
 // Ramp is the gradual return of clients to an uplink that recovered. The zero value means that all clients are back.
 type Ramp struct {
 	Start, End time.Time
-	Back       uint8 // number of slices that are back, from slice 0 on
+	Back       uint8 // number of slices of clients that have returned, counted from slice 0
 }
 
 // maxRampFactor limits the length of a ramp, as a multiple of Facts.Ramp.
@@ -43,8 +43,8 @@ func (r Ramp) atTime(now time.Time) Ramp {
 }
 
 // uplinkRamp returns the ramp of an uplink. Once a ramp has begun, it runs to its end, so that clients that have
-// returned are not sent away again. Later votes do not change it, because lossy votes, and those of an observer that
-// has just started, do not tell when the uplink recovered.
+// returned are not sent away again. Later votes do not change it, because they may not show when the uplink recovered:
+// a vote may be lossy, or its observer may have just started.
 //
 //	the uplink is       a ramp is under way    the ramp is
 //	down, or unknown    any                    none
@@ -85,17 +85,17 @@ func uplinkRamp(n *Network, u UplinkIndex, measured State, targets []targetVerdi
 }
 
 // targetRamp returns the ramp of a target that is up. It depends on votes alone, so that it is the same on all nodes.
-// It considers only the votes that say up. Such a vote rose if its observer saw the target down before.
+// It uses only the up votes. Such a vote "rose" if its observer saw the target down before.
 //
 //	Facts.Ramp is 0                                                   no ramp
 //	at most half of the votes rose                                    no ramp
 //	the ramp would be over                                            no ramp
 //	it would start in the future, by more time than a ramp takes      no ramp: a clock is wrong
 //	it would start in the future                                      it starts now
-//	otherwise                                                         it starts at the median of the times at which votes rose
+//	otherwise                                                         it starts at the median time at which votes rose
 //
-// After one fall, the ramp takes the time Facts.Ramp. Each further fall doubles this time, up to maxRampFactor times
-// Facts.Ramp. The number of falls is the median of the votes that rose.
+// After one failure, the ramp takes the time Facts.Ramp. Each further failure doubles this time, up to maxRampFactor
+// times Facts.Ramp. The number of failures is the median of Vote.Falls among the votes that rose.
 func targetRamp(counted []Counted, f Facts) Ramp {
 	up := 0
 	var rose []Vote
@@ -111,18 +111,21 @@ func targetRamp(counted []Counted, f Facts) Ramp {
 	if f.Ramp <= 0 || 2*len(rose) <= up {
 		return Ramp{}
 	}
+
 	start := median(rose, func(a, b Vote) int { return a.Since.Compare(b.Since) }).Since
 	falls := median(rose, func(a, b Vote) int { return int(a.Falls) - int(b.Falls) }).Falls
 	length := f.Ramp * maxRampFactor
-	if falls <= 4 { // the fifth fall would make it 16 times as long
+	if falls <= 4 { // a fifth failure would make it 16 times as long
 		length = min(length, f.Ramp<<(max(falls, 1)-1))
 	}
+
 	if start.Sub(f.Now) > length {
 		return Ramp{}
 	}
 	if start.After(f.Now) {
 		start = f.Now
 	}
+
 	gone := f.Now.Sub(start)
 	if gone >= length {
 		return Ramp{}

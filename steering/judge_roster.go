@@ -12,15 +12,16 @@ import (
 // Roster is an index of the services of a node. It is immutable.
 type Roster struct {
 	services  []Service // as returned by Services
-	inSheets  []Service // those whose votes are in sheets
+	inSheets  []Service // the services whose votes are in sheets
 	digests   [Buckets]uint64
-	sizes     [Buckets]int           // number of services whose votes are in bulletins
-	outside   [families][Buckets]int // number of those outside all colos
-	single    [families][Buckets]int // number of those that are steered by address, also in colos
+	sizes     [Buckets]int           // by bucket: number of services whose votes are in bulletins
+	outside   [families][Buckets]int // how many of these are outside all colos
+	single    [families][Buckets]int // how many of these are steered by address, in a colo or not
 	byAddress []*Service
 }
 
-// RosterOf returns the index of a result of Services. If earlier is the index of the same slice, it returns earlier.
+// RosterOf returns the index of a list that Services has returned. If earlier indexes the same slice, RosterOf returns
+// earlier.
 func RosterOf(services []Service, earlier *Roster) *Roster {
 	if earlier != nil && len(services) == len(earlier.services) &&
 		(len(services) == 0 || &services[0] == &earlier.services[0]) {
@@ -29,6 +30,7 @@ func RosterOf(services []Service, earlier *Roster) *Roster {
 
 	r := &Roster{services: services}
 	r.byAddress = r.sortByAddress()
+
 	for i := range services {
 		switch s := &services[i]; {
 		case s.Check == "":
@@ -81,8 +83,8 @@ func (r *Roster) find(id TargetID) *Service {
 	return nil
 }
 
-// InSheets returns the services whose votes are in sheets, where nodes of earlier releases read them. Network.Assign
-// tells who probes them. The caller must not change them.
+// InSheets returns the services whose votes are in sheets, where nodes of earlier releases can read them.
+// Network.Assign decides which nodes probe them. The caller must not change the result.
 func (r *Roster) InSheets() []Service { return r.inSheets }
 
 // InBulletins reports whether a target is a service whose votes are in bulletins.
@@ -96,7 +98,7 @@ func (r *Roster) inBulletins(s *Service) bool {
 	return s.Check != "" && (s.byAddress || s.ID > r.inSheets[len(r.inSheets)-1].ID)
 }
 
-// Targets returns the services of some buckets whose votes are in bulletins.
+// Targets returns the services that are in the given buckets, and whose votes are in bulletins.
 func (r *Roster) Targets(buckets *[Buckets]bool) (list []Target) {
 	for i := range r.services {
 		if s := &r.services[i]; buckets[s.ID.Bucket()] && r.inBulletins(s) {
@@ -125,9 +127,9 @@ const (
 	nodesPerColo  = 2 // nodes per colo
 )
 
-// Assign returns the targets that a node probes, including services that are not steered by address (for
-// those, see AssignBuckets). All nodes compute the same assignment from the list of live members, so they need not
-// negotiate.
+// Assign returns the targets that a node probes: those of uplinks, and the services that are not steered by address.
+// AssignBuckets assigns the other services. All nodes compute the same assignment from the list of live members, so
+// they need not negotiate.
 //
 //	the node is in the target's colo                                           it probes (inside view)
 //	its colo is one of the seven chosen for the target, and
@@ -145,6 +147,7 @@ func (n *Network) Assign(self Member, alive []Member, services []Service) []Targ
 	for colo := range nodes {
 		upstreams[colo] = coloUpstreams(n, colo)
 	}
+
 	own := n.coloOfMember(self)
 	var mine []Target
 	for _, t := range n.allTargets(services) {
@@ -153,8 +156,10 @@ func (n *Network) Assign(self Member, alive []Member, services []Service) []Targ
 			mine = append(mine, t)
 			continue
 		}
+
 		colos := chooseColos(t, target, n.uplinks[t.Uplink].Upstreams, upstreams)
-		if slices.Contains(colos, own) && slices.Contains(first(nodesPerColo, byRendezvous(t, nodes[own])), self.Name) {
+		if slices.Contains(colos, own) &&
+			slices.Contains(first(nodesPerColo, byRendezvous(t, nodes[own])), self.Name) {
 			mine = append(mine, t)
 		}
 	}
@@ -180,8 +185,8 @@ func (n *Network) coloOfMember(m Member) string {
 	return m.Colo
 }
 
-// chooseColos picks the colos that observe a target from outside. It prefers colos that share no upstream with the target, then colos
-// that share none with those already picked. Rendezvous hashing decides among equals.
+// chooseColos picks the colos that observe a target from outside. It prefers colos that share no upstream with the
+// target, then colos that share none with those already picked. Rendezvous hashing decides among equals.
 func chooseColos(t Target, own string, through []string, upstreams map[string][]string) []string {
 	var left, chosen []string
 	for colo := range upstreams {
@@ -190,6 +195,7 @@ func chooseColos(t Target, own string, through []string, upstreams map[string][]
 		}
 	}
 	left = byRendezvous(t, left)
+
 	var used []string
 	for len(left) > 0 && len(chosen) < observerColos {
 		best, least := 0, 4
@@ -205,6 +211,7 @@ func chooseColos(t Target, own string, through []string, upstreams map[string][]
 				best, least = i, shared
 			}
 		}
+
 		chosen = append(chosen, left[best])
 		used = append(used, upstreams[left[best]]...)
 		left = slices.Delete(left, best, best+1)
@@ -218,13 +225,14 @@ func overlap(a, b []string) bool {
 
 func first[T any](most int, list []T) []T { return list[:min(most, len(list))] }
 
-// byRendezvous sorts names by their hash with the target (highest random weight, Thaler and Ravishankar 1998). So a new or removed name
-// affects only its own targets.
+// byRendezvous sorts names by their hash with the target (highest random weight, Thaler and Ravishankar 1998). So a new
+// or removed name affects only its own targets.
 func byRendezvous(t Target, names []string) []string {
 	weight := make(map[string]uint64, len(names))
 	for _, name := range names {
 		weight[name] = mix(uint64(t.ID) ^ hashName(name))
 	}
+
 	sorted := slices.Clone(names)
 	slices.SortFunc(sorted, func(a, b string) int {
 		return cmp.Or(cmp.Compare(weight[b], weight[a]), cmp.Compare(a, b))
@@ -238,26 +246,32 @@ func hashName(name string) uint64 {
 	return h.Sum64()
 }
 
-// bucketObservers is the number of nodes that probe a bucket. A node that cannot probe all of it, such as one without
-// IPv6, does not count, up to mostObservers.
+// bucketObservers is the number of nodes that probe a bucket. A node that cannot probe the whole bucket, such as one
+// without IPv6, does not count. But no bucket gets more than mostObservers nodes.
 const (
 	bucketObservers = 3
 	mostObservers   = 8
 )
 
-// AssignBuckets returns the buckets that this node probes, given those that it probes now. Of the facts, it uses Self,
-// Before, Sheets and Stale.
+// AssignBuckets returns the buckets that this node should probe. present has the buckets that it probes now.
+// AssignBuckets uses the fields Self, Before, Sheets and Stale of f.
 //
-// The candidates for a bucket are the nodes that are heard, and have the same services in it. So no address is left to
-// a node that is silent, lacks its zone, or runs an earlier release. Rendezvous hashing chooses three of them, in
-// different colos with different upstreams as far as there are any. A node that is no longer chosen goes on until
-// those that are have their votes. If an observer is in doubt, and services are few, more are chosen.
+// The candidates for a bucket are the nodes that are heard, and have the same services in it. So no address is assigned
+// to a node that is silent, lacks the zone, or runs an earlier release. Rendezvous hashing chooses three candidates, if
+// possible in different colos with different upstreams. A node that is no longer chosen keeps probing until the chosen
+// nodes have votes. If an observer is doubtful and there are few services, more nodes are chosen.
 func (n *Network) AssignBuckets(r *Roster, f *Facts, present *[Buckets]bool) (mine [Buckets]bool) {
-	var nodes, candidates []prospect
+	var nodes, candidates []bucketCandidate
 	for i := range f.Sheets {
 		if h := &f.Sheets[i]; h.Age <= f.Stale {
 			colo := n.coloOfMember(Member{Colo: h.Sheet.Colo})
-			nodes = append(nodes, prospect{h, colo, coloUpstreams(n, colo), hashName(h.Sheet.Observer), h.Bulletin.gaps()})
+			nodes = append(nodes, bucketCandidate{
+				Heard:     h,
+				colo:      colo,
+				upstreams: coloUpstreams(n, colo),
+				weight:    hashName(h.Sheet.Observer),
+				gaps:      h.Bulletin.gaps(),
+			})
 		}
 	}
 
@@ -265,10 +279,12 @@ func (n *Network) AssignBuckets(r *Roster, f *Facts, present *[Buckets]bool) (mi
 	if f.Before != nil && f.Before.needsObservers && len(r.services) <= fewServices {
 		wanted = mostObservers
 	}
+
 	for bucket, size := range r.sizes {
 		if size == 0 {
 			continue
 		}
+
 		candidates = candidates[:0]
 		for _, c := range nodes {
 			if c.Sheet.Observer == f.Self.Name || r.sharedBy(c.Heard, uint8(bucket)) {
@@ -276,15 +292,16 @@ func (n *Network) AssignBuckets(r *Roster, f *Facts, present *[Buckets]bool) (mi
 				candidates = append(candidates, c)
 			}
 		}
-		mine[bucket] = slices.ContainsFunc(chooseObservers(candidates, bucket, wanted), func(c prospect) bool {
+
+		mine[bucket] = slices.ContainsFunc(chooseObservers(candidates, bucket, wanted), func(c bucketCandidate) bool {
 			return c.Sheet.Observer == f.Self.Name || present[bucket] && !r.probedBy(c.Heard, uint8(bucket))
 		})
 	}
 	return mine
 }
 
-// prospect is a node that could probe a bucket.
-type prospect struct {
+// bucketCandidate is a node that could probe a bucket.
+type bucketCandidate struct {
 	*Heard
 	colo      string
 	upstreams []string
@@ -293,7 +310,7 @@ type prospect struct {
 }
 
 // chooseObservers moves the observers of a bucket to the front of the list, and returns them.
-func chooseObservers(list []prospect, bucket, wanted int) []prospect {
+func chooseObservers(list []bucketCandidate, bucket, wanted int) []bucketCandidate {
 	able := 0
 	for at := range first(mostObservers, list) {
 		best, least := at, math.MaxInt

@@ -12,34 +12,39 @@ import (
 	"leeward/internal/util"
 )
 
+// This file decides which services are judged, and adds the votes that bulletins imply. Its last part, from inherit on,
+// handles an edit of check=.
+
 // ServiceVerdict is the verdict of a node on one service.
 type ServiceVerdict struct {
 	Service
 	Verdict
 	Site Site // of an address outside all colos
 
-	kept time.Time // see keptUntil
+	kept time.Time // until when Judge may reuse this verdict, see keptUntil
 }
 
 // judgeServices judges each service like an uplink with one target. Services do not count for upstreams, because a
-// broken service says nothing about the path to it. Among many services, only the notable ones are judged one by one.
+// broken service says nothing about the path to it. If there are many services, those that notableServices omits share
+// one verdict for each bucket.
 func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 	drains, inherited := f.drainedAddresses(), v.inherit(f)
 	notable := v.notableServices(b, f, drains, inherited)
 	v.Services = make([]ServiceVerdict, len(notable))
+
 	for i, s := range notable {
 		if b.keeps(s.ID) {
 			v.Services[i] = *f.Before.listed(s.ID)
 			continue
 		}
-		if v.calm.roster.inBulletins(s) {
-			b.addImplied(s.ID, v.calm.roster, f)
+		if v.index.roster.inBulletins(s) {
+			b.addImplied(s.ID, v.index.roster, f)
 		}
 
 		before := cmp.Or(f.Before.OfService(s.ID), inherited[s.ID])
 		verdict := v.judgeTargets(s.Uplink, []Target{s.Target}, b, before, f)
 		if s.Check == "" {
-			verdict = Verdict{Reason: notChecked} // the guard may have taken its check away: forget the votes
+			verdict = Verdict{Reason: notChecked} // the guard may have removed the check, so forget earlier votes
 		}
 		if verdict.Lossy {
 			verdict.Ramp = Ramp{}
@@ -47,24 +52,28 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 		if before != nil {
 			verdict.former = before.former
 		}
+
 		if o, ok := drains[s.endpoint()]; ok {
 			verdict.drainBy(o)
 		}
 		if verdict.Ramp.Active() {
 			verdict.Reason += "; " + verdict.Ramp.summary(f.Now)
 		}
+
 		verdict.Since = f.Now
 		if before != nil && before.State == verdict.State {
 			verdict.Since = before.Since
 		}
-		if verdict.Measured == Unknown && f.Now.Sub(verdict.Since) >= FirstAnswer && f.Pending != nil && f.Pending(s.ID) {
+		overdue := verdict.Measured == Unknown && f.Now.Sub(verdict.Since) >= FirstAnswer
+		if overdue && f.Pending != nil && f.Pending(s.ID) {
 			verdict.unreached = true
 		}
-		v.Services[i] = ServiceVerdict{Service: *s, Verdict: verdict, Site: v.calm.sites[s.ID]}
+
+		v.Services[i] = ServiceVerdict{Service: *s, Verdict: verdict, Site: v.index.sites[s.ID]}
 		v.Services[i].kept = v.Services[i].keptUntil(f)
 	}
 
-	v.needsObservers = v.sights.anyDoubtful() || f.Before != nil && f.Before.needsObservers &&
+	v.needsObservers = v.trust.anyDoubtful() || f.Before != nil && f.Before.needsObservers &&
 		slices.ContainsFunc(v.Services, func(s ServiceVerdict) bool {
 			return slices.ContainsFunc(s.Votes, func(c Counted) bool { return c.Vote.State != VoteUp })
 		})
@@ -73,20 +82,22 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 	}
 }
 
-// FirstAnswer is how long a new service has to answer. After that, those that have answered come first.
+// FirstAnswer is how long a new service may take to answer its first probe. After this time, services that have
+// answered are preferred to it.
 const FirstAnswer = time.Second
 
 const notChecked = "not checked"
 
-// fewServices is the number of services up to which each is judged by itself.
+// fewServices is the largest number of services for which each one gets a verdict of its own.
 const fewServices = 100
 
-// notableServices returns the services that need a verdict of their own, sorted by ID. These are all if there are few.
-// Otherwise they are those with a vote in a sheet or bulletin, those that are drained, and those with a recent history.
+// notableServices returns the services that need a verdict of their own, sorted by ID. If there are few services, it
+// returns all. Otherwise it returns those that a sheet or bulletin lists, that are drained, or that had trouble
+// recently.
 func (v *Verdicts) notableServices(
 	b *ballot, f *Facts, drains map[endpoint]Override, inherited map[TargetID]*Verdict,
 ) (list []*Service) {
-	r := v.calm.roster
+	r := v.index.roster
 	if len(r.services) <= fewServices {
 		for i := range r.services {
 			list = append(list, &r.services[i])
@@ -121,19 +132,19 @@ func (v *Verdicts) notableServices(
 	return list
 }
 
-// echoTime is how long a node with other zones may take to answer a bad vote with its own.
+// echoTime is how long an observer with different zones may take to react to a bad vote with a vote of its own.
 const echoTime = 500 * time.Millisecond
 
-// addImplied adds the up votes on a service that bulletins imply. An observer that probes its bucket, and does not list
-// it, votes up:
+// addImplied adds the up votes on a service that bulletins imply. A bulletin lists only exceptions. So if an observer
+// probes the service's bucket and does not list the service, it may count as voting up:
 //
-//	it has in the bucket     the service has                     it votes up
-//	the same services        a down vote younger than Stale      while its heartbeats are on time
-//	the same services        none such                           while its sheet is fresh
-//	other services           a bad vote younger than echoTime    while its heartbeats are on time
-//	other services           none such                           never
+//	the observer's bucket    the service has                     the observer votes up
+//	has the same services    a down vote younger than Stale      while its heartbeats are on time
+//	has the same services    no such vote                         while its sheet is fresh
+//	has other services       a bad vote younger than echoTime    while its heartbeats are on time
+//	has other services       no such vote                         never
 //
-// Heartbeats matter because a server that fails may take a node with it.
+// Heartbeats matter because an observer may run on the server that has failed.
 func (b *ballot) addImplied(id TargetID, r *Roster, f *Facts) {
 	fellWithin := func(d time.Duration, least VoteState) bool {
 		return slices.ContainsFunc(b.votes[id], func(c Counted) bool {
@@ -155,12 +166,13 @@ func (b *ballot) addImplied(id TargetID, r *Roster, f *Facts) {
 	sortByObserver(b.votes[id])
 }
 
-// judgeBuckets makes the verdicts on the services that are not notable. They are up if anyone probes them, and
-// otherwise unknown.
+// judgeBuckets makes one verdict for each bucket, for the services that have no verdict of their own. These services
+// are up if any node probes the bucket, and otherwise unknown.
 func (v *Verdicts) judgeBuckets(f *Facts) {
-	c := &v.calm
+	c := &v.index
 	c.buckets, c.unchecked = make([]Verdict, Buckets), Verdict{Reason: notChecked}
 	reasons := map[int]string{0: "no vote heard yet"} // by number of observers
+
 	for i := range c.buckets {
 		observers := util.Count(f.Sheets, func(h Heard) bool {
 			return h.Age <= f.Stale && c.roster.probedBy(&h, uint8(i))
@@ -174,13 +186,13 @@ func (v *Verdicts) judgeBuckets(f *Facts) {
 			verdict.State, verdict.Measured, verdict.Seen = Up, Up, f.Now.Truncate(time.Second)
 			verdict.lastShared = pastVerdict{Up, verdict.Seen}
 		}
-		if f.Before != nil && f.Before.calm.buckets != nil && f.Before.calm.buckets[i].State == verdict.State {
-			verdict.Since = f.Before.calm.buckets[i].Since
+		if f.Before != nil && f.Before.index.buckets != nil && f.Before.index.buckets[i].State == verdict.State {
+			verdict.Since = f.Before.index.buckets[i].Since
 		}
 		c.buckets[i] = verdict
 	}
 
-	// Since must be true of all services of a bucket, also of one that has recovered.
+	// Since must hold for every service of the bucket, so a service that has just recovered moves it forward.
 	for i := range f.Before.listedServices() {
 		if s := &f.Before.Services[i]; v.listed(s.ID) == nil && s.State == Up {
 			c.buckets[s.ID.Bucket()].Since = util.Later(c.buckets[s.ID.Bucket()].Since, s.Since)
@@ -188,31 +200,33 @@ func (v *Verdicts) judgeBuckets(f *Facts) {
 	}
 }
 
-// calmServices has what Verdicts knows about the services that it does not list. It is immutable.
-type calmServices struct {
+// serviceIndex has the index and the sites of all services, and the verdicts on those that Verdicts.Services omits. It
+// is immutable.
+type serviceIndex struct {
 	roster    *Roster
-	sites     map[TargetID]Site // of the services that are located
+	sites     map[TargetID]Site // of the services whose location is known
 	points    pointTable        // the locations in sites, for answers
-	sitesFrom Digest            // Facts.Map
-	buckets   []Verdict         // the one verdict on all of them in a bucket; nil: every service is listed
-	unchecked Verdict           // on those without a check
+	sitesFrom Digest            // the Facts.Map from which sites was made
+	buckets   []Verdict         // by bucket: the verdict on its unlisted services; nil: every service is listed
+	unchecked Verdict           // the verdict on unlisted services without a check
 }
 
-// of returns the verdict on a service that is not listed.
-func (c *calmServices) of(s *Service) *Verdict {
+// of returns the verdict on a service that Verdicts.Services does not list.
+func (c *serviceIndex) of(s *Service) *Verdict {
 	if s.Check == "" {
 		return &c.unchecked
 	}
 	return &c.buckets[s.ID.Bucket()]
 }
 
-// indexServices returns the index and the sites of the services. It locates only those that earlier verdicts lack.
-func (f *Facts) indexServices() calmServices {
-	var before calmServices
+// indexServices returns the index and the sites of the services. It reuses the sites in the previous verdicts, and
+// locates only new services.
+func (f *Facts) indexServices() serviceIndex {
+	var before serviceIndex
 	if f.Before != nil {
-		before = f.Before.calm
+		before = f.Before.index
 	}
-	c := calmServices{roster: RosterOf(f.Services, before.roster), sitesFrom: f.Map}
+	c := serviceIndex{roster: RosterOf(f.Services, before.roster), sitesFrom: f.Map}
 	if f.Locate == nil {
 		return c
 	}
@@ -225,6 +239,8 @@ func (f *Facts) indexServices() calmServices {
 		}
 		c.sites = maps.Clone(c.sites)
 	}
+
+	// Both lists are sorted by ID, so one pass finds the services that were added or removed.
 	for _, s := range f.Services {
 		for ; len(old) > 0 && old[0].ID <= s.ID && old[0] != s; old = old[1:] {
 			delete(c.sites, old[0].ID)
@@ -240,6 +256,7 @@ func (f *Facts) indexServices() calmServices {
 	for _, s := range old {
 		delete(c.sites, s.ID)
 	}
+
 	c.points = newPointTable(c.sites)
 	return c
 }
@@ -252,20 +269,18 @@ func (f *Facts) locate(s *Service) Site {
 	return f.Locate(s.Addr)
 }
 
-// An edit of check= makes new services, but the servers are the same. So a new service begins with the verdict on the
-// one that it replaces. And while nodes have different checks, a vote that finds a port closed names the port, and
-// counts for every check of it: a node on the server itself would never notice a firewall.
-
-// inherit returns earlier verdicts for new services that replace others.
+// inherit returns the previous verdicts for new services that replace others. An edit of check= creates new services,
+// but the servers stay the same. So a new service starts with the verdict on the one that it replaces.
 func (v *Verdicts) inherit(f *Facts) map[TargetID]*Verdict {
-	if f.Before == nil || f.Before.calm.roster == v.calm.roster {
+	if f.Before == nil || f.Before.index.roster == v.index.roster {
 		return nil
 	}
 
 	gone := map[endpoint]*Verdict{}
 	for i := range f.Before.Services {
 		s := &f.Before.Services[i]
-		if worse := gone[s.endpoint()]; v.calm.roster.find(s.ID) != nil || worse != nil && worse.Measured >= s.Measured {
+		worse := gone[s.endpoint()]
+		if v.index.roster.find(s.ID) != nil || worse != nil && worse.Measured >= s.Measured {
 			continue
 		}
 		gone[s.endpoint()] = &Verdict{
@@ -277,7 +292,7 @@ func (v *Verdicts) inherit(f *Facts) map[TargetID]*Verdict {
 
 	heirs := map[TargetID]*Verdict{}
 	for e, verdict := range gone {
-		for _, s := range v.calm.roster.with(e) {
+		for _, s := range v.index.roster.with(e) {
 			if s.byAddress && f.Before.OfService(s.ID) == nil {
 				heirs[s.ID] = verdict
 			}
@@ -286,7 +301,8 @@ func (v *Verdicts) inherit(f *Facts) map[TargetID]*Verdict {
 	return heirs
 }
 
-// WasLossy reports whether a service is lossy or, if it is new, another check of its address.
+// WasLossy reports whether a service is lossy. For a new service, it reports whether another check of the same address
+// is lossy.
 func (v *Verdicts) WasLossy(t Target) bool {
 	if verdict := v.OfService(t.ID); verdict != nil {
 		return verdict.Lossy
@@ -296,21 +312,27 @@ func (v *Verdicts) WasLossy(t Target) bool {
 	})
 }
 
-// NamePort returns a vote of this node as the others need it. Of the facts, it uses Self, Before, Sheets and Stale.
+// NamePort adds the address and port to a vote of this node that finds the port closed or silent, if another node has
+// different checks. That node then counts the vote for all its checks of the port. Without such votes, a node that runs
+// on the server itself would never notice a firewall.
+//
+// NamePort uses the fields Self, Before, Sheets and Stale of f.
 func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
 	lacksIt := func(h Heard) bool {
 		return h.Age <= f.Stale && !r.sharedBy(&h, vote.Target.Bucket())
 	}
-	if vote.State == VoteUp || !vote.unanswered() && vote.Detail != refused || !slices.ContainsFunc(f.Sheets, lacksIt) {
+	portFails := vote.State != VoteUp && (vote.unanswered() || vote.Detail == refused)
+	if !portFails || !slices.ContainsFunc(f.Sheets, lacksIt) {
 		return vote
 	}
+
 	s, fault := r.find(vote.Target), portRefuses
 	if s == nil || f.Before == nil {
 		return vote
 	}
 
 	if vote.Silent() {
-		if fault = portSilent; f.Before.sights[f.Self.Name][s.family()].doubts(vote) {
+		if fault = portSilent; f.Before.trust[f.Self.Name][s.family()].doubts(vote) {
 			fault = portDoubted
 		}
 	}
@@ -323,13 +345,13 @@ func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
 // The detail of a vote that names a port ends in one of these. Earlier releases read "unreachable" as silence.
 const (
 	portSilent  = "unreachable"
-	portDoubted = "seems unreachable" // the observer may be the cause: others answer the vote, but do not count it
+	portDoubted = "seems unreachable" // the observer may be the cause: other nodes react, but do not count the vote
 	portRefuses = "refuses"
 
 	refused = "connection refused"
 )
 
-// namedPort returns the port that a vote names.
+// namedPort returns the address or host, and the port, that NamePort has put into a vote.
 func (v Vote) namedPort() (e endpoint, port string, ok bool) {
 	host, rest, _ := strings.Cut(v.Detail, " port ")
 	port, fault, _ := strings.Cut(rest, " ")
@@ -343,7 +365,7 @@ func (v Vote) namedPort() (e endpoint, port string, ok bool) {
 	return e, port, true
 }
 
-// Concerned returns the services for which a vote of another node counts.
+// Concerned returns this node's services for which a vote of another node counts.
 func (n *Network) Concerned(vote Vote, r *Roster) []TargetID {
 	e, port, ok := vote.namedPort()
 	if !ok || r.find(vote.Target) != nil {
@@ -359,21 +381,22 @@ func (n *Network) Concerned(vote Vote, r *Roster) []TargetID {
 	return list
 }
 
-// translate returns the sheets as if all nodes had the checks of this one, as far as their votes name ports, or are on a
-// check that this node has replaced.
+// translate returns the sheets as if all nodes had the same checks as this one. It can translate two kinds of votes:
+// those that name a port, and those on a check that this node has replaced.
 func (v *Verdicts) translate(f *Facts) []Heard {
-	own := map[TargetID][]TargetID{} // by the ID in such a vote
+	own := map[TargetID][]TargetID{} // this node's services, by the ID in such a vote
 	for i := range f.Sheets {
 		for vote := range f.Sheets[i].votes() {
 			if _, _, ok := vote.namedPort(); ok && own[vote.Target] == nil {
-				own[vote.Target] = v.network.Concerned(vote, v.calm.roster)
+				own[vote.Target] = v.network.Concerned(vote, v.index.roster)
 			}
 		}
 	}
+
 	for i := range f.Before.listedServices() {
 		s := &f.Before.Services[i]
 		votesOnIt := func(h Heard) bool { _, ok := h.voteOn(s.former); return ok }
-		if s.former != 0 && v.calm.roster.find(s.former) == nil && slices.ContainsFunc(f.Sheets, votesOnIt) {
+		if s.former != 0 && v.index.roster.find(s.former) == nil && slices.ContainsFunc(f.Sheets, votesOnIt) {
 			own[s.former] = append(own[s.former], s.ID)
 		}
 	}
@@ -391,8 +414,8 @@ func (v *Verdicts) translate(f *Facts) []Heard {
 	return sheets
 }
 
-// translated returns votes of the observer with this node's IDs. A vote on the same check comes first. Of another
-// check, a wrong page says nothing.
+// translated adds copies of an observer's votes, with this node's IDs. If the observer also votes on this node's own
+// check, that vote wins. A wrong page is not copied, because it says nothing about another check.
 func (h *Heard) translated(votes []Vote, own map[TargetID][]TargetID) (list []Vote) {
 	for _, vote := range votes {
 		id, trusted := vote.Target, vote.State == VoteUp || vote.unanswered() || vote.Detail == refused

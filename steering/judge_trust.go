@@ -10,44 +10,54 @@ import (
 	"leeward/internal/util"
 )
 
-// An observer that finds an address silent may itself be the cause. The other hosts that it probes are the evidence:
-// if it has lost them at the same time, and nobody else has, its silent votes count for less. This never changes a
-// verdict on an uplink, because nodes must agree on these even if they serve different zones.
+// This file decides whose votes count. An observer that gets no answer from a target may itself be the cause. There are
+// two sets of rules:
+//
+// The type trust has the rules for single addresses. The other hosts that the observer probes are the evidence: if it
+// has lost them at the same time, and no other node has, its votes that report silence count for less.
+//
+// Network.Blind, and the functions after it, have the rules for uplinks. While there are colos, these rules do not
+// depend on trust, because nodes must agree on uplinks even if they serve different zones.
 
-// sight says how far the silent votes of an observer count, in one address family. The first row that fits applies:
+// trust says how far to believe an observer that reports silence, in one address family. The first row that fits
+// applies:
 //
 //	the observer has just lost   and                                               it is
-//	its witnesses                reaches no other host                             blind: its silent votes do not count
+//	its witnesses                reaches no other host                             blind
 //	hosts in several networks    reaches no other host                             blind
-//	its witnesses, or hosts in several networks                                    doubtful: they count only if no other votes
+//	its witnesses, or hosts in several networks                                    doubtful
 //	two hosts                    reaches no other host without a loss              doubtful
 //	a host                       two other nodes lose packets to its own address   doubtful
 //	anything else                                                                  trusted
 //
-// Only the losses of the last trouble count, and none that half of the other nodes have, too: that host is dead.
-type sight struct {
+// If a blind observer reports silence, its vote does not count. If a doubtful observer does, its vote counts only if no
+// trusted observer votes.
+//
+// Only the losses of the latest outage count. A loss does not count if half of the other nodes have it, too, because
+// then the host itself is dead.
+type trust struct {
 	blind, doubtful bool
-	since           time.Time // votes that fell before are from better times, and are trusted
+	since           time.Time // votes that went down before this time are trusted
 }
 
 // doubts reports whether the observer may be the cause of one of its votes.
-func (s sight) doubts(v Vote) bool {
+func (s trust) doubts(v Vote) bool {
 	return s.doubtful && !v.answered() && (v.State == VoteLossy || v.State == VoteDown && !v.Since.Before(s.since))
 }
 
-// sights has the sight of each observer.
-type sights map[string][families]sight
+// trustTable has the trust in each observer, by name.
+type trustTable map[string][families]trust
 
-// findSights finds the sight of each observer, and returns the observers that are blind and reach nothing at all.
-func (v *Verdicts) findSights(f *Facts) (blind map[string]bool) {
+// findTrust fills in v.trust. It returns the observers that are blind, and get no answer from any other host.
+func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 	surveys := make([][families]survey, len(f.Sheets))
 	for i := range f.Sheets {
 		surveys[i] = v.surveyOf(&f.Sheets[i], f.Addresses[f.Sheets[i].Sheet.Observer])
 	}
 
-	v.sights, blind = sights{}, map[string]bool{}
+	v.trust, blind = trustTable{}, map[string]bool{}
 	for i, h := range f.Sheets {
-		var both [families]sight
+		var both [families]trust
 		for family := range both {
 			// The losses of a node that reaches nothing are no evidence, unless no node reaches anything.
 			var reaching, others []*Heard
@@ -58,30 +68,33 @@ func (v *Verdicts) findSights(f *Facts) (blind map[string]bool) {
 					others = append(others, &f.Sheets[j])
 				}
 			}
+
 			surveys[i][family].missed = len(surveys[i][family].losses) > 0 && isMissed(i, family, surveys, f)
-			surveys[i][family].doubted = f.Before != nil && f.Before.sights[h.Sheet.Observer][family].doubtful
+			surveys[i][family].doubted = f.Before != nil && f.Before.trust[h.Sheet.Observer][family].doubtful
 			if reaching == nil {
 				reaching = others
 			}
-			both[family] = v.sightOf(&surveys[i][family], reaching, f.Now)
+
+			both[family] = v.trustOf(&surveys[i][family], reaching, f.Now)
 			if since, deaf := f.deafSince(&h); deaf {
-				both[family] = sight{true, true, since.Add(-sameTrouble)}
+				both[family] = trust{true, true, since.Add(-sameTrouble)}
 			}
 		}
 
-		v.sights[h.Sheet.Observer] = both
+		v.trust[h.Sheet.Observer] = both
 		blind[h.Sheet.Observer] = (both[ipv4].blind || both[ipv6].blind) &&
 			!surveys[i][ipv4].hearsAny() && !surveys[i][ipv6].hearsAny()
 	}
 	return blind
 }
 
-// sightOf applies the chart of sight. The losses that others share do not count.
-func (v *Verdicts) sightOf(s *survey, others []*Heard, now time.Time) (found sight) {
+// trustOf applies the chart above the type trust to one observer. It ignores losses that the other nodes have, too.
+func (v *Verdicts) trustOf(s *survey, others []*Heard, now time.Time) (found trust) {
 	isOwn := func(vote Vote) bool {
 		lost, clean := 0, 0
 		for _, h := range others {
-			if theirs, ok := h.voteOn(vote.Target); ok && (theirs.Silent() || theirs.State == VoteUp && theirs.Turning) {
+			theirs, ok := h.voteOn(vote.Target)
+			if ok && (theirs.Silent() || theirs.State == VoteUp && theirs.Turning) {
 				lost++
 			} else if ok && theirs.isClean() {
 				clean++
@@ -89,22 +102,25 @@ func (v *Verdicts) sightOf(s *survey, others []*Heard, now time.Time) (found sig
 		}
 		return lost == 0 || clean > lost
 	}
+
 	if s.colos.reachesTarget || slices.ContainsFunc(s.witnesses, Vote.isClean) {
-		return sight{}
+		return trust{}
 	}
 
-	// Of a node that still reaches some, the losses must be recent: with long intervals, its other votes lag behind.
+	// If the observer still reaches some hosts, only recent losses count: with long probe intervals, its other votes
+	// may be out of date.
 	last := now
 	if !s.reaches() && len(s.losses) > 0 {
 		last = slices.MaxFunc(s.losses, func(a, b loss) int { return a.fell(now).Compare(b.fell(now)) }).fell(now)
 	}
+
 	var hosts few[endpoint]
 	var networks few[foreignNetwork]
-	found.since = last.Add(-waveWithin)
+	found.since = last.Add(-togetherWithin)
 	for _, l := range s.losses {
 		if len(networks) < several && l.fell(now).After(found.since) && isOwn(l.Vote) {
 			hosts.add(l.service.endpoint())
-			networks.add(networkOf(l.service, v.calm.sites[l.Target]))
+			networks.add(networkOf(l.service, v.index.sites[l.Target]))
 		}
 	}
 
@@ -112,7 +128,7 @@ func (v *Verdicts) sightOf(s *survey, others []*Heard, now time.Time) (found sig
 	for _, w := range s.witnesses {
 		// A witness that returns after a long time does not explain votes that went down meanwhile.
 		explained := func(l loss) bool {
-			return (s.doubted || !w.mends() || l.State != VoteDown) && witnessExplains(v.network, w, l, now)
+			return (s.doubted || !w.worksAgain() || l.State != VoteDown) && witnessExplains(v.network, w, l, now)
 		}
 		if isOwn(w) && slices.ContainsFunc(s.losses, explained) {
 			if lostWitness = true; len(networks) < several {
@@ -122,22 +138,24 @@ func (v *Verdicts) sightOf(s *survey, others []*Heard, now time.Time) (found sig
 	}
 
 	strong := lostWitness || len(networks) == several || s.colos.otherColos > 0 && s.colos.cutOff()
-	found.blind, found.doubtful = strong && !s.hearsAny(), strong || len(hosts) > 1 && !s.reaches() || len(hosts) > 0 && s.missed
+	found.blind = strong && !s.hearsAny()
+	found.doubtful = strong || len(hosts) > 1 && !s.reaches() || len(hosts) > 0 && s.missed
 	return found
 }
 
-// mark says which votes on a single address may be due to their observers. Only those outside colos can be blind.
-func (s sights) mark(t *Target, votes []Counted, hosts map[string][]netip.Addr) {
+// mark flags the votes on a single address that their own observers may have caused. It flags a vote as blind only if
+// the address is outside all colos.
+func (s trustTable) mark(t *Target, votes []Counted, hosts map[string][]netip.Addr) {
 	for i, c := range votes {
 		votes[i].fromItself = slices.Contains(hosts[c.Observer], t.Addr)
-		sight := s[c.Observer][t.family()]
-		if votes[i].doubted = sight.doubts(c.Vote); t.Uplink == NoUplink {
-			votes[i].Blind = votes[i].doubted && sight.blind
+		trust := s[c.Observer][t.family()]
+		if votes[i].doubted = trust.doubts(c.Vote); t.Uplink == NoUplink {
+			votes[i].Blind = votes[i].doubted && trust.blind
 		}
 	}
 }
 
-func (s sights) anyDoubtful() bool {
+func (s trustTable) anyDoubtful() bool {
 	for _, both := range s {
 		if both[ipv4].doubtful || both[ipv6].doubtful {
 			return true
@@ -146,13 +164,13 @@ func (s sights) anyDoubtful() bool {
 	return false
 }
 
-// String describes the sights without their times.
-func (s sights) String() string {
+// String lists the doubtful observers. It omits the times, so that findKept can compare two tables.
+func (s trustTable) String() string {
 	var list []string
 	for name, both := range s {
-		for f, sight := range both {
-			if sight.doubtful {
-				list = append(list, fmt.Sprint(name, f, sight.blind))
+		for f, trust := range both {
+			if trust.doubtful {
+				list = append(list, fmt.Sprint(name, f, trust.blind))
 			}
 		}
 	}
@@ -160,25 +178,26 @@ func (s sights) String() string {
 	return strings.Join(list, " ")
 }
 
-// survey is what an observer reaches on other hosts, in one address family.
+// survey sums up an observer's votes on other hosts, in one address family.
 type survey struct {
-	probed    int    // services
-	losses    []loss // of these
-	witnesses []Vote // of this family, or of the other if there are none
+	probed    int    // number of services that it probes
+	losses    []loss // its bad votes on these services
+	witnesses []Vote // its votes on the witnesses of this family or, if there are none, of the other
 	colos     visibility
 	missed    bool // two other nodes lose packets to an address of the observer
-	doubted   bool // it was doubtful at the last judgement
+	doubted   bool // the observer was doubtful at the last judgement
 }
 
-// loss is a vote on a service that is silent, loses packets, or is about to.
+// loss is a vote that finds a service silent or lossy, or that will soon do so.
 type loss struct {
 	Vote
 	service *Service
 }
 
-// surveyOf reads the votes of an observer on witnesses, and on the addresses outside colos that are not its own.
+// surveyOf sums up the votes of an observer on witnesses, and on addresses outside colos. It skips the observer's own
+// addresses.
 func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) {
-	r, inNoColo := v.calm.roster, h.Sheet.Colo == ""
+	r, inNoColo := v.index.roster, h.Sheet.Colo == ""
 	sizes := &r.outside
 	if inNoColo { // its votes on single addresses in colos are counted like those outside: see countsNodes
 		sizes = &r.single
@@ -186,6 +205,7 @@ func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) 
 	counts := func(s *Service) bool { return s.Uplink == NoUplink || inNoColo && s.byAddress }
 	implied := func(s *Service) bool { return s.Check != "" && r.probedBy(h, s.ID.Bucket()) }
 
+	// Count the services that the observer probes without listing them.
 	for f := range both {
 		both[f].colos = visibilityOf(v.network, h.Sheet.Colo, h.Sheet.Votes)
 		for bucket, size := range sizes[f] {
@@ -202,11 +222,13 @@ func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) 
 		}
 	}
 
+	// Add the votes that it lists.
 	for vote := range h.votes() {
 		service := r.find(vote.Target)
 		if service == nil || !counts(service) || slices.Contains(own, service.Addr) {
 			continue
 		}
+
 		s := &both[service.family()]
 		if !implied(service) {
 			s.probed++
@@ -220,14 +242,17 @@ func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) 
 
 	for _, w := range v.network.witnesses {
 		vote, ok := h.voteOn(w.ID)
-		if ok && vote.Rose && !vote.Turning && v.now.Sub(vote.Since) < waveWithin/2 { // its trouble has just ended
-			vote.State, vote.Since = VoteLossy, vote.Since.Add(-v.network.check.Interval*time.Duration(v.network.check.Rise))
+		if ok && vote.Rose && !vote.Turning && v.now.Sub(vote.Since) < togetherWithin/2 { // it has just recovered
+			rising := v.network.check.Interval * time.Duration(v.network.check.Rise)
+			vote.State, vote.Since = VoteLossy, vote.Since.Add(-rising)
 		}
 		if ok {
 			both[familyOf(w.Addr.Addr())].witnesses = append(both[familyOf(w.Addr.Addr())].witnesses, vote)
 		}
 	}
-	for f := range both { // a witness that fails may stand for both families, one that answers does not
+
+	// A family without witnesses uses those of the other family, but only if they all fail.
+	for f := range both {
 		if other := both[1-f].witnesses; both[f].witnesses == nil && !slices.ContainsFunc(other, Vote.isClean) {
 			both[f].witnesses = other
 		}
@@ -240,10 +265,10 @@ func (s *survey) reaches() bool {
 	return s.probed > len(s.losses) || s.colos.reachesTarget || slices.ContainsFunc(s.witnesses, Vote.isClean)
 }
 
-// hearsAny reports whether anything of another host arrives.
+// hearsAny reports whether the observer gets any answer from another host.
 func (s *survey) hearsAny() bool {
 	return s.reaches() || slices.ContainsFunc(s.losses, func(l loss) bool { return !l.isLost() }) ||
-		slices.ContainsFunc(s.witnesses, func(w Vote) bool { return !w.isLost() || w.mends() })
+		slices.ContainsFunc(s.witnesses, func(w Vote) bool { return !w.isLost() || w.worksAgain() })
 }
 
 // isMissed reports whether two other nodes, which are not cut off, lose packets to an address of an observer.
@@ -253,20 +278,21 @@ func isMissed(observer, family int, surveys [][families]survey, f *Facts) bool {
 
 	count := 0
 	for i := range surveys {
-		if s := &surveys[i][family]; f.Sheets[i].Age <= f.Stale && slices.ContainsFunc(s.losses, misses) && s.hearsAny() {
+		s := &surveys[i][family]
+		if f.Sheets[i].Age <= f.Stale && slices.ContainsFunc(s.losses, misses) && s.hearsAny() {
 			count++
 		}
 	}
 	return count >= 2
 }
 
-// isClean reports whether a vote shows a way that works. A wrong answer does so, too.
+// isClean reports whether a vote shows that the path to the target works. A wrong answer shows this, too.
 func (v Vote) isClean() bool { return v.State == VoteUp && !v.Turning || v.answered() }
 
-// isLost reports whether a vote shows that nothing arrives, or soon will.
+// isLost reports whether a vote shows that the target does not answer, or is about to stop answering.
 func (v Vote) isLost() bool { return v.State == VoteDown && !v.answered() || v.Turning && v.Silent() }
 
-// fell returns when a vote became down. Any other trouble goes on now.
+// fell returns when a vote went down. For a vote in any other state, it returns now.
 func (v Vote) fell(now time.Time) time.Time {
 	if v.State == VoteDown {
 		return v.Since
@@ -274,41 +300,43 @@ func (v Vote) fell(now time.Time) time.Time {
 	return now
 }
 
-// sameTrouble is how far the falls of a witness and of a service may be apart, beyond the interval of the service.
+// sameTrouble is the longest time between the failures of a witness and of a service that have the same cause. The
+// probe interval of the service is added to it.
 const sameTrouble = 10 * time.Second
 
-// ProbesToMend is the number of last probes of which a lossy target may lose one, and still count as working again.
+// ProbesToMend is the number of recent probes that show whether a lossy target works again. It may lose one of them.
 const ProbesToMend = 20
 
-// sameMending is how far the last losses to a witness and to a service may be apart.
-const sameMending = 6 * time.Second
+// sameRecovery is the longest time between the last losses to a witness and to a service that have the same cause.
+const sameRecovery = 6 * time.Second
 
-// witnessExplains reports whether the trouble with a witness came at the same time as a loss.
+// witnessExplains reports whether a witness failed at the same time as a service.
 func witnessExplains(n *Network, w Vote, l loss, now time.Time) bool {
 	_, interval := cutInterval(l.service.Check)
 	if named, ok := n.checks[l.service.Check]; ok {
 		interval = named.Interval
 	}
 
-	if w.mends() && l.State == VoteLossy {
-		return w.State == VoteDown || now.Sub(w.Since) <= sameMending+ProbesToMend*max(interval, n.check.Interval)
+	if w.worksAgain() && l.State == VoteLossy {
+		return w.State == VoteDown || now.Sub(w.Since) <= sameRecovery+ProbesToMend*max(interval, n.check.Interval)
 	}
 	slack := sameTrouble + interval
 	return w.troubleBegan(now).Sub(l.fell(now)) <= slack && l.fell(now).Sub(w.fell(now)) <= slack
 }
 
-// explainsSince returns since when the trouble with a witness may be the cause of down votes:
+// explainsSince takes a vote on a witness, and returns a time. The trouble with the witness may explain votes that went
+// down after this time:
 //
-//	the witness                       explains those that fell
-//	has worked again for a moment     never
-//	has been just lossy for a moment  in the last seconds: a line that carries most packets causes no long silence
+//	the witness                       explains votes that went down
+//	has worked again for 4 s          never
+//	has been only lossy for 2 s       in the last 10 s: a line that carries most packets causes no long silence
 //	any other                         since shortly before its trouble began
 func (v Vote) explainsSince(now time.Time) time.Time {
-	mends, age := v.mends(), now.Sub(v.Since)
+	works, age := v.worksAgain(), now.Sub(v.Since)
 	switch {
-	case mends && age > 4*time.Second:
+	case works && age > 4*time.Second:
 		return endOfTime
-	case v.State == VoteLossy && !v.Turning && (age > 2*time.Second || mends):
+	case v.State == VoteLossy && !v.Turning && (age > 2*time.Second || works):
 		return now.Add(-sameTrouble)
 	case v.State == VoteDown:
 		return v.troubleBegan(now).Add(-sameTrouble / 2)
@@ -316,7 +344,7 @@ func (v Vote) explainsSince(now time.Time) time.Time {
 	return v.troubleBegan(now).Add(-sameTrouble)
 }
 
-// troubleBegan returns when a witness began to fail. One that is still up has answered less and less.
+// troubleBegan returns when a witness began to fail. If the vote on the witness is still up, it returns now.
 func (v Vote) troubleBegan(now time.Time) time.Time {
 	if v.State == VoteUp {
 		return now
@@ -324,7 +352,8 @@ func (v Vote) troubleBegan(now time.Time) time.Time {
 	return v.Since.Add(-v.Doubt)
 }
 
-// foreignNetwork is an AS or, if that is not known, a large prefix. The network of a host is its domain.
+// foreignNetwork is the network of a service: its AS or, if that is not known, a large prefix. For a host, it is the
+// domain.
 type foreignNetwork struct {
 	asn    uint32
 	prefix netip.Prefix
@@ -353,21 +382,22 @@ func (f *few[T]) add(element T) {
 	}
 }
 
-// Blind reports whether an observer is blind: it reaches nothing outside its colo. Then its down votes say little about the targets.
+// Blind reports whether an observer is blind: it reaches nothing outside its colo. The down votes of a blind observer
+// say little about the targets.
 //
 //	the observer                                                           it is
 //	reaches a target in another colo, or a witness                         not blind
 //	reaches neither, and lost a witness together with the other colos      blind
 //	reaches neither, and votes on targets in three other colos or more     blind
-//	anything else                                                          not blind: the few colos that it probes may be down
+//	anything else                                                          not blind: its few targets may all be down
 func (n *Network) Blind(colo string, votes []Vote) bool { return visibilityOf(n, colo, votes).blind() }
 
 func (s visibility) blind() bool {
 	return !s.reachesTarget && !s.reachesWitness && (s.lostWitness || s.otherColos >= 3)
 }
 
-// CutOff reports whether an observer is cut off from the other colos. This is true if it is blind, also in just one
-// family, or if it probes targets in three or more other colos and reaches none of them. It may still reach a witness.
+// CutOff reports whether an observer is cut off from the other colos. That is the case if it is blind in at least one
+// family. It is also the case if it probes three or more other colos and reaches none, even if it reaches a witness.
 func (n *Network) CutOff(colo string, votes []Vote) bool {
 	return visibilityOf(n, colo, votes).cutOff() || inBlindFamily(n, colo, votes) != nil
 }
@@ -376,22 +406,23 @@ func (s visibility) cutOff() bool {
 	return s.blind() || !s.reachesTarget && s.otherColos >= 3
 }
 
-// visibility describes what an observer reaches outside its colo, by its votes. A target is reached if it is up and not about to fail,
-// or if it is down but succeeds again.
+// visibility says what an observer reaches outside its colo, according to its votes. It reaches a target that is up and
+// not about to fail, or that is down but answers again.
 type visibility struct {
 	otherColos     int  // number of other colos with a target on which the observer votes
 	reachesTarget  bool // the observer reaches a target in another colo
-	lostWitness    bool // a witness answered until the other colos were lost
+	lostWitness    bool // it lost a witness at the same time as the other colos
 	reachesWitness bool // the observer reaches a witness
 }
 
-// endOfTime stands for the fall of a vote that has not fallen yet.
+// endOfTime is later than any real time. Here it is the time of failure of a vote that is not down.
 var endOfTime = time.Unix(1<<40, 0)
 
 func visibilityOf(n *Network, colo string, votes []Vote) (s visibility) {
 	colos := map[ColoIndex]bool{}
 	var lastFall time.Time // of a target in another colo
 	var lostWitnesses []Vote
+
 	for _, vote := range votes {
 		i, known := n.byID[vote.Target]
 		reached := (vote.State == VoteDown) == vote.Turning
@@ -425,8 +456,8 @@ func observersWhere(n *Network, sheets []Heard, is func(visibility) bool) map[st
 	return names
 }
 
-// inBlindFamily returns the votes of an observer in a family in which it has lost its witnesses, together with all other
-// colos.
+// inBlindFamily returns an observer's votes in each address family in which it is blind: it has lost the witnesses and
+// all other colos of that family.
 func inBlindFamily(n *Network, colo string, votes []Vote) (blind []Vote) {
 	var of [families][]Vote
 	var troubled [families]bool
@@ -441,11 +472,13 @@ func inBlindFamily(n *Network, colo string, votes []Vote) (blind []Vote) {
 		if !troubled[f] {
 			continue
 		}
+
 		for _, vote := range votes {
 			if t, known := n.Target(vote.Target); known && t.family() == f {
 				of[f] = append(of[f], vote)
 			}
 		}
+
 		if s := visibilityOf(n, colo, of[f]); s.otherColos > 0 && s.blind() {
 			blind = append(blind, of[f]...)
 		}
@@ -453,11 +486,12 @@ func inBlindFamily(n *Network, colo string, votes []Vote) (blind []Vote) {
 	return blind
 }
 
-// addImpaired adds the observers whose own line is bad, although they are not blind:
+// addImpaired adds to names the observers whose own line is bad, although they are not blind. An observer is added if
+// any of these is true:
 //
-//	it is heard, and hears nobody
+//	other nodes hear it, but it hears none of them
 //	it loses packets to all other colos, and to each witness that another node reaches without a loss
-//	it has lost both other colos, and reaches no witness, while one of these colos reaches the other
+//	of three colos, it has lost the other two and all witnesses, while one of these colos reaches the other
 func addImpaired(n *Network, names map[string]bool, f *Facts) {
 	for i := range f.Sheets {
 		h := &f.Sheets[i]
@@ -467,6 +501,7 @@ func addImpaired(n *Network, names map[string]bool, f *Facts) {
 	}
 }
 
+// hasLossyLine checks the second row in the list of addImpaired.
 func hasLossyLine(n *Network, h *Heard, f *Facts) bool {
 	lossy, elsewhere, clean := false, false, h.Losses == nil
 	for i := 0; i < len(h.Sheet.Votes) && !clean; i++ {
@@ -474,12 +509,13 @@ func hasLossyLine(n *Network, h *Heard, f *Facts) bool {
 		if t, known := n.Target(vote.Target); known && n.ColoName(t.Uplink) != h.Sheet.Colo {
 			elsewhere, clean = true, vote.State == VoteUp && h.Losses.lossOf(t.ID).Minute.Failed == 0
 		} else if n.isWitness(vote.Target) && f.anyVotes(vote.Target, Vote.isClean) {
-			lossy, clean = lossy || f.Now.Sub(vote.fell(f.Now)) < waveWithin, vote.isClean()
+			lossy, clean = lossy || f.Now.Sub(vote.fell(f.Now)) < togetherWithin, vote.isClean()
 		}
 	}
 	return lossy && elsewhere && !clean
 }
 
+// hasLostBoth checks the third row in the list of addImpaired.
 func hasLostBoth(n *Network, h *Heard, f *Facts) bool {
 	if len(n.colos) != 3 {
 		return false
@@ -487,20 +523,23 @@ func hasLostBoth(n *Network, h *Heard, f *Facts) bool {
 
 	s := visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes)
 	reachesThird := func(other Heard) bool {
-		return other.Age <= f.Stale && other.Sheet.Colo != h.Sheet.Colo && slices.ContainsFunc(other.Sheet.Votes, func(v Vote) bool {
+		isUpInThird := func(v Vote) bool {
 			t, known := n.Target(v.Target)
-			return known && v.State == VoteUp && !v.Turning && n.ColoName(t.Uplink) != h.Sheet.Colo && n.ColoName(t.Uplink) != other.Sheet.Colo
-		})
+			return known && v.State == VoteUp && !v.Turning &&
+				n.ColoName(t.Uplink) != h.Sheet.Colo && n.ColoName(t.Uplink) != other.Sheet.Colo
+		}
+		return other.Age <= f.Stale && other.Sheet.Colo != h.Sheet.Colo &&
+			slices.ContainsFunc(other.Sheet.Votes, isUpInThird)
 	}
 	return s.otherColos == 2 && !s.reachesTarget && !s.reachesWitness && slices.ContainsFunc(f.Sheets, reachesThird)
 }
 
-// deafID is the target of a vote by which a node says that it hears no other node. Earlier releases take it for a
-// service that they lack.
+// deafID is the target of a special vote, which says that its node hears no other node. Earlier releases treat it as a
+// vote on an unknown service.
 const deafID = TargetID(0xdeaf) | serviceBit
 
-// Deaf returns the vote to add to the sheet of this node, if it hears no other. A node that gets it knows that the line
-// works in one direction only, and counts this node as blind.
+// Deaf returns a vote to add to this node's sheet if this node hears no other node. A node that receives the vote knows
+// that the line works in only one direction, and counts this node as blind.
 func (v *Verdicts) Deaf() (vote Vote, ok bool) {
 	if v == nil || v.Alone == "" {
 		return Vote{}, false
@@ -508,22 +547,23 @@ func (v *Verdicts) Deaf() (vote Vote, ok bool) {
 	return Vote{Target: deafID, Since: v.aloneSince}, true
 }
 
-// deafSince returns since when another node has heard no other, if it says so.
+// deafSince reports whether a node outside this colo says that it hears no other node, and since when.
 func (f *Facts) deafSince(h *Heard) (time.Time, bool) {
 	vote, ok := findVote(h.Sheet.Votes, deafID)
 	return vote.Since, ok && h.Sheet.Observer != f.Self.Name && (h.Sheet.Colo == "" || h.Sheet.Colo != f.Self.Colo)
 }
 
-// withoutDeadWitnesses returns the sheets without the votes that miss a witness which is dead. That is so if no node
-// reaches it, and a node misses it that
+// withoutDeadWitnesses returns the sheets without the failed votes on dead witnesses. A witness is dead if no node
+// reaches it, and one of the nodes that have lost it has a working line. A node has a working line if:
 //
-//	reaches another colo, or
-//	has long reached a service in part, while no node hears the witness at all
+//	it reaches another colo, or
+//	it gets some answers from a lossy service, while it lost the witness over 10 s ago and all nodes vote it down
 func withoutDeadWitnesses(n *Network, f *Facts) []Heard {
 	dead := map[TargetID]bool{}
 	misses := func(v Vote) bool { return v.isLost() && n.isWitness(v.Target) && !f.anyVotes(v.Target, Vote.isClean) }
 	hears := func(v Vote) bool { return v.State != VoteDown }
 	reachesInPart := func(v Vote) bool { return v.Target&serviceBit != 0 && v.State == VoteLossy }
+
 	for _, h := range f.Sheets {
 		for _, v := range util.Filter(h.Sheet.Votes, misses) {
 			longSilent := f.Now.Sub(v.Since) > sameTrouble && !f.anyVotes(v.Target, hears)
@@ -544,7 +584,7 @@ func withoutDeadWitnesses(n *Network, f *Facts) []Heard {
 	})
 }
 
-// anyVotes reports whether a node that is heard has a certain kind of vote on a target.
+// anyVotes reports whether any fresh vote on a target satisfies a condition.
 func (f *Facts) anyVotes(id TargetID, is func(Vote) bool) bool {
 	return slices.ContainsFunc(f.Sheets, func(h Heard) bool {
 		vote, ok := h.voteOn(id)

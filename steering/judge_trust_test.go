@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The test has the rows of the chart of sight, for node 1. The votes are those of judgeAddresses.
+// The test has the rows of the chart of trust, for node 1. The votes are those of judgeAddresses.
 func TestSight(t *testing.T) {
 	const far, near = "192.0.2.1 198.51.100.1 203.0.113.1 10.9.0.1", "10.1.0.1 10.1.1.1 10.1.2.1 10.1.3.1"
 	const mixed, silent = "192.0.2.1 198.51.100.1 203.0.113.1 2001:db8::1", "timeout, timeout, timeout, timeout"
@@ -42,13 +42,13 @@ func TestSight(t *testing.T) {
 
 		v, _ := judgeAddresses(n, nil, row.addresses, sheets...)
 		got := "trusted"
-		if s := v.sights["1"][ipv4]; s.blind {
+		if s := v.trust["1"][ipv4]; s.blind {
 			got = "blind"
 		} else if s.doubtful {
 			got = "doubtful"
 		}
-		if got != row.want || v.sights["1"][ipv6].doubtful {
-			t.Errorf("it has lost %s: %s, want %s; IPv6: %+v", row.what, got, row.want, v.sights["1"][ipv6])
+		if got != row.want || v.trust["1"][ipv6].doubtful {
+			t.Errorf("it has lost %s: %s, want %s; IPv6: %+v", row.what, got, row.want, v.trust["1"][ipv6])
 		}
 	}
 }

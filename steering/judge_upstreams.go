@@ -67,61 +67,75 @@ func (v *Verdicts) judgeUpstreams(f Facts) {
 	v.blamesAnswers = v.legacy || slices.ContainsFunc(f.Sheets, func(h Heard) bool {
 		return h.Age <= f.Stale && h.Losses.IgnoresBorders
 	})
+
 	a := v.attribute(f.Before)
 	for i, name := range n.upstreams {
 		before := f.Before.upstream(name)
 		if before == nil {
 			before = &UpstreamVerdict{}
 		}
+
 		verdict := &v.Upstreams[i]
 		v.measureUpstream(verdict, name, a, before, f.Now)
+
 		verdict.State = verdict.Measured
 		if o := activeDrain(placeOfUpstream(name), f.Overrides, f.Now); o != nil {
 			verdict.State = UpstreamDrained
 			verdict.Reason = fmt.Sprintf("%s; measured %s: %s", o, verdict.Measured, verdict.Reason)
 		}
+
 		verdict.Since = f.Now
 		if before.State == verdict.State && !before.Since.IsZero() {
 			verdict.Since = before.Since
 		}
 	}
+
 	v.markAtRisk()
 }
 
 // measureUpstream fills in the measured state of an upstream, with its reason and evidence.
-func (v *Verdicts) measureUpstream(u *UpstreamVerdict, name string, a attribution, before *UpstreamVerdict, now time.Time) {
+func (v *Verdicts) measureUpstream(
+	u *UpstreamVerdict, name string, a attribution, before *UpstreamVerdict, now time.Time,
+) {
 	through, elsewhere := v.countUplinks(name, attribution{})
 	found, failing := a.failedUpstreams[name]
 	failed := before.Measured == UpstreamFailing
+
 	u.changes, u.Evidence = before.changes.withinWindow(now), before.Evidence
 	kept := failed && !failing && u.changes.mustWait()
 	if failing != failed && !kept {
 		u.changes = append(u.changes, now)
 	}
+
 	switch {
 	case failing:
-		u.Measured, u.Evidence, u.failingFamilies = UpstreamFailing, v.newEvidence(found, before, now), v.familiesOf(found.through.down)
+		u.Measured, u.failingFamilies = UpstreamFailing, v.familiesOf(found.through.down)
+		u.Evidence = v.newEvidence(found, before, now)
 		u.Reason = u.Evidence.summary(now)
 	case kept:
 		u.Measured, u.failingFamilies = UpstreamFailing, before.failingFamilies
-		u.Reason = fmt.Sprintf("kept: changed %s in a minute; %s", util.Plural(len(u.changes), "time"), a.summary(through, elsewhere))
+		u.Reason = fmt.Sprintf("kept: changed %s in a minute; %s",
+			util.Plural(len(u.changes), "time"), a.summary(through, elsewhere))
 	case through.total() > 0:
 		u.Measured, u.Reason = UpstreamUp, a.summary(through, elsewhere)
 	default:
 		u.Reason = a.summary(through, elsewhere)
 	}
+
 	if failed && u.Measured != UpstreamFailing {
 		u.Evidence.Until = now
 	}
 	if answering := v.countAnswering(name); answering > 0 {
-		u.Reason += fmt.Sprintf("; not counted: %s where the servers answer wrongly", util.Plural(answering, "uplink"))
+		u.Reason += fmt.Sprintf("; not counted: %s where the servers answer wrongly",
+			util.Plural(answering, "uplink"))
 	}
 	if past := u.Evidence.pastSummary(now); past != "" {
 		u.Reason += "; " + past
 	}
 }
 
-// countAnswering counts the uplinks of an upstream that are down, but not because of the upstream.
+// countAnswering counts the uplinks of an upstream that are down because their servers answer wrongly. The upstream is
+// not the cause of that.
 func (v *Verdicts) countAnswering(upstream string) (count int) {
 	for u := range v.Uplinks {
 		if is := &v.Uplinks[u]; is.Measured == Down && is.answers && !v.blamesAnswers &&
@@ -143,18 +157,20 @@ func (v *Verdicts) familiesOf(uplinks []UplinkIndex) (failing [families]bool) {
 	return failing
 }
 
-// markAtRisk marks the remaining uplinks of failing upstreams as at risk, because they may fail next. If an uplink has a verdict for
-// each address family, it marks only those of failing families.
+// markAtRisk marks the remaining uplinks of failing upstreams as at risk, because they may fail next. If an uplink has
+// a verdict for each address family, it marks only those of failing families.
 func (v *Verdicts) markAtRisk() {
 	n := v.network
 	for i, name := range n.upstreams {
 		if v.Upstreams[i].Measured != UpstreamFailing {
 			continue
 		}
+
 		for u := range n.uplinks {
 			if !n.uplinks[u].Has(name) {
 				continue
 			}
+
 			uplink := &v.Uplinks[u]
 			uplink.markAtRisk(name)
 			if uplink.Families == nil {
@@ -191,19 +207,23 @@ func (v *Verdicts) upstream(name string) *UpstreamVerdict {
 
 // Evidence explains why an upstream is considered failing. The zero value means that it never failed.
 type Evidence struct {
-	Down  []string  // what is down through the upstream: "lhr" for a colo without another uplink, otherwise an uplink such as "ams/northway"
-	Lost  []string  // everything that was down through the upstream during the failure, in the format of Down
+	// Down lists what is down behind the upstream. An entry is an uplink such as "ams/northway", or a colo such as
+	// "lhr" if the colo has no other uplink.
+	Down []string
+
+	Lost  []string  // everything that was down at some time during the failure, in the format of Down
 	Lossy bool      // nothing is down, but connections fail
 	Since time.Time // when the first uplink in Down began to fail
 	Until time.Time // end of the failure; zero while it lasts
 
-	Seen, Groups               int // number of provider groups that see the failure, and of all groups that vote on the upstream's uplinks
+	Seen, Groups               int // provider groups that see the failure, and all that vote on the upstream's uplinks
 	ElsewhereDown, ElsewhereOf int // measured uplinks of other upstreams: how many are down, and how many there are
 }
 
 // newEvidence collects the evidence for a failing upstream.
 func (v *Verdicts) newEvidence(found upstreamFailure, before *UpstreamVerdict, now time.Time) Evidence {
-	e := Evidence{Lossy: true, Since: now, ElsewhereDown: len(found.elsewhere.down), ElsewhereOf: found.elsewhere.total()}
+	e := Evidence{Lossy: true, Since: now}
+	e.ElsewhereDown, e.ElsewhereOf = len(found.elsewhere.down), found.elsewhere.total()
 	if before.Measured == UpstreamFailing {
 		e.Since = before.Evidence.Since
 	}
@@ -214,7 +234,10 @@ func (v *Verdicts) newEvidence(found upstreamFailure, before *UpstreamVerdict, n
 		e.Lossy = e.Lossy && v.Uplinks[u].Measured != Down
 	}
 	e.Seen, e.Groups = v.countGroups(found.through.down)
-	e.Down = namesOfLost(v.network, func(u UplinkIndex, _ string) bool { return slices.Contains(found.through.down, u) })
+
+	e.Down = namesOfLost(v.network, func(u UplinkIndex, _ string) bool {
+		return slices.Contains(found.through.down, u)
+	})
 	e.Lost = e.Down
 	if before.Measured == UpstreamFailing {
 		e.Lost = namesOfLost(v.network, func(_ UplinkIndex, name string) bool {
@@ -224,11 +247,13 @@ func (v *Verdicts) newEvidence(found upstreamFailure, before *UpstreamVerdict, n
 	return e
 }
 
-// failingSince returns since when an uplink has been down or lossy, as this node sees it. If it is neither, the time is zero.
+// failingSince returns since when an uplink has been down or lossy, as this node sees it. If it is neither, the time is
+// zero.
 func (v *Verdict) failingSince() time.Time {
 	if v.Measured == Down {
 		return v.measuredSince
 	}
+
 	since := v.lossState.since
 	for f := range families {
 		if of := v.forFamily(f).lossState.since; since.IsZero() || !of.IsZero() && of.Before(since) {
@@ -238,7 +263,7 @@ func (v *Verdict) failingSince() time.Time {
 	return since
 }
 
-// countGroups counts the provider groups that vote on any of the uplinks, and those that find most of these uplinks down.
+// countGroups returns how many provider groups find most of the uplinks down, and how many vote on any of them.
 func (v *Verdicts) countGroups(uplinks []UplinkIndex) (seen, of int) {
 	groups := map[string]*group{}
 	for _, u := range uplinks {
@@ -252,6 +277,7 @@ func (v *Verdicts) countGroups(uplinks []UplinkIndex) (seen, of int) {
 			}
 		}
 	}
+
 	for _, g := range groups {
 		if g.majorityBad() {
 			seen++
@@ -260,8 +286,8 @@ func (v *Verdicts) countGroups(uplinks []UplinkIndex) (seen, of int) {
 	return seen, len(groups)
 }
 
-// namesOfLost returns names for lost uplinks. If a colo has lost its only uplink, its name replaces that of the uplink, and comes
-// first.
+// namesOfLost returns the names of the uplinks for which has is true. If an uplink is the only one of its colo, the
+// list has the name of the colo instead. Colos come first.
 func namesOfLost(n *Network, has func(u UplinkIndex, name string) bool) []string {
 	var colos, uplinks []string
 	for i := range n.uplinks {
@@ -277,13 +303,14 @@ func namesOfLost(n *Network, has func(u UplinkIndex, name string) bool) []string
 	return append(colos, uplinks...)
 }
 
-// summary describes a present failure, such as "lhr, iad, ams/northway down since 08:01:12, seen by 5 of 5 provider groups; elsewhere 0
-// of 5".
+// summary describes a present failure, such as "lhr, iad, ams/northway down since 08:01:12, seen by 5 of 5 provider
+// groups; elsewhere 0 of 5".
 func (e *Evidence) summary(now time.Time) string {
 	state := " down since "
 	if e.Lossy {
 		state = " lossy since "
 	}
+
 	text := strings.Join(e.Down, ", ") + state + util.Clock(e.Since, now)
 	if e.Groups > 0 && !e.Lossy {
 		text += fmt.Sprintf(", seen by %d of %d provider groups", e.Seen, e.Groups)
@@ -291,13 +318,14 @@ func (e *Evidence) summary(now time.Time) string {
 	return text + fmt.Sprintf("; elsewhere %d of %d", e.ElsewhereDown, e.ElsewhereOf)
 }
 
-// pastSummary describes a past failure, such as "failed 08:01:12 to 08:09:31: lhr, iad, ams/northway". If there was none, it returns
-// "".
+// pastSummary describes a past failure, such as "failed 08:01:12 to 08:09:31: lhr, iad, ams/northway". If there was
+// none, it returns "".
 func (e *Evidence) pastSummary(now time.Time) string {
 	if e.Until.IsZero() {
 		return ""
 	}
-	return fmt.Sprintf("failed %s to %s: %s", util.Clock(e.Since, now), util.Clock(e.Until, now), strings.Join(e.Lost, ", "))
+	return fmt.Sprintf("failed %s to %s: %s",
+		util.Clock(e.Since, now), util.Clock(e.Until, now), strings.Join(e.Lost, ", "))
 }
 
 // uplinkCount counts measured uplinks. Lossy uplinks count as down, and those that answer wrongly as healthy.
@@ -314,10 +342,11 @@ type attribution struct {
 	failedUpstreams map[string]upstreamFailure // by name of the upstream
 	explainedBy     map[UplinkIndex]string     // name of the upstream that explains the uplink
 	ignoredColos    map[ColoIndex]bool         // colos that have probably failed by themselves
-	notAccused      map[string]bool            // names of upstreams that were not failing before; stale verdicts do not count against them
+	notAccused      map[string]bool            // upstreams that were not failing before: they ignore stale verdicts
 }
 
-// upstreamFailure has the counts that led to the verdict, for the uplinks through the failing upstream and for those elsewhere.
+// upstreamFailure has the counts that led to the verdict, for the uplinks through the failing upstream and for those
+// elsewhere.
 type upstreamFailure struct{ through, elsewhere uplinkCount }
 
 // attribute finds the failing upstreams one by one. An upstream is a candidate if
@@ -331,19 +360,25 @@ type upstreamFailure struct{ through, elsewhere uplinkCount }
 // its uplinks that are down, so later searches do not count them. The search repeats until no candidate is left. So an
 // upstream is not blamed for uplinks that it shares with a failing one, and a second failing upstream is found, too.
 //
-// A colo that lost two or more uplinks, and has none left, has probably failed by itself and is ignored. An uplink
-// without usable votes keeps its last verdict. If that verdict is down, the uplink does not count against an upstream
-// that was not already failing. An uplink whose servers answer, though wrongly, counts as healthy: the way to it works.
-// Earlier releases count it as down, so all nodes do while one of these is in the cluster.
+// A colo that has lost all of its two or more uplinks has probably failed by itself, and is ignored. An uplink without
+// usable votes keeps its last verdict. If that verdict is down, it counts only against an upstream that was already
+// failing. An uplink whose servers answer wrongly counts as healthy, because the path to it works. Releases 0.1 and 0.2
+// count such an uplink as down, so all nodes do the same while one of these releases is in the cluster.
 //
 // While a node of release 0.1 is in the cluster, the rules of that release apply: no colo is ignored, and an upstream
 // can be a candidate as soon as 60 % of its uplinks are down.
 func (v *Verdicts) attribute(before *Verdicts) attribution {
-	a := attribution{failedUpstreams: map[string]upstreamFailure{}, explainedBy: map[UplinkIndex]string{}, ignoredColos: v.failedColos(), notAccused: map[string]bool{}}
+	a := attribution{
+		failedUpstreams: map[string]upstreamFailure{},
+		explainedBy:     map[UplinkIndex]string{},
+		ignoredColos:    v.failedColos(),
+		notAccused:      map[string]bool{},
+	}
 	for _, name := range v.network.upstreams {
 		was := before.upstream(name)
 		a.notAccused[name] = !v.legacy && (was == nil || was.Measured != UpstreamFailing)
 	}
+
 	for {
 		best := ""
 		var found upstreamFailure
@@ -356,6 +391,7 @@ func (v *Verdicts) attribute(before *Verdicts) attribution {
 		if best == "" {
 			return a
 		}
+
 		a.failedUpstreams[best] = found
 		for _, u := range found.through.down {
 			a.explainedBy[u] = best
@@ -369,12 +405,14 @@ func (v *Verdicts) failedColos() map[ColoIndex]bool {
 	if v.legacy {
 		return lost
 	}
+
 	up := map[ColoIndex]bool{}
 	for u := range v.Uplinks {
 		if v.Uplinks[u].Measured != Down {
 			up[v.network.coloOf[u]] = true
 		}
 	}
+
 	for c := range v.network.colos {
 		if c := ColoIndex(c); !up[c] && len(v.network.colos[c].Uplinks) > 1 {
 			lost[c] = true
@@ -383,8 +421,8 @@ func (v *Verdicts) failedColos() map[ColoIndex]bool {
 	return lost
 }
 
-// isUpstreamFailure decides whether an upstream is failing. It compares the uplinks through this upstream with those elsewhere. If
-// legacy is true, it uses the rule of release 0.1.
+// isUpstreamFailure decides whether an upstream is failing. It compares the uplinks through this upstream with those
+// elsewhere. If legacy is true, it uses the rule of release 0.1.
 func (s uplinkCount) isUpstreamFailure(elsewhere uplinkCount, legacy bool) bool {
 	down := len(s.down)
 	enough := down >= s.healthy+2
@@ -407,17 +445,19 @@ func (s uplinkCount) betterThan(other uplinkCount) bool {
 	return len(s.down) > len(other.down)
 }
 
-// countUplinks counts the measured uplinks through an upstream, and all others. It skips uplinks that a failing upstream already
-// explains, and uplinks of ignored colos.
+// countUplinks counts the measured uplinks through an upstream, and all others. It skips uplinks that a failing
+// upstream already explains, and uplinks of ignored colos.
 func (v *Verdicts) countUplinks(upstream string, a attribution) (through, elsewhere uplinkCount) {
 	n := v.network
 	through.colos, elsewhere.colos = map[ColoIndex]bool{}, map[ColoIndex]bool{}
+
 	for i := range n.uplinks {
 		u := UplinkIndex(i)
 		s := &elsewhere
 		if n.uplinks[u].Has(upstream) {
 			s = &through
 		}
+
 		switch is := &v.Uplinks[u]; {
 		case is.Measured == Unknown || a.explainedBy[u] != "" || a.ignoredColos[n.coloOf[u]]:
 		case is.Measured == Down && is.Stale && a.notAccused[upstream]:
@@ -431,7 +471,8 @@ func (v *Verdicts) countUplinks(upstream string, a attribution) (through, elsewh
 	return through, elsewhere
 }
 
-// summary describes an upstream that is not failing: how many of its uplinks are down, and which failing upstreams explain this.
+// summary describes an upstream that is not failing: how many of its uplinks are down, and which failing upstreams
+// explain this.
 func (a attribution) summary(through, elsewhere uplinkCount) string {
 	explained := 0
 	var by []string
@@ -445,6 +486,7 @@ func (a attribution) summary(through, elsewhere uplinkCount) string {
 			by = append(by, name)
 		}
 	}
+
 	text := fmt.Sprintf("%d of %d uplinks down", len(through.down), through.total())
 	switch explained {
 	case 0:
@@ -457,8 +499,8 @@ func (a attribution) summary(through, elsewhere uplinkCount) string {
 	}
 }
 
-// HosterVerdict says that a hoster is failing. A hoster is an autonomous system (AS), and the upstream of those of its
-// addresses that are outside all colos. The verdict explains an outage, and changes no answer.
+// HosterVerdict says that a hoster is failing. A hoster is an autonomous system (AS). For an address outside all colos,
+// it plays the role of the upstream. The verdict explains an outage, and changes no answer.
 type HosterVerdict struct {
 	ASN   uint32
 	Name  string    // of the organization; "": not known
@@ -490,10 +532,10 @@ func (v *Verdicts) Hoster(asn uint32) *HosterVerdict {
 }
 
 const (
-	leastSilent = 3                // fewer addresses may be one server
-	wave        = 20               // so many addresses of a hoster do not fall silent together by chance
-	waveWithin  = time.Minute      // "together"
-	leftBehind  = 10 * time.Minute // from this age of a failure, a few addresses that never return do not prolong it
+	leastSilent    = 3                // fewer silent addresses may all belong to one server
+	manySilent     = 20               // this many addresses of a hoster do not go silent together by chance
+	togetherWithin = time.Minute      // failures within this time count as happening together
+	oldFailure     = 10 * time.Minute // a failure of this age ends even if a few addresses never return
 )
 
 // judgeHosters finds the failing hosters, one by one, like attribute. Only silent addresses count against a hoster. The
@@ -501,17 +543,18 @@ const (
 //
 //	its silent addresses                                                  the hoster is
 //	are fewer than three                                                  not failing
-//	began a failure over ten minutes ago, and 90 % of them are back       not failing
-//	began a failure, and are not back                                     failing
-//	have less than twice the share that they have elsewhere               not failing
+//	belong to a failure older than ten minutes, and 90 % are back         not failing
+//	belong to a failure that is already known                             failing
+//	have less than twice the share of silent addresses elsewhere          not failing
 //	are at least two more than its other addresses                        failing
 //	include 20 that fell silent in the last minute                        failing: it may have several data centers
 //	any other                                                             not failing
 func (v *Verdicts) judgeHosters(f *Facts) {
 	silent, all := v.silentByHoster(f)
 	if f.Before != nil {
-		v.census = f.Before.census
+		v.addressCounts = f.Before.addressCounts
 	}
+
 	numbers := slices.DeleteFunc(slices.Collect(maps.Keys(silent)), func(asn uint32) bool {
 		return asn == 0 || len(silent[asn].since) < leastSilent
 	})
@@ -519,14 +562,15 @@ func (v *Verdicts) judgeHosters(f *Facts) {
 		return
 	}
 
-	v.census = v.census.renew(&v.calm)
+	v.addressCounts = v.addressCounts.renew(&v.index)
 	slices.SortFunc(numbers, func(a, b uint32) int {
 		return cmp.Or(cmp.Compare(len(silent[b].since), len(silent[a].since)), cmp.Compare(a, b))
 	})
-	of := v.census.all
+
+	of := v.addressCounts.all
 	for _, asn := range numbers {
 		h := HosterVerdict{ASN: asn, Name: silent[asn].name, Down: len(silent[asn].since)}
-		h.Of = max(h.Down, v.census.byASN[asn])
+		h.Of = max(h.Down, v.addressCounts.byASN[asn])
 		h.ElsewhereDown, h.ElsewhereOf = all-h.Down, max(of-h.Of, all-h.Down)
 		if h.judge(silent[asn], f.Before.Hoster(asn), f.Now) {
 			v.Hosters = append(v.Hosters, h)
@@ -535,20 +579,20 @@ func (v *Verdicts) judgeHosters(f *Facts) {
 	}
 }
 
-// judge reports whether the hoster is failing, and fills in since when.
+// judge reports whether the hoster is failing, and sets h.Since.
 func (h *HosterVerdict) judge(silent silentAddresses, before *HosterVerdict, now time.Time) bool {
 	if before != nil {
-		left, _ := silent.after(before.Since.Add(-waveWithin))
+		left, _ := silent.after(before.Since.Add(-togetherWithin))
 		h.Since, h.most = before.Since, max(before.most, left)
-		return left >= leastSilent && (now.Sub(h.Since) < leftBehind || 10*left > h.most)
+		return left >= leastSilent && (now.Sub(h.Since) < oldFailure || 10*left > h.most)
 	}
 
-	recent, first := silent.after(now.Add(-waveWithin))
+	recent, first := silent.after(now.Add(-togetherWithin))
 	if recent < leastSilent {
 		_, first = silent.after(time.Time{})
 	}
 	h.Since = first
-	return twiceAsHigh(h.Down, h.Of, h.ElsewhereDown, h.ElsewhereOf) && (2*h.Down >= h.Of+2 || recent >= wave)
+	return twiceAsHigh(h.Down, h.Of, h.ElsewhereDown, h.ElsewhereOf) && (2*h.Down >= h.Of+2 || recent >= manySilent)
 }
 
 // silentAddresses are the silent addresses of one hoster.
@@ -594,8 +638,8 @@ func (v *Verdicts) silentByHoster(f *Facts) (silent map[uint32]silentAddresses, 
 	return silent, all
 }
 
-// census counts the checked addresses outside colos. It is immutable.
-type census struct {
+// addressCounts counts the checked addresses outside colos. It is immutable.
+type addressCounts struct {
 	byASN map[uint32]int
 	all   int
 
@@ -603,13 +647,13 @@ type census struct {
 	sitesFrom Digest
 }
 
-// renew returns c, unless the services or their sites have changed.
-func (c *census) renew(of *calmServices) *census {
+// renew returns new counts if the services or their sites have changed, and otherwise c.
+func (c *addressCounts) renew(of *serviceIndex) *addressCounts {
 	if c != nil && c.roster == of.roster && c.sitesFrom == of.sitesFrom {
 		return c
 	}
 
-	c = &census{byASN: map[uint32]int{}, roster: of.roster, sitesFrom: of.sitesFrom}
+	c = &addressCounts{byASN: map[uint32]int{}, roster: of.roster, sitesFrom: of.sitesFrom}
 	counted := map[netip.Addr]bool{}
 	for _, s := range of.roster.services {
 		if s.Uplink == NoUplink && s.Host == "" && s.Check != "" && !counted[s.Addr] {
@@ -622,4 +666,4 @@ func (c *census) renew(of *calmServices) *census {
 }
 
 // SiteOf returns the site of a service outside all colos.
-func (v *Verdicts) SiteOf(id TargetID) Site { return v.calm.sites[id] }
+func (v *Verdicts) SiteOf(id TargetID) Site { return v.index.sites[id] }

@@ -40,7 +40,7 @@ func (s *State) UnmarshalText(b []byte) error {
 	return nil
 }
 
-// Verdict is the conclusion of a node about one uplink.
+// Verdict is the conclusion of a node about one uplink or service.
 type Verdict struct {
 	State    State     // decides the answers: Drained during a drain, otherwise the same as Measured
 	Measured State     // state that follows from the votes; drains do not matter
@@ -51,26 +51,26 @@ type Verdict struct {
 	Turning  bool      // the verdict may change soon
 	Ramp     Ramp      // gradual return of clients to the uplink
 	Votes    []Counted // all votes received, fresh or not
-	Lossy    bool      // many connections fail: used only if nothing better is left
+	Lossy    bool      // many connections fail, so answers use it only if nothing better is left
 	Loss     float64   // share of connections that fail, beyond what the observers lose elsewhere
 
-	// Families has one verdict for IPv4 and one for IPv6. Answers use the verdict on their own family. If only one family is probed,
-	// Families is nil, and all answers use the verdict on the uplink.
+	// Families has one verdict for IPv4 and one for IPv6. Answers use the verdict on their own family. If only one
+	// family is probed, Families is nil, and all answers use the verdict on the uplink.
 	Families *[2]Verdict
 
 	lossState     lossState
 	answers       bool        // the failed probes got an answer, such as a refusal or a wrong page
-	failure       gradeSet    // how it fails while it is down or lossy, see failureOf
-	unreached     bool        // this node cannot judge it, and gets no answer from it
+	failure       gradeSet    // the kind of failure while it is down or lossy, see failureOf
+	unreached     bool        // this node has no usable vote on it, and gets no answer from it
 	newVoters     time.Time   // see lastNewVoters
 	former        TargetID    // the service that this one has replaced; 0: none
-	inherited     bool        // Measured is from the check that this one has replaced, so one success ends it
+	inherited     bool        // Measured comes from the replaced check, so one success ends the failure
 	measuredSince time.Time   // last change of Measured
 	changes       changeTimes // recent changes of Measured
-	lastShared    pastVerdict // last verdict reached while connected
-	// by target: when a full quorum last found it down
-	confirmed     map[TargetID]time.Time
-	groupSaysDown map[string]bool // for each provider group that voted, whether it says down
+	lastShared    pastVerdict // last verdict that this node made while connected
+
+	confirmed     map[TargetID]time.Time // by target: when a full quorum last found it down
+	groupSaysDown map[string]bool        // for each provider group that voted, whether it says down
 }
 
 // Usable reports whether clients are normally sent to the uplink: it is not down, drained or lossy.
@@ -85,50 +85,56 @@ type Counted struct {
 	Fresh    bool
 	Blind    bool // the observer reaches nothing outside its colo
 
-	doubted    bool // the observer may be the cause of this vote, see sight
+	doubted    bool // the observer may be the cause of this vote, see trust
 	fromItself bool // the observer runs on the host of the target
 }
 
 // Verdicts is a node's judgement of the whole network. It is immutable.
 type Verdicts struct {
-	Uplinks        []Verdict         // by UplinkIndex
-	Upstreams      []UpstreamVerdict // by position in Network.Upstreams
-	Services       []ServiceVerdict  // sorted by ID; among many, only the notable ones: see AllServices
-	Hosters        []HosterVerdict   // those that are failing, the largest failure first
-	Strangers      int               // votes on targets that the network does not have
-	Alone          string            // "" if this node hears nodes outside its colo, otherwise "alone" or "blind and alone"
-	Blind          bool              // this node reaches nothing outside its colo
-	unread         []string          // nodes that are heard, but whose bulletins do not arrive
+	Uplinks   []Verdict         // by UplinkIndex
+	Upstreams []UpstreamVerdict // by position in Network.Upstreams
+	Services  []ServiceVerdict  // sorted by ID; if there are many, plainly healthy ones are omitted: see AllServices
+	Hosters   []HosterVerdict   // the failing hosters, the largest failure first
+	Strangers int               // number of votes on targets that the network does not have
+	Alone     string            // "" if this node hears nodes outside its colo, else "alone" or "blind and alone"
+	Blind     bool              // this node reaches nothing outside its colo
+
+	// The input.
+	network       *Network
+	now           time.Time
+	basis         basis
+	index         serviceIndex
+	addressCounts *addressCounts      // nil: not needed yet
+	left          map[string][]string // by name with return=manual: the addresses and colos that its clients have left
+	flaws         map[TargetID]Flaw   // Facts.Flaws
+	loads         []Load              // by ColoIndex, as reported by the colos; nil: not known
+
+	// The state of the cluster.
+	trust          trustTable
+	unread         []string // nodes that are heard, but whose bulletins do not arrive
 	hearsOthers    bool
-	needsObservers bool      // an observer has been in doubt since all votes were last up
-	met            time.Time // when this node last heard others again, after it was alone
+	needsObservers bool      // an observer has been doubtful, and not all votes have been up since
+	reconnected    time.Time // when this node last heard other nodes again, after it was alone
 	aloneSince     time.Time
-	legacy         bool                // a node of release 0.1 is in the cluster: its rules apply
-	blamesAnswers  bool                // a node of release 0.1 or 0.2 is in the cluster: wrong answers count against upstreams
-	badBorders     [families][]string  // upstreams that lose packets at their border: their colos have no vote on others
-	doubtful       map[TargetID]bool   // targets that need extra probes
-	left           map[string][]string // by name with return=manual: the addresses and colos that its clients have left
-	flaws          map[TargetID]Flaw   // Facts.Flaws
-	network        *Network
-	basis          basis
-	calm           calmServices
-	homeColo       int // colo that answers before all others, or noColo
-	gradeTables    [families]gradeTable
-	allocation     *allocation // nil: no colo has a capacity or a load
-	loads          []Load      // by ColoIndex, as reported by the colos; nil: not known
-	sights         sights
-	now            time.Time
-	census         *census // nil: none was needed yet
-	digest         Digest
-	outside        Verdict // stands in for the uplink of an address outside all colos; always zero
+	legacy         bool               // a node runs release 0.1, so the rules of that release apply
+	blamesAnswers  bool               // a node runs release 0.1 or 0.2, so wrong answers count against upstreams
+	badBorders     [families][]string // upstreams that lose packets at their border; see badBorderOf
+	doubtful       map[TargetID]bool  // targets that need extra probes
+
+	// The tables for answers.
+	homeColo    int // colo that answers before all others, or noColo
+	gradeTables [families]gradeTable
+	allocation  *allocation // nil: no colo has a capacity or a load
+	digest      Digest
+	outside     Verdict // replaces the verdict on the uplink for an address outside all colos; always zero
 }
 
-// Digest returns a digest of the states of all uplinks, and of the distribution of demand. Nodes that agree have the same digest. It
-// omits services, because nodes may serve different zones.
+// Digest returns a digest of the states of all uplinks, and of the distribution of demand. Nodes that agree have the
+// same digest. It omits services, because nodes may serve different zones.
 func (v *Verdicts) Digest() Digest { return v.digest }
 
-// Demand returns the steered answers per second for the clients of a region, and for all clients. Both are 0 if no colo has a capacity
-// or a load.
+// Demand returns the steered answers per second for the clients of a region, and for all clients. Both are 0 if no colo
+// has a capacity or a load.
 func (v *Verdicts) Demand(r *Region) (rate, all float64) {
 	if v.allocation == nil || int(r.number) >= len(v.allocation.input.demand) {
 		return 0, 0
@@ -152,7 +158,8 @@ func (v *Verdicts) Demands() []ColoDemand {
 	return v.allocation.coloDemands
 }
 
-// Colo returns the state of a colo's best uplink. From best to worst, the states are up, unknown, at risk, down and drained.
+// Colo returns the state of a colo's best uplink. From best to worst, the states are up, unknown, at risk, down and
+// drained.
 func (v *Verdicts) Colo(n *Network, c ColoIndex) State {
 	best := Drained
 	for u := range n.uplinks {
@@ -167,13 +174,14 @@ func (v *Verdicts) Colo(n *Network, c ColoIndex) State {
 	return best
 }
 
-// finish computes the digest and the tables for choosing colos. All verdicts must be in place. If the input of the allocation has not
-// changed, finish uses the previous allocation.
+// finish computes the digest and the tables for choosing colos. All verdicts must be complete. If the input of the
+// allocation has not changed, finish reuses the previous allocation.
 func (v *Verdicts) finish(n *Network, input allocationInput, before *allocation) *Verdicts {
 	for f := range v.gradeTables {
 		v.gradeTables[f] = newGradeTable(v, family(f))
 	}
 	v.allocation = allocate(v, input, before)
+
 	h := sha256.New()
 	for u := range v.Uplinks {
 		verdict := &v.Uplinks[u]
@@ -187,6 +195,7 @@ func (v *Verdicts) finish(n *Network, input allocationInput, before *allocation)
 			}
 		}
 	}
+
 	if v.allocation != nil {
 		for r, steps := range v.allocation.afterRamps {
 			for _, s := range steps {
@@ -206,10 +215,15 @@ type Change struct {
 	Worse    bool
 }
 
-// Changes returns the verdicts that differ from the earlier ones. An uplink, service or upstream without an earlier verdict counts as
-// having been up.
+// Changes returns the verdicts that differ from the earlier ones. An uplink, service or upstream without an earlier
+// verdict counts as having been up.
 func (v *Verdicts) Changes(before *Verdicts) []Change {
 	var list []Change
+	add := func(on string, from State, after *Verdict) {
+		worse := after.State > from && after.State > Up
+		list = append(list, Change{on, from.String(), after.State.String(), after.Reason, worse})
+	}
+
 	n := v.network
 	for u := range v.Uplinks {
 		after, from := &v.Uplinks[u], Up
@@ -217,25 +231,28 @@ func (v *Verdicts) Changes(before *Verdicts) []Change {
 			from = b.State
 		}
 		if after.State != from {
-			list = append(list, Change{n.UplinkName(UplinkIndex(u)), from.String(), after.State.String(), after.Reason, after.State > from && after.State > Up})
+			add(n.UplinkName(UplinkIndex(u)), from, after)
 		}
 	}
+
 	for i := range v.Services {
 		after, from := &v.Services[i], Up
 		if b := before.OfService(after.ID); b != nil {
 			from = b.State
 		}
 		if after.State != from {
-			list = append(list, Change{n.Service(after.Service), from.String(), after.State.String(), after.Reason, after.State > from && after.State > Up})
+			add(n.Service(after.Service), from, &after.Verdict)
 		}
 	}
+
 	for i, name := range n.upstreams {
 		after, from := v.Upstreams[i], UpstreamUp
 		if b := before.upstream(name); b != nil {
 			from = b.State
 		}
 		if after.State != from {
-			list = append(list, Change{"upstream " + name, from.String(), after.State.String(), after.Reason, after.State > UpstreamUp})
+			worse := after.State > UpstreamUp
+			list = append(list, Change{"upstream " + name, from.String(), after.State.String(), after.Reason, worse})
 		}
 	}
 	return list
@@ -250,12 +267,14 @@ func (v *Verdicts) IsDown(n *Network, id TargetID) bool {
 	if verdict == nil || verdict.inherited {
 		return false
 	}
+
+	// A restored verdict does not say which targets are down.
 	_, down := verdict.confirmed[id]
-	return down || len(verdict.confirmed) == 0 && verdict.Measured == Down // a restored verdict does not say which targets are down
+	return down || len(verdict.confirmed) == 0 && verdict.Measured == Down
 }
 
-// Suppose returns the verdicts as they would be if some uplinks were down and others drained. If this made an upstream fail, its
-// remaining uplinks would be at risk. Suppose does not predict changes that will happen anyway.
+// Suppose returns the verdicts as they would be if some uplinks were down and others drained. If that makes an upstream
+// fail, its remaining uplinks are at risk in the result. Suppose does not predict changes that will happen anyway.
 //
 //	an uplink is      supposed down             supposed drained
 //	drained           drained, measured down    drained
@@ -265,7 +284,7 @@ func (v *Verdicts) Suppose(down, drained []UplinkIndex) *Verdicts {
 		Uplinks:   slices.Clone(v.Uplinks),
 		Upstreams: slices.Clone(v.Upstreams),
 		Services:  v.Services,
-		calm:      v.calm,
+		index:     v.index,
 		legacy:    v.legacy,
 		network:   v.network,
 		homeColo:  v.homeColo,
@@ -274,10 +293,11 @@ func (v *Verdicts) Suppose(down, drained []UplinkIndex) *Verdicts {
 	for u := range w.Uplinks {
 		w.Uplinks[u].copyFamilies()
 	}
+
 	for _, u := range down {
 		verdict := &w.Uplinks[u]
-		verdict.Measured, verdict.Ramp, verdict.Turning, verdict.Stale, verdict.Families = Down, Ramp{}, false, false, nil
-		verdict.answers = false
+		verdict.Measured, verdict.Ramp, verdict.Families = Down, Ramp{}, nil
+		verdict.Turning, verdict.Stale, verdict.answers = false, false, false
 		if verdict.State != Drained {
 			verdict.State, verdict.Reason = Down, "assumed down"
 		}
@@ -287,11 +307,13 @@ func (v *Verdicts) Suppose(down, drained []UplinkIndex) *Verdicts {
 		verdict.drain()
 		verdict.Reason = "assumed drained"
 	}
+
 	for name, found := range w.attribute(v).failedUpstreams {
 		upstream := &w.Upstreams[slices.Index(w.network.upstreams, name)]
 		upstream.Measured, upstream.failingFamilies = UpstreamFailing, w.familiesOf(found.through.down)
 	}
 	w.markAtRisk()
+
 	input := allocationInput{}
 	if v.allocation != nil {
 		input = v.allocation.input
@@ -299,11 +321,12 @@ func (v *Verdicts) Suppose(down, drained []UplinkIndex) *Verdicts {
 	return w.finish(w.network, input, v.allocation)
 }
 
-// Of returns the verdict on a run for both address families. This is the worse of the verdicts on its uplink and its service.
+// Of returns the verdict on a run for both address families. This is the worse of the verdicts on its uplink and its
+// service.
 func (v *Verdicts) Of(run Run) *Verdict { return v.worstFor(v.ofUplink(run.Uplink), run) }
 
-// On returns the verdict on a run, like Of, but only for the address family of the RRset. For a usable address of a
-// drained server, it returns the verdict on the address that was drained.
+// On returns the verdict on a run, like Of, but only for the address family of the RRset. If the run is usable but
+// another address of its server is drained, On returns the verdict on that address.
 func (v *Verdicts) On(r *Reach, run Run) *Verdict {
 	own := v.worstFor(v.ofUplink(run.Uplink).forFamily(r.family), run)
 	if run.mate != 0 && own.Usable() {
@@ -356,26 +379,27 @@ func (v *Verdicts) OfService(id TargetID) *Verdict {
 	if s := v.listed(id); s != nil {
 		return &s.Verdict
 	}
-	if v.calm.buckets != nil {
-		if s := v.calm.roster.find(id); s != nil {
-			return v.calm.of(s)
+
+	if v.index.buckets != nil {
+		if s := v.index.roster.find(id); s != nil {
+			return v.index.of(s)
 		}
 	}
 	return nil
 }
 
-// AllServices returns the verdicts on all services, in the order of their IDs. There may be 100,000, so work for each
-// new view should use TroubledServices.
+// AllServices returns the verdicts on all services, in the order of their IDs. There may be 100,000 of them, so code
+// that runs after each judgement should use TroubledServices.
 func (v *Verdicts) AllServices() iter.Seq[*ServiceVerdict] {
 	return func(yield func(*ServiceVerdict) bool) {
 		listed := v.Services
 		for i := range v.ServiceCount() {
 			var next *ServiceVerdict
-			if v.calm.buckets == nil || len(listed) > 0 && listed[0].ID == v.calm.roster.services[i].ID {
+			if v.index.buckets == nil || len(listed) > 0 && listed[0].ID == v.index.roster.services[i].ID {
 				next, listed = &listed[0], listed[1:]
 			} else {
-				s := &v.calm.roster.services[i]
-				next = &ServiceVerdict{Service: *s, Verdict: *v.calm.of(s), Site: v.calm.sites[s.ID]}
+				s := &v.index.roster.services[i]
+				next = &ServiceVerdict{Service: *s, Verdict: *v.index.of(s), Site: v.index.sites[s.ID]}
 			}
 			if !yield(next) {
 				return
@@ -386,10 +410,10 @@ func (v *Verdicts) AllServices() iter.Seq[*ServiceVerdict] {
 
 // ServiceCount returns the number of all services.
 func (v *Verdicts) ServiceCount() int {
-	if v.calm.buckets == nil {
+	if v.index.buckets == nil {
 		return len(v.Services)
 	}
-	return len(v.calm.roster.services)
+	return len(v.index.roster.services)
 }
 
 // TroubledServices returns the verdicts on the services that are at risk, down or drained, in a ramp, or that
@@ -406,24 +430,25 @@ func (v *Verdicts) TroubledServices() iter.Seq[*ServiceVerdict] {
 
 func (v *Verdict) isTroubled() bool { return v.State > Up || v.Ramp.Active() || v.unreached }
 
-// Unprobed counts the services with a check on which no node has voted since a time, and returns one of them. It omits
+// Unprobed counts the checked services on which no node has voted since a time, and returns one as an example. It omits
 // hosts without an address, which have nothing to probe.
 func (v *Verdicts) Unprobed(since time.Time) (count int, example Service) {
 	probed := func(s *Service) bool { return s.Check != "" && v.flaws[s.ID]&NoAddress == 0 }
 	lacksVote := func(v *Verdict) bool {
 		return v.Measured == Unknown && v.Since.Before(since) || v.Stale && v.Seen.Before(since)
 	}
+
 	for i := range v.Services {
 		if s := &v.Services[i]; probed(&s.Service) && lacksVote(&s.Verdict) {
 			count, example = count+1, s.Service
 		}
 	}
-	if !slices.ContainsFunc(v.calm.buckets, func(b Verdict) bool { return lacksVote(&b) }) {
+	if !slices.ContainsFunc(v.index.buckets, func(b Verdict) bool { return lacksVote(&b) }) {
 		return count, example
 	}
 
-	for i := range v.calm.roster.services {
-		if s := &v.calm.roster.services[i]; probed(s) && lacksVote(v.calm.of(s)) && v.listed(s.ID) == nil {
+	for i := range v.index.roster.services {
+		if s := &v.index.roster.services[i]; probed(s) && lacksVote(v.index.of(s)) && v.listed(s.ID) == nil {
 			count, example = count+1, *s
 		}
 	}
@@ -433,13 +458,13 @@ func (v *Verdicts) Unprobed(since time.Time) (count int, example Service) {
 // ServicesAt returns the services of an address or host. The caller must not change them.
 func (v *Verdicts) ServicesAt(p Place) []*Service {
 	e, ok := p.endpoint()
-	if !ok || v == nil || v.calm.roster == nil {
+	if !ok || v == nil || v.index.roster == nil {
 		return nil
 	}
-	return v.calm.roster.with(e)
+	return v.index.roster.with(e)
 }
 
-// SupposePlaces is like Suppose, for single addresses and hosts. One that is down fails all its checks.
+// SupposePlaces is like Suppose, for single addresses and hosts. An address or host that is down fails all its checks.
 func (v *Verdicts) SupposePlaces(down, drained []Place) *Verdicts {
 	if len(down)+len(drained) == 0 {
 		return v
@@ -460,6 +485,7 @@ func (v *Verdicts) SupposePlaces(down, drained []Place) *Verdicts {
 		if isDrained {
 			s.drain()
 		}
+
 		at, listed := slices.BinarySearchFunc(w.Services, s.ID, func(s ServiceVerdict, id TargetID) int {
 			return cmp.Compare(s.ID, id)
 		})
@@ -471,7 +497,7 @@ func (v *Verdicts) SupposePlaces(down, drained []Place) *Verdicts {
 	return w.Suppose(nil, nil)
 }
 
-// Returning returns the verdicts as they would be if the clients of all names were sent back.
+// Returning returns the verdicts as they would be if an operator sent back the clients of all names with return=manual.
 func (v *Verdicts) Returning() *Verdicts {
 	w := *v
 	w.left = nil
@@ -481,17 +507,20 @@ func (v *Verdicts) Returning() *Verdicts {
 // Sliced reports whether clients of one region may get different colos, because a ramp is under way or a colo is
 // full.
 func (v *Verdicts) Sliced() bool {
-	return v.gradeTables[ipv4].ramping || v.gradeTables[ipv6].ramping || v.allocation != nil && v.allocation.splitsRegions
+	return v.gradeTables[ipv4].ramping || v.gradeTables[ipv6].ramping ||
+		v.allocation != nil && v.allocation.splitsRegions
 }
 
-// ChoosesLike reports whether two verdicts lead to the same answers for all clients. It may return false although they do.
+// ChoosesLike reports whether v and w lead to the same answers for all clients. It may return false even if they do.
 func (v *Verdicts) ChoosesLike(w *Verdicts) bool {
 	if v == nil || w == nil {
 		return v == w
 	}
-	if v.network != w.network || v.homeColo != w.homeColo || v.allocation != w.allocation || len(v.Services) != len(w.Services) {
+	if v.network != w.network || v.homeColo != w.homeColo || v.allocation != w.allocation ||
+		len(v.Services) != len(w.Services) {
 		return false
 	}
+
 	for f := range v.gradeTables {
 		if !v.gradeTables[f].equals(&w.gradeTables[f]) {
 			return false
@@ -502,25 +531,26 @@ func (v *Verdicts) ChoosesLike(w *Verdicts) bool {
 			}
 		}
 	}
+
 	for i := range v.Services {
 		if s, t := &v.Services[i], &w.Services[i]; s.ID != t.ID || s.Site != t.Site || !s.looksLike(&t.Verdict) {
 			return false
 		}
 	}
-	return v.calm.looksLike(&w.calm) && maps.EqualFunc(v.left, w.left, slices.Equal) &&
+	return v.index.looksLike(&w.index) && maps.EqualFunc(v.left, w.left, slices.Equal) &&
 		maps.Equal(v.flaws, w.flaws) && (len(v.flaws) == 0 || v.Blind == w.Blind)
 }
 
-func (c *calmServices) looksLike(d *calmServices) bool {
+func (c *serviceIndex) looksLike(d *serviceIndex) bool {
 	return c.buckets == nil && d.buckets == nil || c.roster == d.roster && c.sitesFrom == d.sitesFrom &&
 		slices.EqualFunc(c.buckets, d.buckets, func(v, w Verdict) bool { return v.looksLike(&w) })
 }
 
-// looksLike compares what an answer says about a verdict (RFC 8914).
+// looksLike reports whether two verdicts lead to the same extended error in an answer (RFC 8914).
 func (v *Verdict) looksLike(w *Verdict) bool { return v.State == w.State && v.Stale == w.Stale }
 
-// Remembered is the part of a verdict that is saved in the state directory. Seen and CompanySeen are rounded down to the minute, so
-// that the file does not change all the time. Zero means not known.
+// Remembered is the part of a verdict that is saved in the state directory. Seen and CompanySeen are rounded down to
+// the minute, so that the file does not change all the time. Zero means not known.
 type Remembered struct {
 	Uplink      Place     `json:"uplink"`
 	Service     TargetID  `json:"service,omitempty"` // ID of a service in the uplink; 0: the uplink itself
@@ -551,8 +581,17 @@ func (v *Verdict) remember(list []Remembered, uplink Place, service TargetID) []
 	if v.Measured == Unknown && v.lastShared.measured == Unknown {
 		return list
 	}
-	return append(list, Remembered{Uplink: uplink, Service: service, Measured: v.Measured, Since: v.Since,
-		Lossy: v.Lossy && service != 0, Seen: v.Seen.Truncate(time.Minute), Company: v.lastShared.measured, CompanySeen: v.lastShared.seen.Truncate(time.Minute)})
+
+	return append(list, Remembered{
+		Uplink:      uplink,
+		Service:     service,
+		Measured:    v.Measured,
+		Lossy:       v.Lossy && service != 0,
+		Since:       v.Since,
+		Seen:        v.Seen.Truncate(time.Minute),
+		Company:     v.lastShared.measured,
+		CompanySeen: v.lastShared.seen.Truncate(time.Minute),
+	})
 }
 
 // verdict restores a saved verdict.
@@ -565,10 +604,16 @@ func (r *Remembered) verdict() Verdict {
 	return v
 }
 
-// Recall restores the verdicts of an earlier run as input for the next judgement. All of them are stale. It omits uplinks and services
-// that no longer exist.
+// Recall restores the verdicts of an earlier run as input for the next judgement. All of them are stale. It omits
+// uplinks and services that no longer exist.
 func Recall(n *Network, services []Service, list []Remembered) *Verdicts {
-	v := &Verdicts{network: n, homeColo: noColo, Uplinks: make([]Verdict, len(n.uplinks)), Upstreams: make([]UpstreamVerdict, len(n.upstreams))}
+	v := &Verdicts{
+		network:   n,
+		homeColo:  noColo,
+		Uplinks:   make([]Verdict, len(n.uplinks)),
+		Upstreams: make([]UpstreamVerdict, len(n.upstreams)),
+	}
+
 	for _, r := range list {
 		if at, found := slices.BinarySearchFunc(services, r.Service, compareServices); found {
 			v.Services = append(v.Services, ServiceVerdict{Service: services[at], Verdict: r.verdict()})
@@ -579,12 +624,13 @@ func Recall(n *Network, services []Service, list []Remembered) *Verdicts {
 			}
 		}
 	}
+
 	slices.SortFunc(v.Services, func(a, b ServiceVerdict) int { return cmp.Compare(a.ID, b.ID) })
 	return v.finish(n, allocationInput{}, nil)
 }
 
-// RecallLate adds the saved verdicts on services that have appeared since Recall, as those of dynamic records and of
-// zones from primaries do. It also returns the saved verdicts on services that are still missing.
+// RecallLate adds the saved verdicts on services that have appeared since Recall. Dynamic records, and zones from
+// primaries, add such services. RecallLate also returns the saved verdicts on services that are still missing.
 func (v *Verdicts) RecallLate(services []Service, list []Remembered) (with *Verdicts, missing []Remembered) {
 	var late []ServiceVerdict
 	for _, r := range list {
@@ -605,11 +651,12 @@ func (v *Verdicts) RecallLate(services []Service, list []Remembered) (with *Verd
 	return &w, missing
 }
 
-// Bare returns the verdicts without the votes behind them. This takes little memory, and answers need no more.
+// Bare returns a copy of the verdicts without their votes. The copy takes little memory, and is enough for answers.
 func (v *Verdicts) Bare() *Verdicts {
 	bare := *v
 	bare.basis = basis{}
 	bare.Uplinks, bare.Services = slices.Clone(v.Uplinks), slices.Clone(v.Services)
+
 	for u := range bare.Uplinks {
 		bare.Uplinks[u].copyFamilies()
 		bare.Uplinks[u].dropVotes()

@@ -28,19 +28,27 @@ func (s VoteState) String() string {
 	}
 }
 
-// Vote is what one observer says about one target.
+// Vote is the opinion of one observer on one target.
 type Vote struct {
 	Target TargetID
 	State  VoteState
-	// Turning means that the state may soon change: up after two consecutive failures, lossy after four or a heavy loss, and down after
-	// half of the successes that the target needs to recover.
+
+	// Turning means that the state may soon change. An up vote is turning after two consecutive failures, and a lossy
+	// vote after four, or after a heavy loss. A down vote is turning after half of the successes that it needs to rise.
 	Turning bool
-	Rose    bool          // up, after the observer saw the target down
-	Falls   uint8         // remembered falls; each doubles the time to recover
-	Since   time.Time     // last change of State, relapse of a service that is down, or last loss of a witness that works again; by the observer's clock, in milliseconds
-	Doubt   time.Duration // of a down vote, or a bad one on a witness: from the start of the first failed probe to Since, in milliseconds
-	// Detail says why the last probe failed, such as "timeout", in at most 64 octets. It is empty while the target works
-	// again, even if the state is not up yet.
+	Rose    bool  // the vote is up, and the observer saw the target down before
+	Falls   uint8 // number of recent failures; each doubles the time to recover
+
+	// Since is the time of the last change of State, by the observer's clock, in whole milliseconds. It also moves when
+	// a service that is down fails again. For a witness that works again, it is the time of the last loss.
+	Since time.Time
+
+	// Doubt is the time from the start of the first failed probe to Since, in whole milliseconds. It is set in down
+	// votes, and in all bad votes on a witness.
+	Doubt time.Duration
+
+	// Detail says why the last probe failed, such as "timeout", in at most 64 octets. It is empty while the target
+	// works again, even if the state is not up yet.
 	Detail string
 }
 
@@ -65,7 +73,8 @@ type Heard struct {
 	Bulletin *Bulletin // further votes on services; nil: none is known
 }
 
-// sorted returns h with the votes of its sheet sorted by target, as those from gossip are. votes and voteOn need this.
+// sorted returns h with the votes of its sheet sorted by target, as votes and voteOn require. Sheets from gossip are
+// already sorted.
 func (h Heard) sorted() Heard {
 	if !slices.IsSortedFunc(h.Sheet.Votes, byTarget) {
 		h.Sheet = new(*h.Sheet)
@@ -76,7 +85,7 @@ func (h Heard) sorted() Heard {
 
 func byTarget(a, b Vote) int { return cmp.Compare(a.Target, b.Target) }
 
-// votes returns the votes in the sheet, and the others that the bulletin lists.
+// votes returns the votes in the sheet, and then the bulletin's votes on other targets.
 func (h *Heard) votes() iter.Seq[Vote] {
 	return func(yield func(Vote) bool) {
 		for _, vote := range h.Sheet.Votes {
@@ -115,11 +124,14 @@ type Member struct {
 	Colo string // "" for a node outside all colos
 }
 
-// Losses reports the failed probes of an observer in the last minute. It shows targets that answer only some probes. Votes show targets
-// that answer none.
+// Losses reports the failed probes of an observer in the last minute. Losses reveal targets that answer only some
+// probes, while votes reveal targets that answer none.
 type Losses struct {
-	Targets []Loss     // targets with a failed try, sorted
-	Lossy   []TargetID // uplinks that the observer considers lossy, sorted; each uplink is given by its first target in the lossy family
+	Targets []Loss // targets with a failed try, sorted
+
+	// Lossy lists the uplinks that the observer considers lossy, sorted. Each uplink appears as the ID of its first
+	// target in the lossy family.
+	Lossy []TargetID
 
 	// IgnoresBorders marks an observer of release 0.2, which does not look for loss at the borders of upstreams.
 	IgnoresBorders bool
@@ -145,7 +157,9 @@ func (t Tries) share() float64 {
 
 // lossOf returns the loss of a target. Targets that are not listed lost nothing.
 func (l *Losses) lossOf(id TargetID) Loss {
-	at, found := slices.BinarySearchFunc(l.Targets, id, func(l Loss, id TargetID) int { return cmp.Compare(l.Target, id) })
+	at, found := slices.BinarySearchFunc(l.Targets, id, func(l Loss, id TargetID) int {
+		return cmp.Compare(l.Target, id)
+	})
 	if !found {
 		return Loss{Target: id}
 	}
@@ -157,17 +171,17 @@ func (l *Losses) lossOf(id TargetID) Loss {
 //
 //	a service is                                                              the observer's vote is
 //	listed                                                                    as listed
-//	not listed; its bucket is probed, and has the digest of the reader's      up
+//	not listed; its bucket is probed, and the reader has the same digest      up
 //	any other                                                                 none
 type Bulletin struct {
 	Buckets [Buckets]Bucket
 	Votes   []Vote // sorted by target
 }
 
-// Bucket is what an observer says about the services in one bucket.
+// Bucket is an observer's summary of the services in one bucket.
 type Bucket struct {
 	Digest uint64 // of the services that the observer has in the bucket; 0: it has none
-	Probed bool   // it probes all of them, and lists those that it does not find simply up
+	Probed bool   // the observer probes all of them, and lists each one that is not plainly up
 }
 
 // NoVote is the state of a vote in a bulletin whose observer has not probed the service yet, or cannot probe it.
@@ -190,7 +204,8 @@ func (b *Bulletin) gaps() *[Buckets]bool {
 	return &gaps
 }
 
-// Plain reports whether a vote says no more than "up", so that a bulletin can omit it. ramp is Facts.Ramp.
+// Plain reports whether a vote is up, is not turning and causes no ramp. A bulletin can omit such a vote. ramp is
+// Facts.Ramp.
 func (v Vote) Plain(ramp time.Duration, now time.Time) bool {
 	return v.State == VoteUp && !v.Turning &&
 		(!v.Rose || !targetRamp([]Counted{{Vote: v}}, Facts{Ramp: ramp, Now: now}).Active())
