@@ -1,9 +1,11 @@
 package lint
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"leeward/internal/util"
 	"leeward/zones"
@@ -119,4 +121,10 @@ func (r *report) findings() []Finding {
 		}
 	})
 	return found
+}
+
+// compareFindings compares two findings by their first place, to sort them.
+func compareFindings(a, b Finding) int {
+	x, y := a.Places[0], b.Places[0]
+	return cmp.Or(strings.Compare(x.File, y.File), cmp.Compare(x.Line, y.Line), strings.Compare(a.Lint, b.Lint))
 }

@@ -1,9 +1,7 @@
 package lint
 
 import (
-	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/miekg/dns"
@@ -184,12 +182,6 @@ func records[T dns.RR](s *zones.RRset, visit func(i int, rr T)) {
 
 func typeName(t uint16) string { return zones.TypeName(t) }
 
-// compareFindings compares two findings by their first place, to sort them.
-func compareFindings(a, b Finding) int {
-	x, y := a.Places[0], b.Places[0]
-	return cmp.Or(strings.Compare(x.File, y.File), cmp.Compare(x.Line, y.Line), strings.Compare(a.Lint, b.Lint))
-}
-
 // Fault is a record about which Check would report an error.
 type Fault struct {
 	Record zones.Record
@@ -229,13 +221,4 @@ func Faults(z *zones.Zone, sets []*zones.RRset, beside Beside) (faults []Fault) 
 		}
 	}
 	return faults
-}
-
-// urls reports targets that are URLs. In a file, plainNames finds them.
-func (c *check) urls(s *zones.RRset) {
-	for i := 0; i < s.Len() && target(s, 0) != ""; i++ {
-		if to := target(s, i); strings.Contains(string(to), "://") {
-			c.addFinding(rule{name: "url", severity: Error}, s, i, "the target of the %s record is a URL, not a name", typeName(s.Type))
-		}
-	}
 }

@@ -204,3 +204,12 @@ func (c *check) checkALIASTarget(s *zones.RRset) {
 		c.looksLikeAddress(s, 0, to)
 	}
 }
+
+// urls reports targets that are URLs. In a file, plainNames finds them.
+func (c *check) urls(s *zones.RRset) {
+	for i := 0; i < s.Len() && target(s, 0) != ""; i++ {
+		if to := target(s, i); strings.Contains(string(to), "://") {
+			c.addFinding(rule{name: "url", severity: Error}, s, i, "the target of the %s record is a URL, not a name", typeName(s.Type))
+		}
+	}
+}
