@@ -23,14 +23,16 @@ func (f *Facts) keys() (keys []*dns.DNSKEY, by *Server) {
 	return nil, nil
 }
 
-// entries returns the keys to which a DS record should refer: those with the SEP flag, or all keys if none has it. It omits revoked keys, and
-// keys that do not sign the DNSKEY records if others do: a key that is only published may be the next one.
-func (f *Facts) entries() []*dns.DNSKEY {
+// entryPoints returns the keys to which a DS record should refer. These are the keys with the SEP flag, or all keys if
+// none has it. Revoked keys are omitted. If some keys sign the DNSKEY records, the others are omitted too, because a
+// key that is only published may be the next one.
+func (f *Facts) entryPoints() []*dns.DNSKEY {
 	keys, by := f.keys()
 	keys = slices.DeleteFunc(keys, func(k *dns.DNSKEY) bool { return k.Flags&dns.ZONE == 0 || k.Flags&dns.REVOKE != 0 })
 	if slices.ContainsFunc(keys, func(k *dns.DNSKEY) bool { return k.Flags&dns.SEP != 0 }) {
 		keys = slices.DeleteFunc(keys, func(k *dns.DNSKEY) bool { return k.Flags&dns.SEP == 0 })
 	}
+
 	signs := func(k *dns.DNSKEY) bool {
 		return slices.ContainsFunc(by.answer(askDNSKEY, dns.TypeRRSIG), func(rr dns.RR) bool {
 			sig := rr.(*dns.RRSIG)
@@ -40,6 +42,7 @@ func (f *Facts) entries() []*dns.DNSKEY {
 	if slices.ContainsFunc(keys, signs) {
 		keys = slices.DeleteFunc(keys, func(k *dns.DNSKEY) bool { return !signs(k) })
 	}
+
 	return keys
 }
 
@@ -53,12 +56,15 @@ func (f *Facts) entries() []*dns.DNSKEY {
 //	some           a DS matches no key                                warning
 //	some           no matching key has a valid signature of the keys  error, for the same reason
 func (j *judgement) checkDS() {
-	j.agree(RuleDNSKEY, "DNSKEY records", "load the same zone on all servers, signed with the same keys", func(s *Server) string { return keysOf(s, j.Zone) })
+	j.agree(RuleDNSKEY, "DNSKEY records", "load the same zone on all servers, signed with the same keys",
+		func(s *Server) string { return keysOf(s, j.Zone) })
+
 	keys, by := j.keys()
 	ds := j.Parent.DS
 	if j.soa() == nil {
 		return // no server has the zone
 	}
+
 	switch {
 	case len(ds) == 0 && len(keys) == 0:
 		j.find(OK, RuleDS, "the zone is unsigned, and the parent has no DS", "")
@@ -66,11 +72,14 @@ func (j *judgement) checkDS() {
 	case len(ds) == 0:
 		j.find(Note, RuleDS, "the zone is signed, but the parent has no DS: resolvers do not validate it yet", "")
 	case len(keys) == 0:
-		j.find(Error, RuleDS, "the parent has a DS, but the zone has no DNSKEY: resolvers that validate refuse all answers", "remove the DS at the parent, or sign the zone")
+		j.find(Error, RuleDS,
+			"the parent has a DS, but the zone has no DNSKEY: resolvers that validate refuse all answers",
+			"remove the DS at the parent, or sign the zone")
 		return
 	default:
 		keys = j.matchingKeys(keys)
 	}
+
 	if len(keys) > 0 {
 		j.signature(keys, by)
 	}
@@ -84,7 +93,8 @@ func (j *judgement) matchingKeys(keys []*dns.DNSKEY) []*dns.DNSKEY {
 	for _, ds := range j.Parent.DS {
 		at := slices.IndexFunc(keys, func(k *dns.DNSKEY) bool {
 			own := k.ToDS(ds.DigestType)
-			return own != nil && own.KeyTag == ds.KeyTag && own.Algorithm == ds.Algorithm && strings.EqualFold(own.Digest, ds.Digest)
+			return own != nil && own.KeyTag == ds.KeyTag && own.Algorithm == ds.Algorithm &&
+				strings.EqualFold(own.Digest, ds.Digest)
 		})
 		if at < 0 {
 			stray = append(stray, fmt.Sprint(ds.KeyTag))
@@ -92,12 +102,17 @@ func (j *judgement) matchingKeys(keys []*dns.DNSKEY) []*dns.DNSKEY {
 			matched = append(matched, keys[at])
 		}
 	}
+
 	switch {
 	case len(matched) == 0:
-		j.find(Error, RuleDS, fmt.Sprintf("no DS of the parent (%s) matches a key of the zone: resolvers that validate refuse all answers", list(stray)), "publish the DS below at the parent")
+		j.find(Error, RuleDS,
+			fmt.Sprintf("no DS of the parent (%s) matches a key of the zone: "+
+				"resolvers that validate refuse all answers", list(stray)), "publish the DS below at the parent")
 	case len(stray) > 0:
-		j.find(Warning, RuleDS, fmt.Sprintf("the parent has a DS that matches no key of the zone: %s", list(stray)), "remove it at the parent, unless a key is being replaced")
+		j.find(Warning, RuleDS, fmt.Sprintf("the parent has a DS that matches no key of the zone: %s", list(stray)),
+			"remove it at the parent, unless a key is being replaced")
 	}
+
 	j.addOK(RuleDS, "each DS of the parent matches a key of the zone")
 	return matched
 }
@@ -105,8 +120,8 @@ func (j *judgement) matchingKeys(keys []*dns.DNSKEY) []*dns.DNSKEY {
 // expiryWarning is the remaining validity below which a signature causes a warning. Zonemaster has the same limit.
 const expiryWarning = 12 * time.Hour
 
-// signature checks whether one of the keys has signed the DNSKEY records, and whether the signature is valid for longer than
-// expiryWarning.
+// signature checks whether one of the keys has signed the DNSKEY records, and whether the signature is valid for longer
+// than expiryWarning.
 func (j *judgement) signature(keys []*dns.DNSKEY, by *Server) {
 	why := "none was made by these keys"
 	for _, rr := range by.answer(askDNSKEY, dns.TypeRRSIG) {
@@ -115,20 +130,27 @@ func (j *judgement) signature(keys []*dns.DNSKEY, by *Server) {
 			if sig.TypeCovered != dns.TypeDNSKEY || sig.KeyTag != key.KeyTag() || sig.Algorithm != key.Algorithm {
 				continue
 			}
+
 			switch err := sig.Verify(key, by.answer(askDNSKEY, dns.TypeDNSKEY)); {
 			case err != nil && !errors.Is(err, dns.ErrAlg): // miekg/dns does not support ED448, resolvers do
 				why = "it does not match"
 			case !sig.ValidityPeriod(j.Now):
-				why = fmt.Sprintf("it is valid from %s to %s (UTC)", dns.TimeToString(sig.Inception), dns.TimeToString(sig.Expiration))
+				why = fmt.Sprintf("it is valid from %s to %s (UTC)", dns.TimeToString(sig.Inception),
+					dns.TimeToString(sig.Expiration))
 			case !sig.ValidityPeriod(j.Now.Add(expiryWarning)):
-				j.find(Warning, RuleSignature, fmt.Sprintf("the signature of the DNSKEY records expires at %s (UTC), in less than %s", dns.TimeToString(sig.Expiration), expiryWarning), "sign the zone again")
+				j.find(Warning, RuleSignature,
+					fmt.Sprintf("the signature of the DNSKEY records expires at %s (UTC), in less than %s",
+						dns.TimeToString(sig.Expiration), expiryWarning), "sign the zone again")
 				return
 			default:
-				j.find(OK, RuleSignature, fmt.Sprintf("the signature of the DNSKEY records by key %d is valid until %s (UTC)", key.KeyTag(), dns.TimeToString(sig.Expiration)), "")
+				j.find(OK, RuleSignature,
+					fmt.Sprintf("the signature of the DNSKEY records by key %d is valid until %s (UTC)", key.KeyTag(),
+						dns.TimeToString(sig.Expiration)), "")
 				return
 			}
 		}
 	}
+
 	j.find(Error, RuleSignature, "the DNSKEY records have no valid signature: "+why, "sign the zone again")
 }
 
@@ -145,19 +167,24 @@ func (j *judgement) cds() {
 		if len(records) == 0 {
 			continue
 		}
+
 		for _, rr := range records {
 			cds := rr.(*dns.CDS)
 			known := slices.ContainsFunc(keys, func(k *dns.DNSKEY) bool {
 				own := k.ToDS(cds.DigestType)
 				return own != nil && own.KeyTag == cds.KeyTag && strings.EqualFold(own.Digest, cds.Digest)
 			})
+
 			switch {
 			case cds.Algorithm == 0:
 				j.find(Note, RuleCDS, "the zone asks the parent to remove its DS (CDS)", "")
 			case !known:
-				j.find(Warning, RuleCDS, fmt.Sprintf("the CDS with key tag %d matches no key of the zone", cds.KeyTag), "remove it, or add its key")
+				j.find(Warning, RuleCDS, fmt.Sprintf("the CDS with key tag %d matches no key of the zone", cds.KeyTag),
+					"remove it, or add its key")
 			default:
-				j.find(Note, RuleCDS, fmt.Sprintf("the zone asks the parent to publish a DS for key %d (CDS); some parents do so automatically", cds.KeyTag), "")
+				j.find(Note, RuleCDS,
+					fmt.Sprintf("the zone asks the parent to publish a DS for key %d (CDS); "+
+						"some parents do so automatically", cds.KeyTag), "")
 			}
 		}
 		return
@@ -169,6 +196,7 @@ func keysOf(s *Server, zone string) string {
 	if s.soa(zone) == nil || s.Replies[askDNSKEY].Msg == nil {
 		return ""
 	}
+
 	tags := []string{}
 	for _, rr := range s.answer(askDNSKEY, dns.TypeDNSKEY) {
 		tags = append(tags, fmt.Sprint(rr.(*dns.DNSKEY).KeyTag()))
@@ -176,6 +204,7 @@ func keysOf(s *Server, zone string) string {
 	if len(tags) == 0 {
 		return "none"
 	}
+
 	slices.Sort(tags)
 	if len(s.answer(askDNSKEY, dns.TypeRRSIG)) == 0 {
 		return list(tags) + " without signatures"

@@ -47,7 +47,7 @@ type Server struct {
 	Addr    netip.AddrPort
 	Away    string           // why this host cannot reach the address at all, such as a lack of IPv6
 	Replies map[string]Reply // by name of the query
-	TLS     *Reply           // to the query of OverTLS; nil: no handshake was completed
+	TLS     *Reply           // the reply to the query from OverTLS; nil: no handshake was completed
 }
 
 // Reply is the result of a query.
@@ -94,7 +94,8 @@ func (s *Server) ns() []string {
 	return slices.Compact(hosts)
 }
 
-// addresses returns the sorted addresses that this server gives for a name server in the zone. Only authoritative answers count.
+// addresses returns the sorted addresses that this server gives for a name server in the zone. Only authoritative
+// answers count.
 func (s *Server) addresses(host string) []netip.Addr {
 	var addrs []netip.Addr
 	for _, rr := range s.answer(AskAddress(host, dns.TypeA), dns.TypeA) {
@@ -102,6 +103,7 @@ func (s *Server) addresses(host string) []netip.Addr {
 			addrs = append(addrs, addr)
 		}
 	}
+
 	for _, rr := range s.answer(AskAddress(host, dns.TypeAAAA), dns.TypeAAAA) {
 		if addr, ok := netip.AddrFromSlice(rr.(*dns.AAAA).AAAA.To16()); ok {
 			addrs = append(addrs, addr)

@@ -97,7 +97,8 @@ func (j *judgement) find(level Level, rule Rule, text, do string) {
 	j.findings = append(j.findings, Finding{level, rule, j.server, text, do})
 }
 
-// addOK adds a finding of level OK. It does nothing if the rule already has a finding for this server, other than a note.
+// addOK adds a finding of level OK. It does nothing if the rule already has a finding for this server,
+// other than a note.
 func (j *judgement) addOK(rule Rule, format string, args ...any) {
 	for _, f := range j.findings {
 		if f.Rule == rule && f.Server == j.server && f.Level != Note {
@@ -107,7 +108,7 @@ func (j *judgement) addOK(rule Rule, format string, args ...any) {
 	j.find(OK, rule, fmt.Sprintf(format, args...), "")
 }
 
-// list joins names or addresses with commas, names without their final dots.
+// list joins names or addresses with commas. It omits the final dots of names.
 func list[T any](of []T) string {
 	words := util.Map(of, func(o T) string { return strings.TrimSuffix(fmt.Sprint(o), ".") })
 	return strings.Join(words, ", ")

@@ -23,13 +23,16 @@ func Judge(f *Facts) Report {
 	j.parent()
 	j.referral()
 	j.checkDS()
+
 	report := Report{Zone: f.Zone, Publish: f.publish()}
 	j.publication(report.Publish)
+
 	for i := range f.Servers {
 		s := &f.Servers[i]
 		j.server = s.String()
-		j.reach(s)
+		j.checkServer(s)
 	}
+
 	report.Findings, report.Good = j.findings, true
 	for _, finding := range j.findings {
 		if finding.Level == Error {
@@ -47,10 +50,12 @@ func (f *Facts) publish() []string {
 		if !f.Inside(n.Host) {
 			continue
 		}
+
 		addrs := f.Addresses(n.Host)
 		if len(addrs) == 0 {
 			addrs = n.Addrs
 		}
+
 		for _, addr := range addrs {
 			rrtype := dns.TypeA
 			if addr.Is6() {
@@ -59,9 +64,11 @@ func (f *Facts) publish() []string {
 			records = append(records, fmt.Sprintf("%s IN %s %s", n.Host, dns.TypeToString[rrtype], addr))
 		}
 	}
-	for _, key := range f.entries() {
+
+	for _, key := range f.entryPoints() {
 		if ds := key.ToDS(dns.SHA256); ds != nil {
-			records = append(records, fmt.Sprintf("%s IN DS %d %d %d %s", f.Zone, ds.KeyTag, ds.Algorithm, ds.DigestType, ds.Digest))
+			records = append(records,
+				fmt.Sprintf("%s IN DS %d %d %d %s", f.Zone, ds.KeyTag, ds.Algorithm, ds.DigestType, ds.Digest))
 		}
 	}
 	return records
@@ -69,7 +76,8 @@ func (f *Facts) publish() []string {
 
 func (j *judgement) publication(records []string) {
 	if len(records) > 0 {
-		j.find(Note, RulePublish, fmt.Sprintf("the parent must publish %d records", len(records)), "enter the records below at the registry")
+		j.find(Note, RulePublish, fmt.Sprintf("the parent must publish %d records", len(records)),
+			"enter the records below at the registry")
 	}
 }
 
@@ -89,6 +97,7 @@ func (j *judgement) compare(says func(*Server) string) []variant {
 		if what == "" {
 			continue
 		}
+
 		at := slices.IndexFunc(all, func(a variant) bool { return a.answer == what })
 		if at < 0 {
 			all, at = append(all, variant{answer: what}), len(all)
@@ -108,42 +117,49 @@ func (j *judgement) agree(rule Rule, thing, do string, says func(*Server) string
 		}
 		j.find(Error, rule, fmt.Sprintf("the servers differ in the %s: %s", thing, strings.Join(parts, "; ")), do)
 	}
+
 	if len(all) == 1 {
 		j.find(OK, rule, fmt.Sprintf("all servers have the same %s: %s", thing, all[0].answer), "")
 	}
 }
 
-// agreement checks that all servers serve the same zone. Different serials are an error, too, although they may only come from a recent
-// edit.
+// agreement checks that all servers serve the same zone. Different serials are an error too, although a recent edit may
+// be the only cause.
 func (j *judgement) agreement() {
-	j.agree(RuleSerial, "serial", "wait until the latest edit has reached all servers, or find out why transfers fail", func(s *Server) string {
+	const wait = "wait until the latest edit has reached all servers, or find out why transfers fail"
+	j.agree(RuleSerial, "serial", wait, func(s *Server) string {
 		if soa := s.soa(j.Zone); soa != nil {
 			return fmt.Sprint(soa.Serial)
 		}
 		return ""
 	})
+
 	j.agree(RuleSOA, "SOA", "load the same zone on all servers", func(s *Server) string {
 		if soa := s.soa(j.Zone); soa != nil {
-			return fmt.Sprintf("%s %s %d %d %d %d", dns.CanonicalName(soa.Ns), dns.CanonicalName(soa.Mbox), soa.Refresh, soa.Retry, soa.Expire, soa.Minttl)
+			return fmt.Sprintf("%s %s %d %d %d %d", dns.CanonicalName(soa.Ns), dns.CanonicalName(soa.Mbox), soa.Refresh,
+				soa.Retry, soa.Expire, soa.Minttl)
 		}
 		return ""
 	})
+
 	j.agree(RuleNS, "NS records", "load the same zone on all servers", func(s *Server) string { return list(s.ns()) })
 	for _, n := range j.Names {
 		if j.Inside(n.Host) {
-			j.agree(RuleGlueSame, "addresses of "+bare(n.Host), "load the same zone on all servers, and do not steer the addresses of name servers",
+			j.agree(RuleGlueSame, "addresses of "+bare(n.Host),
+				"load the same zone on all servers, and do not steer the addresses of name servers",
 				func(s *Server) string { return addressesOf(s, n.Host) })
 		}
 	}
 }
 
-// addressesOf returns a server's answer for the addresses of a name. If the answer is not authoritative, the name is below a
-// delegation, and addressesOf returns "".
+// addressesOf returns a server's answer for the addresses of a name. If the answer is not authoritative, the name is
+// below a delegation, and addressesOf returns "".
 func addressesOf(s *Server, host string) string {
 	m := s.Replies[AskAddress(host, dns.TypeA)].Msg
 	if m == nil || !m.Authoritative {
 		return ""
 	}
+
 	if addrs := s.addresses(host); len(addrs) > 0 {
 		return list(addrs)
 	}

@@ -20,14 +20,20 @@ func (j *judgement) count() {
 		addrs = append(addrs, n.Addrs...)
 	}
 	addrs = sorted(addrs)
+
 	switch {
 	case len(names) < 2:
-		j.find(Error, RuleCount, fmt.Sprintf("%d name server: registries require two", len(names)), "add an NS record for a second server at another location")
+		j.find(Error, RuleCount, fmt.Sprintf("%d name server: registries require two", len(names)),
+			"add an NS record for a second server at another location")
 	case len(addrs) < 2:
-		j.find(Error, RuleCount, fmt.Sprintf("%d name servers share %d address: one failure makes the zone unreachable", len(names), len(addrs)), "give each name server its own address")
+		j.find(Error, RuleCount,
+			fmt.Sprintf("%d name servers share %d address: one failure makes the zone unreachable", len(names),
+				len(addrs)), "give each name server its own address")
 	case len(names) > 13:
-		j.find(Warning, RuleCount, fmt.Sprintf("%d name servers: most registries accept at most 13", len(names)), "remove some of them")
+		j.find(Warning, RuleCount, fmt.Sprintf("%d name servers: most registries accept at most 13", len(names)),
+			"remove some of them")
 	}
+
 	j.addOK(RuleCount, "%d name servers with %d addresses", len(names), len(addrs))
 }
 
@@ -44,26 +50,35 @@ func (j *judgement) names() {
 	var all []netip.Addr
 	for _, n := range j.Names {
 		if why := hostname(n.Host); why != "" {
-			j.find(Error, RuleHostname, fmt.Sprintf("%s is not a valid hostname: %s", bare(n.Host), why), "use only letters, digits, and hyphens between them")
+			j.find(Error, RuleHostname, fmt.Sprintf("%s is not a valid hostname: %s", bare(n.Host), why),
+				"use only letters, digits, and hyphens between them")
 		}
+
 		switch {
 		case n.Alias != "":
-			j.find(Error, RuleAlias, fmt.Sprintf("%s is an alias of %s", bare(n.Host), bare(n.Alias)), "replace the CNAME by A and AAAA records, or use the name server "+bare(n.Alias))
+			j.find(Error, RuleAlias, fmt.Sprintf("%s is an alias of %s", bare(n.Host), bare(n.Alias)),
+				"replace the CNAME by A and AAAA records, or use the name server "+bare(n.Alias))
 		case len(n.Addrs) == 0:
-			j.find(Error, RuleAddress, fmt.Sprintf("%s has no known address: %s", bare(n.Host), n.Err), "add A and AAAA records; for a test, give an address with --server")
+			j.find(Error, RuleAddress, fmt.Sprintf("%s has no known address: %s", bare(n.Host), n.Err),
+				"add A and AAAA records; for a test, give an address with --server")
 		}
 		all = append(all, n.Addrs...)
 	}
+
 	j.addOK(RuleHostname, "all names are valid hostnames")
 	j.addOK(RuleAlias, "no name is an alias")
 	j.addOK(RuleAddress, "all names have addresses")
+
 	j.public(sorted(all))
+
 	v4, v6 := split(all)
 	if len(all) > 0 && len(v4) == 0 {
-		j.find(Error, RuleFamilies, "no name server has an IPv4 address: registries require at least one", "add an A record")
+		j.find(Error, RuleFamilies, "no name server has an IPv4 address: registries require at least one",
+			"add an A record")
 	}
 	if len(all) > 0 && len(v6) == 0 {
-		j.find(Warning, RuleFamilies, "no name server has an IPv6 address: resolvers with only IPv6 cannot reach the zone", "add AAAA records")
+		j.find(Warning, RuleFamilies,
+			"no name server has an IPv6 address: resolvers with only IPv6 cannot reach the zone", "add AAAA records")
 	}
 	j.addOK(RuleFamilies, "there are name servers with IPv4 and with IPv6 addresses")
 }
@@ -73,9 +88,11 @@ func (j *judgement) public(addrs []netip.Addr) {
 		j.find(Note, RulePublic, "all addresses are loopback addresses, as in a test", "")
 		return
 	}
+
 	for _, addr := range addrs {
 		if prefix, what := special(addr); what != "" {
-			j.find(Error, RulePublic, fmt.Sprintf("%s is not public: %s is reserved for %s", addr, prefix, what), "use an address that is reachable from the whole Internet")
+			j.find(Error, RulePublic, fmt.Sprintf("%s is not public: %s is reserved for %s", addr, prefix, what),
+				"use an address that is reachable from the whole Internet")
 		}
 	}
 	j.addOK(RulePublic, "all addresses are public")
@@ -94,6 +111,7 @@ func hostname(name string) string {
 			return fmt.Sprintf("the label %q is not allowed", label)
 		}
 	}
+
 	if _, err := netip.ParseAddr(strings.TrimSuffix(name, ".")); err == nil {
 		return "it is an address"
 	}
@@ -108,10 +126,13 @@ func special(addr netip.Addr) (netip.Prefix, string) {
 	for _, s := range []struct{ prefix, what string }{
 		{"0.0.0.0/8", "this network"}, {"10.0.0.0/8", "private networks"}, {"100.64.0.0/10", "carrier-grade NAT"},
 		{"127.0.0.0/8", "this host"}, {"169.254.0.0/16", "link-local addresses"}, {"172.16.0.0/12", "private networks"},
-		{"192.0.0.0/24", "protocol assignments"}, {"192.0.2.0/24", "documentation"}, {"192.88.99.0/24", "the former 6to4 relays"},
+		{"192.0.0.0/24", "protocol assignments"}, {"192.0.2.0/24", "documentation"},
+		{"192.88.99.0/24", "the former 6to4 relays"},
 		{"192.168.0.0/16", "private networks"}, {"198.18.0.0/15", "benchmarks"}, {"198.51.100.0/24", "documentation"},
 		{"203.0.113.0/24", "documentation"}, {"224.0.0.0/3", "multicast and future use"},
-		{"::/128", "the unspecified address"}, {"::1/128", "this host"}, {"::ffff:0:0/96", "IPv4-mapped addresses"}, {"64:ff9b::/96", "NAT64"},
+
+		{"::/128", "the unspecified address"}, {"::1/128", "this host"},
+		{"::ffff:0:0/96", "IPv4-mapped addresses"}, {"64:ff9b::/96", "NAT64"},
 		{"64:ff9b:1::/48", "NAT64"}, {"100::/64", "discarding packets"}, {"2001:db8::/32", "documentation"},
 		{"2001::/32", "Teredo"}, {"2001:2::/48", "benchmarks"}, {"2001:10::/28", "ORCHID"}, {"2002::/16", "6to4"},
 		{"3fff::/20", "documentation"}, {"5f00::/16", "segment routing"}, {"fc00::/7", "private networks"},
@@ -135,19 +156,22 @@ func split(addrs []netip.Addr) (v4, v6 []netip.Addr) {
 	return sorted(v4), sorted(v6)
 }
 
-// Registries treat addresses with a common prefix of this length as one network. Most providers do not route longer prefixes.
+// Registries treat addresses with a common prefix of this length as one network. Most providers do not route
+// longer prefixes.
 const (
 	network4 = 24
 	network6 = 48
 )
 
-// networks checks whether the failure of one network would make the zone unreachable (RFC 2182 section 3.1). For each address family,
-// it warns if there is only one address, or if all have the same prefix. It cannot check who operates the networks.
+// networks checks whether the failure of one network would make the zone unreachable (RFC 2182 section 3.1). For
+// each address family, it warns if there is only one address, or if all have the same prefix. It cannot check who
+// operates the networks.
 func (j *judgement) networks() {
 	var all []netip.Addr
 	for _, n := range j.Delegated() {
 		all = append(all, n.Addrs...)
 	}
+
 	v4, v6 := split(all)
 	for _, family := range []struct {
 		addrs []netip.Addr
@@ -156,16 +180,25 @@ func (j *judgement) networks() {
 		if len(family.addrs) == 0 {
 			continue
 		}
+
 		first, _ := family.addrs[0].Prefix(family.bits) // never fails: the bits fit the family
 		if len(family.addrs) == 1 {
-			j.find(Warning, RuleNetworks, fmt.Sprintf("%s is the only address of its family: one failure makes the zone unreachable over that family", family.addrs[0]), "add an address of this family to another name server")
+			j.find(Warning, RuleNetworks,
+				fmt.Sprintf("%s is the only address of its family: "+
+					"one failure makes the zone unreachable over that family", family.addrs[0]),
+				"add an address of this family to another name server")
 		} else if !slices.ContainsFunc(family.addrs, func(a netip.Addr) bool { return !first.Contains(a) }) {
-			j.find(Warning, RuleNetworks, fmt.Sprintf("all addresses of one family are in %s: one failure makes the zone unreachable over that family", first), "move a name server to another network")
+			j.find(Warning, RuleNetworks,
+				fmt.Sprintf("all addresses of one family are in %s: "+
+					"one failure makes the zone unreachable over that family", first),
+				"move a name server to another network")
 		}
 	}
+
 	if len(all) > 0 {
 		j.addOK(RuleNetworks, "the addresses are in different networks (/%d, /%d)", network4, network6)
-		j.find(Note, RuleNetworks, "not tested: whether the networks belong to different operators (AS), which some registries check", "")
+		j.find(Note, RuleNetworks,
+			"not tested: whether the networks belong to different operators (AS), which some registries check", "")
 	}
 }
 
@@ -180,6 +213,7 @@ func (j *judgement) colos() {
 	if j.Colo == nil {
 		return
 	}
+
 	var in []string
 	outside := 0
 	for _, n := range j.Delegated() {
@@ -191,14 +225,19 @@ func (j *judgement) colos() {
 			}
 		}
 	}
+
 	slices.Sort(in)
 	switch {
 	case len(in) > 1:
 		j.find(OK, RuleColos, "the addresses are in the colos "+list(in), "")
 	case len(in) == 1 && outside == 0:
-		j.find(Warning, RuleColos, fmt.Sprintf("all addresses are in the colo %s: its failure makes the zone unreachable", in[0]), "move a name server to another colo")
+		j.find(Warning, RuleColos,
+			fmt.Sprintf("all addresses are in the colo %s: its failure makes the zone unreachable", in[0]),
+			"move a name server to another colo")
 	case len(in) == 1:
-		j.find(Note, RuleColos, fmt.Sprintf("some addresses are in the colo %s, and %d are not in any configured uplink", in[0], outside), "")
+		j.find(Note, RuleColos,
+			fmt.Sprintf("some addresses are in the colo %s, and %d are not in any configured uplink", in[0], outside),
+			"")
 	case outside > 0:
 		j.find(Note, RuleColos, "no address is in a configured uplink, so their colos are unknown", "")
 	}

@@ -26,12 +26,14 @@ func (j *judgement) parent() {
 	case !p.Asked:
 		j.find(Note, RuleParent, "the parent is not asked: the zone is tested as not yet delegated", "")
 	case p.Err != "":
-		j.find(Warning, RuleParent, "cannot get the delegation from the parent: "+p.Err, "give one of its servers with --parent, or use --undelegated")
+		j.find(Warning, RuleParent, "cannot get the delegation from the parent: "+p.Err,
+			"give one of its servers with --parent, or use --undelegated")
 	case len(p.NS) == 0:
 		j.find(Note, RuleParent, fmt.Sprintf("the parent (%s) does not delegate the zone yet", p.Server), "")
 	default:
 		j.find(OK, RuleParent, fmt.Sprintf("the parent (%s) delegates the zone to %s", p.Server, list(p.NS)), "")
 	}
+
 	child := j.NS()
 	listed := p.NS
 	if len(listed) == 0 {
@@ -39,9 +41,11 @@ func (j *judgement) parent() {
 			listed = append(listed, n.Host)
 		}
 	}
+
 	if len(child) > 0 {
 		j.sameNS(listed, child)
 	}
+
 	if len(p.NS) == 0 {
 		return
 	}
@@ -56,14 +60,20 @@ func (j *judgement) parent() {
 func (j *judgement) sameNS(parent, child []string) {
 	for _, host := range parent {
 		if !slices.Contains(child, host) {
-			j.find(Error, RuleParentNS, fmt.Sprintf("%s is in the delegation, but not in the zone's NS records", bare(host)), "add its NS record to the zone, or remove it from the delegation")
+			j.find(Error, RuleParentNS,
+				fmt.Sprintf("%s is in the delegation, but not in the zone's NS records", bare(host)),
+				"add its NS record to the zone, or remove it from the delegation")
 		}
 	}
+
 	for _, host := range child {
 		if !slices.Contains(parent, host) {
-			j.find(Error, RuleParentNS, fmt.Sprintf("%s is in the zone's NS records, but not in the delegation", bare(host)), "add it to the delegation, or remove its NS record from the zone")
+			j.find(Error, RuleParentNS,
+				fmt.Sprintf("%s is in the zone's NS records, but not in the delegation", bare(host)),
+				"add it to the delegation, or remove its NS record from the zone")
 		}
 	}
+
 	j.addOK(RuleParentNS, "the zone and the delegation have the same NS records")
 }
 
@@ -74,13 +84,21 @@ func (j *judgement) glue(n Name) {
 	if inside {
 		own = j.Addresses(n.Host)
 	}
+
 	switch {
 	case len(glue) == 0 && inside:
-		j.find(Error, RuleGlue, fmt.Sprintf("the parent has no address for %s, which is in the zone: resolvers cannot find it", bare(n.Host)), "add these addresses at the parent: "+list(own))
+		j.find(Error, RuleGlue,
+			fmt.Sprintf("the parent has no address for %s, which is in the zone: resolvers cannot find it",
+				bare(n.Host)), "add these addresses at the parent: "+list(own))
 	case len(glue) > 0 && inside && len(own) > 0 && !slices.Equal(glue, sorted(own)):
-		j.find(Error, RuleGlue, fmt.Sprintf("for %s the parent has %s, but the zone has %s", bare(n.Host), list(glue), list(own)), "set these addresses at the parent: "+list(own))
-	case len(glue) > 0 && !inside && !slices.ContainsFunc(glue, func(a netip.Addr) bool { return slices.Contains(own, a) }):
-		j.find(Warning, RuleGlue, fmt.Sprintf("the parent has the outdated addresses %s for %s, which has %s", list(glue), bare(n.Host), list(own)), "update the host object at the registry")
+		j.find(Error, RuleGlue,
+			fmt.Sprintf("for %s the parent has %s, but the zone has %s", bare(n.Host), list(glue), list(own)),
+			"set these addresses at the parent: "+list(own))
+	case len(glue) > 0 && !inside &&
+		!slices.ContainsFunc(glue, func(a netip.Addr) bool { return slices.Contains(own, a) }):
+		j.find(Warning, RuleGlue,
+			fmt.Sprintf("the parent has the outdated addresses %s for %s, which has %s", list(glue), bare(n.Host),
+				list(own)), "update the host object at the registry")
 	}
 }
 
@@ -97,36 +115,47 @@ func (j *judgement) referral() {
 	if len(j.Delegated()) == 0 {
 		return
 	}
+
 	full, least := j.referralOf(false), j.referralOf(true)
 	do := "give the name servers short names with the same ending, or use fewer"
 	switch {
 	case full <= referralSize:
-		j.find(OK, RuleReferral, fmt.Sprintf("the longest referral has %d octets, the limit is %d", full, referralSize), "")
+		j.find(OK, RuleReferral,
+			fmt.Sprintf("the longest referral has %d octets, the limit is %d", full, referralSize), "")
 	case least <= referralSize:
-		j.find(Warning, RuleReferral, fmt.Sprintf("a referral with all glue can reach %d octets: above %d, it is truncated for resolvers without EDNS", full, referralSize), do)
+		j.find(Warning, RuleReferral,
+			fmt.Sprintf("a referral with all glue can reach %d octets: "+
+				"above %d, it is truncated for resolvers without EDNS", full, referralSize), do)
 	default:
-		j.find(Error, RuleReferral, fmt.Sprintf("a referral can reach %d octets even with minimal glue; the limit is %d", least, referralSize), do)
+		j.find(Error, RuleReferral,
+			fmt.Sprintf("a referral can reach %d octets even with minimal glue; the limit is %d", least, referralSize),
+			do)
 	}
 }
 
-// referralOf returns the size of the parent's referral for the longest name below the zone. If smallest is true, the referral has
-// only the addresses that resolvers need: one of each family in which no name server outside the zone has an address.
+// referralOf returns the size of the parent's referral for the longest name below the zone. If smallest is true, the
+// referral has only the glue that resolvers need: one address of each family. A family needs no glue if a name server
+// outside the zone has such an address.
 func (j *judgement) referralOf(smallest bool) int {
 	m := new(dns.Msg).SetQuestion(longest(j.Zone), dns.TypeA)
 	m.Compress = true
-	outside := map[bool]bool{} // by address family (true: IPv6): whether a name server outside the zone has an address
+
+	outside := map[bool]bool{} // families (true: IPv6) in which a name server outside the zone has an address
 	for _, n := range j.Delegated() {
-		m.Ns = append(m.Ns, &dns.NS{Hdr: dns.RR_Header{Name: j.Zone, Rrtype: dns.TypeNS, Class: dns.ClassINET}, Ns: n.Host})
+		m.Ns = append(m.Ns,
+			&dns.NS{Hdr: dns.RR_Header{Name: j.Zone, Rrtype: dns.TypeNS, Class: dns.ClassINET}, Ns: n.Host})
 		for _, addr := range n.Addrs {
 			outside[addr.Is6()] = outside[addr.Is6()] || !j.Inside(n.Host)
 		}
 	}
+
 	had := map[bool]bool{}
 	for _, n := range j.Delegated() {
 		for _, addr := range n.Addrs {
 			if !j.Inside(n.Host) || smallest && (had[addr.Is6()] || outside[addr.Is6()]) {
 				continue
 			}
+
 			had[addr.Is6()] = true
 			hdr := dns.RR_Header{Name: n.Host, Rrtype: dns.TypeA, Class: dns.ClassINET}
 			if addr.Is4() {
@@ -137,20 +166,24 @@ func (j *judgement) referralOf(smallest bool) int {
 			m.Extra = append(m.Extra, &dns.AAAA{Hdr: hdr, AAAA: addr.AsSlice()})
 		}
 	}
+
 	return m.Len()
 }
 
-// longest returns a name of 255 octets below the zone. If the last octet is too short for a label, the name has 254.
+// longest returns a name of 255 octets below the zone. If only one octet is left, which is too little for a label,
+// the name has 254.
 func longest(zone string) string {
 	name := zone
 	if zone == "." {
 		name = ""
 	}
+
 	for {
 		octets := len(name) + 1
 		if name == "" {
 			octets = 1
 		}
+
 		room := min(maxNameOctets-octets-1, maxLabelOctets)
 		if room < 1 {
 			return dns.Fqdn(name)

@@ -63,31 +63,36 @@ func First(zone string) []Query {
 	}
 }
 
-// Queries returns the queries to send after those of First. The parameter nameServers has the name servers in the zone.
+// Queries returns the queries to send after those of First. nameServers lists the name servers whose names
+// are in the zone.
 func Queries(zone string, nameServers []string) []Query {
+	setBits := func(m *dns.Msg) { m.Zero, m.AuthenticatedData, m.CheckingDisabled = true, true, true }
 	queries := []Query{
 		{askNS, false, question(zone, dns.TypeNS)},
 		{askCase, false, question(oddCase(zone), dns.TypeSOA)},
 		{askType, false, question(zone, unknownType)},
 		{askOpcode, false, &dns.Msg{MsgHdr: dns.MsgHdr{Opcode: unknownOpcode}}},
-		{askBits, false, with(zone, func(m *dns.Msg) { m.Zero, m.AuthenticatedData, m.CheckingDisabled = true, true, true })},
+		{askBits, false, with(zone, setBits)},
 		{askEDNS, false, withOPT(zone, 0, 0)},
 		{askVersion, false, withOPT(zone, 1, 0)},
 		{askOption, false, withOPT(zone, 0, 0, &dns.EDNS0_LOCAL{Code: unknownOption})},
 		{askFlag, false, withOPT(zone, 0, unknownFlag)},
 		{askVersionOpt, false, withOPT(zone, 1, 0, &dns.EDNS0_LOCAL{Code: unknownOption})},
 		{askKnown, false, withOPT(zone, 0, 0, &dns.EDNS0_NSID{Code: dns.EDNS0NSID},
-			&dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: "0102030405060708"}, &dns.EDNS0_EXPIRE{Code: dns.EDNS0EXPIRE, Empty: true})},
+			&dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: "0102030405060708"},
+			&dns.EDNS0_EXPIRE{Code: dns.EDNS0EXPIRE, Empty: true})},
 		{askDNSKEY, false, signed(zone, dns.TypeDNSKEY)},
 		{askCDS, false, signed(zone, dns.TypeCDS)},
 		{askCDNSKEY, false, signed(zone, dns.TypeCDNSKEY)},
 	}
+
 	if zone != "." {
 		queries = append(queries, Query{askRoot, false, recursive(".", dns.TypeNS)})
 	}
 	if !dns.IsSubDomain(foreignBelow, zone) {
 		queries = append(queries, Query{askForeign, false, recursive(foreignName, dns.TypeA)})
 	}
+
 	for _, host := range nameServers {
 		for _, rrtype := range []uint16{dns.TypeA, dns.TypeAAAA} {
 			queries = append(queries, Query{AskAddress(host, rrtype), false, question(host, rrtype)})

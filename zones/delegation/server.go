@@ -9,15 +9,15 @@ import (
 	"github.com/miekg/dns"
 )
 
-// reach checks whether a server answers over UDP and TCP (RFC 9210). If the server answers, all other rules about the
-// server are also checked.
+// checkServer checks whether a server answers over UDP and TCP (RFC 9210). If the server answers, all other rules about
+// the server are also checked.
 //
 //	UDP            TCP            several queries over TCP    finding
-//	unreachable    unreachable    -                           warning: cannot be tested from here; error if this is so for all servers
+//	unreachable    unreachable    -                           warning: not tested; error if no server is reachable
 //	no answer      any            any                         error
 //	any            no answer      any                         error
 //	any            answer         no                          warning (RFC 7766 section 6.2.1)
-func (j *judgement) reach(s *Server) {
+func (j *judgement) checkServer(s *Server) {
 	if s.Away != "" {
 		level := Error
 		if slices.ContainsFunc(j.Servers, func(o Server) bool { return o.Away == "" }) {
@@ -26,20 +26,28 @@ func (j *judgement) reach(s *Server) {
 		j.find(level, RuleUDP, "not tested: "+s.Away, "run the check on a host that can reach it")
 		return
 	}
+
 	udp, tcp := s.Replies[askSOA], s.Replies[askSOATCP]
 	if udp.Msg == nil {
-		j.find(Error, RuleUDP, "no answer over UDP: "+udp.Err, "check that the server is running and port 53/UDP is open")
+		j.find(Error, RuleUDP, "no answer over UDP: "+udp.Err,
+			"check that the server is running and port 53/UDP is open")
 	}
 	j.addOK(RuleUDP, "answers over UDP")
+
 	if tcp.Msg == nil {
-		j.find(Error, RuleTCP, "no answer over TCP: "+tcp.Err, "open port 53/TCP: resolvers need it for truncated answers")
+		j.find(Error, RuleTCP, "no answer over TCP: "+tcp.Err,
+			"open port 53/TCP: resolvers need it for truncated answers")
 	} else if s.Replies[askNSTCP].Msg == nil || s.Replies[askTypeTCP].Msg == nil {
-		j.find(Warning, RuleTCP, "answers the first query of a TCP connection, but not all others: "+s.Replies[askTypeTCP].Err, "allow several queries on one connection")
+		j.find(Warning, RuleTCP,
+			"answers the first query of a TCP connection, but not all others: "+s.Replies[askTypeTCP].Err,
+			"allow several queries on one connection")
 	}
 	j.addOK(RuleTCP, "answers several queries over one TCP connection")
+
 	if udp.Msg == nil && tcp.Msg == nil {
 		return
 	}
+
 	if udp.Msg != nil {
 		j.source(s)
 		j.oddCase(s)
@@ -51,6 +59,7 @@ func (j *judgement) reach(s *Server) {
 			j.edns(s)
 		}
 	}
+
 	j.recursion(s)
 	j.transfer(s)
 }
@@ -58,7 +67,8 @@ func (j *judgement) reach(s *Server) {
 func (j *judgement) source(s *Server) {
 	from := s.Replies[askSOA].From
 	if from != (netip.AddrPort{}) && from != s.Addr {
-		j.find(Error, RuleSource, fmt.Sprintf("the answer came from another address, %s, so resolvers ignore it", from), "make the server answer from the address that was queried (it may have to listen on each address)")
+		j.find(Error, RuleSource, fmt.Sprintf("the answer came from another address, %s, so resolvers ignore it", from),
+			"make the server answer from the address that was queried (it may have to listen on each address)")
 	}
 	j.addOK(RuleSource, "answers from the address that was queried")
 }
@@ -69,14 +79,18 @@ func (j *judgement) authority(s *Server) bool {
 	if m == nil {
 		m = s.Replies[askSOATCP].Msg
 	}
+
 	switch {
 	case m.Rcode != dns.RcodeSuccess:
-		j.find(Error, RuleAuthority, "does not serve the zone: it answers "+rcode(m.Rcode), "load the zone on this server")
+		j.find(Error, RuleAuthority, "does not serve the zone: it answers "+rcode(m.Rcode),
+			"load the zone on this server")
 	case !m.Authoritative:
-		j.find(Error, RuleAuthority, "the answer is not authoritative (AA)", "load the zone on this server; a resolver cannot be a name server of a zone")
+		j.find(Error, RuleAuthority, "the answer is not authoritative (AA)",
+			"load the zone on this server; a resolver cannot be a name server of a zone")
 	case s.soa(j.Zone) == nil:
 		j.find(Error, RuleAuthority, "the answer has no SOA record of the zone", "load the zone on this server")
 	}
+
 	j.addOK(RuleAuthority, "serves the zone")
 	return s.soa(j.Zone) != nil
 }
@@ -94,17 +108,17 @@ func (j *judgement) overTLS(s *Server) {
 	}
 
 	const do = "serve the zone on port 853 too, or close that port: some resolvers prefer it"
-	plain := gist(cmp.Or(s.Replies[askSOATCP].Msg, s.Replies[askSOA].Msg))
+	plain := summary(cmp.Or(s.Replies[askSOATCP].Msg, s.Replies[askSOA].Msg))
 	if s.TLS.Msg == nil {
 		j.find(Warning, RuleTLS, "completes a TLS handshake, but does not answer: "+s.TLS.Err, do)
-	} else if secure := gist(s.TLS.Msg); secure != plain {
+	} else if secure := summary(s.TLS.Msg); secure != plain {
 		j.find(Warning, RuleTLS, fmt.Sprintf("the answer over TLS is %q, but without TLS %q", secure, plain), do)
 	}
 	j.addOK(RuleTLS, "offers TLS, and gives the same answer there")
 }
 
-// gist describes the parts of an answer for the SOA record that must not depend on the transport.
-func gist(m *dns.Msg) string {
+// summary describes the parts of an answer to the SOA query that must be the same over every transport.
+func summary(m *dns.Msg) string {
 	text := rcode(m.Rcode)
 	if !m.Authoritative {
 		text += ", not authoritative"
@@ -125,10 +139,13 @@ func (j *judgement) oddCase(s *Server) {
 	m := s.Replies[askCase].Msg
 	switch {
 	case m == nil:
-		j.find(Error, RuleCase, "no answer to a name in mixed case: "+s.Replies[askCase].Err, "answer such queries: resolvers use them to detect forged answers")
+		j.find(Error, RuleCase, "no answer to a name in mixed case: "+s.Replies[askCase].Err,
+			"answer such queries: resolvers use them to detect forged answers")
 	case len(m.Question) != 1 || m.Question[0].Name != oddCase(j.Zone):
-		j.find(Error, RuleCase, "the answer changes the case of the question, so some resolvers ignore it", "copy the question into the answer unchanged")
+		j.find(Error, RuleCase, "the answer changes the case of the question, so some resolvers ignore it",
+			"copy the question into the answer unchanged")
 	}
+
 	j.addOK(RuleCase, "keeps the case of the question")
 }
 
@@ -152,16 +169,19 @@ func (j *judgement) recursion(s *Server) {
 			j.find(Error, RuleRecursion, "resolves names outside the zone", "disable recursion")
 			return
 		case m.Rcode == dns.RcodeSuccess && len(m.Ns) > 0:
-			j.find(Warning, RuleRecursion, "answers names outside the zone with a referral to the root", "answer REFUSED")
+			j.find(Warning, RuleRecursion, "answers names outside the zone with a referral to the root",
+				"answer REFUSED")
 		}
 	}
+
 	j.addOK(RuleRecursion, "does not resolve names outside the zone")
 }
 
 func (j *judgement) transfer(s *Server) {
 	m := s.Replies[AskTransfer].Msg
 	if m != nil && m.Rcode == dns.RcodeSuccess && len(m.Answer) > 0 {
-		j.find(Warning, RuleTransfer, "allows anybody to transfer the zone (AXFR)", "allow transfers only to the secondaries")
+		j.find(Warning, RuleTransfer, "allows anybody to transfer the zone (AXFR)",
+			"allow transfers only to the secondaries")
 	}
 	j.addOK(RuleTransfer, "refuses to transfer the zone")
 }
@@ -199,7 +219,7 @@ type expectation struct {
 //	version 1 with an unknown option          8.2.6          BADVERS    without it     none
 //	NSID, COOKIE and EXPIRE at once           8.2.10         NOERROR    version 0      SOA
 //
-// No answer is an error, because resolvers must wait for the timeout. An unexpected answer is a warning.
+// A missing answer is an error, because resolvers must wait for the timeout. An unexpected answer is a warning.
 func expectations() []expectation {
 	return []expectation{
 		{query: askType, rule: RuleHeader, nothing: true},
@@ -225,13 +245,17 @@ func (j *judgement) expect(s *Server, rule Rule, what string) {
 		if e.rule != rule {
 			continue
 		}
+
 		reply := s.Replies[e.query]
 		if reply.Msg == nil {
-			j.find(Error, rule, fmt.Sprintf("no answer to a query with %s: %s", e.query, reply.Err), "check whether a firewall drops such queries")
+			j.find(Error, rule, fmt.Sprintf("no answer to a query with %s: %s", e.query, reply.Err),
+				"check whether a firewall drops such queries")
 		} else if wrong := e.wrong(s, reply.Msg, j.Zone); wrong != "" {
-			j.find(Warning, rule, fmt.Sprintf("%s: %s", e.query, wrong), "update the server: current versions answer as RFC 8906 requires")
+			j.find(Warning, rule, fmt.Sprintf("%s: %s", e.query, wrong),
+				"update the server: current versions answer as RFC 8906 requires")
 		}
 	}
+
 	j.addOK(rule, "%s are answered as RFC 8906 requires", what)
 }
 

@@ -34,22 +34,29 @@ func bounds() []bound {
 	retry := func(soa *dns.SOA) uint32 { return soa.Retry }
 	expire := func(soa *dns.SOA) uint32 { return soa.Expire }
 	minimum := func(soa *dns.SOA) uint32 { return soa.Minttl }
+
+	eighth := func(soa *dns.SOA) uint32 { return soa.Refresh / 8 }
+	third := func(soa *dns.SOA) uint32 { return soa.Refresh / 3 }
+	belowRefresh := func(soa *dns.SOA) uint32 { return max(soa.Refresh, 1) - 1 }
+	sevenTimes := func(soa *dns.SOA) uint32 { return min(soa.Refresh, 1<<29) * 7 }
+
 	fixed := func(v uint32) func(*dns.SOA) uint32 { return func(*dns.SOA) uint32 { return v } }
 	const denic, zonemaster, sidn = "DENIC", "AFNIC and .se (Zonemaster)", "SIDN"
 	none, any := fixed(0), fixed(1<<32-1)
+
 	return []bound{
 		{denic, "refresh", refresh, fixed(3600), fixed(86400), ""},
 		{zonemaster, "refresh", refresh, fixed(14400), any, ""},
 		{denic, "retry", retry, fixed(900), fixed(28800), ""},
-		{denic, "retry", retry, func(s *dns.SOA) uint32 { return s.Refresh / 8 }, func(s *dns.SOA) uint32 { return s.Refresh / 3 }, ", 1/8 to 1/3 of the refresh"},
+		{denic, "retry", retry, eighth, third, ", 1/8 to 1/3 of the refresh"},
 		{zonemaster, "retry", retry, fixed(3600), any, ""},
-		{zonemaster, "retry", retry, none, func(s *dns.SOA) uint32 { return max(s.Refresh, 1) - 1 }, ", less than the refresh"},
+		{zonemaster, "retry", retry, none, belowRefresh, ", less than the refresh"},
 		{sidn, "retry", retry, none, refresh, ", up to the refresh"},
 		{denic, "expire", expire, fixed(604800), fixed(3600000), ""},
 		{zonemaster, "expire", expire, fixed(604800), any, ""},
 		{zonemaster, "expire", expire, refresh, any, ", the refresh or more"},
 		{sidn, "expire", expire, fixed(604800), fixed(3456000), ""},
-		{sidn, "expire", expire, func(s *dns.SOA) uint32 { return min(s.Refresh, 1<<29) * 7 }, any, ", 7 times the refresh"},
+		{sidn, "expire", expire, sevenTimes, any, ", 7 times the refresh"},
 		{denic, "minimum", minimum, fixed(180), fixed(86400), ""},
 		{zonemaster, "minimum", minimum, fixed(300), fixed(86400), ""},
 	}
@@ -61,19 +68,25 @@ func (j *judgement) timers() {
 	if soa == nil {
 		return
 	}
+
 	for _, c := range bounds() {
 		value, from, to := c.value(soa), c.from(soa), c.to(soa)
 		if from <= value && value <= to {
 			continue
 		}
+
 		limits := fmt.Sprintf("%d to %d", from, to)
 		if to == 1<<32-1 {
 			limits = fmt.Sprintf("%d or more", from)
 		}
-		j.find(Warning, RuleTimers, fmt.Sprintf("%s in the SOA is %d, but %s requires %s%s", c.field, value, c.registry, limits, c.note),
+		j.find(Warning, RuleTimers,
+			fmt.Sprintf("%s in the SOA is %d, but %s requires %s%s", c.field, value, c.registry, limits, c.note),
 			"14400 3600 604800 300 (refresh, retry, expire, minimum) satisfies all registries")
 	}
-	j.addOK(RuleTimers, "refresh %d, retry %d, expire %d, minimum %d: as DENIC, AFNIC, .se and SIDN require", soa.Refresh, soa.Retry, soa.Expire, soa.Minttl)
+
+	j.addOK(RuleTimers,
+		"refresh %d, retry %d, expire %d, minimum %d: as DENIC, AFNIC, .se and SIDN require", soa.Refresh, soa.Retry,
+		soa.Expire, soa.Minttl)
 }
 
 // soa returns the SOA record of the first server that has one.
@@ -103,18 +116,27 @@ func (j *judgement) origin() {
 	if soa == nil {
 		return
 	}
+
 	primary := dns.CanonicalName(soa.Ns)
 	if why := hostname(primary); why != "" {
-		j.find(Error, RulePrimary, fmt.Sprintf("the primary in the SOA, %s, is not a valid hostname: %s", bare(primary), why), "set it to the primary server of the zone")
+		j.find(Error, RulePrimary,
+			fmt.Sprintf("the primary in the SOA, %s, is not a valid hostname: %s", bare(primary), why),
+			"set it to the primary server of the zone")
 	} else if !strings.Contains("\n"+strings.Join(j.NS(), "\n")+"\n", "\n"+primary+"\n") {
-		j.find(Note, RulePrimary, fmt.Sprintf("the primary in the SOA, %s, is not a name server of the zone; this is correct for a hidden primary", bare(primary)), "")
+		j.find(Note, RulePrimary,
+			fmt.Sprintf("the primary in the SOA, %s, is not a name server of the zone; "+
+				"this is correct for a hidden primary", bare(primary)), "")
 	}
 	j.addOK(RulePrimary, "the primary in the SOA is %s", bare(primary))
+
 	j.mailbox(soa.Mbox)
+
 	for i := range j.Servers {
 		for _, rr := range j.Servers[i].answer(askNS, dns.TypeNS) {
 			if ttl := rr.Header().Ttl; ttl < lowTTL {
-				j.find(Warning, RuleTTL, fmt.Sprintf("the NS records have a TTL of %d, but SIDN requires %d or more", ttl, lowTTL), "set it to 86400 or 172800, the usual values")
+				j.find(Warning, RuleTTL,
+					fmt.Sprintf("the NS records have a TTL of %d, but SIDN requires %d or more", ttl, lowTTL),
+					"set it to 86400 or 172800, the usual values")
 				return
 			}
 		}
@@ -126,13 +148,18 @@ func (j *judgement) mailbox(name string) {
 	labels := dns.SplitDomainName(name)
 	switch {
 	case len(labels) < 2:
-		j.find(Error, RuleMailbox, fmt.Sprintf("the mailbox in the SOA, %s, has no domain", name), "write hostmaster.example.com for hostmaster@example.com")
+		j.find(Error, RuleMailbox, fmt.Sprintf("the mailbox in the SOA, %s, has no domain", name),
+			"write hostmaster.example.com for hostmaster@example.com")
 	case strings.Contains(name, "@"):
-		j.find(Error, RuleMailbox, fmt.Sprintf("the mailbox in the SOA, %s, contains an @", name), "replace the @ by a dot, and dots before it by \\.")
+		j.find(Error, RuleMailbox, fmt.Sprintf("the mailbox in the SOA, %s, contains an @", name),
+			"replace the @ by a dot, and dots before it by \\.")
 	case hostname(strings.Join(labels[1:], ".")) != "":
-		j.find(Warning, RuleMailbox, fmt.Sprintf("the mailbox in the SOA, %s, is not at a valid hostname", name), "write hostmaster.example.com for hostmaster@example.com")
+		j.find(Warning, RuleMailbox, fmt.Sprintf("the mailbox in the SOA, %s, is not at a valid hostname", name),
+			"write hostmaster.example.com for hostmaster@example.com")
 	}
+
 	if len(labels) > 1 {
-		j.addOK(RuleMailbox, "the mailbox in the SOA is %s@%s", strings.ReplaceAll(labels[0], `\.`, "."), strings.Join(labels[1:], "."))
+		j.addOK(RuleMailbox,
+			"the mailbox in the SOA is %s@%s", strings.ReplaceAll(labels[0], `\.`, "."), strings.Join(labels[1:], "."))
 	}
 }

@@ -13,19 +13,19 @@ import (
 	"leeward/zones"
 )
 
-// Directory saves zones in this directory, and creates it for the first zone. If it is "", nothing is saved. Different zones may be
-// saved at the same time, but each zone only by one goroutine.
+// Directory is the path of the directory in which zones are saved. The first Save creates it. If the path is "",
+// nothing is saved. Different zones may be saved at the same time, but each zone only by one goroutine.
 type Directory string
 
 // suffix is the end of each file's name.
 const suffix = ".kept"
 
-// maxPlain is the maximum length of a file name without a hash. With suffixes, the name must stay within the 255 octets that file
-// systems permit.
+// maxPlain is the maximum length of a file name without a hash. With suffixes, the name must stay within the 255 octets
+// that file systems permit.
 const maxPlain = 150
 
-// fileName returns the name of a zone's file: its origin in lower case without the final dot. Octets other than letters, digits, - and
-// _ become % and two hexadecimal digits. Long names are truncated, and end in + and a hash.
+// fileName returns the name of a zone's file: its origin in lower case without the final dot. Octets other than
+// letters, digits, - and _ become % and two hexadecimal digits. Long names are truncated, and end in + and a hash.
 func fileName(origin zones.Name) string {
 	var b strings.Builder
 	for rest := []byte(origin.Lower()); len(rest) > 0 && rest[0] != 0; rest = rest[1+int(rest[0]):] {
@@ -40,6 +40,7 @@ func fileName(origin zones.Name) string {
 			}
 		}
 	}
+
 	name := b.String()
 	switch {
 	case name == "":
@@ -69,6 +70,7 @@ func (d Directory) Names() ([]zones.Name, error) {
 	if d == "" {
 		return nil, nil
 	}
+
 	entries, err := os.ReadDir(string(d))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -76,12 +78,14 @@ func (d Directory) Names() ([]zones.Name, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the saved zones: %w", err)
 	}
+
 	var names []zones.Name
 	var errs []error
 	for _, e := range entries {
 		if !strings.HasSuffix(e.Name(), suffix) || !e.Type().IsRegular() {
 			continue
 		}
+
 		origin, err := originOf(filepath.Join(string(d), e.Name()))
 		if err != nil {
 			errs = append(errs, err)
@@ -99,6 +103,7 @@ func originOf(path string) (zones.Name, error) {
 		return "", err
 	}
 	defer f.Close()
+
 	r := newReader(f)
 	e, err := r.next()
 	if err == nil && e.kind != kindOrigin {
@@ -107,6 +112,7 @@ func originOf(path string) (zones.Name, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
 	}
+
 	origin, err := e.origin()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)

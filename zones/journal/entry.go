@@ -69,13 +69,19 @@ func parseEntry(octets []byte) (entry, error) {
 	if len(octets) < prefixSize+fixedSize+suffixSize {
 		return entry{}, errBroken
 	}
+
 	sum := len(octets) - suffixSize
 	size := uint64(len(octets) - prefixSize - suffixSize)
 	if uint64(binary.BigEndian.Uint32(octets)) != size || uint64(binary.BigEndian.Uint32(octets[sum+4:])) != size ||
 		binary.BigEndian.Uint32(octets[sum:]) != crc32.Checksum(octets[:sum], castagnoli) {
 		return entry{}, errBroken
 	}
-	return entry{binary.BigEndian.Uint64(octets[prefixSize:]), kind(octets[prefixSize+8]), octets[prefixSize+fixedSize : sum]}, nil
+
+	return entry{
+		number:  binary.BigEndian.Uint64(octets[prefixSize:]),
+		kind:    kind(octets[prefixSize+8]),
+		content: octets[prefixSize+fixedSize : sum],
+	}, nil
 }
 
 // origin returns the origin in a kindOrigin entry.
@@ -98,7 +104,8 @@ type reader struct {
 
 func newReader(f io.Reader) *reader { return &reader{in: bufio.NewReaderSize(f, 1<<16)} }
 
-// next returns the next entry. At the end of the file it returns io.EOF, and for a damaged or incomplete entry errBroken.
+// next returns the next entry. It returns io.EOF at the end of the file, and errBroken for a damaged or
+// incomplete entry.
 func (r *reader) next() (entry, error) {
 	if !r.started {
 		begin := make([]byte, len(magic))
@@ -107,6 +114,7 @@ func (r *reader) next() (entry, error) {
 		}
 		r.started, r.offset = true, int64(len(magic))
 	}
+
 	peeked, err := r.in.Peek(prefixSize)
 	if len(peeked) == 0 && err == io.EOF {
 		return entry{}, io.EOF
@@ -114,6 +122,7 @@ func (r *reader) next() (entry, error) {
 	if err != nil {
 		return entry{}, brokenBy(err)
 	}
+
 	octets, err := r.readOctets(prefixSize + int(binary.BigEndian.Uint32(peeked)) + suffixSize)
 	if err != nil {
 		return entry{}, brokenBy(err)
@@ -122,6 +131,7 @@ func (r *reader) next() (entry, error) {
 	if err != nil || e.number != r.number {
 		return entry{}, errBroken
 	}
+
 	r.number++
 	r.offset += int64(len(octets))
 	return e, nil

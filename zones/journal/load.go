@@ -13,14 +13,15 @@ import (
 
 // Load returns the last saved version of a zone, with its history, steered for the network.
 //
-// If nothing is saved, it returns fs.ErrNotExist. If the end of the file is broken, it returns the last good version and an error.
-// After any other error, nothing in the file is usable, and the next Save replaces it.
+// If nothing is saved, it returns fs.ErrNotExist. If the end of the file is broken, it returns the last good version
+// and an error. After any other error, nothing in the file is usable, and the next Save replaces it.
 func (d Directory) Load(origin zones.Name, network *steering.Network) (*zones.Zone, error) {
 	f, err := d.open(origin)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+
 	z, err := load(f, origin.Lower(), network)
 	if err != nil {
 		return z, fmt.Errorf("%s: %w", f.Name(), err)
@@ -32,6 +33,7 @@ func (d Directory) open(origin zones.Name) (*os.File, error) {
 	if d == "" {
 		return nil, fs.ErrNotExist
 	}
+
 	f, err := os.Open(d.path(origin))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fs.ErrNotExist
@@ -45,11 +47,12 @@ func (d Directory) open(origin zones.Name) (*os.File, error) {
 // load reads a saved zone.
 func load(from io.Reader, origin zones.Name, network *steering.Network) (*zones.Zone, error) {
 	l := loader{reader: newReader(from), origin: origin}
-	assembly := zones.Assemble(l.origin).TolerateAliases() // it may be from a primary
+	assembly := zones.Assemble(l.origin).TolerateAliases() // the zone may be from a primary
 	history, at, err := l.readVersion(assembly.Put)
 	if err != nil {
 		return nil, err
 	}
+
 	z, err := assembly.Zone(network)
 	if err != nil {
 		return nil, err
@@ -57,6 +60,7 @@ func load(from io.Reader, origin zones.Name, network *steering.Network) (*zones.
 	if z.Digest() != at.digest || z.Serial() != at.serial {
 		return nil, fmt.Errorf("%w: its records do not match their digest", errBroken)
 	}
+
 	steps, last, lost := l.readChanges(at)
 	z, err = z.WithHistory(history).Replay(steps)
 	if err != nil {
@@ -76,14 +80,15 @@ func (v versionInfo) lossAfter(lost error) error {
 	return fmt.Errorf("versions after serial %d are lost: %w", v.serial, lost)
 }
 
-// Recall describes the last saved version without reading its records. It is much faster than Load. It returns the same errors, except
-// those in records.
+// Recall describes the last saved version without reading its records. It is much faster than Load. It returns the same
+// errors as Load, but does not detect invalid records.
 func (d Directory) Recall(origin zones.Name) (zones.Memory, error) {
 	f, err := d.open(origin)
 	if err != nil {
 		return zones.Memory{}, err
 	}
 	defer f.Close()
+
 	m, err := recall(f, origin.Lower())
 	if err != nil {
 		return m, fmt.Errorf("%s: %w", f.Name(), err)
@@ -98,6 +103,7 @@ func recall(from io.Reader, origin zones.Name) (zones.Memory, error) {
 	if err != nil {
 		return zones.Memory{}, err
 	}
+
 	steps, last, lost := l.readChanges(at)
 	m := zones.Memory{Serial: last.serial, Digest: last.digest, Note: last.note, History: append(history, steps...)}
 	return m, last.lossAfter(lost)
@@ -118,11 +124,13 @@ func (l *loader) readVersion(put func(zones.Record) error) (history []*zones.Cha
 	if origin, err := e.origin(); e.kind != kindOrigin || err != nil || origin != l.origin {
 		return nil, at, fmt.Errorf("%w: it belongs to another zone", errBroken)
 	}
+
 	for {
 		e, err := l.next()
 		if err != nil {
 			return nil, at, brokenBy(err)
 		}
+
 		d := decoder{rest: e.content}
 		switch e.kind {
 		case kindHistory:
@@ -146,7 +154,8 @@ func (l *loader) readVersion(put func(zones.Record) error) (history []*zones.Cha
 	}
 }
 
-// readChanges reads the changes after the version, up to the first broken one. It returns the version after the last change.
+// readChanges reads the changes after the version, up to the first broken one. It returns the version after
+// the last change.
 func (l *loader) readChanges(from versionInfo) (steps []*zones.Change, at versionInfo, lost error) {
 	at = from
 	for {
@@ -157,6 +166,7 @@ func (l *loader) readChanges(from versionInfo) (steps []*zones.Change, at versio
 		if err != nil {
 			return steps, at, err
 		}
+
 		d := decoder{rest: e.content}
 		next := at
 		var c *zones.Change
@@ -169,6 +179,7 @@ func (l *loader) readChanges(from versionInfo) (steps []*zones.Change, at versio
 		default:
 			return steps, at, errBroken
 		}
+
 		if d.finalError() != nil || !leadsTo(at, c, next) || c != nil && c.Check(l.origin) != nil {
 			return steps, at, errBroken
 		}
@@ -178,8 +189,8 @@ func (l *loader) readChanges(from versionInfo) (steps []*zones.Change, at versio
 	}
 }
 
-// leadsTo reports whether a change leads from one version to another. Without a change, both versions must have the same records and
-// serial.
+// leadsTo reports whether a change leads from one version to another. Without a change, both versions must have the
+// same records and serial.
 func leadsTo(from versionInfo, c *zones.Change, to versionInfo) bool {
 	if c == nil {
 		return from.serial == to.serial && from.digest == to.digest

@@ -13,25 +13,28 @@ import (
 	"leeward/zones"
 )
 
-// Save saves a version of a zone. If possible, it appends the changes since the saved version. It replaces the file if the changes have
-// become larger than the zone. If it returns nil, the version is on disk. After an error, the previous saved version is still there. It
-// ignores unready zones.
+// Save saves a version of a zone. If possible, it appends the changes since the saved version. It replaces the file if
+// the changes have become larger than the zone. If it returns nil, the version is on disk. After an error, the previous
+// saved version is still there. It ignores unready zones.
 func (d Directory) Save(z *zones.Zone) error {
 	if d == "" || z.Unready() != "" {
 		return nil
 	}
+
 	path := d.path(z.Origin())
 	done, err := extend(path, z)
 	if err == nil && !done {
 		err = d.replace(path, z)
 	}
 	if err != nil {
-		return fmt.Errorf("zone %s: cannot save the version in service: %w", strings.TrimSuffix(z.Origin().String(), "."), err)
+		return fmt.Errorf("zone %s: cannot save the version in service: %w",
+			strings.TrimSuffix(z.Origin().String(), "."), err)
 	}
 	return nil
 }
 
-// minChanges is a size in octets. Save replaces a file if its changes are larger than this, and larger than the rest of the file.
+// minChanges is the size in octets up to which Save always appends changes. It replaces a file if the changes are
+// larger than this, and larger than the rest of the file.
 const minChanges = 1 << 20
 
 // extend appends the changes that lead to this version. It returns false if there is no file that it can append to.
@@ -41,6 +44,7 @@ func extend(path string, z *zones.Zone) (done bool, err error) {
 		return false, nil // a new file replaces it, so the error does not matter
 	}
 	defer f.Close()
+
 	size, last, number, ok := lastEntry(f)
 	if !ok {
 		return false, nil
@@ -48,10 +52,12 @@ func extend(path string, z *zones.Zone) (done bool, err error) {
 	if last.matches(z) {
 		return true, nil
 	}
+
 	steps, digests, known := changesSince(last, z)
 	if !known {
 		return false, nil
 	}
+
 	var octets []byte
 	for i, c := range steps {
 		h := versionInfo{serial: c.To(), digest: digests[i], fullSize: last.fullSize, note: z.Note()}
@@ -61,9 +67,11 @@ func extend(path string, z *zones.Zone) (done bool, err error) {
 	if len(steps) == 0 {
 		octets = entry{number + 1, kindVersion, infoOf(z, last.fullSize).append(nil)}.append(octets)
 	}
+
 	if room := max(minChanges, last.fullSize); uint64(size)-last.fullSize+uint64(len(octets)) > room {
 		return false, nil
 	}
+
 	if _, err = f.WriteAt(octets, size); err == nil {
 		err = f.Sync()
 	}
@@ -81,6 +89,7 @@ func lastEntry(f *os.File) (size int64, last versionInfo, number uint64, ok bool
 		return 0, last, 0, false
 	}
 	size = info.Size()
+
 	var tail [4]byte
 	if _, err := f.ReadAt(tail[:], size-4); err != nil {
 		return 0, last, 0, false
@@ -89,14 +98,17 @@ func lastEntry(f *os.File) (size int64, last versionInfo, number uint64, ok bool
 	if length > size-int64(len(magic)) {
 		return 0, last, 0, false
 	}
+
 	octets := make([]byte, length)
 	if _, err := f.ReadAt(octets, size-length); err != nil {
 		return 0, last, 0, false
 	}
+
 	e, err := parseEntry(octets)
 	if err != nil || e.kind != kindVersion && e.kind != kindChange || len(e.content) < infoSize {
 		return 0, last, 0, false
 	}
+
 	d := decoder{rest: e.content[len(e.content)-infoSize:]}
 	last = d.versionInfo()
 	return size, last, e.number, last.fullSize <= uint64(size)
@@ -107,6 +119,7 @@ func changesSince(kept versionInfo, z *zones.Zone) (steps []*zones.Change, diges
 	history := z.History()
 	digests = make([]zones.Digest, len(history)+1)
 	digests[len(history)] = z.Digest()
+
 	serial := z.Serial()
 	for i := len(history); ; i-- {
 		if serial == kept.serial && digests[i] == kept.digest {
@@ -147,12 +160,14 @@ func writeEntries(out io.Writer, z *zones.Zone) {
 		number, written = number+1, written+uint64(len(octets))
 		_, _ = out.Write(octets)
 	}
+
 	_, _ = io.WriteString(out, magic)
 	written += uint64(len(magic))
 	put(kindOrigin, []byte(z.Origin()))
 	for _, c := range z.History() {
 		put(kindHistory, appendChange(nil, c))
 	}
+
 	var content []byte
 	for r := range z.All() {
 		content = appendRecord(content, r)
@@ -162,5 +177,6 @@ func writeEntries(out io.Writer, z *zones.Zone) {
 		}
 	}
 	put(kindRecords, content)
+
 	put(kindVersion, infoOf(z, written+prefixSize+fixedSize+infoSize+suffixSize).append(nil))
 }

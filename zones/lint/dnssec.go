@@ -18,11 +18,11 @@ import (
 	"leeward/zones/internal/rdata"
 )
 
-// expiryWarning is a time limit: a signature that expires within this time causes a warning.
+// expiryWarning is the remaining validity below which a signature causes a warning.
 const expiryWarning = 3 * 24 * time.Hour
 
-// verification is the result of verifying the signatures of an RRset. It has the time until which a signature is valid or, if none is,
-// the reason.
+// verification is the result of verifying the signatures of an RRset. If a signature is valid, until is its expiry.
+// Otherwise why has the reason.
 type verification struct {
 	why   string
 	until time.Time
@@ -43,6 +43,7 @@ func (c *check) signatures() {
 		if s.Type != dns.TypeNSEC3 && s.Covers() != dns.TypeNSEC3 {
 			at = c.position(s.Owner)
 		}
+
 		switch secured := at == own || at == cut && (s.Type == dns.TypeDS || s.Type == dns.TypeNSEC); {
 		case s.Type == dns.TypeRRSIG:
 			c.checkStraySignatures(s, at)
@@ -53,23 +54,29 @@ func (c *check) signatures() {
 				s, 0, "there is an NSEC record below a delegation")
 		}
 	}
+
 	keys := c.keys()
 	if len(keys) == 0 {
 		c.add(rule{"no-key", Error, "nobody can verify the signatures", "sign the zone again, and include its keys"},
 			Place{File: c.src.File, Name: "@", What: "the zone is signed but has no DNSKEY records"})
 		return
 	}
+
 	for i, v := range c.verifyAll(wanted, keys) {
 		switch s := wanted[i]; {
 		case v.why != "":
 			c.addFinding(rule{"signature", Error, "resolvers that validate return SERVFAIL", resign}, s, 0,
 				"the %s records have no valid signature: %s", typeName(s.Type), v.why)
 		case s.Type == dns.TypeDNSKEY && !v.entry && hasEntry(keys):
-			c.addFinding(rule{"signature-entry", Warning, "resolvers that validate return SERVFAIL if the parent's DS is for that key",
-				"sign the DNSKEY records with that key"}, s, 0, "the DNSKEY records are not signed by a key with the SEP flag")
+			c.addFinding(rule{"signature-entry", Warning,
+				"resolvers that validate return SERVFAIL if the parent's DS is for that key",
+				"sign the DNSKEY records with that key"},
+				s, 0, "the DNSKEY records are not signed by a key with the SEP flag")
 		case v.until.Before(c.now.Add(expiryWarning)):
-			c.addFinding(rule{"signature-ends", Warning, "after that, resolvers that validate return SERVFAIL", "sign the zone again, and find out why it was not done in time"},
-				s, 0, "the signature of the %s records expires at %s", typeName(s.Type), v.until.UTC().Format(time.DateTime))
+			c.addFinding(rule{"signature-ends", Warning, "after that, resolvers that validate return SERVFAIL",
+				"sign the zone again, and find out why it was not done in time"},
+				s, 0, "the signature of the %s records expires at %s",
+				typeName(s.Type), v.until.UTC().Format(time.DateTime))
 		}
 	}
 }
@@ -80,10 +87,12 @@ func (c *check) checkStraySignatures(s *zones.RRset, at position) {
 	switch {
 	case at == belowDNAME:
 	case !secured:
-		c.addFinding(rule{"signature-stray", Error, "the zone must not sign records of a delegated zone; Knot refuses the zone", resign},
+		c.addFinding(rule{"signature-stray", Error,
+			"the zone must not sign records of a delegated zone; Knot refuses the zone", resign},
 			s, 0, "there is a signature of %s records, which belong to the delegated zone", typeName(s.Covers()))
 	case !c.covers(s):
-		c.addFinding(rule{"signature-alone", Warning, "probably the records were removed after the zone was signed", resign},
+		c.addFinding(rule{"signature-alone", Warning,
+			"probably the records were removed after the zone was signed", resign},
 			s, 0, "there is a signature of %s records, which do not exist", typeName(s.Covers()))
 	}
 }
@@ -132,6 +141,7 @@ func (c *check) verifyAll(sets []*zones.RRset, keys map[uint16][]*dns.DNSKEY) []
 			}
 		})
 	}
+
 	for i := range sets {
 		work <- i
 	}
@@ -140,17 +150,19 @@ func (c *check) verifyAll(sets []*zones.RRset, keys map[uint16][]*dns.DNSKEY) []
 	return found
 }
 
-// verify looks for a valid signature of an RRset (RFC 4035 section 5.3). Like resolvers, it accepts keys with and without the SEP flag
-// (RFC 4034 section 2.1.1). If there is none, it returns the reason, such as an unknown key, another zone, an expired signature, or
-// changed data.
+// verify looks for a valid signature of an RRset (RFC 4035 section 5.3). If there is none, it returns the reason, such
+// as an unknown key, another zone, an expired signature, or changed data. Like resolvers, it accepts keys with and
+// without the SEP flag (RFC 4034 section 2.1.1).
 func verify(s *zones.RRset, keys map[uint16][]*dns.DNSKEY, origin zones.Name, now time.Time) (v verification) {
 	if s.Signatures() == nil {
 		return verification{why: "there is none"}
 	}
+
 	var rrs []dns.RR
 	for i := range s.Len() {
 		rrs = append(rrs, signedForm(s, i))
 	}
+
 	v.why = "it is malformed"
 	records(s.Signatures(), func(_ int, sig *dns.RRSIG) {
 		why, entry := "", false
@@ -169,6 +181,7 @@ func verify(s *zones.RRset, keys map[uint16][]*dns.DNSKEY, origin zones.Name, no
 		default:
 			why, entry = madeBy(sig, candidates, rrs)
 		}
+
 		if why == "" {
 			v = verification{until: util.Later(v.until, ends), entry: v.entry || entry}
 		} else if v.until.IsZero() {
@@ -178,8 +191,8 @@ func verify(s *zones.RRset, keys map[uint16][]*dns.DNSKEY, origin zones.Name, no
 	return v
 }
 
-// signedForm returns a record in the form that signatures cover (RFC 4034 section 6.2). It has the data as octets, because miekg/dns
-// changes the data of some types, and cannot decode others.
+// signedForm returns a record in the form that signatures cover (RFC 4034 section 6.2). The result contains the data as
+// raw octets, because miekg/dns changes the data of some types, and cannot decode others.
 func signedForm(s *zones.RRset, i int) dns.RR {
 	data := bytes.Clone(s.RData(i))
 	rdata.Names(s.Type, data, func(name []byte, canonical bool) {
@@ -187,10 +200,13 @@ func signedForm(s *zones.RRset, i int) dns.RR {
 			copy(name, zones.Name(name).Lower())
 		}
 	})
-	return &dns.RFC3597{Hdr: dns.RR_Header{Name: s.Owner.String(), Rrtype: s.Type, Class: dns.ClassINET, Ttl: s.TTL}, Rdata: hex.EncodeToString(data)}
+
+	header := dns.RR_Header{Name: s.Owner.String(), Rrtype: s.Type, Class: dns.ClassINET, Ttl: s.TTL}
+	return &dns.RFC3597{Hdr: header, Rdata: hex.EncodeToString(data)}
 }
 
-// madeBy finds the key that made a signature. It accepts signatures with an algorithm that miekg/dns does not support (ED448).
+// madeBy finds the key that made a signature. It accepts signatures with an algorithm that miekg/dns does not
+// support (ED448).
 func madeBy(sig *dns.RRSIG, keys []*dns.DNSKEY, rrs []dns.RR) (why string, entry bool) {
 	for _, k := range keys {
 		if err := sig.Verify(k, rrs); err == nil || errors.Is(err, dns.ErrAlg) {
@@ -208,15 +224,17 @@ func times(sig *dns.RRSIG, now time.Time) (begins, ends time.Time) {
 	return near(sig.Inception), near(sig.Expiration)
 }
 
-// leftovers reports signatures in a zone without a signature of the SOA, which is served as unsigned. It permits signatures of the
-// keys: if the server signs the zone, they may come from a key that is kept offline.
+// leftovers reports signatures in a zone whose SOA is not signed. Such a zone is served as unsigned. Signatures of the
+// keys are allowed: if the server signs the zone, they may come from a key that is kept offline.
 func (c *check) leftovers() {
 	for _, s := range c.draft.Sets() {
 		switch s.Covers() {
 		case 0, dns.TypeDNSKEY, dns.TypeCDS, dns.TypeCDNSKEY:
 		default:
-			c.addFinding(rule{"half-signed", Warning, "the zone is served as unsigned: resolvers that validate return SERVFAIL if the parent has a DS",
-				"sign the zone again, or remove all signatures"}, s, 0, "the %s records are signed, but the SOA is not", typeName(s.Covers()))
+			c.addFinding(rule{"half-signed", Warning,
+				"the zone is served as unsigned: resolvers that validate return SERVFAIL if the parent has a DS",
+				"sign the zone again, or remove all signatures"},
+				s, 0, "the %s records are signed, but the SOA is not", typeName(s.Covers()))
 		}
 	}
 }
@@ -225,7 +243,7 @@ func (c *check) leftovers() {
 type signedName struct {
 	name         zones.Name // in lower case
 	types        []uint16   // sorted, without duplicates
-	mayBeSkipped bool       // opt-out may skip it: an unsigned delegation, or an empty non-terminal that has only such delegations below it
+	mayBeSkipped bool       // by opt-out: an unsigned delegation, or an empty non-terminal above only such delegations
 	set          *zones.RRset
 }
 
@@ -239,25 +257,32 @@ func (c *check) chain() {
 		c.hashedChain(param, names)
 		return
 	}
+
 	if c.anySet(dns.TypeNSEC3) {
 		c.add(rule{"nsec3param", Error, "secondaries cannot use the NSEC3 records", resign},
 			Place{File: c.src.File, Name: "@", What: "the zone has NSEC3 records, but no NSEC3PARAM at the apex"})
 		return
 	}
+
 	list := slices.Collect(maps.Values(names))
 	list = slices.DeleteFunc(list, func(p *signedName) bool { return len(p.types) == 0 })
 	slices.SortFunc(list, func(a, b *signedName) int { return a.name.Compare(b.name) })
+
 	for i, p := range list {
 		nsec := c.nsecs[p.name]
 		if nsec == nil {
-			c.addFinding(rule{"nsec-missing", Error, "resolvers that validate get no proof that the name lacks a type; Knot refuses the zone", resign},
+			c.addFinding(rule{"nsec-missing", Error,
+				"resolvers that validate get no proof that the name lacks a type; Knot refuses the zone", resign},
 				p.set, 0, "the name has no NSEC record")
 			continue
 		}
+
 		next := list[(i+1)%len(list)].name
 		records(nsec, func(_ int, n *dns.NSEC) {
 			if to, err := zones.ParseName(n.NextDomain); err != nil || to.Lower() != next {
-				c.addFinding(rule{"nsec-chain", Error, "the proofs may deny names that exist, or fail for names that do not; Knot refuses the zone", resign},
+				c.addFinding(rule{"nsec-chain", Error,
+					"the proofs may deny names that exist, or fail for names that do not; Knot refuses the zone",
+					resign},
 					nsec, 0, "the NSEC record points to %s, but the next name is %s", n.NextDomain, next)
 			}
 			c.bitmap(nsec, n.TypeBitMap, p.types)
@@ -273,7 +298,8 @@ func (c *check) bitmap(s *zones.RRset, has, wants []uint16) {
 	if slices.Equal(has, wants) {
 		return
 	}
-	c.addFinding(rule{"nsec-types", Error, "the proofs may deny records that exist, or fail for records that do not; Knot refuses the zone", resign},
+	c.addFinding(rule{"nsec-types", Error,
+		"the proofs may deny records that exist, or fail for records that do not; Knot refuses the zone", resign},
 		s, 0, "the %s record lists the types%s, but the name has%s", typeName(s.Type), list(has), list(wants))
 }
 
@@ -296,22 +322,26 @@ func (c *check) names() map[zones.Name]*signedName {
 		if s.Type == dns.TypeNSEC3 || s.Covers() == dns.TypeNSEC3 {
 			continue
 		}
+
 		at := c.position(s.Owner)
 		if at != own && (at != cut || !atCut(s)) {
 			continue
 		}
+
 		name := s.Owner.Lower()
 		p := names[name]
 		if p == nil {
 			p = &signedName{name: name, mayBeSkipped: at == cut, set: s}
 			names[name] = p
 		}
+
 		p.mayBeSkipped = p.mayBeSkipped && s.Type != dns.TypeDS
 		p.types = util.AppendNew(p.types, s.Type)
 		if s.Type == dns.TypeNSEC {
 			c.nsecs[name] = s
 		}
 	}
+
 	for _, p := range slices.Collect(maps.Values(names)) {
 		slices.Sort(p.types)
 		c.addNonTerminals(names, p)
@@ -328,6 +358,7 @@ func (c *check) addNonTerminals(names map[zones.Name]*signedName, p *signedName)
 			above = &signedName{name: name, mayBeSkipped: true, set: p.set}
 			names[name] = above
 		}
+
 		if len(above.types) == 0 {
 			above.mayBeSkipped = above.mayBeSkipped && p.mayBeSkipped
 		}
@@ -351,36 +382,50 @@ type link struct {
 func (c *check) hashedChain(params *zones.RRset, names map[zones.Name]*signedName) {
 	param := c.param(params)
 	if param == nil {
-		c.addFinding(rule{"nsec3param", Error, "secondaries cannot use the NSEC3 records (RFC 5155 section 4)", resign}, params, 0, "there is no NSEC3PARAM record with hash 1 and flags 0")
+		c.addFinding(rule{"nsec3param", Error, "secondaries cannot use the NSEC3 records (RFC 5155 section 4)", resign},
+			params, 0, "there is no NSEC3PARAM record with hash 1 and flags 0")
 		return
 	}
+
 	links := c.links(param)
 	byHash := map[string]bool{}
 	for _, name := range slices.SortedFunc(maps.Keys(names), zones.Name.Compare) {
 		p := names[name]
 		hash := dns.HashName(name.String(), dns.SHA1, param.Iterations, param.Salt)
 		byHash[hash] = true
-		at, found := slices.BinarySearchFunc(links, hash, func(l link, h string) int { return strings.Compare(l.hash, h) })
+
+		compare := func(l link, h string) int { return strings.Compare(l.hash, h) }
+		at, found := slices.BinarySearchFunc(links, hash, compare)
 		switch {
 		case found:
 			c.bitmap(links[at].set, links[at].rr.TypeBitMap, withoutNSEC(p.types))
 		case p.mayBeSkipped && len(links) > 0 && links[(at+len(links)-1)%len(links)].rr.Flags&1 != 0:
 		case p.mayBeSkipped:
-			c.addFinding(rule{"nsec3-opt-out", Error, "resolvers that validate get no proof that the delegation is unsigned; Knot refuses the zone", resign},
-				p.set, 0, "there is no NSEC3 record for %s, and the NSEC3 that covers it has no opt-out flag", c.draft.Relative(name))
+			c.addFinding(rule{"nsec3-opt-out", Error,
+				"resolvers that validate get no proof that the delegation is unsigned; Knot refuses the zone", resign},
+				p.set, 0,
+				"there is no NSEC3 record for %s, and the NSEC3 that covers it has no opt-out flag",
+				c.draft.Relative(name))
 		default:
-			c.addFinding(rule{"nsec-missing", Error, "resolvers that validate get no proof that the name lacks a type; Knot refuses the zone", resign},
+			c.addFinding(rule{"nsec-missing", Error,
+				"resolvers that validate get no proof that the name lacks a type; Knot refuses the zone", resign},
 				p.set, 0, "there is no NSEC3 record for %s", c.draft.Relative(name))
 		}
 	}
+
 	for i, l := range links {
 		next := links[(i+1)%len(links)].hash
 		if !strings.EqualFold(l.rr.NextDomain, next) {
-			c.addFinding(rule{"nsec-chain", Error, "the proofs may deny names that exist, or fail for names that do not; Knot refuses the zone", resign},
-				l.set, 0, "the NSEC3 record points to %s, but the next hash is %s", strings.ToLower(l.rr.NextDomain), strings.ToLower(next))
+			c.addFinding(rule{"nsec-chain", Error,
+				"the proofs may deny names that exist, or fail for names that do not; Knot refuses the zone", resign},
+				l.set, 0,
+				"the NSEC3 record points to %s, but the next hash is %s", strings.ToLower(l.rr.NextDomain),
+				strings.ToLower(next))
 		}
+
 		if !byHash[l.hash] {
-			c.addFinding(rule{"nsec3-extra", Error, "it proves nothing about the zone", resign}, l.set, 0, "the NSEC3 record matches no name of the zone")
+			c.addFinding(rule{"nsec3-extra", Error, "it proves nothing about the zone", resign}, l.set, 0,
+				"the NSEC3 record matches no name of the zone")
 		}
 	}
 }
@@ -401,12 +446,14 @@ func (c *check) links(param *dns.NSEC3PARAM) []link {
 		if s.Type != dns.TypeNSEC3 {
 			continue
 		}
+
 		records(s, func(_ int, rr *dns.NSEC3) {
 			if rr.Hash == param.Hash && rr.Iterations == param.Iterations && strings.EqualFold(rr.Salt, param.Salt) {
 				links = append(links, link{strings.ToUpper(string(s.Owner[1 : 1+s.Owner[0]])), s, rr})
 			}
 		})
 	}
+
 	slices.SortFunc(links, func(a, b link) int { return strings.Compare(a.hash, b.hash) })
 	return links
 }

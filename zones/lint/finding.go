@@ -36,6 +36,7 @@ func Refusal(err error) []Finding {
 	if !ok {
 		return []Finding{}
 	}
+
 	f := Finding{Lint: "refused", Severity: Error, Count: len(refused.Faults)}
 	for _, fault := range refused.Faults {
 		f.Places = append(f.Places, Place{fault.File, fault.Line, fault.Token, fault.Reason})
@@ -43,7 +44,7 @@ func Refusal(err error) []Finding {
 	return []Finding{f}
 }
 
-// Lines returns the places of the finding, and how many more there are.
+// Lines returns a line for each listed place of the finding, and a last line with the number of further places.
 func (f Finding) Lines() []string {
 	lines := util.Map(f.Places, Place.String)
 	if more := f.Count - len(f.Places); more > 0 {
@@ -66,6 +67,7 @@ func (p Place) String() string {
 	if p.Name != "" {
 		text = fmt.Sprintf("%q: %s", p.Name, text)
 	}
+
 	switch {
 	case p.File == "":
 		return text
@@ -98,6 +100,7 @@ func (r *report) add(of rule, at Place) {
 		f = &Finding{Lint: of.name, Severity: of.severity, Why: of.why, Do: of.do}
 		r.byLint[of.name] = f
 	}
+
 	f.Count++
 	if r.all || len(f.Places) < maxPlaces {
 		f.Places = append(f.Places, at)
@@ -110,6 +113,7 @@ func (r *report) findings() []Finding {
 	for _, f := range r.byLint {
 		found = append(found, *f)
 	}
+
 	slices.SortFunc(found, func(a, b Finding) int {
 		switch {
 		case a.Severity != b.Severity && a.Severity == Error:

@@ -26,31 +26,43 @@ type Beside struct {
 	Clients func(steering.Traits) *geo.Map // returns the client map with these traits, or nil; nil: unknown
 }
 
-// Check parses a zone, and returns it with its findings. If the file cannot be loaded, it returns the error of zones.Parse. Signatures
-// must be valid at the time now.
+// Check parses a zone, and returns it with its findings. If the file cannot be loaded, it returns the error of
+// zones.Parse. Signatures must be valid at the time now.
 func Check(src zones.Source, now time.Time, beside Beside) (*zones.Zone, []Finding, error) {
-	c := &check{src: src, now: now, beside: beside, report: report{byLint: map[string]*Finding{}, all: beside.AllPlaces}}
+	c := &check{
+		src:    src,
+		now:    now,
+		beside: beside,
+		report: report{byLint: map[string]*Finding{}, all: beside.AllPlaces},
+	}
+
 	var err error
 	if c.draft, err = zones.ParseDraft(src, c.entry); err != nil {
 		return nil, nil, err
 	}
+
 	c.zone = c.draft.Zone
 	for _, w := range c.draft.Warnings {
 		if w.Idle { // idlePolicies reports it, unless updates may add the addresses
 			continue
 		}
+
 		of := rule{name: "reading", severity: Warning}
 		if w.Strict {
-			of = rule{"misread", Error, "Leeward reads it literally, which is probably not intended; BIND or Knot refuses the file", "write it with plain ASCII characters"}
+			of = rule{"misread", Error,
+				"Leeward reads it literally, which is probably not intended; BIND or Knot refuses the file",
+				"write it with plain ASCII characters"}
 		}
 		c.add(of, Place{File: w.File, Line: w.Line, What: w.Text})
 	}
+
 	c.sets()
 	c.apex()
 	c.reportNotGlue()
 	c.neighbours()
 	c.idlePolicies()
 	c.checkClientMap()
+
 	if c.zone.Signed() {
 		c.signatures()
 		c.chain()
@@ -108,12 +120,14 @@ func (c *check) sets() {
 		if s.Type == dns.TypeNSEC3 || s.Covers() == dns.TypeNSEC3 {
 			continue // its owner is a hash, not a name of the zone
 		}
+
 		at := c.position(s.Owner)
 		c.dotless(s)
 		c.checkOccluded(s, at)
 		if at == belowCut || at == belowDNAME {
 			continue
 		}
+
 		c.delegation(s, at)
 		c.nameServers(s, at)
 		c.ttl(s)
@@ -132,6 +146,7 @@ func (c *check) addFinding(of rule, s *zones.RRset, record int, what string, arg
 		c.onFinding(of, s, record, fmt.Sprintf(what, args...))
 		return
 	}
+
 	file, line := c.draft.Place(s, record)
 	c.add(of, Place{file, line, c.draft.Relative(s.Owner), fmt.Sprintf(what, args...)})
 }
@@ -164,6 +179,7 @@ func record(s *zones.RRset, i int) dns.RR {
 	wire = append(wire, byte(s.Type>>8), byte(s.Type), 0, dns.ClassINET)
 	wire = append(wire, byte(s.TTL>>24), byte(s.TTL>>16), byte(s.TTL>>8), byte(s.TTL))
 	wire = append(wire, byte(len(rdata)>>8), byte(len(rdata)))
+
 	rr, _, err := dns.UnpackRR(append(wire, rdata...), 0)
 	if err != nil {
 		return nil
@@ -189,9 +205,9 @@ type Fault struct {
 	What   string // what is wrong
 }
 
-// Faults returns the errors in some RRsets of an unsigned zone that has no file, such as one with dynamic records. If the
-// whole RRset is wrong, the fault has its first record. Unlike Check, it also looks at the data of records that are not
-// served, because secondaries get them, too.
+// Faults returns the errors in some RRsets of an unsigned zone that has no file, such as a zone with dynamic records.
+// If a whole RRset is wrong, the fault names its first record. Unlike Check, Faults also checks the data of records
+// that are not served, because secondaries get them too.
 func Faults(z *zones.Zone, sets []*zones.RRset, beside Beside) (faults []Fault) {
 	c := &check{zone: z, draft: z.Draft(), beside: beside, servers: map[zones.Name]bool{}}
 	c.onFinding = func(of rule, s *zones.RRset, record int, what string) {
@@ -207,8 +223,9 @@ func Faults(z *zones.Zone, sets []*zones.RRset, beside Beside) (faults []Fault) 
 		c.delegation(s, at)
 		c.nameServers(s, at)
 		c.urls(s)
+
 		switch s.Type {
-		case dns.TypeTXT: // has only warnings, which take time
+		case dns.TypeTXT: // skipped, because its lints are slow and give only warnings
 		case zones.TypeALIAS:
 			if at == own || at == cut {
 				c.checkALIASTarget(s)
@@ -216,6 +233,7 @@ func Faults(z *zones.Zone, sets []*zones.RRset, beside Beside) (faults []Fault) 
 		default:
 			c.content(s)
 		}
+
 		if (s.Type == dns.TypeCDS || s.Type == dns.TypeCDNSKEY) && s.Owner.Lower() == z.Origin() {
 			c.childKeys(s)
 		}

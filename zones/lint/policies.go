@@ -21,6 +21,7 @@ const steerLabel = "\x06_steer"
 func (c *check) misplacedPolicy(s *zones.RRset) {
 	of := rule{"steer-place", Warning, "only a TXT record whose name begins with _steer is a policy",
 		"for the name www, write: _steer.www TXT \"v=steer1; ...\""}
+
 	owner := s.Owner.Lower()
 	switch {
 	case isPolicy(s), s.Type == dns.TypeRRSIG, s.Type == dns.TypeNSEC:
@@ -58,20 +59,22 @@ func (c *check) idlePolicies() {
 
 	parsed := map[zones.Name]*steering.Policy{} // by the highest name to which they apply
 	for _, s := range policies {
-		parsed[topOf(s)], _ = steering.ParsePolicy(joinedText(s, 0), c.src.Network) // the zone has loaded, so it is valid
+		// The policy is valid, because the zone has loaded.
+		parsed[topOf(s)], _ = steering.ParsePolicy(joinedText(s, 0), c.src.Network)
 	}
 
 	governed := map[zones.Name][]*zones.RRset{} // addresses, or for a policy with hosts= CNAME and ALIAS records
 	for _, s := range c.draft.Sets() {
-		if s.Type != dns.TypeA && s.Type != dns.TypeAAAA && !leadsOn(s) || c.position(s.Owner) != own {
+		if s.Type != dns.TypeA && s.Type != dns.TypeAAAA && !isAlias(s) || c.position(s.Owner) != own {
 			continue
 		}
+
 		for name := s.Owner.Lower(); len(name) > 0; name = name[1+int(name[0]):] {
 			policy, has := parsed[name]
-			if has && policy.HasHosts() == leadsOn(s) {
+			if has && policy.HasHosts() == isAlias(s) {
 				governed[name] = append(governed[name], s)
 			}
-			if has && (leadsOn(s) || !policy.HasHosts()) {
+			if has && (isAlias(s) || !policy.HasHosts()) {
 				break
 			}
 		}
@@ -89,7 +92,7 @@ func (c *check) idlePolicies() {
 	}
 }
 
-// endsHosts reports whether the policy at a name is none, and keeps one with hosts= above it from steering the name.
+// endsHosts reports whether a name has the policy none in order to stop a policy with hosts= at a higher name.
 func endsHosts(name zones.Name, parsed map[zones.Name]*steering.Policy) bool {
 	if p := parsed[name]; p != nil && p.Kind != steering.PolicyNone { // without colos, it is nil
 		return false
@@ -103,12 +106,13 @@ func endsHosts(name zones.Name, parsed map[zones.Name]*steering.Policy) bool {
 // topOf returns the highest name to which a policy applies, in lower case.
 func topOf(policy *zones.RRset) zones.Name { return policy.Owner.Lower()[len(steerLabel):] }
 
-// swallowedField matches a URL or an expected text that contains another field. A query may have such words, as in
-// ?order=asc, so there they count only after a comma.
+// swallowedField matches a URL or an expected text that contains another field. The query part of a URL may contain the
+// same words, as in ?order=asc. There, the pattern matches them only after a comma.
 var swallowedField = regexp.MustCompile(`;\s*(?:check\s*=(?:[^;?]*?|[^;]*?,)|expect\s*=[^;]*?)` +
 	`(policy|hosts|order|weight|expect|interval|unchecked|only|return|fallback|\bmin|\bttl)=`)
 
-// missingSemicolon checks for a field that has become a part of the one before it.
+// missingSemicolon reports a field that has become part of the previous field, because the semicolon between
+// them is missing.
 func (c *check) missingSemicolon(s *zones.RRset) {
 	if found := swallowedField.FindStringSubmatch(joinedText(s, 0)); found != nil {
 		c.addFinding(rule{"steer-semicolon", Warning,
@@ -118,7 +122,7 @@ func (c *check) missingSemicolon(s *zones.RRset) {
 	}
 }
 
-// idleWeights checks for weights that move no client.
+// idleWeights reports weights that have no effect on any client.
 func (c *check) idleWeights(s *zones.RRset, policy *steering.Policy) {
 	if policy == nil || len(policy.IdleWeights()) == 0 {
 		return
@@ -129,9 +133,9 @@ func (c *check) idleWeights(s *zones.RRset, policy *steering.Policy) {
 	c.addFinding(of, s, 0, "weight= has no effect on %s", util.FirstFew(policy.IdleWeights(), 3, ", "))
 }
 
-// idlePolicy checks a policy against the addresses to which it applies. The first row that fits counts:
+// idlePolicy checks a policy against the addresses to which it applies. The first matching row decides:
 //
-//	a CNAME or ALIAS has nothing to choose from below it   hosts= is missing
+//	it is at a CNAME or ALIAS, with no choice below it     hosts= is missing
 //	the policy needs colos, and there are none             no effect
 //	updates may add addresses                              -
 //	there are no addresses                                 no effect
@@ -141,10 +145,12 @@ func (c *check) idleWeights(s *zones.RRset, policy *steering.Policy) {
 //	the policy names a colo that has none of them          no effect on that colo
 func (c *check) idlePolicy(s *zones.RRset, policy *steering.Policy, addresses []*zones.RRset) {
 	idle := rule{"steer-idle", Warning,
-		"a policy steers the A and AAAA records at and below its name; a CNAME or ALIAS has the policy of its target, unless hosts= steers it",
+		"a policy steers the A and AAAA records at and below its name; " +
+			"a CNAME or ALIAS has the policy of its target, unless hosts= steers it",
 		"correct the name, the addresses or the colos, or remove the policy"}
 	alias := cmp.Or(c.zone.SetAt(topOf(s), dns.TypeCNAME), c.zone.SetAt(topOf(s), zones.TypeALIAS))
-	// Below an apex there are nearly always single addresses, such as those of name servers.
+
+	// Ignore names with a single address: nearly every apex has some below it, such as its name servers.
 	meantForAlias := alias != nil && (len(addresses) == 0 ||
 		!c.inZone(target(alias, 0)) && !slices.ContainsFunc(addresses, func(a *zones.RRset) bool {
 			return a.Len() > 1
@@ -165,7 +171,8 @@ func (c *check) idlePolicy(s *zones.RRset, policy *steering.Policy, addresses []
 	case policy.ByAddress():
 		c.byAddress(s, policy, addresses)
 	case !slices.ContainsFunc(addresses, func(a *zones.RRset) bool { return c.canSteer(a, policy) }):
-		c.addFinding(idle, s, 0, "the policy has no effect, because no name has addresses in several uplinks to choose from")
+		c.addFinding(idle, s, 0,
+			"the policy has no effect, because no name has addresses in several uplinks to choose from")
 	default:
 		if empty := c.emptyColos(policy, addresses); empty != "" {
 			c.addFinding(idle, s, 0, "the policy names %s, where its names have no address", empty)
@@ -178,7 +185,7 @@ func (c *check) canSteer(s *zones.RRset, policy *steering.Policy) bool {
 	return reach != nil
 }
 
-// emptyColos returns the names of the colos to which a policy sends clients, but that have none of the addresses.
+// emptyColos returns the names of the colos to which a policy sends clients, although none of the addresses is in them.
 func (c *check) emptyColos(policy *steering.Policy, addresses []*zones.RRset) string {
 	network, named, used := c.src.Network, colos{}, colos{}
 	for _, colo := range policy.Named() {
@@ -195,7 +202,7 @@ func (c *check) emptyColos(policy *steering.Policy, addresses []*zones.RRset) st
 	return named.missingIn(used)
 }
 
-// byAddress checks a policy that steers by address. Without the configuration, it is not known which are in colos.
+// byAddress checks a policy that steers by address. It needs the configuration to know which addresses are in colos.
 func (c *check) byAddress(s *zones.RRset, policy *steering.Policy, addresses []*zones.RRset) {
 	if c.src.Network == nil {
 		return
@@ -231,7 +238,7 @@ func (c *check) byAddress(s *zones.RRset, policy *steering.Policy, addresses []*
 	}
 }
 
-// unjoined checks that the IPv6 addresses of a policy belong to servers with IPv4 addresses.
+// unjoined checks that each IPv6 address of a policy is paired with the IPv4 address of the same server.
 func (c *check) unjoined(s *zones.RRset, addresses []*zones.RRset) {
 	for _, set := range addresses {
 		served := c.servedRRset(set.Owner, set.Type)
@@ -244,28 +251,38 @@ func (c *check) unjoined(s *zones.RRset, addresses []*zones.RRset) {
 			c.addFinding(rule{"steer-servers", Warning,
 				"A and AAAA may lead to different servers, and a drain or return=manual moves only one family",
 				"join the two addresses of each server with + in order= or weight=, as in 192.0.2.10+[2001:db8::10]"},
-				s, 0, "it is not clear which server has %s", util.FirstFew(util.Map(unknown, netip.Addr.String), 3, ", "))
+				s, 0, "it is not clear which server has %s",
+				util.FirstFew(util.Map(unknown, netip.Addr.String), 3, ", "))
 		}
+
 		if crossed := served.Reach().Crossed(c.src.Network); len(crossed) > 0 {
-			c.addFinding(rule{"steer-crossed", Warning, "A and AAAA lead to different servers, and a drain moves half of each",
+			c.addFinding(rule{"steer-crossed", Warning,
+				"A and AAAA lead to different servers, and a drain moves half of each",
 				"join each IPv4 address with the IPv6 address of the same server"},
 				s, 0, "+ joins addresses of different nodes or colos: %s", util.FirstFew(crossed, 3, ", "))
 		}
+
 		if len(only6) > 0 {
 			c.addFinding(rule{"steer-ipv6-only", Warning, "in a failover, AAAA gives the same server as A",
-				"give the server an IPv4 address, or join it to the one that it has with +, as in 192.0.2.10+[2001:db8::10]"},
-				s, 0, "%s has no IPv4 address, so it answers only while no IPv4 address is healthy", util.FirstFew(only6, 3, ", "))
+				"give the server an IPv4 address, or join it to the one that it has with +, " +
+					"as in 192.0.2.10+[2001:db8::10]"},
+				s, 0,
+				"%s has no IPv4 address, so it answers only while no IPv4 address is healthy",
+				util.FirstFew(only6, 3, ", "))
 		}
 	}
 }
 
-// unusedAddresses reports the addresses outside all colos that a policy leaves out.
+// unusedAddresses reports addresses that are never served, because they are in no colo and the policy does
+// not name them.
 func (c *check) unusedAddresses(set, served *zones.RRset, policy *steering.Policy) {
 	of := rule{"steer-unused", Warning, "probably the address is missing in the policy",
 		"add it to the policy, or remove the record"}
 	reach := served.Reach()
 	if reach.Policy().Kind != policy.Kind && !reach.FollowsIPv4() {
-		c.addFinding(of, set, 0, "the policy names none of the %s records, so all healthy ones answer, whatever the order or weights", typeName(set.Type))
+		c.addFinding(of, set, 0,
+			"the policy names none of the %s records, so all healthy ones answer, whatever the order or weights",
+			typeName(set.Type))
 		return
 	}
 
@@ -277,9 +294,9 @@ func (c *check) unusedAddresses(set, served *zones.RRset, policy *steering.Polic
 	}
 }
 
-func leadsOn(s *zones.RRset) bool { return s.Type == dns.TypeCNAME || s.Type == zones.TypeALIAS }
+func isAlias(s *zones.RRset) bool { return s.Type == dns.TypeCNAME || s.Type == zones.TypeALIAS }
 
-// hostsPolicy checks a policy with hosts=, given the CNAME and ALIAS records for which it is the nearest policy.
+// hostsPolicy checks a policy with hosts=. below has the CNAME and ALIAS records for which this is the nearest policy.
 func (c *check) hostsPolicy(s *zones.RRset, policy *steering.Policy, below []*zones.RRset) {
 	hosts, _ := policy.Hosts()
 	for _, host := range hosts {
@@ -311,7 +328,8 @@ func (c *check) hostsPolicy(s *zones.RRset, policy *steering.Policy, below []*zo
 	}
 }
 
-// hostInZone checks a host or fallback that is in the zone, or was meant to be.
+// hostInZone reports a host or fallback in the zone that has no address. It also reports a name that was probably meant
+// as relative to the origin.
 func (c *check) hostInZone(s *zones.RRset, host zones.Name) {
 	of := rule{"steer-hosts", Warning, "clients cannot reach this host", "correct the name, or give it an address"}
 	if c.inZone(host) {
@@ -325,7 +343,7 @@ func (c *check) hostInZone(s *zones.RRset, host zones.Name) {
 	}
 }
 
-// unlistedTarget reports a CNAME or ALIAS whose target is not in the list. A fallback may be written there.
+// unlistedTarget reports a CNAME or ALIAS whose target is not in hosts=. It accepts the fallback name as a target.
 func (c *check) unlistedTarget(set *zones.RRset, policy *steering.Policy) {
 	of := rule{"steer-hosts", Warning, "Leeward never answers with it, but other servers that get the record do",
 		"write one of the hosts there, or add the target to hosts="}
@@ -341,7 +359,7 @@ func (c *check) unlistedTarget(set *zones.RRset, policy *steering.Policy) {
 	}
 }
 
-// hostsInUse reports entries of hosts= that are never given, or never probed.
+// hostsInUse reports entries of hosts= that are never served, or never probed.
 func (c *check) hostsInUse(s *zones.RRset, policy *steering.Policy, reach *steering.Reach) {
 	hosts, addrs := policy.Hosts()
 	used := util.Map(reach.Runs(), reach.Label)

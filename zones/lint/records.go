@@ -37,11 +37,14 @@ func (c *check) content(s *zones.RRset) {
 		c.spf(s)
 	case dns.TypeDNSKEY:
 		if s.Owner.Lower() != c.zone.Origin() {
-			c.addFinding(rule{"key-below", Warning, "resolvers use only keys at the apex of a zone (RFC 4034 section 2)", "remove it"},
+			c.addFinding(rule{"key-below", Warning,
+				"resolvers use only keys at the apex of a zone (RFC 4034 section 2)", "remove it"},
 				s, 0, "there is a DNSKEY record below the apex")
 		}
 	case dns.TypeNULL:
-		c.addFinding(rule{"null", Error, "NULL records are not allowed in zone files (RFC 1035 section 3.3.10); Knot refuses the file", "use TXT, or a private type"},
+		c.addFinding(rule{"null", Error,
+			"NULL records are not allowed in zone files (RFC 1035 section 3.3.10); Knot refuses the file",
+			"use TXT, or a private type"},
 			s, 0, "there is a NULL record")
 	case dns.TypeNSEC3PARAM:
 		records(s, func(i int, p *dns.NSEC3PARAM) { c.hashing(s, i, p) })
@@ -51,13 +54,16 @@ func (c *check) content(s *zones.RRset) {
 // complete checks for records that lack their key, certificate or digest.
 func (c *check) complete(s *zones.RRset) {
 	switch s.Type {
-	case dns.TypeKEY, dns.TypeDNSKEY, dns.TypeCDNSKEY, dns.TypeCERT, dns.TypeDS, dns.TypeCDS, dns.TypeTLSA, dns.TypeSMIMEA, dns.TypeZONEMD:
+	case dns.TypeKEY, dns.TypeDNSKEY, dns.TypeCDNSKEY, dns.TypeCERT, dns.TypeDS, dns.TypeCDS, dns.TypeTLSA,
+		dns.TypeSMIMEA, dns.TypeZONEMD:
 	default:
 		return
 	}
+
 	for i := range s.Len() {
 		if _, readable := rdata.Text(s.Type, string(s.RData(i))); !readable {
-			c.addFinding(rule{"no-data", Error, "BIND refuses the zone, as a secondary too", "complete the record, or remove it"},
+			c.addFinding(rule{"no-data", Error, "BIND refuses the zone, as a secondary too",
+				"complete the record, or remove it"},
 				s, i, "the %s record has no key, certificate or digest", typeName(s.Type))
 		}
 	}
@@ -72,6 +78,7 @@ func digestSize(t uint16, kind uint8) int {
 		dns.TypeZONEMD: {0, sha384, sha512},
 		dns.TypeTLSA:   {0, sha256, sha512},
 	}[t]
+
 	if int(kind) >= len(sizes) {
 		return 0
 	}
@@ -85,7 +92,9 @@ func (c *check) digest(s *zones.RRset, i int, kind uint8, digest string) {
 	switch want := digestSize(s.Type, kind); {
 	case err != nil:
 	case want > 0 && len(octets) != want:
-		c.addFinding(of, s, i, "the digest in the %s record has %d octets, but digest type %d has %d", typeName(s.Type), len(octets), kind, want)
+		c.addFinding(of, s, i,
+			"the digest in the %s record has %d octets, but digest type %d has %d", typeName(s.Type), len(octets), kind,
+			want)
 	case want == 0 && s.Type == dns.TypeDS:
 		c.addFinding(of, s, i, "the DS record has digest type %d, which resolvers do not support", kind)
 	}
@@ -94,14 +103,18 @@ func (c *check) digest(s *zones.RRset, i int, kind uint8, digest string) {
 // caa checks that the tag has only letters and digits, and is known (RFC 8659 section 4).
 func (c *check) caa(s *zones.RRset, i int, caa *dns.CAA) {
 	if strings.Trim(strings.ToLower(caa.Tag), "abcdefghijklmnopqrstuvwxyz0123456789") != "" || caa.Tag == "" {
-		c.addFinding(rule{"caa-tag", Error, "a tag may contain only letters and digits (RFC 8659 section 4.1); BIND and NSD refuse the zone",
-			"write issue, issuewild, issuemail, iodef, contactemail or contactphone"}, s, i, "the CAA record has the invalid tag %q", caa.Tag)
+		c.addFinding(rule{"caa-tag", Error,
+			"a tag may contain only letters and digits (RFC 8659 section 4.1); BIND and NSD refuse the zone",
+			"write issue, issuewild, issuemail, iodef, contactemail or contactphone"},
+			s, i, "the CAA record has the invalid tag %q", caa.Tag)
 		return
 	}
+
 	switch strings.ToLower(caa.Tag) {
 	case "issue", "issuewild", "issuemail", "issuevmc", "iodef", "contactemail", "contactphone":
 	default:
-		c.addFinding(rule{"caa-unknown", Warning, "certificate authorities ignore unknown tags, or issue no certificate if the record is critical",
+		c.addFinding(rule{"caa-unknown", Warning,
+			"certificate authorities ignore unknown tags, or issue no certificate if the record is critical",
 			"correct the tag"}, s, i, "the CAA record has the unknown tag %q", caa.Tag)
 	}
 }
@@ -111,6 +124,7 @@ func (c *check) naptr(s *zones.RRset, i int, n *dns.NAPTR) {
 	if n.Regexp == "" {
 		return
 	}
+
 	delimiter := n.Regexp[:1]
 	parts := strings.Split(strings.ReplaceAll(n.Regexp[1:], `\`+delimiter, ""), delimiter)
 	why := ""
@@ -126,19 +140,26 @@ func (c *check) naptr(s *zones.RRset, i int, n *dns.NAPTR) {
 			why = "contains an invalid regular expression"
 		}
 	}
+
 	if why != "" {
-		c.addFinding(rule{"naptr", Error, "clients cannot apply it; BIND refuses the zone", `write "!REGEXP!REPLACEMENT!"`}, s, i, "the substitution in the NAPTR record %s", why)
+		c.addFinding(rule{"naptr", Error, "clients cannot apply it; BIND refuses the zone",
+			`write "!REGEXP!REPLACEMENT!"`}, s, i, "the substitution in the NAPTR record %s", why)
 	}
 }
 
 func (c *check) hashing(s *zones.RRset, i int, p *dns.NSEC3PARAM) {
 	switch {
 	case p.Hash != dns.SHA1:
-		c.addFinding(rule{"nsec3-hash", Error, "the only defined hash is 1, SHA-1 (RFC 5155 section 11); BIND refuses the zone", "sign the zone with hash 1"},
+		c.addFinding(rule{"nsec3-hash", Error,
+			"the only defined hash is 1, SHA-1 (RFC 5155 section 11); BIND refuses the zone",
+			"sign the zone with hash 1"},
 			s, i, "the NSEC3PARAM record has the unknown hash %d", p.Hash)
 	case p.Iterations > 0:
-		c.addFinding(rule{"nsec3-iterations", Warning, "iterations cost time and do not hide names, and resolvers treat zones with many of them as unsigned (RFC 9276)",
-			"sign the zone with 0 iterations and no salt"}, s, i, "the zone uses %d NSEC3 iterations, 0 is recommended", p.Iterations)
+		c.addFinding(rule{"nsec3-iterations", Warning,
+			"iterations cost time and do not hide names, " +
+				"and resolvers treat zones with many of them as unsigned (RFC 9276)",
+			"sign the zone with 0 iterations and no salt"},
+			s, i, "the zone uses %d NSEC3 iterations, 0 is recommended", p.Iterations)
 	}
 }
 
@@ -153,15 +174,20 @@ func (c *check) ttl(s *zones.RRset) {
 		c.addFinding(rule{"ttl-zero", Warning, "resolvers cannot cache the answer, and some refuse it",
 			"set a TTL of at least a few seconds"}, s, 0, "the TTL of the %s records is 0", typeName(s.Type))
 	case s.TTL > longTTL:
-		c.addFinding(rule{"ttl-long", Warning, "resolvers keep a mistake that long, and many limit the TTL anyway (RFC 8767)",
-			"set a TTL of a day or less"}, s, 0, "the TTL of the %s records is %d s, more than a week", typeName(s.Type), s.TTL)
+		c.addFinding(rule{"ttl-long", Warning,
+			"resolvers keep a mistake that long, and many limit the TTL anyway (RFC 8767)",
+			"set a TTL of a day or less"},
+			s, 0, "the TTL of the %s records is %d s, more than a week", typeName(s.Type), s.TTL)
 	}
 }
 
 // hosts checks host names and addresses.
 func (c *check) hosts(s *zones.RRset) {
-	odd := rule{"host-name", Warning, "a host name may contain only letters, digits and hyphens (RFC 1123 section 2.1); mail servers, browsers and certificate authorities refuse others",
+	odd := rule{"host-name", Warning,
+		"a host name may contain only letters, digits and hyphens (RFC 1123 section 2.1); " +
+			"mail servers, browsers and certificate authorities refuse others",
 		"use another name if clients connect to this host"}
+
 	switch s.Type {
 	case dns.TypeA, dns.TypeAAAA:
 		if !isHost(s.Owner) {
@@ -171,7 +197,8 @@ func (c *check) hosts(s *zones.RRset) {
 	case dns.TypeNS, dns.TypeMX:
 		for i := range s.Len() {
 			if to := target(s, i); !isHost(to) {
-				c.addFinding(odd, s, i, "the target %s of the %s record is not a valid host name", c.draft.Relative(to), typeName(s.Type))
+				c.addFinding(odd, s, i,
+					"the target %s of the %s record is not a valid host name", c.draft.Relative(to), typeName(s.Type))
 			}
 		}
 	}
@@ -185,6 +212,7 @@ func isHost(n zones.Name) bool {
 		if first && label == "*" {
 			continue
 		}
+
 		for i := range len(label) {
 			c := label[i]
 			letter := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9'
@@ -212,7 +240,9 @@ func (c *check) addresses(s *zones.RRset) {
 		default:
 			continue
 		}
-		c.addFinding(rule{"odd-address", Warning, "clients cannot connect to it", "use the address of the host"}, s, i, "%s %s", addr, what)
+
+		c.addFinding(rule{"odd-address", Warning, "clients cannot connect to it", "use the address of the host"},
+			s, i, "%s %s", addr, what)
 	}
 }
 
@@ -224,32 +254,46 @@ func (c *check) services(s *zones.RRset) {
 		for _, p := range svcb.Value {
 			keys[p.Key()] = p
 		}
+
 		if svcb.Priority == 0 {
 			aliases++
 			if len(svcb.Value) > 0 {
-				c.addFinding(rule{"svcb-alias", Warning, "clients ignore the parameters of an alias, a record with priority 0 (RFC 9460 section 2.4.2)",
-					"remove them, or set a priority of 1 or more"}, s, i, "the %s record has priority 0 and parameters", typeName(s.Type))
+				c.addFinding(rule{"svcb-alias", Warning,
+					"clients ignore the parameters of an alias, a record with priority 0 (RFC 9460 section 2.4.2)",
+					"remove them, or set a priority of 1 or more"},
+					s, i, "the %s record has priority 0 and parameters", typeName(s.Type))
 			}
 			if target(s, i).Lower() == s.Owner.Lower() {
-				c.addFinding(rule{"alias-loop", Warning, "resolvers follow the loop and return an error", "point it to a name with data"},
+				c.addFinding(rule{"alias-loop", Warning, "resolvers follow the loop and return an error",
+					"point it to a name with data"},
 					s, i, "the %s record points to its own name", typeName(s.Type))
 			}
 			return
 		}
+
 		if _, none := keys[dns.SVCB_NO_DEFAULT_ALPN]; none && keys[dns.SVCB_ALPN] == nil {
-			c.addFinding(rule{"svcb-alpn", Error, "no protocol is left to use (RFC 9460 section 7.1.1); BIND refuses the zone", "add alpn="},
+			c.addFinding(rule{"svcb-alpn", Error,
+				"no protocol is left to use (RFC 9460 section 7.1.1); BIND refuses the zone", "add alpn="},
 				s, i, "no-default-alpn is set without alpn")
 		}
+
 		if path, ok := keys[dns.SVCB_DOHPATH].(*dns.SVCBDoHPath); ok && !takesQuery(path.Template) {
-			c.addFinding(rule{"svcb-dohpath", Error, "clients do not know where to put their query (RFC 9461 section 5); BIND refuses the zone, also as a secondary",
+			c.addFinding(rule{"svcb-dohpath", Error,
+				"clients do not know where to put their query (RFC 9461 section 5); " +
+					"BIND refuses the zone, also as a secondary",
 				"write dohpath=/dns-query{?dns}"}, s, i, "dohpath=%s does not contain {?dns}", path.Template)
 		}
+
 		c.mandatory(s, i, keys)
 	}
+
 	records(s, each)
 	records(s, func(i int, h *dns.HTTPS) { each(i, &h.SVCB) })
+
 	if aliases > 0 && aliases < s.Len() {
-		c.addFinding(rule{"svcb-mixed", Warning, "clients use the alias and ignore the other records (RFC 9460 section 2.4.1)", "keep either the alias or the others"},
+		c.addFinding(rule{"svcb-mixed", Warning,
+			"clients use the alias and ignore the other records (RFC 9460 section 2.4.1)",
+			"keep either the alias or the others"},
 			s, 0, "there are %s records with priority 0 beside others", typeName(s.Type))
 	}
 }
@@ -266,6 +310,7 @@ func (c *check) mandatory(s *zones.RRset, i int, keys map[dns.SVCBKey]dns.SVCBKe
 	if !ok {
 		return
 	}
+
 	seen := map[dns.SVCBKey]bool{}
 	for _, key := range list.Code {
 		what := ""
@@ -277,9 +322,12 @@ func (c *check) mandatory(s *zones.RRset, i int, keys map[dns.SVCBKey]dns.SVCBKe
 		case seen[key]:
 			what = key.String() + " is listed twice"
 		}
+
 		if seen[key] = true; what != "" {
-			c.addFinding(rule{"svcb-mandatory", Error, "clients ignore the record (RFC 9460 section 8); BIND, Knot and NSD refuse the zone",
-				"list in mandatory= only keys that the record has, each once"}, s, i, "mandatory keys of the %s record: %s", typeName(s.Type), what)
+			c.addFinding(rule{"svcb-mandatory", Error,
+				"clients ignore the record (RFC 9460 section 8); BIND, Knot and NSD refuse the zone",
+				"list in mandatory= only keys that the record has, each once"},
+				s, i, "mandatory keys of the %s record: %s", typeName(s.Type), what)
 		}
 	}
 }
@@ -288,7 +336,8 @@ func (c *check) mandatory(s *zones.RRset, i int, keys map[dns.SVCBKey]dns.SVCBKe
 func (c *check) mail(s *zones.RRset) {
 	for i := range s.Len() {
 		if target(s, i) == zones.Root && s.Len() > 1 {
-			c.addFinding(rule{"null-mx", Warning, "it says that the domain accepts no mail, and the others say that it does: senders behave differently",
+			c.addFinding(rule{"null-mx", Warning,
+				"it says that the domain accepts no mail, and the others say that it does: senders behave differently",
 				"remove the null MX or the others"}, s, i, "there is a null MX record beside others")
 		}
 	}
@@ -304,19 +353,25 @@ func (c *check) spf(s *zones.RRset) {
 			last = i
 		}
 	}
+
 	if s.Type == dns.TypeSPF {
 		if txt := c.servedRRset(s.Owner, dns.TypeTXT); txt != nil {
 			records(txt, func(i int, t *dns.TXT) { count(i, t.Txt) })
 		}
 		if policies == 0 {
-			c.addFinding(rule{"spf-type", Warning, "receivers read only TXT records: type SPF is obsolete (RFC 7208 section 3.1)", "add a TXT record with the same text"},
+			c.addFinding(rule{"spf-type", Warning,
+				"receivers read only TXT records: type SPF is obsolete (RFC 7208 section 3.1)",
+				"add a TXT record with the same text"},
 				s, 0, "there is a record of type SPF, but no SPF policy of type TXT")
 		}
 		return
 	}
+
 	records(s, func(i int, t *dns.TXT) { count(i, t.Txt) })
 	if policies > 1 {
-		c.addFinding(rule{"spf-twice", Warning, "receivers treat more than one as an error, and may refuse mail (RFC 7208 section 4.5)", "merge them into one"},
+		c.addFinding(rule{"spf-twice", Warning,
+			"receivers treat more than one as an error, and may refuse mail (RFC 7208 section 4.5)",
+			"merge them into one"},
 			s, last, "there are %d SPF policies", policies)
 	}
 }

@@ -14,32 +14,42 @@ import (
 	"leeward/zones"
 )
 
-// checkSteered checks the addresses of steered RRsets. Otherwise nobody would notice a missing address until its colo is needed.
+// checkSteered checks the addresses of steered RRsets. Without this check, nobody would notice a missing address until
+// its colo is needed.
 func (c *check) checkSteered(s *zones.RRset) {
 	if s.Type != dns.TypeA && s.Type != dns.TypeAAAA || c.src.Network == nil || c.position(s.Owner) != own {
 		return
 	}
+
 	addrs := addressesOf(s)
 	_, reach := c.src.Network.Reach(addrs, nil)
 	if reach == nil {
 		return
 	}
+
 	if s.Signatures() != nil {
-		c.addFinding(rule{"steer-signed", Warning, "a signature covers the whole RRset, so no part of it can be served", "leave the RRset unsigned if it should be steered"},
-			s, 0, "the %s records are signed in the file, so all of them are served and none is steered", typeName(s.Type))
+		c.addFinding(rule{"steer-signed", Warning, "a signature covers the whole RRset, so no part of it can be served",
+			"leave the RRset unsigned if it should be steered"},
+			s, 0, "the %s records are signed in the file, so all of them are served and none is steered",
+			typeName(s.Type))
 		return
 	}
+
 	served := c.servedRRset(s.Owner, s.Type)
 	if served == nil || served.Reach() == nil || served.Reach().ByAddress() {
 		return // its policy says to serve it as written, or names its own addresses
 	}
+
 	reach = served.Reach()
 	for i, a := range addrs {
 		if c.src.Network.UplinkOf(a) == steering.NoUplink {
-			c.addFinding(rule{"steer-outside", Warning, "probably it is mistyped, or its prefix is missing in the configuration",
-				"correct it, or add its prefix to an uplink"}, s, i, "%s is in no uplink, so it is never served while the other addresses are steered", a)
+			c.addFinding(rule{"steer-outside", Warning,
+				"probably it is mistyped, or its prefix is missing in the configuration",
+				"correct it, or add its prefix to an uplink"},
+				s, i, "%s is in no uplink, so it is never served while the other addresses are steered", a)
 		}
 	}
+
 	c.families(s, reach)
 	if reach.Policy() != nil {
 		return // the policy chooses the colos
@@ -84,6 +94,7 @@ func (c *check) families(s *zones.RRset, reach *steering.Reach) {
 	if other == nil {
 		return
 	}
+
 	theirs := colos{}
 	for i := range other.Len() {
 		addr, _ := netip.AddrFromSlice(other.RData(i)) // checked when it was read
@@ -91,13 +102,18 @@ func (c *check) families(s *zones.RRset, reach *steering.Reach) {
 			theirs[c.src.Network.Colos()[c.src.Network.ColoOf(u)].Name] = true
 		}
 	}
+
 	if more := c.colosOf(reach).missingIn(theirs); more != "" {
-		c.addFinding(rule{"steer-families", Warning, "IPv4 and IPv6 clients are sent to different colos, and one family has fewer colos left in an outage",
-			"add the missing addresses if the colo has them"}, s, 0, "the name has %s records in %s, but no %s records there", typeName(s.Type), more, typeName(other.Type))
+		c.addFinding(rule{"steer-families", Warning,
+			"IPv4 and IPv6 clients are sent to different colos, and one family has fewer colos left in an outage",
+			"add the missing addresses if the colo has them"},
+			s, 0, "the name has %s records in %s, but no %s records there",
+			typeName(s.Type), more, typeName(other.Type))
 	}
 }
 
-// neighbours compares steered RRsets of the same type. If most of them have addresses in a colo, it reports those that do not.
+// neighbours compares steered RRsets of the same type. If most of them have addresses in a colo, it reports
+// those that do not.
 func (c *check) neighbours() {
 	for _, t := range []uint16{dns.TypeA, dns.TypeAAAA} {
 		count, all := map[string]int{}, 0
@@ -105,34 +121,41 @@ func (c *check) neighbours() {
 			if p.set.Type != t {
 				continue
 			}
+
 			all++
 			for name := range p.colos {
 				count[name]++
 			}
 		}
+
 		usual := colos{}
 		for name, n := range count {
 			if 2*n > all && n >= 2 {
 				usual[name] = true
 			}
 		}
+
 		for _, p := range c.steeredSets {
 			if missing := usual.missingIn(p.colos); p.set.Type == t && missing != "" {
-				c.addFinding(rule{"steer-missing", Warning, "for this name, clients near that colo are sent to a farther one, and the colo cannot take over in an outage",
-					"add its address in that colo if it is served there"}, p.set, 0, "the name has no %s record in %s, where most steered names have one", typeName(t), missing)
+				c.addFinding(rule{"steer-missing", Warning,
+					"for this name, clients near that colo are sent to a farther one, " +
+						"and the colo cannot take over in an outage",
+					"add its address in that colo if it is served there"},
+					p.set, 0, "the name has no %s record in %s, where most steered names have one",
+					typeName(t), missing)
 			}
 		}
 	}
 }
 
-// checkClientMap checks that the configuration knows what the steered RRsets depend on.
+// checkClientMap checks that the configuration and the client map have the data that steered RRsets need.
 func (c *check) checkClientMap() {
 	if c.zone.Steered() == 0 {
 		return
 	}
 
 	for _, s := range c.draft.Sets() {
-		if s.Type != dns.TypeA && s.Type != dns.TypeAAAA && !leadsOn(s) {
+		if s.Type != dns.TypeA && s.Type != dns.TypeAAAA && !isAlias(s) {
 			continue
 		}
 		served := c.servedRRset(s.Owner, s.Type)
@@ -147,8 +170,10 @@ func (c *check) checkClientMap() {
 				"set steering.geo.asn, or remove the pin"}, s, 0,
 				"the policy has asn=, but steering.geo.asn is not set")
 		}
+
 		c.unprobedColos(s, reach)
 		c.idleSpare(s, reach)
+
 		if c.beside.Clients == nil {
 			continue
 		}
@@ -159,7 +184,7 @@ func (c *check) checkClientMap() {
 	}
 }
 
-// idleSpare reports a spare= that no client gets, or only few.
+// idleSpare reports a spare= that gives a spare address to no client, or only to a few.
 func (c *check) idleSpare(s *zones.RRset, reach *steering.Reach) {
 	if reach.Policy() == nil || reach.Policy().Spare == steering.SpareNone {
 		return
@@ -172,7 +197,8 @@ func (c *check) idleSpare(s *zones.RRset, reach *steering.Reach) {
 	switch near, theirs := reach.Policy().Spare == steering.SpareNear, c.servedRRset(s.Owner, other); {
 	case !near && (theirs == nil || theirs.Reach() == nil):
 		of.do = "give the name addresses of both families in several uplinks, or use spare=near"
-		c.addFinding(of, s, 0, "spare=family has no effect, because the name has no steered %s records", typeName(other))
+		c.addFinding(of, s, 0,
+			"spare=family has no effect, because the name has no steered %s records", typeName(other))
 	case !has:
 		c.addFinding(of, s, 0, "spare= has no effect, because the policy uses no two uplinks without a common upstream")
 	case near && !nearby:
@@ -181,7 +207,8 @@ func (c *check) idleSpare(s *zones.RRset, reach *steering.Reach) {
 	}
 }
 
-// unprobedColos reports colos in the short form that neither the configuration nor the policy probes.
+// unprobedColos reports a colo that nothing probes: the configuration gives only its addresses, and the policy
+// has no check=.
 func (c *check) unprobedColos(s *zones.RRset, reach *steering.Reach) {
 	if p := reach.Policy(); p != nil && p.Check != "" {
 		return
@@ -192,6 +219,7 @@ func (c *check) unprobedColos(s *zones.RRset, reach *steering.Reach) {
 		if run.Uplink == steering.NoUplink || len(n.Uplinks()[run.Uplink].Probe) > 0 {
 			continue
 		}
+
 		if colo := n.Colos()[n.ColoOf(run.Uplink)]; len(colo.Addresses) > 0 {
 			c.addFinding(rule{"steer-unchecked", Warning, "clients stay on a dead address until you drain it",
 				"add a check to the policy, such as check=https://, or set check.type in the configuration"},
@@ -215,8 +243,8 @@ func (c *check) unknownStates(s *zones.RRset, reach *steering.Reach, clients *ge
 	}
 }
 
-// unlocated reports colos and addresses that are chosen by distance, but have no location. If no address has one, they
-// are one place, like the backends of a site, and that is no mistake.
+// unlocated reports colos and addresses that are chosen by distance, but have no location. It is no mistake if all
+// addresses lack a location. Then they count as one site, like backends in one data centre.
 func (c *check) unlocated(s *zones.RRset, reach *steering.Reach, clients *geo.Map) {
 	if !reach.Spans() {
 		return
@@ -236,6 +264,7 @@ func (c *check) unlocated(s *zones.RRset, reach *steering.Reach, clients *geo.Ma
 			}
 			return
 		}
+
 		if addr := reach.Address(run); addr.IsValid() && run.Uplink == steering.NoUplink &&
 			clients.Site(addr).At == (steering.Point{}) {
 			unknown = append(unknown, addr)

@@ -17,10 +17,12 @@ func (c *check) entry(e zones.Entry) {
 	say := func(of rule, what string, args ...any) {
 		c.add(of, Place{File: e.File, Line: e.Line, What: fmt.Sprintf(what, args...)})
 	}
+
 	switch {
 	case e.Saved != "":
 		say(rule{"byte-order-mark", Warning, "other name servers refuse such a file",
-			"save it as UTF-8 without a byte order mark if other servers read it"}, "the file is saved with %s", e.Saved)
+			"save it as UTF-8 without a byte order mark if other servers read it"},
+			"the file is saved with %s", e.Saved)
 	case e.CR:
 		say(refusedByKnot(), "lines end in CR, as on Windows: save the file with LF")
 	case e.Record == nil:
@@ -30,17 +32,19 @@ func (c *check) entry(e zones.Entry) {
 		if at < 0 {
 			return
 		}
+
 		c.plainNames(e, at, say)
 		c.longStrings(e, at, say)
 		c.syntax(e, at, say)
 	}
 }
 
-type sayer func(of rule, what string, args ...any)
+type reportFunc func(of rule, what string, args ...any)
 
-func (c *check) directive(e zones.Entry, say sayer) {
+func (c *check) directive(e zones.Entry, say reportFunc) {
 	origin := rule{"relative-origin", Error, "Knot and NSD refuse the file",
 		"write the full name with a dot at the end"}
+
 	switch directive := strings.ToUpper(e.Words[0]); {
 	case directive == "$GENERATE":
 		say(rule{"generate", Warning, "only BIND and Leeward support it; NSD and Knot refuse the file",
@@ -64,6 +68,7 @@ func typeAt(e zones.Entry) int {
 	if e.Bare {
 		from = 0
 	}
+
 	name := typeName(e.Record.Header().Rrtype)
 	number := fmt.Sprintf("TYPE%d", e.Record.Header().Rrtype)
 	for i := from; i < min(len(e.Words), from+3); i++ { // TTL and class may come before it
@@ -75,34 +80,42 @@ func typeAt(e zones.Entry) int {
 }
 
 // plainNames checks for names with characters that some servers refuse.
-func (c *check) plainNames(e zones.Entry, at int, say sayer) {
+func (c *check) plainNames(e zones.Entry, at int, say reportFunc) {
 	var names []string
 	if !e.Bare && e.Words[0] != "@" {
 		names = append(names, e.Words[0])
 	}
+
 	rdata := e.Words[at+1:]
 	for _, i := range nameWords(e.Record.Header().Rrtype) {
 		if i < len(rdata) && rdata[i] != "@" {
 			names = append(names, rdata[i])
 		}
 	}
+
 	for _, name := range names {
 		sign := oddSign(name)
 		asked, err := zones.ALabels(name)
 		switch {
 		case sign == 0, textfile.OddSign(name) != "": // the parser warns about these
 		case err == nil && asked != name:
-			say(rule{"unicode", Error, "clients ask for the ASCII form, and never find this name; Knot refuses the file", "write the ASCII form"},
+			say(rule{"unicode", Error,
+				"clients ask for the ASCII form, and never find this name; Knot refuses the file",
+				"write the ASCII form"},
 				"%q is not ASCII: clients ask for %s", name, asked)
 		case strings.Contains(name, "://"):
 			say(rule{"url", Error, "DNS names hosts, not pages, so clients cannot use it; Knot refuses the file",
-				"write only the host name with a dot at the end, and redirect on its web server"}, "%q is a URL, not a name", name)
+				"write only the host name with a dot at the end, and redirect on its web server"},
+				"%q is a URL, not a name", name)
 		case strings.HasSuffix(name, ".@"):
-			say(rule{"odd-at", Error, "@ means the origin only when it stands alone, and here it is a label; Knot refuses the file", "remove .@: names without a final dot are relative to the origin anyway"},
+			say(rule{"odd-at", Error,
+				"@ means the origin only when it stands alone, and here it is a label; Knot refuses the file",
+				"remove .@: names without a final dot are relative to the origin anyway"},
 				"%q ends in @; %s is probably intended", name, strings.TrimSuffix(name, ".@"))
 		default:
 			say(rule{"odd-sign", Error, "Knot refuses the file; in the mailbox of an SOA, a dot stands for the @",
-				`write \ before the character, or in a mailbox a dot instead of @`}, "%q contains %q without a backslash", name, sign)
+				`write \ before the character, or in a mailbox a dot instead of @`},
+				"%q contains %q without a backslash", name, sign)
 		}
 	}
 }
@@ -142,13 +155,14 @@ func oddSign(name string) rune {
 }
 
 // longStrings checks for strings that the parser had to split, and for incomplete HINFO records.
-func (c *check) longStrings(e zones.Entry, at int, say sayer) {
+func (c *check) longStrings(e zones.Entry, at int, say reportFunc) {
 	switch t := e.Record.(type) {
 	case *dns.TXT, *dns.SPF:
 		for _, word := range e.Words[at+1:] {
 			if n := octets(word); n > 255 && e.Words[at+1] != `\#` {
 				say(rule{"long-string", Error, "BIND and NSD refuse the file",
-					`split it into "first part" "second part"; applications join the parts`}, "a string has %d octets, the limit is 255", n)
+					`split it into "first part" "second part"; applications join the parts`},
+					"a string has %d octets, the limit is 255", n)
 			}
 		}
 	case *dns.HINFO:
@@ -175,8 +189,8 @@ func octets(word string) int {
 	return n
 }
 
-// Leeward reads more spellings than other servers. What BIND refuses is an error. What only Knot or NSD refuses has a
-// clear meaning and is common in files from BIND, so it is a warning.
+// Leeward reads more spellings than other servers. A spelling that BIND refuses is an error. A spelling that only Knot
+// or NSD refuses is a warning, because its meaning is clear and it is common in files from BIND.
 
 func refusedByBIND() rule {
 	return rule{"syntax", Error, "BIND refuses the file, and mostly Knot, too", "write it in the standard form"}
@@ -187,8 +201,8 @@ func refusedByKnot() rule {
 		"change it if other servers read the file; zone transfers work either way"}
 }
 
-// syntax checks the spelling of a record whose type is the word with the index at.
-func (c *check) syntax(e zones.Entry, at int, say sayer) {
+// syntax checks the spelling of a record. at is the index of the word with its type.
+func (c *check) syntax(e zones.Entry, at int, say reportFunc) {
 	t, data := e.Record.Header().Rrtype, e.Words[at+1:]
 	generic := len(data) > 0 && data[0] == `\#` && !e.Quoted[at+1]
 	checkHeader(e, at, say)
@@ -200,6 +214,7 @@ func (c *check) syntax(e zones.Entry, at int, say sayer) {
 		if quoted && (generic || !isValue && !isString(t, i)) {
 			say(refusedByBIND(), "%q is in quotes, which only text may have", word)
 		}
+
 		isText := isValue || isString(t, i) || strings.Contains(word, "=")
 		misread := !quoted && textfile.OddSign(word) != "" // the parser warns about these
 		if isText && !misread && strings.ContainsFunc(word, needsEscape) {
@@ -211,6 +226,7 @@ func (c *check) syntax(e zones.Entry, at int, say sayer) {
 		checkPieces(data[2:], 2, say)
 		return
 	}
+
 	if !isCommon(t) {
 		say(rule{"rare-type", Warning, "Knot or NSD does not know the type, and refuses the file",
 			`write it as TYPEnnn \# LENGTH OCTETS if other servers read the file`}, "type %s", typeName(t))
@@ -219,7 +235,7 @@ func (c *check) syntax(e zones.Entry, at int, say sayer) {
 }
 
 // checkHeader checks the words up to the type.
-func checkHeader(e zones.Entry, at int, say sayer) {
+func checkHeader(e zones.Entry, at int, say reportFunc) {
 	for i, word := range e.Words[:at+1] {
 		owner := i == 0 && !e.Bare
 		switch {
@@ -237,7 +253,7 @@ func checkHeader(e zones.Entry, at int, say sayer) {
 }
 
 // checkTime checks for a time like 1h30, whose author probably meant minutes.
-func checkTime(word string, say sayer) {
+func checkTime(word string, say reportFunc) {
 	number := word[len(strings.TrimRight(word, "0123456789")):]
 	if number != "" && number != word && '0' <= word[0] && word[0] <= '9' {
 		say(rule{"time-unit", Error, "Leeward reads a number without a unit as seconds; BIND and Knot refuse the file",
@@ -246,7 +262,7 @@ func checkTime(word string, say sayer) {
 }
 
 // checkLayout checks the quotes and parentheses of an entry.
-func checkLayout(e zones.Entry, say sayer) {
+func checkLayout(e zones.Entry, say reportFunc) {
 	const blanks = " \t\n();"
 	text, depth, quoted := e.Text+"\n", 0, false
 	for i := 0; i < len(text); i++ {
@@ -274,7 +290,8 @@ func checkLayout(e zones.Entry, say sayer) {
 	}
 }
 
-// isString reports whether a word of the data of a type is a character string, and so may be in quotes.
+// isString reports whether the word with this index in the data of a type is a character string. Only these
+// may be in quotes.
 func isString(t uint16, word int) bool {
 	const typeWALLET, typeCLA, typeDOA = 262, 263, 259
 	switch t {
@@ -298,16 +315,16 @@ func isCommon(t uint16) bool {
 	return slices.Contains([]uint16{
 		dns.TypeA, dns.TypeAAAA, dns.TypeNS, dns.TypeCNAME, dns.TypeSOA, dns.TypePTR, dns.TypeHINFO, dns.TypeMINFO,
 		dns.TypeMX, dns.TypeTXT, dns.TypeRP, dns.TypeAFSDB, dns.TypeRT, dns.TypeKEY, dns.TypeLOC, dns.TypeSRV,
-		dns.TypeNAPTR, dns.TypeKX, dns.TypeCERT, dns.TypeDNAME, dns.TypeAPL, dns.TypeDS, dns.TypeSSHFP, dns.TypeIPSECKEY,
-		dns.TypeRRSIG, dns.TypeNSEC, dns.TypeDNSKEY, dns.TypeDHCID, dns.TypeNSEC3, dns.TypeNSEC3PARAM, dns.TypeTLSA,
-		dns.TypeSMIMEA, dns.TypeCDS, dns.TypeCDNSKEY, dns.TypeOPENPGPKEY, dns.TypeCSYNC, dns.TypeZONEMD, dns.TypeSVCB,
-		dns.TypeHTTPS, dns.TypeSPF, dns.TypeNID, dns.TypeL32, dns.TypeL64, dns.TypeLP, dns.TypeEUI48, dns.TypeEUI64,
-		dns.TypeURI, dns.TypeCAA, zones.TypeALIAS,
+		dns.TypeNAPTR, dns.TypeKX, dns.TypeCERT, dns.TypeDNAME, dns.TypeAPL, dns.TypeDS, dns.TypeSSHFP,
+		dns.TypeIPSECKEY, dns.TypeRRSIG, dns.TypeNSEC, dns.TypeDNSKEY, dns.TypeDHCID, dns.TypeNSEC3,
+		dns.TypeNSEC3PARAM, dns.TypeTLSA, dns.TypeSMIMEA, dns.TypeCDS, dns.TypeCDNSKEY, dns.TypeOPENPGPKEY,
+		dns.TypeCSYNC, dns.TypeZONEMD, dns.TypeSVCB, dns.TypeHTTPS, dns.TypeSPF, dns.TypeNID, dns.TypeL32,
+		dns.TypeL64, dns.TypeLP, dns.TypeEUI48, dns.TypeEUI64, dns.TypeURI, dns.TypeCAA, zones.TypeALIAS,
 	}, t)
 }
 
-// checkData checks what is special to a type.
-func checkData(t uint16, data []string, quoted []bool, say sayer) {
+// checkData checks the spelling rules that apply only to some types.
+func checkData(t uint16, data []string, quoted []bool, say reportFunc) {
 	from := func(i int) []string { return data[min(i, len(data)):] }
 	switch t {
 	case dns.TypeSOA:
@@ -353,20 +370,22 @@ func checkData(t uint16, data []string, quoted []bool, say sayer) {
 	}
 }
 
-// checkLocation checks for small compass points, a capital M, and more decimals than RFC 1876 has.
-func checkLocation(data []string, say sayer) {
+// checkLocation reports compass points in lower case, a capital M, and more decimals than RFC 1876 allows.
+func checkLocation(data []string, say reportFunc) {
 	longitude := slices.IndexFunc(data, func(word string) bool { return word == "E" || word == "W" })
 	for i, word := range data {
 		_, decimals, _ := strings.Cut(strings.TrimSuffix(word, "m"), ".")
-		if strings.ContainsAny(word, "nsewM") || len(decimals) > 3 || len(decimals) > 2 && i > longitude && longitude >= 0 {
-			say(refusedByBIND(), "%q: write N, S, E, W and m, seconds with up to three decimals, and metres with two", word)
+		if strings.ContainsAny(word, "nsewM") || len(decimals) > 3 ||
+			len(decimals) > 2 && i > longitude && longitude >= 0 {
+			say(refusedByBIND(),
+				"%q: write N, S, E, W and m, seconds with up to three decimals, and metres with two", word)
 			return
 		}
 	}
 }
 
 // checkParameters checks the names of service parameters.
-func checkParameters(words []string, say sayer) {
+func checkParameters(words []string, say reportFunc) {
 	for _, word := range words {
 		switch name, _, hasValue := strings.Cut(word, "="); {
 		case name == "ohttp", name == "tls-supported-groups", name == "docpath":
@@ -379,7 +398,7 @@ func checkParameters(words []string, say sayer) {
 	}
 }
 
-func checkBase64(pieces []string, say sayer) {
+func checkBase64(pieces []string, say reportFunc) {
 	checkPieces(pieces, 4, say)
 	if _, err := base64.StdEncoding.Strict().DecodeString(strings.Join(pieces, "")); err != nil {
 		say(refusedByBIND(), "the end of the base64 text is invalid: copy it again")
@@ -387,7 +406,7 @@ func checkBase64(pieces []string, say sayer) {
 }
 
 // checkPieces checks that blanks are only between groups of digits: two in hexadecimal, four in base64.
-func checkPieces(pieces []string, group int, say sayer) {
+func checkPieces(pieces []string, group int, say reportFunc) {
 	if len(pieces) > 1 && slices.ContainsFunc(pieces, func(piece string) bool { return len(piece)%group != 0 }) {
 		say(refusedByKnot(), "a blank is inside a group of %d digits: remove it", group)
 	}

@@ -10,7 +10,7 @@ import (
 	"leeward/zones/internal/rdata"
 )
 
-// lookupResult is the result for a client that looks up the address of a name in the zone.
+// lookupResult says what a client gets when it looks up the address of a name in the zone.
 type lookupResult struct {
 	kind resultKind
 	cut  *zones.RRset // the NS RRset of the zone cut, if kind is delegated
@@ -72,6 +72,7 @@ func target(s *zones.RRset, i int) zones.Name {
 	default:
 		return ""
 	}
+
 	rdata := s.RData(i)[at:]
 	end := 0
 	for rdata[end] != 0 {
@@ -80,22 +81,26 @@ func target(s *zones.RRset, i int) zones.Name {
 	return zones.Name(rdata[:end+1])
 }
 
-// dotless checks for names without a final dot. It reports names that have the origin twice, and PTR records whose target is in their
-// own reverse zone.
+// dotless checks for names without a final dot. It reports names that have the origin twice, and PTR records whose
+// target is in their own reverse zone.
 func (c *check) dotless(s *zones.RRset) {
-	of := rule{"missing-dot", Warning, "a name without a final dot is relative to the origin", "add a dot at the end, or remove the origin from the name"}
+	of := rule{"missing-dot", Warning, "a name without a final dot is relative to the origin",
+		"add a dot at the end, or remove the origin from the name"}
 	if c.draft.Dotless(s.Owner) {
 		c.addFinding(of, s, 0, "the name probably lacks its final dot")
 		return
 	}
+
 	if s.Type == dns.TypeNSEC { // written by signing software
 		return
 	}
+
 	reverse := s.Type == dns.TypePTR && strings.HasSuffix(string(c.zone.Origin()), "\x04arpa\x00")
 	for i := range s.Len() {
 		rdata.Names(s.Type, s.RData(i), func(name []byte, _ bool) {
 			if to := zones.Name(name); c.draft.Dotless(to) || reverse && c.inZone(to) {
-				c.addFinding(of, s, i, "the final dot is probably missing, so the %s record points to %s", typeName(s.Type), to)
+				c.addFinding(of, s, i,
+					"the final dot is probably missing, so the %s record points to %s", typeName(s.Type), to)
 			}
 		})
 	}
@@ -108,6 +113,7 @@ func (c *check) targets(s *zones.RRset) {
 	default:
 		return
 	}
+
 	for i := range s.Len() {
 		to := target(s, i)
 		if to == zones.Root {
@@ -116,13 +122,16 @@ func (c *check) targets(s *zones.RRset) {
 		if s.Type == dns.TypeMX && c.looksLikeAddress(s, i, to) || !c.inZone(to) || c.isDynamic(to) {
 			continue
 		}
+
 		f, name := c.lookup(to), c.draft.Relative(to)
 		switch {
 		case f.kind == found, f.kind == delegated:
 		case f.kind == alias && (s.Type == dns.TypeSVCB || s.Type == dns.TypeHTTPS):
 		case f.kind == alias:
-			c.addFinding(rule{"target-alias", Warning, "the target must not be an alias (RFC 2181 section 10.3, RFC 2782), and some clients do not follow it",
-				"use the target of the CNAME"}, s, i, "the target %s of the %s record is a CNAME", name, typeName(s.Type))
+			c.addFinding(rule{"target-alias", Warning,
+				"the target must not be an alias (RFC 2181 section 10.3, RFC 2782), and some clients do not follow it",
+				"use the target of the CNAME"},
+				s, i, "the target %s of the %s record is a CNAME", name, typeName(s.Type))
 		default:
 			c.addFinding(rule{"target-missing", Warning, "clients cannot reach this service: mail and connections fail",
 				"add an A or AAAA record for the target, or correct its name (full names end with a dot)"},
@@ -142,16 +151,18 @@ func (c *check) looksLikeAddress(s *zones.RRset, i int, name zones.Name) bool {
 	if _, err := netip.ParseAddr(text); err != nil {
 		return false
 	}
+
 	c.addFinding(rule{"target-address", Warning, "the target must be a name, so clients cannot use it",
-		"use a host name, and add an address record for it"}, s, i, "the target of the %s record is the address %s", typeName(s.Type), text)
+		"use a host name, and add an address record for it"},
+		s, i, "the target of the %s record is the address %s", typeName(s.Type), text)
 	return true
 }
 
 // maxAliases is how many CNAMEs a chain may have. Longer chains are reported.
 const maxAliases = 2
 
-// maxFollowed limits how many CNAMEs of a chain are followed. Because each CNAME is followed separately, long chains would otherwise
-// take quadratic time.
+// maxFollowed limits how many CNAMEs of a chain are followed. Because each CNAME is followed separately, long chains
+// would otherwise take quadratic time.
 const maxFollowed = 16
 
 // alias checks where CNAME, DNAME and ALIAS records lead within the zone.
@@ -163,6 +174,7 @@ func (c *check) alias(s *zones.RRset) {
 	if s.Type != dns.TypeCNAME && s.Type != dns.TypeDNAME {
 		return
 	}
+
 	loop := rule{"alias-loop", Warning, "resolvers follow the loop and return an error", "point it to a name with data"}
 	first := target(s, 0)
 	if s.Type == dns.TypeDNAME {
@@ -171,6 +183,7 @@ func (c *check) alias(s *zones.RRset) {
 		}
 		return
 	}
+
 	seen := map[zones.Name]bool{s.Owner.Lower(): true}
 	at := first
 	for links := 1; links <= maxFollowed && c.inZone(at); links++ {
@@ -179,6 +192,7 @@ func (c *check) alias(s *zones.RRset) {
 			return
 		}
 		seen[at.Lower()] = true
+
 		r := c.zone.Lookup([]byte(at.Lower()), dns.TypeA)
 		if r.Kind == zones.NXDomain && !c.isDynamic(at) {
 			c.addFinding(rule{"alias-missing", Warning, "resolvers report that the name does not exist",
@@ -188,9 +202,11 @@ func (c *check) alias(s *zones.RRset) {
 		if r.Kind != zones.CNAME {
 			return
 		}
+
 		if at = target(r.Set, 0); links == maxAliases {
 			c.addFinding(rule{"alias-chain", Warning, "each CNAME costs resolvers time, and some stop after a few",
-				"point the CNAME to the last name of the chain"}, s, 0, "the CNAME starts a chain of more than %d CNAMEs", maxAliases)
+				"point the CNAME to the last name of the chain"},
+				s, 0, "the CNAME starts a chain of more than %d CNAMEs", maxAliases)
 		}
 	}
 }
@@ -209,7 +225,8 @@ func (c *check) checkALIASTarget(s *zones.RRset) {
 func (c *check) urls(s *zones.RRset) {
 	for i := 0; i < s.Len() && target(s, 0) != ""; i++ {
 		if to := target(s, i); strings.Contains(string(to), "://") {
-			c.addFinding(rule{name: "url", severity: Error}, s, i, "the target of the %s record is a URL, not a name", typeName(s.Type))
+			c.addFinding(rule{name: "url", severity: Error}, s, i,
+				"the target of the %s record is a URL, not a name", typeName(s.Type))
 		}
 	}
 }

@@ -1,5 +1,5 @@
-// Package program runs the programs that the configuration names. They run without a shell, for a limited time, and without the secrets
-// in the server's environment.
+// Package program runs the programs that the configuration names. They run without a shell, for a limited time, and
+// without the secrets in the server's environment.
 package program
 
 import (

@@ -8,17 +8,19 @@ import (
 	"time"
 )
 
-// dates has the times in the private file of a key, which dnssec-keygen and dnssec-settime write. A zero time is not set.
+// dates has the times in the private file of a key, which dnssec-keygen and dnssec-settime write. A zero
+// time is not set.
 type dates struct {
 	created, publish, activate, revoke, inactive, remove, syncPublish, syncDelete time.Time
 }
 
-// parseDates reads the dates in a private file. A key without any is published and active from the beginning.
+// parseDates reads the dates in a private file. A key without dates is published and active from the beginning.
 func parseDates(private string) (d dates, err error) {
 	fields := map[string]*time.Time{
 		"created": &d.created, "publish": &d.publish, "activate": &d.activate, "revoke": &d.revoke,
 		"inactive": &d.inactive, "delete": &d.remove, "syncpublish": &d.syncPublish, "syncdelete": &d.syncDelete,
 	}
+
 	for line := range strings.Lines(private) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		field := fields[strings.ToLower(name)]
@@ -36,7 +38,7 @@ func parseDates(private string) (d dates, err error) {
 
 func passed(date, now time.Time) bool { return !date.IsZero() && !date.After(now) }
 
-// undated reports whether nothing says when the key begins, as in the files of other programs than BIND.
+// undated reports whether the key has no date on which its use begins. Programs other than BIND write such files.
 func (d dates) undated() bool { return d.created.IsZero() && d.publish.IsZero() && d.activate.IsZero() }
 
 func (d dates) published(now time.Time) bool {
@@ -47,12 +49,13 @@ func (d dates) active(now time.Time) bool {
 	return (d.undated() || passed(d.activate, now)) && !passed(d.inactive, now) && !passed(d.remove, now)
 }
 
-// Dates returns the last time up to now at which one of the keys changed its use, and the next such time. Each is
-// zero if there is none. Dates up to the creation of a key do not count, because no zone had the key before them.
+// Dates returns the last time up to now at which one of the keys changed its use, and the next such time. A result is
+// zero if there is no such time. Dates up to the creation of a key are ignored, because no zone had the key then.
 func Dates(list []*Key, now time.Time) (last, next time.Time) {
 	for _, key := range list {
 		d := key.dates
-		for _, date := range []time.Time{d.publish, d.activate, d.revoke, d.inactive, d.remove, d.syncPublish, d.syncDelete} {
+		all := []time.Time{d.publish, d.activate, d.revoke, d.inactive, d.remove, d.syncPublish, d.syncDelete}
+		for _, date := range all {
 			switch {
 			case date.After(now) && (next.IsZero() || date.Before(next)):
 				next = date
@@ -64,7 +67,7 @@ func Dates(list []*Key, now time.Time) (last, next time.Time) {
 	return last, next
 }
 
-// Active reports whether the dates of the key tell it to sign.
+// Active reports whether the key should sign at this time, according to its dates.
 func (k *Key) Active(now time.Time) bool {
 	return k.dates.active(now) && !k.Revoked() && !passed(k.dates.revoke, now)
 }
@@ -80,7 +83,7 @@ func (k *Key) Unused(now time.Time) string {
 	return ""
 }
 
-// uses has what keys from files do at one time.
+// uses records the role of each key from a file at one point in time.
 type uses struct {
 	now                     time.Time
 	zoneSigners, keySigners []*Key
@@ -99,10 +102,10 @@ type uses struct {
 //	after Revoke, or with the revoke bit  added, with the bit    a key-signing key signs the DNSKEY RRset (RFC 5011)
 //	after Delete                          removed                nothing
 //
-// Each algorithm in the DNSKEY RRset must sign all RRsets (RFC 4035 section 2.2). Where BIND would leave RRsets
-// unsigned, another key of the algorithm signs: see addSigners. If the dates leave no key-signing key, the deleted
-// ones stay, because the parent zone may have their DS. If they leave no key at all, Use ignores them. If all keys have
-// the revoke bit, the result has no key for the zone.
+// Each algorithm in the DNSKEY RRset must sign all RRsets (RFC 4035 section 2.2). If BIND would leave RRsets unsigned,
+// another key of the algorithm signs them: see addSigners. If the dates remove all key-signing keys, these keys stay,
+// because the parent zone may have their DS. If the dates remove all keys, Use ignores the dates. If all keys have the
+// revoke bit, the result has no key for the zone.
 func Use(list []*Key, now time.Time) Keys {
 	keys := use(list, now)
 	if keys.Zone != nil && len(keys.EntryPoints()) == 0 {
@@ -121,7 +124,7 @@ func Use(list []*Key, now time.Time) Keys {
 	return use(undated, now)
 }
 
-// withDeletedEntries returns the keys, with key-signing keys that are inactive instead of deleted.
+// withDeletedEntries returns a copy of the keys in which deleted key-signing keys are only inactive.
 func withDeletedEntries(list []*Key, now time.Time) []*Key {
 	list = distinct(list)
 	for i, key := range list {
@@ -164,14 +167,15 @@ func use(list []*Key, now time.Time) Keys {
 			u.addSigners(only(keys.Published, func(k *Key) bool { return k.algorithm == key.algorithm }))
 		}
 	}
+
 	if len(u.zoneSigners) > 0 {
 		keys.Zone = u.zoneSigners[0]
 	}
 	return keys
 }
 
-// addSigners chooses among the published keys of one algorithm. Active keys of the right kind sign. If there are none,
-// other keys take their place, so that the zone stays valid.
+// addSigners chooses the signers among the published keys of one algorithm. Active keys of the right kind sign. If
+// there are none, other keys sign instead, so that the zone stays valid.
 func (u *uses) addSigners(published []*Key) {
 	active := func(k *Key) bool { return k.dates.active(u.now) }
 	entries := only(published, func(k *Key) bool { return k.SecureEntryPoint() && !k.Revoked() })
@@ -188,7 +192,8 @@ func (u *uses) addSigners(published []*Key) {
 	u.forParent = append(u.forParent, only(entries, needsDS)...)
 }
 
-// syncsWithoutDate reports whether the file of a key leaves it to the configuration to publish a CDS.
+// syncsWithoutDate reports whether the configuration decides about a CDS for this key. This is so if its file has no
+// SyncPublish date, and SyncDelete has not passed.
 func (u *uses) syncsWithoutDate(k *Key) bool {
 	return k.dates.syncPublish.IsZero() && !passed(k.dates.syncDelete, u.now)
 }

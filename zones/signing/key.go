@@ -1,5 +1,5 @@
-// Package signing derives the keys of zones from a secret that all nodes share, and signs with them (RFC 4034). Nodes with the same
-// secret have the same keys and make identical signatures, so they need not exchange keys or signatures.
+// Package signing derives the keys of zones from a secret that all nodes share, and signs with them (RFC 4034). Nodes
+// with the same secret have the same keys and make identical signatures, so they need not exchange keys or signatures.
 package signing
 
 import (
@@ -59,8 +59,8 @@ type Key struct {
 	dates     dates // zero for a derived key
 }
 
-// Fields of a DNSKEY record (RFC 4034 section 2.1). One key signs the zone and is also the secure entry point, to which the DS in the
-// parent zone refers.
+// Fields of a DNSKEY record (RFC 4034 section 2.1). One key signs the zone and is also the secure entry point, to which
+// the DS in the parent zone refers.
 const (
 	keyFlags    = 257
 	keyProtocol = 3
@@ -90,6 +90,7 @@ func newKey(algorithm Algorithm, seed []byte) (*Key, error) {
 	default:
 		panic(fmt.Sprintf("unknown algorithm %d", algorithm))
 	}
+
 	k.tag = keyTag(k.dnskey)
 	return k, nil
 }
@@ -107,32 +108,36 @@ func keyTag(dnskey []byte) uint16 {
 	return uint16(sum + sum>>16)
 }
 
+// Algorithm returns the algorithm of the key.
 func (k *Key) Algorithm() Algorithm { return k.algorithm }
 
+// Tag returns the key tag (RFC 4034 appendix B).
 func (k *Key) Tag() uint16 { return k.tag }
 
-// DNSKEY returns the rdata of the DNSKEY record. A CDNSKEY record has the same rdata (RFC 7344 section 3.2). The caller must not change
-// it.
+// DNSKEY returns the rdata of the DNSKEY record. A CDNSKEY record has the same rdata (RFC 7344 section 3.2). The caller
+// must not change it.
 func (k *Key) DNSKEY() []byte { return k.dnskey }
 
-// DS returns the rdata of the DS record for the parent zone, with a SHA-256 digest (RFC 4509). A CDS record has the same rdata. The
-// origin must be in wire format and lower case.
+// DS returns the rdata of the DS record for the parent zone, with a SHA-256 digest (RFC 4509). A CDS record has the
+// same rdata. The origin must be in wire format and lower case.
 func (k *Key) DS(origin string) []byte { return DS(origin, k.dnskey) }
 
 // DS returns the same as Key.DS for the rdata of any DNSKEY record.
 func DS(origin string, dnskey []byte) []byte {
 	const sha256Digest = 2
 	sum := sha256.Sum256(append([]byte(origin), dnskey...))
-	return append(binary.BigEndian.AppendUint16(nil, keyTag(dnskey)), append([]byte{dnskey[3], sha256Digest}, sum[:]...)...)
+	header := append(binary.BigEndian.AppendUint16(nil, keyTag(dnskey)), dnskey[3], sha256Digest)
+	return append(header, sum[:]...)
 }
 
-// NeedsDS reports whether the rdata of a DNSKEY record is that of a secure entry point that is not revoked.
+// NeedsDS reports whether a key is a secure entry point and is not revoked, given the rdata of its DNSKEY record.
 func NeedsDS(dnskey []byte) bool { return dnskey[1]&(entryFlag|revokeFlag) == entryFlag }
 
 // SecureEntryPoint reports whether a DS in the parent zone can refer to the key. Such a key signs the DNSKEY RRset.
 func (k *Key) SecureEntryPoint() bool { return k.dnskey[1]&entryFlag != 0 }
 
-// Revoked reports whether the key has the revoke bit. Resolvers validate nothing with such a key (RFC 5011 section 2.1).
+// Revoked reports whether the key has the revoke bit. Resolvers validate nothing with such a key
+// (RFC 5011 section 2.1).
 func (k *Key) Revoked() bool { return k.dnskey[1]&revokeFlag != 0 }
 
 // hashes has the hash function of each supported algorithm. Ed25519 hashes the data itself.
@@ -144,8 +149,8 @@ var hashes = map[Algorithm]crypto.Hash{
 	Ed25519:   0,
 }
 
-// Sign returns the signature of data, in the format of RRSIG records. It always returns the same signature for the same data: ECDSA
-// keys sign deterministically (RFC 6979).
+// Sign returns the signature of data, in the format of RRSIG records. It always returns the same signature for the same
+// data: ECDSA keys sign deterministically (RFC 6979).
 func (k *Key) Sign(data []byte) []byte {
 	hash := hashes[k.algorithm]
 	if hash != 0 {
@@ -153,18 +158,22 @@ func (k *Key) Sign(data []byte) []byte {
 		h.Write(data)
 		data = h.Sum(nil)
 	}
+
 	signature, err := k.private.Sign(nil, data, hash) // without a random source, ECDSA signs deterministically
 	if err != nil {
 		panic(err) // data and hash always fit the key
 	}
+
 	public, is := k.private.Public().(*ecdsa.PublicKey)
 	if !is {
 		return signature
 	}
+
 	var values struct{ R, S *big.Int }
 	if _, err := asn1.Unmarshal(signature, &values); err != nil {
 		panic(err)
 	}
+
 	size := (public.Curve.Params().BitSize + 7) / 8
 	plain := make([]byte, 2*size)
 	values.R.FillBytes(plain[:size])
@@ -187,20 +196,22 @@ func (Secret) Format(f fmt.State, _ rune) { fmt.Fprint(f, "(hidden)") }
 // maxSecrets is the maximum number of secrets in a file: the current one, and the next one.
 const maxSecrets = 2
 
-// ParseSecrets parses a secret file. Each line is a secret in base64, as `leeward keys new` prints it. The first is the current one,
-// and the second, if any, the next one. Errors do not reveal the text.
+// ParseSecrets parses a secret file. Each line is a secret in base64, as `leeward keys new` prints it. The first is the
+// current one, and the second, if any, the next one. Errors do not reveal the text.
 func ParseSecrets(text string) (secrets []Secret, err error) {
 	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" {
 			continue
 		}
+
 		octets, err := base64.StdEncoding.DecodeString(line)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("line %d: not base64 (make a secret with: leeward keys new > FILE)", i+1)
 		case len(octets) != len(Secret{}):
-			return nil, fmt.Errorf("line %d: %d octets, but a secret has %d (make one with: leeward keys new > FILE)", i+1, len(octets), len(Secret{}))
+			return nil, fmt.Errorf("line %d: %d octets, but a secret has %d (make one with: leeward keys new > FILE)",
+				i+1, len(octets), len(Secret{}))
 		case len(secrets) == maxSecrets:
 			return nil, fmt.Errorf("line %d: more than %d secrets", i+1, maxSecrets)
 		case len(secrets) == 1 && secrets[0] == Secret(octets):
@@ -208,22 +219,26 @@ func ParseSecrets(text string) (secrets []Secret, err error) {
 		}
 		secrets = append(secrets, Secret(octets))
 	}
+
 	if len(secrets) == 0 {
 		return nil, errors.New("empty (make a secret with: leeward keys new > FILE)")
 	}
 	return secrets, nil
 }
 
-// Key derives a key of a zone. The origin is in wire format and lower case. Each generation has a different key, for key rollovers.
+// Key derives a key of a zone. The origin is in wire format and lower case. Each generation has a different key, for
+// key rollovers.
 func (s Secret) Key(origin string, algorithm Algorithm, generation uint32) *Key {
 	for attempt := byte(0); ; attempt++ {
-		info := []byte{'l', 'e', 'e', 'w', 'a', 'r', 'd', ' ', 'z', 'o', 'n', 'e', ' ', 'k', 'e', 'y', attempt, byte(algorithm)}
+		info := append([]byte("leeward zone key"), attempt, byte(algorithm))
 		info = append(binary.BigEndian.AppendUint32(info, generation), origin...)
 		seed, err := hkdf.Key(sha256.New, s[:], nil, string(info), 32)
 		if err != nil {
 			panic(err) // only if the key were too long
 		}
-		if key, err := newKey(algorithm, seed); err == nil { // 1 in 2^32 seeds is no valid P-256 key; then the loop tries another
+
+		// One in 2^32 seeds is not a valid P-256 key. Then the loop tries another.
+		if key, err := newKey(algorithm, seed); err == nil {
 			return key
 		}
 	}

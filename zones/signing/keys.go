@@ -14,7 +14,7 @@ type Keys struct {
 	Changes   uint32 // how often the keys of the zone have changed
 
 	CDS   bool      // always publish CDS and CDNSKEY, not only while a key changes
-	Dated time.Time // the last date of a key file that has passed; it raises the serial on its day
+	Dated time.Time // the latest past date in a key file; it raises the serial on that day
 
 	own *uses // set by Use; nil: Zone signs the zone, and all secure entry points sign the keys
 }
@@ -50,7 +50,8 @@ func (k Keys) ForParent() []*Key {
 	return k.EntryPoints()
 }
 
-// ForCDS returns the keys to publish as CDS and CDNSKEY. If the file of a key has dates for this, they decide.
+// ForCDS returns the keys to publish as CDS and CDNSKEY. The SyncPublish and SyncDelete dates in the file of a key
+// take precedence.
 func (k Keys) ForCDS() []*Key {
 	switch {
 	case k.own != nil && k.CDS:

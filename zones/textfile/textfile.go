@@ -1,4 +1,4 @@
-// Package textfile decodes text files. People, PowerShell or spreadsheets may have saved them.
+// Package textfile decodes text files, including files that Windows editors, PowerShell or spreadsheets have saved.
 package textfile
 
 import (
@@ -30,16 +30,19 @@ func Decode(data []byte) (text, saved string, err error) {
 	default:
 		text = string(data)
 	}
+
 	if at := strings.IndexByte(text, 0); at >= 0 {
 		return "", "", notText(data, at)
 	}
+
 	if strings.IndexByte(text, '\r') >= 0 {
 		text = strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n").Replace(text)
 	}
 	return text, saved, nil
 }
 
-// Text decodes short files like Decode. If the data is not text, it returns it unchanged, and the parser of the file reports the error.
+// Text is like Decode, for short files. If the data is not text, Text returns it unchanged, and the parser of the file
+// reports the error.
 func Text(data []byte) string {
 	text, _, err := Decode(data)
 	if err != nil {
@@ -69,12 +72,14 @@ func fromUTF16(data []byte, order binary.ByteOrder) string {
 	return string(utf16.Decode(units))
 }
 
-// OddSign describes the first character of a text that looks like a blank or a quote, but is neither. Otherwise it returns "".
+// OddSign describes the first character of a text that looks like a blank or a quote, but is neither. Otherwise
+// it returns "".
 func OddSign(text string) string {
 	for i, c := range text {
 		if c == utf8.RuneError { // not UTF-8: such files come from Windows
 			c = map[byte]rune{0xa0: '\u00a0', 0x91: '‘', 0x92: '’', 0x93: '“', 0x94: '”'}[text[i]]
 		}
+
 		what := ""
 		switch {
 		case c < 0x80:
@@ -90,6 +95,7 @@ func OddSign(text string) string {
 		default:
 			continue
 		}
+
 		return fmt.Sprintf("%s (%U)", what, c)
 	}
 	return ""

@@ -22,14 +22,18 @@ type Listed struct {
 	Version string // identifies the content of the zone, for nodes that follow this node; "": none
 }
 
-// Catalog returns the catalog zone of these members (RFC 9432). It is hidden, because only secondaries need it. If the last version has
-// the same members, Catalog returns it unchanged. Otherwise the serial increases.
+// Catalog returns the catalog zone of these members (RFC 9432). The zone is hidden, because only secondaries need it.
+// If the last version has the same members, Catalog returns that version. Otherwise the serial increases.
 //
-// The label of a member depends only on its name. If it changed, secondaries would discard their data of the zone, and fetch it again.
-func Catalog(origin zones.Name, members []Listed, before *zones.Zone, serial uint32, now time.Time) (*zones.Zone, error) {
+// The label of a member depends only on its name. If the label changed, secondaries would discard their data of the
+// zone, and fetch it again.
+func Catalog(
+	origin zones.Name, members []Listed, before *zones.Zone, serial uint32, now time.Time,
+) (*zones.Zone, error) {
 	if before != nil && !zones.Ahead(serial, before.Serial()) {
 		serial = before.Serial() + 1
 	}
+
 	z, err := buildCatalog(origin, members, serial)
 	if err != nil {
 		return nil, err
@@ -40,9 +44,11 @@ func Catalog(origin zones.Name, members []Listed, before *zones.Zone, serial uin
 	return z.WithHidden(true).After(before, now), nil
 }
 
-// ChangeCatalog returns a catalog in which some zones are members, or no longer are. Its time does not depend on the
-// number of other members. If nothing changes, it returns the catalog itself. Otherwise the serial increases.
-func ChangeCatalog(before *zones.Zone, isMember map[zones.Name]bool, serial uint32, now time.Time) (*zones.Zone, error) {
+// ChangeCatalog returns a catalog with some members added or removed. Its run time does not depend on the number of
+// other members. If nothing changes, it returns the catalog itself. Otherwise the serial increases.
+func ChangeCatalog(
+	before *zones.Zone, isMember map[zones.Name]bool, serial uint32, now time.Time,
+) (*zones.Zone, error) {
 	origin, soa := before.Origin(), before.SOA()
 	if soa == nil {
 		return nil, fmt.Errorf("catalog %s: %s", origin.Bare(), before.Unready())
@@ -69,6 +75,7 @@ func ChangeCatalog(before *zones.Zone, isMember map[zones.Name]bool, serial uint
 			c.Removed = append(c.Removed, r)
 		}
 	}
+
 	if len(c.Added)+len(c.Removed) == 0 {
 		return before, nil
 	}
@@ -86,6 +93,7 @@ func buildCatalog(origin zones.Name, members []Listed, serial uint32) (*zones.Zo
 	header := func(owner string, t uint16) dns.RR_Header {
 		return dns.RR_Header{Name: owner, Rrtype: t, Class: dns.ClassINET, Ttl: ttl}
 	}
+
 	apex := origin.String()
 	below := "." + strings.TrimPrefix(apex, ".")
 	records := []dns.RR{
@@ -94,24 +102,28 @@ func buildCatalog(origin zones.Name, members []Listed, serial uint32) (*zones.Zo
 		&dns.NS{Hdr: header(apex, dns.TypeNS), Ns: "invalid."},
 		&dns.TXT{Hdr: header("version"+below, dns.TypeTXT), Txt: []string{"2"}},
 	}
+
 	members = slices.Clone(members)
 	slices.SortFunc(members, func(a, b Listed) int { return strings.Compare(string(a.Origin), string(b.Origin)) })
 	for _, m := range slices.Compact(members) {
 		if m.Origin.Lower() == origin.Lower() {
 			return nil, fmt.Errorf("catalog %s: it cannot list itself", origin.Bare())
 		}
+
 		at := labelOf(m.Origin) + ".zones" + below
 		records = append(records, &dns.PTR{Hdr: header(at, dns.TypePTR), Ptr: m.Origin.Lower().String()})
 		if m.Version != "" {
 			records = append(records, &dns.TXT{Hdr: header("version.ext."+at, dns.TypeTXT), Txt: []string{m.Version}})
 		}
 	}
+
 	a := zones.Assemble(origin)
 	for _, rr := range records {
 		if err := a.Add(rr); err != nil {
 			return nil, fmt.Errorf("catalog %s: %w", origin.Bare(), err)
 		}
 	}
+
 	z, err := a.Zone(nil)
 	if err != nil {
 		return nil, fmt.Errorf("catalog %s: %w", origin.Bare(), err)
@@ -129,7 +141,7 @@ func labelOf(member zones.Name) string {
 type Member struct {
 	Origin  zones.Name // in lower case
 	Version string     // given by a Leeward node that lists its own zones; "": none
-	Label   string     // in the catalog; if it changes, the data of the zone is discarded
+	Label   string     // its label in the catalog; if the label changes, the data of the zone is discarded
 }
 
 // Names of the properties of a catalog (RFC 9432 section 4.2), below its apex.
@@ -156,6 +168,7 @@ func Members(z *zones.Zone) ([]Member, error) {
 	labels, listed := map[string]bool{}, map[zones.Name]bool{}
 	texts := map[string]string{} // versions of members, by label
 	versions := 0
+
 	for r := range z.All() {
 		owner := r.Owner.Lower()
 		if r.Type == dns.TypeTXT && owner == versionLabel+origin {
@@ -163,16 +176,20 @@ func Members(z *zones.Zone) ([]Member, error) {
 				return nil, fmt.Errorf("unsupported catalog version: only 2 is supported (RFC 9432)")
 			}
 		}
+
 		if member, is := strings.CutPrefix(string(owner), versionLabel+extLabel); is && r.Type == dns.TypeTXT {
-			if label, is := memberLabel(zones.Name(member), origin); is && r.RData != "" && int(r.RData[0]) == len(r.RData)-1 {
+			label, is := memberLabel(zones.Name(member), origin)
+			if is && r.RData != "" && int(r.RData[0]) == len(r.RData)-1 {
 				texts[label] = r.RData[1:]
 			}
 			continue
 		}
+
 		label, is := memberLabel(owner, origin)
 		if !is || r.Type != dns.TypePTR {
 			continue
 		}
+
 		member := zones.Name(r.RData).Lower()
 		switch {
 		case labels[label]:
@@ -183,6 +200,7 @@ func Members(z *zones.Zone) ([]Member, error) {
 		labels[label], listed[member] = true, true
 		members = append(members, Member{Origin: member, Label: label})
 	}
+
 	for i := range members {
 		members[i].Version = texts[members[i].Label]
 	}

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// Channel makes encrypted connections to primaries (RFC 9103). It keeps each open for a moment, because a handshake costs
-// more than the transfer of a small zone.
+// Channel makes encrypted connections to primaries (RFC 9103). It keeps each open for a moment, because a handshake
+// costs more than the transfer of a small zone.
 type Channel struct {
 	open func(context.Context, Primary) (net.Conn, error)
 
@@ -37,14 +37,15 @@ func NewChannel(open func(context.Context, Primary) (net.Conn, error)) *Channel 
 	return &Channel{open: open}
 }
 
-// OverTLS returns a channel that uses TLS 1.3. It calls configure for each connection, so changed files count at once.
-// Without a name in the configuration, the certificate must have the primary's address.
+// OverTLS returns a channel that uses TLS 1.3. It calls configure for each connection, so changed files take effect at
+// once. If the configuration has no server name, the certificate must contain the primary's address.
 func OverTLS(configure func() (*tls.Config, error)) *Channel {
 	return NewChannel(func(ctx context.Context, p Primary) (net.Conn, error) {
 		config, err := configure()
 		if err != nil {
 			return nil, err
 		}
+
 		config.MinVersion, config.NextProtos = tls.VersionTLS13, []string{"dot"}
 		if config.ServerName == "" {
 			config.ServerName = p.Addr.Addr().String()
@@ -70,13 +71,14 @@ func explainHandshake(err error) error {
 	}
 
 	_, plain := errors.AsType[tls.RecordHeaderError](err)
-	if plain || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, context.DeadlineExceeded) {
+	if plain || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) ||
+		errors.Is(err, context.DeadlineExceeded) {
 		return errors.New("it does not answer the handshake: is this its port for TLS (usually 853)?")
 	}
 	return withoutAddress(err)
 }
 
-// advice returns the setting that would accept a certificate, or "".
+// advice returns a hint at the setting that would accept a certificate, or "".
 func advice(failed *tls.CertificateVerificationError) string {
 	_, wrongName := errors.AsType[x509.HostnameError](failed.Err)
 	_, unknownCA := errors.AsType[x509.UnknownAuthorityError](failed.Err)
@@ -99,7 +101,7 @@ func (c *Channel) take(to netip.AddrPort) net.Conn {
 	return nil
 }
 
-// keep offers a connection for another request, and closes it if none comes.
+// keep stores a connection for another request, and closes it if no request comes within keepIdle.
 func (c *Channel) keep(conn net.Conn, to netip.AddrPort) {
 	idle := &idleConn{conn, to}
 	c.mu.Lock()

@@ -63,6 +63,7 @@ func (e *exchange) read(msg []byte) (*message, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if e.signed != nil {
 		err := e.signed.Verify(msg, time.Now())
 		switch {
@@ -72,6 +73,7 @@ func (e *exchange) read(msg []byte) (*message, error) {
 			return nil, err
 		}
 	}
+
 	if err := e.query.check(m, !e.started); err != nil {
 		return nil, err
 	}
@@ -87,11 +89,12 @@ func (e *exchange) end() error {
 	return e.signed.Done()
 }
 
-// maxUDP is the size of the buffer for answers over UDP. Requests permit at most 1232 octets, so the buffer is always large enough.
+// maxUDP is the size of the buffer for answers over UDP. Requests permit at most 1232 octets, so the buffer is
+// always large enough.
 const maxUDP = 4096
 
-// overUDP sends a query over UDP, and repeats it if there is no answer. It ignores messages that do not match the query, because
-// anybody can send them.
+// overUDP sends a query over UDP, and repeats it if there is no answer. It ignores messages that do not match the
+// query, because anybody can send them.
 func overUDP(ctx context.Context, p Primary, q *query, limit time.Duration) (*message, error) {
 	conn, err := dialer("udp", p.From).DialContext(ctx, "udp", p.Addr.String())
 	if err != nil {
@@ -99,6 +102,7 @@ func overUDP(ctx context.Context, p Primary, q *query, limit time.Duration) (*me
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(pastDeadline) })()
+
 	const tries = 3
 	e := p.newExchange(q)
 	buf := make([]byte, maxUDP)
@@ -112,6 +116,7 @@ func overUDP(ctx context.Context, p Primary, q *query, limit time.Duration) (*me
 		if _, err := conn.Write(e.wire); err != nil {
 			return nil, withoutAddress(err)
 		}
+
 		m, err := e.fromUDP(conn, buf)
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			return m, withoutAddress(err)
@@ -173,7 +178,8 @@ func ask(ctx context.Context, p Primary, q *query, limits Limits) (*tcp, *messag
 	t, m, err := askOn(ctx, conn, p.newExchange(q), limits)
 	if _, secure := conn.(*tls.Conn); secure && t.octets == 0 && isClosed(err) {
 		// In TLS 1.3, the server checks the client after the client's handshake has ended. BIND then sends no alert.
-		err = errors.New("it closes the connection after the handshake: it may require a client certificate that it trusts")
+		err = errors.New("it closes the connection after the handshake: " +
+			"it may require a client certificate that it trusts")
 	}
 	return t, m, err
 }
@@ -183,7 +189,7 @@ func isClosed(err error) bool {
 	return errors.Is(err, errClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// handshakeTrips is how many times longer an encrypted connection may take than a plain one.
+// handshakeTrips is the factor by which the timeout for opening an encrypted connection exceeds that for a plain one.
 const handshakeTrips = 4
 
 func (p Primary) connect(ctx context.Context, limit time.Duration) (conn net.Conn, err error) {
@@ -222,7 +228,7 @@ func askOn(ctx context.Context, conn net.Conn, e *exchange, limits Limits) (t *t
 	return t, first, err
 }
 
-// close ends the request. If the whole answer was read, the primary's channel keeps the connection for another.
+// close ends the request. If the whole answer was read, the primary's channel keeps the connection for another request.
 func (t *tcp) close(p Primary, whole bool) {
 	if t.stop() && whole && p.Channel != nil && t.in.Buffered() == 0 {
 		p.Channel.keep(t.conn, p.Addr)
@@ -237,10 +243,12 @@ func (t *tcp) next() (*message, error) {
 	if _, err := io.ReadFull(t.in, size[:]); err != nil {
 		return nil, t.readError(err)
 	}
+
 	n := int(binary.BigEndian.Uint16(size[:]))
 	if t.octets += int64(n) + 2; t.octets > t.limits.Octets {
 		return nil, fmt.Errorf("more than %d octets", t.limits.Octets)
 	}
+
 	if cap(t.buf) < n {
 		t.buf = make([]byte, max(n, 1<<14))
 	}
@@ -261,7 +269,8 @@ func (t *tcp) readError(err error) error {
 	return withoutAddress(err)
 }
 
-// stallReader limits how long each read may take. A read of TLS also writes, if the primary changes its keys.
+// stallReader limits how long each read may take. It sets the write deadline too, because a read over TLS also writes
+// if the primary changes its keys.
 type stallReader struct{ *tcp }
 
 func (p stallReader) Read(b []byte) (int, error) {
@@ -271,7 +280,7 @@ func (p stallReader) Read(b []byte) (int, error) {
 	return p.conn.Read(b)
 }
 
-// withoutAddress returns a network error without its addresses, for messages that already contain them.
+// withoutAddress removes the addresses from a network error, because the caller's message already contains them.
 func withoutAddress(err error) error {
 	if op, is := errors.AsType[*net.OpError](err); is {
 		if op.Timeout() && op.Op == "dial" {
@@ -280,6 +289,7 @@ func withoutAddress(err error) error {
 		if op.Op == "remote error" { // an alert of TLS
 			return fmt.Errorf("it refuses the connection: %w", op.Err)
 		}
+
 		if sys, is := errors.AsType[*os.SyscallError](op.Err); is {
 			return sys.Err
 		}

@@ -44,14 +44,14 @@ type fetchResult struct {
 	zone     *zones.Zone // the newer version; nil: there is none
 	answered bool        // a primary answered for the zone, whether or not it has a newer version
 	from     Primary     // the primary that answered
-	expire   *uint32     // seconds until the zone expires at the primary (RFC 7314), the maximum of all answers; nil: use the SOA
+	expire   *uint32     // the longest expiry that a primary reported, in seconds (RFC 7314); nil: use the SOA
 	failed   []Primary   // primaries that failed, or had not answered when another one had sent the zone
 	unasked  []Primary   // primaries that were not needed
 	err      error       // errors of the primaries that failed
 }
 
-// run queries the primaries in order, and fetches the zone from the first that has a newer version. See inquiry for primaries that do not
-// answer at once.
+// run queries the primaries in order, and fetches the zone from the first that has a newer version. See inquiry for
+// primaries that do not answer at once.
 //
 //	the primary                               result
 //	does not answer, or not for the zone      an error; try the next
@@ -68,6 +68,7 @@ func (f *fetch) run(ctx context.Context) fetchResult {
 		if err == nil && f.isNewer(said, p) {
 			zone, err = f.transfer(ctx, p)
 		}
+
 		switch {
 		case ctx.Err() != nil:
 			return fetchResult{err: ctx.Err()}
@@ -76,7 +77,8 @@ func (f *fetch) run(ctx context.Context) fetchResult {
 			errs = append(errs, fmt.Sprintf("%s: %v", p.Addr, err))
 		case zone != nil:
 			result.zone, result.answered, result.from, result.expire = zone, true, p, said.expire
-			result.failed, result.unasked, result.err = append(result.failed, asked.silent...), asked.unasked, joinErrors(errs)
+			result.failed = append(result.failed, asked.silent...)
+			result.unasked, result.err = asked.unasked, joinErrors(errs)
 			return result
 		case !result.answered:
 			result.answered, result.from, result.expire = true, p, said.expire
@@ -84,6 +86,7 @@ func (f *fetch) run(ctx context.Context) fetchResult {
 			result.expire = said.expire
 		}
 	}
+
 	for _, p := range asked.silent {
 		result.failed = append(result.failed, p)
 		errs = append(errs, fmt.Sprintf("%s: still no answer", p.Addr))
@@ -106,28 +109,32 @@ func (f *fetch) isNewer(said *soaAnswer, p Primary) bool {
 		return true
 	}
 	if said.serial != f.current.Serial() {
-		f.log.Warn("a primary has an older version: keeping the current one", "zone", f.origin.Bare(), "primary", p.Addr,
-			"serial", said.serial, "kept", f.current.Serial())
+		f.log.Warn("a primary has an older version: keeping the current one", "zone", f.origin.Bare(),
+			"primary", p.Addr, "serial", said.serial, "kept", f.current.Serial())
 	}
 	return false
 }
 
-// transfer fetches the changes since the current version. If there is none, or this fails, it fetches the whole zone (RFC 1995 section
-// 4). If the primary has nothing newer, it returns nil.
+// transfer fetches the changes since the current version. If there is no current version, or if that fails, it fetches
+// the whole zone (RFC 1995 section 4). If the primary has nothing newer, it returns nil.
 func (f *fetch) transfer(ctx context.Context, p Primary) (zone *zones.Zone, err error) {
 	ctx, cancel := context.WithTimeout(ctx, f.limits.Whole)
 	defer cancel()
+
 	began := time.Now()
 	s, err := f.receive(ctx, p, f.current)
 	if err == nil {
 		zone, err = f.build(s)
 	}
+
 	if err != nil && f.current != nil && ctx.Err() == nil && !errors.Is(err, errNoConnection) {
-		f.log.Info("cannot fetch the changes: fetching the whole zone", "zone", f.origin.Bare(), "primary", p.Addr, "error", err)
+		f.log.Info("cannot fetch the changes: fetching the whole zone", "zone", f.origin.Bare(), "primary", p.Addr,
+			"error", err)
 		if s, err = f.receive(ctx, p, nil); err == nil {
 			zone, err = f.build(s)
 		}
 	}
+
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return nil, fmt.Errorf("the transfer takes longer than %s", f.limits.Whole)
@@ -138,12 +145,14 @@ func (f *fetch) transfer(ctx context.Context, p Primary) (zone *zones.Zone, err 
 			return nil, err
 		}
 	}
+
 	if s.outside > 0 {
 		f.log.Warn("ignored records outside the zone", "zone", f.origin.Bare(), "primary", p.Addr, "records", s.outside)
 	}
 	if s.badAlias != "" {
 		f.log.Warn("ignored an ALIAS without a valid target", "zone", f.origin.Bare(), "name", s.badAlias.Bare())
 	}
+
 	f.log.Info("zone transferred", "zone", f.origin.Bare(), "serial", zone.Serial(), "records", zone.Records(),
 		"primary", p.Addr, "by", s.format, "received", s.records, "took", time.Since(began).Round(time.Millisecond))
 	return zone, nil
@@ -161,6 +170,7 @@ func (f *fetch) receive(ctx context.Context, p Primary, have *zones.Zone) (*stre
 	if err != nil {
 		return nil, err
 	}
+
 	s := &stream{origin: f.origin, current: have}
 	defer func() { t.close(p, s.ended) }()
 
@@ -168,14 +178,16 @@ func (f *fetch) receive(ctx context.Context, p Primary, have *zones.Zone) (*stre
 		if err != nil {
 			return nil, err
 		}
-		if len(m.answer) == 0 && s.first == nil { // later ones may be padding (RFC 9103)
+		if len(m.answer) == 0 && s.first == nil { // later empty messages may be padding (RFC 9103)
 			return nil, errors.New("a message without records")
 		}
+
 		for _, r := range m.answer {
 			if err := s.add(r); err != nil {
 				return nil, err
 			}
 		}
+
 		if s.records > f.limits.Records {
 			return nil, fmt.Errorf("more than %d records", f.limits.Records)
 		}
@@ -195,6 +207,7 @@ func (f *fetch) build(s *stream) (*zones.Zone, error) {
 		change.At = time.Now()
 		return f.current.Apply(&change)
 	}
+
 	if f.current != nil && !zones.Ahead(s.first.Serial(), f.current.Serial()) {
 		return nil, nil
 	}
@@ -217,6 +230,7 @@ func (f *fetch) querySOA(ctx context.Context, p Primary) (*soaAnswer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, r := range m.answer {
 		if r.Type != dns.TypeSOA || r.Owner.Lower() != f.origin {
 			continue
@@ -252,14 +266,15 @@ func (f *fetch) askSOA(ctx context.Context, p Primary) (*message, error) {
 		m, err = send(q)
 	}
 
-	again := err == nil && m.truncated || hasRcode(err, dns.RcodeRefused) || errors.Is(err, errNoAnswer) && ctx.Err() == nil
+	again := err == nil && m.truncated || hasRcode(err, dns.RcodeRefused) ||
+		errors.Is(err, errNoAnswer) && ctx.Err() == nil
 	if again && p.Channel == nil {
 		return f.overTCP(ctx, p, q, err)
 	}
 	return m, err
 }
 
-// mayRejectEDNS reports whether an error is one with which old servers answer an OPT record.
+// mayRejectEDNS reports whether an error has an rcode that old servers send when they get an OPT record.
 func mayRejectEDNS(err error) bool {
 	return hasRcode(err, dns.RcodeFormatError) || hasRcode(err, dns.RcodeNotImplemented)
 }
@@ -270,7 +285,7 @@ func hasRcode(err error, rcode int) bool {
 	return is && r.rcode == rcode
 }
 
-// overTCP sends a query on a connection. If there is none, the error includes an earlier one over UDP.
+// overTCP sends a query over a connection. If it cannot connect, the error includes before, the earlier error over UDP.
 func (f *fetch) overTCP(ctx context.Context, p Primary, q *query, before error) (*message, error) {
 	limits := f.limits
 	limits.Stall = limits.Answer
@@ -283,8 +298,8 @@ func (f *fetch) overTCP(ctx context.Context, p Primary, q *query, before error) 
 	return m, err
 }
 
-// Limits limits the resources that a primary can use. 0 means the default, which is enough for the largest existing zones over slow
-// lines.
+// Limits limits the resources that a primary can use. 0 means the default, which is enough for the largest existing
+// zones over slow lines.
 type Limits struct {
 	Octets  int64         // in one transfer; default 8 GiB
 	Records int           // in one transfer; default 100,000,000

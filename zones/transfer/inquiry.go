@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// headStart is how long a primary may be silent before the next one is queried too (Happy Eyeballs, RFC 8305). A dead address is silent for
-// 8 s, and an edit must not wait for it.
+// headStart is how long a primary may be silent before the next one is queried too (Happy Eyeballs, RFC 8305). A dead
+// address is silent for 8 s, and an edit must not wait for it.
 const headStart = 250 * time.Millisecond
 
 // inquiry queries primaries for their versions of a zone.
@@ -18,13 +18,15 @@ const headStart = 250 * time.Millisecond
 //	the last queried primary     then
 //	has answered, or failed      the next one is queried
 //	is silent for 250 ms         the next one is queried too
-//	is silent, and is the last   the inquiry waits. If another primary has answered, those that also failed last time get only 2 s
+//	is silent, and is the last   the inquiry waits
+//
+// It waits only for the time in patience if one primary has answered, and all silent ones also failed last time.
 type inquiry struct {
 	ask      func(context.Context, Primary) (*soaAnswer, error)
 	unasked  []Primary        // in the order in which to query them
 	silent   []Primary        // were queried, but have not answered
-	failed   []netip.AddrPort // those that failed last time
-	patience time.Duration    // how long to wait for them
+	failed   []netip.AddrPort // primaries that failed last time
+	patience time.Duration    // how long to wait for the primaries in failed
 }
 
 // soaReply is the answer of a primary, or its error.
@@ -41,6 +43,8 @@ func (q *inquiry) replies(ctx context.Context) iter.Seq[soaReply] {
 		var queries sync.WaitGroup
 		defer queries.Wait()
 		defer cancel()
+
+		workedBefore := func(p Primary) bool { return !slices.Contains(q.failed, p.Addr) }
 		arrived := make(chan soaReply, len(q.unasked))
 		answered := false
 		for len(q.unasked)+len(q.silent) > 0 {
@@ -55,9 +59,10 @@ func (q *inquiry) replies(ctx context.Context) iter.Seq[soaReply] {
 					arrived <- soaReply{p, said, err}
 				})
 				late = time.After(headStart)
-			case answered && !slices.ContainsFunc(q.silent, func(p Primary) bool { return !slices.Contains(q.failed, p.Addr) }):
+			case answered && !slices.ContainsFunc(q.silent, workedBefore):
 				late = time.After(q.patience)
 			}
+
 			select {
 			case r := <-arrived:
 				answered = answered || r.err == nil

@@ -33,8 +33,8 @@ func newQuery(origin zones.Name, qtype uint16) *query {
 	return q
 }
 
-// newTransfer returns a request for the changes since a version (IXFR, RFC 1995 section 3). Without a version, it requests the whole
-// zone (AXFR).
+// newTransfer returns a request for the changes since a version (IXFR, RFC 1995 section 3). Without a version, it
+// requests the whole zone (AXFR).
 func newTransfer(origin zones.Name, have *zones.Zone) *query {
 	if have == nil {
 		return newQuery(origin, dns.TypeAXFR)
@@ -75,7 +75,8 @@ func (q *query) withEDNS(options ...byte) *query {
 // askExpire adds an EDNS option that asks when the zone expires at the primary (RFC 7314).
 func (q *query) askExpire() { q.withEDNS(0, dns.EDNS0EXPIRE, 0, 0) }
 
-// check returns why a message does not match the query. Later messages of a transfer may omit the question (RFC 5936 section 2.2.1).
+// check returns why a message does not match the query. Later messages of a transfer may omit the question (RFC 5936
+// section 2.2.1).
 func (q *query) check(m *message, first bool) error {
 	switch {
 	case m.id != q.id:
@@ -97,7 +98,7 @@ func (q *query) check(m *message, first bool) error {
 // rcodeError is an answer with an error code.
 type rcodeError struct {
 	rcode    int
-	extended string // as in message
+	extended string // see message.extended
 }
 
 func (r *rcodeError) Error() string {
@@ -157,12 +158,18 @@ func parse(msg []byte) (*message, error) {
 	if len(msg) < headerSize {
 		return nil, errors.New("truncated message")
 	}
+
 	field := func(at int) uint16 { return binary.BigEndian.Uint16(msg[at:]) }
 	flags := field(2)
 	m := &message{
-		id: field(0), response: flags&(1<<15) != 0, opcode: int(flags >> 11 & 0xF), authoritative: flags&(1<<10) != 0,
-		truncated: flags&(1<<9) != 0, rcode: int(flags & 0xF),
+		id:            field(0),
+		response:      flags&(1<<15) != 0,
+		opcode:        int(flags >> 11 & 0xF),
+		authoritative: flags&(1<<10) != 0,
+		truncated:     flags&(1<<9) != 0,
+		rcode:         int(flags & 0xF),
 	}
+
 	at := headerSize
 	for range field(4) {
 		name, size := rdata.UnpackName(msg, at)
@@ -172,6 +179,7 @@ func parse(msg []byte) (*message, error) {
 		m.questions = append(m.questions, question{zones.Name(name).Lower(), field(at), field(at + 2)})
 		at += 4
 	}
+
 	var err error
 	if m.answer, at, err = records(msg, at, field(6)); err != nil {
 		return nil, err
@@ -183,9 +191,11 @@ func parse(msg []byte) (*message, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if at != len(msg) {
 		return nil, errors.New("data after the last record")
 	}
+
 	m.options(additional)
 	return m, nil
 }
@@ -196,6 +206,7 @@ func records(msg []byte, at int, count uint16) (all []record, end int, err error
 		if at >= len(msg) {
 			return nil, at, errors.New("truncated message")
 		}
+
 		r, class, next, err := zones.Unpack(msg, at)
 		if err != nil && r.Type == zones.TypeALIAS && next <= len(msg) {
 			r.RData, err = "", nil // the type is for private use, so the primary may have other data in it
@@ -214,12 +225,14 @@ func (m *message) options(additional []record) {
 		if r.Type != dns.TypeOPT {
 			continue
 		}
+
 		m.rcode |= int(r.TTL>>24) << 4
 		for options := []byte(r.RData); len(options) >= 4; {
 			code, size := binary.BigEndian.Uint16(options), int(binary.BigEndian.Uint16(options[2:]))
 			if options = options[4:]; size > len(options) {
 				break
 			}
+
 			if code == dns.EDNS0EXPIRE && size == 4 {
 				expire := binary.BigEndian.Uint32(options)
 				m.expire = &expire

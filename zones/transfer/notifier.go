@@ -11,8 +11,8 @@ import (
 	"leeward/zones"
 )
 
-// Notifier notifies secondaries when the serial of a zone changes (RFC 1996). At the start it notifies them of every zone, because it
-// does not know what was sent before. Several goroutines may use it at the same time.
+// Notifier notifies secondaries when the serial of a zone changes (RFC 1996). At the start it notifies them of every
+// zone, because it does not know what was sent before. Several goroutines may use it at the same time.
 type Notifier struct {
 	log  *slog.Logger
 	send func(context.Context, Target, *zones.Zone) error
@@ -24,7 +24,8 @@ type Notifier struct {
 	excluded []zones.Name // zones without notifications
 }
 
-// targetQueue has the notifications for one target. Each target has its own, so that a silent one does not delay the others.
+// targetQueue has the notifications for one target. Each target has its own, so that a silent one does not
+// delay the others.
 type targetQueue struct {
 	target        Target
 	pending       map[zones.Name]*notification
@@ -46,13 +47,16 @@ type notification struct {
 const maxConcurrent = 16
 
 // retryDelays has the times after which an unanswered NOTIFY is repeated. Together they are a minute.
-var retryDelays = [...]time.Duration{2 * time.Second, 4 * time.Second, 8 * time.Second, 16 * time.Second, 30 * time.Second}
+var retryDelays = [...]time.Duration{
+	2 * time.Second, 4 * time.Second, 8 * time.Second, 16 * time.Second, 30 * time.Second,
+}
 
 // NewNotifier returns a Notifier without targets. Without a logger it logs nothing.
 func NewNotifier(log *slog.Logger) *Notifier {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
+
 	const answer = 2 * time.Second
 	return &Notifier{
 		log: log, wake: make(chan struct{}, 1), served: zones.NewSet(),
@@ -64,43 +68,49 @@ func NewNotifier(log *slog.Logger) *Notifier {
 func (n *Notifier) Targets(targets []Target) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var lines []*targetQueue
+
+	var queues []*targetQueue
 	for _, t := range targets {
 		i := slices.IndexFunc(n.queues, func(q *targetQueue) bool { return q.target.equal(t) })
 		if i >= 0 {
-			lines = append(lines, n.queues[i])
+			queues = append(queues, n.queues[i])
 			continue
 		}
+
 		q := &targetQueue{target: t, pending: map[zones.Name]*notification{}}
-		lines = append(lines, q)
+		queues = append(queues, q)
 		for _, z := range n.served.All() {
 			if n.announces(z) {
 				q.add(z)
 			}
 		}
 	}
+
 	for _, q := range n.queues {
-		if !slices.Contains(lines, q) {
+		if !slices.Contains(queues, q) {
 			q.clear()
 		}
 	}
-	n.queues = lines
+	n.queues = queues
 	n.wakeUp()
 }
 
-// Serve sets the served zones, and those without notifications. If the serial of a zone has changed since the last call, it notifies
-// all targets.
+// Serve sets the served zones. except lists the zones for which no notifications are sent. If the serial of a zone has
+// changed since the last call, Serve notifies all targets.
 func (n *Notifier) Serve(served *zones.Set, except []zones.Name) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	last := n.served
 	n.served, n.excluded = served, except
 	if len(n.queues) == 0 {
 		return
 	}
+
 	for _, origin := range slices.Sorted(slices.Values(served.Changed(last))) {
 		z := served.Zone(origin)
-		if before := last.Zone(origin); !n.announces(z) || before != nil && before.Unready() == "" && before.Serial() == z.Serial() {
+		before := last.Zone(origin)
+		if !n.announces(z) || before != nil && before.Unready() == "" && before.Serial() == z.Serial() {
 			continue
 		}
 		for _, q := range n.queues {
@@ -129,23 +139,24 @@ func (n *Notifier) announces(z *zones.Zone) bool {
 
 // Run sends notifications until the context ends. Then it waits until running ones have finished, and returns nil.
 func (n *Notifier) Run(ctx context.Context) error {
-	var under sync.WaitGroup
-	defer under.Wait()
+	var running sync.WaitGroup
+	defer running.Wait()
 	for {
 		select {
 		case <-ctx.Done():
 			n.Targets(nil)
 			return nil
 		case <-n.wake:
-			n.sendDue(ctx, &under)
+			n.sendDue(ctx, &running)
 		}
 	}
 }
 
 // sendDue sends queued notifications.
-func (n *Notifier) sendDue(ctx context.Context, under *sync.WaitGroup) {
+func (n *Notifier) sendDue(ctx context.Context, running *sync.WaitGroup) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	for _, q := range n.queues {
 		for q.sending < maxConcurrent && len(q.queue) > 0 {
 			e := q.queue[0]
@@ -154,14 +165,17 @@ func (n *Notifier) sendDue(ctx context.Context, under *sync.WaitGroup) {
 				delete(q.pending, e.zone.Origin())
 				continue
 			}
+
 			e.sending = true
 			e.tries++
 			q.sending++
 			z := e.zone
-			under.Go(func() {
+
+			running.Go(func() {
 				err := n.send(ctx, q.target, z)
 				n.mu.Lock()
 				defer n.mu.Unlock()
+
 				q.sending--
 				if ctx.Err() == nil {
 					n.finish(q, e, err)

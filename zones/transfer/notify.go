@@ -43,13 +43,16 @@ func send(ctx context.Context, t Target, z *zones.Zone, limit time.Duration) err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(pastDeadline) })()
+
 	if err := conn.SetDeadline(time.Now().Add(limit)); err != nil {
 		return withoutAddress(err)
 	}
+
 	e := Primary{Addr: t.Addr, Key: t.Key}.newExchange(newNotify(z))
 	if _, err := conn.Write(e.wire); err != nil {
 		return withoutAddress(err)
 	}
+
 	_, err = e.fromUDP(conn, make([]byte, maxUDP))
 	switch {
 	case ctx.Err() != nil:
@@ -71,6 +74,7 @@ func (q *targetQueue) add(z *zones.Zone) {
 	if !q.target.includes(z.Origin()) {
 		return
 	}
+
 	e := q.pending[z.Origin()]
 	switch {
 	case e == nil:
@@ -114,6 +118,7 @@ func (n *Notifier) finish(q *targetQueue, e *notification, err error) {
 	if q.pending[origin] != e {
 		return // cancelled meanwhile
 	}
+
 	_, refused := errors.AsType[*rcodeError](err)
 	switch {
 	case err == nil:
@@ -122,11 +127,13 @@ func (n *Notifier) finish(q *targetQueue, e *notification, err error) {
 		n.retry(q, e)
 		return
 	}
+
 	if err != nil && !q.failureLogged && !e.outdated {
 		q.failureLogged = true
 		n.log.Warn("a secondary did not accept a NOTIFY", "zone", origin.Bare(),
 			"secondary", q.target.Addr, "serial", e.zone.Serial(), "error", err)
 	}
+
 	if e.outdated {
 		e.outdated = false
 		q.queue = append(q.queue, e)
@@ -144,6 +151,7 @@ func (n *Notifier) retry(q *targetQueue, e *notification) {
 		if e.timer != timer {
 			return // cancelled after the timer expired
 		}
+
 		e.timer = nil
 		q.queue = append(q.queue, e)
 		n.wakeUp()

@@ -21,7 +21,7 @@ type Secondary struct {
 	Node      bool // the catalog belongs to a Leeward node; several nodes may list the same zone
 }
 
-// zoneConfig is a zone to fetch, and says who lists the zone.
+// zoneConfig describes a zone to fetch, and the catalog or configuration that lists it.
 type zoneConfig struct {
 	Secondary
 	catalog zones.Name // the catalog that lists the zone; "": the configuration lists it
@@ -40,8 +40,8 @@ type zonePlan struct {
 	conflicts map[zones.Name][]string // texts about the conflicts of each catalog
 }
 
-// planZones decides which zones to fetch. own() reports whether a zone is served from a local file. owner() returns the catalog that
-// caused a zone to be fetched so far, or "".
+// planZones decides which zones to fetch. own() reports whether a zone is served from a local file. owner() returns the
+// catalog for which a zone has been fetched so far, or "".
 //
 //	the zone is                  result
 //	served from a local file     not fetched; a conflict if a catalog lists it
@@ -52,7 +52,9 @@ type zonePlan struct {
 //
 // A conflict does not change what is served (RFC 9432 section 5.2). Catalogs of Leeward nodes never conflict,
 // because several of them may list the same zone.
-func planZones(configured []Secondary, own func(zones.Name) bool, listings []listing, owner func(zones.Name) zones.Name) zonePlan {
+func planZones(
+	configured []Secondary, own func(zones.Name) bool, listings []listing, owner func(zones.Name) zones.Name,
+) zonePlan {
 	p := zonePlan{map[zones.Name]zoneConfig{}, map[zones.Name][]string{}}
 	for _, c := range configured {
 		if origin := c.Origin.Lower(); !own(origin) {
@@ -60,11 +62,14 @@ func planZones(configured []Secondary, own func(zones.Name) bool, listings []lis
 			p.zones[origin] = zoneConfig{Secondary: c}
 		}
 	}
+
 	clash := func(catalog Secondary, m Member, why string) {
 		if !catalog.Node {
-			p.conflicts[catalog.Origin] = append(p.conflicts[catalog.Origin], fmt.Sprintf("%s is %s", m.Origin.Bare(), why))
+			p.conflicts[catalog.Origin] = append(p.conflicts[catalog.Origin],
+				fmt.Sprintf("%s is %s", m.Origin.Bare(), why))
 		}
 	}
+
 	lists := map[zones.Name]Secondary{}
 	for _, l := range listings {
 		lists[l.catalog.Origin] = l.catalog
@@ -83,28 +88,33 @@ func planZones(configured []Secondary, own func(zones.Name) bool, listings []lis
 			case there:
 				clash(lists[other.catalog], m, "listed by the catalog "+l.catalog.Origin.Bare()+" already")
 			}
-			p.zones[m.Origin] = zoneConfig{Secondary{Origin: m.Origin, Primaries: l.catalog.Primaries, Node: l.catalog.Node},
-				l.catalog.Origin, m.Label}
+
+			p.zones[m.Origin] = zoneConfig{
+				Secondary: Secondary{Origin: m.Origin, Primaries: l.catalog.Primaries, Node: l.catalog.Node},
+				catalog:   l.catalog.Origin,
+				label:     m.Label,
+			}
 		}
 	}
 	return p
 }
 
-// names returns text with up to eight zones, and the number of others.
+// names returns a text that names up to eight zones, and gives the number of the others.
 func names(origins []zones.Name) string {
 	all := util.Map(origins, zones.Name.Bare)
 	slices.Sort(all)
 	return util.FirstFew(all, 8, " and ")
 }
 
-// reconcile adds and removes zones until they match the configuration and the catalogs. New or restored catalogs may add more zones.
-// The caller has the lock.
+// reconcile adds and removes zones until they match the configuration and the catalogs. New or restored catalogs may
+// add more zones. The caller has the lock.
 func (s *Secondaries) reconcile() {
 	for {
 		p := planZones(s.configured, s.isLocal, s.listings(), s.catalogOf)
 		for _, z := range s.zones {
 			z.conflicts = s.logConflicts(z, p.conflicts[z.config.Origin])
 		}
+
 		s.removeZones(p)
 		added := false
 		for _, origin := range slices.Sorted(maps.Keys(p.zones)) {
@@ -114,6 +124,7 @@ func (s *Secondaries) reconcile() {
 			break
 		}
 	}
+
 	for origin := range s.times {
 		if s.zones[origin] == nil {
 			s.dropSaved(origin)
@@ -144,6 +155,7 @@ func (s *Secondaries) catalogOf(origin zones.Name) zones.Name {
 	if z := s.zones[origin]; z != nil {
 		return z.config.catalog
 	}
+
 	c := s.times[origin]
 	if c.Catalog == "" {
 		return ""
@@ -157,12 +169,13 @@ func (s *Secondaries) catalogOf(origin zones.Name) zones.Name {
 
 // logConflicts logs new conflicts, and returns all conflicts.
 func (s *Secondaries) logConflicts(z *secondary, clashes []string) []string {
-	told := make(map[string]bool, len(z.conflicts))
+	logged := make(map[string]bool, len(z.conflicts))
 	for _, c := range z.conflicts {
-		told[c] = true
+		logged[c] = true
 	}
+
 	for _, c := range clashes {
-		if !told[c] {
+		if !logged[c] {
 			s.config.Log.Warn(fmt.Sprintf("catalog %s: %s: ignored", z.config.Origin.Bare(), c))
 		}
 	}
@@ -175,9 +188,9 @@ func (s *Secondaries) logConflicts(z *secondary, clashes []string) []string {
 //	before          now               starts over
 //	configured      any               no
 //	any             configured        no
-//	of a node       of a node         no
-//	of a catalog    of another one    yes
-//	of a catalog    of the same       if its label changed
+//	from a node     from a node       no
+//	in a catalog    in another one    yes
+//	in a catalog    in the same       if its label changed
 func startsOver(before, now zoneConfig) bool {
 	if before.catalog == "" || now.catalog == "" || before.Node && now.Node {
 		return false
@@ -185,8 +198,8 @@ func startsOver(before, now zoneConfig) bool {
 	return before.catalog != now.catalog || before.label != now.label
 }
 
-// removeZones removes zones that are no longer configured, and zones whose data must be discarded (see startsOver). The caller has
-// the lock.
+// removeZones removes zones that are no longer configured, and zones whose data must be discarded (see startsOver). The
+// caller has the lock.
 func (s *Secondaries) removeZones(p zonePlan) {
 	lost := map[zones.Name][]zones.Name{}
 	for origin, z := range s.zones {
@@ -194,11 +207,13 @@ func (s *Secondaries) removeZones(p zonePlan) {
 		if z.removed || wanted && !startsOver(z.config, w) && w.Catalog == z.config.Catalog {
 			continue
 		}
+
 		if !wanted {
 			lost[z.config.catalog] = append(lost[z.config.catalog], origin)
 		}
 		s.remove(z)
 	}
+
 	for catalog, gone := range lost {
 		left := 0
 		for _, z := range s.zones {
@@ -219,11 +234,13 @@ func (s *Secondaries) logRemoved(catalog zones.Name, gone []zones.Name, left int
 			log = s.config.Log.Warn
 		}
 	}
-	log(fmt.Sprintf("%s no longer lists %d zones: they are not served any more, and their saved copies are deleted", by, len(gone)),
-		"zones", names(gone), "left", left)
+
+	log(fmt.Sprintf("%s no longer lists %d zones: they are not served any more, and their saved copies are deleted",
+		by, len(gone)), "zones", names(gone), "left", left)
 }
 
-// remove takes a zone out of service, and deletes its data. If a fetch is running, it waits for its end. The caller has the lock.
+// remove takes a zone out of service, and deletes its data. If a fetch is running, remove cancels it, and the data is
+// deleted when the fetch has ended. The caller has the lock.
 func (s *Secondaries) remove(z *secondary) {
 	s.schedule.remove(z)
 	if z.fetching {
@@ -231,6 +248,7 @@ func (s *Secondaries) remove(z *secondary) {
 		z.cancel()
 		return
 	}
+
 	z.queued = false
 	delete(s.zones, z.config.Origin)
 	s.dropSaved(z.config.Origin)
@@ -255,12 +273,14 @@ func (s *Secondaries) addZone(w zoneConfig) bool {
 			z.nextRefresh = time.Now()
 			s.schedule.set(z, z.nextEvent())
 		}
+
 		if z.config = w; z.latest != nil && z.latest.Hidden() != w.Hidden {
 			z.latest = z.latest.WithHidden(w.Hidden)
 			z.updateServed(time.Now())
 		}
 		return false
 	}
+
 	z := &secondary{config: w, nextRefresh: time.Now(), index: -1}
 	s.restore(z)
 	s.zones[w.Origin] = z
@@ -274,6 +294,7 @@ func samePrimaries(a, b []Primary) bool {
 		if a.Addr != b.Addr || a.From != b.From || a.Channel != b.Channel || (a.Key == nil) != (b.Key == nil) {
 			return false
 		}
-		return a.Key == nil || a.Key.Name == b.Key.Name && a.Key.Algorithm == b.Key.Algorithm && string(a.Key.Secret) == string(b.Key.Secret)
+		return a.Key == nil || a.Key.Name == b.Key.Name && a.Key.Algorithm == b.Key.Algorithm &&
+			string(a.Key.Secret) == string(b.Key.Secret)
 	})
 }

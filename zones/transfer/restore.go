@@ -20,6 +20,7 @@ func (s *Secondaries) readTimes() {
 		return
 	}
 	s.timesRead = true
+
 	var err error
 	if s.times, err = readTimesFile(s.config.Clocks); err != nil {
 		s.config.Log.Warn(err.Error(), "file", s.config.Clocks)
@@ -41,20 +42,25 @@ func (s *Secondaries) readTimes() {
 func (s *Secondaries) restore(z *secondary) {
 	now := time.Now()
 	c, known := s.times[z.config.Origin]
-	if label, err := hex.DecodeString(c.Label); known && (err != nil || startsOver(c.config(s.catalogOf(z.config.Origin), string(label)), z.config)) {
+	label, err := hex.DecodeString(c.Label)
+	if known && (err != nil || startsOver(c.config(s.catalogOf(z.config.Origin), string(label)), z.config)) {
 		s.dropSaved(z.config.Origin)
 		known = false
 	}
+
 	if z.config.Catalog {
 		z.members = s.savedMembers(z.config.Origin)
 	}
+
 	if s.config.Keeper != nil {
 		kept, err := s.config.Keeper.Load(z.config.Origin, s.network)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.config.Log.Warn("the saved copy of a zone is damaged", "zone", z.config.Origin.Bare(), "error", err, "left", kept != nil)
+			s.config.Log.Warn("the saved copy of a zone is damaged", "zone", z.config.Origin.Bare(), "error", err,
+				"left", kept != nil)
 		}
 		z.latest = kept
 	}
+
 	if z.latest != nil {
 		z.latest = z.latest.WithHidden(z.config.Hidden)
 		z.wholeNext, z.loaded, z.lastChecked, z.expires = !known, now, c.Checked, c.Expires
@@ -63,12 +69,13 @@ func (s *Secondaries) restore(z *secondary) {
 		}
 		s.readMembers(z)
 	}
+
 	delete(s.times, z.config.Origin)
 	z.updateServed(now)
 }
 
-// savedMembers returns the members that a catalog had when the refresh times were written. They apply until there is a version of the
-// catalog. The caller has the lock.
+// savedMembers returns the members that a catalog had when the refresh times were written. They apply until there is a
+// version of the catalog. The caller has the lock.
 func (s *Secondaries) savedMembers(catalog zones.Name) (members []Member) {
 	for origin, c := range s.times {
 		if label, err := hex.DecodeString(c.Label); err == nil && c.Catalog == catalog.String() {
@@ -83,10 +90,11 @@ func (s *Secondaries) readMembers(z *secondary) {
 	if !z.config.Catalog {
 		return
 	}
+
 	members, err := Members(z.latest)
 	if z.catalogErr = err; err != nil {
-		s.config.Log.Error(fmt.Sprintf("catalog %s: %v: its last valid members stay in service", z.config.Origin.Bare(), err),
-			"serial", z.latest.Serial())
+		s.config.Log.Error(fmt.Sprintf("catalog %s: %v: its last valid members stay in service",
+			z.config.Origin.Bare(), err), "serial", z.latest.Serial())
 		return
 	}
 	z.members = members
@@ -96,7 +104,7 @@ func (s *Secondaries) readMembers(z *secondary) {
 type refreshTimes struct {
 	Checked time.Time `json:"checked"` // when a primary last answered
 	Expires time.Time `json:"expires"`
-	Catalog string    `json:"catalog,omitempty"` // that lists it; "": the configuration does
+	Catalog string    `json:"catalog,omitempty"` // the catalog that lists the zone; "": the configuration lists it
 	Label   string    `json:"label,omitempty"`   // in the catalog, in hexadecimal
 	Node    bool      `json:"node,omitempty"`    // the catalog belongs to a node
 }
@@ -111,10 +119,12 @@ func readTimesFile(file string) (map[zones.Name]refreshTimes, error) {
 	if file == "" {
 		return nil, nil
 	}
+
 	data, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+
 	var written map[string]refreshTimes
 	if err == nil {
 		err = json.Unmarshal(data, &written)
@@ -122,6 +132,7 @@ func readTimesFile(file string) (map[zones.Name]refreshTimes, error) {
 	if err != nil {
 		return nil, fmt.Errorf("refresh times are lost: %w", err)
 	}
+
 	clocks := make(map[zones.Name]refreshTimes, len(written))
 	for text, c := range written {
 		if origin, err := zones.ParseName(text); err == nil {
@@ -137,6 +148,7 @@ func writeTimesFile(file string, clocks map[zones.Name]refreshTimes) error {
 	for origin, c := range clocks {
 		written[origin.String()] = c
 	}
+
 	data, err := json.Marshal(written)
 	if err != nil {
 		return err

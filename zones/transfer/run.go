@@ -13,17 +13,19 @@ import (
 // writeInterval is the minimum time between two writes of the refresh times.
 const writeInterval = 30 * time.Second
 
-// publishRest is the minimum pause between two publications, as a multiple of the duration of the last one. A publication visits all
-// zones. While a catalog with thousands of zones is fetched, publishing each zone at once would take most of the time.
-const publishRest = 9
+// publishPause is the minimum pause between two publications, as a multiple of the duration of the last one. A
+// publication visits all zones. While a catalog with thousands of zones is fetched, publishing each zone at once would
+// take most of the time.
+const publishPause = 9
 
-// Run refreshes all zones until the context ends, and waits until all fetches have ended. It calls changed() after the served zones
-// have changed.
+// Run refreshes all zones until the context ends, and waits until all fetches have ended. It calls changed() after the
+// served zones have changed.
 func (s *Secondaries) Run(ctx context.Context, changed func()) error {
 	var fetches sync.WaitGroup
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var written, rested time.Time
+
+	var written, pausedUntil time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -33,23 +35,27 @@ func (s *Secondaries) Run(ctx context.Context, changed func()) error {
 		case <-timer.C:
 		case <-s.wake:
 		}
+
 		s.mu.Lock()
 		s.handleNotified()
 		s.runDue(ctx, &fetches, time.Now())
 		next := s.untilNext(time.Now())
-		began, news, write := time.Now(), s.stale || s.changed, s.timesChanged
-		if rest := rested.Sub(began); news && rest > 0 {
-			next, news = min(next, rest), false
+
+		began, report, write := time.Now(), s.stale || s.changed, s.timesChanged
+		if rest := pausedUntil.Sub(began); report && rest > 0 {
+			next, report = min(next, rest), false
 		}
-		if news && s.stale {
+		if report && s.stale {
 			s.publish()
 		}
-		s.changed = s.changed && !news
+		s.changed = s.changed && !report
 		s.mu.Unlock()
-		if news {
+
+		if report {
 			changed()
-			rested = time.Now().Add(publishRest * time.Since(began))
+			pausedUntil = time.Now().Add(publishPause * time.Since(began))
 		}
+
 		if write {
 			if due := time.Until(written.Add(writeInterval)); due > 0 {
 				next = min(next, due)
@@ -68,14 +74,17 @@ func (s *Secondaries) runDue(ctx context.Context, fetches *sync.WaitGroup, now t
 		if z.latest != nil && !z.expired && !z.expires.After(now) {
 			z.updateServed(now)
 			s.stale = true
-			s.config.Log.Error(fmt.Sprintf("zone %s: %s", z.config.Origin.Bare(), z.served.Unready()), "serial", z.latest.Serial())
+			s.config.Log.Error(fmt.Sprintf("zone %s: %s", z.config.Origin.Bare(), z.served.Unready()),
+				"serial", z.latest.Serial())
 		}
+
 		if !z.fetching && !z.queued && !z.nextRefresh.After(now) {
 			z.queued = true
 			s.queue = append(s.queue, z)
 		}
 		s.schedule.set(z, z.nextEvent())
 	}
+
 	for s.fetching < s.config.Transfers && len(s.queue) > 0 {
 		z := s.queue[0]
 		s.queue = s.queue[1:]
@@ -100,30 +109,43 @@ func (s *Secondaries) startFetch(ctx context.Context, fetches *sync.WaitGroup, z
 	s.fetching++
 	s.schedule.set(z, z.nextEvent())
 	ctx, z.cancel = context.WithCancel(ctx)
+
 	failed := z.failed
-	if list := s.zones[z.config.catalog]; list != nil { // the same primaries, which may have failed since the zone was last fetched
+	// The catalog has the same primaries, and knows which have failed since the zone was last fetched.
+	if list := s.zones[z.config.catalog]; list != nil {
 		failed = slices.Concat(failed, list.failed)
 	}
+
 	f := &fetch{
-		origin: z.config.Origin, current: z.latest, last: z.latest, hidden: z.config.Hidden, primaries: z.primaryOrder(failed), failed: failed,
-		network: s.network, limits: s.config.Limits, log: s.config.Log, verify: s.config.Verify,
+		origin:    z.config.Origin,
+		current:   z.latest,
+		last:      z.latest,
+		hidden:    z.config.Hidden,
+		primaries: z.primaryOrder(failed),
+		failed:    failed,
+		network:   s.network,
+		limits:    s.config.Limits,
+		log:       s.config.Log,
+		verify:    s.config.Verify,
 	}
 	if z.wholeNext {
 		f.current = nil
 	}
+
 	fetches.Go(func() {
 		result := s.fetch(ctx, f)
-		var keeping error
+		var saveErr error
 		if result.zone != nil && s.config.Keeper != nil {
-			keeping = s.config.Keeper.Save(result.zone)
+			saveErr = s.config.Keeper.Save(result.zone)
 		}
+
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.fetching--
 		stopped := ctx.Err() != nil
 		z.cancel()
 		z.fetching = false
-		s.finishFetch(z, f, result, keeping, stopped)
+		s.finishFetch(z, f, result, saveErr, stopped)
 		s.wakeUp()
 	})
 }
@@ -136,7 +158,7 @@ func (s *Secondaries) startFetch(ctx context.Context, fetches *sync.WaitGroup, z
 //	not removed     no                   applied
 //
 // The caller has the lock.
-func (s *Secondaries) finishFetch(z *secondary, f *fetch, result fetchResult, keeping error, stopped bool) {
+func (s *Secondaries) finishFetch(z *secondary, f *fetch, result fetchResult, saveErr error, stopped bool) {
 	switch {
 	case z.removed:
 		s.remove(z)
@@ -146,16 +168,19 @@ func (s *Secondaries) finishFetch(z *secondary, f *fetch, result fetchResult, ke
 	case stopped && result.zone == nil:
 		return
 	}
+
 	if result.zone != nil && f.network != s.network {
 		result.zone = result.zone.Resteer(s.network)
 	}
+
 	served, failing := z.served, z.err != nil
 	z.apply(result, time.Now())
 	s.logResult(z, failing)
 	s.schedule.set(z, z.nextEvent())
 	s.timesChanged = s.timesChanged || result.answered
+
 	if result.zone != nil {
-		s.setSaveErr(z, keeping)
+		s.setSaveErr(z, saveErr)
 		if z.config.Catalog {
 			s.readMembers(z)
 			s.reconcile()
@@ -169,16 +194,19 @@ func (s *Secondaries) finishFetch(z *secondary, f *fetch, result fetchResult, ke
 func (s *Secondaries) logResult(z *secondary, failing bool) {
 	switch {
 	case z.err != nil && !failing:
-		s.config.Log.Warn(fmt.Sprintf("zone %s: refresh failed", z.config.Origin.Bare()), "error", z.err, "again", z.nextRefresh.UTC().Format(time.RFC3339))
+		s.config.Log.Warn(fmt.Sprintf("zone %s: refresh failed", z.config.Origin.Bare()), "error", z.err,
+			"again", z.nextRefresh.UTC().Format(time.RFC3339))
 	case z.err == nil && failing:
-		s.config.Log.Info(fmt.Sprintf("zone %s: refreshed again", z.config.Origin.Bare()), "serial", z.latest.Serial(), "primary", z.primary.Addr)
+		s.config.Log.Info(fmt.Sprintf("zone %s: refreshed again", z.config.Origin.Bare()), "serial", z.latest.Serial(),
+			"primary", z.primary.Addr)
 	}
 }
 
 // setSaveErr stores why a version could not be saved, or nil if it was saved. The caller has the lock.
 func (s *Secondaries) setSaveErr(z *secondary, err error) {
 	if err != nil && z.saveErr == nil {
-		s.config.Log.Error(fmt.Sprintf("zone %s: cannot save it for the next start", z.config.Origin.Bare()), "error", err)
+		s.config.Log.Error(fmt.Sprintf("zone %s: cannot save it for the next start", z.config.Origin.Bare()),
+			"error", err)
 	}
 	z.saveErr = err
 }
@@ -190,20 +218,27 @@ func (s *Secondaries) writeTimes() {
 		s.mu.Unlock()
 		return
 	}
+
 	s.timesChanged = false
 	clocks := maps.Clone(s.times)
 	for origin, z := range s.zones {
 		if z.latest == nil || z.removed || z.wholeNext {
 			continue
 		}
-		c := refreshTimes{Checked: z.lastChecked.UTC(), Expires: z.expires.UTC(), Label: hex.EncodeToString([]byte(z.config.label)),
-			Node: z.config.Node}
+
+		c := refreshTimes{
+			Checked: z.lastChecked.UTC(),
+			Expires: z.expires.UTC(),
+			Label:   hex.EncodeToString([]byte(z.config.label)),
+			Node:    z.config.Node,
+		}
 		if z.config.catalog != "" {
 			c.Catalog = z.config.catalog.String()
 		}
 		clocks[origin] = c
 	}
 	s.mu.Unlock()
+
 	if err := writeTimesFile(s.config.Clocks, clocks); err != nil {
 		s.config.Log.Error("cannot save refresh times: after a restart zones may expire too soon", "error", err)
 		s.mu.Lock()

@@ -19,8 +19,8 @@ import (
 
 // Keeper saves versions of fetched zones on disk.
 type Keeper interface {
-	// Load returns the last saved version with its history, or fs.ErrNotExist. If a part of it is lost, Load returns the rest and an
-	// error.
+	// Load returns the last saved version with its history, or fs.ErrNotExist. If a part of it is lost, Load returns
+	// the rest and an error.
 	Load(origin zones.Name, network *steering.Network) (*zones.Zone, error)
 	Save(z *zones.Zone) error
 	Drop(origin zones.Name) error
@@ -29,7 +29,7 @@ type Keeper interface {
 // Config applies to all secondary zones.
 type Config struct {
 	Keeper    Keeper                                   // nil: nothing is saved
-	Clocks    string                                   // file for the times of the last refreshes; "": they are not saved
+	Clocks    string                                   // file for the times of the last refreshes; "": not saved
 	Network   *steering.Network                        // nil: nothing is steered
 	Verify    func(context.Context, *zones.Zone) error // must accept a version before it is served; nil: none
 	Limits    Limits
@@ -79,8 +79,12 @@ func New(config Config) *Secondaries {
 	}
 	config.Transfers = cmp.Or(config.Transfers, 10)
 	config.Limits = config.Limits.withDefaults()
+
 	s := &Secondaries{
-		config: config, network: config.Network, wake: make(chan struct{}, 1), zones: map[zones.Name]*secondary{},
+		config:   config,
+		network:  config.Network,
+		wake:     make(chan struct{}, 1),
+		zones:    map[zones.Name]*secondary{},
 		notified: map[zones.Name]netip.Addr{},
 		fetch:    func(ctx context.Context, f *fetch) fetchResult { return f.run(ctx) },
 	}
@@ -91,13 +95,15 @@ func New(config Config) *Secondaries {
 // Zones returns all zones, including unready ones, sorted by origin.
 func (s *Secondaries) Zones() []*zones.Zone { return s.published.Load().zones }
 
-// Source reports whether a zone is fetched, and returns the catalog that lists it. If the configuration lists the zone, this is "".
+// Source reports whether a zone is fetched, and returns the catalog that lists it. If the configuration lists the
+// zone, this is "".
 func (s *Secondaries) Source(origin zones.Name) (catalog zones.Name, fetched bool) {
 	catalog, fetched = s.published.Load().sources[origin]
 	return catalog, fetched
 }
 
-// Expires returns when a zone expires if no primary answers. If the zone is not fetched, the time is zero. Expires takes no lock.
+// Expires returns when a zone expires if no primary answers. If the zone is not fetched, the time is zero. Expires
+// takes no lock.
 func (s *Secondaries) Expires(origin zones.Name) time.Time {
 	if until := s.published.Load().until[origin]; until != nil {
 		return time.Unix(until.Load(), 0)
@@ -105,15 +111,18 @@ func (s *Secondaries) Expires(origin zones.Name) time.Time {
 	return time.Time{}
 }
 
-// Configure sets which zones to fetch. It also gets the lower-case names of zones in local files, which are never fetched, even if a
-// catalog lists them. When it returns, saved zones are in service, and zones that are no longer configured are deleted, also from disk.
+// Configure sets which zones to fetch. own has the lower-case names of the zones in local files. These are never
+// fetched, even if a catalog lists them. When Configure returns, saved zones are in service. Zones that are no longer
+// configured are deleted, also from disk.
 func (s *Secondaries) Configure(list []Secondary, own []zones.Name) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.configured, s.localZones = slices.Clone(list), own
 	if !slices.IsSorted(own) {
 		s.localZones = slices.Sorted(slices.Values(own))
 	}
+
 	s.readTimes()
 	s.reconcile()
 	s.publish()
@@ -124,6 +133,7 @@ func (s *Secondaries) Configure(list []Secondary, own []zones.Name) {
 func (s *Secondaries) Resteer(network *steering.Network) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.network = network
 	for _, z := range s.zones {
 		if z.latest != nil {
@@ -131,18 +141,20 @@ func (s *Secondaries) Resteer(network *steering.Network) {
 			z.updateServed(time.Now())
 		}
 	}
+
 	s.publish()
 	s.wakeUp()
 }
 
-// Notify handles a NOTIFY, which says that the zone has changed at a primary (RFC 1996). It ignores serials that are not higher than
-// the one in service. It does not block.
+// Notify handles a NOTIFY, which says that the zone has changed at a primary (RFC 1996). It ignores serials that are
+// not higher than the one in service. It does not block.
 func (s *Secondaries) Notify(origin zones.Name, from netip.Addr, serial uint32, hasSerial bool) {
 	origin = origin.Lower()
 	served, ours := s.published.Load().serials[origin]
 	if !ours || hasSerial && served != 0 && !zones.Ahead(serial, served) {
 		return
 	}
+
 	s.notifyMu.Lock()
 	s.notified[origin] = from.Unmap()
 	s.notifyMu.Unlock()
@@ -155,6 +167,7 @@ func (s *Secondaries) handleNotified() {
 	notices := s.notified
 	s.notified = map[zones.Name]netip.Addr{}
 	s.notifyMu.Unlock()
+
 	for origin, from := range notices {
 		if z := s.zones[origin]; z != nil && !z.removed {
 			z.notifiedBy = from
@@ -163,15 +176,17 @@ func (s *Secondaries) handleNotified() {
 	}
 }
 
-// Refresh queries the primaries of a zone at once. If wholeZone is true, it fetches the whole zone, and serves it even if its serial is
-// lower, because a primary may have started again with low serials.
+// Refresh queries the primaries of a zone at once. If wholeZone is true, it fetches the whole zone, and serves it even
+// if its serial is lower. This is for a primary that has started again with low serials.
 func (s *Secondaries) Refresh(origin zones.Name, wholeZone bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	z := s.zones[origin.Lower()]
 	if z == nil || z.removed {
 		return fmt.Errorf("zone %s is not fetched from a primary", origin.Bare())
 	}
+
 	z.wholeNext = z.wholeNext || wholeZone
 	s.fetchNow(z)
 	s.wakeUp()
@@ -192,8 +207,13 @@ func (s *Secondaries) wakeUp() { util.Signal(s.wake) }
 
 // publish replaces the state that readers see. The caller has the lock.
 func (s *Secondaries) publish() {
-	p := &publishedState{make([]*zones.Zone, 0, len(s.zones)), make(map[zones.Name]uint32, len(s.zones)),
-		make(map[zones.Name]zones.Name, len(s.zones)), make(map[zones.Name]*atomic.Int64, len(s.zones))}
+	p := &publishedState{
+		zones:   make([]*zones.Zone, 0, len(s.zones)),
+		serials: make(map[zones.Name]uint32, len(s.zones)),
+		sources: make(map[zones.Name]zones.Name, len(s.zones)),
+		until:   make(map[zones.Name]*atomic.Int64, len(s.zones)),
+	}
+
 	for origin, z := range s.zones {
 		if z.removed {
 			continue
@@ -204,7 +224,9 @@ func (s *Secondaries) publish() {
 			p.serials[origin] = z.latest.Serial()
 		}
 	}
-	slices.SortFunc(p.zones, func(a, b *zones.Zone) int { return strings.Compare(string(a.Origin()), string(b.Origin())) })
+
+	byOrigin := func(a, b *zones.Zone) int { return strings.Compare(string(a.Origin()), string(b.Origin())) }
+	slices.SortFunc(p.zones, byOrigin)
 	s.published.Store(p)
 	s.stale, s.changed = false, true
 }

@@ -81,6 +81,7 @@ var never = time.Unix(1<<40, 0)
 func (z *secondary) updateServed(now time.Time) {
 	z.expired = z.latest != nil && !z.expires.After(now)
 	z.until.Store(z.expires.Unix())
+
 	switch {
 	case z.latest == nil:
 		z.served = zones.Unready(z.config.Origin, "never transferred yet")
@@ -94,28 +95,28 @@ func (z *secondary) updateServed(now time.Time) {
 	z.served = z.served.WithHidden(z.config.Hidden)
 }
 
-// primaryOrder returns the primaries in the order in which to query them: first the sender of a NOTIFY, then those that did not fail
-// before, then the rest. Within these groups, the configuration determines the order.
+// primaryOrder returns the primaries in the order in which to query them: first the sender of a NOTIFY, then those that
+// did not fail before, then the rest. Within these groups, the configuration determines the order.
 func (z *secondary) primaryOrder(failed []netip.AddrPort) []Primary {
-	var first, well, badly []Primary
+	var first, working, failing []Primary
 	for _, p := range z.config.Primaries {
 		switch {
 		case p.Addr.Addr() == z.notifiedBy:
 			first = append(first, p)
 		case slices.Contains(failed, p.Addr):
-			badly = append(badly, p)
+			failing = append(failing, p)
 		default:
-			well = append(well, p)
+			working = append(working, p)
 		}
 	}
-	return append(append(first, well...), badly...)
+	return append(append(first, working...), failing...)
 }
 
-// apply applies the result of a fetch, and sets when the next fetch is due. If the sender of a NOTIFY did not answer in time, and another
-// primary has sent a new version, the sender may have a newer one, so there is a refetch.
+// apply applies the result of a fetch, and sets when the next fetch is due. It also asks for a refetch if the sender of
+// a NOTIFY did not answer in time, and another primary sent a new version. The sender may have an even newer one.
 //
 //	refetch    answered    has a version    due after
-//	yes        any         any              nothing
+//	yes        any         any              no delay
 //	no         yes         yes              refresh
 //	no         no          yes              retry
 //	no         no          no               one second, doubled each time
@@ -127,10 +128,14 @@ func (z *secondary) apply(f fetchResult, now time.Time) {
 		}
 	}
 	z.failed = failed
-	z.refetch = z.refetch || f.zone != nil && slices.ContainsFunc(f.failed, func(p Primary) bool { return p.Addr.Addr() == z.notifiedBy })
+
+	sentNotify := func(p Primary) bool { return p.Addr.Addr() == z.notifiedBy }
+	z.refetch = z.refetch || f.zone != nil && slices.ContainsFunc(f.failed, sentNotify)
+
 	if f.zone != nil {
 		z.latest, z.loaded, z.wholeNext = f.zone, now, false
 	}
+
 	if f.answered {
 		z.lastChecked, z.primary, z.failures, z.err, z.partialErr = now, f.from, 0, nil, f.err
 		z.expires = z.expiry(f.expire, now)
@@ -141,6 +146,7 @@ func (z *secondary) apply(f fetchResult, now time.Time) {
 		z.failures++
 		z.err, z.partialErr = f.err, nil
 	}
+
 	switch {
 	case z.refetch:
 		z.nextRefresh = now
@@ -151,18 +157,20 @@ func (z *secondary) apply(f fetchResult, now time.Time) {
 	default:
 		z.nextRefresh = now.Add(jitter(timersOf(z.latest).retry))
 	}
+
 	z.refetch = false
 	z.updateServed(now)
 }
 
-// expiry returns until when the zone may be served if no primary answers again. The SOA gives the duration. If the primary is a
-// secondary itself, it may report the time that is left. A report never shortens the time that another primary gave (RFC 7314 section
-// 4).
+// expiry returns until when the zone may be served if no primary answers again. The SOA gives the duration. If the
+// primary is a secondary itself, it may report the time that is left. A report never shortens the time that another
+// primary gave (RFC 7314 section 4).
 func (z *secondary) expiry(left *uint32, now time.Time) time.Time {
 	at := now.Add(timersOf(z.latest).expire)
 	if left == nil {
 		return at
 	}
+
 	given := now.Add(time.Duration(*left) * time.Second)
 	given = util.Later(given, z.expires)
 	if given.After(at) {
@@ -171,8 +179,8 @@ func (z *secondary) expiry(left *uint32, now time.Time) time.Time {
 	return given
 }
 
-// timers says how often a secondary queries its primaries, and how long it serves a zone without an answer (RFC 1035 section 3.3.13,
-// RFC 1034 section 4.3.5).
+// timers says how often a secondary queries its primaries, and how long it serves a zone without an answer (RFC 1035
+// section 3.3.13, RFC 1034 section 4.3.5).
 type timers struct{ refresh, retry, expire time.Duration }
 
 // Limits for the timers in an SOA. BIND has the same maximums.
@@ -182,12 +190,14 @@ const (
 	maxExpire              = 168 * 24 * time.Hour
 )
 
-// timersOf returns the timers of a zone, within the limits. A zone expires only after at least one refresh and one retry.
+// timersOf returns the timers of a zone, within the limits. A zone expires only after at least one refresh
+// and one retry.
 func timersOf(z *zones.Zone) timers {
 	soa := z.SOA().RData(0)
 	field := func(fromEnd int) time.Duration {
 		return time.Duration(binary.BigEndian.Uint32(soa[len(soa)-fromEnd:])) * time.Second
 	}
+
 	t := timers{
 		refresh: min(max(field(16), minRefresh), maxRefresh),
 		retry:   min(max(field(12), minRetry), maxRetry),
@@ -197,7 +207,7 @@ func timersOf(z *zones.Zone) timers {
 	return t
 }
 
-// If a zone was never transferred, the next try comes after these times. They double from the first to the last.
+// The delay between tries for a zone that was never transferred starts at firstRetry, and doubles up to lastRetry.
 const firstRetry, lastRetry = time.Second, 5 * time.Minute
 
 // backoff returns how long to wait after this number of failures in a row, for a zone that was never transferred.
@@ -205,7 +215,8 @@ func backoff(failures int) time.Duration {
 	return min(firstRetry<<min(failures-1, 20), lastRetry)
 }
 
-// jitter shortens a duration by up to a tenth, so that zones that were fetched together are not always fetched together.
+// jitter shortens a duration by up to a tenth, so that zones that were fetched together are not always
+// fetched together.
 func jitter(d time.Duration) time.Duration { return d - time.Duration(rand.Int64N(int64(d)/10+1)) }
 
 // schedule has all zones, sorted by the time of their next event.

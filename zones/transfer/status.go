@@ -50,6 +50,7 @@ func (s *Secondaries) Expired() []Status {
 func (s *Secondaries) statusOf(chosen func(*secondary) bool) []Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var texts []string
 	byText := map[string]*secondary{}
 	for origin, z := range s.zones {
@@ -58,6 +59,7 @@ func (s *Secondaries) statusOf(chosen func(*secondary) bool) []Status {
 			texts, byText[text] = append(texts, text), z
 		}
 	}
+
 	slices.Sort(texts)
 	all := make([]Status, len(texts))
 	for i, text := range texts {
@@ -68,10 +70,19 @@ func (s *Secondaries) statusOf(chosen func(*secondary) bool) []Status {
 
 func (z *secondary) status() Status {
 	st := Status{
-		Origin: z.config.Origin, Catalog: z.config.catalog, IsCatalog: z.config.Catalog, Members: len(z.members), State: Never,
-		Primary: z.primary.Addr, Checked: z.lastChecked, Transferred: z.loaded, Due: z.nextRefresh, Expires: z.expires,
-		Warnings: slices.Clone(z.conflicts),
+		Origin:      z.config.Origin,
+		Catalog:     z.config.catalog,
+		IsCatalog:   z.config.Catalog,
+		Members:     len(z.members),
+		State:       Never,
+		Primary:     z.primary.Addr,
+		Checked:     z.lastChecked,
+		Transferred: z.loaded,
+		Due:         z.nextRefresh,
+		Expires:     z.expires,
+		Warnings:    slices.Clone(z.conflicts),
 	}
+
 	if z.latest != nil {
 		st.Serial, st.Records, st.Steered, st.State = z.latest.Serial(), z.latest.Records(), z.latest.Steered(), Serving
 		st.Warnings = append(st.Warnings, z.latest.AliasWarnings()...)
@@ -79,6 +90,7 @@ func (z *secondary) status() Status {
 			st.State = Expired
 		}
 	}
+
 	if z.err != nil {
 		st.Error = z.err.Error()
 	}

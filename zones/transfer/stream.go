@@ -66,12 +66,15 @@ func (s *stream) add(r record) error {
 		}
 		return errors.New("data after the last SOA")
 	}
+
 	if r.class != dns.ClassINET {
 		return fmt.Errorf("a record of class %s", dns.Class(r.class))
 	}
+
 	if r.Type == dns.TypeSOA && r.Owner.Lower() != s.origin {
 		return fmt.Errorf("an SOA of %s", r.Owner)
 	}
+
 	soa := r.Type == dns.TypeSOA
 	switch {
 	case s.first == nil:
@@ -96,6 +99,7 @@ func (s *stream) begin(r zones.Record) error {
 	if r.Type != dns.TypeSOA {
 		return errors.New("the transfer does not start with the SOA")
 	}
+
 	s.first = &r
 	if s.current != nil && !zones.Ahead(r.Serial(), s.current.Serial()) {
 		s.format, s.ended = upToDate, true
@@ -109,10 +113,12 @@ func (s *stream) readSecond(r record) error {
 		s.format, s.removed = difference, []zones.Record{r.Record}
 		return nil
 	}
+
 	s.format, s.assembly = whole, zones.Assemble(s.origin).TolerateAliases()
 	if err := s.assembly.Put(*s.first); err != nil {
 		return err
 	}
+
 	s.records--
 	return s.add(r)
 }
@@ -132,12 +138,14 @@ func (s *stream) differenceSOA(soa zones.Record) error {
 		s.added = []zones.Record{soa}
 		return nil
 	}
+
 	reached := s.added[0].Serial()
 	change, err := zones.ChangeOf(s.origin, s.removed, s.added)
 	if err != nil {
 		return err
 	}
 	s.changes = append(s.changes, change)
+
 	if soa.Serial() != reached {
 		return fmt.Errorf("one change ends at serial %d, but the next starts at serial %d", reached, soa.Serial())
 	}

@@ -19,15 +19,23 @@ type Query struct {
 
 // Ask returns a signed copy of a query.
 func Ask(key *Key, msg []byte, now time.Time) (signed []byte, q *Query) {
-	r := record{offset: len(msg), name: key.Name.Lower(), algorithm: key.Algorithm.wire(), signed: uint64(now.Unix()), fudge: Fudge,
-		id: binary.BigEndian.Uint16(msg)}
+	r := record{
+		offset:    len(msg),
+		name:      key.Name.Lower(),
+		algorithm: key.Algorithm.wire(),
+		signed:    uint64(now.Unix()),
+		fudge:     Fudge,
+		id:        binary.BigEndian.Uint16(msg),
+	}
+
 	request := newChain(key, nil)
 	r.mac = request.sum(msg, &r, false)
 	return r.append(append([]byte(nil), msg...)), &Query{chain: newChain(key, r.mac)}
 }
 
-// Verify checks the messages of a response, in the order of their arrival. The first message must be signed, and then at least every
-// hundredth. Do not trust an unsigned message until Verify accepts a signed message after it, or Done succeeds.
+// Verify checks the messages of a response, in the order of their arrival. The first message must be signed, and
+// then at least every hundredth. Do not trust an unsigned message until Verify accepts a signed message after it, or
+// Done succeeds.
 //
 //	TSIG record                                        result
 //	malformed                                          error
@@ -47,24 +55,30 @@ func (q *Query) Verify(msg []byte, now time.Time) error {
 	if r == nil {
 		return q.skip(msg)
 	}
+
 	key := q.chain.key
 	switch {
 	case r.name != key.Name.Lower() || r.algorithm != key.Algorithm.wire():
-		return fmt.Errorf("the response is signed with key %s (%s) instead of %s (%s)", r.name, r.algorithm, key.Name, key.Algorithm)
+		return fmt.Errorf("the response is signed with key %s (%s) instead of %s (%s)", r.name, r.algorithm, key.Name,
+			key.Algorithm)
 	case len(r.mac) == 0 && r.code != 0:
 		return fmt.Errorf("the server refuses key %s: %s", key.Name, r.code.explanation())
 	case !hmac.Equal(q.chain.sum(msg, r, true), r.mac):
 		return fmt.Errorf("the response has an invalid signature (key %s)", key.Name)
 	}
+
 	q.chain.link(r.mac)
 	q.begun, q.unsigned = true, 0
+
 	switch {
 	case r.code == BadTime && len(r.other) == 6:
 		there := time.Unix(int64(binary.BigEndian.Uint16(r.other))<<32|int64(binary.BigEndian.Uint32(r.other[2:])), 0)
-		return fmt.Errorf("the clocks differ: the server's is at %s, ours at %s", there.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the clocks differ: the server's is at %s, ours at %s", there.UTC().Format(time.RFC3339),
+			now.UTC().Format(time.RFC3339))
 	case !r.isTimely(now):
 		there := time.Unix(int64(r.signed), 0)
-		return fmt.Errorf("the clocks differ: the response was signed at %s, and our clock is at %s", there.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the clocks differ: the response was signed at %s, and our clock is at %s",
+			there.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	case r.code != 0:
 		return fmt.Errorf("the server refuses key %s: %s", key.Name, r.code.explanation())
 	}
@@ -79,11 +93,13 @@ func (q *Query) skip(msg []byte) error {
 	if q.unsigned++; q.unsigned > maxUnsigned {
 		return fmt.Errorf("%d consecutive messages of the response are not signed", q.unsigned)
 	}
+
 	q.chain.addUnsigned(msg)
 	return nil
 }
 
-// Done returns an error unless a signature covers all messages so far. So the last message of a response must be signed.
+// Done returns an error unless a signature covers all messages so far. So the last message of a response
+// must be signed.
 func (q *Query) Done() error {
 	switch {
 	case !q.begun:
@@ -94,7 +110,7 @@ func (q *Query) Done() error {
 	return nil
 }
 
-// explanation explains a code.
+// explanation returns the meaning of a code in words.
 func (c Code) explanation() string {
 	switch c {
 	case BadSig:

@@ -29,17 +29,19 @@ func (a Algorithm) String() string {
 	return [...]string{"hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha1", "hmac-md5"}[a]
 }
 
-// Weak reports whether the algorithm is only for devices that have no other (RFC 8945 section 6).
+// Weak reports whether the algorithm should be used only with devices that support no other (RFC 8945 section 6).
 func (a Algorithm) Weak() bool { return a == HMACSHA1 || a == HMACMD5 }
 
 // ParseAlgorithm parses the name of an algorithm.
 func ParseAlgorithm(s string) (Algorithm, error) {
 	for a := range algorithms {
-		if name := strings.TrimSuffix(s, "."); strings.EqualFold(name, a.String()) || strings.EqualFold(name, a.wire().Bare()) {
+		name := strings.TrimSuffix(s, ".")
+		if strings.EqualFold(name, a.String()) || strings.EqualFold(name, a.wire().Bare()) {
 			return a, nil
 		}
 	}
-	return 0, fmt.Errorf("unknown TSIG algorithm %q: must be hmac-sha256, hmac-sha384, hmac-sha512, hmac-sha1 or hmac-md5", s)
+	return 0, fmt.Errorf("unknown TSIG algorithm %q: "+
+		"must be hmac-sha256, hmac-sha384, hmac-sha512, hmac-sha1 or hmac-md5", s)
 }
 
 // wire returns the algorithm's name in wire format.

@@ -31,18 +31,20 @@ type record struct {
 	other     []byte
 }
 
-// find returns the TSIG record of a message, or nil if it has none. The record must be the last one, in the additional section, and the
-// only one of its type (RFC 8945 section 5.1).
+// find returns the TSIG record of a message, or nil if it has none. The record must be the last one, in the additional
+// section, and the only one of its type (RFC 8945 section 5.1).
 func find(msg []byte) (*record, error) {
 	if len(msg) < headerSize {
 		return nil, fmt.Errorf("message is shorter than a header")
 	}
+
 	at := headerSize
 	for range binary.BigEndian.Uint16(msg[4:]) {
 		if at = skipName(msg, at) + 4; at < headerSize+4 || at > len(msg) {
 			return nil, fmt.Errorf("malformed question")
 		}
 	}
+
 	additional := int(binary.BigEndian.Uint16(msg[10:]))
 	total := int(binary.BigEndian.Uint16(msg[6:])) + int(binary.BigEndian.Uint16(msg[8:])) + additional
 	for i := range total {
@@ -53,6 +55,7 @@ func find(msg []byte) (*record, error) {
 		if at = end + 10 + int(binary.BigEndian.Uint16(msg[end+8:])); at > len(msg) {
 			return nil, fmt.Errorf("truncated record")
 		}
+
 		if binary.BigEndian.Uint16(msg[end:]) != typeTSIG {
 			continue
 		}
@@ -64,11 +67,13 @@ func find(msg []byte) (*record, error) {
 	return nil, nil
 }
 
-// parseRecord parses the TSIG record at the end of a message. The parameters are the offsets of its name and of its type.
+// parseRecord parses the TSIG record at the end of a message. at is the offset of its name, and fixed is the
+// offset of its type.
 func parseRecord(msg []byte, at, fixed int) (*record, error) {
 	if binary.BigEndian.Uint16(msg[fixed+2:]) != classANY || binary.BigEndian.Uint32(msg[fixed+4:]) != 0 {
 		return nil, fmt.Errorf("the TSIG record does not have class ANY and TTL 0")
 	}
+
 	r := &record{offset: at}
 	rdata := msg[fixed+10:]
 	end := skipName(rdata, 0)
@@ -77,8 +82,9 @@ func parseRecord(msg []byte, at, fixed int) (*record, error) {
 		return nil, errMalformed
 	}
 	if r.algorithm, ok = expand(rdata[:end], 0); !ok {
-		return nil, errMalformed // the name is compressed, but there is no earlier name to point to
+		return nil, errMalformed // the name of the algorithm must not be compressed
 	}
+
 	rdata = rdata[end:]
 	r.signed = uint64(binary.BigEndian.Uint16(rdata))<<32 | uint64(binary.BigEndian.Uint32(rdata[2:]))
 	r.fudge = binary.BigEndian.Uint16(rdata[6:])
@@ -86,6 +92,7 @@ func parseRecord(msg []byte, at, fixed int) (*record, error) {
 	if rdata = rdata[10:]; len(rdata) < macSize+6 {
 		return nil, errMalformed
 	}
+
 	r.mac, rdata = rdata[:macSize], rdata[macSize:]
 	r.id, r.code = binary.BigEndian.Uint16(rdata), Code(binary.BigEndian.Uint16(rdata[2:]))
 	if r.other = rdata[6:]; len(r.other) != int(binary.BigEndian.Uint16(rdata[4:])) {
@@ -100,6 +107,7 @@ var errMalformed = errors.New("malformed TSIG record")
 func (r *record) append(msg []byte) []byte {
 	msg = append(msg, r.name...)
 	msg = append(msg, 0, typeTSIG, 0, classANY, 0, 0, 0, 0, 0, 0)
+
 	at := len(msg)
 	msg = append(msg, r.algorithm...)
 	msg = r.appendTimers(msg)
@@ -109,6 +117,7 @@ func (r *record) append(msg []byte) []byte {
 	msg = binary.BigEndian.AppendUint16(msg, uint16(r.code))
 	msg = binary.BigEndian.AppendUint16(msg, uint16(len(r.other)))
 	msg = append(msg, r.other...)
+
 	binary.BigEndian.PutUint16(msg[at-2:], uint16(len(msg)-at))
 	binary.BigEndian.PutUint16(msg[10:], binary.BigEndian.Uint16(msg[10:])+1)
 	return msg
@@ -175,6 +184,7 @@ func expand(msg []byte, at int) (zones.Name, bool) {
 		case n > 63 || at+1+n > len(msg) || len(name)+1+n > maxName:
 			return "", false
 		}
+
 		name = append(name, msg[at:at+1+n]...)
 		if n == 0 {
 			return zones.Name(name).Lower(), true
@@ -218,6 +228,7 @@ func (c *chain) sum(msg []byte, r *record, counted bool) []byte {
 	if counted {
 		binary.BigEndian.PutUint16(header[10:], binary.BigEndian.Uint16(header[10:])-1)
 	}
+
 	_, _ = c.mac.Write(header[:])
 	_, _ = c.mac.Write(msg[headerSize:r.offset])
 	if c.firstSigned {

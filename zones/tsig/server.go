@@ -78,23 +78,28 @@ func Open(msg []byte, keys Keys, now time.Time) (bare []byte, s *Session, rcode 
 	case r == nil:
 		return msg, nil, rcodeNoError
 	}
+
 	bare = append([]byte(nil), msg[:r.offset]...)
 	binary.BigEndian.PutUint16(bare[10:], binary.BigEndian.Uint16(bare[10:])-1)
 	s = &Session{record: record{name: r.name, algorithm: r.algorithm, signed: r.signed, fudge: r.fudge, id: r.id}}
+
 	key := keys.Key(r.name)
 	if key == nil || key.Algorithm.wire() != r.algorithm {
 		s.record.code = BadKey
 		return bare, s, rcodeNotAuth
 	}
+
 	whole := key.Algorithm.size()
 	if len(r.mac) > whole || len(r.mac) < max(leastMAC, whole/2) {
 		return bare, nil, rcodeFormErr
 	}
+
 	request := newChain(key, nil)
 	if !hmac.Equal(request.sum(msg, r, true)[:len(r.mac)], r.mac) {
 		s.record.code = BadSig
 		return bare, s, rcodeNotAuth
 	}
+
 	s.chain = newChain(key, r.mac)
 	switch {
 	case !r.isTimely(now):
@@ -105,6 +110,7 @@ func Open(msg []byte, keys Keys, now time.Time) (bare []byte, s *Session, rcode 
 		s.record.code = BadTrunc
 		return bare, s, rcodeNotAuth
 	}
+
 	s.key = key
 	return bare, s, rcodeNoError
 }
@@ -132,9 +138,9 @@ func (s *Session) Size() int {
 	return s.record.size(mac, len(s.record.other))
 }
 
-// Sign appends the TSIG record to a response. The MAC of the first response covers that of the request. Each later MAC covers the
-// previous one (RFC 8945 section 5.3.1). If the query's key or MAC was invalid, there is no MAC. After BADTIME, the response repeats
-// the client's time, so that the client can verify it (RFC 8945 section 5.2.3).
+// Sign appends the TSIG record to a response. The MAC of the first response covers that of the request. Each later MAC
+// covers the previous one (RFC 8945 section 5.3.1). If the query's key or MAC was invalid, there is no MAC. After
+// BADTIME, the response repeats the client's time, so that the client can verify it (RFC 8945 section 5.2.3).
 func (s *Session) Sign(response []byte, now time.Time) []byte {
 	r := s.record
 	r.offset = len(response)
@@ -142,6 +148,7 @@ func (s *Session) Sign(response []byte, now time.Time) []byte {
 	if r.code != BadTime {
 		r.signed, r.fudge = uint64(now.Unix()), Fudge
 	}
+
 	if s.chain.key != nil {
 		r.mac = s.chain.sum(response, &r, false)
 		s.chain.link(r.mac)

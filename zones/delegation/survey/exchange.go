@@ -30,6 +30,7 @@ func (s *Survey) ask(ctx context.Context, server *delegation.Server, inside []st
 		defer mu.Unlock()
 		server.Replies[name] = r
 	}
+
 	var stream []delegation.Query
 	var all sync.WaitGroup
 	for _, q := range delegation.First(s.Zone) {
@@ -39,6 +40,7 @@ func (s *Survey) ask(ctx context.Context, server *delegation.Server, inside []st
 		}
 		all.Go(func() { set(q.Name, s.exchange(ctx, server.Addr, q.Msg)) })
 	}
+
 	var away error
 	all.Go(func() {
 		msgs := util.Map(stream, func(q delegation.Query) *dns.Msg { return q.Msg })
@@ -49,10 +51,12 @@ func (s *Survey) ask(ctx context.Context, server *delegation.Server, inside []st
 		away = err
 	})
 	all.Wait()
+
 	if unreachable(away) {
 		server.Away = fmt.Sprintf("this host has no route to %s", server.Addr.Addr())
 		return
 	}
+
 	alive := false
 	for _, r := range server.Replies {
 		alive = alive || r.Msg != nil
@@ -60,6 +64,7 @@ func (s *Survey) ask(ctx context.Context, server *delegation.Server, inside []st
 	if !alive {
 		return
 	}
+
 	room := make(chan struct{}, atOnce)
 	for _, q := range delegation.Queries(s.Zone, inside) {
 		room <- struct{}{}
@@ -79,7 +84,8 @@ func (s *Survey) ask(ctx context.Context, server *delegation.Server, inside []st
 // unreachable reports whether an error means that this host has no route to an address, or does not support its address
 // family.
 func unreachable(err error) bool {
-	return errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT)
+	return errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL) ||
+		errors.Is(err, syscall.EAFNOSUPPORT)
 }
 
 // recordsIn returns the records of a type in a successful answer.
@@ -110,12 +116,14 @@ func (s *Survey) exchange(ctx context.Context, to netip.AddrPort, query *dns.Msg
 	if reply.Msg == nil || !reply.Msg.Truncated {
 		return reply
 	}
+
 	replies, _ := s.overTCP(ctx, to, []*dns.Msg{query}) // the reply contains the error
 	replies[0].From = reply.From
 	return replies[0]
 }
 
-// overUDP sends a query, and returns the first answer from any address. A connected socket would hide answers from a wrong address.
+// overUDP sends a query, and returns the first answer from any address. A connected socket would hide answers from a
+// wrong address.
 func (s *Survey) overUDP(ctx context.Context, to netip.AddrPort, query *dns.Msg) delegation.Reply {
 	m := query.Copy()
 	m.Id = dns.Id()
@@ -123,6 +131,7 @@ func (s *Survey) overUDP(ctx context.Context, to netip.AddrPort, query *dns.Msg)
 	if err != nil {
 		return delegation.Reply{Err: err.Error()}
 	}
+
 	network := "udp4"
 	if to.Addr().Is6() {
 		network = "udp6"
@@ -133,9 +142,11 @@ func (s *Survey) overUDP(ctx context.Context, to netip.AddrPort, query *dns.Msg)
 	}
 	defer conn.Close()
 	defer s.interrupt(ctx, conn)()
+
 	if _, err := conn.WriteToUDPAddrPort(packed, to); err != nil {
 		return delegation.Reply{Err: s.cause(err)}
 	}
+
 	buf := make([]byte, maxMessage)
 	for {
 		n, from, err := conn.ReadFromUDPAddrPort(buf)
@@ -148,8 +159,8 @@ func (s *Survey) overUDP(ctx context.Context, to netip.AddrPort, query *dns.Msg)
 	}
 }
 
-// overTCP sends several queries at once over one connection, and accepts the answers in any order. It returns an error only if the
-// connection fails. A query without an answer has its own error.
+// overTCP sends several queries at once over one connection, and accepts the answers in any order. It returns an error
+// only if the connection fails. A query without an answer has its own error.
 func (s *Survey) overTCP(ctx context.Context, to netip.AddrPort, queries []*dns.Msg) ([]delegation.Reply, error) {
 	dialer := net.Dialer{Timeout: s.Patience}
 	conn, err := dialer.DialContext(ctx, "tcp", to.String())
@@ -160,8 +171,8 @@ func (s *Survey) overTCP(ctx context.Context, to netip.AddrPort, queries []*dns.
 	return s.overStream(ctx, conn, queries)
 }
 
-// overTLS asks a server over TLS as resolvers do: it sends no name, and accepts any certificate (RFC 9539). It returns
-// nil if no handshake is completed.
+// overTLS asks a server over TLS as resolvers do: it sends no server name, and accepts any certificate (RFC 9539). It
+// returns nil if no handshake is completed.
 func (s *Survey) overTLS(ctx context.Context, server netip.AddrPort) *delegation.Reply {
 	port, ok := s.TLSPorts[server.Port()]
 	if !ok {
@@ -185,6 +196,7 @@ func (s *Survey) overTLS(ctx context.Context, server netip.AddrPort) *delegation
 // overStream sends queries on an open connection, and returns a reply for each.
 func (s *Survey) overStream(ctx context.Context, conn net.Conn, queries []*dns.Msg) ([]delegation.Reply, error) {
 	defer s.interrupt(ctx, conn)()
+
 	replies := make([]delegation.Reply, len(queries))
 	var stream []byte
 	sent := make([]*dns.Msg, len(queries))
@@ -197,6 +209,7 @@ func (s *Survey) overStream(ctx context.Context, conn net.Conn, queries []*dns.M
 		}
 		stream = append(binary.BigEndian.AppendUint16(stream, uint16(len(packed))), packed...)
 	}
+
 	_, err := conn.Write(stream)
 	for missing := len(sent); err == nil && missing > 0; {
 		var octets []byte
@@ -210,6 +223,7 @@ func (s *Survey) overStream(ctx context.Context, conn net.Conn, queries []*dns.M
 			}
 		}
 	}
+
 	for i := range replies {
 		if replies[i].Msg == nil {
 			replies[i].Err = s.cause(err)
@@ -223,18 +237,20 @@ func readMessage(from io.Reader) ([]byte, error) {
 	if _, err := io.ReadFull(from, length[:]); err != nil {
 		return nil, err
 	}
+
 	octets := make([]byte, binary.BigEndian.Uint16(length[:]))
 	_, err := io.ReadFull(from, octets)
 	return octets, err
 }
 
-// answerTo decodes a message. It returns nil if the message does not answer the query. An answer may lack the question if it is an
-// error, or if the query had none.
+// answerTo decodes a message. It returns nil if the message does not answer the query. An answer may lack the question
+// if it is an error, or if the query had none.
 func answerTo(query *dns.Msg, octets []byte) *dns.Msg {
 	m := new(dns.Msg)
 	if err := m.Unpack(octets); err != nil || !m.Response || m.Id != query.Id {
 		return nil
 	}
+
 	if len(m.Question) == 0 {
 		return m
 	}

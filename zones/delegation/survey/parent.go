@@ -12,13 +12,15 @@ import (
 	"leeward/zones/delegation"
 )
 
-// parent asks the servers of the parent zone for the delegation and the DS records, one after the other, until one answers.
+// parent asks the servers of the parent zone for the delegation and the DS records, one after the other,
+// until one answers.
 func (s *Survey) parent(ctx context.Context) delegation.Parent {
 	p := delegation.Parent{Asked: true}
 	at := s.Parent
 	if len(at) == 0 {
 		at, p.Err = s.findParent(ctx)
 	}
+
 	for _, server := range at {
 		p = delegation.Parent{Asked: true, Server: server.Addr().String()}
 		reply := s.exchange(ctx, server, plain(s.Zone, dns.TypeNS, false).SetEdns0(1232, false))
@@ -26,6 +28,7 @@ func (s *Survey) parent(ctx context.Context) delegation.Parent {
 			p.Err = fmt.Sprintf("%s does not answer: %s", server, reply.Err)
 			continue
 		}
+
 		s.read(&p, reply.Msg)
 		if p.Err == "" {
 			s.readDS(ctx, &p, server)
@@ -49,6 +52,7 @@ func (s *Survey) read(p *delegation.Parent, m *dns.Msg) {
 			hosts = append(hosts, dns.CanonicalName(ns.Ns))
 		}
 	}
+
 	switch {
 	case m.Authoritative && len(m.Answer) > 0:
 		p.Err = fmt.Sprintf("%s also serves the zone itself, so it does not show the delegation", p.Server)
@@ -67,26 +71,31 @@ func (s *Survey) read(p *delegation.Parent, m *dns.Msg) {
 }
 
 func (s *Survey) readDS(ctx context.Context, p *delegation.Parent, server netip.AddrPort) {
-	for _, rr := range recordsIn(s.exchange(ctx, server, plain(s.Zone, dns.TypeDS, false).SetEdns0(1232, true)), dns.TypeDS) {
+	reply := s.exchange(ctx, server, plain(s.Zone, dns.TypeDS, false).SetEdns0(1232, true))
+	for _, rr := range recordsIn(reply, dns.TypeDS) {
 		p.DS = append(p.DS, rr.(*dns.DS))
 	}
 }
 
-// DS returns the DS records that the parent zone has for the zone. It asks only the parent, and resolvers for the parent's address.
+// DS returns the DS records that the parent zone has for the zone. It asks only the parent, and resolvers for the
+// parent's address.
 func (s *Survey) DS(ctx context.Context) (records []*dns.DS, err error) {
 	if s.Zone == "." {
 		return nil, errors.New("the root zone has no parent")
 	}
+
 	at, why := s.Parent, ""
 	if len(at) == 0 {
 		at, why = s.findParent(ctx)
 	}
+
 	for _, server := range at {
 		reply := s.exchange(ctx, server, plain(s.Zone, dns.TypeDS, false).SetEdns0(1232, true))
 		switch {
 		case reply.Msg == nil:
 			why = fmt.Sprintf("%s does not answer: %s", server, reply.Err)
-		case !reply.Msg.Authoritative || reply.Msg.Rcode != dns.RcodeSuccess && reply.Msg.Rcode != dns.RcodeNameError || s.fromZone(reply.Msg):
+		case !reply.Msg.Authoritative || reply.Msg.Rcode != dns.RcodeSuccess && reply.Msg.Rcode != dns.RcodeNameError ||
+			s.fromZone(reply.Msg):
 			why = fmt.Sprintf("%s does not serve the parent zone (%s)", server, dns.RcodeToString[reply.Msg.Rcode])
 		default:
 			for _, rr := range recordsIn(reply, dns.TypeDS) {
@@ -105,13 +114,15 @@ func (s *Survey) fromZone(m *dns.Msg) bool {
 	})
 }
 
-// findParent looks up the servers of the parent zone, which is at the nearest name above the zone that has an SOA record.
+// findParent looks up the servers of the parent zone. The parent is the nearest name above the zone that has
+// an SOA record.
 func (s *Survey) findParent(ctx context.Context) ([]netip.AddrPort, string) {
 	for at := s.Zone; at != "."; {
 		next, end := dns.NextLabel(at, 0)
 		if at = at[next:]; end || at == "" {
 			at = "."
 		}
+
 		reply, why := s.resolve(ctx, at, dns.TypeSOA)
 		if why != "" {
 			return nil, why
@@ -119,10 +130,12 @@ func (s *Survey) findParent(ctx context.Context) ([]netip.AddrPort, string) {
 		if len(recordsIn(reply, dns.TypeSOA)) == 0 {
 			continue
 		}
+
 		hosts, why := s.resolve(ctx, at, dns.TypeNS)
 		if why != "" {
 			return nil, why
 		}
+
 		var servers []netip.AddrPort
 		const most = 2 // two suffice, because all servers of a zone give the same answer
 		listed := recordsIn(hosts, dns.TypeNS)
@@ -143,6 +156,7 @@ func SystemResolvers() []netip.AddrPort {
 	if err != nil {
 		return nil
 	}
+
 	var resolvers []netip.AddrPort
 	for _, server := range conf.Servers {
 		if addr, err := netip.ParseAddr(server); err == nil {
@@ -169,14 +183,15 @@ func (s *Survey) resolve(ctx context.Context, name string, rrtype uint16) (deleg
 	return delegation.Reply{}, why
 }
 
-// lookUp resolves the addresses of a name. If it is an alias, lookUp also returns its target. If the name has no addresses, lookUp
-// returns the reason.
+// lookUp resolves the addresses of a name. If it is an alias, lookUp also returns its target. If the name has no
+// addresses, lookUp returns the reason.
 func (s *Survey) lookUp(ctx context.Context, host string) (addrs []netip.Addr, alias, why string) {
 	for _, rrtype := range []uint16{dns.TypeA, dns.TypeAAAA} {
 		reply, failed := s.resolve(ctx, host, rrtype)
 		if failed != "" {
 			return addrs, alias, failed
 		}
+
 		for _, rr := range reply.Msg.Answer {
 			if addr, ok := address(rr); ok {
 				addrs = append(addrs, addr)
@@ -186,6 +201,7 @@ func (s *Survey) lookUp(ctx context.Context, host string) (addrs []netip.Addr, a
 			}
 		}
 	}
+
 	if len(addrs) == 0 {
 		why = "it has none"
 	}

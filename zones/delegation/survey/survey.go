@@ -25,14 +25,14 @@ const (
 // Survey describes the delegation to examine, with all known data. Names are in lower case, with a final dot.
 type Survey struct {
 	Zone        string
-	Known       map[string][]netip.AddrPort // addresses by name server, from the caller; the survey does not look these name servers up
-	Listed      map[string][]netip.Addr     // addresses by name server, from the zone file: used if Known and the parent have none
+	Known       map[string][]netip.AddrPort // addresses of name servers from the caller; these are not looked up
+	Listed      map[string][]netip.Addr     // addresses from the zone file; used if Known and the parent have none
 	Parent      []netip.AddrPort            // servers of the parent zone; empty: Run looks them up
 	Undelegated bool                        // do not ask the parent
 	Resolvers   []netip.AddrPort            // used to look up names
 	Colo        func(netip.Addr) string     // as in delegation.Facts
 	Patience    time.Duration               // timeout for one answer; required
-	TLSPorts    map[uint16]uint16           // port on which to try TLS, by the port of a server; others are not tried
+	TLSPorts    map[uint16]uint16           // maps a server's port to its TLS port; without an entry, TLS is not tried
 }
 
 // ErrNobody means that no name server of the zone is known.
@@ -42,10 +42,12 @@ var ErrNobody = errors.New("no known name server")
 func (s *Survey) Run(ctx context.Context) (*delegation.Facts, error) {
 	ctx, cancel := context.WithTimeout(ctx, longest)
 	defer cancel()
+
 	facts := &delegation.Facts{Zone: s.Zone, Now: time.Now(), Colo: s.Colo}
 	if !s.Undelegated && s.Zone != "." {
 		facts.Parent = s.parent(ctx)
 	}
+
 	delegated := facts.Parent.NS
 	if len(delegated) == 0 {
 		delegated = slices.Sorted(maps.Keys(s.Known))
@@ -62,23 +64,28 @@ func (s *Survey) Run(ctx context.Context) (*delegation.Facts, error) {
 		}
 		return nil, fmt.Errorf("%w for %s: %s", ErrNobody, s.Zone, why)
 	}
+
 	facts.Names = s.names(ctx, facts, delegated, true)
-	more := slices.DeleteFunc(s.children(ctx, facts), func(host string) bool { return slices.Contains(delegated, host) })
+	isDelegated := func(host string) bool { return slices.Contains(delegated, host) }
+	more := slices.DeleteFunc(s.children(ctx, facts), isDelegated)
 	facts.Names = append(facts.Names, s.names(ctx, facts, more, false)...)
 	s.complete(ctx, facts)
 	facts.Servers = s.servers(facts)
+
 	var inside []string
 	for _, n := range facts.Names {
 		if facts.Inside(n.Host) {
 			inside = append(inside, n.Host)
 		}
 	}
+
 	var all sync.WaitGroup
 	for i := range facts.Servers {
 		all.Go(func() { s.ask(ctx, &facts.Servers[i], inside) })
 		all.Go(func() { facts.Servers[i].TLS = s.overTLS(ctx, facts.Servers[i].Addr) })
 	}
 	all.Wait()
+
 	aliases(facts)
 	return facts, nil
 }
@@ -111,10 +118,12 @@ func (s *Survey) name(ctx context.Context, facts *delegation.Facts, host string)
 		}
 		return n
 	}
+
 	if !facts.Inside(host) {
 		n.Addrs, n.Alias, n.Err = s.lookUp(ctx, host)
 		return n
 	}
+
 	n.Addrs = facts.Parent.Glue[host]
 	if len(n.Addrs) == 0 {
 		n.Addrs = s.Listed[host]
@@ -135,8 +144,13 @@ func (s *Survey) servers(facts *delegation.Facts) []delegation.Server {
 				addrs = append(addrs, netip.AddrPortFrom(addr, 53))
 			}
 		}
+
 		for _, addr := range addrs {
-			servers = append(servers, delegation.Server{Host: n.Host, Addr: addr, Replies: map[string]delegation.Reply{}})
+			servers = append(servers, delegation.Server{
+				Host:    n.Host,
+				Addr:    addr,
+				Replies: map[string]delegation.Reply{},
+			})
 		}
 	}
 	return servers
@@ -149,12 +163,14 @@ func (s *Survey) children(ctx context.Context, facts *delegation.Facts) []string
 	var all sync.WaitGroup
 	for i := range servers {
 		all.Go(func() {
-			for _, rr := range recordsIn(s.exchange(ctx, servers[i].Addr, plain(s.Zone, dns.TypeNS, false)), dns.TypeNS) {
+			reply := s.exchange(ctx, servers[i].Addr, plain(s.Zone, dns.TypeNS, false))
+			for _, rr := range recordsIn(reply, dns.TypeNS) {
 				found[i] = append(found[i], dns.CanonicalName(rr.(*dns.NS).Ns))
 			}
 		})
 	}
 	all.Wait()
+
 	hosts := slices.Concat(found...)
 	slices.Sort(hosts)
 	return slices.Compact(hosts)
@@ -169,6 +185,7 @@ func (s *Survey) complete(ctx context.Context, facts *delegation.Facts) {
 		if len(n.Addrs) > 0 || !facts.Inside(n.Host) {
 			continue
 		}
+
 		all.Go(func() {
 			for _, server := range servers {
 				if n.Addrs = s.addresses(ctx, server.Addr, n.Host); len(n.Addrs) > 0 {

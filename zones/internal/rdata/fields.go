@@ -20,8 +20,8 @@ type field struct {
 type kind interface {
 	// parse reads the words of the field and appends its octets, or returns what is wrong.
 	parse(p *parser) (wrong string)
-	// size returns the size of the field at the start of rest, or -1 if the field is invalid. The format of some fields depends on the
-	// octets before them.
+	// size returns the size of the field at the start of rest, or -1 if the field is invalid. The format of some fields
+	// depends on the octets before them.
 	size(rest, before []byte) int
 	// text appends the words for octets. It returns nil if they can be written only as an unknown type.
 	text(to, octets, before []byte) []byte
@@ -37,7 +37,7 @@ func (p *parser) append(v uint64, size int) {
 
 func (n number) size(rest, _ []byte) int { return sizeIfPresent(rest, int(n)) }
 
-// sizeIfPresent returns size if there are at least so many octets, otherwise -1.
+// sizeIfPresent returns size if rest has at least that many octets, otherwise -1.
 func sizeIfPresent(rest []byte, size int) int {
 	if len(rest) < size {
 		return -1
@@ -55,7 +55,8 @@ func value(octets []byte) (v uint64) {
 	return v
 }
 
-// namedNumber is a number that a zone file may also write as a name in any letter case, or as several names joined by |.
+// namedNumber is a number that a zone file may also write as a name in any letter case, or as several
+// names joined by |.
 type namedNumber struct {
 	number
 	names map[string]uint64
@@ -66,6 +67,7 @@ func (n namedNumber) parse(p *parser) (wrong string) {
 	if wrong == "" || p.missing {
 		return wrong
 	}
+
 	sum := uint64(0)
 	for one := range strings.SplitSeq(strings.ToUpper(p.words[p.nextWord-1].Text), "|") {
 		v, known := n.names[one]
@@ -74,6 +76,7 @@ func (n namedNumber) parse(p *parser) (wrong string) {
 		}
 		sum |= v
 	}
+
 	p.append(sum, int(n.number))
 	return ""
 }
@@ -85,6 +88,7 @@ func (t seconds) parse(p *parser) (wrong string) {
 	if t.number.parse(p) == "" || p.missing {
 		return ""
 	}
+
 	seconds, ok := Seconds(p.words[p.nextWord-1].Text)
 	if !ok {
 		return "must be seconds, or a time like 1h30m"
@@ -100,6 +104,7 @@ func Seconds(s string) (seconds uint32, ok bool) {
 		if isDigit(s[i]) {
 			continue
 		}
+
 		unit := uint64(0)
 		switch s[i] | 0x20 {
 		case 's':
@@ -113,12 +118,14 @@ func Seconds(s string) (seconds uint32, ok bool) {
 		case 'w':
 			unit = 7 * 24 * 3600
 		}
+
 		n, err := strconv.ParseUint(s[digits:i], 10, 32)
 		if sum += n * unit; err != nil || unit == 0 || sum > 1<<32-1 {
 			return 0, false
 		}
 		digits = i + 1
 	}
+
 	if digits < len(s) {
 		n, err := strconv.ParseUint(s[digits:], 10, 32)
 		if sum += n; err != nil {
@@ -137,6 +144,7 @@ func (d date) parse(p *parser) (wrong string) {
 	if d.number.parse(p) == "" || p.missing {
 		return ""
 	}
+
 	t, err := time.Parse(dateForm, p.words[p.nextWord-1].Text)
 	if err != nil {
 		return "must be a time as YYYYMMDDHHmmSS, or the seconds since 1970"
@@ -179,7 +187,8 @@ func (g hexGroups) parse(p *parser) (wrong string) {
 	for _, part := range parts {
 		v, err := strconv.ParseUint(part, 16, g.octets*8)
 		if err != nil || len(parts) != g.count {
-			return fmt.Sprintf("must be %d groups of %d hexadecimal digits with %s between them", g.count, g.octets*2, g.between)
+			return fmt.Sprintf("must be %d groups of %d hexadecimal digits with %s between them", g.count, g.octets*2,
+				g.between)
 		}
 		p.append(v, g.octets)
 	}

@@ -30,7 +30,8 @@ func appendType(to []byte, typ uint16) []byte {
 	return strconv.AppendInt(append(to, "TYPE"...), int64(typ), 10)
 }
 
-// typeList is a list of types, which may be empty. It has a bitmap for each window of 256 types (RFC 4034 section 4.1.2).
+// typeList is a list of types, which may be empty. It has a bitmap for each window of 256 types (RFC 4034
+// section 4.1.2).
 type typeList struct{}
 
 func (typeList) parse(p *parser) (wrong string) {
@@ -42,9 +43,10 @@ func (typeList) parse(p *parser) (wrong string) {
 		}
 		windows[byte(typ>>8)] = append(windows[byte(typ>>8)], int(typ&0xFF))
 	}
+
 	for window := range 256 {
-		if places := windows[byte(window)]; places != nil {
-			bits := bitmap(places)
+		if positions := windows[byte(window)]; positions != nil {
+			bits := bitmap(positions)
 			p.wire = append(append(p.wire, byte(window), byte(len(bits))), bits...)
 		}
 	}
@@ -57,6 +59,7 @@ func (typeList) size(rest, _ []byte) int {
 		if at+2 >= len(rest) {
 			return -1
 		}
+
 		window, size := int(rest[at]), int(rest[at+1])
 		at += 2 + size
 		if window <= last || size == 0 || size > 32 || at > len(rest) || rest[at-1] == 0 {
@@ -80,20 +83,20 @@ func (typeList) text(to, octets, _ []byte) []byte {
 }
 
 func appendTypes(to []byte, first uint16, bits []byte) []byte {
-	for place := range setBits(bits) {
-		to = append(appendType(to, first+uint16(place)), ' ')
+	for position := range setBits(bits) {
+		to = append(appendType(to, first+uint16(position)), ' ')
 	}
 	return to[:len(to)-1]
 }
 
 // bitmap returns octets with these bits set, without trailing zero octets.
-func bitmap(places []int) []byte {
-	if len(places) == 0 {
+func bitmap(positions []int) []byte {
+	if len(positions) == 0 {
 		return nil
 	}
-	bits := make([]byte, slices.Max(places)/8+1)
-	for _, place := range places {
-		bits[place/8] |= 0x80 >> (place % 8)
+	bits := make([]byte, slices.Max(positions)/8+1)
+	for _, position := range positions {
+		bits[position/8] |= 0x80 >> (position % 8)
 	}
 	return bits
 }
@@ -101,8 +104,8 @@ func bitmap(places []int) []byte {
 // setBits returns the positions of the bits that are set.
 func setBits(bits []byte) iter.Seq[int] {
 	return func(yield func(int) bool) {
-		for place := range len(bits) * 8 {
-			if bits[place/8]&(0x80>>(place%8)) != 0 && !yield(place) {
+		for position := range len(bits) * 8 {
+			if bits[position/8]&(0x80>>(position%8)) != 0 && !yield(position) {
 				return
 			}
 		}
@@ -113,15 +116,16 @@ func setBits(bits []byte) iter.Seq[int] {
 type oldTypeList struct{}
 
 func (oldTypeList) parse(p *parser) (wrong string) {
-	var places []int
+	var positions []int
 	for first := true; first || p.more(); first = false {
 		typ, ok := Type(p.next())
 		if !ok || typ == 0 || typ > 127 {
 			return "must be types up to TYPE127"
 		}
-		places = append(places, int(typ))
+		positions = append(positions, int(typ))
 	}
-	p.wire = append(p.wire, bitmap(places)...)
+
+	p.wire = append(p.wire, bitmap(positions)...)
 	return ""
 }
 
@@ -137,16 +141,18 @@ func (oldTypeList) text(to, octets, _ []byte) []byte { return appendTypes(to, 0,
 // services are the ports of any number of services, as a bitmap (RFC 1035 section 3.4.2).
 type services struct{}
 
-// ports has the ports of the services that a WKS record can name (RFC 1010). It omits services that are no longer known.
+// ports has the ports of the services that a WKS record can name (RFC 1010). It omits services that are
+// no longer known.
 var ports = map[string]int{
-	"echo": 7, "discard": 9, "systat": 11, "daytime": 13, "netstat": 15, "qotd": 17, "chargen": 19, "ftp-data": 20, "ftp": 21, "ssh": 22,
-	"telnet": 23, "smtp": 25, "time": 37, "rlp": 39, "nameserver": 42, "whois": 43, "domain": 53, "bootps": 67, "bootpc": 68, "tftp": 69,
-	"gopher": 70, "finger": 79, "http": 80, "kerberos": 88, "hostnames": 101, "iso-tsap": 102, "pop2": 109, "pop3": 110, "sunrpc": 111,
-	"auth": 113, "nntp": 119, "ntp": 123, "imap2": 143, "imap": 143, "snmp": 161, "bgp": 179, "ldap": 389, "https": 443,
+	"echo": 7, "discard": 9, "systat": 11, "daytime": 13, "netstat": 15, "qotd": 17, "chargen": 19, "ftp-data": 20,
+	"ftp": 21, "ssh": 22, "telnet": 23, "smtp": 25, "time": 37, "rlp": 39, "nameserver": 42, "whois": 43,
+	"domain": 53, "bootps": 67, "bootpc": 68, "tftp": 69, "gopher": 70, "finger": 79, "http": 80, "kerberos": 88,
+	"hostnames": 101, "iso-tsap": 102, "pop2": 109, "pop3": 110, "sunrpc": 111, "auth": 113, "nntp": 119, "ntp": 123,
+	"imap2": 143, "imap": 143, "snmp": 161, "bgp": 179, "ldap": 389, "https": 443,
 }
 
 func (services) parse(p *parser) (wrong string) {
-	var places []int
+	var positions []int
 	for p.more() {
 		word := p.next()
 		port, known := ports[strings.ToLower(word)]
@@ -157,9 +163,11 @@ func (services) parse(p *parser) (wrong string) {
 			}
 			port = int(number)
 		}
-		places = append(places, port)
+
+		positions = append(positions, port)
 	}
-	p.wire = append(p.wire, bitmap(places)...)
+
+	p.wire = append(p.wire, bitmap(positions)...)
 	return ""
 }
 
@@ -171,9 +179,10 @@ func (services) size(rest, _ []byte) int {
 }
 
 func (services) text(to, octets, _ []byte) []byte {
-	if len(octets) > 0 && octets[len(octets)-1] == 0 { // valid, but the text format cannot express a zero octet at the end
+	if len(octets) > 0 && octets[len(octets)-1] == 0 { // valid, but text cannot express a zero octet at the end
 		return nil
 	}
+
 	for port := range setBits(octets) {
 		to = append(strconv.AppendInt(to, int64(port), 10), ' ')
 	}
@@ -186,7 +195,7 @@ func (services) text(to, octets, _ []byte) []byte {
 // prefixes is a list of address prefixes, which may be empty. Excluded ones have a ! (RFC 3123): !1:192.0.2.0/24.
 type prefixes struct{}
 
-// families have the number and the address size of each address family.
+// families maps the text of an address family to its number and its address size.
 var families = map[string]struct {
 	number uint64
 	size   int
@@ -201,10 +210,12 @@ func (prefixes) parse(p *parser) (wrong string) {
 		if addr := prefix.Addr(); err != nil || addr.BitLen() != family.size*8 {
 			return "must be prefixes like 1:192.0.2.0/24 and !2:2001:db8::/32"
 		}
+
 		octets := prefix.Addr().AsSlice()
 		for len(octets) > 0 && octets[len(octets)-1] == 0 {
 			octets = octets[:len(octets)-1]
 		}
+
 		p.append(family.number, 2)
 		count := byte(len(octets))
 		if excluded {
@@ -220,6 +231,7 @@ func (prefixes) size(rest, _ []byte) int {
 		if at+4 > len(rest) {
 			return -1
 		}
+
 		count := int(rest[at+3] & 0x7F)
 		at += 4 + count
 		if at > len(rest) || count > 0 && rest[at-1] == 0 {
@@ -237,15 +249,18 @@ func (prefixes) text(to, octets, _ []byte) []byte {
 		if count > family.size || bits > family.size*8 || family.size == 0 {
 			return nil
 		}
+
 		if octets[3]&0x80 != 0 {
 			to = append(to, '!')
 		}
+
 		whole := make([]byte, family.size)
 		copy(whole, octets[4:4+count])
 		addr, _ := netip.AddrFromSlice(whole)
 		to = append(append(to, number...), ':')
 		to = addr.AppendTo(to)
 		to = strconv.AppendInt(append(to, '/'), int64(bits), 10)
+
 		if octets = octets[4+count:]; len(octets) > 0 {
 			to = append(to, ' ')
 		}

@@ -13,8 +13,8 @@ const (
 // domain is a field that is one name.
 type domain interface{ canonical() bool }
 
-// name is a domain name. It is true if the name is in lower case in the canonical form of the record (RFC 4034 section 6.2, RFC 6840
-// section 5.1).
+// name is a field with a domain name. Its value is true if the canonical form of the record has the name in lower case
+// (RFC 4034 section 6.2, RFC 6840 section 5.1).
 type name bool
 
 const (
@@ -84,16 +84,18 @@ func (names) text(to, octets, _ []byte) []byte {
 	return to
 }
 
-// AppendName appends the wire form of a name. If the name has no final dot, it adds the origin, which must be in wire form. The error
-// says what is wrong with the name.
+// AppendName appends the wire form of a name. If the name has no final dot, it adds the origin, which must be in wire
+// form. The error says what is wrong with the name.
 func AppendName(to []byte, s, origin string) (_ []byte, wrong string) {
 	if s == "" {
 		return to, "an empty text is no domain name"
 	}
+
 	start := len(to)
 	if s == "." {
 		return append(to, 0), ""
 	}
+
 	label := start // offset of the length octet of the current label
 	to = append(to, 0)
 	for i := 0; i < len(s); {
@@ -107,6 +109,7 @@ func AppendName(to []byte, s, origin string) (_ []byte, wrong string) {
 			i++
 			continue
 		}
+
 		if c == '\\' {
 			if c, size, wrong = unescape(s[i:]); wrong != "" {
 				return to, wrong
@@ -115,12 +118,14 @@ func AppendName(to []byte, s, origin string) (_ []byte, wrong string) {
 		to = append(to, c)
 		i += size
 	}
+
 	if label < len(to)-1 { // no dot at the end
 		if wrong = closeLabel(to, label); wrong != "" {
 			return to, wrong
 		}
 		to = append(to, origin...)
 	}
+
 	if size := len(to) - start; size > maxName {
 		return to, fmt.Sprintf("a name of %d octets, more than %d", size, maxName)
 	}
@@ -148,6 +153,7 @@ func unescape(s string) (c byte, size int, wrong string) {
 	if !isDigit(s[1]) {
 		return s[1], 2, ""
 	}
+
 	if len(s) < 4 || !isDigit(s[2]) || !isDigit(s[3]) {
 		return 0, 0, `a \ before a digit needs three digits`
 	}
@@ -165,6 +171,7 @@ func AppendNameText(to, wire []byte) []byte {
 	if len(wire) == 1 {
 		return append(to, '.')
 	}
+
 	for len(wire) > 0 && wire[0] != 0 && int(wire[0]) < len(wire) {
 		to = appendEscaped(to, wire[1:1+int(wire[0])], `."\();@$`, ' ')
 		to = append(to, '.')
@@ -173,8 +180,8 @@ func AppendNameText(to, wire []byte) []byte {
 	return to
 }
 
-// appendEscaped appends octets as text, with a \ before special characters. Control characters and octets outside ASCII become \DDD. If
-// above is ' ', blanks become \DDD, too.
+// appendEscaped appends octets as text, with a \ before special characters. Control characters and octets outside ASCII
+// become \DDD. If above is ' ', blanks become \DDD, too.
 func appendEscaped(to, octets []byte, special string, above byte) []byte {
 	for _, c := range octets {
 		switch {
@@ -189,16 +196,16 @@ func appendEscaped(to, octets []byte, special string, above byte) []byte {
 	return to
 }
 
-// UnpackName returns the uncompressed name at an offset of a message, and how many octets the name takes there. For an invalid name,
-// this number is -1.
+// UnpackName returns the uncompressed name at an offset of a message, and how many octets the name takes there. For an
+// invalid name, this number is -1.
 func UnpackName(msg []byte, at int) (wire string, size int) {
 	var room [maxName]byte
 	name, size := appendCompressed(room[:0], msg, at, len(msg))
 	return string(name), size
 }
 
-// appendCompressed appends the name in msg[from:end] without compression. It returns how many octets the name takes there, up to the
-// end of its first pointer, or -1 if the name is invalid.
+// appendCompressed appends the name in msg[from:end] without compression. It returns how many octets the name takes
+// there, up to the end of its first pointer, or -1 if the name is invalid.
 func appendCompressed(to, msg []byte, from, end int) (_ []byte, size int) {
 	start, at := len(to), from
 	for at < end && len(to)-start < maxName {

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// relayType is one octet that a zone file writes as two words: whether clients may also find relays in other ways, and the type of the
-// relay (RFC 8777 section 4.2).
+// relayType is one octet that a zone file writes as two words (RFC 8777 section 4.2). The first says whether clients
+// may also find relays in other ways. The second is the type of the relay.
 type relayType struct{ number }
 
 func (relayType) parse(p *parser) (wrong string) {
@@ -18,6 +18,7 @@ func (relayType) parse(p *parser) (wrong string) {
 	if err != nil || discovery != "0" && discovery != "1" {
 		return "must be 0 or 1, and a number up to 127"
 	}
+
 	p.wire = append(p.wire, (discovery[0]-'0')<<7|byte(n))
 	return ""
 }
@@ -26,8 +27,8 @@ func (relayType) text(to, octets, _ []byte) []byte {
 	return fmt.Appendf(to, "%d %d", octets[0]>>7, octets[0]&0x7F)
 }
 
-// gateway is empty, an address or a name. Some bits in the second octet of the rdata say which. The value is the mask for these bits
-// (RFC 4025 section 2.3, RFC 8777 section 4.2.3).
+// gateway is a field that is empty, an address or a name. Some bits in the second octet of the rdata say which of these
+// it is. The value of a gateway is the mask for these bits (RFC 4025 section 2.3, RFC 8777 section 4.2.3).
 type gateway byte
 
 func (g gateway) of(before []byte) kind {
@@ -76,14 +77,17 @@ func (hostIdentity) parse(p *parser) (wrong string) {
 	if err != nil {
 		return "must be a number up to 255"
 	}
+
 	tag, err := hex.DecodeString(p.next())
 	if err != nil || len(tag) > 255 {
 		return "must be up to 255 octets as hexadecimal"
 	}
+
 	key, err := base64s.decode(nil, p.next())
 	if err != nil || len(key) > maxRData {
 		return "must be base64"
 	}
+
 	p.wire = append(p.wire, byte(len(tag)), byte(algorithm), byte(len(key)>>8), byte(len(key)))
 	p.wire = append(append(p.wire, tag...), key...)
 	return ""
@@ -114,6 +118,7 @@ func (nsapAddress) parse(p *parser) (wrong string) {
 	if !ok || err != nil || len(octets) == 0 {
 		return "must be 0x and hexadecimal digits, with optional dots"
 	}
+
 	p.wire = append(p.wire, octets...)
 	return ""
 }
@@ -164,7 +169,8 @@ func (atmAddress) text(to, octets, _ []byte) []byte {
 	}
 }
 
-// a6Suffix is the end of an IPv6 address. The octet before it says how many bits are missing at the start (RFC 2874 section 3.1).
+// a6Suffix is the end of an IPv6 address. The octet before it says how many bits are missing at the start
+// (RFC 2874 section 3.1).
 type a6Suffix struct{}
 
 func (a6Suffix) parse(p *parser) (wrong string) {
@@ -172,10 +178,12 @@ func (a6Suffix) parse(p *parser) (wrong string) {
 	if bits >= 128 {
 		return ""
 	}
+
 	at := len(p.wire)
 	if wrong = ip6.parse(p); wrong != "" {
 		return wrong
 	}
+
 	p.wire = append(p.wire[:at], p.wire[at+bits/8:]...)
 	p.wire[at] &= 0xFF >> (bits % 8)
 	return ""

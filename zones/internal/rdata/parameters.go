@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// parameter is a parameter of a service (RFC 9460 section 2.2): a key and the size of the value, with two octets each, and then the
-// value.
+// parameter is a parameter of a service (RFC 9460 section 2.2): a key and the size of the value, with two octets each,
+// and then the value.
 type parameter struct {
 	key  uint16
 	name string
@@ -18,8 +18,8 @@ type parameter struct {
 	kind      // format of each value; nil: the parameter has no value
 }
 
-// parameterKinds has the keys with names. For keys newer than RFC 9460, the output has numbers, because some servers do not know their
-// names.
+// parameterKinds has the keys with names. For keys newer than RFC 9460, the output has numbers, because some servers do
+// not know their names.
 var parameterKinds = []parameter{
 	{0, "mandatory", true, parameterKey{}},
 	{1, "alpn", true, protocol{}},
@@ -45,6 +45,7 @@ func keyOf(name string) (key uint16, ok bool) {
 	if at := slices.IndexFunc(parameterKinds, func(p parameter) bool { return p.name == name }); at >= 0 {
 		return uint16(at), true
 	}
+
 	digits, ok := strings.CutPrefix(name, "key")
 	n, err := strconv.ParseUint(digits, 10, 16)
 	return uint16(n), ok && err == nil
@@ -58,12 +59,14 @@ func (parameters) parse(p *parser) (wrong string) {
 		key   uint16
 		value []byte
 	}
+
 	var all []found
 	for p.more() {
 		name, value, given := strings.Cut(p.next(), "=")
 		if given && value == "" && p.more() && p.words[p.nextWord].Quoted {
 			value = p.next()
 		}
+
 		key, ok := keyOf(name)
 		if !ok {
 			return fmt.Sprintf("unknown parameter %s: must be like alpn=h2, port=443 or key700=text", name)
@@ -72,15 +75,18 @@ func (parameters) parse(p *parser) (wrong string) {
 		if kind.name != name { // the key was written as a number, so its value has no special format
 			kind.kind, kind.list = longString{}, false
 		}
+
 		octets, ok := kind.parseValue(value)
 		if !ok || !parameterOf(key).isValid(octets) {
 			return "invalid value for " + name
 		}
+
 		if slices.ContainsFunc(all, func(f found) bool { return f.key == key }) {
 			return name + " is given twice"
 		}
 		all = append(all, found{key, octets})
 	}
+
 	slices.SortFunc(all, func(a, b found) int { return cmp.Compare(a.key, b.key) })
 	for _, one := range all {
 		p.append(uint64(one.key), 2)
@@ -96,10 +102,12 @@ func (param parameter) parseValue(text string) (octets []byte, ok bool) {
 	if wrong := whole.string(); wrong != "" || param.kind == nil {
 		return nil, wrong == "" && text == ""
 	}
+
 	values := []string{string(whole.wire)}
 	if param.list {
 		values = split(values[0])
 	}
+
 	p := parser{}
 	for _, value := range values {
 		p.words = append(p.words, Word{Text: strings.ReplaceAll(value, `\`, `\\`)})
@@ -109,6 +117,7 @@ func (param parameter) parseValue(text string) (octets []byte, ok bool) {
 			return nil, false
 		}
 	}
+
 	if param.key == 0 && param.list {
 		sortKeys(p.wire)
 	}
@@ -123,6 +132,7 @@ func split(list string) []string {
 			values = append(values, "")
 			continue
 		}
+
 		if list[i] == '\\' && i+1 < len(list) {
 			i++
 		}
@@ -133,15 +143,18 @@ func split(list string) []string {
 
 // sortKeys sorts keys of two octets.
 func sortKeys(keys []byte) {
-	parts := slices.SortedFunc(slices.Chunk(slices.Clone(keys), 2), func(a, b []byte) int { return cmp.Compare(value(a), value(b)) })
+	byValue := func(a, b []byte) int { return cmp.Compare(value(a), value(b)) }
+	parts := slices.SortedFunc(slices.Chunk(slices.Clone(keys), 2), byValue)
 	copy(keys, slices.Concat(parts...))
 }
 
-// isValid reports whether a value is valid for its key. A list of mandatory keys must be sorted, without duplicates (RFC 9460 section 8).
+// isValid reports whether a value is valid for its key. A list of mandatory keys must be sorted, without duplicates
+// (RFC 9460 section 8).
 func (param parameter) isValid(octets []byte) bool {
 	if param.kind == nil {
 		return len(octets) == 0
 	}
+
 	if param.key == 0 {
 		last := -1
 		for key := range slices.Chunk(octets, 2) {
@@ -151,6 +164,7 @@ func (param parameter) isValid(octets []byte) bool {
 			last = int(value(key))
 		}
 	}
+
 	for first := true; first || len(octets) > 0 && param.list; first = false {
 		size := param.kind.size(octets, nil)
 		if size < 0 {
@@ -167,6 +181,7 @@ func (parameters) size(rest, _ []byte) int {
 		if at+4 > len(rest) {
 			return -1
 		}
+
 		key, size := binary.BigEndian.Uint16(rest[at:]), int(binary.BigEndian.Uint16(rest[at+2:]))
 		at += 4 + size
 		if at > len(rest) || int(key) <= last || !parameterOf(key).isValid(rest[at-size:at]) {
@@ -182,6 +197,7 @@ func (parameters) text(to, octets, _ []byte) []byte {
 		if at > 0 {
 			to = append(to, ' ')
 		}
+
 		one, size := parameterOf(binary.BigEndian.Uint16(octets[at:])), int(binary.BigEndian.Uint16(octets[at+2:]))
 		at += 4 + size
 		to = appendKey(to, one.key)
@@ -192,11 +208,12 @@ func (parameters) text(to, octets, _ []byte) []byte {
 	return to
 }
 
-// values returns the octets of a value as text, with escapes only in lists.
+// values returns the octets of a value as text. It adds only the escapes that a list needs.
 func (param parameter) values(octets []byte) (text []byte) {
 	if _, plain := param.kind.(longString); plain {
 		return octets
 	}
+
 	for len(octets) > 0 {
 		if len(text) > 0 {
 			text = append(text, ',')

@@ -1,5 +1,5 @@
-// Package rdata converts the data of records between the words of a zone file and the octets of a message. It has a table with one line
-// for each type. It knows nothing about files and zones.
+// Package rdata converts the data of records between the words of a zone file and the octets of a message. It has a
+// table with one line for each type. It knows nothing about files and zones.
 package rdata
 
 import (
@@ -8,8 +8,8 @@ import (
 	"strconv"
 )
 
-// Word is a word of a zone file, with escapes but without quotes. A quote begins or ends a word even without blanks: a"b"c has three
-// words, and alpn="h2" has alpn= and a quoted h2.
+// Word is a word of a zone file, with escapes but without quotes. A quote begins or ends a word even without blanks:
+// a"b"c has three words, and alpn="h2" has alpn= and a quoted h2.
 type Word struct {
 	Text   string
 	Quoted bool
@@ -33,23 +33,27 @@ func (e *Error) Error() string {
 // maxRData is the maximum size of rdata in octets.
 const maxRData = 1<<16 - 1
 
-// Parse returns the rdata of a type in wire form, with uncompressed names. It gets the words after the type. The origin, in wire form,
-// completes relative names. All types can also be written as unknown types: \# 4 c0000201 (RFC 3597 section 5).
+// Parse returns the rdata of a type in wire form, with uncompressed names. It gets the words after the type. The
+// origin, in wire form, completes relative names. All types can also be written as unknown types: \# 4 c0000201
+// (RFC 3597 section 5).
 func Parse(typ uint16, words []Word, origin string) (string, error) {
 	p := parser{words: words, origin: origin, wire: make([]byte, 0, 64)}
 	if len(words) > 0 && words[0].Text == `\#` && !words[0].Quoted {
 		return p.opaque(typ)
 	}
+
 	fields := fieldsOf(typ)
 	if fields == nil {
 		return "", &Error{0, "", `must be \# LENGTH OCTETS, the only format of this type`}
 	}
+
 	for _, f := range fields {
 		at := len(p.wire)
 		wrong := f.parse(&p)
 		if p.missing {
 			return "", &Error{len(words), f.name, "missing"}
 		}
+
 		if wrong == "" && f.size(p.wire[at:], p.wire[:at]) < 0 {
 			wrong = "invalid"
 		}
@@ -57,6 +61,7 @@ func Parse(typ uint16, words []Word, origin string) (string, error) {
 			return "", &Error{max(p.nextWord-1, 0), f.name, wrong}
 		}
 	}
+
 	if p.more() {
 		return "", &Error{p.nextWord, "", "too many words"}
 	}
@@ -94,20 +99,22 @@ func (p *parser) opaque(typ uint16) (string, error) {
 	if err != nil {
 		return "", &Error{1, "length", "must be a number up to 65535"}
 	}
+
 	if wrong := (octets{hexadecimal}).parse(p); p.more() || wrong != "" && size > 0 {
 		return "", &Error{p.nextWord - 1, "octets", wrong}
 	}
 	if len(p.wire) != int(size) {
 		return "", &Error{1, "length", fmt.Sprintf("it is %d, but %d octets follow", size, len(p.wire))}
 	}
+
 	if err := Check(typ, p.wire); err != nil {
 		return "", err
 	}
 	return string(p.wire), nil
 }
 
-// Text returns rdata as in a zone file, on one line with absolute names. It returns false if the rdata can be written only as an
-// unknown type.
+// Text returns rdata as in a zone file, on one line with absolute names. It returns false if the rdata can be written
+// only as an unknown type.
 func Text(typ uint16, rdata string) (string, bool) {
 	text := make([]byte, 0, 64)
 	readable := fieldsOf(typ) != nil
@@ -115,10 +122,12 @@ func Text(typ uint16, rdata string) (string, bool) {
 		if !readable {
 			return
 		}
+
 		end := len(text)
 		if end > 0 {
 			text = append(text, ' ')
 		}
+
 		at := len(text)
 		if text = f.text(text, octets, before); text == nil {
 			readable = false
@@ -140,8 +149,8 @@ func Opaque(rdata string) string {
 // Check returns an error unless rdata in wire form, with uncompressed names, is valid for its type.
 func Check(typ uint16, rdata []byte) error { return walk(typ, rdata, nil) }
 
-// Names visits the names in valid rdata. canonical is true if the name is in lower case in the canonical form of the record (RFC 4034
-// section 6.2, RFC 6840 section 5.1).
+// Names visits the names in valid rdata. canonical is true if the name is in lower case in the canonical form of the
+// record (RFC 4034 section 6.2, RFC 6840 section 5.1).
 func Names(typ uint16, rdata []byte, visit func(name []byte, canonical bool)) {
 	_ = walk(typ, rdata, func(f field, octets, _ []byte) {
 		if n, ok := f.kind.(domain); ok && len(octets) > 0 {
@@ -160,24 +169,27 @@ func HasNames(typ uint16) bool {
 	return false
 }
 
-// walk visits the fields of rdata, each with its octets and the octets before it. It returns an error for the first invalid field.
-// Unknown types have no fields.
+// walk visits the fields of rdata, each with its octets and the octets before it. It returns an error for the first
+// invalid field. Unknown types have no fields.
 func walk(typ uint16, rdata []byte, visit func(f field, octets, before []byte)) error {
 	fields := fieldsOf(typ)
 	if fields == nil {
 		return nil
 	}
+
 	at := 0
 	for _, f := range fields {
 		size := f.size(rdata[at:], rdata[:at])
 		if size < 0 {
 			return truncatedError(f, len(rdata))
 		}
+
 		if visit != nil {
 			visit(f, rdata[at:at+size], rdata[:at])
 		}
 		at += size
 	}
+
 	if at < len(rdata) {
 		return &Error{0, "", "too many octets"}
 	}
@@ -192,13 +204,14 @@ func truncatedError(f field, octets int) *Error {
 	return &Error{0, f.name, "malformed or truncated"}
 }
 
-// Unpack returns the rdata between two offsets of a message, with uncompressed names. Senders may compress names only in old types (RFC
-// 3597 section 4). Unpack accepts them in all types, because a pointer has no other meaning.
+// Unpack returns the rdata between two offsets of a message, with uncompressed names. Senders may compress names only
+// in old types (RFC 3597 section 4). Unpack accepts them in all types, because a pointer has no other meaning.
 func Unpack(typ uint16, msg []byte, from, to int) (string, error) {
 	if !HasNames(typ) {
 		rdata := msg[from:to]
 		return string(rdata), Check(typ, rdata)
 	}
+
 	rdata, whole := make([]byte, 0, 128), to-from
 	for _, f := range fieldsOf(typ) {
 		size := f.size(msg[from:to], rdata)
@@ -212,6 +225,7 @@ func Unpack(typ uint16, msg []byte, from, to int) (string, error) {
 		}
 		from += size
 	}
+
 	if from < to {
 		return "", &Error{0, "", "too many octets"}
 	}

@@ -40,6 +40,7 @@ func (p *parser) string() (wrong string) {
 			p.wire = append(p.wire, word...)
 			break
 		}
+
 		c, size, wrong := unescape(word[at:])
 		if wrong != "" {
 			return wrong
@@ -77,6 +78,7 @@ func (charStrings) parse(p *parser) (wrong string) {
 			p.wire[at] = byte(size)
 			continue
 		}
+
 		whole := slices.Clone(p.wire[at+1:])
 		p.wire = p.wire[:at]
 		for part := range slices.Chunk(whole, 255) {
@@ -160,8 +162,8 @@ var (
 	base32hex = base32.HexEncoding.WithPadding(base32.NoPadding) // RFC 5155 section 3.3
 )
 
-// octets has all octets up to the end of the rdata, in any number of words. If there are other fields, it may be empty: a record
-// without its key or digest must not prevent the zone from being served.
+// octets is a field with all octets up to the end of the rdata, written in any number of words. If the record has other
+// fields, this one may be empty. A record without its key or digest must not prevent the zone from being served.
 type octets struct{ *encoding }
 
 func (o octets) parse(p *parser) (wrong string) {
@@ -169,6 +171,7 @@ func (o octets) parse(p *parser) (wrong string) {
 	for first := p.nextWord == 0; first || p.more(); first = false {
 		text.WriteString(p.next())
 	}
+
 	var err error
 	if p.wire, err = o.decode(p.wire, text.String()); err != nil {
 		return "must be " + o.name
@@ -200,6 +203,7 @@ func (c sizedOctets) parse(p *parser) (wrong string) {
 	if text == "-" {
 		return ""
 	}
+
 	var err error
 	p.wire, err = c.decode(p.wire, text)
 	if size := len(p.wire) - at - 1; err != nil || size > 255 {
@@ -226,6 +230,7 @@ func (hinfoSystem) parse(p *parser) (wrong string) {
 	for p.more() {
 		rest = append(rest, p.next())
 	}
+
 	one := parser{words: []Word{{Text: strings.Join(rest, " ")}}}
 	wrong = charString{}.parse(&one)
 	p.wire = append(p.wire, one.wire...)

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// types has a line for each type with a name (https://www.iana.org/assignments/dns-parameters). A type without fields is always written
-// as an unknown type.
+// types has a line for each type with a name (https://www.iana.org/assignments/dns-parameters). A type without fields
+// is always written as an unknown type.
 var types = []struct {
 	code   uint16
 	name   string
@@ -47,9 +47,15 @@ var types = []struct {
 	{32, "NIMLOC", []field{{"locator", octets{hexadecimal}}}},
 	{33, "SRV", []field{{"priority", u16}, {"weight", u16}, {"port", u16}, {"target", oldName}}},
 	{34, "ATMA", []field{{"address", atmAddress{}}}},
-	{35, "NAPTR", []field{{"order", u16}, {"preference", u16}, {"flags", charString{}}, {"services", charString{}}, {"regexp", charString{}}, {"replacement", oldName}}},
+	{35, "NAPTR", []field{
+		{"order", u16}, {"preference", u16}, {"flags", charString{}}, {"services", charString{}},
+		{"regexp", charString{}}, {"replacement", oldName},
+	}},
 	{36, "KX", []field{{"preference", u16}, {"exchanger", oldName}}},
-	{37, "CERT", []field{{"type", namedNumber{u16, certificates}}, {"key tag", u16}, {"algorithm", algorithm}, {"certificate", octets{base64s}}}},
+	{37, "CERT", []field{
+		{"type", namedNumber{u16, certificates}}, {"key tag", u16}, {"algorithm", algorithm},
+		{"certificate", octets{base64s}},
+	}},
 	{38, "A6", []field{{"prefix length", u8}, {"address", a6Suffix{}}, {"prefix name", a6Prefix{oldName}}}},
 	{39, "DNAME", host},
 	{40, "SINK", []field{{"meaning", u8}, {"coding", u8}, {"subcoding", u8}, {"data", optional{octets{base64s}}}}},
@@ -57,12 +63,18 @@ var types = []struct {
 	{42, "APL", []field{{"prefixes", prefixes{}}}},
 	{43, "DS", signer},
 	{44, "SSHFP", []field{{"algorithm", u8}, {"type", u8}, {"fingerprint", octets{hexadecimal}}}},
-	{45, "IPSECKEY", []field{{"precedence", u8}, {"gateway type", u8}, {"algorithm", u8}, {"gateway", gateway(0xFF)}, {"public key", optional{octets{base64s}}}}},
+	{45, "IPSECKEY", []field{
+		{"precedence", u8}, {"gateway type", u8}, {"algorithm", u8}, {"gateway", gateway(0xFF)},
+		{"public key", optional{octets{base64s}}},
+	}},
 	{46, "RRSIG", signature},
 	{47, "NSEC", []field{{"next name", newName}, {"types", typeList{}}}},
 	{48, "DNSKEY", key},
 	{49, "DHCID", []field{{"identifier", octets{base64s}}}},
-	{50, "NSEC3", []field{{"hash", u8}, {"flags", u8}, {"iterations", u16}, {"salt", sizedOctets{hexadecimal}}, {"next hash", sizedOctets{base32s}}, {"types", typeList{}}}},
+	{50, "NSEC3", []field{
+		{"hash", u8}, {"flags", u8}, {"iterations", u16}, {"salt", sizedOctets{hexadecimal}},
+		{"next hash", sizedOctets{base32s}}, {"types", typeList{}},
+	}},
 	{51, "NSEC3PARAM", []field{{"hash", u8}, {"flags", u8}, {"iterations", u16}, {"salt", sizedOctets{hexadecimal}}}},
 	{52, "TLSA", association},
 	{53, "SMIMEA", association},
@@ -77,7 +89,9 @@ var types = []struct {
 	{63, "ZONEMD", []field{{"serial", u32}, {"scheme", u8}, {"hash", u8}, {"digest", octets{hexadecimal}}}},
 	{64, "SVCB", service},
 	{65, "HTTPS", service},
-	{66, "DSYNC", []field{{"type", typeCode{u16}}, {"scheme", namedNumber{u8, schemes}}, {"port", u16}, {"target", newName}}},
+	{66, "DSYNC", []field{
+		{"type", typeCode{u16}}, {"scheme", namedNumber{u8, schemes}}, {"port", u16}, {"target", newName},
+	}},
 	{67, "HHIT", []field{{"data", octets{base64s}}}},
 	{68, "BRID", []field{{"data", octets{base64s}}}},
 	{99, "SPF", text},
@@ -102,7 +116,10 @@ var types = []struct {
 	{256, "URI", []field{{"priority", u16}, {"weight", u16}, {"target", longString{}}}},
 	{257, "CAA", []field{{"flags", u8}, {"tag", tag{}}, {"value", longString{}}}},
 	{258, "AVC", text},
-	{259, "DOA", []field{{"enterprise", u32}, {"type", u32}, {"location", u8}, {"media type", charString{}}, {"data", dashOctets{octets{base64s}}}}},
+	{259, "DOA", []field{
+		{"enterprise", u32}, {"type", u32}, {"location", u8}, {"media type", charString{}},
+		{"data", dashOctets{octets{base64s}}},
+	}},
 	{260, "AMTRELAY", []field{{"precedence", u8}, {"relay type", relayType{u8}}, {"relay", gateway(0x7F)}}},
 	{261, "RESINFO", text},
 	{262, "WALLET", text},
@@ -110,7 +127,7 @@ var types = []struct {
 	{264, "IPN", []field{{"number", u64}}},
 	{32768, "TA", signer},
 	{32769, "DLV", signer},
-	{65401, "ALIAS", []field{{"name", newName}}}, // number and format are those of PowerDNS; the number is from the range for private use
+	{65401, "ALIAS", []field{{"name", newName}}}, // as in PowerDNS; the number is from the range for private use
 }
 
 // Fields of several types.
@@ -120,10 +137,12 @@ var (
 	key         = []field{keyFlag, keyProtocol, {"algorithm", algorithm}, {"public key", octets{base64s}}}
 	keyFlag     = field{"flags", namedNumber{u16, keyFlags}}
 	keyProtocol = field{"protocol", namedNumber{u8, keyProtocols}}
-	signer      = []field{{"key tag", u16}, {"algorithm", algorithm}, {"digest type", namedNumber{u8, digests}}, {"digest", octets{hexadecimal}}}
+	signer      = []field{{"key tag", u16}, {"algorithm", algorithm}, {"digest type", namedNumber{u8, digests}},
+		{"digest", octets{hexadecimal}}}
 	association = []field{{"usage", u8}, {"selector", u8}, {"matching type", u8}, {"data", octets{hexadecimal}}}
 	service     = []field{{"priority", u16}, {"target", newName}, {"parameters", parameters{}}}
-	signature   = []field{{"type covered", typeCode{u16}}, {"algorithm", algorithm}, {"labels", u8}, {"original TTL", u32}, {"expiration", date{u32}},
+	signature   = []field{{"type covered", typeCode{u16}}, {"algorithm", algorithm}, {"labels", u8},
+		{"original TTL", u32}, {"expiration", date{u32}},
 		{"inception", date{u32}}, {"key tag", u16}, {"signer", oldName}, {"signature", octets{base64s}}}
 )
 
@@ -135,26 +154,32 @@ const (
 // Names for numbers. The parser accepts them, but the output has the numbers, because every parser knows them.
 var (
 	algorithm = namedNumber{u8, map[string]uint64{ // https://www.iana.org/assignments/dns-sec-alg-numbers
-		"RSAMD5": 1, "DH": 2, "DSA": 3, "ECC": 4, "RSASHA1": 5, "DSA-NSEC3-SHA1": 6, "NSEC3DSA": 6, "RSASHA1-NSEC3-SHA1": 7, "NSEC3RSASHA1": 7,
-		"RSASHA256": 8, "RSASHA512": 10, "ECC-GOST": 12, "ECCGOST": 12, "ECDSAP256SHA256": 13, "ECDSAP384SHA384": 14, "ED25519": 15, "ED448": 16,
-		"SM2SM3": 17, "ECC-GOST12": 23, "INDIRECT": 252, "PRIVATEDNS": 253, "PRIVATEOID": 254}}
-	digests      = map[string]uint64{"SHA-1": 1, "SHA1": 1, "SHA-256": 2, "SHA256": 2, "GOST": 3, "SHA-384": 4, "SHA384": 4}
-	certificates = map[string]uint64{"PKIX": 1, "SPKI": 2, "PGP": 3, "IPKIX": 4, "IPIX": 4, "ISPKI": 5, "IPGP": 6, "ACPKIX": 7, "IACPKIX": 8, "URI": 253, "OID": 254}
+		"RSAMD5": 1, "DH": 2, "DSA": 3, "ECC": 4, "RSASHA1": 5, "DSA-NSEC3-SHA1": 6, "NSEC3DSA": 6,
+		"RSASHA1-NSEC3-SHA1": 7, "NSEC3RSASHA1": 7, "RSASHA256": 8, "RSASHA512": 10, "ECC-GOST": 12, "ECCGOST": 12,
+		"ECDSAP256SHA256": 13, "ECDSAP384SHA384": 14, "ED25519": 15, "ED448": 16, "SM2SM3": 17, "ECC-GOST12": 23,
+		"INDIRECT": 252, "PRIVATEDNS": 253, "PRIVATEOID": 254}}
+	digests = map[string]uint64{"SHA-1": 1, "SHA1": 1, "SHA-256": 2, "SHA256": 2, "GOST": 3, "SHA-384": 4,
+		"SHA384": 4}
+	certificates = map[string]uint64{"PKIX": 1, "SPKI": 2, "PGP": 3, "IPKIX": 4, "IPIX": 4, "ISPKI": 5, "IPGP": 6,
+		"ACPKIX": 7, "IACPKIX": 8, "URI": 253, "OID": 254}
 	protocols    = map[string]uint64{"ICMP": 1, "TCP": 6, "UDP": 17}
 	schemes      = map[string]uint64{"NOTIFY": 1}
 	keyProtocols = map[string]uint64{"NONE": 0, "TLS": 1, "EMAIL": 2, "DNSSEC": 3, "IPSEC": 4, "ALL": 255}
 	keyFlags     = map[string]uint64{ // RFC 2535 section 7.1, and those of RFC 4034 section 2.1.1
-		"NOCONF": 0x4000, "NOAUTH": 0x8000, "NOKEY": 0xC000, "FLAG2": 0x2000, "EXTEND": 0x1000, "FLAG4": 0x800, "FLAG5": 0x400,
-		"USER": 0, "ZONE": 0x100, "HOST": 0x200, "NTYP3": 0x300, "FLAG8": 0x80, "FLAG9": 0x40, "FLAG10": 0x20, "FLAG11": 0x10,
-		"SIG0": 0, "SIG1": 1, "SIG2": 2, "SIG3": 3, "SIG4": 4, "SIG5": 5, "SIG6": 6, "SIG7": 7, "SIG8": 8, "SIG9": 9, "SIG10": 10, "SIG11": 11,
-		"SIG12": 12, "SIG13": 13, "SIG14": 14, "SIG15": 15, "KSK": 1, "SEP": 1}
+		"NOCONF": 0x4000, "NOAUTH": 0x8000, "NOKEY": 0xC000, "FLAG2": 0x2000, "EXTEND": 0x1000, "FLAG4": 0x800,
+		"FLAG5": 0x400, "USER": 0, "ZONE": 0x100, "HOST": 0x200, "NTYP3": 0x300, "FLAG8": 0x80, "FLAG9": 0x40,
+		"FLAG10": 0x20, "FLAG11": 0x10, "SIG0": 0, "SIG1": 1, "SIG2": 2, "SIG3": 3, "SIG4": 4, "SIG5": 5, "SIG6": 6,
+		"SIG7": 7, "SIG8": 8, "SIG9": 9, "SIG10": 10, "SIG11": 11, "SIG12": 12, "SIG13": 13, "SIG14": 14, "SIG15": 15,
+		"KSK": 1, "SEP": 1}
 )
 
-// common has the types that BIND, Knot and NSD all know by name. Files for other programs have numbers for all other types.
+// common contains the types that BIND, Knot and NSD all know by name. In files for other programs, all other types are
+// written as numbers.
 var common = func() map[uint16]bool {
 	known := map[uint16]bool{}
-	for name := range strings.FieldsSeq(`A NS CNAME SOA PTR HINFO MINFO MX TXT RP AFSDB RT KEY AAAA LOC SRV NAPTR KX CERT DNAME APL DS SSHFP IPSECKEY
-		RRSIG NSEC DNSKEY DHCID NSEC3 NSEC3PARAM TLSA SMIMEA CDS CDNSKEY OPENPGPKEY CSYNC ZONEMD SVCB HTTPS SPF NID L32 L64 LP EUI48 EUI64 URI CAA`) {
+	for name := range strings.FieldsSeq(`A NS CNAME SOA PTR HINFO MINFO MX TXT RP AFSDB RT KEY AAAA LOC SRV NAPTR KX
+		CERT DNAME APL DS SSHFP IPSECKEY RRSIG NSEC DNSKEY DHCID NSEC3 NSEC3PARAM TLSA SMIMEA CDS CDNSKEY OPENPGPKEY
+		CSYNC ZONEMD SVCB HTTPS SPF NID L32 L64 LP EUI48 EUI64 URI CAA`) {
 		known[types[byName[name]].code] = true
 	}
 	return known
@@ -163,8 +188,8 @@ var common = func() map[uint16]bool {
 // IsCommon reports whether every name server knows the type by its name.
 func IsCommon(typ uint16) bool { return common[typ] }
 
-// byName has the index of each type in the table. byCode, which is used for every record, has the index plus 1, and 0 for unknown
-// types.
+// byName maps the name of each type to its index in the table. byCode maps the number of a type to the index plus 1, or
+// to 0 for an unknown type. It is an array, because every record uses it.
 var byCode, byName = func() (*[1 << 16]uint8, map[string]int) {
 	codes, names := new([1 << 16]uint8), map[string]int{}
 	for i, t := range types {
@@ -187,6 +212,7 @@ func Type(name string) (uint16, bool) {
 	if at, known := byName[name]; known {
 		return types[at].code, true
 	}
+
 	digits, ok := strings.CutPrefix(name, "TYPE")
 	typ, err := strconv.ParseUint(digits, 10, 16)
 	return uint16(typ), ok && err == nil

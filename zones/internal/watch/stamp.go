@@ -1,11 +1,11 @@
-// Package watch tells the store which files to read. It reports edits in directories, files that are still being written, and files
-// that have not changed since they were read.
+// Package watch tells the store which files to read. It reports edits in directories, files that are still being
+// written, and files that have not changed since they were read.
 package watch
 
 import "time"
 
-// Stamp identifies the content of a file by its metadata. If two stamps are equal, and Old returns true, the content is the same. The
-// zero Stamp means that there is no file.
+// Stamp identifies the content of a file by its metadata. If two stamps are equal, and Old returns true, the content is
+// the same. The zero Stamp means that there is no file.
 type Stamp struct {
 	device, inode uint64
 	size          int64
@@ -13,7 +13,8 @@ type Stamp struct {
 	changed       int64 // ctime, which programs cannot set; 0 on systems without it
 }
 
-// Old reports whether any later change will give the file another stamp. Just after a change, the next one may give it the same stamp.
+// Old reports whether the stamp is old enough that any later change will give the file another stamp. Two changes in
+// quick succession may give it the same stamp.
 func (s Stamp) Old(at time.Time) bool {
 	return at.Sub(time.Unix(0, max(s.modified, s.changed))) >= tick
 }

@@ -7,8 +7,8 @@ import (
 	"os"
 )
 
-// StampOf returns the stamp of the file at a path, or zero if there is none. It follows symbolic links. On this system, the stamp has
-// only the size and the time of modification.
+// StampOf returns the stamp of the file at a path, or zero if there is none. It follows symbolic links. On this system,
+// the stamp has only the size and the time of modification.
 func StampOf(path string) Stamp { return stampBy(os.Stat(path)) }
 
 // StampOfFile returns the stamp of an open file.

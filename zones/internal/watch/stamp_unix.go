@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// StampOf returns the stamp of the file at a path, or zero if there is none. It follows symbolic links. Unlike os.Stat it does not
-// allocate, because all files are checked again and again.
+// StampOf returns the stamp of the file at a path, or zero if there is none. It follows symbolic links. Unlike os.Stat
+// it does not allocate, because all files are checked again and again.
 func StampOf(path string) Stamp {
 	return stampBy(func(stat *unix.Stat_t) error { return unix.Stat(path, stat) })
 }

@@ -13,12 +13,14 @@ type Symlink struct{ Directory, Name string }
 // maxLinks is the maximum number of links on the way to one path, as in Linux.
 const maxLinks = 40
 
-// Symlinks returns the symbolic links on the way to a path, and its real path, as far as it exists.
+// Symlinks returns the symbolic links that are followed to resolve a path. It also returns the real path, resolved as
+// far as it exists.
 func Symlinks(path string) (links []Symlink, real string) {
 	abs, err := filepath.Abs(path)
 	if err != nil {
 		return nil, path
 	}
+
 	const separator = string(filepath.Separator)
 	at, rest := separator, strings.Split(abs, separator)
 	for len(rest) > 0 {
@@ -30,10 +32,12 @@ func Symlinks(path string) (links []Symlink, real string) {
 			at = next
 			continue
 		}
+
 		target, err := os.Readlink(next)
 		if err != nil || len(links) == maxLinks {
 			return links, next
 		}
+
 		links = append(links, Symlink{at, name})
 		if filepath.IsAbs(target) {
 			at = separator

@@ -20,8 +20,8 @@ import (
 // ReportsClose reports whether the system sends an event when a writer closes a file.
 const ReportsClose = true
 
-// Watcher watches directories with inotify, and knows which files are being written. Until its writer closes it, a file may have only
-// half of a zone, even if nothing is written for a while. A nil Watcher reports nothing.
+// Watcher watches directories with inotify, and knows which files are being written. Until its writer closes it, a file
+// may have only half of a zone, even if nothing is written for a while. A nil Watcher reports nothing.
 type Watcher struct {
 	inotify *os.File
 	raw     syscall.RawConn
@@ -42,8 +42,8 @@ type writer struct {
 	since time.Time
 }
 
-const inotifyEvents = unix.IN_MODIFY | unix.IN_CLOSE_WRITE | unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVED_FROM | unix.IN_MOVED_TO |
-	unix.IN_ATTRIB | unix.IN_DELETE_SELF | unix.IN_MOVE_SELF | unix.IN_ONLYDIR
+const inotifyEvents = unix.IN_MODIFY | unix.IN_CLOSE_WRITE | unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVED_FROM |
+	unix.IN_MOVED_TO | unix.IN_ATTRIB | unix.IN_DELETE_SELF | unix.IN_MOVE_SELF | unix.IN_ONLYDIR
 
 // New returns a Watcher that watches nothing yet.
 func New(log *slog.Logger) (*Watcher, error) {
@@ -54,8 +54,15 @@ func New(log *slog.Logger) (*Watcher, error) {
 	if err != nil {
 		return nil, fmt.Errorf("inotify: %w", err)
 	}
-	w := &Watcher{inotify: os.NewFile(uintptr(fd), "inotify"), log: log, changed: make(chan struct{}, 1),
-		watches: map[string]int32{}, directories: map[int32]string{}, writers: map[string]writer{}}
+
+	w := &Watcher{
+		inotify:     os.NewFile(uintptr(fd), "inotify"),
+		log:         log,
+		changed:     make(chan struct{}, 1),
+		watches:     map[string]int32{},
+		directories: map[int32]string{},
+		writers:     map[string]writer{},
+	}
 	if w.raw, err = w.inotify.SyscallConn(); err != nil {
 		_ = w.inotify.Close()
 		return nil, fmt.Errorf("inotify: %w", err)
@@ -85,26 +92,33 @@ func (w *Watcher) Changed() <-chan struct{} {
 	return w.changed
 }
 
-// Watch watches these directories, and no others. The value of each is the only name in it that matters, or "" if all names do. Watch
-// reports whether any directory is new. It returns an error if the system permits no more watches, and the next call tries again.
+// Watch watches these directories, and no others. Each value in the map is the only file name that matters in that
+// directory, or "" if all names matter. Watch reports whether any directory is new. It returns an error if the system
+// permits no more watches, and the next call tries again.
 func (w *Watcher) Watch(directories map[string]string) (added bool, full error) {
 	if w == nil {
 		return false, nil
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.names = directories
 	for dir, watch := range w.watches {
 		if _, wanted := directories[dir]; !wanted {
 			w.remove(dir, watch)
 		}
 	}
+
 	for dir := range directories {
 		if _, watched := w.watches[dir]; watched {
 			continue
 		}
+
 		var watch int
-		err := w.control(func(fd int) (err error) { watch, err = unix.InotifyAddWatch(fd, dir, inotifyEvents); return err })
+		err := w.control(func(fd int) (err error) {
+			watch, err = unix.InotifyAddWatch(fd, dir, inotifyEvents)
+			return err
+		})
 		if errors.Is(err, unix.ENOSPC) {
 			full = errors.New("too many directories are watched (see fs.inotify.max_user_watches)")
 		}
@@ -117,7 +131,7 @@ func (w *Watcher) Watch(directories map[string]string) (added bool, full error) 
 	return added, full
 }
 
-// control calls the system with the descriptor of inotify.
+// control runs a system call with the file descriptor of inotify.
 func (w *Watcher) control(call func(fd int) error) (err error) {
 	if closed := w.raw.Control(func(fd uintptr) { err = call(int(fd)) }); closed != nil {
 		return closed
@@ -130,6 +144,7 @@ func (w *Watcher) remove(dir string, watch int32) {
 	_ = w.control(func(fd int) error { _, err := unix.InotifyRmWatch(fd, uint32(watch)); return err })
 	delete(w.watches, dir)
 	delete(w.directories, watch)
+
 	for path := range w.writers {
 		if filepath.Dir(path) == dir {
 			delete(w.writers, path)
@@ -137,7 +152,7 @@ func (w *Watcher) remove(dir string, watch int32) {
 	}
 }
 
-// AnyWriter reports whether any file is being written now, as far as the system says.
+// AnyWriter reports whether any file is being written now, according to the events so far.
 func (w *Watcher) AnyWriter() bool {
 	if w == nil {
 		return false
@@ -153,8 +168,10 @@ func (w *Watcher) Writing(path string) (since time.Time, writing bool) {
 	if w == nil {
 		return since, false
 	}
+
 	file := StampOf(path)
 	w.update() // since the last event, the writer may have closed the file and moved it to this path
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, by := range w.writers {
@@ -170,11 +187,12 @@ func (w *Watcher) update() {
 	_ = w.control(func(fd int) error { w.drain(fd); return nil }) // fails only when closed
 }
 
-// drain handles all queued events. The system queues the event of a change before the change returns. So when drain returns, the
-// Watcher knows about everything that programs have finished.
+// drain handles all queued events. The kernel queues an event before the system call that caused it returns. So when
+// drain returns, the Watcher knows about every change that a program has completed.
 func (w *Watcher) drain(fd int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for {
 		n, err := unix.Read(fd, w.buffer[:])
 		if err == unix.EINTR {
@@ -183,6 +201,7 @@ func (w *Watcher) drain(fd int) {
 		if err != nil || n < unix.SizeofInotifyEvent {
 			return
 		}
+
 		for rest := w.buffer[:n]; len(rest) >= unix.SizeofInotifyEvent; {
 			watch, mask := int32(binary.NativeEndian.Uint32(rest)), binary.NativeEndian.Uint32(rest[4:])
 			end := unix.SizeofInotifyEvent + int(binary.NativeEndian.Uint32(rest[12:]))
@@ -202,6 +221,7 @@ func (w *Watcher) event(watch int32, mask uint32, name string) {
 	dir, known := w.directories[watch]
 	path := filepath.Join(dir, name)
 	only := w.names[dir]
+
 	switch {
 	case mask&unix.IN_Q_OVERFLOW != 0:
 		w.log.Warn("the system lost file events: checking all zone files")
@@ -220,6 +240,7 @@ func (w *Watcher) event(watch int32, mask uint32, name string) {
 	case mask&(unix.IN_CLOSE_WRITE|unix.IN_MOVED_FROM|unix.IN_MOVED_TO|unix.IN_DELETE) != 0:
 		delete(w.writers, path)
 	}
+
 	util.Signal(w.changed)
 }
 

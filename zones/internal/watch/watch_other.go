@@ -91,8 +91,9 @@ func (w *Watcher) AnyWriter() bool { return false }
 // Writing returns false, because this system does not report which files are being written.
 func (w *Watcher) Writing(string) (since time.Time, writing bool) { return since, false }
 
-// Watch watches these directories, and no others. The value of each is the only name in it that matters, or "" if all names do. Watch
-// reports whether any directory is new. It returns an error if the system permits no more watches, and the next call tries again.
+// Watch watches these directories, and no others. Each value in the map is the only file name that matters in that
+// directory, or "" if all names matter. Watch reports whether any directory is new. It returns an error if the system
+// permits no more watches, and the next call tries again.
 func (w *Watcher) Watch(directories map[string]string) (added bool, full error) {
 	if w == nil {
 		return false, nil
@@ -100,16 +101,19 @@ func (w *Watcher) Watch(directories map[string]string) (added bool, full error) 
 	w.mu.Lock()
 	w.names = directories
 	w.mu.Unlock()
+
 	watched := w.system.WatchList()
 	for _, d := range watched {
 		if _, wanted := directories[d]; !wanted {
 			_ = w.system.Remove(d) // fails if the directory is gone
 		}
 	}
+
 	for d := range directories {
 		if slices.Contains(watched, d) {
 			continue
 		}
+
 		err := w.system.Add(d)
 		if errors.Is(err, syscall.EMFILE) {
 			full = err
