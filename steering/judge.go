@@ -63,6 +63,7 @@ func Judge(n *Network, f Facts) *Verdicts {
 	if forAddresses := v.findTrust(&f); len(n.colos) == 0 {
 		blind = forAddresses
 	}
+
 	v.findIsolation(f, blind)
 	if old := f.Before; old != nil {
 		v.reconnected = old.reconnected
@@ -84,6 +85,7 @@ func Judge(n *Network, f Facts) *Verdicts {
 	if !v.legacy {
 		v.judgePaths(b)
 	}
+
 	for u := range v.Uplinks {
 		before, targets := f.Before.verdictOn(n, UplinkIndex(u)), targetsOf(n, UplinkIndex(u))
 		v.Uplinks[u] = v.judgeTargets(UplinkIndex(u), targets, b, before, &f)
@@ -91,6 +93,7 @@ func Judge(n *Network, f Facts) *Verdicts {
 			v.judgeFamilies(UplinkIndex(u), targets, b, before, &f)
 		}
 	}
+
 	if !v.legacy {
 		v.judgeLoss(b, &f)
 	}
@@ -181,6 +184,7 @@ func (v *Verdicts) findIsolation(f Facts, blind map[string]bool) {
 	if f.Before != nil && f.Before.Alone != "" {
 		v.aloneSince = f.Before.aloneSince
 	}
+
 	if allBlind {
 		v.Alone = blindAndAlone
 		if c, ok := v.network.Colo(f.Self.Colo); ok {
@@ -325,6 +329,7 @@ func (v *Verdicts) measure(
 	}
 
 	blinded := u == NoUplink && slices.ContainsFunc(verdict.Votes, func(c Counted) bool { return c.Fresh && c.Blind })
+
 	switch {
 	case len(targets) > 0:
 		verdict.conclude(targets, before, f.Now)
@@ -380,6 +385,7 @@ func combine(targets []targetVerdict) (State, string) {
 				}
 			}
 		}
+
 		if of > 0 && down == of {
 			return Down, reason
 		}

@@ -44,6 +44,7 @@ func (r *Regions) total(sheets []Heard) []float64 {
 		if d.Map != r.Map {
 			continue
 		}
+
 		for _, of := range d.Regions {
 			if int(of.Region) < len(rates) {
 				rates[of.Region] += uint64(of.Rate)
@@ -198,6 +199,7 @@ func allocate(v *Verdicts, input allocationInput, before *allocation) *allocatio
 	for c := range p.coloDemands {
 		p.coloDemands[c] = ColoDemand{n.colos[c].Capacity, natural[c], demand[c], input.shed[c]}
 	}
+
 	for _, d := range input.demand {
 		p.total += d
 	}

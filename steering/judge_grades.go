@@ -17,9 +17,9 @@ const (
 	gradeMending                          // lossy, but it works now
 	gradeLosing                           // lossy
 	gradeFailing                          // lossy, and may soon be down
-	gradeUnreached                        // this node cannot judge it, and gets no answer from it
-	gradeRecovering                       // down, but it works now, and waits out its recovery delay
-	gradePartial                          // down, but it works sometimes or for some; or the policy counts it as down
+	gradeUnreached                        // this node has no usable vote on it, and gets no answer from it
+	gradeRecovering                       // down, but it works now, and the recovery delay has not ended
+	gradePartial                          // down, but it works at times or for some nodes; or down only by the policy
 	gradeWrong                            // down: it answers with a wrong page or certificate
 	gradeSilent                           // down: it does not answer
 	gradeRefused                          // down: it refuses connections

@@ -94,6 +94,7 @@ func (v *Verdict) confirm(targets []targetVerdict, now time.Time) map[TargetID]t
 		if t.state != Down {
 			continue
 		}
+
 		if list == nil {
 			list = map[TargetID]time.Time{}
 		}
@@ -133,6 +134,7 @@ func (v *Verdict) useLast(before *Verdict, shared bool, now time.Time) {
 	if !kept.seen.IsZero() {
 		since = " since " + util.Clock(kept.seen, now)
 	}
+
 	switch {
 	case !shared:
 		v.Reason = "no fresh vote" + since + "; the last verdict stays"
@@ -291,7 +293,8 @@ func (b *basis) changesSince(old *basis) (targets map[TargetID]bool, buckets [Bu
 	return targets, buckets
 }
 
-// addDifferences adds the targets on which two lists of votes differ. If the lists are not sorted, it adds too many.
+// addDifferences adds the targets on which two lists of votes differ. If the lists are not sorted, it may also add
+// other targets.
 func addDifferences(targets map[TargetID]bool, a, b []Vote) {
 	for len(a)+len(b) > 0 {
 		switch {

@@ -49,11 +49,11 @@ type Probed struct {
 // VoteOn combines the votes on the addresses of a host into one vote. before is the previous vote, and may be nil. The
 // first row that fits applies:
 //
-//	addresses that are not down                      the vote is
-//	are at least min=, not counting those pending    the worst vote among the best min= of them
-//	would reach min= with those that are pending     as before
-//	are unknown, because none can be probed          none
-//	are fewer                                        down
+//	the host has                                                    the vote is
+//	min= or more addresses with a vote that is not down             the worst vote among the best min= addresses
+//	enough pending addresses to reach min=, or only pending ones    as before
+//	no address that can be probed                                   none
+//	too few addresses that are not down                             down
 func (s Service) VoteOn(addresses []Probed, before *Vote, now time.Time) *Vote {
 	var votes []Vote
 	pending, usable, least := 0, 0, max(int(s.least), 1)
@@ -67,6 +67,7 @@ func (s Service) VoteOn(addresses []Probed, before *Vote, now time.Time) *Vote {
 			}
 		}
 	}
+
 	slices.SortStableFunc(votes, compareVotes)
 
 	var vote Vote

@@ -127,6 +127,7 @@ func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 			failing = append(failing, l)
 		}
 	}
+
 	related := func(l uplinkFamily) bool {
 		return slices.ContainsFunc(failing, func(other uplinkFamily) bool {
 			return shareUpstream(v.network, l, other)
@@ -213,6 +214,7 @@ func (b *ballot) countLossyReports(self string) (reports map[TargetID]int, other
 		if name == self {
 			continue
 		}
+
 		others++
 		for _, id := range slices.Compact(slices.Clone(o.losses.Lossy)) {
 			reports[id]++
@@ -235,6 +237,7 @@ func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
 			if !wasLossy || shareUpstream(n, from, to) || !receivedClientsOf(n, to, from, f.Before) {
 				continue
 			}
+
 			for _, l := range []uplinkFamily{from, to} {
 				s := &l.verdict.lossState
 				s.since, s.ignoredUntil, s.received = time.Time{}, f.Now.Add(ignoreFor), l.uplink == to.uplink
@@ -397,6 +400,7 @@ func (v *Verdicts) baselineLoss(
 			foreign = append(foreign, vote)
 		}
 	}
+
 	if foreign == nil {
 		foreign = own
 	}
@@ -416,6 +420,7 @@ func (v *Verdicts) baselineLoss(
 		if vote.answered() {
 			loss = Loss{}
 		}
+
 		if vote.State != VoteDown {
 			recents, minutes = recents.with(loss.Recent.share()), minutes.with(loss.Minute.share())
 		}
@@ -478,6 +483,7 @@ func (v *Verdicts) judgePaths(b *ballot) {
 		for _, id := range doubtfulTargets(paths) {
 			v.doubtful[id] = true
 		}
+
 		if b.allKnowBorders() {
 			v.badBorders[f] = badBorders(n, paths)
 		}
@@ -600,7 +606,7 @@ func suspects(paths []path) []string {
 //	bad groups                                                the border is
 //	at most half of those into the upstream                   good
 //	at most half of those out of it, if there are any         good: the servers may have failed
-//	at most half of all that do not use some other upstream   good: that upstream, or the link to it, may be the cause
+//	at most half, without the groups of one other upstream    good: that upstream, or the link to it, may be the cause
 //	more than half in each of these counts                    bad
 func hasBadBorder(n *Network, upstream string, paths []path) bool {
 	only := []string{upstream}

@@ -37,7 +37,7 @@ func (t *targetVerdict) failsInPart() bool {
 //	down or lossy                  at risk
 //	neither                        up
 //
-// If the votes come from inside the target's colo, each node has one vote.
+// was is the history of the target, which decides close votes.
 func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (found targetVerdict, ok bool) {
 	used, leftOut, outside := v.usableVotes(t, votes)
 	if len(used) == 0 {
@@ -72,6 +72,7 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (fo
 	default:
 		found.reason = lossy.summary
 	}
+
 	if found.failsInPart() && t.ID&serviceBit != 0 {
 		found.reason = "works only in part: " + strings.TrimPrefix(found.reason, "slow: ")
 	}
@@ -90,6 +91,7 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (fo
 	} else if leftOut > 0 {
 		found.reason += fmt.Sprintf("; %s left out", util.Plural(leftOut, "blind observer"))
 	}
+
 	for _, name := range v.badBorders[familyOf(t.Addr)] {
 		found.reason += "; colos of " + name + " left out: it loses packets at its border"
 	}
@@ -178,22 +180,24 @@ func (v *Verdicts) countsNodes(t Target, votes []Counted) bool {
 	return s != nil && s.byAddress
 }
 
-// countNodes counts the votes on a single address. Each node has one vote. The first row that fits applies:
+// countNodes counts the votes on a single address. Each node has one vote. A vote is bad if its state is least or
+// worse. While the address is up, a bad vote counts as up if its last probe has passed. The first row that fits
+// applies:
 //
-//	nodes that say bad                                                          result
-//	see it work again, and the address is up                                    they count as up
-//	all silent, the address is up, and further votes are expected               no quorum
-//	fewer than half                                                             no quorum
-//	the only voter; the address was just up, and other nodes are heard          no quorum: they may vote in a moment
-//	half or more, and the address already has that state                        quorum
-//	half, and a node in a colo says up                                          no quorum
-//	half, but they see it work again, or silence has only just begun            no quorum
-//	half, all silent, and a further node last said up, or its votes are lost    no quorum
-//	more than half, all silent behind one upstream, and another colo says up    no quorum
-//	any other                                                                   quorum
+//	bad votes        and                                                                  result
+//	fewer than half                                                                       no quorum
+//	half or more     the address already has that state                                   quorum
+//	any number       all report silence, the address is up, and more votes are expected   no quorum
+//	the only vote    the address has just gone silent, and other nodes may still vote     no quorum
+//	half             a node in a colo says up                                             no quorum
+//	half             their last probes have passed, or the silence has only just begun    no quorum
+//	half             all report silence, and a node that may say up is not heard now      no quorum
+//	half or more     all report silence, share an upstream, and another colo says up      no quorum
+//	any other                                                                             quorum
 //
 // A tie is a quorum, because the node that says up may run on the failed server, and reach it when no other node does.
-// This cannot be true of a node in a colo. A tie does not wait for a further node if only blind nodes say up.
+// This cannot be true of a node in a colo. If only blind nodes say up, a tie does not wait for a node that is not
+// heard.
 //
 // votes has the votes that count. all has every vote, including those of nodes that are no longer heard.
 func (v *Verdicts) countNodes(t Target, votes, all []Counted, least VoteState, was targetHistory) voteCount {
@@ -250,6 +254,7 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteStat
 	certain := answered || slices.ContainsFunc(bad, func(c Counted) bool {
 		return c.Vote.Silent() && v.now.Sub(c.Vote.Since).Abs() >= tieDelay
 	})
+
 	tie := 2*len(bad) == len(votes)
 	if 2*len(bad) < len(votes) || tie && (awaitsNode || coloSaysUp("") || !certain) {
 		return "no majority"
@@ -277,11 +282,12 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteStat
 //	groups that say bad                                                           result
 //	half or fewer                                                                 no quorum
 //	more than half, and the target is confirmed down                              quorum
-//	more than half, even without the groups behind any one other upstream         quorum
-//	more than half, but not without the groups behind a certain other upstream    no quorum
+//	more than half, and no other upstream explains this majority                  quorum
+//	more than half, but one other upstream explains this majority                 no quorum
 //
 // Other upstreams are those that the target's uplink does not use. If such an upstream fails, the groups behind it may
-// report a target down that all other groups reach. The test skips an upstream that all groups use.
+// report a target down that all other groups reach. So an upstream explains the majority if there is no majority
+// without its groups. The test skips an upstream that all groups use.
 //
 // A target that is confirmed down stays down until the majority reports it up. Without this rule, a colo that was cut
 // off and is heard again could turn the target up, although the other colos have not seen it recover.
@@ -336,6 +342,7 @@ func groupVotes(n *Network, votes []Counted, least VoteState) []group {
 		if _, ok := n.Colo(colo); !ok {
 			colo = ""
 		}
+
 		g := nodes[colo]
 		if g == nil {
 			g = &group{upstreams: coloUpstreams(n, colo)}
@@ -373,6 +380,7 @@ func tally(groups []group, excluded string) (bad, of int) {
 		if excluded != "" && slices.Contains(groups[i].upstreams, excluded) {
 			continue
 		}
+
 		of++
 		if groups[i].majorityBad() {
 			bad++
@@ -416,6 +424,7 @@ func commonCause(votes []Counted, least VoteState) string {
 		if v.Vote.State < least || v.Vote.Detail == "" {
 			continue
 		}
+
 		d := v.Vote.Detail
 		count[d]++
 		if best == "" || count[d] > count[best] || count[d] == count[best] && d < best {
@@ -447,7 +456,7 @@ func (v Vote) answered() bool { return v.Detail != "" && !v.Silent() }
 // worksAgain reports whether the last probe has passed, although the vote is not up yet.
 func (v Vote) worksAgain() bool { return v.State != VoteUp && v.Detail == "" }
 
-// overLimit begins the detail of a probe that passed, but took longer than Check.Slow.
+// overLimit is the prefix of Vote.Detail for a probe that passed, but took longer than Check.Slow.
 const overLimit = "slow: over "
 
 // nextAnswers reports whether at least half of the failed probes of the targets got an answer. A target that is
@@ -499,6 +508,7 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 		case cause.Detail == refused:
 			grade = gradeRefused
 		}
+
 		best = min(cmp.Or(best, grade), grade)
 	}
 	return best

@@ -70,6 +70,7 @@ func uplinkRamp(n *Network, u UplinkIndex, measured State, targets []targetVerdi
 			}
 		}
 	}
+
 	if !r.Active() {
 		return r
 	}
@@ -103,11 +104,13 @@ func targetRamp(counted []Counted, f Facts) Ramp {
 		if c.Vote.State != VoteUp {
 			continue
 		}
+
 		up++
 		if c.Vote.Rose {
 			rose = append(rose, c.Vote)
 		}
 	}
+
 	if f.Ramp <= 0 || 2*len(rose) <= up {
 		return Ramp{}
 	}

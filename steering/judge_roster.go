@@ -207,6 +207,7 @@ func chooseColos(t Target, own string, through []string, upstreams map[string][]
 			if overlap(upstreams[colo], used) {
 				shared++
 			}
+
 			if shared < least {
 				best, least = i, shared
 			}
@@ -323,6 +324,7 @@ func chooseObservers(list []bucketCandidate, bucket, wanted int) []bucketCandida
 					shared++
 				}
 			}
+
 			if shared < least || shared == least && list[i].weight > list[best].weight {
 				best, least = i, shared
 			}

@@ -37,6 +37,7 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 			v.Services[i] = *f.Before.listed(s.ID)
 			continue
 		}
+
 		if v.index.roster.inBulletins(s) {
 			b.addImplied(s.ID, v.index.roster, f)
 		}
@@ -46,6 +47,7 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 		if s.Check == "" {
 			verdict = Verdict{Reason: notChecked} // the guard may have removed the check, so forget earlier votes
 		}
+
 		if verdict.Lossy {
 			verdict.Ramp = Ramp{}
 		}
@@ -64,6 +66,7 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 		if before != nil && before.State == verdict.State {
 			verdict.Since = before.Since
 		}
+
 		overdue := verdict.Measured == Unknown && f.Now.Sub(verdict.Since) >= FirstAnswer
 		if overdue && f.Pending != nil && f.Pending(s.ID) {
 			verdict.unreached = true
@@ -77,6 +80,7 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 		slices.ContainsFunc(v.Services, func(s ServiceVerdict) bool {
 			return slices.ContainsFunc(s.Votes, func(c Counted) bool { return c.Vote.State != VoteUp })
 		})
+
 	if len(notable) < len(f.Services) {
 		v.judgeBuckets(f)
 	}
@@ -110,11 +114,13 @@ func (v *Verdicts) notableServices(
 	for i := range r.inSheets {
 		ids = append(ids, r.inSheets[i].ID)
 	}
+
 	for e := range drains {
 		for _, s := range r.with(e) {
 			ids = append(ids, s.ID)
 		}
 	}
+
 	if f.Before != nil {
 		for i := range f.Before.Services {
 			if s := &f.Before.Services[i]; s.isTroubled() || len(s.changes) > 0 {
@@ -186,6 +192,7 @@ func (v *Verdicts) judgeBuckets(f *Facts) {
 			verdict.State, verdict.Measured, verdict.Seen = Up, Up, f.Now.Truncate(time.Second)
 			verdict.lastShared = pastVerdict{Up, verdict.Seen}
 		}
+
 		if f.Before != nil && f.Before.index.buckets != nil && f.Before.index.buckets[i].State == verdict.State {
 			verdict.Since = f.Before.index.buckets[i].Since
 		}
@@ -245,6 +252,7 @@ func (f *Facts) indexServices() serviceIndex {
 		for ; len(old) > 0 && old[0].ID <= s.ID && old[0] != s; old = old[1:] {
 			delete(c.sites, old[0].ID)
 		}
+
 		if len(old) > 0 && old[0] == s {
 			old = old[1:]
 		} else if s.Uplink == NoUplink {
@@ -253,6 +261,7 @@ func (f *Facts) indexServices() serviceIndex {
 			}
 		}
 	}
+
 	for _, s := range old {
 		delete(c.sites, s.ID)
 	}
@@ -283,6 +292,7 @@ func (v *Verdicts) inherit(f *Facts) map[TargetID]*Verdict {
 		if v.index.roster.find(s.ID) != nil || worse != nil && worse.Measured >= s.Measured {
 			continue
 		}
+
 		gone[s.endpoint()] = &Verdict{
 			State: s.State, Measured: s.Measured, Since: s.Since, Seen: s.Seen, Lossy: s.Lossy,
 			answers: s.answers, failure: s.failure, measuredSince: s.measuredSince, lastShared: s.lastShared,
@@ -400,6 +410,7 @@ func (v *Verdicts) translate(f *Facts) []Heard {
 			own[s.former] = append(own[s.former], s.ID)
 		}
 	}
+
 	if len(own) == 0 {
 		return f.Sheets
 	}
@@ -435,6 +446,7 @@ func (h *Heard) translated(votes []Vote, own map[TargetID][]TargetID) (list []Vo
 			}
 		}
 	}
+
 	slices.SortStableFunc(list, byTarget)
 	return slices.CompactFunc(list, func(a, b Vote) bool { return a.Target == b.Target })
 }

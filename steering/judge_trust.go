@@ -59,7 +59,8 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 	for i, h := range f.Sheets {
 		var both [families]trust
 		for family := range both {
-			// The losses of a node that reaches nothing are no evidence, unless no node reaches anything.
+			// Compare with the nodes that reach something. Only if there are none, use the nodes that reach nothing and
+			// have no witnesses.
 			var reaching, others []*Heard
 			for j := 0; j < len(f.Sheets) && len(surveys[i][family].losses) > 0; j++ { // only losses are compared
 				if other := &surveys[j][family]; j != i && f.Sheets[j].Age <= f.Stale && other.reaches() {
@@ -117,6 +118,7 @@ func (v *Verdicts) trustOf(s *survey, others []*Heard, now time.Time) (found tru
 	var hosts few[endpoint]
 	var networks few[foreignNetwork]
 	found.since = last.Add(-togetherWithin)
+
 	for _, l := range s.losses {
 		if len(networks) < several && l.fell(now).After(found.since) && isOwn(l.Vote) {
 			hosts.add(l.service.endpoint())
@@ -126,10 +128,11 @@ func (v *Verdicts) trustOf(s *survey, others []*Heard, now time.Time) (found tru
 
 	lostWitness := false
 	for _, w := range s.witnesses {
-		// A witness that returns after a long time does not explain votes that went down meanwhile.
+		// A witness that returns after a long outage does not explain votes that went down during that outage.
 		explained := func(l loss) bool {
 			return (s.doubted || !w.worksAgain() || l.State != VoteDown) && witnessExplains(v.network, w, l, now)
 		}
+
 		if isOwn(w) && slices.ContainsFunc(s.losses, explained) {
 			if lostWitness = true; len(networks) < several {
 				found.since = w.explainsSince(now)
@@ -174,6 +177,7 @@ func (s trustTable) String() string {
 			}
 		}
 	}
+
 	slices.Sort(list)
 	return strings.Join(list, " ")
 }
@@ -199,7 +203,7 @@ type loss struct {
 func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) {
 	r, inNoColo := v.index.roster, h.Sheet.Colo == ""
 	sizes := &r.outside
-	if inNoColo { // its votes on single addresses in colos are counted like those outside: see countsNodes
+	if inNoColo { // then single addresses in colos count, too: see countsNodes
 		sizes = &r.single
 	}
 	counts := func(s *Service) bool { return s.Uplink == NoUplink || inNoColo && s.byAddress }
@@ -214,6 +218,7 @@ func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) 
 			}
 		}
 	}
+
 	for _, addr := range own {
 		for _, s := range r.with(endpoint{addr: addr}) {
 			if counts(s) && implied(s) {
@@ -233,6 +238,7 @@ func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) 
 		if !implied(service) {
 			s.probed++
 		}
+
 		if vote.State == NoVote {
 			s.probed--
 		} else if !vote.isClean() {
@@ -373,7 +379,7 @@ func networkOf(s *Service, site Site) foreignNetwork {
 // several is the number of networks that are unlikely to fail together.
 const several = 3
 
-// few is a set that stops growing when it has several elements.
+// few is a set that stops growing at the size given by the constant several.
 type few[T comparable] []T
 
 func (f *few[T]) add(element T) {
@@ -573,6 +579,7 @@ func withoutDeadWitnesses(n *Network, f *Facts) []Heard {
 			}
 		}
 	}
+
 	if len(dead) == 0 {
 		return f.Sheets
 	}

@@ -125,6 +125,7 @@ func (v *Verdicts) measureUpstream(
 	if failed && u.Measured != UpstreamFailing {
 		u.Evidence.Until = now
 	}
+
 	if answering := v.countAnswering(name); answering > 0 {
 		u.Reason += fmt.Sprintf("; not counted: %s where the servers answer wrongly",
 			util.Plural(answering, "uplink"))
@@ -176,6 +177,7 @@ func (v *Verdicts) markAtRisk() {
 			if uplink.Families == nil {
 				continue
 			}
+
 			for f, failing := range v.Upstreams[i].failingFamilies {
 				if failing {
 					uplink.Families[f].markAtRisk(name)
@@ -227,12 +229,14 @@ func (v *Verdicts) newEvidence(found upstreamFailure, before *UpstreamVerdict, n
 	if before.Measured == UpstreamFailing {
 		e.Since = before.Evidence.Since
 	}
+
 	for _, u := range found.through.down {
 		if since := v.Uplinks[u].failingSince(); !since.IsZero() && since.Before(e.Since) {
 			e.Since = since
 		}
 		e.Lossy = e.Lossy && v.Uplinks[u].Measured != Down
 	}
+
 	e.Seen, e.Groups = v.countGroups(found.through.down)
 
 	e.Down = namesOfLost(v.network, func(u UplinkIndex, _ string) bool {
@@ -388,6 +392,7 @@ func (v *Verdicts) attribute(before *Verdicts) attribution {
 				best, found = name, upstreamFailure{through, elsewhere}
 			}
 		}
+
 		if best == "" {
 			return a
 		}
@@ -481,6 +486,7 @@ func (a attribution) summary(through, elsewhere uplinkCount) string {
 		if name == "" {
 			continue
 		}
+
 		explained++
 		if !slices.Contains(by, name) {
 			by = append(by, name)
@@ -558,6 +564,7 @@ func (v *Verdicts) judgeHosters(f *Facts) {
 	numbers := slices.DeleteFunc(slices.Collect(maps.Keys(silent)), func(asn uint32) bool {
 		return asn == 0 || len(silent[asn].since) < leastSilent
 	})
+
 	if len(numbers) == 0 {
 		return
 	}

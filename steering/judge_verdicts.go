@@ -189,6 +189,7 @@ func (v *Verdicts) finish(n *Network, input allocationInput, before *allocation)
 		if verdict.Lossy {
 			fmt.Fprintln(h, "lossy")
 		}
+
 		for f := range families {
 			if is := verdict.forFamily(f); is.State != verdict.State || is.Lossy != verdict.Lossy {
 				fmt.Fprintf(h, "%s %s %v\n", familyNames[f], is.State, is.Lossy)
@@ -203,6 +204,7 @@ func (v *Verdicts) finish(n *Network, input allocationInput, before *allocation)
 			}
 		}
 	}
+
 	v.digest = Digest(h.Sum(nil)[:8])
 	return v
 }
@@ -290,6 +292,7 @@ func (v *Verdicts) Suppose(down, drained []UplinkIndex) *Verdicts {
 		homeColo:  v.homeColo,
 	}
 	w.left, w.flaws, w.Hosters, w.blamesAnswers = v.left, v.flaws, v.Hosters, v.blamesAnswers
+
 	for u := range w.Uplinks {
 		w.Uplinks[u].copyFamilies()
 	}
@@ -302,6 +305,7 @@ func (v *Verdicts) Suppose(down, drained []UplinkIndex) *Verdicts {
 			verdict.State, verdict.Reason = Down, "assumed down"
 		}
 	}
+
 	for _, u := range drained {
 		verdict := &w.Uplinks[u]
 		verdict.drain()
@@ -401,6 +405,7 @@ func (v *Verdicts) AllServices() iter.Seq[*ServiceVerdict] {
 				s := &v.index.roster.services[i]
 				next = &ServiceVerdict{Service: *s, Verdict: *v.index.of(s), Site: v.index.sites[s.ID]}
 			}
+
 			if !yield(next) {
 				return
 			}
@@ -641,6 +646,7 @@ func (v *Verdicts) RecallLate(services []Service, list []Remembered) (with *Verd
 			late = append(late, ServiceVerdict{Service: services[at], Verdict: r.verdict()})
 		}
 	}
+
 	if late == nil {
 		return v, missing
 	}

@@ -63,7 +63,7 @@ func refuseAll(sheets []Heard) {
 //	has lost its witnesses and all colos in one family             count its votes              it has no witnesses
 //	loses tries to all colos and witnesses                         count its votes              its witnesses are long down
 //	reaches nothing, but its witnesses died long before            call it blind                they have just fallen
-//	misses a witness that a node with sight misses, too            count that witness           it has no such vote
+//	misses a witness that a working node misses, too               count that witness           it has no such vote
 //	has lost both other colos, which reach each other              count its votes              it has none
 //	is blind or cut off, and votes lossy                           count that vote              it votes down
 //

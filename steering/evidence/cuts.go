@@ -119,6 +119,7 @@ func (j *judge) judgeCuts(g *group) {
 		if !d.holds(j.now) {
 			start = max(start, d.end())
 		}
+
 		votes := t.after(start)
 		if len(votes) == 0 || !d.holds(j.now) && !slices.ContainsFunc(votes, vote.bad) {
 			continue
@@ -166,6 +167,7 @@ func (j *judge) byScript(g *group, uplink uint16, votes []vote) (f finding, work
 		if run.all < least {
 			continue
 		}
+
 		if tooMany(run.bad, run.all, usualBad) || tooMany(run.failed, run.all, usual.rate(usual.failed)) {
 			lossy := 2*run.failed < run.bad
 			return finding{source: Script, lossy: lossy, failed: uint32(run.bad), tried: uint32(run.all)}, false

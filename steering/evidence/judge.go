@@ -66,9 +66,11 @@ func Judge(f Facts) *Verdicts {
 
 	j.excuseUplinks()
 	j.recall()
+
 	for _, g := range f.Table.networks {
 		j.v.Subnets += j.subnets(g)
 	}
+
 	for _, g := range f.Table.networks {
 		j.judgeCuts(g)
 		j.judgeOvertakes(g)
@@ -101,6 +103,7 @@ func (j *judge) recall() {
 			j.put(d)
 		}
 	}
+
 	for s, d := range j.Table.heard {
 		if matters(&d) {
 			own := j.get(s)
@@ -187,6 +190,7 @@ func (j *judge) judgeResolvers() {
 			moved[d.owner] = true
 		}
 	}
+
 	if len(moved) == 0 {
 		return
 	}

@@ -28,6 +28,7 @@ func (j *judge) listCuts() {
 			Since:   d.since.in(zone),
 			Expires: d.end().in(zone),
 		}
+
 		if !d.holds(j.now) {
 			back := steering.Slices * max(j.now.sub(d.end()), 0) / j.Ramp
 			cut.Ramp = steering.Ramp{Start: cut.Expires, End: cut.Expires.Add(j.Ramp), Back: uint8(back)}
@@ -45,6 +46,7 @@ func (j *judge) listOvertakes() {
 			found = append(found, d)
 		}
 	}
+
 	slices.SortStableFunc(found, func(a, b *decision) int {
 		byGain := cmp.Compare(gain(uint32(b.value)), gain(uint32(a.value)))
 		return cmp.Or(cmp.Compare(a.owner, b.owner), cmp.Compare(a.nearest, b.nearest), byGain)
@@ -83,6 +85,7 @@ func (j *judge) limit() {
 		c := &j.v.Cuts[i]
 		claims = append(claims, claim{c.Since.UnixMilli(), c.Network, c.Share, &c.OverLimit})
 	}
+
 	for i := range j.v.Overtakes {
 		o := &j.v.Overtakes[i]
 		claims = append(claims, claim{o.Since.UnixMilli(), o.Network, o.Share, &o.OverLimit})

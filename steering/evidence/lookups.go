@@ -68,6 +68,7 @@ func (t *Table) join(id uint64, half lookup, now instant) (waits bool) {
 	if t.lookups.young == nil {
 		t.lookups.young = map[uint64]lookup{}
 	}
+
 	t.lookups.young[id] = l
 	if l.resolver == 0 || l.network == 0 {
 		return true

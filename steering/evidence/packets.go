@@ -36,6 +36,7 @@ func (t *Table) Packets(v *Verdicts, size int, now time.Time) [][]byte {
 	if w.now.sub(t.overloaded).Abs() <= newsTime {
 		w.add(appendNumbers(w.item[:0], itemOverload, uint64(t.colo)))
 	}
+
 	for i := range decisions {
 		if d := &decisions[i]; w.now.sub(d.noted) <= newsTime && !w.add(appendDecision(w.item[:0], d, w.now)) {
 			break
@@ -63,6 +64,7 @@ func (t *Table) sendVotes(w *writer, alarm instant) {
 		if !room || g.alarm < alarm || g.sent == w.now {
 			return false
 		}
+
 		if g.queued, room = w.addGroup(g); g.queued {
 			again = append(again, g)
 		}
@@ -131,6 +133,7 @@ func (w *writer) addGroup(g *group) (again, room bool) {
 				votes = append(votes, v)
 			}
 		}
+
 		for part := range slices.Chunk(votes, votesPerItem) {
 			if !w.add(appendVotes(w.item[:0], subject{g.owner, t.topic}, part, w.now)) {
 				return true, false
@@ -167,6 +170,7 @@ func (t *Table) Receive(node string, packet []byte, now time.Time) error {
 	for len(r.rest) > 0 && !r.invalid {
 		t.receiveItem(r, at)
 	}
+
 	if r.invalid {
 		return fmt.Errorf("evidence from %s is damaged", node)
 	}

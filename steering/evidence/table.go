@@ -179,6 +179,7 @@ func (t *Table) merge(s subject, v vote) *group {
 		if full {
 			return nil
 		}
+
 		if g == nil {
 			g = &group{owner: s.owner}
 			groups[s.owner] = g
@@ -195,6 +196,7 @@ func (t *Table) merge(s subject, v vote) *group {
 	if !in.add(v) {
 		return nil
 	}
+
 	if s.kind == kindOutpost || s.kind <= kindNEL && count(in.votes[:min(len(in.votes), 4)], vote.bad) >= 2 {
 		g.alarm = max(g.alarm, v.at)
 	}
@@ -286,6 +288,7 @@ func (t *Table) learnNEL(now instant) {
 		if t.windows > 0 {
 			g.usualNEL += (g.lastNEL - g.usualNEL) / float64(min(t.windows, nelWindows))
 		}
+
 		g.lastNEL = 0
 		for _, failures := range g.ofKind(kindNEL) {
 			g.lastNEL += float64(failures.subnets(now.add(-NELWindow)))

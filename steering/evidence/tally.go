@@ -108,6 +108,7 @@ func (t *tally) add(v vote) bool {
 	if old >= 0 && v.compare(t.votes[old]) >= 0 {
 		return false
 	}
+
 	if old < 0 && len(t.votes) == MaxVotes {
 		var lowest float64
 		if old, lowest = t.weakest(); t.priority(v) <= lowest {

@@ -68,6 +68,7 @@ func (v *Verdicts) Detours() steering.Detours {
 			networks[c.Network] = d
 		}
 	}
+
 	for _, o := range v.Overtakes {
 		if d := networks[o.Network]; !o.OverLimit {
 			faster := steering.Faster{Nearest: o.Nearest}

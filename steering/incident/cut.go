@@ -61,6 +61,7 @@ func (o *outage) cutCause() (c Cause, title string) {
 	if troubles[0].open && slices.ContainsFunc(events, func(e Event) bool { return e.Label == NotMoved }) {
 		title += " (not moved)"
 	}
+
 	name, _ := cutPlace(o.main)
 	return Cause{Kind: CauseClients, Name: name, Words: title + ": " + events[len(events)-1].Reason}, title
 }
@@ -71,6 +72,7 @@ func cutNetworks(events []Event) string {
 	const listed = 3
 	var names []string
 	total, atLeast := 0, ""
+
 	for _, e := range events {
 		names = util.AppendNew(names, e.Names...)
 		total = max(total, e.Total, len(names))
@@ -97,6 +99,7 @@ func cutPlace(troubles []*trouble) (name, words string) {
 	first := troubles[0]
 	var uplinks, colos []string
 	shared := first.upstreams
+
 	for _, p := range troubles {
 		uplinks, colos = util.AppendNew(uplinks, p.name()), util.AppendNew(colos, p.colo)
 		shared = util.Filter(shared, func(name string) bool { return slices.Contains(p.upstreams, name) })

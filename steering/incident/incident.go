@@ -75,6 +75,7 @@ func newIncident(o *outage) Incident {
 			i.addEvent(e)
 		}
 	}
+
 	for _, p := range o.main {
 		i.addTrouble(p)
 		if !i.Open && p.end.After(i.End) {
@@ -88,6 +89,7 @@ func newIncident(o *outage) Incident {
 		i.Cause = o.describeCause()
 		i.Title, i.Recovering = o.title(i.Cause), i.Open && !o.lastOfCause().open
 	}
+
 	if e := o.lastOfCause().worstEvent(); e.Alone() {
 		i.OnlySeenBy = e.Node
 	}
@@ -185,6 +187,7 @@ func (i *Incident) addMeasures(sorted []Report, things map[string]time.Time) {
 			until, ok := things[on]
 			return ok && (until.IsZero() || r.At.Before(until.Add(-reportSkew)))
 		}
+
 		concerned := of(r.On) || r.Kind == Agreed && slices.ContainsFunc(r.Names, of)
 		tooEarly := r.At.Before(i.Start.Add(-reportSkew))
 		tooLate := !i.Open && r.At.After(i.End.Add(newIncidentAfter))
@@ -201,14 +204,17 @@ func (i *Incident) addMeasures(sorted []Report, things map[string]time.Time) {
 				i.Agreed = max(i.Agreed, r.At.Sub(i.First))
 			}
 			agreed[r.On] = true
+
 		case Moved:
 			if !i.Known || cmp.Or(cmp.Compare(r.Total, i.Total), cmp.Compare(r.Share, i.Share)) > 0 {
 				i.Known, i.Total, i.Share, i.Worst, i.Names, i.Part = true, r.Total, r.Share, r.Worst, r.Names, r.Part
 				i.Moved, i.Demand = r.TTL, r.Demand
 			}
+
 		default:
 			continue
 		}
+
 		i.Updated = util.Later(i.Updated, r.At)
 	}
 

@@ -33,6 +33,7 @@ func Fold(reports []Report) *Log {
 	for _, t := range l.timelines {
 		all = append(all, t.troubles()...)
 	}
+
 	l.endForLostNodes(all)
 	slices.SortFunc(all, compareTroubles)
 
@@ -49,6 +50,7 @@ func Fold(reports []Report) *Log {
 		for _, p := range o.main {
 			things[p.on] = again[p]
 		}
+
 		for _, p := range o.troubles {
 			for _, e := range p.events {
 				used[e.key()] = true
@@ -62,6 +64,7 @@ func Fold(reports []Report) *Log {
 		}
 		l.Incidents = append(l.Incidents, i)
 	}
+
 	slices.SortFunc(l.Incidents, func(a, b Incident) int {
 		return cmp.Or(b.Start.Compare(a.Start), strings.Compare(a.ID, b.ID))
 	})
@@ -74,6 +77,7 @@ func Fold(reports []Report) *Log {
 			}
 		}
 	}
+
 	slices.SortFunc(l.Loose, func(a, b Event) int { return compare(b.Report, a.Report) })
 	l.Loose = l.Loose[:min(len(l.Loose), maxLoose)]
 	return l
@@ -225,6 +229,7 @@ func (l *Log) Find(id string) *Incident {
 		if at := slices.IndexFunc(list, func(i Incident) bool { return i.ID == id }); at >= 0 {
 			return &list[at]
 		}
+
 		if at := slices.IndexFunc(list, func(i Incident) bool { return slices.Contains(i.ids, id) }); at >= 0 {
 			return &list[at]
 		}

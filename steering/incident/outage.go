@@ -140,6 +140,7 @@ func groupTroubles(sorted []*trouble) (outages []*outage) {
 		head[p] = of(head[p])
 		return head[p]
 	}
+
 	for _, p := range sorted {
 		head[p] = p
 	}
@@ -150,6 +151,7 @@ func groupTroubles(sorted []*trouble) (outages []*outage) {
 		for ; next < len(sorted) && !sorted[next].start.After(p.start.Add(relatedWithin)); next++ {
 			near = append(near, sorted[next])
 		}
+
 		past := p.start.Add(-newIncidentAfter)
 		near = slices.DeleteFunc(near, func(q *trouble) bool { return !q.open && q.end.Before(past) })
 
@@ -167,6 +169,7 @@ func groupTroubles(sorted []*trouble) (outages []*outage) {
 			at[of(p)] = i
 			groups = append(groups, nil)
 		}
+
 		groups[i] = append(groups[i], p)
 	}
 	return util.Map(groups, newOutage)
@@ -190,6 +193,7 @@ func failures(troubles []*trouble) (list []failure) {
 			list = append(list, failure{p.start, p.end, p.open})
 			continue
 		}
+
 		list[last].open = list[last].open || p.open
 		list[last].end = util.Later(list[last].end, p.end)
 	}
@@ -206,6 +210,7 @@ func firstLasting(list []failure) failure {
 		if f.open || lasted >= relatedWithin {
 			return f
 		}
+
 		if lasted > longest.end.Sub(longest.start) {
 			longest = f
 		}
@@ -247,9 +252,11 @@ func joinRelapses(outages []*outage) (incidents []*outage) {
 				if !continues(earlier) {
 					return false
 				}
+
 				joined = append(slices.Clone(earlier.troubles), joined...)
 				return true
 			})
+
 			if len(joined) > len(o.troubles) {
 				o = newOutage(joined)
 				break

@@ -114,6 +114,7 @@ func newPageLine(r Report) pageLine {
 	if !r.First.IsZero() {
 		l.First = r.First.UnixMilli()
 	}
+
 	for _, name := range r.Names[:min(len(r.Names), maxNames)] {
 		l.Names = append(l.Names, clean(name, maxName))
 	}
@@ -198,6 +199,7 @@ func (l *pageLine) report(node string) (Report, bool) {
 	if l.First != 0 {
 		r.First = time.UnixMilli(l.First).UTC()
 	}
+
 	if d := l.Demand; d != nil {
 		if min(d[0], d[1]) < 0 || max(d[0], d[1]) > 10000 {
 			return r, false

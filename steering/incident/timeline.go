@@ -193,7 +193,7 @@ type trouble struct {
 //
 //	new state             previous trouble                      then
 //	bad                   is open                               it goes on
-//	bad                   ended less than flapWindow before     it goes on: it flaps (but drains do not)
+//	bad                   ended less than flapWindow before     it goes on as a flap, unless it is a drain
 //	bad                   -                                     a trouble begins
 //	good                  is open                               it ends
 //	good                  -                                     nothing
@@ -211,6 +211,7 @@ func (t timeline) troubles() (list []*trouble) {
 		default:
 			last.open, last.end = false, e.At
 		}
+
 		last.events = append(last.events, e)
 	}
 	return list

@@ -31,6 +31,7 @@ func findCause(troubles []*trouble) (kind string, of *trouble) {
 		}
 		return troubles[at]
 	}
+
 	upstream, colo, uplink, service := has("upstream"), has("colo"), has("uplink"), has("service")
 	apart := func(p *trouble) bool { return p.kind == Verdict && p.colo != colo.colo }
 	isDown := func(e Event) bool { return e.To == down }
@@ -181,6 +182,7 @@ func (o *outage) sentence(c Cause, p *trouble, open bool) string {
 	if !open {
 		is, fails, loses = "was", "failed", "lost packets"
 	}
+
 	family := o.family()
 	if family != "" {
 		family = " for " + family
@@ -217,6 +219,7 @@ const maxListed = 8
 func (o *outage) title(c Cause) string {
 	last := o.lastOfCause()
 	text := o.sentence(c, last, last.open)
+
 	switch c.Kind {
 	case "operator":
 		if reason := last.reason(); reason != "" {
@@ -233,6 +236,7 @@ func (o *outage) title(c Cause) string {
 	if still := o.listUnresolved(); !last.open && still != "" {
 		return text + ", and " + still
 	}
+
 	if last.isVerdictOn("address") {
 		return c.Words + o.otherAddresses()
 	}
