@@ -16,28 +16,28 @@ const maxChain = zones.MaxChain
 
 // responder builds the response to one query.
 type responder struct {
-	query     query
-	view      *View
-	client    netip.Addr
-	key       *tsig.Key // key that signed the query; nil: the query is not signed
-	limit     int       // largest response in octets
-	reply     reply
-	scope     uint8 // scope of the client subnet in the response (RFC 7871)
-	cookie    [wholeCookie]byte
-	badCookie bool        // the query has a server cookie that is not valid
-	known     bool        // the query has a valid server cookie, so its sender is not forged
-	limited   bool        // the sender is over the rate limit, so the response must not be larger than the query
-	zone      *zones.Zone // zone that contains the name in the question
+	query      query
+	view       *View
+	client     netip.Addr
+	key        *tsig.Key // key that signed the query; nil: the query is not signed
+	limit      int       // largest response in octets
+	reply      reply
+	scope      uint8 // scope of the client subnet in the response (RFC 7871)
+	cookie     [wholeCookie]byte
+	badCookie  bool        // the query has a server cookie that is not valid
+	goodCookie bool        // the query has a valid server cookie, so its source address is not forged
+	limited    bool        // the sender is over the rate limit: the response must not exceed the query
+	zone       *zones.Zone // zone that contains the name in the question
 
-	row          steering.Row  // highest row of the table of choice that was used for the response
+	row          steering.Row  // highest steering.Row of all choices for the response
 	rowByAddress bool          // that row was used for an RRset that is steered by address
 	manual       bool          // a choice was made for a name with return=manual
 	stale        bool          // a choice depends on a verdict without fresh votes
-	closedTTL    uint32        // TTL in seconds if a policy leads to no addresses; 0: no policy does so
+	closedTTL    uint32        // TTL in seconds of an empty answer that a policy causes; otherwise 0
 	reason       extendedError // why the response is an error
 
-	// The name to look up: first the name in the question, then the targets of CNAMEs. It is not a slice of nameBuf, because a pointer
-	// into the struct would move the struct to the heap.
+	// The name to look up: first the name in the question, then the targets of CNAMEs. It is not a slice of nameBuf,
+	// because a pointer into the struct would move the struct to the heap.
 	nameBuf [maxName]byte // in lower case
 	nameLen int
 	ownerAt int // offset of the name in the reply
@@ -49,7 +49,7 @@ type responder struct {
 	dnameLens [maxChain]uint8        // length of the name that each DNAME was applied to
 	proofs    proofs
 	trace     *trace         // for explanations; otherwise nil
-	ahead     *regionClients // for responses ahead; otherwise nil
+	ahead     *regionClients // for Ahead; otherwise nil
 }
 
 func (a *responder) name() []byte { return a.nameBuf[:a.nameLen] }
@@ -82,6 +82,7 @@ func (a *responder) respond() (rcode int) {
 	case q.qclass != classIN:
 		return rcodeRefused
 	}
+
 	switch q.qtype {
 	case typeOPT:
 		return rcodeFormErr
@@ -109,6 +110,7 @@ func (a *responder) answerFromZones() (rcode int) {
 	if rcode == rcodeRefused || rcode == rcodeServFail {
 		return rcode
 	}
+
 	switch a.found.Kind {
 	case zones.Referral:
 		a.writeReferral()
@@ -116,6 +118,7 @@ func (a *responder) answerFromZones() (rcode int) {
 	case zones.NoData, zones.NXDomain:
 		a.writeSOA()
 	}
+
 	a.putProofs()
 	if a.found.Kind == zones.Answer {
 		for _, set := range a.found.Set.Additional() {
@@ -125,11 +128,12 @@ func (a *responder) answerFromZones() (rcode int) {
 	return rcode
 }
 
-// answerChain writes the answer section: the chain of CNAMEs that starts at the name in the question, and the RRset at the end
-// of the chain.
+// answerChain writes the answer section: the chain of CNAMEs that starts at the name in the question, and the RRset at
+// the end of the chain.
 func (a *responder) answerChain() (rcode int) {
 	a.nameLen = len(lower(a.nameBuf[:], a.query.name))
 	a.ownerAt = headerSize
+
 	for {
 		zone := a.view.Zones.Find(a.name(), a.query.qtype)
 		if rcode := a.checkZone(zone); rcode != rcodeNoError {
@@ -138,19 +142,23 @@ func (a *responder) answerChain() (rcode int) {
 			}
 			return rcodeNoError
 		}
+
 		a.found = zone.Lookup(a.name(), a.query.qtype)
 		if a.trace != nil {
 			a.trace.lookup(a.name(), &a.found)
 		}
+
 		if a.view.Incomplete && a.view.mayLack(zone) && denies(&a.found, a.query.qtype) {
 			return a.failIncomplete()
 		}
+
 		if a.hops == 0 {
 			a.zone = zone
 			if a.found.Kind != zones.Referral {
 				a.reply.flags |= flagAA // AA describes only the first name (RFC 1035 4.1.1)
 			}
 		}
+
 		a.collectProofs()
 		rcode, more := a.answerName()
 		if !more || a.reply.truncated() {
@@ -159,7 +167,8 @@ func (a *responder) answerChain() (rcode int) {
 	}
 }
 
-// checkZone returns the rcode for names in a zone. This is an error if the zone is nil, hidden from the client, or not ready.
+// checkZone returns an error rcode if the zone is nil, hidden from the client, or not ready. Otherwise it returns
+// NOERROR.
 func (a *responder) checkZone(zone *zones.Zone) (rcode int) {
 	switch {
 	case zone == nil, a.trace != nil && a.trace.hides(zone):
@@ -167,7 +176,8 @@ func (a *responder) checkZone(zone *zones.Zone) (rcode int) {
 	case zone.Hidden() && a.ahead != nil:
 		a.ahead.differ = true // some clients may see the zone
 		return rcodeRefused
-	case zone.Hidden() && a.view.Access.transfer(zone.Origin(), a.client, a.key, TLS) != allowed: // some ask for the SOA over UDP
+	case zone.Hidden() && a.view.Access.transfer(zone.Origin(), a.client, a.key, TLS) != allowed:
+		// The check assumes TLS, because some secondaries that transfer over TLS ask for the SOA over UDP.
 		return rcodeRefused
 	case zone.Unready() != "":
 		a.reason = extendedError{extendedInvalid, zone.Unready()}
@@ -208,18 +218,20 @@ func (a *responder) answerName() (rcode int, more bool) {
 	return rcodeNoError, false
 }
 
-// answerType writes the RRset of the requested type. For ANY, it writes only one RRset of the name (RFC 8482 4.1). For RRSIG, it writes
-// all signatures of the name, which are one RRset for each type that they cover.
+// answerType writes the RRset of the requested type. For ANY, it writes only one RRset of the name (RFC 8482 4.1). For
+// RRSIG, it writes the signatures of all types at the name.
 func (a *responder) answerType() (more bool) {
 	if a.found.Set == nil { // the question is for ANY
 		a.found.Set = firstOrdinary(a.found.Node.Sets())
 	}
+
 	if a.query.qtype != typeRRSIG {
 		if a.found.Set.Type == typeCNAME && a.found.Set.Targets() != nil {
 			return a.putTarget(a.found.Set)
 		}
 		return a.putAnswer(a.found.Set, a.found.Set.TTL, nil)
 	}
+
 	for _, set := range a.found.Node.Sets() {
 		switch signer := a.found.Zone.Signer(); {
 		case signer != nil:
@@ -228,6 +240,7 @@ func (a *responder) answerType() (more bool) {
 			a.putAnswer(set, set.TTL, nil)
 		}
 	}
+
 	if set := a.found.Node.ZONEMD(); set != nil {
 		a.putSignaturesOf(set, a.found.Zone.Signer())
 	}
@@ -243,7 +256,7 @@ func (a *responder) putSignaturesOf(set *zones.RRset, signer *zones.Signer) {
 	}
 }
 
-// firstOrdinary returns the first RRset that is neither signatures nor an ALIAS, or else the first one.
+// firstOrdinary returns the first RRset whose type is neither RRSIG nor ALIAS. If there is none, it returns sets[0].
 func firstOrdinary(sets []*zones.RRset) *zones.RRset {
 	for _, set := range sets {
 		if set.Type != typeRRSIG && set.Type != zones.TypeALIAS {
@@ -253,19 +266,24 @@ func firstOrdinary(sets []*zones.RRset) *zones.RRset {
 	return sets[0]
 }
 
-// putAnswer writes an RRset to the answer section, or only the records for this client if the RRset is steered. If more is true, a
-// policy has answered with a CNAME, and the caller must look up its target. alias is the ALIAS that led to the RRset, or nil.
+// putAnswer writes an RRset to the answer section, or only the records for this client if the RRset is steered. If more
+// is true, a policy has answered with a CNAME, and the caller must look up its target. alias is the ALIAS that led to
+// the RRset, or nil.
 func (a *responder) putAnswer(set *zones.RRset, ttl uint32, alias *zones.RRset) (more bool) {
-	rs := outRRset{set: set, owner: a.ownerAt, ttl: ttl, signed: a.query.edns.do, signer: a.found.Zone.Signer(), alias: alias}
+	rs := outRRset{
+		set: set, owner: a.ownerAt, ttl: ttl, signed: a.query.edns.do, signer: a.found.Zone.Signer(), alias: alias,
+	}
 	if set.Type == typeA || set.Type == typeAAAA {
 		rs.rotation = a.query.id
 	}
+
 	switch {
 	case set.Reach() != nil && set.Targets() == nil:
 		a.steer(&rs)
 	case set.Hints() != nil:
 		a.steerHints(&rs)
 	}
+
 	switch {
 	case rs.choice.Row == steering.RowClosed:
 		a.found.Kind, a.closedTTL = zones.NoData, max(1, rs.ttl)
@@ -278,12 +296,13 @@ func (a *responder) putAnswer(set *zones.RRset, ttl uint32, alias *zones.RRset) 
 	return false
 }
 
-// putAdditional writes an RRset that the client may need next. It omits an RRset that does not fit, because the response is complete
-// without it (RFC 2181 9).
+// putAdditional writes an RRset that the client may need next. It omits an RRset that does not fit, because the
+// response is complete without it (RFC 2181 9).
 func (a *responder) putAdditional(set *zones.RRset, rotation uint16) {
 	if a.reply.truncated() {
 		return
 	}
+
 	rs := outRRset{set: set, ttl: set.TTL, rotation: rotation, signed: a.query.edns.do}
 	if rs.signed {
 		rs.signer = a.found.Zone.SignerOf(set)
@@ -291,20 +310,23 @@ func (a *responder) putAdditional(set *zones.RRset, rotation uint16) {
 	a.reply.put(additionalSection, &rs)
 }
 
-// beginNextLookup prepares the lookup of the target of the last CNAME. It returns false if the chain is too long or forms a loop, or if
-// no compression pointer can reach the target (RFC 1035 4.1.4), which will be the owner of the next records. The client then queries
-// the target itself.
+// beginNextLookup prepares the lookup of the target of the last CNAME. It returns false if the chain is too long or
+// forms a loop. It also returns false if the target is too far into the message for a compression pointer
+// (RFC 1035 4.1.4), because the next records point to it as their owner. In these cases the client queries the target
+// itself.
 func (a *responder) beginNextLookup(target []byte) bool {
 	a.chain[a.hops] = a.ownerAt
 	a.hops++
 	if a.hops == maxChain || a.reply.lastName == 0 {
 		return false
 	}
+
 	for _, at := range a.chain[:a.hops] {
 		if sameName(a.reply.out, at, target) {
 			return false
 		}
 	}
+
 	a.nameLen = len(lower(a.nameBuf[:], target))
 	a.ownerAt = a.reply.lastName
 	return true
@@ -324,35 +346,42 @@ func (a *responder) followDNAME() (rcode int, more bool) {
 	if before >= 0 && a.nameLen > int(a.dnameLens[before]) {
 		return rcodeNoError, false
 	}
-	if before < 0 && !a.reply.put(answerSection, &outRRset{set: dname, ttl: dname.TTL, signed: a.query.edns.do, signer: a.found.Zone.Signer()}) {
+
+	if before < 0 && !a.reply.put(answerSection,
+		&outRRset{set: dname, ttl: dname.TTL, signed: a.query.edns.do, signer: a.found.Zone.Signer()}) {
 		a.reply.flags |= flagTC
 		return rcodeNoError, false
 	}
 	a.dnames[a.hops], a.dnameLens[a.hops] = dname, uint8(a.nameLen)
+
 	var buf [maxName]byte
 	prefix, target := a.nameLen-len(dname.Owner), dname.RData(0)
 	if prefix+len(target) > maxName {
 		return rcodeYXDomain, false
 	}
+
 	name := append(a.reply.appendLabels(buf[:0], a.ownerAt, prefix), target...)
 	if !a.reply.putCNAME(a.ownerAt, dname.TTL, name) {
 		a.reply.flags |= flagTC
 		return rcodeNoError, false
 	}
+
 	if a.query.qtype == typeCNAME || a.query.qtype == typeANY {
 		return rcodeNoError, false
 	}
 	return rcodeNoError, a.beginNextLookup(name)
 }
 
-// denies reports whether the result of a lookup says that records do not exist. A wildcard says so about the name itself, and resolvers
-// use an NSEC to deny other names and types (RFC 8198).
+// denies reports whether the result of a lookup says that records do not exist. This includes an answer from a
+// wildcard, which implies that the name itself does not exist. It also includes an NSEC, which resolvers use to deny
+// other names and types (RFC 8198).
 func denies(found *zones.Result, qtype uint16) bool {
 	return found.Kind == zones.NXDomain || found.Kind == zones.NoData || found.Wildcard ||
 		found.Kind == zones.Answer && qtype == dns.TypeNSEC
 }
 
-// failIncomplete makes the response an error. It removes the CNAMEs that led to the name, which would look like a denial.
+// failIncomplete turns the response into SERVFAIL. It removes the CNAMEs that led to the name, because they would look
+// like a denial.
 func (a *responder) failIncomplete() (rcode int) {
 	a.reply.undo(answerSection, mark{size: headerSize + len(a.query.question)})
 	a.reply.flags &^= flagAA
@@ -379,16 +408,19 @@ func (a *responder) answerChaos() (rcode int) {
 	if text == "" {
 		return rcodeRefused
 	}
+
 	r := &a.reply
 	r.flags |= flagAA
 	if a.query.qtype != typeTXT && a.query.qtype != typeANY {
 		return rcodeNoError
 	}
+
 	text = text[:min(len(text), 255)]
 	if len(r.out)+13+len(text) > r.limit {
 		r.flags |= flagTC
 		return rcodeNoError
 	}
+
 	r.out = append(r.out, 0xC0, headerSize, 0, typeTXT, 0, classCH, 0, 0, 0, 0, 0, byte(len(text)+1), byte(len(text)))
 	r.out = append(r.out, text...)
 	r.count(answerSection)

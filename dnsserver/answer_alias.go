@@ -11,11 +11,11 @@ import (
 // response.
 type addressSearch struct {
 	qtype  uint16
-	steers bool // policies choose the way; otherwise the search follows the records as written
+	steers bool // follow the choices of policies; false: follow the records as written
 
-	result     zones.Result  // for the last name; at first, the ALIAS
-	ttl        uint32        // lowest TTL on the way, in seconds
-	varies     bool          // a policy or an outside name is on the way, so missing addresses may soon be there
+	result     zones.Result  // of the last lookup; at the start, the ALIAS
+	ttl        uint32        // lowest TTL so far, in seconds
+	varies     bool          // a policy or an outside name was involved, so missing addresses may appear soon
 	unanswered bool          // the search has ended at a host for which no resolver has answered yet
 	buf        [maxName]byte // the last name, in lower case
 	size       int
@@ -26,7 +26,7 @@ func (s *addressSearch) name() []byte { return s.buf[:s.size] }
 
 func (s *addressSearch) setName(name []byte) { s.size = len(lower(s.buf[:], name)) }
 
-// found sets the result to an RRset that is not in the zones, or to no data for nil.
+// found sets the result to an RRset that is not in the zones. A nil set means no data.
 func (s *addressSearch) found(set *zones.RRset) {
 	s.result, s.varies = zones.Result{Kind: zones.Answer, Set: set}, true
 	if set == nil {
@@ -34,34 +34,37 @@ func (s *addressSearch) found(set *zones.RRset) {
 	}
 }
 
-// answerAlias answers with the addresses that an ALIAS leads to, as if they belonged to its owner. Only a signer can
-// sign them: a zone that is signed in its file has no signatures for them. ANY gets A, or else AAAA.
+// answerAlias answers with the addresses that an ALIAS leads to, as if they belonged to the owner of the ALIAS. They
+// have signatures only if this server signs the zone, and not if the zone file is signed. A query for ANY gets A, or
+// else AAAA.
 //
-//	result of the search           answer
-//	the RRset                      its records (only those for the client if it is steered), with the lowest TTL on the way
-//	a name without the type        no data, with the SOA of the zone that has the ALIAS
-//	anything else                  SERVFAIL, which is not cached for long: zones may load at different times, and another
-//	                               server may have the target. After a CNAME, NOERROR: the client looks up the target of the CNAME
+//	result of the search      answer
+//	the RRset                 its records (if steered, those for the client), with the lowest TTL of the chain
+//	a name without the type   no data, with the SOA of the zone that has the ALIAS
+//	anything else             SERVFAIL, which is not cached for long: zones may load at different times, and another
+//	                          server may have the target
+//	the same, after a CNAME   NOERROR: the client looks up the target of the CNAME
 func (a *responder) answerAlias() (rcode int) {
 	alias := a.found.Set
 	s := addressSearch{result: a.found, qtype: a.query.qtype, steers: true, ttl: alias.TTL}
 	if s.qtype == typeANY {
 		s.qtype = typeA
 	}
-	dead := a.resolveAddresses(&s)
-	if a.query.qtype == typeANY && dead.text == "" && s.result.Kind != zones.Answer {
+
+	failure := a.resolveAddresses(&s)
+	if a.query.qtype == typeANY && failure.text == "" && s.result.Kind != zones.Answer {
 		s = addressSearch{result: a.found, qtype: typeAAAA, steers: true, ttl: s.ttl, varies: s.varies}
-		dead = a.resolveAddresses(&s)
+		failure = a.resolveAddresses(&s)
 	}
 
-	if dead.text != "" {
-		if dead.text == lacksRecords {
+	if failure.text != "" {
+		if failure.text == lacksRecords {
 			return a.failIncomplete()
 		}
 		if a.hops > 0 {
 			return rcodeNoError
 		}
-		a.reason = dead
+		a.reason = failure
 		a.reply.flags &^= flagAA
 		return rcodeServFail
 	}
@@ -71,6 +74,7 @@ func (a *responder) answerAlias() (rcode int) {
 		a.putAnswer(s.result.Set, min(s.ttl, s.result.Set.TTL), alias)
 		return rcodeNoError
 	}
+
 	if s.varies {
 		a.closedTTL = max(1, s.ttl)
 	}
@@ -78,78 +82,79 @@ func (a *responder) answerAlias() (rcode int) {
 	return rcodeNoError
 }
 
-// resolveAddresses searches for addresses, in the hosts and in all zones that the client may see. If the search fails,
-// dead has the reason. It is empty if the search ends at an existing name, even one without addresses.
+// resolveAddresses searches the hosts, and all zones that the client may see, for addresses. It returns the reason if
+// the search fails. A search that ends at an existing name succeeds, even if the name has no addresses.
 //
 //	result for the last name                     search
 //	has the type, or exists without it           ends, unless its policy answers with the fallback name
 //	has a CNAME or ALIAS, or is below a DNAME    continues, up to maxChain names
-//	does not exist                               dead
-func (a *responder) resolveAddresses(s *addressSearch) (dead extendedError) {
-	for names := 0; dead.text == ""; names++ {
+//	does not exist                               fails
+func (a *responder) resolveAddresses(s *addressSearch) (failure extendedError) {
+	for names := 0; failure.text == ""; names++ {
 		switch found := &s.result; found.Kind {
 		case zones.Answer, zones.NoData:
 			if !a.followFallback(s) {
-				return dead
+				return failure
 			}
 		case zones.NXDomain:
-			return deadEnd("the ALIAS leads to a name that does not exist")
+			return aliasFailure("the ALIAS leads to a name that does not exist")
 		case zones.DNAME:
 			if s.ttl = min(s.ttl, found.Set.TTL); !s.applyDNAME(found.Set) {
-				return deadEnd("the ALIAS leads through a DNAME to a name longer than 255 octets")
+				return aliasFailure("the ALIAS leads through a DNAME to a name longer than 255 octets")
 			}
 		default:
-			if named, dead := a.followAlias(s); !named {
-				if dead.text != "" {
-					return dead
+			if named, failure := a.followAlias(s); !named {
+				if failure.text != "" {
+					return failure
 				}
 				continue
 			}
 		}
 
 		if names >= maxChain {
-			return deadEnd(aliasLoops)
+			return aliasFailure(aliasLoops)
 		}
-		dead = a.findName(s)
+		failure = a.findName(s)
 	}
-	return dead
+	return failure
 }
 
-// followAlias continues at the target of the CNAME or ALIAS that was found. If named is false, a policy has chosen
-// addresses, or a host whose addresses are known, and these are the result.
-func (a *responder) followAlias(s *addressSearch) (named bool, dead extendedError) {
+// followAlias moves the search to the target of the CNAME or ALIAS that was found. If named is true, the caller must
+// look up that target. Otherwise a policy has chosen addresses, or a host with known addresses, and they are the result
+// of the search.
+func (a *responder) followAlias(s *addressSearch) (named bool, failure extendedError) {
 	set := s.result.Set
 	if s.ttl = min(s.ttl, set.TTL); set.Targets() == nil || !s.steers {
 		s.setName(set.RData(0))
-		return true, dead
+		return true, failure
 	}
 
 	avoids := steering.NoAddress | steering.DeadIPv4
-	if s.qtype == typeAAAA && set.Reach().Policy().Kind != steering.PolicyFailover { // in a failover, IPv4 leads
+	if s.qtype == typeAAAA && set.Reach().Policy().Kind != steering.PolicyFailover { // a failover follows IPv4
 		avoids = steering.NoAddress | steering.DeadIPv6
 	}
 	to, service, ttl := a.chooseTarget(set, s.qtype, avoids)
 	if s.ttl, s.varies = min(s.ttl, ttl), true; to == nil || to.Type != typeCNAME {
 		s.found(to)
-		return false, dead
+		return false, failure
 	}
 
 	s.setName(to.RData(0))
 	if host := a.view.Hosts.OfService(service); host != nil && host.Next == "" {
 		return false, a.takeHost(s, host)
 	}
-	return true, dead
+	return true, failure
 }
 
 // findName looks up the last name of the search.
 //
 //	the name is                                       result
-//	in a zone that is not ready                       dead, with the reason of the zone
-//	denied by a zone that may lack records            dead
+//	in a zone that is not ready                       failure, with the reason of the zone
+//	denied by a zone that may lack records            failure
 //	in a zone, and not delegated                      the zone's result
 //	an outside name that leads back into the zones    as for a CNAME
 //	any other outside name                            the host's addresses
-func (a *responder) findName(s *addressSearch) (dead extendedError) {
+func (a *responder) findName(s *addressSearch) (failure extendedError) {
 	zone := a.view.Zones.Find(s.name(), s.qtype)
 	switch a.checkZone(zone) {
 	case rcodeServFail:
@@ -162,45 +167,49 @@ func (a *responder) findName(s *addressSearch) (dead extendedError) {
 	if a.trace != nil {
 		a.trace.lookup(s.name(), &s.result)
 	}
+
 	switch {
 	case a.view.Incomplete && a.view.mayLack(zone) && denies(&s.result, s.qtype):
 		return extendedError{extendedNotReady, lacksRecords}
 	case s.result.Kind == zones.Referral:
 		return a.findOutside(s)
 	}
-	return dead
+	return failure
 }
 
 // findOutside looks up the last name among the hosts.
-func (a *responder) findOutside(s *addressSearch) (dead extendedError) {
+func (a *responder) findOutside(s *addressSearch) (failure extendedError) {
 	host := a.view.Hosts.Named(s.name())
 	switch {
 	case host == nil:
-		return deadEnd("the ALIAS leads to a name outside the zones of this server, which is not resolved")
+		return aliasFailure("the ALIAS leads to a name outside the zones of this server, which is not resolved")
 	case host.Next == "":
 		return a.takeHost(s, host)
 	}
 
 	if s.returns++; s.returns > maxChain {
-		return deadEnd(aliasLoops)
+		return aliasFailure(aliasLoops)
 	}
 	s.size, s.varies = copy(s.buf[:], host.Next), true
 	return a.findName(s)
 }
 
-// takeHost makes the addresses of a host the result. Without IPv6 addresses, clients can still use IPv4. So only the
-// lack of these may be an error, and dead IPv6 addresses are left out while IPv4 works.
-func (a *responder) takeHost(s *addressSearch, host *Host) (dead extendedError) {
+// takeHost sets the result to the addresses of a host. Clients that get no IPv6 addresses can still use IPv4. So
+// missing IPv6 addresses are no error if the host has IPv4 addresses, and dead IPv6 addresses are omitted while IPv4
+// works.
+func (a *responder) takeHost(s *addressSearch, host *Host) (failure extendedError) {
 	if a.trace != nil {
 		a.trace.host(s.name(), host)
 	}
 
 	set, other := host.A, host.AAAA
 	if s.qtype == typeAAAA {
-		if set, other = other, set; other != nil && host.Flaw&(steering.DeadIPv4|steering.DeadIPv6) == steering.DeadIPv6 {
+		set, other = other, set
+		if other != nil && host.Flaw&(steering.DeadIPv4|steering.DeadIPv6) == steering.DeadIPv6 {
 			set, s.ttl = nil, min(s.ttl, a.view.TTL.Min)
 		}
 	}
+
 	switch {
 	case set == nil && host.Fault != "" && (other == nil || s.qtype == typeA):
 		s.unanswered = host.Unanswered
@@ -209,7 +218,7 @@ func (a *responder) takeHost(s *addressSearch, host *Host) (dead extendedError) 
 		s.ttl = min(s.ttl, other.TTL)
 	}
 	s.found(set)
-	return dead
+	return failure
 }
 
 // followFallback reports whether the policy of the addresses answers with its fallback name. If so, it continues the
@@ -218,6 +227,7 @@ func (a *responder) followFallback(s *addressSearch) bool {
 	if s.result.Kind != zones.Answer || s.result.Set.Reach() == nil || !s.steers {
 		return false
 	}
+
 	reach := s.result.Set.Reach()
 	if p := reach.Policy(); p == nil || p.FallbackName == nil {
 		return false
@@ -229,6 +239,7 @@ func (a *responder) followFallback(s *addressSearch) bool {
 	if choice.Row != steering.RowFallback {
 		return false
 	}
+
 	if a.trace != nil {
 		a.trace.steer(s.result.Set, s.result.Set.TTL, choice, client)
 	}
@@ -239,7 +250,7 @@ func (a *responder) followFallback(s *addressSearch) bool {
 
 const aliasLoops = "the ALIAS leads to a loop, or through too many names"
 
-func deadEnd(text string) extendedError { return extendedError{extendedInvalid, text} }
+func aliasFailure(text string) extendedError { return extendedError{extendedInvalid, text} }
 
 // applyDNAME replaces the end of the name, which is the owner of the DNAME, by the target (RFC 6672 3.1). It returns
 // false if the result is too long.
@@ -252,8 +263,8 @@ func (s *addressSearch) applyDNAME(dname *zones.RRset) (fits bool) {
 	return true
 }
 
-// Present returns the addresses that an ALIAS gives now to a client of which nothing is known. It returns false if the
-// answer would be an error.
+// Present returns the addresses that an ALIAS currently gives to a client with an unknown address. It returns false if
+// the answer would be an error.
 func (v *View) Present(alias *zones.RRset) (addrs []netip.Addr, ok bool) {
 	a := responder{view: v, client: netip.IPv4Unspecified(), ahead: &regionClients{}}
 	owner := alias.Owner.Lower()
@@ -264,7 +275,7 @@ func (v *View) Present(alias *zones.RRset) (addrs []netip.Addr, ok bool) {
 		}
 
 		s := addressSearch{result: zones.Result{Kind: zones.Alias, Set: alias}, qtype: qtype, steers: true}
-		if dead := a.resolveAddresses(&s); dead.text != "" {
+		if failure := a.resolveAddresses(&s); failure.text != "" {
 			return nil, false
 		}
 		if s.result.Kind != zones.Answer {
@@ -276,6 +287,7 @@ func (v *View) Present(alias *zones.RRset) (addrs []netip.Addr, ok bool) {
 			addrs = append(addrs, all...)
 			continue
 		}
+
 		var choice steering.Choice
 		a.choose(reach, &steering.Client{}, &choice)
 		for run := range reach.Given(&choice, v.Verdicts) {

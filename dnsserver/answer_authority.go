@@ -7,8 +7,8 @@ import (
 	"leeward/zones"
 )
 
-// proofs collects the NSEC or NSEC3 RRsets of a negative answer, for all names of a CNAME chain. With NSEC3, each name needs up to
-// three RRsets.
+// proofs collects the NSEC or NSEC3 RRsets of a negative answer, for all names of a CNAME chain. With NSEC3, each name
+// needs up to three RRsets.
 type proofs struct {
 	sets    [3 * maxChain]*zones.RRset
 	signers [3 * maxChain]*zones.Signer // signer of each RRset; nil: the signatures are in the zone
@@ -16,11 +16,12 @@ type proofs struct {
 	types   *zones.RRset // for NoData: the RRset in sets that proves which types the last name has
 }
 
-// collectProofs adds the proofs for the current name if the client wants signatures (RFC 4035 3.1.3).
+// collectProofs adds the proofs for the current name if the query has the DO bit (RFC 4035 3.1.3).
 func (a *responder) collectProofs() {
 	if !a.query.edns.do {
 		return
 	}
+
 	proof, p := a.found.Zone.Proof(a.name(), &a.found), &a.proofs
 	for _, set := range proof.Sets() {
 		if p.size < len(p.sets) && !slices.Contains(p.sets[:p.size], set) {
@@ -40,16 +41,18 @@ func (a *responder) putProofs() {
 	}
 }
 
-// putTypes writes the NSEC or NSEC3 of a name without records of the requested type. If its bitmap nevertheless lists this type or
-// CNAME, the name has such records at other times, because of an ALIAS or a policy. Then putTypes removes both types from the bitmap,
-// and limits the TTL, because resolvers may deny the type until the NSEC expires (RFC 8198). Otherwise it writes nothing and returns
-// false.
+// putTypes writes the NSEC or NSEC3 of a name that has no records of the requested type, if its bitmap lists this type
+// or CNAME. Otherwise it writes nothing and returns false.
+//
+// Such a name has the records at other times, because of an ALIAS or a policy. putTypes removes both types from the
+// bitmap. It also limits the TTL, because resolvers may deny the type until the NSEC expires (RFC 8198).
 func (a *responder) putTypes(set *zones.RRset, signer *zones.Signer) bool {
 	var buf [2 * maxName]byte
 	types := set.Without(buf[:0], a.query.qtype, typeCNAME)
 	if a.found.Kind != zones.NoData || bytes.Equal(types, set.RData(0)) || a.reply.truncated() {
 		return false
 	}
+
 	rs := outRRset{set: set, ttl: set.TTL, signer: signer}
 	if a.view.Network != nil {
 		rs.ttl = min(rs.ttl, a.view.TTL.Min)
@@ -57,11 +60,13 @@ func (a *responder) putTypes(set *zones.RRset, signer *zones.Signer) bool {
 	if a.closedTTL > 0 {
 		rs.ttl = min(rs.ttl, a.closedTTL)
 	}
+
 	r := &a.reply
 	before := r.mark(authoritySection)
 	at := r.putHead(authoritySection, &rs, set.Type)
 	r.out = append(r.out, types...)
 	put16(r.out, at-2, uint16(len(types)))
+
 	covered := set.Covered()
 	covered.Records, covered.Gap = r.out[at-2:], 0
 	if !r.sign(authoritySection, &rs, &covered) {
@@ -71,7 +76,8 @@ func (a *responder) putTypes(set *zones.RRset, signer *zones.Signer) bool {
 	return true
 }
 
-// writeSOA writes the SOA of a negative response. The TTL of the SOA limits how long resolvers cache the response (RFC 2308 3).
+// writeSOA writes the SOA of a negative response. The TTL of the SOA limits how long resolvers cache the response
+// (RFC 2308 3).
 func (a *responder) writeSOA() {
 	ttl := a.found.Zone.NegativeTTL()
 	if a.closedTTL > 0 {
@@ -80,8 +86,8 @@ func (a *responder) writeSOA() {
 	a.putAuthority(a.found.Zone.SOA(), ttl, a.found.Zone.Signer())
 }
 
-// putAuthority writes an RRset to the authority section. If the RRset does not fit, putAuthority marks the response as truncated (RFC
-// 4035 3.1.1). Without a signer, it uses the signatures in the zone.
+// putAuthority writes an RRset to the authority section. If the RRset does not fit, putAuthority marks the response as
+// truncated (RFC 4035 3.1.1). Without a signer, it uses the signatures in the zone.
 func (a *responder) putAuthority(set *zones.RRset, ttl uint32, signer *zones.Signer) {
 	if a.reply.truncated() {
 		return
@@ -91,8 +97,9 @@ func (a *responder) putAuthority(set *zones.RRset, ttl uint32, signer *zones.Sig
 	}
 }
 
-// writeReferral writes the name servers of a delegation, their addresses, and the DS records or the proof that there are none (RFC 4035
-// 3.1.4). If some addresses below the zone cut do not fit, it marks the response as truncated (RFC 9471 3.1).
+// writeReferral writes the name servers of a delegation, their addresses, and the DS records or the proof that there
+// are none (RFC 4035 3.1.4). If some addresses below the zone cut do not fit, it marks the response as truncated
+// (RFC 9471 3.1).
 func (a *responder) writeReferral() {
 	if !a.writePrepared() {
 		a.writeByRecord()
@@ -103,6 +110,7 @@ func (a *responder) writeByRecord() {
 	cut := a.found.Set
 	a.putAuthority(cut, cut.TTL, nil) // without signatures: only the child zone signs its NS records
 	a.putDelegationProofs()
+
 	for _, glue := range cut.Glue() {
 		if !a.reply.truncated() && !a.reply.put(additionalSection, &outRRset{set: glue, ttl: glue.TTL}) {
 			a.reply.flags |= flagTC
@@ -120,26 +128,30 @@ func (a *responder) putDelegationProofs() {
 	a.putProofs()
 }
 
-// writePrepared writes a referral from records that were encoded when the zone was loaded. It returns false if the zone has none, if
-// they do not fit, or if they need signatures. It also returns false if writeByRecord would compress names differently: after a CNAME,
-// or if the queried name and a name server share labels below the zone cut.
+// writePrepared writes a referral from records that were encoded when the zone was loaded. It returns false if the zone
+// has none, if they do not fit, or if they need signatures. It also returns false if writeByRecord would compress names
+// differently: after a CNAME, or if the queried name and a name server share labels below the zone cut.
 func (a *responder) writePrepared() bool {
 	cut := a.found.Set
 	if a.found.Below || a.hops > 0 || a.query.edns.do && a.found.Zone.Signer() != nil && len(cut.Additional()) > 0 {
 		return false
 	}
+
 	servers, addresses, ok := cut.Referral()
 	if !ok || len(a.reply.out)+len(servers.Octets)+len(addresses.Octets) > a.reply.limit {
 		return false
 	}
+
 	start, names := len(a.reply.out), a.reply.names.n
-	owner := headerSize + len(a.query.name) - len(cut.Owner) // offset of the zone cut in the question, which is not compressed
+	// The name of the zone cut is a suffix of the question, which is not compressed.
+	owner := headerSize + len(a.query.name) - len(cut.Owner)
 	a.reply.putPrepared(authoritySection, servers, owner, start)
 	a.putDelegationProofs()
 	a.reply.putPrepared(additionalSection, addresses, owner, start)
 	if len(a.reply.out) <= a.reply.limit && !a.reply.truncated() {
 		return true
 	}
+
 	a.reply.out, a.reply.names.n = a.reply.out[:start], names
 	a.reply.flags &^= flagTC
 	put16(a.reply.out, int(authoritySection), 0)

@@ -7,14 +7,15 @@ import (
 	"leeward/steering"
 )
 
-// beginReply starts the response. It leaves room for a signature of the given size after the OPT record.
-func (a *responder) beginReply(rcode int, transport Transport, out []byte, aside int) {
+// beginReply starts the response. It leaves reserved octets free for a TSIG record after the OPT record.
+func (a *responder) beginReply(rcode int, transport Transport, out []byte, reserved int) {
 	q := &a.query
 	a.limit = maxMessage
 	if transport == UDP {
 		a.limit = q.edns.limit(a.view.UDPSize)
 	}
-	a.limit -= aside
+	a.limit -= reserved
+
 	if a.limited {
 		q.edns.keepCookie()
 	}
@@ -22,6 +23,7 @@ func (a *responder) beginReply(rcode int, transport Transport, out []byte, aside
 	if headerSize+len(q.question)+q.edns.optSize(a.view.NSID) > a.limit {
 		q.edns.nsid = false // the longest name and the longest NSID do not both fit in 512 octets
 	}
+
 	a.reply.out = out
 	a.reply.begin(q, a.limit-q.edns.optSize(a.view.NSID))
 }
@@ -31,13 +33,24 @@ func (a *responder) finishReply(rcode int) []byte {
 	if a.limited {
 		a.omitRecords()
 	}
+
 	var expire uint32
 	expire, a.query.edns.expire = a.expire()
-	return a.reply.finish(&a.query, rcode, &responseOPT{udpSize: a.view.UDPSize, nsid: a.view.NSID, keepAlive: a.view.KeepAlive, zone: a.zone,
-		expire: expire, scope: a.scope, why: a.extendedError(rcode), cookie: a.cookie, limit: a.limit})
+	return a.reply.finish(&a.query, rcode, &responseOPT{
+		udpSize:   a.view.UDPSize,
+		nsid:      a.view.NSID,
+		keepAlive: a.view.KeepAlive,
+		zone:      a.zone,
+		expire:    expire,
+		scope:     a.scope,
+		why:       a.extendedError(rcode),
+		cookie:    a.cookie,
+		limit:     a.limit,
+	})
 }
 
-// omitRecords truncates the response to its header and question, so that it is not larger than the query. It keeps the rcode.
+// omitRecords truncates the response to its header and question, so that it is not larger than the query. It keeps the
+// rcode.
 func (a *responder) omitRecords() {
 	if question := headerSize + len(a.query.question); len(a.reply.out) > question {
 		a.reply.out = a.reply.out[:question]
@@ -55,14 +68,17 @@ func (a *responder) omitRecords() {
 //	any other zone                                           the expire field of its SOA
 func (a *responder) expire() (seconds uint32, ok bool) {
 	q := &a.query
-	if !q.edns.expire || a.zone == nil || len(q.name) != len(a.zone.Origin()) || q.qtype != typeSOA && q.qtype != typeAXFR && q.qtype != typeIXFR {
+	if !q.edns.expire || a.zone == nil || len(q.name) != len(a.zone.Origin()) ||
+		q.qtype != typeSOA && q.qtype != typeAXFR && q.qtype != typeIXFR {
 		return 0, false
 	}
+
 	if a.view.Expires != nil {
 		if at := a.view.Expires(a.zone.Origin()); !at.IsZero() {
 			return uint32(max(0, time.Until(at)/time.Second)), true
 		}
 	}
+
 	soa := a.zone.SOA().RData(0)
 	return binary.BigEndian.Uint32(soa[len(soa)-8:]), true
 }

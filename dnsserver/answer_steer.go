@@ -24,7 +24,7 @@ func (a *responder) decide(rs *outRRset, client *steering.Client) {
 	rs.ttl = reach.TTL(a.view.TTL).Of(rs.ttl, rs.choice.Settled)
 }
 
-// record counts a choice, or notes it for an explanation.
+// record counts a choice. For an explanation, it adds the choice to the trace instead.
 func (a *responder) record(rs *outRRset, client *steering.Client) {
 	if a.trace != nil {
 		a.trace.steer(rs.set, rs.fullTTL, rs.choice, *client)
@@ -40,18 +40,18 @@ func (a *responder) record(rs *outRRset, client *steering.Client) {
 	view.Asked.add(client.Region, queries)
 }
 
-// choose makes the choice for the client. It looks up only those properties of the client that the choice depends on. The scope
-// of the response covers only clients that get the same answer:
+// choose makes the choice for the client. It looks up only those properties of the client that the choice depends on.
+// The scope of the response covers only clients that get the same answer:
 //
-//	the choice depends on        scope, at least
-//	the region of the client     prefix length in the client map
-//	the network of the client    the same, while any network avoids an uplink
-//	the slice of the client      length of the prefix that is hashed. Slices count while a colo is full or clients
-//	                             return to one, and for policies with weights or count=
-//	country, state, AS or place  prefix length in the client map. The place does not count if all addresses are at one,
-//	                             or if spare= has not needed it
-//	a trait that the map lacks   that of the client subnet, and the TTL is short: the answer is about to change
-//	none of these                0
+//	the choice depends on           scope, at least
+//	the region of the client        prefix length in the client map
+//	the network of the client       the same, while any network avoids an uplink
+//	the slice of the client         length of the prefix that is hashed. Slices matter while a colo is full or clients
+//	                                return to one, and for policies with weights or count=
+//	country, state, AS or location  prefix length in the client map. The location does not matter if all addresses
+//	                                have the same location, or if spare= did not use it
+//	a trait that the map lacks      length of the client subnet. The TTL is short, because the answer will change soon
+//	none of these                   0
 func (a *responder) choose(reach *steering.Reach, client *steering.Client, choice *steering.Choice) {
 	view, addr := a.view, a.clientAddr()
 	var region *steering.Region
@@ -63,6 +63,7 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 		region, depth = a.ahead.region, 1
 	}
 	client.Region = region
+
 	sliceDepth, traitDepth := depth, 0
 	if sliced || region.Sliced() {
 		client.Key, sliceDepth = steering.KeyOf(addr, depth)
@@ -72,7 +73,7 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 	if reach.ByAddress() {
 		a.describe(reach, client)
 		a.manual = a.manual || reach.ManualName() != ""
-		scoped := a.query.edns.subnet.source != 0 || a.ahead != nil // only then does it matter who else gets the answer
+		scoped := a.query.edns.subnet.source != 0 || a.ahead != nil // otherwise the response needs no scope
 		if scoped && traits&steering.TraitLocation != 0 && reach.AtOnePlace(view.Verdicts) {
 			traits, regional = traits&^steering.TraitLocation, false
 		}
@@ -87,6 +88,7 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 		traitDepth = view.lookUp(addr, traits, reach.Policy(), client)
 	}
 	a.noteChoice(reach, choice)
+
 	provisional := reach.Traits()&view.Lacks&^steering.TraitHoster != 0
 	if provisional {
 		choice.Settled, a.scope = false, max(a.scope, a.query.edns.subnet.source)
@@ -107,6 +109,7 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 	default:
 		depth = 0
 	}
+
 	depth = max(depth, traitDepth)
 	if addr.Is4In6() {
 		depth += 96 // the client subnet was sent as IPv6, whose prefixes are 96 bits longer
@@ -114,7 +117,7 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 	a.scope = max(a.scope, uint8(depth))
 }
 
-// describe adds the properties of the query that an RRset needs if it is steered by address.
+// describe sets the client's sender and random draw, which RRsets need if they are steered by address.
 func (a *responder) describe(reach *steering.Reach, client *steering.Client) {
 	at, draw, sender := reach.Needs()
 	if draw && a.ahead == nil {
@@ -142,6 +145,7 @@ func (a *responder) noteChoice(reach *steering.Reach, choice *steering.Choice) {
 	if choice.Row > a.row {
 		a.row, a.rowByAddress = choice.Row, reach.ByAddress()
 	}
+
 	if choice.Settled || a.stale {
 		return
 	}
@@ -150,7 +154,7 @@ func (a *responder) noteChoice(reach *steering.Reach, choice *steering.Choice) {
 	}
 }
 
-// putFallback writes a CNAME to the fallback name of a policy in place of addresses.
+// putFallback writes a CNAME to the fallback name of a policy, instead of addresses.
 func (a *responder) putFallback(rs *outRRset) (more bool) {
 	target, before := rs.set.Reach().Policy().FallbackName, a.reply.mark(answerSection)
 	if !a.reply.putCNAME(a.ownerAt, rs.ttl, target) || !a.signCNAME(rs, target) {
@@ -161,21 +165,22 @@ func (a *responder) putFallback(rs *outRRset) (more bool) {
 	return a.query.qtype != typeANY && a.beginNextLookup(target)
 }
 
-// signCNAME writes the signature of a CNAME that stands in for a steered RRset.
+// signCNAME writes the signature of a CNAME that replaces a steered RRset.
 func (a *responder) signCNAME(rs *outRRset, target []byte) bool {
 	if !rs.signed || rs.signer == nil {
 		return true
 	}
+
 	var buf [2 + maxName]byte
 	covered := rs.set.Covered()
 	covered.Type, covered.Records = typeCNAME, append(append(buf[:0], 0, byte(len(target))), target...)
 	return a.reply.sign(answerSection, rs, &covered)
 }
 
-// regionClients are the clients for which a response is made ahead.
+// regionClients describes the clients for which Ahead prepares a response.
 type regionClients struct {
 	region  *steering.Region // nil: not known
-	queries uint64           // number of queries that the response counts for
+	queries uint64           // number of queries to count
 	differ  bool             // the response is not the same for all clients of the region
 }
 
@@ -213,7 +218,7 @@ func (a *responder) putTarget(set *zones.RRset) (more bool) {
 	return !a.reply.truncated() && a.beginNextLookup(to.RData(0))
 }
 
-// hintTarget is the A or AAAA RRset that hints refer to, and what was chosen from it for the client.
+// hintTarget is the A or AAAA RRset that hints refer to, with the choice for the client.
 type hintTarget struct {
 	name   []byte // target name as in the rdata; nil: no target has been looked up yet
 	set    *zones.RRset
@@ -221,8 +226,8 @@ type hintTarget struct {
 	choice steering.Choice
 }
 
-// steerHints selects the address hints of an SVCB or HTTPS RRset that match the client's answer for the A or AAAA RRset
-// of the target.
+// steerHints selects the address hints of an SVCB or HTTPS RRset. It keeps the hints that agree with the A or AAAA
+// answer that the client would get for the target.
 //
 //	A or AAAA RRset                hint                              selected
 //	not steered, or in no zone     any                               yes
@@ -233,6 +238,7 @@ func (a *responder) steerHints(rs *outRRset) {
 	hints, count := rs.set.Hints(), 0
 	rs.filterHints = true
 	var guides [2]hintTarget // for ipv4hint and ipv6hint
+
 	for rdata := rs.set.From(0); count < min(hints.Len(), maxHints); {
 		record := rdata.Next()
 		target := record[2:skipName(record, 2, false)]
@@ -243,6 +249,7 @@ func (a *responder) steerHints(rs *outRRset) {
 			if size == 0 {
 				continue
 			}
+
 			g, qtype := &guides[0], uint16(typeA)
 			if key == zones.ParamIPv6Hint {
 				g, qtype = &guides[1], typeAAAA
@@ -265,17 +272,18 @@ func (a *responder) givesHint(rs *outRRset, hint int, addr []byte, g *hintTarget
 	return g.reach == nil || g.targetHas(addr, rs.set.Hints().Uplink(hint), a.view.Verdicts)
 }
 
-// targetHas reports whether the answer for the target has this address. If the target's RRset does not have the address at all, another
-// address in the same uplink is enough.
+// targetHas reports whether the answer for the target has this address. If the target's RRset does not have the address
+// at all, another address in the same uplink is enough.
 func (g *hintTarget) targetHas(addr []byte, uplink steering.UplinkIndex, v *steering.Verdicts) (given bool) {
 	runs := g.reach.Runs()
-	if g.reach.ByAddress() { // an address that the policy leaves out must not appear as a hint either
+	if g.reach.ByAddress() { // an address that the policy leaves out must not appear as a hint
 		for at := range g.set.Len() {
 			if bytes.Equal(g.set.RData(at), addr) && (at < len(runs) || at >= int(g.reach.Fallback().To)) {
 				return at < len(runs) && g.choice.GivesRecord(uint16(at), &runs[at], v)
 			}
 		}
 	}
+
 	if uplink == steering.NoUplink {
 		fallback := g.reach.Fallback()
 		for at := fallback.From; at < fallback.To; at++ {
@@ -283,11 +291,13 @@ func (g *hintTarget) targetHas(addr []byte, uplink steering.UplinkIndex, v *stee
 		}
 		return given && g.choice.Row == steering.RowFallback
 	}
+
 	for i := range runs {
 		run := &runs[i]
 		if run.Uplink != uplink {
 			continue
 		}
+
 		for at := run.From; at < run.To; at++ {
 			if bytes.Equal(g.set.RData(int(at)), addr) {
 				return g.choice.GivesRecord(at, run, v)
@@ -298,22 +308,25 @@ func (g *hintTarget) targetHas(addr []byte, uplink steering.UplinkIndex, v *stee
 	return given
 }
 
-// findHintTarget looks up the addresses of a target, and chooses among them for the client. The choice also limits the TTL and scope of
-// the answer with the hints.
+// findHintTarget looks up the addresses of a target, and chooses among them for the client. The choice also limits the
+// TTL and scope of the answer with the hints.
 func (a *responder) findHintTarget(rs *outRRset, g *hintTarget, qtype uint16) {
 	s := addressSearch{qtype: qtype}
-	if s.setName(g.name); s.size == 1 { // the target "." stands for the owner (RFC 9460 2.5.2)
+	if s.setName(g.name); s.size == 1 { // the target "." means the owner (RFC 9460 2.5.2)
 		s.setName(a.name())
 	}
+
 	if a.findName(&s).text == "" && a.resolveAddresses(&s).text == "" && s.result.Kind == zones.Answer {
 		g.set, g.reach = s.result.Set, s.result.Set.Reach()
 	}
 	if a.trace != nil {
 		a.trace.hint(s.name(), qtype, g.reach != nil)
 	}
+
 	if g.reach == nil {
 		return
 	}
+
 	var client steering.Client
 	a.choose(g.reach, &client, &g.choice)
 	if a.trace != nil {

@@ -15,7 +15,7 @@ import (
 // trace records the steps to an answer.
 type trace struct {
 	locate *geo.Map                     // finds the location of the client; may be nil
-	sees   func(origin zones.Name) bool // the zones of a Part; nil: the reader is an operator
+	sees   func(origin zones.Name) bool // selects the zones of a Part; nil: the reader is an operator
 	left   bool                         // the answer has led into a zone that the reader does not see
 
 	dynamic func(origin, owner zones.Name, qtype uint16) bool // as in View
@@ -25,8 +25,8 @@ type trace struct {
 	ttl     uint32       // TTL of this RRset before steering
 	choice  steering.Choice
 	client  steering.Client
-	hosts   []zones.Name // those whose addresses were taken
-	result  string       // the step with these addresses, which follows those of the policy
+	hosts   []zones.Name // hosts whose addresses were used
+	result  string       // step that lists these addresses; it follows the steps of the policy
 }
 
 // lookup adds a step with the result for one name.
@@ -48,15 +48,18 @@ func (tr *trace) lookup(name []byte, found *zones.Result) {
 	default:
 		result = "has the name, but not this type"
 	}
+
 	if found.Wildcard {
 		result += ", from a wildcard"
 	}
-	if set := found.Set; set != nil && tr.dynamic != nil && tr.dynamic(found.Zone.Origin(), set.Owner.Lower(), set.Type) {
+	if set := found.Set; set != nil && tr.dynamic != nil &&
+		tr.dynamic(found.Zone.Origin(), set.Owner.Lower(), set.Type) {
 		result += ", from a dynamic update"
 	}
 	if found.Zone.Adds(zones.Name(name)) {
 		result += ", with added challenge tokens"
 	}
+
 	if tr.zone == nil {
 		tr.zone = found.Zone
 	}
@@ -70,20 +73,21 @@ func (tr *trace) steer(set *zones.RRset, ttl uint32, choice steering.Choice, cli
 	}
 }
 
-// host notes the addresses of a host.
+// host records a step with the addresses of a host.
 func (tr *trace) host(name []byte, host *Host) {
 	addrs := cmp.Or(strings.Join(util.Map(host.addrs(), netip.Addr.String), ", "), "no address")
 	tr.result = fmt.Sprintf("%s: the host gives %s", zones.Name(name), addrs)
 	tr.hosts = append(tr.hosts, zones.Name(name))
 }
 
-// hint adds a step to the explanation, which says which hints are selected because of this RRset.
+// hint records a step that says which address hints are selected for a target.
 func (tr *trace) hint(name []byte, qtype uint16, steered bool) {
 	given := "all, because it is not steered here"
 	if steered {
 		given = "the same addresses as in its answer"
 	}
-	tr.steps = append(tr.steps, fmt.Sprintf("address hints for %s %s: %s", zones.Name(name), zones.TypeName(qtype), given))
+	step := fmt.Sprintf("address hints for %s %s: %s", zones.Name(name), zones.TypeName(qtype), given)
+	tr.steps = append(tr.steps, step)
 }
 
 // hides reports whether the reader of the explanation must not see a zone.

@@ -1,19 +1,43 @@
-// Package dnsserver answers DNS queries, and forecasts the answers to all clients.
+// Package dnsserver answers DNS queries, explains the answers, and forecasts the answers to all clients.
+//
+// The package has these jobs, and the name of a file begins with its job. A job refers only to earlier ones, except
+// that Server holds the caches of names and forecast:
+//
+//  1. wire: parses queries and encodes responses. Start at wire_query.go.
+//  2. view: everything that an answer depends on, such as zones, verdicts and access rules. Start at view.go.
+//  3. answer: builds the response to one question. Start at responder.respond in answer.go.
+//  4. server: receives each message, counts it, and handles transfers, updates and NOTIFY. Start at server.go.
+//  5. transports, listen, udp, tcp, tls, proxy: carry messages between sockets and the server. Start at transports.go.
+//  6. names: reports the health of steered names, and which names use an address. Start at names.go.
+//  7. explain: answers one question and says why. Start at explain.go.
+//  8. forecast: compares the answers of two views for all clients. Start at forecast.go.
 //
 // A query passes these files:
 //
-//	serve.go, udp_batch_*   receive it from a socket
-//	tcp_*, tls.go           or from a connection, which may be encrypted
-//	query.go                parses it
-//	answer.go               finds the zone and looks up the name, in zones/{lookup,nodes,rrset}.go
-//	steer.go                finds the client's region, in steering/geo/map.go,
-//	                        and chooses a colo, in steering/{choose,reach,grading}.go
-//	hosts.go, alias.go      choose the target of a CNAME, and find the addresses of an ALIAS
-//	reply.go, edns.go       encode the response
+//	udp.go, udp_batch_*          receive it from a socket
+//	tcp_conn.go, tls.go          or from a connection, which may be encrypted
+//	server.go, wire_query.go     parse it, and check its cookie and the rate limit
+//	answer.go                    finds the zone and looks up the name, with package zones
+//	answer_steer.go              finds the client's region and chooses a colo or host, with package steering
+//	answer_alias.go              finds the addresses of an ALIAS
+//	answer_authority.go          adds the SOA, the proofs of a denial, or a referral
+//	wire_reply.go, wire_edns.go  encode the response
 //
 // Server.Answer depends only on its arguments and on the published view. It takes no lock and does not allocate. Signed
-// queries, transfers, updates and NOTIFY take a slower path (slow_path.go).
+// queries, transfers, updates and NOTIFY take a slower path (server_slow_path.go). Explanations and forecasts make the
+// same choices as answers, outside the answer path.
 //
-// Explanations (explain.go) and forecasts (forecast.go) make the same choices, outside the answer path.
-// A Part (part.go) limits explanations and names to the zones of one owner.
+// # Terms
+//
+// Package steering defines Reach, run, Place, service and verdict. This package also uses these terms:
+//
+//   - A region is a set of clients that have the same order of colos.
+//   - A slice is a hundredth of the clients, chosen by a hash of their prefix. Clients move between colos by slices.
+//   - A row is a steering.Row: the rule that has chosen an answer, such as "healthy" or "failing open".
+//   - A host is a name whose addresses the node looks up for an ALIAS or a policy. An outside name is a host that is
+//     not in the zones of this server.
+//   - A detour keeps a client network away from an uplink, or changes its order of colos, because of measurements.
+//   - A challenge is a TXT record with which an ACME client proves that it controls a name (RFC 8555 8.4).
+//   - A defect is a panic that the server recovers from. A poison query is one that has crashed an earlier process.
+//   - A lane is a piece of memory that holds the query that a goroutine is answering.
 package dnsserver

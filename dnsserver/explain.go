@@ -42,25 +42,38 @@ func (v *View) explain(name zones.Name, qtype uint16, asker Asker, tr *trace) (*
 	if rcode, _ := q.parse(questionFor(name, qtype, asker.Subnet)); rcode != rcodeNoError {
 		return nil, fmt.Errorf("cannot ask for %s: %s", name, dns.RcodeToString[rcode])
 	}
+
 	a.reply.begin(q, maxMessage-q.edns.optSize(""))
 	rcode := a.respond()
 	wire := a.reply.finish(q, rcode, &responseOPT{udpSize: v.UDPSize, scope: a.scope})
+
 	var m dns.Msg
 	if err := m.Unpack(wire); err != nil {
 		return nil, fmt.Errorf("reading the answer for %s: %w", name, err)
 	}
-	e := &Explanation{Name: name.String(), Type: zones.TypeName(qtype), Scope: int(a.scope), Colos: []ExplainedColo{},
-		Answer: []string{}, Rcode: dns.RcodeToString[rcode], Client: explainClient(tr.locate, asker, a.clientAddr()), Steps: tr.steps}
+
+	e := &Explanation{
+		Name:   name.String(),
+		Type:   zones.TypeName(qtype),
+		Scope:  int(a.scope),
+		Colos:  []ExplainedColo{},
+		Answer: []string{},
+		Rcode:  dns.RcodeToString[rcode],
+		Client: explainClient(tr.locate, asker, a.clientAddr()),
+		Steps:  tr.steps,
+	}
 	if tr.sees != nil {
-		e.Client.LocatedBy = "the client map" // and not the name of a file
+		e.Client.LocatedBy = "the client map" // customers must not see the name of the file
 	}
 	if tr.zone != nil {
 		e.Zone = tr.zone.Origin().String()
 	}
+
 	for _, rr := range m.Answer {
 		e.Answer = append(e.Answer, strings.ReplaceAll(rr.String(), "\t", " "))
 		e.TTL = rr.Header().Ttl
 	}
+
 	if tr.set != nil {
 		e.explainSteered(v, tr, a.clientAddr())
 	} else {
@@ -70,12 +83,14 @@ func (v *View) explain(name zones.Name, qtype uint16, asker Asker, tr *trace) (*
 	if tr.set != nil && rcode == rcodeServFail {
 		e.Steps, e.Reason = append(e.Steps, e.Reason), a.reason.text
 	}
+
 	if soa, ok := firstSOA(m.Ns); ok {
 		e.TTL, e.TTLReason = soa.Hdr.Ttl, "negative answer: the lower of the SOA's TTL and its minimum field (RFC 2308)"
 		if tr.choice.OnlyIPv4 {
 			e.TTLReason = "negative answer: at most ttl.min, because IPv6 may soon answer again"
 		}
 	}
+
 	e.Steps = append(e.Steps, e.Reason)
 	return e, nil
 }
@@ -89,28 +104,32 @@ func questionFor(name zones.Name, qtype uint16, subnet netip.Prefix) []byte {
 	if !subnet.IsValid() {
 		return m
 	}
+
 	family := byte(1)
 	if subnet.Addr().Is6() {
 		family = 2
 	}
 	octets := subnet.Masked().Addr().AsSlice()[:(subnet.Bits()+7)/8]
 	size := byte(4 + len(octets))
+
 	put16(m, 10, 1)
-	m = append(m, 0, 0, typeOPT, 4, 208, 0, 0, 0, 0, 0, size+4, 0, optionSubnet, 0, size, 0, family, byte(subnet.Bits()), 0)
+	m = append(m, 0, 0, typeOPT, 4, 208, 0, 0, 0, 0, 0, size+4)
+	m = append(m, 0, optionSubnet, 0, size, 0, family, byte(subnet.Bits()), 0)
 	return append(m, octets...)
 }
 
-// explainClient describes the client. standpoint is the address that the choice depends on.
-func explainClient(locate *geo.Map, asker Asker, standpoint netip.Addr) ExplainedClient {
+// explainClient describes the client. addr is the address that the choice depends on.
+func explainClient(locate *geo.Map, asker Asker, addr netip.Addr) ExplainedClient {
 	c := ExplainedClient{Address: asker.Resolver.String(), Source: "resolver"}
 	if asker.Subnet.Bits() > 0 {
 		c.Address, c.Source = asker.Subnet.String(), "ecs"
 	}
+
 	if locate == nil {
 		c.LocatedBy = "nothing: no colos are configured"
 		return c
 	}
-	at, by, ok := locate.Explain(standpoint)
+	at, by, ok := locate.Explain(addr)
 	if c.LocatedBy = by; ok {
 		c.Location = &ExplainedLocation{at.Lat, at.Lon}
 	}
@@ -126,8 +145,7 @@ func firstSOA(authority []dns.RR) (soa *dns.SOA, ok bool) {
 	return soa, ok
 }
 
-// explainUnsteered explains an answer that does not depend on the client or on health. The first row that applies
-// counts:
+// explainUnsteered explains an answer that does not depend on the client or on health. The first matching row applies:
 //
 //	answer                             explanation
 //	NOTIMP or FORMERR                  questions cannot have this type
@@ -170,13 +188,14 @@ func (e *Explanation) explainUnsteered(rcode int, a *responder) {
 	default:
 		e.Reason = "not steered: the records do not have addresses in two or more uplinks"
 	}
+
 	if len(e.Answer) == 0 {
 		e.TTLReason = ""
 	}
 }
 
-// explainHosts adds the hosts of the policy, its fallback, and the hosts whose addresses were taken. The view does not
-// have the age of addresses.
+// explainHosts adds the hosts of the policy, its fallback, and the hosts whose addresses were used. It leaves Age
+// empty, because the view does not have the age of addresses.
 func (e *Explanation) explainHosts(v *View, tr *trace) {
 	others := tr.hosts
 	if tr.set != nil && tr.set.Targets() != nil {
@@ -185,6 +204,7 @@ func (e *Explanation) explainHosts(v *View, tr *trace) {
 		}
 		others = append([]zones.Name{zones.Name(tr.set.Reach().Policy().FallbackName)}, others...)
 	}
+
 	for _, name := range others {
 		if host := v.Hosts.Named([]byte(name)); host != nil {
 			e.addHost(name.Bare(), "", host)
@@ -218,6 +238,7 @@ func (e *Explanation) addHost(name, check string, h *Host) {
 		}
 		shown.Addresses = append(shown.Addresses, a)
 	}
+
 	if h.Probed == nil {
 		for _, addr := range h.addrs() {
 			shown.Addresses = append(shown.Addresses, ExplainedHostAddress{Address: addr.String(), State: "unchecked"})
@@ -226,7 +247,8 @@ func (e *Explanation) addHost(name, check string, h *Host) {
 	e.Hosts = append(e.Hosts, shown)
 }
 
-// Part shows some zones to their owner, who must learn nothing about the other zones or the operator. It is immutable.
+// Part is the part of a view that one customer may see: the customer's zones, and nothing about other zones or the
+// operator. It is immutable.
 type Part struct {
 	view   *View
 	sees   func(origin zones.Name) bool
@@ -250,7 +272,7 @@ func (p *Part) Names(match string, most int) NameList {
 // NameServices is like Server.NameServices.
 func (p *Part) NameServices(of map[steering.TargetID]*ServiceNames) { nameServices(p.groups, of) }
 
-// Explain is like View.Explain, but treats other zones as missing. So a chain of names ends where it enters one.
+// Explain is like View.Explain, but treats other zones as missing. A chain of names ends when it enters such a zone.
 func (p *Part) Explain(name zones.Name, qtype uint16, asker Asker) (*Explanation, error) {
 	tr := &trace{locate: p.view.Map, sees: p.sees}
 	e, err := p.view.explain(name, qtype, asker, tr)
@@ -258,7 +280,7 @@ func (p *Part) Explain(name zones.Name, qtype uint16, asker Asker) (*Explanation
 		return nil, err
 	}
 
-	// The hosts have the addresses of names in other zones, too.
+	// Hosts can have addresses from other zones, which the customer must not see.
 	foreign := func(host zones.Name) bool { return p.view.Zones.EndsUnseen(host, p.sees) }
 	e.Hosts = slices.DeleteFunc(e.Hosts, func(h ExplainedHost) bool { return foreign(zones.HostName(h.Name)) })
 

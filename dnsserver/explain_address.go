@@ -32,6 +32,7 @@ func (e *Explanation) explainAddresses(view *View, tr *trace) {
 				Verdict: verdict.State,
 				Reason:  cmp.Or(restriction, tr.reason(verdict)),
 			}
+
 			for _, o := range outcomes {
 				if o.Row < steering.RowFallback && o.Gives(&run, v) {
 					a.Share += o.Share
@@ -51,6 +52,7 @@ func (e *Explanation) explainAddresses(view *View, tr *trace) {
 					fmt.Sprintf("%s is passed over: its clients return gradually, and %d %% are back",
 						a.Address, reach.Back(colo, v)))
 			}
+
 			e.Addresses = append(e.Addresses, a)
 		}
 	}
@@ -63,7 +65,8 @@ func (e *Explanation) explainAddresses(view *View, tr *trace) {
 	}
 }
 
-// addressReason says why these addresses answer. anyUp tells whether any address is up by its verdict.
+// addressReason explains why the answer has the addresses in given. anyUp is true if the verdict on any address is up
+// or at risk.
 func addressReason(tr *trace, given string, anyUp bool) string {
 	p, what := tr.set.Reach().Policy(), unit(tr.set.Reach().HasHosts(), true)
 	none := "no " + what + " is healthy"

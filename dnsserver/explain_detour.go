@@ -12,7 +12,7 @@ import (
 	"leeward/steering/evidence"
 )
 
-// cutOff says why a client does not get the addresses of a healthy uplink. Customers do not learn of cuts.
+// cutOff explains why a client does not get the addresses of a healthy uplink. For customers, it omits the cause.
 func (tr *trace) cutOff() string {
 	if tr.sees != nil {
 		return "this client is kept away from it"
@@ -26,12 +26,13 @@ func (tr *trace) hasLeft(view *View) func(steering.Run) bool {
 	return func(run steering.Run) bool { return client.HasLeft(run.Uplink) }
 }
 
-// detourSteps explains what the evidence from clients says about the network of a client, as far as the RRset is
-// concerned. Customers do not see the evidence.
+// detourSteps explains the beacon's evidence about the client's network, if it affects the RRset. Customers do not see
+// this evidence.
 func detourSteps(view *View, tr *trace, addr netip.Addr) (steps []string) {
 	if view.Evidence == nil || tr.sees != nil || !tr.set.Reach().InColos() {
 		return nil
 	}
+
 	subnet := evidence.SubnetOf(addr)
 	network, isResolver := view.Evidence.Resolvers[subnet]
 	if !isResolver {
@@ -42,7 +43,8 @@ func detourSteps(view *View, tr *trace, addr netip.Addr) (steps []string) {
 		runs := tr.set.Reach().Runs()
 		if at := slices.IndexFunc(runs, func(run steering.Run) bool { return run.Uplink == c.Uplink }); at >= 0 {
 			steps = append(steps, fmt.Sprintf("clients in %s cannot reach %s since %s: %s; %s", network,
-				view.Network.UplinkName(c.Uplink), util.Clock(c.Since, time.Now()), c.Reason(), cutEffect(view, tr, &c, runs[at])))
+				view.Network.UplinkName(c.Uplink), util.Clock(c.Since, time.Now()), c.Reason(),
+				cutEffect(view, tr, &c, runs[at])))
 		}
 	}
 
@@ -52,7 +54,8 @@ func detourSteps(view *View, tr *trace, addr netip.Addr) (steps []string) {
 	for _, o := range view.Evidence.Overtakes {
 		if o.Network == network && o.Nearest == tr.client.Region.Plain().Order()[0] {
 			steps = append(steps, fmt.Sprintf("clients in %s measure %s since %s; %s", network,
-				strings.Join(util.Map(o.Order, trip), ", "), util.Clock(o.Since, time.Now()), overtakeEffect(view, tr, &o)))
+				strings.Join(util.Map(o.Order, trip), ", "), util.Clock(o.Since, time.Now()),
+				overtakeEffect(view, tr, &o)))
 		}
 	}
 
@@ -68,7 +71,8 @@ const (
 	overLimit    = "they are not moved, because of beacon.max_share"
 )
 
-// cutEffect says what a cut does to the answer. The run is in the uplink of the cut.
+// cutEffect explains how a cut (a client network that cannot reach an uplink) affects the answer. run must be in that
+// uplink.
 func cutEffect(view *View, tr *trace, c *evidence.Cut, run steering.Run) string {
 	switch {
 	case !view.MovesClients:
@@ -85,7 +89,7 @@ func cutEffect(view *View, tr *trace, c *evidence.Cut, run steering.Run) string 
 	return "this answer ignores that: it has no other healthy address, a pin or return=manual, or the node is alone"
 }
 
-// overtakeEffect says what an overtake does to the order of colos.
+// overtakeEffect explains how an overtake (a farther colo that clients measure as faster) affects the order of colos.
 func overtakeEffect(view *View, tr *trace, o *evidence.Overtake) string {
 	switch region := tr.client.Region; {
 	case !view.MovesClients:
@@ -100,15 +104,16 @@ func overtakeEffect(view *View, tr *trace, o *evidence.Overtake) string {
 	return "this order replaces that by distance"
 }
 
-// coloByChart returns the colo that the chart has chosen. spare=family may have replaced it in the answer.
-func (tr *trace) coloByChart(view *View) steering.ColoIndex {
+// coloWithoutSpare returns the colo that was chosen before spare= was applied. spare=family may have replaced it in the
+// answer.
+func (tr *trace) coloWithoutSpare(view *View) steering.ColoIndex {
 	if !tr.choice.Spare {
 		return tr.choice.Colo
 	}
 	return tr.set.Reach().WithoutSpare().Choose(tr.client, view.Verdicts, view.Preempt).Colo
 }
 
-// spareReason says what spare= has made of the choice of the chart, to be appended to the reason for that choice.
+// spareReason explains how spare= has changed the choice. The caller appends the text to the reason for the choice.
 func spareReason(view *View, tr *trace) string {
 	reach := tr.set.Reach()
 	if reach.Policy() == nil || reach.Policy().Spare == steering.SpareNone {

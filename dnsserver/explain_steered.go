@@ -18,12 +18,16 @@ func (e *Explanation) explainSteered(view *View, tr *trace, addr netip.Addr) {
 	if len(region.Order()) > 0 {
 		first = n.Colos()[region.Order()[0]]
 	}
+
 	from := first.Location
-	located := fmt.Sprintf("the location of client %s is unknown (%s): distances are from %s", e.Client.Address, e.Client.LocatedBy, first.Name)
+	located := fmt.Sprintf("the location of client %s is unknown (%s): distances are from %s",
+		e.Client.Address, e.Client.LocatedBy, first.Name)
 	if at := e.Client.Location; at != nil {
 		from = steering.Location{Lat: at.Lat, Lon: at.Lon}
-		located = fmt.Sprintf("client %s is located by %s: %.2f, %.2f", e.Client.Address, e.Client.LocatedBy, from.Lat, from.Lon)
+		located = fmt.Sprintf("client %s is located by %s: %.2f, %.2f",
+			e.Client.Address, e.Client.LocatedBy, from.Lat, from.Lon)
 	}
+
 	e.Row = int(tr.choice.Row)
 	e.Region = regionName(n, region)
 	switch reach := tr.set.Reach(); {
@@ -33,6 +37,7 @@ func (e *Explanation) explainSteered(view *View, tr *trace, addr netip.Addr) {
 	default:
 		e.Steps = append(e.Steps, located)
 	}
+
 	if p := tr.set.Reach().Policy(); p != nil {
 		e.Steps = append(e.Steps, "its policy is "+p.Text)
 		if p.ByAddress() && len(n.Colos()) > 0 {
@@ -44,7 +49,8 @@ func (e *Explanation) explainSteered(view *View, tr *trace, addr netip.Addr) {
 		}
 	}
 	e.Steps = append(e.Steps, detourSteps(view, tr, addr)...)
-	chosen := tr.coloByChart(view)
+
+	chosen := tr.coloWithoutSpare(view)
 	nearer := !tr.choice.Home && !tr.set.Reach().ByAddress() && !tr.set.Reach().FollowsIPv4()
 	for _, colo := range tr.set.Reach().Order(tr.set.Reach().Prepare(tr.client, view.Verdicts)) {
 		nearer = nearer && !tr.choice.All && colo != chosen
@@ -54,14 +60,17 @@ func (e *Explanation) explainSteered(view *View, tr *trace, addr netip.Addr) {
 		}
 		e.Colos = append(e.Colos, ex)
 	}
+
 	name := tr.set.Reach().NameOf(n, tr.choice.Colo)
 	e.Colo, e.Reason = name, policyReason(view, tr, tr.set.Reach().NameOf(n, chosen))
 	if tr.choice.Home {
-		e.Reason = fmt.Sprintf("%s is this node's colo, and the node is blind and alone: clients that reach the node can reach its colo (row %d)", name, e.Row)
+		e.Reason = fmt.Sprintf("%s is this node's colo, and the node is blind and alone: "+
+			"clients that reach the node can reach its colo (row %d)", name, e.Row)
 	}
 	if tr.set.Reach().ByAddress() {
 		e.explainAddresses(view, tr)
 	}
+
 	if reason := familyReason(view, tr); reason != "" {
 		e.Reason = reason
 	}
@@ -72,7 +81,7 @@ func (e *Explanation) explainSteered(view *View, tr *trace, addr netip.Addr) {
 	e.TTLReason = ttlReason(view, tr)
 }
 
-// familyReason explains an answer for AAAA that the A records have decided, or returns "".
+// familyReason explains an AAAA answer that follows the choice for the A records. For other answers it returns "".
 func familyReason(view *View, tr *trace) string {
 	reach := tr.set.Reach().WithoutSpare()
 	if !reach.FollowsIPv4() {
@@ -86,8 +95,9 @@ func familyReason(view *View, tr *trace) string {
 	lead := four.Choose(tr.client, view.Verdicts, view.Preempt)
 	switch server := four.NameOf(view.Network, lead.Colo); {
 	case tr.choice.OnlyIPv4:
-		return fmt.Sprintf("A gives %s, which has no healthy IPv6 address: the answer is empty, and clients use IPv4", server)
-	case tr.choice.Lossy(): // the usual reason says so
+		return fmt.Sprintf("A gives %s, which has no healthy IPv6 address: the answer is empty, and clients use IPv4",
+			server)
+	case tr.choice.Lossy(): // the usual reason explains this case
 	case tr.choice.Row == steering.RowHealthy && lead.Row == steering.RowHealthy && reach.ByAddress():
 		return fmt.Sprintf("the answer is %s: healthy, and A gives the same server (%s)",
 			reach.NameOf(view.Network, tr.choice.Colo), server)
@@ -103,11 +113,14 @@ func (c *ExplainedColo) passedOver(view *View, tr *trace, colo steering.ColoInde
 	if util.Count(runs, tr.hasLeft(view)) == len(runs) {
 		return []string{fmt.Sprintf("%s (%.0f km) is passed over: %s", c.Name, c.Km, tr.cutOff())}
 	}
+
 	if c.Ramp != nil && c.Row == int(steering.RowHealthy) && c.Ramp.Slice >= c.Ramp.Back {
 		c.Ramp.PassedOver = true
-		return []string{fmt.Sprintf("%s (%.0f km) is passed over: its clients are returning, %d of %d slices are back, but not yet slice %d, which has this client",
+		return []string{fmt.Sprintf("%s (%.0f km) is passed over: its clients are returning, "+
+			"%d of %d slices are back, but not yet slice %d, which has this client",
 			c.Name, c.Km, c.Ramp.Back, steering.Slices, c.Ramp.Slice)}
 	}
+
 	if c.Row == int(steering.RowHealthy) && int(colo) < len(view.Network.Colos()) &&
 		tr.set.Reach().Full(tr.client, view.Verdicts, colo) {
 		d := view.Verdicts.Demands()[colo]
@@ -120,13 +133,15 @@ func (c *ExplainedColo) passedOver(view *View, tr *trace, colo steering.ColoInde
 		}
 		return []string{fmt.Sprintf("%s (%.0f km) is passed over: %s", c.Name, c.Km, why)}
 	}
+
 	better := ""
 	if c.Row == int(steering.RowHealthy) {
 		better = "; another colo has a better uplink"
 	}
 	for i, u := range c.Uplinks {
 		if tr.hasLeft(view)(runs[i]) {
-			steps = append(steps, fmt.Sprintf("%s is passed over: %s", view.Network.UplinkName(runs[i].Uplink), tr.cutOff()))
+			uplink := view.Network.UplinkName(runs[i].Uplink)
+			steps = append(steps, fmt.Sprintf("%s is passed over: %s", uplink, tr.cutOff()))
 			continue
 		}
 		steps = append(steps, fmt.Sprintf("%s (%.0f km) is passed over: %s %s: %s%s",
@@ -141,16 +156,20 @@ func ttlReason(view *View, tr *trace) string {
 	if bounds != view.TTL {
 		by = " (from its policy)"
 	}
+
 	if tr.choice.Settled {
 		return fmt.Sprintf("the lower of the record's %d and ttl.max %d%s", tr.ttl, bounds.Max, by)
 	}
-	reason := fmt.Sprintf("the lower of the record's %d and ttl.min %d%s: the answer may change soon", tr.ttl, bounds.Min, by)
+
+	reason := fmt.Sprintf("the lower of the record's %d and ttl.min %d%s: the answer may change soon",
+		tr.ttl, bounds.Min, by)
 	if tr.client.Region.Sliced() || slices.ContainsFunc(tr.set.Reach().Runs(), tr.hasLeft(view)) {
 		reason += "; the client has a detour"
 	}
 	if tr.choice.Home {
 		reason += "; this node is blind and alone"
 	}
+
 	switch {
 	case tr.choice.Row == steering.RowHealthy || tr.choice.Row > steering.RowNearest:
 	case tr.set.Reach().ByAddress():
@@ -158,13 +177,14 @@ func ttlReason(view *View, tr *trace) string {
 	default:
 		reason += fmt.Sprintf("; no colo is healthy (row %d)", tr.choice.Row)
 	}
+
 	for _, run := range tr.set.Reach().Unsettled(tr.client, view.Verdicts, tr.choice) {
 		reason += "; " + nameOfRun(view, tr, run) + ": " + reasonOf(view, tr, run)
 	}
 	return reason
 }
 
-// nameOfRun returns the address of a run that has its own, and otherwise its uplink.
+// nameOfRun names a run: by its address if the RRset is steered by address, and otherwise by its uplink.
 func nameOfRun(view *View, tr *trace, run steering.Run) string {
 	if reach := tr.set.Reach(); reach.ByAddress() {
 		return reach.Label(run)
@@ -178,6 +198,7 @@ func policyReason(view *View, tr *trace, colo string) string {
 	if p := tr.set.Reach().Policy(); p != nil {
 		kind = p.Kind
 	}
+
 	switch {
 	case row == steering.RowFallback:
 		return "none of its colos is healthy: the fallback of the policy answers"
@@ -186,13 +207,16 @@ func policyReason(view *View, tr *trace, colo string) string {
 	case len(tr.choice.Picks()) > 0 && !tr.choice.Spare:
 		return countReason(view, tr)
 	case kind == steering.PolicyAll:
-		return fmt.Sprintf("its policy selects every colo with an address on an uplink that is %s (row %d)", rowConditions[row], row)
+		return fmt.Sprintf("its policy selects every colo with an address on an uplink that is %s (row %d)",
+			rowConditions[row], row)
 	}
+
 	standing := orderTexts[kind]
 	if _, pin := tr.set.Reach().Policy().Pin(tr.client.Origin); pin != "" {
 		standing = "the first colo (pin " + pin + ")"
 	}
-	return fmt.Sprintf("%s is %s with an address on an uplink that is %s (row %d)", colo, standing, rowConditions[row], row)
+	return fmt.Sprintf("%s is %s with an address on an uplink that is %s (row %d)",
+		colo, standing, rowConditions[row], row)
 }
 
 // countReason explains which addresses were chosen, for a policy with count=.
@@ -210,6 +234,7 @@ func countReason(view *View, tr *trace) string {
 			upstreams = append(upstreams, name)
 		}
 	}
+
 	row := tr.choice.Row
 	return fmt.Sprintf("its policy selects %d of the addresses on uplinks that are %s (row %d), in %s: %s",
 		len(tr.choice.Picks()), rowConditions[row], row, strings.Join(colos, ", "), apart)
@@ -240,6 +265,7 @@ func explainColo(view *View, tr *trace, colo steering.ColoIndex, from steering.L
 	if back := set.Reach().Back(colo, view.Verdicts); back < steering.Slices {
 		c.Ramp = &ExplainedRamp{Back: back, Slice: int(tr.client.Key.Slice())}
 	}
+
 	for _, run := range set.Reach().Runs() {
 		if run.Colo != colo {
 			continue
@@ -247,6 +273,7 @@ func explainColo(view *View, tr *trace, colo steering.ColoIndex, from steering.L
 		if int(colo) >= len(n.Colos()) && from != (steering.Location{}) {
 			c.Km = kmToAddress(view, set.Reach(), run, from)
 		}
+
 		c.Uplinks = append(c.Uplinks, ExplainedUplink{append([]string{}, n.UpstreamsOf(run.Uplink)...),
 			view.Verdicts.On(set.Reach(), run).State, reasonOf(view, tr, run)})
 		c.Addresses = append(c.Addresses, addressesIn(set, run)...)
@@ -262,13 +289,15 @@ func kmToAddress(view *View, reach *steering.Reach, run steering.Run, from steer
 	} else if reach.Host(run) == "" {
 		at, known = view.Map.Site(reach.Address(run)).At.Location()
 	}
+
 	if !known {
 		return 0
 	}
 	return math.Round(from.Km(at))
 }
 
-// reasonOf explains the verdict on a run of records: the worse of the verdicts on the uplink and of the policy's check.
+// reasonOf explains the verdict on a run of records. The verdict comes from the uplink or from the policy's check,
+// whichever is worse.
 func reasonOf(view *View, tr *trace, run steering.Run) string {
 	verdict := view.Verdicts.On(tr.set.Reach(), run)
 	if run.Service() != 0 && verdict == view.Verdicts.OfService(run.Service()) {
@@ -290,7 +319,7 @@ func regionName(n *steering.Network, r *steering.Region) string {
 	return strings.Join(names, " ")
 }
 
-// reason returns as much of the evidence for a verdict as the reader of the explanation may see.
+// reason returns the evidence for a verdict. Customers get only its public part.
 func (tr *trace) reason(v *steering.Verdict) string {
 	if tr.sees != nil {
 		return v.PublicReason()

@@ -33,8 +33,10 @@ func (s *Server) WhatIf(what Supposition, client netip.Prefix) (*Forecast, error
 	case view.Network == nil:
 		return nil, fmt.Errorf("nothing is steered: no colos are configured, and no zone has a policy with a check=")
 	}
+
 	f := &Forecast{Down: []string{}, Drained: []string{}, Already: []string{}, Failing: []string{},
 		Changes: []ForecastChange{}, Single: []ForecastSingle{}, Demand: []ForecastDemand{}}
+
 	down, err := view.cover(what.Down, &f.Down, &f.Unaffected)
 	if err != nil {
 		return nil, err
@@ -43,8 +45,10 @@ func (s *Server) WhatIf(what Supposition, client netip.Prefix) (*Forecast, error
 	if err != nil {
 		return nil, err
 	}
+
 	then := *view
 	then.Verdicts = view.Verdicts.Suppose(down.uplinks, drained.uplinks).SupposePlaces(down.singles, drained.singles)
+
 	for s := range view.Verdicts.TroubledServices() {
 		if s.State == steering.Drained && !slices.Contains(drained.singles, s.Place()) {
 			f.Already = util.AppendNew(f.Already, s.Label())
@@ -56,13 +60,16 @@ func (s *Server) WhatIf(what Supposition, client netip.Prefix) (*Forecast, error
 			f.Already = append(f.Already, view.Network.UplinkName(steering.UplinkIndex(u)))
 		}
 	}
+
 	f.Lost = s.lostNames(view, &then)
 	for i, name := range view.Network.Upstreams() {
-		if then.Verdicts.Upstreams[i].Measured == steering.UpstreamFailing && view.Verdicts.Upstreams[i].Measured != steering.UpstreamFailing {
+		failing := then.Verdicts.Upstreams[i].Measured == steering.UpstreamFailing
+		if failing && view.Verdicts.Upstreams[i].Measured != steering.UpstreamFailing {
 			f.Failing = append(f.Failing, name)
 		}
 	}
 	f.Demand = append(f.Demand, view.demands(&then)...)
+
 	w := s.newComparison(view, &then)
 	w.byAddress = len(down.singles)+len(drained.singles) > 0
 	f.Names = w.gather()
@@ -90,14 +97,14 @@ func (v *View) demands(then *View) (list []ForecastDemand) {
 	return list
 }
 
-// covered is what some places consist of.
+// covered lists the uplinks, addresses and hosts in some places.
 type covered struct {
 	uplinks []steering.UplinkIndex
 	singles []steering.Place // addresses and hosts
 }
 
-// cover returns the uplinks and single addresses in the given places, and appends their names to a list. It appends
-// steered and other names that would keep one of the addresses to another list.
+// cover returns the uplinks, addresses and hosts in the given places, and appends their labels to names. It appends to
+// unaffected the DNS names that would keep one of these addresses or hosts in their answers.
 func (v *View) cover(places []steering.Place, names, unaffected *[]string) (c covered, err error) {
 	for _, p := range places {
 		if label, ok := p.Single(); ok {
@@ -135,10 +142,12 @@ func (s *Server) Flows(of FlowsOf) (*Flows, error) {
 	if view == nil {
 		return nil, fmt.Errorf("the server is still starting")
 	}
+
 	f := &Flows{Colos: []FlowColo{}, Flows: []Flow{}}
 	if view.Network == nil {
 		return f, nil
 	}
+
 	reach := view.Network.Everywhere()
 	if of.Name != "" {
 		set := view.steeredSet(of.Name, of.Type)
@@ -147,11 +156,13 @@ func (s *Server) Flows(of FlowsOf) (*Flows, error) {
 		}
 		reach, f.Name = set.Reach(), set.Owner.String()+" "+zones.TypeName(set.Type)
 	}
+
 	f.Compared = of.Before != nil
 	then := *view
 	if f.Compared {
 		then.Verdicts = of.Before
 	}
+
 	all := &flowSum{comparison: s.newComparison(view, &then), flows: f, at: map[flowKey]int{}, colos: map[string]int{}}
 	for i, colo := range view.Network.Colos() {
 		f.Colos, all.colos[colo.Name] = append(f.Colos, FlowColo{Name: colo.Name}), i
@@ -159,6 +170,7 @@ func (s *Server) Flows(of FlowsOf) (*Flows, error) {
 	if reach != nil {
 		all.gather(reach)
 	}
+
 	f.limit()
 	return f, nil
 }
@@ -183,20 +195,27 @@ func (v *View) steeredSet(name zones.Name, qtype uint16) *zones.RRset {
 	return nil
 }
 
-// Moved compares the answers of two views of the same network. With many names this may take long, so Moved stops when enough() returns
-// true.
+// Moved compares the answers of two views of the same network. With many names this may take long, so Moved stops when
+// enough() returns true.
 func (s *Server) Moved(before, after *View, enough func() bool) Moved {
 	w := s.newComparison(before, after)
 	w.gather()
+
 	touched := make([]*steering.Reach, 0, len(w.sets))
 	for reach := range w.sets {
 		if w.isAffected(reach) {
 			touched = append(touched, reach)
 		}
 	}
-	slices.SortFunc(touched, func(a, b *steering.Reach) int { // begin with the choices that most RRsets share, in case there is not enough time for all
-		return cmp.Or(cmp.Compare(len(w.sets[b]), len(w.sets[a])), cmp.Compare(examples(w.sets[a])[0], examples(w.sets[b])[0]))
+
+	// Begin with the choices that most RRsets share, in case there is not enough time for all.
+	slices.SortFunc(touched, func(a, b *steering.Reach) int {
+		return cmp.Or(
+			cmp.Compare(len(w.sets[b]), len(w.sets[a])),
+			cmp.Compare(examples(w.sets[a])[0], examples(w.sets[b])[0]),
+		)
 	})
+
 	m := Moved{Complete: true, Counted: w.totalDemand() > 0}
 	clients, demands := 0., 0.
 	var movedNames []movedName
@@ -205,13 +224,15 @@ func (s *Server) Moved(before, after *View, enough func() bool) Moved {
 			m.Complete = false
 			break
 		}
+
 		sets, share, demand := w.sets[reach], 0., 0.
 		for _, move := range w.moves(reach) {
-			if differentPlace(move.From, move.To) {
+			if differentColos(move.From, move.To) {
 				share += move.ClientShare
 				demand += move.DemandShare
 			}
 		}
+
 		clients += float64(len(sets)) * share
 		demands += float64(len(sets)) * demand
 		m.Total += len(sets)
@@ -222,6 +243,7 @@ func (s *Server) Moved(before, after *View, enough func() bool) Moved {
 			m.TTL = max(m.TTL, reach.TTL(before.TTL).Of(set.TTL, true))
 		}
 	}
+
 	if m.Total == 0 {
 		return m
 	}

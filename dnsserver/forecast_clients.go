@@ -13,7 +13,7 @@ import (
 	"leeward/zones"
 )
 
-// clientGroup is a group of clients. Those in the same slice get the same answers (see steering.Slices).
+// clientGroup is a set of clients that get the same answers if they are in the same slice (see steering.Slices).
 type clientGroup struct {
 	client steering.Client
 	share  float64
@@ -27,20 +27,23 @@ type clientGroups struct {
 	lists map[steering.Traits][]clientGroup
 }
 
-// list returns groups that cover all clients, always in the same order. All clients of a group have the same region and, if requested,
-// the same traits.
+// list returns groups that cover all clients, always in the same order. All clients of a group have the same region,
+// and agree in the traits that key selects.
 func (c *clientGroups) list(m *geo.Map, key steering.Traits) []clientGroup {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.of != m {
 		c.of, c.lists = m, map[steering.Traits][]clientGroup{}
 	}
+
 	if c.lists[key] == nil {
 		var list []clientGroup
 		for class, share := range m.SharesBy(key) {
 			list = append(list,
 				clientGroup{steering.Client{Region: class.Region, Origin: class.Origin, At: class.At}, share})
 		}
+
 		seen := map[*steering.Region]bool{}
 		for _, s := range list {
 			seen[s.client.Region] = true
@@ -50,9 +53,15 @@ func (c *clientGroups) list(m *geo.Map, key steering.Traits) []clientGroup {
 				list = append(list, clientGroup{client: steering.Client{Region: r}})
 			}
 		}
+
 		slices.SortFunc(list, func(a, b clientGroup) int {
-			return cmp.Or(cmp.Compare(b.share, a.share), slices.Compare(a.client.Region.Order(), b.client.Region.Order()),
-				strings.Compare(a.client.Origin.Country.String(), b.client.Origin.Country.String()), cmp.Compare(a.client.Origin.ASN, b.client.Origin.ASN))
+			x, y := a.client, b.client
+			return cmp.Or(
+				cmp.Compare(b.share, a.share),
+				slices.Compare(x.Region.Order(), y.Region.Order()),
+				strings.Compare(x.Origin.Country.String(), y.Origin.Country.String()),
+				cmp.Compare(x.Origin.ASN, y.Origin.ASN),
+			)
 		})
 		c.lists[key] = list
 	}
@@ -64,14 +73,15 @@ func (w *comparison) clientGroups(by steering.Traits) []clientGroup {
 	return w.groups.list(w.now.Map, by)
 }
 
-// demandShare returns the share of a group in the recent demand. Within a region, demand is assumed to be proportional
-// to the number of clients. A region has one demand together with its variants for detours.
+// demandShare returns the share of a group in the recent demand. It assumes that demand within a region is proportional
+// to the number of clients. Demand is counted for a region and its variants with detours together.
 func (w *comparison) demandShare(s clientGroup) float64 {
 	if len(w.regionShares) == 0 {
 		for _, group := range w.clientGroups(0) {
 			w.regionShares[group.client.Region.Plain()] += group.share
 		}
 	}
+
 	rate, all := w.now.Verdicts.Demand(s.client.Region)
 	switch regionShare := w.regionShares[s.client.Region.Plain()]; {
 	case all == 0, regionShare == 0 && s.client.Region != s.client.Region.Plain():
@@ -91,7 +101,7 @@ func (w *comparison) totalDemand() float64 {
 	return 0
 }
 
-// groupsKey identifies the groups of clients that a policy tells apart.
+// groupsKey identifies the groups of clients that a policy distinguishes.
 type groupsKey struct {
 	policy *steering.Policy
 	by     steering.Traits
@@ -107,11 +117,13 @@ func (w *comparison) groupsFor(reach *steering.Reach) []clientGroup {
 	if list := w.pinnedGroups[groupsKey{p, by}]; list != nil {
 		return list
 	}
+
 	type pinned struct {
 		region *steering.Region
 		pin    int
 		at     steering.Point
 	}
+
 	at := map[pinned]int{}
 	var list []clientGroup
 	for _, s := range w.clientGroups(by) {
@@ -125,6 +137,7 @@ func (w *comparison) groupsFor(reach *steering.Reach) []clientGroup {
 		}
 		list[i].share += s.share
 	}
+
 	w.pinnedGroups[groupsKey{p, by}] = list
 	return list
 }
@@ -136,9 +149,10 @@ func (w *comparison) client(subnet netip.Prefix) *ForecastClient {
 	client := steering.Client{Region: region, Sender: subnet.Addr()}
 	client.Key, _ = steering.KeyOf(subnet.Addr(), depth)
 	w.now.lookUp(subnet.Addr(), ^steering.Traits(0), nil, &client)
+
 	for _, sets := range w.sets {
 		for _, set := range sets {
-			before, after := w.now.addresses(set, client), w.then.addresses(set, client)
+			before, after := answerOf(w.now, set, client), answerOf(w.then, set, client)
 			if slices.Equal(before, after) {
 				f.Same++
 			} else {
@@ -147,6 +161,7 @@ func (w *comparison) client(subnet netip.Prefix) *ForecastClient {
 			}
 		}
 	}
+
 	slices.SortFunc(f.Answers, func(a, b ForecastAnswer) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Type, b.Type))
 	})
@@ -154,8 +169,8 @@ func (w *comparison) client(subnet netip.Prefix) *ForecastClient {
 	return f
 }
 
-// addresses returns the addresses, or the fallback name, that a client can get for an RRset.
-func (v *View) addresses(set *zones.RRset, client steering.Client) []string {
+// answerOf returns the addresses, or the fallback name, that a client can get for an RRset.
+func answerOf(v *View, set *zones.RRset, client steering.Client) []string {
 	reach := set.Reach()
 	list := []string{}
 	for _, c := range reach.Outcomes(client, v.Verdicts, v.Preempt) {
@@ -165,6 +180,7 @@ func (v *View) addresses(set *zones.RRset, client steering.Client) []string {
 		if c.Row == steering.RowFallback && reach.HasHosts() {
 			return util.Map(reach.Policy().Fallback, netip.Addr.String)
 		}
+
 		for run := range reach.Given(&c.Choice, v.Verdicts) {
 			list = append(list, addressesIn(set, run)...)
 		}

@@ -15,11 +15,11 @@ import (
 // comparison compares the answers of two views.
 type comparison struct {
 	now, then    *View
-	byAddress    bool // answers differ if they have other addresses, even in the same colo
+	byAddress    bool // treat other addresses in the same colo as a different answer
 	groups       *clientGroups
 	pinnedGroups map[groupsKey][]clientGroup
 	regionShares map[*steering.Region]float64       // share of all clients that are in each region
-	sets         map[*steering.Reach][]*zones.RRset // steered RRsets by Reach; RRsets with the same Reach get the same choices
+	sets         map[*steering.Reach][]*zones.RRset // steered RRsets; those with one Reach get the same choices
 }
 
 // gather collects all steered RRsets and returns their number.
@@ -40,8 +40,9 @@ func (w *comparison) compare(f *Forecast) {
 		if !reach.InColos() && !w.differs(reach) {
 			continue
 		}
-		if upstream := w.now.singleUpstream(reach); upstream == "" {
-			if upstream = w.then.singleUpstream(reach); upstream != "" {
+
+		if upstream := singleUpstream(w.now, reach); upstream == "" {
+			if upstream = singleUpstream(w.then, reach); upstream != "" {
 				if single[upstream] == nil {
 					single[upstream] = &ForecastSingle{Upstream: upstream}
 				}
@@ -49,10 +50,12 @@ func (w *comparison) compare(f *Forecast) {
 				single[upstream].Examples = append(single[upstream].Examples, examples(sets)...)
 			}
 		}
+
 		moves := w.moves(reach)
 		if len(moves) == 0 {
 			continue
 		}
+
 		key := fmt.Sprint(moves)
 		if alike[key] == nil {
 			alike[key] = &ForecastChange{Moves: moves}
@@ -60,6 +63,7 @@ func (w *comparison) compare(f *Forecast) {
 		alike[key].Names += len(sets)
 		alike[key].Examples = append(alike[key].Examples, examples(sets)...)
 	}
+
 	for _, c := range alike {
 		c.Examples = firstFew(c.Examples)
 		f.Changes = append(f.Changes, *c)
@@ -68,6 +72,7 @@ func (w *comparison) compare(f *Forecast) {
 		s.Examples = firstFew(s.Examples)
 		f.Single = append(f.Single, *s)
 	}
+
 	slices.SortFunc(f.Changes, func(a, b ForecastChange) int {
 		return cmp.Or(cmp.Compare(b.Names, a.Names), strings.Compare(a.Examples[0], b.Examples[0]))
 	})
@@ -85,12 +90,13 @@ func firstFew(names []string) []string {
 	return slices.Clone(names[:min(len(names), maxExamples)])
 }
 
-// moves returns the clients that would get a different answer. If the clients of a region may get different colos, it compares one
-// client of each slice (see steering.Slices).
+// moves returns the clients that would get a different answer. If the clients of a region may get different colos, it
+// compares one client of each slice (see steering.Slices).
 func (w *comparison) moves(reach *steering.Reach) (list []ForecastMove) {
 	all := map[fromTo]*movedClients{}
 	alike := !reach.Spans() && reach.ClientTraits() == 0 // clients of all regions get the same answers
 	alike = alike && !(w.now.Map.Avoids() && reach.InColos())
+
 	allKeys := 1
 	if reach.Sliced() || w.now.Verdicts.Sliced() || w.then.Verdicts.Sliced() {
 		allKeys = steering.Slices
@@ -98,19 +104,23 @@ func (w *comparison) moves(reach *steering.Reach) (list []ForecastMove) {
 			allKeys *= 100
 		}
 	}
+
 	for _, group := range w.groupsFor(reach) {
 		keys := allKeys
 		if group.client.Region.Sliced() {
 			keys = max(keys, steering.Slices)
 		}
-		demand, share, region := w.demandShare(group)/float64(keys), group.share/float64(keys), group.client.Region.Plain()
+
+		demand, share := w.demandShare(group)/float64(keys), group.share/float64(keys)
+		region := group.client.Region.Plain()
 		if alike {
 			demand, share, region = w.totalDemand()/float64(keys), 1/float64(keys), nil
 		}
+
 		for key := range keys {
 			client := group.client
 			client.Key = steering.Key(key)
-			for _, t := range w.transfers(reach, client) {
+			for _, t := range w.shifts(reach, client) {
 				m := fromTo{t.from.Words, t.to.Words, t.to.drained}
 				if m.from == m.to {
 					continue
@@ -125,12 +135,24 @@ func (w *comparison) moves(reach *steering.Reach) (list []ForecastMove) {
 			break
 		}
 	}
+
 	for m, of := range all {
-		list = append(list, ForecastMove{From: m.from, To: m.to, Drained: m.drained, DemandShare: of.demand, ClientShare: of.share,
-			Regions: of.names(w.now.Network), InAll: len(of.regions)})
+		list = append(list, ForecastMove{
+			From:        m.from,
+			To:          m.to,
+			Drained:     m.drained,
+			DemandShare: of.demand,
+			ClientShare: of.share,
+			Regions:     of.names(w.now.Network),
+			InAll:       len(of.regions),
+		})
 	}
 	slices.SortFunc(list, func(a, b ForecastMove) int {
-		return cmp.Or(cmp.Compare(b.ClientShare, a.ClientShare), strings.Compare(a.From, b.From), strings.Compare(a.To, b.To))
+		return cmp.Or(
+			cmp.Compare(b.ClientShare, a.ClientShare),
+			strings.Compare(a.From, b.From),
+			strings.Compare(a.To, b.To),
+		)
 	})
 	return list
 }
@@ -144,7 +166,7 @@ type fromTo struct {
 // movedClients sums up clients that would get a different answer.
 type movedClients struct {
 	demand, share float64
-	regions       map[*steering.Region]float64 // moved clients by region, as a share of all clients; empty: clients of all regions
+	regions       map[*steering.Region]float64 // moved share of all clients, by region; empty: all regions
 }
 
 func (m *movedClients) add(r *steering.Region, demand, share float64) {
@@ -159,6 +181,7 @@ func (m *movedClients) names(n *steering.Network) (names []string) {
 	sorted := slices.SortedFunc(maps.Keys(m.regions), func(a, b *steering.Region) int {
 		return cmp.Or(cmp.Compare(m.regions[b], m.regions[a]), slices.Compare(a.Order(), b.Order()))
 	})
+
 	names = []string{}
 	for _, r := range sorted[:min(len(sorted), maxRegions)] {
 		names = append(names, regionName(n, r))
@@ -169,19 +192,20 @@ func (m *movedClients) names(n *steering.Network) (names []string) {
 // failingOpen is appended to colos that answer although none of them is healthy.
 const failingOpen = " (failing open)"
 
-// differentPlace reports whether two descriptions name different colos. Different health alone does not count.
-func differentPlace(from, to string) bool {
+// differentColos reports whether two descriptions name different colos. Different health alone does not count.
+func differentColos(from, to string) bool {
 	return strings.TrimSuffix(from, failingOpen) != strings.TrimSuffix(to, failingOpen)
 }
 
 // singleUpstream returns the upstream that all usable uplinks of an RRset depend on, or "" if there is none.
-func (v *View) singleUpstream(reach *steering.Reach) string {
+func singleUpstream(v *View, reach *steering.Reach) string {
 	var common []string
 	first := true
 	for _, run := range reach.Runs() {
 		if !v.Verdicts.On(reach, run).Usable() {
 			continue
 		}
+
 		upstreams := v.Network.UpstreamsOf(run.Uplink)
 		if first {
 			common, first = slices.Clone(upstreams), false
@@ -202,17 +226,18 @@ func (w *comparison) differs(reach *steering.Reach) bool {
 // isAffected reports whether an RRset has an address in an uplink that became usable or unusable.
 func (w *comparison) isAffected(reach *steering.Reach) bool {
 	usable := func(v *View, run steering.Run) bool { return v.Verdicts.On(reach, run).Usable() }
-	return slices.ContainsFunc(reach.Runs(), func(run steering.Run) bool { return usable(w.now, run) != usable(w.then, run) }) ||
-		reach.OtherFamily() != nil && w.isAffected(reach.OtherFamily())
+	changed := func(run steering.Run) bool { return usable(w.now, run) != usable(w.then, run) }
+	return slices.ContainsFunc(reach.Runs(), changed) || reach.OtherFamily() != nil && w.isAffected(reach.OtherFamily())
 }
 
-// endShare is where a share of a client's queries is sent.
+// endShare is a destination, with the share of a client's queries that lead there.
 type endShare struct {
 	FlowEnd
 	share float64
 }
 
-// destinations returns where a client is sent in a view. There are several if weights apply to each query.
+// destinations returns where a client is sent in a view. There are several destinations if each query is drawn by
+// weight.
 func (w *comparison) destinations(v *View, reach *steering.Reach, client steering.Client) (list []endShare) {
 	for _, o := range reach.Outcomes(client, v.Verdicts, v.Preempt) {
 		end := w.endOf(v, reach, &o.Choice)
@@ -248,6 +273,7 @@ func (w *comparison) endOf(v *View, reach *steering.Reach, c *steering.Choice) F
 			end.Colos = util.AppendNew(end.Colos, reach.NameOf(v.Network, run.Colo))
 		}
 	}
+
 	end.Words = strings.Join(end.Colos, "+")
 	if c.Row >= steering.RowFailOpen {
 		end.Words += failingOpen
@@ -255,21 +281,21 @@ func (w *comparison) endOf(v *View, reach *steering.Reach, c *steering.Choice) F
 	return end
 }
 
-// transfer is a share of a client's queries, with its destinations in both views.
-type transfer struct {
+// shift is a share of a client's queries, with its destination in each of the two views.
+type shift struct {
 	from, to FlowEnd
 	share    float64
 }
 
-// transfers pairs the destinations of a client in both views. As much as possible stays where it is. The rest goes from
-// the destinations that lose to those that gain, in proportion.
-func (w *comparison) transfers(reach *steering.Reach, client steering.Client) (list []transfer) {
+// shifts pairs the destinations of a client in the two views. As many queries as possible keep their destination. The
+// others move from the destinations that shrink to those that grow, in proportion.
+func (w *comparison) shifts(reach *steering.Reach, client steering.Client) (list []shift) {
 	now, then := w.destinations(w.now, reach, client), w.destinations(w.then, reach, client)
 	moving := 1.0
 	for i := range now {
 		if at := slices.IndexFunc(then, func(d endShare) bool { return d.Words == now[i].Words }); at >= 0 {
 			stays := min(now[i].share, then[at].share)
-			list = append(list, transfer{now[i].FlowEnd, then[at].FlowEnd, stays})
+			list = append(list, shift{now[i].FlowEnd, then[at].FlowEnd, stays})
 			now[i].share, then[at].share, moving = now[i].share-stays, then[at].share-stays, moving-stays
 		}
 	}
@@ -278,7 +304,7 @@ func (w *comparison) transfers(reach *steering.Reach, client steering.Client) (l
 	for _, from := range now {
 		for _, to := range then {
 			if from.share > rounding && to.share > rounding {
-				list = append(list, transfer{from.FlowEnd, to.FlowEnd, from.share * to.share / moving})
+				list = append(list, shift{from.FlowEnd, to.FlowEnd, from.share * to.share / moving})
 			}
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"leeward/steering/geo"
 )
 
-// maxChoices limits the number of choices to calculate for one RRset. If there are many regions, each is represented by a sample of its
-// clients.
+// maxChoices limits the number of choices to calculate for one RRset. With many regions, only a sample of each region's
+// clients is used.
 const maxChoices = 200_000
 
 // flowSum adds up flows.
@@ -39,17 +39,19 @@ func (w *flowSum) gather(reach *steering.Reach) {
 			usual++
 		}
 	}
+
 	for _, group := range groups {
 		step := usual
 		if group.client.Region.Sliced() {
 			step = min(step, steering.Slices/10) // a network returns in steps of ten slices
 		}
+
 		keys := (steering.Slices + step - 1) / step
 		demand, share := w.demandShare(group)/float64(keys), group.share/float64(keys)
 		for key := 0; key < steering.Slices; key += step {
 			client := group.client
 			client.Key = steering.Key(key)
-			for _, t := range w.transfers(reach, client) {
+			for _, t := range w.shifts(reach, client) {
 				w.add(client, t, share*t.share, demand*t.share)
 			}
 		}
@@ -57,15 +59,16 @@ func (w *flowSum) gather(reach *steering.Reach) {
 }
 
 // add adds clients to their flow. All these clients must get the same answer.
-func (w *flowSum) add(client steering.Client, t transfer, share, demand float64) {
+func (w *flowSum) add(client steering.Client, t shift, share, demand float64) {
 	now, before := t.from, FlowEnd{}
 	if w.flows.Compared {
 		before = t.to
-		if differentPlace(before.Words, now.Words) {
+		if differentColos(before.Words, now.Words) {
 			w.flows.Moved += share
 			w.flows.MovedDemand += demand
 		}
 	}
+
 	key := flowKey{client.Region.Plain(), now.Words, before.Words}
 	i, known := w.at[key]
 	if !known {
@@ -78,13 +81,16 @@ func (w *flowSum) add(client steering.Client, t transfer, share, demand float64)
 		}
 		w.flows.Flows = append(w.flows.Flows, flow)
 	}
+
 	w.flows.Flows[i].ClientShare += share
 	w.flows.Flows[i].DemandShare += demand
+
 	for _, name := range slices.Concat(now.Colos, before.Colos) {
-		if _, known := w.colos[name]; !known { // an address that stands for itself
+		if _, known := w.colos[name]; !known { // an address or host that is listed instead of a colo
 			w.colos[name], w.flows.Colos = len(w.flows.Colos), append(w.flows.Colos, FlowColo{Name: name})
 		}
 	}
+
 	for _, colo := range now.Colos {
 		w.flows.Colos[w.colos[colo]].Now += share / float64(len(now.Colos))
 		w.flows.Colos[w.colos[colo]].NowDemand += demand / float64(len(now.Colos))
@@ -114,19 +120,26 @@ func (f *Flow) weight() float64 { return max(f.ClientShare, f.DemandShare) }
 // sort puts the largest flows first.
 func (f *Flows) sort() {
 	slices.SortStableFunc(f.Flows, func(a, b Flow) int {
-		return cmp.Or(cmp.Compare(b.weight(), a.weight()), strings.Compare(a.Region, b.Region), strings.Compare(a.Now.Words, b.Now.Words))
+		return cmp.Or(
+			cmp.Compare(b.weight(), a.weight()),
+			strings.Compare(a.Region, b.Region),
+			strings.Compare(a.Now.Words, b.Now.Words),
+		)
 	})
 }
 
-// limit removes flows without clients. A map can show 200 flows. If there are more, limit keeps the 100 largest, and merges the others
-// if they lead to the same colos. If there are still too many, it removes the smallest and counts them.
+// limit removes flows without clients, and reduces the rest to maxFlows. If there are more, it keeps the largest
+// maxFlows/2, and merges the others that lead to the same colos. If there are still too many, it removes the smallest
+// and counts them.
 func (f *Flows) limit() {
 	f.Flows = slices.DeleteFunc(f.Flows, func(f Flow) bool { return f.weight() == 0 })
 	f.sort()
+
 	if len(f.Flows) > maxFlows {
 		f.Flows = append(f.Flows[:maxFlows/2:maxFlows/2], mergeByRoute(f.Flows[maxFlows/2:])...)
 		f.sort()
 	}
+
 	for len(f.Flows) > maxFlows {
 		last := len(f.Flows) - 1
 		f.LeftOut += f.Flows[last].ClientShare
@@ -145,6 +158,7 @@ func mergeByRoute(flows []Flow) (list []Flow) {
 		if flow.Before != nil {
 			r.before = flow.Before.Words
 		}
+
 		n, known := at[r]
 		if !known {
 			n = len(list)
@@ -152,6 +166,7 @@ func mergeByRoute(flows []Flow) (list []Flow) {
 			list = append(list, Flow{Now: flow.Now, Before: flow.Before})
 			middles, merged = append(middles, geo.Middle{}), append(merged, 0)
 		}
+
 		merged[n]++
 		list[n].ClientShare += flow.ClientShare
 		list[n].DemandShare += flow.DemandShare
@@ -159,6 +174,7 @@ func mergeByRoute(flows []Flow) (list []Flow) {
 			middles[n].Add(steering.Location(*flow.Location), flow.weight())
 		}
 	}
+
 	for n := range list {
 		list[n].Region = fmt.Sprintf("%d smaller regions", merged[n])
 		list[n].setLocation(middles[n].Location())

@@ -105,7 +105,7 @@ func TestElsewhere(t *testing.T) {
 		{"ams", "fallback", true},
 		{"nothing", "nothing", false},
 	} {
-		if got := differentPlace(row.from, row.to); got != row.want {
+		if got := differentColos(row.from, row.to); got != row.want {
 			t.Errorf("from %s to %s: got %v", row.from, row.to, got)
 		}
 	}

@@ -18,19 +18,25 @@ import (
 
 // Sockets configures the UDP sockets of a Listener. The zero value has good defaults.
 type Sockets struct {
-	Count         int // number of UDP sockets that share the port, each with its own loop; 0: one per processor. On systems that cannot share ports, it is always 1
-	Batch         int // maximum number of queries to receive with one system call; 0: 32. On systems without such a call, it is always 1
+	// Count is the number of UDP sockets that share the port, each with its own loop. 0 means one per processor. On
+	// systems that cannot share ports, it is always 1.
+	Count int
+
+	// Batch is the maximum number of queries to receive with one system call. 0 means 32. On systems without such a
+	// call, it is always 1.
+	Batch int
+
 	ReceiveBuffer int // receive buffer of each socket in octets; 0: 4 MiB, or less if the system does not permit that
 
 	UDP, TCP []int // inherited descriptors of sockets bound to the address; none: Listen opens new sockets
 }
 
-// defaultBatch is the default of Sockets.Batch. Smaller batches need more system calls. Larger batches delay answers, and waiting
-// clients go to sleep.
+// defaultBatch is the default of Sockets.Batch. Smaller batches need more system calls. Larger batches delay answers
+// for so long that waiting clients go to sleep.
 const defaultBatch = 32
 
-// defaultReceiveBuffer is the default of Sockets.ReceiveBuffer. It takes some 7,000 queries, which take about 20 ms at
-// full load. Linux's default takes only 190, and more arrive while a loop waits for a busy processor.
+// defaultReceiveBuffer is the default of Sockets.ReceiveBuffer. It holds about 7,000 queries, or 20 ms of full load.
+// Linux's default holds only 190, and more than that arrive while a loop waits for a busy processor.
 const defaultReceiveBuffer = 4 << 20
 
 // Listener contains the UDP and TCP sockets of one address.
@@ -40,7 +46,7 @@ type Listener struct {
 	udp     []*udpSocket
 	tcp     *net.TCPListener
 
-	transport Transport // on the connections of tcp
+	transport Transport // protocol on the connections of tcp: TCP or TLS
 }
 
 // Addr returns the address. Its port is never 0.
@@ -66,14 +72,15 @@ func listen(addr netip.AddrPort, sockets Sockets) (*Listener, error) {
 	return l, nil
 }
 
-// listenError explains an error to the operator, who has set the address in a key.
+// listenError explains an error to the operator. key is the configuration key that has the address.
 func listenError(key string, addr netip.AddrPort, err error) error {
 	var op *net.OpError
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE) && errors.As(err, &op):
 		return fmt.Errorf("%s: %s is in use by another program (%s)", key, addr, strings.ToUpper(op.Net[:3]))
 	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("%s: no permission to listen on %s (ports below 1024 require root or CAP_NET_BIND_SERVICE)", key, addr)
+		return fmt.Errorf("%s: no permission to listen on %s (ports below 1024 require root or CAP_NET_BIND_SERVICE)",
+			key, addr)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		return fmt.Errorf("%s: %s is not an address of this host", key, addr)
 	case errors.Is(err, syscall.EAFNOSUPPORT):
@@ -82,8 +89,8 @@ func listenError(key string, addr netip.AddrPort, err error) error {
 	return fmt.Errorf("%s: %s: %w", key, addr, err)
 }
 
-// familyOf returns the end of the name of a network. "udp6" and "tcp6" also set IPV6_V6ONLY, so that 0.0.0.0 and [::] can be
-// used together.
+// familyOf returns "4" or "6", the suffix for "udp" or "tcp". "udp6" and "tcp6" also set IPV6_V6ONLY, so that 0.0.0.0
+// and [::] can be used together.
 func familyOf(addr netip.AddrPort) string {
 	if addr.Addr().Is6() {
 		return "6"
@@ -95,6 +102,7 @@ func (l *Listener) open(addr netip.AddrPort) error {
 	if err := l.openTCP(addr); err != nil {
 		return err
 	}
+
 	if len(l.sockets.UDP) > 0 {
 		return l.inheritUDP()
 	}
@@ -110,6 +118,7 @@ func (l *Listener) open(addr netip.AddrPort) error {
 	if err := exclusive.Close(); err != nil {
 		return err
 	}
+
 	config := net.ListenConfig{Control: socketOptions(addr.Addr())}
 	for range cmp.Or(l.sockets.Count, runtime.GOMAXPROCS(0)) {
 		conn, err := config.ListenPacket(context.Background(), "udp"+familyOf(addr), l.addr.String())
@@ -136,7 +145,8 @@ func (l *Listener) addSocket(s *udpSocket, err error) error {
 	return err
 }
 
-// openTCP opens the TCP socket, or uses an inherited one. Connections of an inherited socket may have keepalives, which cost a little.
+// openTCP opens the TCP socket, or uses an inherited one. Connections of an inherited socket may have keepalives, which
+// cost a little.
 func (l *Listener) openTCP(addr netip.AddrPort) (err error) {
 	switch len(l.sockets.TCP) {
 	case 0:
@@ -149,15 +159,16 @@ func (l *Listener) openTCP(addr netip.AddrPort) (err error) {
 	if err != nil {
 		return err
 	}
+
 	l.addr = netip.AddrPortFrom(addr.Addr(), addrOf(l.tcp.Addr()).Port())
 	return limitBuffers(l.tcp)
 }
 
-// tcpBufferSize is about how much data the system buffers for a TCP connection in each direction. By default it buffers megabytes, also
-// for clients that do not read.
+// tcpBufferSize is about how much data the system buffers for a TCP connection in each direction. By default it buffers
+// megabytes, also for clients that do not read.
 const tcpBufferSize = 64 << 10
 
-// limitBuffers sets the size of buffers. New connections take it over from the listener.
+// limitBuffers sets the buffer sizes of a listener. New connections inherit them.
 func limitBuffers(listener *net.TCPListener) error {
 	return util.WithDescriptor(listener, func(fd int) (err error) {
 		for _, option := range []int{unix.SO_SNDBUF, unix.SO_RCVBUF} {
@@ -167,8 +178,9 @@ func limitBuffers(listener *net.TCPListener) error {
 	})
 }
 
-// listenTCP opens a TCP socket without keepalives, which would need four more system calls for each connection. They are not useful,
-// because idle connections are closed soon. Multipath TCP is off, because it makes all connections slower.
+// listenTCP opens a TCP socket without keepalives, which would need four more system calls for each connection. They
+// are not useful, because idle connections are closed soon. Multipath TCP is off, because it makes all connections
+// slower.
 func listenTCP(network string, addr netip.AddrPort) (*net.TCPListener, error) {
 	config := net.ListenConfig{KeepAlive: -1}
 	config.SetMultipathTCP(false)
@@ -183,6 +195,7 @@ func inheritTCPListener(fd int) (*net.TCPListener, error) {
 	listener, err := util.Inherit(fd, "tcp", net.FileListener)
 	if err != nil {
 		return nil, fmt.Errorf("taking over an open socket: %w", err)
+
 	}
 	tcp, ok := listener.(*net.TCPListener)
 	if !ok {
@@ -191,8 +204,8 @@ func inheritTCPListener(fd int) (*net.TCPListener, error) {
 	return tcp, nil
 }
 
-// inheritUDP uses the inherited UDP sockets. It opens no others, because they would take some of the queries, and the inherited sockets
-// may not permit them.
+// inheritUDP uses the inherited UDP sockets. It opens no new sockets: they would take some of the queries, and the
+// inherited sockets may not permit sharing the port.
 func (l *Listener) inheritUDP() error {
 	for _, fd := range l.sockets.UDP {
 		s, err := inheritUDPSocket(fd, l.addr.Addr())
@@ -203,8 +216,8 @@ func (l *Listener) inheritUDP() error {
 	return nil
 }
 
-// Duplicates returns new descriptors of the sockets for another process. That process also receives the data that is already in the
-// buffers. The caller must close the descriptors, even if Duplicates returns an error.
+// Duplicates returns new descriptors of the sockets for another process. That process also receives the data that is
+// already in the buffers. The caller must close the descriptors, even if Duplicates returns an error.
 func (l *Listener) Duplicates() (udp, tcp []int, err error) {
 	for _, s := range l.udp {
 		fd, err := s.duplicateFD()
@@ -213,6 +226,7 @@ func (l *Listener) Duplicates() (udp, tcp []int, err error) {
 		}
 		udp = append(udp, fd)
 	}
+
 	tcp, err = util.AppendDuplicate(nil, l.tcp)
 	return udp, tcp, err
 }
@@ -232,7 +246,8 @@ func (l *Listener) Overflowed() (count uint64) {
 	return count
 }
 
-// LoopCounts returns how often each UDP loop of a listener has run. A working loop runs several times a second, even without queries.
+// LoopCounts says how often each UDP loop of a listener has run. A working loop runs several times a second, even
+// without queries.
 type LoopCounts []uint32
 
 // LoopCounts returns the current counts.
@@ -264,8 +279,8 @@ func (l *Listener) Close() {
 	}
 }
 
-// ListenTLS opens the socket of an address for DNS over TLS (RFC 7858), or uses an inherited one. The listener has no UDP
-// sockets.
+// ListenTLS opens the socket of an address for DNS over TLS (RFC 7858), or uses an inherited one. The listener has no
+// UDP sockets.
 func ListenTLS(addr netip.AddrPort, inherited []int) (*Listener, error) {
 	l := &Listener{transport: TLS, sockets: Sockets{TCP: inherited}}
 	if err := l.openTCP(addr); err != nil {
@@ -275,7 +290,7 @@ func ListenTLS(addr netip.AddrPort, inherited []int) (*Listener, error) {
 	return l, nil
 }
 
-// addrOf returns an end of a TCP connection, with IPv4 addresses as such.
+// addrOf converts the local or remote address of a TCP connection. It unmaps IPv4-mapped addresses.
 func addrOf(end net.Addr) netip.AddrPort {
 	tcp, _ := end.(*net.TCPAddr)
 	return netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), tcp.AddrPort().Port())

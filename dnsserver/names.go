@@ -24,12 +24,15 @@ const (
 	HealthFallback    Health = "fallback"     // no healthy colo; the fallback of the policy answers
 	HealthDrained     Health = "drained"      // no healthy colo; drained ones that are up answer
 	HealthLossy       Health = "lossy"        // no healthy colo; lossy ones answer
-	HealthUnknown     Health = "unknown"      // nothing is known yet of the colos that answer
+	HealthUnknown     Health = "unknown"      // the colos that answer have no verdict yet
 	HealthReduced     Health = "reduced"      // some colos are healthy, and answer
 	HealthHealthy     Health = "healthy"      // all colos are healthy
 )
 
-var healths = []Health{HealthEmpty, HealthFailingOpen, HealthFallback, HealthDrained, HealthLossy, HealthUnknown, HealthReduced, HealthHealthy}
+var healths = []Health{
+	HealthEmpty, HealthFailingOpen, HealthFallback, HealthDrained, HealthLossy, HealthUnknown, HealthReduced,
+	HealthHealthy,
+}
 
 // worseThan reports whether h is worse for clients than another health.
 func (h Health) worseThan(than Health) bool {
@@ -42,15 +45,19 @@ func (h Health) HasColo() bool { return h == HealthUnknown || h == HealthReduced
 // NameHealth is the health of a steered name. If A and AAAA records have different health, the worse one counts,
 // but a name with a healthy IPv4 address is at least reduced.
 type NameHealth struct {
-	Name      string   `json:"name"`            // such as "www.example.com."
-	Types     []string `json:"types"`           // A, AAAA, CNAME, ALIAS: those with this health
-	Health    Health   `json:"health"`          // healthy, reduced (some colos are unhealthy), unknown, lossy, drained, fallback, failing-open or empty: what clients get
-	Healthy   []string `json:"healthy_colos"`   // colos with an address of the name, also unknown ones
-	Unhealthy []string `json:"unhealthy_colos"` // the same: down, drained or lossy
-	Lossy     []string `json:"lossy_colos"`     // unhealthy ones that are up, but lose many connections
+	Name  string   `json:"name"`  // such as "www.example.com."
+	Types []string `json:"types"` // the types that have this health: A, AAAA, CNAME or ALIAS
 
-	ByAddress bool   `json:"by_address"` // the policy steers single addresses; these stand for themselves in the lists of colos
-	ByHost    bool   `json:"by_host"`    // the same for hosts: the policy has hosts=
+	// what clients get: healthy, reduced (some colos are unhealthy), unknown, lossy, drained, fallback, failing-open or
+	// empty
+	Health Health `json:"health"`
+
+	Healthy   []string `json:"healthy_colos"`   // colos of the name that are healthy or unknown
+	Unhealthy []string `json:"unhealthy_colos"` // colos of the name that are down, drained or lossy
+	Lossy     []string `json:"lossy_colos"`     // unhealthy colos that are up, but lose many connections
+
+	ByAddress bool   `json:"by_address"` // the policy steers single addresses, so the lists have addresses, not colos
+	ByHost    bool   `json:"by_host"`    // the policy has hosts=, so the lists have hosts, not colos
 	Cause     string `json:"cause"`      // why most probes fail, if nothing is healthy; "": not known
 }
 
@@ -98,8 +105,8 @@ type NameList struct {
 	Unhealthy int          `json:"unhealthy"` // number without a healthy colo
 	Reduced   int          `json:"reduced"`   // number with healthy and unhealthy colos
 	Unknown   int          `json:"unknown"`   // number whose colos are all unknown
-	Matched   int          `json:"matched"`   // number that match
-	Names     []NameHealth `json:"names"`     // the worst of these
+	Matched   int          `json:"matched"`   // number of names that match
+	Names     []NameHealth `json:"names"`     // the worst of the names that match
 }
 
 // Names lists the steered names that contain a text, the worst first.
@@ -111,13 +118,14 @@ func (s *Server) Names(match string, most int) NameList {
 // first.
 func (s *Server) Stranded(uplinks []steering.UplinkIndex, most int) NameList {
 	in := func(run steering.Run) bool { return slices.Contains(uplinks, run.Uplink) }
+	uses := func(r *steering.Reach) bool { return r != nil && slices.ContainsFunc(r.Runs(), in) }
 	return s.names(s.View(), "", most, func(g *nameGroup, h Health) bool {
-		return !h.HasColo() && (g.a != nil && slices.ContainsFunc(g.a.Runs(), in) || g.aaaa != nil && slices.ContainsFunc(g.aaaa.Runs(), in))
+		return !h.HasColo() && (uses(g.a) || uses(g.aaaa))
 	})
 }
 
-// names lists the steered names of a view. It includes only names that contain the text match, and only groups for which accept()
-// returns true.
+// names lists the steered names of a view. It includes only names that contain the text match, and only groups for
+// which accept() returns true.
 func (s *Server) names(v *View, match string, most int, accept func(*nameGroup, Health) bool) NameList {
 	if v == nil || v.Network == nil {
 		return NameList{Names: []NameHealth{}}
@@ -125,7 +133,7 @@ func (s *Server) names(v *View, match string, most int, accept func(*nameGroup, 
 	return v.namesOf(s.steeredNames.groupsOf(v.Zones), match, most, accept)
 }
 
-// namesOf is like names, for some of the groups.
+// namesOf is like Server.names, but only for the given groups.
 func (v *View) namesOf(all []*nameGroup, match string, most int, accept func(*nameGroup, Health) bool) NameList {
 	list, match := NameList{Names: []NameHealth{}}, strings.ToLower(match)
 	type judged struct {
@@ -134,6 +142,7 @@ func (v *View) namesOf(all []*nameGroup, match string, most int, accept func(*na
 		healthy int // number of colos
 	}
 	var groups []judged
+
 	for _, g := range all {
 		health, healthy := v.briefHealthOf(g)
 		list.Total += len(g.names)
@@ -145,6 +154,7 @@ func (v *View) namesOf(all []*nameGroup, match string, most int, accept func(*na
 		case health == HealthUnknown:
 			list.Unknown += len(g.names)
 		}
+
 		if accept(g, health) {
 			groups = append(groups, judged{g, slices.Index(healths, health), healthy})
 		}
@@ -166,6 +176,7 @@ func (v *View) namesOf(all []*nameGroup, match string, most int, accept func(*na
 			}
 		}
 	}
+
 	slices.SortFunc(list.Names, worseName)
 	return list
 }
@@ -176,13 +187,14 @@ func worseName(a, b NameHealth) int {
 		cmp.Compare(len(a.Healthy), len(b.Healthy)), strings.Compare(a.Name, b.Name))
 }
 
-// briefHealthOf returns the health of a group, and the number of its healthy colos. It is quick if nothing is in trouble, as
-// for most of 100,000 addresses.
+// briefHealthOf returns the health of a group, and the number of its healthy colos. It is faster than healthOf if all
+// addresses are up, which is the usual case and matters with 100,000 addresses.
 func (v *View) briefHealthOf(g *nameGroup) (health Health, healthy int) {
 	health, healthy = HealthHealthy, math.MaxInt
 	for _, reach := range g.reaches() {
 		colos, runs, known := 0, reach.Runs(), false
 		plain := reach.Policy() == nil || reach.Policy().Min < 2 && !reach.Policy().Manual && !reach.HasHosts()
+
 		for i, run := range runs {
 			state := v.Verdicts.On(reach, run).State
 			if known = known || state == steering.Up; !plain || state > steering.Up {
@@ -213,6 +225,7 @@ func (v *View) healthOf(g *nameGroup) (worst NameHealth) {
 	if g.aaaa == nil {
 		return worst
 	}
+
 	health := v.healthOfReach(g.aaaa)
 	switch {
 	case g.a != nil && worst.Health.HasColo() && !health.Health.HasColo(): // AAAA is empty, and clients use IPv4
@@ -226,7 +239,8 @@ func (v *View) healthOf(g *nameGroup) (worst NameHealth) {
 	case g.a == nil || worseName(health, worst) < 0:
 		worst = health
 		worst.Types = []string{"AAAA"}
-	case health.Health == worst.Health && slices.Equal(health.Healthy, worst.Healthy) && slices.Equal(health.Unhealthy, worst.Unhealthy):
+	case health.Health == worst.Health && slices.Equal(health.Healthy, worst.Healthy) &&
+		slices.Equal(health.Unhealthy, worst.Unhealthy):
 		worst.Types = append(worst.Types, "AAAA")
 	}
 	return worst
@@ -236,34 +250,39 @@ func (v *View) healthOf(g *nameGroup) (worst NameHealth) {
 func (v *View) healthOfReach(reach *steering.Reach) NameHealth {
 	health := NameHealth{Healthy: []string{}, Unhealthy: []string{}, Lossy: []string{},
 		ByAddress: reach.ByAddress(), ByHost: reach.HasHosts()}
-	last, known, flawed := steering.ColoIndex(0), false, false
+
+	last, known, unresolved := steering.ColoIndex(0), false, false
 	for i, run := range reach.Runs() {
 		verdict := v.Verdicts.On(reach, run)
 		known = known || verdict.Usable() && verdict.State != steering.Unknown
 		if i > 0 && run.Colo == last {
 			continue
 		}
+
 		last = run.Colo
 		name := reach.NameOf(v.Network, run.Colo)
 		switch {
 		case reach.Lossy(run.Colo, v.Verdicts):
 			health.Lossy = append(health.Lossy, name)
 			health.Unhealthy = append(health.Unhealthy, name)
-		case hasOnlyFlawed(reach, run.Colo, v.Verdicts): // it may answer nevertheless, for lack of a better host
-			health.Unhealthy, flawed = append(health.Unhealthy, name), true
+		case onlyUnresolved(reach, run.Colo, v.Verdicts): // such a host still answers if there is no better one
+			health.Unhealthy, unresolved = append(health.Unhealthy, name), true
 		case reach.RowOf(run.Colo, v.Verdicts) == steering.RowHealthy:
 			health.Healthy = append(health.Healthy, name)
 		default:
 			health.Unhealthy = append(health.Unhealthy, name)
 		}
 	}
+
 	row, lossy := reach.Row(v.Verdicts)
 	if row >= steering.RowFailOpen {
-		health.Cause = steering.CommonCause(util.Map(reach.Runs(), func(run steering.Run) *steering.Verdict { return v.Verdicts.On(reach, run) }))
+		verdictOn := func(run steering.Run) *steering.Verdict { return v.Verdicts.On(reach, run) }
+		health.Cause = steering.CommonCause(util.Map(reach.Runs(), verdictOn))
 	}
-	if row == steering.RowHealthy && !lossy && len(health.Healthy) == 0 && flawed {
+	if row == steering.RowHealthy && !lossy && len(health.Healthy) == 0 && unresolved {
 		row, health.Cause = steering.RowFailOpen, "a host cannot be resolved"
 	}
+
 	switch row {
 	case steering.RowClosed:
 		health.Health = HealthEmpty
@@ -288,14 +307,14 @@ func (v *View) healthOfReach(reach *steering.Reach) NameHealth {
 	return health
 }
 
-// hasOnlyFlawed reports whether all that a reach has in a colo are hosts that this node cannot resolve.
-func hasOnlyFlawed(reach *steering.Reach, colo steering.ColoIndex, v *steering.Verdicts) bool {
+// onlyUnresolved reports whether this node failed to resolve every host that the name has in the colo.
+func onlyUnresolved(reach *steering.Reach, colo steering.ColoIndex, v *steering.Verdicts) bool {
 	return reach.HasHosts() && !slices.ContainsFunc(reach.Runs(), func(run steering.Run) bool {
 		return run.Colo == colo && reach.FlawOf(run, steering.Client{}, v) == 0
 	})
 }
 
-// HealthOf returns the health of a name, given its steered RRsets. There must be at least one.
+// HealthOf returns the health of a name. sets has the steered RRsets of the name, and must not be empty.
 func (v *View) HealthOf(sets []*zones.RRset) NameHealth {
 	var g nameGroup
 	for _, set := range sets {

@@ -13,10 +13,8 @@ import (
 	"leeward/zones"
 )
 
-// Which names have an address or a host, for drains, forecasts and messages.
-
-// Unaffected returns the names whose answers have an address or host even if it is down or drained, sorted. If this is
-// so for all names that have it, or none has it, the error says what to do. Unaffected reads all records.
+// Unaffected returns the sorted names that keep an address or host in their answers even if it is down or drained. If
+// no name steers the address or host, it returns an error that tells the operator what to do. It reads all records.
 func (v *View) Unaffected(p steering.Place) (names []string, err error) {
 	if host, ok := p.Host(); ok {
 		return v.keepingHost(host)
@@ -27,11 +25,12 @@ func (v *View) Unaffected(p steering.Place) (names []string, err error) {
 	if addr.Is4() {
 		rrtype = dns.TypeA
 	}
+
 	affected := false
 	for _, zone := range v.Zones.All() {
 		for r := range zone.All() {
 			isOwn := r.Type == rrtype && r.RData == rdata
-			if !isOwn && !leadsOn(r.Type) {
+			if !isOwn && !isCNAMEOrALIAS(r.Type) {
 				continue
 			}
 			switch set := zone.SetAt(r.Owner.Lower(), r.Type); {
@@ -42,6 +41,7 @@ func (v *View) Unaffected(p steering.Place) (names []string, err error) {
 			}
 		}
 	}
+
 	slices.Sort(names)
 	names = slices.Compact(names)
 
@@ -59,9 +59,9 @@ func (v *View) Unaffected(p steering.Place) (names []string, err error) {
 		`_steer.%s. TXT "v=steer1; check=https://"%s`, addr, util.FirstFew(names, 3, ", "), names[0], v.wholeColo(addr))
 }
 
-func leadsOn(rrtype uint16) bool { return rrtype == typeCNAME || rrtype == zones.TypeALIAS }
+func isCNAMEOrALIAS(rrtype uint16) bool { return rrtype == typeCNAME || rrtype == zones.TypeALIAS }
 
-// hostsWith returns the hosts that have an address, sorted. It omits those whose addresses depend on a policy here.
+// hostsWith returns the sorted hosts that have an address. It omits hosts whose addresses depend on a local policy.
 func (v *View) hostsWith(addr netip.Addr) (names []string) {
 	if v.Hosts == nil {
 		return nil
@@ -75,13 +75,15 @@ func (v *View) hostsWith(addr netip.Addr) (names []string) {
 	return names
 }
 
-// keepingHost is Unaffected for a host. A name keeps it as the target of a plain CNAME or ALIAS, or as its fallback.
+// keepingHost implements Unaffected for a host. A name keeps the host if the host is its fallback, or the target of a
+// CNAME or ALIAS without a policy.
 func (v *View) keepingHost(host string) (names []string, err error) {
 	wire := zones.HostName(host)
-	var known, own []string // the hosts of all policies, and of the policy of this name
+	isHost := func(s steering.Service) bool { return s.Host != "" }
+	var known, own []string // known: the hosts of all policies; own: those of the policy at the host's own name
 	for _, zone := range v.Zones.All() {
 		for r := range zone.All() {
-			if leadsOn(r.Type) && zones.Name(r.RData).Lower() == wire {
+			if isCNAMEOrALIAS(r.Type) && zones.Name(r.RData).Lower() == wire {
 				if set := zone.SetAt(r.Owner.Lower(), r.Type); set != nil && set.Targets() == nil {
 					names = append(names, r.Owner.Bare())
 				}
@@ -91,13 +93,14 @@ func (v *View) keepingHost(host string) (names []string, err error) {
 			if p := set.Reach().Policy(); p != nil && zones.Name(p.FallbackName) == wire {
 				names = append(names, set.Owner.Bare())
 			}
-			for _, s := range util.Filter(set.Reach().Services(), func(s steering.Service) bool { return s.Host != "" }) {
+			for _, s := range util.Filter(set.Reach().Services(), isHost) {
 				if known = append(known, s.Host); set.Owner.Lower() == wire {
 					own = append(own, s.Host)
 				}
 			}
 		}
 	}
+
 	slices.Sort(names)
 	slices.Sort(known)
 	names, known = slices.Compact(names), slices.Compact(known)
@@ -109,8 +112,8 @@ func (v *View) keepingHost(host string) (names []string, err error) {
 	case own != nil:
 		hint = "it is a steered name, with the hosts " + util.FirstFew(own, 5, ", ")
 	case names != nil:
-		hint = fmt.Sprintf("it is the only target or the fallback of %s; to steer it, list it with another one in hosts=",
-			util.FirstFew(names, 3, ", "))
+		hint = fmt.Sprintf("it is the only target or the fallback of %s; "+
+			"to steer it, list it with another one in hosts=", util.FirstFew(names, 3, ", "))
 	case near != "":
 		hint = "did you mean host:" + near + "?"
 	case known != nil:
@@ -119,12 +122,12 @@ func (v *View) keepingHost(host string) (names []string, err error) {
 	return nil, fmt.Errorf("no name is steered to the host %s: %s", host, hint)
 }
 
-// mayGive reports whether an address is among the records of a steered RRset that its policy uses.
+// mayGive reports whether the policy of a steered RRset can put an address into an answer.
 func mayGive(set *zones.RRset, addr netip.Addr) bool {
 	return slices.Contains(addressesIn(set, steering.Run{To: uint16(set.Len() - set.Reach().Outside())}), addr.String())
 }
 
-// wholeColo suggests the colo of an address as a target, if it has one.
+// wholeColo returns a hint to use the colo of an address instead, or "" if the address is in no colo.
 func (v *View) wholeColo(addr netip.Addr) string {
 	if v.Network == nil || v.Network.UplinkOf(addr) == steering.NoUplink {
 		return ""
@@ -132,13 +135,14 @@ func (v *View) wholeColo(addr netip.Addr) string {
 	return ", or use colo:" + v.Network.ColoName(v.Network.UplinkOf(addr))
 }
 
-// StrandedBy lists the steered names that have an address or host, and no healthy one to replace it. If assumed is
-// true, it counts as drained.
+// StrandedBy lists the steered names that use the address or host p and have no healthy replacement. If assumed is
+// true, p is treated as drained.
 func (s *Server) StrandedBy(p steering.Place, assumed bool, most int) NameList {
 	view := *s.View()
 	if view.Verdicts == nil {
 		return NameList{Names: []NameHealth{}}
 	}
+
 	if assumed {
 		view.Verdicts = view.Verdicts.SupposePlaces(nil, []steering.Place{p})
 	}
@@ -148,7 +152,8 @@ func (s *Server) StrandedBy(p steering.Place, assumed bool, most int) NameList {
 		_, joined := r.MateOf(addr)
 		return joined || r.HasService(p)
 	}
-	groups := util.Filter(s.steeredNames.groupsOf(view.Zones), func(g *nameGroup) bool { return has(g.a) || has(g.aaaa) })
+	uses := func(g *nameGroup) bool { return has(g.a) || has(g.aaaa) }
+	groups := util.Filter(s.steeredNames.groupsOf(view.Zones), uses)
 	return view.namesOf(groups, "", most, func(g *nameGroup, h Health) bool {
 		return !h.HasColo() && slices.ContainsFunc(g.reaches(), func(r *steering.Reach) bool {
 			return has(r) && !view.healthOfReach(r).Health.HasColo()
@@ -156,8 +161,8 @@ func (s *Server) StrandedBy(p steering.Place, assumed bool, most int) NameList {
 	})
 }
 
-// DrainEffects describes what the drain of an address does to the other family: which addresses of the same server are
-// drained with it, and which names give only IPv4 addresses.
+// DrainEffects describes how the drain of an address affects the other address family. It lists the addresses of the
+// same server that are drained too, and the names that now answer only with IPv4 addresses.
 func (s *Server) DrainEffects(addr netip.Addr) (notes []string) {
 	view, place := s.View(), steering.PlaceOfAddress(addr)
 	mates, onlyIPv4 := map[netip.Addr][]string{}, []string{}
@@ -171,6 +176,7 @@ func (s *Server) DrainEffects(addr netip.Addr) (notes []string) {
 				mates[mate] = append(mates[mate], names...)
 			}
 		}
+
 		client := steering.Client{Region: steering.NewRegion(view.Network.Nearest(steering.Location{}))}
 		if g.aaaa != nil && g.aaaa.Choose(client, view.Verdicts, view.Preempt).OnlyIPv4 {
 			onlyIPv4 = append(onlyIPv4, names...)
@@ -187,7 +193,7 @@ func (s *Server) DrainEffects(addr netip.Addr) (notes []string) {
 	return notes
 }
 
-// SameServer reports whether any policy has two addresses on one server.
+// SameServer reports whether any policy says that a and b are addresses of the same server.
 func (s *Server) SameServer(a, b netip.Addr) bool {
 	return slices.ContainsFunc(s.steeredNames.groupsOf(s.View().Zones), func(g *nameGroup) bool {
 		four, _ := g.a.MateOf(a)
@@ -196,7 +202,7 @@ func (s *Server) SameServer(a, b netip.Addr) bool {
 	})
 }
 
-// NameServices fills in the names that use each service in a map.
+// NameServices finds the names that use each service in the map, and stores them there.
 func (s *Server) NameServices(v *View, of map[steering.TargetID]*ServiceNames) {
 	nameServices(s.steeredNames.groupsOf(v.Zones), of)
 }
@@ -205,6 +211,7 @@ func addressesIn(set *zones.RRset, run steering.Run) (list []string) {
 	if set.Targets() != nil {
 		return []string{set.Reach().Label(run)}
 	}
+
 	for i := run.From; i < run.To; i++ {
 		addr, _ := netip.AddrFromSlice(set.RData(int(i)))
 		list = append(list, addr.String())

@@ -16,17 +16,17 @@ import (
 // uplinks.
 type nameGroup struct {
 	a, aaaa *steering.Reach // nil: no addresses of this type, or not steered
-	aType   uint16          // of the RRsets that have the reach a: A, CNAME or ALIAS
+	aType   uint16          // type of the RRsets that a describes: A, CNAME or ALIAS
 	names   []zones.Name
 	origin  zones.Name // of their zone
 }
 
-// reaches returns the reaches that the group has.
+// reaches returns a and aaaa, unless they are nil.
 func (g *nameGroup) reaches() []*steering.Reach {
 	return slices.DeleteFunc([]*steering.Reach{g.a, g.aaaa}, func(r *steering.Reach) bool { return r == nil })
 }
 
-// steeredNames caches the groups of all zones. So the health can be computed without reading all records.
+// steeredNames caches the groups of all zones, so that computing the health does not read all records.
 type steeredNames struct {
 	mu     sync.Mutex
 	set    *zones.Set
@@ -38,15 +38,18 @@ type steeredNames struct {
 func (r *steeredNames) groupsOf(set *zones.Set) []*nameGroup {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.set == set {
 		return r.groups
 	}
+
 	byZone := map[*zones.Zone][]*nameGroup{}
 	var groups []*nameGroup
 	for _, zone := range set.All() {
 		if zone.Steered() == 0 {
 			continue
 		}
+
 		of, known := r.byZone[zone]
 		if !known {
 			of = groupNames(zone)
@@ -54,6 +57,7 @@ func (r *steeredNames) groupsOf(set *zones.Set) []*nameGroup {
 		byZone[zone] = of
 		groups = append(groups, of...)
 	}
+
 	r.set, r.byZone, r.groups = set, byZone, groups
 	return groups
 }
@@ -64,6 +68,7 @@ func groupNames(zone *zones.Zone) (groups []*nameGroup) {
 		a, aaaa *steering.Reach
 		aType   uint16
 	}
+
 	names := map[zones.Name]reaches{}
 	for set := range zone.SteeredSets() {
 		of := names[set.Owner]
@@ -74,6 +79,7 @@ func groupNames(zone *zones.Zone) (groups []*nameGroup) {
 		}
 		names[set.Owner] = of
 	}
+
 	byReach := map[reaches]*nameGroup{}
 	for name, of := range names {
 		g := byReach[of]
@@ -84,6 +90,7 @@ func groupNames(zone *zones.Zone) (groups []*nameGroup) {
 		}
 		g.names = append(g.names, name)
 	}
+
 	for _, g := range groups {
 		slices.Sort(g.names)
 	}
@@ -91,11 +98,11 @@ func groupNames(zone *zones.Zone) (groups []*nameGroup) {
 	return groups
 }
 
-// ServiceNames is the names that use a service.
+// ServiceNames lists the names that use a service.
 type ServiceNames struct {
 	First     []string // at most three, without the last dot
 	Total     int
-	ByAddress bool // any of them is steered by address
+	ByAddress bool // at least one of the names is steered by address
 }
 
 func nameServices(groups []*nameGroup, of map[steering.TargetID]*ServiceNames) {
@@ -120,7 +127,7 @@ type ManualNames struct {
 	index  *ManualIndex
 }
 
-// ManualIndex has the RRsets with return=manual of a set of zones. It is immutable.
+// ManualIndex indexes the RRsets with return=manual in a set of zones. It is immutable.
 type ManualIndex struct {
 	ByName    map[string][]*steering.Reach
 	byService map[steering.TargetID][]*steering.Reach
@@ -131,6 +138,7 @@ type ManualIndex struct {
 func (m *ManualNames) In(set *zones.Set) *ManualIndex {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if m.set == set {
 		return m.index
 	}
@@ -142,6 +150,7 @@ func (m *ManualNames) In(set *zones.Set) *ManualIndex {
 		if !zone.ByAddress() {
 			continue
 		}
+
 		list, known := m.byZone[zone]
 		if !known {
 			for s := range zone.SteeredSets() {
@@ -150,9 +159,11 @@ func (m *ManualNames) In(set *zones.Set) *ManualIndex {
 				}
 			}
 		}
+
 		byZone[zone] = list
 		m.index.add(list)
 	}
+
 	m.set, m.byZone = set, byZone
 	return m.index
 }
@@ -169,12 +180,12 @@ func (x *ManualIndex) add(list []*steering.Reach) {
 	}
 }
 
-// Departures returns what the clients of names with return=manual have left in a view, and no override records yet.
-// It looks only at names with an address in trouble.
+// Departures lists the places that clients of names with return=manual have left, if no override records that yet. It
+// checks only names that have an address which is not up.
 func (m *ManualNames) Departures(v *View) (list []steering.Departure) {
 	var index *ManualIndex
 	seen := map[*steering.Reach]bool{}
-	look := func(find func() []*steering.Reach) {
+	visit := func(find func() []*steering.Reach) {
 		if index == nil {
 			index = m.In(v.Zones)
 		}
@@ -186,11 +197,11 @@ func (m *ManualNames) Departures(v *View) (list []steering.Departure) {
 	}
 
 	for s := range v.Verdicts.TroubledServices() {
-		look(func() []*steering.Reach { return index.byService[s.ID] })
+		visit(func() []*steering.Reach { return index.byService[s.ID] })
 	}
 	for u := range v.Verdicts.Uplinks {
 		if v.Verdicts.Uplinks[u].State > steering.Up {
-			look(func() []*steering.Reach { return index.byUplink[steering.UplinkIndex(u)] })
+			visit(func() []*steering.Reach { return index.byUplink[steering.UplinkIndex(u)] })
 		}
 	}
 	return list

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// The header of PROXY protocol version 2 (haproxy, doc/proxy-protocol.txt, section 2.2) consists of: signature, version and command,
-// family and transport, length of the rest, addresses, TLVs.
+// The header of PROXY protocol version 2 (haproxy, doc/proxy-protocol.txt, section 2.2) consists of: signature, version
+// and command, family and transport, length of the rest, addresses, TLVs.
 const (
 	proxySignature = "\r\n\r\n\x00\r\nQUIT\n"
 	proxyFixed     = len(proxySignature) + 4
@@ -38,6 +38,7 @@ func parseProxy(msg []byte) (client netip.Addr, size int, why string) {
 	if size > len(msg) {
 		return client, 0, "incomplete PROXY header"
 	}
+
 	header := msg[:size]
 	switch header[12] {
 	case proxyLocal:
@@ -46,6 +47,7 @@ func parseProxy(msg []byte) (client netip.Addr, size int, why string) {
 	default:
 		return client, 0, "PROXY header with unknown version or command"
 	}
+
 	addresses := 0
 	switch family, transport := header[13]>>4, header[13]&15; {
 	case family > 2 || transport > 2:
@@ -55,10 +57,12 @@ func parseProxy(msg []byte) (client netip.Addr, size int, why string) {
 	case family == 2:
 		addresses = 2*16 + 2*2
 	}
+
 	tlvs := proxyFixed + addresses
 	if tlvs > size || !checkTLVs(header, tlvs) {
 		return client, 0, "malformed PROXY header"
 	}
+
 	switch header[13] {
 	case 0x11, 0x12:
 		client = netip.AddrFrom4([4]byte(header[proxyFixed:]))
@@ -79,7 +83,8 @@ func proxySize(msg []byte) (size int, why string) {
 	return proxyFixed + int(get16(msg, proxyFixed-2)), ""
 }
 
-// checkTLVs reports whether the rest of a header, from this offset, consists of valid TLVs. If one is a checksum, it must be correct.
+// checkTLVs reports whether the rest of a header, from this offset, consists of valid TLVs. If one is a checksum, it
+// must be correct.
 func checkTLVs(header []byte, at int) bool {
 	for at < len(header) {
 		if at+3 > len(header) {
@@ -102,6 +107,7 @@ func checkCRC(header []byte, from, to int) bool {
 	if to-from != 4 {
 		return false
 	}
+
 	castagnoli := crc32.MakeTable(crc32.Castagnoli)
 	var zeros [4]byte
 	sum := crc32.Update(0, castagnoli, header[:from])
@@ -110,8 +116,8 @@ func checkCRC(header []byte, from, to int) bool {
 	return [4]byte(header[from:to]) == [4]byte{byte(sum >> 24), byte(sum >> 16), byte(sum >> 8), byte(sum)}
 }
 
-// unwrap removes the PROXY header from a datagram of a proxy. It drops datagrams without a valid header, because a receiver must not
-// guess whether there is one (section 2).
+// unwrap removes the PROXY header from a datagram that a proxy has sent. It drops datagrams without a valid header,
+// because a receiver must not guess whether there is a header (section 2 of the protocol).
 func (t *Transports) unwrap(msg []byte, sender netip.Addr) (rest []byte, client netip.Addr, ok bool) {
 	client, size, why := parseProxy(msg)
 	if why != "" {
@@ -132,18 +138,21 @@ func (c *tcpConn) unwrapStream(sender netip.Addr) (client netip.Addr, ok bool) {
 	if !c.conns.beginRead(c.entry, c.Idle) {
 		return client, false
 	}
+
 	if _, err := c.in.peek(1); err != nil {
-		return client, false // no data came: probably the proxy has checked the health of this server
+		return client, false // no data arrived: probably a health check of the proxy
 	}
+
 	client, why := readProxy(c.in)
 	if why != "" {
 		c.proxyDropped(sender, why)
 		return client, false
 	}
+
 	if !client.IsValid() {
 		client = sender
 	}
-	c.conns.setClient(c.entry, c.counted(client))
+	c.conns.setClient(c.entry, c.countedAddr(client))
 	return client, true
 }
 
@@ -154,6 +163,7 @@ func readProxy(in *tcpReader) (client netip.Addr, why string) {
 	if why != "" {
 		return client, why
 	}
+
 	header, _ = in.peek(size)
 	client, _, why = parseProxy(header)
 	in.discard(len(header))

@@ -10,18 +10,18 @@ import (
 	"leeward/zones/update"
 )
 
-// Server answers queries from the published view. Set its functions before you use the server. Each may be nil.
+// Server answers queries from the published view. Set its callbacks before you use it. Each callback may be nil.
 type Server struct {
 	// OnNotify is called for each accepted NOTIFY. It must not block.
 	OnNotify func(Notice)
 
-	// OnUpdate applies an update of challenges (RFC 2136) from a permitted client. It must apply all changes or none, and return quickly.
-	// If it applies none, it must return an error, which the client gets. If an update from a permitted client is refused, the server
-	// calls OnUpdateRefused.
+	// OnUpdate applies an update of ACME challenges (RFC 2136) from a permitted client. It must apply all changes or
+	// none, and return quickly. If it applies none, it must return an error, which is sent to the client. The server
+	// calls OnUpdateRefused when it refuses such an update from a permitted client.
 	OnUpdate        func(Update) error
 	OnUpdateRefused func(u Update, why string)
 
-	// OnDynamicUpdate decides about any other update from a permitted client, and applies it. It may take seconds, and is called
+	// OnDynamicUpdate checks and applies any other update from a permitted client. It may take seconds, and is called
 	// concurrently. Transports.Run waits for it, so it must return soon when the service stops.
 	OnDynamicUpdate func(update.Request) update.Result
 
@@ -31,7 +31,7 @@ type Server struct {
 	view         atomic.Pointer[View] // nil until a view is published; call current to read it
 	tap          atomic.Pointer[Tap]  // nil: none
 	poison       []pattern            // queries to refuse; nil: none
-	pending      singleflight.Group   // dynamic updates that are being made, by message
+	pending      singleflight.Group   // dynamic updates in progress, by message
 	counts       counters
 	latencies    latencyHistograms
 	clientGroups clientGroups // for forecasts
@@ -55,12 +55,12 @@ func (s *Server) current() *View {
 	return &emptyView
 }
 
-// Answer writes the response to a query into out, which must have length 0, and returns it. An empty result means that there is no
-// response. Answer does not allocate if out has room for 65,535 octets over TCP, or View.UDPSize over UDP. After it has returned, it
-// does not use msg or out.
+// Answer writes the response to a query into out, which must have length 0, and returns it. An empty result means that
+// there is no response. Answer does not allocate if out has room for 65,535 octets over TCP, or for View.UDPSize over
+// UDP. It keeps no reference to msg or out.
 //
-// Signed queries, NOTIFY, updates and transfers take the slow path, which may allocate, read the clock and call functions of the
-// server. For a dynamic update, Answer waits until OnDynamicUpdate has returned.
+// Signed queries, NOTIFY, updates and transfers take the slow path, which may allocate, read the clock and call
+// functions of the server. For a dynamic update, Answer waits until OnDynamicUpdate has returned.
 func (s *Server) Answer(msg []byte, client netip.Addr, transport Transport, out []byte) []byte {
 	response, later := s.answerNow(msg, client, transport, out)
 	if later != nil {
@@ -69,11 +69,14 @@ func (s *Server) Answer(msg []byte, client netip.Addr, transport Transport, out 
 	return response
 }
 
-// answerNow does the same as Answer, but never waits: it returns a pending reply instead.
-func (s *Server) answerNow(msg []byte, client netip.Addr, transport Transport, out []byte) (response []byte, later *pendingReply) {
+// answerNow is like Answer, but never waits. If the response would have to wait, it returns a pending reply.
+func (s *Server) answerNow(
+	msg []byte, client netip.Addr, transport Transport, out []byte,
+) (response []byte, later *pendingReply) {
 	if s.isPoison(msg) {
 		return s.answerPoison(msg, client, transport, out), nil
 	}
+
 	var a responder // not a composite literal, which the compiler would build elsewhere and copy
 	a.view, a.client = s.current(), client
 	rcode, respond := a.query.parse(msg)
@@ -81,57 +84,65 @@ func (s *Server) answerNow(msg []byte, client netip.Addr, transport Transport, o
 		s.counts.dropped[dropReason(msg)].Add(1)
 		return out, nil
 	}
+
 	if a.query.needsSlowPath() {
 		if a.query.opcode() == opcodeUpdate {
 			return s.answerUpdate(msg, client, transport, out)
 		}
 		return s.answerSlowPath(msg, client, transport, out), nil
 	}
+
 	s.counts.queries[transport][a.query.counter()].Add(1)
 	if a.query.edns.cookie != nil {
 		s.checkCookie(&a)
 	}
 	a.limited = s.limits(&a, transport)
+
 	a.beginReply(rcode, transport, out, 0)
 	if rcode == rcodeNoError {
 		rcode = a.respond()
 	}
+
 	if a.manual && a.view.Contact != nil && a.view.Contact.note(client) && a.view.Waits {
 		s.counts.queries[transport][a.query.counter()].Add(^uint64(0)) // it is counted with its answer
 		return nil, s.hold(msg, client, transport)
 	}
+
 	if a.view.Lookups != nil && a.query.edns.subnet.source == 0 {
 		a.view.Lookups.note(a.query.name, client)
 	}
+
 	s.counts.responses[transport][min(rcode, rcodeOther)].Add(1)
 	return a.finishReply(rcode), nil
 }
 
-// checkCookie creates the cookie for the response (RFC 7873 5.2). The server answers questions even if the cookie is not valid. With
-// BADCOOKIE instead, clients whose address keeps changing would get no answer.
+// checkCookie creates the cookie for the response (RFC 7873 5.2). The server answers questions even if the cookie is
+// not valid. If it sent BADCOOKIE, clients whose address keeps changing would never get an answer.
 func (s *Server) checkCookie(a *responder) {
 	if a.view.Cookies == nil {
 		a.query.edns.cookie = nil
 		return
 	}
+
 	var state cookieState
 	a.cookie, state = a.view.Cookies.answer(a.query.edns.cookie, a.client)
-	a.badCookie, a.known = state == cookieBad, state == cookieGood
+	a.badCookie, a.goodCookie = state == cookieBad, state == cookieGood
 	s.counts.cookies[state].Add(1)
 }
 
-// limits reports whether a query gets a truncated answer, because its sender is over the limit. Queries over TCP, with a valid cookie or
-// with a signature have no limit.
+// limits reports whether a query gets a truncated answer, because its sender is over the limit. Queries over TCP, with
+// a valid cookie or with a signature have no limit.
 func (s *Server) limits(a *responder, transport Transport) bool {
 	l := a.view.Limit
-	if l == nil || transport != UDP || a.known || a.query.signed || !l.exceeded(a.client) {
+	if l == nil || transport != UDP || a.goodCookie || a.query.signed || !l.exceeded(a.client) {
 		return false
 	}
+
 	s.counts.limited.Add(1)
 	return l.Enforce
 }
 
-// hold returns a query whose answer must wait, see View.Waits.
+// hold returns a pending reply for a query that must wait for a later view. See View.Waits.
 func (s *Server) hold(msg []byte, client netip.Addr, transport Transport) *pendingReply {
 	a := &slowPath{responder: responder{client: client}, server: s, transport: transport, msg: slices.Clone(msg)}
 	return &pendingReply{slowPath: a, held: true}
@@ -146,10 +157,14 @@ func (s *Server) answerSlowPath(msg []byte, client netip.Addr, transport Transpo
 	return response
 }
 
-// answerInMessages answers a query other than an update with one or more messages. Each message overwrites the previous one in out.
-func (s *Server) answerInMessages(msg []byte, client netip.Addr, transport Transport, out []byte, to messageSink) error {
+// answerInMessages answers a query other than an update with one or more messages. Each message overwrites the previous
+// one in out.
+func (s *Server) answerInMessages(
+	msg []byte, client netip.Addr, transport Transport, out []byte, to messageSink,
+) error {
 	a := &slowPath{responder: responder{view: s.current(), client: client}, server: s, transport: transport, msg: msg}
 	a.oldTLS = to.oldTLS
+
 	rcode := a.begin(out)
 	if rcode == rcodeNoError && a.isTransfer() {
 		p, verdict := a.plan()
@@ -161,13 +176,23 @@ func (s *Server) answerInMessages(msg []byte, client netip.Addr, transport Trans
 	} else if rcode == rcodeNoError {
 		rcode = a.respond()
 	}
+
 	a.reportRefusal(rcode)
 	return to.send(a.end(rcode))
 }
 
-// answerUpdate answers an update. If OnDynamicUpdate must decide, which may take seconds, answerUpdate returns the pending update instead.
-func (s *Server) answerUpdate(msg []byte, client netip.Addr, transport Transport, out []byte) (response []byte, later *pendingReply) {
-	a := &slowPath{responder: responder{view: s.current(), client: client}, server: s, transport: transport, msg: slices.Clone(msg)}
+// answerUpdate answers an update. If the update needs OnDynamicUpdate, which may take seconds, it returns a pending
+// reply instead.
+func (s *Server) answerUpdate(
+	msg []byte, client netip.Addr, transport Transport, out []byte,
+) (response []byte, later *pendingReply) {
+	a := &slowPath{
+		responder: responder{view: s.current(), client: client},
+		server:    s,
+		transport: transport,
+		msg:       slices.Clone(msg),
+	}
+
 	rcode := a.begin(make([]byte, 0, usualUpdateResponse))
 	if rcode == rcodeNoError {
 		var dynamic *update.Request
@@ -176,41 +201,50 @@ func (s *Server) answerUpdate(msg []byte, client netip.Addr, transport Transport
 		}
 		a.countUpdate(rcode)
 	}
+
 	a.reportRefusal(rcode)
 	return append(out, a.end(rcode)...), nil
 }
 
-// usualUpdateResponse is the size in octets for which most responses to updates have room.
+// usualUpdateResponse is a buffer size in octets that is enough for most responses to updates.
 const usualUpdateResponse = 512
 
-// answerDefect answers a query for which the server has panicked.
+// answerDefect answers a query that has caused a panic.
 func (s *Server) answerDefect(msg []byte, client netip.Addr, transport Transport, out []byte) []byte {
-	return s.answerError(msg, client, transport, out, rcodeServFail, extendedError{extendedOther, "a bug: the log of the server has the query"})
+	why := extendedError{extendedOther, "a bug: the log of the server has the query"}
+	return s.answerError(msg, client, transport, out, rcodeServFail, why)
 }
 
-// answerError answers a query with an error, without looking at the zones. If the server panics again, the response is only a header.
-func (s *Server) answerError(msg []byte, client netip.Addr, transport Transport, out []byte, rcode int, why extendedError) (reply []byte) {
+// answerError answers a query with an error, without looking at the zones. If the server panics again, the response is
+// only a header.
+func (s *Server) answerError(
+	msg []byte, client netip.Addr, transport Transport, out []byte, rcode int, why extendedError,
+) (reply []byte) {
 	if len(msg) < headerSize || get16(msg, 2)&flagQR != 0 {
 		return out // responses must not cause responses
 	}
+
 	defer func() {
 		if recover() != nil {
 			flags := flagQR | get16(msg, 2)&(0xF<<11|flagRD) | uint16(rcode)
 			reply = append(out, msg[0], msg[1], byte(flags>>8), byte(flags), 0, 0, 0, 0, 0, 0, 0, 0)
 		}
 	}()
+
 	var a responder
 	a.view, a.client, a.reason = s.current(), client, why
 	a.query.parse(msg)
 	if a.query.edns.cookie != nil {
 		s.checkCookie(&a)
 	}
+
 	a.beginReply(rcode, transport, out, 0)
 	s.counts.responses[transport][rcode].Add(1)
 	return a.finishReply(rcode)
 }
 
-// Refuse makes the server answer REFUSED to queries that have crashed it, and to no others. Call it before you use the server.
+// Refuse sets the queries that have crashed the server. They get REFUSED from now on. The list replaces any earlier
+// one. Call Refuse before you use the server.
 func (s *Server) Refuse(queries []Recorded) {
 	s.poison = nil
 	for _, q := range queries {
@@ -218,17 +252,19 @@ func (s *Server) Refuse(queries []Recorded) {
 	}
 }
 
-// isPoison reports whether Refuse has named the query.
+// isPoison reports whether a query matches one that was passed to Refuse.
 func (s *Server) isPoison(msg []byte) bool {
 	return s.poison != nil && slices.ContainsFunc(s.poison, func(p pattern) bool { return p.matches(msg, len(msg)) })
 }
 
 func (s *Server) answerPoison(msg []byte, client netip.Addr, transport Transport, out []byte) []byte {
 	s.counts.dropped[dropPoison].Add(1)
-	return s.answerError(msg, client, transport, out, rcodeRefused, extendedError{extendedProhibited, "this query has crashed the server"})
+	why := extendedError{extendedProhibited, "this query has crashed the server"}
+	return s.answerError(msg, client, transport, out, rcodeRefused, why)
 }
 
-// Tap sets the function that receives all exchanges from now on. nil removes it. Without a tap, the cost is one atomic load.
+// Tap sets the function that receives all exchanges from now on. nil removes it. Without a tap, the cost is one atomic
+// load.
 func (s *Server) Tap(tap Tap) {
 	if tap == nil {
 		s.tap.Store(nil)

@@ -2,18 +2,20 @@ package dnsserver
 
 import "leeward/steering"
 
-// Ahead makes responses before their queries arrive. Later it counts the queries that got them. Only one goroutine may use it.
+// Ahead prepares responses before their queries arrive, and later counts the queries that got these responses. It is
+// not safe for concurrent use.
 type Ahead struct {
 	server    *Server
 	view      *View
-	responder responder // of the last response
+	responder responder // built the last response
 }
 
-// MayDiffer reports whether responses from another view may differ from those that s makes.
+// MayDiffer reports whether another view may give other responses than the view of s.
 func (s *Ahead) MayDiffer(v *View) bool {
 	w := s.view
 	return v.Zones != w.Zones || v.Network != w.Network || v.Map != w.Map || !v.Verdicts.ChoosesLike(w.Verdicts) ||
-		v.TTL != w.TTL || v.Preempt != w.Preempt || v.UDPSize != w.UDPSize || (v.Cookies == nil) != (w.Cookies == nil) ||
+		v.TTL != w.TTL || v.Preempt != w.Preempt || v.UDPSize != w.UDPSize ||
+		(v.Cookies == nil) != (w.Cookies == nil) ||
 		v.Incomplete != w.Incomplete || v.Lacks != w.Lacks || v.Hosts != w.Hosts
 }
 
@@ -22,20 +24,21 @@ type Audience int
 
 // The audiences.
 const (
-	Nobody     Audience = iota // the response is an error or truncated, or depends on more than the region of the client
+	Nobody     Audience = iota // the response is an error, is truncated, or depends on more than the region
 	SameRegion                 // clients of the region for which the response was made
 	Everybody
 )
 
-// ResponseAhead is a response to a query over UDP.
+// ResponseAhead is a prepared response to a query over UDP.
 type ResponseAhead struct {
 	Audience Audience
 	Message  []byte
-	Options  int // offset of the options in the OPT record, if the response has one. The cookie is zero
+	Options  int // offset of the options in the OPT record, if there is one. The cookie is filled with zeros
 }
 
-// Answer writes the response for clients of a region to out, which must have length 0. Without a region, it finds out whether the
-// response depends on it. If the query has a client subnet, the scope in the response is 1 if only clients of the region may get it, or 0.
+// Answer writes the response for the clients of a region to out, which must have length 0. If region is nil and the
+// response depends on the region, the result has only the Audience SameRegion. If the query has a client subnet, the
+// scope in the response is 1 if the response is only for this region, and otherwise 0.
 func (s *Ahead) Answer(msg []byte, region *steering.Region, out []byte) (r ResponseAhead) {
 	clients := regionClients{region: region}
 	a, rcode := s.respond(msg, &clients, out)
@@ -51,16 +54,18 @@ func (s *Ahead) Answer(msg []byte, region *steering.Region, out []byte) (r Respo
 	default:
 		r.Audience = Everybody
 	}
+
 	r.Options = len(a.reply.out) + optHead
 	r.Message = a.finishReply(rcode)
 	return r
 }
 
-// Count counts n queries over UDP that got the response of Answer. Without a region, the response was not steered.
+// Count counts n queries over UDP that got a response from Answer. region is nil if the response was not steered.
 func (s *Ahead) Count(msg []byte, region *steering.Region, n uint64) {
 	if region != nil {
 		s.respond(msg, &regionClients{region: region, queries: n}, nil) // counts for the colo and the region
 	}
+
 	var q query
 	q.parse(msg)
 	s.server.counts.queries[UDP][q.counter()].Add(n)
@@ -76,19 +81,21 @@ func (s *Ahead) CountCookies(first, good uint64) {
 // respond makes a response. The result is nil if the query cannot be answered ahead.
 func (s *Ahead) respond(msg []byte, clients *regionClients, out []byte) (a *responder, rcode int) {
 	defer func() {
-		if recover() != nil { // the query has also reached a socket, where the same bug was logged
+		if recover() != nil { // the query has also arrived on a socket, where the same panic was logged
 			a = nil
 		}
 	}()
 	a = &s.responder
 	*a = responder{view: s.view, ahead: clients} // without a client: hidden zones are refused
+
 	rcode, respond := a.query.parse(msg)
 	if !respond || rcode != rcodeNoError || a.query.needsSlowPath() || a.query.qclass != classIN {
 		return nil, 0
 	}
-	if a.query.qtype == typeRRSIG { // there is one more when the ZONEMD is made, which needs no new view
+	if a.query.qtype == typeRRSIG { // the ZONEMD is computed later and adds an RRSIG, without a new view
 		return nil, 0
 	}
+
 	if s.view.Cookies == nil {
 		a.query.edns.cookie = nil
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Reasons for queries without an answer.
+// Reasons why a query gets no normal answer.
 const (
 	dropShort    = iota // shorter than a header
 	dropResponse        // a response, not a query
@@ -16,7 +16,7 @@ const (
 	dropPoison          // the query has crashed the server before; the response is REFUSED
 	dropProxy           // invalid or missing PROXY header
 	dropOverload        // an error response, not sent because queries arrive too fast
-	dropCutOff          // the node may not know yet what the others have decided
+	dropCutOff          // too many queries are held: see View.Waits
 	drops
 )
 
@@ -40,7 +40,11 @@ const (
 	handshakeResults
 )
 
-var handshakeNames = [handshakeResults]string{handshakeFull: "full", handshakeResumed: "resumed", handshakeFailed: "failed"}
+var handshakeNames = [handshakeResults]string{
+	handshakeFull:    "full",
+	handshakeResumed: "resumed",
+	handshakeFailed:  "failed",
+}
 
 // Results of a NOTIFY.
 const (
@@ -60,7 +64,12 @@ const (
 	updateResults
 )
 
-var updateNames = [updateResults]string{updateDone: "done", updateUnmet: "unmet", updateRefused: "refused", updateMalformed: "malformed"}
+var updateNames = [updateResults]string{
+	updateDone:      "done",
+	updateUnmet:     "unmet",
+	updateRefused:   "refused",
+	updateMalformed: "malformed",
+}
 
 // Results and kinds of transfers.
 const (
@@ -74,7 +83,11 @@ const (
 
 var (
 	transferNames       = [transferKinds]string{"axfr", "ixfr"}
-	transferResultNames = [transferResults]string{transferDone: "done", transferRefused: "refused", transferFailed: "failed"}
+	transferResultNames = [transferResults]string{
+		transferDone:    "done",
+		transferRefused: "refused",
+		transferFailed:  "failed",
+	}
 )
 
 func dropReason(msg []byte) int {
@@ -86,7 +99,7 @@ func dropReason(msg []byte) int {
 
 // counters are the counters of a server.
 type counters struct {
-	queries   [transports][maxType + 1]atomic.Uint64 // the last counter of each transport is for all higher types and for malformed questions
+	queries   [transports][maxType + 1]atomic.Uint64 // index maxType: all higher types, and malformed questions
 	responses [transports][rcodeOther + 1]atomic.Uint64
 	dropped   [drops]atomic.Uint64
 	limited   atomic.Uint64
@@ -99,14 +112,15 @@ type counters struct {
 	handshakes [handshakeResults]atomic.Uint64
 }
 
-// Counts has a function for each kind of counter. Each function may be nil. Query and Response are called only for counters above zero.
-// All types without their own counter are reported as type -1, and all rcodes without their own counter as rcode -1.
+// Counts has a function for each kind of counter. Each function may be nil. Query and Response are called only for
+// counters above zero. All types without their own counter are reported as type -1, and all rcodes without their own
+// counter as rcode -1.
 type Counts struct {
 	Query    func(t Transport, qtype int, n uint64)
 	Response func(t Transport, rcode int, n uint64)
 	Dropped  func(reason string, n uint64)
 	Limited  func(n uint64)                // queries over the rate limit
-	Closed   func(reason string, n uint64) // TCP connections that clients still used: limit (closed to make room for others) or slow
+	Closed   func(reason string, n uint64) // TCP connections closed while in use; reason: limit (to make room) or slow
 	Cookie   func(state string, n uint64)
 	Notice   func(result string, n uint64)       // result of NOTIFY messages: taken or refused
 	Update   func(result string, n uint64)       // result of dynamic updates: done, unmet, refused or malformed
@@ -123,6 +137,7 @@ func (c Counts) complete() Counts {
 	if c.Response == nil {
 		c.Response = func(Transport, int, uint64) {}
 	}
+
 	for _, f := range []*func(string, uint64){&c.Dropped, &c.Closed, &c.Cookie, &c.Notice, &c.Update, &c.Handshake} {
 		if *f == nil {
 			*f = func(string, uint64) {}
@@ -140,10 +155,12 @@ func (c Counts) complete() Counts {
 // Count calls the functions of c with the counters of the server.
 func (s *Server) Count(c Counts) {
 	c = c.complete()
+
 	for t := range transports {
 		report(s.counts.queries[t][:], func(i int, n uint64) { c.Query(t, i, n) })
 		report(s.counts.responses[t][:], func(i int, n uint64) { c.Response(t, i, n) })
 	}
+
 	c.Limited(s.counts.limited.Load())
 	for i := range s.counts.dropped {
 		c.Dropped(dropNames[i], s.counts.dropped[i].Load())
@@ -163,6 +180,7 @@ func (s *Server) Count(c Counts) {
 	for i := range s.counts.handshakes {
 		c.Handshake(handshakeNames[i], s.counts.handshakes[i].Load())
 	}
+
 	for kind := range s.counts.transfers {
 		for result := range s.counts.transfers[kind] {
 			c.Transfer(transferNames[kind], transferResultNames[result], s.counts.transfers[kind][result].Load())
@@ -238,6 +256,7 @@ type Latency struct {
 func (s *Server) Latency(t Transport) Latency {
 	s.latencies.mu.Lock()
 	defer s.latencies.mu.Unlock()
+
 	sum := Latency{Buckets: make(map[time.Duration]uint64, len(latencyBounds))}
 	for _, l := range s.latencies.all[t] {
 		below := uint64(0)

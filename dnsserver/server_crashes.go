@@ -13,22 +13,23 @@ import (
 	"leeward/internal/util"
 )
 
-// Lanes has the queries that are being answered, in memory that outlives the process. So the next process can find the query that
-// crashed this one.
+// Lanes records the queries that are being answered, in memory that outlives the process. After a crash, the next
+// process reads it to find the query that was the cause.
 type Lanes struct{ lanes []lane }
 
 // LaneSize is the size of a lane in octets.
 const LaneSize = 4096
 
-// lane contains one query. Only the goroutine that owns the lane writes to it, except to slow.
+// lane holds one query. Only the goroutine that owns the lane writes to it, except that watch writes the field slow.
 type lane struct {
 	owner atomic.Uint64 // number of the goroutine; 0: the lane is free
 	state atomic.Uint64 // number of the query in this lane << 32 | size of the query
-	slow  atomic.Uint64 // the value of state when its query had taken longer than a second
+	slow  atomic.Uint64 // a copy of state, made when the query has taken longer than a second
 	query [LaneSize - 24]byte
 }
 
-// NewLanes returns the lanes in memory, which must begin at an address that is a multiple of 8. New lanes are zero.
+// NewLanes divides memory into lanes. memory must begin at an address that is a multiple of 8. Memory that is used for
+// the first time must be filled with zeros.
 func NewLanes(memory []byte) *Lanes {
 	if len(memory) < LaneSize {
 		return &Lanes{}
@@ -38,7 +39,7 @@ func NewLanes(memory []byte) *Lanes {
 
 // Recorded is a query from a lane.
 type Recorded struct {
-	Octets []byte // without the end of a query that is longer than a lane
+	Octets []byte // the query, truncated if it is longer than a lane
 	Size   int    // of the whole query
 }
 
@@ -60,7 +61,8 @@ func (l *Lanes) Of(goroutine uint64) (query Recorded, ok bool) {
 // Slow returns the queries that were being answered for longer than a second.
 func (l *Lanes) Slow() (list []Recorded) {
 	for i := range l.lanes {
-		if lane := &l.lanes[i]; lane.owner.Load() != 0 && lane.slow.Load() != 0 && lane.slow.Load() == lane.state.Load() {
+		lane := &l.lanes[i]
+		if lane.owner.Load() != 0 && lane.slow.Load() != 0 && lane.slow.Load() == lane.state.Load() {
 			list = append(list, lane.recorded())
 		}
 	}
@@ -73,32 +75,32 @@ const (
 	slowAfter  = 5
 )
 
-// watch marks slow queries until the context ends. So the answer path needs no clock.
+// watch marks slow queries until the context ends. This saves the answer path from reading the clock.
 func (l *Lanes) watch(ctx context.Context) error {
-	w := laneWatcher{lanes: l.lanes, seen: make([]sighting, len(l.lanes))}
+	w := laneWatcher{lanes: l.lanes, seen: make([]laneSample, len(l.lanes))}
 	for range util.Every(ctx, watchEvery) {
-		w.look()
+		w.check()
 	}
 	return nil
 }
 
 type laneWatcher struct {
 	lanes []lane
-	seen  []sighting // by lane
+	seen  []laneSample // by lane
 }
 
-// sighting is how often in a row a lane had the same query.
-type sighting struct {
+// laneSample counts how many times in a row the watcher has found the same query in a lane.
+type laneSample struct {
 	state uint64
 	times int
 }
 
-func (w *laneWatcher) look() {
+func (w *laneWatcher) check() {
 	for i := range w.lanes {
 		l, seen := &w.lanes[i], &w.seen[i]
 		state := l.state.Load()
 		if l.owner.Load() == 0 || state != seen.state {
-			*seen = sighting{state: state}
+			*seen = laneSample{state: state}
 		}
 		if seen.times++; seen.times == slowAfter {
 			l.slow.Store(state)
@@ -114,7 +116,7 @@ type recorder struct {
 	lane      *lane // nil: none
 }
 
-// newRecorder returns the recorder of the calling goroutine. It takes ten times as long as an answer.
+// newRecorder returns a recorder for the calling goroutine. This call takes ten times as long as an answer.
 func (l *Lanes) newRecorder() recorder {
 	n := goroutineNumber()
 	if l == nil || len(l.lanes) == 0 || n == 0 {
@@ -152,7 +154,7 @@ func (r *recorder) end() {
 	}
 }
 
-// goroutineNumber returns the number of this goroutine in Go's reports of crashes, 0 if it is unknown.
+// goroutineNumber returns the number that Go's crash reports give to this goroutine, or 0 if it is unknown.
 func goroutineNumber() uint64 {
 	var buf [64]byte
 	text, _ := bytes.CutPrefix(buf[:runtime.Stack(buf[:], false)], []byte("goroutine "))
@@ -164,7 +166,7 @@ func goroutineNumber() uint64 {
 	return n
 }
 
-// pattern matches a query however often it is repeated. Clients choose these parts at random each time:
+// pattern matches a query and all its repetitions. It ignores the parts that clients choose at random:
 //
 //	message ID
 //	case of the letters in the name (0x20)
@@ -180,6 +182,7 @@ func newPattern(r Recorded) pattern {
 	if q.parse(other); len(other) >= 2 {
 		other[0], other[1] = ^other[0], ^other[1]
 	}
+
 	for i, c := range q.name {
 		if 'A' <= c && c <= 'Z' || 'a' <= c && c <= 'z' {
 			q.name[i] ^= 'a' - 'A'
@@ -188,17 +191,19 @@ func newPattern(r Recorded) pattern {
 	for i, octet := range q.edns.cookie {
 		q.edns.cookie[i] = ^octet
 	}
+
 	for i := range other {
 		other[i] = ^(other[i] ^ r.Octets[i])
 	}
 	return pattern{r, other}
 }
 
-// matches compares the pattern with a query, whose end may be missing in msg.
+// matches reports whether a query matches the pattern. size is the size of the whole query, and msg may lack its end.
 func (p pattern) matches(msg []byte, size int) bool {
 	if size != p.Size || len(msg) < len(p.Octets) {
 		return false
 	}
+
 	for i, octet := range p.Octets {
 		if (msg[i]^octet)&p.fixed[i] != 0 {
 			return false
@@ -207,7 +212,7 @@ func (p pattern) matches(msg []byte, size int) bool {
 	return true
 }
 
-// Repeats reports whether two queries are the same, except for what clients choose at random.
+// Repeats reports whether two queries are the same, except for the parts that clients choose at random.
 func (r Recorded) Repeats(other Recorded) bool {
 	return newPattern(r).matches(other.Octets, other.Size)
 }

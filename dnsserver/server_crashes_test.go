@@ -61,7 +61,7 @@ func TestRecordedSize(t *testing.T) {
 //	later   finished       always another  none
 func TestSlow(t *testing.T) {
 	l := newTestLanes(2)
-	w := laneWatcher{lanes: l.lanes, seen: make([]sighting, 2)}
+	w := laneWatcher{lanes: l.lanes, seen: make([]laneSample, 2)}
 	first, second := l.newRecorder(), l.newRecorder()
 	first.begin([]byte("hangs"))
 	for i := range slowAfter {
@@ -69,7 +69,7 @@ func TestSlow(t *testing.T) {
 			t.Errorf("after %d looks, %q is slow", i, list[0].Octets)
 		}
 		second.begin([]byte("popular"))
-		w.look()
+		w.check()
 		second.end()
 	}
 	second.begin([]byte("popular"))
@@ -82,7 +82,7 @@ func TestSlow(t *testing.T) {
 	}
 	second.end()
 	for range 2 * slowAfter { // both lanes are free
-		w.look()
+		w.check()
 	}
 	first.begin([]byte("hangs"))
 	if list := l.Slow(); len(list) != 0 {

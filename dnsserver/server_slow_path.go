@@ -11,7 +11,7 @@ import (
 	"leeward/zones/update"
 )
 
-// slowPath answers the queries that are not plain questions: NOTIFY, transfers, signed queries, and updates (update.go).
+// slowPath answers the queries that are not plain questions: NOTIFY, transfers, signed queries and updates.
 type slowPath struct {
 	responder
 	server    *Server
@@ -21,7 +21,7 @@ type slowPath struct {
 	scratch   []byte
 	reported  bool // OnUpdateRefused was called
 	oldTLS    bool // the query came over TLS 1.2
-	lacksTLS  bool // see Refusal
+	lacksTLS  bool // for Refusal.LacksTLS
 }
 
 // errFirstOnly stops a response after its first message.
@@ -30,7 +30,8 @@ var errFirstOnly = errors.New("one message is enough")
 // isTransfer reports whether the query is for AXFR or IXFR.
 func (a *slowPath) isTransfer() bool {
 	q := &a.query
-	return a.view != &emptyView && q.opcode() == opcodeQuery && q.qclass == classIN && (q.qtype == typeAXFR || q.qtype == typeIXFR)
+	return a.view != &emptyView && q.opcode() == opcodeQuery && q.qclass == classIN &&
+		(q.qtype == typeAXFR || q.qtype == typeIXFR)
 }
 
 // begin verifies the signature of the query, if it has one, and begins the response.
@@ -42,27 +43,31 @@ func (a *slowPath) isTransfer() bool {
 func (a *slowPath) begin(out []byte) (rcode int) {
 	rcode, _ = a.query.parse(a.msg)
 	a.server.counts.queries[a.transport][a.query.counter()].Add(1)
+
 	if a.query.signed && a.view != &emptyView && rcode != rcodeFormErr {
 		_, session, verdict := tsig.Open(a.msg, a.view.Access.keys(), time.Now())
 		if verdict != rcodeNoError {
 			rcode = verdict
 		}
 		a.session, a.key = session, session.Key()
+
 		if a.view.Unsigned != nil && a.key != nil && slices.Contains(a.view.Access.Signers, a.key.Name) {
 			unsigned := *a.view
-			unsigned.Zones, unsigned.Incomplete = a.view.Unsigned, false // they never have dynamic records
+			unsigned.Zones, unsigned.Incomplete = a.view.Unsigned, false // these zones never have dynamic records
 			unsigned.Flat, a.view = nil, &unsigned
 		}
 	}
+
 	if a.query.edns.cookie != nil {
 		a.server.checkCookie(&a.responder)
 	}
 	a.limited = a.server.limits(&a.responder, a.transport)
-	aside := 0
+
+	reserved := 0
 	if a.session != nil {
-		aside = a.session.Size()
+		reserved = a.session.Size()
 	}
-	a.beginReply(rcode, a.transport, out, aside)
+	a.beginReply(rcode, a.transport, out, reserved)
 	return rcode
 }
 
@@ -109,14 +114,21 @@ type Refusal struct {
 	LacksTLS bool // the client would get the transfer over TLS 1.3
 }
 
-// reportRefusal calls OnRefused if a transfer, update or NOTIFY gets REFUSED or NOTAUTH. It skips updates that OnUpdateRefused has
-// reported.
+// reportRefusal calls OnRefused if a transfer, update or NOTIFY gets REFUSED or NOTAUTH. It skips updates that
+// OnUpdateRefused has reported.
 func (a *slowPath) reportRefusal(rcode int) {
 	what := a.operation()
 	if a.server.OnRefused == nil || what == "" || a.reported || rcode != rcodeRefused && rcode != rcodeNotAuth {
 		return
 	}
-	r := Refusal{What: what, Zone: zones.Name(a.query.name).Lower(), From: a.client, Why: a.reason.text, LacksTLS: a.lacksTLS}
+
+	r := Refusal{
+		What:     what,
+		Zone:     zones.Name(a.query.name).Lower(),
+		From:     a.client,
+		Why:      a.reason.text,
+		LacksTLS: a.lacksTLS,
+	}
 	if r.Why == "" {
 		r.Why = "this server does not have the zone"
 	}
@@ -126,6 +138,7 @@ func (a *slowPath) reportRefusal(rcode int) {
 			r.Why = signatureFaults[a.session.Code()]
 		}
 	}
+
 	a.server.OnRefused(r)
 }
 
@@ -151,7 +164,7 @@ func (a *slowPath) operation() string {
 
 // messageSink receives the messages of a response.
 type messageSink struct {
-	beginSeveral func() bool            // asks for permission to send more than one message; it is called before the first one
+	beginSeveral func() bool            // called before the first message; asks for permission to send several
 	send         func(msg []byte) error // sends a message; an error ends the response
 	oldTLS       bool                   // the messages go over TLS 1.2
 }
@@ -186,10 +199,12 @@ func (a *slowPath) notify() (rcode int) {
 	case a.view.Zones.Zone(origin) == nil:
 		return a.countNotice(noticeRefused, rcodeNotAuth)
 	}
+
 	if p := a.view.Access.notify(origin, a.client, a.key); p != allowed {
 		a.reason = p.refusal("NOTIFY for this zone", a.key)
 		return a.countNotice(noticeRefused, rcodeRefused)
 	}
+
 	a.reply.flags |= flagAA
 	if a.server.OnNotify != nil {
 		serial, ok := serialIn(a.msg, answerSection)
@@ -203,8 +218,9 @@ func (a *slowPath) countNotice(result, rcode int) int {
 	return rcode
 }
 
-// answerUnsteered answers a question about a steered RRset that the client may update. Programs such as Terraform compare the answer with
-// what they have written, so they get all records, with the TTL of the zone. It returns false if the usual answer applies:
+// answerUnsteered answers a question about a steered RRset if the client may update that RRset. Such a client gets all
+// records, with the TTL of the zone, because programs such as Terraform compare the answer with what they have written.
+// answerUnsteered returns false if the usual answer applies:
 //
 //	RRset                       signed with a key that may update it    answer
 //	steered, or with hints      yes                                     all records
@@ -217,11 +233,13 @@ func (a *slowPath) answerUnsteered() (ok bool) {
 	if a.key == nil || q.question == nil || q.qclass != classIN {
 		return false
 	}
+
 	name := zones.Name(q.name).Lower()
 	zone := a.view.Zones.Find([]byte(name), q.qtype)
 	if a.checkZone(zone) != rcodeNoError {
 		return false
 	}
+
 	found := zone.Lookup([]byte(name), q.qtype)
 	if q.qtype == typeANY && zone.SetAt(name, typeCNAME) != nil {
 		found = zone.Lookup([]byte(name), typeCNAME)
@@ -230,39 +248,53 @@ func (a *slowPath) answerUnsteered() (ok bool) {
 		found.Set.Reach() == nil && found.Set.Hints() == nil {
 		return false
 	}
+
 	_, rules := a.view.Access.dynamic(zone.Origin(), a.client, a.key)
-	if refused, _ := rules.refused(zone, []update.Record{{Record: zones.Record{Owner: name, Type: found.Set.Type}}}); refused != nil {
+	change := update.Record{Record: zones.Record{Owner: name, Type: found.Set.Type}}
+	if refused, _ := rules.refused(zone, []update.Record{change}); refused != nil {
 		return false
 	}
+
 	a.zone = zone
 	a.reply.flags |= flagAA
-	rs := outRRset{set: found.Set.AsWritten(), owner: headerSize, ttl: found.Set.TTL, signed: q.edns.do, signer: zone.Signer()}
+	rs := outRRset{
+		set:    found.Set.AsWritten(),
+		owner:  headerSize,
+		ttl:    found.Set.TTL,
+		signed: q.edns.do,
+		signer: zone.Signer(),
+	}
 	if !a.reply.put(answerSection, &rs) {
 		a.reply.flags |= flagTC
 	}
 	return true
 }
 
-// pendingReply is a dynamic update that the client is permitted to make, or a query that is held.
+// pendingReply is a response that must wait. It belongs to a permitted dynamic update, or to a held query.
 type pendingReply struct {
 	*slowPath
 	request update.Request
 	held    bool
-	tooMany bool // too many others are being made, so this one must fail
+	tooMany bool // too many other replies are pending, so this one must fail
 }
 
-// make calls OnDynamicUpdate, and returns the response. If a client repeats its message because the response takes long, make returns the
-// result of the first one. Otherwise the prerequisites of the repetition could fail because of the first one's changes.
+// make waits for OnDynamicUpdate or for the end of the hold, and returns the response. A client may repeat an update if
+// the response takes long. The repetition then gets the result of the first message. Otherwise its prerequisites could
+// fail because of the changes that the first message has made.
 func (p *pendingReply) make() []byte {
 	switch {
 	case p.held:
 		return p.answerHeld()
 	case p.server.OnDynamicUpdate == nil:
-		return p.answer(update.Result{RCode: rcodeRefused, Why: "this server accepts dynamic updates only after a restart"})
+		const why = "this server accepts dynamic updates only after a restart"
+		return p.answer(update.Result{RCode: rcodeRefused, Why: why})
 	case p.tooMany:
 		return p.answer(update.Result{RCode: rcodeServFail, Why: "too many updates are waiting: try again later"})
 	}
-	result, _, _ := p.server.pending.Do(string(p.msg), func() (any, error) { return p.server.OnDynamicUpdate(p.request), nil })
+
+	result, _, _ := p.server.pending.Do(string(p.msg), func() (any, error) {
+		return p.server.OnDynamicUpdate(p.request), nil
+	})
 	return p.answer(result.(update.Result))
 }
 
@@ -274,6 +306,7 @@ func (p *pendingReply) answer(r update.Result) []byte {
 	} else if r.Why == "" {
 		p.reason.text = "the update was not made"
 	}
+
 	p.countUpdate(r.RCode)
 	p.reportRefusal(r.RCode)
 	return p.end(r.RCode)
@@ -282,7 +315,8 @@ func (p *pendingReply) answer(r update.Result) []byte {
 // longestHold limits how long a query waits. Unbound drops replies that take 1.9 s.
 const longestHold = 1500 * time.Millisecond
 
-// answerHeld answers such a query when the view no longer waits. If too many wait, the client must ask again.
+// answerHeld waits until View.Waits is false, at most for longestHold, and then answers the query. If too many replies
+// are pending, it drops the query, and the client must ask again.
 func (p *pendingReply) answerHeld() []byte {
 	if p.tooMany {
 		p.server.counts.dropped[dropCutOff].Add(1)

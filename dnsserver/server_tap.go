@@ -14,7 +14,7 @@ type Exchange struct {
 	Client    netip.AddrPort // port 0: unknown, because a proxy sent the query
 	Server    netip.AddrPort // address that received the query
 	Transport Transport
-	View      *View // view from which the server answered; nil: unknown, because another view was published at that time
+	View      *View // view that answered; nil: unknown, because the view was replaced meanwhile
 	Taken     time.Time
 	Answered  time.Time // UDP: when the response was passed to the system; TCP: when it was ready
 }
@@ -34,7 +34,14 @@ func (e *Exchange) Question() (asked Question, ok bool) {
 	if _, ok := q.parse(e.Query); !ok {
 		return Question{}, false
 	}
-	asked = Question{Opcode: q.opcode(), Name: zones.Name(q.name), Type: q.qtype, Class: q.qclass, Asker: Asker{Resolver: e.Client.Addr()}}
+
+	asked = Question{
+		Opcode: q.opcode(),
+		Name:   zones.Name(q.name),
+		Type:   q.qtype,
+		Class:  q.qclass,
+		Asker:  Asker{Resolver: e.Client.Addr()},
+	}
 	if addr, ok := q.edns.subnet.addr(); ok {
 		asked.Asker.Subnet = netip.PrefixFrom(addr, int(q.edns.subnet.source))
 	}

@@ -8,7 +8,7 @@ import (
 	"leeward/zones"
 )
 
-// transferPlan determines the records to send in a transfer.
+// transferPlan says which records to send in a transfer.
 type transferPlan struct {
 	zone      *zones.Zone
 	change    *zones.Change   // difference from the client's version; nil: send the whole zone
@@ -17,17 +17,17 @@ type transferPlan struct {
 	soaOnly   bool // send only the SOA
 }
 
-// plan decides how to answer a transfer query (RFC 5936, RFC 1995). The first matching row of the table counts.
+// plan decides how to answer a transfer query (RFC 5936, RFC 1995). The first matching row applies:
 //
 //	no zone with this origin                          NOTAUTH
 //	not permitted, or not without TLS                 REFUSED
 //	over TLS 1.2                                      REFUSED (RFC 9103 7.2)
 //	zone not ready, or may lack records               SERVFAIL
-//	an ALIAS awaits its first addresses               SERVFAIL: the secondary keeps those that it has
+//	an ALIAS waits for its first addresses            SERVFAIL: the secondary keeps its old addresses
 //	AXFR over UDP                                     FORMERR like BIND; NSD and Knot send NOTIMP (RFC 5936 4.2)
 //	AXFR                                              the whole zone
 //	IXFR without a serial                             FORMERR
-//	IXFR over UDP, zone signed by this server         only the SOA: to find the difference would delay other queries
+//	IXFR over UDP, zone signed by this server         only the SOA: finding the difference would delay other queries
 //	IXFR from the current serial, or a later one      only the SOA (RFC 1995 2)
 //	IXFR, difference known and smaller than the zone  the difference
 //	other IXFR over UDP                               only the SOA: the client must use TCP (RFC 1995 2)
@@ -39,14 +39,17 @@ func (a *slowPath) plan() (p transferPlan, rcode int) {
 	if zone == nil {
 		return p, rcodeNotAuth
 	}
+
 	if permission := a.view.Access.transfer(origin, a.client, a.key, a.transport); permission != allowed {
-		a.reason, a.lacksTLS = permission.refusal("transfer of this zone", a.key), permission == plainText && a.transport == TCP
+		a.reason = permission.refusal("transfer of this zone", a.key)
+		a.lacksTLS = permission == plainText && a.transport == TCP
 		return p, rcodeRefused
 	}
 	if a.oldTLS {
 		a.reason, a.lacksTLS = extendedError{extendedProhibited, "transfer of this zone requires TLS 1.3"}, true
 		return p, rcodeRefused
 	}
+
 	if rcode := a.checkZone(zone); rcode != rcodeNoError {
 		return p, rcode
 	}
@@ -58,6 +61,7 @@ func (a *slowPath) plan() (p transferPlan, rcode int) {
 		a.reason = extendedError{extendedNotReady, "no resolver has answered yet for an ALIAS of the zone"}
 		return p, rcodeServFail
 	}
+
 	p.zone, p.flat, p.addresses = zone, a.view.Flat[origin], a.addressesOf(a.view.Flat[origin])
 	if q.qtype == typeAXFR {
 		if a.transport == UDP {
@@ -65,10 +69,12 @@ func (a *slowPath) plan() (p transferPlan, rcode int) {
 		}
 		return p, rcodeNoError
 	}
+
 	serial, ok := serialIn(a.msg, authoritySection)
 	if !ok {
 		return p, rcodeFormErr
 	}
+
 	if a.transport != UDP || zone.Signer() == nil {
 		p.recordsSince(serial)
 	}
@@ -76,8 +82,8 @@ func (a *slowPath) plan() (p transferPlan, rcode int) {
 	return p, rcodeNoError
 }
 
-// addressesOf returns a function that finds the addresses of an ALIAS. If flat lacks it, these are all addresses to
-// which it leads. Health is then ignored, because other servers cannot steer.
+// addressesOf returns a function that finds the addresses of an ALIAS in flat. If flat does not have the ALIAS, the
+// function returns all addresses of its target. It ignores their health, because secondaries cannot steer.
 func (a *slowPath) addressesOf(flat Flat) zones.Addresses {
 	return func(alias *zones.RRset, rrtype uint16) *zones.RRset {
 		if _, has := flat.Addrs[alias.Owner.Lower()]; has {
@@ -85,7 +91,7 @@ func (a *slowPath) addressesOf(flat Flat) zones.Addresses {
 		}
 
 		s := addressSearch{result: zones.Result{Kind: zones.Alias, Set: alias}, qtype: rrtype}
-		if dead := a.resolveAddresses(&s); dead.text != "" || s.result.Kind != zones.Answer {
+		if failure := a.resolveAddresses(&s); failure.text != "" || s.result.Kind != zones.Answer {
 			return nil
 		}
 		return s.result.Set.AsWritten()
@@ -98,6 +104,7 @@ func (p *transferPlan) recordsSince(serial uint32) {
 		p.soaOnly = true
 		return
 	}
+
 	if p.zone.Signer() != nil {
 		p.change, _ = p.zone.SignedSince(serial)
 		return
@@ -107,8 +114,9 @@ func (p *transferPlan) recordsSince(serial uint32) {
 	}
 }
 
-// records returns the records of the response in order. A whole zone begins and ends with its SOA (RFC 5936 2.2). A difference consists
-// of the new SOA, the old SOA, the removed records, the new SOA, the added records, and the new SOA again (RFC 1995 4).
+// records returns the records of the response in order. A whole zone begins and ends with its SOA (RFC 5936 2.2). A
+// difference consists of the new SOA, the old SOA, the removed records, the new SOA, the added records, and the new SOA
+// again (RFC 1995 4).
 func (p *transferPlan) records() iter.Seq[zones.Record] {
 	return func(yield func(zones.Record) bool) {
 		switch c := p.change; {
@@ -122,7 +130,10 @@ func (p *transferPlan) records() iter.Seq[zones.Record] {
 			}
 			yield(p.soa())
 		default:
-			_ = yield(c.After) && yieldAll(c.Before, c.Removed, yield) && yieldAll(c.After, c.Added, yield) && yield(c.After)
+			_ = yield(c.After) &&
+				yieldAll(c.Before, c.Removed, yield) &&
+				yieldAll(c.After, c.Added, yield) &&
+				yield(c.After)
 		}
 	}
 }
@@ -147,11 +158,11 @@ func (p *transferPlan) soa() (soa zones.Record) {
 	return soa
 }
 
-// fullMessage is the size at which a new message begins. Compression pointers cannot refer to names beyond this offset. A single record
-// may make a message larger.
+// fullMessage is the size at which a new message begins. Compression pointers cannot refer to names beyond this offset.
+// A single record may make a message larger.
 const fullMessage = maxPointer + 1
 
-// errTooManyTransfers means that no further response of several messages can start now.
+// errTooManyTransfers means that all slots for transfers of several messages are in use.
 var errTooManyTransfers = errors.New("too many transfers at once")
 
 // transfer sends a whole zone, or the difference from the client's version.
@@ -159,11 +170,13 @@ func (a *slowPath) transfer(p transferPlan, to messageSink) error {
 	a.zone = p.zone
 	a.reply.flags |= flagAA
 	a.reply.transferNames = &nameIndex{}
+
 	if a.transport == UDP {
 		a.countTransfer(transferDone)
 		a.writeOneMessage(p)
 		return to.send(a.end(rcodeNoError))
 	}
+
 	err := a.writeMessages(p, to)
 	switch {
 	case errors.Is(err, errTooManyTransfers):
@@ -175,6 +188,7 @@ func (a *slowPath) transfer(p transferPlan, to messageSink) error {
 		a.countTransfer(transferFailed)
 		return err
 	}
+
 	a.countTransfer(transferDone)
 	return nil
 }
@@ -201,14 +215,15 @@ func (a *slowPath) removeRecords() {
 	*r.transferNames = nameIndex{}
 }
 
-// writeMessages writes the records to as many messages as necessary, and sends them. Only the first message has the question and the
-// OPT record (RFC 5936 2.2.1, 2.2.5). Over TLS, each has an OPT record (RFC 9103 6.3.4).
+// writeMessages writes the records to as many messages as necessary, and sends them. Only the first message has the
+// question and the OPT record (RFC 5936 2.2.1, 2.2.5). Over TLS, each has an OPT record (RFC 9103 6.3.4).
 func (a *slowPath) writeMessages(p transferPlan, to messageSink) error {
 	several := false
 	for record := range p.records() {
 		if a.putRecord(&record, min(a.reply.limit, fullMessage)) {
 			continue
 		}
+
 		if get16(a.reply.out, int(answerSection)) > 0 {
 			if !several && !to.beginSeveral() {
 				return errTooManyTransfers
@@ -219,6 +234,7 @@ func (a *slowPath) writeMessages(p transferPlan, to messageSink) error {
 			several = true
 			a.nextMessage()
 		}
+
 		if !a.putRecord(&record, a.reply.limit) {
 			return fmt.Errorf("%s, type %d: too large for a message", record.Owner, record.Type)
 		}
@@ -239,25 +255,29 @@ func (a *slowPath) nextMessage() {
 	follows := query{id: a.query.id, flags: a.query.flags}
 	e := &a.query.edns
 	*e = edns{present: e.present && a.transport == TLS, do: e.do, padding: e.padding}
+
 	a.reply.out = a.reply.out[:0]
 	a.reply.begin(&follows, a.reply.limit)
 	a.reply.flags |= flagAA
 	*a.reply.transferNames = nameIndex{}
 }
 
-// putRecord writes a record to the answer section. If the message would exceed the limit, putRecord removes the record again, clears
-// the name index, and returns false. Then the caller must begin a new message.
+// putRecord writes a record to the answer section. If the message would exceed the limit, putRecord removes the record
+// again, clears the name index, and returns false. Then the caller must begin a new message.
 func (a *slowPath) putRecord(record *zones.Record, limit int) bool {
 	r := &a.reply
 	size := len(r.out)
+
 	a.scratch = append(a.scratch[:0], record.Owner...)
 	r.putName(a.scratch)
 	t, ttl := record.Type, record.TTL
 	r.out = append(r.out, byte(t>>8), byte(t), 0, classIN, byte(ttl>>24), byte(ttl>>16), byte(ttl>>8), byte(ttl), 0, 0)
+
 	at := len(r.out)
 	a.scratch = append(a.scratch[:0], record.RData...)
 	r.putRData(t, a.scratch)
 	put16(r.out, at-2, uint16(len(r.out)-at))
+
 	if len(r.out) > limit {
 		r.out = r.out[:size]
 		*r.transferNames = nameIndex{}

@@ -12,7 +12,7 @@ import (
 	"leeward/zones/update"
 )
 
-// update answers an update, or returns what OnDynamicUpdate must decide.
+// update answers an update, or returns the request for OnDynamicUpdate.
 //
 //	update                                     rcode
 //	no view is published                       SERVFAIL
@@ -33,14 +33,15 @@ func (a *slowPath) update() (rcode int, dynamic *update.Request) {
 	case q.qclass != classIN:
 		return rcodeNotAuth, nil
 	}
+
 	if zone := a.view.Zones.Zone(zones.Name(q.name).Lower()); zone != nil {
 		return a.updateZone(zone)
 	}
 	return rcodeNotAuth, nil
 }
 
-// updateZone answers an update of a zone, or returns what OnDynamicUpdate must decide. It checks all permissions before the
-// prerequisites, because their result reveals the content of the zone.
+// updateZone answers an update of a zone, or returns the request for OnDynamicUpdate. It checks all permissions before
+// the prerequisites, because the result of a prerequisite reveals the content of the zone.
 //
 //	update                                                          rcode
 //	neither Access.Update nor Access.Dynamic permits any            REFUSED
@@ -59,15 +60,25 @@ func (a *slowPath) updateZone(zone *zones.Zone) (rcode int, dynamic *update.Requ
 		a.reason = p.refusal("update of this zone", a.key)
 		return rcodeRefused, nil
 	}
+
 	if rcode := a.checkZone(zone); rcode != rcodeNoError {
 		return rcode, nil
 	}
+
 	prerequisites, changes, err := update.Read(a.msg, headerSize+len(a.query.question))
 	if err != nil {
 		a.reason = extendedError{extendedOther, err.Error()}
 		return rcodeFormErr, nil
 	}
-	r := &update.Request{Zone: zone.Origin(), Key: a.key.Name, From: a.client, Prerequisites: prerequisites, Changes: changes}
+
+	r := &update.Request{
+		Zone:          zone.Origin(),
+		Key:           a.key.Name,
+		From:          a.client,
+		Prerequisites: prerequisites,
+		Changes:       changes,
+	}
+
 	if ofRecords == allowed {
 		refused, why := rules.refused(zone, changes)
 		if refused == nil && a.view.mayLack(zone) && !rules.unlimited() {
@@ -112,19 +123,19 @@ func (a *slowPath) countUpdate(rcode int) {
 	a.server.counts.updates[result].Add(1)
 }
 
-// ChallengeLabel is the label _acme-challenge in wire form. Certificate authorities look for tokens at names that begin with it (RFC 8555
-// 8.4).
+// ChallengeLabel is the label _acme-challenge in wire form. Certificate authorities look for tokens at names that begin
+// with it (RFC 8555 8.4).
 const ChallengeLabel = "\x0f_acme-challenge"
 
 func isChallenge(name zones.Name) bool { return strings.HasPrefix(string(name), ChallengeLabel) }
 
-// ChallengePlace returns the name at which certificate authorities find the tokens for a lower-case name. This is the end
-// of its CNAMEs, as far as they stay in these zones.
+// ChallengePlace returns the name at which certificate authorities find the tokens for a lower-case name. It follows
+// CNAMEs for as long as their targets are in these zones.
 func ChallengePlace(set *zones.Set, name zones.Name) zones.Name {
 	zone := set.Find([]byte(name), typeTXT)
 	for i := 0; zone != nil && i < zones.MaxChain; i++ {
 		found := zone.Lookup([]byte(name), typeTXT)
-		if found.Kind != zones.CNAME || found.Wildcard { // a challenge takes the place of a wildcard
+		if found.Kind != zones.CNAME || found.Wildcard { // a challenge overrides a wildcard
 			break
 		}
 		target := zones.Name(found.Set.RData(0)).Lower()
@@ -145,6 +156,7 @@ func IsChallengeTarget(set *zones.Set, name zones.Name) bool {
 				owners = append(owners, zone.CNAMEsTo(target)...)
 			}
 		}
+
 		if slices.ContainsFunc(owners, isChallenge) {
 			return true
 		}
@@ -153,7 +165,8 @@ func IsChallengeTarget(set *zones.Set, name zones.Name) bool {
 	return false
 }
 
-// mostChallengeLinks limits the CNAMEs that IsChallengeTarget follows back in a step, because each takes a look at all zones.
+// mostChallengeLinks limits the CNAMEs that IsChallengeTarget follows backwards in one step, because it searches all
+// zones for each.
 const mostChallengeLinks = 8
 
 // takesChallenges reports whether updates of challenges may change a lower-case name.
@@ -161,8 +174,8 @@ func takesChallenges(set *zones.Set, name zones.Name) bool {
 	return isChallenge(name) || IsChallengeTarget(set, name)
 }
 
-// behindCNAME reports whether an update changes only TXT records of challenge names that have a CNAME. As dynamic
-// records they would be ignored (RFC 2136 3.4.2.2), and the client would take that for success.
+// behindCNAME reports whether an update changes only TXT records of challenge names that have a CNAME. A normal dynamic
+// update would ignore these changes (RFC 2136 3.4.2.2), and the client would think that it had succeeded.
 func behindCNAME(zone *zones.Zone, changes []update.Record) bool {
 	for _, c := range changes {
 		if c.Type != typeTXT || !isChallenge(c.Owner) || !zone.Contains(c.Owner) {
@@ -205,6 +218,7 @@ func (a *slowPath) updateChallenges(zone *zones.Zone, r *update.Request) (rcode 
 	if malformed := update.Prescan(r.Zone, r.Changes); malformed.RCode != rcodeNoError {
 		return malformed.RCode
 	}
+
 	u := Update{Zone: r.Zone, Key: r.Key, From: r.From}
 	for i := range r.Changes {
 		c, why := a.tokenChange(&r.Changes[i])
@@ -213,6 +227,7 @@ func (a *slowPath) updateChallenges(zone *zones.Zone, r *update.Request) (rcode 
 		}
 		u.Changes = append(u.Changes, c)
 	}
+
 	if len(u.Changes) > 0 {
 		if a.server.OnUpdate == nil {
 			return a.refuseChallenges(u, extendedError{extendedNotSupported, "this server does not accept updates"})
@@ -221,6 +236,7 @@ func (a *slowPath) updateChallenges(zone *zones.Zone, r *update.Request) (rcode 
 			return a.refuseChallenges(u, extendedError{extendedOther, err.Error()})
 		}
 	}
+
 	a.reply.flags |= flagAA
 	return rcodeNoError
 }
@@ -240,14 +256,15 @@ func (a *slowPath) refuseChallenges(u Update, why extendedError) (rcode int) {
 //	not at a challenge name, or its CNAME target  not supported
 //	type other than TXT and ANY                   not supported
 //	not exactly one string of 1 to 255 octets     not supported
-//	belongs into a zone that is not permitted     prohibited
+//	belongs in a zone that is not permitted       prohibited
 //	class IN                                      add the token
 //	class NONE                                    remove the token
 //	class ANY                                     remove all tokens of the name
 func (a *slowPath) tokenChange(r *update.Record) (c TokenChange, why extendedError) {
 	set := a.view.Zones
 	c = TokenChange{Name: ChallengePlace(set, r.Owner), Remove: r.Class != classIN}
-	origin := set.Find([]byte(c.Name), typeTXT).Origin() // there is one: the owner is in the zone of the update
+
+	origin := set.Find([]byte(c.Name), typeTXT).Origin() // never nil: the owner is in the zone of the update
 	permission := a.view.Access.update(origin, a.client, a.key)
 	if _, rules := a.view.Access.dynamic(origin, a.client, a.key); rules.permits(c.Name, typeTXT) {
 		permission = allowed // the client could add the record there itself
@@ -258,12 +275,15 @@ func (a *slowPath) tokenChange(r *update.Record) (c TokenChange, why extendedErr
 		why = extendedError{extendedNotSupported,
 			r.Owner.Bare() + ": only _acme-challenge names can be updated (others need zones.dynamic)"}
 	case r.Type != typeTXT && r.Type != typeANY:
-		why = extendedError{extendedNotSupported, fmt.Sprintf("%s %s: only TXT records can be updated", r.Owner.Bare(), zones.TypeName(r.Type))}
+		why = extendedError{extendedNotSupported,
+			fmt.Sprintf("%s %s: only TXT records can be updated", r.Owner.Bare(), zones.TypeName(r.Type))}
 	case permission != allowed:
-		why = permission.refusal(fmt.Sprintf("the challenge belongs at %s, and update of zone %s", c.Name.Bare(), origin.Bare()), a.key)
+		what := fmt.Sprintf("the challenge belongs at %s, and update of zone %s", c.Name.Bare(), origin.Bare())
+		why = permission.refusal(what, a.key)
 	case r.Class == dns.ClassANY:
 	case len(r.RData) < 2 || int(r.RData[0]) != len(r.RData)-1:
-		why = extendedError{extendedNotSupported, fmt.Sprintf("%s: requires a TXT record with one string that is not empty", r.Owner.Bare())}
+		why = extendedError{extendedNotSupported,
+			fmt.Sprintf("%s: requires a TXT record with one string that is not empty", r.Owner.Bare())}
 	default:
 		c.Token = r.RData[1:]
 	}

@@ -13,17 +13,19 @@ import (
 	"syscall"
 )
 
-// maxIdleWorkers limits how many goroutines of a listener wait for another connection. Reusing a goroutine is cheaper than starting
-// one, because its stack has already grown.
+// maxIdleWorkers limits how many goroutines of a listener wait for another connection. Reusing a goroutine is cheaper
+// than starting one, because its stack has already grown.
 const maxIdleWorkers = 64
 
 // serveTCP accepts connections until ctx ends. Open connections end when connCtx ends.
 func (t *Transports) serveTCP(ctx, connCtx context.Context, l *Listener) error {
 	var running sync.WaitGroup
 	defer running.Wait()
+
 	listener, latency := l.tcp, t.Server.latencies.add(l.transport)
 	next, waiting := make(chan *net.TCPConn), make(chan struct{}, maxIdleWorkers)
 	defer close(next)
+
 	for {
 		conn, err := listener.AcceptTCP()
 		switch {
@@ -36,11 +38,13 @@ func (t *Transports) serveTCP(ctx, connCtx context.Context, l *Listener) error {
 			backOff(ctx)
 			continue
 		}
+
 		select {
 		case next <- conn:
 			continue
 		default:
 		}
+
 		running.Go(func() {
 			recorder := t.Lanes.newRecorder()
 			for conn := conn; conn != nil; {
@@ -52,7 +56,8 @@ func (t *Transports) serveTCP(ctx, connCtx context.Context, l *Listener) error {
 	}
 }
 
-// nextConn waits for another connection. It returns nil if enough other workers are waiting, or if the listener is closed.
+// nextConn waits for another connection. It returns nil if enough other workers are waiting, or if the listener is
+// closed.
 func nextConn(next <-chan *net.TCPConn, waiting chan struct{}) *net.TCPConn {
 	select {
 	case waiting <- struct{}{}:
@@ -63,24 +68,26 @@ func nextConn(next <-chan *net.TCPConn, waiting chan struct{}) *net.TCPConn {
 	}
 }
 
-// acceptFailed handles an error of accept. If the system lacks descriptors or memory, it closes an idle connection. Other errors
-// concern only one connection.
+// acceptFailed handles an error of accept. If the system lacks descriptors or memory, it closes an idle connection.
+// Other errors concern only one connection.
 func (t *Transports) acceptFailed(listener *net.TCPListener, err error) {
 	for _, shortage := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM} {
 		if errors.Is(err, shortage) && t.conns.makeRoom() {
 			t.Server.counts.closed[closedLimit].Add(1)
 		}
 	}
+
 	if t.acceptLog.allow() {
 		t.Logger.Warn("cannot accept a TCP connection", "listen", listener.Addr(), "error", err)
 	}
 }
 
-// serveStreams answers on the streams of other nodes until ctx ends. Open ones end when connCtx ends.
+// serveStreams accepts streams from other nodes until ctx ends. Open streams end when connCtx ends.
 func (t *Transports) serveStreams(ctx, connCtx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer context.AfterFunc(ctx, func() { _ = t.Streams.Close() })()
+
 	latency := t.Server.latencies.add(TLS)
 
 	for {
@@ -93,7 +100,8 @@ func (t *Transports) serveStreams(ctx, connCtx context.Context) error {
 		}
 
 		running.Go(func() {
-			c := &tcpConn{Transports: t, conn: conn, transport: TLS, client: addrOf(conn.RemoteAddr()).Addr(), latency: latency}
+			client := addrOf(conn.RemoteAddr()).Addr()
+			c := &tcpConn{Transports: t, conn: conn, transport: TLS, client: client, latency: latency}
 			c.recorder = t.Lanes.newRecorder()
 			t.serveConn(connCtx, c, nil)
 		})
@@ -111,6 +119,7 @@ type Connection struct {
 func (t *Transports) serveInherited(ctx, connCtx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
+
 	latency := t.Server.latencies.add(TCP)
 
 	for {
@@ -134,6 +143,7 @@ func (t *Transports) serveInherited(ctx, connCtx context.Context) error {
 func (t *Transports) inherit(fd int) *net.TCPConn {
 	file := os.NewFile(uintptr(fd), "tcp")
 	defer file.Close() // FileConn has duplicated it
+
 	conn, err := net.FileConn(file)
 	if err != nil {
 		return nil
@@ -151,38 +161,43 @@ func (t *Transports) listensOn(at netip.AddrPort) bool {
 	addr := at.Addr().Unmap().WithZone("")
 	return slices.ContainsFunc(t.Listeners, func(l *Listener) bool {
 		own := l.addr.Addr().WithZone("")
-		return l.transport == TCP && l.addr.Port() == at.Port() && (own == addr || own.IsUnspecified() && own.Is4() == addr.Is4())
+		return l.transport == TCP && l.addr.Port() == at.Port() &&
+			(own == addr || own.IsUnspecified() && own.Is4() == addr.Is4())
 	})
 }
 
-// serveConn serves a connection until it is closed. An inherited connection has its client already, and may have unread data.
+// serveConn serves a connection until it is closed. For an inherited connection, c.client is already set, and unread
+// has the data that the other process has received.
 func (t *Transports) serveConn(ctx context.Context, c *tcpConn, unread []byte) {
 	sender := addrOf(c.conn.RemoteAddr()).Addr()
-	entry, replaced := t.conns.add(c.conn, t.counted(cmp.Or(c.client, sender)), t.Connections)
+	entry, replaced := t.conns.add(c.conn, t.countedAddr(cmp.Or(c.client, sender)), t.Connections)
 	if entry == nil {
 		_ = c.conn.Close()
 		return
 	}
+
 	if replaced {
 		t.Server.counts.closed[closedLimit].Add(1)
 	}
+
 	defer t.conns.remove(entry)
 	c.entry = entry
 	c.serve(ctx, sender, unread)
 }
 
-// counted returns the address whose networks a connection belongs to. It returns the zero address for exempt clients, and for proxies,
-// which connect for many clients.
-func (t *Transports) counted(client netip.Addr) netip.Addr {
+// countedAddr returns the address under which a connection counts for the limits of networks. It returns the zero
+// address for exempt clients, and for proxies, which connect for many clients.
+func (t *Transports) countedAddr(client netip.Addr) netip.Addr {
 	limit := t.Server.current().Limit
-	if t.isProxy(client) || limit != nil && slices.ContainsFunc(limit.Exempt, func(p netip.Prefix) bool { return p.Contains(client) }) {
+	contains := func(p netip.Prefix) bool { return p.Contains(client) }
+	if t.isProxy(client) || limit != nil && slices.ContainsFunc(limit.Exempt, contains) {
 		return netip.Addr{}
 	}
 	return client
 }
 
-// Crowd returns a network that has more than half of all possible TCP connections, and their number. The number is 0 if there is no
-// such network.
+// Crowd returns a network that has more than half of all possible TCP connections, and their number. The number is 0 if
+// there is no such network.
 func (t *Transports) Crowd() (network netip.Prefix, conns int) {
 	t.conns.mu.Lock()
 	defer t.conns.mu.Unlock()

@@ -14,13 +14,13 @@ import (
 	"time"
 )
 
-// tcpConn answers the queries of one TCP connection in the order of their arrival (RFC 7766). Transfers and dynamic updates run
-// concurrently, and their messages may come between other answers (RFC 7766 6.2.1.1).
+// tcpConn answers the queries of one TCP connection in the order of their arrival (RFC 7766). Transfers and dynamic
+// updates run concurrently, and their messages may come between other answers (RFC 7766 6.2.1.1).
 type tcpConn struct {
 	*Transports
 	conn         net.Conn // a TCP connection, or a stream of another node
 	transport    Transport
-	secure       *tls.Conn // runs on conn; nil: none does
+	secure       *tls.Conn // TLS on top of conn; nil: none
 	entry        *tcpEntry
 	client       netip.Addr
 	turn         *sync.Mutex // locked to answer queries; shared with the other connections of the network
@@ -49,10 +49,12 @@ func (c *tcpConn) serve(ctx context.Context, sender netip.Addr, unread []byte) {
 		return
 	}
 	c.in.prepend(unread)
+
 	err = c.answerQueries(ctx, sender)
 	partial := len(c.in.unread) > 0
 	c.running.Wait()
 	sent := c.flush() == nil
+
 	taken := sent && errors.Is(err, errHandOver) && c.transport == TCP && c.handOver()
 	c.in.close()
 	if taken {
@@ -62,6 +64,7 @@ func (c *tcpConn) serve(ctx context.Context, sender netip.Addr, unread []byte) {
 	if partial && errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(c.writeErr, os.ErrDeadlineExceeded) {
 		c.Server.counts.closed[closedSlow].Add(1)
 	}
+
 	if sent && c.secure != nil && c.conn.SetWriteDeadline(time.Now().Add(closeGrace)) == nil {
 		_ = c.secure.CloseWrite()
 	}
@@ -77,10 +80,11 @@ func (c *tcpConn) answerQueries(ctx context.Context, sender netip.Addr) error {
 		if c.client, ok = c.unwrapStream(sender); !ok {
 			return errConnEnded
 		}
-		if c.transport == TLS && !c.shakeHands() {
+		if c.transport == TLS && !c.handshake() {
 			return errConnEnded
 		}
 	}
+
 	c.turn = &c.conns.turns(c.entry).answer
 	c.entry.readsQueries.Store(true)
 
@@ -92,6 +96,7 @@ func (c *tcpConn) answerQueries(ctx context.Context, sender netip.Addr) error {
 		if err != nil {
 			return err
 		}
+
 		if c.isTransferNext() {
 			ok = c.startTransfer(ctx, c.in.message())
 		} else {
@@ -100,6 +105,7 @@ func (c *tcpConn) answerQueries(ctx context.Context, sender netip.Addr) error {
 		if !ok {
 			return errConnEnded
 		}
+
 		if c.in.hasMessage() {
 			runtime.Gosched() // this client sends faster than the server answers
 		}
@@ -107,13 +113,14 @@ func (c *tcpConn) answerQueries(ctx context.Context, sender netip.Addr) error {
 	return errConnEnded
 }
 
-// busy reports whether a silent client is not idle: it waits for a transfer, or has received an answer within the idle timeout.
+// busy reports whether a client that sends nothing is still active: it waits for a transfer, or has received an answer
+// within the idle timeout.
 func (c *tcpConn) busy() bool {
 	return len(c.ownTransfers) > 0 || time.Since(time.Unix(0, c.lastAnswer.Load())) < c.Idle
 }
 
-// closeGracefully closes a connection so that the client can read the last answers. If there is unread data, a normal close resets the
-// connection, and the client loses these answers.
+// closeGracefully closes a connection so that the client can read the last answers. If there is unread data, a normal
+// close resets the connection, and the client loses these answers.
 func closeGracefully(conn net.Conn) {
 	tcp, ok := conn.(*net.TCPConn)
 	if ok && tcp.CloseWrite() == nil && conn.SetReadDeadline(time.Now().Add(closeGrace)) == nil {
@@ -121,28 +128,34 @@ func closeGracefully(conn net.Conn) {
 	}
 }
 
-// answerBatch answers the queries that have arrived, but at most until flushSize octets are ready, or until a transfer query. It returns
-// false if the connection must end.
+// answerBatch answers the queries that have arrived. It stops when flushSize octets are ready, or at a transfer query.
+// It returns false if the connection must end.
 //
-// The connections of a network take turns, so clients that send many queries at once on many connections use one processor, and others
-// wait for a single batch at most. A turn does not include the time to send: a slow reader would block its network.
+// The connections of a network take turns. So a client that sends many queries on many connections uses only one
+// processor, and other clients wait for at most one batch. Sending is not part of a turn, because a slow reader would
+// then block its whole network.
 func (c *tcpConn) answerBatch() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.turn.Lock()
-	ok := c.conns.isOpen(c.entry) // otherwise, a network that opens connections faster than they get their turn would use up the memory
+	// Skip closed connections. Otherwise a network could exhaust the memory by opening connections faster than they get
+	// their turn.
+	ok := c.conns.isOpen(c.entry)
 	for ok && len(c.out) < flushSize && c.in.hasMessage() && !c.isTransferNext() {
 		ok = c.answerNext()
 	}
 	c.recorder.end()
 	c.turn.Unlock()
+
 	if !ok || len(c.out) < flushSize {
 		return ok
 	}
 	return c.conns.beginWrite(c.entry, c.Idle) && c.flushLocked() == nil
 }
 
-// isTransferNext reports whether the next message is a transfer query. Poison is answered like other queries.
+// isTransferNext reports whether the next message is a transfer query. It returns false for poison queries, so that
+// answerNext refuses them.
 func (c *tcpConn) isTransferNext() bool {
 	msg := c.in.next()
 	return isTransferQuery(msg) && !c.Server.isPoison(msg)
@@ -153,25 +166,31 @@ func (c *tcpConn) answerNext() bool {
 	at := len(c.pendingAnswers()) + 2
 	msg := c.in.message()
 	c.recorder.begin(msg)
+
 	reply, pending := c.answerMeasured(msg, c.out[at:at])
 	if pending != nil {
 		reply = c.answerLater(pending)
 	}
+
 	if len(reply) > 0 {
 		c.queue(reply)
 	}
 	return len(reply) > 0 || pending != nil // otherwise, the message is a response, or shorter than a header
 }
 
-// answerMeasured answers a query. It measures the time of every 16th query, and shows all queries to the tap, if there is one.
+// answerMeasured answers a query. It measures the time of every 16th query, and shows all queries to the tap, if there
+// is one.
 func (c *tcpConn) answerMeasured(msg, out []byte) (reply []byte, pending *pendingReply) {
 	tap, measured := c.Server.tap.Load(), c.queries%yieldEvery == 0
 	c.queries++
+
 	if tap == nil && !measured {
 		return c.answer(msg, c.client, c.transport, out)
 	}
+
 	start, view := time.Now(), c.Server.View()
 	reply, pending = c.answer(msg, c.client, c.transport, out)
+
 	if measured {
 		c.latency.observe(time.Since(start), 1)
 	}
@@ -190,7 +209,8 @@ func (c *tcpConn) pendingAnswers() []byte {
 	return c.out
 }
 
-// queue adds a message after its length. The message may already be in its place in the buffer. The caller has locked mu.
+// queue appends the length of a message and the message to the answers. msg may already be at that position in the
+// buffer. The caller has locked mu.
 func (c *tcpConn) queue(msg []byte) {
 	c.out = append(c.pendingAnswers(), byte(len(msg)>>8), byte(len(msg)))
 	c.out = append(c.out, msg...)
@@ -209,6 +229,7 @@ func (c *tcpConn) flushLocked() error {
 	if c.writeErr == nil && len(c.out) > 0 {
 		_, c.writeErr = c.writer().Write(c.out)
 	}
+
 	if c.buf != nil {
 		bufferPool.Put(c.buf)
 	}
@@ -216,7 +237,7 @@ func (c *tcpConn) flushLocked() error {
 	return c.writeErr
 }
 
-// writer returns where the answers go.
+// writer returns the writer for answers, which encrypts them on a TLS connection.
 func (c *tcpConn) writer() io.Writer {
 	if c.secure != nil {
 		return c.secure
@@ -224,12 +245,13 @@ func (c *tcpConn) writer() io.Writer {
 	return c.conn
 }
 
-// answerLater answers an update when it is made. Answers to later queries may come before it (RFC 7766 6.2.1.1). It returns a response
-// if it must be sent now.
+// answerLater sends a pending reply when it is ready. Answers to later queries may come before it (RFC 7766 6.2.1.1).
+// If too many replies are pending, it returns an error response for the caller to send.
 func (c *tcpConn) answerLater(pending *pendingReply) (refused []byte) {
-	return c.startUpdate(pending, &c.running, func(reply []byte) {
+	return c.startPending(pending, &c.running, func(reply []byte) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
+
 		c.queue(reply)
 		if !c.conns.beginWrite(c.entry, c.Idle) { // the server is stopping
 			_ = c.conn.SetWriteDeadline(time.Now().Add(closeGrace))
@@ -238,11 +260,12 @@ func (c *tcpConn) answerLater(pending *pendingReply) (refused []byte) {
 	})
 }
 
-// showExchange shows the tap one exchange over TCP.
+// showExchange passes one exchange over TCP to the tap.
 func (c *tcpConn) showExchange(tap *Tap, msg, reply []byte, view *View, taken time.Time) {
 	if c.Server.View() != view {
 		view = nil
 	}
+
 	client := addrOf(c.conn.RemoteAddr())
 	if c.client != client.Addr() {
 		client = netip.AddrPortFrom(c.client, 0)
@@ -253,8 +276,8 @@ func (c *tcpConn) showExchange(tap *Tap, msg, reply []byte, view *View, taken ti
 
 var errHandOver = errors.New("another process continues the connection")
 
-// waitQuery waits for a query that this process may answer. It checks again after the wait: a client may have sent the
-// query because the other process has acknowledged an update.
+// waitQuery waits for a query that this process may answer. After the wait, it checks again for a handover. The client
+// may have sent the query after the new process acknowledged an update, and must then see that update.
 func (c *tcpConn) waitQuery() (err error) {
 	if !c.conns.handing.Load() {
 		err = c.in.waitMessage()
@@ -265,7 +288,7 @@ func (c *tcpConn) waitQuery() (err error) {
 	return err
 }
 
-// handOver offers the connection to another process, and reports whether that has taken it.
+// handOver offers the connection to another process, and reports whether that process has taken it.
 func (c *tcpConn) handOver() (taken bool) {
 	_ = c.in.raw.Control(func(fd uintptr) { // fails if the connection is closed
 		taken = c.HandOver(Connection{Descriptor: int(fd), Client: c.client, Unread: c.in.unread})

@@ -16,32 +16,35 @@ type tcpConns struct {
 	stopped  bool
 	byIdle   list.List // elements are *tcpEntry, idle longest first
 	networks tcpNetworks
-	handing  atomic.Bool // see beginHandOver
+	handing  atomic.Bool // connections are being handed over: see beginHandOver
 }
 
-// tcpEntry is the entry of a connection in tcpConns, which protects its fields.
+// tcpEntry is the entry of a connection in tcpConns. The mutex of tcpConns protects its fields.
 type tcpEntry struct {
 	conn      net.Conn      // nil: removed
-	place     *list.Element // in byIdle
+	element   *list.Element // in byIdle
 	client    netip.Addr    // zero: the connection belongs to no network
 	in        [2]tcpMember  // the networks, smallest first
 	transfers int           // number of running transfers
 
-	readsQueries atomic.Bool // the client is known
+	readsQueries atomic.Bool // the client is known, and the connection has begun to read queries
 }
 
-// add adds a connection, and returns its entry, or nil if stop() was called before. At the limit, the new connection replaces another.
+// add adds a connection and returns its entry. It returns nil after stop. At the limit, the new connection replaces
+// another one.
 func (c *tcpConns) add(conn net.Conn, client netip.Addr, limit int) (entry *tcpEntry, replaced bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.stopped {
 		return nil, false
 	}
 	if c.byIdle.Len() >= limit {
 		replaced = c.closeLongestIdle()
 	}
+
 	entry = &tcpEntry{conn: conn, client: client}
-	entry.place = c.byIdle.PushBack(entry)
+	entry.element = c.byIdle.PushBack(entry)
 	c.networks.add(entry)
 	return entry, replaced
 }
@@ -56,18 +59,18 @@ func (c *tcpConns) turns(entry *tcpEntry) *tcpTurns {
 	return new(tcpTurns)
 }
 
-// setClient replaces the client of a connection, which comes from a proxy.
+// setClient sets the client of a connection to the address from its PROXY header.
 func (c *tcpConns) setClient(entry *tcpEntry, client netip.Addr) {
 	c.change(entry, func() { entry.client = client })
 }
 
-// addTransfers changes the number of running transfers. While there are some, the connection belongs to no network, so that a
-// secondary with several transfers does not lose them to other clients.
+// addTransfers changes the number of running transfers. A connection with transfers belongs to no network. Otherwise a
+// secondary with several transfers could lose its connections to make room for other clients.
 func (c *tcpConns) addTransfers(entry *tcpEntry, n int) {
 	c.change(entry, func() { entry.transfers += n })
 }
 
-// change changes an entry, and then the networks to which it belongs.
+// change calls f to change an entry, and then updates the networks to which the entry belongs.
 func (c *tcpConns) change(entry *tcpEntry, f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,12 +96,13 @@ func (c *tcpConns) touch(entry *tcpEntry, idle time.Duration, set func(net.Conn,
 	if entry.conn == nil || c.stopped {
 		return false
 	}
-	c.byIdle.MoveToBack(entry.place)
+
+	c.byIdle.MoveToBack(entry.element)
 	c.networks.touch(entry)
 	return set(entry.conn, time.Now().Add(idle)) == nil
 }
 
-// isOpen reports whether a connection was not closed to make room for another.
+// isOpen reports whether a connection is still open. It may have been closed to make room for another.
 func (c *tcpConns) isOpen(entry *tcpEntry) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -112,15 +116,15 @@ func (c *tcpConns) isServed(entry *tcpEntry) bool {
 	return entry.conn != nil && !c.stopped
 }
 
-// makeRoom closes a connection, unless it is the only one. It may just have been accepted: without a free descriptor, accept fails even
-// if no client is waiting.
+// makeRoom closes a connection to free a descriptor. It never closes the only connection, which may just have been
+// accepted: without a free descriptor, accept fails even if no client is waiting.
 func (c *tcpConns) makeRoom() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.byIdle.Len() > 1 && c.closeLongestIdle()
 }
 
-// closeLongestIdle closes a connection to make room for another. The first row that fits applies:
+// closeLongestIdle closes a connection to make room for another. The first matching row applies:
 //
 //	a network has a share of 2 or more    longest idle connection of the network with the largest share
 //	there is a connection                 longest idle connection of all
@@ -132,6 +136,7 @@ func (c *tcpConns) closeLongestIdle() bool {
 	if entry == nil {
 		return false
 	}
+
 	_ = c.detach(entry).Close()
 	return true
 }
@@ -150,7 +155,7 @@ func (c *tcpConns) remove(entry *tcpEntry) {
 func (c *tcpConns) detach(entry *tcpEntry) net.Conn {
 	conn := entry.conn
 	if conn != nil {
-		c.byIdle.Remove(entry.place)
+		c.byIdle.Remove(entry.element)
 		c.networks.remove(entry)
 		entry.conn = nil
 	}
@@ -164,6 +169,7 @@ const closeGrace = time.Second
 func (c *tcpConns) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.stopped = true
 	for entry := c.byIdle.Front(); entry != nil; entry = entry.Next() {
 		conn := entry.Value.(*tcpEntry).conn
@@ -172,55 +178,58 @@ func (c *tcpConns) stop() {
 	}
 }
 
-// beginHandOver makes all connections stop answering. It does not interrupt one that still reads the header of a proxy.
+// beginHandOver makes all connections stop answering. It does not interrupt connections that are still reading a PROXY
+// header.
 func (c *tcpConns) beginHandOver() {
 	c.handing.Store(true)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for place := c.byIdle.Front(); place != nil; place = place.Next() {
-		if entry := place.Value.(*tcpEntry); entry.readsQueries.Load() {
+
+	for element := c.byIdle.Front(); element != nil; element = element.Next() {
+		if entry := element.Value.(*tcpEntry); entry.readsQueries.Load() {
 			_ = entry.conn.SetReadDeadline(time.Unix(1, 0))
 		}
 	}
 }
 
-// tcpNetworks finds the network with the most connections, in a time that does not depend on their number.
+// tcpNetworks finds the network with the most connections in constant time.
 type tcpNetworks struct {
 	open    map[netip.Prefix]*tcpNetwork
-	byShare []*list.List // networks by share, from 2; each list begins with the network that has been idle longest
+	byShare []*list.List // the networks, at index share-2; each list begins with the longest idle network
 }
 
 // tcpNetwork is a network with open connections.
 type tcpNetwork struct {
-	prefix netip.Prefix
-	weight int
-	conns  list.List     // elements are *tcpEntry, idle longest first
-	shares *list.List    // list in byShare that contains this network; nil: its share is below 2
-	place  *list.Element // in shares
-	turns  tcpTurns
+	prefix  netip.Prefix
+	weight  int
+	conns   list.List     // elements are *tcpEntry, idle longest first
+	shares  *list.List    // list in byShare that contains this network; nil: its share is below 2
+	element *list.Element // in shares
+	turns   tcpTurns
 }
 
 // tcpTurns are the locks by which the connections of a network take turns.
 type tcpTurns struct {
-	answer    sync.Mutex // locked by the one that answers queries
-	handshake sync.Mutex // locked by the one that waits for the budget of handshakes
+	answer    sync.Mutex // held by the connection that answers queries
+	handshake sync.Mutex // held by the connection that waits for the handshake budget
 }
 
-// tcpNetworkSize is a size of networks. The share of a network is the number of its connections, divided by the weight of its size.
+// tcpNetworkSize is a prefix length with a weight. The share of a network is the number of its connections, divided by
+// this weight.
 type tcpNetworkSize struct{ bits, weight int }
 
-// The sizes of networks, smallest first. An attacker may own a large network, with few connections from each part. A large network may
-// also have many users, so its connections weigh less.
+// The sizes of networks, smallest first. An attacker may own a large network, with few connections from each part. A
+// large network may also have many users, so its connections weigh less.
 var (
 	tcpSizesIPv4 = [...]tcpNetworkSize{{24, 1}, {16, 32}}
 	tcpSizesIPv6 = [...]tcpNetworkSize{{48, 1}, {32, 32}}
 )
 
-// tcpMember is the place of a connection in a network.
+// tcpMember links a connection to one of its networks.
 type tcpMember struct {
 	network *tcpNetwork
-	place   *list.Element // in network.conns
+	element *list.Element // in network.conns
 }
 
 // add adds a connection to the networks of its client, if it has one.
@@ -228,13 +237,16 @@ func (n *tcpNetworks) add(e *tcpEntry) {
 	if !e.client.IsValid() {
 		return
 	}
+
 	if n.open == nil {
 		n.open = map[netip.Prefix]*tcpNetwork{}
 	}
+
 	sizes := &tcpSizesIPv6
 	if e.client.Is4() {
 		sizes = &tcpSizesIPv4
 	}
+
 	for i, size := range sizes {
 		prefix := netip.PrefixFrom(e.client, size.bits).Masked()
 		network := n.open[prefix]
@@ -242,6 +254,7 @@ func (n *tcpNetworks) add(e *tcpEntry) {
 			network = &tcpNetwork{prefix: prefix, weight: size.weight}
 			n.open[prefix] = network
 		}
+
 		e.in[i] = tcpMember{network, network.conns.PushBack(e)}
 		n.sort(network)
 	}
@@ -253,7 +266,7 @@ func (n *tcpNetworks) remove(e *tcpEntry) {
 		if m.network == nil {
 			return
 		}
-		m.network.conns.Remove(m.place)
+		m.network.conns.Remove(m.element)
 		n.sort(m.network)
 		if m.network.conns.Len() == 0 {
 			delete(n.open, m.network.prefix)
@@ -271,14 +284,16 @@ func (n *tcpNetworks) sort(network *tcpNetwork) {
 		}
 		shares = n.byShare[share-2]
 	}
+
 	if shares == network.shares {
 		return
 	}
+
 	if network.shares != nil {
-		network.shares.Remove(network.place)
+		network.shares.Remove(network.element)
 	}
 	if network.shares = shares; shares != nil {
-		network.place = shares.PushBack(network)
+		network.element = shares.PushBack(network)
 	}
 }
 
@@ -288,14 +303,15 @@ func (n *tcpNetworks) touch(e *tcpEntry) {
 		if m.network == nil {
 			return
 		}
-		m.network.conns.MoveToBack(m.place)
+		m.network.conns.MoveToBack(m.element)
 		if m.network.shares != nil {
-			m.network.shares.MoveToBack(m.network.place)
+			m.network.shares.MoveToBack(m.network.element)
 		}
 	}
 }
 
-// larger returns a network with more connections than a number, and their number, or 0.
+// larger returns a network that has more connections than the given number, and how many it has. conns is 0 if there is
+// no such network.
 func (n *tcpNetworks) larger(than int) (network netip.Prefix, conns int) {
 	for _, shares := range slices.Backward(n.byShare) {
 		for e := shares.Front(); e != nil; e = e.Next() {
@@ -307,7 +323,8 @@ func (n *tcpNetworks) larger(than int) (network netip.Prefix, conns int) {
 	return netip.Prefix{}, 0
 }
 
-// longestIdle returns the longest idle connection of the network with the largest share. It returns nil if no share is 2 or more.
+// longestIdle returns the longest idle connection of the network with the largest share. It returns nil if no share is
+// 2 or more.
 func (n *tcpNetworks) longestIdle() *tcpEntry {
 	for last := len(n.byShare) - 1; last >= 0; last-- {
 		if network := n.byShare[last].Front(); network != nil {

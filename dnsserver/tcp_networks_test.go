@@ -111,7 +111,7 @@ func TestCounted(t *testing.T) {
 	server.Publish(&View{Proxy: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")},
 		Limit: NewRateLimiter(RateLimit{Rate: 1, Burst: 1, Exempt: []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}})})
 	for client, counted := range map[string]bool{"192.0.2.1": false, "198.51.100.1": false, "203.0.113.1": true, "2001:db8::1": true} {
-		if got := (&Transports{Server: server}).counted(netip.MustParseAddr(client)); got.IsValid() != counted {
+		if got := (&Transports{Server: server}).countedAddr(netip.MustParseAddr(client)); got.IsValid() != counted {
 			t.Errorf("%s: %s", client, got)
 		}
 	}

@@ -15,8 +15,9 @@ type buffer [proxyFixed + maxMessage]byte
 // bufferPool lends buffers to connections while they have data.
 var bufferPool = sync.Pool{New: func() any { return new(buffer) }}
 
-// maxPartial is the maximum size of an incomplete message that a waiting connection copies, so that it can return its buffer. With a
-// longer message, the connection keeps the buffer. Otherwise a client could cause a long copy with every single octet.
+// maxPartial limits the size of an incomplete message that a connection copies before it waits. The copy lets it return
+// its buffer to the pool. With a longer message, the connection keeps the buffer. Otherwise a client could cause a long
+// copy with every single octet.
 const maxPartial = 1 << 10
 
 // tcpReader reads the messages of a connection. An idle connection has no buffer.
@@ -29,11 +30,11 @@ type tcpReader struct {
 	incomplete  []byte // beginning of an incomplete message while there is no buf
 	err         error  // error of the last receive
 
-	// A reader of an encrypted connection has a source in place of raw.
+	// The reader of an encrypted connection reads from source instead of raw.
 	source  io.Reader
-	records *tcpReader // on which source depends; nil: source waits by itself
+	records *tcpReader // reads the TLS records that source decrypts; nil: source itself waits for data
 
-	overhead int // of a reader of records: octets consumed since the last DNS data
+	overhead int // in a reader of TLS records: octets consumed since the last DNS data
 }
 
 func newTCPReader(conn net.Conn, before func() error) (*tcpReader, error) {
@@ -56,8 +57,8 @@ func (s *tcpReader) prepend(data []byte) {
 	}
 }
 
-// peek waits for n octets, and returns them without consuming them. After an error, it returns the octets that have arrived. The result
-// is valid until the next call.
+// peek waits for n octets, and returns them without consuming them. After an error, it returns the octets that have
+// arrived. The result is valid until the next call.
 func (s *tcpReader) peek(n int) ([]byte, error) {
 	for len(s.unread) < n {
 		if err := s.fill(); err != nil {
@@ -84,7 +85,8 @@ func (s *tcpReader) waitMessage() error {
 	return err
 }
 
-// next returns the next message without its length (RFC 1035 4.2.2). It must be complete. The result is valid until the reader waits.
+// next returns the next message without its length (RFC 1035 4.2.2). It must be complete. The result is valid until the
+// reader waits.
 func (s *tcpReader) next() []byte { return s.unread[2 : 2+int(get16(s.unread, 0))] }
 
 // message does the same as next, and consumes the message.
@@ -99,6 +101,7 @@ func (s *tcpReader) fill() error {
 	if s.records != nil {
 		return s.decrypt()
 	}
+
 	if err := s.beforeWait(); err != nil {
 		return err
 	}
@@ -113,6 +116,7 @@ func (s *tcpReader) fill() error {
 	} else if &s.unread[0] != &s.buf[0] {
 		s.unread = s.buf[:copy(s.buf[:], s.unread)]
 	}
+
 	err := s.raw.Read(s.receiveFunc)
 	if err == nil {
 		err = s.err
@@ -131,11 +135,11 @@ func (s *tcpReader) compact() {
 	s.unread = s.buf[:copy(s.buf[:], s.unread)]
 }
 
-// readSource appends data of the source to the unread data, which must be compact.
+// readSource appends data from source to the unread data. The caller must call compact first.
 func (s *tcpReader) readSource() error {
 	n, err := s.source.Read(s.buf[len(s.unread):])
 	if s.unread = s.buf[:len(s.unread)+n]; n > 0 {
-		return nil // an error that lasts comes again
+		return nil // a permanent error is returned by the next read
 	}
 	return err
 }
@@ -147,6 +151,7 @@ func (s *tcpReader) receive(fd uintptr) bool {
 		buf = bufferPool.Get().(*buffer)
 		size = copy(buf[:], s.incomplete)
 	}
+
 	n, err := syscall.Read(int(fd), buf[size:])
 	for errors.Is(err, syscall.EINTR) {
 		n, err = syscall.Read(int(fd), buf[size:])
@@ -155,6 +160,7 @@ func (s *tcpReader) receive(fd uintptr) bool {
 		s.buf, s.unread, s.incomplete, s.err = buf, buf[:size+n], nil, nil
 		return true
 	}
+
 	if s.buf == nil {
 		bufferPool.Put(buf)
 	}
@@ -200,6 +206,7 @@ func (s *tcpReader) decrypt() error {
 			s.release()
 			s.unread = partial
 		}
+
 		if err := s.records.fill(); err != nil {
 			return err
 		}

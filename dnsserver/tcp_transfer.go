@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// maxTransfers limits the transfers on all connections, but counts only those with several messages. maxTransfersPerConn limits all
+// maxTransfers limits the transfers of several messages on all connections together. maxTransfersPerConn limits all
 // transfers on one connection. A transfer that cannot start within transferWait is refused.
 const (
 	maxTransfers        = 16
@@ -17,8 +17,8 @@ const (
 	transferWait        = 5 * time.Second
 )
 
-// sendBufferSize is about how much data the system buffers for a transfer, instead of tcpBufferSize. With a larger buffer, a slow client
-// could seem idle for longer than the idle timeout.
+// sendBufferSize is about how much data the system buffers for a transfer, instead of tcpBufferSize. With a larger
+// buffer, a slow client could seem idle for longer than the idle timeout.
 const sendBufferSize = 256 << 10
 
 // isTransferQuery reports whether a message is a query of type AXFR or IXFR.
@@ -26,6 +26,7 @@ func isTransferQuery(msg []byte) bool {
 	if len(msg) < headerSize || get16(msg, 2)&(flagQR|0xF<<11) != 0 || get16(msg, 4) != 1 {
 		return false
 	}
+
 	end := skipName(msg, headerSize, false)
 	if end < 0 || end+4 > len(msg) {
 		return false
@@ -34,19 +35,23 @@ func isTransferQuery(msg []byte) bool {
 	return qtype == typeAXFR || qtype == typeIXFR
 }
 
-// startTransfer answers a transfer query concurrently. If maxTransfersPerConn transfers are running on the connection, it waits first.
+// startTransfer answers a transfer query concurrently. If maxTransfersPerConn transfers are running on the connection,
+// it waits first.
 func (c *tcpConn) startTransfer(ctx context.Context, msg []byte) bool {
 	if c.ownTransfers == nil {
 		c.ownTransfers = make(chan struct{}, maxTransfersPerConn)
 	}
+
 	select {
 	case c.ownTransfers <- struct{}{}:
 	case <-ctx.Done():
 		return false
 	}
+
 	if tap := c.Server.tap.Load(); tap != nil {
 		c.showExchange(tap, msg, nil, c.Server.View(), time.Now())
 	}
+
 	msg = slices.Clone(msg)
 	c.running.Go(func() {
 		defer func() { <-c.ownTransfers }()
@@ -59,11 +64,12 @@ func (c *tcpConn) startTransfer(ctx context.Context, msg []byte) bool {
 
 var errDefect = errors.New("a defect")
 
-// sendTransfer sends the messages of a transfer. It needs an encode slot to prepare them, and releases the slot while it sends or
-// waits.
+// sendTransfer sends the messages of a transfer. It needs an encode slot to prepare them, and releases the slot while
+// it sends or waits.
 func (c *tcpConn) sendTransfer(ctx context.Context, msg []byte) (err error) {
 	buf := bufferPool.Get().(*buffer)
 	defer bufferPool.Put(buf)
+
 	reserved, begun := false, false
 	defer func() {
 		if reserved {
@@ -71,11 +77,13 @@ func (c *tcpConn) sendTransfer(ctx context.Context, msg []byte) (err error) {
 			<-c.Transports.transferSlots
 		}
 	}()
+
 	recorder := c.Lanes.newRecorder()
 	begin := func() { c.encodeSlots <- struct{}{}; recorder.begin(msg) }
 	end := func() { recorder.end(); <-c.encodeSlots }
 	meanwhile := func(f func()) { end(); defer begin(); f() }
 	begin()
+
 	defer func() {
 		end()
 		if defect := recover(); defect != nil {
@@ -85,6 +93,7 @@ func (c *tcpConn) sendTransfer(ctx context.Context, msg []byte) (err error) {
 			}
 		}
 	}()
+
 	return c.Server.answerInMessages(msg, c.client.Unmap(), c.transport, buf[:0], messageSink{
 		oldTLS: c.secure != nil && c.secure.ConnectionState().Version < tls.VersionTLS13,
 		beginSeveral: func() bool {
@@ -104,6 +113,7 @@ func (c *tcpConn) sendTransfer(ctx context.Context, msg []byte) (err error) {
 func (c *tcpConn) reserveTransfer(ctx context.Context) bool {
 	late := time.NewTimer(transferWait)
 	defer late.Stop()
+
 	select {
 	case c.Transports.transferSlots <- struct{}{}:
 		c.conns.addTransfers(c.entry, 1)
@@ -118,12 +128,14 @@ func (c *tcpConn) reserveTransfer(ctx context.Context) bool {
 func (c *tcpConn) writeNow(msg []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if !c.conns.beginWrite(c.entry, c.Idle) {
 		return errConnEnded
 	}
 	if err := c.flushLocked(); err != nil {
 		return err
 	}
+
 	c.queue(msg)
 	return c.flushLocked()
 }

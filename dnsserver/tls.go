@@ -10,7 +10,9 @@ import (
 // tlsConfig returns the configuration of all connections. They share it, because it holds the keys for resumption.
 func (t *Transports) tlsConfig() *tls.Config {
 	return &tls.Config{
-		GetCertificate:              func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.Certificate(), nil },
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return t.Certificate(), nil
+		},
 		MinVersion:                  tls.VersionTLS12,
 		NextProtos:                  []string{"dot"},
 		DynamicRecordSizingDisabled: true, // small records would take a system call each
@@ -21,10 +23,10 @@ func (t *Transports) tlsConfig() *tls.Config {
 const handshakeShare = 0.25
 
 // handshakeBudget limits the processor time of handshakes. A handshake needs a slot while it computes, but not while it
-// waits for its client. A slot rests in proportion to the time for which it was used.
+// waits for its client. After each use, the slot is unavailable for a rest that is proportional to the time of use.
 type handshakeBudget struct {
-	slots chan time.Duration // the free ones, each with the rest that it owes
-	rest  float64            // for each unit of time in use
+	slots chan time.Duration // free slots; the value is rest time that was too short for a timer, and is still due
+	rest  float64            // rest time per unit of time in use
 }
 
 func newHandshakeBudget(processors int) handshakeBudget {
@@ -39,10 +41,11 @@ func newHandshakeBudget(processors int) handshakeBudget {
 // take waits for a slot, and returns the function that gives it back. A handshake that is stuck loses its slot.
 func (b handshakeBudget) take() (release func()) {
 	const (
-		shortestRest = time.Millisecond      // timers are no finer
-		longestUse   = 20 * time.Millisecond // longer, the goroutine has waited for a processor
-		stuck        = 5 * longestUse        // longer, it probably writes to a client that does not read
+		shortestRest = time.Millisecond      // timers cannot wait for a shorter time
+		longestUse   = 20 * time.Millisecond // any time beyond this was spent waiting for a processor
+		stuck        = 5 * longestUse        // by then, it probably writes to a client that does not read
 	)
+
 	owed, began := <-b.slots, time.Now()
 	giveBack := func() {
 		if owed += time.Duration(b.rest * float64(min(time.Since(began), longestUse))); owed < shortestRest {
@@ -60,21 +63,21 @@ func (b handshakeBudget) take() (release func()) {
 	}
 }
 
-// tlsWire carries the records of a TLS connection. After the handshake, its Read never waits. So the connection can answer
-// all queries that have arrived in one write, and needs no buffer of ours while it is idle.
+// tlsWire carries the records of a TLS connection. After the handshake, its Read never waits. This lets the connection
+// answer all received queries in one write, and return its buffer to the pool while it is idle.
 type tlsWire struct {
 	net.Conn
 	c       *tcpConn
 	records *tcpReader
-	due     time.Time // of the handshake; zero: it is over
-	release func()    // gives the slot of the handshake back; nil: it has none
+	due     time.Time // deadline of the handshake; zero: the handshake is over
+	release func()    // returns the slot of the handshake; nil: it has no slot
 }
 
-// errNoRecords makes crypto/tls return without giving up the connection, because it is a temporary error.
+// errNoRecords is a temporary error, so crypto/tls returns from Read and keeps the connection usable.
 var errNoRecords = &net.OpError{Op: "read", Err: os.ErrDeadlineExceeded}
 
-// maxOverhead limits what a client may send without any DNS data. It is enough for a handshake and the largest record.
-// crypto/tls itself would collect up to 256 KiB for each connection.
+// maxOverhead limits how many octets a client may send without any DNS data. It is enough for a handshake and the
+// largest record. crypto/tls alone would buffer up to 256 KiB for each connection.
 const maxOverhead = 24 << 10
 
 func (w *tlsWire) Read(b []byte) (int, error) {
@@ -84,6 +87,7 @@ func (w *tlsWire) Read(b []byte) (int, error) {
 	if w.due.IsZero() && len(w.records.unread) == 0 {
 		return 0, errNoRecords
 	}
+
 	if !w.due.IsZero() && (w.release == nil || len(w.records.unread) == 0) {
 		if err := w.awaitStep(); err != nil {
 			return 0, err
@@ -99,8 +103,8 @@ func (w *tlsWire) Read(b []byte) (int, error) {
 // SetWriteDeadline ignores the deadline of 5 s that crypto/tls sets for its last alert.
 func (w *tlsWire) SetWriteDeadline(time.Time) error { return nil }
 
-// awaitStep waits for the next data of a handshake, and then for a slot. Networks take turns, so a flood from one of them
-// delays the others by only one handshake.
+// awaitStep waits for the next data of a handshake, and then for a slot. Networks take turns, so a flood from one of
+// them delays the others by only one handshake.
 func (w *tlsWire) awaitStep() error {
 	w.endStep()
 	if _, err := w.records.peek(1); err != nil {
@@ -110,10 +114,11 @@ func (w *tlsWire) awaitStep() error {
 	turn := w.c.conns.turns(w.c.entry)
 	turn.handshake.Lock()
 	defer turn.handshake.Unlock()
+
 	if !w.isLost() {
 		w.release = w.c.handshakes.take()
 	}
-	if w.isLost() { // both queues must drop lost connections quickly, or they grow without limit
+	if w.isLost() { // leave the queues for the turn and the slot quickly, or they grow without limit
 		return errConnEnded
 	}
 	return nil
@@ -128,8 +133,8 @@ func (w *tlsWire) endStep() {
 	}
 }
 
-// shakeHands begins TLS on the connection, and reports whether that has worked. It may take the idle timeout.
-func (c *tcpConn) shakeHands() bool {
+// handshake runs the TLS handshake, and reports whether it succeeded. It may take as long as the idle timeout.
+func (c *tcpConn) handshake() bool {
 	if !c.conns.beginRead(c.entry, c.Idle) {
 		return false
 	}
@@ -152,6 +157,7 @@ func (c *tcpConn) shakeHands() bool {
 		result = handshakeResumed
 	}
 	c.Server.counts.handshakes[result].Add(1)
+
 	c.secure, c.in = secure, &tcpReader{source: secure, records: c.in}
 	return true
 }

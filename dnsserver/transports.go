@@ -21,32 +21,37 @@ import (
 
 // Transports carries queries from sockets to a server, and its responses back.
 type Transports struct {
-	Server      *Server
-	Listeners   []*Listener
-	Idle        time.Duration // timeout of a TCP connection that sends no complete query
-	Connections int           // limit for all listeners; at the limit, a new connection replaces an idle one of the network with the most
-	Processors  int           // transfers encode their messages on at most half of these processors; 0: GOMAXPROCS
-	Logger      *slog.Logger
+	Server    *Server
+	Listeners []*Listener
+	Idle      time.Duration // timeout of a TCP connection that sends no complete query
 
-	// Certificate returns the present certificate. Listeners for TLS need it.
+	// Connections limits the open connections of all listeners together. At the limit, a new connection replaces an
+	// idle one from the network that has the most.
+	Connections int
+
+	Processors int // transfers encode their messages on at most half of these processors; 0: GOMAXPROCS
+	Logger     *slog.Logger
+
+	// Certificate returns the current certificate. Listeners for TLS need it.
 	Certificate func() *tls.Certificate
 
-	// Streams delivers connections of other nodes, which are encrypted already, and close without waiting. It may be nil.
+	// Streams delivers connections from other nodes. They must be encrypted already, and their Close must not block.
+	// Streams may be nil.
 	Streams net.Listener
 
 	Lanes *Lanes // records the queries that are being answered; nil: not recorded
 
-	// Linger returns how long TCP connections may stay open after the context of Run has ended. If Linger is nil, they are closed
-	// immediately.
+	// Linger returns how long TCP connections may stay open after the context of Run has ended. If Linger is nil, they
+	// are closed immediately.
 	Linger func() time.Duration
 
-	// HandOver offers a connection to another process, and reports whether that has taken a copy of its descriptor. If it is set,
-	// connections that linger answer no more queries. Each is offered when its transfers and updates are done. One with TLS is
-	// closed instead, because its keys cannot leave the process.
+	// HandOver offers a connection to another process, and reports whether that process has taken a copy of the
+	// descriptor. If HandOver is set, lingering connections answer no more queries. Each is offered when its transfers
+	// and updates are done. TLS connections are closed instead, because their keys cannot leave the process.
 	HandOver func(Connection) bool
 
-	// Silent is called after the context of Run has ended, when the UDP sockets are closed. With HandOver, no query that arrives from
-	// then on is answered. It may be nil.
+	// Silent is called when the context of Run has ended and the UDP sockets are closed. If HandOver is set, this
+	// process answers no query that arrives later. Silent may be nil.
 	Silent func()
 
 	// Inherited delivers the connections of another process. Run closes their descriptors.
@@ -62,17 +67,20 @@ type Transports struct {
 	updateSlots         chan struct{} // a pending update takes a slot
 }
 
-// Run serves until the context ends or a socket fails permanently. Then it accepts no new connections, and waits for the open ones as
-// long as Linger permits. When it returns, all received queries are answered, and the listeners are closed.
+// Run serves until the context ends or a socket fails permanently. Then it accepts no new connections, and waits for
+// the open ones as long as Linger permits. When it returns, all received queries are answered, and the listeners are
+// closed.
 func (t *Transports) Run(ctx context.Context) error {
 	t.transferSlots = make(chan struct{}, maxTransfers)
 	processors := cmp.Or(t.Processors, runtime.GOMAXPROCS(0))
 	t.tls, t.handshakes = t.tlsConfig(), newHandshakeBudget(processors)
 	t.encodeSlots = make(chan struct{}, max(1, processors/2))
 	t.updateSlots = make(chan struct{}, maxPendingUpdates)
+
 	connCtx, endConns := context.WithCancel(context.WithoutCancel(ctx))
 	defer endConns()
 	running, ctx := errgroup.WithContext(ctx)
+
 	var udp sync.WaitGroup
 	for _, l := range t.Listeners {
 		for _, s := range l.udp {
@@ -85,6 +93,7 @@ func (t *Transports) Run(ctx context.Context) error {
 		}
 		running.Go(func() error { return t.serveTCP(ctx, connCtx, l) })
 	}
+
 	if t.Streams != nil {
 		running.Go(func() error { return t.serveStreams(ctx, connCtx) })
 	}
@@ -99,6 +108,7 @@ func (t *Transports) Run(ctx context.Context) error {
 	for _, l := range t.Listeners {
 		_ = l.tcp.Close()
 	}
+
 	var linger time.Duration
 	if t.Linger != nil {
 		linger = t.Linger()
@@ -106,6 +116,7 @@ func (t *Transports) Run(ctx context.Context) error {
 	if linger > 0 && t.HandOver != nil {
 		t.conns.beginHandOver()
 	}
+
 	limit := time.AfterFunc(linger, func() { endConns(); t.conns.stop() })
 	defer limit.Stop()
 
@@ -116,8 +127,10 @@ func (t *Transports) Run(ctx context.Context) error {
 	return running.Wait()
 }
 
-// answer calls the server. If the server panics, the client gets SERVFAIL, and the service goes on.
-func (t *Transports) answer(msg []byte, client netip.Addr, transport Transport, out []byte) (reply []byte, later *pendingReply) {
+// answer calls the server. If the server panics, the client gets SERVFAIL, and the process continues.
+func (t *Transports) answer(
+	msg []byte, client netip.Addr, transport Transport, out []byte,
+) (reply []byte, later *pendingReply) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			t.reportPanic(cause, msg, client)
@@ -127,8 +140,8 @@ func (t *Transports) answer(msg []byte, client netip.Addr, transport Transport, 
 	return t.Server.answerNow(msg, client, transport, out)
 }
 
-// makeUpdate does the same as answer for a pending reply.
-func (t *Transports) makeUpdate(u *pendingReply) (reply []byte) {
+// finishPending returns the response of a pending reply. It handles panics like answer.
+func (t *Transports) finishPending(u *pendingReply) (reply []byte) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			t.reportPanic(cause, u.msg, u.client)
@@ -138,22 +151,23 @@ func (t *Transports) makeUpdate(u *pendingReply) (reply []byte) {
 	return u.make()
 }
 
-// maxPendingUpdates limits the updates that are being made. More get SERVFAIL. If a node gets 1,000 updates a second, each can take more than
-// half a second.
+// maxPendingUpdates limits the updates in progress. Further updates get SERVFAIL. At 1,000 updates a second, the limit
+// allows each to take more than half a second.
 const maxPendingUpdates = 1000
 
-// startUpdate makes a pending update concurrently, and then sends the response. If too many are pending, it returns a response with an
-// error instead.
-func (t *Transports) startUpdate(u *pendingReply, running *sync.WaitGroup, send func(reply []byte)) (refused []byte) {
+// startPending finishes a pending reply in a new goroutine, and then sends the response. If too many replies are
+// pending, it returns an error response instead.
+func (t *Transports) startPending(u *pendingReply, running *sync.WaitGroup, send func(reply []byte)) (refused []byte) {
 	select {
 	case t.updateSlots <- struct{}{}:
 	default:
 		u.tooMany = true
-		return t.makeUpdate(u)
+		return t.finishPending(u)
 	}
+
 	running.Go(func() {
 		defer func() { <-t.updateSlots }()
-		send(t.makeUpdate(u))
+		send(t.finishPending(u))
 	})
 	return nil
 }
@@ -166,7 +180,7 @@ func (t *Transports) reportPanic(cause any, msg []byte, client netip.Addr) {
 	}
 }
 
-// maxDefects is how many questions are logged after a panic, so that clients cannot fill the log.
+// maxDefects limits how many different questions are logged for panics, so that clients cannot fill the log.
 const maxDefects = 100
 
 // defectLog remembers the questions that were logged after a panic.
@@ -175,18 +189,20 @@ type defectLog struct {
 	logged map[string]bool // questions, with the name in lower case; "": all malformed ones
 }
 
-// isNew reports whether to log a query, because its question was not logged before.
+// isNew reports whether to log a query. Each question is logged only once.
 func (l *defectLog) isNew(msg []byte) bool {
 	question := ""
 	if end := skipName(msg, headerSize, false); end >= 0 && end+4 <= len(msg) {
 		name := msg[headerSize:end]
 		question = string(lower(make([]byte, len(name)), name)) + string(msg[end:end+4])
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.logged[question] || len(l.logged) >= maxDefects {
 		return false
 	}
+
 	if l.logged == nil {
 		l.logged = make(map[string]bool)
 	}

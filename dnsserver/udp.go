@@ -21,14 +21,21 @@ type udpLoop struct {
 	latency *latencyHistogram
 	recorder
 	running sync.WaitGroup // pending updates
-	behind  int            // number of batches in a row after which queries still waited in large numbers
+	behind  int            // number of batches in a row after which many queries were still waiting
 	tapped  []Exchange     // exchanges that the tap has not received yet
 }
 
 func (t *Transports) serveUDP(ctx context.Context, l *Listener, s *udpSocket) error {
 	batch, err := newUDPBatch(s, cmp.Or(l.sockets.Batch, defaultBatch))
 	if err == nil {
-		u := &udpLoop{Transports: t, socket: s, batch: batch, listen: l.addr, latency: t.Server.latencies.add(UDP), recorder: t.Lanes.newRecorder()}
+		u := &udpLoop{
+			Transports: t,
+			socket:     s,
+			batch:      batch,
+			listen:     l.addr,
+			latency:    t.Server.latencies.add(UDP),
+			recorder:   t.Lanes.newRecorder(),
+		}
 		err = u.run(ctx)
 		u.running.Wait()
 	}
@@ -38,8 +45,9 @@ func (t *Transports) serveUDP(ctx context.Context, l *Listener, s *udpSocket) er
 	return nil
 }
 
-// yieldEvery is how often a loop runs before it calls Gosched. The runtime preempts goroutines that do not yield for 10 ms. A goroutine
-// in a system call, where the loop nearly always is, is then preempted every 20 µs, which would cost a fifth of the throughput.
+// yieldEvery is the number of iterations after which a loop calls Gosched. The runtime preempts a goroutine that does
+// not yield for 10 ms. If the goroutine is in a system call, as the loop nearly always is, the runtime then preempts it
+// every 20 µs. That would cost a fifth of the throughput.
 const yieldEvery = 16
 
 func (u *udpLoop) run(ctx context.Context) error {
@@ -49,10 +57,12 @@ func (u *udpLoop) run(ctx context.Context) error {
 		if n%yieldEvery == 0 {
 			runtime.Gosched()
 		}
+
 		received, lost, err := u.batch.exchange()
 		if lost > 0 {
 			u.Server.counts.dropped[dropSend].Add(uint64(lost))
 		}
+
 		switch {
 		case ctx.Err() != nil:
 			u.answerBatch(received, false)
@@ -68,23 +78,26 @@ func (u *udpLoop) run(ctx context.Context) error {
 			backOff(ctx)
 			continue
 		}
+
 		failures = 0
 		u.answerBatch(received, n%yieldEvery == 0)
 	}
 }
 
-// answerBatch answers the received queries. Usually the next call of exchange sends the answers. If a tap or a time measurement needs
-// them now, answerBatch sends them.
+// answerBatch answers the received queries. Usually the next call of exchange sends the answers. If a tap or a time
+// measurement needs them now, answerBatch sends them.
 func (u *udpLoop) answerBatch(received int, measure bool) {
 	tap := u.Server.tap.Load()
 	if received == 0 || !measure && tap == nil {
 		u.answerQueries(received, false)
 		return
 	}
+
 	start, view := time.Now(), u.Server.View()
 	u.answerQueries(received, tap != nil)
 	u.send()
 	end := time.Now()
+
 	if measure {
 		u.latency.observe(end.Sub(start), received)
 	}
@@ -93,16 +106,17 @@ func (u *udpLoop) answerBatch(received int, measure bool) {
 	}
 }
 
-// overloadedAfter is the number of batches in a row after which a loop that is behind counts as overloaded. After a short pause, it
-// catches up sooner.
+// overloadedAfter is the number of batches in a row for which a loop may be behind before it counts as overloaded. A
+// loop that has only paused briefly catches up sooner than that.
 const overloadedAfter = 4
 
-// answerQueries answers the received queries. An overloaded loop sends no errors, such as answers for names that do not exist.
-// So it has more time for all other queries, which would get lost otherwise: most of the time is needed for sending.
+// answerQueries answers the received queries. An overloaded loop drops error responses, such as NXDOMAIN. Sending takes
+// most of the time, so this leaves more time for the other queries, which would otherwise be lost.
 func (u *udpLoop) answerQueries(received int, tapped bool) {
 	if u.behind++; !u.batch.isBehind(received) {
 		u.behind = 0
 	}
+
 	for i := range received {
 		msg, sender := u.batch.query(i)
 		client := sender.Unmap()
@@ -112,15 +126,18 @@ func (u *udpLoop) answerQueries(received int, tapped bool) {
 				continue
 			}
 		}
+
 		u.recorder.begin(msg)
 		reply, pending := u.answer(msg, client, UDP, u.batch.answerBuffer())
 		if pending != nil {
 			reply = u.answerLater(i, pending)
 		}
+
 		if u.behind > overloadedAfter && isError(reply) {
 			u.Server.counts.dropped[dropOverload].Add(1)
 			reply = nil
 		}
+
 		if tapped {
 			u.keepExchange(i, msg, client, reply)
 		}
@@ -136,10 +153,11 @@ func isError(reply []byte) bool { return len(reply) >= headerSize && reply[3]&15
 
 func (u *udpLoop) send() { u.Server.counts.dropped[dropSend].Add(uint64(u.batch.send())) }
 
-// answerLater answers query i of the batch when its update is made. It returns a response if it must be sent now.
+// answerLater sends the response to query i of the batch when it is ready. If too many replies are pending, it returns
+// an error response for the caller to send.
 func (u *udpLoop) answerLater(i int, pending *pendingReply) (refused []byte) {
 	alone := u.batch.detach(i)
-	return u.startUpdate(pending, &u.running, func(reply []byte) {
+	return u.startPending(pending, &u.running, func(reply []byte) {
 		alone.addAnswer(0, reply)
 		u.Server.counts.dropped[dropSend].Add(uint64(alone.send()))
 	})
@@ -159,10 +177,12 @@ func (u *udpLoop) showExchanges(tap Tap, view *View, taken, answered time.Time) 
 	if u.Server.View() != view {
 		view = nil
 	}
+
 	for i := range u.tapped {
 		e := &u.tapped[i]
 		e.View, e.Taken, e.Answered = view, taken, answered
 	}
+
 	tap(u.tapped)
 	clear(u.tapped) // releases the view
 	u.tapped = u.tapped[:0]

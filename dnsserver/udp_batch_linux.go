@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// udpBatch receives many queries from a UDP socket with one system call, and sends the answers in the same way (recvmmsg, sendmmsg).
-// Only one loop may use a udpBatch.
+// udpBatch receives many queries from a UDP socket with one system call, and sends the answers in the same way
+// (recvmmsg, sendmmsg). Only one loop may use a udpBatch.
 type udpBatch struct {
 	fd      uintptr
 	queries []mmsghdr
@@ -31,8 +31,8 @@ type mmsghdr struct {
 }
 
 const (
-	// slotSize has room for the largest datagram. It is not a power of two: otherwise, equal offsets in the slots would compete for the
-	// same cache lines.
+	// slotSize has room for the largest datagram. It is not a power of two: otherwise, equal offsets in the slots would
+	// compete for the same cache lines.
 	slotSize = 1<<16 + 2*64
 
 	// receiveTimeout is the longest time that receive blocks. After that, the loop checks whether it must end.
@@ -41,9 +41,17 @@ const (
 
 // newUDPBatch allocates the buffers. batch is the largest number of queries that are received together.
 func newUDPBatch(s *udpSocket, batch int) (*udpBatch, error) {
-	d := &udpBatch{fd: uintptr(s.fd), queries: make([]mmsghdr, batch), answers: make([]mmsghdr, batch),
-		senders: make([]unix.RawSockaddrAny, batch), control: make([]byte, batch*controlSize), vectors: make([]unix.Iovec, 2*batch),
-		buf: make([]byte, batch*slotSize), out: make([]byte, 0, maxMessage+batch*maxUDP)}
+	d := &udpBatch{
+		fd:      uintptr(s.fd),
+		queries: make([]mmsghdr, batch),
+		answers: make([]mmsghdr, batch),
+		senders: make([]unix.RawSockaddrAny, batch),
+		control: make([]byte, batch*controlSize),
+		vectors: make([]unix.Iovec, 2*batch),
+		buf:     make([]byte, batch*slotSize),
+		out:     make([]byte, 0, maxMessage+batch*maxUDP),
+	}
+
 	for i := range batch {
 		d.vectors[i].Base = &d.buf[i*slotSize]
 		d.vectors[i].SetLen(maxMessage)
@@ -53,11 +61,12 @@ func newUDPBatch(s *udpSocket, batch int) (*udpBatch, error) {
 		d.answers[i].header.Iov = &d.vectors[batch+i]
 		d.answers[i].header.SetIovlen(1)
 	}
+
 	return d, unix.SetsockoptTimeval(s.fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &unix.Timeval{Usec: receiveTimeout})
 }
 
-// exchange sends the answers, and waits for the next queries. It may return without a query. The previous queries and answers are then
-// no longer valid. lost is the number of answers that the system refused to send.
+// exchange sends the answers, and waits for the next queries. It may return without a query. After the call, the
+// previous queries and answers are no longer valid. lost is the number of answers that the system refused to send.
 func (d *udpBatch) exchange() (taken, lost int, err error) {
 	lost = d.send()
 	taken, err = d.receive()
@@ -67,7 +76,8 @@ func (d *udpBatch) exchange() (taken, lost int, err error) {
 // send sends the answers in order, and skips those that the system refuses.
 func (d *udpBatch) send() (lost int) {
 	for sent := 0; sent < d.ready; {
-		n, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, d.fd, uintptr(unsafe.Pointer(&d.answers[sent])), uintptr(d.ready-sent), 0, 0, 0)
+		n, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, d.fd,
+			uintptr(unsafe.Pointer(&d.answers[sent])), uintptr(d.ready-sent), 0, 0, 0)
 		switch errno {
 		case 0:
 			sent += int(n)
@@ -77,6 +87,7 @@ func (d *udpBatch) send() (lost int) {
 			lost++
 		}
 	}
+
 	d.ready, d.out = 0, d.out[:0]
 	return lost
 }
@@ -88,8 +99,9 @@ func (d *udpBatch) receive() (taken int, err error) {
 		h.Namelen = unix.SizeofSockaddrAny
 		h.SetControllen(controlSize)
 	}
-	n, _, errno := unix.Syscall6(unix.SYS_RECVMMSG, d.fd, uintptr(unsafe.Pointer(&d.queries[0])), uintptr(len(d.queries)),
-		unix.MSG_WAITFORONE, 0, 0)
+
+	n, _, errno := unix.Syscall6(unix.SYS_RECVMMSG, d.fd,
+		uintptr(unsafe.Pointer(&d.queries[0])), uintptr(len(d.queries)), unix.MSG_WAITFORONE, 0, 0)
 	switch errno {
 	case 0:
 		return int(n), nil
@@ -102,7 +114,8 @@ func (d *udpBatch) receive() (taken int, err error) {
 	}
 }
 
-// isBehind reports whether queries arrive faster than they are received: the last batch was full, and so is half of the receive buffer.
+// isBehind reports whether queries arrive faster than the loop reads them: the last batch was full, and the receive
+// buffer is more than half full.
 func (d *udpBatch) isBehind(received int) bool {
 	if received < len(d.queries) {
 		return false
@@ -124,7 +137,8 @@ func senderAddr(sender *unix.RawSockaddrAny) netip.Addr {
 	return netip.AddrFrom16((*unix.RawSockaddrInet6)(unsafe.Pointer(sender)).Addr)
 }
 
-// endpoints returns the sender and the destination of a query. Call it before addAnswer, which overwrites the destination.
+// endpoints returns the sender and the destination of a query. Call it before addAnswer, which overwrites the
+// destination.
 func (d *udpBatch) endpoints(i int, listening netip.AddrPort) (sender, server netip.AddrPort) {
 	raw, port := &d.senders[i], uint16(0)
 	if raw.Addr.Family == unix.AF_INET {
@@ -132,18 +146,29 @@ func (d *udpBatch) endpoints(i int, listening netip.AddrPort) (sender, server ne
 	} else {
 		port = (*unix.RawSockaddrInet6)(unsafe.Pointer(raw)).Port
 	}
+
 	at, size := i*controlSize, int(d.queries[i].header.Controllen)
 	to, ok := destination(d.control[at : at+size])
 	if !ok {
 		to = listening.Addr()
 	}
-	return netip.AddrPortFrom(senderAddr(raw).Unmap(), port<<8|port>>8), netip.AddrPortFrom(to, listening.Port()) // ports are in network byte order
+
+	port = port<<8 | port>>8 // from network byte order
+	return netip.AddrPortFrom(senderAddr(raw).Unmap(), port), netip.AddrPortFrom(to, listening.Port())
 }
 
-// detach returns a batch with only query i, without its message. So the query can be answered after the next call of exchange.
+// detach returns a new batch with only the addresses of query i. That batch can send the answer after the next call of
+// exchange.
 func (d *udpBatch) detach(i int) *udpBatch {
-	alone := &udpBatch{fd: d.fd, queries: []mmsghdr{d.queries[i]}, answers: make([]mmsghdr, 1), vectors: make([]unix.Iovec, 1),
-		senders: []unix.RawSockaddrAny{d.senders[i]}, control: slices.Clone(d.control[i*controlSize : (i+1)*controlSize])}
+	alone := &udpBatch{
+		fd:      d.fd,
+		queries: []mmsghdr{d.queries[i]},
+		answers: make([]mmsghdr, 1),
+		vectors: make([]unix.Iovec, 1),
+		senders: []unix.RawSockaddrAny{d.senders[i]},
+		control: slices.Clone(d.control[i*controlSize : (i+1)*controlSize]),
+	}
+
 	alone.queries[0].header.Name = (*byte)(unsafe.Pointer(&alone.senders[0]))
 	alone.answers[0].header.Iov = &alone.vectors[0]
 	alone.answers[0].header.SetIovlen(1)
@@ -157,10 +182,12 @@ func (d *udpBatch) answerBuffer() []byte { return d.out[len(d.out):] }
 func (d *udpBatch) addAnswer(i int, msg []byte) {
 	at := len(d.out)
 	d.out = append(d.out, msg...) // copies nothing if msg is in answerBuffer
+
 	to, from := &d.answers[d.ready].header, &d.queries[i].header
 	to.Iov.Base = &d.out[at]
 	to.Iov.SetLen(len(msg))
 	to.Name, to.Namelen = from.Name, from.Namelen
+
 	at = i * controlSize
 	control := replyControl(d.control[at : at+int(from.Controllen)])
 	to.Control = nil
@@ -174,16 +201,19 @@ func (d *udpBatch) addAnswer(i int, msg []byte) {
 // controlSize is the size of the buffer for the control message of a packet.
 const controlSize = 64
 
-// replyControl turns the control message of a query into that of the reply. It makes the system send the reply from the address that
-// received the query. The routes select the interface, except for link-local addresses, which are valid on only one interface.
+// replyControl turns the control message of a query into that of the reply. It makes the system send the reply from the
+// address that received the query. The routes select the interface, except for link-local addresses, which are valid on
+// only one interface.
 func replyControl(control []byte) []byte {
 	const header = unix.SizeofCmsghdr
 	if len(control) < header {
 		return nil
 	}
+
 	level := binary.NativeEndian.Uint32(control[header-8:])
 	kind := binary.NativeEndian.Uint32(control[header-4:])
 	data := control[header:]
+
 	switch {
 	case level == unix.IPPROTO_IP && kind == unix.IP_PKTINFO && len(data) >= unix.SizeofInet4Pktinfo:
 		clear(data[:4])             // ifindex
@@ -205,9 +235,11 @@ func destination(control []byte) (addr netip.Addr, ok bool) {
 	if len(control) < header {
 		return addr, false
 	}
+
 	level := binary.NativeEndian.Uint32(control[header-8:])
 	kind := binary.NativeEndian.Uint32(control[header-4:])
 	data := control[header:]
+
 	switch {
 	case level == unix.IPPROTO_IP && kind == unix.IP_PKTINFO && len(data) >= unix.SizeofInet4Pktinfo:
 		return netip.AddrFrom4([4]byte(data[8:12])), true

@@ -28,13 +28,14 @@ func newUDPBatch(s *udpSocket, _ int) (*udpBatch, error) {
 	return &udpBatch{conn: s.conn, buf: make([]byte, maxMessage), out: make([]byte, 0, maxMessage)}, nil
 }
 
-// exchange sends the answer, and waits for the next query. It may return without a query. The previous query and its answer are then no
-// longer valid. lost is the number of answers that the system refused to send.
+// exchange sends the answer, and waits for the next query. It may return without a query. After the call, the previous
+// query and its answer are no longer valid. lost is the number of answers that the system refused to send.
 func (d *udpBatch) exchange() (taken, lost int, err error) {
 	lost = d.send()
 	if err := d.conn.SetReadDeadline(time.Now().Add(receiveTimeout)); err != nil {
 		return 0, lost, err
 	}
+
 	d.size, d.sender, err = d.conn.ReadFromUDPAddrPort(d.buf)
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -69,7 +70,8 @@ func (d *udpBatch) endpoints(_ int, listening netip.AddrPort) (sender, server ne
 	return netip.AddrPortFrom(d.sender.Addr().Unmap(), d.sender.Port()), listening
 }
 
-// detach returns a batch with only the received query, without its message. So the query can be answered after the next call of exchange.
+// detach returns a new batch with only the sender of the query. That batch can send the answer after the next call of
+// exchange.
 func (d *udpBatch) detach(int) *udpBatch { return &udpBatch{conn: d.conn, sender: d.sender} }
 
 func (d *udpBatch) answerBuffer() []byte { return d.out }

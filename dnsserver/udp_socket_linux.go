@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// udpSocket is a blocking UDP socket, which the runtime's network poller does not know. The poller would wake up for every datagram,
-// which costs more than the answer.
+// udpSocket is a blocking UDP socket that bypasses the runtime's network poller. The poller would wake up for every
+// datagram, which costs more than the answer.
 type udpSocket struct {
 	mu           sync.Mutex    // locked to close the socket, and for calls from outside the loop
 	fd           int           // -1: closed
@@ -31,7 +31,7 @@ func newUDPSocket(conn *net.UDPConn) (*udpSocket, error) {
 	return s, errors.Join(err, conn.Close())
 }
 
-// inheritUDPSocket uses an inherited socket, which is bound to addr.
+// inheritUDPSocket uses an inherited socket, which is bound to the address at.
 func inheritUDPSocket(fd int, at netip.Addr) (*udpSocket, error) {
 	s := &udpSocket{fd: fd}
 	if err := setOptions(fd, at); err != nil {
@@ -59,18 +59,18 @@ func socketOptions(addr netip.Addr) func(network, address string, c syscall.RawC
 	}
 }
 
-// ignorePathMTU makes a socket ignore what ICMP messages say about the MTU of a path. A forged one could otherwise
-// fragment answers, and a forged second fragment poison a resolver. It ignores errors, so that a server also starts in a
-// sandbox that lacks these options.
+// ignorePathMTU makes a socket ignore ICMP messages about the path MTU. With a forged message, an attacker could force
+// answers into fragments, and then poison a resolver with a forged second fragment. ignorePathMTU ignores errors, so
+// that the server also starts in a sandbox that lacks this option.
 //
-// IPv6 needs no such guard for answers of up to 1,232 octets, which fit every path. Larger ones need these messages,
-// because routers do not fragment them.
+// IPv6 needs no such protection for answers of up to 1,232 octets, which fit every path. Larger answers need the ICMP
+// messages, because IPv6 routers do not fragment.
 func ignorePathMTU(fd int) {
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_OMIT) // IPv6 may carry IPv4, too
 }
 
-// setOptions prepares a new or inherited socket. On a wildcard address, it must report the destination of each packet,
-// because the reply must come from that address.
+// setOptions prepares a new or inherited socket. A socket on a wildcard address must report the destination of each
+// packet, because the reply must come from that address.
 func setOptions(fd int, addr netip.Addr) error {
 	ignorePathMTU(fd)
 
@@ -103,6 +103,7 @@ func (s *udpSocket) takeFD(raw syscall.RawConn) (err error) {
 // close closes the socket. Its loop must have ended.
 func (s *udpSocket) close() {
 	s.mu.Lock()
+
 	defer s.mu.Unlock()
 	if s.fd >= 0 {
 		s.dropsAtClose = socketDrops(s.fd)
@@ -119,8 +120,8 @@ func (s *udpSocket) setReceiveBuffer(size int) error {
 	return unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, size)
 }
 
-// receiveBuffer returns the size of the receive buffer. The system reports twice the size, because it adds the memory for its own data
-// (socket(7)).
+// receiveBuffer returns the size of the receive buffer. The system reports twice the size, because it adds the memory
+// for its own data (socket(7)).
 func (s *udpSocket) receiveBuffer() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -28,7 +28,8 @@ func inheritUDPSocket(fd int, _ netip.Addr) (*udpSocket, error) {
 	}
 	udp, ok := conn.(*net.UDPConn)
 	if !ok {
-		return &udpSocket{conn: new(net.UDPConn)}, errors.Join(errors.New("an inherited socket is not a UDP socket"), conn.Close())
+		err := errors.Join(errors.New("an inherited socket is not a UDP socket"), conn.Close())
+		return &udpSocket{conn: new(net.UDPConn)}, err
 	}
 	return &udpSocket{conn: udp}, nil
 }

@@ -12,46 +12,51 @@ import (
 
 // View is everything that an answer depends on. It is immutable: to change anything, publish a new view.
 type View struct {
-	Zones     *zones.Set
-	Unsigned  *zones.Set          // the zones without signatures, for servers that sign them too (Access.Signers); nil: the same as Zones
-	Network   *steering.Network   // nil: nothing is steered, and Map, Verdicts and Tally may be nil too
-	Map       *geo.Map            // finds the region of a client
-	Lacks     steering.Traits     // that Map does not have yet
-	Verdicts  *steering.Verdicts  // verdicts on the uplinks of Network
-	Hosts     *Hosts              // addresses of outside names, and of the hosts of policies
-	Flat      map[zones.Name]Flat // for transfers, by origin
-	TTL       steering.TTL        // limits for steered answers
-	Preempt   bool                // choose a colo that is up, even if a colo at risk is nearer
-	NSID      string              // identity of the server: sent as NSID (RFC 5001), and as id.server in class CH (RFC 4892); "": not sent
-	Version   string              // sent as version.server in class CH; "": refused
-	UDPSize   uint16              // largest UDP response in octets, 512 to 4096
-	KeepAlive time.Duration       // idle timeout of TCP connections, as sent to clients (RFC 7828)
-	Tally     *Tally              // counts steered answers on Network
-	Asked     *Asked              // counts steered answers by region; nil: not counted
-	Proxy     []netip.Prefix      // addresses of proxies; their packets and connections must begin with a PROXY header
-	Cookies   *Cookies            // RFC 7873; nil: cookies are ignored
-	Limit     *RateLimiter        // limits answers over UDP; nil: no limit
-	Access    *Access             // rules for transfers, NOTIFY and updates; nil: nobody is permitted
+	Zones    *zones.Set
+	Unsigned *zones.Set // the zones without signatures, for Access.Signers; nil: the same as Zones
 
-	// Evidence has the verdicts on client networks, or is nil without a beacon. It only explains answers: if clients are to
-	// move, Map has their detours.
+	Network  *steering.Network   // nil: nothing is steered, and Map, Verdicts and Tally may be nil too
+	Map      *geo.Map            // finds the region of a client
+	Lacks    steering.Traits     // traits of clients that Map cannot look up yet
+	Verdicts *steering.Verdicts  // verdicts on the uplinks of Network
+	Hosts    *Hosts              // addresses of outside names, and of the hosts of policies
+	Flat     map[zones.Name]Flat // addresses that replace ALIAS records in transfers, by origin
+	TTL      steering.TTL        // limits for steered answers
+	Preempt  bool                // choose a colo that is up, even if a colo at risk is nearer
+
+	NSID      string        // sent as NSID (RFC 5001), and as id.server in class CH (RFC 4892); "": not sent
+	Version   string        // sent as version.server in class CH; "": refused
+	UDPSize   uint16        // largest UDP response in octets, 512 to 4096
+	KeepAlive time.Duration // idle timeout of TCP connections, as sent to clients (RFC 7828)
+
+	Tally *Tally // counts steered answers by colo
+	Asked *Asked // counts steered answers by region; nil: not counted
+
+	Proxy   []netip.Prefix // addresses of proxies; their packets and connections must begin with a PROXY header
+	Cookies *Cookies       // RFC 7873; nil: cookies are ignored
+	Limit   *RateLimiter   // limits answers over UDP; nil: no limit
+	Access  *Access        // rules for transfers, NOTIFY and updates; nil: nobody is permitted
+
+	// Evidence has the beacon's verdicts on client networks, or is nil without a beacon. Only explanations use it.
+	// Answers depend on the detours in Map instead.
 	Evidence     *evidence.Verdicts
-	MovesClients bool     // by that evidence: the mode of the beacon is on
-	Lookups      *Lookups // notes the resolvers that ask for unique names without a client subnet; nil: none are noted
+	MovesClients bool     // the evidence moves clients, because beacon.mode is on
+	Lookups      *Lookups // records the resolvers that ask for unique names without a client subnet; may be nil
 
-	// Contact notes queries for names with return=manual; nil: none are noted. With Waits, those from other hosts wait for a
-	// later view, because the node may not know yet what the others have decided.
+	// Contact records queries for names with return=manual. It may be nil. If Waits is true, such queries from other
+	// hosts are held until a later view, because this node may not know yet what the other nodes have decided.
 	Contact *Contact
 	Waits   bool
 
-	// Incomplete means that the zones may lack dynamic records. The server then answers SERVFAIL instead of saying that something does not
-	// exist, and transfers none of the zones that can have such records.
+	// Incomplete means that the zones may lack dynamic records. The server then answers SERVFAIL instead of saying that
+	// something does not exist, and transfers none of the zones that can have such records.
 	Incomplete bool
 
-	// Expires returns when a zone from another server expires, and the zero time for other zones. It is called for answers, so it must
-	// not block. It may be nil if the server has no zones from other servers.
+	// Expires returns when a zone from another server expires, and the zero time for other zones. It is called for
+	// answers, so it must not block. It may be nil if the server has no zones from other servers.
 	Expires func(origin zones.Name) time.Time
-	// Dynamic reports whether an RRset of a zone is dynamic. Only explanations use it. It may be nil if the server has no dynamic records.
+	// Dynamic reports whether an RRset of a zone is dynamic. Only explanations use it. It may be nil if the server has
+	// no dynamic records.
 	Dynamic func(origin, owner zones.Name, qtype uint16) bool
 }
 
@@ -60,15 +65,16 @@ var emptyView = View{UDPSize: 512}
 
 const lacksRecords = "this server is still waiting for its dynamic records"
 
-// mayLack reports whether a zone may lack dynamic records. Zones that are hidden, or signed in their files, cannot have any.
+// mayLack reports whether a zone may lack dynamic records. Zones that are hidden, or signed in their files, cannot have
+// any.
 func (v *View) mayLack(zone *zones.Zone) bool {
 	return v.Incomplete && !zone.Hidden() && (!zone.Signed() || zone.Signer() != nil)
 }
 
-// lookUp fills in some traits of the client at an address. All clients in the prefix of length depth have the same. The
-// state is skipped if the policy is known, and pins none in the client's country.
+// lookUp fills in the given traits of the client at addr. All clients in the prefix of length depth have the same
+// values. It skips the client's state if p is not nil and pins no state in the client's country.
 func (v *View) lookUp(addr netip.Addr, traits steering.Traits, p *steering.Policy, c *steering.Client) (depth int) {
-	var ofCountry, ofState, ofAS, ofPlace int
+	var ofCountry, ofState, ofAS, ofLocation int
 	if traits&steering.TraitCountry != 0 {
 		c.Origin.Country, ofCountry = v.Map.Country(addr)
 	}
@@ -79,27 +85,27 @@ func (v *View) lookUp(addr netip.Addr, traits steering.Traits, p *steering.Polic
 		c.Origin.ASN, ofAS = v.Map.ASN(addr)
 	}
 	if traits&steering.TraitLocation != 0 {
-		c.At, ofPlace = v.Map.At(addr)
+		c.At, ofLocation = v.Map.At(addr)
 	}
-	return max(ofCountry, ofState, ofAS, ofPlace)
+	return max(ofCountry, ofState, ofAS, ofLocation)
 }
 
-// Hosts has what a node knows about the hosts that its zones name. It is immutable, and nil is empty.
+// Hosts has the addresses of the hosts that the zones refer to. It is immutable. A nil Hosts is empty.
 type Hosts struct {
-	ByName    map[zones.Name]*Host        // all outside names, and all hosts of policies, each with all its addresses
-	ByService map[steering.TargetID]*Host // the hosts of policies, each with the addresses to give
+	ByName    map[zones.Name]*Host        // all outside names and all hosts of policies, with all their addresses
+	ByService map[steering.TargetID]*Host // the hosts of policies, with only the addresses for answers
 }
 
 // Host is the result of looking up a host. It is immutable.
 type Host struct {
-	A, AAAA    *zones.RRset // nil: it has none
-	Next       zones.Name   // the name in the zones that decides which addresses a client gets; "": A and AAAA do
-	Fault      string       // why it is not known whether the host has IPv4 addresses; "": it is known
-	Unanswered bool         // it has a Fault only because no resolver has answered yet
+	A, AAAA    *zones.RRset // nil: the host has no such addresses
+	Next       zones.Name   // local name to which the host leads, and which has the addresses; "": use A and AAAA
+	Fault      string       // why the lookup of the IPv4 addresses has failed; "": it has not failed
+	Unanswered bool         // Fault is set only because no resolver has answered yet
 	Flaw       steering.Flaw
 
 	Unchecked []netip.Addr      // addresses in the zones that must not be probed
-	Probed    []steering.Probed // in ByService, if the host has a check: all its addresses
+	Probed    []steering.Probed // all addresses with their probes; set only in ByService, for a host with a check
 }
 
 // Named returns the host with a lower-case name, or nil.
@@ -121,17 +127,20 @@ func (h *Hosts) OfService(id steering.TargetID) *Host {
 // addrs returns the addresses of both families.
 func (h *Host) addrs() []netip.Addr { return append(h.A.Addrs(), h.AAAA.Addrs()...) }
 
-// Flat has the addresses that replace the ALIAS records of a zone in transfers. Other servers would not resolve outside
-// names, or not in the same way. Flat is immutable.
+// Flat has the addresses that replace the ALIAS records of a zone in transfers. Secondaries would not resolve outside
+// names, or would get other results. Flat is immutable.
 type Flat struct {
-	Addrs  map[zones.Name][]netip.Addr // by lower-case owner
-	Awaits bool                        // an ALIAS awaits its first addresses, so a transfer would take them from a secondary
+	Addrs map[zones.Name][]netip.Addr // by lower-case owner
+
+	// Awaits is true while an ALIAS waits for its first addresses. A transfer would then remove the addresses that a
+	// secondary still has.
+	Awaits bool
 }
 
-// flatTTL is the highest TTL of these addresses, in seconds. They may change once in this time.
+// flatTTL is the highest TTL of the addresses in a Flat, in seconds. They change at most once in this time.
 const flatTTL = 60
 
-// setOf returns the RRset of a type for an ALIAS, or nil.
+// setOf returns the A or AAAA RRset that replaces an ALIAS, or nil.
 func (f Flat) setOf(owner zones.Name, ttl uint32, rrtype uint16) *zones.RRset {
 	a, aaaa := zones.NewAddresses(owner, min(ttl, flatTTL), f.Addrs[owner.Lower()])
 	if rrtype == typeA {
@@ -140,11 +149,13 @@ func (f Flat) setOf(owner zones.Name, ttl uint32, rrtype uint16) *zones.RRset {
 	return aaaa
 }
 
-// expand yields the addresses for an ALIAS that has any, and any other record as it is.
+// expand yields the address records that replace an ALIAS. It yields all other records unchanged, and also an ALIAS
+// without addresses.
 func (f Flat) expand(r zones.Record, yield func(zones.Record) bool) bool {
 	if r.Type != zones.TypeALIAS || len(f.Addrs[r.Owner.Lower()]) == 0 {
 		return yield(r)
 	}
+
 	for _, addr := range f.Addrs[r.Owner.Lower()] {
 		flat := zones.Record{Owner: r.Owner, Type: typeAAAA, TTL: min(r.TTL, flatTTL), RData: string(addr.AsSlice())}
 		if addr.Is4() {

@@ -22,23 +22,23 @@ type Access struct {
 	Notify   []Rule        // for NOTIFY (RFC 1996)
 	Update   []Rule        // for dynamic updates (RFC 2136) of challenges; each rule must have a key
 	Dynamic  []DynamicRule // for dynamic updates of other records; each rule must have a key
-	Signers  []zones.Name  // names of keys of servers that sign zones themselves, and so get them unsigned
+	Signers  []zones.Name  // TSIG keys of servers that sign zones themselves; these servers get unsigned zones
 }
 
 // Rule permits an operation to clients that meet all its conditions.
 type Rule struct {
 	Zones    []zones.Name                 // origins in lower case; empty: all zones
 	Except   []zones.Name                 // origins in lower case to which the rule does not apply
-	Unless   func(origin zones.Name) bool // the same as Except, for zones that change; may be nil
+	Unless   func(origin zones.Name) bool // like Except, for lists of zones that change; may be nil
 	Prefixes []netip.Prefix               // addresses of clients; empty: any
-	Key      zones.Name                   // name of the key that must sign the query, in lower case; "": no signature required
+	Key      zones.Name                   // lower-case name of the key that must sign the query; "": none
 	TLS      bool                         // for transfers: permits them only over TLS
 }
 
 // DynamicRule permits dynamic updates of some records.
 type DynamicRule struct {
 	Rule
-	Names []zones.Name // in lower case; *.x is for all names below x; empty: all names
+	Names []zones.Name // in lower case; *.x matches all names below x; empty: all names
 	Types []uint16     // empty: all types
 }
 
@@ -58,6 +58,7 @@ func (a *Access) transfer(origin zones.Name, client netip.Addr, key *tsig.Key, t
 	if a == nil {
 		return denied
 	}
+
 	for i := range a.Transfer {
 		p := a.Transfer[i].decide(origin, client, key)
 		if a.Transfer[i].TLS && transport != TLS {
@@ -76,15 +77,15 @@ func (a *Access) notify(origin zones.Name, client netip.Addr, key *tsig.Key) per
 	return decide(a.Notify, origin, client, key)
 }
 
-// update checks the rules for updates of challenges.
+// update checks the rules for updates of ACME challenges.
 func (a *Access) update(origin zones.Name, client netip.Addr, key *tsig.Key) permission {
-	return min(decide(a.Update, origin, client, key), mostFor(key))
+	return min(decide(a.Update, origin, client, key), maxUpdatePermission(key))
 }
 
-// dynamic checks the rules for other dynamic updates, and returns those that permit some.
+// dynamic checks the rules for all other dynamic updates. It also returns the rules that match the client.
 func (a *Access) dynamic(origin zones.Name, client netip.Addr, key *tsig.Key) (best permission, rules dynamicRules) {
 	for _, r := range a.Dynamic {
-		p := min(r.decide(origin, client, key), mostFor(key))
+		p := min(r.decide(origin, client, key), maxUpdatePermission(key))
 		if best = max(best, p); p == allowed {
 			rules = append(rules, r)
 		}
@@ -92,8 +93,9 @@ func (a *Access) dynamic(origin zones.Name, client netip.Addr, key *tsig.Key) (b
 	return best, rules
 }
 
-// mostFor returns the best possible permission for updates: they must be signed, even if a rule has no key.
-func mostFor(key *tsig.Key) permission {
+// maxUpdatePermission returns the best permission that an update can get. Updates must be signed, even if a rule has no
+// key.
+func maxUpdatePermission(key *tsig.Key) permission {
 	if key == nil {
 		return wrongKey
 	}
@@ -129,7 +131,7 @@ func (r *Rule) decide(origin zones.Name, client netip.Addr, key *tsig.Key) permi
 	case len(r.Zones) > 0 && !slices.Contains(r.Zones, origin), slices.Contains(r.Except, origin),
 		r.Unless != nil && r.Unless(origin):
 		return denied
-	case len(r.Prefixes) > 0 && !containing(r.Prefixes, client):
+	case len(r.Prefixes) > 0 && !containsAddr(r.Prefixes, client):
 		return wrongAddress
 	case r.Key != "" && (key == nil || key.Name != r.Key):
 		return wrongKey
@@ -137,7 +139,7 @@ func (r *Rule) decide(origin zones.Name, client netip.Addr, key *tsig.Key) permi
 	return allowed
 }
 
-func containing(prefixes []netip.Prefix, addr netip.Addr) bool {
+func containsAddr(prefixes []netip.Prefix, addr netip.Addr) bool {
 	for _, p := range prefixes {
 		if p.Contains(addr) {
 			return true
@@ -163,16 +165,16 @@ func (p permission) refusal(what string, key *tsig.Key) extendedError {
 	return extendedError{extendedProhibited, what}
 }
 
-// dynamicRules are the rules for the zone, address and key of an update.
+// dynamicRules are the rules that match the zone, address and key of an update.
 type dynamicRules []DynamicRule
 
-// refused returns the first change of a zone that no rule permits, and the reason. It returns nil if all are permitted.
+// refused returns the first change that no rule permits, and the reason. It returns nil if all changes are permitted.
 //
-//	name                rule for the name    for the type    result
-//	outside the zone    -                    -               permitted, because it is an error of its own (NOTZONE)
-//	in the zone         no                   -               refused
-//	in the zone         yes                  no              refused
-//	in the zone         yes                  yes             permitted, unless it changes the answers for others: see overreach
+//	name               rule for the name   for the type   result
+//	outside the zone   -                   -              permitted here; it gets NOTZONE later
+//	in the zone        no                  -              refused
+//	in the zone        yes                 no             refused
+//	in the zone        yes                 yes            permitted, unless it has a forbiddenSideEffect
 //
 // Only a rule for all types permits the type ANY, which removes all records of a name.
 func (d dynamicRules) refused(zone *zones.Zone, changes []update.Record) (first *update.Record, why string) {
@@ -182,13 +184,14 @@ func (d dynamicRules) refused(zone *zones.Zone, changes []update.Record) (first 
 		switch {
 		case !zone.Contains(c.Owner):
 		case d.permits(c.Owner, c.Type):
-			if why := d.overreach(zone, c); why != "" {
+			if why := d.forbiddenSideEffect(zone, c); why != "" {
 				return c, why
 			}
 		case named && c.Type == typeANY:
 			return c, c.Owner.Bare() + ": with this key, remove the records of each type separately"
 		case named:
-			return c, fmt.Sprintf("%s %s: update of this type is not permitted with this key", c.Owner.Bare(), zones.TypeName(c.Type))
+			return c, fmt.Sprintf("%s %s: update of this type is not permitted with this key",
+				c.Owner.Bare(), zones.TypeName(c.Type))
 		default:
 			return c, c.Owner.Bare() + ": update of this name is not permitted with this key"
 		}
@@ -219,22 +222,25 @@ func (d dynamicRules) unlimited() bool {
 	return slices.ContainsFunc(d, func(r DynamicRule) bool { return len(r.Names)+len(r.Types) == 0 })
 }
 
-// overreach returns why a change is refused although the rules permit its name and type, or "". Some records change the
-// answers for other names and types.
+// forbiddenSideEffect checks a change whose name and type are permitted. Some records also change the answers for other
+// names and types. If the client may not update those, the result says why the change is refused. Otherwise it is "".
 //
 //	change                                    also needs the right to update
 //	a policy is added or removed              the addresses of its name, and of the names below to which it applies
-//	the same, if it has or displaces hosts=   the CNAME or ALIAS of these names
+//	the same, if it has or replaces hosts=    the CNAME or ALIAS of these names
 //	NS or DNAME is added                      the records that it hides
 //	a record is added where a wildcard was    the addresses of each new name, which the wildcard no longer gives
-func (d dynamicRules) overreach(zone *zones.Zone, c *update.Record) string {
+func (d dynamicRules) forbiddenSideEffect(zone *zones.Zone, c *update.Record) string {
 	zone = zone.WithoutAdded() // names that exist only for a challenge still get their addresses from the wildcard
+
 	top, isPolicy := strings.CutPrefix(string(c.Owner), steerLabel)
 	if isPolicy && c.Owner != zone.Origin() && (c.Type == typeTXT || c.Type == typeANY) {
 		if name := d.steeredByOthers(zone, zones.Name(top), c); name != "" {
-			return fmt.Sprintf("%s: this policy applies to %s, whose addresses this key may not change", c.Owner.Bare(), name.Bare())
+			return fmt.Sprintf("%s: this policy applies to %s, whose addresses this key may not change",
+				c.Owner.Bare(), name.Bare())
 		}
 	}
+
 	if c.Class != classIN {
 		return ""
 	}
@@ -243,20 +249,23 @@ func (d dynamicRules) overreach(zone *zones.Zone, c *update.Record) string {
 		return fmt.Sprintf("%s %s: it would hide the %s records of %s, which this key may not change",
 			c.Owner.Bare(), zones.TypeName(c.Type), zones.TypeName(typ), name.Bare())
 	}
+
 	if name := d.losesWildcard(zone, c.Owner); name != "" {
-		return fmt.Sprintf("%s: %s would lose the addresses that it gets from a wildcard, and this key may not change them: "+
-			"first give that name its own addresses", c.Owner.Bare(), name.Bare())
+		return fmt.Sprintf("%s: %s would lose the addresses that it gets from a wildcard, "+
+			"and this key may not change them: first give that name its own addresses", c.Owner.Bare(), name.Bare())
 	}
 	return ""
 }
 
-// steeredByOthers returns a name whose answers a change to the policy for top affects, although the rules do not permit
-// to change them, or "". Top counts even if it has no records yet.
+// steeredByOthers checks a change to the policy for the name top. It returns a name that the policy affects and that
+// the client may not update, or "". It checks top even if top has no records yet.
 func (d dynamicRules) steeredByOthers(zone *zones.Zone, top zones.Name, c *update.Record) zones.Name {
 	adds := c.Class == classIN
 	addsHosts := adds && zone.ListsHosts(c.Record)
+
 	addresses := func(name zones.Name) bool {
-		return zone.SetAt(name, typeA) != nil && !d.permits(name, typeA) || zone.SetAt(name, typeAAAA) != nil && !d.permits(name, typeAAAA)
+		return zone.SetAt(name, typeA) != nil && !d.permits(name, typeA) ||
+			zone.SetAt(name, typeAAAA) != nil && !d.permits(name, typeAAAA)
 	}
 	target := func(name zones.Name) bool {
 		s := cmp.Or(zone.SetAt(name, typeCNAME), zone.SetAt(name, zones.TypeALIAS))
@@ -270,6 +279,7 @@ func (d dynamicRules) steeredByOthers(zone *zones.Zone, top zones.Name, c *updat
 	if addresses(top) || target(top) || !d.permits(top, one) && !d.permits(top, other) {
 		return top
 	}
+
 	all := "\x01*" + top
 	if d.permits(all, typeA) && d.permits(all, typeAAAA) && d.permits(all, typeCNAME) &&
 		d.permits(all, zones.TypeALIAS) {
@@ -277,10 +287,11 @@ func (d dynamicRules) steeredByOthers(zone *zones.Zone, top zones.Name, c *updat
 	}
 
 	for name := range zone.NamesBelow(top) {
-		ofAddresses := addresses(name) // a nearer policy with hosts= does not protect them
+		ofAddresses := addresses(name) // a nearer policy with hosts= does not apply to address records
 		if !ofAddresses && !target(name) {
 			continue
 		}
+
 		nearest := name
 		for nearest != top &&
 			(zone.SetAt(steerLabel+nearest, typeTXT) == nil || ofAddresses && zone.ListsHostsAt(steerLabel+nearest)) {
@@ -293,7 +304,8 @@ func (d dynamicRules) steeredByOthers(zone *zones.Zone, top zones.Name, c *updat
 	return ""
 }
 
-// hiddenOfOthers returns an RRset that a new zone cut or DNAME would hide, and that the rules do not permit, or "".
+// hiddenOfOthers checks whether a new zone cut or DNAME would hide an RRset that the client may not update. It returns
+// the name and type of that RRset, or "".
 func (d dynamicRules) hiddenOfOthers(zone *zones.Zone, c *update.Record) (zones.Name, uint16) {
 	if c.Type != dns.TypeDNAME && (c.Type != dns.TypeNS || c.Owner == zone.Origin()) ||
 		zone.SetAt(c.Owner, c.Type) != nil || zone.Lookup([]byte(c.Owner), typeA).Kind == zones.Referral {
@@ -304,6 +316,7 @@ func (d dynamicRules) hiddenOfOthers(zone *zones.Zone, c *update.Record) (zones.
 	if c.Type == dns.TypeNS && zone.NodeAt(c.Owner) != nil {
 		names = slices.Insert(names, 0, c.Owner)
 	}
+
 	for _, name := range names {
 		for _, s := range zone.NodeAt(name).Sets() {
 			if stays := name == c.Owner && s.Type == dns.TypeDS; !stays && !d.permits(name, s.Type) {
@@ -314,9 +327,10 @@ func (d dynamicRules) hiddenOfOthers(zone *zones.Zone, c *update.Record) (zones.
 	return "", 0
 }
 
-// losesWildcard returns a name that would begin to exist with a record at owner, and so lose addresses that the rules do
-// not permit, or "". A wildcard does not answer for names that exist, even if they have no records (RFC 4592 section 2.2).
-// Names at and below a label with an underscore are not hosts, and need no addresses (RFC 8552).
+// losesWildcard checks a new record at owner. The record can create names, and a wildcard does not answer for names
+// that exist, even if they have no records (RFC 4592 section 2.2). losesWildcard returns a name that would lose
+// addresses which the client may not update, or "". It ignores names at and below a label with an underscore: they are
+// not hosts, and need no addresses (RFC 8552).
 func (d dynamicRules) losesWildcard(zone *zones.Zone, owner zones.Name) (loser zones.Name) {
 	found := zone.Lookup([]byte(owner), typeA)
 	if !found.Wildcard {
@@ -334,12 +348,14 @@ func (d dynamicRules) losesWildcard(zone *zones.Zone, owner zones.Name) (loser z
 	return loser
 }
 
-// mayReplace reports whether the rules permit that a name loses the addresses among the RRsets of a wildcard. So they do
-// if one of them lists the name itself, and lets it lead somewhere: otherwise that rule could never be used.
+// mayReplace reports whether the client may make a name lose the addresses that it gets from a wildcard. This is also
+// permitted if a rule lists exactly this name with the type A, AAAA, CNAME, ALIAS or NS. Otherwise such a rule could
+// never be used.
 func (d dynamicRules) mayReplace(name zones.Name, wildcard []*zones.RRset) bool {
 	leads := func(typ uint16) bool {
 		return slices.Contains([]uint16{typeA, typeAAAA, dns.TypeCNAME, zones.TypeALIAS, dns.TypeNS}, typ)
 	}
+
 	for _, r := range d {
 		if slices.Contains(r.Names, name) && slices.ContainsFunc(r.Types, leads) {
 			return true
@@ -347,8 +363,9 @@ func (d dynamicRules) mayReplace(name zones.Name, wildcard []*zones.RRset) bool 
 	}
 
 	both := d.permits(name, typeA) && d.permits(name, typeAAAA)
-	return both || !slices.ContainsFunc(wildcard, func(s *zones.RRset) bool { return leads(s.Type) && !d.permits(name, s.Type) })
+	forbidden := func(s *zones.RRset) bool { return leads(s.Type) && !d.permits(name, s.Type) }
+	return both || !slices.ContainsFunc(wildcard, forbidden)
 }
 
-// parentOf returns a name without its first label. It must not be the root.
+// parentOf returns a name without its first label. The name must not be the root.
 func parentOf(name zones.Name) zones.Name { return name[1+int(name[0]):] }

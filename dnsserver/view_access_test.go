@@ -11,7 +11,7 @@ import (
 	"leeward/zones/update"
 )
 
-// The test has the rows of the table above overreach(). All names are below example.net.
+// The test has the rows of the table above forbiddenSideEffect(). All names are below example.net.
 func TestOverreach(t *testing.T) {
 	const hosts = `"v=steer1; hosts=a.b.,192.0.2.66"`
 	full := func(name string) string { return strings.TrimPrefix(name+".example.net.", "@.") }

@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// Cookies creates and checks server cookies (RFC 7873). Servers with the same secrets accept each other's cookies, even from other
-// vendors (RFC 9018). Cookies is immutable.
+// Cookies creates and checks server cookies (RFC 7873). Servers with the same secrets accept each other's cookies, even
+// from other vendors (RFC 9018). Cookies is immutable.
 type Cookies struct {
 	current, previous [16]byte
 	now               func() time.Time
 }
 
-// NewCookies returns Cookies that makes cookies with the current secret, and also accepts those of the previous secret. Both may be
-// equal.
+// NewCookies returns Cookies that creates cookies with the current secret, and accepts cookies of both secrets. The
+// secrets may be equal.
 func NewCookies(current, previous [16]byte) *Cookies { return &Cookies{current, previous, time.Now} }
 
 // Secret returns the secret for new cookies.
@@ -55,14 +55,17 @@ func (c *Cookies) answer(cookie []byte, client netip.Addr) (given [wholeCookie]b
 	copy(given[:], cookie[:clientCookie])
 	given[clientCookie] = 1 // version
 	binary.BigEndian.PutUint32(given[12:], uint32(now.Unix()))
+
 	if len(cookie) == clientCookie {
 		seal(&given, c.current, client)
 		return given, cookieFirst
 	}
+
 	state = cookieBad
 	if len(cookie) == wholeCookie && cookie[clientCookie] == 1 {
 		sent := [wholeCookie]byte(cookie)
-		age := time.Duration(int32(uint32(now.Unix())-binary.BigEndian.Uint32(sent[12:]))) * time.Second // serial number arithmetic (RFC 1982)
+		seconds := int32(uint32(now.Unix()) - binary.BigEndian.Uint32(sent[12:])) // serial number arithmetic (RFC 1982)
+		age := time.Duration(seconds) * time.Second
 		if -cookieAhead <= age && age <= cookieExpired {
 			switch {
 			case sealed(sent, c.current, client):
@@ -75,11 +78,13 @@ func (c *Cookies) answer(cookie []byte, client netip.Addr) (given [wholeCookie]b
 			}
 		}
 	}
+
 	seal(&given, c.current, client)
 	return given, state
 }
 
-// seal writes the hash into a cookie. It covers the other octets of the cookie, and the client's address (RFC 9018 4.4).
+// seal writes the hash into a cookie. The hash covers the other octets of the cookie and the client's address
+// (RFC 9018 4.4).
 func seal(cookie *[wholeCookie]byte, secret [16]byte, client netip.Addr) {
 	var buf [16 + 16]byte
 	msg := append(buf[:0], cookie[:16]...)
@@ -103,6 +108,7 @@ func sealed(cookie [wholeCookie]byte, secret [16]byte, client netip.Addr) bool {
 func sipHash(key [16]byte, msg []byte) uint64 {
 	k0, k1 := binary.LittleEndian.Uint64(key[:8]), binary.LittleEndian.Uint64(key[8:])
 	s := sipState{k0 ^ 0x736f6d6570736575, k1 ^ 0x646f72616e646f6d, k0 ^ 0x6c7967656e657261, k1 ^ 0x7465646279746573}
+
 	last := uint64(len(msg)) << 56
 	for ; len(msg) >= 8; msg = msg[8:] {
 		s.absorb(binary.LittleEndian.Uint64(msg))
@@ -111,6 +117,7 @@ func sipHash(key [16]byte, msg []byte) uint64 {
 		last |= uint64(octet) << (8 * i)
 	}
 	s.absorb(last)
+
 	s[2] ^= 0xff
 	for range 4 {
 		s.round()

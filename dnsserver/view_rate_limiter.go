@@ -18,47 +18,51 @@ type RateLimit struct {
 	Enforce bool           // false: only count queries over the limit
 }
 
-// DefaultRate and DefaultBurst suit honest resolvers, as TestDefaultRateLimit shows. They are ten times Knot DNS's defaults, because client
-// subnets and short TTLs leave resolvers little to cache.
+// DefaultRate and DefaultBurst are high enough for legitimate resolvers, as TestDefaultRateLimit shows. They are ten
+// times Knot DNS's defaults, because resolvers can cache little with client subnets and short TTLs.
 const (
 	DefaultRate  = 500
 	DefaultBurst = 1250
 )
 
-// RateLimiter limits how many full answers a network gets over UDP. Above the limit, it gets truncated answers: a resolver then repeats
-// its query over TCP, but the victim of a flood with forged senders receives no more octets than the attacker sends.
+// RateLimiter limits how many full answers a network gets over UDP. Above the limit, the answers are truncated. A real
+// resolver then repeats its query over TCP. The victim of a flood with forged senders receives no more octets than the
+// attacker sends.
 //
-// Each network has a bucket that leaks at a constant rate. Each query adds to it, even above the limit, so a network that keeps flooding
-// gets no full answers at all. An address has a bucket, and so have the larger networks around it, with larger budgets. Queries over the
-// limit of an address do not count for these networks, because they do not harm them.
+// Each network has a bucket that leaks at a constant rate. Each query adds to the bucket, even above the limit, so a
+// network that keeps flooding gets no full answers at all. Each address has a bucket, and the networks around it have
+// buckets with larger budgets. Queries over the limit of their address do not count for these networks, because they do
+// no harm there.
 type RateLimiter struct {
 	RateLimit
 	clock func() uint64 // microseconds since the start
 	seed  [2]uint64     // secret, so that nobody can choose addresses that share a bucket
-	cost  uint64        // what a query adds to a bucket: the time in which this leaks, in microseconds
-	burst uint64        // content above which a bucket is over the limit
-	full  uint64        // most that a bucket contains
+	cost  uint64        // amount that a query adds to a bucket, as the microseconds that it needs to leak out
+	burst uint64        // level above which a bucket is over the limit
+	full  uint64        // highest level of a bucket
 	sets  []bucketSet
-	time  atomic.Uint64 // recent result of clock, which takes longer than everything else here
+	time  atomic.Uint64 // cached result of clock, because reading the clock is the slowest step
 	alarm atomic.Uint64 // time until which a network larger than an address may be over the limit
 }
 
-// networkSize is a size of networks that have a bucket.
+// networkSize is a prefix length for which networks have buckets.
 type networkSize struct {
 	bits   int
-	factor uint64 // budget, compared with that of one address. One in factor queries is added to the bucket
+	factor uint64 // budget as a multiple of the budget of one address; one in factor queries is counted
 }
 
-// The sizes of networks, smallest first. A host with IPv6 has at least a /64. A /24 or /48 has the budget for one site of a large public
-// resolver, and larger networks for several. More would only help attackers who spread forged senders over a network.
+// The sizes of networks, smallest first. A host with IPv6 has at least a /64. A /24 or /48 has the budget for one site
+// of a large public resolver, and larger networks have the budget for several sites. Higher budgets would only help
+// attackers who spread forged senders over a network.
 var (
 	sizesIPv4 = [...]networkSize{{32, 1}, {24, 8}, {20, 32}, {18, 64}}
 	sizesIPv6 = [...]networkSize{{64, 1}, {48, 8}, {32, 64}}
 )
 
-// bucketSet has the buckets of all networks with one hash. Each bucket consists of 16 more bits of the hash, and the time at which the
-// bucket will be empty, in microseconds since the start. A new network takes the bucket that is empty first. Networks begin their search at
-// different buckets, and most find theirs at once.
+// bucketSet has the buckets of all networks that hash to the same index. A bucket consists of a tag (16 more bits of
+// the hash) and the time at which it will be empty, in microseconds since the start. A new network takes the bucket
+// that is empty first. The search begins at a position that depends on the tag, so most networks find their bucket at
+// once.
 type bucketSet [8]atomic.Uint64
 
 const (
@@ -69,8 +73,13 @@ const (
 // NewRateLimiter returns a limiter with empty buckets.
 func NewRateLimiter(limit RateLimit) *RateLimiter {
 	start := time.Now()
-	l := &RateLimiter{RateLimit: limit, seed: [2]uint64{rand.Uint64(), rand.Uint64() | 1}, sets: make([]bucketSet, bucketSets),
-		clock: func() uint64 { return uint64(time.Since(start) / time.Microsecond) }}
+	l := &RateLimiter{
+		RateLimit: limit,
+		seed:      [2]uint64{rand.Uint64(), rand.Uint64() | 1},
+		sets:      make([]bucketSet, bucketSets),
+		clock:     func() uint64 { return uint64(time.Since(start) / time.Microsecond) },
+	}
+
 	second := uint64(time.Second / time.Microsecond)
 	l.cost = max(1, second/uint64(limit.Rate))
 	l.burst = uint64(limit.Burst) * second / uint64(limit.Rate)
@@ -83,6 +92,7 @@ func (l *RateLimiter) exceeded(client netip.Addr) bool {
 	if len(l.Exempt) > 0 && slices.ContainsFunc(l.Exempt, func(p netip.Prefix) bool { return p.Contains(client) }) {
 		return false
 	}
+
 	sizes, addr, family := sizesIPv6[:], uint64(0), uint64(6)
 	if client.Is4() {
 		octets := client.As4()
@@ -91,10 +101,12 @@ func (l *RateLimiter) exceeded(client netip.Addr) bool {
 		octets := client.As16()
 		addr = binary.BigEndian.Uint64(octets[:8])
 	}
+
 	random := uint64(rand.Uint32())
 	if random < 1<<32/readClock {
 		l.readTime()
 	}
+
 	for i := range sizes {
 		size, cost := &sizes[i], l.cost
 		if random*size.factor >= 1<<32 {
@@ -103,6 +115,7 @@ func (l *RateLimiter) exceeded(client netip.Addr) bool {
 			}
 			cost = 0
 		}
+
 		if l.add(addr>>(64-size.bits), family<<8|uint64(size.bits), cost) {
 			if i > 0 && cost > 0 {
 				l.alarm.Store(l.time.Load() + l.full - l.burst)
@@ -113,7 +126,7 @@ func (l *RateLimiter) exceeded(client netip.Addr) bool {
 	return false
 }
 
-// readClock is how many queries there are, on average, for each one that reads the clock.
+// On average, one in readClock queries reads the clock.
 const readClock = 8
 
 // readTime reads the clock. It stores the time only once a millisecond, so that processors seldom wait for each other.
@@ -125,14 +138,17 @@ func (l *RateLimiter) readTime() uint64 {
 	return now
 }
 
-// add adds a cost to the bucket of a network, and reports whether the bucket is over the limit. kind distinguishes networks of other
-// families and sizes. If two processors add a cost at the same time, one cost may be lost, which is cheaper than to repeat it.
+// add adds a cost to the bucket of a network, and reports whether the bucket is over the limit. kind identifies the
+// address family and the size of the network. If two processors add at the same time, one cost may be lost. That is
+// cheaper than a retry.
 //
-// An old time makes buckets look fuller than they are. So add reads the clock before it reports that a bucket is over the limit.
+// The cached time may be old, which makes buckets look fuller than they are. So add reads the clock before it reports
+// that a bucket is over the limit.
 func (l *RateLimiter) add(network, kind, cost uint64) bool {
 	high, low := bits.Mul64(network^l.seed[0], l.seed[1]+kind<<1)
 	hash := high ^ low
 	set, tag, now := &l.sets[hash%bucketSets], hash>>timeBits, l.time.Load()
+
 	first, firstEmpty := uint64(0), uint64(1<<timeBits)
 	for n := range uint64(len(set)) {
 		i := (tag + n) % uint64(len(set))
@@ -144,6 +160,7 @@ func (l *RateLimiter) add(network, kind, cost uint64) bool {
 			}
 			continue
 		}
+
 		after := max(empty, now) + cost
 		if after > now+l.burst {
 			now = l.readTime()
@@ -154,6 +171,7 @@ func (l *RateLimiter) add(network, kind, cost uint64) bool {
 		}
 		return after > now+l.burst
 	}
+
 	if cost > 0 {
 		set[first].Store(tag<<timeBits | (now + cost))
 	}

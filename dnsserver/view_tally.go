@@ -13,10 +13,10 @@ import (
 	"leeward/zones"
 )
 
-// Tally counts the steered answers of a network by colo and by row of the table of choice.
+// Tally counts the steered answers of a network by colo and by steering.Row.
 type Tally struct {
 	network *steering.Network
-	counts  [][steering.Rows]atomic.Uint64 // the last are those of addresses outside all colos
+	counts  [][steering.Rows]atomic.Uint64 // by colo; the last entry is for addresses outside all colos
 }
 
 // NewTally returns a Tally for a network.
@@ -24,10 +24,11 @@ func NewTally(n *steering.Network) *Tally {
 	return &Tally{network: n, counts: make([][steering.Rows]atomic.Uint64, len(n.Colos())+1)}
 }
 
-// add counts n equal answers for each colo that has an address in them. If there is none, they count for the first colo.
+// add counts n equal answers, for each colo that has an address in them. Answers without such an address count for the
+// colo of the choice.
 func (t *Tally) add(rs *outRRset, n uint64) {
 	c := &rs.choice
-	if c.Row == steering.RowClosed && c.OnlyIPv4 { // the query for A counts
+	if c.Row == steering.RowClosed && c.OnlyIPv4 { // the client uses IPv4, and its A query is counted
 		return
 	}
 	if c.Spare {
@@ -38,10 +39,12 @@ func (t *Tally) add(rs *outRRset, n uint64) {
 		t.addByAddress(rs, n)
 		return
 	}
+
 	t.counts[c.Colo][c.Row-1].Add(n)
 	if !c.All {
 		return
 	}
+
 	last := c.Colo
 	for _, run := range rs.set.Reach().Runs() {
 		if run.Colo != last && run.Colo != c.Colo && c.Gives(&run, rs.verdicts) {
@@ -51,7 +54,7 @@ func (t *Tally) add(rs *outRRset, n uint64) {
 	}
 }
 
-// addWithSpare counts answers for the one or two colos that spare= has picked from.
+// addWithSpare counts answers for the one or two colos whose addresses spare= has picked.
 func (t *Tally) addWithSpare(rs *outRRset, n uint64) {
 	last := -1
 	for _, run := range rs.set.Reach().Runs() {
@@ -76,8 +79,8 @@ func (t *Tally) addByAddress(rs *outRRset, n uint64) {
 	t.counts[colo][rs.choice.Row-1].Add(n)
 }
 
-// Count returns how often a row of the table of choice has led to an answer with addresses of a colo. The index after
-// the last colo stands for all addresses outside colos.
+// Count returns the number of answers with addresses of a colo that were chosen by a row. The index after the last colo
+// selects the addresses outside all colos.
 func (t *Tally) Count(colo steering.ColoIndex, row steering.Row) uint64 {
 	return t.counts[colo][row-1].Load()
 }
@@ -103,14 +106,15 @@ func (a *Asked) Count(region int) uint64 { return a.counts[region].Load() }
 // Regions returns the number of regions.
 func (a *Asked) Regions() int { return len(a.counts) }
 
-// Lookups notes which resolvers ask for unique names. A client makes up such a name, looks it up and reports it, which
-// ties the client to its resolver. A unique name has 16 hexadecimal digits, followed by a fixed parent name.
+// Lookups records which resolvers ask for unique names. A client invents such a name, looks it up, and reports it to
+// the beacon. This shows which resolver the client uses. A unique name has 16 hexadecimal digits, followed by a fixed
+// parent name.
 type Lookups struct {
 	parent zones.Name
 	slots  [1024]struct{ id, resolver atomic.Uint64 } // by ID; a lookup is dropped if its slot is in use
 }
 
-// IDs that no unique name may have.
+// Reserved IDs, which mark the state of a slot. Lookups of names with these IDs are ignored.
 const (
 	freeSlot = iota
 	busySlot // a query is writing to it
@@ -121,15 +125,17 @@ const idDigits = 16
 // NewLookups returns a Lookups for the unique names below a parent.
 func NewLookups(parent zones.Name) *Lookups { return &Lookups{parent: parent.Lower()} }
 
-// note keeps the resolver's subnet if a name is a unique name. It neither allocates nor waits.
+// note records the resolver's subnet if name is a unique name. It neither allocates nor waits.
 func (l *Lookups) note(name []byte, resolver netip.Addr) {
 	if len(name) != 1+idDigits+len(l.parent) || name[0] != idDigits {
 		return
 	}
+
 	var buf [maxName]byte
 	var octets [8]byte
 	name = lower(buf[:], name)
-	if _, err := hex.Decode(octets[:], name[1:1+idDigits]); err != nil || string(name[1+idDigits:]) != string(l.parent) {
+	_, err := hex.Decode(octets[:], name[1:1+idDigits])
+	if err != nil || string(name[1+idDigits:]) != string(l.parent) {
 		return
 	}
 
@@ -141,8 +147,8 @@ func (l *Lookups) note(name []byte, resolver netip.Addr) {
 	}
 }
 
-// Take returns and forgets the lookups since the last call: the number in each name, and the subnet of its resolver. Only
-// one goroutine may call it.
+// Take returns the lookups since the last call, and removes them. It yields the ID in each name, and the subnet of the
+// resolver. Only one goroutine may call it.
 func (l *Lookups) Take() iter.Seq2[uint64, netip.Prefix] {
 	return func(yield func(uint64, netip.Prefix) bool) {
 		for i := range l.slots {
@@ -180,23 +186,24 @@ func unpackSubnet(packed uint64) netip.Prefix {
 	return evidence.SubnetOf(netip.AddrFrom16(b))
 }
 
-// Contact records queries for names with return=manual. They show a node that hears no other whether its link works,
-// and whether a failover has moved any client.
+// Contact records whether queries for names with return=manual arrive. A node that has lost contact with all other
+// nodes learns from it whether its link works, and whether a failover has moved any client.
 type Contact struct {
 	own            []netip.Addr
 	remote, anyone atomic.Bool
 }
 
-// NewContact returns a Contact for a host with these addresses.
+// NewContact returns a Contact. own lists the addresses of this host.
 func NewContact(own []netip.Addr) *Contact { return &Contact{own: own} }
 
-// Asked reports whether another host has asked since the last call, and whether anyone has.
+// Asked reports whether queries have arrived since the last call: from another host, and from any host.
 func (c *Contact) Asked() (remote, anyone bool) { return c.remote.Swap(false), c.anyone.Swap(false) }
 
-// note takes the sender of a query, and reports whether it is another host.
+// note records the sender of a query, and reports whether the sender is another host.
 func (c *Contact) note(sender netip.Addr) bool {
 	sender = sender.Unmap()
 	remote := sender.IsGlobalUnicast() && !slices.Contains(c.own, sender)
+
 	if remote && !c.remote.Load() {
 		c.remote.Store(true)
 	}

@@ -96,8 +96,8 @@ const (
 	wholeCookie   = clientCookie + 16 // size of a client cookie with a server cookie in the format of RFC 9018 4
 )
 
-// skipName returns the offset after the name at an offset, or -1 if the name is malformed. It accepts compression pointers only if
-// pointers is true.
+// skipName returns the offset after the name at an offset, or -1 if the name is malformed. It accepts compression
+// pointers only if pointers is true.
 func skipName(msg []byte, at int, pointers bool) int {
 	for size := 0; at < len(msg); {
 		n := int(msg[at])
@@ -112,6 +112,7 @@ func skipName(msg []byte, at int, pointers bool) int {
 		case n > 63:
 			return -1
 		}
+
 		at += 1 + n
 		if size += 1 + n; size >= maxName {
 			return -1

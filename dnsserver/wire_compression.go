@@ -5,7 +5,8 @@ import "bytes"
 // maxPointer is the highest offset to which a compression pointer can refer (RFC 1035 4.1.4).
 const maxPointer = 1<<14 - 1
 
-// putName writes a name, and compresses it. It returns the offset of the name, or 0 if the offset is too high for compression pointers.
+// putName writes a name, and compresses it. It returns the offset of the name, or 0 if the offset is too high for
+// compression pointers.
 func (r *reply) putName(name []byte) int {
 	start := len(r.out)
 	for i := 0; name[i] != 0; i += 1 + int(name[i]) {
@@ -16,6 +17,7 @@ func (r *reply) putName(name []byte) int {
 			}
 			return pointerOffset(start)
 		}
+
 		r.remember(name[i:])
 		r.out = append(r.out, name[i:i+1+int(name[i])]...)
 	}
@@ -78,13 +80,14 @@ func (ns *nameTable) find(msg, name []byte) int {
 	return 0
 }
 
-// sameName reports whether a name equals the name at an offset of the message, ignoring case (RFC 4343). The name in the message may be
-// compressed. The server writes only compression pointers that point backwards, so the loop ends.
+// sameName reports whether a name equals the name at an offset of the message, ignoring case (RFC 4343). The name in
+// the message may be compressed. The server writes only compression pointers that point backwards, so the loop ends.
 func sameName(msg []byte, at int, name []byte) bool {
 	for i := 0; ; {
 		for msg[at] >= 0xC0 {
 			at = int(get16(msg, at)) & maxPointer
 		}
+
 		n := int(msg[at])
 		if n != int(name[i]) {
 			return false
@@ -92,6 +95,7 @@ func sameName(msg []byte, at int, name []byte) bool {
 		if n == 0 {
 			return true
 		}
+
 		end, next := at+1+n, i+1+n
 		if !sameLabel(msg[at+1:end], name[i+1:next]) {
 			return false
@@ -120,8 +124,8 @@ func fold(c byte) byte {
 	return c
 }
 
-// nameIndex has the offsets of names in a message of a transfer, for compression. It has room for many names, and is case-sensitive
-// (RFC 5936 3.4).
+// nameIndex has the offsets of names in a message of a transfer, for compression. It has room for many names, and is
+// case-sensitive (RFC 5936 3.4).
 type nameIndex struct {
 	slots [4096]uint16 // hash table of offsets; 0: free
 	used  int
@@ -151,6 +155,7 @@ func (x *nameIndex) probe(msg, name []byte) (at, slot int) {
 	for _, c := range name {
 		hash = (hash ^ uint32(c)) * prime
 	}
+
 	for slot = int(hash>>8) % len(x.slots); x.slots[slot] != 0; slot = (slot + 1) % len(x.slots) {
 		if at = int(x.slots[slot]); exactName(msg, at, name) {
 			return at, slot
@@ -159,13 +164,14 @@ func (x *nameIndex) probe(msg, name []byte) (at, slot int) {
 	return 0, slot
 }
 
-// exactName reports whether a name equals the name at an offset of the message, including upper and lower case. The name in the message
-// may be compressed, or incomplete because it is still being written.
+// exactName reports whether a name equals the name at an offset of the message, including upper and lower case. The
+// name in the message may be compressed, or incomplete because it is still being written.
 func exactName(msg []byte, at int, name []byte) bool {
 	for {
 		for at+1 < len(msg) && msg[at] >= 0xC0 {
 			at = int(get16(msg, at)) & maxPointer
 		}
+
 		end := at + 1
 		if at < len(msg) {
 			end += int(msg[at])
@@ -173,6 +179,7 @@ func exactName(msg []byte, at int, name []byte) bool {
 		if end > len(msg) || end-at > len(name) || !bytes.Equal(msg[at:end], name[:end-at]) {
 			return false
 		}
+
 		if name[0] == 0 {
 			return true
 		}

@@ -6,8 +6,8 @@ import (
 	"leeward/zones"
 )
 
-// drop removes options that do not fit an error or the transport. It keeps the cookie, because a client may ignore a response without
-// one (RFC 7873 5.3).
+// drop removes the options that must not be sent with this rcode or over this transport. It keeps the cookie, because a
+// client may ignore a response without one (RFC 7873 5.3).
 func (e *edns) drop(rcode int, transport Transport) {
 	if rcode != rcodeNoError {
 		e.nsid, e.zoneVersion, e.expire, e.subnet = false, false, false, subnet{}
@@ -15,7 +15,7 @@ func (e *edns) drop(rcode int, transport Transport) {
 	if rcode != rcodeNoError || transport == UDP {
 		e.keepAlive = false // RFC 7828 3.2.1
 	}
-	e.padding = e.padding && transport == TLS // it hides nothing in plain text (RFC 7830 6)
+	e.padding = e.padding && transport == TLS // padding is useless without encryption (RFC 7830 6)
 }
 
 // keepCookie removes all options that could make a truncated response larger than the query.
@@ -26,7 +26,8 @@ func (e *edns) keepCookie() {
 	}
 }
 
-// limit returns the maximum size of a UDP response: the lower of the client's and the server's limit (own), but at least 512.
+// limit returns the maximum size of a UDP response: the lower of the client's and the server's limit (own), but at
+// least 512.
 func (e *edns) limit(own uint16) int {
 	if !e.present {
 		return 512
@@ -37,12 +38,13 @@ func (e *edns) limit(own uint16) int {
 // optHead is the size in octets of an OPT record without options.
 const optHead = 11
 
-// optSize returns the size of the OPT record in the response, without an extended error. An extended error is omitted if it does not
-// fit.
+// optSize returns the size of the OPT record in the response, without an extended error. An extended error is omitted
+// if it does not fit.
 func (e *edns) optSize(nsid string) int {
 	if !e.present {
 		return 0
 	}
+
 	size := optHead
 	if e.nsid && nsid != "" {
 		size += 4 + len(nsid)
@@ -85,8 +87,10 @@ func (o *responseOPT) append(out []byte, e *edns, rcode int) []byte {
 	if e.do {
 		do = 0x80
 	}
+
 	out = append(out, 0, 0, typeOPT, byte(o.udpSize>>8), byte(o.udpSize), byte(rcode>>4), 0, do, 0, 0, 0)
 	at := len(out)
+
 	if e.nsid && o.nsid != "" {
 		out = append(out, 0, optionNSID, byte(len(o.nsid)>>8), byte(len(o.nsid)))
 		out = append(out, o.nsid...)
@@ -94,13 +98,15 @@ func (o *responseOPT) append(out []byte, e *edns, rcode int) []byte {
 	if e.subnet.present {
 		s := &e.subnet
 		size := 4 + len(s.octets)
-		out = append(out, 0, optionSubnet, byte(size>>8), byte(size), byte(s.family>>8), byte(s.family), s.source, o.scope)
+		out = append(out, 0, optionSubnet, byte(size>>8), byte(size),
+			byte(s.family>>8), byte(s.family), s.source, o.scope)
 		out = append(out, s.octets...)
 	}
 	if e.cookie != nil {
 		out = append(out, 0, optionCookie, 0, wholeCookie)
 		out = append(out, o.cookie[:]...)
 	}
+
 	if e.keepAlive {
 		out = o.appendKeepAlive(out)
 	}
@@ -108,8 +114,10 @@ func (o *responseOPT) append(out []byte, e *edns, rcode int) []byte {
 		out = o.appendZoneVersion(out)
 	}
 	if e.expire {
-		out = append(out, 0, optionExpire, 0, 4, byte(o.expire>>24), byte(o.expire>>16), byte(o.expire>>8), byte(o.expire))
+		out = append(out, 0, optionExpire, 0, 4,
+			byte(o.expire>>24), byte(o.expire>>16), byte(o.expire>>8), byte(o.expire))
 	}
+
 	if size := 2 + len(o.why.text); o.why.text != "" && len(out)+4+size <= o.limit {
 		code := o.why.code
 		out = append(out, 0, optionExtendedError, byte(size>>8), byte(size), byte(code>>8), byte(code))
@@ -118,14 +126,15 @@ func (o *responseOPT) append(out []byte, e *edns, rcode int) []byte {
 	if e.padding {
 		out = o.appendPadding(out)
 	}
+
 	put16(out, at-2, uint16(len(out)-at))
 	return out
 }
 
-// paddingBlock is the size of which padded responses are a multiple (RFC 8467 4.1).
+// paddingBlock is the block size for padding: responses are padded to a multiple of it (RFC 8467 4.1).
 const paddingBlock = 468
 
-// appendPadding pads the response, together with the TSIG record for which its limit leaves room.
+// appendPadding pads the response. The padded size includes the TSIG record, for which o.limit leaves room.
 func (o *responseOPT) appendPadding(out []byte) []byte {
 	const head = 4
 	whole := len(out) + head + maxMessage - o.limit
@@ -151,14 +160,15 @@ func (o *responseOPT) appendZoneVersion(out []byte) []byte {
 		byte(serial>>24), byte(serial>>16), byte(serial>>8), byte(serial))
 }
 
-// extendedError explains a response to people (RFC 8914). Clients do not act on it. If text is empty, the response has none.
+// extendedError explains a response to people (RFC 8914). Clients do not act on it. If text is empty, the response has
+// none.
 type extendedError struct {
 	code uint16
 	text string
 }
 
-// The codes in use (RFC 8914 4). Stale Answer is not used, because it means that the records are old. Here, only the health of colos
-// may be old.
+// The codes of extended errors (RFC 8914 4). The server does not send Stale Answer. That code means that the records
+// are old, but here only the health data can be old.
 const (
 	extendedOther            = 0
 	extendedNotReady         = 14

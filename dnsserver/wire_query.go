@@ -5,7 +5,8 @@ import (
 	"net/netip"
 )
 
-// query is a parsed query. Its slices point into the message. Use only what parse() has checked.
+// query is a parsed query. Its slices point into the message. After an error, only the fields that parse has accepted
+// are valid.
 type query struct {
 	id       uint16
 	flags    uint16
@@ -29,7 +30,8 @@ func (q *query) counter() int {
 
 // needsSlowPath reports whether the query is signed, or is a NOTIFY, an update or a transfer.
 func (q *query) needsSlowPath() bool {
-	return q.signed || q.opcode() == opcodeNotify || q.opcode() == opcodeUpdate || q.qtype == typeAXFR || q.qtype == typeIXFR
+	return q.signed || q.opcode() == opcodeNotify || q.opcode() == opcodeUpdate ||
+		q.qtype == typeAXFR || q.qtype == typeIXFR
 }
 
 // parse parses a message. If respond is false, the message must not be answered. Otherwise rcode is the result of the
@@ -51,10 +53,12 @@ func (q *query) parse(msg []byte) (rcode int, respond bool) {
 	if len(msg) < headerSize {
 		return 0, false
 	}
+
 	q.id, q.flags = get16(msg, 0), get16(msg, 2)
 	if q.flags&flagQR != 0 {
 		return 0, false
 	}
+
 	at := headerSize
 	if get16(msg, 4) >= 1 {
 		at = q.parseQuestion(msg)
@@ -64,6 +68,7 @@ func (q *query) parse(msg []byte) (rcode int, respond bool) {
 	} else {
 		rcode = q.parseRecords(msg, at) // even for NOTIMP: a query with OPT gets a response with OPT (RFC 6891 6.1.1)
 	}
+
 	switch {
 	case q.opcode() != opcodeQuery && q.opcode() != opcodeNotify && q.opcode() != opcodeUpdate:
 		return rcodeNotImp, true
@@ -99,6 +104,7 @@ func (q *query) parseRecords(msg []byte, at int) (rcode int) {
 		if end > len(msg) {
 			return rcodeFormErr
 		}
+
 		q.signed = q.signed || rtype == typeTSIG
 		if rtype == typeOPT {
 			if i < before || q.edns.present || msg[name] != 0 {
@@ -110,6 +116,7 @@ func (q *query) parseRecords(msg []byte, at int) (rcode int) {
 		}
 		at = end
 	}
+
 	if at != len(msg) {
 		return rcodeFormErr
 	}
@@ -146,16 +153,18 @@ const (
 	optionZoneVersion   = 19
 )
 
-// parse parses an OPT record. rr begins after the name of the record. parse returns false for a format error. It ignores unknown
-// options, and all options of an unknown version (RFC 6891 6.1.2).
+// parse parses an OPT record. rr begins after the name of the record. parse returns false for a format error. It
+// ignores unknown options, and all options of an unknown version (RFC 6891 6.1.2).
 func (e *edns) parse(rr []byte) bool {
 	e.present = true
 	e.size = get16(rr, 2)
 	e.version = rr[5]
 	e.do = rr[6]&0x80 != 0
+
 	if e.version > 0 {
 		return true
 	}
+
 	for options := rr[10:]; len(options) > 0; {
 		if len(options) < 4 {
 			return false
@@ -164,6 +173,7 @@ func (e *edns) parse(rr []byte) bool {
 		if end > len(options) {
 			return false
 		}
+
 		switch code {
 		case optionNSID:
 			e.nsid = true
@@ -207,14 +217,16 @@ type subnet struct {
 	octets  []byte // no more octets than the prefix length needs
 }
 
-// parse parses a client subnet. It returns false for a format error (RFC 7871 7.1.2): a scope other than 0, a prefix too long for the
-// family, the wrong number of octets, or bits set after the prefix.
+// parse parses a client subnet. It returns false for a format error (RFC 7871 7.1.2): a scope other than 0, a prefix
+// too long for the family, the wrong number of octets, or bits set after the prefix.
 func (s *subnet) parse(data []byte) bool {
 	if len(data) < 4 {
 		return false
 	}
+
 	s.present = true
 	s.family, s.source, s.octets = get16(data, 0), data[2], data[4:]
+
 	longest := 0
 	switch s.family {
 	case 1:
@@ -222,6 +234,7 @@ func (s *subnet) parse(data []byte) bool {
 	case 2:
 		longest = 128
 	}
+
 	if s.family > 2 || int(s.source) > longest || data[3] != 0 || len(s.octets) != (int(s.source)+7)/8 {
 		return false
 	}
@@ -231,17 +244,19 @@ func (s *subnet) parse(data []byte) bool {
 	return true
 }
 
-// addr returns the first address of the subnet. ok is false if there is no subnet, or if its prefix length is 0. Then the client wants
-// an answer that does not depend on its address.
+// addr returns the first address of the subnet. ok is false if there is no subnet, or if its prefix length is 0. With
+// length 0, the client asks for an answer that does not depend on its address.
 func (s *subnet) addr() (addr netip.Addr, ok bool) {
 	if !s.present || s.source == 0 {
 		return netip.Addr{}, false
 	}
+
 	if s.family == 1 {
 		var a [4]byte
 		copy(a[:], s.octets)
 		return netip.AddrFrom4(a), true
 	}
+
 	var a [16]byte
 	copy(a[:], s.octets)
 	return netip.AddrFrom16(a), true
@@ -252,8 +267,9 @@ func wellFormedCookie(cookie []byte) bool {
 	return len(cookie) == clientCookie || shortestWhole <= len(cookie) && len(cookie) <= longestWhole
 }
 
-// serialIn returns the serial of the SOA that comes first in the answer or authority section. NOTIFY has it in the answer section (RFC
-// 1996 3.7), and IXFR queries in the authority section (RFC 1995 3). parse() must have accepted the message.
+// serialIn returns the serial of the SOA that comes first in the answer or authority section. NOTIFY has it in the
+// answer section (RFC 1996 3.7), and IXFR queries in the authority section (RFC 1995 3). parse() must have accepted the
+// message.
 func serialIn(msg []byte, s section) (serial uint32, ok bool) {
 	at := skipName(msg, headerSize, false) + 4
 	skip := 0
@@ -263,10 +279,12 @@ func serialIn(msg []byte, s section) (serial uint32, ok bool) {
 	if get16(msg, int(s)) == 0 {
 		return 0, false
 	}
+
 	for range skip {
 		at = skipName(msg, at, true)
 		at += 10 + int(get16(msg, at+8))
 	}
+
 	at = skipName(msg, at, true)
 	rdata := msg[at+10 : at+10+int(get16(msg, at+8))]
 	names := skipName(rdata, 0, true)

@@ -24,11 +24,13 @@ type reply struct {
 	lastName      int        // offset of the last name in rdata; 0: too far for a compression pointer
 }
 
-// begin writes the header and the question. It copies the opcode and RD from the query (RFC 1035 4.1.1), but not CD (RFC 4035 3.1.6).
+// begin writes the header and the question. It copies the opcode and RD from the query (RFC 1035 4.1.1), but not CD
+// (RFC 4035 3.1.6).
 func (r *reply) begin(q *query, limit int) {
 	r.limit = limit
 	r.out = append(r.out, byte(q.id>>8), byte(q.id), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0)
 	r.flags = flagQR | q.flags&(0xF<<11|flagRD)
+
 	if q.question != nil {
 		put16(r.out, 4, 1)
 		r.out = append(r.out, q.question...)
@@ -59,7 +61,7 @@ type outRRset struct {
 	rotation uint16        // how many records to move from the beginning to the end
 	signed   bool          // add the signatures, if there are any
 	signer   *zones.Signer // makes the signatures; nil: use those in the zone
-	alias    *zones.RRset  // the ALIAS that was replaced by this RRset: signatures need its owner and TTL; nil: none
+	alias    *zones.RRset  // ALIAS that this RRset replaces, for the owner and TTL of signatures; nil: none
 	choice   steering.Choice
 	verdicts *steering.Verdicts // nil: write all records; otherwise: write only those that choice selects
 
@@ -101,6 +103,7 @@ func (r *reply) putSignatures(s section, rs *outRRset, records int) bool {
 		if rs.verdicts != nil || rs.filterHints { // the message may have only some records of the RRset
 			covered.Records, covered.Gap = r.out[records:], headGap
 		}
+
 		if rs.alias != nil {
 			covered.Owner, covered.TTL = rs.alias.Owner, rs.alias.TTL
 		}
@@ -142,7 +145,7 @@ func (r *reply) putRotated(s section, rs *outRRset) bool {
 	return r.putRun(s, rs, start, total) && r.putRun(s, rs, 0, start)
 }
 
-// putRun writes a range of records of an RRset. The range ends before the index to.
+// putRun writes the records of an RRset with the indexes from to to-1.
 func (r *reply) putRun(s section, rs *outRRset, from, to int) bool {
 	at := rs.set.From(from)
 	for i := from; i < to; i++ {
@@ -156,12 +159,13 @@ func (r *reply) putRun(s section, rs *outRRset, from, to int) bool {
 	return true
 }
 
-// putPlain writes count records whose rdata has no names. It encodes their common beginning only once, because an RRset may have many
-// records.
+// putPlain writes count records whose rdata has no names. It encodes the owner, type, class and TTL only once, because
+// an RRset may have many records.
 func (r *reply) putPlain(s section, rs *outRRset, at zones.Cursor, count int) bool {
 	owner, t, ttl := rs.owner, rs.set.Type, rs.ttl
 	head := [...]byte{0xC0 | byte(owner>>8), byte(owner), byte(t >> 8), byte(t), 0, classIN,
 		byte(ttl >> 24), byte(ttl >> 16), byte(ttl >> 8), byte(ttl)}
+
 	out := r.out
 	for i := range count {
 		if len(out) > r.limit {
@@ -171,6 +175,7 @@ func (r *reply) putPlain(s section, rs *outRRset, at zones.Cursor, count int) bo
 		rdata := at.NextSized()
 		out = append(append(out, head[:]...), rdata...)
 	}
+
 	r.out = out
 	put16(r.out, int(s), get16(r.out, int(s))+uint16(count))
 	return len(r.out) <= r.limit
@@ -183,14 +188,15 @@ func (r *reply) putRecord(s section, rs *outRRset, rdata []byte) bool {
 	return len(r.out) <= r.limit
 }
 
-// putHead writes the beginning of a record of type t, and returns the offset of the rdata. The caller must then write the rdata, and
-// store its length in the two octets before it.
+// putHead writes the beginning of a record of type t, and returns the offset of the rdata. The caller must then write
+// the rdata, and store its length in the two octets before it.
 func (r *reply) putHead(s section, rs *outRRset, t uint16) (rdata int) {
 	if rs.owner == 0 {
 		rs.owner = r.putName([]byte(rs.set.Owner))
 	} else {
 		r.out = append(r.out, 0xC0|byte(rs.owner>>8), byte(rs.owner))
 	}
+
 	ttl := rs.ttl
 	r.out = append(r.out, byte(t>>8), byte(t), 0, classIN, byte(ttl>>24), byte(ttl>>16), byte(ttl>>8), byte(ttl), 0, 0)
 	r.count(s)
@@ -217,6 +223,7 @@ func (r *reply) putRData(t uint16, rdata []byte) {
 	case typeSOA, typeMINFO:
 		names = 2
 	}
+
 	r.out = append(r.out, rdata[:before]...)
 	rest := rdata[before:]
 	for range names {
@@ -233,6 +240,7 @@ func (r *reply) putChosen(s section, rs *outRRset) bool {
 		fallback := rs.set.Reach().Fallback()
 		return r.putRun(s, rs, int(fallback.From), int(fallback.To))
 	}
+
 	if picks := rs.choice.Picks(); len(picks) > 0 { // the policy has count= or spare=
 		for i := range picks {
 			record := picks[(i+int(rs.rotation))%len(picks)]
@@ -242,6 +250,7 @@ func (r *reply) putChosen(s section, rs *outRRset) bool {
 		}
 		return true
 	}
+
 	if at, ok := rs.choice.Single(); ok {
 		return r.putRun(s, rs, at, at+1)
 	}
@@ -252,6 +261,7 @@ func (r *reply) putChosen(s section, rs *outRRset) bool {
 			total += int(run.To - run.From)
 		}
 	}
+
 	// Rotate the records: go through the chosen records twice, and write those with the numbers start to start+total.
 	start, at := int(rs.rotation)%total, 0
 	for at < start+total {
@@ -271,7 +281,7 @@ func (r *reply) putChosen(s section, rs *outRRset) bool {
 	return true
 }
 
-// putCNAME writes a CNAME that no zone contains, because it follows from a DNAME or a policy.
+// putCNAME writes a CNAME that is synthesized from a DNAME or a policy.
 func (r *reply) putCNAME(owner int, ttl uint32, target []byte) bool {
 	size, names := len(r.out), r.names.n
 	r.out = append(r.out, 0xC0|byte(owner>>8), byte(owner), 0, typeCNAME, 0, classIN,
@@ -279,6 +289,7 @@ func (r *reply) putCNAME(owner int, ttl uint32, target []byte) bool {
 	at := len(r.out)
 	r.lastName = r.putName(target)
 	put16(r.out, at-2, uint16(len(r.out)-at))
+
 	if len(r.out) > r.limit {
 		r.out, r.names.n = r.out[:size], names
 		return false
@@ -287,8 +298,8 @@ func (r *reply) putCNAME(owner int, ttl uint32, target []byte) bool {
 	return true
 }
 
-// appendLabels appends the first size octets of the name at an offset of the message, in its letter case (RFC 1034 3.1). These octets
-// must be whole labels. The name may be compressed.
+// appendLabels appends the first size octets of the name at offset at, and keeps their letter case (RFC 1034 3.1).
+// These octets must be whole labels. The name may be compressed.
 func (r *reply) appendLabels(to []byte, at, size int) []byte {
 	for size > 0 {
 		for r.out[at] >= 0xC0 {
@@ -301,11 +312,12 @@ func (r *reply) appendLabels(to []byte, at, size int) []byte {
 	return to
 }
 
-// putPrepared copies encoded records, and corrects their compression pointers. In the encoded records, each pointer is relative to the
-// owner of the zone cut or to the start of the referral.
+// putPrepared copies encoded records, and corrects their compression pointers. In the encoded records, each pointer is
+// relative to the owner of the zone cut or to the start of the referral.
 func (r *reply) putPrepared(s section, ready zones.Ready, owner, start int) {
 	at := len(r.out)
 	r.out = append(r.out, ready.Octets...)
+
 	for i := 0; i < len(ready.Pointers); i += 2 {
 		pointer := int(get16(ready.Pointers, i))
 		to := int(get16(ready.Octets, pointer))
@@ -319,8 +331,8 @@ func (r *reply) putPrepared(s section, ready zones.Ready, owner, start int) {
 	put16(r.out, int(s), get16(r.out, int(s))+ready.Records)
 }
 
-// hintSet is a set of address hints of an RRset, by their index in zones.Hints. Hints with an index of maxHints or more do not fit, and
-// are omitted from the response.
+// hintSet is a set of address hints of an RRset, by their index in zones.Hints. Hints with an index of maxHints or more
+// do not fit, and are omitted from the response.
 type hintSet [4]uint64
 
 const maxHints = len(hintSet{}) * 64
@@ -344,12 +356,14 @@ func (r *reply) putSVCB(s section, rs *outRRset) bool {
 	return true
 }
 
-// putSVCBData writes the rdata of an SVCB or HTTPS record. hint is the index of its first hint, and the result is the index of the next
-// record's first hint. A parameter without selected hints is omitted, also from the mandatory list (RFC 9460 8).
+// putSVCBData writes the rdata of an SVCB or HTTPS record. hint is the index of its first hint, and the result is the
+// index of the next record's first hint. A parameter without selected hints is omitted, also from the mandatory list
+// (RFC 9460 8).
 func (r *reply) putSVCBData(rdata []byte, hint int, given *hintSet) (next int) {
 	params := zones.ParamsOf(rdata)
 	r.out = append(r.out, rdata[:len(rdata)-len(params)]...)
 	mandatory := -1 // offset of the mandatory list in the reply; -1: there is none
+
 	for len(params) > 0 {
 		key, value, rest, _ := zones.NextParam(params)
 		size, whole := zones.HintSize(key), params[:len(params)-len(rest)]
@@ -360,6 +374,7 @@ func (r *reply) putSVCBData(rdata []byte, hint int, given *hintSet) (next int) {
 			r.out = append(r.out, whole...)
 			continue
 		}
+
 		at := len(r.out)
 		r.out = append(r.out, whole[:4]...)
 		for ; len(value) > 0; value, hint = value[size:], hint+1 {
@@ -367,6 +382,7 @@ func (r *reply) putSVCBData(rdata []byte, hint int, given *hintSet) (next int) {
 				r.out = append(r.out, value[:size]...)
 			}
 		}
+
 		if put16(r.out, at+2, uint16(len(r.out)-at-4)); len(r.out) == at+4 {
 			r.out = r.out[:at]
 			mandatory = r.dropMandatory(mandatory, key)
@@ -375,17 +391,19 @@ func (r *reply) putSVCBData(rdata []byte, hint int, given *hintSet) (next int) {
 	return hint
 }
 
-// dropMandatory removes a key from the mandatory list, which begins at a given offset. If the list becomes empty, it removes the list.
-// It returns the offset of the list, or -1 if there is none.
+// dropMandatory removes a key from the mandatory list, which begins at a given offset. If the list becomes empty, it
+// removes the list. It returns the offset of the list, or -1 if there is none.
 func (r *reply) dropMandatory(at int, key uint16) (list int) {
 	if at < 0 {
 		return at
 	}
+
 	size := int(get16(r.out, at+2))
 	for i := at + 4; i < at+4+size; i += 2 {
 		if get16(r.out, i) != key {
 			continue
 		}
+
 		if size == 2 {
 			r.out = append(r.out[:at], r.out[i+2:]...)
 			return -1

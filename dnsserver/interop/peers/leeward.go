@@ -21,8 +21,15 @@ func Serve(t testing.TB, server *dnsserver.Server) netip.AddrPort {
 	if err != nil {
 		t.Fatal(err)
 	}
-	transports := &dnsserver.Transports{Server: server, Listeners: []*dnsserver.Listener{listener}, Idle: time.Minute, Connections: 100,
-		Logger: slog.New(slog.DiscardHandler)}
+
+	transports := &dnsserver.Transports{
+		Server:      server,
+		Listeners:   []*dnsserver.Listener{listener},
+		Idle:        time.Minute,
+		Connections: 100,
+		Logger:      slog.New(slog.DiscardHandler),
+	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -34,6 +41,7 @@ func Serve(t testing.TB, server *dnsserver.Server) netip.AddrPort {
 		cancel()
 		running.Wait()
 	})
+
 	return listener.Addr()
 }
 
@@ -44,11 +52,13 @@ func ServeSpoiled(t testing.TB, server *dnsserver.Server, spoil func(*dns.Msg)) 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ended := make(chan struct{})
 	t.Cleanup(func() {
 		conn.Close()
 		<-ended
 	})
+
 	go func() {
 		defer close(ended)
 		buffer := make([]byte, 4096)
@@ -57,10 +67,12 @@ func ServeSpoiled(t testing.TB, server *dnsserver.Server, spoil func(*dns.Msg)) 
 			if err != nil {
 				return
 			}
+
 			var m dns.Msg
 			if m.Unpack(server.Answer(buffer[:n], client.Addr(), dnsserver.UDP, nil)) != nil || m.IsEdns0() == nil {
 				continue
 			}
+
 			spoil(&m)
 			m.Compress = true
 			if packed, err := m.Pack(); err == nil {
@@ -68,5 +80,6 @@ func ServeSpoiled(t testing.TB, server *dnsserver.Server, spoil func(*dns.Msg)) 
 			}
 		}
 	}()
+
 	return conn.LocalAddr().(*net.UDPAddr).AddrPort()
 }

@@ -13,14 +13,14 @@ import (
 	"leeward/dnsserver"
 )
 
-// reserved keeps the marks of FreePort until the process ends.
+// reserved keeps the sockets of reserve open until the process ends.
 var reserved struct {
 	sync.Mutex
 	marks []net.Listener
 }
 
-// FreePort returns a port that is free on all IPv4 addresses, for UDP and TCP. No later call returns it again, in any process on Linux,
-// until this process ends. The system does not use it for outgoing connections either.
+// FreePort returns a port that is free on all IPv4 addresses, for UDP and TCP. On Linux, no process gets the same port
+// from FreePort until this process ends. The system does not use the port for outgoing connections either.
 func FreePort() (uint16, error) {
 	const from, to, tries = 10_000, 32_000, 1000
 	for range tries {
@@ -31,7 +31,7 @@ func FreePort() (uint16, error) {
 	return 0, errors.New("no free port")
 }
 
-// reserve marks a port with a socket that has only a name.
+// reserve reports whether a port is free. On Linux, it also claims the port with an abstract Unix socket.
 func reserve(port uint16) bool {
 	if runtime.GOOS == "linux" {
 		mark, err := net.Listen("unix", fmt.Sprintf("@leeward-test-port-%d", port))
@@ -46,6 +46,7 @@ func reserve(port uint16) bool {
 		syscall.ForkLock.RLock()
 		defer syscall.ForkLock.RUnlock()
 	}
+
 	l, err := dnsserver.Listen(netip.AddrPortFrom(netip.IPv4Unspecified(), port), dnsserver.Sockets{})
 	if err != nil {
 		return false

@@ -1,5 +1,5 @@
-// Package testenv has what the tests of several packages need: external programs, events to wait for, logs, sockets, full disks and geo
-// databases.
+// Package testenv has helpers for the tests of several packages: external programs, waiting for events, logs, sockets,
+// full disks and geo databases.
 package testenv
 
 import (
@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// Tool returns the path of an external program. If the program is not installed, the test fails in CI, and is skipped elsewhere.
+// Tool returns the path of an external program. If the program is not installed, the test fails in CI, and is skipped
+// elsewhere.
 func Tool(t testing.TB, name string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
@@ -25,7 +26,8 @@ func Tool(t testing.TB, name string) string {
 	return path
 }
 
-// Long marks a test that takes long. It runs only if the variable CI is set, as in .ci/run, so that "go test ./..." stays quick.
+// Long marks a test that takes long. It runs only if the variable CI is set, as in .ci/run, so that "go test ./..."
+// stays quick.
 func Long(t testing.TB) {
 	t.Helper()
 	if os.Getenv("CI") == "" {
@@ -33,12 +35,14 @@ func Long(t testing.TB) {
 	}
 }
 
-// WaitFor waits for an event that the test does not control. If the event does not happen, the test fails and prints the logs.
+// WaitFor waits for an event that the test does not control. If the event does not happen, the test fails and prints
+// the logs.
 func WaitFor(t testing.TB, event string, happened func() bool, logs ...func() string) {
 	t.Helper()
+
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.After(2 * time.Minute); !happened(); { // long, because only a failing test reaches it
+	for deadline := time.After(2 * time.Minute); !happened(); { // only a failing test waits so long
 		select {
 		case <-tick.C:
 		case <-deadline:
@@ -71,6 +75,7 @@ func (l *Log) String() string {
 // Listen opens a TCP and a UDP socket with the same free port of 127.0.0.1. The test's cleanup closes them.
 func Listen(t testing.TB) (tcp net.Listener, udp *net.UDPConn) {
 	t.Helper()
+
 	var err error
 	for range 20 { // the port may be in use for UDP
 		if tcp, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
