@@ -18,7 +18,7 @@ type trace struct {
 	sees   func(origin zones.Name) bool // selects the zones of a Part; nil: the reader is an operator
 	left   bool                         // the answer has led into a zone that the reader does not see
 
-	dynamic func(origin, owner zones.Name, qtype uint16) bool // as in View
+	dynamic func(origin, owner zones.Name, qtype uint16) bool // View.Dynamic
 	zone    *zones.Zone                                       // zone that contains the name in the question
 	steps   []string
 	set     *zones.RRset // first steered RRset of the answer; nil: none
@@ -56,6 +56,7 @@ func (tr *trace) lookup(name []byte, found *zones.Result) {
 		tr.dynamic(found.Zone.Origin(), set.Owner.Lower(), set.Type) {
 		result += ", from a dynamic update"
 	}
+
 	if found.Zone.Adds(zones.Name(name)) {
 		result += ", with added challenge tokens"
 	}

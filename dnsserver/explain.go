@@ -62,6 +62,7 @@ func (v *View) explain(name zones.Name, qtype uint16, asker Asker, tr *trace) (*
 		Client: explainClient(tr.locate, asker, a.clientAddr()),
 		Steps:  tr.steps,
 	}
+
 	if tr.sees != nil {
 		e.Client.LocatedBy = "the client map" // customers must not see the name of the file
 	}

@@ -97,6 +97,7 @@ func addressReason(tr *trace, given string, anyUp bool) string {
 	case p.HasHosts():
 		why = cmp.Or(hostOrderTexts[p.Kind], why)
 	}
+
 	return fmt.Sprintf("the answer is %s: %s", given, why)
 }
 

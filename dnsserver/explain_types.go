@@ -13,17 +13,17 @@ type Explanation struct {
 	Region string `json:"region"`
 
 	Scope     int             `json:"scope"`      // scope of the client subnet in the answer
-	TTL       uint32          `json:"ttl"`        // of the last RRset of the answer, in seconds
+	TTL       uint32          `json:"ttl"`        // TTL of the last RRset of the answer, in seconds
 	TTLReason string          `json:"ttl_reason"` // what limits the TTL
 	Colos     []ExplainedColo `json:"colos"`      // colos in which the RRset has an address, nearest first
 	Colo      string          `json:"colo"`       // colo that answers; "": the answer is not steered
 
-	// row of the table of choice, 1 to 4; 5: fallback of a policy; 6: no address because of a policy; 0: the answer is
-	// not steered
+	// row of the table of choice, 1 to 4; 5: fallback of a policy; 6: no address because of a policy;
+	// 0: the answer is not steered
 	Row int `json:"row"`
 
 	Answer []string `json:"answer"` // records as text
-	Rcode  string   `json:"rcode"`  // of the response
+	Rcode  string   `json:"rcode"`  // rcode of the response
 	Steps  []string `json:"steps"`  // what happened, in order
 	Reason string   `json:"reason"` // the last step
 

@@ -125,12 +125,14 @@ func (w *comparison) moves(reach *steering.Reach) (list []ForecastMove) {
 				if m.from == m.to {
 					continue
 				}
+
 				if all[m] == nil {
 					all[m] = &movedClients{regions: map[*steering.Region]float64{}}
 				}
 				all[m].add(region, demand*t.share, share*t.share)
 			}
 		}
+
 		if region == nil {
 			break
 		}

@@ -76,7 +76,7 @@ type ForecastClient struct {
 
 // ForecastAnswer lists the addresses or hosts that the client gets for an RRset.
 type ForecastAnswer struct {
-	Name   string   `json:"name"`   // of the RRset
+	Name   string   `json:"name"`   // owner of the RRset
 	Type   string   `json:"type"`   // A, AAAA, CNAME or ALIAS
 	Before []string `json:"before"` // now
 	After  []string `json:"after"`  // after the change

@@ -167,6 +167,7 @@ func (v *View) namesOf(all []*nameGroup, match string, most int, accept func(*na
 			if match != "" && !strings.Contains(strings.ToLower(name.String()), match) {
 				continue
 			}
+
 			if list.Matched++; len(list.Names) < most {
 				if health.Name == "" {
 					health = v.healthOf(g.group)

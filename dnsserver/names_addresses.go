@@ -81,6 +81,7 @@ func (v *View) keepingHost(host string) (names []string, err error) {
 	wire := zones.HostName(host)
 	isHost := func(s steering.Service) bool { return s.Host != "" }
 	var known, own []string // known: the hosts of all policies; own: those of the policy at the host's own name
+
 	for _, zone := range v.Zones.All() {
 		for r := range zone.All() {
 			if isCNAMEOrALIAS(r.Type) && zones.Name(r.RData).Lower() == wire {
@@ -89,6 +90,7 @@ func (v *View) keepingHost(host string) (names []string, err error) {
 				}
 			}
 		}
+
 		for set := range zone.SteeredSets() {
 			if p := set.Reach().Policy(); p != nil && zones.Name(p.FallbackName) == wire {
 				names = append(names, set.Owner.Bare())

@@ -18,7 +18,7 @@ type nameGroup struct {
 	a, aaaa *steering.Reach // nil: no addresses of this type, or not steered
 	aType   uint16          // type of the RRsets that a describes: A, CNAME or ALIAS
 	names   []zones.Name
-	origin  zones.Name // of their zone
+	origin  zones.Name // origin of the zone
 }
 
 // reaches returns a and aaaa, unless they are nil.

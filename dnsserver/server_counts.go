@@ -171,6 +171,7 @@ func (s *Server) Count(c Counts) {
 	for i := range s.counts.cookies {
 		c.Cookie(cookieNames[i], s.counts.cookies[i].Load())
 	}
+
 	for i := range s.counts.notices {
 		c.Notice(noticeNames[i], s.counts.notices[i].Load())
 	}

@@ -132,6 +132,7 @@ func (a *slowPath) reportRefusal(rcode int) {
 	if r.Why == "" {
 		r.Why = "this server does not have the zone"
 	}
+
 	if a.session != nil {
 		r.Key = a.session.KeyName()
 		if a.key == nil {

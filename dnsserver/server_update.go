@@ -85,6 +85,7 @@ func (a *slowPath) updateZone(zone *zones.Zone) (rcode int, dynamic *update.Requ
 			a.reason = extendedError{extendedNotReady, lacksRecords}
 			return rcodeServFail, nil
 		}
+
 		if refused == nil && behindCNAME(zone, changes) {
 			return a.updateChallenges(zone, r), nil
 		}
@@ -92,6 +93,7 @@ func (a *slowPath) updateZone(zone *zones.Zone) (rcode int, dynamic *update.Requ
 			r.SubtractSerial(zone.SerialOffset())
 			return rcodeNoError, r
 		}
+
 		if ofChallenges != allowed || !takesChallenges(a.view.Zones, refused.Owner) {
 			a.reason = extendedError{extendedProhibited, why}
 			return rcodeRefused, nil

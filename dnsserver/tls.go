@@ -43,7 +43,7 @@ func (b handshakeBudget) take() (release func()) {
 	const (
 		shortestRest = time.Millisecond      // timers cannot wait for a shorter time
 		longestUse   = 20 * time.Millisecond // any time beyond this was spent waiting for a processor
-		stuck        = 5 * longestUse        // by then, it probably writes to a client that does not read
+		stuck        = 5 * longestUse        // the handshake probably writes to a client that does not read
 	)
 
 	owed, began := <-b.slots, time.Now()

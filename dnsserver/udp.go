@@ -39,6 +39,7 @@ func (t *Transports) serveUDP(ctx context.Context, l *Listener, s *udpSocket) er
 		err = u.run(ctx)
 		u.running.Wait()
 	}
+
 	if err != nil {
 		return fmt.Errorf("UDP %s: %w", l.addr, err)
 	}

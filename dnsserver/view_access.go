@@ -181,6 +181,7 @@ func (d dynamicRules) refused(zone *zones.Zone, changes []update.Record) (first 
 	for i := range changes {
 		c := &changes[i]
 		named := slices.ContainsFunc(d, func(r DynamicRule) bool { return r.HasName(c.Owner) })
+
 		switch {
 		case !zone.Contains(c.Owner):
 		case d.permits(c.Owner, c.Type):

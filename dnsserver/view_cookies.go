@@ -66,6 +66,7 @@ func (c *Cookies) answer(cookie []byte, client netip.Addr) (given [wholeCookie]b
 		sent := [wholeCookie]byte(cookie)
 		seconds := int32(uint32(now.Unix()) - binary.BigEndian.Uint32(sent[12:])) // serial number arithmetic (RFC 1982)
 		age := time.Duration(seconds) * time.Second
+
 		if -cookieAhead <= age && age <= cookieExpired {
 			switch {
 			case sealed(sent, c.current, client):

@@ -52,6 +52,7 @@ func (e *edns) optSize(nsid string) int {
 	if e.keepAlive {
 		size += 4 + 2
 	}
+
 	if e.zoneVersion {
 		size += 4 + 6
 	}

@@ -169,6 +169,7 @@ func (e *edns) parse(rr []byte) bool {
 		if len(options) < 4 {
 			return false
 		}
+
 		code, end := get16(options, 0), 4+int(get16(options, 2))
 		if end > len(options) {
 			return false
@@ -204,6 +205,7 @@ func (e *edns) parse(rr []byte) bool {
 				return false
 			}
 		}
+
 		options = options[end:]
 	}
 	return true

@@ -57,7 +57,7 @@ type outRRset struct {
 	set      *zones.RRset
 	owner    int           // offset of the owner name in the message; 0: write set.Owner
 	ttl      uint32        // seconds
-	fullTTL  uint32        // of a steered RRset: its TTL before steering
+	fullTTL  uint32        // TTL of a steered RRset before steering
 	rotation uint16        // how many records to move from the beginning to the end
 	signed   bool          // add the signatures, if there are any
 	signer   *zones.Signer // makes the signatures; nil: use those in the zone
@@ -270,6 +270,7 @@ func (r *reply) putChosen(s section, rs *outRRset) bool {
 			if at == start+total || !rs.choice.Gives(run, rs.verdicts) {
 				continue
 			}
+
 			for i := run.From; i < run.To; i++ {
 				if at >= start && at < start+total && !r.putRecord(s, rs, rs.set.RData(int(i))) {
 					return false

@@ -628,7 +628,7 @@ components:
         - shed_ratio
       type: object
     DnsserverFlows:
-      description: Flows is where clients are sent.
+      description: Flows describes where clients are sent.
       properties:
         colos:
           description: in the order of the configuration
@@ -639,7 +639,7 @@ components:
           description: whether before is known
           type: boolean
         flows:
-          description: the largest first, at most 200; small ones to the same colos are merged
+          description: the largest first, at most 200; small flows to the same colos are merged
           items:
             $ref: '#/components/schemas/Flow'
           type: array
@@ -647,7 +647,7 @@ components:
           description: number of flows not listed
           type: integer
         left_out_client_share:
-          description: their share of all IPv4 addresses
+          description: share of all IPv4 addresses in flows not listed
           type: number
         moved_client_share:
           description: share of all IPv4 addresses that are sent elsewhere than before
@@ -656,7 +656,7 @@ components:
           description: 'share of recent steered answers that changed; 0: none, or not known'
           type: number
         name:
-          description: 'steered RRset, such as "www.example.com. A"; "": one with addresses in every uplink'
+          description: 'steered RRset, such as "www.example.com. A"; "": an assumed RRset with addresses in every uplink'
           type: string
       required:
         - name
@@ -821,16 +821,16 @@ components:
         - elsewhere_of
       type: object
     ExplainedAddress:
-      description: ExplainedAddress is an address or host of an RRset that is steered by address, as the choice saw it.
+      description: ExplainedAddress is the state of an address or host at the time of the choice, for an RRset that is steered by address.
       properties:
         address:
-          description: or the name of a host
+          description: IP address, or name of a host
           type: string
         reason:
           description: evidence for the verdict, or why the policy keeps the client away
           type: string
         share:
-          description: of this client's queries whose answer has the address, 0 to 1
+          description: share of this client's answers that have the address, 0 to 1
           type: number
         verdict:
           description: up, at-risk, down, drained or unknown
@@ -842,7 +842,7 @@ components:
         - share
       type: object
     ExplainedClient:
-      description: ExplainedClient is the client that an answer is for.
+      description: ExplainedClient is the client that gets the answer.
       properties:
         address:
           description: client subnet, or address of the resolver
@@ -864,15 +864,15 @@ components:
         - located_by
       type: object
     ExplainedColo:
-      description: ExplainedColo is a colo as the choice saw it.
+      description: ExplainedColo is the state of a colo at the time of the choice.
       properties:
         addresses:
-          description: of the RRset in this colo
+          description: addresses of the RRset in this colo
           items:
             type: string
           type: array
         km:
-          description: distance from the client; from the nearest colo if the client has no location
+          description: distance from the client, or from the nearest colo if the client has no location
           type: number
         name:
           type: string
@@ -880,12 +880,12 @@ components:
           anyOf:
             - $ref: '#/components/schemas/ExplainedRamp'
             - type: "null"
-          description: while clients return to it
+          description: set while clients return to the colo
         row:
-          description: that the colo matches by itself
+          description: first row that this colo matches
           type: integer
         uplinks:
-          description: with addresses of the RRset
+          description: uplinks that have addresses of the RRset
           items:
             $ref: '#/components/schemas/ExplainedUplink'
           type: array
@@ -897,21 +897,21 @@ components:
         - row
       type: object
     ExplainedHost:
-      description: ExplainedHost is what this node knows about a host.
+      description: ExplainedHost describes a host as this node sees it.
       properties:
         addresses:
-          description: that this node has; other nodes may have others
+          description: addresses known to this node; other nodes may have others
           items:
             $ref: '#/components/schemas/ExplainedHostAddress'
           type: array
         check:
-          description: 'that probes each address; "": none'
+          description: 'check that probes each address; "": none'
           type: string
         name:
           description: without the last dot
           type: string
         problem:
-          description: 'why the node avoids the host if it can, or cannot resolve it; "": none'
+          description: 'why this node avoids the host if possible, or why it cannot resolve the host; "": no problem'
           type: string
       required:
         - name
@@ -925,13 +925,13 @@ components:
         address:
           type: string
         age:
-          description: 'time since a resolver last gave the address; "": it is in a zone here'
+          description: 'time since a resolver last returned the address; "": it is in a local zone'
           type: string
         detail:
           description: last error, such as timeout
           type: string
         state:
-          description: 'by the probes of this node: up, lossy, down, pending or unchecked; refused: it is not public'
+          description: 'result of this node''s probes: up, lossy, down, pending or unchecked; refused: the address is not public'
           type: string
       required:
         - address
@@ -940,7 +940,7 @@ components:
         - age
       type: object
     ExplainedLocation:
-      description: ExplainedLocation is a place on the earth in degrees.
+      description: ExplainedLocation is a position on the earth, in degrees.
       properties:
         lat:
           description: north is positive
@@ -956,13 +956,13 @@ components:
       description: ExplainedRamp is the gradual return of clients to a colo.
       properties:
         back:
-          description: slices that are back, of 100
+          description: number of slices that have returned, out of 100
           type: integer
         passed_over:
-          description: the slice of the client is not back, and another colo answers
+          description: the slice of the client has not returned, so another colo answers
           type: boolean
         slice:
-          description: slice of the client; it is back if below back
+          description: slice of the client; it has returned if slice is below back
           type: integer
       required:
         - back
@@ -970,7 +970,7 @@ components:
         - passed_over
       type: object
     ExplainedUplink:
-      description: ExplainedUplink is an uplink as the choice saw it.
+      description: ExplainedUplink is the state of an uplink at the time of the choice.
       properties:
         reason:
           description: evidence for the verdict
@@ -988,10 +988,10 @@ components:
         - reason
       type: object
     Explanation:
-      description: Explanation is why a client gets its answer.
+      description: Explanation says why a client gets its answer.
       properties:
         addresses:
-          description: if the RRset is steered by address, in the client's order
+          description: the addresses in the client's order, if the RRset is steered by address
           items:
             $ref: '#/components/schemas/ExplainedAddress'
           type: array
@@ -1002,9 +1002,9 @@ components:
           type: array
         client:
           $ref: '#/components/schemas/ExplainedClient'
-          description: that the answer is for
+          description: the client that gets the answer
         colo:
-          description: 'that answers; "": the answer is not steered'
+          description: 'colo that answers; "": the answer is not steered'
           type: string
         colos:
           description: colos in which the RRset has an address, nearest first
@@ -1012,14 +1012,14 @@ components:
             $ref: '#/components/schemas/ExplainedColo'
           type: array
         hosts:
-          description: those of the policy, and the one to which an ALIAS leads
+          description: the hosts of the policy, and the host to which an ALIAS leads
           items:
             $ref: '#/components/schemas/ExplainedHost'
           type: array
         name:
           type: string
         rcode:
-          description: of the response
+          description: rcode of the response
           type: string
         reason:
           description: the last step
@@ -1039,7 +1039,7 @@ components:
             type: string
           type: array
         ttl:
-          description: of the last RRset of the answer, in seconds
+          description: TTL of the last RRset of the answer, in seconds
           type: integer
         ttl_reason:
           description: what limits the TTL
@@ -1047,7 +1047,7 @@ components:
         type:
           type: string
         zone:
-          description: 'zone of the first name; "": none here'
+          description: 'zone of the first name; "": this server has none'
           type: string
       required:
         - name
@@ -1117,7 +1117,7 @@ components:
         - do
       type: object
     Flow:
-      description: Flow is clients of one region that are sent to the same colos.
+      description: Flow describes the clients of one region that are sent to the same colos.
       properties:
         before:
           anyOf:
@@ -1150,7 +1150,7 @@ components:
         - demand_share
       type: object
     FlowColo:
-      description: FlowColo is the share of the clients that a colo has. A client with several colos counts in part for each.
+      description: FlowColo is a colo's share of the clients. A client that gets several colos is divided equally among them.
       properties:
         before_client_share:
           description: share of all IPv4 addresses, 0 to 1
@@ -1174,15 +1174,15 @@ components:
         - before_demand_share
       type: object
     FlowEnd:
-      description: FlowEnd is where clients are sent.
+      description: FlowEnd is the destination of a flow.
       properties:
         colos:
-          description: 'none: no colo'
+          description: 'empty: the answer has no colo'
           items:
             type: string
           type: array
         words:
-          description: as ForecastMove.to
+          description: the destination as text, in the format of ForecastMove.to
           type: string
       required:
         - colos
@@ -1219,15 +1219,15 @@ components:
         - incident
       type: object
     Forecast:
-      description: Forecast is how steered answers would change if uplinks were down or drained. It changes nothing.
+      description: Forecast describes how steered answers would change if uplinks were down or drained. It changes nothing.
       properties:
         already_drained:
-          description: uplinks, addresses and hosts that are drained now, and stay so
+          description: uplinks, addresses and hosts that are drained already
           items:
             type: string
           type: array
         changes:
-          description: those of most RRsets first
+          description: sorted by the number of RRsets, the largest first
           items:
             $ref: '#/components/schemas/ForecastChange'
           type: array
@@ -1235,9 +1235,9 @@ components:
           anyOf:
             - $ref: '#/components/schemas/ForecastClient'
             - type: "null"
-          description: 'null: none was given'
+          description: 'null: no client was given'
         demand:
-          description: 'of all colos; none: no colo has a capacity or load'
+          description: 'traffic of all colos; empty: no colo has a capacity or load'
           items:
             $ref: '#/components/schemas/ForecastDemand'
           type: array
@@ -1284,7 +1284,7 @@ components:
         - single
       type: object
     ForecastAnswer:
-      description: ForecastAnswer is the addresses or hosts of an RRset for the client.
+      description: ForecastAnswer lists the addresses or hosts that the client gets for an RRset.
       properties:
         after:
           description: after the change
@@ -1297,7 +1297,7 @@ components:
             type: string
           type: array
         name:
-          description: of the RRset
+          description: owner of the RRset
           type: string
         type:
           description: A, AAAA, CNAME or ALIAS
@@ -1309,7 +1309,7 @@ components:
         - after
       type: object
     ForecastChange:
-      description: ForecastChange is RRsets whose clients would move in the same way.
+      description: ForecastChange describes RRsets whose clients would move in the same way.
       properties:
         examples:
           description: at most 8, such as "www.example.com. A"
@@ -1330,7 +1330,7 @@ components:
         - moves
       type: object
     ForecastClient:
-      description: ForecastClient is how the answers of one client would change.
+      description: ForecastClient describes how the answers of one client would change.
       properties:
         address:
           type: string
@@ -1368,18 +1368,18 @@ components:
         - then
       type: object
     ForecastLost:
-      description: ForecastLost is the steered names that would have no healthy colo.
+      description: ForecastLost describes the steered names that would have no healthy colo.
       properties:
         names:
-          description: some of the latter, as they would be
+          description: some of the names that would get worse, with their new health
           items:
             $ref: '#/components/schemas/NameHealth'
           type: array
         now:
-          description: number that have none now, and would be no worse off
+          description: number of names that have none now, and would not get worse
           type: integer
         then:
-          description: number with those that would lose their last, or be worse off
+          description: number of all names that would have none
           type: integer
       required:
         - now
@@ -1387,7 +1387,7 @@ components:
         - names
       type: object
     ForecastMove:
-      description: ForecastMove is clients that would be sent elsewhere.
+      description: ForecastMove describes clients that would be sent elsewhere.
       properties:
         client_share:
           description: share of all IPv4 addresses, not of your users, 0 to 1
@@ -1396,10 +1396,10 @@ components:
           description: 'share of recent steered answers, 0 to 1; 0: not known'
           type: number
         from:
-          description: as to
+          description: where the clients are sent now, in the same format as to
           type: string
         regions:
-          description: 'order of colos for these clients: at most 4, the largest first; none: clients everywhere'
+          description: 'order of colos for these clients, for at most 4 regions, the largest first; empty: clients of all regions'
           items:
             type: string
           type: array
@@ -1407,10 +1407,10 @@ components:
           description: number of regions
           type: integer
         to:
-          description: a colo, or several joined by +; "fallback" or "nothing"; with " (failing open)" if nothing there is healthy
+          description: a colo, several colos joined by +, "fallback" or "nothing"; followed by " (failing open)" if these colos are not healthy
           type: string
         to_drained:
-          description: they would be sent to a drained colo, because nothing is healthy
+          description: drained colos would answer, because nothing is healthy
           type: boolean
       required:
         - from
@@ -2100,24 +2100,24 @@ components:
       description: NameHealth is the health of a steered name. If A and AAAA records have different health, the worse one counts, but a name with a healthy IPv4 address is at least reduced.
       properties:
         by_address:
-          description: the policy steers single addresses; these stand for themselves in the lists of colos
+          description: the policy steers single addresses, so the lists have addresses, not colos
           type: boolean
         by_host:
-          description: 'the same for hosts: the policy has hosts='
+          description: the policy has hosts=, so the lists have hosts, not colos
           type: boolean
         cause:
           description: 'why most probes fail, if nothing is healthy; "": not known'
           type: string
         health:
-          description: 'healthy, reduced (some colos are unhealthy), unknown, lossy, drained, fallback, failing-open or empty: what clients get'
+          description: 'what clients get: healthy, reduced (some colos are unhealthy), unknown, lossy, drained, fallback, failing-open or empty'
           type: string
         healthy_colos:
-          description: colos with an address of the name, also unknown ones
+          description: colos of the name that are healthy or unknown
           items:
             type: string
           type: array
         lossy_colos:
-          description: unhealthy ones that are up, but lose many connections
+          description: unhealthy colos that are up, but lose many connections
           items:
             type: string
           type: array
@@ -2125,12 +2125,12 @@ components:
           description: such as "www.example.com."
           type: string
         types:
-          description: 'A, AAAA, CNAME, ALIAS: those with this health'
+          description: 'the types that have this health: A, AAAA, CNAME or ALIAS'
           items:
             type: string
           type: array
         unhealthy_colos:
-          description: 'the same: down, drained or lossy'
+          description: colos of the name that are down, drained or lossy
           items:
             type: string
           type: array
@@ -2170,10 +2170,10 @@ components:
       description: NameList is a selection of steered names with their health, the worst first.
       properties:
         matched:
-          description: number that match
+          description: number of names that match
           type: integer
         names:
-          description: the worst of these
+          description: the worst of the names that match
           items:
             $ref: '#/components/schemas/NameHealth'
           type: array
