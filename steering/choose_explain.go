@@ -187,7 +187,7 @@ func (c *Choice) pickedOf(run *Run) (n int) {
 	return n
 }
 
-const belowMin = "its place has fewer healthy addresses than min="
+const belowMin = "its colo or location has fewer healthy addresses than min="
 
 // Restriction returns why the policy withholds an address from a client even if the address is healthy, or "".
 func (r *Reach) Restriction(run Run, client Client, v *Verdicts) string {
