@@ -285,6 +285,7 @@ func (c *check) chain() {
 					resign},
 					nsec, 0, "the NSEC record points to %s, but the next name is %s", n.NextDomain, next)
 			}
+
 			c.bitmap(nsec, n.TypeBitMap, p.types)
 		})
 	}

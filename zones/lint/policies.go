@@ -207,6 +207,7 @@ func (c *check) byAddress(s *zones.RRset, policy *steering.Policy, addresses []*
 	if c.src.Network == nil {
 		return
 	}
+
 	if empty := c.emptyColos(policy, addresses); empty != "" {
 		c.addFinding(rule{"steer-idle", Warning, "clients are never sent there",
 			"add addresses, or correct the policy"},
@@ -219,6 +220,7 @@ func (c *check) byAddress(s *zones.RRset, policy *steering.Policy, addresses []*
 		if served == nil || served.Reach() == nil {
 			continue
 		}
+
 		reach := served.Reach()
 		c.unusedAddresses(set, served, policy)
 		unchecked = unchecked || len(reach.Runs()) > 1 &&
@@ -302,6 +304,7 @@ func (c *check) hostsPolicy(s *zones.RRset, policy *steering.Policy, below []*zo
 	for _, host := range hosts {
 		c.hostInZone(s, zones.HostName(host))
 	}
+
 	if policy.FallbackName != nil {
 		c.hostInZone(s, zones.Name(policy.FallbackName))
 	}
@@ -374,6 +377,7 @@ func (c *check) hostsInUse(s *zones.RRset, policy *steering.Policy, reach *steer
 	unprobed := func(r steering.Run) bool {
 		return r.Uplink == steering.NoUplink || len(c.src.Network.Uplinks()[r.Uplink].Probe) == 0
 	}
+
 	if policy.Check == "" && slices.ContainsFunc(reach.Runs(), unprobed) {
 		c.addFinding(rule{"steer-unchecked", Warning, "clients stay on a dead host until you drain it",
 			"add a check, such as check=https://"},

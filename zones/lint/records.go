@@ -358,6 +358,7 @@ func (c *check) spf(s *zones.RRset) {
 		if txt := c.servedRRset(s.Owner, dns.TypeTXT); txt != nil {
 			records(txt, func(i int, t *dns.TXT) { count(i, t.Txt) })
 		}
+
 		if policies == 0 {
 			c.addFinding(rule{"spf-type", Warning,
 				"receivers read only TXT records: type SPF is obsolete (RFC 7208 section 3.1)",

@@ -119,6 +119,7 @@ func (c *check) targets(s *zones.RRset) {
 		if to == zones.Root {
 			continue
 		}
+
 		if s.Type == dns.TypeMX && c.looksLikeAddress(s, i, to) || !c.inZone(to) || c.isDynamic(to) {
 			continue
 		}
@@ -171,6 +172,7 @@ func (c *check) alias(s *zones.RRset) {
 		c.checkALIASTarget(s)
 		return
 	}
+
 	if s.Type != dns.TypeCNAME && s.Type != dns.TypeDNAME {
 		return
 	}
@@ -199,6 +201,7 @@ func (c *check) alias(s *zones.RRset) {
 				"correct the target (full names end with a dot), or remove the CNAME"}, s, 0,
 				"the CNAME points to %s, which does not exist", c.draft.Relative(at))
 		}
+
 		if r.Kind != zones.CNAME {
 			return
 		}

@@ -197,6 +197,7 @@ func Members(z *zones.Zone) ([]Member, error) {
 		case listed[member]:
 			return nil, fmt.Errorf("the catalog lists %s twice", member.Bare())
 		}
+
 		labels[label], listed[member] = true, true
 		members = append(members, Member{Origin: member, Label: label})
 	}
@@ -204,6 +205,7 @@ func Members(z *zones.Zone) ([]Member, error) {
 	for i := range members {
 		members[i].Version = texts[members[i].Label]
 	}
+
 	if versions != 1 {
 		return nil, errors.New("not a valid catalog: it has no version")
 	}

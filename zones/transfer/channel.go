@@ -55,6 +55,7 @@ func OverTLS(configure func() (*tls.Config, error)) *Channel {
 		if err != nil {
 			return nil, withoutAddress(err)
 		}
+
 		secure := tls.Client(conn, config)
 		if err := secure.HandshakeContext(ctx); err != nil {
 			_ = conn.Close()

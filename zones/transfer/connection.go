@@ -77,6 +77,7 @@ func (e *exchange) read(msg []byte) (*message, error) {
 	if err := e.query.check(m, !e.started); err != nil {
 		return nil, err
 	}
+
 	e.started = true
 	return m, nil
 }
@@ -113,6 +114,7 @@ func overUDP(ctx context.Context, p Primary, q *query, limit time.Duration) (*me
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
+
 		if _, err := conn.Write(e.wire); err != nil {
 			return nil, withoutAddress(err)
 		}
@@ -175,6 +177,7 @@ func ask(ctx context.Context, p Primary, q *query, limits Limits) (*tcp, *messag
 	if err != nil {
 		return nil, nil, err
 	}
+
 	t, m, err := askOn(ctx, conn, p.newExchange(q), limits)
 	if _, secure := conn.(*tls.Conn); secure && t.octets == 0 && isClosed(err) {
 		// In TLS 1.3, the server checks the client after the client's handshake has ended. BIND then sends no alert.

@@ -167,6 +167,7 @@ func (f *fetch) receive(ctx context.Context, p Primary, have *zones.Zone) (*stre
 	if p.Channel == nil && hasRcode(err, dns.RcodeRefused) {
 		err = fmt.Errorf("%w: it may require another address, a key or TLS", err)
 	}
+
 	if err != nil {
 		return nil, err
 	}

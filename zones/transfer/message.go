@@ -214,6 +214,7 @@ func records(msg []byte, at int, count uint16) (all []record, end int, err error
 		if err != nil {
 			return nil, at, fmt.Errorf("invalid record: %w", err)
 		}
+
 		all, at = append(all, record{r, class}), next
 	}
 	return all, at, nil

@@ -117,6 +117,7 @@ func (n *Notifier) Serve(served *zones.Set, except []zones.Name) {
 			q.add(z)
 		}
 	}
+
 	n.wakeUp()
 }
 

@@ -88,6 +88,7 @@ func (q *targetQueue) add(z *zones.Zone) {
 		e.timer = nil
 		q.queue = append(q.queue, e)
 	}
+
 	e.zone, e.tries = z, 0
 }
 

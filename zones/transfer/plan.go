@@ -160,6 +160,7 @@ func (s *Secondaries) catalogOf(origin zones.Name) zones.Name {
 	if c.Catalog == "" {
 		return ""
 	}
+
 	catalog, err := zones.ParseName(c.Catalog)
 	if err != nil {
 		return ""
@@ -221,6 +222,7 @@ func (s *Secondaries) removeZones(p zonePlan) {
 				left++
 			}
 		}
+
 		s.logRemoved(catalog, gone, left)
 	}
 }

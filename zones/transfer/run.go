@@ -64,6 +64,7 @@ func (s *Secondaries) Run(ctx context.Context, changed func()) error {
 				written = time.Now()
 			}
 		}
+
 		timer.Reset(next)
 	}
 }
@@ -187,6 +188,7 @@ func (s *Secondaries) finishFetch(z *secondary, f *fetch, result fetchResult, sa
 			s.publish()
 		}
 	}
+
 	s.stale = s.stale || z.served != served
 }
 

@@ -218,6 +218,7 @@ func (s *Secondaries) publish() {
 		if z.removed {
 			continue
 		}
+
 		p.zones = append(p.zones, z.served)
 		p.serials[origin], p.sources[origin], p.until[origin] = 0, z.config.catalog, &z.until
 		if z.served == z.latest {

@@ -10,8 +10,8 @@ import (
 	"leeward/zones/internal/rdata"
 )
 
-// The first octet of everything that this package encodes is its format. A newer node may send, or may have written, a
-// higher one.
+// The first octet of everything that this package encodes is its format. Data from a newer release may have a
+// higher format.
 const (
 	firstFormat  = 1
 	secondFormat = 2 // adds zones without a file, and tokens
@@ -27,13 +27,14 @@ type decoder struct {
 	invalid bool
 }
 
-// newDecoder returns a decoder after the format, or an error if the format is unknown.
+// newDecoder reads the format octet, and returns a decoder for the rest. It returns an error if the format is unknown.
 func newDecoder(what string, octets []byte) (*decoder, error) {
 	switch {
 	case len(octets) == 0:
 		return nil, fmt.Errorf("invalid %s: empty", what)
 	case octets[0] != firstFormat && octets[0] != secondFormat:
-		return nil, fmt.Errorf("%s in format %d, but this release knows only formats 1 and 2: it comes from another release", what, octets[0])
+		return nil, fmt.Errorf("%s in format %d, but this release knows only formats 1 and 2: "+
+			"it comes from another release", what, octets[0])
 	}
 	return &decoder{what: what, format: octets[0], rest: octets[1:]}, nil
 }
@@ -84,7 +85,7 @@ func (d *decoder) name() zones.Name {
 	return name
 }
 
-// upTo reads an octet that must not be higher than most.
+// upTo reads an octet, and marks the data as invalid if its value is above most.
 func (d *decoder) upTo(most byte) byte {
 	v := d.octet()
 	d.invalid = d.invalid || v > most

@@ -1,5 +1,16 @@
 // Package update decides about dynamic updates (RFC 2136), and adds dynamic records to zones. It does no I/O.
 //
-// The same requests create and delete zones without a file, whose Head takes the place of the file, and store the tokens
-// of those who may change zones.
+// The same requests also create and delete zones without a file, and store the tokens that permit changes of zones.
+//
+// Start at Evaluate in evaluate.go, which turns requests into an Entry. State.With applies the entry (state.go), and
+// Overlay adds the dynamic records to the zones in service (overlay.go).
+//
+// # Terms
+//
+//   - A dynamic record comes from a request, and not from a zone file.
+//   - The Head of a zone without a file has its SOA and NS records. It replaces the file.
+//   - The base of a zone is its file or its head, without dynamic records.
+//   - A dynamic record is hidden if it conflicts with the zone file. It is unfit if leeward check would report it as an
+//     error. Both kinds are stored, but not served.
+//   - A batch is a list of requests that are decided together. Its result is one Entry.
 package update

@@ -11,13 +11,13 @@ import (
 	"leeward/zones"
 )
 
-// draft is a zone during a batch of updates.
+// draft is the state of a zone while a batch of updates is applied to it.
 type draft struct {
 	view
 	stored  *content               // before the batch
 	head    *Head                  // nil: as before
 	changed map[zones.Name][]rrset // the dynamic RRsets of names that the batch has changed
-	before  map[zones.Name][]rrset // the dynamic RRsets before the current update, of names that it has changed
+	before  map[zones.Name][]rrset // for names that the current update has changed, their previous RRsets
 
 	zone    *merged // before the current update; nil: not needed yet
 	checked *merged // after the current update, if validate has accepted it
@@ -45,13 +45,15 @@ func (d *draft) setSets(name zones.Name, sets []rrset) {
 	d.changed[name] = sets
 }
 
-// growth returns how many records and octets the current update adds, and how many octets the names that it changes have afterwards.
+// growth returns how many records and octets the current update adds. written is the size in octets of the changed
+// names after the update.
 func (d *draft) growth() (records, octets, written int) {
 	for name, sets := range d.before {
 		oldRecords, oldOctets := sizeOf(sets)
 		newRecords, newOctets := sizeOf(d.changed[name])
 		records, octets, written = records+newRecords-oldRecords, octets+newOctets-oldOctets, written+newOctets
 	}
+
 	if d.head != nil {
 		was, is := d.stored.head.size(), d.head.size()
 		records, octets, written = records+is.records-was.records, octets+is.octets-was.octets, written+is.octets
@@ -76,7 +78,7 @@ func (d *draft) commit() {
 	clear(d.before)
 }
 
-// entries returns the entry with the changes of the draft, or none.
+// entries returns the entry with the changes of the draft. The list is empty if nothing has changed.
 func (d *draft) entries() []zoneEntry {
 	z := zoneEntry{origin: d.base.Origin(), offset: d.stored.offset + serialStep, head: d.head}
 	for _, name := range slices.SortedFunc(maps.Keys(d.changed), compare) {
@@ -84,14 +86,15 @@ func (d *draft) entries() []zoneEntry {
 			z.nodes = append(z.nodes, &node{name, sets})
 		}
 	}
+
 	if len(z.nodes) == 0 && z.head == nil {
 		return nil
 	}
 	return []zoneEntry{z}
 }
 
-// apply applies the update section, which Prescan has accepted (RFC 2136 3.4.2). The result says why it was refused, or which record was
-// ignored first.
+// apply applies the update section, which Prescan has accepted (RFC 2136 3.4.2). The result says why the update was
+// refused, or names the first record that was ignored.
 func (d *draft) apply(r *Request) (result Result) {
 	for _, change := range r.Changes {
 		do := d.add
@@ -101,6 +104,7 @@ func (d *draft) apply(r *Request) (result Result) {
 		case change.Class != dns.ClassINET:
 			do = d.remove
 		}
+
 		switch one := do(change); {
 		case one.RCode != dns.RcodeSuccess:
 			return one
@@ -128,7 +132,9 @@ func (d *draft) add(r Record) Result {
 	if r.TTL>>31 != 0 { // RFC 2181 8
 		r.TTL = 0
 	}
+
 	file := d.file(r.Owner, r.Type)
+	isSame := func(have string) bool { return same(r.Type, have, r.RData) }
 	switch {
 	case r.Type == dns.TypeSOA && r.Owner != d.base.Origin():
 		return ignored(r, "only the apex has one")
@@ -136,9 +142,10 @@ func (d *draft) add(r Record) Result {
 		return ignored(r, "its serial is not above that of the zone")
 	case slices.Contains(signerTypes, r.Type):
 		return refused("%s %s: such records are made when the zone is signed", r.Owner.Bare(), zones.TypeName(r.Type))
-	case file != nil && file.TTL == r.TTL && slices.ContainsFunc(d.rdata(r.Owner, r.Type), func(have string) bool { return same(r.Type, have, r.RData) }):
+	case file != nil && file.TTL == r.TTL && slices.ContainsFunc(d.rdata(r.Owner, r.Type), isSame):
 		return Result{}
 	}
+
 	sets := d.sets(r.Owner)
 	if d.conflicts(r.Owner, r.Type) {
 		if r.Owner == d.base.Origin() {
@@ -146,17 +153,21 @@ func (d *draft) add(r Record) Result {
 		}
 		return ignored(r, "a CNAME cannot be beside other records")
 	}
+
 	if why := Hides(d.base, r.Owner, r.Type); why != "" {
 		return refused("%s", why)
 	}
+
 	fresh := rrset{typ: r.Type}
 	sets = slices.DeleteFunc(slices.Clone(sets), func(s rrset) bool {
 		if s.typ == r.Type {
 			fresh = s
 		}
-		// Also remove hidden records that cannot be beside the new one. Otherwise they would return when the file changes.
+		// Also remove hidden records that cannot be beside the new one. Otherwise they would return when the
+		// file changes.
 		return s.typ == r.Type || clash(s.typ, r.Type) && Hides(d.base, r.Owner, s.typ) != ""
 	})
+
 	at, _ := slices.BinarySearchFunc(sets, r.Type, func(s rrset, typ uint16) int { return int(s.typ) - int(typ) })
 	d.setSets(r.Owner, slices.Insert(sets, at, fresh.with(r.RData, r.TTL)))
 	return Result{}
@@ -178,12 +189,14 @@ func (d *draft) refuseIgnored(r Record, why string) Result {
 	return refused("%s", strings.TrimPrefix(why, "ignored "))
 }
 
-// conflicts reports whether a name has records that cannot be beside a new type because one of them is a CNAME.
+// conflicts reports whether a record of this type would put a CNAME beside other records of a name.
 func (d *draft) conflicts(name zones.Name, typ uint16) bool {
 	if typ != dns.TypeCNAME {
 		return d.has(name, dns.TypeCNAME)
 	}
-	if n := d.base.NodeAt(name); n != nil && slices.ContainsFunc(n.Sets(), func(s *zones.RRset) bool { return s.Type != typ }) {
+
+	isOther := func(s *zones.RRset) bool { return s.Type != typ }
+	if n := d.base.NodeAt(name); n != nil && slices.ContainsFunc(n.Sets(), isOther) {
 		return true
 	}
 	return slices.ContainsFunc(d.served(name), func(s rrset) bool { return s.typ != typ })
@@ -192,7 +205,8 @@ func (d *draft) conflicts(name zones.Name, typ uint16) bool {
 // clash reports whether a name cannot have both types.
 func clash(a, b uint16) bool {
 	address := func(t uint16) bool { return t == dns.TypeA || t == dns.TypeAAAA }
-	return (a == dns.TypeCNAME) != (b == dns.TypeCNAME) || a == zones.TypeALIAS && address(b) || b == zones.TypeALIAS && address(a)
+	return (a == dns.TypeCNAME) != (b == dns.TypeCNAME) ||
+		a == zones.TypeALIAS && address(b) || b == zones.TypeALIAS && address(a)
 }
 
 // remove removes an RRset, all RRsets of a name, or a record (RFC 2136 3.4.2.3, 3.4.2.4).
@@ -212,15 +226,19 @@ func (d *draft) remove(r Record) Result {
 			if r.Type != dns.TypeANY && r.Type != s.Type || r.Class == dns.ClassNONE && !contains(s, r.RData) {
 				continue
 			}
+
 			if apex && (s.Type == dns.TypeSOA || s.Type == dns.TypeNS && (r.Class == dns.ClassANY || s.Len() == 1)) {
 				if r.Type != dns.TypeANY {
 					return ignored(r, "every zone needs this record")
 				}
 				continue
 			}
-			return refused("the zone file has the %s records of %s: remove them there", zones.TypeName(s.Type), r.Owner.Bare())
+
+			return refused("the zone file has the %s records of %s: remove them there", zones.TypeName(s.Type),
+				r.Owner.Bare())
 		}
 	}
+
 	return d.forget(r)
 }
 
@@ -236,8 +254,10 @@ func (d *draft) forget(r Record) Result {
 				continue
 			}
 		}
+
 		kept = append(kept, s)
 	}
+
 	d.setSets(r.Owner, kept)
 	return Result{}
 }

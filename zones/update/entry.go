@@ -33,7 +33,7 @@ const (
 	purgeZone // forget the deleted version
 )
 
-// apply returns a zone and its deleted version after the entry. Each of them may be nil.
+// apply applies the entry to a zone and to its deleted version, and returns both. Each may be nil.
 func (z zoneEntry) apply(live, deleted *content) (*content, *content) {
 	switch {
 	case z.step == changeZone:
@@ -44,7 +44,7 @@ func (z zoneEntry) apply(live, deleted *content) (*content, *content) {
 		if z.offset == 0 {
 			return nil, deleted
 		}
-		return &content{offset: z.offset}, deleted // the serial of a file must not fall
+		return &content{offset: z.offset}, deleted // keep the offset, so that the serial of the zone file does not fall
 	case z.step == restoreZone && deleted != nil:
 		return deleted.with(z), nil
 	case z.step == purgeZone:
@@ -70,6 +70,7 @@ func (s *State) MarshalBinary() ([]byte, error) {
 	for _, origin := range slices.Sorted(s.zones.Keys()) {
 		e.zones = append(e.zones, whole(origin, s.zones.Get(origin)))
 	}
+
 	for _, name := range slices.Sorted(s.tokens.Keys()) {
 		e.tokens = append(e.tokens, s.tokens.Get(name))
 	}
@@ -86,7 +87,7 @@ func (s *State) UnmarshalBinary(octets []byte) error {
 	return nil
 }
 
-// MarshalBinary encodes the entry, in the first format if that is enough: release 0.2 knows no other.
+// MarshalBinary encodes the entry. It uses the first format if possible, because release 0.2 knows no other.
 //
 //	octets      content
 //	1           format
@@ -98,7 +99,8 @@ func (s *State) UnmarshalBinary(octets []byte) error {
 //	variable    in the second format: number of tokens, the tokens
 func (e Entry) MarshalBinary() ([]byte, error) {
 	format := byte(firstFormat)
-	if len(e.tokens) > 0 || slices.ContainsFunc(e.zones, func(z zoneEntry) bool { return z.head != nil || z.step != changeZone }) {
+	needsSecond := func(z zoneEntry) bool { return z.head != nil || z.step != changeZone }
+	if len(e.tokens) > 0 || slices.ContainsFunc(e.zones, needsSecond) {
 		format = secondFormat
 	}
 
@@ -114,6 +116,7 @@ func (e Entry) MarshalBinary() ([]byte, error) {
 				to = s.encode(to)
 			}
 		}
+
 		if format == secondFormat {
 			if to = appendFlag(append(to, byte(z.step)), z.head != nil); z.head != nil {
 				to = z.head.encode(to)
@@ -134,8 +137,8 @@ func (s rrset) encode(to []byte) []byte {
 	return appendText(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(to, s.typ), s.ttl), s.data)
 }
 
-// UnmarshalBinary decodes what MarshalBinary returned. It checks the format, but not whether the records are valid: a release with
-// stricter rules must still be able to read them.
+// UnmarshalBinary decodes what MarshalBinary returned. It checks the format, but not whether the records are valid: a
+// release with stricter rules must still be able to read them.
 func (e *Entry) UnmarshalBinary(octets []byte) error {
 	d, err := newDecoder("dynamic records", octets)
 	if err != nil {
@@ -152,6 +155,7 @@ func (e *Entry) UnmarshalBinary(octets []byte) error {
 			}
 			z.nodes = append(z.nodes, n)
 		}
+
 		if d.format == secondFormat {
 			if z.step = step(d.upTo(byte(purgeZone))); d.flag() {
 				z.head = d.head()
@@ -174,6 +178,7 @@ func (d *decoder) node(origin zones.Name) *node {
 	if rdata.NameSize([]byte(n.name)) != len(n.name) || !n.name.Within(origin) || n.name != n.name.Lower() {
 		d.invalid = true
 	}
+
 	for count := d.number(); count > 0 && !d.invalid; count-- {
 		s := d.rrset()
 		if last := len(n.sets) - 1; last >= 0 && n.sets[last].typ >= s.typ {
@@ -196,6 +201,7 @@ func isPacked(data string) bool {
 		if len(rest) < 2 {
 			return false
 		}
+
 		end := 2 + (int(rest[0])<<8 | int(rest[1]))
 		if len(rest) < end {
 			return false

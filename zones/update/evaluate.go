@@ -20,32 +20,36 @@ const (
 	maxOctets  = 256 << 20 // octets of their data
 
 	maxNames         = 2000      // names that one update changes
-	maxStrictNames   = 30_000    // the same for a strict one, which may bring a whole zone
+	maxStrictNames   = 30_000    // the same for a strict update, which may contain a whole zone
 	maxRequestOctets = 256 << 10 // octets of all records of an update, without compression
 	maxEntryOctets   = 4 << 20   // octets of the names that a batch changes: other nodes must get the entry in time
 )
 
 // serialStep is added to the serial offset of a zone by each batch that changes the zone.
 //
-// The serial in service is the serial of the zone file plus the offset, so all nodes with the same file and the same dynamic records serve
-// the same serial. For a moment, some nodes may have only a new file and others only a new batch. With a step of 1, both would serve the
-// same serial for different contents, because an edit usually adds 1, and secondaries would keep the wrong version. People and tools rarely
-// add 17. Signing adds parts of days, in seconds (see Zone.Sign). 17 does not divide them, so only 86,400 batches add up to days.
+// The serial in service is the serial of the zone file plus the offset, so all nodes with the same file and the same
+// dynamic records serve the same serial. For a moment, some nodes may have only a new file, and others only a new
+// batch. An edit usually adds 1 to the serial. With a step of 1, these nodes would serve the same serial for different
+// contents, and secondaries would keep the wrong version. People and tools rarely add 17.
+//
+// Signing adds whole days and parts of days, in seconds (see Zone.Sign). 17 does not divide these, so it takes 86,400
+// batches to add a whole number of days.
 const serialStep = 17
 
-// Evaluate decides about a batch of updates. Each update sees the results of earlier ones. The set has the zones as in their files,
-// without dynamic records and signatures. The entry has the changes of all updates with the result NOERROR.
+// Evaluate decides about a batch of updates. Each update sees the results of earlier ones. The set must have the zones
+// as in their files, without dynamic records and signatures. The returned entry has the changes of all updates whose
+// result is NOERROR.
 func Evaluate(set *zones.Set, s *State, requests []Request) (Entry, []Result) {
 	return EvaluateSigned(set, nil, s, requests)
 }
 
-// EvaluateSigned does the same as Evaluate for a server that signs zones. The second set has the zones in service, and
-// may be nil. CDS and CDNSKEY records may refer to the keys that sign them.
+// EvaluateSigned is like Evaluate, for a server that signs zones. signed has the zones in service, and may be nil. CDS
+// and CDNSKEY records may refer to the keys that sign these zones.
 func EvaluateSigned(set, signed *zones.Set, s *State, requests []Request) (Entry, []Result) {
 	return Server{Files: set, Signed: signed}.Evaluate(s, requests)
 }
 
-// Server has what decisions need from a server, besides the state.
+// Server contains the data of a server that Evaluate needs in addition to the State.
 type Server struct {
 	Files   *zones.Set        // the zones from files and other servers, without dynamic records and signatures
 	Signed  *zones.Set        // the zones in service; nil: none is signed
@@ -58,13 +62,15 @@ func (server Server) Evaluate(s *State, requests []Request) (Entry, []Result) {
 	return server.EvaluateGroups(s, []*Group{{Requests: requests}})
 }
 
-// EvaluateGroups does the same for the requests of some groups. It keeps the decisions of Prepare where they still hold.
+// EvaluateGroups is like Evaluate, for the requests of some groups. It reuses the decisions of Group.Prepare if they
+// are still valid.
 func (server Server) EvaluateGroups(s *State, groups []*Group) (Entry, []Result) {
 	b := server.newBatch(s)
 	b.purge()
+
 	results := []Result{}
 	for _, g := range groups {
-		if g.decided != nil && b.holds(g) {
+		if g.decided != nil && b.stillValid(g) {
 			b.store(g.decided.entry)
 			results = append(results, g.results...)
 		} else {
@@ -82,6 +88,7 @@ func (server Server) EvaluateGroups(s *State, groups []*Group) (Entry, []Result)
 func (server Server) Try(s *State, r Request) (*zones.Zone, Result) {
 	entry, results := server.Evaluate(s, []Request{r})
 	s = s.With(entry)
+
 	z := baseOf(server.Files, s, r.Zone, server.Network)
 	if c := s.zones.Get(r.Zone); c != nil && z != nil && z.Bars(r.Zone) == nil {
 		m, _ := c.merge(z, c.recent.Load(), server.Now) // the error is about records that the zone had before
@@ -90,8 +97,8 @@ func (server Server) Try(s *State, r Request) (*zones.Zone, Result) {
 	return z, results[0]
 }
 
-// batch has the zones that a batch of requests changes. Changes of records collect in drafts. Other changes go into the
-// entry and the state at once.
+// batch collects the changes of a batch of requests. Changes of records are collected in drafts. Other changes go into
+// the entry and the state at once.
 type batch struct {
 	Server
 	state   *State
@@ -140,15 +147,19 @@ func (b *batch) evaluate(r *Request) Result {
 //	has settings for a zone with a file                 REFUSED
 //	any other                                           see change
 //
-// The first three rows do not apply to an update with Forget: operators can also remove the records of a zone that serves none of them.
+// The first three rows do not apply to an update with Forget: operators can also remove the records of a zone that
+// serves none of them.
 func (b *batch) update(r *Request) Result {
 	base := b.base(r.Zone)
 	if base == nil && r.Forget {
 		base = zones.Unready(r.Zone, "")
 	}
 	if base == nil {
-		return Result{dns.RcodeNotAuth, fmt.Sprintf("the voting node that decides about updates does not have zone %s: give it to all voting nodes", r.Zone.Bare())}
+		return Result{dns.RcodeNotAuth,
+			fmt.Sprintf("the voting node that decides about updates does not have zone %s: give it to all voting nodes",
+				r.Zone.Bare())}
 	}
+
 	if barred := base.Bars(base.Origin()); barred != nil && !r.Forget {
 		if base.Unready() != "" {
 			return Result{dns.RcodeServerFailure, barred.Error()}
@@ -171,7 +182,7 @@ func (b *batch) update(r *Request) Result {
 //	a prerequisite fails                       see CheckPrerequisites
 //	malformed                                  see Prescan
 //	a change is not possible                   REFUSED; see draft.add and draft.remove
-//	the changed names have too many records    REFUSED, or SERVFAIL if those of other updates in the batch count
+//	the changed names have too many records    REFUSED, or SERVFAIL if only the whole batch has too many
 //	the zone would be invalid                  REFUSED, with the error that a zone file would get
 //	too many dynamic records                   REFUSED
 //	any other                                  NOERROR
@@ -187,11 +198,12 @@ func (b *batch) change(d *draft, r *Request) Result {
 	result := d.apply(r)
 	records, octets, written := d.growth()
 	if result.RCode == dns.RcodeSuccess {
-		result = cmp.Or(b.room(records, octets, written), result)
+		result = cmp.Or(b.checkLimits(records, octets, written), result)
 	}
 	if result.RCode == dns.RcodeSuccess && d.base.Bars(origin) == nil {
 		result = cmp.Or(d.validate(r, b.state, b.signingKeys(origin), b.Files.Zone(origin) == nil), result)
 	}
+
 	if result.RCode != dns.RcodeSuccess {
 		d.undo()
 		return result
@@ -202,8 +214,8 @@ func (b *batch) change(d *draft, r *Request) Result {
 	return result
 }
 
-// room decides whether the state and the entry may grow by the numbers from draft.growth.
-func (b *batch) room(records, octets, written int) Result {
+// checkLimits decides whether the state and the entry may grow by the amounts that draft.growth has returned.
+func (b *batch) checkLimits(records, octets, written int) Result {
 	switch {
 	case written > maxEntryOctets:
 		return refused("the changed names have more than %d MiB of dynamic records: send several updates",
@@ -232,6 +244,7 @@ func tooLarge(r *Request) string {
 			octets += len(list[i].Owner) + 10 + len(list[i].RData)
 		}
 	}
+
 	for i := range r.Changes {
 		changed[r.Changes[i].Owner] = true
 	}
@@ -243,11 +256,14 @@ func tooLarge(r *Request) string {
 	if r.Strict || r.Order == Create {
 		mostOctets, mostNames = maxEntryOctets, maxStrictNames
 	}
+
 	switch {
 	case octets > mostOctets:
-		return fmt.Sprintf("the update has %d octets without compression, but %d are allowed: send several updates", octets, mostOctets)
+		return fmt.Sprintf("the update has %d octets without compression, but %d are allowed: send several updates",
+			octets, mostOctets)
 	case len(changed) > mostNames:
-		return fmt.Sprintf("the update changes %d names, but %d are allowed: send several updates", len(changed), mostNames)
+		return fmt.Sprintf("the update changes %d names, but %d are allowed: send several updates", len(changed),
+			mostNames)
 	}
 	return ""
 }
@@ -284,7 +300,7 @@ func (b *batch) base(origin zones.Name) *zones.Zone {
 	return baseOf(b.Files, b.state, origin, b.Network)
 }
 
-// store adds to the entry and to the state.
+// store adds changes to the entry of the batch, and applies them to its state.
 func (b *batch) store(e Entry) {
 	before := b.state.used
 	b.state = b.state.With(e)

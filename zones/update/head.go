@@ -19,17 +19,17 @@ import (
 // KeepDeleted is how long a deleted zone can be restored.
 const KeepDeleted = 7 * 24 * time.Hour
 
-// Head takes the place of the file in a zone that was created by a request. It has the records that only a file can
-// have: the SOA, and the NS records of the apex. All other records of such a zone are dynamic. A head is immutable.
+// Head replaces the file of a zone that was created by a request. It has the records that are never dynamic: the SOA,
+// and the NS records of the apex. All other records of such a zone are dynamic. A head is immutable.
 type Head struct {
 	Signed  bool              // the zone should be signed
-	Labels  map[string]string // what clients keep with the zone; it has no effect
+	Labels  map[string]string // data that clients store with the zone; it has no effect on answers
 	Deleted time.Time         // zero: the zone exists
 
 	soa, ns rrset
 	signing uint32 // what signing had added to the serial when the zone was deleted
 
-	base atomic.Pointer[steered] // only saves time
+	base atomic.Pointer[steered] // caches the result of the method zone
 }
 
 // steered is a zone, and the network for which it was made.
@@ -38,17 +38,18 @@ type steered struct {
 	network *steering.Network
 }
 
-// deletedBy is the label of a deleted zone that has the hash of the token that deleted it. Release 0.3 sets none.
+// deletedBy is the key of a label on a deleted zone. Its value is the hash of the token that deleted the zone. Release
+// 0.3 does not set this label.
 const deletedBy = "deleted by"
 
-// RestorableBy reports whether a token may see and restore a deleted zone, provided that it has the zone in its scope.
-// The domain may have a new owner, who must not get the records of the former one.
+// RestorableBy reports whether a token may see and restore a deleted zone that is in its scope. The domain may have a
+// new owner, who must not get the records of the former owner.
 //
 //	the token                                 may
 //	is empty, for an operator or a panel      yes
 //	has deleted the zone                      yes
 //	is in the configuration, and has no date  no
-//	is from the second of the deletion        unless release 0.3 has deleted the zone: see grant
+//	was created in the second of deletion     unless release 0.3 has deleted the zone: see grant
 //	is any other                              if it was created before the zone was deleted
 func (h *Head) RestorableBy(t Token) bool {
 	switch by := h.Labels[deletedBy]; {
@@ -63,13 +64,13 @@ func (h *Head) RestorableBy(t Token) bool {
 	}
 }
 
-// countsFor reports whether a deleted zone counts for the limits of a token: unless it is known to be a former owner's.
-// Otherwise a customer could fill the state with zones that count for nobody.
+// countsFor reports whether a deleted zone counts towards the limits of a token. It does, unless the zone is known to
+// belong to a former owner. Otherwise a customer could fill the state with zones that count for nobody.
 func (h *Head) countsFor(t Token) bool {
 	return h.RestorableBy(t) || h.Labels[deletedBy] == "" && !t.Created.After(h.Deleted)
 }
 
-// withLabel returns a copy of a head that is not deleted, with one more label.
+// withLabel returns a copy of a head with one more label. The copy is not marked as deleted.
 func (h *Head) withLabel(key, value string) *Head {
 	next := h.clone()
 	next.Labels = map[string]string{}
@@ -92,7 +93,7 @@ func (h *Head) serial() uint32 { return serialOf(h.soa.data) }
 
 func (h *Head) setSerial(serial uint32) { h.soa.data = withSerial(h.soa.data, serial) }
 
-// size returns what the head counts for the limits. The head may be nil.
+// size returns how much the head counts towards the limits. The head may be nil.
 func (h *Head) size() (s size) {
 	if h != nil {
 		s.records, s.octets = sizeOf([]rrset{h.soa, h.ns})
@@ -100,8 +101,8 @@ func (h *Head) size() (s size) {
 	return s
 }
 
-// zone returns the head as a zone, to which dynamic records can be added like to a file. For the same network it returns
-// the same value.
+// zone returns the head as a zone. Dynamic records can be added to it as to a zone from a file. Repeated calls with the
+// same network return the same value.
 func (h *Head) zone(origin zones.Name, network *steering.Network) *zones.Zone {
 	known := h.base.Load()
 	if known != nil && known.network == network {
@@ -129,14 +130,22 @@ func (h *Head) encode(to []byte) []byte {
 }
 
 func (d *decoder) head() *Head {
-	h := &Head{soa: d.rrset(), ns: d.rrset(), Signed: d.flag(), Labels: d.labels(), Deleted: d.time(), signing: d.uint32()}
+	h := &Head{
+		soa:     d.rrset(),
+		ns:      d.rrset(),
+		Signed:  d.flag(),
+		Labels:  d.labels(),
+		Deleted: d.time(),
+		signing: d.uint32(),
+	}
 	if h.soa.typ != dns.TypeSOA || h.ns.typ != dns.TypeNS || len(h.soa.data) < 2+2+serialFromEnd {
 		d.invalid = true
 	}
 	return h
 }
 
-// Head returns the head of a zone that was created by a request, or nil. If the zone has a file too, the file is served.
+// Head returns the head of a zone that was created by a request, or nil. If the zone has a file too, the
+// file is served.
 func (s *State) Head(origin zones.Name) *Head {
 	if c := s.zones.Get(origin); c != nil {
 		return c.head
@@ -144,7 +153,8 @@ func (s *State) Head(origin zones.Name) *Head {
 	return nil
 }
 
-// Deleted returns the zones that were deleted, in no order. Those whose time has passed stay until the next change.
+// Deleted returns the deleted zones, in no order. A zone that can no longer be restored stays in the list until
+// the next change.
 func (s *State) Deleted() iter.Seq2[zones.Name, *Head] {
 	return func(yield func(zones.Name, *Head) bool) {
 		s.deleted.All()(func(origin zones.Name, c *content) bool { return yield(origin, c.head) })
@@ -167,7 +177,8 @@ func (s *State) DeletedLenOf(origin zones.Name) int {
 	return 0
 }
 
-// Changed returns the zones that differ in an earlier state, in a time that depends on their number only.
+// Changed returns the zones that have changed since an earlier state. Its run time depends only on the number
+// of these zones.
 func (s *State) Changed(before *State) []zones.Name { return s.zones.Changed(before.zones) }
 
 // Heads adds the zones without a file to those from files and other servers. It remembers its last result, so that a
@@ -178,7 +189,8 @@ type Heads struct {
 	network       *steering.Network
 }
 
-// AddTo returns the set with the heads of the zones that it lacks. Overlay.AddTo adds their other records.
+// AddTo returns the set of files, with the head of each zone that has no file. Overlay.AddTo adds the other records
+// of these zones.
 func (h *Heads) AddTo(files *zones.Set, s *State, network *steering.Network) *zones.Set {
 	if files != h.files || network != h.network {
 		*h = Heads{files: files, result: files, network: network}
@@ -219,6 +231,7 @@ func (d *decoder) labels() map[string]string {
 		if labels == nil {
 			labels = map[string]string{}
 		}
+
 		key := d.text()
 		labels[key] = d.text()
 	}

@@ -7,12 +7,12 @@ import (
 )
 
 // This file lets other goroutines do the work on large zones, so that the updates of other zones need not wait. Even a
-// small change can take as long as building its zone: a policy at the apex, for example.
+// small change, such as a new policy at the apex, can take as long as building the whole zone.
 
 // Large reports whether work on this much data can take so long that others must not wait for it.
 func (u Usage) Large() bool { return u.Records+u.Octets/256 >= 1000 }
 
-// large reports whether a zone is large, or was a moment ago. Its content and its base may be nil.
+// large reports whether a zone is large now, or was large when it was last built. c and base may be nil.
 func large(c *content, base *zones.Zone) bool {
 	var u Usage
 	if base != nil {
@@ -28,7 +28,7 @@ func large(c *content, base *zones.Zone) bool {
 	return Usage{Records: max(u.Records, c.records), Octets: c.octets}.Large()
 }
 
-// Group has requests about one zone, for a batch.
+// Group contains requests about one zone that are decided in the same batch.
 type Group struct {
 	Requests []Request
 
@@ -37,7 +37,7 @@ type Group struct {
 	results []Result
 }
 
-// Prepare decides about a group ahead of its batch, if the requests or their zone are large.
+// Prepare decides about a group before its batch begins, if the requests or their zone are large.
 func (g *Group) Prepare(server Server, s *State) {
 	var u Usage
 	for i := range g.Requests {
@@ -65,8 +65,8 @@ func (g *Group) Written() int {
 	return g.decided.written
 }
 
-// holds reports whether the batch would decide about a group as Prepare did.
-func (b *batch) holds(g *Group) bool {
+// stillValid reports whether the batch would reach the same decisions about a group as Prepare did.
+func (b *batch) stillValid(g *Group) bool {
 	origin, then := g.Requests[0].Zone, g.decided
 	if b.drafts[origin] != nil || !b.state.Shares(g.from, origin) ||
 		b.state.deleted.Get(origin) != g.from.deleted.Get(origin) ||
@@ -78,6 +78,7 @@ func (b *batch) holds(g *Group) bool {
 	if records > 0 && b.used.records+records > MaxRecords || octets > 0 && b.used.octets+octets > maxOctets {
 		return false
 	}
+
 	for i, r := range g.Requests {
 		begins := (r.Order == Create || r.Order == Restore) && g.results[i].RCode == dns.RcodeSuccess
 		if begins && b.touchesOthers(origin, r.Scope) {
@@ -102,7 +103,8 @@ func (o *Overlay) Prepare(server Server, s *State, origin zones.Name) func() {
 	}
 }
 
-// WithZonesOf returns a state for Heads and Overlay, in which some zones are as in other states.
+// WithZonesOf returns a copy of the state in which some zones are taken from other states. The result is only for
+// Heads and Overlay.
 func (s *State) WithZonesOf(others map[zones.Name]*State) *State {
 	next, live := *s, editOf(s.zones)
 	for origin, other := range others {

@@ -16,25 +16,27 @@ import (
 
 // merged is a zone file together with dynamic records. It is immutable.
 //
-// A dynamic record can be an error: after an edit of the file, while it waits for its target, or because an earlier
-// release accepted more. Secondaries may refuse the whole zone for one such record, so it is kept, but not served. Which
-// records these are follows from the file and the dynamic records alone, so it is the same on all nodes.
+// A dynamic record can be unfit because the file was edited, because its target is still missing, or because an earlier
+// release had looser checks. Secondaries may refuse the whole zone because of one such record, so the record is stored
+// but not served. Only the file and the dynamic records determine which records are unfit, so all nodes agree.
 type merged struct {
 	base   *zones.Zone
 	names  names        // the dynamic records
-	whole  *zones.Zone  // has all of them that the file does not hide
+	whole  *zones.Zone  // the file, and all dynamic records that it does not hide
 	served *zones.Zone  // the same, without the unfit ones
 	unfit  []lint.Fault // dynamic records that are errors
 }
 
-// merge returns a zone file with these dynamic records. It begins with an earlier result, which may be nil, if it can.
-// If some records are not even valid in a zone file, the error says so, and the result has all others.
+// merge returns a zone file with these dynamic records. If possible, it starts from an earlier result, which may
+// be nil. If some records would be invalid even in a zone file, merge returns an error, and a result with all
+// other records.
 func (c *content) merge(base *zones.Zone, from *merged, now time.Time) (*merged, error) {
 	if c.continues(from, base) {
 		if m, err := from.withNames(base, c.names, c.offset, now); err == nil {
 			return m, nil
 		}
 	}
+
 	bare := &merged{base: base, whole: base, served: base}
 	m, err := bare.withNames(base, c.names, c.offset, now)
 	if err == nil {
@@ -45,10 +47,12 @@ func (c *content) merge(base *zones.Zone, from *merged, now time.Time) (*merged,
 	for n := range c.names.all() {
 		together := zones.Assemble(base.Origin())
 		v := view{base: base, dynamic: c.names.get}
-		if !slices.ContainsFunc(v.appendRecords(nil, n.name), func(r zones.Record) bool { return together.Put(r) != nil }) {
+		invalid := func(r zones.Record) bool { return together.Put(r) != nil }
+		if !slices.ContainsFunc(v.appendRecords(nil, n.name), invalid) {
 			valid = append(valid, n)
 		}
 	}
+
 	m, again := bare.withNames(base, names(nil).with(valid), c.offset, now)
 	if again != nil {
 		return bare, again
@@ -57,7 +61,8 @@ func (c *content) merge(base *zones.Zone, from *merged, now time.Time) (*merged,
 	return m, fmt.Errorf("invalid dynamic records are not served: %w", err)
 }
 
-// continues reports whether an earlier result, which may be nil, hides the same dynamic records as a base. All heads do.
+// continues reports whether merge can start from an earlier result, which may be nil. It can if the old and the new
+// base hide the same dynamic records. This is true for the same file, and for two heads in the same network.
 func (c *content) continues(from *merged, base *zones.Zone) bool {
 	if from == nil {
 		return false
@@ -79,7 +84,7 @@ func (c *content) mergedWith(base *zones.Zone) *merged {
 	return m
 }
 
-// withNames returns the zone with other dynamic records, and maybe another head.
+// withNames returns the zone with other dynamic records. base may be a new head.
 func (m *merged) withNames(base *zones.Zone, dynamic names, offset uint32, now time.Time) (*merged, error) {
 	from := *m
 	from.base = base
@@ -90,13 +95,14 @@ func (m *merged) withNames(base *zones.Zone, dynamic names, offset uint32, now t
 	return next, err
 }
 
-// with returns the zone after these differences between its dynamic records. It does not set the field names.
+// with applies these differences in the dynamic records, and returns the new zone. It does not update m.names.
 func (m *merged) with(between iter.Seq2[*node, *node], offset uint32, now time.Time) (*merged, error) {
 	c, changed := m.change(between, offset, now)
 	next := *m
-	if c.Before == c.After && len(c.Removed)+len(c.Added) == 0 { // after each start, the log sends the last state again
+	if c.Before == c.After && len(c.Removed)+len(c.Added) == 0 { // as after a start, when the log repeats its state
 		return &next, nil
 	}
+
 	whole, err := m.whole.Apply(c)
 	if err != nil {
 		return nil, err
@@ -104,7 +110,7 @@ func (m *merged) with(between iter.Seq2[*node, *node], offset uint32, now time.T
 	next.whole = whole.WithNote(m.base.Note())
 	next.served, next.unfit = next.whole, nil
 
-	// Without one record, others may become errors.
+	// Removing an unfit record may make other records unfit, so repeat until there are none.
 	before, changed := m.whole, append(changed, ownersOf(m.unfit)...)
 	for {
 		unfit := next.unfitAmong(next.served.Dependents(before, changed))
@@ -116,6 +122,7 @@ func (m *merged) with(between iter.Seq2[*node, *node], offset uint32, now time.T
 		for _, f := range unfit {
 			c.Removed = append(c.Removed, f.Record)
 		}
+
 		without, err := next.served.Apply(c)
 		if err != nil {
 			return nil, err
@@ -125,13 +132,16 @@ func (m *merged) with(between iter.Seq2[*node, *node], offset uint32, now time.T
 	}
 }
 
-// change returns the change of the whole zone for these differences between its dynamic records, and their names.
-func (m *merged) change(between iter.Seq2[*node, *node], offset uint32, now time.Time) (c *zones.Change, changed []zones.Name) {
+// change converts differences in the dynamic records to a change of m.whole. It also returns the changed names.
+func (m *merged) change(
+	between iter.Seq2[*node, *node], offset uint32, now time.Time,
+) (c *zones.Change, changed []zones.Name) {
 	c = &zones.Change{Before: soa(m.whole), After: soa(m.base), At: now}
 	c.After.RData = withSerial(c.After.RData, m.base.Serial()+offset)
 	if digest := m.whole.SetAt(m.whole.Origin(), dns.TypeZONEMD); digest != nil {
 		for rdata := range digest.All() {
-			c.Removed = append(c.Removed, zones.Record{Owner: digest.Owner, Type: digest.Type, TTL: digest.TTL, RData: string(rdata)})
+			c.Removed = append(c.Removed,
+				zones.Record{Owner: digest.Owner, Type: digest.Type, TTL: digest.TTL, RData: string(rdata)})
 		}
 	}
 
@@ -176,10 +186,12 @@ func apexNS(z *zones.Zone) (records []zones.Record) {
 // childKey is the lint that compares CDS and CDNSKEY records with the keys of the zone.
 const childKey = "child-key"
 
-// unfitAmong returns the dynamic records in these RRsets that must not be served, each once. CDS and CDNSKEY records
-// stay: they may be for keys that signing adds, and a parent that saw only some of them would remove the DS of the others.
+// unfitAmong returns the dynamic records in these RRsets that must not be served, without duplicates. It never returns
+// CDS and CDNSKEY records for a missing key, because signing may add that key. A parent that saw only some of these
+// records would remove the DS records for the others.
 func (m *merged) unfitAmong(sets []*zones.RRset) []lint.Fault {
 	sets = slices.DeleteFunc(sets, func(s *zones.RRset) bool { return m.base.SetAt(s.Owner.Lower(), s.Type) != nil })
+
 	seen := map[zones.Record]bool{}
 	return slices.DeleteFunc(lint.Faults(m.served, sets, lint.Beside{}), func(f lint.Fault) bool {
 		if f.Lint == childKey || seen[f.Record] {
@@ -225,7 +237,8 @@ func describe(f lint.Fault) string { return f.Record.Owner.Bare() + ": " + f.Wha
 // that a small change is cheap. The zero value is ready. Only one goroutine may use it at a time.
 type Preview struct{ last map[zones.Name]*merged }
 
-// Zones returns some zones as a node with these files serves them, without signatures. Those that it lacks are nil.
+// Zones returns some zones as a node with these files would serve them, without signatures. A zone that the
+// node lacks is nil.
 func (p *Preview) Zones(
 	origins []zones.Name, files *zones.Set, s *State, n *steering.Network,
 ) map[zones.Name]*zones.Zone {

@@ -9,8 +9,8 @@ import (
 	"leeward/zones"
 )
 
-// Meter sums up usage in a time that depends on the changes since its last call, not on the number of zones. The zero
-// value is ready, and several goroutines may use it.
+// Meter adds up usage. Its run time depends on the changes since its last call, and not on the number of zones. The
+// zero value is ready, and several goroutines may use it.
 type Meter struct {
 	mu    sync.Mutex
 	state State
@@ -32,6 +32,7 @@ func (m *Meter) Usage(s *State, scope Scope, set *zones.Set) (u Usage) {
 	if scope == nil {
 		scope = Scope{wildcardLabel + zones.Root}
 	}
+
 	for _, entry := range scope {
 		switch name, wild := strings.CutPrefix(string(entry), wildcardLabel); {
 		case !wild:
@@ -45,7 +46,7 @@ func (m *Meter) Usage(s *State, scope Scope, set *zones.Set) (u Usage) {
 	return u
 }
 
-// Follow keeps a meter that is in use from holding on to the memory of earlier zones.
+// Follow updates a meter that is in use, so that it does not keep old versions of zones in memory.
 func (m *Meter) Follow(s *State, set *zones.Set) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -65,7 +66,8 @@ func (m *Meter) follow(s *State, set *zones.Set) {
 	m.state, m.set = *s, set
 }
 
-// only returns a state with one zone and its notes. A scope cannot select a zone whose origin looks like a wildcard.
+// only returns a state with one zone and its notes. A Scope cannot replace this, because it cannot select a zone whose
+// origin looks like a wildcard.
 func (s *State) only(origin zones.Name) *State {
 	one, live := &State{}, map[zones.Name]*content{}
 	for _, name := range []zones.Name{origin, notesOrigin(origin, false), notesOrigin(origin, true)} {

@@ -14,8 +14,8 @@ type node struct {
 	sets []rrset
 }
 
-// names is an immutable list of nodes, sorted by name. It consists of blocks, so that a new version copies only the blocks that change,
-// and differences are found without a search.
+// names is an immutable list of nodes, sorted by name. It consists of blocks, so that a new version copies only the
+// blocks that change, and differences are found without a search.
 type names [][]*node
 
 // maxBlock is the maximum number of nodes in a block.
@@ -62,6 +62,7 @@ func (n names) with(edits []*node) names {
 		if len(n) > 0 {
 			block = n[i]
 		}
+
 		count := len(edits)
 		if i+1 < len(n) {
 			count, _ = at(edits, n[i+1][0].name)
@@ -70,10 +71,13 @@ func (n names) with(edits []*node) names {
 			block = merge(block, edits[:count])
 			edits = edits[count:]
 		}
-		if last := len(next) - 1; last >= 0 && len(next[last])+len(block) <= maxBlock/2 { // deletions leave small blocks
+
+		// Join the small blocks that deletions leave.
+		if last := len(next) - 1; last >= 0 && len(next[last])+len(block) <= maxBlock/2 {
 			next[last] = slices.Concat(next[last], block)
 			continue
 		}
+
 		for len(block) > maxBlock { // half full, so that the next changes fit
 			next = append(next, block[:maxBlock/2:maxBlock/2])
 			block = block[maxBlock/2:]
@@ -94,6 +98,7 @@ func merge(block, edits []*node) []*node {
 		if there {
 			i++
 		}
+
 		block = block[i:]
 		if len(e.sets) > 0 {
 			merged = append(merged, e)
@@ -123,7 +128,8 @@ func (n names) list() (list []zones.Name) {
 	return list
 }
 
-// differences returns the names whose nodes differ between two lists, with their RRsets in both. It skips blocks that the lists share.
+// differences returns the names whose nodes differ between two lists, with their RRsets in both. It skips blocks that
+// the lists share.
 func differences(before, after names) iter.Seq2[*node, *node] {
 	return func(yield func(was, is *node) bool) {
 		a, b := cursor{rest: before}, cursor{rest: after}
@@ -133,6 +139,7 @@ func differences(before, after names) iter.Seq2[*node, *node] {
 				b.skipBlock()
 				continue
 			}
+
 			was, is := a.node(), b.node()
 			switch {
 			case is == nil || was != nil && compare(was.name, is.name) < 0:
@@ -145,6 +152,7 @@ func differences(before, after names) iter.Seq2[*node, *node] {
 				a.next()
 				b.next()
 			}
+
 			if was != is && !slices.Equal(was.sets, is.sets) && !yield(was, is) {
 				return
 			}
@@ -177,5 +185,6 @@ func (c *cursor) skipBlock() { c.rest, c.at = c.rest[1:], 0 }
 
 // sharesBlock reports whether both positions are at the start of the same block.
 func (c *cursor) sharesBlock(other cursor) bool {
-	return c.more() && other.more() && c.at == 0 && other.at == 0 && len(c.rest[0]) == len(other.rest[0]) && &c.rest[0][0] == &other.rest[0][0]
+	return c.more() && other.more() && c.at == 0 && other.at == 0 && len(c.rest[0]) == len(other.rest[0]) &&
+		&c.rest[0][0] == &other.rest[0][0]
 }

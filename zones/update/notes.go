@@ -18,8 +18,8 @@ import (
 	"leeward/zones/internal/rdata"
 )
 
-// The notes of a zone are stored as the dynamic records of a second zone, which has no file and no head. So release 0.3
-// keeps them in its log, files and backups without knowing them, and never serves them.
+// The notes of a zone are stored as the dynamic records of a second zone, which has no file and no head. Release 0.3
+// does not know notes. In this form, it still keeps them in its log, files and backups, and never serves them.
 //
 //	part of the record    content
 //	origin                notesPrefix, and a hash of the real origin
@@ -27,8 +27,8 @@ import (
 //	type                  that of the RRset
 //	data                  the real owner, the kind, one text
 
-// Note has the texts of one kind that clients keep with an RRset. It has no effect on answers, and the RRset need not
-// exist.
+// Note contains texts of one kind that clients store with an RRset. It has no effect on answers, and the RRset
+// need not exist.
 type Note struct {
 	Owner zones.Name // in lower case
 	Type  uint16
@@ -43,7 +43,7 @@ type NoteKind uint8
 const (
 	Comments  NoteKind = iota
 	Disabled           // records that are switched off; each text ends with the content
-	Spellings          // records as a client has written them; it has no use once they are gone
+	Spellings          // records as a client has written them; useless once the records are removed
 )
 
 // MaxNoteText is the size of the longest text in a note, in octets.
@@ -64,8 +64,9 @@ func notesOrigin(origin zones.Name, hasHead bool) zones.Name {
 
 func notesName(in, owner zones.Name) zones.Name { return zones.Name("\x20"+hashOf(string(owner))) + in }
 
-// hasNotes is the label of a head whose zone has had notes. Release 0.3 leaves the notes of a deleted zone behind when
-// it creates another with that origin. The new head lacks the label, so the next owner does not inherit them.
+// hasNotes is the label of a head whose zone has had notes. Release 0.3 keeps the notes of a deleted zone
+// when it creates a new zone with the same origin. The new head lacks the label, so the next owner does not
+// inherit these notes.
 const hasNotes = "has notes"
 
 // lacksNotes reports whether there is a head, and its zone has never had notes.
@@ -90,6 +91,7 @@ func (s *State) Notes(origin, owner zones.Name) iter.Seq[Note] {
 			in := notesOrigin(origin, head != nil)
 			nodes = slices.Values([]*node{{sets: c.names.get(notesName(in, owner))}})
 		}
+
 		for n := range nodes {
 			for _, note := range notesIn(n.sets) {
 				if !yield(note) {
@@ -100,7 +102,7 @@ func (s *State) Notes(origin, owner zones.Name) iter.Seq[Note] {
 	}
 }
 
-// HasNote reports whether a request with this note would leave it as it is.
+// HasNote reports whether the zone already has exactly this note, so that storing it would change nothing.
 func (s *State) HasNote(origin zones.Name, n Note) bool {
 	for have := range s.Notes(origin, n.Owner) {
 		if have.Type == n.Type && have.Kind == n.Kind {
@@ -110,7 +112,8 @@ func (s *State) HasNote(origin zones.Name, n Note) bool {
 	return len(n.Texts) == 0
 }
 
-// disabled returns a function that reports whether an address is disabled in a zone, once it has some more notes.
+// disabled returns a function that reports whether an address is disabled in a zone. The notes in more count as if
+// they were stored.
 func (s *State) disabled(origin zones.Name, more []Note) func(netip.Addr) bool {
 	all := sync.OnceValue(func() map[netip.Addr]bool {
 		texts := map[zones.Record][]string{}
@@ -150,7 +153,8 @@ func notesIn(sets []rrset) (notes []Note) {
 	return notes
 }
 
-// putInto returns the stored notes of a name, with this one in place of the earlier one of its type and kind.
+// putInto returns a copy of the stored notes of a name, in which this note replaces the one with the same
+// type and kind.
 func (n Note) putInto(sets []rrset) []rrset {
 	at, found := slices.BinarySearchFunc(sets, n.Type, func(s rrset, typ uint16) int { return int(s.typ) - int(typ) })
 	if sets = slices.Clone(sets); !found {
@@ -205,7 +209,7 @@ func (b *batch) withNotes(r *Request, decide func(*Request) Result) Result {
 	d := b.state.draftNotes(r)
 	records, octets, written := d.growth()
 
-	result := b.room(records, octets, written)
+	result := b.checkLimits(records, octets, written)
 	if result.RCode == dns.RcodeSuccess {
 		result = decide(r)
 	}
@@ -214,12 +218,13 @@ func (b *batch) withNotes(r *Request, decide func(*Request) Result) Result {
 	}
 
 	e, own := Entry{}, cmp.Or(b.state.zones.Get(r.Zone), &content{offset: serialStep})
-	if own.head.lacksNotes() { // any that are stored belong to an earlier zone
+	if own.head.lacksNotes() { // stored notes belong to an earlier zone with this origin
 		e.zones = b.dropNotes(d.base.Origin())
 	}
 	if r.Order == Create {
 		e.zones = append(e.zones, b.dropNotes(notesOrigin(r.Zone, false))...)
 	}
+
 	if len(d.before) > 0 { // the zone itself counts as changed, too
 		z := zoneEntry{origin: r.Zone, offset: own.offset}
 		if own.head.lacksNotes() {
@@ -227,6 +232,7 @@ func (b *batch) withNotes(r *Request, decide func(*Request) Result) Result {
 		}
 		e.zones = append(e.zones, z)
 	}
+
 	if e.zones = append(e.zones, d.entries()...); !e.Empty() {
 		b.store(e)
 		b.written += written
@@ -234,7 +240,8 @@ func (b *batch) withNotes(r *Request, decide func(*Request) Result) Result {
 	return result
 }
 
-// dropNotes returns the steps that remove an origin for notes. An entry can only remove a zone that has a head.
+// dropNotes returns the steps that remove the zone in which notes are stored. The first step gives it a head, because
+// an entry can remove only a zone with a head.
 func (b *batch) dropNotes(in zones.Name) []zoneEntry {
 	if b.state.zones.Get(in) == nil {
 		return nil

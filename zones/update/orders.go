@@ -18,7 +18,7 @@ import (
 
 // create makes a zone with the records of a request.
 func (b *batch) create(r *Request) Result {
-	if result := b.mayBegin(r); result.RCode != dns.RcodeSuccess {
+	if result := b.mayCreate(r); result.RCode != dns.RcodeSuccess {
 		return result
 	}
 	head, records, result := (&Head{}).after(r)
@@ -33,7 +33,7 @@ func (b *batch) create(r *Request) Result {
 	return b.changeWithHead(r, head, serial, records)
 }
 
-// mayBegin decides whether a zone may be created or restored.
+// mayCreate decides whether a zone may be created or restored.
 //
 //	the zone                                                  result
 //	exists                                                    YXDOMAIN
@@ -41,8 +41,9 @@ func (b *batch) create(r *Request) Result {
 //	is above or below one that is outside the scope           REFUSED: one of them would lose names to the other
 //	has dynamic records from the time when it had a file      REFUSED: they would be lost, or served by surprise
 //	any other                                                 NOERROR
-func (b *batch) mayBegin(r *Request) Result {
+func (b *batch) mayCreate(r *Request) Result {
 	b.flush(r.Zone)
+
 	name := r.Zone.Bare()
 	switch {
 	case !r.Scope.Has(r.Zone):
@@ -50,7 +51,8 @@ func (b *batch) mayBegin(r *Request) Result {
 	case b.base(r.Zone) != nil:
 		return Result{dns.RcodeYXDomain, fmt.Sprintf("zone %s exists already", name)}
 	case b.touchesOthers(r.Zone, r.Scope):
-		return refused("zone %s is above or below a zone that is not among those of this token: ask the operator to create it", name)
+		return refused("zone %s is above or below a zone that is not among those of this token: "+
+			"ask the operator to create it", name)
 	case b.state.LenOf(r.Zone) > 0:
 		return refused("zone %s still has dynamic records from the time when it had a file: "+
 			"first run leeward zone remove-records %[1]s --below", name)
@@ -58,12 +60,13 @@ func (b *batch) mayBegin(r *Request) Result {
 	return Result{}
 }
 
-// touchesOthers reports whether a zone outside the scope is above or below an origin. A deleted zone counts, because its
-// owner could no longer restore it.
+// touchesOthers reports whether a zone outside the scope is above or below an origin. A deleted zone counts, because
+// its owner could no longer restore it.
 func (b *batch) touchesOthers(origin zones.Name, scope Scope) bool {
 	if scope == nil || slices.Contains(scope, wildcardLabel+zones.Root) {
 		return false
 	}
+
 	hasAllBelow := slices.Contains(scope, wildcardLabel+origin)
 	for other := range above(origin) {
 		deleted := b.state.deleted.Get(other)
@@ -73,7 +76,8 @@ func (b *batch) touchesOthers(origin zones.Name, scope Scope) bool {
 		}
 		hasAllBelow = hasAllBelow || slices.Contains(scope, wildcardLabel+other)
 	}
-	if hasAllBelow { // a customer with many zones must not hold up the log with a search through all
+
+	if hasAllBelow { // skip the search through all zones, which would delay the log for each new zone of a customer
 		return false
 	}
 
@@ -83,11 +87,13 @@ func (b *batch) touchesOthers(origin zones.Name, scope Scope) bool {
 			return true
 		}
 	}
+
 	for other, c := range b.state.zones.All() {
 		if c.head != nil && foreign(other) {
 			return true
 		}
 	}
+
 	for other, head := range b.state.Deleted() {
 		if foreign(other) && !b.expired(head) {
 			return true
@@ -96,7 +102,7 @@ func (b *batch) touchesOthers(origin zones.Name, scope Scope) bool {
 	return false
 }
 
-// changeHead decides about a request that concerns the head of a zone, and maybe other records.
+// changeHead decides about a request that may change the head of a zone, and other records too.
 func (b *batch) changeHead(r *Request) Result {
 	b.flush(r.Zone)
 	old := b.state.zones.Get(r.Zone)
@@ -105,7 +111,7 @@ func (b *batch) changeHead(r *Request) Result {
 		return result
 	}
 
-	// Clients read and write the serial before signing.
+	// Clients read and write the serial without the offset that signing adds.
 	present := old.head.serial() + old.offset
 	if head.soa == old.head.soa {
 		head.setSerial(present)
@@ -118,8 +124,9 @@ func (b *batch) changeHead(r *Request) Result {
 	return b.changeWithHead(r, head, serial, records)
 }
 
-// serialAfter returns the serial for a new head, before signing. It keeps the head's serial if that is ahead of the old
-// version, and otherwise raises it. If signing ends, the old serial includes what signing added.
+// serialAfter returns the serial for a new head, without the offset that signing adds. It keeps the serial of the head
+// if that is ahead of the old version, and otherwise returns a higher one. If the zone is no longer signed, the new
+// serial must also exceed the old signed serial.
 func serialAfter(old *content, signing uint32, head *Head) uint32 {
 	last := old.head.serial() + old.offset
 	if old.head.Signed && !head.Signed {
@@ -131,7 +138,8 @@ func serialAfter(old *content, signing uint32, head *Head) uint32 {
 	return last + serialStep
 }
 
-// addedToSerial returns what the server adds to the serial of a zone after its dynamic records.
+// addedToSerial returns what the server adds to the serial of a zone, in addition to the offset for its
+// dynamic records.
 func (b *batch) addedToSerial(origin zones.Name) uint32 {
 	if z := b.signedZone(origin); z != nil {
 		return z.SerialOffset()
@@ -139,7 +147,7 @@ func (b *batch) addedToSerial(origin zones.Name) uint32 {
 	return 0
 }
 
-// changeWithHead gives a zone a new head and a serial, if the other changes are possible with it.
+// changeWithHead gives a zone a new head and serial, and applies the other changes. If these fail, nothing changes.
 func (b *batch) changeWithHead(r *Request, head *Head, serial uint32, records *Request) Result {
 	stored := cmp.Or(b.state.zones.Get(r.Zone), &content{})
 	head.setSerial(serial - stored.offset - serialStep)
@@ -173,7 +181,8 @@ const (
 	maxLabelSize = 255 // octets of a key, and of a value
 )
 
-// after returns the head after a request, and the request without the changes of the head.
+// after applies a request to the head, and returns the new head. It also returns a copy of the request with the
+// remaining changes.
 func (h *Head) after(r *Request) (next *Head, rest *Request, result Result) {
 	if result := Prescan(r.Zone, r.Changes); result.RCode != dns.RcodeSuccess {
 		return nil, nil, result
@@ -186,6 +195,7 @@ func (h *Head) after(r *Request) (next *Head, rest *Request, result Result) {
 		if c.Type == dns.TypeSOA {
 			set = &next.soa
 		}
+
 		switch set.typ = c.Type; c.Class {
 		case dns.ClassINET:
 			*set = set.with(c.RData, c.TTL)
@@ -199,6 +209,7 @@ func (h *Head) after(r *Request) (next *Head, rest *Request, result Result) {
 	if r.Signed != nil {
 		next.Signed = *r.Signed
 	}
+
 	for key, value := range r.Labels {
 		if len(key) > maxLabelSize || len(value) > maxLabelSize {
 			return nil, nil, refused("%.40s is longer than %d octets", key, maxLabelSize)
@@ -221,7 +232,8 @@ func (h *Head) after(r *Request) (next *Head, rest *Request, result Result) {
 	return next, rest, result
 }
 
-// delete takes a zone out of service, and keeps it for a while. If the zone also has a file, that stays in service.
+// delete takes a zone out of service, and keeps it for the time KeepDeleted. If the zone also has a file, the file
+// stays in service.
 func (b *batch) delete(r *Request) Result {
 	b.flush(r.Zone)
 	c := b.state.zones.Get(r.Zone)
@@ -250,7 +262,7 @@ func (b *batch) restore(r *Request) Result {
 	if old == nil || b.expired(old.head) || !old.head.RestorableBy(r.Token) {
 		return Result{dns.RcodeNotAuth, fmt.Sprintf("no zone %s was deleted in the last 7 days", r.Zone.Bare())}
 	}
-	if result := b.mayBegin(r); result.RCode != dns.RcodeSuccess {
+	if result := b.mayCreate(r); result.RCode != dns.RcodeSuccess {
 		return result
 	}
 
@@ -277,5 +289,6 @@ func (b *batch) purge() {
 			}
 		}
 	}
+
 	b.store(e)
 }

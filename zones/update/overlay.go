@@ -14,12 +14,12 @@ import (
 	"leeward/zones/lint"
 )
 
-// Overlay adds dynamic records to zones. It remembers the zones that it returned last, so that a small change is cheap and has a history
-// for IXFR. The zero value is ready. Only one goroutine may use it at a time.
+// Overlay adds dynamic records to zones. It remembers the zones that it returned last, so that a small change is cheap
+// and has a history for IXFR. The zero value is ready. Only one goroutine may use it at a time.
 type Overlay struct {
-	set   *zones.Set // with state, the last arguments of AddTo
+	set   *zones.Set // set and state are the arguments of the last call of AddTo
 	state State
-	last  *zones.Set              // its result
+	last  *zones.Set              // the result of that call
 	zones map[zones.Name]overlaid // zones with dynamic records in last
 
 	faults util.Table[zones.Name, string] // of the policies in those zones
@@ -27,8 +27,8 @@ type Overlay struct {
 	history int // octets in the histories of those zones
 }
 
-// sharedHistory is the size of all histories from which a zone without a file keeps only its own share. Otherwise a
-// customer could fill the memory with the histories of many small zones.
+// sharedHistory limits the total size of all histories. Above it, a zone without a file keeps only a short history.
+// Otherwise a customer could fill the memory with the histories of many small zones.
 const sharedHistory = 32 << 20
 
 // overlaid is a zone with dynamic records.
@@ -37,13 +37,14 @@ type overlaid struct {
 	content *content
 }
 
-// AddTo returns the set with the dynamic records of the state. Zones that cannot have any, because they are hidden, not ready or signed in
-// their files, stay as they are. If some records cannot be served, the error says which, and why.
+// AddTo returns the set with the dynamic records of the state. A zone stays unchanged if it is hidden, not ready, or
+// signed in its file, because it cannot have dynamic records. If some records cannot be served, the error says
+// which, and why.
 //
 //	zone file    dynamic records    the zone
 //	same         same               is the same value as last time
-//	same         others             is the last one with the difference, which is added to its history
-//	new          any                is built again, with the history of the last one
+//	same         others             is the last version plus the difference, which extends its history
+//	new          any                is built again, with the history of the last version
 //
 // A new head counts as a difference, and not as a new file. A ZONEMD in the zone file is not served, because it covers
 // only the records of the file.
@@ -58,10 +59,12 @@ func (o *Overlay) AddTo(set *zones.Set, s *State, now time.Time) (*zones.Set, er
 		if _, done := changes[origin]; done {
 			continue
 		}
+
 		base, c := set.Zone(origin), s.zones.Get(origin)
 		if last := o.zones[origin]; last.merged != nil {
 			o.history -= last.served.HistoryOctets()
 		}
+
 		if c == nil || base == nil || base.Bars(origin) != nil {
 			if changes[origin] = base; c != nil {
 				c.recent.Store(nil)
@@ -87,7 +90,7 @@ func (o *Overlay) AddTo(set *zones.Set, s *State, now time.Time) (*zones.Set, er
 	return o.last, errors.Join(errs...)
 }
 
-// zone returns a zone with its dynamic records, and with a history that continues that of the last one.
+// zone returns a zone with its dynamic records. Its history continues the history of the last version.
 func (o *Overlay) zone(base *zones.Zone, s *State, now time.Time) (*merged, error) {
 	c, last := s.zones.Get(base.Origin()), o.zones[base.Origin()]
 	if last.content == c && last.base == base {
@@ -143,6 +146,7 @@ func (b *build) run(now time.Time) {
 	default:
 		m.served = m.served.After(b.before, now)
 	}
+
 	if len(m.unfit) == 0 {
 		m.whole = m.served
 	}
@@ -150,6 +154,7 @@ func (b *build) run(now time.Time) {
 	if !sameFile || b.faulty { // an update cannot make a policy wrong
 		b.fault = policyError(m, b.disabled)
 	}
+
 	if b.result, b.err = m, err; !sameFile {
 		b.err = errors.Join(err, conflicts(m, b.before), b.fault)
 	}
@@ -165,24 +170,26 @@ func (o *Overlay) setFault(origin zones.Name, err error) {
 	}
 }
 
-// PolicyFaults returns the first dynamic policy of each zone that no longer fits the network or the file, after the last
-// call of AddTo. Any goroutine may use the result.
+// PolicyFaults returns, for each zone, the first dynamic policy that no longer fits the network or the file. The result
+// is from the last call of AddTo, and any goroutine may use it.
 func (o *Overlay) PolicyFaults() iter.Seq2[zones.Name, string] { return o.faults.All() }
 
-// mostReported is how many problems of a kind an error lists for a zone.
+// mostReported is the maximum number of problems of one kind that an error lists for a zone.
 const mostReported = 10
 
-// conflicts returns what is wrong with the dynamic records together with a new zone file. The zone before may be nil.
+// conflicts returns the errors that a new zone file causes together with the dynamic records. before may be nil.
 func conflicts(m *merged, before *zones.Zone) error {
 	var errs []error
 	for _, f := range m.unfit[:min(len(m.unfit), mostReported)] {
-		errs = append(errs, fmt.Errorf("zone %s: %s: this dynamic record is not served", m.base.Origin().Bare(), describe(f)))
+		errs = append(errs,
+			fmt.Errorf("zone %s: %s: this dynamic record is not served", m.base.Origin().Bare(), describe(f)))
 	}
 
 	faults := newFaults(m.base, m.served, m.served.Dependents(m.base, m.names.list()))
 	faults = slices.DeleteFunc(faults, func(f lint.Fault) bool { // the key may be one that signing adds
 		return f.Lint == childKey && (before == nil || hasFault(before, f))
 	})
+
 	for _, f := range faults[:min(len(faults), mostReported)] {
 		errs = append(errs, fmt.Errorf("zone %s: %s: the zone file and the dynamic records do not fit together",
 			m.base.Origin().Bare(), describe(f)))
@@ -190,8 +197,9 @@ func conflicts(m *merged, before *zones.Zone) error {
 	return errors.Join(errs...)
 }
 
-// policyError returns which dynamic steering policies do not fit the network, for example because a colo was removed. Such a policy has
-// no effect. If all fit, it returns where policies and other records do not fit together after an edit of the file.
+// policyError returns an error for the dynamic steering policies that do not fit the network, for example because a
+// colo was removed. Such a policy has no effect. If all policies fit the network, it reports conflicts between policies
+// and other records after an edit of the file.
 func policyError(m *merged, disabled func(netip.Addr) bool) error {
 	var errs []error
 	base := m.base
@@ -199,28 +207,35 @@ func policyError(m *merged, disabled func(netip.Addr) bool) error {
 		if !strings.HasPrefix(string(n.name), steerLabel) {
 			continue
 		}
+
 		var policy []zones.Record
 		for _, s := range visible(base, n.name, n.sets) {
 			policy = s.appendRecords(policy, n.name)
 		}
+
 		for _, fault := range base.PolicyFaults(slices.Values(policy)) {
-			errs = append(errs, fmt.Errorf("zone %s: %s: until this policy is updated, clients get the nearest colo", base.Origin().Bare(), fault))
+			errs = append(errs,
+				fmt.Errorf("zone %s: %s: until this policy is updated, clients get the nearest colo",
+					base.Origin().Bare(), fault))
 		}
 	}
+
 	if len(errs) > 0 {
 		return errors.Join(errs...)
 	}
 
 	faults := newPolicyFaults(policyCheck{zone: base}, policyCheck{m.served, disabled}, m.names.list())
 	for _, fault := range faults[:min(len(faults), mostReported)] {
-		errs = append(errs, fmt.Errorf("zone %s: %s: the zone file and the dynamic records do not fit together", base.Origin().Bare(), fault))
+		errs = append(errs,
+			fmt.Errorf("zone %s: %s: the zone file and the dynamic records do not fit together", base.Origin().Bare(),
+				fault))
 	}
 	return errors.Join(errs...)
 }
 
-// ambiguity returns the history of a zone after a start. If the last edit of the file did not change the serial, other servers may have
-// different records with this serial. So they may if an earlier release served records that are unfit. An empty change from the serial
-// to itself marks it as ambiguous.
+// ambiguity returns the history of a zone after a start. Other servers may have different records under the same serial
+// in two cases: the last edit of the file did not change the serial, or an earlier release served records that are now
+// unfit. Then the history is one empty change from the serial to itself, which marks the serial as ambiguous.
 func ambiguity(m *merged, now time.Time) []*zones.Change {
 	edits := m.base.History()
 	if len(m.unfit) == 0 && (len(edits) == 0 || edits[len(edits)-1].From() != m.base.Serial()) {
@@ -235,13 +250,14 @@ func soa(z *zones.Zone) zones.Record {
 	return zones.Record{Owner: s.Owner, Type: s.Type, TTL: s.TTL, RData: string(s.RData(0))}
 }
 
-// Hidden returns the dynamic records that clients do not get, because the zone file hides them, because they are errors in
-// the zone, or because the zone cannot have any. A record that the file has too is not hidden.
+// Hidden returns the dynamic records that clients do not get. Either the zone file hides them, or they are unfit, or
+// the zone cannot have dynamic records. Hidden omits a record if the file has it too.
 func Hidden(base *zones.Zone, s *State) (hidden []zones.Record) {
 	c := s.zones.Get(base.Origin())
 	if c == nil {
 		return nil
 	}
+
 	none := base.Bars(base.Origin()) != nil
 	var unfit map[zones.Record]bool
 	if !none {
@@ -254,6 +270,7 @@ func Hidden(base *zones.Zone, s *State) (hidden []zones.Record) {
 			if !all && len(unfit) == 0 {
 				continue
 			}
+
 			file := base.SetAt(n.name, set.typ)
 			for _, r := range set.appendRecords(nil, n.name) {
 				if unfit[r] || all && (file == nil || !contains(file.AsWritten(), r.RData)) {

@@ -32,15 +32,18 @@ func (v *view) checkPrerequisites(prerequisites []Record) Result {
 		owner zones.Name
 		typ   uint16
 	}
+
 	var order []set
 	exact := map[set][]string{}
 	for _, p := range prerequisites {
-		if p.TTL != 0 || p.Class != dns.ClassINET && p.RData != "" || isMeta(p.Type) && (p.Type != dns.TypeANY || p.Class == dns.ClassINET) {
+		if p.TTL != 0 || p.Class != dns.ClassINET && p.RData != "" ||
+			isMeta(p.Type) && (p.Type != dns.TypeANY || p.Class == dns.ClassINET) {
 			return Result{RCode: dns.RcodeFormatError}
 		}
 		if !v.base.Contains(p.Owner) {
 			return Result{RCode: dns.RcodeNotZone}
 		}
+
 		there, inUse := v.has(p.Owner, p.Type), v.inUse(p.Owner)
 		switch {
 		case p.Class == dns.ClassINET:
@@ -61,6 +64,7 @@ func (v *view) checkPrerequisites(prerequisites []Record) Result {
 			return Result{RCode: dns.RcodeFormatError}
 		}
 	}
+
 	for _, of := range order {
 		if !equalRecords(of.typ, v.rdata(of.owner, of.typ), exact[of]) {
 			return unmet(dns.RcodeNXRrset, "%s has other %s records", of.owner.Bare(), zones.TypeName(of.typ))
@@ -74,7 +78,8 @@ func unmet(rcode int, why string, args ...any) Result {
 	return Result{rcode, "prerequisite not met: " + fmt.Sprintf(why, args...)}
 }
 
-// equalRecords reports whether two lists have the same records of a type, which may be in any order and may contain duplicates.
+// equalRecords reports whether two lists have the same records of a type, which may be in any order and may
+// contain duplicates.
 func equalRecords(typ uint16, a, b []string) bool {
 	sorted := func(list []string) []string {
 		canonical := util.Map(list, func(rdata string) string { return zones.Canonical(typ, rdata) })
@@ -90,7 +95,7 @@ func equalRecords(typ uint16, a, b []string) bool {
 //	outside the zone                                         NOTZONE
 //	type only valid in questions, except ANY with class ANY  FORMERR
 //	class IN                                                 NOERROR: adds the record
-//	class ANY, without TTL and rdata                         NOERROR: removes the RRset; with type ANY, all RRsets of the name
+//	class ANY, without TTL and rdata                         NOERROR: removes the RRset; with type ANY, all RRsets
 //	class NONE, without TTL                                  NOERROR: removes the record
 //	any other                                                FORMERR
 func Prescan(origin zones.Name, changes []Record) Result {

@@ -33,7 +33,7 @@ type Request struct {
 	Labels map[string]string // for the Head; other labels stay, and "" removes one
 	Notes  []Note            // for Create, and for a strict Change; release 0.3 does not understand them
 	Scope  Scope             // for Create and Restore
-	Token  Token             // for Grant; Revoke needs only its name; for Delete and Restore, that of a customer
+	Token  Token             // to add (Grant), to remove by name (Revoke), or of the customer (Delete, Restore)
 }
 
 // Order says what a request does.
@@ -55,11 +55,11 @@ func (r *Request) Standard() bool { return r.Order == Change && !r.Strict && !r.
 // Result is the answer to an update.
 type Result struct {
 	RCode int
-	Why   string // why the update was refused, or which records were ignored or must wait; "": neither
+	Why   string // why the update was refused, or which records were ignored or must wait; may be ""
 }
 
-// SubtractSerial subtracts an offset from the serials of all SOA records. Clients know the serial of the signed zone, but Evaluate
-// compares with that of the unsigned zone.
+// SubtractSerial subtracts an offset from the serials of all SOA records. Clients know the serial of the signed zone,
+// but Evaluate compares with that of the unsigned zone.
 func (r *Request) SubtractSerial(offset uint32) {
 	for _, list := range [][]Record{r.Prerequisites, r.Changes} {
 		for i := range list {
@@ -70,11 +70,13 @@ func (r *Request) SubtractSerial(offset uint32) {
 	}
 }
 
-// Read returns the prerequisite section and the update section of an update message. The zone section ends at the offset.
+// Read returns the prerequisite section and the update section of an update message. The zone section ends
+// at the offset.
 func Read(msg []byte, at int) (prerequisites, changes []Record, err error) {
 	if len(msg) < at || at < 12 {
 		return nil, nil, errTruncated
 	}
+
 	prerequisites, at, err = readRecords(msg, at, binary.BigEndian.Uint16(msg[6:]))
 	if err != nil {
 		return nil, nil, fmt.Errorf("prerequisite: %w", err)
@@ -89,6 +91,7 @@ func readRecords(msg []byte, at int, count uint16) (list []Record, end int, err 
 		if err != nil {
 			return nil, 0, err
 		}
+
 		r.Owner = r.Owner.Lower()
 		list = append(list, Record{r, class})
 		at = end
@@ -103,15 +106,18 @@ func (r *Request) MarshalBinary() ([]byte, error) {
 	from := r.From.AsSlice()
 	to = append(append(to, byte(len(from))), from...)
 	to = appendFlag(to, r.Forget)
+
 	for _, list := range [][]Record{r.Prerequisites, r.Changes} {
 		if len(list) > 1<<16-1 {
 			return nil, errors.New("more than 65535 records in an update")
 		}
+
 		to = binary.BigEndian.AppendUint16(to, uint16(len(list)))
 		for _, r := range list {
 			if len(r.RData) > 1<<16-1 {
 				return nil, fmt.Errorf("%s %s: more than 65535 octets", r.Owner.Bare(), zones.TypeName(r.Type))
 			}
+
 			to = append(to, r.Owner...)
 			to = binary.BigEndian.AppendUint16(to, r.Type)
 			to = binary.BigEndian.AppendUint16(to, r.Class)
@@ -120,6 +126,7 @@ func (r *Request) MarshalBinary() ([]byte, error) {
 			to = append(to, r.RData...)
 		}
 	}
+
 	if r.Standard() {
 		return to, nil
 	}
@@ -137,12 +144,14 @@ func (r *Request) UnmarshalBinary(octets []byte) error {
 	if err != nil {
 		return err
 	}
+
 	*r = Request{Zone: d.name(), Key: d.name()}
 	if size := d.octet(); size > 0 {
 		from, ok := netip.AddrFromSlice(d.octets(uint64(size)))
 		r.From, d.invalid = from, d.invalid || !ok
 	}
 	r.Forget = d.flag()
+
 	for _, list := range []*[]Record{&r.Prerequisites, &r.Changes} {
 		count := d.uint16()
 		at := len(octets) - len(d.rest)
@@ -157,6 +166,7 @@ func (r *Request) UnmarshalBinary(octets []byte) error {
 		if set, signed := d.flag(), d.flag(); set {
 			r.Signed = &signed
 		}
+
 		r.Labels = d.labels()
 		if limited, list := d.flag(), d.names(); limited {
 			r.Scope = append(Scope{}, list...)
@@ -178,6 +188,7 @@ func (r *Result) UnmarshalBinary(octets []byte) error {
 	if err != nil {
 		return err
 	}
+
 	*r = Result{RCode: int(d.uint16()), Why: string(d.rest)}
 	d.rest = nil
 	return d.finalError()

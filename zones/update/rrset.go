@@ -38,7 +38,7 @@ func (s rrset) count() (count int) {
 	return count
 }
 
-// appendRecords appends the records of the RRset, if this is its owner.
+// appendRecords appends the records of the RRset, with this owner.
 func (s rrset) appendRecords(to []zones.Record, owner zones.Name) []zones.Record {
 	for rdata := range s.all() {
 		to = append(to, zones.Record{Owner: owner, Type: s.typ, TTL: s.ttl, RData: rdata})
@@ -56,8 +56,8 @@ func (s rrset) has(rdata string) bool {
 	return false
 }
 
-// with returns the RRset with one more record. All records get its TTL, because an RRset has only one (RFC 2181 5.2). BIND does the same,
-// Knot keeps the old TTL if the record exists already.
+// with returns the RRset with one more record. All records get its TTL, because an RRset has only one (RFC 2181 5.2).
+// BIND does the same. Knot keeps the old TTL if the record exists already.
 func (s rrset) with(rdata string, ttl uint32) rrset {
 	if !s.has(rdata) {
 		s = s.filter(func(have string) bool { return !replaces(s.typ, rdata, have) })
@@ -81,6 +81,7 @@ func (s rrset) filter(keep func(rdata string) bool) rrset {
 		}
 		rest = rest[2+len(rdata):]
 	}
+
 	s.data = kept.String()
 	return s
 }

@@ -16,7 +16,7 @@ import (
 type State struct {
 	zones   util.Table[zones.Name, *content]
 	deleted util.Table[zones.Name, *content] // zones without a file that can be restored
-	oldest  time.Time                        // none of those was deleted earlier; zero: there are none
+	oldest  time.Time                        // no zone in deleted was deleted before this time; zero: none
 
 	tokens util.Table[string, *Token] // by name
 	hashes util.Table[string, *Token] // by SHA256
@@ -30,7 +30,7 @@ func (s *State) Crowded() bool {
 	return s.used.records > MaxRecords/10*9 || s.used.octets > maxOctets/10*9
 }
 
-// size is what counts for the limits.
+// size is an amount of records and octets that counts towards the limits.
 type size struct{ records, octets int }
 
 // content has the dynamic records of one zone.
@@ -41,7 +41,7 @@ type content struct {
 	records int
 	octets  int
 
-	// recent is the zone with these or earlier dynamic records; nil: none was made yet. It only saves time.
+	// recent caches the zone with these or earlier dynamic records; nil: it was not built yet.
 	recent atomic.Pointer[merged]
 	built  atomic.Pointer[build] // by Overlay.Prepare, until the overlay takes it
 }
@@ -53,12 +53,14 @@ func (c *content) with(z zoneEntry) *content {
 		next.head, next.names, next.records, next.octets = c.head, c.names, c.records, c.octets
 		next.recent.Store(c.recent.Load())
 	}
+
 	for _, n := range z.nodes {
 		records, octets := sizeOf(next.names.get(n.name))
 		next.records, next.octets = next.records-records, next.octets-octets
 		records, octets = sizeOf(n.sets)
 		next.records, next.octets = next.records+records, next.octets+octets
 	}
+
 	next.head, next.offset, next.names = cmp.Or(z.head, next.head), z.offset, next.names.with(z.nodes)
 	return next
 }
@@ -74,6 +76,7 @@ func (s *State) With(e Entry) *State {
 		next.count(z.origin, c, old, +1)
 		live.changes[z.origin], deleted.changes[z.origin] = c, old
 	}
+
 	next.zones, next.deleted = live.result(), deleted.result()
 	next.findOldest(e)
 
@@ -114,6 +117,7 @@ func (s *State) count(origin zones.Name, live, deleted *content, sign int) {
 	if live != nil && !isForNotes(origin) {
 		s.records += sign * live.records
 	}
+
 	for _, c := range []*content{live, deleted} {
 		if c != nil {
 			head := c.head.size()
@@ -137,6 +141,7 @@ func (s *State) findOldest(e Entry) {
 			see(c)
 		}
 	}
+
 	for _, z := range e.zones {
 		see(s.deleted.Get(z.origin))
 	}
@@ -158,13 +163,15 @@ func (s *State) Zones() iter.Seq[zones.Name] {
 	}
 }
 
-// Records returns the dynamic records of a zone, including those that its file hides. The names below a name follow it.
+// Records returns the dynamic records of a zone, including those that its file hides. Each name is followed by the
+// names below it.
 func (s *State) Records(origin zones.Name) iter.Seq[zones.Record] {
 	return func(yield func(zones.Record) bool) {
 		c := s.zones.Get(origin)
 		if c == nil {
 			return
 		}
+
 		for n := range c.names.all() {
 			for _, set := range n.sets {
 				for _, r := range set.appendRecords(nil, n.name) {
@@ -177,7 +184,7 @@ func (s *State) Records(origin zones.Name) iter.Seq[zones.Record] {
 	}
 }
 
-// Shares reports whether one state follows from the other by entries that do not concern a zone.
+// Shares reports whether two states have the same version of a zone, because no entry between them has changed it.
 func (s *State) Shares(other *State, origin zones.Name) bool {
 	return s.zones.Get(origin) == other.zones.Get(origin)
 }
@@ -214,6 +221,7 @@ func (s *State) WithUnfit(base *zones.Zone) *zones.Zone {
 	if base == nil || base.Bars(base.Origin()) != nil {
 		return nil
 	}
+
 	if c := s.zones.Get(base.Origin()); c != nil {
 		if m := c.mergedWith(base); len(m.unfit) > 0 {
 			return m.whole
@@ -222,8 +230,8 @@ func (s *State) WithUnfit(base *zones.Zone) *zones.Zone {
 	return nil
 }
 
-// AfterBatches returns the same records with the serials that their zones would have after more batches of updates. When records are
-// restored from a backup, secondaries may have a later version, and only fetch a zone whose serial is higher than that.
+// AfterBatches returns the same records with the serials that their zones would have after more batches of updates.
+// This is for restoring a backup. Secondaries may have a later version, and fetch a zone only if its serial is higher.
 func (s *State) AfterBatches(batches uint32) *State {
 	e := Entry{}
 	for origin, c := range s.zones.All() {

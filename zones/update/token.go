@@ -39,7 +39,7 @@ func (s Scope) Has(origin zones.Name) bool {
 type Token struct {
 	Name    string
 	SHA256  [sha256.Size]byte
-	Zones   Scope        // never nil in a state, so that a token without zones has none
+	Zones   Scope        // never nil in a State, because a nil Scope would permit all zones
 	Names   []zones.Name // names whose addresses it may set
 	Created time.Time
 	By      string
@@ -48,7 +48,7 @@ type Token struct {
 // MaxTokens is the highest number of tokens in a state.
 const MaxTokens = 100_000
 
-// revoked reports whether a token in an entry only names the one to remove.
+// revoked reports whether a token in an entry is a request to remove the token with its name.
 func (t *Token) revoked() bool { return t.SHA256 == [sha256.Size]byte{} }
 
 // Token returns the token with this hash.
@@ -101,11 +101,15 @@ func (b *batch) grant(t Token) Result {
 	}
 
 	t.Zones = append(Scope{}, t.Zones...)
-	for origin, head := range b.state.Deleted() { // for RestorableBy, because dates have whole seconds, and clocks differ
+
+	// RestorableBy must see that the token is newer than each deletion. Dates have only whole seconds, and
+	// clocks differ.
+	for origin, head := range b.state.Deleted() {
 		if !t.Created.After(head.Deleted) && t.Zones.Has(origin) {
 			t.Created = head.Deleted.Add(time.Second)
 		}
 	}
+
 	b.store(Entry{tokens: []*Token{&t}})
 	return Result{}
 }

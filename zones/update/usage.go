@@ -11,7 +11,7 @@ import (
 	"leeward/zones"
 )
 
-// Usage is how much some zones use of what all zones share.
+// Usage is the amount of shared resources that some zones use.
 type Usage struct {
 	Zones   int // without a file
 	Records int // dynamic ones
@@ -28,7 +28,7 @@ func (u Usage) Plus(v Usage) Usage {
 // their dynamic records.
 func (s *State) Usage(scope Scope, set *zones.Set) Usage { return s.UsageOf(Token{Zones: scope}, set) }
 
-// UsageOf is like Usage for the zones of a token, without those that a former owner has deleted.
+// UsageOf is like Usage for the zones of a token. It omits the zones that a former owner has deleted.
 func (s *State) UsageOf(t Token, set *zones.Set) (u Usage) {
 	add := func(c *content) {
 		head := c.head.size()
@@ -43,6 +43,7 @@ func (s *State) UsageOf(t Token, set *zones.Set) (u Usage) {
 		add(s.storedNotes(origin, c.head))
 		u.Targets += targetsOf(set.Zone(origin))
 	}
+
 	for origin, c := range inScope(s.deleted, t.Zones) {
 		if !c.head.countsFor(t) {
 			continue
@@ -54,7 +55,8 @@ func (s *State) UsageOf(t Token, set *zones.Set) (u Usage) {
 	return u
 }
 
-// inScope returns the zones of a table that are in a scope. It looks at the others only if the scope has a wildcard.
+// inScope returns the zones of a table that are in a scope. It searches the whole table only if the scope is nil or
+// has a wildcard.
 func inScope(all util.Table[zones.Name, *content], scope Scope) iter.Seq2[zones.Name, *content] {
 	isWildcard := func(entry zones.Name) bool { return strings.HasPrefix(string(entry), wildcardLabel) }
 	origins := all.Keys()
@@ -71,8 +73,8 @@ func inScope(all util.Table[zones.Name, *content], scope Scope) iter.Seq2[zones.
 	}
 }
 
-// Growth returns the most that a request adds to the usage. It takes the zone before and after the request; each is nil
-// if it does not exist, or is not known.
+// Growth returns an upper bound for the usage that a request adds. before and after are the zone before and after the
+// request. Each is nil if the zone does not exist, or is not known.
 func (r *Request) Growth(before, after *zones.Zone) Usage { return (&State{}).Growth(r, before, after) }
 
 // Growth is like Request.Growth, but subtracts the notes that the request replaces in this state.

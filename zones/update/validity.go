@@ -16,9 +16,9 @@ import (
 	"leeward/zones/lint"
 )
 
-// validate refuses the current update if leeward check would find an error in a zone file with its changes, and not
-// without them. It checks only what the changes can affect, because a check of the whole zone for each update would
-// take too long. keys has the DNSKEY records that signing adds.
+// validate refuses the current update if it causes an error that leeward check would report for a zone file. Errors
+// that existed before do not count. It checks only what the changes can affect, because a check of the whole zone for
+// each update would take too long. keys has the DNSKEY records that signing adds.
 //
 // In a zone without a file, the name servers may lack addresses: tools create such a zone first, and delete it last.
 func (d *draft) validate(r *Request, s *State, keys []zones.Record, fileless bool) Result {
@@ -34,6 +34,7 @@ func (d *draft) validate(r *Request, s *State, keys []zones.Record, fileless boo
 	if d.zone == nil {
 		d.zone = d.stored.mergedWith(d.base)
 	}
+
 	changed := slices.Sorted(maps.Keys(d.before))
 	next, err := d.zone.with(func(yield func(was, is *node) bool) {
 		for _, name := range changed {
@@ -59,8 +60,9 @@ func (d *draft) validate(r *Request, s *State, keys []zones.Record, fileless boo
 	return Result{Why: waiting}
 }
 
-// newlyUnfit returns why a record would not be served after an update that adds it, or before which it was served.
-// A strict update may leave some new RRsets to wait for their targets, because tools send RRsets in any order.
+// newlyUnfit returns a refusal if the update adds an unfit record, or makes a served record unfit. A strict update may
+// add some RRsets that are unfit only because their targets are missing, because tools send RRsets in any order.
+// waiting then describes such a record.
 func newlyUnfit(before, after *merged, r *Request) (refusal, waiting string) {
 	mayWait := r.Strict && r.Order == Change && len(after.unfit) <= maxWaiting
 	was := map[zones.Record]bool{}
@@ -68,6 +70,7 @@ func newlyUnfit(before, after *merged, r *Request) (refusal, waiting string) {
 		f.Record.TTL = 0
 		was[f.Record] = true
 	}
+
 	for _, c := range r.Changes {
 		if c.TTL = 0; c.Class == dns.ClassINET {
 			delete(was, c.Record)
@@ -77,7 +80,8 @@ func newlyUnfit(before, after *merged, r *Request) (refusal, waiting string) {
 	for _, f := range after.unfit {
 		switch f.Record.TTL = 0; {
 		case was[f.Record]:
-		case mayWait && before.served.SetAt(f.Record.Owner.Lower(), f.Record.Type) == nil && lacksTarget(after.whole, f):
+		case mayWait && before.served.SetAt(f.Record.Owner.Lower(), f.Record.Type) == nil &&
+			lacksTarget(after.whole, f):
 			waiting = describe(f) + ": this record is not served until its target has an address"
 		default:
 			return describe(f), ""
@@ -98,7 +102,8 @@ func lacksTarget(z *zones.Zone, f lint.Fault) bool {
 	return kind == zones.NXDomain || kind == zones.NoData || kind == zones.Referral
 }
 
-// newError returns an error that the served zone has only after some names have changed, or "".
+// newError returns an error that the changed names cause in the served zone, or "". It ignores errors that
+// existed before.
 func newError(before, after *merged, changed []zones.Name, keys []zones.Record, fileless bool) string {
 	was, is := before.served, after.served
 	changed = slices.Concat(changed, ownersOf(before.unfit))
@@ -110,11 +115,13 @@ func newError(before, after *merged, changed []zones.Name, keys []zones.Record, 
 
 	sets := is.Dependents(was, changed)
 	if fileless {
-		sets = slices.DeleteFunc(sets, func(s *zones.RRset) bool { return s.Type == dns.TypeNS && s.Owner.Lower() == is.Origin() })
+		isApexNS := func(s *zones.RRset) bool { return s.Type == dns.TypeNS && s.Owner.Lower() == is.Origin() }
+		sets = slices.DeleteFunc(sets, isApexNS)
 	}
 	if len(keys) > 0 && slices.ContainsFunc(sets, isForParent) {
 		was, is = was.With(keys), is.With(keys)
 	}
+
 	if faults := newFaults(was, is, sets); len(faults) > 0 {
 		return describe(faults[0])
 	}
@@ -133,14 +140,15 @@ func newError(before, after *merged, changed []zones.Name, keys []zones.Record, 
 
 func isForParent(s *zones.RRset) bool { return s.Type == dns.TypeCDS || s.Type == dns.TypeCDNSKEY }
 
-// policyCheck is a version of a zone, with the addresses that its policies may name although it lacks them.
+// policyCheck is a version of a zone, with its disabled addresses. Policies may name these, although the
+// zone lacks them.
 type policyCheck struct {
 	zone     *zones.Zone
 	disabled func(netip.Addr) bool
 }
 
-// newPolicyFaults returns what is wrong with the steering policies of a zone only after some names have changed. A zone
-// from another server may have had invalid policies before.
+// newPolicyFaults returns the errors in steering policies that the changed names cause. It omits errors that existed
+// before, because a zone from another server may have invalid policies.
 func newPolicyFaults(before, after policyCheck, changed []zones.Name) []string {
 	names := steeredNames(after.zone, changed)
 	faults := policyFaults(after, names)
@@ -156,6 +164,7 @@ func policyFaults(c policyCheck, names map[zones.Name]bool) []string {
 	if len(names) == 0 {
 		return nil
 	}
+
 	v := view{base: c.zone}
 	return c.zone.PolicyFaultsWith(func(yield func(zones.Record) bool) {
 		for _, name := range slices.Sorted(maps.Keys(names)) {
@@ -171,8 +180,8 @@ func policyFaults(c policyCheck, names map[zones.Name]bool) []string {
 // steerLabel is the first label of TXT records with a steering policy, in wire form.
 const steerLabel = "\x06_steer"
 
-// steeredNames returns the names whose steering may have changed with some names, and the names of their policies. If no
-// policy applies to them, it returns none.
+// steeredNames returns the names whose steering may be affected by the changed names, and the names of their policies.
+// It returns nil if no policy applies to the changed names.
 func steeredNames(z *zones.Zone, changed []zones.Name) map[zones.Name]bool {
 	names := map[zones.Name]bool{}
 	for _, name := range changed {
@@ -191,19 +200,21 @@ func steeredNames(z *zones.Zone, changed []zones.Name) map[zones.Name]bool {
 		if !is || name == z.Origin() {
 			continue
 		}
+
 		policies := policiesOf(z, zones.Name(highest))
 		if len(policies) == 0 {
 			continue
 		}
+
 		least := z.LeastAddresses(v.rdata(policies[0], dns.TypeTXT)[0])
 		for _, below := range slices.AppendSeq([]zones.Name{zones.Name(highest)}, z.NamesBelow(zones.Name(highest))) {
 			enough := len(v.rdata(below, dns.TypeA)) >= least || len(v.rdata(below, dns.TypeAAAA)) >= least
-			leadsOn := z.SetAt(below, dns.TypeCNAME) != nil || z.SetAt(below, zones.TypeALIAS) != nil
-			if !enough && !leadsOn {
+			isAlias := z.SetAt(below, dns.TypeCNAME) != nil || z.SetAt(below, zones.TypeALIAS) != nil
+			if !enough && !isAlias {
 				continue
 			}
 
-			// A nearer policy with hosts= does not keep addresses from this one.
+			// A nearer policy with hosts= does not steer addresses, so this policy still applies to them.
 			over := policiesOf(z, below)
 			nearer := over[:slices.Index(over, policies[0])]
 			if len(nearer) == 0 ||

@@ -63,6 +63,7 @@ func (v *view) rdata(name zones.Name, typ uint16) (all []string) {
 		}
 		return all
 	}
+
 	s, _ := v.find(name, typ)
 	return slices.Collect(s.all())
 }
@@ -76,6 +77,7 @@ func (v *view) appendRecords(to []zones.Record, name zones.Name) []zones.Record 
 			}
 		}
 	}
+
 	for _, s := range v.served(name) {
 		to = s.appendRecords(to, name)
 	}
@@ -110,7 +112,8 @@ func visible(base *zones.Zone, name zones.Name, sets []rrset) []rrset {
 	return sets
 }
 
-// Hides returns why the zone file hides dynamic records, or "" if it does not. What the file says is always served.
+// Hides returns why the zone file hides dynamic records, or "" if it does not. The records of the file always
+// take precedence.
 //
 //	the zone file has                     hides dynamic records of type
 //	an RRset of the same name and type    any
@@ -124,8 +127,10 @@ func visible(base *zones.Zone, name zones.Name, sets []rrset) []rrset {
 func Hides(base *zones.Zone, name zones.Name, typ uint16) string {
 	n := base.NodeAt(name)
 	has := func(types ...uint16) bool {
-		return n != nil && slices.ContainsFunc(n.Sets(), func(s *zones.RRset) bool { return slices.Contains(types, s.Type) })
+		isListed := func(s *zones.RRset) bool { return slices.Contains(types, s.Type) }
+		return n != nil && slices.ContainsFunc(n.Sets(), isListed)
 	}
+
 	switch {
 	case has(typ):
 		return fmt.Sprintf("the zone file has the %s records of %s", zones.TypeName(typ), name.Bare())
@@ -137,7 +142,8 @@ func Hides(base *zones.Zone, name zones.Name, typ uint16) string {
 		return ""
 	case typ == dns.TypeCNAME && len(n.Sets()) > 0:
 		return fmt.Sprintf("the zone file has other records at %s, and none can be beside a CNAME", name.Bare())
-	case (typ == dns.TypeA || typ == dns.TypeAAAA) && has(zones.TypeALIAS), typ == zones.TypeALIAS && has(dns.TypeA, dns.TypeAAAA):
+	case (typ == dns.TypeA || typ == dns.TypeAAAA) && has(zones.TypeALIAS),
+		typ == zones.TypeALIAS && has(dns.TypeA, dns.TypeAAAA):
 		return fmt.Sprintf("the zone file has the addresses of %s", name.Bare())
 	case (typ == dns.TypeNS || typ == dns.TypeDNAME) && n.HasBelow():
 		return fmt.Sprintf("the zone file has names below %s, which would be hidden", name.Bare())
