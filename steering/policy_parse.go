@@ -86,19 +86,26 @@ func ParsePolicy(text string, n *Network) (*Policy, error) {
 	return p.Policy, nil
 }
 
-// joinEscaped undoes the split at ";;" in a check URL or an expected text, where two semicolons stand for one. If the
-// name of a setting follows them, it treats them as a typing error and does not join.
+// joinEscaped undoes the split at ";;" in a check URL or an expected text, where two semicolons stand for one. If
+// something like a setting follows them, it treats them as a typing error and does not join.
 func (p *policyParser) joinEscaped(parts []string) (joined []string) {
 	nameOf := func(part string) string {
 		name, _, _ := strings.Cut(part, "=")
 		return strings.TrimSpace(name)
 	}
 
+	// With a space before it, any word=value looks like a setting.
+	continuesText := func(part string) bool {
+		name := nameOf(part)
+		isField := strings.Contains(part, "=") && !strings.Contains(name, " ") &&
+			(strings.HasPrefix(part, " ") || util.SimilarName(name+"=", settingNames()) != "")
+		return name != "" && findSetting(name) == nil && !slices.Contains(namedCheckKeys, name) && !isField
+	}
+
 	for len(parts) > 0 {
 		n := 1
 		isText := nameOf(parts[0]) == "expect" || nameOf(parts[0]) == "check" && IsURL(parts[0])
-		for isText && n+1 < len(parts) && parts[n] == "" && findSetting(nameOf(parts[n+1])) == nil &&
-			strings.TrimSpace(parts[n+1]) != "" {
+		for isText && n+1 < len(parts) && parts[n] == "" && continuesText(parts[n+1]) {
 			n, p.escapes = n+2, true
 		}
 
@@ -150,7 +157,7 @@ func (p *policyParser) parseField(part string) error {
 
 // unknownSetting returns an error that says what the user may have meant.
 func (p *policyParser) unknownSetting(name string) error {
-	names := util.Map(policySettings, func(s policySetting) string { return s.name + "=" })
+	names := settingNames()
 	hint := util.Hint(name+"=", names)
 	afterText := p.last == "expect" || p.last == "check" && p.byURL != nil
 

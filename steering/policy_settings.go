@@ -93,6 +93,10 @@ var namedCheckKeys = []string{
 	"rise", "slow", "status", "timeout", "type", "verify",
 }
 
+func settingNames() []string {
+	return util.Map(policySettings, func(s policySetting) string { return s.name + "=" })
+}
+
 // findSetting returns the setting with a name, or nil.
 func findSetting(name string) *policySetting {
 	for i := range policySettings {

@@ -91,6 +91,8 @@ func TestSemicolonsAndUnknownSettings(t *testing.T) {
 		"check=http:///; expect=a;; b":      `4 http://www.example/ expect="a; b"`,
 		"check=http:///a":                   "3 http://www.example/a",
 		"check=http:///a;;ttl=5":            "empty field between two semicolons",
+		"check=http:///a;;intervall=5s":     "empty field between two semicolons",
+		"check=http:///; expect=a;; b=c":    "empty field between two semicolons",
 		"check=http:///a;;":                 "empty field between two semicolons",
 		"check=http:///a;jsessionid=1":      "if the semicolon belongs to check=, write it twice",
 		"check=http:///; status=401":        "only a named check has this setting",
