@@ -107,6 +107,14 @@ func (r Record) IsNewPolicy(n *steering.Network) bool { return r.policy(n).IsNew
 // Release returns the first release that supports the policy in this record. See steering.Policy.Release.
 func (r Record) Release(n *steering.Network) int { return r.policy(n).Release() }
 
+// Check returns the value of check= if the record is a policy in this network, or else "".
+func (r Record) Check(n *steering.Network) string {
+	if p := r.policy(n); p != nil {
+		return p.Check
+	}
+	return ""
+}
+
 // ListsHosts reports whether a record would be a policy with hosts= in the zone.
 func (z *Zone) ListsHosts(r Record) bool { return r.policy(z.network).HasHosts() }
 

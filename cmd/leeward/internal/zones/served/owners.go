@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/miekg/dns"
+
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/config/rules"
 	"leeward/internal/util"
@@ -120,7 +122,14 @@ func (c *Chain) refusedProbe(u update.Request) string {
 		return ""
 	}
 
+	// The addresses of a policy do not matter: a router can add some after the customer has left.
 	before := z.WithRecords.Zone(u.Zone)
+	for _, r := range u.Changes {
+		if r.Class == dns.ClassINET && n.Checks()[r.Check(n)].Confidential() && !hasRecord(before, r.Record) {
+			return r.Owner.Bare() + ": customers may not use a check with headers or a program: write check= as a URL"
+		}
+	}
+
 	if after, _ := c.Server().Try(c.Records.State(), u); after != nil { // otherwise the leader says what is wrong
 		for _, s := range after.Services() {
 			if why := n.RefusesService(s, steering.Customer); why != "" && (before == nil || !before.HasService(s)) {
@@ -129,4 +138,13 @@ func (c *Chain) refusedProbe(u update.Request) string {
 		}
 	}
 	return ""
+}
+
+// hasRecord reports whether a zone, which may be nil, has a record with any TTL.
+func hasRecord(z *zones.Zone, r zones.Record) bool {
+	if z == nil {
+		return false
+	}
+	s := z.SetAt(r.Owner.Lower(), r.Type)
+	return s != nil && s.Contains([]byte(r.RData))
 }
