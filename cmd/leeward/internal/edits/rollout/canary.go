@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leeward/cluster"
+	"leeward/zones"
 )
 
 // health is how another node sees the canary.
@@ -126,6 +127,7 @@ func (l Look) before() (n time.Duration) {
 type Answers struct {
 	All   int
 	Wrong map[string]int // answers with an error, by rcode
+	lost  zones.Name     // the last name that was counted as noData
 }
 
 const (
@@ -162,7 +164,12 @@ const (
 func (a *Answers) fault() string {
 	for _, rcode := range slices.Sorted(maps.Keys(a.Wrong)) {
 		if n := a.Wrong[rcode]; n >= minWrong && float64(n) > wrongShare*float64(a.All) {
-			return fmt.Sprintf("%.0f %% of its answers are %s, where the other nodes give no error", 100*float64(n)/float64(a.All), rcode)
+			share := 100 * float64(n) / float64(a.All)
+			fault := fmt.Sprintf("%.0f %% of its answers are %s, where the other nodes give no error", share, rcode)
+			if rcode == noData {
+				fault += fmt.Sprintf(" (%s has lost its addresses)", a.lost.Bare())
+			}
+			return fault
 		}
 	}
 	return ""
