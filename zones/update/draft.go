@@ -49,8 +49,8 @@ func (d *draft) setSets(name zones.Name, sets []rrset) {
 // names after the update.
 func (d *draft) growth() (records, octets, written int) {
 	for name, sets := range d.before {
-		oldRecords, oldOctets := sizeOf(sets)
-		newRecords, newOctets := sizeOf(d.changed[name])
+		oldRecords, oldOctets := sizeIn(d.base.Origin(), sets)
+		newRecords, newOctets := sizeIn(d.base.Origin(), d.changed[name])
 		records, octets, written = records+newRecords-oldRecords, octets+newOctets-oldOctets, written+newOctets
 	}
 

@@ -118,6 +118,7 @@ func TestGrowthByNotes(t *testing.T) {
 		"add":          {nil, []Note{disabled("192.0.2.2", "192.0.2.3")}, 1},
 		"disable":      {[]string{"%www.a. 0 A 192.0.2.1"}, []Note{disabled("192.0.2.1", "192.0.2.2")}, 0},
 		"enable":       {[]string{"+www.a. 60 A 192.0.2.2"}, []Note{disabled()}, 0},
+		"spell":        {nil, []Note{{www, dns.TypeA, Spellings, []string{"a", "b"}}}, 0},
 		"remove twice": {[]string{"+x.a. 60 TXT x", "+x.a. 60 TXT y"}, []Note{disabled(), disabled()}, 1},
 	} {
 		r := k.order(Change, "a.", row.changes...)
@@ -126,5 +127,18 @@ func TestGrowthByNotes(t *testing.T) {
 		if got := k.state.Growth(&r, k.zone("a."), after).Records; got != row.want {
 			t.Errorf("%s: %d more records, want %d", what, got, row.want)
 		}
+	}
+}
+
+func TestSpellingsAreNoRecords(t *testing.T) {
+	k := newKeeper(t)
+	k.expect("NOERROR", k.order(Create, "a."))
+	before := k.state.Usage(nil, zones.NewSet())
+
+	r := k.order(Change, "a.", "+x.a. 60 AAAA 2001:db8::a")
+	r.Notes = []Note{{name(t, "x.a."), dns.TypeAAAA, Spellings, []string{"2001:DB8::A"}}}
+	k.expect("NOERROR", r)
+	if after := k.state.Usage(nil, zones.NewSet()); after.Records != before.Records+1 {
+		t.Errorf("one record changes the usage from %+v to %+v", before, after)
 	}
 }

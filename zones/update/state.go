@@ -55,9 +55,9 @@ func (c *content) with(z zoneEntry) *content {
 	}
 
 	for _, n := range z.nodes {
-		records, octets := sizeOf(next.names.get(n.name))
+		records, octets := sizeIn(z.origin, next.names.get(n.name))
 		next.records, next.octets = next.records-records, next.octets-octets
-		records, octets = sizeOf(n.sets)
+		records, octets = sizeIn(z.origin, n.sets)
 		next.records, next.octets = next.records+records, next.octets+octets
 	}
 
@@ -152,6 +152,22 @@ func sizeOf(sets []rrset) (records, octets int) {
 	for _, s := range sets {
 		records += s.count()
 		octets += len(s.data)
+	}
+	return records, octets
+}
+
+// sizeIn is like sizeOf, for a name in a zone, which may be one for notes. A spelling needs octets, but is no record
+// of its own.
+func sizeIn(origin zones.Name, sets []rrset) (records, octets int) {
+	records, octets = sizeOf(sets)
+	if !isForNotes(origin) {
+		return records, octets
+	}
+
+	for _, n := range notesIn(sets) {
+		if n.Kind == Spellings {
+			records -= len(n.Texts)
+		}
 	}
 	return records, octets
 }
