@@ -46,7 +46,7 @@ func kindOfParam(name string) paramKind {
 type routerReport struct {
 	hosts     []string
 	emptyHost bool         // a name is empty
-	strays    []netip.Addr // public addresses in unknown parameters
+	strays    []netip.Addr // addresses in unknown parameters that may be the router's
 	addresses []string     // as written
 	emptyIPv6 bool         // a parameter for IPv6 is empty
 	unknown   string       // an unknown parameter; "": none
@@ -80,7 +80,7 @@ func readRouterReport(r *http.Request) (report routerReport, err error) {
 			report.unknown = cmp.Or(report.unknown, "without a value")
 		case kind == unknownParam:
 			report.unknown = fmt.Sprintf("%.20q", name)
-			report.strays = append(report.strays, publicAddresses(list)...)
+			report.strays = append(report.strays, straysIn(name, list)...)
 		}
 	}
 	return report, nil
@@ -88,10 +88,25 @@ func readRouterReport(r *http.Request) (report routerReport, err error) {
 
 func isSeparator(c rune) bool { return c == ',' || c == ' ' }
 
-func publicAddresses(list string) (addrs []netip.Addr) {
-	for text := range strings.FieldsFuncSeq(list, isSeparator) {
-		if addr, _ := netip.ParseAddr(text); addr.IsGlobalUnicast() && !addr.IsPrivate() {
-			addrs = append(addrs, addr.Unmap())
+// straysIn returns the public addresses in an unknown parameter that may be the router's. Brackets, lengths and other
+// text around them do not matter.
+//
+//	the address                                                      may be the router's
+//	is IPv6, and its last 64 bits are zero                           no: it is a prefix
+//	is any other IPv6                                                yes
+//	is IPv4, and the name of the parameter has ip, addr, wan or 4    yes
+//	is any other IPv4                                                no: version numbers look the same
+func straysIn(name, value string) (addrs []netip.Addr) {
+	inName := func(word string) bool { return strings.Contains(strings.ToLower(name), word) }
+	meansIPv4 := slices.ContainsFunc([]string{"ip", "addr", "wan", "4"}, inName)
+	isAround := func(c rune) bool { return !strings.ContainsRune("0123456789abcdefABCDEF.:", c) }
+
+	for text := range strings.FieldsFuncSeq(value, isAround) {
+		addr, _ := netip.ParseAddr(text)
+		switch addr = addr.Unmap(); {
+		case !addr.IsGlobalUnicast(), addr.IsPrivate():
+		case addr.Is4() && meansIPv4, addr.Is6() && netip.PrefixFrom(addr, 64).Masked().Addr() != addr:
+			addrs = append(addrs, addr)
 		}
 	}
 	return addrs
