@@ -53,14 +53,7 @@ func (z *Zone) AliasWarnings() (warnings []string) {
 // errors for which a zone file with these records would be rejected. The caller must pass either all records of a
 // name, or none.
 func (z *Zone) PolicyFaults(records iter.Seq[Record]) (faults []string) {
-	return z.PolicyFaultsWith(records, nil)
-}
-
-// PolicyFaultsWith is like PolicyFaults, but allows a policy to name a missing address if disabled returns true
-// for that address.
-func (z *Zone) PolicyFaultsWith(records iter.Seq[Record], disabled func(netip.Addr) bool) []string {
 	c := newCollector(Source{Origin: z.origin}, time.Time{})
-	c.disabled = disabled
 	for r := range records {
 		if err := c.addRecord(r); err != nil {
 			return []string{err.Error()}

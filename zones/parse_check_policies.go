@@ -218,9 +218,7 @@ func (c *collector) checkAddresses(data *content, all policies, names map[Name]f
 // checkNamed rejects a policy that mentions an address which none of its RRsets contains.
 func (c *collector) checkNamed(policy *RRset, p *steering.Policy, has map[netip.Addr]bool) {
 	named := p.Addresses()
-	at := slices.IndexFunc(named, func(addr netip.Addr) bool {
-		return !has[addr] && (c.disabled == nil || !c.disabled(addr))
-	})
+	at := slices.IndexFunc(named, func(addr netip.Addr) bool { return !has[addr] })
 	if at < 0 {
 		return
 	}

@@ -3,7 +3,6 @@ package zones
 import (
 	"fmt"
 	"hash/maphash"
-	"net/netip"
 	"strings"
 	"time"
 
@@ -28,8 +27,6 @@ type collector struct {
 	strict      bool // likely mistakes are errors, because nobody would see a warning
 	anyAlias    bool // see Assembly.TolerateAliases
 	generated   int  // octets that $GENERATE has expanded to
-
-	disabled func(netip.Addr) bool // see Zone.PolicyFaultsWith; nil: none
 
 	index        rrsetIndex
 	arena        *arena

@@ -201,7 +201,7 @@ func (b *batch) change(d *draft, r *Request) Result {
 		result = cmp.Or(b.checkLimits(records, octets, written), result)
 	}
 	if result.RCode == dns.RcodeSuccess && d.base.Bars(origin) == nil {
-		result = cmp.Or(d.validate(r, b.state, b.signingKeys(origin), b.Files.Zone(origin) == nil), result)
+		result = cmp.Or(d.validate(r, b.signingKeys(origin), b.Files.Zone(origin) == nil), result)
 	}
 
 	if result.RCode != dns.RcodeSuccess {

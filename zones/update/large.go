@@ -96,7 +96,7 @@ func (o *Overlay) Prepare(server Server, s *State, origin zones.Name) func() {
 		return nil
 	}
 
-	b := o.build(base, s)
+	b := o.build(base, c)
 	return func() {
 		b.run(server.Now)
 		c.built.Store(b)

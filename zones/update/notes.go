@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"iter"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/miekg/dns"
 
@@ -42,7 +40,7 @@ type NoteKind uint8
 // The kinds of notes.
 const (
 	Comments  NoteKind = iota
-	Disabled           // records that are switched off; each text ends with the content
+	Disabled           // records that are switched off
 	Spellings          // records as a client has written them; useless once the records are removed
 )
 
@@ -110,27 +108,6 @@ func (s *State) HasNote(origin zones.Name, n Note) bool {
 		}
 	}
 	return len(n.Texts) == 0
-}
-
-// disabled returns a function that reports whether an address is disabled in a zone. The notes in more count as if
-// they were stored.
-func (s *State) disabled(origin zones.Name, more []Note) func(netip.Addr) bool {
-	all := sync.OnceValue(func() map[netip.Addr]bool {
-		texts := map[zones.Record][]string{}
-		for _, n := range append(slices.Collect(s.Notes(origin, "")), more...) {
-			if n.Kind == Disabled && (n.Type == dns.TypeA || n.Type == dns.TypeAAAA) {
-				texts[zones.Record{Owner: n.Owner, Type: n.Type}] = n.Texts
-			}
-		}
-
-		addrs := map[netip.Addr]bool{}
-		for _, text := range slices.Concat(slices.Collect(maps.Values(texts))...) {
-			addr, _ := netip.ParseAddr(text[strings.LastIndex(text, " ")+1:])
-			addrs[addr.Unmap()] = true
-		}
-		return addrs
-	})
-	return func(addr netip.Addr) bool { return all()[addr] }
 }
 
 // notesIn decodes the notes of one name.

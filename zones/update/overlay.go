@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -74,7 +73,7 @@ func (o *Overlay) AddTo(set *zones.Set, s *State, now time.Time) (*zones.Set, er
 			continue
 		}
 
-		m, err := o.zone(base, s, now)
+		m, err := o.zone(base, c, now)
 		if c.head != nil && o.history+m.served.HistoryOctets() > sharedHistory {
 			m = m.withShortHistory()
 		}
@@ -91,13 +90,13 @@ func (o *Overlay) AddTo(set *zones.Set, s *State, now time.Time) (*zones.Set, er
 }
 
 // zone returns a zone with its dynamic records. Its history continues the history of the last version.
-func (o *Overlay) zone(base *zones.Zone, s *State, now time.Time) (*merged, error) {
-	c, last := s.zones.Get(base.Origin()), o.zones[base.Origin()]
+func (o *Overlay) zone(base *zones.Zone, c *content, now time.Time) (*merged, error) {
+	last := o.zones[base.Origin()]
 	if last.content == c && last.base == base {
 		return last.merged, nil
 	}
 
-	b := o.build(base, s)
+	b := o.build(base, c)
 	if ahead := c.built.Swap(nil); ahead != nil && ahead.input == b.input {
 		b = ahead
 	} else {
@@ -110,10 +109,9 @@ func (o *Overlay) zone(base *zones.Zone, s *State, now time.Time) (*merged, erro
 // build makes the next version of a zone, without access to the overlay.
 type build struct {
 	input
-	disabled func(netip.Addr) bool
-	result   *merged
-	fault    error // of its policies
-	err      error
+	result *merged
+	fault  error // of its policies
+	err    error
 }
 
 type input struct {
@@ -124,14 +122,13 @@ type input struct {
 	faulty  bool        // a policy of that zone is wrong
 }
 
-func (o *Overlay) build(base *zones.Zone, s *State) *build {
+func (o *Overlay) build(base *zones.Zone, c *content) *build {
 	origin := base.Origin()
-	c := s.zones.Get(origin)
 	in := input{base: base, content: c, last: o.zones[origin].merged, faulty: o.faults.Get(origin) != ""}
 	if o.last != nil {
 		in.before = o.last.Zone(origin)
 	}
-	return &build{input: in, disabled: s.disabled(origin, nil)}
+	return &build{input: in}
 }
 
 func (b *build) run(now time.Time) {
@@ -152,7 +149,7 @@ func (b *build) run(now time.Time) {
 	}
 
 	if !sameFile || b.faulty { // an update cannot make a policy wrong
-		b.fault = policyError(m, b.disabled)
+		b.fault = policyError(m)
 	}
 
 	if b.result, b.err = m, err; !sameFile {
@@ -200,7 +197,7 @@ func conflicts(m *merged, before *zones.Zone) error {
 // policyError returns an error for the dynamic steering policies that do not fit the network, for example because a
 // colo was removed. Such a policy has no effect. If all policies fit the network, it reports conflicts between policies
 // and other records after an edit of the file.
-func policyError(m *merged, disabled func(netip.Addr) bool) error {
+func policyError(m *merged) error {
 	var errs []error
 	base := m.base
 	for n := range m.names.all() {
@@ -224,7 +221,7 @@ func policyError(m *merged, disabled func(netip.Addr) bool) error {
 		return errors.Join(errs...)
 	}
 
-	faults := newPolicyFaults(policyCheck{zone: base}, policyCheck{m.served, disabled}, m.names.list())
+	faults := newPolicyFaults(base, m.served, m.names.list())
 	for _, fault := range faults[:min(len(faults), mostReported)] {
 		errs = append(errs,
 			fmt.Errorf("zone %s: %s: the zone file and the dynamic records do not fit together", base.Origin().Bare(),

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +20,7 @@ import (
 // each update would take too long. keys has the DNSKEY records that signing adds.
 //
 // In a zone without a file, the name servers may lack addresses: tools create such a zone first, and delete it last.
-func (d *draft) validate(r *Request, s *State, keys []zones.Record, fileless bool) Result {
+func (d *draft) validate(r *Request, keys []zones.Record, fileless bool) Result {
 	together := zones.Assemble(d.base.Origin())
 	for name := range d.before {
 		for _, r := range d.appendRecords(nil, name) {
@@ -49,11 +48,6 @@ func (d *draft) validate(r *Request, s *State, keys []zones.Record, fileless boo
 	d.checked = next
 
 	why, waiting := newlyUnfit(d.zone, next, r)
-	was := policyCheck{d.zone.served, s.disabled(r.Zone, nil)}
-	is := policyCheck{next.served, s.disabled(r.Zone, r.Notes)}
-	if faults := newPolicyFaults(was, is, slices.Concat(changed, ownersOf(d.zone.unfit))); len(faults) > 0 {
-		why = cmp.Or(why, faults[0])
-	}
 	if why = cmp.Or(why, newError(d.zone, next, changed, keys, fileless)); why != "" {
 		return refused("%s", why)
 	}
@@ -107,6 +101,10 @@ func lacksTarget(z *zones.Zone, f lint.Fault) bool {
 func newError(before, after *merged, changed []zones.Name, keys []zones.Record, fileless bool) string {
 	was, is := before.served, after.served
 	changed = slices.Concat(changed, ownersOf(before.unfit))
+	if faults := newPolicyFaults(was, is, changed); len(faults) > 0 {
+		return faults[0]
+	}
+
 	for _, name := range slices.Sorted(maps.Keys(steeredNames(is, changed))) {
 		if why := is.RefusedTarget(name, was, after.base); why != "" {
 			return why
@@ -140,17 +138,10 @@ func newError(before, after *merged, changed []zones.Name, keys []zones.Record, 
 
 func isForParent(s *zones.RRset) bool { return s.Type == dns.TypeCDS || s.Type == dns.TypeCDNSKEY }
 
-// policyCheck is a version of a zone, with its disabled addresses. Policies may name these, although the
-// zone lacks them.
-type policyCheck struct {
-	zone     *zones.Zone
-	disabled func(netip.Addr) bool
-}
-
 // newPolicyFaults returns the errors in steering policies that the changed names cause. It omits errors that existed
 // before, because a zone from another server may have invalid policies.
-func newPolicyFaults(before, after policyCheck, changed []zones.Name) []string {
-	names := steeredNames(after.zone, changed)
+func newPolicyFaults(before, after *zones.Zone, changed []zones.Name) []string {
+	names := steeredNames(after, changed)
 	faults := policyFaults(after, names)
 	if len(faults) == 0 {
 		return nil
@@ -160,13 +151,13 @@ func newPolicyFaults(before, after policyCheck, changed []zones.Name) []string {
 }
 
 // policyFaults returns what is wrong with the steering policies among the records of some names.
-func policyFaults(c policyCheck, names map[zones.Name]bool) []string {
+func policyFaults(z *zones.Zone, names map[zones.Name]bool) []string {
 	if len(names) == 0 {
 		return nil
 	}
 
-	v := view{base: c.zone}
-	return c.zone.PolicyFaultsWith(func(yield func(zones.Record) bool) {
+	v := view{base: z}
+	return z.PolicyFaults(func(yield func(zones.Record) bool) {
 		for _, name := range slices.Sorted(maps.Keys(names)) {
 			for _, r := range v.appendRecords(nil, name) {
 				if !yield(r) {
@@ -174,7 +165,7 @@ func policyFaults(c policyCheck, names map[zones.Name]bool) []string {
 				}
 			}
 		}
-	}, c.disabled)
+	})
 }
 
 // steerLabel is the first label of TXT records with a steering policy, in wire form.

@@ -98,6 +98,7 @@ func TestDisabledRecords(t *testing.T) {
 	s.expect(get("/zones/a.test."), 200, "!192.0.2")
 }
 
+// The served records must be a valid zone by themselves, because exports and transfers have no others.
 func TestDisabledAddressInPolicy(t *testing.T) {
 	t.Parallel()
 	s := startNode(t, nil, "")
@@ -108,17 +109,13 @@ func TestDisabledAddressInPolicy(t *testing.T) {
 	}
 	s.expect(create(zone, `"rrsets":`+encode([]object{two(), policy("192.0.2.1,192.0.2.2")})), 201)
 
-	s.expect(patch(zone, disable(two(), 0)), 204)
+	s.expect(patch(zone, disable(two(), 0)), 422, "names 192.0.2.1")
+	s.expect(patch(zone, disable(two(), 0), policy("192.0.2.2")), 204)
 	s.expectAnswer(zone, www, "A", "192.0.2.2")
-	s.expect(patch(zone, policy("192.0.2.2,192.0.2.1")), 204)
-	s.expect(patch(zone, policy("192.0.2.1,192.0.2.3")), 422, "names 192.0.2.3")
-	s.expect(patch(zone, replace(www, "A", "192.0.2.2", "192.0.2.4")), 422, "names 192.0.2.1")
 
-	// A restored zone is checked as after a start.
-	s.expect(request{"DELETE", "/zones/a.test.", ""}, 204)
-	s.expect(request{"POST", "/v1/zones/a.test/restore", ""}, 200)
-	s.expect(get("/v1/status"), 200, "!the policy names")
-	s.expect(patch(zone, two()), 204)
+	other := disable(replace("other."+zone, "A", "192.0.2.3"), 0)
+	s.expect(patch(zone, other, policy("192.0.2.2,192.0.2.3")), 422, "names 192.0.2.3")
+	s.expect(patch(zone, two(), policy("192.0.2.1,192.0.2.2")), 204)
 }
 
 // Tools compare what they read with what they have sent.
