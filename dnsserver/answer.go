@@ -332,14 +332,14 @@ func (a *responder) beginNextLookup(target []byte) bool {
 	return true
 }
 
-// followDNAME writes a DNAME, unless the response already has it. It then writes a CNAME to the new name. In the new
-// name, the target of the DNAME replaces the owner of the DNAME (RFC 6672 3.1). The CNAME has no signature
-// (RFC 6672 5.3.1).
+// followDNAME writes a DNAME, unless the response already has it. It then writes an unsigned CNAME (RFC 6672 5.3.1) to
+// the new name. That is the current name, with the DNAME's owner replaced by the DNAME's target (RFC 6672 3.1).
 //
-//	applied before to a shorter name      ends: the DNAME leads below itself, and the chain would be endless
-//	result longer than 255 octets         YXDOMAIN
-//	question for CNAME or ANY             ends: the CNAME is the answer
-//	otherwise                             looks up the new name
+//	case                                               result
+//	this DNAME was already applied to a shorter name   the chain ends, because it would be endless
+//	the new name is longer than 255 octets             YXDOMAIN
+//	the question is for CNAME or ANY                   the chain ends: the CNAME is the answer
+//	otherwise                                          the caller looks up the new name
 func (a *responder) followDNAME() (rcode int, more bool) {
 	dname := a.found.Set
 	before := slices.Index(a.dnames[:a.hops], dname)

@@ -26,7 +26,7 @@ func (s *addressSearch) name() []byte { return s.buf[:s.size] }
 
 func (s *addressSearch) setName(name []byte) { s.size = len(lower(s.buf[:], name)) }
 
-// found sets the result to an RRset that is not in the zones. A nil set means no data.
+// found ends the search with an RRset that does not come from a zone lookup. A nil set means no data.
 func (s *addressSearch) found(set *zones.RRset) {
 	s.result, s.varies = zones.Result{Kind: zones.Answer, Set: set}, true
 	if set == nil {
@@ -119,9 +119,8 @@ func (a *responder) resolveAddresses(s *addressSearch) (failure extendedError) {
 	return failure
 }
 
-// followAlias moves the search to the target of the CNAME or ALIAS that was found. If named is true, the caller must
-// look up that target. Otherwise a policy has chosen addresses, or a host with known addresses, and they are the result
-// of the search.
+// followAlias continues the search at the CNAME or ALIAS that was found. If named is true, the caller must look up its
+// target. Otherwise the search has ended: a policy has chosen addresses, or a host whose addresses are known.
 func (a *responder) followAlias(s *addressSearch) (named bool, failure extendedError) {
 	set := s.result.Set
 	if s.ttl = min(s.ttl, set.TTL); set.Targets() == nil || !s.steers {
@@ -177,7 +176,7 @@ func (a *responder) findName(s *addressSearch) (failure extendedError) {
 	return failure
 }
 
-// findOutside looks up the last name among the hosts.
+// findOutside looks up the last name of the search in View.Hosts, which has the resolved names of other servers' zones.
 func (a *responder) findOutside(s *addressSearch) (failure extendedError) {
 	host := a.view.Hosts.Named(s.name())
 	switch {
@@ -194,9 +193,8 @@ func (a *responder) findOutside(s *addressSearch) (failure extendedError) {
 	return a.findName(s)
 }
 
-// takeHost sets the result to the addresses of a host. Clients that get no IPv6 addresses can still use IPv4. So
-// missing IPv6 addresses are no error if the host has IPv4 addresses, and dead IPv6 addresses are omitted while IPv4
-// works.
+// takeHost ends the search with the addresses of a host. If the host has IPv4 addresses, a lack of IPv6 addresses is
+// not an error. While IPv4 works, dead IPv6 addresses are omitted, because clients can use IPv4 instead.
 func (a *responder) takeHost(s *addressSearch, host *Host) (failure extendedError) {
 	if a.trace != nil {
 		a.trace.host(s.name(), host)

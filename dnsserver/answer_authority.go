@@ -128,9 +128,10 @@ func (a *responder) putDelegationProofs() {
 	a.putProofs()
 }
 
-// writePrepared writes a referral from records that were encoded when the zone was loaded. It returns false if the zone
-// has none, if they do not fit, or if they need signatures. It also returns false if writeByRecord would compress names
-// differently: after a CNAME, or if the queried name and a name server share labels below the zone cut.
+// writePrepared writes a referral from records that were encoded when the zone was loaded. It returns false if there
+// are no such records, if they do not fit, or if they need signatures. It also returns false if writeByRecord would
+// compress names differently. That happens after a CNAME, or if the queried name and a name server share labels below
+// the zone cut.
 func (a *responder) writePrepared() bool {
 	cut := a.found.Set
 	if a.found.Below || a.hops > 0 || a.query.edns.do && a.found.Zone.Signer() != nil && len(cut.Additional()) > 0 {

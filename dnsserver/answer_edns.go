@@ -115,7 +115,8 @@ func (a *responder) extendedError(rcode int) extendedError {
 	}
 }
 
-// rowTexts are the texts of extended errors, by steering.Row.
+// rowTexts has the texts of the extended errors for answers without a healthy colo. The index is the steering.Row that
+// chose the answer.
 var rowTexts = [1 + steering.Rows]string{
 	steering.RowFailOpen: "failing open: no colo that has this name is healthy",
 	steering.RowNearest:  "failing open: no colo that has this name is healthy",

@@ -43,15 +43,16 @@ func (a *responder) record(rs *outRRset, client *steering.Client) {
 // choose makes the choice for the client. It looks up only those properties of the client that the choice depends on.
 // The scope of the response covers only clients that get the same answer:
 //
-//	the choice depends on           scope, at least
-//	the region of the client        prefix length in the client map
-//	the network of the client       the same, while any network avoids an uplink
-//	the slice of the client         length of the prefix that is hashed. Slices matter while a colo is full or clients
-//	                                return to one, and for policies with weights or count=
-//	country, state, AS or location  prefix length in the client map. The location does not matter if all addresses
-//	                                have the same location, or if spare= did not use it
-//	a trait that the map lacks      length of the client subnet. The TTL is short, because the answer will change soon
-//	none of these                   0
+//	the choice depends on               minimum scope
+//	the region of the client            length of the client's prefix in the client map
+//	the network of the client           the same, as long as some network avoids an uplink
+//	a hash of the client's prefix       length of the prefix that is hashed
+//	country, state, AS or location      length of the client's prefix in the client map
+//	data that the map still lacks       length of the client subnet; the TTL is short, too
+//	none of these                       0
+//
+// The hash matters while a colo is full, while clients return to a colo, and for policies with weights or count=. The
+// location does not matter if all addresses have the same location, or if spare= did not use it.
 func (a *responder) choose(reach *steering.Reach, client *steering.Client, choice *steering.Choice) {
 	view, addr := a.view, a.clientAddr()
 	var region *steering.Region
@@ -117,7 +118,8 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 	a.scope = max(a.scope, uint8(depth))
 }
 
-// describe sets the client's sender and random draw, which RRsets need if they are steered by address.
+// describe fills in the two fields of client that only steering by address needs: the address that sent the query, and
+// a random number.
 func (a *responder) describe(reach *steering.Reach, client *steering.Client) {
 	at, draw, sender := reach.Needs()
 	if draw && a.ahead == nil {
@@ -136,7 +138,8 @@ func (a *responder) clientAddr() netip.Addr {
 	return a.client
 }
 
-// noteChoice keeps the data for the extended error of the response.
+// noteChoice remembers whether a choice lacked a healthy colo or relied on old health data. The extended error of the
+// response reports this.
 func (a *responder) noteChoice(reach *steering.Reach, choice *steering.Choice) {
 	if choice.OnlyIPv4 { // the name works, so this is no error
 		a.row = max(a.row, steering.RowHealthy)
@@ -177,7 +180,7 @@ func (a *responder) signCNAME(rs *outRRset, target []byte) bool {
 	return a.reply.sign(answerSection, rs, &covered)
 }
 
-// regionClients describes the clients for which Ahead prepares a response.
+// regionClients describes the clients for which a response is prepared before their queries arrive. See Ahead.
 type regionClients struct {
 	region  *steering.Region // nil: not known
 	queries uint64           // number of queries to count
@@ -218,7 +221,7 @@ func (a *responder) putTarget(set *zones.RRset) (more bool) {
 	return !a.reply.truncated() && a.beginNextLookup(to.RData(0))
 }
 
-// hintTarget is the A or AAAA RRset that hints refer to, with the choice for the client.
+// hintTarget has the A or AAAA RRset of an SVCB or HTTPS record's target, and the addresses chosen for the client.
 type hintTarget struct {
 	name   []byte // target name as in the rdata; nil: no target has been looked up yet
 	set    *zones.RRset
@@ -263,7 +266,7 @@ func (a *responder) steerHints(rs *outRRset) {
 	}
 }
 
-// givesHint reports whether a hint is selected. It looks up the target first, unless g already has the result for it.
+// givesHint reports whether an address hint belongs in the answer. g caches the addresses of the last target.
 func (a *responder) givesHint(rs *outRRset, hint int, addr []byte, g *hintTarget, target []byte, qtype uint16) bool {
 	if !bytes.Equal(g.name, target) {
 		*g = hintTarget{name: target}

@@ -91,7 +91,7 @@ func (tr *trace) hint(name []byte, qtype uint16, steered bool) {
 	tr.steps = append(tr.steps, step)
 }
 
-// hides reports whether the reader of the explanation must not see a zone.
+// hides reports whether a zone must be kept out of the explanation, because the reader is not permitted to see it.
 func (tr *trace) hides(zone *zones.Zone) bool {
 	hidden := tr.sees != nil && !tr.sees(zone.Origin())
 	tr.left = tr.left || hidden

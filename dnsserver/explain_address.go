@@ -109,7 +109,8 @@ var addressOrderTexts = map[steering.PolicyKind]string{
 	steering.PolicyAll:      "all healthy addresses",
 }
 
-// hostOrderTexts has the texts that differ for hosts.
+// hostOrderTexts says, for each kind of policy, why a host was chosen. Kinds without an entry use the text for
+// addresses.
 var hostOrderTexts = map[steering.PolicyKind]string{
 	steering.PolicyNearest:  "healthy, and no healthy host is known to be nearer",
 	steering.PolicyFailover: "the first healthy choice in the order of the policy",

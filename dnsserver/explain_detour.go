@@ -20,7 +20,7 @@ func (tr *trace) cutOff() string {
 	return "the client's network cannot reach it"
 }
 
-// hasLeft returns a function that reports whether a detour keeps the client away from a run of records.
+// hasLeft returns a function that reports whether the client's network avoids the uplink of some records.
 func (tr *trace) hasLeft(view *View) func(steering.Run) bool {
 	client := tr.set.Reach().Prepare(tr.client, view.Verdicts)
 	return func(run steering.Run) bool { return client.HasLeft(run.Uplink) }
@@ -65,7 +65,7 @@ func detourSteps(view *View, tr *trace, addr netip.Addr) (steps []string) {
 	return steps
 }
 
-// Reasons why evidence changes no answer.
+// These texts explain why clients are not moved, although the beacon has measured a problem.
 const (
 	onlyReported = "they are not moved, because beacon.mode is report"
 	overLimit    = "they are not moved, because of beacon.max_share"

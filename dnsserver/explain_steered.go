@@ -184,7 +184,8 @@ func ttlReason(view *View, tr *trace) string {
 	return reason
 }
 
-// nameOfRun names a run: by its address if the RRset is steered by address, and otherwise by its uplink.
+// nameOfRun returns the label of a group of records in explanations: their address if the RRset is steered by address,
+// and otherwise their uplink.
 func nameOfRun(view *View, tr *trace, run steering.Run) string {
 	if reach := tr.set.Reach(); reach.ByAddress() {
 		return reach.Label(run)
@@ -281,7 +282,7 @@ func explainColo(view *View, tr *trace, colo steering.ColoIndex, from steering.L
 	return c
 }
 
-// kmToAddress returns the distance to the address or host of a run, or 0 if its location is not known.
+// kmToAddress returns the distance in kilometres to the address or host in run, or 0 if its location is not known.
 func kmToAddress(view *View, reach *steering.Reach, run steering.Run, from steering.Location) float64 {
 	at, known := view.Verdicts.SiteOf(run.Service()).At.Location()
 	if run.Uplink != steering.NoUplink {
@@ -296,8 +297,8 @@ func kmToAddress(view *View, reach *steering.Reach, run steering.Run, from steer
 	return math.Round(from.Km(at))
 }
 
-// reasonOf explains the verdict on a run of records. The verdict comes from the uplink or from the policy's check,
-// whichever is worse.
+// reasonOf explains why the records in run count as up or down. It uses the verdict on their uplink or the verdict of
+// the policy's check, whichever is worse.
 func reasonOf(view *View, tr *trace, run steering.Run) string {
 	verdict := view.Verdicts.On(tr.set.Reach(), run)
 	if run.Service() != 0 && verdict == view.Verdicts.OfService(run.Service()) {

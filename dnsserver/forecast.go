@@ -97,14 +97,14 @@ func (v *View) demands(then *View) (list []ForecastDemand) {
 	return list
 }
 
-// covered lists the uplinks, addresses and hosts in some places.
+// covered lists the uplinks, addresses and hosts that a forecast assumes to be down or drained.
 type covered struct {
 	uplinks []steering.UplinkIndex
 	singles []steering.Place // addresses and hosts
 }
 
-// cover returns the uplinks, addresses and hosts in the given places, and appends their labels to names. It appends to
-// unaffected the DNS names that would keep one of these addresses or hosts in their answers.
+// cover resolves places, such as colos, to uplinks, addresses and hosts. It appends a label for each of these to names.
+// If a DNS name would still answer with one of the addresses or hosts, cover appends that name to unaffected.
 func (v *View) cover(places []steering.Place, names, unaffected *[]string) (c covered, err error) {
 	for _, p := range places {
 		if label, ok := p.Single(); ok {
@@ -127,7 +127,7 @@ func (v *View) cover(places []steering.Place, names, unaffected *[]string) (c co
 	return c, nil
 }
 
-// FlowsOf selects the flows to calculate.
+// FlowsOf is the argument of Server.Flows. It selects the view and the RRset.
 type FlowsOf struct {
 	View   *View
 	Name   zones.Name // owner of a steered RRset; "": assume an RRset with an address in every uplink

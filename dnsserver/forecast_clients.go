@@ -73,8 +73,8 @@ func (w *comparison) clientGroups(by steering.Traits) []clientGroup {
 	return w.groups.list(w.now.Map, by)
 }
 
-// demandShare returns the share of a group in the recent demand. It assumes that demand within a region is proportional
-// to the number of clients. Demand is counted for a region and its variants with detours together.
+// demandShare returns the share of recent queries that come from a group of clients. It assumes that all clients of a
+// region send equally many queries, whether or not they have a detour.
 func (w *comparison) demandShare(s clientGroup) float64 {
 	if len(w.regionShares) == 0 {
 		for _, group := range w.clientGroups(0) {
@@ -107,8 +107,8 @@ type groupsKey struct {
 	by     steering.Traits
 }
 
-// groupsFor returns the groups of clients that can get different answers for an RRset. They have different regions or
-// locations, or different pins.
+// groupsFor divides the clients into groups that can get different answers for an RRset. Groups differ in their region,
+// in their location, or in the pin of the policy that matches them.
 func (w *comparison) groupsFor(reach *steering.Reach) []clientGroup {
 	by, p := reach.ClientTraits(), reach.Policy()
 	if by&^steering.TraitLocation == 0 {

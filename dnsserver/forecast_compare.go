@@ -159,7 +159,7 @@ func (w *comparison) moves(reach *steering.Reach) (list []ForecastMove) {
 	return list
 }
 
-// fromTo describes the answers of clients now and after the change.
+// fromTo describes the answer that some clients get now, and the answer that they would get after the change.
 type fromTo struct {
 	from, to string
 	drained  bool // drained colos would answer
@@ -232,14 +232,14 @@ func (w *comparison) isAffected(reach *steering.Reach) bool {
 	return slices.ContainsFunc(reach.Runs(), changed) || reach.OtherFamily() != nil && w.isAffected(reach.OtherFamily())
 }
 
-// endShare is a destination, with the share of a client's queries that lead there.
+// endShare is a destination of a client, with the share of the client's answers that point to it.
 type endShare struct {
 	FlowEnd
 	share float64
 }
 
-// destinations returns where a client is sent in a view. There are several destinations if each query is drawn by
-// weight.
+// destinations returns where a client is sent in a view. There are several destinations if the policy picks one at
+// random for each query, by weight.
 func (w *comparison) destinations(v *View, reach *steering.Reach, client steering.Client) (list []endShare) {
 	for _, o := range reach.Outcomes(client, v.Verdicts, v.Preempt) {
 		end := w.endOf(v, reach, &o.Choice)

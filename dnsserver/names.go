@@ -42,8 +42,8 @@ func (h Health) worseThan(than Health) bool {
 // HasColo reports whether the name has a colo that is healthy, or whose health is unknown.
 func (h Health) HasColo() bool { return h == HealthUnknown || h == HealthReduced || h == HealthHealthy }
 
-// NameHealth is the health of a steered name. If A and AAAA records have different health, the worse one counts,
-// but a name with a healthy IPv4 address is at least reduced.
+// NameHealth is the health of a steered name. If its A and AAAA records differ in health, the worse one counts. But a
+// name with a healthy IPv4 address is never worse than "reduced".
 type NameHealth struct {
 	Name  string   `json:"name"`  // such as "www.example.com."
 	Types []string `json:"types"` // the types that have this health: A, AAAA, CNAME or ALIAS

@@ -21,7 +21,7 @@ type nameGroup struct {
 	origin  zones.Name // origin of the zone
 }
 
-// reaches returns a and aaaa, unless they are nil.
+// reaches returns the steering.Reach of the group's A records and of its AAAA records. It omits a missing one.
 func (g *nameGroup) reaches() []*steering.Reach {
 	return slices.DeleteFunc([]*steering.Reach{g.a, g.aaaa}, func(r *steering.Reach) bool { return r == nil })
 }
@@ -180,8 +180,8 @@ func (x *ManualIndex) add(list []*steering.Reach) {
 	}
 }
 
-// Departures lists the places that clients of names with return=manual have left, if no override records that yet. It
-// checks only names that have an address which is not up.
+// Departures lists the addresses and colos from which names with return=manual have just failed over. It omits those
+// that an override already records. It checks only names with an address that is not up.
 func (m *ManualNames) Departures(v *View) (list []steering.Departure) {
 	var index *ManualIndex
 	seen := map[*steering.Reach]bool{}

@@ -252,7 +252,7 @@ func (s *Server) Refuse(queries []Recorded) {
 	}
 }
 
-// isPoison reports whether a query matches one that was passed to Refuse.
+// isPoison reports whether a query matches one that has crashed the server. See Refuse.
 func (s *Server) isPoison(msg []byte) bool {
 	return s.poison != nil && slices.ContainsFunc(s.poison, func(p pattern) bool { return p.matches(msg, len(msg)) })
 }
@@ -273,5 +273,5 @@ func (s *Server) Tap(tap Tap) {
 	s.tap.Store(&tap)
 }
 
-// Ahead returns an Ahead that answers from a view.
+// Ahead returns an Ahead, which prepares responses from the view v before their queries arrive.
 func (s *Server) Ahead(v *View) *Ahead { return &Ahead{server: s, view: v} }

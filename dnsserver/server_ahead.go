@@ -10,7 +10,7 @@ type Ahead struct {
 	responder responder // built the last response
 }
 
-// MayDiffer reports whether another view may give other responses than the view of s.
+// MayDiffer reports whether responses from the view v may differ from those that s has prepared.
 func (s *Ahead) MayDiffer(v *View) bool {
 	w := s.view
 	return v.Zones != w.Zones || v.Network != w.Network || v.Map != w.Map || !v.Verdicts.ChoosesLike(w.Verdicts) ||
@@ -22,7 +22,7 @@ func (s *Ahead) MayDiffer(v *View) bool {
 // Audience says which clients get the same response.
 type Audience int
 
-// The audiences.
+// The groups of clients that can share a prepared response.
 const (
 	Nobody     Audience = iota // the response is an error, is truncated, or depends on more than the region
 	SameRegion                 // clients of the region for which the response was made
@@ -36,9 +36,9 @@ type ResponseAhead struct {
 	Options  int // offset of the options in the OPT record, if there is one. The cookie is filled with zeros
 }
 
-// Answer writes the response for the clients of a region to out, which must have length 0. If region is nil and the
-// response depends on the region, the result has only the Audience SameRegion. If the query has a client subnet, the
-// scope in the response is 1 if the response is only for this region, and otherwise 0.
+// Answer writes the response for the clients of a region to out, which must have length 0. If the response depends on
+// the region and region is nil, Answer returns no message, and sets Audience to SameRegion. The scope of a client
+// subnet is 1 if the response is only for this region, and otherwise 0.
 func (s *Ahead) Answer(msg []byte, region *steering.Region, out []byte) (r ResponseAhead) {
 	clients := regionClients{region: region}
 	a, rcode := s.respond(msg, &clients, out)

@@ -189,7 +189,8 @@ func (s *Server) Count(c Counts) {
 	}
 }
 
-// report calls f with the index and the value of each counter above zero. The last counter has the index -1.
+// report calls f with the index and the value of each counter above zero. For the last counter, which counts all other
+// cases, it passes the index -1.
 func report(counters []atomic.Uint64, f func(i int, n uint64)) {
 	for i := range counters {
 		n := counters[i].Load()

@@ -279,9 +279,9 @@ type pendingReply struct {
 	tooMany bool // too many other replies are pending, so this one must fail
 }
 
-// make waits for OnDynamicUpdate or for the end of the hold, and returns the response. A client may repeat an update if
-// the response takes long. The repetition then gets the result of the first message. Otherwise its prerequisites could
-// fail because of the changes that the first message has made.
+// make waits until OnDynamicUpdate has returned, or until a held query may be answered, and returns the response. A
+// client may repeat an update that takes long. The repeated update gets the result of the first one, because its
+// prerequisites might no longer hold.
 func (p *pendingReply) make() []byte {
 	switch {
 	case p.held:

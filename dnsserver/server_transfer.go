@@ -20,7 +20,7 @@ type transferPlan struct {
 // plan decides how to answer a transfer query (RFC 5936, RFC 1995). The first matching row applies:
 //
 //	no zone with this origin                          NOTAUTH
-//	not permitted, or not without TLS                 REFUSED
+//	not permitted, or permitted only over TLS         REFUSED
 //	over TLS 1.2                                      REFUSED (RFC 9103 7.2)
 //	zone not ready, or may lack records               SERVFAIL
 //	an ALIAS waits for its first addresses            SERVFAIL: the secondary keeps its old addresses

@@ -43,12 +43,12 @@ func (a *slowPath) update() (rcode int, dynamic *update.Request) {
 // updateZone answers an update of a zone, or returns the request for OnDynamicUpdate. It checks all permissions before
 // the prerequisites, because the result of a prerequisite reveals the content of the zone.
 //
-//	update                                                          rcode
-//	neither Access.Update nor Access.Dynamic permits any            REFUSED
-//	zone hidden or not ready                                        as for a question
-//	malformed                                                       FORMERR
-//	permitted within limits, but dynamic records may be missing     SERVFAIL: the rights depend on them
-//	permitted, and only of challenges at names with a CNAME         the result of updateChallenges
+//	case                                                            rcode
+//	no rule in Access.Update or Access.Dynamic admits the client    REFUSED
+//	the zone is hidden or not ready                                 as for a question
+//	the update is malformed                                         FORMERR
+//	the client has limited rights, and the zone may lack records    SERVFAIL: the rights depend on the records
+//	all changes are permitted challenges at names with a CNAME      the result of updateChallenges
 //	Access.Dynamic permits all changes                              the result of OnDynamicUpdate
 //	Access.Dynamic refuses a challenge, and Access.Update permits   the result of updateChallenges
 //	Access.Dynamic refuses any other change                         REFUSED
@@ -171,7 +171,8 @@ func IsChallengeTarget(set *zones.Set, name zones.Name) bool {
 // zones for each.
 const mostChallengeLinks = 8
 
-// takesChallenges reports whether updates of challenges may change a lower-case name.
+// takesChallenges reports whether a lower-case name may get ACME tokens: it is an _acme-challenge name, or CNAMEs lead
+// to it from one.
 func takesChallenges(set *zones.Set, name zones.Name) bool {
 	return isChallenge(name) || IsChallengeTarget(set, name)
 }

@@ -154,8 +154,8 @@ func (c *tcpConn) answerBatch() bool {
 	return c.conns.beginWrite(c.entry, c.Idle) && c.flushLocked() == nil
 }
 
-// isTransferNext reports whether the next message is a transfer query. It returns false for poison queries, so that
-// answerNext refuses them.
+// isTransferNext reports whether the next message is a transfer query. It returns false for queries that have crashed
+// the server, so that answerNext refuses them.
 func (c *tcpConn) isTransferNext() bool {
 	msg := c.in.next()
 	return isTransferQuery(msg) && !c.Server.isPoison(msg)

@@ -275,7 +275,7 @@ func (n *tcpNetworks) remove(e *tcpEntry) {
 	e.in = [2]tcpMember{}
 }
 
-// sort moves a network to the list of its share.
+// sort moves a network to the right list in byShare after its number of connections has changed.
 func (n *tcpNetworks) sort(network *tcpNetwork) {
 	var shares *list.List
 	if share := network.conns.Len() / network.weight; share >= 2 {
@@ -323,8 +323,8 @@ func (n *tcpNetworks) larger(than int) (network netip.Prefix, conns int) {
 	return netip.Prefix{}, 0
 }
 
-// longestIdle returns the longest idle connection of the network with the largest share. It returns nil if no share is
-// 2 or more.
+// longestIdle returns the longest idle connection of the network with the largest share (connections divided by
+// weight). It returns nil if all shares are below 2.
 func (n *tcpNetworks) longestIdle() *tcpEntry {
 	for last := len(n.byShare) - 1; last >= 0; last-- {
 		if network := n.byShare[last].Front(); network != nil {

@@ -23,7 +23,7 @@ func (t *Transports) tlsConfig() *tls.Config {
 const handshakeShare = 0.25
 
 // handshakeBudget limits the processor time of handshakes. A handshake needs a slot while it computes, but not while it
-// waits for its client. After each use, the slot is unavailable for a rest that is proportional to the time of use.
+// waits for its client. After each use, the slot stays blocked for a time that is proportional to the time of use.
 type handshakeBudget struct {
 	slots chan time.Duration // free slots; the value is rest time that was too short for a timer, and is still due
 	rest  float64            // rest time per unit of time in use

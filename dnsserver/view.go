@@ -71,8 +71,9 @@ func (v *View) mayLack(zone *zones.Zone) bool {
 	return v.Incomplete && !zone.Hidden() && (!zone.Signed() || zone.Signer() != nil)
 }
 
-// lookUp fills in the given traits of the client at addr. All clients in the prefix of length depth have the same
-// values. It skips the client's state if p is not nil and pins no state in the client's country.
+// lookUp finds the requested traits of addr in the client map, such as its country, and stores them in c. depth is the
+// length of the prefix around addr in which these traits are the same. The state (as in Texas) is looked up only if p
+// is nil, or pins a state of that country.
 func (v *View) lookUp(addr netip.Addr, traits steering.Traits, p *steering.Policy, c *steering.Client) (depth int) {
 	var ofCountry, ofState, ofAS, ofLocation int
 	if traits&steering.TraitCountry != 0 {

@@ -258,8 +258,8 @@ func (d dynamicRules) forbiddenSideEffect(zone *zones.Zone, c *update.Record) st
 	return ""
 }
 
-// steeredByOthers checks a change to the policy for the name top. It returns a name that the policy affects and that
-// the client may not update, or "". It checks top even if top has no records yet.
+// steeredByOthers checks a change to the steering policy of the name top. It returns a name that the policy affects but
+// the client may not update, or "" if there is none. top itself counts even if it has no records yet.
 func (d dynamicRules) steeredByOthers(zone *zones.Zone, top zones.Name, c *update.Record) zones.Name {
 	adds := c.Class == classIN
 	addsHosts := adds && zone.ListsHosts(c.Record)

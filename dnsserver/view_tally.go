@@ -24,8 +24,8 @@ func NewTally(n *steering.Network) *Tally {
 	return &Tally{network: n, counts: make([][steering.Rows]atomic.Uint64, len(n.Colos())+1)}
 }
 
-// add counts n equal answers, for each colo that has an address in them. Answers without such an address count for the
-// colo of the choice.
+// add counts n equal answers. They count for each colo that has an address in the answer. If no colo has one, they
+// count for the chosen colo.
 func (t *Tally) add(rs *outRRset, n uint64) {
 	c := &rs.choice
 	if c.Row == steering.RowClosed && c.OnlyIPv4 { // the client uses IPv4, and its A query is counted
@@ -79,8 +79,8 @@ func (t *Tally) addByAddress(rs *outRRset, n uint64) {
 	t.counts[colo][rs.choice.Row-1].Add(n)
 }
 
-// Count returns the number of answers with addresses of a colo that were chosen by a row. The index after the last colo
-// selects the addresses outside all colos.
+// Count returns how many answers had addresses of a colo, and were chosen by the given steering.Row. For addresses
+// outside all colos, pass the number of colos as colo.
 func (t *Tally) Count(colo steering.ColoIndex, row steering.Row) uint64 {
 	return t.counts[colo][row-1].Load()
 }
@@ -187,7 +187,7 @@ func unpackSubnet(packed uint64) netip.Prefix {
 }
 
 // Contact records whether queries for names with return=manual arrive. A node that has lost contact with all other
-// nodes learns from it whether its link works, and whether a failover has moved any client.
+// nodes uses these queries to tell whether its own link works, and whether a failover has moved any client.
 type Contact struct {
 	own            []netip.Addr
 	remote, anyone atomic.Bool

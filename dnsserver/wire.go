@@ -73,7 +73,7 @@ const (
 // Transport is the protocol that carried a query.
 type Transport uint8
 
-// The transports.
+// The protocols over which queries arrive.
 const (
 	UDP Transport = iota
 	TCP

@@ -115,7 +115,7 @@ func (r *reply) putSignatures(s section, rs *outRRset, records int) bool {
 	return r.putRotated(s, &signatures)
 }
 
-// headGap is the number of octets in a record before the rdata length, if the owner is a compression pointer.
+// headGap is the size in octets of a record's owner (as a compression pointer), type, class and TTL.
 const headGap = 10
 
 // sign makes signatures, and writes them with the owner and the TTL of the RRset (RFC 4034 3).

@@ -72,9 +72,9 @@ func (c *collector) checkPolicies(data *content, n *steering.Network) {
 	c.checkFallbackNames(data, n, hiding)
 }
 
-// warnUnusedPolicies warns about a policy if there is no address at its name or below. It does not warn about a policy
-// for the whole zone, because the addresses may be added later. It also warns about a policy with hosts= that steers
-// nothing, which is one that is not in withHosts.
+// warnUnusedPolicies warns about a policy if there is no address at its name or below. A policy for the whole zone gets
+// no such warning, because addresses may be added later. withHosts has the policies with hosts= that steer a record.
+// All other policies with hosts= get a warning.
 func (c *collector) warnUnusedPolicies(data *content, all policies, withHosts map[*steering.Policy]bool) {
 	idle := maps.Clone(all)
 	maps.DeleteFunc(idle, func(below Name, p *steering.Policy) bool {

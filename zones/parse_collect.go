@@ -78,8 +78,8 @@ func (c *collector) checkRR(rr dns.RR, at filePosition) (owner Name, rdata []byt
 	return owner, rdata, c.checkOwnerAndType(owner, h.Rrtype, at, err)
 }
 
-// checkOwnerAndType returns an error if a zone with this origin cannot have a record of this owner and type. Otherwise
-// it reports bad, the error that the caller has found in the rdata, which may be nil.
+// checkOwnerAndType returns an error if the zone cannot have a record with this owner and type. If both are valid, it
+// returns the error bad, with the position of the record. bad is the caller's error about the rdata, or nil.
 func (c *collector) checkOwnerAndType(owner Name, typ uint16, at filePosition, bad error) error {
 	lower := owner.Lower()
 	switch {
@@ -317,12 +317,10 @@ func (x *rrsetIndex) add(b *rrsetBuilder, hash uint64, before int32) {
 // conflict returns why an owner cannot have an RRset of a new type, or "". Only RRSIG and NSEC records may be beside a
 // CNAME (RFC 2181 section 10.1, RFC 4034 sections 3 and 4).
 //
-//	CNAME    ALIAS    A or AAAA    any other    conflict
-//	yes      yes      any          any          yes
-//	yes      no       yes          any          yes
-//	yes      no       no           yes          yes
-//	no       yes      yes          any          yes: two sources of addresses
-//	any other                                   no
+//	the owner would have                            conflict
+//	a CNAME, and a type other than RRSIG and NSEC   yes
+//	an ALIAS, and A or AAAA                         yes: two sources of addresses
+//	any other types                                 no
 func (c *collector) conflict(at int32, owner Name, typ uint16) (refused string) {
 	x, has := &c.index, roleOf(typ)
 	for ; at != noIndex; at = x.sets[at].previous {

@@ -22,7 +22,8 @@ type RRset struct {
 	Type uint16
 }
 
-// links has the data that belongs to an RRset, such as its signatures. Most RRsets have none.
+// links has the optional data of an RRset, such as its signatures, steering data and additional records. Most RRsets
+// have none.
 type links struct {
 	reach      *steering.Reach
 	targets    *Targets
@@ -44,7 +45,7 @@ var (
 	noCut   cut
 )
 
-// existingLinks returns the links, which may be empty but never nil.
+// existingLinks returns s.links for reading. If that is nil, it returns a shared empty value.
 func (s *RRset) existingLinks() *links {
 	if s.links == nil {
 		return &noLinks
@@ -52,7 +53,7 @@ func (s *RRset) existingLinks() *links {
 	return s.links
 }
 
-// cut returns the data of a zone cut, which may be empty but never nil.
+// cut returns the DS and glue of a zone cut for reading. For other RRsets, it returns a shared empty value.
 func (s *RRset) cut() *cut {
 	if c := s.existingLinks().cut; c != nil {
 		return c
@@ -60,8 +61,8 @@ func (s *RRset) cut() *cut {
 	return &noCut
 }
 
-// Reach returns where the addresses of a steered RRset are, and nil for other RRsets. The records of a steered RRset
-// are in the order of the runs in its Reach, unless it has Targets.
+// Reach returns the colos and uplinks of a steered RRset's addresses, or nil if the RRset is not steered. Unless the
+// RRset has Targets, its records are in the same order as Reach.Runs.
 func (s *RRset) Reach() *steering.Reach { return s.existingLinks().reach }
 
 // Hints returns the uplinks of the address hints in an SVCB or HTTPS RRset. It returns nil if there are no hints,
@@ -90,7 +91,7 @@ func (s *RRset) Covers() uint16 {
 	return coveredType(s.Type, s.RData(0))
 }
 
-// copyTo copies the RRset, so that the links of the copy can be set.
+// copyTo copies the RRset and its links field into to, so that the copy can be changed without affecting s.
 func (s *RRset) copyTo(to *RRset) *RRset {
 	*to = *s
 	if s.links != nil {
@@ -220,7 +221,7 @@ type rrsetKey struct {
 
 func (s *RRset) key() rrsetKey { return rrsetKey{s.Owner.Lower(), s.Type, s.Covers()} }
 
-// sameKey reports whether two RRsets have the same key.
+// sameKey reports whether two RRsets have the same owner and type. Signatures must also cover the same type.
 func (s *RRset) sameKey(other *RRset) bool {
 	return s == other || s.Type == other.Type && s.Covers() == other.Covers() && s.Owner.equalFold(other.Owner)
 }

@@ -34,7 +34,7 @@ func (f families) other(s *RRset) *RRset {
 }
 
 // Targets contains the possible answers of a CNAME or ALIAS whose policy has hosts=. The RRset itself keeps the record
-// as written, and its Reach has a run for each entry of the list. Targets is immutable.
+// as written, and its Reach has one steering.Run for each entry of hosts=. Targets is immutable.
 type Targets struct {
 	names        []*RRset // for each run, the CNAME to its host; nil if the run is an address
 	own          families // the addresses in hosts=; steering chooses among them as among other addresses
@@ -120,7 +120,7 @@ func appendAddrs(to []netip.Addr, s *RRset) []netip.Addr {
 // isAlias reports whether the RRset is a CNAME or an ALIAS.
 func (s *RRset) isAlias() bool { return s.Type == dns.TypeCNAME || s.Type == TypeALIAS }
 
-// services returns the services of a steered RRset.
+// services returns the addresses and hosts of a steered RRset that have their own verdicts. See steering.Service.
 func (s *RRset) services() []steering.Service {
 	list := s.Reach().Services()
 	if t := s.Targets(); t != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// newLink returns the link of a node.
+// newLink returns the element of the NSEC or NSEC3 chain for a node. proof is the node's NSEC or NSEC3.
 func newLink(key string, proof *RRset, n *Node) denialLink {
 	l := denialLink{key: key, set: proof}
 	varies := func(s *RRset) bool { return s.Type == TypeALIAS || s.hasFallbackName() || s.Targets().hasAddresses() }
@@ -159,7 +159,8 @@ func (d *denial) withNames(z *Zone, names iter.Seq[Name]) *denial {
 	return &denial{links: links.with(relinked), hashed: d.hashed}
 }
 
-// relink returns a copy of a link whose RRset refers to the next link.
+// relink returns a copy of an element of the chain. The NSEC or NSEC3 of the copy points to the element that now
+// follows it.
 func (d *denial) relink(links chain, at chainPosition) denialLink {
 	l, next := *links.at(at), links.at(links.next(at))
 	set := *l.set

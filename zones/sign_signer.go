@@ -145,7 +145,7 @@ func (s *Signer) signaturesOf(set *RRset) *RRset {
 	return &RRset{Owner: set.Owner, Type: dns.TypeRRSIG, TTL: set.TTL, records: pack(s.Sign(&covered).rest)}
 }
 
-// dayOf returns the last day on which signatures for this owner name were due.
+// dayOf returns the day on which the signatures of an owner name were last due for renewal.
 func (s *Signer) dayOf(owner Name) uint32 {
 	return s.day - (s.day+crc32.ChecksumIEEE([]byte(owner.Lower())))%renewAfter
 }

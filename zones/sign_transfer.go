@@ -90,7 +90,7 @@ func (t *signedTransfer) sets() iter.Seq[*RRset] {
 	}
 }
 
-// content returns the RRsets of the part, or of the whole zone, before signing.
+// content returns the unsigned RRsets to transfer: those of t.part, or of the whole zone if t.part is nil.
 func (t *signedTransfer) content() (sets []*RRset) {
 	if t.part == nil {
 		return t.zone.content.sets()
@@ -101,7 +101,7 @@ func (t *signedTransfer) content() (sets []*RRset) {
 	return sets
 }
 
-// links returns the links of the part, or the whole chain.
+// links returns the NSEC or NSEC3 records to transfer: those of t.part, or all if t.part is nil.
 func (t *signedTransfer) links() iter.Seq[denialLink] {
 	if t.part == nil {
 		return t.zone.denial.links.all()
@@ -151,8 +151,8 @@ func (t *signedTransfer) putAddresses(alias *RRset) bool {
 	return true
 }
 
-// variableNodes returns the nodes whose types depend on an ALIAS or on a policy. The keys are those of the NSEC
-// or NSEC3 chain.
+// variableNodes returns the nodes whose types depend on an ALIAS or on a policy. The key of each node is its sort key
+// in the NSEC or NSEC3 chain.
 func (t *signedTransfer) variableNodes() map[string]*Node {
 	list := map[string]*Node{}
 	for l := range t.links() {
@@ -188,13 +188,13 @@ func (t *signedTransfer) exactProof(proof *RRset, n *Node) *RRset {
 	return &exact
 }
 
-// shortcuts contains the links that a transfer omits from the chain. A next field is the part of an NSEC or NSEC3 that
-// refers to the next link. The key is the next field that refers to an omitted link. The value is the next field in the
-// omitted link itself.
+// shortcuts lets a transfer skip records of the NSEC or NSEC3 chain. Keys and values are "next fields": the part of a
+// record that points to the following record. Each key points to a skipped record, and its value points to the record
+// after that one.
 type shortcuts map[string]string
 
-// skippedLinks returns the links of names that do not exist in the transfer, because their ALIAS has no addresses. With
-// NSEC3, such a name stays as an empty non-terminal if names below it have records.
+// skippedLinks finds the NSEC or NSEC3 records to omit from a transfer. They belong to names that have only an ALIAS
+// without addresses. With NSEC3, such a name stays as an empty non-terminal if names below it have records.
 func (t *signedTransfer) skippedLinks(variable map[string]*Node) shortcuts {
 	d, gone := t.zone.denial, map[Name]bool{}
 	for _, n := range variable {
@@ -230,8 +230,8 @@ func (t *signedTransfer) skippedLinks(variable map[string]*Node) shortcuts {
 	return skipped
 }
 
-// relink returns an NSEC or NSEC3 that refers to the next link that is not skipped. It returns nil if proof itself is
-// skipped. self is the next field that refers to proof.
+// relink returns proof, an NSEC or NSEC3, changed to point to the next record that is not skipped. It returns nil if
+// proof itself is skipped. self is the value with which the previous record points to proof.
 func (s shortcuts) relink(self string, proof *RRset) *RRset {
 	if s[self] != "" {
 		return nil
@@ -257,15 +257,16 @@ func (s shortcuts) relink(self string, proof *RRset) *RRset {
 const maxCompared = 20_000
 
 // SignedSince returns the difference from the signed version with this serial, or false if other servers must fetch the
-// whole zone. It signs the earlier version again, which gives the same signatures.
+// whole zone. It signs the earlier version again, which gives the same signatures. The first matching row applies:
 //
-//	serial                                       result
-//	of this zone and day                         an empty change
-//	of a version that was served here,
-//	signed in the same way                       the difference
-//	any other                                    false
-//	of another day, in a large zone              false: too many signatures were renewed
-//	any, in a zone with ALIAS                    false: nobody knows which addresses the ALIAS had
+//	case                                                          result
+//	the serial is the current one                                 an empty change
+//	this server has not served the serial with the same signing   false
+//	either version has an ALIAS                                   false: its earlier addresses are unknown
+//	the earlier version cannot be rebuilt from the history        false
+//	the zone is large, and the serial is from another day         false: too many signatures were renewed
+//	the difference is about as large as the zone                  false
+//	otherwise                                                     the difference
 func (z *Zone) SignedSince(serial uint32) (*Change, bool) {
 	if z.withoutAdded != nil {
 		return z.withoutAdded.SignedSince(serial)
@@ -313,7 +314,7 @@ func (z *Zone) SignedSince(serial uint32) (*Change, bool) {
 	return change, true
 }
 
-// signedPart is a part of a signed zone.
+// signedPart selects some names of a signed zone, and some records of its NSEC or NSEC3 chain.
 type signedPart struct {
 	names []Name // in lower case
 	links []denialLink

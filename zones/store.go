@@ -242,7 +242,7 @@ func (s *Store) File(origin Name) string {
 	return ""
 }
 
-// publicState is a compact Status. It takes half the memory, which matters with many zones.
+// publicState has the same data as a Status in half the memory, which matters with many zones.
 type publicState struct {
 	origin   Name
 	file     string
@@ -281,7 +281,7 @@ func (s *publicState) err() error {
 	return s.problems.err
 }
 
-// isHeld reports whether an edit is held.
+// isHeld reports whether an edit of the file is kept out of service until an operator confirms it.
 func (s *publicState) isHeld() bool { return s.problems != nil && s.problems.held }
 
 // warnings returns the warnings about the version in service.

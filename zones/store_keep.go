@@ -144,7 +144,7 @@ func (s *Store) KeepAll() error {
 // maxSaves is the number of zones that are saved at the same time. Saving mostly waits for the disk.
 const maxSaves = 8
 
-// saveAll saves the versions of the chosen states, and reports whether the number of unsaved versions changed.
+// saveAll saves the zones for which chosen returns true. It reports whether the number of unsaved zones has changed.
 func (s *Store) saveAll(chosen func(*state) bool) (changed bool) {
 	var group errgroup.Group
 	group.SetLimit(maxSaves)

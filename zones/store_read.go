@@ -59,16 +59,16 @@ func (s *Store) readAll(ctx context.Context, sc scan, files []zoneFile) []*readR
 	return results
 }
 
-// read reads a zone if it may have changed. It may run concurrently for different zones.
+// read reads a zone if it may have changed, and returns nil if nothing has changed. It may run concurrently for
+// different zones. The first matching row applies:
 //
-//	files                             requested    result
-//	have the same stamps              no           nil
-//	are still being written           any          see stillWritten
-//	have the same bytes, no error     any          nil
-//	have the same bytes, rejected
-//	  or held                         yes          read and checked again
-//	have the same bytes, an error     any          the same error
-//	any other, or requested by name   any          read
+//	case                                                                 result
+//	the files have the same stamps, and no operator requested the scan   nil
+//	a file is still being written                                        see stillWritten
+//	an operator has reloaded this zone by name                           read again
+//	an operator requested the scan, and the file was rejected or held    read again
+//	the files have the same bytes                                        nil, or the earlier error
+//	otherwise                                                            read again
 func (s *Store) read(ctx context.Context, sc scan, f zoneFile, mem *arena) *readResult {
 	st := s.states[f.id]
 	known := f.err == nil && st != nil && !st.missing && !st.reread && st.file == f.file && len(st.inputs) > 0
@@ -205,11 +205,11 @@ func isMissing(path string) bool {
 // decide sets the version to serve after a zone was read. It returns an error if Config.Verify rejects the version in
 // the file.
 //
-//	the file has                                                     next version
-//	the content in service, with the same serial                     the one in service, without a note of a held edit
-//	an edit that must be held                                        the one in service, with a note about it
-//	the content of a rollback, with a serial that is not higher      the one in service, noted as that of the file
-//	anything else                                                    the file's, if Config.Verify accepts it
+//	the file has                                      version to serve
+//	the content and the serial that are in service    the current one; no edit is held any longer
+//	an edit that an operator must confirm             the current one; its Note records the held edit
+//	the content of a rollback, and no higher serial   the current one; its Note no longer records the rollback
+//	anything else                                     the file's, if Config.Verify accepts it
 func (s *Store) decide(ctx context.Context, sc scan, r *readResult, before *Zone, mem *arena) error {
 	switch {
 	case before == nil:
@@ -258,16 +258,17 @@ const minRemoved = 10
 // copy of a file.
 func RemovesHalf(served, left int) bool { return served-left >= minRemoved && 2*left <= served }
 
-// mustHold reports whether this content is held until an operator confirms it.
+// mustHold reports whether new content stays out of service until an operator confirms it. The first matching row
+// applies:
 //
-//	the content                                      Reload of this zone    held
-//	an operator rolled back from it                  any                    yes
-//	has a valid ZONEMD                               any                    no
-//	any other, and Hold is off                       any                    no
-//	is already held, perhaps since before a start    no                     yes
-//	removes half of the zone, in the first scan      no                     no
-//	removes half of the zone                         no                     yes
-//	any other                                        any                    no
+//	case                                                          held
+//	an operator has rolled back from this content                 yes
+//	Hold is off, or an operator has reloaded this zone by name    no
+//	the content has a valid ZONEMD                                no
+//	the content is already held, perhaps since before a restart   yes
+//	this is the first scan                                        no
+//	the content removes half of the zone                          yes
+//	otherwise                                                     no
 func (s *Store) mustHold(sc scan, before *Zone, data *content) bool {
 	known := before.Note().isHeld(data)
 	switch {

@@ -28,7 +28,7 @@ type Outcome struct {
 // Action is the result of a scan for one zone.
 type Action string
 
-// The actions.
+// The things that a scan can do with a zone.
 const (
 	Loaded    Action = "loaded"    // the file is served
 	Unchanged Action = "unchanged" // the file is served, with the same content as before
@@ -108,7 +108,8 @@ func (s *Store) reloadFile(sc scan, f zoneFile) Outcome {
 	return o
 }
 
-// keepsMissing reports whether zones with missing files stay in service, given the error from listing their directory.
+// keepsMissing reports whether zones stay in service although their files were not found. err is the error from listing
+// the directory, or nil.
 func (sc scan) keepsMissing(err error) bool {
 	return err != nil && (!sc.force || !errors.Is(err, fs.ErrNotExist))
 }
@@ -326,7 +327,7 @@ func (s *Store) handleMissing(sc scan, there []zoneFile, keep bool) []Outcome {
 	return outcomes
 }
 
-// missingFiles has the number of zones in service, the number of those without a file, and the reasons to keep them.
+// missingFiles has the facts that decide whether zones without a file are dropped.
 type missingFiles struct {
 	missing, served  int
 	unreadable, many bool

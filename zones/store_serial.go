@@ -8,7 +8,7 @@ import (
 // SerialPolicy decides which serial to serve when an edit does not increase it.
 type SerialPolicy uint8
 
-// The policies.
+// The values of the setting zones.serial.
 const (
 	Keep      SerialPolicy = iota // the serial in the file
 	Increment                     // one more than the serial in service
@@ -32,14 +32,13 @@ func ParseSerialPolicy(s string) (SerialPolicy, error) {
 // choose returns the serial for changed content. It also returns a warning if secondaries will not notice the change,
 // or if the serial in the file is too low. before is the version in service, or nil.
 //
-//	before    serial in the file                keep            keep, and another one is served    increment, unixtime
-//	none      any                               the file's      -                                  the file's
-//	any       higher than the one served        the file's      the file's                         the file's
-//	any       as in the last file               the file's, w   one more than served, w            by policy
-//	any       lower than in the last file       the file's, w   one more than served, w            by policy, w
-//	any       higher than in the last file,
-//	          but not than the one served       -               one more than served, w            by policy
-//	                                                                                               (w: warning)
+//	case                                                          serial to serve
+//	before is nil, or the file's serial is above the served one   the file's
+//	the policy is increment or unixtime                           higher than the served one; see higherSerial
+//	the policy is keep, and the last file's serial is served      the file's, with a warning
+//	the policy is keep, and another serial is served              the served one plus 1, with a warning
+//
+// With any policy, there is a warning if the serial in the file has decreased.
 //
 // With keep, the serial in service differs from that in the file after a rollback or a change of policy. A signed zone
 // always has the serial of its file, because signatures cover it. So does a zone with a ZONEMD, because the digest

@@ -57,8 +57,9 @@ func (c *content) buildIn(mem *arena, network *steering.Network, serial uint32) 
 	return b.zone
 }
 
-// add adds an RRset to its node. Versions share RRsets, so an RRset must be copied before it gets links. If other nodes
-// will refer to the RRset, add copies it now. Other RRsets are copied when they get links.
+// add adds an RRset to its node. Versions of a zone share RRsets, so an RRset must be copied before its additional
+// records or other links are set. add copies it now if other nodes may point to it. Other RRsets are copied later, if
+// necessary.
 func (b *treeBuilder) add(s *RRset) {
 	switch s.Type {
 	case dns.TypeSOA:
@@ -99,7 +100,8 @@ func (b *treeBuilder) add(s *RRset) {
 	n.sets = slices.Insert(n.sets, at, s)
 }
 
-// isReferenced reports whether other nodes may refer to this RRset before it gets its links.
+// isReferenced reports whether s is the NS RRset of a zone cut, or an SVCB or HTTPS RRset. Other nodes may point to
+// these before their additional records are set, so the builder copies them at once, and not later.
 func (b *treeBuilder) isReferenced(s *RRset) bool {
 	switch s.Type {
 	case dns.TypeNS:
@@ -159,7 +161,8 @@ func (b *treeBuilder) setNode(name Name, n *Node) {
 	}
 }
 
-// connect sets the fields that a node derives from other nodes. All RRsets must be in the tree.
+// connect completes the given nodes: it finds the zone cut or DNAME above them, steers their addresses, and adds their
+// additional records. All RRsets must be in the tree.
 func (b *treeBuilder) connect(made iter.Seq2[Name, *Node]) {
 	for name, n := range made {
 		b.findOccluder(name, n)
@@ -174,11 +177,11 @@ func (b *treeBuilder) connect(made iter.Seq2[Name, *Node]) {
 
 // findOccluder finds what occludes a node, and the names below it. The highest zone cut or DNAME wins.
 //
-//	occluded from above    has NS (not the apex)    has DNAME    node occluded by    names below occluded by
-//	yes                    any                      any          the same            the same
-//	no                     yes                      any          its NS              its NS
-//	no                     no                       yes          nothing             its DNAME
-//	no                     no                       no           nothing             nothing
+//	the node                             is occluded by      names below it are occluded by
+//	is below a zone cut or DNAME         that cut or DNAME   that cut or DNAME
+//	has NS records, and is not the apex  its NS              its NS
+//	has a DNAME                          nothing             its DNAME
+//	is any other                         nothing             nothing
 func (b *treeBuilder) findOccluder(name Name, n *Node) {
 	if n.resolved {
 		return
@@ -327,7 +330,8 @@ func (b *treeBuilder) ownNode(name Name) *Node {
 	return &fresh
 }
 
-// addNode adds a new node.
+// addNode inserts a node for a name that had none. During an edit, it records that the node is new and not shared with
+// other versions.
 func (b *treeBuilder) addNode(name Name, n *Node) {
 	if b.edit != nil {
 		b.edit.ownNodes[name], b.edit.newNodes[name] = n, n

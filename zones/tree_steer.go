@@ -92,7 +92,8 @@ func (b *treeBuilder) steerFamilies(f families, policy *steering.Policy, listed 
 	return families{sets[0], sets[1]}
 }
 
-// ordered returns the steered form of an A or AAAA RRset, given the results of steering.Network.ReachOfBoth.
+// ordered returns the steered form of an A or AAAA RRset: a copy with the records in the given order, including the
+// fallback addresses. order, reach and other come from steering.Network.ReachOfBoth.
 func (b *treeBuilder) ordered(s *RRset, order []int, reach, other *steering.Reach) *RRset {
 	octets := make([]byte, 0, len(s.octets()))
 	for _, at := range order {
@@ -114,8 +115,8 @@ type linksKey struct {
 	runs   string
 }
 
-// linksFor returns the links of a steered RRset. Most RRsets of a zone have their addresses in the same uplinks. Such
-// RRsets share their links, which therefore stay in the processor's cache. other is the Reach of the name's other
+// linksFor returns the steering data for an RRset, as a value for its links field. RRsets with addresses in the same
+// uplinks share one value, which therefore stays in the processor's cache. other is the Reach of the name's other
 // address family, or nil.
 func (b *treeBuilder) linksFor(rrtype uint16, reach, other *steering.Reach) *links {
 	key := appendRuns(nil, reach)

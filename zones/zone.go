@@ -46,7 +46,7 @@ type Zone struct {
 	extraNames map[Name]bool // names with records that With added; nil: none
 }
 
-// Note is the data that is saved with a version in addition to its records.
+// Note is saved with a version of a zone. It has the serial of the file, and records a held edit or a rollback.
 type Note struct {
 	FileSerial uint32 // serial of the file that the version was read from
 
@@ -57,7 +57,7 @@ type Note struct {
 	RolledBack     time.Time // time of the rollback; zero: the file is held because it removes half of the zone
 }
 
-// isHeld reports whether the note says that this content is held.
+// isHeld reports whether data is the edit that waits for an operator's confirmation.
 func (n Note) isHeld(data *content) bool {
 	return n.Rejected == data.digest && n.RejectedSerial == data.serial
 }
@@ -151,7 +151,7 @@ func (z *Zone) isFrom(data *content) bool {
 	return z.content.digest == data.digest && z.fileSerial == data.serial
 }
 
-// withHeld returns the version with a note that this content is held.
+// withHeld returns the same version, with a Note that the edit in data waits for an operator's confirmation.
 func (z *Zone) withHeld(data *content) *Zone {
 	if z.Note().isHeld(data) {
 		return z

@@ -46,7 +46,7 @@ func nsec3HashOf(param *RRset) *nsec3Hash {
 	return nil
 }
 
-// keyOf returns the key of an RRset, and false if it is not part of the chain.
+// keyOf returns the sort key of an NSEC or NSEC3 RRset. ok is false if the RRset is not part of the chain.
 func (d *denial) keyOf(s *RRset) (key string, ok bool) {
 	if d.hashed == nil {
 		return string(sortKey(nil, []byte(s.Owner.Lower()))), s.Type == dns.TypeNSEC
@@ -92,8 +92,9 @@ func (h *nsec3Hash) sum(name []byte) (hash [sha1.Size]byte) {
 	return hash
 }
 
-// chain is an immutable list of links, sorted by key. It is a circle: the last link comes before the first (RFC 5155
-// section 3.1.7). It consists of blocks, none of them empty, so that a new version copies only the blocks that change.
+// chain is an immutable list of NSEC or NSEC3 records, called links, sorted by key. The first link follows the last
+// (RFC 5155 section 3.1.7). The list consists of blocks, none of them empty, so that a new version copies only the
+// blocks that change.
 type chain [][]denialLink
 
 // linksPerBlock is the size of a new block. A block is split when it has grown to twice this size.

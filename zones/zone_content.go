@@ -146,7 +146,7 @@ func (c *content) sets() []*RRset {
 	return l.sets
 }
 
-// relation is how an RRset relates to a name.
+// relation is a way in which an RRset concerns a name, for example as its owner or as its target.
 type relation uint8
 
 const (

@@ -84,16 +84,18 @@ func (z *Zone) closest(name []byte) (node *Node, exact bool) {
 	return z.apex, exact
 }
 
-// result returns the result for a type at a node that is not occluded.
+// result returns the result for a type at a node that is not hidden by a zone cut or DNAME. The first matching row
+// applies:
 //
-//	queried type     node                         result
-//	ANY              has any RRset                Answer without Set
-//	RRSIG, NSEC      is in a zone signed by Sign  Answer; for RRSIG without Set
-//	ZONEMD           has a signedDigest           Answer, without Set until the digest is made
-//	any              has it                       Answer
-//	any other        has a CNAME                  CNAME
-//	A or AAAA        has an ALIAS                 Alias; in a signed zone NoData, as its proofs say
-//	any other        has other RRsets, or none    NoData
+//	queried type   the node                               result
+//	ANY            has at least one RRset                 Answer, without Set
+//	RRSIG          has RRsets, and Sign has signed them   Answer, without Set
+//	NSEC           has RRsets, and Sign has signed them   Answer; NoData if the zone uses NSEC3
+//	ZONEMD         has a digest that Sign makes           Answer, without Set until the digest is made
+//	any type       has an RRset of that type              Answer
+//	any type       lacks that type, and has a CNAME       CNAME
+//	A or AAAA      has an ALIAS                           Alias; NoData if the zone file is signed
+//	any type       has none of these                      NoData
 func (n *Node) result(z *Zone, qtype uint16) Result {
 	r := Result{Kind: NoData, Zone: z, Node: n}
 	if qtype == dns.TypeANY {

@@ -30,7 +30,7 @@ type nodeExtras struct {
 	digest   *signedDigest // of the apex, if Sign has replaced its ZONEMD
 }
 
-// wildcard returns the child *, or nil.
+// wildcard returns the node of the wildcard (*) directly below this node, or nil.
 func (n *Node) wildcard() *Node {
 	if n.extras == nil {
 		return nil
@@ -60,6 +60,72 @@ func (n *Node) Sets() []*RRset { return n.sets }
 
 // HasBelow reports whether the zone has names below this one.
 func (n *Node) HasBelow() bool { return n.children > 0 }
+
+// ownExtras returns the extras of a node, so that the caller can change them. It copies them first, because other
+// versions may share them.
+func (n *Node) ownExtras() *nodeExtras {
+	own := nodeExtras{}
+	if n.extras != nil {
+		own = *n.extras
+	}
+	n.extras = &own
+	return n.extras
+}
+
+func (n *Node) rrset(t uint16) *RRset {
+	for _, s := range n.sets {
+		if s.Type == t {
+			return s
+		}
+	}
+	return nil
+}
+
+// addRecords adds records of one type to a node that only this version uses. All get the lowest TTL
+// (RFC 2181 section 5.2).
+func (n *Node) addRecords(records []Record) {
+	set := &RRset{Owner: records[0].Owner, Type: records[0].Type, TTL: records[0].TTL}
+	var octets []byte
+	if old := n.rrset(set.Type); old != nil {
+		set.TTL = min(set.TTL, old.TTL)
+		octets = slices.Clone(old.octets())
+		set.records = old.records
+	}
+
+	for _, r := range records {
+		set.TTL = min(set.TTL, r.TTL)
+		if !set.Contains([]byte(r.RData)) {
+			octets = appendRecord(octets, []byte(r.RData))
+			set.records = pack(octets)
+		}
+	}
+
+	n.sets = slices.DeleteFunc(slices.Clone(n.sets), func(s *RRset) bool { return s.Type == set.Type })
+	at, _ := slices.BinarySearchFunc(n.sets, set, func(a, b *RRset) int { return int(a.Type) - int(b.Type) })
+	n.sets = slices.Insert(n.sets, at, set)
+}
+
+// appendAddresses appends the unsteered addresses of the node, without duplicates.
+func (n *Node) appendAddresses(to []*RRset) []*RRset {
+	for _, s := range n.sets {
+		if (s.Type == dns.TypeA || s.Type == dns.TypeAAAA) && s.Reach() == nil && !slices.Contains(to, s) {
+			to = append(to, s)
+		}
+	}
+	return to
+}
+
+// appendServices appends the node's RRset of the same type as from, if from is an SVCB or HTTPS RRset. It skips from
+// itself, duplicates, and RRsets with steered hints.
+func (n *Node) appendServices(from *RRset, to []*RRset) []*RRset {
+	if !from.isService() {
+		return to
+	}
+	if s := n.rrset(from.Type); s != nil && s != from && s.Hints() == nil && !slices.Contains(to, s) {
+		to = append(to, s)
+	}
+	return to
+}
 
 // nodes finds the nodes of a zone by their lower-case names, including empty non-terminals. Small zones use a list.
 // Large zones use shards, so that a new version can share unchanged ones with the last version.
@@ -228,73 +294,8 @@ func (n *nodes) clone() nodes {
 // copyShard copies a shard, so that it can be changed.
 func (s *shards) copyShard(at int) { s.maps[at] = maps.Clone(s.maps[at]) }
 
-// ownExtras returns the extras of a node, so that the caller can change them. It copies them first, because other
-// versions may share them.
-func (n *Node) ownExtras() *nodeExtras {
-	own := nodeExtras{}
-	if n.extras != nil {
-		own = *n.extras
-	}
-	n.extras = &own
-	return n.extras
-}
-
-func (n *Node) rrset(t uint16) *RRset {
-	for _, s := range n.sets {
-		if s.Type == t {
-			return s
-		}
-	}
-	return nil
-}
-
-// addRecords adds records of one type to a node that only this version uses. All get the lowest TTL
-// (RFC 2181 section 5.2).
-func (n *Node) addRecords(records []Record) {
-	set := &RRset{Owner: records[0].Owner, Type: records[0].Type, TTL: records[0].TTL}
-	var octets []byte
-	if old := n.rrset(set.Type); old != nil {
-		set.TTL = min(set.TTL, old.TTL)
-		octets = slices.Clone(old.octets())
-		set.records = old.records
-	}
-
-	for _, r := range records {
-		set.TTL = min(set.TTL, r.TTL)
-		if !set.Contains([]byte(r.RData)) {
-			octets = appendRecord(octets, []byte(r.RData))
-			set.records = pack(octets)
-		}
-	}
-
-	n.sets = slices.DeleteFunc(slices.Clone(n.sets), func(s *RRset) bool { return s.Type == set.Type })
-	at, _ := slices.BinarySearchFunc(n.sets, set, func(a, b *RRset) int { return int(a.Type) - int(b.Type) })
-	n.sets = slices.Insert(n.sets, at, set)
-}
-
-// appendAddresses appends the unsteered addresses of the node, without duplicates.
-func (n *Node) appendAddresses(to []*RRset) []*RRset {
-	for _, s := range n.sets {
-		if (s.Type == dns.TypeA || s.Type == dns.TypeAAAA) && s.Reach() == nil && !slices.Contains(to, s) {
-			to = append(to, s)
-		}
-	}
-	return to
-}
-
-// appendServices appends the SVCB or HTTPS RRset of the node, if an RRset of the same type refers to it.
-func (n *Node) appendServices(from *RRset, to []*RRset) []*RRset {
-	if !from.isService() {
-		return to
-	}
-	if s := n.rrset(from.Type); s != nil && s != from && s.Hints() == nil && !slices.Contains(to, s) {
-		to = append(to, s)
-	}
-	return to
-}
-
-// changedSince returns the names whose nodes differ from those of an earlier version. It returns false if more names
-// than the limit differ, or if the versions share no shards.
+// changedSince returns the names whose nodes differ from those of an earlier version. few is false if more than limit
+// names differ, or if the versions are not divided into shards in the same way.
 func (n *nodes) changedSince(before *nodes, limit int) (names []Name, few bool) {
 	is, was := n.shards, before.shards
 	if is == nil || was == nil || is.seed != was.seed || len(is.maps) != len(was.maps) {

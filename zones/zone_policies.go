@@ -39,7 +39,8 @@ func (p policies) nearest(name, origin Name, fits func(*steering.Policy) bool) *
 	}
 }
 
-// concerns reports whether a policy that steers by address applies to the IPv4 and IPv6 addresses of a lower-case name.
+// concerns reports whether a policy that steers by address applies to a lower-case name. addrs has the IPv4 and the
+// IPv6 addresses of the name. A policy always applies to its own name.
 func (p policies) concerns(n *steering.Network, policy *steering.Policy, name Name, addrs [2][]netip.Addr) bool {
 	all := slices.Concat(addrs[:]...)
 	return p[name] == policy || policy.Concerns(n, addrs[0], all) || policy.Concerns(n, addrs[1], all)
@@ -175,8 +176,8 @@ func (z *Zone) countSteered(s *RRset, by int) {
 	}
 }
 
-// hostsOf returns the policy with hosts= that steers a CNAME or ALIAS, or nil. A policy of a higher name applies only
-// if its list contains the target of the record.
+// hostsOf returns the policy with hosts= that steers a CNAME or ALIAS, or nil. A policy of a name further up applies
+// only if its hosts= lists the target of the record.
 func (p policies) hostsOf(s *RRset, origin Name) *steering.Policy {
 	if len(p) == 0 {
 		return nil
@@ -306,8 +307,9 @@ func (z *Zone) SameServices(other *Zone) bool {
 		maps.EqualFunc(z.services, other.services, func(int, int) bool { return true })
 }
 
-// Exits returns the ALIAS records and steered CNAMEs whose trail uses hosts=, or may leave the zone. This includes
-// trails that find no address: they may continue in a zone below this one, which is served even without a delegation.
+// Exits returns the ALIAS records and steered CNAMEs that may lead out of the zone, or through a policy with hosts=. It
+// includes those that lead to no address in this zone, because the server may have a child zone with the address, even
+// without a delegation.
 func (z *Zone) Exits() (list []*RRset) {
 	alone := NewSet(z)
 	for owner, s := range z.aliases {
@@ -319,7 +321,8 @@ func (z *Zone) Exits() (list []*RRset) {
 	return list
 }
 
-// HasAliases reports whether Exits may return anything.
+// HasAliases reports whether the zone has an ALIAS or a steered CNAME. It returns false if the zone is hidden, or
+// signed in its file.
 func (z *Zone) HasAliases() bool { return len(z.aliases) > 0 && !z.content.signed && !z.hidden }
 
 // AliasCount returns the number of ALIAS records and steered CNAMEs.

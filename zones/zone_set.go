@@ -122,8 +122,9 @@ func (s *Set) Traits() (traits steering.Traits) {
 	return traits
 }
 
-// Follow returns the trail of a lower-case name. It calls back for each name outside the zones. back returns the name
-// in these zones to which the outside name is known to lead, or "".
+// Follow returns all paths from a lower-case name to its addresses. For each name outside these zones, it calls back().
+// If the outside name is known to lead into these zones again, back returns the name that it leads to, and otherwise
+// "".
 func (s *Set) Follow(name Name, back func(Name) Name) Trail {
 	f := follower{set: s, back: back, Trail: Trail{TTL: math.MaxUint32}}
 	f.visit(name, nil, false)
@@ -207,7 +208,8 @@ func (f *follower) visit(name Name, path []Name, viaFallback bool) {
 	}
 }
 
-// take follows the RRset that was found for a name.
+// take continues the search with the RRset that was found for a name. It follows aliases, and records addresses as the
+// end of a path.
 func (f *follower) take(name Name, found Result, path []Name, viaFallback bool) {
 	s := found.Set
 	f.TTL, f.Steered = min(f.TTL, s.TTL), f.Steered || s.Reach() != nil

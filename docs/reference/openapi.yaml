@@ -2097,7 +2097,7 @@ components:
         - targets
       type: object
     NameHealth:
-      description: NameHealth is the health of a steered name. If A and AAAA records have different health, the worse one counts, but a name with a healthy IPv4 address is at least reduced.
+      description: NameHealth is the health of a steered name. If its A and AAAA records differ in health, the worse one counts. But a name with a healthy IPv4 address is never worse than "reduced".
       properties:
         by_address:
           description: the policy steers single addresses, so the lists have addresses, not colos

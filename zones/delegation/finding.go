@@ -97,8 +97,8 @@ func (j *judgement) find(level Level, rule Rule, text, do string) {
 	j.findings = append(j.findings, Finding{level, rule, j.server, text, do})
 }
 
-// addOK adds a finding of level OK. It does nothing if the rule already has a finding for this server,
-// other than a note.
+// addOK records that a rule has passed. It does nothing if the rule already has a finding for this server, unless that
+// finding is only a note.
 func (j *judgement) addOK(rule Rule, format string, args ...any) {
 	for _, f := range j.findings {
 		if f.Rule == rule && f.Server == j.server && f.Level != Note {

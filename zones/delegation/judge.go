@@ -81,7 +81,7 @@ func (j *judgement) publication(records []string) {
 	}
 }
 
-// variant is one of several answers, and the servers that gave it.
+// variant is an answer, with the servers that gave it. There are several variants if the servers disagree.
 type variant struct {
 	answer  string
 	servers []string

@@ -7,7 +7,7 @@ import (
 	"leeward/zones"
 )
 
-// versionInfo describes the version that an entry leads to.
+// versionInfo describes the version of the zone that results from reading the file up to an entry.
 type versionInfo struct {
 	serial   uint32
 	digest   zones.Digest

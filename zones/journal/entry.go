@@ -32,7 +32,7 @@ type entry struct {
 
 type kind uint8
 
-// The kinds, in the order in which they occur in a file. If there is no kindVersion, the file is incomplete.
+// The kinds of entries, in the order in which they occur in a file. A file without a kindVersion entry is incomplete.
 const (
 	kindOrigin  kind = 'h' // the origin; occurs once
 	kindHistory kind = 'p' // a change that led to the version; may occur many times

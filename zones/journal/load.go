@@ -72,7 +72,7 @@ func load(from io.Reader, origin zones.Name, network *steering.Network) (*zones.
 	return z.WithNote(last.note), last.lossAfter(lost)
 }
 
-// lossAfter returns an error if later versions than this one are lost.
+// lossAfter wraps lost in an error which says that the versions after v are lost. It returns nil if lost is nil.
 func (v versionInfo) lossAfter(lost error) error {
 	if lost == nil {
 		return nil

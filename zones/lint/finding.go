@@ -14,7 +14,7 @@ import (
 // Severity is the severity of a finding.
 type Severity string
 
-// The severities.
+// The severities of findings.
 const (
 	Error   Severity = "error"   // do not publish the zone
 	Warning Severity = "warning" // may be intended

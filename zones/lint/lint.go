@@ -11,7 +11,7 @@ import (
 	"leeward/zones"
 )
 
-// Beside describes the other zones and data of a server. In the zero value, nothing is known about them.
+// Beside is what the linter knows about the server besides the zone file. The zero value means that nothing is known.
 type Beside struct {
 	// Deprecated: no lint reads it, because an ALIAS may lead anywhere.
 	Served func(zones.Name) bool

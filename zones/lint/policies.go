@@ -92,7 +92,8 @@ func (c *check) idlePolicies() {
 	}
 }
 
-// endsHosts reports whether a name has the policy none in order to stop a policy with hosts= at a higher name.
+// endsHosts reports whether a name has policy=none while a name above it has a policy with hosts=. Such a policy is
+// useful even without addresses, because it exempts the name from hosts=.
 func endsHosts(name zones.Name, parsed map[zones.Name]*steering.Policy) bool {
 	if p := parsed[name]; p != nil && p.Kind != steering.PolicyNone { // without colos, it is nil
 		return false
@@ -133,16 +134,18 @@ func (c *check) idleWeights(s *zones.RRset, policy *steering.Policy) {
 	c.addFinding(of, s, 0, "weight= has no effect on %s", util.FirstFew(policy.IdleWeights(), 3, ", "))
 }
 
-// idlePolicy checks a policy against the addresses to which it applies. The first matching row decides:
+// idlePolicy warns about a policy that has no effect. The first matching row applies:
 //
-//	it is at a CNAME or ALIAS, with no choice below it     hosts= is missing
-//	the policy needs colos, and there are none             no effect
-//	updates may add addresses                              -
-//	there are no addresses                                 no effect
-//	the colos are not known, or the policy is none         -
-//	the policy steers by address                           see byAddress
-//	no RRset is steered                                    no effect
-//	the policy names a colo that has none of them          no effect on that colo
+//	case                                                               warning
+//	the policy steers by address, but its name has a CNAME or ALIAS,
+//	  and no name below has addresses to choose from                   hosts= is missing
+//	the policy needs colos, and there are none                         no effect
+//	updates may add addresses                                          none
+//	the policy applies to no address                                   no effect
+//	the colos are not known, or the policy has policy=none             none
+//	the policy steers by address                                       see byAddress
+//	no name has addresses in several uplinks                           no effect
+//	the policy names a colo in which its names have no address         no effect on that colo
 func (c *check) idlePolicy(s *zones.RRset, policy *steering.Policy, addresses []*zones.RRset) {
 	idle := rule{"steer-idle", Warning,
 		"a policy steers the A and AAAA records at and below its name; " +
@@ -185,7 +188,7 @@ func (c *check) canSteer(s *zones.RRset, policy *steering.Policy) bool {
 	return reach != nil
 }
 
-// emptyColos returns the names of the colos to which a policy sends clients, although none of the addresses is in them.
+// emptyColos returns the names of the colos that a policy mentions, but that contain none of the addresses.
 func (c *check) emptyColos(policy *steering.Policy, addresses []*zones.RRset) string {
 	network, named, used := c.src.Network, colos{}, colos{}
 	for _, colo := range policy.Named() {
@@ -298,7 +301,8 @@ func (c *check) unusedAddresses(set, served *zones.RRset, policy *steering.Polic
 
 func isAlias(s *zones.RRset) bool { return s.Type == dns.TypeCNAME || s.Type == zones.TypeALIAS }
 
-// hostsPolicy checks a policy with hosts=. below has the CNAME and ALIAS records for which this is the nearest policy.
+// hostsPolicy checks a policy with hosts=. The argument below lists the CNAME and ALIAS records whose nearest policy is
+// this one.
 func (c *check) hostsPolicy(s *zones.RRset, policy *steering.Policy, below []*zones.RRset) {
 	hosts, _ := policy.Hosts()
 	for _, host := range hosts {

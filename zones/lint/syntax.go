@@ -189,13 +189,13 @@ func octets(word string) int {
 	return n
 }
 
-// Leeward reads more spellings than other servers. A spelling that BIND refuses is an error. A spelling that only Knot
-// or NSD refuses is a warning, because its meaning is clear and it is common in files from BIND.
-
+// refusedByBIND returns the rule for a spelling that Leeward accepts, but BIND refuses. Such a spelling is an error.
 func refusedByBIND() rule {
 	return rule{"syntax", Error, "BIND refuses the file, and mostly Knot, too", "write it in the standard form"}
 }
 
+// refusedByKnot returns the rule for a spelling that only Knot or NSD refuses. Such a spelling is a warning, because
+// its meaning is clear and it is common in files from BIND.
 func refusedByKnot() rule {
 	return rule{"portable", Warning, "Knot or NSD refuses the file",
 		"change it if other servers read the file; zone transfers work either way"}

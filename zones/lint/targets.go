@@ -224,7 +224,7 @@ func (c *check) checkALIASTarget(s *zones.RRset) {
 	}
 }
 
-// urls reports targets that are URLs. In a file, plainNames finds them.
+// urls reports records whose target is a URL instead of a name. For zone files, plainNames does this check.
 func (c *check) urls(s *zones.RRset) {
 	for i := 0; i < s.Len() && target(s, 0) != ""; i++ {
 		if to := target(s, i); strings.Contains(string(to), "://") {

@@ -20,7 +20,8 @@ const headStart = 250 * time.Millisecond
 //	is silent for 250 ms         the next one is queried too
 //	is silent, and is the last   the inquiry waits
 //
-// It waits only for the time in patience if one primary has answered, and all silent ones also failed last time.
+// If one primary has answered, and all silent ones also failed in the previous inquiry, the field patience limits the
+// wait.
 type inquiry struct {
 	ask      func(context.Context, Primary) (*soaAnswer, error)
 	unasked  []Primary        // in the order in which to query them

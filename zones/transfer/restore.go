@@ -109,7 +109,8 @@ type refreshTimes struct {
 	Node    bool      `json:"node,omitempty"`    // the catalog belongs to a node
 }
 
-// config returns the catalog and the label for which the zone was fetched, as startsOver compares them.
+// config returns the configuration under which the saved zone was fetched, with only the fields that startsOver
+// compares.
 func (c refreshTimes) config(catalog zones.Name, label string) zoneConfig {
 	return zoneConfig{Secondary: Secondary{Node: c.Node}, catalog: catalog, label: label}
 }

@@ -112,14 +112,14 @@ func (z *secondary) primaryOrder(failed []netip.AddrPort) []Primary {
 	return append(append(first, working...), failing...)
 }
 
-// apply applies the result of a fetch, and sets when the next fetch is due. It also asks for a refetch if the sender of
-// a NOTIFY did not answer in time, and another primary sent a new version. The sender may have an even newer one.
+// apply applies the result of a fetch, and schedules the next fetch. If another primary sent a new version because the
+// sender of a NOTIFY did not answer in time, apply sets z.refetch: the sender may have an even newer version.
 //
-//	refetch    answered    has a version    due after
-//	yes        any         any              no delay
-//	no         yes         yes              refresh
-//	no         no          yes              retry
-//	no         no          no               one second, doubled each time
+//	case                             next fetch
+//	z.refetch is set                 at once
+//	the zone was never transferred   after one second, doubled with each failure
+//	a primary has answered           after the SOA's refresh time
+//	no primary has answered          after the SOA's retry time
 func (z *secondary) apply(f fetchResult, now time.Time) {
 	failed := util.Map(f.failed, func(p Primary) netip.AddrPort { return p.Addr })
 	for _, p := range f.unasked {

@@ -32,7 +32,7 @@ type Status struct {
 // State tells how queries for a zone are answered.
 type State string
 
-// The states.
+// The states of a fetched zone.
 const (
 	Serving State = "serving"
 	Never   State = "never transferred"

@@ -12,7 +12,7 @@ import (
 // Code is the error code of a TSIG record (RFC 8945 section 3).
 type Code uint16
 
-// The codes.
+// The TSIG error codes.
 const (
 	BadSig   Code = 16
 	BadKey   Code = 17

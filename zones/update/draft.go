@@ -78,7 +78,7 @@ func (d *draft) commit() {
 	clear(d.before)
 }
 
-// entries returns the entry with the changes of the draft. The list is empty if nothing has changed.
+// entries returns the changes of the draft as a list of one zoneEntry, or nil if nothing has changed.
 func (d *draft) entries() []zoneEntry {
 	z := zoneEntry{origin: d.base.Origin(), offset: d.stored.offset + serialStep, head: d.head}
 	for _, name := range slices.SortedFunc(maps.Keys(d.changed), compare) {

@@ -23,7 +23,7 @@ type zoneEntry struct {
 	head   *Head // nil: as before
 }
 
-// step says what an entry does with a zone.
+// step is the operation that an entry performs on a zone.
 type step uint8
 
 const (

@@ -268,7 +268,7 @@ func tooLarge(r *Request) string {
 	return ""
 }
 
-// draft returns the draft of a zone.
+// draft returns the pending changes of a zone in this batch. It starts an empty draft if there is none.
 func (b *batch) draft(base *zones.Zone) *draft {
 	d := b.drafts[base.Origin()]
 	if d == nil {

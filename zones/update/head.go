@@ -32,7 +32,7 @@ type Head struct {
 	base atomic.Pointer[steered] // caches the result of the method zone
 }
 
-// steered is a zone, and the network for which it was made.
+// steered caches the zone that was built from a Head, with the network that it was built for.
 type steered struct {
 	zone    *zones.Zone
 	network *steering.Network
@@ -45,12 +45,13 @@ const deletedBy = "deleted by"
 // RestorableBy reports whether a token may see and restore a deleted zone that is in its scope. The domain may have a
 // new owner, who must not get the records of the former owner.
 //
-//	the token                                 may
-//	is empty, for an operator or a panel      yes
-//	has deleted the zone                      yes
-//	is in the configuration, and has no date  no
-//	was created in the second of deletion     unless release 0.3 has deleted the zone: see grant
-//	is any other                              if it was created before the zone was deleted
+//	the token                                               result
+//	is empty, as for an operator or a panel                 yes
+//	has deleted the zone                                    yes
+//	comes from the configuration, without a creation date   no
+//	was created in the same second as the deletion          yes, unless release 0.3 deleted the zone (see grant)
+//	was created before the deletion                         yes
+//	was created after the deletion                          no
 func (h *Head) RestorableBy(t Token) bool {
 	switch by := h.Labels[deletedBy]; {
 	case t.SHA256 == [sha256.Size]byte{}, by == hex.EncodeToString(t.SHA256[:]):
@@ -64,8 +65,8 @@ func (h *Head) RestorableBy(t Token) bool {
 	}
 }
 
-// countsFor reports whether a deleted zone counts towards the limits of a token. It does, unless the zone is known to
-// belong to a former owner. Otherwise a customer could fill the state with zones that count for nobody.
+// countsFor reports whether a deleted zone counts towards the limits of a token. It counts unless it is known to belong
+// to a former owner of the domain. Otherwise a customer could fill the state with deleted zones.
 func (h *Head) countsFor(t Token) bool {
 	return h.RestorableBy(t) || h.Labels[deletedBy] == "" && !t.Created.After(h.Deleted)
 }
@@ -189,8 +190,8 @@ type Heads struct {
 	network       *steering.Network
 }
 
-// AddTo returns the set of files, with the head of each zone that has no file. Overlay.AddTo adds the other records
-// of these zones.
+// AddTo returns the zones in files, plus the zones that were created by requests and have no file. Those have only
+// their SOA and NS records: Overlay.AddTo adds the others.
 func (h *Heads) AddTo(files *zones.Set, s *State, network *steering.Network) *zones.Set {
 	if files != h.files || network != h.network {
 		*h = Heads{files: files, result: files, network: network}
@@ -206,7 +207,8 @@ func (h *Heads) AddTo(files *zones.Set, s *State, network *steering.Network) *zo
 	return h.result
 }
 
-// baseOf returns a zone without its dynamic records: its file, or else its head, or nil.
+// baseOf returns a zone without its dynamic records. That is the zone from the file, or else the SOA and NS records of
+// a zone that a request created. It returns nil for an unknown zone.
 func baseOf(files *zones.Set, s *State, origin zones.Name, network *steering.Network) *zones.Zone {
 	if z := files.Zone(origin); z != nil {
 		return z

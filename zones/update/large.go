@@ -9,7 +9,7 @@ import (
 // This file lets other goroutines do the work on large zones, so that the updates of other zones need not wait. Even a
 // small change, such as a new policy at the apex, can take as long as building the whole zone.
 
-// Large reports whether work on this much data can take so long that others must not wait for it.
+// Large reports whether this is so much data that processing it would delay other updates noticeably.
 func (u Usage) Large() bool { return u.Records+u.Octets/256 >= 1000 }
 
 // large reports whether a zone is large now, or was large when it was last built. c and base may be nil.

@@ -61,8 +61,9 @@ func (c *content) merge(base *zones.Zone, from *merged, now time.Time) (*merged,
 	return m, fmt.Errorf("invalid dynamic records are not served: %w", err)
 }
 
-// continues reports whether merge can start from an earlier result, which may be nil. It can if the old and the new
-// base hide the same dynamic records. This is true for the same file, and for two heads in the same network.
+// continues reports whether merge can start from the earlier result from, which may be nil. This requires that the old
+// and the new base zone hide the same dynamic records. They do if both are the same file, or if both have only SOA and
+// NS records and the same network.
 func (c *content) continues(from *merged, base *zones.Zone) bool {
 	if from == nil {
 		return false
@@ -84,7 +85,8 @@ func (c *content) mergedWith(base *zones.Zone) *merged {
 	return m
 }
 
-// withNames returns the zone with other dynamic records. base may be a new head.
+// withNames returns the merged zone with another set of dynamic records. For a zone without a file, base may have new
+// SOA and NS records.
 func (m *merged) withNames(base *zones.Zone, dynamic names, offset uint32, now time.Time) (*merged, error) {
 	from := *m
 	from.base = base
@@ -202,7 +204,7 @@ func (m *merged) unfitAmong(sets []*zones.RRset) []lint.Fault {
 	})
 }
 
-// unfitRecords returns the records that are errors.
+// unfitRecords returns the dynamic records that are not served because the linter finds errors in them.
 func (m *merged) unfitRecords() map[zones.Record]bool {
 	all := map[zones.Record]bool{}
 	for _, f := range m.unfit {

@@ -124,9 +124,9 @@ func (b *batch) changeHead(r *Request) Result {
 	return b.changeWithHead(r, head, serial, records)
 }
 
-// serialAfter returns the serial for a new head, without the offset that signing adds. It keeps the serial of the head
-// if that is ahead of the old version, and otherwise returns a higher one. If the zone is no longer signed, the new
-// serial must also exceed the old signed serial.
+// serialAfter returns the serial for a zone whose Head is replaced, without the offset that signing adds. It uses the
+// serial of the new SOA if that is higher than the old serial, and otherwise picks a higher one. If the zone is no
+// longer signed, the result must also exceed the old signed serial.
 func serialAfter(old *content, signing uint32, head *Head) uint32 {
 	last := old.head.serial() + old.offset
 	if old.head.Signed && !head.Signed {
@@ -166,7 +166,8 @@ func (b *batch) changeWithHead(r *Request, head *Head, serial uint32, records *R
 	return result
 }
 
-// concernsHead reports whether a request could change the head of its zone.
+// concernsHead reports whether a request could change the Head of its zone: the SOA, the NS records of the apex, or the
+// settings.
 func (r *Request) concernsHead() bool {
 	return r.Signed != nil || len(r.Labels) > 0 || r.Strict && slices.ContainsFunc(r.Changes, r.inHead)
 }
@@ -175,7 +176,7 @@ func (r *Request) inHead(c Record) bool {
 	return c.Owner == r.Zone && (c.Type == dns.TypeSOA || c.Type == dns.TypeNS)
 }
 
-// Limits of labels.
+// Limits for the labels (keys and values) that a request can attach to a zone.
 const (
 	maxLabels    = 16
 	maxLabelSize = 255 // octets of a key, and of a value

@@ -106,7 +106,8 @@ func (o *Overlay) zone(base *zones.Zone, c *content, now time.Time) (*merged, er
 	return b.result, b.err
 }
 
-// build makes the next version of a zone, without access to the overlay.
+// build has the inputs and results of building the next version of a zone. It needs no access to the Overlay, so
+// another goroutine can do the work.
 type build struct {
 	input
 	result *merged
@@ -230,9 +231,10 @@ func policyError(m *merged) error {
 	return errors.Join(errs...)
 }
 
-// ambiguity returns the history of a zone after a start. Other servers may have different records under the same serial
-// in two cases: the last edit of the file did not change the serial, or an earlier release served records that are now
-// unfit. Then the history is one empty change from the serial to itself, which marks the serial as ambiguous.
+// ambiguity returns the history that a zone has when the server starts. Other servers may have different records under
+// the same serial, either because the last edit of the file kept the serial, or because an earlier release served
+// records that are now rejected. In these cases the history is one empty change from the serial to itself, which marks
+// the serial as ambiguous.
 func ambiguity(m *merged, now time.Time) []*zones.Change {
 	edits := m.base.History()
 	if len(m.unfit) == 0 && (len(edits) == 0 || edits[len(edits)-1].From() != m.base.Serial()) {

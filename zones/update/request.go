@@ -36,10 +36,10 @@ type Request struct {
 	Token  Token             // to add (Grant), to remove by name (Revoke), or of the customer (Delete, Restore)
 }
 
-// Order says what a request does.
+// Order is the operation that a request asks for.
 type Order uint8
 
-// The orders. Release 0.2 knows only the first.
+// The operations that a request can ask for. Release 0.2 supports only Change.
 const (
 	Change  Order = iota // change the records of a zone
 	Create               // make a zone without a file; the changes have its records, with SOA and NS

@@ -46,7 +46,7 @@ type content struct {
 	built  atomic.Pointer[build] // by Overlay.Prepare, until the overlay takes it
 }
 
-// with returns the content after a change. The content before may be nil.
+// with returns a copy of c with the changes of z applied. c may be nil.
 func (c *content) with(z zoneEntry) *content {
 	next := &content{}
 	if c != nil {

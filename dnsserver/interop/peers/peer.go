@@ -32,8 +32,8 @@ type Peer struct {
 	log testenv.Log
 }
 
-// Installed skips the test unless the environment variable CI is set, as in .ci/run, because comparisons take minutes. In CI, it fails
-// the test if the program is not installed.
+// Installed skips the test unless the environment variable CI is set, as in .ci/run, because comparisons take minutes.
+// In CI, it fails the test if a program is not installed.
 func Installed(t testing.TB, programs ...string) {
 	t.Helper()
 	if os.Getenv("CI") == "" {
@@ -65,7 +65,8 @@ func Start(t testing.TB, p nameserver.Program, origins ...string) *Peer {
 	}
 }
 
-// StartResolver starts a resolver and waits until it answers a query for the addresses of a name. The test's cleanup stops it.
+// StartResolver starts a resolver and waits until it answers a query for the addresses of a name. The test's cleanup
+// stops it.
 func StartResolver(t testing.TB, p nameserver.Program, name string) *Peer {
 	t.Helper()
 	running, err := Launch(t, p)
