@@ -251,8 +251,8 @@ func (f *facts) setOut(out bool) (changed bool) {
 // noLossesEvery is how often a node sends the message about losses if it has nothing to report, in heartbeats.
 const noLossesEvery = 10
 
-// lossesMessage returns the message about losses to send with this node's newest heartbeat, or nil if nothing has
-// changed.
+// lossesMessage returns the message about losses to send with this node's newest heartbeat. It returns nil if there is
+// nothing to report and the last message said so, except once in noLossesEvery heartbeats.
 func (f *facts) lossesMessage() []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()

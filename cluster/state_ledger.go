@@ -189,11 +189,6 @@ func (s *ledgerSync) nextRequest(peers []peer, now time.Time, patience time.Dura
 	return &request
 }
 
-// A node keeps the changes of its bulletin in a numbered log, and sends them in the same format as changes of the
-// ledger. It sends each change to all members at once if the change fits into a packet. In each heartbeat interval, it
-// also sends the number of its last change. A member that finds a gap requests the missing changes. When the log has
-// grown to twice the size of the bulletin, the node begins a new log (a new epoch) with the whole bulletin.
-
 const (
 	// lostBeats is the number of heartbeat intervals for which an outdated copy of a bulletin is still used.
 	lostBeats = 8
@@ -202,6 +197,11 @@ const (
 )
 
 // bulletins contains the bulletin of this node, and copies of the bulletins of other members.
+//
+// A node keeps the changes of its bulletin in a numbered log, and sends them in the same format as changes of the
+// ledger. It sends each change to all members at once if the change fits into a packet. In each heartbeat interval, it
+// also sends the number of its last change. A member that finds a gap requests the missing changes. When the log has
+// grown to twice the size of the bulletin, the node begins a new log (a new epoch) with the whole bulletin.
 type bulletins struct {
 	name     string
 	requests chan ledgerRequest

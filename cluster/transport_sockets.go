@@ -273,7 +273,8 @@ func (t *sockets) inherit(open Sockets) error {
 	return nil
 }
 
-// duplicates returns new descriptors of the same sockets. No waiting data is lost.
+// duplicates returns new descriptors for the UDP and TCP sockets. They keep the sockets open, with their queued packets
+// and connections, after the transport closes its own descriptors.
 func (t *sockets) duplicates() (copied Sockets, err error) {
 	if copied.UDP, err = util.AppendDuplicate(nil, t.udp.(syscall.Conn)); err == nil {
 		copied.TCP, err = util.AppendDuplicate(nil, t.tcp.(syscall.Conn))

@@ -61,8 +61,8 @@ const maxStream = 4 << 20
 // maxPeers limits the number of other members.
 const maxPeers = 1024
 
-// In messages, most numbers are varints (encoding/binary), and texts and lists begin with their length.
-
+// putText appends a text, preceded by its length. Lists in messages also begin with their length, and most numbers are
+// varints (encoding/binary).
 func putText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }

@@ -161,8 +161,8 @@ func (c *Choice) GivesRecord(at uint16, run *Run, v *Verdicts) bool {
 	return c.Gives(run, v)
 }
 
-// Single returns the position of the record if a choice has exactly one. It works only for RRsets that are steered by
-// address.
+// Single returns the position of the record if a choice has exactly one. It returns false if spare= has picked the
+// record. It works only for RRsets that are steered by address.
 func (c *Choice) Single() (at int, ok bool) {
 	if c.given == (recordSet{}) || c.Spare || c.given.several() {
 		return 0, false

@@ -137,7 +137,7 @@ func (m matching) pair(i, j int) {
 	}
 }
 
-// nodeOf returns the position in cluster.nodes of the node with an address, or -1.
+// nodeOf returns the index of the entry in the setting cluster.nodes that lists a, or -1.
 func (m matching) nodeOf(a address) int {
 	return slices.IndexFunc(m.nodes, func(node []netip.Addr) bool { return slices.Contains(node, a.addr) })
 }

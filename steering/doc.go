@@ -20,6 +20,7 @@
 //   - An observer is a node that probes. Its vote is its opinion on one target, and its sheet is the list of its votes.
 //     A verdict is the result of all votes.
 //   - A witness is an address outside the network. An observer that reaches no witness and no other host is blind.
+//     One that hears no other node is deaf.
 //   - A service is one address or host of a name, with the check that probes it.
 //   - The Roster lists all services, and divides them into buckets. A bulletin has an observer's votes on the services
 //     that its sheet leaves out.

@@ -33,8 +33,8 @@ type Facts struct {
 	Now   time.Time     // present time; it decides which drains are active, and is the time of new changes
 }
 
-// Judge computes the verdicts on all uplinks, upstreams and services from votes and drains. For a single address, the
-// calls are judgeServices, judgeTargets, measure, judgeTarget and countNodes.
+// Judge computes the verdicts on all uplinks, upstreams and services from votes and drains. For an address outside all
+// colos, the calls are judgeServices, judgeWithHistory, measure, judgeTarget and countNodes.
 //
 // The targets of an uplink are judged by address family, because a client of one family cannot use addresses of the
 // other. Targets without a fresh vote are ignored:
@@ -60,8 +60,9 @@ func Judge(n *Network, f Facts) *Verdicts {
 
 	// Find the observers whose own connection may be at fault (judge_trust.go).
 	blind := observersWhere(n, f.Sheets, visibility.blind)
-	if forAddresses := v.findTrust(&f); len(n.colos) == 0 {
-		blind = forAddresses
+	blindToHosts := v.findTrust(&f)
+	if len(n.colos) == 0 {
+		blind = blindToHosts // without colos, the hosts that an observer probes are the evidence
 	}
 
 	v.findIsolation(f, blind)
@@ -73,22 +74,24 @@ func Judge(n *Network, f Facts) *Verdicts {
 	}
 	v.hearsOthers = f.Self.Name != "" && v.Alone == ""
 
+	// Counted.Blind marks the votes of unreliable observers. A connected node uses a wider test than blindness.
+	unreliable := blind
 	if v.isConnected() {
-		blind = observersWhere(n, f.Sheets, visibility.cutOff)
+		unreliable = observersWhere(n, f.Sheets, visibility.cutOff)
 	}
 	if !v.legacy {
-		addImpaired(n, blind, &f)
+		addImpaired(n, unreliable, &f)
 	}
 
 	// Judge the uplinks, and then the upstreams, services and hosters.
-	b := v.collectVotes(f, blind)
+	b := v.collectVotes(f, unreliable)
 	if !v.legacy {
 		v.judgePaths(b)
 	}
 
 	for u := range v.Uplinks {
 		before, targets := f.Before.verdictOn(n, UplinkIndex(u)), targetsOf(n, UplinkIndex(u))
-		v.Uplinks[u] = v.judgeTargets(UplinkIndex(u), targets, b, before, &f)
+		v.Uplinks[u] = v.judgeWithHistory(UplinkIndex(u), targets, b, before, &f)
 		if !v.legacy {
 			v.judgeFamilies(UplinkIndex(u), targets, b, before, &f)
 		}
@@ -296,9 +299,9 @@ func sortByObserver(list []Counted) {
 	slices.SortFunc(list, func(a, b Counted) int { return cmp.Compare(a.Observer, b.Observer) })
 }
 
-// judgeTargets returns the verdict on a service, or on some targets of an uplink. It counts the votes, and then applies
-// the previous verdict and the ramp.
-func (v *Verdicts) judgeTargets(u UplinkIndex, targets []Target, b *ballot, before *Verdict, f *Facts) Verdict {
+// judgeWithHistory returns the verdict on a service, or on some targets of an uplink. It counts the votes, and then
+// applies the previous verdict and the ramp.
+func (v *Verdicts) judgeWithHistory(u UplinkIndex, targets []Target, b *ballot, before *Verdict, f *Facts) Verdict {
 	verdict, found := v.measure(u, targets, b.votes, before, f)
 	verdict.carryOver(before, v.Alone == "", f.Now)
 	if len(targets) == 0 || targets[0].ID&serviceBit == 0 {
@@ -314,7 +317,7 @@ func (v *Verdicts) measure(
 ) (verdict Verdict, targets []targetVerdict) {
 	for i := range of {
 		t := &of[i]
-		if v.countsNodes(*t, votes[t.ID]) {
+		if v.isCountedByNode(*t, votes[t.ID]) {
 			v.trust.mark(t, votes[t.ID], f.Addresses)
 			verdict.newVoters = before.lastNewVoters(votes[t.ID], f.Now, func(observer string) bool {
 				return f.hearsOnTime(observer) && !v.trust[observer][t.family()].blind
@@ -403,7 +406,7 @@ func (v *Verdicts) judgeFamilies(u UplinkIndex, targets []Target, b *ballot, bef
 
 	both := &[families]Verdict{}
 	for i := range both {
-		both[i] = v.judgeTargets(u, of[i], b, before.familyBefore(family(i)), f)
+		both[i] = v.judgeWithHistory(u, of[i], b, before.familyBefore(family(i)), f)
 	}
 
 	uplink := &v.Uplinks[u]

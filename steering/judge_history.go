@@ -111,15 +111,15 @@ type pastVerdict struct {
 	seen     time.Time
 }
 
-// useLast repeats an earlier verdict, because there are no usable votes. shared is true if this node is blind and
+// useLast repeats an earlier verdict, because there are no usable votes. isolated is true if this node is blind and
 // alone. In that case useLast repeats the last verdict that the node made while connected, because its own failure may
 // have caused the later ones.
-func (v *Verdict) useLast(before *Verdict, shared bool, now time.Time) {
+func (v *Verdict) useLast(before *Verdict, isolated bool, now time.Time) {
 	var kept pastVerdict
 	switch {
 	case before == nil:
-	case shared:
-		kept = before.lastShared
+	case isolated:
+		kept = before.lastConnected
 	default:
 		kept = pastVerdict{before.Measured, before.Seen}
 	}
@@ -136,7 +136,7 @@ func (v *Verdict) useLast(before *Verdict, shared bool, now time.Time) {
 	}
 
 	switch {
-	case !shared:
+	case !isolated:
 		v.Reason = "no fresh vote" + since + "; the last verdict stays"
 	case v.Stale:
 		v.Reason = "this node is blind and alone: no usable vote" + since +
@@ -146,21 +146,21 @@ func (v *Verdict) useLast(before *Verdict, shared bool, now time.Time) {
 	}
 }
 
-// carryOver limits the changes from the previous verdict, and copies the times that are still valid. shared is true if
-// this node is connected. In that case carryOver also saves the new verdict in lastShared, for use when the node is
-// blind and alone.
-func (v *Verdict) carryOver(before *Verdict, shared bool, now time.Time) {
+// carryOver limits the changes from the previous verdict, and copies the times that are still valid. If connected is
+// true (this node hears nodes outside its colo), carryOver also saves the new verdict in lastConnected, for use when
+// the node is blind and alone.
+func (v *Verdict) carryOver(before *Verdict, connected bool, now time.Time) {
 	if before == nil {
 		before = &Verdict{}
 	}
 
 	v.limitChanges(before, now)
-	v.State, v.measuredSince, v.lastShared = v.Measured, now, before.lastShared
+	v.State, v.measuredSince, v.lastConnected = v.Measured, now, before.lastConnected
 	if before.Measured == v.Measured {
 		v.measuredSince = before.measuredSince
 	}
-	if shared && !v.Stale && v.Measured != Unknown {
-		v.lastShared = pastVerdict{v.Measured, v.Seen}
+	if connected && !v.Stale && v.Measured != Unknown {
+		v.lastConnected = pastVerdict{v.Measured, v.Seen}
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 	"leeward/internal/util"
 )
 
-// This file counts the votes on one target. judgeTarget picks one of three ways to count: countNodes for a single
-// address, countQuorum for a target in a colo, and countInside if only the target's own colo votes.
+// This file counts the votes on one target. judgeTarget picks one of three ways to count: countNodes for an address
+// outside all colos, countQuorum for a target in a colo, and countInside if only the target's own colo votes.
 
 // targetVerdict is the result of the votes on one target.
 type targetVerdict struct {
@@ -44,12 +44,12 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (fo
 		return targetVerdict{}, false
 	}
 
-	count := func(least VoteState) voteCount { return countInside(used, least) }
-	if v.countsNodes(t, used) {
-		count = func(least VoteState) voteCount { return v.countNodes(t, used, votes, least, was) }
+	count := func(threshold VoteState) voteCount { return countInside(used, threshold) }
+	if v.isCountedByNode(t, used) {
+		count = func(threshold VoteState) voteCount { return v.countNodes(t, used, votes, threshold, was) }
 	} else if outside {
-		count = func(least VoteState) voteCount {
-			return countQuorum(v.network, t, used, least, was.state == VoteDown && least == VoteDown)
+		count = func(threshold VoteState) voteCount {
+			return countQuorum(v.network, t, used, threshold, was.state == VoteDown && threshold == VoteDown)
 		}
 	}
 
@@ -106,13 +106,13 @@ const oneGroup = "one provider group cannot tell whether the colo or its own ups
 // usableVotes returns the votes that count for a target: the fresh votes from outside its colo or, if there are none,
 // the fresh votes from inside.
 //
-//	fresh vote                                                              counts
-//	bad, by a blind observer, while an observer that is not blind votes     no
-//	bad, by a blind observer, on an address outside colos                   no
-//	silent, by a doubtful observer, while a trusted observer votes          no
-//	bad, by a cut-off observer outside the colo, while connected            no
-//	from another colo that uses an upstream with a bad border               no
-//	any other                                                               yes
+//	fresh vote                                                                   counts
+//	bad, by a blind observer, while an observer that is not blind votes          no
+//	bad, by a blind observer, on an address outside colos                        no
+//	silent, by a doubtful observer, while another fresh vote is not doubted      no
+//	bad, by a cut-off observer outside the colo, while this node is connected    no
+//	from another colo that uses an upstream with a bad border (see badBorders)   no
+//	any other                                                                    yes
 func (v *Verdicts) usableVotes(t Target, votes []Counted) (used []Counted, leftOut int, outside bool) {
 	seen := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && !c.Blind })
 	trusted := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && !c.doubted })
@@ -165,10 +165,10 @@ type voteCount struct {
 	byHistory bool    // the quorum exists only because the target was confirmed down before
 }
 
-// countsNodes reports whether the votes on a target are counted by node, and not by provider group. This applies to an
-// address outside all colos. It also applies to a service that is steered by address if no voter is in a colo, because
-// then there are no provider groups.
-func (v *Verdicts) countsNodes(t Target, votes []Counted) bool {
+// isCountedByNode reports whether the votes on a target are counted by node, and not by provider group. This applies to
+// an address outside all colos. It also applies to a service that is steered by address if no voter is in a colo,
+// because then there are no provider groups.
+func (v *Verdicts) isCountedByNode(t Target, votes []Counted) bool {
 	if t.Uplink == NoUplink {
 		return true
 	}
@@ -180,9 +180,9 @@ func (v *Verdicts) countsNodes(t Target, votes []Counted) bool {
 	return s != nil && s.byAddress
 }
 
-// countNodes counts the votes on a single address. Each node has one vote. A vote is bad if its state is least or
-// worse. While the address is up, a bad vote counts as up if its last probe has passed. The first row that fits
-// applies:
+// countNodes counts the votes on an address for which isCountedByNode is true. Each node has one vote. A vote is bad if
+// its state is threshold or worse. While the address is up, a bad vote counts as up if its last probe has passed. The
+// first row that fits applies:
 //
 //	bad votes        and                                                                  result
 //	fewer than half                                                                       no quorum
@@ -200,23 +200,24 @@ func (v *Verdicts) countsNodes(t Target, votes []Counted) bool {
 // heard.
 //
 // votes has the votes that count. all has every vote, including those of nodes that are no longer heard.
-func (v *Verdicts) countNodes(t Target, votes, all []Counted, least VoteState, was targetHistory) voteCount {
-	bad := util.Filter(votes, func(c Counted) bool { return c.Vote.State >= least && !(was.up && c.Vote.worksAgain()) })
+func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteState, was targetHistory) voteCount {
+	isBad := func(c Counted) bool { return c.Vote.State >= threshold && !(was.up && c.Vote.worksAgain()) }
+	bad := util.Filter(votes, isBad)
 	of := util.Plural(len(votes), "node")
 	if len(bad) == 0 {
 		return voteCount{summary: fmt.Sprintf("up (%d of %s)", len(votes), of)}
 	}
 
-	cause := cmp.Or(strings.TrimPrefix(commonCause(votes, least), ": "), least.String())
+	cause := cmp.Or(strings.TrimPrefix(commonCause(votes, threshold), ": "), threshold.String())
 	if cause == VoteDown.String() { // the latest probe of each node has passed
 		cause = worksAgain
 	}
 
 	r := voteCount{anyBad: true, summary: fmt.Sprintf("%s (%d of %s)", cause, len(bad), of)}
-	switch objection := v.objection(t, votes, bad, all, least, was); {
+	switch objection := v.objection(t, votes, bad, all, threshold, was); {
 	case objection == "":
 		r.reached = true
-	case was.state >= least && 2*len(bad) >= len(votes):
+	case was.state >= threshold && 2*len(bad) >= len(votes):
 		r.reached, r.byHistory = true, true
 	default:
 		r.summary += ", " + objection
@@ -233,22 +234,22 @@ const tieDelay = 400 * time.Millisecond
 
 // objection returns why the bad votes on an address are no quorum, or "" if they are one. The chart above countNodes
 // has the rules.
-func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteState, was targetHistory) string {
+func (v *Verdicts) objection(t Target, votes, bad, all []Counted, threshold VoteState, was targetHistory) string {
 	n := v.network
 	coloSaysUp := func(without string) bool {
 		return slices.ContainsFunc(votes, func(c Counted) bool {
 			upstreams := coloUpstreams(n, c.Colo)
-			return c.Vote.State < least && upstreams != nil && !slices.Contains(upstreams, without)
+			return c.Vote.State < threshold && upstreams != nil && !slices.Contains(upstreams, without)
 		})
 	}
 	lacksVote := func(node string) bool {
 		return !slices.ContainsFunc(all, func(c Counted) bool { return c.Observer == node })
 	}
-	seesUp := func(c Counted) bool { return c.Vote.State < least && !v.trust[c.Observer][t.family()].blind }
+	seesUp := func(c Counted) bool { return c.Vote.State < threshold && !v.trust[c.Observer][t.family()].blind }
 
 	// A tie does not count while a further node may still vote up, or while silence has only just begun.
 	answered := slices.ContainsFunc(bad, func(c Counted) bool { return c.Vote.answered() })
-	lastSaidUp := slices.ContainsFunc(all, func(c Counted) bool { return !c.Fresh && c.Vote.State < least })
+	lastSaidUp := slices.ContainsFunc(all, func(c Counted) bool { return !c.Fresh && c.Vote.State < threshold })
 	voteIsMissing := was.reconnected || lastSaidUp || slices.ContainsFunc(v.unread, lacksVote)
 	awaitsNode := voteIsMissing && !answered && slices.ContainsFunc(votes, seesUp)
 	certain := answered || slices.ContainsFunc(bad, func(c Counted) bool {
@@ -256,12 +257,15 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteStat
 	})
 
 	tie := 2*len(bad) == len(votes)
-	if 2*len(bad) < len(votes) || tie && (awaitsNode || coloSaysUp("") || !certain) {
+	minority := 2*len(bad) < len(votes)
+	weakTie := tie && (coloSaysUp("") || !certain || awaitsNode) // the three rows for "half"
+	if minority || weakTie {
 		return "no majority"
 	}
 
 	// An address that was up stays up while other nodes are about to vote.
-	if was.up && v.hearsOthers && !answered && (was.awaits || len(all) == 1 && bad[0].Vote.Silent() && !certain) {
+	onlyVoteIsNew := len(all) == 1 && bad[0].Vote.Silent() && !certain
+	if was.up && v.hearsOthers && !answered && (was.awaits || onlyVoteIsNew) {
 		return "no majority"
 	}
 
@@ -277,7 +281,7 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteStat
 }
 
 // countQuorum counts the votes by provider group. Each colo has one vote, by the majority of its nodes. Each group has
-// one vote, by the majority of its colos. A tie means up. A vote is bad if its state is least or worse.
+// one vote, by the majority of its colos. A tie means up. A vote is bad if its state is threshold or worse.
 //
 //	groups that say bad                                                           result
 //	half or fewer                                                                 no quorum
@@ -291,15 +295,15 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, least VoteStat
 //
 // A target that is confirmed down stays down until the majority reports it up. Without this rule, a colo that was cut
 // off and is heard again could turn the target up, although the other colos have not seen it recover.
-func countQuorum(n *Network, t Target, votes []Counted, least VoteState, confirmed bool) voteCount {
-	r := voteCount{groups: groupVotes(n, votes, least)}
+func countQuorum(n *Network, t Target, votes []Counted, threshold VoteState, confirmed bool) voteCount {
+	r := voteCount{groups: groupVotes(n, votes, threshold)}
 	bad, of := tally(r.groups, "")
 	r.summary = fmt.Sprintf("%d of %d provider groups say up", of, of)
 	if r.anyBad = bad > 0; !r.anyBad {
 		return r
 	}
 
-	r.summary = fmt.Sprintf("%d of %d provider groups say %s%s", bad, of, least, commonCause(votes, least))
+	r.summary = fmt.Sprintf("%d of %d provider groups say %s%s", bad, of, threshold, commonCause(votes, threshold))
 	if 2*bad <= of {
 		r.summary += ", no majority"
 		return r
@@ -335,7 +339,7 @@ func (g *group) name() string { return strings.Join(g.upstreams, "+") }
 
 // groupVotes gives each colo one vote, and sorts the colos into provider groups. Nodes outside all colos count as a
 // colo without upstreams.
-func groupVotes(n *Network, votes []Counted, least VoteState) []group {
+func groupVotes(n *Network, votes []Counted, threshold VoteState) []group {
 	nodes := map[string]*group{} // by colo; here bad and all count nodes instead of colos
 	for _, v := range votes {
 		colo := v.Colo
@@ -350,7 +354,7 @@ func groupVotes(n *Network, votes []Counted, least VoteState) []group {
 		}
 
 		g.all++
-		if v.Vote.State >= least {
+		if v.Vote.State >= threshold {
 			g.bad++
 		}
 	}
@@ -398,10 +402,10 @@ func coloUpstreams(n *Network, colo string) []string {
 }
 
 // countInside counts the votes from the target's own colo. The majority decides, and a tie means up.
-func countInside(votes []Counted, least VoteState) voteCount {
+func countInside(votes []Counted, threshold VoteState) voteCount {
 	bad := 0
 	for _, v := range votes {
-		if v.Vote.State >= least {
+		if v.Vote.State >= threshold {
 			bad++
 		}
 	}
@@ -413,15 +417,15 @@ func countInside(votes []Counted, least VoteState) voteCount {
 	return voteCount{
 		anyBad:  true,
 		reached: 2*bad > len(votes),
-		summary: fmt.Sprintf(format, bad, len(votes), least, commonCause(votes, least)),
+		summary: fmt.Sprintf(format, bad, len(votes), threshold, commonCause(votes, threshold)),
 	}
 }
 
 // commonCause returns the most frequent cause of the bad votes, such as ": timeout".
-func commonCause(votes []Counted, least VoteState) string {
+func commonCause(votes []Counted, threshold VoteState) string {
 	count, best := map[string]int{}, ""
 	for _, v := range votes {
-		if v.Vote.State < least || v.Vote.Detail == "" {
+		if v.Vote.State < threshold || v.Vote.Detail == "" {
 			continue
 		}
 

@@ -43,7 +43,7 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 		}
 
 		before := cmp.Or(f.Before.OfService(s.ID), inherited[s.ID])
-		verdict := v.judgeTargets(s.Uplink, []Target{s.Target}, b, before, f)
+		verdict := v.judgeWithHistory(s.Uplink, []Target{s.Target}, b, before, f)
 		if s.Check == "" {
 			verdict = Verdict{Reason: notChecked} // the guard may have removed the check, so forget earlier votes
 		}
@@ -190,7 +190,7 @@ func (v *Verdicts) judgeBuckets(f *Facts) {
 		verdict := Verdict{Reason: reasons[observers], Since: f.Now}
 		if observers > 0 {
 			verdict.State, verdict.Measured, verdict.Seen = Up, Up, f.Now.Truncate(time.Second)
-			verdict.lastShared = pastVerdict{Up, verdict.Seen}
+			verdict.lastConnected = pastVerdict{Up, verdict.Seen}
 		}
 
 		if f.Before != nil && f.Before.index.buckets != nil && f.Before.index.buckets[i].State == verdict.State {
@@ -295,7 +295,7 @@ func (v *Verdicts) inherit(f *Facts) map[TargetID]*Verdict {
 
 		gone[s.endpoint()] = &Verdict{
 			State: s.State, Measured: s.Measured, Since: s.Since, Seen: s.Seen, Lossy: s.Lossy,
-			answers: s.answers, failure: s.failure, measuredSince: s.measuredSince, lastShared: s.lastShared,
+			answers: s.answers, failure: s.failure, measuredSince: s.measuredSince, lastConnected: s.lastConnected,
 			inherited: true, former: s.ID,
 		}
 	}

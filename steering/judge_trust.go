@@ -23,15 +23,17 @@ import (
 // applies:
 //
 //	the observer has just lost   and                                               it is
+//	all other nodes              says so: it is deaf (see Verdicts.Deaf)           blind
 //	its witnesses                reaches no other host                             blind
 //	hosts in several networks    reaches no other host                             blind
-//	its witnesses, or hosts in several networks                                    doubtful
+//	its witnesses                still reaches a host                              doubtful
+//	hosts in several networks    still reaches a host                              doubtful
 //	two hosts                    reaches no other host without a loss              doubtful
 //	a host                       two other nodes lose packets to its own address   doubtful
-//	anything else                                                                  trusted
+//	anything else                -                                                 trusted
 //
-// If a blind observer reports silence, its vote does not count. If a doubtful observer does, its vote counts only if no
-// trusted observer votes.
+// If a blind observer reports that an address outside all colos is silent, its vote does not count. Any other report of
+// silence by a blind or doubtful observer counts only if all fresh votes on the address are doubted.
 //
 // Only the losses of the latest outage count. A loss does not count if half of the other nodes have it, too, because
 // then the host itself is dead.
@@ -63,9 +65,12 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 			// have no witnesses.
 			var reaching, others []*Heard
 			for j := 0; j < len(f.Sheets) && len(surveys[i][family].losses) > 0; j++ { // only losses are compared
-				if other := &surveys[j][family]; j != i && f.Sheets[j].Age <= f.Stale && other.reaches() {
+				if j == i || f.Sheets[j].Age > f.Stale {
+					continue
+				}
+				if other := &surveys[j][family]; other.reaches() {
 					reaching = append(reaching, &f.Sheets[j])
-				} else if j != i && f.Sheets[j].Age <= f.Stale && other.witnesses == nil {
+				} else if other.witnesses == nil {
 					others = append(others, &f.Sheets[j])
 				}
 			}
@@ -78,7 +83,7 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 
 			both[family] = v.trustOf(&surveys[i][family], reaching, f.Now)
 			if since, deaf := f.deafSince(&h); deaf {
-				both[family] = trust{true, true, since.Add(-sameTrouble)}
+				both[family] = trust{blind: true, doubtful: true, since: since.Add(-sameTrouble)}
 			}
 		}
 
@@ -91,6 +96,7 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 
 // trustOf applies the chart above the type trust to one observer. It ignores losses that the other nodes have, too.
 func (v *Verdicts) trustOf(s *survey, others []*Heard, now time.Time) (found trust) {
+	// A loss is the observer's own if no other node has it, or if more nodes reach the target than have lost it.
 	isOwn := func(vote Vote) bool {
 		lost, clean := 0, 0
 		for _, h := range others {
@@ -134,13 +140,15 @@ func (v *Verdicts) trustOf(s *survey, others []*Heard, now time.Time) (found tru
 		}
 
 		if isOwn(w) && slices.ContainsFunc(s.losses, explained) {
-			if lostWitness = true; len(networks) < several {
+			lostWitness = true
+			if len(networks) < several {
 				found.since = w.explainsSince(now)
 			}
 		}
 	}
 
-	strong := lostWitness || len(networks) == several || s.colos.otherColos > 0 && s.colos.cutOff()
+	lostColos := s.colos.otherColos > 0 && s.colos.cutOff()
+	strong := lostWitness || len(networks) == several || lostColos
 	found.blind = strong && !s.hearsAny()
 	found.doubtful = strong || len(hosts) > 1 && !s.reaches() || len(hosts) > 0 && s.missed
 	return found
@@ -203,7 +211,7 @@ type loss struct {
 func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) {
 	r, inNoColo := v.index.roster, h.Sheet.Colo == ""
 	sizes := &r.outside
-	if inNoColo { // then single addresses in colos count, too: see countsNodes
+	if inNoColo { // then single addresses in colos count, too: see isCountedByNode
 		sizes = &r.single
 	}
 	counts := func(s *Service) bool { return s.Uplink == NoUplink || inNoColo && s.byAddress }

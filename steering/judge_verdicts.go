@@ -67,7 +67,7 @@ type Verdict struct {
 	inherited     bool        // Measured comes from the replaced check, so one success ends the failure
 	measuredSince time.Time   // last change of Measured
 	changes       changeTimes // recent changes of Measured
-	lastShared    pastVerdict // last verdict that this node made while connected
+	lastConnected pastVerdict // last verdict that this node made while connected
 
 	confirmed     map[TargetID]time.Time // by target: when a full quorum last found it down
 	groupSaysDown map[string]bool        // for each provider group that voted, whether it says down
@@ -83,7 +83,10 @@ type Counted struct {
 	Vote     Vote
 	Age      time.Duration // of the sheet
 	Fresh    bool
-	Blind    bool // the observer reaches nothing outside its colo
+
+	// Blind is true if the observer is unreliable: it reaches nothing outside its colo, is cut off from the other
+	// colos, or has a bad line. For an address outside all colos, trustTable.mark sets it instead.
+	Blind bool
 
 	doubted    bool // the observer may be the cause of this vote, see trust
 	fromItself bool // the observer runs on the host of the target
@@ -575,7 +578,7 @@ func (v *Verdicts) Remember() []Remembered {
 		list = v.Uplinks[u].remember(list, v.network.placeOf(UplinkIndex(u)), 0)
 	}
 	for i := range v.Services {
-		if s := &v.Services[i]; max(s.Measured, s.lastShared.measured) > Up {
+		if s := &v.Services[i]; max(s.Measured, s.lastConnected.measured) > Up {
 			list = s.remember(list, v.network.placeOf(s.Uplink), s.ID)
 		}
 	}
@@ -583,7 +586,7 @@ func (v *Verdicts) Remember() []Remembered {
 }
 
 func (v *Verdict) remember(list []Remembered, uplink Place, service TargetID) []Remembered {
-	if v.Measured == Unknown && v.lastShared.measured == Unknown {
+	if v.Measured == Unknown && v.lastConnected.measured == Unknown {
 		return list
 	}
 
@@ -594,15 +597,15 @@ func (v *Verdict) remember(list []Remembered, uplink Place, service TargetID) []
 		Lossy:       v.Lossy && service != 0,
 		Since:       v.Since,
 		Seen:        v.Seen.Truncate(time.Minute),
-		Company:     v.lastShared.measured,
-		CompanySeen: v.lastShared.seen.Truncate(time.Minute),
+		Company:     v.lastConnected.measured,
+		CompanySeen: v.lastConnected.seen.Truncate(time.Minute),
 	})
 }
 
 // verdict restores a saved verdict.
 func (r *Remembered) verdict() Verdict {
 	v := Verdict{State: r.Measured, Measured: r.Measured, Since: r.Since, Seen: r.Seen, Lossy: r.Lossy,
-		Stale: r.Measured != Unknown, measuredSince: r.Since, lastShared: pastVerdict{r.Company, r.CompanySeen}}
+		Stale: r.Measured != Unknown, measuredSince: r.Since, lastConnected: pastVerdict{r.Company, r.CompanySeen}}
 	if r.Lossy {
 		v.failure = gradePartial
 	}

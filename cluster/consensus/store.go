@@ -211,8 +211,7 @@ func (s *store) must(f func() error) error {
 	return err
 }
 
-// The methods of store that Raft calls.
-
+// FirstIndex and the following methods implement raft.LogStore and raft.StableStore.
 func (s *store) FirstIndex() (index uint64, err error) {
 	err = s.try(func() error { index, err = s.bolt.FirstIndex(); return err })
 	return index, err

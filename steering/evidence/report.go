@@ -21,7 +21,7 @@ type Report struct {
 // Source is the origin of evidence.
 type Source uint8
 
-// The sources.
+// The ways in which nodes learn whether a client network reaches an uplink.
 const (
 	Script  Source = iota // beacon.js: successes and failures of a few uplinks
 	NEL                   // Network Error Logging: the failure of one uplink, reported to a node in another colo

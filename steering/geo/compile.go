@@ -43,7 +43,7 @@ func (o *Options) reopen() func() (*Database, error) {
 // Source is one of the inputs of a map.
 type Source uint8
 
-// The sources.
+// The inputs in which Compile can find a Fault. Sources is their number.
 const (
 	FromDatabase Source = iota
 	FromASNs
