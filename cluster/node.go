@@ -325,8 +325,8 @@ func (n *Node) awaitResume(ctx context.Context) bool {
 // awaitName waits until this node should try to rejoin the cluster after a name conflict. It returns false if the
 // context ends.
 //
-// The node must keep running. Somebody may have connected a copy of the cluster, for example from backups. If the copy
-// started earlier, every node of the real cluster loses its name.
+// A name conflict must not stop the node for good. Somebody may have connected a copy of the cluster, for example from
+// backups. If the copy started earlier, all nodes of the real cluster would stop.
 func (n *Node) awaitName(ctx context.Context) bool {
 	n.options.Sockets = Sockets{} // the session has closed them
 	select {

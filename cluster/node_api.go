@@ -177,8 +177,8 @@ func (n *Node) Notes(t Topic) []Note {
 // the next start.
 func (n *Node) AllNotes() []Note { return n.facts.listNotes(n.now(), (*notes).sortedNotes) }
 
-// LedgerBehind returns two numbers of living members: unread have changes in their ledger that this node has not read
-// yet, and unheard have not reported the state of their ledger.
+// LedgerBehind counts the living members whose ledger this node may be behind. unread is the number of members with
+// changes that this node has not read yet. unheard is the number that have not reported the state of their ledger.
 func (n *Node) LedgerBehind() (unread, unheard int) {
 	if n.options.Ledger == nil {
 		return 0, 0

@@ -54,8 +54,9 @@ func (n *Node) maintain(ctx context.Context, m *memberlist.Memberlist) {
 	}
 }
 
-// callLost sends a heartbeat to a random lost member. If the heartbeat arrives, that member joins this node at once. So
-// the nodes find each other right after a network partition ends, and need not wait for the next round of joins.
+// callLost sends a heartbeat to a random member that has disappeared without saying that it leaves. If the heartbeat
+// arrives, that member joins this node at once. So the nodes find each other right after a network partition ends, and
+// need not wait for the next round of joins.
 func (n *Node) callLost(m *memberlist.Memberlist, now time.Time) {
 	if _, lost := n.facts.livingAndLost(now); len(lost) > 0 {
 		b, to := n.facts.nextBeat(false, now), lost[rand.IntN(len(lost))]
@@ -178,8 +179,8 @@ func (n *Node) enqueue(queue *memberlist.TransmitLimitedQueue, name string, msg 
 	}
 }
 
-// GetBroadcasts returns the messages for one packet. Of eight packets, four begin with updates, three with heartbeats,
-// and one with notes.
+// GetBroadcasts returns the messages for one packet. The kinds of messages take turns to go first: in every eight
+// packets, updates go first four times, heartbeats three times, and notes once.
 //
 // This order gives each kind of message a share. After a failure that many nodes notice, updates alone would fill all
 // packets for seconds. No heartbeats would arrive, and all votes would become stale.
@@ -465,7 +466,7 @@ func (n *Node) answer(ctx context.Context, m *memberlist.Memberlist) {
 	}
 }
 
-// reply calls answer(), and sends the result to a member. If the result is nil, it sends nothing.
+// reply calls the function answer, and sends its result to a member, unless the result is nil.
 func (n *Node) reply(m *memberlist.Memberlist, name string, answer func() []byte) {
 	to, ok := n.facts.livingAddr(name)
 	if !ok {

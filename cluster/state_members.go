@@ -412,7 +412,7 @@ func (f *facts) skew(p *peer, now time.Time) time.Duration {
 const suspendedAfter = time.Second
 
 // checkClock detects that this node was suspended. The members kept running meanwhile, so checkClock resets the ages of
-// their heartbeats. If an age was already high, it only subtracts the length of the pause.
+// their heartbeats. If a heartbeat was already old before the pause, checkClock only subtracts the length of the pause.
 //
 // Call it several times a second. The caller has the lock.
 func (f *facts) checkClock(now time.Time) {

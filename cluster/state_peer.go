@@ -20,8 +20,7 @@ const (
 	Left    State = "left"
 )
 
-// silence is how many heartbeat intervals a node must be silent before another node can replace it. The other node must
-// have the same name, and must have started later.
+// silence is how many heartbeat intervals a node must be silent before a newer node with the same name can replace it.
 const silence = 2
 
 // peer is the record that this node keeps of another member. Memberlist decides who is a member.
@@ -159,8 +158,8 @@ func (p *peer) differsFor(now time.Time) time.Duration {
 	return now.Sub(p.differs)
 }
 
-// sheetAge returns the time since a heartbeat last confirmed that this node has the peer's newest sheet. If the peer
-// has no sheet yet, it returns the age of the last heartbeat.
+// sheetAge returns the time since this node last knew, from a heartbeat, that its copy of the peer's sheet was up to
+// date. If the peer has no sheet yet, it returns the age of the last heartbeat.
 func (p *peer) sheetAge(now time.Time) time.Duration {
 	if p.beat.Counter > 0 && p.beat.Number == 0 {
 		return now.Sub(p.heard)

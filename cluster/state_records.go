@@ -179,7 +179,8 @@ func (s *notes) sortedNotes() (list []Note) {
 	return list
 }
 
-// issue completes a new note of this node so that it replaces the stored note with the same key, and adds it.
+// issue stores a new note of this node. It sets the note's version so that the note replaces any stored note with the
+// same key.
 //
 //	present                       new note                        then
 //	-                             invalid, or expires too late    error
@@ -384,7 +385,8 @@ func (s *overrides) sort() {
 	s.list, s.digest = slices.Clip(list), steering.Digest(h.Sum(nil)[:8])
 }
 
-// issue completes a new override of this node, so that it replaces the present one for the same place.
+// issue sets the version and the issuer of a new override of this node, so that it replaces the present one for the
+// same place.
 func (s *overrides) issue(o steering.Override, issuer string, now time.Time) (steering.Override, error) {
 	place, err := steering.ParsePlace(string(o.Place))
 	if err != nil {

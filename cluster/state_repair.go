@@ -218,7 +218,8 @@ func (f *facts) resume(msg []byte, now time.Time) error {
 	return nil
 }
 
-// skipNumbers skips the numbers of heartbeats and sheets that another process may have used for this node.
+// skipNumbers advances the counters of heartbeats and sheets, past any values that another process may have sent in the
+// name of this node.
 func (f *facts) skipNumbers() {
 	const far = 1 << 20
 	f.mu.Lock()

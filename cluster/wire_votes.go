@@ -146,7 +146,7 @@ func (r *reader) sheet() *steering.Sheet {
 	return s
 }
 
-// vote reads a vote whose state is at most last.
+// vote reads a vote. last is the highest state that is valid.
 func (r *reader) vote(last steering.VoteState) (v steering.Vote) {
 	v.Target = steering.TargetID(r.uint64())
 	state := r.octet()
@@ -207,7 +207,7 @@ type bulletinChange struct {
 	votes   []steering.Vote // sorted by target
 }
 
-// unlisted is the state of a vote that a change removes.
+// unlisted is a special state of a vote in a bulletinChange. It means that the vote is removed from the bulletin.
 const unlisted = steering.NoVote + 1
 
 // usualVote is the size of an encoded vote with a long detail, in octets.

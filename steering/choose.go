@@ -37,7 +37,7 @@ func (c *Client) HasLeft(u UplinkIndex) bool {
 	return c.detour != nil && c.detour.avoids(u, c.Key.Slice())
 }
 
-// Row is the number of a row in the chart below.
+// Row is the number of a row in the table chart, which decides which colo answers.
 type Row uint8
 
 // Rows of the chart.
@@ -113,7 +113,7 @@ var chart = [...]struct {
 	{RowNearest, gradeDrainedDown},
 }
 
-// failsOpen reports whether rows 3 and 4 apply to a client.
+// failsOpen reports whether a client gets addresses that are down if no others are left (rows 3 and 4 of the chart).
 func (r *Reach) failsOpen(client *Client) bool { return !r.policy.hasFallback() || client.noFallback }
 
 // Choose returns the colo that answers a client, by the chart.
@@ -168,7 +168,7 @@ func (r *Reach) chooseColo(client *Client, v *Verdicts, preempt bool, c *Choice)
 	return 0
 }
 
-// chooseHome chooses the node's own colo if it fits row 1.
+// chooseHome chooses the node's own colo if it has a usable uplink (row 1 of the chart).
 func (r *Reach) chooseHome(client *Client, v *Verdicts, c *Choice) bool {
 	grades := gradeSet(0)
 	for i := range r.runs {
@@ -184,8 +184,8 @@ func (r *Reach) chooseHome(client *Client, v *Verdicts, c *Choice) bool {
 	return true
 }
 
-// fallbackChoice returns the choice for a policy that replaces rows 3 and 4. The colo of the choice is the first in the
-// client's order.
+// fallbackChoice returns the choice for a policy with fallback= or empty=closed, when no colo works. The colo of the
+// choice is the first in the client's order.
 func (r *Reach) fallbackChoice(client *Client) Choice {
 	c := Choice{Row: r.fallbackRow(), Colo: r.runs[0].Colo, Sliced: r.policy.splitsRegions()}
 	// Search all runs, because runs[0] may be in a colo that this client never gets.
@@ -197,7 +197,7 @@ func (r *Reach) fallbackChoice(client *Client) Choice {
 	return c
 }
 
-// fallbackRow returns the row that replaces rows 3 and 4.
+// fallbackRow returns the row that applies when no colo works, for a policy with fallback= or empty=closed.
 func (r *Reach) fallbackRow() Row {
 	if r.fallback.To > r.fallback.From || r.policy.FallbackName != nil || r.HasHosts() && r.policy.Fallback != nil {
 		return RowFallback
@@ -205,7 +205,8 @@ func (r *Reach) fallbackRow() Row {
 	return RowClosed
 }
 
-// chooseInRow chooses the first colo with a run of an accepted grade. Full colos come last.
+// chooseInRow chooses the first colo, in the client's order, that has addresses with one of the accepted grades. Full
+// colos come last.
 func (r *Reach) chooseInRow(client *Client, v *Verdicts, row Row, accepted gradeSet, c *Choice) bool {
 	if r.policy != nil && r.policy.Kind == PolicyAll {
 		return r.chooseAll(client, v, row, accepted, c)
@@ -222,7 +223,8 @@ func (r *Reach) chooseInRow(client *Client, v *Verdicts, row Row, accepted grade
 	return ok
 }
 
-// chooseNearest chooses the first colo with a run of an accepted grade. It skips colos before minPosition.
+// chooseNearest chooses the first colo, in the client's order, that has addresses with one of the accepted grades. It
+// skips colos before minPosition.
 func (r *Reach) chooseNearest(
 	client *Client, v *Verdicts, row Row, accepted gradeSet, minPosition uint64, c *Choice,
 ) bool {
@@ -263,8 +265,9 @@ func (r *Reach) chooseNearest(
 	return true
 }
 
-// chooseInRamp chooses, in row 1, the first colo to which the client's slice has returned. firstColo is the choice
-// without ramps. The result sliced is true if other slices may get another colo.
+// chooseInRamp chooses among the usable colos while clients return gradually to one that has recovered. It takes the
+// first colo to which the client's slice has returned. firstColo is the choice without ramps. The result sliced is true
+// if other slices may get another colo.
 //
 //	colos that fit                                choice               sliced
 //	one                                           this colo            no
@@ -317,7 +320,7 @@ func (r *Reach) nextColo(
 	return to, grades, back
 }
 
-// chooseAll chooses every colo with a run of an accepted grade.
+// chooseAll chooses every colo that has addresses with one of the accepted grades.
 func (r *Reach) chooseAll(client *Client, v *Verdicts, row Row, accepted gradeSet, c *Choice) bool {
 	settled := true
 	c.Row, c.All, c.givenGrades = row, true, 0
@@ -349,8 +352,8 @@ func bestGrades(grades gradeSet) gradeSet {
 	return grades
 }
 
-// settledUpTo reports whether the verdicts on all colos up to a position are settled. Later colos cannot change the
-// answer.
+// settledUpTo reports whether no verdict is about to change for the colos up to a position in the client's order. Colos
+// after that position cannot change the answer.
 func (r *Reach) settledUpTo(client *Client, v *Verdicts, last uint64) bool {
 	if !v.gradeTables[r.family].troubled {
 		return true

@@ -319,8 +319,9 @@ func (r *Reach) narrow(client *Client, v *Verdicts, accepted gradeSet, c *Choice
 	}
 }
 
-// draw keeps only one of the addresses in c.given. It adds up their weights in order, and keeps the address at which
-// the sum exceeds number. If no address has a weight, it keeps them all, unless the policy has hosts=.
+// draw picks one of the addresses in c.given by weight, and drops the others. It adds up their weights in order, and
+// keeps the address at which the sum exceeds number. If no address has a weight, it keeps them all, unless the policy
+// has hosts=.
 func (r *Reach) draw(number float64, c *Choice) {
 	var drawn *Run
 	weighted := r.HasHosts()
@@ -339,7 +340,7 @@ func (r *Reach) draw(number float64, c *Choice) {
 	}
 }
 
-// Chosen returns the run that answers for a policy with hosts=. The row of the choice must be at most RowNearest.
+// Chosen returns the run that answers for a policy with hosts=. c.Row must not be greater than RowNearest.
 func (r *Reach) Chosen(c *Choice) *Run {
 	at := 0
 	for !c.given.has(&r.runs[at]) {
@@ -372,11 +373,11 @@ func (r *Reach) flawOf(id TargetID, client *Client, v *Verdicts) Flaw {
 
 // avoidFlawed steers a client away from hosts with a flaw, as long as there is something better:
 //
-//	a host                      and there is                                   counts as
-//	has no address              any other entry                                missing, in every row
-//	has any flaw                another entry that is not down                 down
-//	has no address, or no DNS   a fallback without a flaw                      down
-//	has any flaw                nothing else                                   its verdict says
+//	a host that                 if the RRset also has            counts as
+//	has no address              any other entry                  missing, in every row
+//	has any flaw                another entry that is not down   down
+//	has no address, or no DNS   a fallback without a flaw        down
+//	has any flaw                nothing better                   whatever its verdict says
 //
 // If the fallback itself has a flaw, it does not replace rows 3 and 4 of the chart.
 func (r *Reach) avoidFlawed(client *Client, v *Verdicts) {

@@ -9,7 +9,7 @@ const maxSets = 64
 // far is used.
 const maxTried = 500
 
-// countData is prepared for an RRset with count=. It mainly records which runs share an upstream.
+// countData has the precomputed data for an RRset with count=. It mainly records which runs share an upstream.
 type countData struct {
 	count       int
 	limits      bool     // the RRset has more records than count= asks for
@@ -61,7 +61,8 @@ func (r *Reach) newCounting(n *Network) *countData {
 	return k
 }
 
-// candidate is the first run with a certain set of upstreams.
+// candidate is a run that may be picked for an answer. Of all runs with the same upstreams, it is the one that the
+// client tries first.
 type candidate struct {
 	position uint64 // of its colo in the client's order
 	tieBreak uint64 // orders the runs of a colo, differently for each client
@@ -103,8 +104,8 @@ func (r *Reach) pickRecords(client *Client, v *Verdicts, c *Choice, accepted gra
 	c.Settled = c.Settled && r.settledUpTo(client, v, last)
 }
 
-// findCandidates collects the candidates for the next round. For each set of upstreams, this is the first run that
-// still has records.
+// findCandidates collects the runs from which pickRecords may pick in its next round. For each set of upstreams, it
+// takes the first run that has records left.
 func (r *Reach) findCandidates(client *Client, v *Verdicts, c *Choice, accepted gradeSet, s *search) {
 	minPosition, _ := r.overflow(client, v, c.Row)
 	for i := 0; i < len(r.runs); {

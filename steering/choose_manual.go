@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// manualReturn is prepared for an RRset whose policy has return=manual.
+// manualReturn has the precomputed data for an RRset whose policy has return=manual.
 type manualReturn struct {
 	name   string   // in lower case, without the last dot
 	units  []string // by run: the colo or address that clients leave as a whole
@@ -15,17 +15,18 @@ type manualReturn struct {
 	mates  []string // by run: the address of the other family that clients leave with it; "": none
 }
 
-// join makes clients leave a run together with its mate. It does nothing if the mate's unit is a whole colo. Each of
-// the two addresses gets its own override, because release 0.3 does not know mates.
+// join records that clients leave an address together with its mate, the server's address in the other family. unit is
+// what clients leave when the mate fails; if this is a whole colo, join does nothing. Each of the two addresses gets
+// its own override, because release 0.3 does not know mates.
 func (m *manualReturn) join(run int, unit string, mate address) {
 	if unit == mate.String() {
 		m.mates[run] = unit
 	}
 }
 
-// isLeft reports whether clients have left a run, given the units that they have left. An IPv6 address is also left if
-// its IPv4 mate is. The reverse is not true: release 0.3 may record only the IPv6 address, and that must not move IPv4
-// clients.
+// isLeft reports whether clients have left a run after a failover. left lists the addresses and colos that they have
+// left. Clients that leave the IPv4 address of a server also leave its IPv6 address. The reverse is not true: release
+// 0.3 may record only the IPv6 address, and that must not move IPv4 clients.
 func (m *manualReturn) isLeft(run int, left []string) bool {
 	return slices.Contains(left, m.units[run]) || m.ofIPv6 && slices.Contains(left, m.mates[run])
 }
@@ -102,13 +103,12 @@ type Departure struct {
 // Departures returns the addresses and colos that clients leave under these verdicts, and that no override records yet.
 // The first row that fits applies:
 //
-//	an address or colo                                   is left
-//	any, if no other is usable: nobody has moved         no
-//	any, if AAAA follows A, and A has a usable address   no
-//	is usable, is drained, or has only a stale verdict   no
-//	has weight 0, or comes later in order= than the one
-//	that answers, and no pin names it: it had no clients no
-//	any other                                            yes, with its mate
+//	case                                                                                clients leave it
+//	no other address or colo is usable, so clients have not moved                       no
+//	AAAA follows A, and A has a usable address                                          no
+//	it is usable, is drained, or has only a stale verdict                               no
+//	no pin names it, and it has weight 0 or comes later in order= than the one in use   no: it had no clients
+//	any other                                                                           yes, with its mate
 func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 	if r.follows != nil {
 		if row, _ := r.four.Row(v); row == RowHealthy {
@@ -158,9 +158,9 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 	return list
 }
 
-// answering looks at the addresses that clients have not left. It returns the grades with which they answer, or 0 if
-// none of them can. It also returns the last position in order= that any client gets. Clients that only= excludes from
-// the first address get a later one.
+// answering finds out which addresses answer now, among those that clients have not left. accepted has the grades of
+// these addresses, or is 0 if none can answer. last is the highest position in order= that any client gets; clients
+// that only= excludes from the first address get a later one.
 func (r *Reach) answering(client *Client, v *Verdicts, preempt bool) (accepted gradeSet, last int) {
 	rows := []gradeSet{gradeUp, gradeUp | gradeAtRisk, gradeMending, gradeLosing, gradeFailing, gradeUnreached}
 	if !preempt {

@@ -155,9 +155,9 @@ func (m matching) unmatched(p *Policy) (list []netip.Addr) {
 	return list
 }
 
-// followersOf maps each ColoIndex of the A records to the ColoIndex of the AAAA records of the same server. It prefers
-// the same colo. Otherwise it takes the mate, or the colo that contains the IPv4 address. If there is none of these,
-// the entry is unusedColo.
+// followersOf returns, for each ColoIndex of the A records, the ColoIndex of the AAAA records that go with them. These
+// are the AAAA records in the same colo, if there are any. Otherwise they are the IPv6 address of the same server, or
+// the records in the colo that contains the IPv4 address. If there are none, the entry is unusedColo.
 func followersOf(n *Network, four, six *Reach) []ColoIndex {
 	follows := slices.Repeat([]ColoIndex{unusedColo}, int(four.runs[len(four.runs)-1].Colo)+1)
 	for _, a := range four.runs {
@@ -188,8 +188,9 @@ func (r *Reach) MateOf(other netip.Addr) (own netip.Addr, ok bool) {
 	return own, false
 }
 
-// Unjoined returns the addresses of an AAAA RRset whose server is not known. If all servers are known, only6 lists the
-// addresses or colos of a failover that have no IPv4 address.
+// Unjoined checks an AAAA RRset against the A records of its name. unknown lists the IPv6 addresses for which it is not
+// known which IPv4 address is on the same server. If there are none, only6 lists the addresses or colos of a failover
+// that have no IPv4 address.
 func (r *Reach) Unjoined(n *Network) (unknown []netip.Addr, only6 []string) {
 	for _, run := range r.runs {
 		if r.follows != nil && !slices.Contains(r.follows, run.Colo) {
@@ -199,8 +200,8 @@ func (r *Reach) Unjoined(n *Network) (unknown []netip.Addr, only6 []string) {
 	return r.unmatched, only6
 }
 
-// Crossed returns the pairs of addresses that + joins although they are on different nodes or in different colos. Call
-// it on the AAAA RRset.
+// Crossed returns the pairs of addresses that the policy declares to be one server (with "+"), although they are on
+// different nodes or in different colos. Call it on the AAAA RRset.
 func (r *Reach) Crossed(n *Network) (servers []string) {
 	m := matching{n, r.four, r}
 	for _, b := range r.addresses {
@@ -218,12 +219,12 @@ const gradeWorking = gradeUsable | gradeRecovering | gradePartial | gradeDrained
 // so A is chosen without regard to AAAA. The other clients try IPv6 first, so the AAAA answer must not be worse than
 // the A answer. The first row that fits applies:
 //
-//	policy     A has                            AAAA has
-//	failover   nothing that works now           its own choice, if that is in a better row, or A has no steered address
-//	failover   any address                      the addresses of the same server if they are no worse, otherwise none
-//	other      a better choice that works       no address
-//	other      a healthy one with a weight      no address, if only standbys with weight 0 are healthy
-//	other      anything else                    its own choice
+//	policy     the A answer has             the AAAA answer has
+//	failover   nothing that works now       its own choice, if that is in a better row or A has no steered address
+//	failover   any address                  the addresses of the same server if they are no worse, otherwise none
+//	other      working, better addresses    no address
+//	other      a healthy weighted address   no address, if only standbys with weight 0 are healthy
+//	other      anything else                its own choice
 //
 // A failover counts as "other" if its servers are not known, or if count= asks for several addresses.
 func (r *Reach) chooseIPv6(client *Client, v *Verdicts, preempt bool, c *Choice) gradeSet {

@@ -14,7 +14,7 @@ const spareKm = 1000
 // the arc.
 const spareDistance = (1 << 24) * spareKm * spareKm / (6371 * 6371)
 
-// spareData is prepared for an RRset with spare=.
+// spareData has the precomputed data for an RRset with spare=.
 type spareData struct {
 	network *Network
 	own     spareSide
@@ -280,7 +280,8 @@ func (s *spareSearch) aboutAsNear(chosen, spare *Run) bool {
 	return at != (Point{}) && more <= spareKm && (more >= -spareKm || !s.side.policy.dependsOnRegion())
 }
 
-// settle shortens the TTL if a verdict may soon change the partner.
+// settle marks the choice as not settled, which shortens its TTL, if a verdict that may soon change could lead to
+// another spare.
 func (s *spareSearch) settle(partner candidate) {
 	last := uint64(math.MaxUint64)
 	if partner.position != excludedPosition {

@@ -40,9 +40,9 @@ func (v *Verdict) historyOf(t TargetID, newVoters, reconnected, now time.Time) t
 	return s
 }
 
-// lastNewVoters returns when the set of voters last changed in a way that announces further votes, as happens during an
-// edit. There are two such changes: the up vote of a node disappears although the node can vote, or the first vote of a
-// node on a new check is bad. v is the previous verdict, and may be nil.
+// lastNewVoters returns when there was last a sign that more votes will arrive soon, as happens during an edit. There
+// are two such signs: the up vote of a node disappears although the node can vote, or the first vote of a node on a new
+// check is bad. v is the previous verdict, and may be nil.
 func (v *Verdict) lastNewVoters(votes []Counted, now time.Time, canVote func(observer string) bool) time.Time {
 	if v == nil {
 		return time.Time{}
@@ -67,8 +67,9 @@ func (f *Facts) hearsOnTime(observer string) bool {
 	})
 }
 
-// confirmedFor is how long a simple majority can keep a target down after a full quorum found it down. It is longer
-// than the slowest recovery.
+// confirmedFor is how long a target counts as confirmed down after a quorum found it down. During this time a majority
+// keeps it down, even if another upstream could explain the votes (see countQuorum). It is longer than the slowest
+// recovery.
 const confirmedFor = 10 * time.Minute
 
 // isConfirmed reports whether a full quorum found the target down within confirmedFor, and the target has stayed down
@@ -231,7 +232,8 @@ type basis struct {
 	common string // all other input as text, except for the time and the roster
 }
 
-// keptUntil returns until when Judge may reuse a new verdict on a service, provided that its basis does not change.
+// keptUntil returns until when Judge may reuse a new verdict on a service, provided that the votes and other input stay
+// the same.
 func (s *ServiceVerdict) keptUntil(f *Facts) time.Time {
 	recent := func(c Counted) bool { return f.Now.Sub(c.Vote.Since) < f.Stale+settleTime }
 	allUp := s.State == Up && !slices.ContainsFunc(s.Votes, func(c Counted) bool { return c.Vote.State != VoteUp })

@@ -264,8 +264,8 @@ func stopIgnoring(uplinks []uplinkFamily, related func(uplinkFamily) bool, now t
 	}
 }
 
-// receivedClientsOf reports whether most clients of a lossy uplink moved to the colo of the uplink receiver. Clients
-// move to the nearest colo with a usable uplink. If this is their own colo, they did not move.
+// receivedClientsOf reports whether most clients of the uplink lossy have moved to the colo that the uplink receiver
+// belongs to. Clients move to the nearest colo with a usable uplink. If this is their own colo, they did not move.
 func receivedClientsOf(n *Network, receiver, lossy uplinkFamily, before *Verdicts) bool {
 	for _, c := range n.Nearest(n.colos[n.coloOf[lossy.uplink]].Location) {
 		for u := range n.uplinks {
@@ -567,8 +567,9 @@ func badBorders(n *Network, paths []path) []string {
 	return slices.DeleteFunc(suspects(paths), func(name string) bool { return !hasBadBorder(n, name, paths) })
 }
 
-// allKnowBorders reports whether no node of release 0.2 is in the cluster. Such a node also counts the votes from
-// behind a bad border, so the other nodes must do the same to agree with it.
+// allKnowBorders reports whether all nodes can detect loss at the border of an upstream (see badBorders). A node of
+// release 0.2 cannot, and counts the votes of the colos behind that upstream. The other nodes must then count them too,
+// to agree with it.
 func (b *ballot) allKnowBorders() bool {
 	for _, report := range b.lossReports {
 		if report.losses.IgnoresBorders {
@@ -578,8 +579,8 @@ func (b *ballot) allKnowBorders() bool {
 	return true
 }
 
-// suspects returns the upstreams that may have a bad border. Such an upstream has a target with much more loss from
-// outside than from inside: one of the upstream's own colos loses less than half of the outside average.
+// suspects returns the upstreams that may lose packets on their links to other networks. The sign is a target to which
+// one of the upstream's own colos loses less than half as much as outside colos do on average.
 func suspects(paths []path) []string {
 	outside := map[TargetID]average{}
 	for _, p := range paths {

@@ -463,8 +463,9 @@ func (v Vote) worksAgain() bool { return v.State != VoteUp && v.Detail == "" }
 // overLimit is the prefix of Vote.Detail for a probe that passed, but took longer than Check.Slow.
 const overLimit = "slow: over "
 
-// nextAnswers reports whether at least half of the failed probes of the targets got an answer. A target that is
-// recovering has no failed probe. In that case the result comes from v, the previous verdict.
+// nextAnswers returns the next value of Verdict.answers: whether at least half of the failed probes of the targets got
+// an answer. A target that is recovering has no failed probe. In that case the result comes from v, the previous
+// verdict.
 func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
 	answered, silent := 0, 0
 	for _, t := range targets {

@@ -425,8 +425,9 @@ func (v *Verdicts) translate(f *Facts) []Heard {
 	return sheets
 }
 
-// translated adds copies of an observer's votes, with this node's IDs. If the observer also votes on this node's own
-// check, that vote wins. A wrong page is not copied, because it says nothing about another check.
+// translated adds copies of an observer's votes, in which the IDs of its checks are replaced by those of this node's
+// checks. If the observer also votes on this node's own check, that vote wins. A vote that reports a wrong page is not
+// copied, because it says nothing about another check.
 func (h *Heard) translated(votes []Vote, own map[TargetID][]TargetID) (list []Vote) {
 	for _, vote := range votes {
 		id, trusted := vote.Target, vote.State == VoteUp || vote.unanswered() || vote.Detail == refused

@@ -314,14 +314,15 @@ func (v Vote) fell(now time.Time) time.Time {
 	return now
 }
 
-// sameTrouble is the longest time between the failures of a witness and of a service that have the same cause. The
+// sameTrouble is how far apart a witness and a service may fail, for their failures to count as having one cause. The
 // probe interval of the service is added to it.
 const sameTrouble = 10 * time.Second
 
 // ProbesToMend is the number of recent probes that show whether a lossy target works again. It may lose one of them.
 const ProbesToMend = 20
 
-// sameRecovery is the longest time between the last losses to a witness and to a service that have the same cause.
+// sameRecovery is how far apart a witness and a service may stop losing packets, for their losses to count as having
+// one cause.
 const sameRecovery = 6 * time.Second
 
 // witnessExplains reports whether a witness failed at the same time as a service.
@@ -384,7 +385,8 @@ func networkOf(s *Service, site Site) foreignNetwork {
 	return in
 }
 
-// several is the number of networks that are unlikely to fail together.
+// several is the smallest number of networks that are unlikely to fail together. If an observer loses that many at
+// once, its own line is the likely cause.
 const several = 3
 
 // few is a set that stops growing at the size given by the constant several.
@@ -515,7 +517,8 @@ func addImpaired(n *Network, names map[string]bool, f *Facts) {
 	}
 }
 
-// hasLossyLine checks the second row in the list of addImpaired.
+// hasLossyLine reports whether an observer loses packets to all other colos, and to each witness that another node
+// reaches without a loss.
 func hasLossyLine(n *Network, h *Heard, f *Facts) bool {
 	lossy, elsewhere, clean := false, false, h.Losses == nil
 	for i := 0; i < len(h.Sheet.Votes) && !clean; i++ {
@@ -529,7 +532,8 @@ func hasLossyLine(n *Network, h *Heard, f *Facts) bool {
 	return lossy && elsewhere && !clean
 }
 
-// hasLostBoth checks the third row in the list of addImpaired.
+// hasLostBoth applies to a network of three colos. It reports whether an observer has lost both other colos and all
+// witnesses, while one of these colos reaches the other.
 func hasLostBoth(n *Network, h *Heard, f *Facts) bool {
 	if len(n.colos) != 3 {
 		return false

@@ -349,8 +349,8 @@ type attribution struct {
 	notAccused      map[string]bool            // upstreams that were not failing before: they ignore stale verdicts
 }
 
-// upstreamFailure has the counts that led to the verdict, for the uplinks through the failing upstream and for those
-// elsewhere.
+// upstreamFailure has the evidence that an upstream is failing: the counts of its own uplinks, and of all other
+// uplinks.
 type upstreamFailure struct{ through, elsewhere uplinkCount }
 
 // attribute finds the failing upstreams one by one. An upstream is a candidate if
@@ -544,8 +544,8 @@ const (
 	oldFailure     = 10 * time.Minute // a failure of this age ends even if a few addresses never return
 )
 
-// judgeHosters finds the failing hosters, one by one, like attribute. Only silent addresses count against a hoster. The
-// first row that fits applies:
+// judgeHosters finds the failing hosters one by one, as Verdicts.attribute does for upstreams. Only silent addresses
+// count against a hoster. The first row that fits applies:
 //
 //	its silent addresses                                                  the hoster is
 //	are fewer than three                                                  not failing

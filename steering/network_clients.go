@@ -302,7 +302,7 @@ func ContinentCountries(code string) []string {
 	return nil
 }
 
-// continent is 1 + a position in continents, or 0 for none.
+// continent is an index into the table continents, counted from 1. The value 0 means no continent.
 type continent uint8
 
 func (c Country) continent() continent {
@@ -468,7 +468,7 @@ func (n ClientNetwork) String() string {
 	return n.Prefix().String()
 }
 
-// Detours says which clients get other answers than the client map gives them. It is immutable.
+// Detours lists the clients whose answers differ from those that the client map alone would give. It is immutable.
 type Detours struct {
 	Networks  map[ClientNetwork]Detour
 	Resolvers map[netip.Prefix]ClientNetwork // resolvers that follow the detour of the network they serve; 0: no detour
@@ -486,8 +486,8 @@ type Avoided struct {
 	Back   uint8 // number of slices that have returned, less than Slices
 }
 
-// Faster is a measured order of some colos. It applies to the clients of a network whose first colo in the client map
-// is Nearest. As in the latency table, all other colos keep their positions.
+// Faster is a measured order of some colos, for one client network. It applies only to those clients for which the
+// client map puts the colo Nearest first. As in the latency table, all other colos keep their positions.
 type Faster struct {
 	Nearest ColoIndex
 	Order   []ColoIndex // fastest first

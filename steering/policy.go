@@ -201,7 +201,8 @@ func (p *Policy) Named() (colos []ColoIndex) {
 	return slices.DeleteFunc(colos, func(c ColoIndex) bool { return int(c) >= p.colos })
 }
 
-// hasFallback reports whether the policy replaces rows 3 and 4 of the chart.
+// hasFallback reports whether the policy has fallback= or empty=closed. Either replaces rows 3 and 4 of the chart,
+// which give addresses that are down.
 func (p *Policy) hasFallback() bool {
 	return p != nil && (p.Closed || len(p.Fallback) > 0 || p.FallbackName != nil)
 }
@@ -274,8 +275,8 @@ func hostOf(name string) string {
 	return above
 }
 
-// serverName returns the name that is hashed for the weighted draw. Addresses that + joins get the same name, so that a
-// client draws the same server in both families.
+// serverName returns the name that is hashed for the weighted draw. Two addresses that the policy declares to be one
+// server (with "+") get the same name, so that a client draws the same server in both families.
 func (p *Policy) serverName(e endpoint) string {
 	for _, server := range p.servers {
 		if server[1] == e.addr {
@@ -331,7 +332,7 @@ const (
 	SpareFamily       // A and AAAA through different upstreams
 )
 
-// most returns the maximum number of addresses that an answer takes from one side of a sparePair.
+// most returns the maximum number of addresses that an answer with a spare takes from each of its two runs.
 func (s Spare) most() int {
 	if s == SpareNear {
 		return 1

@@ -86,8 +86,8 @@ func ParsePolicy(text string, n *Network) (*Policy, error) {
 	return p.Policy, nil
 }
 
-// joinEscaped undoes the split at ";;" in a check URL or an expected text, where two semicolons stand for one. If
-// something like a setting follows them, it treats them as a typing error and does not join.
+// joinEscaped rejoins the parts of a check URL or an expected text that were split at ";;", which is the escape for one
+// semicolon. If the next part looks like a setting, the ";;" counts as a typing error, and the parts stay separate.
 func (p *policyParser) joinEscaped(parts []string) (joined []string) {
 	nameOf := func(part string) string {
 		name, _, _ := strings.Cut(part, "=")

@@ -79,7 +79,8 @@ func (l *Log) finishRequests() {
 	l.wait(ctx, func() bool { return l.handling == 0 })
 }
 
-// leading returns the session if this node leads, and counts a change as pending. The caller must call confirm.
+// leading returns the session if this node leads, or nil. It also adds one to the session's pending changes, so the
+// caller must then call session.confirm, which subtracts it.
 func (l *Log) leading() *session {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -43,8 +43,8 @@ func (m *machine) Apply(entry *raft.Log) any {
 	return nil
 }
 
-// StoreConfiguration exists because Raft takes no snapshot while the last entry is a configuration that the machine has
-// not seen.
+// StoreConfiguration makes Raft pass changes of its members to the machine. Without this method, Raft would take no
+// snapshot while such a change is the last entry.
 func (m *machine) StoreConfiguration(uint64, raft.Configuration) {}
 
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) {

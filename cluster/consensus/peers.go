@@ -13,7 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A node greets the others every second while there is no leader, and rarely while there is one.
+// The intervals between greetings, in which nodes tell each other about their logs. They are short while there is no
+// leader.
 const (
 	greetSoon  = time.Second
 	greetLater = 10 * time.Second
@@ -86,8 +87,8 @@ func (l *Log) greetAll(ctx context.Context) {
 	}
 }
 
-// greet greets a node, and records the result if it is a voting node. It returns the Saved value of the node's
-// greeting, or 0.
+// greet greets a node, and records the result if it is a voting node. It returns the field Saved of the greeting with
+// which the node replies, or 0.
 func (l *Log) greet(ctx context.Context, name string) (saved uint64) {
 	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
 	defer cancel()
@@ -314,7 +315,7 @@ func (l *Log) StateOf(ctx context.Context, name string) ([]byte, error) {
 	return *state, nil
 }
 
-// stateless returns the names that enter has stored.
+// stateless returns the other voting nodes that had no saved state when this node began or joined the log.
 func (l *Log) stateless() []string {
 	l.mu.Lock()
 	s := l.session
@@ -336,11 +337,11 @@ func (s *service) State(_ string, state *[]byte) error {
 // NewerState returns the newest saved state of any other node, or nil if none is newer than this node's. An empty log
 // should begin with that state, because all nodes may have lost an earlier log.
 //
-//	another node                                              then
-//	votes, and has not answered since this node started       an error: it may have the newest state
-//	the same, but it had no state when the log began          ignore it
-//	votes or lives, and said that it has the newest state     ask it for the state; an error if it does not answer
-//	any other                                                 ignore it
+//	another node                                                 then
+//	is a voter, and has not answered since this node started     an error: it may have the newest state
+//	is such a voter, but had no state when the log began         ignore it
+//	is a voter or alive, and said that it has the newest state   ask it for the state; an error if it does not answer
+//	any other                                                    ignore it
 func (l *Log) NewerState(ctx context.Context) ([]byte, error) {
 	newest, node := l.Saved(), ""
 	compare := func(name string, saved uint64) {

@@ -228,7 +228,7 @@ func (s *session) stop() {
 	}
 }
 
-// isUnused reports whether a log exists but has no entry for the Machine.
+// isUnused reports whether a log exists, but no entry for the Machine has been added to it.
 func (s *session) isUnused() bool {
 	if snapshots, err := s.snapshots.List(); err != nil || len(snapshots) > 0 {
 		return false

@@ -14,8 +14,8 @@ import (
 // sendAgain is the time until entries are sent again to a node that cannot be reached.
 const sendAgain = 500 * time.Millisecond
 
-// transport sends Raft's messages. It repeats entries until the other node has them. Raft itself would wait longer
-// after each error, up to 10 seconds. A node that returns would then lag for that long.
+// transport sends Raft's messages, and resends entries until the other node has them. If it left this to Raft, the
+// pause after each error would grow to 10 seconds, and a node that comes back would wait that long for its entries.
 type transport struct {
 	*raft.NetworkTransport
 	ctx    context.Context // ends with the session
@@ -41,8 +41,8 @@ func (t *transport) AppendEntries(
 	}
 }
 
-// fitting returns as many of the first entries as fit into a message, but at least one. Raft sends the rest in its next
-// message, because it reads from the shortened request what was sent.
+// fitting returns as many of the first entries as fit into a message, but at least one. Raft sees which entries the
+// shortened request contained, and sends the rest in its next message.
 func fitting(entries []*raft.Log) []*raft.Log {
 	size := 0
 	for i, entry := range entries {

@@ -26,8 +26,8 @@ type Strain struct {
 	Stretched map[string]float64
 }
 
-// Crowd describes the checks of one owner at an overloaded address. All checks of that address together require more
-// than MaxRate probes a second.
+// Crowd describes the checks that one owner has on an overloaded address. An address is overloaded if all its checks
+// together require more than MaxRate probes a second.
 type Crowd struct {
 	Addr    netip.Addr
 	Checks  int
@@ -42,8 +42,8 @@ func (p *Prober) Strain() Strain {
 	return p.strain
 }
 
-// StrainOf returns the part of the strain that affects some services: their highest stretch, and the crowds that they
-// belong to. It omits the names of owners.
+// StrainOf is like Strain, for the given services only. It returns the highest factor by which their intervals are
+// lengthened, and the overloaded addresses that they are on. It omits the names of owners.
 func (p *Prober) StrainOf(services []steering.TargetID) (own Strain) {
 	p.mu.Lock()
 	all, watches, owners := p.strain, p.watches, p.owners
@@ -66,8 +66,8 @@ func (p *Prober) StrainOf(services []steering.TargetID) (own Strain) {
 	return own
 }
 
-// Stretch returns the highest factor by which this node stretches the intervals of an owner. It is 1 if the node keeps
-// up.
+// Stretch returns the highest factor by which this node has lengthened the probe intervals of any owner's services. It
+// is 1 if the node keeps up.
 func (p *Prober) Stretch() float64 { return max(1, p.Strain().Stretch) }
 
 const (
@@ -118,8 +118,9 @@ func (b *budget) allows(now time.Duration) bool {
 	return room <= now
 }
 
-// hasSocketFor reports whether a lane may use a socket for a probe of this rank. The last quarter of the sockets is
-// reserved for rechecks, and for owners with few running probes. The last eighth is only for those owners.
+// hasSocketFor reports whether the owner of the lane l may use a socket for a probe of rank r. The last quarter of the
+// sockets is reserved for rechecks, and for owners with few running probes. The last eighth is only for owners with few
+// running probes.
 func (b *budget) hasSocketFor(l *lane, r rank) bool {
 	has := b.running < b.limit-b.limit/4 || r == urgent && b.running < b.limit-b.limit/8 || l.running <= b.limit/32
 	b.sockets = b.sockets || !has
@@ -141,10 +142,11 @@ func (b *budget) release(fault error) {
 	}
 }
 
-// review adapts the budget, and measures the stretch. lag is the total of the lag meter.
+// review adapts the budget for probes to the load, and measures by how much probe intervals have been lengthened. lag
+// is the total time in which this process did not run.
 //
 // Probes get half of the processors. While the process is busy or runs late, they get less, down to a twentieth. This
-// leaves time for DNS answers, even if the estimated prices of probes are too low.
+// leaves time for DNS answers, even if the estimates of the processor time per probe are too low.
 func (s *scheduler) review(now time.Time, lag time.Duration) {
 	b, at := &s.budget, now.Sub(s.began)
 	last, elapsed := b.reviewed, at-b.reviewed.at
@@ -203,9 +205,9 @@ func (s *scheduler) reportCrowded() {
 	s.strain.Crowded = list
 }
 
-// setFaults records that this node could not make n probes of a watch in a row, and counts the services that lose their
-// vote for that reason. It does not count a missing route: many hosts have no IPv6, and other nodes probe these
-// addresses.
+// setFaults records that this node was unable to make the last n probes of a target. It also counts the services that
+// lose their vote for that reason. It does not count a missing route: many hosts have no IPv6, and other nodes probe
+// these addresses.
 func (s *scheduler) setFaults(w *watch, n int, fault error) {
 	_, unrouted := errors.AsType[noRoute](fault)
 	was := w.unprobed

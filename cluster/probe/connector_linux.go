@@ -14,7 +14,7 @@ import (
 
 // connector makes the same TCP probes as newTCP, but much more cheaply: a probe needs no goroutine, timer or net.Conn.
 // Its system calls never block, so it uses raw ones. Normal system calls wake the monitor thread of the runtime, which
-// costs a tenth more. The methods collect and close accept a nil connector.
+// takes about 10 % more processor time. The methods collect and close accept a nil connector.
 type connector struct {
 	epoll   int
 	open    map[int32]probe // by socket

@@ -149,8 +149,8 @@ func (h *history) downFor(d time.Duration, now time.Time) bool {
 	return h.down() && now.Sub(h.vote.Since) >= d
 }
 
-// needsRecheck reports whether another recheck should start. One should if probes have failed since the last success,
-// but the vote would not fall even if all running probes failed too.
+// needsRecheck reports whether another recheck should start. It returns true if probes have failed since the last
+// success, and more failures are needed for a down vote than the running probes could supply.
 func (h *history) needsRecheck() bool {
 	if h.down() {
 		return false
@@ -179,8 +179,8 @@ func (h *history) failuresToFall() int {
 	return h.rules.fall
 }
 
-// measures reports whether more probes would soon show if the target fails in part. They would after a loss, and when a
-// target that is down answers again.
+// measures reports whether the target should get more probes, to find out soon whether it loses some of them. This
+// applies after a lost probe, and when a target that is down answers again.
 func (h *history) measures() bool {
 	switch {
 	case !h.voted || h.vote.State == steering.VoteLossy:

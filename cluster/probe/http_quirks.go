@@ -88,8 +88,8 @@ func isAlert(err error, text string) bool {
 	return ok && op.Error() == text
 }
 
-// declining is a TLS connection that continues to read after it has declined a renegotiation. The alert with which it
-// declines is only a warning (RFC 5246, section 7.2.2).
+// declining is a TLS connection that continues to read after it has refused the server's request to renegotiate. The
+// refusal is only a warning, and need not end the connection (RFC 5246, section 7.2.2).
 type declining struct{ net.Conn }
 
 func (c declining) Read(to []byte) (int, error) {

@@ -10,8 +10,9 @@ import (
 	"leeward/steering"
 )
 
-// lane has the scheduled probes of one owner's services. Its regular probes follow the lane's own clock, which stops
-// while they are late. So if an owner has too many probes, only that owner's intervals stretch, all by the same factor.
+// lane has the scheduled probes of one owner's services. Each lane has its own clock for regular probes, and that clock
+// stops while the probes are late. So if an owner has too many probes, only that owner's intervals grow, all by the
+// same factor.
 type lane struct {
 	owner   string
 	queues  [routine + 1]queue // by rank
@@ -24,8 +25,8 @@ type lane struct {
 	speed    float64       // average speed of its clock; 1: it does not stop
 }
 
-// due returns the lane's next slot and the time at which it is due. A recheck that is due comes first. If the lane has
-// no slots, due returns nil.
+// due returns the lane's next scheduled probe and the time at which it is due. A recheck that is due comes first. If
+// nothing is scheduled, due returns nil.
 func (l *lane) due(now time.Duration) (first *slot, at time.Duration) {
 	at = math.MaxInt64
 	if q := l.queues[routine]; len(q) > 0 {
@@ -50,9 +51,10 @@ type lanes struct {
 
 // chooseOwners returns, for each service, the owner in whose lane it runs.
 //
-// If a service has several owners, chooseOwners picks the one who is least over its share. An owner has a share of the
-// processors and a share of the address, and the one that it exceeds more counts. So the service keeps its interval if
-// any of its owners stays within both shares. Among such owners, it picks the one whose probes need the fewest sockets.
+// Each owner is entitled to a share of the processor time, and to a share of the probes to an address. If a service has
+// several owners, chooseOwners looks at the share that each of them exceeds more, and picks the owner with the smallest
+// excess. So the service keeps its interval if any of its owners stays within both shares. Among such owners, it picks
+// the one whose probes need the fewest sockets.
 func chooseOwners(
 	watches map[steering.TargetID]*watch, owners map[steering.TargetID][]string,
 ) map[steering.TargetID]string {
@@ -128,14 +130,15 @@ func (ls *lanes) keep(owners map[steering.TargetID]string) {
 	}
 }
 
-// reschedule updates the turn of a lane after the lane got a new slot.
+// reschedule is called after a probe was added to a lane. It puts the lane into the queue of waiting lanes, or moves it
+// forward there if the new probe is due earlier.
 func (ls *lanes) reschedule(l *lane) {
 	if _, at := l.due(0); l.turn.in == nil || l.turn.in == &ls.waiting && at < l.turn.at {
 		ls.waiting.put(&l.turn, at)
 	}
 }
 
-// next returns the slot whose turn it is, or nil.
+// next returns the scheduled probe that should start next, from any lane, or nil.
 func (ls *lanes) next(b *budget, now time.Duration) *slot {
 	for len(ls.waiting) > 0 && ls.waiting[0].at <= now {
 		l := ls.waiting[0].lane
@@ -177,7 +180,7 @@ func (ls *lanes) stopClock(l *lane, now time.Duration) {
 	}
 }
 
-// charge counts the start of a probe.
+// charge counts the start of a probe against the share of its owner.
 func (ls *lanes) charge(w *watch) {
 	l, price := w.lane, w.check.price
 	if l.running++; !w.isService() {

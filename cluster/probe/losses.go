@@ -16,8 +16,8 @@ const (
 	maxExtra = 4 // extra probes of a target that may run at the same time
 )
 
-// minute is the number of past seconds for which probes are counted. recentPeriod is how long the results of single
-// probes are kept.
+// The constant minute is the length, in seconds, of the period in which probes are counted. recentPeriod is how long
+// the results of single probes are kept.
 const (
 	minute       = 60
 	recentPeriod = 10 * time.Second

@@ -238,8 +238,8 @@ func (p *Prober) restoreVote(w *watch) {
 	}
 }
 
-// Forget discards the votes that result from unanswered probes since the given time, at which this node was cut off.
-// The affected services and witnesses have no vote until they are probed again.
+// Forget discards the votes that were caused by unanswered probes after the time since. Call it if this node was cut
+// off at that time. The affected services and witnesses have no vote until they are probed again.
 func (p *Prober) Forget(since time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

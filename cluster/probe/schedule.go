@@ -29,7 +29,7 @@ const (
 // Simulation share it. One goroutine uses it.
 //
 // Uplinks and witnesses are probed when they are due. A probe of a service waits in the lane of its owner until it is
-// due and the budget allows it. If its address has just been probed, the probe then waits in the line of that host.
+// due and the budget allows it. If its address has just been probed, it then waits in a second queue, host.line.
 type scheduler struct {
 	*Prober
 	began     time.Time
@@ -75,7 +75,8 @@ func newScheduler(p *Prober, now time.Time) *scheduler {
 	}
 }
 
-// clock returns the time for the slots of a rank in a lane.
+// clock returns the time by which a lane schedules probes of rank r. For regular probes this is the lane's own clock,
+// which may be behind. For all others it is the time since the scheduler began.
 func (s *scheduler) clock(l *lane, r rank, now time.Time) time.Duration {
 	if r == routine {
 		return now.Sub(s.began) - l.behind
@@ -156,7 +157,8 @@ func (s *scheduler) add(w *watch, watches int, now time.Time) {
 	s.scheduleRegular(w, first)
 }
 
-// findHosts gives each service its host. An uplink or witness gets a host only if services have the same address.
+// findHosts sets the field host of each watch, through which the probes to one address share a rate limit. For an
+// uplink or witness it sets the field only if a service has the same address.
 func (s *scheduler) findHosts() {
 	before, addresses := s.hosts, map[netip.Addr]*address{}
 	for key, h := range before {
@@ -240,8 +242,8 @@ func (s *scheduler) take(now time.Time) (probe, bool) {
 	}
 }
 
-// passHost applies the rate limit of an address to a slot that is due. It takes the slot out of its queue, and returns
-// the slot whose probe may start now, or nil.
+// passHost applies the rate limit of an address to a probe that is due. It moves the probe to the queue of that
+// address. It returns the first probe of that queue if the limit lets it start now, and otherwise nil.
 func (s *scheduler) passHost(due *slot, now time.Time) *slot {
 	due.leave()
 	h, at := due.host, now.Sub(s.began)
@@ -268,7 +270,8 @@ func (s *scheduler) passHost(due *slot, now time.Time) *slot {
 	return first
 }
 
-// reserve returns when the first probe in the line may start. Probes of uplinks are few, so they go before all others.
+// reserve returns when the first probe that waits for this address may start. Probes of uplinks are few, so they go
+// before all others.
 func (h *host) reserve(now time.Duration) time.Duration {
 	if h.reserved == 0 && h.line[0].rank != ofNetwork {
 		h.reserved = max(h.unreserved, h.free, now)
@@ -281,7 +284,7 @@ func (h *host) reserve(now time.Duration) time.Duration {
 }
 
 // start registers the probe of a slot, and schedules the next probes. It skips a regular probe while Check.Fall probes
-// are running. This does not delay a fall, which needs only that many failures.
+// are running. This does not delay a down vote, which needs only Check.Fall failures.
 func (s *scheduler) start(due *slot, now time.Time) (p probe, ok bool) {
 	w := due.watch
 	if due.kind == regular {

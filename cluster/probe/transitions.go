@@ -10,17 +10,17 @@ import (
 // nextState returns the state after a result was counted, or false while there is no vote. A slow success counts as a
 // success, except for the share of losses. The first matching row applies:
 //
-//	vote                    results                                     new vote
-//	none, up or lossy       enough consecutive failures                 down
-//	none, presumed down     Check.Rise consecutive regular successes    up
-//	none, presumed down     other                                       none
-//	none                    a success                                   up
-//	none                    other                                       none
-//	up                      more than 30 % of the last 30 lost          lossy
-//	up, or down and passed  the score says lossy                        lossy
-//	lossy                   less than 10 % of the last 30, and no score up
-//	down                    enough consecutive regular successes        up
-//	any                     other                                       unchanged
+//	vote                                    results                                                      new vote
+//	none, up or lossy                       enough consecutive failures                                  down
+//	none, presumed down                     Check.Rise consecutive regular successes                     up
+//	none, presumed down                     other                                                        none
+//	none                                    a success                                                    up
+//	none                                    other                                                        none
+//	up                                      more than 30 % of the last 30 probes lost                    lossy
+//	up, or down and the last probe passed   the lossScore has reached lossyScore                         lossy
+//	lossy                                   less than 10 % of the last 30 lost, and the lossScore is 0   up
+//	down                                    enough consecutive regular successes                         up
+//	any                                     other                                                        unchanged
 func (h *history) nextState(now time.Time) (steering.VoteState, bool) {
 	state := h.vote.State
 	switch {
@@ -114,19 +114,19 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 // probe. So a vote that stays lossy or down keeps its detail until Check.Fall consecutive losses had the same new
 // detail. The first matching row applies:
 //
-//	vote                   results                               detail
-//	up                     fewer than two consecutive failures   none
-//	down, turning          any                                   none
-//	down                   many consecutive successes            none: it works now
-//	lossy                  hardly any recent loss                none: it works now
-//	down                   a few regular ones after an outage    none
-//	state is new           any                                   of the last loss
-//	up or lossy, turning   any                                   of the last loss
-//	down                   a success                             unchanged
-//	down, was turning      a failure                             of the last loss
-//	lossy or down          Check.Fall losses had one new detail  of the last loss
-//	lossy or down          two timeouts of a service or witness  timeout, as soon as an up vote would show them
-//	lossy or down          other                                 unchanged
+//	vote                           results                                      detail
+//	up                             fewer than two consecutive failures          none
+//	down, about to change          any                                          none
+//	down                           many consecutive successes                   none: the target works now
+//	lossy                          hardly any recent loss                       none: the target works now
+//	down                           a few regular successes after an outage      none
+//	has just changed               any                                          that of the last lost probe
+//	up or lossy, about to change   any                                          that of the last lost probe
+//	down                           a success                                    unchanged
+//	down, was about to change      a failure                                    that of the last lost probe
+//	lossy or down                  Check.Fall losses with the same new detail   that of the last lost probe
+//	lossy or down                  two timeouts of a service or witness         timeout, as early as for an up vote
+//	lossy or down                  other                                        unchanged
 func (h *history) nextDetail(changed bool) string {
 	v := &h.vote
 	down := v.State == steering.VoteDown

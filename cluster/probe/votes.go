@@ -185,7 +185,7 @@ func (l *voteLog) flush(now time.Time) {
 	l.since, l.changes = now, 0
 }
 
-// sampleSize is how many services are sentinels.
+// sampleSize is the number of services whose votes help to decide whether this node is blind (see chooseSentinels).
 const sampleSize = 64
 
 // chooseSentinels returns the watches whose votes show whether this node is blind: all uplinks and witnesses, and a
@@ -206,8 +206,8 @@ func chooseSentinels(watches map[steering.TargetID]*watch) (list []*watch) {
 	return list
 }
 
-// isBlind reports whether the votes of the sentinels show that this node is blind. If answered is not nil, that watch
-// counts as up. The caller has the lock.
+// isBlind reports whether this node is blind, judging by its votes on the targets that chooseSentinels has picked. If
+// answered is not nil, that watch counts as up. The caller has the lock.
 func (p *Prober) isBlind(answered *watch) bool {
 	if p.blind == nil {
 		return false

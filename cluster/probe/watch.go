@@ -8,8 +8,8 @@ import (
 	"leeward/steering"
 )
 
-// Times between rechecks. The vote on a URL falls after fewer failures, so its rechecks are further apart: the failures
-// must still span more than a moment.
+// The times between rechecks. A URL check needs fewer failures for a down vote. So its rechecks are further apart, to
+// keep a very short outage from causing that vote.
 //
 // A service that has lost a probe gets a few more probes, slowly enough for the usual rate limits of web servers. It
 // gets many probes only if it loses another one.
@@ -96,7 +96,8 @@ func (p probe) timeout() time.Duration {
 	return p.watch.check.Timeout
 }
 
-// finishedProbe is the conclusion from a probe. localFault is the fault of this node that prevented it, or nil.
+// finishedProbe is the evaluated result of a probe. If a fault of this node prevented the probe, localFault is that
+// fault.
 type finishedProbe struct {
 	result     result
 	localFault error
@@ -144,8 +145,9 @@ func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 	return w.lastRecheck.Add(every), needed && !futile
 }
 
-// If a server limits the rate of probes, this node does not measure its loss for limitedFor. The server may count the
-// last rechecks for limitWindow. During that time it gets no more rechecks, and its refusals do not count.
+// If a server limits the rate of probes, this node stops measuring its loss for the time limitedFor. limitWindow is how
+// long the last rechecks may still count against the server's limit. During that time the server gets no more rechecks,
+// and its refusals are ignored.
 const (
 	limitedFor  = time.Hour
 	limitWindow = 12 * time.Second

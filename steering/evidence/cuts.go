@@ -8,8 +8,8 @@ import (
 	"leeward/steering"
 )
 
-// excuse records when an uplink was last unhealthy, and when its ping URL was last broken. Failures from these times
-// are not the fault of the clients' networks.
+// excuse records when an uplink was last unhealthy, and when its ping URL was last broken. Failures that clients had up
+// to these times do not count as evidence about their networks.
 type excuse struct{ unhealthy, broken instant }
 
 // excuseUplinks notes the uplinks that are not healthy, or whose ping URL is broken.
@@ -58,7 +58,8 @@ func (j *judge) overloaded(uplink uint16) instant {
 // a failure, and the failed subnets in these networks.
 type poll struct{ networks, failing, subnets int }
 
-// pollSize is the number of networks that a window must have. The shortest such window decides.
+// pollSize is how many networks must have tried an uplink to show whether its ping URL is broken. The shortest time
+// window with this many networks is used.
 const pollSize = 20
 
 // pollNetworks returns the polls of each uplink, from the shortest window to the longest.
@@ -105,7 +106,7 @@ func (j *judge) start(about topic) instant {
 	return start
 }
 
-// judgeCuts begins, confirms and ends the cuts of a network.
+// judgeCuts decides which uplinks a client network cannot use. It begins, confirms or ends a Cut for each.
 func (j *judge) judgeCuts(g *group) {
 	for i := range g.tallies {
 		t := &g.tallies[i]

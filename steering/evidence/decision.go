@@ -19,8 +19,9 @@ func (a subject) compare(b subject) int {
 	return a.topic.compare(b.topic)
 }
 
-// decision is a cut, an overtake by one colo, or the tie of a resolver to a network. Any node may begin, confirm or end
-// it. The other nodes adopt the latest change, so they agree even if they have missed some of the evidence.
+// decision records one of three things: that a client network cannot use an uplink (a Cut), that it reaches another
+// colo faster (an Overtake), or that a resolver mainly serves that network. Any node may begin, confirm or end it. The
+// other nodes adopt the latest change, so they agree even if they have missed some of the evidence.
 type decision struct {
 	subject
 	since     instant

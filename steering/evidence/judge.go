@@ -87,7 +87,7 @@ func Judge(f Facts) *Verdicts {
 }
 
 // recall merges this node's earlier decisions with those of other nodes, and drops the decisions that no longer matter.
-// It also ends each overtake by a colo that is full.
+// It also ends each Overtake whose faster colo is full.
 func (j *judge) recall() {
 	j.decisions = make([]decision, 0, len(j.Before.decisions))
 	j.positions = make(map[subject]int, len(j.Before.decisions))

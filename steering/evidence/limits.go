@@ -2,7 +2,7 @@ package evidence
 
 import "time"
 
-// Thresholds for the start of a cut.
+// Thresholds for the decision that a client network cannot use an uplink (see Cut).
 const (
 	// MinSubnets is the smallest number of subnets that can cause a decision. It does not apply to outposts.
 	MinSubnets = 5
@@ -61,7 +61,7 @@ const (
 	MaxDoublings = 3
 )
 
-// Thresholds for overtakes.
+// Thresholds for the decision that clients reach another colo faster than their nearest (see Overtake).
 const (
 	// A colo overtakes the nearest colo if FasterShare of the subnets find it faster by both Margin and MarginShare.
 	// This must hold for the time Lasting, which doubles like Hold. The overtake ends when most subnets gain less than
@@ -75,7 +75,7 @@ const (
 	FullShare        = 0.9              // a colo that uses this share of its capacity overtakes no other colo
 )
 
-// Resolvers and shares.
+// Thresholds for moving resolvers together with their clients, and limits on the share of clients that are moved.
 const (
 	// A resolver's subnet is moved together with a network if that network has ResolverShare of the resolver's client
 	// subnets, as seen within ResolverMemory. The resolver is not moved with the network that contains its address if

@@ -8,7 +8,7 @@ import (
 	"leeward/steering"
 )
 
-// listCuts lists the cuts that hold, or whose clients are still returning.
+// listCuts lists the cuts that are in force, or whose clients are still returning.
 func (j *judge) listCuts() {
 	zone := j.Now.Location()
 	for i := range j.decisions {
@@ -105,8 +105,8 @@ func (j *judge) limit() {
 	}
 }
 
-// listResolvers lists the tied resolvers that are affected by a cut or an overtake: in the network that they serve, or
-// in the network that contains their address.
+// listResolvers lists the resolvers for which judgeResolvers has made a decision, if a cut or an overtake affects them.
+// It may affect the network that they serve, or the network that contains their address.
 func (j *judge) listResolvers() {
 	for i := range j.decisions {
 		d := &j.decisions[i]

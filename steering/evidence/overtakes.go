@@ -16,7 +16,8 @@ func gain(value uint32) time.Duration {
 	return nearest - other
 }
 
-// faster counts the votes in which the other colo is faster by at least part times the margin.
+// faster counts the votes in which the other colo is clearly faster than the nearest one. part scales the required
+// margin: 1 is the full margin.
 func faster(votes []vote, part float64) int {
 	return count(votes, func(v vote) bool {
 		nearest, other := roundTrips(v.value)
@@ -24,7 +25,8 @@ func faster(votes []vote, part float64) int {
 	})
 }
 
-// judgeOvertakes begins, confirms and ends the overtakes of a network.
+// judgeOvertakes decides which colos a client network reaches faster than its nearest. It begins, confirms or ends an
+// Overtake for each.
 func (j *judge) judgeOvertakes(g *group) {
 	for _, t := range g.ofKind(kindLatency) {
 		votes := newest(t.after(j.now.add(-OvertakeLifetime)), j.now.add(-Lasting/2), MinTried)
@@ -45,8 +47,8 @@ func (j *judge) judgeOvertakes(g *group) {
 	}
 }
 
-// followLead notes since when a colo has been faster. It begins an overtake once the lead has lasted long enough, if
-// the votes from the second half of that time confirm it.
+// followLead records since when a colo has been faster than the nearest one. When this has lasted long enough, it
+// begins an Overtake, provided that the votes from the second half of that time also show the colo as faster.
 func (j *judge) followLead(d decision, votes []vote) {
 	since, known := j.Before.leads[d.subject]
 	if !known || since < d.end() {
@@ -71,8 +73,9 @@ func clearlyFaster(votes []vote) bool {
 	return n >= MinSubnets && atLeast(n, FasterShare, len(votes))
 }
 
-// typical returns the round trips of the vote with the median gain. If that gain is close to the one in before, it
-// returns before, so that two colos with the same gain do not keep swapping.
+// typical returns the round trips of the median vote, ranked by how much faster the other colo is. If that difference
+// is close to the one in the previous finding, before, it returns the previous finding. So two equally fast colos do
+// not keep changing places.
 func typical(votes []vote, before finding) finding {
 	var room [MaxVotes]vote
 	sorted := append(room[:0], votes...)

@@ -40,7 +40,7 @@ type Result struct {
 // Outcome says whether the fetches through an uplink worked.
 type Outcome uint8
 
-// The outcomes.
+// The outcomes of fetches, from best to worst.
 const (
 	Reached Outcome = iota
 	Stalled         // they worked, but one took as long as if a packet was lost

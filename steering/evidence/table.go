@@ -80,7 +80,7 @@ func NewTable(o Options) *Table {
 	}
 }
 
-// Add counts a report. It ignores results for uplinks that are not configured.
+// Add counts a client's report. It ignores results for uplinks that are not configured.
 func (t *Table) Add(r Report, now time.Time) {
 	t.sweep(instantOf(now))
 	network, at, voter := owner(r.Network), instantOf(now).add(-max(r.Age, 0)), t.outpost
@@ -119,7 +119,8 @@ func (t *Table) AddOverload(colo steering.ColoIndex, now time.Time) {
 }
 
 // counts reports whether a result is evidence. A failure counts only if the client has reached another colo, because
-// otherwise the client's own line may be dead. A NEL report proves this by arriving, since it is sent to another colo.
+// otherwise the client's own line may be dead. A NEL report needs no such test: it is sent to another colo, so its
+// arrival shows that the line works.
 func (t *Table) counts(r Report, result Result) bool {
 	if r.Source == NEL {
 		return result.Outcome == Failed

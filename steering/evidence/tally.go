@@ -34,8 +34,8 @@ func (k kind) horizon() time.Duration {
 	return [...]time.Duration{MaxWindow, NELWindow, OutpostWindow, OvertakeLifetime, ResolverMemory, MaxWindow}[k]
 }
 
-// decay returns an age in milliseconds. The chance of a vote to stay in a full tally falls by the factor e each time
-// the vote ages by this much.
+// decay returns a time constant in milliseconds, which makes a full tally prefer new votes. Each time that a vote gets
+// older by this much, its chance to be kept falls by the factor e.
 func (k kind) decay() float64 {
 	return [...]float64{4e3, 60e3, 1e3, 20e3, 3600e3, 150e3}[k]
 }

@@ -244,7 +244,7 @@ func (f *compiler) compilePrefix(p prefixState) (trieValues, error) {
 // trieValues has a value for each trie: a leaf whose depth is not set yet, or the position of a node.
 type trieValues [tries]uint32
 
-// The tries of a family.
+// The indexes of the tries that each address family has. The constant tries is their number.
 const (
 	regionTrie = iota
 	countryTrie

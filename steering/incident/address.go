@@ -33,7 +33,7 @@ const hiddenKind = "a-"
 
 func (p *trouble) isOnAddresses() bool { return p.isVerdictOn("address") || p.isVerdictOn("addresses") }
 
-// base returns the subject without the number of failed checks.
+// base returns the subject of the trouble without the suffix " #N", which gives the number of failed checks.
 func (p *trouble) base() string {
 	base, _, _ := strings.Cut(p.on, " #")
 	return base
@@ -94,9 +94,9 @@ func (o *outage) otherAddresses() string {
 	return "; also " + joinNames(names)
 }
 
-// addHitNames takes the affected names from the reports on addresses, if no report of kind Moved has counted them. A
-// Moved report covers everything that failed at the time. So if the cause is one address, and the Moved report has more
-// names than that address, addHitNames replaces its count, too.
+// addHitNames sets the names that an incident affects from the reports on addresses, if no report of kind Moved has
+// counted them. It also does so if the cause is a single address and the Moved report has more names than that address.
+// Such a report includes names that other failures affected at the same time.
 func (i *Incident) addHitNames(o *outage) {
 	var names []string
 	total := 0

@@ -53,7 +53,7 @@ type Cause struct {
 	Words string // description
 }
 
-// Limits.
+// Limits on how many incidents and events a Log keeps.
 const (
 	maxIncidents = 500
 	maxLoose     = 100 // events that belong to no incident

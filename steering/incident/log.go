@@ -192,7 +192,8 @@ func (l *Log) Serials(on string, since time.Time) (last time.Time, all int) {
 	return last, all
 }
 
-// Told reports whether the log already has a report's change of an override, or its serial of a zone.
+// Told reports whether the log already has the event that r describes. r is a report on a change of an override, or on
+// a new serial of a zone.
 func (l *Log) Told(r Report) bool {
 	return slices.ContainsFunc(l.timelines[r.subject()], func(e Event) bool {
 		return e.To == r.To && e.Number == r.Number && e.Issuer == r.Issuer

@@ -87,9 +87,9 @@ func stateChanges(sorted []Report, first string) (t timeline, retracted []*troub
 	return t, retracted
 }
 
-// keptBy returns how many changes remain after a report. If the report says that the thing has been up since some time,
-// it retracts the changes after that time, because they came from a node that was cut off. If the first of these
-// changes is a recovery, it remains.
+// keptBy returns how many changes of the timeline remain valid after the report r. If r says that its subject has been
+// up since some time, the changes after that time are retracted, because they came from a node that was cut off. But if
+// the first of these changes is a recovery, it remains.
 func (t timeline) keptBy(r Report) int {
 	if r.First.IsZero() || r.Kind.isTrouble(r.To) {
 		return len(t)

@@ -83,7 +83,8 @@ func (o *outage) describeCause() Cause {
 	return c
 }
 
-// lastOfCause returns the open trouble of the cause. If the cause has recovered, it returns the last one.
+// lastOfCause returns the current trouble of the thing that caused the outage. If that thing has recovered, it returns
+// its last trouble.
 func (o *outage) lastOfCause() *trouble {
 	last := o.cause
 	for _, p := range o.main {
@@ -283,7 +284,7 @@ func (o *outage) listUnresolved() string {
 	return ""
 }
 
-// openNames returns the names of the things whose trouble is open and satisfies a condition.
+// openNames returns the names of the things that have not recovered, among the troubles that satisfy a condition.
 func (o *outage) openNames(these func(p *trouble) bool) (list []string) {
 	for _, p := range o.main {
 		if p.open && these(p) {
