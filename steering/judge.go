@@ -52,7 +52,7 @@ func Judge(n *Network, f Facts) *Verdicts {
 
 	// Prepare the sheets.
 	f.Sheets = util.Map(f.Sheets, Heard.sorted)
-	f.Sheets = v.translate(&f)
+	f.Sheets = translateSheets(v, &f)
 	f.Sheets = withoutDeadWitnesses(n, &f)
 	v.unread = util.Map(util.Filter(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && h.Bulletin == nil }),
 		func(h Heard) string { return h.Sheet.Observer })
@@ -235,7 +235,7 @@ func (v *Verdicts) collectVotes(f Facts, blind map[string]bool) *ballot {
 		lossReports: map[string]lossReport{},
 		blind:       blind,
 		blindTo:     map[observed]bool{},
-		kept:        v.findKept(&f, blind),
+		kept:        findKept(v, &f, blind),
 	}
 
 	for _, h := range f.Sheets {

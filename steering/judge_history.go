@@ -248,7 +248,7 @@ func (s *ServiceVerdict) keptUntil(f *Facts) time.Time {
 //
 // In a mass failure, tens of thousands of services are down, and few of them change from one judgement to the next. So
 // Judge reuses a verdict if its votes are the same, unless time alone could change it.
-func (v *Verdicts) findKept(f *Facts, blind map[string]bool) (kept []TargetID) {
+func findKept(v *Verdicts, f *Facts, blind map[string]bool) (kept []TargetID) {
 	if len(f.Services) <= fewServices {
 		return nil
 	}

@@ -12,8 +12,7 @@ import (
 	"leeward/internal/util"
 )
 
-// This file decides which services are judged, and adds the votes that bulletins imply. Its last part, from inherit on,
-// handles an edit of check=.
+// This file decides which services are judged, and adds the votes that bulletins imply.
 
 // ServiceVerdict is the verdict of a node on one service.
 type ServiceVerdict struct {
@@ -28,7 +27,7 @@ type ServiceVerdict struct {
 // broken service says nothing about the path to it. If there are many services, those that notableServices omits share
 // one verdict for each bucket.
 func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
-	drains, inherited := f.drainedAddresses(), v.inherit(f)
+	drains, inherited := f.drainedAddresses(), inheritedVerdicts(v, f)
 	notable := v.notableServices(b, f, drains, inherited)
 	v.Services = make([]ServiceVerdict, len(notable))
 
@@ -278,9 +277,9 @@ func (f *Facts) locate(s *Service) Site {
 	return f.Locate(s.Addr)
 }
 
-// inherit returns the previous verdicts for new services that replace others. An edit of check= creates new services,
-// but the servers stay the same. So a new service starts with the verdict on the one that it replaces.
-func (v *Verdicts) inherit(f *Facts) map[TargetID]*Verdict {
+// inheritedVerdicts returns the previous verdicts for new services that replace others. An edit of check= creates new
+// services, but the servers stay the same. So a new service starts with the verdict on the one that it replaces.
+func inheritedVerdicts(v *Verdicts, f *Facts) map[TargetID]*Verdict {
 	if f.Before == nil || f.Before.index.roster == v.index.roster {
 		return nil
 	}
@@ -391,9 +390,9 @@ func (n *Network) Concerned(vote Vote, r *Roster) []TargetID {
 	return list
 }
 
-// translate returns the sheets as if all nodes had the same checks as this one. It can translate two kinds of votes:
-// those that name a port, and those on a check that this node has replaced.
-func (v *Verdicts) translate(f *Facts) []Heard {
+// translateSheets returns the sheets as if all nodes had the same checks as this one. It can translate two kinds of
+// votes: those that name a port, and those on a check that this node has replaced.
+func translateSheets(v *Verdicts, f *Facts) []Heard {
 	own := map[TargetID][]TargetID{} // this node's services, by the ID in such a vote
 	for i := range f.Sheets {
 		for vote := range f.Sheets[i].votes() {
