@@ -1,8 +1,8 @@
 // Package steering decides where clients go. From the votes of all observers, it judges which uplinks and addresses
 // work. Then it chooses the best of these for each client.
 //
-// The package has four jobs, and each file name begins with its job. A job refers only to earlier jobs, except
-// that Verdicts.Of and Verdicts.On look up a Run:
+// The package has four jobs, and each file name begins with its job (words.go has helpers for messages). A job refers
+// only to earlier jobs, except that Verdicts.Of and Verdicts.On look up a Run:
 //
 //  1. network: colos, uplinks, the targets to probe, drains, and where clients are. Start at network.go.
 //  2. policy: the _steer record of a name. Start at policy.go.

@@ -7,6 +7,8 @@ import (
 	"strings"
 )
 
+// This file keeps verdicts steady during an edit of check=, while some nodes still have the old check.
+
 // inheritedVerdicts returns the previous verdicts for new services that replace others. An edit of check= creates new
 // services, but the servers stay the same. So a new service starts with the verdict on the one that it replaces.
 func inheritedVerdicts(v *Verdicts, f *Facts) map[TargetID]*Verdict {
