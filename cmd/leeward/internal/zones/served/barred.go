@@ -32,18 +32,23 @@ func loadBarred(o Options) barred {
 	return b
 }
 
-// review replaces the checks of a zone, given all services that it asks for. A check that the configuration lacks
-// stays, because its policies ask for nothing meanwhile.
-func (b *barred) review(origin zones.Name, wanted map[asked]bool, n *steering.Network) {
+// review replaces the checks of a zone, given its dynamic records. A policy counts even if it has no addresses, because
+// a router can add some after the customer has left. A check that the configuration lacks stays, because its policies
+// cannot be read meanwhile.
+func (b *barred) review(origin zones.Name, z *Zones, n *steering.Network) {
 	before, checks := b.checks[origin], map[string]bool{}
 	for _, name := range before {
 		if _, known := n.Checks()[name]; !known {
 			checks[name] = true
 		}
 	}
-	for a := range wanted {
-		if a.by == steering.Customer && (n.Checks()[a.Check].Confidential() || slices.Contains(before, a.Check)) {
-			checks[a.Check] = true
+
+	if before != nil || hasSecrets(n) && z.ownerOf(origin) != "" {
+		isCustomers := z.ownerOf(origin) != ""
+		for r := range z.records.Records(origin) {
+			if name := r.Check(n); isCustomers && n.Checks()[name].Confidential() || slices.Contains(before, name) {
+				checks[name] = true
+			}
 		}
 	}
 
@@ -52,7 +57,11 @@ func (b *barred) review(origin zones.Name, wanted map[asked]bool, n *steering.Ne
 	}
 }
 
-// save stores the checks if they have changed. That is rare, because requests for such policies are refused.
+func hasSecrets(n *steering.Network) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(n.Checks())), steering.Check.Confidential)
+}
+
+// save stores the checks if they have changed, which is rare.
 func (b *barred) save(d state.Directory) error {
 	if !b.unsaved {
 		return nil

@@ -80,7 +80,7 @@ func (d *demands) update(z *Zones, origins []zones.Name, n *steering.Network) (c
 				wanted[a] = true
 			}
 			if zone.Unready() == "" && z.records.SerialOffset(origin) != 0 { // otherwise its policies may come back
-				d.barred.review(origin, wanted, n)
+				d.barred.review(origin, z, n)
 			}
 		}
 

@@ -1,10 +1,7 @@
 package served
 
 import (
-	"maps"
 	"slices"
-
-	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/config/rules"
@@ -117,19 +114,11 @@ func (z *Zones) OwnerOfName(name string) string {
 // other rules of the guard.
 func (c *Chain) refusedProbe(u update.Request) string {
 	z, n := c.Current(), c.Settings().Network
-	hasSecrets := slices.ContainsFunc(slices.Collect(maps.Values(n.Checks())), steering.Check.Confidential)
-	if !hasSecrets || u.Zone == "" || z.ownerOf(u.Zone) == "" { // a request about a token has no zone
+	if !hasSecrets(n) || u.Zone == "" || z.ownerOf(u.Zone) == "" { // a request about a token has no zone
 		return ""
 	}
 
-	// The addresses of a policy do not matter: a router can add some after the customer has left.
 	before := z.WithRecords.Zone(u.Zone)
-	for _, r := range u.Changes {
-		if r.Class == dns.ClassINET && n.Checks()[r.Check(n)].Confidential() && !hasRecord(before, r.Record) {
-			return r.Owner.Bare() + ": customers may not use a check with headers or a program: write check= as a URL"
-		}
-	}
-
 	if after, _ := c.Server().Try(c.Records.State(), u); after != nil { // otherwise the leader says what is wrong
 		for _, s := range after.Services() {
 			if why := n.RefusesService(s, steering.Customer); why != "" && (before == nil || !before.HasService(s)) {
@@ -138,13 +127,4 @@ func (c *Chain) refusedProbe(u update.Request) string {
 		}
 	}
 	return ""
-}
-
-// hasRecord reports whether a zone, which may be nil, has a record with any TTL.
-func hasRecord(z *zones.Zone, r zones.Record) bool {
-	if z == nil {
-		return false
-	}
-	s := z.SetAt(r.Owner.Lower(), r.Type)
-	return s != nil && s.Contains([]byte(r.RData))
 }
