@@ -117,8 +117,8 @@ func (c *ExplainedColo) passedOver(view *View, tr *trace, colo steering.ColoInde
 	if c.Ramp != nil && c.Row == int(steering.RowHealthy) && c.Ramp.Slice >= c.Ramp.Back {
 		c.Ramp.PassedOver = true
 		return []string{fmt.Sprintf("%s (%.0f km) is passed over: its clients are returning, "+
-			"%d of %d slices are back, but not yet slice %d, which has this client",
-			c.Name, c.Km, c.Ramp.Back, steering.Slices, c.Ramp.Slice)}
+			"%d %% are back, and this client returns at %d %%",
+			c.Name, c.Km, c.Ramp.Back*100/steering.Slices, (c.Ramp.Slice+1)*100/steering.Slices)}
 	}
 
 	if c.Row == int(steering.RowHealthy) && int(colo) < len(view.Network.Colos()) &&

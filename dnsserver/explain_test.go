@@ -232,7 +232,7 @@ func TestExplainRamp(t *testing.T) {
 		back         int
 		colo, answer string
 	}{
-		{86, "lhr (24 km) is passed over: its clients are returning, 86 of 100 slices are back, but not yet slice 86, which has this client", "127.1.1.1"},
+		{86, "lhr (24 km) is passed over: its clients are returning, 86 % are back, and this client returns at 87 %", "127.1.1.1"},
 		{87, "lhr is the nearest colo with an address on an uplink that is up or at risk (row 1)", "127.2.1.1"},
 	} {
 		f := w.facts(t, nil, nil)
@@ -250,7 +250,7 @@ func TestExplainRamp(t *testing.T) {
 			t.Errorf("%d back: %s\n%s", row.back, steps, e.Answer)
 		}
 		if e.TTL != 5 || !strings.Contains(e.TTLReason, fmt.Sprintf("lhr/northway: 2 of 2 provider groups say up; "+
-			"clients return until 12:00:%d: %d of 100 slices are back", 100-row.back, row.back)) {
+			"clients return until 12:00:%d: %d %% are back", 100-row.back, row.back)) {
 			t.Errorf("%d back: ttl %d: %s", row.back, e.TTL, e.TTLReason)
 		}
 	}

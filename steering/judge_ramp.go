@@ -30,7 +30,7 @@ func (r Ramp) slicesBack() uint8 {
 
 // summary describes the progress of a ramp.
 func (r Ramp) summary(now time.Time) string {
-	return fmt.Sprintf("clients return until %s: %d of %d slices are back", util.Clock(r.End, now), r.Back, Slices)
+	return fmt.Sprintf("clients return until %s: %d %% are back", util.Clock(r.End, now), int(r.Back)*100/Slices)
 }
 
 // atTime returns the ramp at a later time, or none if it is over.

@@ -84,7 +84,7 @@ func TestRamp(t *testing.T) {
 		})
 	}
 	v := Judge(n, Facts{Sheets: sheetsAfterRise(t, n, "n1@b:rose:15:1"), Ramp: time.Minute, Stale: time.Second, Now: testNow}).Uplinks[0]
-	if want := "1 of 1 provider groups say up; clients return until 03:04:50: 25 of 100 slices are back"; v.Reason != want {
+	if want := "1 of 1 provider groups say up; clients return until 03:04:50: 25 % are back"; v.Reason != want {
 		t.Errorf("reason %q, want %q", v.Reason, want)
 	}
 	drained := Judge(n, Facts{Sheets: sheetsAfterRise(t, n, "n1@b:rose:15:1"), Ramp: time.Minute, Stale: time.Second, Now: testNow,

@@ -139,7 +139,8 @@ func (p *policyParser) parseField(part string) error {
 
 	switch {
 	case part == "":
-		return fmt.Errorf("empty field between two semicolons")
+		return fmt.Errorf("empty field between two semicolons: remove one, " +
+			"or use a named check if the semicolon belongs to the value")
 	case setting == nil:
 		return p.unknownSetting(name)
 	case !ok || value == "":

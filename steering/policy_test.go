@@ -120,7 +120,8 @@ func TestParsePolicy(t *testing.T) {
 		{"v=steer2; policy=nearest", `must begin with v=steer1, not "v=steer2"`},
 		{"v=steer1; polcy=nearest", `unknown field "polcy": did you mean policy=?`},
 		{"v=steer1; policy", `policy= has no value (example: policy=failover)`},
-		{"v=steer1;; policy=all", `empty field between two semicolons`},
+		{"v=steer1;; policy=all", `empty field between two semicolons: remove one, ` +
+			`or use a named check if the semicolon belongs to the value`},
 		{"v=steer1; policy=all; policy=all", `policy= is given twice`},
 		{"v=steer1; policy=nearst", `policy=nearst: unknown policy "nearst": did you mean nearest?`},
 		{"v=steer1; policy=foo", `policy=foo: unknown policy "foo" (allowed: nearest, failover, weighted, spread, all, none)`},

@@ -85,6 +85,8 @@ if the primary is down, or the nearest of many colos.
 Each node has a console, by default at http://127.0.0.1:9353/. With a token, you can create and edit zones there, or
 through PowerDNS' HTTP API.
 
+Messages name pages of the manual as docs/PAGE. The folder docs is in /usr/share/doc/leeward, or in the release archive.
+
 Exit codes: 0 done; 1 done, but the result is bad: a zone with an error, a refused drain, a timeout; 2 wrong usage or
 configuration, or the server cannot start; 3 no server answered.`,
 		Example: `  leeward demo                                    try a whole network on this host

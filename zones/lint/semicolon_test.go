@@ -33,3 +33,26 @@ func TestMissingSemicolon(t *testing.T) {
 		}
 	}
 }
+
+func TestQuotesInPolicy(t *testing.T) {
+	for fields, want := range map[string]string{
+		`expect="ok"`:        "write no quotes around the text of expect=",
+		`expect="ok"; ttl=5`: "write no quotes around the text of expect=",
+		`expect=o"k"`:        "a quote touches another word",
+	} {
+		text := "www A 192.0.2.10\n A 192.0.2.74\n" + `_steer.www TXT "v=steer1; check=http:///; ` + fields + `"`
+		source := zones.Source{Origin: "\x07example\x00", File: zoneWith(t, text), Network: network(t)}
+		_, findings, err := Check(source, time.Now(), Beside{})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got := ""
+		for _, f := range findings {
+			got += strings.Join(f.Lines(), "")
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", fields, got, want)
+		}
+	}
+}

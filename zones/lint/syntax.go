@@ -271,6 +271,10 @@ func checkLayout(e zones.Entry, say reportFunc) {
 			i++
 		case c == '"':
 			quoted = !quoted
+			if !quoted && strings.HasSuffix(text[:i], "expect=") && !strings.Contains(blanks, text[i+1:i+2]) {
+				say(refusedByKnot(), "write no quotes around the text of expect=")
+				return
+			}
 			if quoted && i > 0 && !strings.Contains(blanks+`="`, text[i-1:i]) ||
 				!quoted && !strings.Contains(blanks, text[i+1:i+2]) {
 				say(refusedByKnot(), "a quote touches another word: put a blank between them")
