@@ -13,8 +13,11 @@ function stem(word) {
   return word.length > 3 ? word.replace(/(?<![su])s$/, "").replace(/(?<=...)(ing|ed|e)$/, "") : word;
 }
 
+// Readers write these as one word, and the manual as two.
+const compounds = /\b(health)(check)/g;
+
 function words(text) {
-  return (text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? []).map(stem);
+  return (text.toLowerCase().replace(compounds, "$1 $2").match(/[\p{L}\p{N}]+/gu) ?? []).map(stem);
 }
 
 // passagesOf splits an element into the parts that a result can quote: rows, items, or the whole.
