@@ -26,7 +26,8 @@ func (s *addressSearch) name() []byte { return s.buf[:s.size] }
 
 func (s *addressSearch) setName(name []byte) { s.size = len(lower(s.buf[:], name)) }
 
-// found ends the search with an RRset that does not come from a zone lookup. A nil set means no data.
+// found ends the search with set as its result. set does not come from a zone lookup. If set is nil, the result is "no
+// data".
 func (s *addressSearch) found(set *zones.RRset) {
 	s.result, s.varies = zones.Result{Kind: zones.Answer, Set: set}, true
 	if set == nil {
@@ -119,8 +120,8 @@ func (a *responder) resolveAddresses(s *addressSearch) (failure extendedError) {
 	return failure
 }
 
-// followAlias continues the search at the CNAME or ALIAS that was found. If named is true, the caller must look up its
-// target. Otherwise the search has ended: a policy has chosen addresses, or a host whose addresses are known.
+// followAlias continues the search at the CNAME or ALIAS that was found. If named is true, the caller must look up the
+// target. Otherwise the search has ended, because a policy has chosen either addresses or a host with known addresses.
 func (a *responder) followAlias(s *addressSearch) (named bool, failure extendedError) {
 	set := s.result.Set
 	if s.ttl = min(s.ttl, set.TTL); set.Targets() == nil || !s.steers {
@@ -219,8 +220,8 @@ func (a *responder) takeHost(s *addressSearch, host *Host) (failure extendedErro
 	return failure
 }
 
-// followFallback reports whether the policy of the addresses answers with its fallback name. If so, it continues the
-// search at this name.
+// followFallback reports whether the search has found steered addresses whose policy answers with its fallback name. If
+// so, the search continues at that name.
 func (a *responder) followFallback(s *addressSearch) bool {
 	if s.result.Kind != zones.Answer || s.result.Set.Reach() == nil || !s.steers {
 		return false
@@ -250,8 +251,8 @@ const aliasLoops = "the ALIAS leads to a loop, or through too many names"
 
 func aliasFailure(text string) extendedError { return extendedError{extendedInvalid, text} }
 
-// applyDNAME replaces the end of the name, which is the owner of the DNAME, by the target (RFC 6672 3.1). It returns
-// false if the result is too long.
+// applyDNAME rewrites the name that the search looks up: it replaces the DNAME's owner by the DNAME's target (RFC 6672
+// 3.1). fits is false if the new name is too long.
 func (s *addressSearch) applyDNAME(dname *zones.RRset) (fits bool) {
 	prefix, target := s.size-len(dname.Owner), dname.RData(0)
 	if prefix+len(target) > maxName {

@@ -9,7 +9,7 @@ import (
 	"leeward/zones"
 )
 
-// steer chooses the records of a steered RRset for the client of the query, limits their TTL and counts the answer.
+// steer chooses which records of rs the client gets. It also limits their TTL, and counts the answer.
 func (a *responder) steer(rs *outRRset) {
 	var client steering.Client
 	a.decide(rs, &client)
@@ -24,7 +24,8 @@ func (a *responder) decide(rs *outRRset, client *steering.Client) {
 	rs.ttl = reach.TTL(a.view.TTL).Of(rs.ttl, rs.choice.Settled)
 }
 
-// record counts a choice. For an explanation, it adds the choice to the trace instead.
+// record counts the steering choice in rs. If the answer is for an explanation, the choice is added to the trace
+// instead.
 func (a *responder) record(rs *outRRset, client *steering.Client) {
 	if a.trace != nil {
 		a.trace.steer(rs.set, rs.fullTTL, rs.choice, *client)
@@ -187,8 +188,8 @@ type regionClients struct {
 	differ  bool             // the response is not the same for all clients of the region
 }
 
-// chooseTarget returns the RRset that replaces a CNAME or ALIAS whose policy has hosts=, or nil for no data. It also
-// returns the service of the chosen host, and the TTL.
+// chooseTarget steers set, a CNAME or ALIAS whose policy has hosts=. It returns the RRset to answer with (nil for no
+// data), the service of the chosen host, and the TTL.
 func (a *responder) chooseTarget(
 	set *zones.RRset, qtype uint16, avoids steering.Flaw,
 ) (*zones.RRset, steering.TargetID, uint32) {
@@ -221,7 +222,8 @@ func (a *responder) putTarget(set *zones.RRset) (more bool) {
 	return !a.reply.truncated() && a.beginNextLookup(to.RData(0))
 }
 
-// hintTarget has the A or AAAA RRset of an SVCB or HTTPS record's target, and the addresses chosen for the client.
+// hintTarget describes the name to which an SVCB or HTTPS record points. It has the A or AAAA RRset of that name, and
+// the addresses chosen for the client.
 type hintTarget struct {
 	name   []byte // target name as in the rdata; nil: no target has been looked up yet
 	set    *zones.RRset

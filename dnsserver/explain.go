@@ -34,7 +34,7 @@ func (v *View) Reason(name zones.Name, qtype uint16, asker Asker) (*Explanation,
 	return v.explain(name, qtype, asker, &trace{})
 }
 
-// explain explains an answer, and fills the trace.
+// explain answers the question of asker, and returns the explanation. It records the steps in tr.
 func (v *View) explain(name zones.Name, qtype uint16, asker Asker, tr *trace) (*Explanation, error) {
 	tr.dynamic = v.Dynamic
 	a := responder{view: v, client: asker.Resolver, trace: tr}
@@ -256,7 +256,7 @@ type Part struct {
 	groups []*nameGroup
 }
 
-// Part returns the part of a view that has the zones for which sees is true.
+// Part limits the view v to the zones for which sees returns true.
 func (s *Server) Part(v *View, sees func(origin zones.Name) bool) *Part {
 	own := func(g *nameGroup) bool { return sees(g.origin) }
 	return &Part{view: v, sees: sees, groups: util.Filter(s.steeredNames.groupsOf(v.Zones), own)}

@@ -20,7 +20,7 @@ func (tr *trace) cutOff() string {
 	return "the client's network cannot reach it"
 }
 
-// hasLeft returns a function that reports whether the client's network avoids the uplink of some records.
+// hasLeft returns a function that reports whether the client's network avoids the uplink of a steering.Run.
 func (tr *trace) hasLeft(view *View) func(steering.Run) bool {
 	client := tr.set.Reach().Prepare(tr.client, view.Verdicts)
 	return func(run steering.Run) bool { return client.HasLeft(run.Uplink) }

@@ -107,7 +107,7 @@ func familyReason(view *View, tr *trace) string {
 	return ""
 }
 
-// passedOver returns why a colo does not answer, although it is nearer than the chosen one.
+// passedOver explains why the client is not sent to colo, although colo is nearer than the chosen one.
 func (c *ExplainedColo) passedOver(view *View, tr *trace, colo steering.ColoIndex) (steps []string) {
 	runs := util.Filter(tr.set.Reach().Runs(), func(run steering.Run) bool { return run.Colo == colo })
 	if util.Count(runs, tr.hasLeft(view)) == len(runs) {
@@ -297,8 +297,8 @@ func kmToAddress(view *View, reach *steering.Reach, run steering.Run, from steer
 	return math.Round(from.Km(at))
 }
 
-// reasonOf explains why the records in run count as up or down. It uses the verdict on their uplink or the verdict of
-// the policy's check, whichever is worse.
+// reasonOf explains why the addresses in run count as up or down. Their uplink and the policy's check each have a
+// verdict, and the worse one gives the reason.
 func reasonOf(view *View, tr *trace, run steering.Run) string {
 	verdict := view.Verdicts.On(tr.set.Reach(), run)
 	if run.Service() != 0 && verdict == view.Verdicts.OfService(run.Service()) {

@@ -182,7 +182,8 @@ func (e *NotSteered) Error() string {
 	return fmt.Sprintf("%s has no steered %s: steered names have addresses in two or more uplinks", e.Name, e.Type)
 }
 
-// steeredSet returns the steered RRset that answers a question, or nil. It may be a CNAME or an ALIAS.
+// steeredSet returns the RRset that answers a question, or nil if that RRset is missing or not steered. The result may
+// be a CNAME or an ALIAS.
 func (v *View) steeredSet(name zones.Name, qtype uint16) *zones.RRset {
 	wire := []byte(name.Lower())
 	zone := v.Zones.Find(wire, qtype)
@@ -259,7 +260,8 @@ func (s *Server) Moved(before, after *View, enough func() bool) Moved {
 	return m
 }
 
-// movedName is an RRset with the shares of the IPv4 addresses and of the demand that were moved.
+// movedName describes an RRset whose answers have changed. share is the fraction of all IPv4 addresses that are sent
+// elsewhere, and demand is the same fraction for recent queries.
 type movedName struct {
 	name   string
 	share  float64

@@ -27,8 +27,8 @@ type clientGroups struct {
 	lists map[steering.Traits][]clientGroup
 }
 
-// list returns groups that cover all clients, always in the same order. All clients of a group have the same region,
-// and agree in the traits that key selects.
+// list divides all clients into groups, and always returns these in the same order. The clients in a group have the
+// same region, and the same values for the traits in key.
 func (c *clientGroups) list(m *geo.Map, key steering.Traits) []clientGroup {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,7 +93,7 @@ func (w *comparison) demandShare(s clientGroup) float64 {
 	}
 }
 
-// totalDemand returns the share of all clients together in the recent demand: 1, or 0 if the demand is unknown.
+// totalDemand returns the sum of all demand shares. This is 1, or 0 if the recent demand is unknown.
 func (w *comparison) totalDemand() float64 {
 	if _, all := w.now.Verdicts.Demand(w.now.Map.Regions()[0]); all > 0 {
 		return 1

@@ -194,7 +194,7 @@ func (m *movedClients) names(n *steering.Network) (names []string) {
 // failingOpen is appended to colos that answer although none of them is healthy.
 const failingOpen = " (failing open)"
 
-// differentColos reports whether two descriptions name different colos. Different health alone does not count.
+// differentColos reports whether from and to name different colos. It ignores the suffix failingOpen.
 func differentColos(from, to string) bool {
 	return strings.TrimSuffix(from, failingOpen) != strings.TrimSuffix(to, failingOpen)
 }
@@ -217,7 +217,8 @@ func singleUpstream(v *View, reach *steering.Reach) string {
 	return strings.Join(common, "+")
 }
 
-// differs reports whether any address of an RRset has another state in the two views.
+// differs reports whether the two views disagree about the health of any address in reach. It also checks the name's
+// other address family.
 func (w *comparison) differs(reach *steering.Reach) bool {
 	return slices.ContainsFunc(reach.Runs(), func(run steering.Run) bool {
 		now, then := w.now.Verdicts.On(reach, run), w.then.Verdicts.On(reach, run)

@@ -11,8 +11,8 @@ import (
 	"leeward/steering/geo"
 )
 
-// maxChoices limits the number of choices to calculate for one RRset. With many regions, only a sample of each region's
-// clients is used.
+// maxChoices limits how many steering choices are calculated for one RRset. If there are many regions, only some
+// clients of each are sampled.
 const maxChoices = 200_000
 
 // flowSum adds up flows.

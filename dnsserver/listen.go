@@ -164,8 +164,8 @@ func (l *Listener) openTCP(addr netip.AddrPort) (err error) {
 	return limitBuffers(l.tcp)
 }
 
-// tcpBufferSize is about how much data the system buffers for a TCP connection in each direction. By default it buffers
-// megabytes, also for clients that do not read.
+// tcpBufferSize is roughly how many octets the system buffers for a TCP connection, in each direction. The system's
+// default is megabytes, even for clients that do not read.
 const tcpBufferSize = 64 << 10
 
 // limitBuffers sets the buffer sizes of a listener. New connections inherit them.
@@ -259,7 +259,7 @@ func (l *Listener) LoopCounts() LoopCounts {
 	return counts
 }
 
-// Advanced reports whether every loop has advanced since the earlier counts.
+// Advanced reports whether every loop has run since the counts in before were taken.
 func (c LoopCounts) Advanced(before LoopCounts) bool {
 	for i := range c {
 		if i >= len(before) || c[i] == before[i] {

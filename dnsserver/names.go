@@ -34,7 +34,7 @@ var healths = []Health{
 	HealthHealthy,
 }
 
-// worseThan reports whether h is worse for clients than another health.
+// worseThan reports whether h is worse for clients than the argument.
 func (h Health) worseThan(than Health) bool {
 	return slices.Index(healths, h) < slices.Index(healths, than)
 }
@@ -109,7 +109,7 @@ type NameList struct {
 	Names     []NameHealth `json:"names"`     // the worst of the names that match
 }
 
-// Names lists the steered names that contain a text, the worst first.
+// Names lists the steered names that contain the text match. The least healthy names come first.
 func (s *Server) Names(match string, most int) NameList {
 	return s.names(s.View(), match, most, func(*nameGroup, Health) bool { return true })
 }
@@ -188,8 +188,8 @@ func worseName(a, b NameHealth) int {
 		cmp.Compare(len(a.Healthy), len(b.Healthy)), strings.Compare(a.Name, b.Name))
 }
 
-// briefHealthOf returns the health of a group, and the number of its healthy colos. It is faster than healthOf if all
-// addresses are up, which is the usual case and matters with 100,000 addresses.
+// briefHealthOf returns the health of the group g, and how many healthy colos g has. It is faster than healthOf in the
+// usual case, where all addresses are up. This matters with 100,000 addresses.
 func (v *View) briefHealthOf(g *nameGroup) (health Health, healthy int) {
 	health, healthy = HealthHealthy, math.MaxInt
 	for _, reach := range g.reaches() {
@@ -247,7 +247,8 @@ func (v *View) healthOf(g *nameGroup) (worst NameHealth) {
 	return worst
 }
 
-// healthOfReach returns the health of an RRset. It depends on the steering.Row that applies to the clients.
+// healthOfReach returns the health of the RRset that reach describes. The result depends on the steering.Row that
+// applies to the clients.
 func (v *View) healthOfReach(reach *steering.Reach) NameHealth {
 	health := NameHealth{Healthy: []string{}, Unhealthy: []string{}, Lossy: []string{},
 		ByAddress: reach.ByAddress(), ByHost: reach.HasHosts()}

@@ -163,8 +163,8 @@ func (s *Server) StrandedBy(p steering.Place, assumed bool, most int) NameList {
 	})
 }
 
-// DrainEffects describes how the drain of an address affects the other address family. It lists the addresses of the
-// same server that are drained too, and the names that now answer only with IPv4 addresses.
+// DrainEffects describes how draining addr affects the other address family. The notes list the other addresses of the
+// same server, which are drained too. They also list the names that now answer only with IPv4 addresses.
 func (s *Server) DrainEffects(addr netip.Addr) (notes []string) {
 	view, place := s.View(), steering.PlaceOfAddress(addr)
 	mates, onlyIPv4 := map[netip.Addr][]string{}, []string{}
@@ -204,7 +204,8 @@ func (s *Server) SameServer(a, b netip.Addr) bool {
 	})
 }
 
-// NameServices finds the names that use each service in the map, and stores them there.
+// NameServices finds the names that use each service. The services are the keys of the map, and the names are stored in
+// its values.
 func (s *Server) NameServices(v *View, of map[steering.TargetID]*ServiceNames) {
 	nameServices(s.steeredNames.groupsOf(v.Zones), of)
 }

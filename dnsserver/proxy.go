@@ -72,7 +72,8 @@ func parseProxy(msg []byte) (client netip.Addr, size int, why string) {
 	return client, size, ""
 }
 
-// proxySize returns the size of the header that begins with these octets.
+// proxySize returns the size of the PROXY header that begins msg. If msg does not begin with a header of version 2, why
+// has the reason.
 func proxySize(msg []byte) (size int, why string) {
 	switch {
 	case bytes.HasPrefix(msg, []byte("PROXY ")):
@@ -83,8 +84,8 @@ func proxySize(msg []byte) (size int, why string) {
 	return proxyFixed + int(get16(msg, proxyFixed-2)), ""
 }
 
-// checkTLVs reports whether the rest of a header, from this offset, consists of valid TLVs. If one is a checksum, it
-// must be correct.
+// checkTLVs reports whether header[at:] consists of valid TLVs. A TLV with a checksum is valid only if the checksum is
+// correct.
 func checkTLVs(header []byte, at int) bool {
 	for at < len(header) {
 		if at+3 > len(header) {
@@ -130,7 +131,8 @@ func (t *Transports) unwrap(msg []byte, sender netip.Addr) (rest []byte, client 
 	return msg[size:], client, true
 }
 
-// unwrapStream removes the PROXY header from the beginning of a connection, if the connection comes from a proxy.
+// unwrapStream returns the address of the client. If sender is a proxy, unwrapStream first reads the PROXY header from
+// the connection. ok is false if no valid header arrives.
 func (c *tcpConn) unwrapStream(sender netip.Addr) (client netip.Addr, ok bool) {
 	if !c.isProxy(sender) {
 		return sender, true

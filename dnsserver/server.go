@@ -130,8 +130,8 @@ func (s *Server) checkCookie(a *responder) {
 	s.counts.cookies[state].Add(1)
 }
 
-// limits reports whether a query gets a truncated answer, because its sender is over the limit. Queries over TCP, with
-// a valid cookie or with a signature have no limit.
+// limits reports whether the answer must be truncated because the client is over the rate limit. The limit does not
+// apply to queries over TCP, with a valid cookie, or with a signature.
 func (s *Server) limits(a *responder, transport Transport) bool {
 	l := a.view.Limit
 	if l == nil || transport != UDP || a.goodCookie || a.query.signed || !l.exceeded(a.client) {
@@ -243,8 +243,8 @@ func (s *Server) answerError(
 	return a.finishReply(rcode)
 }
 
-// Refuse sets the queries that have crashed the server. They get REFUSED from now on. The list replaces any earlier
-// one. Call Refuse before you use the server.
+// Refuse makes the server answer these queries with REFUSED, because they have crashed it before. The list replaces any
+// earlier one. Call Refuse before you use the server.
 func (s *Server) Refuse(queries []Recorded) {
 	s.poison = nil
 	for _, q := range queries {

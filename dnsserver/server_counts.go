@@ -219,7 +219,7 @@ type latencyHistogram struct {
 	_     [64]byte
 }
 
-// observe adds queries that all took the same time.
+// observe counts queries in the histogram. took is the time that each of them needed.
 func (l *latencyHistogram) observe(took time.Duration, queries int) {
 	took = max(took, 0)
 	bucket, _ := slices.BinarySearch(latencyBounds[:], took)

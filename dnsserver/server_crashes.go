@@ -108,7 +108,8 @@ func (w *laneWatcher) check() {
 	}
 }
 
-// recorder writes the queries of one goroutine to a lane. The goroutine owns the lane only while it answers.
+// recorder writes the queries of one goroutine to a lane. The goroutine owns the lane only while it is answering a
+// query.
 type recorder struct {
 	lanes     []lane
 	goroutine uint64
@@ -125,7 +126,7 @@ func (l *Lanes) newRecorder() recorder {
 	return recorder{lanes: l.lanes, goroutine: n, next: int(n % uint64(len(l.lanes)))}
 }
 
-// begin records the query that the goroutine answers next.
+// begin copies msg to a lane. msg is the query that the goroutine answers next.
 func (r *recorder) begin(msg []byte) {
 	if r.lane == nil && !r.take() {
 		return
@@ -198,7 +199,8 @@ func newPattern(r Recorded) pattern {
 	return pattern{r, other}
 }
 
-// matches reports whether a query matches the pattern. size is the size of the whole query, and msg may lack its end.
+// matches reports whether the query in msg matches the pattern. msg may have only the beginning of the query. size is
+// the size of the whole query.
 func (p pattern) matches(msg []byte, size int) bool {
 	if size != p.Size || len(msg) < len(p.Octets) {
 		return false

@@ -271,7 +271,7 @@ func (a *slowPath) answerUnsteered() (ok bool) {
 	return true
 }
 
-// pendingReply is a response that must wait. It belongs to a permitted dynamic update, or to a held query.
+// pendingReply is a response that is not ready yet. It answers either a permitted dynamic update or a held query.
 type pendingReply struct {
 	*slowPath
 	request update.Request
@@ -299,7 +299,7 @@ func (p *pendingReply) make() []byte {
 	return p.answer(result.(update.Result))
 }
 
-// answer returns the response for a result.
+// answer returns the response to an update whose result is r.
 func (p *pendingReply) answer(r update.Result) []byte {
 	p.reason = extendedError{extendedOther, r.Why}
 	if r.RCode == rcodeNoError {
@@ -313,7 +313,7 @@ func (p *pendingReply) answer(r update.Result) []byte {
 	return p.end(r.RCode)
 }
 
-// longestHold limits how long a query waits. Unbound drops replies that take 1.9 s.
+// longestHold limits how long a held query waits. Unbound drops replies that take 1.9 s.
 const longestHold = 1500 * time.Millisecond
 
 // answerHeld waits until View.Waits is false, at most for longestHold, and then answers the query. If too many replies

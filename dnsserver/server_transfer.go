@@ -82,8 +82,8 @@ func (a *slowPath) plan() (p transferPlan, rcode int) {
 	return p, rcodeNoError
 }
 
-// addressesOf returns a function that finds the addresses of an ALIAS in flat. If flat does not have the ALIAS, the
-// function returns all addresses of its target. It ignores their health, because secondaries cannot steer.
+// addressesOf returns a function that looks up the addresses of an ALIAS in flat. If flat lacks the ALIAS, the function
+// returns all addresses of the ALIAS's target. Their health is ignored, because secondaries cannot steer.
 func (a *slowPath) addressesOf(flat Flat) zones.Addresses {
 	return func(alias *zones.RRset, rrtype uint16) *zones.RRset {
 		if _, has := flat.Addrs[alias.Owner.Lower()]; has {
@@ -98,7 +98,7 @@ func (a *slowPath) addressesOf(flat Flat) zones.Addresses {
 	}
 }
 
-// recordsSince plans the answer to an IXFR query with this serial.
+// recordsSince plans the answer to an IXFR query. serial is the version that the client has.
 func (p *transferPlan) recordsSince(serial uint32) {
 	if int32(serial-p.zone.Serial()) >= 0 { // serial number arithmetic (RFC 1982)
 		p.soaOnly = true
@@ -158,11 +158,11 @@ func (p *transferPlan) soa() (soa zones.Record) {
 	return soa
 }
 
-// fullMessage is the size at which a new message begins. Compression pointers cannot refer to names beyond this offset.
-// A single record may make a message larger.
+// A transfer begins a new message when the current one would exceed fullMessage octets. Compression pointers cannot
+// refer to names beyond this offset. A single record may make a message larger.
 const fullMessage = maxPointer + 1
 
-// errTooManyTransfers means that all slots for transfers of several messages are in use.
+// errTooManyTransfers means that no transfer slot is free. Only transfers that take several messages need a slot.
 var errTooManyTransfers = errors.New("too many transfers at once")
 
 // transfer sends a whole zone, or the difference from the client's version.

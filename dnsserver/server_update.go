@@ -131,8 +131,8 @@ const ChallengeLabel = "\x0f_acme-challenge"
 
 func isChallenge(name zones.Name) bool { return strings.HasPrefix(string(name), ChallengeLabel) }
 
-// ChallengePlace returns the name at which certificate authorities find the tokens for a lower-case name. It follows
-// CNAMEs for as long as their targets are in these zones.
+// ChallengePlace returns where certificate authorities find the tokens for name, which must be in lower case. It
+// follows CNAMEs for as long as their targets are in the zones of set.
 func ChallengePlace(set *zones.Set, name zones.Name) zones.Name {
 	zone := set.Find([]byte(name), typeTXT)
 	for i := 0; zone != nil && i < zones.MaxChain; i++ {
@@ -148,7 +148,8 @@ func ChallengePlace(set *zones.Set, name zones.Name) zones.Name {
 	return name
 }
 
-// IsChallengeTarget reports whether CNAMEs in these zones lead from an _acme-challenge name to a lower-case name.
+// IsChallengeTarget reports whether a chain of CNAMEs in set leads from some _acme-challenge name to name. name must be
+// in lower case.
 func IsChallengeTarget(set *zones.Set, name zones.Name) bool {
 	targets := []zones.Name{name}
 	for range zones.MaxChain {
@@ -167,18 +168,18 @@ func IsChallengeTarget(set *zones.Set, name zones.Name) bool {
 	return false
 }
 
-// mostChallengeLinks limits the CNAMEs that IsChallengeTarget follows backwards in one step, because it searches all
-// zones for each.
+// mostChallengeLinks limits how many CNAMEs IsChallengeTarget follows backwards in one step. Each of them costs a
+// search of all zones.
 const mostChallengeLinks = 8
 
-// takesChallenges reports whether a lower-case name may get ACME tokens: it is an _acme-challenge name, or CNAMEs lead
-// to it from one.
+// takesChallenges reports whether name may get ACME tokens. This is so if name begins with _acme-challenge, or if
+// CNAMEs lead to name from such a name. name must be in lower case.
 func takesChallenges(set *zones.Set, name zones.Name) bool {
 	return isChallenge(name) || IsChallengeTarget(set, name)
 }
 
-// behindCNAME reports whether an update changes only TXT records of challenge names that have a CNAME. A normal dynamic
-// update would ignore these changes (RFC 2136 3.4.2.2), and the client would think that it had succeeded.
+// behindCNAME reports whether all changes are to TXT records, at challenge names that have a CNAME. A normal dynamic
+// update would ignore these changes (RFC 2136 3.4.2.2), and the client would wrongly assume success.
 func behindCNAME(zone *zones.Zone, changes []update.Record) bool {
 	for _, c := range changes {
 		if c.Type != typeTXT || !isChallenge(c.Owner) || !zone.Contains(c.Owner) {
@@ -191,7 +192,7 @@ func behindCNAME(zone *zones.Zone, changes []update.Record) bool {
 	return len(changes) > 0
 }
 
-// Update is an update of challenges that the client is permitted to make.
+// Update is a client's request to add or remove ACME challenges.
 type Update struct {
 	Zone    zones.Name // origin in lower case
 	Key     zones.Name // name of the key that signed the update, in lower case

@@ -138,8 +138,8 @@ func (t *Transports) serveInherited(ctx, connCtx context.Context) error {
 	}
 }
 
-// inherit returns the connection of a descriptor, and closes the descriptor. It returns nil if the client has gone, or
-// is connected to an address on which this process does not listen.
+// inherit turns the descriptor fd into a connection, and closes fd. It returns nil if the client has gone, or if this
+// process does not listen on the connection's local address.
 func (t *Transports) inherit(fd int) *net.TCPConn {
 	file := os.NewFile(uintptr(fd), "tcp")
 	defer file.Close() // FileConn has duplicated it
@@ -185,8 +185,8 @@ func (t *Transports) serveConn(ctx context.Context, c *tcpConn, unread []byte) {
 	c.serve(ctx, sender, unread)
 }
 
-// countedAddr returns the address under which a connection counts for the limits of networks. It returns the zero
-// address for exempt clients, and for proxies, which connect for many clients.
+// countedAddr returns the address to use when a connection of client is counted towards the limits per network. For
+// exempt clients it returns the zero address. It does the same for proxies, because they connect for many clients.
 func (t *Transports) countedAddr(client netip.Addr) netip.Addr {
 	limit := t.Server.current().Limit
 	contains := func(p netip.Prefix) bool { return p.Contains(client) }
@@ -196,8 +196,8 @@ func (t *Transports) countedAddr(client netip.Addr) netip.Addr {
 	return client
 }
 
-// Crowd returns a network that has more than half of all possible TCP connections, and their number. The number is 0 if
-// there is no such network.
+// Crowd returns a client network that uses more than half of the TCP connection limit. conns is how many connections
+// that network has, or 0 if there is no such network.
 func (t *Transports) Crowd() (network netip.Prefix, conns int) {
 	t.conns.mu.Lock()
 	defer t.conns.mu.Unlock()

@@ -113,8 +113,8 @@ func (c *tcpConn) answerQueries(ctx context.Context, sender netip.Addr) error {
 	return errConnEnded
 }
 
-// busy reports whether a client that sends nothing is still active: it waits for a transfer, or has received an answer
-// within the idle timeout.
+// busy reports whether a silent client still counts as active. This is so if the client waits for a transfer, or has
+// received an answer within the idle timeout.
 func (c *tcpConn) busy() bool {
 	return len(c.ownTransfers) > 0 || time.Since(time.Unix(0, c.lastAnswer.Load())) < c.Idle
 }
@@ -209,8 +209,8 @@ func (c *tcpConn) pendingAnswers() []byte {
 	return c.out
 }
 
-// queue appends the length of a message and the message to the answers. msg may already be at that position in the
-// buffer. The caller has locked mu.
+// queue appends msg and its length prefix to the unsent answers. msg may already be at that position in the buffer. The
+// caller has locked mu.
 func (c *tcpConn) queue(msg []byte) {
 	c.out = append(c.pendingAnswers(), byte(len(msg)>>8), byte(len(msg)))
 	c.out = append(c.out, msg...)

@@ -49,7 +49,7 @@ func (c *tcpConns) add(conn net.Conn, client netip.Addr, limit int) (entry *tcpE
 	return entry, replaced
 }
 
-// turns returns the locks that a connection shares with the others of its network.
+// turns returns the locks that entry shares with the other connections from the same client network.
 func (c *tcpConns) turns(entry *tcpEntry) *tcpTurns {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -70,7 +70,7 @@ func (c *tcpConns) addTransfers(entry *tcpEntry, n int) {
 	c.change(entry, func() { entry.transfers += n })
 }
 
-// change calls f to change an entry, and then updates the networks to which the entry belongs.
+// change calls f, which may modify entry. It then updates the client networks to which entry belongs.
 func (c *tcpConns) change(entry *tcpEntry, f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -232,7 +232,7 @@ type tcpMember struct {
 	element *list.Element // in network.conns
 }
 
-// add adds a connection to the networks of its client, if it has one.
+// add adds the connection e to each network that contains its client. It does nothing if e has no client address.
 func (n *tcpNetworks) add(e *tcpEntry) {
 	if !e.client.IsValid() {
 		return
@@ -310,8 +310,8 @@ func (n *tcpNetworks) touch(e *tcpEntry) {
 	}
 }
 
-// larger returns a network that has more connections than the given number, and how many it has. conns is 0 if there is
-// no such network.
+// larger returns a network whose number of connections exceeds the argument. conns is that number, or 0 if there is no
+// such network.
 func (n *tcpNetworks) larger(than int) (network netip.Prefix, conns int) {
 	for _, shares := range slices.Backward(n.byShare) {
 		for e := shares.Front(); e != nil; e = e.Next() {

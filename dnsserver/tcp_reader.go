@@ -15,9 +15,9 @@ type buffer [proxyFixed + maxMessage]byte
 // bufferPool lends buffers to connections while they have data.
 var bufferPool = sync.Pool{New: func() any { return new(buffer) }}
 
-// maxPartial limits the size of an incomplete message that a connection copies before it waits. The copy lets it return
-// its buffer to the pool. With a longer message, the connection keeps the buffer. Otherwise a client could cause a long
-// copy with every single octet.
+// maxPartial is the size limit for copying an incomplete message. A connection makes this copy before it waits, so that
+// its buffer can go back to the pool. With a longer message, the connection keeps the buffer. Otherwise a client could
+// cause a long copy with every single octet.
 const maxPartial = 1 << 10
 
 // tcpReader reads the messages of a connection. An idle connection has no buffer.
@@ -85,8 +85,8 @@ func (s *tcpReader) waitMessage() error {
 	return err
 }
 
-// next returns the next message without its length (RFC 1035 4.2.2). It must be complete. The result is valid until the
-// reader waits.
+// next returns the next message without its length prefix (RFC 1035 4.2.2), and does not consume the message. Call next
+// only if hasMessage is true. The result is valid until the next call of fill.
 func (s *tcpReader) next() []byte { return s.unread[2 : 2+int(get16(s.unread, 0))] }
 
 // message does the same as next, and consumes the message.

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// maxTransfers limits the transfers of several messages on all connections together. maxTransfersPerConn limits all
-// transfers on one connection. A transfer that cannot start within transferWait is refused.
+// maxTransfers limits how many transfers run on all connections together. It counts only transfers that need several
+// messages. maxTransfersPerConn limits the transfers on one connection, whatever their size. A transfer that cannot
+// start within transferWait is refused.
 const (
 	maxTransfers        = 16
 	maxTransfersPerConn = 4

@@ -19,7 +19,7 @@ func (t *Transports) tlsConfig() *tls.Config {
 	}
 }
 
-// handshakeShare is the share of all processors that handshakes may use.
+// handshakeShare is the fraction of the total processor time that TLS handshakes may use.
 const handshakeShare = 0.25
 
 // handshakeBudget limits the processor time of handshakes. A handshake needs a slot while it computes, but not while it

@@ -46,8 +46,8 @@ func (t *Transports) serveUDP(ctx context.Context, l *Listener, s *udpSocket) er
 	return nil
 }
 
-// yieldEvery is the number of iterations after which a loop calls Gosched. The runtime preempts a goroutine that does
-// not yield for 10 ms. If the goroutine is in a system call, as the loop nearly always is, the runtime then preempts it
+// yieldEvery says how often a UDP loop calls Gosched, in iterations. The runtime preempts a goroutine that does not
+// yield for 10 ms. If the goroutine is in a system call, as the loop nearly always is, the runtime then preempts it
 // every 20 µs. That would cost a fifth of the throughput.
 const yieldEvery = 16
 
@@ -107,8 +107,8 @@ func (u *udpLoop) answerBatch(received int, measure bool) {
 	}
 }
 
-// overloadedAfter is the number of batches in a row for which a loop may be behind before it counts as overloaded. A
-// loop that has only paused briefly catches up sooner than that.
+// A loop counts as overloaded when it has been behind for more than overloadedAfter batches in a row. After a brief
+// pause, a loop catches up sooner than that.
 const overloadedAfter = 4
 
 // answerQueries answers the received queries. An overloaded loop drops error responses, such as NXDOMAIN. Sending takes

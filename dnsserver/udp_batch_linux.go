@@ -137,7 +137,7 @@ func senderAddr(sender *unix.RawSockaddrAny) netip.Addr {
 	return netip.AddrFrom16((*unix.RawSockaddrInet6)(unsafe.Pointer(sender)).Addr)
 }
 
-// endpoints returns the sender and the destination of a query. Call it before addAnswer, which overwrites the
+// endpoints returns the sender and the destination of query i. Call endpoints before addAnswer, which overwrites the
 // destination.
 func (d *udpBatch) endpoints(i int, listening netip.AddrPort) (sender, server netip.AddrPort) {
 	raw, port := &d.senders[i], uint16(0)

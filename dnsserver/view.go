@@ -109,7 +109,7 @@ type Host struct {
 	Probed    []steering.Probed // all addresses with their probes; set only in ByService, for a host with a check
 }
 
-// Named returns the host with a lower-case name, or nil.
+// Named returns the host with this name, or nil. The name must be in lower case.
 func (h *Hosts) Named(name []byte) *Host {
 	if h == nil {
 		return nil
@@ -138,7 +138,7 @@ type Flat struct {
 	Awaits bool
 }
 
-// flatTTL is the highest TTL of the addresses in a Flat, in seconds. They change at most once in this time.
+// flatTTL limits the TTL of the addresses in a Flat, in seconds. The addresses change at most once in this time.
 const flatTTL = 60
 
 // setOf returns the A or AAAA RRset that replaces an ALIAS, or nil.

@@ -42,7 +42,7 @@ type DynamicRule struct {
 	Types []uint16     // empty: all types
 }
 
-// permission is the result of checking rules. The values are in order, from denied to allowed.
+// permission is the result of checking access rules. Its values are ordered from denied to allowed.
 type permission uint8
 
 const (
@@ -93,8 +93,8 @@ func (a *Access) dynamic(origin zones.Name, client netip.Addr, key *tsig.Key) (b
 	return best, rules
 }
 
-// maxUpdatePermission returns the best permission that an update can get. Updates must be signed, even if a rule has no
-// key.
+// maxUpdatePermission returns the best permission that an update signed with key can get. An unsigned update (key is
+// nil) is never allowed, even by a rule without a key.
 func maxUpdatePermission(key *tsig.Key) permission {
 	if key == nil {
 		return wrongKey

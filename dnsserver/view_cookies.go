@@ -29,7 +29,7 @@ const (
 	cookieAhead   = 5 * time.Minute // how far the clock of the server that made the cookie may be ahead
 )
 
-// cookieState is the result of checking a cookie.
+// cookieState says whether the cookie in a query is valid.
 type cookieState int
 
 const (

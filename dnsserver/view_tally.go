@@ -24,8 +24,8 @@ func NewTally(n *steering.Network) *Tally {
 	return &Tally{network: n, counts: make([][steering.Rows]atomic.Uint64, len(n.Colos())+1)}
 }
 
-// add counts n equal answers. They count for each colo that has an address in the answer. If no colo has one, they
-// count for the chosen colo.
+// add counts the answer rs n times. The answer counts for each colo that has an address in it. If there is no such
+// colo, the answer counts for the chosen colo.
 func (t *Tally) add(rs *outRRset, n uint64) {
 	c := &rs.choice
 	if c.Row == steering.RowClosed && c.OnlyIPv4 { // the client uses IPv4, and its A query is counted
@@ -54,7 +54,8 @@ func (t *Tally) add(rs *outRRset, n uint64) {
 	}
 }
 
-// addWithSpare counts answers for the one or two colos whose addresses spare= has picked.
+// addWithSpare is the part of add for a policy with spare=. Such an answer counts for the one or two colos whose
+// addresses it contains.
 func (t *Tally) addWithSpare(rs *outRRset, n uint64) {
 	last := -1
 	for _, run := range rs.set.Reach().Runs() {
@@ -88,7 +89,7 @@ func (t *Tally) Count(colo steering.ColoIndex, row steering.Row) uint64 {
 // Asked counts the steered answers by the region of the client. A nil Asked counts nothing.
 type Asked struct{ counts []atomic.Uint64 }
 
-// NewAsked returns an Asked for this number of regions.
+// NewAsked returns an Asked with a counter for each region.
 func NewAsked(regions int) *Asked { return &Asked{make([]atomic.Uint64, regions)} }
 
 // Add counts an answer to a client of the region.
@@ -100,7 +101,7 @@ func (a *Asked) add(r *steering.Region, n uint64) {
 	}
 }
 
-// Count returns the number of answers to clients of the region with this number.
+// Count returns how many answers went to clients in a region. region is the number of that region.
 func (a *Asked) Count(region int) uint64 { return a.counts[region].Load() }
 
 // Regions returns the number of regions.
@@ -167,7 +168,7 @@ func (l *Lookups) Take() iter.Seq2[uint64, netip.Prefix] {
 	}
 }
 
-// packSubnet returns the subnet of an address in the upper bits of a number. The lowest bit is 1 for IPv6.
+// packSubnet encodes the subnet of addr as a number. The upper bits have the subnet, and the lowest bit is 1 for IPv6.
 func packSubnet(addr netip.Addr) uint64 {
 	addr = evidence.SubnetOf(addr).Addr()
 	b := addr.As16()

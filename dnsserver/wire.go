@@ -96,7 +96,7 @@ const (
 	wholeCookie   = clientCookie + 16 // size of a client cookie with a server cookie in the format of RFC 9018 4
 )
 
-// skipName returns the offset after the name at an offset, or -1 if the name is malformed. It accepts compression
+// skipName returns where the name that starts at msg[at] ends, or -1 if the name is malformed. It accepts compression
 // pointers only if pointers is true.
 func skipName(msg []byte, at int, pointers bool) int {
 	for size := 0; at < len(msg); {

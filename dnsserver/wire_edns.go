@@ -26,8 +26,8 @@ func (e *edns) keepCookie() {
 	}
 }
 
-// limit returns the maximum size of a UDP response: the lower of the client's and the server's limit (own), but at
-// least 512.
+// limit returns the maximum size of a UDP response in octets. This is the client's limit or the server's limit (own),
+// whichever is lower, but at least 512.
 func (e *edns) limit(own uint16) int {
 	if !e.present {
 		return 512
@@ -154,7 +154,8 @@ func (o *responseOPT) appendKeepAlive(out []byte) []byte {
 	return append(out, 0, optionKeepAlive, 0, 2, byte(units>>8), byte(units))
 }
 
-// appendZoneVersion writes the number of labels and the serial of the zone (RFC 9660 2).
+// appendZoneVersion writes the data for ZONEVERSION (RFC 9660 2): how many labels the zone's origin has, and the zone's
+// serial.
 func (o *responseOPT) appendZoneVersion(out []byte) []byte {
 	serial := o.zone.Serial()
 	return append(out, 0, optionZoneVersion, 0, 6, byte(o.zone.Origin().Labels()), 0,
@@ -162,7 +163,7 @@ func (o *responseOPT) appendZoneVersion(out []byte) []byte {
 }
 
 // extendedError explains a response to people (RFC 8914). Clients do not act on it. If text is empty, the response has
-// none.
+// no extended error.
 type extendedError struct {
 	code uint16
 	text string

@@ -79,7 +79,7 @@ func (r *reply) put(s section, rs *outRRset) bool {
 	return true
 }
 
-// mark is a position in the reply, to which undo can return.
+// mark is a position in the reply. undo can cut the reply back to this position.
 type mark struct {
 	size, names int
 	count       uint16
@@ -138,14 +138,14 @@ func (r *reply) putAll(s section, rs *outRRset) bool {
 	return r.putRotated(s, rs)
 }
 
-// putRotated writes all records of an RRset, beginning with the one that the rotation selects.
+// putRotated writes all records of rs. rs.rotation selects the record that comes first.
 func (r *reply) putRotated(s section, rs *outRRset) bool {
 	total := rs.set.Len()
 	start := int(rs.rotation) % total
 	return r.putRun(s, rs, start, total) && r.putRun(s, rs, 0, start)
 }
 
-// putRun writes the records of an RRset with the indexes from to to-1.
+// putRun writes a range of the records in rs. The range includes the index from, and excludes the index to.
 func (r *reply) putRun(s section, rs *outRRset, from, to int) bool {
 	at := rs.set.From(from)
 	for i := from; i < to; i++ {
@@ -188,8 +188,8 @@ func (r *reply) putRecord(s section, rs *outRRset, rdata []byte) bool {
 	return len(r.out) <= r.limit
 }
 
-// putHead writes the beginning of a record of type t, and returns the offset of the rdata. The caller must then write
-// the rdata, and store its length in the two octets before it.
+// putHead writes a record of type t up to its rdata, and returns the offset where the rdata begins. The caller must
+// then write the rdata, and fill in the two length octets before that offset.
 func (r *reply) putHead(s section, rs *outRRset, t uint16) (rdata int) {
 	if rs.owner == 0 {
 		rs.owner = r.putName([]byte(rs.set.Owner))
@@ -392,8 +392,8 @@ func (r *reply) putSVCBData(rdata []byte, hint int, given *hintSet) (next int) {
 	return hint
 }
 
-// dropMandatory removes a key from the mandatory list, which begins at a given offset. If the list becomes empty, it
-// removes the list. It returns the offset of the list, or -1 if there is none.
+// dropMandatory removes key from the mandatory list at r.out[at:]. If no key is left, it removes the whole list. It
+// returns the offset of the list, or -1 if there is no list any more.
 func (r *reply) dropMandatory(at int, key uint16) (list int) {
 	if at < 0 {
 		return at

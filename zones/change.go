@@ -22,8 +22,8 @@ func (c *Change) From() uint32 { return c.Before.Serial() }
 // To returns the serial after the change.
 func (c *Change) To() uint32 { return c.After.Serial() }
 
-// Check returns an error if a zone with this origin cannot have a record of the change. It does not compare the records
-// with each other. Changes from NewChange, Between or Apply need no check.
+// Check returns an error if the change contains a record that is invalid in the zone origin. It does not compare the
+// records with each other. Changes from NewChange, Between or Apply need no check.
 func (c *Change) Check(origin Name) error {
 	r := newCollector(Source{Origin: origin}, c.At)
 	if c.Before.Type != dns.TypeSOA || c.After.Type != dns.TypeSOA {
@@ -139,7 +139,7 @@ func (c *Change) addDifferences(before, after []*RRset) {
 	}
 }
 
-// appendMissingFrom appends the records of this RRset that the other one lacks. The other may be nil.
+// appendMissingFrom appends the records that are in s, but not in other. other may be nil.
 func (s *RRset) appendMissingFrom(other *RRset, to []Record) []Record {
 	if s.Type == dns.TypeSOA || s == other {
 		return to

@@ -21,8 +21,8 @@ const (
 	minOctets  = 1 << 20
 )
 
-// After returns the zone with the history of an earlier version, followed by the change from that version to this one.
-// If before is nil or an unready zone, the history is empty.
+// After returns a copy of z that continues the history of before. The new history ends with the change from before to
+// z, if there is one. It is empty if before is nil or an unready zone.
 func (z *Zone) After(before *Zone, at time.Time) *Zone {
 	fresh := *z
 	fresh.history = nil
@@ -72,7 +72,7 @@ func (z *Zone) History() []*Change {
 	return z.history.changes
 }
 
-// HistoryOctets returns the size of the history.
+// HistoryOctets returns the size of the history in octets.
 func (z *Zone) HistoryOctets() int {
 	if z.history == nil {
 		return 0
@@ -305,8 +305,8 @@ func (z *Zone) At(t time.Time) (*Zone, error) {
 	return z.Earlier(later)
 }
 
-// Earlier undoes this number of the latest changes. It returns that version with the serial and the
-// history that it had.
+// Earlier undoes the latest changes; the argument says how many. It returns the earlier version, with the serial and
+// the history that this version had.
 func (z *Zone) Earlier(changes int) (*Zone, error) {
 	if changes == 0 {
 		return z, nil
@@ -375,7 +375,7 @@ func (z *Zone) rollbackTarget(serial uint32) (int, error) {
 	return at - 1, nil
 }
 
-// lastOf returns the last index of a digest, or -1.
+// lastOf returns the last index of d in digests, or -1.
 func lastOf(digests []Digest, d Digest) int {
 	for i := len(digests) - 1; i >= 0; i-- {
 		if digests[i] == d {

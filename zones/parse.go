@@ -70,10 +70,10 @@ func (c *collector) parseFile(src Source) (*content, error) {
 	return t, c.err()
 }
 
-// perOwner estimates how many octets the records of one owner take in a zone file.
+// perOwner estimates the size in octets of one owner's records in a zone file.
 const perOwner = 64
 
-// parse parses a zone from the content of its file. It reads the files that this file includes.
+// parse parses a zone. data is the content of the zone's file. parse also reads the files that $INCLUDE names.
 func (c *collector) parse(file string, data []byte) (*content, error) {
 	if len(data) == 0 {
 		c.addFault(filePosition{file: file}.fault("", "the file is empty"))
@@ -174,7 +174,7 @@ func ParseDraft(src Source, look func(Entry)) (*Draft, error) {
 // not change them.
 func (d *Draft) Sets() []*RRset { return d.sets }
 
-// Place returns the position of a record, given its RRset from Sets and its index in that RRset.
+// Place returns the file and line of a record. s must come from Sets, and record is the index of the record in s.
 func (d *Draft) Place(s *RRset, record int) (file string, line int) {
 	at := d.collector.positions[s][record]
 	return at.file, at.line
@@ -186,7 +186,8 @@ func (d *Draft) Relative(n Name) string { return n.relative(d.collector.origin) 
 // Dotless reports whether a name ends in the origin of the zone twice, as happens when a final dot is missing.
 func (d *Draft) Dotless(n Name) bool { return n.Lower().repeatsOrigin(d.collector.origin) }
 
-// maxGeneratedText limits the octets that all $GENERATE directives of a text without a file expand to.
+// maxGeneratedText limits the total output of $GENERATE directives, in octets. It applies to zone text that does not
+// come from a file.
 const maxGeneratedText = 4 << 20
 
 // ParseRecords parses zone text that is not in a file, and that may come from an untrusted source. The text cannot
@@ -208,8 +209,9 @@ func ParseRecords(origin Name, text string, ttl uint32) (records []Record, err e
 	return records, nil
 }
 
-// ParseData parses the data of one record, and returns its wire form. It is stricter than a zone file where a mistake
-// would give other data than intended: names must end in a dot, texts need quotes, and there are no comments.
+// ParseData parses the rdata of one record, and returns its wire form. It is stricter than the parser of zone files, so
+// that a mistake cannot silently change the data. Names must end in a dot, texts need quotes, and comments are not
+// allowed.
 func ParseData(typ uint16, text string) (string, error) {
 	if strings.ContainsAny(text, "\r\n") {
 		return "", errors.New("must be one line")
@@ -255,7 +257,8 @@ func checkHINFO(typ uint16, words []rdata.Word) error {
 	return fmt.Errorf(`HINFO needs two strings, not %d: write "cpu" "system"`, len(words))
 }
 
-// checkASCII refuses words without quotes that are not printable ASCII. Clients would never ask for such a name.
+// checkASCII refuses an unquoted word that has characters other than printable ASCII. Clients would never ask for such
+// a name.
 func checkASCII(words []rdata.Word) error {
 	for _, w := range words {
 		if w.Quoted || !strings.ContainsFunc(w.Text, func(c rune) bool { return c < ' ' || c > '~' }) {

@@ -28,8 +28,8 @@ func (c *collector) checkAliases(data *content) {
 	}
 }
 
-// AliasWarnings returns up to ten warnings about ALIAS records. A zone file must not have these records, but a zone
-// from a primary may.
+// AliasWarnings returns up to ten warnings about ALIAS records that would be errors in a zone file. A zone from a
+// primary may have such records.
 func (z *Zone) AliasWarnings() (warnings []string) {
 	const most = 10
 	for owner := range z.aliases {
@@ -49,9 +49,8 @@ func (z *Zone) AliasWarnings() (warnings []string) {
 	return warnings[:min(len(warnings), most)]
 }
 
-// PolicyFaults checks the steering policies among some records against the network of the zone. It returns the
-// errors for which a zone file with these records would be rejected. The caller must pass either all records of a
-// name, or none.
+// PolicyFaults checks whether the steering policies in records fit the zone's network. It returns the errors for which
+// a zone file with these records would be rejected. The caller must pass either all records of a name, or none.
 func (z *Zone) PolicyFaults(records iter.Seq[Record]) (faults []string) {
 	c := newCollector(Source{Origin: z.origin}, time.Time{})
 	for r := range records {
@@ -64,8 +63,8 @@ func (z *Zone) PolicyFaults(records iter.Seq[Record]) (faults []string) {
 	return util.Map(c.faults, (*Fault).Error)
 }
 
-// check warns about records that are valid but cannot work: name servers, mail servers and services of this zone
-// without addresses, and addresses that are never in an answer. It returns all warnings.
+// check warns about records that are valid but cannot work. These are name servers, mail servers and services in this
+// zone that lack addresses, and addresses that are never in an answer. It returns all warnings.
 //
 //	RRset                target in this zone         warning
 //	NS of a zone cut     at or below that cut        if it has no address: the referral lacks glue
@@ -118,7 +117,8 @@ func (c *collector) check(zone *Zone) []Warning {
 	return c.warnings
 }
 
-// checkSteered warns about addresses of a steered RRset that are in no uplink. They are probably typing errors.
+// checkSteered warns if a steered RRset has addresses that belong to no uplink. Such addresses are probably typing
+// errors.
 func (c *collector) checkSteered(zone *Zone, b *rrsetBuilder) {
 	set := zone.nodes.findName(b.set.Owner.Lower()).rrset(b.set.Type)
 	if slices.Contains(zone.unsteerable, set) {
@@ -156,8 +156,8 @@ func (z *Zone) problemWith(target []byte, set *RRset) string {
 	return ""
 }
 
-// AliasEnd follows an ALIAS within this zone. If the ALIAS leads out of the zone, it returns the name to look up there.
-// If the ALIAS can never have an address, it returns the reason as fault.
+// AliasEnd follows an ALIAS within this zone. If the ALIAS leads out of the zone, beyond is the first name outside. If
+// the ALIAS can never have an address, fault says why.
 //
 //	the target, after following ALIAS and CNAME       result
 //	is outside the zone, or at or below a zone cut    beyond: that name

@@ -162,7 +162,7 @@ func (b *rrsetBuilder) refuse(rdata []byte, anyAlias bool) (refused string) {
 	return ""
 }
 
-// fewRecords is the size at which an RRset gets a map to find duplicates. In a smaller RRset, a new record is compared
+// An RRset gets a map to find duplicates when it has fewRecords records. In a smaller RRset, a new record is compared
 // with all others.
 const fewRecords = 8
 
@@ -273,7 +273,7 @@ type rrsetIndex struct {
 	seed maphash.Seed
 }
 
-// newRRsetIndex returns an index with room for this number of owners.
+// newRRsetIndex returns an empty index. owners is the expected number of owner names.
 func newRRsetIndex(owners int) rrsetIndex {
 	return rrsetIndex{last: make(map[uint64]int32, owners), seed: maphash.MakeSeed()}
 }
@@ -281,7 +281,7 @@ func newRRsetIndex(owners int) rrsetIndex {
 // noIndex means that there is no such RRset.
 const noIndex = -1
 
-// hash returns the hash of an owner, and the index of the last RRset with that hash.
+// hash returns the hash of owner. at is the index of the last RRset with that hash, or noIndex.
 func (x *rrsetIndex) hash(owner Name) (hash uint64, at int32) {
 	var buf [maxName]byte
 	hash = maphash.Bytes(x.seed, appendLower(buf[:0], owner))
@@ -369,8 +369,8 @@ func roleOf(typ uint16) nodeRole {
 	}
 }
 
-// checkSignatures gives each RRSIG RRset the TTL of the RRset that it covers (RFC 4034 section 3). If an RRset is too
-// large for an answer with its signatures, it rejects the RRset.
+// checkSignatures sets the TTL of each RRSIG RRset to that of the covered RRset (RFC 4034 section 3). It returns an
+// error if an RRset and its signatures together do not fit into an answer.
 func (c *collector) checkSignatures() error {
 	for _, b := range c.index.sets {
 		if b.set.Type != dns.TypeRRSIG {

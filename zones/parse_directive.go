@@ -194,8 +194,8 @@ func (g *generator) next() (string, error) {
 	return string(append(line, '\n')), nil
 }
 
-// value expands $ or ${OFFSET[,WIDTH[,BASE]]} at the start of the text. It returns the result, and the length of the
-// replaced part.
+// value expands the $ or ${OFFSET[,WIDTH[,BASE]]} with which text begins. It returns the expansion, and how many octets
+// of text the expansion replaces.
 func (g *generator) value(text string) (string, int, error) {
 	if !strings.HasPrefix(text, "${") {
 		return strconv.FormatInt(g.number, 10), 1, nil

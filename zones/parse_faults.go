@@ -21,7 +21,8 @@ func (p filePosition) String() string {
 	return fmt.Sprintf("%s:%d", p.file, p.line)
 }
 
-// fault returns an error about a token. It copies the token. Otherwise the error would keep the whole file in memory.
+// fault returns an error about token. The error has a copy of token, because the original would keep the whole file in
+// memory.
 func (p filePosition) fault(token, reason string) *Fault {
 	return &Fault{p.file, p.line, strings.Clone(token), reason}
 }

@@ -11,7 +11,7 @@ import (
 	"leeward/zones/internal/watch"
 )
 
-// input is a file that a zone was read from, with the data that shows whether it has changed.
+// input is a file that a zone was read from. Its stamp and hash show whether the file has changed since.
 type input struct {
 	path   string
 	root   string      // directory that symbolic links must not leave; "": no limit
@@ -20,7 +20,8 @@ type input struct {
 	readAt int64 // nanoseconds since 1970
 }
 
-// read reads the file, into the buffer if it is large enough, and remembers its stamp and hash.
+// read returns the content of the file, and remembers the file's stamp and hash. It reuses the buffer into if that is
+// large enough.
 func (in *input) read(now time.Time, into []byte) ([]byte, error) {
 	in.stamp, in.readAt = watch.Stamp{}, now.UnixNano()
 	f, err := in.open()
@@ -108,7 +109,8 @@ func (in *input) sameContent(now time.Time, mem *arena) bool {
 // maxBuffer is the maximum size of a buffer that is kept for the next file.
 const maxBuffer = 1 << 20
 
-// open reads a file. It remembers the path even if the file does not exist, because the zone changes when it appears.
+// open returns the content of the file at path. It remembers path even if the file does not exist, because creating the
+// file would change the zone.
 func (c *collector) open(path, root string) ([]byte, error) {
 	if c.inputs == nil {
 		c.inputs = c.arena.inputList()

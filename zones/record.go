@@ -146,7 +146,8 @@ func canonicalForm(t uint16, data []byte) []byte {
 	return lowerNames(t, data, func(old bool) bool { return old })
 }
 
-// lowerNames returns the rdata with names in lower case. It changes only the names for which the function returns true.
+// lowerNames returns the rdata with names in lower case. For each name, it calls which, and changes the name only if
+// the result is true.
 func lowerNames(t uint16, data []byte, which func(old bool) bool) []byte {
 	if !rdata.HasNames(t) {
 		return data

@@ -72,11 +72,11 @@ func (s *RRset) Hints() *Hints { return s.existingLinks().hints }
 // Signatures returns the RRSIG RRset that covers this one, or nil.
 func (s *RRset) Signatures() *RRset { return s.existingLinks().signatures }
 
-// DS returns the DS RRset of a zone cut, given its NS RRset, or nil for an unsigned delegation.
+// DS returns the DS RRset of a zone cut, or nil if the delegation is unsigned. s must be the NS RRset of the cut.
 func (s *RRset) DS() *RRset { return s.cut().ds }
 
-// Glue returns the addresses of the name servers at or below a zone cut, given its NS RRset. A referral needs all of
-// them (RFC 9471).
+// Glue returns the addresses of those name servers whose names are at or below a zone cut. s must be the NS RRset of
+// the cut. A referral needs all these addresses (RFC 9471).
 func (s *RRset) Glue() []*RRset { return s.cut().glue }
 
 // Additional returns RRsets of this zone that a client probably needs next: addresses for NS, MX, SRV, SVCB and HTTPS,
@@ -119,7 +119,8 @@ func pack(octets []byte) (r records) {
 	return r
 }
 
-// extend points r to octets, which contain its records and one more at the end. length is the size of the new rdata.
+// extend adds one record to r. octets has the earlier records of r, followed by the new record. length is the size of
+// the new rdata.
 func (r *records) extend(octets []byte, length int) {
 	r.first, r.size = unsafe.SliceData(octets), uint32(len(octets))
 	if r.count++; r.count == 1 {
@@ -238,7 +239,7 @@ func (s *RRset) equal(other *RRset) bool {
 	return s.Signatures().equal(other.Signatures())
 }
 
-// Is reports whether the RRset has exactly the given records. The sequence may contain duplicates.
+// Is reports whether s has exactly the records in rdata. Duplicates in rdata are ignored.
 func (s *RRset) Is(rdata iter.Seq[string]) bool {
 	want := map[string]bool{}
 	for r := range rdata {
@@ -263,8 +264,8 @@ func (s *RRset) Contains(rdata []byte) bool {
 	return false
 }
 
-// Without appends the rdata of an NSEC or NSEC3, and clears the given types in its bitmaps. The types must be lower
-// than RRSIG, so that the bitmaps keep their size.
+// Without appends the rdata of s, which must be an NSEC or NSEC3. In the appended copy, it clears the bits of types.
+// The types must be lower than RRSIG, so that the bitmaps keep their size.
 func (s *RRset) Without(to []byte, types ...uint16) []byte {
 	start := len(to)
 	to = append(to, s.RData(0)...)
@@ -296,7 +297,8 @@ func (s *RRset) SignedElsewhere() bool {
 	return (s.Type == dns.TypeDNSKEY || s.Type == dns.TypeCDS || s.Type == dns.TypeCDNSKEY) && s.Signatures() != nil
 }
 
-// isOldSignature reports whether the RRset has signatures from the zone file that Sign replaces by its own.
+// isOldSignature reports whether s is an RRSIG RRset that Sign replaces by new signatures. This is true for all
+// signatures in a zone file, except those of DNSKEY, CDS and CDNSKEY.
 func (s *RRset) isOldSignature() bool {
 	covers := s.Covers()
 	return covers != 0 && covers != dns.TypeDNSKEY && covers != dns.TypeCDS && covers != dns.TypeCDNSKEY

@@ -84,7 +84,7 @@ func dnskeys(keys []*signing.Key) []string {
 	return util.Map(keys, func(key *signing.Key) string { return string(key.DNSKEY()) })
 }
 
-// without removes keys from a list of DNSKEY data.
+// without returns list without the given keys, and reuses its memory. list has the rdata of DNSKEY records.
 func without(list []string, keys []*signing.Key) []string {
 	unwanted := dnskeys(keys)
 	return slices.DeleteFunc(list, func(rdata string) bool { return slices.Contains(unwanted, rdata) })

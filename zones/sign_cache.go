@@ -23,7 +23,7 @@ type cachedSignature struct {
 // signatureKey identifies an RRset and the keys that sign it. With 128 bits, collisions do not happen in practice.
 type signatureKey [2]uint64
 
-// slotsPerKey is the number of slots that can store the signatures of an RRset.
+// slotsPerKey is how many slots of the cache a signatureKey may be stored in.
 const slotsPerKey = 8
 
 // NewSignatureCache returns a cache for at least count signatures.
@@ -79,7 +79,7 @@ func (c *SignatureCache) find(key signatureKey) *cachedSignature {
 	return nil
 }
 
-// slotOf returns slot number i of those that can store the signatures with this key.
+// slotOf returns one of the slots in which key may be stored. i selects which one.
 func slotOf(slots []atomic.Pointer[cachedSignature], key signatureKey, i int) *atomic.Pointer[cachedSignature] {
 	return &slots[(key[0]^uint64(i))&uint64(len(slots)-1)]
 }

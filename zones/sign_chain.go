@@ -108,8 +108,8 @@ func appendTypes(to []byte, types []uint16) []byte {
 	return to
 }
 
-// maxChainEdits is the maximum number of changed names for which Sign updates the chain of the previous version. In a
-// zone with a million names, an update takes milliseconds, and a new chain takes seconds.
+// Sign updates the chain of the previous version only if at most maxChainEdits names have changed. Otherwise it builds
+// a new chain. In a zone with a million names, an update takes milliseconds, and a new chain takes seconds.
 const maxChainEdits = 10_000
 
 // Fast reports whether Sign takes little time for a zone, because few of its names differ from the previous

@@ -69,10 +69,12 @@ func serialOffset(day uint32, keys signing.Keys, nsec3 bool) uint32 {
 	return offset
 }
 
-// maxEarlierSerials is the number of earlier versions from which other servers can get differences.
+// maxEarlierSerials limits how many earlier serials a Signer remembers. Other servers can get an incremental transfer
+// only from these versions.
 const maxEarlierSerials = 100
 
-// appendSerial returns the earlier serials and a new one, and drops the oldest if there are too many.
+// appendSerial returns a copy of s.earlierSerials with serial appended. It drops the oldest serials if there are more
+// than maxEarlierSerials.
 func (s *Signer) appendSerial(serial uint32) []uint32 {
 	past := append(slices.Clone(s.earlierSerials), serial)
 	return past[max(0, len(past)-maxEarlierSerials):]
@@ -145,7 +147,7 @@ func (s *Signer) signaturesOf(set *RRset) *RRset {
 	return &RRset{Owner: set.Owner, Type: dns.TypeRRSIG, TTL: set.TTL, records: pack(s.Sign(&covered).rest)}
 }
 
-// dayOf returns the day on which the signatures of an owner name were last due for renewal.
+// dayOf returns the last day on which the signatures of owner were due for renewal.
 func (s *Signer) dayOf(owner Name) uint32 {
 	return s.day - (s.day+crc32.ChecksumIEEE([]byte(owner.Lower())))%renewAfter
 }
@@ -206,7 +208,7 @@ func (c *Covered) canonical(owner Name) (octets []byte) {
 	return octets
 }
 
-// signSteered signs the likely answers for a steered RRset. It returns false if more() has stopped it.
+// signSteered signs the likely answers for a steered RRset. It stops and returns false when more() returns false.
 func (s *Signer) signSteered(set *RRset, more func() bool) bool {
 	switch {
 	case set.Type == TypeALIAS: // its addresses are not in the zone

@@ -252,7 +252,7 @@ func (s shortcuts) relink(self string, proof *RRset) *RRset {
 	return &linked
 }
 
-// maxCompared is the maximum number of records for which SignedSince compares two whole versions. In larger zones, it
+// SignedSince compares two whole versions only if the zone has at most maxCompared records. In larger zones, it
 // compares only the changed names.
 const maxCompared = 20_000
 

@@ -173,7 +173,7 @@ func (s *Store) Resteer(network *steering.Network) {
 	s.publish()
 }
 
-// publish replaces the state that readers see. The caller has the lock.
+// publish replaces the publishedState, from which readers get the zones and their status. The caller has the lock.
 func (s *Store) publish() {
 	p := &publishedState{states: make([]publicState, 0, len(s.states))}
 	zones := make([]*Zone, 0, len(s.states))
@@ -188,14 +188,15 @@ func (s *Store) publish() {
 	s.published.Store(p)
 }
 
-// inOrder returns all states sorted by origin, starting with files that name no zone. The caller has the lock.
+// inOrder returns the state of each zone, sorted by origin. Entries for files that name no zone come first. The caller
+// has the lock.
 func (s *Store) inOrder() []*state {
 	return slices.SortedFunc(maps.Values(s.states), compareStates)
 }
 
 func compareStates(a, b *state) int { return a.id.compare(b.id) }
 
-// state returns the state with this id, and creates it if necessary. The caller has the lock.
+// state returns the entry of s.states for an id, and creates the entry if it is missing. The caller has the lock.
 func (s *Store) state(of id) *state {
 	st := s.states[of]
 	if st == nil {
@@ -220,7 +221,8 @@ type Status struct {
 	Warnings   []Warning // of the version in service
 }
 
-// Status returns the state of each zone, sorted by origin in wire form, starting with files that name no zone.
+// Status returns the status of each zone, sorted by origin in wire form. Entries for files that name no zone come
+// first.
 func (s *Store) Status() iter.Seq[Status] {
 	all := s.published.Load().states
 	return func(yield func(Status) bool) {
@@ -242,7 +244,8 @@ func (s *Store) File(origin Name) string {
 	return ""
 }
 
-// publicState has the same data as a Status in half the memory, which matters with many zones.
+// publicState has the data from which a Status is made. It takes half the memory of a Status, which matters with many
+// zones.
 type publicState struct {
 	origin   Name
 	file     string
@@ -321,7 +324,8 @@ func (s *publicState) setSaveError(err error) { s.update(func(f *problems) { f.s
 
 func (s *publicState) setWarnings(list []Warning) { s.update(func(f *problems) { f.warnings = list }) }
 
-// allWarnings returns all warnings. If the version could not be saved, there is one more.
+// allWarnings returns the warnings about the version in service. If that version could not be saved, it appends the
+// error as a warning.
 func (f *problems) allWarnings() []Warning {
 	switch {
 	case f == nil:

@@ -88,7 +88,7 @@ func (i id) compare(b id) int {
 	return cmp.Or(cmp.Compare(i.origin, b.origin), cmp.Compare(i.path, b.path))
 }
 
-// findIn returns the file with this id from a sorted list.
+// findIn returns the file that has the id i. files must be sorted by id.
 func (i id) findIn(files []zoneFile) (f zoneFile, there bool) {
 	at, there := slices.BinarySearchFunc(files, i, func(f zoneFile, a id) int { return f.id.compare(a) })
 	if there {
@@ -97,7 +97,7 @@ func (i id) findIn(files []zoneFile) (f zoneFile, there bool) {
 	return f, there
 }
 
-// isIn reports whether a sorted list has a file with this id.
+// isIn reports whether one of the files has the id i. files must be sorted by id.
 func (i id) isIn(files []zoneFile) bool {
 	_, there := i.findIn(files)
 	return there

@@ -251,11 +251,11 @@ func (s *Store) buildVersion(before *Zone, r *readResult, serial uint32, mem *ar
 	return before.nextVersion(r.content, serial).After(before, r.at)
 }
 
-// minRemoved is the minimum number of records that an edit must remove before it can be held.
+// An edit that removes fewer than minRemoved records is never held for removing half of a zone.
 const minRemoved = 10
 
-// RemovesHalf reports whether an edit removes at least half of the records. This is probably an incomplete
-// copy of a file.
+// RemovesHalf reports whether an edit removes at least half of the records, and at least 10. Such an edit is probably
+// an incomplete copy of a file. served and left are the numbers of records before and after the edit.
 func RemovesHalf(served, left int) bool { return served-left >= minRemoved && 2*left <= served }
 
 // mustHold reports whether new content stays out of service until an operator confirms it. The first matching row
@@ -281,7 +281,8 @@ func (s *Store) mustHold(sc scan, before *Zone, data *content) bool {
 	return !data.hasValidDigest()
 }
 
-// Hold sets whether an edit that removes half of a zone is held until Reload accepts it.
+// Hold turns the check for incomplete files on or off. While the check is on, an edit for which RemovesHalf is true
+// stays out of service until Reload accepts it.
 func (s *Store) Hold(hold bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

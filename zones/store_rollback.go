@@ -54,8 +54,8 @@ func (s *Store) notServed(origin Name) error {
 	return fmt.Errorf("zone %s: no such zone is served from a file%s", origin.Bare(), hint)
 }
 
-// misnamed returns the file of a zone if it has a name that other servers use, such as db.example.com. Otherwise
-// it returns "".
+// misnamed looks for a file of zone that is named as other servers do, such as db.example.com. It returns the path of
+// that file, or "".
 func (s *Store) misnamed(zone string) string {
 	if s.config.Directory == "" || strings.Contains(zone, "/") {
 		return ""
@@ -137,8 +137,7 @@ func (s *Store) rollbackWarnings(before, next *Zone) (warnings []Warning) {
 	return warnings
 }
 
-// rollbackVersion returns the next version of the zone. It undoes the change with this index in the history, and
-// all later ones.
+// rollbackVersion returns the version that follows z after a rollback. It undoes the changes in z.History()[at:].
 func (s *Store) rollbackVersion(z *Zone, at int) (*Zone, error) {
 	c := Condense(z.History()[at:]).inverse()
 	c.At = s.config.Now()

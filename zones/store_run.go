@@ -178,8 +178,8 @@ func (s *Store) directories() map[string]string {
 	return all
 }
 
-// maxInspected is the maximum number of records to inspect after each scan. This takes less than a second. Larger zones
-// are not inspected.
+// maxInspected limits how many records are inspected after one scan. So many records take less than a second. A zone
+// with more records is never inspected.
 const maxInspected = 50_000
 
 // inspectNew inspects each new version once, and adds the findings to its warnings. The version is already in service,
@@ -207,7 +207,7 @@ func (s *Store) inspectNew() (found bool) {
 	return found
 }
 
-// nextToInspect returns copies of the states of the next zones to inspect.
+// nextToInspect selects the zones to inspect next, and returns a copy of the state of each.
 func (s *Store) nextToInspect() (next []state) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -229,8 +229,8 @@ func (s *Store) nextToInspect() (next []state) {
 	return next
 }
 
-// inspectZone adds warnings to a zone if its version is still in service. It omits warnings about lines that
-// already have one.
+// inspectZone runs Config.Inspect on a zone. If the inspected version is still in service, the warnings are added to
+// the zone. A line that already has a warning gets no second one.
 func (s *Store) inspectZone(of state) (found bool) {
 	warnings := s.config.Inspect(Source{Origin: of.id.origin, File: of.file, Network: of.zone.network})
 

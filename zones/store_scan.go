@@ -435,7 +435,7 @@ func (s *Store) logProblems(o Outcome) {
 	}
 }
 
-// hold sets the error for a held file with this number of records.
+// hold sets the error that tells the operator why the file is not served. records is how many records the file has.
 func (st *state) hold(records int) {
 	n, zone := st.zone.Note(), st.id.origin.Bare()
 	if st.zone.rolledBack() {

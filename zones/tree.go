@@ -140,8 +140,8 @@ func (b *treeBuilder) parentOf(name Name) *Node {
 	return b.lastParent
 }
 
-// recentParent returns the node of a name if parentOf or findOccluder found it last, otherwise nil. Most names have the
-// same parent as the previous name.
+// recentParent returns the node of name if parentOf or findOccluder found this node last. Otherwise it returns nil.
+// This saves lookups, because most names have the same parent as the previous name.
 func (b *treeBuilder) recentParent(name Name) *Node {
 	if b.edit == nil && b.lastParent != nil && name == b.lastParentName {
 		return b.lastParent
@@ -297,7 +297,7 @@ type treeEdit struct {
 	newNodes  map[Name]*Node // new nodes, whose RRsets have to be added
 }
 
-// newEdit returns a builder for changing a copy of a zone. The original still uses the same tree.
+// newEdit returns a builder that changes z. z is a copy of a zone, and still shares its tree with the original.
 func newEdit(z *Zone) *treeBuilder {
 	edit := &treeEdit{ownShards: map[int]bool{}, ownNodes: map[Name]*Node{}, newNodes: map[Name]*Node{}}
 	return &treeBuilder{zone: z, network: z.network, arena: &arena{}, edit: edit}

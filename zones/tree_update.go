@@ -22,8 +22,8 @@ func (z *Zone) Resteer(network *steering.Network) *Zone {
 	return fresh
 }
 
-// nextVersion returns the next version of the zone. Nobody else may use the content yet, because nextVersion replaces
-// some of its RRsets by equal ones of this version.
+// nextVersion returns the version that follows z and has the content data. Nobody else may use data yet, because
+// nextVersion replaces some of its RRsets by equal ones from z.
 func (z *Zone) nextVersion(data *content, serial uint32) *Zone {
 	return z.updateTree(data, serial, reuseRRsets(z.content.sets(), data.sets()))
 }
@@ -78,7 +78,7 @@ func (z *Zone) updateTree(data *content, serial uint32, touched map[Name]bool) *
 	return fresh
 }
 
-// successor returns a version with new content that still has the tree and the counts of this version.
+// successor returns a version with the content data. Its tree and its counts are still those of z.
 func (z *Zone) successor(data *content, serial uint32) *Zone {
 	return &Zone{
 		content:    data,
@@ -226,8 +226,8 @@ type search struct {
 	name     Name
 }
 
-// add adds the RRsets that have a relation to a name, and returns them. It returns nil if the same search
-// was made before.
+// add collects and returns the RRsets that have the relation r to name. It returns nil if it was called with the same
+// arguments before.
 func (d *dependents) add(r relation, name Name) []*RRset {
 	if d.searched[search{r, name}] {
 		return nil

@@ -146,7 +146,7 @@ func (z *Zone) WithHidden(hidden bool) *Zone {
 // Digest returns the digest of the zone.
 func (z *Zone) Digest() Digest { return z.content.digest }
 
-// isFrom reports whether the version has this content, and comes from a file with the same serial.
+// isFrom reports whether z has the same records as data, and the same serial in its file.
 func (z *Zone) isFrom(data *content) bool {
 	return z.content.digest == data.digest && z.fileSerial == data.serial
 }

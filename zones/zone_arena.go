@@ -100,8 +100,8 @@ func allocateList[T any](free *[]T, size, chunkSize int) []T {
 // node returns a new node.
 func (a *arena) node() *Node { return allocate(&a.nodes, a.chunk(1)) }
 
-// zone returns a new Zone for this number of RRsets. A large zone gets its own memory. Otherwise a small zone in the
-// same chunk could keep the data of the large one in memory.
+// zone returns a new Zone. sets is how many RRsets the zone has. A large zone gets its own memory. Otherwise a small
+// zone in the same chunk could keep the data of the large one in memory.
 func (a *arena) zone(sets int) *Zone {
 	if sets > maxList {
 		return &Zone{}
@@ -109,8 +109,8 @@ func (a *arena) zone(sets int) *Zone {
 	return allocate(&a.zones, a.chunk(1)/8)
 }
 
-// content returns new content for this number of RRsets. Large content gets its own memory, for the same reason as a
-// large zone.
+// content returns new content. sets is how many RRsets it has. Large content gets its own memory, for the same reason
+// as a large zone.
 func (a *arena) content(sets int) *content {
 	if sets > maxList {
 		return &content{}

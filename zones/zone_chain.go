@@ -31,7 +31,8 @@ type nsec3Hash struct {
 	iterations int
 }
 
-// nsec3HashOf returns the parameters in an NSEC3PARAM RRset, or nil.
+// nsec3HashOf returns the hash parameters in param, an NSEC3PARAM RRset. It returns nil if param is nil, or has no
+// record with SHA-1 and no flags.
 func nsec3HashOf(param *RRset) *nsec3Hash {
 	if param == nil {
 		return nil
@@ -200,8 +201,8 @@ func mergeLinks(block, edits []denialLink) []denialLink {
 	return append(merged, block...)
 }
 
-// without returns the links of this chain that another version of it does not have. It skips the blocks
-// that both share.
+// without returns the links that are in c, but not in other. other is another version of the same chain. Blocks that
+// both versions share are skipped.
 func (c chain) without(other chain) (links []denialLink) {
 	rest := other
 	for _, block := range c {

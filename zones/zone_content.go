@@ -93,7 +93,7 @@ const (
 	// smallLayer is the maximum size of a layer that is searched without an index, and copied for each change.
 	smallLayer = 64
 
-	// layerRatio is the minimum ratio between the size of a layer and the size of the layer above it.
+	// A layer must be more than layerRatio times as large as the layer above it. Otherwise the two are merged.
 	layerRatio = 4
 )
 
@@ -146,7 +146,7 @@ func (c *content) sets() []*RRset {
 	return l.sets
 }
 
-// relation is a way in which an RRset concerns a name, for example as its owner or as its target.
+// relation says what a name is to an RRset, for example its owner or its target.
 type relation uint8
 
 const (

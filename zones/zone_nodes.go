@@ -153,7 +153,7 @@ const (
 	perShard = 800
 )
 
-// newNodes returns an empty set with room for this number of nodes.
+// newNodes returns an empty set with room for count nodes.
 func newNodes(mem *arena, count int) (n nodes) {
 	if count > maxList {
 		n.shard(count)
@@ -163,7 +163,7 @@ func newNodes(mem *arena, count int) (n nodes) {
 	return n
 }
 
-// shard moves all nodes from the list into shards, with room for this number of nodes.
+// shard creates shards with room for count nodes, and moves all nodes from the list into them.
 func (n *nodes) shard(count int) {
 	n.shards = &shards{make([]map[string]*Node, (count+perShard-1)/perShard), maphash.MakeSeed()}
 	for i := range n.shards.maps {

@@ -92,8 +92,8 @@ type policyError struct {
 	err error
 }
 
-// LeastAddresses returns how many addresses an RRset needs so that a steering policy can affect it: one if the policy
-// has a fallback or steers by address, otherwise two. The policy is the data of a TXT record.
+// LeastAddresses returns how many addresses an RRset needs before policy can affect it. The result is 1 if policy has a
+// fallback or steers by address, and otherwise 2. policy is the rdata of a TXT record.
 func (z *Zone) LeastAddresses(policy string) int {
 	p, err := steering.ParsePolicy(strings.Join(textOf([]byte(policy)), ""), z.network)
 	if err == nil && p != nil && (p.ByAddress() || p.Closed || len(p.Fallback) > 0 || p.FallbackName != nil) {
@@ -116,7 +116,7 @@ func (r Record) Check(n *steering.Network) string {
 	return ""
 }
 
-// ListsHosts reports whether a record would be a policy with hosts= in the zone.
+// ListsHosts reports whether r is a steering policy with hosts=. r need not be in the zone.
 func (z *Zone) ListsHosts(r Record) bool { return r.policy(z.network).HasHosts() }
 
 // ListsHostsAt reports whether the zone has a policy with hosts= at a lower-case name, which begins with _steer.
@@ -291,10 +291,10 @@ func (z *Zone) servicesAt(name Name, rrtype uint16) []steering.Service {
 	return nil
 }
 
-// HasService reports whether a policy of the zone asks for a service.
+// HasService reports whether a policy of the zone asks for the service s to be probed.
 func (z *Zone) HasService(s steering.Service) bool { return z.services[s] > 0 }
 
-// ServiceCount returns the length of Services.
+// ServiceCount returns how many services Services returns.
 func (z *Zone) ServiceCount() int { return len(z.services) }
 
 // SameServices reports whether two versions of a zone have the same services. Either may be nil. The comparison is

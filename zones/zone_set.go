@@ -131,7 +131,8 @@ func (s *Set) Follow(name Name, back func(Name) Name) Trail {
 	return f.Trail
 }
 
-// EndsUnseen reports whether a lower-case name may get its addresses from a zone for which sees returns false.
+// EndsUnseen reports whether name may get its addresses from a zone that the caller must not see. sees reports whether
+// the caller may see a zone. name must be in lower case.
 func (s *Set) EndsUnseen(name Name, sees func(origin Name) bool) bool {
 	trail := s.Follow(name, func(Name) Name { return "" })
 	return slices.ContainsFunc(trail.Ends, func(end Result) bool { return !sees(end.Zone.Origin()) })

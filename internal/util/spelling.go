@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 )
 
-// MostQuoted is the maximum number of octets of a word that an error quotes.
+// MostQuoted limits how much of an input word an error message quotes, in octets.
 const MostQuoted = 60
 
 // Cut shortens a word for an error message to MostQuoted octets and "…".
@@ -23,8 +23,8 @@ func Cut(word string) string {
 // maxCompared limits the octets that are compared, because the effort grows with the product of the lengths.
 const maxCompared = 255
 
-// NearestName returns the name with the fewest edits from word. Of several, it returns the first, and without names "". It compares at
-// most 255 octets.
+// NearestName returns the name with the fewest edits from word, or "" if names is empty. In a tie, the first name wins.
+// Only the first 255 octets of word are compared.
 func NearestName(word string, names []string) string {
 	word = word[:min(len(word), maxCompared)]
 	best := ""
@@ -60,7 +60,7 @@ func SimilarName(word string, names []string) string {
 	return NearestName(word, near)
 }
 
-// differingParts removes the parts that two words have in common at their beginning and end.
+// differingParts returns a and b without the parts that both begin or end with. Punctuation separates the parts.
 func differingParts(a, b string) (string, string) {
 	const punctuation = "._:/"
 	for {

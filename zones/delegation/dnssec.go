@@ -117,7 +117,7 @@ func (j *judgement) matchingKeys(keys []*dns.DNSKEY) []*dns.DNSKEY {
 	return matched
 }
 
-// expiryWarning is the remaining validity below which a signature causes a warning. Zonemaster has the same limit.
+// A signature causes a warning if it expires within expiryWarning. Zonemaster has the same limit.
 const expiryWarning = 12 * time.Hour
 
 // signature checks whether one of the keys has signed the DNSKEY records, and whether the signature is valid for longer
@@ -191,7 +191,8 @@ func (j *judgement) cds() {
 	}
 }
 
-// keysOf returns the key tags from a server, or "" if it does not serve the zone.
+// keysOf lists the tags of the DNSKEY records that the server s returned. The result is "" if s does not serve the
+// zone, or did not answer.
 func keysOf(s *Server, zone string) string {
 	if s.soa(zone) == nil || s.Replies[askDNSKEY].Msg == nil {
 		return ""

@@ -94,8 +94,8 @@ func (s *Server) ns() []string {
 	return slices.Compact(hosts)
 }
 
-// addresses returns the sorted addresses that this server gives for a name server in the zone. Only authoritative
-// answers count.
+// addresses returns the sorted addresses that s gives for host, a name server in the zone. Only authoritative answers
+// count.
 func (s *Server) addresses(host string) []netip.Addr {
 	var addrs []netip.Addr
 	for _, rr := range s.answer(AskAddress(host, dns.TypeA), dns.TypeA) {
@@ -131,7 +131,8 @@ func (f *Facts) NS() []string {
 	return slices.Compact(hosts)
 }
 
-// Inside reports whether a name server is in the zone. Then the parent must publish its addresses.
+// Inside reports whether the name host is at or below the zone's apex. The parent must publish the addresses of such a
+// name server.
 func (f *Facts) Inside(host string) bool { return dns.IsSubDomain(f.Zone, host) }
 
 // Delegated returns the name servers that the parent lists, or will list.

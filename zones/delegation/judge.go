@@ -42,8 +42,8 @@ func Judge(f *Facts) Report {
 	return report
 }
 
-// publish returns the records that the parent must publish: the NS records, the addresses of name servers in the zone
-// (RFC 9471), and DS records for the key signing keys (RFC 4035 section 2.4).
+// publish returns the records that the parent must publish. These are the NS records, the glue for name servers in the
+// zone (RFC 9471), and a DS for each key-signing key (RFC 4035 section 2.4).
 func (f *Facts) publish() []string {
 	records := util.Map(f.Delegated(), func(n Name) string { return fmt.Sprintf("%s IN NS %s", f.Zone, n.Host) })
 	for _, n := range f.Delegated() {

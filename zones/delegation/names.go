@@ -156,8 +156,8 @@ func split(addrs []netip.Addr) (v4, v6 []netip.Addr) {
 	return sorted(v4), sorted(v6)
 }
 
-// Registries treat addresses with a common prefix of this length as one network. Most providers do not route
-// longer prefixes.
+// These are prefix lengths for IPv4 and IPv6. Registries treat addresses that share such a prefix as one network. Most
+// providers do not route longer prefixes.
 const (
 	network4 = 24
 	network6 = 48

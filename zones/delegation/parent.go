@@ -135,7 +135,7 @@ func (j *judgement) referral() {
 
 // referralOf returns the size of the parent's referral for the longest name below the zone. If smallest is true, the
 // referral has only the glue that resolvers need: one address of each family. A family needs no glue if a name server
-// outside the zone has such an address.
+// outside the zone has an address of that family.
 func (j *judgement) referralOf(smallest bool) int {
 	m := new(dns.Msg).SetQuestion(longest(j.Zone), dns.TypeA)
 	m.Compress = true

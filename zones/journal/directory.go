@@ -20,8 +20,8 @@ type Directory string
 // suffix is the end of each file's name.
 const suffix = ".kept"
 
-// maxPlain is the maximum length of a file name without a hash. With suffixes, the name must stay within the 255 octets
-// that file systems permit.
+// maxPlain is the length above which a file name is truncated and gets a hash. With suffixes, the name must stay within
+// the 255 octets that file systems permit.
 const maxPlain = 150
 
 // fileName returns the name of a zone's file: its origin in lower case without the final dot. Octets other than

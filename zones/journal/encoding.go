@@ -7,7 +7,8 @@ import (
 	"leeward/zones"
 )
 
-// versionInfo describes the version of the zone that results from reading the file up to an entry.
+// versionInfo describes one version of the zone. An entry has the versionInfo of the zone that results from reading the
+// file up to and including that entry.
 type versionInfo struct {
 	serial   uint32
 	digest   zones.Digest

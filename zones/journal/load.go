@@ -115,7 +115,8 @@ type loader struct {
 	origin zones.Name
 }
 
-// readVersion reads the history, and the version after it. It passes each record to put(), which may be nil.
+// readVersion reads the history, and then the full version that follows in the file. It passes each record of that
+// version to put(), which may be nil.
 func (l *loader) readVersion(put func(zones.Record) error) (history []*zones.Change, at versionInfo, err error) {
 	e, err := l.next()
 	if err != nil {

@@ -33,8 +33,8 @@ func (d Directory) Save(z *zones.Zone) error {
 	return nil
 }
 
-// minChanges is the size in octets up to which Save always appends changes. It replaces a file if the changes are
-// larger than this, and larger than the rest of the file.
+// minChanges keeps small files from being replaced too often. Save replaces a file only if its changes take more than
+// minChanges octets, and more than the rest of the file.
 const minChanges = 1 << 20
 
 // extend appends the changes that lead to this version. It returns false if there is no file that it can append to.
@@ -82,7 +82,8 @@ func extend(path string, z *zones.Zone) (done bool, err error) {
 	return true, nil
 }
 
-// lastEntry returns the size of the file, and the version and number in its last entry. It reads only this entry.
+// lastEntry reads only the last entry of f. It returns the size of f, the version that the entry describes, and the
+// entry's number.
 func lastEntry(f *os.File) (size int64, last versionInfo, number uint64, ok bool) {
 	info, err := f.Stat()
 	if err != nil || info.Size() < int64(len(magic)+prefixSize+fixedSize+suffixSize) {
@@ -114,7 +115,8 @@ func lastEntry(f *os.File) (size int64, last versionInfo, number uint64, ok bool
 	return size, last, e.number, last.fullSize <= uint64(size)
 }
 
-// changesSince returns the last changes of a zone since the saved version, with the digest after each.
+// changesSince returns the changes that lead from the saved version kept to z, and the zone's digest after each change.
+// known is false if the history of z does not reach back to kept.
 func changesSince(kept versionInfo, z *zones.Zone) (steps []*zones.Change, digests []zones.Digest, known bool) {
 	history := z.History()
 	digests = make([]zones.Digest, len(history)+1)
@@ -149,7 +151,7 @@ func (d Directory) replace(path string, z *zones.Zone) error {
 	return util.Sync(filepath.Dir(path))
 }
 
-// chunk is the approximate size of the records in an entry.
+// chunk is roughly how many octets of records one entry holds.
 const chunk = 1 << 16
 
 // writeEntries writes all entries of a zone. The writer remembers the first error.

@@ -18,7 +18,7 @@ import (
 	"leeward/zones/internal/rdata"
 )
 
-// expiryWarning is the remaining validity below which a signature causes a warning.
+// A signature causes a warning if it expires within expiryWarning.
 const expiryWarning = 3 * 24 * time.Hour
 
 // verification is the result of verifying the signatures of an RRset. If a signature is valid, until is its expiry.

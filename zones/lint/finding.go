@@ -30,7 +30,7 @@ type Finding struct {
 	Do       string   `json:"do"`       // what to do
 }
 
-// Refusal converts an error of zones.Parse to findings. If the error has no places, there are none.
+// Refusal converts an error of zones.Parse to findings. The result is empty unless err is or wraps a *zones.Refused.
 func Refusal(err error) []Finding {
 	refused, ok := errors.AsType[*zones.Refused](err)
 	if !ok {

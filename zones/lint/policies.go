@@ -104,7 +104,8 @@ func endsHosts(name zones.Name, parsed map[zones.Name]*steering.Policy) bool {
 	return len(name) > 0
 }
 
-// topOf returns the highest name to which a policy applies, in lower case.
+// topOf returns the name at which a policy begins to apply, in lower case. This is the policy's owner without the label
+// _steer.
 func topOf(policy *zones.RRset) zones.Name { return policy.Owner.Lower()[len(steerLabel):] }
 
 // swallowedField matches a URL or an expected text that contains another field. The query part of a URL may contain the
@@ -188,7 +189,7 @@ func (c *check) canSteer(s *zones.RRset, policy *steering.Policy) bool {
 	return reach != nil
 }
 
-// emptyColos returns the names of the colos that a policy mentions, but that contain none of the addresses.
+// emptyColos lists the colos that policy mentions although none of the addresses is in them.
 func (c *check) emptyColos(policy *steering.Policy, addresses []*zones.RRset) string {
 	network, named, used := c.src.Network, colos{}, colos{}
 	for _, colo := range policy.Named() {

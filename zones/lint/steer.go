@@ -82,7 +82,7 @@ func (c *check) colosOf(reach *steering.Reach) colos {
 	return in
 }
 
-// missingIn returns the names of the colos that are in this set, but not in the other one.
+// missingIn lists the colos of the receiver that others lacks, separated by commas.
 func (in colos) missingIn(others colos) string {
 	names := util.Filter(slices.Sorted(maps.Keys(in)), func(name string) bool { return !others[name] })
 	return strings.Join(names, ", ")

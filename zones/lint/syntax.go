@@ -294,8 +294,8 @@ func checkLayout(e zones.Entry, say reportFunc) {
 	}
 }
 
-// isString reports whether the word with this index in the data of a type is a character string. Only these
-// may be in quotes.
+// isString reports whether a word in rdata of type t is a character string. word is the index of the word. Only
+// character strings may be in quotes.
 func isString(t uint16, word int) bool {
 	const typeWALLET, typeCLA, typeDOA = 262, 263, 259
 	switch t {
@@ -409,7 +409,8 @@ func checkBase64(pieces []string, say reportFunc) {
 	}
 }
 
-// checkPieces checks that blanks are only between groups of digits: two in hexadecimal, four in base64.
+// checkPieces checks hexadecimal or base64 data that blanks divide into pieces. The length of each piece must be a
+// multiple of group, which is 2 for hexadecimal and 4 for base64.
 func checkPieces(pieces []string, group int, say reportFunc) {
 	if len(pieces) > 1 && slices.ContainsFunc(pieces, func(piece string) bool { return len(piece)%group != 0 }) {
 		say(refusedByKnot(), "a blank is inside a group of %d digits: remove it", group)

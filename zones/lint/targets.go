@@ -60,7 +60,7 @@ func (c *check) lookup(name zones.Name) lookupResult {
 	}
 }
 
-// target returns the name that a record points to, or "" for types without one.
+// target returns the name that record i of s points to. It returns "" if the type has no target.
 func target(s *zones.RRset, i int) zones.Name {
 	at := 0
 	switch s.Type {

@@ -49,8 +49,9 @@ func (d dates) active(now time.Time) bool {
 	return (d.undated() || passed(d.activate, now)) && !passed(d.inactive, now) && !passed(d.remove, now)
 }
 
-// Dates returns the last time up to now at which one of the keys changed its use, and the next such time. A result is
-// zero if there is no such time. Dates up to the creation of a key are ignored, because no zone had the key then.
+// Dates returns when the keys in list change their use: last is the latest such time up to now, and next is the first
+// one after now. A result is zero if there is no such time. Dates up to the creation of a key are ignored, because no
+// zone had the key then.
 func Dates(list []*Key, now time.Time) (last, next time.Time) {
 	for _, key := range list {
 		d := key.dates
@@ -124,7 +125,8 @@ func Use(list []*Key, now time.Time) Keys {
 	return use(undated, now)
 }
 
-// withDeletedEntries returns a copy of the keys in which deleted key-signing keys are only inactive.
+// withDeletedEntries returns a copy of list. In the copy, a key-signing key whose Delete date has passed is only
+// inactive, unless it is revoked.
 func withDeletedEntries(list []*Key, now time.Time) []*Key {
 	list = distinct(list)
 	for i, key := range list {

@@ -130,7 +130,8 @@ func DS(origin string, dnskey []byte) []byte {
 	return append(header, sum[:]...)
 }
 
-// NeedsDS reports whether a key is a secure entry point and is not revoked, given the rdata of its DNSKEY record.
+// NeedsDS reports whether a key is a secure entry point and is not revoked. dnskey is the rdata of the key's DNSKEY
+// record.
 func NeedsDS(dnskey []byte) bool { return dnskey[1]&(entryFlag|revokeFlag) == entryFlag }
 
 // SecureEntryPoint reports whether a DS in the parent zone can refer to the key. Such a key signs the DNSKEY RRset.

@@ -32,7 +32,7 @@ type idleConn struct {
 // keepIdle is how long a connection waits for another request. It is shorter than the idle timeouts of servers.
 const keepIdle = time.Second
 
-// NewChannel returns a channel for a function that opens encrypted connections.
+// NewChannel returns a channel that calls open when it needs a new encrypted connection.
 func NewChannel(open func(context.Context, Primary) (net.Conn, error)) *Channel {
 	return &Channel{open: open}
 }
@@ -79,7 +79,8 @@ func explainHandshake(err error) error {
 	return withoutAddress(err)
 }
 
-// advice returns a hint at the setting that would accept a certificate, or "".
+// advice suggests a setting with which the rejected certificate would be accepted. It returns "" if it has no
+// suggestion.
 func advice(failed *tls.CertificateVerificationError) string {
 	_, wrongName := errors.AsType[x509.HostnameError](failed.Err)
 	_, unknownCA := errors.AsType[x509.UnknownAuthorityError](failed.Err)

@@ -192,7 +192,7 @@ func isClosed(err error) bool {
 	return errors.Is(err, errClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// handshakeTrips is the factor by which the timeout for opening an encrypted connection exceeds that for a plain one.
+// Opening an encrypted connection may take handshakeTrips times as long as opening a plain one.
 const handshakeTrips = 4
 
 func (p Primary) connect(ctx context.Context, limit time.Duration) (conn net.Conn, err error) {

@@ -43,7 +43,7 @@ type notification struct {
 	timer    *time.Timer // starts the next try; nil: no try is waiting
 }
 
-// maxConcurrent is the number of concurrent NOTIFY requests to one target.
+// maxConcurrent limits how many NOTIFY requests to one target run at the same time.
 const maxConcurrent = 16
 
 // retryDelays has the times after which an unanswered NOTIFY is repeated. Together they are a minute.
@@ -121,7 +121,7 @@ func (n *Notifier) Serve(served *zones.Set, except []zones.Name) {
 	n.wakeUp()
 }
 
-// Notify notifies all targets of a zone, even if its serial has not changed.
+// Notify sends a NOTIFY for the zone origin to all targets, even if the zone's serial has not changed.
 func (n *Notifier) Notify(origin zones.Name) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -99,7 +99,7 @@ func planZones(
 	return p
 }
 
-// names returns a text that names up to eight zones, and gives the number of the others.
+// names lists origins for a message. It names up to eight, and says how many more there are.
 func names(origins []zones.Name) string {
 	all := util.Map(origins, zones.Name.Bare)
 	slices.Sort(all)
@@ -227,7 +227,8 @@ func (s *Secondaries) removeZones(p zonePlan) {
 	}
 }
 
-// logRemoved logs removed zones, as a warning if a catalog dropped most of its zones at once.
+// logRemoved logs that the zones in gone were removed. The message is a warning if a catalog dropped most of its zones
+// at once.
 func (s *Secondaries) logRemoved(catalog zones.Name, gone []zones.Name, left int) {
 	log, by := s.config.Log.Info, "the configuration"
 	if catalog != "" {

@@ -13,9 +13,9 @@ import (
 // writeInterval is the minimum time between two writes of the refresh times.
 const writeInterval = 30 * time.Second
 
-// publishPause is the minimum pause between two publications, as a multiple of the duration of the last one. A
-// publication visits all zones. While a catalog with thousands of zones is fetched, publishing each zone at once would
-// take most of the time.
+// publishPause limits the time spent on publishing. The pause after a publication is at least publishPause times as
+// long as the publication took. A publication visits all zones. While a catalog with thousands of zones is fetched,
+// publishing each zone at once would take most of the time.
 const publishPause = 9
 
 // Run refreshes all zones until the context ends, and waits until all fetches have ended. It calls changed() after the

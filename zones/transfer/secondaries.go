@@ -95,8 +95,8 @@ func New(config Config) *Secondaries {
 // Zones returns all zones, including unready ones, sorted by origin.
 func (s *Secondaries) Zones() []*zones.Zone { return s.published.Load().zones }
 
-// Source reports whether a zone is fetched, and returns the catalog that lists it. If the configuration lists the
-// zone, this is "".
+// Source reports whether the zone origin is fetched from primaries. catalog is the catalog that lists the zone, or ""
+// if the configuration lists it.
 func (s *Secondaries) Source(origin zones.Name) (catalog zones.Name, fetched bool) {
 	catalog, fetched = s.published.Load().sources[origin]
 	return catalog, fetched

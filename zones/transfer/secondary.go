@@ -95,8 +95,8 @@ func (z *secondary) updateServed(now time.Time) {
 	z.served = z.served.WithHidden(z.config.Hidden)
 }
 
-// primaryOrder returns the primaries in the order in which to query them: first the sender of a NOTIFY, then those that
-// did not fail before, then the rest. Within these groups, the configuration determines the order.
+// primaryOrder sorts the primaries for the next fetch. The sender of a NOTIFY comes first, and the other primaries in
+// failed come last. Otherwise the order is that of the configuration.
 func (z *secondary) primaryOrder(failed []netip.AddrPort) []Primary {
 	var first, working, failing []Primary
 	for _, p := range z.config.Primaries {
@@ -210,7 +210,8 @@ func timersOf(z *zones.Zone) timers {
 // The delay between tries for a zone that was never transferred starts at firstRetry, and doubles up to lastRetry.
 const firstRetry, lastRetry = time.Second, 5 * time.Minute
 
-// backoff returns how long to wait after this number of failures in a row, for a zone that was never transferred.
+// backoff returns the delay before the next try, for a zone that was never transferred. failures is how many tries in a
+// row have failed.
 func backoff(failures int) time.Duration {
 	return min(firstRetry<<min(failures-1, 20), lastRetry)
 }
@@ -219,7 +220,7 @@ func backoff(failures int) time.Duration {
 // fetched together.
 func jitter(d time.Duration) time.Duration { return d - time.Duration(rand.Int64N(int64(d)/10+1)) }
 
-// schedule has all zones, sorted by the time of their next event.
+// schedule is a heap of all zones. The zone with the earliest next event is first.
 type schedule struct{ list byTime }
 
 // set adds a zone, or changes its time.

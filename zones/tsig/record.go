@@ -123,7 +123,7 @@ func (r *record) append(msg []byte) []byte {
 	return msg
 }
 
-// size returns the length of the record in octets, given the lengths of the MAC and the other data.
+// size returns the length of the TSIG record in octets. mac and other are the lengths of the fields MAC and Other Data.
 func (r *record) size(mac, other int) int {
 	return len(r.name) + 10 + len(r.algorithm) + 6 + 2 + 2 + mac + 2 + 2 + 2 + other
 }
@@ -145,8 +145,7 @@ func append48(b []byte, v uint64) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(v))
 }
 
-// skipName returns the offset where a name ends, given the offset where it starts. It returns -1 if the name is
-// invalid.
+// skipName returns where the name that starts at msg[at] ends, or -1 if the name is invalid.
 func skipName(msg []byte, at int) int {
 	for at < len(msg) {
 		switch n := int(msg[at]); {

@@ -85,7 +85,7 @@ func (d *decoder) name() zones.Name {
 	return name
 }
 
-// upTo reads an octet, and marks the data as invalid if its value is above most.
+// upTo reads an octet. If the octet is greater than most, upTo marks the data as invalid.
 func (d *decoder) upTo(most byte) byte {
 	v := d.octet()
 	d.invalid = d.invalid || v > most

@@ -181,7 +181,8 @@ func ignored(r Record, why string) Result {
 	return Result{Why: fmt.Sprintf("ignored %s %s: %s", r.Owner.Bare(), zones.TypeName(r.Type), why)}
 }
 
-// refuseIgnored returns the result of a strict update for a record that RFC 2136 ignores.
+// refuseIgnored returns the refusal for a strict update that contains r. A normal update would ignore r (RFC 2136), and
+// why has the reason for that.
 func (d *draft) refuseIgnored(r Record, why string) Result {
 	if d.file(r.Owner, r.Type) != nil && r.Type != dns.TypeCNAME {
 		return refused("the zone file has the %s records of %s", zones.TypeName(r.Type), r.Owner.Bare())

@@ -33,7 +33,8 @@ const (
 	purgeZone // forget the deleted version
 )
 
-// apply applies the entry to a zone and to its deleted version, and returns both. Each may be nil.
+// apply applies z to the live version and the deleted version of a zone, and returns the new value of both. Each may be
+// nil.
 func (z zoneEntry) apply(live, deleted *content) (*content, *content) {
 	switch {
 	case z.step == changeZone:
@@ -56,7 +57,7 @@ func (z zoneEntry) apply(live, deleted *content) (*content, *content) {
 // Empty reports whether the entry changes nothing.
 func (e Entry) Empty() bool { return len(e.zones)+len(e.tokens) == 0 }
 
-// MarshalBinary encodes the state as an entry that changes an empty state into this one.
+// MarshalBinary encodes s as an Entry. Applying that Entry to an empty State gives s again.
 func (s *State) MarshalBinary() ([]byte, error) {
 	whole := func(origin zones.Name, c *content) zoneEntry {
 		return zoneEntry{origin: origin, offset: c.offset, nodes: slices.Collect(c.names.all()), head: c.head}
@@ -195,7 +196,7 @@ func (d *decoder) rrset() rrset {
 	return s
 }
 
-// isPacked reports whether octets are one or more records, each after its length.
+// isPacked reports whether data consists of one or more records, each preceded by a length of two octets.
 func isPacked(data string) bool {
 	for rest := data; len(rest) > 0; {
 		if len(rest) < 2 {

@@ -25,7 +25,7 @@ const (
 	maxEntryOctets   = 4 << 20   // octets of the names that a batch changes: other nodes must get the entry in time
 )
 
-// serialStep is added to the serial offset of a zone by each batch that changes the zone.
+// Each batch that changes a zone adds serialStep to the zone's serial offset.
 //
 // The serial in service is the serial of the zone file plus the offset, so all nodes with the same file and the same
 // dynamic records serve the same serial. For a moment, some nodes may have only a new file, and others only a new
@@ -49,7 +49,7 @@ func EvaluateSigned(set, signed *zones.Set, s *State, requests []Request) (Entry
 	return Server{Files: set, Signed: signed}.Evaluate(s, requests)
 }
 
-// Server contains the data of a server that Evaluate needs in addition to the State.
+// Server has the inputs of Evaluate that are not part of the State, such as the zones from files.
 type Server struct {
 	Files   *zones.Set        // the zones from files and other servers, without dynamic records and signatures
 	Signed  *zones.Set        // the zones in service; nil: none is signed
@@ -97,8 +97,8 @@ func (server Server) Try(s *State, r Request) (*zones.Zone, Result) {
 	return z, results[0]
 }
 
-// batch collects the changes of a batch of requests. Changes of records are collected in drafts. Other changes go into
-// the entry and the state at once.
+// batch collects the changes that several requests make. Changes to records are collected in drafts. Other changes are
+// applied to the fields entry and state at once.
 type batch struct {
 	Server
 	state   *State
@@ -137,7 +137,7 @@ func (b *batch) evaluate(r *Request) Result {
 	return b.withNotes(r, b.update)
 }
 
-// update decides about a change of records. If the result is NOERROR, the draft of its zone has its changes.
+// update decides about a request that changes records. If the result is NOERROR, the changes are in the zone's draft.
 //
 //	update                                              result
 //	for a zone that this node does not have             NOTAUTH
@@ -176,7 +176,7 @@ func (b *batch) update(r *Request) Result {
 	return b.change(b.draft(base), r)
 }
 
-// change applies an update to a draft, if the result is NOERROR.
+// change decides about the update r. If the result is NOERROR, the changes of r are applied to d.
 //
 //	update                                     result
 //	a prerequisite fails                       see CheckPrerequisites
@@ -214,7 +214,8 @@ func (b *batch) change(d *draft, r *Request) Result {
 	return result
 }
 
-// checkLimits decides whether the state and the entry may grow by the amounts that draft.growth has returned.
+// checkLimits decides whether an update stays within the size limits of the State and the Entry. The arguments come
+// from draft.growth.
 func (b *batch) checkLimits(records, octets, written int) Result {
 	switch {
 	case written > maxEntryOctets:
@@ -300,7 +301,7 @@ func (b *batch) base(origin zones.Name) *zones.Zone {
 	return baseOf(b.Files, b.state, origin, b.Network)
 }
 
-// store adds changes to the entry of the batch, and applies them to its state.
+// store appends the changes in e to b.entry, and applies them to b.state.
 func (b *batch) store(e Entry) {
 	before := b.state.used
 	b.state = b.state.With(e)

@@ -19,8 +19,8 @@ import (
 // KeepDeleted is how long a deleted zone can be restored.
 const KeepDeleted = 7 * 24 * time.Hour
 
-// Head replaces the file of a zone that was created by a request. It has the records that are never dynamic: the SOA,
-// and the NS records of the apex. All other records of such a zone are dynamic. A head is immutable.
+// Head takes the place of a zone file if a request has created the zone. It has the records that are never dynamic: the
+// SOA, and the NS records of the apex. All other records of such a zone are dynamic. A head is immutable.
 type Head struct {
 	Signed  bool              // the zone should be signed
 	Labels  map[string]string // data that clients store with the zone; it has no effect on answers
@@ -42,8 +42,8 @@ type steered struct {
 // 0.3 does not set this label.
 const deletedBy = "deleted by"
 
-// RestorableBy reports whether a token may see and restore a deleted zone that is in its scope. The domain may have a
-// new owner, who must not get the records of the former owner.
+// RestorableBy reports whether the token t may see and restore the deleted zone. The zone must be in the scope of t.
+// The domain may have a new owner, who must not get the records of the former owner.
 //
 //	the token                                               result
 //	is empty, as for an operator or a panel                 yes
@@ -65,8 +65,8 @@ func (h *Head) RestorableBy(t Token) bool {
 	}
 }
 
-// countsFor reports whether a deleted zone counts towards the limits of a token. It counts unless it is known to belong
-// to a former owner of the domain. Otherwise a customer could fill the state with deleted zones.
+// countsFor reports whether the deleted zone counts towards the limits of the token t. The zone counts unless it is
+// known to belong to a former owner of the domain. Otherwise a customer could fill the State with deleted zones.
 func (h *Head) countsFor(t Token) bool {
 	return h.RestorableBy(t) || h.Labels[deletedBy] == "" && !t.Created.After(h.Deleted)
 }
@@ -170,7 +170,7 @@ func (s *State) DeletedHead(origin zones.Name) *Head {
 	return nil
 }
 
-// DeletedLenOf returns the number of dynamic records of a deleted zone.
+// DeletedLenOf returns how many dynamic records the deleted zone origin has.
 func (s *State) DeletedLenOf(origin zones.Name) int {
 	if c := s.deleted.Get(origin); c != nil {
 		return c.records

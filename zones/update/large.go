@@ -9,7 +9,7 @@ import (
 // This file lets other goroutines do the work on large zones, so that the updates of other zones need not wait. Even a
 // small change, such as a new policy at the apex, can take as long as building the whole zone.
 
-// Large reports whether this is so much data that processing it would delay other updates noticeably.
+// Large reports whether u is so much data that processing it would noticeably delay other updates.
 func (u Usage) Large() bool { return u.Records+u.Octets/256 >= 1000 }
 
 // large reports whether a zone is large now, or was large when it was last built. c and base may be nil.
@@ -57,7 +57,8 @@ func (g *Group) Prepare(server Server, s *State) {
 	}
 }
 
-// Written returns the octets of records that a prepared group adds to the entry of its batch.
+// Written returns how many octets of records g adds to the Entry of its batch. It returns 0 if Prepare has not decided
+// about g.
 func (g *Group) Written() int {
 	if g.decided == nil {
 		return 0

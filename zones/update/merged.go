@@ -217,7 +217,8 @@ func ownersOf(faults []lint.Fault) []zones.Name {
 	return util.Map(faults, func(f lint.Fault) zones.Name { return f.Record.Owner })
 }
 
-// newFaults returns the errors in some RRsets of a zone that an earlier version did not have.
+// newFaults checks sets, which are RRsets of the version after. It returns only the errors that the version before did
+// not have.
 func newFaults(before, after *zones.Zone, sets []*zones.RRset) []lint.Fault {
 	return slices.DeleteFunc(lint.Faults(after, sets, lint.Beside{}), func(f lint.Fault) bool {
 		return hasFault(before, f)

@@ -19,7 +19,7 @@ type Meter struct {
 	below map[zones.Name]Usage // of all zones below a name
 }
 
-// Usage is like State.Usage, but a zone counts once for each entry of the scope that it matches.
+// Usage is like State.Usage, with one difference: a zone that matches several entries of scope counts once for each.
 func (m *Meter) Usage(s *State, scope Scope, set *zones.Set) (u Usage) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -62,12 +62,12 @@ func notesOrigin(origin zones.Name, hasHead bool) zones.Name {
 
 func notesName(in, owner zones.Name) zones.Name { return zones.Name("\x20"+hashOf(string(owner))) + in }
 
-// hasNotes is the label of a head whose zone has had notes. Release 0.3 keeps the notes of a deleted zone
-// when it creates a new zone with the same origin. The new head lacks the label, so the next owner does not
-// inherit these notes.
+// hasNotes is a key in Head.Labels. It marks a zone that has had notes. Release 0.3 keeps the notes of a deleted zone
+// when it creates a new zone with the same origin. The new head lacks the label, so the next owner does not inherit
+// these notes.
 const hasNotes = "has notes"
 
-// lacksNotes reports whether there is a head, and its zone has never had notes.
+// lacksNotes reports whether the zone of h has never had notes. It returns false if h is nil.
 func (h *Head) lacksNotes() bool { return h != nil && h.Labels[hasNotes] == "" }
 
 // storedNotes returns the notes of a zone, which may be empty. The head is nil for a zone that needs a file.

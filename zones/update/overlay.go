@@ -249,8 +249,8 @@ func soa(z *zones.Zone) zones.Record {
 	return zones.Record{Owner: s.Owner, Type: s.Type, TTL: s.TTL, RData: string(s.RData(0))}
 }
 
-// Hidden returns the dynamic records that clients do not get. Either the zone file hides them, or they are unfit, or
-// the zone cannot have dynamic records. Hidden omits a record if the file has it too.
+// Hidden returns the dynamic records that clients do not get. A record is hidden if the zone file hides it, if it is
+// unfit, or if the zone cannot have dynamic records. Hidden omits a record that the file has too.
 func Hidden(base *zones.Zone, s *State) (hidden []zones.Record) {
 	c := s.zones.Get(base.Origin())
 	if c == nil {

@@ -25,7 +25,7 @@ type State struct {
 	used    size // by all zones, with their heads
 }
 
-// Crowded reports whether less than a tenth of the room for dynamic records is free.
+// Crowded reports whether the dynamic records use more than nine tenths of a limit, in number or in octets.
 func (s *State) Crowded() bool {
 	return s.used.records > MaxRecords/10*9 || s.used.octets > maxOctets/10*9
 }
@@ -147,7 +147,7 @@ func (s *State) findOldest(e Entry) {
 	}
 }
 
-// sizeOf returns the number of records, and of octets that they need.
+// sizeOf returns how many records sets has, and how many octets they take.
 func sizeOf(sets []rrset) (records, octets int) {
 	for _, s := range sets {
 		records += s.count()
@@ -156,8 +156,8 @@ func sizeOf(sets []rrset) (records, octets int) {
 	return records, octets
 }
 
-// sizeIn is like sizeOf, for a name in a zone, which may be one for notes. A spelling needs octets, but is no record
-// of its own.
+// sizeIn is like sizeOf, for the RRsets of one name in the zone origin. If that zone stores notes, each spelling counts
+// towards octets, but not towards records.
 func sizeIn(origin zones.Name, sets []rrset) (records, octets int) {
 	records, octets = sizeOf(sets)
 	if !isForNotes(origin) {
@@ -200,7 +200,8 @@ func (s *State) Records(origin zones.Name) iter.Seq[zones.Record] {
 	}
 }
 
-// Shares reports whether two states have the same version of a zone, because no entry between them has changed it.
+// Shares reports whether s and other have the same version of the zone origin. This is so if no Entry between the two
+// states has changed the zone.
 func (s *State) Shares(other *State, origin zones.Name) bool {
 	return s.zones.Get(origin) == other.zones.Get(origin)
 }
@@ -231,8 +232,8 @@ func (s *State) Serves(base *zones.Zone, name zones.Name, typ uint16) bool {
 		Hides(base, name, typ) == "" && c.mergedWith(base).served.SetAt(name, typ) != nil
 }
 
-// WithUnfit returns a zone with its dynamic records, including those that are not served because they are errors. It
-// returns nil if there are no such records. The base may be nil.
+// WithUnfit returns base with all its dynamic records, including the unfit ones, which are not served. It returns nil
+// if no record is unfit. base may be nil.
 func (s *State) WithUnfit(base *zones.Zone) *zones.Zone {
 	if base == nil || base.Bars(base.Origin()) != nil {
 		return nil

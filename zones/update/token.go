@@ -48,7 +48,7 @@ type Token struct {
 // MaxTokens is the highest number of tokens in a state.
 const MaxTokens = 100_000
 
-// revoked reports whether a token in an entry is a request to remove the token with its name.
+// revoked reports whether t lacks a hash. In an Entry, such a token asks to remove the stored token of the same name.
 func (t *Token) revoked() bool { return t.SHA256 == [sha256.Size]byte{} }
 
 // Token returns the token with this hash.
@@ -64,10 +64,11 @@ func (s *State) Tokens() iter.Seq[Token] {
 	return func(yield func(Token) bool) { s.tokens.Values()(func(t *Token) bool { return yield(*t) }) }
 }
 
-// SameTokens reports whether two states have the same tokens. It is quick if one was made from the other.
+// SameTokens reports whether s and other have the same tokens. The comparison is quick if one of the two was made from
+// the other.
 func (s *State) SameTokens(other *State) bool { return len(s.tokens.Changed(other.tokens)) == 0 }
 
-// Revoked returns the hashes of the tokens that only an earlier state has.
+// Revoked returns the hashes of the tokens that are in before, but no longer in s.
 func (s *State) Revoked(before *State) (sums [][sha256.Size]byte) {
 	for _, sum := range s.hashes.Changed(before.hashes) {
 		if s.hashes.Get(sum) == nil {
@@ -77,7 +78,7 @@ func (s *State) Revoked(before *State) (sums [][sha256.Size]byte) {
 	return sums
 }
 
-// Without returns the state without the tokens that have these hashes, and the number of these tokens.
+// Without returns a copy of s that lacks the tokens whose hashes are in sums. removed is how many tokens were removed.
 func (s *State) Without(sums [][sha256.Size]byte) (next *State, removed int) {
 	var e Entry
 	for _, sum := range sums {

@@ -84,10 +84,11 @@ func newlyUnfit(before, after *merged, r *Request) (refusal, waiting string) {
 	return "", waiting
 }
 
-// maxWaiting limits the records of a zone that wait for their targets, because each update checks them again.
+// maxWaiting limits how many records in one zone may wait for their targets. The limit is needed because each update
+// checks these records again.
 const maxWaiting = 1000
 
-// lacksTarget reports whether an address at the target of a record would correct its fault.
+// lacksTarget reports whether the fault f would go away if the target of its record had an address.
 func lacksTarget(z *zones.Zone, f lint.Fault) bool {
 	if !slices.Contains([]string{"ns-target", "glue-missing", "alias-target"}, f.Lint) {
 		return false

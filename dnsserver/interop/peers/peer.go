@@ -92,7 +92,7 @@ func Launch(t testing.TB, p nameserver.Program) (*Peer, error) {
 	return running, running.Again()
 }
 
-// Again restarts a program that has exited, in the same directory.
+// Again restarts the peer's program after it has exited. The program runs in the same directory as before.
 func (p *Peer) Again() error {
 	cmd, err := p.Command(p.Dir, p.Addr)
 	if err != nil {

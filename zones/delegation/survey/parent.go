@@ -38,7 +38,7 @@ func (s *Survey) parent(ctx context.Context) delegation.Parent {
 	return p
 }
 
-// read extracts the delegation from the parent's answer to the query for NS records.
+// read stores the delegation in p. m is the parent's answer to the query for the zone's NS records.
 //
 //	answer                                              delegation
 //	NS records of the zone, in the authority section    these, with the addresses in the additional section
@@ -183,8 +183,8 @@ func (s *Survey) resolve(ctx context.Context, name string, rrtype uint16) (deleg
 	return delegation.Reply{}, why
 }
 
-// lookUp resolves the addresses of a name. If it is an alias, lookUp also returns its target. If the name has no
-// addresses, lookUp returns the reason.
+// lookUp resolves the addresses of host. If host has a CNAME, alias is the target of the CNAME. If there are no
+// addresses, why has the reason.
 func (s *Survey) lookUp(ctx context.Context, host string) (addrs []netip.Addr, alias, why string) {
 	for _, rrtype := range []uint16{dns.TypeA, dns.TypeAAAA} {
 		reply, failed := s.resolve(ctx, host, rrtype)

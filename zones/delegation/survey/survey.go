@@ -176,7 +176,8 @@ func (s *Survey) children(ctx context.Context, facts *delegation.Facts) []string
 	return slices.Compact(hosts)
 }
 
-// complete queries the servers for missing addresses of name servers in the zone.
+// complete looks for addresses that are still missing in facts. For each name server in the zone that has no address,
+// it queries the known servers.
 func (s *Survey) complete(ctx context.Context, facts *delegation.Facts) {
 	servers := s.servers(facts)
 	var all sync.WaitGroup

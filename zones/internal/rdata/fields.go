@@ -55,8 +55,8 @@ func value(octets []byte) (v uint64) {
 	return v
 }
 
-// namedNumber is a number that a zone file may also write as a name in any letter case, or as several
-// names joined by |.
+// namedNumber is a numeric field whose values have names. A zone file may have the number, a name in any letter case,
+// or several names joined by |.
 type namedNumber struct {
 	number
 	names map[string]uint64

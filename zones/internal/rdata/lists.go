@@ -141,8 +141,8 @@ func (oldTypeList) text(to, octets, _ []byte) []byte { return appendTypes(to, 0,
 // services are the ports of any number of services, as a bitmap (RFC 1035 section 3.4.2).
 type services struct{}
 
-// ports has the ports of the services that a WKS record can name (RFC 1010). It omits services that are
-// no longer known.
+// ports maps the service names that a WKS record may use to their ports. It has the services of RFC 1010 that are still
+// known, and some later ones.
 var ports = map[string]int{
 	"echo": 7, "discard": 9, "systat": 11, "daytime": 13, "netstat": 15, "qotd": 17, "chargen": 19, "ftp-data": 20,
 	"ftp": 21, "ssh": 22, "telnet": 23, "smtp": 25, "time": 37, "rlp": 39, "nameserver": 42, "whois": 43,

@@ -142,7 +142,8 @@ func (location) text(to, octets, _ []byte) []byte {
 	return to
 }
 
-// signedAngle returns the distance of an angle from the middle, and the letter of its hemisphere.
+// signedAngle decodes a latitude or longitude. It returns the angle from the equator or prime meridian, and the letter
+// of the hemisphere.
 func signedAngle(octets []byte, sides string) (angle int, signedAngle string) {
 	if angle = int(value(octets)) - middle; angle >= 0 {
 		return angle, sides[:1]

@@ -132,7 +132,8 @@ func AppendName(to []byte, s, origin string) (_ []byte, wrong string) {
 	return to, ""
 }
 
-// closeLabel ends the label that starts at this offset: it sets the length octet there.
+// closeLabel sets wire[at], the length octet of the last label in wire. If that label is empty or too long, wrong says
+// so.
 func closeLabel(wire []byte, at int) (wrong string) {
 	switch n := len(wire) - at - 1; {
 	case n == 0:
@@ -180,8 +181,8 @@ func AppendNameText(to, wire []byte) []byte {
 	return to
 }
 
-// appendEscaped appends octets as text, with a \ before special characters. Control characters and octets outside ASCII
-// become \DDD. If above is ' ', blanks become \DDD, too.
+// appendEscaped appends octets as text, with a \ before each character in special. Control characters and octets
+// outside ASCII become \DDD. If the argument above is ' ', blanks become \DDD, too.
 func appendEscaped(to, octets []byte, special string, above byte) []byte {
 	for _, c := range octets {
 		switch {

@@ -33,9 +33,9 @@ func (e *Error) Error() string {
 // maxRData is the maximum size of rdata in octets.
 const maxRData = 1<<16 - 1
 
-// Parse returns the rdata of a type in wire form, with uncompressed names. It gets the words after the type. The
-// origin, in wire form, completes relative names. All types can also be written as unknown types: \# 4 c0000201
-// (RFC 3597 section 5).
+// Parse converts the rdata of a record from text to wire form, with uncompressed names. words are the words after the
+// type. origin completes relative names, and must be in wire form. All types can also be written as unknown types: \# 4
+// c0000201 (RFC 3597 section 5).
 func Parse(typ uint16, words []Word, origin string) (string, error) {
 	p := parser{words: words, origin: origin, wire: make([]byte, 0, 64)}
 	if len(words) > 0 && words[0].Text == `\#` && !words[0].Quoted {
@@ -196,7 +196,7 @@ func walk(typ uint16, rdata []byte, visit func(f field, octets, before []byte)) 
 	return nil
 }
 
-// truncatedError returns the error for an unreadable field, given the size of the rdata.
+// truncatedError returns the error for the field f, which cannot be read. octets is the size of the whole rdata.
 func truncatedError(f field, octets int) *Error {
 	if octets == 0 {
 		return &Error{0, "", "no rdata"}
@@ -204,8 +204,8 @@ func truncatedError(f field, octets int) *Error {
 	return &Error{0, f.name, "malformed or truncated"}
 }
 
-// Unpack returns the rdata between two offsets of a message, with uncompressed names. Senders may compress names only
-// in old types (RFC 3597 section 4). Unpack accepts them in all types, because a pointer has no other meaning.
+// Unpack returns the rdata in msg[from:to], with uncompressed names. Senders may compress names only in old types (RFC
+// 3597 section 4). Unpack accepts compressed names in all types, because a pointer has no other meaning.
 func Unpack(typ uint16, msg []byte, from, to int) (string, error) {
 	if !HasNames(typ) {
 		rdata := msg[from:to]

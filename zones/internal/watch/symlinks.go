@@ -10,7 +10,7 @@ import (
 // Symlink is a symbolic link, with the real path of its directory.
 type Symlink struct{ Directory, Name string }
 
-// maxLinks is the maximum number of links on the way to one path, as in Linux.
+// maxLinks limits how many symbolic links are followed to resolve one path. Linux has the same limit.
 const maxLinks = 40
 
 // Symlinks returns the symbolic links that are followed to resolve a path. It also returns the real path, resolved as
