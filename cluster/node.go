@@ -95,7 +95,7 @@ func New(o Options) (*Node, error) {
 	return n, nil
 }
 
-// leaveTimeout limits how long a node announces that it leaves.
+// leaveTimeout limits the time that a node spends announcing its departure.
 const leaveTimeout = time.Second
 
 // Run takes part in the cluster until the context ends. Then it tells the other nodes that this node leaves, which
@@ -226,8 +226,8 @@ func (n *Node) ownAddrs() []netip.AddrPort {
 	return make([]netip.AddrPort, 1)
 }
 
-// Handover is the state with which another process can continue as this node, so that other nodes notice nothing.
-// Everything except the sockets can be encoded as JSON.
+// Handover has what another process needs to continue as this node, so that other nodes notice nothing. Everything
+// except the sockets can be encoded as JSON.
 type Handover struct {
 	Sockets Sockets          `json:"-"` // empty without gossip; the receiver owns them
 	State   []byte           `json:"state"`

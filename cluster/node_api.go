@@ -58,15 +58,15 @@ func (n *Node) Publish(votes []steering.Vote, demand steering.Demand, load steer
 // PublishBulletin sets the bulletin of this node, which Sheets returns on all nodes. Only its changes are sent.
 func (n *Node) PublishBulletin(b *steering.Bulletin) { n.bulletins.publish(b) }
 
-// Sheets returns this node's sheet, with age 0, and then the sheets of all other members by name. The sheet of a member
-// that left or died is kept for a minute, and its age grows.
+// Sheets returns this node's sheet, with age 0, and then the other members' sheets, sorted by member name. If a member
+// leaves or dies, its sheet is kept for a minute and keeps aging.
 func (n *Node) Sheets() []steering.Heard {
 	now := n.now()
 	return n.bulletins.addTo(n.facts.sheets(now), now.Add(-lostBeats*n.options.Heartbeat))
 }
 
 // LacksBulletins reports whether the bulletin of a living member has not arrived. A member without services sends no
-// bulletin.
+// bulletin, so the result stays true while there is such a member.
 func (n *Node) LacksBulletins() bool {
 	peers, s := n.facts.ledgerPeers(), n.bulletins
 	s.mu.Lock()
@@ -177,8 +177,8 @@ func (n *Node) Notes(t Topic) []Note {
 // the next start.
 func (n *Node) AllNotes() []Note { return n.facts.listNotes(n.now(), (*notes).sortedNotes) }
 
-// LedgerBehind counts the living members whose ledger this node may be behind. unread is the number of members with
-// changes that this node has not read yet. unheard is the number that have not reported the state of their ledger.
+// LedgerBehind counts the living members that may have ledger changes which this node lacks. unread counts the members
+// that are known to have such changes. unheard counts the members that have not reported their last change yet.
 func (n *Node) LedgerBehind() (unread, unheard int) {
 	if n.options.Ledger == nil {
 		return 0, 0

@@ -132,7 +132,8 @@ const (
 	smallCluster = 99
 )
 
-// beatNodes returns the cluster size that memberlist uses to compute how many times it sends a heartbeat.
+// beatNodes returns the cluster size to report to memberlist for heartbeats. memberlist derives from this size how many
+// times to send each heartbeat.
 func beatNodes(members int) int {
 	if members <= smallCluster {
 		return 99
@@ -171,8 +172,8 @@ func newQueue(sends int, nodes func() int) *memberlist.TransmitLimitedQueue {
 	return q
 }
 
-// enqueue queues a message for broadcast. It skips a message that is too large, because memberlist would keep it
-// forever and never send it.
+// enqueue queues msg for broadcast, unless msg is too large. memberlist would keep such a message forever and never
+// send it.
 func (n *Node) enqueue(queue *memberlist.TransmitLimitedQueue, name string, msg []byte) {
 	if !n.options.isStandalone() && len(msg) <= n.facts.maxMessage {
 		queue.QueueBroadcast(broadcast{name, msg})
@@ -237,8 +238,8 @@ func (n *Node) announceNext(next *atomic.Pointer[[]byte], msg []byte) {
 	util.Signal(n.toAnnounce)
 }
 
-// syncBulletins sends the changes of this node's bulletin to other nodes, and requests the changes of their bulletins
-// that this node has missed.
+// syncBulletins sends this node's bulletin changes to the other nodes. It also requests any of their changes that this
+// node has missed.
 func (n *Node) syncBulletins(ctx context.Context, m *memberlist.Memberlist) {
 	tick := time.NewTicker(n.options.Heartbeat / ticks)
 	defer tick.Stop()

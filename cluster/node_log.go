@@ -69,7 +69,7 @@ func (t *logAdapter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// refusalOf returns the cause of refusal for a log line about a message that could not be read.
+// refusalOf returns why a message was refused. text is the log line that reports the unreadable message.
 func refusalOf(text string) refusal {
 	if isKeyMismatch(text) {
 		return refusedKey

@@ -45,7 +45,7 @@ type Options struct {
 	Notes         []Note // stored notes, as returned by AllNotes
 	Ledger        Ledger // nil: this node keeps none
 
-	// Resume is the state of the previous process of this node, or zero. Pass the sockets of that process in Sockets.
+	// Resume is the Handover from this node's previous process, or zero. Pass that process's sockets in Sockets.
 	Resume Handover
 
 	Logger *slog.Logger     // nil: silent

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// lostBeats is the number of heartbeat intervals for which an outdated copy of a bulletin is still used.
+	// lostBeats limits how long an outdated bulletin copy is still used, in heartbeat intervals.
 	lostBeats = 8
 	// minLog is the size up to which a log may always grow, in octets.
 	minLog = 64 << 10

@@ -9,8 +9,8 @@ import (
 	"leeward/steering"
 )
 
-// Ledger is a set of any number of entries, of which each node keeps a copy. This package does not interpret the
-// entries.
+// Ledger is a set of entries, with no limit on their number. Each node keeps a copy. This package does not interpret
+// the entries.
 //
 // Each node numbers the changes of its own copy, wherever they came from. Other nodes request the changes after the
 // last number that they have read, so the traffic is proportional to the changes. If a node restarts and differs from
@@ -18,8 +18,8 @@ import (
 type Ledger interface {
 	// Head returns the number of the last change, and a digest that is the same on nodes with the same entries.
 	Head() (last uint64, digest steering.Digest)
-	// Changes returns the entries that changed after a number, and the number of the last change that they include. It
-	// stops when it has size octets or more.
+	// Changes returns the entries that changed after the change numbered after. upTo is the number of the last change
+	// included. Changes stops once entries has size octets or more.
 	Changes(after uint64, size int) (entries []byte, upTo uint64)
 	// Receive merges the result of Changes on another node.
 	Receive(entries []byte) error

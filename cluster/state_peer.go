@@ -158,8 +158,8 @@ func (p *peer) differsFor(now time.Time) time.Duration {
 	return now.Sub(p.differs)
 }
 
-// sheetAge returns the time since this node last knew, from a heartbeat, that its copy of the peer's sheet was up to
-// date. If the peer has no sheet yet, it returns the age of the last heartbeat.
+// sheetAge returns how long ago a heartbeat last confirmed this node's copy of the peer's sheet. If the peer has no
+// sheet yet, the result is the age of the last heartbeat.
 func (p *peer) sheetAge(now time.Time) time.Duration {
 	if p.beat.Counter > 0 && p.beat.Number == 0 {
 		return now.Sub(p.heard)
@@ -285,10 +285,10 @@ type addressedRequest struct {
 
 func (p *peer) request(msg []byte) addressedRequest { return addressedRequest{p.addrs[0], p.name, msg} }
 
-// overrides returns the digest of a peer's overrides, and the state of the requests for them.
+// overrides returns the digest of the peer's overrides, and the pull that tracks requests for them.
 func (p *peer) overrides() (steering.Digest, *pull) { return p.beat.Overrides, &p.overridesPull }
 
-// notes returns the digest of a peer's notes, and the state of the requests for them.
+// notes returns the digest of the peer's notes, and the pull that tracks requests for them.
 func (p *peer) notes() (steering.Digest, *pull) { return p.beat.Notes, &p.notesPull }
 
 // monotonicClock is a clock that nobody can set: it shows its start time plus the time that has passed since. This node

@@ -106,7 +106,8 @@ func (s *notes) restore(list []Note, now time.Time) {
 	}
 }
 
-// add stores a note that is within its limits, and reports whether it did.
+// add stores the note h, unless a stored note takes precedence. It reports whether h was stored. The caller has checked
+// that h is within its limits.
 func (s *notes) add(h *storedNote) bool {
 	if old, ok := s.byTopic[h.Topic][h.Key]; ok {
 		if !h.replaces(old) {
@@ -258,8 +259,8 @@ func (n *storedNote) replaces(o *storedNote) bool {
 	return cmp.Or(cmp.Compare(n.Version, o.Version), cmp.Compare(n.Issuer, o.Issuer), cmp.Compare(n.sum, o.sum)) > 0
 }
 
-// toggleNote adds a note to the digest of its bucket. A second call removes it again, because the digest is the XOR of
-// the hashes of all notes in the bucket.
+// toggleNote adds the note h to its bucket's digest. A second call removes the note again, because the digest XORs the
+// hashes of all notes in the bucket.
 func (b *buckets) toggleNote(h *storedNote) {
 	d := &b[bucketOf(h.Topic, h.Key)]
 	binary.BigEndian.PutUint64(d[:], binary.BigEndian.Uint64(d[:])^h.sum)
@@ -367,8 +368,8 @@ func (s *overrides) forget(now time.Time) {
 	}
 }
 
-// sort computes the list and the digest. It orders the overrides by the stored form of their place, so that the digest
-// is the same as in earlier releases.
+// sort recomputes s.list and s.digest. The overrides are ordered by Place.Stored, so that the digest is the same as in
+// earlier releases.
 func (s *overrides) sort() {
 	byStored := make(map[string]steering.Override, len(s.byPlace))
 	for place, o := range s.byPlace {

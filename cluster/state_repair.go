@@ -218,8 +218,8 @@ func (f *facts) resume(msg []byte, now time.Time) error {
 	return nil
 }
 
-// skipNumbers advances the counters of heartbeats and sheets, past any values that another process may have sent in the
-// name of this node.
+// skipNumbers advances the heartbeat counter and the sheet number by a large step. They then exceed any values that
+// another process may have sent under this node's name.
 func (f *facts) skipNumbers() {
 	const far = 1 << 20
 	f.mu.Lock()

@@ -19,7 +19,7 @@ type transport interface {
 	bound() netip.AddrPort // local address
 	PacketCh() <-chan *memberlist.Packet
 	StreamCh() <-chan net.Conn
-	// trust lifts the limits of a stream whose peer has proved that it has a gossip key.
+	// trust lifts the limits on conn. Call it once the peer has proved that it has a gossip key.
 	trust(conn net.Conn)
 	// duplicates duplicates the descriptors of the sockets. The caller must close them, even after an error.
 	duplicates() (Sockets, error)

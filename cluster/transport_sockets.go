@@ -371,8 +371,8 @@ func (t *sockets) track(conn net.Conn, incoming bool, from netip.Addr) *stream {
 	return s
 }
 
-// evictStream closes one incoming stream if their limit is reached. It closes the oldest stream of the address that has
-// the most streams, so that a single address cannot block the others. The caller has the lock.
+// evictStream closes one incoming stream if there are maxStreams or more. It picks the address with the most streams,
+// and closes the oldest of them. So a single address cannot block the others. The caller has the lock.
 func (t *sockets) evictStream() {
 	count := map[netip.Addr]int{}
 	all := 0

@@ -38,7 +38,7 @@ var errFormat = errors.New("message has another format version")
 
 func header(k kind) []byte { return []byte{format, byte(k)} }
 
-// splitHeader checks the format of a message, and returns its kind and a reader of the rest.
+// splitHeader checks the format of msg. It returns the message kind, and a reader for the data after the header.
 func splitHeader(msg []byte) (kind, *reader, error) {
 	if len(msg) < 2 {
 		return 0, nil, errShort

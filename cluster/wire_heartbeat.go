@@ -152,7 +152,7 @@ func (r *reader) zones() (v ZoneState) {
 	return v
 }
 
-// withMaxLags returns the state with its list of lags cut to the length that a heartbeat allows.
+// withMaxLags returns a copy of v whose Lags are cut to fit into a heartbeat.
 func (v ZoneState) withMaxLags() ZoneState {
 	lags, size := v.Lags, 0
 	v.Lags = nil
@@ -190,9 +190,9 @@ const (
 	minLoss   = 8 + 4 + 1
 )
 
-// bordersMarker is the target ID of an empty entry at the start of the list of losses. With this entry, the sender says
-// that it can detect loss on the links between an upstream and other networks. It is an entry and not a new field,
-// because release 0.2 refuses messages with more fields, but ignores unknown targets.
+// bordersMarker is the target ID of an empty entry that starts the loss list. With this entry, the sender says that it
+// can detect loss on the links between an upstream and other networks. It is an entry and not a new field, because
+// release 0.2 refuses messages with more fields, but ignores unknown targets.
 const bordersMarker steering.TargetID = 0
 
 func putLosses(b []byte, v *losses) []byte {

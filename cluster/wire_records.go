@@ -11,7 +11,8 @@ import (
 	"leeward/steering"
 )
 
-// Note is a small record that one node issues and all nodes keep until it expires. This package does not interpret it.
+// Note is a small piece of data that one node issues. All nodes keep the note until it expires. This package does not
+// interpret it.
 type Note struct {
 	Topic   Topic
 	Key     string // 1 to 256 octets; unique within a topic

@@ -26,7 +26,7 @@ const (
 	maxSheet  = maxVotes*maxVote + maxDemand*maxRegion + 2*maxName + 128 // octets
 )
 
-// Flags in the octet that contains the state of a vote.
+// Flags that share an octet with a vote's State.
 const (
 	voteTurning = 1 << 7
 	voteRose    = 1 << 6

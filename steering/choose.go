@@ -37,7 +37,7 @@ func (c *Client) HasLeft(u UplinkIndex) bool {
 	return c.detour != nil && c.detour.avoids(u, c.Key.Slice())
 }
 
-// Row is the number of a row in the table chart, which decides which colo answers.
+// Row numbers the rows of chart, the table that decides which colo answers.
 type Row uint8
 
 // Rows of the chart.
@@ -304,9 +304,9 @@ func (r *Reach) chooseInRamp(
 	return colo, grades, fits > 1 && firstRamp <= position
 }
 
-// nextColo examines the colo whose runs start at the index firstRun. It returns the index after the colo's last run,
-// the accepted grades of its runs, and how many slices have returned to it. If any accepted uplink has no ramp, all
-// slices count as returned.
+// nextColo examines the colo whose runs start at the index firstRun. to is the index after the colo's last run, and
+// grades has the accepted grades among those runs. back is the number of slices that have returned to the colo. If any
+// accepted uplink has no ramp, all slices count as returned.
 func (r *Reach) nextColo(
 	client *Client, firstRun int, v *Verdicts, accepted gradeSet,
 ) (to int, grades gradeSet, back uint8) {
@@ -383,8 +383,8 @@ func (r *Reach) overflow(client *Client, v *Verdicts, row Row) (minPosition uint
 	return minPosition, sliced
 }
 
-// overflow returns how many of the nearest colos a client skips. It also reports whether other clients of its region
-// skip a different number.
+// overflow returns in rank how many of the nearest colos client skips. sliced is true if this number is not the same
+// for all clients in the region.
 func (p *allocation) overflow(client *Client) (rank uint64, sliced bool) {
 	if p == nil || int(client.Region.number) >= len(p.steps) {
 		return 0, false
@@ -517,7 +517,7 @@ func (g *gradeTable) specialGrade(run *Run, client *Client) gradeSet {
 	}
 }
 
-// slicesOf returns how many slices of clients have returned to the uplink or service of a run.
+// slicesOf returns how many slices of clients have returned to run's service. If run has no service, its uplink counts.
 func (g *gradeTable) slicesOf(run *Run) uint8 {
 	if run.service == 0 {
 		return g.uplinkSlices[run.Uplink]
@@ -525,8 +525,7 @@ func (g *gradeTable) slicesOf(run *Run) uint8 {
 	return g.serviceGrade(run).slices
 }
 
-// serviceGrade returns the grade of the service of a run. Services without a verdict of their own have the grade of
-// their uplink.
+// serviceGrade returns the grade of run's service. A service without its own verdict has the grade of its uplink.
 func (g *gradeTable) serviceGrade(run *Run) serviceGrade {
 	if len(g.services) > 0 {
 		if s := g.services[g.findPosition(run.service)]; s.id != 0 {

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// recordSet is a set of the records of an RRset that is steered by address.
+// recordSet is a set of records, with one bit for each. It is used for RRsets that are steered by address.
 type recordSet [MaxAddresses / 64]uint64
 
 func (s *recordSet) add(run *Run) { s[run.From/64%2] |= 1 << (run.From % 64) }
@@ -68,8 +68,8 @@ func (p *Policy) assignColos(n *Network, list []endpoint) (*Policy, []ColoIndex)
 	return all.assignColos(n, list)
 }
 
-// withEndpoint returns a copy of the policy with table entries for an endpoint that it does not name. If the policy has
-// no tables, it returns p itself.
+// withEndpoint returns a copy of p with table entries for e, an endpoint that p does not name. If p has no tables,
+// withEndpoint returns p itself.
 func (p *Policy) withEndpoint(e endpoint) *Policy {
 	if p.uses == nil && p.weight == nil {
 		return p
@@ -349,8 +349,8 @@ func (r *Reach) Chosen(c *Choice) *Run {
 	return &r.runs[at]
 }
 
-// flawOf returns the flaws of a host that matter for a client. With return=manual, it ignores flaws that are brief or
-// that only this node sees, because they must not move clients.
+// flawOf returns the flaws that make client avoid the host id. With return=manual, a flaw must not move clients if it
+// is brief or only this node sees it. Such flaws are left out.
 func (r *Reach) flawOf(id TargetID, client *Client, v *Verdicts) Flaw {
 	flaw := v.flaws[id]
 	switch {

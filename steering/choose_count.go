@@ -2,7 +2,7 @@ package steering
 
 import "slices"
 
-// maxSets limits the number of different sets of upstreams in one RRset. More sets are merged into the last one.
+// maxSets limits how many distinct upstream sets one RRset can have. Further sets are merged into the last one.
 const maxSets = 64
 
 // maxTried limits the number of steps in a search for runs without a common upstream. After that, the best result so
@@ -61,8 +61,8 @@ func (r *Reach) newCounting(n *Network) *countData {
 	return k
 }
 
-// candidate is a run that may be picked for an answer. Of all runs with the same upstreams, it is the one that the
-// client tries first.
+// candidate is a run that may be picked for an answer. Among runs with the same upstreams, only the client's first
+// choice is a candidate.
 type candidate struct {
 	position uint64 // of its colo in the client's order
 	tieBreak uint64 // orders the runs of a colo, differently for each client

@@ -173,8 +173,8 @@ func (c *Choice) Single() (at int, ok bool) {
 	return bits.TrailingZeros64(c.given[0]), true
 }
 
-// Picks returns the positions of the records that count= or spare= has picked. Otherwise it returns none, and the
-// choice includes all records of its runs.
+// Picks returns the positions of the records that count= or spare= has picked. If the result is empty, the choice
+// includes all records of its runs.
 func (c *Choice) Picks() []uint16 { return c.picks[:c.pickedCount] }
 
 // pickedOf returns how many records of a run are picked.
@@ -213,7 +213,7 @@ func (r *Reach) Restriction(run Run, client Client, v *Verdicts) string {
 	return ""
 }
 
-// Outcome is a choice, and the share of a client's queries that get it.
+// Outcome is one possible choice for a client. Share is the fraction of the client's queries that get this choice.
 type Outcome struct {
 	Choice
 	Share float64
@@ -255,8 +255,8 @@ func (r *Reach) HasService(p Place) bool {
 	return ok && slices.ContainsFunc(r.Services(), func(s Service) bool { return s.endpoint() == e })
 }
 
-// PublicReason returns the evidence for a verdict without the names of nodes, and without the author and the reason of
-// a drain.
+// PublicReason returns the evidence for a verdict, in a form that may be published. It omits node names, and who issued
+// a drain and why.
 func (v *Verdict) PublicReason() string {
 	switch {
 	case v.State == Drained:

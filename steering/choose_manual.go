@@ -93,7 +93,7 @@ func (r *Reach) isPinnedOnly(run *Run) bool {
 	return r.policy.pinnedOnly != nil && r.policy.pinnedOnly[run.Colo]
 }
 
-// Departure is an address or colo that the clients of a name with return=manual have just left.
+// Departure is an address or colo that a name's clients have just left. It applies to names with return=manual.
 type Departure struct {
 	Place  Place
 	Reason string
@@ -158,9 +158,9 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 	return list
 }
 
-// answering finds out which addresses answer now, among those that clients have not left. accepted has the grades of
-// these addresses, or is 0 if none can answer. last is the highest position in order= that any client gets; clients
-// that only= excludes from the first address get a later one.
+// answering finds out which addresses answer now. It ignores the addresses that clients have left. accepted has the
+// grades of the answering addresses, or is 0 if none can answer. last is the highest position in order= that any client
+// gets. A client gets a later address if only= excludes it from the first.
 func (r *Reach) answering(client *Client, v *Verdicts, preempt bool) (accepted gradeSet, last int) {
 	rows := []gradeSet{gradeUp, gradeUp | gradeAtRisk, gradeMending, gradeLosing, gradeFailing, gradeUnreached}
 	if !preempt {
@@ -204,7 +204,7 @@ func (r *Reach) isStandby(i int) bool {
 		r.policy.weight != nil && r.policy.weight[r.runs[i].Colo] == standbyWeight
 }
 
-// Absence is the state of an address or colo that clients have left. Higher values are worse.
+// Absence says how an address or colo is doing after clients have left it. Higher values are worse.
 type Absence uint8
 
 // The values of Absence.
@@ -215,8 +215,8 @@ const (
 	AbsenceFailing                  // it is not healthy
 )
 
-// AbsenceOf returns the present state of an address or colo that clients have left. Where AAAA follows A, only the
-// IPv4 address of a server counts.
+// AbsenceOf reports whether at is still failing, has recovered, or is in use. at is an address or colo that clients
+// have left. Where AAAA follows A, only the IPv4 address of a server counts.
 func (r *Reach) AbsenceOf(at string, v *Verdicts) Absence {
 	if r.follows != nil {
 		if absence := r.four.AbsenceOf(at, v); absence != AbsenceVoid {

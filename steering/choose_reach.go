@@ -330,7 +330,7 @@ func (r *Reach) Outside() int { return r.unused }
 // Policy returns the policy of the RRset, or nil for the nearest colo.
 func (r *Reach) Policy() *Policy { return r.policy }
 
-// Sliced reports whether the policy may give different colos to clients of one region.
+// Sliced reports whether the policy may split a region's clients between colos.
 func (r *Reach) Sliced() bool {
 	return r.policy.splitsRegions() || r.counting != nil && r.counting.limits || r.spare != nil && r.spare.sliced
 }

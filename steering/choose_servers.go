@@ -155,9 +155,9 @@ func (m matching) unmatched(p *Policy) (list []netip.Addr) {
 	return list
 }
 
-// followersOf returns, for each ColoIndex of the A records, the ColoIndex of the AAAA records that go with them. These
-// are the AAAA records in the same colo, if there are any. Otherwise they are the IPv6 address of the same server, or
-// the records in the colo that contains the IPv4 address. If there are none, the entry is unusedColo.
+// followersOf maps each ColoIndex of the A records to the ColoIndex of the matching AAAA records. AAAA records in the
+// same colo match best. Otherwise the match is the IPv6 address of the same server, or the records in the colo that
+// contains the IPv4 address. Without a match, the entry is unusedColo.
 func followersOf(n *Network, four, six *Reach) []ColoIndex {
 	follows := slices.Repeat([]ColoIndex{unusedColo}, int(four.runs[len(four.runs)-1].Colo)+1)
 	for _, a := range four.runs {
@@ -188,9 +188,8 @@ func (r *Reach) MateOf(other netip.Addr) (own netip.Addr, ok bool) {
 	return own, false
 }
 
-// Unjoined checks an AAAA RRset against the A records of its name. unknown lists the IPv6 addresses for which it is not
-// known which IPv4 address is on the same server. If there are none, only6 lists the addresses or colos of a failover
-// that have no IPv4 address.
+// Unjoined compares an AAAA RRset with the A records of the same name. unknown lists the IPv6 addresses that could not
+// be paired with an IPv4 address. If unknown is empty, only6 lists a failover's addresses or colos that lack IPv4.
 func (r *Reach) Unjoined(n *Network) (unknown []netip.Addr, only6 []string) {
 	for _, run := range r.runs {
 		if r.follows != nil && !slices.Contains(r.follows, run.Colo) {
@@ -328,7 +327,8 @@ func (r *Reach) followIPv4(client *Client, v *Verdicts, preempt bool, c *Choice)
 	return row.accepted
 }
 
-// firstFit returns the position of the first row of the chart that accepts any of the grades, or len(chart).
+// firstFit returns the index of the first row in chart that accepts any of grades. If no row does, it returns
+// len(chart).
 func firstFit(grades gradeSet) (at int) {
 	for at < len(chart) && grades&chart[at].accepted == 0 {
 		at++

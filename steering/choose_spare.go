@@ -55,7 +55,7 @@ func (r *Reach) mostInColo(n *Network) int {
 	return slices.Max(append(records, 0))
 }
 
-// sparePair is a run of spareData.own and a run of spareData.other that have no upstream in common.
+// sparePair is two runs without a common upstream. One is in spareData.own, and the other in spareData.other.
 type sparePair struct {
 	own, other int
 	distance   uint64 // between their colos
@@ -93,8 +93,8 @@ func (r *Reach) OtherFamily() *Reach {
 	return r.spare.other.Reach
 }
 
-// HasSpare reports whether any client can get a spare. nearby is true if some pair of colos is so close together that
-// the spare suits clients at any location.
+// HasSpare reports in has whether any client can get a spare. nearby is true if the closest pair is within
+// spareDistance, so that the spare suits clients at any location.
 func (r *Reach) HasSpare() (has, nearby bool) {
 	return r.spare != nil, r.spare != nil && r.spare.pairs()[0].distance <= spareDistance
 }
@@ -280,8 +280,8 @@ func (s *spareSearch) aboutAsNear(chosen, spare *Run) bool {
 	return at != (Point{}) && more <= spareKm && (more >= -spareKm || !s.side.policy.dependsOnRegion())
 }
 
-// settle marks the choice as not settled, which shortens its TTL, if a verdict that may soon change could lead to
-// another spare.
+// settle marks the choice as not settled if a verdict may soon change and lead to another spare. Such a choice gets a
+// shorter TTL.
 func (s *spareSearch) settle(partner candidate) {
 	last := uint64(math.MaxUint64)
 	if partner.position != excludedPosition {
@@ -355,8 +355,8 @@ func pairFamilies(six, four *spareSearch) {
 	four.choice.Colo = four.side.runs[second.run].Colo
 }
 
-// keep replaces the records of the choice with the records of the runs for which kept returns true. If there are more
-// than MaxCount, it takes a sample that differs from client to client.
+// keep replaces the records in s.choice. The new records come from the runs for which kept returns true. If there are
+// more than MaxCount, each client gets its own sample.
 func (s *spareSearch) keep(kept func(run int) bool) {
 	var picks [MaxCount]uint16
 	count := uint64(0)
@@ -377,8 +377,8 @@ func (s *spareSearch) keep(kept func(run int) bool) {
 	c.Spare, c.Sliced = true, c.Sliced || count > MaxCount
 }
 
-// fullShare is the share of its capacity above which a colo is not used as a spare. The margin is needed because demand
-// from spares is not counted.
+// fullShare limits the load of a spare: a colo that uses more than this share of its capacity is not chosen as one. The
+// margin is needed because demand from spares is not counted.
 const fullShare = 0.9
 
 // isFull reports whether a colo sheds clients, or is near its capacity. p may be nil.

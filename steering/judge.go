@@ -129,8 +129,8 @@ func Judge(n *Network, f Facts) *Verdicts {
 	return v.finish(n, newAllocationInput(n, &f, v.loads), previous)
 }
 
-// allReportLosses reports whether all observers that were heard recently send loss reports. If one does not, it runs
-// release 0.1, and all nodes follow the rules of that release.
+// allReportLosses reports whether every recently heard observer sends loss reports. An observer that sends none runs
+// release 0.1, and all nodes then follow the rules of that release.
 func (f *Facts) allReportLosses() bool {
 	any := false
 	for _, h := range f.Sheets {
@@ -197,7 +197,7 @@ func (v *Verdicts) findIsolation(f Facts, blind map[string]bool) {
 }
 
 // isConnected reports whether this node hears nodes outside its colo, and no node runs release 0.1. A connected node
-// ignores the down votes of cut-off observers: it hears these observers again, so their votes are out of date.
+// ignores the down votes of cut-off observers. Those votes are out of date, since the observers can be heard again.
 func (v *Verdicts) isConnected() bool { return !v.legacy && v.Alone == "" }
 
 // usesVotes reports whether this node may use votes on the uplink. A node that is blind and alone uses only votes on
@@ -366,8 +366,8 @@ func (v *Verdict) conclude(targets []targetVerdict, before *Verdict, now time.Ti
 	}
 }
 
-// combine returns the state that follows from the verdicts on the targets, and the reason of the worst target. The
-// chart above Judge has the rules.
+// combine merges the verdicts on targets into one State. It also returns the reason from the worst verdict. The chart
+// above Judge has the rules.
 func combine(targets []targetVerdict) (State, string) {
 	worst := slices.MaxFunc(targets, func(a, b targetVerdict) int { return cmp.Compare(a.state, b.state) })
 	reason := worst.reason

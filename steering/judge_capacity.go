@@ -59,8 +59,8 @@ func (r *Regions) total(sheets []Heard) []float64 {
 	return total
 }
 
-// coloLoads returns the load of each colo, and the number of slices that it sheds. Each is the lower median of the
-// values that the colo's nodes report.
+// coloLoads returns each colo's load, and how many slices the colo sheds. Both numbers are lower medians over the
+// reports from the colo's nodes.
 func coloLoads(n *Network, f *Facts) []Load {
 	reported := make([][]Load, len(n.colos))
 	for _, h := range f.Sheets {

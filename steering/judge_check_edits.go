@@ -42,9 +42,9 @@ func inheritedVerdicts(v *Verdicts, f *Facts) map[TargetID]*Verdict {
 	return heirs
 }
 
-// NamePort adds the address and port to a vote of this node that finds the port closed or silent, if another node has
-// different checks. That node then counts the vote for all its checks of the port. Without such votes, a node that runs
-// on the server itself would never notice a firewall.
+// NamePort adds the address and port to vote, which is this node's own. It does so if the port is closed or silent, and
+// another node does not have the same checks. That node then counts the vote for all its checks of the port. Without
+// such votes, a node that runs on the server itself would never notice a firewall.
 //
 // NamePort uses the fields Self, Before, Sheets and Stale of f.
 func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
@@ -72,7 +72,7 @@ func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
 	return vote
 }
 
-// The detail of a vote that names a port ends in one of these. Earlier releases read "unreachable" as silence.
+// The following words end the Detail of a vote that names a port. Earlier releases read "unreachable" as silence.
 const (
 	portSilent  = "unreachable"
 	portDoubted = "seems unreachable" // the observer may be the cause: other nodes react, but do not count the vote
@@ -111,8 +111,8 @@ func (n *Network) Concerned(vote Vote, r *Roster) []TargetID {
 	return list
 }
 
-// translateSheets returns the sheets as if all nodes had the same checks as this one. It can translate two kinds of
-// votes: those that name a port, and those on a check that this node has replaced.
+// translateSheets returns the sheets as if all nodes had this node's checks. Two kinds of votes can be translated:
+// votes that name a port, and votes on a check that this node has replaced.
 func translateSheets(v *Verdicts, f *Facts) []Heard {
 	own := map[TargetID][]TargetID{} // this node's services, by the ID in such a vote
 	for i := range f.Sheets {
@@ -145,8 +145,8 @@ func translateSheets(v *Verdicts, f *Facts) []Heard {
 	return sheets
 }
 
-// translated adds copies of an observer's votes, in which the IDs of its checks are replaced by those of this node's
-// checks. If the observer also votes on this node's own check, that vote wins. A vote that reports a wrong page is not
+// translated returns votes, plus copies that refer to this node's checks. own maps the observer's check IDs to this
+// node's. If the observer also votes on this node's own check, that vote wins. A vote that reports a wrong page is not
 // copied, because it says nothing about another check.
 func (h *Heard) translated(votes []Vote, own map[TargetID][]TargetID) (list []Vote) {
 	for _, vote := range votes {

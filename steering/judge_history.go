@@ -40,9 +40,9 @@ func (v *Verdict) historyOf(t TargetID, newVoters, reconnected, now time.Time) t
 	return s
 }
 
-// lastNewVoters returns when there was last a sign that more votes will arrive soon, as happens during an edit. There
-// are two such signs: the up vote of a node disappears although the node can vote, or the first vote of a node on a new
-// check is bad. v is the previous verdict, and may be nil.
+// lastNewVoters returns the time of the last sign that more votes will arrive soon, as happens during an edit. One sign
+// is that a node's up vote disappears, although the node can vote. The other is that a node's first vote on a new check
+// is not up. v is the previous verdict, and may be nil.
 func (v *Verdict) lastNewVoters(votes []Counted, now time.Time, canVote func(observer string) bool) time.Time {
 	if v == nil {
 		return time.Time{}
@@ -113,8 +113,8 @@ type pastVerdict struct {
 }
 
 // useLast repeats an earlier verdict, because there are no usable votes. isolated is true if this node is blind and
-// alone. In that case useLast repeats the last verdict that the node made while connected, because its own failure may
-// have caused the later ones.
+// alone. useLast then repeats the last verdict made while connected, because the node's own failure may have caused
+// later verdicts.
 func (v *Verdict) useLast(before *Verdict, isolated bool, now time.Time) {
 	var kept pastVerdict
 	switch {

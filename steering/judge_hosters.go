@@ -112,7 +112,7 @@ type silentAddresses struct {
 	since map[netip.Addr]time.Time
 }
 
-// after counts the addresses that fell silent after a time, and returns when the first of them did.
+// after returns how many addresses fell silent after t, and the earliest time at which one of them did.
 func (s silentAddresses) after(t time.Time) (count int, first time.Time) {
 	for _, since := range s.since {
 		if !since.After(t) {

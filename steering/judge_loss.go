@@ -264,8 +264,8 @@ func stopIgnoring(uplinks []uplinkFamily, related func(uplinkFamily) bool, now t
 	}
 }
 
-// receivedClientsOf reports whether most clients of the uplink lossy have moved to the colo that the uplink receiver
-// belongs to. Clients move to the nearest colo with a usable uplink. If this is their own colo, they did not move.
+// receivedClientsOf reports whether most clients have moved from the uplink lossy to receiver's colo. Clients move to
+// the nearest colo with a usable uplink. If that is lossy's own colo, the result is false.
 func receivedClientsOf(n *Network, receiver, lossy uplinkFamily, before *Verdicts) bool {
 	for _, c := range n.Nearest(n.colos[n.coloOf[lossy.uplink]].Location) {
 		for u := range n.uplinks {
@@ -428,9 +428,9 @@ func (v *Verdicts) baselineLoss(
 	return recents.value(), minutes.value(), recents.count > 0
 }
 
-// reachesWitness reports whether a witness shows that the line of an observer loses no packets. With more than two
-// colos, a witness behind the observer's own upstream does not count, because the loss may be at the border of that
-// upstream.
+// reachesWitness reports whether s has a clean vote on a witness. Such a vote shows that the observer's line loses no
+// packets. With more than two colos, a witness behind the observer's own upstream does not count, because the loss may
+// be at the border of that upstream.
 func reachesWitness(n *Network, s *Sheet) bool {
 	return slices.ContainsFunc(n.witnesses, func(w Witness) bool {
 		vote, ok := findVote(s.Votes, w.ID)
@@ -439,8 +439,8 @@ func reachesWitness(n *Network, s *Sheet) bool {
 }
 
 // lossOnWayBack replaces baselineLoss for an observer that probes no third colo. It returns the loss in the other
-// direction, from the uplink's colo to the observer's colo. A bad line affects both directions, but a bad server only
-// one.
+// direction, from the uplink's colo to the observer's colo. A faulty line affects both directions, but a faulty server
+// only one.
 func lossOnWayBack(n *Network, l uplinkFamily, o lossReport, b *ballot) (recent, minute float64, compared bool) {
 	if len(n.colos) != 2 {
 		return 0, 0, false
@@ -470,7 +470,8 @@ type path struct {
 	loss     float64 // share of the tries that failed in the last 10 s
 }
 
-// judgePaths finds the targets that need more probes, and the upstreams with a bad border (see badBorders).
+// judgePaths finds the targets that need more probes, and the upstreams that lose packets at their border (see
+// badBorders).
 func (v *Verdicts) judgePaths(b *ballot) {
 	if !b.anyLoss() {
 		return
@@ -500,8 +501,8 @@ func (b *ballot) anyLoss() bool {
 	return false
 }
 
-// pathsOf returns the paths to the targets of one family, from the observers that were heard recently and are not
-// blind.
+// pathsOf returns the paths from observers to the targets of family f in other colos. It omits observers that are blind
+// or have no recent loss report.
 func pathsOf(n *Network, b *ballot, f family) []path {
 	var list []path
 	for _, t := range n.targets {
@@ -523,8 +524,8 @@ func pathsOf(n *Network, b *ballot, f family) []path {
 	return list
 }
 
-// doubtfulTargets returns the targets of each upstream in which any target shows signs of loss. Paths that are down do
-// not count, because they may stay down for days.
+// doubtfulTargets finds the upstreams in which any target shows signs of loss, and returns all their targets. Paths
+// that are down do not count, because they may stay down for days.
 func doubtfulTargets(paths []path) []TargetID {
 	losses := map[TargetID]average{}
 	for _, p := range paths {
@@ -579,8 +580,8 @@ func (b *ballot) allKnowBorders() bool {
 	return true
 }
 
-// suspects returns the upstreams that may lose packets on their links to other networks. The sign is a target to which
-// one of the upstream's own colos loses less than half as much as outside colos do on average.
+// suspects returns the upstreams that may lose packets on their links to other networks. It compares the paths to each
+// target. An upstream is suspect if a colo behind it loses less than half as much as outside colos do on average.
 func suspects(paths []path) []string {
 	outside := map[TargetID]average{}
 	for _, p := range paths {
@@ -639,7 +640,8 @@ func hasBadBorder(n *Network, upstream string, paths []path) bool {
 	return !slices.ContainsFunc(n.upstreams, func(other string) bool { return !mostlyBad(all, other) })
 }
 
-// mostlyBad reports whether more than half of the groups that do not use the excluded upstream are bad.
+// mostlyBad reports whether majorityBad is true for more than half of groups. Groups that use the upstream excluded are
+// not counted.
 func mostlyBad(groups []group, excluded string) bool {
 	bad, of := tally(groups, excluded)
 	return 2*bad > of
@@ -654,7 +656,7 @@ func (e farEnds) add(upstreams []string, loss float64) {
 	e[name] = e[name].with(loss)
 }
 
-// groups returns a group with one vote for each far end. The vote is bad if the loss reaches the limit.
+// groups returns a group with one vote for each far end. The vote counts in group.bad if the loss reaches limit.
 func (e farEnds) groups(limit float64) []group {
 	var list []group
 	for name, loss := range e {

@@ -98,7 +98,7 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (fo
 	return found, true
 }
 
-// OneNode is part of the reason of a verdict if only one node reports that the target is silent.
+// OneNode appears in a verdict's reason if only one node reports that the target is silent.
 const OneNode = "one node cannot tell whether the server or the way to it fails"
 
 const oneGroup = "one provider group cannot tell whether the colo or its own upstream fails"
@@ -144,8 +144,8 @@ func (v *Verdicts) usableVotes(t Target, votes []Counted) (used []Counted, leftO
 	return from[0], blind[0] + blind[1], false
 }
 
-// badBorderOf returns an upstream of the colo that loses packets on its links to other networks, or "". Such a colo has
-// no vote on targets in other colos. badBorders finds these upstreams.
+// badBorderOf returns an upstream that colo uses and that loses packets on its links to other networks, or "". Such a
+// colo has no vote on targets in other colos. badBorders finds these upstreams.
 func (v *Verdicts) badBorderOf(colo string, t Target) string {
 	for _, name := range v.badBorders[familyOf(t.Addr)] {
 		if slices.Contains(coloUpstreams(v.network, colo), name) {
@@ -155,7 +155,7 @@ func (v *Verdicts) badBorderOf(colo string, t Target) string {
 	return ""
 }
 
-// voteCount is the result of counting votes for or against a bad state.
+// voteCount is the result of counting votes on whether a target is lossy or down. The fields call this the bad state.
 type voteCount struct {
 	anyBad    bool // somebody votes for the bad state
 	reached   bool // there is a quorum for the bad state
@@ -377,8 +377,8 @@ func groupVotes(n *Network, votes []Counted, threshold VoteState) []group {
 	return groups
 }
 
-// tally counts the provider groups, and how many of them vote for the bad state. It omits the groups that use the
-// excluded upstream.
+// tally counts the provider groups that do not use the upstream excluded. The result of is their number, and bad is the
+// number for which majorityBad is true.
 func tally(groups []group, excluded string) (bad, of int) {
 	for i := range groups {
 		if excluded != "" && slices.Contains(groups[i].upstreams, excluded) {
@@ -421,7 +421,7 @@ func countInside(votes []Counted, threshold VoteState) voteCount {
 	}
 }
 
-// commonCause returns the most frequent cause of the bad votes, such as ": timeout".
+// commonCause returns the most frequent cause among the votes at threshold or worse, such as ": timeout".
 func commonCause(votes []Counted, threshold VoteState) string {
 	count, best := map[string]int{}, ""
 	for _, v := range votes {

@@ -185,8 +185,9 @@ func (n *Network) coloOfMember(m Member) string {
 	return m.Colo
 }
 
-// chooseColos picks the colos that observe a target from outside. It prefers colos that share no upstream with the
-// target, then colos that share none with those already picked. Rendezvous hashing decides among equals.
+// chooseColos picks the colos that observe t from outside. Its first preference is for colos that share no upstream
+// with t. Its second is for colos that share no upstream with the colos already picked. Rendezvous hashing decides
+// among equals.
 func chooseColos(t Target, own string, through []string, upstreams map[string][]string) []string {
 	var left, chosen []string
 	for colo := range upstreams {

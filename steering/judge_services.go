@@ -89,7 +89,7 @@ const FirstAnswer = time.Second
 
 const notChecked = "not checked"
 
-// fewServices is the largest number of services for which each one gets a verdict of its own.
+// fewServices is a threshold. With at most this many services, every service gets its own verdict.
 const fewServices = 100
 
 // notableServices returns the services that need a verdict of their own, sorted by ID. If there are few services, it
@@ -135,7 +135,8 @@ func (v *Verdicts) notableServices(
 	return list
 }
 
-// echoTime is how long an observer with different zones may take to react to a bad vote with a vote of its own.
+// echoTime is how long an observer has to add its own vote after another votes lossy or down. It applies to observers
+// whose bucket does not have the same services as this node's. Until then, they count as voting up.
 const echoTime = 500 * time.Millisecond
 
 // addImplied adds the up votes on a service that bulletins imply. A bulletin lists only exceptions. So if an observer
@@ -144,7 +145,7 @@ const echoTime = 500 * time.Millisecond
 //	the observer's bucket    the service has                     the observer votes up
 //	has the same services    a down vote younger than Stale      while its heartbeats are on time
 //	has the same services    no such vote                         while its sheet is fresh
-//	has other services       a bad vote younger than echoTime    while its heartbeats are on time
+//	has other services       a non-up vote within echoTime       while its heartbeats are on time
 //	has other services       no such vote                         never
 //
 // Heartbeats matter because an observer may run on the server that has failed.
@@ -169,7 +170,7 @@ func (b *ballot) addImplied(id TargetID, r *Roster, f *Facts) {
 	sortByObserver(b.votes[id])
 }
 
-// judgeBuckets makes one verdict for each bucket, for the services that have no verdict of their own. These services
+// judgeBuckets makes one verdict for each bucket. Services without their own verdict share that of their bucket. They
 // are up if any node probes the bucket, and otherwise unknown.
 func (v *Verdicts) judgeBuckets(f *Facts) {
 	c := &v.index
@@ -204,7 +205,7 @@ func (v *Verdicts) judgeBuckets(f *Facts) {
 	}
 }
 
-// serviceIndex has the index and the sites of all services, and the verdicts on those that Verdicts.Services omits. It
+// serviceIndex has the roster and the sites of all services. It also has the verdicts that Verdicts.Services omits. It
 // is immutable.
 type serviceIndex struct {
 	roster    *Roster

@@ -42,7 +42,7 @@ type trust struct {
 	since           time.Time // votes that went down before this time are trusted
 }
 
-// doubts reports whether the observer may be the cause of one of its votes.
+// doubts reports whether the failure in v may be the observer's own fault.
 func (s trust) doubts(v Vote) bool {
 	return s.doubtful && !v.answered() && (v.State == VoteLossy || v.State == VoteDown && !v.Since.Before(s.since))
 }
@@ -200,7 +200,7 @@ type survey struct {
 	doubted   bool // the observer was doubtful at the last judgement
 }
 
-// loss is a vote that finds a service silent or lossy, or that will soon do so.
+// loss is a vote that a service is silent or lossy. It may also be a vote that is about to change to that.
 type loss struct {
 	Vote
 	service *Service
@@ -285,7 +285,8 @@ func (s *survey) hearsAny() bool {
 		slices.ContainsFunc(s.witnesses, func(w Vote) bool { return !w.isLost() || w.worksAgain() })
 }
 
-// isMissed reports whether two other nodes, which are not cut off, lose packets to an address of an observer.
+// isMissed reports whether at least two nodes lose packets to the observer's own addresses. Nodes that are cut off do
+// not count.
 func isMissed(observer, family int, surveys [][families]survey, f *Facts) bool {
 	own := f.Addresses[f.Sheets[observer].Sheet.Observer]
 	misses := func(l loss) bool { return l.unanswered() && slices.Contains(own, l.service.Addr) }
@@ -314,15 +315,15 @@ func (v Vote) fell(now time.Time) time.Time {
 	return now
 }
 
-// sameTrouble is how far apart a witness and a service may fail, for their failures to count as having one cause. The
-// probe interval of the service is added to it.
+// sameTrouble is the longest time between the failures of a witness and a service that still suggests a common cause.
+// The service's probe interval is added to it.
 const sameTrouble = 10 * time.Second
 
 // ProbesToMend is the number of recent probes that show whether a lossy target works again. It may lose one of them.
 const ProbesToMend = 20
 
-// sameRecovery is how far apart a witness and a service may stop losing packets, for their losses to count as having
-// one cause.
+// sameRecovery is how long a witness that works again still explains the packet loss of a service. ProbesToMend probe
+// intervals are added to it.
 const sameRecovery = 6 * time.Second
 
 // witnessExplains reports whether a witness failed at the same time as a service.
@@ -422,8 +423,8 @@ func (s visibility) cutOff() bool {
 	return s.blind() || !s.reachesTarget && s.otherColos >= 3
 }
 
-// visibility says what an observer reaches outside its colo, according to its votes. It reaches a target that is up and
-// not about to fail, or that is down but answers again.
+// visibility says what an observer reaches outside its colo, according to its votes. A target counts as reached if it
+// is up and not about to fail, or if it is down but answers again.
 type visibility struct {
 	otherColos     int  // number of other colos with a target on which the observer votes
 	reachesTarget  bool // the observer reaches a target in another colo
@@ -431,7 +432,7 @@ type visibility struct {
 	reachesWitness bool // the observer reaches a witness
 }
 
-// endOfTime is later than any real time. Here it is the time of failure of a vote that is not down.
+// endOfTime is later than any real time. It serves as the failure time for votes that are not down.
 var endOfTime = time.Unix(1<<40, 0)
 
 func visibilityOf(n *Network, colo string, votes []Vote) (s visibility) {
@@ -502,8 +503,8 @@ func inBlindFamily(n *Network, colo string, votes []Vote) (blind []Vote) {
 	return blind
 }
 
-// addImpaired adds to names the observers whose own line is bad, although they are not blind. An observer is added if
-// any of these is true:
+// addImpaired adds to names the observers that have a faulty line but are not blind. An observer is added if any of
+// these is true:
 //
 //	other nodes hear it, but it hears none of them
 //	it loses packets to all other colos, and to each witness that another node reaches without a loss
@@ -552,8 +553,8 @@ func hasLostBoth(n *Network, h *Heard, f *Facts) bool {
 	return s.otherColos == 2 && !s.reachesTarget && !s.reachesWitness && slices.ContainsFunc(f.Sheets, reachesThird)
 }
 
-// deafID is the target of a special vote, which says that its node hears no other node. Earlier releases treat it as a
-// vote on an unknown service.
+// deafID is the target ID in a special vote. A node sends this vote when it hears no other node. Earlier releases treat
+// it as a vote on an unknown service.
 const deafID = TargetID(0xdeaf) | serviceBit
 
 // Deaf returns a vote to add to this node's sheet if this node hears no other node. A node that receives the vote knows
@@ -572,7 +573,7 @@ func (f *Facts) deafSince(h *Heard) (time.Time, bool) {
 }
 
 // withoutDeadWitnesses returns the sheets without the failed votes on dead witnesses. A witness is dead if no node
-// reaches it, and one of the nodes that have lost it has a working line. A node has a working line if:
+// reaches it, although at least one of the failing nodes has a working line. A node has a working line if:
 //
 //	it reaches another colo, or
 //	it gets some answers from a lossy service, while it lost the witness over 10 s ago and all nodes vote it down

@@ -132,8 +132,8 @@ func (v *Verdicts) measureUpstream(
 	}
 }
 
-// countAnswering counts the uplinks of an upstream that are down because their servers answer wrongly. The upstream is
-// not the cause of that.
+// countAnswering counts upstream's uplinks that are down because their servers answer wrongly. The upstream does not
+// cause such failures.
 func (v *Verdicts) countAnswering(upstream string) (count int) {
 	for u := range v.Uplinks {
 		if is := &v.Uplinks[u]; is.Measured == Down && is.answers && !v.blamesAnswers &&
@@ -155,8 +155,8 @@ func (v *Verdicts) familiesOf(uplinks []UplinkIndex) (failing [families]bool) {
 	return failing
 }
 
-// markAtRisk marks the remaining uplinks of failing upstreams as at risk, because they may fail next. If an uplink has
-// a verdict for each address family, it marks only those of failing families.
+// markAtRisk marks the remaining uplinks of failing upstreams as at risk, because they may fail next. An uplink may
+// also have a verdict for each address family. Such a verdict is marked only if the upstream fails in that family.
 func (v *Verdicts) markAtRisk() {
 	n := v.network
 	for i, name := range n.upstreams {
@@ -264,7 +264,8 @@ func (v *Verdict) failingSince() time.Time {
 	return since
 }
 
-// countGroups returns how many provider groups find most of the uplinks down, and how many vote on any of them.
+// countGroups counts the provider groups that vote on any of uplinks, and returns that number in of. seen counts the
+// groups that find most of these uplinks down.
 func (v *Verdicts) countGroups(uplinks []UplinkIndex) (seen, of int) {
 	groups := map[string]*group{}
 	for _, u := range uplinks {
@@ -338,7 +339,7 @@ type uplinkCount struct {
 
 func (s uplinkCount) total() int { return s.healthy + len(s.down) }
 
-// attribution says which upstreams are failing, and which of them explains each uplink that is down.
+// attribution lists the failing upstreams. For each uplink that is down, it also names the upstream to blame, if any.
 type attribution struct {
 	failedUpstreams map[string]upstreamFailure // by name of the upstream
 	explainedBy     map[UplinkIndex]string     // name of the upstream that explains the uplink
@@ -439,7 +440,7 @@ func twiceAsHigh(down, of, elsewhereDown, elsewhereOf int) bool {
 	return down*elsewhereOf >= 2*elsewhereDown*of
 }
 
-// betterThan reports whether a failure of this upstream explains the outage better than a failure of another one.
+// betterThan reports whether the upstream counted in s explains the outage better than the one counted in other.
 func (s uplinkCount) betterThan(other uplinkCount) bool {
 	if s.healthy != other.healthy {
 		return s.healthy < other.healthy
@@ -473,8 +474,8 @@ func (v *Verdicts) countUplinks(upstream string, a attribution) (through, elsewh
 	return through, elsewhere
 }
 
-// summary describes an upstream that is not failing: how many of its uplinks are down, and which failing upstreams
-// explain this.
+// summary describes an upstream that is not failing. The text says how many of its uplinks are down, and which other
+// upstreams are to blame.
 func (a attribution) summary(through, elsewhere uplinkCount) string {
 	explained := 0
 	var by []string

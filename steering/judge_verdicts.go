@@ -85,7 +85,7 @@ type Counted struct {
 	Fresh    bool
 
 	// Blind is true if the observer is unreliable: it reaches nothing outside its colo, is cut off from the other
-	// colos, or has a bad line. For an address outside all colos, trustTable.mark sets it instead.
+	// colos, or has a faulty line. For an address outside all colos, trustTable.mark sets this field instead.
 	Blind bool
 
 	doubted    bool // the observer may be the cause of this vote, see trust
@@ -132,8 +132,8 @@ type Verdicts struct {
 	outside     Verdict // replaces the verdict on the uplink for an address outside all colos; always zero
 }
 
-// Digest returns a digest of the states of all uplinks, and of the distribution of demand. Nodes that agree have the
-// same digest. It omits services, because nodes may serve different zones.
+// Digest returns a hash that covers each uplink's State and the distribution of demand. Nodes that agree have the same
+// digest. It omits services, because nodes may serve different zones.
 func (v *Verdicts) Digest() Digest { return v.digest }
 
 // Demand returns the steered answers per second for the clients of a region, and for all clients. Both are 0 if no colo
@@ -369,7 +369,7 @@ func (v *Verdicts) listedServices() []ServiceVerdict {
 	return v.Services
 }
 
-// listed returns the verdict on a service if it has one of its own, or nil.
+// listed returns the verdict on the service id, or nil if v.Services omits that service.
 func (v *Verdicts) listed(id TargetID) *ServiceVerdict {
 	at, found := sort.Find(len(v.Services), func(i int) int { return cmp.Compare(id, v.Services[i].ID) })
 	if !found {
@@ -424,8 +424,8 @@ func (v *Verdicts) ServiceCount() int {
 	return len(v.index.roster.services)
 }
 
-// TroubledServices returns the verdicts on the services that are at risk, down or drained, in a ramp, or that
-// this node cannot reach.
+// TroubledServices returns the verdicts on troubled services. A service is troubled if it is at risk, down, drained or
+// in a ramp, or if this node cannot reach it.
 func (v *Verdicts) TroubledServices() iter.Seq[*ServiceVerdict] {
 	return func(yield func(*ServiceVerdict) bool) {
 		for i := range v.Services {
@@ -512,8 +512,8 @@ func (v *Verdicts) Returning() *Verdicts {
 	return &w
 }
 
-// Sliced reports whether clients of one region may get different colos, because a ramp is under way or a colo is
-// full.
+// Sliced reports whether a region's clients may be split between colos. This happens while a ramp is under way or a
+// colo is full.
 func (v *Verdicts) Sliced() bool {
 	return v.gradeTables[ipv4].ramping || v.gradeTables[ipv6].ramping ||
 		v.allocation != nil && v.allocation.splitsRegions
@@ -570,8 +570,8 @@ type Remembered struct {
 	CompanySeen time.Time `json:"company_seen"`
 }
 
-// Remember returns the verdicts to save: those on all uplinks that have ever been measured, and on services that are
-// not up. The list is never nil, because an empty one must replace the failures that were saved before.
+// Remember returns the verdicts to save. They cover all uplinks that have ever been measured, and the services that are
+// not up. The list is never nil, because an empty list must replace the failures that were saved before.
 func (v *Verdicts) Remember() []Remembered {
 	list := []Remembered{}
 	for u := range v.Uplinks {

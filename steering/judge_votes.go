@@ -44,7 +44,7 @@ type Vote struct {
 	Since time.Time
 
 	// Doubt is the time from the start of the first failed probe to Since, in whole milliseconds. It is set in down
-	// votes, and in all bad votes on a witness.
+	// votes, and also in lossy votes on a witness.
 	Doubt time.Duration
 
 	// Detail says why the last probe failed, such as "timeout", in at most 64 octets. It is empty while the target
@@ -184,7 +184,7 @@ type Bucket struct {
 	Probed bool   // the observer probes all of them, and lists each one that is not plainly up
 }
 
-// NoVote is the state of a vote in a bulletin whose observer has not probed the service yet, or cannot probe it.
+// NoVote is a VoteState for bulletins. It says that the observer has not probed the service yet, or cannot probe it.
 const NoVote = VoteDown + 1
 
 // lists reports whether the bulletin has an entry for a service.

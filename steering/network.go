@@ -380,9 +380,9 @@ func (n *Network) Located(at []Location) *Network {
 	return &with
 }
 
-// WithNodes returns a copy of the network that knows the addresses of each node. It drops witnesses that are nodes: if
-// such a node died, the other nodes would think that they are cut off. The digest does not change, because nodes of
-// release 0.3 compare it with their own.
+// WithNodes returns a copy of n that knows each node's addresses. The copy omits witnesses that are nodes: if such a
+// node died, the others would think that they are cut off. The digest does not change, because nodes of release 0.3
+// compare it with their own.
 func (n *Network) WithNodes(nodes [][]netip.Addr) *Network {
 	with := *n
 	with.nodes = nodes

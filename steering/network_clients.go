@@ -43,7 +43,7 @@ func (r *Region) Number() uint32 { return r.number }
 // Order returns all colos of the network, nearest first. The caller must not change them.
 func (r *Region) Order() []ColoIndex { return r.order }
 
-// Slices is the number of slices into which the clients of a colo are divided. Clients are moved slice by slice.
+// Slices is how many parts a colo's clients are divided into. Clients are moved one slice at a time.
 const Slices = 100
 
 // Key is a hash of a client's prefix, equal on all nodes.
@@ -61,8 +61,8 @@ const (
 	sliceBits6 = 32
 )
 
-// KeyOf returns the key of a client, and the number of address bits that the key depends on. This number is depth (the
-// prefix length of the client's region in the map), but at least 16 for IPv4 and 32 for IPv6. An IPv4-mapped address
+// KeyOf returns the key of client. bits is how many address bits the key depends on. It equals depth, but is at least
+// 16 for IPv4 and 32 for IPv6. depth is the prefix length of the client's region in the map. An IPv4-mapped address
 // counts as IPv4. KeyOf does not allocate.
 func KeyOf(client netip.Addr, depth int) (key Key, bits int) {
 	client = client.Unmap()
@@ -105,7 +105,7 @@ const (
 // value on all nodes.
 type ClientNetwork uint64
 
-// The upper half of a ClientNetwork is its kind, and the lower half its AS number or the first bits of its addresses.
+// The upper half of a ClientNetwork holds its kind. The lower half holds an AS number, or the first bits of a prefix.
 const (
 	networkAS ClientNetwork = (1 + iota) << 32
 	network4
@@ -157,7 +157,7 @@ func (n ClientNetwork) String() string {
 	return n.Prefix().String()
 }
 
-// Detours lists the clients whose answers differ from those that the client map alone would give. It is immutable.
+// Detours lists the clients for which the client map alone does not decide the answer. It is immutable.
 type Detours struct {
 	Networks  map[ClientNetwork]Detour
 	Resolvers map[netip.Prefix]ClientNetwork // resolvers that follow the detour of the network they serve; 0: no detour

@@ -137,8 +137,8 @@ func (p Place) Single() (label string, ok bool) {
 	return e.String(), ok
 }
 
-// PlaceOfName returns the place that stands for every address and colo that the clients of a name have left. An
-// operator can undrain it, but cannot drain it.
+// PlaceOfName returns one place for all addresses and colos that name's clients have left. An operator can undrain this
+// place, but cannot drain it.
 func PlaceOfName(name string) Place {
 	return Place("name:" + strings.ToLower(strings.TrimSuffix(name, ".")))
 }
@@ -159,9 +159,9 @@ func (p Place) Left() (name, at string, ok bool) {
 	return name, at, ok && name != "" && at != ""
 }
 
-// Stored returns the form of a place for gossip and state files. Releases 0.1 and 0.2 refuse a whole message if it
-// contains a kind of place that they do not know. So Stored disguises newer kinds as an upstream, which those releases
-// keep and pass on.
+// Stored returns p as it is written in gossip and state files. Releases 0.1 and 0.2 refuse a whole message that
+// contains an unknown kind of place. So Stored disguises newer kinds as an upstream, which those releases keep and pass
+// on.
 func (p Place) Stored() string {
 	if !p.isNewKind() {
 		return string(p)
@@ -339,7 +339,7 @@ func activeDrain(p Place, overrides []Override, now time.Time) *Override {
 	return nil
 }
 
-// lastUndrained returns the time at which the last drain of any of the places ended or expired; zero: never.
+// lastUndrained returns the latest time at which a drain on one of places ended or expired; zero: never.
 func lastUndrained(places []Place, overrides []Override, now time.Time) (last time.Time) {
 	for i := range overrides {
 		end := overrides[i].Issued

@@ -54,7 +54,7 @@ const (
 	refusePrivate  Refusal = "only zone files may check addresses that are not public"
 )
 
-// Advice returns a sentence that says why the address is refused, and how to allow it.
+// Advice returns a sentence that says why addr must not be probed, and how to allow such probes.
 func (r Refusal) Advice(addr netip.Addr) string {
 	return fmt.Sprintf("%s must not be probed: %s (to allow it, add it to steering.allow_targets)", addr, r)
 }
@@ -138,8 +138,8 @@ func destination(addr netip.Addr) netip.Addr {
 	return addr
 }
 
-// isSpecial reports whether no server can have an address, or the address is valid on one link only, like that of a
-// cloud's metadata service. Broadcast counts as multicast, and all of 0.0.0.0/8 as unspecified.
+// isSpecial reports whether addr is unusable for a server, or valid on one link only. A cloud's metadata service has
+// such a link-local address. Broadcast counts as multicast, and all of 0.0.0.0/8 as unspecified.
 func isSpecial(addr netip.Addr) bool {
 	return !addr.IsGlobalUnicast() && !addr.IsLoopback() || addr.Is4() && addr.As4()[0] == 0
 }

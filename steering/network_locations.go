@@ -90,7 +90,7 @@ func newPointTable(sites map[TargetID]Site) pointTable {
 	return t
 }
 
-// position returns the index of a service in the table or, if it is missing, the free index where it belongs.
+// position returns the index of the service id in t. If the service is missing, the result is the free index for it.
 func (t pointTable) position(id TargetID) int {
 	at := int(id>>1) & (len(t) - 1)
 	for t[at].id != id && t[at].id != 0 {

@@ -12,8 +12,8 @@ import (
 	"leeward/internal/util"
 )
 
-// Origin is the country and state of a client, and the autonomous system that announces its address. Unknown fields are
-// zero.
+// Origin says where a client is: its country, its state or province, and the autonomous system that announces its
+// address. Unknown fields are zero.
 type Origin struct {
 	Country Country
 	State   Subdivision

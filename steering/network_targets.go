@@ -22,7 +22,7 @@ type TargetID uint64
 
 func (t TargetID) String() string { return fmt.Sprintf("%016x", uint64(t)) }
 
-// Buckets is the number of parts into which the services are divided by their IDs. Nodes share the probes by buckets.
+// Buckets is how many groups the services are divided into, by ID. Nodes divide the probing work bucket by bucket.
 const Buckets = 256
 
 // Bucket returns the bucket of a service.
@@ -89,8 +89,8 @@ type Check struct {
 	Command []string // exec: the program and its arguments
 }
 
-// Secrets maps each PATH of a {file:PATH} in a header to the contents of that file. Secrets are never printed, and are
-// not part of any ID or digest.
+// Secrets has the contents of the files that headers refer to with {file:PATH}. The key is PATH. Secrets are never
+// printed, and are not part of any ID or digest.
 type Secrets map[string]string
 
 // Format hides the secrets.
@@ -363,8 +363,8 @@ func (n *Network) service(u UplinkIndex, addr netip.Addr, check string) Service 
 	}
 }
 
-// addressService returns the service for an address of an RRset that is steered by address. The ID depends only on the
-// address and on the request of the check, so names with the same address and request share one probe.
+// addressService returns the service for addr, in an RRset that is steered by address. The ID depends only on addr and
+// on the check's request. So names with the same address and request share one probe.
 func (n *Network) addressService(addr netip.Addr, check string) Service {
 	id := hashToID(sha256.Sum256([]byte("address\x00" + addr.String() + "\x00" + n.requestOf(check))))
 	return Service{
@@ -373,7 +373,7 @@ func (n *Network) addressService(addr netip.Addr, check string) Service {
 	}
 }
 
-// hostService returns the service for a host. least is the number of healthy addresses that it needs.
+// hostService returns the service for host. least is the number of healthy addresses that the host needs.
 func (n *Network) hostService(host, check string, least int) Service {
 	if check == "" || least < 2 {
 		least = 0
@@ -395,7 +395,8 @@ func hostID(host, request string, least int) TargetID {
 // HostID returns the key in Facts.Flaws for a fallback host. Such a host has no service, and so no other ID.
 func HostID(host string) TargetID { return hostID(host, "", 0) }
 
-// ProbeOf returns the probe of one address of a host. Hosts with the same address and check share it.
+// ProbeOf returns the target for probing addr, an address of the host s. Hosts with the same address and check share
+// this target.
 func (n *Network) ProbeOf(s Service, addr netip.Addr) Target {
 	id := hashToID(sha256.Sum256([]byte("of a host\x00" + addr.String() + "\x00" + s.Check)))
 	return Target{ID: serviceBit | id, Uplink: NoUplink, Addr: addr, Check: s.Check}
@@ -414,8 +415,8 @@ func (n *Network) requestOf(check string) string {
 // unknown votes come from nodes with another network.
 const serviceBit = 1
 
-// Services sorts services by ID and drops duplicates. Among duplicates, it keeps the service with the shortest
-// interval. It returns at most MaxChecked services, and the number that it dropped because of this limit.
+// Services sorts list by ID and drops duplicates. Among duplicates, the service with the shortest interval is kept.
+// sorted has at most MaxChecked services, and over counts those dropped because of this limit.
 func Services(list []Service) (sorted []Service, over int) {
 	slices.SortFunc(list, func(a, b Service) int {
 		if a.ID != b.ID {

@@ -115,7 +115,7 @@ func (p *Policy) ByAddress() bool { return p != nil && p.whyByAddress != "" }
 // WhyByAddress returns why the policy steers single addresses, such as "it has min=", or "" if it does not.
 func (p *Policy) WhyByAddress() string { return p.whyByAddress }
 
-// IdleWeights returns the addresses and hosts whose weight has no effect, because order= gives each a rank of its own.
+// IdleWeights returns the addresses and hosts whose weight has no effect, because order= ranks each separately.
 func (p *Policy) IdleWeights() (list []string) {
 	for at, e := range p.named {
 		if p.Kind == PolicyFailover && p.weightOf[e] >= 1 && p.Uses(ColoIndex(p.colos+at)) {
@@ -139,7 +139,7 @@ func (p *Policy) Release() int {
 	return 3
 }
 
-// addressesOf returns the addresses in a list of colos, that is, the entries that stand for a single address.
+// addressesOf returns the addresses among colos. It skips the entries that stand for a real colo or a host.
 func (p *Policy) addressesOf(colos []ColoIndex) (list []netip.Addr) {
 	for _, c := range colos {
 		if at := int(c) - p.colos; at >= 0 && at < len(p.named) && p.named[at].host == "" {
@@ -297,7 +297,7 @@ func (p *Policy) limitTTL(by TTL) TTL {
 	return by
 }
 
-// splitsRegions reports whether clients of one region may get different colos.
+// splitsRegions reports whether p may split a region's clients between colos.
 func (p *Policy) splitsRegions() bool { return p != nil && p.weight != nil }
 
 // dependsOnRegion reports whether the answer depends on the client's region.
@@ -332,7 +332,7 @@ const (
 	SpareFamily       // A and AAAA through different upstreams
 )
 
-// most returns the maximum number of addresses that an answer with a spare takes from each of its two runs.
+// most returns how many addresses an answer with a spare may take from each of its two runs.
 func (s Spare) most() int {
 	if s == SpareNear {
 		return 1
@@ -365,7 +365,7 @@ func (p pinned) String() string {
 	return strings.TrimSuffix(p.country.String()+"-"+p.state.String(), "-")
 }
 
-// pinTarget is a list of colos, shared by all pins that name it.
+// pinTarget is a list of colos. Pins with the same list share one pinTarget.
 type pinTarget struct {
 	text  string // as written in the policy: "ams+lhr"
 	colos []ColoIndex

@@ -86,8 +86,8 @@ func ParsePolicy(text string, n *Network) (*Policy, error) {
 	return p.Policy, nil
 }
 
-// joinEscaped rejoins the parts of a check URL or an expected text that were split at ";;", which is the escape for one
-// semicolon. If the next part looks like a setting, the ";;" counts as a typing error, and the parts stay separate.
+// joinEscaped undoes splits at ";;", which is the escape for one semicolon in a check URL or an expected text. If the
+// next part looks like a setting, the ";;" counts as a typing error, and the parts stay separate.
 func (p *policyParser) joinEscaped(parts []string) (joined []string) {
 	nameOf := func(part string) string {
 		name, _, _ := strings.Cut(part, "=")

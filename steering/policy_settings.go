@@ -87,7 +87,7 @@ var policySettings = []policySetting{
 			"and an ALIAS to it gets the addresses of the fallback"},
 }
 
-// namedCheckKeys are the keys that users may try in a policy, but that only a named check has.
+// namedCheckKeys are keys that only a named check accepts. Users may write them in a policy by mistake.
 var namedCheckKeys = []string{
 	"command", "fall", "headers", "host", "path", "port", "qtype",
 	"rise", "slow", "status", "timeout", "type", "verify",

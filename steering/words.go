@@ -9,7 +9,7 @@ import (
 // Clock formats t as a time of day in UTC. It adds the date if t is far from now.
 func Clock(t, now time.Time) string { return util.Clock(t, now) }
 
-// MostQuoted is the maximum number of octets of a word that an error quotes.
+// MostQuoted limits how much of an input word an error message quotes, in octets.
 const MostQuoted = util.MostQuoted
 
 // Cut shortens a word for an error message to MostQuoted octets and "…".

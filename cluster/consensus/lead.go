@@ -29,9 +29,9 @@ type leadership struct {
 	accepts bool // new requests are handled
 }
 
-// startLeading begins a leadership. This node handles requests only after it has applied all earlier entries, and after
-// the requests of its earlier leaderships have ended. So the node that creates an entry always knows all entries before
-// it.
+// startLeading begins a leadership. Before this node handles requests, it waits for the requests of its earlier
+// leaderships to end, and applies all earlier entries. So the node that creates an entry always knows all previous
+// entries.
 func (s *session) startLeading() {
 	l := s.log
 	lead := &leadership{}
@@ -79,8 +79,8 @@ func (l *Log) finishRequests() {
 	l.wait(ctx, func() bool { return l.handling == 0 })
 }
 
-// leading returns the session if this node leads, or nil. It also adds one to the session's pending changes, so the
-// caller must then call session.confirm, which subtracts it.
+// leading returns the session if this node leads, or nil. It increments the session's pending count. The caller must
+// then call session.confirm, which decrements the count.
 func (l *Log) leading() *session {
 	l.mu.Lock()
 	defer l.mu.Unlock()

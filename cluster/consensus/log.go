@@ -186,7 +186,7 @@ func (l *Log) asLeader(ctx context.Context, do func(r *raft.Raft) error) error {
 	return fmt.Errorf("%w: %w", ErrUnknown, err)
 }
 
-// Status is the state of the log, as this node sees it.
+// Status describes the log, as this node sees it.
 type Status struct {
 	Leader   string // empty if unknown
 	Majority bool   // a majority of the voting nodes is connected, so entries can be appended
@@ -196,15 +196,15 @@ type Status struct {
 	Applied uint64
 	Problem string // why this node does not take part, such as a full disk; empty: it does
 	Voters  []Voter
-	// Members has the names of all nodes that get the log, and true for those that vote. It differs from Voters while
-	// the list of voting nodes changes.
+	// Members has an entry for each node that gets the log. The value is true if the node votes. Members differs from
+	// Voters while the list of voting nodes changes.
 	Members map[string]bool
 
 	Unused    bool // when this node opened its directory, it had a log without entries for the Machine
 	Recovered bool // this process has made this node the only voter, at an operator's request
 }
 
-// Voter is the state of a voting node, as this node sees it.
+// Voter describes a voting node, as this node sees it.
 type Voter struct {
 	Name    string
 	Contact time.Time // last answer; zero: none since this node started; this node itself: now

@@ -125,7 +125,7 @@ func (l *Log) allGreeted() bool {
 	return true
 }
 
-// outdatedAfter is how long a node must be without a leader before it gives up its log for a recovered one. This
+// outdatedAfter is how long a node must be without a leader before it accepts a recovered log in place of its own. This
 // protects a working majority if an operator recovers the log on another node by mistake.
 const outdatedAfter = time.Minute
 

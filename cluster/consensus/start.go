@@ -13,12 +13,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// clusterKey is the key under which the store keeps the name of the cluster. The name is random text, and keeps nodes
-// from mixing two logs. Each recovery appends "/" and more random text, so that nodes can tell that their log is
-// outdated.
+// clusterKey is the store's key for the cluster name. The name is random text, and keeps nodes from mixing two logs.
+// Each recovery appends "/" and more random text, so that nodes can tell that their log is outdated.
 var clusterKey = []byte("Cluster")
 
-// recoverName is the name of the file with which an operator makes a node the only voter.
+// recoverName is a file name. An operator creates this file to make a node the only voter.
 const recoverName = "recover"
 
 var errWaiting = errors.New("waiting")

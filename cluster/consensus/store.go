@@ -161,7 +161,7 @@ func (s *store) read(index uint64, entry *raft.Log) error {
 	return nil
 }
 
-// checksum returns the checksum of an entry, which is stored with it.
+// checksum returns the CRC-32C of entry. The store keeps it next to the entry.
 func checksum(entry []byte) []byte {
 	return binary.BigEndian.AppendUint32(nil, crc32.Checksum(entry, crc32.MakeTable(crc32.Castagnoli)))
 }

@@ -14,8 +14,8 @@ import (
 // sendAgain is the time until entries are sent again to a node that cannot be reached.
 const sendAgain = 500 * time.Millisecond
 
-// transport sends Raft's messages, and resends entries until the other node has them. If it left this to Raft, the
-// pause after each error would grow to 10 seconds, and a node that comes back would wait that long for its entries.
+// transport sends Raft's messages, and resends entries until the other node has them. Raft's own retries pause for up
+// to 10 seconds, so a node that comes back would wait that long for its entries.
 type transport struct {
 	*raft.NetworkTransport
 	ctx    context.Context // ends with the session

@@ -42,8 +42,8 @@ func (p *Prober) Strain() Strain {
 	return p.strain
 }
 
-// StrainOf is like Strain, for the given services only. It returns the highest factor by which their intervals are
-// lengthened, and the overloaded addresses that they are on. It omits the names of owners.
+// StrainOf is like Strain, for the given services only. In the result, Stretch is the highest factor by which their
+// intervals are lengthened, and Crowded lists their overloaded addresses. Owner names are omitted.
 func (p *Prober) StrainOf(services []steering.TargetID) (own Strain) {
 	p.mu.Lock()
 	all, watches, owners := p.strain, p.watches, p.owners
@@ -133,8 +133,8 @@ func (b *budget) spend(w *watch, now time.Duration) {
 	}
 }
 
-// release counts the end of a probe. If the system had no socket for the probe, release lowers the limit, so that the
-// rest of the program still gets sockets.
+// release frees the budget of a probe that has ended. If the system had no socket for the probe, release lowers the
+// limit, so that the rest of the program still gets sockets.
 func (b *budget) release(fault error) {
 	b.running--
 	if errors.Is(fault, syscall.EMFILE) || errors.Is(fault, syscall.ENFILE) || errors.Is(fault, syscall.EADDRINUSE) {
@@ -175,9 +175,8 @@ func (s *scheduler) review(now time.Time, lag time.Duration) {
 	}
 }
 
-// reportCrowded lists the checks that cannot keep their intervals because their address gets too many probes. The
-// owners of an address take turns. So each owner gets the rate that it requires, but at most an equal share of what is
-// left.
+// reportCrowded lists the checks that run late because their address gets too many probes. The owners of an address
+// take turns. So each owner gets the rate that it requires, but at most an equal share of what is left.
 func (s *scheduler) reportCrowded() {
 	sharing := map[netip.Addr][]*host{}
 	for key, h := range s.hosts {
@@ -206,8 +205,8 @@ func (s *scheduler) reportCrowded() {
 }
 
 // setFaults records that this node was unable to make the last n probes of a target. It also counts the services that
-// lose their vote for that reason. It does not count a missing route: many hosts have no IPv6, and other nodes probe
-// these addresses.
+// lose their vote for that reason. A missing route is not counted: many hosts have no IPv6, and other nodes probe these
+// addresses.
 func (s *scheduler) setFaults(w *watch, n int, fault error) {
 	_, unrouted := errors.AsType[noRoute](fault)
 	was := w.unprobed

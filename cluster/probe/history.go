@@ -179,8 +179,8 @@ func (h *history) failuresToFall() int {
 	return h.rules.fall
 }
 
-// measures reports whether the target should get more probes, to find out soon whether it loses some of them. This
-// applies after a lost probe, and when a target that is down answers again.
+// measures reports whether the target should get extra probes, to detect packet loss sooner. This applies after a lost
+// probe, and when a target that is down answers again.
 func (h *history) measures() bool {
 	switch {
 	case !h.voted || h.vote.State == steering.VoteLossy:
@@ -251,7 +251,7 @@ func (h *history) countConnectOnly(r result, now time.Time) {
 	h.updateVote(state, now)
 }
 
-// windowSize is the number of results from which the share of losses is computed.
+// windowSize is how many recent probe results are used to compute the loss rate.
 const windowSize = 30
 
 // window contains the last results of a target's regular probes and rechecks. The zero value is empty.

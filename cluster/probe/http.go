@@ -158,8 +158,8 @@ func (h *httpCheck) tlsConfig(addr netip.Addr, q quirks) *tls.Config {
 	return config
 }
 
-// inOwnWords replaces an error that may quote the target, as the errors of net/http, crypto/tls and crypto/x509 do.
-// Otherwise a user who can choose the address could read the target's data in error messages.
+// inOwnWords returns instead if err may quote data from the target. Errors from net/http, crypto/tls and crypto/x509
+// may do so. Otherwise a user who can choose the address could read the target's data in error messages.
 func inOwnWords(err error, instead detailError) error {
 	_, ours := err.(detailError)
 	if _, network := errors.AsType[*net.OpError](err); err == nil || ours || network ||

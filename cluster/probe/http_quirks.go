@@ -76,8 +76,9 @@ type handshakeFailure struct{ error }
 
 func (e handshakeFailure) Unwrap() error { return e.error }
 
-// noHTTP1 is the error of a server that chose no protocol in the TLS handshake, and then closed the connection or did
-// not answer in HTTP/1.1. If a server chose HTTP/1.1 and then does this, it is down.
+// noHTTP1 is the error for a server that may not speak HTTP/1.1. The server chose no protocol in the TLS handshake, and
+// then closed the connection or did not answer in HTTP/1.1. A server that chose HTTP/1.1 and then fails in this way is
+// down.
 type noHTTP1 struct{ error }
 
 func (e noHTTP1) Unwrap() error { return e.error }

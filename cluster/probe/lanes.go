@@ -130,8 +130,8 @@ func (ls *lanes) keep(owners map[steering.TargetID]string) {
 	}
 }
 
-// reschedule is called after a probe was added to a lane. It puts the lane into the queue of waiting lanes, or moves it
-// forward there if the new probe is due earlier.
+// reschedule is called after a probe was added to l. If l is in no queue, it joins the waiting lanes. If l is already
+// waiting, it moves forward if the new probe is due earlier.
 func (ls *lanes) reschedule(l *lane) {
 	if _, at := l.due(0); l.turn.in == nil || l.turn.in == &ls.waiting && at < l.turn.at {
 		ls.waiting.put(&l.turn, at)
@@ -180,7 +180,7 @@ func (ls *lanes) stopClock(l *lane, now time.Duration) {
 	}
 }
 
-// charge counts the start of a probe against the share of its owner.
+// charge bills the owner of w for starting one probe.
 func (ls *lanes) charge(w *watch) {
 	l, price := w.lane, w.check.price
 	if l.running++; !w.isService() {

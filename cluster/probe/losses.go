@@ -23,8 +23,8 @@ const (
 	recentPeriod = 10 * time.Second
 )
 
-// sameLoss is the longest time between two failures that count as one loss of packets. A later failure counts as a new
-// outage.
+// sameLoss groups failures: two failures at most this long after each other count as one packet loss. A later failure
+// counts as a new outage.
 const sameLoss = 3 * time.Second
 
 // lossCounter counts the regular and extra probes of a target. It ignores rechecks, because many of them start after a

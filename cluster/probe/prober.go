@@ -25,10 +25,10 @@ type Options struct {
 	// Observer is the name of this node. It determines at which moment of the interval this node probes a target.
 	// Because observers probe at different moments, one of them notices a failure early.
 	Observer string
-	// Hold is the recovery delay: how long a fall is remembered. Each remembered fall doubles the number of successes
-	// that a target needs after its next fall. 0: falls are not remembered.
+	// Hold is the recovery delay: how long the prober remembers that a target went down. Each remembered fall doubles
+	// the successes that the target needs to come up again. 0: falls are not remembered.
 	Hold time.Duration
-	// Logger receives changes of votes, and faults of this node that prevent probes. nil: silent.
+	// Logger logs changed votes, and local faults that prevent probes. nil: silent.
 	Logger *slog.Logger
 	// Control is called for each socket before it connects, as in net.Dialer. It can set a mark, or bind the socket to
 	// a device. If it returns an error, the probe fails. It may be nil.
@@ -114,7 +114,7 @@ func withDefaults(c steering.Check) steering.Check {
 // Assignment lists what to probe.
 type Assignment struct {
 	Targets []steering.Target // targets with an unknown check are skipped
-	// CheckOf returns the check of a target whose check is not in Options.Checks, as for a URL. It may be nil.
+	// CheckOf looks up a check that is not in Options.Checks, such as a URL check. CheckOf may be nil.
 	CheckOf func(name string) (steering.Check, bool)
 	// Witnesses are probed by TCP at the pace of the default check. Any answer of the host counts as a success.
 	Witnesses []steering.Witness
@@ -125,8 +125,8 @@ type Assignment struct {
 	// Lossy reports whether a new service is known to fail in part. The service then begins with a lossy vote, if
 	// another check of this node also finds its address down or lossy. Lossy may be nil.
 	Lossy func(steering.Target) bool
-	// Owners has the owners of each service, and may omit services that only the operator has. "" is the operator. If
-	// probes must wait, owners take turns. A service with several owners gets the best pace that one of them has.
+	// Owners lists the owners of each service. "" is the operator, and services with no other owner may be omitted. If
+	// probes must wait, owners take turns. A service with several owners gets the best pace among them.
 	Owners map[steering.TargetID][]string
 	// Own has the addresses of this host. If BehindNAT is set, such an address gets no vote until it has answered once.
 	Own       []netip.Addr

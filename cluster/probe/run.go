@@ -166,7 +166,7 @@ func (r *runner) stop() {
 	r.probing.Wait()
 }
 
-// check is a check with its defaults, which all its targets share.
+// check is a steering.Check with its defaults filled in. All targets of the check share one value.
 type check struct {
 	steering.Check
 	price   time.Duration // estimated processor time of a probe

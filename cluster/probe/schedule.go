@@ -43,7 +43,7 @@ type scheduler struct {
 	votesLog  voteLog
 }
 
-// host has the state of one owner's services at one address.
+// host schedules the probes for one owner's services at one address.
 type host struct {
 	*address
 	lane     *lane
@@ -59,7 +59,7 @@ type hostKey struct {
 	lane *lane
 }
 
-// address has the state that all owners of an address share. The owners take turns.
+// address has the probe timing that all owners share for one IP address. The owners take turns.
 type address struct {
 	free       time.Duration // when it may be probed again
 	unreserved time.Duration // end of the last turn that an owner has reserved
@@ -242,8 +242,8 @@ func (s *scheduler) take(now time.Time) (probe, bool) {
 	}
 }
 
-// passHost applies the rate limit of an address to a probe that is due. It moves the probe to the queue of that
-// address. It returns the first probe of that queue if the limit lets it start now, and otherwise nil.
+// passHost applies an address's rate limit to the probe due, by moving the probe to that address's queue. If the limit
+// lets a probe start now, passHost returns the first in the queue. Otherwise it returns nil.
 func (s *scheduler) passHost(due *slot, now time.Time) *slot {
 	due.leave()
 	h, at := due.host, now.Sub(s.began)

@@ -64,8 +64,8 @@ func (s *lossScore) lose(inOutage bool, now time.Time) {
 	}
 }
 
-// isMending reports whether a lossy target works again: it has lost at most one of its last steering.ProbesToMend
-// probes. was is the previous result; if it is true, two losses are allowed.
+// isMending reports whether a lossy target works again. The target may have lost at most one of its last
+// steering.ProbesToMend probes. was is the previous result. If was is true, two losses are allowed.
 func (s *lossScore) isMending(was bool) bool {
 	lost := bits.OnesCount32(s.recent & (1<<steering.ProbesToMend - 1))
 	return s.points > 0 && (lost <= 1 || was && lost <= 2)

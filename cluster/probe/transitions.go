@@ -83,7 +83,7 @@ func (h *history) mayChangeSoon(now time.Time) bool {
 	}
 }
 
-// changeState sets the state of the vote, and the fields that depend on it.
+// changeState sets h.vote.State, and updates the fields that depend on the new value.
 func (h *history) changeState(state steering.VoteState, now time.Time) {
 	v := &h.vote
 	wasDown := h.voted && v.State == steering.VoteDown || !h.voted && h.presumed

@@ -97,7 +97,7 @@ func (p *Prober) announce(id steering.TargetID) {
 // may receive from the channel.
 func (p *Prober) Changed() <-chan struct{} { return p.changed }
 
-// publish sets the vote of a watch, and logs a change of its state.
+// publish makes v the vote of w. If the vote's State changes, publish logs the change.
 func (s *scheduler) publish(w *watch, v steering.Vote, now time.Time) {
 	before, voted := w.vote, w.voted
 	if w.witness.IsValid() && v.State != steering.VoteUp && voted && before.State != steering.VoteUp {
@@ -185,7 +185,7 @@ func (l *voteLog) flush(now time.Time) {
 	l.since, l.changes = now, 0
 }
 
-// sampleSize is the number of services whose votes help to decide whether this node is blind (see chooseSentinels).
+// sampleSize is how many services this node samples to decide whether it is blind (see chooseSentinels).
 const sampleSize = 64
 
 // chooseSentinels returns the watches whose votes show whether this node is blind: all uplinks and witnesses, and a

@@ -83,7 +83,8 @@ func (j *judge) pollNetworks() [][4]poll {
 	return polls
 }
 
-// excusedUntil returns the time up to which the evidence of a source against an uplink does not count.
+// excusedUntil returns the end of the uplink's grace period for source. Evidence up to that time does not count against
+// the uplink.
 func (j *judge) excusedUntil(source Source, uplink uint16) instant {
 	switch e := j.v.excuses[uplink]; source {
 	case Script:
@@ -177,7 +178,8 @@ func (j *judge) byScript(g *group, uplink uint16, votes []vote) (f finding, work
 	return finding{}, false
 }
 
-// works reports whether the newest votes of the script on an uplink are good, or as good as those on other colos.
+// works reports whether the script's newest votes show that the uplink works. They must have few failures, or no higher
+// a failure rate than the votes on other colos.
 func (j *judge) works(g *group, uplink uint16, votes []vote) bool {
 	votes = newest(votes, j.now.add(-GoodWindow), MinSubnets)
 	if len(votes) < MinSubnets {
@@ -192,7 +194,7 @@ func (j *judge) works(g *group, uplink uint16, votes []vote) bool {
 	return share*float64(usual.all) <= float64(usual.bad)
 }
 
-// sums counts votes. The bad ones are those that have failed or stalled.
+// sums counts votes. The field bad counts those that report a failure or a stall.
 type sums struct {
 	all, bad, failed int
 	stalls           float64 // number of stalls to expect from earlier votes; it matters if there are few subnets
@@ -204,7 +206,8 @@ func (s *sums) add(votes ...vote) {
 	s.failed += count(votes, func(v vote) bool { return Outcome(v.class) == Failed })
 }
 
-// rate estimates the true rate of an outcome that n of the votes had. The estimate errs on the high side.
+// rate estimates how often an outcome really occurs, given that n votes had this outcome. The estimate errs on the high
+// side.
 func (s *sums) rate(n int) float64 {
 	return max(MinUsualRate, (float64(n)+2*math.Sqrt(float64(n))-2)/float64(s.all))
 }
@@ -230,8 +233,9 @@ func tooMany(bad, n int, usual float64) bool {
 	return bad >= MinSubnets && atLeast(bad, MinBadShare, n) && surprise(bad, n, usual) >= MinSurprise
 }
 
-// surprise measures how unlikely it is that bad of n votes are bad, given the usual rate. It returns n times the
-// Kullback-Leibler divergence of bad/n from rate. The probability is at most e^-surprise (Chernoff bound).
+// surprise measures how unlikely it is to see so many failures. n counts all votes, bad counts the failures, and rate
+// is the usual failure rate. The result is n times the Kullback-Leibler divergence of bad/n from rate. The probability
+// is at most e^-surprise (Chernoff bound).
 func surprise(bad, n int, rate float64) float64 {
 	share := float64(bad) / float64(n)
 	if share <= rate {
@@ -261,8 +265,8 @@ func (j *judge) byNEL(g *group, t *tally, start instant) finding {
 	return finding{source: NEL, failed: uint32(n), tried: uint32(n)}
 }
 
-// byOutposts judges an uplink by the votes of outposts. It returns a finding if all of them fail, and true if one of
-// them reaches the uplink.
+// byOutposts judges an uplink by the votes of outposts. works is true if an outpost reaches the uplink. If none does, f
+// describes the failure, unless the script shows that the uplink works.
 func (j *judge) byOutposts(g *group, uplink uint16, votes []vote) (f finding, works bool) {
 	if works = count(votes, vote.bad) < len(votes); works || j.scriptWorks(g, uplink, GoodWindow) {
 		return finding{}, works

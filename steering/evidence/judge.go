@@ -21,7 +21,7 @@ type Facts struct {
 	NetworkOf func(netip.Addr) steering.ClientNetwork // returns the network that contains a resolver's address
 }
 
-// judge holds the state of one call of Judge.
+// judge holds the working data for one call of Judge.
 type judge struct {
 	Facts
 	now       instant
@@ -171,7 +171,7 @@ func (j *judge) subnets(g *group) int {
 	return g.tally(topic{kind: kindSize}).subnets(j.now.add(-MaxWindow))
 }
 
-// share returns the share of all clients that are in the network of a decision, in millionths.
+// share returns how many of all clients are in d's network, in millionths.
 func (j *judge) share(d decision) float64 {
 	all := float64(max(j.v.Subnets, 1))
 	if own := j.subnets(j.Table.networks[d.owner]); own > 0 {

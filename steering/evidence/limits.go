@@ -22,8 +22,9 @@ const (
 	MinSurprise  = 19
 	MinUsualRate = 0.02
 
-	// WarmUp is how long a new table waits for the votes of other nodes before the script can cause a cut. A node's own
-	// reports are not a fair sample, because clients that fail report to a different node than clients that succeed.
+	// WarmUp is how long after a table's creation the script cannot cause a cut. The votes of other nodes arrive in
+	// this time. A node's own reports are not a fair sample, because failing and succeeding clients do not report to
+	// the same node.
 	WarmUp = 2 * time.Second
 
 	// NEL reports no successes. So a cut needs NELFactor times as many failed subnets within NELWindow as is usual for
@@ -42,8 +43,8 @@ const (
 	Grace    = 5 * time.Second
 	NELGrace = 150 * time.Second
 
-	// A ping URL is broken if it fails in BrokenShare of the networks that have recently tried it, and in at least
-	// BrokenSubnets subnets. At most three subnets count in each network.
+	// A ping URL is broken if it fails widely. It must fail in BrokenShare of the networks that have recently tried it,
+	// and in at least BrokenSubnets subnets. At most three subnets count in each network.
 	BrokenShare   = 0.9
 	BrokenSubnets = 8
 )
@@ -51,7 +52,8 @@ const (
 // Thresholds for the end of a cut. Hold and Lifetime double each time that a cut comes back within Memory, up to
 // MaxDoublings times.
 const (
-	// Clients return when at most MaxGoodShare of the votes in GoodWindow are bad, or no more than at the other colos.
+	// Clients return when at most MaxGoodShare of the votes in GoodWindow report a failure or a stall. They also return
+	// if the share is no higher than at the other colos.
 	GoodWindow   = 15 * time.Second
 	MaxGoodShare = 0.1
 
@@ -77,19 +79,19 @@ const (
 
 // Thresholds for moving resolvers together with their clients, and limits on the share of clients that are moved.
 const (
-	// A resolver's subnet is moved together with a network if that network has ResolverShare of the resolver's client
-	// subnets, as seen within ResolverMemory. The resolver is not moved with the network that contains its address if
-	// that network has less than HomeShare of them.
+	// A resolver's subnet is moved together with a network that has ResolverShare of the resolver's clients. It is not
+	// moved with the network that contains its address if that network has less than HomeShare of them. Both shares
+	// count the client subnets seen within ResolverMemory.
 	ResolverShare  = 0.8
 	HomeShare      = 0.5
 	ResolverMemory = 6 * time.Hour
 
-	// ResolverVoters is the most votes that the subnets of one network have on a resolver. Without this limit, an
-	// attacker with a large prefix could outvote the clients of all other networks, and move them.
+	// ResolverVoters limits how many subnets of one network may vote on a resolver. Without this limit, an attacker
+	// with a large prefix could outvote the clients of all other networks, and move them.
 	ResolverVoters = 64
 
-	// AssumedShare is the largest share of all clients that is assumed for a network in which no client runs the
-	// script. For other networks, the share comes from the subnets that ran the script within MaxWindow.
+	// AssumedShare caps the estimated size of a network in which no client runs the script. It is a share of all
+	// clients. For other networks, the size comes from the subnets that ran the script within MaxWindow.
 	AssumedShare = 0.05
 )
 

@@ -105,8 +105,9 @@ func (j *judge) limit() {
 	}
 }
 
-// listResolvers lists the resolvers for which judgeResolvers has made a decision, if a cut or an overtake affects them.
-// It may affect the network that they serve, or the network that contains their address.
+// listResolvers adds to j.v.Resolvers the resolvers that a cut or an overtake affects. It considers only those on which
+// judgeResolvers has decided. A resolver is affected through the network that it serves, or through the network that
+// contains its address.
 func (j *judge) listResolvers() {
 	for i := range j.decisions {
 		d := &j.decisions[i]

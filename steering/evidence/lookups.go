@@ -29,7 +29,7 @@ type sighting struct {
 	unsent   uint8
 }
 
-// maxSightings is about the number of sightings for which one call of Packets has room.
+// maxSightings is roughly how many sightings fit into the result of one Packets call.
 const maxSightings = 256
 
 func (l *lookups) rotate() { l.young, l.old = nil, l.young }

@@ -47,8 +47,8 @@ func (j *judge) judgeOvertakes(g *group) {
 	}
 }
 
-// followLead records since when a colo has been faster than the nearest one. When this has lasted long enough, it
-// begins an Overtake, provided that the votes from the second half of that time also show the colo as faster.
+// followLead records since when a colo has been faster than the nearest colo. If the lead lasts long enough, followLead
+// begins an Overtake. The votes from the second half of that time must also show the lead.
 func (j *judge) followLead(d decision, votes []vote) {
 	since, known := j.Before.leads[d.subject]
 	if !known || since < d.end() {
@@ -73,9 +73,9 @@ func clearlyFaster(votes []vote) bool {
 	return n >= MinSubnets && atLeast(n, FasterShare, len(votes))
 }
 
-// typical returns the round trips of the median vote, ranked by how much faster the other colo is. If that difference
-// is close to the one in the previous finding, before, it returns the previous finding. So two equally fast colos do
-// not keep changing places.
+// typical ranks votes by how much faster the other colo is, and returns the round trips of the median vote. If that
+// gain is close to the gain in before, typical returns before instead. So two equally fast colos do not keep changing
+// places.
 func typical(votes []vote, before finding) finding {
 	var room [MaxVotes]vote
 	sorted := append(room[:0], votes...)

@@ -55,8 +55,8 @@ func (t *Table) Packets(v *Verdicts, size int, now time.Time) [][]byte {
 	return w.packets
 }
 
-// sendVotes sends the new votes of the groups that had an alarm at the given time or later. It sends a group's good and
-// bad votes together, so that a lack of room does not make a network look worse than it is.
+// sendVotes sends the new votes of each group whose last alarm is not older than alarm. A group's successes and
+// failures are sent together, so that a lack of room does not make a network look worse than it is.
 func (t *Table) sendVotes(w *writer, alarm instant) {
 	var again []*group
 	room := true

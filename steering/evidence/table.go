@@ -278,8 +278,8 @@ func sweepGroups(groups map[owner]*group, full bool, now instant) (left int) {
 	return left
 }
 
-// learnNEL updates the usual number of failures of each network, at the end of a NELWindow. It adds up all uplinks,
-// because clients that are moved to another uplink keep their usual failures.
+// learnNEL updates each network's usual failure count when a NELWindow ends. It adds up all uplinks, because clients
+// that are moved to another uplink keep their usual failures.
 func (t *Table) learnNEL(now instant) {
 	if now.sub(t.learned) < NELWindow {
 		return

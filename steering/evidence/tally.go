@@ -43,7 +43,7 @@ func (k kind) decay() float64 {
 // owner is a client network, or the subnet of a resolver.
 type owner uint64
 
-// topic identifies a tally or a decision among those of its owner.
+// topic tells apart the tallies, or the decisions, that belong to one owner.
 type topic struct {
 	kind    kind
 	nearest steering.ColoIndex // only for latency

@@ -36,7 +36,7 @@ type Cut struct {
 	OverLimit     bool          // the network is not moved, because too many clients are moved already
 }
 
-// Overtake says that some clients of a network reach another colo faster than their nearest.
+// Overtake says that the nearest colo is not the fastest for some clients in a network.
 type Overtake struct {
 	Network   steering.ClientNetwork
 	Nearest   steering.ColoIndex

@@ -90,7 +90,8 @@ func (t *table) cell(of role) string {
 	return ""
 }
 
-// surplus returns the cells of the current row that lie beyond the last column of the heading, up to a comment.
+// surplus returns the text of the current row's extra cells: those for which the heading has no column. A trailing
+// comment is removed.
 func (t *table) surplus() string {
 	last := len(t.columns) - 1
 	if len(t.cells) <= len(t.columns) || t.cellAt(last) != t.cells[last] {

@@ -141,7 +141,7 @@ func checkColumns(columns []column) error {
 	return nil
 }
 
-// keepRoles turns every column with a known role into a remark, unless its role is one of these.
+// keepRoles turns each named column into a remark, unless roles contains the column's role.
 func (t *table) keepRoles(roles ...role) {
 	for i, c := range t.columns {
 		if c.role != unnamed && !slices.Contains(roles, c.role) {
@@ -203,7 +203,7 @@ func (t *table) refuseIgnoredClients() error {
 	return nil
 }
 
-// isRange reports whether a cell, alone or with the next one, has the first and the last address of a range.
+// isRange reports whether cell is an address range such as "first-last", or whether cell and next are its two ends.
 func isRange(cell, next string) bool {
 	if first, last, found := strings.Cut(cell, "-"); found {
 		cell, next = strings.TrimSpace(first), strings.TrimSpace(last)

@@ -235,8 +235,8 @@ func (b *detourBuilder) namedColos(p *detourState, detour uint32) (named int, al
 	return len(nets.rules[line.rule].colos), true
 }
 
-// variantOf returns the index of the region that results from applying v.detour to v.region, and creates it if needed.
-// It returns v.region if the detour changes nothing, or if the map has no room for more regions.
+// variantOf applies v.detour to v.region, and returns the index of the resulting region. The region is created if
+// needed. The result is v.region if the detour changes nothing, or if the map has no room for more regions.
 func (b *detourBuilder) variantOf(v variant) uint32 {
 	if at, ok := b.variants[v]; ok {
 		return at

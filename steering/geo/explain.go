@@ -62,9 +62,9 @@ func (m *Map) locateByDatabase(addr netip.Addr) (loc steering.Location, by strin
 	return loc, by, true
 }
 
-// lineFor returns the line of the nets file that applies to a client. If the line is for an AS or a country, it also
-// returns which one. The longest prefix takes precedence, then the AS number, then the country, then 0.0.0.0/0 or ::/0.
-// The address must not be IPv4-mapped.
+// lineFor returns the nets file's line for a client. If the line is for an AS or a country, the second result names
+// that AS or country. The longest prefix takes precedence, then the AS number, then the country, then 0.0.0.0/0 or
+// ::/0. addr must not be IPv4-mapped.
 func (n *Nets) lineFor(addr netip.Addr, o steering.Origin) (ruleLine, subject) {
 	l := n.prefixes.forAddr(addr)
 	i, ok := l.longestMatch(addr)

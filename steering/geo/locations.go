@@ -26,8 +26,8 @@ func (m *Map) clientPoint(i uint32) steering.Point {
 	return m.points[i]
 }
 
-// State returns the state of a client and its scope, like Lookup. It needs steering.TraitState. State does not allocate
-// or lock.
+// State returns the state or province of the client at addr. depth is the scope of the result, as for Lookup. State
+// needs steering.TraitState, and does not allocate or lock.
 func (m *Map) State(addr netip.Addr) (s steering.Subdivision, depth int) {
 	i, depth := m.find(addr, stateTrie)
 	return m.states[i].State, depth
@@ -104,7 +104,8 @@ func (o *Options) locateColo(colo steering.Colo) (steering.Location, bool) {
 	return steering.Location{}, false
 }
 
-// details has the fields of a record that are only needed for states and locations, in all layouts.
+// details has the database fields that are only needed to find a client's state or province, and its location. It
+// covers all database layouts.
 type details struct {
 	Subdivisions []struct {
 		Code  string `maxminddb:"iso_code"`
@@ -150,7 +151,7 @@ func textIn(at mmdbdata.Cursor, keys ...string) (text string, next mmdbdata.Curs
 	return "", next, err
 }
 
-// stateNames has the states of the US and Canada, for databases that have names instead of codes.
+// stateNames lists the US states and Canadian provinces, for databases that have names instead of codes.
 const stateNames = "US-AL Alabama,US-AK Alaska,US-AZ Arizona,US-AR Arkansas,US-CA California,US-CO Colorado," +
 	"US-CT Connecticut,US-DE Delaware,US-DC District of Columbia,US-FL Florida,US-GA Georgia,US-HI Hawaii," +
 	"US-ID Idaho,US-IL Illinois,US-IN Indiana,US-IA Iowa,US-KS Kansas,US-KY Kentucky,US-LA Louisiana,US-ME Maine," +
@@ -185,7 +186,7 @@ func newLocationBuilder() *locationBuilder {
 	return b
 }
 
-// stateOf returns the number of a record's state.
+// stateOf returns the index in b.states of the state or province in a database record, or 0 if it is unknown.
 func (b *locationBuilder) stateOf(p recordLocation, d *details) uint32 {
 	code, name := d.RegionCode, cmp.Or(d.State, d.Region)
 	if len(d.Subdivisions) > 0 {
@@ -199,11 +200,12 @@ func (b *locationBuilder) stateOf(p recordLocation, d *details) uint32 {
 	return b.states.number(steering.Origin{Country: p.countryCode(), State: state})
 }
 
-// cityKm is the distance beyond which two records with the same city name are in different cities.
+// cityKm tells apart cities with the same name. Database records at least this far apart are in separate cities.
 const cityKm = 60
 
-// pointOf returns the number of a record's location. Databases have separate coordinates for each postal code or
-// district. To make a city one location, all its records get the coordinates of its first record.
+// pointOf returns the index in b.points of the location in a database record, or 0 if it is unknown. Databases have
+// separate coordinates for each postal code or district. To make a city one location, all its records get the
+// coordinates of the first.
 func (b *locationBuilder) pointOf(p recordLocation, d *details) uint32 {
 	if p.source == unknown {
 		return 0

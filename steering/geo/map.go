@@ -34,9 +34,9 @@ type Map struct {
 	avoids bool // some clients avoid an uplink
 }
 
-// Lookup returns the region of a client and its scope (RFC 7871). The scope is the prefix length of the largest network
-// around the address in which all clients have this region: 0 to 32 for IPv4, 0 to 128 for IPv6. An IPv4-mapped address
-// counts as IPv4. Lookup does not allocate or lock.
+// Lookup returns the region of the client at addr, and the scope of that result (RFC 7871). The scope is the prefix
+// length of the largest network around the address in which all clients have this region: 0 to 32 for IPv4, 0 to 128
+// for IPv6. An IPv4-mapped address counts as IPv4. Lookup does not allocate or lock.
 func (m *Map) Lookup(addr netip.Addr) (*steering.Region, int) {
 	if !addr.IsValid() {
 		return m.unknown, 0
@@ -77,8 +77,8 @@ func (m *Map) Place(r *steering.Region) (steering.Location, bool) {
 	return m.middles[r.Number()].Location()
 }
 
-// find returns the value of an address in one of the tries, and the depth of its leaf. For the zero address, it returns
-// 0, 0.
+// find looks addr up in the trie with the index which. It returns the value and the depth of the leaf. For the zero
+// address, both are 0.
 func (m *Map) find(addr netip.Addr, which int) (value uint32, depth int) {
 	if !addr.IsValid() {
 		return 0, 0

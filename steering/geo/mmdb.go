@@ -250,7 +250,7 @@ func OpenASNs(data []byte) (*ASNs, error) {
 	return d, nil
 }
 
-// number returns the AS number in the record that an entry of the search tree points to, or 0.
+// number returns the AS number in a database record, or 0. at is the search tree entry that points to the record.
 func (d *ASNs) number(at uint32) (uint32, error) {
 	var r struct {
 		MaxMind any `maxminddb:"autonomous_system_number"`

@@ -153,7 +153,7 @@ func (p *netsParser) isHeading(word, text string) bool {
 	return err != nil
 }
 
-// addRule returns the position of a rule, and parses it if it is new.
+// addRule returns the index in p.rules of the rule with this text. A new rule is parsed and appended first.
 func (p *netsParser) addRule(text string) (uint32, error) {
 	if i, ok := p.ruleIndex[text]; ok {
 		return i, nil

@@ -46,7 +46,7 @@ func (l *prefixList) add(d prefixLine) {
 	l.value = append(l.value, d.value)
 }
 
-// span has the entries of a list that matter for one prefix of the address space.
+// span says which entries of a prefix list overlap one given prefix.
 type span struct {
 	from, to uint32 // positions of the listed prefixes that are within this prefix
 	covering uint32 // 1 + position of the longest listed prefix that contains this prefix; 0: none

@@ -8,8 +8,8 @@ import (
 	"leeward/steering"
 )
 
-// regionBuilder collects the regions of a client map, each with a different order of colos. The position in list
-// identifies a region. The maps cache results, because many networks have the same record or rule.
+// regionBuilder collects the regions of a client map. No two regions have the same order of colos. The position in list
+// identifies a region. The maps cache results, because many networks have the same database record or rule.
 type regionBuilder struct {
 	Options
 	list     []*steering.Region
@@ -29,7 +29,7 @@ type regionBuilder struct {
 	byAdjustment map[adjustment]uint32
 }
 
-// prefixSources has what the sources say about a prefix that none of them divides any further.
+// prefixSources has the data from all sources for one prefix. No source divides this prefix any further.
 type prefixSources struct {
 	location, asn uint32 // positions in the search trees
 	rule          uint32 // for the longest prefix in the nets file; 0: none
@@ -38,14 +38,15 @@ type prefixSources struct {
 	share         float64 // of all IPv4 addresses
 }
 
-// recordInfo contains the region and the country of a record in the geo database, with the rule for that country.
+// recordInfo has the results for one record in the geo database: mainly its region, its country, and that country's
+// rule.
 type recordInfo struct {
 	region, country, rule uint32
 	state, point          uint32
 	location              vector // zero: unknown
 }
 
-// asInfo contains the position of an AS number in the list of all AS numbers, and the rule for that number.
+// asInfo describes one autonomous system. asn is its index in regionBuilder.asns, and rule is the rule for it.
 type asInfo struct{ asn, rule uint32 }
 
 // adjustment is a region, with a rule and a table of measurements to apply to it. A rule or table of 0 changes nothing.

@@ -143,8 +143,8 @@ func (t *table) eachRow(do func(line uint32) error) error {
 	return nil
 }
 
-// parseFile parses a file by the names of its columns if the heading has all required columns, and otherwise by their
-// positions. It also falls back to positions if the rows do not fit the heading, but are all valid without it.
+// parseFile calls byName if the heading has all required columns, and otherwise byPosition. If byName fails but
+// byPosition succeeds, the result of byPosition is used.
 func parseFile[T any](t *table, byName, byPosition func() (T, error)) (T, error) {
 	if t == nil {
 		return byPosition()

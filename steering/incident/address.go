@@ -33,13 +33,13 @@ const hiddenKind = "a-"
 
 func (p *trouble) isOnAddresses() bool { return p.isVerdictOn("address") || p.isVerdictOn("addresses") }
 
-// base returns the subject of the trouble without the suffix " #N", which gives the number of failed checks.
+// base returns the trouble's subject without the suffix " #N". N is the number of failed checks.
 func (p *trouble) base() string {
 	base, _, _ := strings.Cut(p.on, " #")
 	return base
 }
 
-// addressSentence describes the failure of an address, of many, or of a hoster. For other troubles it returns "".
+// addressSentence describes a failure of one address, many addresses, or a hoster. For other troubles it returns "".
 func (p *trouble) addressSentence(open bool) string {
 	e := p.worstEvent()
 	is, fail, fails := " is ", "fail", " is failing"
@@ -94,9 +94,9 @@ func (o *outage) otherAddresses() string {
 	return "; also " + joinNames(names)
 }
 
-// addHitNames sets the names that an incident affects from the reports on addresses, if no report of kind Moved has
-// counted them. It also does so if the cause is a single address and the Moved report has more names than that address.
-// Such a report includes names that other failures affected at the same time.
+// addHitNames takes the incident's affected names from the reports on addresses. It does so if no Moved report has
+// counted the names. It also does so if the cause is one address or host, and the Moved report has more names than the
+// cause affects. The extra names then come from other failures at the same time.
 func (i *Incident) addHitNames(o *outage) {
 	var names []string
 	total := 0

@@ -121,7 +121,8 @@ func (i *Incident) addEvent(e Event) {
 	}
 }
 
-// addTrouble adds the things that a trouble affected, and the time of its first failed probe.
+// addTrouble adds the colos and upstreams that p affected to the incident. It also moves i.First back to p's first
+// failed probe, if that time is plausible.
 func (i *Incident) addTrouble(p *trouble) {
 	if (p.kind == Verdict || p.kind == Cut) && p.colo != "" {
 		i.Colos = append(i.Colos, p.colo)

@@ -93,7 +93,7 @@ func withdrawn(retracted []*trouble) []Incident {
 	})
 }
 
-// nextStarts maps each trouble to the start of the next trouble of the same thing, if there is one.
+// nextStarts maps each trouble to the time at which the next trouble with the same subject starts, if there is one.
 func nextStarts(sorted []*trouble) map[*trouble]time.Time {
 	next, later := map[*trouble]time.Time{}, map[string]*trouble{}
 	for _, p := range slices.Backward(sorted) {
@@ -124,7 +124,7 @@ func (l *Log) endForLostNodes(all []*trouble) {
 	}
 }
 
-// State returns the present state of a thing, and when it last changed. Without reports, the state is "". The node
+// State returns the last reported condition of the thing on, and when it last changed. Without reports, to is "". node
 // matters only for zones.
 func (l *Log) State(kind Kind, on, node string) (to string, at time.Time) {
 	r := Report{Kind: kind, On: on, Node: node}
@@ -192,8 +192,8 @@ func (l *Log) Serials(on string, since time.Time) (last time.Time, all int) {
 	return last, all
 }
 
-// Told reports whether the log already has the event that r describes. r is a report on a change of an override, or on
-// a new serial of a zone.
+// Told reports whether the log already has the event that r describes. r must report a changed override or a new zone
+// serial.
 func (l *Log) Told(r Report) bool {
 	return slices.ContainsFunc(l.timelines[r.subject()], func(e Event) bool {
 		return e.To == r.To && e.Number == r.Number && e.Issuer == r.Issuer
@@ -222,8 +222,8 @@ func (l *Log) Measured(kind Kind, on string, since time.Time) bool {
 	})
 }
 
-// Find returns the incident with an ID, or nil. If the incident has become part of another one, Find returns that one.
-// It also finds withdrawn incidents.
+// Find returns the incident with the given ID, or nil. If that incident was merged into another, Find returns the
+// other. Withdrawn incidents are found too.
 func (l *Log) Find(id string) *Incident {
 	id = strings.ToLower(id)
 	for _, list := range [][]Incident{l.Incidents, l.Withdrawn} {

@@ -75,8 +75,8 @@ type Report struct {
 	Took  time.Duration // agreed: time since the first failure
 	Share float64       // moved: share of all IPv4 addresses, on average over the affected names, 0 to 1
 
-	// Names has some of the affected names, worst first, in reports of kind Moved and in those on an address or hoster.
-	// For Agreed, it has the other things that went down. For Cut, it has client networks.
+	// Names depends on the report. For Moved, and for an address or hoster, it lists some affected names, worst first.
+	// For Agreed, it lists the other things that went down. For Cut, it lists client networks.
 	Names []string
 
 	Worst float64       // moved: the share for Names[0] alone; 0 if the node runs an older release

@@ -107,8 +107,8 @@ func (t timeline) keptBy(r Report) int {
 	return at
 }
 
-// zoneChanges returns the changes of a zone on one node, or the versions of a zone on all nodes. A new reason for the
-// same error is also a change, because somebody has edited the zone.
+// zoneChanges builds a timeline from reports on a zone. The timeline has either the zone's changes on one node, or its
+// versions on all nodes. A new reason for the same error is also a change, because somebody has edited the zone.
 func zoneChanges(sorted []Report) (t timeline) {
 	from, reason := Mended, ""
 	seen := map[uint64]bool{}
@@ -128,8 +128,8 @@ func zoneChanges(sorted []Report) (t timeline) {
 	return t
 }
 
-// overrideChanges returns the changes of the drain on one thing, ordered by version. If clocks disagree, a change gets
-// the time of the previous change, so that times never go back.
+// overrideChanges returns the history of one thing's drain, ordered by version. If clocks disagree, a change gets the
+// time of the previous change, so that times never go back.
 func overrideChanges(sorted []Report) (t timeline) {
 	slices.SortStableFunc(sorted, func(a, b Report) int {
 		return cmp.Or(
@@ -266,7 +266,7 @@ func (p *trouble) activeAt(at time.Time) bool {
 // reportSkew is the largest time between two reports of the same event.
 const reportSkew = 2 * time.Second
 
-// covers reports whether the subject of p is the address, the colo, the uplink or an upstream of q.
+// covers reports whether p's subject is the address, colo, uplink or upstream that q belongs to.
 func (p *trouble) covers(q *trouble) bool {
 	kind, name, _ := strings.Cut(p.on, ":")
 	switch kind {

@@ -83,7 +83,7 @@ func (o *outage) describeCause() Cause {
 	return c
 }
 
-// lastOfCause returns the current trouble of the thing that caused the outage. If that thing has recovered, it returns
+// lastOfCause returns the open trouble with the same subject as o.cause. If that subject has recovered, the result is
 // its last trouble.
 func (o *outage) lastOfCause() *trouble {
 	last := o.cause
@@ -95,7 +95,7 @@ func (o *outage) lastOfCause() *trouble {
 	return last
 }
 
-// uplinksAt returns the names of those uplinks of an upstream whose worst state is the given one.
+// uplinksAt returns the sorted names of upstream's uplinks whose worst verdict in the outage equals worst.
 func (o *outage) uplinksAt(upstream, worst string) (names []string) {
 	for _, p := range o.main {
 		if p.isVerdictOn("uplink") && p.worstState() == worst && slices.Contains(p.upstreams, upstream) {
@@ -106,8 +106,8 @@ func (o *outage) uplinksAt(upstream, worst string) (names []string) {
 	return names
 }
 
-// lossyUplinks returns the lossy uplinks of an upstream, or nil if one of its uplinks was down. It omits uplinks that
-// have recovered, unless all of them have.
+// lossyUplinks returns the names of upstream's lossy uplinks, or nil if any of its uplinks was down. Uplinks that have
+// recovered are omitted, unless all have recovered.
 func (o *outage) lossyUplinks(upstream string) []string {
 	lasting := *o
 	lasting.main = slices.DeleteFunc(slices.Clone(o.main), func(p *trouble) bool { return !p.open })
@@ -284,7 +284,7 @@ func (o *outage) listUnresolved() string {
 	return ""
 }
 
-// openNames returns the names of the things that have not recovered, among the troubles that satisfy a condition.
+// openNames returns the subjects of the main troubles that are still open and for which these returns true.
 func (o *outage) openNames(these func(p *trouble) bool) (list []string) {
 	for _, p := range o.main {
 		if p.open && these(p) {
