@@ -3656,6 +3656,42 @@ components:
         - serial
         - until
       type: object
+    WeakPoint:
+      description: WeakPoint is a single failure that would hurt.
+      properties:
+        do:
+          description: what to change
+          type: string
+        failure:
+          description: what fails, such as "upstream northway" or "server 192.0.2.10"
+          type: string
+        names:
+          description: number of names that would be down
+          type: integer
+        text:
+          description: what would happen
+          type: string
+      required:
+        - failure
+        - text
+        - do
+        - names
+      type: object
+    WeakPoints:
+      description: WeakPoints lists the single failures that would hurt.
+      properties:
+        tried:
+          description: number of single failures that were tried
+          type: integer
+        weak_points:
+          description: the worst first, at most 1000
+          items:
+            $ref: '#/components/schemas/WeakPoint'
+          type: array
+      required:
+        - tried
+        - weak_points
+      type: object
     WorstName:
       description: WorstName is the steered RRset that an incident hit worst.
       properties:
@@ -5407,6 +5443,34 @@ paths:
       tags:
         - upgrade
       x-role: admin
+  /v1/weak-points:
+    get:
+      operationId: get_v1_weak_points
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/WeakPoints'
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "409":
+          $ref: '#/components/responses/Refused'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: The single failures that would hurt
+      tags:
+        - weak
+      x-role: read
   /v1/whatif:
     get:
       operationId: get_v1_whatif

@@ -29,6 +29,9 @@ func answerRoutes(node Node) []Route {
 				{Name: "client", Words: "also show the answers of this client"}},
 			Reply:  dnsserver.Forecast{},
 			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) { return whatIf(r, node) })},
+		{Method: "GET", Pattern: "/v1/weak-points", Role: RoleRead, Summary: "The single failures that would hurt",
+			Reply:  api.WeakPoints{},
+			Handle: replyWith(func(*http.Request, Caller) (any, error) { return node.WeakPoints() })},
 	}
 }
 
@@ -147,4 +150,9 @@ func (c *Client) WhatIf(down, drained []string, client string) (*dnsserver.Forec
 	query := url.Values{"down": down, "drained": drained, "client": {client}}
 	var f dnsserver.Forecast
 	return &f, c.Do("GET", "/v1/whatif?"+query.Encode(), nil, &f)
+}
+
+// WeakPoints returns the single failures that would hurt.
+func (c *Client) WeakPoints() (w api.WeakPoints, err error) {
+	return w, c.Do("GET", "/v1/weak-points", nil, &w)
 }
