@@ -2,6 +2,7 @@ package dnsserver
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"sync"
 
@@ -24,6 +25,29 @@ type nameGroup struct {
 // reaches returns the steering.Reach of the group's A records and of its AAAA records. It omits a missing one.
 func (g *nameGroup) reaches() []*steering.Reach {
 	return slices.DeleteFunc([]*steering.Reach{g.a, g.aaaa}, func(r *steering.Reach) bool { return r == nil })
+}
+
+// NameGroup is a group of steered names in one zone that get the same answers. The caller must not change it.
+type NameGroup struct {
+	Origin  zones.Name
+	Names   []zones.Name    // sorted
+	A, AAAA *steering.Reach // nil: not steered; A also describes a steered CNAME or ALIAS
+	Health  Health
+}
+
+// NameGroups returns all steered names of a view, which need not be the one in service.
+func (s *Server) NameGroups(v *View) iter.Seq[NameGroup] {
+	return func(yield func(NameGroup) bool) {
+		if v == nil || v.Network == nil {
+			return
+		}
+
+		for _, g := range s.steeredNames.groupsOf(v.Zones) {
+			if health, _ := v.briefHealthOf(g); !yield(NameGroup{g.origin, g.names, g.a, g.aaaa, health}) {
+				return
+			}
+		}
+	}
 }
 
 // steeredNames caches the groups of all zones, so that computing the health does not read all records.

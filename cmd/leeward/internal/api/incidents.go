@@ -34,6 +34,8 @@ type Incident struct {
 	Moved        string          `json:"moved_after"`    // from the first failed probe until the TTL of the old answers ends, which may lie in the future; clients can take longer
 	Updated      time.Time       `json:"updated"`        // last change
 	Events       []IncidentEvent `json:"events"`         // oldest first; at most 100, the first and the last
+
+	Effect *Effect `json:"effect"` // on its names, as they are now; null: it has ended, or concerns no name
 }
 
 // WorstName is the steered RRset that an incident hit worst.
@@ -82,6 +84,8 @@ type OpenIncident struct {
 	Cause Cause      `json:"cause"`      // as in Incident
 	Start time.Time  `json:"start"`      // first verdict or drain
 	Worst *WorstName `json:"worst_name"` // name of which most clients were moved; null: none, or not known
+
+	Effect *Effect `json:"effect"` // on its names, as they are now; null: it has ended, or concerns no name
 }
 
 func movedShare(addresses float64, demand *float64) (share float64, of string) {

@@ -11,6 +11,8 @@ import (
 
 // Status is a node's view of the world.
 type Status struct {
+	Effect Effect `json:"effect"` // what the clients of all names feel
+
 	Node          string         `json:"node"`
 	Colo          string         `json:"colo"`           // its colo; "": outside all colos
 	Version       string         `json:"version"`        // release of this node

@@ -7,6 +7,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
 	"leeward/steering"
 )
@@ -25,6 +26,7 @@ func (c *Control) Status() api.Status {
 		name := func(of map[steering.TargetID]*dnsserver.ServiceNames) { c.Server.NameServices(view, of) }
 		st.Services, st.ServiceCounts = services(view, view.Verdicts.AllServices(), name)
 	}
+	st.Effect = c.Effects().All()
 	st.Outside = c.Hosts.Status()
 	st.Hosters = hosters(c.Server.View())
 	st.Left = c.left(c.Server.View())
@@ -47,6 +49,17 @@ func (c *Control) Status() api.Status {
 		}
 	}
 	return st
+}
+
+// Effects returns what the clients of each name feel now.
+func (c *Control) Effects() *effect.Report {
+	view := c.Server.View()
+	return effect.Of(effect.Facts{
+		View:   view,
+		Groups: c.Server.NameGroups(view),
+		Drains: c.Cluster.Overrides(),
+		Now:    c.Cluster.Time(),
+	})
 }
 
 func colos(n *steering.Network, v *steering.Verdicts) []api.Colo {
