@@ -24,7 +24,6 @@ type triedAnswers struct {
 	edited      []zones.Name // the zones in which these differ from those of the canary
 	preview     update.Preview
 	own, others *zones.Set // the zones with the same dynamic records, as this node and the others serve them
-	owner       func(name string) string
 	queries     *capture.Queue
 	endTap      func() // nil: no edit is tried
 	answers     Answers
@@ -44,7 +43,6 @@ func (t *triedAnswers) look(e Edits, tries bool) *Answers {
 		return &t.answers
 	}
 
-	t.owner = e.Owner
 	t.own, t.others = e.Served, e.Served.Replace(t.preview.Zones(t.edited, t.files, e.Records, e.Network))
 	if t.endTap == nil {
 		t.queries = capture.New(capture.Options{Size: comparedSize, Limit: true})
@@ -70,7 +68,7 @@ func (t *triedAnswers) end() {
 		t.endTap()
 	}
 	t.endTap, t.answers = nil, Answers{}
-	t.own, t.others, t.owner, t.preview = nil, nil, nil, update.Preview{}
+	t.own, t.others, t.preview = nil, nil, update.Preview{}
 }
 
 // chooseOthers chooses the zones that the other nodes serve, if the zones have changed. It must also be called while no edit is tried, to
@@ -97,29 +95,19 @@ func (t *triedAnswers) compare(x *dnsserver.Exchange) {
 		return
 	}
 
-	if t.losesAddresses(x, asked) && !t.isCustomers(asked) {
-		t.answers.lost = asked.Name.Lower()
-		t.answers.Add(noData, func() string { return noError })
+	if t.losesAddresses(x, asked) {
+		t.answers.addFor(asked.Name, noData, func() string { return noError })
 		return
 	}
 
 	rcode := dns.RcodeToString[x.Rcode()]
-	t.answers.Add(rcode, func() string {
+	t.answers.addFor(asked.Name, rcode, func() string {
 		own := func() string { return answerWith(t.own, x.View, asked).Rcode }
 		if x.Rcode() != dns.RcodeServerFailure && own() != rcode { // an update has added the name since
 			return rcode
 		}
-		if t.isCustomers(asked) { // only errors count that the zones do not explain
-			return own()
-		}
 		return answerWith(t.others, x.View, asked).Rcode
 	})
-}
-
-// isCustomers reports whether a question is for a customer's name, and no zone file has the answer. A customer can
-// point such a name at any other, so it must not keep the operator from removing that one.
-func (t *triedAnswers) isCustomers(asked dnsserver.Question) bool {
-	return t.owner(asked.Name.Lower().String()) != "" && written(t.files, asked.Name, asked.Type) == ""
 }
 
 // losesAddresses reports whether an edit has left a name without addresses as a side effect, although it still exists.
@@ -143,21 +131,17 @@ func (t *triedAnswers) losesAddresses(x *dnsserver.Exchange, asked dnsserver.Que
 		return false
 	}
 
-	edited := func(qtype uint16) bool {
-		return written(t.files, asked.Name, qtype) != written(t.compared.Chosen, asked.Name, qtype)
-	}
-	return !edited(dns.TypeA) && !edited(dns.TypeAAAA)
-}
-
-// written returns the RRset that zone files have for a question, as a text for comparisons, or "".
-func written(files *zones.Set, name zones.Name, qtype uint16) string {
-	lower := []byte(name.Lower())
-	if z := files.Find(lower, qtype); z != nil && z.Unready() == "" {
-		if s := z.Lookup(lower, qtype).Set; s != nil {
-			return fmt.Sprint(s.Type, slices.Collect(s.AsWritten().All()))
+	written := func(files *zones.Set, qtype uint16) string {
+		name := []byte(asked.Name.Lower())
+		if z := files.Find(name, qtype); z != nil && z.Unready() == "" {
+			if s := z.Lookup(name, qtype).Set; s != nil {
+				return fmt.Sprint(s.Type, slices.Collect(s.AsWritten().All()))
+			}
 		}
+		return ""
 	}
-	return ""
+	edited := func(qtype uint16) bool { return written(t.files, qtype) != written(t.compared.Chosen, qtype) }
+	return !edited(dns.TypeA) && !edited(dns.TypeAAAA)
 }
 
 // isNoData reports whether a response says that a name lacks the type (RFC 2308 section 2.2).

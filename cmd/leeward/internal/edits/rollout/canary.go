@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leeward/cluster"
+	"leeward/internal/util"
 	"leeward/zones"
 )
 
@@ -127,7 +128,8 @@ func (l Look) before() (n time.Duration) {
 type Answers struct {
 	All   int
 	Wrong map[string]int // answers with an error, by rcode
-	lost  zones.Name     // the last name that was counted as noData
+
+	examples map[string]string // by rcode: the last name with such an answer
 }
 
 const (
@@ -154,6 +156,17 @@ func (a *Answers) Add(rcode string, others func() (rcode string)) {
 	}
 }
 
+// addFor is like Add, and remembers the name of a wrong answer.
+func (a *Answers) addFor(name zones.Name, rcode string, others func() (rcode string)) {
+	before := a.Wrong[rcode]
+	if a.Add(rcode, others); a.Wrong[rcode] > before {
+		if a.examples == nil {
+			a.examples = map[string]string{}
+		}
+		a.examples[rcode] = util.Cut(name.Lower().Bare())
+	}
+}
+
 // A few wrong answers do not prove that an edit is bad.
 const (
 	minWrong   = 10
@@ -166,8 +179,8 @@ func (a *Answers) fault() string {
 		if n := a.Wrong[rcode]; n >= minWrong && float64(n) > wrongShare*float64(a.All) {
 			share := 100 * float64(n) / float64(a.All)
 			fault := fmt.Sprintf("%.0f %% of its answers are %s, where the other nodes give no error", share, rcode)
-			if rcode == noData {
-				fault += fmt.Sprintf(" (%s has lost its addresses)", a.lost.Bare())
+			if name := a.examples[rcode]; name != "" {
+				fault += " (example: " + name + ")"
 			}
 			return fault
 		}

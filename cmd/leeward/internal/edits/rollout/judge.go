@@ -26,8 +26,6 @@ type Edits struct {
 	InForce Sums   // of the configuration in force
 	Newest  Fate   // of the newest configuration
 	Fault   string // why the node is not fit; "": it is, or it was told to stop
-
-	Owner func(name string) string // returns the customer whose zone has a name; "": the operator
 }
 
 // has reports whether an edit of a zone, or the newest configuration, has this fate.

@@ -31,7 +31,6 @@ func (s *Service) edits() rollout.Edits {
 		Network: in.Network,
 		InForce: in.Sums(),
 		Newest:  s.settings.Fate(),
-		Owner:   current.OwnerOfName,
 	}
 	if r := s.readiness.State(); !r.Fit && !r.Leaving {
 		e.Fault = r.Reason
