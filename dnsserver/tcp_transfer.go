@@ -18,8 +18,8 @@ const (
 	transferWait        = 5 * time.Second
 )
 
-// sendBufferSize is about how much data the system buffers for a transfer, instead of tcpBufferSize. With a larger
-// buffer, a slow client could seem idle for longer than the idle timeout.
+// sendBufferSize is the size of a socket's send buffer during a transfer; at other times it is tcpBufferSize. With a
+// larger buffer, a slow client could seem idle for longer than the idle timeout.
 const sendBufferSize = 256 << 10
 
 // isTransferQuery reports whether a message is a query of type AXFR or IXFR.

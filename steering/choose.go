@@ -304,9 +304,9 @@ func (r *Reach) chooseInRamp(
 	return colo, grades, fits > 1 && firstRamp <= position
 }
 
-// nextColo examines the colo whose runs start at the index firstRun. to is the index after the colo's last run, and
-// grades has the accepted grades among those runs. back is the number of slices that have returned to the colo. If any
-// accepted uplink has no ramp, all slices count as returned.
+// nextColo examines the colo whose runs start at firstRun. It returns the index after the colo's last run, the accepted
+// grades of its runs, and the number of slices that have returned to it. If an accepted uplink has no ramp, all slices
+// count as returned.
 func (r *Reach) nextColo(
 	client *Client, firstRun int, v *Verdicts, accepted gradeSet,
 ) (to int, grades gradeSet, back uint8) {

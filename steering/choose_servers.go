@@ -155,9 +155,14 @@ func (m matching) unmatched(p *Policy) (list []netip.Addr) {
 	return list
 }
 
-// followersOf maps each ColoIndex of the A records to the ColoIndex of the matching AAAA records. AAAA records in the
-// same colo match best. Otherwise the match is the IPv6 address of the same server, or the records in the colo that
-// contains the IPv4 address. Without a match, the entry is unusedColo.
+// followersOf maps each ColoIndex of the A records to that of the matching AAAA records. The first row that fits
+// applies:
+//
+//	the A records                       match
+//	have a colo that has AAAA records   that colo
+//	have a mate                         the ColoIndex of the mate
+//	have an uplink                      the uplink's colo, if it has AAAA records
+//	any other                           unusedColo
 func followersOf(n *Network, four, six *Reach) []ColoIndex {
 	follows := slices.Repeat([]ColoIndex{unusedColo}, int(four.runs[len(four.runs)-1].Colo)+1)
 	for _, a := range four.runs {

@@ -288,17 +288,17 @@ func (v *Verdicts) countGroups(uplinks []UplinkIndex) (seen, of int) {
 	return seen, len(groups)
 }
 
-// namesOfLost returns the names of the uplinks for which has is true. If an uplink is the only one of its colo, the
-// list has the name of the colo instead. Colos come first.
-func namesOfLost(n *Network, has func(u UplinkIndex, name string) bool) []string {
+// namesOfLost returns the names of the uplinks that satisfy isLost. A colo's only uplink is listed under the
+// colo's name. Colos come first.
+func namesOfLost(n *Network, isLost func(u UplinkIndex, name string) bool) []string {
 	var colos, uplinks []string
 	for i := range n.uplinks {
 		u := UplinkIndex(i)
 		colo := &n.colos[n.coloOf[u]]
 		switch name := n.UplinkName(u); {
-		case len(colo.Uplinks) == 1 && has(u, colo.Name):
+		case len(colo.Uplinks) == 1 && isLost(u, colo.Name):
 			colos = append(colos, colo.Name)
-		case len(colo.Uplinks) > 1 && has(u, name):
+		case len(colo.Uplinks) > 1 && isLost(u, name):
 			uplinks = append(uplinks, name)
 		}
 	}

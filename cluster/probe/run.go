@@ -116,7 +116,7 @@ func (r *runner) startDue(ctx context.Context) {
 	}
 }
 
-// prepare makes the function of a check when it is first needed. It returns an error if the check is invalid.
+// prepare creates c.run, the function that sends the probe, on first use. It returns an error if the check is invalid.
 func (r *runner) prepare(c *check) error {
 	switch {
 	case r.checkFunc != nil:

@@ -70,8 +70,8 @@ func (j *judge) listOvertakes() {
 	}
 }
 
-// limit marks the cuts and overtakes that do not fit into MaxShare. It uses only the shares in the decisions, which are
-// the same on all nodes. Each network counts once, with its largest share.
+// limit sets OverLimit on the cuts and overtakes that would raise the share of detoured clients above MaxShare. Each
+// client network counts once, with its largest share. The shares come from the decisions, so all nodes agree.
 func (j *judge) limit() {
 	type claim struct {
 		since   int64

@@ -19,7 +19,7 @@ import (
 //	lacks a name server that the zone lists            error
 //	lacks the address of a name server in the zone     error: resolvers cannot find it
 //	has other addresses for a name server in the zone  error
-//	has other addresses for a name server elsewhere    warning: outdated glue
+//	has no right address for a name server elsewhere   warning: outdated glue
 func (j *judgement) parent() {
 	p := &j.Parent
 	switch {

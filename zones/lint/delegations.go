@@ -61,7 +61,7 @@ func (c *check) soaNames(s *zones.RRset, soa *dns.SOA) {
 //
 //	timer      from       to
 //	refresh    1200       86400 (a day)
-//	retry      60         refresh
+//	retry      60         less than refresh
 //	expire     604800     3600000 (RIPE-203), and more than refresh + retry
 //	minimum    1          86400 (RFC 2308)
 func (c *check) soaTimers(s *zones.RRset, soa *dns.SOA) {

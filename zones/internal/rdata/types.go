@@ -185,7 +185,7 @@ var common = func() map[uint16]bool {
 	return known
 }()
 
-// IsCommon reports whether every name server knows the type by its name.
+// IsCommon reports whether BIND, Knot and NSD all know the type by its name.
 func IsCommon(typ uint16) bool { return common[typ] }
 
 // byName maps the name of each type to its index in the table. byCode maps the number of a type to the index plus 1, or
