@@ -72,7 +72,8 @@ The exit code is 1 if some nodes have not confirmed the token within three secon
 		},
 	}
 	at.flags(cmd)
-	cmd.Flags().DurationVar(&duration, "for", challenge.DefaultLife, "end after this time, at most 24h")
+	cmd.Flags().Var(durationFlag(&duration, challenge.DefaultLife), "for",
+		"end after this time, at most 24h")
 	return cmd
 }
 

@@ -58,7 +58,8 @@ drained targets that are up; a warning lists them, and so does leeward whatif --
 	}
 	at.flags(cmd)
 	cmd.Flags().StringVar(&request.Reason, "reason", "", "`TEXT` shown with the drain (required)")
-	cmd.Flags().DurationVar(&duration, "for", 0, "end after this time, such as 30m or 48h (default: until undrained)")
+	cmd.Flags().Var(durationFlag(&duration, 0), "for",
+		"end after this time, such as 30m or 2d (default: until undrained)")
 	cmd.Flags().BoolVar(&request.Force, "force", false,
 		"drain even the last healthy colo, or the last healthy address or host of a name")
 	return cmd

@@ -54,7 +54,8 @@ The exit code is 1 if a shown incident is open, or if there is none with this ID
 	}
 	at.flags(cmd)
 	cmd.Flags().BoolVar(&open, "open", false, "only open incidents")
-	cmd.Flags().DurationVar(&since, "since", 0, "hide incidents that ended longer ago than this, such as 24h")
+	cmd.Flags().Var(durationFlag(&since, 0), "since",
+		"hide incidents that ended longer ago than this, such as 24h")
 	return cmd
 }
 

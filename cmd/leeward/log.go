@@ -45,7 +45,8 @@ LEVEL is debug, info, warn or error. The configured level returns after --for, o
 		},
 	}
 	at.flags(cmd)
-	cmd.Flags().DurationVar(&duration, "for", 10*time.Minute, "end after this time, at most 24h")
+	cmd.Flags().Var(durationFlag(&duration, 10*time.Minute), "for",
+		"end after this time, at most 24h")
 	return cmd
 }
 

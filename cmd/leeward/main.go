@@ -126,7 +126,29 @@ configuration, or the server cannot start; 3 no server answered.`,
 	if completion, _, err := root.Find([]string{"completion"}); err == nil {
 		completion.Args, completion.RunE = noArgs, help // refuses unknown shells
 	}
+	groupCommands(root)
+	addCompletions(root)
 	return root
+}
+
+// groupCommands sorts the commands in the help by task.
+func groupCommands(root *cobra.Command) {
+	for _, group := range []struct{ title, commands string }{
+		{"Get started:", "demo init import check serve"},
+		{"See what happens:", "status incidents explain whatif beacon notify"},
+		{"Move clients:", "drain undrain return"},
+		{"Manage zones:", "reload zone dnssec challenge"},
+		{"Manage access:", "tokens keys audit"},
+		{"Maintain a node:", "ready log upgrade backup restore"},
+		{"About this program:", "help version manual completion"},
+	} {
+		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
+		for _, cmd := range root.Commands() {
+			if slices.Contains(strings.Fields(group.commands), cmd.Name()) {
+				cmd.GroupID = group.title
+			}
+		}
+	}
 }
 
 // noArgs refuses arguments. If cmd has subcommands, the error calls the argument an unknown command.

@@ -59,7 +59,8 @@ Exit codes: 0 upgraded; 1 not upgraded, the old process continues; 2 wrong usage
 	}
 	at.socketFlags(cmd)
 	cmd.Flags().StringVar(&request.Binary, "binary", "", "`FILE` to run (default: that of the running program)")
-	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "time limit for loading zones and client map")
+	cmd.Flags().Var(durationFlag(&timeout, 10*time.Minute), "timeout",
+		"time limit for loading zones and client map")
 	return cmd
 }
 

@@ -109,6 +109,12 @@ func (c *Client) Of(node string) *Client {
 	return c
 }
 
+// Within limits the time of each request.
+func (c *Client) Within(limit time.Duration) *Client {
+	c.http.Timeout = limit
+	return c
+}
+
 // NoServer is the error if no node answers.
 type NoServer struct {
 	Where string

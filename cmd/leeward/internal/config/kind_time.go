@@ -5,6 +5,8 @@ import (
 	"math"
 	"strings"
 	"time"
+
+	"leeward/internal/util"
 )
 
 // maxDuration is the upper limit of durations that have no other limit.
@@ -14,7 +16,7 @@ const maxDuration = time.Duration(math.MaxInt64)
 func duration(low, high time.Duration) kind {
 	const examples = "(examples: 500ms, 30s, 1h30m)"
 	k := textual("duration", "a duration such as 500ms", func(text string) (time.Duration, error) {
-		d, err := time.ParseDuration(text)
+		d, err := util.ParseDuration(text)
 		switch {
 		case err != nil:
 			return 0, fmt.Errorf("invalid duration %q %s", text, examples)

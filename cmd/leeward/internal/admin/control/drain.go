@@ -43,7 +43,7 @@ func (c *Control) Drain(ctx context.Context, r api.DrainRequest) (api.Override, 
 		return api.Override{}, fmt.Errorf("the reason must not contain control characters: it is shown on terminals")
 	}
 	if r.For != "" {
-		d, err := time.ParseDuration(r.For)
+		d, err := util.ParseDuration(r.For)
 		if err != nil || d < time.Second {
 			return api.Override{}, fmt.Errorf("invalid duration %q: must be 1s or more (example: 30m)", r.For)
 		}

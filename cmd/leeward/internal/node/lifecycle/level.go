@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/util"
 )
 
 // How long a temporary log level lasts.
@@ -80,7 +81,7 @@ func (l *LogLevel) SetLevel(r api.LevelRequest) (api.Level, error) {
 	duration := levelDefault
 	if r.For != "" {
 		var err error
-		if duration, err = time.ParseDuration(r.For); err != nil || duration <= 0 || duration > levelMost {
+		if duration, err = util.ParseDuration(r.For); err != nil || duration <= 0 || duration > levelMost {
 			return api.Level{}, fmt.Errorf("invalid duration %q: must be at most %gh (example: 10m)", r.For, levelMost.Hours())
 		}
 	}

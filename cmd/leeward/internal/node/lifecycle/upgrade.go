@@ -18,6 +18,7 @@ import (
 	"leeward/cmd/leeward/internal/node/handover"
 	"leeward/cmd/leeward/internal/node/systemd"
 	"leeward/cmd/leeward/internal/observe/metrics"
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/evidence"
 )
@@ -187,7 +188,7 @@ func programFile(named string) (string, error) {
 func (u *Upgrader) replaceBy(next *handover.Successor, timeout string) (version string, err error) {
 	most := loadTime
 	if timeout != "" {
-		if most, err = time.ParseDuration(timeout); err != nil || most <= 0 {
+		if most, err = util.ParseDuration(timeout); err != nil || most <= 0 {
 			return "", fmt.Errorf("invalid timeout %q (example: 5m)", timeout)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/zones/challenge"
 	"leeward/dnsserver"
+	"leeward/internal/util"
 	"leeward/zones"
 )
 
@@ -35,7 +36,7 @@ func (c *Challenges) SetChallenge(r api.ChallengeRequest) (api.ChallengeResult, 
 	}
 	life := challenge.DefaultLife
 	if r.For != "" {
-		if life, err = time.ParseDuration(r.For); err != nil || life < time.Second || life > challenge.MaxLife {
+		if life, err = util.ParseDuration(r.For); err != nil || life < time.Second || life > challenge.MaxLife {
 			return api.ChallengeResult{}, fmt.Errorf("invalid duration %q: must be from 1s to %gh (example: 10m)", r.For, challenge.MaxLife.Hours())
 		}
 	}

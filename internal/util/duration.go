@@ -1,0 +1,29 @@
+package util
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"time"
+)
+
+// ParseDuration is like time.ParseDuration, but a duration may begin with days of 24 hours, as in 1d or 1d12h.
+// Nodes of release 0.3 do not know days, so send them the result of Duration.String.
+func ParseDuration(text string) (time.Duration, error) {
+	days, rest, found := strings.Cut(text, "d")
+	if !found {
+		return time.ParseDuration(text)
+	}
+
+	invalid := fmt.Errorf("invalid duration %q", text)
+	hours, err := time.ParseDuration(days + "h")
+	if err != nil || strings.Trim(days, "0123456789.") != "" || strings.ContainsAny(rest, "+-") {
+		return 0, invalid
+	}
+
+	more, err := time.ParseDuration("0h" + rest)
+	if err != nil || hours > (math.MaxInt64-more)/24 {
+		return 0, invalid
+	}
+	return 24*hours + more, nil
+}
