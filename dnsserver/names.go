@@ -96,7 +96,7 @@ func (n *NameHealth) Answer() string {
 		}
 		return fmt.Sprintf("clients are sent to lossy ones (%s)", strings.Join(n.Lossy, ", "))
 	}
-	return "failing open"
+	return "clients still get those that fail"
 }
 
 // NameList is a selection of steered names with their health, the worst first.

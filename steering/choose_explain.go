@@ -279,3 +279,27 @@ func CommonCause(verdicts []*Verdict) string {
 
 	return strings.TrimPrefix(commonCause(votes, VoteDown), ": ")
 }
+
+// Waits reports whether a run is a standby: no client gets it while everything is healthy.
+func (r *Reach) Waits(run Run) bool {
+	if r.policy == nil {
+		return false
+	}
+	if r.follows != nil {
+		return !slices.ContainsFunc(r.four.runs, func(a Run) bool {
+			return r.follows[a.Colo] == run.Colo && !r.four.Waits(a)
+		})
+	}
+
+	if slices.ContainsFunc(r.policy.pinTargets, func(t pinTarget) bool { return slices.Contains(t.colos, run.Colo) }) {
+		return false
+	}
+	if r.policy.weight != nil && r.policy.weight[run.Colo] == standbyWeight ||
+		r.ByAddress() && r.addresses[run.From].weight == standbyWeight {
+		return true
+	}
+	return r.policy.rank != nil && slices.ContainsFunc(r.runs, func(other Run) bool {
+		public := !r.isPinnedOnly(&other) && (!r.hides || !r.ByAddress() || r.addresses[other.From].only == nil)
+		return public && r.policy.rank[other.Colo] < r.policy.rank[run.Colo]
+	})
+}

@@ -11,7 +11,6 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
-	"leeward/dnsserver"
 	"leeward/internal/util"
 )
 
@@ -107,8 +106,8 @@ func incidentWords(c *admin.Client, _ string) []string {
 }
 
 func nameWords(c *admin.Client, prefix string) []string {
-	list := fetch[dnsserver.NameList](c, "/v1/names?limit=1000&match="+url.QueryEscape(prefix))
-	return util.Map(list.Names, func(n dnsserver.NameHealth) string { return strings.TrimSuffix(n.Name, ".") })
+	list := fetch[api.NameList](c, "/v1/names?limit=1000&match="+url.QueryEscape(prefix))
+	return util.Map(list.Names, func(n api.SteeredName) string { return strings.TrimSuffix(n.Name, ".") })
 }
 
 func zoneWords(c *admin.Client, prefix string) []string {

@@ -24,7 +24,7 @@ func statusCommand() *cobra.Command {
 		SuggestFor: []string{"states", "stats"},
 		Long: `Show what is wrong and what to do, then names, colos, upstreams, nodes, zones and drains.
 
-Lines with ! need an operator: first problems of users, then their causes. Long lists show the worst entries and count the others.
+The first line says what clients feel. Lines with ! need an operator. Long lists show the worst entries and count the others.
 Lines are as wide as the terminal, or 80 columns; COLUMNS sets another width, and NO_COLOR turns colours off. Times are UTC.`,
 		Example: `  leeward status
   leeward status --watch                        until Ctrl-C

@@ -25,7 +25,7 @@ const (
 	mostFindings = 10 // maximum number of findings for each level
 )
 
-// print writes a status: problems of users, their causes, what to do now, then the lists.
+// print writes a status: the effect on clients, its causes, what to do now, then the lists.
 func (show statusParts) print(out *screen, s api.Status) {
 	show.printFindings(out, s)
 	where := ""
@@ -34,7 +34,7 @@ func (show statusParts) print(out *screen, s api.Status) {
 	}
 	fmt.Fprintln(out)
 	out.item("", fmt.Sprintf("node %s%s, leeward %s, up since %s UTC", s.Node, where, s.Version, clock(s.Started)), normal)
-	if s.NetworkDigest != "" && len(s.Colos) > 0 {
+	if s.NetworkDigest != "" && len(s.Colos) > 0 && (show.all || show.votes) {
 		fmt.Fprintf(out, "network %s, verdicts %s\n", s.NetworkDigest, s.VerdictDigest)
 	}
 	if s.Beacon != nil {
@@ -59,30 +59,39 @@ func (show statusParts) print(out *screen, s api.Status) {
 	}
 }
 
-// printFindings writes the findings, then what to do about them.
+// effectColours has the colour of each level but ok.
+var effectColours = map[string]colour{
+	api.EffectMaintenance: violet, api.EffectAtRisk: yellow, api.EffectMoved: yellow, api.EffectDown: alarm,
+}
+
+// printFindings writes the effect and the findings, then what to do about them.
 func (show statusParts) printFindings(out *screen, s api.Status) {
-	if !api.Wrong(s.Findings) && s.Names.Unknown == 0 {
+	effectColour, felt := effectColours[s.Effect.Level]
+	if felt {
+		out.item("", s.Effect.Text, effectColour)
+	}
+	if !api.Wrong(s.Findings) && s.Names.Unknown == 0 && (!felt || s.Effect.Level == api.EffectMaintenance) {
 		text := "OK: no problems"
 		if slices.ContainsFunc(s.Incidents, func(i api.OpenIncident) bool { return i.Cause.Kind != "operator" }) {
 			text = "OK now; the incident below is still open"
 		}
 		out.item("", text, green)
 	}
-	if names := s.Names; names.Unhealthy == 0 && names.Total > 0 {
+	if names := s.Names; !felt && names.Unhealthy == 0 && names.Total > 0 {
 		line := util.Plural(names.Total, "steered name") + ": each has a healthy " + s.Unit()
 		if names.Unknown > 0 {
 			line = fmt.Sprintf("%s: the health of %d is unknown", util.Plural(names.Total, "steered name"), names.Unknown)
 		}
-		if names.Reduced > 0 {
+		if names.Reduced > 0 { // from a node of an earlier release
 			line += fmt.Sprintf("; for %d of them another %s is out of use", names.Reduced, s.Unit())
 		}
 		out.item("", line, normal)
 	}
-	begun := s.Names.Total > 0 || !api.Wrong(s.Findings)
+	begun := felt || s.Names.Total > 0 || !api.Wrong(s.Findings)
 	for _, part := range []struct {
 		level, heading, mark string
 		colour               colour
-	}{{api.LevelUsers, "", "! ", alarm}, {api.LevelCause, "CAUSE", "! ", red}, {api.LevelWarning, "ALSO", "! ", yellow}, {api.LevelNote, "NOTE", "", normal}} {
+	}{{api.LevelUsers, "", "! ", yellow}, {api.LevelCause, "CAUSE", "! ", yellow}, {api.LevelWarning, "ALSO", "! ", yellow}, {api.LevelNote, "NOTE", "", normal}} {
 		var texts []string
 		for _, f := range s.Findings {
 			if f.Level == part.level {
@@ -151,7 +160,9 @@ func printIncidentsOpen(out *screen, incidents []api.OpenIncident) {
 	for _, i := range incidents {
 		what := i.Title
 		if i.Worst != nil {
-			what += fmt.Sprintf("; %s moved for %s", shareOf(i.Worst.Moved()), recordSet(i.Worst.Name))
+			if share, of := i.Worst.Moved(); share > 0 && share < 0.9995 { // it would be shown as 100 %
+				what += fmt.Sprintf("; %s moved for %s", shareOf(share, of), recordSet(i.Worst.Name))
+			}
 		}
 		t.row(i.ID, formatTime(i.Start), what)
 	}
@@ -205,7 +216,7 @@ func (show statusParts) printNames(out *screen, s api.Status) {
 	t := begin(out, "name", "health", healthy, "unhealthy")
 	list, _ := firstRows(show, names.Names, mostNames)
 	for _, n := range list {
-		t.row(strings.TrimSuffix(n.Name, "."), healthCell(n.Health), cmp.Or(colosOf(n.Healthy), "none"), colosOf(n.Unhealthy))
+		t.row(strings.TrimSuffix(n.Name, "."), healthCell(n), cmp.Or(colosOf(n.Healthy), "none"), colosOf(n.Unhealthy))
 	}
 	t.end()
 	what := ""
@@ -225,12 +236,16 @@ func colosOf(colos []string) string {
 	return text
 }
 
-func healthCell(h dnsserver.Health) coloured {
-	switch h {
+// healthCell returns the health of a name in the words of the console, and in the colour of its level.
+func healthCell(n api.SteeredName) coloured {
+	c := effectColours[n.Level]
+	switch n.Health {
 	case dnsserver.HealthHealthy:
-		return coloured{string(h), green}
-	case dnsserver.HealthReduced, dnsserver.HealthUnknown:
-		return coloured{string(h), yellow}
+		return coloured{string(n.Health), cmp.Or(c, green)}
+	case dnsserver.HealthReduced:
+		return coloured{"degraded", cmp.Or(c, yellow)}
+	case dnsserver.HealthFailingOpen:
+		return coloured{"failing", cmp.Or(c, alarm)}
 	}
-	return coloured{string(h), alarm}
+	return coloured{string(n.Health), cmp.Or(c, yellow)}
 }

@@ -33,11 +33,11 @@ func readable(t *testing.T) {
 	colo := func(name, upstream string, verdict steering.State, reason string) api.Colo {
 		return api.Colo{Name: name, Verdict: verdict, Uplinks: []api.Uplink{{Upstreams: []string{upstream}, Verdict: verdict, Measured: verdict, Reason: reason, Since: since}}}
 	}
-	name := func(name string, health dnsserver.Health, healthy, unhealthy string) dnsserver.NameHealth {
-		return dnsserver.NameHealth{Name: name, Types: []string{"A"}, Health: health, Healthy: strings.Fields(healthy), Unhealthy: strings.Fields(unhealthy)}
+	name := func(name string, health dnsserver.Health, healthy, unhealthy string) api.SteeredName {
+		return api.SteeredName{NameHealth: dnsserver.NameHealth{Name: name, Types: []string{"A"}, Health: health, Healthy: strings.Fields(healthy), Unhealthy: strings.Fields(unhealthy)}}
 	}
 	well := api.Status{Node: "ns1-ams", Colo: "ams", Version: "1.0.0", Started: since, Time: since.Add(time.Hour), NetworkDigest: "51b5e00d0537760a", VerdictDigest: "e053534313ec5a52",
-		Names: dnsserver.NameList{Total: 2, Names: []dnsserver.NameHealth{name("api.shop.example.", "healthy", "lhr", ""), name("www.shop.example.", "healthy", "ams lhr", "")}},
+		Names: api.NameList{Total: 2, Names: []api.SteeredName{name("api.shop.example.", "healthy", "lhr", ""), name("www.shop.example.", "healthy", "ams lhr", "")}},
 		Colos: []api.Colo{colo("ams", "eastlink", steering.Up, "3 of 3 provider groups say up"), colo("lhr", "northway", steering.Up, "3 of 3 provider groups say up")},
 		Upstreams: []api.Upstream{{Name: "eastlink", Verdict: steering.UpstreamUp, Since: since, Reason: "0 of 3 uplinks down, elsewhere 0 of 6"},
 			{Name: "northway", Verdict: steering.UpstreamUp, Since: since, Reason: "0 of 3 uplinks down, elsewhere 0 of 6"}},
@@ -46,7 +46,8 @@ func readable(t *testing.T) {
 		Zones: []api.Zone{{Origin: "shop.example.", Source: "file", Serial: 2026112801, FileSerial: 2026112801, Records: 40, Steered: 2, Loaded: since}}}
 
 	outage := well
-	outage.Names = dnsserver.NameList{Total: 2, Unhealthy: 1, Reduced: 1, Names: []dnsserver.NameHealth{name("api.shop.example.", "failing-open", "", "lhr"), name("www.shop.example.", "reduced", "ams", "lhr")}}
+	outage.Effect = api.Effect{Level: "down", Text: "DOWN: api.shop.example has no working server", Names: 1}
+	outage.Names = api.NameList{Total: 2, Unhealthy: 1, Reduced: 1, Names: []api.SteeredName{name("api.shop.example.", "failing-open", "", "lhr"), name("www.shop.example.", "reduced", "ams", "lhr")}}
 	outage.Colos = []api.Colo{well.Colos[0], colo("lhr", "northway", steering.Down, "4 of 4 provider groups say down: timeout")}
 	outage.Upstreams = []api.Upstream{well.Upstreams[0], {Name: "northway", Verdict: steering.UpstreamFailing, Since: since, Reason: "lhr, iad, sjc down since 10:59:58, seen by 4 of 4 provider groups; elsewhere 0 of 6"}}
 	outage.Members = []api.Member{well.Members[0], well.Members[1]}
@@ -55,7 +56,7 @@ func readable(t *testing.T) {
 	until := since.Add(2 * time.Hour)
 	outage.Overrides = []api.Override{{Target: "colo:sin", By: "alice@ns1-ams", Reason: "power works", Issued: since, Until: &until}}
 	outage.Findings = []api.Finding{
-		{Level: "users", Text: "api.shop.example: no healthy colo, failing open", Do: "if a name has no healthy colo, add an address in one of these: ams"},
+		{Level: "users", Text: "api.shop.example: no healthy colo, clients still get those that fail", Do: "if a name has no healthy colo, add an address in one of these: ams"},
 		{Level: "cause", Text: "upstream northway is failing since 11:00:00: lhr, iad, sjc down", Do: "report the outage to northway"},
 		{Level: "warning", Text: "node ns2-lhr is dead, last heard 64.0s ago", Do: "see whether ns2-lhr runs: systemctl status leeward"}}
 
@@ -79,7 +80,7 @@ func readable(t *testing.T) {
 
 // TestStatusOfUnknownColos checks that names are not called healthy while their health is unknown.
 func TestStatusOfUnknownColos(t *testing.T) {
-	got := onScreen(statusParts{}, api.Status{Names: dnsserver.NameList{Total: 3, Unknown: 2, Names: []dnsserver.NameHealth{{Name: "www.example.com.", Health: dnsserver.HealthUnknown}}}})
+	got := onScreen(statusParts{}, api.Status{Names: api.NameList{Total: 3, Unknown: 2, Names: []api.SteeredName{{NameHealth: dnsserver.NameHealth{Name: "www.example.com.", Health: dnsserver.HealthUnknown}}}}})
 	if first, _, _ := strings.Cut(got, "\n\n"); first != "3 steered names: the health of 2 is unknown" {
 		t.Errorf("%s", first)
 	}
@@ -106,9 +107,9 @@ func TestStatusRightAfterAnIncident(t *testing.T) {
 // TestStatusOfManyThings checks that the status of a large cluster stays short, and that no line is too long.
 func TestStatusOfManyThings(t *testing.T) {
 	since := time.Date(2026, 11, 28, 1, 2, 3, 0, time.UTC)
-	s := api.Status{Node: "ns1.eu-frankfurt-12.example.net", Colo: "eu-frankfurt-12", Version: "1.0.0", Names: dnsserver.NameList{Total: 5000, Unhealthy: 3000}}
+	s := api.Status{Node: "ns1.eu-frankfurt-12.example.net", Colo: "eu-frankfurt-12", Version: "1.0.0", Names: api.NameList{Total: 5000, Unhealthy: 3000}}
 	for i := range 100 {
-		s.Names.Names = append(s.Names.Names, dnsserver.NameHealth{Name: fmt.Sprintf("a-rather-long-name-of-a-service-%d.customer-%d.example.com.", i, i), Health: "failing-open", Unhealthy: strings.Fields(strings.Repeat("ams lhr ", 10))})
+		s.Names.Names = append(s.Names.Names, api.SteeredName{NameHealth: dnsserver.NameHealth{Name: fmt.Sprintf("a-rather-long-name-of-a-service-%d.customer-%d.example.com.", i, i), Health: "failing-open", Unhealthy: strings.Fields(strings.Repeat("ams lhr ", 10))}})
 		s.Names.Names[i].Healthy = slices.Repeat([]string{"eu-frankfurt-12"}, i%9)
 		s.Findings = append(s.Findings, api.Finding{Level: "cause", Text: fmt.Sprintf("uplink colo%d/upstream is down since 11:00:00: %s", i, strings.Repeat("3 of 3 provider groups say down ", 3)), Do: "check the servers"})
 		s.Zones = append(s.Zones, api.Zone{Origin: fmt.Sprintf("customer-%d.example.com.", i), Source: "secondary", Primary: "192.0.2.1:53", Serial: 2026112801, FileSerial: 2026112801, Records: 100000, Steered: 12345, Loaded: since})

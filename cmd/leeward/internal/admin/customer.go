@@ -15,7 +15,7 @@ import (
 type Reporter interface {
 	Status() api.Status
 	Explain(name zones.Name, qtype uint16, asker dnsserver.Asker) (*dnsserver.Explanation, error)
-	Names(match string, most int) dnsserver.NameList
+	Names(match string, most int) api.NameList
 }
 
 // reporter returns the reports that the caller may see.

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"leeward/cmd/leeward/internal/api"
-	"leeward/dnsserver"
 	"leeward/internal/util"
 )
 
@@ -28,7 +27,7 @@ func listRoutes(node Node) []Route {
 		{Method: "GET", Pattern: "/v1/names", Role: RoleRead, Scoped: true, Summary: "Steered names with their health, the worst first",
 			Query: []Param{{Name: "match", Words: "part of the name"},
 				{Name: "limit", Words: "maximum number of names, up to 100000; default 100"}, offset},
-			Reply: dnsserver.NameList{},
+			Reply: api.NameList{},
 			Handle: replyWith(func(r *http.Request, who Caller) (any, error) {
 				return nameList(r, who.reporter(node).Names)
 			})},
@@ -66,7 +65,7 @@ func pageOf[T any](r *http.Request, list []T, limit int) ([]T, error) {
 	return list[:min(limit, len(list))], nil
 }
 
-func nameList(r *http.Request, names func(match string, most int) dnsserver.NameList) (any, error) {
+func nameList(r *http.Request, names func(match string, most int) api.NameList) (any, error) {
 	limit, err := limitOf(r, MostNames)
 	if err != nil {
 		return nil, err
@@ -119,6 +118,6 @@ func worstZones(all []api.Zone, most int) (zones []api.Zone, bad int) {
 }
 
 // Names returns steered names with their health, the worst first.
-func (c *Client) Names(most int) (list dnsserver.NameList, err error) {
+func (c *Client) Names(most int) (list api.NameList, err error) {
 	return list, c.Do("GET", fmt.Sprintf("/v1/names?limit=%d", most), nil, &list)
 }

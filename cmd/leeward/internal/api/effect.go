@@ -1,6 +1,10 @@
 package api
 
-import "slices"
+import (
+	"slices"
+
+	"leeward/dnsserver"
+)
 
 // Effect is what the clients of some names feel.
 type Effect struct {
@@ -25,3 +29,19 @@ func EffectLevels() []string {
 
 // EffectRank returns 0 for ok, up to 4 for down. It returns -1 for a word that is not a level.
 func EffectRank(level string) int { return slices.Index(EffectLevels(), level) }
+
+// NameList is a selection of steered names with their health, the worst first.
+type NameList struct {
+	Total     int           `json:"total"`     // number of steered names
+	Unhealthy int           `json:"unhealthy"` // number without a healthy colo
+	Reduced   int           `json:"reduced"`   // number with healthy and unhealthy colos
+	Unknown   int           `json:"unknown"`   // number whose colos are all unknown
+	Matched   int           `json:"matched"`   // number of names that match
+	Names     []SteeredName `json:"names"`     // the worst of the names that match
+}
+
+// SteeredName is a steered name with its health, and what its clients feel.
+type SteeredName struct {
+	dnsserver.NameHealth
+	Level string `json:"level"` // as in Effect
+}

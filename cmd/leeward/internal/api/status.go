@@ -37,8 +37,8 @@ type Status struct {
 	Findings      []Finding      `json:"findings"`                 // what needs an operator, the worst first
 	Incidents     []OpenIncident `json:"incidents"`                // open ones, newest first
 
-	Names   dnsserver.NameList `json:"names"`   // number of steered names by health, and the worst 100
-	Dynamic *Dynamic           `json:"dynamic"` // null: this node has no dynamic records
+	Names   NameList `json:"names"`   // number of steered names by health, and the worst 100
+	Dynamic *Dynamic `json:"dynamic"` // null: this node has no dynamic records
 
 	ServiceCounts ServiceCounts `json:"service_counts"` // of all services, listed or not
 	Left          []Left        `json:"left"`           // what the clients of names with return=manual have left
@@ -61,8 +61,8 @@ type Hoster struct {
 // Unit returns what policies choose among: "colo", unless there are no colos or no listed name is steered by colo.
 // Then it returns "host", "address", or both.
 func (s *Status) Unit() string {
-	byColo := slices.ContainsFunc(s.Names.Names, func(n dnsserver.NameHealth) bool { return !n.ByAddress })
-	switch byHost := util.Count(s.Names.Names, func(n dnsserver.NameHealth) bool { return n.ByHost }); {
+	byColo := slices.ContainsFunc(s.Names.Names, func(n SteeredName) bool { return !n.ByAddress })
+	switch byHost := util.Count(s.Names.Names, func(n SteeredName) bool { return n.ByHost }); {
 	case len(s.Colos) > 0 && (len(s.Names.Names) == 0 || byColo):
 		return "colo"
 	case byHost == 0:

@@ -4,78 +4,270 @@ package effect
 import (
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
 )
 
 // Facts is the input of Of.
 type Facts struct {
-	View   *dnsserver.View               // in service, or with supposed verdicts; may be nil
-	Groups iter.Seq[dnsserver.NameGroup] // from Server.NameGroups(View)
-	Drains []steering.Override           // only for the end and the reason of maintenance; nil: the text omits them
+	View    *dnsserver.View               // in service, or with supposed verdicts; may be nil
+	Groups  iter.Seq[dnsserver.NameGroup] // from Server.NameGroups(View)
+	Aliases []*zones.RRset                // ALIAS records that may lead to no address
+	Sees    func(origin zones.Name) bool  // limits the report to some zones; nil: all
+
+	Drains []steering.Override // only for the end and the reason of maintenance; nil: the text omits them
 	Now    time.Time
 }
 
 // Report has the level of each name. It is immutable.
 type Report struct {
 	facts  Facts
+	anyone steering.Client // no pin or only= applies to this client
 	groups []group
 }
 
-// group is a group of names with its level.
+// group is a group of names with the same level.
 type group struct {
 	dnsserver.NameGroup
 	level string
+
+	// The following fields are empty at the level ok.
+	state   state
+	on      []string // where the clients are
+	absent  []target // that fail, or are drained
+	minimum int      // min= of the policy, if it keeps clients from a target that works
 }
 
-// Of decides the level of each name.
+// target is an address, a host or an uplink of a name.
+type target struct {
+	reach   *steering.Reach
+	run     steering.Run
+	verdict *steering.Verdict
+	flaw    steering.Flaw
+	left    bool // it is healthy, but return=manual keeps clients away
+}
+
+func (t target) drained() bool { return t.verdict.State == steering.Drained }
+func (t target) healthy() bool { return t.verdict.Usable() && t.flaw == 0 && !t.left }
+func (t target) failed() bool  { return !t.healthy() && !t.drained() }
+
+// works reports whether a client that gets the target is served, at least in part.
+func (t target) works() bool {
+	return t.flaw == 0 && (t.verdict.Measured != steering.Down || t.verdict.Recovering())
+}
+
+// Of decides the level of each steered name. It adds the zones and ALIAS records that answer SERVFAIL.
 func Of(f Facts) *Report {
 	r := &Report{facts: f}
-	for g := range f.Groups {
-		level := api.EffectOK
-		switch g.Health {
-		case dnsserver.HealthEmpty, dnsserver.HealthFailingOpen:
-			level = api.EffectDown
-		case dnsserver.HealthFallback, dnsserver.HealthReduced, dnsserver.HealthLossy, dnsserver.HealthDrained:
-			level = api.EffectMoved
-		}
-		r.groups = append(r.groups, group{g, level})
+	if f.View == nil {
+		return r
 	}
+
+	if n := f.View.Network; n != nil {
+		r.anyone.Region = steering.NewRegion(n.Nearest(steering.Location{}))
+	}
+	for g := range f.Groups {
+		if r.sees(g.Origin) {
+			r.groups = append(r.groups, r.decide(g))
+		}
+	}
+
+	r.addUnanswered()
 	return r
+}
+
+func (r *Report) sees(origin zones.Name) bool { return r.facts.Sees == nil || r.facts.Sees(origin) }
+
+// addUnanswered adds the names that are down whatever their servers do.
+func (r *Report) addUnanswered() {
+	view := r.facts.View
+	add := func(name zones.Name, s state) {
+		names := dnsserver.NameGroup{Names: []zones.Name{name}}
+		r.groups = append(r.groups, group{NameGroup: names, level: api.EffectDown, state: s})
+	}
+
+	for zone := range view.Zones.Each() {
+		if zone.Unready() != "" && !zone.Hidden() && r.sees(zone.Origin()) {
+			add(zone.Origin(), notServed)
+		}
+	}
+	for _, alias := range r.facts.Aliases {
+		zone := view.Zones.Find([]byte(alias.Owner.Lower()), 0)
+		if zone == nil || !r.sees(zone.Origin()) || alias.Reach() != nil {
+			continue
+		}
+		if _, ok := view.Present(alias); !ok && !view.Awaits(alias) {
+			add(alias.Owner, brokenAlias)
+		}
+	}
+}
+
+// decide returns the level of a group. A target has failed if it is down or lossy and not drained, or if clients stay
+// away from it because of return=manual. The first row that fits applies:
+//
+//	clients of IPv4 (or of IPv6, if the name has only that) get nothing that works   down
+//	they get the fallback                                                            moved
+//	a target has failed that has clients in calm times                               moved
+//	a standby has failed                                                             at-risk
+//	a target is drained                                                              maintenance
+//	otherwise                                                                        ok
+func (r *Report) decide(names dnsserver.NameGroup) group {
+	g, main := group{NameGroup: names, level: api.EffectOK}, names.A
+	if main == nil {
+		main = names.AAAA
+	}
+	if g.absent = append(r.absent(g.A), r.absent(g.AAAA)...); g.absent == nil && g.Health.HasColo() {
+		return g
+	}
+
+	row, given := r.answer(main)
+	if p := main.Policy(); p != nil && p.Min > 1 && row >= steering.RowFailOpen &&
+		slices.ContainsFunc(r.targets(main), target.healthy) {
+		g.minimum = p.Min
+	}
+
+	moves := func(t target) bool { return t.failed() && !t.reach.Waits(t.run) }
+	switch {
+	case row == steering.RowFallback:
+		g.level, g.state = api.EffectMoved, onFallback
+		return g
+	case !slices.ContainsFunc(given, target.works):
+		g.level, g.state = api.EffectDown, r.howDown(&g)
+		return g
+	case slices.ContainsFunc(g.absent, moves):
+		g.level = api.EffectMoved
+	case slices.ContainsFunc(g.absent, target.failed):
+		g.level = api.EffectAtRisk
+	case g.absent != nil:
+		g.level = api.EffectMaintenance
+	default:
+		return g
+	}
+
+	g.state, g.on = r.howUp(&g, main, util.Filter(given, target.works))
+	return g
+}
+
+func (r *Report) target(reach *steering.Reach, run steering.Run) target {
+	v := r.facts.View.Verdicts
+	t := target{reach: reach, run: run, verdict: v.On(reach, run)}
+	if reach.HasHosts() {
+		t.flaw = reach.FlawOf(run, r.anyone, v)
+	}
+	if reach.ManualName() != "" && t.healthy() {
+		t.left = reach.AbsenceOf(reach.Label(run), v) == steering.AbsenceRecovered ||
+			reach.AbsenceOf(reach.NameOf(r.facts.View.Network, run.Colo), v) == steering.AbsenceRecovered
+	}
+	return t
+}
+
+func (r *Report) targets(reach *steering.Reach) []target {
+	return util.Map(reach.Runs(), func(run steering.Run) target { return r.target(reach, run) })
+}
+
+// absent returns the targets of an RRset that are not healthy. In calm times it allocates nothing.
+func (r *Report) absent(reach *steering.Reach) (list []target) {
+	if reach == nil {
+		return nil
+	}
+
+	for _, run := range reach.Runs() {
+		if t := r.target(reach, run); !t.healthy() {
+			list = append(list, t)
+		}
+	}
+	return list
+}
+
+// answer returns what one client gets. Other clients may get other targets, but from the same row.
+func (r *Report) answer(reach *steering.Reach) (row steering.Row, given []target) {
+	view, plain := r.facts.View, reach.WithoutSpare()
+	choice := plain.Choose(r.anyone, view.Verdicts, view.Preempt)
+	if choice.Row >= steering.RowFallback {
+		if row, _ = reach.Row(view.Verdicts); choice.Row == steering.RowClosed && row < steering.RowFallback {
+			return row, r.targets(reach) // only= hides all from this client
+		}
+		return choice.Row, nil
+	}
+
+	for run := range plain.Given(&choice, view.Verdicts) {
+		given = append(given, r.target(reach, run))
+	}
+	return choice.Row, given
 }
 
 // All returns the effect on all names.
 func (r *Report) All() api.Effect { return r.sum(r.groups) }
 
-// Name returns the effect on one name.
+// Name returns the effect on one name. An ALIAS or a CNAME has the effect on its target.
 func (r *Report) Name(name zones.Name) api.Effect {
-	for _, g := range r.groups {
-		if slices.Contains(g.Names, name) {
-			g.Names = []zones.Name{name}
-			return r.sum([]group{g})
+	g, ok := r.find(name)
+	if !ok && r.facts.View != nil {
+		for _, end := range r.facts.View.Zones.Follow(name.Lower(), func(zones.Name) zones.Name { return "" }).Ends {
+			if target, found := r.find(end.Set.Owner); found && !ok {
+				g, ok = target, true
+			}
 		}
 	}
-	return r.sum(nil)
+
+	if !ok {
+		g.level = api.EffectOK
+	}
+	g.Names = []zones.Name{name}
+	return r.sum([]group{g})
 }
 
-// Among returns the effect on the names that have an RRset for which concerns is true, or nil if there are none.
-func (r *Report) Among(concerns func(*steering.Reach) bool) *api.Effect {
-	var list []group
-	for _, g := range r.groups {
-		if g.A != nil && concerns(g.A) || g.AAAA != nil && concerns(g.AAAA) {
-			list = append(list, g)
+func (r *Report) find(name zones.Name) (group, bool) {
+	for i := range r.groups {
+		if _, ok := slices.BinarySearch(r.groups[i].Names, name); ok {
+			return r.groups[i], true
+		}
+	}
+	return group{}, false
+}
+
+// Zone returns the effect of a zone that is not served, or nil if it is served.
+func (r *Report) Zone(origin string) *api.Effect {
+	origin = strings.TrimSuffix(origin, ".")
+	return r.among(func(g group) bool { return g.state == notServed && g.Names[0].Bare() == origin })
+}
+
+// At returns the effect on the names that have a target in one of the places, or nil if there are none. If anyFailed is
+// true, it adds the names that have a failed target anywhere.
+func (r *Report) At(places []steering.Place, anyFailed bool) *api.Effect {
+	view := r.facts.View
+	if view == nil || view.Network == nil {
+		return nil
+	}
+
+	var uplinks []steering.UplinkIndex
+	services := map[steering.TargetID]bool{}
+	for _, place := range places {
+		uplinks = append(uplinks, view.Network.Covers(place)...)
+		for _, s := range view.Verdicts.ServicesAt(place) {
+			services[s.ID] = true
 		}
 	}
 
-	if list == nil {
+	there := func(run steering.Run) bool { return services[run.Service()] || slices.Contains(uplinks, run.Uplink) }
+	has := func(reach *steering.Reach) bool { return reach != nil && slices.ContainsFunc(reach.Runs(), there) }
+	return r.among(func(g group) bool {
+		return has(g.A) || has(g.AAAA) || anyFailed && slices.ContainsFunc(g.absent, target.failed)
+	})
+}
+
+func (r *Report) among(concerns func(group) bool) *api.Effect {
+	list := util.Filter(r.groups, concerns)
+	if len(list) == 0 {
 		return nil
 	}
-	sum := r.sum(list)
-	return &sum
+	return new(r.sum(list))
 }
 
 // Levels returns each name with its level.
@@ -91,18 +283,26 @@ func (r *Report) Levels() iter.Seq2[zones.Name, string] {
 	}
 }
 
+// Minimum returns min= of a name's policy if that keeps clients from a healthy target, and otherwise 0.
+func (r *Report) Minimum(name zones.Name) int {
+	g, _ := r.find(name)
+	return g.minimum
+}
+
+// sum returns the worst level of some groups, and describes the names that have it.
 func (r *Report) sum(list []group) api.Effect {
-	e := api.Effect{Level: api.EffectOK, Text: "All names are up"}
-	for _, g := range list {
-		if api.EffectRank(g.level) > api.EffectRank(e.Level) {
-			e = api.Effect{Level: g.level, Text: g.Names[0].Bare() + " is up, on other servers"}
-			if g.level == api.EffectDown {
-				e.Text = "DOWN: " + g.Names[0].Bare() + " has no working server"
-			}
+	e := api.Effect{Level: api.EffectOK}
+	var worst []*group
+	for i := range list {
+		g := &list[i]
+		if g.level != e.Level && api.EffectRank(g.level) > api.EffectRank(e.Level) {
+			e, worst = api.Effect{Level: g.level}, worst[:0]
 		}
 		if g.level == e.Level {
-			e.Names += len(g.Names)
+			e.Names, worst = e.Names+len(g.Names), append(worst, g)
 		}
 	}
+
+	e.Text = r.line(e, worst)
 	return e
 }

@@ -12,7 +12,11 @@ import (
 )
 
 // IncidentList returns all incidents for the admin API.
-func (r *Recorder) IncidentList() api.Incidents { return listed(r.Log(), r.sentKeys("")) }
+func (r *Recorder) IncidentList() api.Incidents {
+	list := listed(r.Log(), r.sentKeys(""))
+	r.withEffects(list.Incidents)
+	return list
+}
 
 // listed returns the incidents of a log, and the withdrawn ones for which a notification was sent.
 func listed(log *incident.Log, sent []string) api.Incidents {
@@ -51,6 +55,7 @@ func (r *Recorder) Newest() api.Incidents {
 		}
 		list.Incidents = append(list.Incidents, shown(&i))
 	}
+	r.withEffects(list.Incidents)
 	return list
 }
 
@@ -60,15 +65,17 @@ func (r *Recorder) FindIncident(id string) *api.Incident {
 	if found == nil {
 		return nil
 	}
-	i := shown(found)
-	return &i
+	return &r.withEffects([]api.Incident{shown(found)})[0]
 }
 
 // Open returns a summary of the open incidents.
 func (r *Recorder) Open() []api.OpenIncident {
 	list := []api.OpenIncident{}
-	for _, i := range r.Log().Open() {
-		list = append(list, api.OpenIncident{ID: i.ID, Title: i.Title, Cause: api.Cause(i.Cause), Start: i.Start, Worst: worstName(&i)})
+	open := util.Map(r.Log().Open(), func(i incident.Incident) api.Incident { return shown(&i) })
+	for _, i := range r.withEffects(open) {
+		list = append(list, api.OpenIncident{
+			ID: i.ID, Title: i.Title, Cause: i.Cause, Start: i.Start, Worst: i.Worst, Effect: i.Effect,
+		})
 	}
 	return list
 }

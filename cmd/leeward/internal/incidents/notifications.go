@@ -163,7 +163,8 @@ func returnAdvice(i api.Incident, overrides []steering.Override) string {
 }
 
 func (n *Notifications) incidents() []api.Incident {
-	return toAnnounce(n.recorder.Log(), n.recorder.opts.Node, n.recorder.contact(), time.Now())
+	r := n.recorder
+	return r.withEffects(toAnnounce(r.Log(), r.opts.Node, r.contact(), time.Now()))
 }
 
 // toAnnounce returns the incidents that a node may announce, newest first. An unconfirmed one is left to the node that

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -22,6 +23,7 @@ type Options struct {
 	Node      string // name of the node
 	Clustered bool   // there can be other nodes
 	Cluster   *cluster.Node
+	Effects   func() *effect.Report // what clients feel now; nil: not known
 	BadZones  func() []BadZone
 	Moved     func(before, after *dnsserver.View, stop func() bool) dnsserver.Moved // counts the clients with another answer
 	Agreed    func(took time.Duration)                                              // called when all members agree on an outage

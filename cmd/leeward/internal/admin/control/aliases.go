@@ -39,6 +39,16 @@ func aliasesOf(set *zones.Set) *aliases {
 	return found
 }
 
+// aliasesIn is like aliasesOf, but keeps the result until the zones change.
+func (c *Control) aliasesIn(view *dnsserver.View) *aliases {
+	all := c.aliases.Load()
+	if all == nil || all.of != view.Zones {
+		all = aliasesOf(view.Zones)
+		c.aliases.Store(all)
+	}
+	return all
+}
+
 // fails reports whether an ALIAS answers SERVFAIL.
 func fails(view *dnsserver.View, alias *zones.RRset) bool {
 	_, ok := view.Present(alias)
@@ -47,15 +57,12 @@ func fails(view *dnsserver.View, alias *zones.RRset) bool {
 
 // aliasProblems reports ALIAS records that answer SERVFAIL, and whether the resolver has validated what this node signs.
 func (c *Control) aliasProblems(f *api.Findings) {
-	view, all := c.Server.View(), c.aliases.Load()
+	view := c.Server.View()
 	if view == nil {
 		return
 	}
-	if all == nil || all.of != view.Zones {
-		all = aliasesOf(view.Zones)
-		c.aliases.Store(all)
-	}
 
+	all := c.aliasesIn(view)
 	failing := util.Filter(all.sets, func(s *zones.RRset) bool { return fails(view, s) })
 	for _, s := range failing[:min(len(failing), mostLines)] {
 		why := "it has no address"

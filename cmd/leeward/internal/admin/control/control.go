@@ -90,8 +90,8 @@ func (c *Control) WhatIf(what dnsserver.Supposition, client netip.Prefix) (*dnss
 }
 
 // Names returns the steered names that contain a text, with their health, the worst first.
-func (c *Control) Names(match string, most int) dnsserver.NameList {
-	return c.Server.Names(match, most)
+func (c *Control) Names(match string, most int) api.NameList {
+	return withLevels(c.Server.Names(match, most), c.Effects())
 }
 
 // Stranded returns the steered names that have no healthy colo but have an address in the given place.

@@ -31,7 +31,9 @@ func (c *Control) Customer(sees func(origin zones.Name) bool) *Customer {
 }
 
 // Names returns the steered names that contain a text, with their health, the worst first.
-func (c *Customer) Names(match string, most int) dnsserver.NameList { return c.part.Names(match, most) }
+func (c *Customer) Names(match string, most int) api.NameList {
+	return withLevels(c.part.Names(match, most), c.effects())
+}
 
 // Explain returns why a client gets its answer.
 func (c *Customer) Explain(name zones.Name, qtype uint16, asker dnsserver.Asker) (*dnsserver.Explanation, error) {
@@ -43,11 +45,12 @@ func (c *Customer) Explain(name zones.Name, qtype uint16, asker dnsserver.Asker)
 
 // Status returns the zones, their steered names and their services.
 func (c *Customer) Status() api.Status {
-	ready := c.control.Ready()
+	ready, effects := c.control.Ready(), c.effects()
 	st := api.Status{
 		Time:      c.control.Cluster.Time().UTC().Truncate(time.Millisecond),
 		Readiness: api.Readiness{Ready: ready, Fit: ready},
-		Names:     c.Names("", api.ListedFirst),
+		Effect:    effects.All(),
+		Names:     withLevels(c.part.Names("", api.ListedFirst), effects),
 
 		Colos: []api.Colo{}, Upstreams: []api.Upstream{}, Members: []api.Member{}, Overrides: []api.Override{},
 		Challenges: []api.Challenge{}, Geo: []api.GeoFile{}, Incidents: []api.OpenIncident{}, Left: []api.Left{},
@@ -77,7 +80,7 @@ func (c *Customer) Status() api.Status {
 	}
 
 	f := &api.Findings{}
-	nameProblems(f, st)
+	nameProblems(f, st, effects)
 	serviceProblems(f, st)
 	c.control.unrecordedProblems(f, c.hasName)
 	f.DropAdvice() // it is for operators

@@ -10,6 +10,8 @@ import (
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/config/rules"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/cmd/leeward/internal/incidents"
 	"leeward/dnsserver"
 	"leeward/internal/util"
@@ -18,10 +20,10 @@ import (
 
 // findings returns the problems that an operator should look at. Problems that affect users come first. The type api.Findings
 // explains how to add a problem.
-func (c *Control) findings(st api.Status) []api.Finding {
+func (c *Control) findings(st api.Status, effects *effect.Report) []api.Finding {
 	f := &api.Findings{}
-	everythingDown(f, st)
-	nameProblems(f, st)
+	nameProblems(f, st, effects)
+	allChecksFail(f, st)
 	c.aliasProblems(f)
 	c.drainProblems(f, st)
 	readyProblems(f, st.Readiness)
@@ -56,7 +58,7 @@ const (
 func firstOf(names []string) string { return util.FirstFew(names, mostNamed, ", ") }
 
 // nameProblems reports names without a healthy colo.
-func nameProblems(f *api.Findings, st api.Status) {
+func nameProblems(f *api.Findings, st api.Status, effects *effect.Report) {
 	var healthy []string
 	for _, c := range st.Colos {
 		if slices.ContainsFunc(c.Uplinks, func(u api.Uplink) bool {
@@ -74,7 +76,11 @@ func nameProblems(f *api.Findings, st api.Status) {
 			f.Users("%s: connections to %s succeed again; if this lasts, the colo counts as healthy", name, strings.Join(n.Lossy, ", "))
 			continue
 		}
-		found := f.Users("%s: no healthy %s, %s%s", name, n.Unit(), n.Answer(), becauseOf(n.Cause))
+		if least := effects.Minimum(rules.Name(n.Name)); least > 0 {
+			f.Users("%s: fewer than min=%d addresses are healthy", name, least)
+			continue
+		}
+		found := f.Users("%s: no healthy %s, %s", name, n.Unit(), n.Answer())
 		if len(healthy) > 0 && !n.ByAddress {
 			found.Do("if a name has no healthy colo, add an address in one of these: %s", firstOf(healthy))
 		}
@@ -128,12 +134,10 @@ func healthProblems(f *api.Findings, st api.Status) {
 			}
 		}
 	}
-	if down, of, cause := uplinksDown(st.Colos); of > 0 && down == of {
-		f.Cause("EVERYTHING IS DOWN: all %d uplinks; answers fail open%s", of, becauseOf(cause)).
-			Do("find out whether only the checks fail (expired certificate, changed path, firewall): leeward status --votes")
-	} else {
-		uplinkProblems(f, st.Colos, failing)
+	if down, of := uplinksDown(st.Colos); of > 1 && down == of {
+		f.Cause("all %d uplinks fail their checks", of).Do(doubtTheChecks)
 	}
+	uplinkProblems(f, st.Colos, failing)
 	switch {
 	case st.Blind && len(st.Colos) == 0:
 		f.Warn("THIS NODE IS BLIND: too many of its probes get no answer, so its timeouts take no address out").
@@ -192,23 +196,17 @@ func colosCutOff(colos []api.Colo) bool {
 	return heard
 }
 
-// uplinksDown returns the number of uplinks that are down, the number of all uplinks, and why most probes fail.
-func uplinksDown(colos []api.Colo) (down, of int, cause string) {
-	causes := map[string]int{}
+// uplinksDown returns the number of uplinks that are down, and the number of all uplinks.
+func uplinksDown(colos []api.Colo) (down, of int) {
 	for _, c := range colos {
 		for _, u := range c.Uplinks {
 			of++
 			if u.Measured == steering.Down {
 				down++
 			}
-			for _, v := range util.Filter(u.Votes, func(v api.Vote) bool { return !v.Up }) {
-				if causes[v.Detail]++; causes[v.Detail] > causes[cause] {
-					cause = v.Detail
-				}
-			}
 		}
 	}
-	return down, of, cause
+	return down, of
 }
 
 // uplinkProblems reports uplinks that are not up. It omits those of failing upstreams.

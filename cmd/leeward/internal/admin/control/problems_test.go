@@ -8,6 +8,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
 	"leeward/steering"
 )
@@ -33,14 +34,14 @@ func TestPartedColos(t *testing.T) {
 // If many colos are healthy, the status names only a few of them. A colo does not count as healthy if all its working uplinks are
 // lossy.
 func TestHealthyColosAreNamed(t *testing.T) {
-	st := api.Status{Names: dnsserver.NameList{Unhealthy: 1, Names: []dnsserver.NameHealth{{Name: "www.example.com.", Health: dnsserver.HealthFailingOpen}}}}
+	st := api.Status{Names: api.NameList{Unhealthy: 1, Names: []api.SteeredName{{NameHealth: dnsserver.NameHealth{Name: "www.example.com.", Health: dnsserver.HealthFailingOpen}}}}}
 	for i := range 9 {
 		st.Colos = append(st.Colos, api.Colo{Name: fmt.Sprintf("c%d", i), Uplinks: []api.Uplink{{Verdict: steering.Down}, {Verdict: steering.Up}}})
 	}
 	st.Colos[0].Uplinks[1].Verdict = steering.Down
 	st.Colos[1].Uplinks[1] = api.Uplink{Verdict: steering.AtRisk, Lossy: true}
 	f := &api.Findings{}
-	nameProblems(f, st)
+	nameProblems(f, st, &effect.Report{})
 	if got := f.ByLevel()[0].Do; !strings.HasSuffix(got, " in one of these: c2, c3, c4, c5, c6, c7, 1 more") {
 		t.Error(got)
 	}
@@ -56,11 +57,11 @@ func TestNamesAfterALoss(t *testing.T) {
 		{.02, "www.example.com: connections to ams succeed again; if this lasts, the colo counts as healthy", ""},
 	} {
 		st := api.Status{
-			Names: dnsserver.NameList{Unhealthy: 1, Names: []dnsserver.NameHealth{{Name: "www.example.com.", Health: dnsserver.HealthLossy, Lossy: []string{"ams"}}}},
+			Names: api.NameList{Unhealthy: 1, Names: []api.SteeredName{{NameHealth: dnsserver.NameHealth{Name: "www.example.com.", Health: dnsserver.HealthLossy, Lossy: []string{"ams"}}}}},
 			Colos: []api.Colo{{Name: "ams", Uplinks: []api.Uplink{{Verdict: steering.AtRisk, Lossy: true, Failing: row.failing}}}, {Name: "lhr", Uplinks: []api.Uplink{{Verdict: steering.Up}}}},
 		}
 		f := &api.Findings{}
-		nameProblems(f, st)
+		nameProblems(f, st, &effect.Report{})
 		if got := f.ByLevel()[0]; got.Text != row.said || got.Do != row.todo {
 			t.Errorf("%q, do %q", got.Text, got.Do)
 		}
@@ -131,7 +132,7 @@ func TestChallengeProblems(t *testing.T) {
 func TestAddressesThatWorkInPartOrAgain(t *testing.T) {
 	name := dnsserver.NameHealth{Name: "www.", Health: dnsserver.HealthLossy, Lossy: []string{"192.0.2.1"}, ByAddress: true}
 	st := api.Status{
-		Names:         dnsserver.NameList{Total: 1, Unhealthy: 1, Names: []dnsserver.NameHealth{name}},
+		Names:         api.NameList{Total: 1, Unhealthy: 1, Names: []api.SteeredName{{NameHealth: name}}},
 		ServiceCounts: api.ServiceCounts{Total: 2, Down: 2},
 		Services: []api.Service{
 			{Names: []string{"www"}, Address: "192.0.2.1", Verdict: steering.AtRisk, Reason: "502", Lossy: true},
@@ -139,8 +140,8 @@ func TestAddressesThatWorkInPartOrAgain(t *testing.T) {
 		},
 	}
 	f := &api.Findings{}
-	everythingDown(f, st)
-	nameProblems(f, st)
+	allChecksFail(f, st)
+	nameProblems(f, st, &effect.Report{})
 	serviceProblems(f, st)
 
 	want := []string{

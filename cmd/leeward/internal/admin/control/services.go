@@ -106,12 +106,14 @@ func checked(st api.Status) string {
 	return fmt.Sprintf("%d addresses", st.ServiceCounts.Total)
 }
 
-// everythingDown reports that all addresses fail their checks. If they have one cause, the check is often wrong.
-func everythingDown(f *api.Findings, st api.Status) {
+const doubtTheChecks = "find out whether only the checks fail (expired certificate, changed path, firewall): " +
+	"leeward status --votes"
+
+// allChecksFail reports that all addresses fail their checks. Then the check is often wrong.
+func allChecksFail(f *api.Findings, st api.Status) {
 	all, anyWorks := st.ServiceCounts, slices.ContainsFunc(st.Services, func(s api.Service) bool { return s.Recovering })
 	if all.Total > 1 && all.Down == all.Total && st.Names.Unhealthy == st.Names.Total && !anyWorks {
-		f.Users("EVERYTHING IS DOWN: %s (all %s)", cmp.Or(all.Cause, "no recent probe"), checked(st)).
-			Do("find out whether only the checks fail (expired certificate, changed path, firewall): leeward status --votes")
+		f.Cause("all %s fail their checks", checked(st)).Do(doubtTheChecks)
 	}
 }
 

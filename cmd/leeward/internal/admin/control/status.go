@@ -7,7 +7,6 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
-	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
 	"leeward/steering"
 )
@@ -18,7 +17,7 @@ func (c *Control) Status() api.Status {
 	st := api.Status{Node: node.Name, Colo: node.Colo, Version: c.Version, Started: c.Started, Time: now.UTC().Truncate(time.Millisecond), Readiness: c.Readiness(),
 		Colos: []api.Colo{}, Upstreams: []api.Upstream{}, Services: []api.Service{}, Members: []api.Member{}, Zones: c.Zones.List(),
 		Overrides: []api.Override{}, Challenges: c.Challenges(), Geo: current.MapFiles(), Problems: []string{},
-		Agreement: c.Incidents.LastAgreement(), Incidents: c.Incidents.Open(), Names: c.Names("", api.ListedFirst), Dynamic: c.Dynamic()}
+		Agreement: c.Incidents.LastAgreement(), Incidents: c.Incidents.Open(), Dynamic: c.Dynamic()}
 	if view := c.Server.View(); view != nil && view.Network != nil {
 		st.NetworkDigest, st.VerdictDigest = digest(current.Digest), view.Verdicts.Digest().String()
 		st.Strangers, st.Blind, st.Alone = view.Verdicts.Strangers, view.Verdicts.Blind, view.Verdicts.Alone
@@ -26,7 +25,8 @@ func (c *Control) Status() api.Status {
 		name := func(of map[steering.TargetID]*dnsserver.ServiceNames) { c.Server.NameServices(view, of) }
 		st.Services, st.ServiceCounts = services(view, view.Verdicts.AllServices(), name)
 	}
-	st.Effect = c.Effects().All()
+	effects := c.Effects()
+	st.Effect, st.Names = effects.All(), withLevels(c.Server.Names("", api.ListedFirst), effects)
 	st.Outside = c.Hosts.Status()
 	st.Hosters = hosters(c.Server.View())
 	st.Left = c.left(c.Server.View())
@@ -39,7 +39,7 @@ func (c *Control) Status() api.Status {
 		}
 	}
 	st.Beacon = c.systems.describe(c.Server.View(), current.Config.Beacon)
-	st.Findings = c.findings(st)
+	st.Findings = c.findings(st, effects)
 	if b := st.Beacon; b != nil {
 		b.Cuts, b.Overtakes = b.Cuts[:min(len(b.Cuts), api.ListedFirst)], b.Overtakes[:min(len(b.Overtakes), api.ListedFirst)]
 	}
@@ -49,17 +49,6 @@ func (c *Control) Status() api.Status {
 		}
 	}
 	return st
-}
-
-// Effects returns what the clients of each name feel now.
-func (c *Control) Effects() *effect.Report {
-	view := c.Server.View()
-	return effect.Of(effect.Facts{
-		View:   view,
-		Groups: c.Server.NameGroups(view),
-		Drains: c.Cluster.Overrides(),
-		Now:    c.Cluster.Time(),
-	})
 }
 
 func colos(n *steering.Network, v *steering.Verdicts) []api.Colo {

@@ -16,6 +16,7 @@ import (
 	"leeward/cmd/leeward/internal/config/rules"
 	"leeward/cmd/leeward/internal/edits/rollout"
 	"leeward/cmd/leeward/internal/edits/settings"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/cmd/leeward/internal/incidents"
 	"leeward/cmd/leeward/internal/node/clients"
 	"leeward/cmd/leeward/internal/node/health"
@@ -193,6 +194,7 @@ func (s *Service) connectAdmin() {
 		Node:      cfg.Node.Name,
 		Clustered: cfg.Cluster != nil && len(cfg.Cluster.Nodes) != 1,
 		Cluster:   s.node,
+		Effects:   func() *effect.Report { return s.control.Effects() },
 		BadZones:  zoneOrders.Bad,
 		Moved:     s.server.Moved,
 		Agreed:    func(took time.Duration) { s.metrics.Agreed(took) },

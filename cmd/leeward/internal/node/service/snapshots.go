@@ -54,6 +54,10 @@ func (s *Service) metricValues() metrics.State {
 		Dynamic:        s.dynamic.Status(),
 		Dnstap:         s.taps.Dnstap(),
 	}
+	values.Levels = map[string]int{}
+	for _, level := range s.control.Effects().Levels() {
+		values.Levels[level]++
+	}
 	values.Outside, values.Questions = s.zones.Hosts.Counts()
 	values.Beacon, _ = s.control.Beacon() // the error only says that there is none
 	values.Reports, _ = s.beacon.Counts()

@@ -16,6 +16,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config/rules"
 	"leeward/cmd/leeward/internal/incidents/notification"
 	"leeward/dnsserver"
 	"leeward/internal/util"
@@ -387,6 +388,7 @@ func (r *referee) look() {
 		}
 		if n.serves() && r.now()%(2*time.Second) == 0 && r.now() >= 0 {
 			r.checkStatus(host, n.status())
+			r.checkLevel(host)
 		}
 	}
 	r.checkNotifications()
@@ -676,6 +678,63 @@ func (r *referee) checkStatus(host string, st api.Status) {
 			r.fail("true status", "node %s says OK, and witness %s does not answer", host, witness)
 		}
 	}
+}
+
+// checkLevel checks the level of www in settled times.
+func (r *referee) checkLevel(host string) {
+	if r.now()-r.changedAt <= afterPartial || r.now()-r.looks[host].since <= afterPartial {
+		return
+	}
+
+	best, worst := r.levelsFor(host)
+	got := r.nodes[host].service.control.Effects().Name(rules.Name("www.example.com"))
+	if rank := api.EffectRank(got.Level); rank < api.EffectRank(best) || rank > api.EffectRank(worst) {
+		r.fail("true level", "node %s says %s, and not %s to %s: %s", host, got.Level, best, worst, got.Text)
+	}
+}
+
+// levelsFor returns the best and the worst level that a node may report. They differ if a server has failed earlier,
+// fails in part, or fails only for some nodes.
+func (r *referee) levelsFor(host string) (best, worst string) {
+	servers := letters(r.servers)
+	sound := func(server string) bool {
+		return !slices.ContainsFunc(r.addrs(server), func(addr netip.Addr) bool {
+			return r.states[addr].failed || r.states[addr].missed || r.states[addr].excuse != ""
+		})
+	}
+	gone := func(server string) bool {
+		addr := addrsOf(server)[0]
+		return r.states[addr].quality == dead && r.meets(host, addr) && r.drains[server] == nil && !r.has("hosts")
+	}
+	drained := func(server string) bool {
+		d := r.drains[server]
+		return d != nil && d.active && d.knows[host] && !d.lost
+	}
+
+	switch {
+	case util.Count(servers, gone) == len(servers) && !r.has("fallback"):
+		best = api.EffectDown
+	case gone("a") || r.policy == "all" && slices.ContainsFunc(servers, gone):
+		best = api.EffectMoved
+	case slices.ContainsFunc(servers, gone):
+		best = api.EffectAtRisk
+	case slices.ContainsFunc(servers, drained):
+		best = api.EffectMaintenance
+	default:
+		best = api.EffectOK
+	}
+
+	switch all := util.Count(servers, sound) == len(servers); {
+	case all && len(r.drains) == 0:
+		return best, api.EffectOK
+	case all:
+		return best, api.EffectMaintenance
+	case r.policy == "failover" && sound("a"):
+		return best, api.EffectAtRisk
+	case slices.ContainsFunc(servers, sound):
+		return best, api.EffectMoved
+	}
+	return best, api.EffectDown
 }
 
 // notified takes what a node has posted to the webhook.

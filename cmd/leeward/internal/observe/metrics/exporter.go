@@ -43,6 +43,7 @@ type State struct {
 	Stretch        float64           // of the intervals of checks; 0: none
 	Crowded        int               // addresses with too many checks
 	ZoneLoad       time.Duration
+	Levels         map[string]int         // names by the level of their effect
 	Outside        map[string]int         // outside names by state
 	Questions      map[hosts.Cause]uint64 // to resolvers
 	Zones          []api.Zone

@@ -21,6 +21,9 @@ func (s *State) put(put put) {
 	}
 	put(probeStretch, max(s.Stretch, 1))
 	put(probeCrowded, float64(s.Crowded))
+	for _, level := range api.EffectLevels() {
+		put(namesNow, float64(s.Levels[level]), level)
+	}
 	for state, n := range s.Outside {
 		put(outsideNow, float64(n), state)
 	}

@@ -80,6 +80,7 @@ var (
 	votesNow     = gauge("votes", "Votes received. `up`, `lossy`, `down`; `stale`: too old to count.", "state")
 	membersNow   = gauge("cluster_members", "Members including this node. `alive`, `suspect`, `dead`, `left`.", "state")
 	viewAge      = gauge("view_age_seconds", "Time since verdicts were last computed, normally under 0.3 s.")
+	namesNow     = gauge("names", "Names by what their clients feel. `ok`, `maintenance`, `at-risk`, `moved`, `down`.", "level")
 	overridesNow = gauge("overrides_active", "Drains in force.")
 	leftNow      = gauge("failovers_kept",
 		"Addresses, hosts and colos that the clients of names with `return=manual` have left, until `leeward return`.")

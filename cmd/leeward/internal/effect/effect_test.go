@@ -1,0 +1,257 @@
+package effect
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"leeward/cmd/leeward/internal/api"
+	"leeward/dnsserver"
+	"leeward/steering"
+	"leeward/zones"
+)
+
+var now = time.Date(2030, 1, 2, 3, 0, 0, 0, time.UTC)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// network has ams and lhr behind northway, iad behind eastlink, and nrt behind eastlink and seacable.
+func network() *steering.Network {
+	uplink := func(upstream string, n int) steering.Uplink {
+		p := netip.MustParsePrefix(fmt.Sprintf("10.%d.0.0/16", n))
+		return steering.Uplink{
+			Upstreams: []string{upstream}, Prefixes: []netip.Prefix{p}, Probe: []netip.Addr{p.Addr().Next()},
+		}
+	}
+	colo := func(name string, lon float64, uplinks ...steering.Uplink) steering.Colo {
+		return steering.Colo{Name: name, Location: steering.Location{Lat: 40, Lon: lon}, Uplinks: uplinks}
+	}
+	return must(steering.NewNetwork([]steering.Colo{
+		colo("ams", 5, uplink("northway", 1)),
+		colo("lhr", 0, uplink("northway", 2)),
+		colo("iad", -77, uplink("eastlink", 3)),
+		colo("nrt", 140, uplink("eastlink", 4), uplink("seacable", 5)),
+	}, steering.Check{Type: steering.CheckTCP, Port: 443}))
+}
+
+// factsOf returns the facts for a zone. Each event is "TARGET=what probes say", or "TARGET=" and one of drained, left,
+// lossy and unresolved.
+func factsOf(t testing.TB, records string, events ...string) Facts {
+	n, file := network(), filepath.Join(t.TempDir(), "zone")
+	text := "$TTL 60\n@ SOA ns hostmaster 1 3600 600 604800 60\n@ NS ns.example.net.\n" + records
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	zone, _, err := zones.Parse(zones.Source{Origin: must(zones.ParseName("example.com.")), File: file, Network: n})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	f, says := steering.Facts{Stale: 1, Now: now, Flaws: map[steering.TargetID]steering.Flaw{}}, map[string]string{}
+	for _, event := range events {
+		switch on, what, _ := strings.Cut(event, "="); what {
+		case "drained":
+			f.Overrides = append(f.Overrides, steering.Override{Place: must(steering.ParsePlace(on)),
+				Action: steering.Drain, By: "alice", Reason: "new disk", Until: now.Add(time.Hour)})
+		case "left":
+			left := steering.PlaceLeft("www.example.com", on)
+			f.Overrides = append(f.Overrides, steering.Override{Place: left, Action: steering.Drain})
+		default:
+			says[on] = what
+		}
+	}
+
+	var votes []steering.Vote
+	vote := func(id steering.TargetID, what string) {
+		v := steering.Vote{Target: id}
+		switch what {
+		case "":
+		case "unresolved":
+			f.Flaws[id] = steering.Unresolved
+		case "lossy":
+			v.State, v.Detail = steering.VoteLossy, "status 502"
+		default:
+			v.State, v.Detail = steering.VoteDown, what
+		}
+		votes = append(votes, v)
+	}
+	f.Services, _ = steering.Services(zone.Services())
+	for _, target := range n.Targets() {
+		vote(target.ID, says[n.UplinkName(target.Uplink)])
+	}
+	for _, s := range f.Services {
+		vote(s.ID, says[s.Label()])
+	}
+	for _, colo := range n.Colos() {
+		sheet := &steering.Sheet{Observer: "ns-" + colo.Name, Colo: colo.Name, Votes: votes}
+		f.Sheets = append(f.Sheets, steering.Heard{Sheet: sheet})
+	}
+
+	view := &dnsserver.View{Zones: zones.NewSet(zone), Network: n, Verdicts: steering.Judge(n, f)}
+	return Facts{View: view, Groups: dnsserver.New().NameGroups(view), Drains: f.Overrides, Now: now}
+}
+
+// steered returns the records of a name with a policy.
+func steered(name, policy string, addrs ...string) string {
+	text := fmt.Sprintf("_steer.%s TXT \"v=steer1; %s\"\n", name, policy)
+	for _, addr := range addrs {
+		text += fmt.Sprintln(name, map[bool]string{false: "A", true: "AAAA"}[strings.Contains(addr, ":")], addr)
+	}
+	return text
+}
+
+const (
+	a, b, c  = "192.0.2.10", "198.51.100.20", "203.0.113.30"
+	check    = "check=http:///; "
+	failover = check + "policy=failover; order=" + a + "," + b
+
+	aRefuses, bAnswers503 = a + "=connection refused", b + "=status 503"
+)
+
+func TestFirstLine(t *testing.T) {
+	two, three := steered("www", failover, a, b), steered("www", failover+","+c, a, b, c)
+	both := steered("www", check+"policy=failover; order="+a+"+[2001:db8::a],"+b+"+[2001:db8::b]",
+		a, b, "2001:db8::a", "2001:db8::b")
+	hosts := "www CNAME a.example.net.\n" +
+		steered("www", check+"policy=failover; hosts=a.example.net,b.example.net")
+	colos := "www A 10.1.0.80\nwww A 10.2.0.80\nwww A 10.3.0.80\n"
+	ordered := steered("www", "policy=failover; order=ams,iad", "10.1.0.80", "10.3.0.80")
+	var many string
+	for i := range 400 {
+		many += steered(fmt.Sprintf("n%03d", i), failover, a, b)
+	}
+
+	const ams, lhr, iad = "ams/northway=timeout", "lhr/northway=timeout", "iad/eastlink=timeout"
+	for _, row := range []struct{ records, events, level, text string }{
+		// Addresses.
+		{two, "", "ok", "www is up"},
+		{two, aRefuses + ";" + bAnswers503, "down", "DOWN: www has no working server"},
+		{two, aRefuses, "moved", "www is up, now on 198.51.100.20. 192.0.2.10 refuses connections"},
+		{two, bAnswers503, "at-risk", "www is up, but has no standby: 198.51.100.20 answers 503"},
+		{two, a + "=drained", "maintenance", "www is on 198.51.100.20 until 04:00 UTC: new disk"},
+		{three, bAnswers503, "at-risk", "www is up, but has lost a standby: 198.51.100.20 answers 503"},
+		{three, aRefuses + ";" + bAnswers503, "moved",
+			"www is up, now on 203.0.113.30. 192.0.2.10 refuses connections, 198.51.100.20 answers 503"},
+		{steered("www", check+"policy=all", a, b, c), b + "=certificate has expired", "moved",
+			"www is up, now on 192.0.2.10, 203.0.113.30. 198.51.100.20 fails its check (certificate has expired)"},
+		{two, a + "=lossy;" + b + "=lossy", "moved",
+			"www works only in part, on 192.0.2.10. 192.0.2.10 fails some requests, 198.51.100.20 fails some requests"},
+
+		// Drains beside failures.
+		{two, a + "=drained;" + aRefuses, "maintenance", "www is on 198.51.100.20 until 04:00 UTC: new disk"},
+		{two, a + "=drained;" + bAnswers503, "at-risk", "www is up, but has no standby: 198.51.100.20 answers 503"},
+		{two, aRefuses + ";" + b + "=drained", "moved",
+			"www is up, now on 198.51.100.20. 192.0.2.10 refuses connections"},
+		{two, aRefuses + ";" + b + "=drained;" + bAnswers503, "down", "DOWN: www has no working server"},
+		{two, a + "=drained;" + b + "=drained", "maintenance",
+			"www has only drained servers, and stays on 192.0.2.10 until 04:00 UTC: new disk"},
+
+		// Settings of the policy.
+		{steered("www", failover+"; return=manual", a, b), "", "ok", "www is up"},
+		{steered("www", failover+"; return=manual", a, b), a + "=left", "moved",
+			"www is up, now on 198.51.100.20. 192.0.2.10 works again, and waits for: leeward return www"},
+		{steered("www", check+"policy=all; min=2; fallback="+c, a, b), aRefuses, "moved",
+			"www is now on its fallback (fewer than min=2 are healthy). 192.0.2.10 refuses connections"},
+		{steered("www", check+"policy=all; min=2; empty=closed", a, b), aRefuses, "down",
+			"DOWN: www has too few working servers (fewer than min=2 are healthy)"},
+
+		// Both families.
+		{both, "2001:db8::a=timeout;2001:db8::b=timeout", "moved",
+			"www is up, but only over IPv4. 2001:db8::a does not answer, 2001:db8::b does not answer"},
+		{both, "2001:db8::b=timeout", "at-risk", "www is up, but has lost a standby: 2001:db8::b does not answer"},
+		{both, aRefuses + ";" + bAnswers503, "down", "DOWN: www has no working server for IPv4"},
+
+		// Hosts.
+		{hosts, "a.example.net=timeout;b.example.net=timeout", "down", "DOWN: www has no working server"},
+		{hosts, "a.example.net=timeout", "moved", "www is up, now on b.example.net. a.example.net does not answer"},
+		{hosts, "b.example.net=unresolved", "at-risk",
+			"www is up, but has no standby: b.example.net cannot be resolved"},
+		{hosts, "a.example.net=drained", "maintenance", "www is on b.example.net until 04:00 UTC: new disk"},
+
+		// Colos and uplinks.
+		{ordered, ams + ";" + iad, "down", "DOWN: www has no working server"},
+		{colos, ams, "moved", "www is up, now on lhr, iad. colo ams does not answer"},
+		{ordered, iad, "at-risk", "www is up, but has no standby: colo iad does not answer"},
+		{ordered, "colo:ams=drained", "maintenance", "www is on iad until 04:00 UTC: new disk"},
+		{"www A 10.4.0.80\nwww A 10.5.0.80\n", "nrt/seacable=timeout", "moved",
+			"www is up, now on nrt. uplink nrt/seacable does not answer"},
+
+		// Upstreams.
+		{"www A 10.1.0.80\nwww A 10.2.0.80\n", ams + ";" + lhr, "down", "DOWN: www has no working server"},
+		{colos, ams + ";" + lhr, "moved", "www is up, now on iad. upstream northway is failing"},
+		{steered("www", "policy=failover; order=iad,ams", "10.1.0.80", "10.3.0.80"), ams + ";" + lhr, "at-risk",
+			"www is up, but has no standby: upstream northway is failing"},
+		{colos, "upstream:northway=drained", "maintenance", "www is on iad until 04:00 UTC: new disk"},
+
+		// Many names.
+		{many, "", "ok", "All 400 names are up"},
+		{many, aRefuses + ";" + bAnswers503, "down", "DOWN: n000 and 399 more names have no working server"},
+		{many, aRefuses, "moved",
+			"n000 and 399 more names are up, now on 198.51.100.20. 192.0.2.10 refuses connections"},
+		{many, bAnswers503, "at-risk",
+			"n000 and 399 more names are up, but have no standby: 198.51.100.20 answers 503"},
+		{many, a + "=drained", "maintenance",
+			"n000 and 399 more names are on 198.51.100.20 until 04:00 UTC: new disk"},
+		{many + colos, aRefuses + ";" + ams, "moved",
+			"n000 and 400 more names are up, but have lost servers. " +
+				"colo ams does not answer, 192.0.2.10 refuses connections"},
+		{many + ordered, aRefuses + ";" + ams + ";" + iad, "down", "DOWN: www has no working server"},
+	} {
+		got := Of(factsOf(t, row.records, strings.Split(row.events, ";")...)).All()
+		if text := strings.ReplaceAll(got.Text, ".example.com", ""); got.Level != row.level || text != row.text {
+			t.Errorf("%s:\n got %s: %s\nwant %s: %s", row.events, got.Level, text, row.level, row.text)
+		}
+	}
+}
+
+func TestAliasHasTheEffectOfItsTarget(t *testing.T) {
+	r := Of(factsOf(t, "@ ALIAS www\n"+steered("www", failover, a, b), aRefuses, bAnswers503))
+	want := api.Effect{Level: "down", Text: "DOWN: example.com has no working server", Names: 1}
+	if got := r.Name(must(zones.ParseName("example.com."))); got != want {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestCustomer(t *testing.T) {
+	f := factsOf(t, steered("www", failover, a, b), a+"=drained")
+	f.Drains = nil
+	if got := Of(f).All().Text; got != "www.example.com is on 198.51.100.20: 192.0.2.10 is drained" {
+		t.Errorf("the owner reads %q", got)
+	}
+
+	f.Sees = func(zones.Name) bool { return false }
+	if got := Of(f).All(); got.Level != api.EffectOK || got.Names != 0 {
+		t.Errorf("another customer reads %v", got)
+	}
+}
+
+// BenchmarkOf judges 100,000 addresses.
+func BenchmarkOf(bench *testing.B) {
+	var records strings.Builder
+	var down []string
+	for i := range 50_000 {
+		first, second := fmt.Sprintf("11.1.%d.%d", i/250, i%250+1), fmt.Sprintf("11.2.%d.%d", i/250, i%250+1)
+		policy := check + "policy=failover; order=" + first + "," + second
+		records.WriteString(steered(fmt.Sprint("n", i), policy, first, second))
+		down = append(down, first+"=status 503")
+	}
+
+	for name, events := range map[string][]string{"calm": nil, "half down": down} {
+		bench.Run(name, func(bench *testing.B) {
+			f := factsOf(bench, records.String(), events...)
+			Of(f)
+			for bench.Loop() {
+				Of(f).All()
+			}
+		})
+	}
+}

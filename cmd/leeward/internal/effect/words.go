@@ -1,0 +1,263 @@
+package effect
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"leeward/cmd/leeward/internal/api"
+	"leeward/dnsserver"
+	"leeward/internal/util"
+	"leeward/steering"
+)
+
+// state is what a line says about one name, and about several. WHERE stands for the targets that have the clients.
+type state *[2]string
+
+var (
+	noServer    = state(&[2]string{"has no working server", "have no working server"})
+	noIPv4      = state(&[2]string{"has no working server for IPv4", "have no working server for IPv4"})
+	tooFew      = state(&[2]string{"has too few working servers", "have too few working servers"})
+	notServed   = state(&[2]string{"is not served: its zone is not loaded", "are not served: their zones are not loaded"})
+	brokenAlias = state(&[2]string{"has an ALIAS that leads to no address", "have an ALIAS that leads to no address"})
+	unreachable = state(&[2]string{"cannot be reached", "cannot be reached"})
+
+	onFallback = state(&[2]string{"is now on its fallback", "are now on their fallback"})
+	inPart     = state(&[2]string{"works only in part, on WHERE", "work only in part, on WHERE"})
+	onlyIPv4   = state(&[2]string{"is up, but only over IPv4", "are up, but only over IPv4"})
+	upAgain    = state(&[2]string{"is up again, on WHERE", "are up again, on WHERE"})
+	nowOn      = state(&[2]string{"is up, now on WHERE", "are up, now on WHERE"})
+	elsewhere  = state(&[2]string{"is up, but has lost servers", "are up, but have lost servers"})
+
+	noStandby   = state(&[2]string{"is up, but has no standby", "are up, but have no standby"})
+	lessStandby = state(&[2]string{"is up, but has lost a standby", "are up, but have lost a standby"})
+
+	isOn      = state(&[2]string{"is on WHERE", "are on WHERE"})
+	onDrained = state(&[2]string{"has only drained servers, and stays on WHERE",
+		"have only drained servers, and stay on WHERE"})
+	maintained = state(&[2]string{"is up during maintenance", "are up during maintenance"})
+)
+
+// mixed has the state that is true of all names at a level, if they differ.
+var mixed = map[string]state{
+	api.EffectDown:        unreachable,
+	api.EffectMoved:       elsewhere,
+	api.EffectAtRisk:      lessStandby,
+	api.EffectMaintenance: maintained,
+}
+
+// A line must fit the screen of a phone.
+const (
+	mostPlaces = 3
+	mostCauses = 2
+)
+
+func (r *Report) howDown(g *group) state {
+	if g.minimum > 0 {
+		return tooFew
+	}
+	if g.A != nil && g.AAAA != nil {
+		if _, given := r.answer(g.AAAA); slices.ContainsFunc(given, target.works) {
+			return noIPv4
+		}
+	}
+	return noServer
+}
+
+// howUp returns the state of a group whose clients are served, and where they are. given is what one of them gets.
+func (r *Report) howUp(g *group, main *steering.Reach, given []target) (state, []string) {
+	healthy := util.Filter(r.targets(main), target.healthy)
+	serving := util.Filter(healthy, func(t target) bool { return !main.Waits(t.run) })
+	if len(serving) == 0 {
+		serving = given
+	}
+	on := r.places(serving)
+
+	switch first := given[0]; {
+	case g.level == api.EffectMaintenance && first.drained():
+		return onDrained, on
+	case g.level == api.EffectMaintenance:
+		return isOn, on
+	case g.level == api.EffectAtRisk && len(r.places(healthy)) > len(on):
+		return lessStandby, nil
+	case g.level == api.EffectAtRisk:
+		return noStandby, nil
+	case first.verdict.Recovering():
+		return upAgain, on
+	case first.verdict.Lossy:
+		return inPart, on
+	case slices.ContainsFunc(g.absent, func(t target) bool { return t.reach == main && !main.Waits(t.run) }):
+		return nowOn, on
+	}
+
+	// Only clients of IPv6 have moved.
+	_, given = r.answer(g.AAAA)
+	if given = util.Filter(given, target.works); len(given) == 0 {
+		return onlyIPv4, nil
+	}
+	return nowOn, util.AppendNew(on, r.places(given)...)
+}
+
+// places returns the addresses, hosts or colos of some targets.
+func (r *Report) places(list []target) (names []string) {
+	for _, t := range list {
+		if t.reach.ByAddress() {
+			names = util.AppendNew(names, t.reach.Label(t.run))
+		} else {
+			names = util.AppendNew(names, r.facts.View.Network.ColoName(t.run.Uplink))
+		}
+	}
+	return names
+}
+
+// line returns the text of an effect. groups are those at its level.
+func (r *Report) line(e api.Effect, groups []*group) string {
+	if e.Level == api.EffectOK {
+		return calmLine(e, groups)
+	}
+
+	first := slices.MinFunc(groups, func(a, b *group) int { return a.Names[0].Compare(b.Names[0]) })
+	subject, number := first.Names[0].Bare(), 0
+	if e.Names > 1 {
+		subject, number = subject+" and "+util.Plural(e.Names-1, "more name"), 1
+	}
+
+	s := first.state
+	if slices.ContainsFunc(groups, func(g *group) bool { return g.state != s || !slices.Equal(g.on, first.on) }) {
+		s = mixed[e.Level]
+	}
+	text := subject + " " + strings.Replace(s[number], "WHERE", util.FirstFew(first.on, mostPlaces, " and "), 1)
+	if !slices.ContainsFunc(groups, func(g *group) bool { return g.minimum == 0 || g.minimum != first.minimum }) {
+		text += fmt.Sprintf(" (fewer than min=%d are healthy)", first.minimum)
+	}
+
+	switch e.Level {
+	case api.EffectDown:
+		return "DOWN: " + text
+	case api.EffectMaintenance:
+		return text + r.maintenance(groups)
+	case api.EffectAtRisk:
+		return text + ": " + r.causes(groups)
+	}
+	return strings.TrimSuffix(text+". "+r.causes(groups), ". ")
+}
+
+func calmLine(e api.Effect, groups []*group) string {
+	unknown := slices.ContainsFunc(groups, func(g *group) bool { return g.Health == dnsserver.HealthUnknown })
+	switch {
+	case e.Names == 0:
+		return "No name is steered"
+	case e.Names == 1 && unknown:
+		return groups[0].Names[0].Bare() + " is not checked yet"
+	case e.Names == 1:
+		return groups[0].Names[0].Bare() + " is up"
+	case unknown:
+		return fmt.Sprintf("None of %d names is known to fail; some are not checked yet", e.Names)
+	}
+	return fmt.Sprintf("All %d names are up", e.Names)
+}
+
+// causes says what has failed, each with its own cause. It names drains only if nothing has failed.
+func (r *Report) causes(groups []*group) string {
+	var list []string
+	seen := map[string]bool{}
+	for _, wanted := range []func(target) bool{target.failed, target.drained} {
+		for _, g := range groups {
+			for _, t := range util.Filter(g.absent, wanted) {
+				if name := r.culprit(t); !seen[name] {
+					if seen[name] = true; len(list) < mostCauses {
+						list = append(list, name+" "+cause(name, t))
+					}
+				}
+			}
+		}
+		if list != nil {
+			break
+		}
+	}
+
+	if more := len(seen) - len(list); more > 0 {
+		list = append(list, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(list, ", ")
+}
+
+// culprit names the largest thing that explains why a target is absent: an upstream, a colo, an uplink, or the target.
+func (r *Report) culprit(t target) string {
+	n, v := r.facts.View.Network, r.facts.View.Verdicts
+	if v.On(t.reach, steering.Run{Uplink: t.run.Uplink}).Usable() {
+		for _, s := range t.reach.Services() {
+			if s.ID == t.run.Service() {
+				return s.Label()
+			}
+		}
+	}
+
+	for _, name := range n.UpstreamsOf(t.run.Uplink) {
+		if v.Upstreams[slices.Index(n.Upstreams(), name)].State == steering.UpstreamFailing && !t.drained() {
+			return "upstream " + name
+		}
+	}
+	if colo := n.ColoOf(t.run.Uplink); len(n.Colos()[colo].Uplinks) == 1 || v.Colo(n, colo) >= steering.Down {
+		return "colo " + n.ColoName(t.run.Uplink)
+	}
+	return "uplink " + n.UplinkName(t.run.Uplink)
+}
+
+// cause says what is wrong with a target. culprit is the subject of the sentence.
+func cause(culprit string, t target) string {
+	switch {
+	case t.drained():
+		return "is drained"
+	case strings.HasPrefix(culprit, "upstream "):
+		return "is failing"
+	case t.left:
+		return "works again, and waits for: " + api.ReturnCommand(t.reach.ManualName())
+	case t.verdict.Usable():
+		return "cannot be resolved"
+	case t.verdict.Recovering():
+		return "works again, and waits out its recovery delay"
+	case t.verdict.Measured != steering.Down:
+		return "fails some requests"
+	}
+
+	detail := steering.CommonCause([]*steering.Verdict{t.verdict})
+	if status, ok := strings.CutPrefix(detail, "status "); ok {
+		return "answers " + status
+	}
+	verbs := map[string]string{"": "is down", "timeout": "does not answer", "connection refused": "refuses connections"}
+	return cmp.Or(verbs[detail], "fails its check ("+detail+")")
+}
+
+// maintenance returns the end and the reason of the drain that affects some groups and lasts longest.
+func (r *Report) maintenance(groups []*group) string {
+	var last *steering.Override
+	for i := range r.facts.Drains {
+		o := &r.facts.Drains[i]
+		longer := last == nil || !last.Until.IsZero() && (o.Until.IsZero() || o.Until.After(last.Until))
+		if longer && o.Drains(r.facts.Now) && r.affects(o.Place, groups) {
+			last = o
+		}
+	}
+	if last == nil {
+		return ": " + r.causes(groups)
+	}
+
+	until := ""
+	if !last.Until.IsZero() {
+		layout := "15:04 UTC"
+		if last.Until.Sub(r.facts.Now) > 12*time.Hour {
+			layout = "2006-01-02 " + layout
+		}
+		until = " until " + last.Until.UTC().Format(layout)
+	}
+	return until + ": " + cmp.Or(last.Reason, r.causes(groups))
+}
+
+func (r *Report) affects(place steering.Place, groups []*group) bool {
+	uplinks := r.facts.View.Network.Covers(place)
+	covered := func(t target) bool { return slices.Contains(uplinks, t.run.Uplink) || t.reach.HasService(place) }
+	return slices.ContainsFunc(groups, func(g *group) bool { return slices.ContainsFunc(g.absent, covered) })
+}

@@ -1,0 +1,45 @@
+package incidents
+
+import (
+	"slices"
+	"strings"
+
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/effect"
+	"leeward/steering"
+	"leeward/steering/incident"
+)
+
+// withEffects sets the present effect of the open incidents in a list, and returns the list.
+func (r *Recorder) withEffects(list []api.Incident) []api.Incident {
+	var report *effect.Report
+	for at, i := range list {
+		if i.State != "open" || r.opts.Effects == nil {
+			continue
+		}
+		if report == nil {
+			report = r.opts.Effects()
+		}
+		list[at].Effect = effectOf(i, report)
+	}
+	return list
+}
+
+// effectOf returns the effect on the names that an incident concerns, or nil if there are none.
+func effectOf(i api.Incident, report *effect.Report) *api.Effect {
+	if i.Cause.Kind == "zone" {
+		return report.Zone(i.Cause.Name)
+	}
+
+	var places []steering.Place
+	many := false
+	for _, e := range i.Events {
+		base, _ := cutLevel(e.On)
+		many = many || base == incident.ManyAddresses || strings.HasPrefix(base, "hoster:")
+		place, err := steering.ParsePlace(string(placeOf(string(steering.StoredPlace(base)))))
+		if err == nil && !slices.Contains(places, place) {
+			places = append(places, place)
+		}
+	}
+	return report.At(places, many)
+}
