@@ -768,6 +768,23 @@ components:
         - voters
         - members
       type: object
+    Effect:
+      description: Effect is what the clients of some names feel.
+      properties:
+        level:
+          description: 'from best to worst: ok, maintenance, at-risk, moved, down'
+          type: string
+        names:
+          description: number of names at this level
+          type: integer
+        text:
+          description: 'the first line, such as "DOWN: www.example.com has no working server"'
+          type: string
+      required:
+        - level
+        - text
+        - names
+      type: object
     Error:
       description: failure is the body of an error response.
       properties:
@@ -1589,6 +1606,11 @@ components:
         detected_after:
           description: 'from the first failed probe to the first verdict; "": not known'
           type: string
+        effect:
+          anyOf:
+            - $ref: '#/components/schemas/Effect'
+            - type: "null"
+          description: 'on its names, as they are now; null: it has ended, or concerns no name'
         end:
           anyOf:
             - format: date-time
@@ -1671,6 +1693,7 @@ components:
         - moved_after
         - updated
         - events
+        - effect
       type: object
     IncidentEvent:
       description: IncidentEvent is one change.
@@ -2175,7 +2198,7 @@ components:
         names:
           description: the worst of the names that match
           items:
-            $ref: '#/components/schemas/NameHealth'
+            $ref: '#/components/schemas/SteeredName'
           type: array
         reduced:
           description: number with healthy and unhealthy colos
@@ -2258,6 +2281,11 @@ components:
         cause:
           $ref: '#/components/schemas/Cause'
           description: as in Incident
+        effect:
+          anyOf:
+            - $ref: '#/components/schemas/Effect'
+            - type: "null"
+          description: 'on its names, as they are now; null: it has ended, or concerns no name'
         id:
           description: for GET /v1/incidents/{id}
           type: string
@@ -2278,6 +2306,7 @@ components:
         - cause
         - start
         - worst_name
+        - effect
       type: object
     Outside:
       description: Outside has the names of other servers that ALIAS records and hosts= lead to.
@@ -3269,6 +3298,9 @@ components:
             - $ref: '#/components/schemas/Dynamic'
             - type: "null"
           description: 'null: this node has no dynamic records'
+        effect:
+          $ref: '#/components/schemas/Effect'
+          description: what the clients of all names feel
         findings:
           description: what needs an operator, the worst first
           items:
@@ -3362,6 +3394,7 @@ components:
             $ref: '#/components/schemas/Zone'
           type: array
       required:
+        - effect
         - node
         - colo
         - version
@@ -3392,6 +3425,59 @@ components:
         - hosters
         - outside
         - beacon
+      type: object
+    SteeredName:
+      description: SteeredName is a steered name with its health, and what its clients feel.
+      properties:
+        by_address:
+          description: the policy steers single addresses, so the lists have addresses, not colos
+          type: boolean
+        by_host:
+          description: the policy has hosts=, so the lists have hosts, not colos
+          type: boolean
+        cause:
+          description: 'why most probes fail, if nothing is healthy; "": not known'
+          type: string
+        health:
+          description: 'what clients get: healthy, reduced (some colos are unhealthy), unknown, lossy, drained, fallback, failing-open or empty'
+          type: string
+        healthy_colos:
+          description: colos of the name that are healthy or unknown
+          items:
+            type: string
+          type: array
+        level:
+          description: as in Effect
+          type: string
+        lossy_colos:
+          description: unhealthy colos that are up, but lose many connections
+          items:
+            type: string
+          type: array
+        name:
+          description: such as "www.example.com."
+          type: string
+        types:
+          description: 'the types that have this health: A, AAAA, CNAME or ALIAS'
+          items:
+            type: string
+          type: array
+        unhealthy_colos:
+          description: colos of the name that are down, drained or lossy
+          items:
+            type: string
+          type: array
+      required:
+        - name
+        - types
+        - health
+        - healthy_colos
+        - unhealthy_colos
+        - lossy_colos
+        - by_address
+        - by_host
+        - cause
+        - level
       type: object
     TargetHistory:
       description: TargetHistory is the past of a target.

@@ -119,7 +119,7 @@ func allMetrics() []metric {
 		notifiesTotal, updatesTotal, challengesNow, dynamicRecords, dynamicBatches, dynamicMajority, dynamicMissing, steeredTotal, uplinkUp, coloCapacity, coloDemand, coloLoad,
 		coloShed, serviceUp, outsideNow, resolverTotal, upstreamUp, probeStretch, probeCrowded, votesNow, membersNow,
 		viewAge, beaconCuts, beaconOvertakes, beaconReports, beaconSubnets, beaconShare, beaconBroken,
-		overridesNow, leftNow, zoneSerial, zoneSuccess, zoneExpires, zonesBehind, zonesHeld, zoneLoad,
+		namesNow, overridesNow, leftNow, zoneSerial, zoneSuccess, zoneExpires, zonesBehind, zonesHeld, zoneLoad,
 		geoSuccess, refusedTotal, droppedMessages, sheetAge, clockSkew, differing,
 		agreementTime, adminRefused, incidentsOpen, reportsRefused, adminExpires, incidentsTold, auditLost, dnstapMessages, dnstapDropped,
 		dnstapOpen, configSuccess, configLastGood, configTaken, buildInfo,
