@@ -49,7 +49,7 @@ func uptimeRoutes(node UptimeSource) []Route {
 			Summary: "Uptime and probe time of steered names, as this node has seen them", Handle: replyWith(history),
 			Query: []Param{
 				{Name: "name", Words: "a steered name; up to 200, or 10 with targets", Required: true, Many: true},
-				{Name: "span", Words: "24h, 30d or 90d; default 24h. Probe times are kept for 30 days"},
+				{Name: "span", Words: "1h, 24h, 30d or 90d; default 24h. Probe times are kept for 30 days"},
 				{Name: "targets", Words: "true: also the history of each target"},
 			}},
 	}
@@ -57,13 +57,13 @@ func uptimeRoutes(node UptimeSource) []Route {
 
 func historyQuery(r *http.Request, who Caller) (q uptime.Query, err error) {
 	values := r.URL.Query()
-	spans := map[string]uptime.Span{"24h": uptime.Day, "30d": uptime.Month, "90d": uptime.Quarter}
+	spans := map[string]uptime.Span{"1h": uptime.Hour, "24h": uptime.Day, "30d": uptime.Month, "90d": uptime.Quarter}
 	span, targets, names := cmp.Or(values.Get("span"), "24h"), cmp.Or(values.Get("targets"), "false"), values["name"]
 	q = uptime.Query{Span: spans[span], Targets: targets == "true", Sees: who.Sees}
 
 	switch {
 	case q.Span == 0:
-		return q, fmt.Errorf("invalid span %.20q (use 24h, 30d or 90d)", span)
+		return q, fmt.Errorf("invalid span %.20q (use 1h, 24h, 30d or 90d)", span)
 	case !q.Targets && targets != "false":
 		return q, fmt.Errorf("invalid targets %.20q (use true or false)", targets)
 	case len(names) > maxHistories, q.Targets && len(names) > maxTargetHistories:

@@ -41,7 +41,7 @@ type Failure struct {
 // History is the past of steered names, as this node has seen it.
 type History struct {
 	Start   time.Time     `json:"start"`        // of the first bucket; the last one contains the present
-	Step    int           `json:"step_seconds"` // length of a bucket: 48 half hours for 24h, otherwise days in UTC
+	Step    int           `json:"step_seconds"` // length of a bucket: minutes for 1h, half hours for 24h, otherwise days in UTC
 	Names   []NameHistory `json:"names"`        // in the order of the request
 	Missing []string      `json:"missing"`      // requested names that do not exist, or are not steered
 	Limits  []string      `json:"limits"`       // sentences that say what is left out because the history is full

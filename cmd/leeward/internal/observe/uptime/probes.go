@@ -8,7 +8,7 @@ import (
 	"leeward/steering"
 )
 
-// slot is a half hour or a day of a target.
+// slot is a minute, a half hour or a day of a target.
 type slot struct {
 	Target        key
 	Start, Length int64
@@ -30,14 +30,17 @@ func (m mean) ms() *float64 {
 	return new(float64(m.Sum.Microseconds()/int64(m.Count)) / 1000)
 }
 
-// slotsEach bounds the slots for each target within the limit. A target needs 80, and those that are gone keep theirs.
-const slotsEach = 160
+// slotsEach bounds the slots for each target within the limit. A target needs 200, and those that are gone keep theirs.
+const slotsEach = 280
 
-// sample adds the present probe times to the means of this half hour and this day.
+// slotSpans says how long the slots of each length are kept.
+var slotSpans = map[int64]Span{minute: Hour, halfHour: Day, day: Month}
+
+// sample adds the present probe times to the means of this minute, this half hour and this day.
 func (r *Recorder) sample(view *dnsserver.View, now int64) {
 	for _, t := range r.index.timed {
 		took := r.probeTime(view, t)
-		for _, length := range []int64{halfHour, day} {
+		for length := range slotSpans {
 			s := slot{t.key, now - now%length, length}
 			if m, known := r.all.Times[s]; took.Count > 0 && (known || len(r.all.Times) < slotsEach*r.limits.timed) {
 				if r.all.Times[s] = m.plus(took); r.unsaved != nil {

@@ -25,7 +25,9 @@ func (s state) String() string {
 
 // Lengths of time, in seconds.
 const (
+	minute      = 60
 	halfHour    = 1800
+	hour        = 3600
 	day         = 86400
 	retention   = 90 * day
 	longestTick = 10 // after a longer pause, the node was suspended or the time of day has jumped
@@ -168,9 +170,9 @@ func (r *record) set(k key, c change) bool {
 // these buckets stay the same, so a target that flaps keeps its past.
 func (r *record) folded(k key) (list []change) {
 	now := r.Runs[len(r.Runs)-1].end()
-	recent := Day.bounds(now)
-	older := slices.DeleteFunc(Quarter.bounds(now), func(t int64) bool { return t >= recent[0] })
-	bounds := r.clocksAt(append(older, recent...))
+	times := slices.Concat(Quarter.bounds(now), Day.bounds(now), Hour.bounds(now))
+	slices.Sort(times)
+	bounds := r.clocksAt(times)
 
 	for i, at := range bounds[:len(bounds)-1] {
 		var sum [states]int
@@ -216,7 +218,7 @@ func (r *record) prune(age clock, keep map[key]bool) (size int) {
 // reports whether this was needed.
 func (r *record) shrink(size int, names map[key]bool, now int64) (cut bool) {
 	maps.DeleteFunc(r.Times, func(s slot, _ mean) bool {
-		return s.Start < now-Month.seconds() || s.Length == halfHour && s.Start < now-day || s.Start > now+day
+		return s.Start < now-slotSpans[s.Length].seconds() || s.Start > now+day
 	})
 	if r.prune(retention, nil) <= size {
 		return false

@@ -137,10 +137,10 @@ func (r *Recorder) tick() {
 
 // maintain samples the probe times once a minute. It applies the limits once an hour, and after many changes.
 func (r *Recorder) maintain(view *dnsserver.View, now int64) {
-	if now/60 != r.ticked/60 {
+	if now/minute != r.ticked/minute {
 		r.sample(view, now)
 	}
-	if now/3600 != r.ticked/3600 || r.added > r.limits.size/1024 {
+	if now/hour != r.ticked/hour || r.added > r.limits.size/1024 {
 		if r.added = 0; r.all.shrink(r.limits.size, r.publicKeys(), now) {
 			r.unsaved = nil
 		}

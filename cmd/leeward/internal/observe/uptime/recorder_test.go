@@ -94,6 +94,25 @@ func TestShortOutage(t *testing.T) {
 	}
 }
 
+// The last hour has a bucket for each minute, also after a series was folded.
+func TestLastHour(t *testing.T) {
+	w := newWorld(t, records)
+	w.pass(130)
+	w.fail("203.0.113.1", "203.0.113.2")
+	w.pass(5)
+	w.fail()
+	w.pass(60)
+
+	for range 2 {
+		buckets := w.history("www", Hour).History.Buckets
+		if b := buckets[len(buckets)-2]; len(buckets) != 60 || b.Well != 55 || b.Down != 5 || *b.ProbeMS != 3 {
+			t.Errorf("%d buckets, the last but one is %+v", len(buckets), b)
+		}
+		k := nameKey(nameOf("www")[0])
+		w.all.Series[k] = w.all.folded(k)
+	}
+}
+
 // A name keeps its past when its addresses change, has none while it is gone, and does not get that of other names.
 func TestEdits(t *testing.T) {
 	w := newWorld(t, records)

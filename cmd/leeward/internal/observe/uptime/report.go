@@ -14,24 +14,29 @@ import (
 	"leeward/zones"
 )
 
-// Span is the number of days that a history covers.
+// Span is the number of seconds that a history covers.
 type Span int64
 
-// The spans. Day has buckets of half an hour, the others have days.
+// The spans. Hour has buckets of a minute, Day of half an hour, and the others of a day.
 const (
-	Day     Span = 1
-	Month   Span = 30
-	Quarter Span = 90
+	Hour    Span = hour
+	Day     Span = day
+	Month   Span = 30 * day
+	Quarter Span = 90 * day
 )
 
-func (s Span) seconds() int64 { return int64(s) * day }
+func (s Span) seconds() int64 { return int64(s) }
 
 // bounds returns the Unix times at which the buckets begin, and that at which the last one ends.
 func (s Span) bounds(now int64) (list []int64) {
 	step := int64(day)
-	if s == Day {
+	switch s {
+	case Hour:
+		step = minute
+	case Day:
 		step = halfHour
 	}
+
 	end := now - now%step + step
 	for t := end - s.seconds(); t <= end; t += step {
 		list = append(list, t)
