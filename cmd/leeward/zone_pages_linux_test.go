@@ -18,7 +18,7 @@ var (
 )
 
 // TestZonePages uses the console's pages for zones in a real browser, against leeward serve. Both are in a network
-// namespace without a route out. The steps are in zones.mjs.
+// namespace without a route out. The steps are in zones.mjs and levels.mjs.
 func TestZonePages(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
@@ -38,15 +38,16 @@ func TestZonePages(t *testing.T) {
 		t.Fatalf("npm ci: %v\n%s", err, out)
 	}
 
-	plan, looks := "short", []string{"390-light"} // a small screen takes less time to draw
+	plans, looks := []string{"short", "levels"}, []string{"390-light"} // a small screen takes less time to draw
 	switch {
 	case *zoneScale:
-		plan, looks = "scale", []string{"1440-light"}
+		plans, looks = []string{"scale"}, []string{"1440-light"}
 	case *zonePictures != "":
-		plan, looks = "all", []string{"1440-light", "1440-dark", "390-light", "390-dark"}
+		plans, looks = []string{"all", "levels"}, []string{"1440-light", "1440-dark", "390-light", "390-dark"}
 	}
-	for _, look := range looks {
-		t.Run(look, func(t *testing.T) {
+	for i := range len(plans) * len(looks) {
+		plan, look := plans[i/len(looks)], looks[i%len(looks)]
+		t.Run(plan+"-"+look, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 			defer cancel()
 

@@ -2,7 +2,7 @@
 // any width.
 
 import { h, s } from './dom.js'
-import { duration } from './format.js'
+import { clock, duration, utc } from './format.js'
 
 const day = 86400
 
@@ -17,8 +17,8 @@ export const milliseconds = ms => (ms === null ? '–' : `${Number(ms.toFixed(ms
 
 // bucketTime names the time of a bucket of a history.
 export function bucketTime({ start, step_seconds: step }, i) {
-  const iso = new Date(Date.parse(start) + 1000 * step * i).toISOString()
-  return step < day ? `${iso.slice(11, 16)} UTC` : iso.slice(0, 10)
+  const at = Date.parse(start) + 1000 * step * i
+  return step < day ? `${clock(at).slice(0, -3)} (${utc(at).slice(11, 16)} UTC)` : utc(at).slice(0, 10)
 }
 
 // The states of a bucket with their tones and names, the one that decides its colour first.

@@ -9,8 +9,9 @@ import { incidentsCard } from './incidents.js'
 import { coloLink, linked, upstreamLink } from './links.js'
 import { nodeTable } from './nodes.js'
 import { href, link } from './route.js'
+import { when } from './times.js'
 import { card, facts, figures, joined, notice, pager, paging, table, tones, verdict } from './ui.js'
-import { filtered, filters, verdictColumns, verdictOf, vote, votesColumn, when } from './votes.js'
+import { filtered, filters, verdictColumns, verdictOf, vote, votesColumn } from './votes.js'
 import { world } from './world.js'
 
 // impaired returns the uplinks of a colo that have trouble, or are drained.

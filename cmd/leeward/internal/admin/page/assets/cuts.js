@@ -3,8 +3,8 @@
 import { h } from './dom.js'
 import { count, number, percent } from './format.js'
 import { coloLink } from './links.js'
+import { when } from './times.js'
 import { badge, below, card, quiet, table } from './ui.js'
-import { when } from './votes.js'
 import { world } from './world.js'
 
 // cuts returns the cuts, the largest networks first.

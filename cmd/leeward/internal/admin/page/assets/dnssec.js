@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { send, zonePath } from './change.js'
 import { openDialog } from './dialog.js'
-import { clock } from './format.js'
+import { time } from './times.js'
 import { badge, button, card, checkbox, facts, loaded, notice } from './ui.js'
 import { load, may, redraw } from './world.js'
 
@@ -28,7 +28,7 @@ const signing = ({ problem, flaws, stage, keys, valid_until: until }) => [
   facts([
     ['State', problem ? badge('bad', '✕ not answered') : badge('good', '● signed')],
     ['Change of keys', stage !== 'stable' && stage],
-    ['Signatures', until && `valid until ${clock(until)} or later, and renewed automatically`],
+    ['Signatures', until && ['valid until ', time(until), ' or later, and renewed automatically']],
   ]),
   keys.filter(key => key.parent).map(parentRecord),
 ]

@@ -41,6 +41,7 @@ export function targetMenu(attributes, chosen) {
   const option = (value, text) => h('option', { value, 'data-key': value, selected: value === chosen }, text)
   const text = ({ name, verdict }) => (verdict === 'up' ? name : `${name} (${label(verdict)})`)
   return h('select', { name: 'target', ...attributes },
+    option('', 'Choose…'),
     Object.entries(groups).map(([kind, list]) => list.length > 0 &&
       h('optgroup', { label: kind, 'data-key': kind }, list.map(item => option(`${kind}:${item.name}`, text(item))))),
     (names.total > 0 || !colos.length) && option(other, 'another address or host'))
@@ -52,8 +53,8 @@ export const targetOf = ({ target = '', address = '' }) => (target === other ? a
 export const addressField = (target, attributes) =>
   target === other && field('Address or host', input('address', attributes))
 
-const durations = [['15m', '15 minutes'], ['30m', '30 minutes'], ['1h', '1 hour'], ['4h', '4 hours'], ['24h', '1 day'],
-  ['168h', '1 week'], ['', 'until it is ended']]
+const durations = [['', 'Choose…'], ['15m', '15 minutes'], ['30m', '30 minutes'], ['1h', '1 hour'], ['4h', '4 hours'],
+  ['24h', '1 day'], ['168h', '1 week'], ['open', 'until it is ended']]
 
 // openDrain drains a given target, or asks for one.
 function openDrain(given) {
@@ -68,7 +69,7 @@ function openDrain(given) {
     h('p', null, 'All nodes send clients elsewhere, within the TTL, until the drain ends.'),
     !given && [field('Target', targetMenu()), addressField(values.target, { onchange })],
     field('Reason', input('reason', { maxlength: 200, required: true }), 'For colleagues who find the drain at night.'),
-    field('Duration', select('for', durations, { value: '1h' })),
+    field('Duration', select('for', durations)),
     preview('drained', given ?? targetOf({ ...values, address })),
     refused && refused === (given ?? targetOf(values)) && checkbox('force', 'Drain anyway'),
   ]
@@ -76,12 +77,18 @@ function openDrain(given) {
   const onSubmit = async (values, form) => {
     const target = given ?? targetOf(values)
     const reason = values.reason.trim()
-    if (!reason) {
-      form.elements.reason.focus()
-      return 'Enter a reason.'
+    const [, missing, error] = [
+      [target, values.target ? 'address' : 'target', 'Choose what to drain.'],
+      [reason, 'reason', 'Enter a reason.'],
+      [values.for, 'for', 'Choose a duration.'],
+    ].find(([value]) => !value) ?? []
+    if (missing) {
+      form.elements[missing].focus()
+      return error
     }
 
-    const request = { target, by: '', reason, force: 'force' in values, for: values.for || undefined }
+    const length = values.for === 'open' ? undefined : values.for
+    const request = { target, by: '', reason, force: 'force' in values, for: length }
     const reply = await call('POST', 'v1/overrides', request)
     if (reply.status === 409) refused = target
     return reply.error.replace(/[;,:] [^;,:]*--force.*/, '')

@@ -2,9 +2,9 @@
 
 import { addressField, drainButton, drainOrEnd, sendBackButton, targetMenu, targetOf } from './drain.js'
 import { preview } from './forecast.js'
-import { clock } from './format.js'
 import { coloLink, placeLink } from './links.js'
 import { link, setQuery } from './route.js'
+import { time } from './times.js'
 import { card, field, pager, paging, queryForm, select, table } from './ui.js'
 import { sinceColumn } from './votes.js'
 import { world } from './world.js'
@@ -25,7 +25,7 @@ export const drainsCard = () => card('Drains in force', table({
     { head: 'Target', cell: o => placeLink(o.target) },
     { head: 'Reason', class: 'wide', cell: o => o.reason },
     { head: 'By', cell: o => o.by },
-    { head: 'Until', class: 'nowrap', cell: o => clock(o.until) || 'it is ended' },
+    { head: 'Until', class: 'nowrap', cell: o => time(o.until) || 'it is ended' },
     { head: 'End', class: 'buttons', cell: o => drainOrEnd(o.target) },
   ],
 }))

@@ -1,7 +1,7 @@
 // The preview of a drain or an outage: what would change for clients.
 
 import { h } from './dom.js'
-import { count, measure, percent, shorten } from './format.js'
+import { clients, count, isPart, measure, percent, shorten } from './format.js'
 import { nameLinks } from './links.js'
 import { queryOf } from './route.js'
 import { below, notice, quiet } from './ui.js'
@@ -41,13 +41,13 @@ function changes(f) {
   const { key, whole } = measure(f.demand.some(d => d.now > 0))
   const list = f.changes.map(c => ({ ...c, share: c.moves.reduce((sum, m) => sum + m[key], 0) }))
     .sort((a, b) => b.share - a.share)
-  const names = list.reduce((sum, c) => sum + c.names, 0)
-  const move = m => `${percent(m[key])} ${m.from} → ${m.to}${m.to_drained ? ' (drained)' : ''}`
+  const share = m => (isPart(m[key]) ? `${percent(m[key])} ` : '')
+  const move = m => `${share(m)}${m.from} → ${m.to}${m.to_drained ? ' (drained)' : ''}`
+  const most = clients(list[0].share, whole)
   return [
-    h('p', null,
-      h('b', null, `${list.length > 1 ? 'Up to ' : ''}${percent(list[0].share)} of ${whole} would be sent elsewhere`),
-      `, for ${names} of ${count(f.names, 'steered RRset')}.`),
+    h('p', null, h('b', null, `This would move ${list.length > 1 ? 'up to ' : ''}${most}:`)),
     h('ul', null, list.slice(0, 3).map(c =>
       h('li', null, nameLinks(c.examples, 2, c.names), below(shorten(c.moves.map(move), 4))))),
+    list.length > 3 && below('Further names would move, too.'),
   ]
 }

@@ -12,14 +12,25 @@ export function percent(share) {
 export const measure = counted =>
   counted ? { key: 'demand_share', whole: 'queries' } : { key: 'client_share', whole: 'IPv4 addresses' }
 
-// clock formats a time as in the log: the time of day in UTC, with the date if that is not today.
-export function clock(text, now = Date.now()) {
-  const time = new Date(text)
-  if (!text || Number.isNaN(time.getTime()) || time.getUTCFullYear() < 2000) return ''
-  const iso = time.toISOString()
-  const today = new Date(now).toISOString().slice(0, 10) === iso.slice(0, 10)
-  return `${today ? '' : iso.slice(0, 10) + ' '}${iso.slice(11, 19)} UTC`
+// isPart reports whether a share is worth a number: neither none nor all, as percent rounds it.
+export const isPart = share => share > 0 && share < 0.995
+
+// clients names a share of clients. whole is that of measure.
+export const clients = (share, whole) => (share < 0.995 ? `${percent(share)} of ${whole}` : 'all clients')
+
+// local returns a time as "2026-05-01 14:30:00", in the time zone of the browser.
+const local = time => iso(time.getTime() - 60000 * time.getTimezoneOffset())
+
+const iso = at => new Date(at).toISOString().slice(0, 19).replace('T', ' ')
+
+// clock formats the local time of day, with the date if that is not today.
+export function clock(at) {
+  const time = new Date(at)
+  if (!at || Number.isNaN(time.getTime()) || time.getUTCFullYear() < 2000) return ''
+  return local(time).replace(local(new Date()).slice(0, 11), '')
 }
+
+export const utc = at => `${iso(at)} UTC`
 
 // duration formats milliseconds: 12 s, 4 min, 3 h, 2 days.
 export function duration(milliseconds) {

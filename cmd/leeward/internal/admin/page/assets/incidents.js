@@ -1,9 +1,12 @@
 // The list of incidents, and the page of one, with its timeline.
 
 import { h } from './dom.js'
-import { clock, count, duration, label, measure, percent } from './format.js'
+import { drainOrEnd } from './drain.js'
+import { effectOf, levelBadge, levels } from './effect.js'
+import { clients, count, duration, isPart, label, measure, withoutDot } from './format.js'
 import { coloLink, linked, nameLinks, nodeLink, placeLink, upstreamLink } from './links.js'
 import { href, link, queryOf } from './route.js'
+import { time, timed } from './times.js'
 import { badge, below, card, columns, facts, figures, joined, loaded, pager, paging, table, tabs, tones } from './ui.js'
 import { load, world } from './world.js'
 
@@ -31,10 +34,18 @@ export const incidentsCard = incidents => incidents.length > 0 &&
 
 function stateBadge(i) {
   if (i.state !== 'open') return badge('quiet', '✓ ended')
-  return i.cause.kind === 'operator' ? badge('drained', '◆ open') : badge('bad', '✕ open')
+  if (effectOf(i)) return levelBadge(effectOf(i).level)
+  return i.cause.kind === 'operator' ? badge('drained', '◆ open') : badge('warn', '▲ open')
 }
 
 const lasted = i => duration((i.end ? Date.parse(i.end) : world.now) - Date.parse(i.start))
+
+// heading begins with the effect of an incident, if it has one.
+function heading(i) {
+  const effect = effectOf(i)
+  return effect ? [h('p', null, timed(effect.text)), below(link('incidents', i.id, i.title))]
+    : link('incidents', i.id, i.title)
+}
 
 const incidentTable = incidents => table({
   caption: 'Incidents',
@@ -42,9 +53,9 @@ const incidentTable = incidents => table({
   key: i => i.id,
   none: 'No incidents.',
   columns: [
-    { head: 'Incident', cell: i => link('incidents', i.id, i.title) },
-    { head: 'State', cell: stateBadge },
-    { head: 'Start', class: 'nowrap', cell: i => clock(i.start) },
+    { head: 'Incident', cell: heading },
+    { head: 'State', class: 'plain', cell: stateBadge },
+    { head: 'Start', class: 'nowrap', cell: i => time(i.start) },
     { head: 'Duration', class: 'number', cell: lasted },
     { head: 'Names', class: 'wide links', cell: i => nameLinks(i.names ?? [], 2, i.names_total) },
   ],
@@ -55,54 +66,98 @@ export function incidentPage({ item }) {
   if (!reply?.ok) return { title: `Incident ${item}`, body: loaded(reply) }
 
   const i = reply.data
+  const effect = effectOf(i)
   const list = (names, linkOf) => names?.length > 0 && joined(names.map(linkOf))
   return {
-    title: i.title,
+    title: effect?.text ?? i.title,
+    tone: effect && levels[effect.level].tone,
     badges: stateBadge(i),
-    about: `Incident ${i.id}`,
     body: [
+      card('Cause', h('p', null, linked(i.cause.words || `${i.cause.kind} ${i.cause.name}`))),
+      card('What to do', whatToDo(i, effect)),
       figures([
         { name: i.end ? 'Lasted' : 'Open for', value: lasted(i), note: i.failures > 1 && count(i.failures, 'failure') },
         i.detected_after && { name: 'Detected', value: i.detected_after, note: 'after the first failed probe' },
         i.agreed_after && { name: 'All nodes agreed', value: i.agreed_after, note: 'after the first failed probe' },
-        { name: 'Steered RRsets hit', value: `${i.names_total}${i.names_partly ? '+' : ''}` },
       ]),
       columns(
         card('What happened', facts([
-          ['Cause', linked(i.cause.words || `${i.cause.kind} ${i.cause.name}`)],
           ['Names', i.names?.length > 0 && nameLinks(i.names, Infinity, i.names_total)],
           ['Colos', list(i.colos, coloLink)],
           ['Upstreams', list(i.upstreams, upstreamLink)],
           ['Moved', linked(movedClients(i))],
-          ['First failed probe', clock(i.first_failure)],
-          ['Start', clock(i.start)],
-          ['End', clock(i.end)],
+          ['First failed probe', time(i.first_failure)],
+          ['Start', time(i.start)],
+          ['End', time(i.end)],
           ['Old answers', oldAnswers(i)],
+          ['Incident', i.id],
         ])),
         card('Timeline', timeline(i.events))),
     ],
   }
 }
 
-// movedClients returns the share that an incident moved, for the name hit worst first. Older nodes send only the
-// average.
+// What to do about each kind of cause.
+const remedies = {
+  upstream: name => ['Report the outage to ', linked(name), '.'],
+  colo: name => ['Check the power, the network and the servers of ', linked(name), '.'],
+  uplink: name => ['Check the uplink ', coloLink(name), ' and the servers behind it.'],
+  service: () => 'Check the service, and start it again if it has stopped.',
+  address: name => ['Check the server ', linked(name), ' and the service on it.'],
+  host: name => ['Check the host ', linked(name), ', and whether its name resolves.'],
+  addresses: () => ['Look for what the ', h('a', { href: href('checks', '', { bad: 1 }) }, 'failing servers'),
+    ' have in common.'],
+  clients: name => ['Ask the upstream of ', coloLink(name), ' about its routes to these clients.'],
+  zone: name => ['Correct the zone ', link('zones', name), '.'],
+  operator: () => 'End the drain when the work is done.',
+}
+
+// How urgent each level is.
+const urgencies = {
+  'down': 'Act now: one working server brings clients back.',
+  'moved': 'Clients are served, so you have time for the repair.',
+  'at-risk': 'Clients are served, but another failure may hurt.',
+}
+
+// whatToDo also covers the clients that return=manual keeps away, because they need an operator after the end.
+function whatToDo(i, effect) {
+  const { overrides, left } = world.status
+  const waiting = left.some(l => i.names?.some(rrset => rrset.startsWith(`${withoutDot(l.name)}. `)))
+  const sendBack = waiting && ['Clients do not return by themselves (return=manual). ',
+    h('a', { href: href('drains') }, 'Send them back'), ' when the server is ready.']
+  if (i.state !== 'open') return h('p', null, sendBack || 'Nothing: the incident has ended.')
+
+  const drains = overrides.filter(o => i.events.some(e => e.kind === 'override' && e.on === o.target))
+  return [
+    urgencies[effect?.level] && h('p', null, h('b', null, urgencies[effect.level])),
+    h('ul', null, [
+      remedies[i.cause.kind]?.(i.cause.name),
+      effect?.level === 'down' && 'If the servers work, only the checks fail: look for an expired certificate, ' +
+        'a changed path or a firewall.',
+      sendBack,
+    ].map(step => step && h('li', null, step))),
+    drains.map(o => h('p', null, drainOrEnd(o.target), ' ', placeLink(o.target))),
+  ]
+}
+
+// movedClients returns the share that an incident moved for the name hit worst, if that is only a part of its clients.
+// Older nodes send only the average.
 export function movedClients(i) {
-  const { key, whole } = measure(typeof i.demand_share === 'number')
-  if (typeof i[key] !== 'number') return ''
-  if (!i.worst_name) return `${percent(i[key])} of ${whole}`
-  const name = i.worst_name.name.replace(/\. (\w+)$/, ' ($1)')
-  return `${percent(i.worst_name[key])} of ${whole} for ${name}, ${percent(i[key])} on average`
+  const moved = i.worst_name ?? i
+  const { key, whole } = measure(typeof moved.demand_share === 'number')
+  if (!isPart(moved[key])) return ''
+  return clients(moved[key], whole) + (i.worst_name ? ` for ${moved.name.replace(/\. (\w+)$/, '')}` : '')
 }
 
 // oldAnswers says until when resolvers may give the answers from before an incident. This time can lie in the future.
 function oldAnswers(i) {
   if (!i.moved_after || !i.first_failure) return ''
   const until = Date.parse(i.first_failure) + 1000 * parseFloat(i.moved_after)
-  return `valid until ${clock(until)}; clients can keep them longer`
+  return ['valid until ', time(until), '; clients can keep them longer']
 }
 
 const timeline = events => h('ol', { class: 'timeline' }, events.map(e => h('li', { class: tones[e.to] ?? 'info' },
-  h('time', { datetime: e.at }, clock(e.at)),
+  time(e.at),
   h('div', null,
     h('b', null, placeLink(e.on)), e.to && ` ${e.from && `${label(e.from)} → `}${label(e.to)}`,
     e.reason && h('div', null, linked(e.reason)),

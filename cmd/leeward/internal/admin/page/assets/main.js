@@ -3,13 +3,17 @@
 import { h, s, patch, $ } from './dom.js'
 import { listen, takeToken } from './api.js'
 import { closeDialogs, drawDialogs } from './dialog.js'
-import { clock, duration } from './format.js'
+import { troubleTone } from './effect.js'
+import { duration } from './format.js'
 import { followAnchor, href, route } from './route.js'
 import { sections } from './sections.js'
 import { drawBanner } from './summary.js'
+import { time, timed } from './times.js'
 import { openToken } from './token.js'
 import { button, empty } from './ui.js'
 import { drawWith, forgetUnused, may, redraw, setCaller, setScene, world } from './world.js'
+
+const { timeZone } = new Intl.DateTimeFormat().resolvedOptions()
 
 let title = '' // of the page
 let refusal = '' // why the node refuses the caller
@@ -17,13 +21,13 @@ let refusal = '' // why the node refuses the caller
 function draw() {
   const focused = /** @type {HTMLElement} */ (document.activeElement)
   drawSession()
-  const sign = drawBanner(route().section === '')
   if (!document.hidden) { // a tab in the background asks for nothing, but its title shows trouble
     drawMenu()
     drawPage()
     drawDialogs()
     forgetUnused()
   }
+  const sign = drawBanner(route().section === '', title)
   document.title = sign + [title, `Leeward ${world.status?.node ?? ''}`].filter(Boolean).join(' · ')
 
   // An element loses the focus when its row moves or goes.
@@ -42,11 +46,12 @@ function drawMenu() {
     const isCurrent = path === (current?.under ?? current?.path)
     return h('a', { href: href(path), 'data-key': name, 'aria-current': isCurrent && 'page' },
       s('svg', { viewBox: '0 0 20 20', 'aria-hidden': 'true' }, s('path', { d: icon })),
-      name, n > 0 && h('span', { class: 'count' }, n > 99 ? '99+' : n))
+      name, n > 0 && h('span', { class: `count ${troubleTone()}` }, n > 99 ? '99+' : n))
   }))
 }
 
-// drawPage draws the page of the address. A page is {title, badges, about, actions, body}.
+// drawPage draws the page of the address. A page is {title, tone, badges, about, actions, body}. With a tone,
+// its title is the line of an effect.
 function drawPage() {
   const { section: path, item, query } = route()
   const section = sections.find(one => one.path === path && isAllowed(one))
@@ -59,7 +64,7 @@ function drawPage() {
     h('div', { class: 'page-head' },
       h('div', { class: 'titles' },
         parent && h('a', { class: 'parent', href: href(parent.path) }, parent.name),
-        h('div', { class: 'title' }, h('h1', null, page.title), page.badges),
+        h('div', { class: 'title' }, h('h1', { class: page.tone }, page.tone ? timed(title) : title), page.badges),
         page.about && h('p', { class: 'about' }, page.about)),
       h('div', { class: 'actions' }, page.actions)),
     page.body))
@@ -90,7 +95,7 @@ function drawSession() {
   patch($('role'), caller?.name ? `${role} as ${caller.name}` : role ? `${role} · sign in` : 'Sign in')
   patch($('about'), status && [
     may('operate') && `${status.node}${status.colo && ` in ${status.colo}`}, Leeward ${status.version}. `,
-    `Updated ${clock(world.now)}.`,
+    'Updated ', time(world.now), `. Times are those of ${timeZone}.`,
   ])
 }
 

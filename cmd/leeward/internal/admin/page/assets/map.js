@@ -4,11 +4,12 @@
 import { h, s, $ } from './dom.js'
 import { coloState } from './colos.js'
 import { cuts, hasMoved } from './cuts.js'
-import { clock, measure, percent, label } from './format.js'
+import { clients, measure, percent, label } from './format.js'
 import { projector, lines, arc, parallel, spanningTree, spread, labeller } from './geometry.js'
 import { path } from './land.js'
 import { coloLink } from './links.js'
 import { href, queryOf } from './route.js'
+import { time } from './times.js'
 import { card, checkbox, table, tones } from './ui.js'
 import { load, redraw, world } from './world.js'
 
@@ -189,13 +190,14 @@ const measureOf = flows => measure(flows.some(f => f.demand_share > 0))
 function flowsInWords(flows, before, compare) {
   const { key, whole } = measureOf(flows.flows)
   const name = flows.name.replace(/\. (\w+)$/, ' ($1)') || 'a name with addresses in every colo'
-  const earlier = before && `before the ${before.incident ? 'incident' : 'last change'} (until ${clock(before.at)})`
+  const earlier = before &&
+    [`before the ${before.incident ? 'incident' : 'last change'} (until `, time(before.at), ')']
   const words = compare
-    ? `For ${name}, ${percent(flows[`moved_${key}`])} of ${whole} are sent to other colos than ${earlier}.`
+    ? [`For ${name}, ${clients(flows[`moved_${key}`], whole)} are sent to other colos than `, earlier, '.']
     : `The lines show the clients of ${name}.`
 
   const tables = () => [
-    before && h('p', { class: 'below' }, `"Before" means ${earlier}.`),
+    before && h('p', { class: 'below' }, '"Before" means ', earlier, '.'),
     table({
       caption: 'Clients by colo',
       items: flows.colos.filter(c => c[`now_${key}`] || c[`before_${key}`]),

@@ -4,12 +4,13 @@ import { h } from './dom.js'
 import { bar, barKey, bucketTime, lineChart, maxLines, milliseconds, uptime } from './charts.js'
 import { drainOrEnd } from './drain.js'
 import { explainCard } from './explain.js'
-import { clock, duration, withoutDot } from './format.js'
+import { duration, withoutDot } from './format.js'
 import { incidentsCard } from './incidents.js'
 import { checkLink, coloLink, linked } from './links.js'
 import { mapCard } from './map.js'
-import { healthBadge } from './names.js'
+import { healthBadge, healths } from './names.js'
 import { link, queryOf, setQuery } from './route.js'
+import { time } from './times.js'
 import { below, card, columns, figures, joined, loaded, notice, quiet, select, table, tabs, verdict } from './ui.js'
 import { load, may, world } from './world.js'
 
@@ -20,7 +21,8 @@ export function namePage({ item, query }) {
   const name = reply.data
   const days = { words: '30 days', history: historyOf(name, '30d') }
   const hours = { words: '24 hours', history: historyOf(name, '24h') }
-  const period = query.span === '30d' ? days : hours
+  const period = query.span === '1h' ? { words: '60 minutes', history: historyOf(name, '1h') }
+    : query.span === '30d' ? days : hours
   const type = query.type ?? (name.health.types[0] === 'AAAA' ? 'AAAA' : 'A')
   const onMap = may('operate') && name.targets.some(t => t.colo) && !name.health.by_host
   const wasHit = i => i.names?.some(rrset => rrset.startsWith(`${name.name} `))
@@ -50,7 +52,7 @@ function historyOf(name, span) {
   return { ...data, series, targets: new Map(targets.map(t => [t.target, t.history])) }
 }
 
-// What clients get from a name without a healthy target.
+// What clients get from a name without enough healthy targets.
 const consequences = {
   empty: 'Clients get no address.',
   'failing-open': 'Clients are still sent to the failing ones, because that is better than no answer.',
@@ -59,16 +61,18 @@ const consequences = {
   lossy: 'Clients are sent to ones that lose many connections.',
 }
 
-const consequence = ({ health, cause }) => consequences[health] &&
-  notice('bad', h('b', null, `No target is healthy${cause && `: ${cause}`}. `), consequences[health])
+function consequence({ health, cause, healthy_colos: good }) {
+  const words = `${good.length ? 'Too few targets are' : 'No target is'} healthy${cause && `: ${cause}`}. `
+  return consequences[health] && notice(healths[health][0], h('b', null, words), consequences[health])
+}
 
 function keyFigures({ targets }, ...periods) {
   const up = targets.filter(t => t.state === 'well' || t.state === 'degraded').length
   const uptimeFigure = ({ words, history }) => {
     const name = `Uptime, ${words}`
     if (!history) return { name, value: '–' }
-    const time = seconds => duration(1000 * history.series.buckets.reduce((sum, b) => sum + seconds(b), 0))
-    const note = `${time(b => b.down)} down in ${time(b => b.well + b.degraded + b.down)}`
+    const total = seconds => duration(1000 * history.series.buckets.reduce((sum, b) => sum + seconds(b), 0))
+    const note = `${total(b => b.down)} down in ${total(b => b.well + b.degraded + b.down)}`
     return { name, value: uptime(history.series), note }
   }
   return figures([
@@ -79,7 +83,7 @@ function keyFigures({ targets }, ...periods) {
 }
 
 const uptimeCard = ({ words, history }) => history &&
-  card({ title: 'Uptime', actions: tabs('span', [['', '24 hours'], ['30d', '30 days']]) },
+  card({ title: 'Uptime', actions: tabs('span', [['1h', '1 hour'], ['', '24 hours'], ['30d', '30 days']]) },
     h('div', { class: 'tall' }, bar(history, history.series), barKey(`${words} ago`)),
     history.limits?.map(sentence => notice('warn', sentence)))
 
@@ -121,12 +125,12 @@ function targetName({ kind, label, addresses, colo, check }) {
 }
 
 function failure({ cause, last_failure: last }) {
-  const now = cause && h('span', { class: 'error' }, linked(cause))
+  const now = cause && h('b', null, linked(cause))
   if (!last) return now || quiet('no failure known')
-  if (!last.end) return [now || linked(last.cause), below(`since ${clock(last.start)}`)]
+  if (!last.end) return [now || linked(last.cause), below('since ', time(last.start))]
 
   const lasted = duration(Date.parse(last.end) - Date.parse(last.start))
-  return [now && h('div', null, now), linked(last.cause), below(`${clock(last.start)}, for ${lasted}`)]
+  return [now && h('div', null, now), linked(last.cause), below(time(last.start), `, for ${lasted}`)]
 }
 
 // probeCard shows the chosen target, or as many of the slowest as a chart can tell apart.

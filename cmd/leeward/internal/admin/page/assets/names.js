@@ -22,10 +22,10 @@ export function namesPage() {
 }
 
 // The tone and the text of each health of a name.
-const healths = {
+export const healths = {
   empty: ['bad', '✕ no address'],
-  'failing-open': ['bad', '✕ failing open'],
-  fallback: ['bad', '✕ fallback'],
+  'failing-open': ['bad', '✕ down'],
+  fallback: ['warn', '➜ on fallback'],
   drained: ['drained', '◆ drained'],
   lossy: ['warn', '▲ lossy'],
   unknown: ['quiet', '○ unknown'],
@@ -63,12 +63,13 @@ export function nameTable(names) {
 const noNames = () => ['No name is steered yet. A name with several addresses gets failover from a policy in its ',
   may('edit') ? h('a', { href: href('zones') }, 'zone') : 'zone', '.']
 
-function targets({ healthy_colos: good, unhealthy_colos: out }) {
+function targets({ health, healthy_colos: good, unhealthy_colos: out }) {
   const { colos, services, overrides } = world.status
   const isDrained = name => overrides.some(o => o.target === `address:${name}` || o.target === `host:${name}`) ||
     [...colos, ...services].some(x => (x.name ?? x.address) === name && x.verdict === 'drained')
   const group = (tone, sign, list) => list.length > 0 && h('span', { class: tone }, sign, joined(list.map(coloLink), 6))
   return h('div', { class: 'targets' },
-    group('bad', '✕ ', out.filter(name => !isDrained(name))), group('drained', '◆ ', out.filter(isDrained)),
+    group(healths[health]?.[0] === 'bad' ? 'bad' : 'warn', '✕ ', out.filter(name => !isDrained(name))),
+    group('drained', '◆ ', out.filter(isDrained)),
     group('quiet', '', good))
 }

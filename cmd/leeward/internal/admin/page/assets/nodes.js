@@ -1,9 +1,9 @@
 // The nodes of the cluster, and the queries that this one gets.
 
-import { h } from './dom.js'
 import { lineChart } from './charts.js'
-import { clock, count, duration, rate } from './format.js'
+import { count, duration, rate } from './format.js'
 import { coloLink } from './links.js'
+import { time } from './times.js'
 import { badge, below, card, facts, figures, quiet, table } from './ui.js'
 import { world } from './world.js'
 
@@ -21,8 +21,7 @@ export function nodesPage() {
         ['Colo', status.colo && coloLink(status.colo)],
         ['Ready', ready ? 'yes' : `no: ${reason}`],
         ['Version', status.version],
-        ['Running since', clock(status.started)],
-        ['Verdicts', status.verdict_digest ? h('code', null, status.verdict_digest) : 'none'],
+        ['Running since', time(status.started)],
       ])),
     ],
   }

@@ -5,6 +5,7 @@ import { coloState } from './colos.js'
 import { cutsCard } from './cuts.js'
 import { drainButton } from './drain.js'
 import { drainsCard } from './drains.js'
+import { troubleTone } from './effect.js'
 import { capital, number, rate } from './format.js'
 import { incidentsCard } from './incidents.js'
 import { linked } from './links.js'
@@ -12,10 +13,13 @@ import { mapCard } from './map.js'
 import { nameTable } from './names.js'
 import { href } from './route.js'
 import { otherFindings } from './summary.js'
+import { timed } from './times.js'
 import { badge, below, card, figures } from './ui.js'
 import { may, world } from './world.js'
+import { welcome, zoneTable } from './zones.js'
 
 const maxNames = 8
+const maxZones = 8
 const maxCuts = 5
 const maxFindings = 5 // that are shown without a click
 
@@ -23,6 +27,8 @@ export function overviewPage() {
   const { names, colos, overrides } = world.status
   const findings = otherFindings()
   const hurts = findings.some(f => f.level !== 'note')
+  if (!world.scene.zones) return { title: 'Overview', body: [welcome(), hurts && findingsCard('Problems', findings)] }
+
   const all = names.total > maxNames && h('a', { href: href('names') }, `All ${number(names.total)} names`)
   return {
     title: 'Overview',
@@ -33,6 +39,7 @@ export function overviewPage() {
       keyFigures(),
       card({ title: 'Steered names', note: all && 'the worst first', actions: all },
         nameTable(names.names.slice(0, maxNames))),
+      !may('operate') && zonesCard(),
       may('operate') && overrides.length > 0 && drainsCard(),
       may('operate') && colos.length > 0 && mapCard(),
       incidentsCard(world.incidents),
@@ -41,11 +48,16 @@ export function overviewPage() {
   }
 }
 
-const levels = { users: ['bad', '✕ users'], cause: ['bad', '✕ cause'], warning: ['warn', '▲ warning'] }
+function zonesCard() {
+  const { zones: total, status: { zones } } = world.scene
+  const all = total > maxZones && h('a', { href: href('zones') }, `All ${number(total)} zones`)
+  return card({ title: 'Your zones', actions: all }, zoneTable(zones.slice(0, maxZones)))
+}
 
 function findingsCard(title, findings) {
-  const item = f => h('li', null, badge(...levels[f.level] ?? ['quiet', 'note']),
-    h('div', null, linked(f.text), f.do && below(linked(capital(f.do)))))
+  const looks = { users: [troubleTone(), '✕ users'], cause: ['warn', '▲ cause'], warning: ['warn', '▲ warning'] }
+  const item = f => h('li', null, badge(...looks[f.level] ?? ['quiet', 'note']),
+    h('div', null, timed(f.text), f.do && below(linked(capital(f.do)))))
   const list = part => h('ul', { class: 'problems' }, part.map(item))
   const others = findings.slice(maxFindings)
   return card(title, list(findings.slice(0, maxFindings)),
@@ -56,6 +68,7 @@ function keyFigures() {
   const { names, colos, members, service_counts: checks } = world.status
   const inState = (...states) => colos.filter(c => states.includes(coloState(c))).length
   const operator = may('operate')
+  const trouble = troubleTone()
 
   // The note of a figure counts its troubles, which are [number, words, tone], the worst first.
   const figure = (name, total, calm, ...troubles) => {
@@ -65,13 +78,13 @@ function keyFigures() {
   }
   return figures([
     figure('Names', names.total, names.total ? 'all available' : 'none is steered',
-      [names.unhealthy, 'unhealthy', 'bad'], [names.reduced, 'degraded', 'warn'], [names.unknown, 'unknown']),
-    figure('Zones', world.scene.zones, 'no errors', [world.scene.bad_zones, 'with errors', 'bad']),
-    operator && colos.length > 0 && figure('Colos', colos.length, 'all up', [inState('down'), 'down', 'bad'],
+      [names.unhealthy, 'unhealthy', trouble], [names.reduced, 'degraded', 'warn'], [names.unknown, 'unknown']),
+    figure('Zones', world.scene.zones, 'no errors', [world.scene.bad_zones, 'with errors', 'warn']),
+    operator && colos.length > 0 && figure('Colos', colos.length, 'all up', [inState('down'), 'down', trouble],
       [inState('degraded', 'at-risk'), 'degraded', 'warn'], [inState('drained'), 'drained', 'drained'],
       [inState('unknown'), 'unknown']),
     operator && !colos.length && checks.total > 0 && figure('Checks', checks.total, 'all up',
-      [checks.down, 'down', 'bad'], [checks.at_risk, 'at risk', 'warn'], [checks.drained, 'drained', 'drained'],
+      [checks.down, 'down', trouble], [checks.at_risk, 'at risk', 'warn'], [checks.drained, 'drained', 'drained'],
       [checks.unknown, 'unknown']),
     operator && figure('Nodes', members.length || 1, members.length > 1 ? 'all alive' : 'no cluster',
       [members.filter(m => m.state !== 'alive').length, 'not alive', 'warn']),

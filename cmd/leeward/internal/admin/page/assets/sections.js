@@ -1,7 +1,7 @@
 // The sections of the console, in the order of the menu.
 //
 //   path, name   the first part of its addresses, and its name in the menu
-//   list, item   draw #/PATH and #/PATH/ITEM: ({item, query}) => {title, badges, about, actions, body}
+//   list, item   draw #/PATH and #/PATH/ITEM: ({item, query}) => {title, tone, badges, about, actions, body}
 //   needs        what the caller must be allowed to do: see may
 //   listed       whether the menu has it; a section without an icon is listed under another
 //   alarms       the number of things in it that need attention
@@ -14,6 +14,7 @@ import { namePage } from './name.js'
 import { namesPage } from './names.js'
 import { nodesPage } from './nodes.js'
 import { overviewPage } from './overview.js'
+import { weakPointsPage } from './weak.js'
 import { world } from './world.js'
 import { zonePage } from './zone.js'
 import { zonesPage } from './zones.js'
@@ -57,6 +58,10 @@ export const sections = [
     path: 'drains', name: 'Drains', list: drainsPage, needs: 'operate',
     icon: `${circle}M8 7.5v5M12 7.5v5`,
     alarms: () => world.status.overrides.length + world.status.left.length,
+  },
+  {
+    path: 'weak-points', name: 'Weak points', list: weakPointsPage, needs: 'operate',
+    icon: 'M10 2.5l6.5 2.5v5c0 4-3 6.5-6.5 7.5C6.5 16.5 3.5 14 3.5 10V5zM10.5 6L8.5 10h3l-2 4',
   },
   {
     path: 'nodes', name: 'Nodes', list: nodesPage, needs: 'operate',

@@ -1,15 +1,14 @@
 // The columns that tables of uplinks and of checked addresses share: a verdict, and the votes behind it.
 
 import { h } from './dom.js'
-import { ago, clock, label, percent, symbols } from './format.js'
+import { label, percent, symbols } from './format.js'
 import { linked, nodeLink } from './links.js'
 import { route, setQuery } from './route.js'
+import { when } from './times.js'
 import { below, checkbox, search, tones, verdict } from './ui.js'
-import { redraw, world } from './world.js'
+import { redraw } from './world.js'
 
 export const sinceColumn = { head: 'Since', class: 'nowrap', cell: ({ since }) => when(since) }
-
-export const when = time => clock(time) && h('time', { datetime: time, title: clock(time) }, ago(time, world.now))
 
 export const verdictOf = u => [verdict(u.verdict), remarks(u)]
 

@@ -24,7 +24,8 @@ const rolesThatMay = { operate: ['read', 'drain', 'admin'], drain: ['drain', 'ad
 export const may = action => rolesThatMay[action].includes(world.caller?.role)
 
 // The lists of a status. That of a customer lacks most of them.
-const lists = ['colos', 'upstreams', 'members', 'services', 'zones', 'overrides', 'left', 'hosters', 'findings']
+const lists = ['colos', 'upstreams', 'members', 'services', 'zones', 'overrides', 'left', 'hosters', 'findings',
+  'incidents']
 
 export function setScene(scene) {
   const { status } = scene

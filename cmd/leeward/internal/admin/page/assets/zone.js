@@ -4,13 +4,14 @@ import { h, s } from './dom.js'
 import { call } from './api.js'
 import { partPath, zonePath } from './change.js'
 import { dnssecCard } from './dnssec.js'
-import { clock, count, number, withoutDot } from './format.js'
+import { count, number, withoutDot } from './format.js'
 import { healthBadge } from './names.js'
 import { openPolicy } from './policy.js'
 import { addressOf, ascii, dotted, plainText, relative, ttlText } from './rdata.js'
 import { openDeleteRecord, openEnableRecord, openRecord } from './record.js'
 import { href, link, queryOf } from './route.js'
 import { steeredBy } from './steer.js'
+import { time } from './times.js'
 import { badge, below, button, card, empty, loaded, notice, pager, paging, quiet, search, table } from './ui.js'
 import { load, may, redraw, world } from './world.js'
 import { asciiPaging, deleting, openDeleteZone } from './zones.js'
@@ -143,7 +144,7 @@ function healthOf({ data }, { health, healthy_colos: good, unhealthy_colos: bad 
   const isIn = list => list.some(target => addressOf(target) === data)
   if (!isIn(bad)) return healthBadge(isIn(good) && health === 'reduced' ? 'healthy' : health)
   const isDrained = world.status.overrides.some(o => addressOf(o.target.replace('address:', '')) === data)
-  return isDrained ? healthBadge('drained') : badge('bad', '✕ unhealthy')
+  return isDrained ? healthBadge('drained') : badge(good.length ? 'warn' : 'bad', '✕ unhealthy')
 }
 
 function content(record) {
@@ -190,7 +191,7 @@ function versionsCard({ origin }) {
     columns: [
       { head: 'Serial', cell: v => v.serial },
       { head: 'State', class: 'plain', cell: state },
-      { head: 'Served from', class: 'nowrap', cell: v => clock(v.at) || quiet('unknown') },
+      { head: 'Served from', class: 'nowrap', cell: v => time(v.at) || quiet('unknown') },
       { head: 'Added', class: 'number', cell: v => number(v.added) },
       { head: 'Removed', class: 'number', cell: v => number(v.removed) },
     ],

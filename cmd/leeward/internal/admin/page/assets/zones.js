@@ -3,11 +3,12 @@
 import { h } from './dom.js'
 import { allZones, explained, partPath, send, zonePath } from './change.js'
 import { openDialog } from './dialog.js'
-import { ago, clock, count, duration, number, shorten, withoutDot } from './format.js'
+import { clock, count, duration, number, shorten, withoutDot } from './format.js'
 import { choice } from './policy.js'
 import { ascii, dotted, hostOf, refuse } from './rdata.js'
 import { textArea } from './record.js'
 import { href, link, queryOf } from './route.js'
+import { time, when } from './times.js'
 import { badge, button, card, field, input, loaded, notice, pager, paging, quiet, search, table, tabs } from './ui.js'
 import { load, may, world } from './world.js'
 
@@ -35,8 +36,8 @@ export function zonesPage({ query }) {
 
 const createButton = () => button('Create zone', openCreate, { class: 'main' })
 
-const welcome = () => h('section', { class: 'card welcome' },
-  h('h2', null, 'No zones yet'),
+export const welcome = () => h('section', { class: 'card welcome' },
+  h('h2', null, 'Create your first zone'),
   h('p', null, 'A zone has the records of one domain. ', may('edit')
     ? 'Create one with its name servers, or paste a zone file from another provider.'
     : 'To create one here, sign in with a token that has the role edit or admin.'),
@@ -46,7 +47,7 @@ const welcome = () => h('section', { class: 'card welcome' },
 
 const sources = { api: 'API', file: 'file', secondary: 'primary', catalog: 'catalog', follow: 'another node' }
 
-const zoneTable = zones => table({
+export const zoneTable = zones => table({
   caption: 'Zones',
   items: zones,
   key: z => z.origin || z.file,
@@ -59,7 +60,7 @@ const zoneTable = zones => table({
     { head: 'Records', class: 'number', cell: z => number(z.records + (z.source === 'api' ? 0 : z.dynamic)) },
     { head: 'Steered', class: 'number', cell: z => (z.steered ? number(z.steered) : quiet('0')) },
     { head: 'Serial', class: 'number', cell: z => z.serial },
-    zones.some(z => clock(z.loaded)) && { head: 'Loaded', class: 'number', cell: z => ago(z.loaded, world.now) },
+    zones.some(z => clock(z.loaded)) && { head: 'Loaded', class: 'number', cell: z => when(z.loaded) },
   ],
 })
 
@@ -84,7 +85,7 @@ function deletedCard(all) {
       none: 'No deleted zone found.',
       columns: [
         { head: 'Zone', cell: z => withoutDot(z.zone) },
-        { head: 'Deleted', class: 'nowrap', cell: z => clock(z.deleted) },
+        { head: 'Deleted', class: 'nowrap', cell: z => time(z.deleted) },
         { head: 'Kept for', class: 'nowrap', cell: z => duration(Date.parse(z.until) - world.now) },
         may('edit') && { head: 'Restore', class: 'buttons', cell: restore },
       ],

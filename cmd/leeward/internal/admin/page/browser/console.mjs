@@ -14,7 +14,7 @@ const oddName = '<img\\032src=x>.example.org' // as TestConsole writes it
 // All files come from the node and are small, and the browser reports no error.
 async function firstPaint({ page, loaded }) {
   await page.goto(`${admin}/#token=${token}`)
-  await has(page, '#top', 'OK')
+  await has(page, '#top.good')
   assert.equal(new URL(page.url()).hash, '', 'the token is still in the address')
   assert.deepEqual(loaded.foreign, [], 'requests to other servers')
   assert.ok(loaded.bytes > 10_000 && loaded.bytes < 150_000, `${loaded.bytes} bytes loaded`)
@@ -61,7 +61,7 @@ async function failure({ page }) {
   await shot(page, 'name')
 
   await go(page, '#/', 'Overview')
-  await has(page, '#top.bad', /northway.*ams, iad, lhr.*Since/) // the nodes find one colo after the other
+  await has(page, '#top', /Cause:.*northway.*ams, iad, lhr.*Since/) // the nodes find one colo after the other
   await has(page, '#flows', 'of IPv4 addresses are sent to other colos than before the incident')
   await soon(page, () => ['.colo-degraded[data-key=ams]', '.colo-down[data-key=lhr]', '.upstream-failing text',
     '.flow-moved', '.flow-before'].every(selector => document.querySelector(`#map ${selector}`)))
@@ -79,7 +79,7 @@ async function failure({ page }) {
   await votes.locator('summary').click()
   await has(page, 'details', 'reports down: timeout')
   await order('heal-upstream', 'northway')
-  await has(page, '#top', 'OK', 60_000)
+  await has(page, '#top.good', undefined, 60_000)
   assert.ok(await votes.evaluate(d => d.open), 'the opened votes were closed')
 
   await go(page, '#/', 'Overview')
@@ -99,7 +99,8 @@ async function phone(page) {
   await page.setViewportSize({ width: 360, height: 740 })
   await page.emulateMedia({ colorScheme: 'dark' })
   for (const [address, selector] of [['colos/ams', '.votes'], ['colos', 'table'], ['upstreams/northway', 'table'],
-    ['incidents', 'table'], ['names/api.example.com', 'td .bar'], ['nodes', '.chart'], ['', '#map .flow']]) {
+    ['incidents', 'table'], ['names/api.example.com', 'td .bar'], ['nodes', '.chart'], ['weak-points', '.card'],
+    ['', '#map .flow']]) {
     await go(page, `#/${address}`)
     await has(page, `main ${selector}`)
     await fits(page)
@@ -121,7 +122,7 @@ async function incident({ page }) {
   await isText(page)
 
   await page.locator('.facts').getByRole('link', { name: 'api.example.com' }).first().click()
-  await has(page, 'tr[data-key^="uplink:lhr/northway"]', /up.*timeout.*UTC, for/)
+  await has(page, 'tr[data-key^="uplink:lhr/northway"]', /up.*timeout.*:\d\d, for/)
 }
 
 // A drain has a preview. Its reason and a name have markup, which stays text.
@@ -130,13 +131,15 @@ async function drainByKeyboard({ page }) {
   await page.keyboard.press('Tab')
   await page.keyboard.press('Enter')
   await has(page, 'dialog select:focus')
-  for (let i = 0; i < 5; i++) await page.keyboard.press('ArrowDown')
-  await has(page, 'dialog .preview', /of IPv4 addresses would be sent elsewhere.*nrt →/)
+  for (let i = 0; i < 6; i++) await page.keyboard.press('ArrowDown')
+  await has(page, 'dialog .preview', /This would move.*of IPv4 addresses.*nrt →/)
   await axe(page, 'dialog')
   await page.keyboard.press('Tab')
   await page.keyboard.press('Enter')
   await has(page, 'dialog .error', 'Enter a reason.')
   await page.keyboard.insertText(markup)
+  await page.getByLabel('Duration').selectOption('1h')
+  await page.getByLabel('Reason').focus()
   await page.keyboard.press('Enter')
   await has(page, 'tr[data-key="colo:nrt"]', markup)
 
@@ -165,6 +168,7 @@ async function refusedDrain({ page, errors }) {
   await go(page, '#/colos', 'Colos')
   for (const upstream of ['northway', 'eastlink', 'transpac']) {
     await page.getByRole('button', { name: `Drain upstream:${upstream}` }).click()
+    await page.getByLabel('Duration').selectOption('1h')
     await page.getByLabel('Reason').fill('all of them')
     await page.keyboard.press('Enter')
     if (upstream !== 'transpac') await lacks(page, 'dialog')

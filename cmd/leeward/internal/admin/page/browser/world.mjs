@@ -21,7 +21,7 @@ const flags = ['--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-ru
 // open opens a page that can reach the admin address only.
 export async function open() {
   const browser = await chromium.launch({ executablePath: process.env.LEEWARD_CHROMIUM, args: flags })
-  const context = await browser.newContext({ viewport: { width: 1440, height: 900 } })
+  const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, timezoneId: 'Asia/Kolkata' })
   const page = await context.newPage()
   page.setDefaultTimeout(30_000)
   const errors = []

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { failures, maintenance, weakPoints } from './levels.mjs'
 import { scale } from './scale.mjs'
 import { addFiles, dig, primary, replace, request, standby, statuses, zonesPath } from './site.mjs'
 import { typing } from './typing.mjs'
@@ -13,7 +14,9 @@ import {
 // A new user gets from nothing to two addresses with failover, with the keyboard alone.
 async function failover() {
   await signIn('operator')
-  await see('No zones yet')
+  await go('')
+  await see('Create your first zone')
+  assert.doesNotMatch(await page.locator('body').innerText(), /unhealthy|problem/i)
   await picture('empty')
   await tabTo(page.getByRole('button', { name: 'Create zone' }))
   await keys('Enter', 'Example.com', 'Tab', 'Tab', 'ns1.example.net\nNS2.example.net.')
@@ -49,6 +52,7 @@ async function outage() {
 
   await press('Drain', row(primary))
   await fill('Reason', 'new disk')
+  await dialog.getByLabel('Duration').selectOption('open')
   await picture('drain')
   await submit()
   statuses[primary] = 200
@@ -197,6 +201,9 @@ async function customer() {
   await row(primary).getByRole('link', { name: 'www' }).click()
   await see('expect=<img')
   await see('No target is healthy')
+  await go('')
+  await see('shop.example', page.getByRole('region', { name: 'Your zones' }))
+  await picture('customer')
   await everyPage()
 }
 
@@ -276,6 +283,7 @@ const operator = () => signIn('operator')
 const plans = {
   short: [failover, typing, outage, meanwhile, customer, notes, markupForOperators],
   all: [failover, typing, outage, records, meanwhile, file, customer, notes, wholeZone, markupForOperators, others],
+  levels: [failover, maintenance, failures, weakPoints],
   scale: [operator, scale],
 }
 for (const step of plans[plan]) {

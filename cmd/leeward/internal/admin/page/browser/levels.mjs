@@ -1,0 +1,107 @@
+// What the owner of two servers reads at each level of effect. zones.mjs runs these steps.
+
+import assert from 'node:assert/strict'
+import { primary, request, standby, statuses, until } from './site.mjs'
+import { dialog, fill, go, page, picture, press, see, submit } from './user.mjs'
+import { has, isText, lacks } from './world.mjs'
+
+const reason = 'new disk <img src=x> since 04:00:00'
+const top = page.locator('#top')
+
+// reaches waits for a level, and for the node's line at the top of the overview. Only down is red.
+async function reaches(level, tone) {
+  await go('')
+  await until(async () => {
+    const { effect } = await request('GET', 'v1/status')
+    assert.equal(effect.level, level)
+    assert.ok((await top.locator('.line').textContent()).includes(effect.text.split(' until ')[0]))
+    assert.equal(await top.getAttribute('class'), `top ${tone} full`)
+  })
+  if (level !== 'ok') await see('Open the incident', top)
+  await has(page, 'td .bar')
+  await isPlain(level)
+  await picture(level)
+}
+
+async function isPlain(level) {
+  assert.doesNotMatch(await page.locator('body').innerText(), /failing open|RRset|reduced|IPv4 addresses|undefined/)
+  if (level !== 'down') await lacks(page, '.bad:not(i, li)') // bars and timelines show the past
+  await isText(page)
+}
+
+async function incidentSays(level, advice) {
+  await top.getByRole('link', { name: 'Open the incident' }).click()
+  await has(page, 'h1', 'www.example.com')
+  await has(page, '[aria-label="What to do"]', advice)
+  await isPlain(level)
+  await picture(`${level}-incident`)
+}
+
+// isLocal checks that a time is shown in the browser's time zone, and in UTC on pointing.
+async function isLocal(element) {
+  const at = new Date(await element.getAttribute('datetime'))
+  const local = at.toLocaleTimeString('en-GB', { timeZone: 'Asia/Kolkata', timeStyle: 'short' })
+  assert.ok((await element.textContent()).includes(local), `${await element.textContent()} is not ${local}`)
+  assert.equal(await element.getAttribute('title'), `${at.toISOString().slice(0, 19).replace('T', ' ')} UTC`)
+}
+
+export async function maintenance() {
+  await reaches('ok', 'good')
+  await press('Drain…')
+  await press('Drain', dialog)
+  await see('Choose what to drain.', dialog)
+  await picture('drain-empty')
+  await dialog.getByLabel('Target').selectOption(`address:${primary}`)
+  await see('This would move all clients', dialog)
+  await fill('Reason', reason)
+  await press('Drain', dialog)
+  await see('Choose a duration.', dialog)
+  await dialog.getByLabel('Duration').selectOption('1h')
+  await submit()
+
+  await reaches('maintenance', 'drained')
+  await see(reason, top.locator('.line'))
+  await isLocal(top.locator('.line time'))
+  await isLocal(top.locator('.cause time'))
+  await incidentSays('maintenance', 'End the drain')
+  await press('End drain')
+  await submit()
+}
+
+export async function failures() {
+  statuses[standby] = 503
+  await reaches('at-risk', 'warn')
+  await incidentSays('at-risk', `Check the server ${standby}`)
+
+  statuses[primary] = 503
+  await reaches('down', 'bad')
+  await incidentSays('down', 'Act now')
+
+  statuses[standby] = 200
+  await reaches('moved', 'warn')
+  await incidentSays('moved', 'you have time')
+
+  await go('names/www.example.com')
+  await page.getByRole('link', { name: '1 hour' }).click()
+  await has(page, '.tall .bar i:nth-child(60)')
+  await has(page, '.tall .bar i.bad')
+  await has(page, '[aria-label="Probe time in the last 60 minutes"]')
+  await picture('hour')
+  statuses[primary] = 200
+}
+
+// The page shows all that the node lists. Names of customers stay text.
+export async function weakPoints() {
+  const { tried, weak_points: points } = await request('GET', 'v1/weak-points')
+  await page.getByRole('link', { name: 'Weak points' }).click()
+  await see(`${tried} failure`)
+  assert.equal(await page.locator('.weak li').count(), points.length)
+  await picture('weak-points')
+
+  const point = { failure: `server ${primary}`, text: `${reason} has no other address`, do: 'add one', names: 1 }
+  await page.route('**/v1/weak-points', route => route.fulfill({ json: { tried: 1, weak_points: [point] } }))
+  await page.reload()
+  await has(page, '.weak li', `${point.text}What to change: Add one`)
+  await isText(page)
+  await page.unrouteAll()
+}
