@@ -1541,7 +1541,7 @@ components:
           format: date-time
           type: string
         step_seconds:
-          description: 'length of a bucket: 48 half hours for 24h, otherwise days in UTC'
+          description: 'length of a bucket: minutes for 1h, half hours for 24h, otherwise days in UTC'
           type: integer
       required:
         - start
@@ -4731,7 +4731,7 @@ paths:
             items:
               type: string
             type: array
-        - description: 24h, 30d or 90d; default 24h. Probe times are kept for 30 days
+        - description: 1h, 24h, 30d or 90d; default 24h. Probe times are kept for 30 days
           in: query
           name: span
           schema:
