@@ -55,25 +55,18 @@ export function otherFindings() {
   return [...findings('users'), ...causes.length > 1 ? causes : [], ...findings('warning', 'note')]
 }
 
-// summarize takes its line from the first row that fits:
-//
-//   the effect is not ok          the effect
-//   users have another problem    that, such as a zone that is not served
-//   there are no zones            no banner
-//   otherwise                     the effect, as a warning if there is a problem
+// summarize returns the effect, which looks like a warning if all names are up despite a problem. A new node has none.
 function summarize() {
   const { effect, incidents } = world.status
   const problems = findings('users', 'cause', 'warning')
-  const isOK = effect.level === 'ok'
   if (!world.scene.zones && !problems.length) return null
 
-  const text = (isOK && findings('users')[0]?.text) || effect.text
   const isTroubled = problems.length > 0 || incidents.length > 0 || world.scene.bad_zones > 0
   const advice = [...findings('cause'), ...findings('users')].map(f => f.do).filter(Boolean)
   return {
-    look: isOK && isTroubled ? warning : levels[effect.level],
-    text,
-    line: timed(text),
+    look: effect.level === 'ok' && isTroubled ? warning : levels[effect.level],
+    text: effect.text,
+    line: timed(effect.text),
     cause: incidentLine() || findingLine(problems.length),
     advice: [...new Set(advice)].slice(0, 5),
   }
