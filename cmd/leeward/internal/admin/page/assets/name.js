@@ -8,7 +8,7 @@ import { duration, withoutDot } from './format.js'
 import { incidentsCard } from './incidents.js'
 import { checkLink, coloLink, linked } from './links.js'
 import { mapCard } from './map.js'
-import { healthBadge, healths } from './names.js'
+import { healthBadge, healthTone } from './names.js'
 import { link, queryOf, setQuery } from './route.js'
 import { time } from './times.js'
 import { below, card, columns, figures, joined, loaded, notice, quiet, select, table, tabs, verdict } from './ui.js'
@@ -19,6 +19,7 @@ export function namePage({ item, query }) {
   if (!reply?.ok) return { title: item, body: loaded(reply) }
 
   const name = reply.data
+  const health = { ...name.health, level: world.status.names.names.find(n => n.name === name.name)?.level }
   const days = { words: '30 days', history: historyOf(name, '30d') }
   const hours = { words: '24 hours', history: historyOf(name, '24h') }
   const period = query.span === '1h' ? { words: '60 minutes', history: historyOf(name, '1h') }
@@ -29,11 +30,11 @@ export function namePage({ item, query }) {
 
   return {
     title: withoutDot(name.name),
-    badges: healthBadge(name.health.health, name.state),
+    badges: healthBadge(health, name.state),
     about: ['Zone ', link('zones', name.zone), ' · ',
       name.policy ? ['policy ', h('code', null, name.policy)] : 'the nearest healthy colo answers'],
     body: [
-      consequence(name.health),
+      consequence(health),
       keyFigures(name, hours, days),
       uptimeCard(period),
       card('Targets', targetTable(name, period)),
@@ -61,9 +62,9 @@ const consequences = {
   lossy: 'Clients are sent to ones that lose many connections.',
 }
 
-function consequence({ health, cause, healthy_colos: good }) {
+function consequence({ health, level, cause, healthy_colos: good }) {
   const words = `${good.length ? 'Too few targets are' : 'No target is'} healthy${cause && `: ${cause}`}. `
-  return consequences[health] && notice(healths[health][0], h('b', null, words), consequences[health])
+  return consequences[health] && notice(healthTone({ health, level }), h('b', null, words), consequences[health])
 }
 
 function keyFigures({ targets }, ...periods) {

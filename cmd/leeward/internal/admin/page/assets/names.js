@@ -2,6 +2,7 @@
 
 import { h } from './dom.js'
 import { bar, uptime } from './charts.js'
+import { levels } from './effect.js'
 import { count, number, unit } from './format.js'
 import { coloLink } from './links.js'
 import { href, link, queryOf } from './route.js'
@@ -21,11 +22,11 @@ export function namesPage() {
   }
 }
 
-// The tone and the text of each health of a name.
-export const healths = {
-  empty: ['bad', '✕ no address'],
-  'failing-open': ['bad', '✕ down'],
-  fallback: ['warn', '➜ on fallback'],
+// The tone and the text of each health of a name, in the words of `leeward status`.
+const healths = {
+  empty: ['bad', '✕ empty'],
+  'failing-open': ['bad', '✕ failing'],
+  fallback: ['warn', '➜ fallback'],
   drained: ['drained', '◆ drained'],
   lossy: ['warn', '▲ lossy'],
   unknown: ['quiet', '○ unknown'],
@@ -33,10 +34,16 @@ export const healths = {
   healthy: ['good', '● healthy'],
 }
 
+// healthTone returns the tone of a name's level, or else that of its health.
+export const healthTone = ({ health, level = 'ok' }) =>
+  (level === 'ok' ? healths[health]?.[0] ?? 'quiet' : levels[level].tone)
+
 // healthBadge returns the badge of a name. A name whose colos are all healthy is degraded if one of its uplinks fails,
 // which its state tells.
-export const healthBadge = (health, state) =>
-  badge(...healths[health === 'healthy' && state === 'degraded' ? 'reduced' : health] ?? ['quiet', health])
+export function healthBadge({ health, level }, state) {
+  if (health === 'healthy' && state === 'degraded') health = 'reduced'
+  return badge(healthTone({ health, level }), healths[health]?.[1] ?? health)
+}
 
 // nameTable lists names with their health, and their last 24 hours.
 export function nameTable(names) {
@@ -52,7 +59,7 @@ export function nameTable(names) {
     none: world.status.names.total ? 'No name found.' : noNames(),
     columns: [
       { head: 'Name', cell: n => link('names', n.name) },
-      { head: 'Health', class: 'plain', cell: n => healthBadge(n.health, past.get(n.name)?.state) },
+      { head: 'Health', class: 'plain', cell: n => healthBadge(n, past.get(n.name)?.state) },
       { head: 'Targets', class: 'wide plain links', cell: targets },
       { head: 'Last 24 hours', class: 'history plain', cell: n => series(n) && bar(history, series(n)) },
       { head: 'Uptime', class: 'number plain', cell: n => series(n) && uptime(series(n)) },
@@ -63,13 +70,14 @@ export function nameTable(names) {
 const noNames = () => ['No name is steered yet. A name with several addresses gets failover from a policy in its ',
   may('edit') ? h('a', { href: href('zones') }, 'zone') : 'zone', '.']
 
-function targets({ health, healthy_colos: good, unhealthy_colos: out }) {
+function targets(steered) {
+  const { healthy_colos: good, unhealthy_colos: out } = steered
   const { colos, services, overrides } = world.status
   const isDrained = name => overrides.some(o => o.target === `address:${name}` || o.target === `host:${name}`) ||
     [...colos, ...services].some(x => (x.name ?? x.address) === name && x.verdict === 'drained')
   const group = (tone, sign, list) => list.length > 0 && h('span', { class: tone }, sign, joined(list.map(coloLink), 6))
   return h('div', { class: 'targets' },
-    group(healths[health]?.[0] === 'bad' ? 'bad' : 'warn', '✕ ', out.filter(name => !isDrained(name))),
+    group(healthTone(steered) === 'bad' ? 'bad' : 'warn', '✕ ', out.filter(name => !isDrained(name))),
     group('drained', '◆ ', out.filter(isDrained)),
     group('quiet', '', good))
 }

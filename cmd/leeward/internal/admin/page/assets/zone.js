@@ -140,11 +140,11 @@ function recordTable(zone, rrsets) {
 }
 
 // healthOf returns the badge of a record's own address, or else that of its name.
-function healthOf({ data }, { health, healthy_colos: good, unhealthy_colos: bad }) {
+function healthOf({ data }, { health, level, healthy_colos: good, unhealthy_colos: bad }) {
   const isIn = list => list.some(target => addressOf(target) === data)
-  if (!isIn(bad)) return healthBadge(isIn(good) && health === 'reduced' ? 'healthy' : health)
+  if (!isIn(bad)) return healthBadge(isIn(good) && health === 'reduced' ? { health: 'healthy' } : { health, level })
   const isDrained = world.status.overrides.some(o => addressOf(o.target.replace('address:', '')) === data)
-  return isDrained ? healthBadge('drained') : badge(good.length ? 'warn' : 'bad', '✕ unhealthy')
+  return isDrained ? healthBadge({ health: 'drained' }) : badge(level === 'down' ? 'bad' : 'warn', '✕ unhealthy')
 }
 
 function content(record) {

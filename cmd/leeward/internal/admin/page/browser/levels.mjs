@@ -8,8 +8,9 @@ import { has, isText, lacks } from './world.mjs'
 const reason = 'new disk <img src=x> since 04:00:00'
 const top = page.locator('#top')
 
-// reaches waits for a level, and for the node's line at the top of the overview. Only down is red.
-async function reaches(level, tone) {
+// reaches waits for a level, and for the node's line at the top of the overview. Only down is red. health is the
+// word that `leeward status` has for the name.
+async function reaches(level, tone, health) {
   await go('')
   await until(async () => {
     const { effect } = await request('GET', 'v1/status')
@@ -18,6 +19,7 @@ async function reaches(level, tone) {
     assert.equal(await top.getAttribute('class'), `top ${tone} full`)
   })
   if (level !== 'ok') await see('Open the incident', top)
+  await has(page, `td .badge.${tone}`, health)
   await has(page, 'td .bar')
   await isPlain(level)
   await picture(level)
@@ -46,7 +48,7 @@ async function isLocal(element) {
 }
 
 export async function maintenance() {
-  await reaches('ok', 'good')
+  await reaches('ok', 'good', 'healthy')
   await press('Drain…')
   await press('Drain', dialog)
   await see('Choose what to drain.', dialog)
@@ -59,7 +61,7 @@ export async function maintenance() {
   await dialog.getByLabel('Duration').selectOption('1h')
   await submit()
 
-  await reaches('maintenance', 'drained')
+  await reaches('maintenance', 'drained', 'degraded')
   await see(reason, top.locator('.line'))
   await isLocal(top.locator('.line time'))
   await isLocal(top.locator('.cause time'))
@@ -70,15 +72,15 @@ export async function maintenance() {
 
 export async function failures() {
   statuses[standby] = 503
-  await reaches('at-risk', 'warn')
+  await reaches('at-risk', 'warn', 'degraded')
   await incidentSays('at-risk', `Check the server ${standby}`)
 
   statuses[primary] = 503
-  await reaches('down', 'bad')
+  await reaches('down', 'bad', 'failing')
   await incidentSays('down', 'Act now')
 
   statuses[standby] = 200
-  await reaches('moved', 'warn')
+  await reaches('moved', 'warn', 'degraded')
   await incidentSays('moved', 'you have time')
 
   await go('names/www.example.com')
