@@ -73,6 +73,7 @@ nav:
       - reference/access.md
       - reference/console.md
       - reference/incidents.md
+      - reference/notifications.md
       - reference/metrics.md
       - reference/beacon.md
       - reference/state.md

@@ -58,6 +58,7 @@ var forbidden = []struct {
 	{"leeward", "leeward/cluster/consensus", "github.com/hashicorp/raft", "it must be replaceable in one place"},
 	{"leeward", "leeward/zones leeward/dnsserver leeward/cluster/probe leeward/cmd", "github.com/miekg/dns", "it must be replaceable in few places"},
 	{"leeward", inside + "node/xdp leeward/cmd/leeward-bench/internal/wire", "github.com/cilium/ebpf", "it must be replaceable in few places"},
+	{"leeward", "leeward/internal/messenger", "github.com/nicholas-fedor/shoutrrr/", "it must be replaceable in one place"},
 	{"leeward", "leeward/steering/geo", "github.com/oschwald/maxminddb-golang/v2", "it must be replaceable in one place"},
 	{"leeward", inside + "observe/dnstap", "github.com/dnstap/golang-dnstap", "it must be replaceable in one place"},
 	{"leeward", inside + "observe/dnstap", "github.com/farsightsec/golang-framestream", "it must be replaceable in one place"},

@@ -17,10 +17,11 @@ import (
 	"golang.org/x/term"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/config"
 )
 
 func initCommand() *cobra.Command {
-	var dir string
+	var dir, notify string
 	cmd := &cobra.Command{
 		Use:   "init DOMAIN ADDRESS...",
 		Short: "Write the files for a domain with failover between your servers",
@@ -30,7 +31,10 @@ Then print the next commands, and what to enter at the registrar. All servers ge
 Give one ADDRESS for each server. Clients get the first server whose web site works. Join the IPv4 and IPv6 addresses of
 one server with a comma. If a server is behind NAT, add its private address in the same way.
 
-On a terminal, init asks for missing arguments. If one of the files exists, it writes nothing.`,
+With --notify, Leeward tells you of outages by mail, on your phone or in a chat: see docs/reference/notifications.md.
+
+On a terminal, init asks for missing arguments, and then also where to notify you. If one of the files exists, it
+writes nothing.`,
 		Example: `  leeward init example.com 192.0.2.10 198.51.100.20
   leeward init example.com 192.0.2.10,2001:db8:1::10 198.51.100.20,2001:db8:2::20     with IPv6
   leeward init example.com 192.0.2.10,10.0.0.5 198.51.100.20 --out dns                the first is behind NAT`,
@@ -41,7 +45,10 @@ On a terminal, init asks for missing arguments. If one of the files exists, it w
 				}
 			}
 			if len(args) < 2 && term.IsTerminal(int(os.Stdin.Fd())) {
-				args = askMissing(os.Stdin, cmd.ErrOrStderr(), args)
+				in := bufio.NewScanner(os.Stdin)
+				if args = askMissing(in, cmd.ErrOrStderr(), args); len(args) > 1 && notify == "" {
+					notify = askReceiver(in, cmd.ErrOrStderr())
+				}
 			}
 			if err := argCount(2, anyNumber)(cmd, args); err != nil {
 				return err
@@ -51,10 +58,18 @@ On a terminal, init asks for missing arguments. If one of the files exists, it w
 				return usageError{err}
 			}
 
+			if err := config.CheckReceiver(notify); notify != "" && err != nil {
+				return usageError{fmt.Errorf("--notify %w", err)}
+			}
+			s.notify = notify
+
 			files := []newFile{
 				{name: "leeward.yaml", text: s.configuration()},
 				{name: "gossip.key", text: cluster.NewKey() + "\n", secret: true},
 				{name: s.zoneFile(), text: s.zone()},
+			}
+			if notify != "" {
+				files = append(files, newFile{name: notifyFile, text: notify + "\n", secret: true})
 			}
 			if err := createAll(dir, files); err != nil {
 				return err
@@ -69,13 +84,14 @@ On a terminal, init asks for missing arguments. If one of the files exists, it w
 		},
 	}
 	cmd.Flags().StringVar(&dir, "out", ".", "`DIRECTORY` to write into")
+	cmd.Flags().StringVar(&notify, "notify", "", "`URL` to notify of outages, such as ntfy://ntfy.sh/TOPIC")
 	return cmd
 }
 
 // askMissing asks for the addresses, and for the domain if args is empty. It repeats a question after a wrong answer.
 // If the input ends early, it returns args as they were.
-func askMissing(in io.Reader, out io.Writer, args []string) []string {
-	lines, all := bufio.NewScanner(in), args
+func askMissing(lines *bufio.Scanner, out io.Writer, args []string) []string {
+	all := args
 	for {
 		switch len(all) {
 		case 0:
@@ -101,6 +117,29 @@ func askMissing(in io.Reader, out io.Writer, args []string) []string {
 				all = with
 			}
 		}
+	}
+}
+
+// askReceiver asks for the URL to notify, until the answer is valid or empty.
+func askReceiver(lines *bufio.Scanner, out io.Writer) string {
+	fmt.Fprint(out, `Where do you want to learn of outages? For example:
+  ntfy://ntfy.sh/TOPIC
+  smtp://USER:PASSWORD@HOST:587/?from=ADDRESS&to=ADDRESS
+  telegram://TOKEN@telegram?chats=CHAT
+`)
+	for {
+		fmt.Fprint(out, "URL, or Enter for none: ")
+		if !lines.Scan() {
+			fmt.Fprintln(out)
+			return ""
+		}
+
+		url := strings.TrimSpace(lines.Text())
+		err := config.CheckReceiver(url)
+		if url == "" || err == nil {
+			return url
+		}
+		fmt.Fprintln(out, "This", err)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 type setup struct {
 	domain string      // in lower-case ASCII, without the final dot
 	hosts  []setupHost // in the order of the failover
+	notify string      // URL to notify of outages; "": none
 }
 
 // setupHost is a web server that is also a name server.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -86,9 +87,17 @@ func TestInitAsks(t *testing.T) {
 		{"a.org", "192.0.2.1\n", "a.org", "standby"}, // Ctrl-D
 	} {
 		var said strings.Builder
-		got := askMissing(strings.NewReader(row.typed), &said, strings.Fields(row.args))
+		got := askMissing(bufio.NewScanner(strings.NewReader(row.typed)), &said, strings.Fields(row.args))
 		if !slices.Equal(got, strings.Fields(row.want)) || !strings.Contains(said.String(), row.says) {
 			t.Errorf("%q: got %q after: %s", row.typed, got, &said)
+		}
+	}
+}
+
+func TestAskReceiver(t *testing.T) {
+	for typed, want := range map[string]string{"": "", "\n": "", "me\n ntfy://ntfy.example/a\n": "ntfy://ntfy.example/a"} {
+		if got := askReceiver(bufio.NewScanner(strings.NewReader(typed)), new(strings.Builder)); got != want {
+			t.Errorf("%q: got %q, want %q", typed, got, want)
 		}
 	}
 }

@@ -14,6 +14,17 @@ import (
 
 func (s setup) zoneFile() string { return "zones/" + s.domain + ".zone" }
 
+// notifyFile has the URL to notify, which is secret.
+const notifyFile = "notify.url"
+
+// secretFiles returns the names of the files that only the server may read.
+func (s setup) secretFiles() []string {
+	if s.notify == "" {
+		return []string{"gossip.key"}
+	}
+	return []string{"gossip.key", notifyFile}
+}
+
 // configuration returns the text of leeward.yaml.
 func (s setup) configuration() string {
 	var b strings.Builder
@@ -37,6 +48,14 @@ cluster:
 			fmt.Fprintf(&b, `, local: "%s"`, h.local)
 		}
 		b.WriteString("}\n")
+	}
+
+	if s.notify != "" {
+		format := ""
+		if strings.HasPrefix(s.notify, "https://hooks.slack.com/") {
+			format = ", format: slack"
+		}
+		fmt.Fprintf(&b, "\nincidents:\n  webhooks:\n    - {url_file: %s%s}\n", notifyFile, format)
 	}
 	return b.String()
 }
@@ -107,7 +126,8 @@ func bracketed(a netip.Addr) string {
 func (s setup) printSteps(out io.Writer, dir string, own []netip.Addr) {
 	fmt.Fprint(out,
 		"\n1. Install Leeward on each server. Copy the files there; they replace the example configuration:\n\n")
-	files := strings.Join(util.Map([]string{"leeward.yaml", "gossip.key", "zones"}, func(name string) string {
+	names := slices.Concat([]string{"leeward.yaml"}, s.secretFiles(), []string{"zones"})
+	files := strings.Join(util.Map(names, func(name string) string {
 		return shellWord(filepath.Join(dir, name))
 	}), " ")
 	for _, h := range s.hosts {
@@ -132,20 +152,24 @@ func (s setup) printSteps(out io.Writer, dir string, own []netip.Addr) {
 		fmt.Fprintln(out, "   Open them for IPv4 and IPv6, so that the servers still hear each other if one of the two fails.")
 	}
 
-	fmt.Fprintf(out, `
-3. On each server, as root:
-
-     chgrp leeward /etc/leeward/gossip.key && chmod 640 /etc/leeward/gossip.key
-     systemctl stop leeward && rm -f /etc/leeward/zones/example.zone
+	fmt.Fprint(out, "\n3. On each server, as root:\n\n")
+	for _, name := range s.secretFiles() {
+		fmt.Fprintf(out, "     chgrp leeward /etc/leeward/%s && chmod 640 /etc/leeward/%[1]s\n", name)
+	}
+	notifyTest := ""
+	if s.notify != "" {
+		notifyTest = "\n     leeward notify test"
+	}
+	fmt.Fprintf(out, `     systemctl stop leeward && rm -f /etc/leeward/zones/example.zone
      leeward check && systemctl start leeward && leeward reload
 
 4. Test it, on one of the servers:
 
-     leeward status
+     leeward status%s
      leeward check --delegation %s --undelegated
 
    Each server also has a console, at http://127.0.0.1:9353/.
-`, s.domain)
+`, notifyTest, s.domain)
 	if len(s.hosts) > 1 {
 		fmt.Fprintf(out, "   A server counts as up if it answers %s with status 200 to 399.\n", s.checkURL())
 	}

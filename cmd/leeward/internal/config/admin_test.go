@@ -163,7 +163,7 @@ incidents:
     - {name: a}
     - {url: "https://h.example/1", url_file: u}
     - {url: "ftp://h.example"}
-`, want: `leeward.yaml:6: incidents.webhooks[2].url: must be a URL that begins with http:// or https://`},
+`, want: `leeward.yaml:6: incidents.webhooks[2].url: must be a URL that begins with http:// or https://, or with one of: discord://, matrix://, ntfy://, pagerduty://, pushover://, smtp://, telegram://`},
 		{name: "sources", text: `zones: {directory: z}
 incidents:
   webhooks:
@@ -177,7 +177,7 @@ leeward.yaml:4: incidents.webhooks[0]: requires either url or url_file
 leeward.yaml:5: incidents.webhooks[1]: requires either url or url_file
 leeward.yaml:6: incidents.webhooks[2].url_file: nowhere: no such file or directory
 leeward.yaml:7: incidents.webhooks[3].secret_file: ` + short + `: the secret has 5 octets, but needs at least 16 (make a key with: leeward keys new > FILE)
-leeward.yaml:8: incidents.webhooks[4].url_file: ` + short + ` must contain a URL that begins with http:// or https://
+leeward.yaml:8: incidents.webhooks[4].url_file: ` + short + `: the content must be a URL that begins with http:// or https://, or with one of: discord://, matrix://, ntfy://, pagerduty://, pushover://, smtp://, telegram://
 `},
 		{name: "names", text: "zones: {directory: z}\nincidents:\n  webhooks:\n    - {url: \"https://h.example/1\"}\n    - {url: \"https://h.example/2\"}\n",
 			want: "leeward.yaml:5: incidents.webhooks[1].name: incidents.webhooks[0] has the same name: set a different one"},

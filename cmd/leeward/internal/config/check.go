@@ -72,7 +72,7 @@ func (k checker) resolve() {
 	for i := range c.Incidents.Webhooks {
 		paths = append(paths, &c.Incidents.Webhooks[i].URLFile, &c.Incidents.Webhooks[i].SecretFile)
 	}
-	paths = append(paths, &c.DNS.TLS.Certificate, &c.DNS.TLS.Key)
+	paths = append(paths, &c.Incidents.HeartbeatFile, &c.DNS.TLS.Certificate, &c.DNS.TLS.Key)
 	for _, s := range c.Zones.Secondary {
 		if s.TLS != nil {
 			paths = append(paths, &s.TLS.CA, &s.TLS.Certificate, &s.TLS.Key)

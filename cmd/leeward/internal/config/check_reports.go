@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"leeward/internal/messenger"
 	"leeward/internal/util"
 )
 
@@ -17,6 +18,7 @@ func (k checker) incidents() {
 	if len(c.Exec) > 0 && !filepath.IsAbs(c.Exec[0]) && k.clean("incidents.exec") {
 		k.badKey("incidents.exec", "%q is not an absolute path", c.Exec[0])
 	}
+	k.heartbeat()
 	if !k.clean("incidents.webhooks") {
 		return
 	}
@@ -32,6 +34,29 @@ func (k checker) incidents() {
 	if k.ignoreBadFiles {
 		c.Webhooks = slices.DeleteFunc(c.Webhooks, func(w Webhook) bool { return w.URL == "" || w.SecretFile != "" && w.Secret == nil })
 	}
+}
+
+// heartbeat reads the URL of the heartbeat from its file.
+func (k checker) heartbeat() {
+	const path, off = "incidents.heartbeat_file", "the heartbeat is off"
+	c := &k.c.Incidents
+	if c.HeartbeatFile == "" {
+		return
+	}
+	if c.Heartbeat != "" {
+		k.badKey(path, "cannot be combined with incidents.heartbeat")
+		return
+	}
+
+	text, ok := k.private(path, off, c.HeartbeatFile)
+	if !ok {
+		return
+	}
+	if _, err := hook().parse(text); err != nil {
+		k.badFile(path, off, "%s: the content %v", c.HeartbeatFile, err)
+		return
+	}
+	c.Heartbeat = text
 }
 
 // webhookOff is the consequence that a warning names if the URL or secret of a webhook cannot be read from its file.
@@ -54,8 +79,8 @@ func (k checker) webhook(w *Webhook, path string) {
 		if !ok {
 			return
 		}
-		if _, err := url().parse(text); err != nil {
-			k.badFile(path+".url_file", webhookOff, "%s must contain a URL that begins with http:// or https://", w.URLFile)
+		if err := CheckReceiver(text); err != nil {
+			k.badFile(path+".url_file", webhookOff, "%s: the content %v", w.URLFile, err)
 			return
 		}
 		w.URL = text
@@ -70,6 +95,12 @@ func (k checker) webhook(w *Webhook, path string) {
 			return
 		}
 		w.Secret = Secret(text)
+	}
+	if service, err := messenger.Parse(w.URL); err == nil {
+		w.Name = cmp.Or(w.Name, service.Name())
+		if w.Format != "generic" || len(w.Headers) > 0 || w.SecretFile != "" {
+			k.badKey(path, "format, headers and secret_file are only for http:// and https://")
+		}
 	}
 	if w.Name == "" {
 		if at, err := neturl.Parse(w.URL); err == nil {

@@ -59,14 +59,18 @@ type Incidents struct {
 	Link     string // URL of an incident, with {id} for its ID; "": none
 	Webhooks []Webhook
 	Exec     []string // program with arguments; empty: none
+
+	Heartbeat     string // URL to request every minute, as given or read from HeartbeatFile; "": none
+	HeartbeatFile string `mapstructure:"heartbeat_file"`
 }
 
 // Webhook is a URL to notify of incidents.
 type Webhook struct {
-	Name       string // as given, or the host in URL
+	Name       string // as given, or the host in URL, or the scheme of a messenger
 	URL        string // as given, or read from URLFile
 	URLFile    string `mapstructure:"url_file"`
-	Format     string // generic or slack
+	Format     string // generic, slack or teams
+	Level      string // lowest level of an effect to send; "": all
 	Headers    []string
 	SecretFile string `mapstructure:"secret_file"`
 	Secret     Secret `mapstructure:"-"` // read from SecretFile; nil: none

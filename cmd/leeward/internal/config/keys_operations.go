@@ -72,14 +72,16 @@ func incidentsKeys() []key {
 		{name: "webhooks", list: true, defaultWords: "[]",
 			description: "URLs to notify when an incident [begins and ends](../running/monitoring.md#notifications)",
 			keys: []key{
-				{name: "name", kind: identifier(), defaultWords: "the host in `url`",
+				{name: "name", kind: identifier(), defaultWords: "the host in `url`, or the name of the service",
 					description: "name in log and metrics"},
-				{name: "url", kind: hook(),
-					description: "this or `url_file` is required. Messages are sent by POST"},
+				{name: "url", kind: receiver(),
+					description: "this or `url_file` is required. A webhook, or [mail, a chat or a pager](notifications.md#services)"},
 				{name: "url_file", kind: path(),
 					description: "file with the URL, if it is secret"},
-				{name: "format", kind: oneOf("generic", "slack"), defaultWords: "generic",
-					description: "`generic`: JSON with everything; `slack`: text for Slack, Mattermost and Rocket.Chat"},
+				{name: "format", kind: oneOf("generic", "slack", "teams"), defaultWords: "generic",
+					description: "`generic`: JSON with everything; `slack`: text for Slack, Mattermost and Rocket.Chat; `teams`: a card for Microsoft Teams"},
+				{name: "level", kind: oneOf("maintenance", "at-risk", "moved", "down"), defaultWords: "all",
+					description: "lowest [level](notifications.md#levels) to send"},
 				{name: "headers", kind: header(), list: true, acceptsSingle: true, defaultWords: "[]",
 					description: "additional headers, such as `\"X-Room: noc\"`"},
 				{name: "secret_file", kind: path(),
@@ -87,6 +89,10 @@ func incidentsKeys() []key {
 			}},
 		{name: "exec", kind: argument(), list: true, acceptsSingle: true, defaultWords: "[]",
 			description: "program to run when an incident begins and ends, with an absolute path"},
+		{name: "heartbeat", kind: hook(),
+			description: "URL that each node requests every minute, so that an outside service notices when all are gone"},
+		{name: "heartbeat_file", kind: path(),
+			description: "file with that URL, if it is secret"},
 	}
 }
 

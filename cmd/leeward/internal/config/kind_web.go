@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"leeward/internal/messenger"
 )
 
 func url() kind {
@@ -30,6 +32,23 @@ func hook() kind {
 		}
 		return text, nil
 	})
+}
+
+// receiver accepts the URL of a webhook or of a messenger. Errors do not repeat it.
+func receiver() kind {
+	return textual("URL", "a URL", func(text string) (string, error) {
+		if _, err := url().parse(text); err == nil {
+			return text, nil
+		}
+		_, err := messenger.Parse(text)
+		return text, err
+	})
+}
+
+// CheckReceiver returns an error unless text is a valid URL for incidents.webhooks.
+func CheckReceiver(text string) error {
+	_, err := receiver().parse(text)
+	return err
 }
 
 // link accepts a URL that may contain {id}.

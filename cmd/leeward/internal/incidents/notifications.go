@@ -17,6 +17,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/incidents/notification"
+	"leeward/internal/messenger"
 	"leeward/internal/util"
 	"leeward/internal/virtual"
 	"leeward/steering"
@@ -94,7 +95,7 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 	ctx, cancel := context.WithCancel(ctx)
 	var group errgroup.Group
 	senders := []*notification.Sender{}
-	for _, target := range targets(ctx, c, n.version, n.recorder.opts.Logger) {
+	for _, target := range Targets(ctx, c, n.version, n.recorder.opts.Logger) {
 		sender := notification.NewSender(target, notification.Options{Node: n.recorder.opts.Node, Link: c.Link, Pace: n.pace, Incidents: n.incidents,
 			Find: n.recorder.FindIncident, Nodes: n.nodes, Sent: n.recorder.sentKeys, NoteSent: n.noteSent,
 			ToDo: n.toDo, Claim: n.claim, Counts: &n.counts, Logger: n.recorder.opts.Logger})
@@ -102,6 +103,10 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 		group.Go(func() error { return sender.Run(ctx) })
 	}
 	n.senders.Store(&senders)
+	if c.Heartbeat != "" {
+		group.Go(func() error { return Heartbeat(ctx, c).Run(ctx, n.recorder.opts.Logger) })
+	}
+
 	changed, unwatch := n.recorder.Watch()
 	group.Go(func() error {
 		for {
@@ -122,19 +127,36 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 	}
 }
 
-func targets(ctx context.Context, c config.Incidents, version string, log *slog.Logger) (list []notification.Target) {
+func newTransport(ctx context.Context) http.RoundTripper {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	if host := virtual.HostOf(ctx); host != nil {
 		transport.DialContext, transport.Proxy = host.DialContext, nil
 	}
+	return transport
+}
 
+// Heartbeat returns the heartbeat of a configuration that has one.
+func Heartbeat(ctx context.Context, c config.Incidents) notification.Heartbeat {
+	return notification.Heartbeat{URL: c.Heartbeat, Transport: newTransport(ctx)}
+}
+
+// Targets returns the targets of a configuration.
+func Targets(ctx context.Context, c config.Incidents, version string, log *slog.Logger) (list []notification.Target) {
+	transport := newTransport(ctx)
 	for _, w := range c.Webhooks {
 		headers := http.Header{}
 		for _, h := range w.Headers {
 			name, value, _ := strings.Cut(h, ":")
 			headers.Add(name, strings.TrimSpace(value))
 		}
-		list = append(list, notification.Webhook{Name: w.Name, URL: w.URL, Format: notification.Format(w.Format), Headers: headers, Secret: w.Secret, Version: version}.Target(transport))
+
+		target := notification.Webhook{Name: w.Name, URL: w.URL, Format: notification.Format(w.Format),
+			Headers: headers, Secret: w.Secret, Version: version}.Target(transport)
+		if service, err := messenger.Parse(w.URL); err == nil {
+			target.Send, target.Timeout = notification.SendTo(service, transport), messenger.Timeout
+		}
+		target.Level = w.Level
+		list = append(list, target)
 	}
 	if len(c.Exec) > 0 {
 		list = append(list, notification.Command{Line: c.Exec, Log: log}.Target())
@@ -143,7 +165,27 @@ func targets(ctx context.Context, c config.Incidents, version string, log *slog.
 }
 
 func (n *Notifications) toDo(i api.Incident) string {
+	if i.End == nil {
+		return openAdvice(i)
+	}
 	return returnAdvice(i, n.recorder.opts.Cluster.Overrides())
+}
+
+// openAdvice says what to do about an open incident.
+func openAdvice(i api.Incident) string {
+	switch level := cmp.Or(i.Effect, &api.Effect{}).Level; {
+	case i.Cause.Kind == "zone":
+		return "make the zone load again. See: leeward status"
+	case level == api.EffectDown && i.Cause.Kind == "operator":
+		return "end the drain, or repair another server now. See: leeward status"
+	case level == api.EffectDown:
+		return "repair a server now, because clients have no healthy one. See: leeward status"
+	case i.Cause.Kind == "operator":
+		return ""
+	case level == api.EffectMoved, level == api.EffectAtRisk:
+		return "repair it before something else fails. See: leeward incidents " + i.ID
+	}
+	return "see: leeward incidents " + i.ID
 }
 
 // returnAdvice says how to send back the clients that return=manual keeps away from the things of an incident.

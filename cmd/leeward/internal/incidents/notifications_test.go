@@ -273,3 +273,18 @@ func TestLoneNodeEndsNoOutage(t *testing.T) {
 		}
 	})
 }
+
+func TestOpenAdvice(t *testing.T) {
+	for _, tt := range []struct{ kind, level, want string }{
+		{"zone", api.EffectDown, "make the zone load again"},
+		{"address", api.EffectDown, "repair a server now, because clients have no healthy one"},
+		{"address", api.EffectMoved, "repair it before something else fails"},
+		{"operator", api.EffectDown, "end the drain, or repair another server now"},
+		{"operator", api.EffectMaintenance, ""},
+	} {
+		advice := openAdvice(api.Incident{Cause: api.Cause{Kind: tt.kind}, Effect: &api.Effect{Level: tt.level}})
+		if got, _, _ := strings.Cut(advice, ". See"); got != tt.want {
+			t.Errorf("%s, %s: got %q, want %q", tt.kind, tt.level, got, tt.want)
+		}
+	}
+}

@@ -61,6 +61,8 @@ var variables = []struct {
 	{"LEEWARD_INCIDENT_ID", func(m *Message) string { return m.Incident.ID }},
 	{"LEEWARD_INCIDENT_STATE", (*Message).state},
 	{"LEEWARD_INCIDENT_TITLE", func(m *Message) string { return m.Incident.Title }},
+	{"LEEWARD_INCIDENT_LEVEL", func(m *Message) string { return m.effect().Level }},
+	{"LEEWARD_INCIDENT_EFFECT", func(m *Message) string { return m.effect().Text }},
 	{"LEEWARD_INCIDENT_CAUSE_KIND", func(m *Message) string { return m.Incident.Cause.Kind }},
 	{"LEEWARD_INCIDENT_CAUSE_NAME", func(m *Message) string { return m.Incident.Cause.Name }},
 	{"LEEWARD_INCIDENT_CAUSE", func(m *Message) string { return m.Incident.Cause.Words }},

@@ -17,10 +17,15 @@ type notification struct {
 	incident api.Incident
 	ended    bool
 	corrects string // a hash of the last key, if the notification repeats an earlier one to correct it
+	level    string // the key of the level, if only the level has changed
 }
 
 // key identifies a notification on all nodes. The key is different after a new failure, and when the cause has changed.
 func (n *notification) key() string {
+	if n.level != "" {
+		return n.level
+	}
+
 	state := "open " + failureNumber(n.incident) + Identify(n.incident.Cause.Kind, n.incident.Cause.Name) // names may be long
 	if n.ended {
 		state = "ended " + failureNumber(n.incident)
@@ -72,10 +77,14 @@ func nextFor(i api.Incident, now time.Time, p Pace, sent history) (n notificatio
 }
 
 // history has the keys of the notifications that any node has sent to a target, by incident, oldest first.
+// The keys of levels have a list of their own.
 type history map[string][]string
 
 func (h history) add(key string) {
-	id, _, _ := strings.Cut(key, " ")
+	id, rest, _ := strings.Cut(key, " ")
+	if strings.HasPrefix(rest, levelWord) {
+		id += " " + levelWord
+	}
 	h[id] = append(h[id], key)
 }
 
@@ -91,7 +100,8 @@ func (h history) last(id string) (key string, open bool) {
 type Pace struct {
 	Settle time.Duration // age at which a new incident is sent
 	Count  time.Duration // a new incident is sent at this age, even if the number of moved clients is not known
-	Calm   time.Duration // time without failures before an end is sent
+	Calm   time.Duration // time without failures before an end or a better level is sent
+	Worse  time.Duration // age at which a worse level is sent; a new incident that explains it comes sooner
 	Step   time.Duration // each node waits this much longer than the node before it
 	Listen time.Duration // time within which a node learns what others have sent
 	First  time.Duration // pause after the first failure; it doubles with each further failure
@@ -100,7 +110,8 @@ type Pace struct {
 
 // DefaultPace returns the timing outside tests.
 func DefaultPace() Pace {
-	return Pace{Settle: 2 * time.Second, Count: 5 * time.Second, Calm: 30 * time.Second, Step: 10 * time.Second, Listen: time.Second, First: 2 * time.Second, Most: 5 * time.Minute}
+	return Pace{Settle: 2 * time.Second, Count: 5 * time.Second, Calm: 30 * time.Second, Worse: 12 * time.Second,
+		Step: 10 * time.Second, Listen: time.Second, First: 2 * time.Second, Most: 5 * time.Minute}
 }
 
 // sendFrom returns the time from which an incident may be sent.

@@ -7,10 +7,12 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/util"
 )
 
 // Target receives notifications.
@@ -19,6 +21,7 @@ type Target struct {
 	ID      string // the same on all nodes, and different for each target: see Identify
 	Send    func(ctx context.Context, m Message) error
 	Timeout time.Duration // time limit for Send
+	Level   string        // lowest level of an effect to send; "": all
 }
 
 // PermanentError means that the target rejects a message. It is not sent again.
@@ -46,12 +49,12 @@ func Identify(parts ...string) string {
 
 // Message is a notification as it is sent.
 type Message struct {
-	Event    string       `json:"event"` // incident.open, incident.ended
+	Event    string       `json:"event"` // incident.open, incident.ended, test
 	Key      string       `json:"key"`   // the same in repeated messages
 	Sent     time.Time    `json:"sent"`
 	Node     string       `json:"node"`         // sender
 	Link     string       `json:"link"`         // to the incident; "": not configured
-	Do       string       `json:"do,omitempty"` // advice for the operator after the end; "": none
+	Do       string       `json:"do,omitempty"` // advice for the operator; "": none
 	Incident api.Incident `json:"incident"`
 }
 
@@ -64,52 +67,72 @@ func newMessage(n notification, node, link string, now time.Time) Message {
 	return m
 }
 
-// state returns open or ended.
-func (m *Message) state() string { return strings.TrimPrefix(m.Event, "incident.") }
+// testEvent is the event of a message that only tests a target.
+const testEvent = "test"
 
-// markup formats text for a chat.
-type markup struct {
-	escape func(string) string
-	bold   func(string) string
-	link   func(url, text string) string
+// TestMessage returns a message that tests a target.
+func TestMessage(node string, now time.Time) Message {
+	const title = "Test: Leeward can notify you here"
+	now = now.UTC().Truncate(time.Second)
+	id := "test-" + now.Format("20060102-150405")
+	return Message{Event: testEvent, Key: id, Sent: now, Node: node, Incident: api.Incident{
+		ID: id, State: "ended", Title: title, Cause: api.Cause{Kind: "operator", Words: title},
+		Start: now, End: &now, Updated: now,
+		Colos: []string{}, Upstreams: []string{}, Names: []string{}, Events: []api.IncidentEvent{},
+	}}
 }
 
-// text returns the message in a few lines.
-func (m *Message) text(f markup) string {
-	i := m.Incident
-	title := "Incident: " + f.bold(f.escape(i.Title))
-	if m.state() == "ended" {
-		title = "Resolved: " + f.bold(f.escape(i.Title))
+// state returns open, ended or test.
+func (m *Message) state() string { return strings.TrimPrefix(m.Event, "incident.") }
+
+// effect returns the effect of the incident, which is empty if there is none.
+func (m *Message) effect() api.Effect { return *cmp.Or(m.Incident.Effect, &api.Effect{}) }
+
+// headline returns the first line of the message, as plain text.
+//
+//	incident        drain                      other
+//	ended           Maintenance is over: ...   Resolved: ...
+//	has an effect   the effect                 the effect
+//	has none        Maintenance: ...           Incident: ...
+func (m *Message) headline() string {
+	line, planned := m.Incident.Title, m.Incident.Cause.Kind == "operator"
+	switch {
+	case m.Event == testEvent:
+	case m.state() == "ended" && planned:
+		line = "Maintenance is over: " + line
+	case m.state() == "ended":
+		line = "Resolved: " + line
+	case m.effect().Text != "":
+		line = m.effect().Text
+	case planned:
+		line = "Maintenance: " + line
+	default:
+		line = "Incident: " + line
 	}
-	lines := []string{title}
-	if i.Cause.Words != i.Title {
-		lines = append(lines, "Cause: "+f.escape(cmp.Or(i.Cause.Words, i.Cause.Kind+" "+i.Cause.Name)))
+	return printable(line)
+}
+
+// details returns the lines after the headline, as plain text.
+func (m *Message) details() (lines []string) {
+	i := m.Incident
+	source := "Reported by " + m.Node + ", " + i.ID
+	if m.Event == testEvent {
+		return []string{printable(source)}
+	}
+
+	cause := cmp.Or(i.Cause.Words, i.Cause.Kind+" "+i.Cause.Name)
+	if !strings.Contains(m.headline(), printable(i.Title)) && !strings.Contains(cause, i.Title) {
+		lines = append(lines, "Cause: "+i.Title, cause)
+	} else if !strings.Contains(m.headline(), printable(cause)) {
+		lines = append(lines, "Cause: "+cause)
 	}
 	if m.Do != "" {
-		lines = append(lines, "To do: "+f.escape(m.Do))
+		lines = append(lines, "To do: "+m.Do)
 	}
-	var affected []string
-	if len(i.Colos) > 0 {
-		affected = append(affected, "Colos: "+f.escape(strings.Join(i.Colos, ", ")))
+	if affected := m.affected(); affected != "" {
+		lines = append(lines, affected)
 	}
-	if i.NamesTotal > 0 {
-		names := fmt.Sprintf("Names: %d", i.NamesTotal)
-		if i.Worst == nil && len(i.Names) > 0 {
-			names += ", such as " + f.escape(i.Names[0])
-		}
-		affected = append(affected, names)
-	}
-	switch {
-	case i.Worst != nil:
-		share, of := i.Worst.Moved()
-		affected = append(affected, fmt.Sprintf("Moved: %.0f %% of %s for %s", 100*share, of, f.escape(i.Worst.Name)))
-	case i.ClientShare != nil:
-		share, of := i.MovedOnAverage()
-		affected = append(affected, fmt.Sprintf("Moved: %.0f %% of %s", 100*share, of))
-	}
-	if len(affected) > 0 {
-		lines = append(lines, strings.Join(affected, ". "))
-	}
+
 	when := "Since " + i.Start.UTC().Format("2006-01-02 15:04:05 UTC")
 	if i.End != nil {
 		when += ", for " + i.End.Sub(i.Start).Round(time.Second).String()
@@ -117,9 +140,35 @@ func (m *Message) text(f markup) string {
 	if i.Detected != "" {
 		when += ", detected after " + i.Detected
 	}
-	source := "Reported by " + f.escape(m.Node) + ", " + i.ID
-	if m.Link != "" {
-		source += ", " + f.link(m.Link, "details")
+	return util.Map(append(lines, when, source), printable)
+}
+
+// affected returns a line with the colos and names of the incident. It has a share only if a part of the clients moved.
+func (m *Message) affected() string {
+	i := m.Incident
+	var parts []string
+	if len(i.Colos) > 0 {
+		parts = append(parts, "Colos: "+strings.Join(i.Colos, ", "))
 	}
-	return strings.Join(append(lines, when, source), "\n")
+	if i.NamesTotal > 0 && i.Effect == nil {
+		names := fmt.Sprintf("Names: %d", i.NamesTotal)
+		if i.Worst == nil && len(i.Names) > 0 {
+			names += ", such as " + i.Names[0]
+		}
+		parts = append(parts, names)
+	}
+
+	var share float64
+	var of string
+	switch {
+	case i.Worst != nil:
+		share, of = i.Worst.Moved()
+		of += " for " + i.Worst.Name
+	case i.ClientShare != nil:
+		share, of = i.MovedOnAverage()
+	}
+	if percent := math.Round(100 * share); percent > 0 && percent < 100 && m.effect().Level != api.EffectDown {
+		parts = append(parts, fmt.Sprintf("Moved: %.0f %% of %s", percent, of))
+	}
+	return strings.Join(parts, ". ")
 }

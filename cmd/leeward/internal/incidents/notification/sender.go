@@ -1,10 +1,11 @@
-// Package notification sends notifications about incidents, to webhooks and to a command.
+// Package notification sends notifications about incidents, to webhooks, to messengers and to a command.
 //
 // One node sends each notification. If it fails, another one does. The notes of the cluster record which notifications were sent. When
 // the incidents change, each node compares them with these notes. So there is no queue, and a restart loses nothing.
 package notification
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -31,7 +32,7 @@ type Options struct {
 	Nodes     func() []string               // names of the living nodes, including this one
 	Sent      func(prefix string) []string  // returns the keys that begin with prefix, of all notifications sent by any node, oldest first
 	NoteSent  func(key string) error        // informs all nodes that a notification was sent
-	ToDo      func(api.Incident) string     // what an operator must do after the end; may be nil
+	ToDo      func(api.Incident) string     // what an operator must do; may be nil
 	Claim     Claim
 	Counts    *Counts
 	Logger    *slog.Logger
@@ -89,6 +90,7 @@ type Sender struct {
 	poke     chan struct{}          // capacity 1
 	problem  atomic.Pointer[string] // error of the last attempt; nil: none
 	attempts map[string]*attempt    // by key; used by Run only
+	levels   levels                 // used by Run only
 	unnoted  []string               // the last keys that the cluster refused to note; used by Run only
 }
 
@@ -142,8 +144,12 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 	wait = maxIdle
 	pending := map[string]bool{}
 	failing, sent := false, s.history()
-	for _, i := range slices.Backward(s.incidents(sent)) {
-		n, ok := nextFor(i, now, s.opts.Pace, sent)
+	incidents := s.incidents(sent)
+	if s.levels = s.levels.next(incidents, now); len(s.levels) > 0 {
+		wait = levelInterval
+	}
+	for at, i := range slices.Backward(incidents) {
+		n, ok := s.next(i, incidents[:at], now, sent)
 		if settled := s.opts.Pace.sendFrom(i); settled.After(now) {
 			wait = min(wait, max(settled.Sub(now), time.Millisecond))
 		}
@@ -234,7 +240,7 @@ func (s *Sender) send(ctx context.Context, n notification, a *attempt) {
 		return
 	}
 	message := newMessage(n, s.opts.Node, s.opts.Link, time.Now())
-	if n.ended && s.opts.ToDo != nil {
+	if s.opts.ToDo != nil {
 		message.Do = s.opts.ToDo(n.incident)
 	}
 	log := s.opts.Logger.With("target", s.target.Name, "incident", n.incident.ID, "event", message.Event)
@@ -257,7 +263,12 @@ func (s *Sender) send(ctx context.Context, n notification, a *attempt) {
 		a.done, a.sent = true, true
 		s.opts.Counts.add(s.target.Name, resultSent, 1)
 		log.Info("incident notification sent", "attempts", a.failures+1)
-		s.note(key)
+		if n.level == "" {
+			s.note(key)
+		}
+		if !n.ended && n.incident.Effect != nil {
+			s.note(s.target.ID + " " + cmp.Or(n.level, s.history().nextLevelKey(n.incident)))
+		}
 	case permanent:
 		a.done = true
 		s.opts.Counts.add(s.target.Name, resultGivenUp, 1)

@@ -37,6 +37,7 @@ type Format string
 const (
 	Generic Format = "generic" // a Message
 	Slack   Format = "slack"   // {"text": "..."}, for Slack, Mattermost and Rocket.Chat
+	Teams   Format = "teams"   // an Adaptive Card, for the workflows of Microsoft Teams
 )
 
 // Signature is the header with the signature of the body: sha256= and the HMAC-SHA256 in hex.
@@ -47,12 +48,10 @@ const (
 	maxResponse    = 4 << 10 // bytes read
 )
 
-// Target returns the webhook as a target. It does not follow redirects, so only the configured receiver gets messages.
+// Target returns the webhook as a target.
 func (w Webhook) Target(transport http.RoundTripper) Target {
-	client := &http.Client{Transport: transport, Timeout: webhookTimeout,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return Target{Name: w.Name, ID: w.id(), Timeout: webhookTimeout,
-		Send: func(ctx context.Context, m Message) error { return w.post(ctx, client, m) }}
+		Send: func(ctx context.Context, m Message) error { return w.post(ctx, transport, m) }}
 }
 
 // id includes the headers: one URL may serve several chat rooms.
@@ -64,7 +63,7 @@ func (w Webhook) id() string {
 	return Identify(parts...)
 }
 
-func (w Webhook) post(ctx context.Context, client *http.Client, m Message) error {
+func (w Webhook) post(ctx context.Context, transport http.RoundTripper, m Message) error {
 	body, err := json.Marshal(w.body(m))
 	if err != nil {
 		return &PermanentError{err}
@@ -85,6 +84,13 @@ func (w Webhook) post(ctx context.Context, client *http.Client, m Message) error
 		mac.Write(body)
 		request.Header.Set(Signature, "sha256="+hex.EncodeToString(mac.Sum(nil)))
 	}
+	return do(transport, request)
+}
+
+// do sends a request. It does not follow redirects, so only the configured receiver gets messages.
+func do(transport http.RoundTripper, request *http.Request) error {
+	client := &http.Client{Transport: transport, Timeout: webhookTimeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	response, err := client.Do(request)
 	if err != nil {
 		if wrapped, ok := errors.AsType[*url.Error](err); ok { // its text contains the URL
@@ -101,10 +107,37 @@ func (w Webhook) post(ctx context.Context, client *http.Client, m Message) error
 }
 
 func (w Webhook) body(m Message) any {
-	if w.Format == Slack {
-		return map[string]string{"text": m.text(markup{escape: slackEscape, bold: slackBold, link: slackLink})}
+	switch w.Format {
+	case Slack:
+		text := "*" + slackEscape(m.headline()) + "*\n" + slackEscape(strings.Join(m.details(), "\n"))
+		if m.Link != "" {
+			text += ", <" + slackEscape(m.Link) + "|details>"
+		}
+		return map[string]string{"text": text}
+	case Teams:
+		return teamsCard(m)
 	}
 	return m
+}
+
+// teamsCard returns a message for Teams. Unlike a TextBlock, a TextRun has no Markdown.
+func teamsCard(m Message) any {
+	type object = map[string]any
+	var body []object
+	for n, line := range append([]string{m.headline()}, m.details()...) {
+		run := object{"type": "TextRun", "text": line}
+		if n == 0 {
+			run["weight"] = "Bolder"
+		}
+		body = append(body, object{"type": "RichTextBlock", "inlines": []object{run}})
+	}
+
+	card := object{"type": "AdaptiveCard", "version": "1.2", "body": body}
+	if m.Link != "" {
+		card["actions"] = []object{{"type": "Action.OpenUrl", "title": "Details", "url": m.Link}}
+	}
+	attachment := object{"contentType": "application/vnd.microsoft.card.adaptive", "content": card}
+	return object{"type": "message", "attachments": []object{attachment}}
 }
 
 // check returns the error of a response.
@@ -162,11 +195,7 @@ func printable(text string) string {
 	}, strings.ToValidUTF8(text, "?"))
 }
 
-// slackBold, slackLink and slackEscape write Slack's markup, in which three characters are special.
-func slackBold(s string) string { return "*" + s + "*" }
-
-func slackLink(url, text string) string { return "<" + slackEscape(url) + "|" + text + ">" }
-
+// slackEscape escapes the three characters that make links and mentions in Slack.
 func slackEscape(s string) string {
-	return strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "\n", " ").Replace(s)
+	return strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(s)
 }

@@ -210,7 +210,7 @@ func TestSlackText(t *testing.T) {
 	i.ClientShare, i.NamesTotal, i.Detected, i.Worst = &share, 7, "2.1s", &api.WorstName{Name: "a&b.example. A", ClientShare: 0.775}
 	m := newMessage(notification{incident: i, ended: true}, "ns1-ams", "https://ns1/?a=1&b={id}", noon)
 	m.Do = "leeward return a.example"
-	want := `{"text":"Resolved: *upstream northway is failing: ams, lhr*\n` +
+	want := `{"text":"*Resolved: upstream northway is failing: ams, lhr*\n` +
 		`Cause: 3 colos \u0026lt;down\u0026gt; \u0026amp; out\n` +
 		`To do: leeward return a.example\n` +
 		`Colos: ams, lhr. Names: 7. Moved: 78 % of IPv4 addresses for a\u0026amp;b.example. A\n` +

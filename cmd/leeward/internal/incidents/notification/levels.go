@@ -1,0 +1,137 @@
+package notification
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"leeward/cmd/leeward/internal/api"
+)
+
+// levelInterval is the time between two looks at the levels, which can change while the incidents do not.
+const levelInterval = time.Second
+
+// levelWord follows the incident in the key of a level: "ID level FAILURE NUMBER LEVEL". A level has a key of its own,
+// because nodes of 0.3 must find the other keys as they know them.
+const levelWord = "level "
+
+// level returns the level that the target knows for the present failure of an incident, and its number from 1.
+// It returns "" if nothing was sent, or only by a node that knows no levels.
+func (h history) level(i api.Incident) (level string, number int) {
+	for _, key := range h[i.ID+" "+levelWord] {
+		var failure, n int
+		var l string
+		_, err := fmt.Sscanf(key[len(i.ID):], " "+levelWord+"%d %d %s", &failure, &n, &l)
+		if err == nil && failure == i.Failures && n >= number {
+			level, number = l, n
+		}
+	}
+	return level, number
+}
+
+// nextLevelKey returns the key that records the present level of an incident with an effect.
+func (h history) nextLevelKey(i api.Incident) string {
+	_, number := h.level(i)
+	return fmt.Sprintf("%s %s%d %d %s", i.ID, levelWord, i.Failures, number+1, i.Effect.Level)
+}
+
+// levels has the level of each open incident with an effect, as this node sees it.
+type levels map[string]*seenLevel
+
+type seenLevel struct {
+	level   string
+	since   time.Time
+	changed bool // this node has seen another level before
+	known   bool // the target has had it; so two nodes that disagree do not correct each other for ever
+}
+
+// next returns the levels of the present incidents.
+func (l levels) next(incidents []api.Incident, now time.Time) levels {
+	next := levels{}
+	for _, i := range incidents {
+		if i.End != nil || i.Effect == nil {
+			continue
+		}
+		seen := l[i.ID]
+		if seen == nil || seen.level != i.Effect.Level {
+			seen = &seenLevel{level: i.Effect.Level, since: now, changed: seen != nil}
+		}
+		next[i.ID] = seen
+	}
+	return next
+}
+
+// wants reports whether the target asks for a level.
+func (t *Target) wants(level string) bool { return api.EffectRank(level) >= api.EffectRank(t.Level) }
+
+// wantsIncident reports whether the target asks for an incident as it is now.
+func (t *Target) wantsIncident(i api.Incident) bool {
+	switch {
+	case i.Effect != nil:
+		return t.wants(i.Effect.Level)
+	case i.Cause.Kind == "zone": // all its names may be gone
+		return true
+	case i.Cause.Kind == "operator":
+		return t.wants(api.EffectMaintenance)
+	}
+	return t.wants(api.EffectAtRisk)
+}
+
+// next returns the notification to send for an incident, if any. newer has the incidents that began later.
+//
+//	incident               the target                                    due
+//	ended                  knows it as open                              as nextFor says
+//	ended, or no effect    wants it                                      as nextFor says
+//	new, or a new cause    wants the level                               open
+//	any other              has had this level, or it is not steady       nothing
+//	steady level           does not know the incident, wants the level   open
+//	steady level           got no level, from a node of 0.3              the level, if it is down
+//	steady level           wants it, or the one that it knows            the level
+//
+// If a newer incident has the same effect, only that one sends a change of level.
+func (s *Sender) next(i api.Incident, newer []api.Incident, now time.Time, sent history) (notification, bool) {
+	n, due := nextFor(i, now, s.opts.Pace, sent)
+	_, open := sent.last(i.ID)
+	seen := s.levels[i.ID]
+	if seen == nil || now.Before(s.opts.Pace.sendFrom(i)) {
+		return n, due && (n.ended && open || s.target.wantsIncident(i))
+	}
+
+	told, _ := sent.level(i)
+	seen.known = seen.known || open && told == seen.level
+	wanted := s.target.wants(seen.level)
+	switch {
+	case due && wanted && (open || !seen.changed || s.target.Level == ""):
+		return n, true
+	case seen.known || !s.steady(seen, told, now):
+		return n, false
+	case !open: // the level has risen to a wanted one, or has changed in an incident that is too old to announce
+		return n, wanted && seen.changed && !slices.Contains(sent[i.ID], n.key()) && !covered(i, newer, sent)
+	case told == "" && seen.level != api.EffectDown, !wanted && !s.target.wants(told):
+		return n, false
+	}
+
+	n.level = sent.nextLevelKey(i)
+	if covered(i, newer, sent) {
+		s.note(s.target.ID + " " + n.level)
+		seen.known = true
+		return n, false
+	}
+	return n, true
+}
+
+// steady reports whether a level has lasted long enough to be sent. So a level that flaps is sent once, at its worst.
+func (s *Sender) steady(seen *seenLevel, told string, now time.Time) bool {
+	if api.EffectRank(seen.level) < api.EffectRank(told) {
+		return now.Sub(seen.since) >= s.opts.Pace.Calm
+	}
+	return now.Sub(seen.since) >= s.opts.Pace.Worse
+}
+
+// covered reports whether a newer incident has the same effect, and tells the target of it.
+func covered(i api.Incident, newer []api.Incident, sent history) bool {
+	return slices.ContainsFunc(newer, func(other api.Incident) bool {
+		_, open := sent.last(other.ID)
+		return open && other.Effect != nil && *other.Effect == *i.Effect
+	})
+}

@@ -1,0 +1,214 @@
+package notification
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/messenger"
+)
+
+// levelWorld has three nodes with the default pace, which notify one target.
+type levelWorld struct {
+	world
+	first, second api.Incident
+	got           []string
+}
+
+func newLevelWorld(t *testing.T, lowest string) *levelWorld {
+	w := &levelWorld{first: newIncident(), second: newIncident()}
+	w.second.ID = "second"
+	target := Target{Name: "t", ID: "t", Level: lowest, Send: func(_ context.Context, m Message) error {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.got = append(w.got, strings.TrimSuffix(m.headline(), ": "+m.Incident.Title))
+		return nil
+	}}
+
+	nodes := []string{"ns1", "ns2", "ns3"}
+	for _, node := range nodes {
+		o := w.options(node, slices.Clone(nodes)...)
+		o.Pace = DefaultPace()
+		sender := NewSender(target, o)
+		run(t, sender)
+		go func() {
+			for ; t.Context().Err() == nil; sender.Poke() {
+				select {
+				case <-t.Context().Done():
+				case <-time.After(time.Second):
+				}
+			}
+		}()
+	}
+	return w
+}
+
+// step sets the level for a minute, or for 5 seconds with "~". With "+", a second incident is open, too.
+func (w *levelWorld) step(word string) {
+	level := strings.Trim(word, "~+")
+	w.first.Effect = &api.Effect{Level: level, Text: level}
+	w.second.Effect = w.first.Effect
+	switch {
+	case word == "end":
+		w.first.Effect = nil
+		w.set(endIncident(w.first))
+	case word == "old": // a node of 0.3 has announced it
+		w.options("").NoteSent("t " + (&notification{incident: w.first}).key())
+	case strings.HasSuffix(word, "+"):
+		w.set(w.second, w.first)
+	default:
+		w.set(w.first)
+	}
+
+	if strings.HasSuffix(word, "~") {
+		time.Sleep(5 * time.Second) // in virtual time
+	} else {
+		time.Sleep(time.Minute)
+	}
+}
+
+func TestLevels(t *testing.T) {
+	for _, tt := range []struct{ lowest, steps, want string }{
+		{"", "moved down moved down end", "moved down moved down Resolved"},
+		{"", "moved down moved~ down~ moved~ down~ moved~ down end", "moved down Resolved"},
+		{"", "moved down~ moved end", "moved Resolved"},
+		{"", "moved down+ moved", "moved down moved"},
+		{"", "old moved at-risk end", "Resolved"},
+		{"", "old moved down moved end", "down moved Resolved"},
+		{"down", "moved at-risk end", ""},
+		{"down", "moved down moved at-risk down end", "down moved down Resolved"},
+		{"down", "down moved at-risk end", "down moved Resolved"},
+		{"down", "moved down+", "down"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newLevelWorld(t, tt.lowest)
+			for step := range strings.FieldsSeq(tt.steps) {
+				w.step(step)
+			}
+
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			if got := strings.Join(w.got, " "); got != tt.want {
+				t.Errorf("lowest %q, %s: got %q, want %q", tt.lowest, tt.steps, got, tt.want)
+			}
+		})
+	}
+}
+
+// Two nodes that see different levels do not correct each other for ever.
+func TestNodesDisagree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, i := &world{}, newIncident()
+		for node, level := range map[string]string{"ns1": api.EffectMoved, "ns2": api.EffectDown} {
+			o, seen := w.options(node, "ns1", "ns2"), i
+			seen.Effect = &api.Effect{Level: level}
+			o.Pace, o.Incidents = DefaultPace(), func() []api.Incident { return []api.Incident{seen} }
+			run(t, NewSender(Target{ID: "t", Send: func(context.Context, Message) error { return nil }}, o))
+		}
+		time.Sleep(time.Hour) // in virtual time
+		if n := w.count("told"); n != 2 {
+			t.Errorf("%d messages, want 2", n)
+		}
+	})
+}
+
+func TestText(t *testing.T) {
+	for _, tt := range []struct {
+		kind   string
+		effect *api.Effect
+		share  float64
+		want   string
+	}{
+		{"address", &api.Effect{Level: "down", Text: "DOWN: a"}, 0.5, "DOWN: a|Cause: title|words"},
+		{"address", &api.Effect{Level: "moved", Text: "a is\nup"}, 1, "a is up|Cause: title|words"},
+		{"colo", &api.Effect{Level: "moved", Text: "title"}, 0.4, "title|Cause: words|Moved: 40 % of IPv4 addresses"},
+		{"operator", nil, 0, "Maintenance: title|Cause: words"},
+	} {
+		m := Message{Incident: api.Incident{Title: "title", Cause: api.Cause{Kind: tt.kind, Words: "words"},
+			Effect: tt.effect, ClientShare: &tt.share}}
+		got, _, _ := strings.Cut(m.headline()+"|"+strings.Join(m.details(), "|"), "|Since")
+		if got != tt.want {
+			t.Errorf("got %q, want %q", got, tt.want)
+		}
+	}
+}
+
+func TestTeamsCard(t *testing.T) {
+	bodies := make(chan []byte, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		bodies <- body
+		w.WriteHeader(http.StatusAccepted)
+	}))
+	defer server.Close()
+	target := Webhook{URL: server.URL, Format: Teams}.Target(server.Client().Transport)
+	if err := target.Send(t.Context(), TestMessage("*ns1*", noon)); err != nil {
+		t.Fatal(err)
+	}
+
+	want := `{"attachments":[{"content":{"body":[` +
+		`{"inlines":[{"text":"Test: Leeward can notify you here","type":"TextRun","weight":"Bolder"}],` +
+		`"type":"RichTextBlock"},` +
+		`{"inlines":[{"text":"Reported by *ns1*, test-20260102-120000","type":"TextRun"}],"type":"RichTextBlock"}],` +
+		`"type":"AdaptiveCard","version":"1.2"},"contentType":"application/vnd.microsoft.card.adaptive"}],"type":"message"}`
+	if got := <-bodies; string(got) != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+// accepting is a transport that accepts all requests, and hands them over.
+type accepting chan *http.Request
+
+func (a accepting) RoundTrip(r *http.Request) (*http.Response, error) {
+	a <- r
+	return &http.Response{StatusCode: http.StatusAccepted, Body: io.NopCloser(strings.NewReader(""))}, nil
+}
+
+func TestPagerResolves(t *testing.T) {
+	service, err := messenger.Parse("pagerduty:///" + strings.Repeat("a", 32))
+	if err != nil {
+		t.Fatal(err)
+	}
+	requests := make(accepting, 4)
+	for _, m := range []Message{
+		newMessage(notification{incident: outage(0)}, "ns1", "", noon),
+		newMessage(notification{incident: outage(0, 0), ended: true}, "ns2", "", noon),
+		TestMessage("ns1", noon),
+	} {
+		if err := SendTo(service, requests)(t.Context(), m); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for _, want := range []string{"trigger leeward-2026-01-02-abcde", "resolve leeward-2026-01-02-abcde",
+		"trigger leeward-test-20260102-120000", "resolve leeward-test-20260102-120000"} {
+		var event map[string]any
+		if err := json.NewDecoder((<-requests).Body).Decode(&event); err != nil {
+			t.Fatal(err)
+		}
+		if action, key, _ := strings.Cut(want, " "); event["event_action"] != action || event["dedup_key"] != key {
+			t.Errorf("got %v, want %s", event, want)
+		}
+	}
+}
+
+func TestHeartbeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		requests := make(accepting, 10)
+		ctx, cancel := context.WithTimeout(t.Context(), 150*time.Second)
+		defer cancel()
+		err := Heartbeat{URL: "https://example.net/", Transport: requests}.Run(ctx, slog.New(slog.DiscardHandler))
+		if err != nil || len(requests) != 3 {
+			t.Errorf("%d requests, want 3 (%v)", len(requests), err)
+		}
+	})
+}

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// The target that init writes gets the test. A failing target hides neither the others nor its reason.
+func TestNotifyTest(t *testing.T) {
+	got := make(chan string, 10)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		got <- r.Method + " " + r.URL.Path + " " + r.Header.Get("Title")
+		if r.URL.Path == "/gone" {
+			w.WriteHeader(http.StatusGone)
+		}
+	}))
+	defer server.Close()
+
+	dir := t.TempDir()
+	var out strings.Builder
+	url := "ntfy://" + server.Listener.Addr().String() + "/topic?scheme=http"
+	if code := run([]string{"init", "example.com", "127.0.0.1", "--out", dir, "--notify", "ntfy://"}, &out, &out); code != 2 {
+		t.Fatalf("invalid URL: exit code %d: %s", code, &out)
+	}
+	if code := run([]string{"init", "example.com", "192.0.2.1", "--out", dir, "--notify", url}, &out, &out); code != 0 {
+		t.Fatalf("exit code %d: %s", code, &out)
+	}
+
+	file := filepath.Join(dir, "leeward.yaml")
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text = fmt.Appendf(text, "    - {name: old, url: %s/gone}\n  heartbeat: %[1]s/beat\n", server.URL)
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	out.Reset()
+	code := run([]string{"notify", "test", "--config", file}, &out, &out)
+	if want := "ntfy: sent\nold: FAILED: response 410 Gone\nheartbeat: sent\n"; code != 1 || out.String() != want {
+		t.Fatalf("exit code %d: %s", code, &out)
+	}
+	for _, want := range []string{"POST /topic Test: Leeward can notify you here", "POST /gone ", "GET /beat "} {
+		if request := <-got; request != want {
+			t.Errorf("got %q, want %q", request, want)
+		}
+	}
+}

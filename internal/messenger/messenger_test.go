@@ -1,0 +1,216 @@
+package messenger
+
+import (
+	"bufio"
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"io"
+	"mime"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/mail"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const pagerKey = "0123456789abcdef0123456789abcdef"
+
+func message() Message {
+	return Message{Key: "id open", Title: "DOWN: a", Body: "@room *b* [c](d)", Urgent: true, Alert: "id", Source: "ns1"}
+}
+
+func parse(t *testing.T, url string) *Service {
+	t.Helper()
+	s, err := Parse(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// serveAllHosts starts an HTTPS server that reports each request. The transport connects only to this server.
+func serveAllHosts(t *testing.T) (<-chan string, http.RoundTripper) {
+	requests := make(chan string, 10)
+	server := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var got strings.Builder
+		got.WriteString(r.Method + " https://" + r.Host + r.RequestURI + "\n")
+		r.Header.Write(&got)
+		io.Copy(&got, r.Body)
+		requests <- got.String()
+	}))
+	t.Cleanup(server.Close)
+
+	transport := server.Client().Transport.(*http.Transport)
+	transport.TLSClientConfig.ServerName = "127.0.0.1"
+	transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, server.Listener.Addr().String())
+	}
+	return requests, transport
+}
+
+// The requests are those of each service's documentation. After a failure there is no second request.
+func TestRequests(t *testing.T) {
+	requests, transport := serveAllHosts(t)
+	for _, tt := range []struct {
+		url     string
+		resolve bool
+		want    []string
+	}{
+		{"ntfy://:tk_1@ntfy.example/topic", false, []string{"POST https://ntfy.example/topic\n", "Title: DOWN: a\r",
+			"Priority: High\r", "Authorization: Basic OnRrXzE=\r", "\n@room *b* [c](d)"}},
+		{"telegram://12:ab@telegram?chats=-34:5&parsemode=HTML", false, []string{
+			"POST https://api.telegram.org/bot12:ab/sendMessage\n",
+			`{"text":"DOWN: a\n@` + "\u2060" + `room *b* [c](d)","chat_id":"-34","message_thread_id":5,"disable_web`}},
+		{"discord://token@123", false, []string{"POST https://discord.com/api/webhooks/123/token\n",
+			`{"allowed_mentions":{"parse":[]},"content":"DOWN: a\n@room \\*b\\* \\[c\\](d)","flags":4}`}},
+		{"matrix://:token@matrix.example/?rooms=!r:example.com", false, []string{
+			"PUT https://matrix.example/_matrix/client/v3/rooms/%21r:example.com/send/m.room.message/id%20open\n",
+			"Authorization: Bearer token\r",
+			`{"body":"DOWN: a\n@` + "\u2060" + `room *b* [c](d)","m.mentions":{},"msgtype":"m.text"}`}},
+		{"pushover://shoutrrr:token@user", false, []string{"POST https://api.pushover.net/1/messages.json\n",
+			"message=%40room+%2Ab%2A+%5Bc%5D%28d%29&priority=1&title=DOWN%3A+a&token=token&user=user"}},
+		{"pagerduty:///" + pagerKey, false, []string{"POST https://events.pagerduty.com:443/v2/enqueue\n",
+			`"summary":"DOWN: a"`, `"severity":"critical"`, `"source":"ns1"`, `"routing_key":"` + pagerKey,
+			`"custom_details":{"text":"@room`, `"event_action":"trigger"`, `"dedup_key":"id"`}},
+		{"pagerduty:///" + pagerKey, true, []string{`"event_action":"resolve"`, `"dedup_key":"id"`}},
+	} {
+		for _, result := range []error{nil, errors.New("connection refused")} {
+			m := message()
+			m.Resolve = tt.resolve
+			err := parse(t, tt.url).Send(t.Context(), m, func(r *http.Request) error {
+				response, err := transport.RoundTrip(r)
+				if err != nil {
+					return err
+				}
+				response.Body.Close()
+				return result
+			})
+			if err != result || len(requests) != 1 {
+				t.Fatalf("%s: error %v, want %v, after %d requests", tt.url, err, result, len(requests))
+			}
+
+			got := <-requests
+			for _, want := range tt.want {
+				if !strings.Contains(got, want) {
+					t.Errorf("%s: no %q in:\n%s", tt.url, want, got)
+				}
+			}
+		}
+	}
+}
+
+func TestInvalidURL(t *testing.T) {
+	for _, url := range []string{"SECRET", "irc://SECRET", "smtp://a:SECRET@127.0.0.1/", "smtp://a:SECRET%@127.0.0.1/",
+		"telegram://SECRET@telegram?chats=1", "ntfy://SECRET", "ntfy://127.0.0.1/a?SECRET=1", "pagerduty:///SECRET",
+		"matrix://user:SECRET@127.0.0.1:1/?rooms=!a", "matrix://:SECRET@127.0.0.1:1/?rooms=!a,",
+		"matrix://:SECRET@127.0.0.1:1/?rooms=!a&room=", "matrix://:SECRET@127.0.0.1:1/", "discord://SECRET",
+		"pushover://SECRET"} {
+		if _, err := Parse(url); err == nil || strings.Contains(err.Error(), "SECRET") {
+			t.Errorf("%s: %v", url, err)
+		}
+	}
+}
+
+// A mail server that never greets blocks no sender, and holds only a few connections.
+func TestFrozenServer(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+
+	s := parse(t, "smtp://"+l.Addr().String()+"/?from=a@example.com&to=b@example.com")
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for n := range maxRunning + 1 {
+		if err := s.Send(ctx, message(), nil); err == nil || errors.Is(err, context.Canceled) != (n < maxRunning) {
+			t.Errorf("message %d: %v", n, err)
+		}
+	}
+}
+
+// mailServer prints its port, and then each mail as a line of JSON. It requires STARTTLS and a password.
+const mailServer = `
+import asyncio, json, ssl, sys
+from aiosmtpd.smtp import SMTP, AuthResult
+class Handler:
+    async def handle_DATA(self, server, session, envelope):
+        print(json.dumps(envelope.content.decode()), flush=True)
+        return "250 OK"
+def check(server, session, envelope, mechanism, data):
+    return AuthResult(success=(data.login, data.password) == (b"me", b"p@ss"), handled=False)
+async def main():
+    tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    tls.load_cert_chain(sys.argv[1])
+    server = await asyncio.get_running_loop().create_server(lambda: SMTP(Handler(), hostname="mail.example.com",
+        tls_context=tls, require_starttls=True, auth_required=True, authenticator=check), "127.0.0.1", 0)
+    print(server.sockets[0].getsockname()[1], flush=True)
+    await server.serve_forever()
+asyncio.run(main())
+`
+
+// trustedCertificate returns a file with a key and a certificate for 127.0.0.1, which this process trusts.
+func trustedCertificate(t *testing.T) string {
+	server := httptest.NewTLSServer(nil)
+	server.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(server.TLS.Certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	file := filepath.Join(t.TempDir(), "mail.pem")
+	text := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("SSL_CERT_FILE", file)
+	return file
+}
+
+func TestMail(t *testing.T) {
+	const python = "/usr/bin/python3"
+	if err := exec.Command(python, "-c", "import aiosmtpd").Run(); err != nil && os.Getenv("CI") == "" {
+		t.Skip("needs the Debian package python3-aiosmtpd")
+	}
+	server := exec.CommandContext(t.Context(), python, "-c", mailServer, trustedCertificate(t))
+	out, err := server.StdoutPipe()
+	if err = errors.Join(err, server.Start()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { server.Wait() })
+	lines := bufio.NewScanner(out)
+	lines.Scan()
+	at := "@127.0.0.1:" + lines.Text() + "/?from=dns@example.com&to=me+dns@example.com"
+
+	m := message()
+	m.Title, m.Body = "DOWN: ü\r\nBcc: other@example.com", "one\n.\ntwo"
+	err = parse(t, "smtp://me:SECRET"+at).Send(t.Context(), m, nil)
+	if !errors.Is(err, ErrRejected) || strings.Contains(err.Error(), "SECRET") {
+		t.Errorf("with a wrong password: %v", err)
+	}
+	if err := parse(t, "smtp://me:p%40ss"+at).Send(t.Context(), m, nil); err != nil {
+		t.Fatal(err)
+	}
+
+	var text string
+	lines.Scan()
+	if err := json.Unmarshal(lines.Bytes(), &text); err != nil {
+		t.Fatal(err)
+	}
+	got, err := mail.ReadMessage(strings.NewReader(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	subject, _ := new(mime.WordDecoder).DecodeHeader(got.Header.Get("Subject"))
+	if subject != m.Title || got.Header.Get("Bcc") != "" || !strings.HasSuffix(text, "one\r\n.\r\ntwo\r\n") {
+		t.Errorf("got:\n%s", text)
+	}
+}
