@@ -6,7 +6,7 @@ import { effectOf, levelBadge, levels } from './effect.js'
 import { clients, count, duration, isPart, label, measure, withoutDot } from './format.js'
 import { coloLink, linked, nameLinks, nodeLink, placeLink, upstreamLink } from './links.js'
 import { href, link, queryOf } from './route.js'
-import { time, timed } from './times.js'
+import { time } from './times.js'
 import { badge, below, card, columns, facts, figures, joined, loaded, pager, paging, table, tabs, tones } from './ui.js'
 import { load, world } from './world.js'
 
@@ -40,20 +40,13 @@ function stateBadge(i) {
 
 const lasted = i => duration((i.end ? Date.parse(i.end) : world.now) - Date.parse(i.start))
 
-// heading begins with the effect of an incident, if it has one.
-function heading(i) {
-  const effect = effectOf(i)
-  return effect ? [h('p', null, timed(effect.text)), below(link('incidents', i.id, i.title))]
-    : link('incidents', i.id, i.title)
-}
-
 const incidentTable = incidents => table({
   caption: 'Incidents',
   items: incidents,
   key: i => i.id,
   none: 'No incidents.',
   columns: [
-    { head: 'Incident', cell: heading },
+    { head: 'Incident', cell: i => link('incidents', i.id, i.title) },
     { head: 'State', class: 'plain', cell: stateBadge },
     { head: 'Start', class: 'nowrap', cell: i => time(i.start) },
     { head: 'Duration', class: 'number', cell: lasted },
@@ -67,14 +60,16 @@ export function incidentPage({ item }) {
 
   const i = reply.data
   const effect = effectOf(i)
+  const others = effect?.level === 'down' ? alsoOpen(i) : []
   const list = (names, linkOf) => names?.length > 0 && joined(names.map(linkOf))
   return {
     title: effect?.text ?? i.title,
     tone: effect && levels[effect.level].tone,
     badges: stateBadge(i),
     body: [
-      card('Cause', h('p', null, linked(i.cause.words || `${i.cause.kind} ${i.cause.name}`))),
-      card('What to do', whatToDo(i, effect)),
+      card('Cause', h('p', null, linked(i.cause.words || `${i.cause.kind} ${i.cause.name}`)),
+        others.map(other => h('p', null, 'Also: ', link('incidents', other.id, other.title)))),
+      card('What to do', whatToDo(i, effect, others)),
       figures([
         { name: i.end ? 'Lasted' : 'Open for', value: lasted(i), note: i.failures > 1 && count(i.failures, 'failure') },
         i.detected_after && { name: 'Detected', value: i.detected_after, note: 'after the first failed probe' },
@@ -97,6 +92,10 @@ export function incidentPage({ item }) {
   }
 }
 
+// alsoOpen returns some other open incidents that hit the same names.
+const alsoOpen = i => world.incidents.filter(other =>
+  other.id !== i.id && other.state === 'open' && other.names?.some(name => i.names?.includes(name))).slice(0, 5)
+
 // What to do about each kind of cause.
 const remedies = {
   upstream: name => ['Report the outage to ', linked(name), '.'],
@@ -109,18 +108,19 @@ const remedies = {
     ' have in common.'],
   clients: name => ['Ask the upstream of ', coloLink(name), ' about its routes to these clients.'],
   zone: name => ['Correct the zone ', link('zones', name), '.'],
+  node: name => ['Check whether Leeward runs on ', linked(name), ', and whether the other nodes can reach it.'],
   operator: () => 'End the drain when the work is done.',
 }
 
 // How urgent each level is.
 const urgencies = {
-  'down': 'Act now: one working server brings clients back.',
-  'moved': 'Clients are served, so you have time for the repair.',
+  'down': 'Act now: clients are not served.',
+  'moved': 'Clients have moved, and are served. Another failure may hurt.',
   'at-risk': 'Clients are served, but another failure may hurt.',
 }
 
 // whatToDo also covers the clients that return=manual keeps away, because they need an operator after the end.
-function whatToDo(i, effect) {
+function whatToDo(i, effect, others) {
   const { overrides, left } = world.status
   const waiting = left.some(l => i.names?.some(rrset => rrset.startsWith(`${withoutDot(l.name)}. `)))
   const sendBack = waiting && ['Clients do not return by themselves (return=manual). ',
@@ -131,9 +131,9 @@ function whatToDo(i, effect) {
   return [
     urgencies[effect?.level] && h('p', null, h('b', null, urgencies[effect.level])),
     h('ul', null, [
-      remedies[i.cause.kind]?.(i.cause.name),
-      effect?.level === 'down' && 'If the servers work, only the checks fail: look for an expired certificate, ' +
-        'a changed path or a firewall.',
+      ...[i, ...others].map(({ cause }) => remedies[cause.kind]?.(cause.name)),
+      effect?.level === 'down' && i.cause.kind !== 'zone' &&
+        'If the servers work, only the checks fail: look for an expired certificate, a changed path or a firewall.',
       sendBack,
     ].map(step => step && h('li', null, step))),
     drains.map(o => h('p', null, drainOrEnd(o.target), ' ', placeLink(o.target))),

@@ -41,12 +41,12 @@ const isAllowed = section => !section.needs || may(section.needs)
 function drawMenu() {
   const listed = world.status ? sections.filter(one => one.icon && isAllowed(one) && (one.listed?.() ?? true)) : []
   const current = sections.find(one => one.path === route().section)
-  patch($('menu'), listed.map(({ path, name, icon, alarms }) => {
+  patch($('menu'), listed.map(({ path, name, icon, alarms, tone }) => {
     const n = alarms?.()
     const isCurrent = path === (current?.under ?? current?.path)
     return h('a', { href: href(path), 'data-key': name, 'aria-current': isCurrent && 'page' },
       s('svg', { viewBox: '0 0 20 20', 'aria-hidden': 'true' }, s('path', { d: icon })),
-      name, n > 0 && h('span', { class: `count ${troubleTone()}` }, n > 99 ? '99+' : n))
+      name, n > 0 && h('span', { class: `count ${tone ?? troubleTone()}` }, n > 99 ? '99+' : n))
   }))
 }
 

@@ -69,6 +69,7 @@ function keyFigures() {
   const inState = (...states) => colos.filter(c => states.includes(coloState(c))).length
   const operator = may('operate')
   const trouble = troubleTone()
+  const planned = world.status.effect.level === 'maintenance'
 
   // The note of a figure counts its troubles, which are [number, words, tone], the worst first.
   const figure = (name, total, calm, ...troubles) => {
@@ -78,7 +79,8 @@ function keyFigures() {
   }
   return figures([
     figure('Names', names.total, names.total ? 'all available' : 'none is steered',
-      [names.unhealthy, 'unhealthy', trouble], [names.reduced, 'degraded', 'warn'], [names.unknown, 'unknown']),
+      [names.unhealthy, 'unhealthy', trouble], [names.reduced, 'degraded', planned ? 'drained' : 'warn'],
+      [names.unknown, 'unknown']),
     figure('Zones', world.scene.zones, 'no errors', [world.scene.bad_zones, 'with errors', 'warn']),
     operator && colos.length > 0 && figure('Colos', colos.length, 'all up', [inState('down'), 'down', trouble],
       [inState('degraded', 'at-risk'), 'degraded', 'warn'], [inState('drained'), 'drained', 'drained'],

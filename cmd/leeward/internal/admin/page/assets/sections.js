@@ -5,6 +5,7 @@
 //   needs        what the caller must be allowed to do: see may
 //   listed       whether the menu has it; a section without an icon is listed under another
 //   alarms       the number of things in it that need attention
+//   tone         of that number, if it is not trouble
 
 import { checksPage } from './checks.js'
 import { coloPage, colosPage, upstreamPage } from './colos.js'
@@ -52,10 +53,10 @@ export const sections = [
   {
     path: 'incidents', name: 'Incidents', list: incidentsPage, item: incidentPage, needs: 'operate',
     icon: 'M10 3l8 13.5H2zM10 8v4M10 14.2v.1',
-    alarms: () => world.incidents.filter(i => i.state === 'open').length,
+    alarms: () => world.incidents.filter(i => i.state === 'open' && i.cause.kind !== 'operator').length,
   },
   {
-    path: 'drains', name: 'Drains', list: drainsPage, needs: 'operate',
+    path: 'drains', name: 'Drains', list: drainsPage, needs: 'operate', tone: 'drained',
     icon: `${circle}M8 7.5v5M12 7.5v5`,
     alarms: () => world.status.overrides.length + world.status.left.length,
   },

@@ -21,13 +21,13 @@ export function drawBanner(full, title) {
     return summary ? `${summary.look.sign} ` : ''
   }
 
-  const { look, line, cause, advice } = summary
+  const { look, line, causes, advice } = summary
   const isCalm = look === levels.ok
   $('top').className = `top ${look.tone}${full ? ' full' : ''}`
   patch($('top'),
     h('p', { class: 'line' }, `${look.sign} `, line,
       !full && !isCalm && [' ', h('a', { class: 'more', href: '#/' }, 'Details')]),
-    full && cause && h('p', { class: 'cause' }, cause),
+    full && causes.map(cause => cause && h('p', { class: 'cause' }, cause)),
     full && advice.length > 0 && h('div', { class: 'advice' }, h('b', null, 'What to do'), adviceList(advice)))
   return isCalm ? '' : `${look.sign} `
 }
@@ -41,7 +41,7 @@ const summarizeLoss = () => ({
   look: warning,
   text: null,
   line: ['No data from this node since ', time(world.received), '. This page shows the state at that time.'],
-  cause: ['Last known state: ', timed(world.status.effect.text)],
+  causes: [['Last known state: ', timed(world.status.effect.text)]],
   advice: [],
 })
 
@@ -49,10 +49,16 @@ const summarizeLoss = () => ({
 const findings = (...wanted) => world.status.findings.filter(f =>
   wanted.includes(f.level) && (world.scene.zones > 0 || !f.text.endsWith('no zone can be served')))
 
-// otherFindings returns the findings that the banner leaves out.
+// firstSteps returns the advice of the banner.
+const firstSteps = () =>
+  [...new Set([...findings('cause'), ...findings('users')].map(f => f.do).filter(Boolean))].slice(0, 5)
+
+// otherFindings returns the findings and the advice that the banner leaves out.
 export function otherFindings() {
   const causes = findings('cause')
+  const said = firstSteps()
   return [...findings('users'), ...causes.length > 1 ? causes : [], ...findings('warning', 'note')]
+    .map(f => (said.includes(f.do) ? { ...f, do: '' } : f))
 }
 
 // summarize returns the effect, which looks like a warning if all names are up despite a problem. A new node has none.
@@ -62,32 +68,38 @@ function summarize() {
   if (!world.scene.zones && !problems.length) return null
 
   const isTroubled = problems.length > 0 || incidents.length > 0 || world.scene.bad_zones > 0
-  const advice = [...findings('cause'), ...findings('users')].map(f => f.do).filter(Boolean)
   return {
     look: effect.level === 'ok' && isTroubled ? warning : levels[effect.level],
     text: effect.text,
     line: timed(effect.text),
-    cause: incidentLine() || findingLine(problems.length),
-    advice: [...new Set(advice)].slice(0, 5),
+    causes: incidents.length > 0 ? incidentLines() : [findingLine(problems.length)],
+    advice: firstSteps(),
   }
 }
 
 // Causes of incidents, the one that affects most first.
-const causes = ['upstream', 'colo', 'uplink', 'addresses', 'service', 'address', 'host', 'clients', 'zone', 'operator']
+const kinds = ['upstream', 'colo', 'uplink', 'addresses', 'service', 'address', 'host', 'clients', 'zone', 'node',
+  'operator']
 
-// incidentLine describes the open incident with the worst effect, and counts the others.
-function incidentLine() {
-  const [first, ...others] = world.status.incidents.toSorted((a, b) =>
-    rank(b.effect) - rank(a.effect) || causes.indexOf(a.cause.kind) - causes.indexOf(b.cause.kind))
-  if (!first) return null
+// incidentLines describes the open incident with the worst effect, and counts the others. It takes more than one
+// failure to bring a name down, so then it describes up to three.
+function incidentLines() {
+  const all = world.status.incidents.toSorted((a, b) =>
+    rank(b.effect) - rank(a.effect) || kinds.indexOf(a.cause.kind) - kinds.indexOf(b.cause.kind))
+  const shown = all.slice(0, 3).filter((i, n) => n === 0 || i.effect?.level === 'down')
+  const more = all.length - shown.length
+  return [...shown.map(incidentLine),
+    more > 0 && h('a', { href: href('incidents', '', { state: 'open' }) }, count(more, 'more incident'))]
+}
 
-  const moved = movedClients(first)
+// incidentLine does not call a drain an incident, nor repeat the reason that the line of maintenance has.
+function incidentLine(i) {
+  const isPlanned = i.cause.kind === 'operator' && i.effect?.level === 'maintenance'
+  const moved = movedClients(i)
   return [
-    h('b', null, 'Cause: '), linked(first.title), '. Since ', time(first.start), '. ',
+    isPlanned ? 'Planned maintenance' : [h('b', null, 'Cause: '), linked(i.title)], '. Since ', time(i.start), '. ',
     moved && `Moved: ${moved}. `,
-    h('a', { href: href('incidents', first.id) }, 'Open the incident'),
-    others.length > 0 && [' · ', h('a', { href: href('incidents', '', { state: 'open' }) },
-      count(others.length, 'more incident'))],
+    h('a', { class: 'more', href: href('incidents', i.id) }, isPlanned ? 'Open the drain' : 'Open the incident'),
   ]
 }
 

@@ -18,7 +18,7 @@ export function weakPointsPage() {
 function weakPointsCard({ tried, weak_points: points }) {
   const { offset, limit } = paging()
   const item = point => h('li', { 'data-key': point.failure },
-    h('h3', null, 'If ', linked(point.failure), ' fails'),
+    h('h3', null, linked(capital(point.failure))),
     h('p', null, linked(point.text)),
     h('p', null, h('b', null, 'What to change: '), linked(capital(point.do))))
   const none = tried ? 'No single failure would take a name down.' : 'There is nothing to try yet.'

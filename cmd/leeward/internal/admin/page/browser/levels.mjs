@@ -7,6 +7,7 @@ import { has, isText, lacks } from './world.mjs'
 
 const reason = 'new disk <img src=x> since 04:00:00'
 const top = page.locator('#top')
+const details = top.getByRole('link', { name: /^Open the/ }).first()
 
 // reaches waits for a level, and for the node's line at the top of the overview. Only down is red. health is the
 // word that `leeward status` has for the name.
@@ -18,9 +19,11 @@ async function reaches(level, tone, health) {
     assert.ok((await top.locator('.line').textContent()).includes(effect.text.split(' until ')[0]))
     assert.equal(await top.getAttribute('class'), `top ${tone} full`)
   })
-  if (level !== 'ok') await see('Open the incident', top)
+  if (level !== 'ok') await details.waitFor()
   await has(page, `td .badge.${tone}`, health)
   await has(page, 'td .bar')
+  if (level === 'down') for (const address of [primary, standby]) await has(page, '#top .cause', address)
+  await lacks(page, '.problems :text("Check the server")') // the banner says it
   await isPlain(level)
   await picture(level)
 }
@@ -32,7 +35,7 @@ async function isPlain(level) {
 }
 
 async function incidentSays(level, advice) {
-  await top.getByRole('link', { name: 'Open the incident' }).click()
+  await details.click()
   await has(page, 'h1', 'www.example.com')
   await has(page, '[aria-label="What to do"]', advice)
   await isPlain(level)
@@ -63,6 +66,8 @@ export async function maintenance() {
 
   await reaches('maintenance', 'drained', 'degraded')
   await see(reason, top.locator('.line'))
+  assert.doesNotMatch(await top.innerText(), /incident/i)
+  await lacks(page, '.warn:not(i, li)')
   await isLocal(top.locator('.line time'))
   await isLocal(top.locator('.cause time'))
   await incidentSays('maintenance', 'End the drain')
@@ -77,11 +82,11 @@ export async function failures() {
 
   statuses[primary] = 503
   await reaches('down', 'bad', 'failing')
-  await incidentSays('down', 'Act now')
+  await incidentSays('down', new RegExp(`Act now(?=.*${primary})(?=.*${standby})`))
 
   statuses[standby] = 200
   await reaches('moved', 'warn', 'degraded')
-  await incidentSays('moved', 'you have time')
+  await incidentSays('moved', 'Clients have moved')
 
   await go('names/www.example.com')
   await page.getByRole('link', { name: '1 hour' }).click()
