@@ -40,7 +40,7 @@ export const healthTone = ({ health, level = 'ok' }) =>
 
 // healthBadge returns the badge of a name. A name whose colos are all healthy is degraded if one of its uplinks fails,
 // which its state tells.
-export function healthBadge({ health, level }, state) {
+export function healthBadge({ health, level = 'ok' }, state) {
   if (health === 'healthy' && state === 'degraded') health = 'reduced'
   return badge(healthTone({ health, level }), healths[health]?.[1] ?? health)
 }

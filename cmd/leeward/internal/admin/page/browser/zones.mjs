@@ -203,6 +203,7 @@ async function customer() {
   await see('No target is healthy')
   await go('')
   await see('shop.example', page.getByRole('region', { name: 'Your zones' }))
+  await see('DOWN: www.shop.example has no working server', page.locator('#top.bad'))
   await picture('customer')
   await everyPage()
 }
