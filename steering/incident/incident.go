@@ -48,7 +48,7 @@ type Incident struct {
 
 // Cause is the cause of an incident, as known so far.
 type Cause struct {
-	Kind  string // upstream, colo, uplink, service, address, addresses, operator, zone, clients
+	Kind  string // upstream, colo, uplink, service, address, addresses, operator, zone, clients, node
 	Name  string
 	Words string // description
 }

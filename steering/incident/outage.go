@@ -43,6 +43,7 @@ const relatedWithin = time.Minute
 //	an uplink, a service             an uplink or service in the same colo or through the same upstream, or a service
 //	                                 of the same check, if that trouble began at most a minute before
 //	a cut                            a cut in the same colo or through the same upstream, while that lasts
+//	a node                           a node that was lost at most a minute before, if one lone node reports both
 //	a colo                           the last of its uplinks that failed before the colo did
 //
 // An address counts as a service, but has an upstream only if it is silent. Because of the time limits, a new outage is
@@ -81,6 +82,13 @@ func (p *trouble) parentRules() []func(q *trouble) bool {
 	case p.kind == Cut:
 		return []func(q *trouble) bool{func(q *trouble) bool {
 			return q.kind == Cut && p.isRelated(q) && q.activeAt(p.start)
+		}}
+
+	case p.kind == Node:
+		return []func(q *trouble) bool{func(q *trouble) bool {
+			own, other := p.events[0], q.events[0]
+			return q.kind == Node && own.Alone() && other.Alone() && own.Node == other.Node &&
+				q.activeAt(p.start) && p.start.Sub(q.start) <= relatedWithin
 		}}
 
 	case p.isLink():

@@ -17,6 +17,7 @@ const (
 	Override Kind = "override" // a drain or its end
 	Zone     Kind = "zone"
 	Member   Kind = "member" // a node of the cluster
+	Node     Kind = "node"   // a node is silent for long; see node.go
 	Cut      Kind = "cut"    // client networks cannot use an uplink; see cut.go
 	Agreed   Kind = "agreed" // all members have the same verdict
 	Moved    Kind = "moved"  // clients get other answers
@@ -56,7 +57,7 @@ type Report struct {
 	On string
 
 	To     string // new state
-	Heard  int    // verdict: number of nodes that the node heard, including itself; 0: no others exist, or not known
+	Heard  int    // verdict, node: number of nodes heard, including the reporter; 0: no others exist, or not known
 	Family string // verdict on an uplink: "IPv4" or "IPv6" if only this family is affected
 	Reason string
 
@@ -67,7 +68,7 @@ type Report struct {
 	By     string // override: user
 	Issuer string // override: node that accepted the command
 	Number uint64 // override: version; zone: serial; cut: revision
-	Colo   string // member: its colo; address: its uplink
+	Colo   string // member, node: its colo; address: its uplink
 
 	Through string // address: the upstreams or the hoster that may be the cause, joined by +; "": the server answers
 	Label   string // hoster: its name; cut: NotMoved or ""
@@ -76,7 +77,8 @@ type Report struct {
 	Share float64       // moved: share of all IPv4 addresses, on average over the affected names, 0 to 1
 
 	// Names depends on the report. For Moved, and for an address or hoster, it lists some affected names, worst first.
-	// For Agreed, it lists the other things that went down. For Cut, it lists client networks.
+	// For Agreed, it lists the other things that went down. For Cut, it lists client networks, and for Node
+	// the addresses of the node.
 	Names []string
 
 	Worst float64       // moved: the share for Names[0] alone; 0 if the node runs an older release
@@ -143,7 +145,8 @@ func (r *Report) Alone() bool { return r.Heard == 1 }
 //	an override   drain
 //	a zone        refused, unserved, expired
 //	a cut         cut
-//	a member      none: if a dead node causes an outage, verdicts report it
+//	a node        dead
+//	a member      none
 func (k Kind) isTrouble(to string) bool {
 	switch k {
 	case Verdict:
@@ -152,6 +155,8 @@ func (k Kind) isTrouble(to string) bool {
 		return to == Drained
 	case Cut:
 		return to == CutOff
+	case Node:
+		return to == Dead
 	case Zone:
 		return to == Refused || to == Unserved || to == Expired
 	}

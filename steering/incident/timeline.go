@@ -35,7 +35,7 @@ func timelines(sorted []Report) (all map[string]timeline, retracted []*trouble) 
 	of := map[string][]Report{}
 	for _, r := range sorted {
 		switch r.Kind {
-		case Verdict, Override, Zone, Member, Cut:
+		case Verdict, Override, Zone, Member, Node, Cut:
 			of[r.subject()] = append(of[r.subject()], r)
 		}
 	}
@@ -48,7 +48,7 @@ func timelines(sorted []Report) (all map[string]timeline, retracted []*trouble) 
 		case Zone:
 			all[id] = zoneChanges(reports)
 		default:
-			initial := cmp.Or(map[Kind]string{Member: Alive, Cut: Cleared}[reports[0].Kind], up)
+			initial := cmp.Or(map[Kind]string{Member: Alive, Node: Alive, Cut: Cleared}[reports[0].Kind], up)
 			t, removed := stateChanges(reports, initial)
 			all[id], retracted = t, append(retracted, removed...)
 		}

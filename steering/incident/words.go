@@ -15,6 +15,7 @@ import (
 //	the outage                                                  kind of the cause
 //	begins with a drain                                         operator
 //	consists of cuts                                            clients
+//	consists of nodes                                           node
 //	includes an upstream that is found failing                  upstream
 //	includes a colo that went down, and nothing outside it      colo
 //	includes an uplink                                          uplink
@@ -41,6 +42,8 @@ func findCause(troubles []*trouble) (kind string, of *trouble) {
 		return "operator", troubles[0]
 	case troubles[0].kind == Cut:
 		return CauseClients, troubles[0]
+	case troubles[0].kind == Node:
+		return string(Node), troubles[0]
 	case upstream != nil:
 		return "upstream", upstream
 	case colo != nil && slices.ContainsFunc(colo.events, isDown) && !slices.ContainsFunc(troubles, apart):
@@ -164,7 +167,7 @@ func (p *trouble) worstEvent() (worst Event) {
 		return last
 	}
 
-	rank := []string{"", atRisk, Lossy, Refused, Expired, Unserved, down, failing, Drained}
+	rank := []string{"", atRisk, Lossy, Refused, Expired, Unserved, down, failing, Drained, Dead}
 	for _, e := range p.events {
 		if e.Kind.isTrouble(e.To) && slices.Index(rank, e.To) >= slices.Index(rank, worst.To) {
 			worst = e
@@ -177,6 +180,10 @@ func (p *trouble) worstEvent() (worst Event) {
 func (o *outage) sentence(c Cause, p *trouble, open bool) string {
 	if text := p.addressSentence(open); text != "" {
 		return text
+	}
+
+	if p.kind == Node {
+		return o.nodeSentence()
 	}
 
 	is, fails, loses := "is", "is failing", "loses packets"
@@ -230,7 +237,7 @@ func (o *outage) title(c Cause) string {
 			text += "; " + still
 		}
 		return text
-	case "zone":
+	case "zone", string(Node):
 		return text
 	}
 

@@ -60,7 +60,7 @@ func (i *Incident) MovedOnAverage() (share float64, of string) {
 
 // Cause is the cause of an incident as far as known.
 type Cause struct {
-	Kind  string `json:"kind"`  // upstream (also a hoster), colo, uplink, service, address, host, addresses, operator, zone or clients (some client networks cannot reach it)
+	Kind  string `json:"kind"`  // upstream (also a hoster), colo, uplink, service, address, host, addresses, operator, zone, node or clients (some client networks cannot reach it)
 	Name  string `json:"name"`  // such as northway, ams/northway, 192.0.2.10 or AS64496
 	Words string `json:"words"` // one line with the evidence
 }
@@ -68,8 +68,8 @@ type Cause struct {
 // IncidentEvent is one change.
 type IncidentEvent struct {
 	At     time.Time `json:"at"`     // by the median clock of the members
-	Kind   string    `json:"kind"`   // verdict, override, zone, member or cut
-	On     string    `json:"on"`     // uplink:ams/northway, upstream:northway, colo:ams, service:web of 192.0.2.1 in ams/northway, address:192.0.2.10, host:lb.example.net, addresses:many, hoster:AS64496, zone:example.com., member:ns1-ams or clients:ams/northway
+	Kind   string    `json:"kind"`   // verdict, override, zone, member, node or cut
+	On     string    `json:"on"`     // uplink:ams/northway, upstream:northway, colo:ams, service:web of 192.0.2.1 in ams/northway, address:192.0.2.10, host:lb.example.net, addresses:many, hoster:AS64496, zone:example.com., member:ns1-ams, node:ns1-ams or clients:ams/northway
 	From   string    `json:"from"`   // earlier state
 	To     string    `json:"to"`     // new state
 	Reason string    `json:"reason"` // evidence

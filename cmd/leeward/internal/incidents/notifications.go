@@ -217,7 +217,7 @@ func toAnnounce(log *incident.Log, node string, c contact, now time.Time) (list 
 		of := &log.Incidents[i]
 		stillAlone := c.alone() && (of.Open || now.Sub(of.End) < c.silence)
 		trusted := of.OnlySeenBy == "" || of.OnlySeenBy == node && stillAlone || of.End.Sub(of.Start) > sentKept/2
-		if trusted && (of.Open || now.Sub(of.End) < sentKept) {
+		if trusted && (of.Open || now.Sub(of.End) < sentKept) && !diedWithHost(of, log, now) {
 			list = append(list, shown(of))
 		}
 	}

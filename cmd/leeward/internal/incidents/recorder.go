@@ -136,10 +136,12 @@ func (r *Recorder) report(ctx context.Context, s *Snapshot) {
 		list = append(list, s.cuts(at, r.opts.Node, members)...)
 		list = append(list, s.reportRemoved(log, members)...)
 		list = append(list, memberStates(members)...)
+		list = append(list, nodeStates(members, r.opts.Node, at)...)
 	}
 	list = append(list, overrides(node.Overrides(), s.View.Network, log, r.opts.Node, node.Time())...)
 	if !r.opts.Clustered || s.At.Sub(r.started) > recentWindow { // just after the start, a missing node may only be late
 		list = append(list, formerMembers(log.BadNodes(), members)...)
+		list = append(list, removedNodes(members, r.opts.Node, at)...)
 	}
 	list = append(list, r.zones.candidates(s, log, r.opts)...)
 	list = append(list, r.agreementReport(log, at.ahead)...)

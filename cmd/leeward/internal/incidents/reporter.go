@@ -165,7 +165,8 @@ func (r *reporter) compare(c *candidate, own conclusion, s situation) (report in
 	if c.event {
 		return report, true
 	}
-	if heard := r.heard(own, s); report.Kind == incident.Verdict && (heard > 1 || !c.certain) {
+	observed := report.Kind == incident.Verdict || report.Kind == incident.Node
+	if heard := r.heard(own, s); observed && (heard > 1 || !c.certain) {
 		report.Heard = heard
 	}
 	to, at := s.log.State(report.Kind, report.On, r.node)
@@ -190,6 +191,7 @@ func (r *reporter) compare(c *candidate, own conclusion, s situation) (report in
 //	reported less than ten minutes ago                               until the ten minutes have passed
 //	known to this node alone, or ordered on this node                not at all
 //	event                                                            for its turn among the nodes
+//	a node is dead                                                   for its turn and a minute
 //	end of a cut: this node may not have heard of the cut yet        for its turn and half a minute
 //	state that less than half of the members agree with              for its turn and half a minute
 //	state from before the log's last change: others disagreed since  for its turn and half a minute
@@ -214,6 +216,8 @@ func (r *reporter) lastedLongEnough(c *candidate, own conclusion, s situation) b
 	case c.own:
 		wait = 0
 	case c.event:
+	case c.report.Kind == incident.Node && own.to == incident.Dead:
+		wait += waitNode
 	case own.to == incident.Cleared:
 		wait += waitDoubt
 	case !s.majority, !own.since.Add(s.ahead).After(at), own.to == steering.AtRisk.String(), own.to == incident.Dead, own.to == incident.Left, isHealthy(own.to) && flaps():

@@ -82,7 +82,7 @@ func (c *Control) Flows(name zones.Name, qtype uint16) (api.Flows, error) {
 // lastEvent returns the change to compare with. If this change began an open incident, lastEvent also returns the ID of the incident.
 func (c *Control) lastEvent(s scope) (before change, incident string, ok bool) {
 	for _, i := range c.Incidents.Log().Incidents {
-		if !i.Open || i.Cause.Kind == "clients" { // a cut changes no verdict
+		if !i.Open || i.Cause.Kind == "clients" || i.Cause.Kind == "node" { // these change no verdict
 			continue
 		}
 		began := i.Start

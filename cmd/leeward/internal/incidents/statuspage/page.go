@@ -99,8 +99,9 @@ func newPage(o Options, log *incident.Log) *page {
 	states := map[string]state{}
 	for n := range log.Incidents {
 		i := &log.Incidents[n]
-		// A bad edit concerns operators only. In a cut all colos work, and the public must not learn what strangers claim.
-		if i.Cause.Kind == "zone" || i.Cause.Kind == incident.CauseClients || o.concernsOthers(i) {
+		// A bad edit or a dead node concerns operators only. In a cut all colos work, and the public must not learn
+		// what strangers claim.
+		if slices.Contains([]string{"zone", string(incident.Node), incident.CauseClients}, i.Cause.Kind) || o.concernsOthers(i) {
 			continue
 		}
 		if i.Open {

@@ -95,6 +95,7 @@ type nodeState struct {
 	standby     time.Duration            // for how long it has given only the standby
 	failedOver  bool                     // it has sent clients to the standby, and has kept its state
 	gavePrimary bool                     // at the last look
+	unheard     bool                     // ever, by another node
 }
 
 type drainState struct {
@@ -195,6 +196,9 @@ func (r *referee) changed() {
 
 	for host, n := range r.looks {
 		n.hears = r.heardBy(host)
+		for other, o := range r.looks {
+			o.unheard = o.unheard || r.now() >= 0 && !slices.Contains(n.hears, other)
+		}
 	}
 	for _, addr := range r.addresses {
 		for host := range r.looks {
@@ -758,6 +762,9 @@ func (r *referee) checkNotifications() {
 		cause := m.Incident.Cause
 		r.announced[m.Incident.ID] = m.Event == "incident.open"
 		r.shared[m.Incident.ID] = false
+		if cause.Kind == "node" && !r.looks[cause.Name[len("ns-"):]].unheard {
+			r.fail("true notifications", "%s blames node %s", m.Node, cause.Name)
+		}
 		if cause.Kind == "upstream" && !r.upstreamFailed(cause.Name) {
 			r.fail("true notifications", "%s blames upstream %s", m.Node, cause.Name)
 		}

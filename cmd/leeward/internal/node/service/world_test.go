@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -106,6 +107,38 @@ func TestWorldForgetsEndedFailure(t *testing.T) {
 	_, timeline := runWorld(t, s, 1)
 	if _, after, _ := strings.Cut(strings.Join(timeline, "\n"), "ends: restart"); strings.Contains(after, "h gives") {
 		t.Errorf("the answers change:%s", after)
+	}
+}
+
+// The promises allow silence about a dead node, and several messages about one fault.
+func TestWorldAnnouncesDeadNodeOnce(t *testing.T) {
+	const two, three = "servers=ab nodes=hi", "servers=ab nodes=hij"
+	const unconfirmed = ` \(unconfirmed: [^;]*`
+	for _, row := range []struct{ setup, events, want string }{
+		{three, "5s 200s host h", "open: node ns-h does not answer the other nodes; ended: node"},
+		{two, "5s 200s host h", "open: node ns-h does not answer node ns-i" + unconfirmed + "; ended: node"},
+		{three, "5s 200s host h\n5s 200s host i", "open: [^;]* not answer node ns-j" + unconfirmed + "; ended: node"},
+		{three, "5s 200s restart h", ""},
+		{three, "5s 40s host h", ""},
+		{"servers=ab nodes=ab", "5s 200s host a", "open: address; ended: address"},
+		{"servers=abc nodes=abc upstreams=x,y,z", "5s 200s host a", "open: colo; ended: colo"},
+	} {
+		s, err := parseStory(row.setup + " policy=failover\n" + row.events)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var got []string
+		for _, m := range tell(t, s, 1).notes {
+			what := m.Incident.Cause.Kind
+			if what == "node" && m.Incident.End == nil {
+				what = m.Incident.Title
+			}
+			got = append(got, m.Incident.State+": "+what)
+		}
+		if !regexp.MustCompile("^" + row.want + "$").MatchString(strings.Join(got, "; ")) {
+			t.Errorf("%s: %q, want %q", s, got, row.want)
+		}
 	}
 }
 
