@@ -26,8 +26,9 @@ func incidentsCommand() *cobra.Command {
 Failures with one cause are one incident, such as a hoster and its addresses, an upstream and its uplinks, or a drained
 colo and what goes down during the work. All nodes show the same incidents. Times are UTC.
 
-MOVED is a share of recent queries if these are counted, which they are if a colo has a capacity or load. Otherwise it is a
-share of all IPv4 addresses, not of your users.
+An open incident begins with what clients feel now. MOVED has a share if only a part of the clients moved. It is a share
+of recent queries if these are counted, which they are if a colo has a capacity or load. Otherwise it is a share of all
+IPv4 addresses, not of your users.
 
 The exit code is 1 if a shown incident is open, or if there is none with this ID.`,
 		Example: `  leeward incidents
@@ -91,21 +92,34 @@ func printIncidents(out io.Writer, all api.Incidents, open int) {
 	fmt.Fprintf(out, "%s, %d open\n", util.Plural(len(all.Incidents), "incident"), open)
 	t := begin(out, "incident", "state", "began", "lasted", "moved", "what")
 	for _, i := range all.Incidents {
-		t.row(i.ID, i.State, clock(i.Start), durationOf(i), movedShare(i), i.Title)
+		t.row(i.ID, i.State, clock(i.Start), durationOf(i), movedShare(i), headline(i, "; "))
 	}
 	t.end()
 }
 
+// headline returns the effect of an incident, if it has one, and then its title.
+func headline(i api.Incident, separator string) string {
+	if i.Effect == nil {
+		return i.Title
+	}
+	return i.Effect.Text + separator + i.Title
+}
+
 // movedShare returns the share that an incident moved, for the most affected name. If this name is not known, it returns the
-// average of all names.
+// average of all names. It returns "-" unless a part of the clients moved.
 func movedShare(i api.Incident) string {
+	share, whole := 0.0, ""
 	switch {
 	case i.Worst != nil:
-		return shareOf(i.Worst.Moved())
+		share, whole = i.Worst.Moved()
 	case i.ClientShare != nil:
-		return shareOf(i.MovedOnAverage())
+		share, whole = i.MovedOnAverage()
 	}
-	return "-"
+
+	if share == 0 || share >= 0.9995 { // the second would be printed as 100 %
+		return "-"
+	}
+	return shareOf(share, whole)
 }
 
 func shareOf(share float64, whole string) string { return percent(share) + " of " + whole }
@@ -128,7 +142,7 @@ func showIncident(cmd *cobra.Command, client *admin.Client, id string, asJSON bo
 }
 
 func printIncident(out io.Writer, i api.Incident) {
-	fmt.Fprintf(out, "%s\n\n", i.Title)
+	fmt.Fprintf(out, "%s\n\n", headline(i, "\n"))
 	t := newRows(out)
 	t.row("incident", fmt.Sprintf("%s, %s", i.ID, i.State))
 	t.row("cause", i.Cause.Words)
@@ -149,11 +163,12 @@ func printIncident(out io.Writer, i api.Incident) {
 		t.row("  agreed", delayText(i.Agreed, ", by all nodes"))
 		t.row("  old answers", oldAnswers(i))
 	}
-	if i.Worst != nil {
+	inPart := movedShare(i) != "-"
+	if inPart && i.Worst != nil {
 		t.row("most affected", fmt.Sprintf("%s: %s moved", recordSet(i.Worst.Name), shareOf(i.Worst.Moved())))
 	}
-	if i.ClientShare != nil {
-		names := fmt.Sprintf("%s, on average over %s", shareOf(i.MovedOnAverage()), util.Plural(i.NamesTotal, "RRset"))
+	if inPart && i.ClientShare != nil {
+		names := fmt.Sprintf("%s, on average over %s", shareOf(i.MovedOnAverage()), util.Plural(i.NamesTotal, "record set"))
 		if i.Partly {
 			names += " or more"
 		}

@@ -34,7 +34,7 @@ first failure  11:59:58.000 UTC, by a probe
   agreed       after 2.4s, by all nodes
   old answers  valid until 12:00:30 UTC; clients can keep them longer
 most affected  www.example.com (A): 48.0 % of IPv4 addresses moved
-moved          32.0 % of IPv4 addresses, on average over 3 RRsets: www.example.com (A), api.example.com (A) and 1 more
+moved          32.0 % of IPv4 addresses, on average over 3 record sets: www.example.com (A), api.example.com (A) and 1 more
 colos          ams
 upstreams      northway
 
@@ -49,12 +49,12 @@ TIME          AFTER   ON                   BECAME  REASON   REPORTED BY
 	}
 }
 
-// A share always says what it is a share of. Queries come first, even if none of them moved.
+// A share always says what it is a share of. Queries come first.
 func TestMovedShareNamesItsWhole(t *testing.T) {
 	for want, i := range map[string]api.Incident{
 		"-":                                  {},
 		"32.0 % of IPv4 addresses":           {ClientShare: new(.32)},
-		"0.0 % of queries":                   {ClientShare: new(.32), DemandShare: new(0.)},
+		"10.0 % of queries":                  {ClientShare: new(.32), DemandShare: new(.1)},
 		"48.0 % of IPv6 clients (estimated)": {Worst: &api.WorstName{Name: "a. AAAA", ClientShare: .48}},
 		"48.0 % of IPv4 addresses":           {ClientShare: new(.32), Worst: &api.WorstName{ClientShare: .48}},
 		"90.0 % of queries":                  {ClientShare: new(.32), Worst: &api.WorstName{ClientShare: .48, DemandShare: new(.9)}},
@@ -62,5 +62,19 @@ func TestMovedShareNamesItsWhole(t *testing.T) {
 		if got := movedShare(i); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestIncidentBeginsWithItsEffect(t *testing.T) {
+	i := api.Incident{Title: "192.0.2.1 is down", Effect: &api.Effect{Text: "www is up"}, ClientShare: new(1.),
+		Worst: &api.WorstName{ClientShare: 1}}
+	var list, one strings.Builder
+	printIncidents(&list, api.Incidents{Incidents: []api.Incident{i}}, 1)
+	printIncident(&one, i)
+
+	if !strings.Contains(list.String(), "www is up; 192.0.2.1 is down") ||
+		!strings.HasPrefix(one.String(), "www is up\n192.0.2.1 is down\n") ||
+		strings.Contains(list.String()+one.String(), "%") {
+		t.Errorf("%s\n%s", &list, &one)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/config/rules"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/cmd/leeward/internal/incidents/statuspage"
 	"leeward/cmd/leeward/internal/observe/uptime"
 	"leeward/internal/util"
@@ -31,8 +32,8 @@ func NewStatusPage(c func() *config.Config, log *slog.Logger) *StatusPage {
 // pageEvery is the shortest time between two versions of the page.
 const pageEvery = 100 * time.Millisecond
 
-// servicesEvery is the longest time between two versions of a page with services.
-const servicesEvery = 5 * time.Second
+// renewEvery is the longest time between two versions of the page. Effects and services change without an incident.
+const renewEvery = 5 * time.Second
 
 // Run publishes a new version when incidents, services or the configuration change, until the context ends.
 func (p *StatusPage) Run(ctx context.Context, r *Recorder, history func(uptime.Query) api.History) error {
@@ -42,7 +43,8 @@ func (p *StatusPage) Run(ctx context.Context, r *Recorder, history func(uptime.Q
 		cfg := p.config()
 		c := cfg.StatusPage
 		err := p.Publish(statuspage.Options{Title: c.Title, URL: c.URL, Network: cfg.Network, Named: c.Colos,
-			Upstreams: c.Upstreams, Reasons: c.Reasons, Services: services(cfg, history)}, r.Log())
+			Upstreams: c.Upstreams, Reasons: c.Reasons, Services: services(cfg, history, r.opts.Effects),
+			Levels: levelsOf(r.Open())}, r.Log())
 		if err != nil {
 			p.log.Error("cannot update the status page", "error", err)
 		}
@@ -50,27 +52,41 @@ func (p *StatusPage) Run(ctx context.Context, r *Recorder, history func(uptime.Q
 			return nil
 		}
 
-		var outdated <-chan time.Time
-		if len(c.Services) > 0 {
-			outdated = time.After(servicesEvery)
-		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-outdated:
+		case <-time.After(renewEvery):
 		case <-changed:
 		case <-p.renew:
 		}
 	}
 }
 
-// services returns the services of a configuration, with their histories.
-func services(cfg *config.Config, history func(uptime.Query) api.History) (list []statuspage.Service) {
+// levelsOf returns the levels of the incidents that have an effect, by ID.
+func levelsOf(open []api.OpenIncident) map[string]string {
+	levels := map[string]string{}
+	for _, i := range open {
+		if i.Effect != nil {
+			levels[i.ID] = i.Effect.Level
+		}
+	}
+	return levels
+}
+
+// services returns the services of a configuration, with their histories and levels.
+func services(cfg *config.Config, history func(uptime.Query) api.History,
+	effects func() *effect.Report) (list []statuspage.Service) {
 	names := rules.PublicNames(cfg)
+	if len(names) == 0 {
+		return nil
+	}
+
 	all := func(zones.Name) bool { return true }
+	report := effects()
 	h := history(uptime.Query{Names: names, Span: uptime.Quarter, Targets: true, Sees: all})
 	for i, name := range names {
 		s := statuspage.Service{Title: cmp.Or(cfg.StatusPage.Services[i].Title, name.Bare()), Start: h.Start}
+		s.Level = report.Name(name).Level
 		if len(h.Names) > 0 && h.Names[0].Name == name.String() {
 			s.History, h.Names = h.Names[0], h.Names[1:]
 		}

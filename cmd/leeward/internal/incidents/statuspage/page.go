@@ -1,16 +1,18 @@
 // Package statuspage is the status page for customers: HTML without scripts, JSON and feeds.
 //
-// All texts come from this package. Texts of nodes and operators stay private, except reasons of drains, if configured. Apart from
-// the history of services, the page depends only on the configuration and the incidents, so it is the same on all
-// nodes. It is rendered once per change, and served from memory.
+// All texts come from this package. Texts of nodes and operators stay private, except reasons of drains, if configured.
+// Apart from the effect and the history of services, the page depends only on the configuration and the incidents, so
+// it is the same on all nodes. It is rendered once per change, and served from memory.
 package statuspage
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
+	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/incident"
@@ -25,6 +27,7 @@ type Options struct {
 	Upstreams bool // show upstreams by name
 	Reasons   bool // show reasons of drains
 	Services  []Service
+	Levels    map[string]string // effects of open incidents, by ID
 }
 
 func (o *Options) coloNames() []string {
@@ -62,6 +65,7 @@ type page struct {
 	Title     string           `json:"title"`
 	URL       string           `json:"url"`
 	State     state            `json:"state"` // well, maintenance, disturbed
+	Level     string           `json:"level"` // as in api.Effect
 	Summary   string           `json:"summary"`
 	Updated   time.Time        `json:"updated"` // last change; zero: none yet
 	Services  []publicService  `json:"services"`
@@ -120,6 +124,7 @@ func newPage(o Options, log *incident.Log) *page {
 	p.Services = util.NotNil(util.Map(o.Services, Service.public))
 	p.summarize(allUnreachable(names, states))
 	p.summarizeServices()
+	p.beginWithEffect(o.level(p.Incidents))
 	if o.Named {
 		for _, name := range names {
 			p.Colos = append(p.Colos, coloState{name, worseOf(well, states[name])})
@@ -136,7 +141,7 @@ func newPage(o Options, log *incident.Log) *page {
 //	any other            disturbed     the worst incident: upstreams are worst, then colos, uplinks and services
 //
 // The summary shows the newest incident of the worst kind and counts the others. It begins with a total outage, if there is one.
-func (p *page) summarize(totalOutage bool) {
+func (p *page) summarize(unreachable bool) {
 	order := []string{"upstream", "colo", "uplink", "service", "maintenance"}
 	var worst *publicIncident
 	open := 0
@@ -157,13 +162,54 @@ func (p *page) summarize(totalOutage bool) {
 	if worst.Kind == "maintenance" {
 		p.State = maintenance
 	}
-	if totalOutage {
-		p.Summary = "All locations are unreachable. "
+	if unreachable {
+		p.Summary = totalOutage
 	}
 	if p.Summary += worst.Title + "."; open > 1 {
 		p.Summary += " " + plural(open-1, "more incident is open.", "more incidents are open.")
 	}
 }
+
+// level returns the worst effect on the services or, if there are none, of the incidents on the page. It returns "" if
+// none is known. So what the page leaves out, such as a customer's broken zone, does not change its level.
+func (o *Options) level(shown []publicIncident) (worst string) {
+	levels := util.Map(o.Services, func(s Service) string { return s.Level })
+	if len(levels) == 0 {
+		levels = util.Map(shown, func(i publicIncident) string { return o.Levels[i.ID] })
+	}
+
+	for _, level := range levels {
+		if level != "" && api.EffectRank(level) >= api.EffectRank(worst) {
+			worst = level
+		}
+	}
+	return worst
+}
+
+// beginWithEffect sets the level, and puts what visitors feel in front of the summary. It does not use the text of the
+// effect, which has names and addresses.
+//
+//	the page                                      begins with
+//	names a service that is down                  that service
+//	says that all colos are unreachable           that
+//	has the level down                            Some of our services are down.
+//	shows no trouble, or the level is not known   nothing more
+//	has any other level                           Our services are available.
+func (p *page) beginWithEffect(level string) {
+	p.Level = cmp.Or(level, api.EffectOK)
+	switch {
+	case slices.ContainsFunc(p.Services, func(s publicService) bool { return s.State == down }):
+	case strings.HasPrefix(p.Summary, totalOutage):
+	case level == api.EffectDown && p.State == well:
+		p.State, p.Summary = disturbed, "Some of our services are down."
+	case level == api.EffectDown:
+		p.State, p.Summary = disturbed, "Some of our services are down. "+p.Summary
+	case p.State != well && level != "":
+		p.Summary = "Our services are available. " + p.Summary
+	}
+}
+
+const totalOutage = "All locations are unreachable. "
 
 // allUnreachable reports whether there are several colos and all are unreachable.
 func allUnreachable(colos []string, states map[string]state) bool {

@@ -174,8 +174,8 @@ func TestPastIncident(t *testing.T) {
 		t.Fatal(err)
 	}
 	i := p.Incidents[0]
-	const text = "Affected: ams, lhr. Detected 2.1 s after the first failure. Our DNS answers changed to other locations " +
-		"within 2.4 s, for up to 42 % of all IPv4 addresses (not a share of our users). Browsers and apps can take longer to switch."
+	const text = "Affected: ams, lhr. Detected 2.1 s after the first failure. Our DNS answers changed " +
+		"within 2.4 s. Browsers and apps can take longer to switch."
 	if i.Title != "Upstream provider northway failed" || i.Text != text || i.State != "ended" || i.Kind != "upstream" ||
 		i.Start.Format(time.TimeOnly) != "12:00:00" || i.End.Format(time.TimeOnly) != "12:10:00" || i.URL != "https://status.example.com/#"+i.ID {
 		t.Errorf("%+v", i)

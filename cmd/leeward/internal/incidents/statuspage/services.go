@@ -21,6 +21,7 @@ const (
 // Service is a name that the operator has chosen for the page.
 type Service struct {
 	Title   string
+	Level   string          // as in api.Effect
 	Start   time.Time       // of the first day
 	History api.NameHistory // by days; zero: the name is not steered
 }

@@ -77,3 +77,35 @@ func TestIncidentsOfOtherNames(t *testing.T) {
 		}
 	}
 }
+
+func TestPageBeginsWithEffect(t *testing.T) {
+	const cause = "One of our servers is failing."
+	failure := []incident.Report{verdict(0, "address:192.0.2.1", "down", ""),
+		{At: noon, Kind: incident.Moved, On: "address:192.0.2.1", Share: 1, Worst: 1, Total: 1}}
+	deadNode := []incident.Report{{At: noon, Kind: incident.Node, On: "node:ns1", To: incident.Dead}}
+	for _, c := range []struct {
+		level   string
+		reports []incident.Report
+		want    string
+	}{
+		{api.EffectDown, append(deadNode, zoneRefused()), "All systems operational."},
+		{api.EffectMoved, failure, "Our services are available. " + cause},
+		{api.EffectDown, failure, "Some of our services are down. " + cause},
+	} {
+		o, log := options(), incident.Fold(c.reports)
+		o.Levels = map[string]string{}
+		for _, i := range log.Incidents {
+			o.Levels[i.ID] = c.level
+		}
+
+		p := newPage(o, log)
+		if p.Summary != c.want || (p.Level == c.level) != (p.State != well) {
+			t.Errorf("%s: %s: %q, want %q", c.level, p.Level, p.Summary, c.want)
+		}
+		for _, i := range p.Incidents {
+			if strings.Contains(i.Text, "%") || strings.Contains(i.Text, "answers changed") == (c.level == api.EffectDown) {
+				t.Errorf("%s: %s", c.level, i.Text)
+			}
+		}
+	}
+}

@@ -3,10 +3,10 @@ package statuspage
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 	"time"
 
+	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/util"
 	"leeward/steering/incident"
 )
@@ -152,7 +152,7 @@ func (o *Options) text(i *incident.Incident) string {
 	if i.Detected > 0 {
 		add("Detected %s after the first failure.", seconds(i.Detected))
 	}
-	if moved := describeMoved(i); moved != "" {
+	if moved := describeMoved(i); moved != "" && o.Levels[i.ID] != api.EffectDown {
 		add("%s", moved)
 	}
 	if reason := drainReason(i); o.Reasons && reason != "" {
@@ -161,28 +161,27 @@ func (o *Options) text(i *incident.Incident) string {
 	return strings.Join(sentences, " ")
 }
 
-// describeMoved says for whom the answers changed, and when, or returns "". It says nothing about when clients
-// switched, because nobody measures that.
+// describeMoved says when the answers changed, or returns "". It does not say that they led to working servers, nor
+// when clients switched, because the log knows neither. It gives a share only for a part of the queries: visitors
+// cannot use a share of IPv4 addresses.
 func describeMoved(i *incident.Incident) string {
-	worst, average, whole := i.Worst, i.Share, "all IPv4 addresses (not a share of our users)"
+	worst, average := i.Worst, i.Share
 	if i.Demand.Known {
-		worst, average, whole = i.Demand.Worst, i.Demand.Share, "queries"
+		worst, average = i.Demand.Worst, i.Demand.Share
 	}
-	if max(worst, average) == 0 {
+	share := max(worst, average)
+	if share == 0 {
 		return ""
 	}
 
-	within := ""
+	text := "Our DNS answers changed"
 	if i.Agreed > 0 {
-		within = " within " + seconds(i.Agreed)
+		text += " within " + seconds(i.Agreed)
 	}
-	others := "locations"
-	if len(i.Colos) == 0 &&
-		slices.ContainsFunc(i.Events, func(e incident.Event) bool { return incident.OnAddresses(e.On) }) {
-		others = "servers"
+	if i.Demand.Known && share < 0.995 {
+		text += ", for " + percent(share, worst > average) + " of queries"
 	}
-	return fmt.Sprintf("Our DNS answers changed to other %s%s, for %s of %s. Browsers and apps can take longer to switch.",
-		others, within, percent(max(worst, average), worst > average), whole)
+	return text + ". Browsers and apps can take longer to switch."
 }
 
 // drainReason returns the newest reason of the drain that caused an incident. An operator may have corrected the reason.

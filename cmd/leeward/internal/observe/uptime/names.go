@@ -61,6 +61,26 @@ func Find(set *zones.Set, n zones.Name) (zone *zones.Zone, sets []*zones.RRset) 
 	return zone, sets
 }
 
+// followAlias returns the name whose health a lower-case name has: the target of an ALIAS without a policy, or else
+// the name itself. It does not leave a zone that the caller must not see.
+func followAlias(set *zones.Set, n zones.Name, sees func(origin zones.Name) bool) zones.Name {
+	for range zones.MaxChain {
+		zone, steered := Find(set, n)
+		if zone == nil || steered != nil || !sees(zone.Origin()) {
+			break
+		}
+
+		alias := zone.SetAt(n, zones.TypeALIAS)
+		if alias == nil {
+			break
+		}
+		n = zones.Name(alias.RData(0)).Lower()
+	}
+	return n
+}
+
+func anyZone(zones.Name) bool { return true }
+
 // namesIn returns the steered names of a zone, sorted.
 func namesIn(zone *zones.Zone, network *steering.Network) (list []name) {
 	byName := map[zones.Name][]*zones.RRset{}

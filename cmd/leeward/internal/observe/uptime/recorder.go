@@ -162,7 +162,7 @@ func (r *Recorder) awaitsVotes(v *steering.Verdicts, now time.Time) bool {
 func (r *Recorder) publicKeys() map[key]bool {
 	keys := map[key]bool{}
 	for _, n := range r.Public() {
-		keys[nameKey(n)] = true
+		keys[nameKey(r.follow(n))] = true
 	}
 	return keys
 }

@@ -67,6 +67,25 @@ func TestStates(t *testing.T) {
 	}
 }
 
+func TestAliasHasTheHealthOfItsTarget(t *testing.T) {
+	w := newWorld(t, records+"\nshop 30 ALIAS www\naway 30 ALIAS www.example.org.\n")
+	w.pass(95)
+	w.fail("203.0.113.1", "203.0.113.2")
+	w.pass(5)
+
+	w.expect("shop", "95 0 5 0")
+	shop := nameOf("shop")[0]
+	if got := w.SteeredName(shop, seesAll); got.State != "down" || got.Name != shop.String() {
+		t.Errorf("%+v", got)
+	}
+	if warning := Unsteered(w.View().Zones, shop); warning != "" {
+		t.Error(warning)
+	}
+	if got := w.SteeredName(nameOf("away")[0], seesAll); got != nil {
+		t.Errorf("an ALIAS to an outside name: %+v", got)
+	}
+}
+
 // An outage of five seconds shows, also while the recorder does not sweep all names.
 func TestShortOutage(t *testing.T) {
 	w := newWorld(t, records+many(60))

@@ -52,15 +52,26 @@ type Query struct {
 	Sees    func(origin zones.Name) bool // names in other zones count as missing
 }
 
-// groupOf returns the zone and the group of a name, or nil if the name is not steered in a zone that the caller sees.
-func groupOf(view *dnsserver.View, n zones.Name, sees func(zones.Name) bool) (*zones.Zone, *group) {
+// groupOf returns the group of a name, and the steered name that has its history: for an ALIAS, its target. The group
+// is nil if that name is not steered in a zone that the caller sees.
+func groupOf(view *dnsserver.View, n zones.Name, sees func(zones.Name) bool) (steered zones.Name, g *group) {
 	if view == nil || view.Verdicts == nil {
-		return nil, nil
+		return "", nil
 	}
-	if zone, sets := Find(view.Zones, n); sets != nil && sees(zone.Origin()) {
-		return zone, newGroup(sets, view.Network)
+
+	steered = followAlias(view.Zones, n, sees)
+	if zone, sets := Find(view.Zones, steered); sets != nil && sees(zone.Origin()) {
+		return steered, newGroup(sets, view.Network)
 	}
-	return nil, nil
+	return "", nil
+}
+
+// follow returns the name whose health a lower-case name has: for an ALIAS, its target.
+func (r *Recorder) follow(n zones.Name) zones.Name {
+	if view := r.View(); view != nil {
+		return followAlias(view.Zones, n, anyZone)
+	}
+	return n
 }
 
 // since returns when the history of a name begins. Other names may have had its targets before, and it must not show
@@ -75,10 +86,12 @@ func (r *record) since(n zones.Name) clock {
 // SteeredName returns a lower-case name with its targets, or nil if it is not steered in a zone that the caller sees.
 func (r *Recorder) SteeredName(n zones.Name, sees func(origin zones.Name) bool) *api.Name {
 	view := r.View()
-	zone, g := groupOf(view, n, sees)
+	steered, g := groupOf(view, n, sees)
 	if g == nil {
 		return nil
 	}
+
+	zone, _ := Find(view.Zones, n)
 	shown := &api.Name{Name: n.String(), Zone: zone.Origin().String(), Policy: policyText(g.targets[0].reach),
 		State: g.judge(view).String(), Health: view.HealthOf(g.sets)}
 
@@ -90,7 +103,7 @@ func (r *Recorder) SteeredName(n zones.Name, sees func(origin zones.Name) bool) 
 			row.Addresses = []string{}
 		}
 		row.ProbeMS = r.probeTime(view, t).ms()
-		if f, ok := r.all.Failures[t.key]; ok && (f.End == 0 || f.Changed > r.all.since(n)) {
+		if f, ok := r.all.Failures[t.key]; ok && (f.End == 0 || f.Changed > r.all.since(steered)) {
 			row.LastFailure = &api.Failure{Start: time.Unix(f.Start, 0).UTC(), Cause: f.Cause}
 			if f.End != 0 {
 				row.LastFailure.End = new(time.Unix(f.End, 0).UTC())
@@ -140,15 +153,15 @@ func (r *Recorder) History(q Query) api.History {
 	}
 	clocks := r.all.clocksAt(times)
 	for _, n := range q.Names {
-		_, g := groupOf(view, n, q.Sees)
+		steered, g := groupOf(view, n, q.Sees)
 		if g == nil {
 			h.Missing = append(h.Missing, n.String())
 			continue
 		}
 
-		b := buckets{r.all, times, util.Map(clocks, func(c clock) clock { return max(c, r.all.since(n)) })}
+		b := buckets{r.all, times, util.Map(clocks, func(c clock) clock { return max(c, r.all.since(steered)) })}
 		shown := api.NameHistory{Name: n.String(), State: g.judge(view).String(),
-			History: b.series(nameKey(n), g.targets...), Targets: []api.TargetHistory{}}
+			History: b.series(nameKey(steered), g.targets...), Targets: []api.TargetHistory{}}
 		for i := 0; q.Targets && i < len(g.targets); i++ {
 			t := g.targets[i]
 			past := api.TargetHistory{Target: g.describe(view, t).Target, History: b.series(t.key, t)}
@@ -204,7 +217,8 @@ func (r *Recorder) exceeded() (list []string) {
 // Unsteered returns a warning if a name of the status page is not steered, or "".
 func Unsteered(set *zones.Set, n zones.Name) string {
 	why := "is not steered"
-	switch zone, sets := Find(set, n); {
+	_, sets := Find(set, followAlias(set, n, anyZone))
+	switch zone, _ := Find(set, n); {
 	case sets != nil:
 		return ""
 	case zone == nil || zone.NodeAt(n) == nil:
