@@ -118,16 +118,16 @@ func (a *responder) extendedError(rcode int) extendedError {
 // rowTexts has the texts of the extended errors for answers without a healthy colo. The index is the steering.Row that
 // chose the answer.
 var rowTexts = [1 + steering.Rows]string{
-	steering.RowFailOpen: "failing open: no colo that has this name is healthy",
-	steering.RowNearest:  "failing open: no colo that has this name is healthy",
+	steering.RowFailOpen: "last resort: no colo that has this name is healthy",
+	steering.RowNearest:  "last resort: no colo that has this name is healthy",
 	steering.RowFallback: "fallback of the policy: no colo that has this name is healthy",
 	steering.RowClosed:   "no address because of the policy: no colo that has this name is healthy",
 }
 
 // addressRowTexts replace rowTexts for names that are steered by address.
 var addressRowTexts = [1 + steering.Rows]string{
-	steering.RowFailOpen: "failing open: no address of this name is healthy",
-	steering.RowNearest:  "failing open: no address of this name is healthy",
+	steering.RowFailOpen: "last resort: no address of this name is healthy",
+	steering.RowNearest:  "last resort: no address of this name is healthy",
 	steering.RowFallback: "fallback of the policy: no address of this name is healthy",
 	steering.RowClosed:   "no address because of the policy: none that you may get is healthy",
 }

@@ -83,7 +83,7 @@ func addressReason(tr *trace, given string, anyUp bool) string {
 	case tr.choice.Row == steering.RowDrained:
 		why = "drained but up, and nothing else is healthy"
 	case tr.choice.Row > steering.RowDrained:
-		why = "failing open, because " + none
+		why = "the last resort, because " + none
 	case tr.choice.Home:
 		why = "in this node's colo, and the node is blind and alone"
 	case tr.choice.Lossy():

@@ -251,7 +251,7 @@ var orderTexts = map[steering.PolicyKind]string{
 var rowConditions = map[steering.Row]string{
 	steering.RowHealthy:  "up or at risk",
 	steering.RowDrained:  "drained but not measured down, because no other is left",
-	steering.RowFailOpen: "down but not drained, because all are down: failing open",
+	steering.RowFailOpen: "down but not drained, because all are down",
 	steering.RowNearest:  "healthy or not, because all are drained and down",
 }
 

@@ -162,7 +162,7 @@ func TestExplainSteps(t *testing.T) {
 		"www.example.com.: zone example.com. has the records",
 		"client 81.2.69.0/24 is located by country GB",
 		"lhr (24 km) is passed over: northway drained: ",
-		"ams is the nearest colo with an address on an uplink that is down but not drained, because all are down: failing open (row 3)",
+		"ams is the nearest colo with an address on an uplink that is down but not drained, because all are down (row 3)",
 	} {
 		if !strings.Contains(steps, want) {
 			t.Errorf("no step says %q:\n%s", want, steps)

@@ -27,8 +27,8 @@ func (h *HosterVerdict) AS() string { return fmt.Sprintf("AS%d", h.ASN) }
 
 // Reason returns the evidence.
 func (h *HosterVerdict) Reason() string {
-	return fmt.Sprintf("%d of %d addresses do not answer; elsewhere %d of %d",
-		h.Down, h.Of, h.ElsewhereDown, h.ElsewhereOf)
+	return fmt.Sprintf("%d of %d addresses do not answer", h.Down, h.Of) +
+		amongOthers(h.ElsewhereDown, h.ElsewhereOf, "hosters")
 }
 
 // Hoster returns the verdict on an AS if it is failing, or nil.

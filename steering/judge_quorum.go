@@ -61,9 +61,9 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (fo
 	switch {
 	case down.reached:
 		found.state, found.reason = Down, down.summary
-		if slices.ContainsFunc(used, func(c Counted) bool { return c.Vote.State == VoteDown && c.Vote.Turning }) &&
-			!strings.HasPrefix(found.reason, worksAgain) {
-			found.reason += "; some see it succeed again"
+		stillFails := func(c Counted) bool { return c.Vote.State == VoteDown && !c.Vote.Turning }
+		if !slices.ContainsFunc(used, stillFails) && !strings.HasPrefix(found.reason, worksAgain) {
+			found.reason += "; " + worksAgain
 		}
 	case lossy.reached:
 		found.state, found.reason = AtRisk, lossy.summary

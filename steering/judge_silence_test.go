@@ -33,6 +33,8 @@ func voteFor(id TargetID, word string) Vote {
 		return Vote{Target: id}
 	case "rising":
 		return Vote{Target: id, State: VoteDown}
+	case "turning":
+		return Vote{Target: id, State: VoteDown, Turning: true}
 	case "lossy":
 		return Vote{Target: id, State: VoteLossy, Detail: "timeout"}
 	}
@@ -140,6 +142,7 @@ func TestQuorumForAddresses(t *testing.T) {
 		{"", "1: timeout; 2@a: up", "up: timeout (1 of 2 nodes), no majority"},
 		{"", "1: rising; 2: up", "up: works again, and waits out its recovery delay (1 of 2 nodes), no majority"},
 		{"1: timeout", "1: rising; 2: up", "down: works again, and waits out its recovery delay (1 of 2 nodes); " + OneNode},
+		{"", "1: status 503; 2: turning", "down: status 503 (2 of 2 nodes)"},
 		{"", "1@a: timeout; 2@b: timeout; 3@e: up", "up: timeout (2 of 3 nodes), but isp alone would explain it"},
 		{"", "1@a: status 503; 2@b: timeout; 3@e: up", "down: status 503 (2 of 3 nodes)"},
 		{"", "1@a: timeout; 2@e: timeout; 3@b: up", "down: timeout (2 of 3 nodes)"},

@@ -306,7 +306,7 @@ func namesOfLost(n *Network, isLost func(u UplinkIndex, name string) bool) []str
 }
 
 // summary describes a present failure, such as "lhr, iad, ams/northway down since 08:01:12, seen by 5 of 5 provider
-// groups; elsewhere 0 of 5".
+// groups".
 func (e *Evidence) summary(now time.Time) string {
 	state := " down since "
 	if e.Lossy {
@@ -317,7 +317,15 @@ func (e *Evidence) summary(now time.Time) string {
 	if e.Groups > 0 && !e.Lossy {
 		text += fmt.Sprintf(", seen by %d of %d provider groups", e.Seen, e.Groups)
 	}
-	return text + fmt.Sprintf("; elsewhere %d of %d", e.ElsewhereDown, e.ElsewhereOf)
+	return text + amongOthers(e.ElsewhereDown, e.ElsewhereOf, "upstreams")
+}
+
+// amongOthers returns the end of a reason that says how much fails at other upstreams or hosters, if anything does.
+func amongOthers(down, of int, others string) string {
+	if down == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; %d of %d down at other %s", down, of, others)
 }
 
 // pastSummary describes a past failure, such as "failed 08:01:12 to 08:09:31: lhr, iad, ams/northway". If there was
@@ -492,13 +500,13 @@ func (a attribution) summary(through, elsewhere uplinkCount) string {
 	}
 
 	text := fmt.Sprintf("%d of %d uplinks down", len(through.down), through.total())
+	others := amongOthers(len(elsewhere.down), elsewhere.total(), "upstreams")
 	switch explained {
 	case 0:
-		return text + fmt.Sprintf(", elsewhere %d of %d", len(elsewhere.down), elsewhere.total())
+		return text + others
 	case len(through.down):
 		return text + ", explained by " + strings.Join(by, " and ")
 	default:
-		return text + fmt.Sprintf(", %d of them explained by %s; elsewhere %d of %d",
-			explained, strings.Join(by, " and "), len(elsewhere.down), elsewhere.total())
+		return text + fmt.Sprintf(", %d of them explained by %s", explained, strings.Join(by, " and ")) + others
 	}
 }

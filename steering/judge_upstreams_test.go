@@ -100,17 +100,17 @@ func TestUpstreamReasons(t *testing.T) {
 		state UpstreamState
 		want  string
 	}{
-		{0, nil, false, UpstreamUp, "0 of 3 uplinks down, elsewhere 0 of 6"},
-		{time.Second, all[1:2], false, UpstreamUp, "1 of 3 uplinks down, elsewhere 0 of 6"},
-		{2 * time.Second, all[1:], false, UpstreamFailing, "lhr, iad down since 03:04:06, seen by 4 of 4 provider groups; elsewhere 0 of 6"},
+		{0, nil, false, UpstreamUp, "0 of 3 uplinks down"},
+		{time.Second, all[1:2], false, UpstreamUp, "1 of 3 uplinks down"},
+		{2 * time.Second, all[1:], false, UpstreamFailing, "lhr, iad down since 03:04:06, seen by 4 of 4 provider groups"},
 		{3 * time.Second, append(all, "sin/transpac"), false, UpstreamFailing,
-			"lhr, iad, ams/northway down since 03:04:06, seen by 4 of 4 provider groups; elsewhere 1 of 6"},
+			"lhr, iad, ams/northway down since 03:04:06, seen by 4 of 4 provider groups; 1 of 6 down at other upstreams"},
 		{time.Minute, all, true, UpstreamDrained, "upstream:northway drained by op@ns1 (works); measured failing: " +
-			"lhr, iad, ams/northway down since 03:04:06, seen by 4 of 4 provider groups; elsewhere 0 of 6"},
-		{2 * time.Minute, all[:2], false, UpstreamFailing, "lhr, ams/northway down since 03:04:06, seen by 4 of 4 provider groups; elsewhere 0 of 6"},
-		{3 * time.Minute, nil, false, UpstreamUp, "0 of 3 uplinks down, elsewhere 0 of 6; failed 03:04:06 to 03:07:05: lhr, iad, ams/northway"},
+			"lhr, iad, ams/northway down since 03:04:06, seen by 4 of 4 provider groups"},
+		{2 * time.Minute, all[:2], false, UpstreamFailing, "lhr, ams/northway down since 03:04:06, seen by 4 of 4 provider groups"},
+		{3 * time.Minute, nil, false, UpstreamUp, "0 of 3 uplinks down; failed 03:04:06 to 03:07:05: lhr, iad, ams/northway"},
 		{26 * time.Hour, nil, false, UpstreamUp,
-			"0 of 3 uplinks down, elsewhere 0 of 6; failed 2026-01-02 03:04:06 to 2026-01-02 03:07:05: lhr, iad, ams/northway"},
+			"0 of 3 uplinks down; failed 2026-01-02 03:04:06 to 2026-01-02 03:07:05: lhr, iad, ams/northway"},
 	} {
 		f := Facts{Sheets: allVote(n, row.down...), Before: before, Stale: time.Second, Now: testNow.Add(row.after)}
 		if row.drain {
@@ -131,7 +131,7 @@ func TestUpstreamExplained(t *testing.T) {
 	n := network(t, "a: north+east", "b: north+east", "c: north", "d: east", "e: east", "f: west", "g: west")
 	for _, row := range []struct{ down, want string }{
 		{"a/north+east b/north+east c/north", "2 of 4 uplinks down, explained by north"},
-		{"a/north+east b/north+east c/north d/east", "3 of 4 uplinks down, 2 of them explained by north; elsewhere 1 of 3"},
+		{"a/north+east b/north+east c/north d/east", "3 of 4 uplinks down, 2 of them explained by north; 1 of 3 down at other upstreams"},
 	} {
 		v := judge(n, allVote(n, strings.Fields(row.down)...))
 		if v.Upstreams[0].State != UpstreamFailing || v.Upstreams[1].State != UpstreamUp || v.Upstreams[1].Reason != row.want {

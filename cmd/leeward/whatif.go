@@ -66,7 +66,7 @@ func printForecast(out *screen, f *dnsserver.Forecast) {
 	for _, c := range f.Changes {
 		changing += c.Names
 	}
-	fmt.Fprintf(out, "%d of %d steered RRsets would get other answers\n", changing, f.Names)
+	fmt.Fprintf(out, "%d of %d steered record sets would get other answers\n", changing, f.Names)
 	for _, c := range f.Changes[:min(len(f.Changes), mostChanges)] {
 		fmt.Fprintln(out)
 		out.item("", namesOf(c), normal)
@@ -80,14 +80,14 @@ func printForecast(out *screen, f *dnsserver.Forecast) {
 		}
 		t := newTable(out, header...)
 		for _, m := range c.Moves {
-			to := m.To
+			from, to := destination(m.From), destination(m.To)
 			if m.Drained {
 				to += " (drained)"
 			}
 			if plain {
-				t.row(percent(m.ClientShare), m.From, to)
+				t.row(percent(m.ClientShare), from, to)
 			} else {
-				t.row(percent(m.ClientShare), demandOf(f, m), m.From, to, regionsOf(m))
+				t.row(percent(m.ClientShare), demandOf(f, m), from, to, regionsOf(m))
 			}
 		}
 		t.end()
@@ -107,6 +107,9 @@ func printForecast(out *screen, f *dnsserver.Forecast) {
 		printForecastClient(out, f.Client)
 	}
 }
+
+// destination returns where a forecast sends clients, in plain words. JSON keeps the released ones.
+func destination(words string) string { return strings.Replace(words, "(failing open)", "(down)", 1) }
 
 // unitOf returns "address" or "host" if a forecast is about one, and otherwise "colo".
 func unitOf(f *dnsserver.Forecast) string {
