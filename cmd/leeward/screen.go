@@ -19,6 +19,7 @@ type screen struct {
 	width  int
 	height int // 0: not a terminal
 	colour bool
+	calm   bool // no name is down, so yellow replaces red
 }
 
 // plainWidth is the width of output that is not a terminal.
@@ -62,6 +63,9 @@ type coloured struct {
 func (s *screen) colourText(text string, c colour) string {
 	if !s.colour || c == normal || text == "" {
 		return text
+	}
+	if s.calm && c == red {
+		c = yellow
 	}
 	return "\x1b[" + string(c) + "m" + text + "\x1b[0m"
 }

@@ -27,6 +27,7 @@ const (
 
 // print writes a status: the effect on clients, its causes, what to do now, then the lists.
 func (show statusParts) print(out *screen, s api.Status) {
+	out.calm = s.Effect.Level != api.EffectDown
 	show.printFindings(out, s)
 	where := ""
 	if s.Colo != "" || len(s.Colos) > 0 {

@@ -147,6 +147,22 @@ func TestRefresh(t *testing.T) {
 	}
 }
 
+// A dead node and a failed server are no reason for red while all names are up.
+func TestOnlyDownIsRed(t *testing.T) {
+	for _, level := range api.EffectLevels() {
+		var out bytes.Buffer
+		statusParts{}.print(&screen{Writer: &out, width: 80, colour: true}, api.Status{
+			Effect:   api.Effect{Level: level, Text: "the first line"},
+			Findings: []api.Finding{{Level: api.LevelUsers, Text: "a problem"}},
+			Services: []api.Service{{Address: "192.0.2.10", Verdict: steering.Down}},
+			Members:  []api.Member{{Name: "ns1", State: "alive"}, {Name: "ns2", State: "dead"}},
+		})
+		if isRed := strings.Contains(out.String(), string(red)+"m"); isRed != (level == api.EffectDown) {
+			t.Errorf("%s: %q", level, out.String())
+		}
+	}
+}
+
 // TestScreen checks that colours are used on terminals only, and where the width comes from.
 func TestScreen(t *testing.T) {
 	t.Setenv("COLUMNS", "")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/internal/util"
 	"leeward/steering/incident"
 )
@@ -68,14 +69,16 @@ func (r *Recorder) FindIncident(id string) *api.Incident {
 	return &r.withEffects([]api.Incident{shown(found)})[0]
 }
 
-// Open returns a summary of the open incidents.
-func (r *Recorder) Open() []api.OpenIncident {
+// Open returns a summary of the open incidents. If effects is nil, it omits their effect.
+func (r *Recorder) Open(effects *effect.Report) []api.OpenIncident {
 	list := []api.OpenIncident{}
-	open := util.Map(r.Log().Open(), func(i incident.Incident) api.Incident { return shown(&i) })
-	for _, i := range r.withEffects(open) {
-		list = append(list, api.OpenIncident{
-			ID: i.ID, Title: i.Title, Cause: i.Cause, Start: i.Start, Worst: i.Worst, Effect: i.Effect,
-		})
+	for _, found := range r.Log().Open() {
+		i := shown(&found)
+		open := api.OpenIncident{ID: i.ID, Title: i.Title, Cause: i.Cause, Start: i.Start, Worst: i.Worst}
+		if effects != nil {
+			open.Effect = effectOf(i, effects)
+		}
+		list = append(list, open)
 	}
 	return list
 }

@@ -328,7 +328,7 @@ func TestWatch(t *testing.T) {
 	page, _ := incident.Append(nil, incident.Report{At: time.Now(), Kind: incident.Verdict, On: "uplink:ams/northway", To: "down"})
 	note := cluster.Note{Key: "b/1", Value: page, Version: 1, Issuer: "b"}
 	r.read([]cluster.Note{note})
-	if len(changed) != 1 || len(other) != 0 || len(r.Open()) != 1 {
+	if len(changed) != 1 || len(other) != 0 || len(r.Open(nil)) != 1 {
 		t.Errorf("%d, %d, %v", len(changed), len(other), r.Log().Incidents)
 	}
 	<-changed

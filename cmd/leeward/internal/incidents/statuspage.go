@@ -40,11 +40,11 @@ func (p *StatusPage) Run(ctx context.Context, r *Recorder, history func(uptime.Q
 	changed, stop := r.Watch()
 	defer stop()
 	for {
-		cfg := p.config()
+		cfg, effects := p.config(), r.opts.Effects()
 		c := cfg.StatusPage
 		err := p.Publish(statuspage.Options{Title: c.Title, URL: c.URL, Network: cfg.Network, Named: c.Colos,
-			Upstreams: c.Upstreams, Reasons: c.Reasons, Services: services(cfg, history, r.opts.Effects),
-			Levels: levelsOf(r.Open())}, r.Log())
+			Upstreams: c.Upstreams, Reasons: c.Reasons, Services: services(cfg, history, effects),
+			Levels: levelsOf(r.Open(effects))}, r.Log())
 		if err != nil {
 			p.log.Error("cannot update the status page", "error", err)
 		}
@@ -75,18 +75,17 @@ func levelsOf(open []api.OpenIncident) map[string]string {
 
 // services returns the services of a configuration, with their histories and levels.
 func services(cfg *config.Config, history func(uptime.Query) api.History,
-	effects func() *effect.Report) (list []statuspage.Service) {
+	effects *effect.Report) (list []statuspage.Service) {
 	names := rules.PublicNames(cfg)
 	if len(names) == 0 {
 		return nil
 	}
 
 	all := func(zones.Name) bool { return true }
-	report := effects()
 	h := history(uptime.Query{Names: names, Span: uptime.Quarter, Targets: true, Sees: all})
 	for i, name := range names {
 		s := statuspage.Service{Title: cmp.Or(cfg.StatusPage.Services[i].Title, name.Bare()), Start: h.Start}
-		s.Level = report.Name(name).Level
+		s.Level = effects.Name(name).Level
 		if len(h.Names) > 0 && h.Names[0].Name == name.String() {
 			s.History, h.Names = h.Names[0], h.Names[1:]
 		}

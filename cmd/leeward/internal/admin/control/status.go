@@ -13,11 +13,11 @@ import (
 
 // Status returns the state of this node, and the state of the cluster as this node sees it.
 func (c *Control) Status() api.Status {
-	now, current, node := c.Cluster.Time(), c.Current(), c.Config.Node
+	now, current, node, effects := c.Cluster.Time(), c.Current(), c.Config.Node, c.Effects()
 	st := api.Status{Node: node.Name, Colo: node.Colo, Version: c.Version, Started: c.Started, Time: now.UTC().Truncate(time.Millisecond), Readiness: c.Readiness(),
 		Colos: []api.Colo{}, Upstreams: []api.Upstream{}, Services: []api.Service{}, Members: []api.Member{}, Zones: c.Zones.List(),
 		Overrides: []api.Override{}, Challenges: c.Challenges(), Geo: current.MapFiles(), Problems: []string{},
-		Agreement: c.Incidents.LastAgreement(), Incidents: c.Incidents.Open(), Dynamic: c.Dynamic()}
+		Agreement: c.Incidents.LastAgreement(), Incidents: c.Incidents.Open(effects), Dynamic: c.Dynamic()}
 	if view := c.Server.View(); view != nil && view.Network != nil {
 		st.NetworkDigest, st.VerdictDigest = digest(current.Digest), view.Verdicts.Digest().String()
 		st.Strangers, st.Blind, st.Alone = view.Verdicts.Strangers, view.Verdicts.Blind, view.Verdicts.Alone
@@ -25,7 +25,6 @@ func (c *Control) Status() api.Status {
 		name := func(of map[steering.TargetID]*dnsserver.ServiceNames) { c.Server.NameServices(view, of) }
 		st.Services, st.ServiceCounts = services(view, view.Verdicts.AllServices(), name)
 	}
-	effects := c.Effects()
 	st.Effect, st.Names = effects.All(), withLevels(c.Server.Names("", api.ListedFirst), effects)
 	st.Outside = c.Hosts.Status()
 	st.Hosters = hosters(c.Server.View())

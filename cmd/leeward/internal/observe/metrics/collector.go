@@ -227,7 +227,7 @@ var causes = []string{"upstream", "colo", "uplink", "service", "address", "host"
 // incidents counts the open incidents by cause, and the notifications.
 func (c collector) incidents(put put) {
 	open := map[string]int{}
-	for _, i := range c.Incidents.Open() {
+	for _, i := range c.Incidents.Open(nil) {
 		open[i.Cause.Kind]++
 	}
 	for _, cause := range causes {
