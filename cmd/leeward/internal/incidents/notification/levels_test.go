@@ -212,3 +212,13 @@ func TestHeartbeat(t *testing.T) {
 		}
 	})
 }
+
+// An all-clear says which name it is about, also if all clients had moved.
+func TestAllClearHasName(t *testing.T) {
+	const name = "www.example.com. A"
+	m := Message{Incident: api.Incident{NamesTotal: 2, Names: []string{name}}}
+	m.Incident.Worst = &api.WorstName{Name: name, ClientShare: 1}
+	if got, want := m.affected(), "Names: 2, such as www.example.com"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -152,8 +152,8 @@ func (m *Message) affected() string {
 	}
 	if i.NamesTotal > 0 && i.Effect == nil {
 		names := fmt.Sprintf("Names: %d", i.NamesTotal)
-		if i.Worst == nil && len(i.Names) > 0 {
-			names += ", such as " + i.Names[0]
+		if len(i.Names) > 0 {
+			names += ", such as " + owner(i.Names[0])
 		}
 		parts = append(parts, names)
 	}
@@ -163,7 +163,7 @@ func (m *Message) affected() string {
 	switch {
 	case i.Worst != nil:
 		share, of = i.Worst.Moved()
-		of += " for " + i.Worst.Name
+		of += " for " + owner(i.Worst.Name)
 	case i.ClientShare != nil:
 		share, of = i.MovedOnAverage()
 	}
@@ -171,4 +171,10 @@ func (m *Message) affected() string {
 		parts = append(parts, fmt.Sprintf("Moved: %.0f %% of %s", percent, of))
 	}
 	return strings.Join(parts, ". ")
+}
+
+// owner returns www.example.com for the RRset "www.example.com. A".
+func owner(rrset string) string {
+	name, _, _ := strings.Cut(rrset, ". ")
+	return name
 }

@@ -213,7 +213,7 @@ func TestSlackText(t *testing.T) {
 	want := `{"text":"*Resolved: upstream northway is failing: ams, lhr*\n` +
 		`Cause: 3 colos \u0026lt;down\u0026gt; \u0026amp; out\n` +
 		`To do: leeward return a.example\n` +
-		`Colos: ams, lhr. Names: 7. Moved: 78 % of IPv4 addresses for a\u0026amp;b.example. A\n` +
+		`Colos: ams, lhr. Names: 7. Moved: 78 % of IPv4 addresses for a\u0026amp;b.example\n` +
 		`Since 2026-01-02 11:58:30 UTC, for 1m30s, detected after 2.1s\n` +
 		`Reported by ns1-ams, 2026-01-02-abcde, \u003chttps://ns1/?a=1\u0026amp;b=2026-01-02-abcde|details\u003e"}`
 	got, err := json.Marshal(Webhook{Format: Slack}.body(m))
