@@ -111,7 +111,12 @@ func (h *httpCheck) send(ctx context.Context, addr netip.Addr, request []byte, q
 			return handshakeFailure{handshakeError(err)}
 		}
 
-		switch secure.ConnectionState().NegotiatedProtocol {
+		state := secure.ConnectionState()
+		if a, ok := ctx.Value(replyKey{}).(*reply); ok {
+			a.validity = &validity{state.PeerCertificates[0].NotBefore, state.PeerCertificates[0].NotAfter}
+		}
+
+		switch state.NegotiatedProtocol {
 		case "h2":
 			exchange = exchangeHTTP2
 		case "":

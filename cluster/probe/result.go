@@ -29,6 +29,8 @@ type reply struct {
 	repeated  bool // the handshake was lost, and repeated
 	cancelled bool // the probe was cancelled, or this node was suspended during the probe
 	late      bool // this node had no CPU time during a part of the probe
+
+	validity *validity // of the server's certificate; nil: no TLS handshake has succeeded
 }
 
 // conclude decides the outcome of a probe. The first matching row applies:

@@ -154,6 +154,9 @@ func (r *runner) ask(ctx context.Context, p probe) (a reply) {
 func (r *runner) end(e ended) {
 	late := r.lag.total() - e.lag
 	e.cancelled, e.late = e.cancelled || late > maxLag, late > e.watch.check.Timeout/5
+	if e.validity != nil {
+		e.watch.validity.Store(e.validity)
+	}
 	r.finish(e.probe, e.reply, r.now())
 }
 

@@ -66,6 +66,8 @@ type watch struct {
 	voted  bool
 	vote   steering.Vote
 	took   atomic.Int64 // see Prober.ProbeTime
+
+	validity atomic.Pointer[validity] // of the last certificate that the target has shown
 }
 
 // lossWatch measures the loss of an uplink or witness.

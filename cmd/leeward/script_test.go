@@ -45,6 +45,8 @@ func TestMain(m *testing.M) {
 //	answers [-until] NODES CLIENT A... ask nodes for www.example.com with dig, and expect these addresses
 //	agree NODES REGEXP COMMAND...      repeat a leeward command on nodes until REGEXP matches the same text in all outputs
 //	web start|fail|heal ADDR           start a web service; let it swallow requests; let it answer again
+//	https ADDR AGE                      start a web service with TLS; its certificate has this age, has an hour
+//	                                    left, and is in the directory roots
 //	occupy tcp|udp ADDR                occupy a port, as another program would
 //	http METHOD URL [BODY]             send a request; its output is the status line and body of the response
 //	fields TABLE FILE                  expect all fields that TABLE names in the JSON in FILE
@@ -94,6 +96,7 @@ func runScripts(t *testing.T, directory string, variables ...string) {
 			"until":      notNegated(runUntil),
 			"exits":      notNegated(scriptExits),
 			"answers":    notNegated(answers),
+			"https":      notNegated(httpsCommand),
 			"web":        notNegated(webCommand),
 			"occupy":     notNegated(occupyPort),
 			"http":       notNegated(httpCommand),

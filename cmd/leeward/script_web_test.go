@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"io"
 	"net"
 	"net/http"
@@ -43,6 +44,25 @@ func webCommand(ts *testscript.TestScript, args []string) {
 	default:
 		ts.Fatalf("no such thing to do: %s", args[0])
 	}
+}
+
+// httpsCommand runs "https ADDR AGE".
+func httpsCommand(ts *testscript.TestScript, args []string) {
+	want(ts, args, "ADDR", "AGE")
+	age, err := time.ParseDuration(args[1])
+	ts.Check(err)
+	certificate, key := selfSigned(ts, age)
+	pair, err := tls.X509KeyPair(certificate, key)
+	ts.Check(err)
+	ts.Check(os.MkdirAll(ts.MkAbs("roots"), 0o700))
+	ts.Check(os.WriteFile(ts.MkAbs("roots/"+args[0]), certificate, 0o600))
+
+	l, err := tls.Listen("tcp4", args[0], &tls.Config{Certificates: []tls.Certificate{pair}})
+	ts.Check(err)
+	w := &webService{}
+	w.server = http.Server{Handler: w, ReadHeaderTimeout: deadline}
+	w.serving.Go(func() { _ = w.server.Serve(l) }) // it returns when the server is closed
+	stageOf(ts).webs[args[0]] = w
 }
 
 func (w *webService) ServeHTTP(rw http.ResponseWriter, r *http.Request) {

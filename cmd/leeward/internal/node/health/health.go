@@ -165,9 +165,10 @@ func (m *Monitor) ProbeTime(id steering.TargetID) time.Duration {
 // firstVote is the time that a new address may be without a vote before the status says so.
 const firstVote = 15 * time.Second
 
-// Problems reports addresses that nobody probes, and a load that cannot be read.
+// Problems reports addresses that nobody probes, certificates that expire, and a load that cannot be read.
 func (m *Monitor) Problems(f *api.Findings) {
 	reportStrain(f, m.Strain())
+	reportExpiring(f, m.expiring(), time.Now())
 	if v := m.Verdicts(); v != nil {
 		if count, s := v.Unprobed(m.cluster.Time().Add(-firstVote)); count > 0 {
 			f.Warn("no node has a result for %s, such as %s of %s", util.Plural(count, "check"), s.Check, s.Label()).

@@ -53,6 +53,7 @@ func (s *Service) metricValues() metrics.State {
 		Challenges:     s.zones.Challenges.Challenges(),
 		Dynamic:        s.dynamic.Status(),
 		Dnstap:         s.taps.Dnstap(),
+		Expiring:       s.health.Expiring(),
 	}
 	values.Levels = map[string]int{}
 	for _, level := range s.control.Effects().Levels() {

@@ -3,6 +3,7 @@ package metrics
 
 import (
 	"net/http"
+	"net/netip"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -43,9 +44,10 @@ type State struct {
 	Stretch        float64           // of the intervals of checks; 0: none
 	Crowded        int               // addresses with too many checks
 	ZoneLoad       time.Duration
-	Levels         map[string]int         // names by the level of their effect
-	Outside        map[string]int         // outside names by state
-	Questions      map[hosts.Cause]uint64 // to resolvers
+	Levels         map[string]int           // names by the level of their effect
+	Expiring       map[netip.Addr]time.Time // end of certificates with little life left
+	Outside        map[string]int           // outside names by state
+	Questions      map[hosts.Cause]uint64   // to resolvers
 	Zones          []api.Zone
 	MapFiles       []api.GeoFile
 	Challenges     []api.Challenge

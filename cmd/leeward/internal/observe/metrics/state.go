@@ -24,6 +24,9 @@ func (s *State) put(put put) {
 	for _, level := range api.EffectLevels() {
 		put(namesNow, float64(s.Levels[level]), level)
 	}
+	for addr, until := range s.Expiring {
+		put(probeExpiring, time.Until(until).Seconds(), addr.String())
+	}
 	for state, n := range s.Outside {
 		put(outsideNow, float64(n), state)
 	}

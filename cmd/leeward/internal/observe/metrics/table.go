@@ -63,6 +63,8 @@ var (
 	probeStretch    = gauge("probe_stretch_ratio", "Highest factor by which this node stretches the intervals of `check=` policies, because it lacks processor time or open files. 1: it keeps them.")
 	probeCrowded    = gauge("probe_crowded_addresses",
 		"Addresses whose checks are stretched, because they ask for more than 20 probes a second.")
+	probeExpiring = gauge("probe_certificate_expiry_seconds", "Time until a certificate at the address expires. "+
+		"Present while an HTTPS check of this node finds less than a sixth of its life left.", "address")
 	beaconCuts = gauge("beacon_cuts", "Client networks that cannot use the uplink. `moved`; `returning`: the cut is ending; "+
 		"`reported`: not moved, because `beacon.mode` is `report`; `over-limit`: not moved, because of `beacon.max_share`. "+
 		"The `beacon_` metrics are present with a `beacon`.", "colo", "uplink", "state")
@@ -118,7 +120,7 @@ func allMetrics() []metric {
 		queriesTotal, responsesTotal, droppedTotal, answerDuration, cookiesTotal, limitedTotal, floodNow, tcpClosedTotal, handshakesTotal, transfersTotal,
 		notifiesTotal, updatesTotal, challengesNow, dynamicRecords, dynamicBatches, dynamicMajority, dynamicMissing, steeredTotal, uplinkUp, coloCapacity, coloDemand, coloLoad,
 		coloShed, serviceUp, outsideNow, resolverTotal, upstreamUp, probeStretch, probeCrowded, votesNow, membersNow,
-		viewAge, beaconCuts, beaconOvertakes, beaconReports, beaconSubnets, beaconShare, beaconBroken,
+		probeExpiring, viewAge, beaconCuts, beaconOvertakes, beaconReports, beaconSubnets, beaconShare, beaconBroken,
 		namesNow, overridesNow, leftNow, zoneSerial, zoneSuccess, zoneExpires, zonesBehind, zonesHeld, zoneLoad,
 		geoSuccess, refusedTotal, droppedMessages, sheetAge, clockSkew, differing,
 		agreementTime, adminRefused, incidentsOpen, reportsRefused, adminExpires, incidentsTold, auditLost, dnstapMessages, dnstapDropped,

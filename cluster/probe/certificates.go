@@ -1,0 +1,40 @@
+package probe
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"leeward/steering"
+)
+
+// validity is the time in which a certificate is valid.
+type validity struct{ from, until time.Time }
+
+// Expiring is a certificate that has less than a sixth of its life left. ACME clients renew when a third is left, so
+// their renewal has been failing for a while.
+type Expiring struct {
+	Target steering.Target
+	Host   string // that the check asks for; "": the address
+	Until  time.Time
+}
+
+// Expiring returns the expiring certificates that HTTPS checks have seen last, the most urgent first. It omits checks
+// that do not verify certificates, because these keep passing.
+func (p *Prober) Expiring() (list []Expiring) {
+	p.mu.Lock()
+	watches := p.watches
+	p.mu.Unlock()
+
+	now := p.now()
+	for _, w := range watches {
+		if v := w.validity.Load(); v != nil && w.check.Verify && v.until.Sub(now) < v.until.Sub(v.from)/6 {
+			list = append(list, Expiring{w.target, withoutPort(w.check.Host), v.until})
+		}
+	}
+
+	slices.SortFunc(list, func(a, b Expiring) int {
+		return cmp.Or(a.Until.Compare(b.Until), a.Target.Addr.Compare(b.Target.Addr), cmp.Compare(a.Host, b.Host))
+	})
+	return list
+}
