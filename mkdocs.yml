@@ -58,6 +58,7 @@ nav:
       - reference/configuration.md
       - reference/cli.md
       - reference/status.md
+      - reference/weak-points.md
       - reference/checks.md
       - reference/answers.md
       - reference/client-map.md

@@ -316,6 +316,12 @@ func onlyUnresolved(reach *steering.Reach, colo steering.ColoIndex, v *steering.
 	})
 }
 
+// HealthOfGroup returns the health that a group from another view of the same zones has in this view.
+func (v *View) HealthOfGroup(g NameGroup) Health {
+	health, _ := v.briefHealthOf(&nameGroup{a: g.A, aaaa: g.AAAA})
+	return health
+}
+
 // HealthOf returns the health of a name. sets has the steered RRsets of the name, and must not be empty.
 func (v *View) HealthOf(sets []*zones.RRset) NameHealth {
 	var g nameGroup

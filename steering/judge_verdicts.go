@@ -488,7 +488,7 @@ func (v *Verdicts) SupposePlaces(down, drained []Place) *Verdicts {
 
 		s := *service
 		if isDown {
-			s.Verdict = Verdict{State: max(s.State, Down), Measured: Down, Reason: "assumed down"}
+			s.Verdict = s.assumedDown()
 		}
 		if isDrained {
 			s.drain()
@@ -503,6 +503,35 @@ func (v *Verdicts) SupposePlaces(down, drained []Place) *Verdicts {
 		w.Services[at] = s
 	}
 	return w.Suppose(nil, nil)
+}
+
+// SupposeAmong is like Suppose, for uplinks and services that are down. The result holds only for RRsets whose services
+// are all in the list among, and it ignores capacities. In return, its cost does not grow with the other services.
+func (v *Verdicts) SupposeAmong(among []Service, uplinks []UplinkIndex, isDown func(Service) bool) *Verdicts {
+	w := *v
+	w.Services, w.allocation = nil, nil
+
+	seen := map[TargetID]bool{}
+	for _, s := range among {
+		if seen[s.ID] {
+			continue
+		}
+		seen[s.ID] = true
+
+		if now := v.OfService(s.ID); now != nil && isDown(s) {
+			w.Services = append(w.Services, ServiceVerdict{Service: s, Verdict: now.assumedDown(), Site: v.SiteOf(s.ID)})
+		} else if listed := v.listed(s.ID); listed != nil {
+			w.Services = append(w.Services, *listed)
+		}
+	}
+
+	slices.SortFunc(w.Services, func(a, b ServiceVerdict) int { return cmp.Compare(a.ID, b.ID) })
+	return w.Suppose(uplinks, nil)
+}
+
+// assumedDown returns the verdict on a service that fails. A drain stays.
+func (v *Verdict) assumedDown() Verdict {
+	return Verdict{State: max(v.State, Down), Measured: Down, Reason: "assumed down"}
 }
 
 // Returning returns the verdicts as they would be if an operator sent back the clients of all names with return=manual.

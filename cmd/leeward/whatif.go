@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -18,6 +19,7 @@ func whatIfCommand() *cobra.Command {
 	var at server
 	var down, drained, drain []string
 	var client string
+	var each bool
 	cmd := &cobra.Command{
 		Use:   "whatif",
 		Short: "Show where clients would go if something were down or drained",
@@ -25,17 +27,26 @@ func whatIfCommand() *cobra.Command {
 
 PLACE is address:IP, host:NAME, colo:NAME, uplink:COLO/UPSTREAM or upstream:NAME. A region is all clients with the same
 order of colos, named by the first three. IPV4 is a share of all IPv4 addresses, not of your users. DEMAND is a share of the
-steered answers in the last minute, which are counted if a colo has a capacity or load.`,
-		Example: `  leeward whatif --down address:192.0.2.10
+steered answers in the last minute, which are counted if a colo has a capacity or load.
+
+With --each, it tries the failure of each server, host, colo, upstream and hoster, and lists those that would hurt.`,
+		Example: `  leeward whatif --each
+  leeward whatif --down address:192.0.2.10
   leeward whatif --down host:lb-eu.cloud.example
   leeward whatif --down upstream:northway
   leeward whatif --drained colo:ams --down uplink:iad/northway
   leeward whatif --down colo:lhr --client 81.2.69.0/24 --json`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if drained = append(drained, drain...); len(down)+len(drained) == 0 {
+			switch drained = append(drained, drain...); {
+			case each && (len(down)+len(drained) > 0 || client != ""):
+				return usageError{fmt.Errorf("--each cannot be used with --down, --drained or --client")}
+			case each:
+				return ask(cmd, &at, (*admin.Client).WeakPoints, printWeakPoints)
+			case len(down)+len(drained) == 0:
 				return usageError{fmt.Errorf("--down PLACE or --drained PLACE is required")}
 			}
+
 			send := func(c *admin.Client) (*dnsserver.Forecast, error) { return c.WhatIf(down, drained, client) }
 			return ask(cmd, &at, send, func(out io.Writer, f *dnsserver.Forecast) { printForecast(newScreen(out), f) })
 		},
@@ -45,7 +56,28 @@ steered answers in the last minute, which are counted if a colo has a capacity o
 	cmd.Flags().StringSliceVar(&drained, "drained", nil, "`PLACE` to assume drained; can be repeated, or a list with commas")
 	cmd.Flags().StringVar(&client, "client", "", "also show the answers for this client, `ADDR` or ADDR/LEN")
 	cmd.Flags().StringSliceVar(&drain, "drain", nil, "the same as --drained `PLACE`")
+	cmd.Flags().BoolVar(&each, "each", false, "try every single failure, and list those that would hurt")
 	return cmd
+}
+
+// mostWeakPoints limits how many weak points are shown.
+const mostWeakPoints = 50
+
+func printWeakPoints(to io.Writer, w api.WeakPoints) {
+	out, tried := newScreen(to), util.Plural(w.Tried, "single failure")
+	if len(w.WeakPoints) == 0 {
+		fmt.Fprintf(out, "No weak points: tried %s\n", tried)
+		return
+	}
+
+	fmt.Fprintf(out, "Weak points, after trying %s:\n\n", tried)
+	for _, p := range w.WeakPoints[:min(len(w.WeakPoints), mostWeakPoints)] {
+		out.item("! ", p.Failure+": "+p.Text, yellow)
+		out.item("  ", "to do: "+p.Do, normal)
+	}
+	if len(w.WeakPoints) > mostWeakPoints {
+		fmt.Fprintln(out, "\nThere are more: --json shows up to 1000")
+	}
 }
 
 // mostChanges limits how many kinds of changes are shown.

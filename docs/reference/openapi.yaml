@@ -167,7 +167,7 @@ components:
       description: Cause is the cause of an incident as far as known.
       properties:
         kind:
-          description: upstream (also a hoster), colo, uplink, service, address, host, addresses, operator, zone or clients (some client networks cannot reach it)
+          description: upstream (also a hoster), colo, uplink, service, address, host, addresses, operator, zone, node or clients (some client networks cannot reach it)
           type: string
         name:
           description: such as northway, ams/northway, 192.0.2.10 or AS64496
@@ -1709,13 +1709,13 @@ components:
           description: earlier state
           type: string
         kind:
-          description: verdict, override, zone, member or cut
+          description: verdict, override, zone, member, node or cut
           type: string
         node:
           description: node that reported it
           type: string
         "on":
-          description: uplink:ams/northway, upstream:northway, colo:ams, service:web of 192.0.2.1 in ams/northway, address:192.0.2.10, host:lb.example.net, addresses:many, hoster:AS64496, zone:example.com., member:ns1-ams or clients:ams/northway
+          description: uplink:ams/northway, upstream:northway, colo:ams, service:web of 192.0.2.1 in ams/northway, address:192.0.2.10, host:lb.example.net, addresses:many, hoster:AS64496, zone:example.com., member:ns1-ams, node:ns1-ams or clients:ams/northway
           type: string
         reason:
           description: evidence
