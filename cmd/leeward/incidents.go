@@ -89,13 +89,22 @@ func printIncidents(out io.Writer, all api.Incidents, open int) {
 		fmt.Fprintln(out, "no incidents")
 		return
 	}
-	fmt.Fprintf(out, "%s, %d open\n", util.Plural(len(all.Incidents), "incident"), open)
+
+	drains := len(util.Filter(all.Incidents, isDrain))
+	count := util.Plural(len(all.Incidents)-drains, "incident")
+	if drains > 0 {
+		count += " and " + util.Plural(drains, "drain")
+	}
+	fmt.Fprintf(out, "%s, %d open\n", count, open)
+
 	t := begin(out, "incident", "state", "began", "lasted", "moved", "what")
 	for _, i := range all.Incidents {
 		t.row(i.ID, i.State, clock(i.Start), durationOf(i), movedShare(i), headline(i, "; "))
 	}
 	t.end()
 }
+
+func isDrain(i api.Incident) bool { return i.Cause.Kind == "operator" }
 
 // headline returns the effect of an incident, if it has one, and then its title.
 func headline(i api.Incident, separator string) string {
@@ -144,7 +153,11 @@ func showIncident(cmd *cobra.Command, client *admin.Client, id string, asJSON bo
 func printIncident(out io.Writer, i api.Incident) {
 	fmt.Fprintf(out, "%s\n\n", headline(i, "\n"))
 	t := newRows(out)
-	t.row("incident", fmt.Sprintf("%s, %s", i.ID, i.State))
+	kind := "incident"
+	if isDrain(i) {
+		kind = "drain"
+	}
+	t.row(kind, fmt.Sprintf("%s, %s", i.ID, i.State))
 	t.row("cause", i.Cause.Words)
 	t.row("began", i.Start.Format(time.DateTime)+" UTC")
 	if i.End != nil {

@@ -65,6 +65,9 @@ export const symbols = { up: '●', 'at-risk': '▲', degraded: '▲', lossy: '�
 
 export const label = verdict => (verdict === 'at-risk' ? 'at risk' : verdict)
 
+// destination returns where clients are sent, in plain words. The API keeps the released ones.
+export const destination = words => words.replace('(failing open)', '(down)')
+
 // unit returns what policies choose among.
 export function unit(status) {
   const names = status.names.names

@@ -4,7 +4,7 @@
 import { h, s, $ } from './dom.js'
 import { coloState } from './colos.js'
 import { cuts, hasMoved } from './cuts.js'
-import { clients, measure, percent, label } from './format.js'
+import { clients, destination, measure, percent, label } from './format.js'
 import { projector, lines, arc, parallel, spanningTree, spread, labeller } from './geometry.js'
 import { path } from './land.js'
 import { coloLink } from './links.js'
@@ -98,9 +98,9 @@ function flowLayer(canvas, flows, compare) {
     const from = canvas.point(flow.location)
     const width = Math.max(0.7, Math.sqrt(flow[key]) * canvas.width * 0.012)
     const moved = compare && isMoved(flow)
-    const earlier = moved ? `${flow.before.words} before, ` : ''
-    const title = `${percent(flow[key])} of ${whole}: ${earlier}${flow.now.words} now`
-    const arcs = (destination, kind) => destination.colos.filter(c => canvas.points.has(c))
+    const earlier = moved ? `${destination(flow.before.words)} before, ` : ''
+    const title = `${percent(flow[key])} of ${whole}: ${earlier}${destination(flow.now.words)} now`
+    const arcs = (end, kind) => end.colos.filter(c => canvas.points.has(c))
       .flatMap(colo => lines(from, canvas.points.get(colo), canvas.width))
       .map(line => s('path', { class: `flow flow-${kind}`, d: arc(line, canvas.height),
         'stroke-width': kind === 'before' ? 1.2 : width.toFixed(1) }))
@@ -138,7 +138,7 @@ const ring = (cx, cy, r) => s('circle', { class: 'cut-clients', cx, cy, r })
 // isMoved reports whether clients are sent to other colos than before.
 const isMoved = flow => Boolean(flow.before) && destinationKey(flow.before) !== destinationKey(flow.now)
 
-const destinationKey = destination => destination.colos.join('+') || destination.words
+const destinationKey = end => end.colos.join('+') || end.words
 
 function coloLayer(canvas) {
   const list = world.status.colos.map(c => ({ name: c.name, state: coloState(c), at: canvas.points.get(c.name) }))
@@ -215,8 +215,9 @@ function flowsInWords(flows, before, compare) {
       columns: [
         { head: 'Region, by its order of colos', cell: f => f.region },
         { head: `Share of ${whole}`, class: 'number', cell: f => percent(f[key]) },
-        { head: 'Now', cell: f => h('span', { class: compare && isMoved(f) && 'warning' }, f.now.words) },
-        before && { head: 'Before', cell: f => f.before?.words },
+        { head: 'Now', cell: f =>
+          h('span', { class: compare && isMoved(f) && 'warning' }, destination(f.now.words)) },
+        before && { head: 'Before', cell: f => f.before && destination(f.before.words) },
       ],
     }),
   ]
