@@ -96,6 +96,17 @@ func TestWorlds(t *testing.T) {
 	}
 }
 
+// Few drawn worlds stay at one level until the referee judges it. These do, for each level.
+func TestWorldHasEachLevel(t *testing.T) {
+	for _, events := range []string{"drain a b", "error b", "refuse a", "refuse a\n5s 60s error b"} {
+		s, err := parseStory("servers=ab nodes=ab policy=failover\n5s 60s " + events)
+		if err != nil {
+			t.Fatal(err)
+		}
+		tell(t, s, 1)
+	}
+}
+
 // A failure that has ended must not be in the state directory at the next start. The referee would excuse it, because
 // the server has failed once.
 func TestWorldForgetsEndedFailure(t *testing.T) {
