@@ -1,7 +1,7 @@
 // What the owner of two servers reads at each level of effect. zones.mjs runs these steps.
 
 import assert from 'node:assert/strict'
-import { primary, request, standby, statuses, until } from './site.mjs'
+import { primary, replace, request, standby, statuses, until } from './site.mjs'
 import { dialog, fill, go, page, picture, press, see, submit } from './user.mjs'
 import { has, isText, lacks } from './world.mjs'
 
@@ -99,9 +99,16 @@ export async function failures() {
 
 // The page shows all that the node lists. Names of customers stay text.
 export async function weakPoints() {
-  const { tried, weak_points: points } = await request('GET', 'v1/weak-points')
+  await replace('example.com', 'api.example.com.', 'A', standby)
+  await replace('example.com', '_steer.api.example.com.', 'TXT', '"v=steer1; check=http://api.example.com/"')
+  const { tried, weak_points: points } = await until(async () => {
+    const reply = await request('GET', 'v1/weak-points')
+    assert.match(JSON.stringify(reply), /api\.example\.com/)
+    return reply
+  })
   await page.getByRole('link', { name: 'Weak points' }).click()
   await see(`${tried} failure`)
+  await has(page, '.weak li', /Server 198.*api\.example\.com has no other address.*What to change: \w/)
   assert.equal(await page.locator('.weak li').count(), points.length)
   await picture('weak-points')
 
