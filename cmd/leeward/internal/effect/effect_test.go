@@ -168,6 +168,8 @@ func TestFirstLine(t *testing.T) {
 		{both, "2001:db8::a=timeout;2001:db8::b=timeout", "moved",
 			"www is up, but only over IPv4. 2001:db8::a does not answer, 2001:db8::b does not answer"},
 		{both, "2001:db8::b=timeout", "at-risk", "www is up, but has lost a standby: 2001:db8::b does not answer"},
+		{strings.Replace(both, check, check+"return=manual; ", 1), aRefuses + ";" + a + "=left;2001:db8::a=left",
+			"moved", "www is up, now on 198.51.100.20. 192.0.2.10 refuses connections"},
 		{both, aRefuses + ";" + bAnswers503, "down", "DOWN: www has no working server for IPv4"},
 
 		// Hosts.

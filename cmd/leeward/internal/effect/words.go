@@ -166,7 +166,7 @@ func (r *Report) causes(groups []*group) string {
 	for _, wanted := range []func(target) bool{target.failed, target.drained} {
 		for _, g := range groups {
 			for _, t := range util.Filter(g.absent, wanted) {
-				if name := r.culprit(t); !seen[name] {
+				if name := r.culprit(t); !seen[name] && !g.onlyFollows(t) {
 					if seen[name] = true; len(list) < mostCauses {
 						list = append(list, name+" "+cause(name, t))
 					}
@@ -182,6 +182,12 @@ func (r *Report) causes(groups []*group) string {
 		list = append(list, fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(list, ", ")
+}
+
+// onlyFollows reports whether clients stay away from a healthy IPv6 address because they have left an IPv4 address.
+func (g *group) onlyFollows(t target) bool {
+	return t.left && t.reach != g.A &&
+		slices.ContainsFunc(g.absent, func(four target) bool { return four.reach == g.A && four.failed() })
 }
 
 // culprit names the largest thing that explains why a target is absent: an upstream, a colo, an uplink, or the target.
