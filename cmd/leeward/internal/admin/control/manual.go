@@ -166,13 +166,15 @@ var leftStates = [...]string{steering.AbsenceVoid: api.LeftVoid, steering.Absenc
 func (c *Control) sendBack(ctx context.Context, name, by string) error {
 	view := c.Server.View()
 	left := util.Filter(c.left(view), func(l api.Left) bool { return l.Name == name })
+	servers := util.Filter(left, func(l api.Left) bool { return !c.hasLeftMate(l, left) }) // IPv6 follows IPv4
 	switch {
 	case !c.Ready():
 		return api.ErrStarting
 	case len(left) == 0:
 		return &api.Refusal{Reason: fmt.Sprintf("no clients of %s wait to be sent back; leeward status lists those that do", util.Cut(name))}
-	case !slices.ContainsFunc(left, func(l api.Left) bool { return l.State != api.LeftFailing }):
-		return &api.Refusal{Reason: fmt.Sprintf("%s: %s is not healthy yet, so clients stay where they are", name, left[0].Left)}
+	case !slices.ContainsFunc(servers, func(l api.Left) bool { return l.State != api.LeftFailing }):
+		reason := fmt.Sprintf("%s: %s is not healthy yet, so clients stay where they are", name, servers[0].Left)
+		return &api.Refusal{Reason: reason}
 	}
 	if err := api.StillWanted(ctx); err != nil {
 		return err
