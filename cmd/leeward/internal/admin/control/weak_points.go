@@ -67,8 +67,8 @@ func nodesOf(cfg *config.Config, members []cluster.Member) (nodes []weak.Node) {
 	return nodes
 }
 
-// copies reports whether the configuration names a server as a secondary or a primary of a zone. If the addresses of the
-// server are not known, it reports whether the zone is transferred at all.
+// copies reports whether the configuration names a server as a secondary or a primary of a zone. If the addresses of
+// the server are not known, it reports whether the zone is transferred at all.
 func copies(z *config.Zones, origin zones.Name, server []netip.Addr) bool {
 	name := origin.Lower().String()
 	covers := func(list []string) bool { return len(list) == 0 || slices.Contains(list, name) }

@@ -141,7 +141,8 @@ func (x *index) failureOf(kind, name string, list ...*server) *failure {
 // takes reports whether a failure leaves most clients none of some addresses. Most clients have only IPv4.
 func (f *failure) takes(addrs []netip.Addr) bool {
 	has4 := slices.ContainsFunc(addrs, netip.Addr.Is4)
-	return len(addrs) > 0 && !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return a.Is4() == has4 && !f.addrs[a] })
+	serves := func(a netip.Addr) bool { return a.Is4() == has4 && !f.addrs[a] }
+	return len(addrs) > 0 && !slices.ContainsFunc(addrs, serves)
 }
 
 // coloFailures returns the failures of colos and upstreams.

@@ -223,7 +223,8 @@ func (t *trial) harmTo(g dnsserver.NameGroup, then *dnsserver.View) harm {
 func isDown(v *dnsserver.View, g dnsserver.NameGroup) bool {
 	alone := *v
 	alone.Zones = zones.NewSet() // or effect would visit all zones
-	for _, level := range effect.Of(effect.Facts{View: &alone, Groups: slices.Values([]dnsserver.NameGroup{g})}).Levels() {
+	report := effect.Of(effect.Facts{View: &alone, Groups: slices.Values([]dnsserver.NameGroup{g})})
+	for _, level := range report.Levels() {
 		return level == api.EffectDown
 	}
 	return false
@@ -235,7 +236,7 @@ func (t *trial) loses(reach *steering.Reach, run steering.Run) bool {
 	return slices.Contains(t.uplinks, run.Uplink) || slices.ContainsFunc(reach.Services(), failed)
 }
 
-// stillGiven reports whether answers would have failed addresses that nobody checks, and whether they would have others.
+// stillGiven reports whether answers would have failed addresses that nobody checks, and whether they have others.
 func (t *trial) stillGiven(reach *steering.Reach, then *dnsserver.View) (lost, kept bool) {
 	if !slices.ContainsFunc(reach.Services(), func(s steering.Service) bool { return s.Check == "" && t.fails(s) }) {
 		return false, true
@@ -246,7 +247,8 @@ func (t *trial) stillGiven(reach *steering.Reach, then *dnsserver.View) (lost, k
 	for _, run := range reach.Runs() {
 		given := then.Verdicts.On(reach, run).Usable()
 		if reach.HasStandby() {
-			given = slices.ContainsFunc(outcomes, func(o steering.Outcome) bool { return o.Choice.Gives(&run, then.Verdicts) })
+			gives := func(o steering.Outcome) bool { return o.Choice.Gives(&run, then.Verdicts) }
+			given = slices.ContainsFunc(outcomes, gives)
 		}
 		if given {
 			lost, kept = lost || t.loses(reach, run), kept || !t.loses(reach, run)

@@ -65,7 +65,8 @@ func (s setup) facts(t testing.TB) Facts {
 		if !strings.Contains(records, " NS ") {
 			records += "@ NS ns.example.net.\n"
 		}
-		if err := os.WriteFile(file, []byte("$TTL 60\n@ SOA ns root 1 3600 600 604800 60\n"+records), 0o600); err != nil {
+		text := "$TTL 60\n@ SOA ns root 1 3600 600 604800 60\n" + records
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 
@@ -247,7 +248,8 @@ func TestLargeDelegations(t *testing.T) {
 		addrs = append(addrs, fmt.Sprintf("100.64.%d.1", i))
 	}
 
-	s := setup{network: network("northway"), zones: []string{"@ NS ns\n" + records("ns", addrs...), nameServers(addrs...)}}
+	manyAddresses, manyNames := "@ NS ns\n"+records("ns", addrs...), nameServers(addrs...)
+	s := setup{network: network("northway"), zones: []string{manyAddresses, manyNames}}
 	if tried := Find(s.facts(t)).Tried; tried > 2 {
 		t.Errorf("tried %d failures", tried)
 	}

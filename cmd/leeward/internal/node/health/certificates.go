@@ -43,7 +43,7 @@ func reportExpiring(f *api.Findings, list []probe.Expiring, now time.Time) {
 		}
 		f.Warn("the certificate for %s on %s %s on %s UTC", cmp.Or(c.Host, "the address"), c.Target.Addr, verb,
 			c.Until.UTC().Format("2006-01-02 at 15:04")).
-			Do("renew the certificate on that server; a standby needs a DNS challenge, because HTTP reaches only the primary")
+			Do("renew the certificate on that server; a standby needs a DNS challenge (see docs/guides/acme.md)")
 	}
 	if more := len(list) - mostExpiring; more > 0 {
 		f.Warn("other certificates expire soon, too: %d more", more)

@@ -92,8 +92,9 @@ func tryFailure(t *testing.T, s *story, hosts string) (list api.WeakPoints, down
 		for _, host := range letters(s.nodes) {
 			delegation += fmt.Sprintf("@ NS ns-%s\nns-%[1]s A %s\n", host, addrsOf(host)[0])
 		}
+		zone := strings.Replace(w.zone("/"), "@ NS ns\nns A 192.0.2.53\n", delegation, 1)
 		for _, host := range letters(s.nodes) {
-			w.write(host, "zones/example.com.zone", strings.Replace(w.zone("/"), "@ NS ns\nns A 192.0.2.53\n", delegation, 1))
+			w.write(host, "zones/example.com.zone", zone)
 			w.start(host, false)
 		}
 		time.Sleep(30 * time.Second)
