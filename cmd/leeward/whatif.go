@@ -65,6 +65,9 @@ const mostWeakPoints = 50
 
 func printWeakPoints(to io.Writer, w api.WeakPoints) {
 	out, tried := newScreen(to), util.Plural(w.Tried, "single failure")
+	if w.Down > 0 {
+		out.item("! ", "down already, and left out: "+util.Plural(w.Down, "name")+" (see leeward status)", yellow)
+	}
 	if len(w.WeakPoints) == 0 {
 		fmt.Fprintf(out, "No weak points: tried %s\n", tried)
 		return

@@ -3766,6 +3766,9 @@ components:
     WeakPoints:
       description: WeakPoints lists the single failures that would hurt.
       properties:
+        down:
+          description: number of steered names that are left out, because they are down already
+          type: integer
         tried:
           description: number of single failures that were tried
           type: integer
@@ -3776,6 +3779,7 @@ components:
           type: array
       required:
         - tried
+        - down
         - weak_points
       type: object
     WorstName:

@@ -3,6 +3,7 @@ package api
 // WeakPoints lists the single failures that would hurt.
 type WeakPoints struct {
 	Tried      int         `json:"tried"`       // number of single failures that were tried
+	Down       int         `json:"down"`        // number of steered names that are left out, because they are down already
 	WeakPoints []WeakPoint `json:"weak_points"` // the worst first, at most 1000
 }
 

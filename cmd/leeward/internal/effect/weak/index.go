@@ -16,6 +16,7 @@ import (
 type index struct {
 	Facts
 	groups    []dnsserver.NameGroup // those that are not down now
+	downNow   int                   // number of names in the other groups
 	plain     []bool                // see isPlain
 	byAddress map[netip.Addr][]int
 	byHost    map[string][]int
@@ -74,7 +75,9 @@ func newIndex(f Facts) *index {
 	}
 
 	for g := range f.Groups {
-		if !isDown(f.View, g) {
+		if isDown(f.View, g) {
+			x.downNow += len(g.Names)
+		} else {
 			x.addGroup(g)
 		}
 	}

@@ -65,7 +65,7 @@ func Find(f Facts) api.WeakPoints {
 	list = append(list, x.secondaries()...)
 
 	slices.SortStableFunc(list, func(a, b api.WeakPoint) int { return cmp.Compare(b.Names, a.Names) })
-	return api.WeakPoints{Tried: len(failures), WeakPoints: list[:min(len(list), mostListed)]}
+	return api.WeakPoints{Tried: len(failures), Down: x.downNow, WeakPoints: list[:min(len(list), mostListed)]}
 }
 
 // trial collects the harm of one failure.
