@@ -52,11 +52,11 @@ type watch struct {
 	lastFullRecheck  time.Time // start of the last recheck that made the full check
 	realFailure      string    // detail of the last failure that fast rechecks cannot have caused
 	limited          time.Time // when the server last seemed to limit the rate of probes
-	answered         bool      // the target has answered at least once
-	behindNAT        bool      // the address is this host's public address, behind NAT
 	inFlight         int       // running probes that count for the vote
 	localFaults      int       // consecutive probes that failed because of this node
 	asked            int       // rechecks that failing targets have asked for, see probeOtherHosts
+	answered         bool      // the target has answered at least once
+	behindNAT        bool      // the address is this host's public address, behind NAT
 	unprobed         bool      // counted in Strain.Unprobed
 	own              bool      // the address is on this host
 	gone             bool      // no longer assigned
