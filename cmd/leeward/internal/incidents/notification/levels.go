@@ -61,6 +61,30 @@ func (l levels) next(incidents []api.Incident, now time.Time) levels {
 	return next
 }
 
+// missed has, by incident, the worst effect that was due while the target did not know the incident. An outage that
+// also cuts the way to the target may end before it can be sent.
+type missed map[string]api.Effect
+
+// add records a notification that is due.
+func (m missed) add(i api.Incident) {
+	if i.Effect != nil && api.EffectRank(i.Effect.Level) >= api.EffectRank(m[i.ID].Level) {
+		m[i.ID] = *i.Effect
+	}
+}
+
+// next returns the entries of the present incidents that the target still has not heard of.
+func (m missed) next(incidents []api.Incident, sent history) missed {
+	next := missed{}
+	for _, i := range incidents {
+		last, open := sent.last(i.ID)
+		end := notification{incident: i, ended: true}
+		if effect, ok := m[i.ID]; ok && !open && last != end.key() {
+			next[i.ID] = effect
+		}
+	}
+	return next
+}
+
 // wants reports whether the target asks for a level.
 func (t *Target) wants(level string) bool { return api.EffectRank(level) >= api.EffectRank(t.Level) }
 
@@ -80,7 +104,7 @@ func (t *Target) wantsIncident(i api.Incident) bool {
 // next returns the notification to send for an incident, if any. newer has the incidents that began later.
 //
 //	incident               the target                                    due
-//	ended                  knows it as open                              as nextFor says
+//	ended                  knows it as open, or has missed it            as nextFor says
 //	ended, or no effect    wants it                                      as nextFor says
 //	new, or a new cause    wants the level                               open
 //	any other              has had this level, or it is not steady       nothing
@@ -94,7 +118,8 @@ func (s *Sender) next(i api.Incident, newer []api.Incident, now time.Time, sent 
 	_, open := sent.last(i.ID)
 	seen := s.levels[i.ID]
 	if seen == nil || now.Before(s.opts.Pace.sendFrom(i)) {
-		return n, due && (n.ended && open || s.target.wantsIncident(i))
+		_, missed := s.missed[i.ID]
+		return n, due && (n.ended && (open || missed) || s.target.wantsIncident(i))
 	}
 
 	told, _ := sent.level(i)

@@ -3,6 +3,7 @@ package notification
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"log/slog"
 	"net/http"
@@ -22,6 +23,7 @@ type levelWorld struct {
 	world
 	first, second api.Incident
 	got           []string
+	unreachable   bool
 }
 
 func newLevelWorld(t *testing.T, lowest string) *levelWorld {
@@ -30,7 +32,13 @@ func newLevelWorld(t *testing.T, lowest string) *levelWorld {
 	target := Target{Name: "t", ID: "t", Level: lowest, Send: func(_ context.Context, m Message) error {
 		w.mu.Lock()
 		defer w.mu.Unlock()
+		if w.unreachable {
+			return errors.New("no route")
+		}
 		w.got = append(w.got, strings.TrimSuffix(m.headline(), ": "+m.Incident.Title))
+		if slices.Contains(m.details(), "Not delivered at the time: down") {
+			w.got = append(w.got, "(was down)")
+		}
 		return nil
 	}}
 
@@ -53,7 +61,12 @@ func newLevelWorld(t *testing.T, lowest string) *levelWorld {
 }
 
 // step sets the level for a minute, or for 5 seconds with "~". With "+", a second incident is open, too.
+// With "!", the target is unreachable.
 func (w *levelWorld) step(word string) {
+	w.mu.Lock()
+	word, w.unreachable = strings.CutPrefix(word, "!")
+	w.mu.Unlock()
+
 	level := strings.Trim(word, "~+")
 	w.first.Effect = &api.Effect{Level: level, Text: level}
 	w.second.Effect = w.first.Effect
@@ -88,6 +101,10 @@ func TestLevels(t *testing.T) {
 		{"down", "moved down moved at-risk down end", "down moved down Resolved"},
 		{"down", "down moved at-risk end", "down moved Resolved"},
 		{"down", "moved down+", "down"},
+		{"down", "!down end", "Resolved (was down)"},
+		{"down", "moved !down !moved moved end", "Resolved (was down)"},
+		{"down", "!down down end", "down Resolved"},
+		{"down", "!moved end", ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newLevelWorld(t, tt.lowest)

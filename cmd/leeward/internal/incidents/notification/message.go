@@ -56,6 +56,8 @@ type Message struct {
 	Link     string       `json:"link"`         // to the incident; "": not configured
 	Do       string       `json:"do,omitempty"` // advice for the operator; "": none
 	Incident api.Incident `json:"incident"`
+
+	missed string // the effect of an ended incident that the target did not get in time
 }
 
 func newMessage(n notification, node, link string, now time.Time) Message {
@@ -120,6 +122,9 @@ func (m *Message) details() (lines []string) {
 		return []string{printable(source)}
 	}
 
+	if m.missed != "" {
+		lines = append(lines, "Not delivered at the time: "+m.missed)
+	}
 	cause := cmp.Or(i.Cause.Words, i.Cause.Kind+" "+i.Cause.Name)
 	if !strings.Contains(m.headline(), printable(i.Title)) && !strings.Contains(cause, i.Title) {
 		lines = append(lines, "Cause: "+i.Title, cause)

@@ -91,6 +91,7 @@ type Sender struct {
 	problem  atomic.Pointer[string] // error of the last attempt; nil: none
 	attempts map[string]*attempt    // by key; used by Run only
 	levels   levels                 // used by Run only
+	missed   missed                 // used by Run only
 	unnoted  []string               // the last keys that the cluster refused to note; used by Run only
 }
 
@@ -145,6 +146,7 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 	pending := map[string]bool{}
 	failing, sent := false, s.history()
 	incidents := s.incidents(sent)
+	s.missed = s.missed.next(incidents, sent)
 	if s.levels = s.levels.next(incidents, now); len(s.levels) > 0 {
 		wait = levelInterval
 	}
@@ -156,6 +158,7 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 		if !ok {
 			continue
 		}
+		s.missed.add(i)
 		key := n.key()
 		pending[key] = true
 		a := s.attempt(key, i, now)
@@ -240,6 +243,9 @@ func (s *Sender) send(ctx context.Context, n notification, a *attempt) {
 		return
 	}
 	message := newMessage(n, s.opts.Node, s.opts.Link, time.Now())
+	if n.ended {
+		message.missed = s.missed[n.incident.ID].Text
+	}
 	if s.opts.ToDo != nil {
 		message.Do = s.opts.ToDo(n.incident)
 	}
@@ -261,6 +267,7 @@ func (s *Sender) send(ctx context.Context, n notification, a *attempt) {
 	switch {
 	case err == nil:
 		a.done, a.sent = true, true
+		delete(s.missed, n.incident.ID)
 		s.opts.Counts.add(s.target.Name, resultSent, 1)
 		log.Info("incident notification sent", "attempts", a.failures+1)
 		if n.level == "" {
