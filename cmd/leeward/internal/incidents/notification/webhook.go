@@ -103,7 +103,19 @@ func do(transport http.RoundTripper, request *http.Request) error {
 	if err != nil && response.StatusCode/100 == 2 {
 		return nil // delivered
 	}
-	return check(response, reply)
+	return check(response, withoutURL(reply, request.URL))
+}
+
+// withoutURL hides the parts of a URL that are long enough to be a secret. Redirects and pages for errors repeat them.
+func withoutURL(reply []byte, u *url.URL) []byte {
+	const shortestSecret = 8
+	separates := func(r rune) bool { return strings.ContainsRune("/?&=", r) }
+	for _, part := range strings.FieldsFunc(u.RequestURI()+"/"+u.Path, separates) {
+		if len(part) >= shortestSecret {
+			reply = bytes.ReplaceAll(reply, []byte(part), []byte("(hidden)"))
+		}
+	}
+	return reply
 }
 
 func (w Webhook) body(m Message) any {

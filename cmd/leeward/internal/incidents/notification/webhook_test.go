@@ -239,3 +239,18 @@ func TestResponseText(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+// Servers repeat the URL in redirects and in pages for errors.
+func TestReplyHidesURL(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, "https://example.net"+r.RequestURI, http.StatusMovedPermanently)
+	}))
+	defer server.Close()
+
+	for _, path := range []string{"/ping/SECRET-1", "/?a=1&token=SECRET-2", "/SECRET" + strings.Repeat("3", 300)} {
+		err := Heartbeat{URL: server.URL + path}.Beat(t.Context())
+		if err == nil || strings.Contains(err.Error(), "SECRET") || !strings.Contains(err.Error(), "example.net") {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+}
