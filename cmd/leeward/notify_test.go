@@ -17,6 +17,8 @@ func TestNotifyTest(t *testing.T) {
 		got <- r.Method + " " + r.URL.Path + " " + r.Header.Get("Title")
 		if r.URL.Path == "/gone" {
 			w.WriteHeader(http.StatusGone)
+		} else if strings.Contains(r.URL.Path, "!left") {
+			w.WriteHeader(http.StatusForbidden)
 		}
 	}))
 	defer server.Close()
@@ -36,18 +38,23 @@ func TestNotifyTest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text = fmt.Appendf(text, "    - {name: old, url: %s/gone}\n  heartbeat: %[1]s/beat\n", server.URL)
+	text = fmt.Appendf(text, "    - {name: old, url: %s/gone}\n", server.URL)
+	text = fmt.Appendf(text, "    - url: matrix://:token@%s/?disableTLS=yes&rooms=!left,!joined\n", server.Listener.Addr())
+	text = fmt.Appendf(text, "  heartbeat: %s/beat\n", server.URL)
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
 
 	out.Reset()
 	code := run([]string{"notify", "test", "--config", file}, &out, &out)
-	if want := "ntfy: sent\nold: FAILED: response 410 Gone\nheartbeat: sent\n"; code != 1 || out.String() != want {
+	want := "ntfy: sent\nold: FAILED: response 410 Gone\n" +
+		"matrix/1: FAILED: response 403 Forbidden\nmatrix/2: sent\nheartbeat: sent\n"
+	if code != 1 || out.String() != want {
 		t.Fatalf("exit code %d: %s", code, &out)
 	}
-	for _, want := range []string{"POST /topic Test: Leeward can notify you here", "POST /gone ", "GET /beat "} {
-		if request := <-got; request != want {
+	for _, want := range []string{"POST /topic Test: Leeward can notify you here", "POST /gone ",
+		"PUT /_matrix/client/v3/rooms/!left/", "PUT /_matrix/client/v3/rooms/!joined/", "GET /beat "} {
+		if request := <-got; !strings.HasPrefix(request, want) {
 			t.Errorf("got %q, want %q", request, want)
 		}
 	}

@@ -1,5 +1,5 @@
 // Package messenger sends plain text by mail, to chats, to phones and to a pager. Shoutrrr reads the URLs of these
-// services and knows their protocols.
+// services.
 //
 // Shoutrrr has no contexts, retries by itself, puts URLs into errors, and takes a lost request to Telegram for a
 // success. So the caller sends all HTTP requests.
@@ -7,6 +7,7 @@ package messenger
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -23,7 +24,7 @@ import (
 
 // Message is plain text. No service takes any of it for markup, a mention or a header.
 type Message struct {
-	Key     string // the same in repetitions, which Matrix therefore shows once
+	Key     string // the same in repetitions, which Matrix and some mailboxes therefore show once
 	Title   string // one line
 	Body    string
 	Urgent  bool
@@ -32,6 +33,9 @@ type Message struct {
 	Source  string // host that sends the message
 }
 
+// id is the same in repetitions. It depends on the title, so that a retry with worse news is not dropped as a copy.
+func (m Message) id() string { return fmt.Sprintf("%.16x", sha256.Sum256([]byte(m.Key+"\n"+m.Title))) }
+
 // Do sends an HTTP request. It returns an error unless the response is a success.
 type Do func(*http.Request) error
 
@@ -39,14 +43,13 @@ type Do func(*http.Request) error
 type Service struct {
 	url      *url.URL
 	protocol protocol
-	running  chan struct{} // has an element for each call of protocol.send that has not returned
 }
 
-// Timeout is the time limit of Send.
-const Timeout = 10 * time.Second
-
-// maxRunning limits the connections that a frozen server can hold.
-const maxRunning = 8
+// The time limits of Send. Mail servers delay their greeting, and scan a mail before they accept it.
+const (
+	shortTimeout = 10 * time.Second
+	mailTimeout  = 30 * time.Second
+)
 
 // Parse returns the service of a URL. It contacts no server, and its errors do not repeat the URL, which is secret.
 func Parse(text string) (*Service, error) {
@@ -62,48 +65,65 @@ func Parse(text string) (*Service, error) {
 	if err != nil || !p.valid(u) {
 		return nil, fmt.Errorf("must have the form %s, with special characters escaped as in %%40", p.form)
 	}
-	return &Service{url: u, protocol: p, running: make(chan struct{}, maxRunning)}, nil
+	return &Service{url: u, protocol: p}, nil
 }
 
 // Name returns the scheme of the URL. Any other part may be secret.
 func (s *Service) Name() string { return s.url.Scheme }
+
+// Timeout returns the time limit of Send.
+func (s *Service) Timeout() time.Duration {
+	if s.Name() == "smtp" {
+		return mailTimeout
+	}
+	return shortTimeout
+}
+
+// PerRecipient returns a service for each mailbox, chat or room of the URL. Send to each by itself: then one that fails
+// causes neither losses nor repetitions for the others.
+func (s *Service) PerRecipient() (list []*Service) {
+	query := s.url.Query()
+	for _, key := range slices.Sorted(maps.Keys(query)) {
+		if !slices.Contains([]string{"to", "toaddresses", "chats", "channels", "rooms"}, strings.ToLower(key)) {
+			continue
+		}
+
+		comma := func(r rune) bool { return r == ',' }
+		for _, recipient := range strings.FieldsFunc(strings.Join(query[key], ","), comma) {
+			one := *s.url
+			query.Set(key, strings.TrimSpace(recipient))
+			one.RawQuery = query.Encode()
+			list = append(list, &Service{&one, s.protocol})
+		}
+		break
+	}
+
+	if list == nil {
+		return []*Service{s}
+	}
+	return list
+}
 
 // ErrRejected is in the error of a mail that the server will never accept.
 var ErrRejected = errors.New("rejected")
 
 // Send sends a message. It returns the first error of do as it is.
 func (s *Service) Send(ctx context.Context, m Message, do Do) error {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout())
 	defer cancel()
 
-	select {
-	case s.running <- struct{}{}:
-	default:
-		return errors.New("the server has not answered earlier messages")
-	}
-
-	// Mail cannot be interrupted, so the call may outlive this function.
-	result := make(chan error, 1)
-	go func() {
-		r := &relay{ctx: ctx, do: do}
-		err := s.protocol.send(new(*s.url), m, &http.Client{Transport: r})
-		<-s.running
-		if r.err != nil {
-			result <- r.err
-			return
-		}
-		result <- s.withoutSecrets(err)
-	}()
-
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
+	r := &relay{ctx: ctx, do: do}
+	err := s.protocol.send(new(*s.url), m, r)
+	switch {
+	case r.err != nil:
+		return r.err
+	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("no answer: %w", ctx.Err())
 	}
+	return s.withoutSecrets(err)
 }
 
-// withoutSecrets returns an error of Shoutrrr in one line, without URL and password.
+// withoutSecrets returns an error in one line, without URL and password.
 func (s *Service) withoutSecrets(err error) error {
 	if err == nil {
 		return nil
@@ -129,6 +149,8 @@ type relay struct {
 	err error // the first
 }
 
+func (r *relay) client() *http.Client { return &http.Client{Transport: r} }
+
 func (r *relay) RoundTrip(request *http.Request) (*http.Response, error) {
 	if err := r.do(request.WithContext(r.ctx)); r.err == nil {
 		r.err = err
@@ -140,23 +162,23 @@ func (r *relay) RoundTrip(request *http.Request) (*http.Response, error) {
 type protocol struct {
 	form  string // of its URLs
 	valid func(*url.URL) bool
-	send  func(*url.URL, Message, *http.Client) error
+	send  func(*url.URL, Message, *relay) error
 }
 
 // newProtocol returns a protocol that sets up a service of Shoutrrr for each message, because sending changes it.
 func newProtocol[T any, S interface {
 	*T
 	Initialize(*url.URL, types.StdLogger) error
-}](form string, send func(S, Message, *http.Client) error) protocol {
+}](form string, send func(S, Message, *relay) error) protocol {
 	return protocol{
 		form:  form,
 		valid: func(u *url.URL) bool { return S(new(T)).Initialize(new(*u), nil) == nil },
-		send: func(u *url.URL, m Message, client *http.Client) error {
+		send: func(u *url.URL, m Message, r *relay) error {
 			service := S(new(T))
 			if err := service.Initialize(u, nil); err != nil {
 				return err
 			}
-			return send(service, m, client)
+			return send(service, m, r)
 		},
 	}
 }

@@ -18,9 +18,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
-const pagerKey = "0123456789abcdef0123456789abcdef"
+const pagerKey = "R023456789ABCDEFGHIJKLMNOPQRSTUV" // of an event orchestration
 
 func message() Message {
 	return Message{Key: "id open", Title: "DOWN: a", Body: "@room *b* [c](d)", Urgent: true, Alert: "id", Source: "ns1"}
@@ -71,12 +72,14 @@ func TestRequests(t *testing.T) {
 		{"discord://token@123", false, []string{"POST https://discord.com/api/webhooks/123/token\n",
 			`{"allowed_mentions":{"parse":[]},"content":"DOWN: a\n@room \\*b\\* \\[c\\](d)","flags":4}`}},
 		{"matrix://:token@matrix.example/?rooms=!r:example.com", false, []string{
-			"PUT https://matrix.example/_matrix/client/v3/rooms/%21r:example.com/send/m.room.message/id%20open\n",
+			"PUT https://matrix.example/_matrix/client/v3/rooms/%21r:example.com/send/m.room.message/" +
+				message().id() + "\n",
 			"Authorization: Bearer token\r",
 			`{"body":"DOWN: a\n@` + "\u2060" + `room *b* [c](d)","m.mentions":{},"msgtype":"m.text"}`}},
 		{"pushover://shoutrrr:token@user", false, []string{"POST https://api.pushover.net/1/messages.json\n",
 			"message=%40room+%2Ab%2A+%5Bc%5D%28d%29&priority=1&title=DOWN%3A+a&token=token&user=user"}},
-		{"pagerduty:///" + pagerKey, false, []string{"POST https://events.pagerduty.com:443/v2/enqueue\n",
+		{"pushover://shoutrrr:token@user?priority=2", false, []string{"expire=3600&", "&priority=2&retry=60&"}},
+		{"pagerduty:///" + pagerKey, false, []string{"POST https://events.pagerduty.com/v2/enqueue\n",
 			`"summary":"DOWN: a"`, `"severity":"critical"`, `"source":"ns1"`, `"routing_key":"` + pagerKey,
 			`"custom_details":{"text":"@room`, `"event_action":"trigger"`, `"dedup_key":"id"`}},
 		{"pagerduty:///" + pagerKey, true, []string{`"event_action":"resolve"`, `"dedup_key":"id"`}},
@@ -111,14 +114,30 @@ func TestInvalidURL(t *testing.T) {
 		"telegram://SECRET@telegram?chats=1", "ntfy://SECRET", "ntfy://127.0.0.1/a?SECRET=1", "pagerduty:///SECRET",
 		"matrix://user:SECRET@127.0.0.1:1/?rooms=!a", "matrix://:SECRET@127.0.0.1:1/?rooms=!a,",
 		"matrix://:SECRET@127.0.0.1:1/?rooms=!a&room=", "matrix://:SECRET@127.0.0.1:1/", "discord://SECRET",
-		"pushover://SECRET"} {
+		"pushover://SECRET", "pagerduty:///" + pagerKey + "?severity=SECRET"} {
 		if _, err := Parse(url); err == nil || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("%s: %v", url, err)
 		}
 	}
 }
 
-// A mail server that never greets blocks no sender, and holds only a few connections.
+func TestPerRecipient(t *testing.T) {
+	for url, want := range map[string]string{
+		"smtp://mail.example/?from=a@b&To=c@d,%20e%2Bf@d,": "To=c%40d&from=a%40b To=e%2Bf%40d&from=a%40b",
+		"telegram://1:a@telegram?chats=1&chats=2:3":        "chats=1 chats=2%3A3",
+		"ntfy://ntfy.example/topic?tags=a,b":               "tags=a,b",
+	} {
+		var got []string
+		for _, s := range parse(t, url).PerRecipient() {
+			got = append(got, s.url.RawQuery)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: %q", url, got)
+		}
+	}
+}
+
+// A mail server that never greets blocks no sender, and keeps no connection.
 func TestFrozenServer(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -128,15 +147,26 @@ func TestFrozenServer(t *testing.T) {
 
 	s := parse(t, "smtp://"+l.Addr().String()+"/?from=a@example.com&to=b@example.com")
 	ctx, cancel := context.WithCancel(t.Context())
+	result := make(chan error)
+	go func() { result <- s.Send(ctx, message(), nil) }()
+	conn, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+
 	cancel()
-	for n := range maxRunning + 1 {
-		if err := s.Send(ctx, message(), nil); err == nil || errors.Is(err, context.Canceled) != (n < maxRunning) {
-			t.Errorf("message %d: %v", n, err)
-		}
+	if err := <-result; !errors.Is(err, context.Canceled) {
+		t.Error(err)
+	}
+	conn.SetDeadline(time.Now().Add(5 * time.Second))
+	if _, err := conn.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Error("the connection is still open")
 	}
 }
 
 // mailServer prints its port, and then each mail as a line of JSON. It requires STARTTLS and a password.
+// It does not offer the mechanism in its second argument.
 const mailServer = `
 import asyncio, json, ssl, sys
 from aiosmtpd.smtp import SMTP, AuthResult
@@ -150,7 +180,8 @@ async def main():
     tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     tls.load_cert_chain(sys.argv[1])
     server = await asyncio.get_running_loop().create_server(lambda: SMTP(Handler(), hostname="mail.example.com",
-        tls_context=tls, require_starttls=True, auth_required=True, authenticator=check), "127.0.0.1", 0)
+        tls_context=tls, require_starttls=True, auth_required=True, authenticator=check,
+        auth_exclude_mechanism=[sys.argv[2]]), "127.0.0.1", 0)
     print(server.sockets[0].getsockname()[1], flush=True)
     await server.serve_forever()
 asyncio.run(main())
@@ -175,12 +206,20 @@ func trustedCertificate(t *testing.T) string {
 	return file
 }
 
+// Microsoft's servers offer LOGIN, but not PLAIN.
 func TestMail(t *testing.T) {
+	certificate := trustedCertificate(t)
+	for _, missing := range []string{"LOGIN", "PLAIN"} {
+		t.Run("without "+missing, func(t *testing.T) { testMail(t, certificate, missing) })
+	}
+}
+
+func testMail(t *testing.T, certificate, missing string) {
 	const python = "/usr/bin/python3"
 	if err := exec.Command(python, "-c", "import aiosmtpd").Run(); err != nil && os.Getenv("CI") == "" {
 		t.Skip("needs the Debian package python3-aiosmtpd")
 	}
-	server := exec.CommandContext(t.Context(), python, "-c", mailServer, trustedCertificate(t))
+	server := exec.CommandContext(t.Context(), python, "-c", mailServer, certificate, missing)
 	out, err := server.StdoutPipe()
 	if err = errors.Join(err, server.Start()); err != nil {
 		t.Fatal(err)
@@ -191,7 +230,7 @@ func TestMail(t *testing.T) {
 	at := "@127.0.0.1:" + lines.Text() + "/?from=dns@example.com&to=me+dns@example.com"
 
 	m := message()
-	m.Title, m.Body = "DOWN: ü\r\nBcc: other@example.com", "one\n.\ntwo"
+	m.Title, m.Body = strings.Repeat("ü", 150)+"\r\nBcc: other@example.com", "one\n.\ntwo"
 	err = parse(t, "smtp://me:SECRET"+at).Send(t.Context(), m, nil)
 	if !errors.Is(err, ErrRejected) || strings.Contains(err.Error(), "SECRET") {
 		t.Errorf("with a wrong password: %v", err)
@@ -210,7 +249,8 @@ func TestMail(t *testing.T) {
 		t.Fatal(err)
 	}
 	subject, _ := new(mime.WordDecoder).DecodeHeader(got.Header.Get("Subject"))
-	if subject != m.Title || got.Header.Get("Bcc") != "" || !strings.HasSuffix(text, "one\r\n.\r\ntwo\r\n") {
+	if subject != m.Title || got.Header.Get("Bcc") != "" || !strings.HasSuffix(text, "one\r\n.\r\ntwo\r\n") ||
+		!strings.HasSuffix(got.Header.Get("Message-ID"), "@example.com>") {
 		t.Errorf("got:\n%s", text)
 	}
 }

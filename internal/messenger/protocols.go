@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"mime"
-	"net"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -17,8 +16,6 @@ import (
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/discord"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/matrix"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/telegram"
-	"github.com/nicholas-fedor/shoutrrr/pkg/services/email/smtp"
-	"github.com/nicholas-fedor/shoutrrr/pkg/services/incident/pagerduty"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/push/ntfy"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/push/pushover"
 )
@@ -32,18 +29,12 @@ func protocols() map[string]protocol {
 		"discord":   newProtocol("discord://TOKEN@ID", sendDiscord),
 		"matrix":    matrixProtocol(),
 		"pushover":  newProtocol("pushover://shoutrrr:TOKEN@USER", sendPushover),
-		"pagerduty": newProtocol("pagerduty:///KEY", sendPagerDuty),
+		"pagerduty": {"pagerduty:///KEY", validPagerDuty, sendPagerDuty},
 	}
 }
 
-func sendMail(s *smtp.Service, m Message, _ *http.Client) error {
-	s.Config.Subject = mime.QEncoding.Encode("utf-8", clip(m.Title, 200)) // also encodes line breaks
-	s.Config.UseHTML = false
-	return s.Send(m.text(), nil)
-}
-
-func sendNtfy(s *ntfy.Service, m Message, client *http.Client) error {
-	s.SetHTTPClient(client)
+func sendNtfy(s *ntfy.Service, m Message, r *relay) error {
+	s.SetHTTPClient(r.client())
 	s.Config.Title = mime.QEncoding.Encode("utf-8", clip(m.Title, 200))
 	if m.Urgent {
 		s.Config.Priority = max(s.Config.Priority, ntfy.PriorityHigh)
@@ -52,7 +43,7 @@ func sendNtfy(s *ntfy.Service, m Message, client *http.Client) error {
 }
 
 // sendTelegram makes the requests itself, because Shoutrrr would use http.DefaultClient.
-func sendTelegram(s *telegram.Service, m Message, client *http.Client) error {
+func sendTelegram(s *telegram.Service, m Message, r *relay) error {
 	for _, chat := range s.Config.Chats {
 		payload := telegram.SendMessagePayload{
 			Text:                withoutMentions(clip(m.text(), 2000)),
@@ -65,7 +56,7 @@ func sendTelegram(s *telegram.Service, m Message, client *http.Client) error {
 			payload.MessageThreadID = &id
 		}
 
-		if err := post(client, "https://api.telegram.org/bot"+s.Config.Token+"/sendMessage", payload); err != nil {
+		if err := post(r, "https://api.telegram.org/bot"+s.Config.Token+"/sendMessage", payload); err != nil {
 			return err
 		}
 	}
@@ -75,7 +66,7 @@ func sendTelegram(s *telegram.Service, m Message, client *http.Client) error {
 // discordMarkup matches links, in which Discord would show a backslash, and the characters of its Markdown.
 var discordMarkup = regexp.MustCompile("(?m)https?://[\\w./:#?=&%-]+$|^-|[\\\\*_~`|<>#\\[\\]]")
 
-func sendDiscord(s *discord.Service, m Message, client *http.Client) error {
+func sendDiscord(s *discord.Service, m Message, r *relay) error {
 	const suppressEmbeds = 1 << 2
 	content := discordMarkup.ReplaceAllStringFunc(m.text(), func(found string) string {
 		if len(found) > 1 {
@@ -92,7 +83,7 @@ func sendDiscord(s *discord.Service, m Message, client *http.Client) error {
 		return err
 	}
 
-	s.HTTPClient, s.Config.JSON = client, true
+	s.HTTPClient, s.Config.JSON = r.client(), true
 	return s.Send(string(body), nil)
 }
 
@@ -115,7 +106,7 @@ func matrixProtocol() protocol {
 }
 
 // sendMatrix makes the requests itself, because Shoutrrr uses a POST that the specification does not have.
-func sendMatrix(s *matrix.Service, m Message, client *http.Client) error {
+func sendMatrix(s *matrix.Service, m Message, r *relay) error {
 	server := "https://" + s.Config.Host
 	if s.Config.DisableTLS {
 		server = "http://" + s.Config.Host
@@ -124,29 +115,57 @@ func sendMatrix(s *matrix.Service, m Message, client *http.Client) error {
 
 	for _, room := range s.Config.Rooms {
 		request, err := jsonRequest(http.MethodPut, fmt.Sprintf("%s/_matrix/client/v3/rooms/%s/send/m.room.message/%s",
-			server, url.PathEscape(room), url.PathEscape(m.Key)), event)
+			server, url.PathEscape(room), m.id()), event)
 		if err != nil {
 			return err
 		}
 		request.Header.Set("Authorization", "Bearer "+s.Config.Password)
-		if err := submit(client, request); err != nil {
+		if err := submit(r, request); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func sendPushover(s *pushover.Service, m Message, client *http.Client) error {
-	s.Client, s.Config.Title = client, clip(m.Title, 250)
-	if m.Urgent {
-		s.Config.Priority = 1
+// sendPushover makes the request itself, because Shoutrrr drops priority 2, which rings until somebody acknowledges it.
+func sendPushover(s *pushover.Service, m Message, r *relay) error {
+	const high, emergency = 1, 2
+	form := url.Values{
+		"token":   {s.Config.Token},
+		"user":    {s.Config.User},
+		"device":  {strings.Join(s.Config.Devices, ",")},
+		"title":   {clip(m.Title, 250)},
+		"message": {clip(m.Body, 1024)},
 	}
-	return s.Send(clip(m.Body, 1024), nil)
+
+	priority := min(s.Config.Priority, high)
+	if m.Urgent {
+		priority = max(s.Config.Priority, high)
+	}
+	form.Set("priority", fmt.Sprint(min(priority, emergency)))
+	if priority >= emergency {
+		form.Set("retry", "60")
+		form.Set("expire", "3600")
+	}
+
+	response, err := r.client().PostForm("https://api.pushover.net/1/messages.json", form)
+	if err != nil {
+		return err
+	}
+	return response.Body.Close()
 }
 
-// sendPagerDuty makes the event itself, because Shoutrrr's has no custom_details and no default host.
-func sendPagerDuty(s *pagerduty.Service, m Message, client *http.Client) error {
-	action, severity := "trigger", cmp.Or(s.Config.Severity, "error")
+// pagerDutyPath matches a key. Shoutrrr accepts only hexadecimal ones, but those of event orchestrations begin with R.
+var pagerDutyPath = regexp.MustCompile(`^/[0-9A-Za-z]{32}$`)
+
+func validPagerDuty(u *url.URL) bool {
+	severity, _ := strings.CutPrefix(u.RawQuery, "severity=")
+	return pagerDutyPath.MatchString(u.Path) &&
+		slices.Contains([]string{"", "info", "warning", "error", "critical"}, severity)
+}
+
+func sendPagerDuty(u *url.URL, m Message, r *relay) error {
+	action, severity := "trigger", cmp.Or(u.Query().Get("severity"), "error")
 	if m.Resolve {
 		action = "resolve"
 	}
@@ -154,9 +173,8 @@ func sendPagerDuty(s *pagerduty.Service, m Message, client *http.Client) error {
 		severity = "critical"
 	}
 
-	host := net.JoinHostPort(cmp.Or(s.Config.Host, "events.pagerduty.com"), fmt.Sprint(cmp.Or(s.Config.Port, 443)))
-	return post(client, "https://"+host+"/v2/enqueue", map[string]any{
-		"routing_key":  s.Config.IntegrationKey,
+	return post(r, "https://"+cmp.Or(u.Host, "events.pagerduty.com")+"/v2/enqueue", map[string]any{
+		"routing_key":  u.Path[1:],
 		"event_action": action,
 		"dedup_key":    m.Alert,
 		"payload": map[string]any{
@@ -168,12 +186,12 @@ func sendPagerDuty(s *pagerduty.Service, m Message, client *http.Client) error {
 	})
 }
 
-func post(client *http.Client, to string, payload any) error {
+func post(r *relay, to string, payload any) error {
 	request, err := jsonRequest(http.MethodPost, to, payload)
 	if err != nil {
 		return err
 	}
-	return submit(client, request)
+	return submit(r, request)
 }
 
 func jsonRequest(method, to string, payload any) (*http.Request, error) {
@@ -189,8 +207,8 @@ func jsonRequest(method, to string, payload any) (*http.Request, error) {
 	return request, nil
 }
 
-func submit(client *http.Client, request *http.Request) error {
-	response, err := client.Do(request)
+func submit(r *relay, request *http.Request) error {
+	response, err := r.client().Do(request)
 	if err != nil {
 		return err
 	}

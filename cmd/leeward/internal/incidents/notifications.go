@@ -152,11 +152,12 @@ func Targets(ctx context.Context, c config.Incidents, version string, log *slog.
 
 		target := notification.Webhook{Name: w.Name, URL: w.URL, Format: notification.Format(w.Format),
 			Headers: headers, Secret: w.Secret, Version: version}.Target(transport)
-		if service, err := messenger.Parse(w.URL); err == nil {
-			target.Send, target.Timeout = notification.SendTo(service, transport), messenger.Timeout
-		}
 		target.Level = w.Level
-		list = append(list, target)
+		if service, err := messenger.Parse(w.URL); err == nil {
+			list = append(list, notification.PerRecipient(target, service, transport)...)
+		} else {
+			list = append(list, target)
+		}
 	}
 	if len(c.Exec) > 0 {
 		list = append(list, notification.Command{Line: c.Exec, Log: log}.Target())

@@ -201,7 +201,7 @@ func TestPagerResolves(t *testing.T) {
 		newMessage(notification{incident: outage(0, 0), ended: true}, "ns2", "", noon),
 		TestMessage("ns1", noon),
 	} {
-		if err := SendTo(service, requests)(t.Context(), m); err != nil {
+		if err := sendTo(service, requests)(t.Context(), m); err != nil {
 			t.Fatal(err)
 		}
 	}

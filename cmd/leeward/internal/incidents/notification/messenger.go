@@ -3,6 +3,7 @@ package notification
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -10,8 +11,22 @@ import (
 	"leeward/internal/messenger"
 )
 
-// SendTo returns the function that sends messages by mail, to a chat or to a pager.
-func SendTo(service *messenger.Service, transport http.RoundTripper) func(context.Context, Message) error {
+// PerRecipient returns a copy of target for each recipient of a service. If there are several, their names get numbers.
+func PerRecipient(target Target, service *messenger.Service, transport http.RoundTripper) (list []Target) {
+	recipients := service.PerRecipient()
+	for n, recipient := range recipients {
+		t := target
+		t.Send, t.Timeout = sendTo(recipient, transport), recipient.Timeout()
+		if len(recipients) > 1 {
+			t.Name, t.ID = fmt.Sprintf("%s/%d", t.Name, n+1), Identify(t.ID, fmt.Sprint(n))
+		}
+		list = append(list, t)
+	}
+	return list
+}
+
+// sendTo returns the function that sends messages by mail, to a chat or to a pager.
+func sendTo(service *messenger.Service, transport http.RoundTripper) func(context.Context, Message) error {
 	send := func(ctx context.Context, text messenger.Message) error {
 		err := service.Send(ctx, text, func(r *http.Request) error { return do(transport, r) })
 		if errors.Is(err, messenger.ErrRejected) {
