@@ -69,8 +69,9 @@ func TestRequests(t *testing.T) {
 		{"telegram://12:ab@telegram?chats=-34:5&parsemode=HTML", false, []string{
 			"POST https://api.telegram.org/bot12:ab/sendMessage\n",
 			`{"text":"DOWN: a\n@` + "\u2060" + `room *b* [c](d)","chat_id":"-34","message_thread_id":5,"disable_web`}},
-		{"discord://token@123", false, []string{"POST https://discord.com/api/webhooks/123/token\n",
+		{"discord://token@123", false, []string{"POST https://discord.com/api/webhooks/123/token?wait=true\n",
 			`{"allowed_mentions":{"parse":[]},"content":"DOWN: a\n@room \\*b\\* \\[c\\](d)","flags":4}`}},
+		{"discord://token@123?thread_id=4", false, []string{"/123/token?thread_id=4&wait=true\n"}},
 		{"matrix://:token@matrix.example/?rooms=!r:example.com", false, []string{
 			"PUT https://matrix.example/_matrix/client/v3/rooms/%21r:example.com/send/m.room.message/" +
 				message().id() + "\n",

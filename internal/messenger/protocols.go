@@ -66,6 +66,7 @@ func sendTelegram(s *telegram.Service, m Message, r *relay) error {
 // discordMarkup matches links, in which Discord would show a backslash, and the characters of its Markdown.
 var discordMarkup = regexp.MustCompile("(?m)https?://[\\w./:#?=&%-]+$|^-|[\\\\*_~`|<>#\\[\\]]")
 
+// sendDiscord makes the request itself, because without wait Discord reports success for a message that it drops.
 func sendDiscord(s *discord.Service, m Message, r *relay) error {
 	const suppressEmbeds = 1 << 2
 	content := discordMarkup.ReplaceAllStringFunc(m.text(), func(found string) string {
@@ -74,17 +75,17 @@ func sendDiscord(s *discord.Service, m Message, r *relay) error {
 		}
 		return `\` + found
 	})
-	body, err := json.Marshal(map[string]any{
+
+	query := url.Values{"wait": {"true"}}
+	if s.Config.ThreadID != "" {
+		query.Set("thread_id", s.Config.ThreadID)
+	}
+	to := fmt.Sprintf("%s/%s/%s?%s", discord.HooksBaseURL, s.Config.WebhookID, s.Config.Token, query.Encode())
+	return post(r, to, map[string]any{
 		"content":          clip(content, 2000),
 		"allowed_mentions": map[string]any{"parse": []string{}},
 		"flags":            suppressEmbeds,
 	})
-	if err != nil {
-		return err
-	}
-
-	s.HTTPClient, s.Config.JSON = r.client(), true
-	return s.Send(string(body), nil)
 }
 
 // matrixProtocol accepts only access tokens and IDs of rooms. With a user, Shoutrrr would log in to read the URL.
