@@ -2,6 +2,7 @@ package probe
 
 import (
 	"cmp"
+	"crypto/x509"
 	"slices"
 	"time"
 
@@ -10,6 +11,18 @@ import (
 
 // validity is the time in which a certificate is valid.
 type validity struct{ from, until time.Time }
+
+// validityOf returns the time in which a server's certificate can be verified: until its longest-lived chain breaks.
+// It returns nil without a chain.
+func validityOf(chains [][]*x509.Certificate) (v *validity) {
+	for _, chain := range chains {
+		first := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		if v == nil || first.NotAfter.After(v.until) {
+			v = &validity{chain[0].NotBefore, first.NotAfter}
+		}
+	}
+	return v
+}
 
 // Expiring is a certificate that has less than a sixth of its life left. ACME clients renew when a third is left, so
 // their renewal has been failing for a while.
@@ -28,7 +41,7 @@ func (p *Prober) Expiring() (list []Expiring) {
 
 	now := p.now()
 	for _, w := range watches {
-		if v := w.validity.Load(); v != nil && w.check.Verify && v.until.Sub(now) < v.until.Sub(v.from)/6 {
+		if v := w.validity.Load(); v != nil && v.until.Sub(now) < v.until.Sub(v.from)/6 {
 			list = append(list, Expiring{w.target, withoutPort(w.check.Host), v.until})
 		}
 	}

@@ -113,7 +113,7 @@ func (h *httpCheck) send(ctx context.Context, addr netip.Addr, request []byte, q
 
 		state := secure.ConnectionState()
 		if a, ok := ctx.Value(replyKey{}).(*reply); ok {
-			a.validity = &validity{state.PeerCertificates[0].NotBefore, state.PeerCertificates[0].NotAfter}
+			a.validity = validityOf(state.VerifiedChains)
 		}
 
 		switch state.NegotiatedProtocol {

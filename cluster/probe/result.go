@@ -30,7 +30,7 @@ type reply struct {
 	cancelled bool // the probe was cancelled, or this node was suspended during the probe
 	late      bool // this node had no CPU time during a part of the probe
 
-	validity *validity // of the server's certificate; nil: no TLS handshake has succeeded
+	validity *validity // of the server's certificate; nil: none was verified
 }
 
 // conclude decides the outcome of a probe. The first matching row applies:

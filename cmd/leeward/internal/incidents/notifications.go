@@ -207,7 +207,13 @@ func returnAdvice(i api.Incident, overrides []steering.Override) string {
 
 func (n *Notifications) incidents() []api.Incident {
 	r := n.recorder
-	return r.withEffects(toAnnounce(r.Log(), r.opts.Node, r.contact(), time.Now()))
+	list := r.withEffects(toAnnounce(r.Log(), r.opts.Node, r.contact(), time.Now()))
+	if r.opts.Warnings != nil {
+		r.opts.Warnings(func(key, text, do string) {
+			list = slices.Insert(list, 0, notification.Warning(key, text, do, time.Now())) // incidents are sent first
+		})
+	}
+	return list
 }
 
 // toAnnounce returns the incidents that a node may announce, newest first. An unconfirmed one is left to the node that

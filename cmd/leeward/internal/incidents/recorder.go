@@ -24,10 +24,14 @@ type Options struct {
 	Clustered bool   // there can be other nodes
 	Cluster   *cluster.Node
 	Effects   func() *effect.Report // what clients feel now; nil: not known
-	BadZones  func() []BadZone
-	Moved     func(before, after *dnsserver.View, stop func() bool) dnsserver.Moved // counts the clients with another answer
-	Agreed    func(took time.Duration)                                              // called when all members agree on an outage
-	Logger    *slog.Logger
+
+	// Warnings lists future failures, which are notified but not recorded. It may be nil.
+	Warnings func(warn func(key, text, do string))
+
+	BadZones func() []BadZone
+	Moved    func(before, after *dnsserver.View, stop func() bool) dnsserver.Moved // counts the clients with another answer
+	Agreed   func(took time.Duration)                                              // called when all members agree on an outage
+	Logger   *slog.Logger
 }
 
 // Snapshot contains the conclusions of the node at one moment.

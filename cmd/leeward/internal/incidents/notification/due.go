@@ -117,6 +117,8 @@ func DefaultPace() Pace {
 // sendFrom returns the time from which an incident may be sent.
 func (p Pace) sendFrom(i api.Incident) time.Time {
 	switch {
+	case i.Cause.Kind == warningEvent:
+		return time.Time{}
 	case i.End != nil:
 		return i.End.Add(p.Calm)
 	case i.ClientShare != nil, i.Cause.Kind == "zone": // zones move no clients

@@ -239,3 +239,21 @@ func TestAllClearHasName(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestWarning(t *testing.T) {
+	for lowest, want := range map[string]string{"": "Warning", "at-risk": "Warning", "down": ""} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newLevelWorld(t, lowest)
+			for range 3 {
+				w.set(Warning("certificate-1", "it expires", "renew it", time.Now()))
+				time.Sleep(time.Minute) // in virtual time
+			}
+
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			if got := strings.Join(w.got, " "); got != want {
+				t.Errorf("lowest %q: got %q, want %q", lowest, got, want)
+			}
+		})
+	}
+}

@@ -49,7 +49,7 @@ func Identify(parts ...string) string {
 
 // Message is a notification as it is sent.
 type Message struct {
-	Event    string       `json:"event"` // incident.open, incident.ended, test
+	Event    string       `json:"event"` // incident.open, incident.ended, warning, test
 	Key      string       `json:"key"`   // the same in repeated messages
 	Sent     time.Time    `json:"sent"`
 	Node     string       `json:"node"`         // sender
@@ -66,7 +66,23 @@ func newMessage(n notification, node, link string, now time.Time) Message {
 	if n.ended {
 		m.Event = "incident.ended"
 	}
+	if n.incident.Cause.Kind == warningEvent {
+		m.Event, m.Link, m.Do = warningEvent, "", n.incident.Cause.Words
+	}
 	return m
+}
+
+// warningEvent is the event of a message about a future failure, and the kind of its cause.
+const warningEvent = "warning"
+
+// Warning returns a warning in the form of an incident that never ends. It is due again when the cluster has forgotten
+// that it was sent.
+func Warning(id, text, do string, now time.Time) api.Incident {
+	now = now.UTC().Truncate(time.Second)
+	return api.Incident{
+		ID: id, State: "open", Title: text, Cause: api.Cause{Kind: warningEvent, Words: do}, Start: now, Updated: now,
+		Colos: []string{}, Upstreams: []string{}, Names: []string{}, Events: []api.IncidentEvent{},
+	}
 }
 
 // testEvent is the event of a message that only tests a target.
@@ -84,7 +100,7 @@ func TestMessage(node string, now time.Time) Message {
 	}}
 }
 
-// state returns open, ended or test.
+// state returns open, ended, warning or test.
 func (m *Message) state() string { return strings.TrimPrefix(m.Event, "incident.") }
 
 // effect returns the effect of the incident, which is empty if there is none.
@@ -100,6 +116,8 @@ func (m *Message) headline() string {
 	line, planned := m.Incident.Title, m.Incident.Cause.Kind == "operator"
 	switch {
 	case m.Event == testEvent:
+	case m.Event == warningEvent:
+		line = "Warning: " + line
 	case m.state() == "ended" && planned:
 		line = "Maintenance is over: " + line
 	case m.state() == "ended":
@@ -118,8 +136,11 @@ func (m *Message) headline() string {
 func (m *Message) details() (lines []string) {
 	i := m.Incident
 	source := "Reported by " + m.Node + ", " + i.ID
-	if m.Event == testEvent {
+	switch m.Event {
+	case testEvent:
 		return []string{printable(source)}
+	case warningEvent:
+		return []string{"To do: " + m.Do, printable(source)}
 	}
 
 	if m.missed != "" {

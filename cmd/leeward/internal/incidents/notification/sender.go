@@ -246,7 +246,7 @@ func (s *Sender) send(ctx context.Context, n notification, a *attempt) {
 	if n.ended {
 		message.missed = s.missed[n.incident.ID].Text
 	}
-	if s.opts.ToDo != nil {
+	if s.opts.ToDo != nil && message.Do == "" {
 		message.Do = s.opts.ToDo(n.incident)
 	}
 	log := s.opts.Logger.With("target", s.target.Name, "incident", n.incident.ID, "event", message.Event)

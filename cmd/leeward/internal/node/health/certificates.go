@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -30,20 +31,56 @@ func (m *Monitor) Expiring() map[netip.Addr]time.Time {
 	return first
 }
 
-// reportExpiring warns once of each certificate at each address.
-func reportExpiring(f *api.Findings, list []probe.Expiring, now time.Time) {
-	list = slices.CompactFunc(list, func(a, b probe.Expiring) bool {
+// renewAdvice says what to do about a certificate that expires.
+const renewAdvice = "renew the certificate on that server; a standby needs a DNS challenge, because HTTP reaches " +
+	"only the primary"
+
+// distinct removes repetitions of a certificate for one host at one address.
+func distinct(list []probe.Expiring) []probe.Expiring {
+	return slices.CompactFunc(list, func(a, b probe.Expiring) bool {
 		return a.Target.Addr == b.Target.Addr && a.Host == b.Host && a.Until.Equal(b.Until)
 	})
+}
 
-	for _, c := range list[:min(len(list), mostExpiring)] {
-		verb := "expires"
-		if c.Until.Before(now) {
-			verb = "expired"
+func describeExpiring(c probe.Expiring, now time.Time) string {
+	verb := "expires"
+	if c.Until.Before(now) {
+		verb = "expired"
+	}
+	return fmt.Sprintf("the certificate for %s on %s %s at %s", cmp.Or(c.Host, "the address"), c.Target.Addr, verb,
+		c.Until.UTC().Format("2006-01-02 15:04 UTC"))
+}
+
+// Warnings calls warn() for the certificates that expire next. The key is the same on all nodes. Any goroutine may
+// call it.
+func (m *Monitor) Warnings(warn func(key, text, do string)) {
+	warnExpiring(m.expiring(), time.Now(), warn)
+}
+
+// warnExpiring warns once of all certificates that end at one time, which are usually copies. It omits expired ones,
+// because their checks fail.
+func warnExpiring(list []probe.Expiring, now time.Time, warn func(key, text, do string)) {
+	list = slices.DeleteFunc(distinct(list), func(c probe.Expiring) bool { return c.Until.Before(now) })
+	for n := 0; n < mostExpiring && len(list) > 0; n++ {
+		first, copies := list[0], 1
+		for copies < len(list) && list[copies].Until.Equal(first.Until) {
+			copies++
 		}
-		f.Warn("the certificate for %s on %s %s on %s UTC", cmp.Or(c.Host, "the address"), c.Target.Addr, verb,
-			c.Until.UTC().Format("2006-01-02 at 15:04")).
-			Do("renew the certificate on that server; a standby needs a DNS challenge (see docs/guides/acme.md)")
+		list = list[copies:]
+
+		text := describeExpiring(first, now)
+		if copies > 1 {
+			text += fmt.Sprintf(", like %d more", copies-1)
+		}
+		warn(fmt.Sprint("certificate-", first.Until.Unix()), text, renewAdvice)
+	}
+}
+
+// reportExpiring warns once of each certificate at each address.
+func reportExpiring(f *api.Findings, list []probe.Expiring, now time.Time) {
+	list = distinct(list)
+	for _, c := range list[:min(len(list), mostExpiring)] {
+		f.Warn("%s", describeExpiring(c, now)).Do(renewAdvice)
 	}
 	if more := len(list) - mostExpiring; more > 0 {
 		f.Warn("other certificates expire soon, too: %d more", more)

@@ -195,6 +195,7 @@ func (s *Service) connectAdmin() {
 		Clustered: cfg.Cluster != nil && len(cfg.Cluster.Nodes) != 1,
 		Cluster:   s.node,
 		Effects:   func() *effect.Report { return s.control.Effects() },
+		Warnings:  s.health.Warnings,
 		BadZones:  zoneOrders.Bad,
 		Moved:     s.server.Moved,
 		Agreed:    func(took time.Duration) { s.metrics.Agreed(took) },
