@@ -14,10 +14,11 @@ export const when = at => time(at, ago(at, world.now))
 
 const day = 86_400_000
 
-// timed is like linked, for a sentence of the node that may have a time in UTC. It converts only the first time, as
-// a later one can be part of a user's text. Without a date, "until" lies ahead, and other times lie behind.
+// timed is like linked, for a sentence of the node that may have a time in UTC. It converts the first time, and none
+// after a colon, where a user's text can begin. Without a date, "until" lies ahead, and other times lie behind.
 export function timed(sentence) {
-  const found = /\b(since|until|of|at) (?:(\d{4}-\d\d-\d\d) )?(\d\d:\d\d(?::\d\d(?: UTC)?| UTC))/.exec(sentence)
+  const [own] = sentence.split(': ')
+  const found = /\b(since|until|of|at) (?:(\d{4}-\d\d-\d\d) )?(\d\d:\d\d(?::\d\d(?: UTC)?| UTC))/.exec(own)
   if (!found) return linked(sentence)
 
   const [all, word, date, written] = found
