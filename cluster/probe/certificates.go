@@ -10,7 +10,10 @@ import (
 )
 
 // validity is the time in which a certificate is valid.
-type validity struct{ from, until time.Time }
+type validity struct {
+	until time.Time
+	life  time.Duration // of the server's own certificate, even if an issuer ends it early
+}
 
 // validityOf returns the time in which a server's certificate can be verified: until its longest-lived chain breaks.
 // It returns nil without a chain.
@@ -18,7 +21,7 @@ func validityOf(chains [][]*x509.Certificate) (v *validity) {
 	for _, chain := range chains {
 		first := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 		if v == nil || first.NotAfter.After(v.until) {
-			v = &validity{chain[0].NotBefore, first.NotAfter}
+			v = &validity{first.NotAfter, chain[0].NotAfter.Sub(chain[0].NotBefore)}
 		}
 	}
 	return v
@@ -41,7 +44,7 @@ func (p *Prober) Expiring() (list []Expiring) {
 
 	now := p.now()
 	for _, w := range watches {
-		if v := w.validity.Load(); v != nil && v.until.Sub(now) < v.until.Sub(v.from)/6 {
+		if v := w.validity.Load(); v != nil && v.until.Sub(now) < v.life/6 {
 			list = append(list, Expiring{w.target, withoutPort(w.check.Host), v.until})
 		}
 	}
