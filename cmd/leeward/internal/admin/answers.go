@@ -32,7 +32,7 @@ func answerRoutes(node Node) []Route {
 		{Method: "GET", Pattern: "/v1/weak-points", Role: RoleRead, Summary: "The single failures that would hurt",
 			Reply:  api.WeakPoints{},
 			Long:   true,
-			Handle: replyWith(func(*http.Request, Caller) (any, error) { return node.WeakPoints() })},
+			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) { return node.WeakPoints(r.Context()) })},
 	}
 }
 

@@ -22,7 +22,7 @@ type Node interface {
 	Reporter
 	Customer(sees func(origin zones.Name) bool) Reporter
 	WhatIf(what dnsserver.Supposition, client netip.Prefix) (*dnsserver.Forecast, error)
-	WeakPoints() (api.WeakPoints, error)
+	WeakPoints(context.Context) (api.WeakPoints, error)
 	// Stranded returns the names that have an address in the place, but no healthy colo.
 	Stranded(place steering.Place) dnsserver.NameList
 	Reload(api.ReloadRequest) (api.ReloadResult, error)

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"context"
 	"net/netip"
 	"slices"
 
@@ -14,9 +15,12 @@ import (
 )
 
 // WeakPoints returns the single failures that would hurt.
-func (c *Control) WeakPoints() (api.WeakPoints, error) {
+func (c *Control) WeakPoints(ctx context.Context) (api.WeakPoints, error) {
 	c.weakMu.Lock()
 	defer c.weakMu.Unlock()
+	if err := ctx.Err(); err != nil { // the caller has left while it waited
+		return api.WeakPoints{}, err
+	}
 
 	view, cfg := c.Server.View(), c.Current().Config
 	if view == nil || !c.Ready() {
@@ -36,7 +40,7 @@ func (c *Control) WeakPoints() (api.WeakPoints, error) {
 	if cfg.Cluster != nil {
 		facts.Voters = cfg.Cluster.Voters
 	}
-	return weak.Find(facts), nil
+	return weak.Find(ctx, facts)
 }
 
 // nodesOf returns the members, and the nodes of cluster.nodes that have not joined.

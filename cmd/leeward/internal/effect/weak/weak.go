@@ -7,6 +7,7 @@ package weak
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"iter"
 	"maps"
@@ -46,13 +47,16 @@ const (
 	mostNamed  = 3 // names in one sentence
 )
 
-// Find tries each failure in addition to what is down or drained now.
-func Find(f Facts) api.WeakPoints {
+// Find tries each failure in addition to what is down or drained now. It fails only if the context ends.
+func Find(ctx context.Context, f Facts) (api.WeakPoints, error) {
 	x := newIndex(f)
 	failures := x.failures()
 
 	list := []api.WeakPoint{}
 	for _, failure := range failures {
+		if err := ctx.Err(); err != nil {
+			return api.WeakPoints{}, err
+		}
 		if t := x.try(failure); t.texts != nil {
 			list = append(list, api.WeakPoint{
 				Failure: failure.kind + " " + failure.name,
@@ -65,7 +69,7 @@ func Find(f Facts) api.WeakPoints {
 	list = append(list, x.secondaries()...)
 
 	slices.SortStableFunc(list, func(a, b api.WeakPoint) int { return cmp.Compare(b.Names, a.Names) })
-	return api.WeakPoints{Tried: len(failures), Down: x.downNow, WeakPoints: list[:min(len(list), mostListed)]}
+	return api.WeakPoints{Tried: len(failures), Down: x.downNow, WeakPoints: list[:min(len(list), mostListed)]}, nil
 }
 
 // trial collects the harm of one failure.

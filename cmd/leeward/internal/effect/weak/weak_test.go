@@ -1,6 +1,8 @@
 package weak
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -196,7 +198,7 @@ func TestFind(t *testing.T) {
 			"0 server 198.51.100.20 (ns2): 1 of 2 voting nodes would be left, so dynamic updates would fail"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := util.Map(Find(row.facts(t)).WeakPoints, func(p api.WeakPoint) string {
+			got := util.Map(must(Find(t.Context(), row.facts(t))).WeakPoints, func(p api.WeakPoint) string {
 				return fmt.Sprintf("%d %s: %s", p.Names, p.Failure, p.Text)
 			})
 			if !slices.Equal(got, row.want) {
@@ -250,7 +252,7 @@ func TestLargeDelegations(t *testing.T) {
 
 	manyAddresses, manyNames := "@ NS ns\n"+records("ns", addrs...), nameServers(addrs...)
 	s := setup{network: network("northway"), zones: []string{manyAddresses, manyNames}}
-	if tried := Find(s.facts(t)).Tried; tried > 2 {
+	if tried := must(Find(t.Context(), s.facts(t))).Tried; tried > 2 {
 		t.Errorf("tried %d failures", tried)
 	}
 }
@@ -263,16 +265,26 @@ func BenchmarkFind(bench *testing.B) {
 		inColos = append(inColos, fmt.Sprintf("10.%d.0.80", i+1))
 	}
 
+	own := func(i int) []string {
+		return []string{fmt.Sprintf("100.64.%d.%d", i/250, i%250+1), fmt.Sprintf("100.65.%d.%d", i/250, i%250+1)}
+	}
+
 	for _, kind := range []struct {
 		name string
 		zone func(i int) string
 	}{
 		{"shared servers", func(int) string { return www(failover, a, b) + nameServers(a, b) }},
-		{"own servers", func(i int) string {
-			own := []string{fmt.Sprintf("100.64.%d.%d", i/250, i%250+1), fmt.Sprintf("100.65.%d.%d", i/250, i%250+1)}
-			return www(check, own...) + nameServers(own...)
-		}},
+		{"own servers", func(i int) string { return www(check, own(i)...) + nameServers(own(i)...) }},
 		{"20 colos", func(int) string { return www(check, inColos...) + nameServers(inColos[:2]...) }},
+		{"min", func(i int) string { return www(check+"policy=all; min=2", append(own(i), c)...) }},
+		{"return", func(i int) string {
+			return www(check+"return=manual; policy=failover; order="+strings.Join(own(i), ","), own(i)...)
+		}},
+		{"hosts", func(i int) string {
+			return "www CNAME a.example.net.\n" + www(fmt.Sprintf("%shosts=a%d.example.net,b%[2]d.example.net", check, i))
+		}},
+		{"only", func(i int) string { return www(check+"policy=all; only="+own(i)[0]+"@10.0.0.0/8", append(own(i), c)...) }},
+		{"min in 20 colos", func(int) string { return www(check+"min=2", inColos...) }},
 	} {
 		bench.Run(kind.name, func(bench *testing.B) {
 			s := setup{network: network(upstreams...)}
@@ -282,8 +294,19 @@ func BenchmarkFind(bench *testing.B) {
 
 			f := s.facts(bench)
 			for bench.Loop() {
-				Find(f)
+				must(Find(bench.Context(), f))
 			}
 		})
+	}
+}
+
+func TestFindEndsWithItsContext(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	f := setup{zones: []string{www(failover, a, b)}}.facts(t)
+	f.Locate = func(netip.Addr) steering.Site { cancel(); return steering.Site{} }
+
+	if _, err := Find(ctx, f); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v", err)
 	}
 }

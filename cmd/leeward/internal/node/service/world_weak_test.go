@@ -100,7 +100,7 @@ func tryFailure(t *testing.T, s *story, hosts string) (list api.WeakPoints, down
 		time.Sleep(30 * time.Second)
 
 		var err error
-		if list, err = w.nodes[s.nodes[:1]].service.control.WeakPoints(); err != nil || !w.siteWorks() {
+		if list, err = w.nodes[s.nodes[:1]].service.control.WeakPoints(t.Context()); err != nil || !w.siteWorks() {
 			t.Errorf("before the failure: %v\n%s", err, strings.Join(w.timeline, "\n"))
 		}
 

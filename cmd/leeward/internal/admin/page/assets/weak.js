@@ -15,15 +15,17 @@ export function weakPointsPage() {
   }
 }
 
-function weakPointsCard({ tried, weak_points: points }) {
+function weakPointsCard({ tried, down, weak_points: points }) {
   const { offset, limit } = paging()
   const item = point => h('li', { 'data-key': point.failure },
     h('h3', null, linked(capital(point.failure))),
     h('p', null, linked(point.text)),
     h('p', null, h('b', null, 'What to change: '), linked(capital(point.do))))
-  const none = tried ? 'No single failure would take a name down.' : 'There is nothing to try yet.'
+  const which = down ? 'another' : 'a'
+  const none = tried ? `No single failure would take ${which} name down.` : 'There is nothing to try yet.'
 
   return card({ title: count(points.length, 'weak point'), note: `${count(tried, 'failure')} tried` },
+    down ? h('p', null, h('b', null, `Down already, and left out: ${count(down, 'name')}.`)) : null,
     points.length ? h('ul', { class: 'weak' }, points.slice(offset, offset + limit).map(item)) : empty(none),
     pager(points.length))
 }

@@ -119,8 +119,10 @@ export async function weakPoints() {
   await picture('weak-points')
 
   const point = { failure: `server ${primary}`, text: `${reason} has no other address`, do: 'add one', names: 1 }
-  await page.route('**/v1/weak-points', route => route.fulfill({ json: { tried: 1, weak_points: [point] } }))
+  const json = { tried: 1, down: 2, weak_points: [point] }
+  await page.route('**/v1/weak-points', route => route.fulfill({ json }))
   await page.reload()
+  await see('Down already, and left out: 2 names')
   await has(page, '.weak li', `${point.text}What to change: Add one`)
   await isText(page)
   await page.unrouteAll()
