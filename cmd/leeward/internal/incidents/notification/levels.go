@@ -11,50 +11,73 @@ import (
 // levelInterval is the time between two looks at the levels, which can change while the incidents do not.
 const levelInterval = time.Second
 
-// levelWord follows the incident in the key of a level: "ID level FAILURE NUMBER LEVEL". A level has a key of its own,
-// because nodes of 0.3 must find the other keys as they know them.
+// levelWord follows the incident in the key of a level: "ID level FAILURE NUMBER LEVEL DOWN". A level has a key of its
+// own, because nodes of 0.3 must find the other keys as they know them.
 const levelWord = "level "
 
-// level returns the level that the target knows for the present failure of an incident, and its number from 1.
-// It returns "" if nothing was sent, or only by a node that knows no levels.
-func (h history) level(i api.Incident) (level string, number int) {
+// severity is the part of an effect whose changes are sent. Without the number, a name that is always down would hide
+// the outage of others on the same server.
+type severity struct {
+	level string
+	down  int // number of names that are down
+}
+
+func severityOf(e *api.Effect) severity {
+	if e.Level == api.EffectDown {
+		return severity{e.Level, e.Names}
+	}
+	return severity{level: e.Level}
+}
+
+func (s severity) betterThan(other severity) bool {
+	return api.EffectRank(s.level) < api.EffectRank(other.level) || s.down < other.down
+}
+
+// level returns what the target knows for the present failure of an incident, and its number from 1.
+// The level is "" if nothing was sent, or only by a node that knows no levels.
+func (h history) level(i api.Incident) (told severity, number int) {
 	for _, key := range h[i.ID+" "+levelWord] {
 		var failure, n int
-		var l string
-		_, err := fmt.Sscanf(key[len(i.ID):], " "+levelWord+"%d %d %s", &failure, &n, &l)
+		var s severity
+		_, err := fmt.Sscanf(key[len(i.ID):], " "+levelWord+"%d %d %s %d", &failure, &n, &s.level, &s.down)
 		if err == nil && failure == i.Failures && n >= number {
-			level, number = l, n
+			told, number = s, n
 		}
 	}
-	return level, number
+	return told, number
 }
 
 // nextLevelKey returns the key that records the present level of an incident with an effect.
 func (h history) nextLevelKey(i api.Incident) string {
 	_, number := h.level(i)
-	return fmt.Sprintf("%s %s%d %d %s", i.ID, levelWord, i.Failures, number+1, i.Effect.Level)
+	s := severityOf(i.Effect)
+	return fmt.Sprintf("%s %s%d %d %s %d", i.ID, levelWord, i.Failures, number+1, s.level, s.down)
 }
 
 // levels has the level of each open incident with an effect, as this node sees it.
 type levels map[string]*seenLevel
 
 type seenLevel struct {
-	level   string
+	severity
 	since   time.Time
 	changed bool // this node has seen another level before
 	known   bool // the target has had it; so two nodes that disagree do not correct each other for ever
 }
 
 // next returns the levels of the present incidents.
-func (l levels) next(incidents []api.Incident, now time.Time) levels {
+func (l levels) next(incidents []api.Incident, now time.Time, p Pace) levels {
 	next := levels{}
 	for _, i := range incidents {
 		if i.End != nil || i.Effect == nil {
 			continue
 		}
-		seen := l[i.ID]
-		if seen == nil || seen.level != i.Effect.Level {
-			seen = &seenLevel{level: i.Effect.Level, since: now, changed: seen != nil}
+		seen, is := l[i.ID], severityOf(i.Effect)
+		switch {
+		case seen == nil || seen.level != is.level, seen.down != is.down && seen.known:
+			seen = &seenLevel{severity: is, since: now, changed: seen != nil}
+		case seen.down != is.down: // an outage that still spreads must not delay its message
+			seen.changed = seen.changed || is.down > seen.down && now.Sub(seen.since) >= p.Worse
+			seen.severity = is
 		}
 		next[i.ID] = seen
 	}
@@ -112,7 +135,8 @@ func (t *Target) wantsIncident(i api.Incident) bool {
 //	steady level           got no level, from a node of 0.3              the level, if it is down
 //	steady level           wants it, or the one that it knows            the level
 //
-// If a newer incident has the same effect, only that one sends a change of level.
+// If a newer incident has the same effect, only that one sends a change of level. More names that are down count
+// as such a change. Fewer are only noted.
 func (s *Sender) next(i api.Incident, newer []api.Incident, now time.Time, sent history) (notification, bool) {
 	n, due := nextFor(i, now, s.opts.Pace, sent)
 	_, open := sent.last(i.ID)
@@ -123,7 +147,7 @@ func (s *Sender) next(i api.Incident, newer []api.Incident, now time.Time, sent 
 	}
 
 	told, _ := sent.level(i)
-	seen.known = seen.known || open && told == seen.level
+	seen.known = seen.known || open && told == seen.severity
 	wanted := s.target.wants(seen.level)
 	switch {
 	case due && wanted && (open || !seen.changed || s.target.Level == ""):
@@ -132,12 +156,12 @@ func (s *Sender) next(i api.Incident, newer []api.Incident, now time.Time, sent 
 		return n, false
 	case !open: // the level has risen to a wanted one, or has changed in an incident that is too old to announce
 		return n, wanted && seen.changed && !slices.Contains(sent[i.ID], n.key()) && !covered(i, newer, sent)
-	case told == "" && seen.level != api.EffectDown, !wanted && !s.target.wants(told):
+	case told.level == "" && seen.level != api.EffectDown, !wanted && !s.target.wants(told.level):
 		return n, false
 	}
 
 	n.level = sent.nextLevelKey(i)
-	if covered(i, newer, sent) {
+	if covered(i, newer, sent) || told.level == seen.level && seen.betterThan(told) {
 		s.note(s.target.ID + " " + n.level)
 		seen.known = true
 		return n, false
@@ -146,8 +170,8 @@ func (s *Sender) next(i api.Incident, newer []api.Incident, now time.Time, sent 
 }
 
 // steady reports whether a level has lasted long enough to be sent. So a level that flaps is sent once, at its worst.
-func (s *Sender) steady(seen *seenLevel, told string, now time.Time) bool {
-	if api.EffectRank(seen.level) < api.EffectRank(told) {
+func (s *Sender) steady(seen *seenLevel, told severity, now time.Time) bool {
+	if seen.betterThan(told) {
 		return now.Sub(seen.since) >= s.opts.Pace.Calm
 	}
 	return now.Sub(seen.since) >= s.opts.Pace.Worse

@@ -61,14 +61,15 @@ func newLevelWorld(t *testing.T, lowest string) *levelWorld {
 }
 
 // step sets the level for a minute, or for 5 seconds with "~". With "+", a second incident is open, too.
-// With "!", the target is unreachable.
+// With "!", the target is unreachable. Each "*" adds a name.
 func (w *levelWorld) step(word string) {
 	w.mu.Lock()
 	word, w.unreachable = strings.CutPrefix(word, "!")
 	w.mu.Unlock()
 
-	level := strings.Trim(word, "~+")
-	w.first.Effect = &api.Effect{Level: level, Text: level}
+	text := strings.Trim(word, "~+")
+	level := strings.TrimRight(text, "*")
+	w.first.Effect = &api.Effect{Level: level, Text: text, Names: 1 + strings.Count(text, "*")}
 	w.second.Effect = w.first.Effect
 	switch {
 	case word == "end":
@@ -101,6 +102,9 @@ func TestLevels(t *testing.T) {
 		{"down", "moved down moved at-risk down end", "down moved down Resolved"},
 		{"down", "down moved at-risk end", "down moved Resolved"},
 		{"down", "moved down+", "down"},
+		{"down", "down down* down down* end", "down down* down* Resolved"},
+		{"down", "down down* down~ down*~ down~ down* end", "down down* Resolved"},
+		{"", "moved moved* end", "moved Resolved"},
 		{"down", "!down end", "Resolved (was down)"},
 		{"down", "moved !down !moved moved end", "Resolved (was down)"},
 		{"down", "!down down end", "down Resolved"},

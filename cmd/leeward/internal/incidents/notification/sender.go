@@ -147,7 +147,7 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 	failing, sent := false, s.history()
 	incidents := s.incidents(sent)
 	s.missed = s.missed.next(incidents, sent)
-	if s.levels = s.levels.next(incidents, now); len(s.levels) > 0 {
+	if s.levels = s.levels.next(incidents, now, s.opts.Pace); len(s.levels) > 0 {
 		wait = levelInterval
 	}
 	for at, i := range slices.Backward(incidents) {
