@@ -73,6 +73,11 @@ type Verdict struct {
 	groupSaysDown map[string]bool        // for each provider group that voted, whether it says down
 }
 
+// DownBefore reports whether the votes have said down since before a time. v may be nil.
+func (v *Verdict) DownBefore(t time.Time) bool {
+	return v != nil && v.Measured == Down && v.measuredSince.Before(t)
+}
+
 // Usable reports whether clients are normally sent to the uplink: it is not down, drained or lossy.
 func (v *Verdict) Usable() bool { return v.State != Down && v.State != Drained && !v.Lossy }
 

@@ -2,7 +2,9 @@
 package effect
 
 import (
+	"cmp"
 	"iter"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -79,7 +81,44 @@ func Of(f Facts) *Report {
 	}
 
 	r.addUnanswered()
+	r.followFallbacks()
 	return r
+}
+
+// followFallbacks marks the names as down whose fallback is a name that is down.
+func (r *Report) followFallbacks() {
+	var down map[zones.Name]bool
+	for i := range r.groups {
+		g := &r.groups[i]
+		if g.state != onFallback {
+			continue
+		}
+
+		if down == nil {
+			down = map[zones.Name]bool{}
+			for name, level := range r.Levels() {
+				if level == api.EffectDown {
+					down[name.Lower()] = true
+				}
+			}
+		}
+		if down[zones.Name(cmp.Or(g.A, g.AAAA).Policy().FallbackName)] {
+			g.level, g.state = api.EffectDown, r.howDown(g)
+		}
+	}
+}
+
+// fallbackFails reports whether all fallback addresses of an RRset are among its own addresses, and do not work.
+func (r *Report) fallbackFails(reach *steering.Reach) bool {
+	list := util.Filter(reach.Policy().Fallback, func(a netip.Addr) bool {
+		return slices.ContainsFunc(reach.Services(), func(s steering.Service) bool { return s.Addr.Is4() == a.Is4() })
+	})
+	fails := func(a netip.Addr) bool {
+		return slices.ContainsFunc(r.targets(reach), func(t target) bool {
+			return !t.works() && reach.Label(t.run) == a.String()
+		})
+	}
+	return len(list) > 0 && !reach.HasHosts() && util.Count(list, fails) == len(list)
 }
 
 func (r *Report) sees(origin zones.Name) bool { return r.facts.Sees == nil || r.facts.Sees(origin) }
@@ -112,7 +151,7 @@ func (r *Report) addUnanswered() {
 // away from it because of return=manual. The first row that fits applies:
 //
 //	clients of IPv4 (or of IPv6, if the name has only that) get nothing that works   down
-//	they get the fallback                                                            moved
+//	they get the fallback, or failed targets too                                     moved
 //	a target has failed that has clients in calm times                               moved
 //	a standby has failed                                                             at-risk
 //	a target is drained                                                              maintenance
@@ -134,11 +173,14 @@ func (r *Report) decide(names dnsserver.NameGroup) group {
 
 	moves := func(t target) bool { return t.failed() && !t.reach.Waits(t.run) }
 	switch {
-	case row == steering.RowFallback:
+	case row == steering.RowFallback && !r.fallbackFails(main):
 		g.level, g.state = api.EffectMoved, onFallback
 		return g
 	case !slices.ContainsFunc(given, target.works):
 		g.level, g.state = api.EffectDown, r.howDown(&g)
+		return g
+	case g.minimum > 0 && slices.ContainsFunc(given, func(t target) bool { return !t.works() }):
+		g.level, g.state = api.EffectMoved, alsoFailed
 		return g
 	case slices.ContainsFunc(g.absent, moves):
 		g.level = api.EffectMoved
@@ -239,8 +281,9 @@ func (r *Report) Zone(origin string) *api.Effect {
 }
 
 // At returns the effect on the names that have a target in one of the places, or nil if there are none. If anyFailed is
-// true, it adds the names that have a failed target anywhere.
-func (r *Report) At(places []steering.Place, anyFailed bool) *api.Effect {
+// true, it adds the names that have a failed target anywhere. It omits the names whose own checks have all failed since
+// before a time.
+func (r *Report) At(places []steering.Place, anyFailed bool, before time.Time) *api.Effect {
 	view := r.facts.View
 	if view == nil || view.Network == nil {
 		return nil
@@ -257,8 +300,10 @@ func (r *Report) At(places []steering.Place, anyFailed bool) *api.Effect {
 
 	there := func(run steering.Run) bool { return services[run.Service()] || slices.Contains(uplinks, run.Uplink) }
 	has := func(reach *steering.Reach) bool { return reach != nil && slices.ContainsFunc(reach.Runs(), there) }
+	recent := func(run steering.Run) bool { return !view.Verdicts.OfService(run.Service()).DownBefore(before) }
 	return r.among(func(g group) bool {
-		return has(g.A) || has(g.AAAA) || anyFailed && slices.ContainsFunc(g.absent, target.failed)
+		return (has(g.A) || has(g.AAAA) || anyFailed && slices.ContainsFunc(g.absent, target.failed)) &&
+			(g.level != api.EffectDown || slices.ContainsFunc(cmp.Or(g.A, g.AAAA).Runs(), recent))
 	})
 }
 

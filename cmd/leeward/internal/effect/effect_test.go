@@ -163,6 +163,14 @@ func TestFirstLine(t *testing.T) {
 			"www is now on its fallback (fewer than min=2 are healthy). 192.0.2.10 refuses connections"},
 		{steered("www", check+"policy=all; min=2; empty=closed", a, b), aRefuses, "down",
 			"DOWN: www has too few working servers (fewer than min=2 are healthy)"},
+		{steered("www", check+"policy=all; min=2", a, b), aRefuses, "moved", "www works only in part: clients also " +
+			"get failed servers (fewer than min=2 are healthy). 192.0.2.10 refuses connections"},
+		{steered("www", check+"fallback="+a, a), aRefuses, "down", "DOWN: www has no working server"},
+		{steered("www", check+"fallback="+a+","+c, a), aRefuses, "moved",
+			"www is now on its fallback. 192.0.2.10 refuses connections"},
+		{steered("www", check+"fallback=x.example.com.", a) + steered("x", check+"policy=all", b, c),
+			aRefuses + ";" + bAnswers503 + ";" + c + "=timeout", "down",
+			"DOWN: www and 1 more name have no working server"},
 
 		// Both families.
 		{both, "2001:db8::a=timeout;2001:db8::b=timeout", "moved",
@@ -220,6 +228,20 @@ func TestAliasHasTheEffectOfItsTarget(t *testing.T) {
 	want := api.Effect{Level: "down", Text: "DOWN: example.com has no working server", Names: 1}
 	if got := r.Name(must(zones.ParseName("example.com."))); got != want {
 		t.Errorf("got %v", got)
+	}
+}
+
+// A name that is always down does not make the drain of its server an outage.
+func TestEarlierOutage(t *testing.T) {
+	const dead = "10.1.0.99"
+	records := steered("www", "policy=failover; order=ams,iad", "10.1.0.80", "10.3.0.80") +
+		steered("x", check+"empty=closed", dead)
+	r := Of(factsOf(t, records, dead+"=status 503", "colo:ams=drained"))
+
+	for before, want := range map[time.Time]string{{}: "down", now: "down", now.Add(time.Second): "maintenance"} {
+		if got := r.At([]steering.Place{"colo:ams"}, false, before); got.Level != want {
+			t.Errorf("before %v: got %v, want %s", before, got, want)
+		}
 	}
 }
 

@@ -26,10 +26,12 @@ var (
 
 	onFallback = state(&[2]string{"is now on its fallback", "are now on their fallback"})
 	inPart     = state(&[2]string{"works only in part, on WHERE", "work only in part, on WHERE"})
-	onlyIPv4   = state(&[2]string{"is up, but only over IPv4", "are up, but only over IPv4"})
-	upAgain    = state(&[2]string{"is up again, on WHERE", "are up again, on WHERE"})
-	nowOn      = state(&[2]string{"is up, now on WHERE", "are up, now on WHERE"})
-	elsewhere  = state(&[2]string{"is up, but has lost servers", "are up, but have lost servers"})
+	alsoFailed = state(&[2]string{"works only in part: clients also get failed servers",
+		"work only in part: clients also get failed servers"})
+	onlyIPv4  = state(&[2]string{"is up, but only over IPv4", "are up, but only over IPv4"})
+	upAgain   = state(&[2]string{"is up again, on WHERE", "are up again, on WHERE"})
+	nowOn     = state(&[2]string{"is up, now on WHERE", "are up, now on WHERE"})
+	elsewhere = state(&[2]string{"is up, but has lost servers", "are up, but have lost servers"})
 
 	noStandby   = state(&[2]string{"is up, but has no standby", "are up, but have no standby"})
 	lessStandby = state(&[2]string{"is up, but has lost a standby", "are up, but have lost a standby"})

@@ -3,6 +3,7 @@ package incidents
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/effect"
@@ -41,5 +42,12 @@ func effectOf(i api.Incident, report *effect.Report) *api.Effect {
 			places = append(places, place)
 		}
 	}
-	return report.At(places, many)
+
+	// A name that was down long before has an incident of its own, and must not make a drain or a failover look like an
+	// outage.
+	var before time.Time
+	if slices.Contains([]string{"operator", "colo", "uplink", "upstream"}, i.Cause.Kind) {
+		before = i.Start.Add(-2 * waitLimit)
+	}
+	return report.At(places, many, before)
 }

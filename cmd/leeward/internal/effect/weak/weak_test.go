@@ -283,7 +283,9 @@ func BenchmarkFind(bench *testing.B) {
 		{"hosts", func(i int) string {
 			return "www CNAME a.example.net.\n" + www(fmt.Sprintf("%shosts=a%d.example.net,b%[2]d.example.net", check, i))
 		}},
-		{"only", func(i int) string { return www(check+"policy=all; only="+own(i)[0]+"@10.0.0.0/8", append(own(i), c)...) }},
+		{"only", func(i int) string {
+			return www(check+"policy=all; only="+own(i)[0]+"@10.0.0.0/8", append(own(i), c)...)
+		}},
 		{"min in 20 colos", func(int) string { return www(check+"min=2", inColos...) }},
 	} {
 		bench.Run(kind.name, func(bench *testing.B) {
