@@ -203,10 +203,10 @@ func (x *index) addGroup(g dnsserver.NameGroup) {
 	}
 }
 
-// isPlain reports whether each failure in an RRset is noticed, and any one healthy address is enough for all clients.
+// isPlain reports whether each failure in an RRset is noticed, and all clients may get any healthy address.
 func isPlain(r *steering.Reach) bool {
 	_, _, hides := r.Needs()
-	if p := r.Policy(); hides || r.HasHosts() || p != nil && (p.Min > 1 || p.Manual) {
+	if p := r.Policy(); hides || r.HasHosts() || p != nil && p.Manual {
 		return false
 	}
 	return !slices.ContainsFunc(r.Services(), func(s steering.Service) bool { return s.Check == "" })

@@ -114,6 +114,7 @@ const (
 	tooFew
 	unnoticed
 	unnoticedInPart
+	belowMinimum
 	onlyDrained
 	harmless
 )
@@ -132,6 +133,8 @@ var harms = [harmless]struct {
 		"have no check for it, so clients would still be sent there", "add check= to the policy", true},
 	unnoticedInPart: {"has no check for it, so some clients would still be sent there",
 		"have no check for it, so some clients would still be sent there", "add check= to the policy", false},
+	belowMinimum: {"would fall below min=, so clients would still be sent there",
+		"would fall below min=, so clients would still be sent there", "add an address, or change min=", false},
 	onlyDrained: {"would have only drained addresses", "would have only drained addresses",
 		"end the drain as soon as the work is done", false},
 }
@@ -160,12 +163,21 @@ func (t *trial) tryNames() {
 	}
 }
 
-// plainlySurvives reports whether a group keeps a healthy address that any client may get. This is the usual case, and
-// much faster to see than the harm.
+// plainlySurvives reports whether a group keeps a healthy address that any client may get, or as many in one colo as
+// min= demands. This is the usual case, and much faster to see than the harm.
 func (t *trial) plainlySurvives(at int) bool {
 	reach := reaches(t.groups[at])[0]
+	least, kept := 1, map[steering.UplinkIndex]int{}
+	if p := reach.Policy(); p != nil {
+		least = max(p.Min, 1)
+	}
+
 	return t.plain[at] && slices.ContainsFunc(reach.Runs(), func(run steering.Run) bool {
-		return t.View.Verdicts.On(reach, run).State == steering.Up && !t.loses(reach, run)
+		if t.View.Verdicts.On(reach, run).State != steering.Up || t.loses(reach, run) {
+			return false
+		}
+		kept[run.Uplink]++
+		return least == 1 || run.Uplink != steering.NoUplink && kept[run.Uplink] >= least
 	})
 }
 
@@ -192,6 +204,7 @@ func (t *trial) suppose(positions []int) *dnsserver.View {
 //	answered with a fallback that is in the failure            noOther
 //	answered only with failed addresses that have no check     unnoticed
 //	answered with such addresses for some clients              unnoticedInPart
+//	answered with failed addresses too, because of min=        belowMinimum
 //	answered with drained addresses, unlike now                onlyDrained
 func (t *trial) harmTo(g dnsserver.NameGroup, then *dnsserver.View) harm {
 	reach, before := reaches(g)[0], g.Health
@@ -217,6 +230,8 @@ func (t *trial) harmTo(g dnsserver.NameGroup, then *dnsserver.View) harm {
 		return unnoticed
 	case lost:
 		return unnoticedInPart
+	case g.Health == dnsserver.HealthFailingOpen && reach.Policy() != nil && reach.Policy().Min > 1:
+		return belowMinimum
 	case g.Health == dnsserver.HealthDrained && before != dnsserver.HealthDrained:
 		return onlyDrained
 	}

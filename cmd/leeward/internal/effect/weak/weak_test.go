@@ -157,6 +157,10 @@ func TestFind(t *testing.T) {
 		"fallback elsewhere": {setup{zones: []string{www(check+"fallback="+c, a)}}, nil},
 		"fallback is the server": {setup{zones: []string{www(check+"fallback="+a, a)}},
 			[]string{"1 server 192.0.2.10: www.example.com has no other address"}},
+		"minimum that fails open": {setup{zones: []string{www(check+"policy=all; min=2", a, b)}}, []string{
+			"0 server 192.0.2.10: www.example.com would fall below min=, so clients would still be sent there",
+			"0 server 198.51.100.20: www.example.com would fall below min=, so clients would still be sent there",
+		}},
 		"minimum": {setup{zones: []string{www(check+"min=2; empty=closed", a, b)}}, []string{
 			"1 server 192.0.2.10: www.example.com would have too few addresses for the policy",
 			"1 server 198.51.100.20: www.example.com would have too few addresses for the policy"}},
@@ -259,10 +263,11 @@ func TestLargeDelegations(t *testing.T) {
 
 // BenchmarkFind tries all failures for 10,000 zones.
 func BenchmarkFind(bench *testing.B) {
-	var upstreams, inColos []string
+	var upstreams, inColos, seconds []string
 	for i := range 20 {
 		upstreams = append(upstreams, fmt.Sprint("u", i%4))
 		inColos = append(inColos, fmt.Sprintf("10.%d.0.80", i+1))
+		seconds = append(seconds, fmt.Sprintf("10.%d.0.81", i+1))
 	}
 
 	own := func(i int) []string {
@@ -286,7 +291,7 @@ func BenchmarkFind(bench *testing.B) {
 		{"only", func(i int) string {
 			return www(check+"policy=all; only="+own(i)[0]+"@10.0.0.0/8", append(own(i), c)...)
 		}},
-		{"min in 20 colos", func(int) string { return www(check+"min=2", inColos...) }},
+		{"min in 20 colos", func(int) string { return www(check+"min=2", slices.Concat(inColos, seconds)...) }},
 	} {
 		bench.Run(kind.name, func(bench *testing.B) {
 			s := setup{network: network(upstreams...)}
