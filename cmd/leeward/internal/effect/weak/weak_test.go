@@ -286,7 +286,8 @@ func BenchmarkFind(bench *testing.B) {
 			return www(check+"return=manual; policy=failover; order="+strings.Join(own(i), ","), own(i)...)
 		}},
 		{"hosts", func(i int) string {
-			return "www CNAME a.example.net.\n" + www(fmt.Sprintf("%shosts=a%d.example.net,b%[2]d.example.net", check, i))
+			hosts := fmt.Sprintf("hosts=a%d.example.net,b%[1]d.example.net", i)
+			return "www CNAME a.example.net.\n" + www(check+hosts)
 		}},
 		{"only", func(i int) string {
 			return www(check+"policy=all; only="+own(i)[0]+"@10.0.0.0/8", append(own(i), c)...)
