@@ -46,6 +46,8 @@ type group struct {
 	minimum int      // min= of the policy, if it keeps clients from a target that works
 }
 
+func (g group) unchecked() bool { return g.Health == dnsserver.HealthUnknown }
+
 // target is an address, a host or an uplink of a name.
 type target struct {
 	reach   *steering.Reach
@@ -312,7 +314,12 @@ func (r *Report) among(concerns func(group) bool) *api.Effect {
 	if len(list) == 0 {
 		return nil
 	}
-	return new(r.sum(list))
+
+	e := r.sum(list)
+	if e.Level == api.EffectOK && !slices.ContainsFunc(list, group.unchecked) {
+		e.Text = r.allClear(e, list)
+	}
+	return &e
 }
 
 // Levels returns each name with its level.

@@ -279,3 +279,17 @@ func BenchmarkOf(bench *testing.B) {
 		})
 	}
 }
+
+func TestAllClear(t *testing.T) {
+	www, shop := steered("www", failover, a, b), steered("shop", failover, a, b)
+	for _, row := range []struct{ records, want string }{
+		{www, "www.example.com is up, on 192.0.2.10"},
+		{www + shop + steered("other", check, c), "shop.example.com and 1 more name are up, on 192.0.2.10"},
+		{www + steered("shop", check+"policy=all", b, c), "shop.example.com and 1 more name are up"},
+	} {
+		got := Of(factsOf(t, row.records)).At([]steering.Place{must(steering.ParsePlace(b))}, false)
+		if got == nil || got.Text != row.want {
+			t.Errorf("got %v, want %q", got, row.want)
+		}
+	}
+}

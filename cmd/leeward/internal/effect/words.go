@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
-	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -40,6 +39,9 @@ var (
 	onDrained = state(&[2]string{"has only drained servers, and stays on WHERE",
 		"have only drained servers, and stay on WHERE"})
 	maintained = state(&[2]string{"is up during maintenance", "are up during maintenance"})
+
+	upOn = state(&[2]string{"is up, on WHERE", "are up, on WHERE"})
+	up   = state(&[2]string{"is up", "are up"})
 )
 
 // mixed has the state that is true of all names at a level, if they differ.
@@ -48,6 +50,7 @@ var mixed = map[string]state{
 	api.EffectMoved:       elsewhere,
 	api.EffectAtRisk:      lessStandby,
 	api.EffectMaintenance: maintained,
+	api.EffectOK:          up,
 }
 
 // A line must fit the screen of a phone.
@@ -120,6 +123,20 @@ func (r *Report) line(e api.Effect, groups []*group) string {
 		return calmLine(e, groups)
 	}
 
+	text := describe(e, groups)
+	switch e.Level {
+	case api.EffectDown:
+		return "DOWN: " + text
+	case api.EffectMaintenance:
+		return text + r.maintenance(groups)
+	case api.EffectAtRisk:
+		return text + ": " + r.causes(groups)
+	}
+	return strings.TrimSuffix(text+". "+r.causes(groups), ". ")
+}
+
+// describe names some groups, and says the state that they have in common.
+func describe(e api.Effect, groups []*group) string {
 	first := slices.MinFunc(groups, func(a, b *group) int { return a.Names[0].Compare(b.Names[0]) })
 	subject, number := first.Names[0].Bare(), 0
 	if e.Names > 1 {
@@ -134,20 +151,24 @@ func (r *Report) line(e api.Effect, groups []*group) string {
 	if !slices.ContainsFunc(groups, func(g *group) bool { return g.minimum == 0 || g.minimum != first.minimum }) {
 		text += fmt.Sprintf(" (fewer than min=%d are healthy)", first.minimum)
 	}
+	return text
+}
 
-	switch e.Level {
-	case api.EffectDown:
-		return "DOWN: " + text
-	case api.EffectMaintenance:
-		return text + r.maintenance(groups)
-	case api.EffectAtRisk:
-		return text + ": " + r.causes(groups)
+// allClear says where the clients of some groups at the level ok are. It changes the groups.
+func (r *Report) allClear(e api.Effect, list []group) string {
+	var groups []*group
+	for i := range list {
+		g := &list[i]
+		main := cmp.Or(g.A, g.AAAA)
+		serving := util.Filter(r.targets(main), func(t target) bool { return !main.Waits(t.run) })
+		g.state, g.on = upOn, r.places(serving)
+		groups = append(groups, g)
 	}
-	return strings.TrimSuffix(text+". "+r.causes(groups), ". ")
+	return describe(e, groups)
 }
 
 func calmLine(e api.Effect, groups []*group) string {
-	unknown := slices.ContainsFunc(groups, func(g *group) bool { return g.Health == dnsserver.HealthUnknown })
+	unknown := slices.ContainsFunc(groups, (*group).unchecked)
 	switch {
 	case e.Names == 0:
 		return "No name is steered"

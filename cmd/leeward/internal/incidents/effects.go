@@ -26,6 +26,19 @@ func (r *Recorder) withEffects(list []api.Incident) []api.Incident {
 	return list
 }
 
+// effectAfter returns the state of the names of an ended incident. Another failure may still affect them.
+func (r *Recorder) effectAfter(i api.Incident) *api.Effect {
+	if r.opts.Effects == nil {
+		return nil
+	}
+
+	report := r.opts.Effects()
+	if i.Cause.Kind == "addresses" { // the log does not list them
+		return new(report.All())
+	}
+	return effectOf(i, report)
+}
+
 // effectOf returns the effect on the names that an incident concerns, or nil if there are none.
 func effectOf(i api.Incident, report *effect.Report) *api.Effect {
 	if i.Cause.Kind == "zone" {

@@ -98,7 +98,7 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 	for _, target := range Targets(ctx, c, n.version, n.recorder.opts.Logger) {
 		sender := notification.NewSender(target, notification.Options{Node: n.recorder.opts.Node, Link: c.Link, Pace: n.pace, Incidents: n.incidents,
 			Find: n.recorder.FindIncident, Nodes: n.nodes, Sent: n.recorder.sentKeys, NoteSent: n.noteSent,
-			ToDo: n.toDo, Claim: n.claim, Counts: &n.counts, Logger: n.recorder.opts.Logger})
+			ToDo: n.toDo, After: n.recorder.effectAfter, Claim: n.claim, Counts: &n.counts, Logger: n.recorder.opts.Logger})
 		senders = append(senders, sender)
 		group.Go(func() error { return sender.Run(ctx) })
 	}

@@ -163,6 +163,21 @@ func TestText(t *testing.T) {
 	}
 }
 
+// The end of one failure must not read as an all-clear while another lasts.
+func TestEndBeginsWithTheStateOfTheNames(t *testing.T) {
+	for kind, want := range map[string]string{
+		"address":  "DOWN: a|Resolved: title",
+		"operator": "DOWN: a|Maintenance is over: title",
+	} {
+		m := Message{Event: "incident.ended", After: &api.Effect{Level: api.EffectDown, Text: "DOWN: a"},
+			Incident: api.Incident{Title: "title", Cause: api.Cause{Kind: kind}, NamesTotal: 1}}
+		got, _, _ := strings.Cut(m.headline()+"|"+strings.Join(m.details(), "|"), "|Since")
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestTeamsCard(t *testing.T) {
 	bodies := make(chan []byte, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

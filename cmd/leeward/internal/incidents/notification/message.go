@@ -57,6 +57,8 @@ type Message struct {
 	Do       string       `json:"do,omitempty"` // advice for the operator; "": none
 	Incident api.Incident `json:"incident"`
 
+	After *api.Effect `json:"after,omitempty"` // the state of the names of an ended incident; nil: it has none
+
 	missed string // the effect of an ended incident that the target did not get in time
 }
 
@@ -108,20 +110,21 @@ func (m *Message) effect() api.Effect { return *cmp.Or(m.Incident.Effect, &api.E
 
 // headline returns the first line of the message, as plain text.
 //
-//	incident        drain                      other
-//	ended           Maintenance is over: ...   Resolved: ...
-//	has an effect   the effect                 the effect
-//	has none        Maintenance: ...           Incident: ...
+//	incident                drain                      other
+//	ended, with names       their state now            their state now
+//	ended, without          Maintenance is over: ...   Resolved: ...
+//	open, with an effect    the effect                 the effect
+//	open, without           Maintenance: ...           Incident: ...
 func (m *Message) headline() string {
 	line, planned := m.Incident.Title, m.Incident.Cause.Kind == "operator"
 	switch {
 	case m.Event == testEvent:
 	case m.Event == warningEvent:
 		line = "Warning: " + line
-	case m.state() == "ended" && planned:
-		line = "Maintenance is over: " + line
+	case m.After != nil:
+		line = m.After.Text
 	case m.state() == "ended":
-		line = "Resolved: " + line
+		line = m.ending()
 	case m.effect().Text != "":
 		line = m.effect().Text
 	case planned:
@@ -130,6 +133,14 @@ func (m *Message) headline() string {
 		line = "Incident: " + line
 	}
 	return printable(line)
+}
+
+// ending says what has ended.
+func (m *Message) ending() string {
+	if m.Incident.Cause.Kind == "operator" {
+		return "Maintenance is over: " + m.Incident.Title
+	}
+	return "Resolved: " + m.Incident.Title
 }
 
 // details returns the lines after the headline, as plain text.
@@ -147,9 +158,12 @@ func (m *Message) details() (lines []string) {
 		lines = append(lines, "Not delivered at the time: "+m.missed)
 	}
 	cause := cmp.Or(i.Cause.Words, i.Cause.Kind+" "+i.Cause.Name)
-	if !strings.Contains(m.headline(), printable(i.Title)) && !strings.Contains(cause, i.Title) {
+	switch {
+	case m.After != nil:
+		lines = append(lines, m.ending())
+	case !strings.Contains(m.headline(), printable(i.Title)) && !strings.Contains(cause, i.Title):
 		lines = append(lines, "Cause: "+i.Title, cause)
-	} else if !strings.Contains(m.headline(), printable(cause)) {
+	case !strings.Contains(m.headline(), printable(cause)):
 		lines = append(lines, "Cause: "+cause)
 	}
 	if m.Do != "" {
@@ -176,7 +190,7 @@ func (m *Message) affected() string {
 	if len(i.Colos) > 0 {
 		parts = append(parts, "Colos: "+strings.Join(i.Colos, ", "))
 	}
-	if i.NamesTotal > 0 && i.Effect == nil {
+	if i.NamesTotal > 0 && i.Effect == nil && m.After == nil {
 		names := fmt.Sprintf("Names: %d", i.NamesTotal)
 		if len(i.Names) > 0 {
 			names += ", such as " + owner(i.Names[0])
