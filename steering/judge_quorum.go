@@ -203,9 +203,8 @@ func (v *Verdicts) isCountedByNode(t Target, votes []Counted) bool {
 func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteState, was targetHistory) voteCount {
 	isBad := func(c Counted) bool { return c.Vote.State >= threshold && !(was.up && c.Vote.worksAgain()) }
 	bad := util.Filter(votes, isBad)
-	of := util.Plural(len(votes), "node")
 	if len(bad) == 0 {
-		return voteCount{summary: fmt.Sprintf("up (%d of %s)", len(votes), of)}
+		return voteCount{summary: withCount("up", len(votes), len(votes))}
 	}
 
 	cause := cmp.Or(strings.TrimPrefix(commonCause(votes, threshold), ": "), threshold.String())
@@ -213,7 +212,7 @@ func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteStat
 		cause = worksAgain
 	}
 
-	r := voteCount{anyBad: true, summary: fmt.Sprintf("%s (%d of %s)", cause, len(bad), of)}
+	r := voteCount{anyBad: true, summary: withCount(cause, len(bad), len(votes))}
 	switch objection := v.objection(t, votes, bad, all, threshold, was); {
 	case objection == "":
 		r.reached = true
@@ -224,6 +223,14 @@ func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteStat
 	}
 	r.alone = r.reached && len(bad) == 1
 	return r
+}
+
+// withCount adds to a result how many of the voting nodes report it.
+func withCount(result string, nodes, of int) string {
+	if of == 1 {
+		return result + " (seen by one node)"
+	}
+	return fmt.Sprintf("%s (%d of %d nodes)", result, nodes, of)
 }
 
 const worksAgain = "works again, and waits out its recovery delay"

@@ -2,7 +2,6 @@ package steering
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -182,7 +181,7 @@ func (v *Verdicts) judgeBuckets(f *Facts) {
 			return h.Age <= f.Stale && c.roster.probedBy(&h, uint8(i))
 		})
 		if reasons[observers] == "" {
-			reasons[observers] = fmt.Sprintf("up (%d of %s)", observers, util.Plural(observers, "node"))
+			reasons[observers] = withCount("up", observers, observers)
 		}
 
 		verdict := Verdict{Reason: reasons[observers], Since: f.Now}

@@ -126,8 +126,8 @@ const oneNode = "; one node cannot tell whether the server or the way to it fail
 func TestQuorumForAddresses(t *testing.T) {
 	n := siteNetwork(t)
 	for _, row := range []struct{ before, sheets, want string }{
-		{"", "1: up", "up: up (1 of 1 node)"},
-		{"", "1: timeout", "down: timeout (1 of 1 node)" + oneNode},
+		{"", "1: up", "up: up (seen by one node)"},
+		{"", "1: timeout", "down: timeout (seen by one node)" + oneNode},
 		{"", "1: status 503; 2: status 503", "down: status 503 (2 of 2 nodes)"},
 		{"", "1: timeout; 2: up; 3: up", "up: timeout (1 of 3 nodes), no majority"},
 		{"1: timeout", "1: timeout; 2: up; 3: up", "up: timeout (1 of 3 nodes), no majority"},
@@ -137,7 +137,7 @@ func TestQuorumForAddresses(t *testing.T) {
 		{"", "1: timeout; 2: up; lost: up", "up: timeout (1 of 2 nodes), no majority"},
 		{"", "1: status 503; 2: up; lost: up", "down: status 503 (1 of 2 nodes)"},
 		{"", "1: timeout; 2: up; lost: timeout", "down: timeout (1 of 2 nodes)" + oneNode},
-		{"", "1: timeout; lost: up", "down: timeout (1 of 1 node)" + oneNode},
+		{"", "1: timeout; lost: up", "down: timeout (seen by one node)" + oneNode},
 		{"", "1: lossy; 2: up", "at-risk: works only in part: timeout (1 of 2 nodes)" + oneNode},
 		{"", "1: timeout; 2@a: up", "up: timeout (1 of 2 nodes), no majority"},
 		{"", "1: rising; 2: up", "up: works again, and waits out its recovery delay (1 of 2 nodes), no majority"},
@@ -166,7 +166,7 @@ func TestNodesOutsideColosVoteOneByOne(t *testing.T) {
 		"1: up, up; 2: up, up":                 "up: up (2 of 2 nodes)",
 		"1: timeout, up; 2: up, up":            "down: timeout (1 of 2 nodes)" + oneNode,
 		"1: status 503, up; 2: up, up":         "down: status 503 (1 of 2 nodes)",
-		"1: timeout, timeout; 2: up, up":       "up: up (1 of 1 node); 1 node left out, with losses elsewhere, too",
+		"1: timeout, timeout; 2: up, up":       "up: up (seen by one node); 1 node left out, with losses elsewhere, too",
 		"1: timeout, up; 2: up, up; 3: up, up": "up: timeout (1 of 3 nodes), no majority",
 		"1@e: timeout, up; 2@a: up, up":        "down: 1 of 1 provider groups say down: timeout" + oneNode,
 		"1: timeout, up; 2@e: up, up":          "up: 1 of 2 provider groups say down: timeout, no majority",

@@ -44,7 +44,8 @@ With --each, it tries the failure of each server, host, colo, upstream and hoste
 			case each:
 				return ask(cmd, &at, (*admin.Client).WeakPoints, printWeakPoints)
 			case len(down)+len(drained) == 0:
-				return usageError{fmt.Errorf("--down PLACE or --drained PLACE is required")}
+				return usageError{fmt.Errorf("--down PLACE or --drained PLACE is required, " +
+					"or --each to try every single failure")}
 			}
 
 			send := func(c *admin.Client) (*dnsserver.Forecast, error) { return c.WhatIf(down, drained, client) }
@@ -65,11 +66,13 @@ const mostWeakPoints = 50
 
 func printWeakPoints(to io.Writer, w api.WeakPoints) {
 	out, tried := newScreen(to), util.Plural(w.Tried, "single failure")
+	none := "No weak points"
 	if w.Down > 0 {
+		none += " among the other names"
 		out.item("! ", "down already, and left out: "+util.Plural(w.Down, "name")+" (see leeward status)", yellow)
 	}
 	if len(w.WeakPoints) == 0 {
-		fmt.Fprintf(out, "No weak points: tried %s\n", tried)
+		fmt.Fprintf(out, "%s: tried %s\n", none, tried)
 		return
 	}
 

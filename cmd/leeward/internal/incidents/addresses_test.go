@@ -169,7 +169,7 @@ func TestManyAddressesDoNotFlood(t *testing.T) {
 	ids := h.customers(20, 300)
 	h.set(ids[:1], "status 503", 1)
 	h.run(2 * time.Second)
-	h.expect(1, "10.20.0.0 is down: status 503 (1 of 1 node)")
+	h.expect(1, "10.20.0.0 is down: status 503 (seen by one node)")
 
 	h.set(ids[1:41], "timeout", 10)
 	h.run(70 * time.Second)

@@ -106,8 +106,8 @@ func checked(st api.Status) string {
 	return fmt.Sprintf("%d addresses", st.ServiceCounts.Total)
 }
 
-const doubtTheChecks = "find out whether only the checks fail (expired certificate, changed path, firewall): " +
-	"leeward status --votes"
+const doubtTheChecks = "repair a server now. If the servers work, only the checks fail: " +
+	"look for an expired certificate, a changed path or a firewall"
 
 // allChecksFail reports that all addresses fail their checks. Then the check is often wrong.
 func allChecksFail(f *api.Findings, st api.Status) {
