@@ -287,7 +287,7 @@ func TestAllClear(t *testing.T) {
 		{www + shop + steered("other", check, c), "shop.example.com and 1 more name are up, on 192.0.2.10"},
 		{www + steered("shop", check+"policy=all", b, c), "shop.example.com and 1 more name are up"},
 	} {
-		got := Of(factsOf(t, row.records)).At([]steering.Place{must(steering.ParsePlace(b))}, false)
+		got := Of(factsOf(t, row.records)).At([]steering.Place{must(steering.ParsePlace(b))}, false, time.Time{})
 		if got == nil || got.Text != row.want {
 			t.Errorf("got %v, want %q", got, row.want)
 		}

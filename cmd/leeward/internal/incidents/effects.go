@@ -26,17 +26,21 @@ func (r *Recorder) withEffects(list []api.Incident) []api.Incident {
 	return list
 }
 
-// effectAfter returns the state of the names of an ended incident. Another failure may still affect them.
-func (r *Recorder) effectAfter(i api.Incident) *api.Effect {
-	if r.opts.Effects == nil {
+// namesNow returns the state of the names for an incident that has ended, or that is about a node. Another failure may
+// affect them. It returns nil for other incidents, and if there are no names.
+func (r *Recorder) namesNow(i api.Incident) *api.Effect {
+	if r.opts.Effects == nil || i.End == nil && i.Cause.Kind != "node" {
 		return nil
 	}
 
 	report := r.opts.Effects()
-	if i.Cause.Kind == "addresses" { // the log does not list them
-		return new(report.All())
+	if i.Cause.Kind != "node" && i.Cause.Kind != "addresses" { // the log does not list the addresses
+		return effectOf(i, report)
 	}
-	return effectOf(i, report)
+	if all := report.All(); all.Names > 0 {
+		return &all
+	}
+	return nil
 }
 
 // effectOf returns the effect on the names that an incident concerns, or nil if there are none.

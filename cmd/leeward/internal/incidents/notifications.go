@@ -98,7 +98,7 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 	for _, target := range Targets(ctx, c, n.version, n.recorder.opts.Logger) {
 		sender := notification.NewSender(target, notification.Options{Node: n.recorder.opts.Node, Link: c.Link, Pace: n.pace, Incidents: n.incidents,
 			Find: n.recorder.FindIncident, Nodes: n.nodes, Sent: n.recorder.sentKeys, NoteSent: n.noteSent,
-			ToDo: n.toDo, After: n.recorder.effectAfter, Claim: n.claim, Counts: &n.counts, Logger: n.recorder.opts.Logger})
+			ToDo: n.toDo, Names: n.recorder.namesNow, Claim: n.claim, Counts: &n.counts, Logger: n.recorder.opts.Logger})
 		senders = append(senders, sender)
 		group.Go(func() error { return sender.Run(ctx) })
 	}
@@ -177,6 +177,8 @@ func openAdvice(i api.Incident) string {
 	switch level := cmp.Or(i.Effect, &api.Effect{}).Level; {
 	case i.Cause.Kind == "zone":
 		return "make the zone load again. See: leeward status"
+	case i.Cause.Kind == "node":
+		return "check that Leeward runs on that node, and the network to it. See: leeward status"
 	case level == api.EffectDown && i.Cause.Kind == "operator":
 		return "end the drain, or repair another server now. See: leeward status"
 	case level == api.EffectDown:

@@ -281,6 +281,7 @@ func TestOpenAdvice(t *testing.T) {
 		{"address", api.EffectMoved, "repair it before something else fails"},
 		{"operator", api.EffectDown, "end the drain, or repair another server now"},
 		{"operator", api.EffectMaintenance, ""},
+		{"node", "", "check that Leeward runs on that node, and the network to it"},
 	} {
 		advice := openAdvice(api.Incident{Cause: api.Cause{Kind: tt.kind}, Effect: &api.Effect{Level: tt.level}})
 		if got, _, _ := strings.Cut(advice, ". See"); got != tt.want {

@@ -169,12 +169,20 @@ func TestEndBeginsWithTheStateOfTheNames(t *testing.T) {
 		"address":  "DOWN: a|Resolved: title",
 		"operator": "DOWN: a|Maintenance is over: title",
 	} {
-		m := Message{Event: "incident.ended", After: &api.Effect{Level: api.EffectDown, Text: "DOWN: a"},
+		m := Message{Event: "incident.ended", Names: &api.Effect{Level: api.EffectDown, Text: "DOWN: a"},
 			Incident: api.Incident{Title: "title", Cause: api.Cause{Kind: kind}, NamesTotal: 1}}
 		got, _, _ := strings.Cut(m.headline()+"|"+strings.Join(m.details(), "|"), "|Since")
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestDeadNodeBeginsWithTheStateOfTheNames(t *testing.T) {
+	m := Message{Event: "incident.open", Names: &api.Effect{Level: api.EffectOK, Text: "a is up"},
+		Incident: api.Incident{Title: "node ns1 is silent", Cause: api.Cause{Kind: "node"}}}
+	if got, want := m.headline(), "a is up; node ns1 is silent"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -57,7 +57,8 @@ type Message struct {
 	Do       string       `json:"do,omitempty"` // advice for the operator; "": none
 	Incident api.Incident `json:"incident"`
 
-	After *api.Effect `json:"after,omitempty"` // the state of the names of an ended incident; nil: it has none
+	// Names is the present state of the names, for an incident that has ended or is about a node. It may be nil.
+	Names *api.Effect `json:"names_now,omitempty"`
 
 	missed string // the effect of an ended incident that the target did not get in time
 }
@@ -113,6 +114,7 @@ func (m *Message) effect() api.Effect { return *cmp.Or(m.Incident.Effect, &api.E
 //	incident                drain                      other
 //	ended, with names       their state now            their state now
 //	ended, without          Maintenance is over: ...   Resolved: ...
+//	open, of a node                                    the state of all names; ...
 //	open, with an effect    the effect                 the effect
 //	open, without           Maintenance: ...           Incident: ...
 func (m *Message) headline() string {
@@ -121,8 +123,10 @@ func (m *Message) headline() string {
 	case m.Event == testEvent:
 	case m.Event == warningEvent:
 		line = "Warning: " + line
-	case m.After != nil:
-		line = m.After.Text
+	case m.Names != nil && m.state() == "ended":
+		line = m.Names.Text
+	case m.Names != nil:
+		line = m.Names.Text + "; " + line
 	case m.state() == "ended":
 		line = m.ending()
 	case m.effect().Text != "":
@@ -159,7 +163,7 @@ func (m *Message) details() (lines []string) {
 	}
 	cause := cmp.Or(i.Cause.Words, i.Cause.Kind+" "+i.Cause.Name)
 	switch {
-	case m.After != nil:
+	case m.Names != nil && m.state() == "ended":
 		lines = append(lines, m.ending())
 	case !strings.Contains(m.headline(), printable(i.Title)) && !strings.Contains(cause, i.Title):
 		lines = append(lines, "Cause: "+i.Title, cause)
@@ -190,7 +194,7 @@ func (m *Message) affected() string {
 	if len(i.Colos) > 0 {
 		parts = append(parts, "Colos: "+strings.Join(i.Colos, ", "))
 	}
-	if i.NamesTotal > 0 && i.Effect == nil && m.After == nil {
+	if i.NamesTotal > 0 && i.Effect == nil && m.Names == nil {
 		names := fmt.Sprintf("Names: %d", i.NamesTotal)
 		if len(i.Names) > 0 {
 			names += ", such as " + owner(i.Names[0])

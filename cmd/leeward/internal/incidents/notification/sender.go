@@ -37,7 +37,7 @@ type Options struct {
 	Counts    *Counts
 	Logger    *slog.Logger
 
-	After func(api.Incident) *api.Effect // the state of the names of an ended incident; may be nil
+	Names func(api.Incident) *api.Effect // for Message.Names; may be nil
 }
 
 // Claim reserves a notification for this node for a while. ok is false if another node has reserved it. Release it after a failure, so
@@ -251,8 +251,8 @@ func (s *Sender) send(ctx context.Context, n notification, a *attempt) {
 	if s.opts.ToDo != nil && message.Do == "" {
 		message.Do = s.opts.ToDo(n.incident)
 	}
-	if n.ended && s.opts.After != nil {
-		message.After = s.opts.After(n.incident)
+	if s.opts.Names != nil {
+		message.Names = s.opts.Names(n.incident)
 	}
 	log := s.opts.Logger.With("target", s.target.Name, "incident", n.incident.ID, "event", message.Event)
 	var written atomic.Bool
