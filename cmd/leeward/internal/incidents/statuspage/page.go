@@ -100,6 +100,8 @@ func newPage(o Options, log *incident.Log) *page {
 	if u, err := url.Parse(o.URL); err == nil && u.Hostname() != "" {
 		host = u.Hostname()
 	}
+
+	var shown []*incident.Incident
 	states := map[string]state{}
 	for n := range log.Incidents {
 		i := &log.Incidents[n]
@@ -111,10 +113,13 @@ func newPage(o Options, log *incident.Log) *page {
 		if i.Open {
 			addColoStates(i, states)
 		}
-		if len(p.Incidents) >= maxEnded && !i.Open {
-			continue
+		if len(shown) < maxEnded || i.Open {
+			shown = append(shown, i)
 		}
-		public := o.public(i)
+	}
+
+	for _, i := range shown {
+		public := o.public(i, shown)
 		public.tag = "tag:" + host + "," + i.Start.UTC().Format(time.DateOnly) + ":incident/" + i.ID // RFC 4151
 		p.Incidents = append(p.Incidents, public)
 		p.Updated = util.Later(p.Updated, public.Updated)

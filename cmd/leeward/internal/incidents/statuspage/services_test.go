@@ -109,3 +109,19 @@ func TestPageBeginsWithEffect(t *testing.T) {
 		}
 	}
 }
+
+// The log does not say whether a server was left. So a past total outage must not read like two failovers.
+func TestPastOutageIsNoFailover(t *testing.T) {
+	failure := func(on string, from, to int) []incident.Report {
+		down := verdict(from, on, "down", "")
+		return []incident.Report{down, {At: down.At, Kind: incident.Moved, On: on, Share: 1, Worst: 1, Total: 1},
+			verdict(to, on, "up", "")}
+	}
+	for second, failovers := range map[int]int{300: 0, 3000: 2} {
+		reports := append(failure("address:192.0.2.1", 0, 600), failure("address:198.51.100.1", second, 3600)...)
+		got := getPage(t, options(), reports, "/incidents.json")
+		if strings.Count(got, `"ended"`) != 2 || strings.Count(got, "answers changed") != failovers {
+			t.Errorf("the second server fails after %d s: want %d failovers:\n%s", second, failovers, got)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package statuspage
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,10 +12,11 @@ import (
 	"leeward/steering/incident"
 )
 
-// public returns an incident as customers see it.
-func (o *Options) public(i *incident.Incident) publicIncident {
-	p := publicIncident{ID: i.ID, URL: o.URL + "#" + i.ID, State: "ended", Kind: i.Cause.Kind, Title: o.title(i), Text: o.text(i),
-		Start: toSecond(i.Start), Updated: toSecond(i.Updated), Colos: []string{}, Upstreams: []string{}}
+// public returns an incident as customers see it. shown has all incidents of the page.
+func (o *Options) public(i *incident.Incident, shown []*incident.Incident) publicIncident {
+	p := publicIncident{ID: i.ID, URL: o.URL + "#" + i.ID, State: "ended", Kind: i.Cause.Kind, Title: o.title(i),
+		Text: o.text(i, shown), Start: toSecond(i.Start), Updated: toSecond(i.Updated),
+		Colos: []string{}, Upstreams: []string{}}
 	switch i.Cause.Kind {
 	case "operator":
 		p.Kind = "maintenance"
@@ -136,7 +138,7 @@ func (o *Options) describeDrained(target string) string {
 }
 
 // text returns further details of an incident, one sentence each.
-func (o *Options) text(i *incident.Incident) string {
+func (o *Options) text(i *incident.Incident, shown []*incident.Incident) string {
 	var sentences []string
 	add := func(format string, args ...any) { sentences = append(sentences, fmt.Sprintf(format, args...)) }
 	if n := len(i.Colos); n > 0 && (i.Cause.Kind == "upstream" || n > 1) {
@@ -152,13 +154,25 @@ func (o *Options) text(i *incident.Incident) string {
 	if i.Detected > 0 {
 		add("Detected %s after the first failure.", seconds(i.Detected))
 	}
-	if moved := describeMoved(i); moved != "" && o.Levels[i.ID] != api.EffectDown {
+	if moved := describeMoved(i); moved != "" && !o.maybeDown(i, shown) {
 		add("%s", moved)
 	}
 	if reason := drainReason(i); o.Reasons && reason != "" {
 		add("Reason: %s.", strings.TrimSuffix(reason, "."))
 	}
 	return strings.Join(sentences, " ")
+}
+
+// maybeDown reports whether an incident may have left clients without a working server. The log keeps no levels, so
+// an ended incident counts if anything else failed during it.
+func (o *Options) maybeDown(i *incident.Incident, shown []*incident.Incident) bool {
+	if i.Open {
+		return o.Levels[i.ID] == api.EffectDown
+	}
+	return slices.ContainsFunc(shown, func(other *incident.Incident) bool {
+		overlaps := other.Start.Before(i.End) && (other.Open || other.End.After(i.Start))
+		return other != i && other.Cause.Kind != "operator" && overlaps
+	})
 }
 
 // describeMoved says when the answers changed, or returns "". It does not say that they led to working servers, nor
