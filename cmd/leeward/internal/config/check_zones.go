@@ -85,13 +85,13 @@ func (k checker) follow() {
 		k.badKey("zones.follow", "requires cluster")
 	}
 	for i, name := range z.Follow {
-		switch {
-		case name == k.c.Node.Name:
-			k.badKey(item("zones.follow", i), "%q is this node", name)
-		case slices.Contains(z.Follow[:i], name):
+		if slices.Contains(z.Follow[:i], name) {
 			k.badKey(item("zones.follow", i), "%q is listed twice", name)
 		}
 	}
+
+	// All hosts can then share one file.
+	k.c.Zones.Follow = util.Filter(z.Follow, func(name string) bool { return name != k.c.Node.Name })
 }
 
 func (k checker) canary() {

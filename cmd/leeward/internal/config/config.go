@@ -108,7 +108,7 @@ type Zones struct {
 	Serial    Serial
 	Hold      bool          // hold edits that remove half of a zone
 	Delay     time.Duration // serve edits, and apply configurations, this much later; 0: at once
-	Follow    []string      // names of nodes
+	Follow    []string      // names of other nodes
 	Secondary []Secondary
 	Transfer  []Transfer
 	Update    []Update

@@ -76,7 +76,7 @@ func zonesKeys() []key {
 		{name: "delay", kind: duration(0, 24*time.Hour), fallback: "0s",
 			description: "on one node: serve edits, and apply configurations, this much later than others. See [delayed node](../running/edits.md#delayed-node)"},
 		{name: "follow", kind: identifier(), list: true, defaultWords: "[]",
-			description: "nodes whose zones this node [serves too](../guides/replication.md#follow-a-node). Requires `cluster`"},
+			description: "nodes whose zones this node [serves too](../guides/replication.md#follow-a-node). A node ignores its own name. Requires `cluster`"},
 		{name: "secondary", list: true, defaultWords: "[]",
 			description: "zones to transfer from other servers",
 			keys: []key{

@@ -48,7 +48,6 @@ leeward.yaml:10: zones.update[0].key: there is no key "xfr.exampel." in zones.ke
 			want: `leeward.yaml:2: zones.delay: this node is the canary, which must serve edits first`},
 		{name: "follow alone", text: "zones:\n  follow: [ns2]\n", want: `leeward.yaml:2: zones.follow: requires cluster`},
 		{name: "follow itself", text: "node: {name: ns1}\ncluster: {listen: '127.0.0.1:0'}\nzones:\n  follow:\n    - ns2\n    - ns1\n    - ns2\n", want: `
-leeward.yaml:6: zones.follow[1]: "ns1" is this node
 leeward.yaml:7: zones.follow[2]: "ns2" is listed twice
 `},
 		{name: "colo without colos", text: zones + "node: {colo: ams}\n", want: `leeward.yaml:2: node.colo: there is no colo "ams": colos is empty`},

@@ -58,7 +58,7 @@ func All(cfg *config.Config) (api.CheckResult, error) {
 	store := zones.NewStore(z)
 	outcomes := store.Load(false)
 	result.PassedOver = store.PassedOver()
-	if len(outcomes) == 0 && z.Directory != "" {
+	if len(outcomes) == 0 && z.Directory != "" && len(cfg.Zones.Follow) == 0 {
 		result.Warnings = append(result.Warnings, fmt.Sprintf("zones.directory %s has no zone files (NAME.zone)", z.Directory))
 	}
 	if traits := store.Set().Traits(); traits != 0 {

@@ -75,9 +75,10 @@ func Open(inForce func() *settings.Settings, processors int, log *slog.Logger) (
 	return nil, cmp.Or(errors.Join(errs...), ErrNoZone)
 }
 
-// NeedsNoFiles reports whether a node has zones without a file, or tokens that can create them.
+// NeedsNoFiles reports whether a node follows another, has zones without a file, or has tokens that can create them.
 func NeedsNoFiles(cfg *config.Config) bool {
-	return cfg.TakesZones() || dynamic.HasZones(state.Directory(cfg.State.Directory).Dynamic())
+	return len(cfg.Zones.Follow) > 0 || cfg.TakesZones() ||
+		dynamic.HasZones(state.Directory(cfg.State.Directory).Dynamic())
 }
 
 // inspect returns the errors that leeward check finds in a zone that can be served nevertheless.
