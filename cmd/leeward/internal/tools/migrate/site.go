@@ -73,6 +73,11 @@ func (s *Site) Skip(err error) {
 // Skipped returns the errors of skipped zones, nil for none.
 func (s *Site) Skipped() error { return errors.Join(s.skipped...) }
 
+// HasPolicies reports whether a name is steered.
+func (s *Site) HasPolicies() bool {
+	return slices.ContainsFunc(s.Zones, func(z *Zone) bool { return len(z.wants) > 0 })
+}
+
 // Colo is a place with a name on the peer.
 type Colo struct {
 	Name     string

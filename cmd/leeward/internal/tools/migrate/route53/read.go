@@ -35,22 +35,48 @@ type list struct {
 
 // Read reads files in any order, except that the pages of a list follow each other.
 func Read(paths []string) (*migrate.Site, error) {
-	site := &migrate.Site{Peer: "route53"}
 	files := &migrate.Files{Outside: true} // they cannot include files, so every file was chosen by the user
-	e := &export{checks: map[string]*healthCheck{}, nets: &networks{used: map[string]string{}},
-		public: map[string]bool{}}
+	e := newExport()
 	for _, path := range paths {
 		text, err := files.Read(path)
 		if err != nil {
 			return nil, err
 		}
-		in := jsonfile.New(strings.ReplaceAll(text, "\ufeff", ""), path) // PowerShell writes a mark before each page
-		for first := true; first || !in.AtEnd(); first = false {
-			if err := e.document(in); err != nil {
-				return nil, err
-			}
+		if err := e.file(text, path); err != nil {
+			return nil, err
 		}
 	}
+	return e.site()
+}
+
+// ReadText is like Read, for the text of one file.
+func ReadText(text, path string) (*migrate.Site, error) {
+	e := newExport()
+	if err := e.file(text, path); err != nil {
+		return nil, err
+	}
+	return e.site()
+}
+
+func newExport() *export {
+	return &export{checks: map[string]*healthCheck{}, nets: &networks{used: map[string]string{}},
+		public: map[string]bool{}}
+}
+
+// file reads the documents of a file.
+func (e *export) file(text, path string) error {
+	in := jsonfile.New(strings.ReplaceAll(text, "\ufeff", ""), path) // PowerShell writes a mark before each page
+	for first := true; first || !in.AtEnd(); first = false {
+		if err := e.document(in); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// site converts all that was read.
+func (e *export) site() (*migrate.Site, error) {
+	site := &migrate.Site{Peer: "route53"}
 	if err := e.last.complete(); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,294 @@
+// Package hoster reads the file that a DNS hoster exports, and returns the records that another name server needs to
+// give the same answers. It lists each change that it makes.
+//
+// Most exports are almost zone files. The reader knows how those of Cloudflare, GoDaddy, Hetzner, OVH, cPanel and Azure
+// differ from one, and it also reads the JSON of Route 53.
+package hoster
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward/internal/tools/migrate"
+	"leeward/cmd/leeward/internal/tools/migrate/master"
+	"leeward/cmd/leeward/internal/tools/migrate/route53"
+	"leeward/internal/util"
+	"leeward/zones"
+	"leeward/zones/textfile"
+)
+
+// Zone is a converted export.
+type Zone struct {
+	Origin  zones.Name
+	Records []Record // without the SOA and the NS records of the apex, in the order of the export
+	Servers []string // the name servers of the export, such as "ns1.example.net"
+	Changes []Change // in the order of the export
+}
+
+// Record is a record with its comment.
+type Record struct {
+	zones.Record
+	Comment string // without the semicolon
+
+	at migrate.Place
+}
+
+// Change is a difference between the export and the records.
+type Change struct {
+	At   migrate.Place
+	Text string
+	Lost bool // something that worked at the hoster stops working, unless the user acts
+}
+
+func (c Change) String() string {
+	if c.Lost {
+		return fmt.Sprintf("warning: %s: %s", c.At, c.Text)
+	}
+	return fmt.Sprintf("changed: %s: %s", c.At, c.Text)
+}
+
+// Line returns the record as a line of a zone file, without a line end. The owner is relative to origin.
+func (r Record) Line(origin zones.Name) string {
+	line := fmt.Sprintf("%-15s %5d IN %-5s %s", relative(r.Owner, origin), r.TTL, zones.TypeName(r.Type), r.Data())
+	if r.Comment != "" {
+		line += " ; " + r.Comment
+	}
+	return line
+}
+
+func relative(name, origin zones.Name) string {
+	if name.Lower() == origin {
+		return "@"
+	}
+	return (name[:len(name)-len(origin)] + zones.Root).Bare()
+}
+
+// Options configure Read.
+type Options struct {
+	File   string         // name of the export in messages
+	Origin zones.Name     // "": the zone that the export names
+	Files  *migrate.Files // reads the files of $INCLUDE; nil: they are refused
+}
+
+// ErrNoOrigin means that neither the options nor the export name the zone.
+var ErrNoOrigin = errors.New("the export does not name its zone")
+
+const (
+	defaultTTL = 3600           // applies if the export has no TTL at all
+	unknownTTL = math.MaxUint32 // the export has not given a TTL yet
+	maxErrors  = 10
+)
+
+// reader converts one export.
+type reader struct {
+	Zone
+	dotless bool   // the hoster may write full names without the last dot
+	minimum uint32 // of the SOA
+	signed  int    // number of records that the hoster's signer has made
+	errs    []error
+}
+
+// Read converts an export. A record that it does not understand is an error.
+func Read(data []byte, o Options) (*Zone, error) {
+	file := migrate.Place{File: o.File}
+	text, _, err := textfile.Decode(data)
+	if err != nil {
+		return nil, file.Errorf("%w", err)
+	}
+
+	r := &reader{minimum: defaultTTL}
+	read := r.zoneFile
+	if strings.HasPrefix(strings.TrimSpace(text), "{") {
+		read = r.route53
+	}
+	if err := read(text, o); err != nil {
+		return nil, err
+	}
+	if len(r.Records)+len(r.Changes) == 0 {
+		return nil, file.Errorf("no records")
+	}
+
+	r.fitSets()
+	slices.SortStableFunc(r.Changes, func(a, b Change) int {
+		return cmp.Or(strings.Compare(a.At.File, b.At.File), cmp.Compare(a.At.Line, b.At.Line))
+	})
+	if len(r.Servers) > 0 {
+		replaced := Change{At: file, Text: "replaced the NS records: " + strings.Join(r.Servers, ", ")}
+		r.Changes = slices.Insert(r.Changes, 0, replaced)
+	}
+	if r.signed > 0 {
+		r.lose(file, "dropped %s of the old signer: remove the DS record at the registrar, and wait for its TTL "+
+			"before you change the name servers", util.Plural(r.signed, "DNSSEC record"))
+	}
+	return &r.Zone, nil
+}
+
+var (
+	// namesZone matches the comments in which Cloudflare, GoDaddy, Azure and cPanel name the zone.
+	namesZone = regexp.MustCompile(`(?m)^;+[ \t]*(?:Domain:|Zone name:|Zone file for)[ \t]+([\w-]+\.[\w.-]+)[ \t]*$`)
+	// beginsZone matches an $ORIGIN, or an SOA with a full name.
+	beginsZone = regexp.MustCompile(
+		`(?mi)^(?:\$ORIGIN[ \t]+([\w-][\w./-]*)|([\w./-]+\.)[ \t]+(?:\w+[ \t]+){0,2}SOA\s)`)
+	// omitsDots matches the headers of GoDaddy and Azure.
+	omitsDots = regexp.MustCompile(`(?m)^;\s*Exported (\(y-m-d|zone file from Azure)`)
+)
+
+// zoneFile reads an export that looks like a zone file.
+func (r *reader) zoneFile(text string, o Options) (err error) {
+	file := migrate.Place{File: o.File}
+	if r.Origin, err = originOf(text, o.Origin.Lower()); err != nil {
+		return file.Errorf("%w", err)
+	}
+	r.dotless = omitsDots.MatchString(text)
+
+	// Azure's portal writes $ORIGIN without the last dot.
+	dotless := regexp.MustCompile(`(?mi)^(\$ORIGIN[ \t]+` + regexp.QuoteMeta(r.Origin.Bare()) + `)(\s)`)
+	err = master.Read(dotless.ReplaceAllString(text, "$1.$2"), o.File, master.Options{
+		Origin:    r.Origin.String(),
+		TTL:       unknownTTL,
+		Files:     o.Files,
+		Generate:  true,
+		RepeatTTL: true,
+		Record:    r.collect,
+	})
+	return errors.Join(append(r.errs, err)...)
+}
+
+// collect adds a record. It ends the reading only after many errors, so that the user can correct several at once.
+func (r *reader) collect(rec master.Record) error {
+	err := r.add(rec)
+	if err != nil && len(r.errs) == maxErrors {
+		return rec.At.Errorf("too many errors")
+	}
+	if err != nil {
+		r.errs = append(r.errs, err)
+	}
+	return nil
+}
+
+// originOf returns the zone of an export. wanted is "" or the zone that the user expects.
+func originOf(text string, wanted zones.Name) (zones.Name, error) {
+	name := ""
+	if m := namesZone.FindStringSubmatch(text); m != nil {
+		name = m[1]
+	} else if m := beginsZone.FindStringSubmatch(text); m != nil && wanted == "" {
+		name = m[1] + m[2]
+	}
+	switch {
+	case name == "" && wanted == "":
+		return "", ErrNoOrigin
+	case name == "":
+		return wanted, nil
+	}
+
+	origin, err := zones.ParseOrigin(name)
+	if err == nil && wanted != "" && origin.Lower() != wanted {
+		err = otherZone(origin.String(), wanted)
+	}
+	return origin.Lower(), err
+}
+
+func otherZone(found string, wanted zones.Name) error {
+	return fmt.Errorf("this is an export of %s, not of %s", strings.TrimSuffix(found, "."), wanted.Bare())
+}
+
+// route53 reads the JSON of a hosted zone that needs no configuration.
+func (r *reader) route53(text string, o Options) error {
+	file := migrate.Place{File: o.File}
+	site, err := route53.ReadText(text, o.File)
+	if err != nil {
+		return err
+	}
+	if err := site.Skipped(); err != nil {
+		return err
+	}
+	if len(site.Zones) != 1 || site.HasPolicies() {
+		return file.Errorf("expected one hosted zone without routing policies: convert it with leeward import route53")
+	}
+
+	made, err := site.Make(nil)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(made.Files, func(f migrate.File) bool { return strings.HasSuffix(f.Name, ".zone") })
+	if i < 0 {
+		return site.Skipped()
+	}
+	if err := r.zoneFile(made.Files[i].Text, o); err != nil {
+		return err
+	}
+
+	// The lines are those of the converted text, which the user does not have.
+	for i := range r.Records {
+		r.Records[i].at = file
+	}
+	for i := range r.Changes {
+		r.Changes[i].At = file
+	}
+	for _, n := range made.Lost {
+		r.lose(n.At, "%s: %s", n.What, n.Instead)
+	}
+	return nil
+}
+
+func (r *reader) change(at migrate.Place, format string, args ...any) {
+	r.Changes = append(r.Changes, Change{At: at, Text: fmt.Sprintf(format, args...)})
+}
+
+func (r *reader) lose(at migrate.Place, format string, args ...any) {
+	r.Changes = append(r.Changes, Change{At: at, Text: fmt.Sprintf(format, args...), Lost: true})
+}
+
+// label names a record in messages: "www A".
+func (r *reader) label(rec Record) string {
+	return relative(rec.Owner, r.Origin) + " " + zones.TypeName(rec.Type)
+}
+
+// fitSets corrects what only the records of a name together show.
+//
+//	the export has                                    result
+//	a CNAME at the apex, or beside other records      an ALIAS, unless the name has addresses
+//	the same record twice                             the first
+//	several TTLs in an RRset                          the lowest (RFC 2181 section 5.2)
+func (r *reader) fitSets() {
+	key := func(rec Record) zones.Record { return zones.Record{Owner: rec.Owner.Lower(), Type: rec.Type} }
+	lowest, types := map[zones.Record]uint32{}, map[zones.Name][]uint16{}
+	for _, rec := range r.Records {
+		if ttl, known := lowest[key(rec)]; !known || rec.TTL < ttl {
+			lowest[key(rec)] = rec.TTL
+		}
+		types[rec.Owner.Lower()] = util.AppendNew(types[rec.Owner.Lower()], rec.Type)
+	}
+
+	seen := map[zones.Record]bool{}
+	var kept []Record
+	for _, rec := range r.Records {
+		identity := key(rec)
+		if identity.RData = zones.Canonical(rec.Type, rec.RData); seen[identity] {
+			r.change(rec.at, "%s: dropped a duplicate", r.label(rec))
+			continue
+		}
+		seen[identity] = true
+
+		if ttl := lowest[key(rec)]; ttl != rec.TTL {
+			r.change(rec.at, "%s: TTL %d is now %d, the lowest of this name and type", r.label(rec), rec.TTL, ttl)
+			rec.TTL = ttl
+		}
+
+		beside := types[identity.Owner]
+		hasAddresses := slices.Contains(beside, dns.TypeA) || slices.Contains(beside, dns.TypeAAAA)
+		if rec.Type == dns.TypeCNAME && !hasAddresses && (identity.Owner == r.Origin || len(beside) > 1) {
+			r.change(rec.at, "%s: now an ALIAS, because a CNAME cannot stand beside other records", r.label(rec))
+			rec.Type = zones.TypeALIAS
+		}
+		kept = append(kept, rec)
+	}
+	r.Records = kept
+}
