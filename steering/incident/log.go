@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leeward/internal/util"
+	"leeward/steering"
 )
 
 // Log is the result of all reports. It is immutable.
@@ -59,7 +60,11 @@ func Fold(reports []Report) *Log {
 
 		i.addMeasures(l.measures, things)
 		i.addHitNames(o)
-		if i.OnlySeenBy != "" {
+		switch {
+		case i.OnlySeenBy == "":
+		case strings.Contains(i.Title, steering.OneNode): // the title already says why
+			i.qualify("unconfirmed")
+		default:
 			i.qualify("unconfirmed: seen by one node that heard no other")
 		}
 		l.Incidents = append(l.Incidents, i)

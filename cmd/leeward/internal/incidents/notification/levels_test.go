@@ -149,9 +149,9 @@ func TestText(t *testing.T) {
 		share  float64
 		want   string
 	}{
-		{"address", &api.Effect{Level: "down", Text: "DOWN: a"}, 0.5, "DOWN: a|Cause: title|words"},
-		{"address", &api.Effect{Level: "moved", Text: "a is\nup"}, 1, "a is up|Cause: title|words"},
-		{"colo", &api.Effect{Level: "moved", Text: "title"}, 0.4, "title|Cause: words|Moved: 40 % of IPv4 addresses"},
+		{"address", &api.Effect{Level: "down", Text: "DOWN: a"}, 0.5, "DOWN: a|Incident: title|words"},
+		{"address", &api.Effect{Level: "moved", Text: "a is\nup"}, 1, "a is up|Incident: title|words"},
+		{"colo", &api.Effect{Level: "moved", Text: "title"}, 0.4, "title|Incident: words|Moved: 40 % of IPv4 addresses"},
 		{"operator", nil, 0, "Maintenance: title|Cause: words"},
 	} {
 		m := Message{Incident: api.Incident{Title: "title", Cause: api.Cause{Kind: tt.kind, Words: "words"},

@@ -118,7 +118,7 @@ func (m *Message) effect() api.Effect { return *cmp.Or(m.Incident.Effect, &api.E
 //	open, with an effect    the effect                 the effect
 //	open, without           Maintenance: ...           Incident: ...
 func (m *Message) headline() string {
-	line, planned := m.Incident.Title, m.Incident.Cause.Kind == "operator"
+	line := m.Incident.Title
 	switch {
 	case m.Event == testEvent:
 	case m.Event == warningEvent:
@@ -131,12 +131,18 @@ func (m *Message) headline() string {
 		line = m.ending()
 	case m.effect().Text != "":
 		line = m.effect().Text
-	case planned:
-		line = "Maintenance: " + line
 	default:
-		line = "Incident: " + line
+		line = m.label() + line
 	}
 	return printable(line)
+}
+
+// label returns the word before the title of an open incident. Filters in chats look for it.
+func (m *Message) label() string {
+	if m.Incident.Cause.Kind == "operator" {
+		return "Maintenance: "
+	}
+	return "Incident: "
 }
 
 // ending says what has ended.
@@ -161,14 +167,18 @@ func (m *Message) details() (lines []string) {
 	if m.missed != "" {
 		lines = append(lines, "Not delivered at the time: "+m.missed)
 	}
-	cause := cmp.Or(i.Cause.Words, i.Cause.Kind+" "+i.Cause.Name)
+
+	label, cause := "Cause: ", cmp.Or(i.Cause.Words, i.Cause.Kind+" "+i.Cause.Name)
+	if m.state() != "ended" && !strings.HasPrefix(m.headline(), m.label()) {
+		label = m.label()
+	}
 	switch {
 	case m.Names != nil && m.state() == "ended":
 		lines = append(lines, m.ending())
 	case !strings.Contains(m.headline(), printable(i.Title)) && !strings.Contains(cause, i.Title):
-		lines = append(lines, "Cause: "+i.Title, cause)
+		lines = append(lines, label+i.Title, cause)
 	case !strings.Contains(m.headline(), printable(cause)):
-		lines = append(lines, "Cause: "+cause)
+		lines = append(lines, label+cause)
 	}
 	if m.Do != "" {
 		lines = append(lines, "To do: "+m.Do)
