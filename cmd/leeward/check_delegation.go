@@ -26,6 +26,7 @@ const serverTimeout = 2 * time.Second
 // delegationCheck contains the options of check --delegation.
 type delegationCheck struct {
 	zone        string // "" without --delegation
+	site        string
 	servers     []string
 	parents     []string
 	resolvers   []string
@@ -35,6 +36,7 @@ type delegationCheck struct {
 func (d *delegationCheck) flags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&d.zone, "delegation", "", "test the delegation of this `ZONE` as registries do")
+	flags.StringVar(&d.site, "site", "", "with --delegation: `NAME` at your DNS hoster that leads into the zone by a CNAME")
 	flags.StringArrayVar(&d.servers, "server", nil, "with --delegation: address of a name server, `NAME=ADDR[:PORT]`; can be repeated")
 	flags.StringArrayVar(&d.parents, "parent", nil, "with --delegation: server of the parent zone, `ADDR[:PORT]` (default: looked up)")
 	flags.StringArrayVar(&d.resolvers, "resolver", nil, "with --delegation: resolver, `ADDR[:PORT]` (default: those of this host)")
@@ -44,6 +46,8 @@ func (d *delegationCheck) flags(cmd *cobra.Command) {
 // optionWithoutDelegation returns the first option that is valid only with --delegation, if that is missing. Otherwise it returns "".
 func (d *delegationCheck) optionWithoutDelegation() string {
 	switch {
+	case d.site != "":
+		return "--site"
 	case len(d.servers) > 0:
 		return "--server"
 	case len(d.parents) > 0:
@@ -77,7 +81,7 @@ func (d *delegationCheck) run(cmd *cobra.Command, file string, asJSON, strict bo
 	if asJSON {
 		err = printJSON(cmd.OutOrStdout(), report)
 	} else {
-		printDelegation(cmd.OutOrStdout(), report)
+		printDelegation(cmd.OutOrStdout(), report, d.site != "")
 	}
 	if err != nil {
 		return err
@@ -96,6 +100,16 @@ func (d *delegationCheck) survey(cmd *cobra.Command, file string) (*survey.Surve
 	}
 	s := &survey.Survey{Zone: zone.Lower().String(), Known: map[string][]netip.AddrPort{}, Undelegated: d.undelegated,
 		Patience: serverTimeout, TLSPorts: map[uint16]uint16{53: 853}}
+	if d.site != "" {
+		site, err := zones.ParseOrigin(d.site)
+		if err != nil {
+			return nil, usageError{fmt.Errorf("--site: %w", err)}
+		}
+		if d.undelegated {
+			return nil, usageError{errors.New("--site needs the parent, so it cannot be combined with --undelegated")}
+		}
+		s.Site = site.Lower().String()
+	}
 	for _, text := range d.servers {
 		name, at, found := strings.Cut(text, "=")
 		host, err := zones.ParseName(name)
@@ -200,8 +214,9 @@ func serversInFile(cfg *config.Config, origin zones.Name) map[string][]netip.Add
 	return servers
 }
 
-// printDelegation prints the findings, first those of the delegation, then those of each server.
-func printDelegation(out io.Writer, report delegation.Report) {
+// printDelegation prints the findings, first those of the delegation, then those of each server. atHoster means
+// that no registry is involved.
+func printDelegation(out io.Writer, report delegation.Report, atHoster bool) {
 	count := map[delegation.Level]int{}
 	server := ""
 	fmt.Fprintf(out, "delegation of %s\n", report.Zone)
@@ -223,7 +238,12 @@ func printDelegation(out io.Writer, report delegation.Report) {
 		}
 	}
 	verdict := "registries would accept this"
-	if !report.Good {
+	switch {
+	case atHoster && report.Good:
+		verdict = "the delegation works"
+	case atHoster:
+		verdict = "the delegation is not ready for clients"
+	case !report.Good:
 		verdict = "registries would refuse this"
 	}
 	fmt.Fprintf(out, "\n%s: errors %d, warnings %d, notes %d: %s\n", report.Zone, count[delegation.Error],

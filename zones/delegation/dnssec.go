@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"leeward/internal/util"
 )
 
 // keys returns the DNSKEY records of the first server that has any.
@@ -73,7 +75,8 @@ func (j *judgement) checkDS() {
 		j.find(Note, RuleDS, "the zone is signed, but the parent has no DS: resolvers do not validate it yet", "")
 	case len(keys) == 0:
 		j.find(Error, RuleDS,
-			"the parent has a DS, but the zone has no DNSKEY: resolvers that validate refuse all answers",
+			fmt.Sprintf("the parent has a DS (%s), but the zone has no DNSKEY: resolvers that validate refuse all answers",
+				list(util.Map(ds, func(d *dns.DS) uint16 { return d.KeyTag }))),
 			"remove the DS at the parent, or sign the zone")
 		return
 	default:

@@ -19,6 +19,7 @@ type Facts struct {
 	Parent  Parent                  // delegation in the parent zone
 	Names   []Name                  // name servers listed by the parent or the zone
 	Servers []Server                // one for each address of each name server
+	Site    Name                    // name that clients use to reach the zone; without a Host: none
 	Colo    func(netip.Addr) string // returns the colo of an address, "" for none; nil: no colos are configured
 }
 
@@ -30,6 +31,9 @@ type Parent struct {
 	NS     []string                // empty: the parent does not delegate the zone
 	Glue   map[string][]netip.Addr // addresses that the parent publishes, by name server
 	DS     []*dns.DS
+
+	Records     []dns.RR // A, AAAA and CNAME records with which it answers for the zone's name and the site
+	NegativeTTL uint32   // how long resolvers remember that one of its names is missing, in seconds
 }
 
 // Name is a name server.

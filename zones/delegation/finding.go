@@ -51,6 +51,8 @@ const (
 	RuleParent    Rule = "parent"
 	RuleParentNS  Rule = "parent-ns"
 	RuleGlue      Rule = "glue"
+	RuleLeftover  Rule = "leftover"
+	RuleSite      Rule = "site"
 	RuleReferral  Rule = "referral"
 	RuleDNSKEY    Rule = "dnskey"
 	RuleDS        Rule = "ds"
@@ -73,8 +75,9 @@ const (
 func Rules() []Rule {
 	return []Rule{RuleCount, RuleHostname, RuleAlias, RuleAddress, RuleFamilies, RulePublic, RuleNetworks, RuleColos,
 		RuleSerial, RuleSOA, RuleNS, RuleGlueSame, RuleTimers, RulePrimary, RuleMailbox, RuleTTL, RuleParent,
-		RuleParentNS, RuleGlue, RuleReferral, RuleDNSKEY, RuleDS, RuleSignature, RuleCDS, RulePublish, RuleUDP, RuleTCP,
-		RuleTLS, RuleSource, RuleAuthority, RuleCase, RuleRecursion, RuleTransfer, RuleHeader, RuleEDNS}
+		RuleParentNS, RuleGlue, RuleLeftover, RuleSite, RuleReferral, RuleDNSKEY, RuleDS, RuleSignature, RuleCDS,
+		RulePublish, RuleUDP, RuleTCP, RuleTLS, RuleSource, RuleAuthority, RuleCase, RuleRecursion, RuleTransfer,
+		RuleHeader, RuleEDNS}
 }
 
 // Report is the result of leeward check --delegation --json.

@@ -21,6 +21,8 @@ func Judge(f *Facts) Report {
 	j.timers()
 	j.origin()
 	j.parent()
+	j.leftovers()
+	j.site()
 	j.referral()
 	j.checkDS()
 
@@ -77,7 +79,7 @@ func (f *Facts) publish() []string {
 func (j *judgement) publication(records []string) {
 	if len(records) > 0 {
 		j.find(Note, RulePublish, fmt.Sprintf("the parent must publish %d records", len(records)),
-			"enter the records below at the registry")
+			"enter the records below at the registry, or at the DNS hoster of the parent")
 	}
 }
 

@@ -102,6 +102,17 @@ func parentRows() []row {
 		{"parent not asked", func(f *Facts) { f.Parent = Parent{} }, Note, RuleParent, "not asked"},
 		{"parent not found", func(f *Facts) { f.Parent = Parent{Asked: true, Err: "no answer"} }, Warning, RuleParent, "cannot get the delegation from the parent: no answer"},
 		{"parent without delegation", func(f *Facts) { f.Parent = Parent{Asked: true} }, Note, RuleParent, "does not delegate"},
+		{"address beside NS", func(f *Facts) { atHoster(f, "example.com. A 192.0.2.1") }, Error, RuleLeftover,
+			"hides the delegation with example.com A 192.0.2.1"},
+		{"CNAME in place of NS", func(f *Facts) { atHoster(f, "example.com. CNAME old.net."); f.Parent.NS = nil },
+			Warning, RuleLeftover, "example.com CNAME old.net in place of"},
+		{"site without delegation", func(f *Facts) { atHoster(f); f.Parent.NS = nil }, Error, RuleSite, "no delegation"},
+		{"site not moved", func(f *Facts) { atHoster(f, "www.com. CNAME www.example.com.com.") }, Note, RuleSite,
+			"does not lead to the zone yet: the parent has www.com CNAME www.example.com.com"},
+		{"address beside CNAME", func(f *Facts) { atHoster(f, "www.com. CNAME www.example.com.", "www.com. AAAA ::1") },
+			Error, RuleLeftover, "still has www.com AAAA ::1"},
+		{"CNAME to nothing", func(f *Facts) { atHoster(f, "www.com. CNAME ww.example.com.") }, Error, RuleSite,
+			"no address is found"},
 		{"missing in the parent", func(f *Facts) { f.Parent.NS = f.Parent.NS[:2] }, Error, RuleParentNS, "ns3.example.net is in the zone's NS records, but not in the delegation"},
 		{"missing in the zone", func(f *Facts) { changeReplies(f, askNS, func(r *Reply) { r.Msg.Answer = r.Msg.Answer[:2] }) }, Error, RuleParentNS, "ns3.example.net is in the delegation, but not"},
 		{"no glue", func(f *Facts) { delete(f.Parent.Glue, "ns1.example.com.") }, Error, RuleGlue, "no address for ns1.example.com"},
@@ -117,6 +128,18 @@ func parentRows() []row {
 			}
 			withAddresses("ns1.example.com.", append(many, "81.2.69.53")...)(f)
 		}, Warning, RuleReferral, "a referral with all glue"},
+	}
+}
+
+// atHoster makes www.com the site, and gives the parent records of its own.
+func atHoster(f *Facts, records ...string) {
+	f.Site.Host = "www.com."
+	for _, text := range records {
+		rr, err := dns.NewRR(text)
+		if err != nil {
+			panic(err)
+		}
+		f.Parent.Records = append(f.Parent.Records, rr)
 	}
 }
 

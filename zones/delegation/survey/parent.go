@@ -32,6 +32,7 @@ func (s *Survey) parent(ctx context.Context) delegation.Parent {
 		s.read(&p, reply.Msg)
 		if p.Err == "" {
 			s.readDS(ctx, &p, server)
+			p.Records = s.ownRecords(ctx, server)
 			return p
 		}
 	}
@@ -42,7 +43,7 @@ func (s *Survey) parent(ctx context.Context) delegation.Parent {
 //
 //	answer                                              delegation
 //	NS records of the zone, in the authority section    these, with the addresses in the additional section
-//	authoritative NXDOMAIN or NODATA                    none
+//	authoritative NXDOMAIN, NODATA or CNAME             none
 //	authoritative NS records of the zone                unknown: the server also serves the zone itself
 //	other                                               unknown
 func (s *Survey) read(p *delegation.Parent, m *dns.Msg) {
@@ -54,7 +55,7 @@ func (s *Survey) read(p *delegation.Parent, m *dns.Msg) {
 	}
 
 	switch {
-	case m.Authoritative && len(m.Answer) > 0:
+	case m.Authoritative && len(m.Answer) > 0 && m.Answer[0].Header().Rrtype != dns.TypeCNAME:
 		p.Err = fmt.Sprintf("%s also serves the zone itself, so it does not show the delegation", p.Server)
 	case len(hosts) > 0 && !m.Authoritative:
 		p.NS, p.Glue = hosts, map[string][]netip.Addr{}
@@ -75,6 +76,52 @@ func (s *Survey) readDS(ctx context.Context, p *delegation.Parent, server netip.
 	for _, rr := range recordsIn(reply, dns.TypeDS) {
 		p.DS = append(p.DS, rr.(*dns.DS))
 	}
+
+	// If there is a DS, the answer has no SOA record. But the DS query for a name that is not delegated gets one.
+	if len(p.DS) > 0 && s.Site != "" {
+		reply = s.exchange(ctx, server, plain(wildcardBeside(s.Zone), dns.TypeDS, false))
+	}
+	if reply.Msg == nil {
+		return
+	}
+	for _, rr := range reply.Msg.Ns {
+		if soa, ok := rr.(*dns.SOA); ok {
+			p.NegativeTTL = min(soa.Hdr.Ttl, soa.Minttl) // RFC 2308 section 5
+		}
+	}
+}
+
+// ownRecords returns the records with which a server of the parent answers for the zone's name and for the site. Those
+// of the zone's name are omitted if they come from a wildcard, which a delegation overrides.
+func (s *Survey) ownRecords(ctx context.Context, server netip.AddrPort) []dns.RR {
+	ask := func(name string) (records []dns.RR) {
+		for _, rrtype := range []uint16{dns.TypeCNAME, dns.TypeA, dns.TypeAAAA} {
+			for _, rr := range recordsIn(s.exchange(ctx, server, plain(name, rrtype, false)), rrtype) {
+				if dns.CanonicalName(rr.Header().Name) == name {
+					records = append(records, rr)
+				}
+			}
+		}
+		return records
+	}
+
+	records := ask(s.Zone)
+	if len(records) > 0 {
+		for _, wild := range ask(wildcardBeside(s.Zone)) {
+			wild.Header().Name = s.Zone
+			records = slices.DeleteFunc(records, func(rr dns.RR) bool { return dns.IsDuplicate(rr, wild) })
+		}
+	}
+	if s.Site != "" && s.Site != s.Zone {
+		records = append(records, ask(s.Site)...)
+	}
+	return records
+}
+
+// wildcardBeside returns a name with * in place of its first label.
+func wildcardBeside(name string) string {
+	next, _ := dns.NextLabel(name, 0)
+	return "*." + name[next:]
 }
 
 // DS returns the DS records that the parent zone has for the zone. It asks only the parent, and resolvers for the

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,6 +26,7 @@ const (
 // Survey describes the delegation to examine, with all known data. Names are in lower case, with a final dot.
 type Survey struct {
 	Zone        string
+	Site        string                      // as in delegation.Facts; "": none
 	Known       map[string][]netip.AddrPort // addresses of name servers from the caller; these are not looked up
 	Listed      map[string][]netip.Addr     // addresses from the zone file; used if Known and the parent have none
 	Parent      []netip.AddrPort            // servers of the parent zone; empty: Run looks them up
@@ -48,6 +50,11 @@ func (s *Survey) Run(ctx context.Context) (*delegation.Facts, error) {
 		facts.Parent = s.parent(ctx)
 	}
 
+	if s.Site != "" {
+		facts.Site.Host = s.Site
+		facts.Site.Addrs, facts.Site.Alias, facts.Site.Err = s.lookUp(ctx, s.Site)
+	}
+
 	delegated := facts.Parent.NS
 	if len(delegated) == 0 {
 		delegated = slices.Sorted(maps.Keys(s.Known))
@@ -61,6 +68,8 @@ func (s *Survey) Run(ctx context.Context) (*delegation.Facts, error) {
 			why = "none was given"
 		} else if facts.Parent.Err != "" {
 			why = "cannot get the delegation from its parent: " + facts.Parent.Err
+		} else if own := facts.Parent.Records; len(own) > 0 {
+			why += ", but has " + strings.Join(strings.Fields(own[0].String()), " ")
 		}
 		return nil, fmt.Errorf("%w for %s: %s", ErrNobody, s.Zone, why)
 	}

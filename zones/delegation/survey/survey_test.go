@@ -84,6 +84,25 @@ func TestGood(t *testing.T) {
 	}
 }
 
+// The parent's own records at the zone's name are found. Those of a wildcard are no obstacle.
+func TestLeftover(t *testing.T) {
+	undelegated, _, _ := strings.Cut(parent, "example NS")
+	server := leeward(t, "127.0.1.2", map[string]string{"example.com": child})
+	for records, want := range map[string]bool{
+		"example CNAME old.example.net.\n":     true,
+		"example A 192.0.2.1\n* A 192.0.2.2\n": true,
+		"* A 192.0.2.2\n":                      false,
+		"* CNAME old.example.net.\n":           false,
+	} {
+		s := newSurvey(t, server, server)
+		s.Parent = []netip.AddrPort{leeward(t, "127.0.0.4", map[string]string{"com": undelegated + records})}
+		found, all := findingsOf(t, s)
+		if slices.Contains(found, "warning leftover") != want || slices.Contains(found, "warning parent") {
+			t.Errorf("%q: %+v", records, all)
+		}
+	}
+}
+
 // The second server is another product, and the survey must find its faults.
 func TestBroken(t *testing.T) {
 	edited := strings.NewReplacer("hostmaster 1 ", "hostmaster 2 ", " 3600\n@ NS ns1", " 3601\n@ NS ns1", "ns1 A 127.0.1.2", "ns1 A 127.0.0.9").Replace(child)
