@@ -14,6 +14,7 @@ nav:
   - Home: index.md
   - Start:
       - start/install.md
+      - start/one-name.md
       - start/two-servers.md
       - start/getting-started.md
       - start/concepts.md

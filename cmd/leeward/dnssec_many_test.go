@@ -70,8 +70,8 @@ func TestManySignedZones(t *testing.T) {
 // parentTTL is the TTL of the DS records of a hoster.
 const parentTTL = 3 * time.Hour
 
-// hoster has the zones z0.test, z1.test and so on, on two nodes. Their parent zone is on a server of its own.
-type hoster struct {
+// manyZones has the zones z0.test, z1.test and so on, on two nodes. Their parent zone is on a server of its own.
+type manyZones struct {
 	*site
 	t       *testing.T
 	count   int
@@ -95,8 +95,8 @@ type hosterNode struct {
 
 const testOrigin = zones.Name("\x04test\x00")
 
-func newHoster(t *testing.T, count int) *hoster {
-	h := &hoster{site: newSite(t), t: t, count: count, parent: dnsserver.New(), time: peers.NewClock(t), answers: map[bool]int{},
+func newHoster(t *testing.T, count int) *manyZones {
+	h := &manyZones{site: newSite(t), t: t, count: count, parent: dnsserver.New(), time: peers.NewClock(t), answers: map[bool]int{},
 		parentKey: signing.Secret{}.Key(string(testOrigin), signing.ECDSAP256, 0)}
 	h.parentAt = peers.Serve(t, h.parent)
 	for i := range count {
@@ -123,7 +123,7 @@ process: {grace: 0s, user: ""}
 }
 
 // await waits for a condition, which may take longer with more zones.
-func (h *hoster) await(what string, met func() bool) {
+func (h *manyZones) await(what string, met func() bool) {
 	h.Helper()
 	limit := eventTimeout + time.Duration(h.count)*20*time.Millisecond
 	for began := time.Now(); !met(); <-time.After(50 * time.Millisecond) {
@@ -134,7 +134,7 @@ func (h *hoster) await(what string, met func() bool) {
 }
 
 // try runs a command with the configuration of a node, and returns its standard output.
-func (h *hoster) try(n *hosterNode, args ...string) (string, error) {
+func (h *manyZones) try(n *hosterNode, args ...string) (string, error) {
 	if n != nil {
 		args = append(args, "--config", n.name+".yaml")
 	}
@@ -147,7 +147,7 @@ func (h *hoster) try(n *hosterNode, args ...string) (string, error) {
 	return string(out), err
 }
 
-func (h *hoster) command(n *hosterNode, args ...string) string {
+func (h *manyZones) command(n *hosterNode, args ...string) string {
 	h.Helper()
 	began := time.Now()
 	out, err := h.try(n, args...)
@@ -158,9 +158,9 @@ func (h *hoster) command(n *hosterNode, args ...string) string {
 	return out
 }
 
-func (h *hoster) secret() string { return h.command(nil, "keys", "new") }
+func (h *manyZones) secret() string { return h.command(nil, "keys", "new") }
 
-func (h *hoster) setSecrets(text string) {
+func (h *manyZones) setSecrets(text string) {
 	h.Helper()
 	h.write("signing.key", text)
 	for _, n := range h.nodes {
@@ -168,7 +168,7 @@ func (h *hoster) setSecrets(text string) {
 	}
 }
 
-func (h *hoster) start(n *hosterNode) {
+func (h *manyZones) start(n *hosterNode) {
 	h.Helper()
 	log, err := os.OpenFile(h.path(n.name+".log"), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
@@ -187,7 +187,7 @@ func (h *hoster) start(n *hosterNode) {
 
 // restart kills nodes, empties their state directories, and starts them again, with the backup or without. Unbound
 // forgets what it has cached. If a node stays, unbound is asked all the time.
-func (h *hoster) restart(nodes []*hosterNode, restore bool) {
+func (h *manyZones) restart(nodes []*hosterNode, restore bool) {
 	h.Helper()
 	h.clock(parentTTL)
 	if len(nodes) == len(h.nodes) {
@@ -215,7 +215,7 @@ func (h *hoster) restart(nodes []*hosterNode, restore bool) {
 }
 
 // allDS waits until both nodes sign all zones alike, and returns the DS records.
-func (h *hoster) allDS() (ds string) {
+func (h *manyZones) allDS() (ds string) {
 	h.Helper()
 	h.await("both nodes sign alike", func() bool {
 		status, _ := h.try(h.nodes[0], "status", "--json") // the exit code is not 0 while a node is missing
@@ -232,7 +232,7 @@ func (h *hoster) allDS() (ds string) {
 }
 
 // publishDS gives the parent zone the DS records of all zones, and returns them.
-func (h *hoster) publishDS() string {
+func (h *manyZones) publishDS() string {
 	h.Helper()
 	ds := h.allDS()
 	h.await("the second node has all pins", func() bool {
@@ -257,7 +257,7 @@ func (h *hoster) publishDS() string {
 }
 
 // roll takes a step for all zones, expects them at a stage, and returns how long to wait before the next step.
-func (h *hoster) roll(stage string, flags ...string) (wait time.Duration) {
+func (h *manyZones) roll(stage string, flags ...string) (wait time.Duration) {
 	h.Helper()
 	out := h.command(h.nodes[0], append([]string{"dnssec", "roll", "--all", "--json", "--parent", h.parentAt.String()}, flags...)...)
 	var results []api.KeyStepResult

@@ -17,7 +17,7 @@ import (
 const sampleSize = 50
 
 // validate starts unbound, and asks it for new names in a sample of the zones until the test ends.
-func (h *hoster) validate() {
+func (h *manyZones) validate() {
 	h.Helper()
 	anchor, err := dns.NewRR(zones.Record{Owner: testOrigin, Type: dns.TypeDS, RData: string(h.parentKey.DS(string(testOrigin)))}.String())
 	if err != nil {
@@ -50,7 +50,7 @@ func (h *hoster) validate() {
 	})
 }
 
-func (h *hoster) ask(unbound netip.AddrPort, name string) {
+func (h *manyZones) ask(unbound netip.AddrPort, name string) {
 	h.asking.Lock()
 	defer h.asking.Unlock()
 	query := new(dns.Msg).SetQuestion(name, dns.TypeA).SetEdns0(1232, false)
@@ -70,7 +70,7 @@ func (h *hoster) ask(unbound netip.AddrPort, name string) {
 }
 
 // clock advances the clock of unbound.
-func (h *hoster) clock(by time.Duration) {
+func (h *manyZones) clock(by time.Duration) {
 	h.asking.Lock()
 	defer h.asking.Unlock()
 	h.time.Advance(by)
@@ -78,7 +78,7 @@ func (h *hoster) clock(by time.Duration) {
 
 // expect waits until unbound has answered for each zone of the sample once more. All answers since the last call must
 // be secure, or none.
-func (h *hoster) expect(when string, secure bool) {
+func (h *manyZones) expect(when string, secure bool) {
 	h.Helper()
 	count := func() int {
 		h.asking.Lock()

@@ -17,16 +17,24 @@ import (
 	"golang.org/x/term"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/config"
 )
 
 func initCommand() *cobra.Command {
-	var dir, notify string
+	var dir, notify, domain, from string
 	cmd := &cobra.Command{
 		Use:   "init DOMAIN ADDRESS...",
-		Short: "Write the files for a domain with failover between your servers",
-		Long: `Write a configuration, a zone and a gossip key for servers that are both web servers and name servers of a domain.
-Then print the next commands, and what to enter at the registrar. All servers get the same files.
+		Short: "Write the files for a name or a domain with failover between your servers",
+		Long: `Write a configuration, a zone and a gossip key for servers that are both web servers and name servers. Then print
+the next commands, a token for the console, which records to enter where, and how to go back.
+
+A name such as www.example.com moves alone: the domain and its mail stay at your DNS hoster. A registered domain such
+as example.com moves whole. The Public Suffix List tells the two apart. If it is wrong for you, give --domain: the zone
+at your hoster, or DOMAIN again to move it whole.
+
+With --from, a whole domain keeps the records in your hoster's export. The domain itself and www get the addresses of
+your servers. Each change is printed.
 
 Give one ADDRESS for each server. Clients get the first server whose web site works. Join the IPv4 and IPv6 addresses of
 one server with a comma. If a server is behind NAT, add its private address in the same way.
@@ -35,7 +43,8 @@ With --notify, Leeward tells you of outages by mail, on your phone or in a chat:
 
 On a terminal, init asks for missing arguments, and then also where to notify you. If one of the files exists, it
 writes nothing.`,
-		Example: `  leeward init example.com 192.0.2.10 198.51.100.20
+		Example: `  leeward init www.example.com 192.0.2.10 198.51.100.20                               keep the DNS hoster
+  leeward init example.com 192.0.2.10 198.51.100.20 --from export.txt                 move a domain that is in use
   leeward init example.com 192.0.2.10,2001:db8:1::10 198.51.100.20,2001:db8:2::20     with IPv6
   leeward init example.com 192.0.2.10,10.0.0.5 198.51.100.20 --out dns                the first is behind NAT`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -53,7 +62,7 @@ writes nothing.`,
 			if err := argCount(2, anyNumber)(cmd, args); err != nil {
 				return err
 			}
-			s, err := parseSetup(args[0], args[1:])
+			s, err := parseSetup(args[0], domain, args[1:])
 			if err != nil {
 				return usageError{err}
 			}
@@ -62,12 +71,18 @@ writes nothing.`,
 				return usageError{fmt.Errorf("--notify %w", err)}
 			}
 			s.notify = notify
+			if from != "" {
+				if s.export, err = s.readExport(from); err != nil {
+					return usageError{err}
+				}
+			}
+			s.token, s.tokenHash = admin.NewToken()
 
 			files := []newFile{
 				{name: "leeward.yaml", text: s.configuration()},
 				{name: "gossip.key", text: cluster.NewKey() + "\n", secret: true},
-				{name: s.zoneFile(), text: s.zone()},
 			}
+			files = append(files, s.zoneFiles()...)
 			if notify != "" {
 				files = append(files, newFile{name: notifyFile, text: notify + "\n", secret: true})
 			}
@@ -78,12 +93,19 @@ writes nothing.`,
 			for _, f := range files {
 				fmt.Fprintf(cmd.OutOrStdout(), "wrote %s\n", filepath.Join(dir, f.name))
 			}
+			if s.export != nil {
+				for _, change := range s.export.Changes {
+					fmt.Fprintln(cmd.OutOrStdout(), change)
+				}
+			}
 			s.printSteps(cmd.OutOrStdout(), dir, hostAddresses())
 			warn(cmd.ErrOrStderr(), s.warnings())
 			return nil
 		},
 	}
 	cmd.Flags().StringVar(&dir, "out", ".", "`DIRECTORY` to write into")
+	cmd.Flags().StringVar(&domain, "domain", "", "the `ZONE` that has DOMAIN today (default: the registered domain)")
+	cmd.Flags().StringVar(&from, "from", "", "`FILE` that your DNS hoster has exported, with the records of the domain")
 	cmd.Flags().StringVar(&notify, "notify", "", "`URL` to notify of outages, such as ntfy://ntfy.sh/TOPIC")
 	return cmd
 }
@@ -95,7 +117,7 @@ func askMissing(lines *bufio.Scanner, out io.Writer, args []string) []string {
 	for {
 		switch len(all) {
 		case 0:
-			fmt.Fprint(out, "Domain, such as example.com: ")
+			fmt.Fprint(out, "One name, such as www.example.com, or a whole domain, such as example.com: ")
 		case 1:
 			fmt.Fprint(out, "Address of the primary server: ")
 		default:
@@ -111,7 +133,7 @@ func askMissing(lines *bufio.Scanner, out io.Writer, args []string) []string {
 			return all
 		}
 		if with := slices.Concat(all, words); len(words) > 0 {
-			if _, err := parseSetup(with[0], with[1:]); err != nil {
+			if _, err := parseSetup(with[0], "", with[1:]); err != nil {
 				fmt.Fprintln(out, err)
 			} else {
 				all = with

@@ -1,22 +1,66 @@
 package main
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
+	"golang.org/x/net/publicsuffix"
+
+	"leeward/cmd/leeward/internal/tools/migrate/hoster"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
 )
 
-// setup is a domain with the servers that init prepares for it.
+// setup is a name with the servers that init prepares for it. Names are in lower-case ASCII, without the final dot.
 type setup struct {
-	domain string      // in lower-case ASCII, without the final dot
-	hosts  []setupHost // in the order of the failover
-	notify string      // URL to notify of outages; "": none
+	name      string       // as the user gave it
+	domain    string       // the registered domain: name, or a name above it
+	hosts     []setupHost  // in the order of the failover
+	notify    string       // URL to notify of outages; "": none
+	export    *hoster.Zone // records from --from; nil: none
+	token     string       // for the console
+	tokenHash [sha256.Size]byte
+}
+
+// keepsHoster reports whether Leeward gets only one name, while the domain stays at its DNS hoster.
+func (s setup) keepsHoster() bool { return s.name != s.domain }
+
+// origin returns the zone that has the policy. If the hoster keeps the domain, this is a new zone below it.
+func (s setup) origin() string {
+	switch {
+	case !s.keepsHoster():
+		return s.name
+	case strings.HasSuffix("."+s.labels(), ".leeward"):
+		return "failover." + s.domain
+	}
+	return "leeward." + s.domain
+}
+
+// labels returns the name without its domain.
+func (s setup) labels() string { return strings.TrimSuffix(s.name, "."+s.domain) }
+
+// target returns the name to which the hoster's CNAME leads.
+func (s setup) target() string { return s.labels() + "." + s.origin() }
+
+// hasOwnZone reports whether a name below the domain also gets a zone, so that it can be delegated itself. That zone
+// has the names that a whole domain gets, including www, so it makes no sense for a name that begins with www.
+func (s setup) hasOwnZone() bool { return !strings.HasPrefix(s.name, "www.") }
+
+// outsideName returns the name of a name server in the hoster's zone. There it needs no glue. Plain ns1 may be in use.
+func (s setup) outsideName(h setupHost) string { return h.name + "-leeward." + s.domain }
+
+// voters returns the voting nodes. Of two hosts it is the standby, because edits are needed most when the primary is
+// down.
+func (s setup) voters() []setupHost {
+	if len(s.hosts) < 3 {
+		return s.hosts[len(s.hosts)-1:]
+	}
+	return s.hosts[:3]
 }
 
 // setupHost is a web server that is also a name server.
@@ -39,9 +83,16 @@ func (s setup) all(has func(setupHost) bool) bool { return util.Count(s.hosts, h
 // mostHosts is the number of name servers that registries accept for a domain.
 const mostHosts = 13
 
-func parseSetup(domain string, hosts []string) (s setup, err error) {
-	if s.domain, err = parseDomain(domain); err != nil {
+// parseSetup parses the arguments of init. domain is the value of --domain.
+func parseSetup(name, domain string, hosts []string) (s setup, err error) {
+	if s.name, err = parseDomain(name); err != nil {
 		return s, err
+	}
+	if s.domain, err = domainOf(s.name, domain); err != nil {
+		return s, err
+	}
+	if s.keepsHoster() && max(len("_steer."+s.target()), len(s.outsideName(setupHost{name: "ns13"}))) > longestName {
+		return s, fmt.Errorf("%q is too long for one name: add --domain with the same name", util.Cut(name))
 	}
 	if len(hosts) > mostHosts {
 		return s, fmt.Errorf("a domain can have at most %d name servers: add the other web servers to the zone later",
@@ -71,8 +122,26 @@ func parseSetup(domain string, hosts []string) (s setup, err error) {
 	return s, nil
 }
 
-// longestDomain leaves room for the longest name that the zone has.
-const longestDomain = 253 - len("_steer.www.")
+// domainOf returns the domain of a name: the given one, or else the registered one by the Public Suffix List.
+func domainOf(name, given string) (string, error) {
+	if given == "" {
+		if domain, err := publicsuffix.EffectiveTLDPlusOne(name); err == nil {
+			return domain, nil
+		}
+		return name, nil // it is a public suffix itself
+	}
+
+	domain, err := parseDomain(given)
+	if err != nil || !strings.HasSuffix("."+name, "."+domain) {
+		return "", fmt.Errorf("--domain must be %s or a domain above it, not %q", name, util.Cut(given))
+	}
+	return domain, nil
+}
+
+const (
+	longestName   = 253
+	longestDomain = longestName - len("_steer.www.") // leaves room for the longest name that the zone has
+)
 
 // parseDomain accepts a domain in any case, in Unicode, and as the URL of its home page.
 func parseDomain(word string) (string, error) {
@@ -90,13 +159,9 @@ func parseDomain(word string) (string, error) {
 		return "", err
 	}
 	labels := strings.Split(domain, ".")
-	switch {
-	case len(labels) < 2 || len(domain) > longestDomain || slices.ContainsFunc(labels, isBadLabel),
-		strings.Trim(labels[len(labels)-1], "0123456789") == "":
-		return "", fmt.Errorf("%q is not a domain (example: example.com)", util.Cut(word))
-	case labels[0] == "www" && len(labels) > 2:
-		return "", fmt.Errorf("give the domain without www, as you have registered it: %s",
-			strings.TrimPrefix(text, "www."))
+	if len(labels) < 2 || len(domain) > longestDomain || slices.ContainsFunc(labels, isBadLabel) ||
+		strings.Trim(labels[len(labels)-1], "0123456789") == "" {
+		return "", fmt.Errorf("%q is not a domain (examples: www.example.com, example.com)", util.Cut(word))
 	}
 	return domain, nil
 }
@@ -170,9 +235,12 @@ func (s setup) addresses() (list []netip.Addr) {
 	return list
 }
 
-func (s setup) warnings() []string {
-	list := []string{fmt.Sprintf("the zone has no mail records. If %s is in use, copy its MX, TXT and all other records "+
-		"into %s before you change the name servers, or its mail stops", s.domain, s.zoneFile())}
+func (s setup) warnings() (list []string) {
+	if !s.keepsHoster() && s.export == nil {
+		list = append(list, fmt.Sprintf("the zone has no mail records. If %s is in use, its mail stops when you change "+
+			"the name servers. Give the export of your DNS hoster with --from, or keep the hoster: leeward init www.%[1]s",
+			s.name))
+	}
 
 	if internal := util.Filter(s.addresses(), isInternal); len(internal) > 0 {
 		list = append(list,

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"leeward/internal/util"
 )
 
 // Whatever init accepts must pass a strict check.
@@ -52,10 +54,46 @@ func TestInitResults(t *testing.T) {
 	}
 }
 
+// A name below a registered domain moves alone, and its steps never lead to the registrar's form.
+func TestInitKeepsHoster(t *testing.T) {
+	for _, row := range []struct{ args, target, zones string }{
+		{"www.example.com", "www.leeward.example.com", "leeward.example.com"},
+		{"www.example.co.uk", "www.leeward.example.co.uk", "leeward.example.co.uk"},
+		{"www.me.duckdns.org", "www.leeward.me.duckdns.org", "leeward.me.duckdns.org"},
+		{"a.b.example.com", "a.b.leeward.example.com", "a.b.example.com leeward.example.com"},
+		{"leeward.example.com", "leeward.failover.example.com", "failover.example.com leeward.example.com"},
+		{"www.lab.uni.edu --domain lab.uni.edu", "www.leeward.lab.uni.edu", "leeward.lab.uni.edu"},
+		{"lab.uni.edu --domain lab.uni.edu", "", "lab.uni.edu"},
+		{"example.co.uk", "", "example.co.uk"},
+	} {
+		dir, args := t.TempDir(), strings.Fields(row.args)
+		var said strings.Builder
+		code := run(slices.Concat([]string{"init", "--out", dir}, args, []string{"192.0.2.1", "192.0.2.2"}), &said, &said)
+		steps, alone := oneSpace(said.String()), row.target != ""
+		if code != exitDone || strings.Contains(steps, args[0]+" CNAME "+row.target+".") != alone ||
+			strings.Contains(steps, "answers http://"+args[0]+"/") != alone ||
+			strings.Contains(steps, "glue") == alone || strings.Contains(steps, "warning") == alone {
+			t.Errorf("%s: exit code %d: %s", row.args, code, &said)
+		}
+
+		files, err := filepath.Glob(filepath.Join(dir, "zones", "*"))
+		origins := util.Map(files, func(file string) string { return strings.TrimSuffix(filepath.Base(file), ".zone") })
+		if got := strings.Join(origins, " "); err != nil || got != row.zones {
+			t.Errorf("%s: got the zones %s, want %s: %v", row.args, got, row.zones, err)
+		}
+
+		said.Reset()
+		code = run([]string{"check", "--strict", "--config", filepath.Join(dir, "leeward.yaml")}, &said, &said)
+		if code != exitDone || strings.Contains(said.String(), "warning") {
+			t.Errorf("%s: check: exit code %d: %s", row.args, code, &said)
+		}
+	}
+}
+
 func TestInitRefuses(t *testing.T) {
 	for args, want := range map[string]string{
 		"192.0.2.1 192.0.2.2":                      "the domain comes first",
-		"www.example.com 192.0.2.1":                "without www",
+		"www.a.org 192.0.2.1 --domain w.a.org":     "--domain must be www.a.org or a domain above it",
 		"https://example.com/shop 192.0.2.1":       "is not a domain",
 		"../example.com 192.0.2.1":                 "is not a domain",
 		"me@example.com 192.0.2.1":                 "is not a domain",
@@ -81,7 +119,7 @@ func TestInitRefuses(t *testing.T) {
 
 func TestInitAsks(t *testing.T) {
 	for _, row := range []struct{ args, typed, want, says string }{
-		{"", "a.org\n192.0.2.1\n192.0.2.2\n\n", "a.org 192.0.2.1 192.0.2.2", "Domain"},
+		{"", "a.org\n192.0.2.1\n192.0.2.2\n\n", "a.org 192.0.2.1 192.0.2.2", "whole domain"},
 		{"a.org", "\n192.0.2.1, 2001:db8::1\n\n", "a.org 192.0.2.1,2001:db8::1", "primary"},
 		{"", "a\na.org\n192.0.2.1\n192.0.2.1\n192.0.2.2\n\n", "a.org 192.0.2.1 192.0.2.2", "given twice"},
 		{"a.org", "192.0.2.1\n", "a.org", "standby"}, // Ctrl-D

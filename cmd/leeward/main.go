@@ -90,7 +90,7 @@ Messages name pages of the manual as docs/PAGE. The folder docs is in /usr/share
 Exit codes: 0 done; 1 done, but the result is bad: a zone with an error, a refused drain, a timeout; 2 wrong usage or
 configuration, or the server cannot start; 3 no server answered.`,
 		Example: `  leeward demo                                    try a whole network on this host
-  leeward init example.com 192.0.2.10 198.51.100.20
+  leeward init www.example.com 192.0.2.10 198.51.100.20
   leeward check --config leeward.yaml             check the configuration and its zones
   leeward serve --last-good --config leeward.yaml
   leeward tokens new --name me --role admin       a token for the console and the API

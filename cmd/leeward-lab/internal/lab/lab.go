@@ -109,7 +109,7 @@ func (l *Lab) Close() error {
 }
 
 // Init runs "leeward init" for some servers, and returns its files by name. Call it in Options.Before: all nodes start
-// with these files, including the caller's changes.
+// with these files, including the caller's changes. If they follow each other, only the first gets the zone.
 func (l *Lab) Init(servers []string) (map[string]string, error) {
 	dir := filepath.Join(l.Dir, "init")
 	args := append([]string{"init", "--out", dir, plan.Origin}, servers...)
@@ -141,6 +141,12 @@ func (l *Lab) startNodes() error {
 			ZoneFile:        l.World.Zone(l.opts.TTL, l.Names),
 		}
 		maps.Copy(files, l.opts.Files)
+		if strings.Contains(l.opts.Files[Configuration], "follow:") && c.Name != l.World.Colos[0].Name {
+			delete(files, ZoneFile)
+			if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, ZoneFile)), 0o755); err != nil {
+				return err
+			}
+		}
 		for name, text := range files {
 			if err := write(filepath.Join(dir, name), text); err != nil {
 				return err

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -36,7 +37,7 @@ func fromInit() []Scenario {
 			interval: often},
 		{Name: "init-witness", world: plan.Two, bare: true, before: setup{witness: true}.write, play: onSite(noWitness),
 			About: "the only witness is dead: status names it, and clients still leave a dead host and a closed port"},
-		{Name: "init-new-url", world: plan.Two, bare: true, before: setup{}.write, play: onSite(newURL),
+		{Name: "init-new-url", world: plan.Two, bare: true, before: setup{copies: true}.write, play: onSite(newURL),
 			About: "a firewall closes the primary's port, and only its node gets a new check URL: clients stay away"},
 	}
 }
@@ -48,6 +49,7 @@ const partialLimit = 30 * time.Second
 type setup struct {
 	manual  bool // return=manual
 	witness bool // the only witness is deadWitness
+	copies  bool // each node has its own zone file, and follows no other
 }
 
 // write creates the files of all nodes. In a world with IPv6, only the primary publishes such an address.
@@ -75,7 +77,12 @@ func (set setup) write(l *lab.Lab) error {
 	if set.witness {
 		steering += fmt.Sprintf(", witnesses: [{address: %s}]", deadWitness(w))
 	}
-	files[lab.Configuration] += plan.ProcessKeys + "steering: {" + steering + "}\n"
+	replaced := `(?m)^admin:\n(?: .*\n)*` // by plan.ProcessKeys
+	if set.copies {
+		replaced += `|, follow: \[.*\]`
+	}
+	files[lab.Configuration] = regexp.MustCompile(replaced).ReplaceAllString(files[lab.Configuration], "") +
+		plan.ProcessKeys + "steering: {" + steering + "}\n"
 	if set.manual {
 		files[lab.ZoneFile] = strings.Replace(files[lab.ZoneFile], "; policy=", "; return=manual; policy=", 1)
 	}
