@@ -73,6 +73,7 @@ nav:
       - reference/powerdns-api.md
       - reference/dyndns.md
       - reference/access.md
+      - reference/history.md
       - reference/console.md
       - reference/incidents.md
       - reference/notifications.md

@@ -26,6 +26,7 @@ func addCompletions(root *cobra.Command) {
 		"drain": targetWords, "undrain": drainedWords, "incidents": incidentWords,
 		"explain": nameWords, "return": nameWords,
 		"reload": zoneWords, "zone diff": zoneWords, "zone versions": zoneWords, "zone rollback": zoneWords,
+		"zone history": zoneWords, "zone undo": zoneWords,
 		"zone records": zoneWords, "dnssec ds": zoneWords, "dnssec status": zoneWords, "dnssec roll": zoneWords,
 		"dnssec unsign": zoneWords,
 	} {

@@ -162,10 +162,12 @@ var withJSON = []string{
 	"whatif --down colo:ams",
 	"zone deleted",
 	"zone diff example.com",
+	"zone history example.com",
 	"zone records example.com",
 	"zone remove-records www.example.com",
 	"zone restore example.com",
 	"zone rollback example.com",
+	"zone undo example.com 1",
 	"zone versions example.com",
 }
 

@@ -24,6 +24,7 @@ func zoneCommand() *cobra.Command {
 		RunE: help,
 	}
 	cmd.AddCommand(zoneDiffCommand(), zoneVersionsCommand(), zoneRollbackCommand(), zoneRecordsCommand(), zoneRemoveCommand())
+	cmd.AddCommand(zoneHistoryCommand(), zoneUndoCommand())
 	cmd.AddCommand(zoneDeletedCommand(), zoneRestoreCommand())
 	return cmd
 }

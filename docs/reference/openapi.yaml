@@ -3537,6 +3537,49 @@ components:
             type: string
           type: array
       type: object
+    Undo:
+      description: Undo is the result of a request to undo a change.
+      properties:
+        added:
+          description: at most 100
+          items:
+            type: string
+          type: array
+        done:
+          description: 'false: nothing has changed, because of the error or the warnings'
+          type: boolean
+        error:
+          description: 'why the change cannot be undone, and what to do instead; "": it can'
+          type: string
+        more:
+          description: number of records beyond these
+          type: integer
+        removed:
+          description: at most 100
+          items:
+            type: string
+          type: array
+        warnings:
+          description: of the checks, about the zone after the undo
+          items:
+            type: string
+          type: array
+      required:
+        - done
+        - error
+        - warnings
+        - removed
+        - added
+        - more
+      type: object
+    UndoRequest:
+      additionalProperties: false
+      description: UndoRequest is the body of a request to undo a change.
+      properties:
+        force:
+          description: undo the change although the checks warn
+          type: boolean
+      type: object
     UpgradeRequest:
       additionalProperties: false
       description: UpgradeRequest is the body of POST /v1/upgrade.
@@ -3884,6 +3927,43 @@ components:
         - dynamic
         - hidden
       type: object
+    ZoneChange:
+      description: ZoneChange is a change of the records of a zone.
+      properties:
+        added:
+          description: at most 100
+          items:
+            type: string
+          type: array
+        at:
+          format: date-time
+          type: string
+        by:
+          description: a token, user or key; the path of the file, or the server that it came from
+          type: string
+        id:
+          description: a number, or f and six more characters for a change of the file on this node
+          type: string
+        more:
+          description: number of records beyond these
+          type: integer
+        removed:
+          description: at most 100
+          items:
+            type: string
+          type: array
+        via:
+          description: api (also the console), update (also routers), or file (also another server)
+          type: string
+      required:
+        - id
+        - at
+        - via
+        - by
+        - removed
+        - added
+        - more
+      type: object
     ZoneDiff:
       description: ZoneDiff is the difference between the zone in service and its file, as lines of a zone file. It has the SOA only if that differs.
       properties:
@@ -3923,6 +4003,24 @@ components:
         - added
         - dynamic
         - hidden
+      type: object
+    ZoneHistory:
+      description: ZoneHistory is a part of the history of a zone.
+      properties:
+        changes:
+          description: the newest first
+          items:
+            $ref: '#/components/schemas/ZoneChange'
+          type: array
+        total:
+          description: number of changes that the caller may see
+          type: integer
+        zone:
+          type: string
+      required:
+        - zone
+        - total
+        - changes
       type: object
     ZoneList:
       description: ZoneList is a selection of zones.
@@ -5738,6 +5836,112 @@ paths:
       tags:
         - zones
       x-role: read
+  /v1/zones/{zone}/history:
+    get:
+      operationId: get_v1_zones_zone_history
+      parameters:
+        - in: path
+          name: zone
+          required: true
+          schema:
+            type: string
+        - description: number of changes to skip; default 0
+          in: query
+          name: offset
+          schema:
+            type: string
+        - description: number of changes, up to 1000; default 100
+          in: query
+          name: limit
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ZoneHistory'
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "404":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Error'
+          description: There is no such zone or name.
+        "409":
+          $ref: '#/components/responses/Refused'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: One page of the changes of a zone, the newest first
+      tags:
+        - zones
+      x-role: read
+      x-scoped: true
+  /v1/zones/{zone}/history/{change}/undo:
+    post:
+      operationId: post_v1_zones_zone_history_change_undo
+      parameters:
+        - in: path
+          name: zone
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: change
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/UndoRequest'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Undo'
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "404":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Error'
+          description: There is no such zone or name.
+        "409":
+          $ref: '#/components/responses/Refused'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/NotJSON'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: Undo a change of a zone, or say why that is not possible
+      tags:
+        - zones
+      x-role: edit
+      x-scoped: true
   /v1/zones/{zone}/records:
     get:
       operationId: get_v1_zones_zone_records

@@ -12,5 +12,6 @@
 //   - The base of a zone is its file or its head, without dynamic records.
 //   - A dynamic record is hidden if it conflicts with the zone file. It is unfit if leeward check would report it as an
 //     error. Both kinds are stored, but not served.
+//   - The history of a zone has the last changes that requests made to its records (history.go).
 //   - A batch is a list of requests that are decided together. Its result is one Entry.
 package update

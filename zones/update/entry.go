@@ -110,12 +110,7 @@ func (e Entry) MarshalBinary() ([]byte, error) {
 		to = binary.BigEndian.AppendUint32(append(to, z.origin...), z.offset)
 		to = binary.AppendUvarint(to, uint64(len(z.nodes)))
 		for _, n := range z.nodes {
-			label := strings.TrimSuffix(string(n.name), string(z.origin))
-			to = append(append(to, byte(len(label))), label...)
-			to = binary.AppendUvarint(to, uint64(len(n.sets)))
-			for _, s := range n.sets {
-				to = s.encode(to)
-			}
+			to = n.encode(to, z.origin)
 		}
 
 		if format == secondFormat {
@@ -132,6 +127,16 @@ func (e Entry) MarshalBinary() ([]byte, error) {
 		}
 	}
 	return to, nil
+}
+
+func (n *node) encode(to []byte, origin zones.Name) []byte {
+	label := strings.TrimSuffix(string(n.name), string(origin))
+	to = append(append(to, byte(len(label))), label...)
+	to = binary.AppendUvarint(to, uint64(len(n.sets)))
+	for _, s := range n.sets {
+		to = s.encode(to)
+	}
+	return to
 }
 
 func (s rrset) encode(to []byte) []byte {

@@ -55,6 +55,9 @@ type Server struct {
 	Signed  *zones.Set        // the zones in service; nil: none is signed
 	Network *steering.Network // for the policies of zones without a file
 	Now     time.Time
+
+	// CustomerOf returns the name of the customer who has a zone, or "". If it is nil, changes leave no history.
+	CustomerOf func(origin zones.Name) string
 }
 
 // Evaluate decides about a batch of requests, like the function of the same name.
@@ -72,6 +75,9 @@ func (server Server) EvaluateGroups(s *State, groups []*Group) (Entry, []Result)
 	for _, g := range groups {
 		if g.decided != nil && b.stillValid(g) {
 			b.store(g.decided.entry)
+			for origin, changes := range g.decided.history {
+				b.history[origin] = append(b.history[origin], changes...)
+			}
 			results = append(results, g.results...)
 		} else {
 			results = append(results, b.evaluateAll(g.Requests)...)
@@ -81,11 +87,13 @@ func (server Server) EvaluateGroups(s *State, groups []*Group) (Entry, []Result)
 	for _, origin := range slices.Sorted(maps.Keys(b.drafts)) {
 		b.entry.zones = append(b.entry.zones, b.drafts[origin].entries()...)
 	}
+	b.entry.zones = append(b.entry.zones, b.historyEntries()...)
 	return b.entry, results
 }
 
 // Try decides about one request, and returns its zone as it would be afterwards, or nil if there would be none.
 func (server Server) Try(s *State, r Request) (*zones.Zone, Result) {
+	server.CustomerOf = nil
 	entry, results := server.Evaluate(s, []Request{r})
 	s = s.With(entry)
 
@@ -104,12 +112,15 @@ type batch struct {
 	state   *State
 	entry   Entry
 	drafts  map[zones.Name]*draft
+	history map[zones.Name][]pending
 	used    size // by the state and the drafts
 	written int  // octets that the requests so far add to the entry
 }
 
 func (server Server) newBatch(s *State) *batch {
-	return &batch{Server: server, state: s, used: s.used, drafts: map[zones.Name]*draft{}}
+	b := &batch{Server: server, state: s, used: s.used}
+	b.drafts, b.history = map[zones.Name]*draft{}, map[zones.Name][]pending{}
+	return b
 }
 
 func (b *batch) evaluateAll(requests []Request) []Result {
@@ -209,6 +220,7 @@ func (b *batch) change(d *draft, r *Request) Result {
 		return result
 	}
 
+	b.remember(d, r)
 	d.commit()
 	b.used, b.written = size{b.used.records + records, b.used.octets + octets}, b.written+written
 	return result

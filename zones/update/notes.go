@@ -200,6 +200,9 @@ func (b *batch) withNotes(r *Request, decide func(*Request) Result) Result {
 	}
 	if r.Order == Create {
 		e.zones = append(e.zones, b.dropNotes(notesOrigin(r.Zone, false))...)
+		if b.state.deleted.Get(r.Zone) != nil && b.Files.Zone(r.Zone) == nil {
+			e.zones = append(e.zones, b.dropHistory(r.Zone)...)
+		}
 	}
 
 	if len(d.before) > 0 { // the zone itself counts as changed, too

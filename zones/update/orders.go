@@ -288,6 +288,9 @@ func (b *batch) purge() {
 			if b.state.Head(origin) == nil {
 				e.zones = append(e.zones, b.dropNotes(notesOrigin(origin, true))...)
 			}
+			if b.base(origin) == nil {
+				e.zones = append(e.zones, b.dropHistory(origin)...)
+			}
 		}
 	}
 

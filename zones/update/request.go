@@ -33,7 +33,7 @@ type Request struct {
 	Labels map[string]string // for the Head; other labels stay, and "" removes one
 	Notes  []Note            // for Create, and for a strict Change; release 0.3 does not understand them
 	Scope  Scope             // for Create and Restore
-	Token  Token             // to add (Grant), to remove by name (Revoke), or of the customer (Delete, Restore)
+	Token  Token             // to add (Grant), to remove by name (Revoke), or else of the customer; By is the author
 }
 
 // Order is the operation that a request asks for.
@@ -127,7 +127,7 @@ func (r *Request) MarshalBinary() ([]byte, error) {
 		}
 	}
 
-	if r.Standard() {
+	if r.Standard() && r.Token.By == "" {
 		return to, nil
 	}
 

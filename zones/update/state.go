@@ -23,6 +23,7 @@ type State struct {
 
 	records int  // dynamic records of the zones that are not deleted
 	used    size // by all zones, with their heads
+	history int  // octets of all histories, which have limits of their own
 }
 
 // Crowded reports whether the dynamic records use more than nine tenths of a limit, in number or in octets.
@@ -114,6 +115,10 @@ func (e edit[K, V]) result() util.Table[K, V] { return e.table.With(e.changes) }
 
 // count adds a zone and its deleted version to the sums, or subtracts them. Both may be nil.
 func (s *State) count(origin zones.Name, live, deleted *content, sign int) {
+	if isForHistory(origin) {
+		s.history += sign * cmp.Or(live, &content{}).octets
+		return
+	}
 	if live != nil && !isForNotes(origin) {
 		s.records += sign * live.records
 	}
@@ -159,6 +164,9 @@ func sizeOf(sets []rrset) (records, octets int) {
 // sizeIn is like sizeOf, for the RRsets of one name in the zone origin. If that zone stores notes, each spelling counts
 // towards octets, but not towards records.
 func sizeIn(origin zones.Name, sets []rrset) (records, octets int) {
+	if isForHistory(origin) {
+		return 0, pastSize(sets)
+	}
 	records, octets = sizeOf(sets)
 	if !isForNotes(origin) {
 		return records, octets

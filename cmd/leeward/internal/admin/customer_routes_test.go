@@ -59,6 +59,9 @@ var rules = map[string]rule{
 	"POST /v1/zones/{zone}/check":   {editors, 200, ` {"rrsets": []}`},
 	"POST /v1/zones/{zone}/restore": {editors, 404, ""},
 
+	"GET /v1/zones/{zone}/history":                {readers, 200, ""},
+	"POST /v1/zones/{zone}/history/{change}/undo": {editors, 404, " {}"},
+
 	"GET /v1/tokens":           {panels, 200, ""},
 	"POST /v1/tokens":          {panels, 409, ` {"name": "alice", "zones": ["alice.test"]}`},
 	"DELETE /v1/tokens/{name}": {panels, 409, ""},
@@ -119,7 +122,7 @@ func TestEveryRoute(t *testing.T) {
 	t.Parallel()
 	h := twoCustomers(t)
 	fill := strings.NewReplacer("{$}", "", "{zone}", "alice.test", "{zone...}", "alice.test", "{name}", "www.alice.test",
-		"{file}", "index.html", "{id}", "1", "{key}", "0", "{target...}", "address:127.77.1.1")
+		"{file}", "index.html", "{id}", "1", "{key}", "0", "{change}", "0", "{target...}", "address:127.77.1.1")
 	secrets := []string{"bob", "below.alice", "127.77.2.", "secret-", "secret.test", h.dir}
 
 	for _, route := range admin.Table() {

@@ -167,7 +167,9 @@ func setAddresses(editor pdns.Node, who Caller, host string, addrs []netip.Addr)
 
 	// The update is sent even if nothing seems to change: this node may be behind, and the client would not try again.
 	changes, same := addressChanges(zone, name, addrs)
-	switch result := editor.Update(update.Request{Zone: zone.Origin(), Strict: true, Changes: changes}); {
+	request := update.Request{Zone: zone.Origin(), Strict: true, Changes: changes}
+	request.From = netip.IPv4Unspecified() // with an address, the history takes it for the update of a machine
+	switch result := editor.Update(request); {
 	case result.RCode == dns.RcodeSuccess && same:
 		return "nochg", ""
 	case result.RCode == dns.RcodeSuccess:

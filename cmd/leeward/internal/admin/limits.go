@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -177,6 +178,7 @@ func tooMany(w http.ResponseWriter, r *http.Request, wait time.Duration, err err
 // have all zones, so only the limits of the log apply to them.
 func (c Caller) editor(node ZoneEditor) pdns.Node {
 	editor := node.Editor()
+	editor.Update = c.asAuthor(editor.Update)
 	if c.hasAllZones() {
 		return editor
 	}
@@ -206,6 +208,21 @@ func (c Caller) editor(node ZoneEditor) pdns.Node {
 		return send(r)
 	}
 	return editor
+}
+
+// author returns the name of the caller in the history of a zone.
+func (c Caller) author() string { return strings.TrimPrefix(c.String(), "created ") }
+
+// asAuthor returns a function that sends requests in the name of the caller, for the history.
+func (c Caller) asAuthor(send func(update.Request) update.Result) func(update.Request) update.Result {
+	return func(r update.Request) update.Result {
+		if r.Order == update.Change && len(r.Changes) > 0 {
+			if r.Token.By = c.author(); c.Role == RoleEdit {
+				r.Token.SHA256 = c.token.SHA256
+			}
+		}
+		return send(r)
+	}
 }
 
 // announce notes the growth by the running update of a request. It returns that by all running updates of the caller.

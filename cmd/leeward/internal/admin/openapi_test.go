@@ -160,7 +160,7 @@ func operation(s *schemas, route *Route, path string) object {
 	if path == "/v1/incidents/{id}" {
 		responses["404"] = object{"description": "There is no such incident.", "content": jsonOf(object{"$ref": "#/components/schemas/Error"})}
 	}
-	if regexp.MustCompile(`^/v1/(names/\{name}|zones/\{zone}/(restore|check|rrsets))$`).MatchString(path) {
+	if regexp.MustCompile(`^/v1/(names/\{name}|zones/\{zone}/(restore|check|rrsets|history.*))$`).MatchString(path) {
 		responses["404"] = object{"description": "There is no such zone or name.",
 			"content": jsonOf(object{"$ref": "#/components/schemas/Error"})}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -147,6 +148,7 @@ func lackedByAPI(method, path string) error {
 func editRoutes(node ZoneEditor) []Route {
 	page := func(z *pdns.Zone, r *http.Request) (any, error) { return z.Page(r.URL.Query()) }
 	check := func(z *pdns.Zone, p pdns.Patch) (any, error) { return z.Check(p) }
+	history := func(z *pdns.Zone, r *http.Request) (any, error) { return z.History(r.URL.Query()) }
 	deleted := func(v *pdns.View, _ *http.Request) (any, error) { return v.Deleted(time.Now()), nil }
 	restore := func(v *pdns.View, r *http.Request) (any, error) { return v.Restore(r.PathValue("zone")) }
 	return []Route{{
@@ -163,6 +165,18 @@ func editRoutes(node ZoneEditor) []Route {
 		Summary: "Errors and new warnings of a change of RRsets, without making it",
 		Body:    pdns.Patch{}, Reply: api.CheckedChange{}, Handle: editing(node, inZoneWith(check)),
 	}, {
+		Method: "GET", Pattern: "/v1/zones/{zone}/history", Role: RoleRead, Scoped: true, Long: true,
+		Summary: "One page of the changes of a zone, the newest first",
+		Query: []Param{
+			{Name: "offset", Words: "number of changes to skip; default 0"},
+			{Name: "limit", Words: "number of changes, up to 1000; default 100"},
+		},
+		Reply: api.ZoneHistory{}, Handle: editing(node, inZone(history)),
+	}, {
+		Method: "POST", Pattern: "/v1/zones/{zone}/history/{change}/undo", Role: RoleEdit, Long: true,
+		Summary: "Undo a change of a zone, or say why that is not possible",
+		Body:    api.UndoRequest{}, Reply: api.Undo{}, Handle: editing(node, inZone(undoChange)),
+	}, {
 		Method: "GET", Pattern: deletedPath, Role: RoleRead, Scoped: true,
 		Summary: "Deleted zones that can be restored",
 		Reply:   []api.DeletedZone{}, Handle: editing(node, deleted),
@@ -171,6 +185,24 @@ func editRoutes(node ZoneEditor) []Route {
 		Summary: "Bring a deleted zone back",
 		Reply:   api.RestoredZone{}, Handle: editing(node, restore),
 	}}
+}
+
+func undoChange(z *pdns.Zone, r *http.Request) (any, error) {
+	var request api.UndoRequest
+	if err := Read(r, &request); err != nil {
+		return nil, err
+	}
+	return z.Undo(r.PathValue("change"), request.Force)
+}
+
+// ZoneHistory returns some changes of a zone.
+func (c *Client) ZoneHistory(zone string, offset, limit int) (h api.ZoneHistory, err error) {
+	return h, c.Do("GET", zonePath(zone, fmt.Sprintf("history?offset=%d&limit=%d", offset, limit)), nil, &h)
+}
+
+// UndoChange undoes a change of a zone.
+func (c *Client) UndoChange(zone, id string, r api.UndoRequest) (u api.Undo, err error) {
+	return u, c.Do("POST", zonePath(zone, "history/"+url.PathEscape(id)+"/undo"), r, &u)
 }
 
 const deletedPath = "/v1/deleted"

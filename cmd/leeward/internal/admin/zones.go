@@ -81,11 +81,12 @@ func recordRoutes(node RecordKeeper) []Route {
 			Query: []Param{{Name: "type", Words: "remove only records of this type; default: all"},
 				{Name: "below", Words: "true: also remove the records of all names below"}},
 			Reply: api.RemovedRecords{},
-			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) {
+			Handle: replyWith(func(r *http.Request, who Caller) (any, error) {
 				removal, err := parseRemoval(r.PathValue("name"), r.URL.Query())
 				if err != nil {
 					return nil, err
 				}
+				removal.By = who.author()
 				return node.RemoveRecords(removal)
 			})},
 	}

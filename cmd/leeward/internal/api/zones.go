@@ -110,6 +110,7 @@ type Removal struct {
 	Name  zones.Name // in lower case
 	Type  uint16     // 0: all types
 	Below bool       // also those of all names below Name
+	By    string     // for the history
 }
 
 // RemovedRecords is the result of DELETE /v1/records/NAME.

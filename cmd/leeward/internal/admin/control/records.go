@@ -130,7 +130,9 @@ func (z *Zones) RemoveRecords(r api.Removal) (api.RemovedRecords, error) {
 	for _, origin := range origins {
 		removed, changes := z.removal(origin, r)
 		for some := range slices.Chunk(changes, mostRemoved) {
-			if result := z.Dynamic.Update(update.Request{Zone: origin, Key: zones.Root, Changes: some, Forget: true}); result.RCode != dns.RcodeSuccess {
+			request := update.Request{Zone: origin, Key: zones.Root, Changes: some, Forget: true}
+			request.Token.By = r.By
+			if result := z.Dynamic.Update(request); result.RCode != dns.RcodeSuccess {
 				later := result.RCode == dns.RcodeServerFailure
 				return removed, &api.Refusal{Reason: "the records cannot be removed: " + result.Why, Later: later}
 			}

@@ -27,10 +27,9 @@ func (z *Zone) Page(query url.Values) (api.RRsetPage, error) {
 		File:    z.path(),
 		RRsets:  []api.RRset{},
 	}
-	offset, badOffset := strconv.Atoi(cmp.Or(query.Get("offset"), "0"))
-	limit, badLimit := strconv.Atoi(cmp.Or(query.Get("limit"), "100"))
-	if badOffset != nil || badLimit != nil || offset < 0 || limit < 1 || limit > 1000 {
-		return page, errors.New("offset= must be a number from 0, and limit= one from 1 to 1000")
+	offset, limit, err := parsePaging(query)
+	if err != nil {
+		return page, err
 	}
 
 	for _, s := range z.sets() {
@@ -44,6 +43,15 @@ func (z *Zone) Page(query url.Values) (api.RRsetPage, error) {
 		}
 	}
 	return page, nil
+}
+
+func parsePaging(query url.Values) (offset, limit int, err error) {
+	offset, badOffset := strconv.Atoi(cmp.Or(query.Get("offset"), "0"))
+	limit, badLimit := strconv.Atoi(cmp.Or(query.Get("limit"), "100"))
+	if badOffset != nil || badLimit != nil || offset < 0 || limit < 1 || limit > 1000 {
+		err = errors.New("offset= must be a number from 0, and limit= one from 1 to 1000")
+	}
+	return offset, limit, err
 }
 
 // row returns the set for a page.
@@ -79,12 +87,16 @@ const maxWarnings = 100
 
 // Check returns what would happen to a patch, and changes nothing.
 func (z *Zone) Check(p Patch) (api.CheckedChange, error) {
-	checked := api.CheckedChange{Warnings: []string{}}
 	r, err := z.request(p)
 	if err != nil {
-		checked.Error = err.Error()
+		return api.CheckedChange{Error: err.Error(), Warnings: []string{}}, nil
 	}
-	if err != nil || len(r.Changes)+len(r.Notes) == 0 {
+	return z.check(r)
+}
+
+func (z *Zone) check(r update.Request) (api.CheckedChange, error) {
+	checked := api.CheckedChange{Warnings: []string{}}
+	if len(r.Changes)+len(r.Notes) == 0 {
 		return checked, nil
 	}
 
@@ -97,6 +109,7 @@ func (z *Zone) Check(p Patch) (api.CheckedChange, error) {
 		return checked, nil
 	}
 
+	checked.Warnings = append(checked.Warnings, endedServices(z.view.zones.WithRecords.Zone(z.origin), after, r)...)
 	if result.Why != "" {
 		checked.Warnings = append(checked.Warnings, result.Why)
 	}
@@ -114,6 +127,40 @@ func (z *Zone) Check(p Patch) (api.CheckedChange, error) {
 		}
 	}
 	return checked, nil
+}
+
+// endedServices returns warnings if a request ends mail or the site. The zone is valid without them, so leeward check
+// cannot tell.
+func endedServices(before, after *zones.Zone, r update.Request) (warnings []string) {
+	for _, name := range []zones.Name{r.Zone, "\x03www" + r.Zone} {
+		if hasAddress(before, name) && !hasAddress(after, name) {
+			warnings = append(warnings, name.Bare()+" would have no address: visitors could no longer reach the site")
+		}
+	}
+
+	seen := map[zones.Name]bool{}
+	for _, c := range r.Changes {
+		if !seen[c.Owner] && takesMail(before, c.Owner) && !takesMail(after, c.Owner) && len(warnings) < maxWarnings/2 {
+			warnings = append(warnings, c.Owner.Bare()+" would have no mail server (MX): mail to it would stop")
+		}
+		seen[c.Owner] = true
+	}
+	return warnings
+}
+
+// hasAddress reports whether the apex or a name right below it leads to an address, perhaps through a wildcard.
+func hasAddress(z *zones.Zone, name zones.Name) bool {
+	if z.NodeAt(name) == nil {
+		name = "\x01*" + z.Origin()
+	}
+	return slices.ContainsFunc([]uint16{dns.TypeA, dns.TypeAAAA, dns.TypeCNAME, zones.TypeALIAS},
+		func(typ uint16) bool { return z.SetAt(name, typ) != nil })
+}
+
+// takesMail reports whether a name has an MX record other than the null MX (RFC 7505).
+func takesMail(z *zones.Zone, name zones.Name) bool {
+	s := z.SetAt(name, dns.TypeMX)
+	return s != nil && (s.Len() > 1 || zones.Name(s.RData(0)[2:]) != zones.Root)
 }
 
 // findings returns what leeward check would find in a file with a version of the zone.

@@ -9,6 +9,7 @@
 //	write.go      create, change, delete, restore
 //	keys.go       DNSSEC keys
 //	console.go    pages of RRsets, and the check before saving
+//	history.go    the changes of a zone, and undoing one
 //	describe.go   the requests in a form from which clients generate their code
 //
 // Package admin has the routes.

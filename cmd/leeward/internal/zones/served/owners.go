@@ -72,6 +72,9 @@ func (x *tokenIndex) customer(origin zones.Name) string {
 	return name
 }
 
+// CustomerOf returns the name of the token that names a zone most closely, or "".
+func (z *Zones) CustomerOf(origin zones.Name) string { return z.tokens.customer(origin) }
+
 func parent(name zones.Name) zones.Name {
 	if name == zones.Root {
 		return name

@@ -65,7 +65,11 @@ func (c *Chain) Try(u update.Request) (*zones.Zone, update.Result) {
 // Server returns what decisions about requests need from this node. Any goroutine may call it.
 func (c *Chain) Server() update.Server {
 	z := c.Current()
-	return update.Server{Files: z.Chosen, Signed: z.Signed, Network: c.Settings().Network, Now: time.Now()}
+	server := update.Server{Files: z.Chosen, Signed: z.Signed, Network: c.Settings().Network, Now: time.Now()}
+	if len(c.nodesBefore(4)) == 0 { // earlier releases would count the history as dynamic records
+		server.CustomerOf = z.CustomerOf
+	}
+	return server
 }
 
 // admit returns why a request must not go to the leader, or "". It completes the request with what only the
@@ -87,6 +91,10 @@ func (c *Chain) admit(u *update.Request) string {
 
 	if len(c.nodesBefore(4)) == 0 {
 		return ""
+	}
+
+	if u.Order != update.Grant { // no history is kept, and release 0.2 cannot read an author
+		u.Token.By = ""
 	}
 
 	// The leader may not understand notes, so only those remain that the client would miss.

@@ -1,10 +1,11 @@
-// The page of one zone: its records, its keys and its versions.
+// The page of one zone: its records, its history, its keys and its versions.
 
 import { h, s } from './dom.js'
 import { call } from './api.js'
 import { partPath, zonePath } from './change.js'
 import { dnssecCard } from './dnssec.js'
 import { count, number, withoutDot } from './format.js'
+import { historyCard } from './history.js'
 import { healthBadge } from './names.js'
 import { openPolicy } from './policy.js'
 import { addressOf, ascii, dotted, plainText, relative, ttlText } from './rdata.js'
@@ -16,7 +17,7 @@ import { badge, below, button, card, empty, loaded, notice, pager, paging, quiet
 import { load, may, redraw, world } from './world.js'
 import { asciiPaging, deleting, openDeleteZone } from './zones.js'
 
-const views = [['', 'Records'], ['dnssec', 'DNSSEC'], ['versions', 'Versions']]
+const views = [['', 'Records'], ['history', 'History'], ['dnssec', 'DNSSEC'], ['versions', 'Versions']]
 
 export function zonePage({ item, query }) {
   const origin = dotted(ascii(item))
@@ -46,7 +47,7 @@ export function zonePage({ item, query }) {
     body: [
       problems,
       h('div', { class: 'views' }, views.map(tab)),
-      view === 'dnssec' ? dnssecCard(zone) : view === 'versions' ? versionsCard(zone) : recordsCard(zone, page.data),
+      ({ '': recordsCard, history: historyCard, dnssec: dnssecCard, versions: versionsCard })[view](zone, page.data),
     ],
   }
 }

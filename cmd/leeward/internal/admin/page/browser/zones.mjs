@@ -131,6 +131,36 @@ async function meanwhile() {
     [['v=steer1; policy=all; check=http:///; interval=2s; ttl=20/5']])
 }
 
+// The last MX is deleted after a warning, and one click brings it back.
+async function undo() {
+  await replace('example.com', 'example.com.', 'MX', '10 mx.example.net.')
+  await go('zones/example.com')
+  await row('5 mail.example.com.').waitFor({ state: 'detached' })
+  await press('Delete', row('10 mx.example.net.'))
+  await see('mail to it would stop', dialog.locator('.notice.warn'))
+  await picture('last-mx')
+  await save()
+  assert.equal(await dig('example.com', 'MX'), 'ENODATA')
+
+  await page.getByRole('link', { name: 'History' }).click()
+  const change = at => page.locator('.history tbody tr').nth(at)
+  await see('10 mx.example.net.', change(0).locator('.bad'))
+  await see('token operator', change(0))
+  await press('Undo', change(0))
+  await see('10 mx.example.net.', change(0).locator('.good'))
+  assert.deepEqual(await dig('example.com', 'MX'), [{ exchange: 'mx.example.net', priority: 10 }])
+  await picture('history')
+
+  await press('Undo', change(1))
+  await see('later changes are in the way', dialog)
+  await submit()
+  await press('Undo', change(0))
+  await see('mail to it would stop', dialog)
+  await picture('undo')
+  await submit()
+  assert.equal(await dig('example.com', 'MX'), 'ENODATA')
+}
+
 // Records of a file are locked, and errors name their line.
 async function file() {
   await page.goto('about:blank')
@@ -272,7 +302,8 @@ async function markupForOperators() {
 // everyPage visits the pages of the menu, and those of the zone and the name with markup.
 async function everyPage() {
   const menu = await page.locator('nav a').evaluateAll(links => links.map(a => a.hash.slice(2)))
-  for (const address of [...menu, 'names/www.shop.example', 'zones/shop.example', `zones?match=${markup}`]) {
+  for (const address of [...menu, 'names/www.shop.example', 'zones/shop.example', 'zones/shop.example?view=history',
+    `zones?match=${markup}`]) {
     await go(address)
     await page.evaluate(() => new Promise(requestAnimationFrame))
     await page.getByText('Loading…').first().waitFor({ state: 'detached' })
@@ -282,8 +313,9 @@ async function everyPage() {
 
 const operator = () => signIn('operator')
 const plans = {
-  short: [failover, typing, outage, meanwhile, customer, notes, markupForOperators],
-  all: [failover, typing, outage, records, meanwhile, file, customer, notes, wholeZone, markupForOperators, others],
+  short: [failover, typing, outage, meanwhile, undo, customer, notes, markupForOperators],
+  all: [failover, typing, outage, records, meanwhile, undo, file, customer, notes, wholeZone, markupForOperators,
+    others],
   levels: [failover, maintenance, failures, weakPoints],
   scale: [operator, scale],
 }

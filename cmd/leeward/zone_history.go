@@ -1,0 +1,105 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/api"
+)
+
+func zoneHistoryCommand() *cobra.Command {
+	var at server
+	var offset, limit int
+	cmd := &cobra.Command{
+		Use:   "history NAME",
+		Short: "Show who changed which records of a zone, the newest change first",
+		Example: `  leeward zone history example.com
+  leeward zone history example.com --limit 1000`,
+		Args: argCount(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			send := func(c *admin.Client) (api.ZoneHistory, error) { return c.ZoneHistory(args[0], offset, limit) }
+			return ask(cmd, &at, send, func(out io.Writer, h api.ZoneHistory) { printZoneHistory(out, h, offset) })
+		},
+	}
+	at.flags(cmd)
+	cmd.Flags().IntVar(&limit, "limit", 20, "show `N` changes, up to 1000")
+	cmd.Flags().IntVar(&offset, "offset", 0, "skip the newest `N` changes")
+	return cmd
+}
+
+func printZoneHistory(out io.Writer, h api.ZoneHistory, offset int) {
+	if len(h.Changes) == 0 {
+		fmt.Fprintln(out, "no changes")
+	}
+
+	for _, c := range h.Changes {
+		fmt.Fprintf(out, "change %s at %s via %s: %s\n", c.ID, c.At.Format(time.RFC3339), c.Via, c.By)
+		if printDifference(out, c.Difference); len(c.Removed)+len(c.Added) == 0 {
+			fmt.Fprintln(out, "  too large to keep its records")
+		}
+	}
+	if shown := offset + len(h.Changes); shown < h.Total {
+		fmt.Fprintf(out, "and %d more: use --offset %d\n", h.Total-shown, shown)
+	}
+}
+
+func printDifference(out io.Writer, d api.Difference) {
+	for _, line := range d.Removed {
+		fmt.Fprintf(out, "  - %s\n", line)
+	}
+	for _, line := range d.Added {
+		fmt.Fprintf(out, "  + %s\n", line)
+	}
+	if d.More > 0 {
+		fmt.Fprintf(out, "  and %d more records\n", d.More)
+	}
+}
+
+func zoneUndoCommand() *cobra.Command {
+	var at server
+	var request api.UndoRequest
+	cmd := &cobra.Command{
+		Use:   "undo NAME CHANGE",
+		Short: "Undo a change from the history of a zone",
+		Long: `Undo a change that leeward zone history lists, as a new change on all nodes. For a change of a zone file,
+print the lines to edit.
+
+The exit code is 1 if nothing was changed: later changes are in the way, the checks object, or the file needs an edit.`,
+		Example: `  leeward zone undo example.com 12`,
+		Args:    argCount(2, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			client, err := at.find(cmd)
+			if err != nil {
+				return err
+			}
+			u, err := client.UndoChange(args[0], args[1], request)
+			if err != nil {
+				return err
+			}
+			return printResult(cmd.OutOrStdout(), at.json, u, printUndo, !u.Done)
+		},
+	}
+	at.flags(cmd)
+	cmd.Flags().BoolVar(&request.Force, "force", false, "undo the change although the checks warn")
+	return cmd
+}
+
+func printUndo(out io.Writer, u api.Undo) {
+	switch {
+	case u.Done:
+		fmt.Fprintln(out, "undone:")
+	case u.Error != "":
+		fmt.Fprintf(out, "not undone: %s\n", u.Error)
+	default:
+		fmt.Fprintln(out, "not undone, because the checks warn: add --force to make this change")
+	}
+
+	printDifference(out, u.Difference)
+	for _, text := range u.Warnings {
+		fmt.Fprintf(out, "warning: %s\n", text)
+	}
+}
