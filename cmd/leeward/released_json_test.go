@@ -160,9 +160,11 @@ var withJSON = []string{
 	"upgrade",
 	"version",
 	"whatif --down colo:ams",
+	"zone create example.com --ns ns1.example.net",
 	"zone deleted",
 	"zone diff example.com",
 	"zone history example.com",
+	"zone list",
 	"zone records example.com",
 	"zone remove-records www.example.com",
 	"zone restore example.com",
@@ -194,6 +196,9 @@ func jsonFields(t *testing.T) (lines []string) {
 		})
 	})
 	mux.HandleFunc("GET /v1/backup", func(w http.ResponseWriter, _ *http.Request) { _ = new(backup.Backup).Write(w) })
+	mux.HandleFunc("POST /api/v1/servers/localhost/zones", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "{}")
+	})
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("a.example.zone", []byte("@ 60 IN SOA ns1 root 1 60 60 60 60\n@ 60 IN NS nowhere\n"), 0o600); err != nil {
 		t.Fatal(err)

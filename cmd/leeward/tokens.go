@@ -19,11 +19,18 @@ import (
 
 func tokensCommand() *cobra.Command {
 	tokens := &cobra.Command{
-		Use:     "tokens",
-		Short:   "Create, list and revoke tokens for the admin API",
-		Example: "  leeward tokens new --name alice --role drain",
-		Args:    noArgs,
-		RunE:    help,
+		Use:   "tokens",
+		Short: "Create, list and revoke tokens for the admin API",
+		Long: `There are two kinds of tokens:
+
+  tokens new      for you, your colleagues and monitoring. It can have any role. It works after you add its hash to
+                  the configuration, and needs no running server.
+  tokens create   for customers and routers. It has the role edit. The running nodes store it, so it works at once.
+                  tokens list, tokens revoke and the console manage only this kind.`,
+		Example: `  leeward tokens new --name alice --role drain
+  leeward tokens create router --names home.example.com`,
+		Args: noArgs,
+		RunE: help,
 	}
 	tokens.AddCommand(newTokenCommand(), createTokenCommand(), listTokensCommand(), revokeTokenCommand())
 	return tokens
@@ -35,9 +42,9 @@ func newTokenCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "new",
-		Short: "Print a new token, and its entry for the configuration",
+		Short: "Print an operator's token of any role, and its entry for the configuration",
 		Long: `Print a new token on standard output, and its entry for admin.tokens on standard error. The entry has only the hash: the token is
-shown once, and stored nowhere.
+shown once, and stored nowhere. For a customer or a router, leeward tokens create needs no change of the configuration.
 
 Roles: read can view, drain can also drain and undrain, edit can see and change only its --zones, or
 set the addresses of its --names, admin can do everything.`,
@@ -97,9 +104,9 @@ func createTokenCommand() *cobra.Command {
 	var request api.TokenRequest
 	cmd := &cobra.Command{
 		Use:   "create NAME",
-		Short: "Create a customer's token, which works on all nodes at once",
+		Short: "Create a customer's or router's token, which works on all nodes at once",
 		Long: `Create a token with the role edit, and print it. It works on all nodes at once, without a change of the
-configuration. The nodes store only its hash, so it cannot be shown again.`,
+configuration. The nodes store only its hash, so it cannot be shown again. For other roles, use leeward tokens new.`,
 		Example: `  (umask 077; leeward tokens create alice --zones example.com,example.org > alice.token)
   leeward tokens create router --names home.example.com`,
 		Args: argCount(1, 1),
@@ -108,6 +115,9 @@ configuration. The nodes store only its hash, so it cannot be shown again.`,
 			send := func(c *admin.Client) (api.CreatedToken, error) { return c.CreateToken(request) }
 			return ask(cmd, &at, send, func(out io.Writer, t api.CreatedToken) {
 				fmt.Fprintln(out, t.Secret)
+				for _, warning := range t.Warnings {
+					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
+				}
 				printOverlaps(cmd.ErrOrStderr(), t.Overlaps)
 			})
 		},
@@ -151,7 +161,7 @@ func revokeTokenCommand() *cobra.Command {
 	var at server
 	cmd := &cobra.Command{
 		Use:     "revoke NAME",
-		Short:   "Revoke a customer's token on all nodes",
+		Short:   "Revoke a customer's token, and those of its routers, on all nodes",
 		Example: "  leeward tokens revoke alice",
 		Args:    argCount(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -15,8 +15,9 @@ import (
 func zoneCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "zone",
-		Short: "Compare a zone with its file, serve an earlier version, or show dynamic records",
-		Example: `  leeward zone diff example.com
+		Short: "List and create zones, show their records, or serve an earlier version",
+		Example: `  leeward zone list
+  leeward zone diff example.com
   leeward zone versions example.com
   leeward zone rollback example.com
   leeward zone records example.com`,
@@ -25,7 +26,7 @@ func zoneCommand() *cobra.Command {
 	}
 	cmd.AddCommand(zoneDiffCommand(), zoneVersionsCommand(), zoneRollbackCommand(), zoneRecordsCommand(), zoneRemoveCommand())
 	cmd.AddCommand(zoneHistoryCommand(), zoneUndoCommand())
-	cmd.AddCommand(zoneDeletedCommand(), zoneRestoreCommand())
+	cmd.AddCommand(zoneListCommand(), zoneCreateCommand(), zoneDeletedCommand(), zoneRestoreCommand())
 	return cmd
 }
 

@@ -18,7 +18,7 @@ var (
 )
 
 // TestZonePages uses the console's pages for zones in a real browser, against leeward serve. Both are in a network
-// namespace without a route out. The steps are in zones.mjs and levels.mjs.
+// namespace without a route out. The steps are in zones.mjs, levels.mjs and signin.mjs.
 func TestZonePages(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
@@ -38,12 +38,12 @@ func TestZonePages(t *testing.T) {
 		t.Fatalf("npm ci: %v\n%s", err, out)
 	}
 
-	plans, looks := []string{"short", "levels"}, []string{"390-light"} // a small screen takes less time to draw
+	plans, looks := []string{"short", "levels", "signin"}, []string{"390-light"} // a small screen is quicker to draw
 	switch {
 	case *zoneScale:
 		plans, looks = []string{"scale"}, []string{"1440-light"}
 	case *zonePictures != "":
-		plans, looks = []string{"all", "levels"}, []string{"1440-light", "1440-dark", "390-light", "390-dark"}
+		plans, looks = []string{"all", "levels", "signin"}, []string{"1440-light", "1440-dark", "390-light", "390-dark"}
 	}
 	for i := range len(plans) * len(looks) {
 		plan, look := plans[i/len(looks)], looks[i%len(looks)]

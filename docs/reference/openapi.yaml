@@ -142,7 +142,7 @@ components:
       description: Caller is the sender of a request.
       properties:
         name:
-          description: 'of the token, certificate or system user; "": anonymous'
+          description: 'of the token, certificate or user; "": anonymous'
           type: string
         names:
           description: 'of role edit: the names that it may set with /nic/update'
@@ -278,7 +278,7 @@ components:
         - silent
       type: object
     ChangedToken:
-      description: ChangedToken is a token that was created or revoked.
+      description: ChangedToken is a token that was created, changed or revoked.
       properties:
         by:
           description: who created it
@@ -298,6 +298,14 @@ components:
           items:
             type: string
           type: array
+        owned:
+          description: a customer created it, so it never has more rights than that customer's token
+          type: boolean
+        warnings:
+          description: why it cannot set some of its names
+          items:
+            type: string
+          type: array
         zones:
           description: as in TokenRequest
           items:
@@ -309,6 +317,8 @@ components:
         - names
         - created
         - by
+        - owned
+        - warnings
         - overlaps
       type: object
     CheckResult:
@@ -469,9 +479,17 @@ components:
           items:
             type: string
           type: array
+        owned:
+          description: a customer created it, so it never has more rights than that customer's token
+          type: boolean
         token:
           description: what the customer sends; it cannot be shown again
           type: string
+        warnings:
+          description: why it cannot set some of its names
+          items:
+            type: string
+          type: array
         zones:
           description: as in TokenRequest
           items:
@@ -483,6 +501,8 @@ components:
         - names
         - created
         - by
+        - owned
+        - warnings
         - overlaps
         - token
       type: object
@@ -2980,6 +3000,19 @@ components:
         - unknown
         - cause
       type: object
+    Session:
+      description: Session is the result of POST /v1/session. Requests need its key together with its cookie.
+      properties:
+        key:
+          description: for the header X-Leeward-Session
+          type: string
+        until:
+          format: date-time
+          type: string
+      required:
+        - key
+        - until
+      type: object
     SignedZone:
       description: SignedZone is a zone that the node signs.
       properties:
@@ -3507,6 +3540,14 @@ components:
           items:
             type: string
           type: array
+        owned:
+          description: a customer created it, so it never has more rights than that customer's token
+          type: boolean
+        warnings:
+          description: why it cannot set some of its names
+          items:
+            type: string
+          type: array
         zones:
           description: as in TokenRequest
           items:
@@ -3518,6 +3559,8 @@ components:
         - names
         - created
         - by
+        - owned
+        - warnings
       type: object
     TokenRequest:
       additionalProperties: false
@@ -3533,6 +3576,21 @@ components:
           type: array
         zones:
           description: 'that the token may see and change: example.com, *.example.com for all zones below'
+          items:
+            type: string
+          type: array
+      type: object
+    TokenRights:
+      additionalProperties: false
+      description: TokenRights is the body of PUT /v1/tokens/{name}. It has either zones or names.
+      properties:
+        names:
+          description: as in TokenRequest
+          items:
+            type: string
+          type: array
+        zones:
+          description: as in TokenRequest
           items:
             type: string
           type: array
@@ -5372,6 +5430,71 @@ paths:
       tags:
         - reload
       x-role: admin
+  /v1/session:
+    delete:
+      operationId: delete_v1_session
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                type: object
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "409":
+          $ref: '#/components/responses/Refused'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/NotJSON'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: End the session of this request
+      tags:
+        - session
+      x-role: read
+      x-scoped: true
+    post:
+      operationId: post_v1_session
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Session'
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "409":
+          $ref: '#/components/responses/Refused'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/NotJSON'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: Stay signed in with the token of this request, in a browser
+      tags:
+        - session
+      x-role: read
+      x-scoped: true
   /v1/signing:
     get:
       operationId: get_v1_signing
@@ -5501,7 +5624,7 @@ paths:
         - {}
         - token: []
         - certificate: []
-      summary: Tokens of customers, without their secrets
+      summary: Tokens that the caller manages, without their secrets
       tags:
         - tokens
       x-role: edit
@@ -5544,7 +5667,7 @@ paths:
         - {}
         - token: []
         - certificate: []
-      summary: Create a token for a customer, on all nodes
+      summary: Create a token for a customer or a router, on all nodes
       tags:
         - tokens
       x-role: edit
@@ -5589,7 +5712,56 @@ paths:
         - {}
         - token: []
         - certificate: []
-      summary: Revoke the token of a customer, on all nodes
+      summary: Revoke a token and those of its routers, on all nodes
+      tags:
+        - tokens
+      x-role: edit
+      x-scoped: true
+    put:
+      operationId: put_v1_tokens_name
+      parameters:
+        - in: path
+          name: name
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/TokenRights'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ChangedToken'
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "409":
+          $ref: '#/components/responses/Refused'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/NotJSON'
+        "429":
+          $ref: '#/components/responses/TooMany'
+        "503":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Error'
+          description: The node lacks the log, or a majority of the voting nodes.
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: Change the zones or names of a token, on all nodes
       tags:
         - tokens
       x-role: edit

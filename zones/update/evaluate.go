@@ -141,6 +141,9 @@ func (b *batch) evaluate(r *Request) Result {
 	case Restore:
 		return b.restore(r)
 	case Grant:
+		if r.Strict {
+			return b.regrant(r.Token)
+		}
 		return b.grant(r.Token)
 	case Revoke:
 		return b.revoke(r.Token.Name)

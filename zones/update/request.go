@@ -45,7 +45,7 @@ const (
 	Create               // make a zone without a file; the changes have its records, with SOA and NS
 	Delete               // take such a zone out of service
 	Restore              // put a deleted zone into service again
-	Grant                // add a token
+	Grant                // add a token; with Strict, change the zones and names of one, which is given without its hash
 	Revoke               // remove a token
 )
 

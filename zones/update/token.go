@@ -101,18 +101,36 @@ func (b *batch) grant(t Token) Result {
 		return refused("there would be more than %d tokens", MaxTokens)
 	}
 
+	b.storeToken(t, Scope{})
+	return Result{}
+}
+
+// regrant changes the zones and names of the token with the name and date of t. The request has no hash, so release 0.3
+// refuses it, and cannot bring back a token that was just revoked.
+func (b *batch) regrant(t Token) Result {
+	old := b.state.tokens.Get(t.Name)
+	if old == nil || !old.Created.Equal(t.Created) {
+		return Result{dns.RcodeNotAuth, fmt.Sprintf("token %q has just been revoked or changed", t.Name)}
+	}
+
+	t.SHA256, t.By = old.SHA256, old.By
+	b.storeToken(t, old.Zones)
+	return Result{}
+}
+
+// storeToken stores a token, which had some zones before.
+func (b *batch) storeToken(t Token, had Scope) {
 	t.Zones = append(Scope{}, t.Zones...)
 
 	// RestorableBy must see that the token is newer than each deletion. Dates have only whole seconds, and
 	// clocks differ.
 	for origin, head := range b.state.Deleted() {
-		if !t.Created.After(head.Deleted) && t.Zones.Has(origin) {
+		if !t.Created.After(head.Deleted) && t.Zones.Has(origin) && !had.Has(origin) {
 			t.Created = head.Deleted.Add(time.Second)
 		}
 	}
 
 	b.store(Entry{tokens: []*Token{&t}})
-	return Result{}
 }
 
 // revoke removes a token.

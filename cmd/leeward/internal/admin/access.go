@@ -40,7 +40,7 @@ func (r Role) String() string { return [...]string{"open", "read", "drain", "edi
 
 // Caller is the sender of a request.
 type Caller struct {
-	Name string // name of the token, certificate or system user; "": not known
+	Name string // name of the token, certificate or user; "": not known
 	Role Role
 	Way  Way
 	From string // address, or uid and pid on the socket
@@ -48,7 +48,8 @@ type Caller struct {
 	Zones update.Scope // the zones of role edit; use Scope or Sees
 	Names []zones.Name // the names that role edit may set with /nic/update, if it has no zones
 
-	token        update.Token // only hash and date; for a certificate, the hash of its name
+	owner        update.Scope // the zones of the customer who created this router's token; nil: no customer did
+	token        update.Token // only hash and date; without a token, the hash of the name
 	ticket       *ticket      // of a request with the role edit
 	stillAllowed func() bool  // the caller would be admitted again, with the same rights
 }
@@ -67,6 +68,11 @@ func (c Caller) Scope() update.Scope {
 // Sees reports whether the caller may know of a zone.
 func (c Caller) Sees(origin zones.Name) bool { return c.Scope().Has(origin.Lower()) }
 
+// maySet reports whether the caller may set the addresses of a name in a zone.
+func (c Caller) maySet(name, origin zones.Name) bool {
+	return c.Sees(origin) || slices.Contains(c.Names, name) && c.owner.Has(origin.Lower())
+}
+
 func (c Caller) hasAllZones() bool { return c.Role != RoleEdit || isPanel(c.Zones) }
 
 // lacks returns what the caller lacks to use a route, or "".
@@ -75,8 +81,7 @@ func (c Caller) hasAllZones() bool { return c.Role != RoleEdit || isPanel(c.Zone
 //	admin                all
 //	drain                of the roles drain and read
 //	read                 of the role read
-//	edit, all zones      of the role edit, and the scoped ones of the role read
-//	edit, some zones     the same, except those that need all zones
+//	edit, zones          of the role edit, and the scoped ones of the role read
 //	edit, names          /nic/update and /v1/caller
 func (c Caller) lacks(route *Route) string {
 	switch {
@@ -85,8 +90,6 @@ func (c Caller) lacks(route *Route) string {
 	case c.Role != RoleEdit:
 	case len(c.Zones) == 0 && !isDynDNS(route.Pattern) && route.Pattern != callerPath:
 		return fmt.Sprintf("%s can only be used for %s", c, dynDNSPath)
-	case route.AllZones && !c.hasAllZones():
-		return fmt.Sprintf("%s has only some zones, but this needs all", c)
 	}
 	return ""
 }
@@ -101,6 +104,7 @@ const (
 	ByToken        Way = "token"
 	ByCreatedToken Way = "created token" // by POST /v1/tokens
 	ByCertificate  Way = "certificate"
+	ByProxy        Way = "proxy user"
 )
 
 // By returns who made a change. A caller on the socket can name another author, because a script may act for a person. The names that
@@ -128,6 +132,7 @@ type Access struct {
 	Tokens    []Token
 	Clients   []Certified
 	Identity  *Identity // certificate of the node; nil: no TLS
+	Proxy     *Proxy    // nil: none
 	Limits    config.Limits
 }
 
@@ -137,8 +142,8 @@ func (a *Access) hasName(name string) bool {
 		slices.ContainsFunc(a.Clients, func(c Certified) bool { return c.Name == name })
 }
 
-// authenticates reports whether callers can authenticate at all: whether there are tokens or client certificates.
-func (a *Access) authenticates() bool { return len(a.Tokens)+len(a.Clients) > 0 }
+// authenticates reports whether callers can authenticate at all: by a token, a client certificate or the proxy.
+func (a *Access) authenticates() bool { return len(a.Tokens)+len(a.Clients) > 0 || a.Proxy != nil }
 
 // Token is a bearer token. Tokens are random, so a plain hash protects them.
 type Token struct {
@@ -149,7 +154,7 @@ type Token struct {
 	Names  []zones.Name
 }
 
-// Certified gives a role to the client certificates that contain a certain name.
+// Certified gives a role to the client certificates that contain a certain name, or to a group of the proxy.
 type Certified struct {
 	Name  string
 	Role  Role

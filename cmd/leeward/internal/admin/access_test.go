@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -102,12 +103,14 @@ func (n *testNode) address(withTLS bool) string {
 
 // login is a way to authenticate.
 type login struct {
-	node  *testNode
-	name  string
-	url   string
-	http  *http.Client
-	token string
-	want  func(Role) int // expected status of a request that needs this role
+	node     *testNode
+	name     string
+	url      string
+	http     *http.Client
+	token    string
+	headers  http.Header
+	noRouter bool           // it does not count on the paths for routers
+	want     func(Role) int // expected status of a request that needs this role
 }
 
 // ask sends the request of a route, and returns the status.
@@ -128,6 +131,7 @@ func (w login) ask(t testing.TB, route *Route) int {
 		t.Fatal(err)
 	}
 	r.Header.Set("Content-Type", "application/json")
+	maps.Copy(r.Header, w.headers)
 	if w.token != "" {
 		r.Header.Set("Authorization", "Bearer "+w.token)
 	}
@@ -176,6 +180,7 @@ func TestAccess(t *testing.T) {
 	logins = append(logins, login{node: plain, name: "loopback, unknown token, none configured", url: logins[0].url, http: &http.Client{}, token: "leeward_x", want: openOnly(http.StatusUnauthorized)})
 	logins = append(logins, tokenLogins(newTestNode(t))...)
 	logins = append(logins, certificateLogins(newTestNode(t))...)
+	logins = append(logins, browserLogins(newTestNode(t))...)
 	socket := newTestNode(t)
 	file := filepath.Join(t.TempDir(), "s")
 	l, err := ListenSocket(SocketFile{Path: file, Mode: 0o600})
@@ -189,7 +194,11 @@ func TestAccess(t *testing.T) {
 		t.Run(w.name, func(t *testing.T) {
 			for _, route := range table() {
 				w.node.forget()
-				if got, want := w.ask(t, &route), w.want(route.Role); got != want {
+				want := w.want(route.Role)
+				if w.noRouter && isDynDNS(route.Pattern) {
+					want = http.StatusUnauthorized
+				}
+				if got := w.ask(t, &route); got != want {
 					t.Errorf("%s %s (role %s): %d, want %d", route.Method, route.Pattern, route.Role, got, want)
 				}
 			}
@@ -201,7 +210,7 @@ func TestAccess(t *testing.T) {
 func TestTokenWithoutLog(t *testing.T) {
 	n := newTestNode(t)
 	door := n.guard.Address()
-	door.created = func([32]byte) (update.Token, bool, string) { return update.Token{}, false, "no copy" }
+	door.created = func([32]byte) (storedToken, bool, string) { return storedToken{}, false, "no copy" }
 
 	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", dynDNSPath, nil)
 	r.SetBasicAuth("router", "leeward_x")

@@ -150,7 +150,7 @@ func timeoutOf(method, path string) time.Duration {
 	case path == upgradePath:
 		return upgradeTimeout
 	case path == reloadPath, path == backupPath, path == signingPath, path == dnssecPath, strings.HasSuffix(path, "/diff"), strings.HasSuffix(path, "/rollback"), strings.HasSuffix(path, "/records"), strings.HasPrefix(path, recordsPath),
-		strings.HasPrefix(path, tokensPath):
+		strings.HasPrefix(path, tokensPath), isPowerDNS(path):
 		return zonesTimeout
 	case method == http.MethodPost && strings.HasPrefix(path, dnssecPath+"/"): // waits for other orders, and signs
 		return zonesTimeout
@@ -243,7 +243,7 @@ func (c *Client) Do(method, path string, body, into any) error {
 		return c.noAnswer(err, sent && method != http.MethodGet, wait)
 	}
 	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
+	if response.StatusCode != http.StatusOK && response.StatusCode != http.StatusCreated {
 		var f failure
 		if err := json.NewDecoder(response.Body).Decode(&f); err != nil || f.Error == "" {
 			return fmt.Errorf("%s: unexpected response %s to %s", c.address, response.Status, path)

@@ -33,17 +33,28 @@ func AccessOf(c config.Admin, listen netip.AddrPort) (a Access, err error) {
 		}
 		a.Tokens = append(a.Tokens, token)
 	}
-	if c.TLS == nil {
-		return a, nil
+
+	if p := c.Proxy; p != nil {
+		a.Proxy = &Proxy{From: p.From, SHA256: p.SHA256, UserHeader: p.UserHeader, GroupsHeader: p.GroupsHeader}
+		if a.Proxy.Groups, err = rolesOf("group", p.Groups); err != nil {
+			return a, err
+		}
 	}
-	for _, n := range c.TLS.Clients {
+	if c.TLS != nil {
+		a.Clients, err = rolesOf("certificate", c.TLS.Clients)
+	}
+	return a, err
+}
+
+func rolesOf(kind string, entries []config.Certified) (list []Certified, err error) {
+	for _, n := range entries {
 		scope, err := parseNames(n.Zones)
 		if err != nil {
-			return a, fmt.Errorf("certificate %s: %w", n.Name, err)
+			return nil, fmt.Errorf("%s %s: %w", kind, n.Name, err)
 		}
-		a.Clients = append(a.Clients, Certified{Name: n.Name, Role: roleOf(n.Role), Zones: scope})
+		list = append(list, Certified{Name: n.Name, Role: roleOf(n.Role), Zones: scope})
 	}
-	return a, nil
+	return list, nil
 }
 
 func roleOf(name string) Role {

@@ -99,6 +99,20 @@ func (h *hoster) run() {
 	testenv.WaitFor(h.t, "ready", node.Ready, h.log.String)
 }
 
+// reconfigure replaces a text in the configuration, and reloads it.
+func (h *hoster) reconfigure(old, text string) {
+	h.t.Helper()
+	file := filepath.Join(h.dir, "leeward.yaml")
+	before, err := os.ReadFile(file)
+	if err == nil {
+		err = os.WriteFile(file, []byte(strings.Replace(string(before), old, text, 1)), 0o600)
+	}
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	h.expect("admin", `POST /v1/reload {"config_too": true}`, 200)
+}
+
 // open sends a request such as "POST /path BODY". Headers are pairs of name and value.
 func (h *hoster) open(caller, request string, headers ...string) *http.Response {
 	h.t.Helper()

@@ -17,7 +17,6 @@ const (
 	operators = "read drain admin"
 	drainers  = "drain admin"
 	editors   = "admin panel alice"
-	panels    = "admin panel"
 	admins    = "admin"
 )
 
@@ -62,9 +61,12 @@ var rules = map[string]rule{
 	"GET /v1/zones/{zone}/history":                {readers, 200, ""},
 	"POST /v1/zones/{zone}/history/{change}/undo": {editors, 404, " {}"},
 
-	"GET /v1/tokens":           {panels, 200, ""},
-	"POST /v1/tokens":          {panels, 409, ` {"name": "alice", "zones": ["alice.test"]}`},
-	"DELETE /v1/tokens/{name}": {panels, 409, ""},
+	"GET /v1/tokens":           {editors, 200, ""},
+	"POST /v1/tokens":          {editors, 409, ` {"name": "alice", "zones": ["alice.test"]}`},
+	"PUT /v1/tokens/{name}":    {editors, 409, ` {"zones": ["alice.test"]}`},
+	"DELETE /v1/tokens/{name}": {editors, 409, ""},
+	"POST /v1/session":         {readers, 200, ""},
+	"DELETE /v1/session":       {readers, 200, ""},
 
 	"GET /metrics":                     {operators, 200, ""},
 	"GET /v1/whatif":                   {operators, 200, "?down=address:127.77.1.1"},

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/x509"
 	"errors"
@@ -10,8 +11,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-
-	"leeward/zones/update"
 )
 
 // Door is one of the two entrances to the API: the Unix socket or the TCP address. It identifies the callers.
@@ -23,7 +22,7 @@ type Door struct {
 }
 
 // tokenFinder returns the token with a hash from the log of dynamic records. If the node lacks the log, it says why.
-type tokenFinder func(sum [sha256.Size]byte) (t update.Token, found bool, lacking string)
+type tokenFinder func(sum [sha256.Size]byte) (t storedToken, found bool, lacking string)
 
 // Socket returns the door at the Unix socket. Whoever may open the socket file has all roles.
 func (g *Guard) Socket() Door { return Door{guard: g, socket: true} }
@@ -37,7 +36,10 @@ func (g *Guard) Address() Door { return Door{guard: g} }
 //	socket      any                                               the system user, with all roles
 //	address     known token                                       name and role of the token
 //	address     unknown token, while the node lacks the log       503
-//	address     unknown token, or another scheme                  denied
+//	address     unknown token                                     denied
+//	address     key of a session                                  as for its token; denied without its cookie
+//	address     user named by the proxy                           see Proxy.caller
+//	address     another scheme                                    denied
 //	address     certificate with a configured name                name and role for this name
 //	address     other or invalid certificate                      denied
 //	address     none, and access.Anonymous is not set             role open
@@ -50,8 +52,16 @@ func (d Door) caller(r *http.Request) (Caller, *denial) {
 		return Caller{Name: p.user, Role: RoleAdmin, Way: BySocket, From: p.from()}, nil
 	}
 	access := d.guard.access.Load()
-	if token, sent := tokenOf(r); sent {
-		return d.byToken(who, token)
+	switch token, sent := tokenOf(r); {
+	case token != "":
+		return d.byToken(who, sha256.Sum256([]byte(token)))
+	case r.Header.Get(sessionHeader) != "":
+		return d.bySession(who, r)
+	case access.Proxy.namesUser(r):
+		who, denied := access.Proxy.caller(who, r.Header)
+		return who, cmp.Or(d.guard.otherSite(r), denied)
+	case sent:
+		return who, &denial{refusedToken, http.StatusUnauthorized, "invalid Authorization header (use: Bearer TOKEN)"}
 	}
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 && access.Identity != nil {
 		return access.byCertificate(who, r.TLS.PeerCertificates, d.guard)
@@ -89,12 +99,35 @@ func tokenOf(r *http.Request) (token string, sent bool) {
 	return "", header != ""
 }
 
-func (d Door) byToken(who Caller, token string) (Caller, *denial) {
-	if token == "" {
-		return who, &denial{refusedToken, http.StatusUnauthorized, "invalid Authorization header (use: Bearer TOKEN)"}
+// bySession identifies a browser that stays signed in. It has the rights that its token has now.
+func (d Door) bySession(who Caller, r *http.Request) (Caller, *denial) {
+	if denied := d.guard.otherSite(r); denied != nil {
+		return who, denied
 	}
+	if s, found := d.guard.sessions.find(r, d.guard.clock()); found {
+		if who, denied := d.byToken(who, [sha256.Size]byte(s.Token)); denied == nil || denied.reason != refusedToken {
+			return who, denied
+		}
+	}
+	return who, &denial{refusedNothing, http.StatusUnauthorized, "the session has ended: sign in again"}
+}
 
-	sum := sha256.Sum256([]byte(token))
+// otherSite denies a request that a page of another site has made, even if it only reads. Browsers add cookies by
+// themselves, also those of the proxy.
+func (g *Guard) otherSite(r *http.Request) *denial {
+	change := *r
+	change.Method = http.MethodPost
+	return g.changeByOtherSite(&change)
+}
+
+func (g *Guard) changeByOtherSite(r *http.Request) *denial {
+	if err := g.origin.Check(r); err != nil {
+		return &denial{refusedOrigin, http.StatusForbidden, "request by a web page of another site: " + err.Error()}
+	}
+	return nil
+}
+
+func (d Door) byToken(who Caller, sum [sha256.Size]byte) (Caller, *denial) {
 	who.token.SHA256 = sum
 	if t, ok := d.guard.access.Load().bearer(sum); ok {
 		who.Name, who.Role, who.Way, who.Zones, who.Names = t.Name, t.Role, ByToken, t.Zones, t.Names
@@ -106,7 +139,7 @@ func (d Door) byToken(who Caller, token string) (Caller, *denial) {
 			return who, &denial{refusedNothing, http.StatusServiceUnavailable, "this node does not know all tokens yet"}
 		case found:
 			who.Name, who.Role, who.Way, who.Zones, who.Names = t.Name, RoleEdit, ByCreatedToken, t.Zones, t.Names
-			who.token.Created = t.Created
+			who.token.Created, who.owner = t.Created, t.limit
 			return who, nil
 		}
 	}
@@ -187,10 +220,7 @@ func (d Door) allows(route *Route, r *http.Request) (Caller, *denial) {
 	case denied != nil:
 		return who, denied
 	case lacks == "":
-		if err := d.guard.origin.Check(r); err != nil {
-			return who, &denial{refusedOrigin, http.StatusForbidden, "request by a web page of another site: " + err.Error()}
-		}
-		return who, nil
+		return who, d.guard.changeByOtherSite(r)
 	case who.Way != ByNothing:
 		return who, &denial{refusedRole, http.StatusForbidden, lacks}
 	case d.guard.access.Load().authenticates(), route.Role == RoleEdit:

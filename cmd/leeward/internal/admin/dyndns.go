@@ -154,7 +154,7 @@ func setAddresses(editor pdns.Node, who Caller, host string, addrs []netip.Addr)
 		return "911", cmp.Or(lacking, "the node is starting")
 	}
 	zone := set.Find([]byte(name), dns.TypeA)
-	if !set.Serves(name) || !who.Sees(zone.Origin()) && !slices.Contains(who.Names, name) {
+	if !set.Serves(name) || !who.maySet(name, zone.Origin()) {
 		return "nohost", "not among the names of the token, or not served here"
 	}
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/admin/audit"
+	"leeward/cmd/leeward/internal/state"
 )
 
 // Guard controls access to a node through both doors. It counts refused requests, and writes the audit log.
@@ -24,12 +25,14 @@ type Guard struct {
 	origin        *http.CrossOriginProtection
 	accounts      accounts
 	turns         turns
+	sessions      sessions
 }
 
 // GuardOptions are the options of a guard.
 type GuardOptions struct {
 	Logger *slog.Logger
 	Audit  *audit.Log
+	State  state.Directory  // for sessions
 	Clock  func() time.Time // nil: time.Now
 }
 
@@ -37,6 +40,7 @@ type GuardOptions struct {
 func NewGuard(o GuardOptions) *Guard {
 	g := &Guard{log: o.Logger, audit: o.Audit, clock: o.Clock, origin: http.NewCrossOriginProtection()}
 	g.accounts.open, g.turns = map[string]*account{}, newTurns()
+	g.sessions.dir, g.sessions.log = o.State, o.Logger
 	if g.clock == nil {
 		g.clock = time.Now
 	}

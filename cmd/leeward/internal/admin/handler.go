@@ -12,7 +12,7 @@ import (
 
 // Handler returns the handler for API requests that arrive through this door. Requests for /metrics go to the given handler.
 func Handler(node Node, metrics http.Handler, door Door) http.Handler {
-	door.created = issuer{node: node}.find
+	door.created = (&issuer{node: node, guard: door.guard}).find
 	door.zones = node
 	return door.handler(routes(node, metrics, door.guard))
 }
@@ -62,7 +62,8 @@ func (d Door) serve(route *Route, w http.ResponseWriter, r *http.Request) {
 
 	who.stillAllowed = func() bool {
 		now, denied := d.allows(route, r)
-		return denied == nil && now.Role == who.Role && slices.Equal(now.Zones, who.Zones)
+		return denied == nil && now.Role == who.Role && slices.Equal(now.Zones, who.Zones) &&
+			slices.Equal(now.Names, who.Names) && slices.Equal(now.owner, who.owner)
 	}
 	if route.Pattern == eventsPath {
 		route.Handle(w, r, who)

@@ -185,6 +185,9 @@ func (c Caller) editor(node ZoneEditor) pdns.Node {
 
 	token := c.token
 	token.Zones, editor.Customer = c.Zones, c.token
+	if c.owner != nil { // or a customer could exceed its limits through routers
+		token.Zones = c.owner
+	}
 	chain, send := editor.Chain, editor.Update
 	editor.Update = func(r update.Request) update.Result {
 		after, _ := chain.Try(r) // if it fails, the leader most likely refuses too, and says why
@@ -197,7 +200,7 @@ func (c Caller) editor(node ZoneEditor) pdns.Node {
 		over := func(u update.Usage) string {
 			return exceeded(running.Plus(u), growth, c.ticket.limits, state.Crowded())
 		}
-		if over(chain.Meter.Usage(state, c.Zones, set)) == "" { // quick, and never too low
+		if over(chain.Meter.Usage(state, token.Zones, set)) == "" { // quick, and never too low
 			return send(r)
 		}
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -120,4 +121,17 @@ func worstZones(all []api.Zone, most int) (zones []api.Zone, bad int) {
 // Names returns steered names with their health, the worst first.
 func (c *Client) Names(most int) (list api.NameList, err error) {
 	return list, c.Do("GET", fmt.Sprintf("/v1/names?limit=%d", most), nil, &list)
+}
+
+// Zones returns all zones whose name or error contains a text, those with errors first.
+func (c *Client) Zones(match string) ([]api.Zone, error) {
+	all := []api.Zone{}
+	for {
+		var page api.ZoneList
+		path := fmt.Sprintf("/v1/zones?match=%s&limit=%d&offset=%d", url.QueryEscape(match), maxZones, len(all))
+		err := c.Do("GET", path, nil, &page)
+		if all = append(all, page.Zones...); err != nil || len(page.Zones) < maxZones {
+			return all, err
+		}
+	}
 }

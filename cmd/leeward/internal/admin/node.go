@@ -57,9 +57,8 @@ type Route struct {
 	Long    bool // may take as long as loading zones
 	Handle  Handle
 
-	AllZones bool  // role edit needs the zones "*"
-	Trial    bool  // it has a body, but changes nothing, so it is not logged
-	MaxBody  int64 // in bytes; 0: maxBody, or maxRecordsBody under /api
+	Trial   bool  // it has a body, but changes nothing, so it is not logged
+	MaxBody int64 // in bytes; 0: maxBody, or maxRecordsBody under /api
 }
 
 // Handle answers a request. The caller has the required role.
@@ -79,7 +78,7 @@ type Media string
 // routes returns all requests.
 func routes(node Node, metrics http.Handler, guard *Guard) []Route {
 	return slices.Concat(processRoutes(node, metrics), answerRoutes(node), changeRoutes(node), upgradeRoutes(node), zoneRoutes(node), recordRoutes(node), dnssecRoutes(node), challengeRoutes(node), auditRoutes(guard.audit),
-		uptimeRoutes(node), tokenRoutes(node, guard), dynDNSRoutes(node), beaconRoutes(node),
+		uptimeRoutes(node), tokenRoutes(node, guard), sessionRoutes(guard), dynDNSRoutes(node), beaconRoutes(node),
 		flowRoutes(node), listRoutes(node), feedRoutes(node), levelRoutes(node), incidentRoutes(node), backupRoutes(node),
 		editRoutes(node), powerDNSRoutes(node), pageRoutes())
 }

@@ -52,8 +52,6 @@ func TestDocumentedRequests(t *testing.T) {
 // roles returns who may use a route, apart from higher roles.
 func roles(route *Route) string {
 	switch {
-	case route.AllZones:
-		return "edit with `*`"
 	case route.Scoped && route.Role == RoleRead:
 		return "read, edit"
 	}
@@ -245,7 +243,7 @@ func TestRoutes(t *testing.T) {
 			t.Errorf("%s: summary %q: expected a sentence without a full stop", name, route.Summary)
 		case route.Reply == nil || route.Handle == nil:
 			t.Errorf("%s has no reply or no handler", name)
-		case route.changes() && route.Role < RoleDrain:
+		case route.changes() && route.Role < RoleDrain && route.Pattern != sessionPath: // that is only about the caller
 			t.Errorf("%s changes something, but needs only role read", name)
 		case !strings.HasPrefix(route.Pattern, "/v1/") && !isPowerDNS(route.Pattern) && !isDynDNS(route.Pattern) &&
 			route.changes():

@@ -13,8 +13,11 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/miekg/dns"
+
 	"leeward/cmd/leeward/internal/admin/pdns"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/util"
 )
 
 // ZoneEditor gives PowerDNS' API the zones of the node.
@@ -210,6 +213,12 @@ const deletedPath = "/v1/deleted"
 // DeletedZones returns the zones that can be restored.
 func (c *Client) DeletedZones() (list []api.DeletedZone, err error) {
 	return list, c.Do("GET", deletedPath, nil, &list)
+}
+
+// CreateZone creates a zone without a file.
+func (c *Client) CreateZone(name string, servers []string) (z api.CreatedZone, err error) {
+	body := fields{"name": dns.Fqdn(name), "nameservers": util.Map(servers, dns.Fqdn)}
+	return z, c.Do("POST", pdns.ServerPath+"/zones?rrsets=false", body, &z)
 }
 
 // RestoreZone brings a deleted zone back.

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/http"
@@ -9,11 +10,13 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
 )
@@ -23,125 +26,314 @@ const (
 	tokensPath = "/v1/tokens"
 )
 
-// tokenRoutes returns the requests about the caller, and about the tokens of customers, which are in the log of dynamic
-// records. Only admins and panels may manage these.
+// Limits for the tokens that a customer creates for routers.
+const (
+	maxOwnedTokens = 20
+	maxOwnedNames  = dynDNSHosts // of one token
+)
+
+// tokenRoutes returns the requests about the caller, and about the tokens in the log of dynamic records.
 func tokenRoutes(node ZoneEditor, guard *Guard) []Route {
 	describe := func(_ *http.Request, who Caller) (any, error) {
 		return api.Caller{Name: who.Name, Role: who.Role.String(), Zones: bare(who.Zones), Names: bare(who.Names)}, nil
 	}
-	tokens := issuer{node, guard}
+	tokens := &issuer{node: node, guard: guard}
 	return []Route{{
 		Method: "GET", Pattern: callerPath, Role: RoleRead, Scoped: true,
 		Summary: "Name, role and zones of the caller",
 		Reply:   api.Caller{}, Handle: replyWith(describe),
 	}, {
-		Method: "GET", Pattern: tokensPath, Role: RoleEdit, AllZones: true,
-		Summary: "Tokens of customers, without their secrets",
+		Method: "GET", Pattern: tokensPath, Role: RoleEdit,
+		Summary: "Tokens that the caller manages, without their secrets",
 		Reply:   []api.Token{}, Handle: replyWith(tokens.list),
 	}, {
-		Method: "POST", Pattern: tokensPath, Role: RoleEdit, AllZones: true, Long: true,
-		Summary: "Create a token for a customer, on all nodes",
+		Method: "POST", Pattern: tokensPath, Role: RoleEdit, Long: true,
+		Summary: "Create a token for a customer or a router, on all nodes",
 		Body:    api.TokenRequest{}, Reply: api.CreatedToken{}, Handle: withBody(tokens.create),
 	}, {
-		Method: "DELETE", Pattern: tokensPath + "/{name}", Role: RoleEdit, AllZones: true, Long: true,
-		Summary: "Revoke the token of a customer, on all nodes",
+		Method: "PUT", Pattern: tokensPath + "/{name}", Role: RoleEdit, Long: true,
+		Summary: "Change the zones or names of a token, on all nodes",
+		Body:    api.TokenRights{}, Reply: api.ChangedToken{}, Handle: withBody(tokens.change),
+	}, {
+		Method: "DELETE", Pattern: tokensPath + "/{name}", Role: RoleEdit, Long: true,
+		Summary: "Revoke a token and those of its routers, on all nodes",
 		Reply:   api.ChangedToken{}, Handle: replyWith(tokens.revoke),
 	}}
 }
 
-// issuer manages the tokens of customers.
+// issuer manages the tokens of customers and routers.
+//
+//	caller      manages
+//	admin       all tokens in the log
+//	panel       all, except those of panels: they would keep their rights after it was revoked
+//	customer    the tokens that it owns: those that it has created for its routers
 type issuer struct {
-	node  ZoneEditor
-	guard *Guard
+	node     ZoneEditor
+	guard    *Guard
+	counting sync.Mutex // held while a customer's token is counted and stored
+}
+
+// storedToken is a token of the log, with the present rights of its owner.
+type storedToken struct {
+	update.Token
+	limit update.Scope // the zones of its owner; nil: it has no owner
+}
+
+// An owned token fits the format of release 0.3, which knows no owners. Its field By ends with ownerMark and the hash
+// of the owner's token. Its own hash is disguised, so that older nodes do not accept it.
+const ownerMark = " owner:"
+
+func disguised(sum [sha256.Size]byte) [sha256.Size]byte {
+	sum[0] ^= 0xff
+	return sum
+}
+
+// ownerOf returns the hash of the token that owns a token, or zero, and the name of its creator.
+func ownerOf(t update.Token) (owner [sha256.Size]byte, by string) {
+	if at := strings.LastIndex(t.By, ownerMark); at >= 0 {
+		if sum, _ := hex.DecodeString(t.By[at+len(ownerMark):]); len(sum) == sha256.Size {
+			return [sha256.Size]byte(sum), t.By[:at]
+		}
+	}
+	return owner, t.By
+}
+
+func isOwnedBy(sum [sha256.Size]byte) func(update.Token) bool {
+	mark := fmt.Sprintf("%s%x", ownerMark, sum)
+	return func(t update.Token) bool { return strings.HasSuffix(t.By, mark) }
+}
+
+// withOwner adds the present rights of the owner to a token. It reports false if the owner is revoked.
+func (i *issuer) withOwner(t update.Token) (stored storedToken, valid bool) {
+	sum, by := ownerOf(t)
+	if by == t.By {
+		return storedToken{Token: t}, true
+	}
+
+	if owner, found := i.guard.access.Load().bearer(sum); found {
+		return storedToken{t, append(update.Scope{}, owner.Zones...)}, true
+	}
+	owner, found := i.node.Editor().Chain.Records.State().Token(sum)
+	return storedToken{t, append(update.Scope{}, owner.Zones...)}, found
 }
 
 // find is a tokenFinder.
-func (i issuer) find(sum [sha256.Size]byte) (t update.Token, found bool, lacking string) {
+func (i *issuer) find(sum [sha256.Size]byte) (stored storedToken, found bool, lacking string) {
 	records := i.node.Editor().Chain.Records
 	lacking = records.Lacking()
-	t, found = records.State().Token(sum)
-	return t, found, lacking
+	t, found := records.State().Token(sum)
+	if !found {
+		t, found = records.State().Token(disguised(sum))
+	}
+
+	stored, valid := i.withOwner(t)
+	return stored, found && valid, lacking
 }
 
-// managed returns the tokens that a caller manages. A panel does not manage other panels.
-func (i issuer) managed(who Caller) ([]update.Token, error) {
+// managed returns the tokens that a caller manages.
+func (i *issuer) managed(who Caller) (list []update.Token, err error) {
 	records := i.node.Editor().Chain.Records
 	if why := records.Lacking(); why != "" {
 		return nil, &api.Refusal{Reason: "ask another node instead of this one: " + why, Later: true}
 	}
 
-	others := func(t update.Token) bool { return who.Role != RoleAdmin && isPanel(t.Zones) }
-	return slices.DeleteFunc(slices.Collect(records.State().Tokens()), others), nil
-}
-
-func (i issuer) list(_ *http.Request, who Caller) (any, error) {
-	tokens, err := i.managed(who)
-	list := []api.Token{}
-	for _, t := range tokens {
-		list = append(list, describeToken(t))
+	owns := isOwnedBy(who.token.SHA256)
+	for t := range records.State().Tokens() {
+		if who.Role == RoleAdmin || who.hasAllZones() && !isPanel(t.Zones) || owns(t) {
+			list = append(list, t)
+		}
 	}
-	slices.SortFunc(list, func(a, b api.Token) int { return strings.Compare(a.Name, b.Name) })
-	return list, err
+	return list, nil
 }
 
-func (i issuer) create(request api.TokenRequest, _ *http.Request, who Caller) (any, error) {
-	scope, names, err := ParseRights(request)
-	token := update.Token{Name: request.Name, Zones: scope, Names: names}
-	switch {
-	case err != nil:
-		return nil, err
-	case !regexp.MustCompile(`^\w[\w.@+:-]{0,99}$`).MatchString(token.Name):
-		return nil, fmt.Errorf("invalid name %.110q (use up to 100 letters, digits and ._@+:-)", token.Name)
-	case isPanel(token.Zones) && who.Role != RoleAdmin: // it would keep its rights after it was revoked
-		return nil, &api.Refusal{Reason: "only the role admin can create a token for all zones"}
-	case i.guard.access.Load().hasName(token.Name):
-		return nil, &api.Refusal{Reason: fmt.Sprintf("the name %q is in the configuration: choose another", token.Name)}
-	}
-
-	var secret string
-	secret, token.SHA256 = NewToken()
-	token.Created, token.By = i.guard.clock().UTC().Truncate(time.Second), who.Name
-	return api.CreatedToken{ChangedToken: i.describeChange(token, who), Secret: secret}, i.store(update.Grant, token)
-}
-
-func (i issuer) revoke(r *http.Request, who Caller) (any, error) {
+// named returns the token in the path of a request.
+func (i *issuer) named(r *http.Request, who Caller) (update.Token, error) {
 	// Another node may just have created the token. An update without changes returns when this one has caught up.
 	result := i.node.Editor().Update(update.Request{Zone: zones.Root, Key: zones.Root})
 	if result.RCode == dns.RcodeServerFailure {
-		return nil, &api.Refusal{Reason: result.Why, Later: true}
+		return update.Token{}, &api.Refusal{Reason: result.Why, Later: true}
 	}
 
 	tokens, err := i.managed(who)
 	if err != nil {
-		return nil, err
+		return update.Token{}, err
 	}
 
 	name := r.PathValue("name")
 	at := slices.IndexFunc(tokens, func(t update.Token) bool { return t.Name == name })
 	if at < 0 {
-		return nil, &api.Refusal{Reason: fmt.Sprintf(
-			"there is no token %q; to revoke one of the configuration, remove it there", shorten(name))}
+		return update.Token{}, &api.Refusal{Reason: fmt.Sprintf(
+			"there is no token %q; to change or revoke one of the configuration, edit it there", shorten(name))}
 	}
-	return i.describeChange(tokens[at], who), i.store(update.Revoke, tokens[at])
+	return tokens[at], nil
 }
 
-// describeChange returns a token with those that overlap it. A panel does not see the tokens of the configuration.
-func (i issuer) describeChange(t update.Token, who Caller) api.ChangedToken {
+func (i *issuer) list(_ *http.Request, who Caller) (any, error) {
+	tokens, err := i.managed(who)
+	list := util.NotNil(util.Map(tokens, i.describe))
+	slices.SortFunc(list, func(a, b api.Token) int { return strings.Compare(a.Name, b.Name) })
+	return list, err
+}
+
+func (i *issuer) create(request api.TokenRequest, _ *http.Request, who Caller) (any, error) {
+	token := update.Token{Name: request.Name, Created: i.guard.clock().UTC().Truncate(time.Second), By: who.Name}
+	var secret string
+	secret, token.SHA256 = NewToken()
+	if !who.hasAllZones() {
+		// The prefix keeps a customer from taking the names of others, and from finding out which exist.
+		token.Name, token.SHA256 = who.Name+":"+token.Name, disguised(token.SHA256)
+		token.By += fmt.Sprintf("%s%x", ownerMark, who.token.SHA256)
+		i.counting.Lock()
+		defer i.counting.Unlock()
+	}
+
+	switch err := setRights(&token, api.TokenRights{Zones: request.Zones, Names: request.Names}, who); {
+	case err != nil:
+		return nil, err
+	case !regexp.MustCompile(`^\w[\w.@+:-]{0,99}$`).MatchString(request.Name):
+		return nil, fmt.Errorf("invalid name %.110q (use up to 100 letters, digits and ._@+:-)", request.Name)
+	case i.guard.access.Load().hasName(token.Name):
+		return nil, &api.Refusal{Reason: fmt.Sprintf("the name %q is in the configuration: choose another", token.Name)}
+	}
+	if err := i.mayCreate(who); err != nil {
+		return nil, err
+	}
+
+	created := api.CreatedToken{ChangedToken: i.describeChange(token, who), Secret: secret}
+	return created, i.store(update.Request{Order: update.Grant, Token: token})
+}
+
+// mayCreate decides whether a caller may create another token.
+func (i *issuer) mayCreate(who Caller) error {
+	if who.hasAllZones() {
+		return nil
+	}
+	if who.Way != ByToken && who.Way != ByCreatedToken { // the node would not learn when the caller's rights end
+		return &api.Refusal{Reason: "only a customer with a token can create tokens: ask the operator for one"}
+	}
+
+	owned, err := i.managed(who)
+	if len(owned) >= maxOwnedTokens {
+		return &api.Refusal{Reason: fmt.Sprintf("a customer can have %d tokens for routers: revoke one", maxOwnedTokens)}
+	}
+	return err
+}
+
+// setRights gives a token its zones or names, if the caller may grant them.
+func setRights(t *update.Token, r api.TokenRights, who Caller) (err error) {
+	if t.Zones, t.Names, err = ParseRights(api.TokenRequest{Zones: r.Zones, Names: r.Names}); err != nil {
+		return err
+	}
+
+	switch _, by := ownerOf(*t); {
+	case by != t.By && (len(t.Zones) > 0 || len(t.Names) > maxOwnedNames):
+		return &api.Refusal{Reason: fmt.Sprintf(
+			"a token that a customer creates is for a router: it has up to %d names, and no zones", maxOwnedNames)}
+	case isPanel(t.Zones) && who.Role != RoleAdmin:
+		return &api.Refusal{Reason: "only the role admin can create a token for all zones"}
+	}
+
+	for _, name := range t.Names {
+		origin := name
+		for origin != zones.Root && !who.Sees(origin) {
+			origin = origin[1+origin[0]:]
+		}
+		if !who.Sees(origin) {
+			return &api.Refusal{Reason: fmt.Sprintf("%s is not in the zones of %s", name.Bare(), who)}
+		}
+	}
+	return nil
+}
+
+func (i *issuer) change(rights api.TokenRights, r *http.Request, who Caller) (any, error) {
+	token, err := i.named(r, who)
+	if err == nil {
+		err = setRights(&token, rights, who)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	changed := i.describeChange(token, who)
+	token.SHA256 = [sha256.Size]byte{}
+	return changed, i.store(update.Request{Order: update.Grant, Strict: true, Token: token})
+}
+
+func (i *issuer) revoke(r *http.Request, who Caller) (any, error) {
+	token, err := i.named(r, who)
+	if err != nil {
+		return nil, err
+	}
+	revoked := i.describeChange(token, who)
+	if err := i.store(update.Request{Order: update.Revoke, Token: token}); err != nil {
+		return nil, err
+	}
+
+	// Its routers have lost their rights already. If one cannot be removed, it stays in the list with a warning.
+	owns := isOwnedBy(token.SHA256)
+	for t := range i.node.Editor().Chain.Records.State().Tokens() {
+		if owns(t) && i.store(update.Request{Order: update.Revoke, Token: t}) != nil {
+			break
+		}
+	}
+	return revoked, nil
+}
+
+// describe returns a token, and why it cannot set some of its names.
+func (i *issuer) describe(t update.Token) api.Token {
+	_, by := ownerOf(t)
+	described := api.Token{
+		Name: t.Name, Zones: bare(t.Zones), Names: bare(t.Names), Created: t.Created, By: by, Owned: by != t.By,
+		Warnings: []string{},
+	}
+	stored, valid := i.withOwner(t)
+	if !valid {
+		described.Warnings = []string{"it does not work, because the token that created it is revoked"}
+		return described
+	}
+
+	set := i.node.Editor().Chain.Current().WithRecords
+	for _, name := range t.Names {
+		if set != nil && set.Serves(name) && stored.limit.Has(set.Find([]byte(name), dns.TypeA).Origin().Lower()) {
+			continue
+		}
+		which := "that is served here"
+		if described.Owned {
+			which = "of " + by
+		}
+		described.Warnings = append(described.Warnings,
+			fmt.Sprintf("%s is in no zone %s, so the router cannot set it", name.Bare(), which))
+	}
+	return described
+}
+
+// describeChange returns a token with those that overlap it, except its own routers and its owner. A panel does not see
+// the tokens of the configuration, and a customer sees none.
+func (i *issuer) describeChange(t update.Token, who Caller) api.ChangedToken {
+	owner, _ := ownerOf(t)
+	owns := isOwnedBy(t.SHA256)
 	overlaps := []string{}
-	for _, other := range i.node.Editor().Chain.Current().Overlaps(t) {
-		if who.Role == RoleAdmin || !other.Created.IsZero() {
-			overlaps = append(overlaps, other.Name)
+	if who.hasAllZones() {
+		for _, other := range i.node.Editor().Chain.Current().Overlaps(t) {
+			created := !other.Created.IsZero()
+			if !created && who.Role == RoleAdmin || created && !owns(other) && other.SHA256 != owner {
+				overlaps = append(overlaps, other.Name)
+			}
 		}
 	}
 	slices.Sort(overlaps)
-	return api.ChangedToken{Token: describeToken(t), Overlaps: overlaps}
+	return api.ChangedToken{Token: i.describe(t), Overlaps: overlaps}
 }
 
-func (i issuer) store(order update.Order, t update.Token) error {
-	if result := i.node.Editor().Update(update.Request{Order: order, Token: t}); result.RCode != dns.RcodeSuccess {
+func (i *issuer) store(r update.Request) error {
+	switch result := i.node.Editor().Update(r); {
+	case result.RCode == dns.RcodeSuccess:
+		return nil
+	case result.RCode == dns.RcodeRefused && r.Strict: // a leader of release 0.3 misses the hash
+		return &api.Refusal{Reason: "tokens can be changed when all voting nodes have release 0.4: " + result.Why}
+	default:
 		return &api.Refusal{Reason: result.Why, Later: result.RCode == dns.RcodeServerFailure}
 	}
-	return nil
 }
 
 // ParseRights returns the zones and the names of a token with the role edit.
@@ -171,10 +363,6 @@ func parseNames(texts []string) ([]zones.Name, error) {
 
 // isPanel reports whether a list of zones has the entry for all zones.
 func isPanel(s update.Scope) bool { return slices.Contains(s, "\x01*"+zones.Root) }
-
-func describeToken(t update.Token) api.Token {
-	return api.Token{Name: t.Name, Zones: bare(t.Zones), Names: bare(t.Names), Created: t.Created, By: t.By}
-}
 
 // bare returns names without their final dots.
 func bare(names []zones.Name) []string {

@@ -4,10 +4,22 @@ import "time"
 
 // Caller is the sender of a request.
 type Caller struct {
-	Name  string   `json:"name"`  // of the token, certificate or system user; "": anonymous
+	Name  string   `json:"name"`  // of the token, certificate or user; "": anonymous
 	Role  string   `json:"role"`  // read, drain, edit, admin
 	Zones []string `json:"zones"` // of role edit: example.com, *.example.com for all zones below, * for all
 	Names []string `json:"names"` // of role edit: the names that it may set with /nic/update
+}
+
+// Session is the result of POST /v1/session. Requests need its key together with its cookie.
+type Session struct {
+	Key   string    `json:"key"` // for the header X-Leeward-Session
+	Until time.Time `json:"until"`
+}
+
+// TokenRights is the body of PUT /v1/tokens/{name}. It has either zones or names.
+type TokenRights struct {
+	Zones []string `json:"zones"` // as in TokenRequest
+	Names []string `json:"names"` // as in TokenRequest
 }
 
 // TokenRequest is the body of POST /v1/tokens. It has either zones or names.
@@ -24,9 +36,12 @@ type Token struct {
 	Names   []string  `json:"names"` // as in TokenRequest
 	Created time.Time `json:"created"`
 	By      string    `json:"by"` // who created it
+
+	Owned    bool     `json:"owned"`    // a customer created it, so it never has more rights than that customer's token
+	Warnings []string `json:"warnings"` // why it cannot set some of its names
 }
 
-// ChangedToken is a token that was created or revoked.
+// ChangedToken is a token that was created, changed or revoked.
 type ChangedToken struct {
 	Token
 	Overlaps []string `json:"overlaps"` // other tokens that can change the same zones or names, except those with *

@@ -136,3 +136,9 @@ type Voter struct {
 	Heard   *time.Time `json:"heard"`   // last answer to this node; null: none since this node started
 	Problem string     `json:"problem"` // why it does not help to store updates; "": it does
 }
+
+// CreatedZone is a new zone without a file.
+type CreatedZone struct {
+	Name   string `json:"name"`
+	Serial uint32 `json:"serial"`
+}

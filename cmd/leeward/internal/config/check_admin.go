@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"net/netip"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ func (k checker) admin() {
 	k.adminSocket()
 	k.adminTokens()
 	k.adminTLS()
+	k.adminProxy()
 	k.adminListen()
 }
 
@@ -122,6 +124,30 @@ func (k checker) adminTLS() {
 	}
 }
 
+// adminProxy refuses a proxy that could sign nobody in.
+func (k checker) adminProxy() {
+	p := k.c.Admin.Proxy
+	if p == nil || !k.clean("admin.proxy") {
+		return
+	}
+
+	if len(p.From) == 0 {
+		k.badKey("admin.proxy.from", "must not be empty")
+	}
+	if len(p.Groups) == 0 {
+		k.badKey("admin.proxy.groups", "must not be empty")
+	}
+	if p.SHA256 == sha256.Sum256(nil) {
+		k.badKey("admin.proxy.secret_sha256", "this is the hash of an empty secret")
+	}
+	for i, g := range p.Groups {
+		k.adminRights(item("admin.proxy.groups", i), g.Role, g.Zones, nil)
+		if strings.Contains(g.Name, ",") {
+			k.badKey(item("admin.proxy.groups", i)+".name", "must not have a comma, which separates groups")
+		}
+	}
+}
+
 // adminListen sets the role of anonymous clients, and refuses configurations that admit strangers or expose tokens.
 //
 //	listen      tokens or clients    tls       anonymous    result
@@ -136,7 +162,7 @@ func (k checker) adminListen() {
 	if !k.clean("admin.listen", "admin.anonymous", "admin.tokens", "admin.tls") || !a.Listen.IsValid() {
 		return
 	}
-	authenticated := len(a.Tokens) > 0 || a.TLS != nil && len(a.TLS.Clients) > 0
+	authenticated := len(a.Tokens) > 0 || len(a.Vouched()) > 0
 	loopback := a.Listen.Addr().IsLoopback()
 	if a.Anonymous == "" {
 		a.Anonymous = AnonymousNone

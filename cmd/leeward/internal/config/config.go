@@ -51,7 +51,7 @@ func (c *Config) TakesZones() bool {
 	creates := func(role string) bool { return role == "edit" || role == "admin" }
 	return c.Cluster != nil && len(c.Cluster.Voters) > 0 ||
 		slices.ContainsFunc(c.Admin.Tokens, func(t Token) bool { return creates(t.Role) }) ||
-		c.Admin.TLS != nil && slices.ContainsFunc(c.Admin.TLS.Clients, func(n Certified) bool { return creates(n.Role) })
+		slices.ContainsFunc(c.Admin.Vouched(), func(n Certified) bool { return creates(n.Role) })
 }
 
 // Node identifies this node.

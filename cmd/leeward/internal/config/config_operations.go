@@ -15,8 +15,20 @@ type Admin struct {
 	SocketGroup string         `mapstructure:"socket_group"` // "": the group of the process
 	Anonymous   Anonymous      // as configured, or derived from the other keys
 	Tokens      []Token
-	TLS         *AdminTLS // nil: none
+	TLS         *AdminTLS   // nil: none
+	Proxy       *AdminProxy // nil: none
 	Limits      Limits
+}
+
+// Vouched returns the roles of the callers without a token: client certificates, and the groups of the proxy.
+func (a Admin) Vouched() (list []Certified) {
+	if a.TLS != nil {
+		list = append(list, a.TLS.Clients...)
+	}
+	if a.Proxy != nil {
+		list = append(list, a.Proxy.Groups...)
+	}
+	return list
 }
 
 // Limits apply to each token or certificate with the role edit.
@@ -48,7 +60,16 @@ type AdminTLS struct {
 	Clients          []Certified
 }
 
-// Certified is a name in client certificates, and its role.
+// AdminProxy is a reverse proxy that signs users in, and names them and their groups in headers.
+type AdminProxy struct {
+	From         []netip.Prefix
+	SHA256       [32]byte `mapstructure:"secret_sha256"`
+	UserHeader   string   `mapstructure:"user_header"`
+	GroupsHeader string   `mapstructure:"groups_header"`
+	Groups       []Certified
+}
+
+// Certified is a name in client certificates or a group of the proxy, and its role.
 type Certified struct {
 	Name, Role string
 	Zones      []string // of role edit

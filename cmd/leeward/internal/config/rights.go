@@ -37,6 +37,10 @@ func (c *Config) Within(newer *Config) (limited *Config, lost []string) {
 		a.TLS.Clients = commonEntries(t.Clients, trusted, Certified.and)
 		note("admin.tls.clients", t.Clients, a.TLS.Clients)
 	}
+	if p := c.Admin.Proxy; p != nil {
+		a.Proxy = p.and(newer.Admin.Proxy)
+		note("admin.proxy", p, a.Proxy)
+	}
 	if newer.Admin.Anonymous == AnonymousNone {
 		a.Anonymous = AnonymousNone
 		note("admin.anonymous", c.Admin.Anonymous, a.Anonymous)
@@ -96,6 +100,15 @@ func (t Token) and(other Token) (Token, bool) {
 func (c Certified) and(other Certified) (Certified, bool) {
 	t, ok := Token{Role: c.Role, Zones: c.Zones}.and(Token{Role: other.Role, Zones: other.Zones})
 	return Certified{c.Name, t.Role, t.Zones}, ok && c.Name == other.Name
+}
+
+func (p AdminProxy) and(other *AdminProxy) *AdminProxy {
+	if other == nil || p.SHA256 != other.SHA256 || p.UserHeader != other.UserHeader ||
+		p.GroupsHeader != other.GroupsHeader {
+		return nil
+	}
+	p.From, p.Groups = common(p.From, other.From, inPrefixes), commonEntries(p.Groups, other.Groups, Certified.and)
+	return &p
 }
 
 func (u Update) and(other Update) (Update, bool) {

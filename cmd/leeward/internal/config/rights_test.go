@@ -17,6 +17,9 @@ func withRights(t *testing.T, key, list string) *Config {
 	if key == "tokens" {
 		text = fmt.Sprintf("zones: {directory: .}\nadmin: {anonymous: none, tokens: [%s]}", list)
 	}
+	if key == "proxy" {
+		text = fmt.Sprintf("zones: {directory: .}\nadmin: {proxy: %s}", list)
+	}
 
 	file := filepath.Join(t.TempDir(), "leeward.yaml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -95,5 +98,29 @@ func TestWithinKeysAndCertificates(t *testing.T) {
 	}
 	if got, _ := c.Within(with("one", "other", a, b)); len(got.Admin.TLS.Clients) > 0 {
 		t.Error("the former authority is still trusted")
+	}
+}
+
+func TestProxyWithin(t *testing.T) {
+	load := func(old, text string) *Config {
+		const proxy = `{from: 127.0.0.0/8, user_header: U, groups_header: G, secret_sha256: HASH1,
+			groups: [{name: a, role: admin}]}`
+		return withRights(t, "proxy", strings.Replace(strings.Join(strings.Fields(proxy), " "), old, text, 1))
+	}
+	first := load("", "")
+	for _, row := range []struct {
+		old, text string
+		left      bool
+	}{
+		{"", "", true}, {"admin", "read", true}, {"127.0.0.0/8", "127.0.0.2", true},
+		{"HASH1", "HASH2", false}, {"U,", "V,", false},
+	} {
+		newer := load(row.old, row.text)
+		limited, lost := first.Within(newer)
+		got := limited.Admin.Proxy
+		if row.left && fmt.Sprint(got) != fmt.Sprint(newer.Admin.Proxy) || !row.left && got != nil ||
+			(len(lost) == 0) != (row.old == "") {
+			t.Errorf("%v: got %v, lost %v", row, got, lost)
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"leeward/cmd/leeward/internal/zones/hosts"
 
@@ -32,6 +33,7 @@ const (
 	hostsFile     = "hosts.json"
 	serialsFile   = "serials.json"
 	barredFile    = "barred.json"
+	sessionsFile  = "sessions.json"
 )
 
 // Directory is a state directory. With "" nothing is stored.
@@ -161,6 +163,24 @@ func (d Directory) KeepBarred(list []Barred) error {
 		return err
 	}
 	return save(d, barredFile, list)
+}
+
+// Session is a browser that stays signed in. It has only hashes.
+type Session struct {
+	ID    []byte    `json:"id"`
+	Token []byte    `json:"token"`
+	Until time.Time `json:"until"`
+}
+
+// Sessions returns the stored sessions.
+func (d Directory) Sessions() ([]Session, error) { return load[Session](d, sessionsFile) }
+
+// KeepSessions replaces the stored sessions.
+func (d Directory) KeepSessions(list []Session) error {
+	if err := d.Make(); err != nil {
+		return err
+	}
+	return save(d, sessionsFile, list)
 }
 
 // load reads a list. If the file is missing, the list is empty. It renames an invalid file, so that nobody uses or overwrites it.

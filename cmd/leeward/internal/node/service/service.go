@@ -143,14 +143,15 @@ type Service struct {
 // New returns a node. It opens nothing and starts nothing.
 func New(o Options) *Service {
 	cfg := o.Config
+	dir := state.Directory(cfg.State.Directory)
 	s := &Service{
 		opts:       o,
 		log:        o.Logger,
 		started:    now(),
-		state:      state.Directory(cfg.State.Directory),
+		state:      dir,
 		procs:      runtime.GOMAXPROCS(0),
 		server:     dnsserver.New(),
-		guard:      admin.NewGuard(admin.GuardOptions{Logger: o.Logger, Audit: audit.New(cfg.State.Directory)}),
+		guard:      admin.NewGuard(admin.GuardOptions{Logger: o.Logger, Audit: audit.New(string(dir)), State: dir}),
 		level:      lifecycle.NewLogLevel(o.Logger, o.Level, cfg.Log.Level),
 		takeover:   takeover{from: lifecycle.NewPredecessor(o.Predecessor), sockets: o.Sockets},
 		work:       make(chan func()),

@@ -37,7 +37,7 @@ func (x *tokenIndex) with(cfg *config.Config, records *update.State) (next *toke
 	return x, true
 }
 
-// all yields the tokens of the log, and then the tokens and certificates of the configuration, which have no date.
+// all yields the tokens of the log, and then the callers of the configuration, which have no date.
 func (x *tokenIndex) all(yield func(update.Token) bool) {
 	if x.config == nil {
 		return
@@ -49,10 +49,8 @@ func (x *tokenIndex) all(yield func(update.Token) bool) {
 	}
 
 	configured := slices.Clip(x.config.Admin.Tokens)
-	if tls := x.config.Admin.TLS; tls != nil {
-		for _, c := range tls.Clients {
-			configured = append(configured, config.Token{Name: c.Name, Zones: c.Zones})
-		}
+	for _, c := range x.config.Admin.Vouched() {
+		configured = append(configured, config.Token{Name: c.Name, Zones: c.Zones})
 	}
 	for _, t := range configured {
 		// The list of zones is never nil, which would mean all zones.

@@ -1,6 +1,7 @@
-// Requests to the node, and its stream of events, with the token of this tab.
+// Requests to the node, and its stream of events, with the token of this tab or the session of this browser.
 
 const storageKey = 'leeward.token'
+const sessionKey = 'leeward.session' // useless without the cookie of the session, which scripts cannot read
 
 let reconnect = () => {} // restarts the stream of events
 
@@ -20,7 +21,31 @@ export function setToken(token) {
   reconnect()
 }
 
-const authorization = (token = getToken()) => (token ? { Authorization: `Bearer ${token}` } : {})
+const getSession = () => localStorage.getItem(sessionKey)
+
+export const isSignedIn = () => Boolean(getToken() || getSession())
+
+// staySignedIn exchanges a token for a session, which all tabs use. It returns the text of an error.
+export async function staySignedIn(token) {
+  const { ok, data, error } = await call('POST', 'v1/session', undefined, { token })
+  if (!ok) return error
+  localStorage.setItem(sessionKey, data.key)
+  setToken('')
+}
+
+// signOut forgets the token and ends the session. If the node does not answer, losing the key ends it.
+export async function signOut() {
+  if (getSession()) await call('DELETE', 'v1/session', undefined, { token: '' })
+  localStorage.removeItem(sessionKey)
+  setToken('')
+}
+
+addEventListener('storage', ({ key }) => key === sessionKey && reconnect()) // another tab has signed in or out
+
+const authorization = (token = getToken()) => ({
+  ...token && { Authorization: `Bearer ${token}` },
+  ...getSession() && { 'X-Leeward-Session': getSession() },
+})
 
 // call makes a request and returns {ok, status, data, text, error}. Without an answer, status is 0.
 // Changes time out after 5 s, as in the leeward command: a node that wakes up later ignores them.
@@ -100,6 +125,7 @@ async function readStream(stream, onEvent, onState) {
   }
   try {
     restartTimer()
+    const session = !getToken() && getSession()
     /** @type {RequestInit} */
     const request = { headers: authorization(), cache: 'no-store', signal: stream.signal }
     let response = await fetch('v1/caller', request)
@@ -108,6 +134,12 @@ async function readStream(stream, onEvent, onState) {
       accepted = getToken()
       onEvent({ kind: 'caller', data: caller })
       response = await fetch('v1/events', request)
+    }
+
+    // Without the ended session, the proxy or admin.anonymous may admit the user.
+    if (response.status === 401 && session && session === getSession()) {
+      localStorage.removeItem(sessionKey)
+      return false
     }
 
     // 429 means too many wrong tokens or, for a good one, too many requests, which passes.

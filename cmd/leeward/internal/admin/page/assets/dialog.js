@@ -12,6 +12,7 @@ const open = new Set()
 //   body            values => children; values has the entries of the form by name, and is empty at first
 //   onSubmit        async (values, form) => the text of an error; nothing closes the dialog and reloads the page
 //   danger, wide    a red main button; more room
+//   tells           there is nothing to cancel
 export function openDialog(options) {
   const element = h('dialog', { class: options.wide && 'wide', 'aria-label': options.title })
   const dialog = { ...options, element, error: '', busy: false }
@@ -50,7 +51,7 @@ function drawDialog(dialog) {
     h('div', { class: 'fields' }, body(values)),
     h('p', { class: 'error', role: 'alert' }, error),
     h('div', { class: 'actions' },
-      button('Cancel', () => element.close()),
+      !dialog.tells && button('Cancel', () => element.close()),
       h('button', { type: 'submit', class: dialog.danger ? 'danger' : 'main', 'aria-busy': String(busy) },
         dialog.submit))))
 }

@@ -51,7 +51,7 @@ function parentRecord({ ds, dnskey, algorithm: name }) {
 
 let copied = ''
 
-function copyable(words, text) {
+export function copyable(words, text) {
   const copy = async ({ target }) => {
     getSelection().selectAllChildren(target.previousSibling) // if the browser refuses, the user can still copy this
     copied = await navigator.clipboard?.writeText(text).then(() => text, () => '')

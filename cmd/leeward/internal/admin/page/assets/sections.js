@@ -15,6 +15,7 @@ import { namePage } from './name.js'
 import { namesPage } from './names.js'
 import { nodesPage } from './nodes.js'
 import { overviewPage } from './overview.js'
+import { tokensPage } from './tokens.js'
 import { weakPointsPage } from './weak.js'
 import { world } from './world.js'
 import { zonePage } from './zone.js'
@@ -68,5 +69,9 @@ export const sections = [
     path: 'nodes', name: 'Nodes', list: nodesPage, needs: 'operate',
     icon: 'M3 3.5h14v5H3zM3 11.5h14v5H3zM6 6h.1M6 14h.1',
     alarms: () => world.status.members.filter(m => m.state === 'dead' || m.state === 'suspect').length,
+  },
+  {
+    path: 'tokens', name: 'Tokens', list: tokensPage, needs: 'edit',
+    icon: 'M6.5 10a3.5 3.5 0 1 0 0 7a3.5 3.5 0 1 0 0-7M9 11l8-8M14 6l2.5 2.5',
   },
 ]

@@ -185,7 +185,7 @@ async function refusedDrain({ page, errors }) {
 }
 
 async function enterToken(page, text) {
-  await page.locator('dialog input').fill(text)
+  await page.locator('dialog [type=password]').fill(text)
   await page.keyboard.press('Enter')
 }
 
@@ -197,7 +197,7 @@ async function tokens({ page, errors }) {
   await has(page, '#role', 'admin as demo')
   assert.match(errors.shift(), /401/)
 
-  await page.getByRole('button', { name: 'Forget' }).click()
+  await page.getByRole('button', { name: 'Sign out' }).click()
   await has(page, '#role', 'read-only')
   await page.getByRole('button', { name: 'Drain…' }).click()
   await has(page, 'dialog', 'role drain')
@@ -208,7 +208,7 @@ async function tokens({ page, errors }) {
 async function customer({ page }) {
   await has(page, '#role', `edit as ${markup}`)
   await has(page, 'h1', 'Page not found') // the address is still that of the colos
-  assert.match(await page.locator('nav').textContent(), /^OverviewNames\d*Zones\d*$/)
+  assert.match(await page.locator('nav').textContent(), /^OverviewNames\d*Zones\d*Tokens$/)
 
   for (const [address, selector] of [['', 'td .bar'], ['zones', 'table'], ['names', 'td .bar'],
     [`names/${encodeURIComponent(oddName)}`, 'pre']]) {
@@ -216,7 +216,7 @@ async function customer({ page }) {
     await has(page, `main ${selector}`)
     await isText(page)
     assert.doesNotMatch(await page.locator('body').textContent(), /example\.com|Drain|ns1-ams|undefined|null|NaN/)
-    await lacks(page, 'a[href^="#/"]:not([href="#/"], [href^="#/names"], [href^="#/zones"])')
+    await lacks(page, 'a[href^="#/"]:not([href="#/"], [href^="#/names"], [href^="#/zones"], [href="#/tokens"])')
     await shot(page, `customer-${address.slice(0, 6).replace('/', '-one')}`)
   }
   await page.goto(`${admin}/#token=${token}`)

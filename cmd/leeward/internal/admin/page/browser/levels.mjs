@@ -71,7 +71,7 @@ export async function maintenance() {
   await isLocal(top.locator('.line time'))
   await isLocal(top.locator('.cause time'))
   assert.equal(await page.evaluate(async sentence => {
-    const { timed } = await import(new URL('times.js', document.querySelector('script[type=module]').src))
+    const { timed } = await import(new URL('page/times.js', location.href).href)
     return [timed(sentence)].flat().some(part => part instanceof HTMLTimeElement)
   }, `www is on b: ${reason}`), false, 'the time in the reason of a drain without an end is converted')
   await incidentSays('maintenance', 'End the drain')

@@ -60,9 +60,13 @@ async function serve(directory, settings) {
 export async function addFiles(directory, files, more = signing) {
   mkdirSync(`${directory}/zones`)
   for (const [name, text] of Object.entries(files)) writeFileSync(`${directory}/zones/${name}`, text)
+  await restart(directory, `directory: zones, ${more}`)
+}
+
+export async function restart(directory, zones = signing) {
   node.removeAllListeners('exit').kill()
   await once(node, 'exit')
-  await serve(directory, configuration(`directory: zones, ${more}`))
+  await serve(directory, configuration(zones))
 }
 
 // until repeats a function until it throws nothing.

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { failures, maintenance, weakPoints } from './levels.mjs'
 import { scale } from './scale.mjs'
+import { routerToken, staying } from './signin.mjs'
 import { addFiles, dig, primary, replace, request, standby, statuses, zonesPath } from './site.mjs'
 import { typing } from './typing.mjs'
 import {
@@ -317,6 +318,7 @@ const plans = {
   all: [failover, typing, outage, records, meanwhile, undo, file, customer, notes, wholeZone, markupForOperators,
     others],
   levels: [failover, maintenance, failures, weakPoints],
+  signin: [routerToken, staying],
   scale: [operator, scale],
 }
 for (const step of plans[plan]) {
