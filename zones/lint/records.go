@@ -173,6 +173,11 @@ func (c *check) ttl(s *zones.RRset) {
 	case s.TTL == 0:
 		c.addFinding(rule{"ttl-zero", Warning, "resolvers cannot cache the answer, and some refuse it",
 			"set a TTL of at least a few seconds"}, s, 0, "the TTL of the %s records is 0", typeName(s.Type))
+	case s.TTL == 1:
+		c.addFinding(rule{"ttl-one", Warning,
+			"exports of Cloudflare write 1 for an automatic TTL, but here it means one second",
+			"set a TTL such as 300, or convert the export with leeward import zone"},
+			s, 0, "the TTL of the %s records is 1 s", typeName(s.Type))
 	case s.TTL > longTTL:
 		c.addFinding(rule{"ttl-long", Warning,
 			"resolvers keep a mistake that long, and many limit the TTL anyway (RFC 8767)",
