@@ -21,7 +21,7 @@ import (
 )
 
 func checkCommand() *cobra.Command {
-	var file, origin string
+	var file, origin, oldServer string
 	var asJSON, strict bool
 	var delegation delegationCheck
 	cmd := &cobra.Command{
@@ -36,10 +36,14 @@ cannot read.
 The zone of a single file is taken from --origin, from the file name (NAME.zone, db.NAME), or from $ORIGIN or SOA at its beginning.
 With --config, its steered names are checked against that network.
 
---delegation tests the name servers of a zone as registries do before they delegate it.`,
+--delegation tests the name servers of a zone as registries do before they delegate it.
+
+--compare asks the old name server for every name and type of the zone files, and for names that people often forget,
+such as _dmarc. It lists the answers that would change. If one differs or is missing, the exit code is 1.`,
 		Example: `  leeward check --config leeward.yaml
   leeward check zones/*.zone
   leeward check --strict --origin example.com new.txt
+  leeward check --compare ns1.example.net example.com.zone
   leeward check --delegation example.com
   leeward check --delegation example.com --undelegated --server ns1.example.com=192.0.2.53 --server ns2.example.com=198.51.100.53`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -51,6 +55,9 @@ With --config, its steered names are checked against that network.
 				}
 				if len(args) > 0 || origin != "" {
 					return usageError{fmt.Errorf("--delegation cannot be combined with zone files")}
+				}
+				if cmd.Flags().Changed("compare") {
+					return usageError{fmt.Errorf("--delegation cannot be combined with --compare")}
 				}
 				return delegation.run(cmd, file, asJSON, strict)
 			}
@@ -68,6 +75,9 @@ With --config, its steered names are checked against that network.
 			if err != nil && len(result.Zones) == 0 {
 				return err
 			}
+			if cmd.Flags().Changed("compare") {
+				err = cmp.Or(err, compareZones(cmd, oldServer, result.Zones))
+			}
 			if asJSON {
 				err = cmp.Or(printJSON(cmd.OutOrStdout(), result), err)
 			} else {
@@ -82,6 +92,7 @@ With --config, its steered names are checked against that network.
 	configFlag(cmd, &file)
 	delegation.flags(cmd)
 	cmd.Flags().StringVar(&origin, "origin", "", "`ZONE` that the file contains")
+	cmd.Flags().StringVar(&oldServer, "compare", "", "compare the answers with those of this `SERVER[:PORT]`")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.Flags().BoolVar(&strict, "strict", false, "exit code 1 for warnings too")
 	return cmd
@@ -205,6 +216,9 @@ func printCheck(out, stderr io.Writer, r api.CheckResult) {
 			if f.Why != "" {
 				fmt.Fprintf(to, "    why: %s\n    do:  %s\n", f.Why, f.Do)
 			}
+		}
+		if z.Compared != nil {
+			printComparison(out, z.Compared)
 		}
 	}
 	for _, note := range r.Notes {

@@ -15,7 +15,7 @@ import (
 func importCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import",
-		Short: "Convert the configuration of another server",
+		Short: "Convert the configuration of another server, or a hoster's export",
 		Long: `Convert the configuration of another server into zones, _steer records and a configuration of Leeward.
 
 The result is leeward.yaml with any colos and checks, zones/NAME.zone, a nets file if required, and not-carried-over.txt. This lists
@@ -23,8 +23,11 @@ what could not be converted, with file, line, meaning and what to do instead. --
 each after a line "==> NAME <==".
 
 Records that leeward check refuses become comments, and zones that cannot be read or served are skipped. In both cases the exit
-code is 1, and with --strict also if something could not be converted.`,
-		Example: `  leeward import gdnsd /etc/gdnsd --out leeward
+code is 1, and with --strict also if something could not be converted.
+
+import zone differs: it makes only a zone file, from the export of a DNS hoster.`,
+		Example: `  leeward import zone example.com.txt > example.com.zone
+  leeward import gdnsd /etc/gdnsd --out leeward
   leeward import geodns dns/example.com.json
   leeward import pdns-lua example.com.zone --out leeward
   leeward import route53 example.com.json checks.json --out leeward
@@ -36,7 +39,8 @@ code is 1, and with --strict also if something could not be converted.`,
 	cmd.PersistentFlags().StringVar(&to.out, "out", "-", "`DIRECTORY` to write into; with -, the result is printed")
 	cmd.PersistentFlags().BoolVar(&to.force, "force", false, "overwrite existing files")
 	cmd.PersistentFlags().BoolVar(&to.strict, "strict", false, "exit code 1 if something could not be converted")
-	cmd.AddCommand(importGdnsdCommand(to), importGeodnsCommand(to), importPdnsCommand(to), importRoute53Command(to))
+	cmd.AddCommand(importGdnsdCommand(to), importGeodnsCommand(to), importPdnsCommand(to), importRoute53Command(to),
+		importZoneCommand(to))
 	return cmd
 }
 

@@ -366,6 +366,11 @@ components:
         action:
           description: 'loaded, unchanged, failed, held (until it is confirmed), kept (file is gone, still served) or dropped; of check: good or bad'
           type: string
+        compared:
+          anyOf:
+            - $ref: '#/components/schemas/Comparison'
+            - type: "null"
+          description: with --compare
         error:
           description: '"": none'
           type: string
@@ -457,6 +462,29 @@ components:
         modified_at:
           description: 'seconds since 1970; missing: now'
           type: string
+      type: object
+    Comparison:
+      description: Comparison is the result of leeward check --compare for one zone.
+      properties:
+        differences:
+          description: equal ones of a name are listed once
+          items:
+            $ref: '#/components/schemas/Mismatch'
+          type: array
+        questions:
+          description: pairs of name and type
+          type: integer
+        server:
+          description: address and port of the old name server
+          type: string
+        unanswered:
+          description: questions without a usable answer
+          type: integer
+      required:
+        - server
+        - questions
+        - unanswered
+        - differences
       type: object
     CreatedToken:
       description: CreatedToken is the result of POST /v1/tokens.
@@ -1599,6 +1627,40 @@ components:
         - since
         - reason
       type: object
+    ImportRequest:
+      additionalProperties: false
+      description: ImportRequest has the export of a DNS hoster.
+      properties:
+        nameservers:
+          description: 'the new ones; default: those of the text'
+          items:
+            type: string
+          type: array
+        text:
+          description: as the hoster has written it
+          type: string
+      type: object
+    ImportedZone:
+      description: ImportedZone is a converted export.
+      properties:
+        changes:
+          description: differences from the export
+          items:
+            type: string
+          type: array
+        warnings:
+          description: records that need the old hoster, and other things to act on
+          items:
+            type: string
+          type: array
+        zone:
+          description: text of a zone file
+          type: string
+      required:
+        - zone
+        - changes
+        - warnings
+      type: object
     Incident:
       description: Incident is the record of one outage. All nodes have the same record.
       properties:
@@ -2108,6 +2170,38 @@ components:
         - edition
         - zones_behind
         - lags
+      type: object
+    Mismatch:
+      description: Mismatch is a question whose answers are not known to be the same.
+      properties:
+        kind:
+          description: different, unanswered or note
+          type: string
+        name:
+          description: of the question
+          type: string
+        new:
+          description: type and data of the zone's records
+          items:
+            type: string
+          type: array
+        old:
+          description: type and data of the old server's records
+          items:
+            type: string
+          type: array
+        type:
+          description: of the question
+          type: string
+        why:
+          description: reason of the kinds unanswered and note
+          type: string
+      required:
+        - kind
+        - name
+        - type
+        - old
+        - new
       type: object
     Name:
       description: Name is a steered name with its targets, as this node sees them now.
@@ -6110,6 +6204,50 @@ paths:
         - token: []
         - certificate: []
       summary: Undo a change of a zone, or say why that is not possible
+      tags:
+        - zones
+      x-role: edit
+      x-scoped: true
+  /v1/zones/{zone}/import:
+    post:
+      operationId: post_v1_zones_zone_import
+      parameters:
+        - in: path
+          name: zone
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ImportRequest'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ImportedZone'
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "409":
+          $ref: '#/components/responses/Refused'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/NotJSON'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: The export of a DNS hoster as the text of a zone, without creating it
       tags:
         - zones
       x-role: edit

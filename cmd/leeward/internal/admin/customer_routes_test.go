@@ -56,6 +56,7 @@ var rules = map[string]rule{
 	"GET /v1/zones/{zone}/records":  {readers, 200, ""},
 	"GET /v1/zones/{zone}/rrsets":   {readers, 200, ""},
 	"POST /v1/zones/{zone}/check":   {editors, 200, ` {"rrsets": []}`},
+	"POST /v1/zones/{zone}/import":  {editors, 200, ` {"text": "@ NS ns.test."}`},
 	"POST /v1/zones/{zone}/restore": {editors, 404, ""},
 
 	"GET /v1/zones/{zone}/history":                {readers, 200, ""},

@@ -126,6 +126,16 @@ func TestCustomerLimits(t *testing.T) {
 	h.expect("admin", "GET /v1/audit", 200, "!/check", "bad11", "REPLACE n192.b.alice.test. A", "created token")
 }
 
+func TestImport(t *testing.T) {
+	t.Parallel()
+	h := twoCustomers(t)
+	const request = `POST /v1/zones/b.alice.test/import {"text": "@ NS old.test.\n@ 1 MX 1 mx.test."`
+	h.expect("alice", request+`, "nameservers": ["new.test."]}`, 200, "NS    new.test.", "!NS    old", "is now 300")
+	h.expect("alice", request+"}", 200, "NS    old.test.", "kept the NS records", "!replaced")
+	h.expect("alice", `POST /v1/zones/b.alice.test/import {"text": "@ TXT a"}`, 400, "at least one name server")
+	h.expect("alice", `POST /v1/zones/b.alice.test/import {"text": "$INCLUDE other"}`, 400, "no file can be included")
+}
+
 // The test has the rows of the chart above setAddresses.
 func TestDynDNS(t *testing.T) {
 	t.Parallel()

@@ -117,7 +117,7 @@ func weigh(route *Route, r *http.Request, who Caller, large func() bool) weight 
 	last, query := path.Base(route.Pattern), r.URL.Query()
 	if b, ok := r.Body.(*body); ok {
 		directive := bytes.Contains(b.text, []byte("$")) || bytes.Contains(b.text, []byte(`\u0024`))
-		if len(b.text) > largeBody || last == "zones" && directive {
+		if len(b.text) > largeBody || (last == "zones" || last == "import") && directive {
 			return heavy
 		}
 	}

@@ -105,6 +105,7 @@ func TestWeigh(t *testing.T) {
 		{"GET", "/v1/zones/{zone}/records", "", "", light, heavy},
 		{"GET", "/v1/zones/{zone}/diff", "", "", light, heavy},
 		{"POST", "/v1/zones/{zone}/check", "", "{}", light, heavy},
+		{"POST", "/v1/zones/{zone}/import", "", "$GENERATE", heavy, heavy},
 		{"GET", zone, "rrsets=false", "", light, uncertain},
 		{"GET", zone, "rrset_name=a.", "", light, uncertain},
 		{"PATCH", zone, "", "{}", light, uncertain},

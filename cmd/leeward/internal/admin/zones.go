@@ -21,6 +21,7 @@ type ZoneKeeper interface {
 func zoneRoutes(node ZoneKeeper) []Route {
 	versions := func(name zones.Name, _ *http.Request) ([]api.ZoneVersion, error) { return node.ZoneVersions(name) }
 	return []Route{
+		importRoute(),
 		{Method: "GET", Pattern: "/v1/zones/{zone}/diff", Role: RoleRead, Summary: "Difference between a zone and its file", Long: true, Reply: api.ZoneDiff{},
 			Handle: ofZone(func(name zones.Name, _ *http.Request) (any, error) { return node.ZoneDiff(name) })},
 		{Method: "GET", Pattern: "/v1/zones/{zone}/versions", Role: RoleRead, Summary: "Versions of a zone that can be served again, oldest first", Reply: []api.ZoneVersion{},

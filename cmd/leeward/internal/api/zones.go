@@ -54,11 +54,15 @@ type CheckedZone struct {
 	Release  int            `json:"-"`        // the first that knows all its policies; 4 stands for 0.4
 	Flattens bool           `json:"-"`        // it has an ALIAS that leads outside
 	Findings []lint.Finding `json:"findings"` // errors and warnings
+
+	Compared *Comparison `json:"compared,omitempty"` // with --compare
 }
 
-// OK reports whether no zone has errors or, if strict, warnings.
+// OK reports whether no zone has errors, differences or, if strict, warnings.
 func (r CheckResult) OK(strict bool) bool {
-	return !slices.ContainsFunc(r.Zones, func(z CheckedZone) bool { return z.Bad() || strict && len(z.Warnings) > 0 })
+	return !slices.ContainsFunc(r.Zones, func(z CheckedZone) bool {
+		return z.Bad() || strict && len(z.Warnings) > 0 || z.Compared.failed(strict)
+	})
 }
 
 // Challenge is an ACME token in a TXT record.

@@ -2,8 +2,6 @@ package migrate
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -23,17 +21,11 @@ const refusedSuffix = ".refused"
 
 // zoneFiles returns the files of all zones, and notes about the records that leeward check refuses. These are comments
 // in the files. A zone that cannot do without them is skipped, and its file gets a name that is not loaded.
-func (s *Site) zoneFiles(m conversion) (files []File, refused []Note, err error) {
-	dir, err := os.MkdirTemp("", "leeward-import-")
-	if err != nil {
-		return nil, nil, err
-	}
-	defer os.RemoveAll(dir)
-
+func (s *Site) zoneFiles(m conversion) (files []File, refused []Note) {
 	var skipped []File
 	for _, z := range s.Zones {
-		lines, name := s.zoneLines(z, m), zonesDir+"/"+zoneFile(z.Origin)
-		c := zoneCheck{zone: z, net: m.net, file: filepath.Join(dir, "zone"), lines: slices.Clone(lines)}
+		lines, name := s.zoneLines(z, m), ZonePath(z.Origin)
+		c := zoneCheck{zone: z, net: m.net, lines: slices.Clone(lines)}
 		if err := c.run(); err != nil {
 			s.Skip(fmt.Errorf("%w; the zone is in %s", err, name+refusedSuffix))
 			delete(s.origins, wireName(z.Origin))
@@ -44,14 +36,16 @@ func (s *Site) zoneFiles(m conversion) (files []File, refused []Note, err error)
 	}
 
 	s.Zones = slices.DeleteFunc(s.Zones, func(z *Zone) bool { return !s.origins[wireName(z.Origin)] })
-	return append(files, skipped...), refused, nil
+	return append(files, skipped...), refused
 }
+
+// ZonePath returns the relative path of the file of a zone.
+func ZonePath(origin string) string { return zonesDir + "/" + zoneFile(origin) }
 
 // zoneCheck turns the records of a zone that leeward check refuses into comments.
 type zoneCheck struct {
 	zone  *Zone
 	net   *steering.Network
-	file  string // temporary
 	lines []line
 	notes []Note
 }
@@ -84,11 +78,7 @@ func (c *zoneCheck) run() error {
 
 // faults returns the places of errors.
 func (c *zoneCheck) faults() (places []lint.Place, err error) {
-	if err := os.WriteFile(c.file, []byte(joinLines(c.lines)), 0o600); err != nil {
-		return nil, err
-	}
-
-	source := zones.Source{Origin: wireName(c.zone.Origin), File: c.file, Network: c.net}
+	source := zones.Source{Origin: wireName(c.zone.Origin), File: "zone", Text: joinLines(c.lines), Network: c.net}
 	_, findings, err := lint.Check(source, time.Now(), lint.Beside{})
 	if err != nil {
 		if findings = lint.Refusal(err); len(findings) == 0 {
@@ -120,10 +110,9 @@ func (c *zoneCheck) leaveOut(p lint.Place) {
 	}
 
 	c.notes = append(c.notes, Note{
-		At:   l.at,
-		What: comment(strings.Join(strings.Fields(l.text), " ")) + ": " + p.What,
-		Instead: fmt.Sprintf("correct it in %s/%s:%d, where it is a comment now", zonesDir, zoneFile(c.zone.Origin),
-			p.Line),
+		At:      l.at,
+		What:    comment(strings.Join(strings.Fields(l.text), " ")) + ": " + p.What,
+		Instead: fmt.Sprintf("correct it in %s:%d, where it is a comment now", ZonePath(c.zone.Origin), p.Line),
 	})
 	l.text, l.record = "; refused: "+comment(l.text), nil
 }

@@ -48,10 +48,7 @@ func (s *Site) Make(world World) (*Result, error) {
 		return nil, fmt.Errorf("the colos from %s are not a valid network: %w", s.Peer, err)
 	}
 	m := conversion{n, net, checks, map[string]parsedPolicy{}}
-	zoneFiles, refused, err := s.zoneFiles(m)
-	if err != nil {
-		return nil, err
-	}
+	zoneFiles, refused := s.zoneFiles(m)
 
 	var files []File
 	if len(s.Zones) > 0 { // a configuration without zones is invalid

@@ -104,32 +104,48 @@ let lastServers = '' // most zones of a user have the same ones
 
 const starts = [['empty', 'No records', 'Only the name servers'], ['text', 'A zone file', 'Paste its text']]
 
-// newZone returns the body of the request that creates a zone.
+// newZone returns the body of the request that creates a zone, or that converts its text.
 function newZone({ name = '', choice: start, servers = '', text = '' }) {
   const zone = dotted(ascii(name) || refuse('Enter the name of the zone.'))
-  if (start === 'text') return { name: zone, zone: text.trim() ? text : refuse('Paste the text of the zone.') }
-
   const nameservers = servers.split(/[\s,;]+/).filter(Boolean).map(server => hostOf(server, zone))
+  if (start === 'text') {
+    return { name: zone, nameservers, text: text.trim() ? text : refuse('Paste the text of the zone.') }
+  }
   return { name: zone, nameservers: nameservers.length ? nameservers : refuse('Enter at least one name server.') }
 }
 
+// importNotes shows how the node has converted a text.
+const importNotes = ({ warnings, changes }) => h('div', { 'data-key': 'import' },
+  warnings.length > 0 && notice('warn', h('ul', null, warnings.map(text => h('li', null, text)))),
+  h('ul', null, changes.map(text => h('li', null, text))))
+
 function openCreate() {
+  let imported // the converted text, with the entries of the form that it is for
+  const isImported = values => imported?.entries === JSON.stringify(values)
   const allowed = shorten(world.caller.zones ?? [], 5)
-  const example = '@    3600 IN NS ns1.example.net.\nwww  3600 IN A  192.0.2.10'
-  const body = ({ name = '', choice: start }) => [
+  const example = '@    3600 IN MX 10 mail.example.net.\nwww  3600 IN A  192.0.2.10'
+  const fields = ({ name = '', choice: start }) => [
     field('Domain', input('name', { placeholder: 'example.com' }),
       ascii(name) !== name.trim() ? `Saved as ${ascii(name)}` : allowed && `Your token allows ${allowed}`),
     choice('Start with', starts, { value: 'empty' }),
-    h('div', { hidden: start === 'text' }, field('Name servers',
-      textArea('servers', lastServers, { placeholder: 'ns1.example.net\nns2.example.net' }),
-      'The host names of the servers that answer for the zone, one on each line.')),
+    field('Name servers', textArea('servers', lastServers, { placeholder: 'ns1.example.net\nns2.example.net' }),
+      'The host names of the servers that answer for the zone, one on each line.'),
     h('div', { hidden: start !== 'text' }, field('Zone text',
       textArea('text', '', { rows: 10, wrap: 'off', placeholder: example }),
-      'With its NS records. A missing SOA record is added.')),
+      'As your DNS hoster exports it. Its NS records are replaced.')),
   ]
+  const body = values => [...fields(values), isImported(values) && importNotes(imported)]
 
   const onSubmit = values => explained(async () => {
-    const zone = newZone(values)
+    const { name, nameservers, text } = newZone(values)
+    if (text && !isImported(values)) {
+      const { ok, data, error } = await send('POST', partPath(name, 'import'), { text, nameservers })
+      if (!ok) return error
+      imported = { ...data, entries: JSON.stringify(values) }
+      if (data.warnings.length + data.changes.length > 0) return 'Read the changes above, and press Create again.'
+    }
+
+    const zone = text ? { name, zone: imported.zone } : { name, nameservers }
     const error = await thenShow(href('zones', zone.name), send('POST', `${allZones}?rrsets=false`, zone))
     if (!error) lastServers = values.servers
     return error

@@ -26,6 +26,7 @@ import (
 
 // Zone is a converted export.
 type Zone struct {
+	File    string // as in the options
 	Origin  zones.Name
 	Records []Record // without the SOA and the NS records of the apex, in the order of the export
 	Servers []string // the name servers of the export, such as "ns1.example.net"
@@ -75,6 +76,8 @@ type Options struct {
 	File   string         // name of the export in messages
 	Origin zones.Name     // "": the zone that the export names
 	Files  *migrate.Files // reads the files of $INCLUDE; nil: they are refused
+
+	MaxRecords int // 0: no limit
 }
 
 // ErrNoOrigin means that neither the options nor the export name the zone.
@@ -89,10 +92,11 @@ const (
 // reader converts one export.
 type reader struct {
 	Zone
-	dotless bool   // the hoster may write full names without the last dot
-	minimum uint32 // of the SOA
-	signed  int    // number of records that the hoster's signer has made
-	errs    []error
+	dotless    bool   // the hoster may write full names without the last dot
+	minimum    uint32 // of the SOA
+	signed     int    // number of records that the hoster's signer has made
+	read, most int    // records of the export, and their limit
+	errs       []error
 }
 
 // Read converts an export. A record that it does not understand is an error.
@@ -103,7 +107,7 @@ func Read(data []byte, o Options) (*Zone, error) {
 		return nil, file.Errorf("%w", err)
 	}
 
-	r := &reader{minimum: defaultTTL}
+	r := &reader{Zone: Zone{File: o.File}, minimum: defaultTTL, most: o.MaxRecords}
 	read := r.zoneFile
 	if strings.HasPrefix(strings.TrimSpace(text), "{") {
 		read = r.route53
@@ -111,7 +115,7 @@ func Read(data []byte, o Options) (*Zone, error) {
 	if err := read(text, o); err != nil {
 		return nil, err
 	}
-	if len(r.Records)+len(r.Changes) == 0 {
+	if r.read == 0 {
 		return nil, file.Errorf("no records")
 	}
 
@@ -119,7 +123,7 @@ func Read(data []byte, o Options) (*Zone, error) {
 	slices.SortStableFunc(r.Changes, func(a, b Change) int {
 		return cmp.Or(strings.Compare(a.At.File, b.At.File), cmp.Compare(a.At.Line, b.At.Line))
 	})
-	if len(r.Servers) > 0 {
+	if r.Servers = slices.Compact(slices.Sorted(slices.Values(r.Servers))); len(r.Servers) > 0 {
 		replaced := Change{At: file, Text: "replaced the NS records: " + strings.Join(r.Servers, ", ")}
 		r.Changes = slices.Insert(r.Changes, 0, replaced)
 	}
@@ -163,6 +167,10 @@ func (r *reader) zoneFile(text string, o Options) (err error) {
 
 // collect adds a record. It ends the reading only after many errors, so that the user can correct several at once.
 func (r *reader) collect(rec master.Record) error {
+	if r.read++; r.most > 0 && r.read > r.most {
+		return rec.At.Errorf("more than %d records", r.most)
+	}
+
 	err := r.add(rec)
 	if err != nil && len(r.errs) == maxErrors {
 		return rec.At.Errorf("too many errors")
@@ -217,10 +225,11 @@ func (r *reader) route53(text string, o Options) error {
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(made.Files, func(f migrate.File) bool { return strings.HasSuffix(f.Name, ".zone") })
-	if i < 0 {
-		return site.Skipped()
+	if err := site.Skipped(); err != nil {
+		return err
 	}
+	path := migrate.ZonePath(site.Zones[0].Origin)
+	i := slices.IndexFunc(made.Files, func(f migrate.File) bool { return f.Name == path })
 	if err := r.zoneFile(made.Files[i].Text, o); err != nil {
 		return err
 	}
@@ -238,17 +247,17 @@ func (r *reader) route53(text string, o Options) error {
 	return nil
 }
 
-func (r *reader) change(at migrate.Place, format string, args ...any) {
-	r.Changes = append(r.Changes, Change{At: at, Text: fmt.Sprintf(format, args...)})
+func (z *Zone) change(at migrate.Place, format string, args ...any) {
+	z.Changes = append(z.Changes, Change{At: at, Text: fmt.Sprintf(format, args...)})
 }
 
-func (r *reader) lose(at migrate.Place, format string, args ...any) {
-	r.Changes = append(r.Changes, Change{At: at, Text: fmt.Sprintf(format, args...), Lost: true})
+func (z *Zone) lose(at migrate.Place, format string, args ...any) {
+	z.Changes = append(z.Changes, Change{At: at, Text: fmt.Sprintf(format, args...), Lost: true})
 }
 
 // label names a record in messages: "www A".
-func (r *reader) label(rec Record) string {
-	return relative(rec.Owner, r.Origin) + " " + zones.TypeName(rec.Type)
+func (z *Zone) label(rec Record) string {
+	return relative(rec.Owner, z.Origin) + " " + zones.TypeName(rec.Type)
 }
 
 // fitSets corrects what only the records of a name together show.
@@ -285,7 +294,7 @@ func (r *reader) fitSets() {
 		beside := types[identity.Owner]
 		hasAddresses := slices.Contains(beside, dns.TypeA) || slices.Contains(beside, dns.TypeAAAA)
 		if rec.Type == dns.TypeCNAME && !hasAddresses && (identity.Owner == r.Origin || len(beside) > 1) {
-			r.change(rec.at, "%s: now an ALIAS, because a CNAME cannot stand beside other records", r.label(rec))
+			r.change(rec.at, "%s: now an ALIAS, because DNS allows no CNAME beside other records", r.label(rec))
 			rec.Type = zones.TypeALIAS
 		}
 		kept = append(kept, rec)

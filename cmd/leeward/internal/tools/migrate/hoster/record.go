@@ -61,7 +61,10 @@ func (r *reader) add(rec master.Record) error {
 	label := relative(owner, r.Origin) + " " + rec.Type
 	switch data := dataOf(rec); {
 	case isApex && rec.Type == "NS":
-		r.Servers = util.AppendNew(r.Servers, strings.TrimSuffix(data, "."))
+		if !dns.IsFqdn(data) && !(r.dotless && strings.Contains(data, ".")) {
+			data = strings.TrimPrefix(data+"."+rec.Origin, "@.")
+		}
+		r.Servers = append(r.Servers, strings.TrimSuffix(data, "."))
 	case slices.Contains(signerTypes, rec.Type), isApex && rec.Type == "DS":
 		r.signed++
 	case isApex && rec.Type == "ZONEMD":
@@ -118,10 +121,13 @@ func (r *reader) keep(rec master.Record, label string) error {
 	}
 	if rec.Type == "CNAME" && strings.Contains(rec.Comment, "cf-flatten-cname") {
 		rec.Type = "ALIAS"
-		r.change(rec.At, "%s: now an ALIAS, because Cloudflare has flattened it", label)
+		r.change(rec.At, "%s: now an ALIAS, because Cloudflare flattened it", label)
 	}
 	if i, ok := targetWord[rec.Type]; ok && r.dotless && i < len(rec.Data) {
-		if target := &rec.Data[i].Raw; strings.Contains(*target, ".") && !dns.IsFqdn(*target) {
+		target := &rec.Data[i].Raw
+		if below, ok := strings.CutSuffix(*target, ".@"); ok {
+			*target = below
+		} else if strings.Contains(*target, ".") && !dns.IsFqdn(*target) {
 			r.change(rec.At, "%s: %s is taken as a full name", label, *target)
 			*target += "."
 		}
@@ -132,10 +138,10 @@ func (r *reader) keep(rec master.Record, label string) error {
 
 	comment := strings.TrimSpace(tags.ReplaceAllString(rec.Comment, ""))
 	line := fmt.Sprintf("$ORIGIN %s\n%s %d IN %s %s", rec.Origin, rec.Owner, ttl, rec.Type, dataOf(rec))
-	if comment != "" { // the parser notices a text that a semicolon has cut
-		line += " ;" + comment
+	if !rec.Cut { // the parser refuses a text that a semicolon has cut
+		line += " "
 	}
-	parsed, err := zones.ParseRecords(r.Origin, line+"\n", ttl)
+	parsed, err := zones.ParseRecords(r.Origin, line+";"+comment+"\n", ttl)
 	if refused := (*zones.Refused)(nil); errors.As(err, &refused) {
 		fault := refused.Faults[0]
 		return rec.At.Errorf("%s: %q: %s", label, cmp.Or(fault.Token, dataOf(rec)), fault.Reason)

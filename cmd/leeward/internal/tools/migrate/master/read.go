@@ -20,6 +20,7 @@ type Record struct {
 	Type    string // in capitals
 	Data    []Word
 	Comment string // after the record, without the semicolon
+	Cut     bool   // the semicolon follows a word without quotes directly, so it may be meant as data
 	Origin  string // completes relative names
 }
 
@@ -95,7 +96,7 @@ func (r *reader) line(l line) error {
 
 // record splits a record: [TTL] [class] type data, with TTL and class in any order.
 func (r *reader) record(l line, words []Word) error {
-	rec := Record{At: l.at, Owner: r.owner, Default: r.ttl, Comment: l.comment, Origin: r.origin}
+	rec := Record{At: l.at, Owner: r.owner, Default: r.ttl, Comment: l.comment, Cut: l.cut, Origin: r.origin}
 	for ; len(words) > 0; words = words[1:] {
 		word := words[0]
 		switch {

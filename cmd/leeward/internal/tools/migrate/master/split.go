@@ -46,6 +46,7 @@ type line struct {
 	words   []Word
 	bare    bool
 	comment string
+	cut     bool // as in Record
 }
 
 // splitter splits text into entries.
@@ -131,6 +132,7 @@ func (s *splitter) readWord() error {
 			s.keep(i+1, true)
 			return nil
 		case !quoted && strings.IndexByte(" \t\r\n;()\"", c) >= 0:
+			s.now.cut = c == ';'
 			s.keep(i, false)
 			return nil
 		}
