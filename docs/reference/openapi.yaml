@@ -149,6 +149,9 @@ components:
           items:
             type: string
           type: array
+        proxy:
+          description: the proxy has signed this user in
+          type: boolean
         role:
           description: read, drain, edit, admin
           type: string
@@ -162,6 +165,7 @@ components:
         - role
         - zones
         - names
+        - proxy
       type: object
     Cause:
       description: Cause is the cause of an incident as far as known.

@@ -35,7 +35,10 @@ const (
 // tokenRoutes returns the requests about the caller, and about the tokens in the log of dynamic records.
 func tokenRoutes(node ZoneEditor, guard *Guard) []Route {
 	describe := func(_ *http.Request, who Caller) (any, error) {
-		return api.Caller{Name: who.Name, Role: who.Role.String(), Zones: bare(who.Zones), Names: bare(who.Names)}, nil
+		return api.Caller{
+			Name: who.Name, Role: who.Role.String(), Zones: bare(who.Zones), Names: bare(who.Names),
+			Proxy: who.Way == ByProxy,
+		}, nil
 	}
 	tokens := &issuer{node: node, guard: guard}
 	return []Route{{

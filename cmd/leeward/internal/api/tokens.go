@@ -8,6 +8,7 @@ type Caller struct {
 	Role  string   `json:"role"`  // read, drain, edit, admin
 	Zones []string `json:"zones"` // of role edit: example.com, *.example.com for all zones below, * for all
 	Names []string `json:"names"` // of role edit: the names that it may set with /nic/update
+	Proxy bool     `json:"proxy"` // the proxy has signed this user in
 }
 
 // Session is the result of POST /v1/session. Requests need its key together with its cookie.

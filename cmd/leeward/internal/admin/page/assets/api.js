@@ -42,8 +42,11 @@ export async function signOut() {
 
 addEventListener('storage', ({ key }) => key === sessionKey && reconnect()) // another tab has signed in or out
 
+// A proxy that signs users in may replace the header Authorization. Other proxies keep only that one out of their logs.
+let behindProxy = false
+
 const authorization = (token = getToken()) => ({
-  ...token && { Authorization: `Bearer ${token}` },
+  ...token && (behindProxy ? { 'X-API-Key': token } : { Authorization: `Bearer ${token}` }),
   ...getSession() && { 'X-Leeward-Session': getSession() },
 })
 
@@ -131,6 +134,10 @@ async function readStream(stream, onEvent, onState) {
     let response = await fetch('v1/caller', request)
     if (response.ok) {
       caller = await response.json()
+      if (caller.proxy && !behindProxy) {
+        behindProxy = true
+        if (getToken()) return false // the token has not arrived
+      }
       accepted = getToken()
       onEvent({ kind: 'caller', data: caller })
       response = await fetch('v1/events', request)
