@@ -25,15 +25,15 @@ func importZoneCommand(to *importOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "zone FILE",
 		Short: "Convert the export of a DNS hoster into a zone file",
-		Long: `Convert the export of Cloudflare, GoDaddy, Hetzner, OVH, cPanel or Azure, a zone file of BIND, or the JSON of a
-zone of Route 53 without routing policies.
+		Long: `Convert the export of Cloudflare, GoDaddy, Hetzner, OVH, cPanel or Azure, a zone file of BIND, or the JSON
+of a zone of Route 53 without routing policies.
 
 SOA and NS records are replaced, those of the old signer are dropped, automatic TTLs become real ones, and a CNAME
 at the apex becomes an ALIAS. Each change is printed to stderr. A warning names each record that needs the old hoster,
 such as a proxied one or a redirect; with --strict, the exit code is then 1.
 
 The result is one zone file, which is printed; --out writes it as zones/NAME.zone.`,
-		Example: `  leeward import zone example.com.txt --nameserver ns1.example.net --nameserver ns2.example.net > example.com.zone
+		Example: `  leeward import zone export.txt --nameserver ns1.example.net --nameserver ns2.example.net > example.com.zone
   leeward import zone export.txt --origin example.com --nameserver ns1.example.com=192.0.2.53 --out /etc/leeward`,
 		Args: argCount(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -135,7 +135,8 @@ func TestCompareWithFaults(t *testing.T) {
 			})
 
 			c, err := (&check.OldServer{Addr: addr, Timeout: 500 * time.Millisecond}).Compare(t.Context(), z)
-			if err != nil || c.Unanswered != 1 || len(c.Differences) != 1 || !strings.Contains(c.Differences[0].Why, why) {
+			if err != nil || c.Unanswered != 1 || len(c.Differences) != 1 ||
+				!strings.Contains(c.Differences[0].Why, why) {
 				t.Fatalf("got %+v, %v", c, err)
 			}
 			if (api.CheckResult{Zones: []api.CheckedZone{{Compared: c}}}).OK(false) {

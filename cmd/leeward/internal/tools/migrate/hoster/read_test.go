@@ -86,7 +86,7 @@ func TestChanges(t *testing.T) {
 		{"w CNAME a.test.\nw TXT x", `w 3600 IN ALIAS a.test.|w 3600 IN TXT "x"`, "w CNAME: now an ALIAS"},
 		{"w CNAME a.test. ; cf_tags=cf-flatten-cname", "w 3600 IN ALIAS a.test.", "Cloudflare flattened"},
 		{"@ ANAME a.test.", "@ 3600 IN ALIAS a.test.", "the type is now ALIAS"},
-		{"w A 192.0.2.7 ; web cf_tags=cf-proxied:true", "w 3600 IN A 192.0.2.7 ; web", "warning: f:1: w A 192.0.2.7: was"},
+		{"w A 192.0.2.7 ; web cf_tags=cf-proxied:true", "w 3600 IN A 192.0.2.7 ; web", "7: was proxied"},
 		{"w AAAA 100::" + proxied, "w 3600 IN AAAA 100::", "works only through Cloudflare's proxy"},
 		{"w CNAME x.cfargotunnel.com.", "w 3600 IN CNAME x.cfargotunnel.com.", "works only through"},
 		{`@ TXT "1|www.example.com"`, `@ 3600 IN TXT "1|www.example.com"`, "OVH's redirect"},
