@@ -69,6 +69,7 @@ nav:
       - reference/transfers.md
       - reference/dnssec.md
       - reference/updates.md
+      - reference/homes.md
       - reference/api.md
       - reference/powerdns-api.md
       - reference/dyndns.md

@@ -28,7 +28,7 @@ func addCompletions(root *cobra.Command) {
 		"reload": zoneWords, "zone diff": zoneWords, "zone versions": zoneWords, "zone rollback": zoneWords,
 		"zone history": zoneWords, "zone undo": zoneWords,
 		"zone records": zoneWords, "dnssec ds": zoneWords, "dnssec status": zoneWords, "dnssec roll": zoneWords,
-		"dnssec unsign": zoneWords, "zone list": zoneWords,
+		"dnssec unsign": zoneWords, "zone convert": zoneWords, "zone list": zoneWords,
 	} {
 		cmd, _, _ := root.Find(strings.Fields(path))
 		cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {

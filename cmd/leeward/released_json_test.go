@@ -160,6 +160,7 @@ var withJSON = []string{
 	"upgrade",
 	"version",
 	"whatif --down colo:ams",
+	"zone convert example.com --to api",
 	"zone create example.com --ns ns1.example.net",
 	"zone deleted",
 	"zone diff example.com",

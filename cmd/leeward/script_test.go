@@ -47,6 +47,7 @@ func TestMain(m *testing.M) {
 //	web start|fail|heal ADDR           start a web service; let it swallow requests; let it answer again
 //	https ADDR AGE                      start a web service with TLS; its certificate has this age, has an hour
 //	                                    left, and is in the directory roots
+//	stream ADDR [ZONE NAME...]         begin or end a stream of queries: all need signed answers, and no serial may fall
 //	occupy tcp|udp ADDR                occupy a port, as another program would
 //	http METHOD URL [BODY]             send a request; its output is the status line and body of the response
 //	fields TABLE FILE                  expect all fields that TABLE names in the JSON in FILE
@@ -79,6 +80,7 @@ func runScripts(t *testing.T, directory string, variables ...string) {
 			docs, err := filepath.Abs(docsDir)
 			env.Setenv("DOCS", docs)
 			env.Vars = append(env.Vars, variables...)
+			env.Values[streamsKey{}] = streams{}
 			newStage(env)
 			return err
 		},
@@ -98,6 +100,7 @@ func runScripts(t *testing.T, directory string, variables ...string) {
 			"answers":    notNegated(answers),
 			"https":      notNegated(httpsCommand),
 			"web":        notNegated(webCommand),
+			"stream":     notNegated(scriptStream),
 			"occupy":     notNegated(occupyPort),
 			"http":       notNegated(httpCommand),
 			"fields":     notNegated(fields),

@@ -25,7 +25,7 @@ func zoneCommand() *cobra.Command {
 		RunE: help,
 	}
 	cmd.AddCommand(zoneDiffCommand(), zoneVersionsCommand(), zoneRollbackCommand(), zoneRecordsCommand(), zoneRemoveCommand())
-	cmd.AddCommand(zoneHistoryCommand(), zoneUndoCommand())
+	cmd.AddCommand(zoneHistoryCommand(), zoneUndoCommand(), zoneConvertCommand())
 	cmd.AddCommand(zoneListCommand(), zoneCreateCommand(), zoneDeletedCommand(), zoneRestoreCommand())
 	return cmd
 }

@@ -490,6 +490,49 @@ components:
         - unanswered
         - differences
       type: object
+    ConvertRequest:
+      additionalProperties: false
+      description: ConvertRequest is the body of POST /v1/zones/NAME/convert. A move to a file takes two requests.
+      properties:
+        to:
+          description: api or file
+          type: string
+        written:
+          description: the client has written the text of the first reply to the zone file
+          type: boolean
+      type: object
+    ConvertedZone:
+      description: ConvertedZone is the result of leeward zone convert.
+      properties:
+        file:
+          description: the zone file; only the command sets it
+          type: string
+        kept:
+          description: new name of the file from before; only the command sets it
+          type: string
+        node:
+          description: the node that has answered
+          type: string
+        serial:
+          description: in service
+          type: integer
+        text:
+          description: 'to write to the zone file; "": nothing is left to do'
+          type: string
+        warnings:
+          description: what the move risks, or has removed
+          items:
+            type: string
+          type: array
+        zone:
+          description: name of the zone
+          type: string
+      required:
+        - zone
+        - node
+        - serial
+        - warnings
+      type: object
     CreatedToken:
       description: CreatedToken is the result of POST /v1/tokens.
       properties:
@@ -6072,6 +6115,49 @@ paths:
         - zones
       x-role: edit
       x-scoped: true
+  /v1/zones/{zone}/convert:
+    post:
+      operationId: post_v1_zones_zone_convert
+      parameters:
+        - in: path
+          name: zone
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ConvertRequest'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ConvertedZone'
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "409":
+          $ref: '#/components/responses/Refused'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/NotJSON'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: Move a zone between its file and the API
+      tags:
+        - zones
+      x-role: admin
   /v1/zones/{zone}/diff:
     get:
       operationId: get_v1_zones_zone_diff

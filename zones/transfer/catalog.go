@@ -144,6 +144,12 @@ type Member struct {
 	Label   string     // its label in the catalog; if the label changes, the data of the zone is discarded
 }
 
+// Fetched ends the Version of a zone that the node gets from a primary.
+const Fetched = " fetched"
+
+// inFile reports whether a node lists the zone for one of its files.
+func (m Member) inFile() bool { return m.Version != "" && !strings.HasSuffix(m.Version, Fetched) }
+
 // Names of the properties of a catalog (RFC 9432 section 4.2), below its apex.
 const (
 	versionLabel = "\x07version"

@@ -210,9 +210,9 @@ func TestBeginsAnew(t *testing.T) {
 		{zoneConfig{catalog: x, label: "l"}, zoneConfig{catalog: y, label: "l"}, true},
 		{zoneConfig{catalog: x, label: "l"}, zoneConfig{catalog: x, label: "l"}, false},
 		{zoneConfig{catalog: x, label: "l"}, zoneConfig{catalog: x, label: "m"}, true},
-		{zoneConfig{node, x, "l"}, zoneConfig{node, y, "l"}, false},
-		{zoneConfig{node, x, "l"}, zoneConfig{catalog: y, label: "l"}, true},
-		{zoneConfig{catalog: x, label: "l"}, zoneConfig{node, y, "l"}, true},
+		{zoneConfig{Secondary: node, catalog: x, label: "l"}, zoneConfig{Secondary: node, catalog: y, label: "l"}, false},
+		{zoneConfig{Secondary: node, catalog: x, label: "l"}, zoneConfig{catalog: y, label: "l"}, true},
+		{zoneConfig{catalog: x, label: "l"}, zoneConfig{Secondary: node, catalog: y, label: "l"}, true},
 	} {
 		if got := startsOver(row.before, row.now); got != row.want {
 			t.Errorf("%v: %t", row, got)
@@ -256,4 +256,32 @@ func TestPlan(t *testing.T) {
 			t.Errorf("%+v: from %s; %s", row, got, clashes)
 		}
 	}
+}
+
+func TestZonesInFilesOfNodesDoNotExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.put(member(t, "file.test", 1))
+		w.put(member(t, "other.test", 1))
+		list, err := Catalog(name(t, "catalog.test"), []Listed{
+			{name(t, "file.test"), "1 digest"}, {name(t, "other.test"), "1 digest" + Fetched},
+		}, nil, 1, time.Now())
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.put(list)
+		w.start(Secondary{Origin: list.Origin(), Primaries: []Primary{{Addr: one}}, Catalog: true, Node: true})
+		defer func() { w.stop() }()
+		w.want("catalog.test 1, file.test 1, other.test 1")
+
+		w.die(true)
+		time.Sleep(maxExpire / 10)
+		synctest.Wait()
+		if expired := w.Expired(); len(expired) != 1 || expired[0].Origin != name(t, "other.test") {
+			t.Errorf("expired: %+v, want only other.test", expired)
+		}
+		if at := w.Expires(name(t, "file.test")); !at.IsZero() {
+			t.Errorf("secondaries are told that file.test expires at %v", at)
+		}
+	})
 }

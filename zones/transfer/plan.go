@@ -19,6 +19,8 @@ type Secondary struct {
 	Catalog   bool // fetch its members from the same primaries (RFC 9432)
 	Hidden    bool // only clients that may transfer the zone get answers
 	Node      bool // the catalog belongs to a Leeward node; several nodes may list the same zone
+
+	Omit []zones.Name // members of the catalog that are not fetched
 }
 
 // zoneConfig describes a zone to fetch, and the catalog or configuration that lists it.
@@ -26,7 +28,12 @@ type zoneConfig struct {
 	Secondary
 	catalog zones.Name // the catalog that lists the zone; "": the configuration lists it
 	label   string     // label of the zone in that catalog
+	inFile  bool       // a node has the zone in a file
 }
+
+// lasts reports whether the zone never expires. The file of a node does not either, and its followers are there to
+// answer while it is down.
+func (c zoneConfig) lasts() bool { return c.Node && (c.Catalog || c.inFile) }
 
 // listing is a catalog with its members.
 type listing struct {
@@ -76,6 +83,8 @@ func planZones(
 		for _, m := range l.members {
 			other, there := p.zones[m.Origin]
 			switch {
+			case slices.Contains(l.catalog.Omit, m.Origin):
+				continue
 			case own(m.Origin):
 				clash(l.catalog, m, "served from a local file")
 				continue
@@ -93,6 +102,7 @@ func planZones(
 				Secondary: Secondary{Origin: m.Origin, Primaries: l.catalog.Primaries, Node: l.catalog.Node},
 				catalog:   l.catalog.Origin,
 				label:     m.Label,
+				inFile:    m.inFile(),
 			}
 		}
 	}
@@ -277,7 +287,8 @@ func (s *Secondaries) addZone(w zoneConfig) bool {
 			s.schedule.set(z, z.nextEvent())
 		}
 
-		if z.config = w; z.latest != nil && z.latest.Hidden() != w.Hidden {
+		lasted := z.config.lasts()
+		if z.config = w; z.latest != nil && (z.latest.Hidden() != w.Hidden || lasted != w.lasts()) {
 			z.latest = z.latest.WithHidden(w.Hidden)
 			z.updateServed(time.Now())
 		}

@@ -72,7 +72,7 @@ func (s *Secondaries) Run(ctx context.Context, changed func()) error {
 // runDue expires zones, and starts as many of the due fetches as allowed. The caller has the lock.
 func (s *Secondaries) runDue(ctx context.Context, fetches *sync.WaitGroup, now time.Time) {
 	for z := s.schedule.earliestZone(); z != nil && !z.wakeTime.After(now); z = s.schedule.earliestZone() {
-		if z.latest != nil && !z.expired && !z.expires.After(now) {
+		if z.mayExpire() && !z.expired && !z.expires.After(now) {
 			z.updateServed(now)
 			s.stale = true
 			s.config.Log.Error(fmt.Sprintf("zone %s: %s", z.config.Origin.Bare(), z.served.Unready()),

@@ -57,7 +57,7 @@ type secondary struct {
 //	yes                   no         expires
 //	yes                   yes        never: the end of the fetch decides
 func (z *secondary) nextEvent() time.Time {
-	waits := z.latest != nil && !z.expired
+	waits := z.mayExpire() && !z.expired
 	switch {
 	case z.fetching || z.queued:
 		if waits {
@@ -70,7 +70,17 @@ func (z *secondary) nextEvent() time.Time {
 	return z.nextRefresh
 }
 
+func (z *secondary) mayExpire() bool { return z.latest != nil && !z.config.lasts() }
+
 var never = time.Unix(1<<40, 0)
+
+// expiresAt returns when the zone expires, or the zero time if it does not.
+func (z *secondary) expiresAt() time.Time {
+	if z.config.lasts() {
+		return time.Time{}
+	}
+	return z.expires
+}
 
 // updateServed decides which version is served.
 //
@@ -79,8 +89,8 @@ var never = time.Unix(1<<40, 0)
 //	any       in the past      unready: expired
 //	any       in the future    latest
 func (z *secondary) updateServed(now time.Time) {
-	z.expired = z.latest != nil && !z.expires.After(now)
-	z.until.Store(z.expires.Unix())
+	z.expired = z.mayExpire() && !z.expires.After(now)
+	z.until.Store(z.expiresAt().Unix())
 
 	switch {
 	case z.latest == nil:

@@ -24,7 +24,7 @@ type Status struct {
 	Checked     time.Time      // when that primary answered; zero: never
 	Transferred time.Time      // when the version was fetched, or loaded from disk; zero: never
 	Due         time.Time      // time of the next refresh
-	Expires     time.Time      // when the latest version expires; zero: there is none
+	Expires     time.Time      // when the latest version expires; zero: never, or there is none
 	Error       string         // why the last refresh failed; "": it succeeded
 	Warnings    []string       // other problems, such as a conflict, or a primary that fails while another answers
 }
@@ -79,7 +79,7 @@ func (z *secondary) status() Status {
 		Checked:     z.lastChecked,
 		Transferred: z.loaded,
 		Due:         z.nextRefresh,
-		Expires:     z.expires,
+		Expires:     z.expiresAt(),
 		Warnings:    slices.Clone(z.conflicts),
 	}
 

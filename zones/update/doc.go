@@ -9,6 +9,7 @@
 //
 //   - A dynamic record comes from a request, and not from a zone file.
 //   - The Head of a zone without a file has its SOA and NS records. It replaces the file.
+//   - The home of a zone is where it is edited: its file, or the log.
 //   - The base of a zone is its file or its head, without dynamic records.
 //   - A dynamic record is hidden if it conflicts with the zone file. It is unfit if leeward check would report it as an
 //     error. Both kinds are stored, but not served.

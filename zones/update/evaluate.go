@@ -140,6 +140,12 @@ func (b *batch) evaluate(r *Request) Result {
 		return b.delete(r)
 	case Restore:
 		return b.restore(r)
+	case ToLog:
+		return b.toLog(r)
+	case ToFile:
+		return b.toFile(r)
+	case Outrun:
+		return b.outrun(r)
 	case Grant:
 		if r.Strict {
 			return b.regrant(r.Token)
@@ -182,7 +188,7 @@ func (b *batch) update(r *Request) Result {
 	}
 
 	switch {
-	case r.concernsHead() && b.Files.Zone(r.Zone) == nil && !r.Forget:
+	case r.concernsHead() && b.state.File(b.Files, r.Zone) == nil && !r.Forget:
 		return b.changeHead(r)
 	case r.Signed != nil || len(r.Labels) > 0:
 		return refused("zone %s has a zone file: only zones without one have such settings", r.Zone.Bare())
@@ -215,7 +221,7 @@ func (b *batch) change(d *draft, r *Request) Result {
 		result = cmp.Or(b.checkLimits(records, octets, written), result)
 	}
 	if result.RCode == dns.RcodeSuccess && d.base.Bars(origin) == nil {
-		result = cmp.Or(d.validate(r, b.signingKeys(origin), b.Files.Zone(origin) == nil), result)
+		result = cmp.Or(d.validate(r, b.signingKeys(origin), b.state.File(b.Files, origin) == nil), result)
 	}
 
 	if result.RCode != dns.RcodeSuccess {

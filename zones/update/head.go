@@ -146,7 +146,7 @@ func (d *decoder) head() *Head {
 }
 
 // Head returns the head of a zone that was created by a request, or nil. If the zone has a file too, the
-// file is served.
+// file is served, unless the head replaces it.
 func (s *State) Head(origin zones.Name) *Head {
 	if c := s.zones.Get(origin); c != nil {
 		return c.head
@@ -210,7 +210,7 @@ func (h *Heads) AddTo(files *zones.Set, s *State, network *steering.Network) *zo
 // baseOf returns a zone without its dynamic records. That is the zone from the file, or else the SOA and NS records of
 // a zone that a request created. It returns nil for an unknown zone.
 func baseOf(files *zones.Set, s *State, origin zones.Name, network *steering.Network) *zones.Zone {
-	if z := files.Zone(origin); z != nil {
+	if z := s.File(files, origin); z != nil {
 		return z
 	}
 	if head := s.Head(origin); head != nil {

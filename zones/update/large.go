@@ -42,7 +42,7 @@ func (g *Group) Prepare(server Server, s *State) {
 	var u Usage
 	for i := range g.Requests {
 		r := &g.Requests[i]
-		if r.Order == Grant || r.Order == Revoke {
+		if r.Order == Grant || r.Order == Revoke || r.Order >= ToLog {
 			return
 		}
 		u = u.Plus(Usage{Records: len(r.Changes), Octets: r.Growth(nil, nil).Octets})

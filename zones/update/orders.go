@@ -240,6 +240,8 @@ func (b *batch) delete(r *Request) Result {
 	c := b.state.zones.Get(r.Zone)
 	file := b.Files.Zone(r.Zone) != nil
 	switch {
+	case file && b.state.Head(r.Zone).ReplacesFile():
+		return refused("zone %s still has its old file, which would be served again: remove it first", r.Zone.Bare())
 	case c != nil && c.head != nil:
 	case file:
 		return refused("zone %s comes from a zone file or from another server: remove it there", r.Zone.Bare())
@@ -250,10 +252,11 @@ func (b *batch) delete(r *Request) Result {
 	z := zoneEntry{origin: r.Zone, step: deleteZone}
 	z.head = c.head.withLabel(deletedBy, hex.EncodeToString(r.Token.SHA256[:]))
 	z.head.Deleted, z.head.signing = b.Now.Truncate(time.Second).UTC(), b.addedToSerial(r.Zone)
+	delete(z.head.Labels, replacesFile)
 	if file {
 		z.offset = c.offset + serialStep
 	}
-	b.store(Entry{zones: []zoneEntry{z}})
+	b.store(Entry{zones: append(b.forgetHome(r.Zone), z)})
 	return Result{}
 }
 

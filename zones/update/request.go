@@ -34,6 +34,9 @@ type Request struct {
 	Notes  []Note            // for Create, and for a strict Change; release 0.3 does not understand them
 	Scope  Scope             // for Create and Restore
 	Token  Token             // to add (Grant), to remove by name (Revoke), or else of the customer; By is the author
+
+	Node   string // for ToLog and ToFile: the node with the file
+	Digest string // for ToLog and Outrun: of that file
 }
 
 // Order is the operation that a request asks for.
@@ -47,6 +50,9 @@ const (
 	Restore              // put a deleted zone into service again
 	Grant                // add a token; with Strict, change the zones and names of one, which is given without its hash
 	Revoke               // remove a token
+	ToLog                // move a zone into the log; the changes have the records of its file
+	ToFile               // move a zone to the file whose records the changes have
+	Outrun               // raise the serial of a moved zone above that of a former file, whose SOA is the only change
 )
 
 // Standard reports whether RFC 2136 can express the request, so that release 0.2 understands it.
@@ -135,6 +141,9 @@ func (r *Request) MarshalBinary() ([]byte, error) {
 	to = appendFlag(append(to, byte(r.Order)), r.Strict)
 	to = appendFlag(appendFlag(to, r.Signed != nil), r.Signed != nil && *r.Signed)
 	to = appendNames(appendFlag(appendLabels(to, r.Labels), r.Scope != nil), r.Scope)
+	if r.Order >= ToLog {
+		to = appendText(appendText(to, r.Node), r.Digest)
+	}
 	return appendNotes(r.Token.encode(to), r.Notes), nil
 }
 
@@ -162,7 +171,7 @@ func (r *Request) UnmarshalBinary(octets []byte) error {
 	}
 
 	if d.format == secondFormat {
-		r.Order, r.Strict = Order(d.upTo(byte(Revoke))), d.flag()
+		r.Order, r.Strict = Order(d.upTo(byte(Outrun))), d.flag()
 		if set, signed := d.flag(), d.flag(); set {
 			r.Signed = &signed
 		}
@@ -170,6 +179,9 @@ func (r *Request) UnmarshalBinary(octets []byte) error {
 		r.Labels = d.labels()
 		if limited, list := d.flag(), d.names(); limited {
 			r.Scope = append(Scope{}, list...)
+		}
+		if r.Order >= ToLog {
+			r.Node, r.Digest = d.text(), d.text()
 		}
 		r.Token = *d.token()
 		r.Notes = d.notes()

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -14,6 +15,7 @@ type ZoneKeeper interface {
 	ZoneDiff(zones.Name) (api.ZoneDiff, error)
 	ZoneVersions(zones.Name) ([]api.ZoneVersion, error)
 	Rollback(zones.Name, api.RollbackRequest) (api.ZoneResult, error)
+	ConvertZone(context.Context, zones.Name, api.ConvertRequest) (api.ConvertedZone, error)
 	RecordKeeper
 }
 
@@ -33,6 +35,18 @@ func zoneRoutes(node ZoneKeeper) []Route {
 					return nil, err
 				}
 				return node.Rollback(name, request)
+			})},
+		{Method: "POST", Pattern: "/v1/zones/{zone}/convert", Role: RoleAdmin, Long: true,
+			Summary: "Move a zone between its file and the API", Body: api.ConvertRequest{}, Reply: api.ConvertedZone{},
+			Handle: ofZone(func(name zones.Name, r *http.Request) (any, error) {
+				var request api.ConvertRequest
+				if err := Read(r, &request); err != nil {
+					return nil, err
+				}
+				if request.To != "file" && (request.To != "api" || request.Written) {
+					return nil, fmt.Errorf("invalid to %.20q (use api or file; with written, file)", request.To)
+				}
+				return node.ConvertZone(r.Context(), name, request)
 			})},
 	}
 }
@@ -64,6 +78,11 @@ func (c *Client) ZoneVersions(zone string) (v []api.ZoneVersion, err error) {
 // Rollback puts an earlier version of a zone into service, or returns to the version in the file.
 func (c *Client) Rollback(zone string, r api.RollbackRequest) (result api.ZoneResult, err error) {
 	return result, c.Do("POST", zonePath(zone, "rollback"), r, &result)
+}
+
+// ConvertZone carries out a step of moving a zone between its file and the API.
+func (c *Client) ConvertZone(zone string, r api.ConvertRequest) (z api.ConvertedZone, err error) {
+	return z, c.Do("POST", zonePath(zone, "convert"), r, &z)
 }
 
 // RecordKeeper shows and removes dynamic records.

@@ -38,6 +38,23 @@ type RollbackRequest struct {
 	Undo   bool   `json:"undo"`   // serve the file again
 }
 
+// ConvertRequest is the body of POST /v1/zones/NAME/convert. A move to a file takes two requests.
+type ConvertRequest struct {
+	To      string `json:"to"`      // api or file
+	Written bool   `json:"written"` // the client has written the text of the first reply to the zone file
+}
+
+// ConvertedZone is the result of leeward zone convert.
+type ConvertedZone struct {
+	Zone     string   `json:"zone"`           // name of the zone
+	Node     string   `json:"node"`           // the node that has answered
+	Serial   uint32   `json:"serial"`         // in service
+	Warnings []string `json:"warnings"`       // what the move risks, or has removed
+	Text     string   `json:"text,omitempty"` // to write to the zone file; "": nothing is left to do
+	File     string   `json:"file,omitempty"` // the zone file; only the command sets it
+	Kept     string   `json:"kept,omitempty"` // new name of the file from before; only the command sets it
+}
+
 // CheckResult is the result of leeward check --json.
 type CheckResult struct {
 	Zones  []CheckedZone `json:"zones"`            // all zones that were read

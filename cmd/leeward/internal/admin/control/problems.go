@@ -251,6 +251,10 @@ func zoneProblems(f *api.Findings, zones []api.Zone) {
 		case z.Error == "":
 		case z.Origin == "":
 			f.Warn("%s", z.Error)
+		case z.Source == "follow":
+			f.Warn("zone %s is out of date: %s", z.Origin, z.Error).
+				Do("check the followed node; to edit the zone without it: leeward zone convert %s --to api",
+					strings.TrimSuffix(z.Origin, "."))
 		case z.Source != "file":
 			f.Warn("zone %s is out of date: %s", z.Origin, z.Error).Do("check the zone's primary, and that it allows transfers to this node")
 		case z.Loaded.IsZero():

@@ -87,9 +87,10 @@ func (z *Zones) signedFiles() map[string]uint32 {
 // the other source comes or goes.
 func (z *Zones) shadowedProblems(f *api.Findings) {
 	var names []string
-	chosen, state := z.Current().Chosen, z.Dynamic.State()
+	current := z.Current()
+	state := current.State()
 	for origin := range state.Zones() {
-		if state.Head(origin) != nil && chosen.Zone(origin) != nil {
+		if state.Head(origin) != nil && current.File(origin) != nil {
 			names = append(names, origin.Bare())
 		}
 	}

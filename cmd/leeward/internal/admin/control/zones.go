@@ -2,6 +2,7 @@ package control
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -31,13 +32,17 @@ type Zones struct {
 	Ready    func() bool
 	Busy     func() error // says why zones and configuration cannot be changed now; nil: they can
 	Dynamic  Updater
+	Convert  func(context.Context, zones.Name, api.ConvertRequest) (api.ConvertedZone, error)
 	hidden   hiddenCounts
 }
 
 // List returns the state of all zones, starting with zones in files.
 func (z *Zones) List() []api.Zone {
-	list := []api.Zone{}
+	list, current := []api.Zone{}, z.Current()
 	for s := range z.Store.Status() {
+		if s.Origin != "" && current.LeftBehind(s.Origin) {
+			continue
+		}
 		shown := api.Zone{Source: "file", File: s.File, Serial: s.Serial, FileSerial: s.FileSerial, Records: s.Records, Steered: s.Steered,
 			Loaded: s.Loaded.UTC().Truncate(time.Second), Error: s.Error, Held: s.Held, Warnings: []string{}}
 		if s.Origin != "" {
@@ -76,9 +81,9 @@ func (z *Zones) pending(origin string) *rollout.Pending {
 
 // secondary returns the state of the zones from other servers.
 func (z *Zones) secondary() (list []api.Zone) {
-	followed := z.Followed()
+	followed, current := z.Followed(), z.Current()
 	for _, s := range z.Secondaries.Status() {
-		if slices.Contains(followed, s.Origin) {
+		if slices.Contains(followed, s.Origin) || current.Fileless(s.Origin) {
 			continue
 		}
 		shown := api.Zone{Origin: s.Origin.String(), Source: "secondary", Serial: s.Serial, FileSerial: s.Serial, Records: s.Records,
@@ -110,7 +115,7 @@ func (z *Zones) secondary() (list []api.Zone) {
 func (z *Zones) Bad() (list []incidents.BadZone) {
 	for s := range z.Store.Status() {
 		switch {
-		case s.Error == "" || s.Origin == "":
+		case s.Error == "" || s.Origin == "" || z.Current().LeftBehind(s.Origin):
 		case s.Loaded.IsZero():
 			list = append(list, incidents.BadZone{Zone: s.Origin, State: incident.Unserved, Reason: s.Error})
 		default:
@@ -236,6 +241,9 @@ func (z *Zones) Rollback(name zones.Name, r api.RollbackRequest) (api.ZoneResult
 	if err := z.Busy(); err != nil {
 		return api.ZoneResult{}, err
 	}
+	if z.Current().LeftBehind(name) {
+		return api.ZoneResult{}, &api.Refusal{Reason: "zone " + name.Bare() + " has moved: its file here is not served"}
+	}
 	do := func() (zones.Outcome, error) { return z.Store.Rollback(name, r.Serial) }
 	if r.Undo {
 		do = func() (zones.Outcome, error) { return z.Store.UndoRollback(name) }
@@ -247,6 +255,25 @@ func (z *Zones) Rollback(name zones.Name, r api.RollbackRequest) (api.ZoneResult
 	z.Accept(name)
 	z.Changed()
 	return ZoneResult(outcome), nil
+}
+
+// ConvertZone carries out a step of moving a zone between its file and the API.
+func (z *Zones) ConvertZone(ctx context.Context, name zones.Name, r api.ConvertRequest) (api.ConvertedZone, error) {
+	if !z.Ready() {
+		return api.ConvertedZone{}, api.ErrStarting
+	}
+	if err := z.Busy(); err != nil {
+		return api.ConvertedZone{}, err
+	}
+
+	if r.Written {
+		if o, err := z.Store.Reload(name, false); cmp.Or(err, o.Err) != nil {
+			return api.ConvertedZone{}, &api.Refusal{Reason: cmp.Or(err, o.Err).Error()}
+		}
+		z.Accept(name)
+		z.Changed()
+	}
+	return z.Convert(ctx, name, r)
 }
 
 // refusal returns why this node cannot reload, compare or roll back a zone. If another server has the file of the zone, refusal names

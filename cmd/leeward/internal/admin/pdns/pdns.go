@@ -158,12 +158,12 @@ func (z *Zone) signed() *zones.Zone {
 
 // file returns the zone as its file or primary has it, or nil if the API has made it.
 func (z *Zone) file() *zones.Zone {
-	return z.view.zones.Chosen.Zone(z.origin)
+	return z.view.zones.File(z.origin)
 }
 
 // path returns the path of the zone's file, or "" if this node has none, or the client is a customer.
 func (z *Zone) path() string {
-	if z.view.scope != nil {
+	if z.view.scope != nil || z.view.zones.LeftBehind(z.origin) {
 		return ""
 	}
 	return z.view.node.Chain.Store.File(z.origin)

@@ -188,6 +188,7 @@ func (s *Service) connectAdmin() {
 		Ready:    s.Ready,
 		Busy:     s.upgrader.Busy,
 		Dynamic:  s.dynamic,
+		Convert:  s.zones.Convert,
 	}
 
 	s.incidents = incidents.New(incidents.Options{

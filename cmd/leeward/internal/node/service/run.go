@@ -82,6 +82,7 @@ func (s *Service) tasks() []func(context.Context) error {
 		func(ctx context.Context) error { return s.zones.Secondaries.Run(ctx, s.zonesChanged) },
 		s.zones.Hosts.Run,
 		s.zones.KeepSerials,
+		s.zones.OutrunLostEdits,
 		s.zones.Notifier.Run,
 		s.zones.Follower.Run,
 		s.signer.Run,

@@ -92,6 +92,7 @@ func (s *Service) problems(f *api.Findings) {
 	s.gate.Problems(f, s.edits())
 	s.settings.PendingProblems(f)
 	s.zones.Follower.Problems(f)
+	s.zones.HomeProblems(f)
 	s.zones.EarlierProblems(f)
 	s.zones.GuardProblems(f)
 	s.zones.TokenProblems(f)

@@ -68,8 +68,8 @@ func (f *Follower) compare(node string, set *zones.Set, members []cluster.Member
 
 // findConflicts finds zones that are edited in two places: in files on two followed nodes, or on a followed node and here. Zones from a
 // primary are never in conflict.
-func (f *Follower) findConflicts(nodes []string, set *zones.Set) {
-	found := []string{}
+func (f *Follower) findConflicts(nodes []string, now *Zones) {
+	found, set := []string{}, now.Set
 	own := make(map[zones.Name]bool, len(f.own))
 	for _, zone := range f.own {
 		own[zone] = true
@@ -80,6 +80,9 @@ func (f *Follower) findConflicts(nodes []string, set *zones.Set) {
 	}
 	for _, node := range nodes {
 		for zone, theirs := range f.lists[node].versions {
+			if !now.counts(node, zone) {
+				continue
+			}
 			ours, place := versionOf(set.Zone(zone)), "here"
 			if !own[zone] {
 				source, _ := f.opts.Secondaries.Source(zone)

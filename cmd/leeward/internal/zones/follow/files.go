@@ -1,6 +1,16 @@
 package follow
 
-import "leeward/zones"
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"leeward/cluster"
+	"leeward/internal/util"
+	"leeward/zones"
+	"leeward/zones/transfer"
+)
 
 // InFile returns a function that reports whether a transferred zone is in a file on a followed node, and does not come
 // from a primary there. Its argument was is the result for the last version of the zone. Only the node's loop may call
@@ -21,5 +31,24 @@ func (f *Follower) InFile(nodes []string, set *zones.Set) func(z *zones.Zone, wa
 		l, followed := lists[source]
 		theirs := l.versions[z.Origin()]
 		return followed && !theirs.fromPrimary && (was || theirs != version{} && theirs.sameContent(versionOf(z)))
+	}
+}
+
+// AwaitCopies waits until all living nodes have a file of this node. It returns those that lack it when the context
+// ends. Any goroutine may call it.
+func (f *Follower) AwaitCopies(ctx context.Context, file *zones.Zone) (lacking []string) {
+	isDone := func(m cluster.Member) bool {
+		if m.State != cluster.Alive || !f.canAsk(m) {
+			return true
+		}
+		theirs, err := transfer.Fetch(ctx, file.Origin(), f.primariesOf(m), slog.New(slog.DiscardHandler))
+		return err == nil && versionOf(theirs) == versionOf(file)
+	}
+
+	members := slices.Clone(f.opts.Cluster.Members())
+	for {
+		if members = slices.DeleteFunc(members, isDone); len(members) == 0 || util.Sleep(ctx, time.Second/4) != nil {
+			return util.Map(members, func(m cluster.Member) string { return m.Name })
+		}
 	}
 }

@@ -110,7 +110,7 @@ func (f *Follower) keys(suffix string) []*tsig.Key {
 func (f *Follower) Configure(secondaries []transfer.Secondary) (changed bool) {
 	now, nodes := f.opts.Current()
 	members := f.opts.Cluster.Members()
-	followed := util.Map(nodes, func(node string) transfer.Secondary { return f.list(node, members) })
+	followed := util.Map(nodes, func(node string) transfer.Secondary { return f.list(node, members, now) })
 	same := f.ownSource != nil && equal(secondaries, f.secondaries) && reflect.DeepEqual(followed, f.followed)
 	if same && now == f.ownSource { // usual, because zones change seldom; saves a comparison of many names
 		return false
@@ -134,13 +134,20 @@ func equal(a, b []transfer.Secondary) bool {
 }
 
 // list returns a node's list of zones as a catalog to transfer. The primaries are the current or last known addresses of the node.
-func (f *Follower) list(node string, members []cluster.Member) transfer.Secondary {
+func (f *Follower) list(node string, members []cluster.Member, now *Zones) transfer.Secondary {
 	for _, m := range members {
 		if m.Name == node && f.canAsk(m) {
 			f.known[node] = m
 		}
 	}
 	c := transfer.Secondary{Origin: ListName(node), Catalog: true, Hidden: true, Node: true}
+	for origin := range now.Homes {
+		if !now.counts(node, origin) {
+			c.Omit = append(c.Omit, origin)
+		}
+	}
+	slices.Sort(c.Omit)
+
 	if m, ok := f.known[node]; ok {
 		c.Primaries = f.primariesOf(m)
 	}
@@ -184,7 +191,7 @@ func (f *Follower) Announce() {
 		z.Lags = append(z.Lags, f.compare(node, now.Set, members)...)
 	}
 	z.Behind = len(z.Lags)
-	f.findConflicts(nodes, now.Set)
+	f.findConflicts(nodes, now)
 	f.opts.Cluster.SetZones(z)
 	f.compared, f.olderZones = compared, z.Behind
 }

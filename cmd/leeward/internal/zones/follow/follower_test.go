@@ -18,7 +18,7 @@ func TestFollowWithoutAddressForQueries(t *testing.T) {
 		primaries     int
 	}{{"ns1", "0.3.0", 1}, {"ns1", "0.2.0", 0}, {"ns1", "", 0}, {"ns2", "0.3.0", 0}} {
 		f := New(Options{Node: "ns2", Cluster: node})
-		list := f.list(row.name, []cluster.Member{{Name: row.name, Version: row.version}})
+		list := f.list(row.name, []cluster.Member{{Name: row.name, Version: row.version}}, &Zones{})
 		if len(list.Primaries) != row.primaries {
 			t.Errorf("%+v: the primaries are %v", row, list.Primaries)
 		}

@@ -24,6 +24,13 @@ type Zones struct {
 	Set   *zones.Set    // all zones that are served
 	Files []*zones.Zone // the zones that come from files
 	List  *zones.Zone   // the list for followers; nil without a cluster
+
+	Homes map[zones.Name]string // for zones that were moved, the only node whose file counts
+}
+
+// counts reports whether the file of a node counts for a zone.
+func (z *Zones) counts(node string, origin zones.Name) bool {
+	return z.Homes[origin] == "" || z.Homes[origin] == node
 }
 
 // ListName returns the name of a node's list, which is not in the DNS. It contains a hash, because the name of a node may not be a
@@ -104,17 +111,14 @@ func versionOf(z *zones.Zone) version {
 func (v version) String() string {
 	text := fmt.Sprintf("%d %s", v.serial, v.digest)
 	if v.fromPrimary {
-		text += primaryMark
+		text += transfer.Fetched
 	}
 	return text
 }
 
-// primaryMark is the last word of a version in a list if the zone comes from a primary.
-const primaryMark = " fetched"
-
 // parseVersion parses the result of String. For other text it returns the zero value.
 func parseVersion(text string) (v version) {
-	text, v.fromPrimary = strings.CutSuffix(text, primaryMark)
+	text, v.fromPrimary = strings.CutSuffix(text, transfer.Fetched)
 	if n, err := fmt.Sscanf(text, "%d %s", &v.serial, &v.digest); n != 2 || err != nil {
 		return version{}
 	}

@@ -67,6 +67,10 @@ type Zones struct {
 	tokens  *tokenIndex
 	toSign  []*zones.Zone // the chosen zones that count as having a file
 
+	moves      *update.State       // has the homes that collect has used
+	lastResort []*zones.Zone       // files of zones that have moved to another node, but have not arrived from there
+	held       map[zones.Name]bool // see holdMoved
+
 	catalog   *zones.Zone         // lists the zones in files and those without one for secondary servers; nil: not configured
 	inCatalog map[zones.Name]bool // the zones that it lists for their files
 	listed    *update.State       // has the zones without a file that it lists
@@ -133,7 +137,7 @@ func NewChain(o Options) *Chain {
 	})
 	none := zones.NewSet()
 	c.current.Store(&Zones{Selection: &rollout.Selection{}, Shared: &follow.Zones{}, Bases: none, WithRecords: none, Signed: none,
-		records: &update.State{}, tokens: &tokenIndex{}})
+		records: &update.State{}, moves: &update.State{}, tokens: &tokenIndex{}})
 	return c
 }
 
@@ -189,7 +193,13 @@ func (c *Chain) Prepare(ctx context.Context) {
 func (c *Chain) Renew() { c.renew(collect) }
 
 // RenewRecords puts new dynamic records into service.
-func (c *Chain) RenewRecords() { c.renew(addRecords) }
+func (c *Chain) RenewRecords() {
+	if c.Records.State().SameHomes(c.Current().moves) {
+		c.renew(addRecords)
+	} else {
+		c.Renew()
+	}
+}
 
 // Refresh takes up what comes from the cluster without an event: nodes to follow, changes of keys, and challenges.
 // It also takes up new addresses of hosts.
@@ -243,8 +253,11 @@ func (c *Chain) Published() {
 
 // Fileless reports whether a zone in service was created by a request, and has no file.
 func (z *Zones) Fileless(origin zones.Name) bool {
-	return z.Chosen.Zone(origin) == nil && z.Bases.Zone(origin) != nil
+	return z.File(origin) == nil && z.Bases.Zone(origin) != nil && !z.held[origin]
 }
+
+// File returns a zone as its file or primary has it, or nil if it is not served from there.
+func (z *Zones) File(origin zones.Name) *zones.Zone { return z.records.File(z.Chosen, origin) }
 
 // Head returns the settings of a zone in service that has no file, or nil.
 func (z *Zones) Head(origin zones.Name) *update.Head {

@@ -26,6 +26,9 @@ func (c *Chain) zonesInFiles(z Zones) map[zones.Name]bool {
 	for _, zone := range z.Shared.Files {
 		inFile[zone.Origin()] = true
 	}
+	for _, zone := range z.lastResort {
+		inFile[zone.Origin()] = true
+	}
 
 	followed := c.Follower.InFile(c.Settings().Config.Zones.Follow, z.Newest)
 	for zone := range z.Chosen.Each() {
@@ -72,7 +75,7 @@ func (d *demands) update(z *Zones, origins []zones.Name, n *steering.Network) (c
 			for _, s := range zone.Services() {
 				a := asked{s, steering.Stranger, owner}
 				switch {
-				case z.inFile[origin] && z.Chosen.Zone(origin).HasService(s):
+				case z.inFile[origin] && z.File(origin) != nil && z.File(origin).HasService(s):
 					a.by, a.owner = steering.Operator, ""
 				case owner != "" || slices.Contains(d.barred.checks[origin], s.Check):
 					a.by = steering.Customer
@@ -205,7 +208,7 @@ func (c *Chain) GuardProblems(f *api.Findings) {
 func (z Zones) vouches(n *steering.Network) func(zones.Name, zones.Result, netip.Addr) bool {
 	return func(host zones.Name, in zones.Result, addr netip.Addr) bool {
 		origin := in.Zone.Origin()
-		return z.inFile[origin] && !z.unchecked.ofStrangers[host.Bare()] &&
+		return z.inFile[origin] && z.File(origin) != nil && !z.held[origin] && !z.unchecked.ofStrangers[host.Bare()] &&
 			n.Refuses(addr, "any", steering.Operator) == "" &&
 			slices.Contains(z.Chosen.Zone(origin).SetAt(in.Set.Owner.Lower(), in.Set.Type).Addrs(), addr)
 	}

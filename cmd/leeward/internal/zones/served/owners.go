@@ -90,7 +90,7 @@ func (z *Zones) ownerOf(origin zones.Name) string {
 	if name := z.tokens.customer(origin); name != "" {
 		return "token " + name
 	}
-	if z.tokens.byEntry[wildcard+zones.Root] != "" && z.Chosen.Zone(origin) == nil {
+	if z.tokens.byEntry[wildcard+zones.Root] != "" && z.File(origin) == nil {
 		return "zone " + origin.Bare()
 	}
 	return ""

@@ -57,6 +57,9 @@ func Open(inForce func() *settings.Settings, processors int, log *slog.Logger) (
 
 	s := &Sources{Store: zones.NewStore(files), Secondaries: transfer.New(others)}
 	outcomes := s.Load(false)
+	if z := cfg.Zones; len(z.Follow) > 0 && z.Directory == "" && len(z.Files) == 0 {
+		s.Load(true) // drops the saved versions of former files, which would hide the followed zones
+	}
 	if s.Store.Set().Len() > 0 || len(cfg.Zones.Secondary)+len(cfg.Zones.Follow) > 0 {
 		return s, nil
 	}

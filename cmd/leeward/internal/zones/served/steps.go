@@ -24,14 +24,16 @@ import (
 func (c *Chain) collect(z Zones) Zones {
 	in, now := c.Settings(), time.Now()
 	cfg, edits := in.Config, c.Gate.Rules(in.Policy())
-	shared := &follow.Zones{Files: c.inFiles()}
+	z.moves = c.Records.State()
+	shared := &follow.Zones{Homes: c.homeNodes(z.moves)}
+	shared.Files, z.lastResort = c.splitFiles(shared.Homes)
 
 	var all []*zones.Zone
 	before := z.catalog
 	if z.catalog = nil; cfg.Zones.Catalog != "" {
 		var listed []transfer.Listed
 		z.inCatalog = make(map[zones.Name]bool, len(shared.Files))
-		for _, zone := range shared.Files {
+		for _, zone := range c.inFiles() {
 			listed, z.inCatalog[zone.Origin()] = append(listed, transfer.Listed{Origin: zone.Origin()}), true
 		}
 		records, batches := c.Records.Numbered()
@@ -51,7 +53,7 @@ func (c *Chain) collect(z Zones) Zones {
 		all = append(all, shared.List)
 	}
 
-	shared.Set = zones.NewSet(slices.Concat(all, c.Secondaries.Zones(), shared.Files)...)
+	shared.Set = zones.NewSet(slices.Concat(all, c.Secondaries.Zones(), z.lastResort, shared.Files)...)
 	z.Shared, z.Selection = shared, &rollout.Selection{Newest: shared.Set, Rules: edits}
 	return z
 }
@@ -90,14 +92,15 @@ func (c *Chain) addRecords(z Zones) Zones {
 	z.Bases, z.WithRecords, z.records = z.Chosen, z.Chosen, &update.State{}
 	if c.Records != nil {
 		z.Bases, z.WithRecords, z.records = c.Records.AddTo(z.Chosen, c.Settings().Network, time.Now())
-		z = c.listFileless(z)
+		z = c.holdMoved(c.listFileless(z))
 	}
 
 	before, network := c.Current(), c.Settings().Network
 	changed := z.WithRecords.Changed(before.WithRecords)
 	var otherTokens bool
 	z.tokens, otherTokens = z.tokens.with(c.Settings().Config, z.records)
-	if z.Selection != before.Selection || otherTokens { // any zone may have another source or owner now
+	if z.Selection != before.Selection || otherTokens || !z.records.SameHomes(before.records) {
+		// Any zone may have another source or owner now.
 		changed = slices.AppendSeq(changed, maps.Keys(c.demands.of))
 	} else {
 		changed = slices.DeleteFunc(changed, func(origin zones.Name) bool {
@@ -174,7 +177,10 @@ func (c *Chain) signingSource(set *zones.Set, z Zones) dnssec.Source {
 	in, chosen, records := c.Settings(), z.Chosen, cmp.Or(z.records, &update.State{})
 	switched := func(origin zones.Name) (on, has bool) {
 		head := records.Head(origin)
-		has = head != nil && chosen.Zone(origin) == nil
+		if z.held[origin] { // it is on its way to a file
+			return true, true
+		}
+		has = head != nil && records.File(chosen, origin) == nil
 		return has && head.Signed, has
 	}
 	return dnssec.Source{Set: set, Files: z.toSign, Switch: switched, Network: in.Network, Transferred: rules.Transferred(in.Config)}

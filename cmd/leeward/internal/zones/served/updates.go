@@ -79,7 +79,7 @@ func (c *Chain) admit(u *update.Request) string {
 		const restart = "this node cannot store changes until it is restarted with its new configuration"
 		return cmp.Or(rules.WhyNoRecords(c.Settings().Config), restart)
 	}
-	if u.Order == update.Create || u.Signed != nil {
+	if u.Order == update.Create || u.Order == update.Change && u.Signed != nil {
 		if why := c.settleSigning(u); why != "" {
 			return why
 		}
@@ -122,7 +122,7 @@ func (c *Chain) admit(u *update.Request) string {
 // After leeward dnssec unsign, yes is refused too, because it would have no effect.
 func (c *Chain) settleSigning(u *update.Request) string {
 	z, name := c.Current(), u.Zone.Bare()
-	if file := z.Chosen.Zone(u.Zone); file != nil && u.Order == update.Change {
+	if file := z.File(u.Zone); file != nil && u.Order == update.Change {
 		if signed := file.Signed() || z.Signed.Zone(u.Zone).Signer() != nil; signed != *u.Signed {
 			return fmt.Sprintf("zone %s has a zone file, so zones.signing in the configuration decides whether it is signed", name)
 		}

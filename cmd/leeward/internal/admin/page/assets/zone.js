@@ -84,6 +84,8 @@ function recordsCard(zone, { rrsets, total }) {
   const isNew = zone.isEditable && !paging().match && total <= 2
   return card({ title: 'Records', note: count(total, 'record set'), actions },
     h('div', { class: 'records' }, recordTable(zone, rrsets)),
+    zone.isEditable && may('operate') && rrsets.some(r => r.in_file) && h('p', { class: 'note' },
+      'Records with a lock are in a zone file. To edit them here, run ', h('code', null, convertCommand(zone.origin)), '.'),
     isNew && empty('The zone has no addresses yet. Use ', h('b', null, 'Add record'), ' for a single server, or ',
       h('b', null, 'Steer a name'), ' for several with failover.'),
     pager(total))
@@ -164,9 +166,13 @@ function content(record) {
   ]
 }
 
+const convertCommand = origin => `leeward zone convert ${withoutDot(origin)} --to api`
+
 function actionsOf({ origin, file, isEditable }, record) {
   if (record.in_file && !record.isDisabled) {
-    return h('span', { class: 'locked', title: `Change this record in ${file || 'the file or server that it comes from'}.` },
+    const place = file || 'the file or server that it comes from'
+    const unlock = isEditable && may('operate') ? `, or unlock it with: ${convertCommand(origin)}` : '.'
+    return h('span', { class: 'locked', title: `Change this record in ${place}${unlock}` },
       s('svg', { viewBox: '0 0 20 20', role: 'img', 'aria-label': 'locked' },
         s('path', { d: 'M4.5 9h11v8h-11zM7 9V6a3 3 0 0 1 6 0v3' })),
       file.split('/').at(-1) || 'file or primary')

@@ -177,6 +177,7 @@ async function file() {
 
   await page.getByRole('link', { name: 'example.org', exact: true }).last().click()
   await see('example.org.zone', row('192.0.2.1'))
+  await see('leeward zone convert example.org --to api', page.locator('main'))
   assert.equal(await page.locator('main tbody button').count(), 0)
   await picture('file')
   await add('A', 'www', 'IPv4 address', '192.0.2.2')
