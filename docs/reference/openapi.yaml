@@ -4138,7 +4138,7 @@ components:
           format: date-time
           type: string
         by:
-          description: a token, user or key; the path of the file, or the server that it came from
+          description: a token, user or key; the path of the file, or the node that has it
           type: string
         id:
           description: a number, or f and six more characters for a change of the file on this node

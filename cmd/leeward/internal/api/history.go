@@ -14,7 +14,7 @@ type ZoneChange struct {
 	ID  string    `json:"id"` // a number, or f and six more characters for a change of the file on this node
 	At  time.Time `json:"at"`
 	Via string    `json:"via"` // api (also the console), update (also routers), or file (also another server)
-	By  string    `json:"by"`  // a token, user or key; the path of the file, or the server that it came from
+	By  string    `json:"by"`  // a token, user or key; the path of the file, or the node that has it
 	Difference
 }
 

@@ -23,9 +23,8 @@ import (
 type past struct {
 	update.Past
 	id, via string
+	edit    *zones.Change // of the file; nil: the change is from the log
 }
-
-const viaFile = "file"
 
 // history returns the changes that the client may see, newest first. The log has those of requests, and the journal
 // those of the file. The file is the operator's, and may have had the records of a former owner.
@@ -36,21 +35,13 @@ func (z *Zone) history() (list []past) {
 			p.By = "the operator"
 		}
 		if p.ShownTo(z.view.node.Customer, customer) {
-			list = append(list, past{p, fmt.Sprint(p.ID), map[bool]string{false: "api", true: "update"}[p.Automatic]})
+			via := map[bool]string{false: "api", true: "update"}[p.Automatic]
+			list = append(list, past{Past: p, id: fmt.Sprint(p.ID), via: via})
 		}
 	}
 
-	if file := z.file(); file != nil && z.view.scope == nil {
-		for _, c := range file.History() {
-			p := update.Past{At: c.At, By: cmp.Or(z.path(), "another server"), Before: c.Removed, After: c.Added}
-			if withoutSerial(c.Before) != withoutSerial(c.After) {
-				p.Before, p.After = append(slices.Clip(p.Before), c.Before), append(slices.Clip(p.After), c.After)
-			}
-			if len(p.Before)+len(p.After) > 0 {
-				sum := crc32.ChecksumIEEE(fmt.Append(nil, c.At.UnixNano(), c.To()))
-				list = append(list, past{p, fmt.Sprintf("f%06x", sum>>8), viaFile})
-			}
-		}
+	if z.view.scope == nil {
+		list = append(z.fileHistory(), list...)
 	}
 
 	slices.SortStableFunc(list, func(a, b past) int { return a.At.Compare(b.At) })
@@ -58,9 +49,88 @@ func (z *Zone) history() (list []past) {
 	return list
 }
 
+// fileHistory returns the changes of the file, oldest first. Edits after the zone has moved into the log are omitted,
+// because they have no effect.
+func (z *Zone) fileHistory() (list []past) {
+	file := z.view.zones.Chosen.Zone(z.origin)
+	if file == nil {
+		return nil
+	}
+
+	edits, moved := file.History(), z.view.zones.State().Home(z.origin).Left
+	for d := file.Digest(); z.file() == nil && len(edits) > 0 && !slices.Contains(moved, d.String()); {
+		d, edits = d.Before(edits[len(edits)-1]), edits[:len(edits)-1]
+	}
+
+	by := z.filePlace()
+	for _, c := range edits {
+		p := update.Past{At: c.At, By: by, Before: c.Removed, After: c.Added}
+		if withoutSerial(c.Before) != withoutSerial(c.After) {
+			p.Before, p.After = append(slices.Clip(p.Before), c.Before), append(slices.Clip(p.After), c.After)
+		}
+		if len(p.Before)+len(p.After) > 0 {
+			sum := crc32.ChecksumIEEE(fmt.Append(nil, c.At.UnixNano(), c.To()))
+			list = append(list, past{p, fmt.Sprintf("f%06x", sum>>8), "file", c})
+		}
+	}
+	return list
+}
+
+// filePlace returns where the file of the zone is, for operators.
+func (z *Zone) filePlace() string {
+	if node := z.view.node.Chain.FileNode(z.view.zones, z.origin); node != "" {
+		return cmp.Or(z.path(), "the file on "+node)
+	}
+	return "the primary server"
+}
+
+// inFull returns a change of the file with its whole RRsets. It finds them by going back from the newest version.
+func (z *Zone) inFull(p past) past {
+	file, sets := z.view.zones.Chosen.Zone(z.origin), map[zones.Record]map[zones.Record]bool{}
+	mark := func(records []zones.Record, there bool) {
+		for _, r := range records {
+			if r.Owner = r.Owner.Lower(); sets[keyOf(r)] != nil {
+				sets[keyOf(r)][r] = there
+			}
+		}
+	}
+	present := func(part []zones.Record) []zones.Record {
+		records := util.Filter(part, isSOA)
+		for _, set := range sets {
+			for r, there := range set {
+				if there {
+					records = append(records, r)
+				}
+			}
+		}
+		return records
+	}
+
+	for _, key := range p.keys() {
+		sets[key] = map[zones.Record]bool{}
+		if s := file.SetAt(key.Owner, key.Type); s != nil && !isSOA(key) {
+			mark(recordsOf(s, key.Owner), true)
+		}
+	}
+	for _, c := range slices.Backward(file.History()) {
+		if c == p.edit {
+			p.After = present(p.After)
+		}
+		mark(c.Added, false)
+		mark(c.Removed, true)
+		if c == p.edit {
+			break
+		}
+	}
+	p.Before = present(p.Before)
+	return p
+}
+
+func isSOA(r zones.Record) bool { return r.Type == dns.TypeSOA }
+
 // withoutSerial returns a record in a form to compare. The serial of an SOA changes with every other record.
 func withoutSerial(r zones.Record) zones.Record {
-	if at := len(r.RData) - 20; r.Type == dns.TypeSOA {
+	if at := len(r.RData) - 20; isSOA(r) {
 		r.RData = r.RData[:at] + "\x00\x00\x00\x00" + r.RData[at+4:]
 	}
 	return r
@@ -88,7 +158,7 @@ const maxLines = 100
 
 func (p past) difference() (d api.Difference) {
 	lines := func(records, others []zones.Record) []string {
-		if p.via != viaFile {
+		if p.edit == nil {
 			records = util.Filter(records, func(r zones.Record) bool { return !slices.Contains(others, r) })
 		}
 		d.More += max(0, len(records)-maxLines)
@@ -128,7 +198,7 @@ func (p past) keys() []zones.Record {
 //	is unknown, or not for this client          an error with status 404
 //	was too large to keep                       not done
 //	has later changes of its RRsets in the way  not done; names them
-//	is one of a file                            not done; has the lines to edit
+//	is one of a file that is still served       not done; has the lines to edit
 //	would be refused in reverse                 not done
 //	gets warnings in reverse                    done only with force
 //	any other                                   done
@@ -136,19 +206,24 @@ func (z *Zone) Undo(id string, force bool) (api.Undo, error) {
 	all := z.history()
 	at := slices.IndexFunc(all, func(p past) bool { return p.id == id })
 	if at < 0 {
-		return api.Undo{}, errorf(http.StatusNotFound, "the history of zone %s has no change %.20q", z.origin.Bare(), id)
+		return api.Undo{}, errorf(http.StatusNotFound, "zone %s has no change %.20q", z.origin.Bare(), id)
 	}
 
 	p, u := all[at], api.Undo{Warnings: []string{}, Difference: past{}.difference()}
+	reverse := p
+	reverse.Before, reverse.After = p.After, p.Before
+	if p.edit != nil {
+		p = z.inFull(p)
+	}
 	if u.Error = z.inTheWay(p, all[:at]); u.Error != "" {
 		return u, nil
 	}
 
-	reverse := p
-	reverse.Before, reverse.After = p.After, p.Before
-	if u.Difference = reverse.difference(); p.via == viaFile {
-		u.Error = fmt.Sprintf("Leeward does not write zone files: make this change in %s, and raise the serial",
-			cmp.Or(z.path(), "the file on the server that the zone comes from"))
+	if u.Difference = reverse.difference(); p.edit != nil && z.file() != nil {
+		u.Error = fmt.Sprintf("make this change in %s, and raise the serial", p.By)
+		if z.kind() != "Slave" {
+			u.Error += fmt.Sprintf("; or run leeward zone convert %s --to api, and undo it again", z.origin.Bare())
+		}
 		return u, nil
 	}
 
@@ -158,7 +233,8 @@ func (z *Zone) Undo(id string, force bool) (api.Undo, error) {
 		return u, nil
 	}
 	checked, err := z.check(r)
-	if u.Error, u.Warnings = checked.Error, checked.Warnings; err != nil || u.Error != "" || len(u.Warnings) > 0 && !force {
+	u.Error, u.Warnings = checked.Error, checked.Warnings
+	if err != nil || u.Error != "" || len(u.Warnings) > 0 && !force {
 		return u, err
 	}
 
@@ -182,19 +258,10 @@ func (z *Zone) inTheWay(p past, later []past) string {
 	}
 
 	isChanged := func(key zones.Record) bool {
-		if key.Type == dns.TypeSOA {
+		if isSOA(key) {
 			return withoutSerial(recordsOf(z.records.SOA(), z.origin)[0]) != withoutSerial(after[key][0])
 		}
 		return !z.has(key, after[key])
-	}
-	if p.via == viaFile { // its RRsets are not known in full
-		touched := map[zones.Record]bool{}
-		for _, other := range later {
-			for _, key := range other.keys() {
-				touched[key] = true
-			}
-		}
-		isChanged = func(key zones.Record) bool { return touched[key] }
 	}
 
 	at := slices.IndexFunc(keys, isChanged)
@@ -212,7 +279,7 @@ func (z *Zone) inTheWay(p past, later []past) string {
 		what, util.FirstFew(names, 3, ", "))
 }
 
-// undoing returns the request that undoes a change of the log. It fails at the leader if one of the RRsets has
+// undoing returns the request that undoes a change. It fails at the leader if one of the RRsets has
 // changed meanwhile. Comments and disabled records stay as they are.
 func (z *Zone) undoing(p past) (update.Request, error) {
 	var patch Patch
@@ -226,7 +293,7 @@ func (z *Zone) undoing(p past) (update.Request, error) {
 		patch.RRsets = append(patch.RRsets, s)
 
 		switch {
-		case key.Owner == z.origin && (key.Type == dns.TypeSOA || key.Type == dns.TypeNS):
+		case key.Owner == z.origin && (isSOA(key) || key.Type == dns.TypeNS):
 			// The leader would compare these with the new head.
 		case after[key] == nil:
 			prerequisites = append(prerequisites, update.Record{Record: key, Class: dns.ClassNONE})

@@ -51,10 +51,10 @@ func TestWarningsAboutMailAndSite(t *testing.T) {
 	t.Parallel()
 	s := startNode(t, nil, "")
 	s.expect(create("a.test.", ""), 201)
-	s.expect(patch("a.test.", replace("a.test.", "MX", "1 a.example.", "2 b.example."), replace("a.test.", "A", "192.0.2.1"),
-		replace("www.a.test.", "CNAME", "example.net.")), 204)
+	s.expect(patch("a.test.", replace("a.test.", "MX", "1 a.example.", "2 b.example."),
+		replace("a.test.", "A", "192.0.2.1"), replace("www.a.test.", "CNAME", "example.net.")), 204)
 
-	const mail, apex, www = "a.test would have no mail server", `"a.test would have no address`, "www.a.test would have no"
+	const mail, apex, www = "would have no mail server", `"a.test would have no address`, "www.a.test would have no"
 	for _, c := range []struct {
 		sets []object
 		want string

@@ -131,7 +131,7 @@ func (c *Chain) Convert(ctx context.Context, origin zones.Name, r api.ConvertReq
 		err = fmt.Errorf("zone %s: no such zone is served here", origin.Bare())
 	case r.Written:
 		err = c.releaseToFile(ctx, origin)
-	case r.To == "file" && z.File(origin) != nil && c.fileNode(z, origin) == result.Node:
+	case r.To == "file" && z.File(origin) != nil && c.FileNode(z, origin) == result.Node:
 	case r.To == "file":
 		result.Text, err = c.prepareFile(origin, &result)
 	default:
@@ -163,8 +163,8 @@ func (c *Chain) move(u update.Request, records []zones.Record) error {
 	return refusal(c.Update(u))
 }
 
-// fileNode returns the node whose file is served here, or "" if the zone comes from no file.
-func (c *Chain) fileNode(z *Zones, origin zones.Name) string {
+// FileNode returns the node whose file is served here, or "" if the zone comes from no file.
+func (c *Chain) FileNode(z *Zones, origin zones.Name) string {
 	cfg := c.Settings().Config
 	switch {
 	case !z.inFile[origin]:
@@ -187,7 +187,7 @@ func (c *Chain) takeFile(origin zones.Name, result *api.ConvertedZone) error {
 		return nil
 	}
 
-	file, node := z.File(origin), c.fileNode(z, origin)
+	file, node := z.File(origin), c.FileNode(z, origin)
 	switch {
 	case z.held[origin] || slices.Contains(z.lastResort, file): // no newer version is within reach
 		file, node = z.WithRecords.Zone(origin), z.records.Home(origin).Node

@@ -11,10 +11,10 @@ import { load, reload } from './world.js'
 
 const ways = { api: 'console or API', update: 'dynamic update', file: 'zone file' }
 
-export function historyCard({ origin, isEditable }) {
+export function historyCard({ origin, hasFile, isEditable }) {
   const { offset, limit } = paging()
   const reply = load(partPath(origin, 'history') + queryOf({ offset, limit }), { slot: `history ${origin}` })
-  const action = change => !isEmpty(change) && button(change.via === 'file' ? 'How to undo' : 'Undo',
+  const action = change => !isEmpty(change) && button(change.via === 'file' && hasFile ? 'How to undo' : 'Undo',
     () => undo(origin, change.id), { class: 'small', 'aria-describedby': `change-${change.id}` })
 
   const changeTable = ({ changes, total }) => [
@@ -25,7 +25,7 @@ export function historyCard({ origin, isEditable }) {
       none: 'No changes yet.',
       columns: [
         { head: 'When', class: 'nowrap', cell: c => [time(c.at), below(nameOf(c))] },
-        { head: 'Who', cell: c => [h('bdi', null, c.by), below(ways[c.via])] },
+        { head: 'Who', class: 'who', cell: c => [h('bdi', null, c.by), below(ways[c.via])] },
         { head: 'Records', class: 'wide plain', cell: c => (isEmpty(c) ? quiet('too many to keep') : difference(c)) },
         isEditable && { head: 'Actions', class: 'buttons', cell: action },
       ],
