@@ -15,18 +15,19 @@
 //   - If a voting node has lost its disk, remove what is left of the directory, and start the node. It gets the log
 //     from the others.
 //   - If a voting node is lost permanently, replace it with another node in the list, on all nodes.
-//   - If most voting nodes are lost permanently, choose the remaining one with the highest Status.Index. Create the
-//     file "recover" in its directory, and restart it. It becomes the only voting node, and keeps its entries. The
-//     others get the log from it, and the listed nodes vote again. Entries that only the lost nodes had are lost.
+//   - If most voting nodes are lost, choose the remaining node with the highest Status.Index, and call Recover there.
+//     Creating the file "recover" in its directory before a start has the same effect. It becomes the only voting node,
+//     and keeps its entries. The others get the log from it, and the listed nodes vote again. Entries that only the
+//     lost nodes had are lost. If these nodes return, they give up their log, unless several form a majority.
 //
 // Never restore the directory of a voting node from a backup while other nodes run: the node would forget entries
 // that it has confirmed.
 //
 // # Order of reading
 //
-// Start with log.go, which has the API. Then read run.go and session.go (running Raft), start.go (the first start and
-// recovery), lead.go (the leader's work, and Ask) and peers.go (greetings, joins and saved states). The other files
-// connect Raft to the disk, the network, the Machine and the logger.
+// Start with log.go, which has the API. Then read run.go and session.go (running Raft), start.go (the first start),
+// lead.go (the leader's work, and Ask), peers.go (greetings, joins and saved states) and recover.go (going on alone,
+// and the choice between two logs). The other files connect Raft to the disk, the network, the Machine and the logger.
 //
 // # Terms
 //

@@ -39,6 +39,11 @@ type Options struct {
 	State   func() []byte // returns the state, for NewerState on other nodes
 	Missing func() bool   // reports that this node may have lost its state, so that Saved means nothing; may be nil
 
+	// Outdated is called before this node gives up its log for that of another node. The Machine must then return to
+	// its state before the first entry. After an error, the node keeps its log for now. Without Outdated, the Machine
+	// is only right if the other log begins with a snapshot, as a recovered one does.
+	Outdated func(Fork) error
+
 	// Handle answers a request of any node. It is called on the leader only, and may be called concurrently. Its
 	// context ends when this node no longer leads.
 	//
@@ -71,6 +76,8 @@ type Log struct {
 	changed  chan struct{}       // closed and replaced after each change of the fields below
 	listed   []string            // names of the voting nodes, sorted
 	contacts map[string]*contact // for each other voting node
+	unlisted map[string]greeting // of the other nodes that this node has greeted
+	fork     Fork                // for Options.Outdated
 	waiting  string              // cluster name that this node proposes while its directory is empty
 	session  *session            // nil while Raft does not run
 	lead     *leadership         // present or last leadership of this node; nil before the first one
@@ -81,6 +88,7 @@ type Log struct {
 
 	unused    bool // see Status
 	recovered bool // see Status
+	alone     bool // the next session makes this node the only voter
 	suspended bool // Run must not open the directory
 	open      bool // Run uses the directory
 }
@@ -91,7 +99,7 @@ const notStarted = "not started"
 // New returns a log. It starts nothing.
 func New(o Options) (*Log, error) {
 	l := &Log{Options: o, machine: &machine{Machine: o.Machine}, changed: make(chan struct{}), problem: notStarted}
-	l.streams = newStreams(l)
+	l.streams, l.unlisted = newStreams(l), map[string]greeting{}
 	if o.Self == "" || o.Directory == "" || o.Machine == nil || o.Handle == nil || o.Logger == nil {
 		return nil, errors.New("an option is missing")
 	}
@@ -199,9 +207,10 @@ type Status struct {
 	// Members has an entry for each node that gets the log. The value is true if the node votes. Members differs from
 	// Voters while the list of voting nodes changes.
 	Members map[string]bool
+	Rivals  []string // nodes that have another log, sorted
 
 	Unused    bool // when this node opened its directory, it had a log without entries for the Machine
-	Recovered bool // this process has made this node the only voter, at an operator's request
+	Recovered bool // this process has made this node the only voter
 }
 
 // Voter describes a voting node, as this node sees it.
@@ -238,5 +247,12 @@ func (l *Log) Status() Status {
 		}
 		st.Voters = append(st.Voters, v)
 	}
+
+	for name, g := range l.answered() {
+		if l.isRival(g) {
+			st.Rivals = append(st.Rivals, name)
+		}
+	}
+	slices.Sort(st.Rivals)
 	return st
 }

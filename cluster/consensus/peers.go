@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/rpc"
 	"slices"
 	"strings"
@@ -30,25 +31,27 @@ type greeting = struct {
 	Missing bool     // see Options; release 0.2 does not send it
 }
 
-// contact is the result of greeting another voting node.
+// contact is the result of greeting another node.
 type contact struct {
 	greeting greeting
 	greeted  bool      // false: this node has not tried yet
+	answered bool      // the last greeting was answered
 	time     time.Time // time of the last answer; zero: none yet
 	problem  string    // what was wrong with the last greeting; empty: nothing
 }
 
 // Greet answers with this node's greeting.
-func (s *service) Greet(_ string, g *greeting) error {
-	l := s.log
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (s *service) Greet(_ string, g *greeting) (err error) {
+	s.log.mu.Lock()
+	defer s.log.mu.Unlock()
+	*g, err = s.log.greeting()
+	return err
+}
 
+// greeting returns this node's greeting. The caller has the lock.
+func (l *Log) greeting() (g greeting, err error) {
 	g.Voters, g.Leader = l.listed, l.leader
-	g.Missing = l.Missing != nil && l.Missing() // before Saved, because the state may arrive between the two calls
-	if l.Saved != nil {
-		g.Saved = l.Saved()
-	}
+	g.Missing, g.Saved = l.savedState()
 
 	switch {
 	case l.session != nil:
@@ -56,30 +59,42 @@ func (s *service) Greet(_ string, g *greeting) error {
 	case l.waiting != "":
 		g.Cluster = l.waiting
 	default:
-		return errors.New("its log of dynamic zones is not in service")
+		err = errors.New("its log of dynamic zones is not in service")
 	}
-	return nil
+	return g, err
 }
 
-// greetAll greets the other voting nodes until the context ends.
+// savedState returns the results of Options.Missing and Options.Saved.
+func (l *Log) savedState() (missing bool, saved uint64) {
+	missing = l.Missing != nil && l.Missing() // before Saved, because the state may arrive between the two calls
+	if l.Saved != nil {
+		saved = l.Saved()
+	}
+	return missing, saved
+}
+
+// living returns the living nodes, sorted.
+func (l *Log) living() []string {
+	if l.Members == nil {
+		return nil
+	}
+	return slices.Sorted(slices.Values(l.Members()))
+}
+
+// greetAll greets other nodes until the context ends. Any node may have recovered the log, so listed nodes and those
+// without a leader greet all others. A node that appears is greeted soon.
 func (l *Log) greetAll(ctx context.Context) {
+	var last time.Time
+	var known []string
 	for ctx.Err() == nil {
-		l.mu.Lock()
-		listed := l.listed
-		l.mu.Unlock()
-
-		var all sync.WaitGroup
-		for _, name := range listed {
-			if name != l.Self {
-				all.Go(func() { l.greet(ctx, name) })
-			}
+		living, st := l.living(), l.Status()
+		listed := slices.ContainsFunc(st.Voters, func(v Voter) bool { return v.Name == l.Self })
+		if !st.Majority || len(st.Rivals) > 0 || !slices.Equal(living, known) || time.Since(last) >= greetLater {
+			l.greetOthers(ctx, listed || !st.Majority)
+			l.rejoin(ctx)
+			last, known = time.Now(), living
 		}
-		all.Wait()
 
-		l.rejoin(ctx)
-		later, cancel := context.WithTimeout(ctx, greetLater)
-		l.wait(later, func() bool { return l.leader == "" })
-		cancel()
 		select {
 		case <-ctx.Done():
 		case <-time.After(greetSoon):
@@ -87,8 +102,35 @@ func (l *Log) greetAll(ctx context.Context) {
 	}
 }
 
-// greet greets a node, and records the result if it is a voting node. It returns the field Saved of the greeting with
-// which the node replies, or 0.
+// greetOthers greets the other voting nodes. If all is set, it also greets all other living nodes.
+func (l *Log) greetOthers(ctx context.Context, all bool) {
+	names := l.others(all)
+	l.update(func() {
+		maps.DeleteFunc(l.unlisted, func(name string, _ greeting) bool { return !slices.Contains(names, name) })
+	})
+
+	var greeting sync.WaitGroup
+	for _, name := range names {
+		greeting.Go(func() { l.greet(ctx, name) })
+	}
+	greeting.Wait()
+}
+
+// others returns the other voting nodes, sorted. If all is set, it adds the other living nodes.
+func (l *Log) others(all bool) (names []string) {
+	if all {
+		names = l.living()
+	}
+	l.mu.Lock()
+	names = append(names, l.listed...)
+	l.mu.Unlock()
+
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == l.Self })
+}
+
+// greet greets a node, and records the result. It returns the field Saved of the greeting with which the node replies,
+// or 0.
 func (l *Log) greet(ctx context.Context, name string) (saved uint64) {
 	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
 	defer cancel()
@@ -100,19 +142,42 @@ func (l *Log) greet(ctx context.Context, name string) (saved uint64) {
 	}
 
 	l.update(func() {
-		c := l.contacts[name]
-		if c == nil {
-			return // no longer listed
+		delete(l.unlisted, name)
+		switch c := l.contacts[name]; {
+		case c != nil && err != nil:
+			c.greeted, c.answered, c.problem = true, false, err.Error()
+		case c != nil:
+			*c = contact{greeting: *g, greeted: true, answered: true, time: time.Now(), problem: l.compare(*g)}
+		case err == nil && name != l.Self:
+			l.unlisted[name] = *g
 		}
 
-		c.greeted = true
-		if err != nil {
-			c.problem = err.Error()
-			return
+		if err == nil && l.session != nil && g.Cluster != l.session.cluster {
+			l.meet(name, *g)
 		}
-		c.greeting, c.time, c.problem = *g, time.Now(), l.compare(*g)
 	})
 	return saved
+}
+
+// answered returns the greetings of all nodes that have answered the last time. The caller has the lock.
+func (l *Log) answered() map[string]greeting {
+	all := maps.Clone(l.unlisted)
+	for name, c := range l.contacts {
+		if c.answered {
+			all[name] = c.greeting
+		}
+	}
+	return all
+}
+
+// otherLeader returns another node that has said that it leads, or "". The caller has the lock.
+func (l *Log) otherLeader() string {
+	for name, g := range l.answered() {
+		if g.Leader == name {
+			return name
+		}
+	}
+	return ""
 }
 
 // allGreeted reports whether this node has tried to greet each other voting node. The caller has the lock.
@@ -125,37 +190,21 @@ func (l *Log) allGreeted() bool {
 	return true
 }
 
-// outdatedAfter is how long a node must be without a leader before it accepts a recovered log in place of its own. This
-// protects a working majority if an operator recovers the log on another node by mistake.
-const outdatedAfter = time.Minute
-
-var errOutdated = errors.New("the cluster has been recovered without this node")
-
-// compare checks the greeting of another node, and returns the problem, or "". The caller has the lock.
-//
-//	this node                        the other node                      then
-//	has had no leader for a minute   has the log after a recovery        this node's log is outdated: replace it
-//	has a log                        has another one                     a problem: two logs cannot become one
-//	-                                has another list of voting nodes    a problem
-//	-                                anything else                       no problem
+// compare checks the greeting of another voting node, and returns the problem, or "". The caller has the lock.
 func (l *Log) compare(g greeting) string {
-	if s := l.session; s != nil && g.Index > 0 && g.Cluster != s.cluster {
-		if l.leader == "" && time.Since(l.lost) >= outdatedAfter && strings.HasPrefix(g.Cluster, s.cluster+"/") {
-			s.store.fail(errOutdated)
-		}
+	switch {
+	case l.isRival(g):
 		return fmt.Sprintf("it has another log: stop one of the two nodes, and remove its directory (here %s)",
 			l.Directory)
-	}
-
-	if !slices.Equal(g.Voters, l.listed) {
+	case !slices.Equal(g.Voters, l.listed):
 		return "its list of voting nodes is different: " + strings.Join(g.Voters, ", ")
 	}
 	return ""
 }
 
-// sameLine reports whether two names belong to the same cluster, before or after a recovery.
-func sameLine(a, b string) bool {
-	return a == b || strings.HasPrefix(a, b+"/") || strings.HasPrefix(b, a+"/")
+// isRival reports whether a greeting is from a node with another log. The caller has the lock.
+func (l *Log) isRival(g greeting) bool {
+	return l.session != nil && g.Index > 0 && g.Cluster != l.session.cluster
 }
 
 // applicant is a node that asks to become a member.
@@ -225,7 +274,7 @@ func (l *Log) rejoin(ctx context.Context) {
 	a, leader := applicant{Name: l.Self}, ""
 	l.mu.Lock()
 	if l.session != nil && l.leader == "" {
-		a.Cluster = l.session.cluster
+		a.Cluster, leader = l.session.cluster, l.otherLeader()
 		for _, c := range l.contacts {
 			if c.greeting.Leader != "" && c.greeting.Leader != l.Self {
 				leader = c.greeting.Leader
@@ -269,13 +318,7 @@ func (l *Log) Peers(ctx context.Context, all bool) []Peer {
 	failed := closed && l.problem != "" && l.problem != notStarted && !locked
 	l.mu.Unlock()
 
-	names := slices.Clone(listed)
-	if all && l.Members != nil {
-		names = append(names, l.Members()...)
-	}
-	slices.Sort(names)
-	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == l.Self })
-
+	names := l.others(all)
 	peers := make([]Peer, 1+len(names))
 	peers[0] = peerOf(l.Self, own)
 	peers[0].Closed = closed
@@ -338,6 +381,7 @@ func (s *service) State(_ string, state *[]byte) error {
 // should begin with that state, because all nodes may have lost an earlier log.
 //
 //	another node                                                 then
+//	is not alive, and the log has been recovered without it      ignore it
 //	is a voter, and has not answered since this node started     an error: it may have the newest state
 //	is such a voter, but had no state when the log began         ignore it
 //	is a voter or alive, and said that it has the newest state   ask it for the state; an error if it does not answer
@@ -364,6 +408,9 @@ func (l *Log) NewerState(ctx context.Context) ([]byte, error) {
 	stateless, unknown := l.stateless(), ""
 	l.mu.Lock()
 	for name, c := range l.contacts {
+		if l.session != nil && recoveredAt(l.session.cluster) > 0 {
+			break
+		}
 		if c.time.IsZero() && !slices.Contains(stateless, name) {
 			unknown = name
 		}

@@ -105,3 +105,84 @@ func (w *world) recoverFails(name string) {
 	w.stop(name)
 	os.Remove(filepath.Join(w.dir, name, "recover"))
 }
+
+// TestRecoverWhileRunning cuts a node off from a majority of several, which must keep its log.
+func TestRecoverWhileRunning(t *testing.T) {
+	run(t, func(t *testing.T, w *world) {
+		w.startAll(abc...)
+		d := w.start("d", abc...)
+		w.ask("d", "1", w.leader())
+		if err := d.Recover(t.Context()); err == nil || !strings.Contains(err.Error(), "majority") {
+			t.Errorf("with a majority: %v", err)
+		}
+
+		w.split(func(from, to string) bool { return from == "d" || to == "d" })
+		w.until("d has no leader", func() bool { return !d.Status().Majority })
+		if err := d.Recover(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		w.ask("d", "2", "d")
+
+		w.split(nil)
+		time.Sleep(2 * outdatedAfter)
+		b := w.nodes["b"]
+		if got := b.values.list(); !slices.Equal(got, []string{"1"}) {
+			t.Errorf("the majority has %s", got)
+		}
+		if one, other := b.Status().Rivals, d.Status().Rivals; !slices.Equal(one, []string{"d"}) || !slices.Equal(other, abc) {
+			t.Errorf("b reports %s, and d reports %s", one, other)
+		}
+	})
+}
+
+// TestRecoverWithoutLog: the only voter dies before the other node has joined, and returns later.
+func TestRecoverWithoutLog(t *testing.T) {
+	run(t, func(t *testing.T, w *world) {
+		w.start("a", "a")
+		w.leader()
+		w.stop("a")
+		b := w.start("b", "a")
+		time.Sleep(time.Second)
+		if err := b.Recover(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		w.ask("b", "1", "b")
+
+		w.start("a", "a")
+		w.until("a leads again", func() bool { return b.Status().Leader == "a" && w.same([]string{"1"}) })
+	})
+}
+
+// The test has the rows of the table above decide.
+func TestMeeting(t *testing.T) {
+	logOf := func(cluster, leader string, saved uint64) greeting {
+		return greeting{Cluster: cluster, Leader: leader, Saved: saved, Index: 9}
+	}
+	old, leading, recovered := logOf("A", "", 5), logOf("A", "a", 5), logOf("A/X-20-5", "b", 5)
+	for i, row := range []struct {
+		own, other greeting
+		voters     string
+		leaderless time.Duration
+		want       outcome
+	}{
+		{old, greeting{Cluster: "B"}, "ab", 0, recoverLog},
+		{old, greeting{Cluster: "B"}, "abc", 0, keepLog},
+		{leading, logOf("A/X-20-5", "", 5), "a", 0, keepLog},
+		{leading, recovered, "a", 0, giveUpLog},
+		{leading, logOf("A/X", "b", 5), "a", 0, giveUpLog},
+		{logOf("A/Y-19-5", "a", 9), recovered, "a", 0, giveUpLog},
+		{logOf("A/Y-21-5", "a", 5), recovered, "a", 0, keepLog},
+		{old, recovered, "ab", 0, giveUpLog},
+		{leading, recovered, "ac", 0, keepLog},
+		{old, recovered, "abc", outdatedAfter - 1, keepLog},
+		{old, recovered, "abc", outdatedAfter, giveUpLog},
+		{old, logOf("B", "b", 4), "b", 0, recoverLog},
+		{old, logOf("B", "b", 5), "b", 0, giveUpLog},
+		{leading, logOf("B/X", "b", 9), "a", 0, keepLog},
+	} {
+		m := meeting{row.own, row.other, "b", strings.Split(row.voters, ""), row.leaderless, true}
+		if got := m.decide(); got != row.want {
+			t.Errorf("row %d: got %d, want %d", i, got, row.want)
+		}
+	}
+}

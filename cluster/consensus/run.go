@@ -37,7 +37,7 @@ func (l *Log) Run(ctx context.Context) error {
 		case errors.Is(err, errLocked):
 			l.report(err)
 			err = nil // openStore has already waited for the lock
-		case errors.Is(err, errTransferFailed):
+		case errors.Is(err, errTransferFailed), errors.Is(err, errRecover):
 			l.Logger.Info("opening the log of dynamic zones again", "reason", err)
 			err = nil
 		case errors.Is(err, errDamaged):
@@ -133,6 +133,14 @@ func tryDisk(directory string) error {
 // setAside renames the directory with this node's log, because the cluster has been recovered without this node. The
 // node then gets the log of the others.
 func (l *Log) setAside() error {
+	if l.Outdated != nil {
+		if err := l.Outdated(l.fork); err != nil {
+			return err
+		}
+	}
+	l.machine.applied = 0
+	l.update(func() { l.recovered = false })
+
 	old := filepath.Join(l.Directory, "outdated")
 	if err := os.RemoveAll(old); err != nil {
 		return err
@@ -141,7 +149,6 @@ func (l *Log) setAside() error {
 		return err
 	}
 
-	l.machine.applied = 0
 	l.Logger.Warn("this node's log of dynamic zones was outdated: getting the log of the others", "old", old)
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // clusterKey is the store's key for the cluster name. The name is random text, and keeps nodes from mixing two logs.
-// Each recovery appends "/" and more random text, so that nodes can tell that their log is outdated.
+// Each recovery appends "/" and more text, so that nodes can tell that their log is outdated: see recovery.
 var clusterKey = []byte("Cluster")
 
 // recoverName is a file name. An operator creates this file to make a node the only voter.
@@ -39,8 +39,11 @@ func (s *session) prepare(ctx context.Context, config *raft.Config) error {
 	}
 
 	path := filepath.Join(l.Directory, recoverName)
+	l.mu.Lock()
+	alone := l.alone
+	l.mu.Unlock()
 	switch _, err := os.Stat(path); {
-	case err == nil && exists:
+	case (err == nil || alone) && exists:
 		return s.recover(config, path)
 	case err == nil:
 		return fmt.Errorf("%s: this node has no log to recover", path)
@@ -56,18 +59,20 @@ func (s *session) prepare(ctx context.Context, config *raft.Config) error {
 		}
 		l.mu.Lock()
 		listed, changed := l.listed, l.changed
-		step := begin(l.Self, s.cluster, listed, l.contacts)
+		step, alone := begin(l.Self, s.cluster, listed, l.contacts), l.alone
+		for name, g := range l.unlisted { // such a node leads after a recovery, and while the list changes
+			if g.Leader == name && (slices.Equal(g.Voters, listed) || recoveredAt(g.Cluster) > 0) {
+				step = firstStep{join: name}
+			}
+		}
 		l.mu.Unlock()
 
 		switch {
+		case alone:
+			defer l.update(func() { l.alone = false })
+			return s.bootstrap(config, l.nameAfterRecovery(s.cluster), []string{l.Self})
 		case step.begin != "":
-			if err := s.enter(step.begin); err != nil {
-				return err
-			}
-			return s.store.guard(func() error {
-				voters := configuration(listed)
-				return raft.BootstrapCluster(config, s.store, s.store, s.snapshots, s.transport, voters)
-			})
+			return s.bootstrap(config, step.begin, listed)
 		case step.join != "":
 			cluster, err := l.askToJoin(ctx, step.join, applicant{l.Self, s.cluster, true})
 			if err == nil {
@@ -83,6 +88,16 @@ func (s *session) prepare(ctx context.Context, config *raft.Config) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// bootstrap begins a log.
+func (s *session) bootstrap(config *raft.Config, cluster string, voters []string) error {
+	if err := s.enter(cluster); err != nil {
+		return err
+	}
+	return s.store.guard(func() error {
+		return raft.BootstrapCluster(config, s.store, s.store, s.snapshots, s.transport, configuration(voters))
+	})
 }
 
 // rename stores the name of the cluster.
@@ -155,9 +170,9 @@ func begin(self, cluster string, listed []string, contacts map[string]*contact) 
 	return firstStep{begin: cluster}
 }
 
-// recover makes this node the only voter. The operator has requested this by creating the file at path.
+// recover makes this node the only voter. It removes the file at path, with which an operator can request this.
 func (s *session) recover(config *raft.Config, path string) error {
-	if err := s.rename(s.cluster + "/" + rand.Text()[:8]); err != nil {
+	if err := s.rename(s.log.nameAfterRecovery(s.cluster)); err != nil {
 		return err
 	}
 
@@ -169,9 +184,9 @@ func (s *session) recover(config *raft.Config, path string) error {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 
-	s.log.update(func() { s.log.recovered = true })
-	s.log.Logger.Warn("this node is now the only voting node of the log of dynamic zones", "file", path)
-	return os.Remove(path)
+	s.log.update(func() { s.log.recovered, s.log.alone = true, false })
+	s.log.Logger.Warn("this node is now the only voting node of the log of dynamic zones")
+	return os.RemoveAll(path)
 }
 
 // removeOldEntries removes all entries if they end before the newest snapshot. Such a snapshot came from the leader.

@@ -110,7 +110,7 @@ configuration, or the server cannot start; 3 no server answered.`,
 	root.AddCommand(initCommand(), beaconCommand())
 	root.AddCommand(serveCommand(), checkCommand(), reloadCommand(), upgradeCommand(), statusCommand(), incidentsCommand(), notifyCommand(), explainCommand(), whatIfCommand(),
 		zoneCommand(), dnssecCommand(), importCommand(), readyCommand(), drainCommand(), undrainCommand(), returnCommand(), challengeCommand(), keysCommand(), tokensCommand(), logCommand(), auditCommand(), demoCommand(),
-		backupCommand(), restoreCommand(), manualCommand(), loadXDPCommand(), versionCommand())
+		backupCommand(), restoreCommand(), recoverCommand(), manualCommand(), loadXDPCommand(), versionCommand())
 	root.Version = version
 	root.SetVersionTemplate("{{.Name}} {{.Version}}\n")
 	root.InitDefaultHelpCmd()
@@ -139,7 +139,7 @@ func groupCommands(root *cobra.Command) {
 		{"Move clients:", "drain undrain return"},
 		{"Manage zones:", "reload zone dnssec challenge"},
 		{"Manage access:", "tokens keys audit"},
-		{"Maintain a node:", "ready log upgrade backup restore"},
+		{"Maintain a node:", "ready log upgrade backup restore recover"},
 		{"About this program:", "help version manual completion"},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})

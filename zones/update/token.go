@@ -80,14 +80,18 @@ func (s *State) Revoked(before *State) (sums [][sha256.Size]byte) {
 
 // Without returns a copy of s that lacks the tokens whose hashes are in sums. removed is how many tokens were removed.
 func (s *State) Without(sums [][sha256.Size]byte) (next *State, removed int) {
-	var e Entry
+	next = s.With(s.revocations(sums))
+	return next, s.tokens.Len() - next.tokens.Len()
+}
+
+// revocations returns the entry that removes the tokens whose hashes are in sums.
+func (s *State) revocations(sums [][sha256.Size]byte) (e Entry) {
 	for _, sum := range sums {
 		if t, found := s.Token(sum); found {
 			e.tokens = append(e.tokens, &Token{Name: t.Name})
 		}
 	}
-	next = s.With(e)
-	return next, s.tokens.Len() - next.tokens.Len()
+	return e
 }
 
 // grant adds a token.

@@ -89,6 +89,7 @@ func (c *Client) ConvertZone(zone string, r api.ConvertRequest) (z api.Converted
 type RecordKeeper interface {
 	ZoneRecords(zones.Name) (api.ZoneRecords, error)
 	RemoveRecords(api.Removal) (api.RemovedRecords, error)
+	Recover(context.Context) (api.Recovery, error)
 }
 
 // recordRoutes returns the requests about dynamic records. To remove some needs the role admin, as no rule of zones.dynamic applies.
@@ -109,6 +110,15 @@ func recordRoutes(node RecordKeeper) []Route {
 				removal.By = who.author()
 				return node.RemoveRecords(removal)
 			})},
+		{
+			Method:  "POST",
+			Pattern: recoverPath,
+			Role:    RoleAdmin,
+			Summary: "Take updates without the missing voting nodes",
+			Long:    true,
+			Reply:   api.Recovery{},
+			Handle:  replyWith(func(r *http.Request, _ Caller) (any, error) { return node.Recover(r.Context()) }),
+		},
 	}
 }
 
@@ -133,7 +143,13 @@ func parseRemoval(name string, query url.Values) (r api.Removal, err error) {
 	return r, nil
 }
 
-const recordsPath = "/v1/records/"
+const (
+	recordsPath = "/v1/records/"
+	recoverPath = "/v1/recover"
+)
+
+// Recover lets the node take updates without the missing voting nodes.
+func (c *Client) Recover() (r api.Recovery, err error) { return r, c.Do("POST", recoverPath, nil, &r) }
 
 // ZoneRecords returns the dynamic records of a zone.
 func (c *Client) ZoneRecords(zone string) (r api.ZoneRecords, err error) {

@@ -151,6 +151,12 @@ type Dynamic struct {
 	Members []string `json:"members"` // nodes that have the dynamic records
 }
 
+// Recovery is the result of letting a node take updates without the missing voting nodes.
+type Recovery struct {
+	Node    string `json:"node"`    // now decides about updates
+	Batches uint64 `json:"batches"` // number of batches of updates with which it has continued
+}
+
 // Voter is a node in cluster.voters.
 type Voter struct {
 	Name    string     `json:"name"`

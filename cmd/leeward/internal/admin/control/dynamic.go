@@ -80,19 +80,24 @@ func voterProblems(f *api.Findings, d *api.Dynamic, st api.Status, directory str
 		return
 	case !d.Majority && len(missing) == 0 && len(members) < 2 && len(d.Members) > 1:
 		f.Warn("dynamic updates fail: this node has no cluster now, but its log needs most of %s", strings.Join(d.Members, ", ")).
-			Do("if the others are gone for good: touch %s, and restart this node", filepath.Join(directory, "recover"))
+			Do("if the others are gone for good: leeward recover")
 		return
 	case !d.Majority && len(missing) == 0:
-		f.Warn("dynamic updates wait until the voting nodes have chosen a leader")
+		f.Warn("dynamic updates wait until the voting nodes have chosen a leader").
+			Do("if this lasts for a minute: leeward recover")
 		return
 	case !d.Majority:
 		found = f.Warn("dynamic updates fail: only %s are connected, and %d are needed; missing: %s", count, needed, firstOf(missing))
+	case len(d.Voters)-len(missing) < needed:
+		found = f.Warn("%s takes dynamic updates in place of the voting nodes; missing: %s", d.Leader, firstOf(missing))
 	case len(missing) > 0:
 		found = f.Warn("only %s are connected, and dynamic updates need %d; missing: %s", count, needed, firstOf(missing))
 	default:
 		return
 	}
 	switch {
+	case living < len(missing) && !d.Majority:
+		found.Do("start the missing voting nodes; to take changes here without them: leeward recover")
 	case living < len(missing):
 		found.Do("start the missing voting nodes, or replace them in cluster.voters on all nodes")
 	case !strings.Contains(strings.Join(missing, ""), "another log"): // that problem says what to do
@@ -114,7 +119,7 @@ func repair(d *api.Dynamic, directory string) string {
 	}
 	switch {
 	case is("no majority"):
-		return fmt.Sprintf("start all voting nodes; if most have lost their disks, touch %s on the one that has the log, and restart it", filepath.Join(directory, "recover"))
+		return "start all voting nodes; if most have lost their disks, run leeward recover on the one that has the log"
 	case strings.HasPrefix(d.Problem, "waiting"):
 		return "start all voting nodes, with the same cluster.voters on all nodes; until all are installed, list only one"
 	case is("no space left", "permission denied", "read-only"):

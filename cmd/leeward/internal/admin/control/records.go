@@ -2,6 +2,7 @@ package control
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -18,6 +19,8 @@ type Updater interface {
 	State() *update.State                  // the records in service
 	Update(r update.Request) update.Result // on all nodes
 	Lacking() string                       // why State is not the records of the cluster; "": it is
+
+	Recover(context.Context) (api.Recovery, error)
 }
 
 // lackingRecords returns an error if this node cannot say which dynamic records there are.
@@ -110,6 +113,15 @@ func formatRecords(records []zones.Record, format func(zones.Record) string) []s
 		lines[i] = format(r)
 	}
 	return lines
+}
+
+// Recover lets this node take updates without the missing voting nodes.
+func (z *Zones) Recover(ctx context.Context) (api.Recovery, error) {
+	result, err := z.Dynamic.Recover(ctx)
+	if err != nil {
+		return result, &api.Refusal{Reason: "cannot recover: " + err.Error()}
+	}
+	return result, nil
 }
 
 // mostRemoved is how many names one update changes. Updates are limited in size.

@@ -201,15 +201,16 @@ func (s *Service) openRecords() (err error) {
 	}
 
 	o := dynamic.Options{
-		Node:      cfg.Node.Name,
-		Directory: s.state.Dynamic(),
-		WasReady:  former != nil && former.State.Ready,
-		Running:   s.running,
-		OnDemand:  !rules.StoresRecords(cfg),
-		Server:    func() update.Server { return s.zones.Server() },
-		Changed:   func() { util.Signal(s.newRecords) },
-		Logger:    s.log,
-		Revoked:   s.state.AddRevoked,
+		Node:       cfg.Node.Name,
+		Directory:  s.state.Dynamic(),
+		WasReady:   former != nil && former.State.Ready,
+		Running:    s.running,
+		OnDemand:   !rules.StoresRecords(cfg),
+		Server:     func() update.Server { return s.zones.Server() },
+		Changed:    func() { util.Signal(s.newRecords) },
+		Logger:     s.log,
+		Revoked:    s.state.AddRevoked,
+		AllRevoked: s.state.Revoked,
 	}
 	if rules.StoresRecords(cfg) && cfg.Cluster != nil {
 		o.Voters, o.Dial, o.Listener = cfg.Cluster.Voters, s.node.Dial, s.node.Streams()

@@ -71,6 +71,15 @@ const (
 
 // runWorld returns the referee of a story that has ended, and the timeline.
 func runWorld(t *testing.T, s *story, seed uint64) (r *referee, timeline []string) {
+	inWorld(t, s, seed, func(w *world) {
+		w.run()
+		r, timeline = w.referee, w.timeline
+	})
+	return r, timeline
+}
+
+// inWorld builds a world, and calls run in virtual time. Afterwards it stops the nodes.
+func inWorld(t *testing.T, s *story, seed uint64, run func(*world)) {
 	dir, database := t.TempDir(), city(t, 6)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC))) // virtual time begins in 2000
@@ -79,10 +88,14 @@ func runWorld(t *testing.T, s *story, seed uint64) (r *referee, timeline []strin
 		w.network = &network{setup: &s.setup, notify: w.referee.notified, random: rand.New(rand.NewPCG(seed, 1)),
 			decks: map[deck][]int{}, ports: map[string]*port{}}
 		w.build(database)
-		w.run()
-		r, timeline = w.referee, w.timeline
+		run(w)
+
+		for host := range w.nodes {
+			w.halt(host, true)
+		}
+		w.pending.Wait()
+		time.Sleep(time.Hour) // until all connections have given up
 	})
-	return r, timeline
 }
 
 func (w *world) now() time.Duration { return time.Since(w.zero) }
@@ -112,12 +125,6 @@ func (w *world) run() {
 		synctest.Wait()
 		w.referee.look()
 	}
-
-	for host := range w.nodes {
-		w.halt(host, true)
-	}
-	w.pending.Wait()
-	time.Sleep(time.Hour) // until all connections have given up
 }
 
 // plan adds the steps of an event.

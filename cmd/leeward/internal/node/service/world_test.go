@@ -21,6 +21,7 @@ import (
 //	world_network_test.go   hosts, faults and sockets
 //	world_run_test.go       starts the nodes, and makes the events happen
 //	world_referee_test.go   the promises, and the excuses
+//	world_edits_test.go     other stories: two nodes are edited through deaths, cuts and recoveries
 
 var (
 	firstWorld  = flag.Uint64("world", 1, "seed of the first world of TestWorlds")

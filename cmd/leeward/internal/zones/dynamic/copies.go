@@ -37,6 +37,12 @@ func (c *copier) run(ctx context.Context) error {
 		pause, leader := compareEvery, c.log.Status().Leader
 		switch {
 		case c.suspended.Load():
+		case c.reconciler.holds():
+			if leader == "" {
+				pause = searchEvery
+			} else if err := c.reconciler.settle(ctx); err != nil && ctx.Err() == nil {
+				c.Logger.Warn("cannot serve the dynamic records of the recovered log yet", "error", err)
+			}
 		case c.served.Load().missing:
 			c.search(ctx, leader != "")
 			pause = searchEvery
@@ -113,7 +119,7 @@ func (c *copier) copyFrom(ctx context.Context, others []consensus.Peer) {
 	defer cancel()
 	slices.SortFunc(others, bySaved)
 	for i, p := range slices.Backward(others) {
-		if own := c.served.Load().number; p.Saved <= own && !(p.Closed && own == 0) {
+		if own := c.served.Load().number; p.Missing || p.Saved <= own && !(p.Closed && own == 0) {
 			continue
 		}
 
@@ -133,7 +139,7 @@ func (c *copier) copyFrom(ctx context.Context, others []consensus.Peer) {
 func (r *Records) adopt(v *version) bool {
 	r.takeMu.Lock()
 	defer r.takeMu.Unlock()
-	if r.suspended.Load() || r.served.Load().has(v.number) {
+	if r.suspended.Load() || r.reconciler.holds() || r.served.Load().has(v.number) {
 		return false
 	}
 	if last := r.logged.Load(); last.number >= v.number {
@@ -248,7 +254,7 @@ func (r *Records) serveOlder(served *version, newest uint64) {
 	defer r.takeMu.Unlock()
 	last := r.logged.Load()
 	lost := 0 < newest && newest < served.number
-	if lost && last.number >= newest && r.served.Load() == served && !r.suspended.Load() {
+	if lost && last.number >= newest && r.served.Load() == served && !r.suspended.Load() && !r.reconciler.holds() {
 		r.Logger.Warn("the last dynamic records were lost with most of the voting nodes", "lost", served.number-newest)
 		r.serve(last, nil, nil)
 	}

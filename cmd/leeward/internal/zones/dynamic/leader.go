@@ -65,6 +65,9 @@ func (r *Records) handle(ctx context.Context, request []byte) []byte {
 	if len(request) == 0 {
 		return decision{version: r.logged.Load().number}.encode()
 	}
+	if request[0] == lossMark {
+		return r.reconciler.handle(ctx, request[1:])
+	}
 	return r.queue(ctx, request).encode()
 }
 
@@ -169,6 +172,8 @@ func (r *Records) decide(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
+		case do := <-r.reconciler.turns:
+			do(ctx)
 		case first := <-r.waiting:
 			began, batch := time.Now(), collect(first, r.waiting)
 			r.decideBatch(ctx, batch)
@@ -198,17 +203,9 @@ func (r *Records) decideBatch(ctx context.Context, groups []*group) {
 		entry, results = r.Server().EvaluateGroups(r.logged.Load().state, all)
 	})
 
-	switch {
-	case err != nil:
-	case entry.Empty(): // another leader may have changed what these updates want or require
-		err = r.log.Verify(ctx)
-	default:
-		var octets []byte
-		if octets, err = entry.MarshalBinary(); err == nil {
-			err = r.append(ctx, octets)
-		}
+	if err == nil {
+		err = r.store(ctx, entry)
 	}
-	r.continued = r.continued || err == nil
 	if err != nil {
 		for i := range results {
 			results[i] = update.Result{RCode: rcodeServFail, Why: err.Error()}
@@ -217,6 +214,23 @@ func (r *Records) decideBatch(ctx context.Context, groups []*group) {
 	for i, w := range batch {
 		w.result <- decision{results[i], r.logged.Load().number}
 	}
+}
+
+// store appends the entry of a batch, which may be empty.
+func (r *Records) store(ctx context.Context, entry update.Entry) error {
+	octets, err := entry.MarshalBinary()
+	switch {
+	case err != nil:
+	case entry.Empty(): // another leader may have changed what these updates want or require
+		err = r.log.Verify(ctx)
+	default:
+		err = r.append(ctx, octets)
+	}
+
+	if err == nil {
+		r.continued.Store(true)
+	}
+	return err
 }
 
 // withoutPanic calls a function that decides about updates. After a panic, they fail. Otherwise clients that repeat such
@@ -242,7 +256,7 @@ func (r *Records) withoutPanic(decide func()) {
 //	is empty       has none newer       has none       go on
 func (r *Records) continueSaved(ctx context.Context) error {
 	if logged, served := r.logged.Load(), r.served.Load(); logged.number > 0 {
-		if r.continued || served.number <= logged.number || !r.log.Status().Recovered {
+		if r.continued.Load() || r.reconciler.holds() || served.number <= logged.number || !r.log.Status().Recovered {
 			return nil
 		}
 		return r.append(ctx, served.encode())

@@ -3,6 +3,7 @@ package dynamic
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"log/slog"
 	"maps"
 	"net"
@@ -125,6 +126,7 @@ func (w *network) start(t *testing.T, name string) node {
 	}
 	r, err := New(Options{Node: name, Voters: voters, Directory: filepath.Join(w.dir, name), Dial: w.dial, Listener: l, Members: w.living,
 		Running: t.Context(), Server: func() update.Server { return update.Server{Files: w.set} }, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", name),
+		AllRevoked: func() ([][sha256.Size]byte, error) { return nil, nil },
 		Changed: func() {
 			select {
 			case changed <- struct{}{}:

@@ -41,7 +41,8 @@ type Options struct {
 	Changed func()               // puts new records into service
 	Logger  *slog.Logger
 
-	Revoked func(sums [][sha256.Size]byte) error // stores the hashes of revoked tokens, for a restore
+	Revoked    func(sums [][sha256.Size]byte) error // stores the hashes of revoked tokens, for a restore
+	AllRevoked func() ([][sha256.Size]byte, error)  // returns what Revoked has stored
 }
 
 // Records are the dynamic records of all zones.
@@ -62,7 +63,8 @@ type Records struct {
 	wanted chan struct{} // closed when the log is needed
 	want   func()
 
-	continued bool // this process has stored a batch as the leader; only decide uses it
+	continued  atomic.Bool // this process has stored a batch as the leader, since its last recovery
+	reconciler *reconciler
 
 	current atomic.Bool   // this node has had the newest records at some time since its start
 	faults  atomic.Value  // the result of overlay.PolicyFaults
@@ -98,6 +100,7 @@ func New(o Options) (r *Records, err error) {
 		r.Voters = []string{o.Node}
 	}
 
+	r.reconciler = newReconciler(r)
 	r.added = &version{state: &update.State{}, missing: true}
 	r.shown.Store(r.added)
 	r.logged.Store(noRecords())
@@ -123,7 +126,8 @@ func New(o Options) (r *Records, err error) {
 		Machine:   machine{r},
 		Saved:     func() uint64 { return r.served.Load().number },
 		State:     func() []byte { return r.served.Load().encode() },
-		Missing:   func() bool { return r.served.Load().missing },
+		Missing:   func() bool { return r.served.Load().missing || r.reconciler.holds() },
+		Outdated:  r.reconciler.hold,
 		Handle:    r.handle,
 		Logger:    o.Logger,
 	})

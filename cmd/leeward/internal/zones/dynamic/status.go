@@ -53,9 +53,15 @@ func (r *Records) MayLackZones() bool {
 	return r.Incomplete() || !r.current.Load() && hasZones(r.State())
 }
 
-// Problems reports dynamic policies that have no effect. It works for a nil pointer, too.
+// Problems reports changes that were lost, nodes with another log, and dynamic policies that have no effect. It works
+// for a nil pointer, too.
 func (r *Records) Problems(f *api.Findings) {
-	if r == nil || r.faults.Load() == nil {
+	if r == nil {
+		return
+	}
+	r.reconciler.problems(f)
+
+	if r.faults.Load() == nil {
 		return
 	}
 	faults := maps.Collect(r.faults.Load().(iter.Seq2[zones.Name, string]))

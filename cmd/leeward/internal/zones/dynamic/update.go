@@ -32,7 +32,7 @@ func (r *Records) Update(u update.Request) update.Result {
 	if err != nil {
 		why := err.Error()
 		if errors.Is(err, consensus.ErrNoLeader) {
-			why = consensus.ErrNoLeader.Error() + ": see leeward status"
+			why = consensus.ErrNoLeader.Error() + ": if the voting nodes are down, run leeward recover; see leeward status"
 		}
 		result = update.Result{RCode: rcodeServFail, Why: why}
 	}
@@ -49,6 +49,10 @@ func (r *Records) carryOut(ctx context.Context, u update.Request) (result update
 	defer r.updating.Release(1)
 	if err := r.demand(); err != nil {
 		return result, err
+	}
+
+	if !r.served.until(ctx, func(*version) bool { return !r.reconciler.holds() }) {
+		return result, consensus.ErrNoLeader
 	}
 
 	before := r.served.Load()

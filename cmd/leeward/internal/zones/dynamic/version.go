@@ -143,7 +143,8 @@ func (r *Records) take(next *version, entry []byte) {
 	r.takeMu.Lock()
 	defer r.takeMu.Unlock()
 	before := r.logged.Load()
-	if served := r.served.Load(); !served.missing && next.number >= served.number { // if equal, they can differ after a recovery
+	served := r.served.Load()
+	if !served.missing && !r.reconciler.holds() && next.number >= served.number { // if equal, they can still differ
 		r.serve(next, before, entry)
 	}
 	r.logged.Store(next)
