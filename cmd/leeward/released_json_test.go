@@ -149,6 +149,7 @@ var withJSON = []string{
 	"keys rotate",
 	"log level",
 	"ready",
+	"recover",
 	"reload",
 	"return db.example.com",
 	"status",

@@ -2859,6 +2859,19 @@ components:
         - status
         - error
       type: object
+    Recovery:
+      description: Recovery is the result of letting a node take updates without the missing voting nodes.
+      properties:
+        batches:
+          description: number of batches of updates with which it has continued
+          type: integer
+        node:
+          description: now decides about updates
+          type: string
+      required:
+        - node
+        - batches
+      type: object
     ReloadRequest:
       additionalProperties: false
       description: ReloadRequest is the body of POST /v1/reload.
@@ -5533,6 +5546,38 @@ paths:
       summary: Remove the dynamic records of a name, on all nodes
       tags:
         - records
+      x-role: admin
+  /v1/recover:
+    post:
+      operationId: post_v1_recover
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Recovery'
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "409":
+          $ref: '#/components/responses/Refused'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/NotJSON'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: Take updates without the missing voting nodes
+      tags:
+        - recover
       x-role: admin
   /v1/reload:
     post:

@@ -95,6 +95,7 @@ var rules = map[string]rule{
 	"PUT /v1/log/level":                {admins, 400, ""},
 	"GET /v1/audit":                    {admins, 200, ""},
 	"GET /v1/backup":                   {admins, 200, ""},
+	"POST /v1/recover":                 {admins, 409, ""},
 
 	"GET /api":                               {readers, 200, ""},
 	"GET /api/docs":                          {readers, 200, ""},

@@ -88,7 +88,7 @@ func voterProblems(f *api.Findings, d *api.Dynamic, st api.Status, directory str
 		return
 	case !d.Majority:
 		found = f.Warn("dynamic updates fail: only %s are connected, and %d are needed; missing: %s", count, needed, firstOf(missing))
-	case len(d.Voters)-len(missing) < needed:
+	case len(missing) > 0 && len(d.Voters)-len(missing) < needed:
 		found = f.Warn("%s takes dynamic updates in place of the voting nodes; missing: %s", d.Leader, firstOf(missing))
 	case len(missing) > 0:
 		found = f.Warn("only %s are connected, and dynamic updates need %d; missing: %s", count, needed, firstOf(missing))
