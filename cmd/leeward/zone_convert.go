@@ -103,7 +103,7 @@ func convertToFile(cmd *cobra.Command, at *server, name string) (z api.Converted
 		done, err = client.ConvertZone(name, api.ConvertRequest{To: "file", Written: true})
 	}
 	if err != nil {
-		return z, fmt.Errorf("%w (until then, the zone is edited through the API)", err)
+		return z, fmt.Errorf("%w\nUntil the command succeeds, the zone is edited through the API", err)
 	}
 	z.Serial, z.Text = done.Serial, ""
 	return z, nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -225,7 +226,24 @@ func (c *Chain) keepsChecks(z *Zones, file *zones.Zone) error {
 		author = steering.Customer
 	}
 
-	for _, s := range file.Services() {
+	services := file.Services()
+	for _, s := range z.WithRecords.Services() { // the addresses of a host are trusted only in a file, see vouches
+		if s.Host == "" {
+			continue
+		}
+		trail := z.WithRecords.Follow(zones.HostName(s.Host), func(zones.Name) zones.Name { return "" })
+		for _, end := range trail.Ends {
+			for _, addr := range end.Set.Addrs() {
+				if end.Zone.Origin() == file.Origin() || file.HasService(s) && z.inFile[end.Zone.Origin()] {
+					atAddress := s
+					atAddress.Host, atAddress.Addr = "", addr
+					services = append(services, atAddress)
+				}
+			}
+		}
+	}
+
+	for _, s := range services {
 		if why := n.RefusesService(s, author); why != "" && n.RefusesService(s, steering.Operator) == "" {
 			return fmt.Errorf("outside a zone file, a check would stop: %s", why.AdviceOn(s))
 		}
@@ -324,7 +342,20 @@ func (c *Chain) OutrunLostEdits(ctx context.Context) error {
 // HomeProblems reports files that are not served because their zones have moved. Any goroutine may call it.
 func (c *Chain) HomeProblems(f *api.Findings) {
 	z := c.Current()
-	for _, origin := range slices.Sorted(maps.Keys(z.records.Homes())) {
+	homes := z.records.Homes()
+	if len(homes) == 0 {
+		return
+	}
+
+	unread := map[zones.Name]bool{} // the store still has the version before the last edit
+	for s := range c.Store.Status() {
+		if s.Error != "" && homes[s.Origin] != "" {
+			_, err := os.Stat(s.File)
+			unread[s.Origin] = err == nil
+		}
+	}
+
+	for _, origin := range slices.Sorted(maps.Keys(homes)) {
 		name, home, file := origin.Bare(), z.records.Home(origin), c.Store.Set().Zone(origin)
 		place := "the file on " + home.Node
 		if z.records.Head(origin).ReplacesFile() {
@@ -336,7 +367,7 @@ func (c *Chain) HomeProblems(f *api.Findings) {
 			f.Warn("zone %s has moved to %s, which is not in service here: an older version is served", name, place).
 				Do("start %s and list it in zones.follow, or move the zone: leeward zone convert %s", home.Node, name)
 		case c.Store.File(origin) == "" || !z.LeftBehind(origin):
-		case file != nil && slices.Contains(home.Left, file.Digest().String()):
+		case file != nil && !unread[origin] && slices.Contains(home.Left, file.Digest().String()):
 			f.Note("zone %s has moved to %s: remove %s, and run leeward reload", name, place, c.Store.File(origin))
 		default:
 			f.Warn("zone %s has moved to %s: edits in %s are not served", name, place, c.Store.File(origin)).
