@@ -81,6 +81,22 @@ func TestHistory(t *testing.T) {
 	}
 }
 
+// The updates of a large zone are decided before their batch.
+func TestHistoryOfLargeZone(t *testing.T) {
+	var lines []string
+	for i := range 1000 {
+		lines = append(lines, fmt.Sprintf("file%d.z. 60 A 192.0.2.1", i))
+	}
+	r := newRecorder(t, lines...)
+	g := &Group{Requests: []Request{r.router(1), r.router(2)}}
+	g.Prepare(r.Server, r.state)
+
+	entry, _ := r.EvaluateGroups(r.state, []*Group{g})
+	if r.state = r.state.With(entry); g.decided == nil || len(r.history()) != 2 {
+		t.Errorf("prepared: %t, history: %q", g.decided != nil, r.history())
+	}
+}
+
 func TestHistoryIsBounded(t *testing.T) {
 	r := newRecorder(t)
 	r.send(r.edit("ann", "+z. 60 MX 1 mail.example."))
