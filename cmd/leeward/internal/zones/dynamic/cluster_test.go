@@ -1,6 +1,7 @@
 package dynamic
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -33,6 +34,30 @@ func TestAwait(t *testing.T) {
 		}
 		two.stop()
 		one.stop()
+		time.Sleep(time.Minute)
+	})
+}
+
+// A node that starts answers no queries while it waits, so it must not go on waiting for a leader that has died.
+func TestAwaitEndsWithLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newNetwork(t)
+		one := w.start(t, "one")
+		one.add(t, "www.example.com", "192.0.2.9")
+		two := w.start(t, "two")
+		two.Await(t.Context())
+
+		const lives, neverSent = 2 * leaderTime, 1 << 62
+		time.AfterFunc(lives, one.stop)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		begun := time.Now()
+		two.awaitWhileLed(ctx, neverSent)
+		if took := time.Since(begun); took < lives || took > lives+entriesTime+leaderTime {
+			t.Errorf("the leader dies after %v, and the node waits %v", lives, took)
+		}
+
+		two.stop()
 		time.Sleep(time.Minute)
 	})
 }

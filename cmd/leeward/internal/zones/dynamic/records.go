@@ -197,7 +197,9 @@ func (r *Records) Await(ctx context.Context) {
 	}
 	newest, err := r.newest(ctx, leaderTime)
 	switch served := r.served.Load(); {
-	case err == nil && !(r.awaitServed(ctx, newest) && r.shown.await(ctx, newest)):
+	case err == nil && !r.awaitWhileLed(ctx, newest):
+		err = errors.New("the leader has not sent them")
+	case err == nil && !r.shown.await(ctx, newest):
 		err = ctx.Err()
 	case err != nil && !served.missing:
 		r.shown.await(ctx, served.number)
@@ -209,6 +211,26 @@ func (r *Records) Await(ctx context.Context) {
 	case err != nil:
 		r.Logger.Warn("starting with the dynamic records that this node served last, because it cannot get the newest ones", "reason", err)
 	}
+}
+
+// awaitWhileLed is like awaitServed, but gives up when the leader no longer answers.
+func (r *Records) awaitWhileLed(ctx context.Context, number uint64) bool {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	watching.Go(func() {
+		defer cancel()
+		for err := error(nil); err == nil; _, err = r.newest(ctx, leaderTime) {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(entriesTime):
+			}
+		}
+	})
+	return r.awaitServed(ctx, number)
 }
 
 // How long Suspend waits for updates that are under way, and then for the log to hand over.
