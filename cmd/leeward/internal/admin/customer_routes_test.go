@@ -86,6 +86,7 @@ var rules = map[string]rule{
 	"POST /v1/keys":                    {admins, 409, ""},
 	"POST /v1/upgrade":                 {admins, 409, ""},
 	"POST /v1/zones/{zone}/rollback":   {admins, 409, ""},
+	"POST /v1/zones/{zone}/convert":    {admins, 400, ""},
 	"DELETE /v1/records/{name}":        {admins, 409, "?type=MX"},
 	"GET /v1/signing":                  {admins, 200, ""},
 	"POST /v1/signing":                 {admins, 200, ""},

@@ -18,6 +18,7 @@ func TestOwners(t *testing.T) {
 	}
 
 	z := &Zones{Selection: &rollout.Selection{Chosen: zones.NewSet(zone("file.example"), zone("b.example"))}}
+	z.records = &update.State{}
 	z.WithRecords = z.Chosen.With(zone("a.b.example"), zone("c.b.example"), zone("other.example"))
 	for _, other := range []string{"", "zone other.example"} {
 		z.tokens, _ = (&tokenIndex{}).with(cfg, &update.State{})
