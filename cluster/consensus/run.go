@@ -24,6 +24,7 @@ func (l *Log) Run(ctx context.Context) error {
 	network, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var group sync.WaitGroup
 	group.Go(func() { l.streams.run(network) })
+	group.Go(func() { l.streams.dropDead(network) })
 	group.Go(func() { l.greetAll(network) })
 	defer group.Wait()
 	defer stop()

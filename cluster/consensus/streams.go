@@ -7,8 +7,11 @@ import (
 	"io"
 	"net"
 	"net/rpc"
+	"slices"
 	"sync"
 	"time"
+
+	"leeward/internal/util"
 )
 
 // The first octet of a stream says what the stream is for.
@@ -245,6 +248,23 @@ func (s *streams) client(ctx context.Context, name string) (*client, error) {
 		return other, nil
 	}
 	return c, nil
+}
+
+// dropDead closes the stream for requests to each node that dies, until the context ends. After a long cut, TCP can
+// need minutes to send again on an old connection, so a node that returns would not be heard.
+func (s *streams) dropDead(ctx context.Context) {
+	for known := s.log.living(); util.Sleep(ctx, greetSoon) == nil; {
+		living := s.log.living()
+		for _, name := range known {
+			s.mu.Lock()
+			c := s.clients[name]
+			s.mu.Unlock()
+			if _, lives := slices.BinarySearch(living, name); c != nil && !lives {
+				s.drop(name, c)
+			}
+		}
+		known = living
+	}
 }
 
 // drop closes a stream that has failed. It does not close the rpc.Client: a closed client returns rpc.ErrShutdown even

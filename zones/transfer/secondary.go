@@ -129,6 +129,7 @@ func (z *secondary) primaryOrder(failed []netip.AddrPort) []Primary {
 //	z.refetch is set                 at once
 //	the zone was never transferred   after one second, doubled with each failure
 //	a primary has answered           after the SOA's refresh time
+//	a followed node is silent        after one second, doubled up to the SOA's retry time: it may be starting
 //	no primary has answered          after the SOA's retry time
 func (z *secondary) apply(f fetchResult, now time.Time) {
 	failed := util.Map(f.failed, func(p Primary) netip.AddrPort { return p.Addr })
@@ -164,6 +165,8 @@ func (z *secondary) apply(f fetchResult, now time.Time) {
 		z.nextRefresh = now.Add(jitter(backoff(z.failures)))
 	case f.answered:
 		z.nextRefresh = now.Add(jitter(timersOf(z.latest).refresh))
+	case z.config.Node:
+		z.nextRefresh = now.Add(jitter(min(backoff(z.failures), timersOf(z.latest).retry)))
 	default:
 		z.nextRefresh = now.Add(jitter(timersOf(z.latest).retry))
 	}

@@ -58,6 +58,9 @@ type Server struct {
 
 	// CustomerOf returns the name of the customer who has a zone, or "". If it is nil, changes leave no history.
 	CustomerOf func(origin zones.Name) string
+
+	// FileNode returns the node whose file is in Files, or "". Only Supersede needs it.
+	FileNode func(origin zones.Name) string
 }
 
 // Evaluate decides about a batch of requests, like the function of the same name.

@@ -1,39 +1,64 @@
 package update
 
 import (
+	"cmp"
 	"crypto/sha256"
+	"maps"
+	"slices"
 
 	"leeward/zones"
 )
 
-// Supersede returns the entry with which won can replace lost, a state from another history. The entry raises each
-// serial above the one that the zone had in lost, so that secondaries fetch it, and removes the revoked tokens.
-func (s Server) Supersede(won, lost *State, revoked [][sha256.Size]byte) Entry {
-	e := won.revocations(revoked)
-	for origin := range lost.Zones() {
-		own, exists := s.baseSerial(won, origin)
-		other, existed := s.baseSerial(lost, origin)
-		if !exists && existed { // the zone is lost as a whole
+// Lost is what must outlast a State from another history, when that state is replaced.
+type Lost struct {
+	Serials map[zones.Name]uint32 // of its zones, without what signing adds
+	Moved   map[zones.Name]string // see State.Homes
+	Revoked [][sha256.Size]byte   // hashes of tokens
+}
+
+// Losing returns what must outlast a state that this server has served.
+func (server Server) Losing(s *State, revoked [][sha256.Size]byte) Lost {
+	l := Lost{Serials: map[zones.Name]uint32{}, Moved: s.Homes(), Revoked: revoked}
+	for origin := range s.Zones() {
+		if serial, known := server.serial(s, origin); known {
+			l.Serials[origin] = serial
+		}
+	}
+	return l
+}
+
+// serial returns the serial of a zone with its dynamic records, and whether the zone has a head or a file.
+func (server Server) serial(s *State, origin zones.Name) (uint32, bool) {
+	if z := baseOf(server.Files, s, origin, server.Network); z != nil && z.Unready() == "" {
+		return z.Serial() + s.SerialOffset(origin), true
+	}
+	return 0, false
+}
+
+// Supersede returns the entry with which s can replace a lost state. The entry raises each serial above the lost one,
+// so that secondaries fetch the zone, and removes the revoked tokens. A lost move may have left a second file behind,
+// so the entry also records the present home of such a zone.
+func (server Server) Supersede(s *State, lost Lost) Entry {
+	e := s.revocations(lost.Revoked)
+	for _, origin := range slices.Sorted(maps.Keys(lost.Serials)) {
+		if own, known := server.serial(s, origin); known && !zones.Ahead(own, lost.Serials[origin]) {
+			steps := (lost.Serials[origin]-own)/serialStep + 1
+			e.zones = append(e.zones, zoneEntry{origin: origin, offset: s.SerialOffset(origin) + steps*serialStep})
+		}
+	}
+
+	b := server.newBatch(s.With(e))
+	for origin, node := range lost.Moved {
+		if s.Home(origin).Node != "" {
 			continue
 		}
 
-		offset := won.SerialOffset(origin)
-		gap := int32(lost.SerialOffset(origin) - offset)
-		if existed {
-			gap += int32(other - own)
+		if head := s.Head(origin); head != nil && server.Files.Zone(origin) == nil {
+			head = head.withLabel(replacesFile, "yes")
+			e.zones = append(e.zones, zoneEntry{origin: origin, offset: b.state.SerialOffset(origin), head: head})
 		}
-		if gap >= 0 {
-			offset += (uint32(gap)/serialStep + 1) * serialStep
-			e.zones = append(e.zones, zoneEntry{origin: origin, offset: offset})
-		}
+		node = cmp.Or(server.FileNode(origin), node)
+		e.zones = append(e.zones, b.setHome(origin, map[uint16][]string{homeNode: {node}}))
 	}
 	return e
-}
-
-// baseSerial returns the serial of a zone without its offset, and whether the zone has a head or a file.
-func (s Server) baseSerial(state *State, origin zones.Name) (uint32, bool) {
-	if z := baseOf(s.Files, state, origin, s.Network); z != nil && z.Unready() == "" {
-		return z.Serial(), true
-	}
-	return 0, false
 }

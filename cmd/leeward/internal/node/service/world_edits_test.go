@@ -55,7 +55,9 @@ func TestEditedWorldsByHand(t *testing.T) {
 			"revoke i!, kill i", 2},
 		"both recovered": {"add i!, wait 1, kill i, wait 5, recover h!, start i, wait 2, cut, wait 9, recover i, " +
 			"recover h, add h!, add i!", 1},
-		"twice": {"kill i, wait 5, recover h!, add h!, start i, wait 20, kill i, wait 5, recover h!, add h!", 0},
+		"move loses":   {"add i!, wait 1, cut, wait 5, recover h!, tofile i!, file i!, file h!, add h!", 1},
+		"stale stream": {"add i!, wait 15, cut, add i!, wait 7, recover h!, wait 2, kill h, start h, heal, wait 20", 1},
+		"twice":        {"kill i, wait 5, recover h!, add h!, start i, wait 20, kill i, wait 5, recover h!, add h!", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if lost := editWorld(t, strings.Split(row.story, ", "), 1); lost != row.lost {
@@ -187,6 +189,11 @@ func (e *editor) wipe(host string) bool {
 		return false
 	}
 
+	// If only the lost disk knew of a move, two files remain, and status asks the operator to choose.
+	if _, err := os.Stat(filepath.Join(e.dir, "i", editedFile)); err == nil && !e.knowsMove(other) {
+		return false
+	}
+
 	has, serial := e.served(other)
 	for name, wanted := range e.wanted {
 		e.unsure[name] = e.unsure[name] || wanted != slices.Contains(has, name)
@@ -303,6 +310,8 @@ func (e *editor) served(host string) (names []string, serial uint32) {
 	return names, z.Serial()
 }
 
+func (e *editor) knowsMove(host string) bool { return len(e.nodes[host].service.dynamic.State().Homes()) > 0 }
+
 func (e *editor) tokensOf(host string) []string {
 	tokens := slices.Collect(e.nodes[host].service.dynamic.State().Tokens())
 	return slices.Sorted(slices.Values(util.Map(tokens, func(t update.Token) string { return t.Name })))
@@ -378,7 +387,7 @@ func (e *editor) namedAsLost() map[string]bool {
 	for host := range e.nodes {
 		for _, f := range e.findings(host) {
 			e.note("%s: %s: %s", host, f.Level, f.Text)
-			if f.Level == api.LevelNote {
+			if f.Level == api.LevelNote || strings.Contains(f.Text, "is out of date") { // until the next retry
 				continue
 			}
 

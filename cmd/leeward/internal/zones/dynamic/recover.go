@@ -3,7 +3,6 @@ package dynamic
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"encoding/gob"
 	"errors"
 	"os"
@@ -55,7 +54,7 @@ func (r *Records) Recover(ctx context.Context) (api.Recovery, error) {
 	}
 
 	// The missing nodes may never return, and secondaries may have their later serials.
-	_, err := r.reconciler.supersede(ctx, from.state.AfterBatches(lostBatches), nil)
+	_, err := r.reconciler.supersede(ctx, r.Server().Losing(from.state.AfterBatches(lostBatches), nil))
 	return api.Recovery{Node: r.Node, Batches: from.number}, err
 }
 
@@ -108,9 +107,8 @@ const (
 
 // loss is the request of a node whose log has lost.
 type loss struct {
-	Records []byte // the version that it serves
-	Revoked [][sha256.Size]byte
-	Fork    uint64 // number of the version from which the winner has continued; 0: unknown
+	Lost update.Lost
+	Fork uint64 // number of the version from which the winner has continued; 0: unknown
 }
 
 // receipt is the leader's reply to a loss.
@@ -132,13 +130,9 @@ func encodeGob(to []byte, value any) []byte {
 func (c *reconciler) handle(ctx context.Context, request []byte) []byte {
 	var l loss
 	var reply receipt
-	var lost *version
 	err := gob.NewDecoder(bytes.NewReader(request)).Decode(&l)
 	if err == nil {
-		lost, err = decodeVersion(l.Records)
-	}
-	if err == nil {
-		reply.Version, err = c.supersede(ctx, lost.state, l.Revoked)
+		reply.Version, err = c.supersede(ctx, l.Lost)
 	}
 	if err != nil {
 		return encodeGob([]byte(receiptMark), receipt{Error: err.Error()})
@@ -152,12 +146,12 @@ func (c *reconciler) handle(ctx context.Context, request []byte) []byte {
 }
 
 // supersede appends the entry with which the log's records can replace lost ones, and returns their new number.
-func (c *reconciler) supersede(ctx context.Context, lost *update.State, revoked [][sha256.Size]byte) (uint64, error) {
+func (c *reconciler) supersede(ctx context.Context, lost update.Lost) (uint64, error) {
 	result := make(chan error, 1)
 	store := func(ctx context.Context) {
 		err := c.continueSaved(ctx)
 		if err == nil {
-			err = c.store(ctx, c.Server().Supersede(c.logged.Load().state, lost, revoked))
+			err = c.store(ctx, c.Server().Supersede(c.logged.Load().state, lost))
 		}
 		result <- err
 	}
@@ -199,7 +193,7 @@ func (c *reconciler) settle(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	reply, err := c.ask(ctx, loss{Records: lost.encode(), Revoked: revoked, Fork: *fork})
+	reply, err := c.ask(ctx, loss{Lost: c.Server().Losing(lost.state, revoked), Fork: *fork})
 	if err != nil {
 		return err
 	}

@@ -66,6 +66,7 @@ func (c *Chain) Try(u update.Request) (*zones.Zone, update.Result) {
 func (c *Chain) Server() update.Server {
 	z := c.Current()
 	server := update.Server{Files: z.Chosen, Signed: z.Signed, Network: c.Settings().Network, Now: time.Now()}
+	server.FileNode = func(origin zones.Name) string { return c.FileNode(z, origin) }
 	if len(c.nodesBefore(4)) == 0 { // earlier releases would count the history as dynamic records
 		server.CustomerOf = z.CustomerOf
 	}
