@@ -2,13 +2,16 @@ package main
 
 import (
 	"bufio"
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"leeward/cmd/leeward/internal/config"
 	"leeward/internal/util"
 )
 
@@ -51,6 +54,33 @@ func TestInitResults(t *testing.T) {
 				t.Errorf("check: exit code %d: %s", code, &said)
 			}
 		})
+	}
+}
+
+// Scripts append their own groups to the file of init. The printed token must work beside them.
+func TestInitLeavesAdminFree(t *testing.T) {
+	dir := t.TempDir()
+	var out strings.Builder
+	if code := run([]string{"init", "--out", dir, "example.com", "192.0.2.1", "192.0.2.2"}, &out, &out); code != exitDone {
+		t.Fatalf("exit code %d: %s", code, &out)
+	}
+
+	file := filepath.Join(dir, "leeward.yaml")
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = os.WriteFile(file, append(text, "admin: {socket: a.sock}\n"...), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	c, err := config.Load(config.Options{File: file, HostName: "ns1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	hash := sha256.Sum256([]byte(regexp.MustCompile(`leeward_\S+`).FindString(out.String())))
+	if a := c.Admin; len(a.Tokens) != 1 || a.Tokens[0].SHA256 != hash || a.Anonymous != config.AnonymousRead {
+		t.Errorf("%+v", a)
 	}
 }
 

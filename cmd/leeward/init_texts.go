@@ -34,13 +34,10 @@ func (s setup) configuration() string {
 	}
 
 	fmt.Fprintf(&b, `
-admin:
-  anonymous: read
-  tokens:
-    - {name: admin, role: admin, sha256: "%x"}
-
 cluster:
   key_file: gossip.key
+  # The token for the console. To revoke it, remove this line on all hosts, and run: leeward reload --config-too
+  first_token_sha256: "%x"
   # Changes in the console need more than half of these hosts.
   voters: [%s]
 `, s.tokenHash, hostNames(s.voters()))

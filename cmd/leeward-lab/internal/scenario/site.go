@@ -77,12 +77,10 @@ func (set setup) write(l *lab.Lab) error {
 	if set.witness {
 		steering += fmt.Sprintf(", witnesses: [{address: %s}]", deadWitness(w))
 	}
-	replaced := `(?m)^admin:\n(?: .*\n)*` // by plan.ProcessKeys
 	if set.copies {
-		replaced += `|, follow: \[.*\]`
+		files[lab.Configuration] = regexp.MustCompile(`, follow: \[.*\]`).ReplaceAllString(files[lab.Configuration], "")
 	}
-	files[lab.Configuration] = regexp.MustCompile(replaced).ReplaceAllString(files[lab.Configuration], "") +
-		plan.ProcessKeys + "steering: {" + steering + "}\n"
+	files[lab.Configuration] += plan.ProcessKeys + "steering: {" + steering + "}\n"
 	if set.manual {
 		files[lab.ZoneFile] = strings.Replace(files[lab.ZoneFile], "; policy=", "; return=manual; policy=", 1)
 	}

@@ -17,6 +17,16 @@ func (k checker) admin() {
 	k.adminTLS()
 	k.adminProxy()
 	k.adminListen()
+	k.c.Admin.Tokens = append(k.c.Admin.Tokens, k.firstToken()...)
+}
+
+// firstToken returns the token of leeward init, if there is one. It stands outside the group admin, so that operators
+// can append that group to the file of init.
+func (k checker) firstToken() []Token {
+	if c := k.c.Cluster; c != nil && c.FirstToken != [sha256.Size]byte{} {
+		return []Token{{Name: "init", Role: "admin", SHA256: c.FirstToken}}
+	}
+	return nil
 }
 
 func (k checker) adminSocket() {
@@ -172,7 +182,7 @@ func (k checker) adminListen() {
 	}
 	switch {
 	case loopback:
-	case !authenticated:
+	case !authenticated && k.firstToken() == nil:
 		k.badKey("admin.listen", "%s is not a loopback address and requires authentication: add admin.tokens (leeward tokens new prints one) and admin.tls", a.Listen)
 	case a.TLS == nil:
 		k.badKey("admin.tls", "required unless admin.listen is a loopback address: plain HTTP would expose the tokens")

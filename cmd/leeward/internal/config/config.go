@@ -219,6 +219,8 @@ type Cluster struct {
 	NextKey   Secret         `mapstructure:"-"` // read from NextKeyFile; nil: none
 	Allow     []netip.Prefix // addresses of other nodes; empty: any
 	Voters    []string       // names of the nodes that must store dynamic records; empty: none
+
+	FirstToken [32]byte `mapstructure:"first_token_sha256"` // is also in Admin.Tokens; zero: none
 }
 
 // Steering configures the choice of answers.

@@ -211,5 +211,8 @@ func clusterKeys() []key {
 		{name: "voters", kind: identifier(), list: true, defaultWords: "[]",
 			description: "names of the nodes that [must store](../guides/dynamic.md#voting-nodes) the records of `zones.dynamic` and of the API, such as " +
 				"`[ns1-ams, ns2-lhr, ns3-iad]`. The same on all nodes"},
+		{name: "first_token_sha256", kind: sum256(),
+			description: "SHA-256 of the token that `leeward init` prints. It has the name `init` and the role " +
+				"`admin`, and does not change the default of `admin.anonymous`"},
 	}
 }

@@ -128,8 +128,8 @@ func needRestart(started, now *config.Config) []string {
 	return parts
 }
 
-// fixedPart returns the settings of a cluster that cannot change without a restart. Those that can are the contents of its key files, and
-// which nodes vote.
+// fixedPart returns the settings of a cluster that cannot change without a restart. Those that can are the
+// contents of its key files, the first token, and which nodes vote.
 func fixedPart(c *config.Cluster) any {
 	if c == nil {
 		return nil
@@ -138,7 +138,7 @@ func fixedPart(c *config.Cluster) any {
 	if bare.Key != nil {
 		bare.Key = config.Secret{} // not nil, because adding or removing the key needs a restart
 	}
-	bare.NextKey = nil
+	bare.NextKey, bare.FirstToken = nil, [32]byte{}
 	if len(bare.Voters) > 0 {
 		bare.Voters = []string{} // not nil, because adding or removing the list needs a restart
 	}
