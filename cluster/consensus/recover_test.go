@@ -129,7 +129,8 @@ func TestRecoverWhileRunning(t *testing.T) {
 		if got := b.values.list(); !slices.Equal(got, []string{"1"}) {
 			t.Errorf("the majority has %s", got)
 		}
-		if one, other := b.Status().Rivals, d.Status().Rivals; !slices.Equal(one, []string{"d"}) || !slices.Equal(other, abc) {
+		one, other := b.Status().Rivals, d.Status().Rivals
+		if !slices.Equal(one, []string{"d"}) || !slices.Equal(other, abc) {
 			t.Errorf("b reports %s, and d reports %s", one, other)
 		}
 	})

@@ -10,9 +10,9 @@ import (
 	"leeward/cmd/leeward/internal/api"
 )
 
-const recoverRisk = `Changes that only the missing nodes have are not served here. When such a node returns, it takes the
-records of this node, and writes its own changes to a file that leeward status names there.
-If it is only cut off, the two serve different records until they meet again.`
+const recoverRisk = `Changes that only the missing nodes have are not served here. When such a node returns,
+it takes the records of this node, and writes its own changes to a file that leeward status
+names there. If it is only cut off, the two serve different records until they meet again.`
 
 func recoverCommand() *cobra.Command {
 	var at server

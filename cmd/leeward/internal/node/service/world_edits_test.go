@@ -275,7 +275,8 @@ func (e *editor) editFile(host, name string) bool {
 func (e *editor) convert(host, kind string) bool {
 	const path = "/v1/zones/" + editedZone + "/convert"
 	var reply struct{ Text string }
-	if ok := e.call(host, "POST", path, fmt.Sprintf(`{"to": %q}`, strings.TrimPrefix(kind, "to")), &reply); reply.Text == "" {
+	ok := e.call(host, "POST", path, fmt.Sprintf(`{"to": %q}`, strings.TrimPrefix(kind, "to")), &reply)
+	if reply.Text == "" {
 		return ok
 	}
 
@@ -310,7 +311,9 @@ func (e *editor) served(host string) (names []string, serial uint32) {
 	return names, z.Serial()
 }
 
-func (e *editor) knowsMove(host string) bool { return len(e.nodes[host].service.dynamic.State().Homes()) > 0 }
+func (e *editor) knowsMove(host string) bool {
+	return len(e.nodes[host].service.dynamic.State().Homes()) > 0
+}
 
 func (e *editor) tokensOf(host string) []string {
 	tokens := slices.Collect(e.nodes[host].service.dynamic.State().Tokens())

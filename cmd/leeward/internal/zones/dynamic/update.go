@@ -32,7 +32,7 @@ func (r *Records) Update(u update.Request) update.Result {
 	if err != nil {
 		why := err.Error()
 		if errors.Is(err, consensus.ErrNoLeader) {
-			why = consensus.ErrNoLeader.Error() + ": if the voting nodes are down, run leeward recover; see leeward status"
+			why = "no leader can be reached: see leeward status; if the voting nodes are down, run leeward recover"
 		}
 		result = update.Result{RCode: rcodeServFail, Why: why}
 	}
