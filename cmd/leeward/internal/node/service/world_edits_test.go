@@ -55,9 +55,10 @@ func TestEditedWorldsByHand(t *testing.T) {
 			"revoke i!, kill i", 2},
 		"both recovered": {"add i!, wait 1, kill i, wait 5, recover h!, start i, wait 2, cut, wait 9, recover i, " +
 			"recover h, add h!, add i!", 1},
-		"move loses":   {"add i!, wait 1, cut, wait 5, recover h!, tofile i!, file i!, file h!, add h!", 1},
-		"stale stream": {"add i!, wait 15, cut, add i!, wait 7, recover h!, wait 2, kill h, start h, heal, wait 20", 1},
-		"twice":        {"kill i, wait 5, recover h!, add h!, start i, wait 20, kill i, wait 5, recover h!, add h!", 0},
+		"move loses":                {"add i!, wait 1, cut, wait 5, recover h!, tofile i!, file i!, file h!, add h!", 1},
+		"stale stream":              {"add i!, wait 15, cut, add i!, wait 7, recover h!, wait 2, kill h, start h, heal, wait 20", 1},
+		"removal from a moved zone": {"file h!, add i!, wait 2, cut, wait 5, recover h!, api i!, remove i!", 1},
+		"twice":                     {"kill i, wait 5, recover h!, add h!, start i, wait 20, kill i, wait 5, recover h!, add h!", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if lost := editWorld(t, strings.Split(row.story, ", "), 1); lost != row.lost {

@@ -51,10 +51,14 @@ func (c *reconciler) lostFiles() (paths []string) {
 // describeLost returns a paragraph for each thing that differs between lost and won. If common is known, which is the
 // state from which won has continued, it leaves out what only won has changed.
 func describeLost(server update.Server, lost, won, common *update.State) string {
-	had, has := linesOf(server, lost), linesOf(server, won)
+	// A zone that only one side has moved into the log is compared with its file.
+	moved := slices.AppendSeq(slices.Collect(maps.Keys(lost.Homes())), maps.Keys(won.Homes()))
+	moved = slices.DeleteFunc(moved, func(z zones.Name) bool { return (lost.Head(z) == nil) == (won.Head(z) == nil) })
+
+	had, has := linesOf(server, lost, moved), linesOf(server, won, moved)
 	before := has
 	if common != nil {
-		before = linesOf(server, common)
+		before = linesOf(server, common, moved)
 	}
 	subjects := slices.AppendSeq(slices.Collect(maps.Keys(had)), maps.Keys(has))
 	slices.Sort(subjects)
@@ -80,8 +84,9 @@ func describeLost(server update.Server, lost, won, common *update.State) string 
 	return text.String()
 }
 
-// linesOf returns the content of a state as sorted lines of a zone file, for each RRset, note and token.
-func linesOf(server update.Server, s *update.State) map[string][]string {
+// linesOf returns the content of a state as sorted lines of a zone file, for each RRset, note and token. It adds
+// the files of some zones, unless these are in the log.
+func linesOf(server update.Server, s *update.State, files []zones.Name) map[string][]string {
 	lines := map[string][]string{}
 	add := func(subject, line string) { lines[subject] = append(lines[subject], line) }
 	ofSet := func(origin, owner zones.Name, typ uint16) string {
@@ -106,13 +111,22 @@ func linesOf(server update.Server, s *update.State) map[string][]string {
 		}
 	}
 
+	for _, origin := range files {
+		if file := server.Files.Zone(origin); file != nil && file.Unready() == "" && s.Head(origin) == nil {
+			for r := range file.All() {
+				add(ofSet(origin, r.Owner.Lower(), r.Type), r.String())
+			}
+		}
+	}
+
 	for t := range s.Tokens() {
 		const format = "; created at %s for the zones %s and the names %s"
 		add("token "+t.Name, fmt.Sprintf(format, t.Created.UTC().Format(time.RFC3339), t.Zones, t.Names))
 	}
 
-	for _, list := range lines {
+	for subject, list := range lines {
 		slices.Sort(list)
+		lines[subject] = slices.Compact(list)
 	}
 	return lines
 }
