@@ -57,7 +57,7 @@ func ListNames(nodes ...string) []zones.Name {
 // files, so that heartbeats show which nodes have the same files. The upper half starts with the time, and grows with every change. If
 // the serial does not increase, for example after a restart, followers transfer the whole list.
 func ListSerial(files []*zones.Zone, before *zones.Zone, now time.Time) uint32 {
-	count := uint32(now.Unix() / 600)
+	count := uint32(now.UnixMilli()) // differs after a quick restart, too
 	if before != nil {
 		count = before.Serial()>>16 + 1
 	}

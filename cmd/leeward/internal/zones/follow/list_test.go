@@ -29,6 +29,9 @@ func TestEntries(t *testing.T) {
 	if other := ListSerial(nil, nil, at); first == other {
 		t.Error("a restart with other files has the serial that was there before")
 	}
+	if again := ListSerial(files, nil, at.Add(time.Second)); first == again {
+		t.Error("a quick restart has the serial that was there before, although the serial of a zone may have changed")
+	}
 	before, err := transfer.Catalog(origin, nil, nil, first, at)
 	if err != nil {
 		t.Fatal(err)
