@@ -93,6 +93,7 @@ const (
 type reader struct {
 	Zone
 	dotless    bool   // the hoster may write full names without the last dot
+	ovh        bool   // the hoster serves the type SPF as TXT
 	minimum    uint32 // of the SOA
 	signed     int    // number of records that the hoster's signer has made
 	read, most int    // records of the export, and their limit
@@ -142,6 +143,8 @@ var (
 		`(?mi)^(?:\$ORIGIN[ \t]+([\w-][\w./-]*)|([\w./-]+\.)[ \t]+(?:\w+[ \t]+){0,2}SOA\s)`)
 	// omitsDots matches the headers of GoDaddy and Azure.
 	omitsDots = regexp.MustCompile(`(?m)^;\s*Exported (\(y-m-d|zone file from Azure)`)
+	// octalStar matches Route 53's wildcard. In a zone file, the escape is decimal and means 4.
+	octalStar = regexp.MustCompile(`(?m)^\\052([.\s])`)
 )
 
 // zoneFile reads an export that looks like a zone file.
@@ -151,6 +154,10 @@ func (r *reader) zoneFile(text string, o Options) (err error) {
 		return file.Errorf("%w", err)
 	}
 	r.dotless = omitsDots.MatchString(text)
+	if octalStar.MatchString(text) {
+		text = octalStar.ReplaceAllString(text, "*$1")
+		r.change(file, `\052 is taken as *, as Route 53 writes it`)
+	}
 
 	// Azure's portal writes $ORIGIN without the last dot.
 	dotless := regexp.MustCompile(`(?mi)^(\$ORIGIN[ \t]+` + regexp.QuoteMeta(r.Origin.Bare()) + `)(\s)`)
@@ -296,6 +303,10 @@ func (r *reader) fitSets() {
 		if rec.Type == dns.TypeCNAME && !hasAddresses && (identity.Owner == r.Origin || len(beside) > 1) {
 			r.change(rec.at, "%s: now an ALIAS, because DNS allows no CNAME beside other records", r.label(rec))
 			rec.Type = zones.TypeALIAS
+		}
+		if rec.Type == zones.TypeALIAS && strings.Contains("."+relative(rec.Owner, r.Origin), "._") {
+			r.lose(rec.at, "%s: gives only the addresses of its target, but such a name needs other records: "+
+				"make it a CNAME with nothing beside it", r.label(rec))
 		}
 		kept = append(kept, rec)
 	}

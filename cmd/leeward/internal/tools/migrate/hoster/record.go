@@ -33,6 +33,10 @@ var (
 	product     = regexp.MustCompile(`(?i)^(Parked|Forward\w*|[a-z ]+ Site)$`) // GoDaddy's words in place of an address
 	ovhRedirect = regexp.MustCompile(`^"[1-4]\|`)
 	tags        = regexp.MustCompile(`cf_tags=.*`)
+	// onlyProxied matches the targets of Cloudflare's tunnels and buckets.
+	onlyProxied = regexp.MustCompile(`(\.cfargotunnel\.com|^public\.r2\.dev)\.$`)
+	// mailForwarder matches the MX records of Cloudflare's and Namecheap's forwarding.
+	mailForwarder = regexp.MustCompile(` (\w+\.mx\.cloudflare\.net|eforward\d\.registrar-servers\.com)\.$`)
 )
 
 // add converts a record of the export.
@@ -87,12 +91,13 @@ func dataOf(rec master.Record) string {
 
 // dropSOA checks that the SOA is that of the zone. It does not parse the data, which is invalid in some exports.
 func (r *reader) dropSOA(rec master.Record, owner zones.Name) error {
-	doubled := r.Origin[:len(r.Origin)-1] + r.Origin // Cloudflare omits the last dot
-	if owner != r.Origin && owner != doubled {
+	doubled := r.Origin[:len(r.Origin)-1] + r.Origin // Cloudflare omits the last dot, or writes @ after $ORIGIN .
+	if owner != r.Origin && owner != doubled && owner != zones.Root {
 		return rec.At.Errorf("%w", otherZone(rec.Owner, r.Origin))
 	}
 
 	if len(rec.Data) > 0 {
+		r.ovh = strings.Contains(rec.Data[0].Raw, ".ovh.") || strings.HasSuffix(rec.Data[0].Raw, ".anycast.me.")
 		if minimum, err := master.ParseTTL(rec.Data[len(rec.Data)-1].Raw); err == nil {
 			r.minimum = minimum
 		}
@@ -115,7 +120,11 @@ func (r *reader) keep(rec master.Record, label string) error {
 		r.change(rec.At, "%s: TTL 1 (automatic) is now %d", label, ttl)
 	}
 
-	if typ := realTypes[rec.Type]; typ != "" {
+	typ := realTypes[rec.Type]
+	if r.ovh && rec.Type == "SPF" {
+		typ = "TXT"
+	}
+	if typ != "" {
 		rec.Type = typ
 		r.change(rec.At, "%s: the type is now %s", label, typ)
 	}
@@ -157,11 +166,15 @@ func dependence(rec master.Record) string {
 	data := strings.ToLower(dataOf(rec))
 	proxied := strings.Contains(rec.Comment, "cf-proxied:true")
 	switch {
-	case strings.HasSuffix(data, ".cfargotunnel.com."), proxied && (data == "100::" || data == "192.0.2.1"):
-		return "works only through Cloudflare's proxy (a tunnel, worker or redirect): point the name to a server"
+	case onlyProxied.MatchString(data), proxied && (data == "100::" || data == "192.0.2.1"):
+		return "works only through Cloudflare's proxy (a tunnel, worker, bucket or redirect): point the name to a server"
 	case proxied:
 		return "was proxied by Cloudflare: clients will reach this server directly, so it needs a public " +
 			"certificate and an open firewall"
+	case rec.Type == "MX" && mailForwarder.MatchString(data):
+		return "is the hoster's forwarding of mail, which needs the hoster's name servers: move the mail first"
+	case rec.Type == "TYPE65402":
+		return "is a LUA record of PowerDNS, which is not run: convert the zone with leeward import pdns"
 	case rec.Type == "TXT" && ovhRedirect.MatchString(data):
 		return "sets up OVH's redirect or welcome page, which may end with the move: use a web server of your own"
 	case rec.Type == "A" && slices.Contains(goDaddyForwarders, data):
