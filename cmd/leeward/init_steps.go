@@ -72,11 +72,17 @@ func (s setup) printStart(out io.Writer) {
 	}
 	fmt.Fprint(out, `     systemctl stop leeward && rm -f /etc/leeward/zones/example.zone
      leeward check && systemctl start leeward && leeward reload
-
-4. When all servers run, test it on the primary:
-
-     leeward status
 `)
+	if len(s.hosts) > 1 {
+		fmt.Fprint(out, `
+   Until the other servers have run once, missing names and types get SERVFAIL. If a server comes only later, go on
+   without it. Run this on each server that you have:
+
+     leeward recover --new
+`)
+	}
+
+	fmt.Fprint(out, "\n4. When all servers run, test it on the primary:\n\n     leeward status\n")
 	if s.notify != "" {
 		fmt.Fprintln(out, "     leeward notify test")
 	}
@@ -112,6 +118,7 @@ func (s setup) printHoster(out io.Writer) {
 	}
 	table.Flush()
 
+	_, parent, _ := strings.Cut(s.name, ".")
 	fmt.Fprintf(out, `
 6. Test the delegation. Correct each error, then wait as long as the line "site" says:
 
@@ -122,13 +129,16 @@ func (s setup) printHoster(out io.Writer) {
 
      %[2]s   CNAME   %[3]s.
 
-   Edit the record in one step: if you delete it first, resolvers remember that the name is missing. If the form does
-   not allow this, or the name has more records, see docs/start/one-name.md.
+   Edit the record in one step: if you delete it first, resolvers remember that the name is missing.
+   - If the name has several addresses, first delete all but one A record.
+   - If it has other records, such as TXT, first move them to the zone file.
+   - If the form cannot change the type, first add the same CNAME for *.%[5]s, and wait as in step 6.
+     It answers while you replace the record. Then remove it. This fails if names below %[2]s exist.
 
 To go back, change the CNAME into the old records. An hour later, remove the records of step 5, and stop Leeward.
 
 %[4]s itself cannot be a CNAME. Let the hoster redirect it to %[2]s, or use the hoster's ALIAS record.
-`, s.origin(), s.name, s.target(), s.domain)
+`, s.origin(), s.name, s.target(), s.domain, parent)
 
 	if s.hasOwnZone() {
 		fmt.Fprintf(out, "\nIf %s has no records yet, you can add these in step 7, in place of the CNAME. "+

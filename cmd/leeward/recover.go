@@ -16,6 +16,7 @@ names there. If it is only cut off, the two serve different records until they m
 
 func recoverCommand() *cobra.Command {
 	var at server
+	var request api.RecoverRequest
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Let this node take changes while the voting nodes are down",
@@ -24,15 +25,26 @@ The command refuses while a majority of them works. The node keeps running.
 
 ` + recoverRisk + `
 
+In a new cluster, a node answers SERVFAIL for missing names and types until the voting nodes have run once, because
+they might have such records. With --new, it only stops waiting. If they do have records, it serves them when they come.
+
 See docs/running/recovery.md.`,
-		Example: `  leeward recover`,
+		Example: `  leeward recover
+  leeward recover --new`,
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return ask(cmd, &at, (*admin.Client).Recover, func(out io.Writer, r api.Recovery) {
+			call := func(c *admin.Client) (api.Recovery, error) { return c.Recover(request) }
+			return ask(cmd, &at, call, func(out io.Writer, r api.Recovery) {
+				if request.New {
+					fmt.Fprintf(out, "%s now answers from its zone files. The other nodes can join at any time.\n"+
+						"To use the console before they do, run: leeward recover\n", r.Node)
+					return
+				}
 				fmt.Fprintf(out, "%s now takes changes without the missing voting nodes.\n\n%s\n", r.Node, recoverRisk)
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&request.New, "new", false, "the cluster is new: only stop waiting for dynamic records")
 	at.flags(cmd)
 	return cmd
 }

@@ -2859,6 +2859,14 @@ components:
         - status
         - error
       type: object
+    RecoverRequest:
+      additionalProperties: false
+      description: RecoverRequest is the body of POST /v1/recover.
+      properties:
+        new:
+          description: New only ends the wait for a first copy of the dynamic records. The node takes no updates, and nothing is lost.
+          type: boolean
+      type: object
     Recovery:
       description: Recovery is the result of letting a node take updates without the missing voting nodes.
       properties:
@@ -5550,6 +5558,11 @@ paths:
   /v1/recover:
     post:
       operationId: post_v1_recover
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/RecoverRequest'
       responses:
         "200":
           content:

@@ -89,7 +89,7 @@ func (c *Client) ConvertZone(zone string, r api.ConvertRequest) (z api.Converted
 type RecordKeeper interface {
 	ZoneRecords(zones.Name) (api.ZoneRecords, error)
 	RemoveRecords(api.Removal) (api.RemovedRecords, error)
-	Recover(context.Context) (api.Recovery, error)
+	Recover(context.Context, api.RecoverRequest) (api.Recovery, error)
 }
 
 // recordRoutes returns the requests about dynamic records. To remove some needs the role admin, as no rule of zones.dynamic applies.
@@ -116,8 +116,11 @@ func recordRoutes(node RecordKeeper) []Route {
 			Role:    RoleAdmin,
 			Summary: "Take updates without the missing voting nodes",
 			Long:    true,
+			Body:    api.RecoverRequest{},
 			Reply:   api.Recovery{},
-			Handle:  replyWith(func(r *http.Request, _ Caller) (any, error) { return node.Recover(r.Context()) }),
+			Handle: withBody(func(request api.RecoverRequest, r *http.Request, _ Caller) (any, error) {
+				return node.Recover(r.Context(), request)
+			}),
 		},
 	}
 }
@@ -149,7 +152,9 @@ const (
 )
 
 // Recover lets the node take updates without the missing voting nodes.
-func (c *Client) Recover() (r api.Recovery, err error) { return r, c.Do("POST", recoverPath, nil, &r) }
+func (c *Client) Recover(request api.RecoverRequest) (r api.Recovery, err error) {
+	return r, c.Do("POST", recoverPath, request, &r)
+}
 
 // ZoneRecords returns the dynamic records of a zone.
 func (c *Client) ZoneRecords(zone string) (r api.ZoneRecords, err error) {

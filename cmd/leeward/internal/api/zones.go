@@ -151,6 +151,12 @@ type Dynamic struct {
 	Members []string `json:"members"` // nodes that have the dynamic records
 }
 
+// RecoverRequest is the body of POST /v1/recover.
+type RecoverRequest struct {
+	// New only ends the wait for a first copy of the dynamic records. The node takes no updates, and nothing is lost.
+	New bool `json:"new,omitempty"`
+}
+
 // Recovery is the result of letting a node take updates without the missing voting nodes.
 type Recovery struct {
 	Node    string `json:"node"`    // now decides about updates

@@ -120,6 +120,8 @@ func repair(d *api.Dynamic, directory string) string {
 	switch {
 	case is("no majority"):
 		return "start all voting nodes; if most have lost their disks, run leeward recover on the one that has the log"
+	case strings.HasPrefix(d.Problem, "waiting") && len(d.Voters) == 1:
+		return fmt.Sprintf("start %s, with the same cluster.voters", d.Voters[0].Name)
 	case strings.HasPrefix(d.Problem, "waiting"):
 		return "start all voting nodes, with the same cluster.voters on all nodes; until all are installed, list only one"
 	case is("no space left", "permission denied", "read-only"):

@@ -20,7 +20,7 @@ type Updater interface {
 	Update(r update.Request) update.Result // on all nodes
 	Lacking() string                       // why State is not the records of the cluster; "": it is
 
-	Recover(context.Context) (api.Recovery, error)
+	Recover(context.Context, api.RecoverRequest) (api.Recovery, error)
 }
 
 // lackingRecords returns an error if this node cannot say which dynamic records there are.
@@ -116,8 +116,8 @@ func formatRecords(records []zones.Record, format func(zones.Record) string) []s
 }
 
 // Recover lets this node take updates without the missing voting nodes.
-func (z *Zones) Recover(ctx context.Context) (api.Recovery, error) {
-	result, err := z.Dynamic.Recover(ctx)
+func (z *Zones) Recover(ctx context.Context, r api.RecoverRequest) (api.Recovery, error) {
+	result, err := z.Dynamic.Recover(ctx, r)
 	if err != nil {
 		return result, &api.Refusal{Reason: "cannot recover: " + err.Error()}
 	}

@@ -29,13 +29,15 @@ const recoverTime = time.Minute
 
 // Recover lets this node take updates alone. It fails while a majority of the voting nodes works. It works for a nil
 // pointer, too.
-func (r *Records) Recover(ctx context.Context) (api.Recovery, error) {
+func (r *Records) Recover(ctx context.Context, request api.RecoverRequest) (api.Recovery, error) {
 	switch {
 	case r.idle():
 		return api.Recovery{}, errors.New("this node stores no dynamic records")
+	case request.New:
+		return r.beginEmpty()
 	case r.served.Load().missing:
 		return api.Recovery{}, errors.New("this node has no copy of the dynamic records: " +
-			"start a node that has one, or see docs/running/recovery.md")
+			"start a node that has one; if the cluster is new, first run: leeward recover --new")
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, recoverTime)
@@ -56,6 +58,16 @@ func (r *Records) Recover(ctx context.Context) (api.Recovery, error) {
 	// The missing nodes may never return, and secondaries may have their later serials.
 	_, err := r.reconciler.supersede(ctx, r.Server().Losing(from.state.AfterBatches(lostBatches), nil))
 	return api.Recovery{Node: r.Node, Batches: from.number}, err
+}
+
+// beginEmpty ends the search for a copy. Only the operator can tell a new cluster from a lost disk while the voting
+// nodes are away. It begins no log, so if they have records after all, these replace the empty ones.
+func (r *Records) beginEmpty() (api.Recovery, error) {
+	r.adopt(noRecords())
+	if served := r.served.Load(); served.missing || served.number > 0 {
+		return api.Recovery{}, errors.New("the cluster is not new: it has dynamic records")
+	}
+	return api.Recovery{Node: r.Node}, r.Save()
 }
 
 // reconciler moves a node from a log that has lost to the one that has won. The node goes on serving its old records

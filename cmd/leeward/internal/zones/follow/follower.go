@@ -247,7 +247,8 @@ func (f *Follower) Problems(to *api.Findings) {
 		members := f.opts.Cluster.Members()
 		for _, node := range nodes {
 			if !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Name == node }) {
-				to.Warn("zones.follow names node %s, which does not exist", node).Do("correct zones.follow, or start %s", node)
+				to.Warn("zones.follow names node %s, which has not joined", node).
+					Do("start %s, or correct zones.follow", node)
 			}
 			if err := lists[ListName(node)]; err != "" {
 				to.Warn("the list of zones of node %s is out of date: %s", node, err)
