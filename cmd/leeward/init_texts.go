@@ -26,11 +26,10 @@ func (s setup) secretFiles() []string {
 func (s setup) configuration() string {
 	var b strings.Builder
 	b.WriteString("# Configuration of the Leeward DNS server, the same on all hosts. All keys: leeward.yaml(5).\n\n")
-	if len(s.hosts) == 1 {
-		b.WriteString("zones: {directory: zones}\n")
-	} else {
-		b.WriteString("# The file of a zone is on one host, and the others follow it.\n")
-		fmt.Fprintf(&b, "zones: {directory: zones, follow: [%s]}\n", hostNames(s.hosts))
+	b.WriteString("zones:\n  directory: zones\n")
+	if len(s.hosts) > 1 {
+		b.WriteString("  # The file of a zone is on one host, and the others follow it. Keep this line when you add others.\n")
+		fmt.Fprintf(&b, "  follow: [%s]\n", hostNames(s.hosts))
 	}
 
 	fmt.Fprintf(&b, `

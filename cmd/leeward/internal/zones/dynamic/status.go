@@ -62,7 +62,7 @@ func (r *Records) Problems(f *api.Findings) {
 	r.reconciler.problems(f)
 	if names, _ := r.awaited.Load().(string); names != "" && r.served.Load().missing {
 		f.Warn("names and types that are not in the zone files get SERVFAIL until this node hears from %s", names).
-			Do("if the cluster is new, and you want to go on without %s: leeward recover --new", names)
+			Do("to go on in a new cluster: leeward recover --new")
 	}
 
 	if r.faults.Load() == nil {

@@ -355,6 +355,8 @@ func (c *Chain) HomeProblems(f *api.Findings) {
 		}
 	}
 
+	const mostNotes = 3
+	removable := 0
 	for _, origin := range slices.Sorted(maps.Keys(homes)) {
 		name, home, file := origin.Bare(), z.records.Home(origin), c.Store.Set().Zone(origin)
 		place := "the file on " + home.Node
@@ -368,10 +370,15 @@ func (c *Chain) HomeProblems(f *api.Findings) {
 				Do("start %s and list it in zones.follow, or move the zone: leeward zone convert %s", home.Node, name)
 		case c.Store.File(origin) == "" || !z.LeftBehind(origin):
 		case file != nil && !unread[origin] && slices.Contains(home.Left, file.Digest().String()):
-			f.Note("zone %s has moved to %s: remove %s, and run leeward reload", name, place, c.Store.File(origin))
+			if removable++; removable <= mostNotes {
+				f.Note("zone %s has moved to %s: remove %s, and run leeward reload", name, place, c.Store.File(origin))
+			}
 		default:
 			f.Warn("zone %s has moved to %s: edits in %s are not served", name, place, c.Store.File(origin)).
 				Do("repeat them in %s; then remove that file, and run leeward reload", place)
 		}
+	}
+	if more := removable - mostNotes; more > 0 {
+		f.Note("the same goes for %s", util.Plural(more, "more zone"))
 	}
 }
