@@ -87,6 +87,7 @@ const (
 	defaultTTL = 3600           // applies if the export has no TTL at all
 	unknownTTL = math.MaxUint32 // the export has not given a TTL yet
 	maxErrors  = 10
+	meanData   = 100 // bytes for each of MaxRecords, because $GENERATE can repeat a long record
 )
 
 // reader converts one export.
@@ -97,6 +98,7 @@ type reader struct {
 	minimum    uint32 // of the SOA
 	signed     int    // number of records that the hoster's signer has made
 	read, most int    // records of the export, and their limit
+	data       int    // bytes of their data
 	errs       []error
 }
 
@@ -176,6 +178,9 @@ func (r *reader) zoneFile(text string, o Options) (err error) {
 func (r *reader) collect(rec master.Record) error {
 	if r.read++; r.most > 0 && r.read > r.most {
 		return rec.At.Errorf("more than %d records", r.most)
+	}
+	if r.data += len(dataOf(rec)); r.most > 0 && r.data > r.most*meanData {
+		return rec.At.Errorf("more than %d bytes of record data", r.most*meanData)
 	}
 
 	err := r.add(rec)
@@ -304,7 +309,7 @@ func (r *reader) fitSets() {
 			r.change(rec.at, "%s: now an ALIAS, because DNS allows no CNAME beside other records", r.label(rec))
 			rec.Type = zones.TypeALIAS
 		}
-		if rec.Type == zones.TypeALIAS && strings.Contains("."+relative(rec.Owner, r.Origin), "._") {
+		if rec.Type == zones.TypeALIAS && isService(r.label(rec)) {
 			r.lose(rec.at, "%s: gives only the addresses of its target, but such a name needs other records: "+
 				"make it a CNAME with nothing beside it", r.label(rec))
 		}

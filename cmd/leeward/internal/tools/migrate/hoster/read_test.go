@@ -3,6 +3,7 @@ package hoster_test
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -85,6 +86,8 @@ func TestChanges(t *testing.T) {
 		{"@ CNAME a.test.", "@ 3600 IN ALIAS a.test.", "changed: f:1: @ CNAME: now an ALIAS"},
 		{"w CNAME a.test.\nw TXT x", `w 3600 IN ALIAS a.test.|w 3600 IN TXT "x"`, "w CNAME: now an ALIAS"},
 		{"w CNAME a.test. ; cf_tags=cf-flatten-cname", "w 3600 IN ALIAS a.test.", "Cloudflare flattened"},
+		{"s._domainkey CNAME a.test. ; cf_tags=cf-flatten-cname", "s._domainkey 3600 IN CNAME a.test.", ""},
+		{"@ A >>++PARKED1++<<", "", "a service of the hoster"},
 		{"@ ANAME a.test.", "@ 3600 IN ALIAS a.test.", "the type is now ALIAS"},
 		{"w A 192.0.2.7 ; web cf_tags=cf-proxied:true", "w 3600 IN A 192.0.2.7 ; web", "7: was proxied"},
 		{"w AAAA 100::" + proxied, "w 3600 IN AAAA 100::", "works only through Cloudflare's proxy"},
@@ -138,6 +141,14 @@ func TestErrors(t *testing.T) {
 	weighted := strings.Replace(readFile(t, "route53"), `{"Name": "mail.example.com.",`,
 		`{"Name": "mail.example.com.", "Type": "A", "TTL": 60, "SetIdentifier": "a", "Weight": 1, "ResourceRecords":
 		[{"Value": "192.0.2.1"}]}, {"Name": "mail.example.com.", "SetIdentifier": "b", "Weight": 2,`, 1)
+	long := strings.Repeat(`"`+strings.Repeat("a", 250)+`" `, 4)
+	copied := `{"ResourceRecordSets": [{"Name": "example.com.", "Type": "SOA", "ResourceRecords": []},
+		{"Name": "t.example.com.", "Type": "TXT", "ResourceRecords": [{"Value": "` + strings.Repeat("a", 1<<16) + `"}]}`
+	for i := range 100 {
+		copied += fmt.Sprintf(`, {"Name": "%d.example.com.", "Type": "TXT",
+			"AliasTarget": {"DNSName": "t.example.com."}}`, i)
+	}
+
 	for export, want := range map[string]string{
 		"":                                      "f: no records",
 		"w A 192.0.2\nw FOO 1":                  "f:2: w FOO",
@@ -149,6 +160,9 @@ func TestErrors(t *testing.T) {
 		"a.test. SOA a b 1 2 3 4 5":             "an export of a.test, not of example.com",
 		"$INCLUDE other":                        "no file can be included",
 		"$GENERATE 1-200 h$ A 192.0.2.$":        "more than 100 records",
+		"$GENERATE 1-50 h$ TXT " + long:         "bytes of record data",
+		copied + "]}":                           "aliases copy too many records",
+		"$GENERATE 1-1 $$INCLUDE read_test.go":  "not allowed",
 		"PK\x03\x04\x00":                        "not a text file",
 		"{}":                                    "expected the JSON",
 		weighted:                                "leeward import route53",

@@ -30,7 +30,8 @@ var (
 	// goDaddyForwarders are the addresses of GoDaddy's domain forwarding.
 	goDaddyForwarders = []string{"3.33.152.147", "15.197.142.173", "3.33.251.168", "15.197.225.128"}
 
-	product     = regexp.MustCompile(`(?i)^(Parked|Forward\w*|[a-z ]+ Site)$`) // GoDaddy's words in place of an address
+	// product matches GoDaddy's words in place of an address.
+	product     = regexp.MustCompile(`(?i)^(Parked|Forward\w*|[a-z ]+ Site|>>\+\+\w+\+\+<<)$`)
 	ovhRedirect = regexp.MustCompile(`^"[1-4]\|`)
 	tags        = regexp.MustCompile(`cf_tags=.*`)
 	// onlyProxied matches the targets of Cloudflare's tunnels and buckets.
@@ -128,7 +129,7 @@ func (r *reader) keep(rec master.Record, label string) error {
 		rec.Type = typ
 		r.change(rec.At, "%s: the type is now %s", label, typ)
 	}
-	if rec.Type == "CNAME" && strings.Contains(rec.Comment, "cf-flatten-cname") {
+	if rec.Type == "CNAME" && strings.Contains(rec.Comment, "cf-flatten-cname") && !isService(label) {
 		rec.Type = "ALIAS"
 		r.change(rec.At, "%s: now an ALIAS, because Cloudflare flattened it", label)
 	}
@@ -160,6 +161,10 @@ func (r *reader) keep(rec master.Record, label string) error {
 	}
 	return err
 }
+
+// isService reports whether a relative name is one like _dmarc or s1._domainkey (RFC 8552). Clients ask it for TXT or
+// SRV records, which they get through a CNAME, but not through an ALIAS.
+func isService(name string) bool { return strings.Contains("."+name, "._") }
 
 // dependence says how a valid record depends on the hoster, or returns "".
 func dependence(rec master.Record) string {

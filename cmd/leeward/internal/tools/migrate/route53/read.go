@@ -14,11 +14,12 @@ import (
 
 // export contains the contents of all files.
 type export struct {
-	zones  []*list
-	checks map[string]*healthCheck
-	nets   *networks
-	public map[string]bool // for the name of each hosted zone, whether a public zone has it
-	last   *list           // the next document may continue it
+	limited bool // maxCopied applies
+	zones   []*list
+	checks  map[string]*healthCheck
+	nets    *networks
+	public  map[string]bool // for the name of each hosted zone, whether a public zone has it
+	last    *list           // the next document may continue it
 }
 
 // list is a list of record sets, health checks or CIDR blocks. The service returns long lists in several pages, each in its own
@@ -49,9 +50,10 @@ func Read(paths []string) (*migrate.Site, error) {
 	return e.site()
 }
 
-// ReadText is like Read, for the text of one file.
+// ReadText is like Read, for the text of one file. The text may be a stranger's, so its aliases have a limit.
 func ReadText(text, path string) (*migrate.Site, error) {
 	e := newExport()
+	e.limited = true
 	if err := e.file(text, path); err != nil {
 		return nil, err
 	}
@@ -92,7 +94,7 @@ func (e *export) site() (*migrate.Site, error) {
 				"Leeward answers everyone who reaches it: remove the zone, or serve it from nodes that "+
 					"only your networks reach")
 		}
-		site.Skip(convertZone(site, l, c, e.nets))
+		site.Skip(e.convertZone(site, l, c))
 	}
 	site.Maps = e.nets.order()
 	if len(e.zones) > 0 {

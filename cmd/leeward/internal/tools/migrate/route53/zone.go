@@ -24,12 +24,12 @@ type zone struct {
 	servers  map[string]bool   // targets of MX, NS and SRV records, in lower case
 }
 
-func convertZone(site *migrate.Site, l *list, c *checks, nets *networks) error {
+func (e *export) convertZone(site *migrate.Site, l *list, c *checks) error {
 	if l.soa() == nil {
 		return l.at.Errorf("no SOA record: export the whole zone, without --start-record-name")
 	}
 	origin := domainName(l.soa().Name)
-	z := &zone{Zone: migrate.NewZone(origin, migrate.Place{File: l.at.File}), site: site, checks: c, nets: nets,
+	z := &zone{Zone: migrate.NewZone(origin, migrate.Place{File: l.at.File}), site: site, checks: c, nets: e.nets,
 		names: map[string]map[string][]*recordSet{}, resolved: map[string]result{}, servers: map[string]bool{}}
 	var order []string
 	for _, s := range l.sets {
@@ -46,11 +46,38 @@ func convertZone(site *migrate.Site, l *list, c *checks, nets *networks) error {
 			site.Lose(s.at, z.label(s)+": "+s.unknown, "", "this program does not know the field: check what it does")
 		}
 	}
+	if e.limited && z.copiesTooMuch(l.sets) {
+		return l.at.Errorf("the aliases copy too many records: convert the zone with leeward import route53")
+	}
+
 	for _, owner := range order {
 		z.convertName(owner)
 	}
 	site.Zones = append(site.Zones, z.Zone)
 	return nil
+}
+
+// maxCopied limits the bytes of the records that aliases stand for. Each record also counts recordOverhead.
+const maxCopied, recordOverhead = 4 << 20, 32
+
+// copiesTooMuch reports whether the aliases among the record sets exceed maxCopied.
+func (z *zone) copiesTooMuch(sets []*recordSet) bool {
+	size := 0
+	for _, s := range sets {
+		if s.AliasTarget == nil {
+			continue
+		}
+		for _, target := range z.follow(s.target(), s.Type) {
+			size += recordOverhead
+			for _, r := range target.ResourceRecords {
+				size += recordOverhead + len(r.Value)
+			}
+		}
+		if size > maxCopied {
+			return true
+		}
+	}
+	return false
 }
 
 // label describes a record set in notes: `www A "eu"`.
