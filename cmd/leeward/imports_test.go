@@ -83,14 +83,16 @@ var forbidden = []struct {
 	{inside + "node/service", "", "leeward/cluster/probe", "package health runs the probes"},
 	{inside + "node/service", "", inside + "edits/clientmap", "package settings loads the client map"},
 	{inside + "node/service", "", "leeward/zones/journal", "package served opens the zones"},
-	{inside, inside + "tools " + inside + "admin", inside + "tools",
-		"a node runs without the tools; only the admin API reads a hoster's export for the console"},
+	{inside, inside + "tools", inside + "tools", "a node runs without the tools"},
 	{inside + "edits/clientmap", "", "leeward/cluster", "the client map is made from files"},
 	{"leeward", "leeward/zones", "github.com/fsnotify/fsnotify", "only the zone store watches files"},
 	{"leeward", "leeward/dnsserver/interop/peers", "leeward/dnsserver/interop/testenv", "it is for tests"},
 	{"leeward", "leeward/dnsserver/interop leeward/cmd/leeward-lab leeward/cmd/leeward-bench",
 		"leeward/internal/nameserver", "Leeward runs no other name servers"},
 }
+
+// allowed is the only import that is exempt from the rules: the console's paste reads exports as leeward import does.
+var allowed = [2]string{inside + "admin", inside + "tools/migrate/hoster"}
 
 // TestImports checks the imports of all packages, without their tests.
 func TestImports(t *testing.T) {
@@ -105,6 +107,9 @@ func TestImports(t *testing.T) {
 				continue
 			}
 			for _, imported := range words[1:] {
+				if allowed == [2]string{words[0], imported} {
+					continue
+				}
 				if imported == rule.imports || strings.HasPrefix(rule.imports, "leeward") && below(imported, rule.imports) {
 					t.Errorf("%s imports %s: %s", words[0], imported, rule.reason)
 				}
