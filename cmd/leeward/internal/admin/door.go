@@ -38,6 +38,7 @@ func (g *Guard) Address() Door { return Door{guard: g} }
 //	address     unknown token, while the node lacks the log       503
 //	address     unknown token                                     denied
 //	address     key of a session                                  as for its token; denied without its cookie
+//	address     user named with a wrong secret or sender          denied
 //	address     user named by the proxy                           see Proxy.caller
 //	address     another scheme                                    denied
 //	address     certificate with a configured name                name and role for this name
@@ -57,6 +58,9 @@ func (d Door) caller(r *http.Request) (Caller, *denial) {
 		return d.byToken(who, sha256.Sum256([]byte(token)))
 	case r.Header.Get(sessionHeader) != "":
 		return d.bySession(who, r)
+	case access.Proxy.namesUser(r) && !access.Proxy.sent(r):
+		return who, &denial{refusedToken, http.StatusUnauthorized,
+			"the proxy is not in admin.proxy.from, or its secret does not match admin.proxy.secret_sha256"}
 	case access.Proxy.namesUser(r):
 		who, denied := access.Proxy.caller(who, r.Header)
 		return who, cmp.Or(d.guard.otherSite(r), denied)

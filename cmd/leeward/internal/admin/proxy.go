@@ -24,19 +24,31 @@ type Proxy struct {
 	Groups                   []Certified
 }
 
-// namesUser reports whether a request comes from the proxy, which may be nil, and names a user. The address alone
-// proves too little: all users of the proxy's host share it, and so do web pages that reach an ssh tunnel. The paths
-// for routers are left out, because following a link to them would change addresses.
+// namesUser reports whether a request names a user and has a secret, as those of the proxy do. The proxy may be nil.
+// The paths for routers are left out, because following a link to them would change addresses.
 func (p *Proxy) namesUser(r *http.Request) bool {
-	if p == nil || r.Header.Get(p.UserHeader) == "" || isDynDNS(r.URL.Path) {
-		return false
-	}
+	return p != nil && r.Header.Get(p.UserHeader) != "" && proxySecret(r) != "" && !isDynDNS(r.URL.Path)
+}
 
+func proxySecret(r *http.Request) string {
+	_, password, _ := r.BasicAuth() // oauth2-proxy has a flag for this, but none for a header
+	return cmp.Or(r.Header.Get(proxyHeader), password)
+}
+
+// sent reports whether a request comes from the proxy. The address alone proves too little: all users of the proxy's
+// host share it, and so do web pages that reach an ssh tunnel.
+func (p *Proxy) sent(r *http.Request) bool {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // no prefix contains an invalid address
 	listed := func(prefix netip.Prefix) bool { return prefix.Contains(from.Addr().Unmap().WithZone("")) }
-	_, password, _ := r.BasicAuth() // oauth2-proxy has a flag for this, but none for a header
-	sum := sha256.Sum256([]byte(cmp.Or(r.Header.Get(proxyHeader), password)))
-	return slices.ContainsFunc(p.From, listed) && subtle.ConstantTimeCompare(sum[:], p.SHA256[:]) == 1
+	isSecret := func(text string) bool {
+		sum := sha256.Sum256([]byte(text))
+		return subtle.ConstantTimeCompare(sum[:], p.SHA256[:]) == 1
+	}
+
+	// If the user's name has a colon, basic authentication makes the rest of it a part of the password.
+	secret := proxySecret(r)
+	last := secret[strings.LastIndex(secret, ":")+1:]
+	return slices.ContainsFunc(p.From, listed) && (isSecret(secret) || isSecret(last))
 }
 
 // caller returns the user that the proxy names.

@@ -120,6 +120,7 @@ func TestProxyHeaders(t *testing.T) {
 		user        = "Remote-User: ann|"
 		groups      = proxyHeader + ": secret|" + user + "Remote-Groups: "
 		password    = "Authorization: Basic YW5uOnNlY3JldA=="
+		withColon   = "Authorization: Basic dXJuOmFubjpzZWNyZXQ=" // urn:ann:secret
 		admin       = groups + "admins"
 	)
 	for _, tt := range []struct {
@@ -130,6 +131,7 @@ func TestProxyHeaders(t *testing.T) {
 		{"admin", proxy, read, admin, 200, `"name":"ann","role":"admin"`},
 		{"mapped address", "[::ffff:127.0.0.2]:1", read, admin, 200, `"admin"`},
 		{"secret as password", proxy, read, user + "Remote-Groups: admins|" + password, 200, `"admin"`},
+		{"colon in the user", proxy, read, user + "Remote-Groups: admins|" + withColon, 200, `"admin"`},
 		{"highest role", proxy, read, groups + "a, admins,all staff", 200, `"role":"admin","zones":[]`},
 		{"zones of all groups", proxy, read, groups + "b,all staff,a", 200, `"role":"edit","zones":["a","b"]`},
 		{"too low a role", proxy, "GET /v1/tokens", groups + "all staff", 403, "proxyuserann"},
@@ -142,7 +144,8 @@ func TestProxyHeaders(t *testing.T) {
 		{"other sender", "127.0.0.1:1", read, admin, 401, ""},
 		{"other sender that names the proxy", "127.0.0.1:1", read, admin + "|X-Forwarded-For: 127.0.0.2", 401, ""},
 		{"no secret", proxy, read, user + "Remote-Groups: admins", 401, ""},
-		{"wrong secret", proxy, read, user + "Remote-Groups: admins|" + proxyHeader + ": x", 401, ""},
+		{"wrong secret", proxy, read, user + "Remote-Groups: admins|" + proxyHeader + ": x", 401, "admin.proxy"},
+		{"password of another sender", "127.0.0.1:1", read, user + password, 401, "admin.proxy"},
 		{"no user", proxy, read, proxyHeader + ": secret|Remote-Groups: admins", 401, ""},
 		{"two users", proxy, read, user + admin, 403, "twice"},
 		{"groups twice", proxy, read, admin + "|Remote-Groups: a", 403, "twice"},

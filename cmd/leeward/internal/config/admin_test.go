@@ -87,6 +87,44 @@ leeward.yaml:6: admin.tokens[2].names: use either zones or names: a token with z
 leeward.yaml:7: admin.tokens[3]: * must be the whole first label (example: *.example.com)
 leeward.yaml:8: admin.tls.clients[0].role: role edit needs zones (examples: [example.com], or ["*"] for all), or names for a router
 `},
+		{name: "proxy without its keys", text: `zones: {directory: z}
+admin:
+  proxy: {from: 127.0.0.1, user_header: U}
+`, want: `
+leeward.yaml:3: admin.proxy: secret_sha256 is missing
+leeward.yaml:3: admin.proxy: groups_header is missing
+leeward.yaml:3: admin.proxy: groups is missing
+`},
+		{name: "proxy that admits nobody", text: `zones: {directory: z}
+admin:
+  proxy:
+    from: []
+    secret_sha256: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855
+    user_header: "Remote-User:"
+    groups_header: Remote-Groups
+    groups: []
+`, want: `
+leeward.yaml:4: admin.proxy.from: must not be empty
+leeward.yaml:5: admin.proxy.secret_sha256: this is the hash of an empty secret
+leeward.yaml:6: admin.proxy.user_header: invalid header name "Remote-User:" (example: Remote-User)
+leeward.yaml:8: admin.proxy.groups: must not be empty
+`},
+		{name: "proxy with wrong rights", text: `zones: {directory: z}
+admin:
+  tokens: [{name: viewer, role: read, sha256: ` + sumA + `}]
+  proxy:
+    from: 127.0.0.1
+    secret_sha256: ` + sumA + `
+    user_header: U
+    groups_header: G
+    groups:
+      - {name: "a,b", role: admin}
+      - {name: c, role: admin, zones: a.example}
+`, want: `
+leeward.yaml:6: admin.proxy.secret_sha256: the same as the token viewer, which could sign in as any user: make another secret
+leeward.yaml:10: admin.proxy.groups[0].name: must not have a comma, which separates groups
+leeward.yaml:11: admin.proxy.groups[1].role: role admin is not limited to zones or names: use role edit
+`},
 		{name: "tls without its files", text: "zones: {directory: z}\nadmin:\n  tls: {certificate: \"\", key: k}\n", want: "leeward.yaml:3: admin.tls.certificate: must not be empty"},
 		{name: "tls", text: `zones: {directory: z}
 admin:

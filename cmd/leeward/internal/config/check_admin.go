@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -134,7 +135,7 @@ func (k checker) adminTLS() {
 	}
 }
 
-// adminProxy refuses a proxy that could sign nobody in.
+// adminProxy refuses a proxy that could sign nobody in, or whose secret others have.
 func (k checker) adminProxy() {
 	p := k.c.Admin.Proxy
 	if p == nil || !k.clean("admin.proxy") {
@@ -150,6 +151,18 @@ func (k checker) adminProxy() {
 	if p.SHA256 == sha256.Sum256(nil) {
 		k.badKey("admin.proxy.secret_sha256", "this is the hash of an empty secret")
 	}
+	for _, t := range k.c.Admin.Tokens {
+		if t.SHA256 == p.SHA256 {
+			k.badKey("admin.proxy.secret_sha256",
+				"the same as the token %s, which could sign in as any user: make another secret", t.Name)
+		}
+	}
+	for key, name := range map[string]string{"user_header": p.UserHeader, "groups_header": p.GroupsHeader} {
+		if !regexp.MustCompile(`^[\w.-]+$`).MatchString(name) {
+			k.badKey("admin.proxy."+key, "invalid header name %q (example: Remote-User)", name)
+		}
+	}
+
 	for i, g := range p.Groups {
 		k.adminRights(item("admin.proxy.groups", i), g.Role, g.Zones, nil)
 		if strings.Contains(g.Name, ",") {
