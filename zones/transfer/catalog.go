@@ -16,7 +16,8 @@ import (
 	"leeward/zones"
 )
 
-// Listed is a zone to list in a catalog.
+// Listed is a zone to list in a catalog. A node may also list the catalog itself, with a Version that identifies the
+// node's disk. Then followers can tell a file that was lost from one that was removed.
 type Listed struct {
 	Origin  zones.Name
 	Version string // identifies the content of the zone, for nodes that follow this node; "": none
@@ -107,7 +108,11 @@ func buildCatalog(origin zones.Name, members []Listed, serial uint32) (*zones.Zo
 	slices.SortFunc(members, func(a, b Listed) int { return strings.Compare(string(a.Origin), string(b.Origin)) })
 	for _, m := range slices.Compact(members) {
 		if m.Origin.Lower() == origin.Lower() {
-			return nil, fmt.Errorf("catalog %s: it cannot list itself", origin.Bare())
+			if m.Version == "" {
+				return nil, fmt.Errorf("catalog %s: it cannot list itself", origin.Bare())
+			}
+			records = append(records, &dns.TXT{Hdr: header("disk.ext"+below, dns.TypeTXT), Txt: []string{m.Version}})
+			continue
 		}
 
 		at := labelOf(m.Origin) + ".zones" + below
@@ -142,19 +147,47 @@ type Member struct {
 	Origin  zones.Name // in lower case
 	Version string     // given by a Leeward node that lists its own zones; "": none
 	Label   string     // its label in the catalog; if the label changes, the data of the zone is discarded
+
+	disk string // of the node that has listed the zone for one of its files; "": unknown, or not a file
+	lost bool   // the node has another disk now, and no longer lists the zone
 }
 
 // Fetched ends the Version of a zone that the node gets from a primary.
 const Fetched = " fetched"
 
 // inFile reports whether a node lists the zone for one of its files.
-func (m Member) inFile() bool { return m.Version != "" && !strings.HasSuffix(m.Version, Fetched) }
+func (m Member) inFile() bool {
+	return m.disk != "" || m.Version != "" && !strings.HasSuffix(m.Version, Fetched)
+}
+
+// withLost returns the members of a node's list, and the earlier members whose files were on another disk. Nobody has
+// removed these zones, and this may be their last copy.
+func withLost(list *zones.Zone, members, earlier []Member) []Member {
+	set := list.SetAt(diskLabel+extLabel+list.Origin(), dns.TypeTXT)
+	if set == nil {
+		return members
+	}
+
+	disk, listed := string(set.RData(0)[1:]), map[zones.Name]bool{}
+	for i, m := range members {
+		if listed[m.Origin] = true; m.inFile() {
+			members[i].disk = disk
+		}
+	}
+	for _, m := range earlier {
+		if m.lost = !listed[m.Origin] && m.disk != "" && m.disk != disk; m.lost {
+			members = append(members, m)
+		}
+	}
+	return members
+}
 
 // Names of the properties of a catalog (RFC 9432 section 4.2), below its apex.
 const (
 	versionLabel = "\x07version"
 	zonesLabel   = "\x05zones"
 	extLabel     = "\x03ext"
+	diskLabel    = "\x04disk"
 )
 
 // Members returns the members of a catalog zone of version 2. If a catalog is invalid, its previous members still apply

@@ -29,6 +29,8 @@ type zoneConfig struct {
 	catalog zones.Name // the catalog that lists the zone; "": the configuration lists it
 	label   string     // label of the zone in that catalog
 	inFile  bool       // a node has the zone in a file
+	disk    string     // see Member
+	lost    bool       // see Member
 }
 
 // lasts reports whether the zone never expires. The file of a node does not either, and its followers are there to
@@ -91,7 +93,7 @@ func planZones(
 			case there && other.catalog == "":
 				clash(l.catalog, m, "configured separately")
 				continue
-			case there && owner(m.Origin) != l.catalog.Origin:
+			case there && (m.lost || !other.lost && owner(m.Origin) != l.catalog.Origin):
 				clash(l.catalog, m, "listed by the catalog "+other.catalog.Bare()+" already")
 				continue
 			case there:
@@ -103,6 +105,8 @@ func planZones(
 				catalog:   l.catalog.Origin,
 				label:     m.Label,
 				inFile:    m.inFile(),
+				disk:      m.disk,
+				lost:      m.lost,
 			}
 		}
 	}
@@ -123,6 +127,9 @@ func (s *Secondaries) reconcile() {
 		p := planZones(s.configured, s.isLocal, s.listings(), s.catalogOf)
 		for _, z := range s.zones {
 			z.conflicts = s.logConflicts(z, p.conflicts[z.config.Origin])
+			z.members = slices.DeleteFunc(z.members, func(m Member) bool { // the zone has a new home
+				return m.lost && !p.zones[m.Origin].lost
+			})
 		}
 
 		s.removeZones(p)

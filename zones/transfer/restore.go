@@ -79,7 +79,7 @@ func (s *Secondaries) restore(z *secondary) {
 func (s *Secondaries) savedMembers(catalog zones.Name) (members []Member) {
 	for origin, c := range s.times {
 		if label, err := hex.DecodeString(c.Label); err == nil && c.Catalog == catalog.String() {
-			members = append(members, Member{Origin: origin, Label: string(label)})
+			members = append(members, Member{Origin: origin, Label: string(label), disk: c.Disk})
 		}
 	}
 	return members
@@ -97,6 +97,9 @@ func (s *Secondaries) readMembers(z *secondary) {
 			z.config.Origin.Bare(), err), "serial", z.latest.Serial())
 		return
 	}
+	if z.config.Node {
+		members = withLost(z.latest, members, z.members)
+	}
 	z.members = members
 }
 
@@ -107,6 +110,7 @@ type refreshTimes struct {
 	Catalog string    `json:"catalog,omitempty"` // the catalog that lists the zone; "": the configuration lists it
 	Label   string    `json:"label,omitempty"`   // in the catalog, in hexadecimal
 	Node    bool      `json:"node,omitempty"`    // the catalog belongs to a node
+	Disk    string    `json:"disk,omitempty"`    // see Member
 }
 
 // config returns the configuration under which the saved zone was fetched, with only the fields that startsOver

@@ -233,6 +233,7 @@ func (s *Secondaries) writeTimes() {
 			Expires: z.expires.UTC(),
 			Label:   hex.EncodeToString([]byte(z.config.label)),
 			Node:    z.config.Node,
+			Disk:    z.config.disk,
 		}
 		if z.config.catalog != "" {
 			c.Catalog = z.config.catalog.String()

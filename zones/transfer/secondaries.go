@@ -70,6 +70,7 @@ type publishedState struct {
 	serials map[zones.Name]uint32        // serial of each zone; 0 if the zone is not ready
 	sources map[zones.Name]zones.Name    // the catalog that lists each zone; "": the configuration lists it
 	until   map[zones.Name]*atomic.Int64 // when each zone expires
+	lost    map[zones.Name]bool          // see Lost
 }
 
 // New returns Secondaries without zones. It starts nothing.
@@ -101,6 +102,9 @@ func (s *Secondaries) Source(origin zones.Name) (catalog zones.Name, fetched boo
 	catalog, fetched = s.published.Load().sources[origin]
 	return catalog, fetched
 }
+
+// Lost reports whether a zone is kept because the node that listed it has returned with another disk, and without it.
+func (s *Secondaries) Lost(origin zones.Name) bool { return s.published.Load().lost[origin] }
 
 // Expires returns when a zone expires if no primary answers. If the zone is not fetched, the time is zero. Expires
 // takes no lock.
@@ -212,6 +216,7 @@ func (s *Secondaries) publish() {
 		serials: make(map[zones.Name]uint32, len(s.zones)),
 		sources: make(map[zones.Name]zones.Name, len(s.zones)),
 		until:   make(map[zones.Name]*atomic.Int64, len(s.zones)),
+		lost:    map[zones.Name]bool{},
 	}
 
 	for origin, z := range s.zones {
@@ -221,6 +226,9 @@ func (s *Secondaries) publish() {
 
 		p.zones = append(p.zones, z.served)
 		p.serials[origin], p.sources[origin], p.until[origin] = 0, z.config.catalog, &z.until
+		if z.config.lost {
+			p.lost[origin] = true
+		}
 		if z.served == z.latest {
 			p.serials[origin] = z.latest.Serial()
 		}

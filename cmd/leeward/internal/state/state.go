@@ -3,6 +3,7 @@
 package state
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ const (
 	serialsFile   = "serials.json"
 	barredFile    = "barred.json"
 	sessionsFile  = "sessions.json"
+	identityFile  = "identity.json"
 )
 
 // Directory is a state directory. With "" nothing is stored.
@@ -181,6 +183,22 @@ func (d Directory) KeepSessions(list []Session) error {
 		return err
 	}
 	return save(d, sessionsFile, list)
+}
+
+// Identity returns a random text that lasts as long as the directory, or "" if nothing is stored.
+func (d Directory) Identity() (string, error) {
+	if list, _ := read[string](d, identityFile); len(list) > 0 { // a damaged file is replaced
+		return list[0], nil
+	}
+	if err := d.Make(); err != nil || d == "" {
+		return "", err
+	}
+
+	identity := rand.Text()
+	if err := save(d, identityFile, []string{identity}); err != nil {
+		return "", err
+	}
+	return identity, nil
 }
 
 // load reads a list. If the file is missing, the list is empty. It renames an invalid file, so that nobody uses or overwrites it.

@@ -17,18 +17,20 @@ type list struct {
 
 // read parses this node's copy of a followed node's list. It parses each version only once.
 func (f *Follower) read(node string, from *zones.Zone) list {
-	l := f.lists[node]
-	if l.from == from {
-		return l
+	if f.lists[node].from != from {
+		f.lists[node] = parseList(from)
 	}
-	l = list{from, map[zones.Name]version{}}
+	return f.lists[node]
+}
+
+func parseList(from *zones.Zone) list {
+	l := list{from, map[zones.Name]version{}}
 	if from != nil && from.Unready() == "" {
 		members, _ := transfer.Members(from) // ignores errors in the list: the status of the secondary zone shows them
 		for _, m := range members {
 			l.versions[m.Origin] = parseVersion(m.Version)
 		}
 	}
-	f.lists[node] = l
 	return l
 }
 

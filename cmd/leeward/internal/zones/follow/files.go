@@ -19,6 +19,7 @@ import (
 //	the list of the node has the zone      result
 //	from a primary                         false
 //	from a file, in this version           true
+//	no longer, after the loss of its disk  true
 //	in another version, or in none         was: the list and the zone do not arrive together
 func (f *Follower) InFile(nodes []string, set *zones.Set) func(z *zones.Zone, was bool) bool {
 	lists := map[zones.Name]list{}
@@ -30,6 +31,7 @@ func (f *Follower) InFile(nodes []string, set *zones.Set) func(z *zones.Zone, wa
 		source, _ := f.opts.Secondaries.Source(z.Origin())
 		l, followed := lists[source]
 		theirs := l.versions[z.Origin()]
+		was = was || f.opts.Secondaries.Lost(z.Origin())
 		return followed && !theirs.fromPrimary && (was || theirs != version{} && theirs.sameContent(versionOf(z)))
 	}
 }

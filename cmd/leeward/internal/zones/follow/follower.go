@@ -243,6 +243,9 @@ func (f *Follower) Problems(to *api.Findings) {
 			if z.IsCatalog {
 				lists[z.Origin] = z.Error
 			}
+			if f.opts.Secondaries.Lost(z.Origin) {
+				f.reportLost(to, z, nodes)
+			}
 		}
 		members := f.opts.Cluster.Members()
 		for _, node := range nodes {
@@ -261,6 +264,28 @@ func (f *Follower) Problems(to *api.Findings) {
 	for _, difference := range *f.differences.Load() {
 		to.Warn("%s", difference).Do("put the same zone files on all nodes, or have them follow one (zones.follow)")
 	}
+}
+
+// reportLost reports a zone whose file is gone with the disk of a followed node.
+func (f *Follower) reportLost(to *api.Findings, z transfer.Status, nodes []string) {
+	if at := slices.Index(ListNames(nodes...), z.Catalog); at >= 0 {
+		to.Warn("%s has lost its disk, and has no file for zone %s: the copy here is served", nodes[at], z.Origin.Bare()).
+			Do("put the file back on %s, or run here: leeward zone convert %s --to api", nodes[at], z.Origin.Bare())
+	}
+}
+
+// Rival returns a followed node whose file of a zone has other records than the file of owner, or "". Any goroutine may
+// call it.
+func (f *Follower) Rival(file *zones.Zone, owner string) string {
+	now, nodes := f.opts.Current()
+	for _, node := range nodes {
+		theirs := parseList(now.Set.Zone(ListName(node))).versions[file.Origin()]
+		isOther := theirs.digest != "" && theirs.digest != versionOf(file).digest
+		if isOther && node != owner && !theirs.fromPrimary && now.counts(node, file.Origin()) {
+			return node
+		}
+	}
+	return ""
 }
 
 // publish stores sentences about zones, and logs the new ones.

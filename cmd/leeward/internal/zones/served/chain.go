@@ -114,6 +114,7 @@ type Chain struct {
 	versions    *rollout.Versions
 	secondaries []transfer.Secondary // as configured
 	demands     demands
+	disk        string     // see state.Directory.Identity
 	announced   *zones.Set // the zones that secondary servers know of
 
 	flat     map[zones.Name]*flatZone       // by origin
@@ -128,6 +129,13 @@ func NewChain(o Options) *Chain {
 	c := &Chain{Options: o, Notifier: transfer.NewNotifier(o.Logger), versions: rollout.NewVersions(o.Logger)}
 	c.flat, c.present = loadSerials(o), map[zones.Name]dnsserver.Flat{}
 	c.demands.barred = loadBarred(o)
+	if o.Clustered {
+		var err error
+		if c.disk, err = o.State.Identity(); err != nil {
+			o.Logger.Error("cannot save the identity of the disk: followers drop zones that this node lacks", "error", err)
+		}
+	}
+
 	c.Follower = follow.New(follow.Options{
 		Node:        o.Settings().Config.Node.Name,
 		Cluster:     o.Cluster,

@@ -201,8 +201,20 @@ func (c *Chain) takeFile(origin zones.Name, result *api.ConvertedZone) error {
 		return err
 	}
 
-	isAlive := func(m cluster.Member) bool { return m.Name == node && m.State == cluster.Alive }
-	if node != result.Node && !slices.ContainsFunc(c.Cluster.Members(), isAlive) {
+	if c.Secondaries.Lost(origin) { // no file is left, so the other nodes can drop their copies
+		node = result.Node
+	}
+	switch rival := c.Follower.Rival(file, node); {
+	case rival == "":
+	case c.isAlive(rival):
+		return fmt.Errorf("%s has another file of zone %s: remove the file that you do not want, and run leeward "+
+			"reload on its node", rival, origin.Bare())
+	default:
+		result.Warnings = append(result.Warnings, fmt.Sprintf("%s has a file with other records, which will not be "+
+			"served: leeward status names it when %[1]s is back", rival))
+	}
+
+	if node != result.Node && !c.isAlive(node) {
 		result.Warnings = append(result.Warnings, fmt.Sprintf("%s has the file, and cannot be reached: the copy with "+
 			"serial %d was used. Later edits of the file will not be served. They stay in it, and leeward status "+
 			"names it when %[1]s is back", node, file.Serial()))
@@ -217,6 +229,12 @@ func (c *Chain) takeFile(origin zones.Name, result *api.ConvertedZone) error {
 	u := update.Request{Zone: origin, Order: update.ToLog, Signed: new(named || general)}
 	u.Node, u.Digest = node, file.Digest().String()
 	return c.move(u, slices.Collect(file.All()))
+}
+
+func (c *Chain) isAlive(node string) bool {
+	return slices.ContainsFunc(c.Cluster.Members(), func(m cluster.Member) bool {
+		return m.Name == node && m.State == cluster.Alive
+	})
 }
 
 // keepsChecks returns an error if a zone has checks that only a file may ask for.

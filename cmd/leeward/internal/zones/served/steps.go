@@ -48,6 +48,9 @@ func (c *Chain) collect(z Zones) Zones {
 	if c.Clustered {
 		listed := append(follow.Entries(edits.Listed(shared.Files), false),
 			follow.Entries(edits.Listed(c.fromPrimaries(cfg, shared.Files)), true)...)
+		if c.disk != "" {
+			listed = append(listed, transfer.Listed{Origin: follow.ListName(cfg.Node.Name), Version: c.disk})
+		}
 		serial := follow.ListSerial(shared.Files, z.Shared.List, now)
 		shared.List = c.makeCatalog(follow.ListName(cfg.Node.Name), listed, z.Shared.List, serial)
 		all = append(all, shared.List)
