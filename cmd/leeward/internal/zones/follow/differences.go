@@ -17,8 +17,9 @@ import (
 // Nodes that do not follow each other should have the same zone files. A difference is reported only if it lasts, because files differ
 // for a while when a change is deployed node by node.
 const (
-	compareEvery = 30 * time.Second
-	reportAfter  = 5 * time.Minute
+	compareEvery = 5 * time.Second  // after a change
+	repeatEvery  = 30 * time.Second // otherwise, because a comparison may fetch long lists
+	reportAfter  = 8 * time.Second
 	mostZones    = 3 // one sentence names at most this many zones, and counts the rest
 )
 
@@ -67,8 +68,18 @@ func (d Differences) describeLasting(now time.Time) []string {
 // Run compares the zone files of the nodes regularly until the context ends.
 func (f *Follower) Run(ctx context.Context) error {
 	var found Differences
+	var last state
+	var changed, compared time.Time
 	for now := range util.Every(ctx, compareEvery) {
-		found = f.FindDifferences(ctx, found, now)
+		here, _ := f.opts.Current()
+		present := state{here, util.Map(f.opts.Cluster.Members(), func(m cluster.Member) uint32 { return m.Zones.Edition })}
+		if !present.same(last) {
+			last, changed = present, now
+		}
+
+		if compared.Sub(changed) < reportAfter || now.Sub(compared) >= repeatEvery {
+			found, compared = f.FindDifferences(ctx, found, now), now
+		}
 	}
 	return nil
 }

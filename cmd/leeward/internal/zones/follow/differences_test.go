@@ -23,14 +23,14 @@ func TestDifferencesThatLast(t *testing.T) {
 		want  string
 	}{
 		{0, []difference{a}, ""},
-		{4 * time.Minute, []difference{a}, ""},
-		{6 * time.Minute, []difference{moved}, ""}, // ns1 has taken the edit
-		{10 * time.Minute, []difference{moved}, ""},
-		{11 * time.Minute, []difference{moved}, one},
-		{12 * time.Minute, append(many, moved), one},
-		{20 * time.Minute, append(many, moved), one + "; zones differ from those on ns3: " +
+		{7 * time.Second, []difference{a}, ""},
+		{9 * time.Second, []difference{moved}, ""}, // ns1 has taken the edit
+		{16 * time.Second, []difference{moved}, ""},
+		{17 * time.Second, []difference{moved}, one},
+		{18 * time.Second, append(many, moved), one},
+		{26 * time.Second, append(many, moved), one + "; zones differ from those on ns3: " +
 			"z0.test (serial 7 here, 8 there), z1.test (serial 7 here, 8 there), z2.test (serial 7 here, 8 there), 2 more"},
-		{21 * time.Minute, nil, ""},
+		{27 * time.Second, nil, ""},
 	} {
 		now := begin.Add(row.after)
 		seen = seen.compareAgain(row.found, now)
