@@ -283,5 +283,8 @@ func TestZonesInFilesOfNodesDoNotExpire(t *testing.T) {
 		if at := w.Expires(name(t, "file.test")); !at.IsZero() {
 			t.Errorf("secondaries are told that file.test expires at %v", at)
 		}
+		if st := w.Status()[1]; !st.Expires.After(time.Now()) { // monitors expect a time
+			t.Errorf("%s expires at %v", st.Origin, st.Expires)
+		}
 	})
 }

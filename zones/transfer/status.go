@@ -24,7 +24,7 @@ type Status struct {
 	Checked     time.Time      // when that primary answered; zero: never
 	Transferred time.Time      // when the version was fetched, or loaded from disk; zero: never
 	Due         time.Time      // time of the next refresh
-	Expires     time.Time      // when the latest version expires; zero: never, or there is none
+	Expires     time.Time      // when the latest version expires; if it never does, always a full period away; zero: none
 	Error       string         // why the last refresh failed; "": it succeeded
 	Warnings    []string       // other problems, such as a conflict, or a primary that fails while another answers
 }
@@ -86,6 +86,9 @@ func (z *secondary) status() Status {
 	if z.latest != nil {
 		st.Serial, st.Records, st.Steered, st.State = z.latest.Serial(), z.latest.Records(), z.latest.Steered(), Serving
 		st.Warnings = append(st.Warnings, z.latest.AliasWarnings()...)
+		if z.config.lasts() {
+			st.Expires = time.Now().Add(timersOf(z.latest).expire)
+		}
 		if z.expired {
 			st.State = Expired
 		}
