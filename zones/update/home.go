@@ -90,12 +90,21 @@ func (s *State) File(files *zones.Set, origin zones.Name) *zones.Zone {
 func (h *Head) ReplacesFile() bool { return h != nil && h.Labels[replacesFile] != "" }
 
 // ForFile returns those records of a zone in the log that move to its file. The others stay dynamic: the RRsets that
-// were dynamic beside the last file. The zone must have its dynamic records.
+// were dynamic beside the last file, and those that updates have set, as far as the history knows.
+// The zone must have its dynamic records.
 func (s *State) ForFile(z *zones.Zone) []zones.Record {
 	dynamic := map[string]bool{}
 	for _, key := range s.homeNotes(z.Origin())[homeDynamic] {
 		dynamic[key] = true
 	}
+	for _, p := range s.History(z.Origin()) {
+		for _, r := range p.After {
+			if p.Automatic && r.Type != dns.TypeSOA && (r.Type != dns.TypeNS || r.Owner != z.Origin()) {
+				dynamic[keyOf(r.Owner, r.Type)] = true
+			}
+		}
+	}
+
 	return slices.DeleteFunc(slices.Collect(z.All()), func(r zones.Record) bool {
 		return dynamic[keyOf(r.Owner, r.Type)]
 	})
