@@ -194,8 +194,8 @@ func (l *Log) allGreeted() bool {
 func (l *Log) compare(g greeting) string {
 	switch {
 	case l.isRival(g):
-		return fmt.Sprintf("it has another log: stop one of the two nodes, and remove its directory (here %s)",
-			l.Directory)
+		return fmt.Sprintf("it has another log: if this lasts for two minutes, stop one of the two nodes, and remove "+
+			"its directory (here %s)", l.Directory)
 	case !slices.Equal(g.Voters, l.listed):
 		return "its list of voting nodes is different: " + strings.Join(g.Voters, ", ")
 	}

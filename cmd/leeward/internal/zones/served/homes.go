@@ -86,10 +86,9 @@ func (c *Chain) holdMoved(z Zones) Zones {
 	z.held = nil
 	for _, origin := range origins {
 		node, last := z.records.Home(origin).Node, before.WithRecords.Zone(origin)
-		waits := slices.ContainsFunc(z.Pending, func(p rollout.Pending) bool { return p.Newest.Origin() == origin })
 		arrived := z.Shared.Homes[origin] == node && !slices.Contains(z.lastResort, z.Chosen.Zone(origin)) &&
 			z.Chosen.Zone(origin) != nil && z.Chosen.Zone(origin).Unready() == ""
-		if node == "" || z.records.Head(origin) != nil || last == nil || !waits && (arrived || !c.Clustered) {
+		if node == "" || z.records.Head(origin) != nil || last == nil || !z.waits(origin) && (arrived || !c.Clustered) {
 			continue
 		}
 
@@ -103,6 +102,11 @@ func (c *Chain) holdMoved(z Zones) Zones {
 		z.Bases, z.WithRecords = z.Bases.With(before.Bases.Zone(origin)), z.WithRecords.With(last)
 	}
 	return z
+}
+
+// waits reports whether the newest version of a zone is not served yet.
+func (z *Zones) waits(origin zones.Name) bool {
+	return slices.ContainsFunc(z.Pending, func(p rollout.Pending) bool { return p.Newest.Origin() == origin })
 }
 
 // homeTime limits the wait for other nodes to fetch a new file.
@@ -383,6 +387,9 @@ func (c *Chain) HomeProblems(f *api.Findings) {
 		}
 
 		switch {
+		case z.held[origin] && z.waits(origin):
+			f.Warn("zone %s has moved to %s, which waits like an edit: an older version is served", name, place).
+				Do("wait, or serve it now: leeward reload %s", name)
 		case z.held[origin], slices.Contains(z.lastResort, z.File(origin)):
 			f.Warn("zone %s has moved to %s, which is not in service here: an older version is served", name, place).
 				Do("start %s and list it in zones.follow, or move the zone: leeward zone convert %s", home.Node, name)
