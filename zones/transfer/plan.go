@@ -289,9 +289,13 @@ func (s *Secondaries) dropSaved(origin zones.Name) {
 // addZone adds a zone, or changes its configuration, and reports whether it is new. The caller has the lock.
 func (s *Secondaries) addZone(w zoneConfig) bool {
 	if z := s.zones[w.Origin]; z != nil {
-		if !z.removed && !samePrimaries(z.config.Primaries, w.Primaries) {
+		if !z.removed && (!samePrimaries(z.config.Primaries, w.Primaries) || z.config.lost && !w.lost) {
 			z.nextRefresh = time.Now()
 			s.schedule.set(z, z.nextEvent())
+		}
+
+		if w.lost && !z.config.lost {
+			s.timesChanged, s.timesUrgent = true, true
 		}
 
 		lasted := z.config.lasts()

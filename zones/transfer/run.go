@@ -42,6 +42,9 @@ func (s *Secondaries) Run(ctx context.Context, changed func()) error {
 		next := s.untilNext(time.Now())
 
 		began, report, write := time.Now(), s.stale || s.changed, s.timesChanged
+		if s.timesUrgent {
+			s.timesUrgent, written = false, time.Time{}
+		}
 		if rest := pausedUntil.Sub(began); report && rest > 0 {
 			next, report = min(next, rest), false
 		}
@@ -224,7 +227,7 @@ func (s *Secondaries) writeTimes() {
 	s.timesChanged = false
 	clocks := maps.Clone(s.times)
 	for origin, z := range s.zones {
-		if z.latest == nil || z.removed || z.wholeNext {
+		if z.latest == nil || z.removed || z.wholeNext && !z.config.lost {
 			continue
 		}
 

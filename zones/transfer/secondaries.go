@@ -62,6 +62,7 @@ type Secondaries struct {
 	stale        bool                        // readers see an outdated state: Run replaces it
 	changed      bool                        // readers see a new state, and Run has not reported it yet
 	timesChanged bool                        // refresh times changed since the file was written
+	timesUrgent  bool                        // only they tell the next start to keep a zone, see Lost
 }
 
 // publishedState is the state that readers see. It is replaced as a whole.
