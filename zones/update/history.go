@@ -64,6 +64,7 @@ type Past struct {
 	Operator  bool // it did not come with the token of a customer
 
 	Before, After []zones.Record // the RRsets that changed, in full; both are empty if the change was too large to keep
+	Notes         []Note         // those that the change has removed
 
 	customer string // who had the zone at the time
 	token    string // start of the hash of the token that made the change, if it is that of a customer
@@ -97,6 +98,9 @@ func (s *State) History(origin zones.Name) (list []Past) {
 		p := Past{Automatic: n.sets[0].typ == byMachine}
 		p.At, p.By, p.customer, p.token = d.time(), d.text(), d.text(), d.text()
 		p.Operator = p.token == string(make([]byte, tokenMark))
+		if len(d.rest) > 0 {
+			p.Notes = (&decoder{rest: []byte(d.text())}).notes()
+		}
 		for len(d.rest) > 0 && !d.invalid {
 			p.Before, p.After = d.appendNode(p.Before, origin), d.appendNode(p.After, origin)
 		}
@@ -124,7 +128,7 @@ type pending struct {
 	class   uint16
 	author  uint32
 	about   []byte // the time, the author, the customer and the token
-	records []byte // each name before and after the change; may be cut off if it is too large to keep
+	records []byte // removed notes, then each name before and after; may be cut off if it is too large to keep
 }
 
 // remember notes the current update of a draft for the history.
@@ -161,11 +165,29 @@ func (b *batch) remember(d *draft, r *Request) {
 		return
 	}
 
+	notes := appendNotes(nil, b.removedNotes(r))
+	if len(notes)+len(p.records) > roomOf(p.class)/4 { // the records matter more
+		notes = nil
+	}
+	p.records = append(appendText(nil, string(notes)), p.records...)
+
 	p.author, p.about = crc32.ChecksumIEEE([]byte(by)), appendTime(nil, b.Now)
 	for _, text := range []string{by, b.CustomerOf(origin), string(r.Token.SHA256[:tokenMark])} {
 		p.about = appendText(p.about, text[:min(len(text), maxLabelSize)])
 	}
 	b.history[origin] = append(b.history[origin], p)
+}
+
+// removedNotes returns the stored notes that a request is about to remove.
+func (b *batch) removedNotes(r *Request) (removed []Note) {
+	for _, n := range r.Notes {
+		for have := range b.state.Notes(r.Zone, n.Owner) {
+			if len(n.Texts) == 0 && have.Type == n.Type && have.Kind == n.Kind {
+				removed = append(removed, have)
+			}
+		}
+	}
+	return removed
 }
 
 // author returns who has sent the request.

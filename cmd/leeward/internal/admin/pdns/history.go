@@ -280,7 +280,7 @@ func (z *Zone) inTheWay(p past, later []past) string {
 }
 
 // undoing returns the request that undoes a change. It fails at the leader if one of the RRsets has
-// changed meanwhile. Comments and disabled records stay as they are.
+// changed meanwhile. It puts back removed comments and disabled records, unless the RRset has new ones.
 func (z *Zone) undoing(p past) (update.Request, error) {
 	var patch Patch
 	var prerequisites []update.Record
@@ -308,6 +308,10 @@ func (z *Zone) undoing(p past) (update.Request, error) {
 	// A CNAME can only be added after the other records are gone, and the reverse.
 	slices.SortStableFunc(patch.RRsets, func(a, b RRset) int { return min(len(a.Records), 1) - min(len(b.Records), 1) })
 	r, err := z.request(patch)
-	r.Prerequisites, r.Notes = prerequisites, nil
+	r.Prerequisites = prerequisites
+	r.Notes = util.Filter(p.Notes, func(n update.Note) bool {
+		n.Texts = nil
+		return z.view.zones.State().HasNote(z.origin, n)
+	})
 	return r, err
 }

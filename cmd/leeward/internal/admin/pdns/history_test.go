@@ -47,6 +47,27 @@ func TestUndo(t *testing.T) {
 	s.expect(get("/zones/a.test."), 200, "hostmaster.a.test.", "!ns9", "z.a.test.")
 }
 
+func TestUndoBringsBackNotes(t *testing.T) {
+	t.Parallel()
+	s := startNode(t, nil, "")
+	s.expect(create("a.test.", ""), 201)
+	set := replace("x.a.test.", "A")
+	set["records"] = []object{{"content": "192.0.2.1"}, {"content": "192.0.2.2", "disabled": true}}
+	set["comments"] = []object{{"content": "first"}}
+	s.expect(patch("a.test.", set), 204)
+	s.expect(patch("a.test.", remove("x.a.test.", "A")), 204)
+	s.expect(undo("a.test", "2", false), 200, done)
+	s.expect(get("/zones/a.test."), 200, "first", `"192.0.2.2","disabled":true`)
+
+	// A newer comment stays.
+	s.expect(patch("a.test.", remove("x.a.test.", "A")), 204)
+	delete(set, "records")
+	set["comments"] = []object{{"content": "second"}}
+	s.expect(patch("a.test.", set), 204)
+	s.expect(undo("a.test", "4", false), 200, done)
+	s.expect(get("/zones/a.test."), 200, "192.0.2.1", "second", "!first")
+}
+
 func TestWarningsAboutMailAndSite(t *testing.T) {
 	t.Parallel()
 	s := startNode(t, nil, "")
