@@ -188,7 +188,10 @@ func TestLongRequests(t *testing.T) {
 	for _, tt := range []struct {
 		path string
 		want bool
-	}{{"/v1/reload", true}, {"/v1/zones/example.com/rollback", true}, {"/v1/overrides", false}} {
+	}{
+		{"/v1/reload", true}, {"/v1/zones/example.com/rollback", true}, {"/v1/overrides", false},
+		{"/v1/zones/example.com/history/1/undo", true}, {"/v1/zones/example.com/restore", true},
+	} {
 		response, err := http.Post(server.URL+tt.path, "application/json", nil)
 		if (err == nil) != tt.want {
 			t.Errorf("%s: %v", tt.path, err)

@@ -2,6 +2,8 @@ package pdns_test
 
 import (
 	"encoding/json"
+	"fmt"
+	"os"
 	"strings"
 	"testing"
 )
@@ -45,6 +47,55 @@ func TestUndo(t *testing.T) {
 	s.expect(patch("a.test.", replace("z.a.test.", "A", "192.0.2.1")), 204)
 	s.expect(undo("a.test", "12", true), 200, done)
 	s.expect(get("/zones/a.test."), 200, "hostmaster.a.test.", "!ns9", "z.a.test.")
+}
+
+func TestUndoOfDetails(t *testing.T) {
+	t.Parallel()
+	s := startNode(t, nil, "")
+	s.expect(create("a.test.", ""), 201)
+	history := get("/v1/zones/a.test/history?limit=1")
+
+	set := replace("x.a.test.", "A", "192.0.2.1")
+	s.expect(patch("a.test.", set), 204)
+	set["ttl"] = 77
+	s.expect(patch("a.test.", set), 204)
+	s.expect(undo("a.test", "2", false), 200, done, `"removed":["x.a.test. 77 A`)
+
+	s.expect(patch("a.test.", replace("a.test.", "SOA", "a.example. b.example. 1 7200 900 1209600 300")), 204)
+	s.expect(patch("a.test.", replace("a.test.", "SOA", "a.example. c.example. 1 7200 900 1209600 300")), 204)
+	s.expect(undo("a.test", "4", true), 200, notDone, "SOA has changed since, in change 5")
+
+	many := func(prefix string, count int) (sets []object) {
+		for i := range count {
+			sets = append(sets, replace(fmt.Sprint(prefix, i, ".a.test."), "A", "192.0.2.1"))
+		}
+		return sets
+	}
+	s.expect(patch("a.test.", many("some", 105)...), 204)
+	s.expect(history, 200, `"more":5`)
+	s.expect(patch("a.test.", many(strings.Repeat("x", 50), 500)...), 204)
+	s.expect(undo("a.test", "7", true), 200, notDone, "too large")
+}
+
+// The file may have had the records of a former owner.
+func TestCustomersSeeNoChangesOfFiles(t *testing.T) {
+	t.Parallel()
+	const head = "$TTL 300\n@ SOA ns1.example.net. h %d 3600 600 604800 60\n@ NS ns1.example.net.\n"
+	s := startNode(t, map[string]string{"mine.test.zone": fmt.Sprintf(head, 1) + "former TXT a\n"}, "")
+
+	var zone struct{ File string }
+	if err := json.Unmarshal([]byte(s.expect(get("/v1/zones/mine.test/rrsets"), 200)), &zone); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(zone.File, fmt.Appendf(nil, head, 2), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.expect(request{"POST", "/v1/reload", "{}"}, 200)
+
+	history := get("/v1/zones/mine.test/history")
+	s.expect(history, 200, "former")
+	s.key = customerKey
+	s.expect(history, 200, `"total":0`)
 }
 
 func TestUndoBringsBackNotes(t *testing.T) {
