@@ -39,7 +39,8 @@ With --config, its steered names are checked against that network.
 --delegation tests the name servers of a zone as registries do before they delegate it.
 
 --compare asks the old name server for every name and type of the zone files, and for names that people often forget,
-such as _dmarc. It lists the answers that would change. If one differs or is missing, the exit code is 1.`,
+such as _dmarc. It lists the answers that would change. If one differs or is missing, the exit code is 1. With
+--origin and no file, it takes the zone from the running server, with the records of the console and the API.`,
 		Example: `  leeward check --config leeward.yaml
   leeward check zones/*.zone
   leeward check --strict --origin example.com new.txt
@@ -64,19 +65,24 @@ such as _dmarc. It lists the answers that would change. If one differs or is mis
 			if flag := delegation.optionWithoutDelegation(); flag != "" {
 				return usageError{fmt.Errorf("%s requires --delegation ZONE", flag)}
 			}
-			if len(args) == 0 {
-				if origin != "" {
-					return usageError{fmt.Errorf("--origin requires a zone file")}
-				}
-				result, err = checkConfig(cmd, file)
-			} else {
+			compare, served := cmd.Flags().Changed("compare"), ""
+			switch {
+			case len(args) > 0:
 				result, err = checkFiles(cmd, file, origin, args)
+			case origin != "" && compare:
+				result, served, err = checkServed(cmd, file, origin)
+			case origin != "":
+				return usageError{fmt.Errorf("--origin requires a zone file")}
+			default:
+				if result, err = checkConfig(cmd, file); compare && len(result.Zones) > 0 {
+					result.Notes = append(result.Notes, "only zone files were compared: "+withoutFile)
+				}
 			}
 			if err != nil && len(result.Zones) == 0 {
 				return err
 			}
-			if cmd.Flags().Changed("compare") {
-				err = cmp.Or(err, compareZones(cmd, oldServer, result.Zones))
+			if compare {
+				err = cmp.Or(err, compareZones(cmd, oldServer, result.Zones, served))
 			}
 			if asJSON {
 				err = cmp.Or(printJSON(cmd.OutOrStdout(), result), err)

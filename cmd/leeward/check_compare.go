@@ -13,12 +13,40 @@ import (
 	"leeward/cmd/leeward/internal/tools/check"
 	"leeward/internal/util"
 	"leeward/zones"
+	"leeward/zones/lint"
 )
 
-// compareZones adds a comparison with a server to each zone that can be loaded.
-func compareZones(cmd *cobra.Command, server string, checked []api.CheckedZone) error {
+const withoutFile = "to compare a zone as the running server has it, add --origin ZONE"
+
+// checkServed checks a zone of the running server, and returns its text.
+func checkServed(cmd *cobra.Command, file, origin string) (result api.CheckResult, text string, err error) {
+	apex, err := zones.ParseOrigin(origin)
+	if err != nil {
+		return result, "", usageError{err}
+	}
+
+	var at server
+	if cmd.Flags().Changed("config") {
+		at.config = file
+	}
+	client, err := at.choose(cmd)
+	if err != nil {
+		return result, "", err
+	}
+	if text, err = client.ExportZone(apex.Lower().String()); err != nil {
+		return result, "", err
+	}
+
+	source := zones.Source{Origin: apex.Lower(), File: apex.Bare(), Text: text}
+	result.Zones = []api.CheckedZone{check.Zone(source, lint.Beside{})}
+	return result, text, nil
+}
+
+// compareZones adds a comparison with a server to each zone that can be loaded. text is that of the only zone, or ""
+// to read the files.
+func compareZones(cmd *cobra.Command, server string, checked []api.CheckedZone, text string) error {
 	if len(checked) == 0 {
-		return usageError{errors.New("--compare found no zone file")}
+		return usageError{errors.New("--compare found no zone file: " + withoutFile)}
 	}
 	if _, _, err := net.SplitHostPort(server); err != nil {
 		server = net.JoinHostPort(strings.Trim(server, "[]"), "53")
@@ -36,7 +64,7 @@ func compareZones(cmd *cobra.Command, server string, checked []api.CheckedZone) 
 	var errs []error
 	for i, c := range checked {
 		origin, _ := zones.ParseName(c.Origin) // the check has printed it
-		z, _, err := zones.Parse(zones.Source{Origin: origin, File: c.File})
+		z, _, err := zones.Parse(zones.Source{Origin: origin, File: c.File, Text: text})
 		if err != nil {
 			errs = append(errs, fmt.Errorf("cannot compare %s: its file has errors", c.Origin))
 			continue

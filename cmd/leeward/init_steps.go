@@ -155,7 +155,6 @@ func (s setup) printRegistrar(out io.Writer) {
 		old = shellWord(s.export.Servers[0])
 	}
 	fmt.Fprintf(out, `5. If the domain is in use, compare the zone with one of its present name servers. Add what is missing.
-   It is right that www has the addresses of all your servers.
 
      leeward check --compare %s
 

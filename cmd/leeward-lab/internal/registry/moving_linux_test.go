@@ -109,7 +109,7 @@ func TestMoving(t *testing.T) {
 
 		m.says(t, printedCommand(t, steps, "check --delegation"), "registries would accept this")
 		m.says(t, strings.Replace(printedCommand(t, steps, "check --compare"), "ns.hoster.com", hoster4, 1),
-			`(?s)different: www.example.com. A\n.* 1 difference, 0 unanswered`)
+			`(?s)note: www.example.com. A: steered .* 0 differences, 0 unanswered`)
 		for _, entries := range []string{oldDelegation + addresses, delegation + addresses} { // first without the DS
 			m.registry.serve(t, registryRecords+entries)
 			m.outlastCaches()

@@ -203,6 +203,13 @@ func (c *Client) ZoneHistory(zone string, offset, limit int) (h api.ZoneHistory,
 	return h, c.Do("GET", zonePath(zone, fmt.Sprintf("history?offset=%d&limit=%d", offset, limit)), nil, &h)
 }
 
+// ExportZone returns the records of a zone as a zone file.
+func (c *Client) ExportZone(zone string) (string, error) {
+	var text strings.Builder
+	err := c.Do("GET", pdns.ServerPath+"/zones/"+url.PathEscape(zone)+"/export", nil, &text)
+	return text.String(), err
+}
+
 // UndoChange undoes a change of a zone.
 func (c *Client) UndoChange(zone, id string, r api.UndoRequest) (u api.Undo, err error) {
 	return u, c.Do("POST", zonePath(zone, "history/"+url.PathEscape(id)+"/undo"), r, &u)

@@ -23,6 +23,7 @@ import (
 const (
 	atOnce      = 4  // concurrent queries
 	maxTimeouts = 12 // then the server counts as gone, and gets no more queries
+	maxAliases  = 8  // CNAME and ALIAS records that are followed
 )
 
 var (
@@ -53,8 +54,9 @@ type question struct {
 	typ     uint16
 	guessed bool // the zone does not have the name
 
-	old []zones.Record
-	err error
+	old     []zones.Record
+	reached []zones.Record // like old, but at the end of the CNAMEs within the zone, if the zone has none at the name
+	err     error
 }
 
 // Compare asks the server for all names and types of a zone, and for the usual ones that the zone lacks. It returns an
@@ -73,7 +75,7 @@ func (s *OldServer) Compare(ctx context.Context, z *zones.Zone) (*api.Comparison
 	for first := range atOnce {
 		all.Go(func() {
 			for i := first; i < len(list); i += atOnce {
-				list[i].old, list[i].err = s.ask(ctx, z.Origin(), list[i])
+				list[i] = s.follow(ctx, z, list[i])
 			}
 		})
 	}
@@ -96,6 +98,59 @@ func (s *OldServer) Compare(ctx context.Context, z *zones.Zone) (*api.Comparison
 		}
 	}
 	return result, nil
+}
+
+// follow returns a question with its result.
+func (s *OldServer) follow(ctx context.Context, z *zones.Zone, q question) question {
+	q.old, q.err = s.ask(ctx, z.Origin(), q)
+	q.reached = q.old
+	if z.SetAt(q.name, dns.TypeCNAME) != nil {
+		return q
+	}
+
+	for range maxAliases {
+		next := targetIn(z, q.reached)
+		if next == "" {
+			break
+		}
+		q.reached, q.err = s.ask(ctx, z.Origin(), question{name: next, typ: q.typ})
+	}
+	return q
+}
+
+// isAlias reports whether an answer is a CNAME or an ALIAS.
+func isAlias(answer []zones.Record) bool {
+	return len(answer) > 0 && (answer[0].Type == dns.TypeCNAME || answer[0].Type == zones.TypeALIAS)
+}
+
+// targetIn returns the name in the zone to which an answer leads, or "".
+func targetIn(z *zones.Zone, answer []zones.Record) zones.Name {
+	if !isAlias(answer) || !z.Contains(zones.Name(answer[0].RData).Lower()) {
+		return ""
+	}
+	return zones.Name(answer[0].RData).Lower()
+}
+
+// lookUp returns the records that the zone has for a name and type.
+func lookUp(z *zones.Zone, name zones.Name, typ uint16) (answer []zones.Record) {
+	if set := z.Lookup([]byte(name), typ).Set; set != nil {
+		for data := range set.All() {
+			answer = append(answer, zones.Record{Type: set.Type, TTL: set.TTL, RData: string(data)})
+		}
+	}
+	return answer
+}
+
+// reach is like lookUp, but follows an ALIAS within the zone. It also reports whether the last name has a policy.
+func reach(z *zones.Zone, name zones.Name, typ uint16) (answer []zones.Record, steered bool) {
+	answer = lookUp(z, name, typ)
+	if len(answer) > 0 && answer[0].Type == zones.TypeALIAS {
+		for i := 0; i < maxAliases && targetIn(z, answer) != ""; i++ {
+			name = targetIn(z, answer)
+			answer = lookUp(z, name, typ)
+		}
+	}
+	return answer, z.SetAt("\x06_steer"+name, dns.TypeTXT) != nil
 }
 
 // questions returns the queries for a zone. The wildcard precedes the other guessed names.
@@ -143,20 +198,21 @@ func questions(z *zones.Zone) (list []question) {
 //	the old server                     the zone                      kind
 //	gave no usable answer              any                           Unanswered
 //	has DNSKEY records                 any                           Noted
-//	has addresses or a CNAME           has an ALIAS                  Noted: the target is not resolved
+//	has addresses or a CNAME           has an ALIAS that leads out   Noted: the target is not resolved
+//	has a CNAME to the same records    has no CNAME                  Noted
+//	leads to some of the addresses     steers the name               Noted
+//	has a CNAME to the apex            has only the addresses        Noted
 //	has nothing                        has a name server's address   Noted
 //	has other records                  any                           Different
 //	has the same with another TTL      any                           Noted
 func difference(z *zones.Zone, q question) api.Mismatch {
-	found := z.Lookup([]byte(q.name), q.typ)
-	var ours []zones.Record
-	if found.Set != nil {
-		for data := range found.Set.All() {
-			ours = append(ours, zones.Record{Type: found.Set.Type, TTL: found.Set.TTL, RData: string(data)})
-		}
-	}
+	ours, steered := reach(z, q.name, q.typ)
+	isAddress := q.typ == dns.TypeA || q.typ == dns.TypeAAAA
+	hasALIAS := z.Lookup([]byte(q.name), q.typ).Kind == zones.Alias
+	wasCNAME := isAlias(q.old) && !isAlias(ours) && z.NodeAt(q.name) != nil
 
 	d := api.Mismatch{Name: q.name.String(), Type: zones.TypeName(q.typ), Old: lines(q.old), New: lines(ours)}
+	keepsAll := !slices.ContainsFunc(lines(q.reached), func(l string) bool { return !slices.Contains(d.New, l) })
 	note := func(why string) { d.Kind, d.Why = api.Noted, why }
 	switch {
 	case q.err != nil:
@@ -166,9 +222,15 @@ func difference(z *zones.Zone, q question) api.Mismatch {
 			note("the old server signs the zone: a DS record for its keys at the registrar would break the move")
 			d.Old, d.New = []string{}, []string{}
 		}
-	case found.Kind == zones.Alias && (len(q.old) > 0 || q.typ == dns.TypeAAAA):
-		note("not compared: an ALIAS answers with the addresses of its target")
-	case len(q.old) == 0 && len(ours) > 0 && isServerAddress(z, q):
+	case isAlias(ours) && hasALIAS && (len(q.old) > 0 || q.typ == dns.TypeAAAA):
+		note("not compared: an ALIAS answers with the addresses of its target, which is outside the zone")
+	case wasCNAME && slices.Equal(lines(q.reached), d.New):
+		note("no longer a CNAME, but the records are the same")
+	case isAddress && steered && keepsAll && len(ours) > len(q.reached):
+		note("steered among " + strings.Join(util.Map(ours, zones.Record.Data), ", "))
+	case wasCNAME && !isAddress && targetIn(z, q.old) == z.Origin() && len(ours) == 0:
+		note("no longer a CNAME to the apex, whose other records it does not share")
+	case len(q.old) == 0 && len(ours) > 0 && isAddress && z.SetAt(z.Origin(), dns.TypeNS).Contains([]byte(q.name)):
 		note("the address of a new name server")
 	case !slices.Equal(d.Old, d.New):
 		d.Kind = api.Different
@@ -176,11 +238,6 @@ func difference(z *zones.Zone, q question) api.Mismatch {
 		note(fmt.Sprintf("the TTL changes from %d to %d", q.old[0].TTL, ours[0].TTL))
 	}
 	return d
-}
-
-func isServerAddress(z *zones.Zone, q question) bool {
-	isAddress := q.typ == dns.TypeA || q.typ == dns.TypeAAAA
-	return isAddress && z.SetAt(z.Origin(), dns.TypeNS).Contains([]byte(q.name))
 }
 
 // lines returns type and data of records in a form that can be compared. Hosters split long texts at different places,

@@ -106,6 +106,52 @@ ttl A 192.0.2.1
 	}
 }
 
+// What counts is whether clients get the same addresses, and not by which records.
+func TestCompareAddresses(t *testing.T) {
+	const steered = "www A 192.0.2.1\nwww A 192.0.2.2\n@ ALIAS www\n" +
+		"_steer.www TXT \"v=steer1; check=http://www.example.com/; policy=failover; order=192.0.2.1,192.0.2.2\"\n"
+	for _, c := range []struct{ old, ours, different string }{
+		{"@ A 192.0.2.1\nwww A 192.0.2.1\n", steered, ""},
+		{"@ A 192.0.2.1\n@ MX 1 mx\nwww CNAME @\n", steered + "@ MX 1 mx\n", ""},
+		{"@ A 192.0.2.1\nwww CNAME @\n", "www A 192.0.2.1\n@ ALIAS www\n", ""},
+		{"@ A 192.0.2.9\nwww A 192.0.2.1\n", steered, "example.com. A"},
+		{"@ A 192.0.2.1\n@ AAAA 2001:db8::1\nwww A 192.0.2.1\n", steered, "example.com. AAAA"},
+		{"@ A 192.0.2.1\nwww CNAME b\nb A 192.0.2.9\n", steered + "b A 192.0.2.9\n", "www.example.com. A"},
+		{"@ A 192.0.2.1\nwww CNAME a.test.\n", steered, "www.example.com. A,www.example.com. AAAA"},
+		{"www A 192.0.2.1\n", "www A 192.0.2.1\nwww A 192.0.2.2\n", "www.example.com. A"},
+		{"k CNAME b\nb TXT x\nb A 192.0.2.1\n", "k ALIAS b\nb TXT x\nb A 192.0.2.1\n", "k.example.com. TXT"},
+		{"www CNAME b\nb CNAME www\n", "www A 192.0.2.1\nb CNAME www\n", "www.example.com. A,www.example.com. AAAA"},
+	} {
+		const ns = "@ NS ns.example.net.\n"
+		old := parse(t, ns+c.old)
+		addr := serve(t, func(w dns.ResponseWriter, query *dns.Msg) {
+			reply, q := new(dns.Msg).SetReply(query), query.Question[0]
+			reply.Authoritative = true
+			for r := range old.All() {
+				if r.Owner.String() == q.Name && (r.Type == q.Qtype || r.Type == dns.TypeCNAME) {
+					rr, _ := dns.NewRR(r.String())
+					reply.Answer = append(reply.Answer, rr)
+				}
+			}
+			_ = w.WriteMsg(reply) // the client reports a missing answer
+		})
+
+		result, err := (&check.OldServer{Addr: addr, Timeout: 5 * time.Second}).Compare(t.Context(), parse(t, ns+c.ours))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, d := range result.Differences {
+			if d.Kind != api.Noted {
+				got = append(got, d.Name+" "+d.Type)
+			}
+		}
+		if strings.Join(got, ",") != c.different {
+			t.Errorf("from %q to %q: got %q, want %q", c.old, c.ours, got, c.different)
+		}
+	}
+}
+
 // A server that has no usable answer does not count as one that has no records.
 func TestCompareWithFaults(t *testing.T) {
 	z := parse(t, "@ NS ns.example.net.\n")
