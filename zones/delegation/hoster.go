@@ -2,6 +2,7 @@ package delegation
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -32,6 +33,7 @@ func (j *judgement) leftovers() {
 //
 //	parent                                  finding
 //	does not delegate the zone              error: the CNAME would lead nowhere
+//	has appended its name to the target     error
 //	has no CNAME from the site to the zone  note: how long to wait before adding it
 //	has the CNAME, and other records        error
 //	has the CNAME, which gives no address   error
@@ -62,6 +64,9 @@ func (j *judgement) site() {
 			"add the NS records below at the DNS hoster")
 	case j.Inside(j.Site.Host):
 		j.find(OK, RuleSite, site+" is in the zone", "")
+	case slices.ContainsFunc(others, j.isDoubled):
+		j.find(Error, RuleSite, "the hoster has appended the domain to the target: it has "+describe(others),
+			"enter the target with a dot at its end, or without the domain")
 	case len(cname) == 0:
 		j.find(Note, RuleSite, fmt.Sprintf("%s does not lead to the zone yet: the parent has %s", site,
 			describe(others)), wait)
@@ -73,6 +78,16 @@ func (j *judgement) site() {
 	default:
 		j.find(OK, RuleSite, "the parent has "+describe(cname), "")
 	}
+}
+
+// isDoubled reports whether a record is a CNAME to a name of the zone that the parent has taken as relative.
+func (j *judgement) isDoubled(rr dns.RR) bool {
+	c, ok := rr.(*dns.CNAME)
+	if !ok {
+		return false
+	}
+	_, rest, _ := strings.Cut("."+dns.CanonicalName(c.Target), "."+j.Zone)
+	return rest != "" && dns.IsSubDomain(rest, j.Site.Host)
 }
 
 // describe lists records as a hoster's form shows them.

@@ -182,6 +182,10 @@ func TestPastShownTo(t *testing.T) {
 			t.Errorf("row %d: want %t", i, c.want)
 		}
 	}
+
+	if p.customer = ""; p.ShownTo(Token{SHA256: other}, "") {
+		t.Error("a zone without a customer shows its changes to any token")
+	}
 }
 
 // BenchmarkHistory decides about one update of a zone whose history is full, and applies it.

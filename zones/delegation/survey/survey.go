@@ -51,8 +51,14 @@ func (s *Survey) Run(ctx context.Context) (*delegation.Facts, error) {
 	}
 
 	if s.Site != "" {
+		target := s.Site // of its CNAME, because resolvers may still have the site's former records
+		for _, rr := range facts.Parent.Records {
+			if c, ok := rr.(*dns.CNAME); ok && dns.CanonicalName(c.Hdr.Name) == s.Site {
+				target = dns.CanonicalName(c.Target)
+			}
+		}
 		facts.Site.Host = s.Site
-		facts.Site.Addrs, facts.Site.Alias, facts.Site.Err = s.lookUp(ctx, s.Site)
+		facts.Site.Addrs, facts.Site.Alias, facts.Site.Err = s.lookUp(ctx, target)
 	}
 
 	delegated := facts.Parent.NS

@@ -103,6 +103,21 @@ func TestLeftover(t *testing.T) {
 	}
 }
 
+// Right after the edit, a resolver still has the old address of the site. It must not hide a wrong target.
+func TestSiteWithOldAnswer(t *testing.T) {
+	server := leeward(t, "127.0.1.2", map[string]string{"example.com": child})
+	resolver := leeward(t, "127.0.0.5", map[string]string{"example.com": child, "com": parent + "site A 192.0.2.1\n"})
+	for target, want := range map[string]bool{"www": false, "typo": true} {
+		s := newSurvey(t, server, server)
+		s.Site, s.Resolvers = "site.com.", []netip.AddrPort{resolver}
+		edited := parent + "site CNAME " + target + ".example\n"
+		s.Parent = []netip.AddrPort{leeward(t, "127.0.0.4", map[string]string{"com": edited})}
+		if found, all := findingsOf(t, s); slices.Contains(found, "error site") != want {
+			t.Errorf("%s: %+v", target, all)
+		}
+	}
+}
+
 // The second server is another product, and the survey must find its faults.
 func TestBroken(t *testing.T) {
 	edited := strings.NewReplacer("hostmaster 1 ", "hostmaster 2 ", " 3600\n@ NS ns1", " 3601\n@ NS ns1", "ns1 A 127.0.1.2", "ns1 A 127.0.0.9").Replace(child)
