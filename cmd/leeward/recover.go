@@ -31,7 +31,7 @@ they might have such records. With --new, it only stops waiting. If they do have
 See docs/running/recovery.md.`,
 		Example: `  leeward recover
   leeward recover --new`,
-		Args:    noArgs,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			call := func(c *admin.Client) (api.Recovery, error) { return c.Recover(request) }
 			return ask(cmd, &at, call, func(out io.Writer, r api.Recovery) {

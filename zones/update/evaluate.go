@@ -56,11 +56,11 @@ type Server struct {
 	Network *steering.Network // for the policies of zones without a file
 	Now     time.Time
 
-	// CustomerOf returns the name of the customer who has a zone, or "". If it is nil, changes leave no history.
-	CustomerOf func(origin zones.Name) string
+	// Customers names the customer who has a zone, or "". If it is nil, changes leave no history.
+	Customers interface{ CustomerOf(zones.Name) string }
 
-	// FileNode returns the node whose file is in Files, or "". Only Supersede needs it.
-	FileNode func(origin zones.Name) string
+	// Sources names the node whose file is in Files, or "". Only Supersede needs it.
+	Sources interface{ FileNode(zones.Name) string }
 }
 
 // Evaluate decides about a batch of requests, like the function of the same name.
@@ -96,7 +96,7 @@ func (server Server) EvaluateGroups(s *State, groups []*Group) (Entry, []Result)
 
 // Try decides about one request, and returns its zone as it would be afterwards, or nil if there would be none.
 func (server Server) Try(s *State, r Request) (*zones.Zone, Result) {
-	server.CustomerOf = nil
+	server.Customers = nil
 	entry, results := server.Evaluate(s, []Request{r})
 	s = s.With(entry)
 

@@ -73,7 +73,7 @@ type Past struct {
 const tokenMark = 8 // octets of the hash of a token
 
 // ShownTo reports whether the token t may see and undo the change. The zone must be in the scope of t, and now belongs
-// to customer (see Server.CustomerOf). A new owner must not get the records of a former one.
+// to customer (see Server.Customers). A new owner must not get the records of a former one.
 //
 //	the token                                                     result
 //	is empty, as for an operator or a panel                       yes
@@ -133,7 +133,7 @@ type pending struct {
 
 // remember notes the current update of a draft for the history.
 func (b *batch) remember(d *draft, r *Request) {
-	if b.CustomerOf == nil || r.Order != Change {
+	if b.Customers == nil || r.Order != Change {
 		return
 	}
 
@@ -172,7 +172,7 @@ func (b *batch) remember(d *draft, r *Request) {
 	p.records = append(appendText(nil, string(notes)), p.records...)
 
 	p.author, p.about = crc32.ChecksumIEEE([]byte(by)), appendTime(nil, b.Now)
-	for _, text := range []string{by, b.CustomerOf(origin), string(r.Token.SHA256[:tokenMark])} {
+	for _, text := range []string{by, b.Customers.CustomerOf(origin), string(r.Token.SHA256[:tokenMark])} {
 		p.about = appendText(p.about, text[:min(len(text), maxLabelSize)])
 	}
 	b.history[origin] = append(b.history[origin], p)

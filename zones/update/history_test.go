@@ -21,7 +21,7 @@ type recorder struct {
 
 func newRecorder(t testing.TB, lines ...string) *recorder {
 	server := Server{Files: zones.NewSet(zoneOf(t, 1, lines...)), Now: epoch}
-	server.CustomerOf = func(zones.Name) string { return "shop" }
+	server.Customers = customer("shop")
 	return &recorder{t, server, &State{}}
 }
 
@@ -194,7 +194,7 @@ func BenchmarkHistory(b *testing.B) {
 		b.Run(fmt.Sprint("kept=", kept), func(b *testing.B) {
 			r := newRecorder(b)
 			if !kept {
-				r.CustomerOf = nil
+				r.Customers = nil
 			}
 			updates := []Request{r.router(1), r.router(2)}
 			for i := 0; b.Loop(); i++ {
@@ -203,3 +203,8 @@ func BenchmarkHistory(b *testing.B) {
 		})
 	}
 }
+
+// customer has all zones.
+type customer string
+
+func (c customer) CustomerOf(zones.Name) string { return string(c) }

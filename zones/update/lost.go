@@ -57,7 +57,7 @@ func (server Server) Supersede(s *State, lost Lost) Entry {
 			head = head.withLabel(replacesFile, "yes")
 			e.zones = append(e.zones, zoneEntry{origin: origin, offset: b.state.SerialOffset(origin), head: head})
 		}
-		node = cmp.Or(server.FileNode(origin), node)
+		node = cmp.Or(server.Sources.FileNode(origin), node)
 		e.zones = append(e.zones, b.setHome(origin, map[uint16][]string{homeNode: {node}}))
 	}
 	return e

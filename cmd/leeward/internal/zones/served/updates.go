@@ -66,12 +66,20 @@ func (c *Chain) Try(u update.Request) (*zones.Zone, update.Result) {
 func (c *Chain) Server() update.Server {
 	z := c.Current()
 	server := update.Server{Files: z.Chosen, Signed: z.Signed, Network: c.Settings().Network, Now: time.Now()}
-	server.FileNode = func(origin zones.Name) string { return c.FileNode(z, origin) }
+	server.Sources = fileSources{c, z}
 	if len(c.nodesBefore(4)) == 0 { // earlier releases would count the history as dynamic records
-		server.CustomerOf = z.CustomerOf
+		server.Customers = z
 	}
 	return server
 }
+
+// fileSources tells where the files of one version of the zones are.
+type fileSources struct {
+	chain *Chain
+	zones *Zones
+}
+
+func (s fileSources) FileNode(origin zones.Name) string { return s.chain.FileNode(s.zones, origin) }
 
 // admit returns why a request must not go to the leader, or "". It completes the request with what only the
 // configuration can tell.
