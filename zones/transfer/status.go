@@ -24,7 +24,7 @@ type Status struct {
 	Checked     time.Time      // when that primary answered; zero: never
 	Transferred time.Time      // when the version was fetched, or loaded from disk; zero: never
 	Due         time.Time      // time of the next refresh
-	Expires     time.Time      // when the latest version expires; if it never does, always a full period away; zero: none
+	Expires     time.Time      // of the latest version; a full period from now if it never does; zero: no version
 	Error       string         // why the last refresh failed; "": it succeeded
 	Warnings    []string       // other problems, such as a conflict, or a primary that fails while another answers
 }

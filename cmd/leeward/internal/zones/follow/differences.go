@@ -72,8 +72,8 @@ func (f *Follower) Run(ctx context.Context) error {
 	var changed, compared time.Time
 	for now := range util.Every(ctx, compareEvery) {
 		here, _ := f.opts.Current()
-		present := state{here, util.Map(f.opts.Cluster.Members(), func(m cluster.Member) uint32 { return m.Zones.Edition })}
-		if !present.same(last) {
+		serials := util.Map(f.opts.Cluster.Members(), func(m cluster.Member) uint32 { return m.Zones.Edition })
+		if present := (state{here, serials}); !present.same(last) {
 			last, changed = present, now
 		}
 

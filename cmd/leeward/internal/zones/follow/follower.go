@@ -269,8 +269,9 @@ func (f *Follower) Problems(to *api.Findings) {
 // reportLost reports a zone whose file is gone with the disk of a followed node.
 func (f *Follower) reportLost(to *api.Findings, z transfer.Status, nodes []string) {
 	if at := slices.Index(ListNames(nodes...), z.Catalog); at >= 0 {
-		to.Warn("%s has lost its disk, and has no file for zone %s: the copy here is served", nodes[at], z.Origin.Bare()).
-			Do("put the file back on %s, or run here: leeward zone convert %s --to api", nodes[at], z.Origin.Bare())
+		node, name := nodes[at], z.Origin.Bare()
+		to.Warn("%s has lost its disk, and has no file for zone %s: the copy here is served", node, name).
+			Do("put the file back on %s, or run here: leeward zone convert %s --to api", node, name)
 	}
 }
 

@@ -132,7 +132,7 @@ func NewChain(o Options) *Chain {
 	if o.Clustered {
 		var err error
 		if c.disk, err = o.State.Identity(); err != nil {
-			o.Logger.Error("cannot save the identity of the disk: followers drop zones that this node lacks", "error", err)
+			o.Logger.Error("cannot save the identity of the disk: followers may drop zones", "error", err)
 		}
 	}
 
