@@ -42,8 +42,8 @@ func checkServed(cmd *cobra.Command, file, origin string) (result api.CheckResul
 	return result, text, nil
 }
 
-// compareZones adds a comparison with a server to each zone that can be loaded. text is that of the only zone, or ""
-// to read the files.
+// compareZones adds a comparison with a server to each zone that can be loaded. If text is not empty, it is the
+// content of the only zone. Otherwise the zones are read from their files.
 func compareZones(cmd *cobra.Command, server string, checked []api.CheckedZone, text string) error {
 	if len(checked) == 0 {
 		return usageError{errors.New("--compare found no zone file: " + withoutFile)}

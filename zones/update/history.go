@@ -67,7 +67,7 @@ type Past struct {
 	Notes         []Note         // those that the change has removed
 
 	customer string // who had the zone at the time
-	token    string // start of the hash of the token that made the change, if it is that of a customer
+	token    string // if a customer made the change: the first octets of their token's hash
 }
 
 const tokenMark = 8 // octets of the hash of a token
@@ -190,7 +190,7 @@ func (b *batch) removedNotes(r *Request) (removed []Note) {
 	return removed
 }
 
-// author returns who has sent the request.
+// author returns the name of the sender, for the history.
 func (r *Request) author() string {
 	switch {
 	case r.Token.By != "":
@@ -248,7 +248,7 @@ func (b *batch) historyEntries() (list []zoneEntry) {
 	return list
 }
 
-// idName returns the owner for a change. The order of these texts is that of the IDs.
+// idName returns the owner for a change. These names sort in the order of their IDs.
 func idName(id uint32, in zones.Name) zones.Name {
 	return zones.Name(fmt.Sprintf("\x0a%010d", id)) + in
 }

@@ -126,7 +126,7 @@ func (s *sessions) end(w http.ResponseWriter, r *http.Request, now time.Time) er
 	return err
 }
 
-// change removes the expired sessions and that of the request, edits the others, and stores them.
+// change removes the request's session and all expired ones. It then edits and stores the rest.
 func (s *sessions) change(r *http.Request, now time.Time, edit func([]state.Session) []state.Session) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()

@@ -115,7 +115,7 @@ func (s *server) label() string {
 	return fmt.Sprintf("%s (%s)", s.addrs[0], strings.Join(names, ", "))
 }
 
-// onlyPartOfHost reports whether the failure of one host covers that of a server.
+// onlyPartOfHost reports whether a server only serves one host of hosts=, so that trying this host is enough.
 func (x *index) onlyPartOfHost(s *server) bool {
 	addr := s.addrs[0]
 	return len(s.nodes) == 0 && len(x.hostsAt[addr]) == 1 && x.byAddress[addr] == nil && x.delegationsAt[addr] == nil

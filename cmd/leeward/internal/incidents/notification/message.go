@@ -145,7 +145,7 @@ func (m *Message) label() string {
 	return "Incident: "
 }
 
-// ending says what has ended.
+// ending returns the line that announces the end of the incident or drain.
 func (m *Message) ending() string {
 	if m.Incident.Cause.Kind == "operator" {
 		return "Maintenance is over: " + m.Incident.Title

@@ -192,8 +192,8 @@ func questions(z *zones.Zone) (list []question) {
 	return list
 }
 
-// difference compares the old answer with that of the zone. The Kind is "" if they are the same. A name without records
-// of the type counts like a missing name, because some signers answer both alike.
+// difference compares the old server's answer with the zone's. The Kind is "" if they are the same. A name
+// without records of the type counts like a missing name, because some signers answer both alike.
 //
 //	the old server                     the zone                      kind
 //	gave no usable answer              any                           Unanswered

@@ -279,7 +279,7 @@ func (c *Chain) prepareFile(origin zones.Name, result *api.ConvertedZone) (strin
 		return "", err
 	}
 
-	// The new file's serial must also pass that of a file from before.
+	// The new file's serial must also be higher than the serial of an earlier file.
 	var soa []zones.Record
 	if old := c.Store.Set().Zone(origin); old != nil {
 		soa = append(soa, soaOf(old))

@@ -90,7 +90,7 @@ func dataOf(rec master.Record) string {
 	return strings.Join(util.Map(rec.Data, func(w master.Word) string { return w.Raw }), " ")
 }
 
-// dropSOA checks that the SOA is that of the zone. It does not parse the data, which is invalid in some exports.
+// dropSOA checks that the SOA belongs to the zone. It does not parse the data, which is invalid in some exports.
 func (r *reader) dropSOA(rec master.Record, owner zones.Name) error {
 	doubled := r.Origin[:len(r.Origin)-1] + r.Origin // Cloudflare omits the last dot, or writes @ after $ORIGIN .
 	if owner != r.Origin && owner != doubled && owner != zones.Root {
