@@ -225,3 +225,14 @@ leeward.yaml:8: incidents.webhooks[4].url_file: ` + short + `: the content must 
 		{name: "link", text: "zones: {directory: z}\nincidents: {link: \"ns1/{id}\"}\n", want: `leeward.yaml:2: incidents.link: invalid URL "ns1/{id}": it must begin with http:// or https://`},
 	})
 }
+
+func TestProxySecretIsNotFirstToken(t *testing.T) {
+	_, _, err := load(t, "leeward.yaml", `zones: {directory: z}
+cluster: {listen: "127.0.0.1:7946", first_token_sha256: `+sumA+`}
+admin:
+  proxy: {from: 127.0.0.1, user_header: U, groups_header: G, groups: [{name: a, role: read}], secret_sha256: `+sumA+`}
+`, nil)
+	if err == nil || !strings.Contains(err.Error(), "the same as the token init") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -151,7 +151,7 @@ func (k checker) adminProxy() {
 	if p.SHA256 == sha256.Sum256(nil) {
 		k.badKey("admin.proxy.secret_sha256", "this is the hash of an empty secret")
 	}
-	for _, t := range k.c.Admin.Tokens {
+	for _, t := range slices.Concat(k.c.Admin.Tokens, k.firstToken()) {
 		if t.SHA256 == p.SHA256 {
 			k.badKey("admin.proxy.secret_sha256",
 				"the same as the token %s, which could sign in as any user: make another secret", t.Name)
