@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -59,7 +58,7 @@ func (n *Node) maintain(ctx context.Context, m *memberlist.Memberlist) {
 // need not wait for the next round of joins.
 func (n *Node) callLost(m *memberlist.Memberlist, now time.Time) {
 	if _, lost := n.facts.livingAndLost(now); len(lost) > 0 {
-		b, to := n.facts.nextBeat(false, now), lost[rand.IntN(len(lost))]
+		b, to := n.facts.nextBeat(false, now), lost[n.facts.random().IntN(len(lost))]
 		m.SendBestEffort(recipient(to.name, to.addr), putBeat(header(kindBeat), &b))
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
@@ -220,7 +219,7 @@ const lostAtOnce = 16
 // missingPeers returns the configured peers that are not members, and some of the lost members.
 func (j *joiner) missingPeers(ctx context.Context) []joinTarget {
 	_, lost := j.facts.livingAndLost(j.now())
-	rand.Shuffle(len(lost), func(a, b int) { lost[a], lost[b] = lost[b], lost[a] })
+	j.facts.random().Shuffle(len(lost), func(a, b int) { lost[a], lost[b] = lost[b], lost[a] })
 	peers := lost[:min(len(lost), lostAtOnce)]
 
 	for _, addr := range j.resolve(ctx) {
@@ -253,7 +252,7 @@ func (j *joiner) withPrevious(peers []joinTarget) []joinTarget {
 func (j *joiner) missingAndOneMember(ctx context.Context) []joinTarget {
 	peers := j.missingPeers(ctx)
 	if living, _ := j.facts.livingAndLost(j.now()); len(living) > 0 {
-		peers = append(peers, living[rand.IntN(len(living))])
+		peers = append(peers, living[j.facts.random().IntN(len(living))])
 	}
 	return peers
 }

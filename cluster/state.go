@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"leeward/internal/util"
@@ -20,6 +22,8 @@ type facts struct {
 	heartbeat           time.Duration
 	maxMessage          int           // largest message that fits into a packet, in octets
 	changed             chan struct{} // one slot
+
+	draws atomic.Uint64 // calls of random
 
 	mu             sync.Mutex
 	counter        uint64 // number of heartbeats sent
@@ -69,6 +73,9 @@ func newFacts(o *Options, maxMessage int) *facts {
 	f.notes.restore(o.Notes, now)
 	return f
 }
+
+// random returns random numbers that depend only on when this node started, so that a simulation can repeat them.
+func (f *facts) random() *rand.Rand { return rand.New(rand.NewPCG(f.incarnation, f.draws.Add(1))) }
 
 // signalChange tells the reader of Node.Changed that something has changed.
 func (f *facts) signalChange() { util.Signal(f.changed) }

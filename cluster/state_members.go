@@ -56,7 +56,7 @@ func (f *facts) members(self []netip.AddrPort, now time.Time) []Member {
 	f.checkClock(now)
 
 	own := f.notes.digest()
-	list := []Member{{
+	list := append(make([]Member, 0, 1+len(f.peers)), Member{
 		Name:          f.name,
 		Colo:          f.colo,
 		Addr:          self[0],
@@ -71,7 +71,7 @@ func (f *facts) members(self []netip.AddrPort, now time.Time) []Member {
 		SheetNumber:   f.sheet.Number,
 		Zones:         f.zones,
 		TellsLosses:   true,
-	}}
+	})
 
 	for _, p := range f.peers {
 		losses := p.lossesOf(now, f.heartbeat)
@@ -360,7 +360,7 @@ func (f *facts) livingAndLost(now time.Time) (living, lost []joinTarget) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	for _, p := range f.peers {
+	for _, p := range f.sorted() {
 		switch p.state(now, f.heartbeat) {
 		case Alive, Suspect:
 			living = append(living, joinTarget{p.name, p.addrs[0]})

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"leeward/steering"
@@ -48,9 +47,9 @@ func (f *facts) dueRequests(now time.Time) []addressedRequest {
 // anotherMember returns a random living member other than the origin, or the origin if there is none.
 func (f *facts) anotherMember(origin *peer) *peer {
 	picked, n := origin, 0
-	for _, p := range f.peers {
+	for _, p := range f.sorted() {
 		if p != origin && p.gone.IsZero() {
-			if n++; rand.IntN(n) == 0 {
+			if n++; f.random().IntN(n) == 0 {
 				picked = p
 			}
 		}

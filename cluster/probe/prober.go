@@ -33,6 +33,8 @@ type Options struct {
 	// Control is called for each socket before it connects, as in net.Dialer. It can set a mark, or bind the socket to
 	// a device. If it returns an error, the probe fails. It may be nil.
 	Control func(network, address string, c syscall.RawConn) error
+	// Now is the clock for the times in votes. nil: time.Now.
+	Now func() time.Time
 }
 
 // Prober probes targets and witnesses, and has a vote on each. Its methods may be called from several goroutines.
@@ -75,6 +77,9 @@ func New(o Options) *Prober {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
 	checks := map[string]*check{"": newCheck(o.Check)}
 	for name, c := range o.Checks {
 		checks[name] = newCheck(c)
@@ -89,7 +94,7 @@ func New(o Options) *Prober {
 		logger:     o.Logger,
 		control:    o.Control,
 		lag:        &lagMeter{now: time.Now},
-		now:        time.Now,
+		now:        o.Now,
 		usedCPU:    usedCPU,
 		news:       map[steering.TargetID]struct{}{},
 		assigned:   make(chan struct{}, 1),

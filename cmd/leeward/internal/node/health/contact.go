@@ -44,7 +44,7 @@ type contact struct {
 
 // watchContact applies the chart. It returns what the view needs to notice queries, or nil.
 func (m *Monitor) watchContact() *dnsserver.Contact {
-	c, now, silence := &m.contact, time.Now(), time.Duration(1<<62)
+	c, now, silence := &m.contact, m.now(), time.Duration(1<<62)
 	for _, h := range m.cluster.Sheets() {
 		if h.Sheet.Observer != m.self.Name {
 			silence = min(silence, h.Age)

@@ -64,8 +64,9 @@ func TestContact(t *testing.T) {
 			}
 			cfg := &config.Config{Cluster: &config.Cluster{}}
 			cfg.Steering.Stale = 2500 * time.Millisecond
-			m := &Monitor{self: steering.Member{Name: "ns1"}, cluster: node, prober: probe.New(probe.Options{}),
-				in: &settings.Settings{Config: cfg}, own: []netip.Addr{senders['o']}}
+			m := &Monitor{self: steering.Member{Name: "ns1"}, cluster: node, now: time.Now,
+				prober: probe.New(probe.Options{}),
+				in:     &settings.Settings{Config: cfg}, own: []netip.Addr{senders['o']}}
 
 			var got strings.Builder
 			server := dnsserver.New()

@@ -27,6 +27,7 @@ type Monitor struct {
 	self     steering.Member
 	cluster  *cluster.Node
 	log      *slog.Logger
+	now      func() time.Time // the clock of this host
 	verdicts atomic.Pointer[steering.Verdicts]
 	meter    atomic.Pointer[coloload.Meter] // nil: the node's colo has no load
 	running  atomic.Pointer[probe.Prober]   // the prober that was started last
@@ -52,9 +53,9 @@ type Monitor struct {
 }
 
 // New returns the monitor of a node. It starts nothing.
-func New(in *settings.Settings, node *cluster.Node, log *slog.Logger) *Monitor {
+func New(in *settings.Settings, node *cluster.Node, log *slog.Logger, now func() time.Time) *Monitor {
 	self := steering.Member{Name: in.Config.Node.Name, Colo: in.Config.Node.Colo}
-	m := &Monitor{self: self, cluster: node, log: log, in: &settings.Settings{}}
+	m := &Monitor{self: self, cluster: node, log: log, now: now, in: &settings.Settings{}}
 	m.Configure(in)
 	return m
 }
@@ -89,6 +90,7 @@ func (m *Monitor) Configure(next *settings.Settings) {
 			Observer: cfg.Node.Name,
 			Hold:     cfg.Steering.Hold,
 			Logger:   m.log,
+			Now:      m.now,
 		})
 		m.votes, m.hosts.roster = ownVotes{voteOn: m.voteOn}, nil
 	}

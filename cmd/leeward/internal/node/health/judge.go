@@ -71,7 +71,7 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 func (m *Monitor) shareVotes(services []steering.Service, hosts *dnsserver.Hosts) {
 	m.assign(services, hosts, false)
 	changed, dropped := m.prober.News()
-	changed, dropped = m.hosts.count(changed, dropped, m.prober, time.Now())
+	changed, dropped = m.hosts.count(changed, dropped, m.prober, m.now())
 	m.votes.update(changed, dropped, m.cluster.Time())
 
 	bulletin := m.votes.bulletin(m.in.Network, m.facts())

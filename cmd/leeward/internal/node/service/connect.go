@@ -150,7 +150,7 @@ func (s *Service) connectZones(sources *served.Sources) {
 // connectHealth makes the parts that compute and save verdicts, beginning with the saved ones.
 func (s *Service) connectHealth() {
 	first, former := s.inForce.Load(), s.takeover.from
-	s.health = health.New(first, s.node, s.log)
+	s.health = health.New(first, s.node, s.log, s.opts.Now)
 	saved := state.Snapshot{Overrides: s.node.Overrides(), Notes: s.node.AllNotes()}
 
 	var err error

@@ -19,6 +19,7 @@ import (
 	"leeward/cmd/leeward/internal/zones/served"
 	"leeward/dnsserver"
 	"leeward/internal/util"
+	"leeward/internal/virtual"
 	"leeward/steering"
 )
 
@@ -98,7 +99,8 @@ func (s *Service) tasks() []func(context.Context) error {
 		s.readiness.Run,
 		s.reporter.Run,
 		func(ctx context.Context) error {
-			return lifecycle.FreeMemory(ctx, func() bool { return s.Ready() && !s.zones.Store.Busy() })
+			ownsHeap := virtual.HostOf(ctx) == nil
+			return lifecycle.FreeMemory(ctx, func() bool { return ownsHeap && s.Ready() && !s.zones.Store.Busy() })
 		},
 	}
 	if s.dynamic != nil {

@@ -67,7 +67,7 @@ type Options struct {
 	Manager *systemd.Notifier // nil: no service manager started this process
 	Sockets *sockets.Set      // sockets that are already open
 	Pace    notification.Pace // timing of incident notifications; zero: the default
-	Now     func() time.Time  // the clock of this node for the cluster; nil: the system's clock
+	Now     func() time.Time  // the clock of this node for gossip and probes; nil: the system's clock
 
 	Predecessor *handover.Line                                    // to the process that this one replaces; nil: none
 	Successor   func(program string) (*handover.Successor, error) // starts one that replaces this; nil: not possible
@@ -143,6 +143,9 @@ type Service struct {
 
 // New returns a node. It opens nothing and starts nothing.
 func New(o Options) *Service {
+	if o.Now == nil {
+		o.Now = time.Now
+	}
 	cfg := o.Config
 	dir := state.Directory(cfg.State.Directory)
 	s := &Service{
