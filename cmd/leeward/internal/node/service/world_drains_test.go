@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -62,10 +63,7 @@ func TestWorldDrainsByDegrees(t *testing.T) {
 		"5s 90s plan a b":                                    "Maintenance is planned",
 		"5s 5s plan a b":                                     "Maintenance is cancelled",
 	} {
-		s, err := parseStory("servers=ab nodes=ab policy=failover\n" + events)
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := mustParse(t, "servers=ab nodes=ab policy=failover\n"+events)
 
 		if timeline := strings.Join(tell(t, s, 1).timeline, "\n"); !strings.Contains(timeline, want) {
 			t.Errorf("%q: no notification says %q:\n%s", events, want, timeline)
@@ -80,6 +78,7 @@ type drainState struct {
 	lost   bool            // the node lost its state before another knew of the order
 	knows  map[string]bool // nodes that must know of the last order
 
+	ordered  time.Duration
 	start    time.Duration // of the change of the share
 	from, to float64       // percent of the clients that are moved before and after the change
 
@@ -93,7 +92,7 @@ const stepTime = time.Second + lookStep
 
 // ordered takes note of an acknowledged drain or undrain.
 func (r *referee) ordered(e *event, active bool) {
-	d := &drainState{event: e, active: active, knows: map[string]bool{e.other: true}, start: r.now()}
+	d := &drainState{event: e, active: active, knows: map[string]bool{e.other: true}, ordered: r.now(), start: r.now()}
 	if old := r.drains[e.on]; old != nil {
 		d.from = old.moved(r.now())
 	}
@@ -129,6 +128,12 @@ func (r *referee) drainsChange() bool {
 		}
 	}
 	return false
+}
+
+// mayBeDrained reports whether a node may keep some clients away from a server.
+func (r *referee) mayBeDrained(server, host string) bool {
+	d := r.drains[server]
+	return d != nil && (!d.knows[host] || d.active || d.moved(r.now()-stepTime) > 0)
 }
 
 // mayBeWhole reports whether a node may keep all clients away from a server.
@@ -169,8 +174,7 @@ func (r *referee) checkPlan(d *drainState, host string) {
 	const promise = "planned drains"
 	others := letters(strings.ReplaceAll(r.servers, d.on, ""))
 	staysHealthy := func(server string) bool {
-		felt, excuse := r.troubleOf(server)
-		return !felt && excuse == "" && r.drains[server] == nil
+		return r.isSound(server) && r.drains[server] == nil
 	}
 
 	switch begun, skipped := r.fateOf(d, host); {
@@ -187,37 +191,37 @@ func (r *referee) checkPlan(d *drainState, host string) {
 			r.fail(promise, "the drain of %s is skipped, although another server is healthy", d.on)
 		}
 
-	case skipped && !d.begun && r.now()-max(d.skippedAt, r.changedAt) > afterPartial:
-		if !r.wasNotified("did not begin") && len(r.network.faultsOn(host, addrsOf(webhookHost)[0], webPort)) == 0 {
+	case skipped && !d.begun && r.now()-max(d.skippedAt, r.mutedAt) > afterPartial:
+		if !r.wasNotified("did not begin") {
 			r.fail(promise, "the drain of %s is skipped without a notification", d.on)
 		}
 
-	case !begun && !skipped && d.knows[host] && !d.lost && r.now()-max(d.start, r.changedAt) > afterFault:
-		// A node may wait while it reaches no other host.
-		if slices.ContainsFunc(letters(strings.ReplaceAll(r.servers, host, "")), r.isSound) {
-			r.fail(promise, "node %s neither begins nor skips the drain of %s", host, d.on)
+	case !begun && !skipped && d.knows[host] && !d.lost && r.now()-max(d.start, r.looks[host].since) > afterFault:
+		excuse := ""
+		for _, other := range others {
+			excuse = cmp.Or(excuse, r.looks[host].suspects[other].excuse(r.now()))
 		}
+		r.failUnless(excuse, promise, "node %s neither begins nor skips the drain of %s", host, d.on)
 	}
 }
 
-// isLastHealthy reports whether a server has always worked, and all others are drained, or have failed for so long
+// isLastHealthy reports whether a server works, and all others are drained, or have failed for so long
 // that nodes must know. It returns an excuse if some node cannot know.
 func (r *referee) isLastHealthy(server string, others []string) (last bool, excuse string) {
-	felt, excuse := r.troubleOf(server)
-	if felt || r.now()-r.changedAt <= afterFault {
+	if !r.isSound(server) {
 		return false, ""
 	}
 
 	for _, other := range others {
 		addr, drain := addrsOf(other)[0], r.drains[other]
 		s := r.states[addr]
-		fails := s.quality == dead || s.quality == inPart && r.now()-r.changedAt > afterPartial
+		fails := s.quality != works && r.now()-s.since > s.quality.promise()
 		for host, n := range r.nodes {
 			switch {
 			case !n.serves(), r.isWhole(drain, host) && drain.knows[host]:
 			case !fails:
 				return false, ""
-			case !r.meets(host, addr):
+			case !r.looks[host].knows[addr]:
 				excuse = unseen
 			}
 		}

@@ -3,7 +3,9 @@ package service
 import (
 	"bufio"
 	"context"
+	"crypto/x509"
 	"fmt"
+	"hash/fnv"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -25,6 +27,7 @@ import (
 // The network of a simulated world: hosts, the faults between them, and sockets in memory.
 
 const (
+	dnsPort       = 53
 	webPort       = 80
 	gossipPort    = 7946
 	witnessPort   = 443
@@ -45,15 +48,16 @@ const (
 // addrsOf returns the IPv4 and the IPv6 address that a host would have. Each host is in networks of its own.
 func addrsOf(host string) [2]netip.Addr {
 	n := host[0] - 'a' + 1
-	return [2]netip.Addr{netip.AddrFrom4([4]byte{100, 64 + n, 0, 10}), netip.MustParseAddr(fmt.Sprintf("3fff:%d::10", n))}
+	return [2]netip.Addr{netip.AddrFrom4([4]byte{100, 64 + n, 0, 10}), netip.AddrFrom16([16]byte{0x3f, 0xff, 0, n/10<<4 | n%10, 15: 0x10})}
 }
 
 func hostAt(addr netip.Addr) string {
-	b := addr.AsSlice()
+	const hosts = "abcdefghijklmnopqrstuvwxyz"
+	b := addr.As16()
 	if addr.Is4() {
-		return string(rune('a' + min(b[1]-65, 'z'-'a')))
+		return hosts[min(b[13]-65, 25):][:1]
 	}
-	return string(rune('a' + b[3]>>4*10 + b[3]&15 - 1))
+	return hosts[b[3]>>4*10+b[3]&15-1:][:1]
 }
 
 // flow is the packets that go one way in a connection, or between two gossip ports.
@@ -68,11 +72,18 @@ type flow struct {
 func (f flow) back() flow { return flow{f.to, f.from, f.ipv6, f.port, false, f.opens} }
 
 // drops reports whether a fault concerns a flow.
-func (e *event) drops(f flow, upstreamOf map[string]string) bool {
-	touches := f.from == e.on || f.to == e.on
+func (e *event) drops(f flow, s *setup) bool {
+	touches, upstreamOf := f.from == e.on || f.to == e.on, s.upstreamOf
 	switch e.kind {
-	case "host", "link":
+	case "host", "reinstall", "boot":
 		return touches
+	case "link":
+		return touches && f.from != e.other && f.to != e.other
+	case "hoster":
+		hosted := func(host string) bool { return host != e.on && strings.Contains(s.servers+s.nodes, host) }
+		return (hosted(f.from) || hosted(f.to)) && (e.other == "" || f.ipv6 == (e.other == "ipv6"))
+	case "dns":
+		return f.to == e.on && f.opens && f.port == dnsPort
 	case "inbound":
 		return f.to == e.on
 	case "outbound":
@@ -85,7 +96,7 @@ func (e *event) drops(f flow, upstreamOf map[string]string) bool {
 		return f.to == e.on && f.port == gossipPort
 	case "egress":
 		return f.from == e.on && f.opens && f.port != gossipPort
-	case "path":
+	case "path", "edge":
 		return touches && (f.from == e.other || f.to == e.other)
 	case "oneway":
 		return f.from == e.on && f.to == e.other
@@ -102,32 +113,57 @@ type network struct {
 	setup  *setup
 	notify func(body []byte) // gets what is posted to the webhook
 
+	seed uint64
+
 	mu     sync.Mutex
-	random *rand.Rand
 	faults []*event
-	decks  map[deck][]int
+	counts map[trial]uint64
 	ports  map[string]*port // by host
 }
 
-// deck decides which of the packets or requests of a flow a partial fault hits. It hits its share of each eight, in a
-// random order. So the share is true at any time, and no promise fails for a run of luck.
-type deck struct {
+func newNetwork(s *setup, seed uint64, notify func([]byte)) *network {
+	return &network{setup: s, seed: seed, notify: notify, counts: map[trial]uint64{}, ports: map[string]*port{}}
+}
+
+// trial is a flow that meets a partial fault, or noise if fault is nil. Each has its own random numbers, so the order
+// of goroutines does not decide which packet is lost.
+type trial struct {
 	fault *event
 	flow  flow
 }
 
-// hits reports whether a fault hits the next packet or request. The caller has the lock.
+func (n *network) dice(t trial, round uint64) *rand.Rand {
+	h := fnv.New64a()
+	if fmt.Fprint(h, n.seed, round, t.flow); t.fault != nil {
+		fmt.Fprint(h, t.fault.at, t.fault.kind, t.fault.on)
+	}
+	return rand.New(rand.NewPCG(h.Sum64(), h.Sum64()))
+}
+
+// turn numbers the packets of a trial. Gossip goes by the time instead, because the number of its packets varies from
+// run to run. The caller has the lock.
+func (n *network) turn(t trial) uint64 {
+	if t.flow.port == gossipPort {
+		return uint64(time.Now().UnixMilli())
+	}
+	n.counts[t]++
+	return n.counts[t] - 1
+}
+
+// hits reports whether a fault hits the next packet or request. It hits its share of each eight, in a random order, so
+// no promise fails for a run of luck. With bursts, it hits all flows in its share of each eight periods. The caller has
+// the lock.
 func (n *network) hits(e *event, f flow) bool {
 	if e.share == 0 {
 		return true
 	}
 
-	cards := n.decks[deck{e, f}]
-	if len(cards) == 0 {
-		cards = n.random.Perm(8)
+	t := trial{e, f}
+	turn := n.turn(t)
+	if e.burst > 0 {
+		t, turn = trial{fault: e}, uint64(time.Now().UnixNano()/int64(e.burst))
 	}
-	n.decks[deck{e, f}] = cards[1:]
-	return cards[0] < (e.share*8+50)/100
+	return n.dice(t, turn/8).Perm(8)[turn%8] < (e.share*8+50)/100
 }
 
 func (n *network) set(e *event, on bool) {
@@ -138,10 +174,10 @@ func (n *network) set(e *event, on bool) {
 	}
 }
 
-func (n *network) present() []*event {
+func (n *network) present() situation {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.faults
+	return situation{n.setup, n.faults}
 }
 
 // carries reports whether the next packet of a flow arrives.
@@ -152,10 +188,10 @@ func (n *network) carries(f flow) bool {
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.setup.has("noise") && n.random.IntN(400) == 0 {
+	if n.setup.has("noise") && n.dice(trial{flow: f}, n.turn(trial{flow: f})).IntN(400) == 0 {
 		return false
 	}
-	return !slices.ContainsFunc(n.faults, func(e *event) bool { return e.drops(f, n.setup.upstreamOf) && n.hits(e, f) })
+	return !slices.ContainsFunc(n.faults, func(e *event) bool { return e.drops(f, n.setup) && n.hits(e, f) })
 }
 
 // webFault returns the kind of fault with which a web server meets the next request, or "".
@@ -163,7 +199,7 @@ func (n *network) webFault(f flow, kinds ...string) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, e := range n.faults {
-		if e.on == f.to && slices.Contains(kinds, e.kind) && n.hits(e, f) {
+		if e.spoils(f.from, f.to) && slices.Contains(kinds, e.kind) && n.hits(e, f) {
 			return e.kind
 		}
 	}
@@ -186,11 +222,16 @@ func (p *process) isKilled() bool {
 	}
 }
 
+// hasRoute reports whether the host has an address from which it can send.
+func (p *process) hasRoute(f flow) bool {
+	return (!f.ipv6 || p.setup.hasIPv6(p.host)) && !p.present().boots(p.host)
+}
+
 func (p *process) DialContext(ctx context.Context, kind, address string) (net.Conn, error) {
 	to := netip.MustParseAddrPort(address)
 	f := flow{p.host, hostAt(to.Addr()), to.Addr().Is6(), to.Port(), kind == "tcp", false}
 	fail := func(err error) (net.Conn, error) { return nil, &net.OpError{Op: "dial", Net: kind, Err: err} }
-	if f.ipv6 && !p.setup.hasIPv6(p.host) {
+	if !p.hasRoute(f) {
 		return fail(syscall.EAFNOSUPPORT)
 	}
 
@@ -212,6 +253,10 @@ func (p *process) DialContext(ctx context.Context, kind, address string) (net.Co
 	if serve == nil {
 		return fail(syscall.ECONNREFUSED)
 	}
+	if f.port == webPort && p.webFault(f, "ca", "certificate") != "" && strings.Contains(p.setup.servers, f.to) {
+		return fail(x509.UnknownAuthorityError{}) // real handshakes would make worlds slow
+	}
+
 	near, far := p.connect(f, to)
 	go serve(far)
 	return near, nil
@@ -242,7 +287,9 @@ func (n *network) servePage(c *conn, f flow) {
 		return
 	}
 
-	switch n.webFault(f, "error", "hang", "late") {
+	switch n.webFault(f, "error", "hang", "late", "limit") {
+	case "limit":
+		_, _ = io.WriteString(c, "HTTP/1.1 429 Too Many Requests\r\nContent-Length: 0\r\n\r\n")
 	case "hang":
 		_, _ = io.Copy(io.Discard, c)
 	case "error":
@@ -325,7 +372,7 @@ func (n *network) portOf(host string) *port {
 
 func (p *port) WriteMsgUDPAddrPort(b, _ []byte, to netip.AddrPort) (int, int, error) {
 	f := flow{from: p.host, to: hostAt(to.Addr()), ipv6: to.Addr().Is6(), port: gossipPort}
-	if f.ipv6 && !p.setup.hasIPv6(p.host) {
+	if !p.hasRoute(f) {
 		return 0, 0, syscall.ENETUNREACH
 	}
 
@@ -472,7 +519,7 @@ func (c *conn) send(data []byte) {
 
 // transmit delivers the queued packets. If they are lost, it tries again after a pause, and gives up after about 20 s.
 func (c *conn) transmit(pause time.Duration) {
-	if c.owner != nil && c.owner.isKilled() || !c.network.carries(c.flow) || !c.network.connects(c.flow.back()) {
+	if c.owner != nil && c.owner.isKilled() || !c.network.carries(c.flow) || c.network.present().along(c.flow.back()) == dead {
 		if pause < 10*time.Second {
 			time.AfterFunc(pause, func() { c.transmit(2 * pause) })
 			return
@@ -496,56 +543,3 @@ func (c *conn) SetReadDeadline(t time.Time) error { return c.SetDeadline(t) }
 func (c *conn) SetWriteDeadline(time.Time) error  { return nil }
 func (c *conn) LocalAddr() net.Addr               { return net.TCPAddrFromAddrPort(c.local) }
 func (c *conn) RemoteAddr() net.Addr              { return net.TCPAddrFromAddrPort(c.remote) }
-
-// quality is how well something works.
-type quality int
-
-const (
-	works quality = iota
-	inPart
-	dead
-)
-
-func (e *event) quality() quality {
-	if e.share > 0 || e.kind == "late" {
-		return inPart
-	}
-	return dead
-}
-
-// along returns the faults that concern any of some flows.
-func (n *network) along(flows ...flow) []*event {
-	return util.Filter(n.present(), func(e *event) bool {
-		return slices.ContainsFunc(flows, func(f flow) bool { return f.from != f.to && e.drops(f, n.setup.upstreamOf) })
-	})
-}
-
-func worstOf(faults []*event) (worst quality) {
-	for _, e := range faults {
-		worst = max(worst, e.quality())
-	}
-	return worst
-}
-
-func (n *network) connects(f flow) bool { return worstOf(n.along(f)) != dead }
-
-// faultsOn returns the faults that new connections from a host to a port meet.
-func (n *network) faultsOn(from string, to netip.Addr, port uint16) []*event {
-	f := flow{from: from, to: hostAt(to), ipv6: to.Is6(), port: port, opens: true}
-	return n.along(f, f.back())
-}
-
-func (n *network) way(from string, to netip.Addr, port uint16) quality {
-	return worstOf(n.faultsOn(from, to, port))
-}
-
-// site returns the quality of the web site at an address, as a host finds it.
-func (n *network) site(from string, at netip.Addr) quality {
-	worst := n.way(from, at, webPort)
-	for _, e := range n.present() {
-		if e.on == hostAt(at) && e.isOfWebServer() {
-			worst = max(worst, e.quality())
-		}
-	}
-	return worst
-}

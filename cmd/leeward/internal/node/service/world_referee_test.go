@@ -1,24 +1,18 @@
 package service
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"testing/synctest"
 	"time"
-
-	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config/rules"
 	"leeward/cmd/leeward/internal/incidents/notification"
-	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -27,21 +21,14 @@ import (
 const (
 	afterFault   = 6 * time.Second
 	afterPartial = 30 * time.Second
-	longMove     = afterFault + time.Minute // the ramp
+	toReturn     = 80 * time.Second // after one failure: the recovery delay and the ramp; each further one doubles it
 	toAgree      = time.Minute
 	toCalm       = 25 * time.Minute // the longest recovery delay, and the longest ramp
-)
+	tooLong      = 30 * time.Second // a promise that stays broken for longer is a wrong state that lasts
 
-// The worlds that look the same from inside. docs/internals/health.md has the pairs.
-const (
-	cutOrDead  = "a cut or a dead server"
-	whoseLoss  = "whose loss"
-	unseen     = "a fault that no node meets"
-	ownTraffic = "loss that follows the clients"
+	statusStep = 2 * time.Second
+	longAgo    = -time.Hour
 )
-
-// lostState is the excuse for an incident that never ends, because the only node that knew of it has lost its state.
-const lostState = "lost state"
 
 // doubt is what status must say where it cannot know.
 const doubt = "cannot tell"
@@ -49,13 +36,18 @@ const doubt = "cannot tell"
 // referee knows what works in a world, and checks what the nodes answer and say. It knows none of their rules.
 type referee struct {
 	*world
-	broken  []string                   // the promises, each with its first failure
-	excuses map[string]bool            // that were needed
-	waits   map[string][]time.Duration // by kind of fault: until all answers worked
+	score
+	breaches map[string]*breach         // by promise
+	counted  map[*float64]time.Duration // by figure of the score: the last look that has added to it
 
-	changedAt time.Duration
-	addresses []netip.Addr // of the servers, and the fallback
+	truth     situation
+	past      []*event      // all faults so far
+	endsFrom  time.Duration // the last event; no promise but those of the end counts from it
+	mutedAt   time.Duration // when some node last could not notify
+	addresses []netip.Addr  // of the servers, and the fallback
 	states    map[netip.Addr]*addressState
+	deadlines map[choice]*deadline
+	records   map[string]*serverRecord
 	looks     map[string]*nodeState
 	drains    map[string]*drainState // by server
 	hasAll    map[string]bool        // by server: see countClients
@@ -73,37 +65,93 @@ type referee struct {
 	shared    map[string]bool // by incident: the node that announced it last has since been in touch with another
 }
 
-// addressState is what clients have met at an address.
+// breach is the latest time span in which a promise was broken.
+type breach struct{ from, to time.Duration }
+
+// addressState is what clients meet at an address.
 type addressState struct {
-	quality           quality
-	since, failsSince time.Duration
-	causes            map[string]bool // all that a probe may ever have met there
-	missed            bool            // ever, by a node
-	failed            bool            // ever, for clients
-	excuse            string          // why nodes may ever have taken it for failed
-	fault             string          // kind of the present fault, if it is the only one
-	lastGiven         time.Duration   // in an answer, during this fault
+	quality   quality
+	since     time.Duration
+	fault     string        // kind of the present fault, if it is the only one
+	lastGiven time.Duration // in an answer, during this fault
+}
+
+// serverRecord is what has happened to a server.
+type serverRecord struct {
+	felt      trouble         // by clients
+	doubted   trouble         // in a twin of a node that clients reach
+	causes    map[string]bool // all that a probe may have met there
+	left      bool            // clients were moved away
+	leftRight bool            // they were served elsewhere while it failed
+}
+
+// trouble is the failures of a server, in the world or in twins. The zero value means none.
+type trouble struct {
+	last    time.Duration
+	quality quality // at that time
+	falls   int
+}
+
+// add takes note of the quality at a look. A partial failure counts as three, because it may look like that many.
+func (t *trouble) add(is quality, now time.Duration) {
+	if is == works {
+		return
+	}
+	if t.falls == 0 || now-t.last > lookStep || is != t.quality {
+		t.falls += map[quality]int{inPart: 3, dead: 1}[is]
+	}
+	t.last, t.quality = now, is
+}
+
+// isRecent reports whether clients may be moved for it now.
+func (t *trouble) isRecent(now time.Duration) bool {
+	return t.falls > 0 && now-t.last <= t.quality.promise()
+}
+
+// lingers reports whether clients may still be away for it.
+func (t *trouble) lingers(now time.Duration) bool {
+	return t.falls > 0 && now-t.last <= min(toReturn<<min(t.falls-1, 5), toCalm)
+}
+
+// excuse names the twin in which the trouble lingers, or returns "".
+func (t *trouble) excuse(now time.Duration) string {
+	if !t.lingers(now) {
+		return ""
+	}
+	return map[quality]string{inPart: whoseLoss, dead: cutOrDead}[t.quality]
 }
 
 // nodeState is what the referee has seen of a node.
 type nodeState struct {
+	knowledge
 	asking      chan answers // nil: no visitor waits
 	askedAt     time.Duration
 	answers     string
-	hears       []string
-	givenAt     map[string]time.Duration // by server that gets clients in calm times
-	blames      map[string]time.Duration // by untrue claim: since when
+	clients     [len(visitors)]visitor
+	blames      map[string]time.Duration // by untrue claim: for how long
 	since       time.Duration            // since when it answers clients
 	standby     time.Duration            // for how long it has given only the standby
 	failedOver  bool                     // it has sent clients to the standby, and has kept its state
 	gavePrimary bool                     // at the last look
-	unheard     bool                     // ever, by another node
+	unheard     trouble                  // by another node
 }
 
 func newReferee(w *world) *referee {
-	r := &referee{world: w, excuses: map[string]bool{}, waits: map[string][]time.Duration{}, announced: map[string]bool{},
-		shared: map[string]bool{}, hasAll: map[string]bool{},
-		states: map[netip.Addr]*addressState{}, looks: map[string]*nodeState{}, drains: map[string]*drainState{}}
+	r := &referee{
+		world:     w,
+		score:     score{Several: w.hasSeveralFaults(), Waits: map[string][]float64{}},
+		truth:     situation{setup: &w.setup},
+		breaches:  map[string]*breach{},
+		counted:   map[*float64]time.Duration{},
+		states:    map[netip.Addr]*addressState{},
+		deadlines: map[choice]*deadline{},
+		records:   map[string]*serverRecord{},
+		looks:     map[string]*nodeState{},
+		drains:    map[string]*drainState{},
+		hasAll:    map[string]bool{},
+		announced: map[string]bool{},
+		shared:    map[string]bool{},
+	}
 	for _, host := range letters(w.servers) {
 		r.addresses = append(r.addresses, w.addrs(host)...)
 	}
@@ -112,19 +160,46 @@ func newReferee(w *world) *referee {
 	}
 
 	for _, addr := range r.addresses {
-		r.states[addr] = &addressState{since: -time.Hour, causes: map[string]bool{}}
+		r.states[addr] = &addressState{since: longAgo}
+		r.records[hostAt(addr)] = &serverRecord{causes: map[string]bool{}}
 	}
 	for _, host := range letters(w.setup.nodes) {
-		r.looks[host] = &nodeState{givenAt: map[string]time.Duration{}, blames: map[string]time.Duration{}}
+		r.looks[host] = &nodeState{knowledge: newKnowledge(w.servers)}
 	}
 	return r
 }
 
+// count adds time to a figure of the score, once for each look.
+func (r *referee) count(figure *float64, d time.Duration) {
+	if at, ok := r.counted[figure]; !ok || at != r.now() {
+		*figure, r.counted[figure] = *figure+d.Seconds(), r.now()
+	}
+}
+
+// fail takes note that a promise is broken at this look.
 func (r *referee) fail(promise, format string, args ...any) {
-	if !slices.ContainsFunc(r.broken, func(b string) bool { return strings.HasPrefix(b, promise) }) {
-		r.broken = append(r.broken, promise+": "+fmt.Sprintf(format, args...))
-		r.note("!! %s", r.broken[len(r.broken)-1])
+	b := r.breaches[promise]
+	if b == nil {
+		r.Broken = append(r.Broken, promise+": "+fmt.Sprintf(format, args...))
+	}
+	if b == nil || r.now()-b.to > statusStep {
+		b = &breach{from: r.now()}
+		r.breaches[promise] = b
+		r.note("!! %s: %s", promise, fmt.Sprintf(format, args...))
 		r.noteVotes()
+	}
+
+	if b.to = r.now(); b.to-b.from > tooLong || promise == "the end" || promise == "no move for good" {
+		r.Lasting = util.AppendNew(r.Lasting, promise)
+	}
+	switch promise {
+	case "working answers":
+		r.count(&r.Late, lookStep)
+	case "no needless move": // see checkMoves
+	case "true status", "true level":
+		r.count(&r.Wrong, statusStep)
+	default:
+		r.count(&r.Wrong, lookStep)
 	}
 }
 
@@ -157,169 +232,66 @@ func (r *referee) noteVotes() {
 func (r *referee) failUnless(excuse, promise, format string, args ...any) {
 	if excuse == "" {
 		r.fail(promise, format, args...)
-	} else if !r.excuses[excuse] {
-		r.excuses[excuse] = true
+	} else if !slices.Contains(r.Excuses, excuse) {
+		r.Excuses = append(r.Excuses, excuse)
 		r.note("excused (%s): %s: %s", excuse, promise, fmt.Sprintf(format, args...))
 	}
 }
 
 // changed takes note of the world after a step.
 func (r *referee) changed() {
-	r.changedAt = r.now()
+	r.endsFrom, r.truth = r.now(), r.network.present()
+	for _, e := range r.truth.faults {
+		r.past = util.AppendNew(r.past, e)
+	}
+
 	for _, addr := range r.addresses {
-		s, is := r.states[addr], r.network.site(internet, addr)
+		s, is := r.states[addr], r.truth.site(internet, addr)
 		if is != s.quality {
 			r.recordWait(s)
-			if s.quality == works {
-				s.failsSince = r.now()
-			}
-			s.quality, s.since, s.failed, s.lastGiven = is, r.now(), true, r.now()
+			s.quality, s.since, s.lastGiven = is, r.now(), r.now()
 		}
 
-		faults := r.network.present()
+		faults := r.truth.faults
 		if s.fault = ""; len(faults) == 1 && s.since == r.now() && is != works && r.now() >= 0 {
-			s.fault = strings.TrimSuffix(faults[0].kind+map[quality]string{inPart: ", in part"}[is], " ")
+			s.fault = faults[0].kind + map[quality]string{inPart: ", in part"}[is]
 		}
 		for _, e := range faults {
-			if cause, ok := causes[e.kind]; !ok {
-				s.causes["timeout"] = true
-			} else if e.on == hostAt(addr) {
-				s.causes[cause] = true
+			if e.on == hostAt(addr) {
+				r.records[e.on].causes[causes[e.kind]] = true
 			}
 		}
 	}
 
-	for host, n := range r.looks {
-		n.hears = r.heardBy(host)
-		for other, o := range r.looks {
-			o.unheard = o.unheard || r.now() >= 0 && !slices.Contains(n.hears, other)
-		}
-	}
-	for _, addr := range r.addresses {
-		for host := range r.looks {
-			r.states[addr].missed = r.states[addr].missed || r.network.way(host, addr, webPort) != works
-			if excuse := r.hidden(host, addr); excuse != "" && r.nodes[host].service != nil {
-				r.states[addr].excuse = excuse
-			}
-		}
-	}
+	r.setDeadlines()
+	r.findTwins()
 }
 
-var causes = map[string]string{"refuse": "connection refused", "error": "status 502", "hang": "timeout", "late": "timeout"}
+var causes = map[string]string{"refuse": "connection refused", "error": "status 502", "limit": "status 429"}
 
 // recordWait keeps for how long clients got an address during a fault that ends now, if nothing else happened.
 func (r *referee) recordWait(s *addressState) {
-	if s.fault != "" && s.lastGiven > s.since && r.now()-s.lastGiven > afterFault && len(r.excuses) == 0 {
-		r.waits[s.fault] = append(r.waits[s.fault], s.lastGiven+lookStep-s.since)
+	if s.fault != "" && s.lastGiven > s.since && r.now()-s.lastGiven > afterFault {
+		r.Waits[s.fault] = append(r.Waits[s.fault], (s.lastGiven + lookStep - s.since).Seconds())
 	}
-}
-
-// heardBy returns the running nodes with which a node can gossip, directly or through others, and the node itself.
-func (r *referee) heardBy(host string) []string {
-	group := []string{host}
-	for i := 0; i < len(group); i++ {
-		for other, n := range r.nodes {
-			talks := func(to netip.Addr) bool {
-				f := flow{from: group[i], to: other, ipv6: to.Is6(), port: gossipPort}
-				return (to.Is4() || r.gossipsOverIPv6()) && r.network.connects(f) && r.network.connects(f.back())
-			}
-			if n.service != nil && !slices.Contains(group, other) && slices.ContainsFunc(r.addrs(other), talks) {
-				group = append(group, other)
-			}
-		}
-	}
-	return group
-}
-
-func (r *referee) canProbe(host string, addr netip.Addr) bool { return addr.Is4() || r.hasIPv6(host) }
-
-// knowsOwnFault reports whether a node can notice that its trouble with an address is its own: it has the same trouble
-// with all other hosts that it probes, there are some, and they work.
-func (r *referee) knowsOwnFault(host string, addr netip.Addr) bool {
-	others := 0
-	for _, other := range letters(r.servers + r.witnesses) {
-		isWitness := strings.Contains(r.witnesses, other)
-		at, port := addrOf(other, addr.Is6() && !isWitness), uint16(webPort)
-		if isWitness {
-			port = witnessPort
-		}
-
-		switch {
-		case other == host || other == hostAt(addr) || at.Is6() && !r.hasIPv6(other):
-		case !isWitness && r.network.way(host, at, port) == inPart && r.network.site(internet, at) != works: // probes fail anyway
-		case !isWitness && r.network.way(host, at, port) != works && r.otherMisses(host, at):
-		case r.network.way(host, at, port) == works && (!isWitness || addr.Is4()):
-			return false
-		case slices.Equal(r.network.faultsOn(host, at, port), r.network.faultsOn(host, addr, webPort)) &&
-			r.network.way(internet, at, port) == works:
-			others++
-		}
-	}
-	return others > 0
-}
-
-// otherMisses reports whether an address also fails for another node that a node hears, so that it seems to be at fault.
-func (r *referee) otherMisses(host string, addr netip.Addr) bool {
-	return slices.ContainsFunc(r.looks[host].hears[1:], func(h string) bool {
-		return r.canProbe(h, addr) && r.network.way(h, addr, webPort) != works
-	})
-}
-
-// hidden returns an excuse if an address works, but a node must think that it fails: half of the nodes that it hears,
-// or two of them, cannot reach it, and have no way to see that the fault is theirs.
-func (r *referee) hidden(host string, addr netip.Addr) string {
-	group := util.Filter(r.looks[host].hears, func(h string) bool { return r.canProbe(h, addr) })
-	if r.has("hosts") && r.network.way(host, addr, webPort) == dead {
-		return cutOrDead // the provider may have given this node other addresses than the others
-	}
-
-	troubled := util.Filter(group, func(h string) bool { return r.network.way(h, addr, webPort) != works })
-	if len(troubled) < len(group) {
-		group = util.Filter(group, func(h string) bool { return !slices.Contains(troubled, h) || !r.knowsOwnFault(h, addr) })
-		troubled = util.Filter(troubled, func(h string) bool { return slices.Contains(group, h) })
-	}
-
-	switch {
-	case len(troubled) == 0 || len(troubled) < 2 && 2*len(troubled) < len(group):
-		return ""
-	case slices.ContainsFunc(troubled, func(h string) bool { return r.network.way(h, addr, webPort) == inPart }):
-		return whoseLoss
-	}
-	return cutOrDead
-}
-
-// meets reports whether any node that a node hears meets the fault at an address, and can tell it from its own.
-func (r *referee) meets(host string, addr netip.Addr) bool {
-	return slices.ContainsFunc(r.looks[host].hears, func(h string) bool {
-		own := r.network.way(h, addrOf(fallbackHost, addr.Is6()), webPort)
-		if r.nodes[h].edited != r.nodes[host].edited && r.states[addr].causes["status 502"] {
-			return false // it asks for another page
-		}
-		if r.has("hosts") && h != host && addr.Is6() {
-			return false // a vote on a host does not say which addresses the node has
-		}
-		if own == inPart && h != hostAt(addr) && r.now()-r.changedAt <= afterPartial {
-			return false // it takes long to tell silence from its own loss
-		}
-		return r.canProbe(h, addr) && r.network.site(h, addr) >= r.states[addr].quality &&
-			(own < r.states[addr].quality || h == hostAt(addr))
-	})
 }
 
 // forgot takes note that a node has lost its state.
 func (r *referee) forgot(host string) {
 	r.looks[host].failedOver = false
+	clear(r.looks[host].knows)
 
 	// What only this node knew is gone.
 	r.notesLock.Lock()
 	defer r.notesLock.Unlock()
 	for _, m := range r.notes {
 		if m.Node == "ns-"+host && !r.shared[m.Incident.ID] {
-			r.excuses[lostState] = r.excuses[lostState] || r.announced[m.Incident.ID]
+			if r.announced[m.Incident.ID] {
+				r.failUnless(lostState, "the end", "incident %s may never end", m.Incident.ID)
+			}
 			delete(r.announced, m.Incident.ID)
 		}
 	}
-	maps.DeleteFunc(r.excuses, func(_ string, needed bool) bool { return !needed })
 
 	for _, d := range r.drains {
 		delete(d.knows, host)
@@ -327,66 +299,30 @@ func (r *referee) forgot(host string) {
 	}
 }
 
-// visitors ask each node for A and AAAA, from different networks. Some ask for the ALIAS at the apex.
-var visitors = []netip.Addr{
-	netip.MustParseAddr("10.1.1.1"), netip.MustParseAddr("144.2.2.2"), netip.MustParseAddr("145.3.3.3"),
-	netip.MustParseAddr("145.4.4.4"),
-}
-
-var queries = func() (list [2][2][]byte) {
-	for i, name := range []string{"example.com.", "www.example.com."} {
-		for j, qtype := range []uint16{dns.TypeA, dns.TypeAAAA} {
-			list[i][j], _ = new(dns.Msg).SetQuestion(name, qtype).Pack()
-		}
-	}
-	return list
-}()
-
-// addressesIn returns the addresses in a response.
-func addressesIn(s *Service, query []byte, client netip.Addr) (list []netip.Addr) {
-	var response dns.Msg
-	if response.Unpack(s.server.Answer(query, client, dnsserver.UDP, make([]byte, 0, 1232))) != nil {
-		return nil
-	}
-	for _, rr := range response.Answer {
-		switch rr := rr.(type) {
-		case *dns.A:
-			list = append(list, netip.AddrFrom4([4]byte(rr.A.To4())))
-		case *dns.AAAA:
-			list = append(list, netip.AddrFrom16([16]byte(rr.AAAA)))
-		}
-	}
-	return list
-}
-
 // look checks all nodes once.
 func (r *referee) look() {
 	if r.now() == -lookStep {
 		r.countClients()
 	}
-	for _, d := range r.drains {
-		for host, n := range r.looks {
-			if r.nodes[host].serves() && r.now()-r.changedAt > afterFault &&
-				slices.ContainsFunc(n.hears, func(h string) bool { return d.knows[h] }) {
-				d.knows[host] = true
-			}
-		}
-	}
+	r.learn()
 
 	for _, host := range letters(r.setup.nodes) {
 		n, seen := r.nodes[host], r.looks[host]
-		reached := slices.ContainsFunc(r.addrs(host), func(a netip.Addr) bool { return r.network.way(internet, a, 53) != dead })
-		if n.serves() && reached {
+		if n.serves() && seen.reached {
 			r.ask(n, seen)
 		} else {
-			seen.asking = nil
-			startsAlone := reached && n.service != nil && len(seen.hears) == 1
-			seen.since, seen.standby, seen.gavePrimary = r.now(), 0, startsAlone || seen.gavePrimary && reached && n.service != nil
+			starts := seen.reached && n.service != nil
+			seen.asking, seen.since, seen.standby = nil, r.now(), 0
+			seen.gavePrimary = starts && (len(seen.hears) == 1 || seen.gavePrimary)
+		}
+
+		if !n.serves() || r.truth.way(host, addrsOf(webhookHost)[0], webPort) != works {
+			r.mutedAt = r.now()
 		}
 		if n.serves() {
 			r.checkDrains(host)
 		}
-		if n.serves() && r.now()%(2*time.Second) == 0 && r.now() >= 0 {
+		if n.serves() && r.now()%statusStep == 0 && r.now() >= 0 {
 			r.checkStatus(host, n.status())
 			r.checkLevel(host)
 		}
@@ -394,200 +330,13 @@ func (r *referee) look() {
 	r.checkNotifications()
 }
 
-// answers has the addresses that each visitor got for A and for AAAA.
-type answers [][2][]netip.Addr
-
-// ask lets the visitors ask a node. If it makes them wait, a later look checks the answers.
-func (r *referee) ask(n *node, seen *nodeState) {
-	if seen.asking == nil {
-		s, asking := n.service, make(chan answers, 1)
-		seen.asking, seen.askedAt = asking, r.now()
-		r.pending.Go(func() {
-			var got answers
-			for i, client := range visitors {
-				name := queries[i%2]
-				if r.has("hosts") {
-					name = queries[0]
-				}
-				got = append(got, [2][]netip.Addr{addressesIn(s, name[0], client), addressesIn(s, name[1], client)})
-			}
-			asking <- got
-		})
-		synctest.Wait()
-	}
-
-	select {
-	case got := <-seen.asking:
-		seen.asking = nil
-		r.checkAnswers(n, seen, got)
-	default:
-		if r.now()-seen.askedAt > 2*time.Second+lookStep {
-			r.fail("working answers", "node %s does not answer", n.host)
-		}
-	}
-}
-
-func (r *referee) checkAnswers(n *node, seen *nodeState, got answers) {
-	given := map[netip.Addr]bool{}
-	for _, both := range got {
-		a, aaaa := both[0], both[1]
-		if len(a) == 0 && r.now() >= 0 && r.now()-r.changedAt > afterFault {
-			r.failUnless(r.hidden(n.host, addrsOf(resolverHost)[0]), "working answers", "node %s gives no IPv4 address", n.host)
-		}
-		for _, addr := range slices.Concat(a, aaaa) {
-			given[addr] = true
-		}
-		if r.policy == "failover" && len(a) > 0 && len(aaaa) > 0 && hostAt(a[0]) != hostAt(aaaa[0]) &&
-			hostAt(a[0]) != fallbackHost && r.worksFor(a[0], afterFault) {
-			r.failUnless(r.states[a[0]].excuse, "one server", "node %s gives %s and %s", n.host, a[0], aaaa[0])
-		}
-	}
-
-	list := slices.SortedFunc(maps.Keys(given), netip.Addr.Compare)
-	if text := fmt.Sprint(list); text != seen.answers && r.policy != "weighted" {
-		seen.answers = text
-		r.note("%s gives %s", n.host, text)
-	}
-	for _, addr := range list {
-		r.checkGiven(n.host, addr)
-		if _, calm := seen.givenAt[hostAt(addr)]; addr.Is4() && (calm || r.now() < 0 && r.now() > -3*time.Second) {
-			seen.givenAt[hostAt(addr)] = r.now()
-		}
-	}
-	r.checkMoves(n.host, seen)
-	if r.has("manual") && len(list) > 0 {
-		r.checkReturn(n.host, seen, given[addrsOf("a")[0]])
-	}
-}
-
-func (r *referee) worksFor(addr netip.Addr, d time.Duration) bool {
-	return r.states[addr].quality == works && r.now()-r.states[addr].since > d
-}
-
-// checkGiven checks the promise that clients get no failing or drained address while the policy allows a better one.
-func (r *referee) checkGiven(host string, addr netip.Addr) {
-	s, drain := r.states[addr], r.drains[hostAt(addr)]
-	s.lastGiven = r.now()
-	limit, drained := afterFault, r.isWhole(drain, host) && drain.knows[host] && (addr.Is4() || r.namesServers())
-	if s.quality == inPart && !drained {
-		limit = afterPartial
-	}
-	if s.quality == works && !drained || r.now()-r.changedAt <= limit {
-		return
-	}
-
-	excuse := ""
-	for _, other := range r.addresses {
-		if r.mayBeWhole(hostAt(other), host) || addr.Is4() && other.Is6() {
-			continue
-		}
-		// A server that fails in part is still better than a dead one. The fallback is for when all are dead, and so is
-		// what clients have left with return=manual.
-		better := r.states[other].quality < s.quality && r.network.way(internet, other, webPort) == works
-		if r.states[other].quality == inPart && r.now()-r.changedAt <= afterPartial {
-			better = false
-		}
-		if drained && s.quality == works {
-			better = hostAt(other) != fallbackHost && !r.states[other].failed && r.states[other].excuse == ""
-		}
-		if r.policy == "failover" && other.Is6() && s.quality != dead { // AAAA follows A
-			better = better && r.states[addrsOf(hostAt(other))[0]].quality < r.states[addrsOf(hostAt(addr))[0]].quality
-		}
-		left := r.has("manual") && hostAt(other) < hostAt(addr) && (r.states[other].failed || r.states[other].excuse != "")
-		if !better || (left || hostAt(other) == fallbackHost) && s.quality == inPart {
-			continue
-		}
-
-		if excuse = r.hidden(host, other); !drained && !r.meets(host, addr) {
-			excuse = unseen
-		}
-		if left && r.hasLostWitnesses(host) {
-			excuse = cmp.Or(excuse, cutOrDead)
-		}
-		if s.quality == inPart && r.followsClients(host, addr) {
-			excuse = cmp.Or(excuse, ownTraffic)
-		}
-		if excuse == "" {
-			r.fail("working answers", "node %s gives %s, and not %s", host, addr, other)
-			return
-		}
-	}
-	if excuse != "" {
-		r.failUnless(excuse, "working answers", "node %s gives %s", host, addr)
-	}
-}
-
-// hasLostWitnesses reports whether a node hears no other, and reaches no witness, although it has some.
-func (r *referee) hasLostWitnesses(host string) bool {
-	return len(r.looks[host].hears) == 1 && r.witnesses != "" && !slices.ContainsFunc(letters(r.witnesses), func(w string) bool {
-		return r.network.way(host, addrsOf(w)[0], witnessPort) != dead
-	})
-}
-
-// followsClients reports whether loss has hit colos of two upstreams, as if it moved with the clients, and the node says
-// that it does not know.
-func (r *referee) followsClients(host string, addr netip.Addr) bool {
-	elsewhere := func(other netip.Addr) bool {
-		return r.states[other].failed && r.upstreamOf[hostAt(other)] != r.upstreamOf[hostAt(addr)]
-	}
-	doubts := func(c api.Colo) bool { return c.Name == hostAt(addr) && strings.Contains(c.Uplinks[0].Reason, doubt) }
-	return slices.ContainsFunc(r.addresses, elsewhere) && slices.ContainsFunc(r.nodes[host].status().Colos, doubts)
-}
-
-// namesServers reports whether the files say which IPv6 address belongs to a drained IPv4 address.
-func (r *referee) namesServers() bool {
-	return r.policy == "failover" || r.policy == "weighted" || r.has("sources") ||
-		strings.HasPrefix(r.setup.nodes, r.servers)
-}
-
-// troubleOf reports whether a server has ever failed for clients, or was drained. If not, it may return an excuse.
-func (r *referee) troubleOf(server string) (felt bool, excuse string) {
-	for _, addr := range r.addrs(server) {
-		felt, excuse = felt || r.states[addr].failed, max(excuse, r.states[addr].excuse)
-	}
-	return felt, excuse
-}
-
-// isSound reports whether a server has always worked, for clients and for all nodes.
+// isSound reports whether clients have no reason to be away from a server, in this world or in a twin.
 func (r *referee) isSound(server string) bool {
-	return !slices.ContainsFunc(r.addrs(server), func(addr netip.Addr) bool {
-		return r.states[addr].failed || r.states[addr].missed || r.states[addr].excuse != ""
-	})
+	return !r.records[server].felt.lingers(r.now()) && !r.records[server].doubted.lingers(r.now())
 }
 
 func (r *referee) allSound() bool {
 	return util.Count(letters(r.servers), r.isSound) == len(r.servers)
-}
-
-// checkMoves checks the promise that a fault which no client feels moves nobody for long.
-func (r *referee) checkMoves(host string, seen *nodeState) {
-	for server, at := range seen.givenAt {
-		felt, excuse := r.troubleOf(server)
-		if r.now()-max(at, seen.since) > longMove && !felt && r.drains[server] == nil {
-			r.failUnless(excuse, "no needless move", "node %s has not given server %s since %v", host, server, at)
-		}
-	}
-}
-
-// checkReturn checks that with return=manual, no node sends clients back to the primary before the operator does.
-func (r *referee) checkReturn(host string, seen *nodeState, givesPrimary bool) {
-	standbyFailed, standbyHidden := r.troubleOf("b")
-	if r.drains["a"] != nil || r.drains["b"] != nil || standbyFailed || r.phase != nil {
-		return
-	}
-
-	if seen.standby += lookStep; givesPrimary {
-		seen.standby = 0
-	}
-	seen.failedOver = seen.failedOver || seen.standby > 3*time.Second && r.states[addrsOf("a")[0]].failed
-	known := slices.ContainsFunc(seen.hears, func(h string) bool { return r.looks[h].failedOver })
-	if !seen.failedOver && r.network.way(host, addrsOf(fallbackHost)[0], gossipPort) == inPart && r.now()-r.changedAt <= afterPartial {
-		standbyHidden = cutOrDead // it may not have heard another node yet
-	}
-	if givesPrimary && known && (!seen.gavePrimary || r.now()-r.changedAt > afterFault) {
-		r.failUnless(standbyHidden, "return by hand", "node %s gives the primary again", host)
-	}
-	seen.gavePrimary = givesPrimary
 }
 
 // serverNamed returns the server that status or a notification names, or "".
@@ -601,31 +350,28 @@ func (r *referee) serverNamed(name string) string {
 	return ""
 }
 
-// untrue says what is wrong with the claim that a server fails, and returns the excuse for it.
-func (r *referee) untrue(server, reason string) (wrong, excuse string) {
-	felt, excuse := r.troubleOf(server)
-	for _, cause := range []string{"connection refused", "status 502"} {
-		if strings.Contains(reason, cause) && !r.states[addrsOf(server)[0]].causes[cause] {
+// untrue says what is wrong with a node's claim that a server failed at a time, and returns the excuse for it.
+func (r *referee) untrue(host, server, reason string, at time.Duration) (wrong, excuse string) {
+	for _, cause := range causes {
+		if strings.Contains(reason, cause) && !r.records[server].causes[cause] {
 			return "a cause that server " + server + " never had: " + reason, ""
 		}
 	}
 
 	switch {
-	case felt:
+	case r.records[server].felt.lingers(at):
 		return "", ""
 	case strings.Contains(reason, "timeout (1 of ") && !strings.Contains(reason, doubt) && !strings.Contains(reason, "no majority"):
 		return "one node blames server " + server + " without doubt: " + reason, ""
 	}
-	return "server " + server + " is blamed: " + reason, excuse
+	return "server " + server + " is blamed: " + reason, r.suspicion(host, server, at)
 }
 
-// upstreamFailed reports whether an upstream, or two colos behind it, have ever failed.
-func (r *referee) upstreamFailed(name string) bool {
-	return slices.ContainsFunc(r.events, func(e *event) bool { return e.on == name }) ||
-		util.Count(letters(r.servers), func(server string) bool {
-			felt, excuse := r.troubleOf(server)
-			return r.upstreamOf[server] == name && (felt || excuse != "")
-		}) >= 2
+// upstreamFailed reports whether an upstream, or two colos behind it, had trouble at a time, for all that a node knows.
+func (r *referee) upstreamFailed(host, name string, at time.Duration) bool {
+	return util.Count(letters(r.servers), func(server string) bool {
+		return r.upstreamOf[server] == name && (r.records[server].felt.lingers(at) || r.suspicion(host, server, at) != "")
+	}) >= 2
 }
 
 // status returns the status of a node, without what concerns only the greedy customer.
@@ -663,8 +409,8 @@ func (r *referee) checkStatus(host string, st api.Status) {
 		if server == "" {
 			continue
 		}
-		if wrong, excuse := r.untrue(server, reason); wrong != "" {
-			if blames[name] = seen.blames[name] + 2*time.Second; blames[name] > afterFault {
+		if wrong, excuse := r.untrue(host, server, reason, r.now()); wrong != "" {
+			if blames[name] = seen.blames[name] + statusStep; blames[name] > afterFault {
 				r.failUnless(excuse, "true status", "node %s: %s", host, wrong)
 			}
 		}
@@ -672,29 +418,35 @@ func (r *referee) checkStatus(host string, st api.Status) {
 	seen.blames = blames
 
 	for _, u := range st.Upstreams {
-		if u.Measured == steering.UpstreamFailing && !r.upstreamFailed(u.Name) {
+		if u.Measured == steering.UpstreamFailing && !r.upstreamFailed(host, u.Name, r.now()) {
 			r.fail("true status", "node %s blames upstream %s: %s", host, u.Name, u.Reason)
 		}
 	}
 
-	if api.Wrong(st.Findings) || r.now()-r.changedAt <= afterPartial {
+	if api.Wrong(st.Findings) {
 		return
 	}
-	for addr, s := range r.states {
-		if s.quality != works && r.drains[hostAt(addr)] == nil && r.meets(host, addr) && !r.has("hosts") {
+	for _, addr := range r.addresses {
+		if r.mustReport(host, addr) {
 			r.fail("true status", "node %s says OK, and %s fails", host, addr)
 		}
 	}
 	for _, witness := range letters(r.witnesses) {
-		if r.network.way(host, addrsOf(witness)[0], witnessPort) == dead {
+		if r.now()-max(seen.witnessAt[witness], seen.since) > afterPartial {
 			r.fail("true status", "node %s says OK, and witness %s does not answer", host, witness)
 		}
 	}
 }
 
-// checkLevel checks the level of www in settled times.
+// mustReport reports whether an address has failed for so long that the status of a node must show it.
+func (r *referee) mustReport(host string, addr netip.Addr) bool {
+	return r.looks[host].knows[addr] && r.now()-r.states[addr].since > afterPartial && r.drains[hostAt(addr)] == nil &&
+		(addr.Is4() || !r.has("hosts"))
+}
+
+// checkLevel checks the level of www.
 func (r *referee) checkLevel(host string) {
-	if r.now()-r.changedAt <= afterPartial || r.now()-r.looks[host].since <= afterPartial {
+	if r.now()-r.looks[host].since <= afterPartial {
 		return
 	}
 
@@ -711,7 +463,7 @@ func (r *referee) levelsFor(host string) (best, worst string) {
 	servers := letters(r.servers)
 	gone := func(server string) bool {
 		addr := addrsOf(server)[0]
-		return r.states[addr].quality == dead && r.meets(host, addr) && r.drains[server] == nil && !r.has("hosts")
+		return r.states[addr].quality == dead && r.mustReport(host, addr)
 	}
 	drained := func(server string) bool {
 		d := r.drains[server]
@@ -731,12 +483,13 @@ func (r *referee) levelsFor(host string) (best, worst string) {
 		best = api.EffectOK
 	}
 
-	switch all := r.allSound(); {
+	inUse := func(server string) bool { return r.isSound(server) && !r.isLeft(server) }
+	switch all := util.Count(servers, inUse) == len(servers); {
 	case all && len(r.drains) == 0:
 		return best, api.EffectOK
 	case all:
 		return best, api.EffectMaintenance
-	case r.policy == "failover" && r.isSound("a"):
+	case r.policy == "failover" && inUse("a"):
 		return best, api.EffectAtRisk
 	case slices.ContainsFunc(servers, r.isSound):
 		return best, api.EffectMoved
@@ -764,24 +517,20 @@ func (r *referee) notified(body []byte) {
 func (r *referee) checkNotifications() {
 	r.notesLock.Lock()
 	defer r.notesLock.Unlock()
-	missed := func(addr netip.Addr) bool { return r.states[addr].missed }
 	for _, m := range r.notes[r.checked:] {
-		cause := m.Incident.Cause
+		cause, host := m.Incident.Cause, m.Node[len("ns-"):]
+		began := min(m.Incident.Start.Sub(r.zero), r.now())
 		r.announced[m.Incident.ID] = m.Event == "incident.open"
 		r.shared[m.Incident.ID] = false
-		if cause.Kind == "node" && !r.looks[cause.Name[len("ns-"):]].unheard {
+		if cause.Kind == "node" && !r.looks[cause.Name[len("ns-"):]].unheard.lingers(began) {
 			r.fail("true notifications", "%s blames node %s", m.Node, cause.Name)
 		}
-		if cause.Kind == "upstream" && !r.upstreamFailed(cause.Name) {
+		if cause.Kind == "upstream" && !r.upstreamFailed(host, cause.Name, began) {
 			r.fail("true notifications", "%s blames upstream %s", m.Node, cause.Name)
 		}
 		if server := r.serverNamed(cause.Name); server != "" && cause.Kind != "operator" && r.drains[server] == nil &&
 			!strings.Contains(cause.Words, customerZone) {
-			if wrong, excuse := r.untrue(server, cause.Words); wrong != "" {
-				// In the first seconds of a fault, a node may not have noticed yet that it is its own.
-				if strings.Contains(cause.Words, doubt) && slices.ContainsFunc(r.addrs(server), missed) {
-					excuse = cmp.Or(excuse, cutOrDead)
-				}
+			if wrong, excuse := r.untrue(host, server, cause.Words, began); wrong != "" {
 				r.failUnless(excuse, "true notifications", "%s: %s", m.Node, wrong)
 			}
 		}
@@ -790,7 +539,7 @@ func (r *referee) checkNotifications() {
 
 	for _, m := range r.notes {
 		sender := m.Node[len("ns-"):]
-		if r.nodes[sender].serves() && len(r.looks[sender].hears) > 1 && r.now()-max(r.changedAt, m.Sent.Sub(r.zero)) > afterFault {
+		if r.nodes[sender].serves() && len(r.sources(sender)) > 1 && r.now()-m.Sent.Sub(r.zero) > afterFault {
 			r.shared[m.Incident.ID] = true
 		}
 	}
@@ -802,7 +551,7 @@ func (r *referee) goesOn(eventsOver bool) bool {
 	if !eventsOver || r.now()%time.Second != 0 {
 		return true
 	}
-	if r.phase == nil && r.now()-r.changedAt > afterFault && !r.drainsChange() {
+	if r.phase == nil && r.now()-r.endsFrom > afterFault && !r.drainsChange() {
 		r.phase, r.phaseEnds = r.agreed, r.now()+toAgree
 	}
 
@@ -853,15 +602,15 @@ func (r *referee) agreed() bool {
 
 	first := r.nodes[r.setup.nodes[:1]].service.control
 	for _, left := range r.nodes[r.setup.nodes[:1]].status().Left {
-		if felt, excuse := r.troubleOf(r.serverNamed(left.Left)); !felt {
-			r.failUnless(excuse, "no move for good", "clients have left %s: %s", left.Left, left.Reason)
+		if !r.records[r.serverNamed(left.Left)].leftRight {
+			r.fail("no move for good", "clients have left %s: %s", left.Left, left.Reason)
 		}
 	}
 	for server := range r.drains {
 		_ = first.Undrain(r.t.Context(), steering.Place(r.placeOf(server)), "", "") // it may have ended
 		r.ordered(&event{on: server, other: r.setup.nodes[:1]}, false)
 	}
-	r.changedAt, r.phase, r.phaseEnds = r.now(), r.calm, r.now()+toCalm
+	r.phase, r.phaseEnds = r.calm, r.now()+toCalm
 	return true
 }
 
@@ -872,13 +621,13 @@ func (r *referee) calm() bool {
 			return "clients have not returned"
 		}
 		for _, problem := range st.Problems {
-			if !strings.HasPrefix(problem, "no node has a result") || strings.ContainsAny(r.setup.nodes, r.ipv6) {
+			if !r.isPermanent(problem) {
 				return problem
 			}
 		}
-		for server, at := range r.looks[st.Node[len("ns-"):]].givenAt {
-			if r.now()-at > afterFault {
-				return "it does not give server " + server
+		for _, v := range r.looks[st.Node[len("ns-"):]].clients {
+			if away := v.home &^ v.servers; away != 0 {
+				return "it does not give server " + away.list()[0]
 			}
 		}
 
@@ -896,4 +645,10 @@ func (r *referee) calm() bool {
 		return ""
 	})
 	return r.done
+}
+
+// isPermanent reports whether a problem in status has a cause that this world never removes.
+func (r *referee) isPermanent(problem string) bool {
+	return strings.HasPrefix(problem, "no node has a result") && !strings.ContainsAny(r.setup.nodes, r.ipv6) ||
+		strings.HasPrefix(problem, "the clock of") && slices.ContainsFunc(r.events, func(e *event) bool { return e.kind == "clock" })
 }

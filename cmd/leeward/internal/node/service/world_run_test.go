@@ -1,3 +1,5 @@
+//go:debug randseednop=0
+
 package service
 
 import (
@@ -5,7 +7,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
+	"math/rand"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -80,13 +82,15 @@ func runWorld(t *testing.T, s *story, seed uint64) (r *referee, timeline []strin
 
 // inWorld builds a world, and calls run in virtual time. Afterwards it stops the nodes.
 func inWorld(t *testing.T, s *story, seed uint64, run func(*world)) {
+	//lint:ignore SA1019 memberlist and Raft draw from the global source
+	rand.Seed(int64(seed))
+
 	dir, database := t.TempDir(), city(t, 6)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC))) // virtual time begins in 2000
 		w := &world{story: s, t: t, dir: dir, zero: time.Now().Add(warmUp), nodes: map[string]*node{}}
 		w.referee = newReferee(w)
-		w.network = &network{setup: &s.setup, notify: w.referee.notified, random: rand.New(rand.NewPCG(seed, 1)),
-			decks: map[deck][]int{}, ports: map[string]*port{}}
+		w.network = newNetwork(&s.setup, seed, w.referee.notified)
 		w.build(database)
 		run(w)
 
@@ -136,6 +140,10 @@ func (w *world) plan(e *event) {
 		}
 	}
 
+	if e.kind == "boot" {
+		defer w.plan(&event{at: e.at, lasts: bootTime, kind: "crash", on: e.on})
+	}
+
 	length := cmp.Or(e.every, e.lasts)
 	for at := e.at; at == e.at || at < e.at+e.lasts; at += 2 * max(length, 1) {
 		if add(at, "begins:", begin); e.lasts > 0 {
@@ -157,8 +165,13 @@ func (w *world) actions(e *event) (begin, end func()) {
 		return func() { w.greed(e, dns.ClassINET) }, func() { w.greed(e, dns.ClassNONE) }
 	case "restart", "wipe":
 		return func() { w.halt(e.on, false) }, func() { w.start(e.on, e.kind == "wipe") }
-	case "host":
-		return func() { w.network.set(e, true); w.halt(e.on, true) }, func() { w.network.set(e, false); w.start(e.on, false) }
+	case "crash":
+		return func() { w.halt(e.on, true) }, func() { w.start(e.on, false) }
+	case "host", "reinstall":
+		return func() { w.network.set(e, true); w.halt(e.on, true) },
+			func() { w.network.set(e, false); w.start(e.on, e.kind == "reinstall") }
+	case "clock":
+		return nil, nil
 	}
 	return func() { w.network.set(e, true) }, func() { w.network.set(e, false) }
 }
@@ -357,7 +370,7 @@ func (w *world) start(host string, wiped bool) {
 	}
 
 	load := func() (*config.Config, error) {
-		o := config.Options{File: filepath.Join(w.dir, host, "leeward.yaml"), Addresses: w.addrs(host), Version: "0.4.0"}
+		o := config.Options{File: filepath.Join(w.dir, host, "leeward.yaml"), Addresses: w.addrs(host), Version: "0.5.0"}
 		if w.hasColos() {
 			o.Environ = []string{"LEEWARD_NODE_COLO=" + host}
 		}
@@ -371,7 +384,9 @@ func (w *world) start(host string, wiped bool) {
 	w.must(err)
 
 	log := slog.New(slog.NewTextHandler(nodeLog{w, host}, &slog.HandlerOptions{ReplaceAttr: brief}))
-	s := New(Options{Start: settings.Start{Config: cfg, Source: settings.Source{Read: load}}, Version: "0.4.0", Logger: log})
+	skew := w.skewOf(host)
+	s := New(Options{Start: settings.Start{Config: cfg, Source: settings.Source{Read: load}}, Version: "0.5.0", Logger: log,
+		Now: func() time.Time { return time.Now().Add(skew) }})
 	n.service, n.process = s, &process{w.network, host, make(chan struct{})}
 
 	n.running.Store(s)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"testing"
 	"time"
 
 	"leeward/internal/util"
@@ -40,32 +41,77 @@ func (s *setup) hasColos() bool           { return len(s.upstreamOf) > 0 }
 
 func letters(hosts string) []string { return strings.Split(hosts, "") }
 
-// event is a fault, or the work of an operator. Faults of the network are in event.drops. The others are:
+// event is a fault, or the work of an operator. Faults of the network are in event.drops. Of these, link spares the
+// node other, which runs on that server under another address, and hoster cuts off all servers and nodes except
+// the one that it names. The other events are:
 //
-//	host      the host loses power, and its node is killed
-//	refuse    the web server is stopped
-//	error     it answers with status 502
-//	hang      it accepts connections, and never answers
-//	late      it answers after 2.5 s
-//	edit      a node gets a new URL for the check, and the others get it at the end
-//	drain     the server is drained at the node other; without an end, until the world has been checked
-//	plan      the same, but the drain begins planLead later
-//	restart   the node is stopped, and started at the end
-//	wipe      the same, and it loses its state
-//	update    the node gets a dynamic update
-//	greed     a customer puts many checks on the server other, and has many failovers with return=manual; needs voters
+//	host          the host loses power, and its node is killed
+//	reinstall     the same, and it returns without its state
+//	boot          it loses power for bootTime, and then its node runs without an address until the end
+//	crash         only the node is killed
+//	refuse        the web server is stopped
+//	error         it answers with status 502
+//	hang          it accepts connections, and never answers
+//	late          it answers after 2.5 s
+//	limit         it answers the node other with status 429; without other, everybody
+//	certificate   all web servers have a bad certificate
+//	ca            the node accepts no certificate
+//	clock         the clock of the node is wrong by the duration other, for the whole world
+//	edge          the provider gives the node other a dead address of the host; only for twins
+//	edit          a node gets a new URL for the check, and the others get it at the end
+//	drain         the server is drained at the node other; without an end, until the world has been checked
+//	plan          the same, but the drain begins planLead later
+//	restart       the node is stopped, and started at the end
+//	wipe          the same, and it loses its state
+//	update        the node gets a dynamic update
+//	greed         a customer puts many checks on the server other, and has many lasting failovers; needs voters
 type event struct {
 	at, lasts       time.Duration // a fault with at < 0 is there before the nodes start
 	kind, on, other string
 	share           int           // in percent of packets, requests or drained clients; 0: all
 	every           time.Duration // the fault comes and goes after this time; 0: it stays
 	over            time.Duration // clients take this long to leave a drained server, and to return; 0: at once
+	burst           time.Duration // packets are lost for this long at a time; 0: one by one
 }
 
-const planLead = 10 * time.Second
+const (
+	planLead = 10 * time.Second
+	bootTime = 500 * time.Millisecond
+)
 
-func (e *event) isOfWebServer() bool {
-	return e.kind == "refuse" || e.kind == "error" || e.kind == "hang" || e.kind == "late"
+// spoils reports whether a fault makes a host's requests to a web server fail, although the packets arrive.
+func (e *event) spoils(from, server string) bool {
+	switch e.kind {
+	case "refuse", "error", "hang", "late", "limit":
+		return e.on == server && (e.other == "" || e.other == from)
+	case "ca":
+		return e.on == from
+	}
+	return e.kind == "certificate" && server != fallbackHost
+}
+
+func (e *event) isFault() bool {
+	return !slices.Contains([]string{"edit", "drain", "plan", "restart", "update", "greed"}, e.kind)
+}
+
+// hasSeveralFaults reports whether two faults are present at the same time.
+func (s *story) hasSeveralFaults() bool {
+	faults := util.Filter(s.events, (*event).isFault)
+	return slices.ContainsFunc(faults, func(a *event) bool {
+		return slices.ContainsFunc(faults, func(b *event) bool {
+			return a != b && a.at <= b.at && (b.at < a.at+a.lasts || a.lasts == 0)
+		})
+	})
+}
+
+// skewOf returns by how much the clock of a node is ahead.
+func (s *story) skewOf(host string) (skew time.Duration) {
+	for _, e := range s.events {
+		if e.kind == "clock" && e.on == host {
+			skew, _ = time.ParseDuration(e.other)
+		}
+	}
+	return skew
 }
 
 // overText returns the value of --over.
@@ -83,6 +129,9 @@ func (e *event) what() string {
 	}
 	if e.every > 0 {
 		text += fmt.Sprint(" every=", e.every)
+	}
+	if e.burst > 0 {
+		text += fmt.Sprint(" burst=", e.burst)
 	}
 	if e.over > 0 {
 		text += fmt.Sprint(" over=", e.over)
@@ -142,7 +191,7 @@ func parseStory(text string) (s *story, err error) {
 			err = cmp.Or(err, problem)
 			s.events = append(s.events, &event{duration(words[0]), duration(words[1]), words[2], words[3],
 				strings.Join(words[4:], ""), share, duration(cmp.Or(values["every"], "0s")),
-				duration(cmp.Or(values["over"], "0s"))})
+				duration(cmp.Or(values["over"], "0s")), duration(cmp.Or(values["burst"], "0s"))})
 		}
 	}
 	return s, err
@@ -195,6 +244,10 @@ func drawStory(seed uint64) *story {
 
 	if d.chance(25) {
 		s.with = append(s.with, "sources")
+	}
+	if d.chance(8) {
+		skew := d.oneOf("3s", "-3s", "40s", "-40s", "10m", "-10m")
+		s.events = append(s.events, &event{at: -warmUp, kind: "clock", on: d.host(s.nodes), other: skew})
 	}
 
 	s.sortEvents()
@@ -257,7 +310,7 @@ func (d dice) fault(s *setup) *event {
 	all := s.servers + s.nodes
 	e := &event{at: d.seconds(0, 30), lasts: d.seconds(40, 100), on: d.host(s.servers[:1] + s.servers)}
 	e.kind = d.oneOf("host", "host", "refuse", "error", "error", "hang", "firewall", "link", "link", "link", "inbound",
-		"outbound", "ipv4", "ipv6", "gossip", "egress", "path", "oneway")
+		"outbound", "ipv4", "ipv6", "gossip", "egress", "path", "oneway", "reinstall", "boot", "crash", "ca", "limit", "dns", "hoster")
 	if s.hasColos() && d.chance(35) {
 		e.kind = d.oneOf("upstream", "border")
 	}
@@ -265,8 +318,13 @@ func (d dice) fault(s *setup) *event {
 	switch e.kind {
 	case "host", "link", "inbound", "outbound", "ipv4", "ipv6":
 		e.on = d.host(all + s.servers[:1])
-	case "gossip", "egress":
+		if e.kind == "link" && !strings.Contains(s.nodes, e.on) && len(s.nodes) == 2 && d.chance(30) {
+			e.other = d.host(s.nodes)
+		}
+	case "gossip", "egress", "reinstall", "boot", "crash", "ca", "dns", "hoster":
 		e.on = d.host(s.nodes)
+	case "limit":
+		e.other = d.host(s.nodes)
 	case "path", "oneway":
 		e.on = d.host(s.nodes)
 		e.other = d.host(strings.ReplaceAll(all, e.on, ""))
@@ -281,7 +339,10 @@ func (d dice) fault(s *setup) *event {
 	switch {
 	case partly && d.chance(45):
 		e.share = []int{25, 25, 38, 50}[d.IntN(4)]
-	case d.chance(15):
+		if e.kind != "error" && e.kind != "hang" && d.chance(30) {
+			e.burst = d.seconds(0.1, 1)
+		}
+	case d.chance(15) && e.kind != "reinstall" && e.kind != "boot":
 		e.every = d.seconds(3, 20)
 	case d.chance(20):
 		e.lasts = d.seconds(1, 20)
@@ -311,4 +372,13 @@ func (d dice) work(s *setup) []*event {
 		return []*event{e, {at: e.at + 5*time.Second, lasts: e.lasts - 8*time.Second, kind: "refuse", on: e.on}}
 	}
 	return []*event{e}
+}
+
+func mustParse(t *testing.T, text string) *story {
+	t.Helper()
+	s, err := parseStory(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
 }

@@ -3,14 +3,11 @@ package service
 import (
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"leeward/dnsserver/interop/testenv"
 )
@@ -20,91 +17,75 @@ import (
 //	world_story_test.go     a set-up and its events, as text or drawn from a seed
 //	world_network_test.go   hosts, faults and sockets
 //	world_run_test.go       starts the nodes, and makes the events happen
-//	world_referee_test.go   the promises, and the excuses
+//	world_referee_test.go   the promises about status, notifications and the end
+//	world_answers_test.go   the promises about answers
+//	world_twins_test.go     what a node can know, and the excuses
+//	world_score_test.go     scores, their limits, and long runs
 //	world_drains_test.go    the promises of partial, slow and planned drains, and stories that have them
 //	world_edits_test.go     other stories: two nodes are edited through deaths, cuts and recoveries
 
 var (
 	firstWorld  = flag.Uint64("world", 1, "seed of the first world of TestWorlds")
 	worldCount  = flag.Uint64("worlds", 100, "number of worlds that TestWorlds draws")
-	worldsFor   = flag.Duration("worlds-for", 0, "draw worlds for this time instead")
 	timelineAll = flag.Bool("timeline", false, "print the timelines of worlds that pass, too")
 )
 
-// tell runs a story, and fails the test if a promise is broken. A few hard worlds break one now and then, so without
-// -worlds-for, it takes three runs in a row.
+// tell runs a story once, and fails the test if the score is beyond its limits.
 func tell(t *testing.T, s *story, seed uint64) *referee {
 	r, timeline := runWorld(t, s, seed)
-	for run := uint64(1); run < 3 && *worldsFor == 0 && r != nil && len(r.broken) > 0; run++ {
-		t.Logf("run %d: %s", run, strings.Join(r.broken, "; "))
-		r, timeline = runWorld(t, s, seed+run<<32)
-	}
 	if r == nil {
 		t.Fatalf("seed %d:\n%s", seed, s)
 	}
 
-	report := fmt.Sprintf("seed %d:\n%s\n%s", seed, s, strings.Join(timeline, "\n"))
-	if len(r.broken) > 0 {
-		t.Errorf("broken: %s\n%s", strings.Join(r.broken, "\nbroken: "), report)
+	report := fmt.Sprintf("%s\nseed %d:\n%s\n%s", &r.score, seed, s, strings.Join(timeline, "\n"))
+	if over := r.beyond(limitsOf(t)); over != nil {
+		t.Errorf("over the limit: %s\nbroken: %s\n%s", over, strings.Join(r.Broken, "\nbroken: "), report)
 	} else if *timelineAll {
 		t.Log(report)
 	}
 	return r
 }
 
-// TestWorldsThatFailed runs the stories in testdata/worlds. Go does not repeat a run exactly, so each failure of
-// TestWorlds is kept there.
+// TestWorldsThatFailed runs the stories in testdata/worlds. Outside CI, it runs only the first with each kind of event.
 func TestWorldsThatFailed(t *testing.T) {
 	files, _ := filepath.Glob("testdata/worlds/*.txt")
+	kinds := map[string]bool{}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
 			text, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
 			}
-			s, err := parseStory(string(text))
-			if err != nil {
-				t.Fatal(err)
+
+			s, known := mustParse(t, string(text)), len(kinds)
+			for _, e := range s.events {
+				kinds[e.kind] = true
+			}
+			if len(kinds) == known {
+				testenv.Long(t)
 			}
 			tell(t, s, *firstWorld)
 		})
 	}
 }
 
-// TestWorlds draws worlds. With -v, it prints how often each excuse was needed, and the times to a working answer.
+// TestWorlds draws worlds. With -scores, it makes a long run.
 func TestWorlds(t *testing.T) {
-	testenv.Long(t)
-	excuses, waits, began := map[string]int{}, map[string][]time.Duration{}, time.Now()
-
-	count := uint64(0)
-	for ; *worldsFor == 0 && count < *worldCount || time.Since(began) < *worldsFor; count++ {
-		seed := *firstWorld + count
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			r := tell(t, drawStory(seed), seed)
-			for excuse := range r.excuses {
-				excuses[excuse]++
-			}
-			for fault, list := range r.waits {
-				waits[fault] = append(waits[fault], list...)
-			}
-		})
+	if *scoresFile != "" {
+		scoreWorlds(t)
+		return
 	}
 
-	t.Logf("%d worlds; with an excuse: %v", count, excuses)
-	for _, fault := range slices.Sorted(maps.Keys(waits)) {
-		list := slices.Sorted(slices.Values(waits[fault]))
-		t.Logf("%-20s %4d times: median %.1f s, 99 %% %.1f s, worst %.1f s", fault, len(list), list[len(list)/2].Seconds(),
-			list[len(list)*99/100].Seconds(), list[len(list)-1].Seconds())
+	testenv.Long(t)
+	for seed := *firstWorld; seed < *firstWorld+*worldCount; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { tell(t, drawStory(seed), seed) })
 	}
 }
 
 // Few drawn worlds stay at one level until the referee judges it. These do, for each level.
 func TestWorldHasEachLevel(t *testing.T) {
 	for _, events := range []string{"drain a b", "error b", "refuse a", "refuse a\n5s 60s error b"} {
-		s, err := parseStory("servers=ab nodes=ab policy=failover\n5s 60s " + events)
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := mustParse(t, "servers=ab nodes=ab policy=failover\n5s 60s "+events)
 		tell(t, s, 1)
 	}
 }
@@ -112,10 +93,7 @@ func TestWorldHasEachLevel(t *testing.T) {
 // A node that has been blind must judge a plan by what it sees afterwards.
 func TestWorldPlanAfterBlindness(t *testing.T) {
 	const events = "9.4s 57.7s link b share=50\n13.9s 90s host a\n58.5s 40s plan b b"
-	s, err := parseStory("servers=ab nodes=ab witnesses=w policy=weighted with=joined,sources\n" + events)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustParse(t, "servers=ab nodes=ab witnesses=w policy=weighted with=joined,sources\n"+events)
 
 	_, timeline := runWorld(t, s, 4700196)
 	var down bool
@@ -127,13 +105,9 @@ func TestWorldPlanAfterBlindness(t *testing.T) {
 	}
 }
 
-// A failure that has ended must not be in the state directory at the next start. The referee would excuse it, because
-// the server has failed once.
+// A failure that has ended must not be in the state directory at the next start.
 func TestWorldForgetsEndedFailure(t *testing.T) {
-	s, err := parseStory("servers=ab nodes=h policy=failover\n5s 10s refuse a\n200s 2s restart h")
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustParse(t, "servers=ab nodes=h policy=failover\n5s 10s refuse a\n200s 2s restart h")
 
 	_, timeline := runWorld(t, s, 1)
 	if _, after, _ := strings.Cut(strings.Join(timeline, "\n"), "ends: restart"); strings.Contains(after, "h gives") {
@@ -157,10 +131,7 @@ func TestWorldAnnouncesDeadNodeOnce(t *testing.T) {
 		{"servers=abc nodes=abc upstreams=x,y,z with=sources", "5s 200s host a", "open: colo; ended: colo"},
 		{"servers=abc nodes=abc upstreams=x,y,z", "5s 200s host a", "open: colo; ended: colo"},
 	} {
-		s, err := parseStory(row.setup + " policy=failover\n" + row.events)
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := mustParse(t, row.setup+" policy=failover\n"+row.events)
 
 		var got []string
 		for _, m := range tell(t, s, 1).notes {
@@ -180,10 +151,7 @@ func TestWorldAnnouncesDeadNodeOnce(t *testing.T) {
 func TestWorldAnnouncesDeadSourceOnce(t *testing.T) {
 	testenv.Long(t)
 	for _, fault := range []string{"refuse", "host", "hang", "error"} {
-		s, err := parseStory("servers=ab nodes=h policy=failover with=sources,apps\n5s 40s " + fault + " a")
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := mustParse(t, "servers=ab nodes=h policy=failover with=sources,apps\n5s 40s "+fault+" a")
 
 		r := tell(t, s, 1)
 		if len(r.notes) != 2 || r.notes[0].Incident.ID != r.notes[1].Incident.ID ||
@@ -201,10 +169,7 @@ func TestWorldGivesLeastBad(t *testing.T) {
 		"error a\n5s 180s late b",
 		"hang a\n5s 180s late b",
 	} {
-		s, err := parseStory("servers=ab nodes=h policy=failover\n5s 180s " + faults)
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := mustParse(t, "servers=ab nodes=h policy=failover\n5s 180s "+faults)
 
 		_, timeline := runWorld(t, s, 1)
 		during, _, _ := strings.Cut(strings.Join(timeline, "\n"), "ends: ")

@@ -84,8 +84,8 @@ func tryFailure(t *testing.T, s *story, hosts string) (list api.WeakPoints, down
 		time.Sleep(time.Until(time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)))
 		w := &world{story: s, t: t, dir: dir, zero: time.Now(), nodes: map[string]*node{}}
 		w.referee = newReferee(w)
-		w.network = &network{setup: &s.setup, notify: func([]byte) {}, random: rand.New(rand.NewPCG(1, 1)),
-			decks: map[deck][]int{}, ports: map[string]*port{}, faults: slices.Clone(s.events)}
+		w.network = newNetwork(&s.setup, 1, func([]byte) {})
+		w.network.faults = slices.Clone(s.events)
 		w.build(database)
 
 		delegation := ""
@@ -128,7 +128,7 @@ func (w *world) siteWorks() (ok bool) {
 
 		ok = false
 		for _, addr := range addressesIn(n.service, queries[0][0], visitors[0]) {
-			ok = ok || w.network.site(internet, addr) == works
+			ok = ok || w.network.present().site(internet, addr) == works
 		}
 		if !ok {
 			return false
