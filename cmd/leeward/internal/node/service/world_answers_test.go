@@ -34,6 +34,16 @@ var queries = func() (list [2][2][]byte) {
 	return list
 }()
 
+// forwarded adds the subnet of a client to a query.
+func forwarded(query []byte, client netip.Addr) []byte {
+	var m dns.Msg
+	_ = m.Unpack(query)
+	subnet := &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: client.AsSlice()}
+	m.SetEdns0(512, false).IsEdns0().Option = []dns.EDNS0{subnet}
+	query, _ = m.Pack()
+	return query
+}
+
 // addressesIn returns the addresses in a response.
 func addressesIn(s *Service, query []byte, client netip.Addr) (list []netip.Addr) {
 	var response dns.Msg
@@ -85,11 +95,14 @@ type answers [len(visitors)]struct {
 const mostDraws = 120
 
 // visit lets the visitors ask a node.
-func (s *setup) visit(node *Service, before [len(visitors)]visitor) (got answers) {
+func (s *setup) visit(node *Service, before [len(visitors)]visitor, overIPv6 bool) (got answers) {
 	for i, client := range visitors {
 		name, g := queries[i%2], &got[i]
 		if s.has("hosts") {
 			name = queries[0]
+		}
+		if overIPv6 {
+			name, client = [2][]byte{forwarded(name[0], client), forwarded(name[1], client)}, addrsOf(resolverHost)[1]
 		}
 
 		g.a, g.aaaa = addressesIn(node, name[0], client), addressesIn(node, name[1], client)
@@ -104,12 +117,12 @@ func (s *setup) visit(node *Service, before [len(visitors)]visitor) (got answers
 // ask checks the answers of a node. If it makes the visitors wait, a later look does.
 func (r *referee) ask(n *node, seen *nodeState) {
 	if seen.asking == nil {
-		s, before, asking := n.service, seen.clients, make(chan answers, 1)
+		s, before, overIPv6, asking := n.service, seen.clients, seen.overIPv6, make(chan answers, 1)
 		if seen.asking, seen.askedAt = asking, r.now(); s.View().Waits {
-			r.pending.Go(func() { asking <- r.visit(s, before) })
+			r.pending.Go(func() { asking <- r.visit(s, before, overIPv6) })
 			synctest.Wait()
 		} else {
-			asking <- r.visit(s, before)
+			asking <- r.visit(s, before, overIPv6)
 		}
 	}
 

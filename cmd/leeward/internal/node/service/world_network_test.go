@@ -74,11 +74,13 @@ func (f flow) back() flow { return flow{f.to, f.from, f.ipv6, f.port, false, f.o
 // drops reports whether a fault concerns a flow.
 func (e *event) drops(f flow, s *setup) bool {
 	touches, upstreamOf := f.from == e.on || f.to == e.on, s.upstreamOf
+	if (f.from == e.other || f.to == e.other) && e.kind != "path" && e.kind != "oneway" && e.kind != "edge" {
+		return false
+	}
+
 	switch e.kind {
-	case "host", "reinstall", "boot":
+	case "host", "reinstall", "boot", "link":
 		return touches
-	case "link":
-		return touches && f.from != e.other && f.to != e.other
 	case "hoster":
 		hosted := func(host string) bool { return host != e.on && strings.Contains(s.servers+s.nodes, host) }
 		return (hosted(f.from) || hosted(f.to)) && (e.other == "" || f.ipv6 == (e.other == "ipv6"))

@@ -41,7 +41,7 @@ func (s *setup) hasColos() bool           { return len(s.upstreamOf) > 0 }
 
 func letters(hosts string) []string { return strings.Split(hosts, "") }
 
-// event is a fault, or the work of an operator. Faults of the network are in event.drops. Of these, link spares the
+// event is a fault, or the work of an operator. Faults of the network are in event.drops. Those of one host spare the
 // node other, which runs on that server under another address, and hoster cuts off all servers and nodes except
 // the one that it names. The other events are:
 //

@@ -174,7 +174,7 @@ func (s *setup) possibleFaults() []*event {
 				add(server, node, "edge")
 			}
 			if !strings.Contains(s.nodes, server) {
-				add(server, node, "link")
+				add(server, node, "link", "ipv4", "ipv6")
 			}
 		}
 	}
@@ -223,6 +223,7 @@ func (s situation) twins(host string, running []string, past []*event) (list []s
 type knowledge struct {
 	// These fields describe the present situation.
 	reached  bool                     // by clients
+	overIPv6 bool                     // and only so
 	hears    map[string]time.Duration // since when; it hears itself
 	unseen   map[netip.Addr]bool
 	opposite []choice           // those that are right in a twin
@@ -255,6 +256,7 @@ func (r *referee) findTwins() {
 	choices := r.choices()
 	for host, k := range r.looks {
 		before := k.hears
+		k.overIPv6 = r.truth.way(internet, addrsOf(host)[0], dnsPort) == dead
 		k.reached, k.hears = r.truth.answers(host), map[string]time.Duration{}
 		k.unseen, k.opposite, k.worst = map[netip.Addr]bool{}, nil, map[string]quality{}
 		if !slices.Contains(running, host) {
