@@ -324,6 +324,9 @@ func (r *referee) mostMoves() (most int) {
 		if most += 2; e.isFault() && (e.every > 0 || e.share > 0) {
 			most += 6
 		}
+		if e.kind == "hoster" || e.kind == "upstream" || e.kind == "border" { // its servers leave and return one by one
+			most += len(r.servers) - 2
+		}
 	}
 	return most
 }

@@ -272,12 +272,14 @@ func (r *referee) findTwins() {
 			}
 		}
 
+		// If no node probes an address, and the files do not name its server, it may belong to any.
+		unprobed := !r.namesServers() && !slices.ContainsFunc(r.truth.group(host, running), r.hasIPv6)
 		for _, twin := range r.truth.twins(host, running, r.past) {
 			in := map[netip.Addr]quality{}
 			for _, addr := range r.addresses {
 				if in[addr] = twin.forClients(host, addr); in[addr] > r.states[addr].quality {
 					k.worst[hostAt(addr)] = max(k.worst[hostAt(addr)], in[addr])
-				} else if in[addr] < r.states[addr].quality && len(twin.faults) < len(r.truth.faults) {
+				} else if in[addr] < r.states[addr].quality && (len(twin.faults) < len(r.truth.faults) || addr.Is6() && unprobed) {
 					k.unseen[addr] = true
 				}
 			}
