@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leeward/dnsserver/interop/testenv"
+	"leeward/internal/util"
 )
 
 // During an upgrade, nodes of an earlier release and of this one are in the same cluster, and must agree. This test
@@ -36,8 +37,9 @@ func TestJudgeAmongReleased(t *testing.T) {
 		})
 	})
 
-	// Facts do not show that an observer runs this release, so all of them must lead to its verdicts.
+	// Facts do not show that an observer runs one of these releases, so all facts must lead to their verdicts.
 	t.Run("0.3.0", func(t *testing.T) { judgeAmongReleased(t, "0.3.0", func(*Facts) {}) })
+	t.Run("0.4.0", func(t *testing.T) { judgeAmongReleased(t, "0.4.0", func(*Facts) {}) })
 }
 
 // releasedFacts hides the functions in Facts, which JSON cannot encode.
@@ -146,7 +148,9 @@ func judgeAmongReleased(t *testing.T, version string, addOld func(*Facts)) {
 			if seed%2 == 1 {
 				refuseAll(f.Sheets)
 			}
-			avoidCorrections(w.n, &f)
+			if util.Predates(version, 4) {
+				avoidCorrections(w.n, &f)
+			}
 			v = Judge(w.n, f)
 			want = append(want, fmt.Sprint(w.n.Digest(), " ", v.Digest()))
 			f.Before = nil

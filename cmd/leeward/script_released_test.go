@@ -99,14 +99,18 @@ func withEachRelease(t *testing.T, test func(*testing.T, release)) {
 }
 
 // TestScriptsWithReleased runs the scripts in testdata/released/script with each release, whose program is $RELEASED.
-// The scripts in a subdirectory such as 0.3.0 need that release or a later one.
+// The scripts in a subdirectory such as 0.3.0 need that release or a later one. Those in 0.3.0/only test what that
+// release lacks, so they run with no other.
 func TestScriptsWithReleased(t *testing.T) {
 	withEachRelease(t, func(t *testing.T, r release) {
 		const scripts = "testdata/released/script"
 		runScripts(t, scripts, "RELEASED="+r.program())
 
+		directories := []string{filepath.Join(scripts, r.version, "only")}
 		for _, since := range releases()[:slices.Index(releases(), r)+1] {
-			directory := filepath.Join(scripts, since.version)
+			directories = append(directories, filepath.Join(scripts, since.version))
+		}
+		for _, directory := range directories {
 			if _, err := os.Stat(directory); err == nil {
 				runScripts(t, directory, "RELEASED="+r.program())
 			}
