@@ -13,9 +13,12 @@ import (
 // Validator is a validating resolver. It forwards all queries for some zones to their servers.
 type Validator struct {
 	Name, Program string
-	Subnets       bool                                // can send client subnets
-	Resolver      func(Validation) nameserver.Program // returns the program with its configuration
+	Subnets       bool // can send client subnets
+	resolver      func(Validation) Program
 }
+
+// Resolver returns the program with its configuration.
+func (v Validator) Resolver(of Validation) Program { return v.resolver(of) }
 
 // Validation has what a validator needs to know about the zones.
 type Validation struct {
