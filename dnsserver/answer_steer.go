@@ -65,7 +65,7 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 	if a.ahead.hasGroup() {
 		region, depth = a.ahead.Region, 1
 	}
-	client.Region = region
+	client.Region, a.chose = region, true
 
 	sliceDepth, traitDepth := depth, 0
 	if sliced = sliced || region.Sliced(); sliced {
@@ -75,7 +75,6 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 	traits, regional := reach.ClientTraits(), reach.InColos()
 	if reach.ByAddress() {
 		a.describe(reach, client)
-		a.manual = a.manual || reach.ManualName() != ""
 		scoped := a.query.edns.subnet.source != 0 || a.ahead != nil // otherwise the response needs no scope
 		if scoped && traits&steering.TraitLocation != 0 && !client.LacksAny() && reach.AtOnePlace(view.Verdicts) {
 			traits, regional = traits&^steering.TraitLocation, false

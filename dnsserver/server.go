@@ -105,7 +105,7 @@ func (s *Server) answerNow(
 		rcode = a.respond()
 	}
 
-	if a.manual && a.view.Contact != nil && a.view.Contact.note(client) && a.view.Waits {
+	if a.chose && a.view.Contact != nil && a.view.Contact.note(client) && a.view.Waits {
 		batch.queries.n-- // it is counted with its answer
 		return nil, s.hold(msg, client, transport)
 	}

@@ -44,7 +44,7 @@ type View struct {
 	MovesClients bool     // the evidence moves clients, because beacon.mode is on
 	Lookups      *Lookups // records the resolvers that ask for unique names without a client subnet; may be nil
 
-	// Contact records queries for names with return=manual. It may be nil. If Waits is true, such queries from other
+	// Contact records queries for steered names. It may be nil. If Waits is true, such queries from other
 	// hosts are held until a later view, because this node may not know yet what the other nodes have decided.
 	Contact *Contact
 	Waits   bool

@@ -187,26 +187,38 @@ func unpackSubnet(packed uint64) netip.Prefix {
 	return evidence.SubnetOf(netip.AddrFrom16(b))
 }
 
-// Contact records whether queries for names with return=manual arrive. A node that has lost contact with all other
+// Contact records whether queries for steered names arrive. A node that has lost contact with all other
 // nodes uses these queries to tell whether its own link works, and whether a failover has moved any client.
 type Contact struct {
-	own            []netip.Addr
-	remote, anyone atomic.Bool
+	own                []netip.Addr
+	ipv4, ipv6, anyone atomic.Bool
 }
 
 // NewContact returns a Contact. own lists the addresses of this host.
 func NewContact(own []netip.Addr) *Contact { return &Contact{own: own} }
 
 // Asked reports whether queries have arrived since the last call: from another host, and from any host.
-func (c *Contact) Asked() (remote, anyone bool) { return c.remote.Swap(false), c.anyone.Swap(false) }
+func (c *Contact) Asked() (remote, anyone bool) {
+	over, anyone := c.AskedOver()
+	return over[0] || over[1], anyone
+}
+
+// AskedOver is like Asked, but tells queries over IPv4 from those over IPv6.
+func (c *Contact) AskedOver() (remote [2]bool, anyone bool) {
+	return [2]bool{c.ipv4.Swap(false), c.ipv6.Swap(false)}, c.anyone.Swap(false)
+}
 
 // note records the sender of a query, and reports whether the sender is another host.
 func (c *Contact) note(sender netip.Addr) bool {
 	sender = sender.Unmap()
 	remote := sender.IsGlobalUnicast() && !slices.Contains(c.own, sender)
 
-	if remote && !c.remote.Load() {
-		c.remote.Store(true)
+	over := &c.ipv6
+	if sender.Is4() {
+		over = &c.ipv4
+	}
+	if remote && !over.Load() {
+		over.Store(true)
 	}
 	if !c.anyone.Load() {
 		c.anyone.Store(true)

@@ -118,6 +118,7 @@ var chart = [...]struct {
 	{RowHealthy, gradeUnreached},
 	{RowDrained, gradeDrained},
 	{RowFailOpen, gradePartial},
+	{RowFailOpen, gradeHidden},
 	{RowFailOpen, gradeWrong},
 	{RowFailOpen, gradeSilent},
 	{RowFailOpen, gradeRefused},

@@ -362,7 +362,7 @@ func (r *Reach) flawOf(id TargetID, client *Client, v *Verdicts) Flaw {
 	switch {
 	case r.manual != nil && flaw&NotAsked != 0:
 		return 0
-	case r.manual != nil || v.Blind:
+	case r.manual != nil:
 		flaw &^= DeadIPv4 | DeadIPv6
 	}
 

@@ -108,6 +108,8 @@ type Departure struct {
 //	AAAA follows A, and A has a usable address                                          no
 //	it is usable, is drained, or has only a stale verdict                               no
 //	no pin names it, and it has weight 0 or comes later in order= than the one in use   no: it had no clients
+//	this node has only just heard the others                                            not yet
+//	it still fails, and the others may have failed with it                              not yet
 //	any other                                                                           yes, with its mate
 func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 	if r.follows != nil {
@@ -130,6 +132,13 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 	}
 
 	accepted, last := r.answering(client, v, preempt)
+	shaky := !slices.ContainsFunc(r.runs, func(run Run) bool {
+		isFalling := func(c Counted) bool {
+			return c.Fresh && !c.doubted && c.Vote.isLost() && v.now.Sub(c.Vote.fell(v.now)) < time.Second
+		}
+		return v.gradeTables[r.family].gradeOf(&run, client)&accepted != 0 && !slices.ContainsFunc(v.On(r, run).Votes, isFalling)
+	})
+
 	for i, run := range r.runs {
 		unit, verdict := r.manual.units[i], v.On(r, run)
 		pinned := slices.ContainsFunc(r.policy.pinTargets, func(t pinTarget) bool {
@@ -141,6 +150,8 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 		case accepted == 0, grades[unit]&(accepted|gradeUp) != 0, drained, verdict.Stale && !verdict.unreached:
 		case verdict.unreached && verdict.Measured == Unknown:
 		case r.manual.isLeft(i, left) && verdict.State <= Up, r.isStandby(i), r.rankOf(i) > last && !pinned:
+		case v.hasJustJoined() && v.self != "" && v.Alone == "":
+		case verdict.failure != gradeRecovering && (shaky || v.hasJustFailed(run, verdict)):
 		default:
 			reason := verdict.Reason
 			if verdict.State <= Up {
@@ -156,6 +167,20 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 		}
 	}
 	return list
+}
+
+// hasJustFailed reports whether a failure is so new that a server which fell silent with it would still seem to be up.
+// This time ends before the run can recover.
+func (v *Verdicts) hasJustFailed(run Run, verdict *Verdict) bool {
+	check := v.network.check
+	if s := v.listed(run.service); s != nil {
+		check, _ = v.network.CheckOf(s.Check)
+	}
+
+	wait := min(2*check.Interval+check.Timeout, time.Duration(check.Rise-1)*check.Interval)
+	return v.now.Sub(verdict.measuredSince) < wait && slices.ContainsFunc(verdict.Votes, func(c Counted) bool {
+		return c.Vote.answered() && c.Vote.Doubt > 0 && v.now.Sub(c.Vote.Since)+c.Vote.Doubt < wait
+	})
 }
 
 // answering finds out which addresses answer now. It ignores the addresses that clients have left. accepted has the

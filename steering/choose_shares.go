@@ -54,19 +54,13 @@ func (v *Verdicts) partialOf(p Place) *partialDrain {
 
 // withPartial adds partial drains to finished verdicts that have none.
 func (v *Verdicts) withPartial(list []partialDrain) *Verdicts {
-	drain := func(from *Verdicts, p Place) *Verdicts {
-		w := from.SupposeDrained(p).Bare()
-		w.Blind = v.Blind
-		return w
-	}
-
 	list = append([]partialDrain(nil), list...) // nil if it is empty
 	slices.SortStableFunc(list, func(a, b partialDrain) int { return cmp.Compare(b.moved, a.moved) })
 	for i := range list {
 		d := &list[i]
-		d.alone = drain(v, d.place)
+		d.alone = v.SupposeDrained(d.place).Bare()
 		if d.with = d.alone; i > 0 {
-			d.with = drain(list[i-1].with, d.place)
+			d.with = list[i-1].with.SupposeDrained(d.place).Bare()
 		}
 	}
 

@@ -18,6 +18,8 @@ type Facts struct {
 	Overrides []Override              // all known overrides, including those that have ended
 	Before    *Verdicts               // previous verdicts, of this or another network; nil: none
 
+	Asked [2]time.Time // while this node hears no other: the last query from another host over IPv4, and over IPv6
+
 	Services []Service             // of all names, as returned by Services
 	Pending  func(TargetID) bool   // reports whether this node waits for the first result of a service; may be nil
 	Flaws    map[TargetID]Flaw     // of hosts, by service or HostID; the caller must not change the map later
@@ -56,7 +58,7 @@ func Judge(n *Network, f Facts) *Verdicts {
 	f.Sheets = withoutDeadWitnesses(n, &f)
 	v.unread = util.Map(util.Filter(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && h.Bulletin == nil }),
 		func(h Heard) string { return h.Sheet.Observer })
-	v.legacy, v.left, v.flaws = !f.allReportLosses(), f.leftByName(), f.Flaws
+	v.self, v.legacy, v.left, v.flaws = f.Self.Name, !f.allReportLosses(), f.leftByName(), f.Flaws
 
 	// Find the observers whose own connection may be at fault (judge_trust.go).
 	blind := observersWhere(n, f.Sheets, visibility.blind)
@@ -66,13 +68,14 @@ func Judge(n *Network, f Facts) *Verdicts {
 	}
 
 	v.findIsolation(f, blind)
-	if old := f.Before; old != nil {
+	if old := f.Before; old == nil || old.now.IsZero() {
+		v.reconnected = f.Now
+	} else {
 		v.reconnected = old.reconnected
 		if v.Alone == "" && old.Alone != "" && f.Now.Sub(old.aloneSince) > time.Second {
 			v.reconnected = f.Now
 		}
 	}
-	v.hearsOthers = f.Self.Name != "" && v.Alone == ""
 
 	// Counted.Blind marks the votes of unreliable observers. A connected node uses a wider test than blindness.
 	unreliable := blind
@@ -104,6 +107,7 @@ func Judge(n *Network, f Facts) *Verdicts {
 	v.judgeUpstreams(f)
 	v.judgeServices(b, &f)
 	v.judgeHosters(&f)
+	v.weighFlaws()
 
 	// Apply the drains of uplinks, and note when each state began.
 	for u := range v.Uplinks {
@@ -199,6 +203,9 @@ func (v *Verdicts) findIsolation(f Facts, blind map[string]bool) {
 // isConnected reports whether this node hears nodes outside its colo, and no node runs release 0.1. A connected node
 // ignores the down votes of cut-off observers. Those votes are out of date, since the observers can be heard again.
 func (v *Verdicts) isConnected() bool { return !v.legacy && v.Alone == "" }
+
+// hasJustJoined reports whether this node has just started, or has just heard others again.
+func (v *Verdicts) hasJustJoined() bool { return v.now.Sub(v.reconnected) < afterReconnect }
 
 // usesVotes reports whether this node may use votes on the uplink. A node that is blind and alone uses only votes on
 // uplinks of its own colo. For addresses outside colos, the type trust has the rules.
@@ -307,6 +314,15 @@ func (v *Verdicts) judgeWithHistory(u UplinkIndex, targets []Target, b *ballot, 
 	if len(targets) == 0 || targets[0].ID&serviceBit == 0 {
 		verdict.Lossy = false // only judgeLoss can make an uplink lossy
 	}
+
+	// The ramp follows from the votes that rose, but this node knows best whether clients have left.
+	for i := 0; i < len(found) && before != nil; i++ {
+		if before.Measured == Down {
+			found[i].counted = util.Filter(found[i].counted, func(c Counted) bool { return c.Vote.Rose })
+		} else if u == NoUplink && before.Measured == Up && !v.hasJustJoined() {
+			found[i].counted = nil
+		}
+	}
 	verdict.Ramp = uplinkRamp(v.network, u, verdict.Measured, found, before, *f)
 	return verdict
 }
@@ -318,27 +334,39 @@ func (v *Verdicts) measure(
 	for i := range of {
 		t := &of[i]
 		if v.isCountedByNode(*t, votes[t.ID]) {
-			v.trust.mark(t, votes[t.ID], f.Addresses)
+			v.mark(t, votes[t.ID], cmp.Or(before, &verdict).Votes, f)
 			verdict.newVoters = before.lastNewVoters(votes[t.ID], f.Now, func(observer string) bool {
 				return f.hearsOnTime(observer) && !v.trust[observer][t.family()].blind
 			})
 		}
 
 		verdict.Votes = append(verdict.Votes, votes[t.ID]...)
-		was := before.historyOf(t.ID, verdict.newVoters, v.reconnected, f.Now)
+		was := before.historyOf(t.ID, verdict.newVoters, f.Now)
 		if found, ok := v.judgeTarget(*t, votes[t.ID], was); ok && v.usesVotes(u) {
 			targets = append(targets, found)
 		}
 	}
 
 	blinded := u == NoUplink && slices.ContainsFunc(verdict.Votes, func(c Counted) bool { return c.Fresh && c.Blind })
+	unplugged := u == NoUplink && v.trust[f.Self.Name][of[0].family()].unplugged
 
+	// A server's own node reaches it even if nobody else does. So its word alone ends no silence, and is no first verdict.
+	onlyItself := len(targets) == 1 && targets[0].state == Up && !slices.ContainsFunc(targets[0].counted, Counted.isOutside)
 	switch {
+	case onlyItself && before.outlasts(verdict.Votes, f.Now):
+		verdict.useLast(before, false, f.Now)
+		verdict.failure = gradeHidden
+	case onlyItself && (before == nil || before.Measured == Unknown) && f.Pending != nil && f.Pending(of[0].ID):
+		verdict.Reason = "no vote heard yet"
 	case len(targets) > 0:
 		verdict.conclude(targets, before, f.Now)
+		verdict.unreached = onlyItself && unplugged && targets[0].counted[0].Observer == f.Self.Name
 	case !v.usesVotes(u), blinded && v.Alone != "":
 		verdict.useLast(before, true, f.Now)
-		verdict.unreached = blinded
+		verdict.unreached = blinded && !unplugged
+	case before != nil && before.Measured > Up && !before.isSettled(f.Now) &&
+		slices.ContainsFunc(verdict.Votes, Counted.isExplained):
+		verdict.Reason = "no usable vote"
 	case before != nil && before.Measured != Unknown:
 		verdict.useLast(before, false, f.Now)
 	case len(of) == 0:

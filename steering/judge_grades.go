@@ -20,6 +20,7 @@ const (
 	gradeUnreached                        // this node has no usable vote on it, and gets no answer from it
 	gradeRecovering                       // down, but it works now, and the recovery delay has not ended
 	gradePartial                          // down, but it works at times or for some nodes; or down only by the policy
+	gradeHidden                           // down: it answers only its own node, so the path may be at fault
 	gradeWrong                            // down: it answers with a wrong page or certificate
 	gradeSilent                           // down: it does not answer
 	gradeRefused                          // down: it refuses connections
@@ -30,7 +31,7 @@ const (
 
 	gradeLossy  = gradeMending | gradeLosing | gradeFailing
 	gradeUsable = gradeUp | gradeAtRisk | gradeUnreached | gradeLossy // row 1 of the chart in choose.go
-	gradeDown   = gradeRecovering | gradePartial | gradeWrong | gradeSilent | gradeRefused
+	gradeDown   = gradeRecovering | gradePartial | gradeHidden | gradeWrong | gradeSilent | gradeRefused
 )
 
 func (v *Verdict) grade() gradeSet {
@@ -119,7 +120,7 @@ func newGradeTable(v *Verdicts, f family) (g gradeTable) {
 		at := g.findPosition(s.ID)
 		uplink := g.ofUplink(s.Uplink)
 		g.services[at] = serviceGrade{s.ID, combineGrades(uplink.grade, s.grade()),
-			min(uplink.slices, s.Ramp.slicesBack()), s.Measured == Unknown, s.State == Drained}
+			min(uplink.slices, s.Ramp.slicesBack()), s.Measured == Unknown || s.Stale && s.Addr.Is6(), s.State == Drained}
 		g.ramping = g.ramping || g.services[at].slices < Slices
 		g.troubled = g.troubled || g.services[at].grade != gradeUp
 	}

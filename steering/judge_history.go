@@ -15,24 +15,24 @@ import (
 
 // targetHistory has the facts from earlier verdicts that decide a close vote on a target.
 type targetHistory struct {
-	state       VoteState // a tie keeps this: down if the target is confirmed down, lossy if it was lossy, else up
-	up          bool      // the last verdict was up
-	answers     bool      // the failed probes got an answer
-	awaits      bool      // further votes are expected, see lastNewVoters
-	reconnected bool      // this node has just reconnected to the others, so the votes are about to change
+	state   VoteState // a tie keeps this: down if the target is confirmed down, lossy if it was lossy, else up
+	up      bool      // the last verdict was up
+	answers bool      // the failed probes got an answer
+	awaits  bool      // further votes are expected, see lastNewVoters
 }
 
 // afterReconnect is how long votes need, after a network partition has ended, to show that a target answers again.
 const afterReconnect = 4 * time.Second
 
 // historyOf returns the history of a target. v is the previous verdict, and may be nil.
-func (v *Verdict) historyOf(t TargetID, newVoters, reconnected, now time.Time) targetHistory {
-	s := targetHistory{awaits: now.Sub(newVoters) < 2*tieDelay, reconnected: now.Sub(reconnected) < afterReconnect}
+func (v *Verdict) historyOf(t TargetID, newVoters, now time.Time) targetHistory {
+	s := targetHistory{awaits: now.Sub(newVoters) < 2*tieDelay}
 	s.up = v != nil && v.Measured == Up
 	s.answers = v != nil && v.answers
 
 	switch {
-	case v.isConfirmed(t, now):
+	case v.isConfirmed(t, now),
+		v != nil && (v.Stale && v.failure == gradeHidden && !v.Lossy || v.unreached && v.Measured == Unknown):
 		s.state = VoteDown
 	case v != nil && v.Lossy:
 		s.state = VoteLossy
@@ -104,6 +104,22 @@ func (v *Verdict) confirm(targets []targetVerdict, now time.Time) map[TargetID]t
 		}
 	}
 	return list
+}
+
+// outlasts reports whether the silence in v, the previous verdict, still holds although no vote from outside the server
+// counts. That is so for confirmedFor, if the observers are gone, or if their own trouble has begun much later.
+func (v *Verdict) outlasts(votes []Counted, now time.Time) bool {
+	if v == nil || v.Measured <= Up || v.answers || v.failure == gradeRecovering || now.Sub(v.Seen) > confirmedFor {
+		return false
+	}
+	return !slices.ContainsFunc(votes, func(c Counted) bool {
+		return c.Fresh && c.isOutside() && (!v.isSettled(now) || c.Doubt != "" || c.Vote.worksAgain())
+	})
+}
+
+// isSettled reports whether a verdict is too old to be the work of an observer whose fault shows only now.
+func (v *Verdict) isSettled(now time.Time) bool {
+	return v.Stale || now.Sub(v.measuredSince) > sameTrouble
 }
 
 // pastVerdict is an earlier verdict on an uplink. The zero value means none.
@@ -253,7 +269,7 @@ func findKept(v *Verdicts, f *Facts, blind map[string]bool) (kept []TargetID) {
 		return nil
 	}
 
-	common := fmt.Append(nil, v.Alone, f.Now.Sub(v.reconnected) < afterReconnect, v.legacy, blind, v.trust,
+	common := fmt.Append(nil, v.Alone, v.hasJustJoined(), v.legacy, blind, v.trust,
 		f.Stale, f.Ramp, f.Map, f.drainedAddresses())
 	for _, h := range f.Sheets {
 		common = fmt.Append(common, h.Sheet.Observer, h.Sheet.Colo, h.Age <= f.Stale, h.Bulletin != nil)

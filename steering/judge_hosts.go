@@ -3,6 +3,7 @@ package steering
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -36,6 +37,21 @@ func (f Flaw) String() string {
 		return "all its addresses that this node has are down"
 	}
 	return ""
+}
+
+// weighFlaws drops the flaws from this node's probes while its vote on the host does not count. It also drops them while
+// the host may only lose some packets on the way to this node.
+func (v *Verdicts) weighFlaws() {
+	v.flaws = maps.Clone(v.flaws)
+	unsure := func(c Counted) bool {
+		return c.Observer == v.self &&
+			(c.doubted || c.Vote.worksAgain() || c.Vote.Silent() && (c.wasLossy || !c.Vote.isDead(v.now)))
+	}
+	for id, flaw := range v.flaws {
+		if s := v.listed(id); v.Blind || s != nil && s.Measured <= Up && slices.ContainsFunc(s.Votes, unsure) {
+			v.flaws[id] = flaw &^ (DeadIPv4 | DeadIPv6)
+		}
+	}
 }
 
 // Probed is the result of probing one address of a host.

@@ -86,7 +86,9 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (fo
 		found.reason += "; " + oneGroup
 	}
 
-	if slices.ContainsFunc(votes, func(c Counted) bool { return c.doubted && !c.Blind }) && leftOut > 0 {
+	if at := slices.IndexFunc(votes, func(c Counted) bool { return c.Doubt != "" }); at >= 0 && leftOut > 0 {
+		found.reason += "; " + votes[at].Doubt
+	} else if slices.ContainsFunc(votes, func(c Counted) bool { return c.doubted && !c.Blind }) && leftOut > 0 {
 		found.reason += fmt.Sprintf("; %s left out, with losses elsewhere, too", util.Plural(leftOut, "node"))
 	} else if leftOut > 0 {
 		found.reason += fmt.Sprintf("; %s left out", util.Plural(leftOut, "blind observer"))
@@ -109,7 +111,8 @@ const oneGroup = "one provider group cannot tell whether the colo or its own ups
 //	fresh vote                                                                   counts
 //	bad, by a blind observer, while an observer that is not blind votes          no
 //	bad, by a blind observer, on an address outside colos                        no
-//	silent, by a doubtful observer, while another fresh vote is not doubted      no
+//	shown to be the fault of its observer (see mark)                             no
+//	doubted, while another fresh vote is not                                     no
 //	bad, by a cut-off observer outside the colo, while this node is connected    no
 //	from another colo that uses an upstream with a bad border (see badBorders)   no
 //	any other                                                                    yes
@@ -129,7 +132,7 @@ func (v *Verdicts) usableVotes(t Target, votes []Counted) (used []Counted, leftO
 		switch {
 		case !c.Fresh:
 		case side == 1 && v.badBorderOf(c.Colo, t) != "":
-		case c.doubted && trusted:
+		case c.explained, c.doubted && trusted:
 			blind[side]++
 		case c.Blind && c.Vote.State != VoteUp && (seen || t.Uplink == NoUplink || side == 1 && v.isConnected()):
 			blind[side]++
@@ -189,9 +192,9 @@ func (v *Verdicts) isCountedByNode(t Target, votes []Counted) bool {
 //	half or more     the address already has that state                                   quorum
 //	any number       all report silence, the address is up, and more votes are expected   no quorum
 //	the only vote    the address has just gone silent, and other nodes may still vote     no quorum
-//	half             a node in a colo says up                                             no quorum
+//	half             a node in a colo, or one that is not the server's, says up           no quorum
 //	half             their last probes have passed, or the silence has only just begun    no quorum
-//	half             all report silence, and a node that may say up is not heard now      no quorum
+//	half             all report silence, and a lost node has said up since it began       no quorum
 //	half or more     all report silence, share an upstream, and another colo says up      no quorum
 //	any other                                                                             quorum
 //
@@ -201,6 +204,12 @@ func (v *Verdicts) isCountedByNode(t Target, votes []Counted) bool {
 //
 // votes has the votes that count. all has every vote, including those of nodes that are no longer heard.
 func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteState, was targetHistory) voteCount {
+	// A node that returns learns a recovery delay from the others, if all outside the server have it.
+	learns := v.hasJustJoined() && !slices.ContainsFunc(votes, func(c Counted) bool { return c.isOutside() && c.Vote.State < threshold })
+	if learns && slices.ContainsFunc(votes, func(c Counted) bool { return c.fromItself && c.Observer == v.self }) {
+		was.up, was.state = false, threshold
+	}
+
 	isBad := func(c Counted) bool { return c.Vote.State >= threshold && !(was.up && c.Vote.worksAgain()) }
 	bad := util.Filter(votes, isBad)
 	if len(bad) == 0 {
@@ -217,7 +226,7 @@ func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteStat
 	case objection == "":
 		r.reached = true
 	case was.state >= threshold && 2*len(bad) >= len(votes):
-		r.reached, r.byHistory = true, true
+		r.reached, r.byHistory = true, !learns
 	default:
 		r.summary += ", " + objection
 	}
@@ -256,23 +265,27 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, threshold Vote
 
 	// A tie does not count while a further node may still vote up, or while silence has only just begun.
 	answered := slices.ContainsFunc(bad, func(c Counted) bool { return c.Vote.answered() })
-	lastSaidUp := slices.ContainsFunc(all, func(c Counted) bool { return !c.Fresh && c.Vote.State < threshold })
-	voteIsMissing := was.reconnected || lastSaidUp || slices.ContainsFunc(v.unread, lacksVote)
+	lastSaidUp := slices.ContainsFunc(all, func(c Counted) bool {
+		return !c.Fresh && c.isOutside() && c.reachedAfter(bad[0].Vote.Since, v.now)
+	})
+	voteIsMissing := v.hasJustJoined() && was.up || lastSaidUp ||
+		slices.ContainsFunc(v.unread, lacksVote) && v.now.Sub(bad[0].Vote.Since) < afterReconnect
 	awaitsNode := voteIsMissing && !answered && slices.ContainsFunc(votes, seesUp)
 	certain := answered || slices.ContainsFunc(bad, func(c Counted) bool {
-		return c.Vote.Silent() && v.now.Sub(c.Vote.Since).Abs() >= tieDelay
+		return c.Vote.isDead(v.now) || c.Vote.Silent() && c.Vote.State == VoteLossy && (!was.up || v.now.Sub(c.Vote.Since).Abs() >= oneSidedFor)
 	})
+	reached := !answered && slices.ContainsFunc(votes, func(c Counted) bool { return c.fromElsewhere && c.Vote.isClean() })
 
 	tie := 2*len(bad) == len(votes)
 	minority := 2*len(bad) < len(votes)
-	weakTie := tie && (coloSaysUp("") || !certain || awaitsNode) // the three rows for "half"
+	weakTie := tie && (coloSaysUp("") || reached || !certain || awaitsNode) // the three rows for "half"
 	if minority || weakTie {
 		return "no majority"
 	}
 
 	// An address that was up stays up while other nodes are about to vote.
 	onlyVoteIsNew := len(all) == 1 && bad[0].Vote.Silent() && !certain
-	if was.up && v.hearsOthers && !answered && (was.awaits || onlyVoteIsNew) {
+	if was.up && v.self != "" && v.Alone == "" && !answered && (was.awaits || onlyVoteIsNew) {
 		return "no majority"
 	}
 
@@ -491,11 +504,12 @@ func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
 //
 //	the votes                                                grade
 //	all show that the latest probe has passed                recovering
+//	show that it answers only its own node                   hidden
 //	show that it works sometimes, or for some nodes          partial
 //	mostly get the page too late, or meet a rate limit       partial
 //	mostly get a wrong page or certificate                   wrong
-//	mostly get no answer                                     silent
-//	mostly are refused                                       refused
+//	mostly get no answer, from outside                       silent
+//	mostly are refused, or its own node gets nothing         refused
 func failureOf(targets []targetVerdict) (best gradeSet) {
 	for _, t := range targets {
 		if t.state != Down && (t.target.ID&serviceBit == 0 || !t.failsInPart()) {
@@ -503,21 +517,20 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 		}
 
 		grade, cause := gradeWrong, Vote{Detail: strings.TrimPrefix(commonCause(t.counted, VoteLossy), ": ")}
-		reaches := func(c Counted) bool {
-			onlyLocally := c.fromItself && cause.Silent() && t.state == Down
-			return (c.Vote.State != VoteDown || c.Vote.Detail == "") && !onlyLocally
-		}
+		reaching := util.Filter(t.counted, func(c Counted) bool { return c.Vote.State != VoteDown || c.Vote.Detail == "" })
 
 		switch {
 		case cause.Detail == "":
 			grade = gradeRecovering
-		case slices.ContainsFunc(t.counted, reaches):
+		case len(reaching) == 1 && reaching[0].fromItself && cause.Silent() && t.state == Down:
+			grade = gradeHidden
+		case len(reaching) > 0:
 			grade = gradePartial
 		case strings.HasPrefix(cause.Detail, overLimit), cause.Detail == "status 429":
 			grade = gradePartial
-		case cause.Silent():
+		case cause.Silent() && slices.ContainsFunc(t.counted, Counted.isOutside):
 			grade = gradeSilent
-		case cause.Detail == refused:
+		case cause.Silent(), cause.Detail == refused:
 			grade = gradeRefused
 		}
 

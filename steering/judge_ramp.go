@@ -86,7 +86,8 @@ func uplinkRamp(n *Network, u UplinkIndex, measured State, targets []targetVerdi
 }
 
 // targetRamp returns the ramp of a target that is up. It depends on votes alone, so that it is the same on all nodes.
-// It uses only the up votes. Such a vote "rose" if its observer saw the target down before.
+// It uses only the up votes. Such a vote "rose" if its observer saw the target down before. The target's own node may
+// have missed the failure, so it counts only if it rose.
 //
 //	Facts.Ramp is 0                                                   no ramp
 //	at most half of the votes rose                                    no ramp
@@ -101,7 +102,7 @@ func targetRamp(counted []Counted, f Facts) Ramp {
 	up := 0
 	var rose []Vote
 	for _, c := range counted {
-		if c.Vote.State != VoteUp {
+		if c.Vote.State != VoteUp || c.fromItself && !c.Vote.Rose {
 			continue
 		}
 

@@ -1,7 +1,9 @@
 package steering
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -19,31 +21,33 @@ import (
 // Network.Blind, and the functions after it, have the rules for uplinks. While there are colos, these rules do not
 // depend on trust, because nodes must agree on uplinks even if they serve different zones.
 
-// trust says how far to believe an observer that reports silence, in one address family. The first row that fits
-// applies:
+// trust says how far to believe an observer, in one address family. There is one rule: its vote against an address
+// counts only if the address does worse than what it can be compared with. The first row that fits applies:
 //
-//	the observer has just lost   and                                               it is
-//	all other nodes              says so: it is deaf (see Verdicts.Deaf)           blind
-//	its witnesses                reaches no other host                             blind
-//	hosts in several networks    reaches no other host                             blind
-//	its witnesses                still reaches a host                              doubtful
-//	hosts in several networks    still reaches a host                              doubtful
-//	a host                       two other nodes lose packets to its own address   doubtful
-//	two hosts                    reaches no other host without a loss              doubtful
-//	anything else                -                                                 trusted
+//	the observer has just lost                   and                                             it is
+//	all other nodes                              says so: it is deaf (see Verdicts.Deaf)         blind
+//	its witnesses, or hosts in three networks    reaches no other host                           blind
+//	the same                                     still reaches a host                            doubtful
+//	a host                                       two other nodes lose packets to its own host    doubtful
+//	two hosts, or one and a node misses it       reaches no other host without a loss            doubtful
+//	anything else                                -                                               trusted
 //
 // If a blind observer reports that an address outside all colos is silent, its vote does not count. Any other report of
 // silence by a blind or doubtful observer counts only if all fresh votes on the address are doubted.
 //
-// Only the losses of the latest outage count. A loss does not count if half of the other nodes have it, too, because
-// then the host itself is dead. A line that carries packets again explains no silence: once a lost witness, or one of
-// the two hosts, works again, only the lossy votes of the observer are doubted.
+// A loss is no comparison if half of the other nodes have it, too, because then the host itself is dead. And a line
+// that has carried packets since an address fell silent does not explain that silence.
 type trust struct {
 	blind, doubtful bool
+	witnessed       bool      // a witness shows the fault of its line
 	since           time.Time // votes that went down before this time are trusted
+
+	unplugged bool            // only for this node: it is blind, but has contact in the other family
+	defect    string          // the wrong answer that it gets from every host
+	accusers  map[string]Vote // by other node: its bad vote on the observer's host
 }
 
-// doubts reports whether the failure in v may be the observer's own fault.
+// doubts reports whether the line of the observer may have caused the failure in v.
 func (s trust) doubts(v Vote) bool {
 	return s.doubtful && !v.answered() && (v.State == VoteLossy || v.State == VoteDown && !v.Since.Before(s.since))
 }
@@ -53,66 +57,51 @@ type trustTable map[string][families]trust
 
 // findTrust fills in v.trust. It returns the observers that are blind, and get no answer from any other host.
 func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
-	surveys := make([][families]survey, len(f.Sheets))
-	for i := range f.Sheets {
-		surveys[i] = v.surveyOf(&f.Sheets[i], f.Addresses[f.Sheets[i].Sheet.Observer])
-	}
+	surveys := util.Map(f.Sheets, func(h Heard) [families]survey { return v.surveyOf(&h, f) })
 
-	v.trust, blind = trustTable{}, map[string]bool{}
+	v.trust, v.refuted, blind = trustTable{}, map[string]time.Time{}, map[string]bool{}
+	maps.Copy(v.refuted, cmp.Or(f.Before, v).refuted)
 	for i, h := range f.Sheets {
+		name, own := h.Sheet.Observer, &surveys[i]
+		for family := range families {
+			own[family].compare(surveys, family, f)
+		}
+
 		var both [families]trust
-		for family := range both {
-			// Compare with the nodes that reach something. Only if there are none, use the nodes that reach nothing and
-			// have no witnesses.
-			var reaching, others []*Heard
-			for j := 0; j < len(f.Sheets) && len(surveys[i][family].losses) > 0; j++ { // only losses are compared
-				if j == i || f.Sheets[j].Age > f.Stale {
-					continue
-				}
-				if other := &surveys[j][family]; other.reaches() {
-					reaching = append(reaching, &f.Sheets[j])
-				} else if other.witnesses == nil {
-					others = append(others, &f.Sheets[j])
-				}
+		for family, s := range own {
+			// A family without witnesses uses those of the other if they all fail, unless that family fails alone.
+			other := &own[1-family]
+			if s.witnesses == nil && other.lacksWitnesses() && (len(other.accusers) == 0 || len(s.accusers) > 0) {
+				s.witnesses = other.witnesses
 			}
 
-			surveys[i][family].missed = len(surveys[i][family].losses) > 0 && isMissed(i, family, surveys, f)
-			surveys[i][family].doubted = f.Before != nil && f.Before.trust[h.Sheet.Observer][family].doubtful
-			if reaching == nil {
-				reaching = others
-			}
-
-			both[family] = v.trustOf(&surveys[i][family], reaching, f.Now)
+			both[family] = v.trustOf(&s, cmp.Or(f.Before, v).trust[name][family])
+			lostAt := both[family].since.Add(sameTrouble)
+			both[family].unplugged = both[family].blind && (other.reaches() ||
+				own[family].witnesses != nil && f.Asked[family].Before(lostAt) && f.Asked[1-family].After(lostAt))
 			if since, deaf := f.deafSince(&h); deaf {
-				both[family] = trust{blind: true, doubtful: true, since: since.Add(-sameTrouble)}
+				if since = since.Add(-sameTrouble); both[family].doubtful && both[family].since.Before(since) {
+					since = both[family].since
+				}
+				both[family] = trust{blind: true, doubtful: true, since: since}
 			}
 		}
 
-		v.trust[h.Sheet.Observer] = both
-		blind[h.Sheet.Observer] = (both[ipv4].blind || both[ipv6].blind) &&
-			!surveys[i][ipv4].hearsAny() && !surveys[i][ipv6].hearsAny()
+		v.trust[name] = both
+		blind[name] = (both[ipv4].blind || both[ipv6].blind) && !own[ipv4].hearsAny() && !own[ipv6].hearsAny()
 	}
 	return blind
 }
 
-// trustOf applies the chart above the type trust to one observer. It ignores losses that the other nodes have, too.
-func (v *Verdicts) trustOf(s *survey, others []*Heard, now time.Time) (found trust) {
-	// A loss is the observer's own if no other node has it, or if more nodes reach the target than have lost it.
-	isOwn := func(vote Vote) bool {
-		lost, clean := 0, 0
-		for _, h := range others {
-			theirs, ok := h.voteOn(vote.Target)
-			if ok && (theirs.Silent() || theirs.State == VoteUp && theirs.Turning) {
-				lost++
-			} else if ok && theirs.isClean() {
-				clean++
-			}
-		}
-		return lost == 0 || clean > lost
+// trustOf applies the chart above the type trust to one observer.
+func (v *Verdicts) trustOf(s *survey, before trust) trust {
+	found, now := trust{accusers: s.accusers}, v.now
+	if len(s.wrongHosts) > 1 && len(s.wrongAnswers) == 1 && s.probed == len(s.losses)+len(s.wrong) {
+		found.defect = s.wrongAnswers[0]
 	}
-
-	if s.colos.reachesTarget || slices.ContainsFunc(s.witnesses, Vote.isClean) {
-		return trust{}
+	if len(s.losses) == 0 && !s.colos.cutOff() || s.colos.reachesTarget ||
+		slices.ContainsFunc(s.witnesses, Vote.isClean) {
+		return found
 	}
 
 	// If the observer still reaches some hosts, only recent losses count: with long probe intervals, its other votes
@@ -121,56 +110,129 @@ func (v *Verdicts) trustOf(s *survey, others []*Heard, now time.Time) (found tru
 	if !s.reaches() && len(s.losses) > 0 {
 		last = slices.MaxFunc(s.losses, func(a, b loss) int { return a.fell(now).Compare(b.fell(now)) }).fell(now)
 	}
+	found.since = last.Add(-togetherWithin)
 
 	var hosts few[endpoint]
 	var networks few[foreignNetwork]
-	found.since = last.Add(-togetherWithin)
-
 	for _, l := range s.losses {
-		if len(networks) < several && l.fell(now).After(found.since) && isOwn(l.Vote) {
+		if len(networks) < several && l.fell(now).After(found.since) && s.isOwn(l.Vote) {
 			hosts.add(l.service.endpoint())
 			networks.add(networkOf(l.service, v.index.sites[l.Target]))
 		}
 	}
 
-	lostWitness := false
+	strong := len(networks) == several || s.colos.otherColos > 0 && s.colos.cutOff()
+	if !strong && slices.ContainsFunc(s.losses, func(l loss) bool { return l.State == VoteLossy }) {
+		found.since = now.Add(-sameTrouble)
+	}
+	if !strong && slices.ContainsFunc(s.losses, loss.hasEnded) {
+		found.since = endOfTime
+	}
+
 	for _, w := range s.witnesses {
-		// A witness that returns after a long outage does not explain votes that went down during that outage.
-		explained := func(l loss) bool {
-			return (s.doubted || !w.worksAgain() || l.State != VoteDown) && witnessExplains(v.network, w, l, now)
+		since := w.fell(now).Add(-sameTrouble)
+		explained := func(l loss) bool { return witnessExplains(v.network, w, l, now) }
+		switch answers := w.State == VoteLossy || w.worksAgain(); {
+		case answers && before.witnessed && now.Sub(w.Since) <= afterReconnect: // services take longer to show a return
+			since = before.since
+		case !s.isOwn(w) || !slices.ContainsFunc(s.losses, explained):
+			continue
+		case w.worksAgain() && now.Sub(w.Since) > afterReconnect:
+			since = endOfTime
 		}
-
-		if isOwn(w) && slices.ContainsFunc(s.losses, explained) {
-			lostWitness = true
-			if len(networks) < several {
-				found.since = w.explainsSince(now)
-			}
+		if strong, found.witnessed = true, true; len(networks) < several {
+			found.since = since
 		}
 	}
 
-	lostColos := s.colos.otherColos > 0 && s.colos.cutOff()
-	strong := lostWitness || len(networks) == several || lostColos
 	found.blind = strong && !s.hearsAny()
-	found.doubtful = strong || len(hosts) > 0 && s.missed
-	if !found.doubtful && len(hosts) > 1 && !s.reaches() {
-		found.doubtful = true
-		if slices.ContainsFunc(s.losses, loss.hasEnded) {
-			found.since = endOfTime
-		}
-	}
+	found.doubtful = strong || len(hosts) > 0 && s.missedBy > 1 ||
+		len(hosts) > 0 && len(hosts)+s.outdoneBy > 1 && !s.reaches()
 	return found
 }
 
 // mark flags the votes on a single address that their own observers may have caused. It flags a vote as blind only if
-// the address is outside all colos.
-func (s trustTable) mark(t *Target, votes []Counted, hosts map[string][]netip.Addr) {
-	for i, c := range votes {
-		votes[i].fromItself = slices.Contains(hosts[c.Observer], t.Addr)
-		trust := s[c.Observer][t.family()]
-		if votes[i].doubted = trust.doubts(c.Vote); t.Uplink == NoUplink {
-			votes[i].Blind = votes[i].doubted && trust.blind
+// the address is outside all colos. before has the votes of the previous verdict.
+func (v *Verdicts) mark(t *Target, votes, before []Counted, f *Facts) {
+	s, host := v.trust, f.nodeAt(t.Addr)
+	for i := range votes {
+		c, trust := &votes[i], s[votes[i].Observer][t.family()]
+		c.fromItself = slices.Contains(f.Addresses[c.Observer], t.Addr)
+		c.fromElsewhere = host != "" && !c.fromItself
+		if c.doubted = !c.fromItself && trust.doubts(c.Vote); t.Uplink == NoUplink {
+			c.Blind = c.doubted && trust.blind
 		}
 	}
+
+	v.doubtLoneVote(t, host, votes, before)
+
+	// A doubt is proved by a witness, or by a node that reaches the address. The proof holds for all such votes of the
+	// observer while it has any, even if that node goes away or gets another check.
+	for i, c := range votes {
+		refutes := func(other Counted) bool {
+			return other.reachedAfter(c.Vote.Since.Add(afterReconnect), v.now) ||
+				c.Vote.answered() && other.Fresh && other.Vote.State == VoteUp
+		}
+		key := c.Observer + familyNames[t.family()]
+		if c.Vote.answered() {
+			key = c.Observer + c.Vote.Detail
+		}
+
+		witnessed := s[c.Observer][t.family()].witnessed && c.Vote.State == VoteLossy
+		if c.doubted && (v.now.Sub(v.refuted[key]) < sameTrouble || slices.ContainsFunc(votes, refutes)) {
+			votes[i].explained, v.refuted[key] = true, v.now
+		} else if votes[i].explained = c.doubted && witnessed; c.Vote.answered() {
+			delete(v.refuted, key)
+		}
+	}
+}
+
+// doubtLoneVote makes two more comparisons for a failure that only one node finds: with the node's other hosts, and
+// with the way back from host, the node on the target. The first row that fits applies:
+//
+//	the node finds                                                                   its vote is
+//	a rate limit, a bad certificate, or the same wrong answer at all its hosts       doubted
+//	silence, and the way back works, or has worked long after, or host is doubtful   trusted
+//	complete silence, both ways, while the nodes hear each other                     trusted: both ports may be closed
+//	any other silence                                                                doubted: it may be either line
+func (v *Verdicts) doubtLoneVote(t *Target, host string, votes, before []Counted) {
+	fails := func(c Counted) bool { return c.Fresh && !c.doubted && (c.Vote.State != VoteUp || c.Vote.Turning) }
+	isWrong := func(c Counted) bool { return c.Fresh && c.Vote.answered() }
+	if slices.ContainsFunc(votes, isWrong) { // the silence that another node finds confirms no wrong answer
+		fails = isWrong
+	}
+	at := slices.IndexFunc(votes, fails)
+	if at < 0 || votes[at].Vote.State == VoteUp || slices.ContainsFunc(votes[at+1:], fails) {
+		return
+	}
+
+	c, trust := &votes[at], v.trust[votes[at].Observer][t.family()]
+	c.wasLossy = c.Vote.State == VoteLossy || v.now.Sub(c.Vote.Since) < sameTrouble &&
+		slices.ContainsFunc(before, func(old Counted) bool { return old.Observer == c.Observer && old.wasLossy })
+
+	switch back, mutual := trust.accusers[host]; {
+	case c.Vote.answered():
+		if c.Vote.Detail == trust.defect || c.Vote.Detail == "status 429" ||
+			strings.HasPrefix(c.Vote.Detail, "certificate") {
+			c.Doubt = fmt.Sprintf("only node %s gets %q", c.Observer, c.Vote.Detail)
+		}
+	case !mutual || v.trust[host][t.family()].doubtful:
+	case c.Vote.Silent() && back.fell(v.now).Sub(c.Vote.fell(v.now)) > sameTrouble:
+	case back.answered() && !c.wasLossy:
+	case c.wasLossy || v.hasJustJoined() || !c.Vote.isDead(v.now) || !back.isDead(v.now):
+		c.Doubt = fmt.Sprintf("packets are lost between nodes %s and %s", min(c.Observer, host), max(c.Observer, host))
+	}
+	c.doubted = c.Doubt != ""
+}
+
+// nodeAt returns a node that runs on the host of an address, or "".
+func (f *Facts) nodeAt(addr netip.Addr) (node string) {
+	for name, list := range f.Addresses {
+		if slices.Contains(list, addr) {
+			node = max(node, name)
+		}
+	}
+	return node
 }
 
 func (s trustTable) anyDoubtful() bool {
@@ -187,8 +249,8 @@ func (s trustTable) String() string {
 	var list []string
 	for name, both := range s {
 		for f, trust := range both {
-			if trust.doubtful {
-				list = append(list, fmt.Sprint(name, f, trust.blind))
+			if trust.doubtful || trust.defect != "" || len(trust.accusers) > 0 {
+				list = append(list, fmt.Sprint(name, f, trust.doubtful, trust.blind, trust.defect, len(trust.accusers)))
 			}
 		}
 	}
@@ -199,12 +261,20 @@ func (s trustTable) String() string {
 
 // survey sums up an observer's votes on other hosts, in one address family.
 type survey struct {
+	*Heard
 	probed    int    // number of services that it probes
-	losses    []loss // its bad votes on these services
-	witnesses []Vote // its votes on the witnesses of this family or, if there are none, of the other
+	wrong     []loss // its votes on those that give a wrong answer
+	losses    []loss // its other bad votes on them
+	witnesses []Vote
 	colos     visibility
-	missed    bool // two other nodes lose packets to an address of the observer
-	doubted   bool // the observer was doubtful at the last judgement
+
+	wrongHosts   few[endpoint] // including its own
+	wrongAnswers few[string]
+
+	others    []*Heard        // the nodes with which it is compared
+	accusers  map[string]Vote // see trust
+	missedBy  int             // how many of the accusers hear any host, and still lose packets
+	outdoneBy int             // how many reach another host without a loss
 }
 
 // loss is a vote that a service is silent or lossy. It may also be a vote that is about to change to that.
@@ -219,8 +289,8 @@ func (l loss) hasEnded() bool { return l.State == VoteLossy && l.worksAgain() }
 
 // surveyOf sums up the votes of an observer on witnesses, and on addresses outside colos. It skips the observer's own
 // addresses.
-func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) {
-	r, inNoColo := v.index.roster, h.Sheet.Colo == ""
+func (v *Verdicts) surveyOf(h *Heard, f *Facts) (both [families]survey) {
+	r, inNoColo, own := v.index.roster, h.Sheet.Colo == "", f.Addresses[h.Sheet.Observer]
 	sizes := &r.outside
 	if inNoColo { // then single addresses in colos count, too: see isCountedByNode
 		sizes = &r.single
@@ -230,7 +300,7 @@ func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) 
 
 	// Count the services that the observer probes without listing them.
 	for f := range both {
-		both[f].colos = visibilityOf(v.network, h.Sheet.Colo, h.Sheet.Votes)
+		both[f].Heard, both[f].colos = h, visibilityOf(v.network, h.Sheet.Colo, h.Sheet.Votes)
 		for bucket, size := range sizes[f] {
 			if r.probedBy(h, uint8(bucket)) {
 				both[f].probed += size
@@ -249,17 +319,26 @@ func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) 
 	// Add the votes that it lists.
 	for vote := range h.votes() {
 		service := r.find(vote.Target)
-		if service == nil || !counts(service) || slices.Contains(own, service.Addr) {
+		if service == nil || !counts(service) {
 			continue
 		}
 
 		s := &both[service.family()]
+		if vote.answered() {
+			s.wrongHosts.add(service.endpoint())
+			s.wrongAnswers.add(vote.Detail)
+		}
+		if slices.Contains(own, service.Addr) {
+			continue
+		}
 		if !implied(service) {
 			s.probed++
 		}
 
 		if vote.State == NoVote {
 			s.probed--
+		} else if vote.answered() {
+			s.wrong = append(s.wrong, loss{vote, service})
 		} else if !vote.isClean() {
 			s.losses = append(s.losses, loss{vote, service})
 		}
@@ -275,41 +354,77 @@ func (v *Verdicts) surveyOf(h *Heard, own []netip.Addr) (both [families]survey) 
 			both[familyOf(w.Addr.Addr())].witnesses = append(both[familyOf(w.Addr.Addr())].witnesses, vote)
 		}
 	}
-
-	// A family without witnesses uses those of the other family, but only if they all fail.
-	for f := range both {
-		if other := both[1-f].witnesses; both[f].witnesses == nil && !slices.ContainsFunc(other, Vote.isClean) {
-			both[f].witnesses = other
-		}
-	}
 	return both
 }
 
-// reaches reports whether the observer reaches another host without a loss.
+// reaches reports whether the observer reaches another host without a loss. A wrong answer may hide one.
 func (s *survey) reaches() bool {
-	return s.probed > len(s.losses) || s.colos.reachesTarget || slices.ContainsFunc(s.witnesses, Vote.isClean)
+	return s.probed > len(s.losses)+len(s.wrong) || s.colos.reachesTarget || slices.ContainsFunc(s.witnesses, Vote.isClean)
+}
+
+func (s *survey) lacksWitnesses() bool {
+	return s.witnesses != nil && !slices.ContainsFunc(s.witnesses, Vote.isClean)
 }
 
 // hearsAny reports whether the observer gets any answer from another host.
 func (s *survey) hearsAny() bool {
-	return s.reaches() || slices.ContainsFunc(s.losses, func(l loss) bool { return !l.isLost() }) ||
+	return s.reaches() || len(s.wrong) > 0 || slices.ContainsFunc(s.losses, func(l loss) bool { return !l.isLost() }) ||
 		slices.ContainsFunc(s.witnesses, func(w Vote) bool { return !w.isLost() || w.worksAgain() })
 }
 
-// isMissed reports whether at least two nodes lose packets to the observer's own addresses. Nodes that are cut off do
-// not count.
-func isMissed(observer, family int, surveys [][families]survey, f *Facts) bool {
-	own := f.Addresses[f.Sheets[observer].Sheet.Observer]
-	misses := func(l loss) bool { return l.unanswered() && slices.Contains(own, l.service.Addr) }
+// compare adds what the other nodes find. The observer is compared with those that reach something or, if there are
+// none, with those that have no witnesses.
+func (s *survey) compare(all [][families]survey, in family, f *Facts) {
+	var unsure []*Heard
+	s.accusers = map[string]Vote{}
+	for i := 0; i < len(all) && len(s.losses) > 0; i++ {
+		other := &all[i][in]
+		if other == s || other.Age > f.Stale {
+			continue
+		}
+		if other.reaches() || len(other.wrong) > 0 {
+			s.others = append(s.others, other.Heard)
+		} else if other.witnesses == nil && !all[i][1-in].lacksWitnesses() {
+			unsure = append(unsure, other.Heard)
+		}
 
-	count := 0
-	for i := range surveys {
-		s := &surveys[i][family]
-		if f.Sheets[i].Age <= f.Stale && slices.ContainsFunc(s.losses, misses) && s.hearsAny() {
-			count++
+		own := f.Addresses[s.Sheet.Observer]
+		accuses := func(l loss) bool {
+			return !strings.HasPrefix(l.Detail, overLimit) && slices.Contains(own, l.service.Addr)
+		}
+		if at := slices.IndexFunc(other.losses, accuses); at >= 0 {
+			if s.accusers[other.Sheet.Observer] = other.losses[at].Vote; other.losses[at].Silent() && other.hearsAny() {
+				s.missedBy++
+			}
+			if other.reaches() {
+				s.outdoneBy++
+			}
+		} else if at := slices.IndexFunc(other.wrong, accuses); at >= 0 {
+			s.accusers[other.Sheet.Observer] = other.wrong[at].Vote
 		}
 	}
-	return count >= 2
+	if s.others == nil {
+		s.others = unsure
+	}
+}
+
+// isOwn reports whether a loss is the observer's own: no other node has it, or more reach the target than have lost it.
+func (s *survey) isOwn(vote Vote) bool {
+	lost, clean := 0, 0
+	for _, h := range s.others {
+		theirs, ok := h.voteOn(vote.Target)
+		if ok && (theirs.Silent() || theirs.State == VoteUp && theirs.Turning) {
+			lost++
+		} else if ok && theirs.isClean() {
+			clean++
+		}
+	}
+	return lost == 0 || clean > lost
+}
+
+// isDead reports whether a target has been down and silent for so long that other nodes could object.
+func (v Vote) isDead(now time.Time) bool {
+	return v.State == VoteDown && v.Silent() && now.Sub(v.Since).Abs() >= tieDelay
 }
 
 // isClean reports whether a vote shows that the path to the target works. A wrong answer shows this, too.
@@ -333,10 +448,6 @@ const sameTrouble = 10 * time.Second
 // ProbesToMend is the number of recent probes that show whether a lossy target works again. It may lose one of them.
 const ProbesToMend = 20
 
-// sameRecovery is how long a witness that works again still explains the packet loss of a service. ProbesToMend probe
-// intervals are added to it.
-const sameRecovery = 6 * time.Second
-
 // witnessExplains reports whether a witness failed at the same time as a service.
 func witnessExplains(n *Network, w Vote, l loss, now time.Time) bool {
 	_, interval := cutInterval(l.service.Check)
@@ -345,38 +456,9 @@ func witnessExplains(n *Network, w Vote, l loss, now time.Time) bool {
 	}
 
 	if w.worksAgain() && l.State == VoteLossy {
-		return w.State == VoteDown || now.Sub(w.Since) <= sameRecovery+ProbesToMend*max(interval, n.check.Interval)
+		return w.State == VoteDown || now.Sub(w.Since) <= sameTrouble+ProbesToMend*max(interval, n.check.Interval)
 	}
-	slack := sameTrouble + interval
-	return w.troubleBegan(now).Sub(l.fell(now)) <= slack && l.fell(now).Sub(w.fell(now)) <= slack
-}
-
-// explainsSince takes a vote on a witness, and returns a time. The trouble with the witness may explain votes that went
-// down after this time:
-//
-//	the witness                       explains votes that went down
-//	has worked again for 4 s          never
-//	has been only lossy for 2 s       in the last 10 s: a line that carries most packets causes no long silence
-//	any other                         since shortly before its trouble began
-func (v Vote) explainsSince(now time.Time) time.Time {
-	works, age := v.worksAgain(), now.Sub(v.Since)
-	switch {
-	case works && age > 4*time.Second:
-		return endOfTime
-	case v.State == VoteLossy && !v.Turning && (age > 2*time.Second || works):
-		return now.Add(-sameTrouble)
-	case v.State == VoteDown:
-		return v.troubleBegan(now).Add(-sameTrouble / 2)
-	}
-	return v.troubleBegan(now).Add(-sameTrouble)
-}
-
-// troubleBegan returns when a witness began to fail. If the vote on the witness is still up, it returns now.
-func (v Vote) troubleBegan(now time.Time) time.Time {
-	if v.State == VoteUp {
-		return now
-	}
-	return v.Since.Add(-v.Doubt)
+	return l.fell(now).Sub(w.fell(now)).Abs() <= sameTrouble+interval
 }
 
 // foreignNetwork is the network of a service: its AS or, if that is not known, a large prefix. For a host, it is the
@@ -584,21 +666,13 @@ func (f *Facts) deafSince(h *Heard) (time.Time, bool) {
 }
 
 // withoutDeadWitnesses returns the sheets without the failed votes on dead witnesses. A witness is dead if no node
-// reaches it, although at least one of the failing nodes has a working line. A node has a working line if:
-//
-//	it reaches another colo, or
-//	it gets some answers from a lossy service, while it lost the witness over 10 s ago and all nodes vote it down
+// reaches it, although one that misses it reaches another colo.
 func withoutDeadWitnesses(n *Network, f *Facts) []Heard {
 	dead := map[TargetID]bool{}
 	misses := func(v Vote) bool { return v.isLost() && n.isWitness(v.Target) && !f.anyVotes(v.Target, Vote.isClean) }
-	hears := func(v Vote) bool { return v.State != VoteDown }
-	reachesInPart := func(v Vote) bool { return v.Target&serviceBit != 0 && v.State == VoteLossy }
-
 	for _, h := range f.Sheets {
 		for _, v := range util.Filter(h.Sheet.Votes, misses) {
-			longSilent := f.Now.Sub(v.Since) > sameTrouble && !f.anyVotes(v.Target, hears)
-			if h.Age <= f.Stale && (visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes).reachesTarget ||
-				longSilent && slices.ContainsFunc(h.Sheet.Votes, reachesInPart)) {
+			if h.Age <= f.Stale && visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes).reachesTarget {
 				dead[v.Target] = true
 			}
 		}

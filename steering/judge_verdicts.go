@@ -86,7 +86,7 @@ func (v *Verdict) Usable() bool { return v.State != Down && v.State != Drained &
 // Unreached reports whether this node is blind and alone, and gets no answer from the target. The verdict may still be
 // up, but answers prefer any usable target that the node reaches.
 func (v *Verdict) Unreached() bool {
-	return v.unreached && slices.ContainsFunc(v.Votes, func(c Counted) bool { return c.Fresh && c.Blind })
+	return v.unreached && slices.ContainsFunc(v.Votes, func(c Counted) bool { return c.Fresh })
 }
 
 // Counted is the vote of one observer on a target, as used by Judge.
@@ -98,12 +98,27 @@ type Counted struct {
 	Fresh    bool
 
 	// Blind is true if the observer is unreliable: it reaches nothing outside its colo, is cut off from the other
-	// colos, or has a faulty line. For an address outside all colos, trustTable.mark sets this field instead.
+	// colos, or has a faulty line. For an address outside all colos, Verdicts.mark sets this field instead.
 	Blind bool
 
-	doubted    bool // the observer may be the cause of this vote, see trust
-	fromItself bool // the observer runs on the host of the target
+	// Doubt names a fault of the observer, or of its path, that explains this vote although its line seems to work.
+	Doubt string
+
+	doubted       bool // the observer may be the cause of this vote, see trust
+	explained     bool // it is the cause
+	wasLossy      bool // it is lossy, or has just been
+	fromItself    bool // the observer runs on the host of the target
+	fromElsewhere bool // another node does
 }
+
+// reachedAfter reports whether the observer found the target up when it was last heard, and that was after a time.
+func (c Counted) reachedAfter(t, now time.Time) bool {
+	return c.Vote.State == VoteUp && !c.Vote.Turning && now.Sub(t) > c.Age
+}
+
+func (c Counted) isExplained() bool { return c.explained }
+
+func (c Counted) isOutside() bool { return !c.fromItself }
 
 // Verdicts is a node's judgement of the whole network. It is immutable.
 type Verdicts struct {
@@ -127,8 +142,9 @@ type Verdicts struct {
 
 	// The state of the cluster.
 	trust          trustTable
-	unread         []string // nodes that are heard, but whose bulletins do not arrive
-	hearsOthers    bool
+	refuted        map[string]time.Time // by observer and kind of failure: when that was last shown to be its own
+	unread         []string             // nodes that are heard, but whose bulletins do not arrive
+	self           string
 	needsObservers bool      // an observer has been doubtful, and not all votes have been up since
 	reconnected    time.Time // when this node last heard other nodes again, after it was alone
 	aloneSince     time.Time
@@ -617,7 +633,7 @@ func (v *Verdicts) ChoosesLike(w *Verdicts) bool {
 		}
 	}
 	return v.index.looksLike(&w.index) && maps.EqualFunc(v.left, w.left, slices.Equal) &&
-		maps.Equal(v.flaws, w.flaws) && (len(v.flaws) == 0 || v.Blind == w.Blind)
+		maps.Equal(v.flaws, w.flaws)
 }
 
 func (c *serviceIndex) looksLike(d *serviceIndex) bool {

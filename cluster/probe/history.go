@@ -74,10 +74,11 @@ type history struct {
 	// which that silence began.
 	silentSince time.Time
 
-	presumed bool // the target is presumed down; only used while there is no vote
-	disputed bool // the vote is down, but the verdict is not: past falls do not delay the rise
-	voted    bool
-	vote     steering.Vote
+	presumed  bool // the target is presumed down; only used while there is no vote
+	disputed  bool // the vote is down, but the verdict is not: past falls do not delay the rise
+	overruled bool // the vote was disputed when the target answered again, so no client has to return
+	voted     bool
+	vote      steering.Vote
 }
 
 // newHistory returns a history without a vote. If the target is presumed down, it needs several successes before it is

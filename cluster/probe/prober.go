@@ -129,7 +129,7 @@ type Assignment struct {
 	// while the verdict is down. If Down is nil, no new target counts as down, and every target that fails later does.
 	Down func(steering.TargetID) bool
 	// Lossy reports whether a new service is known to fail in part. The service then begins with a lossy vote, if
-	// another check of this node also finds its address down or lossy. Lossy may be nil.
+	// another check of this node also finds its address down or lossy, or in the first assignment. Lossy may be nil.
 	Lossy func(steering.Target) bool
 	// Owners lists the owners of each service. "" is the operator, and services with no other owner may be omitted. If
 	// probes must wait, owners take turns. A service with several owners gets the best pace among them.
@@ -183,7 +183,7 @@ func (p *Prober) Assign(a Assignment) {
 			if before.Silent() {
 				w.history.silentSince = before.Since
 			}
-			if troubled && w.isService() && a.Lossy != nil && a.Lossy(t) {
+			if (troubled || len(p.watches) == 0) && w.isService() && a.Lossy != nil && a.Lossy(t) {
 				now := p.now().UTC().Truncate(time.Millisecond)
 				w.vote = steering.Vote{Target: t.ID, State: steering.VoteLossy, Since: now, Detail: before.Detail}
 				w.voted = true
@@ -246,17 +246,17 @@ func (p *Prober) restoreVote(w *watch) {
 }
 
 // Forget discards the votes that were caused by unanswered probes after the time since. Call it if this node was cut
-// off at that time. The affected services and witnesses have no vote until they are probed again.
+// off at that time. The affected targets and witnesses have no vote until they are probed again.
 func (p *Prober) Forget(since time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
 	watches := maps.Clone(p.watches)
 	for id, w := range watches {
-		silent := w.voted && (w.isService() || w.witness != nil) && w.vote.Silent()
+		silent := w.voted && w.vote.Silent()
 		if silent && (w.vote.Turning || !w.vote.Since.Before(since)) {
 			next := p.newWatch(w.target, w.check, false)
-			next.witness, next.own, next.history.rules.scored = w.witness, w.own, true
+			next.witness, next.own, next.history.rules.scored = w.witness, w.own, w.history.rules.scored
 			next.behindNAT = w.behindNAT
 			watches[id] = next
 			p.announce(id)

@@ -88,7 +88,7 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 	v := &h.vote
 	wasDown := h.voted && v.State == steering.VoteDown || !h.voted && h.presumed
 	v.State, v.Since, v.Doubt = state, now.UTC().Truncate(time.Millisecond), 0
-	v.Rose = wasDown && state == steering.VoteUp
+	v.Rose, h.overruled = wasDown && state == steering.VoteUp && !h.overruled, false
 
 	switch {
 	case state == steering.VoteDown:

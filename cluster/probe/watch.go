@@ -306,6 +306,9 @@ func (s *scheduler) updateVote(w *watch, e finishedProbe, now time.Time) {
 	h := w.history
 	doubted := h.needsRecheck()
 	h.disputed = h.down() && w.witness == nil && !s.isDown(w.target.ID)
+	if h.passes < passesAfterOutage {
+		h.overruled = h.disputed
+	}
 	h.finish(e.result, now)
 	if h.down() && e.result.outcome != failed && e.result.outcome != void {
 		s.discardBlindVotes(w, now)

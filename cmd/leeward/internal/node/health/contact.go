@@ -14,7 +14,7 @@ import (
 )
 
 // A node that hears no other node cannot tell whether they have failed, or its own link. Any contact with another host
-// is evidence: a query from there for a name with return=manual, or an answer to a probe. But the first contact also
+// is evidence: a query from there for a steered name, or an answer to a probe. But the first contact also
 // comes when a cut link returns. Then the other nodes are heard a moment later, and what this node has concluded
 // meanwhile is wrong.
 //
@@ -23,7 +23,7 @@ import (
 //	none              was meetTime ago or more       alone: its verdicts count
 //	none              is younger, or there is none   cut off: it decides nothing that lasts
 //
-// A node that was cut off, and hears another, stays so until settleTime after its first contact. In this time it learns
+// A node that was cut off, and hears another or reaches a host, stays so until settleTime after its first contact. In this time it learns
 // what the others have decided.
 
 const (
@@ -34,12 +34,18 @@ const (
 
 // contact is what a node knows of its link since it last heard another node.
 type contact struct {
-	queries     *dnsserver.Contact // nil: it is connected
-	since       time.Time          // when a heartbeat was last on time
-	first, last time.Time          // of the contacts since then; zero: none
-	asked       time.Time          // when anyone last asked for a name with return=manual, even on this host
-	met         bool               // it has heard another node since then
-	cutOff      bool
+	queries           *dnsserver.Contact // nil: it is connected
+	since             time.Time          // when a heartbeat was last on time
+	first, last       time.Time          // of the contacts since then; zero: none
+	asked             time.Time          // when anyone last asked for a steered name, even on this host
+	askedOver         [2]time.Time       // see steering.Facts.Asked
+	met               bool               // its link has returned: it has heard another node, or a probe was answered
+	cutOff, wasCutOff bool
+}
+
+// isReturning reports whether a node that was cut off has just had its first contact.
+func (c *contact) isReturning(now time.Time) bool {
+	return c.wasCutOff && now.Sub(c.first) < settleTime
 }
 
 // watchContact applies the chart. It returns what the view needs to notice queries, or nil.
@@ -59,20 +65,28 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 		return c.queries
 	}
 
-	remote, anyone := c.queries.Asked()
+	remote, anyone := c.queries.AskedOver()
+	for family, asked := range remote {
+		if asked {
+			c.askedOver[family] = m.cluster.Time()
+		}
+	}
 	if anyone {
 		c.asked = now
 	}
-	if hears || remote || m.prober.Reached().After(util.Later(c.since, c.last)) {
-		if hears && c.cutOff && !c.met {
-			m.prober.Forget(c.since)
-		}
-		c.first, c.last, c.met = cmp.Or(c.first, now), now, c.met || hears
+	reached := m.prober.Reached()
+	if hears || remote != [2]bool{} || reached.After(util.Later(c.since, c.last)) {
+		c.first, c.last = cmp.Or(c.first, now), now
+	}
+	if c.isReturning(now) && !c.met && (hears || reached.After(c.since)) {
+		m.prober.Forget(c.since)
+		c.met, c.cutOff = true, true
 	}
 
 	switch {
 	case c.first.IsZero():
 		c.cutOff = silence > m.in.Config.Steering.Stale && now.Sub(c.since) >= time.Second
+		c.wasCutOff = c.cutOff
 	case now.Sub(c.first) >= settleTime, !c.met && now.Sub(c.first) >= meetTime:
 		c.cutOff = false
 	}
@@ -92,7 +106,7 @@ func (m *Monitor) Confirms(since time.Time) bool {
 	if c.first.IsZero() && c.asked.After(since) {
 		return !m.Verdicts().Blind
 	}
-	return c.queries == nil || !c.cutOff && !c.last.Before(since)
+	return c.queries == nil || !c.cutOff && !c.isReturning(m.now()) && !c.last.Before(since)
 }
 
 // ownAddresses returns the addresses of this host, if it is one of a cluster.

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -50,6 +51,7 @@ type Monitor struct {
 	recalled recalled
 	own      []netip.Addr // of this host
 	contact  contact
+	behind   time.Duration // the cluster's time minus this host's
 }
 
 // New returns the monitor of a node. It starts nothing.
@@ -176,10 +178,32 @@ func (m *Monitor) Problems(f *api.Findings) {
 			f.Warn("no node has a result for %s, such as %s of %s", util.Plural(count, "check"), s.Check, s.Label()).
 				Do("wait for one interval after a start; if this stays, look in the log for why probes cannot be made")
 		}
+		reportDoubts(f, v)
 	}
 	m.witnessProblems(f)
 	if why := m.meter.Load().Problem(); why != "" {
 		f.Warn("the load of colo %s cannot be read: %s", m.self.Colo, why)
+	}
+}
+
+// reportDoubts reports the faults of nodes, and of the paths between them, for which no server is blamed.
+func reportDoubts(f *api.Findings, v *steering.Verdicts) {
+	var reported []string
+	for i := range v.Services {
+		s := &v.Services[i]
+		for _, c := range s.Votes {
+			if c.Doubt == "" || c.Vote.Detail == "" || s.Measured != steering.Up || slices.Contains(reported, c.Doubt) {
+				continue
+			}
+
+			if reported = append(reported, c.Doubt); c.Vote.Silent() {
+				f.Warn("%s; they cannot tell whose line it is, so no client is moved", c.Doubt).
+					Do("test both lines from elsewhere, and drain a server with a bad one; steering.witnesses lets nodes tell")
+			} else {
+				f.Warn("%s from %s, so no client is moved", c.Doubt, s.Label()).
+					Do("check the CA certificates and the clock of %s, and exempt it from rate limits and filters", c.Observer)
+			}
+		}
 	}
 }
 

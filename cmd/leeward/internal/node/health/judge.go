@@ -56,6 +56,7 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 		Stale:     rules.Stale,
 		Ramp:      rules.Ramp,
 		Now:       m.cluster.Time().UTC(),
+		Asked:     m.contact.askedOver,
 	})
 	m.cluster.SetDigests(in.Digest, verdicts.Digest())
 	m.logChanges(before, verdicts)
@@ -69,10 +70,16 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 
 // shareVotes sends the votes of this node to the others, and updates the targets that it probes.
 func (m *Monitor) shareVotes(services []steering.Service, hosts *dnsserver.Hosts) {
-	m.assign(services, hosts, false)
+	behind := m.cluster.Time().Sub(m.now()).Round(time.Millisecond)
+	jumped := (behind - m.behind).Abs() > clockJitter
+	if jumped {
+		m.behind = behind
+	}
+
+	m.assign(services, hosts, jumped)
 	changed, dropped := m.prober.News()
 	changed, dropped = m.hosts.count(changed, dropped, m.prober, m.now())
-	m.votes.update(changed, dropped, m.cluster.Time())
+	m.votes.update(util.Map(changed, m.inClusterTime), dropped, m.cluster.Time())
 
 	bulletin := m.votes.bulletin(m.in.Network, m.facts())
 	m.cluster.PublishBulletin(bulletin)
@@ -87,10 +94,20 @@ func (m *Monitor) shareVotes(services []steering.Service, hosts *dnsserver.Hosts
 
 // voteOn returns the vote of this node on a target or host.
 func (m *Monitor) voteOn(id steering.TargetID) (steering.Vote, bool) {
-	if vote, ok := m.hosts.vote(id); ok {
-		return vote, true
+	vote, ok := m.hosts.vote(id)
+	if !ok {
+		vote, ok = m.prober.Vote(id)
 	}
-	return m.prober.Vote(id)
+	return m.inClusterTime(vote), ok
+}
+
+// clockJitter is how far the cluster's time may drift from this host's before all votes get new times.
+const clockJitter = 200 * time.Millisecond
+
+// inClusterTime corrects the time of a vote, because nodes compare it with their own.
+func (m *Monitor) inClusterTime(vote steering.Vote) steering.Vote {
+	vote.Since = vote.Since.Add(m.behind)
+	return vote
 }
 
 // facts returns the facts that decide what this node probes and publishes.
@@ -131,7 +148,12 @@ func (m *Monitor) assign(services []steering.Service, hosts *dnsserver.Hosts, al
 		CheckOf:   network.CheckOf,
 		Witnesses: network.Witnesses(),
 		Down:      func(id steering.TargetID) bool { return m.Verdicts().IsDown(network, cmp.Or(hostOf[id], id)) },
-		Lossy:     func(t steering.Target) bool { return m.Verdicts().WasLossy(t) },
+		Lossy: func(t steering.Target) bool {
+			if h := m.hosts.hosts[hostOf[t.ID]]; h != nil {
+				t = h.Target
+			}
+			return m.Verdicts().WasLossy(t)
+		},
 		BehindNAT: m.in.Config.IsBehindNAT(),
 		Own:       m.own,
 		Owners:    m.hosts.withProbes(m.owners),
