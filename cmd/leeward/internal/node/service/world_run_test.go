@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -84,6 +85,7 @@ func runWorld(t *testing.T, s *story, seed uint64) (r *referee, timeline []strin
 func inWorld(t *testing.T, s *story, seed uint64, run func(*world)) {
 	//lint:ignore SA1019 memberlist and Raft draw from the global source
 	rand.Seed(int64(seed))
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // goroutines then run in nearly the same order each time
 
 	dir, database := t.TempDir(), city(t, 6)
 	synctest.Test(t, func(t *testing.T) {
@@ -111,6 +113,24 @@ func (w *world) note(format string, args ...any) {
 }
 
 func (w *world) run() {
+	w.planAll()
+	for look := -warmUp; w.referee.goesOn(len(w.steps) == 0); look += lookStep {
+		w.runUntil(look)
+		w.referee.look()
+	}
+}
+
+func (w *world) runUntil(at time.Duration) {
+	for ; len(w.steps) > 0 && w.steps[0].at <= at; w.steps = w.steps[1:] {
+		time.Sleep(w.steps[0].at - w.now())
+		w.steps[0].do()
+		w.referee.changed()
+	}
+	time.Sleep(at - w.now())
+	synctest.Wait()
+}
+
+func (w *world) planAll() {
 	for _, e := range w.events {
 		w.plan(e)
 	}
@@ -118,17 +138,6 @@ func (w *world) run() {
 		w.steps = append(w.steps, step{-warmUp + time.Duration(i+1)*137*time.Millisecond, func() { w.start(host, false) }})
 	}
 	slices.SortStableFunc(w.steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
-
-	for look := -warmUp; w.referee.goesOn(len(w.steps) == 0); look += lookStep {
-		for ; len(w.steps) > 0 && w.steps[0].at <= look; w.steps = w.steps[1:] {
-			time.Sleep(w.steps[0].at - w.now())
-			w.steps[0].do()
-			w.referee.changed()
-		}
-		time.Sleep(look - w.now())
-		synctest.Wait()
-		w.referee.look()
-	}
 }
 
 // plan adds the steps of an event.

@@ -6,8 +6,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"leeward/dnsserver/interop/testenv"
 )
@@ -183,5 +185,80 @@ func TestWorldGivesLeastBad(t *testing.T) {
 		if at > 65 || !strings.Contains(server, addrsOf("b")[0].String()) {
 			t.Errorf("%s:\n%s", s, during)
 		}
+	}
+}
+
+// during runs a story without the referee, and calls look at a time.
+func during(t *testing.T, s *story, at time.Duration, look func(*world)) {
+	inWorld(t, s, 1, func(w *world) {
+		w.planAll()
+		w.runUntil(at)
+		look(w)
+	})
+}
+
+// Each excuse has two worlds in which a node has the same votes and incidents, and which need opposite answers.
+func TestWorldTwins(t *testing.T) {
+	const two = "servers=ab nodes=ab ipv6=ab policy=failover"
+	for _, row := range []struct{ excuse, setup, node, world, twin string }{
+		{unseen, "servers=ab nodes=a policy=failover", "a", "5s 60s firewall a", ""},
+		{either, two, "b", "5s 60s ipv4 a", "5s 60s ipv4 b"},
+		{cutOrDead, two, "b", "5s 60s path a b", "5s 60s link a"},
+		{cutOrDead, "servers=ab nodes=hi policy=failover", "h", "5s 60s path a h", "5s 60s link a i"},
+		{cutOrDead, "servers=ab nodes=h policy=failover", "h", "5s 60s egress h", "5s 60s hoster h"},
+		{whoseLoss, "servers=ab nodes=h policy=failover", "h", "5s 60s path a h share=25", "5s 60s link a share=25"},
+		{lostState, "servers=ab nodes=h policy=failover", "h", "5s 20s refuse a\n20s 10s wipe h", "20s 10s wipe h"},
+	} {
+		var seen, needed [2]string
+		for i, events := range []string{row.world, row.twin} {
+			during(t, mustParse(t, row.setup+"\n"+events), 45*time.Second, func(w *world) {
+				st := w.nodes[row.node].status()
+				for _, s := range st.Services {
+					for _, vote := range s.Votes {
+						seen[i] += fmt.Sprintln(s.Address, vote.Observer, vote.State, len(st.Incidents))
+					}
+				}
+				if needed[i] = fmt.Sprint(w.network.present().site(internet, addrsOf("a")[0])); row.excuse == lostState {
+					needed[i] = fmt.Sprint(w.referee.wasNotified("is down"))
+				}
+			})
+		}
+		if seen[0] == "" || seen[0] != seen[1] || needed[0] == needed[1] {
+			t.Errorf("%+v: the node sees %q, and the truth is %q", row, seen, needed)
+		}
+		if r, _ := runWorld(t, mustParse(t, row.setup+"\n"+row.world), 1); !slices.Contains(r.Excuses, row.excuse) {
+			t.Errorf("%+v: the excuses are %q", row, r.Excuses)
+		}
+	}
+}
+
+// Clients return gradually on all nodes, even if the server's own node has missed the failure.
+func TestWorldRampsOnAllNodes(t *testing.T) {
+	for _, fault := range []string{"host", "reinstall", "link", "firewall"} {
+		during(t, mustParse(t, "servers=ab nodes=ab witnesses=w policy=failover\n5s 20s "+fault+" a"), 45*time.Second, func(w *world) {
+			for host := range w.nodes {
+				if back := len(w.referee.census(host, "a")); back == 0 || back > censusSize/2 {
+					t.Errorf("%s: node %s has sent %d of %d clients back", fault, host, back, censusSize)
+				}
+			}
+		})
+	}
+}
+
+// Status names a node with a defect, or a lossy path between two. No server is blamed, and no client is moved.
+func TestWorldNamesTheObserver(t *testing.T) {
+	for fault, want := range map[string]string{
+		"limit a b":       `only node ns-b gets "status 429"`,
+		"ca b":            `only node ns-b gets "certificate`,
+		"link b share=25": "packets are lost between nodes ns-a and ns-b",
+	} {
+		during(t, mustParse(t, "servers=ab nodes=ab policy=failover\n5s 60s "+fault), 45*time.Second, func(w *world) {
+			for host, n := range w.nodes {
+				if st := n.status(); !strings.Contains(fmt.Sprint(st.Problems), want) || len(claims(st)) > 0 ||
+					len(w.referee.census(host, "a")) < censusSize {
+					t.Errorf("%s: node %s says %q, and blames %v", fault, host, st.Problems, claims(st))
+				}
+			}
+		})
 	}
 }
