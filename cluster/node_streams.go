@@ -164,7 +164,7 @@ func (a *acceptor) Accept() (net.Conn, error) {
 			s.SetDeadline(time.Time{})
 
 			if s.isForDNS() {
-				return dnsStream{s.Conn}, nil
+				return dnsStream{s.Conn, string(s.peer)}, nil
 			}
 			return s, nil
 		case <-a.closed:
@@ -376,7 +376,13 @@ const forDNS = "dot"
 
 // dnsStream is an accepted stream with DNS messages. It reports the TCP addresses of its connection, which access rules
 // and logs need.
-type dnsStream struct{ *tls.Conn }
+type dnsStream struct {
+	*tls.Conn
+	peer string
+}
+
+// Peer returns the name of the node that has opened the stream.
+func (s dnsStream) Peer() string { return s.peer }
 
 // Close closes the connection without a TLS alert, because sending the alert could block. The peer can tell from the
 // DNS messages themselves whether they are complete.

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
+	"leeward/zones"
 	"leeward/zones/update"
 )
 
@@ -24,6 +25,10 @@ type Server struct {
 	// OnDynamicUpdate checks and applies any other update from a permitted client. It may take seconds, and is called
 	// concurrently. Transports.Run waits for it, so it must return soon when the service stops.
 	OnDynamicUpdate func(update.Request) update.Result
+
+	// OnPeerTransfer is called before a transfer over one of Transports.Streams that has a method Peer() string. It
+	// may take seconds, and may publish the view for the transfer. An error closes the stream.
+	OnPeerTransfer func(peer string, origin zones.Name) error
 
 	// OnRefused is called for all other refused transfers, updates and NOTIFYs. It must not block.
 	OnRefused func(Refusal)

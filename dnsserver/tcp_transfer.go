@@ -7,6 +7,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"leeward/zones"
 )
 
 // maxTransfers limits how many transfers run on all connections together. It counts only transfers that need several
@@ -68,6 +70,13 @@ var errDefect = errors.New("a defect")
 // sendTransfer sends the messages of a transfer. It needs an encode slot to prepare them, and releases the slot while
 // it sends or waits.
 func (c *tcpConn) sendTransfer(ctx context.Context, msg []byte) (err error) {
+	if stream, ok := c.conn.(interface{ Peer() string }); ok && c.Server.OnPeerTransfer != nil {
+		origin := zones.Name(msg[headerSize:skipName(msg, headerSize, false)]).Lower()
+		if err := c.Server.OnPeerTransfer(stream.Peer(), origin); err != nil {
+			return err
+		}
+	}
+
 	buf := bufferPool.Get().(*buffer)
 	defer bufferPool.Put(buf)
 

@@ -269,6 +269,7 @@ func RemovesHalf(served, left int) bool { return served-left >= minRemoved && 2*
 //	case                                                          held
 //	an operator has rolled back from this content                 yes
 //	Hold is off, or an operator has reloaded this zone by name    no
+//	a copy was adopted, and has a record that the content lacks   yes
 //	the content has a valid ZONEMD                                no
 //	the content is already held, perhaps since before a restart   yes
 //	this is the first scan                                        no
@@ -279,6 +280,8 @@ func (s *Store) mustHold(sc scan, before *Zone, data *content) bool {
 	switch {
 	case known && before.rolledBack():
 		return true
+	case s.hold && !sc.byName && before.adopted():
+		return known || data.lacksRecordsOf(before)
 	case !s.hold, sc.byName, !known && (sc.firstScan || !RemovesHalf(before.Records(), data.records)):
 		return false
 	}

@@ -446,6 +446,13 @@ func (st *state) hold(records int) {
 		return
 	}
 
+	if st.zone.adopted() {
+		st.setHeld(fmt.Errorf("zone %s: %s seems older than the copy of another node, which is served instead. "+
+			"To keep the copy: restore the file, or run leeward zone convert %[1]s --to api, then --to file. "+
+			"To serve the file: leeward reload %[1]s", zone, st.file))
+		return
+	}
+
 	st.setHeld(fmt.Errorf("zone %s: the file has %d records, but the version in service has %d: it is not loaded. "+
 		"To accept it: leeward reload %s", zone, records, st.zone.Records(), zone))
 }

@@ -55,7 +55,7 @@ type Note struct {
 	// another edit, or when an operator accepts it.
 	Rejected       Digest
 	RejectedSerial uint32
-	RolledBack     time.Time // time of the rollback; zero: the file is held because it removes half of the zone
+	RolledBack     time.Time // time of the rollback; zero: the file is held because it removes records
 }
 
 // isHeld reports whether data is the edit that waits for an operator's confirmation.

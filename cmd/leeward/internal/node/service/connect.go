@@ -258,6 +258,9 @@ func (s *Service) connectAdmin() {
 // connectQueries connects the server to its sockets, and to the parts that take updates and NOTIFYs.
 func (s *Service) connectQueries() {
 	s.server.OnNotify = func(n dnsserver.Notice) { s.zones.Secondaries.Notify(n.Zone, n.From, n.Serial, n.HasSerial) }
+	s.server.OnPeerTransfer = func(node string, origin zones.Name) error {
+		return s.zones.Learn(s.running, node, origin, s.zonesChanged)
+	}
 	s.refusals.Logger, s.server.OnRefused = s.log, s.refusals.Add
 	s.server.OnUpdateRefused = s.zones.Challenges.Refused
 	s.server.OnUpdate = s.takeover.guardChallenges(s.running, s.zones.Challenges.Update)

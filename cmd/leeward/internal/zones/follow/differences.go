@@ -3,7 +3,6 @@ package follow
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -122,8 +121,7 @@ func (f *Follower) otherFiles(files []*zones.Zone, followed []string) (groups []
 // compareFiles compares zones with those of a group of nodes. It fetches only the list of the first node, because all nodes of the
 // group have the same files.
 func (f *Follower) compareFiles(ctx context.Context, group []cluster.Member, files []*zones.Zone) (found []difference) {
-	primaries := f.primariesOf(group[0])
-	list, err := transfer.Fetch(ctx, ListName(group[0].Name), primaries, slog.New(slog.DiscardHandler)) // it would log every comparison
+	list, err := f.fetch(ctx, group[0], ListName(group[0].Name))
 	if err != nil {
 		f.opts.Logger.Debug("cannot compare zones with those of a node", "node", group[0].Name, "error", err)
 		return nil

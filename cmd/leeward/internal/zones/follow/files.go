@@ -2,14 +2,12 @@ package follow
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"time"
 
 	"leeward/cluster"
 	"leeward/internal/util"
 	"leeward/zones"
-	"leeward/zones/transfer"
 )
 
 // InFile returns a function that reports whether a transferred zone is in a file on a followed node, and does not come
@@ -43,7 +41,7 @@ func (f *Follower) AwaitCopies(ctx context.Context, file *zones.Zone) (lacking [
 		if m.State != cluster.Alive || !f.canAsk(m) {
 			return true
 		}
-		theirs, err := transfer.Fetch(ctx, file.Origin(), f.primariesOf(m), slog.New(slog.DiscardHandler))
+		theirs, err := f.fetch(ctx, m, file.Origin())
 		return err == nil && versionOf(theirs) == versionOf(file)
 	}
 

@@ -22,6 +22,7 @@ package served
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -117,6 +118,9 @@ type Chain struct {
 	demands     demands
 	disk        string     // see state.Directory.Identity
 	announced   *zones.Set // the zones that secondary servers know of
+	compared    sync.Map   // by copyID, see Learn
+	comparing   sync.Map   // likewise
+	adopting    sync.Mutex // delays transfers until an adopted copy is in service
 
 	flat     map[zones.Name]*flatZone       // by origin
 	present  map[zones.Name]dnsserver.Flat  // for the view; replaced, and never changed

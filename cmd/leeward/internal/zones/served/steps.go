@@ -91,6 +91,9 @@ func catalogSerial(now time.Time, batches uint64) uint32 {
 // choose goes back to an earlier version of each zone whose last edit waits, or was withdrawn.
 func (c *Chain) choose(z Zones) Zones {
 	z.Selection = c.versions.Choose(z.Newest, c.Settings().Network, z.Rules)
+	for _, file := range z.lastResort { // the new home must not adopt it, see Learn
+		z.Offered = z.Offered.With(zones.Unready(file.Origin(), "the zone has moved"))
+	}
 	z.inFile, z.toSign = c.zonesInFiles(z), c.filesToSign(z.Pending)
 	z.LogChanges(c.Current().Selection, c.Logger)
 	return z

@@ -1,0 +1,160 @@
+package service
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"leeward/cmd/leeward/internal/api"
+)
+
+// Node h has the zone file, which was edited from record 1 to records 1, 2 and 3. Besides the steps of
+// TestEditedWorldsByHand, a story has:
+//
+//	write S:R      the file gets serial S, and a record for each digit in R
+//	erase X        the host loses its state and its zone files
+//	image h        its state returns to the time before the edit
+//	accept h       leeward reload ZONE
+//	held R, ok R   after a while, all running nodes serve these records; status on h names the held file, or does not
+func TestReinstalledPrimary(t *testing.T) {
+	const erase = "kill h, erase h, "
+	const again = erase + "write 1:1, start h, "
+	for name, row := range map[string]struct{ nodes, zones, story string }{
+		"file is accepted": {"hi", "", again + "held 123, accept h!, ok 1, kill h, start h, ok 1"},
+		"file is restored": {"hi", "", again + "held 123, write 1:14, held 123, write 1:123, ok 123, write 1:12, ok 12"},
+		"copy is kept":     {"hi", "", again + "held 123, api h!, tofile h!, ok 123, " + erase + "write 999:1, start h, held 123"},
+		"higher serial":    {"hi", "", erase + "write 99:1, start h, held 123, kill i, kill h, start h, held 123"},
+		"older and larger": {"hi", "", "write 2:12, ok 12, " + erase + "write 1:123, start h, held 12"},
+		"file comes later": {"hi", "", erase + "start h, wait 20, write 1:1, held 123"},
+		"old image":        {"hi", "", "kill h, image h, write 1:1, start h, held 123"},
+		"no network":       {"hi", "", "cut, " + again + "wait 20, write 5:14, kill i, start i, wait 9, heal, held 123"},
+		"standby is down":  {"hi", "", "kill i, " + again + "wait 20, kill h, start h, wait 20, start i, held 123"},
+		"signed":           {"hi", "signing: [{secret_file: secret}]", again + "held 123"},
+		"delayed":          {"hi", "delay: 20s", again + "held 123"},
+		"hold is off":      {"hi", "hold: false", again + "ok 1"},
+		"current file":     {"hi", "", erase + "write 1:123, start h, ok 123, write 1:2, ok 2"},
+		"newer file":       {"hi", "", erase + "write 1:1234, start h, ok 1234"},
+		"edit at a stop":   {"hi", "", "kill i, write 1:12, kill h, write 1:1, start h, start i, ok 1"},
+		"new standby":      {"hi", "", "kill h, start h, wait 9, kill i, erase i, start i, ok 123"},
+		"three nodes":      {"hij", "", again + "held 123"},
+		"one copy is left": {"hij", "", "kill i, kill j, erase j, start j, " + erase + "write 9:1, start h, wait 30, start i, held 123"},
+		"one copy is old":  {"hij", "", "kill j, write 2:124, ok 124, " + erase + "write 2:124, start h, ok 124, start j, ok 124"},
+		"former home":      {"hi", "", "kill h, write 900:4, wait 9, tofile i!, start h, wait 9, ok 123"},
+		"missed a move":    {"hij", "", "kill j, write 1:12, ok 12, tofile i!, ok 12, start j, ok 12"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, &story{setup: setup{servers: "a", nodes: row.nodes, policy: "all"}}, 1, func(w *world) {
+				r := reinstaller{&editor{world: w, cut: &event{kind: "path", on: "h", other: "i"}, unsure: map[string]bool{}}}
+				r.begin(row.nodes, row.zones)
+				for step := range strings.SplitSeq("write 1:123, ok 123, "+row.story, ", ") {
+					w.note("== %s", step)
+					kind, argument, _ := strings.Cut(strings.TrimSuffix(step, "!"), " ")
+					if !r.do(kind, argument) {
+						w.t.Errorf("%s fails", step)
+					}
+				}
+				if w.t.Failed() || *timelineAll {
+					w.t.Log(strings.Join(w.timeline, "\n"))
+				}
+			})
+		})
+	}
+}
+
+type reinstaller struct{ *editor }
+
+func (r reinstaller) begin(hosts, zones string) {
+	entry := func(host string) string { return fmt.Sprintf("{name: ns-%s, addresses: [%s]}", host, addrsOf(host)[0]) }
+	for _, host := range letters(hosts) {
+		r.write(host, "secret", strings.Repeat("QUJD", 10)+"QUI=")
+		r.write(host, "leeward.yaml", fmt.Sprintf(`state: {directory: state}
+admin: {listen: "", socket: "", tokens: [{name: root, role: admin, sha256: %s}]}
+zones: {directory: zones, follow: [ns-h, ns-i], %s}
+steering: {resolvers: [%s]}
+cluster: {key_file: gossip.key, voters: [ns-i], nodes: [%s]}
+`, strings.Repeat("ab", 32), zones, addrsOf(resolverHost)[0], each(hosts, entry)))
+		if r.do("erase", host); host == "h" {
+			r.do("write", "1:1")
+		}
+		r.start(host, false)
+	}
+
+	time.Sleep(agreeTime)
+	r.halt("h", false)
+	r.must(os.CopyFS(filepath.Join(r.dir, "image"), os.DirFS(filepath.Join(r.dir, "h", "state"))))
+	r.start("h", false)
+	time.Sleep(spreadTime)
+}
+
+func (r reinstaller) do(kind, argument string) bool {
+	switch state := filepath.Join(r.dir, argument, "state"); kind {
+	case "write":
+		serial, records, _ := strings.Cut(argument, ":")
+		text := "$TTL 30\n@ SOA ns host " + serial + " 14400 3600 604800 300\n@ NS ns\nns A 192.0.2.53\n"
+		for _, digit := range letters(records) {
+			text += "n00" + digit + " A 192.0.2.1\n"
+		}
+		if r.write("h", editedFile, text); r.nodes["h"].serves() {
+			r.call("h", "POST", "/v1/reload", "{}", nil)
+		}
+	case "erase":
+		r.must(os.RemoveAll(state))
+		r.must(os.RemoveAll(filepath.Join(r.dir, argument, editedFile)))
+	case "image":
+		r.must(os.RemoveAll(state))
+		r.must(os.Rename(filepath.Join(r.dir, "image"), state))
+	case "accept":
+		_, err := r.nodes["h"].service.Reload(api.ReloadRequest{Zones: []string{editedZone}})
+		return err == nil
+	case "wait":
+		length, _ := time.ParseDuration(argument + "s")
+		time.Sleep(length)
+	case "held", "ok":
+		isHeld := func(f api.Finding) bool { return strings.Contains(f.Text, "seems older") }
+		return r.settle(argument, kind == "held") && slices.ContainsFunc(r.findings("h"), isHeld) == (kind == "held")
+	default:
+		return r.editor.do(kind, argument)
+	}
+	return true
+}
+
+// settle waits, and reports whether all running nodes serve these records. A node that has them must never lose them,
+// and a held file must not be served for long.
+func (r reinstaller) settle(records string, held bool) bool {
+	const tick = 50 * time.Millisecond
+	has, wrong := map[string]bool{}, time.Duration(0)
+	for range agreeTime / tick {
+		time.Sleep(tick)
+		for host, n := range r.nodes {
+			if !n.serves() {
+				continue
+			}
+
+			names, _ := r.served(host)
+			had := has[host]
+			if has[host] = strings.ReplaceAll(strings.Join(names, ""), "n00", "") == records; had && !has[host] {
+				r.t.Errorf("%s falls back to %s", host, names)
+			}
+			if len(names) == 0 && host != "h" {
+				r.t.Errorf("%s answers before it has the zone", host)
+			}
+			if host == "h" && !has[host] {
+				wrong += tick
+			}
+		}
+	}
+	if held && wrong > 5*time.Second {
+		r.t.Errorf("h serves its file for %v", wrong)
+	}
+
+	for host, n := range r.nodes {
+		if n.service != nil && !has[host] {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,73 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"leeward/cluster"
+	"leeward/internal/util"
+	"leeward/zones"
+	"leeward/zones/transfer"
+)
+
+// copyWait limits the attempts to fetch a copy. The follower waits 30 seconds for its own transfer.
+const copyWait = 20 * time.Second
+
+// ErrOneWay means that a follower works, but sends no zones, for example because of its firewall.
+var ErrOneWay = errors.New("transfers work in one direction only")
+
+// CopyOn returns a follower's copy of a zone, or nil if it has none. Any goroutine may call it.
+func (f *Follower) CopyOn(ctx context.Context, node string, origin zones.Name) (*zones.Zone, error) {
+	end, steady := time.Now().Add(copyWait), true
+	isMissing := func(l cluster.Lag) bool { return l.Zone == origin.String() && l.Serial == 0 }
+	for range util.NowAndEvery(ctx, time.Second/10) {
+		members := f.opts.Cluster.Members()
+		at := slices.IndexFunc(members, func(m cluster.Member) bool { return m.Name == node && f.canAsk(m) })
+		if at < 0 {
+			break
+		}
+		m := members[at]
+		if !m.Ready && slices.ContainsFunc(m.Zones.Lags, isMissing) { // a starting node accepts no stream yet
+			return nil, nil
+		}
+
+		theirs, err := f.fetch(ctx, m, origin)
+		if err == nil || strings.Contains(err.Error(), "it answers SERVFAIL") {
+			return theirs, nil
+		}
+		if steady = steady && m.State == cluster.Alive && (m.Ready || m.Delayed); time.Now().After(end) {
+			if steady {
+				err = fmt.Errorf("%w: %w", ErrOneWay, err)
+			}
+			return nil, err
+		}
+	}
+	return nil, fmt.Errorf("no contact with node %s", node)
+}
+
+// Newest returns the given copy, or a later one from a living node without files. Serials alone do not order copies:
+// edits need not raise them, and a new file can have any. They do after a move. Any goroutine may call it.
+func (f *Follower) Newest(ctx context.Context, best *zones.Zone, moved bool) *zones.Zone {
+	for _, m := range f.opts.Cluster.Members() {
+		if m.State != cluster.Alive || !f.canAsk(m) || uint16(m.Zones.Edition) != fileHash(nil) {
+			continue
+		}
+
+		z, err := f.fetch(ctx, m, best.Origin())
+		if err == nil && (z.Serial() == best.Serial() && z.Records() > best.Records() ||
+			zones.Ahead(z.Serial(), best.Serial()) && (moved || z.Records() >= best.Records())) {
+			best = z
+		}
+	}
+	return best
+}
+
+// fetch transfers a zone from a member, without a line in the log.
+func (f *Follower) fetch(ctx context.Context, m cluster.Member, origin zones.Name) (*zones.Zone, error) {
+	return transfer.Fetch(ctx, origin, f.primariesOf(m), slog.New(slog.DiscardHandler))
+}
