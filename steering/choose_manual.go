@@ -132,11 +132,12 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 	}
 
 	accepted, last := r.answering(client, v, preempt)
-	shaky := !slices.ContainsFunc(r.runs, func(run Run) bool {
+	shaky := v.now.Sub(since) < afterReconnect && !slices.ContainsFunc(r.runs, func(run Run) bool {
 		isFalling := func(c Counted) bool {
 			return c.Fresh && !c.doubted && c.Vote.isLost() && v.now.Sub(c.Vote.fell(v.now)) < time.Second
 		}
-		return v.gradeTables[r.family].gradeOf(&run, client)&accepted != 0 && !slices.ContainsFunc(v.On(r, run).Votes, isFalling)
+		return v.gradeTables[r.family].gradeOf(&run, client)&accepted != 0 &&
+			!slices.ContainsFunc(v.On(r, run).Votes, isFalling)
 	})
 
 	for i, run := range r.runs {

@@ -68,7 +68,7 @@ func Judge(n *Network, f Facts) *Verdicts {
 	}
 
 	v.findIsolation(f, blind)
-	if old := f.Before; old == nil || old.now.IsZero() {
+	if old := f.Before; old == nil || old.now.IsZero() || old.reconnected.After(f.Now) {
 		v.reconnected = f.Now
 	} else {
 		v.reconnected = old.reconnected

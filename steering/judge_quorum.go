@@ -192,7 +192,7 @@ func (v *Verdicts) isCountedByNode(t Target, votes []Counted) bool {
 //	half or more     the address already has that state                                   quorum
 //	any number       all report silence, the address is up, and more votes are expected   no quorum
 //	the only vote    the address has just gone silent, and other nodes may still vote     no quorum
-//	half             a node in a colo, or one that is not the server's, says up           no quorum
+//	half             a node in a colo says up, or all that do are off the server           no quorum
 //	half             their last probes have passed, or the silence has only just begun    no quorum
 //	half             all report silence, and a lost node has said up since it began       no quorum
 //	half or more     all report silence, share an upstream, and another colo says up      no quorum
@@ -274,7 +274,8 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, threshold Vote
 	certain := answered || slices.ContainsFunc(bad, func(c Counted) bool {
 		return c.Vote.isDead(v.now) || c.Vote.Silent() && c.Vote.State == VoteLossy && (!was.up || v.now.Sub(c.Vote.Since).Abs() >= oneSidedFor)
 	})
-	reached := !answered && slices.ContainsFunc(votes, func(c Counted) bool { return c.fromElsewhere && c.Vote.isClean() })
+	reached := !answered &&
+		util.Count(votes, func(c Counted) bool { return c.fromElsewhere && c.Vote.isClean() }) >= len(bad)
 
 	tie := 2*len(bad) == len(votes)
 	minority := 2*len(bad) < len(votes)

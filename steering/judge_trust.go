@@ -59,8 +59,10 @@ type trustTable map[string][families]trust
 func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 	surveys := util.Map(f.Sheets, func(h Heard) [families]survey { return v.surveyOf(&h, f) })
 
-	v.trust, v.refuted, blind = trustTable{}, map[string]time.Time{}, map[string]bool{}
-	maps.Copy(v.refuted, cmp.Or(f.Before, v).refuted)
+	v.trust, v.defects, blind = trustTable{}, map[[2]string]time.Time{}, map[string]bool{}
+	maps.Copy(v.defects, cmp.Or(f.Before, v).defects)
+	maps.DeleteFunc(v.defects, func(_ [2]string, at time.Time) bool { return v.now.Sub(at).Abs() > sameTrouble })
+
 	for i, h := range f.Sheets {
 		name, own := h.Sheet.Observer, &surveys[i]
 		for family := range families {
@@ -166,23 +168,18 @@ func (v *Verdicts) mark(t *Target, votes, before []Counted, f *Facts) {
 
 	v.doubtLoneVote(t, host, votes, before)
 
-	// A doubt is proved by a witness, or by a node that reaches the address. The proof holds for all such votes of the
-	// observer while it has any, even if that node goes away or gets another check.
+	// A witness proves that loss is the observer's own, and a node that reaches the address proves a defect. That proof
+	// holds while the observer gets the same wrong answer, even if the other node goes away or gets another check.
+	reached := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && c.Vote.State == VoteUp })
 	for i, c := range votes {
-		refutes := func(other Counted) bool {
-			return other.reachedAfter(c.Vote.Since.Add(afterReconnect), v.now) ||
-				c.Vote.answered() && other.Fresh && other.Vote.State == VoteUp
-		}
-		key := c.Observer + familyNames[t.family()]
-		if c.Vote.answered() {
-			key = c.Observer + c.Vote.Detail
-		}
-
-		witnessed := s[c.Observer][t.family()].witnessed && c.Vote.State == VoteLossy
-		if c.doubted && (v.now.Sub(v.refuted[key]) < sameTrouble || slices.ContainsFunc(votes, refutes)) {
-			votes[i].explained, v.refuted[key] = true, v.now
-		} else if votes[i].explained = c.doubted && witnessed; c.Vote.answered() {
-			delete(v.refuted, key)
+		key := [2]string{c.Observer, c.Vote.Detail}
+		switch _, proved := v.defects[key]; {
+		case !c.Vote.answered():
+			votes[i].explained = c.doubted && c.Vote.State == VoteLossy && s[c.Observer][t.family()].witnessed
+		case c.doubted && (proved || reached):
+			votes[i].explained, v.defects[key] = true, v.now
+		default:
+			delete(v.defects, key)
 		}
 	}
 }
@@ -192,7 +189,7 @@ func (v *Verdicts) mark(t *Target, votes, before []Counted, f *Facts) {
 //
 //	the node finds                                                                   its vote is
 //	a rate limit, a bad certificate, or the same wrong answer at all its hosts       doubted
-//	silence, and the way back works, or has worked long after, or host is doubtful   trusted
+//	silence, and the way back works, or fell at another time, or host is doubtful    trusted
 //	complete silence, both ways, while the nodes hear each other                     trusted: both ports may be closed
 //	any other silence                                                                doubted: it may be either line
 func (v *Verdicts) doubtLoneVote(t *Target, host string, votes, before []Counted) {
@@ -217,8 +214,8 @@ func (v *Verdicts) doubtLoneVote(t *Target, host string, votes, before []Counted
 			c.Doubt = fmt.Sprintf("only node %s gets %q", c.Observer, c.Vote.Detail)
 		}
 	case !mutual || v.trust[host][t.family()].doubtful:
-	case c.Vote.Silent() && back.fell(v.now).Sub(c.Vote.fell(v.now)) > sameTrouble:
-	case back.answered() && !c.wasLossy:
+	case c.Vote.Silent() && back.fell(v.now).Sub(c.Vote.fell(v.now)).Abs() > sameTrouble:
+	case back.answered() && !c.wasLossy, strings.HasPrefix(c.Vote.Detail, overLimit):
 	case c.wasLossy || v.hasJustJoined() || !c.Vote.isDead(v.now) || !back.isDead(v.now):
 		c.Doubt = fmt.Sprintf("packets are lost between nodes %s and %s", min(c.Observer, host), max(c.Observer, host))
 	}

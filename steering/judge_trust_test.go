@@ -76,3 +76,30 @@ func TestWitnessExplainsLossOfSlowCheck(t *testing.T) {
 		}
 	}
 }
+
+// The doubts about a node end with the node that has outvoted it.
+func TestDoubtEndsWithTheOtherNode(t *testing.T) {
+	const addresses, silent = "192.0.2.1 198.51.100.1", "1: timeout before, timeout before"
+	n := siteNetwork(t)
+	before, _ := judgeAddresses(n, nil, addresses, silent, "2: up, up")
+	if _, got := judgeAddresses(n, before, addresses, silent, "lost: up, up"); got[0].State != Down {
+		t.Errorf("%s: %s", got[0].State, got[0].Reason)
+	}
+}
+
+func TestOldFailureIsNoWayBack(t *testing.T) {
+	_, got := judgeAddresses(siteNetwork(t), nil, "192.0.2.1 198.51.100.1", "1: own up, status 503 before", "2: lossy, own up")
+	if !got[0].Lossy {
+		t.Errorf("%s: %s", got[0].State, got[0].Reason)
+	}
+}
+
+func TestClockIsSetBackAfterTheStart(t *testing.T) {
+	var v *Verdicts
+	for _, at := range []time.Duration{time.Hour, 0, time.Minute} {
+		v = Judge(siteNetwork(t), Facts{Before: v, Now: testNow.Add(at)})
+	}
+	if v.hasJustJoined() {
+		t.Error("the node still waits for the others")
+	}
+}

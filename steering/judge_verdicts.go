@@ -142,8 +142,8 @@ type Verdicts struct {
 
 	// The state of the cluster.
 	trust          trustTable
-	refuted        map[string]time.Time // by observer and kind of failure: when that was last shown to be its own
-	unread         []string             // nodes that are heard, but whose bulletins do not arrive
+	defects        map[[2]string]time.Time // by observer and wrong answer: when that last counted as its own fault
+	unread         []string                // nodes that are heard, but whose bulletins do not arrive
 	self           string
 	needsObservers bool      // an observer has been doubtful, and not all votes have been up since
 	reconnected    time.Time // when this node last heard other nodes again, after it was alone
@@ -594,7 +594,7 @@ func (v *Verdict) assumedDown() Verdict {
 // Returning returns the verdicts as they would be if an operator sent back the clients of all names with return=manual.
 func (v *Verdicts) Returning() *Verdicts {
 	w := *v
-	w.left = nil
+	w.left, w.now = nil, endOfTime // no departure is too new to count
 	return &w
 }
 

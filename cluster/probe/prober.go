@@ -56,6 +56,7 @@ type Prober struct {
 	changed  chan struct{} // one slot: a vote has changed
 	running  atomic.Bool
 	reached  atomic.Pointer[time.Time] // see Reached
+	regained atomic.Pointer[time.Time] // see Regained
 
 	mu         sync.Mutex
 	checks     map[string]*check                   // by name: those of the Options, and those of the assigned targets
@@ -270,6 +271,9 @@ func (p *Prober) Forget(since time.Time) {
 
 // Reached returns the start of the last probe that another host has answered, or zero.
 func (p *Prober) Reached() time.Time { return *cmp.Or(p.reached.Load(), &time.Time{}) }
+
+// Regained is like Reached, for a host that was silent until then.
+func (p *Prober) Regained() time.Time { return *cmp.Or(p.regained.Load(), &time.Time{}) }
 
 // isDown reports whether the verdict on a target is down. Without verdicts it returns true, because callers ask only
 // about targets whose vote is down.

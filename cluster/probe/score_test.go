@@ -223,7 +223,7 @@ func TestForget(t *testing.T) {
 		{name: "about to fall", world: worldWithOutages(silent, cut+6900*time.Millisecond), forgotten: true},
 		{name: "silent before", world: worldWithOutages(silent, cut/2)},
 		{name: "refused since the cut", world: worldWithOutages(refused, cut)},
-		{name: "an uplink", world: worldWithOutages(silent, cut), uplink: true},
+		{name: "an uplink", world: worldWithOutages(silent, cut), uplink: true, forgotten: true},
 	} {
 		a := withURL(0)
 		if c.uplink {

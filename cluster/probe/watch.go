@@ -241,7 +241,9 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 	case e.result.outcome == failed && silent:
 	default:
 		if w.answered = true; !w.own {
-			s.reached.Store(&p.at)
+			if s.reached.Store(&p.at); w.vote.Silent() {
+				s.regained.Store(&p.at)
+			}
 		}
 		if e.result.outcome == failed && w.isLimited(e.result.detail, now) {
 			e.result.outcome = void

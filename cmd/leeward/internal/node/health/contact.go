@@ -23,7 +23,7 @@ import (
 //	none              was meetTime ago or more       alone: its verdicts count
 //	none              is younger, or there is none   cut off: it decides nothing that lasts
 //
-// A node that was cut off, and hears another or reaches a host, stays so until settleTime after its first contact. In this time it learns
+// A node that was cut off, and hears another or regains a host, stays so until settleTime after its first contact. In this time it learns
 // what the others have decided.
 
 const (
@@ -39,7 +39,7 @@ type contact struct {
 	first, last       time.Time          // of the contacts since then; zero: none
 	asked             time.Time          // when anyone last asked for a steered name, even on this host
 	askedOver         [2]time.Time       // see steering.Facts.Asked
-	met               bool               // its link has returned: it has heard another node, or a probe was answered
+	met               bool               // its link has returned: it has heard another node, or a silent host has answered
 	cutOff, wasCutOff bool
 }
 
@@ -74,11 +74,10 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 	if anyone {
 		c.asked = now
 	}
-	reached := m.prober.Reached()
-	if hears || remote != [2]bool{} || reached.After(util.Later(c.since, c.last)) {
+	if hears || remote != [2]bool{} || m.prober.Reached().After(util.Later(c.since, c.last)) {
 		c.first, c.last = cmp.Or(c.first, now), now
 	}
-	if c.isReturning(now) && !c.met && (hears || reached.After(c.since)) {
+	if c.isReturning(now) && !c.met && (hears || m.prober.Regained().After(c.since)) {
 		m.prober.Forget(c.since)
 		c.met, c.cutOff = true, true
 	}
