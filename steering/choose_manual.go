@@ -108,7 +108,7 @@ type Departure struct {
 //	AAAA follows A, and A has a usable address                                          no
 //	it is usable, is drained, or has only a stale verdict                               no
 //	no pin names it, and it has weight 0 or comes later in order= than the one in use   no: it had no clients
-//	this node has only just heard the others                                            not yet
+//	this node has only just heard the others, or is doubtful and lacks votes            not yet
 //	it still fails, and the others may have failed with it                              not yet
 //	any other                                                                           yes, with its mate
 func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
@@ -151,7 +151,7 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 		case accepted == 0, grades[unit]&(accepted|gradeUp) != 0, drained, verdict.Stale && !verdict.unreached:
 		case verdict.unreached && verdict.Measured == Unknown:
 		case r.manual.isLeft(i, left) && verdict.State <= Up, r.isStandby(i), r.rankOf(i) > last && !pinned:
-		case v.hasJustJoined() && v.self != "" && v.Alone == "":
+		case v.hasJustJoined() && v.self != "" && v.Alone == "", len(v.unread) > 0 && v.trust[v.self][r.family].doubtful:
 		case verdict.failure != gradeRecovering && (shaky || v.hasJustFailed(run, verdict)):
 		default:
 			reason := verdict.Reason

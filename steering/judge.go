@@ -315,11 +315,11 @@ func (v *Verdicts) judgeWithHistory(u UplinkIndex, targets []Target, b *ballot, 
 		verdict.Lossy = false // only judgeLoss can make an uplink lossy
 	}
 
-	// The ramp follows from the votes that rose, but this node knows best whether clients have left.
-	for i := 0; i < len(found) && before != nil; i++ {
+	// The ramp follows from the votes that rose, but this node knows best whether clients have left an address.
+	for i := 0; i < len(found) && before != nil && u == NoUplink; i++ {
 		if before.Measured == Down {
 			found[i].counted = util.Filter(found[i].counted, func(c Counted) bool { return c.Vote.Rose })
-		} else if u == NoUplink && before.Measured == Up && !v.hasJustJoined() {
+		} else if before.Measured == Up && !v.hasJustJoined() {
 			found[i].counted = nil
 		}
 	}

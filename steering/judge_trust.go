@@ -138,6 +138,9 @@ func (v *Verdicts) trustOf(s *survey, before trust) trust {
 		case answers && before.witnessed && now.Sub(w.Since) <= afterReconnect: // services take longer to show a return
 			since = before.since
 		case !s.isOwn(w) || !slices.ContainsFunc(s.losses, explained):
+			if !strong {
+				found.since = util.Later(found.since, since)
+			}
 			continue
 		case w.worksAgain() && now.Sub(w.Since) > afterReconnect:
 			since = endOfTime
