@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -86,6 +87,7 @@ func inWorld(t *testing.T, s *story, seed uint64, run func(*world)) {
 	//lint:ignore SA1019 memberlist and Raft draw from the global source
 	rand.Seed(int64(seed))
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // goroutines then run in nearly the same order each time
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
 
 	dir, database := t.TempDir(), city(t, 6)
 	synctest.Test(t, func(t *testing.T) {
