@@ -33,11 +33,9 @@ type policyParser struct {
 	unknownColos []string // if there is no network: the colos that the policy names, in order of first mention
 	seen         map[string]bool
 	last         string      // the setting that was parsed last
-	orderOption  []ColoIndex // colos in order=
+	coloList     []ColoIndex // colos in order=, colos= or not=; checkFields allows only one of these
 	coloWeights  map[ColoIndex]float64
-	check        *urlCheck   // the fields of a check= URL
-	colosOption  []ColoIndex // colos in colos=
-	notOption    []ColoIndex // colos in not=
+	check        *urlCheck // the fields of a check= URL
 }
 
 // ParsePolicy parses a policy such as "v=steer1; policy=failover; order=ams,iad". For an unknown field or value, the
@@ -191,7 +189,7 @@ func (p *policyParser) completeHosts() error {
 	}
 
 	if p.Kind == PolicyFailover && !p.seen["order"] {
-		p.seen["order"], p.orderOption = true, util.Map(p.hosts, p.indexOf)
+		p.seen["order"], p.coloList = true, util.Map(p.hosts, p.indexOf)
 	}
 	return nil
 }
@@ -351,24 +349,21 @@ func (p *policyParser) bind() {
 
 	switch {
 	case p.seen["order"]:
-		use(p.orderOption)
-		p.lists = slices.Insert(p.lists, 0, p.addressesOf(p.orderOption))
+		use(p.coloList)
+		p.lists = slices.Insert(p.lists, 0, p.addressesOf(p.coloList))
 		p.rank = make([]uint16, all)
-		for i, c := range p.orderOption {
+		for i, c := range p.coloList {
 			p.rank[c] = uint16(i)
 		}
 	case p.seen["colos"]:
-		use(p.colosOption)
+		use(p.coloList)
 	case p.seen["not"]:
-		use(p.notOption)
+		use(p.coloList)
 		for c := range p.uses {
 			p.uses[c] = !p.uses[c]
 		}
 	case p.Kind == PolicyWeighted:
-		p.uses = make([]bool, all)
-		for c := range p.coloWeights {
-			p.uses[c] = true
-		}
+		use(slices.Collect(maps.Keys(p.coloWeights)))
 	}
 
 	p.listed = p.uses != nil && !p.seen["not"]
@@ -408,23 +403,16 @@ func saltOf(name string) uint64 {
 
 // markPinnedOnly marks the colos that appear only in pins. Clients without this pin never get them.
 func (p *policyParser) markPinnedOnly() {
-	if p.uses == nil {
-		return
-	}
-
 	for _, o := range p.pinTargets {
 		for _, c := range o.colos {
-			if p.uses[c] {
+			if p.Uses(c) {
 				continue
 			}
 			if p.pinnedOnly == nil {
 				p.pinnedOnly = make([]bool, len(p.uses))
 			}
 			p.pinnedOnly[c] = true
+			p.uses[c] = true
 		}
-	}
-
-	for c, pinned := range p.pinnedOnly {
-		p.uses[c] = p.uses[c] || pinned
 	}
 }

@@ -44,7 +44,7 @@ var policySettings = []policySetting{
 	{"return", (*policyParser).parseReturn, []PolicyKind{PolicyFailover, PolicyWeighted}, "manual",
 		"after a failover, clients stay until you run `leeward return`. The default is `auto`"},
 	{"colos", (*policyParser).parseColos, unlistedKinds, "ams,iad", "use only these targets"},
-	{"not", (*policyParser).parseNot, unlistedKinds, "iad",
+	{"not", (*policyParser).parseColos, unlistedKinds, "iad",
 		"use all targets except these. Cannot be used with `colos=`"},
 	{"country", (*policyParser).parseCountry, choosingKinds, "DE:ams+lhr,US-CA:sjc",
 		"clients in a country or state try these targets first. The codes are those of ISO 3166"},
@@ -116,7 +116,7 @@ func (p *policyParser) parsePolicy(value string) error {
 	return nil
 }
 
-func (p *policyParser) parseOrder(value string) (err error) {
+func (p *policyParser) parseOrder(value string) error {
 	var words []string
 	for entry := range strings.SplitSeq(value, ",") {
 		server, err := p.parseServer(entry)
@@ -126,8 +126,7 @@ func (p *policyParser) parseOrder(value string) (err error) {
 		words = append(words, server...)
 	}
 
-	p.orderOption, err = p.parseColoList(strings.Join(words, ","), ",")
-	return err
+	return p.parseColos(strings.Join(words, ","))
 }
 
 func (p *policyParser) parseWeight(value string) error {
@@ -189,12 +188,7 @@ func (p *policyParser) parseReturn(value string) error {
 }
 
 func (p *policyParser) parseColos(value string) (err error) {
-	p.colosOption, err = p.parseColoList(value, ",")
-	return err
-}
-
-func (p *policyParser) parseNot(value string) (err error) {
-	p.notOption, err = p.parseColoList(value, ",")
+	p.coloList, err = p.parseColoList(value, ",")
 	return err
 }
 
@@ -410,20 +404,13 @@ func parseNetwork(text string) (netip.Prefix, error) {
 }
 
 func (p *policyParser) parseTTL(value string) error {
-	most, least, both := strings.Cut(value, "/")
-	for _, bound := range []struct {
-		text string
-		to   *uint32
-	}{{most, &p.TTL.Max}, {least, &p.TTL.Min}} {
-		if bound.to == &p.TTL.Min && !both {
-			continue
-		}
-
-		seconds, err := strconv.ParseUint(bound.text, 10, 31)
+	bounds := []*uint32{&p.TTL.Max, &p.TTL.Min}
+	for i, text := range strings.SplitN(value, "/", len(bounds)) {
+		seconds, err := strconv.ParseUint(text, 10, 31)
 		if err != nil || seconds == 0 {
 			return fmt.Errorf("must be MAX or MAX/MIN in seconds (example: 30/5)")
 		}
-		*bound.to = uint32(seconds)
+		*bounds[i] = uint32(seconds)
 	}
 
 	if p.TTL.Min > p.TTL.Max {
@@ -433,13 +420,10 @@ func (p *policyParser) parseTTL(value string) error {
 }
 
 func (p *policyParser) parseEmpty(value string) error {
-	switch value {
-	case "open":
-	case "closed":
-		p.Closed = true
-	default:
+	if value != "open" && value != "closed" {
 		return fmt.Errorf("must be open (give addresses of colos that are down) or closed (give none)")
 	}
+	p.Closed = value == "closed"
 	return nil
 }
 
@@ -548,11 +532,7 @@ func (p *policyParser) parseServer(entry string) (words []string, err error) {
 			return nil, fmt.Errorf("+ joins the addresses of one server: %w", err)
 		}
 
-		f := 0
-		if addr.Is6() {
-			f = 1
-		}
-
+		f := familyOf(addr)
 		if server[f].IsValid() {
 			return nil, fmt.Errorf("+ joins one IPv4 and one IPv6 address: put a comma between %s and %s",
 				server[f], addr)

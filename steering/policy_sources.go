@@ -1,6 +1,7 @@
 package steering
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -31,10 +32,7 @@ type givenBy struct {
 // address. Each source counts as a colo: as the one of the same name, or else as one of its own. If a source gave a
 // host, the policy has all targets as its hosts=. Invalid entries of given are skipped. text "" is the default policy.
 func ParseSourcePolicy(text string, n *Network, given []Given) (*Policy, error) {
-	if text == "" {
-		text = steerVersion
-	}
-	return parsePolicy(text, n, &sourcing{of: map[endpoint]givenBy{}}, given)
+	return parsePolicy(cmp.Or(text, steerVersion), n, &sourcing{of: map[endpoint]givenBy{}}, given)
 }
 
 // findSource returns the ColoIndex of a source that the policy names, and that is not a colo.
