@@ -221,11 +221,10 @@ func NewNetwork(colos []Colo, check Check, witnesses ...Witness) (*Network, erro
 			if err := n.addUplink(ColoIndex(c), colo.Uplinks[u]); err != nil {
 				return nil, fmt.Errorf("colo %s, uplink %s: %w", colo.Name, colo.Uplinks[u].Name(), err)
 			}
-			n.upstreamsOf[c] = append(n.upstreamsOf[c], colo.Uplinks[u].Upstreams...)
+			n.upstreamsOf[c] = util.AppendNew(n.upstreamsOf[c], colo.Uplinks[u].Upstreams...)
 		}
 
 		slices.Sort(n.upstreamsOf[c])
-		n.upstreamsOf[c] = slices.Compact(n.upstreamsOf[c])
 	}
 	slices.SortFunc(n.prefixLengths, func(a, b int) int { return b - a })
 

@@ -461,11 +461,15 @@ const tombstoneLife = 30 * 24 * time.Hour
 
 // Forgettable reports whether an override ended so long ago that all nodes have heard of its end.
 func (o Override) Forgettable(now time.Time) bool {
-	end := o.Issued
+	return !o.Stands(now) && now.Sub(o.end()) > tombstoneLife
+}
+
+// end returns when an override that no longer stands has ended.
+func (o Override) end() time.Time {
 	if o.Action == Drain {
-		end = o.Until
+		return o.Until
 	}
-	return !o.Stands(now) && now.Sub(end) > tombstoneLife
+	return o.Issued
 }
 
 // drainOn returns the active drain of an uplink, or nil. If several drains apply, it prefers the drain of the colo.
@@ -491,13 +495,8 @@ func activeDrain(p Place, overrides []Override, now time.Time) *Override {
 // lastUndrained returns the latest time at which a drain on one of places ended or expired; zero: never.
 func lastUndrained(places []Place, overrides []Override, now time.Time) (last time.Time) {
 	for i := range overrides {
-		end := overrides[i].Issued
-		if overrides[i].Action == Drain {
-			end = overrides[i].Until
-		}
-
-		if slices.Contains(places, overrides[i].Place) && !overrides[i].Stands(now) && end.After(last) {
-			last = end
+		if o := &overrides[i]; slices.Contains(places, o.Place) && !o.Stands(now) {
+			last = util.Later(last, o.end())
 		}
 	}
 	return last

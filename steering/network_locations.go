@@ -11,9 +11,10 @@ type Location struct{ Lat, Lon float64 }
 // earthRadius is the mean radius of the earth in km (IUGG).
 const earthRadius = 6371.0088
 
+const rad = math.Pi / 180 // one degree in radians
+
 // Km returns the great-circle distance in kilometres (haversine formula).
 func (a Location) Km(b Location) float64 {
-	const rad = math.Pi / 180
 	sinLat := math.Sin((b.Lat - a.Lat) * rad / 2)
 	sinLon := math.Sin((b.Lon - a.Lon) * rad / 2)
 	h := sinLat*sinLat + math.Cos(a.Lat*rad)*math.Cos(b.Lat*rad)*sinLon*sinLon
@@ -38,7 +39,6 @@ type Point struct{ x, y, z float32 }
 
 // Point converts the location to a Point.
 func (a Location) Point() Point {
-	const rad = math.Pi / 180
 	lat, lon := a.Lat*rad, a.Lon*rad
 	return Point{float32(math.Cos(lat) * math.Cos(lon)), float32(math.Cos(lat) * math.Sin(lon)), float32(math.Sin(lat))}
 }

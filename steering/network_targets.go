@@ -117,8 +117,7 @@ func (c Check) Confidential() bool { return len(c.Headers) > 0 || c.Type == Chec
 func (c Check) request() string {
 	switch c.Type {
 	case CheckHTTP, CheckHTTPS:
-		status := slices.Clone(c.Status)
-		slices.Sort(status)
+		status := slices.Sorted(slices.Values(c.Status))
 		line := fmt.Sprintf("%s %d %q %q %v %v", c.Type, c.Port, c.Host, c.Path, slices.Compact(status), c.Verify)
 		if c.Expect != "" || len(c.Headers) > 0 { // only then, so that other checks keep their IDs across releases
 			line += fmt.Sprintf(" %q %q", c.Expect, c.Headers)
@@ -158,12 +157,7 @@ func NewWitness(upstream string, addr netip.AddrPort) Witness {
 }
 
 func (n *Network) isWitness(id TargetID) bool {
-	for i := range n.witnesses {
-		if n.witnesses[i].ID == id {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n.witnesses, func(w Witness) bool { return w.ID == id })
 }
 
 // endpoint is an address, a host or a whole source. A policy can name endpoints as well as colos.
@@ -431,10 +425,8 @@ func Services(list []Service) (sorted []Service, over int) {
 	})
 
 	sorted = slices.CompactFunc(list, func(a, b Service) bool { return a.ID == b.ID })
-	if over = len(sorted) - MaxChecked; over > 0 {
-		return sorted[:MaxChecked], over
-	}
-	return sorted, 0
+	over = max(len(sorted)-MaxChecked, 0)
+	return sorted[:len(sorted)-over], over
 }
 
 func compareServices(s Service, id TargetID) int { return cmp.Compare(s.ID, id) }
