@@ -296,9 +296,8 @@ func (r *Reach) chooseNearest(
 func (r *Reach) chooseInRamp(
 	client *Client, v *Verdicts, accepted gradeSet, minPosition uint64, firstColo ColoIndex, firstGrades gradeSet,
 ) (colo ColoIndex, grades gradeSet, sliced bool) {
-	const none = math.MaxUint64
-	position := uint64(none)
-	fits, firstRamp := 0, uint64(none) // colos that fit; position of the first one in a ramp
+	position := uint64(excludedPosition)
+	fits, firstRamp := 0, uint64(excludedPosition) // colos that fit; position of the first one in a ramp
 	for i := 0; i < len(r.runs); {
 		this := r.runs[i].Colo
 		to, grade, back := r.nextColo(client, i, v, accepted)
@@ -318,7 +317,7 @@ func (r *Reach) chooseInRamp(
 		}
 	}
 
-	if position == none {
+	if position == excludedPosition {
 		colo, grades = firstColo, firstGrades
 	}
 	return colo, grades, fits > 1 && firstRamp <= position

@@ -51,7 +51,7 @@ func (r *Reach) newCounting(n *Network) *countData {
 	k.conflicts = make([]uint64, len(sets))
 	for i, a := range sets {
 		for j, b := range sets {
-			if i == j || slices.ContainsFunc(a, func(name string) bool { return slices.Contains(b, name) }) {
+			if i == j || overlap(a, b) {
 				k.conflicts[i] |= 1 << j
 				k.anyConflict = k.anyConflict || i != j
 			}

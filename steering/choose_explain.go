@@ -6,6 +6,8 @@ import (
 	"math/bits"
 	"slices"
 	"strings"
+
+	"leeward/internal/util"
 )
 
 // Given returns the ranges of records in the answer.
@@ -65,8 +67,8 @@ func (r *Reach) Back(colo ColoIndex, v *Verdicts) int {
 func (r *Reach) Row(v *Verdicts) (row Row, lossy bool) {
 	best := len(chart) - 1
 	for i := range r.runs {
-		if colo := r.runs[i].Colo; r.policy == nil || r.policy.pinnedOnly == nil || !r.policy.pinnedOnly[colo] {
-			best = min(best, r.chartIndex(colo, v))
+		if run := &r.runs[i]; r.policy == nil || !r.isPinnedOnly(run) {
+			best = min(best, r.chartIndex(run.Colo, v))
 		}
 	}
 
@@ -128,9 +130,7 @@ func (r *Reach) Order(client Client) []ColoIndex {
 
 	var order []ColoIndex
 	for i := range r.runs {
-		if !slices.Contains(order, r.runs[i].Colo) {
-			order = append(order, r.runs[i].Colo)
-		}
+		order = util.AppendNew(order, r.runs[i].Colo)
 	}
 
 	slices.SortStableFunc(order, func(a, b ColoIndex) int {

@@ -75,10 +75,7 @@ func (r Run) Service() TargetID { return r.service }
 //	any other policy, or no policy       several                  one or more               yes
 //	any other policy                     several                  none                      no: no address is left
 func (n *Network) Reach(addrs []netip.Addr, p *Policy) (order []int, reach *Reach) {
-	if n != nil && p.ByAddress() {
-		return n.ReachOf("", addrs, p)
-	}
-	return n.reachInColos(addrs, p, false)
+	return n.ReachOf("", addrs, p)
 }
 
 // reachInColos implements Reach for a policy that does not steer by address. If the name's other family is steered,
@@ -129,7 +126,7 @@ func (n *Network) reachInColos(addrs []netip.Addr, p *Policy, otherSteered bool)
 	}
 
 	steered = steered || otherSteered && reach.unused == 0
-	needsNoPin := func(run Run) bool { return p == nil || p.pinnedOnly == nil || !p.pinnedOnly[run.Colo] }
+	needsNoPin := func(run Run) bool { return p == nil || !reach.isPinnedOnly(&run) }
 	if !steered || !slices.ContainsFunc(reach.runs, needsNoPin) {
 		return nil, nil
 	}
@@ -141,7 +138,7 @@ func (n *Network) reachInColos(addrs []netip.Addr, p *Policy, otherSteered bool)
 // ReachOf is like Reach, for the RRset of a host name. The name is the default for the host of a check= URL.
 func (n *Network) ReachOf(name string, addrs []netip.Addr, p *Policy) (order []int, reach *Reach) {
 	if n == nil || !p.ByAddress() {
-		return n.Reach(addrs, p)
+		return n.reachInColos(addrs, p, false)
 	}
 
 	order, reach = n.reachOf(name, util.Map(addrs, endpointOf), p)
@@ -344,7 +341,15 @@ func (r *Reach) Sliced() bool {
 }
 
 // TTL returns the TTL limits of the RRset: the given limits, overridden by any that the policy sets.
-func (r *Reach) TTL(by TTL) TTL { return r.policy.limitTTL(by) }
+func (r *Reach) TTL(by TTL) TTL {
+	if r.policy != nil && r.policy.TTL.Max > 0 {
+		by.Max = r.policy.TTL.Max
+	}
+	if r.policy != nil && r.policy.TTL.Min > 0 {
+		by.Min = r.policy.TTL.Min
+	}
+	return by
+}
 
 // Spans reports whether there are several colos to choose from and the choice depends on the client's region.
 func (r *Reach) Spans() bool {

@@ -23,9 +23,7 @@ func joinServers(n *Network, four, six *Reach, p *Policy) {
 		return
 	}
 
-	if four.ByAddress() {
-		six.unmatched = m.unmatched(p)
-	}
+	six.unmatched = m.unmatched(p)
 	if four.policy.Kind == PolicyFailover && p.Count < 2 && six.unmatched == nil {
 		six.follows, six.inColos = followersOf(n, four, six), six.inColos || four.inColos
 		six.primary = four.Order(Client{})[0]

@@ -52,8 +52,9 @@ func (v *Verdicts) partialOf(p Place) *partialDrain {
 	return nil
 }
 
-// withPartial adds partial drains to finished verdicts that have none.
+// withPartial replaces the partial drains of finished verdicts. v must not be shared yet.
 func (v *Verdicts) withPartial(list []partialDrain) *Verdicts {
+	v.partial = nil
 	list = append([]partialDrain(nil), list...) // nil if it is empty
 	slices.SortStableFunc(list, func(a, b partialDrain) int { return cmp.Compare(b.moved, a.moved) })
 	for i := range list {
@@ -99,7 +100,6 @@ func (v *Verdicts) WithPartialOf(later *Verdicts) *Verdicts {
 	}
 
 	w := *v
-	w.partial = nil
 	return w.withPartial(util.Filter(v.partial, func(d partialDrain) bool { return later.partialOf(d.place) != nil }))
 }
 
@@ -117,7 +117,6 @@ func (v *Verdicts) SupposeShare(places []Place, moved uint8) *Verdicts {
 	}
 
 	w := *v
-	w.partial = nil
 	return w.withPartial(list)
 }
 

@@ -291,17 +291,6 @@ func (p *Policy) serverName(e endpoint) string {
 	return e.String()
 }
 
-// limitTTL returns the given limits, overridden by any that the policy sets.
-func (p *Policy) limitTTL(by TTL) TTL {
-	if p != nil && p.TTL.Max > 0 {
-		by.Max = p.TTL.Max
-	}
-	if p != nil && p.TTL.Min > 0 {
-		by.Min = p.TTL.Min
-	}
-	return by
-}
-
 // splitsRegions reports whether p may split a region's clients between colos.
 func (p *Policy) splitsRegions() bool { return p != nil && p.weight != nil }
 
