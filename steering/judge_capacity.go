@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"leeward/internal/util"
 )
 
 // Demand has the recent query rate of a node, by region of the client. Each node adds up the demands of all nodes, to
@@ -52,11 +54,7 @@ func (r *Regions) total(sheets []Heard) []float64 {
 		}
 	}
 
-	total := make([]float64, len(rates))
-	for i, rate := range rates {
-		total[i] = float64(rate) / 60
-	}
-	return total
+	return util.Map(rates, func(rate uint64) float64 { return float64(rate) / 60 })
 }
 
 // coloLoads returns each colo's load, and how many slices the colo sheds. Both numbers are lower medians over the
@@ -79,15 +77,6 @@ func coloLoads(n *Network, f *Facts) []Load {
 		}
 	}
 	return loads
-}
-
-// shedSlices returns how many slices each colo sheds.
-func shedSlices(loads []Load) []uint8 {
-	shed := make([]uint8, len(loads))
-	for c, l := range loads {
-		shed[c] = l.Shed
-	}
-	return shed
 }
 
 // allocation determines which clients skip near colos that are full. It is immutable.
@@ -136,7 +125,8 @@ func newAllocationInput(n *Network, f *Facts, loads []Load) (p allocationInput) 
 	if f.Regions == nil {
 		return p
 	}
-	p.mapDigest, p.regions, p.shed, p.preempt = f.Regions.Map, f.Regions.List, shedSlices(loads), f.Preempt
+	p.mapDigest, p.regions, p.preempt = f.Regions.Map, f.Regions.List, f.Preempt
+	p.shed = util.Map(loads, func(l Load) uint8 { return l.Shed })
 	p.demand = f.Regions.total(f.Sheets)
 	return p
 }
@@ -212,13 +202,9 @@ func allocate(v *Verdicts, input allocationInput, before *allocation) *allocatio
 // coloRooms returns how much demand each colo can serve, before it sheds load. A colo is healthy if it has an uplink
 // that is up or at risk. With pre-emption, an uplink at risk counts only if no other uplink is up.
 func coloRooms(v *Verdicts, input allocationInput) []coloRoom {
-	rooms := make([]coloRoom, len(v.network.colos))
-	for c := range rooms {
-		rooms[c] = coloRoom{maxDemand: v.network.colos[c].Capacity, keptSlices: Slices}
-		if rooms[c].maxDemand == 0 {
-			rooms[c].maxDemand = math.Inf(1)
-		}
-	}
+	rooms := util.Map(v.network.colos, func(c Colo) coloRoom {
+		return coloRoom{maxDemand: cmp.Or(c.Capacity, math.Inf(1)), keptSlices: Slices}
+	})
 	for c, moved := range input.moved {
 		rooms[c].movedSlices = moved
 	}
@@ -241,12 +227,7 @@ func coloRooms(v *Verdicts, input allocationInput) []coloRoom {
 func (p *allocationInput) digest(rooms []coloRoom) Digest {
 	h := sha256.New()
 	h.Write(p.mapDigest[:])
-
-	var b []byte
-	for _, d := range p.demand {
-		b = binary.BigEndian.AppendUint64(b, math.Float64bits(d))
-	}
-	h.Write(b)
+	_ = binary.Write(h, binary.BigEndian, p.demand) // a hash never fails
 
 	fmt.Fprintln(h, rooms, p.shed)
 	return Digest(h.Sum(nil)[:8])
@@ -255,10 +236,7 @@ func (p *allocationInput) digest(rooms []coloRoom) Digest {
 // distribute assigns the demand to colos. It returns the steps of each region, and the demand on each colo.
 func distribute(p allocationInput, rooms []coloRoom) (steps [][]overflowStep, demand []float64) {
 	steps, demand = make([][]overflowStep, len(p.regions)), make([]float64, len(rooms))
-	left := make([]uint8, len(p.regions)) // slices not assigned yet
-	for r := range left {
-		left[r] = Slices
-	}
+	left := slices.Repeat([]uint8{Slices}, len(p.regions)) // slices not assigned yet
 
 	for rank := range rooms {
 		for r, region := range p.regions {

@@ -109,11 +109,7 @@ func newGradeTable(v *Verdicts, f family) (g gradeTable) {
 		return g
 	}
 
-	size := 4
-	for size < 3*len(v.Services) {
-		size *= 2
-	}
-	g.services = make([]serviceGrade, size)
+	g.services = make([]serviceGrade, 1<<bits.Len(uint(3*len(v.Services))))
 
 	for i := range v.Services {
 		s := &v.Services[i]

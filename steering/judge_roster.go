@@ -3,10 +3,12 @@ package steering
 import (
 	"cmp"
 	"hash/fnv"
-	"io"
+	"maps"
 	"math"
 	"slices"
 	"sort"
+
+	"leeward/internal/util"
 )
 
 // Roster is an index of the services of a node. It is immutable.
@@ -30,10 +32,11 @@ func RosterOf(services []Service, earlier *Roster) *Roster {
 	}
 
 	r := &Roster{services: services, bySource: map[string][]*Service{}}
-	r.byAddress = r.sortByAddress()
+	r.byAddress = make([]*Service, len(services))
 
 	for i := range services {
 		s := &services[i]
+		r.byAddress[i] = s
 		if s.source != "" {
 			r.bySource[s.source] = append(r.bySource[s.source], s)
 		}
@@ -53,16 +56,9 @@ func RosterOf(services []Service, earlier *Roster) *Roster {
 			}
 		}
 	}
-	return r
-}
 
-func (r *Roster) sortByAddress() []*Service {
-	list := make([]*Service, len(r.services))
-	for i := range list {
-		list[i] = &r.services[i]
-	}
-	slices.SortFunc(list, func(a, b *Service) int { return a.endpoint().compare(b.endpoint()) })
-	return list
+	slices.SortFunc(r.byAddress, func(a, b *Service) int { return a.endpoint().compare(b.endpoint()) })
+	return r
 }
 
 // with returns the services of an address, host or source.
@@ -153,21 +149,17 @@ func (n *Network) Assign(self Member, alive []Member, services []Service) []Targ
 	for _, m := range alive {
 		nodes[n.coloOfMember(m)] = append(nodes[n.coloOfMember(m)], m.Name)
 	}
-	upstreams := map[string][]string{}
-	for colo := range nodes {
-		upstreams[colo] = coloUpstreams(n, colo)
-	}
+	observers := slices.Collect(maps.Keys(nodes))
 
 	own := n.coloOfMember(self)
 	var mine []Target
 	for _, t := range n.allTargets(services) {
-		target := n.ColoName(t.Uplink)
-		if own == target {
+		if own == n.ColoName(t.Uplink) {
 			mine = append(mine, t)
 			continue
 		}
 
-		colos := chooseColos(t, target, n.uplinks[t.Uplink].Upstreams, upstreams)
+		colos := n.chooseColos(t, observers)
 		if slices.Contains(colos, own) &&
 			slices.Contains(first(nodesPerColo, byRendezvous(t, nodes[own])), self.Name) {
 			mine = append(mine, t)
@@ -198,24 +190,18 @@ func (n *Network) coloOfMember(m Member) string {
 // chooseColos picks the colos that observe t from outside. Its first preference is for colos that share no upstream
 // with t. Its second is for colos that share no upstream with the colos already picked. Rendezvous hashing decides
 // among equals.
-func chooseColos(t Target, own string, through []string, upstreams map[string][]string) []string {
-	var left, chosen []string
-	for colo := range upstreams {
-		if colo != own {
-			left = append(left, colo)
-		}
-	}
-	left = byRendezvous(t, left)
+func (n *Network) chooseColos(t Target, colos []string) (chosen []string) {
+	left := byRendezvous(t, util.Filter(colos, func(colo string) bool { return colo != n.ColoName(t.Uplink) }))
 
 	var used []string
 	for len(left) > 0 && len(chosen) < observerColos {
 		best, least := 0, 4
 		for i, colo := range left {
 			shared := 0
-			if overlap(upstreams[colo], through) {
+			if overlap(coloUpstreams(n, colo), n.UpstreamsOf(t.Uplink)) {
 				shared += 2
 			}
-			if overlap(upstreams[colo], used) {
+			if overlap(coloUpstreams(n, colo), used) {
 				shared++
 			}
 
@@ -225,7 +211,7 @@ func chooseColos(t Target, own string, through []string, upstreams map[string][]
 		}
 
 		chosen = append(chosen, left[best])
-		used = append(used, upstreams[left[best]]...)
+		used = append(used, coloUpstreams(n, left[best])...)
 		left = slices.Delete(left, best, best+1)
 	}
 	return chosen
@@ -245,16 +231,14 @@ func byRendezvous(t Target, names []string) []string {
 		weight[name] = mix(uint64(t.ID) ^ hashName(name))
 	}
 
-	sorted := slices.Clone(names)
-	slices.SortFunc(sorted, func(a, b string) int {
+	return slices.SortedFunc(slices.Values(names), func(a, b string) int {
 		return cmp.Or(cmp.Compare(weight[b], weight[a]), cmp.Compare(a, b))
 	})
-	return sorted
 }
 
 func hashName(name string) uint64 {
 	h := fnv.New64a()
-	_, _ = io.WriteString(h, name)
+	h.Write([]byte(name))
 	return h.Sum64()
 }
 
