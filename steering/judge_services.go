@@ -119,11 +119,9 @@ func (v *Verdicts) notableServices(
 		}
 	}
 
-	if f.Before != nil {
-		for i := range f.Before.Services {
-			if s := &f.Before.Services[i]; s.isTroubled() || len(s.changes) > 0 {
-				ids = append(ids, s.ID)
-			}
+	for i := range f.Before.listedServices() {
+		if s := &f.Before.Services[i]; s.isTroubled() || len(s.changes) > 0 {
+			ids = append(ids, s.ID)
 		}
 	}
 

@@ -1,7 +1,9 @@
 package steering
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -29,12 +31,7 @@ func (s UpstreamState) MarshalText() ([]byte, error) { return []byte(s.String())
 
 // UnmarshalText parses the name of a state.
 func (s *UpstreamState) UnmarshalText(b []byte) error {
-	i := slices.Index(upstreamStateNames[:], string(b))
-	if i < 0 {
-		return fmt.Errorf("unknown upstream state %q", b)
-	}
-	*s = UpstreamState(i)
-	return nil
+	return parseState(s, "upstream state", upstreamStateNames[:], b)
 }
 
 // UpstreamVerdict is the verdict of a node on one upstream.
@@ -67,10 +64,7 @@ func (v *Verdicts) judgeUpstreams(f Facts) {
 
 	a := v.attribute(f.Before)
 	for i, name := range n.upstreams {
-		before := f.Before.upstream(name)
-		if before == nil {
-			before = &UpstreamVerdict{}
-		}
+		before := cmp.Or(f.Before.upstream(name), &UpstreamVerdict{})
 
 		verdict := &v.Upstreams[i]
 		v.measureUpstream(verdict, name, a, before, f.Now)
@@ -267,25 +261,18 @@ func (v *Verdict) failingSince() time.Time {
 // countGroups counts the provider groups that vote on any of uplinks, and returns that number in of. seen counts the
 // groups that find most of these uplinks down.
 func (v *Verdicts) countGroups(uplinks []UplinkIndex) (seen, of int) {
-	groups := map[string]*group{}
+	lead := map[string]int{} // by group: how many more uplinks it finds down than up
 	for _, u := range uplinks {
 		for name, down := range v.Uplinks[u].groupSaysDown {
-			if groups[name] == nil {
-				groups[name] = &group{}
-			}
-			groups[name].all++
 			if down {
-				groups[name].bad++
+				lead[name]++
+			} else {
+				lead[name]--
 			}
 		}
 	}
 
-	for _, g := range groups {
-		if g.majorityBad() {
-			seen++
-		}
-	}
-	return seen, len(groups)
+	return util.Count(slices.Collect(maps.Values(lead)), func(n int) bool { return n > 0 }), len(lead)
 }
 
 // namesOfLost returns the names of the uplinks that satisfy isLost. A colo's only uplink is listed under the
@@ -413,20 +400,11 @@ func (v *Verdicts) attribute(before *Verdicts) attribution {
 // failedColos returns the colos with several uplinks that are all down.
 func (v *Verdicts) failedColos() map[ColoIndex]bool {
 	lost := map[ColoIndex]bool{}
-	if v.legacy {
-		return lost
-	}
-
-	up := map[ColoIndex]bool{}
-	for u := range v.Uplinks {
-		if v.Uplinks[u].Measured != Down {
-			up[v.network.coloOf[u]] = true
-		}
-	}
-
-	for c := range v.network.colos {
-		if c := ColoIndex(c); !up[c] && len(v.network.colos[c].Uplinks) > 1 {
-			lost[c] = true
+	down := map[ColoIndex]int{}
+	for u, c := range v.network.coloOf {
+		if v.Uplinks[u].Measured == Down && !v.legacy {
+			down[c]++
+			lost[c] = down[c] > 1 && down[c] == len(v.network.colos[c].Uplinks)
 		}
 	}
 	return lost
@@ -488,14 +466,9 @@ func (a attribution) summary(through, elsewhere uplinkCount) string {
 	explained := 0
 	var by []string
 	for _, u := range through.down {
-		name := a.explainedBy[u]
-		if name == "" {
-			continue
-		}
-
-		explained++
-		if !slices.Contains(by, name) {
-			by = append(by, name)
+		if name := a.explainedBy[u]; name != "" {
+			explained++
+			by = util.AppendNew(by, name)
 		}
 	}
 

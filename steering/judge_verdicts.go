@@ -33,12 +33,14 @@ func (s State) String() string { return stateNames[s] }
 func (s State) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // UnmarshalText parses the name of a state.
-func (s *State) UnmarshalText(b []byte) error {
-	i := slices.Index(stateNames[:], string(b))
+func (s *State) UnmarshalText(b []byte) error { return parseState(s, "state", stateNames[:], b) }
+
+func parseState[S ~uint8](s *S, what string, names []string, text []byte) error {
+	i := slices.Index(names, string(text))
 	if i < 0 {
-		return fmt.Errorf("unknown state %q", b)
+		return fmt.Errorf("unknown %s %q", what, text)
 	}
-	*s = State(i)
+	*s = S(i)
 	return nil
 }
 
@@ -261,31 +263,23 @@ func (v *Verdicts) Changes(before *Verdicts) []Change {
 	}
 
 	n := v.network
+	up := &Verdict{State: Up}
 	for u := range v.Uplinks {
-		after, from := &v.Uplinks[u], Up
-		if b := before.verdictOn(n, UplinkIndex(u)); b != nil {
-			from = b.State
-		}
+		after, from := &v.Uplinks[u], cmp.Or(before.verdictOn(n, UplinkIndex(u)), up).State
 		if after.State != from {
 			add(n.UplinkName(UplinkIndex(u)), from, after)
 		}
 	}
 
 	for i := range v.Services {
-		after, from := &v.Services[i], Up
-		if b := before.OfService(after.ID); b != nil {
-			from = b.State
-		}
+		after, from := &v.Services[i], cmp.Or(before.OfService(v.Services[i].ID), up).State
 		if after.State != from {
 			add(n.Service(after.Service), from, &after.Verdict)
 		}
 	}
 
 	for i, name := range n.upstreams {
-		after, from := v.Upstreams[i], UpstreamUp
-		if b := before.upstream(name); b != nil {
-			from = b.State
-		}
+		after, from := v.Upstreams[i], cmp.Or(before.upstream(name), &UpstreamVerdict{State: UpstreamUp}).State
 		if after.State != from {
 			worse := after.State > UpstreamUp
 			list = append(list, Change{"upstream " + name, from.String(), after.State.String(), after.Reason, worse})
@@ -710,9 +704,6 @@ func Recall(n *Network, services []Service, list []Remembered) *Verdicts {
 	}
 
 	for _, r := range list {
-		if at, found := slices.BinarySearchFunc(services, r.Service, compareServices); found {
-			v.Services = append(v.Services, ServiceVerdict{Service: services[at], Verdict: r.verdict()})
-		}
 		for u := range v.Uplinks {
 			if r.Service == 0 && n.placeOf(UplinkIndex(u)) == r.Uplink {
 				v.Uplinks[u] = r.verdict()
@@ -720,7 +711,7 @@ func Recall(n *Network, services []Service, list []Remembered) *Verdicts {
 		}
 	}
 
-	slices.SortFunc(v.Services, func(a, b ServiceVerdict) int { return cmp.Compare(a.ID, b.ID) })
+	v, _ = v.RecallLate(services, list)
 	return v.finish(n, allocationInput{}, nil)
 }
 

@@ -17,16 +17,7 @@ const (
 	VoteDown            // Check.Fall consecutive probes failed, and the target has not recovered
 )
 
-func (s VoteState) String() string {
-	switch s {
-	case VoteUp:
-		return "up"
-	case VoteLossy:
-		return "lossy"
-	default:
-		return "down"
-	}
-}
+func (s VoteState) String() string { return [...]string{"up", "lossy", "down"}[min(s, VoteDown)] }
 
 // Vote is the opinion of one observer on one target.
 type Vote struct {
