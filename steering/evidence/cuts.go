@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -150,7 +151,7 @@ func (j *judge) judgeCuts(g *group) {
 // byScript judges an uplink by the votes of the script. It returns a finding if the uplink fails, and true if it works.
 // If the votes are unclear, it returns neither.
 func (j *judge) byScript(g *group, uplink uint16, votes []vote) (f finding, works bool) {
-	if works = j.works(g, uplink, votes); works || count(votes, vote.bad) < MinSubnets {
+	if works = j.works(g, uplink, votes); works || util.Count(votes, vote.bad) < MinSubnets {
 		return finding{}, works
 	}
 
@@ -186,7 +187,7 @@ func (j *judge) works(g *group, uplink uint16, votes []vote) bool {
 		return false
 	}
 
-	share := float64(count(votes, vote.bad)) / float64(len(votes))
+	share := float64(util.Count(votes, vote.bad)) / float64(len(votes))
 	if share <= MaxGoodShare || share > MinBadShare-MaxGoodShare {
 		return share <= MaxGoodShare
 	}
@@ -202,8 +203,8 @@ type sums struct {
 
 func (s *sums) add(votes ...vote) {
 	s.all += len(votes)
-	s.bad += count(votes, vote.bad)
-	s.failed += count(votes, func(v vote) bool { return Outcome(v.class) == Failed })
+	s.bad += util.Count(votes, vote.bad)
+	s.failed += util.Count(votes, func(v vote) bool { return Outcome(v.class) == Failed })
 }
 
 // rate estimates how often an outcome really occurs, given that n votes had this outcome. The estimate errs on the high
@@ -268,7 +269,7 @@ func (j *judge) byNEL(g *group, t *tally, start instant) finding {
 // byOutposts judges an uplink by the votes of outposts. works is true if an outpost reaches the uplink. If none does, f
 // describes the failure, unless the script shows that the uplink works.
 func (j *judge) byOutposts(g *group, uplink uint16, votes []vote) (f finding, works bool) {
-	if works = count(votes, vote.bad) < len(votes); works || j.scriptWorks(g, uplink, GoodWindow) {
+	if works = util.Count(votes, vote.bad) < len(votes); works || j.scriptWorks(g, uplink, GoodWindow) {
 		return finding{}, works
 	}
 	n := uint32(len(votes))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -207,8 +208,8 @@ func (j *judge) judgeResolvers() {
 			network = majority(votes)
 		}
 
-		own := count(votes, func(v vote) bool { return v.network() == network })
-		local := count(votes, func(v vote) bool { return v.network() == home })
+		own := util.Count(votes, func(v vote) bool { return v.network() == network })
+		local := util.Count(votes, func(v vote) bool { return v.network() == home })
 		serves := moved[owner(network)] && own >= MinSubnets && atLeast(own, ResolverShare, len(votes))
 		tied, stays := d.holds(j.now) && d.value != 0, d.holds(j.now) && d.value == 0
 

@@ -122,11 +122,8 @@ func (j *judge) listResolvers() {
 }
 
 func (v *Verdicts) lists(network steering.ClientNetwork) bool {
-	_, cut := slices.BinarySearchFunc(v.Cuts, network, func(c Cut, n steering.ClientNetwork) int {
-		return cmp.Compare(c.Network, n)
-	})
 	_, overtake := slices.BinarySearchFunc(v.Overtakes, network, func(o Overtake, n steering.ClientNetwork) int {
 		return cmp.Compare(o.Network, n)
 	})
-	return cut || overtake
+	return len(v.CutsOf(network)) > 0 || overtake
 }

@@ -3,6 +3,8 @@ package evidence
 import (
 	"slices"
 	"time"
+
+	"leeward/internal/util"
 )
 
 // roundTrips returns the two round trips in the value of a vote or finding.
@@ -19,7 +21,7 @@ func gain(value uint32) time.Duration {
 // faster counts the votes in which the other colo is clearly faster than the nearest one. part scales the required
 // margin: 1 is the full margin.
 func faster(votes []vote, part float64) int {
-	return count(votes, func(v vote) bool {
+	return util.Count(votes, func(v vote) bool {
 		nearest, other := roundTrips(v.value)
 		return float64(nearest-other) >= part*max(float64(Margin), MarginShare*float64(nearest))
 	})

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -198,7 +199,7 @@ func (t *Table) merge(s subject, v vote) *group {
 		return nil
 	}
 
-	if s.kind == kindOutpost || s.kind <= kindNEL && count(in.votes[:min(len(in.votes), 4)], vote.bad) >= 2 {
+	if s.kind == kindOutpost || s.kind <= kindNEL && util.Count(in.votes[:min(len(in.votes), 4)], vote.bad) >= 2 {
 		g.alarm = max(g.alarm, v.at)
 	}
 	return g
@@ -261,7 +262,7 @@ func sweepGroups(groups map[owner]*group, full bool, now instant) (left int) {
 			t.votes = t.after(now.add(-t.kind.horizon()))
 			t.votes = slices.Delete(t.votes, 0, len(t.after(now.add(MaxSkew))))
 			if t.kind == kindScript && len(t.votes) > 0 {
-				t.stalls += (float32(count(t.votes, vote.stalled))/float32(len(t.votes)) - t.stalls) / 12
+				t.stalls += (float32(util.Count(t.votes, vote.stalled))/float32(len(t.votes)) - t.stalls) / 12
 			}
 		}
 

@@ -163,15 +163,5 @@ func (t *tally) subnets(start instant) int {
 	return max(len(votes), int(sum))
 }
 
-// count returns the number of votes that pass a test.
-func count(votes []vote, test func(vote) bool) (n int) {
-	for _, v := range votes {
-		if test(v) {
-			n++
-		}
-	}
-	return n
-}
-
 // atLeast reports whether part is at least a share of all.
 func atLeast(part int, share float64, all int) bool { return float64(part) >= share*float64(all)-1e-9 }

@@ -38,11 +38,7 @@ func Fold(reports []Report) *Log {
 	l.endForLostNodes(all)
 	slices.SortFunc(all, compareTroubles)
 
-	for _, r := range reports {
-		if r.Kind == Agreed || r.Kind == Moved {
-			l.measures = append(l.measures, r)
-		}
-	}
+	l.measures = util.Filter(reports, func(r Report) bool { return r.Kind == Agreed || r.Kind == Moved })
 
 	used := map[string]bool{} // events that belong to an incident
 	again := nextStarts(all)
@@ -76,11 +72,7 @@ func Fold(reports []Report) *Log {
 	l.Incidents = l.Incidents[:min(len(l.Incidents), maxIncidents)]
 
 	for _, t := range l.timelines {
-		for _, e := range t {
-			if !used[e.key()] {
-				l.Loose = append(l.Loose, e)
-			}
-		}
+		l.Loose = append(l.Loose, util.Filter(t, func(e Event) bool { return !used[e.key()] })...)
 	}
 
 	slices.SortFunc(l.Loose, func(a, b Event) int { return compare(b.Report, a.Report) })
@@ -121,10 +113,7 @@ func (l *Log) endForLostNodes(all []*trouble) {
 		}
 
 		if to, at := l.timelines[string(Member)+" member:"+p.node].lastState(); to == Dead || to == Left {
-			p.open, p.end = false, at
-			if at.Before(p.start) {
-				p.end = p.start
-			}
+			p.open, p.end = false, util.Later(at, p.start)
 		}
 	}
 }

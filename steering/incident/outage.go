@@ -240,12 +240,9 @@ func joinRelapses(outages []*outage) (incidents []*outage) {
 	var recent []*outage // outages that a later one may continue
 	for _, o := range outages {
 		past := o.troubles[0].start.Add(-newIncidentAfter)
-		for _, earlier := range recent {
-			if earlier.endedBy(past) {
-				incidents = append(incidents, earlier)
-			}
-		}
-		recent = slices.DeleteFunc(recent, func(earlier *outage) bool { return earlier.endedBy(past) })
+		ended := func(earlier *outage) bool { return earlier.endedBy(past) }
+		incidents = append(incidents, util.Filter(recent, ended)...)
+		recent = slices.DeleteFunc(recent, ended)
 
 		for _, continues := range []func(earlier *outage) bool{
 			func(earlier *outage) bool { return earlier.cause.on == o.cause.on && o.repeats(earlier, o.cause.on) },

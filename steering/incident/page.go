@@ -115,9 +115,7 @@ func newPageLine(r Report) pageLine {
 		l.First = r.First.UnixMilli()
 	}
 
-	for _, name := range r.Names[:min(len(r.Names), maxNames)] {
-		l.Names = append(l.Names, clean(name, maxName))
-	}
+	l.Names = util.Map(r.Names[:min(len(r.Names), maxNames)], func(name string) string { return clean(name, maxName) })
 	return l
 }
 
