@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"leeward/internal/util"
+	"leeward/internal/virtual"
 )
 
 // Node is this node's view of the cluster. Without gossip it is a cluster of one, with its own sheet, overrides and
@@ -152,18 +153,22 @@ func (n *Node) session(ctx context.Context) error {
 	defer m.Shutdown() // aborts open joins and replies
 
 	var maintaining sync.WaitGroup
-	maintaining.Go(func() { n.maintain(ctx, m) })
-	all.Go(func() { n.announce(ctx, m) })
-	all.Go(func() { n.syncBulletins(ctx, m) })
-	all.Go(func() { n.sendSums(ctx, m) })
-	if n.options.Ledger != nil {
-		all.Go(func() { n.syncLedger(ctx, m) })
-	}
-	for range answerers {
-		all.Go(func() { n.answer(ctx, m) })
+	start := func(group *sync.WaitGroup, task func(context.Context, *memberlist.Memberlist)) {
+		virtual.Stagger(ctx, 10*time.Nanosecond)
+		group.Go(func() { task(ctx, m) })
 	}
 
-	all.Go(func() { end((&joiner{Node: n, list: m}).run(ctx, &all)) })
+	start(&maintaining, n.maintain)
+	start(&all, n.announce)
+	start(&all, n.syncBulletins)
+	start(&all, n.sendSums)
+	if n.options.Ledger != nil {
+		start(&all, n.syncLedger)
+	}
+	for range answerers {
+		start(&all, n.answer)
+	}
+	start(&all, func(context.Context, *memberlist.Memberlist) { end((&joiner{Node: n, list: m}).run(ctx, &all)) })
 
 	for ctx.Err() == nil {
 		select {

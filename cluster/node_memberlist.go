@@ -38,6 +38,7 @@ func (n *Node) config(t *multipath, self netip.AddrPort) *memberlist.Config {
 	c.UDPBufferSize = packetSize - checksum
 	c.EnableCompression = false // allocates 64 KiB per packet, and makes sizes unpredictable
 	c.GossipInterval = n.options.Gossip
+	c.ProbeInterval -= time.Nanosecond // never at the same instant as gossip: see virtual.Stagger
 	c.SuspicionMult, c.SuspicionMaxTimeoutMult = 3, 3
 	c.TCPTimeout = streamTimeout
 	// This lets a killed node return at another address as soon as the others have declared it dead.

@@ -306,7 +306,7 @@ func keepsLedger(version string) bool {
 func (f *facts) ledgerPeers() (list []peer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, p := range f.peers {
+	for _, p := range f.sorted() {
 		if p.gone.IsZero() && !p.meta.unreadable && keepsLedger(p.meta.Version) {
 			list = append(list, peer{name: p.name, addrs: p.addrs})
 		}

@@ -14,7 +14,7 @@ func (f *facts) dueRequests(now time.Time) []addressedRequest {
 	defer f.mu.Unlock()
 
 	var list []addressedRequest
-	for _, p := range f.peers {
+	for _, p := range f.sorted() {
 		if !p.gone.IsZero() || !p.lacksSheet() {
 			continue
 		}
@@ -62,7 +62,7 @@ func (f *facts) anotherMember(origin *peer) *peer {
 func (f *facts) peerToAsk(
 	now time.Time, own steering.Digest, asked *time.Time, of func(*peer) (steering.Digest, *pull),
 ) *peer {
-	for _, p := range f.peers {
+	for _, p := range f.sorted() {
 		theirs, w := of(p)
 		if !p.gone.IsZero() || p.beat.Counter == 0 || theirs == own {
 			*w = pull{}

@@ -2,7 +2,7 @@ package dnsserver
 
 import (
 	"bytes"
-	"math/rand/v2"
+	"math/rand" // a simulation can seed this version; otherwise it takes no lock
 	"net/netip"
 
 	"leeward/steering"

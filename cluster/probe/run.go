@@ -41,6 +41,7 @@ func (p *Prober) Run(ctx context.Context) error {
 	}
 	defer p.running.Store(false)
 
+	virtual.Stagger(ctx, 500*time.Nanosecond)
 	r := &runner{
 		scheduler: newScheduler(p, p.now()),
 		dialer:    &dialer{control: p.control},

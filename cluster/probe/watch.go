@@ -351,7 +351,7 @@ func (s *scheduler) probeOtherHosts(failing *watch, measuring bool, now time.Tim
 	}
 
 	asked := 0
-	for _, w := range s.scheduled {
+	for _, w := range s.sorted {
 		otherHost := !w.own && w.target.Addr != failing.target.Addr
 		if w.isService() && otherHost && w.target.Addr.Is4() == failing.target.Addr.Is4() &&
 			w.vote.State == steering.VoteUp && w.check.Type != steering.CheckExec && asked < 2 {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"time"
 )
 
 // Host is the sockets of one host on a network in memory.
@@ -42,4 +43,12 @@ func Dial(ctx context.Context, real *net.Dialer, network, address string) (net.C
 		return h.DialContext(ctx, network, address)
 	}
 	return real.DialContext(ctx, network, address)
+}
+
+// Stagger delays the start of a task in virtual time. Go fires timers of the same instant in a random order, so tasks
+// need different delays for a run to repeat. In real time, it does nothing.
+func Stagger(ctx context.Context, delay time.Duration) {
+	if HostOf(ctx) != nil {
+		time.Sleep(delay)
+	}
 }

@@ -57,10 +57,13 @@ func (s *Service) Run(ctx context.Context) error {
 	s.startHealth(ctx)
 	s.zones.Refresh()
 
-	for _, run := range s.tasks() {
-		group.Go(func() error { return run(ctx) })
+	serve := func(ctx context.Context) error { return s.serve(ctx, started) }
+	for i, run := range append(s.tasks(), serve) {
+		group.Go(func() error {
+			virtual.Stagger(ctx, time.Duration(i+1)*time.Microsecond)
+			return run(ctx)
+		})
 	}
-	group.Go(func() error { return s.serve(ctx, started) })
 
 	err = group.Wait()
 	s.upgrader.Finish(s.takeover.from)

@@ -23,9 +23,8 @@ var drainedWorlds = flag.Uint64("drained-worlds", 30, "number of worlds that Tes
 // TestWorldsWithDrains draws worlds that each have a slow or a planned drain.
 func TestWorldsWithDrains(t *testing.T) {
 	testenv.Long(t)
-	sum := sharedScore(t)
 	for seed := *firstWorld; seed < *firstWorld+*drainedWorlds; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { tellAmong(t, sum, drawDrainedStory(seed), seed) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { tell(t, drawDrainedStory(seed), seed) })
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/x509"
+	"encoding/binary"
 	"fmt"
 	"hash/fnv"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -71,6 +73,15 @@ type flow struct {
 
 func (f flow) back() flow { return flow{f.to, f.from, f.ipv6, f.port, false, f.opens} }
 
+// jitter is a short time that differs for each flow and instant. So nothing arrives at the same instant as another
+// packet or a timer, where Go would choose the order.
+func (f flow) jitter() time.Duration {
+	h := fnv.New32a()
+	h.Write(strconv.AppendBool(append([]byte(f.from+f.to), byte(f.port)), f.ipv6))
+	h.Write(binary.LittleEndian.AppendUint64(nil, uint64(time.Now().UnixNano())))
+	return time.Duration(h.Sum32())%(100*time.Microsecond) + 1
+}
+
 // drops reports whether a fault concerns a flow.
 func (e *event) drops(f flow, s *setup) bool {
 	touches, upstreamOf := f.from == e.on || f.to == e.on, s.upstreamOf
@@ -119,12 +130,14 @@ type network struct {
 
 	mu     sync.Mutex
 	faults []*event
-	counts map[trial]uint64
+	counts map[trial]turns
+	dialed map[flow]time.Time
 	ports  map[string]*port // by host
 }
 
 func newNetwork(s *setup, seed uint64, notify func([]byte)) *network {
-	return &network{setup: s, seed: seed, notify: notify, counts: map[trial]uint64{}, ports: map[string]*port{}}
+	return &network{setup: s, seed: seed, notify: notify,
+		dialed: map[flow]time.Time{}, counts: map[trial]turns{}, ports: map[string]*port{}}
 }
 
 // trial is a flow that meets a partial fault, or noise if fault is nil. Each has its own random numbers, so the order
@@ -142,14 +155,23 @@ func (n *network) dice(t trial, round uint64) *rand.Rand {
 	return rand.New(rand.NewPCG(h.Sum64(), h.Sum64()))
 }
 
-// turn numbers the packets of a trial. Gossip goes by the time instead, because the number of its packets varies from
-// run to run. The caller has the lock.
+// turns counts the instants at which a trial has had packets.
+type turns struct {
+	count uint64
+	last  time.Time
+}
+
+// turn numbers the packets of a trial. Those of one instant have the same number, because their order may vary. Gossip
+// goes by the time, so that one more packet does not change the fate of all later ones. The caller has the lock.
 func (n *network) turn(t trial) uint64 {
+	now := time.Now()
 	if t.flow.port == gossipPort {
-		return uint64(time.Now().UnixMilli())
+		return uint64(now.UnixMilli())
 	}
-	n.counts[t]++
-	return n.counts[t] - 1
+	if before := n.counts[t]; !before.last.Equal(now) {
+		n.counts[t] = turns{before.count + 1, now}
+	}
+	return n.counts[t].count - 1
 }
 
 // hits reports whether a fault hits the next packet or request. It hits its share of each eight, in a random order, so
@@ -229,24 +251,38 @@ func (p *process) hasRoute(f flow) bool {
 	return (!f.ipv6 || p.setup.hasIPv6(p.host)) && !p.present().boots(p.host)
 }
 
+// queue returns how long a new connection waits, so that those of a flow begin one after the other. Lookups come in
+// any order, and stay together.
+func (n *network) queue(f flow) time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if f.to != resolverHost {
+		n.dialed[f] = util.Later(n.dialed[f], time.Now()).Add(f.jitter())
+	}
+	return time.Until(n.dialed[f])
+}
+
 func (p *process) DialContext(ctx context.Context, kind, address string) (net.Conn, error) {
 	to := netip.MustParseAddrPort(address)
 	f := flow{p.host, hostAt(to.Addr()), to.Addr().Is6(), to.Port(), kind == "tcp", false}
 	fail := func(err error) (net.Conn, error) { return nil, &net.OpError{Op: "dial", Net: kind, Err: err} }
-	if !p.hasRoute(f) {
+	if time.Sleep(p.queue(f)); !p.hasRoute(f) {
 		return fail(syscall.EAFNOSUPPORT)
 	}
+
+	jitter := f.jitter()
 
 	// A lost handshake is repeated after 1 s, and then after twice as long each time (RFC 6298).
 	for pause, done := time.Second, kind != "tcp"; !done; pause *= 2 {
 		if done = !p.isKilled() && p.carries(f) && p.carries(f.back()); done {
-			pause = 2 * latency
+			pause = 2*latency + jitter
 		} else if pause > time.Minute {
 			return fail(syscall.ETIMEDOUT)
 		}
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
+			time.Sleep(jitter)
 			return fail(os.ErrDeadlineExceeded)
 		}
 	}
@@ -337,6 +373,7 @@ func (n *network) serveLookup(c *conn) {
 		soa, _ := dns.NewRR("cloud.example. 60 SOA ns host 1 1 1 1 60")
 		reply.Ns = []dns.RR{soa}
 	}
+	time.Sleep(time.Duration(q.Name[0]|0x20)*100 + time.Duration(q.Qtype)) // one answer at a time
 	_ = stream.WriteMsg(reply)
 }
 
@@ -380,7 +417,7 @@ func (p *port) WriteMsgUDPAddrPort(b, _ []byte, to netip.AddrPort) (int, int, er
 
 	if peer := p.portOf(f.to); peer != nil && !p.isKilled() && p.carries(f) {
 		sent := packet{slices.Clone(b), netip.AddrPortFrom(addrOf(f.from, f.ipv6), gossipPort)}
-		time.AfterFunc(latency, func() {
+		time.AfterFunc(latency+f.jitter()+time.Duration(len(b))*time.Microsecond, func() {
 			select {
 			case peer.packets <- sent:
 			default:
@@ -434,6 +471,7 @@ type conn struct {
 	network       *network
 	owner         *process // nil: no node
 	flow          flow
+	jitter        time.Duration // of its timeouts
 	peer          *conn
 	local, remote netip.AddrPort
 	wake          chan struct{} // one slot
@@ -450,7 +488,7 @@ func (p *process) connect(f flow, to netip.AddrPort) (near, far *conn) {
 	f.opens = false
 	near = &conn{network: p.network, owner: p, flow: f, local: from, remote: to, wake: make(chan struct{}, 1)}
 	far = &conn{network: p.network, flow: f.back(), local: to, remote: from, wake: make(chan struct{}, 1), peer: near}
-	near.peer = far
+	near.peer, near.jitter = far, f.jitter()
 	return near, far
 }
 
@@ -480,6 +518,7 @@ func (c *conn) Read(b []byte) (int, error) {
 			return 0, io.EOF
 		case deadline.IsZero():
 		case !deadline.After(time.Now()):
+			time.Sleep(c.jitter)
 			return 0, &net.OpError{Op: "read", Err: os.ErrDeadlineExceeded}
 		default:
 			late = time.After(time.Until(deadline))
@@ -515,7 +554,7 @@ func (c *conn) Close() error {
 // send queues a packet. The caller has the lock.
 func (c *conn) send(data []byte) {
 	if c.unsent = append(c.unsent, data); len(c.unsent) == 1 {
-		time.AfterFunc(latency, func() { c.transmit(200 * time.Millisecond) })
+		time.AfterFunc(latency+c.flow.jitter(), func() { c.transmit(200 * time.Millisecond) })
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
@@ -84,9 +85,10 @@ func runWorld(t *testing.T, s *story, seed uint64) (r *referee, timeline []strin
 
 // inWorld builds a world, and calls run in virtual time. Afterwards it stops the nodes.
 func inWorld(t *testing.T, s *story, seed uint64, run func(*world)) {
-	//lint:ignore SA1019 memberlist and Raft draw from the global source
+	//lint:ignore SA1019 memberlist, Raft and weighted answers draw from the global source
 	rand.Seed(int64(seed))
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // goroutines then run in nearly the same order each time
+	cryptotest.SetGlobalRandom(t, seed)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // goroutines then run in the same order each time
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 
 	dir, database := t.TempDir(), city(t, 6)
@@ -405,6 +407,7 @@ func (w *world) start(host string, wiped bool) {
 	ctx, cancel := context.WithCancel(virtual.With(context.Background(), n.process))
 	var running sync.WaitGroup
 	running.Go(func() {
+		time.Sleep(flow{from: host}.jitter()) // no two nodes tick together
 		if err := s.Run(ctx); err != nil && ctx.Err() == nil {
 			w.t.Errorf("node %s: %v", host, err)
 		}

@@ -58,28 +58,6 @@ func (s *score) beyond(limits map[string]float64) (over []string) {
 	return over
 }
 
-func (s *score) add(other *score) {
-	s.Late, s.Wrong, s.Needless = s.Late+other.Late, s.Wrong+other.Wrong, s.Needless+other.Needless
-	s.Lasting = append(s.Lasting, other.Lasting...)
-}
-
-// sharedScore returns a sum of scores, which must be within the limits of the test when that ends.
-func sharedScore(t *testing.T) *score {
-	sum := &score{}
-	t.Cleanup(func() {
-		if over := sum.beyond(limitsOf(t)); over != nil {
-			t.Errorf("the worlds with several faults and random loss are over their limit: %s", over)
-		}
-	})
-	return sum
-}
-
-// variesByRun reports whether a story has several faults, one of them partial. Its score then depends on which request
-// is hit, and so on Go's order of timers and maps, which no seed sets.
-func (s *story) variesByRun() bool {
-	return s.hasSeveralFaults() && slices.ContainsFunc(s.events, func(e *event) bool { return e.isFault() && e.share > 0 })
-}
-
 // limitsOf returns the limits for the world of a test. Without a line in testdata/limits.txt, it must keep all promises.
 func limitsOf(t *testing.T) map[string]float64 {
 	text, err := os.ReadFile("testdata/limits.txt")

@@ -33,20 +33,14 @@ var (
 )
 
 // tell runs a story once, and fails the test if the score is beyond its limits.
-func tell(t *testing.T, s *story, seed uint64) *referee { return tellAmong(t, nil, s, seed) }
-
-// tellAmong is like tell, but adds a score that varies from run to run to a sum from sharedScore.
-func tellAmong(t *testing.T, sum *score, s *story, seed uint64) *referee {
+func tell(t *testing.T, s *story, seed uint64) *referee {
 	r, timeline := runWorld(t, s, seed)
 	if r == nil {
 		t.Fatalf("seed %d:\n%s", seed, s)
 	}
 
 	report := fmt.Sprintf("%s\nseed %d:\n%s\n%s", &r.score, seed, s, strings.Join(timeline, "\n"))
-	if sum != nil && s.variesByRun() {
-		sum.add(&r.score)
-		t.Log(&r.score)
-	} else if over := r.beyond(limitsOf(t)); over != nil {
+	if over := r.beyond(limitsOf(t)); over != nil {
 		t.Fatalf("over the limit: %s\nbroken: %s\n%s", over, strings.Join(r.Broken, "\nbroken: "), report)
 	}
 	if *timelineAll {
@@ -58,7 +52,7 @@ func tellAmong(t *testing.T, sum *score, s *story, seed uint64) *referee {
 // TestWorldsThatFailed runs the stories in testdata/worlds. Outside CI, it runs only the first with each kind of event.
 func TestWorldsThatFailed(t *testing.T) {
 	files, _ := filepath.Glob("testdata/worlds/*.txt")
-	kinds, sum := map[string]bool{}, sharedScore(t)
+	kinds := map[string]bool{}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
 			text, err := os.ReadFile(file)
@@ -73,7 +67,7 @@ func TestWorldsThatFailed(t *testing.T) {
 			if len(kinds) == known {
 				testenv.Long(t)
 			}
-			tellAmong(t, sum, s, *firstWorld)
+			tell(t, s, *firstWorld)
 		})
 	}
 }
@@ -86,9 +80,8 @@ func TestWorlds(t *testing.T) {
 	}
 
 	testenv.Long(t)
-	sum := sharedScore(t)
 	for seed := *firstWorld; seed < *firstWorld+*worldCount; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { tellAmong(t, sum, drawStory(seed), seed) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { tell(t, drawStory(seed), seed) })
 	}
 }
 
