@@ -162,6 +162,7 @@ func (s *Service) serve(ctx context.Context, started func()) error {
 	}
 
 	if former == nil {
+		s.zones.AwaitMoved(ctx)
 		s.awaitFirstResults(ctx)
 		s.clients.AwaitOthers(ctx)
 	}

@@ -21,7 +21,7 @@ import (
 
 // Zones are the zones of a node.
 type Zones struct {
-	Set   *zones.Set    // all zones that are served
+	Set   *zones.Set    // all zones that are served, except files from before a move
 	Files []*zones.Zone // the zones that come from files
 	List  *zones.Zone   // the list for followers; nil without a cluster
 

@@ -109,8 +109,26 @@ func (z *Zones) waits(origin zones.Name) bool {
 	return slices.ContainsFunc(z.Pending, func(p rollout.Pending) bool { return p.Newest.Origin() == origin })
 }
 
-// homeTime limits the wait for other nodes to fetch a new file.
+// homeTime limits the wait for a new file to reach other nodes.
 const homeTime = 15 * time.Second
+
+// AwaitMoved waits for the zones that have moved to a ready node. This node would otherwise begin to answer from its
+// former files, and their serials could fall. Any goroutine may call it.
+func (c *Chain) AwaitMoved(ctx context.Context) {
+	isAwaited := func(m cluster.Member) bool {
+		z := c.Current()
+		return m.State == cluster.Alive && m.Ready && slices.Contains(c.Settings().Config.Zones.Follow, m.Name) &&
+			slices.ContainsFunc(z.lastResort, func(f *zones.Zone) bool { return z.Shared.Homes[f.Origin()] == m.Name })
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, homeTime)
+	defer cancel()
+	for range util.NowAndEvery(ctx, 20*time.Millisecond) {
+		if !slices.ContainsFunc(c.Cluster.Members(), isAwaited) {
+			return
+		}
+	}
+}
 
 // Convert carries out a step of leeward zone convert. Any goroutine may call it.
 //

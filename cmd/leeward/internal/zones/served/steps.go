@@ -62,8 +62,8 @@ func (c *Chain) collect(z Zones) Zones {
 		all = append(all, shared.List)
 	}
 
-	shared.Set = zones.NewSet(slices.Concat(all, c.Secondaries.Zones(), z.lastResort, shared.Files)...)
-	z.Shared, z.Selection = shared, &rollout.Selection{Newest: shared.Set, Rules: edits}
+	shared.Set = zones.NewSet(slices.Concat(all, c.Secondaries.Zones(), shared.Files)...)
+	z.Shared, z.Selection = shared, &rollout.Selection{Newest: shared.Set.With(z.lastResort...), Rules: edits}
 	return z
 }
 
