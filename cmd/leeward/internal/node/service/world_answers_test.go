@@ -143,7 +143,7 @@ func (r *referee) checkAnswers(host string, seen *nodeState, got answers) {
 	for i, g := range got {
 		if len(g.a) == 0 && r.now() >= 0 {
 			r.count(&r.Harm, lookStep)
-			r.fail("working answers", "node %s gives no IPv4 address", host)
+			r.failUnless(r.unresolved(host), "working answers", "node %s gives no IPv4 address", host)
 		}
 		for _, answer := range [][]netip.Addr{g.a, g.aaaa} {
 			if len(answer) > 0 && !slices.ContainsFunc(answer, func(a netip.Addr) bool { return r.betterThan(a, host) == nil }) {
@@ -158,7 +158,9 @@ func (r *referee) checkAnswers(host string, seen *nodeState, got answers) {
 		if r.policy == "failover" && len(g.a) > 0 && len(g.aaaa) > 0 {
 			r.checkOneServer(host, g.a[0], g.aaaa[0])
 		}
-		r.checkMoves(host, i, g.servers)
+		if len(g.a) > 0 { // an empty answer is judged above
+			r.checkMoves(host, i, g.servers)
+		}
 	}
 
 	slices.SortFunc(given, netip.Addr.Compare)
@@ -174,6 +176,15 @@ func (r *referee) checkAnswers(host string, seen *nodeState, got answers) {
 	if r.has("manual") && len(given) > 0 {
 		r.checkReturn(host, seen, given[0] == addrsOf("a")[0])
 	}
+}
+
+// unresolved returns the excuse for a node that has had no resolver since it lost its state, or "". In a twin, the
+// hosts have other addresses.
+func (r *referee) unresolved(host string) string {
+	if r.has("hosts") && r.looks[host].lookedUp <= afterFault {
+		return lostState
+	}
+	return ""
 }
 
 func (r *referee) checkOneServer(host string, a, aaaa netip.Addr) {

@@ -84,17 +84,17 @@ func (f flow) jitter() time.Duration {
 
 // drops reports whether a fault concerns a flow.
 func (e *event) drops(f flow, s *setup) bool {
-	touches, upstreamOf := f.from == e.on || f.to == e.on, s.upstreamOf
+	touches := f.from == e.on || f.to == e.on
 	if (f.from == e.other || f.to == e.other) && e.kind != "path" && e.kind != "oneway" && e.kind != "edge" {
 		return false
 	}
 
-	switch e.kind {
+	switch inFamily := e.other == "" || f.ipv6 == (e.other == "ipv6"); e.kind {
 	case "host", "reinstall", "boot", "link":
 		return touches
 	case "hoster":
 		hosted := func(host string) bool { return host != e.on && strings.Contains(s.servers+s.nodes, host) }
-		return (hosted(f.from) || hosted(f.to)) && (e.other == "" || f.ipv6 == (e.other == "ipv6"))
+		return (hosted(f.from) || hosted(f.to)) && inFamily
 	case "dns":
 		return f.to == e.on && f.opens && f.port == dnsPort
 	case "inbound":
@@ -104,7 +104,7 @@ func (e *event) drops(f flow, s *setup) bool {
 	case "ipv4", "ipv6":
 		return touches && f.ipv6 == (e.kind == "ipv6")
 	case "firewall":
-		return f.to == e.on && f.opens && f.port == webPort
+		return f.to == e.on && f.opens && f.port == webPort && inFamily
 	case "gossip":
 		return f.to == e.on && f.port == gossipPort
 	case "egress":
@@ -114,9 +114,12 @@ func (e *event) drops(f flow, s *setup) bool {
 	case "oneway":
 		return f.from == e.on && f.to == e.other
 	case "upstream":
-		return upstreamOf[f.from] == e.on || upstreamOf[f.to] == e.on
+		return s.upstream(f.from) == e.on || s.upstream(f.to) == e.on
+	case "others":
+		isOther := func(host string) bool { return s.upstream(host) != "" && s.upstream(host) != e.on }
+		return isOther(f.from) || isOther(f.to)
 	case "border":
-		return (upstreamOf[f.from] == e.on) != (upstreamOf[f.to] == e.on)
+		return (s.upstream(f.from) == e.on) != (s.upstream(f.to) == e.on)
 	}
 	return false
 }

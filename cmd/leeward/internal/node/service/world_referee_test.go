@@ -61,8 +61,8 @@ type referee struct {
 	notesLock sync.Mutex
 	notes     []notification.Message
 	checked   int
-	announced map[string]bool // by incident: it is open
-	shared    map[string]bool // by incident: the node that announced it last has since been in touch with another
+	announced map[string]bool     // by incident: it is open
+	holders   map[string][]string // by incident: the nodes that must know of its last announcement
 }
 
 // breach is the latest time span in which a promise was broken.
@@ -131,6 +131,7 @@ type nodeState struct {
 	blames      map[string]time.Duration // by untrue claim: for how long
 	since       time.Duration            // since when it answers clients
 	standby     time.Duration            // for how long it has given only the standby
+	lookedUp    time.Duration            // for how long it has run with a resolver since it has its state
 	failedOver  bool                     // it has sent clients to the standby, and has kept its state
 	gavePrimary bool                     // at the last look
 	unheard     trouble                  // by another node
@@ -150,7 +151,7 @@ func newReferee(w *world) *referee {
 		drains:    map[string]*drainState{},
 		hasAll:    map[string]bool{},
 		announced: map[string]bool{},
-		shared:    map[string]bool{},
+		holders:   map[string][]string{},
 	}
 	for _, host := range letters(w.servers) {
 		r.addresses = append(r.addresses, w.addrs(host)...)
@@ -278,18 +279,18 @@ func (r *referee) recordWait(s *addressState) {
 
 // forgot takes note that a node has lost its state.
 func (r *referee) forgot(host string) {
-	r.looks[host].failedOver = false
+	r.looks[host].failedOver, r.looks[host].lookedUp = false, 0
 	clear(r.looks[host].knows)
 
 	// What only this node knew is gone.
 	r.notesLock.Lock()
 	defer r.notesLock.Unlock()
-	for _, m := range r.notes {
-		if m.Node == "ns-"+host && !r.shared[m.Incident.ID] {
-			if r.announced[m.Incident.ID] {
-				r.failUnless(lostState, "the end", "incident %s may never end", m.Incident.ID)
+	for id, holders := range r.holders {
+		if r.holders[id] = util.Filter(holders, func(h string) bool { return h != host }); len(r.holders[id]) == 0 {
+			if r.announced[id] {
+				r.failUnless(lostState, "the end", "incident %s may never end", id)
 			}
-			delete(r.announced, m.Incident.ID)
+			delete(r.announced, id)
 		}
 	}
 
@@ -318,6 +319,9 @@ func (r *referee) look() {
 
 		if !n.serves() || r.truth.way(host, addrsOf(webhookHost)[0], webPort) != works {
 			r.mutedAt = r.now()
+		}
+		if n.service != nil && r.truth.way(host, addrsOf(resolverHost)[0], dnsPort) != dead {
+			seen.lookedUp += lookStep
 		}
 		if n.serves() {
 			r.checkDrains(host)
@@ -521,7 +525,7 @@ func (r *referee) checkNotifications() {
 		cause, host := m.Incident.Cause, m.Node[len("ns-"):]
 		began := min(m.Incident.Start.Sub(r.zero), r.now())
 		r.announced[m.Incident.ID] = m.Event == "incident.open"
-		r.shared[m.Incident.ID] = false
+		r.holders[m.Incident.ID] = []string{host}
 		if cause.Kind == "node" && !r.looks[cause.Name[len("ns-"):]].unheard.lingers(began) {
 			r.fail("true notifications", "%s blames node %s", m.Node, cause.Name)
 		}
@@ -538,9 +542,12 @@ func (r *referee) checkNotifications() {
 	r.checked = len(r.notes)
 
 	for _, m := range r.notes {
-		sender := m.Node[len("ns-"):]
-		if r.nodes[sender].serves() && len(r.sources(sender)) > 1 && r.now()-m.Sent.Sub(r.zero) > afterFault {
-			r.shared[m.Incident.ID] = true
+		for _, holder := range r.holders[m.Incident.ID] {
+			for _, other := range r.sources(holder) {
+				if r.nodes[holder].serves() && r.now()-m.Sent.Sub(r.zero) > afterFault {
+					r.holders[m.Incident.ID] = util.AppendNew(r.holders[m.Incident.ID], other)
+				}
+			}
 		}
 	}
 }

@@ -237,7 +237,7 @@ func (s *setup) configuration() string {
 	}
 	witness := func(host string) string {
 		if s.hasColos() {
-			return fmt.Sprintf("{address: %s, upstream: %s}", addrsOf(host)[0], s.upstreamOf[map[string]string{"w": "a", "x": "b"}[host]])
+			return fmt.Sprintf("{address: %s, upstream: %s}", addrsOf(host)[0], s.upstream(host))
 		}
 		return fmt.Sprintf("{address: %s}", addrsOf(host)[0])
 	}

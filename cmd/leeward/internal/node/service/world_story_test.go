@@ -39,6 +39,14 @@ func (s *setup) has(option string) bool   { return slices.Contains(s.with, optio
 func (s *setup) hasIPv6(host string) bool { return strings.Contains(s.ipv6, host) }
 func (s *setup) hasColos() bool           { return len(s.upstreamOf) > 0 }
 
+// upstream returns the upstream of a host, or "". The witnesses use those of the first two colos.
+func (s *setup) upstream(host string) string {
+	if i := strings.Index(witnessHosts, host); i >= 0 {
+		host = s.servers[i:][:1]
+	}
+	return s.upstreamOf[host]
+}
+
 func letters(hosts string) []string { return strings.Split(hosts, "") }
 
 // event is a fault, or the work of an operator. Faults of the network are in event.drops. Those of one host spare the
@@ -58,6 +66,7 @@ func letters(hosts string) []string { return strings.Split(hosts, "") }
 //	ca            the node accepts no certificate
 //	clock         the clock of the node is wrong by the duration other, for the whole world
 //	edge          the provider gives the node other a dead address of the host; only for twins
+//	others        all upstreams fail, except the one that it names; only for twins
 //	edit          a node gets a new URL for the check, and the others get it at the end
 //	drain         the server is drained at the node other; without an end, until the world has been checked
 //	plan          the same, but the drain begins planLead later

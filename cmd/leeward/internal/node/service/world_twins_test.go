@@ -19,7 +19,7 @@ const (
 	either    = "one of two servers"         // in a twin, the address that the node gives is the better one
 	cutOrDead = "a cut or a dead server"     // in a twin, the server that the node leaves or blames is dead
 	whoseLoss = "whose loss"                 // in a twin, it fails in part
-	lostState = "lost state"                 // in a twin, the incident that only a wiped node knew never happened
+	lostState = "lost state"                 // in a twin, what only a wiped node knew is different
 )
 
 // quality is how well something works.
@@ -166,8 +166,10 @@ func (s *setup) possibleFaults() []*event {
 	}
 	for _, server := range letters(s.servers) {
 		add(server, "", "link", "inbound", "outbound", "ipv4", "ipv6", "firewall", "limit")
+		add(server, "ipv4", "firewall")
+		add(server, "ipv6", "firewall")
 		if s.hasColos() {
-			add(s.upstreamOf[server], "", "upstream", "border")
+			add(s.upstreamOf[server], "", "upstream", "border", "others")
 		}
 		for _, node := range letters(s.nodes) {
 			if s.has("hosts") {
@@ -182,7 +184,7 @@ func (s *setup) possibleFaults() []*event {
 }
 
 // twins returns the situations that a node cannot tell from s. In each, some faults are missing, or one other fault is
-// there in their place, or one of the past has not ended.
+// there in their place, or one of the past has not ended, or a node has stopped because its host has.
 func (s situation) twins(host string, running []string, past []*event) (list []situation) {
 	observers := util.Filter(s.group(host, running), func(h string) bool { return slices.Contains(running, h) })
 	try := func(faults []*event) {
@@ -211,6 +213,11 @@ func (s situation) twins(host string, running []string, past []*event) (list []s
 		}
 	}
 
+	for _, node := range letters(s.nodes) {
+		if !slices.Contains(running, node) {
+			try(append(slices.Clip(s.faults), &event{kind: "host", on: node}))
+		}
+	}
 	for _, e := range past {
 		if !slices.Contains(s.faults, e) {
 			try(append(slices.Clip(s.faults), e))
@@ -284,7 +291,8 @@ func (r *referee) findTwins() {
 				}
 			}
 			for _, c := range choices {
-				if in[c.given] < in[c.other] && r.states[c.given].quality > r.states[c.other].quality {
+				right := in[c.given] < in[c.other] || in[c.given] == works && hostAt(c.other) == fallbackHost
+				if right && r.states[c.given].quality > r.states[c.other].quality {
 					k.opposite = util.AppendNew(k.opposite, c)
 				}
 			}
