@@ -150,6 +150,7 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 		switch {
 		case accepted == 0, grades[unit]&(accepted|gradeUp) != 0, drained, verdict.Stale && !verdict.unreached:
 		case verdict.unreached && verdict.Measured == Unknown:
+		case slices.Contains(left, unit) && r.manual.mates[i] == "":
 		case r.manual.isLeft(i, left) && verdict.State <= Up, r.isStandby(i), r.rankOf(i) > last && !pinned:
 		case v.hasJustJoined() && v.self != "" && v.Alone == "", len(v.unread) > 0 && v.trust[v.self][r.family].doubtful:
 		case verdict.failure != gradeRecovering && (shaky || v.hasJustFailed(run, verdict)):

@@ -68,13 +68,11 @@ func Judge(n *Network, f Facts) *Verdicts {
 	}
 
 	v.findIsolation(f, blind)
-	if old := f.Before; old == nil || old.now.IsZero() || old.reconnected.After(f.Now) {
+	if old := f.Before; old == nil || old.now.IsZero() || old.reconnected.After(f.Now) ||
+		v.Alone == "" && old.Alone != "" && f.Now.Sub(old.aloneSince) > time.Second {
 		v.reconnected = f.Now
 	} else {
-		v.reconnected = old.reconnected
-		if v.Alone == "" && old.Alone != "" && f.Now.Sub(old.aloneSince) > time.Second {
-			v.reconnected = f.Now
-		}
+		v.reconnected = util.Later(v.reconnected, old.reconnected)
 	}
 
 	// Counted.Blind marks the votes of unreliable observers. A connected node uses a wider test than blindness.
@@ -136,17 +134,8 @@ func Judge(n *Network, f Facts) *Verdicts {
 // allReportLosses reports whether every recently heard observer sends loss reports. An observer that sends none runs
 // release 0.1, and all nodes then follow the rules of that release.
 func (f *Facts) allReportLosses() bool {
-	any := false
-	for _, h := range f.Sheets {
-		if h.Age > f.Stale {
-			continue
-		}
-		if h.Losses == nil {
-			return false
-		}
-		any = true
-	}
-	return any
+	fresh := util.Filter(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale })
+	return len(fresh) > 0 && !slices.ContainsFunc(fresh, func(h Heard) bool { return h.Losses == nil })
 }
 
 // Values of Verdicts.Alone.
@@ -247,7 +236,8 @@ func (v *Verdicts) collectVotes(f Facts, blind map[string]bool) *ballot {
 
 	for _, h := range f.Sheets {
 		if v.isConnected() {
-			for _, vote := range inBlindFamily(n, h.Sheet.Colo, h.Sheet.Votes) {
+			lost := inFamilies(n, h.Sheet.Votes, func(of []Vote) bool { return hasLostBoth(n, &h, of, &f) })
+			for _, vote := range append(lost, inBlindFamily(n, h.Sheet.Colo, h.Sheet.Votes)...) {
 				b.blindTo[observed{h.Sheet.Observer, vote.Target}] = true
 			}
 		}
@@ -285,9 +275,7 @@ func (v *Verdicts) collectVotes(f Facts, blind map[string]bool) *ballot {
 // moves between the sheet and the bulletin. For NoVote, add only creates an entry for the target.
 func (b *ballot) add(h *Heard, vote Vote, f *Facts) {
 	list, name := b.votes[vote.Target], h.Sheet.Observer
-	again := vote.Target&serviceBit != 0 && slices.ContainsFunc(list, func(c Counted) bool {
-		return c.Observer == name
-	})
+	again := vote.Target&serviceBit != 0 && voteOf(list, name).Observer != ""
 
 	if vote.State != NoVote && !again {
 		list = append(list, Counted{
@@ -406,18 +394,9 @@ func combine(targets []targetVerdict) (State, string) {
 		return worst.state, reason
 	}
 
-	for _, is4 := range []bool{true, false} {
-		of, down := 0, 0
-		for _, t := range targets {
-			if t.target.Addr.Is4() == is4 {
-				of++
-				if t.state == Down {
-					down++
-				}
-			}
-		}
-
-		if of > 0 && down == of {
+	for f := range families {
+		of := util.Filter(targets, func(t targetVerdict) bool { return familyOf(t.target.Addr) == f })
+		if len(of) > 0 && !slices.ContainsFunc(of, func(t targetVerdict) bool { return t.state != Down }) {
 			return Down, reason
 		}
 	}
@@ -434,7 +413,7 @@ func (v *Verdicts) judgeFamilies(u UplinkIndex, targets []Target, b *ballot, bef
 
 	both := &[families]Verdict{}
 	for i := range both {
-		both[i] = v.judgeWithHistory(u, of[i], b, before.familyBefore(family(i)), f)
+		both[i] = v.judgeWithHistory(u, of[i], b, before.forFamily(family(i)), f)
 	}
 
 	uplink := &v.Uplinks[u]
@@ -455,27 +434,18 @@ func byFamily(targets []Target) (of [families][]Target) {
 	return of
 }
 
-// forFamily returns the verdict for the addresses of one family. If only one family is probed, it returns v itself.
+// forFamily returns the verdict for the addresses of one family. If v is nil or has one family, it returns v.
 func (v *Verdict) forFamily(f family) *Verdict {
-	if v.Families == nil {
+	if v == nil || v.Families == nil {
 		return v
 	}
 	return &v.Families[f]
 }
 
-// familyBefore is like forFamily, for a previous verdict that may be nil.
-func (v *Verdict) familyBefore(f family) *Verdict {
-	if v == nil {
-		return nil
-	}
-	return v.forFamily(f)
-}
-
 // copyFamilies gives a copied verdict its own Families, so that a change does not affect the original.
 func (v *Verdict) copyFamilies() {
 	if v.Families != nil {
-		both := *v.Families
-		v.Families = &both
+		v.Families = new(*v.Families)
 	}
 }
 

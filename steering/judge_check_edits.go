@@ -48,11 +48,8 @@ func inheritedVerdicts(v *Verdicts, f *Facts) map[TargetID]*Verdict {
 //
 // NamePort uses the fields Self, Before, Sheets and Stale of f.
 func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
-	lacksIt := func(h Heard) bool {
-		return h.Age <= f.Stale && !r.sharedBy(&h, vote.Target.Bucket())
-	}
 	portFails := vote.State != VoteUp && (vote.unanswered() || vote.Detail == refused)
-	if !portFails || !slices.ContainsFunc(f.Sheets, lacksIt) {
+	if !portFails || !f.checksDiffer(r, vote.Target) {
 		return vote
 	}
 
@@ -70,6 +67,11 @@ func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
 		vote.Detail = detail
 	}
 	return vote
+}
+
+// checksDiffer reports whether a node that is heard may lack a service.
+func (f *Facts) checksDiffer(r *Roster, id TargetID) bool {
+	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && !r.sharedBy(&h, id.Bucket()) })
 }
 
 // The following words end the Detail of a vote that names a port. Earlier releases read "unreachable" as silence.

@@ -48,9 +48,7 @@ func (v *Verdict) lastNewVoters(votes []Counted, now time.Time, canVote func(obs
 		return time.Time{}
 	}
 
-	lacks := func(list []Counted, c Counted) bool {
-		return !slices.ContainsFunc(list, func(other Counted) bool { return other.Observer == c.Observer })
-	}
+	lacks := func(list []Counted, c Counted) bool { return voteOf(list, c.Observer).Observer == "" }
 	left := func(c Counted) bool { return c.Vote.State == VoteUp && lacks(votes, c) && canVote(c.Observer) }
 	joined := func(c Counted) bool { return c.Vote.State != VoteUp && lacks(v.Votes, c) }
 

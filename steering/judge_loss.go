@@ -110,7 +110,7 @@ func (v *Verdicts) uplinkFamilies(before *Verdicts) (list []uplinkFamily) {
 		was := before.verdictOn(v.network, u)
 		for f, targets := range byFamily(targetsOf(v.network, u)) {
 			if f := family(f); targets != nil {
-				list = append(list, uplinkFamily{u, f, targets, v.Uplinks[u].forFamily(f), was.familyBefore(f)})
+				list = append(list, uplinkFamily{u, f, targets, v.Uplinks[u].forFamily(f), was.forFamily(f)})
 			}
 		}
 	}
@@ -269,7 +269,7 @@ func stopIgnoring(uplinks []uplinkFamily, related func(uplinkFamily) bool, now t
 func receivedClientsOf(n *Network, receiver, lossy uplinkFamily, before *Verdicts) bool {
 	for _, c := range n.Nearest(n.colos[n.coloOf[lossy.uplink]].Location) {
 		for u := range n.uplinks {
-			was := before.verdictOn(n, UplinkIndex(u)).familyBefore(receiver.family)
+			was := before.verdictOn(n, UplinkIndex(u)).forFamily(receiver.family)
 			if n.coloOf[u] == c && was != nil && was.Usable() {
 				return c == n.coloOf[receiver.uplink] && c != n.coloOf[lossy.uplink]
 			}
@@ -305,25 +305,30 @@ func (l *lossSummary) isLossy(related bool) bool {
 // does not look like a bad upstream. If the uplink's upstream has a bad border, no vote is needed: many more tries have
 // already ruled out such a link.
 //
-// The loss that an observer has to other targets is subtracted, with two exceptions. The observer may share an upstream
-// with the uplink, so that all its paths lead through that upstream. Or a witness may show that the observer's line is
-// good.
+// The loss that an observer has to other targets is subtracted, with three exceptions. The observer may share an
+// upstream with the uplink, so that all its paths lead through that upstream. A witness may show that the observer's line
+// is good. Or the uplink's own colo has the loss, too.
 func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, before *Verdicts) (sum lossSummary) {
 	n := v.network
 	through := n.uplinks[l.uplink].Upstreams
 	var seen []Counted
 
 	for i := range l.targets {
+		failsInside := slices.ContainsFunc(b.votes[l.targets[i].ID], func(c Counted) bool {
+			o, reports := b.lossReports[c.Observer]
+			return reports && c.Colo == n.ColoName(l.uplink) && o.losses.lossOf(c.Vote.Target).Recent.share() >= lossyAt/2
+		})
+
 		for _, c := range b.votes[l.targets[i].ID] {
 			o, reports := b.lossReports[c.Observer]
-			inside := c.Colo == n.colos[n.coloOf[l.uplink]].Name
+			inside := c.Colo == n.ColoName(l.uplink)
 			if !reports || c.Blind || inside || v.badBorderOf(c.Colo, l.targets[i]) != "" {
 				continue
 			}
 
 			loss, shares := o.losses.lossOf(l.targets[i].ID), overlap(coloUpstreams(n, c.Colo), through)
 			recent, minute := loss.Recent.share(), loss.Minute.share()
-			if loss.Minute.Failed > 0 && !shares && !reachesWitness(n, o.sheet) {
+			if loss.Minute.Failed > 0 && !shares && !failsInside && !reachesWitness(n, o.sheet) {
 				ownRecent, ownMinute, compared := v.baselineLoss(o, through, before)
 				if !compared {
 					ownRecent, ownMinute, compared = lossOnWayBack(n, l, o, b)
@@ -366,7 +371,7 @@ func haveCommonUpstream(n *Network, l uplinkFamily, b *ballot) bool {
 	common := slices.Clone(n.upstreams)
 	for _, t := range l.targets {
 		for _, c := range b.votes[t.ID] {
-			if c.Fresh && c.Colo != n.colos[n.coloOf[l.uplink]].Name {
+			if c.Fresh && c.Colo != n.ColoName(l.uplink) {
 				used := coloUpstreams(n, c.Colo)
 				common = slices.DeleteFunc(common, func(name string) bool { return !slices.Contains(used, name) })
 			}
@@ -388,7 +393,7 @@ func (v *Verdicts) baselineLoss(
 	var own, foreign []Vote
 	for _, vote := range o.sheet.Votes {
 		t, known := n.Target(vote.Target)
-		if !known || n.colos[n.coloOf[t.Uplink]].Name == o.sheet.Colo {
+		if !known || n.ColoName(t.Uplink) == o.sheet.Colo {
 			continue
 		}
 
@@ -407,7 +412,7 @@ func (v *Verdicts) baselineLoss(
 
 	isClear := func(vote Vote) bool {
 		t, _ := n.Target(vote.Target)
-		was := before.verdictOn(n, t.Uplink).familyBefore(t.family())
+		was := before.verdictOn(n, t.Uplink).forFamily(t.family())
 		return vote.State != VoteDown && (was == nil || !was.Lossy)
 	}
 	if slices.ContainsFunc(foreign, isClear) {
@@ -508,7 +513,7 @@ func pathsOf(n *Network, b *ballot, f family) []path {
 	for _, t := range n.targets {
 		for _, c := range b.votes[t.ID] {
 			report, heard := b.lossReports[c.Observer]
-			if !heard || c.Blind || familyOf(t.Addr) != f || c.Colo == n.colos[n.coloOf[t.Uplink]].Name {
+			if !heard || c.Blind || familyOf(t.Addr) != f || c.Colo == n.ColoName(t.Uplink) {
 				continue
 			}
 

@@ -258,9 +258,6 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, threshold Vote
 			return c.Vote.State < threshold && upstreams != nil && !slices.Contains(upstreams, without)
 		})
 	}
-	lacksVote := func(node string) bool {
-		return !slices.ContainsFunc(all, func(c Counted) bool { return c.Observer == node })
-	}
 	seesUp := func(c Counted) bool { return c.Vote.State < threshold && !v.trust[c.Observer][t.family()].blind }
 
 	// A tie does not count while a further node may still vote up, or while silence has only just begun.
@@ -269,7 +266,7 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, threshold Vote
 		return !c.Fresh && c.isOutside() && c.reachedAfter(bad[0].Vote.Since, v.now)
 	})
 	voteIsMissing := v.hasJustJoined() && was.up || lastSaidUp ||
-		slices.ContainsFunc(v.unread, lacksVote) && v.now.Sub(bad[0].Vote.Since) < afterReconnect
+		v.lacksVotes(all) && v.now.Sub(bad[0].Vote.Since) < afterReconnect
 	awaitsNode := voteIsMissing && !answered && slices.ContainsFunc(votes, seesUp)
 	certain := answered || slices.ContainsFunc(bad, func(c Counted) bool {
 		return c.Vote.isDead(v.now) || c.Vote.Silent() && c.Vote.State == VoteLossy && (!was.up || v.now.Sub(c.Vote.Since).Abs() >= oneSidedFor)

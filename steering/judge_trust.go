@@ -38,9 +38,9 @@ import (
 // A loss is no comparison if half of the other nodes have it, too, because then the host itself is dead. And a line
 // that has carried packets since an address fell silent does not explain that silence.
 type trust struct {
-	blind, doubtful bool
-	witnessed       bool      // a witness shows the fault of its line
-	since           time.Time // votes that went down before this time are trusted
+	blind, doubtful, deaf bool
+	witnessed             bool      // a witness shows the fault of its line
+	since                 time.Time // votes that went down before this time are trusted
 
 	unplugged bool            // only for this node: it is blind, but has contact in the other family
 	defect    string          // the wrong answer that it gets from every host
@@ -71,13 +71,14 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 
 		var both [families]trust
 		for family, s := range own {
-			// A family without witnesses uses those of the other if they all fail, unless that family fails alone.
+			// A family without witnesses uses those of the other if all fails there, unless that family fails alone.
 			other := &own[1-family]
-			if s.witnesses == nil && other.lacksWitnesses() && (len(other.accusers) == 0 || len(s.accusers) > 0) {
+			if s.witnesses == nil && !other.reaches() && (len(other.accusers) == 0 || len(s.accusers) > 0) {
 				s.witnesses = other.witnesses
 			}
 
-			both[family] = v.trustOf(&s, cmp.Or(f.Before, v).trust[name][family])
+			before := cmp.Or(f.Before, v).trust[name][family]
+			both[family] = v.trustOf(&s, before)
 			lostAt := both[family].since.Add(sameTrouble)
 			both[family].unplugged = both[family].blind && (other.reaches() ||
 				own[family].witnesses != nil && f.Asked[family].Before(lostAt) && f.Asked[1-family].After(lostAt))
@@ -85,7 +86,9 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 				if since = since.Add(-sameTrouble); both[family].doubtful && both[family].since.Before(since) {
 					since = both[family].since
 				}
-				both[family] = trust{blind: true, doubtful: true, since: since}
+				both[family] = trust{blind: true, doubtful: true, deaf: true, since: since}
+			} else if before.deaf && v.now.Sub(before.since) > sameTrouble+f.Stale {
+				v.reconnected = v.now // now in both directions
 			}
 		}
 
@@ -169,60 +172,81 @@ func (v *Verdicts) mark(t *Target, votes, before []Counted, f *Facts) {
 		}
 	}
 
-	v.doubtLoneVote(t, host, votes, before)
+	v.doubtMutualLoss(t, host, votes, before)
 
-	// A witness proves that loss is the observer's own, and a node that reaches the address proves a defect. That proof
-	// holds while the observer gets the same wrong answer, even if the other node goes away or gets another check.
-	reached := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && c.Vote.State == VoteUp })
-	for i, c := range votes {
-		key := [2]string{c.Observer, c.Vote.Detail}
-		switch _, proved := v.defects[key]; {
-		case !c.Vote.answered():
-			votes[i].explained = c.doubted && c.Vote.State == VoteLossy && s[c.Observer][t.family()].witnessed
-		case c.doubted && (proved || reached):
-			votes[i].explained, v.defects[key] = true, v.now
-		default:
-			delete(v.defects, key)
+	for i := range votes {
+		c := &votes[i]
+		switch old := voteOf(before, c.Observer); {
+		case c.Vote.worksAgain() && old.doubted: // the end of a failure is no new evidence of it
+			c.doubted, c.explained = true, old.explained
+		case c.Vote.answered():
+			v.doubtWrongAnswer(t, c, votes, f)
+		case c.doubted: // a witness proves that loss is the observer's own, and so does a node that does not complain
+			c.explained = c.Vote.State == VoteLossy && s[c.Observer][t.family()].witnessed ||
+				c.Observer == v.self && !v.legacy && v.lacksVotes(votes)
 		}
 	}
 }
 
-// doubtLoneVote makes two more comparisons for a failure that only one node finds: with the node's other hosts, and
-// with the way back from host, the node on the target. The first row that fits applies:
-//
-//	the node finds                                                                   its vote is
-//	a rate limit, a bad certificate, or the same wrong answer at all its hosts       doubted
-//	silence, and the way back works, or fell at another time, or host is doubtful    trusted
-//	complete silence, both ways, while the nodes hear each other                     trusted: both ports may be closed
-//	any other silence                                                                doubted: it may be either line
-func (v *Verdicts) doubtLoneVote(t *Target, host string, votes, before []Counted) {
-	fails := func(c Counted) bool { return c.Fresh && !c.doubted && (c.Vote.State != VoteUp || c.Vote.Turning) }
-	isWrong := func(c Counted) bool { return c.Fresh && c.Vote.answered() }
-	if slices.ContainsFunc(votes, isWrong) { // the silence that another node finds confirms no wrong answer
-		fails = isWrong
+// voteOf returns the vote of an observer, or the zero value.
+func voteOf(votes []Counted, observer string) Counted {
+	if at := slices.IndexFunc(votes, func(c Counted) bool { return c.Observer == observer }); at >= 0 {
+		return votes[at]
 	}
-	at := slices.IndexFunc(votes, fails)
-	if at < 0 || votes[at].Vote.State == VoteUp || slices.ContainsFunc(votes[at+1:], fails) {
+	return Counted{}
+}
+
+// lacksVotes reports whether a node that is heard has no vote, because its bulletin does not arrive.
+func (v *Verdicts) lacksVotes(votes []Counted) bool {
+	return slices.ContainsFunc(v.unread, func(node string) bool { return voteOf(votes, node).Observer == "" })
+}
+
+// doubtWrongAnswer doubts c if no other node gets the same answer, and that is a rate limit, a bad certificate, or what
+// the observer gets from all hosts. A node that reaches the address proves the defect. The proof holds while the answer
+// stays the same. A rate limit needs no proof while other nodes have other checks.
+func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *Facts) {
+	answer, limited := c.Vote.Detail, c.Vote.Detail == "status 429"
+	key := [2]string{c.Observer, answer}
+	if util.Count(votes, func(other Counted) bool { return other.Fresh && other.Vote.Detail == answer }) > 1 {
+		delete(v.defects, key)
+		return
+	}
+	if !c.Fresh || !limited && answer != v.trust[c.Observer][t.family()].defect && !strings.HasPrefix(answer, "certificate") {
 		return
 	}
 
-	c, trust := &votes[at], v.trust[votes[at].Observer][t.family()]
-	c.wasLossy = c.Vote.State == VoteLossy || v.now.Sub(c.Vote.Since) < sameTrouble &&
-		slices.ContainsFunc(before, func(old Counted) bool { return old.Observer == c.Observer && old.wasLossy })
+	c.doubted, c.Doubt = true, fmt.Sprintf("only node %s gets %q", c.Observer, answer)
+	reached := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && c.Vote.State == VoteUp })
+	if _, proved := v.defects[key]; proved || reached || limited && f.checksDiffer(v.index.roster, t.ID) {
+		c.explained, v.defects[key] = true, v.now
+	}
+}
 
-	switch back, mutual := trust.accusers[host]; {
-	case c.Vote.answered():
-		if c.Vote.Detail == trust.defect || c.Vote.Detail == "status 429" ||
-			strings.HasPrefix(c.Vote.Detail, "certificate") {
-			c.Doubt = fmt.Sprintf("only node %s gets %q", c.Observer, c.Vote.Detail)
-		}
+// doubtMutualLoss compares silence that only one node finds with the way back from host, the node on the target. The
+// first row that fits applies:
+//
+//	the node finds                                                                   its vote is
+//	silence, and the way back works, or fell at another time, or host is doubtful    trusted
+//	complete silence, both ways, while the nodes hear each other                     trusted: both ports may be closed
+//	any other silence                                                                doubted: it may be either line
+func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Counted) {
+	fails := func(c Counted) bool { return c.Fresh && !c.doubted && (c.Vote.State != VoteUp || c.Vote.Turning) }
+	at := slices.IndexFunc(votes, fails)
+	if at < 0 || votes[at].Vote.State == VoteUp || votes[at].Vote.answered() || util.Count(votes, fails) > 1 {
+		return
+	}
+
+	c := &votes[at]
+	c.wasLossy = c.Vote.State == VoteLossy || v.now.Sub(c.Vote.Since) < sameTrouble && voteOf(before, c.Observer).wasLossy
+
+	switch back, mutual := v.trust[c.Observer][t.family()].accusers[host]; {
 	case !mutual || v.trust[host][t.family()].doubtful:
-	case c.Vote.Silent() && back.fell(v.now).Sub(c.Vote.fell(v.now)).Abs() > sameTrouble:
+	case c.Vote.Silent() && !back.answered() && back.fell(v.now).Sub(c.Vote.fell(v.now)).Abs() > sameTrouble:
 	case back.answered() && !c.wasLossy, strings.HasPrefix(c.Vote.Detail, overLimit):
 	case c.wasLossy || v.hasJustJoined() || !c.Vote.isDead(v.now) || !back.isDead(v.now):
+		c.doubted = true
 		c.Doubt = fmt.Sprintf("packets are lost between nodes %s and %s", min(c.Observer, host), max(c.Observer, host))
 	}
-	c.doubted = c.Doubt != ""
 }
 
 // nodeAt returns a node that runs on the host of an address, or "".
@@ -263,6 +287,7 @@ func (s trustTable) String() string {
 type survey struct {
 	*Heard
 	probed    int    // number of services that it probes
+	risen     int    // number of those that have just recovered, and whose failure may have hidden a loss
 	wrong     []loss // its votes on those that give a wrong answer
 	losses    []loss // its other bad votes on them
 	witnesses []Vote
@@ -341,6 +366,8 @@ func (v *Verdicts) surveyOf(h *Heard, f *Facts) (both [families]survey) {
 			s.wrong = append(s.wrong, loss{vote, service})
 		} else if !vote.isClean() {
 			s.losses = append(s.losses, loss{vote, service})
+		} else if vote.Rose && v.now.Sub(vote.Since) < togetherWithin/2 {
+			s.risen++
 		}
 	}
 
@@ -359,7 +386,11 @@ func (v *Verdicts) surveyOf(h *Heard, f *Facts) (both [families]survey) {
 
 // reaches reports whether the observer reaches another host without a loss. A wrong answer may hide one.
 func (s *survey) reaches() bool {
-	return s.probed > len(s.losses)+len(s.wrong) || s.colos.reachesTarget || slices.ContainsFunc(s.witnesses, Vote.isClean)
+	clean := s.probed - len(s.losses) - len(s.wrong)
+	if clean <= s.risen && slices.ContainsFunc(s.losses, func(l loss) bool { return l.State == VoteLossy }) {
+		clean = 0
+	}
+	return clean > 0 || s.colos.reachesTarget || slices.ContainsFunc(s.witnesses, Vote.isClean)
 }
 
 func (s *survey) lacksWitnesses() bool {
@@ -568,32 +599,27 @@ func observersWhere(n *Network, sheets []Heard, is func(visibility) bool) map[st
 
 // inBlindFamily returns an observer's votes in each address family in which it is blind: it has lost the witnesses and
 // all other colos of that family.
-func inBlindFamily(n *Network, colo string, votes []Vote) (blind []Vote) {
-	var of [families][]Vote
-	var troubled [families]bool
-	for _, w := range n.witnesses {
-		if vote, ok := findVote(votes, w.ID); ok {
-			f := familyOf(w.Addr.Addr())
-			of[f], troubled[f] = append(of[f], vote), troubled[f] || !vote.isClean()
+func inBlindFamily(n *Network, colo string, votes []Vote) []Vote {
+	return inFamilies(n, votes, func(of []Vote) bool {
+		s := visibilityOf(n, colo, of)
+		return s.otherColos > 0 && s.blind() &&
+			slices.ContainsFunc(of, func(v Vote) bool { return n.isWitness(v.Target) && !v.isClean() })
+	})
+}
+
+// inFamilies returns the votes on uplinks and witnesses in each address family that has a failure, and fits a condition.
+func inFamilies(n *Network, votes []Vote, fits func([]Vote) bool) (list []Vote) {
+	for f := ipv4; f < families && slices.ContainsFunc(votes, func(v Vote) bool { return v.State != VoteUp || v.Turning }); f++ {
+		of := util.Filter(votes, func(v Vote) bool {
+			t, known := n.Target(v.Target)
+			return known && t.family() == f ||
+				slices.ContainsFunc(n.witnesses, func(w Witness) bool { return w.ID == v.Target && familyOf(w.Addr.Addr()) == f })
+		})
+		if fits(of) {
+			list = append(list, of...)
 		}
 	}
-
-	for f := range families {
-		if !troubled[f] {
-			continue
-		}
-
-		for _, vote := range votes {
-			if t, known := n.Target(vote.Target); known && t.family() == f {
-				of[f] = append(of[f], vote)
-			}
-		}
-
-		if s := visibilityOf(n, colo, of[f]); s.otherColos > 0 && s.blind() {
-			blind = append(blind, of[f]...)
-		}
-	}
-	return blind
+	return list
 }
 
 // addImpaired adds to names the observers that have a faulty line but are not blind. An observer is added if any of
@@ -605,7 +631,7 @@ func inBlindFamily(n *Network, colo string, votes []Vote) (blind []Vote) {
 func addImpaired(n *Network, names map[string]bool, f *Facts) {
 	for i := range f.Sheets {
 		h := &f.Sheets[i]
-		if _, deaf := f.deafSince(h); deaf || hasLossyLine(n, h, f) || hasLostBoth(n, h, f) {
+		if _, deaf := f.deafSince(h); deaf || hasLossyLine(n, h, f) || hasLostBoth(n, h, h.Sheet.Votes, f) {
 			names[h.Sheet.Observer] = true
 		}
 	}
@@ -627,17 +653,18 @@ func hasLossyLine(n *Network, h *Heard, f *Facts) bool {
 }
 
 // hasLostBoth applies to a network of three colos. It reports whether an observer has lost both other colos and all
-// witnesses, while one of these colos reaches the other.
-func hasLostBoth(n *Network, h *Heard, f *Facts) bool {
+// witnesses, while one of these colos reaches the other. votes has all its votes, or those of one family.
+func hasLostBoth(n *Network, h *Heard, votes []Vote, f *Facts) bool {
 	if len(n.colos) != 3 {
 		return false
 	}
 
-	s := visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes)
+	s := visibilityOf(n, h.Sheet.Colo, votes)
 	reachesThird := func(other Heard) bool {
 		isUpInThird := func(v Vote) bool {
 			t, known := n.Target(v.Target)
-			return known && v.State == VoteUp && !v.Turning &&
+			_, compared := findVote(votes, v.Target)
+			return known && (compared || len(votes) == len(h.Sheet.Votes)) && v.State == VoteUp && !v.Turning &&
 				n.ColoName(t.Uplink) != h.Sheet.Colo && n.ColoName(t.Uplink) != other.Sheet.Colo
 		}
 		return other.Age <= f.Stale && other.Sheet.Colo != h.Sheet.Colo &&

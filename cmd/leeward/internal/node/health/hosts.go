@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leeward/dnsserver"
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
 )
@@ -21,6 +22,9 @@ type hostWatch struct {
 	hosts   map[steering.TargetID]*watchedHost
 	users   map[steering.TargetID][]*watchedHost // by probe
 	stale   map[*watchedHost]bool                // those with new addresses or results
+
+	// Nodes tell each other which IPv6 addresses fail, because some cannot probe them. Both maps are by probe.
+	failing, heard map[steering.TargetID]steering.Vote
 
 	resting time.Time // until then, hosts that have probes keep their addresses
 	behind  bool      // one has done so, or is undecided
@@ -66,7 +70,7 @@ func (w *hostWatch) follow(
 		return false
 	}
 	if w.stale == nil {
-		w.stale = map[*watchedHost]bool{}
+		w.stale, w.failing = map[*watchedHost]bool{}, map[steering.TargetID]steering.Vote{}
 	}
 	if changed = roster != w.roster; changed {
 		w.list(roster)
@@ -180,6 +184,28 @@ func (w *hostWatch) vote(id steering.TargetID) (vote steering.Vote, ok bool) {
 	return vote, false
 }
 
+// exchange takes the votes of other nodes on failing IPv6 addresses. It returns as many of its own as fit into a sheet.
+func (w *hostWatch) exchange(f *steering.Facts) []steering.Vote {
+	heard := map[steering.TargetID]steering.Vote{}
+	for _, h := range f.Sheets {
+		for _, vote := range h.Sheet.Votes {
+			if h.Age <= f.Stale && h.Sheet.Observer != f.Self.Name && w.users[vote.Target] != nil {
+				heard[vote.Target] = vote
+			}
+		}
+	}
+	for _, id := range slices.AppendSeq(slices.Collect(maps.Keys(heard)), maps.Keys(w.heard)) {
+		for i := 0; heard[id] != w.heard[id] && i < len(w.users[id]); i++ {
+			w.stale[w.users[id][i]] = true
+		}
+	}
+	w.heard = heard
+
+	maps.DeleteFunc(w.failing, func(id steering.TargetID, _ steering.Vote) bool { return w.users[id] == nil })
+	ids := slices.Sorted(maps.Keys(w.failing))
+	return util.Map(ids[:min(len(ids), mostRepeated)], func(id steering.TargetID) steering.Vote { return w.failing[id] })
+}
+
 // count takes the news of the prober, and returns them with the news on hosts in place of those on their addresses.
 func (w *hostWatch) count(
 	changed []steering.Vote, dropped []steering.TargetID, from results, now time.Time,
@@ -194,8 +220,15 @@ func (w *hostWatch) count(
 	dropped = slices.DeleteFunc(dropped, ofHost)
 
 	for h := range w.stale {
+		for _, t := range h.probes {
+			delete(w.failing, t.ID)
+			if vote, _ := from.Vote(t.ID); vote.State != steering.VoteUp && t.Addr.Is6() {
+				w.failing[t.ID] = vote
+			}
+		}
+
 		before := h.vote
-		switch h.renew(from, now); {
+		switch h.renew(from, w.heard, now); {
 		case w.hosts[h.ID] != h, h.vote == before:
 		case h.vote == nil:
 			dropped = append(dropped, h.ID)
@@ -209,7 +242,7 @@ func (w *hostWatch) count(
 }
 
 // renew makes the vote on the host, and chooses the addresses to give.
-func (h *watchedHost) renew(from results, now time.Time) {
+func (h *watchedHost) renew(from results, heard map[steering.TargetID]steering.Vote, now time.Time) {
 	given := dnsserver.Host{Fault: "the ALIAS leads to a name that is not resolved", Flaw: steering.NoAddress}
 	if h.all != nil {
 		given = *h.all
@@ -238,6 +271,13 @@ func (h *watchedHost) renew(from results, now time.Time) {
 	}
 	vote := h.VoteOn(decisive, h.vote, now)
 	h.vote, h.undecided = vote, vote != nil && vote == h.vote
+
+	for _, t := range h.probes {
+		at := slices.IndexFunc(given.Probed, func(p steering.Probed) bool { return p.Addr == t.Addr })
+		if p := &given.Probed[at]; !p.Voted {
+			p.Vote, p.Voted = heard[t.ID]
+		}
+	}
 
 	if before == nil {
 		before = &dnsserver.Host{}

@@ -81,10 +81,11 @@ func (m *Monitor) shareVotes(services []steering.Service, hosts *dnsserver.Hosts
 	changed, dropped = m.hosts.count(changed, dropped, m.prober, m.now())
 	m.votes.update(util.Map(changed, m.inClusterTime), dropped, m.cluster.Time())
 
-	bulletin := m.votes.bulletin(m.in.Network, m.facts())
+	facts := m.facts()
+	bulletin := m.votes.bulletin(m.in.Network, facts)
 	m.cluster.PublishBulletin(bulletin)
 
-	votes := m.votes.sheetWith(bulletin, m.owners)
+	votes := append(m.votes.sheetWith(bulletin, m.owners), m.hosts.exchange(facts)...)
 	if vote, ok := m.Verdicts().Deaf(); ok && m.in.Config.Cluster.HasPeers() {
 		votes = append(votes, vote)
 	}

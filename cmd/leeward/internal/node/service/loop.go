@@ -15,6 +15,7 @@ import (
 	"leeward/cmd/leeward/internal/state"
 	"leeward/dnsserver"
 	"leeward/internal/util"
+	"leeward/internal/virtual"
 	"leeward/zones/tsig"
 )
 
@@ -51,6 +52,7 @@ func (s *Service) loop(ctx context.Context) error {
 	afterNews := func() {
 		began := time.Now()
 		s.renew()
+		virtual.Stagger(ctx, time.Duration(10+len(s.zones.Current().Services))*19997*time.Nanosecond) // about the real time
 		rested = time.After(min(newsPause*time.Since(began), judgeEvery))
 	}
 
