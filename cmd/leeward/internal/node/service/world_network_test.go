@@ -95,6 +95,9 @@ func (e *event) drops(f flow, s *setup) bool {
 	case "hoster":
 		hosted := func(host string) bool { return host != e.on && strings.Contains(s.servers+s.nodes, host) }
 		return (hosted(f.from) || hosted(f.to)) && inFamily
+	case "region": // the same, and the witnesses are there, too
+		hosted := func(host string) bool { return host != e.on && strings.Contains(s.servers+s.nodes+s.witnesses, host) }
+		return hosted(f.from) || hosted(f.to)
 	case "dns":
 		return f.to == e.on && f.opens && f.port == dnsPort
 	case "inbound":

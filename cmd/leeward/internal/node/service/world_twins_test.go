@@ -196,6 +196,9 @@ func (s situation) twins(host string, running []string, past []*event) (list []s
 	}
 
 	others := s.possibleFaults()
+	if s.answers(host) {
+		others = append(others, &event{kind: "region", on: host})
+	}
 	for missing := 1; missing < 1<<len(s.faults); missing++ {
 		var kept []*event
 		for i, e := range s.faults {
