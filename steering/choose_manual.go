@@ -140,6 +140,13 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 			!slices.ContainsFunc(v.On(r, run).Votes, isFalling)
 	})
 
+	// A server that fell silent with another seems to be up for this time. It ends before the other can recover.
+	check, named := v.network.CheckOf(r.policy.Check)
+	if !named {
+		check = v.network.check
+	}
+	wait := min(2*check.Interval+check.Timeout, time.Duration(check.Rise-1)*check.Interval)
+
 	for i, run := range r.runs {
 		unit, verdict := r.manual.units[i], v.On(r, run)
 		pinned := slices.ContainsFunc(r.policy.pinTargets, func(t pinTarget) bool {
@@ -150,10 +157,9 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 		switch {
 		case accepted == 0, grades[unit]&(accepted|gradeUp) != 0, drained, verdict.Stale && !verdict.unreached:
 		case verdict.unreached && verdict.Measured == Unknown:
-		case slices.Contains(left, unit) && r.manual.mates[i] == "":
 		case r.manual.isLeft(i, left) && verdict.State <= Up, r.isStandby(i), r.rankOf(i) > last && !pinned:
 		case v.hasJustJoined() && v.self != "" && v.Alone == "", len(v.unread) > 0 && v.trust[v.self][r.family].doubtful:
-		case verdict.failure != gradeRecovering && (shaky || v.hasJustFailed(run, verdict)):
+		case verdict.failure != gradeRecovering && (shaky || verdict.failedWithin(wait, v.now)):
 		default:
 			reason := verdict.Reason
 			if verdict.State <= Up {
@@ -171,17 +177,10 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 	return list
 }
 
-// hasJustFailed reports whether a failure is so new that a server which fell silent with it would still seem to be up.
-// This time ends before the run can recover.
-func (v *Verdicts) hasJustFailed(run Run, verdict *Verdict) bool {
-	check := v.network.check
-	if s := v.listed(run.service); s != nil {
-		check, _ = v.network.CheckOf(s.Check)
-	}
-
-	wait := min(2*check.Interval+check.Timeout, time.Duration(check.Rise-1)*check.Interval)
-	return v.now.Sub(verdict.measuredSince) < wait && slices.ContainsFunc(verdict.Votes, func(c Counted) bool {
-		return c.Vote.answered() && c.Vote.Doubt > 0 && v.now.Sub(c.Vote.Since)+c.Vote.Doubt < wait
+// failedWithin reports whether the target began to give wrong answers within a time before now.
+func (v *Verdict) failedWithin(d time.Duration, now time.Time) bool {
+	return now.Sub(v.measuredSince) < d && slices.ContainsFunc(v.Votes, func(c Counted) bool {
+		return c.Vote.answered() && c.Vote.Doubt > 0 && now.Sub(c.Vote.Since)+c.Vote.Doubt < d
 	})
 }
 

@@ -348,6 +348,9 @@ func (v *Verdicts) measure(
 		verdict.Reason = "no vote heard yet"
 	case len(targets) > 0:
 		verdict.conclude(targets, before, f.Now)
+		if verdict.failure == gradeSilent && u == NoUplink && slices.Contains(v.unread, f.nodeAt(of[0].Addr)) {
+			verdict.failure = gradeHidden // its node is heard, and would report a failure
+		}
 		verdict.unreached = onlyItself && unplugged && targets[0].counted[0].Observer == f.Self.Name
 	case !v.usesVotes(u), blinded && v.Alone != "":
 		verdict.useLast(before, true, f.Now)

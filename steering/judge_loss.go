@@ -233,7 +233,7 @@ func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
 		}
 
 		for _, from := range uplinks {
-			wasLossy := from.before != nil && from.before.Lossy && from.family == to.family
+			wasLossy := from.before != nil && from.before.Lossy && from.before.Measured != Down && from.family == to.family
 			if !wasLossy || shareUpstream(n, from, to) || !receivedClientsOf(n, to, from, f.Before) {
 				continue
 			}

@@ -113,7 +113,13 @@ func (v *Verdicts) notableServices(
 		ids = append(ids, r.inSheets[i].ID)
 	}
 
-	for e := range drains {
+	places := slices.Collect(maps.Keys(drains))
+	for _, addr := range f.Addresses[v.self] {
+		if v.trust[v.self][familyOf(addr)].unplugged {
+			places = append(places, endpoint{addr: addr})
+		}
+	}
+	for _, e := range places {
 		for _, s := range r.with(e) {
 			ids = append(ids, s.ID)
 		}

@@ -71,9 +71,10 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 
 		var both [families]trust
 		for family, s := range own {
-			// A family without witnesses uses those of the other if all fails there, unless that family fails alone.
+			// A family without witnesses uses those of the other if they all fail, unless they or it fail alone.
 			other := &own[1-family]
-			if s.witnesses == nil && !other.reaches() && (len(other.accusers) == 0 || len(s.accusers) > 0) {
+			dead := other.reaches() && !slices.ContainsFunc(other.witnesses, Vote.worksAgain)
+			if s.witnesses == nil && other.lacksWitnesses() && !dead && (len(other.accusers) == 0 || len(s.accusers) > 0) {
 				s.witnesses = other.witnesses
 			}
 
@@ -156,6 +157,10 @@ func (v *Verdicts) trustOf(s *survey, before trust) trust {
 	found.blind = strong && !s.hearsAny()
 	found.doubtful = strong || len(hosts) > 0 && s.missedBy > 1 ||
 		len(hosts) > 0 && len(hosts)+s.outdoneBy > 1 && !s.reaches()
+	if !found.doubtful && len(hosts) > 0 && len(s.losses)+len(s.wrong) > 1 && !s.reaches() && len(s.accusers) == 0 &&
+		slices.ContainsFunc(s.losses, func(l loss) bool { return l.State == VoteLossy && l.unanswered() }) {
+		found.doubtful = true
+	}
 	return found
 }
 

@@ -136,6 +136,7 @@ type Assignment struct {
 	// probes must wait, owners take turns. A service with several owners gets the best pace among them.
 	Owners map[steering.TargetID][]string
 	// Own has the addresses of this host. If BehindNAT is set, such an address gets no vote until it has answered once.
+	// It may also have witnesses whose answers do not count for Reached.
 	Own       []netip.Addr
 	BehindNAT bool
 	// Doubtful reports whether the cluster sees signs of loss on a target. Then it gets extra probes, even if this node
@@ -201,6 +202,7 @@ func (p *Prober) Assign(a Assignment) {
 		if w == nil {
 			w = p.newWatch(steering.Target{ID: witness.ID, Addr: witness.Addr.Addr()}, checks[""], false)
 			w.witness, w.history.rules.scored = new(witness.Addr), true
+			w.own = slices.Contains(a.Own, w.target.Addr)
 			p.restoreVote(w)
 		}
 		watches[witness.ID] = w

@@ -137,3 +137,15 @@ func (m *Monitor) Awaited() bool {
 		return s.Measured == steering.Unknown && prober.Pending(s.ID)
 	})
 }
+
+// nearWitnesses returns the witnesses behind the upstreams of this node. Their answers are no contact with the outside.
+func (m *Monitor) nearWitnesses() (list []netip.Addr) {
+	n := m.in.Network
+	colo, ok := n.Colo(m.self.Colo)
+	for _, w := range n.Witnesses() {
+		if ok && slices.ContainsFunc(n.Colos()[colo].Uplinks, func(u steering.Uplink) bool { return u.Has(w.Upstream) }) {
+			list = append(list, w.Addr.Addr())
+		}
+	}
+	return list
+}

@@ -156,7 +156,7 @@ func (m *Monitor) assign(services []steering.Service, hosts *dnsserver.Hosts, al
 			return m.Verdicts().WasLossy(t)
 		},
 		BehindNAT: m.in.Config.IsBehindNAT(),
-		Own:       m.own,
+		Own:       append(m.nearWitnesses(), m.own...),
 		Owners:    m.hosts.withProbes(m.owners),
 		Doubtful:  func(id steering.TargetID) bool { return m.Verdicts().IsDoubtful(id) },
 		Blind: func(votes []steering.Vote) bool {
