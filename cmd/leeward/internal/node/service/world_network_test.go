@@ -95,7 +95,7 @@ func (e *event) drops(f flow, s *setup) bool {
 	case "hoster":
 		hosted := func(host string) bool { return host != e.on && strings.Contains(s.servers+s.nodes, host) }
 		return (hosted(f.from) || hosted(f.to)) && inFamily
-	case "region": // the same, and the witnesses are there, too
+	case "region":
 		hosted := func(host string) bool { return host != e.on && strings.Contains(s.servers+s.nodes+s.witnesses, host) }
 		return hosted(f.from) || hosted(f.to)
 	case "dns":
@@ -112,6 +112,8 @@ func (e *event) drops(f flow, s *setup) bool {
 		return f.to == e.on && f.port == gossipPort
 	case "egress":
 		return f.from == e.on && f.opens && f.port != gossipPort
+	case "sealed":
+		return touches && f.port == gossipPort || f.from == e.on && f.opens
 	case "path", "edge":
 		return touches && (f.from == e.other || f.to == e.other)
 	case "oneway":

@@ -475,6 +475,8 @@ func (r *referee) levelsFor(host string) (best, worst string) {
 	}
 
 	switch {
+	case r.looks[host].maybeSealed && !slices.Contains(servers, host) && slices.ContainsFunc(servers, gone):
+		best = api.EffectAtRisk
 	case util.Count(servers, gone) == len(servers) && !r.has("fallback"):
 		best = api.EffectDown
 	case gone("a") || r.policy == "all" && slices.ContainsFunc(servers, gone):

@@ -67,6 +67,8 @@ func letters(hosts string) []string { return strings.Split(hosts, "") }
 //	clock         the clock of the node is wrong by the duration other, for the whole world
 //	edge          the provider gives the node other a dead address of the host; only for twins
 //	others        all upstreams fail, except the one that it names; only for twins
+//	region        like hoster, and the witnesses fail, too; only for twins
+//	sealed        a firewall lets the node only answer queries; only for twins
 //	edit          a node gets a new URL for the check, and the others get it at the end
 //	drain         the server is drained at the node other; without an end, until the world has been checked
 //	plan          the same, but the drain begins planLead later

@@ -232,12 +232,13 @@ func (s situation) twins(host string, running []string, past []*event) (list []s
 // knowledge is what a node can know.
 type knowledge struct {
 	// These fields describe the present situation.
-	reached  bool                     // by clients
-	overIPv6 bool                     // and only so
-	hears    map[string]time.Duration // since when; it hears itself
-	unseen   map[netip.Addr]bool
-	opposite []choice           // those that are right in a twin
-	worst    map[string]quality // by server: in any twin, if that is worse than the truth
+	reached     bool                     // by clients
+	maybeSealed bool                     // in a twin, all servers work, and it reaches none
+	overIPv6    bool                     // and only so
+	hears       map[string]time.Duration // since when; it hears itself
+	unseen      map[netip.Addr]bool
+	opposite    []choice           // those that are right in a twin
+	worst       map[string]quality // by server: in any twin, if that is worse than the truth
 
 	knows      map[netip.Addr]bool // it has had the time to find that the address fails, or has been told
 	unseenAt   map[netip.Addr]time.Duration
@@ -280,6 +281,12 @@ func (r *referee) findTwins() {
 			if k.hears[other] = cmp.Or(before[other], r.now()); len(before) == 0 {
 				k.hears[other] = longAgo // a node that starts must learn before it answers
 			}
+		}
+
+		// A node that reaches nothing may be sealed in. Then it must not give up all servers.
+		sealed := situation{&r.setup, []*event{{kind: "sealed", on: host}}}
+		if k.maybeSealed = r.truth.looksLike(sealed, host, running); k.maybeSealed {
+			k.opposite = util.Filter(choices, func(c choice) bool { return hostAt(c.other) == fallbackHost })
 		}
 
 		// If no node probes an address, and the files do not name its server, it may belong to any.
