@@ -201,6 +201,12 @@ func (s *notes) issue(n Note, issuer string, now time.Time) (Note, error) {
 
 	limits, old := n.Topic.limits(), s.byTopic[n.Topic][n.Key]
 	n.Version = uint64(max(now.UnixMicro(), 0))
+	if n.Topic == TopicTold { // their order matters, and must not depend on clocks
+		for _, other := range s.byTopic[n.Topic] {
+			n.Version = max(n.Version, other.Version+1)
+		}
+	}
+
 	n.Until = n.Until.UTC().Truncate(time.Millisecond)
 	if n.Deleted {
 		n.Value, n.Until = nil, time.Time{}

@@ -18,6 +18,9 @@ type Facts struct {
 	Overrides []Override              // all known overrides, including those that have ended
 	Before    *Verdicts               // previous verdicts, of this or another network; nil: none
 
+	// Upgraded says that all nodes run release 0.5 or later. Otherwise uplinks get the verdicts of the older nodes.
+	Upgraded bool
+
 	Asked [2]time.Time // while this node hears no other: the last query from another host over IPv4, and over IPv6
 
 	Services []Service             // of all names, as returned by Services
@@ -236,7 +239,7 @@ func (v *Verdicts) collectVotes(f Facts, blind map[string]bool) *ballot {
 
 	for _, h := range f.Sheets {
 		if v.isConnected() {
-			lost := inFamilies(n, h.Sheet.Votes, func(of []Vote) bool { return hasLostBoth(n, &h, of, &f) })
+			lost := inFamilies(n, h.Sheet.Votes, func(of []Vote) bool { return f.Upgraded && hasLostBoth(n, &h, of, &f) })
 			for _, vote := range append(lost, inBlindFamily(n, h.Sheet.Colo, h.Sheet.Votes)...) {
 				b.blindTo[observed{h.Sheet.Observer, vote.Target}] = true
 			}
@@ -321,11 +324,16 @@ func (v *Verdicts) measure(
 ) (verdict Verdict, targets []targetVerdict) {
 	for i := range of {
 		t := &of[i]
-		if v.isCountedByNode(*t, votes[t.ID]) {
+		byNode := v.isCountedByNode(*t, votes[t.ID])
+		if byNode {
 			v.mark(t, votes[t.ID], cmp.Or(before, &verdict).Votes, f)
 			verdict.newVoters = before.lastNewVoters(votes[t.ID], f.Now, func(observer string) bool {
 				return f.hearsOnTime(observer) && !v.trust[observer][t.family()].blind
 			})
+		}
+
+		if byNode || f.Upgraded {
+			v.explain(t, votes[t.ID], cmp.Or(before, &verdict).Votes, f)
 		}
 
 		verdict.Votes = append(verdict.Votes, votes[t.ID]...)

@@ -136,7 +136,7 @@ func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 
 	// Update this node's own opinion.
 	for _, l := range uplinks {
-		is := v.summarizeLoss(l, b, f.Before)
+		is := v.summarizeLoss(l, b, f)
 		l.verdict.lossState, l.verdict.Loss = l.stateBefore().update(is, related(l), f.Now), is.recent
 	}
 	v.undoHarmfulMoves(uplinks, f)
@@ -233,7 +233,8 @@ func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
 		}
 
 		for _, from := range uplinks {
-			wasLossy := from.before != nil && from.before.Lossy && from.before.Measured != Down && from.family == to.family
+			wasLossy := from.before != nil && from.before.Lossy && (from.before.Measured != Down || !f.Upgraded) &&
+				from.family == to.family
 			if !wasLossy || shareUpstream(n, from, to) || !receivedClientsOf(n, to, from, f.Before) {
 				continue
 			}
@@ -305,16 +306,16 @@ func (l *lossSummary) isLossy(related bool) bool {
 // does not look like a bad upstream. If the uplink's upstream has a bad border, no vote is needed: many more tries have
 // already ruled out such a link.
 //
-// The loss that an observer has to other targets is subtracted, with three exceptions. The observer may share an
-// upstream with the uplink, so that all its paths lead through that upstream. A witness may show that the observer's line
-// is good. Or the uplink's own colo has the loss, too.
-func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, before *Verdicts) (sum lossSummary) {
+// The loss that an observer has to other targets is subtracted, with two exceptions. The observer may share an upstream
+// with the uplink, so that all its paths lead through that upstream. Or a witness may show that the observer's line is
+// good. An observer without other targets counts only if the uplink's own colo has the loss, too.
+func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossSummary) {
 	n := v.network
 	through := n.uplinks[l.uplink].Upstreams
 	var seen []Counted
 
 	for i := range l.targets {
-		failsInside := slices.ContainsFunc(b.votes[l.targets[i].ID], func(c Counted) bool {
+		failsInside := f.Upgraded && slices.ContainsFunc(b.votes[l.targets[i].ID], func(c Counted) bool {
 			o, reports := b.lossReports[c.Observer]
 			return reports && c.Colo == n.ColoName(l.uplink) && o.losses.lossOf(c.Vote.Target).Recent.share() >= lossyAt/2
 		})
@@ -322,18 +323,18 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, before *Verdicts) (s
 		for _, c := range b.votes[l.targets[i].ID] {
 			o, reports := b.lossReports[c.Observer]
 			inside := c.Colo == n.ColoName(l.uplink)
-			if !reports || c.Blind || inside || v.badBorderOf(c.Colo, l.targets[i]) != "" {
+			if !reports || c.Blind || c.explained || inside || v.badBorderOf(c.Colo, l.targets[i]) != "" {
 				continue
 			}
 
 			loss, shares := o.losses.lossOf(l.targets[i].ID), overlap(coloUpstreams(n, c.Colo), through)
 			recent, minute := loss.Recent.share(), loss.Minute.share()
-			if loss.Minute.Failed > 0 && !shares && !failsInside && !reachesWitness(n, o.sheet) {
-				ownRecent, ownMinute, compared := v.baselineLoss(o, through, before)
+			if loss.Minute.Failed > 0 && !shares && !reachesWitness(n, o.sheet) {
+				ownRecent, ownMinute, compared := v.baselineLoss(o, through, f.Before)
 				if !compared {
 					ownRecent, ownMinute, compared = lossOnWayBack(n, l, o, b)
 				}
-				if !compared { // the observer itself may be losing packets
+				if !compared && !failsInside { // the observer itself may be losing packets
 					continue
 				}
 				recent, minute = max(0, recent-baselineFactor*ownRecent), max(0, minute-baselineFactor*ownMinute)

@@ -30,6 +30,7 @@ import (
 //	the same                                     still reaches a host                            doubtful
 //	a host                                       two other nodes lose packets to its own host    doubtful
 //	two hosts, or one and a node misses it       reaches no other host without a loss            doubtful
+//	packets to a host                            finds a fault at each of its other hosts        doubtful
 //	anything else                                -                                               trusted
 //
 // If a blind observer reports that an address outside all colos is silent, its vote does not count. Any other report of
@@ -40,9 +41,10 @@ import (
 type trust struct {
 	blind, doubtful, deaf bool
 	witnessed             bool      // a witness shows the fault of its line
+	clean                 bool      // a witness shows that its line works
 	since                 time.Time // votes that went down before this time are trusted
 
-	unplugged bool            // only for this node: it is blind, but has contact in the other family
+	unplugged bool            // only for this node: the fault of its line hits its own addresses, too
 	defect    string          // the wrong answer that it gets from every host
 	accusers  map[string]Vote // by other node: its bad vote on the observer's host
 }
@@ -70,26 +72,29 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 		}
 
 		var both [families]trust
+		before := cmp.Or(f.Before, v).trust[name]
 		for family, s := range own {
-			// A family without witnesses uses those of the other if they all fail, unless they or it fail alone.
 			other := &own[1-family]
-			dead := other.reaches() && !slices.ContainsFunc(other.witnesses, Vote.worksAgain)
-			if s.witnesses == nil && other.lacksWitnesses() && !dead && (len(other.accusers) == 0 || len(s.accusers) > 0) {
-				s.witnesses = other.witnesses
-			}
+			s.borrowWitnesses(other)
+			both[family] = v.trustOf(&s, other, before[family])
+			both[family].unplugged = both[family].blind && own[family].failsAlone(other, both[family].since, f) ||
+				both[family].witnessed && len(f.Sheets) == 1 && !s.reaches() && (before[family].unplugged || s.isLosing())
+		}
 
-			before := cmp.Or(f.Before, v).trust[name][family]
-			both[family] = v.trustOf(&s, before)
-			lostAt := both[family].since.Add(sameTrouble)
-			both[family].unplugged = both[family].blind && (other.reaches() ||
-				own[family].witnesses != nil && f.Asked[family].Before(lostAt) && f.Asked[1-family].After(lostAt))
-			if since, deaf := f.deafSince(&h); deaf {
-				if since = since.Add(-sameTrouble); both[family].doubtful && both[family].since.Before(since) {
-					since = both[family].since
-				}
-				both[family] = trust{blind: true, doubtful: true, deaf: true, since: since}
-			} else if before.deaf && v.now.Sub(before.since) > sameTrouble+f.Stale {
+		since, deaf := f.deafSince(&h)
+		for family, s := range own {
+			switch t, other := &both[family], both[1-family]; {
+			case deaf && t.doubtful && t.since.Before(since.Add(-sameTrouble)):
+				*t = trust{blind: true, doubtful: true, deaf: true, since: t.since}
+			case deaf:
+				*t = trust{blind: true, doubtful: true, deaf: true, since: since.Add(-sameTrouble)}
+			case before[family].deaf && v.now.Sub(before[family].since) > sameTrouble+f.Stale:
 				v.reconnected = v.now // now in both directions
+			case other.doubtful && own[1-family].outdone && !s.outdone && !s.reaches():
+				// Both families use one line, and only the other has a comparison.
+				if t.witnessed = true; !t.doubtful {
+					t.doubtful, t.since = true, other.since
+				}
 			}
 		}
 
@@ -100,13 +105,12 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 }
 
 // trustOf applies the chart above the type trust to one observer.
-func (v *Verdicts) trustOf(s *survey, before trust) trust {
-	found, now := trust{accusers: s.accusers}, v.now
+func (v *Verdicts) trustOf(s, other *survey, before trust) trust {
+	found, now := trust{accusers: s.accusers, clean: slices.ContainsFunc(s.witnesses, Vote.isClean)}, v.now
 	if len(s.wrongHosts) > 1 && len(s.wrongAnswers) == 1 && s.probed == len(s.losses)+len(s.wrong) {
 		found.defect = s.wrongAnswers[0]
 	}
-	if len(s.losses) == 0 && !s.colos.cutOff() || s.colos.reachesTarget ||
-		slices.ContainsFunc(s.witnesses, Vote.isClean) {
+	if len(s.losses) == 0 && !s.colos.cutOff() || s.colos.reachesTarget || found.clean {
 		return found
 	}
 
@@ -155,12 +159,9 @@ func (v *Verdicts) trustOf(s *survey, before trust) trust {
 	}
 
 	found.blind = strong && !s.hearsAny()
-	found.doubtful = strong || len(hosts) > 0 && s.missedBy > 1 ||
-		len(hosts) > 0 && len(hosts)+s.outdoneBy > 1 && !s.reaches()
-	if !found.doubtful && len(hosts) > 0 && len(s.losses)+len(s.wrong) > 1 && !s.reaches() && len(s.accusers) == 0 &&
-		slices.ContainsFunc(s.losses, func(l loss) bool { return l.State == VoteLossy && l.unanswered() }) {
-		found.doubtful = true
-	}
+	uncompared := len(s.losses)+len(s.wrong) > 1 && !other.reaches() && len(s.accusers) == 0 &&
+		slices.ContainsFunc(s.losses, loss.isLosing)
+	found.doubtful = strong || len(hosts) > 0 && (s.missedBy > 1 || !s.reaches() && (len(hosts)+s.outdoneBy > 1 || uncompared))
 	return found
 }
 
@@ -177,8 +178,12 @@ func (v *Verdicts) mark(t *Target, votes, before []Counted, f *Facts) {
 		}
 	}
 
-	v.doubtMutualLoss(t, host, votes, before)
+	v.doubtMutualLoss(t, host, votes, before, f)
+}
 
+// explain flags the votes on a target that are shown to be the fault of their observers.
+func (v *Verdicts) explain(t *Target, votes, before []Counted, f *Facts) {
+	before = util.Filter(before, func(c Counted) bool { return c.Vote.Target == t.ID })
 	for i := range votes {
 		c := &votes[i]
 		switch old := voteOf(before, c.Observer); {
@@ -186,11 +191,29 @@ func (v *Verdicts) mark(t *Target, votes, before []Counted, f *Facts) {
 			c.doubted, c.explained = true, old.explained
 		case c.Vote.answered():
 			v.doubtWrongAnswer(t, c, votes, f)
+		case c.Vote.Silent() && (old.explained || v.hasJustJoined()) && v.wasCutFrom(t, c.Colo, f):
+			c.doubted, c.explained = true, true
 		case c.doubted: // a witness proves that loss is the observer's own, and so does a node that does not complain
-			c.explained = c.Vote.State == VoteLossy && s[c.Observer][t.family()].witnessed ||
+			c.explained = c.Vote.State == VoteLossy && v.trust[c.Observer][t.family()].witnessed ||
 				c.Observer == v.self && !v.legacy && v.lacksVotes(votes)
 		}
 	}
+}
+
+// wasCutFrom reports whether t is in this node's colo, and the only other colo is still down because they were apart.
+// Then what the other colo has seen of t meanwhile is no news.
+func (v *Verdicts) wasCutFrom(t *Target, other string, f *Facts) bool {
+	n := v.network
+	if len(n.colos) != 2 || n.ColoName(t.Uplink) != f.Self.Colo || other == f.Self.Colo || f.Before == nil {
+		return false
+	}
+
+	own := slices.IndexFunc(f.Sheets, func(h Heard) bool { return h.Sheet.Observer == v.self })
+	return own >= 0 && v.now.Sub(v.reconnected) < sameTrouble && slices.ContainsFunc(f.Sheets[own].Sheet.Votes, func(vote Vote) bool {
+		target, known := n.Target(vote.Target)
+		return known && n.ColoName(target.Uplink) == other && vote.State == VoteDown && !vote.answered() &&
+			vote.Since.Before(v.reconnected)
+	})
 }
 
 // voteOf returns the vote of an observer, or the zero value.
@@ -222,7 +245,7 @@ func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *F
 
 	c.doubted, c.Doubt = true, fmt.Sprintf("only node %s gets %q", c.Observer, answer)
 	reached := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && c.Vote.State == VoteUp })
-	if _, proved := v.defects[key]; proved || reached || limited && f.checksDiffer(v.index.roster, t.ID) {
+	if _, proved := v.defects[key]; proved || reached || limited && f.Upgraded && f.checksDiffer(v.index.roster, t.ID) {
 		c.explained, v.defects[key] = true, v.now
 	}
 }
@@ -232,9 +255,9 @@ func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *F
 //
 //	the node finds                                                                   its vote is
 //	silence, and the way back works, or fell at another time, or host is doubtful    trusted
-//	complete silence, both ways, while the nodes hear each other                     trusted: both ports may be closed
+//	complete silence, both ways, and no third node reaches host at all               trusted: both ports may be closed
 //	any other silence                                                                doubted: it may be either line
-func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Counted) {
+func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Counted, f *Facts) {
 	fails := func(c Counted) bool { return c.Fresh && !c.doubted && (c.Vote.State != VoteUp || c.Vote.Turning) }
 	at := slices.IndexFunc(votes, fails)
 	if at < 0 || votes[at].Vote.State == VoteUp || votes[at].Vote.answered() || util.Count(votes, fails) > 1 {
@@ -246,12 +269,28 @@ func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Count
 
 	switch back, mutual := v.trust[c.Observer][t.family()].accusers[host]; {
 	case !mutual || v.trust[host][t.family()].doubtful:
-	case c.Vote.Silent() && !back.answered() && back.fell(v.now).Sub(c.Vote.fell(v.now)).Abs() > sameTrouble:
+	case c.Vote.Silent() && !(back.answered() && v.trust[host][t.family()].clean) &&
+		back.fell(v.now).Sub(c.Vote.fell(v.now)).Abs() > sameTrouble:
 	case back.answered() && !c.wasLossy, strings.HasPrefix(c.Vote.Detail, overLimit):
-	case c.wasLossy || v.hasJustJoined() || !c.Vote.isDead(v.now) || !back.isDead(v.now):
+	case c.wasLossy || v.hasJustJoined() || !c.Vote.isDead(v.now) || !back.isDead(v.now),
+		f.Before.outvotes(c.Observer, f.Addresses[host]):
 		c.doubted = true
 		c.Doubt = fmt.Sprintf("packets are lost between nodes %s and %s", min(c.Observer, host), max(c.Observer, host))
 	}
+}
+
+// outvotes reports whether an observer finds one of some addresses silent, which another node reaches from outside.
+func (v *Verdicts) outvotes(observer string, addrs []netip.Addr) bool {
+	for i := 0; v != nil && i < len(addrs); i++ {
+		if list := v.index.roster.with(endpoint{addr: addrs[i]}); len(list) > 0 {
+			votes := v.OfService(list[0].ID).Votes
+			if voteOf(votes, observer).Vote.Silent() &&
+				slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && c.fromElsewhere && c.Vote.isClean() }) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // nodeAt returns a node that runs on the host of an address, or "".
@@ -291,6 +330,7 @@ func (s trustTable) String() string {
 // survey sums up an observer's votes on other hosts, in one address family.
 type survey struct {
 	*Heard
+	family    family
 	probed    int    // number of services that it probes
 	risen     int    // number of those that have just recovered, and whose failure may have hidden a loss
 	wrong     []loss // its votes on those that give a wrong answer
@@ -303,6 +343,7 @@ type survey struct {
 
 	others    []*Heard        // the nodes with which it is compared
 	accusers  map[string]Vote // see trust
+	outdone   bool            // one of them reaches a host without a loss
 	missedBy  int             // how many of the accusers hear any host, and still lose packets
 	outdoneBy int             // how many reach another host without a loss
 }
@@ -330,7 +371,7 @@ func (v *Verdicts) surveyOf(h *Heard, f *Facts) (both [families]survey) {
 
 	// Count the services that the observer probes without listing them.
 	for f := range both {
-		both[f].Heard, both[f].colos = h, visibilityOf(v.network, h.Sheet.Colo, h.Sheet.Votes)
+		both[f] = survey{Heard: h, family: family(f), colos: visibilityOf(v.network, h.Sheet.Colo, h.Sheet.Votes)}
 		for bucket, size := range sizes[f] {
 			if r.probedBy(h, uint8(bucket)) {
 				both[f].probed += size
@@ -398,6 +439,27 @@ func (s *survey) reaches() bool {
 	return clean > 0 || s.colos.reachesTarget || slices.ContainsFunc(s.witnesses, Vote.isClean)
 }
 
+// borrowWitnesses gives a family without witnesses those of the other if they all fail, unless they are dead, or that
+// family fails alone.
+func (s *survey) borrowWitnesses(other *survey) {
+	dead := other.reaches() && !slices.ContainsFunc(other.witnesses, Vote.worksAgain)
+	if s.witnesses == nil && other.lacksWitnesses() && !dead && (len(other.accusers) == 0 || len(s.accusers) > 0) {
+		s.witnesses = other.witnesses
+	}
+}
+
+// failsAlone reports whether the other family has worked since this one was lost: for probes, or for queries.
+func (s *survey) failsAlone(other *survey, since time.Time, f *Facts) bool {
+	lostAt := since.Add(sameTrouble)
+	return other.reaches() && (other.losses == nil || other.probed > len(other.losses)) ||
+		s.witnesses != nil && f.Asked[s.family].Before(lostAt) && f.Asked[other.family].After(lostAt)
+}
+
+// isLosing reports whether the observer loses some packets to a witness, and to a service.
+func (s *survey) isLosing() bool {
+	return slices.ContainsFunc(s.witnesses, Vote.isLosing) && slices.ContainsFunc(s.losses, loss.isLosing)
+}
+
 func (s *survey) lacksWitnesses() bool {
 	return s.witnesses != nil && !slices.ContainsFunc(s.witnesses, Vote.isClean)
 }
@@ -419,7 +481,7 @@ func (s *survey) compare(all [][families]survey, in family, f *Facts) {
 			continue
 		}
 		if other.reaches() || len(other.wrong) > 0 {
-			s.others = append(s.others, other.Heard)
+			s.others, s.outdone = append(s.others, other.Heard), s.outdone || other.probed > len(other.losses)+len(other.wrong)
 		} else if other.witnesses == nil && !all[i][1-in].lacksWitnesses() {
 			unsure = append(unsure, other.Heard)
 		}
@@ -465,6 +527,8 @@ func (v Vote) isDead(now time.Time) bool {
 
 // isClean reports whether a vote shows that the path to the target works. A wrong answer shows this, too.
 func (v Vote) isClean() bool { return v.State == VoteUp && !v.Turning || v.answered() }
+
+func (v Vote) isLosing() bool { return v.State == VoteLossy && v.unanswered() }
 
 // isLost reports whether a vote shows that the target does not answer, or is about to stop answering.
 func (v Vote) isLost() bool { return v.State == VoteDown && !v.answered() || v.Turning && v.Silent() }
@@ -689,6 +753,11 @@ func (v *Verdicts) Deaf() (vote Vote, ok bool) {
 		return Vote{}, false
 	}
 	return Vote{Target: deafID, Since: v.aloneSince}, true
+}
+
+// IsDeaf reports whether the observer says that it hears no other node.
+func (s *Sheet) IsDeaf() bool {
+	return slices.ContainsFunc(s.Votes, func(v Vote) bool { return v.Target == deafID })
 }
 
 // deafSince reports whether a node outside this colo says that it hears no other node, and since when.

@@ -226,7 +226,7 @@ func (h *history) count(p pendingProbe, now time.Time) {
 	switch {
 	case !h.rules.scored:
 	case p.outcome == failed, p.outcome == delayed:
-		h.score.lose(h.failures > min(h.rules.fall, 3), now)
+		h.score.lose(h.failures > min(h.rules.fall, 3) || h.score.isUnbroken() && h.losses.lost&0b1111 != 0, now)
 	default:
 		h.score.pass()
 	}
@@ -244,7 +244,7 @@ func (h *history) countConnectOnly(r result, now time.Time) {
 		return
 	case r.outcome == delayed, r.outcome == failed && r.detail == timeout:
 		h.detail = packetsLost
-		h.score.lose(false, now)
+		h.score.lose(r.outcome == failed && h.score.isUnbroken(), now)
 	case r.outcome == passed && h.detail == packetsLost:
 		h.score.pass()
 	}

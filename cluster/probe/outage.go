@@ -99,7 +99,7 @@ func (s *scheduler) sampleResult(p probe, r result, now time.Time) {
 // shareOutage gives the failure r to all URL checks of a port, except those that were down before the outage.
 func (s *scheduler) shareOutage(at hostPort, r result, since, now time.Time) {
 	o := &outage{}
-	for _, w := range s.sorted {
+	for _, w := range s.scheduled {
 		h := w.history
 		if s.portOf(w) != at || !w.hasWebURL() || h.down() && h.failingSince.Before(since) {
 			continue

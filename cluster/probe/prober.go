@@ -136,9 +136,10 @@ type Assignment struct {
 	// probes must wait, owners take turns. A service with several owners gets the best pace among them.
 	Owners map[steering.TargetID][]string
 	// Own has the addresses of this host. If BehindNAT is set, such an address gets no vote until it has answered once.
-	// It may also have witnesses whose answers do not count for Reached.
 	Own       []netip.Addr
 	BehindNAT bool
+	// Near has addresses that are cut off together with this host. Their answers do not count for Reached.
+	Near []netip.Addr
 	// Doubtful reports whether the cluster sees signs of loss on a target. Then it gets extra probes, even if this node
 	// has seen no failure yet. It is called from several goroutines, and may be nil.
 	Doubtful func(steering.TargetID) bool
@@ -178,7 +179,7 @@ func (p *Prober) Assign(a Assignment) {
 		w := p.watches[t.ID]
 		if w == nil || w.target.Check != t.Check {
 			w = p.newWatch(t, c, a.Down != nil && a.Down(t.ID))
-			w.own = slices.Contains(a.Own, t.Addr)
+			w.own, w.near = slices.Contains(a.Own, t.Addr), slices.Contains(a.Near, t.Addr)
 			w.behindNAT = w.own && a.BehindNAT
 
 			before, troubled := found[t.Addr]
@@ -202,7 +203,7 @@ func (p *Prober) Assign(a Assignment) {
 		if w == nil {
 			w = p.newWatch(steering.Target{ID: witness.ID, Addr: witness.Addr.Addr()}, checks[""], false)
 			w.witness, w.history.rules.scored = new(witness.Addr), true
-			w.own = slices.Contains(a.Own, w.target.Addr)
+			w.near = slices.Contains(a.Near, w.target.Addr)
 			p.restoreVote(w)
 		}
 		watches[witness.ID] = w
@@ -260,7 +261,7 @@ func (p *Prober) Forget(since time.Time) {
 		if silent && (w.vote.Turning || !w.vote.Since.Before(since)) {
 			next := p.newWatch(w.target, w.check, false)
 			next.witness, next.own, next.history.rules.scored = w.witness, w.own, w.history.rules.scored
-			next.behindNAT = w.behindNAT
+			next.behindNAT, next.near = w.behindNAT, w.near
 			watches[id] = next
 			p.announce(id)
 		}

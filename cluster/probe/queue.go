@@ -48,7 +48,8 @@ func (q queue) Len() int { return len(q) }
 
 func (q queue) Less(i, j int) bool {
 	a, b := q[i], q[j]
-	return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.at, b.at), cmp.Compare(a.kind, b.kind)) < 0
+	order := cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.at, b.at), cmp.Compare(a.kind, b.kind))
+	return order < 0 || order == 0 && a.watch != nil && (b.watch == nil || a.watch.target.ID < b.watch.target.ID)
 }
 
 func (q queue) Swap(i, j int) {

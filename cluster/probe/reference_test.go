@@ -106,7 +106,8 @@ func reference(all []probeRecord, r rules, presumed, disputed bool) (steering.Vo
 		if state == steering.VoteDown && score.passes >= 10 {
 			v.Detail = ""
 		}
-		if r.scored && state == steering.VoteDown && voted && before.State == state && before.Detail == "" && v.Detail != "" {
+		if r.scored && state == steering.VoteDown && voted && before.State == state &&
+			(before.Detail == "" && v.Detail != "" || !before.Silent() && v.Detail == timeout) {
 			v.Since, v.Doubt = at.UTC().Truncate(time.Millisecond), doubt(counted, at)
 		}
 		voted, v.State = true, state

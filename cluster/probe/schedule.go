@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math/bits"
 	"net/netip"
-	"slices"
 	"time"
 
 	"leeward/internal/util"
@@ -40,7 +39,6 @@ type scheduler struct {
 	lanes      lanes
 	budget     budget
 	scheduled  map[steering.TargetID]*watch // the assignment whose probes are in the queues
-	sorted     []*watch                     // the same by target, so that the order of probes repeats
 	hosts      map[hostKey]*host
 	samples    map[hostPort]sample          // of crowded addresses
 	ownerLists map[steering.TargetID]string // Prober.shared at the last call of adopt
@@ -108,8 +106,8 @@ func (s *scheduler) adopt(now time.Time) {
 	s.ownerLists = s.shared
 	s.mu.Unlock()
 
-	for _, w := range s.sorted {
-		if id := w.target.ID; watches[id] != w || w.lane.owner != owners[id] {
+	for id, w := range s.scheduled {
+		if watches[id] != w || w.lane.owner != owners[id] {
 			s.remove(w)
 		}
 	}
@@ -117,9 +115,8 @@ func (s *scheduler) adopt(now time.Time) {
 	s.witnesses = nil
 	s.lanes.keep(owners)
 
-	s.sorted = util.Map(slices.Sorted(maps.Keys(watches)), func(id steering.TargetID) *watch { return watches[id] })
-	for _, w := range s.sorted {
-		if id := w.target.ID; s.scheduled[id] != w || w.gone {
+	for id, w := range watches {
+		if s.scheduled[id] != w || w.gone {
 			w.lane = s.lanes.of[owners[id]]
 			s.add(w, len(watches), now)
 		}

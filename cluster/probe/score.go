@@ -71,6 +71,9 @@ func (s *lossScore) isMending(was bool) bool {
 	return s.points > 0 && (lost <= 1 || was && lost <= 2)
 }
 
+// isUnbroken reports whether the last four probes were lost. If some of them have failed, that is an outage.
+func (s *lossScore) isUnbroken() bool { return s.recent&0b1111 == 0b1111 }
+
 func (s *lossScore) isLossy() bool { return s.points >= lossyScore }
 
 // isShaky reports whether the target has recently lost some probes, even if they are too few to make it lossy.

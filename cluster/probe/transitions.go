@@ -52,10 +52,11 @@ func (h *history) updateVote(state steering.VoteState, now time.Time) {
 	h.vote.Falls = h.fallMemory.count(now)
 	h.vote.Turning = h.mayChangeSoon(now)
 
-	// If a target that is down has worked in between, this is a new failure. It gets a new time, so that it can be
-	// compared with failures of other hosts at the same time.
+	// If a target that is down has worked or answered in between, this is a new failure. It gets a new time, so that it
+	// can be compared with failures of other hosts at the same time.
 	detail := h.nextDetail(changed)
-	if h.rules.scored && state == steering.VoteDown && !changed && h.vote.Detail == "" && detail != "" {
+	isNew := h.vote.Detail == "" && detail != "" || !h.vote.Silent() && detail == timeout
+	if h.rules.scored && state == steering.VoteDown && !changed && isNew {
 		h.vote.Since = now.UTC().Truncate(time.Millisecond)
 		h.vote.Doubt = now.Sub(h.failingSince).Truncate(time.Millisecond)
 	}

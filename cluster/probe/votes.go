@@ -258,7 +258,7 @@ func (s *scheduler) discardBlindVotes(answered *watch, now time.Time) {
 	}
 
 	stretched := s.Strain().Stretched
-	for _, w := range s.sorted {
+	for _, w := range s.scheduled {
 		// When a node goes blind, the votes of all targets fall within this time.
 		within := 2*w.check.Interval + 2*w.check.Timeout + time.Duration(w.check.Fall)*recheckEvery
 		if w.isService() {

@@ -1,7 +1,9 @@
 package probe
 
 import (
+	"maps"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -59,6 +61,7 @@ type watch struct {
 	behindNAT        bool      // the address is this host's public address, behind NAT
 	unprobed         bool      // counted in Strain.Unprobed
 	own              bool      // the address is on this host
+	near             bool      // see Assignment.Near
 	gone             bool      // no longer assigned
 	sentinel         bool      // in Prober.sentinels; guarded by the Prober's lock
 
@@ -240,7 +243,7 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 		e = finishedProbe{result{order: p.order, outcome: void}, noRoute{w.target.Addr}}
 	case e.result.outcome == failed && silent:
 	default:
-		if w.answered = true; !w.own {
+		if w.answered = true; !w.own && !w.near {
 			if s.reached.Store(&p.at); w.vote.Silent() {
 				s.regained.Store(&p.at)
 			}
@@ -351,7 +354,8 @@ func (s *scheduler) probeOtherHosts(failing *watch, measuring bool, now time.Tim
 	}
 
 	asked := 0
-	for _, w := range s.sorted {
+	for _, id := range slices.Sorted(maps.Keys(s.scheduled)) {
+		w := s.scheduled[id]
 		otherHost := !w.own && w.target.Addr != failing.target.Addr
 		if w.isService() && otherHost && w.target.Addr.Is4() == failing.target.Addr.Is4() &&
 			w.vote.State == steering.VoteUp && w.check.Type != steering.CheckExec && asked < 2 {

@@ -156,7 +156,7 @@ func (r *Report) addUnanswered() {
 //	clients of IPv4 (or of IPv6, if the name has only that) get nothing that works   down
 //	they get the fallback, or failed targets too                                     moved
 //	a target has failed that has clients in calm times                               moved
-//	a standby has failed                                                             at-risk
+//	a standby has failed, or this node reaches no target                             at-risk
 //	a target is drained                                                              maintenance
 //	otherwise                                                                        ok
 func (r *Report) decide(names dnsserver.NameGroup) group {
@@ -165,6 +165,10 @@ func (r *Report) decide(names dnsserver.NameGroup) group {
 		main = names.AAAA
 	}
 	if g.absent = append(r.absent(g.A), r.absent(g.AAAA)...); g.absent == nil && g.Health.HasColo() {
+		if r.facts.View.Verdicts.Blind && slices.ContainsFunc(r.targets(main), r.unreached) {
+			g.level, g.state = api.EffectAtRisk, mayBeDown
+			g.absent = util.Map(r.targets(main), func(t target) target { t.avoided = true; return t })
+		}
 		return g
 	}
 
@@ -205,9 +209,9 @@ func (r *Report) target(reach *steering.Reach, run steering.Run) target {
 	if reach.HasHosts() {
 		t.flaw = reach.FlawOf(run, r.anyone, v)
 	}
-	if t.verdict.Unreached() && t.healthy() {
+	if r.unreached(t) && t.healthy() {
 		t.avoided = slices.ContainsFunc(reach.Runs(), func(other steering.Run) bool {
-			return v.On(reach, other).Usable() && !v.On(reach, other).Unreached()
+			return v.On(reach, other).Usable() && !r.unreached(target{verdict: v.On(reach, other)})
 		})
 	}
 	if reach.ManualName() != "" && t.healthy() {
@@ -215,6 +219,12 @@ func (r *Report) target(reach *steering.Reach, run steering.Run) target {
 			reach.AbsenceOf(reach.NameOf(r.facts.View.Network, run.Colo), v) == steering.AbsenceRecovered
 	}
 	return t
+}
+
+// unreached reports whether this node is blind and alone, and has no answer from a target.
+func (r *Report) unreached(t target) bool {
+	v := r.facts.View.Verdicts
+	return t.verdict.Unreached() || v.Blind && v.Alone != "" && t.verdict.Stale
 }
 
 func (r *Report) targets(reach *steering.Reach) []target {

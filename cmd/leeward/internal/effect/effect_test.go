@@ -232,7 +232,8 @@ func TestBlindNode(t *testing.T) {
 	for own, want := range map[string]string{
 		a: "at-risk: www.example.com is up, but has no standby: " + b + cause,
 		b: "moved: www.example.com is up, now on " + b + ". " + a + cause,
-		c: "ok: www.example.com is not checked yet",
+		c: "at-risk: www.example.com may be down: 192.0.2.10 does not answer this node, whose own line may be at fault, " +
+			"198.51.100.20 does not answer this node, whose own line may be at fault",
 	} {
 		view := factsOf(t, steered("www", failover, a, b)).View
 		f := steering.Facts{Stale: 1, Now: now, Self: steering.Member{Name: "ns"},

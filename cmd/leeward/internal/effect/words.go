@@ -33,6 +33,7 @@ var (
 	elsewhere = state(&[2]string{"is up, but has lost servers", "are up, but have lost servers"})
 
 	noStandby   = state(&[2]string{"is up, but has no standby", "are up, but have no standby"})
+	mayBeDown   = state(&[2]string{"may be down", "may be down"})
 	lessStandby = state(&[2]string{"is up, but has lost a standby", "are up, but have lost a standby"})
 
 	isOn      = state(&[2]string{"is on WHERE", "are on WHERE"})

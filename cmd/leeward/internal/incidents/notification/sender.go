@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"net"
@@ -183,7 +184,8 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 
 		delete(s.attempts, key) // sent by another node, too old, or over
 		if a.unsure != "" && !slices.Contains(sent[a.unsure], key) {
-			s.note(s.target.ID + " " + a.unsure + " open unsure") // the target may have it, and must get an end
+			// The target may have it, and must get an end.
+			s.note(fmt.Sprint(s.target.ID, " ", a.unsure, " open unsure ", len(sent[a.unsure])))
 			s.Poke()
 		}
 	}

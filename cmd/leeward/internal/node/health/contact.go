@@ -52,7 +52,7 @@ func (c *contact) isReturning(now time.Time) bool {
 func (m *Monitor) watchContact() *dnsserver.Contact {
 	c, now, silence := &m.contact, m.now(), time.Duration(1<<62)
 	for _, h := range m.cluster.Sheets() {
-		if h.Sheet.Observer != m.self.Name {
+		if m.isContact(h.Sheet) {
 			silence = min(silence, h.Age)
 		}
 	}
@@ -138,14 +138,42 @@ func (m *Monitor) Awaited() bool {
 	})
 }
 
-// nearWitnesses returns the witnesses behind the upstreams of this node. Their answers are no contact with the outside.
-func (m *Monitor) nearWitnesses() (list []netip.Addr) {
+// isNear reports whether a colo is cut off together with this node's if the border of their only upstream fails. That
+// takes a colo with another upstream.
+func (m *Monitor) isNear(colo string) bool {
+	own := m.onlyUpstream(m.self.Colo)
+	return own != "" && m.onlyUpstream(colo) == own &&
+		slices.ContainsFunc(m.in.Network.Colos(), func(c steering.Colo) bool { return m.onlyUpstream(c.Name) != own })
+}
+
+// onlyUpstream returns the upstream of a colo that has exactly one, or "".
+func (m *Monitor) onlyUpstream(colo string) string {
+	if c, ok := m.in.Network.Colo(colo); ok {
+		if uplinks := m.in.Network.Colos()[c].Uplinks; len(uplinks) == 1 && len(uplinks[0].Upstreams) == 1 {
+			return uplinks[0].Upstreams[0]
+		}
+	}
+	return ""
+}
+
+// nearAddresses returns the targets and witnesses for which isNear holds.
+func (m *Monitor) nearAddresses() (list []netip.Addr) {
 	n := m.in.Network
-	colo, ok := n.Colo(m.self.Colo)
+	for _, t := range n.Targets() {
+		if m.isNear(n.ColoName(t.Uplink)) {
+			list = append(list, t.Addr)
+		}
+	}
 	for _, w := range n.Witnesses() {
-		if ok && slices.ContainsFunc(n.Colos()[colo].Uplinks, func(u steering.Uplink) bool { return u.Has(w.Upstream) }) {
+		if m.isNear(m.self.Colo) && w.Upstream == m.onlyUpstream(m.self.Colo) {
 			list = append(list, w.Addr.Addr())
 		}
 	}
 	return list
+}
+
+// isContact reports whether it shows a working link to hear the observer of a sheet. It does not if the observer is
+// near, or hears nobody. Nodes of one colo do not count each other as heard.
+func (m *Monitor) isContact(s *steering.Sheet) bool {
+	return s.Observer != m.self.Name && !m.isNear(s.Colo) && (!s.IsDeaf() || s.Colo != "" && s.Colo == m.self.Colo)
 }

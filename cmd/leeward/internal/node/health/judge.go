@@ -39,10 +39,12 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 	m.sites = sites
 	sites[1] ^= m.hosts.version
 
+	members := m.cluster.Members()
 	verdicts := steering.Judge(in.Network, steering.Facts{
 		Self:      m.self,
 		Sheets:    m.cluster.Sheets(),
-		Addresses: m.addresses(),
+		Addresses: m.addresses(members),
+		Upgraded:  !slices.ContainsFunc(members, isBefore05),
 		Pending:   m.prober.Pending,
 		Overrides: m.cluster.Overrides(),
 		Services:  services,
@@ -156,7 +158,8 @@ func (m *Monitor) assign(services []steering.Service, hosts *dnsserver.Hosts, al
 			return m.Verdicts().WasLossy(t)
 		},
 		BehindNAT: m.in.Config.IsBehindNAT(),
-		Own:       append(m.nearWitnesses(), m.own...),
+		Own:       m.own,
+		Near:      m.nearAddresses(),
 		Owners:    m.hosts.withProbes(m.owners),
 		Doubtful:  func(id steering.TargetID) bool { return m.Verdicts().IsDoubtful(id) },
 		Blind: func(votes []steering.Vote) bool {
@@ -172,9 +175,9 @@ func (m *Monitor) assign(services []steering.Service, hosts *dnsserver.Hosts, al
 }
 
 // addresses returns the addresses of the members' hosts.
-func (m *Monitor) addresses() map[string][]netip.Addr {
+func (m *Monitor) addresses(members []cluster.Member) map[string][]netip.Addr {
 	of := map[string][]netip.Addr{}
-	for _, member := range m.cluster.Members() {
+	for _, member := range members {
 		of[member.Name] = util.Map(member.Addrs, netip.AddrPort.Addr)
 	}
 	if c := m.in.Config.Cluster; c != nil {
@@ -187,6 +190,11 @@ func (m *Monitor) addresses() map[string][]netip.Addr {
 		of[name] = hostAddresses(list)
 	}
 	return of
+}
+
+// isBefore05 reports whether a member runs a release before 0.5.
+func isBefore05(m cluster.Member) bool {
+	return slices.Contains([]string{"0.1.", "0.2.", "0.3.", "0.4."}, m.Version[:min(len(m.Version), 4)])
 }
 
 // hostAddresses returns the addresses that tell one host from others, which those of the loopback do not.
