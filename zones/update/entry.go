@@ -109,7 +109,7 @@ func (e Entry) MarshalBinary() ([]byte, error) {
 		format = thirdFormat
 	}
 
-	to := binary.AppendUvarint([]byte{format}, uint64(len(e.zones)))
+	to := binary.AppendUvarint(append(make([]byte, 0, e.roughSize()), format), uint64(len(e.zones)))
 	for _, z := range e.zones {
 		to = binary.BigEndian.AppendUint32(append(to, z.origin...), z.offset)
 		to = binary.AppendUvarint(to, uint64(len(z.nodes)))
@@ -131,6 +131,21 @@ func (e Entry) MarshalBinary() ([]byte, error) {
 		}
 	}
 	return to, nil
+}
+
+// roughSize returns a little more than the encoded size of a usual entry. A buffer that grows would copy a large state
+// several times, while all updates wait.
+func (e Entry) roughSize() int {
+	const perZone, perSet = 128, 12
+	size := perZone * (1 + len(e.zones) + len(e.tokens))
+	for _, z := range e.zones {
+		for _, n := range z.nodes {
+			for _, s := range n.sets {
+				size += len(n.name) + perSet + len(s.data)
+			}
+		}
+	}
+	return size
 }
 
 func (e Entry) hasSources() bool {

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -53,7 +54,7 @@ func (v *version) encode() []byte {
 	if err != nil {
 		panic(err) // cannot happen: every state can be encoded
 	}
-	return append(binary.BigEndian.AppendUint64(nil, v.number), octets...)
+	return slices.Insert(octets, 0, binary.BigEndian.AppendUint64(nil, v.number)...)
 }
 
 // privateMark precedes an entry or a state that has records of a private zone. Release 0.3 would answer everyone with
