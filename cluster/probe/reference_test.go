@@ -51,7 +51,12 @@ func reference(all []probeRecord, r rules, presumed, disputed bool) (steering.Vo
 		row := failuresAtEnd(counted)
 		state, known, before := v.State, voted, v
 		if r.scored {
-			score.add(p.outcome, row > min(r.fall, 3), at)
+			unbroken, hasFailure := len(counted) > 4, false
+			for i := max(len(counted)-5, 0); i < len(counted); i++ {
+				unbroken = unbroken && (counted[i].outcome == failed || counted[i].outcome == delayed)
+				hasFailure = hasFailure || i >= max(len(counted)-4, cleared) && counted[i].outcome == failed
+			}
+			score.add(p.outcome, row > min(r.fall, 3) || unbroken && hasFailure, at)
 		}
 		fall := r.fall
 		if v.State == steering.VoteLossy && score.points > 0 {
