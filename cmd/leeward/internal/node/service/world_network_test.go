@@ -113,7 +113,7 @@ func (e *event) drops(f flow, s *setup) bool {
 	case "egress":
 		return f.from == e.on && f.opens && f.port != gossipPort
 	case "sealed":
-		return touches && f.port == gossipPort || f.from == e.on && f.opens
+		return touches && f.port == gossipPort || f.from == e.on && f.opens && f.to != resolverHost && f.to != webhookHost
 	case "path", "edge":
 		return touches && (f.from == e.other || f.to == e.other)
 	case "oneway":
@@ -321,7 +321,7 @@ func (n *network) serverFor(f flow) func(*conn) {
 		return n.serveWebhook
 	case f.port >= customerPorts:
 		return func(c *conn) { c.Close() }
-	case f.port == webPort && n.webFault(f, "refuse") == "":
+	case f.port == webPort && n.webFault(f, "refuse", "reject") == "":
 		return func(c *conn) { n.servePage(c, f) }
 	}
 	return nil

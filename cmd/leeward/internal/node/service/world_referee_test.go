@@ -134,6 +134,7 @@ type nodeState struct {
 	lookedUp    time.Duration            // for how long it has run with a resolver since it has its state
 	failedOver  bool                     // it has sent clients to the standby, and has kept its state
 	gavePrimary bool                     // at the last look
+	sealedIn    trouble                  // see maybeSealed
 	unheard     trouble                  // by another node
 }
 
@@ -268,7 +269,9 @@ func (r *referee) changed() {
 	r.findTwins()
 }
 
-var causes = map[string]string{"refuse": "connection refused", "error": "status 502", "limit": "status 429"}
+var causes = map[string]string{
+	"refuse": "connection refused", "reject": "connection refused", "error": "status 502", "limit": "status 429",
+}
 
 // recordWait keeps for how long clients got an address during a fault that ends now, if nothing else happened.
 func (r *referee) recordWait(s *addressState) {
@@ -491,6 +494,8 @@ func (r *referee) levelsFor(host string) (best, worst string) {
 
 	inUse := func(server string) bool { return r.isSound(server) && !r.isLeft(server) }
 	switch all := util.Count(servers, inUse) == len(servers); {
+	case all && r.looks[host].sealedIn.isRecent(r.now()):
+		return best, api.EffectAtRisk
 	case all && len(r.drains) == 0:
 		return best, api.EffectOK
 	case all:

@@ -58,6 +58,7 @@ func letters(hosts string) []string { return strings.Split(hosts, "") }
 //	boot          it loses power for bootTime, and then its node runs without an address until the end
 //	crash         only the node is killed
 //	refuse        the web server is stopped
+//	reject        a firewall refuses connections to it from other hosts
 //	error         it answers with status 502
 //	hang          it accepts connections, and never answers
 //	late          it answers after 2.5 s
@@ -68,7 +69,7 @@ func letters(hosts string) []string { return strings.Split(hosts, "") }
 //	edge          the provider gives the node other a dead address of the host; only for twins
 //	others        all upstreams fail, except the one that it names; only for twins
 //	region        like hoster, and the witnesses fail, too; only for twins
-//	sealed        a firewall lets the node only answer queries; only for twins
+//	sealed        a firewall drops the probes and the gossip of the node; only for twins
 //	edit          a node gets a new URL for the check, and the others get it at the end
 //	drain         the server is drained at the node other; without an end, until the world has been checked
 //	plan          the same, but the drain begins planLead later
@@ -95,6 +96,8 @@ func (e *event) spoils(from, server string) bool {
 	switch e.kind {
 	case "refuse", "error", "hang", "late", "limit":
 		return e.on == server && (e.other == "" || e.other == from)
+	case "reject":
+		return e.on == server && from != server
 	case "ca":
 		return e.on == from
 	}

@@ -207,6 +207,9 @@ func TestWorldTwins(t *testing.T) {
 		{cutOrDead, two, "b", "5s 60s path a b", "5s 60s link a"},
 		{cutOrDead, "servers=ab nodes=hi policy=failover", "h", "5s 60s path a h", "5s 60s link a i"},
 		{cutOrDead, "servers=ab nodes=h policy=failover", "h", "5s 60s egress h", "5s 60s hoster h"},
+		{cutOrDead, "servers=ab nodes=b witnesses=w policy=failover", "b", "5s 60s egress b", "5s 60s region b"},
+		{cutOrDead, "servers=abcd nodes=abcd upstreams=x,y,z,y policy=failover", "b", "5s 60s border y", "5s 60s others y"},
+		{either, "servers=abc nodes=hi policy=failover with=fallback", "h", "5s 60s hoster h", "5s 60s sealed h"},
 		{whoseLoss, "servers=ab nodes=h policy=failover", "h", "5s 60s path a h share=25", "5s 60s link a share=25"},
 		{lostState, "servers=ab nodes=h policy=failover", "h", "5s 20s refuse a\n20s 10s wipe h", "20s 10s wipe h"},
 	} {
@@ -217,6 +220,11 @@ func TestWorldTwins(t *testing.T) {
 				for _, s := range st.Services {
 					for _, vote := range s.Votes {
 						seen[i] += fmt.Sprintln(s.Address, vote.Observer, vote.State, len(st.Incidents))
+					}
+				}
+				for _, c := range st.Colos {
+					for _, vote := range c.Uplinks[0].Votes {
+						seen[i] += fmt.Sprintln(c.Name, vote.Observer, vote.State)
 					}
 				}
 				if needed[i] = fmt.Sprint(w.network.present().site(internet, addrsOf("a")[0])); row.excuse == lostState {
@@ -235,8 +243,9 @@ func TestWorldTwins(t *testing.T) {
 
 // Clients return gradually on all nodes, even if the server's own node has missed the failure.
 func TestWorldRampsOnAllNodes(t *testing.T) {
-	for _, fault := range []string{"host", "reinstall", "link", "firewall"} {
-		during(t, mustParse(t, "servers=ab nodes=ab witnesses=w policy=failover\n5s 20s "+fault+" a"), 45*time.Second, func(w *world) {
+	for _, fault := range []string{"host a", "reinstall a", "link a", "firewall a", "refuse a\n35s 2s crash b"} {
+		s := mustParse(t, "servers=ab nodes=ab witnesses=w policy=failover\n5s 20s "+fault)
+		during(t, s, 45*time.Second, func(w *world) {
 			for host := range w.nodes {
 				if back := len(w.referee.census(host, "a")); back == 0 || back > censusSize/2 {
 					t.Errorf("%s: node %s has sent %d of %d clients back", fault, host, back, censusSize)
@@ -244,6 +253,25 @@ func TestWorldRampsOnAllNodes(t *testing.T) {
 			}
 		})
 	}
+}
+
+// After a second failure, the ramp takes twice as long.
+func TestWorldRampsSlowerAfterRelapse(t *testing.T) {
+	s := mustParse(t, "servers=ab nodes=h policy=failover\n5s 10s refuse a\n60s 10s refuse a")
+	during(t, s, 140*time.Second, func(w *world) {
+		if back := len(w.referee.census("h", "a")); back < censusSize/3 || back > 2*censusSize/3 {
+			t.Errorf("%d of %d clients are back", back, censusSize)
+		}
+	})
+}
+
+// A twin excuses a node that loses all servers and keeps giving them. With two servers, it gives the fallback anyway.
+func TestWorldGivesFallback(t *testing.T) {
+	during(t, mustParse(t, "servers=ab nodes=h policy=failover with=fallback\n5s 60s hoster h"), 11*time.Second, func(w *world) {
+		if got := len(w.referee.census("h", fallbackHost)); got < censusSize {
+			t.Errorf("%d of %d clients get the fallback", got, censusSize)
+		}
+	})
 }
 
 // Status names a node with a defect, or a lossy path between two. No server is blamed, and no client is moved.
@@ -262,4 +290,12 @@ func TestWorldNamesTheObserver(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWorldNamesTheObserverInColo(t *testing.T) {
+	during(t, mustParse(t, "servers=ab nodes=ab upstreams=x,y policy=failover\n5s 60s ca b"), 45*time.Second, func(w *world) {
+		if st := w.nodes["a"].status(); !strings.Contains(fmt.Sprint(st.Problems), "only node ns-b") || len(claims(st)) > 0 {
+			t.Errorf("status says %q, and blames %v", st.Problems, claims(st))
+		}
+	})
 }

@@ -196,7 +196,7 @@ func (s situation) twins(host string, running []string, past []*event) (list []s
 	}
 
 	others := s.possibleFaults()
-	if s.answers(host) {
+	if s.answers(host) && strings.Contains(s.servers, host) {
 		others = append(others, &event{kind: "region", on: host})
 	}
 	for missing := 1; missing < 1<<len(s.faults); missing++ {
@@ -348,6 +348,10 @@ func (r *referee) learn() {
 }
 
 func (r *referee) learnAt(host string, k *nodeState, now time.Duration) {
+	if k.maybeSealed {
+		k.sealedIn.add(dead, now)
+	}
+
 	sources := r.sources(host)
 	for _, c := range k.opposite {
 		k.oppositeAt[c] = now
