@@ -367,9 +367,10 @@ func (r *referee) recordLeft(host string, gets serverSet) {
 	given := gets.list()[0]
 	addr := addrsOf(given)[0]
 	serves := r.states[addr].quality != dead || r.looks[host].unseen[addr]
+	r.records[given].gave[host] = r.now()
 	for server, s := range r.records {
-		if server < given {
-			s.left, s.leftRight = true, s.leftRight || serves && !r.isSound(server)
+		if wasBack := s.gave[host] > max(s.felt.last, s.doubted.last)+2*afterFault; server < given {
+			s.left, s.leftRight = true, s.leftRight || serves && !r.isSound(server) && !wasBack
 		}
 	}
 }

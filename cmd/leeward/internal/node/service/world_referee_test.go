@@ -78,11 +78,12 @@ type addressState struct {
 
 // serverRecord is what has happened to a server.
 type serverRecord struct {
-	felt      trouble         // by clients
-	doubted   trouble         // in a twin of a node that clients reach
-	causes    map[string]bool // all that a probe may have met there
-	left      bool            // clients were moved away
-	leftRight bool            // they were served elsewhere while it failed
+	felt      trouble                  // by clients
+	doubted   trouble                  // in a twin of a node that clients reach
+	causes    map[string]bool          // all that a probe may have met there
+	gave      map[string]time.Duration // by node: when it last gave the server
+	left      bool                     // clients were moved away
+	leftRight bool                     // they were served elsewhere while it failed
 }
 
 // trouble is the failures of a server, in the world or in twins. The zero value means none.
@@ -163,7 +164,7 @@ func newReferee(w *world) *referee {
 
 	for _, addr := range r.addresses {
 		r.states[addr] = &addressState{since: longAgo}
-		r.records[hostAt(addr)] = &serverRecord{causes: map[string]bool{}}
+		r.records[hostAt(addr)] = &serverRecord{causes: map[string]bool{}, gave: map[string]time.Duration{}}
 	}
 	for _, host := range letters(w.setup.nodes) {
 		r.looks[host] = &nodeState{knowledge: newKnowledge(w.servers)}
