@@ -307,12 +307,14 @@ func (v *Verdicts) judgeWithHistory(u UplinkIndex, targets []Target, b *ballot, 
 	}
 
 	// The ramp follows from the votes that rose, but this node knows best whether clients have left an address.
+	// If it has just joined, it may have missed the failure.
 	for i := 0; i < len(found) && before != nil && u == NoUplink; i++ {
-		if before.Measured == Down {
-			found[i].counted = util.Filter(found[i].counted, func(c Counted) bool { return c.Vote.Rose })
-		} else if before.Measured == Up && !v.hasJustJoined() {
-			found[i].counted = nil
-		}
+		found[i].counted = util.Filter(found[i].counted, func(c Counted) bool {
+			if before.Measured == Down || c.Observer == v.self && v.hasJustJoined() {
+				return c.Vote.Rose
+			}
+			return before.Measured != Up || v.hasJustJoined()
+		})
 	}
 	verdict.Ramp = uplinkRamp(v.network, u, verdict.Measured, found, before, *f)
 	return verdict

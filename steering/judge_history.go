@@ -15,10 +15,10 @@ import (
 
 // targetHistory has the facts from earlier verdicts that decide a close vote on a target.
 type targetHistory struct {
-	state   VoteState // a tie keeps this: down if the target is confirmed down, lossy if it was lossy, else up
-	up      bool      // the last verdict was up
-	answers bool      // the failed probes got an answer
-	awaits  bool      // further votes are expected, see lastNewVoters
+	state    VoteState // a tie keeps this: down if the target is confirmed down, lossy if it was lossy, else up
+	up, down bool      // the last verdict
+	answers  bool      // the failed probes got an answer
+	awaits   bool      // further votes are expected, see lastNewVoters
 }
 
 // afterReconnect is how long votes need, after a network partition has ended, to show that a target answers again.
@@ -27,7 +27,7 @@ const afterReconnect = 4 * time.Second
 // historyOf returns the history of a target. v is the previous verdict, and may be nil.
 func (v *Verdict) historyOf(t TargetID, newVoters, now time.Time) targetHistory {
 	s := targetHistory{awaits: now.Sub(newVoters) < 2*tieDelay}
-	s.up = v != nil && v.Measured == Up
+	s.up, s.down = v != nil && v.Measured == Up, v != nil && v.Measured == Down
 	s.answers = v != nil && v.answers
 
 	switch {
@@ -104,10 +104,11 @@ func (v *Verdict) confirm(targets []targetVerdict, now time.Time) map[TargetID]t
 	return list
 }
 
-// outlasts reports whether the silence in v, the previous verdict, still holds although no vote from outside the server
+// outlasts reports whether the closed port in v, the previous verdict, still holds although no vote from outside the server
 // counts. That is so for confirmedFor, if the observers are gone, or if their own trouble has begun much later.
 func (v *Verdict) outlasts(votes []Counted, now time.Time) bool {
-	if v == nil || v.Measured <= Up || v.answers || v.failure == gradeRecovering || now.Sub(v.Seen) > confirmedFor {
+	if v == nil || v.Measured <= Up || v.answers && v.failure != gradeHidden || v.failure == gradeRecovering ||
+		now.Sub(v.Seen) > confirmedFor {
 		return false
 	}
 	return !slices.ContainsFunc(votes, func(c Counted) bool {

@@ -268,7 +268,7 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, threshold Vote
 	voteIsMissing := v.hasJustJoined() && was.up || lastSaidUp ||
 		v.lacksVotes(all) && v.now.Sub(bad[0].Vote.Since) < afterReconnect
 	awaitsNode := voteIsMissing && !answered && slices.ContainsFunc(votes, seesUp)
-	certain := answered || slices.ContainsFunc(bad, func(c Counted) bool {
+	certain := answered || was.down && bad[0].Vote.Silent() || slices.ContainsFunc(bad, func(c Counted) bool {
 		return c.Vote.isDead(v.now) || c.Vote.Silent() && c.Vote.State == VoteLossy && (!was.up || v.now.Sub(c.Vote.Since).Abs() >= oneSidedFor)
 	})
 	reached := !answered &&
@@ -520,7 +520,8 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 		switch {
 		case cause.Detail == "":
 			grade = gradeRecovering
-		case len(reaching) == 1 && reaching[0].fromItself && cause.Silent() && t.state == Down:
+		case len(reaching) == 1 && reaching[0].fromItself && (cause.Silent() || cause.Detail == refused) &&
+			t.state == Down:
 			grade = gradeHidden
 		case len(reaching) > 0:
 			grade = gradePartial

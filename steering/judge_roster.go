@@ -69,11 +69,8 @@ func (r *Roster) with(e endpoint) []*Service {
 
 	list := r.byAddress
 	from, _ := slices.BinarySearchFunc(list, e, func(s *Service, e endpoint) int { return s.endpoint().compare(e) })
-	to := from
-	for to < len(list) && list[to].endpoint() == e {
-		to++
-	}
-	return list[from:to]
+	list = list[from:]
+	return list[:sort.Search(len(list), func(i int) bool { return list[i].endpoint() != e })]
 }
 
 // Hosts returns the services that are hosts. The caller must not change them.

@@ -107,7 +107,8 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 // trustOf applies the chart above the type trust to one observer.
 func (v *Verdicts) trustOf(s, other *survey, before trust) trust {
 	found, now := trust{accusers: s.accusers, clean: slices.ContainsFunc(s.witnesses, Vote.isClean)}, v.now
-	if len(s.wrongHosts) > 1 && len(s.wrongAnswers) == 1 && s.probed == len(s.losses)+len(s.wrong) {
+	if len(s.wrongHosts) > 1 && len(s.wrongAnswers) == 1 && s.probed == len(s.losses)+len(s.wrong) &&
+		!(s.reachesOwn && s.wrongAnswers[0] == refused) {
 		found.defect = s.wrongAnswers[0]
 	}
 	if len(s.losses) == 0 && !s.colos.cutOff() || s.colos.reachesTarget || found.clean {
@@ -231,7 +232,7 @@ func (v *Verdicts) lacksVotes(votes []Counted) bool {
 
 // doubtWrongAnswer doubts c if no other node gets the same answer, and that is a rate limit, a bad certificate, or what
 // the observer gets from all hosts. A node that reaches the address proves the defect. The proof holds while the answer
-// stays the same. A rate limit needs no proof while other nodes have other checks.
+// stays the same. A rate limit needs no proof for a minute while other nodes have other checks.
 func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *Facts) {
 	answer, limited := c.Vote.Detail, c.Vote.Detail == "status 429"
 	key := [2]string{c.Observer, answer}
@@ -239,15 +240,20 @@ func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *F
 		delete(v.defects, key)
 		return
 	}
-	if !c.Fresh || !limited && answer != v.trust[c.Observer][t.family()].defect && !strings.HasPrefix(answer, "certificate") {
+
+	_, proved := v.defects[key]
+	typical := limited || strings.HasPrefix(answer, "certificate") || proved && answer == "status 403"
+	if !c.Fresh || !typical && answer != v.trust[c.Observer][t.family()].defect {
 		return
 	}
 
 	c.doubted, c.Doubt = true, fmt.Sprintf("only node %s gets %q", c.Observer, answer)
 	reached := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && c.Vote.State == VoteUp })
-	if _, proved := v.defects[key]; proved || reached || limited && f.Upgraded && f.checksDiffer(v.index.roster, t.ID) {
-		c.explained, v.defects[key] = true, v.now
+	if proved || reached {
+		v.defects[key] = v.now
 	}
+	c.explained = proved || reached ||
+		limited && f.Upgraded && v.now.Sub(c.Vote.Since) < togetherWithin && f.checksDiffer(v.index.roster, t.ID)
 }
 
 // doubtMutualLoss compares silence that only one node finds with the way back from host, the node on the target. The
@@ -271,6 +277,7 @@ func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Count
 	case !mutual || v.trust[host][t.family()].doubtful:
 	case c.Vote.Silent() && !(back.answered() && v.trust[host][t.family()].clean) &&
 		back.fell(v.now).Sub(c.Vote.fell(v.now)).Abs() > sameTrouble:
+	case back.worksAgain() && !c.wasLossy && !v.hasJustJoined() && !voteOf(before, c.Observer).doubted:
 	case back.answered() && !c.wasLossy, strings.HasPrefix(c.Vote.Detail, overLimit):
 	case c.wasLossy || v.hasJustJoined() || !c.Vote.isDead(v.now) || !back.isDead(v.now),
 		f.Before.outvotes(c.Observer, f.Addresses[host]):
@@ -339,6 +346,7 @@ type survey struct {
 	colos     visibility
 
 	wrongHosts   few[endpoint] // including its own
+	reachesOwn   bool          // a check of its own host passes
 	wrongAnswers few[string]
 
 	others    []*Heard        // the nodes with which it is compared
@@ -382,7 +390,9 @@ func (v *Verdicts) surveyOf(h *Heard, f *Facts) (both [families]survey) {
 	for _, addr := range own {
 		for _, s := range r.with(endpoint{addr: addr}) {
 			if counts(s) && implied(s) {
-				both[familyOf(addr)].probed--
+				vote, _ := h.voteOn(s.ID)
+				in := &both[familyOf(addr)]
+				in.probed, in.reachesOwn = in.probed-1, in.reachesOwn || vote.State == VoteUp && !vote.Turning
 			}
 		}
 	}

@@ -51,8 +51,15 @@ func (c *contact) isReturning(now time.Time) bool {
 // watchContact applies the chart. It returns what the view needs to notice queries, or nil.
 func (m *Monitor) watchContact() *dnsserver.Contact {
 	c, now, silence := &m.contact, m.now(), time.Duration(1<<62)
+	settled := !c.first.IsZero() && now.Sub(c.first) >= settleTime
 	for _, h := range m.cluster.Sheets() {
-		if m.isContact(h.Sheet) {
+		if !m.isContact(h.Sheet) {
+			continue
+		}
+
+		// Near nodes count once this node is known to work without the others.
+		near, onTime := m.isNear(h.Sheet.Colo), h.Age <= lateBeat
+		if m.onlyNear = m.onlyNear && (near || !onTime) || near && onTime && settled; !near || m.onlyNear {
 			silence = min(silence, h.Age)
 		}
 	}
@@ -172,8 +179,8 @@ func (m *Monitor) nearAddresses() (list []netip.Addr) {
 	return list
 }
 
-// isContact reports whether it shows a working link to hear the observer of a sheet. It does not if the observer is
-// near, or hears nobody. Nodes of one colo do not count each other as heard.
+// isContact reports whether it shows a working link to hear the observer of a sheet. It does not if the observer
+// hears nobody. Nodes of one colo do not count each other as heard.
 func (m *Monitor) isContact(s *steering.Sheet) bool {
-	return s.Observer != m.self.Name && !m.isNear(s.Colo) && (!s.IsDeaf() || s.Colo != "" && s.Colo == m.self.Colo)
+	return s.Observer != m.self.Name && (!s.IsDeaf() || s.Colo != "" && s.Colo == m.self.Colo)
 }

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -51,6 +52,7 @@ type Monitor struct {
 	recalled recalled
 	own      []netip.Addr // of this host
 	contact  contact
+	onlyNear bool          // see watchContact
 	behind   time.Duration // the cluster's time minus this host's
 }
 
@@ -189,21 +191,30 @@ func (m *Monitor) Problems(f *api.Findings) {
 // reportDoubts reports the faults of nodes, and of the paths between them, for which no server is blamed.
 func reportDoubts(f *api.Findings, v *steering.Verdicts) {
 	var reported []string
-	for i := range v.Services {
-		s := &v.Services[i]
-		for _, c := range s.Votes {
-			if c.Doubt == "" || c.Vote.Detail == "" || s.Measured != steering.Up || slices.Contains(reported, c.Doubt) {
+	report := func(verdict *steering.Verdict) {
+		for _, c := range verdict.Votes {
+			if c.Doubt == "" || c.Vote.Detail == "" || verdict.Measured != steering.Up || slices.Contains(reported, c.Doubt) {
 				continue
 			}
 
-			if reported = append(reported, c.Doubt); c.Vote.Silent() {
+			switch reported = append(reported, c.Doubt); {
+			case c.Vote.Silent():
 				f.Warn("%s; they cannot tell whose line it is, so no client is moved", c.Doubt).
 					Do("test both lines from elsewhere, and drain a server with a bad one; steering.witnesses lets nodes tell")
-			} else {
-				f.Warn("%s from %s, so no client is moved", c.Doubt, s.Label()).
-					Do("check the CA certificates and the clock of %s, and exempt it from rate limits and filters", c.Observer)
+			case strings.HasPrefix(c.Vote.Detail, "certificate"):
+				f.Warn("%s, so that moves no client", c.Doubt).
+					Do("check the clock of %s; or update its CA certificates, and restart Leeward there", c.Observer)
+			default:
+				f.Warn("%s, so that moves no client", c.Doubt).Do("exempt %s from rate limits and filters", c.Observer)
 			}
 		}
+	}
+
+	for i := range v.Services {
+		report(&v.Services[i].Verdict)
+	}
+	for i := range v.Uplinks {
+		report(&v.Uplinks[i])
 	}
 }
 

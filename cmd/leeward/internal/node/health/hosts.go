@@ -266,7 +266,8 @@ func (h *watchedHost) renew(from results, heard map[steering.TargetID]steering.V
 
 	// Most clients have only IPv4, so IPv6 cannot save a host.
 	count4, decisive := len(given.A.Addrs()), given.Probed
-	if _, dead := steering.AddressesToGive(decisive[:count4], nil); dead {
+	isUp := func(p steering.Probed) bool { return !p.Voted || p.Vote.State == steering.VoteUp }
+	if count4 > 0 && !slices.ContainsFunc(decisive[:count4], isUp) {
 		decisive = decisive[:count4]
 	}
 	vote := h.VoteOn(decisive, h.vote, now)
@@ -301,7 +302,6 @@ func (h *watchedHost) renew(from results, heard map[steering.TargetID]steering.V
 	}
 
 	// IPv6 addresses that fail in part are no use while an IPv4 address works.
-	isUp := func(p steering.Probed) bool { return !p.Voted || p.Vote.State == steering.VoteUp }
 	if six := given.Probed[count4:]; len(six) > 0 && !slices.ContainsFunc(six, isUp) &&
 		slices.ContainsFunc(given.Probed[:count4], isUp) {
 		given.Flaw |= steering.DeadIPv6
