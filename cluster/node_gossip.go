@@ -59,9 +59,6 @@ func (n *Node) maintain(ctx context.Context, m *memberlist.Memberlist) {
 func (n *Node) callLost(m *memberlist.Memberlist, now time.Time) {
 	if _, lost := n.facts.livingAndLost(now); len(lost) > 0 {
 		b, to := n.facts.nextBeat(false, now), lost[n.facts.random().IntN(len(lost))]
-		if !b.Large { // if the way back is cut, the member cannot request the sheet
-			m.SendBestEffort(recipient(to.name, to.addr), putSheet(header(kindSheetReply), n.facts.sheets(now)[0].Sheet))
-		}
 		m.SendBestEffort(recipient(to.name, to.addr), putBeat(header(kindBeat), &b))
 	}
 }

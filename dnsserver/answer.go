@@ -32,6 +32,7 @@ type responder struct {
 	row          steering.Row  // highest steering.Row of all choices for the response
 	rowByAddress bool          // that row was used for an RRset that is steered by address
 	chose        bool          // an answer was chosen by health
+	manual       bool          // for a name with return=manual
 	stale        bool          // a choice depends on a verdict without fresh votes
 	closedTTL    uint32        // TTL in seconds of an empty answer that a policy causes; otherwise 0
 	reason       extendedError // why the response is an error

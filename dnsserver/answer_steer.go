@@ -75,6 +75,7 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 	traits, regional := reach.ClientTraits(), reach.InColos()
 	if reach.ByAddress() {
 		a.describe(reach, client)
+		a.manual = a.manual || reach.ManualName() != ""
 		scoped := a.query.edns.subnet.source != 0 || a.ahead != nil // otherwise the response needs no scope
 		if scoped && traits&steering.TraitLocation != 0 && !client.LacksAny() && reach.AtOnePlace(view.Verdicts) {
 			traits, regional = traits&^steering.TraitLocation, false

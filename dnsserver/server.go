@@ -112,7 +112,7 @@ func (s *Server) answerNow(
 
 	if a.chose && a.view.Contact != nil && a.view.Contact.note(client) && a.view.Waits {
 		batch.queries.n-- // it is counted with its answer
-		return nil, s.hold(msg, client, transport)
+		return nil, s.hold(msg, responder{client: client, manual: a.manual}, transport)
 	}
 
 	if a.view.Lookups != nil && a.query.edns.subnet.source == 0 {
@@ -150,8 +150,8 @@ func (s *Server) limits(batch *batchState, a *responder, transport Transport) bo
 }
 
 // hold returns a pending reply for a query that must wait for a later view. See View.Waits.
-func (s *Server) hold(msg []byte, client netip.Addr, transport Transport) *pendingReply {
-	a := &slowPath{responder: responder{client: client}, server: s, transport: transport, msg: slices.Clone(msg)}
+func (s *Server) hold(msg []byte, r responder, transport Transport) *pendingReply {
+	a := &slowPath{responder: r, server: s, transport: transport, msg: slices.Clone(msg)}
 	return &pendingReply{slowPath: a, held: true}
 }
 

@@ -344,14 +344,14 @@ func (p *pendingReply) answer(r update.Result) []byte {
 const longestHold = 1500 * time.Millisecond
 
 // answerHeld waits until View.Waits is false, at most for longestHold, and then answers the query. If too many replies
-// are pending, it drops the query, and the client must ask again.
+// are pending, it answers at once. With return=manual it drops the query instead, and the client must ask again.
 func (p *pendingReply) answerHeld() []byte {
-	if p.tooMany {
+	if p.tooMany && p.manual {
 		p.server.counts.dropped[dropCutOff].Add(1)
 		return nil
 	}
 
-	for began := time.Now(); p.server.current().Waits && time.Since(began) < longestHold; {
+	for began := time.Now(); !p.tooMany && p.server.current().Waits && time.Since(began) < longestHold; {
 		time.Sleep(10 * time.Millisecond)
 	}
 	return p.server.answerSlowPath(p.msg, p.client, p.transport, nil)

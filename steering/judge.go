@@ -311,7 +311,7 @@ func (v *Verdicts) judgeWithHistory(u UplinkIndex, targets []Target, b *ballot, 
 	for i := 0; i < len(found) && before != nil && u == NoUplink; i++ {
 		found[i].counted = util.Filter(found[i].counted, func(c Counted) bool {
 			if before.Measured == Down || c.Observer == v.self && v.hasJustJoined() {
-				return c.Vote.Rose
+				return c.Vote.Rose && before.Measured != Up
 			}
 			return before.Measured != Up || v.hasJustJoined()
 		})
@@ -358,7 +358,8 @@ func (v *Verdicts) measure(
 		verdict.Reason = "no vote heard yet"
 	case len(targets) > 0:
 		verdict.conclude(targets, before, f.Now)
-		if verdict.failure == gradeSilent && u == NoUplink && slices.Contains(v.unread, f.nodeAt(of[0].Addr)) {
+		if verdict.failure == gradeSilent && u == NoUplink && len(targets[0].counted) == 1 &&
+			slices.Contains(v.unread, f.nodeAt(of[0].Addr)) {
 			verdict.failure = gradeHidden // its node is heard, and would report a failure
 		}
 		verdict.unreached = onlyItself && unplugged && targets[0].counted[0].Observer == f.Self.Name

@@ -104,8 +104,8 @@ func (v *Verdict) confirm(targets []targetVerdict, now time.Time) map[TargetID]t
 	return list
 }
 
-// outlasts reports whether the closed port in v, the previous verdict, still holds although no vote from outside the server
-// counts. That is so for confirmedFor, if the observers are gone, or if their own trouble has begun much later.
+// outlasts reports whether the closed port in v, the previous verdict, still holds although no vote from outside the
+// server counts. That is so for confirmedFor, if the observers are gone, or if their own trouble has begun much later.
 func (v *Verdict) outlasts(votes []Counted, now time.Time) bool {
 	if v == nil || v.Measured <= Up || v.answers && v.failure != gradeHidden || v.failure == gradeRecovering ||
 		now.Sub(v.Seen) > confirmedFor {

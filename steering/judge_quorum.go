@@ -523,6 +523,9 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 		case len(reaching) == 1 && reaching[0].fromItself && (cause.Silent() || cause.Detail == refused) &&
 			t.state == Down:
 			grade = gradeHidden
+			if len(t.counted) > 2 && cause.Silent() { // several paths are unlikely to fail together
+				grade = gradeSilent
+			}
 		case len(reaching) > 0:
 			grade = gradePartial
 		case strings.HasPrefix(cause.Detail, overLimit), cause.Detail == "status 429":

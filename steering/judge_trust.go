@@ -162,7 +162,8 @@ func (v *Verdicts) trustOf(s, other *survey, before trust) trust {
 	found.blind = strong && !s.hearsAny()
 	uncompared := len(s.losses)+len(s.wrong) > 1 && !other.reaches() && len(s.accusers) == 0 &&
 		slices.ContainsFunc(s.losses, loss.isLosing)
-	found.doubtful = strong || len(hosts) > 0 && (s.missedBy > 1 || !s.reaches() && (len(hosts)+s.outdoneBy > 1 || uncompared))
+	found.doubtful = strong ||
+		len(hosts) > 0 && (s.missedBy > 1 || !s.reaches() && (len(hosts)+s.outdoneBy > 1 || uncompared))
 	return found
 }
 
@@ -205,12 +206,13 @@ func (v *Verdicts) explain(t *Target, votes, before []Counted, f *Facts) {
 // Then what the other colo has seen of t meanwhile is no news.
 func (v *Verdicts) wasCutFrom(t *Target, other string, f *Facts) bool {
 	n := v.network
-	if len(n.colos) != 2 || n.ColoName(t.Uplink) != f.Self.Colo || other == f.Self.Colo || f.Before == nil {
+	if len(n.colos) != 2 || n.ColoName(t.Uplink) != f.Self.Colo || other == f.Self.Colo || f.Before == nil ||
+		v.now.Sub(v.reconnected) >= sameTrouble {
 		return false
 	}
 
 	own := slices.IndexFunc(f.Sheets, func(h Heard) bool { return h.Sheet.Observer == v.self })
-	return own >= 0 && v.now.Sub(v.reconnected) < sameTrouble && slices.ContainsFunc(f.Sheets[own].Sheet.Votes, func(vote Vote) bool {
+	return own >= 0 && slices.ContainsFunc(f.Sheets[own].Sheet.Votes, func(vote Vote) bool {
 		target, known := n.Target(vote.Target)
 		return known && n.ColoName(target.Uplink) == other && vote.State == VoteDown && !vote.answered() &&
 			vote.Since.Before(v.reconnected)
@@ -491,7 +493,8 @@ func (s *survey) compare(all [][families]survey, in family, f *Facts) {
 			continue
 		}
 		if other.reaches() || len(other.wrong) > 0 {
-			s.others, s.outdone = append(s.others, other.Heard), s.outdone || other.probed > len(other.losses)+len(other.wrong)
+			s.others = append(s.others, other.Heard)
+			s.outdone = s.outdone || other.probed > len(other.losses)+len(other.wrong)
 		} else if other.witnesses == nil && !all[i][1-in].lacksWitnesses() {
 			unsure = append(unsure, other.Heard)
 		}
@@ -686,13 +689,18 @@ func inBlindFamily(n *Network, colo string, votes []Vote) []Vote {
 	})
 }
 
-// inFamilies returns the votes on uplinks and witnesses in each address family that has a failure, and fits a condition.
+// inFamilies returns the votes on uplinks and witnesses in each address family that fits a condition. It returns none
+// if all votes are up.
 func inFamilies(n *Network, votes []Vote, fits func([]Vote) bool) (list []Vote) {
-	for f := ipv4; f < families && slices.ContainsFunc(votes, func(v Vote) bool { return v.State != VoteUp || v.Turning }); f++ {
+	if !slices.ContainsFunc(votes, func(v Vote) bool { return v.State != VoteUp || v.Turning }) {
+		return nil
+	}
+
+	for f := range families {
 		of := util.Filter(votes, func(v Vote) bool {
 			t, known := n.Target(v.Target)
-			return known && t.family() == f ||
-				slices.ContainsFunc(n.witnesses, func(w Witness) bool { return w.ID == v.Target && familyOf(w.Addr.Addr()) == f })
+			isIt := func(w Witness) bool { return w.ID == v.Target && familyOf(w.Addr.Addr()) == f }
+			return known && t.family() == f || slices.ContainsFunc(n.witnesses, isIt)
 		})
 		if fits(of) {
 			list = append(list, of...)

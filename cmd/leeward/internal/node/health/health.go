@@ -193,7 +193,8 @@ func reportDoubts(f *api.Findings, v *steering.Verdicts) {
 	var reported []string
 	report := func(verdict *steering.Verdict) {
 		for _, c := range verdict.Votes {
-			if c.Doubt == "" || c.Vote.Detail == "" || verdict.Measured != steering.Up || slices.Contains(reported, c.Doubt) {
+			if c.Doubt == "" || c.Vote.Detail == "" || verdict.Measured != steering.Up ||
+				slices.Contains(reported, c.Doubt) {
 				continue
 			}
 

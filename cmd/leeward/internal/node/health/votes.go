@@ -138,7 +138,8 @@ func (o *ownVotes) bulletin(n *steering.Network, f *steering.Facts) *steering.Bu
 				continue
 			}
 			for _, own := range n.Concerned(theirs, o.roster) {
-				if vote, ok := o.voteOn(own); ok && o.roster.InBulletins(own) && (own == id || vote.State == steering.VoteUp) {
+				vote, ok := o.voteOn(own)
+				if ok && o.roster.InBulletins(own) && (own == id || vote.State == steering.VoteUp) {
 					vote.Target = id
 					next.Votes = append(next.Votes, vote)
 				}
