@@ -46,6 +46,7 @@ type Node struct {
 	link          atomic.Pointer[multipath] // transport of the present session; nil: none
 	streams       *acceptor
 	dnsStreams    *acceptor
+	callbacks     sync.Map // *acceptor, by memberAddr; see DialDNS
 	ledger        *ledgerSync
 	bulletins     *bulletins
 	sumsOut       chan [][]byte             // one slot

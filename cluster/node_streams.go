@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"leeward/internal/util"
 )
 
 // dialTimeout limits Dial if its context does not.
@@ -36,8 +38,72 @@ func (n *Node) Dial(ctx context.Context, member string) (net.Conn, error) {
 
 // DialDNS is like Dial, for DNS messages. The member gets the stream from DNSStreams. The member must not run release
 // 0.1 or 0.2.
+//
+// While the stream is open, the member's DialDNS reaches this node even through a one-way firewall: this node opens
+// further streams, on which the two swap their roles.
 func (n *Node) DialDNS(ctx context.Context, member string) (net.Conn, error) {
-	return n.open(ctx, member, []string{forDNS})
+	ctx, stop := context.WithTimeout(ctx, dialTimeout)
+	defer stop()
+
+	var conn net.Conn
+	var err error
+	dialed := make(chan struct{})
+	dialing, abandon := context.WithCancel(ctx)
+	defer abandon()
+	go func() {
+		defer close(dialed)
+		conn, err = n.open(dialing, member, []string{forDNS})
+	}()
+
+	select {
+	case <-dialed:
+	case s := <-n.callbacksOf(memberAddr(member)).opened:
+		abandon()
+		if <-dialed; err == nil {
+			conn.Close()
+		}
+		s.SetDeadline(time.Time{})
+		if conn, err = n.greet(ctx, s.Conn, member); err != nil {
+			s.Close()
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	open, closed := context.WithCancel(context.WithoutCancel(ctx))
+	go n.offerCallbacks(open, member)
+	return watchedConn{conn, closed}, nil
+}
+
+// offerCallbacks keeps a stream ready for the DialDNS of a member. Most transfers end before the first offer.
+func (n *Node) offerCallbacks(ctx context.Context, member string) {
+	accepts := func(m Member) bool { return m.Name == member && m.Version != "" && !util.Predates(m.Version, 5) }
+	for range util.Every(ctx, streamTimeout) {
+		for slices.ContainsFunc(n.Members(), accepts) {
+			s, err := n.dial(ctx, member, []string{forCallback})
+			if err != nil { // usually, the member did not need it
+				break
+			}
+			n.dnsStreams.offer(ctx, s)
+		}
+	}
+}
+
+func (n *Node) callbacksOf(member memberAddr) *acceptor {
+	a, _ := n.callbacks.LoadOrStore(member, newAcceptor(""))
+	return a.(*acceptor)
+}
+
+// watchedConn reports when it is closed.
+type watchedConn struct {
+	net.Conn
+	closed func()
+}
+
+func (c watchedConn) Close() error {
+	c.closed()
+	return c.Conn.Close()
 }
 
 func (n *Node) open(ctx context.Context, member string, protocols []string) (net.Conn, error) {
@@ -268,7 +334,7 @@ func (d *demux) receive(conn net.Conn) {
 // acceptor.
 func (d *demux) greet(conn net.Conn, peeked *peekedConn) {
 	conn.SetDeadline(time.Now().Add(streamTimeout))
-	s := &memberStream{Conn: tls.Server(peeked, d.node.tlsConfig(forDNS)), self: d.node.streams.self}
+	s := &memberStream{Conn: tls.Server(peeked, d.node.tlsConfig(forDNS, forCallback)), self: d.node.streams.self}
 	if err := s.readName(); err != nil {
 		io.Copy(io.Discard, conn) // closing at once could reset the connection before the peer has read the reason
 		d.refuse(conn, err)
@@ -276,9 +342,12 @@ func (d *demux) greet(conn net.Conn, peeked *peekedConn) {
 	}
 
 	d.trust(conn)
-	if s.isForDNS() {
+	switch s.ConnectionState().NegotiatedProtocol {
+	case forDNS:
 		d.node.dnsStreams.offer(d.ctx, s)
-	} else {
+	case forCallback:
+		d.node.callbacksOf(s.peer).offer(d.ctx, s)
+	default:
 		d.node.streams.offer(d.ctx, s)
 	}
 }
@@ -371,8 +440,11 @@ type memberStream struct {
 	self, peer memberAddr
 }
 
-// forDNS is the protocol (ALPN) of streams with DNS messages. Other streams do not name a protocol.
-const forDNS = "dot"
+// The protocols (ALPN) of streams with DNS messages. Other streams do not name a protocol.
+const (
+	forDNS      = "dot"
+	forCallback = "dot-back" // the node that opens the stream answers on it
+)
 
 // dnsStream is an accepted stream with DNS messages. It reports the TCP addresses of its connection, which access rules
 // and logs need.
@@ -388,7 +460,7 @@ func (s dnsStream) Peer() string { return s.peer }
 // DNS messages themselves whether they are complete.
 func (s dnsStream) Close() error { return s.NetConn().Close() }
 
-func (s *memberStream) isForDNS() bool { return s.ConnectionState().NegotiatedProtocol == forDNS }
+func (s *memberStream) isForDNS() bool { return s.ConnectionState().NegotiatedProtocol != "" }
 
 // memberAddr is the name of a node, as the address of a stream.
 type memberAddr string

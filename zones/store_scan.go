@@ -449,7 +449,7 @@ func (st *state) hold(records int) {
 	if st.zone.adopted() {
 		st.setHeld(fmt.Errorf("zone %s: %s seems older than the copy of another node, which is served instead. "+
 			"To keep the copy: restore the file, or run leeward zone convert %[1]s --to api, then --to file. "+
-			"To serve the file: leeward reload %[1]s", zone, st.file))
+			"To serve the file, and drop the newer records on all nodes: leeward reload %[1]s", zone, st.file))
 		return
 	}
 

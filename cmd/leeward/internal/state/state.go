@@ -185,6 +185,12 @@ func (d Directory) KeepSessions(list []Session) error {
 	return save(d, sessionsFile, list)
 }
 
+// HasIdentity reports whether Identity has been called for the directory, in this run or an earlier one.
+func (d Directory) HasIdentity() bool {
+	list, _ := read[string](d, identityFile)
+	return len(list) > 0
+}
+
 // Identity returns a random text that lasts as long as the directory, or "" if nothing is stored.
 func (d Directory) Identity() (string, error) {
 	if list, _ := read[string](d, identityFile); len(list) > 0 { // a damaged file is replaced

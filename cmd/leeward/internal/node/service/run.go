@@ -163,6 +163,7 @@ func (s *Service) serve(ctx context.Context, started func()) error {
 
 	if former == nil {
 		s.zones.AwaitMoved(ctx)
+		s.zones.LearnFirst(ctx, s.zonesChanged)
 		s.awaitFirstResults(ctx)
 		s.clients.AwaitOthers(ctx)
 	}

@@ -77,6 +77,11 @@ func (s *Service) metricValues() metrics.State {
 
 // problems collects the problems of all parts.
 func (s *Service) problems(f *api.Findings) {
+	var gossipPort uint16
+	if c := s.opts.Config.Cluster; c != nil {
+		gossipPort = c.Listen.Port()
+	}
+
 	s.health.Problems(f)
 	s.clients.Problems(f)
 	if over := s.zones.Current().OverLimit; over > 0 {
@@ -98,7 +103,7 @@ func (s *Service) problems(f *api.Findings) {
 	s.zones.PrivateProblems(f)
 	s.zones.GuardProblems(f)
 	s.zones.TokenProblems(f)
-	s.dynamic.Problems(f)
+	s.dynamic.Problems(f, gossipPort)
 	s.zones.Hosts.Problems(f)
 	health.StrictDefaults(f, s.config(), s.health.Verdicts())
 	s.signing.Problems(f)

@@ -1,7 +1,10 @@
 package service
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +13,9 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/edits/settings"
+	"leeward/internal/virtual"
 )
 
 // Node h has the zone file, which was edited from record 1 to records 1, 2 and 3. Besides the steps of
@@ -18,6 +24,9 @@ import (
 //	write S:R      the file gets serial S, and a record for each digit in R
 //	erase X        the host loses its state and its zone files
 //	image h        its state returns to the time before the edit
+//	walled X:V     the node starts as version V; h then cannot open TCP connections
+//	first R        the first answers of h have these records
+//	says T         status on h has this text
 //	accept h       leeward reload ZONE
 //	held R, ok R   after a while, all running nodes serve these records; status on h names the held file, or does not
 func TestReinstalledPrimary(t *testing.T) {
@@ -40,6 +49,13 @@ func TestReinstalledPrimary(t *testing.T) {
 		"newer file":       {"hi", "", erase + "write 1:1234, start h, ok 1234"},
 		"edit at a stop":   {"hi", "", "kill i, write 1:12, kill h, write 1:1, start h, start i, ok 1"},
 		"new standby":      {"hi", "", "kill h, start h, wait 9, kill i, erase i, start i, ok 123"},
+		"one way":          {"hi", "", erase + "write 1:1, walled h:0.5.0, wait 40, held 123"},
+		"always one way":   {"hi", "", "kill h, walled h:0.5.0, wait 9, write 1:12, ok 12"},
+		"one way to 0.4":   {"hi", "", "kill h, kill i, walled i:0.4.0, walled h:0.4.0, wait 9, write 1:12, wait 30, ok 12"},
+		"no call back":     {"hi", "", erase + "write 1:1, walled h:0.4.0, wait 60, kill h, start h, wait 9, held 123"},
+		"first answer":     {"hi", "", again + "first 123, held 123"},
+		"reload warns":     {"hi", "", again + "held 123, says drop the newer records"},
+		"port comes first": {"hi", "", "cut, " + again + "wait 30, says open port 7946"},
 		"three nodes":      {"hij", "", again + "held 123"},
 		"one copy is left": {"hij", "", "kill i, kill j, erase j, start j, " + erase + "write 9:1, start h, wait 30, start i, held 123"},
 		"one copy is old":  {"hij", "", "kill j, write 2:124, ok 124, " + erase + "write 2:124, start h, ok 124, start j, ok 124"},
@@ -107,9 +123,17 @@ func (r reinstaller) do(kind, argument string) bool {
 	case "image":
 		r.must(os.RemoveAll(state))
 		r.must(os.Rename(filepath.Join(r.dir, "image"), state))
+	case "walled":
+		r.startAs(argument[:1], argument[2:])
+	case "first":
+		<-r.nodes["h"].service.ready
+		names, _ := r.served("h")
+		return strings.ReplaceAll(strings.Join(names, ""), "n00", "") == argument
 	case "accept":
 		_, err := r.nodes["h"].service.Reload(api.ReloadRequest{Zones: []string{editedZone}})
 		return err == nil
+	case "says":
+		return slices.ContainsFunc(r.findings("h"), func(f api.Finding) bool { return strings.Contains(f.Text+f.Do, argument) })
 	case "wait":
 		length, _ := time.ParseDuration(argument + "s")
 		time.Sleep(length)
@@ -120,6 +144,37 @@ func (r reinstaller) do(kind, argument string) bool {
 		return r.editor.do(kind, argument)
 	}
 	return true
+}
+
+// walled is a process whose firewall drops the TCP connections that h opens.
+type walled struct{ *process }
+
+func (p walled) DialContext(ctx context.Context, kind, address string) (net.Conn, error) {
+	if p.host == "h" && kind == "tcp" {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return p.process.DialContext(ctx, kind, address)
+}
+
+// startAs starts a walled node that claims a version.
+func (r reinstaller) startAs(host, version string) {
+	load := func() (*config.Config, error) {
+		cfg, err := config.Load(config.Options{File: filepath.Join(r.dir, host, "leeward.yaml"), Addresses: r.addrs(host)})
+		r.must(err)
+		cfg.DNS.Listen = nil
+		return cfg, nil
+	}
+	cfg, _ := load()
+	s := New(Options{Start: settings.Start{Config: cfg, Source: settings.Source{Read: load}}, Version: version,
+		Logger: slog.New(slog.NewTextHandler(nodeLog{r.world, host}, nil))})
+
+	n, ended := r.nodes[host], make(chan error)
+	n.service, n.process, n.stops = s, &process{r.network, host, make(chan struct{})}, 0
+	n.running.Store(s)
+	ctx, cancel := context.WithCancel(virtual.With(context.Background(), walled{n.process}))
+	go func() { ended <- s.Run(ctx) }()
+	n.stop = func() { cancel(); <-ended }
 }
 
 // settle waits, and reports whether all running nodes serve these records. A node that has them must never lose them,

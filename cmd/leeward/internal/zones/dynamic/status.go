@@ -55,14 +55,15 @@ func (r *Records) MayLackZones() bool {
 
 // Problems reports changes that were lost, nodes with another log, and dynamic policies that have no effect. It works
 // for a nil pointer, too.
-func (r *Records) Problems(f *api.Findings) {
+func (r *Records) Problems(f *api.Findings, gossipPort uint16) {
 	if r == nil {
 		return
 	}
 	r.reconciler.problems(f)
 	if names, _ := r.awaited.Load().(string); names != "" && r.served.Load().missing {
 		f.Warn("names and types that are not in the zone files get SERVFAIL until this node hears from %s", names).
-			Do("to go on in a new cluster: leeward recover --new")
+			Do("start %s, and open port %d (UDP and TCP) between the nodes. Only in a new cluster: leeward recover --new",
+				names, gossipPort)
 	}
 
 	if r.faults.Load() == nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -18,7 +19,7 @@ import (
 // copyWait limits the attempts to fetch a copy. The follower waits 30 seconds for its own transfer.
 const copyWait = 20 * time.Second
 
-// ErrOneWay means that a follower works, but sends no zones, for example because of its firewall.
+// ErrOneWay means that a follower before release 0.5 works, but accepts no stream. Later ones open it themselves.
 var ErrOneWay = errors.New("transfers work in one direction only")
 
 // CopyOn returns a follower's copy of a zone, or nil if it has none. Any goroutine may call it.
@@ -41,13 +42,25 @@ func (f *Follower) CopyOn(ctx context.Context, node string, origin zones.Name) (
 			return theirs, nil
 		}
 		if steady = steady && m.State == cluster.Alive && (m.Ready || m.Delayed); time.Now().After(end) {
-			if steady {
+			if slices.ContainsFunc(m.Zones.Lags, isMissing) {
+				return nil, nil
+			}
+			if steady && util.Predates(m.Version, 5) && strings.Contains(err.Error(), "cannot open a stream") {
 				err = fmt.Errorf("%w: %w", ErrOneWay, err)
 			}
 			return nil, err
 		}
 	}
 	return nil, fmt.Errorf("no contact with node %s", node)
+}
+
+// Copied returns the zones that a ready member without files has got from this node. Any goroutine may call it.
+func (f *Follower) Copied(ctx context.Context, m cluster.Member) []zones.Name {
+	if m.State != cluster.Alive || !m.Ready || !f.canAsk(m) || uint16(m.Zones.Edition) != fileHash(nil) {
+		return nil
+	}
+	list, _ := f.fetch(ctx, m, ListName(f.opts.Node)) // only followers have it
+	return slices.Sorted(maps.Keys(parseList(list).versions))
 }
 
 // Newest returns the given copy, or a later one from a living node without files. Serials alone do not order copies:

@@ -117,6 +117,7 @@ type Chain struct {
 	secondaries []transfer.Secondary // as configured
 	demands     demands
 	disk        string     // see state.Directory.Identity
+	newDisk     bool       // this is the first start with it
 	announced   *zones.Set // the zones that secondary servers know of
 	compared    sync.Map   // by copyID, see Learn
 	comparing   sync.Map   // likewise
@@ -136,6 +137,7 @@ func NewChain(o Options) *Chain {
 	c.privacy.Store(&privacy{})
 	c.demands.barred = loadBarred(o)
 	if o.Clustered {
+		c.newDisk = !o.State.HasIdentity()
 		var err error
 		if c.disk, err = o.State.Identity(); err != nil {
 			o.Logger.Error("cannot save the identity of the disk: followers may drop zones", "error", err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/zones/follow"
@@ -15,6 +16,34 @@ import (
 type copyID struct {
 	node   string
 	origin zones.Name
+}
+
+// learnTime limits LearnFirst.
+const learnTime = 3 * time.Second
+
+// LearnFirst calls Learn before the first answer of a node with a new disk. Followers cannot ask for zones until then.
+// Any goroutine may call it.
+func (c *Chain) LearnFirst(ctx context.Context, publish func()) {
+	if !c.newDisk || c.disk == "" || c.Store.Set().Len() == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, learnTime)
+	defer cancel()
+
+	self := c.Settings().Config.Node.Name
+	isUnheard := func(m cluster.Member) bool { return m.Name != self && m.State == cluster.Alive && m.Zones.Edition == 0 }
+	for range util.NowAndEvery(ctx, 20*time.Millisecond) {
+		if !slices.ContainsFunc(c.Cluster.Members(), isUnheard) {
+			break
+		}
+	}
+	for _, m := range c.Cluster.Members() {
+		for _, origin := range c.Follower.Copied(ctx, m) {
+			if c.Learn(ctx, m.Name, origin, publish) != nil { // the first transfer tries again
+				break
+			}
+		}
+	}
 }
 
 // Learn runs before a follower gets a zone, and an error stops the transfer. This node may have lost its disk, or
