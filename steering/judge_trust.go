@@ -191,7 +191,7 @@ func (v *Verdicts) explain(t *Target, votes, before []Counted, f *Facts) {
 		switch old := voteOf(before, c.Observer); {
 		case c.Vote.worksAgain() && old.doubted: // the end of a failure is no new evidence of it
 			c.doubted, c.explained = true, old.explained
-		case c.Vote.answered():
+		case c.Vote.answered() && c.Vote.State != VoteUp:
 			v.doubtWrongAnswer(t, c, votes, f)
 		case c.Vote.Silent() && (old.explained || v.hasJustJoined()) && v.wasCutFrom(t, c.Colo, f):
 			c.doubted, c.explained = true, true
@@ -250,7 +250,9 @@ func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *F
 	}
 
 	c.doubted, c.Doubt = true, fmt.Sprintf("only node %s gets %q", c.Observer, answer)
-	reached := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && c.Vote.State == VoteUp })
+	reached := slices.ContainsFunc(votes, func(c Counted) bool {
+		return c.Fresh && c.Vote.State == VoteUp && !c.Vote.answered()
+	})
 	if proved || reached {
 		v.defects[key] = v.now
 	}

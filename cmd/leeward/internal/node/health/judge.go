@@ -194,8 +194,7 @@ func (m *Monitor) addresses(members []cluster.Member) map[string][]netip.Addr {
 
 // isBefore05 reports whether a living member runs a release before 0.5.
 func isBefore05(m cluster.Member) bool {
-	return m.State != cluster.Dead && m.State != cluster.Left &&
-		slices.Contains([]string{"0.1.", "0.2.", "0.3.", "0.4."}, m.Version[:min(len(m.Version), 4)])
+	return m.State != cluster.Dead && m.State != cluster.Left && util.Predates(m.Version, 5)
 }
 
 // hostAddresses returns the addresses that tell one host from others, which those of the loopback do not.
