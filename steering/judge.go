@@ -63,7 +63,7 @@ func Judge(n *Network, f Facts) *Verdicts {
 		func(h Heard) string { return h.Sheet.Observer })
 	v.self, v.legacy, v.left, v.flaws = f.Self.Name, !f.allReportLosses(), f.leftByName(), f.Flaws
 
-	// Find the observers whose own connection may be at fault (judge_trust.go).
+	// Find the observers whose own connection may be at fault (judge_trust.go, judge_visibility.go).
 	blind := observersWhere(n, f.Sheets, visibility.blind)
 	blindToHosts := v.findTrust(&f)
 	if len(n.colos) == 0 {

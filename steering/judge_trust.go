@@ -12,14 +12,9 @@ import (
 	"leeward/internal/util"
 )
 
-// This file decides whose votes count. An observer that gets no answer from a target may itself be the cause. There are
-// two sets of rules:
-//
-// The type trust has the rules for single addresses. The other hosts that the observer probes are the evidence: if it
-// has lost them at the same time, and no other node has, its votes that report silence count for less.
-//
-// Network.Blind, and the functions after it, have the rules for uplinks. While there are colos, these rules do not
-// depend on trust, because nodes must agree on uplinks even if they serve different zones.
+// This file decides whose votes on single addresses count. An observer that gets no answer from a target may itself be
+// the cause. The other hosts that it probes are the evidence: if it has lost them at the same time, and no other node
+// has, its votes that report silence count for less. judge_visibility.go has the rules for uplinks.
 
 // trust says how far to believe an observer, in one address family. There is one rule: its vote against an address
 // counts only if the address does worse than what it can be compared with. The first row that fits applies:
@@ -607,161 +602,6 @@ func (f *few[T]) add(element T) {
 	}
 }
 
-// Blind reports whether an observer is blind: it reaches nothing outside its colo. The down votes of a blind observer
-// say little about the targets.
-//
-//	the observer                                                           it is
-//	reaches a target in another colo, or a witness                         not blind
-//	reaches neither, and lost a witness together with the other colos      blind
-//	reaches neither, and votes on targets in three other colos or more     blind
-//	anything else                                                          not blind: its few targets may all be down
-func (n *Network) Blind(colo string, votes []Vote) bool { return visibilityOf(n, colo, votes).blind() }
-
-func (s visibility) blind() bool {
-	return !s.reachesTarget && !s.reachesWitness && (s.lostWitness || s.otherColos >= 3)
-}
-
-// CutOff reports whether an observer is cut off from the other colos. That is the case if it is blind in at least one
-// family. It is also the case if it probes three or more other colos and reaches none, even if it reaches a witness.
-func (n *Network) CutOff(colo string, votes []Vote) bool {
-	return visibilityOf(n, colo, votes).cutOff() || inBlindFamily(n, colo, votes) != nil
-}
-
-func (s visibility) cutOff() bool {
-	return s.blind() || !s.reachesTarget && s.otherColos >= 3
-}
-
-// visibility says what an observer reaches outside its colo, according to its votes. A target counts as reached if it
-// is up and not about to fail, or if it is down but answers again.
-type visibility struct {
-	otherColos     int  // number of other colos with a target on which the observer votes
-	reachesTarget  bool // the observer reaches a target in another colo
-	lostWitness    bool // it lost a witness at the same time as the other colos
-	reachesWitness bool // the observer reaches a witness
-}
-
-// endOfTime is later than any real time. It serves as the failure time for votes that are not down.
-var endOfTime = time.Unix(1<<40, 0)
-
-func visibilityOf(n *Network, colo string, votes []Vote) (s visibility) {
-	colos := map[ColoIndex]bool{}
-	var lastFall time.Time // of a target in another colo
-	var lostWitnesses []Vote
-
-	for _, vote := range votes {
-		i, known := n.byID[vote.Target]
-		reached := (vote.State == VoteDown) == vote.Turning
-		switch {
-		case known && n.colos[n.coloOf[n.targets[i].Uplink]].Name != colo:
-			colos[n.coloOf[n.targets[i].Uplink]] = true
-			s.reachesTarget = s.reachesTarget || reached
-			lastFall = util.Later(lastFall, vote.fell(endOfTime))
-		case !known && n.isWitness(vote.Target):
-			if s.reachesWitness = s.reachesWitness || reached; !reached {
-				lostWitnesses = append(lostWitnesses, vote)
-			}
-		}
-	}
-
-	s.lostWitness = slices.ContainsFunc(lostWitnesses, func(w Vote) bool {
-		return lastFall.Sub(w.fell(endOfTime)) <= sameTrouble+n.check.Interval || lastFall.Equal(endOfTime)
-	})
-	s.otherColos = len(colos)
-	return s
-}
-
-// observersWhere returns the names of the observers whose visibility satisfies a condition.
-func observersWhere(n *Network, sheets []Heard, is func(visibility) bool) map[string]bool {
-	names := map[string]bool{}
-	for _, h := range sheets {
-		if is(visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes)) {
-			names[h.Sheet.Observer] = true
-		}
-	}
-	return names
-}
-
-// inBlindFamily returns an observer's votes in each address family in which it is blind: it has lost the witnesses and
-// all other colos of that family.
-func inBlindFamily(n *Network, colo string, votes []Vote) []Vote {
-	return inFamilies(n, votes, func(of []Vote) bool {
-		s := visibilityOf(n, colo, of)
-		return s.otherColos > 0 && s.blind() &&
-			slices.ContainsFunc(of, func(v Vote) bool { return n.isWitness(v.Target) && !v.isClean() })
-	})
-}
-
-// inFamilies returns the votes on uplinks and witnesses in each address family that fits a condition. It returns none
-// if all votes are up.
-func inFamilies(n *Network, votes []Vote, fits func([]Vote) bool) (list []Vote) {
-	if !slices.ContainsFunc(votes, func(v Vote) bool { return v.State != VoteUp || v.Turning }) {
-		return nil
-	}
-
-	for f := range families {
-		of := util.Filter(votes, func(v Vote) bool {
-			t, known := n.Target(v.Target)
-			isIt := func(w Witness) bool { return w.ID == v.Target && familyOf(w.Addr.Addr()) == f }
-			return known && t.family() == f || slices.ContainsFunc(n.witnesses, isIt)
-		})
-		if fits(of) {
-			list = append(list, of...)
-		}
-	}
-	return list
-}
-
-// addImpaired adds to names the observers that have a faulty line but are not blind. An observer is added if any of
-// these is true:
-//
-//	other nodes hear it, but it hears none of them
-//	it loses packets to all other colos, and to each witness that another node reaches without a loss
-//	of three colos, it has lost the other two and all witnesses, while one of these colos reaches the other
-func addImpaired(n *Network, names map[string]bool, f *Facts) {
-	for i := range f.Sheets {
-		h := &f.Sheets[i]
-		if _, deaf := f.deafSince(h); deaf || hasLossyLine(n, h, f) || hasLostBoth(n, h, h.Sheet.Votes, f) {
-			names[h.Sheet.Observer] = true
-		}
-	}
-}
-
-// hasLossyLine reports whether an observer loses packets to all other colos, and to each witness that another node
-// reaches without a loss.
-func hasLossyLine(n *Network, h *Heard, f *Facts) bool {
-	lossy, elsewhere, clean := false, false, h.Losses == nil
-	for i := 0; i < len(h.Sheet.Votes) && !clean; i++ {
-		vote := h.Sheet.Votes[i]
-		if t, known := n.Target(vote.Target); known && n.ColoName(t.Uplink) != h.Sheet.Colo {
-			elsewhere, clean = true, vote.State == VoteUp && h.Losses.lossOf(t.ID).Minute.Failed == 0
-		} else if n.isWitness(vote.Target) && f.anyVotes(vote.Target, Vote.isClean) {
-			lossy, clean = lossy || f.Now.Sub(vote.fell(f.Now)) < togetherWithin, vote.isClean()
-		}
-	}
-	return lossy && elsewhere && !clean
-}
-
-// hasLostBoth applies to a network of three colos. It reports whether an observer has lost both other colos and all
-// witnesses, while one of these colos reaches the other. votes has all its votes, or those of one family.
-func hasLostBoth(n *Network, h *Heard, votes []Vote, f *Facts) bool {
-	if len(n.colos) != 3 {
-		return false
-	}
-
-	s := visibilityOf(n, h.Sheet.Colo, votes)
-	reachesThird := func(other Heard) bool {
-		isUpInThird := func(v Vote) bool {
-			t, known := n.Target(v.Target)
-			_, compared := findVote(votes, v.Target)
-			return known && (compared || len(votes) == len(h.Sheet.Votes)) && v.State == VoteUp && !v.Turning &&
-				n.ColoName(t.Uplink) != h.Sheet.Colo && n.ColoName(t.Uplink) != other.Sheet.Colo
-		}
-		return other.Age <= f.Stale && other.Sheet.Colo != h.Sheet.Colo &&
-			slices.ContainsFunc(other.Sheet.Votes, isUpInThird)
-	}
-	return s.otherColos == 2 && !s.reachesTarget && !s.reachesWitness && slices.ContainsFunc(f.Sheets, reachesThird)
-}
-
 // deafID is the target ID in a special vote. A node sends this vote when it hears no other node. Earlier releases treat
 // it as a vote on an unknown service.
 const deafID = TargetID(0xdeaf) | serviceBit
@@ -784,36 +624,4 @@ func (s *Sheet) IsDeaf() bool {
 func (f *Facts) deafSince(h *Heard) (time.Time, bool) {
 	vote, ok := findVote(h.Sheet.Votes, deafID)
 	return vote.Since, ok && h.Sheet.Observer != f.Self.Name && (h.Sheet.Colo == "" || h.Sheet.Colo != f.Self.Colo)
-}
-
-// withoutDeadWitnesses returns the sheets without the failed votes on dead witnesses. A witness is dead if no node
-// reaches it, although one that misses it reaches another colo.
-func withoutDeadWitnesses(n *Network, f *Facts) []Heard {
-	dead := map[TargetID]bool{}
-	misses := func(v Vote) bool { return v.isLost() && n.isWitness(v.Target) && !f.anyVotes(v.Target, Vote.isClean) }
-	for _, h := range f.Sheets {
-		for _, v := range util.Filter(h.Sheet.Votes, misses) {
-			if h.Age <= f.Stale && visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes).reachesTarget {
-				dead[v.Target] = true
-			}
-		}
-	}
-
-	if len(dead) == 0 {
-		return f.Sheets
-	}
-
-	return util.Map(f.Sheets, func(h Heard) Heard {
-		h.Sheet = new(*h.Sheet)
-		h.Sheet.Votes = util.Filter(h.Sheet.Votes, func(v Vote) bool { return !dead[v.Target] || !v.isLost() })
-		return h
-	})
-}
-
-// anyVotes reports whether any fresh vote on a target satisfies a condition.
-func (f *Facts) anyVotes(id TargetID, is func(Vote) bool) bool {
-	return slices.ContainsFunc(f.Sheets, func(h Heard) bool {
-		vote, ok := h.voteOn(id)
-		return ok && h.Age <= f.Stale && is(vote)
-	})
 }
