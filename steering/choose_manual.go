@@ -141,9 +141,9 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 	})
 
 	// A server that fell silent with another seems to be up for this time. It ends before the other can recover.
-	check, named := v.network.CheckOf(r.policy.Check)
-	if !named {
-		check = v.network.check
+	check := v.network.check
+	if at := slices.IndexFunc(r.Services(), func(s Service) bool { return s.Check != "" }); at >= 0 {
+		check, _ = v.network.CheckOf(r.Services()[at].Check)
 	}
 	wait := min(2*check.Interval+check.Timeout, time.Duration(check.Rise-1)*check.Interval)
 
