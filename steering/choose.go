@@ -190,18 +190,23 @@ func (r *Reach) chooseColo(client *Client, v *Verdicts, preempt bool, c *Choice)
 
 // chooseHome chooses the node's own colo if it has a usable uplink (row 1 of the chart).
 func (r *Reach) chooseHome(client *Client, v *Verdicts, c *Choice) bool {
-	grades := gradeSet(0)
-	for i := range r.runs {
-		if int(r.runs[i].Colo) == v.homeColo {
-			grades |= v.gradeTables[r.family].gradeOf(&r.runs[i], client) & gradeUsable
-		}
-	}
+	grades := r.gradesIn(ColoIndex(v.homeColo), client, v) & gradeUsable
 	if grades == 0 {
 		return false
 	}
 
 	*c = Choice{Row: RowHealthy, Colo: ColoIndex(v.homeColo), Home: true, givenGrades: bestGrades(grades)}
 	return true
+}
+
+// gradesIn returns the grades of all runs in a colo.
+func (r *Reach) gradesIn(colo ColoIndex, client *Client, v *Verdicts) (grades gradeSet) {
+	for i := range r.runs {
+		if r.runs[i].Colo == colo {
+			grades |= v.gradeTables[r.family].gradeOf(&r.runs[i], client)
+		}
+	}
+	return grades
 }
 
 // fallbackChoice returns the choice for a policy with fallback= or empty=closed, when no colo works. The colo of the

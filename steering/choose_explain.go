@@ -93,13 +93,9 @@ func (r *Reach) Lossy(colo ColoIndex, v *Verdicts) bool {
 
 // chartIndex returns the position in the chart of the first row that a colo fits.
 func (r *Reach) chartIndex(colo ColoIndex, v *Verdicts) int {
-	grades, client := gradeSet(0), &Client{}
+	client := &Client{}
 	r.demote(client, v)
-	for i := range r.runs {
-		if r.runs[i].Colo == colo {
-			grades |= v.gradeTables[r.family].gradeOf(&r.runs[i], client)
-		}
-	}
+	grades := r.gradesIn(colo, client, v)
 
 	// The row for gradeRecovering does not apply to this client, so it must not hide the rows after it.
 	if !r.failsOpen(client) && grades&gradeRecovering != 0 {
@@ -128,11 +124,7 @@ func (r *Reach) Unsettled(client Client, v *Verdicts, c Choice) (list []Run) {
 func (r *Reach) Order(client Client) []ColoIndex {
 	client.pin = r.policy.pinFor(client.Origin)
 
-	var order []ColoIndex
-	for i := range r.runs {
-		order = util.AppendNew(order, r.runs[i].Colo)
-	}
-
+	order := util.Unique(util.Map(r.runs, func(run Run) ColoIndex { return run.Colo }))
 	slices.SortStableFunc(order, func(a, b ColoIndex) int {
 		return cmp.Compare(r.policy.position(&client, a), r.policy.position(&client, b))
 	})

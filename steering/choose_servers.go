@@ -306,13 +306,8 @@ func (r *Reach) followIPv4(client *Client, v *Verdicts, preempt bool, c *Choice)
 		r.prepare(client, v)
 	}
 
-	colo, grades := r.follows[lead.Colo], gradeSet(0)
-	for i := range r.runs {
-		if r.runs[i].Colo == colo {
-			grades |= v.gradeTables[r.family].gradeOf(&r.runs[i], client)
-		}
-	}
-
+	colo := r.follows[lead.Colo]
+	grades := r.gradesIn(colo, client, v)
 	at, sliced := firstFit(grades), lead.Sliced || four.returning
 	if at == len(chart) || at > firstFit(lead.givenGrades) && lead.givenGrades&gradeWorking != 0 {
 		*c = Choice{Row: RowClosed, Colo: r.runs[0].Colo, OnlyIPv4: true, Sliced: sliced}

@@ -59,9 +59,14 @@ func Judge(n *Network, f Facts) *Verdicts {
 	f.Sheets = util.Map(f.Sheets, Heard.sorted)
 	f.Sheets = translateSheets(v, &f)
 	f.Sheets = withoutDeadWitnesses(n, &f)
-	v.unread = util.Map(util.Filter(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && h.Bulletin == nil }),
+	v.self, v.left, v.flaws = f.Self.Name, f.leftByName(), f.Flaws
+
+	// All nodes follow the rules of the oldest release. Release 0.1 sends no loss reports.
+	fresh := util.Filter(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale })
+	v.legacy = len(fresh) == 0 || slices.ContainsFunc(fresh, func(h Heard) bool { return h.Losses == nil })
+	v.before03 = v.legacy || slices.ContainsFunc(fresh, func(h Heard) bool { return h.Losses.IgnoresBorders })
+	v.unread = util.Map(util.Filter(fresh, func(h Heard) bool { return h.Bulletin == nil }),
 		func(h Heard) string { return h.Sheet.Observer })
-	v.self, v.legacy, v.left, v.flaws = f.Self.Name, !f.allReportLosses(), f.leftByName(), f.Flaws
 
 	// Find the observers whose own connection may be at fault (judge_trust.go, judge_visibility.go).
 	blind := observersWhere(n, f.Sheets, visibility.blind)
@@ -89,7 +94,7 @@ func Judge(n *Network, f Facts) *Verdicts {
 
 	// Judge the uplinks, and then the upstreams, services and hosters.
 	b := v.collectVotes(f, unreliable)
-	if !v.legacy {
+	if !v.legacy && slices.ContainsFunc(fresh, func(h Heard) bool { return len(h.Losses.Targets) > 0 }) {
 		v.judgePaths(b)
 	}
 
@@ -116,29 +121,22 @@ func Judge(n *Network, f Facts) *Verdicts {
 		if o := n.drainOn(UplinkIndex(u), f.Overrides, f.Now); o != nil {
 			verdict.drainBy(*o)
 		}
-		if verdict.Ramp.Active() {
-			verdict.Reason += "; " + verdict.Ramp.summary(f.Now)
-		}
-
-		verdict.Since = f.Now
-		if before := f.Before.verdictOn(n, UplinkIndex(u)); before != nil && before.State == verdict.State {
-			verdict.Since = before.Since
-		}
+		verdict.noteTimes(f.Before.verdictOn(n, UplinkIndex(u)), f.Now)
 	}
 
-	var previous *allocation
-	if f.Before != nil {
-		previous = f.Before.allocation
-	}
+	previous := cmp.Or(f.Before, v).allocation
 	v.loads = coloLoads(n, &f)
 	return v.finish(n, newAllocationInput(n, &f, v.loads), previous).withPartial(f.partialDrains())
 }
 
-// allReportLosses reports whether every recently heard observer sends loss reports. An observer that sends none runs
-// release 0.1, and all nodes then follow the rules of that release.
-func (f *Facts) allReportLosses() bool {
-	fresh := util.Filter(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale })
-	return len(fresh) > 0 && !slices.ContainsFunc(fresh, func(h Heard) bool { return h.Losses == nil })
+// noteTimes records when the state began, and adds the progress of a ramp to the reason. before may be nil.
+func (v *Verdict) noteTimes(before *Verdict, now time.Time) {
+	if v.Ramp.Active() {
+		v.Reason += "; " + v.Ramp.summary(now)
+	}
+	if v.Since = now; before != nil && before.State == v.State {
+		v.Since = before.Since
+	}
 }
 
 // Values of Verdicts.Alone.
@@ -208,20 +206,15 @@ func (v *Verdicts) usesVotes(u UplinkIndex) bool {
 // ballot holds the votes and loss reports of all observers, for one call of Judge.
 type ballot struct {
 	votes       map[TargetID][]Counted
-	lossReports map[string]lossReport // by observer; only observers that were heard recently and report losses
-	kept        []TargetID            // services that keep their previous verdict, see findKept
-	blind       map[string]bool       // by observer
-	blindTo     map[observed]bool     // the observer is blind in the address family of the target
+	lossReports map[string]Heard  // by observer; only observers that were heard recently and report losses
+	kept        []TargetID        // services that keep their previous verdict, see findKept
+	blind       map[string]bool   // by observer
+	blindTo     map[observed]bool // the observer is blind in the address family of the target
 }
 
 type observed struct {
 	observer string
 	target   TargetID
-}
-
-type lossReport struct {
-	sheet  *Sheet
-	losses *Losses
 }
 
 // collectVotes groups the votes by target. It omits votes on witnesses, which only help to find blind nodes, and votes
@@ -231,7 +224,7 @@ func (v *Verdicts) collectVotes(f Facts, blind map[string]bool) *ballot {
 	n := v.network
 	b := &ballot{
 		votes:       map[TargetID][]Counted{},
-		lossReports: map[string]lossReport{},
+		lossReports: map[string]Heard{},
 		blind:       blind,
 		blindTo:     map[observed]bool{},
 		kept:        findKept(v, &f, blind),
@@ -245,7 +238,7 @@ func (v *Verdicts) collectVotes(f Facts, blind map[string]bool) *ballot {
 			}
 		}
 		if h.Age <= f.Stale && h.Losses != nil {
-			b.lossReports[h.Sheet.Observer] = lossReport{h.Sheet, h.Losses}
+			b.lossReports[h.Sheet.Observer] = h
 		}
 
 		for _, vote := range h.Sheet.Votes {

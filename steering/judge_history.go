@@ -221,13 +221,7 @@ type changeTimes []time.Time
 // withinWindow returns the times within changeWindow. It also drops times in the future, which appear if the clock is
 // set back, and would not expire.
 func (f changeTimes) withinWindow(now time.Time) changeTimes {
-	var list changeTimes
-	for _, t := range f {
-		if age := now.Sub(t); age >= 0 && age < changeWindow {
-			list = append(list, t)
-		}
-	}
-	return list
+	return util.Filter(f, func(t time.Time) bool { return !t.After(now) && now.Sub(t) < changeWindow })
 }
 
 // mustWait reports whether an improvement must wait.

@@ -61,9 +61,7 @@ const (
 //	any other                                                             not failing
 func (v *Verdicts) judgeHosters(f *Facts) {
 	silent, all := v.silentByHoster(f)
-	if f.Before != nil {
-		v.addressCounts = f.Before.addressCounts
-	}
+	v.addressCounts = cmp.Or(f.Before, v).addressCounts
 
 	numbers := slices.DeleteFunc(slices.Collect(maps.Keys(silent)), func(asn uint32) bool {
 		return asn == 0 || len(silent[asn].since) < leastSilent

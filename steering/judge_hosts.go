@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"leeward/internal/util"
 )
 
 // A host is steered like an address: it has a run, a service and a verdict. But its addresses come from the DNS, and
@@ -39,8 +41,8 @@ func (f Flaw) String() string {
 	return ""
 }
 
-// weighFlaws drops the flaws from this node's probes while its vote on the host does not count. It also drops them while
-// the host may only lose some packets on the way to this node.
+// weighFlaws drops the flaws from this node's probes while its vote on the host does not count. It also drops them
+// while the host may only lose some packets on the way to this node.
 func (v *Verdicts) weighFlaws() {
 	v.flaws = maps.Clone(v.flaws)
 	unsure := func(c Counted) bool {
@@ -130,13 +132,8 @@ func compareVotes(a, b Vote) int {
 //	addresses without a vote
 //	all addresses
 func AddressesToGive(addresses []Probed, before []netip.Addr) (given []netip.Addr, dead bool) {
-	where := func(fits func(Probed) bool) (list []netip.Addr) {
-		for _, a := range addresses {
-			if fits(a) {
-				list = append(list, a.Addr)
-			}
-		}
-		return list
+	where := func(fits func(Probed) bool) []netip.Addr {
+		return util.Map(util.Filter(addresses, fits), func(a Probed) netip.Addr { return a.Addr })
 	}
 	in := func(state VoteState) []netip.Addr {
 		return where(func(a Probed) bool { return a.Voted && a.Vote.State == state })
@@ -144,9 +141,7 @@ func AddressesToGive(addresses []Probed, before []netip.Addr) (given []netip.Add
 
 	var bridge []netip.Addr
 	if down := in(VoteDown); slices.ContainsFunc(addresses, func(a Probed) bool { return a.Pending }) {
-		bridge = slices.DeleteFunc(slices.Clone(before), func(addr netip.Addr) bool {
-			return slices.Contains(down, addr)
-		})
+		bridge = util.Filter(before, func(addr netip.Addr) bool { return !slices.Contains(down, addr) })
 	}
 
 	withoutVote := where(func(a Probed) bool { return !a.Voted })

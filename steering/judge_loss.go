@@ -54,7 +54,7 @@ type lossState struct {
 //	                within the hour doubles this time
 //	any             report anything else, or there are none                   as before
 func (l lossState) update(is lossSummary, related bool, now time.Time) lossState {
-	l.ended = slices.DeleteFunc(slices.Clone(l.ended), func(at time.Time) bool { return now.Sub(at) > relapseWindow })
+	l.ended = util.Filter(l.ended, func(at time.Time) bool { return now.Sub(at) <= relapseWindow })
 	clean := min(maxCleanFor, cleanFor<<min(len(l.ended), 6))
 	if !is.isLossy(related) {
 		l.highSince = time.Time{}
@@ -83,22 +83,11 @@ type uplinkFamily struct {
 	family  family
 	targets []Target
 	verdict *Verdict
-	before  *Verdict // nil: none
-}
-
-// stateBefore returns the loss state of the previous verdict.
-func (l *uplinkFamily) stateBefore() lossState {
-	if l.before == nil {
-		return lossState{}
-	}
-	return l.before.lossState
+	before  *Verdict // zero: none
 }
 
 // wasFailing reports whether the previous verdict was lossy, or down for at most a minute.
 func (l *uplinkFamily) wasFailing(now time.Time) bool {
-	if l.before == nil {
-		return false
-	}
 	justDown := l.before.Measured == Down && now.Sub(l.before.measuredSince) <= time.Minute
 	return justDown || !l.before.lossState.since.IsZero()
 }
@@ -107,7 +96,7 @@ func (l *uplinkFamily) wasFailing(now time.Time) bool {
 func (v *Verdicts) uplinkFamilies(before *Verdicts) (list []uplinkFamily) {
 	for i := range v.Uplinks {
 		u := UplinkIndex(i)
-		was := before.verdictOn(v.network, u)
+		was := cmp.Or(before.verdictOn(v.network, u), &v.outside)
 		for f, targets := range byFamily(targetsOf(v.network, u)) {
 			if f := family(f); targets != nil {
 				list = append(list, uplinkFamily{u, f, targets, v.Uplinks[u].forFamily(f), was.forFamily(f)})
@@ -121,13 +110,7 @@ func (v *Verdicts) uplinkFamilies(before *Verdicts) (list []uplinkFamily) {
 // and all nodes obey the majority. So no single node can move clients.
 func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 	uplinks := v.uplinkFamilies(f.Before)
-	var failing []uplinkFamily // by the previous verdicts
-	for _, l := range uplinks {
-		if l.wasFailing(f.Now) {
-			failing = append(failing, l)
-		}
-	}
-
+	failing := util.Filter(uplinks, func(l uplinkFamily) bool { return l.wasFailing(f.Now) })
 	related := func(l uplinkFamily) bool {
 		return slices.ContainsFunc(failing, func(other uplinkFamily) bool {
 			return shareUpstream(v.network, l, other)
@@ -137,21 +120,21 @@ func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 	// Update this node's own opinion.
 	for _, l := range uplinks {
 		is := v.summarizeLoss(l, b, f)
-		l.verdict.lossState, l.verdict.Loss = l.stateBefore().update(is, related(l), f.Now), is.recent
+		l.verdict.lossState, l.verdict.Loss = l.before.lossState.update(is, related(l), f.Now), is.recent
 	}
 	v.undoHarmfulMoves(uplinks, f)
 	stopIgnoring(uplinks, related, f.Now)
 
 	// Follow the majority of all nodes.
-	reports, others := b.countLossyReports(f.Self.Name)
+	others := util.Filter(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && h.Sheet.Observer != v.self })
 	for _, l := range uplinks {
-		nodes := reports[l.targets[0].ID]
+		nodes := util.Count(others, func(h Heard) bool { return slices.Contains(h.Losses.Lossy, l.targets[0].ID) })
 		if !l.verdict.lossState.since.IsZero() {
 			nodes++
 		}
 
 		reason, _ := LossWords(l.verdict.Loss)
-		if 2*nodes <= others+1 {
+		if 2*nodes <= len(others)+1 {
 			if !l.verdict.lossState.highSince.IsZero() && l.verdict.Measured != Down {
 				v.Uplinks[l.uplink].Reason += "; " + reason + ", but Leeward cannot tell yet whether a move would help"
 			}
@@ -206,23 +189,6 @@ func (v *Verdicts) FindsLossy() []TargetID {
 	return list
 }
 
-// countLossyReports returns, for each uplink, how many other nodes consider it lossy. It also returns how many other
-// nodes report losses at all. Uplinks are identified as in Losses.Lossy.
-func (b *ballot) countLossyReports(self string) (reports map[TargetID]int, others int) {
-	reports = map[TargetID]int{}
-	for name, o := range b.lossReports {
-		if name == self {
-			continue
-		}
-
-		others++
-		for _, id := range slices.Compact(slices.Clone(o.losses.Lossy)) {
-			reports[id]++
-		}
-	}
-	return reports, others
-}
-
 // undoHarmfulMoves sends clients back if the colo that received them becomes lossy, too. In that case the clients
 // themselves probably cause the loss. The loss on both uplinks is then ignored for the time ignoreFor.
 func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
@@ -233,8 +199,7 @@ func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
 		}
 
 		for _, from := range uplinks {
-			wasLossy := from.before != nil && from.before.Lossy && (from.before.Measured != Down || !f.Upgraded) &&
-				from.family == to.family
+			wasLossy := from.before.Lossy && (from.before.Measured != Down || !f.Upgraded) && from.family == to.family
 			if !wasLossy || shareUpstream(n, from, to) || !receivedClientsOf(n, to, from, f.Before) {
 				continue
 			}
@@ -317,7 +282,7 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 	for i := range l.targets {
 		failsInside := f.Upgraded && slices.ContainsFunc(b.votes[l.targets[i].ID], func(c Counted) bool {
 			o, reports := b.lossReports[c.Observer]
-			return reports && c.Colo == n.ColoName(l.uplink) && o.losses.lossOf(c.Vote.Target).Recent.share() >= lossyAt/2
+			return reports && c.Colo == n.ColoName(l.uplink) && o.Losses.lossOf(c.Vote.Target).Recent.share() >= lossyAt/2
 		})
 
 		for _, c := range b.votes[l.targets[i].ID] {
@@ -327,9 +292,9 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 				continue
 			}
 
-			loss, shares := o.losses.lossOf(l.targets[i].ID), overlap(coloUpstreams(n, c.Colo), through)
+			loss, shares := o.Losses.lossOf(l.targets[i].ID), overlap(coloUpstreams(n, c.Colo), through)
 			recent, minute := loss.Recent.share(), loss.Minute.share()
-			if loss.Minute.Failed > 0 && !shares && !reachesWitness(n, o.sheet) {
+			if loss.Minute.Failed > 0 && !shares && !reachesWitness(n, o.Sheet) {
 				ownRecent, ownMinute, compared := v.baselineLoss(o, through, f.Before)
 				if !compared {
 					ownRecent, ownMinute, compared = lossOnWayBack(n, l, o, b)
@@ -387,20 +352,18 @@ func haveCommonUpstream(n *Network, l uplinkFamily, b *ballot) bool {
 //
 // It ignores uplinks that are down, and uses lossy uplinks only if there are no others. It also ignores targets that
 // the observer reports down. If no target is left, compared is false. A wrong answer does not count as a loss.
-func (v *Verdicts) baselineLoss(
-	o lossReport, through []string, before *Verdicts,
-) (recent, minute float64, compared bool) {
+func (v *Verdicts) baselineLoss(o Heard, through []string, before *Verdicts) (recent, minute float64, compared bool) {
 	n := v.network
 	var own, foreign []Vote
-	for _, vote := range o.sheet.Votes {
+	for _, vote := range o.Sheet.Votes {
 		t, known := n.Target(vote.Target)
-		if !known || n.ColoName(t.Uplink) == o.sheet.Colo {
+		if !known || n.ColoName(t.Uplink) == o.Sheet.Colo {
 			continue
 		}
 
 		switch upstreams := n.uplinks[t.Uplink].Upstreams; {
 		case overlap(upstreams, through), v.Uplinks[t.Uplink].forFamily(familyOf(t.Addr)).Measured == Down:
-		case overlap(upstreams, coloUpstreams(n, o.sheet.Colo)):
+		case overlap(upstreams, coloUpstreams(n, o.Sheet.Colo)):
 			own = append(own, vote)
 		default:
 			foreign = append(foreign, vote)
@@ -422,7 +385,7 @@ func (v *Verdicts) baselineLoss(
 
 	var recents, minutes average
 	for _, vote := range foreign {
-		loss := o.losses.lossOf(vote.Target)
+		loss := o.Losses.lossOf(vote.Target)
 		if vote.answered() {
 			loss = Loss{}
 		}
@@ -447,7 +410,7 @@ func reachesWitness(n *Network, s *Sheet) bool {
 // lossOnWayBack replaces baselineLoss for an observer that probes no third colo. It returns the loss in the other
 // direction, from the uplink's colo to the observer's colo. A faulty line affects both directions, but a faulty server
 // only one.
-func lossOnWayBack(n *Network, l uplinkFamily, o lossReport, b *ballot) (recent, minute float64, compared bool) {
+func lossOnWayBack(n *Network, l uplinkFamily, o Heard, b *ballot) (recent, minute float64, compared bool) {
 	if len(n.colos) != 2 {
 		return 0, 0, false
 	}
@@ -455,9 +418,9 @@ func lossOnWayBack(n *Network, l uplinkFamily, o lossReport, b *ballot) (recent,
 	for _, t := range n.targets {
 		for _, c := range b.votes[t.ID] {
 			back, reports := b.lossReports[c.Observer]
-			isWayBack := c.Colo == n.ColoName(l.uplink) && n.ColoName(t.Uplink) == o.sheet.Colo
+			isWayBack := c.Colo == n.ColoName(l.uplink) && n.ColoName(t.Uplink) == o.Sheet.Colo
 			if reports && isWayBack && familyOf(t.Addr) == l.family && !c.Vote.answered() {
-				loss := back.losses.lossOf(t.ID)
+				loss := back.Losses.lossOf(t.ID)
 				recent, minute, compared = max(recent, loss.Recent.share()), max(minute, loss.Minute.share()), true
 			}
 		}
@@ -476,35 +439,17 @@ type path struct {
 	loss     float64 // share of the tries that failed in the last 10 s
 }
 
-// judgePaths finds the targets that need more probes, and the upstreams that lose packets at their border (see
-// badBorders).
+// judgePaths finds the targets that need more probes, and the upstreams that lose packets at their border. A node of
+// release 0.2 cannot find those, and counts the votes of their colos. The others must then do the same, to agree.
 func (v *Verdicts) judgePaths(b *ballot) {
-	if !b.anyLoss() {
-		return
-	}
-
-	n := v.network
 	v.doubtful = map[TargetID]bool{}
 	for f := range families {
-		paths := pathsOf(n, b, f)
-		for _, id := range doubtfulTargets(paths) {
-			v.doubtful[id] = true
-		}
-
-		if b.allKnowBorders() {
-			v.badBorders[f] = badBorders(n, paths)
+		paths := pathsOf(v.network, b, f)
+		v.addDoubtful(paths)
+		if !v.before03 {
+			v.badBorders[f] = badBorders(v.network, paths)
 		}
 	}
-}
-
-// anyLoss reports whether any observer has lost a try in the last minute.
-func (b *ballot) anyLoss() bool {
-	for _, report := range b.lossReports {
-		if len(report.losses.Targets) > 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // pathsOf returns the paths from observers to the targets of family f in other colos. It omits observers that are blind
@@ -523,16 +468,16 @@ func pathsOf(n *Network, b *ballot, f family) []path {
 				to:     n.uplinks[t.Uplink].Upstreams,
 				target: t.ID,
 				down:   c.Vote.State == VoteDown,
-				loss:   report.losses.lossOf(t.ID).Recent.share(),
+				loss:   report.Losses.lossOf(t.ID).Recent.share(),
 			})
 		}
 	}
 	return list
 }
 
-// doubtfulTargets finds the upstreams in which any target shows signs of loss, and returns all their targets. Paths
+// addDoubtful finds the upstreams in which any target shows signs of loss, and notes all their targets. Paths
 // that are down do not count, because they may stay down for days.
-func doubtfulTargets(paths []path) []TargetID {
+func (v *Verdicts) addDoubtful(paths []path) {
 	losses := map[TargetID]average{}
 	for _, p := range paths {
 		if !p.down {
@@ -547,13 +492,11 @@ func doubtfulTargets(paths []path) []TargetID {
 		}
 	}
 
-	var list []TargetID
 	for _, p := range paths {
 		if slices.ContainsFunc(p.to, func(name string) bool { return upstreams[name] }) {
-			list = append(list, p.target)
+			v.doubtful[p.target] = true
 		}
 	}
-	return list
 }
 
 // IsDoubtful reports whether a target, or another target behind its upstream, shows signs of loss. If so, all observers
@@ -572,18 +515,6 @@ func (a average) value() float64 { return a.sum / max(a.count, 1) }
 // hide the fault, and blame other colos.
 func badBorders(n *Network, paths []path) []string {
 	return slices.DeleteFunc(suspects(paths), func(name string) bool { return !hasBadBorder(n, name, paths) })
-}
-
-// allKnowBorders reports whether all nodes can detect loss at the border of an upstream (see badBorders). A node of
-// release 0.2 cannot, and counts the votes of the colos behind that upstream. The other nodes must then count them too,
-// to agree with it.
-func (b *ballot) allKnowBorders() bool {
-	for _, report := range b.lossReports {
-		if report.losses.IgnoresBorders {
-			return false
-		}
-	}
-	return true
 }
 
 // suspects returns the upstreams that may lose packets on their links to other networks. It compares the paths to each
@@ -666,11 +597,7 @@ func (e farEnds) add(upstreams []string, loss float64) {
 func (e farEnds) groups(limit float64) []group {
 	var list []group
 	for name, loss := range e {
-		g := group{upstreams: strings.Split(name, "+"), all: 1}
-		if loss.value() >= limit {
-			g.bad = 1
-		}
-		list = append(list, g)
+		list = append(list, group{}.with(strings.Split(name, "+"), loss.value() >= limit))
 	}
 	return list
 }

@@ -3,6 +3,7 @@ package steering
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -205,7 +206,8 @@ func (v *Verdicts) isCountedByNode(t Target, votes []Counted) bool {
 // votes has the votes that count. all has every vote, including those of nodes that are no longer heard.
 func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteState, was targetHistory) voteCount {
 	// A node that returns learns a recovery delay from the others, if all outside the server have it.
-	learns := v.hasJustJoined() && !slices.ContainsFunc(votes, func(c Counted) bool { return c.isOutside() && c.Vote.State < threshold })
+	learns := v.hasJustJoined() &&
+		!slices.ContainsFunc(votes, func(c Counted) bool { return c.isOutside() && c.Vote.State < threshold })
 	if learns && slices.ContainsFunc(votes, func(c Counted) bool { return c.fromItself && c.Observer == v.self }) {
 		was.up, was.state = false, threshold
 	}
@@ -269,7 +271,8 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, threshold Vote
 		v.lacksVotes(all) && v.now.Sub(bad[0].Vote.Since) < afterReconnect
 	awaitsNode := voteIsMissing && !answered && slices.ContainsFunc(votes, seesUp)
 	certain := answered || was.down && bad[0].Vote.Silent() || slices.ContainsFunc(bad, func(c Counted) bool {
-		return c.Vote.isDead(v.now) || c.Vote.Silent() && c.Vote.State == VoteLossy && (!was.up || v.now.Sub(c.Vote.Since).Abs() >= oneSidedFor)
+		return c.Vote.isDead(v.now) ||
+			c.Vote.Silent() && c.Vote.State == VoteLossy && (!was.up || v.now.Sub(c.Vote.Since).Abs() >= oneSidedFor)
 	})
 	reached := !answered &&
 		util.Count(votes, func(c Counted) bool { return c.fromElsewhere && c.Vote.isClean() }) >= len(bad)
@@ -351,48 +354,35 @@ type group struct {
 	bad, all  int // number of colos that vote for the bad state, and of all colos that vote
 }
 
-func (g *group) majorityBad() bool { return 2*g.bad > g.all }
+func (g group) majorityBad() bool { return 2*g.bad > g.all }
 
-func (g *group) name() string { return strings.Join(g.upstreams, "+") }
+func (g group) name() string { return strings.Join(g.upstreams, "+") }
+
+// with returns the group with one more vote.
+func (g group) with(upstreams []string, bad bool) group {
+	if bad {
+		g.bad++
+	}
+	return group{upstreams, g.bad, g.all + 1}
+}
 
 // groupVotes gives each colo one vote, and sorts the colos into provider groups. Nodes outside all colos count as a
 // colo without upstreams.
 func groupVotes(n *Network, votes []Counted, threshold VoteState) []group {
-	nodes := map[string]*group{} // by colo; here bad and all count nodes instead of colos
-	for _, v := range votes {
-		colo := v.Colo
-		if _, ok := n.Colo(colo); !ok {
-			colo = ""
+	colos := map[string]group{} // here bad and all count nodes
+	for _, c := range votes {
+		if _, ok := n.Colo(c.Colo); !ok {
+			c.Colo = ""
 		}
-
-		g := nodes[colo]
-		if g == nil {
-			g = &group{upstreams: coloUpstreams(n, colo)}
-			nodes[colo] = g
-		}
-
-		g.all++
-		if v.Vote.State >= threshold {
-			g.bad++
-		}
+		colos[c.Colo] = colos[c.Colo].with(coloUpstreams(n, c.Colo), c.Vote.State >= threshold)
 	}
 
-	bySet := map[string]int{}
-	var groups []group
-	for _, colo := range nodes {
-		i, ok := bySet[colo.name()]
-		if !ok {
-			i = len(groups)
-			bySet[colo.name()] = i
-			groups = append(groups, group{upstreams: colo.upstreams})
-		}
-
-		groups[i].all++
-		if colo.majorityBad() {
-			groups[i].bad++
-		}
+	groups := map[string]group{}
+	for _, colo := range colos {
+		name := colo.name()
+		groups[name] = groups[name].with(colo.upstreams, colo.majorityBad())
 	}
-	return groups
+	return slices.Collect(maps.Values(groups))
 }
 
 // tally counts the provider groups that do not use the upstream excluded. The result of is their number, and bad is the
@@ -421,13 +411,7 @@ func coloUpstreams(n *Network, colo string) []string {
 
 // countInside counts the votes from the target's own colo. The majority decides, and a tie means up.
 func countInside(votes []Counted, threshold VoteState) voteCount {
-	bad := 0
-	for _, v := range votes {
-		if v.Vote.State >= threshold {
-			bad++
-		}
-	}
-
+	bad := util.Count(votes, func(c Counted) bool { return c.Vote.State >= threshold })
 	const format = "no vote from outside the colo; %d of %d nodes in the colo say %s%s"
 	if bad == 0 {
 		return voteCount{summary: fmt.Sprintf(format, len(votes), len(votes), VoteUp, "")}

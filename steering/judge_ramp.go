@@ -129,12 +129,7 @@ func targetRamp(counted []Counted, f Facts) Ramp {
 	if start.After(f.Now) {
 		start = f.Now
 	}
-
-	gone := f.Now.Sub(start)
-	if gone >= length {
-		return Ramp{}
-	}
-	return Ramp{Start: start, End: start.Add(length), Back: uint8(Slices * gone / length)}
+	return Ramp{Start: start, End: start.Add(length)}.atTime(f.Now)
 }
 
 // median returns the lower median of a list that is not empty.

@@ -56,14 +56,7 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 		} else if o, ok := drains[endpoint{source: s.source}]; ok {
 			verdict.drainBy(o)
 		}
-		if verdict.Ramp.Active() {
-			verdict.Reason += "; " + verdict.Ramp.summary(f.Now)
-		}
-
-		verdict.Since = f.Now
-		if before != nil && before.State == verdict.State {
-			verdict.Since = before.Since
-		}
+		verdict.noteTimes(before, f.Now)
 
 		overdue := verdict.Measured == Unknown && f.Now.Sub(verdict.Since) >= FirstAnswer
 		if overdue && f.Pending != nil && f.Pending(s.ID) {

@@ -58,9 +58,6 @@ type UpstreamVerdict struct {
 func (v *Verdicts) judgeUpstreams(f Facts) {
 	n := v.network
 	v.Upstreams = make([]UpstreamVerdict, len(n.upstreams))
-	v.blamesAnswers = v.legacy || slices.ContainsFunc(f.Sheets, func(h Heard) bool {
-		return h.Age <= f.Stale && h.Losses.IgnoresBorders
-	})
 
 	a := v.attribute(f.Before)
 	for i, name := range n.upstreams {
@@ -130,7 +127,7 @@ func (v *Verdicts) measureUpstream(
 // cause such failures.
 func (v *Verdicts) countAnswering(upstream string) (count int) {
 	for u := range v.Uplinks {
-		if is := &v.Uplinks[u]; is.Measured == Down && is.answers && !v.blamesAnswers &&
+		if is := &v.Uplinks[u]; is.Measured == Down && is.answers && !v.before03 &&
 			v.network.uplinks[u].Has(upstream) {
 			count++
 		}
@@ -187,10 +184,7 @@ func (v *Verdict) markAtRisk(upstream string) {
 
 // upstream returns the verdict on an upstream by name, or nil.
 func (v *Verdicts) upstream(name string) *UpstreamVerdict {
-	if v == nil {
-		return nil
-	}
-	for i := range v.Upstreams {
+	for i := 0; v != nil && i < len(v.Upstreams); i++ {
 		if v.network.upstreams[i] == name {
 			return &v.Upstreams[i]
 		}
@@ -450,7 +444,7 @@ func (v *Verdicts) countUplinks(upstream string, a attribution) (through, elsewh
 		switch is := &v.Uplinks[u]; {
 		case is.Measured == Unknown || a.explainedBy[u] != "" || a.ignoredColos[n.coloOf[u]]:
 		case is.Measured == Down && is.Stale && a.notAccused[upstream]:
-		case (is.Measured == Down || is.Lossy) && (!is.answers || v.blamesAnswers):
+		case (is.Measured == Down || is.Lossy) && (!is.answers || v.before03):
 			s.down = append(s.down, u)
 			s.colos[n.coloOf[u]] = true
 		default:

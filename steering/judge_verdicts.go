@@ -151,7 +151,7 @@ type Verdicts struct {
 	reconnected    time.Time // when this node last heard other nodes again, after it was alone
 	aloneSince     time.Time
 	legacy         bool               // a node runs release 0.1, so the rules of that release apply
-	blamesAnswers  bool               // a node runs release 0.1 or 0.2, so wrong answers count against upstreams
+	before03       bool               // a node runs release 0.1 or 0.2, see attribute and judgePaths
 	badBorders     [families][]string // upstreams that lose packets at their border; see badBorderOf
 	doubtful       map[TargetID]bool  // targets that need extra probes
 
@@ -257,13 +257,11 @@ type Change struct {
 // verdict counts as having been up.
 func (v *Verdicts) Changes(before *Verdicts) []Change {
 	var list []Change
+	n, up := v.network, &Verdict{State: Up}
 	add := func(on string, from State, after *Verdict) {
-		worse := after.State > from && after.State > Up
-		list = append(list, Change{on, from.String(), after.State.String(), after.Reason, worse})
+		list = append(list, Change{on, from.String(), after.State.String(), after.Reason, after.State > max(from, Up)})
 	}
 
-	n := v.network
-	up := &Verdict{State: Up}
 	for u := range v.Uplinks {
 		after, from := &v.Uplinks[u], cmp.Or(before.verdictOn(n, UplinkIndex(u)), up).State
 		if after.State != from {
@@ -319,7 +317,7 @@ func (v *Verdicts) Suppose(down, drained []UplinkIndex) *Verdicts {
 		network:   v.network,
 		homeColo:  v.homeColo,
 	}
-	w.left, w.flaws, w.Hosters, w.blamesAnswers = v.left, v.flaws, v.Hosters, v.blamesAnswers
+	w.left, w.flaws, w.Hosters, w.before03 = v.left, v.flaws, v.Hosters, v.before03
 
 	for u := range w.Uplinks {
 		w.Uplinks[u].copyFamilies()

@@ -116,7 +116,7 @@ func (i *Incident) qualify(remark string) {
 func (i *Incident) addEvent(e Event) {
 	i.Events = append(i.Events, e)
 	i.Updated = util.Later(i.Updated, e.At)
-	if e.Kind.isTrouble(e.To) {
+	if e.isTrouble() {
 		i.ids = append(append(i.ids, newID(e.Report)), e.alsoIDs...)
 	}
 }
@@ -134,7 +134,7 @@ func (i *Incident) addTrouble(p *trouble) {
 			i.Colos = append(i.Colos, strings.Split(e.Colo, "+")...)
 		}
 
-		failed := e.Kind == Verdict && e.Kind.isTrouble(e.To)
+		failed := e.Kind == Verdict && e.isTrouble()
 		plausible := !e.First.IsZero() && !e.First.After(i.Start) && i.Start.Sub(e.First) < maxDetection
 		if failed && plausible && (i.First.IsZero() || e.First.Before(i.First)) {
 			i.First = e.First

@@ -125,47 +125,39 @@ func (l *Log) State(kind Kind, on, node string) (to string, at time.Time) {
 	return l.timelines[r.subject()].lastState()
 }
 
-// Bad returns the things of one kind that are in trouble.
-func (l *Log) Bad(kind Kind) (list []string) {
+// latest returns the last event of each thing of one kind, if that event fits.
+func (l *Log) latest(kind Kind, fits func(*Event) bool) (list []*Event) {
 	for _, t := range l.timelines {
-		if last := &t[len(t)-1]; last.Kind == kind && kind.isTrouble(last.To) {
-			list = append(list, last.On)
+		if last := &t[len(t)-1]; last.Kind == kind && fits(last) {
+			list = append(list, last)
 		}
 	}
-	slices.Sort(list)
 	return list
 }
 
+func (e *Event) isTrouble() bool { return e.Kind.isTrouble(e.To) }
+
+func subjectsOf(events []*Event) []string {
+	return slices.Sorted(slices.Values(util.Map(events, func(e *Event) string { return e.On })))
+}
+
+// Bad returns the things of one kind that are in trouble.
+func (l *Log) Bad(kind Kind) []string { return subjectsOf(l.latest(kind, (*Event).isTrouble)) }
+
 // Recent returns the things of one kind that have changed since a time.
-func (l *Log) Recent(kind Kind, since time.Time) (list []string) {
-	for _, t := range l.timelines {
-		if last := &t[len(t)-1]; last.Kind == kind && last.At.After(since) {
-			list = append(list, last.On)
-		}
-	}
-	return list
+func (l *Log) Recent(kind Kind, since time.Time) []string {
+	return subjectsOf(l.latest(kind, func(e *Event) bool { return e.At.After(since) }))
 }
 
 // BadZones returns the zones that a node does not serve properly.
-func (l *Log) BadZones(node string) (list []string) {
-	for _, t := range l.timelines {
-		if last := &t[len(t)-1]; last.Kind == Zone && last.Node == node && Zone.isTrouble(last.To) {
-			list = append(list, last.On)
-		}
-	}
-	slices.Sort(list)
-	return list
+func (l *Log) BadZones(node string) []string {
+	return subjectsOf(l.latest(Zone, func(e *Event) bool { return e.Node == node && e.isTrouble() }))
 }
 
 // BadNodes returns the nodes that do not serve all zones properly.
-func (l *Log) BadNodes() (list []string) {
-	for _, t := range l.timelines {
-		if last := &t[len(t)-1]; last.Kind == Zone && Zone.isTrouble(last.To) {
-			list = append(list, last.Node)
-		}
-	}
-	slices.Sort(list)
-	return slices.Compact(list)
+func (l *Log) BadNodes() []string {
+	nodes := util.Map(l.latest(Zone, (*Event).isTrouble), func(e *Event) string { return e.Node })
+	return slices.Compact(slices.Sorted(slices.Values(nodes)))
 }
 
 // Serials returns when a new version of a zone was last reported. It also returns how many new versions of any zone
@@ -203,9 +195,7 @@ func (l *Log) Changes(kind Kind, on, node string, since time.Time) int {
 // Accused reports whether a thing was ever in trouble after a time.
 func (l *Log) Accused(kind Kind, on string, since time.Time) bool {
 	r := Report{Kind: kind, On: on}
-	return slices.ContainsFunc(l.timelines[r.subject()], func(e Event) bool {
-		return e.At.After(since) && e.Kind.isTrouble(e.To)
-	})
+	return slices.ContainsFunc(l.timelines[r.subject()], func(e Event) bool { return e.At.After(since) && e.isTrouble() })
 }
 
 // Measured reports whether there is a report of kind Agreed or Moved about a thing since a given time. If on is "", a

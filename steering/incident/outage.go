@@ -142,15 +142,11 @@ func groupTroubles(sorted []*trouble) (outages []*outage) {
 	head := make(map[*trouble]*trouble, len(sorted))
 	var of func(p *trouble) *trouble
 	of = func(p *trouble) *trouble {
-		if head[p] == p {
+		if head[p] == nil {
 			return p
 		}
 		head[p] = of(head[p])
 		return head[p]
-	}
-
-	for _, p := range sorted {
-		head[p] = p
 	}
 
 	var near []*trouble // troubles that may be the parent of p: they did not begin too late, or end too early
@@ -163,24 +159,17 @@ func groupTroubles(sorted []*trouble) (outages []*outage) {
 		past := p.start.Add(-newIncidentAfter)
 		near = slices.DeleteFunc(near, func(q *trouble) bool { return !q.open && q.end.Before(past) })
 
-		if q := p.findParent(near); q != nil {
+		if q := p.findParent(near); q != nil && of(p) != of(q) {
 			head[of(p)] = of(q)
 		}
 	}
 
-	at := map[*trouble]int{}
-	var groups [][]*trouble
+	groups := map[*trouble][]*trouble{}
 	for _, p := range sorted {
-		i, known := at[of(p)]
-		if !known {
-			i = len(groups)
-			at[of(p)] = i
-			groups = append(groups, nil)
-		}
-
-		groups[i] = append(groups[i], p)
+		groups[of(p)] = append(groups[of(p)], p)
 	}
-	return util.Map(groups, newOutage)
+	firsts := util.Filter(sorted, func(p *trouble) bool { return groups[of(p)][0] == p })
+	return util.Map(firsts, func(p *trouble) *outage { return newOutage(groups[of(p)]) })
 }
 
 // flapWindow is how long everything must work before the next failure counts as a new one. An earlier failure is a
@@ -253,16 +242,12 @@ func joinRelapses(outages []*outage) (incidents []*outage) {
 			},
 		} {
 			joined := o.troubles
-			recent = slices.DeleteFunc(recent, func(earlier *outage) bool {
-				if !continues(earlier) {
-					return false
-				}
-
-				joined = append(slices.Clone(earlier.troubles), joined...)
-				return true
-			})
+			for _, earlier := range util.Filter(recent, continues) {
+				joined = slices.Concat(earlier.troubles, joined)
+			}
 
 			if len(joined) > len(o.troubles) {
+				recent = slices.DeleteFunc(recent, continues)
 				o = newOutage(joined)
 				break
 			}

@@ -200,7 +200,7 @@ type trouble struct {
 func (t timeline) troubles() (list []*trouble) {
 	var last *trouble
 	for _, e := range t {
-		switch isBad := e.Kind.isTrouble(e.To); {
+		switch isBad := e.isTrouble(); {
 		case isBad && last != nil && (last.open || e.Kind != Override && e.At.Sub(last.end) < flapWindow):
 			last.open, last.end = true, time.Time{}
 		case isBad:

@@ -169,7 +169,7 @@ func (p *trouble) worstEvent() (worst Event) {
 
 	rank := []string{"", atRisk, Lossy, Refused, Expired, Unserved, down, failing, Drained, Dead}
 	for _, e := range p.events {
-		if e.Kind.isTrouble(e.To) && slices.Index(rank, e.To) >= slices.Index(rank, worst.To) {
+		if e.isTrouble() && slices.Index(rank, e.To) >= slices.Index(rank, worst.To) {
 			worst = e
 		}
 	}
