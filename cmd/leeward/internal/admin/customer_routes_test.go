@@ -125,7 +125,6 @@ var rules = map[string]rule{
 // TestEveryRoute sends every request as every caller. Alice must learn nothing about bob or the operator, and bob must
 // not be able to tell the zone of alice from a missing one.
 func TestEveryRoute(t *testing.T) {
-	t.Parallel()
 	h := twoCustomers(t)
 	fill := strings.NewReplacer("{$}", "", "{zone}", "alice.test", "{zone...}", "alice.test", "{name}", "www.alice.test",
 		"{file}", "index.html", "{id}", "1", "{key}", "0", "{change}", "0", "{target...}", "address:127.77.1.1")

@@ -10,7 +10,6 @@ import (
 )
 
 func TestCustomerReports(t *testing.T) {
-	t.Parallel()
 	h := twoCustomers(t)
 
 	// Numbers are about the customer's zones only, also for an address that others use too.
@@ -48,7 +47,6 @@ func TestCustomerReports(t *testing.T) {
 }
 
 func TestTokens(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{}")
 	h.grant("alice", `"zones": ["Alice.test."]`)
 	h.expect("alice", "GET /v1/caller", 200, `"alice.test"`, `"role": "edit"`)
@@ -91,7 +89,6 @@ func TestTokens(t *testing.T) {
 }
 
 func TestCustomerLimits(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{zones: 2, records: 200, targets: 2}")
 	h.grant("alice", `"zones": ["*.alice.test"]`)
 	h.expect("alice", create("a.alice.test"), 201)
@@ -128,7 +125,6 @@ func TestCustomerLimits(t *testing.T) {
 
 // Under the default limits, each of two sources can give 200 checked names three addresses, but not twice as many.
 func TestLimitOfSources(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{}")
 	h.expect("panel", create("apps.test"), 201)
 	h.expect("panel", patch("apps.test", `_steer TXT "v=steer1; check=http://:9/; interval=1m"`), 204)
@@ -153,7 +149,6 @@ func TestLimitOfSources(t *testing.T) {
 
 // The CNAMEs of a source count only towards its own limit.
 func TestLimitOfSourcesWithHosts(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{}")
 	h.expect("panel", create("apps.test"), 201)
 	names := func(prefix string) string {
@@ -173,7 +168,6 @@ func TestLimitOfSourcesWithHosts(t *testing.T) {
 }
 
 func TestImport(t *testing.T) {
-	t.Parallel()
 	h := twoCustomers(t)
 	const request = `POST /v1/zones/b.alice.test/import {"text": "@ NS old.test.\n@ 1 MX 1 mx.test."`
 	h.expect("alice", request+`, "nameservers": ["new.test."]}`, 200, "NS    new.test.", "!NS    old", "is now 300")
@@ -184,7 +178,6 @@ func TestImport(t *testing.T) {
 
 // The test has the rows of the chart above setAddresses.
 func TestDynDNS(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{}")
 	h.expect("admin", create("a.test"), 201)
 	h.expect("admin", patch("a.test", "cname CNAME www.example.net."), 204)
@@ -240,7 +233,6 @@ func TestDynDNS(t *testing.T) {
 }
 
 func TestCustomerSeesWarnings(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{}")
 	h.grant("bob", `"zones": ["b.test"]`)
 	h.expect("bob", `POST /api/v1/servers/localhost/zones {"name": "b.test.", "nameservers": ["ns.b.test."]}`, 201)
@@ -248,7 +240,6 @@ func TestCustomerSeesWarnings(t *testing.T) {
 }
 
 func TestCustomerSeesWhatIsNotServed(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{}")
 	h.grant("alice", `"zones": ["a.test"]`)
 	h.grant("bob", `"zones": ["b.test"]`)

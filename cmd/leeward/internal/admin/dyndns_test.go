@@ -10,7 +10,6 @@ import (
 
 // The test has the rows of the chart above routerReport.addrs. Each request finds both families set.
 func TestRouterReports(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{requests: 1000}")
 	h.expect("admin", create("a.test"), 201)
 	h.grant("router", `"names": ["home.a.test"]`)
@@ -84,7 +83,6 @@ func TestRouterReports(t *testing.T) {
 }
 
 func TestRouterNamesItselfAsUser(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{}")
 	h.expect("admin", create("a.test"), 201)
 	h.grant("alice", `"zones": ["a.test"]`)

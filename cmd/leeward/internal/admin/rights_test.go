@@ -13,7 +13,6 @@ import (
 
 // Only those who had a zone when it was deleted can bring it back, also if the domain changes hands within a second.
 func TestNextOwner(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{}")
 	const restore, remove = "POST /v1/zones/shop.test/restore", "DELETE " + zonesPath + "/shop.test."
 	h.grant("shop", `"zones": ["shop.test"]`)
@@ -41,7 +40,6 @@ func TestNextOwner(t *testing.T) {
 
 // At the limit, a customer can still switch records off and on. The next owner of the domain starts from nothing.
 func TestRecordsAtTheLimit(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{records: 4}")
 	for _, owner := range []string{"former", "next"} {
 		h.grant(owner, `"zones": ["shop.test"]`)
@@ -59,7 +57,6 @@ func TestRecordsAtTheLimit(t *testing.T) {
 }
 
 func TestCustomersSeeNoPaths(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{}")
 	for request, status := range map[string]int{
 		"GET /v1/zones/secret.test/rrsets":      200,
@@ -79,7 +76,6 @@ func TestCustomersSeeNoPaths(t *testing.T) {
 
 // A token that is revoked while its request arrives changes nothing.
 func TestRevokedDuringRequest(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{}")
 	h.grant("alice", `"zones": ["alice.test"]`)
 	conn, err := net.Dial("tcp", strings.TrimPrefix(h.url, "http://"))

@@ -23,7 +23,6 @@ func report(name string) string { return "GET /nic/update?myip=192.0.2.7&hostnam
 
 // The token of a customer's router never has more rights than the customer has at that moment.
 func TestRoutersOfCustomers(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{}")
 	h.grant("alice", `"zones": ["alice.test"]`)
 	h.grant("bob", `"zones": ["bob.test", "home.alice.test"]`)
@@ -58,7 +57,6 @@ func TestRoutersOfCustomers(t *testing.T) {
 }
 
 func TestRoutersEndWithConfiguredToken(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{}")
 	h.expect("configured", create("shop.test"), 201)
 	h.grantRouter("configured", "box", `"box.shop.test"`)
@@ -70,7 +68,6 @@ func TestRoutersEndWithConfiguredToken(t *testing.T) {
 }
 
 func TestLimitsOfRouters(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{records: 3}")
 	h.grant("alice", `"zones": ["alice.test"]`)
 	h.expect("alice", create("alice.test"), 201)
@@ -85,7 +82,6 @@ func TestLimitsOfRouters(t *testing.T) {
 
 // A token that gains a zone cannot restore what the former owner has deleted.
 func TestChangedTokenIsNextOwner(t *testing.T) {
-	t.Parallel()
 	h := startHoster(t, "{}")
 	h.grant("alice", `"zones": ["alice.test"]`)
 	h.expect("configured", create("shop.test"), 201)
