@@ -264,11 +264,19 @@ func (h *watchedHost) renew(from results, heard map[steering.TargetID]steering.V
 		given.Probed = append(given.Probed, p)
 	}
 
-	// Most clients have only IPv4, so IPv6 cannot save a host.
+	// Most clients have only IPv4, so IPv6 cannot save a host. Its addresses still count for min=.
 	count4, decisive := len(given.A.Addrs()), given.Probed
 	isUp := func(p steering.Probed) bool { return !p.Voted || p.Vote.State == steering.VoteUp }
 	if count4 > 0 && !slices.ContainsFunc(decisive[:count4], isUp) {
-		decisive = decisive[:count4]
+		decisive = slices.Clone(decisive)
+		best := slices.MinFunc(decisive[:count4], func(a, b steering.Probed) int {
+			return cmp.Compare(a.Vote.State, b.Vote.State)
+		})
+		for i, p := range decisive {
+			if i >= count4 && (p.Pending || p.Voted && p.Vote.State <= best.Vote.State) {
+				decisive[i] = best
+			}
+		}
 	}
 	vote := h.VoteOn(decisive, h.vote, now)
 	h.vote, h.undecided = vote, vote != nil && vote == h.vote

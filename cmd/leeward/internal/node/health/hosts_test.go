@@ -153,3 +153,34 @@ func TestHostRisesAlthoughItsAddressesKeepChanging(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+// A host is no better than its best IPv4 address, but its IPv6 addresses count for min=.
+func TestHostWithBothFamilies(t *testing.T) {
+	const up, lossy, down = steering.VoteUp, steering.VoteLossy, steering.VoteDown
+	n, _ := steering.NewNetwork(nil, steering.Check{})
+	four, six := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
+	host := &dnsserver.Host{}
+	host.A, _ = zones.NewAddresses(zones.Root, 60, []netip.Addr{four})
+	_, host.AAAA = zones.NewAddresses(zones.Root, 60, []netip.Addr{six})
+	named := &dnsserver.Hosts{ByName: map[zones.Name]*dnsserver.Host{zones.HostName("lb.test"): host}}
+
+	for _, row := range []struct {
+		least           int
+		four, six, want steering.VoteState
+	}{{1, up, down, up}, {1, down, up, down}, {1, lossy, up, lossy}, {2, lossy, up, lossy}, {2, lossy, down, down}} {
+		policy, err := steering.ParsePolicy(fmt.Sprint("v=steer1; hosts=lb.test; check=tcp://:80; min=", row.least), n)
+		if err != nil {
+			t.Fatal(err)
+		}
+		services := n.ReachOfHosts("www.example.com", policy, false).Services()
+		s := services[0]
+
+		var w hostWatch
+		w.follow(n, steering.RosterOf(services, nil), named, time.Now())
+		votes := votesByProbe{n.ProbeOf(s, four).ID: {State: row.four}, n.ProbeOf(s, six).ID: {State: row.six}}
+		w.count(nil, nil, votes, time.Now())
+		if vote, ok := w.vote(s.ID); !ok || vote.State != row.want {
+			t.Errorf("%+v: the vote is %+v", row, vote)
+		}
+	}
+}
