@@ -209,6 +209,9 @@ func TestWorldTwins(t *testing.T) {
 		{cutOrDead, "servers=ab nodes=h policy=failover", "h", "5s 60s egress h", "5s 60s hoster h"},
 		{cutOrDead, "servers=ab nodes=b witnesses=w policy=failover", "b", "5s 60s egress b", "5s 60s region b"},
 		{cutOrDead, "servers=abcd nodes=abcd upstreams=x,y,z,y policy=failover", "b", "5s 60s border y", "5s 60s others y"},
+		{cutOrDead, "servers=ab nodes=hi policy=failover with=hosts", "h", "5s 60s path a h", "5s 60s edge a h"},
+		{cutOrDead, "servers=ab nodes=b ipv6=ab policy=failover", "b", "5s 60s ipv4 b", "5s 60s firewall a ipv4"},
+		{cutOrDead, two, "b", "5s 90s crash a\n5s 60s egress b", "5s 90s host a\n5s 60s egress b"},
 		{either, "servers=abc nodes=hi policy=failover with=fallback", "h", "5s 60s hoster h", "5s 60s sealed h"},
 		{whoseLoss, "servers=ab nodes=h policy=failover", "h", "5s 60s path a h share=25", "5s 60s link a share=25"},
 		{lostState, "servers=ab nodes=h policy=failover", "h", "5s 20s refuse a\n20s 10s wipe h", "20s 10s wipe h"},
@@ -227,7 +230,8 @@ func TestWorldTwins(t *testing.T) {
 						seen[i] += fmt.Sprintln(c.Name, vote.Observer, vote.State)
 					}
 				}
-				if needed[i] = fmt.Sprint(w.network.present().site(internet, addrsOf("a")[0])); row.excuse == lostState {
+				needed[i] = fmt.Sprint(w.network.present().forClients(row.node, addrsOf("a")[0]))
+				if row.excuse == lostState {
 					needed[i] = fmt.Sprint(w.referee.wasNotified("is down"))
 				}
 			})
