@@ -279,7 +279,7 @@ func (r *Reach) chooseNearest(
 	if row == RowHealthy {
 		if v.gradeTables[r.family].ramping && r.manual == nil { // a standby may have its own data, so no ramp
 			var ramps bool
-			colo, grades, ramps = r.chooseInRamp(client, v, accepted, minPosition, colo, grades)
+			colo, grades, ramps = r.chooseInRamp(client, v, accepted, minPosition, colo)
 			position, sliced = r.policy.position(client, colo), sliced || ramps
 		}
 		grades = bestGrades(grades)
@@ -296,10 +296,10 @@ func (r *Reach) chooseNearest(
 //
 //	colos that fit                                choice               sliced
 //	one                                           this colo            no
-//	several, but the slice has returned to none   the first            yes
+//	several, but the slice has returned to none   see recoveredFirst   yes
 //	several, and the slice has returned to some   the first of these   if this colo, or one before it, is in a ramp
 func (r *Reach) chooseInRamp(
-	client *Client, v *Verdicts, accepted gradeSet, minPosition uint64, firstColo ColoIndex, firstGrades gradeSet,
+	client *Client, v *Verdicts, accepted gradeSet, minPosition uint64, firstColo ColoIndex,
 ) (colo ColoIndex, grades gradeSet, sliced bool) {
 	position := uint64(excludedPosition)
 	fits, firstRamp := 0, uint64(excludedPosition) // colos that fit; position of the first one in a ramp
@@ -323,9 +323,27 @@ func (r *Reach) chooseInRamp(
 	}
 
 	if position == excludedPosition {
-		colo, grades = firstColo, firstGrades
+		colo = r.recoveredFirst(client, v, accepted, minPosition, firstColo)
+		grades = r.gradesIn(colo, client, v) & accepted
 	}
 	return colo, grades, fits > 1 && firstRamp <= position
+}
+
+// recoveredFirst returns the colo that has had the client since all were down. That is first, unless the ramp of
+// another began clearly earlier.
+func (r *Reach) recoveredFirst(
+	client *Client, v *Verdicts, accepted gradeSet, minPosition uint64, first ColoIndex,
+) ColoIndex {
+	colo, position := first, uint64(excludedPosition)
+	limit := v.On(r, r.runs[r.firstRun(first)]).Ramp.Start.Add(-afterReconnect)
+	for i := range r.runs {
+		run, ramp := &r.runs[i], v.On(r, r.runs[i]).Ramp
+		if at := r.policy.position(client, run.Colo); at >= minPosition && at < position && ramp.Active() &&
+			ramp.Start.Before(limit) && v.gradeTables[r.family].gradeOf(run, client)&accepted != 0 {
+			colo, position = run.Colo, at
+		}
+	}
+	return colo
 }
 
 // nextColo examines the colo whose runs start at firstRun. It returns the index after the colo's last run, the accepted

@@ -260,9 +260,7 @@ func checkName(what, name string) error {
 	if name == "" {
 		return fmt.Errorf("%s without a name", what)
 	}
-	if i := strings.IndexFunc(name, func(r rune) bool {
-		return r <= ' ' || r == 0x7f || strings.ContainsRune("/:+,\"", r)
-	}); i >= 0 {
+	if strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' }) || strings.ContainsAny(name, "\x7f/:+,\"") {
 		return fmt.Errorf("%s %q: a name must not contain spaces or any of / : + , \"", what, util.Cut(name))
 	}
 	return nil

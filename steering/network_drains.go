@@ -272,11 +272,8 @@ func (n *Network) placesOf(u UplinkIndex) []Place {
 		return nil
 	}
 
-	list := []Place{Place("colo:" + n.colos[n.coloOf[u]].Name), n.placeOf(u)}
-	for _, name := range n.uplinks[u].Upstreams {
-		list = append(list, placeOfUpstream(name))
-	}
-	return list
+	list := []Place{Place("colo:" + n.ColoName(u)), n.placeOf(u)}
+	return append(list, util.Map(n.uplinks[u].Upstreams, placeOfUpstream)...)
 }
 
 // Places returns all places of the network: colos, uplinks and upstreams.

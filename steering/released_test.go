@@ -22,7 +22,7 @@ func TestJudgeAmongReleased(t *testing.T) {
 	t.Run("0.1.0", func(t *testing.T) {
 		judgeAmongReleased(t, "0.1.0", func(f *Facts) {
 			for i := range f.Sheets {
-				if f.allReportLosses() { // only the first recent observer
+				if allReportLosses(f) { // only the first recent observer
 					f.Sheets[i].Losses = nil
 				}
 			}
@@ -72,7 +72,7 @@ func refuseAll(sheets []Heard) {
 // Releases may also differ in what they find lossy, because all obey the majority of these findings. So the judge gets
 // no reason to find anything: tries never fail again.
 func avoidCorrections(n *Network, f *Facts) {
-	s := &reference{n: n, f: *f, legacy: !f.allReportLosses()}
+	s := &reference{n: n, f: *f, legacy: !allReportLosses(f)}
 	s.forgetDeadWitnesses()
 	f.Sheets = s.f.Sheets
 	for _, h := range f.Sheets {
@@ -177,4 +177,10 @@ func judgeAmongReleased(t *testing.T, version string, addOld func(*Facts)) {
 			t.Fatalf("seed %d, step %d: networks and verdicts have the digests %s, released %s", i/12, i%12, want[i], got[i])
 		}
 	}
+}
+
+// allReportLosses reports whether some observers are heard, and none of them runs release 0.1.
+func allReportLosses(f *Facts) bool {
+	fresh := util.Filter(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale })
+	return len(fresh) > 0 && !slices.ContainsFunc(fresh, func(h Heard) bool { return h.Losses == nil })
 }
