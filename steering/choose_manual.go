@@ -61,7 +61,7 @@ func (r *Reach) ManualName() string {
 //
 //	the runs that were left are   the other runs are      clients get
 //	in any state                  healthy or lossy        the other runs
-//	healthy                       all down or drained     the runs that they left, until another run recovers
+//	healthy                       unreached, or worse     the runs that they left, until another run recovers
 //	down                          all down or drained     the later rows of the chart, as usual
 func (r *Reach) demoteLeft(client *Client, v *Verdicts) {
 	left := v.left[r.manual.name]
@@ -69,17 +69,20 @@ func (r *Reach) demoteLeft(client *Client, v *Verdicts) {
 		return
 	}
 
-	demoted, hasOther := client.demoted, false
+	demoted, usable, others := client.demoted, gradeUsable, gradeSet(0)
 	for i := range r.runs {
 		run := &r.runs[i]
+		grade := v.gradeTables[r.family].gradeOf(run, client)
 		if r.manual.isLeft(i, left) && !client.lacks.has(run) {
-			demoted.add(run)
-		} else if v.gradeTables[r.family].gradeOf(run, client)&gradeUsable != 0 {
-			hasOther = hasOther || r.mayGet(client, run)
+			if demoted.add(run); grade&gradeUp != 0 {
+				usable &^= gradeUnreached // this node reaches only what clients have left
+			}
+		} else if r.mayGet(client, run) {
+			others |= grade
 		}
 	}
 
-	if hasOther {
+	if others&usable != 0 {
 		client.demoted = demoted
 	}
 }
