@@ -273,7 +273,7 @@ func (h *watchedHost) renew(from results, heard map[steering.TargetID]steering.V
 			return cmp.Compare(a.Vote.State, b.Vote.State)
 		})
 		for i, p := range decisive {
-			if i >= count4 && (p.Pending || p.Voted && p.Vote.State <= best.Vote.State) {
+			if i >= count4 && (best.Vote.State == steering.VoteDown || p.Voted && p.Vote.State != steering.VoteDown) {
 				decisive[i] = best
 			}
 		}
