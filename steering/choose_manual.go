@@ -74,7 +74,7 @@ func (r *Reach) demoteLeft(client *Client, v *Verdicts) {
 		run := &r.runs[i]
 		grade := v.gradeTables[r.family].gradeOf(run, client)
 		if r.manual.isLeft(i, left) && !client.lacks.has(run) {
-			if demoted.add(run); grade&gradeUp != 0 {
+			if demoted.add(run); grade&gradeUp != 0 && v.Blind {
 				usable &^= gradeUnreached // this node reaches only what clients have left
 			}
 		} else if r.mayGet(client, run) {
