@@ -1,9 +1,12 @@
 package steering
 
 import (
+	"cmp"
 	"math"
 	"net/netip"
 	"slices"
+
+	"leeward/internal/util"
 )
 
 // Client has the properties of a client that determine the choice of a colo.
@@ -279,7 +282,7 @@ func (r *Reach) chooseNearest(
 	if row == RowHealthy {
 		if v.gradeTables[r.family].ramping && r.manual == nil { // a standby may have its own data, so no ramp
 			var ramps bool
-			colo, grades, ramps = r.chooseInRamp(client, v, accepted, minPosition, colo)
+			colo, grades, ramps = r.chooseInRamp(client, v, accepted, minPosition)
 			position, sliced = r.policy.position(client, colo), sliced || ramps
 		}
 		grades = bestGrades(grades)
@@ -291,15 +294,14 @@ func (r *Reach) chooseNearest(
 }
 
 // chooseInRamp chooses among the usable colos while clients return gradually to one that has recovered. It takes the
-// first colo to which the client's slice has returned. firstColo is the choice without ramps. The result sliced is true
-// if other slices may get another colo.
+// first colo to which the client's slice has returned. sliced is true if other slices may get another colo.
 //
 //	colos that fit                                choice               sliced
 //	one                                           this colo            no
 //	several, but the slice has returned to none   see recoveredFirst   yes
 //	several, and the slice has returned to some   the first of these   if this colo, or one before it, is in a ramp
 func (r *Reach) chooseInRamp(
-	client *Client, v *Verdicts, accepted gradeSet, minPosition uint64, firstColo ColoIndex,
+	client *Client, v *Verdicts, accepted gradeSet, minPosition uint64,
 ) (colo ColoIndex, grades gradeSet, sliced bool) {
 	position := uint64(excludedPosition)
 	fits, firstRamp := 0, uint64(excludedPosition) // colos that fit; position of the first one in a ramp
@@ -323,24 +325,29 @@ func (r *Reach) chooseInRamp(
 	}
 
 	if position == excludedPosition {
-		colo = r.recoveredFirst(client, v, accepted, minPosition, firstColo)
+		colo = r.recoveredFirst(client, v, accepted, minPosition)
 		grades = r.gradesIn(colo, client, v) & accepted
 	}
 	return colo, grades, fits > 1 && firstRamp <= position
 }
 
-// recoveredFirst returns the colo that has had the client since all were down. That is first, unless the ramp of
-// another began clearly earlier.
-func (r *Reach) recoveredFirst(
-	client *Client, v *Verdicts, accepted gradeSet, minPosition uint64, first ColoIndex,
-) ColoIndex {
-	colo, position := first, uint64(excludedPosition)
-	limit := v.On(r, r.runs[r.firstRun(first)]).Ramp.Start.Add(-afterReconnect)
-	for i := range r.runs {
-		run, ramp := &r.runs[i], v.On(r, r.runs[i]).Ramp
-		if at := r.policy.position(client, run.Colo); at >= minPosition && at < position && ramp.Active() &&
-			ramp.Start.Before(limit) && v.gradeTables[r.family].gradeOf(run, client)&accepted != 0 {
-			colo, position = run.Colo, at
+// recoveredFirst returns the colo that has had the client since all were down. If several have recovered at about the
+// same time, it returns the first in the client's order.
+func (r *Reach) recoveredFirst(client *Client, v *Verdicts, accepted gradeSet, minPosition uint64) (colo ColoIndex) {
+	earliest, position := endOfTime, uint64(excludedPosition)
+	for _, choosing := range [...]bool{false, true} {
+		for i := range r.runs {
+			run := &r.runs[i]
+			uplink := v.ofUplink(run.Uplink).forFamily(r.family)
+			start := util.Later(uplink.Ramp.Start, cmp.Or(v.OfService(run.service), uplink).Ramp.Start)
+
+			switch at := r.policy.position(client, run.Colo); {
+			case at < minPosition, at >= position, v.gradeTables[r.family].gradeOf(run, client)&accepted == 0:
+			case start.Before(earliest):
+				earliest = start
+			case choosing && start.Sub(earliest) <= afterReconnect:
+				colo, position = run.Colo, at
+			}
 		}
 	}
 	return colo

@@ -259,6 +259,16 @@ func TestWorldRampsOnAllNodes(t *testing.T) {
 	}
 }
 
+// If servers recover one after the other, the ramp of the third does not end that of the second.
+func TestWorldKeepsOverlappingRamps(t *testing.T) {
+	s := mustParse(t, "servers=abc nodes=h policy=failover\n2s 45s refuse a\n5s 30s refuse b\n8s 12s refuse c")
+	during(t, s, 55*time.Second, func(w *world) {
+		if kept := len(w.referee.census("h", "c")); kept < censusSize*6/10 {
+			t.Errorf("%d of %d clients are still with the server that recovered first", kept, censusSize)
+		}
+	})
+}
+
 // After a second failure, the ramp takes twice as long.
 func TestWorldRampsSlowerAfterRelapse(t *testing.T) {
 	s := mustParse(t, "servers=ab nodes=h policy=failover\n5s 10s refuse a\n60s 10s refuse a")
