@@ -26,13 +26,14 @@ func (z *Zone) Resteer(network *steering.Network) *Zone {
 // lower-case owners whose RRsets differ. It contains the apex only if more than the SOA has changed there. Both
 // versions must share all other RRsets.
 func (z *Zone) updateTree(data *content, serial uint32, touched map[Name]bool) *Zone {
-	if z.content.signed || data.signed || touched[steerLabel+z.origin] || z.nodes.needsSplit() ||
+	most := 64 + data.rrsets/4 // more names would be as much work as a new tree
+	if len(touched) > most || z.content.signed || data.signed || touched[steerLabel+z.origin] || z.nodes.needsSplit() ||
 		touched[z.origin] && (z.apex.hasDNAME || data.apexSet(dns.TypeDNAME) != nil) {
 		return data.build(z.network, serial)
 	}
 
 	affected := z.affectedNames(data, touched)
-	if len(affected) > 64+data.rrsets/4 { // this would be as much work as a new tree
+	if len(affected) > most {
 		return data.build(z.network, serial)
 	}
 
@@ -188,7 +189,8 @@ func (a *affectedNames) addSubtree(top Name) {
 //	it refers to a name whose lookup may have another result       its target may be missing
 //	it is an ALIAS that leads to such a name through others        the same
 func (z *Zone) Dependents(before *Zone, changed []Name) []*RRset {
-	d := dependents{zone: z, known: map[*RRset]bool{}, searched: map[search]bool{}}
+	d := dependents{zone: z}
+	d.known, d.searched = make(map[*RRset]bool, len(changed)), make(map[search]bool, len(changed))
 	for _, name := range changed {
 		d.add(ownedBy, name)
 		was, is := before.setsAt(name), z.setsAt(name)
@@ -231,9 +233,11 @@ func (d *dependents) add(r relation, name Name) []*RRset {
 	if d.searched[search{r, name}] {
 		return nil
 	}
-	d.searched[search{r, name}] = true
 
 	found := d.zone.content.find(r, name)
+	if found != nil {
+		d.searched[search{r, name}] = true
+	}
 	for _, s := range found {
 		if !d.known[s] {
 			d.known[s], d.sets = true, append(d.sets, s)

@@ -241,11 +241,12 @@ func (l *layer) candidates(origin Name, r relation, name Name) iter.Seq[*RRset] 
 			l.index.Store(x)
 		}
 
-		bucket := x.bucket(r, []byte(name))
-		positions := x.positions[x.starts[bucket]:x.starts[bucket+1]]
-		for i, at := range positions {
-			if (i == 0 || at != positions[i-1]) && !yield(l.sets[at]) {
-				return
+		bucket, last := x.bucket(r, []byte(name)), -1
+		for i := x.starts[bucket]; i < x.starts[bucket+1]; i++ {
+			if at := int(x.positions[i]); x.relations[i] == r && at != last {
+				if last = at; !yield(l.sets[at]) {
+					return
+				}
 			}
 		}
 	}
@@ -255,17 +256,21 @@ func (l *layer) candidates(origin Name, r relation, name Name) iter.Seq[*RRset] 
 // ten octets for an RRset.
 type nameIndex struct {
 	seed      maphash.Seed
-	starts    []uint32 // where each bucket begins in positions, and where the last one ends
-	positions []uint32 // indices in the list, rising within a bucket
+	starts    []uint32   // where each bucket begins in positions, and where the last one ends
+	positions []uint32   // indices in the list, rising within a bucket
+	relations []relation // beside each position, so that a search need not read the RRsets of other relations
 }
 
 func newNameIndex(origin Name, sets []*RRset) *nameIndex {
 	x := &nameIndex{seed: maphash.MakeSeed(), starts: make([]uint32, len(sets)+1)}
-	type entry struct{ bucket, position uint32 }
+	type entry struct {
+		bucket, position uint32
+		relation         relation
+	}
 	entries, buffer := make([]entry, 0, len(sets)), make([]byte, 0, maxName)
 	for i, s := range sets {
 		s.eachRelation(origin, buffer, func(r relation, name []byte) {
-			entries = append(entries, entry{x.bucket(r, name), uint32(i)})
+			entries = append(entries, entry{x.bucket(r, name), uint32(i), r})
 		})
 	}
 
@@ -277,10 +282,10 @@ func newNameIndex(origin Name, sets []*RRset) *nameIndex {
 		x.starts[i+1] += x.starts[i]
 	}
 
-	x.positions = make([]uint32, len(entries))
+	x.positions, x.relations = make([]uint32, len(entries)), make([]relation, len(entries))
 	for _, e := range slices.Backward(entries) {
 		x.starts[e.bucket]--
-		x.positions[x.starts[e.bucket]] = e.position
+		x.positions[x.starts[e.bucket]], x.relations[x.starts[e.bucket]] = e.position, e.relation
 	}
 	return x
 }

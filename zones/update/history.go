@@ -158,7 +158,7 @@ func (b *batch) rememberOf(d *draft, r *Request, source string) {
 		before, after = setsOf(before, source), setsOf(after, source)
 		was := &node{name, withSetsOf(nil, source, missingFrom(before, after))}
 		is := &node{name, withSetsOf(nil, source, missingFrom(after, before))}
-		if len(was.sets)+len(is.sets) > 0 && len(p.records) <= roomOf(p.class)/2 {
+		if len(was.sets)+len(is.sets) > 0 {
 			p.records = is.encode(was.encode(p.records, origin), origin)
 		}
 	}
@@ -174,6 +174,9 @@ func (b *batch) rememberOf(d *draft, r *Request, source string) {
 		add(origin, []rrset{old.ns, before}, []rrset{d.head.ns, after})
 	}
 	for _, name := range slices.SortedFunc(maps.Keys(d.before), compare) {
+		if len(p.records) > roomOf(p.class)/2 {
+			break
+		}
 		add(name, d.before[name], d.changed[name])
 	}
 	if p.records == nil {
@@ -195,6 +198,9 @@ func (b *batch) rememberOf(d *draft, r *Request, source string) {
 
 // removedNotes returns the stored notes that a request is about to remove.
 func (b *batch) removedNotes(r *Request) (removed []Note) {
+	if len(b.state.storedNotes(r.Zone, b.state.Head(r.Zone)).names) == 0 {
+		return nil
+	}
 	for _, n := range r.Notes {
 		for have := range b.state.Notes(r.Zone, n.Owner) {
 			if len(n.Texts) == 0 && have.Type == n.Type && have.Kind == n.Kind {

@@ -24,6 +24,9 @@ const maxBlock = 256
 // compare compares two names from their ends, so that each name is followed by all names below it.
 func compare(a, b zones.Name) int {
 	i, j := len(a)-1, len(b)-1
+	for i >= 7 && j >= 7 && a[i-7:][:8] == b[j-7:][:8] { // names share at least their origin
+		i, j = i-8, j-8
+	}
 	for ; i >= 0 && j >= 0; i, j = i-1, j-1 {
 		if a[i] != b[j] {
 			return int(a[i]) - int(b[j])

@@ -172,7 +172,8 @@ func (s *Signer) signAll(from Source) *zones.Set {
 	if from.Network != s.network {
 		s.network, s.served = from.Network, nil // the old versions do not fit verdicts on another network
 	}
-	versions, served, inFiles := map[*zones.Zone]*zones.Zone{}, map[zones.Name]*zones.Zone{}, map[zones.Name]bool{}
+	versions := make(map[*zones.Zone]*zones.Zone, len(s.served))
+	served, inFiles := make(map[zones.Name]*zones.Zone, len(s.served)), make(map[zones.Name]bool, len(s.served))
 	var waiting *Source
 	for zone, rule := range s.zonesToSign(from) {
 		next, before := s.versions[zone], s.served[zone.Origin()]
