@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/hashicorp/raft"
 )
@@ -51,7 +52,11 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	if m.refused != nil {
 		return nil, m.refused
 	}
-	return snapshot(append(binary.BigEndian.AppendUint64(nil, m.applied), m.Machine.Snapshot()...)), nil
+	if f, ok := m.Machine.(freezer); ok {
+		return snapshot{m.applied, f.Freeze()}, nil
+	}
+	state := slices.Clone(m.Machine.Snapshot())
+	return snapshot{m.applied, func() []byte { return state }}, nil
 }
 
 func (m *machine) Restore(source io.ReadCloser) error {
@@ -76,11 +81,20 @@ func (m *machine) Restore(source io.ReadCloser) error {
 	return nil
 }
 
+// freezer is a Machine that can encode its present state later, so that entries need not wait for a large snapshot.
+type freezer interface{ Freeze() (encode func() []byte) }
+
 // snapshot is the content of a snapshot.
-type snapshot []byte
+type snapshot struct {
+	applied uint64
+	encode  func() []byte
+}
 
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
-	_, err := sink.Write(s)
+	if err := binary.Write(sink, binary.BigEndian, s.applied); err != nil {
+		return err
+	}
+	_, err := sink.Write(s.encode())
 	return err
 }
 

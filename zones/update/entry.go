@@ -60,10 +60,10 @@ func (e Entry) Empty() bool { return len(e.zones)+len(e.tokens) == 0 }
 // MarshalBinary encodes s as an Entry. Applying that Entry to an empty State gives s again.
 func (s *State) MarshalBinary() ([]byte, error) {
 	whole := func(origin zones.Name, c *content) zoneEntry {
-		return zoneEntry{origin: origin, offset: c.offset, nodes: slices.Collect(c.names.all()), head: c.head}
+		return zoneEntry{origin: origin, offset: c.offset, nodes: slices.Concat(c.names...), head: c.head}
 	}
 
-	e := Entry{}
+	e := Entry{zones: make([]zoneEntry, 0, 2*s.deleted.Len()+s.zones.Len())}
 	for _, origin := range slices.Sorted(s.deleted.Keys()) {
 		c := s.deleted.Get(origin)
 		e.zones = append(e.zones, whole(origin, c), zoneEntry{origin: origin, step: deleteZone})
@@ -136,7 +136,7 @@ func (e Entry) MarshalBinary() ([]byte, error) {
 // roughSize returns a little more than the encoded size of a usual entry. A buffer that grows would copy a large state
 // several times, while all updates wait.
 func (e Entry) roughSize() int {
-	const perZone, perSet = 128, 12
+	const perZone, perSet = 192, 12
 	size := perZone * (1 + len(e.zones) + len(e.tokens))
 	for _, z := range e.zones {
 		for _, n := range z.nodes {

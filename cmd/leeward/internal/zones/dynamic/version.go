@@ -151,8 +151,12 @@ func (m machine) Apply(entry []byte) error {
 	return nil
 }
 
-func (m machine) Snapshot() []byte {
-	return m.share(m.logged.Load())
+func (m machine) Snapshot() []byte { return m.Freeze()() }
+
+// Freeze lets the log encode a snapshot while it applies further entries.
+func (m machine) Freeze() func() []byte {
+	v := m.logged.Load()
+	return func() []byte { return m.share(v) }
 }
 
 func (m machine) Restore(snapshot []byte) error {
