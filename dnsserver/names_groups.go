@@ -147,7 +147,7 @@ func nameServices(groups []*nameGroup, of map[steering.TargetID]*ServiceNames) {
 type ManualNames struct {
 	mu     sync.Mutex
 	set    *zones.Set
-	byZone map[*zones.Zone][]*steering.Reach
+	byZone map[zones.Name][]*steering.Reach
 	index  *ManualIndex
 }
 
@@ -167,28 +167,26 @@ func (m *ManualNames) In(set *zones.Set) *ManualIndex {
 		return m.index
 	}
 
-	byZone := map[*zones.Zone][]*steering.Reach{}
-	m.index = &ManualIndex{map[string][]*steering.Reach{}, map[steering.TargetID][]*steering.Reach{},
-		map[steering.UplinkIndex][]*steering.Reach{}}
-	for zone := range set.Each() {
-		if !zone.ByAddress() {
-			continue
-		}
-
-		list, known := m.byZone[zone]
-		if !known {
+	if m.byZone == nil {
+		m.byZone = map[zones.Name][]*steering.Reach{}
+	}
+	for _, origin := range set.Changed(m.set) {
+		delete(m.byZone, origin)
+		if zone := set.Zone(origin); zone != nil && zone.ByAddress() {
 			for s := range zone.SteeredSets() {
 				if s.Reach().ManualName() != "" {
-					list = append(list, s.Reach())
+					m.byZone[origin] = append(m.byZone[origin], s.Reach())
 				}
 			}
 		}
-
-		byZone[zone] = list
-		m.index.add(list)
 	}
 
-	m.set, m.byZone = set, byZone
+	m.set = set
+	m.index = &ManualIndex{map[string][]*steering.Reach{}, map[steering.TargetID][]*steering.Reach{},
+		map[steering.UplinkIndex][]*steering.Reach{}}
+	for _, list := range m.byZone {
+		m.index.add(list)
+	}
 	return m.index
 }
 

@@ -150,12 +150,12 @@ func (n *nodes) changedSince(before *nodes, limit int) (names []Name, few bool) 
 			continue
 		}
 
-		for node := range is.all {
+		for node := range is.notIn(was) {
 			if before.findName(node.name()) != node {
 				names = append(names, node.name())
 			}
 		}
-		for node := range was.all {
+		for node := range was.notIn(is) {
 			if n.findName(node.name()) == nil {
 				names = append(names, node.name())
 			}
@@ -166,6 +166,19 @@ func (n *nodes) changedSince(before *nodes, limit int) (names []Name, few bool) 
 		}
 	}
 	return names, true
+}
+
+// notIn returns the nodes that another version of the shard does not have in the same slot. It reads no node.
+func (s *shard) notIn(other *shard) iter.Seq[*Node] {
+	return func(yield func(*Node) bool) {
+		for i := range s.buckets {
+			for slot, node := range s.buckets[i].nodes {
+				if node != nil && (i >= len(other.buckets) || other.buckets[i].nodes[slot] != node) && !yield(node) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // search returns the bucket and the slot of a name. The bucket is nil if the shard lacks the name.

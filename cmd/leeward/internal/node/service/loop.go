@@ -29,7 +29,7 @@ const judgeEvery = 250 * time.Millisecond
 const (
 	recordsPause        = 9 // times the time that the last ones took beyond quickRecords
 	quickRecords        = 3 * time.Millisecond
-	longestRecordsPause = 200 * time.Millisecond
+	longestRecordsPause = 100 * time.Millisecond
 )
 
 // newsPause is the pause after a view for new votes, as a multiple of the time that the view took. With many addresses,
@@ -47,6 +47,7 @@ func (s *Service) loop(ctx context.Context) error {
 	defer tick.Stop()
 	records := s.newRecords     // nil during a pause
 	var resume <-chan time.Time // ends the pause
+	var lastTook time.Duration
 
 	var rested <-chan time.Time // ends the pause after news; nil: there is none
 	afterNews := func() {
@@ -82,7 +83,9 @@ func (s *Service) loop(ctx context.Context) error {
 			began := time.Now()
 			s.zones.RenewRecords()
 			s.renew()
-			records, resume = nil, time.After(min(recordsPause*(time.Since(began)-quickRecords), longestRecordsPause))
+			took := time.Since(began)
+			pause := recordsPause * (min(took, lastTook) - quickRecords) // one slow change is no stream
+			records, resume, lastTook = nil, time.After(min(pause, longestRecordsPause)), took
 		case <-resume:
 			records, resume = s.newRecords, nil
 		case <-s.kernel.Unready():
