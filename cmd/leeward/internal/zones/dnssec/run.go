@@ -35,6 +35,9 @@ func (s *Signer) Run(ctx context.Context) error {
 func (s *Signer) prepareWaiting() {
 	if from := s.waiting.Swap(nil); from != nil {
 		s.Prepare(*from)
+		s.mu.Lock()
+		s.dropped = append(s.dropped, from.Set.Changed(nil)...) // even if they no longer wait
+		s.mu.Unlock()
 		s.Changed()
 	}
 }

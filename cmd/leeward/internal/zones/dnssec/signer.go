@@ -33,7 +33,7 @@ type Signer struct {
 	cache       *zones.SignatureCache
 	newVersions chan struct{}          // signals new versions, whose signatures should be made before queries need them
 	inService   atomic.Pointer[Source] // the last result of Sign
-	waiting     atomic.Pointer[Source] // zones, including a large one whose new version is still to be signed; nil: none
+	waiting     atomic.Pointer[Source] // large zones whose new versions are still to be signed; nil: none
 
 	mu            sync.Mutex
 	rules         []Rule
@@ -50,7 +50,7 @@ type Signer struct {
 	last    Source              // of the last call of Sign
 	result  *zones.Set          // of that call; nil: the next one must look at all zones
 	settled int                 // changes at that call
-	dropped []zones.Name        // zones whose keys have changed since
+	dropped []zones.Name        // zones whose keys have changed since, or that were prepared
 	files   []*zones.Zone       // the last Source.Files
 	inFiles map[zones.Name]bool // their origins
 
@@ -113,9 +113,16 @@ func (s *Signer) Sign(from Source) *zones.Set {
 	if set == nil {
 		set = s.signAll(from)
 	}
-	if s.result, s.settled, s.dropped = set, s.changes, nil; s.pending != nil || len(s.rules) == 0 {
+	if s.result, s.settled, s.dropped = set, s.changes, nil; len(s.rules) == 0 {
 		s.result = nil
 	}
+
+	var waiting *Source
+	if s.pending != nil {
+		waiting = new(from)
+		waiting.Set = zones.NewSet(util.Map(s.pending, from.Set.Zone)...)
+	}
+	s.waiting.Store(waiting)
 	s.inService.Store(&Source{Set: set, Transferred: from.Transferred})
 	util.Signal(s.newVersions)
 	return set
@@ -128,19 +135,24 @@ func (s *Signer) Pending() []zones.Name {
 	return s.pending
 }
 
-// signChanged does the work of Sign if only some zones have changed, none of which is slow to sign. Otherwise it returns
-// nil. The caller has the lock.
+// signChanged does the work of Sign if only some zones have changed. Otherwise it returns nil. The caller has the lock.
 func (s *Signer) signChanged(last, from Source) *zones.Set {
 	if s.result == nil || s.changes != s.settled || from.Network != s.network || !sameList(from.Files, last.Files) {
 		return nil
 	}
 
 	changes := map[zones.Name]*zones.Zone{}
-	for _, origin := range append(from.Set.Changed(last.Set), s.dropped...) {
+	again := slices.Concat(s.pending, s.dropped)
+	s.pending = nil
+	for _, origin := range append(from.Set.Changed(last.Set), again...) {
 		zone, before := from.Set.Zone(origin), s.served[origin]
 		rule := s.ruleFor(from, zone)
 		if rule != nil && s.versions[zone] == nil && before != nil && isSlow(zone, before, rule) {
-			return nil
+			if before = s.keepPrepared(s.versions, zone, rule); before == nil {
+				s.pending = util.AppendNew(s.pending, origin)
+				continue
+			}
+			again = append(again, origin)
 		}
 
 		if old := last.Set.Zone(origin); old != zone {
@@ -156,6 +168,13 @@ func (s *Signer) signChanged(last, from Source) *zones.Set {
 		}
 		changes[origin], s.served[origin], s.keysFromFiles[origin] = s.versions[zone], s.versions[zone], len(rule.Keys) > 0
 	}
+
+	if len(again) > 0 { // Prepare may have made versions that never went into service
+		maps.DeleteFunc(s.versions, func(zone, _ *zones.Zone) bool {
+			_, changed := changes[zone.Origin()]
+			return changed && from.Set.Zone(zone.Origin()) != zone
+		})
+	}
 	return s.result.Replace(changes)
 }
 
@@ -166,7 +185,6 @@ func (s *Signer) signAll(from Source) *zones.Set {
 	s.pending = nil
 	if len(s.rules) == 0 {
 		s.versions, s.served, s.keysFromFiles = map[*zones.Zone]*zones.Zone{}, nil, nil
-		s.waiting.Store(nil)
 		return from.Set
 	}
 	if from.Network != s.network {
@@ -174,14 +192,13 @@ func (s *Signer) signAll(from Source) *zones.Set {
 	}
 	versions := make(map[*zones.Zone]*zones.Zone, len(s.served))
 	served, inFiles := make(map[zones.Name]*zones.Zone, len(s.served)), make(map[zones.Name]bool, len(s.served))
-	var waiting *Source
 	for zone, rule := range s.zonesToSign(from) {
 		next, before := s.versions[zone], s.served[zone.Origin()]
 		inFiles[zone.Origin()] = len(rule.Keys) > 0
 		if next == nil && before != nil && isSlow(zone, before, rule) {
 			served[zone.Origin()] = before
 			if before = s.keepPrepared(versions, zone, rule); before == nil {
-				waiting, s.pending = &from, append(s.pending, zone.Origin())
+				s.pending = append(s.pending, zone.Origin())
 				continue
 			}
 		}
@@ -191,7 +208,6 @@ func (s *Signer) signAll(from Source) *zones.Set {
 		versions[zone], served[zone.Origin()] = next, next
 	}
 	s.versions, s.served, s.keysFromFiles = versions, served, inFiles
-	s.waiting.Store(waiting)
 	return from.Set.With(slices.Collect(maps.Values(served))...)
 }
 

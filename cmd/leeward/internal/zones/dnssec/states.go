@@ -163,11 +163,12 @@ func (s *States) each(after uint64, visit func(*entry) bool) (upTo uint64) {
 
 // since returns the rollovers that changed after a number, and the number of the last change.
 func (s *States) since(after uint64) (list []Rollover, last uint64) {
+	var entries []*entry // copied later, because the judging loop waits for the lock
 	last = s.each(after, func(e *entry) bool {
-		list = append(list, e.Rollover)
+		entries = append(entries, e)
 		return true
 	})
-	return list, last
+	return util.Map(entries, func(e *entry) Rollover { return e.Rollover }), last
 }
 
 // Head is a method of cluster.Ledger.
