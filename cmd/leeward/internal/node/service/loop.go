@@ -178,14 +178,6 @@ func (s *Service) zonesChanged() {
 	})
 }
 
-// signaturesChanged puts new signed versions into service, with the dynamic records that have waited for them.
-func (s *Service) signaturesChanged() {
-	s.inLoop(s.running, func() {
-		s.zones.RenewRecords()
-		s.renew()
-	})
-}
-
 // watchEdits judges the canary, and serves edits when their time has come, until the context ends.
 func (s *Service) watchEdits(ctx context.Context) error {
 	s.settings.Resume()

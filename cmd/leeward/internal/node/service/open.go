@@ -30,7 +30,7 @@ func (s *Service) open() error {
 	if err := s.openSettings(); err != nil {
 		return err
 	}
-	s.signer = openSigner(s.state, s.signaturesChanged, func() *cluster.Node { return s.node }, s.log)
+	s.signer = openSigner(s.state, func() { util.Signal(s.newRecords) }, func() *cluster.Node { return s.node }, s.log)
 	sources, err := served.Open(s.inForce.Load, s.procs, s.log)
 	if err != nil {
 		return err

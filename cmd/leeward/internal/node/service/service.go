@@ -131,7 +131,7 @@ type Service struct {
 
 	orders     sync.Mutex                        // locked while an operator's order is carried out
 	work       chan func()                       // functions that the loop calls between two views
-	newRecords chan struct{}                     // one slot: the dynamic records have changed
+	newRecords chan struct{}                     // one slot: dynamic records or signatures have changed
 	inForce    atomic.Pointer[settings.Settings] // only the loop changes them
 	ready      chan struct{}                     // closed when queries are being answered
 	judgedAt   atomic.Int64                      // when the loop last published a view, in Unix nanoseconds
