@@ -282,7 +282,8 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 	for i := range l.targets {
 		failsInside := f.Upgraded && slices.ContainsFunc(b.votes[l.targets[i].ID], func(c Counted) bool {
 			o, reports := b.lossReports[c.Observer]
-			return reports && c.Colo == n.ColoName(l.uplink) && o.Losses.lossOf(c.Vote.Target).Recent.share() >= lossyAt/2
+			return reports && c.Colo == n.ColoName(l.uplink) &&
+				o.Losses.lossOf(c.Vote.Target).Recent.share() >= lossyAt/2
 		})
 
 		for _, c := range b.votes[l.targets[i].ID] {

@@ -371,10 +371,8 @@ func (g group) with(upstreams []string, bad bool) group {
 func groupVotes(n *Network, votes []Counted, threshold VoteState) []group {
 	colos := map[string]group{} // here bad and all count nodes
 	for _, c := range votes {
-		if _, ok := n.Colo(c.Colo); !ok {
-			c.Colo = ""
-		}
-		colos[c.Colo] = colos[c.Colo].with(coloUpstreams(n, c.Colo), c.Vote.State >= threshold)
+		colo := n.coloOfMember(Member{Colo: c.Colo})
+		colos[colo] = colos[colo].with(coloUpstreams(n, colo), c.Vote.State >= threshold)
 	}
 
 	groups := map[string]group{}

@@ -195,7 +195,9 @@ func (l *Log) Changes(kind Kind, on, node string, since time.Time) int {
 // Accused reports whether a thing was ever in trouble after a time.
 func (l *Log) Accused(kind Kind, on string, since time.Time) bool {
 	r := Report{Kind: kind, On: on}
-	return slices.ContainsFunc(l.timelines[r.subject()], func(e Event) bool { return e.At.After(since) && e.isTrouble() })
+	return slices.ContainsFunc(l.timelines[r.subject()], func(e Event) bool {
+		return e.At.After(since) && e.isTrouble()
+	})
 }
 
 // Measured reports whether there is a report of kind Agreed or Moved about a thing since a given time. If on is "", a
