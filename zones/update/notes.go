@@ -161,8 +161,8 @@ func (s *State) draftNotes(r *Request) *draft {
 	in := notesOrigin(r.Zone, r.Order == Create || head != nil)
 	d := newDraft(zones.Unready(in, ""), stored)
 	for _, n := range r.Notes {
-		if len(n.Texts)+len(stored.names)+len(d.changed) == 0 { // each replaced RRset removes its notes, and few have any
-			continue
+		if len(n.Texts)+len(stored.names)+len(d.changed) == 0 {
+			continue // each replaced RRset removes its notes, and few have any
 		}
 		name := notesName(in, n.Owner)
 		d.setSets(name, n.putInto(d.sets(name)))
