@@ -147,9 +147,12 @@ func newMove(t *testing.T) *move {
 
 	m.hoster = m.startKnot(t, "example.com.", hoster4, hosterRecords+oldSite)
 	m.registry = m.startKnot(t, "com.", com4, registryRecords+oldDelegation+m.hoster.ds+"\n")
+
+	// Unbound may need 2 s to give up on a dead name server. By default it then discards its reply, and counts on a
+	// second query. These clients ask only once.
 	m.startProgram(t, resolver4, nameserver.Unbound(nameserver.Config{
 		Options: []string{"do-ip6: no", "aggressive-nsec: yes", fmt.Sprintf("cache-max-ttl: %.0f", cacheTime.Seconds()),
-			fmt.Sprintf("trust-anchor: %q", strings.Join(strings.Fields(m.registry.ds), " "))},
+			"discard-timeout: 0", fmt.Sprintf("trust-anchor: %q", strings.Join(strings.Fields(m.registry.ds), " "))},
 		Zones: []nameserver.Zone{{Name: "com", From: []netip.AddrPort{netip.MustParseAddrPort(at53(com4))}}},
 	}))
 	until(t, "a validated answer", func() bool {
