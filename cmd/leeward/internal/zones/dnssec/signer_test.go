@@ -48,6 +48,25 @@ func TestLargeZone(t *testing.T) {
 	}
 }
 
+// A large update leaves the files as they are. It waits for its signatures, and the next update builds on them.
+func TestLargeUpdate(t *testing.T) {
+	s := New(Options{Now: time.Now, Logger: slog.New(slog.DiscardHandler), Changed: func() {}})
+	s.Configure([]Rule{{Secrets: []signing.Secret{{1}}, Algorithm: signing.ECDSAP256}})
+	files, updated := []*zones.Zone{parseLarge(t, 1, "")}, parseLarge(t, 2, "")
+	expect := func(z *zones.Zone, serial uint32, pending int) {
+		t.Helper()
+		got := s.Sign(Source{Set: zones.NewSet(z), Files: files}).Zone(z.Origin()).FileSerial()
+		if got != serial || len(s.Pending()) != pending {
+			t.Errorf("serial %d with %d pending, want %d with %d", got, len(s.Pending()), serial, pending)
+		}
+	}
+
+	expect(files[0], 1, 0)
+	expect(updated, 1, 1)
+	s.prepareWaiting()
+	expect(withName(t, updated), 3, 0)
+}
+
 // TestSmallChange: a new version of a large zone goes into service at once if few names have changed. Dynamic updates may come faster
 // than such a zone can be signed as a whole.
 func TestSmallChange(t *testing.T) {
