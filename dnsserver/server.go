@@ -110,7 +110,7 @@ func (s *Server) answerNow(
 		rcode = a.respond()
 	}
 
-	if a.chose && a.view.Contact != nil && a.view.Contact.note(client) && a.view.Waits {
+	if a.chose && a.view.Contact != nil && a.view.Contact.note(client) && a.view.Waits && (a.manual || a.view.AllWait) {
 		batch.queries.n-- // it is counted with its answer
 		return nil, s.hold(msg, responder{client: client, manual: a.manual}, transport)
 	}

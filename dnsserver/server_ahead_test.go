@@ -138,6 +138,7 @@ func TestAheadMayDiffer(t *testing.T) {
 
 		{"Contact", func(v *View) { v.Contact = NewContact(nil) }, false}, // a node that is cut off answers only from its sockets
 		{"Waits", func(v *View) { v.Waits = true }, false},
+		{"AllWait", func(v *View) { v.AllWait = true }, false},
 	} {
 		tested[row.field] = true
 		view := *w.server.View()

@@ -44,10 +44,12 @@ type View struct {
 	MovesClients bool     // the evidence moves clients, because beacon.mode is on
 	Lookups      *Lookups // records the resolvers that ask for unique names without a client subnet; may be nil
 
-	// Contact records queries for steered names. It may be nil. If Waits is true, such queries from other
-	// hosts are held until a later view, because this node may not know yet what the other nodes have decided.
+	// Contact records queries for steered names. It may be nil. If Waits is true, those from other hosts for names with
+	// return=manual are held until a later view, because this node may not know yet what the other nodes have decided.
+	// AllWait extends this to all steered names.
 	Contact *Contact
 	Waits   bool
+	AllWait bool
 
 	// Incomplete means that the zones may lack dynamic records. The server then answers SERVFAIL instead of saying that
 	// something does not exist, and transfers none of the zones that can have such records.

@@ -35,10 +35,10 @@ func TestContact(t *testing.T) {
 
 		w.server.Publish(&waiting)
 		if _, later := w.server.answerNow(new(batchState), plain, client, UDP, out); later != nil {
-			t.Errorf("%s: a name without return=manual waits", sender)
+			t.Errorf("%s: a name without steering waits", sender)
 		}
 		if _, anyone := view.Contact.Asked(); anyone {
-			t.Errorf("%s: a name without return=manual counts", sender)
+			t.Errorf("%s: a name without steering counts", sender)
 		}
 		if _, later := w.server.answerNow(new(batchState), manual, client, UDP, out); (later != nil) != other {
 			t.Errorf("%s: waits: %t", sender, !other)
@@ -56,5 +56,21 @@ func TestContact(t *testing.T) {
 				t.Errorf("the view waits for %s: %d octets after %s", waits, len(response), took)
 			}
 		})
+	}
+}
+
+func TestOtherNamesWaitOnlyIfAllDo(t *testing.T) {
+	w := worldOfServers(t, "check=tcp://:80; policy=failover; order=A4+[A6],B4+[B6]", "A4 B4 A6 B6")
+	w.publish(w.serverFacts(t, ""))
+	query := kindOfAnswer{name: "www.servers.example.", qtype: dns.TypeA}.pack(t)
+
+	for _, all := range []bool{false, true} {
+		view := *w.server.View()
+		view.Contact, view.Waits, view.AllWait = NewContact(nil), true, all
+		w.server.Publish(&view)
+		_, later := w.server.answerNow(new(batchState), query, netip.MustParseAddr("10.0.0.1"), UDP, nil)
+		if remote, _ := view.Contact.Asked(); !remote || (later != nil) != all {
+			t.Errorf("all wait: %t; the query counts: %t; it waits: %t", all, remote, later != nil)
+		}
 	}
 }

@@ -23,13 +23,17 @@ import (
 //	none              was meetTime ago or more       alone: its verdicts count
 //	none              is younger, or there is none   cut off: it decides nothing that lasts
 //
-// A node that was cut off, and hears another or regains a host, stays so until settleTime after its first contact. In this time it learns
-// what the others have decided.
+// A node that was cut off, and hears another or regains a host, stays so until settleTime after its first contact. In
+// this time it learns what the others have decided.
+//
+// Meanwhile it holds queries for names with return=manual. It holds those for other steered names only with a sign that
+// its own link has failed. Otherwise the other name server may be dead, and resolvers have already waited for that.
 
 const (
 	lateBeat   = 1250 * time.Millisecond // heartbeats come each second
 	meetTime   = 600 * time.Millisecond  // lost members are called five times a second
 	settleTime = 2 * time.Second
+	steadyTime = 5 * time.Second // queries that have come without a pause for so long do not stop by chance
 )
 
 // contact is what a node knows of its link since it last heard another node.
@@ -41,6 +45,7 @@ type contact struct {
 	askedOver         [2]time.Time       // see steering.Facts.Asked
 	met               bool               // its link has returned: it has heard another node, or a silent host has answered
 	cutOff, wasCutOff bool
+	ownLink           bool // there is a sign that its own link has failed
 }
 
 // isReturning reports whether a node that was cut off has just had its first contact.
@@ -48,9 +53,40 @@ func (c *contact) isReturning(now time.Time) bool {
 	return c.wasCutOff && now.Sub(c.first) < settleTime
 }
 
+// traffic is the last time span in which queries came as regularly as heartbeats.
+type traffic struct {
+	answers  uint64
+	from, to time.Time
+}
+
+func (t *traffic) note(answers uint64, now time.Time) {
+	if answers == t.answers {
+		return
+	}
+	if now.Sub(t.to) > lateBeat {
+		t.from = now
+	}
+	t.answers, t.to = answers, now
+}
+
+// stoppedAt reports whether steady queries have stopped together with the heartbeats, which were missed at a time.
+func (t *traffic) stoppedAt(missed time.Time) bool {
+	return t.to.Sub(t.from) >= steadyTime && missed.Sub(t.to).Abs() <= settleTime
+}
+
+func (m *Monitor) steeredAnswers() (sum uint64) {
+	for colo := range len(m.in.Network.Colos()) + 1 {
+		for row := range steering.Row(steering.Rows) {
+			sum += m.tally.Count(steering.ColoIndex(colo), row+1)
+		}
+	}
+	return sum
+}
+
 // watchContact applies the chart. It returns what the view needs to notice queries, or nil.
 func (m *Monitor) watchContact() *dnsserver.Contact {
 	c, now, silence := &m.contact, m.now(), time.Duration(1<<62)
+	m.traffic.note(m.steeredAnswers(), now)
 	settled := !c.first.IsZero() && now.Sub(c.first) >= settleTime
 	for _, h := range m.cluster.Sheets() {
 		if !m.isContact(h.Sheet) {
@@ -86,13 +122,14 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 	}
 	if c.isReturning(now) && !c.met && (hears || m.prober.Regained().After(c.since)) {
 		m.prober.Forget(c.since)
-		c.met, c.cutOff = true, true
+		c.met, c.cutOff, c.ownLink = true, true, true
 	}
 
 	switch {
 	case c.first.IsZero():
 		c.cutOff = silence > m.in.Config.Steering.Stale && now.Sub(c.since) >= time.Second
 		c.wasCutOff = c.cutOff
+		c.ownLink = c.cutOff && (c.ownLink || m.traffic.stoppedAt(c.since) || m.Verdicts().Blind)
 	case now.Sub(c.first) >= settleTime, !c.met && now.Sub(c.first) >= meetTime:
 		c.cutOff = false
 	}

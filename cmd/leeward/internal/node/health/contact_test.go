@@ -30,7 +30,7 @@ _steer.www TXT "v=steer1; check=tcp://:80; policy=failover; order=192.0.2.1,192.
 
 // The test has the rows of the chart above watchContact. Each letter is a second in which the node misses no other node
 // (h), gets a query from another host (q) or from its own (o), or has no contact (.). Then it is connected (c), alone
-// (a) or cut off (x).
+// (a), cut off (x), or cut off with a sign that its own link has failed (X). In a second b, both h and q apply.
 func TestContact(t *testing.T) {
 	query, err := new(dns.Msg).SetQuestion("www.example.com.", dns.TypeA).Pack()
 	if err != nil {
@@ -46,6 +46,7 @@ func TestContact(t *testing.T) {
 		t.Fatal(err)
 	}
 	senders := map[rune]netip.Addr{'q': netip.MustParseAddr("198.51.100.1"), 'o': netip.MustParseAddr("192.0.2.1")}
+	senders['b'] = senders['q']
 
 	for _, row := range []struct{ what, events, want string }{
 		{"it hears another node", "hhh", "ccc"},
@@ -54,7 +55,9 @@ func TestContact(t *testing.T) {
 		{"its own queries are no contact", "h.ooo", "caxxx"},
 		{"queries go on", "h.q....", "caaaaaa"},
 		{"the first query after a cut", "h...q...", "caxxxaaa"},
-		{"the link returns", "h...hhhh", "caxxxxcc"},
+		{"the link returns", "h...hhhh", "caxxXXcc"},
+		{"steady queries stop with the heartbeats", "bbbbbbb..o.", "cccccccaXXX"},
+		{"a few queries stop", "bbb...", "cccaxx"},
 		{"a second cut", "h.qh..", "caacax"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -65,14 +68,15 @@ func TestContact(t *testing.T) {
 			cfg := &config.Config{Cluster: &config.Cluster{}}
 			cfg.Steering.Stale = 2500 * time.Millisecond
 			m := &Monitor{self: steering.Member{Name: "ns1"}, cluster: node, now: time.Now,
-				prober: probe.New(probe.Options{}),
-				in:     &settings.Settings{Config: cfg}, own: []netip.Addr{senders['o']}}
+				prober: probe.New(probe.Options{}), tally: dnsserver.NewTally(network),
+				in: &settings.Settings{Config: cfg, Network: network}, own: []netip.Addr{senders['o']}}
+			m.verdicts.Store(steering.Judge(network, steering.Facts{}))
 
 			var got strings.Builder
 			server := dnsserver.New()
 			for _, event := range row.events {
 				time.Sleep(time.Second)
-				if cfg.Cluster.Join = nil; event != 'h' { // the node does not run, so it hears none of its peers
+				if cfg.Cluster.Join = nil; event != 'h' && event != 'b' { // the node does not run, so it hears none of its peers
 					cfg.Cluster.Join = []string{"127.0.0.2:7946"}
 				}
 				if sender, ok := senders[event]; ok {
@@ -81,8 +85,10 @@ func TestContact(t *testing.T) {
 
 				contact := m.watchContact()
 				server.Publish(&dnsserver.View{Contact: contact, Zones: zones.NewSet(zone), UDPSize: 1232,
-					Network: network, Tally: dnsserver.NewTally(network), Verdicts: steering.Judge(network, steering.Facts{})})
+					Network: network, Tally: m.tally, Verdicts: m.Verdicts()})
 				switch {
+				case m.CutOff() && m.contact.ownLink:
+					got.WriteByte('X')
 				case m.CutOff():
 					got.WriteByte('x')
 				case contact == nil:

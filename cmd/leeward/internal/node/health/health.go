@@ -52,6 +52,7 @@ type Monitor struct {
 	recalled recalled
 	own      []netip.Addr // of this host
 	contact  contact
+	traffic  traffic
 	onlyNear bool          // see watchContact
 	behind   time.Duration // the cluster's time minus this host's
 }

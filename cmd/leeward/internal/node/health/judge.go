@@ -28,7 +28,7 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 		return
 	}
 	view.Contact = m.watchContact()
-	view.Waits = m.CutOff()
+	view.Waits, view.AllWait = m.CutOff(), m.contact.ownLink
 	m.shareVotes(services, view.Hosts)
 
 	rules := in.Config.Steering
