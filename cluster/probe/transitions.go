@@ -12,6 +12,7 @@ import (
 //
 //	vote                                    results                                                      new vote
 //	none, up or lossy                       enough consecutive failures                                  down
+//	none, presumed down                     a failure, after twice the probes to rise or fall            down
 //	none, presumed down                     Check.Rise consecutive regular successes                     up
 //	none, presumed down                     other                                                        none
 //	none                                    a success                                                    up
@@ -25,6 +26,8 @@ func (h *history) nextState(now time.Time) (steering.VoteState, bool) {
 	state := h.vote.State
 	switch {
 	case (!h.voted || state != steering.VoteDown) && h.failures >= h.failuresToFall():
+		return steering.VoteDown, true
+	case !h.voted && h.presumed && h.failures > 0 && h.losses.known >= 2*max(h.rules.rise, h.rules.fall):
 		return steering.VoteDown, true
 	case !h.voted && h.presumed:
 		return steering.VoteUp, h.passes >= h.rules.rise

@@ -28,6 +28,7 @@ func TestTargetPresumedDownHasToRise(t *testing.T) {
 		{"slow ones too", "SSSSS", "up"},
 		{"those of rechecks do not count", "PPPPpppp", "none"},
 		{"a failure starts the count anew", "PPPPFPPPP", "none"},
+		{"it keeps failing in part", "PPPFPPPFPPPF", "down lost"},
 		{"five failures are not enough to fall", "FFFFF", "none"},
 		{"six are", "FFFFFF", "down lost"},
 		{"and rise like any", "FFFFFFPPPPP", "up"},
