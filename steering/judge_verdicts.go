@@ -113,6 +113,15 @@ type Counted struct {
 	fromElsewhere bool // another node does
 }
 
+func (c Counted) isBad() bool { return c.Vote.State != VoteUp }
+
+// Untested reports whether an address is up only by the word of its own node, because the others may have a bad line.
+func (v *Verdict) Untested() bool {
+	outside := util.Filter(v.Votes, func(c Counted) bool { return c.Fresh && c.isOutside() })
+	return v.Measured == Up && len(outside) > 0 &&
+		!slices.ContainsFunc(outside, func(c Counted) bool { return !c.doubted || c.Doubt != "" || !c.Vote.Silent() })
+}
+
 // reachedAfter reports whether the observer found the target up when it was last heard, and that was after a time.
 func (c Counted) reachedAfter(t, now time.Time) bool {
 	return c.Vote.State == VoteUp && !c.Vote.Turning && now.Sub(t) > c.Age
@@ -317,7 +326,7 @@ func (v *Verdicts) Suppose(down, drained []UplinkIndex) *Verdicts {
 		network:   v.network,
 		homeColo:  v.homeColo,
 	}
-	w.left, w.flaws, w.Hosters, w.before03 = v.left, v.flaws, v.Hosters, v.before03
+	w.left, w.flaws, w.Hosters, w.before03, w.Blind = v.left, v.flaws, v.Hosters, v.before03, v.Blind
 
 	for u := range w.Uplinks {
 		w.Uplinks[u].copyFamilies()
@@ -603,7 +612,7 @@ func (v *Verdicts) ChoosesLike(w *Verdicts) bool {
 		return v == w
 	}
 	if v.network != w.network || v.homeColo != w.homeColo || v.allocation != w.allocation ||
-		len(v.Services) != len(w.Services) ||
+		len(v.Services) != len(w.Services) || v.Blind != w.Blind ||
 		!slices.EqualFunc(v.partial, w.partial, func(a, b partialDrain) bool { return a.count == b.count }) {
 		return false
 	}

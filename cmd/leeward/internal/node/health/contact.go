@@ -59,11 +59,12 @@ type traffic struct {
 	from, to time.Time
 }
 
-func (t *traffic) note(answers uint64, now time.Time) {
+// note takes the count of answers. If cut is true, a pause is no sign of a quiet zone.
+func (t *traffic) note(answers uint64, cut bool, now time.Time) {
 	if answers == t.answers {
 		return
 	}
-	if now.Sub(t.to) > lateBeat {
+	if now.Sub(t.to) > lateBeat && !cut {
 		t.from = now
 	}
 	t.answers, t.to = answers, now
@@ -86,7 +87,7 @@ func (m *Monitor) steeredAnswers() (sum uint64) {
 // watchContact applies the chart. It returns what the view needs to notice queries, or nil.
 func (m *Monitor) watchContact() *dnsserver.Contact {
 	c, now, silence := &m.contact, m.now(), time.Duration(1<<62)
-	m.traffic.note(m.steeredAnswers(), now)
+	m.traffic.note(m.steeredAnswers(), c.ownLink, now)
 	settled := !c.first.IsZero() && now.Sub(c.first) >= settleTime
 	for _, h := range m.cluster.Sheets() {
 		if !m.isContact(h.Sheet) {
@@ -101,7 +102,9 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 	}
 
 	hears := silence <= lateBeat || !m.in.Config.Cluster.HasPeers()
-	if c.queries == nil {
+	m.hasHeard = m.hasHeard || hears
+	lostAgain := !hears && !c.first.IsZero() && !c.cutOff && now.Sub(c.last) > lateBeat && m.traffic.stoppedAt(now)
+	if c.queries == nil || lostAgain {
 		if !hears {
 			*c = contact{queries: dnsserver.NewContact(m.own), since: now}
 		}
@@ -129,7 +132,7 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 	case c.first.IsZero():
 		c.cutOff = silence > m.in.Config.Steering.Stale && now.Sub(c.since) >= time.Second
 		c.wasCutOff = c.cutOff
-		c.ownLink = c.cutOff && (c.ownLink || m.traffic.stoppedAt(c.since) || m.Verdicts().Blind)
+		c.ownLink = c.cutOff && (c.ownLink || !m.hasHeard || m.traffic.stoppedAt(c.since) || m.Verdicts().Blind)
 	case now.Sub(c.first) >= settleTime, !c.met && now.Sub(c.first) >= meetTime:
 		c.cutOff = false
 	}

@@ -57,7 +57,9 @@ func TestContact(t *testing.T) {
 		{"the first query after a cut", "h...q...", "caxxxaaa"},
 		{"the link returns", "h...hhhh", "caxxXXcc"},
 		{"steady queries stop with the heartbeats", "bbbbbbb..o.", "cccccccaXXX"},
-		{"a few queries stop", "bbb...", "cccaxx"},
+		{"a few queries stop", "bbhhbb...", "ccccccaxx"},
+		{"steady queries stop after the heartbeats", "bbbqqqqq....", "cccaaaaaaaXX"},
+		{"it starts without contact", "...", "aXX"},
 		{"a second cut", "h.qh..", "caacax"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -53,6 +53,7 @@ type Monitor struct {
 	own      []netip.Addr // of this host
 	contact  contact
 	traffic  traffic
+	hasHeard bool          // another node, since the start
 	onlyNear bool          // see watchContact
 	behind   time.Duration // the cluster's time minus this host's
 }
@@ -217,6 +218,12 @@ func reportDoubts(f *api.Findings, v *steering.Verdicts) {
 	}
 	for i := range v.Uplinks {
 		report(&v.Uplinks[i])
+	}
+
+	at := slices.IndexFunc(v.Services, func(s steering.ServiceVerdict) bool { return s.Untested() })
+	if at >= 0 && !v.Blind {
+		f.Warn("no node can tell whether clients reach %s: those that probe it from outside lose other hosts, too",
+			v.Services[at].Label()).Do("check the network of these nodes: leeward status --votes")
 	}
 }
 
