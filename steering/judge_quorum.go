@@ -79,7 +79,7 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (fo
 	}
 
 	// Add to the reason what limits the verdict: too few voters, or votes that were left out.
-	bad := util.Filter(used, func(c Counted) bool { return c.Vote.State != VoteUp })
+	bad := util.Filter(used, Counted.isBad)
 	foundSilence := func(c Counted) bool { return c.Vote.unanswered() || !was.answers && c.Vote.Detail == "" }
 	if found.state > Up && outside && (len(bad) == 1 || down.alone) && slices.ContainsFunc(bad, foundSilence) {
 		found.reason += "; " + OneNode
@@ -386,17 +386,8 @@ func groupVotes(n *Network, votes []Counted, threshold VoteState) []group {
 // tally counts the provider groups that do not use the upstream excluded. The result of is their number, and bad is the
 // number for which majorityBad is true.
 func tally(groups []group, excluded string) (bad, of int) {
-	for i := range groups {
-		if excluded != "" && slices.Contains(groups[i].upstreams, excluded) {
-			continue
-		}
-
-		of++
-		if groups[i].majorityBad() {
-			bad++
-		}
-	}
-	return bad, of
+	counts := func(g group) bool { return excluded == "" || !slices.Contains(g.upstreams, excluded) }
+	return util.Count(groups, func(g group) bool { return counts(g) && g.majorityBad() }), util.Count(groups, counts)
 }
 
 // coloUpstreams returns the upstreams of a colo, sorted, or nil if the network does not have the colo.

@@ -99,29 +99,15 @@ func uplinkRamp(n *Network, u UplinkIndex, measured State, targets []targetVerdi
 // After one failure, the ramp takes the time Facts.Ramp. Each further failure doubles this time, up to maxRampFactor
 // times Facts.Ramp. The number of failures is the median of Vote.Falls among the votes that rose.
 func targetRamp(counted []Counted, f Facts) Ramp {
-	up := 0
-	var rose []Vote
-	for _, c := range counted {
-		if c.Vote.State != VoteUp || c.fromItself && !c.Vote.Rose {
-			continue
-		}
-
-		up++
-		if c.Vote.Rose {
-			rose = append(rose, c.Vote)
-		}
-	}
-
-	if f.Ramp <= 0 || 2*len(rose) <= up {
+	up := util.Filter(counted, func(c Counted) bool { return c.Vote.State == VoteUp && (c.isOutside() || c.Vote.Rose) })
+	rose := util.Filter(util.Map(up, func(c Counted) Vote { return c.Vote }), func(v Vote) bool { return v.Rose })
+	if f.Ramp <= 0 || 2*len(rose) <= len(up) {
 		return Ramp{}
 	}
 
 	start := median(rose, func(a, b Vote) int { return a.Since.Compare(b.Since) }).Since
 	falls := median(rose, func(a, b Vote) int { return int(a.Falls) - int(b.Falls) }).Falls
-	length := f.Ramp * maxRampFactor
-	if falls <= 4 { // a fifth failure would make it 16 times as long
-		length = min(length, f.Ramp<<(max(falls, 1)-1))
-	}
+	length := f.Ramp * min(maxRampFactor, time.Duration(1)<<min(max(falls, 1)-1, maxRampFactor))
 
 	if start.Sub(f.Now) > length {
 		return Ramp{}

@@ -162,12 +162,8 @@ func (v *Verdicts) markAtRisk() {
 
 			uplink := &v.Uplinks[u]
 			uplink.markAtRisk(name)
-			if uplink.Families == nil {
-				continue
-			}
-
 			for f, failing := range v.Upstreams[i].failingFamilies {
-				if failing {
+				if failing && uplink.Families != nil {
 					uplink.Families[f].markAtRisk(name)
 				}
 			}
@@ -422,10 +418,7 @@ func twiceAsHigh(down, of, elsewhereDown, elsewhereOf int) bool {
 
 // betterThan reports whether the upstream counted in s explains the outage better than the one counted in other.
 func (s uplinkCount) betterThan(other uplinkCount) bool {
-	if s.healthy != other.healthy {
-		return s.healthy < other.healthy
-	}
-	return len(s.down) > len(other.down)
+	return s.healthy < other.healthy || s.healthy == other.healthy && len(s.down) > len(other.down)
 }
 
 // countUplinks counts the measured uplinks through an upstream, and all others. It skips uplinks that a failing

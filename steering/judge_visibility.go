@@ -73,13 +73,11 @@ func visibilityOf(n *Network, colo string, votes []Vote) (s visibility) {
 	return s
 }
 
-// observersWhere returns the names of the observers whose visibility satisfies a condition.
+// observersWhere reports for each observer whether its visibility satisfies a condition.
 func observersWhere(n *Network, sheets []Heard, is func(visibility) bool) map[string]bool {
 	names := map[string]bool{}
 	for _, h := range sheets {
-		if is(visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes)) {
-			names[h.Sheet.Observer] = true
-		}
+		names[h.Sheet.Observer] = is(visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes))
 	}
 	return names
 }
