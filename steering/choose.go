@@ -298,12 +298,12 @@ func (r *Reach) chooseNearest(
 //
 //	colos that fit                                choice               sliced
 //	one                                           this colo            no
-//	several, but the slice has returned to none   see recoveredFirst   yes
+//	several, and recoveredFirst has an earlier    that one             yes
 //	several, and the slice has returned to some   the first of these   if this colo, or one before it, is in a ramp
 func (r *Reach) chooseInRamp(
 	client *Client, v *Verdicts, accepted gradeSet, minPosition uint64,
 ) (colo ColoIndex, grades gradeSet, sliced bool) {
-	position := uint64(excludedPosition)
+	position, hasAll := uint64(excludedPosition), false
 	fits, firstRamp := 0, uint64(excludedPosition) // colos that fit; position of the first one in a ramp
 	for i := 0; i < len(r.runs); {
 		this := r.runs[i].Colo
@@ -320,13 +320,14 @@ func (r *Reach) chooseInRamp(
 			firstRamp = min(firstRamp, at)
 		}
 		if uint8(client.Key.Slice()) < back && at < position {
-			position, colo, grades = at, this, grade
+			position, colo, grades, hasAll = at, this, grade, back == Slices
 		}
 	}
 
-	if position == excludedPosition {
-		colo = r.recoveredFirst(client, v, accepted, minPosition)
-		grades = r.gradesIn(colo, client, v) & accepted
+	if !hasAll {
+		if first := r.recoveredFirst(client, v, accepted, minPosition); r.policy.position(client, first) < position {
+			colo, grades = first, r.gradesIn(first, client, v)&accepted
+		}
 	}
 	return colo, grades, fits > 1 && firstRamp <= position
 }

@@ -107,9 +107,9 @@ type Departure struct {
 // The first row that fits applies:
 //
 //	case                                                                                clients leave it
-//	no other address or colo is usable, so clients have not moved                       no
+//	no other address or colo is usable, or it has only just recovered                   no
 //	AAAA follows A, and A has a usable address                                          no
-//	it is usable, is drained, or has only a stale verdict                               no
+//	it is usable, is drained, or has only a stale or damped verdict                     no
 //	no pin names it, and it has weight 0 or comes later in order= than the one in use   no: it had no clients
 //	this node has only just heard the others, or is doubtful and lacks votes            not yet
 //	it still fails, and the others may have failed with it                              not yet
@@ -142,6 +142,10 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 		return v.gradeTables[r.family].gradeOf(&run, client)&accepted != 0 &&
 			!slices.ContainsFunc(v.On(r, run).Votes, isFalling)
 	})
+	served := slices.ContainsFunc(r.runs, func(run Run) bool {
+		justRose := len(v.On(r, run).changes) > 0 && v.now.Sub(v.On(r, run).measuredSince) < afterReconnect
+		return v.gradeTables[r.family].gradeOf(&run, client)&accepted != 0 && !justRose
+	})
 
 	// A server that fell silent with another seems to be up for this time. It ends before the other can recover.
 	check := v.network.check
@@ -158,14 +162,15 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 		drained := v.gradeTables[r.family].gradeOf(&run, client)&(gradeDrained|gradeDrainedDown) != 0
 
 		switch {
-		case accepted == 0, grades[unit]&(accepted|gradeUp) != 0, drained, verdict.Stale && !verdict.unreached:
+		case !served, grades[unit]&(accepted|gradeUp) != 0, drained, verdict.Stale && !verdict.unreached:
 		case verdict.unreached && verdict.Measured == Unknown:
+		case verdict.failure == gradeRecovering && !slices.ContainsFunc(verdict.Votes, Counted.isBad):
 		case r.manual.isLeft(i, left) && verdict.State <= Up, r.isStandby(i), r.rankOf(i) > last && !pinned:
 		case v.hasJustJoined() && v.self != "" && v.Alone == "", len(v.unread) > 0 && v.trust[v.self][r.family].doubtful:
 		case verdict.failure != gradeRecovering && (shaky || verdict.failedWithin(wait, v.now)):
 		default:
 			reason := verdict.Reason
-			if verdict.State <= Up {
+			if verdict.State <= Up && !verdict.unreached {
 				reason = cmp.Or(r.FlawOf(run, *client, v).String(), belowMin)
 			}
 

@@ -343,16 +343,21 @@ func (v *Verdicts) measure(
 
 	// A server's own node reaches it even if nobody else does. So its word alone ends no silence, and is no first verdict.
 	onlyItself := len(targets) == 1 && targets[0].state == Up && !slices.ContainsFunc(targets[0].counted, Counted.isOutside)
+	withdrawn := func() bool { // a node with another check would still name a closed port
+		return len(verdict.Votes) == 1 && len(v.unread) == 0 && f.Now.Sub(before.Seen) > sameTrouble/2 &&
+			f.checksDiffer(v.index.roster, of[0].ID)
+	}
 	switch {
-	case onlyItself && before.outlasts(verdict.Votes, f.Now):
+	case onlyItself && before.outlasts(verdict.Votes, f.Now) && !withdrawn():
 		verdict.useLast(before, false, f.Now)
 		verdict.failure = gradeHidden
 	case onlyItself && (before == nil || before.Measured == Unknown) && f.Pending != nil && f.Pending(of[0].ID):
 		verdict.Reason = "no vote heard yet"
 	case len(targets) > 0:
 		verdict.conclude(targets, before, f.Now)
-		if verdict.failure == gradeSilent && u == NoUplink && len(targets[0].counted) == 1 &&
-			slices.Contains(v.unread, f.nodeAt(of[0].Addr)) {
+		inside := func(c Counted) bool { return f.Upgraded && c.Fresh && !c.Blind && c.Vote.State == VoteUp }
+		if verdict.failure == gradeSilent && len(targets[0].counted) == 1 &&
+			(u == NoUplink && slices.Contains(v.unread, f.nodeAt(of[0].Addr)) || slices.ContainsFunc(votes[of[0].ID], inside)) {
 			verdict.failure = gradeHidden // its node is heard, and would report a failure
 		}
 		verdict.unreached = onlyItself && unplugged && targets[0].counted[0].Observer == f.Self.Name

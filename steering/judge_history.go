@@ -245,7 +245,7 @@ type basis struct {
 // the same.
 func (s *ServiceVerdict) keptUntil(f *Facts) time.Time {
 	recent := func(c Counted) bool { return f.Now.Sub(c.Vote.Since) < f.Stale+settleTime }
-	allUp := s.State == Up && !slices.ContainsFunc(s.Votes, func(c Counted) bool { return c.Vote.State != VoteUp })
+	allUp := s.State == Up && !slices.ContainsFunc(s.Votes, Counted.isBad)
 	mayChange := f.Now.Sub(s.newVoters) < settleTime || s.Ramp.Active() || s.Turning || s.State == Drained
 	if allUp || mayChange || slices.ContainsFunc(s.Votes, recent) {
 		return time.Time{}

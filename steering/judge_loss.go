@@ -136,7 +136,7 @@ func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 		reason, _ := LossWords(l.verdict.Loss)
 		if 2*nodes <= len(others)+1 {
 			if !l.verdict.lossState.highSince.IsZero() && l.verdict.Measured != Down {
-				v.Uplinks[l.uplink].Reason += "; " + reason + ", but Leeward cannot tell yet whether a move would help"
+				v.Uplinks[l.uplink].Reason += "; " + reason + ", but " + NoMoveYet
 			}
 			continue
 		}
@@ -148,6 +148,9 @@ func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 		}
 	}
 }
+
+// NoMoveYet appears in the reason of an uplink whose loss is high enough to move clients, but does not.
+const NoMoveYet = "Leeward cannot tell yet whether a move would help"
 
 // LossWords describes the current loss of a lossy uplink, and reports whether the loss has ended.
 func LossWords(share float64) (text string, ended bool) {
@@ -278,9 +281,10 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 	n := v.network
 	through := n.uplinks[l.uplink].Upstreams
 	var seen []Counted
+	failsInside := false
 
 	for i := range l.targets {
-		failsInside := f.Upgraded && slices.ContainsFunc(b.votes[l.targets[i].ID], func(c Counted) bool {
+		failsInside = f.Upgraded && slices.ContainsFunc(b.votes[l.targets[i].ID], func(c Counted) bool {
 			o, reports := b.lossReports[c.Observer]
 			return reports && c.Colo == n.ColoName(l.uplink) &&
 				o.Losses.lossOf(c.Vote.Target).Recent.share() >= lossyAt/2
@@ -329,7 +333,7 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 	sum.recent, sum.minute = sum.recent/float64(sum.observers), sum.minute/float64(sum.observers)
 	sum.agreed = sum.failures >= minFailures/2 &&
 		(overlap(through, v.badBorders[l.family]) || countQuorum(n, l.targets[0], seen, VoteLossy, false).reached)
-	sum.oneSided = sum.agreed && haveCommonUpstream(n, l, b)
+	sum.oneSided = sum.agreed && !failsInside && haveCommonUpstream(n, l, b)
 	return sum
 }
 

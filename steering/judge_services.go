@@ -69,7 +69,7 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 
 	v.needsObservers = v.trust.anyDoubtful() || f.Before != nil && f.Before.needsObservers &&
 		slices.ContainsFunc(v.Services, func(s ServiceVerdict) bool {
-			return slices.ContainsFunc(s.Votes, func(c Counted) bool { return c.Vote.State != VoteUp })
+			return slices.ContainsFunc(s.Votes, Counted.isBad)
 		})
 
 	if len(notable) < len(f.Services) {
@@ -275,12 +275,12 @@ func (f *Facts) locate(s *Service) Site {
 }
 
 // WasLossy reports whether a service is lossy. For a new service, it reports whether another check of the same address
-// is lossy.
+// is lossy, at least for this node.
 func (v *Verdicts) WasLossy(t Target) bool {
 	if verdict := v.OfService(t.ID); verdict != nil {
 		return verdict.Lossy
 	}
 	return slices.ContainsFunc(v.ServicesAt(Service{Target: t}.Place()), func(s *Service) bool {
-		return v.OfService(s.ID).Lossy
+		return v.OfService(s.ID).Lossy || voteOf(v.OfService(s.ID).Votes, v.self).Vote.isLosing()
 	})
 }

@@ -39,9 +39,10 @@ type trust struct {
 	clean                 bool      // a witness shows that its line works
 	since                 time.Time // votes that went down before this time are trusted
 
-	unplugged bool            // only for this node: the fault of its line hits its own addresses, too
-	defect    string          // the wrong answer that it gets from every host
-	accusers  map[string]Vote // by other node: its bad vote on the observer's host
+	unplugged bool                    // only for this node: the fault of its line hits its own addresses, too
+	defect    string                  // the wrong answer that it gets from every host
+	accusers  map[string]Vote         // by other node: its bad vote on the observer's host
+	outvoted  map[VoteState]time.Time // when it last lost a host that another node reaches from outside
 }
 
 // doubts reports whether the line of the observer may have caused the failure in v.
@@ -60,10 +61,12 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 	maps.Copy(v.defects, cmp.Or(f.Before, v).defects)
 	maps.DeleteFunc(v.defects, func(_ [2]string, at time.Time) bool { return v.now.Sub(at).Abs() > sameTrouble })
 
+	lone := util.Count(f.Sheets, func(h Heard) bool { return h.Age <= sameTrouble }) == 1
 	for i, h := range f.Sheets {
-		name, own := h.Sheet.Observer, &surveys[i]
+		name, own, outvoted := h.Sheet.Observer, &surveys[i], map[VoteState]time.Time{}
 		for family := range families {
 			own[family].compare(surveys, family, f)
+			own[family].addOutvoted(outvoted, f)
 		}
 
 		var both [families]trust
@@ -73,7 +76,7 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 			s.borrowWitnesses(other)
 			both[family] = v.trustOf(&s, other, before[family])
 			both[family].unplugged = both[family].blind && own[family].failsAlone(other, both[family].since, f) ||
-				both[family].witnessed && len(f.Sheets) == 1 && !s.reaches() && (before[family].unplugged || s.isLosing())
+				both[family].witnessed && lone && !s.reaches() && (before[family].unplugged || s.isLosing())
 		}
 
 		since, deaf := f.deafSince(&h)
@@ -93,6 +96,7 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 			}
 		}
 
+		both[ipv4].outvoted, both[ipv6].outvoted = outvoted, outvoted
 		v.trust[name] = both
 		blind[name] = (both[ipv4].blind || both[ipv6].blind) && !own[ipv4].hearsAny() && !own[ipv6].hearsAny()
 	}
@@ -106,7 +110,8 @@ func (v *Verdicts) trustOf(s, other *survey, before trust) trust {
 		!(s.reachesOwn && s.wrongAnswers[0] == refused) {
 		found.defect = s.wrongAnswers[0]
 	}
-	if len(s.losses) == 0 && !s.colos.cutOff() || s.colos.reachesTarget || found.clean {
+	fails := func(l loss) bool { return before.doubtful || l.State != VoteDown || !l.worksAgain() }
+	if !slices.ContainsFunc(s.losses, fails) && !s.colos.cutOff() || s.colos.reachesTarget || found.clean {
 		return found
 	}
 
@@ -185,12 +190,12 @@ func (v *Verdicts) explain(t *Target, votes, before []Counted, f *Facts) {
 		c := &votes[i]
 		switch old := voteOf(before, c.Observer); {
 		case c.Vote.worksAgain() && old.doubted: // the end of a failure is no new evidence of it
-			c.doubted, c.explained = true, old.explained
+			c.doubted, c.explained = true, old.explained || old.Blind
 		case c.Vote.answered() && c.Vote.State != VoteUp:
-			v.doubtWrongAnswer(t, c, votes, f)
+			v.doubtWrongAnswer(t, c, votes)
 		case c.Vote.Silent() && (old.explained || v.hasJustJoined()) && v.wasCutFrom(t, c.Colo, f):
 			c.doubted, c.explained = true, true
-		case c.doubted: // a witness proves that loss is the observer's own, and so does a node that does not complain
+		case c.doubted && !c.explained: // a witness proves that loss is the observer's own, and so does a node that does not complain
 			c.explained = c.Vote.State == VoteLossy && v.trust[c.Observer][t.family()].witnessed ||
 				c.Observer == v.self && !v.legacy && v.lacksVotes(votes)
 		}
@@ -229,8 +234,8 @@ func (v *Verdicts) lacksVotes(votes []Counted) bool {
 
 // doubtWrongAnswer doubts c if no other node gets the same answer, and that is a rate limit, a bad certificate, or what
 // the observer gets from all hosts. A node that reaches the address proves the defect. The proof holds while the answer
-// stays the same. A rate limit needs no proof for a minute while other nodes have other checks.
-func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *Facts) {
+// stays the same. A rate limit needs no proof for a minute while other nodes have no vote.
+func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted) {
 	answer, limited := c.Vote.Detail, c.Vote.Detail == "status 429"
 	key := [2]string{c.Observer, answer}
 	if util.Count(votes, func(other Counted) bool { return other.Fresh && other.Vote.Detail == answer }) > 1 {
@@ -252,15 +257,17 @@ func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *F
 		v.defects[key] = v.now
 	}
 	c.explained = proved || reached ||
-		limited && f.Upgraded && v.now.Sub(c.Vote.Since) < togetherWithin && f.checksDiffer(v.index.roster, t.ID)
+		limited && t.Uplink == NoUplink && v.now.Sub(c.Vote.Since) < togetherWithin && len(votes) == 1 && v.isConnected()
 }
 
 // doubtMutualLoss compares silence that only one node finds with the way back from host, the node on the target. The
 // first row that fits applies:
 //
 //	the node finds                                                                   its vote is
+//	loss that was doubted, and heartbeats get lost, too                              still doubted
+//	silence, as at the same time at a host that another node reaches from outside    doubted
 //	silence, and the way back works, or fell at another time, or host is doubtful    trusted
-//	complete silence, both ways, and no third node reaches host at all               trusted: both ports may be closed
+//	complete silence, both ways                                                      trusted: both ports may be closed
 //	any other silence                                                                doubted: it may be either line
 func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Counted, f *Facts) {
 	fails := func(c Counted) bool { return c.Fresh && !c.doubted && (c.Vote.State != VoteUp || c.Vote.Turning) }
@@ -269,34 +276,25 @@ func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Count
 		return
 	}
 
-	c := &votes[at]
-	c.wasLossy = c.Vote.State == VoteLossy || v.now.Sub(c.Vote.Since) < sameTrouble && voteOf(before, c.Observer).wasLossy
+	c, old := &votes[at], voteOf(before, votes[at].Observer)
+	c.wasLossy = c.Vote.State == VoteLossy || v.now.Sub(c.Vote.Since) < sameTrouble && old.wasLossy
 
-	switch back, mutual := v.trust[c.Observer][t.family()].accusers[host]; {
-	case !mutual || v.trust[host][t.family()].doubtful:
-	case c.Vote.Silent() && !(back.answered() && v.trust[host][t.family()].clean) &&
+	own, other := v.trust[c.Observer][t.family()], v.trust[host][t.family()]
+	outvoted := own.outvoted[c.Vote.State].Sub(c.Vote.fell(v.now)).Abs() < afterReconnect
+	c.doubted = outvoted && c.isOutside() && util.Count(votes, func(c Counted) bool { return !c.Vote.answered() }) <= 2
+
+	switch back, mutual := own.accusers[host]; {
+	case c.Vote.isLosing() && old.Doubt != "" && (other.deaf || !f.hearsOnTime(host)):
+		c.doubted, c.explained, c.Doubt = true, true, old.Doubt
+	case !mutual || other.doubtful:
+	case c.Vote.Silent() && !(back.answered() && other.clean) &&
 		back.fell(v.now).Sub(c.Vote.fell(v.now)).Abs() > sameTrouble:
-	case back.worksAgain() && !c.wasLossy && !v.hasJustJoined() && !voteOf(before, c.Observer).doubted:
+	case back.worksAgain() && !c.wasLossy && !v.hasJustJoined() && !old.doubted:
 	case back.answered() && !c.wasLossy, strings.HasPrefix(c.Vote.Detail, overLimit):
-	case c.wasLossy || v.hasJustJoined() || !c.Vote.isDead(v.now) || !back.isDead(v.now),
-		f.Before.outvotes(c.Observer, f.Addresses[host]):
+	case outvoted || c.wasLossy || v.hasJustJoined() || !c.Vote.isDead(v.now) || !back.isDead(v.now):
 		c.doubted = true
 		c.Doubt = fmt.Sprintf("packets are lost between nodes %s and %s", min(c.Observer, host), max(c.Observer, host))
 	}
-}
-
-// outvotes reports whether an observer finds one of some addresses silent, which another node reaches from outside.
-func (v *Verdicts) outvotes(observer string, addrs []netip.Addr) bool {
-	for i := 0; v != nil && i < len(addrs); i++ {
-		if list := v.index.roster.with(endpoint{addr: addrs[i]}); len(list) > 0 {
-			votes := v.OfService(list[0].ID).Votes
-			if voteOf(votes, observer).Vote.Silent() &&
-				slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && c.fromElsewhere && c.Vote.isClean() }) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // nodeAt returns a node that runs on the host of an address, or "".
@@ -310,12 +308,8 @@ func (f *Facts) nodeAt(addr netip.Addr) (node string) {
 }
 
 func (s trustTable) anyDoubtful() bool {
-	for _, both := range s {
-		if both[ipv4].doubtful || both[ipv6].doubtful {
-			return true
-		}
-	}
-	return false
+	doubtful := func(both [families]trust) bool { return both[ipv4].doubtful || both[ipv6].doubtful }
+	return slices.ContainsFunc(slices.Collect(maps.Values(s)), doubtful)
 }
 
 // String lists the doubtful observers. It omits the times, so that findKept can compare two tables.
@@ -513,6 +507,16 @@ func (s *survey) compare(all [][families]survey, in family, f *Facts) {
 	}
 	if s.others == nil {
 		s.others = unsure
+	}
+}
+
+// addOutvoted fills in trust.outvoted.
+func (s *survey) addOutvoted(last map[VoteState]time.Time, f *Facts) {
+	for _, l := range s.losses {
+		by := util.Filter(s.others, func(h *Heard) bool { vote, ok := h.voteOn(l.Target); return ok && vote.isClean() })
+		if len(by) > 1 || len(by) == 1 && !slices.Contains([]string{"", by[0].Sheet.Observer}, f.nodeAt(l.service.Addr)) {
+			last[l.State] = util.Later(last[l.State], l.fell(f.Now))
+		}
 	}
 }
 
