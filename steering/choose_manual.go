@@ -143,7 +143,8 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 			!slices.ContainsFunc(v.On(r, run).Votes, isFalling)
 	})
 	served := slices.ContainsFunc(r.runs, func(run Run) bool {
-		justRose := len(v.On(r, run).changes) > 0 && v.now.Sub(v.On(r, run).measuredSince) < afterReconnect
+		is := v.On(r, run)
+		justRose := len(is.changes) > 0 && is.measuredSince.After(since) && v.now.Sub(is.measuredSince) < afterReconnect
 		return v.gradeTables[r.family].gradeOf(&run, client)&accepted != 0 && !justRose
 	})
 

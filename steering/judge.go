@@ -323,7 +323,7 @@ func (v *Verdicts) measure(
 		if byNode {
 			v.mark(t, votes[t.ID], cmp.Or(before, &verdict).Votes, f)
 			verdict.newVoters = before.lastNewVoters(votes[t.ID], f.Now, func(observer string) bool {
-				return f.hearsOnTime(observer) && !v.trust[observer][t.family()].blind
+				return f.heard(observer, f.Stale/2) && !v.trust[observer][t.family()].blind
 			})
 		}
 
@@ -343,9 +343,9 @@ func (v *Verdicts) measure(
 
 	// A server's own node reaches it even if nobody else does. So its word alone ends no silence, and is no first verdict.
 	onlyItself := len(targets) == 1 && targets[0].state == Up && !slices.ContainsFunc(targets[0].counted, Counted.isOutside)
-	withdrawn := func() bool { // a node with another check would still name a closed port
-		return len(verdict.Votes) == 1 && len(v.unread) == 0 && f.Now.Sub(before.Seen) > sameTrouble/2 &&
-			f.checksDiffer(v.index.roster, of[0].ID)
+	withdrawn := func() bool { // the other node would name a closed port, whatever its check
+		return len(verdict.Votes) == 1 && len(f.Sheets) == 2 && len(v.unread) == 0 && !v.trust.anyDoubtful() &&
+			f.Now.Sub(util.Later(before.Seen, v.reconnected)) > sameTrouble/2 && f.checksDiffer(v.index.roster, of[0].ID)
 	}
 	switch {
 	case onlyItself && before.outlasts(verdict.Votes, f.Now) && !withdrawn():

@@ -58,11 +58,9 @@ func (v *Verdict) lastNewVoters(votes []Counted, now time.Time, canVote func(obs
 	return v.newVoters
 }
 
-// hearsOnTime reports whether the heartbeats of an observer arrive on time.
-func (f *Facts) hearsOnTime(observer string) bool {
-	return slices.ContainsFunc(f.Sheets, func(h Heard) bool {
-		return h.Sheet.Observer == observer && h.Age <= f.Stale/2
-	})
+// heard reports whether the last heartbeat of an observer is at most this old.
+func (f *Facts) heard(observer string, within time.Duration) bool {
+	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Sheet.Observer == observer && h.Age <= within })
 }
 
 // confirmedFor is how long a target counts as confirmed down after a quorum found it down. During this time a majority

@@ -281,14 +281,15 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 	n := v.network
 	through := n.uplinks[l.uplink].Upstreams
 	var seen []Counted
-	failsInside := false
+	confirmed := false
 
 	for i := range l.targets {
-		failsInside = f.Upgraded && slices.ContainsFunc(b.votes[l.targets[i].ID], func(c Counted) bool {
+		failsInside := f.Upgraded && slices.ContainsFunc(b.votes[l.targets[i].ID], func(c Counted) bool {
 			o, reports := b.lossReports[c.Observer]
 			return reports && c.Colo == n.ColoName(l.uplink) &&
 				o.Losses.lossOf(c.Vote.Target).Recent.share() >= lossyAt/2
 		})
+		confirmed = confirmed || failsInside
 
 		for _, c := range b.votes[l.targets[i].ID] {
 			o, reports := b.lossReports[c.Observer]
@@ -333,7 +334,7 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 	sum.recent, sum.minute = sum.recent/float64(sum.observers), sum.minute/float64(sum.observers)
 	sum.agreed = sum.failures >= minFailures/2 &&
 		(overlap(through, v.badBorders[l.family]) || countQuorum(n, l.targets[0], seen, VoteLossy, false).reached)
-	sum.oneSided = sum.agreed && !failsInside && haveCommonUpstream(n, l, b)
+	sum.oneSided = sum.agreed && !confirmed && haveCommonUpstream(n, l, b)
 	return sum
 }
 

@@ -172,7 +172,7 @@ func TestChooseInRamp(t *testing.T) {
 		{"at risk and in a ramp", "a/north=at-risk a/south=down", "a/north=40", 99, false, "1 b: b/east unsettled sliced"},
 		{"no other colo fits: no client waits", "b/east=down c/west=drained/up", both, 99, false, "1 a: a/north a/south unsettled"},
 		{"all in a ramp, client back nowhere: the nearest", "", both + " b/east=40 c/west=50", 60, false, "1 a: a/north a/south unsettled sliced"},
-		{"all in a ramp, client back in a farther one", "", both + " b/east=40 c/west=50", 45, false, "1 c: c/west unsettled sliced"},
+		{"all in a ramp, client back in a farther one", "", both + " b/east=40 c/west=50", 45, false, "1 a: a/north a/south unsettled sliced"},
 		{"a ramp farther away", "", "b/east=0", 99, false, "1 a: a/north a/south settled"},
 		{"skipped for a colo at risk", "b/east=at-risk c/west=down", both, 99, false, "1 b: b/east unsettled sliced"},
 		{"with pre-emption, not for a colo at risk", "b/east=at-risk c/west=at-risk", both, 99, true, "1 a: a/north a/south unsettled"},

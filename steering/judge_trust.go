@@ -280,11 +280,12 @@ func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Count
 	c.wasLossy = c.Vote.State == VoteLossy || v.now.Sub(c.Vote.Since) < sameTrouble && old.wasLossy
 
 	own, other := v.trust[c.Observer][t.family()], v.trust[host][t.family()]
-	outvoted := own.outvoted[c.Vote.State].Sub(c.Vote.fell(v.now)).Abs() < afterReconnect
-	c.doubted = outvoted && c.isOutside() && util.Count(votes, func(c Counted) bool { return !c.Vote.answered() }) <= 2
+	outvoted := own.outvoted[c.Vote.State].Sub(c.Vote.Since).Abs() < afterReconnect
+	c.doubted = outvoted && c.isOutside() && util.Count(votes, func(c Counted) bool { return !c.Vote.answered() }) <= 2 &&
+		!f.Before.OfService(t.ID).DownBefore(c.Vote.Since.Add(-sameTrouble))
 
 	switch back, mutual := own.accusers[host]; {
-	case c.Vote.isLosing() && old.Doubt != "" && (other.deaf || !f.hearsOnTime(host)):
+	case c.Vote.isLosing() && old.Doubt != "" && (other.deaf || !f.heard(host, f.Stale/2)) && f.heard(host, sameTrouble):
 		c.doubted, c.explained, c.Doubt = true, true, old.Doubt
 	case !mutual || other.doubtful:
 	case c.Vote.Silent() && !(back.answered() && other.clean) &&
@@ -515,7 +516,7 @@ func (s *survey) addOutvoted(last map[VoteState]time.Time, f *Facts) {
 	for _, l := range s.losses {
 		by := util.Filter(s.others, func(h *Heard) bool { vote, ok := h.voteOn(l.Target); return ok && vote.isClean() })
 		if len(by) > 1 || len(by) == 1 && !slices.Contains([]string{"", by[0].Sheet.Observer}, f.nodeAt(l.service.Addr)) {
-			last[l.State] = util.Later(last[l.State], l.fell(f.Now))
+			last[l.State] = util.Later(last[l.State], l.Since)
 		}
 	}
 }

@@ -68,7 +68,7 @@ func reference(all []probeRecord, r rules, presumed, disputed bool) (steering.Vo
 		case !voted && !presumed && row == 0:
 			state, known = steering.VoteUp, true
 		case row >= fall && (!voted || v.State != steering.VoteDown),
-			!voted && presumed && row > 0 && min(len(counted), 30) >= 2*max(r.rise, r.fall):
+			!voted && presumed && row > 0 && len(counted) >= min(30, 2*max(r.rise, r.fall)):
 			state, known = steering.VoteDown, true
 		case voted && v.State == steering.VoteUp && share(counted[cleared:]) > 0.30:
 			state = steering.VoteLossy

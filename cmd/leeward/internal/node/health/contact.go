@@ -134,7 +134,10 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 		c.wasCutOff = c.cutOff
 		c.ownLink = c.cutOff && (c.ownLink || !m.hasHeard || m.traffic.stoppedAt(c.since) || m.Verdicts().Blind)
 	case now.Sub(c.first) >= settleTime, !c.met && now.Sub(c.first) >= meetTime:
-		c.cutOff = false
+		if c.ownLink && !c.met { // the zone may only have been quiet
+			m.traffic.from = now
+		}
+		c.cutOff, c.ownLink = false, false
 	}
 	if hears && !c.cutOff {
 		*c = contact{}

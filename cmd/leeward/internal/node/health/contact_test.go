@@ -58,7 +58,8 @@ func TestContact(t *testing.T) {
 		{"the link returns", "h...hhhh", "caxxXXcc"},
 		{"steady queries stop with the heartbeats", "bbbbbbb..o.", "cccccccaXXX"},
 		{"a few queries stop", "bbhhbb...", "ccccccaxx"},
-		{"steady queries stop after the heartbeats", "bbbqqqqq....", "cccaaaaaaaXX"},
+		{"steady queries stop after the heartbeats", "h.qqqqqq....", "caaaaaaaaaXX"},
+		{"single queries follow", "bbbbbbb..q..q....", "cccccccaXXaaaaaaa"},
 		{"it starts without contact", "...", "aXX"},
 		{"a second cut", "h.qh..", "caacax"},
 	} {
