@@ -298,7 +298,7 @@ func (r *Reach) chooseNearest(
 //
 //	colos that fit                                choice               sliced
 //	one                                           this colo            no
-//	several, and recoveredFirst has an earlier    that one             yes
+//	several, and recoveredFirst comes earlier     that one             yes
 //	several, and the slice has returned to some   the first of these   if this colo, or one before it, is in a ramp
 func (r *Reach) chooseInRamp(
 	client *Client, v *Verdicts, accepted gradeSet, minPosition uint64,
@@ -324,7 +324,7 @@ func (r *Reach) chooseInRamp(
 		}
 	}
 
-	if !hasAll {
+	if !hasAll && firstRamp < position {
 		if first := r.recoveredFirst(client, v, accepted, minPosition); r.policy.position(client, first) < position {
 			colo, grades = first, r.gradesIn(first, client, v)&accepted
 		}
