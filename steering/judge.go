@@ -345,7 +345,8 @@ func (v *Verdicts) measure(
 	onlyItself := len(targets) == 1 && targets[0].state == Up && !slices.ContainsFunc(targets[0].counted, Counted.isOutside)
 	withdrawn := func() bool { // the other node would name a closed port, whatever its check
 		return len(verdict.Votes) == 1 && len(f.Sheets) == 2 && len(v.unread) == 0 && !v.trust.anyDoubtful() &&
-			f.Now.Sub(util.Later(before.Seen, v.reconnected)) > sameTrouble/2 && f.checksDiffer(v.index.roster, of[0].ID)
+			f.Now.Sub(util.Later(before.Seen, v.reconnected)) > sameTrouble/2 &&
+			f.checksDiffer(v.index.roster, of[0].ID)
 	}
 	switch {
 	case onlyItself && before.outlasts(verdict.Votes, f.Now) && !withdrawn():
@@ -357,7 +358,8 @@ func (v *Verdicts) measure(
 		verdict.conclude(targets, before, f.Now)
 		inside := func(c Counted) bool { return f.Upgraded && c.Fresh && !c.Blind && c.Vote.State == VoteUp }
 		if verdict.failure == gradeSilent && len(targets[0].counted) == 1 &&
-			(u == NoUplink && slices.Contains(v.unread, f.nodeAt(of[0].Addr)) || slices.ContainsFunc(votes[of[0].ID], inside)) {
+			(u == NoUplink && slices.Contains(v.unread, f.nodeAt(of[0].Addr)) ||
+				slices.ContainsFunc(votes[of[0].ID], inside)) {
 			verdict.failure = gradeHidden // its node is heard, and would report a failure
 		}
 		verdict.unreached = onlyItself && unplugged && targets[0].counted[0].Observer == f.Self.Name

@@ -195,7 +195,7 @@ func (v *Verdicts) explain(t *Target, votes, before []Counted, f *Facts) {
 			v.doubtWrongAnswer(t, c, votes)
 		case c.Vote.Silent() && (old.explained || v.hasJustJoined()) && v.wasCutFrom(t, c.Colo, f):
 			c.doubted, c.explained = true, true
-		case c.doubted && !c.explained: // a witness proves that loss is the observer's own, and so does a node that does not complain
+		case c.doubted && !c.explained: // the proof is a witness, or a node that does not complain
 			c.explained = c.Vote.State == VoteLossy && v.trust[c.Observer][t.family()].witnessed ||
 				c.Observer == v.self && !v.legacy && v.lacksVotes(votes)
 		}
@@ -256,8 +256,8 @@ func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted) {
 	if proved || reached {
 		v.defects[key] = v.now
 	}
-	c.explained = proved || reached ||
-		limited && t.Uplink == NoUplink && v.now.Sub(c.Vote.Since) < togetherWithin && len(votes) == 1 && v.isConnected()
+	c.explained = proved || reached || limited && t.Uplink == NoUplink &&
+		v.now.Sub(c.Vote.Since) < togetherWithin && len(votes) == 1 && v.isConnected()
 }
 
 // doubtMutualLoss compares silence that only one node finds with the way back from host, the node on the target. The
@@ -281,11 +281,12 @@ func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Count
 
 	own, other := v.trust[c.Observer][t.family()], v.trust[host][t.family()]
 	outvoted := own.outvoted[c.Vote.State].Sub(c.Vote.Since).Abs() < afterReconnect
-	c.doubted = outvoted && c.isOutside() && util.Count(votes, func(c Counted) bool { return !c.Vote.answered() }) <= 2 &&
-		!f.Before.OfService(t.ID).DownBefore(c.Vote.Since.Add(-sameTrouble))
+	c.doubted = outvoted && c.isOutside() && !f.Before.OfService(t.ID).DownBefore(c.Vote.Since.Add(-sameTrouble)) &&
+		util.Count(votes, func(c Counted) bool { return !c.Vote.answered() }) <= 2
 
 	switch back, mutual := own.accusers[host]; {
-	case c.Vote.isLosing() && old.Doubt != "" && (other.deaf || !f.heard(host, f.Stale/2)) && f.heard(host, sameTrouble):
+	case c.Vote.isLosing() && old.Doubt != "" && (other.deaf || !f.heard(host, f.Stale/2)) &&
+		f.heard(host, sameTrouble):
 		c.doubted, c.explained, c.Doubt = true, true, old.Doubt
 	case !mutual || other.doubtful:
 	case c.Vote.Silent() && !(back.answered() && other.clean) &&

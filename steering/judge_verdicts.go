@@ -91,6 +91,13 @@ func (v *Verdict) Unreached() bool {
 	return v.unreached && slices.ContainsFunc(v.Votes, func(c Counted) bool { return c.Fresh })
 }
 
+// Untested reports whether an address counts as up only because all nodes outside its server may have a bad line.
+func (v *Verdict) Untested() bool {
+	outside := util.Filter(v.Votes, func(c Counted) bool { return c.Fresh && c.isOutside() })
+	return v.Measured == Up && len(outside) > 0 &&
+		!slices.ContainsFunc(outside, func(c Counted) bool { return !c.doubted || c.Doubt != "" || !c.Vote.Silent() })
+}
+
 // Counted is the vote of one observer on a target, as used by Judge.
 type Counted struct {
 	Observer string
@@ -114,13 +121,6 @@ type Counted struct {
 }
 
 func (c Counted) isBad() bool { return c.Vote.State != VoteUp }
-
-// Untested reports whether an address is up only by the word of its own node, because the others may have a bad line.
-func (v *Verdict) Untested() bool {
-	outside := util.Filter(v.Votes, func(c Counted) bool { return c.Fresh && c.isOutside() })
-	return v.Measured == Up && len(outside) > 0 &&
-		!slices.ContainsFunc(outside, func(c Counted) bool { return !c.doubted || c.Doubt != "" || !c.Vote.Silent() })
-}
 
 // reachedAfter reports whether the observer found the target up when it was last heard, and that was after a time.
 func (c Counted) reachedAfter(t, now time.Time) bool {

@@ -27,7 +27,8 @@ func (h *history) nextState(now time.Time) (steering.VoteState, bool) {
 	switch {
 	case (!h.voted || state != steering.VoteDown) && h.failures >= h.failuresToFall():
 		return steering.VoteDown, true
-	case !h.voted && h.presumed && h.failures > 0 && h.losses.known >= min(windowSize, 2*max(h.rules.rise, h.rules.fall)):
+	case !h.voted && h.presumed && h.failures > 0 &&
+		h.losses.known >= min(windowSize, 2*max(h.rules.rise, h.rules.fall)):
 		return steering.VoteDown, true
 	case !h.voted && h.presumed:
 		return steering.VoteUp, h.passes >= h.rules.rise

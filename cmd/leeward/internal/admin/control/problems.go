@@ -220,7 +220,8 @@ func uplinkProblems(f *api.Findings, colos []api.Colo, failing map[string]bool) 
 				f.Warn("no living node observes uplink %s: %s", name, u.Reason)
 			}
 			if u.Verdict == steering.Up && strings.Contains(u.Reason, steering.NoMoveYet) {
-				f.Warn("uplink %s keeps its clients: %s", name, u.Reason).Do("if this stays, check the uplink, or drain it")
+				f.Warn("uplink %s keeps its clients: %s", name, u.Reason).
+					Do("if this stays, check the uplink, or drain it")
 			}
 			explained := slices.ContainsFunc(u.Upstreams, func(upstream string) bool { return failing[upstream] })
 			if !explained && (u.Verdict == steering.Down || u.Verdict == steering.AtRisk) {
