@@ -83,6 +83,9 @@ type history map[string][]string
 func (h history) add(key string) {
 	id, rest, _ := strings.Cut(key, " ")
 	if strings.HasPrefix(rest, levelWord) {
+		if last, open := h.last(id); last != "" && !open { // a node behind a cut has sent a level after the end
+			h[id] = append(h[id], id+" open "+rest)
+		}
 		id += " " + levelWord
 	}
 	h[id] = append(h[id], key)
