@@ -190,7 +190,7 @@ func (h *history) measures() bool {
 	case h.down():
 		return h.score.points > 0 && h.failures < h.rules.fall && h.score.passes < passesAfterDown
 	}
-	return h.score.points > 0 || h.score.lost && h.score.passes < passesAfterLoss
+	return h.score.points > 0 || h.score.lost && !h.score.isOver()
 }
 
 func (h *history) count(p pendingProbe, now time.Time) {
@@ -228,7 +228,7 @@ func (h *history) count(p pendingProbe, now time.Time) {
 	case p.outcome == failed, p.outcome == delayed:
 		h.score.lose(h.failures > min(h.rules.fall, 3) || h.score.isUnbroken() && h.losses.lost&0b1111 != 0, now)
 	default:
-		h.score.pass()
+		h.score.pass(now)
 	}
 
 	if state, ok := h.nextState(now); ok {
@@ -246,7 +246,7 @@ func (h *history) countConnectOnly(r result, now time.Time) {
 		h.detail = packetsLost
 		h.score.lose(r.outcome == failed && h.score.isUnbroken(), now)
 	case r.outcome == passed && h.detail == packetsLost:
-		h.score.pass()
+		h.score.pass(now)
 	}
 
 	state, _ := h.nextState(now)

@@ -18,6 +18,7 @@ type lossScore struct {
 	again     bool   // another probe was lost soon after a success, so the target may fail in part
 	passes    int    // consecutive successes
 	recent    uint32 // one bit for each result, the newest in the lowest; 1: lost
+	lastPass  time.Time
 	lastLoss  time.Time
 	shakyFrom time.Time // time of the last loss that reached shakyScore
 }
@@ -41,8 +42,8 @@ const (
 	passesAfterOutage = 3
 )
 
-func (s *lossScore) pass() {
-	s.points, s.passes, s.recent = max(s.points-1, 0), s.passes+1, s.recent<<1
+func (s *lossScore) pass(now time.Time) {
+	s.points, s.passes, s.recent, s.lastPass = max(s.points-1, 0), s.passes+1, s.recent<<1, now
 }
 
 // lose counts a lost probe. The probe adds no points if it only continues a complete outage.
@@ -52,7 +53,7 @@ func (s *lossScore) lose(inOutage bool, now time.Time) {
 	case inOutage:
 		s.passes, s.lost, s.again = 0, false, false
 		return
-	case s.passes >= passesAfterLoss, s.passes > soon && !s.again:
+	case s.isOver(), s.passes > soon && !s.again:
 		s.again = false
 	case s.passes > 0:
 		s.again = s.again || s.lost
@@ -62,6 +63,11 @@ func (s *lossScore) lose(inOutage bool, now time.Time) {
 	if s.points = min(s.points+lossWeight, mostScore); s.points >= shakyScore {
 		s.shakyFrom = now
 	}
+}
+
+// isOver reports whether the loss has ended. Fast probes can pass many times between two bursts, so time counts, too.
+func (s *lossScore) isOver() bool {
+	return s.passes >= passesAfterLoss && s.lastPass.Sub(s.shakyFrom) >= recentPeriod
 }
 
 // isMending reports whether a lossy target works again. The target may have lost at most one of its last

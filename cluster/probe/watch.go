@@ -137,7 +137,7 @@ func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 		every = recheckURLEvery
 	case needed:
 	case w.measures(now) && (h.score.again || !w.isService()):
-		every, needed = measureEvery, w.inFlight < maxExtra
+		every, needed = measureEvery, w.inFlight < 2*maxExtra
 	case w.asked > 0:
 		needed = w.inFlight < h.failuresToFall()-1
 	default:
