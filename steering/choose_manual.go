@@ -113,6 +113,7 @@ type Departure struct {
 //	no pin names it, and it has weight 0 or comes later in order= than the one in use   no: it had no clients
 //	this node has only just heard the others, or is doubtful and lacks votes            not yet
 //	it still fails, and the others may have failed with it                              not yet
+//	it has only just fallen silent, perhaps because this node is losing the others      not yet
 //	any other                                                                           yes, with its mate
 func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 	if r.follows != nil {
@@ -169,6 +170,7 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 		case r.manual.isLeft(i, left) && verdict.State <= Up, r.isStandby(i), r.rankOf(i) > last && !pinned:
 		case v.hasJustJoined() && v.self != "" && v.Alone == "", len(v.unread) > 0 && v.trust[v.self][r.family].doubtful:
 		case verdict.failure != gradeRecovering && (shaky || verdict.failedWithin(wait, v.now)):
+		case v.self != "" && verdict.State > Up && !verdict.answers && v.now.Sub(verdict.Since) < 2*tieDelay:
 		default:
 			reason := verdict.Reason
 			if verdict.State <= Up && !verdict.unreached {

@@ -90,6 +90,7 @@ func Judge(n *Network, f Facts) *Verdicts {
 	}
 	if !v.legacy {
 		addImpaired(n, unreliable, &f)
+		v.lossyPath = f.Upgraded && hasLossyPath(n, &f)
 	}
 
 	// Judge the uplinks, and then the upstreams, services and hosters.
@@ -179,10 +180,13 @@ func (v *Verdicts) findIsolation(f Facts, blind map[string]bool) {
 
 	v.Alone, v.aloneSince = alone, f.Now.Truncate(time.Millisecond)
 	if f.Before != nil && f.Before.Alone != "" {
-		v.aloneSince = f.Before.aloneSince
+		v.aloneSince, v.blindAt = f.Before.aloneSince, f.Before.blindAt
+	}
+	if allBlind {
+		v.blindAt = f.Now
 	}
 
-	if allBlind {
+	if allBlind || f.Upgraded && f.Self.Colo != "" && f.Now.Sub(v.blindAt) < afterReconnect { // votes rise one by one
 		v.Alone = blindAndAlone
 		if c, ok := v.network.Colo(f.Self.Colo); ok {
 			v.homeColo = int(c)
@@ -301,12 +305,12 @@ func (v *Verdicts) judgeWithHistory(u UplinkIndex, targets []Target, b *ballot, 
 
 	// The ramp follows from the votes that rose, but this node knows best whether clients have left an address.
 	// If it has just joined, it may have missed the failure.
-	for i := 0; i < len(found) && before != nil && u == NoUplink; i++ {
+	for i := 0; i < len(found) && before != nil && (u == NoUplink || f.Upgraded); i++ {
 		found[i].counted = util.Filter(found[i].counted, func(c Counted) bool {
 			if before.Measured == Down || c.Observer == v.self && v.hasJustJoined() {
 				return c.Vote.Rose && before.Measured != Up
 			}
-			return before.Measured != Up || v.hasJustJoined()
+			return before.Measured != Up || v.hasJustJoined() && c.Vote.Since.Before(v.reconnected)
 		})
 	}
 	verdict.Ramp = uplinkRamp(v.network, u, verdict.Measured, found, before, *f)
@@ -367,7 +371,7 @@ func (v *Verdicts) measure(
 		verdict.useLast(before, true, f.Now)
 		verdict.unreached = blinded && !unplugged
 	case before != nil && before.Measured > Up && !before.isSettled(f.Now) &&
-		slices.ContainsFunc(verdict.Votes, Counted.isExplained):
+		(blinded || slices.ContainsFunc(verdict.Votes, Counted.isExplained)):
 		verdict.Reason = "no usable vote"
 	case before != nil && before.Measured != Unknown:
 		verdict.useLast(before, false, f.Now)

@@ -18,6 +18,7 @@ type targetHistory struct {
 	state    VoteState // a tie keeps this: down if the target is confirmed down, lossy if it was lossy, else up
 	up, down bool      // the last verdict
 	answers  bool      // the failed probes got an answer
+	ramping  bool      // it has just recovered
 	awaits   bool      // further votes are expected, see lastNewVoters
 }
 
@@ -28,7 +29,7 @@ const afterReconnect = 4 * time.Second
 func (v *Verdict) historyOf(t TargetID, newVoters, now time.Time) targetHistory {
 	s := targetHistory{awaits: now.Sub(newVoters) < 2*tieDelay}
 	s.up, s.down = v != nil && v.Measured == Up, v != nil && v.Measured == Down
-	s.answers = v != nil && v.answers
+	s.answers, s.ramping = v != nil && v.answers, v != nil && v.Ramp.Active()
 
 	switch {
 	case v.isConfirmed(t, now),
@@ -119,6 +120,13 @@ func (v *Verdict) isSettled(now time.Time) bool {
 	return v.Stale || now.Sub(v.measuredSince) > sameTrouble
 }
 
+// wasMistake reports whether a lossy verdict that ends now was a mistake: no real loss is forgotten so soon. After
+// earlier changes, only the shortest counts as one, because the ramp also calms a verdict that comes and goes.
+func (v *Verdict) wasMistake(now time.Time) bool {
+	isFirst := v.failure != 0 && len(v.changes) > 0 && now.Sub(v.changes[0]) < sameTrouble
+	return isFirst || now.Sub(v.Since) < time.Second
+}
+
 // pastVerdict is an earlier verdict on an uplink. The zero value means none.
 type pastVerdict struct {
 	measured State
@@ -175,6 +183,8 @@ func (v *Verdict) carryOver(before *Verdict, connected bool, now time.Time) {
 	}
 	if connected && !v.Stale && v.Measured != Unknown {
 		v.lastConnected = pastVerdict{v.Measured, v.Seen}
+	} else if !connected && v.failure == gradeSilent && v.lastConnected.measured == Down {
+		v.failure = gradeRefused // worse than a silence that began with the cut
 	}
 }
 
@@ -182,6 +192,7 @@ func (v *Verdict) carryOver(before *Verdict, connected bool, now time.Time) {
 //
 //	the measured state is               recent changes               the verdict is
 //	as good as the last one, or worse   any number                   as measured
+//	up                                  the work of one observer     as measured
 //	lossy, and the last one was down    more than two                as before: it only fails a little less
 //	better than the last one            fewer than maxChanges-2      as measured
 //	better than the last one            maxChanges-2 or more         as before
@@ -191,6 +202,7 @@ func (v *Verdict) limitChanges(before *Verdict, now time.Time) {
 
 	switch {
 	case is == was:
+	case is == Up && len(v.changes) > 0 && v.wasUpSince(v.changes[0]):
 	case is < was && (v.changes.mustWait() || v.Lossy && len(v.changes) > 2):
 		v.Measured, v.Turning = before.Measured, true
 		if v.failure == 0 && before.failure != 0 {
@@ -204,6 +216,17 @@ func (v *Verdict) limitChanges(before *Verdict, now time.Time) {
 	default:
 		v.changes = append(v.changes, now)
 	}
+}
+
+// wasUpSince reports whether all observers but one, and at least two, have voted up since a time.
+func (v *Verdict) wasUpSince(t time.Time) bool {
+	var all, unsteady few[string]
+	for _, c := range v.Votes {
+		if all.add(c.Observer); !c.Fresh || c.isBad() || c.Vote.Since.After(t.Add(-sameTrouble)) {
+			unsteady.add(c.Observer)
+		}
+	}
+	return len(all) == several && len(unsteady) == 1
 }
 
 // A verdict changes at most maxChanges times within changeWindow. The last two changes are reserved for getting worse,

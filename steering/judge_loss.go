@@ -125,11 +125,11 @@ func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 	v.undoHarmfulMoves(uplinks, f)
 	stopIgnoring(uplinks, related, f.Now)
 
-	// Follow the majority of all nodes.
+	// Follow the majority of all nodes. One that has just joined has no opinion yet, and sides with those that have.
 	others := util.Filter(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && h.Sheet.Observer != v.self })
 	for _, l := range uplinks {
 		nodes := util.Count(others, func(h Heard) bool { return slices.Contains(h.Losses.Lossy, l.targets[0].ID) })
-		if !l.verdict.lossState.since.IsZero() {
+		if !l.verdict.lossState.since.IsZero() || f.Upgraded && nodes > 0 && v.hasJustJoined() {
 			nodes++
 		}
 
@@ -303,10 +303,10 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 			if loss.Minute.Failed > 0 && !shares && !reachesWitness(n, o.Sheet) {
 				ownRecent, ownMinute, compared := v.baselineLoss(o, through, f.Before)
 				if !compared {
-					ownRecent, ownMinute, compared = lossOnWayBack(n, l, o, b)
+					ownRecent, ownMinute, compared = lossOnWayBack(n, l, o, b, f)
 				}
-				if !compared && !failsInside { // the observer itself may be losing packets
-					continue
+				if !compared && !failsInside && !(f.Upgraded && reachesThirdColo(n, o, l)) {
+					continue // the observer itself may be losing packets
 				}
 				recent, minute = max(0, recent-baselineFactor*ownRecent), max(0, minute-baselineFactor*ownMinute)
 			}
@@ -403,6 +403,15 @@ func (v *Verdicts) baselineLoss(o Heard, through []string, before *Verdicts) (re
 	return recents.value(), minutes.value(), recents.count > 0
 }
 
+// reachesThirdColo reports whether an observer has lost next to nothing to a colo other than its own and the uplink's.
+func reachesThirdColo(n *Network, o Heard, l uplinkFamily) bool {
+	return slices.ContainsFunc(o.Sheet.Votes, func(vote Vote) bool {
+		t, known := n.Target(vote.Target)
+		return known && t.family() == l.family && n.coloOf[t.Uplink] != n.coloOf[l.uplink] &&
+			n.ColoName(t.Uplink) != o.Sheet.Colo && vote.isClean() && o.Losses.lossOf(t.ID).Recent.Failed <= 1
+	})
+}
+
 // reachesWitness reports whether s has a clean vote on a witness. Such a vote shows that the observer's line loses no
 // packets. With more than two colos, a witness behind the observer's own upstream does not count, because the loss may
 // be at the border of that upstream.
@@ -416,7 +425,7 @@ func reachesWitness(n *Network, s *Sheet) bool {
 // lossOnWayBack replaces baselineLoss for an observer that probes no third colo. It returns the loss in the other
 // direction, from the uplink's colo to the observer's colo. A faulty line affects both directions, but a faulty server
 // only one.
-func lossOnWayBack(n *Network, l uplinkFamily, o Heard, b *ballot) (recent, minute float64, compared bool) {
+func lossOnWayBack(n *Network, l uplinkFamily, o Heard, b *ballot, f *Facts) (recent, minute float64, compared bool) {
 	if len(n.colos) != 2 {
 		return 0, 0, false
 	}
@@ -427,6 +436,9 @@ func lossOnWayBack(n *Network, l uplinkFamily, o Heard, b *ballot) (recent, minu
 			isWayBack := c.Colo == n.ColoName(l.uplink) && n.ColoName(t.Uplink) == o.Sheet.Colo
 			if reports && isWayBack && familyOf(t.Addr) == l.family && !c.Vote.answered() {
 				loss := back.Losses.lossOf(t.ID)
+				if c.Blind && f.Upgraded { // its line is known to be the cause
+					loss = Loss{}
+				}
 				recent, minute, compared = max(recent, loss.Recent.share()), max(minute, loss.Minute.share()), true
 			}
 		}

@@ -201,7 +201,7 @@ func (v *Verdicts) isCountedByNode(t Target, votes []Counted) bool {
 //
 // A tie is a quorum, because the node that says up may run on the failed server, and reach it when no other node does.
 // This cannot be true of a node in a colo. If only blind nodes say up, a tie does not wait for a node that is not
-// heard.
+// heard. While the address is lossy, up votes younger than sameTrouble do not count against half.
 //
 // votes has the votes that count. all has every vote, including those of nodes that are no longer heard.
 func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteState, was targetHistory) voteCount {
@@ -223,11 +223,16 @@ func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteStat
 		cause = worksAgain
 	}
 
+	// A node that has only begun to probe has had no time to find a loss.
+	early := util.Count(votes, func(c Counted) bool {
+		return was.state == VoteLossy && bad[0].Vote.isLosing() && !c.isBad() && v.now.Sub(c.Vote.Since) < sameTrouble
+	})
+
 	r := voteCount{anyBad: true, summary: withCount(cause, len(bad), len(votes))}
 	switch objection := v.objection(t, votes, bad, all, threshold, was); {
 	case objection == "":
 		r.reached = true
-	case was.state >= threshold && 2*len(bad) >= len(votes):
+	case was.state >= threshold && 2*len(bad) >= len(votes)-early:
 		r.reached, r.byHistory = true, !learns
 	default:
 		r.summary += ", " + objection
@@ -272,10 +277,11 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, threshold Vote
 	awaitsNode := voteIsMissing && !answered && slices.ContainsFunc(votes, seesUp)
 	certain := answered || was.down && bad[0].Vote.Silent() || slices.ContainsFunc(bad, func(c Counted) bool {
 		return c.Vote.isDead(v.now) ||
-			c.Vote.Silent() && c.Vote.State == VoteLossy && (!was.up || v.now.Sub(c.Vote.Since).Abs() >= oneSidedFor)
+			c.Vote.Silent() && c.Vote.State == VoteLossy && (!was.up || was.ramping || v.now.Sub(c.Vote.Since).Abs() >= oneSidedFor)
 	})
-	reached := !answered &&
-		util.Count(votes, func(c Counted) bool { return c.fromElsewhere && c.Vote.isClean() }) >= len(bad)
+	reached := !answered && len(bad) <= util.Count(all, func(c Counted) bool {
+		return c.Fresh && c.fromElsewhere && c.Vote.isClean() && (!c.doubted || threshold == VoteDown)
+	})
 
 	tie := 2*len(bad) == len(votes)
 	minority := 2*len(bad) < len(votes)

@@ -53,15 +53,15 @@ func (r Ramp) atTime(now time.Time) Ramp {
 //	up                  no                     the ramp of the target whose ramp ends last
 //	at risk             no                     none
 //
-// The end of a drain starts no ramp, and ends a ramp that began earlier: operators expect their commands to work at
-// once.
+// A loss that was a mistake starts no ramp. The end of a drain starts no ramp, and ends a ramp that began earlier:
+// operators expect their commands to work at once.
 func uplinkRamp(n *Network, u UplinkIndex, measured State, targets []targetVerdict, before *Verdict, f Facts) Ramp {
 	var r Ramp
 	switch {
 	case f.Ramp <= 0 || measured != Up && measured != AtRisk:
 	case before != nil && before.Ramp.atTime(f.Now).Active():
 		r = before.Ramp.atTime(f.Now)
-	case before != nil && before.Lossy && (!before.Stale || u != NoUplink):
+	case before != nil && before.Lossy && (!before.Stale || u != NoUplink) && !before.wasMistake(f.Now):
 		r = Ramp{Start: f.Now, End: f.Now.Add(f.Ramp)}
 	case measured == Up:
 		for _, t := range targets {

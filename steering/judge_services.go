@@ -67,7 +67,7 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 		v.Services[i].kept = v.Services[i].keptUntil(f)
 	}
 
-	v.needsObservers = v.trust.anyDoubtful() || f.Before != nil && f.Before.needsObservers &&
+	v.needsObservers = v.trust.anyDoubtful() || len(v.defects) > 0 || f.Before != nil && f.Before.needsObservers &&
 		slices.ContainsFunc(v.Services, func(s ServiceVerdict) bool {
 			return slices.ContainsFunc(s.Votes, Counted.isBad)
 		})

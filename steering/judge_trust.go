@@ -82,15 +82,15 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 		since, deaf := f.deafSince(&h)
 		for family, s := range own {
 			switch t, other := &both[family], both[1-family]; {
-			case deaf && t.doubtful && t.since.Before(since.Add(-sameTrouble)):
+			case deaf && t.doubtful && t.since.Before(since.Add(-afterReconnect)):
 				*t = trust{blind: true, doubtful: true, deaf: true, since: t.since}
 			case deaf:
-				*t = trust{blind: true, doubtful: true, deaf: true, since: since.Add(-sameTrouble)}
-			case before[family].deaf && v.now.Sub(before[family].since) > sameTrouble+f.Stale:
+				*t = trust{blind: true, doubtful: true, deaf: true, since: since.Add(-afterReconnect)}
+			case before[family].deaf && v.now.Sub(before[family].since) > afterReconnect+f.Stale:
 				v.reconnected = v.now // now in both directions
 			case other.doubtful && own[1-family].outdone && !s.outdone && !s.reaches():
 				// Both families use one line, and only the other has a comparison.
-				if t.witnessed = true; !t.doubtful {
+				if t.witnessed, t.blind = true, t.blind || other.blind && !s.hearsAny(); !t.doubtful {
 					t.doubtful, t.since = true, other.since
 				}
 			}
@@ -195,6 +195,8 @@ func (v *Verdicts) explain(t *Target, votes, before []Counted, f *Facts) {
 			v.doubtWrongAnswer(t, c, votes)
 		case c.Vote.Silent() && (old.explained || v.hasJustJoined()) && v.wasCutFrom(t, c.Colo, f):
 			c.doubted, c.explained = true, true
+		case v.lossyPath && t.Uplink != NoUplink && c.Colo != v.network.ColoName(t.Uplink) && !c.Vote.answered():
+			c.doubted, c.explained, c.Doubt = true, true, "packets are lost between the two colos"
 		case c.doubted && !c.explained: // the proof is a witness, or a node that does not complain
 			c.explained = c.Vote.State == VoteLossy && v.trust[c.Observer][t.family()].witnessed ||
 				c.Observer == v.self && !v.legacy && v.lacksVotes(votes)
@@ -270,7 +272,10 @@ func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted) {
 //	complete silence, both ways                                                      trusted: both ports may be closed
 //	any other silence                                                                doubted: it may be either line
 func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Counted, f *Facts) {
-	fails := func(c Counted) bool { return c.Fresh && !c.doubted && (c.Vote.State != VoteUp || c.Vote.Turning) }
+	fails := func(c Counted) bool {
+		_, defect := v.defects[[2]string{c.Observer, c.Vote.Detail}]
+		return c.Fresh && !c.doubted && !defect && (c.Vote.State != VoteUp || c.Vote.Turning)
+	}
 	at := slices.IndexFunc(votes, fails)
 	if at < 0 || votes[at].Vote.State == VoteUp || votes[at].Vote.answered() || util.Count(votes, fails) > 1 {
 		return
@@ -289,7 +294,7 @@ func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Count
 		f.heard(host, sameTrouble):
 		c.doubted, c.explained, c.Doubt = true, true, old.Doubt
 	case !mutual || other.doubtful:
-	case c.Vote.Silent() && !(back.answered() && other.clean) &&
+	case c.Vote.Silent() && !(back.answered() && other.clean) && (back.answered() || !v.hasJustJoined()) &&
 		back.fell(v.now).Sub(c.Vote.fell(v.now)).Abs() > sameTrouble:
 	case back.worksAgain() && !c.wasLossy && !v.hasJustJoined() && !old.doubted:
 	case back.answered() && !c.wasLossy, strings.HasPrefix(c.Vote.Detail, overLimit):

@@ -68,7 +68,7 @@ type Verdict struct {
 	unreached     bool        // this node has no usable vote on it, and gets no answer from it
 	newVoters     time.Time   // see lastNewVoters
 	former        TargetID    // the service that this one has replaced; 0: none
-	inherited     bool        // Measured comes from the replaced check, so one success ends the failure
+	inherited     bool        // Measured comes from a replaced check or a lone earlier run: one success ends it
 	measuredSince time.Time   // last change of Measured
 	changes       changeTimes // recent changes of Measured
 	lastConnected pastVerdict // last verdict that this node made while connected
@@ -155,9 +155,11 @@ type Verdicts struct {
 	trust          trustTable
 	defects        map[[2]string]time.Time // by observer and wrong answer: when that last counted as its own fault
 	unread         []string                // nodes that are heard, but whose bulletins do not arrive
+	lossyPath      bool                    // see hasLossyPath
 	self           string
 	needsObservers bool      // an observer has been doubtful, and not all votes have been up since
 	reconnected    time.Time // when this node last heard other nodes again, after it was alone
+	blindAt        time.Time // when it was last blind, since it has been alone
 	aloneSince     time.Time
 	legacy         bool               // a node runs release 0.1, so the rules of that release apply
 	before03       bool               // a node runs release 0.1 or 0.2, see attribute and judgePaths
@@ -694,7 +696,7 @@ func (v *Verdict) remember(list []Remembered, uplink Place, service TargetID) []
 func (r *Remembered) verdict() Verdict {
 	v := Verdict{State: r.Measured, Measured: r.Measured, Since: r.Since, Seen: r.Seen, Lossy: r.Lossy,
 		Stale: r.Measured != Unknown, measuredSince: r.Since, lastConnected: pastVerdict{r.Company, r.CompanySeen}}
-	if r.Lossy {
+	if v.inherited = r.Service != 0 && r.Company == Up; r.Lossy {
 		v.failure = gradePartial
 	}
 	return v

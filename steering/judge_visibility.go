@@ -135,11 +135,26 @@ func hasLossyLine(n *Network, h *Heard, f *Facts) bool {
 		vote := h.Sheet.Votes[i]
 		if t, known := n.Target(vote.Target); known && n.ColoName(t.Uplink) != h.Sheet.Colo {
 			elsewhere, clean = true, vote.State == VoteUp && h.Losses.lossOf(t.ID).Minute.Failed == 0
-		} else if n.isWitness(vote.Target) && f.anyVotes(vote.Target, Vote.isClean) {
+		} else if losesOwnWitness(n, h, vote, f) || n.isWitness(vote.Target) && f.anyVotes(vote.Target, Vote.isClean) {
 			lossy, clean = lossy || f.Now.Sub(vote.fell(f.Now)) < togetherWithin, vote.isClean()
 		}
 	}
 	return lossy && elsewhere && !clean
+}
+
+// hasLossyPath reports whether the only two colos lose some packets to each other, and none to a witness.
+func hasLossyPath(n *Network, f *Facts) bool {
+	losing := map[string]bool{}
+	for _, h := range f.Sheets {
+		if len(n.colos) == 2 && h.Age <= sameTrouble && h.Losses != nil && reachesWitness(n, h.Sheet) &&
+			slices.ContainsFunc(h.Sheet.Votes, func(v Vote) bool {
+				t, known := n.Target(v.Target)
+				return known && n.ColoName(t.Uplink) != h.Sheet.Colo && !v.answered() && h.Losses.lossOf(t.ID).Again > 0
+			}) {
+			losing[h.Sheet.Colo] = true
+		}
+	}
+	return len(n.colos) == 2 && losing[n.colos[0].Name] && losing[n.colos[1].Name]
 }
 
 // hasLostBoth applies to a network of three colos. It reports whether an observer has lost both other colos and all
@@ -163,27 +178,40 @@ func hasLostBoth(n *Network, h *Heard, votes []Vote, f *Facts) bool {
 	return s.otherColos == 2 && !s.reachesTarget && !s.reachesWitness && slices.ContainsFunc(f.Sheets, reachesThird)
 }
 
-// withoutDeadWitnesses returns the sheets without the failed votes on dead witnesses. A witness is dead if no node
-// reaches it, although one that misses it reaches another colo.
+// withoutDeadWitnesses returns the sheets without the failed votes on witnesses that say nothing about the observer. A
+// witness is dead if no node reaches it, although one that misses it reaches another colo. It is also of no use to
+// others while it loses packets within its own upstream.
 func withoutDeadWitnesses(n *Network, f *Facts) []Heard {
-	dead := map[TargetID]bool{}
-	misses := func(v Vote) bool { return v.isLost() && n.isWitness(v.Target) && !f.anyVotes(v.Target, Vote.isClean) }
+	dead, lossy := map[TargetID]bool{}, map[TargetID]bool{}
+	misses := func(v Vote) bool { return !v.isClean() && n.isWitness(v.Target) && !f.anyVotes(v.Target, Vote.isClean) }
 	for _, h := range f.Sheets {
 		for _, v := range util.Filter(h.Sheet.Votes, misses) {
-			if h.Age <= f.Stale && visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes).reachesTarget {
+			if h.Age <= sameTrouble && losesOwnWitness(n, &h, v, f) {
+				lossy[v.Target] = true
+			} else if h.Age <= f.Stale && v.isLost() && visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes).reachesTarget {
 				dead[v.Target] = true
 			}
 		}
 	}
 
-	if len(dead) == 0 {
+	if len(dead)+len(lossy) == 0 {
 		return f.Sheets
 	}
 
 	return util.Map(f.Sheets, func(h Heard) Heard {
 		h.Sheet = new(*h.Sheet)
-		h.Sheet.Votes = util.Filter(h.Sheet.Votes, func(v Vote) bool { return !dead[v.Target] || !v.isLost() })
+		h.Sheet.Votes = util.Filter(h.Sheet.Votes, func(v Vote) bool {
+			return !lossy[v.Target] && !(dead[v.Target] && v.isLost()) || losesOwnWitness(n, &h, v, f)
+		})
 		return h
+	})
+}
+
+// losesOwnWitness reports whether v is a vote on a witness behind the observer's upstream that answers only at times.
+func losesOwnWitness(n *Network, h *Heard, v Vote, f *Facts) bool {
+	return f.Upgraded && h.Losses != nil && slices.ContainsFunc(n.witnesses, func(w Witness) bool {
+		return w.ID == v.Target && slices.Contains(coloUpstreams(n, h.Sheet.Colo), w.Upstream) &&
+			(v.isLosing() || h.Losses.lossOf(w.ID).Again > 0)
 	})
 }
 
