@@ -422,31 +422,22 @@ func (r *Reach) settledUpTo(client *Client, v *Verdicts, last uint64) bool {
 // between slices of the region. Capacity matters only in row 1, for the policy nearest, and for clients without a pin.
 // In all other cases the position is 0.
 func (r *Reach) overflow(client *Client, v *Verdicts, row Row) (minPosition uint64, sliced bool) {
-	if v.allocation == nil || row != RowHealthy || !r.policy.dependsOnRegion() || client.pin != nil {
+	if v.allocation == nil || row != RowHealthy || !r.policy.dependsOnRegion() || client.pin != nil ||
+		!v.allocation.skipsColos(client.Region) {
 		return 0, false
 	}
 
-	minPosition, sliced = v.allocation.overflow(client)
+	steps := v.allocation.steps[client.Region.number]
+	for _, s := range steps {
+		if uint8(client.Key.Slice()) < s.endSlice {
+			minPosition, sliced = uint64(s.rank), len(steps) > 1
+			break
+		}
+	}
 	if client.reach != nil {
 		minPosition <<= rankShift
 	}
 	return minPosition, sliced
-}
-
-// overflow returns in rank how many of the nearest colos client skips. sliced is true if this number is not the same
-// for all clients in the region.
-func (p *allocation) overflow(client *Client) (rank uint64, sliced bool) {
-	if p == nil || int(client.Region.number) >= len(p.steps) {
-		return 0, false
-	}
-
-	steps := p.steps[client.Region.number]
-	for _, s := range steps {
-		if uint8(client.Key.Slice()) < s.endSlice {
-			return uint64(s.rank), len(steps) > 1
-		}
-	}
-	return 0, false
 }
 
 // takeDetour applies the detour of the client's region. It runs before the chart, and decides whether the client skips

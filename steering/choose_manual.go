@@ -158,9 +158,7 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 
 	for i, run := range r.runs {
 		unit, verdict := r.manual.units[i], v.On(r, run)
-		pinned := slices.ContainsFunc(r.policy.pinTargets, func(t pinTarget) bool {
-			return slices.Contains(t.colos, run.Colo)
-		})
+		pinned := slices.ContainsFunc(r.policy.pinTargets, func(t pinTarget) bool { return t.has(run.Colo) })
 		drained := v.gradeTables[r.family].gradeOf(&run, client)&(gradeDrained|gradeDrainedDown) != 0
 
 		switch {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -52,9 +53,7 @@ func (t *Table) Recall(m Memo, now time.Time) {
 }
 
 func namesOf(n *steering.Network) (colos, uplinks []string) {
-	for _, c := range n.Colos() {
-		colos = append(colos, c.Name)
-	}
+	colos = util.Map(n.Colos(), func(c steering.Colo) string { return c.Name })
 	for u := range n.Uplinks() {
 		uplinks = append(uplinks, n.UplinkName(steering.UplinkIndex(u)))
 	}

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -71,11 +72,8 @@ func (v *Verdicts) Detours() steering.Detours {
 
 	for _, o := range v.Overtakes {
 		if d := networks[o.Network]; !o.OverLimit {
-			faster := steering.Faster{Nearest: o.Nearest}
-			for _, l := range o.Order {
-				faster.Order = append(faster.Order, l.Colo)
-			}
-			d.Faster = append(d.Faster, faster)
+			order := util.Map(o.Order, func(l Latency) steering.ColoIndex { return l.Colo })
+			d.Faster = append(d.Faster, steering.Faster{Nearest: o.Nearest, Order: order})
 			networks[o.Network] = d
 		}
 	}

@@ -125,10 +125,6 @@ func (o *Options) check() error {
 
 // sameColos reports whether two networks have the same colos in the same order. Either may be nil.
 func sameColos(a, b *steering.Network) bool {
-	if a == b {
-		return true
-	}
-
 	names := func(n *steering.Network) (list []string) {
 		if n != nil {
 			for _, c := range n.Colos() {

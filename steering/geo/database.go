@@ -1,6 +1,7 @@
 package geo
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net/netip"
@@ -33,15 +34,12 @@ func Open(data []byte) (*Database, error) {
 		return nil, err
 	}
 
-	used, err := d.anyRecord(func(at uint32) (bool, error) {
+	err = d.requireRecord("neither coordinates nor country codes", func(at uint32) (bool, error) {
 		p, err := d.locationAt(at)
 		return p.source != unknown, err
 	})
 	if err != nil {
 		return nil, err
-	}
-	if !used {
-		return nil, fmt.Errorf("%s has neither coordinates nor country codes", d.name)
 	}
 
 	return d, nil
@@ -64,7 +62,7 @@ func (d *Database) locationAt(at uint32) (recordLocation, error) {
 // Locate returns the location of an address. by names the source, such as "GeoLite2-City: 51.5, -0.1" or "country GB".
 // If the location is unknown, ok is false, and by says why. An IPv4-mapped address counts as IPv4.
 func (d *Database) Locate(addr netip.Addr) (loc steering.Location, by string, ok bool) {
-	p, err := d.find(addr)
+	p, err := d.locationAt(d.tree.find(addr))
 	switch {
 	case !addr.IsValid():
 		return loc, "no address", false
@@ -72,15 +70,6 @@ func (d *Database) Locate(addr netip.Addr) (loc steering.Location, by string, ok
 		return loc, err.Error(), false
 	}
 	return p.location, p.describe(d.name), p.source != unknown
-}
-
-// find returns the location of an address.
-func (d *Database) find(addr netip.Addr) (recordLocation, error) {
-	at, ok := d.tree.find(addr)
-	if !ok {
-		return recordLocation{}, nil
-	}
-	return d.locationAt(at)
 }
 
 // record has the fields that are read from a database, in all layouts.
@@ -116,12 +105,7 @@ func (c *country) UnmarshalMaxMindDBCursor(at mmdbdata.Cursor) (next mmdbdata.Cu
 // code returns the country code in capitals, or "". It prefers the country in which the network is located to the
 // country in which it is registered.
 func (r *record) code() string {
-	for _, code := range [...]string{r.Country.Code, r.CountryCode, r.Registered.Code} {
-		if code != "" {
-			return strings.ToUpper(code)
-		}
-	}
-	return ""
+	return strings.ToUpper(cmp.Or(r.Country.Code, r.CountryCode, r.Registered.Code))
 }
 
 // coordinates returns the coordinates of the record. ok is false unless the record has both latitude and longitude.

@@ -84,12 +84,12 @@ func (o *Options) locateColo(colo steering.Colo) (steering.Location, bool) {
 		for _, prefix := range uplink.Prefixes {
 			var found recordLocation
 			if o.Database != nil {
-				found, _ = o.Database.find(prefix.Addr())
+				found, _ = o.Database.locationAt(o.Database.tree.find(prefix.Addr()))
 			}
 
 			from := steering.Origin{Country: found.countryCode()}
 			if o.ASNs != nil {
-				at, _ := o.ASNs.tree.find(prefix.Addr())
+				at := o.ASNs.tree.find(prefix.Addr())
 				from.ASN, _ = o.ASNs.number(at)
 			}
 

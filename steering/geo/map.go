@@ -108,10 +108,6 @@ func bitsOf(addr netip.Addr) bits {
 	return bits{binary.BigEndian.Uint64(a[:8]), binary.BigEndian.Uint64(a[8:])}
 }
 
-func (b bits) first() uint64 { return b.hi >> 63 }
-
-func (b bits) shift() bits { return bits{b.hi<<1 | b.lo>>63, b.lo << 1} }
-
 // bitAt returns the bit at a depth, counted from 0 at the left.
 func (b bits) bitAt(depth int) int {
 	if depth < 64 {

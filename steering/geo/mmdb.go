@@ -2,6 +2,7 @@ package geo
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"net/netip"
 	"strconv"
@@ -54,20 +55,20 @@ func (d *mmdb) recordError(at uint32, err error) error {
 	return fmt.Errorf("record at %d of the data: %w", at-d.tree.count-separator, err)
 }
 
-// anyRecord calls match for each record, until match returns true or an error.
-func (d *mmdb) anyRecord(match func(at uint32) (bool, error)) (bool, error) {
+// requireRecord calls match for each record, until it returns true or an error. If none matches, the error names lack.
+func (d *mmdb) requireRecord(lack string, match func(at uint32) (bool, error)) error {
 	for node := range d.tree.count {
 		for _, at := range d.tree.children(node) {
 			if d.tree.isNode(at) {
 				continue
 			}
 			if ok, err := match(at); ok || err != nil {
-				return ok, err
+				return err
 			}
 		}
 	}
 
-	return false, nil
+	return fmt.Errorf("%s has %s", d.name, lack)
 }
 
 // searchTree reads the search tree of a MaxMind DB node by node. The library only offers a list of networks. That
@@ -130,10 +131,7 @@ func (t *searchTree) children(node uint32) [2]uint32 {
 		}
 	default:
 		b := t.data[int(node)*8:][:8]
-		return [2]uint32{
-			uint32(b[0])<<24 | uint32(b[1])<<16 | uint32(b[2])<<8 | uint32(b[3]),
-			uint32(b[4])<<24 | uint32(b[5])<<16 | uint32(b[6])<<8 | uint32(b[7]),
-		}
+		return [2]uint32{binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:])}
 	}
 }
 
@@ -159,12 +157,9 @@ func (t *searchTree) offset(at uint32) (uintptr, error) {
 	return uintptr(at - t.count - separator), nil
 }
 
-// find returns the record of an address. An IPv4-mapped address counts as IPv4. For the zero address, ok is false.
-func (t *searchTree) find(addr netip.Addr) (at uint32, ok bool) {
+// find returns the record of an address. An IPv4-mapped address counts as IPv4. The zero address has no data.
+func (t *searchTree) find(addr netip.Addr) uint32 {
 	addr = addr.Unmap()
-	if !addr.IsValid() {
-		return 0, false
-	}
 
 	at, halves := t.v6, t.childrenIPv6
 	if addr.Is4() {
@@ -172,15 +167,14 @@ func (t *searchTree) find(addr netip.Addr) (at uint32, ok bool) {
 	}
 
 	a := bitsOf(addr)
-	for depth := addr.BitLen(); depth > 0 && t.isNode(at); depth-- {
-		at = halves(at)[a.first()]
-		a = a.shift()
+	for depth := 0; depth < addr.BitLen() && t.isNode(at); depth++ {
+		at = halves(at)[a.bitAt(depth)]
 	}
 
 	if t.isNode(at) {
-		return t.count, true // the tree is damaged: it is deeper than an address is long. Compile reports that
+		return t.count // the tree is damaged: it is deeper than an address is long. Compile reports that
 	}
-	return at, true
+	return at
 }
 
 // treeWalk visits the tree of one family once.
@@ -236,15 +230,12 @@ func OpenASNs(data []byte) (*ASNs, error) {
 		return nil, err
 	}
 
-	used, err := d.anyRecord(func(at uint32) (bool, error) {
+	err = d.requireRecord("no AS numbers", func(at uint32) (bool, error) {
 		n, err := d.number(at)
 		return n != 0, err
 	})
 	if err != nil {
 		return nil, err
-	}
-	if !used {
-		return nil, fmt.Errorf("%s has no AS numbers", d.name)
 	}
 
 	return d, nil

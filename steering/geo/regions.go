@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -211,12 +212,8 @@ func (r *regionBuilder) adjustedOrder(from uint32, rule *rule, measured []measur
 		others = r.nearest(rule.location)
 	}
 
-	order := slices.Clone(rule.colos)
-	for _, colo := range others {
-		if !slices.Contains(rule.colos, colo) {
-			order = append(order, colo)
-		}
-	}
+	others = util.Filter(others, func(c steering.ColoIndex) bool { return !slices.Contains(rule.colos, c) })
+	order := slices.Concat(rule.colos, others)
 
 	reorder(order[len(rule.colos):], measured)
 	return order

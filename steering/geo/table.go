@@ -19,8 +19,6 @@ type table struct {
 	rest  string // text after the current row
 	lines uint32 // number of lines before rest
 	cells []string
-
-	names []columnName // compiled only when a line may be a heading
 }
 
 const (
@@ -99,10 +97,7 @@ func (t *table) readHeading(line string) bool {
 		t.cells = slices.DeleteFunc(t.cells, func(cell string) bool { return cell == "" || t.isComment(cell) })
 	}
 
-	if t.names == nil {
-		t.names = columnNames()
-	}
-	t.columns = columnsOf(t.cells, t.names)
+	t.columns = columnsOf(t.cells, columnNames())
 	return true
 }
 

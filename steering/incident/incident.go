@@ -96,10 +96,8 @@ func newIncident(o *outage) Incident {
 
 	slices.SortStableFunc(i.Events, func(a, b Event) int { return compare(a.Report, b.Report) })
 	i.Events = trimEvents(dropRepeats(i.Events))
-	for _, list := range []*[]string{&i.Colos, &i.Upstreams} {
-		slices.Sort(*list)
-		*list = slices.Compact(*list)
-	}
+	i.Colos = slices.Compact(slices.Sorted(slices.Values(i.Colos)))
+	i.Upstreams = slices.Compact(slices.Sorted(slices.Values(i.Upstreams)))
 
 	if !i.First.IsZero() {
 		i.Detected = i.Start.Sub(i.First)

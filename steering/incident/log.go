@@ -92,12 +92,10 @@ func withdrawn(retracted []*trouble) []Incident {
 
 // nextStarts maps each trouble to the time at which the next trouble with the same subject starts, if there is one.
 func nextStarts(sorted []*trouble) map[*trouble]time.Time {
-	next, later := map[*trouble]time.Time{}, map[string]*trouble{}
+	next, later := map[*trouble]time.Time{}, map[string]time.Time{}
 	for _, p := range slices.Backward(sorted) {
-		if q := later[p.on]; q != nil {
-			next[p] = q.start
-		}
-		later[p.on] = p
+		next[p] = later[p.on]
+		later[p.on] = p.start
 	}
 	return next
 }
@@ -112,7 +110,7 @@ func (l *Log) endForLostNodes(all []*trouble) {
 			continue
 		}
 
-		if to, at := l.timelines[string(Member)+" member:"+p.node].lastState(); to == Dead || to == Left {
+		if to, at := l.State(Member, "member:"+p.node, ""); to == Dead || to == Left {
 			p.open, p.end = false, util.Later(at, p.start)
 		}
 	}
@@ -122,7 +120,10 @@ func (l *Log) endForLostNodes(all []*trouble) {
 // matters only for zones.
 func (l *Log) State(kind Kind, on, node string) (to string, at time.Time) {
 	r := Report{Kind: kind, On: on, Node: node}
-	return l.timelines[r.subject()].lastState()
+	if t := l.timelines[r.subject()]; len(t) > 0 {
+		return t[len(t)-1].State(), t[len(t)-1].At
+	}
+	return "", time.Time{}
 }
 
 // latest returns the last event of each thing of one kind, if that event fits.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -208,17 +209,13 @@ func (l *pageLine) report(node string) (Report, bool) {
 	plain := func(text string, most int) bool {
 		return len(text) <= most && !strings.ContainsFunc(text, isControl)
 	}
-	for _, name := range l.Names {
-		if !plain(name, maxName) {
-			return r, false
-		}
-	}
 
+	namesFit := !slices.ContainsFunc(l.Names, func(name string) bool { return !plain(name, maxName) })
 	textsFit := l.On != "" && plain(l.On, maxOn) && plain(string(l.Kind), maxWord) && plain(l.To, maxWord) &&
 		plain(l.Family, maxWord) && plain(l.Reason, maxReason) && plain(l.By, maxBy) && plain(l.Issuer, maxBy) &&
 		plain(l.Colo, maxBy) && plain(l.Through, maxBy) && plain(l.Label, maxName) && len(l.Names) <= maxNames
 	timesFit := r.At.After(earliest) && r.At.Before(latest) && (l.First == 0 || r.At.Sub(r.First).Abs() < year) &&
 		l.Took >= 0 && l.Took <= int64(maxTook/time.Millisecond) && l.TTL >= 0 && l.TTL <= int64(maxTTL/time.Second)
 	numbersFit := l.Share >= 0 && l.Share <= 10000 && l.Worst >= 0 && l.Worst <= 10000 && l.Total >= 0
-	return r, textsFit && timesFit && numbersFit
+	return r, namesFit && textsFit && timesFit && numbersFit
 }

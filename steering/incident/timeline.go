@@ -164,14 +164,6 @@ func expiryRank(r Report) int {
 	return 0
 }
 
-// lastState returns the present state and its time, or "" if nothing was reported.
-func (t timeline) lastState() (to string, at time.Time) {
-	if len(t) == 0 {
-		return "", time.Time{}
-	}
-	return t[len(t)-1].State(), t[len(t)-1].At
-}
-
 // newIncidentAfter is how long something must work before its next trouble starts a new incident.
 const newIncidentAfter = 5 * time.Minute
 
