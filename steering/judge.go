@@ -371,7 +371,7 @@ func (v *Verdicts) measure(
 		verdict.useLast(before, true, f.Now)
 		verdict.unreached = blinded && !unplugged
 	case before != nil && before.Measured > Up && !before.isSettled(f.Now) &&
-		(blinded || slices.ContainsFunc(verdict.Votes, Counted.isExplained)):
+		(blinded || slices.ContainsFunc(verdict.Votes, func(c Counted) bool { return c.explained })):
 		verdict.Reason = "no usable vote"
 	case before != nil && before.Measured != Unknown:
 		verdict.useLast(before, false, f.Now)

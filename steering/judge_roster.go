@@ -149,8 +149,9 @@ func (n *Network) Assign(self Member, alive []Member, services []Service) []Targ
 	observers := slices.Collect(maps.Keys(nodes))
 
 	own := n.coloOfMember(self)
+	services = util.Filter(services, func(s Service) bool { return s.Check != "" && !s.byAddress })
 	var mine []Target
-	for _, t := range n.allTargets(services) {
+	for _, t := range slices.Concat(n.targets, util.Map(services, func(s Service) Target { return s.Target })) {
 		if own == n.ColoName(t.Uplink) {
 			mine = append(mine, t)
 			continue
@@ -163,17 +164,6 @@ func (n *Network) Assign(self Member, alive []Member, services []Service) []Targ
 		}
 	}
 	return mine
-}
-
-// allTargets returns the targets of uplinks and services.
-func (n *Network) allTargets(services []Service) []Target {
-	list := slices.Clone(n.targets)
-	for i := range services {
-		if services[i].Check != "" && !services[i].byAddress {
-			list = append(list, services[i].Target)
-		}
-	}
-	return list
 }
 
 // coloOfMember returns the colo of a member, or "" if the network does not have it.
@@ -191,25 +181,21 @@ func (n *Network) chooseColos(t Target, colos []string) (chosen []string) {
 	left := byRendezvous(t, util.Filter(colos, func(colo string) bool { return colo != n.ColoName(t.Uplink) }))
 
 	var used []string
-	for len(left) > 0 && len(chosen) < observerColos {
-		best, least := 0, 4
-		for i, colo := range left {
-			shared := 0
-			if overlap(coloUpstreams(n, colo), n.UpstreamsOf(t.Uplink)) {
-				shared += 2
-			}
-			if overlap(coloUpstreams(n, colo), used) {
-				shared++
-			}
-
-			if shared < least {
-				best, least = i, shared
-			}
+	shared := func(colo string) (weight int) {
+		if overlap(coloUpstreams(n, colo), n.UpstreamsOf(t.Uplink)) {
+			weight += 2
 		}
+		if overlap(coloUpstreams(n, colo), used) {
+			weight++
+		}
+		return weight
+	}
 
-		chosen = append(chosen, left[best])
-		used = append(used, coloUpstreams(n, left[best])...)
-		left = slices.Delete(left, best, best+1)
+	for len(left) > 0 && len(chosen) < observerColos {
+		best := slices.MinFunc(left, func(a, b string) int { return shared(a) - shared(b) })
+		chosen = append(chosen, best)
+		used = append(used, coloUpstreams(n, best)...)
+		left = slices.DeleteFunc(left, func(colo string) bool { return colo == best })
 	}
 	return chosen
 }

@@ -127,8 +127,6 @@ func (c Counted) reachedAfter(t, now time.Time) bool {
 	return c.Vote.State == VoteUp && !c.Vote.Turning && now.Sub(t) > c.Age
 }
 
-func (c Counted) isExplained() bool { return c.explained }
-
 func (c Counted) isOutside() bool { return !c.fromItself }
 
 // Verdicts is a node's judgement of the whole network. It is immutable.

@@ -144,17 +144,16 @@ func hasLossyLine(n *Network, h *Heard, f *Facts) bool {
 
 // hasLossyPath reports whether the only two colos lose some packets to each other, and none to a witness.
 func hasLossyPath(n *Network, f *Facts) bool {
-	losing := map[string]bool{}
-	for _, h := range f.Sheets {
-		if len(n.colos) == 2 && h.Age <= sameTrouble && h.Losses != nil && reachesWitness(n, h.Sheet) &&
-			slices.ContainsFunc(h.Sheet.Votes, func(v Vote) bool {
+	loses := func(from, to ColoIndex) bool {
+		return slices.ContainsFunc(f.Sheets, func(h Heard) bool {
+			return h.Sheet.Colo == n.colos[from].Name && h.Age <= sameTrouble && h.Losses != nil &&
+				reachesWitness(n, h.Sheet) && slices.ContainsFunc(h.Sheet.Votes, func(v Vote) bool {
 				t, known := n.Target(v.Target)
-				return known && n.ColoName(t.Uplink) != h.Sheet.Colo && !v.answered() && h.Losses.lossOf(t.ID).Again > 0
-			}) {
-			losing[h.Sheet.Colo] = true
-		}
+				return known && n.coloOf[t.Uplink] == to && !v.answered() && h.Losses.lossOf(t.ID).Again > 0
+			})
+		})
 	}
-	return len(n.colos) == 2 && losing[n.colos[0].Name] && losing[n.colos[1].Name]
+	return len(n.colos) == 2 && loses(0, 1) && loses(1, 0)
 }
 
 // hasLostBoth applies to a network of three colos. It reports whether an observer has lost both other colos and all
