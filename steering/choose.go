@@ -191,9 +191,9 @@ func (r *Reach) chooseColo(client *Client, v *Verdicts, preempt bool, c *Choice)
 	return 0
 }
 
-// chooseHome chooses the node's own colo if it has an uplink that is up or at risk, and not lossy.
+// chooseHome chooses the node's own colo if it has a usable uplink (row 1 of the chart).
 func (r *Reach) chooseHome(client *Client, v *Verdicts, c *Choice) bool {
-	grades := r.gradesIn(ColoIndex(v.homeColo), client, v) & chart[0].accepted
+	grades := r.gradesIn(ColoIndex(v.homeColo), client, v) & gradeUsable
 	if grades == 0 {
 		return false
 	}

@@ -168,7 +168,7 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 		case r.manual.isLeft(i, left) && verdict.State <= Up, r.isStandby(i), r.rankOf(i) > last && !pinned:
 		case v.hasJustJoined() && v.self != "" && v.Alone == "", len(v.unread) > 0 && v.trust[v.self][r.family].doubtful:
 		case verdict.failure != gradeRecovering && (shaky || verdict.failedWithin(wait, v.now)):
-		case v.self != "" && verdict.State > Up && !verdict.answers && v.now.Sub(verdict.Since) < 2*tieDelay:
+		case v.self != "" && verdict.State > Up && !verdict.answers && v.now.Sub(verdict.Since) < min(wait, 2*tieDelay):
 		default:
 			reason := verdict.Reason
 			if verdict.State <= Up && !verdict.unreached {

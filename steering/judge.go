@@ -90,7 +90,6 @@ func Judge(n *Network, f Facts) *Verdicts {
 	}
 	if !v.legacy {
 		addImpaired(n, unreliable, &f)
-		v.lossyPath = f.Upgraded && hasLossyPath(n, &f)
 	}
 
 	// Judge the uplinks, and then the upstreams, services and hosters.
@@ -159,7 +158,7 @@ const noColo = -1
 //
 // A node that is blind and alone judges its own colo by the votes from inside. For all other colos, it keeps the last
 // verdicts that it made while connected. It prefers its own colo, because clients that reach the node also reach that
-// colo.
+// colo. A node in a colo stays blind for afterReconnect, unless it hears others.
 func (v *Verdicts) findIsolation(f Facts, blind map[string]bool) {
 	v.homeColo = noColo
 	if f.Self.Name == "" {

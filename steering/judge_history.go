@@ -1,6 +1,7 @@
 package steering
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -73,11 +74,7 @@ const confirmedFor = 10 * time.Minute
 // since. A node that has just started does not know of that quorum. It agrees with the others again after confirmedFor
 // at the latest.
 func (v *Verdict) isConfirmed(t TargetID, now time.Time) bool {
-	if v == nil {
-		return false
-	}
-	at, ok := v.confirmed[t]
-	return ok && now.Sub(at) <= confirmedFor
+	return v != nil && !v.confirmed[t].IsZero() && now.Sub(v.confirmed[t]) <= confirmedFor
 }
 
 // confirm returns when a full quorum last found each target down.
@@ -123,7 +120,7 @@ func (v *Verdict) isSettled(now time.Time) bool {
 // wasMistake reports whether a lossy verdict that ends now was a mistake: no real loss is forgotten so soon. After
 // earlier changes, only the shortest counts as one, because the ramp also calms a verdict that comes and goes.
 func (v *Verdict) wasMistake(now time.Time) bool {
-	isFirst := v.failure != 0 && len(v.changes) > 0 && now.Sub(v.changes[0]) < sameTrouble
+	isFirst := len(v.changes) > 0 && now.Sub(v.changes[0]) < sameTrouble
 	return isFirst || now.Sub(v.Since) < time.Second
 }
 
@@ -218,12 +215,12 @@ func (v *Verdict) limitChanges(before *Verdict, now time.Time) {
 	}
 }
 
-// wasUpSince reports whether all observers but one, and at least two, have voted up since a time.
+// wasUpSince reports whether all observers but one, and at least two, have voted up since a time. A colo is one.
 func (v *Verdict) wasUpSince(t time.Time) bool {
 	var all, unsteady few[string]
 	for _, c := range v.Votes {
-		if all.add(c.Observer); !c.Fresh || c.isBad() || c.Vote.Since.After(t.Add(-sameTrouble)) {
-			unsteady.add(c.Observer)
+		if all.add(cmp.Or(c.Colo, c.Observer)); !c.Fresh || c.isBad() || c.Vote.Since.After(t.Add(-sameTrouble)) {
+			unsteady.add(cmp.Or(c.Colo, c.Observer))
 		}
 	}
 	return len(all) == several && len(unsteady) == 1

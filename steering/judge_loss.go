@@ -125,11 +125,11 @@ func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 	v.undoHarmfulMoves(uplinks, f)
 	stopIgnoring(uplinks, related, f.Now)
 
-	// Follow the majority of all nodes. One that has just joined has no opinion yet, and sides with those that have.
+	// Follow the majority of all nodes.
 	others := util.Filter(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && h.Sheet.Observer != v.self })
 	for _, l := range uplinks {
 		nodes := util.Count(others, func(h Heard) bool { return slices.Contains(h.Losses.Lossy, l.targets[0].ID) })
-		if !l.verdict.lossState.since.IsZero() || f.Upgraded && nodes > 0 && v.hasJustJoined() {
+		if !l.verdict.lossState.since.IsZero() {
 			nodes++
 		}
 
@@ -276,7 +276,7 @@ func (l *lossSummary) isLossy(related bool) bool {
 //
 // The loss that an observer has to other targets is subtracted, with two exceptions. The observer may share an upstream
 // with the uplink, so that all its paths lead through that upstream. Or a witness may show that the observer's line is
-// good. An observer without other targets counts only if the uplink's own colo has the loss, too.
+// good. An observer without other targets counts only if the uplink's own colo has the loss, or a third has none.
 func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossSummary) {
 	n := v.network
 	through := n.uplinks[l.uplink].Upstreams

@@ -61,7 +61,7 @@ func uplinkRamp(n *Network, u UplinkIndex, measured State, targets []targetVerdi
 	case f.Ramp <= 0 || measured != Up && measured != AtRisk:
 	case before != nil && before.Ramp.atTime(f.Now).Active():
 		r = before.Ramp.atTime(f.Now)
-	case before != nil && before.Lossy && (!before.Stale || u != NoUplink) && !before.wasMistake(f.Now):
+	case before != nil && before.Lossy && (u != NoUplink || !before.Stale && !before.wasMistake(f.Now)):
 		r = Ramp{Start: f.Now, End: f.Now.Add(f.Ramp)}
 	case measured == Up:
 		for _, t := range targets {

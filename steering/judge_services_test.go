@@ -37,9 +37,13 @@ func servicesSay(n *Network, reach *Reach, words string) Facts {
 	}
 	f := Facts{Stale: time.Second, Now: testNow}
 	f.Services, _ = Services(slices.Clone(reach.Services()))
+	targets := slices.Clone(n.targets)
+	for _, s := range RosterOf(f.Services, nil).InSheets() {
+		targets = append(targets, s.Target)
+	}
 	for _, c := range n.colos {
 		sheet := &Sheet{Observer: "n-" + c.Name, Colo: c.Name}
-		for _, target := range n.allTargets(f.Services) {
+		for _, target := range targets {
 			name := n.UplinkName(target.Uplink)
 			if target.Check != "" {
 				name = target.Addr.String()

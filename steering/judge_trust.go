@@ -195,7 +195,7 @@ func (v *Verdicts) explain(t *Target, votes, before []Counted, f *Facts) {
 			v.doubtWrongAnswer(t, c, votes)
 		case c.Vote.Silent() && (old.explained || v.hasJustJoined()) && v.wasCutFrom(t, c.Colo, f):
 			c.doubted, c.explained = true, true
-		case v.lossyPath && t.Uplink != NoUplink && c.Colo != v.network.ColoName(t.Uplink) && !c.Vote.answered():
+		case f.Upgraded && onLossyPath(v.network, t, c.Colo, f):
 			c.doubted, c.explained, c.Doubt = true, true, "packets are lost between the two colos"
 		case c.doubted && !c.explained: // the proof is a witness, or a node that does not complain
 			c.explained = c.Vote.State == VoteLossy && v.trust[c.Observer][t.family()].witnessed ||

@@ -153,9 +153,8 @@ type Verdicts struct {
 	trust          trustTable
 	defects        map[[2]string]time.Time // by observer and wrong answer: when that last counted as its own fault
 	unread         []string                // nodes that are heard, but whose bulletins do not arrive
-	lossyPath      bool                    // see hasLossyPath
 	self           string
-	needsObservers bool      // an observer has been doubtful, and not all votes have been up since
+	needsObservers bool      // an observer has been doubtful or had a defect, and not all votes have been up since
 	reconnected    time.Time // when this node last heard other nodes again, after it was alone
 	blindAt        time.Time // when it was last blind, since it has been alone
 	aloneSince     time.Time

@@ -142,18 +142,23 @@ func hasLossyLine(n *Network, h *Heard, f *Facts) bool {
 	return lossy && elsewhere && !clean
 }
 
-// hasLossyPath reports whether the only two colos lose some packets to each other, and none to a witness.
-func hasLossyPath(n *Network, f *Facts) bool {
-	loses := func(from, to ColoIndex) bool {
-		return slices.ContainsFunc(f.Sheets, func(h Heard) bool {
-			return h.Sheet.Colo == n.colos[from].Name && h.Age <= sameTrouble && h.Losses != nil &&
-				reachesWitness(n, h.Sheet) && slices.ContainsFunc(h.Sheet.Votes, func(v Vote) bool {
-				t, known := n.Target(v.Target)
-				return known && n.coloOf[t.Uplink] == to && !v.answered() && h.Losses.lossOf(t.ID).Again > 0
-			})
-		})
+// onLossyPath reports whether the colo from loses some packets to t, about as many are lost on the way back, and none
+// to witnesses. It applies to two colos with one uplink each.
+func onLossyPath(n *Network, t *Target, from string, f *Facts) bool {
+	loss := func(from string, to *Target) (share float64) {
+		for _, h := range f.Sheets {
+			if vote, _ := h.voteOn(to.ID); h.Sheet.Colo == from && h.Age <= sameTrouble && h.Losses != nil &&
+				h.Losses.lossOf(to.ID).Again > 0 && !vote.answered() && reachesWitness(n, h.Sheet) {
+				share = max(share, h.Losses.lossOf(to.ID).Recent.share())
+			}
+		}
+		return share
 	}
-	return len(n.colos) == 2 && loses(0, 1) && loses(1, 0)
+
+	own := n.ColoName(t.Uplink)
+	return len(n.uplinks) == 2 && from != own && loss(from, t) > 0 && slices.ContainsFunc(n.targets, func(b Target) bool {
+		return n.ColoName(b.Uplink) == from && b.family() == t.family() && 3*loss(own, &b) >= loss(from, t)
+	})
 }
 
 // hasLostBoth applies to a network of three colos. It reports whether an observer has lost both other colos and all

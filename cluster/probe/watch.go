@@ -137,7 +137,7 @@ func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 		every = recheckURLEvery
 	case needed:
 	case w.measures(now) && (h.score.again || !w.isService()):
-		every, needed = measureEvery, w.inFlight < 2*maxExtra
+		every, needed = measureEvery, w.inFlight < 2*maxExtra // lost probes run longer, and must not hide a burst
 	case w.asked > 0:
 		needed = w.inFlight < h.failuresToFall()-1
 	default:
