@@ -297,14 +297,16 @@ func sortByObserver(list []Counted) {
 // applies the previous verdict and the ramp.
 func (v *Verdicts) judgeWithHistory(u UplinkIndex, targets []Target, b *ballot, before *Verdict, f *Facts) Verdict {
 	verdict, found := v.measure(u, targets, b.votes, before, f)
-	verdict.carryOver(before, v.Alone == "", f.Now)
+	last, upgraded := cmp.Or(before, &v.outside), u == NoUplink || f.Upgraded
+	verdict.limitChanges(last, upgraded, f.Now)
+	verdict.carryOver(last, v.Alone == "", f.Now)
 	if len(targets) == 0 || targets[0].ID&serviceBit == 0 {
 		verdict.Lossy = false // only judgeLoss can make an uplink lossy
 	}
 
 	// The ramp follows from the votes that rose, but this node knows best whether clients have left an address.
 	// If it has just joined, it may have missed the failure.
-	for i := 0; i < len(found) && before != nil && (u == NoUplink || f.Upgraded); i++ {
+	for i := 0; i < len(found) && before != nil && upgraded; i++ {
 		found[i].counted = util.Filter(found[i].counted, func(c Counted) bool {
 			if before.Measured == Down || c.Observer == v.self && v.hasJustJoined() {
 				return c.Vote.Rose && before.Measured != Up

@@ -165,15 +165,9 @@ func (v *Verdict) useLast(before *Verdict, isolated bool, now time.Time) {
 	}
 }
 
-// carryOver limits the changes from the previous verdict, and copies the times that are still valid. If connected is
-// true (this node hears nodes outside its colo), carryOver also saves the new verdict in lastConnected, for use when
-// the node is blind and alone.
+// carryOver copies the times that are still valid from the previous verdict. If this node is connected to nodes outside
+// its colo, carryOver also saves the new verdict in lastConnected, for use when the node is blind and alone.
 func (v *Verdict) carryOver(before *Verdict, connected bool, now time.Time) {
-	if before == nil {
-		before = &Verdict{}
-	}
-
-	v.limitChanges(before, now)
 	v.State, v.measuredSince, v.lastConnected = v.Measured, now, before.lastConnected
 	if before.Measured == v.Measured {
 		v.measuredSince = before.measuredSince
@@ -185,7 +179,7 @@ func (v *Verdict) carryOver(before *Verdict, connected bool, now time.Time) {
 	}
 }
 
-// limitChanges keeps a verdict from changing too often. Unknown counts as up.
+// limitChanges keeps a verdict from changing too often. Unknown counts as up. The second row applies if upgraded is set.
 //
 //	the measured state is               recent changes               the verdict is
 //	as good as the last one, or worse   any number                   as measured
@@ -193,13 +187,13 @@ func (v *Verdict) carryOver(before *Verdict, connected bool, now time.Time) {
 //	lossy, and the last one was down    more than two                as before: it only fails a little less
 //	better than the last one            fewer than maxChanges-2      as measured
 //	better than the last one            maxChanges-2 or more         as before
-func (v *Verdict) limitChanges(before *Verdict, now time.Time) {
+func (v *Verdict) limitChanges(before *Verdict, upgraded bool, now time.Time) {
 	v.changes = before.changes.withinWindow(now)
 	was, is := max(before.Measured, Up), max(v.Measured, Up)
 
 	switch {
 	case is == was:
-	case is == Up && len(v.changes) > 0 && v.wasUpSince(v.changes[0]):
+	case upgraded && is == Up && len(v.changes) > 0 && v.wasUpSince(v.changes[0]):
 	case is < was && (v.changes.mustWait() || v.Lossy && len(v.changes) > 2):
 		v.Measured, v.Turning = before.Measured, true
 		if v.failure == 0 && before.failure != 0 {
