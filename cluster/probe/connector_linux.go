@@ -33,7 +33,7 @@ func newConnector() *connector {
 
 // connect starts a probe. If it returns an error, the probe has ended.
 func (c *connector) connect(p probe) error {
-	to := p.addrPort()
+	to := p.watch.addrPort()
 	family, unspecified := syscall.AF_INET6, netip.IPv6Unspecified()
 	if to.Addr().Is4() {
 		family, unspecified = syscall.AF_INET, netip.IPv4Unspecified()
@@ -143,7 +143,7 @@ func (c *connector) failure(event syscall.EpollEvent) error {
 	case errno == syscall.ECONNRESET, errno == syscall.EPIPE: // the server accepted, and then closed
 		return nil
 	default:
-		return explain(errno, c.open[event.Fd].addrPort())
+		return explain(errno, c.open[event.Fd].watch.addrPort())
 	}
 }
 

@@ -231,6 +231,10 @@ func (h *history) count(p pendingProbe, now time.Time) {
 		h.score.pass(now)
 	}
 
+	if h.disputed && h.vote.Falls > 1 && h.score.isCut() { // repeated cuts of this node's path are no loss at the target
+		h.score.points = 0
+	}
+
 	if state, ok := h.nextState(now); ok {
 		h.updateVote(state, now)
 	}

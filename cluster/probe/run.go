@@ -3,7 +3,6 @@ package probe
 import (
 	"context"
 	"errors"
-	"net/netip"
 	"sync"
 	"time"
 
@@ -193,8 +192,3 @@ func newCheck(c steering.Check) *check {
 func (c *check) connects() bool { return c.Type == steering.CheckTCP && c.Slow == 0 }
 
 func (c *check) isWeb() bool { return c.Type == steering.CheckHTTP || c.Type == steering.CheckHTTPS }
-
-// addrPort returns where a probe goes.
-func (p probe) addrPort() netip.AddrPort {
-	return netip.AddrPortFrom(p.watch.target.Addr.Unmap(), p.watch.check.Port)
-}

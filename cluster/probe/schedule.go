@@ -106,9 +106,13 @@ func (s *scheduler) adopt(now time.Time) {
 	s.ownerLists = s.shared
 	s.mu.Unlock()
 
+	replaced := map[netip.AddrPort]*watch{}
 	for id, w := range s.scheduled {
 		if watches[id] != w || w.lane.owner != owners[id] {
 			s.remove(w)
+		}
+		if watches[id] == nil && w.isService() && w.check.Port != 0 {
+			replaced[w.addrPort()] = w
 		}
 	}
 
@@ -116,6 +120,10 @@ func (s *scheduler) adopt(now time.Time) {
 	s.lanes.keep(owners)
 
 	for id, w := range watches {
+		if old := replaced[w.addrPort()]; old != nil && old.heir == nil && w.isService() && s.scheduled[id] == nil &&
+			old.lane.owner == owners[id] && old.check.Timeout == w.check.Timeout {
+			w.succeed(old)
+		}
 		if s.scheduled[id] != w || w.gone {
 			w.lane = s.lanes.of[owners[id]]
 			s.add(w, len(watches), now)

@@ -80,6 +80,9 @@ func (s *lossScore) isMending(was bool) bool {
 // isUnbroken reports whether the last four probes were lost. If some of them have failed, that is an outage.
 func (s *lossScore) isUnbroken() bool { return s.recent&0b1111 == 0b1111 }
 
+// isCut reports whether the last six probes were lost, and the four before them passed.
+func (s *lossScore) isCut() bool { return s.recent&0b1111_111111 == 0b0000_111111 }
+
 func (s *lossScore) isLossy() bool { return s.points >= lossyScore }
 
 // isShaky reports whether the target has recently lost some probes, even if they are too few to make it lossy.

@@ -247,7 +247,7 @@ func (p *Prober) updateBlind() {
 //	yes                   still blind: its own colo answered     stay
 //	yes                   no longer blind                        are discarded if they fell since it went blind
 //
-// A target that fell long before stays down until it rises.
+// A target that fell long before stays down until it rises. Its answer discards nothing, because it may be lossy.
 func (s *scheduler) discardBlindVotes(answered *watch, now time.Time) {
 	s.mu.Lock()
 	since := s.blindSince
@@ -257,16 +257,21 @@ func (s *scheduler) discardBlindVotes(answered *watch, now time.Time) {
 		return
 	}
 
+	// When a node goes blind, the votes of all targets fall within a short time.
 	stretched := s.Strain().Stretched
-	for _, w := range s.scheduled {
-		// When a node goes blind, the votes of all targets fall within this time.
+	fellThen := func(w *watch) bool {
 		within := 2*w.check.Interval + 2*w.check.Timeout + time.Duration(w.check.Fall)*recheckEvery
 		if w.isService() {
 			within = time.Duration(float64(within) * max(1, stretched[w.lane.owner]))
 		}
+		return w.voted && w.vote.State == steering.VoteDown && !w.vote.Since.Before(since.Add(-within))
+	}
+	if !fellThen(answered) {
+		return
+	}
 
-		if w.voted && w.vote.State == steering.VoteDown && !w.vote.Since.Before(since.Add(-within)) &&
-			!w.history.score.isLossy() && w.history.resetDown() {
+	for _, w := range s.scheduled {
+		if fellThen(w) && !w.history.score.isLossy() && w.history.resetDown() {
 			s.dropVote(w)
 			s.reschedule(w, now)
 		}

@@ -47,6 +47,7 @@ type watch struct {
 	lane    *lane      // the lane of its owner
 	host    *host      // nil: the address has no services
 	loss    *lossWatch // nil for a service
+	heir    *watch     // see succeed
 
 	regular, recheck slot
 	next             time.Duration // when the next regular probe is due
@@ -122,6 +123,21 @@ func (p *Prober) newWatch(t steering.Target, c *check, presumedDown bool) *watch
 
 func (w *watch) isService() bool { return w.loss == nil }
 
+// addrPort returns where the probes go.
+func (w *watch) addrPort() netip.AddrPort {
+	return netip.AddrPortFrom(w.target.Addr.Unmap(), w.check.Port)
+}
+
+// succeed lets a new watch go on where one with another check of the same port has stopped. It counts the timeouts of
+// that watch, and of its running probes. Otherwise an edit would hide a silence that has just begun.
+func (w *watch) succeed(old *watch) {
+	h, was := w.history, old.history
+	old.heir, w.inFlight, h.probes, h.oldest = w, old.inFlight, was.probes, was.oldest
+	if !was.down() && !was.hangs && (steering.Vote{Detail: was.detail}).Silent() {
+		h.failures, h.failingSince, h.detail, h.score = was.failures, was.failingSince, was.detail, was.score
+	}
+}
+
 // nextRecheck returns when the next recheck starts, and whether one is needed. Check.Fall probes may run at once, and
 // rechecks leave one of them free for a regular probe. A service that this node cannot probe gets no rechecks, because
 // they would keep other services waiting.
@@ -181,10 +197,12 @@ func (w *watch) isLimited(detail string, now time.Time) bool {
 	return true
 }
 
-// nextExtra returns when the next extra probe of an uplink starts, if one is needed. Witnesses, and targets that have
-// been down for a while, need none.
+// nextExtra returns when the next extra probe of an uplink starts, if one is needed. Witnesses need none, nor do
+// targets that have been down for a while, unless they answer at times and the verdict is not down.
 func (w *watch) nextExtra(now time.Time, isDoubtful func(steering.TargetID) bool) (time.Time, bool) {
-	if w.witness != nil || w.loss.measuring >= maxExtra || w.history.downFor(extraDuration, now) {
+	h := w.history
+	decided := h.downFor(extraDuration, now) && (!h.disputed || h.failures >= w.check.Fall)
+	if w.witness != nil || w.loss.measuring >= maxExtra || decided {
 		return time.Time{}, false
 	}
 
@@ -227,6 +245,10 @@ func (w *watch) start(kind probeKind, now time.Time) probe {
 
 // finish counts the reply to a probe, and schedules the probes that the result calls for.
 func (s *scheduler) finish(p probe, a reply, now time.Time) {
+	for ; p.watch.heir != nil; p.watch = p.watch.heir {
+		a.cancelled = a.cancelled || a.err == nil || a.connected // then the result depends on the check
+	}
+
 	w, limit := p.watch, p.watch.check.Slow
 	if w.witness != nil {
 		limit = 0 // witnesses are never slow
