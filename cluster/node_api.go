@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -108,6 +109,9 @@ func (n *Node) SetZones(v ZoneState) {
 		n.beatIfReady()
 	}
 }
+
+// Rejoin makes this node look for missing peers now. Call it when its link may have returned.
+func (n *Node) Rejoin() { util.Signal(n.rejoin) }
 
 // SetLosses sets the losses that this node sends with its heartbeats. It keeps the 49 targets with the most failures.
 // If the set of lossy uplinks changes, this node sends the losses at once.

@@ -152,12 +152,21 @@ func (j *joiner) joinOnce(ctx context.Context, all *sync.WaitGroup) (refused []s
 	return refused, joined, nil
 }
 
-// joinRound joins the given peers, and resolves the name conflicts that this reveals.
+// joinRound joins the given peers, and resolves the name conflicts that this reveals. If the next round is asked for,
+// it stops waiting, because a connection that was begun during a cut takes seconds to succeed.
 func (j *joiner) joinRound(ctx context.Context, all *sync.WaitGroup, peers []joinTarget) error {
-	for a := range j.joinPeers(ctx, all, peers) {
-		j.logFailure(a)
+	for results := j.joinPeers(ctx, all, peers); ; {
+		select {
+		case <-j.rejoin:
+			util.Signal(j.rejoin)
+		case a, ok := <-results:
+			if ok {
+				j.logFailure(a)
+				continue
+			}
+		}
+		return j.resolveConflicts(ctx)
 	}
-	return j.resolveConflicts(ctx)
 }
 
 // joinsAtOnce is the number of concurrent joins.

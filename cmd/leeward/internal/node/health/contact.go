@@ -44,6 +44,7 @@ type contact struct {
 	asked             time.Time          // when anyone last asked for a steered name, even on this host
 	askedOver         [2]time.Time       // see steering.Facts.Asked
 	met               bool               // its link has returned: it has heard another node, or a silent host has answered
+	unheard           bool               // it is cut off, and does not even hear a node that hears nobody
 	cutOff, wasCutOff bool
 	ownLink           bool // there is a sign that its own link has failed
 }
@@ -70,9 +71,10 @@ func (t *traffic) note(answers uint64, cut bool, now time.Time) {
 	t.answers, t.to = answers, now
 }
 
-// stoppedAt reports whether steady queries have stopped together with the heartbeats, which were missed at a time.
+// stoppedAt reports whether steady queries have stopped together with the heartbeats, which were missed at a time, or
+// before them: if only this node's packets are lost, it may hear the others for much longer.
 func (t *traffic) stoppedAt(missed time.Time) bool {
-	return t.to.Sub(t.from) >= steadyTime && missed.Sub(t.to).Abs() <= settleTime
+	return t.to.Sub(t.from) >= steadyTime && t.to.Sub(missed) <= settleTime
 }
 
 func (m *Monitor) steeredAnswers() (sum uint64) {
@@ -89,8 +91,10 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 	c, now, silence := &m.contact, m.now(), time.Duration(1<<62)
 	m.traffic.note(m.steeredAnswers(), c.ownLink, now)
 	settled := !c.first.IsZero() && now.Sub(c.first) >= settleTime
+	hearsDeaf := false
 	for _, h := range m.cluster.Sheets() {
 		if !m.isContact(h.Sheet) {
+			hearsDeaf = hearsDeaf || h.Sheet.Observer != m.self.Name && h.Age <= m.in.Config.Steering.Stale
 			continue
 		}
 
@@ -123,9 +127,14 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 	if hears || remote != [2]bool{} || m.prober.Reached().After(util.Later(c.since, c.last)) {
 		c.first, c.last = cmp.Or(c.first, now), now
 	}
-	if c.isReturning(now) && !c.met && (hears || m.prober.Regained().After(c.since)) {
+
+	// When a cut ends, each side first hears that the other hears nobody.
+	back := c.unheard && hearsDeaf
+	c.unheard = c.cutOff && !hearsDeaf
+	if back && c.first.IsZero() || c.isReturning(now) && !c.met && (hears || back || m.prober.Regained().After(c.since)) {
 		m.prober.Forget(c.since)
-		c.met, c.cutOff, c.ownLink = true, true, true
+		m.cluster.Rejoin()
+		c.met, c.cutOff, c.ownLink = !c.first.IsZero(), true, true
 	}
 
 	switch {

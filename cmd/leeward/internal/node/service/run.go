@@ -156,8 +156,8 @@ func (s *Service) serve(ctx context.Context, started func()) error {
 		awaitRecords(ctx, s.dynamic, former)
 	}
 
-	if former == nil &&
-		slices.ContainsFunc(s.zones.Current().Services, func(s steering.Service) bool { return s.Check != "" }) {
+	checked := func(s steering.Service) bool { return s.Check != "" }
+	if former == nil && (len(s.config().Colos) > 0 || slices.ContainsFunc(s.zones.Current().Services, checked)) {
 		awaitBulletins(ctx, s.node)
 	}
 
@@ -225,8 +225,8 @@ func awaitPeer(ctx context.Context, node *cluster.Node, saved time.Time, log *sl
 // bulletinsWait is how long a node waits for the votes of the others on services. These come with their next heartbeat.
 const bulletinsWait = 1500 * time.Millisecond
 
-// awaitBulletins waits for the votes on services. The node would otherwise give addresses that the others know to be
-// down.
+// awaitBulletins waits for the votes on services, and so for the loss reports, which come with the same heartbeat. The
+// node would otherwise give addresses that the others know to fail.
 func awaitBulletins(ctx context.Context, node *cluster.Node) {
 	ctx, cancel := context.WithTimeout(ctx, bulletinsWait)
 	defer cancel()
