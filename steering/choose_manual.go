@@ -163,7 +163,7 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 
 		switch {
 		case !served, grades[unit]&(accepted|gradeUp) != 0, drained, verdict.Stale && !verdict.unreached:
-		case verdict.unreached && verdict.Measured == Unknown:
+		case verdict.unreached && (verdict.Measured == Unknown || run.Uplink != NoUplink):
 		case verdict.failure == gradeRecovering && !slices.ContainsFunc(verdict.Votes, Counted.isBad):
 		case r.manual.isLeft(i, left) && verdict.State <= Up, r.isStandby(i), r.rankOf(i) > last && !pinned:
 		case v.hasJustJoined() && v.self != "" && v.Alone == "", len(v.unread) > 0 && v.trust[v.self][r.family].doubtful:

@@ -57,6 +57,9 @@ func Judge(n *Network, f Facts) *Verdicts {
 
 	// Prepare the sheets.
 	f.Sheets = util.Map(f.Sheets, Heard.sorted)
+	if f.Upgraded && losesHeartbeats(n, &f) {
+		f.Stale = max(f.Stale, sameTrouble)
+	}
 	f.Sheets = translateSheets(v, &f)
 	f.Sheets = withoutDeadWitnesses(n, &f)
 	v.self, v.left, v.flaws = f.Self.Name, f.leftByName(), f.Flaws
@@ -298,7 +301,7 @@ func sortByObserver(list []Counted) {
 func (v *Verdicts) judgeWithHistory(u UplinkIndex, targets []Target, b *ballot, before *Verdict, f *Facts) Verdict {
 	verdict, found := v.measure(u, targets, b.votes, before, f)
 	last, upgraded := cmp.Or(before, &v.outside), u == NoUplink || f.Upgraded
-	verdict.limitChanges(last, upgraded, f.Now)
+	verdict.limitChanges(last, upgraded && v.excusesChanges(last.changes.withinWindow(f.Now), verdict.Votes), f.Now)
 	verdict.carryOver(last, v.Alone == "", f.Now)
 	if len(targets) == 0 || targets[0].ID&serviceBit == 0 {
 		verdict.Lossy = false // only judgeLoss can make an uplink lossy
@@ -376,6 +379,8 @@ func (v *Verdicts) measure(
 		verdict.Reason = "no usable vote"
 	case before != nil && before.Measured != Unknown:
 		verdict.useLast(before, false, f.Now)
+		verdict.unreached = f.Upgraded && u != NoUplink &&
+			slices.ContainsFunc(verdict.Votes, func(c Counted) bool { return c.Fresh && c.Vote.isDead(f.Now) })
 	case len(of) == 0:
 		verdict.Reason = "no probe address is configured"
 	default:

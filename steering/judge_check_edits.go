@@ -74,6 +74,17 @@ func (f *Facts) checksDiffer(r *Roster, id TargetID) bool {
 	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && !r.sharedBy(&h, id.Bucket()) })
 }
 
+// editHides reports whether c is a bad certificate that no other node finds, while they have other checks.
+func (f *Facts) editHides(r *Roster, c *Counted) bool {
+	findsIt := func(h Heard) bool {
+		return h.Sheet.Observer != c.Observer && h.Age <= f.Stale &&
+			slices.ContainsFunc(slices.Collect(h.votes()), func(v Vote) bool { return v.Detail == c.Vote.Detail })
+	}
+	before := f.Before.OfService(c.Vote.Target)
+	return strings.HasPrefix(c.Vote.Detail, "certificate") && (before == nil || before.former != 0) &&
+		f.checksDiffer(r, c.Vote.Target) && !slices.ContainsFunc(f.Sheets, findsIt)
+}
+
 // The following words end the Detail of a vote that names a port. Earlier releases read "unreachable" as silence.
 const (
 	portSilent  = "unreachable"

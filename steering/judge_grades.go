@@ -91,7 +91,7 @@ type serviceGrade struct {
 	id      TargetID // 0: no service is at this position
 	grade   gradeSet
 	slices  uint8
-	unknown bool // no node probes it
+	unknown bool // see ServiceVerdict.isUnprobed
 	drained bool // the address itself is drained, whatever the state of its uplink
 }
 
@@ -116,7 +116,7 @@ func newGradeTable(v *Verdicts, f family) (g gradeTable) {
 		at := g.findPosition(s.ID)
 		uplink := g.ofUplink(s.Uplink)
 		g.services[at] = serviceGrade{s.ID, combineGrades(uplink.grade, s.grade()),
-			min(uplink.slices, s.Ramp.slicesBack()), s.Measured == Unknown || s.Stale && s.Addr.Is6(), s.State == Drained}
+			min(uplink.slices, s.Ramp.slicesBack()), s.isUnprobed(), s.State == Drained}
 		g.ramping = g.ramping || g.services[at].slices < Slices
 		g.troubled = g.troubled || g.services[at].grade != gradeUp
 	}

@@ -179,21 +179,20 @@ func (v *Verdict) carryOver(before *Verdict, connected bool, now time.Time) {
 	}
 }
 
-// limitChanges keeps a verdict from changing too often. Unknown counts as up. The second row applies if upgraded is set.
+// limitChanges keeps a verdict from changing too often. Unknown counts as up.
 //
 //	the measured state is               recent changes               the verdict is
 //	as good as the last one, or worse   any number                   as measured
-//	up                                  the work of one observer     as measured
+//	up                                  excused                      as measured
 //	lossy, and the last one was down    more than two                as before: it only fails a little less
 //	better than the last one            fewer than maxChanges-2      as measured
 //	better than the last one            maxChanges-2 or more         as before
-func (v *Verdict) limitChanges(before *Verdict, upgraded bool, now time.Time) {
+func (v *Verdict) limitChanges(before *Verdict, excused bool, now time.Time) {
 	v.changes = before.changes.withinWindow(now)
 	was, is := max(before.Measured, Up), max(v.Measured, Up)
 
 	switch {
-	case is == was:
-	case upgraded && is == Up && len(v.changes) > 0 && v.wasUpSince(v.changes[0]):
+	case is == was, is == Up && excused:
 	case is < was && (v.changes.mustWait() || v.Lossy && len(v.changes) > 2):
 		v.Measured, v.Turning = before.Measured, true
 		if v.failure == 0 && before.failure != 0 {
@@ -209,15 +208,17 @@ func (v *Verdict) limitChanges(before *Verdict, upgraded bool, now time.Time) {
 	}
 }
 
-// wasUpSince reports whether all observers but one, and at least two, have voted up since a time. A colo is one.
-func (v *Verdict) wasUpSince(t time.Time) bool {
+// excusesChanges reports whether the recent changes of a verdict were the work of one observer: of this node while it
+// was alone, or of the only one among at least three that has not voted up all the time. A colo is one observer.
+func (v *Verdicts) excusesChanges(changes changeTimes, votes []Counted) bool {
 	var all, unsteady few[string]
-	for _, c := range v.Votes {
-		if all.add(cmp.Or(c.Colo, c.Observer)); !c.Fresh || c.isBad() || c.Vote.Since.After(t.Add(-sameTrouble)) {
-			unsteady.add(cmp.Or(c.Colo, c.Observer))
+	for i := 0; i < len(votes) && len(changes) > 0; i++ {
+		c, name := &votes[i], cmp.Or(votes[i].Colo, votes[i].Observer)
+		if all.add(name); !c.Fresh || c.isBad() || c.Vote.Since.After(changes[0].Add(-sameTrouble)) {
+			unsteady.add(name)
 		}
 	}
-	return len(all) == several && len(unsteady) == 1
+	return len(all) == several && len(unsteady) == 1 || v.hasJustJoined() && v.Alone == "" && v.self != ""
 }
 
 // A verdict changes at most maxChanges times within changeWindow. The last two changes are reserved for getting worse,

@@ -39,6 +39,7 @@ const (
 type lossState struct {
 	since        time.Time   // start of the present loss as this node sees it; zero: none
 	highSince    time.Time   // since when the loss has been high enough to move clients; zero: it is not
+	lastLow      time.Time   // last time at which hardly any tries had failed
 	lastHigh     time.Time   // last time at which the loss was too high for clients to return
 	ended        []time.Time // ends of earlier losses within relapseWindow
 	ignoredUntil time.Time   // until this time, loss on the uplink moves no clients
@@ -56,6 +57,9 @@ type lossState struct {
 func (l lossState) update(is lossSummary, related bool, now time.Time) lossState {
 	l.ended = util.Filter(l.ended, func(at time.Time) bool { return now.Sub(at) <= relapseWindow })
 	clean := min(maxCleanFor, cleanFor<<min(len(l.ended), 6))
+	if is.recent < cleanAt {
+		l.lastLow = now
+	}
 	if !is.isLossy(related) {
 		l.highSince = time.Time{}
 	} else if l.highSince.IsZero() {
@@ -193,7 +197,8 @@ func (v *Verdicts) FindsLossy() []TargetID {
 }
 
 // undoHarmfulMoves sends clients back if the colo that received them becomes lossy, too. In that case the clients
-// themselves probably cause the loss. The loss on both uplinks is then ignored for the time ignoreFor.
+// themselves probably cause the loss. The loss on both uplinks is then ignored for the time ignoreFor. That is futile
+// if their old colo is down, or if the loss began before they came.
 func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
 	n := v.network
 	for _, to := range uplinks {
@@ -202,8 +207,10 @@ func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
 		}
 
 		for _, from := range uplinks {
-			wasLossy := from.before.Lossy && (from.before.Measured != Down || !f.Upgraded) && from.family == to.family
-			if !wasLossy || shareUpstream(n, from, to) || !receivedClientsOf(n, to, from, f.Before) {
+			was := from.before
+			futile := was.Measured == Down || to.verdict.lossState.lastLow.Before(was.lossState.since)
+			if !was.Lossy || futile && f.Upgraded || from.family != to.family || shareUpstream(n, from, to) ||
+				!receivedClientsOf(n, to, from, f.Before) {
 				continue
 			}
 
@@ -301,7 +308,7 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 			loss, shares := o.Losses.lossOf(l.targets[i].ID), overlap(coloUpstreams(n, c.Colo), through)
 			recent, minute := loss.Recent.share(), loss.Minute.share()
 			if loss.Minute.Failed > 0 && !shares && !reachesWitness(n, o.Sheet) {
-				ownRecent, ownMinute, compared := v.baselineLoss(o, through, f.Before)
+				ownRecent, ownMinute, compared := v.baselineLoss(o, through, f)
 				if !compared {
 					ownRecent, ownMinute, compared = lossOnWayBack(n, l, o, b, f)
 				}
@@ -356,9 +363,9 @@ func haveCommonUpstream(n *Network, l uplinkFamily, b *ballot) bool {
 // the upstreams in through. It prefers uplinks that share no upstream with the observer, because only these show loss
 // at the border of the observer's own upstream.
 //
-// It ignores uplinks that are down, and uses lossy uplinks only if there are no others. It also ignores targets that
-// the observer reports down. If no target is left, compared is false. A wrong answer does not count as a loss.
-func (v *Verdicts) baselineLoss(o Heard, through []string, before *Verdicts) (recent, minute float64, compared bool) {
+// It ignores uplinks that are down, and targets that the observer reports down. Uplinks that are lossy, or have just
+// recovered, count only if there are no others. If no target is left, compared is false. A wrong answer is no loss.
+func (v *Verdicts) baselineLoss(o Heard, through []string, f *Facts) (recent, minute float64, compared bool) {
 	n := v.network
 	var own, foreign []Vote
 	for _, vote := range o.Sheet.Votes {
@@ -382,8 +389,8 @@ func (v *Verdicts) baselineLoss(o Heard, through []string, before *Verdicts) (re
 
 	isClear := func(vote Vote) bool {
 		t, _ := n.Target(vote.Target)
-		was := before.verdictOn(n, t.Uplink).forFamily(t.family())
-		return vote.State != VoteDown && (was == nil || !was.Lossy)
+		was := cmp.Or(f.Before.verdictOn(n, t.Uplink), &v.outside).forFamily(t.family())
+		return vote.State != VoteDown && !was.Lossy && !(f.Upgraded && (was.Measured == Down || was.Ramp.Active()))
 	}
 	if slices.ContainsFunc(foreign, isClear) {
 		foreign = util.Filter(foreign, isClear)

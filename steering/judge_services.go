@@ -17,7 +17,13 @@ type ServiceVerdict struct {
 	Verdict
 	Site Site // of an address outside all colos
 
-	kept time.Time // until when Judge may reuse this verdict, see keptUntil
+	kept       time.Time // until when Judge may reuse this verdict, see keptUntil
+	onlyItself bool      // no node votes but the one on its server, and no edit explains that
+}
+
+// isUnprobed reports whether the other address of the server says more than this verdict. Many nodes have no IPv6.
+func (s *ServiceVerdict) isUnprobed() bool {
+	return s.Measured == Unknown || s.Addr.Is6() && (s.Stale || s.onlyItself)
 }
 
 // judgeServices judges each service like an uplink with one target. Services do not count for upstreams, because a
@@ -64,6 +70,8 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 		}
 
 		v.Services[i] = ServiceVerdict{Service: *s, Verdict: verdict, Site: v.index.sites[s.ID]}
+		v.Services[i].onlyItself = len(verdict.Votes) == 1 && verdict.Votes[0].fromItself &&
+			(len(v.unread) > 0 || !f.checksDiffer(v.index.roster, s.ID))
 		v.Services[i].kept = v.Services[i].keptUntil(f)
 	}
 

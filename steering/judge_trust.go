@@ -24,6 +24,7 @@ import (
 //	its witnesses, or hosts in three networks    reaches no other host                           blind
 //	the same                                     still reaches a host                            doubtful
 //	a host                                       two other nodes lose packets to its own host    doubtful
+//	two hosts                                    a node that reaches others misses it            doubtful
 //	two hosts, or one and a node misses it       reaches no other host without a loss            doubtful
 //	packets to a host                            finds a fault at each of its other hosts        doubtful
 //	anything else                                -                                               trusted
@@ -36,7 +37,7 @@ import (
 type trust struct {
 	blind, doubtful, deaf bool
 	witnessed             bool      // a witness shows the fault of its line
-	clean                 bool      // a witness shows that its line works
+	clean, losing         bool      // a witness shows that its line works; that it loses some packets
 	since                 time.Time // votes that went down before this time are trusted
 
 	unplugged bool                    // only for this node: the fault of its line hits its own addresses, too
@@ -80,12 +81,20 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 		}
 
 		since, deaf := f.deafSince(&h)
+		if old := cmp.Or(f.Before, v); old.Alone != "" && old.aloneSince.Before(since) {
+			since = old.aloneSince // the cut may have begun in one direction
+		}
 		for family, s := range own {
 			switch t, other := &both[family], both[1-family]; {
-			case deaf && t.doubtful && t.since.Before(since.Add(-afterReconnect)):
-				*t = trust{blind: true, doubtful: true, deaf: true, since: t.since}
 			case deaf:
-				*t = trust{blind: true, doubtful: true, deaf: true, since: since.Add(-afterReconnect)}
+				began := since.Add(-afterReconnect)
+				if t.doubtful && t.since.Before(began) {
+					began = t.since
+				}
+				if before[family].deaf && before[family].since.Before(began) {
+					began = before[family].since
+				}
+				*t = trust{blind: true, doubtful: true, deaf: true, since: began}
 			case before[family].deaf && v.now.Sub(before[family].since) > afterReconnect+f.Stale:
 				v.reconnected = v.now // now in both directions
 			case other.doubtful && own[1-family].outdone && !s.outdone && !s.reaches():
@@ -105,7 +114,8 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 
 // trustOf applies the chart above the type trust to one observer.
 func (v *Verdicts) trustOf(s, other *survey, before trust) trust {
-	found, now := trust{accusers: s.accusers, clean: slices.ContainsFunc(s.witnesses, Vote.isClean)}, v.now
+	found, now := trust{accusers: s.accusers}, v.now
+	found.clean, found.losing = slices.ContainsFunc(s.witnesses, Vote.isClean), slices.ContainsFunc(s.witnesses, Vote.isLosing)
 	if len(s.wrongHosts) > 1 && len(s.wrongAnswers) == 1 && s.probed == len(s.losses)+len(s.wrong) &&
 		!(s.reachesOwn && s.wrongAnswers[0] == refused) {
 		found.defect = s.wrongAnswers[0]
@@ -163,7 +173,7 @@ func (v *Verdicts) trustOf(s, other *survey, before trust) trust {
 	uncompared := len(s.losses)+len(s.wrong) > 1 && !other.reaches() && len(s.accusers) == 0 &&
 		slices.ContainsFunc(s.losses, loss.isLosing)
 	found.doubtful = strong ||
-		len(hosts) > 0 && (s.missedBy > 1 || !s.reaches() && (len(hosts)+s.outdoneBy > 1 || uncompared))
+		len(hosts) > 1 && s.outdoneBy > 0 || len(hosts) > 0 && (s.missedBy > 1 || !s.reaches() && (len(hosts)+s.outdoneBy > 1 || uncompared))
 	return found
 }
 
@@ -192,13 +202,15 @@ func (v *Verdicts) explain(t *Target, votes, before []Counted, f *Facts) {
 		case c.Vote.worksAgain() && old.doubted: // the end of a failure is no new evidence of it
 			c.doubted, c.explained = true, old.explained || old.Blind
 		case c.Vote.answered() && c.Vote.State != VoteUp:
-			v.doubtWrongAnswer(t, c, votes)
+			v.doubtWrongAnswer(t, c, votes, f)
 		case c.Vote.Silent() && (old.explained || v.hasJustJoined()) && v.wasCutFrom(t, c.Colo, f):
 			c.doubted, c.explained = true, true
 		case f.Upgraded && onLossyPath(v.network, t, c.Colo, f):
 			c.doubted, c.explained, c.Doubt = true, true, "packets are lost between the two colos"
 		case c.doubted && !c.explained: // the proof is a witness, or a node that does not complain
-			c.explained = c.Vote.State == VoteLossy && v.trust[c.Observer][t.family()].witnessed ||
+			line := v.trust[c.Observer][t.family()]
+			mayBeLoss := c.Vote.State == VoteLossy || line.losing && v.now.Sub(c.Vote.Since) < afterReconnect
+			c.explained = mayBeLoss && line.witnessed ||
 				c.Observer == v.self && !v.legacy && v.lacksVotes(votes)
 		}
 	}
@@ -236,8 +248,8 @@ func (v *Verdicts) lacksVotes(votes []Counted) bool {
 
 // doubtWrongAnswer doubts c if no other node gets the same answer, and that is a rate limit, a bad certificate, or what
 // the observer gets from all hosts. A node that reaches the address proves the defect. The proof holds while the answer
-// stays the same. A rate limit needs no proof for a minute while other nodes have no vote.
-func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted) {
+// stays the same. While other nodes have no vote, no proof is needed for a minute: for a rate limit, or during an edit.
+func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *Facts) {
 	answer, limited := c.Vote.Detail, c.Vote.Detail == "status 429"
 	key := [2]string{c.Observer, answer}
 	if util.Count(votes, func(other Counted) bool { return other.Fresh && other.Vote.Detail == answer }) > 1 {
@@ -258,7 +270,7 @@ func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted) {
 	if proved || reached {
 		v.defects[key] = v.now
 	}
-	c.explained = proved || reached || limited && t.Uplink == NoUplink &&
+	c.explained = proved || reached || (limited || f.editHides(v.index.roster, c)) && t.Uplink == NoUplink &&
 		v.now.Sub(c.Vote.Since) < togetherWithin && len(votes) == 1 && v.isConnected()
 }
 

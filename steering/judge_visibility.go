@@ -117,11 +117,13 @@ func inFamilies(n *Network, votes []Vote, fits func([]Vote) bool) (list []Vote) 
 //
 //	other nodes hear it, but it hears none of them
 //	it loses packets to all other colos, and to each witness that another node reaches without a loss
+//	it has just lost packets to all other colos, and many to one that a third colo reaches without a loss
 //	of three colos, it has lost the other two and all witnesses, while one of these colos reaches the other
 func addImpaired(n *Network, names map[string]bool, f *Facts) {
 	for i := range f.Sheets {
 		h := &f.Sheets[i]
-		if _, deaf := f.deafSince(h); deaf || hasLossyLine(n, h, f) || hasLostBoth(n, h, h.Sheet.Votes, f) {
+		if _, deaf := f.deafSince(h); deaf || hasLossyLine(n, h, f) || hasLostBoth(n, h, h.Sheet.Votes, f) ||
+			f.Upgraded && losesEverywhere(n, h, f) {
 			names[h.Sheet.Observer] = true
 		}
 	}
@@ -142,8 +144,50 @@ func hasLossyLine(n *Network, h *Heard, f *Facts) bool {
 	return lossy && elsewhere && !clean
 }
 
+// losesEverywhere is hasLossyLine for an observer without a clean witness. It compares the observer with other colos.
+func losesEverywhere(n *Network, h *Heard, f *Facts) (outdone bool) {
+	for _, vote := range h.Sheet.Votes {
+		t, known := n.Target(vote.Target)
+		if h.Losses == nil || !known && n.isWitness(vote.Target) && vote.isClean() {
+			return false
+		} else if !known || n.ColoName(t.Uplink) == h.Sheet.Colo {
+			continue
+		}
+
+		lost := h.Losses.lossOf(t.ID).Recent.Failed
+		if lost == 0 || vote.answered() {
+			return false
+		}
+		outdone = outdone || lost > 1 && slices.ContainsFunc(f.Sheets, func(o Heard) bool {
+			theirs, ok := o.voteOn(t.ID)
+			return ok && o.Age <= sameTrouble && o.Sheet.Colo != n.ColoName(t.Uplink) && o.Losses != nil &&
+				(theirs.answered() || theirs.isClean() && o.Losses.lossOf(t.ID).Recent.Failed == 0)
+		})
+	}
+	return outdone
+}
+
+// losesHeartbeats reports whether all other nodes have fallen silent just after they have found that packets to this
+// node's host or colo get lost. That is the likely cause, so their votes stay fresh for longer.
+func losesHeartbeats(n *Network, f *Facts) bool {
+	isHeard := func(h Heard) bool { return h.Age <= f.Stale && h.Sheet.Observer != f.Self.Name }
+	if f.Before == nil || f.Before.Alone != "" || slices.ContainsFunc(f.Sheets, isHeard) {
+		return false
+	}
+
+	losesInColo := func(t Target) bool {
+		was := f.Before.verdictOn(n, t.Uplink)
+		return n.ColoName(t.Uplink) == f.Self.Colo && was != nil && !was.answers &&
+			(was.Measured == Down || was.Lossy || len(was.changes) > 0)
+	}
+	losesOnHost := func(s ServiceVerdict) bool {
+		return s.Lossy && !s.answers && slices.Contains(f.Addresses[f.Self.Name], s.Addr)
+	}
+	return slices.ContainsFunc(n.targets, losesInColo) || slices.ContainsFunc(f.Before.Services, losesOnHost)
+}
+
 // onLossyPath reports whether the colo from loses some packets to t, about as many are lost on the way back, and none
-// to witnesses. It applies to two colos with one uplink each.
+// to witnesses. It applies to two or three colos with one uplink each. More colos outvote a single path.
 func onLossyPath(n *Network, t *Target, from string, f *Facts) bool {
 	loss := func(from string, to *Target) (share float64) {
 		for _, h := range f.Sheets {
@@ -156,9 +200,11 @@ func onLossyPath(n *Network, t *Target, from string, f *Facts) bool {
 	}
 
 	own := n.ColoName(t.Uplink)
-	return len(n.uplinks) == 2 && from != own && loss(from, t) > 0 && slices.ContainsFunc(n.targets, func(b Target) bool {
+	losesOnWayBack := func(b Target) bool {
 		return n.ColoName(b.Uplink) == from && b.family() == t.family() && 3*loss(own, &b) >= loss(from, t)
-	})
+	}
+	return len(n.uplinks) == len(n.colos) && len(n.colos) <= several && from != own && loss(from, t) > 0 &&
+		slices.ContainsFunc(n.targets, losesOnWayBack)
 }
 
 // hasLostBoth applies to a network of three colos. It reports whether an observer has lost both other colos and all
