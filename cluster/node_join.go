@@ -155,7 +155,10 @@ func (j *joiner) joinOnce(ctx context.Context, all *sync.WaitGroup) (refused []s
 // joinRound joins the given peers, and resolves the name conflicts that this reveals. If the next round is asked for,
 // it stops waiting, because a connection that was begun during a cut takes seconds to succeed.
 func (j *joiner) joinRound(ctx context.Context, all *sync.WaitGroup, peers []joinTarget) error {
-	for results := j.joinPeers(ctx, all, peers); ; {
+	round, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	for results := j.joinPeers(round, all, peers); ; {
 		select {
 		case <-j.rejoin:
 			util.Signal(j.rejoin)

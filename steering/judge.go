@@ -302,7 +302,7 @@ func (v *Verdicts) judgeWithHistory(u UplinkIndex, targets []Target, b *ballot, 
 	verdict, found := v.measure(u, targets, b.votes, before, f)
 	last, upgraded := cmp.Or(before, &v.outside), u == NoUplink || f.Upgraded
 	verdict.limitChanges(last, upgraded && v.excusesChanges(last.changes.withinWindow(f.Now), verdict.Votes), f.Now)
-	verdict.carryOver(last, v.Alone == "", f.Now)
+	verdict.carryOver(last, v.Alone == "", upgraded, f.Now)
 	if len(targets) == 0 || targets[0].ID&serviceBit == 0 {
 		verdict.Lossy = false // only judgeLoss can make an uplink lossy
 	}

@@ -27,7 +27,7 @@ func inheritedVerdicts(v *Verdicts, f *Facts) map[TargetID]*Verdict {
 		gone[s.endpoint()] = &Verdict{
 			State: s.State, Measured: s.Measured, Since: s.Since, Seen: s.Seen, Lossy: s.Lossy,
 			answers: s.answers, failure: s.failure, measuredSince: s.measuredSince, lastConnected: s.lastConnected,
-			inherited: true, former: s.ID,
+			inherited: true, former: s.ID, newVoters: f.Now,
 		}
 	}
 
@@ -72,17 +72,6 @@ func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
 // checksDiffer reports whether a node that is heard may lack a service.
 func (f *Facts) checksDiffer(r *Roster, id TargetID) bool {
 	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && !r.sharedBy(&h, id.Bucket()) })
-}
-
-// editHides reports whether c is a bad certificate that no other node finds, while they have other checks.
-func (f *Facts) editHides(r *Roster, c *Counted) bool {
-	findsIt := func(h Heard) bool {
-		return h.Sheet.Observer != c.Observer && h.Age <= f.Stale &&
-			slices.ContainsFunc(slices.Collect(h.votes()), func(v Vote) bool { return v.Detail == c.Vote.Detail })
-	}
-	before := f.Before.OfService(c.Vote.Target)
-	return strings.HasPrefix(c.Vote.Detail, "certificate") && (before == nil || before.former != 0) &&
-		f.checksDiffer(r, c.Vote.Target) && !slices.ContainsFunc(f.Sheets, findsIt)
 }
 
 // The following words end the Detail of a vote that names a port. Earlier releases read "unreachable" as silence.

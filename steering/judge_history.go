@@ -167,14 +167,14 @@ func (v *Verdict) useLast(before *Verdict, isolated bool, now time.Time) {
 
 // carryOver copies the times that are still valid from the previous verdict. If this node is connected to nodes outside
 // its colo, carryOver also saves the new verdict in lastConnected, for use when the node is blind and alone.
-func (v *Verdict) carryOver(before *Verdict, connected bool, now time.Time) {
+func (v *Verdict) carryOver(before *Verdict, connected, upgraded bool, now time.Time) {
 	v.State, v.measuredSince, v.lastConnected = v.Measured, now, before.lastConnected
 	if before.Measured == v.Measured {
 		v.measuredSince = before.measuredSince
 	}
 	if connected && !v.Stale && v.Measured != Unknown {
 		v.lastConnected = pastVerdict{v.Measured, v.Seen}
-	} else if !connected && v.failure == gradeSilent && v.lastConnected.measured == Down {
+	} else if !connected && upgraded && v.failure == gradeSilent && v.lastConnected.measured == Down {
 		v.failure = gradeRefused // worse than a silence that began with the cut
 	}
 }

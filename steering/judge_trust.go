@@ -270,7 +270,9 @@ func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *F
 	if proved || reached {
 		v.defects[key] = v.now
 	}
-	c.explained = proved || reached || (limited || f.editHides(v.index.roster, c)) && t.Uplink == NoUplink &&
+	before := f.Before.OfService(t.ID)
+	edited := before != nil && v.now.Sub(before.newVoters) < togetherWithin
+	c.explained = proved || reached || (limited || edited) && t.Uplink == NoUplink &&
 		v.now.Sub(c.Vote.Since) < togetherWithin && len(votes) == 1 && v.isConnected()
 }
 

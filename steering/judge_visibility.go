@@ -117,7 +117,7 @@ func inFamilies(n *Network, votes []Vote, fits func([]Vote) bool) (list []Vote) 
 //
 //	other nodes hear it, but it hears none of them
 //	it loses packets to all other colos, and to each witness that another node reaches without a loss
-//	it has just lost packets to all other colos, and many to one that a third colo reaches without a loss
+//	it has just lost packets to all other colos, and many to one that another observer reaches without a loss
 //	of three colos, it has lost the other two and all witnesses, while one of these colos reaches the other
 func addImpaired(n *Network, names map[string]bool, f *Facts) {
 	for i := range f.Sheets {
@@ -175,15 +175,17 @@ func losesHeartbeats(n *Network, f *Facts) bool {
 		return false
 	}
 
-	losesInColo := func(t Target) bool {
-		was := f.Before.verdictOn(n, t.Uplink)
-		return n.ColoName(t.Uplink) == f.Self.Colo && was != nil && !was.answers &&
-			(was.Measured == Down || was.Lossy || len(was.changes) > 0)
+	own := util.Filter(n.targets, func(t Target) bool { return n.ColoName(t.Uplink) == f.Self.Colo })
+	works := func(t Target) bool {
+		return !slices.ContainsFunc(f.Sheets, func(h Heard) bool {
+			vote, _ := h.voteOn(t.ID)
+			return h.Age <= sameTrouble && h.Losses != nil && (vote.Silent() || h.Losses.lossOf(t.ID).Again > 0)
+		})
 	}
 	losesOnHost := func(s ServiceVerdict) bool {
-		return s.Lossy && !s.answers && slices.Contains(f.Addresses[f.Self.Name], s.Addr)
+		return s.Lossy && !s.answers && s.failure != gradeRecovering && slices.Contains(f.Addresses[f.Self.Name], s.Addr)
 	}
-	return slices.ContainsFunc(n.targets, losesInColo) || slices.ContainsFunc(f.Before.Services, losesOnHost)
+	return len(own) > 0 && !slices.ContainsFunc(own, works) || slices.ContainsFunc(f.Before.Services, losesOnHost)
 }
 
 // onLossyPath reports whether the colo from loses some packets to t, about as many are lost on the way back, and none
@@ -203,8 +205,8 @@ func onLossyPath(n *Network, t *Target, from string, f *Facts) bool {
 	losesOnWayBack := func(b Target) bool {
 		return n.ColoName(b.Uplink) == from && b.family() == t.family() && 3*loss(own, &b) >= loss(from, t)
 	}
-	return len(n.uplinks) == len(n.colos) && len(n.colos) <= several && from != own && loss(from, t) > 0 &&
-		slices.ContainsFunc(n.targets, losesOnWayBack)
+	return len(n.uplinks) == len(n.colos) && len(n.colos) <= several && from != own && t.ID&serviceBit == 0 &&
+		loss(from, t) > 0 && slices.ContainsFunc(n.targets, losesOnWayBack)
 }
 
 // hasLostBoth applies to a network of three colos. It reports whether an observer has lost both other colos and all

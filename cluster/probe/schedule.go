@@ -111,7 +111,7 @@ func (s *scheduler) adopt(now time.Time) {
 		if watches[id] != w || w.lane.owner != owners[id] {
 			s.remove(w)
 		}
-		if watches[id] == nil && w.isService() && w.check.Port != 0 {
+		if watches[id] == nil && w.opensPort() {
 			replaced[w.addrPort()] = w
 		}
 	}
@@ -120,7 +120,7 @@ func (s *scheduler) adopt(now time.Time) {
 	s.lanes.keep(owners)
 
 	for id, w := range watches {
-		if old := replaced[w.addrPort()]; old != nil && old.heir == nil && w.isService() && s.scheduled[id] == nil &&
+		if old := replaced[w.addrPort()]; old != nil && old.heir == nil && w.opensPort() && s.scheduled[id] == nil &&
 			old.lane.owner == owners[id] && old.check.Timeout == w.check.Timeout {
 			w.succeed(old)
 		}

@@ -123,6 +123,11 @@ func (p *Prober) newWatch(t steering.Target, c *check, presumedDown bool) *watch
 
 func (w *watch) isService() bool { return w.loss == nil }
 
+// opensPort reports whether w watches a service over TCP.
+func (w *watch) opensPort() bool {
+	return w.isService() && (w.check.isWeb() || w.check.Type == steering.CheckTCP)
+}
+
 // addrPort returns where the probes go.
 func (w *watch) addrPort() netip.AddrPort {
 	return netip.AddrPortFrom(w.target.Addr.Unmap(), w.check.Port)
@@ -138,9 +143,9 @@ func (w *watch) succeed(old *watch) {
 	}
 }
 
-// nextRecheck returns when the next recheck starts, and whether one is needed. Check.Fall probes may run at once, and
-// rechecks leave one of them free for a regular probe. A service that this node cannot probe gets no rechecks, because
-// they would keep other services waiting.
+// nextRecheck returns when the next recheck starts, and whether one is needed. Rechecks for a down vote leave room for
+// a regular probe, but those that measure loss need not. A service that this node cannot probe gets no rechecks,
+// because they would keep other services waiting.
 func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 	h, every := w.history, recheckEvery
 	needed := h.needsRecheck() && w.inFlight < h.failuresToFall()-1

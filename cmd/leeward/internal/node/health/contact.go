@@ -72,9 +72,9 @@ func (t *traffic) note(answers uint64, cut bool, now time.Time) {
 }
 
 // stoppedAt reports whether steady queries have stopped together with the heartbeats, which were missed at a time, or
-// before them: if only this node's packets are lost, it may hear the others for much longer.
+// before them: if only this node's packets are lost, it may hear the others for a while.
 func (t *traffic) stoppedAt(missed time.Time) bool {
-	return t.to.Sub(t.from) >= steadyTime && t.to.Sub(missed) <= settleTime
+	return t.to.Sub(t.from) >= steadyTime && t.to.Sub(missed) <= settleTime && missed.Sub(t.to) <= time.Minute
 }
 
 func (m *Monitor) steeredAnswers() (sum uint64) {

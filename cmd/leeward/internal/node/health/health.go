@@ -182,7 +182,7 @@ func (m *Monitor) Problems(f *api.Findings) {
 			f.Warn("no node has a result for %s, such as %s of %s", util.Plural(count, "check"), s.Check, s.Label()).
 				Do("wait for one interval after a start; if this stays, look in the log for why probes cannot be made")
 		}
-		reportDoubts(f, v)
+		m.reportDoubts(f, v)
 	}
 	m.witnessProblems(f)
 	if why := m.meter.Load().Problem(); why != "" {
@@ -191,7 +191,7 @@ func (m *Monitor) Problems(f *api.Findings) {
 }
 
 // reportDoubts reports the faults of nodes, and of the paths between them, for which no server is blamed.
-func reportDoubts(f *api.Findings, v *steering.Verdicts) {
+func (m *Monitor) reportDoubts(f *api.Findings, v *steering.Verdicts) {
 	var reported []string
 	report := func(verdict *steering.Verdict) {
 		for _, c := range verdict.Votes {
@@ -224,6 +224,14 @@ func reportDoubts(f *api.Findings, v *steering.Verdicts) {
 	if at >= 0 && !v.Blind {
 		f.Warn("no node can tell whether clients reach %s: those that probe it from outside lose other hosts, too",
 			v.Services[at].Label()).Do("check the network of these nodes: leeward status --votes")
+	}
+
+	isLeftOut := func(c steering.Counted) bool { return c.Observer == m.self.Name && c.Blind && c.Vote.Silent() }
+	if !v.Blind && slices.ContainsFunc(v.Uplinks, func(u steering.Verdict) bool {
+		return u.State == steering.Up && slices.ContainsFunc(u.Votes, isLeftOut)
+	}) {
+		f.Warn("this node loses packets to all other colos, so its timeouts take none of them out").
+			Do("check the network of this node: leeward status --votes")
 	}
 }
 
