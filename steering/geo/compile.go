@@ -1,10 +1,12 @@
 package geo
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -90,7 +92,7 @@ func Compile(o Options) (*Map, error) {
 			len(all.list), valueMask+1)
 	}
 
-	m.regions, m.unknown, m.middles = all.list, all.list[all.fallback], all.middles
+	m.regions, m.middles = all.list, all.middles
 	m.countries, m.asns = all.countries.values, all.asns.values
 	m.states, m.points, m.asNames = all.locations.states.values, all.locations.points.values, all.asNames
 
@@ -125,13 +127,8 @@ func (o *Options) check() error {
 
 // sameColos reports whether two networks have the same colos in the same order. Either may be nil.
 func sameColos(a, b *steering.Network) bool {
-	names := func(n *steering.Network) (list []string) {
-		if n != nil {
-			for _, c := range n.Colos() {
-				list = append(list, c.Name)
-			}
-		}
-		return list
+	names := func(n *steering.Network) []string {
+		return util.Map(cmp.Or(n, &steering.Network{}).Colos(), func(c steering.Colo) string { return c.Name })
 	}
 	return slices.Equal(names(a), names(b))
 }
@@ -216,7 +213,7 @@ func (f *compiler) compile() (made family, err error) {
 
 func (f *compiler) compilePrefix(p prefixState) (trieValues, error) {
 	p.nets, p.latency = f.nets.enter(p.nets, p.depth), f.latency.enter(p.latency, p.depth)
-	if p.nets.empty() && p.latency.empty() && !f.locations.isNode(p.location) && !f.asns.isNode(p.asn) {
+	if p.nets.empty() && p.latency.empty() && !f.locations.tree.isNode(p.location) && !f.asns.tree.isNode(p.asn) {
 		return f.compileLeaf(&p)
 	}
 

@@ -46,15 +46,27 @@ func Open(data []byte) (*Database, error) {
 }
 
 // locationAt returns the location in the record that an entry of the search tree points to.
+//
+//	the record has                    location
+//	coordinates                       these coordinates
+//	only a known country              the location of the country
+//	neither                           unknown
 func (d *Database) locationAt(at uint32) (recordLocation, error) {
 	var r record
 	if found, err := d.decode(at, &r); !found {
 		return recordLocation{}, err
 	}
 
-	p, err := d.locationOf(&r)
+	loc, ok, err := r.coordinates()
 	if err != nil {
 		return recordLocation{}, d.recordError(at, err)
+	}
+
+	p := recordLocation{country: r.code()}
+	if ok {
+		p.location, p.source = loc, byCoordinates
+	} else if loc, ok = d.countries[p.country]; ok {
+		p.location, p.source = loc, byCountry
 	}
 	return p, nil
 }
@@ -110,13 +122,8 @@ func (r *record) code() string {
 
 // coordinates returns the coordinates of the record. ok is false unless the record has both latitude and longitude.
 func (r *record) coordinates() (loc steering.Location, ok bool, err error) {
-	var pair [2]any
 	layouts := [][2]any{{r.Location.Latitude, r.Location.Longitude}, {r.Latitude, r.Longitude}, {r.Lat, r.Lng}}
-	for _, pair = range layouts {
-		if pair != [2]any{} {
-			break
-		}
-	}
+	pair := cmp.Or(layouts...)
 
 	var degrees [2]float64
 	for i, v := range pair {
@@ -158,40 +165,12 @@ const (
 	byCountry
 )
 
-// locationOf returns the location of the clients of a record.
-//
-//	the record has                    location
-//	coordinates                       these coordinates
-//	only a known country              the location of the country
-//	neither                           unknown
-func (d *Database) locationOf(r *record) (recordLocation, error) {
-	p := recordLocation{country: r.code()}
-	at, ok, err := r.coordinates()
-	if err != nil {
-		return p, err
-	}
-
-	if ok {
-		p.location, p.source = at, byCoordinates
-		return p, nil
-	}
-	if at, ok = d.countries[p.country]; ok {
-		p.location, p.source = at, byCountry
-	}
-	return p, nil
-}
-
 // countryCode returns the country, or the zero value if the code is not assigned.
 func (p recordLocation) countryCode() steering.Country {
-	if len(p.country) != 2 {
-		return steering.Country{}
+	if code := []byte(p.country); len(code) == 2 && steering.Country(code).Assigned() {
+		return steering.Country(code)
 	}
-
-	c := steering.Country{p.country[0], p.country[1]}
-	if !c.Assigned() {
-		return steering.Country{}
-	}
-	return c
+	return steering.Country{}
 }
 
 // describe names the source of the location.

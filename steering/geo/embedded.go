@@ -2,6 +2,7 @@ package geo
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	_ "embed" // the data below
 	"fmt"
@@ -55,10 +56,8 @@ func parseCountries(text string) (map[string]steering.Location, error) {
 		}
 
 		loc, err := parseLocation(row[1], row[2])
-		if err != nil {
-			return nil, fmt.Errorf("countries table: line %d: %w", line, err)
-		}
-		if _, err := steering.ParseCountry(row[0]); err != nil {
+		_, errCode := steering.ParseCountry(row[0])
+		if err := cmp.Or(err, errCode); err != nil {
 			return nil, fmt.Errorf("countries table: line %d: %w", line, err)
 		}
 
@@ -69,9 +68,7 @@ func parseCountries(text string) (map[string]steering.Location, error) {
 }
 
 // parseLocation parses latitude and longitude in decimal degrees.
-func parseLocation(lat, lon string) (steering.Location, error) {
-	var loc steering.Location
-	var err error
+func parseLocation(lat, lon string) (loc steering.Location, err error) {
 	if loc.Lat, err = strconv.ParseFloat(lat, 64); err != nil {
 		return loc, fmt.Errorf("latitude %q is not a number", util.Cut(lat))
 	}

@@ -15,9 +15,8 @@ type Map struct {
 	latency  *Latency
 	fallback steering.Location
 	database func() (*Database, error) // nil: there is none
-	regions  []*steering.Region
-	unknown  *steering.Region
-	middles  []Middle // by region
+	regions  []*steering.Region        // the first is for clients without a known location
+	middles  []Middle                  // by region
 	v4, v6   family
 
 	countries []steering.Country // the first means unknown
@@ -38,9 +37,6 @@ type Map struct {
 // length of the largest network around the address in which all clients have this region: 0 to 32 for IPv4, 0 to 128
 // for IPv6. An IPv4-mapped address counts as IPv4. Lookup does not allocate or lock.
 func (m *Map) Lookup(addr netip.Addr) (*steering.Region, int) {
-	if !addr.IsValid() {
-		return m.unknown, 0
-	}
 	region, depth := m.find(addr, regionTrie)
 	return m.regions[region], depth
 }
@@ -259,21 +255,6 @@ func (m *Middle) Location() (steering.Location, bool) {
 
 // Empty returns a map that knows nothing about any client, for a network without colos.
 func Empty() *Map {
-	region, none := steering.NewRegion(nil), newTrie(nil, leaf(0))
-	m := &Map{
-		nets:      &Nets{},
-		latency:   &Latency{},
-		regions:   []*steering.Region{region},
-		unknown:   region,
-		middles:   make([]Middle, 1),
-		countries: make([]steering.Country, 1),
-		asns:      make([]uint32, 1),
-		states:    make([]steering.Origin, 1),
-		points:    make([]steering.Point, 1),
-	}
-
-	for i := range tries {
-		m.v4[i], m.v6[i] = none, none
-	}
+	m, _ := Compile(Options{}) // cannot fail without sources
 	return m
 }

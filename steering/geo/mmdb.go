@@ -29,9 +29,7 @@ func openMMDB(data []byte) (mmdb, error) {
 		return mmdb{}, err
 	}
 
-	d := mmdb{reader: reader, tree: t, name: reader.Metadata.DatabaseType}
-	d.name = cmp.Or(d.name, "database")
-	return d, nil
+	return mmdb{reader: reader, tree: t, name: cmp.Or(reader.Metadata.DatabaseType, "database")}, nil
 }
 
 // decode decodes the record to which an entry of the search tree points. It returns false if there is none.
@@ -40,11 +38,10 @@ func (d *mmdb) decode(at uint32, into any) (bool, error) {
 		return false, nil
 	}
 
-	offset, err := d.tree.offset(at)
-	if err != nil {
-		return false, err
+	if at-d.tree.count < separator {
+		return false, fmt.Errorf("the search tree is damaged: it points between tree and data")
 	}
-	if err := d.reader.LookupOffset(offset).Decode(into); err != nil {
+	if err := d.reader.LookupOffset(uintptr(at - d.tree.count - separator)).Decode(into); err != nil {
 		return false, d.recordError(at, err)
 	}
 	return true, nil
@@ -149,14 +146,6 @@ func (t *searchTree) childrenIPv6(node uint32) [2]uint32 {
 	return h
 }
 
-// offset returns the position of a record in the data section. The record must exist.
-func (t *searchTree) offset(at uint32) (uintptr, error) {
-	if at-t.count < separator {
-		return 0, fmt.Errorf("the search tree is damaged: it points between tree and data")
-	}
-	return uintptr(at - t.count - separator), nil
-}
-
 // find returns the record of an address. An IPv4-mapped address counts as IPv4. The zero address has no data.
 func (t *searchTree) find(addr netip.Addr) uint32 {
 	addr = addr.Unmap()
@@ -198,13 +187,11 @@ func (t *searchTree) walk6(progress func(visited uint32)) treeWalk {
 	return treeWalk{tree: t, root: t.v6, children: t.childrenIPv6, progress: progress}
 }
 
-func (w *treeWalk) isNode(at uint32) bool { return w.tree.isNode(at) }
-
 // split returns the two children of an entry. bitsLeft is the number of address bits that remain. A damaged tree could
 // make the walk endless, so split fails if the tree is deeper than an address is long, or if the walk has visited more
 // nodes than the tree has.
 func (w *treeWalk) split(at uint32, bitsLeft int) ([2]uint32, error) {
-	if !w.isNode(at) {
+	if !w.tree.isNode(at) {
 		return [2]uint32{at, at}, nil
 	}
 	if w.visited++; bitsLeft == 0 || w.visited > w.tree.count {
@@ -251,11 +238,7 @@ func (d *ASNs) number(at uint32) (uint32, error) {
 		return 0, err
 	}
 
-	value := r.MaxMind
-	if value == nil {
-		value = r.Flat
-	}
-	n, err := asNumber(value)
+	n, err := asNumber(cmp.Or(r.MaxMind, r.Flat))
 	if err != nil {
 		return 0, d.recordError(at, err)
 	}
