@@ -53,36 +53,32 @@ type columnName struct {
 
 // columnNames lists the names that people give to columns. If several columns have the same role, the column whose name
 // comes first in this list is used.
-func columnNames() (names []columnName) {
+func columnNames() []columnName {
 	const (
 		client = `((client|source|ip|ipv[46]) ?)?`
 		nth    = `(first|second|third|primary|secondary|backup|fallback)`
 	)
 
-	for _, n := range []struct {
-		role    role
-		pattern string
-	}{
-		{prefixRole, client + `(network ?)?(prefix(es)?|cidr)`},
-		{prefixRole, client + `(net(work)?s?|subnets?)`},
-		{prefixRole, client + `(ranges?|blocks?|clients?|ips?|address(es)?)`},
-		{asnRole, `asn?|as number|autonomous system`},
-		{countryRole, `country ?code|cc`},
-		{countryRole, `country`},
-		{coloRole, `(preferred )?colos?( ?(names?|codes?|id|\d+|or location))?|` + nth + `( (colo|choice))?`},
-		{coloRole, `(pops?|sites?|dcs?|data ?cent(er|re)s?|targets?)( ?(names?|codes?|id|\d+))?`},
-		{locationRole, `location|coordinates`},
-		{latitudeRole, `lat(itude)?`},
-		{longitudeRole, `lon|lng|long(itude)?`},
-		{msRole, `ms(ec)?|milliseconds?|(latency|rtt|round ?trip( time)?)( ?(in )?(ms|milliseconds))?`},
-		{msRole, `(.* )?(latency|rtt|round trip|delay|ping)( .*)?`},
-		{msRole, `(.* )?(ms|milliseconds)( .*)?`},
-		{remark, `(.* )?(comments?|notes?|remarks?|description|owner|customer|name|old|previous)( .*)?`},
-	} {
-		names = append(names, columnName{n.role, regexp.MustCompile(`^(` + n.pattern + `)$`)})
+	named := func(r role, pattern string) columnName {
+		return columnName{r, regexp.MustCompile(`^(` + pattern + `)$`)}
 	}
-
-	return names
+	return []columnName{
+		named(prefixRole, client+`(network ?)?(prefix(es)?|cidr)`),
+		named(prefixRole, client+`(net(work)?s?|subnets?)`),
+		named(prefixRole, client+`(ranges?|blocks?|clients?|ips?|address(es)?)`),
+		named(asnRole, `asn?|as number|autonomous system`),
+		named(countryRole, `country ?code|cc`),
+		named(countryRole, `country`),
+		named(coloRole, `(preferred )?colos?( ?(names?|codes?|id|\d+|or location))?|`+nth+`( (colo|choice))?`),
+		named(coloRole, `(pops?|sites?|dcs?|data ?cent(er|re)s?|targets?)( ?(names?|codes?|id|\d+))?`),
+		named(locationRole, `location|coordinates`),
+		named(latitudeRole, `lat(itude)?`),
+		named(longitudeRole, `lon|lng|long(itude)?`),
+		named(msRole, `ms(ec)?|milliseconds?|(latency|rtt|round ?trip( time)?)( ?(in )?(ms|milliseconds))?`),
+		named(msRole, `(.* )?(latency|rtt|round trip|delay|ping)( .*)?`),
+		named(msRole, `(.* )?(ms|milliseconds)( .*)?`),
+		named(remark, `(.* )?(comments?|notes?|remarks?|description|owner|customer|name|old|previous)( .*)?`),
+	}
 }
 
 // columnsOf returns the columns of a heading. Columns of colos are sorted by rank.

@@ -2,7 +2,7 @@ package geo
 
 import (
 	"cmp"
-	"encoding/binary"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -80,7 +80,7 @@ func newDetourBuilder(made *Map, d steering.Detours) *detourBuilder {
 	var lines []prefixLine
 
 	for network, detour := range d.Networks {
-		key := keyOfDetour(detour)
+		key := fmt.Sprint(detour) // the same for equal detours
 		if positions[key] == 0 {
 			positions[key], b.detours = uint32(len(b.detours)), append(b.detours, detour)
 		}
@@ -104,22 +104,6 @@ func newDetourBuilder(made *Map, d steering.Detours) *detourBuilder {
 	sortLines(lines, func(a, b prefixLine) int { return 0 })
 	b.prefixes = newPrefixLists(slices.CompactFunc(lines, func(a, b prefixLine) bool { return a.samePrefix(&b) }))
 	return b
-}
-
-// keyOfDetour returns a text that is the same for equal detours.
-func keyOfDetour(d steering.Detour) string {
-	key := binary.AppendUvarint(nil, uint64(len(d.Avoided)))
-	for _, a := range d.Avoided {
-		key = append(binary.AppendUvarint(key, uint64(a.Uplink)), a.Back)
-	}
-
-	for _, f := range d.Faster {
-		key = binary.AppendUvarint(binary.AppendUvarint(key, uint64(f.Nearest)), uint64(len(f.Order)))
-		for _, colo := range f.Order {
-			key = binary.AppendUvarint(key, uint64(colo))
-		}
-	}
-	return string(key)
 }
 
 // build returns the trie of regions for a family.

@@ -9,7 +9,6 @@ import (
 	"unicode/utf8"
 
 	"leeward/internal/util"
-	"leeward/steering"
 )
 
 // lineReader reads the lines of a nets file or a latency table.
@@ -171,13 +170,4 @@ func (n *numberReader) check() error {
 	}
 	return fmt.Errorf("%q is ambiguous: write it with fewer than three decimals, or without %q",
 		util.Cut(n.ambiguous), n.separator)
-}
-
-// unknownColo returns the error for an unknown colo. It suggests a similar name or, if there is none, lists all colos.
-func unknownColo(name string, network *steering.Network) error {
-	names := util.Map(network.Colos(), func(colo steering.Colo) string { return colo.Name })
-	if len(names) == 0 {
-		return fmt.Errorf("unknown colo %q: the network has no colos", util.Cut(name))
-	}
-	return fmt.Errorf("unknown colo %q%s", util.Cut(name), util.Hint(name, names))
 }

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"sort"
+
+	"leeward/internal/util"
 )
 
 // prefixList is the sorted list of a file's prefixes in one family. A prefix comes before the prefixes that it
@@ -33,17 +35,6 @@ func (l *prefixList) bits(i uint32) bits {
 		b.lo = l.lo[i]
 	}
 	return b
-}
-
-// add appends a prefix.
-func (l *prefixList) add(d prefixLine) {
-	l.hi = append(l.hi, d.addr.hi)
-	if !d.is4 {
-		l.lo = append(l.lo, d.addr.lo)
-	}
-	l.length = append(l.length, d.length)
-	l.line = append(l.line, d.line)
-	l.value = append(l.value, d.value)
 }
 
 // span says which entries of a prefix list overlap one given prefix.
@@ -140,20 +131,11 @@ func sortLines(lines []prefixLine, also func(a, b prefixLine) int) {
 			return 1
 		}
 
-		if c := cmp.Compare(a.addr.hi, b.addr.hi); c != 0 {
-			return c
+		if !a.samePrefix(&b) {
+			byAddress := cmp.Or(cmp.Compare(a.addr.hi, b.addr.hi), cmp.Compare(a.addr.lo, b.addr.lo))
+			return cmp.Or(byAddress, cmp.Compare(a.length, b.length))
 		}
-		if c := cmp.Compare(a.addr.lo, b.addr.lo); c != 0 {
-			return c
-		}
-		if c := cmp.Compare(a.length, b.length); c != 0 {
-			return c
-		}
-
-		if c := also(a, b); c != 0 {
-			return c
-		}
-		return cmp.Compare(a.line, b.line)
+		return cmp.Or(also(a, b), cmp.Compare(a.line, b.line))
 	})
 }
 
@@ -171,24 +153,19 @@ func findDuplicate(lines []prefixLine, same func(a, b *prefixLine) bool) (before
 // newPrefixLists builds the lists from sorted lines with distinct prefixes.
 func newPrefixLists(lines []prefixLine) prefixLists {
 	is4 := sort.Search(len(lines), func(i int) bool { return !lines[i].is4 })
-	all := prefixLists{v4: newPrefixList(is4), v6: newPrefixList(len(lines) - is4)}
-	for _, d := range lines[:is4] {
-		all.v4.add(d)
-	}
-
-	all.v6.lo = make([]uint64, 0, len(lines)-is4)
-	for _, d := range lines[is4:] {
-		all.v6.add(d)
-	}
-	return all
+	return prefixLists{v4: newPrefixList(lines[:is4]), v6: newPrefixList(lines[is4:])}
 }
 
-// newPrefixList returns an empty list with capacity for n prefixes.
-func newPrefixList(n int) prefixList {
-	return prefixList{
-		hi:     make([]uint64, 0, n),
-		length: make([]uint8, 0, n),
-		line:   make([]uint32, 0, n),
-		value:  make([]uint32, 0, n),
+// newPrefixList builds the list from the lines of one family.
+func newPrefixList(lines []prefixLine) prefixList {
+	l := prefixList{
+		hi:     util.Map(lines, func(d prefixLine) uint64 { return d.addr.hi }),
+		length: util.Map(lines, func(d prefixLine) uint8 { return d.length }),
+		line:   util.Map(lines, func(d prefixLine) uint32 { return d.line }),
+		value:  util.Map(lines, func(d prefixLine) uint32 { return d.value }),
 	}
+	if len(lines) > 0 && !lines[0].is4 {
+		l.lo = util.Map(lines, func(d prefixLine) uint64 { return d.addr.lo })
+	}
+	return l
 }

@@ -26,7 +26,7 @@ type regionBuilder struct {
 	asNames   map[uint32]string
 	locations *locationBuilder
 
-	tableIndexes map[string]uint32 // by the order that the measurements give; 0: none
+	tableIndexes numbering[string] // by the order that the measurements give; 0: none
 	byAdjustment map[adjustment]uint32
 }
 
@@ -61,13 +61,13 @@ func newRegionBuilder(o Options) *regionBuilder {
 		byASN:        map[uint32]asInfo{},
 		asNames:      map[uint32]string{},
 		locations:    newLocationBuilder(),
-		tableIndexes: map[string]uint32{"": 0},
 		byAdjustment: map[adjustment]uint32{},
 	}
 
 	r.fallback = r.forOrder(r.nearest(o.Fallback))
 	r.countries.number(steering.Country{})
 	r.asns.number(0)
+	r.tableIndexes.number("")
 	return r
 }
 
@@ -233,12 +233,7 @@ func (r *regionBuilder) tableIndex(all []measurement) uint32 {
 		}
 	}
 
-	i, ok := r.tableIndexes[string(r.key)]
-	if !ok {
-		i = uint32(len(r.tableIndexes))
-		r.tableIndexes[string(r.key)] = i
-	}
-	return i
+	return r.tableIndexes.number(string(r.key))
 }
 
 // numbering assigns numbers to values in the order of their first use.

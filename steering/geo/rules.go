@@ -92,14 +92,18 @@ func (r *rule) parseColos(words []string, network *steering.Network) error {
 	return nil
 }
 
-// coloOf finds a colo by name.
+// coloOf finds a colo by name. The error suggests a similar name or, if there is none, lists all colos.
 func coloOf(name string, network *steering.Network) (steering.ColoIndex, error) {
 	if network == nil {
 		return 0, fmt.Errorf("%q: the network has no colos", util.Cut(name))
 	}
-	colo, ok := network.Colo(name)
-	if !ok {
-		return 0, unknownColo(name, network)
+	if colo, ok := network.Colo(name); ok {
+		return colo, nil
 	}
-	return colo, nil
+
+	names := util.Map(network.Colos(), func(colo steering.Colo) string { return colo.Name })
+	if len(names) == 0 {
+		return 0, fmt.Errorf("unknown colo %q: the network has no colos", util.Cut(name))
+	}
+	return 0, fmt.Errorf("unknown colo %q%s", util.Cut(name), util.Hint(name, names))
 }
