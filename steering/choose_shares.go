@@ -28,15 +28,13 @@ const maxMeasured = 32
 // partialDrains returns the drains that move some slices now. The counts of a drain start again when its share changes.
 func (f *Facts) partialDrains() (list []partialDrain) {
 	for _, o := range f.Overrides {
-		d := partialDrain{place: o.Place, moved: o.Moved(f.Now)}
+		d := partialDrain{place: o.Place, moved: o.Moved(f.Now), count: &shareCount{}}
 		if d.moved == 0 || o.Active(f.Now) {
 			continue
 		}
 
 		if old := f.Before.partialOf(o.Place); old != nil && old.moved == d.moved {
 			d.count = old.count
-		} else {
-			d.count = &shareCount{}
 		}
 		list = append(list, d)
 	}

@@ -1,6 +1,7 @@
 package steering
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -62,13 +63,7 @@ func parsePolicy(text string, n *Network, sources *sourcing, given []Given) (*Po
 		}
 	}
 
-	if err := p.completeHosts(); err != nil {
-		return nil, err
-	}
-	if err := p.checkFields(); err != nil {
-		return nil, err
-	}
-	if err := p.checkAddressFields(); err != nil {
+	if err := cmp.Or(p.completeHosts(), p.checkFields(), p.checkAddressFields()); err != nil {
 		return nil, err
 	}
 

@@ -13,10 +13,7 @@ type subject struct {
 }
 
 func (a subject) compare(b subject) int {
-	if a.owner != b.owner {
-		return cmp.Compare(a.owner, b.owner)
-	}
-	return a.topic.compare(b.topic)
+	return cmp.Or(cmp.Compare(a.owner, b.owner), a.topic.compare(b.topic))
 }
 
 // decision records one of three things: that a client network cannot use an uplink (a Cut), that it reaches another

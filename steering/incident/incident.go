@@ -209,9 +209,6 @@ func (i *Incident) addMeasures(sorted []Report, things map[string]time.Time) {
 				i.Known, i.Total, i.Share, i.Worst, i.Names, i.Part = true, r.Total, r.Share, r.Worst, r.Names, r.Part
 				i.Moved, i.Demand = r.TTL, r.Demand
 			}
-
-		default:
-			continue
 		}
 
 		i.Updated = util.Later(i.Updated, r.At)

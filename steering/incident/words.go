@@ -271,12 +271,10 @@ func (o *outage) affectedColos() (colos []string) {
 			}
 		}
 		if len(colos) > 0 {
-			break
+			return slices.Compact(slices.Sorted(slices.Values(colos)))
 		}
 	}
-
-	slices.Sort(colos)
-	return slices.Compact(colos)
+	return nil
 }
 
 // listUnresolved lists the things that have not recovered. If all have recovered, it lists those that are still
