@@ -1,7 +1,6 @@
 package steering
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -136,9 +135,12 @@ func ParseASN(word string) (uint32, error) {
 
 // asdot combines the two halves of a number in asdot notation.
 func asdot(high, low string) (uint64, error) {
-	h, errHigh := strconv.ParseUint(high, 10, 16)
-	l, errLow := strconv.ParseUint(low, 10, 16)
-	return h<<16 | l, cmp.Or(errHigh, errLow)
+	h, err := strconv.ParseUint(high, 10, 16)
+	if err != nil {
+		return 0, err
+	}
+	l, err := strconv.ParseUint(low, 10, 16)
+	return h<<16 | l, err
 }
 
 // Subdivision is a state or province: the part of an ISO 3166-2 code after the country, in capitals, such as CA in

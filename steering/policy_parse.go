@@ -1,7 +1,6 @@
 package steering
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -63,7 +62,13 @@ func parsePolicy(text string, n *Network, sources *sourcing, given []Given) (*Po
 		}
 	}
 
-	if err := cmp.Or(p.completeHosts(), p.checkFields(), p.checkAddressFields()); err != nil {
+	if err := p.completeHosts(); err != nil {
+		return nil, err
+	}
+	if err := p.checkFields(); err != nil {
+		return nil, err
+	}
+	if err := p.checkAddressFields(); err != nil {
 		return nil, err
 	}
 
