@@ -39,7 +39,7 @@ const (
 type lossState struct {
 	since        time.Time   // start of the present loss as this node sees it; zero: none
 	highSince    time.Time   // since when the loss has been high enough to move clients; zero: it is not
-	lastLow      time.Time   // last time at which hardly any tries had failed
+	lastLow      time.Time   // last time at which at most one recent try had failed
 	lastHigh     time.Time   // last time at which the loss was too high for clients to return
 	ended        []time.Time // ends of earlier losses within relapseWindow
 	ignoredUntil time.Time   // until this time, loss on the uplink moves no clients
@@ -57,7 +57,7 @@ type lossState struct {
 func (l lossState) update(is lossSummary, related bool, now time.Time) lossState {
 	l.ended = util.Filter(l.ended, func(at time.Time) bool { return now.Sub(at) <= relapseWindow })
 	clean := min(maxCleanFor, cleanFor<<min(len(l.ended), 6))
-	if is.recent < cleanAt {
+	if is.failures <= 1 {
 		l.lastLow = now
 	}
 	if !is.isLossy(related) {

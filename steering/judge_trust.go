@@ -37,7 +37,7 @@ import (
 type trust struct {
 	blind, doubtful, deaf bool
 	witnessed             bool      // a witness shows the fault of its line
-	clean, losing         bool      // a witness shows that its line works; that it loses some packets
+	clean, losing, mends  bool      // a witness shows that its line works; loses some packets; has just returned
 	since                 time.Time // votes that went down before this time are trusted
 
 	unplugged bool                    // only for this node: the fault of its line hits its own addresses, too
@@ -114,8 +114,12 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 
 // trustOf applies the chart above the type trust to one observer.
 func (v *Verdicts) trustOf(s, other *survey, before trust) trust {
-	found, now := trust{accusers: s.accusers}, v.now
-	found.clean, found.losing = slices.ContainsFunc(s.witnesses, Vote.isClean), slices.ContainsFunc(s.witnesses, Vote.isLosing)
+	found, now := trust{
+		accusers: s.accusers,
+		clean:    slices.ContainsFunc(s.witnesses, Vote.isClean),
+		losing:   slices.ContainsFunc(s.witnesses, Vote.isLosing),
+		mends:    slices.ContainsFunc(s.witnesses, Vote.worksAgain),
+	}, v.now
 	if len(s.wrongHosts) > 1 && len(s.wrongAnswers) == 1 && s.probed == len(s.losses)+len(s.wrong) &&
 		!(s.reachesOwn && s.wrongAnswers[0] == refused) {
 		found.defect = s.wrongAnswers[0]
@@ -209,8 +213,9 @@ func (v *Verdicts) explain(t *Target, votes, before []Counted, f *Facts) {
 			c.doubted, c.explained, c.Doubt = true, true, "packets are lost between the two colos"
 		case c.doubted && !c.explained: // the proof is a witness, or a node that does not complain
 			line := v.trust[c.Observer][t.family()]
-			mayBeLoss := c.Vote.State == VoteLossy || line.losing && v.now.Sub(c.Vote.Since) < afterReconnect
-			c.explained = mayBeLoss && line.witnessed ||
+			fitsLine := c.Vote.State == VoteLossy || line.losing && v.now.Sub(c.Vote.Since) < afterReconnect ||
+				line.mends && (old.Blind || old.explained)
+			c.explained = fitsLine && line.witnessed ||
 				c.Observer == v.self && !v.legacy && v.lacksVotes(votes)
 		}
 	}
