@@ -276,8 +276,8 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, threshold Vote
 		v.lacksVotes(all) && v.now.Sub(bad[0].Vote.Since) < afterReconnect
 	awaitsNode := voteIsMissing && !answered && slices.ContainsFunc(votes, seesUp)
 	certain := answered || was.down && bad[0].Vote.Silent() || slices.ContainsFunc(bad, func(c Counted) bool {
-		return c.Vote.isDead(v.now) ||
-			c.Vote.Silent() && c.Vote.State == VoteLossy && (!was.up || was.ramping || v.now.Sub(c.Vote.Since).Abs() >= oneSidedFor)
+		waited := !was.up || was.ramping || v.now.Sub(c.Vote.Since).Abs() >= oneSidedFor
+		return c.Vote.isDead(v.now) || c.Vote.Silent() && c.Vote.State == VoteLossy && waited
 	})
 	reached := !answered && len(bad) <= util.Count(all, func(c Counted) bool {
 		return c.Fresh && c.fromElsewhere && c.Vote.isClean() && (!c.doubted || threshold == VoteDown)

@@ -176,8 +176,8 @@ func (v *Verdicts) trustOf(s, other *survey, before trust) trust {
 	found.blind = strong && !s.hearsAny()
 	uncompared := len(s.losses)+len(s.wrong) > 1 && !other.reaches() && len(s.accusers) == 0 &&
 		slices.ContainsFunc(s.losses, loss.isLosing)
-	found.doubtful = strong ||
-		len(hosts) > 1 && s.outdoneBy > 0 || len(hosts) > 0 && (s.missedBy > 1 || !s.reaches() && (len(hosts)+s.outdoneBy > 1 || uncompared))
+	found.doubtful = strong || len(hosts) > 1 && s.outdoneBy > 0 ||
+		len(hosts) > 0 && (s.missedBy > 1 || !s.reaches() && (len(hosts)+s.outdoneBy > 1 || uncompared))
 	return found
 }
 

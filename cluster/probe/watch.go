@@ -57,7 +57,7 @@ type watch struct {
 	limited          time.Time // when the server last seemed to limit the rate of probes
 	inFlight         int       // running probes that count for the vote
 	localFaults      int       // consecutive probes that failed because of this node
-	asked            int       // rechecks that failing targets have asked for, see probeOtherHosts
+	asked            int8      // rechecks that failing targets have asked for, see probeOtherHosts
 	answered         bool      // the target has answered at least once
 	behindNAT        bool      // the address is this host's public address, behind NAT
 	unprobed         bool      // counted in Strain.Unprobed

@@ -131,7 +131,8 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 	// When a cut ends, each side first hears that the other hears nobody.
 	back := c.unheard && hearsDeaf
 	c.unheard = c.cutOff && !hearsDeaf
-	if back && c.first.IsZero() || c.isReturning(now) && !c.met && (hears || back || m.prober.Regained().After(c.since)) {
+	regained := hears || back || m.prober.Regained().After(c.since)
+	if back && c.first.IsZero() || c.isReturning(now) && !c.met && regained {
 		m.prober.Forget(c.since)
 		m.cluster.Rejoin()
 		c.met, c.cutOff, c.ownLink = !c.first.IsZero(), true, true
