@@ -183,7 +183,7 @@ func (v *Verdict) carryOver(before *Verdict, connected, upgraded bool, now time.
 //
 //	the measured state is               recent changes               the verdict is
 //	as good as the last one, or worse   any number                   as measured
-//	up                                  excused                      as measured
+//	up                                  excused (excusesChanges)     as measured
 //	lossy, and the last one was down    more than two                as before: it only fails a little less
 //	better than the last one            fewer than maxChanges-2      as measured
 //	better than the last one            maxChanges-2 or more         as before
