@@ -259,10 +259,10 @@ func (j *joiner) withPrevious(peers []joinTarget) []joinTarget {
 	return peers
 }
 
-// missingAndOneMember returns the peers that are not members, and one living member. That member may know others that
-// this node has missed.
+// missingAndOneMember returns the peers that are not members or have restarted, and one living member. That member may
+// know others that this node has missed.
 func (j *joiner) missingAndOneMember(ctx context.Context) []joinTarget {
-	peers := j.missingPeers(ctx)
+	peers := append(j.missingPeers(ctx), j.facts.restarted()...)
 	if living, _ := j.facts.livingAndLost(j.now()); len(living) > 0 {
 		peers = append(peers, living[j.facts.random().IntN(len(living))])
 	}

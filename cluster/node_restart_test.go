@@ -243,3 +243,23 @@ func TestKilledNodeReturnsAtAnotherAddress(t *testing.T) {
 		}
 	})
 }
+
+// A node restarts before the others have missed it, and one of them loses the broadcasts that say so. The next heartbeat
+// must be enough for it to find out.
+func TestMissedRestart(t *testing.T) {
+	inWorld(t, func(w *world) {
+		nodes := w.cluster(3)
+		time.Sleep(3 * time.Second)
+
+		nodes[0].kill()
+		w.net.split(at(3))
+		w.restartWith(nodes[0], func(o *Options) { o.Version = "next" })
+		time.Sleep(900 * time.Millisecond)
+		w.net.heal()
+
+		w.await("it knows the new process", 500*time.Millisecond, func() bool {
+			n1 := w.nodes[2].Members()[0]
+			return n1.Version == "next" && n1.HeartbeatAge < time.Second
+		})
+	})
+}

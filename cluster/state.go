@@ -145,6 +145,10 @@ func (f *facts) receiveBeat(b *beat, age time.Duration, now time.Time) bool {
 		return false
 	}
 
+	if p.gone.IsZero() && b.Incarnation > max(p.meta.Incarnation, p.claimed) {
+		p.claimed, f.nonMemberHeard = b.Incarnation, now
+	}
+
 	at := now.Add(-age)
 	if !p.accepts(b, now, silence*f.heartbeat) {
 		return false

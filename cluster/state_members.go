@@ -372,8 +372,22 @@ func (f *facts) livingAndLost(now time.Time) (living, lost []joinTarget) {
 	return living, lost
 }
 
-// heardNonMember reports whether an unknown or lost node has sent a heartbeat since the given time. If so, this node
-// may have missed the join of that node.
+// restarted returns the living members whose heartbeats come from a newer process than memberlist knows. Its broadcast
+// about a restart can miss a node, and only a join repairs that.
+func (f *facts) restarted() (list []joinTarget) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	for _, p := range f.sorted() {
+		if p.gone.IsZero() && !p.meta.unreadable && p.claimed > p.meta.Incarnation {
+			list = append(list, joinTarget{p.name, p.addrs[0]})
+		}
+	}
+	return list
+}
+
+// heardNonMember reports whether an unknown, lost or restarted node has sent a heartbeat since the given time. If so,
+// this node may have missed the join of that node.
 func (f *facts) heardNonMember(since time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

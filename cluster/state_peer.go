@@ -32,6 +32,7 @@ type peer struct {
 	gone   time.Time // when memberlist reported that the member died or left; zero: the member is alive
 
 	incarnation uint64 // start time of the member; it differs between nodes with the same name
+	claimed     uint64 // the latest incarnation that a heartbeat had before memberlist reported it
 	beat        beat   // the newest heartbeat; zero: none yet
 	heard       time.Time
 	clock       clock
