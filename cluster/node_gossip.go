@@ -55,10 +55,14 @@ func (n *Node) maintain(ctx context.Context, m *memberlist.Memberlist) {
 
 // callLost sends a heartbeat to a random member that has disappeared without saying that it leaves. If the heartbeat
 // arrives, that member joins this node at once. So the nodes find each other right after a network partition ends, and
-// need not wait for the next round of joins.
+// need not wait for the next round of joins. The sheet goes along, because a member that can only listen cannot ask
+// for it.
 func (n *Node) callLost(m *memberlist.Memberlist, now time.Time) {
 	if _, lost := n.facts.livingAndLost(now); len(lost) > 0 {
 		b, to := n.facts.nextBeat(false, now), lost[n.facts.random().IntN(len(lost))]
+		if sheet := n.facts.sheetPacket(); sheet != nil {
+			m.SendBestEffort(recipient(to.name, to.addr), sheet)
+		}
 		m.SendBestEffort(recipient(to.name, to.addr), putBeat(header(kindBeat), &b))
 	}
 }

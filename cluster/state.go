@@ -100,6 +100,16 @@ func (f *facts) publish(votes []steering.Vote, demand steering.Demand, load stee
 	return f.sheet
 }
 
+// sheetPacket returns a message with this node's sheet, or nil if it has none that fits into a packet.
+func (f *facts) sheetPacket() []byte {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.sheet.Number == 0 || f.large {
+		return nil
+	}
+	return putSheet(header(kindSheetReply), f.sheet)
+}
+
 // nextBeat returns this node's next heartbeat.
 func (f *facts) nextBeat(leaving bool, now time.Time) beat {
 	f.mu.Lock()

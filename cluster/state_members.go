@@ -198,7 +198,8 @@ func (f *facts) stateChanges(now time.Time) []stateChange {
 	return list
 }
 
-// removeGone removes the sheets of members that have been gone for a minute, and later the members themselves.
+// removeGone removes the sheets of members that have been gone and unheard for a minute, and later the members
+// themselves. On a line that works in one direction, a member is gone and still heard.
 func (f *facts) removeGone(now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -214,7 +215,7 @@ func (f *facts) removeGone(now time.Time) {
 		}
 
 		away := now.Sub(p.gone)
-		if p.sheet != nil && away > keepSheet {
+		if p.sheet != nil && min(away, now.Sub(p.heard)) > keepSheet {
 			p.sheet = nil
 			f.signalChange()
 		}
