@@ -231,6 +231,9 @@ func (h *history) count(p pendingProbe, now time.Time) {
 		h.score.pass(now)
 	}
 
+	if h.failures >= windowSize { // losses from before a long outage say nothing about the time after it
+		h.score.points = min(h.score.points, 3*lossWeight)
+	}
 	if h.disputed && h.vote.Falls > 1 && h.score.isCut() { // repeated cuts of this node's path are no loss at the target
 		h.score.points = 0
 	}

@@ -58,6 +58,9 @@ func reference(all []probeRecord, r rules, presumed, disputed bool) (steering.Vo
 			}
 			score.add(p.outcome, row > min(r.fall, 3) || unbroken && hasFailure, at)
 		}
+		if row >= 30 {
+			score.points = min(score.points, 21)
+		}
 		isLost := func(p probeRecord) bool { return p.outcome == failed || p.outcome == delayed }
 		if last := max(len(counted)-6, 0); disputed && v.Falls > 1 && util.Count(counted[last:], isLost) == 6 &&
 			!slices.ContainsFunc(counted[max(last-4, 0):last], isLost) {

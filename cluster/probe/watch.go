@@ -308,6 +308,9 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 		w.history.followOutage(p, e.result)
 		s.sampleResult(p, e.result, now)
 		s.updateVote(w, e, now)
+		if p.kind == regular && w.opensPort() && !w.own && w.vote.State == steering.VoteUp && s.isDoubtful(w.target.ID) {
+			w.asked = max(w.asked, 2*maxExtra)
+		}
 	}
 	s.reschedule(w, now)
 }
