@@ -40,6 +40,7 @@ const (
 type contact struct {
 	queries           *dnsserver.Contact // nil: it is connected
 	since             time.Time          // when a heartbeat was last on time
+	unnoticed         time.Duration      // how much earlier a cut in one direction has begun
 	first, last       time.Time          // of the contacts since then; zero: none
 	asked             time.Time          // when anyone last asked for a steered name, even on this host
 	askedOver         [2]time.Time       // see steering.Facts.Asked
@@ -105,12 +106,16 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 		}
 	}
 
-	hears := silence <= lateBeat || !m.in.Config.Cluster.HasPeers()
+	blind := m.Verdicts() != nil && m.Verdicts().Blind
+	hears := silence <= lateBeat || !m.in.Config.Cluster.HasPeers() && !blind // a single node has only its probes
 	m.hasHeard = m.hasHeard || hears
 	lostAgain := !hears && !c.first.IsZero() && !c.cutOff && now.Sub(c.last) > lateBeat && m.traffic.stoppedAt(now)
 	if c.queries == nil || lostAgain {
 		if !hears {
 			*c = contact{queries: dnsserver.NewContact(m.own), since: now}
+			if hearsDeaf {
+				c.unnoticed = m.in.Config.Steering.Stale
+			}
 		}
 		return c.queries
 	}
@@ -133,7 +138,7 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 	c.unheard = c.cutOff && !hearsDeaf
 	regained := hears || back || m.prober.Regained().After(c.since)
 	if back && c.first.IsZero() || c.isReturning(now) && !c.met && regained {
-		m.prober.Forget(c.since)
+		m.prober.Forget(c.since.Add(-c.unnoticed))
 		m.cluster.Rejoin()
 		c.met, c.cutOff, c.ownLink = !c.first.IsZero(), true, true
 	}
@@ -142,7 +147,7 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 	case c.first.IsZero():
 		c.cutOff = silence > m.in.Config.Steering.Stale && now.Sub(c.since) >= time.Second
 		c.wasCutOff = c.cutOff
-		c.ownLink = c.cutOff && (c.ownLink || !m.hasHeard || m.traffic.stoppedAt(c.since) || m.Verdicts().Blind)
+		c.ownLink = c.cutOff && (c.ownLink || !m.hasHeard || m.traffic.stoppedAt(c.since) || blind)
 	case now.Sub(c.first) >= settleTime, !c.met && now.Sub(c.first) >= meetTime:
 		if c.ownLink && !c.met { // the zone may only have been quiet
 			m.traffic.from = now

@@ -195,13 +195,13 @@ func (m *Monitor) reportDoubts(f *api.Findings, v *steering.Verdicts) {
 	var reported []string
 	report := func(verdict *steering.Verdict) {
 		for _, c := range verdict.Votes {
-			if c.Doubt == "" || c.Vote.Detail == "" || verdict.Measured != steering.Up ||
+			if c.Doubt == "" || c.Vote.Detail == "" && c.Vote.State != steering.VoteUp || verdict.Measured != steering.Up ||
 				slices.Contains(reported, c.Doubt) {
 				continue
 			}
 
 			switch reported = append(reported, c.Doubt); {
-			case c.Vote.Silent():
+			case c.Vote.Silent(), c.Vote.Detail == "":
 				f.Warn("%s; they cannot tell whose line it is, so no client is moved", c.Doubt).
 					Do("test both lines from elsewhere, and drain a server with a bad one; steering.witnesses lets nodes tell")
 			case strings.HasPrefix(c.Vote.Detail, "certificate"):
