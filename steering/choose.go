@@ -176,6 +176,10 @@ func (r *Reach) chooseColo(client *Client, v *Verdicts, preempt bool, c *Choice)
 	if v.homeColo != noColo && r.chooseHome(client, v, c) {
 		return chart[0].accepted
 	}
+	if v.gradeTables[r.family].ramping && r.recoversTogether(client, v) &&
+		r.chooseInRow(client, v, RowFailOpen, gradeUp|gradeRecovering, c) {
+		return gradeUp | gradeRecovering
+	}
 	if preempt && r.chooseInRow(client, v, RowHealthy, gradeUp, c) {
 		return gradeUp
 	}
@@ -189,6 +193,19 @@ func (r *Reach) chooseColo(client *Client, v *Verdicts, preempt bool, c *Choice)
 
 	*c = r.fallbackChoice(client) // the policy has a fallback, or only= hides every address from this client
 	return 0
+}
+
+// recoversTogether reports whether all that is healthy has only just recovered, and more is about to. Clients have had
+// all of it so far, and would otherwise crowd on the first server for a moment.
+func (r *Reach) recoversTogether(client *Client, v *Verdicts) bool {
+	table, grades := &v.gradeTables[r.family], gradeSet(0)
+	for i := range r.runs {
+		grade := table.gradeOf(&r.runs[i], client)
+		if grades |= grade; grade&gradeUp != 0 && table.slicesOf(&r.runs[i], client) >= Slices/16 {
+			return false
+		}
+	}
+	return grades&(gradeUsable|gradeRecovering) == gradeUp|gradeRecovering && r.manual == nil && r.failsOpen(client)
 }
 
 // chooseHome chooses the node's own colo if it has a usable uplink (row 1 of the chart).
@@ -324,7 +341,7 @@ func (r *Reach) chooseInRamp(
 		}
 	}
 
-	if !hasAll && firstRamp < position {
+	if (!hasAll || v.gradeTables[r.family].undrained) && firstRamp < position {
 		if first := r.recoveredFirst(client, v, accepted, minPosition); r.policy.position(client, first) < position {
 			colo, grades = first, r.gradesIn(first, client, v)&accepted
 		}
@@ -332,15 +349,15 @@ func (r *Reach) chooseInRamp(
 	return colo, grades, fits > 1 && firstRamp <= position
 }
 
-// recoveredFirst returns the colo that has had the client since all were down. If several have recovered at about the
-// same time, it returns the first in the client's order.
+// recoveredFirst returns the colo that has had the client since all were down or drained. If several have recovered at
+// about the same time, it returns the first in the client's order.
 func (r *Reach) recoveredFirst(client *Client, v *Verdicts, accepted gradeSet, minPosition uint64) (colo ColoIndex) {
 	earliest, position := endOfTime, uint64(excludedPosition)
 	for _, choosing := range [...]bool{false, true} {
 		for i := range r.runs {
 			run := &r.runs[i]
-			uplink := v.ofUplink(run.Uplink).forFamily(r.family)
-			start := util.Later(uplink.Ramp.Start, cmp.Or(v.OfService(run.service), uplink).Ramp.Start)
+			uplink := v.ofUplink(run.Uplink)
+			start := util.Later(uplink.backSince(r.family), cmp.Or(v.OfService(run.service), uplink).backSince(r.family))
 
 			switch at := r.policy.position(client, run.Colo); {
 			case at < minPosition, at >= position, v.gradeTables[r.family].gradeOf(run, client)&accepted == 0:

@@ -94,9 +94,11 @@ func Judge(n *Network, f Facts) *Verdicts {
 	if !v.legacy {
 		addImpaired(n, unreliable, &f)
 	}
+	v.unreliable = unreliable
 
 	// Judge the uplinks, and then the upstreams, services and hosters.
 	b := v.collectVotes(f, unreliable)
+	v.doubtful = map[TargetID]bool{}
 	if !v.legacy && slices.ContainsFunc(fresh, func(h Heard) bool { return len(h.Losses.Targets) > 0 }) {
 		v.judgePaths(b)
 	}
@@ -126,6 +128,7 @@ func Judge(n *Network, f Facts) *Verdicts {
 		}
 		verdict.noteTimes(f.Before.verdictOn(n, UplinkIndex(u)), f.Now)
 	}
+	v.noteUndrains(&f)
 
 	previous := cmp.Or(f.Before, v).allocation
 	v.loads = coloLoads(n, &f)
@@ -161,7 +164,8 @@ const noColo = -1
 //
 // A node that is blind and alone judges its own colo by the votes from inside. For all other colos, it keeps the last
 // verdicts that it made while connected. It prefers its own colo, because clients that reach the node also reach that
-// colo. A node in a colo stays blind for afterReconnect, unless it hears others.
+// colo. That begins after 2 s, because a burst of loss looks the same. A node in a colo stays blind for afterReconnect,
+// unless it hears others.
 func (v *Verdicts) findIsolation(f Facts, blind map[string]bool) {
 	v.homeColo = noColo
 	if f.Self.Name == "" {
@@ -190,7 +194,7 @@ func (v *Verdicts) findIsolation(f Facts, blind map[string]bool) {
 
 	if allBlind || f.Upgraded && f.Self.Colo != "" && f.Now.Sub(v.blindAt) < afterReconnect { // votes rise one by one
 		v.Alone = blindAndAlone
-		if c, ok := v.network.Colo(f.Self.Colo); ok {
+		if c, ok := v.network.Colo(f.Self.Colo); ok && (!f.Upgraded || f.Now.Sub(v.aloneSince) >= afterReconnect/2) {
 			v.homeColo = int(c)
 		}
 	}
@@ -205,8 +209,8 @@ func (v *Verdicts) hasJustJoined() bool { return v.now.Sub(v.reconnected) < afte
 
 // usesVotes reports whether this node may use votes on the uplink. A node that is blind and alone uses only votes on
 // uplinks of its own colo. For addresses outside colos, the type trust has the rules.
-func (v *Verdicts) usesVotes(u UplinkIndex) bool {
-	return u == NoUplink || v.Alone != blindAndAlone || int(v.network.coloOf[u]) == v.homeColo
+func (v *Verdicts) usesVotes(u UplinkIndex, f *Facts) bool {
+	return u == NoUplink || v.Alone != blindAndAlone || v.network.ColoName(u) == f.Self.Colo
 }
 
 // ballot holds the votes and loss reports of all observers, for one call of Judge.
@@ -311,8 +315,8 @@ func (v *Verdicts) judgeWithHistory(u UplinkIndex, targets []Target, b *ballot, 
 	// If it has just joined, it may have missed the failure.
 	for i := 0; i < len(found) && before != nil && upgraded; i++ {
 		found[i].counted = util.Filter(found[i].counted, func(c Counted) bool {
-			if before.Measured == Down || c.Observer == v.self && v.hasJustJoined() {
-				return c.Vote.Rose && before.Measured != Up
+			if before.Measured == Down || c.Observer == v.self {
+				return c.Vote.Rose && before.Measured > Up
 			}
 			return before.Measured != Up || v.hasJustJoined() && c.Vote.Since.Before(v.reconnected)
 		})
@@ -341,7 +345,7 @@ func (v *Verdicts) measure(
 
 		verdict.Votes = append(verdict.Votes, votes[t.ID]...)
 		was := before.historyOf(t.ID, verdict.newVoters, f.Now)
-		if found, ok := v.judgeTarget(*t, votes[t.ID], was); ok && v.usesVotes(u) {
+		if found, ok := v.judgeTarget(*t, votes[t.ID], was); ok && v.usesVotes(u, f) {
 			targets = append(targets, found)
 		}
 	}
@@ -371,9 +375,9 @@ func (v *Verdicts) measure(
 			verdict.failure = gradeHidden // its node is heard, and would report a failure
 		}
 		verdict.unreached = onlyItself && unplugged && targets[0].counted[0].Observer == f.Self.Name
-	case !v.usesVotes(u), blinded && v.Alone != "":
+	case !v.usesVotes(u, f), blinded && v.Alone != "":
 		verdict.useLast(before, true, f.Now)
-		verdict.unreached = blinded && !unplugged
+		verdict.unreached = blinded && !unplugged || u != NoUplink && before != nil && before.unreached
 	case before != nil && before.Measured > Up && !before.isSettled(f.Now) &&
 		(blinded || slices.ContainsFunc(verdict.Votes, func(c Counted) bool { return c.explained })):
 		verdict.Reason = "no usable vote"

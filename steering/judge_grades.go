@@ -84,6 +84,7 @@ type gradeTable struct {
 	points       pointTable     // of addresses outside all colos
 	troubled     bool           // some uplink or service is not up, or may change soon
 	ramping      bool           // some uplink or service has slices that are not back yet
+	undrained    bool           // some uplink or service has Verdict.undrained
 }
 
 // serviceGrade is the grade of a service, combined with the grade of its uplink.
@@ -103,6 +104,7 @@ func newGradeTable(v *Verdicts, f family) (g gradeTable) {
 		g.uplinks[u], g.uplinkSlices[u] = verdict.grade(), verdict.Ramp.slicesBack()
 		g.ramping = g.ramping || g.uplinkSlices[u] < Slices
 		g.troubled = g.troubled || g.uplinks[u] != gradeUp
+		g.undrained = g.undrained || !v.Uplinks[u].undrained.IsZero()
 	}
 
 	if g.points = v.index.points; len(v.Services) == 0 {
@@ -119,6 +121,7 @@ func newGradeTable(v *Verdicts, f family) (g gradeTable) {
 			min(uplink.slices, s.Ramp.slicesBack()), s.isUnprobed(), s.State == Drained}
 		g.ramping = g.ramping || g.services[at].slices < Slices
 		g.troubled = g.troubled || g.services[at].grade != gradeUp
+		g.undrained = g.undrained || !s.undrained.IsZero()
 	}
 	return g
 }

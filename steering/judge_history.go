@@ -102,13 +102,15 @@ func (v *Verdict) confirm(targets []targetVerdict, now time.Time) map[TargetID]t
 
 // outlasts reports whether the closed port in v, the previous verdict, still holds although no vote from outside the
 // server counts. That is so for confirmedFor, if the observers are gone, or if their own trouble has begun much later.
+// What this node has found alone, it can also end alone.
 func (v *Verdict) outlasts(votes []Counted, now time.Time) bool {
-	if v == nil || v.Measured <= Up || v.answers && v.failure != gradeHidden || v.failure == gradeRecovering ||
-		now.Sub(v.Seen) > confirmedFor {
+	if v == nil || min(v.Measured, v.lastConnected.measured) <= Up || v.answers && v.failure != gradeHidden ||
+		v.failure == gradeRecovering || now.Sub(v.Seen) > confirmedFor {
 		return false
 	}
 	return !slices.ContainsFunc(votes, func(c Counted) bool {
-		return c.Fresh && c.isOutside() && (!v.isSettled(now) || c.Doubt != "" || c.Vote.worksAgain())
+		answers := c.Vote.worksAgain() || v.Measured == Down && c.Vote.State == VoteLossy
+		return c.Fresh && c.isOutside() && (!v.isSettled(now) || c.Doubt != "" || answers)
 	})
 }
 

@@ -43,13 +43,14 @@ type lossState struct {
 	lastHigh     time.Time   // last time at which the loss was too high for clients to return
 	ended        []time.Time // ends of earlier losses within relapseWindow
 	ignoredUntil time.Time   // until this time, loss on the uplink moves no clients
-	received     bool        // the loss is ignored because it began when another uplink's clients arrived
+	received     bool        // the last loss began when another uplink's clients arrived
 }
 
 // update returns the state after new reports.
 //
 //	lossy before    the observers                                             lossy now
 //	no              lose enough to move clients, and loss is not ignored      yes; if one-sided, after 5 s
+//	yes             prove within 10 s to have a fault of their own            no
 //	yes             lost too much within the last minute                      yes
 //	yes             have lost little for a minute; each earlier loss          no
 //	                within the hour doubles this time
@@ -67,6 +68,8 @@ func (l lossState) update(is lossSummary, related bool, now time.Time) lossState
 	}
 
 	switch {
+	case is.refuted && now.Sub(l.since) < sameTrouble:
+		l.since = time.Time{}
 	case is.observers == 0:
 	case l.since.IsZero():
 		lasted := !l.highSince.IsZero() && (!is.oneSided || now.Sub(l.highSince) >= oneSidedFor)
@@ -133,13 +136,17 @@ func (v *Verdicts) judgeLoss(b *ballot, f *Facts) {
 	others := util.Filter(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && h.Sheet.Observer != v.self })
 	for _, l := range uplinks {
 		nodes := util.Count(others, func(h Heard) bool { return slices.Contains(h.Losses.Lossy, l.targets[0].ID) })
-		if !l.verdict.lossState.since.IsZero() {
+		own := &l.verdict.lossState
+		if f.Upgraded && v.hasJustJoined() && own.since.IsZero() && !own.highSince.IsZero() && 2*nodes > len(others) {
+			own.since, own.lastHigh = f.Now, f.Now // the others have watched the loss for longer
+		}
+		if !own.since.IsZero() {
 			nodes++
 		}
 
 		reason, _ := LossWords(l.verdict.Loss)
 		if 2*nodes <= len(others)+1 {
-			if !l.verdict.lossState.highSince.IsZero() && l.verdict.Measured != Down {
+			if !own.highSince.IsZero() && l.verdict.Measured != Down {
 				v.Uplinks[l.uplink].Reason += "; " + reason + ", but " + NoMoveYet
 			}
 			continue
@@ -196,9 +203,13 @@ func (v *Verdicts) FindsLossy() []TargetID {
 	return list
 }
 
-// undoHarmfulMoves sends clients back if the colo that received them becomes lossy, too. In that case the clients
-// themselves probably cause the loss. The loss on both uplinks is then ignored for the time ignoreFor. That is futile
-// if their old colo is down, or if the loss began before they came.
+// undoHarmfulMoves sends clients back if the loss follows them, because then they probably cause it. The loss on all
+// these uplinks is then ignored for the time ignoreFor. The first row that fits applies:
+//
+//	the colo that received the clients becomes lossy, and        the clients
+//	their old colo is down, or the loss began before they came   move on
+//	it is the first to do so, and another colo is usable         move on: two faults may coincide
+//	anything else                                                go back
 func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
 	n := v.network
 	for _, to := range uplinks {
@@ -206,18 +217,27 @@ func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
 			continue
 		}
 
-		for _, from := range uplinks {
+		left := util.Filter(uplinks, func(from uplinkFamily) bool {
 			was := from.before
 			futile := was.Measured == Down || to.verdict.lossState.lastLow.Before(was.lossState.since)
-			if !was.Lossy || futile && f.Upgraded || from.family != to.family || shareUpstream(n, from, to) ||
-				!receivedClientsOf(n, to, from, f.Before) {
-				continue
-			}
+			return was.Lossy && !(futile && f.Upgraded) && from.family == to.family && !shareUpstream(n, from, to) &&
+				receivedClientsOf(n, to, from, f.Before)
+		})
+		if to.verdict.lossState.received = len(left) > 0; len(left) == 0 {
+			continue
+		}
 
-			for _, l := range []uplinkFamily{from, to} {
-				s := &l.verdict.lossState
-				s.since, s.ignoredUntil, s.received = time.Time{}, f.Now.Add(ignoreFor), l.uplink == to.uplink
-			}
+		others := util.Filter(uplinks, func(l uplinkFamily) bool {
+			return f.Upgraded && l.family == to.family && n.coloOf[l.uplink] != n.coloOf[to.uplink]
+		})
+		passed := util.Filter(others, func(l uplinkFamily) bool { return l.before.Lossy && l.before.lossState.received })
+		if len(passed) == 0 && slices.ContainsFunc(others, func(l uplinkFamily) bool { return l.before.Usable() }) {
+			continue
+		}
+
+		for _, l := range append(slices.Concat(left, passed), to) {
+			s := &l.verdict.lossState
+			s.since, s.ignoredUntil = time.Time{}, f.Now.Add(ignoreFor)
 		}
 	}
 }
@@ -262,6 +282,7 @@ type lossSummary struct {
 	recent, minute        float64 // average shares of failed tries, in the last 10 s and in the last 60 s
 	agreed                bool    // there is a quorum of provider groups that see the loss
 	oneSided              bool    // all observers have an upstream in common, which may be the cause
+	refuted               bool    // no observer is left, and a fault of one explains what it has found
 }
 
 // isLossy reports whether the loss is high enough to move clients. If related is true, another colo behind the same
@@ -281,9 +302,9 @@ func (l *lossSummary) isLossy(related bool) bool {
 // does not look like a bad upstream. If the uplink's upstream has a bad border, no vote is needed: many more tries have
 // already ruled out such a link.
 //
-// The loss that an observer has to other targets is subtracted, with two exceptions. The observer may share an upstream
-// with the uplink, so that all its paths lead through that upstream. Or a witness may show that the observer's line is
-// good. An observer without other targets counts only if the uplink's own colo has the loss, or a third has none.
+// The loss that an observer has to other targets is subtracted, with three exceptions. The observer may share an
+// upstream with the uplink, so that all its paths lead through that upstream. A witness may show that its line is good.
+// Or the uplink's own colo has the loss, too. An observer without other targets counts only if a third colo has none.
 func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossSummary) {
 	n := v.network
 	through := n.uplinks[l.uplink].Upstreams
@@ -293,7 +314,7 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 	for i := range l.targets {
 		failsInside := f.Upgraded && slices.ContainsFunc(b.votes[l.targets[i].ID], func(c Counted) bool {
 			o, reports := b.lossReports[c.Observer]
-			return reports && c.Colo == n.ColoName(l.uplink) &&
+			return reports && c.Colo == n.ColoName(l.uplink) && o.Losses.lossOf(c.Vote.Target).Again > 0 &&
 				o.Losses.lossOf(c.Vote.Target).Recent.share() >= lossyAt/2
 		})
 		confirmed = confirmed || failsInside
@@ -307,12 +328,12 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 
 			loss, shares := o.Losses.lossOf(l.targets[i].ID), overlap(coloUpstreams(n, c.Colo), through)
 			recent, minute := loss.Recent.share(), loss.Minute.share()
-			if loss.Minute.Failed > 0 && !shares && !reachesWitness(n, o.Sheet) {
+			if loss.Minute.Failed > 0 && !shares && !failsInside && !reachesWitness(n, o.Sheet) {
 				ownRecent, ownMinute, compared := v.baselineLoss(o, through, f)
 				if !compared {
 					ownRecent, ownMinute, compared = lossOnWayBack(n, l, o, b, f)
 				}
-				if !compared && !failsInside && !(f.Upgraded && reachesThirdColo(n, o, l)) {
+				if !compared && !(f.Upgraded && reachesThirdColo(n, o, l)) {
 					continue // the observer itself may be losing packets
 				}
 				recent, minute = max(0, recent-baselineFactor*ownRecent), max(0, minute-baselineFactor*ownMinute)
@@ -335,7 +356,8 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 		}
 	}
 	if sum.observers == 0 {
-		return lossSummary{}
+		atFault := func(c Counted) bool { return c.Fresh && c.explained }
+		return lossSummary{refuted: !confirmed && slices.ContainsFunc(b.votes[l.targets[0].ID], atFault)}
 	}
 
 	sum.recent, sum.minute = sum.recent/float64(sum.observers), sum.minute/float64(sum.observers)
@@ -467,7 +489,6 @@ type path struct {
 // judgePaths finds the targets that need more probes, and the upstreams that lose packets at their border. A node of
 // release 0.2 cannot find those, and counts the votes of their colos. The others must then do the same, to agree.
 func (v *Verdicts) judgePaths(b *ballot) {
-	v.doubtful = map[TargetID]bool{}
 	for f := range families {
 		paths := pathsOf(v.network, b, f)
 		v.addDoubtful(paths)

@@ -67,7 +67,7 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (fo
 			found.reason += "; " + worksAgain
 		}
 	case lossy.reached:
-		found.state, found.reason = AtRisk, lossy.summary
+		found.state, found.reason, found.turning = AtRisk, lossy.summary, found.turning || lossy.witnessed
 	case down.anyBad:
 		found.reason = down.summary
 	default:
@@ -81,7 +81,7 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (fo
 	// Add to the reason what limits the verdict: too few voters, or votes that were left out.
 	bad := util.Filter(used, Counted.isBad)
 	foundSilence := func(c Counted) bool { return c.Vote.unanswered() || !was.answers && c.Vote.Detail == "" }
-	if found.state > Up && outside && (len(bad) == 1 || down.alone) && slices.ContainsFunc(bad, foundSilence) {
+	if found.state > Up && outside && (len(bad) == 1 && !lossy.witnessed || down.alone) && slices.ContainsFunc(bad, foundSilence) {
 		found.reason += "; " + OneNode
 	} else if found.state > Up && len(down.groups) == 1 && slices.ContainsFunc(bad, foundSilence) {
 		found.reason += "; " + oneGroup
@@ -164,6 +164,7 @@ type voteCount struct {
 	anyBad    bool // somebody votes for the bad state
 	reached   bool // there is a quorum for the bad state
 	alone     bool // the quorum is one node
+	witnessed bool // the server's own node confirms the loss
 	summary   string
 	groups    []group // provider groups that were counted
 	byHistory bool    // the quorum exists only because the target was confirmed down before
@@ -218,6 +219,14 @@ func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteStat
 		return voteCount{summary: withCount("up", len(votes), len(votes))}
 	}
 
+	// A server's own node cannot find loss by probing itself, but its witnesses can confirm it.
+	if bad[0].Vote.isLosing() {
+		bad = append(bad, util.Filter(votes, func(c Counted) bool {
+			line := v.trust[c.Observer][t.family()]
+			return c.fromItself && !isBad(c) && line.losing && !line.clean && line.witnessed
+		})...)
+	}
+
 	cause := cmp.Or(strings.TrimPrefix(commonCause(votes, threshold), ": "), threshold.String())
 	if cause == VoteDown.String() { // the latest probe of each node has passed
 		cause = worksAgain
@@ -237,7 +246,7 @@ func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteStat
 	default:
 		r.summary += ", " + objection
 	}
-	r.alone = r.reached && len(bad) == 1
+	r.alone, r.witnessed = r.reached && len(bad) == 1, !isBad(bad[len(bad)-1])
 	return r
 }
 
@@ -292,7 +301,7 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, threshold Vote
 
 	// An address that was up stays up while other nodes are about to vote.
 	onlyVoteIsNew := len(all) == 1 && bad[0].Vote.Silent() && !certain
-	if was.up && v.self != "" && v.Alone == "" && !answered && (was.awaits || onlyVoteIsNew) {
+	if was.up && v.self != "" && v.Alone == "" && !answered && (was.awaits && len(bad) < several || onlyVoteIsNew) {
 		return "no majority"
 	}
 

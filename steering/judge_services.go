@@ -82,6 +82,28 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 
 	if len(notable) < len(f.Services) {
 		v.judgeBuckets(f)
+	} else {
+		v.doubtServices(f)
+	}
+}
+
+// doubtServices asks for more probes where another node has just found loss: at that service, and at the host of
+// that node. One probe a second can miss bursts of loss for a long time.
+func (v *Verdicts) doubtServices(f *Facts) {
+	for i := range v.Services {
+		s := &v.Services[i]
+		for _, c := range s.Votes {
+			if c.Observer == v.self || !c.Fresh || c.explained || !c.Vote.isLosing() || v.now.Sub(c.Vote.Since) > sameTrouble {
+				continue
+			}
+
+			v.doubtful[s.ID] = true
+			for _, addr := range f.Addresses[c.Observer] {
+				for _, back := range v.index.roster.with(endpoint{addr: addr}) {
+					v.doubtful[back.ID] = true
+				}
+			}
+		}
 	}
 }
 

@@ -76,7 +76,8 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 			other := &own[1-family]
 			s.borrowWitnesses(other)
 			both[family] = v.trustOf(&s, other, before[family])
-			both[family].unplugged = both[family].blind && own[family].failsAlone(other, both[family].since, f) ||
+			lost := both[family].blind || s.family == ipv6 && both[family].doubtful && !s.hearsAny() // IPv4 is safer
+			both[family].unplugged = lost && own[family].failsAlone(other, both[family].since, f) ||
 				both[family].witnessed && lone && !s.reaches() && (before[family].unplugged || s.isLosing())
 		}
 
@@ -174,7 +175,7 @@ func (v *Verdicts) trustOf(s, other *survey, before trust) trust {
 	}
 
 	found.blind = strong && !s.hearsAny()
-	uncompared := len(s.losses)+len(s.wrong) > 1 && !other.reaches() && len(s.accusers) == 0 &&
+	uncompared := len(s.losses)+len(s.wrong) > 1 && !other.reaches() && (len(s.accusers) == 0 || before.doubtful) &&
 		slices.ContainsFunc(s.losses, loss.isLosing)
 	found.doubtful = strong || len(hosts) > 1 && s.outdoneBy > 0 ||
 		len(hosts) > 0 && (s.missedBy > 1 || !s.reaches() && (len(hosts)+s.outdoneBy > 1 || uncompared))
@@ -189,8 +190,19 @@ func (v *Verdicts) mark(t *Target, votes, before []Counted, f *Facts) {
 		c, trust := &votes[i], s[votes[i].Observer][t.family()]
 		c.fromItself = slices.Contains(f.Addresses[c.Observer], t.Addr)
 		c.fromElsewhere = host != "" && !c.fromItself
-		if c.doubted = !c.fromItself && trust.doubts(c.Vote); t.Uplink == NoUplink {
+
+		// A lossy line is the smaller fault if the server's own node has lost all its witnesses.
+		theirs := s[host][t.family()]
+		confirmed := c.Vote.State == VoteDown && trust.losing && theirs.blind && theirs.witnessed && !theirs.losing
+		if c.doubted = !c.fromItself && trust.doubts(c.Vote) && !confirmed; t.Uplink == NoUplink {
 			c.Blind = c.doubted && trust.blind
+		}
+	}
+
+	// Even a lossy line reaches the address at times, so a long silence is the fault of its observer's path.
+	if slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && c.fromElsewhere && c.Vote.isLosing() }) {
+		for i, c := range votes {
+			votes[i].doubted = c.doubted || c.isOutside() && c.Vote.Silent() && v.now.Sub(c.Vote.fell(v.now)) > sameTrouble
 		}
 	}
 
@@ -254,6 +266,7 @@ func (v *Verdicts) lacksVotes(votes []Counted) bool {
 // doubtWrongAnswer doubts c if no other node gets the same answer, and that is a rate limit, a bad certificate, or what
 // the observer gets from all hosts. A node that reaches the address proves the defect. The proof holds while the answer
 // stays the same. While other nodes have no vote, no proof is needed for a minute: for a rate limit, or during an edit.
+// Nor is it needed until this node has its own first result.
 func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *Facts) {
 	answer, limited := c.Vote.Detail, c.Vote.Detail == "status 429"
 	key := [2]string{c.Observer, answer}
@@ -277,8 +290,9 @@ func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *F
 	}
 	before := f.Before.OfService(t.ID)
 	edited := before != nil && v.now.Sub(before.newVoters) < togetherWithin
-	c.explained = proved || reached || (limited || edited) && t.Uplink == NoUplink &&
-		v.now.Sub(c.Vote.Since) < togetherWithin && len(votes) == 1 && v.isConnected()
+	awaited := f.Pending != nil && f.Pending(t.ID) && (before == nil || before.Measured <= Up) ||
+		(limited || edited) && v.now.Sub(c.Vote.Since) < togetherWithin
+	c.explained = proved || reached || awaited && t.Uplink == NoUplink && len(votes) == 1 && v.isConnected()
 }
 
 // doubtMutualLoss compares silence that only one node finds with the way back from host, the node on the target. The
@@ -551,7 +565,7 @@ func (s *survey) isOwn(vote Vote) bool {
 	lost, clean := 0, 0
 	for _, h := range s.others {
 		theirs, ok := h.voteOn(vote.Target)
-		if ok && (theirs.Silent() || theirs.State == VoteUp && theirs.Turning) {
+		if ok && (theirs.Silent() || theirs.State == VoteUp && !theirs.isClean()) {
 			lost++
 		} else if ok && theirs.isClean() {
 			clean++

@@ -69,6 +69,7 @@ type Verdict struct {
 	newVoters     time.Time   // see lastNewVoters
 	former        TargetID    // the service that this one has replaced; 0: none
 	inherited     bool        // Measured comes from a replaced check or a lone earlier run: one success ends it
+	undrained     time.Time   // end of its last drain, if a ramp of that time may still run
 	measuredSince time.Time   // last change of Measured
 	changes       changeTimes // recent changes of Measured
 	lastConnected pastVerdict // last verdict that this node made while connected
@@ -80,6 +81,11 @@ type Verdict struct {
 // DownBefore reports whether the votes have said down since before a time. v may be nil.
 func (v *Verdict) DownBefore(t time.Time) bool {
 	return v != nil && v.Measured == Down && v.measuredSince.Before(t)
+}
+
+// backSince returns since when clients of a family can return after a failure or a drain; zero: for a long time.
+func (v *Verdict) backSince(f family) time.Time {
+	return util.Later(v.forFamily(f).Ramp.Start, v.undrained)
 }
 
 // Usable reports whether clients are normally sent to the uplink: it is not down, drained or lossy.
@@ -152,6 +158,7 @@ type Verdicts struct {
 	// The state of the cluster.
 	trust          trustTable
 	defects        map[[2]string]time.Time // by observer and wrong answer: when that last counted as its own fault
+	unreliable     map[string]bool         // by observer: its bad votes on uplinks do not count
 	unread         []string                // nodes that are heard, but whose bulletins do not arrive
 	self           string
 	needsObservers bool      // an observer has been doubtful or had a defect, and not all votes have been up since
@@ -714,6 +721,13 @@ func Recall(n *Network, services []Service, list []Remembered) *Verdicts {
 			if r.Service == 0 && n.placeOf(UplinkIndex(u)) == r.Uplink {
 				v.Uplinks[u] = r.verdict()
 			}
+		}
+	}
+
+	// The other nodes keep such a target down by a simple majority, and this one must agree.
+	for _, t := range n.targets {
+		if u := &v.Uplinks[t.Uplink]; min(u.Measured, u.lastConnected.measured) == Down && len(n.uplinks[t.Uplink].Probe) == 1 {
+			u.confirmed = map[TargetID]time.Time{t.ID: u.lastConnected.seen}
 		}
 	}
 

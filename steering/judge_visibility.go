@@ -119,11 +119,12 @@ func inFamilies(n *Network, votes []Vote, fits func([]Vote) bool) (list []Vote) 
 //	it loses packets to all other colos, and to each witness that another node reaches without a loss
 //	it has just lost packets to all other colos, and many to one that another observer reaches without a loss
 //	of three colos, it has lost the other two and all witnesses, while one of these colos reaches the other
+//	it has been blind or added, and still loses some packets to everything outside its upstreams
 func addImpaired(n *Network, names map[string]bool, f *Facts) {
 	for i := range f.Sheets {
 		h := &f.Sheets[i]
 		if _, deaf := f.deafSince(h); deaf || hasLossyLine(n, h, f) || hasLostBoth(n, h, h.Sheet.Votes, f) ||
-			f.Upgraded && losesEverywhere(n, h, f) {
+			f.Upgraded && (losesEverywhere(n, h, f) || keepsLosing(n, h, f)) {
 			names[h.Sheet.Observer] = true
 		}
 	}
@@ -167,34 +168,64 @@ func losesEverywhere(n *Network, h *Heard, f *Facts) (outdone bool) {
 	return outdone
 }
 
-// losesHeartbeats reports whether all other nodes have fallen silent just after they have found that packets to this
-// node's host or colo get lost. That is the likely cause, so their votes stay fresh for longer.
+// keepsLosing reports whether an observer was unreliable, and its line is no better. Its votes come and go with each
+// burst of loss, and so would the proof of its fault.
+func keepsLosing(n *Network, h *Heard, f *Facts) bool {
+	if f.Before == nil || !f.Before.unreliable[h.Sheet.Observer] || h.Losses == nil {
+		return false
+	}
+
+	own := coloUpstreams(n, h.Sheet.Colo)
+	outside := util.Filter(h.Sheet.Votes, func(v Vote) bool {
+		t, known := n.Target(v.Target)
+		return known && !overlap(own, n.uplinks[t.Uplink].Upstreams) || slices.ContainsFunc(n.witnesses,
+			func(w Witness) bool { return w.ID == v.Target && !slices.Contains(own, w.Upstream) })
+	})
+	isClean := func(v Vote) bool { return v.answered() || h.Losses.lossOf(v.Target).Recent.Failed == 0 }
+	return len(n.colos) > 2 && !slices.ContainsFunc(outside, isClean) &&
+		slices.ContainsFunc(outside, func(v Vote) bool { return h.Losses.lossOf(v.Target).Again > 0 })
+}
+
+// losesHeartbeats reports whether all other nodes have fallen silent just after packets to this node's host or colo
+// were found to get lost. That is the likely cause, so their votes stay fresh for longer. Nodes behind the same lossy
+// upstream may still be heard.
 func losesHeartbeats(n *Network, f *Facts) bool {
-	isHeard := func(h Heard) bool { return h.Age <= f.Stale && h.Sheet.Observer != f.Self.Name }
+	own := util.Filter(n.targets, func(t Target) bool { return n.ColoName(t.Uplink) == f.Self.Colo })
+	isHeard := func(h Heard) bool {
+		return h.Age <= f.Stale && h.Sheet.Observer != f.Self.Name && !slices.ContainsFunc(own, func(t Target) bool {
+			was := f.Before.verdictOn(n, t.Uplink)
+			return was != nil && was.Lossy && overlap(n.uplinks[t.Uplink].Upstreams, coloUpstreams(n, h.Sheet.Colo))
+		})
+	}
 	if f.Before == nil || f.Before.Alone != "" || slices.ContainsFunc(f.Sheets, isHeard) {
 		return false
 	}
 
-	own := util.Filter(n.targets, func(t Target) bool { return n.ColoName(t.Uplink) == f.Self.Colo })
 	works := func(t Target) bool {
 		return !slices.ContainsFunc(f.Sheets, func(h Heard) bool {
 			vote, _ := h.voteOn(t.ID)
 			return h.Age <= sameTrouble && h.Losses != nil && (vote.Silent() || h.Losses.lossOf(t.ID).Again > 0)
 		})
 	}
-	losesOnHost := func(s ServiceVerdict) bool {
-		return s.Lossy && !s.answers && s.failure != gradeRecovering && slices.Contains(f.Addresses[f.Self.Name], s.Addr)
+	showsLoss := func(s ServiceVerdict) bool {
+		if c := voteOf(s.Votes, f.Self.Name); !slices.Contains(f.Addresses[f.Self.Name], s.Addr) {
+			return c.doubted && c.Doubt == "" && c.Vote.isLosing()
+		}
+		return s.Lossy && !s.answers && s.failure != gradeRecovering ||
+			slices.ContainsFunc(s.Votes, func(c Counted) bool { return c.isOutside() && !c.doubted && c.Vote.isLosing() })
 	}
-	return len(own) > 0 && !slices.ContainsFunc(own, works) || slices.ContainsFunc(f.Before.Services, losesOnHost)
+	return len(own) > 0 && !slices.ContainsFunc(own, works) || slices.ContainsFunc(f.Before.Services, showsLoss)
 }
 
 // onLossyPath reports whether the colo from loses some packets to t, about as many are lost on the way back, and none
-// to witnesses. It applies to two or three colos with one uplink each. More colos outvote a single path.
+// to witnesses. It applies to two or three colos with one uplink each. More colos outvote a single path. Two colos
+// without witnesses cannot tell whose line it is.
 func onLossyPath(n *Network, t *Target, from string, f *Facts) bool {
 	loss := func(from string, to *Target) (share float64) {
 		for _, h := range f.Sheets {
 			if vote, _ := h.voteOn(to.ID); h.Sheet.Colo == from && h.Age <= sameTrouble && h.Losses != nil &&
-				h.Losses.lossOf(to.ID).Again > 0 && !vote.answered() && reachesWitness(n, h.Sheet) {
+				h.Losses.lossOf(to.ID).Again > 0 && !vote.answered() &&
+				(reachesWitness(n, h.Sheet) || len(n.colos) == 2 && len(n.witnesses) == 0) {
 				share = max(share, h.Losses.lossOf(to.ID).Recent.share())
 			}
 		}
@@ -206,7 +237,7 @@ func onLossyPath(n *Network, t *Target, from string, f *Facts) bool {
 		return n.ColoName(b.Uplink) == from && b.family() == t.family() && 3*loss(own, &b) >= loss(from, t)
 	}
 	return len(n.uplinks) == len(n.colos) && len(n.colos) <= several && from != own && t.ID&serviceBit == 0 &&
-		loss(from, t) > 0 && slices.ContainsFunc(n.targets, losesOnWayBack)
+		loss(from, t) > 0 && loss(own, t) == 0 && slices.ContainsFunc(n.targets, losesOnWayBack)
 }
 
 // hasLostBoth applies to a network of three colos. It reports whether an observer has lost both other colos and all
