@@ -22,11 +22,8 @@ func (r *Reach) Given(c *Choice, v *Verdicts) iter.Seq[Run] {
 				continue
 			}
 
-			if c.pickedCount == 0 {
-				if !yield(run) {
-					return
-				}
-				continue
+			if c.pickedCount == 0 && !yield(run) {
+				return
 			}
 
 			for _, at := range c.picks[:c.pickedCount] {

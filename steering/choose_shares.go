@@ -42,12 +42,10 @@ func (f *Facts) partialDrains() (list []partialDrain) {
 }
 
 func (v *Verdicts) partialOf(p Place) *partialDrain {
-	for i := 0; v != nil && i < len(v.partial); i++ {
-		if v.partial[i].place == p {
-			return &v.partial[i]
-		}
+	if v == nil {
+		return nil
 	}
-	return nil
+	return firstMatch(v.partial, func(d *partialDrain) bool { return d.place == p })
 }
 
 // withPartial replaces the partial drains of finished verdicts. v must not be shared yet.

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"leeward/internal/util"
 )
 
 // HosterVerdict says that a hoster is failing. A hoster is an autonomous system (AS). For an address outside all colos,
@@ -33,12 +35,10 @@ func (h *HosterVerdict) Reason() string {
 
 // Hoster returns the verdict on an AS if it is failing, or nil.
 func (v *Verdicts) Hoster(asn uint32) *HosterVerdict {
-	if v != nil {
-		if at := slices.IndexFunc(v.Hosters, func(h HosterVerdict) bool { return h.ASN == asn }); at >= 0 {
-			return &v.Hosters[at]
-		}
+	if v == nil {
+		return nil
 	}
-	return nil
+	return firstMatch(v.Hosters, func(h *HosterVerdict) bool { return h.ASN == asn })
 }
 
 const (
@@ -136,9 +136,7 @@ func (v *Verdicts) silentByHoster(f *Facts) (silent map[uint32]silentAddresses, 
 		if silent[asn].since == nil {
 			silent[asn] = silentAddresses{s.Site.ASName, map[netip.Addr]time.Time{}}
 		}
-		if since, known := silent[asn].since[s.Addr]; !known || s.measuredSince.After(since) {
-			silent[asn].since[s.Addr] = s.measuredSince
-		}
+		silent[asn].since[s.Addr] = util.Later(silent[asn].since[s.Addr], s.measuredSince)
 	}
 
 	for _, of := range silent {

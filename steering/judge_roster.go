@@ -150,20 +150,16 @@ func (n *Network) Assign(self Member, alive []Member, services []Service) []Targ
 
 	own := n.coloOfMember(self)
 	services = util.Filter(services, func(s Service) bool { return s.Check != "" && !s.byAddress })
-	var mine []Target
-	for _, t := range slices.Concat(n.targets, util.Map(services, func(s Service) Target { return s.Target })) {
+	targets := slices.Concat(n.targets, util.Map(services, func(s Service) Target { return s.Target }))
+	return util.Filter(targets, func(t Target) bool {
 		if own == n.ColoName(t.Uplink) {
-			mine = append(mine, t)
-			continue
+			return true
 		}
 
 		colos := n.chooseColos(t, observers)
-		if slices.Contains(colos, own) &&
-			slices.Contains(first(nodesPerColo, byRendezvous(t, nodes[own])), self.Name) {
-			mine = append(mine, t)
-		}
-	}
-	return mine
+		return slices.Contains(colos, own) &&
+			slices.Contains(first(nodesPerColo, byRendezvous(t, nodes[own])), self.Name)
+	})
 }
 
 // coloOfMember returns the colo of a member, or "" if the network does not have it.
@@ -205,6 +201,16 @@ func overlap(a, b []string) bool {
 }
 
 func first[T any](most int, list []T) []T { return list[:min(most, len(list))] }
+
+// firstMatch returns a pointer to the first element that matches, or nil.
+func firstMatch[T any](list []T, matches func(*T) bool) *T {
+	for i := range list {
+		if matches(&list[i]) {
+			return &list[i]
+		}
+	}
+	return nil
+}
 
 // byRendezvous sorts names by their hash with the target (highest random weight, Thaler and Ravishankar 1998). So a new
 // or removed name affects only its own targets.

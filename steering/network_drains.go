@@ -481,12 +481,7 @@ func (n *Network) drainOn(u UplinkIndex, overrides []Override, now time.Time) *O
 
 // activeDrain returns the active drain of a place, or nil.
 func activeDrain(p Place, overrides []Override, now time.Time) *Override {
-	for i := range overrides {
-		if o := &overrides[i]; o.Place == p && o.Active(now) {
-			return o
-		}
-	}
-	return nil
+	return firstMatch(overrides, func(o *Override) bool { return o.Place == p && o.Active(now) })
 }
 
 // lastUndrained returns the latest time at which a drain on one of places ended or expired; zero: never.

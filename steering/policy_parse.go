@@ -372,9 +372,8 @@ func (p *policyParser) bind() {
 		return
 	}
 
-	p.weight, p.salt = make([]float64, all), make([]uint64, all)
+	p.weight, p.salt = slices.Repeat([]float64{1}, all), make([]uint64, all)
 	for c := range all {
-		p.weight[c] = 1
 		if p.Kind == PolicyWeighted {
 			p.weight[c] = p.coloWeights[ColoIndex(c)]
 		}

@@ -99,12 +99,7 @@ func settingNames() []string {
 
 // findSetting returns the setting with a name, or nil.
 func findSetting(name string) *policySetting {
-	for i := range policySettings {
-		if policySettings[i].name == name {
-			return &policySettings[i]
-		}
-	}
-	return nil
+	return firstMatch(policySettings, func(s *policySetting) bool { return s.name == name })
 }
 
 func (p *policyParser) parsePolicy(value string) error {

@@ -39,8 +39,7 @@ func (t *table) readRow() error {
 // readCell reads up to the end of a cell.
 func (t *table) readCell(blanks, ends string) (string, error) {
 	text := strings.TrimLeft(t.rest, blanks)
-	comment := t.separator == ' ' && t.isComment(text)
-	if comment {
+	if t.separator == ' ' && t.isComment(text) {
 		ends = "\n"
 	}
 

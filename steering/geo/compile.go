@@ -30,18 +30,6 @@ type Options struct {
 	Progress func(done, total int)
 }
 
-// reopen returns the function that the map calls to get its database for Explain.
-func (o *Options) reopen() func() (*Database, error) {
-	d := o.Database
-	switch {
-	case d == nil:
-		return nil
-	case o.Reopen != nil:
-		return o.Reopen
-	}
-	return func() (*Database, error) { return d, nil }
-}
-
 // Source is one of the inputs of a map.
 type Source uint8
 
@@ -77,7 +65,14 @@ func Compile(o Options) (*Map, error) {
 		return nil, err
 	}
 
-	m := &Map{nets: o.Nets, latency: o.Latency, database: o.reopen()}
+	m := &Map{nets: o.Nets, latency: o.Latency}
+	if d := o.Database; d != nil {
+		m.database = o.Reopen
+		if m.database == nil {
+			m.database = func() (*Database, error) { return d, nil }
+		}
+	}
+
 	m.locateColos(&o)
 	if m.fallback = o.Fallback; m.fallback != (steering.Location{}) {
 		m.fallbackPoint = m.fallback.Point()

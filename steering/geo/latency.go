@@ -14,7 +14,6 @@ import (
 // Latency is a parsed latency table. It is immutable.
 type Latency struct {
 	network  *steering.Network
-	file     string
 	prefixes prefixLists // values are positions in starts
 	starts   []uint32    // by prefix: position of its first measurement in measured; ends with len(measured)
 	measured []measurement
@@ -57,7 +56,7 @@ func ParseLatency(text, file string, network *steering.Network) (*Latency, error
 
 func newLatencyParser(text, file string, network *steering.Network) *latencyParser {
 	return &latencyParser{
-		Latency:     &Latency{network: network, file: file},
+		Latency:     &Latency{network: network},
 		lines:       lineReader{file: file, isSpace: isSpaceOrComma},
 		prefixLines: make([]prefixLine, 0, maxLines(text)),
 		measured:    make([]measurement, 0, maxLines(text)),
@@ -70,7 +69,7 @@ func (p *latencyParser) result(err error) (*Latency, error) {
 		return nil, err
 	}
 	if err := p.numbers.check(); err != nil {
-		return nil, lineError(p.file, p.numbers.ambiguousLine, err)
+		return nil, lineError(p.lines.file, p.numbers.ambiguousLine, err)
 	}
 	return p.Latency, p.finish()
 }
@@ -155,7 +154,7 @@ func (p *latencyParser) finish() error {
 	same := func(a, b *prefixLine) bool { return a.samePrefix(b) && colo(a) == colo(b) }
 	if before, again, found := findDuplicate(p.prefixLines, same); found {
 		name := p.network.Colos()[colo(&again)].Name
-		return lineError(p.file, again.line,
+		return lineError(p.lines.file, again.line,
 			fmt.Errorf("%s %s is already in line %d", again.prefix(), name, before.line))
 	}
 

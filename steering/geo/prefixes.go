@@ -108,11 +108,10 @@ func newPrefixLine(p netip.Prefix, line, value uint32) prefixLine {
 }
 
 func (d *prefixLine) prefix() netip.Prefix {
-	width := 128
 	if d.is4 {
-		width = 32
+		return d.addr.prefix(int(d.length), 32)
 	}
-	return d.addr.prefix(int(d.length), width)
+	return d.addr.prefix(int(d.length), 128)
 }
 
 // samePrefix reports whether two lines have the same prefix.

@@ -78,21 +78,21 @@ func (s *shareCounter) addPrefix(first uint32, length int) {
 		whole = whole && at[i]&leafBit != 0 && depthOf(at[i]) <= length
 	}
 
-	switch part := 1 / float64(uint32(1)<<length); {
-	case whole:
-		s.add(at, part)
-	case length == maxSkip:
-		s.addChildren(at, part)
-	default:
-		s.addPrefix(first<<1, length+1)
-		s.addPrefix(first<<1|1, length+1)
+	if whole || length == maxSkip {
+		s.addChildren(at, 1/float64(uint32(1)<<length))
+		return
 	}
+	s.addPrefix(first<<1, length+1)
+	s.addPrefix(first<<1|1, length+1)
 }
 
 // addChildren adds the shares of all clients below these entries, one entry in each trie.
 func (s *shareCounter) addChildren(at trieValues, part float64) {
 	if at[regionTrie]&at[countryTrie]&at[asnTrie]&at[stateTrie]&at[pointTrie]&leafBit != 0 {
-		s.add(at, part)
+		for i := range at {
+			at[i] &= valueMask // only the numbers in the leaves count, not their depths
+		}
+		s.sums[at] += part
 		return
 	}
 
@@ -103,13 +103,4 @@ func (s *shareCounter) addChildren(at trieValues, part float64) {
 		}
 		s.addChildren(half, part/2)
 	}
-}
-
-// add adds a share to the class of clients that these leaves stand for. Only the numbers in the leaves count, not their
-// depths.
-func (s *shareCounter) add(at trieValues, part float64) {
-	for i := range at {
-		at[i] &= valueMask
-	}
-	s.sums[at] += part
 }

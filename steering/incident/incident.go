@@ -95,7 +95,11 @@ func newIncident(o *outage) Incident {
 	}
 
 	slices.SortStableFunc(i.Events, func(a, b Event) int { return compare(a.Report, b.Report) })
-	i.Events = trimEvents(dropRepeats(i.Events))
+	i.Events = dropRepeats(i.Events)
+	if over := len(i.Events) - maxEvents; over > 0 { // keep the first and the last events
+		i.Events = slices.Delete(i.Events, maxEvents/2, maxEvents/2+over)
+	}
+
 	i.Colos = slices.Compact(slices.Sorted(slices.Values(i.Colos)))
 	i.Upstreams = slices.Compact(slices.Sorted(slices.Values(i.Upstreams)))
 
@@ -153,14 +157,6 @@ func dropRepeats(sorted []Event) (list []Event) {
 			last[e.On] = p
 			list = append(list, e)
 		}
-	}
-	return list
-}
-
-// trimEvents keeps the first and the last events.
-func trimEvents(list []Event) []Event {
-	if over := len(list) - maxEvents; over > 0 {
-		list = slices.Delete(list, maxEvents/2, maxEvents/2+over)
 	}
 	return list
 }

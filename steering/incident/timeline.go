@@ -101,7 +101,7 @@ func (t timeline) keptBy(r Report) int {
 		return len(t)
 	case r.Heard == 0 && slices.ContainsFunc(t[at:], func(e Event) bool { return e.Alone() }):
 		return len(t) // ignore it: a node of release 0.3 retracts even if it was cut off itself
-	case !t[at].Kind.isTrouble(t[at].To):
+	case !t[at].isTrouble():
 		at++
 	}
 	return at

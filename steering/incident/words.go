@@ -33,7 +33,7 @@ func findCause(troubles []*trouble) (kind string, of *trouble) {
 		return troubles[at]
 	}
 
-	upstream, colo, uplink, service := has("upstream"), has("colo"), has("uplink"), has("service")
+	upstream, colo := has("upstream"), has("colo")
 	apart := func(p *trouble) bool { return p.kind == Verdict && p.colo != colo.colo }
 	isDown := func(e Event) bool { return e.To == down }
 
@@ -48,17 +48,13 @@ func findCause(troubles []*trouble) (kind string, of *trouble) {
 		return "upstream", upstream
 	case colo != nil && slices.ContainsFunc(colo.events, isDown) && !slices.ContainsFunc(troubles, apart):
 		return "colo", colo
-	case uplink != nil:
-		return "uplink", uplink
-	case service != nil:
-		return "service", service
-	case has("addresses") != nil:
-		return "addresses", has("addresses")
-	case has("address") != nil:
-		kind, _, _ = strings.Cut(has("address").on, ":")
-		return kind, has("address")
-	case colo != nil:
-		return "colo", colo
+	}
+
+	for _, kind := range []string{"uplink", "service", "addresses", "address", "colo"} {
+		if p := has(kind); p != nil {
+			kind, _, _ = strings.Cut(p.on, ":") // "address" also finds hosts and sources
+			return kind, p
+		}
 	}
 	return "zone", troubles[0]
 }
