@@ -461,7 +461,14 @@ func (r *referee) checkLevel(host string) {
 	best, worst := r.levelsFor(host)
 	got := r.nodes[host].service.control.Effects().Name(rules.Name("www.example.com"))
 	if rank := api.EffectRank(got.Level); rank < api.EffectRank(best) || rank > api.EffectRank(worst) {
-		r.fail("true level", "node %s says %s, and not %s to %s: %s", host, got.Level, best, worst, got.Text)
+		// In a twin, the primary works and a standby fails.
+		excuse := ""
+		primaryWorks := func(c choice) bool { return c.given == addrsOf("a")[0] && hostAt(c.other) != fallbackHost }
+		if got.Level == api.EffectAtRisk && best == api.EffectMoved && r.policy == "failover" &&
+			slices.ContainsFunc(r.looks[host].opposite, primaryWorks) {
+			excuse = either
+		}
+		r.failUnless(excuse, "true level", "node %s says %s, and not %s to %s: %s", host, got.Level, best, worst, got.Text)
 	}
 }
 

@@ -204,6 +204,8 @@ func TestWorldTwins(t *testing.T) {
 	for _, row := range []struct{ excuse, setup, node, world, twin string }{
 		{unseen, "servers=ab nodes=a policy=failover", "a", "5s 60s firewall a", ""},
 		{either, two, "b", "5s 60s ipv4 a", "5s 60s ipv4 b"},
+		{either, "servers=ab nodes=ab ipv6=a policy=failover", "a", "5s 60s ipv4 a", "5s 60s link b"},
+		{either, "servers=ab nodes=ab ipv6=a witnesses=w policy=failover", "a", "5s 60s ipv4 a", "5s 60s region a"},
 		{cutOrDead, two, "b", "5s 60s path a b", "5s 60s link a"},
 		{cutOrDead, "servers=ab nodes=hi policy=failover", "h", "5s 60s path a h", "5s 60s link a i"},
 		{cutOrDead, "servers=ab nodes=h policy=failover", "h", "5s 60s egress h", "5s 60s hoster h"},
