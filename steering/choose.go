@@ -176,10 +176,6 @@ func (r *Reach) chooseColo(client *Client, v *Verdicts, preempt bool, c *Choice)
 	if v.homeColo != noColo && r.chooseHome(client, v, c) {
 		return chart[0].accepted
 	}
-	if v.gradeTables[r.family].ramping && r.recoversTogether(client, v) &&
-		r.chooseInRow(client, v, RowFailOpen, gradeUp|gradeRecovering, c) {
-		return gradeUp | gradeRecovering
-	}
 	if preempt && r.chooseInRow(client, v, RowHealthy, gradeUp, c) {
 		return gradeUp
 	}
@@ -193,19 +189,6 @@ func (r *Reach) chooseColo(client *Client, v *Verdicts, preempt bool, c *Choice)
 
 	*c = r.fallbackChoice(client) // the policy has a fallback, or only= hides every address from this client
 	return 0
-}
-
-// recoversTogether reports whether all that is healthy has only just recovered, and more is about to. Clients have had
-// all of it so far, and would otherwise crowd on the first server for a moment.
-func (r *Reach) recoversTogether(client *Client, v *Verdicts) bool {
-	table, grades := &v.gradeTables[r.family], gradeSet(0)
-	for i := range r.runs {
-		grade := table.gradeOf(&r.runs[i], client)
-		if grades |= grade; grade&gradeUp != 0 && table.slicesOf(&r.runs[i], client) >= Slices/16 {
-			return false
-		}
-	}
-	return grades&(gradeUsable|gradeRecovering) == gradeUp|gradeRecovering && r.manual == nil && r.failsOpen(client)
 }
 
 // chooseHome chooses the node's own colo if it has a usable uplink (row 1 of the chart).

@@ -87,17 +87,16 @@ func Judge(n *Network, f Facts) *Verdicts {
 	}
 
 	// Counted.Blind marks the votes of unreliable observers. A connected node uses a wider test than blindness.
-	unreliable := blind
+	v.unreliable = blind
 	if v.isConnected() {
-		unreliable = observersWhere(n, f.Sheets, visibility.cutOff)
+		v.unreliable = observersWhere(n, f.Sheets, visibility.cutOff)
 	}
 	if !v.legacy {
-		addImpaired(n, unreliable, &f)
+		addImpaired(n, v.unreliable, &f)
 	}
-	v.unreliable = unreliable
 
 	// Judge the uplinks, and then the upstreams, services and hosters.
-	b := v.collectVotes(f, unreliable)
+	b := v.collectVotes(f, v.unreliable)
 	v.doubtful = map[TargetID]bool{}
 	if !v.legacy && slices.ContainsFunc(fresh, func(h Heard) bool { return len(h.Losses.Targets) > 0 }) {
 		v.judgePaths(b)
@@ -128,7 +127,6 @@ func Judge(n *Network, f Facts) *Verdicts {
 		}
 		verdict.noteTimes(f.Before.verdictOn(n, UplinkIndex(u)), f.Now)
 	}
-	v.noteUndrains(&f)
 
 	previous := cmp.Or(f.Before, v).allocation
 	v.loads = coloLoads(n, &f)
@@ -142,6 +140,12 @@ func (v *Verdict) noteTimes(before *Verdict, now time.Time) {
 	}
 	if v.Since = now; before != nil && before.State == v.State {
 		v.Since = before.Since
+	}
+
+	if before != nil && before.State == Drained && v.State != Drained {
+		v.undrained = now
+	} else if before != nil && now.Sub(before.undrained) < confirmedFor {
+		v.undrained = before.undrained
 	}
 }
 
@@ -361,7 +365,7 @@ func (v *Verdicts) measure(
 			f.checksDiffer(v.index.roster, of[0].ID)
 	}
 	switch {
-	case onlyItself && before.outlasts(verdict.Votes, f.Now) && !withdrawn():
+	case onlyItself && len(f.Addresses) > 1 && before.outlasts(verdict.Votes, f.Now) && !withdrawn():
 		verdict.useLast(before, false, f.Now)
 		verdict.failure = gradeHidden
 	case onlyItself && (before == nil || before.Measured == Unknown) && f.Pending != nil && f.Pending(of[0].ID):

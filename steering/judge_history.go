@@ -85,11 +85,7 @@ func (v *Verdict) isConfirmed(t TargetID, now time.Time) bool {
 //	down, because it was confirmed before           as before
 func (v *Verdict) confirm(targets []targetVerdict, now time.Time) map[TargetID]time.Time {
 	var list map[TargetID]time.Time
-	for _, t := range targets {
-		if t.state != Down {
-			continue
-		}
-
+	for _, t := range util.Filter(targets, func(t targetVerdict) bool { return t.state == Down }) {
 		if list == nil {
 			list = map[TargetID]time.Time{}
 		}
@@ -104,19 +100,18 @@ func (v *Verdict) confirm(targets []targetVerdict, now time.Time) map[TargetID]t
 // server counts. That is so for confirmedFor, if the observers are gone, or if their own trouble has begun much later.
 // What this node has found alone, it can also end alone.
 func (v *Verdict) outlasts(votes []Counted, now time.Time) bool {
-	if v == nil || min(v.Measured, v.lastConnected.measured) <= Up || v.answers && v.failure != gradeHidden ||
+	if v == nil || v.Measured <= Up || v.lastConnected.measured == Up || v.answers && v.failure != gradeHidden ||
 		v.failure == gradeRecovering || now.Sub(v.Seen) > confirmedFor {
 		return false
 	}
 	return !slices.ContainsFunc(votes, func(c Counted) bool {
-		answers := c.Vote.worksAgain() || v.Measured == Down && c.Vote.State == VoteLossy
-		return c.Fresh && c.isOutside() && (!v.isSettled(now) || c.Doubt != "" || answers)
+		return c.Fresh && c.isOutside() && (!v.isSettled(now) || c.Doubt != "" || c.Vote.worksAgain())
 	})
 }
 
 // isSettled reports whether a verdict is too old to be the work of an observer whose fault shows only now.
 func (v *Verdict) isSettled(now time.Time) bool {
-	return v.Stale || now.Sub(v.measuredSince) > sameTrouble
+	return now.Sub(v.measuredSince) > sameTrouble
 }
 
 // wasMistake reports whether a lossy verdict that ends now was a mistake: no real loss is forgotten so soon. After

@@ -119,3 +119,17 @@ func TestConfirmedDownUntilMajorityRecovers(t *testing.T) {
 		}
 	}
 }
+
+// A closed port stays down while the nodes that found it restart, even if all nodes are in one colo.
+func TestClosedPortOutlastsItsObservers(t *testing.T) {
+	n := siteNetwork(t)
+	const addresses = "192.0.2.1 198.51.100.1"
+	for _, colo := range []string{"", "@a"} {
+		own := "1" + colo + ": own up, up"
+		before, _ := judgeAddresses(n, nil, addresses, own,
+			"2"+colo+": connection refused before, own up", "3"+colo+": connection refused before, up")
+		if _, of := judgeAddresses(n, before, addresses, own, "lost"+colo+": connection refused before, own up"); of[0].State != Down {
+			t.Errorf("colo %q: %s: %s", colo, of[0].State, of[0].Reason)
+		}
+	}
+}

@@ -50,8 +50,7 @@ func (v *Verdicts) weighFlaws() {
 			(c.doubted || c.Vote.worksAgain() || c.Vote.Silent() && (c.wasLossy || !c.Vote.isDead(v.now)))
 	}
 	for id, flaw := range v.flaws {
-		s := v.listed(id)
-		if v.Blind || s != nil && (s.Measured <= Up || s.Recovering()) && slices.ContainsFunc(s.Votes, unsure) {
+		if s := v.listed(id); v.Blind || s != nil && s.Measured <= Up && slices.ContainsFunc(s.Votes, unsure) {
 			v.flaws[id] = flaw &^ (DeadIPv4 | DeadIPv6)
 		}
 	}

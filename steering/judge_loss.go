@@ -223,19 +223,16 @@ func (v *Verdicts) undoHarmfulMoves(uplinks []uplinkFamily, f *Facts) {
 			return was.Lossy && !(futile && f.Upgraded) && from.family == to.family && !shareUpstream(n, from, to) &&
 				receivedClientsOf(n, to, from, f.Before)
 		})
-		if to.verdict.lossState.received = len(left) > 0; len(left) == 0 {
+		isThird := func(l uplinkFamily) bool {
+			return l.family == to.family && n.coloOf[l.uplink] != n.coloOf[to.uplink] && l.before.Usable()
+		}
+		isFirst := !slices.ContainsFunc(left, func(l uplinkFamily) bool { return l.before.lossState.received })
+		to.verdict.lossState.received = len(left) > 0
+		if len(left) == 0 || f.Upgraded && isFirst && slices.ContainsFunc(uplinks, isThird) {
 			continue
 		}
 
-		others := util.Filter(uplinks, func(l uplinkFamily) bool {
-			return f.Upgraded && l.family == to.family && n.coloOf[l.uplink] != n.coloOf[to.uplink]
-		})
-		passed := util.Filter(others, func(l uplinkFamily) bool { return l.before.Lossy && l.before.lossState.received })
-		if len(passed) == 0 && slices.ContainsFunc(others, func(l uplinkFamily) bool { return l.before.Usable() }) {
-			continue
-		}
-
-		for _, l := range append(slices.Concat(left, passed), to) {
+		for _, l := range append(left, to) {
 			s := &l.verdict.lossState
 			s.since, s.ignoredUntil = time.Time{}, f.Now.Add(ignoreFor)
 		}
@@ -322,7 +319,7 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 		for _, c := range b.votes[l.targets[i].ID] {
 			o, reports := b.lossReports[c.Observer]
 			inside := c.Colo == n.ColoName(l.uplink)
-			if !reports || c.Blind || c.explained || inside || v.badBorderOf(c.Colo, l.targets[i]) != "" {
+			if !reports || c.Blind || c.explained || inside || v.isBehindBadBorder(c.Colo, l.targets[i]) {
 				continue
 			}
 
@@ -363,19 +360,17 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 	sum.recent, sum.minute = sum.recent/float64(sum.observers), sum.minute/float64(sum.observers)
 	sum.agreed = sum.failures >= minFailures/2 &&
 		(overlap(through, v.badBorders[l.family]) || countQuorum(n, l.targets[0], seen, VoteLossy, false).reached)
-	sum.oneSided = sum.agreed && !confirmed && haveCommonUpstream(n, l, b)
+	sum.oneSided = sum.agreed && !confirmed && haveCommonUpstream(n, l)
 	return sum
 }
 
 // haveCommonUpstream reports whether one upstream is used by all other colos that have a fresh vote on an uplink.
-func haveCommonUpstream(n *Network, l uplinkFamily, b *ballot) bool {
+func haveCommonUpstream(n *Network, l uplinkFamily) bool {
 	common := slices.Clone(n.upstreams)
-	for _, t := range l.targets {
-		for _, c := range b.votes[t.ID] {
-			if c.Fresh && c.Colo != n.ColoName(l.uplink) {
-				used := coloUpstreams(n, c.Colo)
-				common = slices.DeleteFunc(common, func(name string) bool { return !slices.Contains(used, name) })
-			}
+	for _, c := range l.verdict.Votes {
+		if c.Fresh && c.Colo != n.ColoName(l.uplink) {
+			used := coloUpstreams(n, c.Colo)
+			common = slices.DeleteFunc(common, func(name string) bool { return !slices.Contains(used, name) })
 		}
 	}
 	return len(common) > 0
@@ -539,9 +534,7 @@ func (v *Verdicts) addDoubtful(paths []path) {
 	}
 
 	for _, p := range paths {
-		if slices.ContainsFunc(p.to, func(name string) bool { return upstreams[name] }) {
-			v.doubtful[p.target] = true
-		}
+		v.doubtful[p.target] = slices.ContainsFunc(p.to, func(name string) bool { return upstreams[name] })
 	}
 }
 

@@ -19,6 +19,7 @@ type lossWorld struct {
 	now         time.Time
 	failedShare func(from ColoIndex, to UplinkIndex) float64 // share of connections that fail
 
+	upgraded bool // see Facts.Upgraded
 	oneJudge bool // only the first node judges, and its verdicts count for all nodes
 
 	nodes []*lossNode
@@ -78,7 +79,7 @@ func (w *lossWorld) simulateSecond() {
 			w.v[c] = w.v[0]
 			continue
 		}
-		w.v[c] = Judge(w.n, Facts{Sheets: heard, Before: w.v[c], Self: Member{w.n.colos[c].Name, w.n.colos[c].Name}, Stale: 2500 * time.Millisecond, Ramp: time.Minute, Now: w.now})
+		w.v[c] = Judge(w.n, Facts{Upgraded: w.upgraded, Sheets: heard, Before: w.v[c], Self: Member{w.n.colos[c].Name, w.n.colos[c].Name}, Stale: 2500 * time.Millisecond, Ramp: time.Minute, Now: w.now})
 	}
 }
 
@@ -267,6 +268,32 @@ func TestClientsThatBringTheLoss(t *testing.T) {
 	}
 	if len(moved) != 2 || moved[1]-moved[0] < 600 {
 		t.Errorf("the clients of lhr left after %v s; want twice, ten minutes apart", moved)
+	}
+}
+
+// Once all nodes run 0.5, such clients move on once. If the loss follows them again, they go back.
+func TestLossThatFollowsTwice(t *testing.T) {
+	n := network(t, "ams: northway", "lhr: eastlink", "iad: transpac", "sjc: westnet", "sin: southnet")
+	var w *lossWorld
+	inUse := func() ColoIndex {
+		order := n.Nearest(n.colos[0].Location)
+		return order[max(0, slices.IndexFunc(order, func(c ColoIndex) bool { return w.v[0] == nil || w.v[0].Uplinks[c].Usable() }))]
+	}
+	w = newLossWorld(n, 1, func(from ColoIndex, to UplinkIndex) float64 {
+		if c := n.coloOf[to]; c != from && c == inUse() {
+			return .5
+		}
+		return 0
+	})
+	w.oneJudge, w.upgraded = true, true
+
+	var visited []ColoIndex
+	for range 500 {
+		w.simulateSecond()
+		visited = slices.Compact(append(visited, inUse()))
+	}
+	if order := n.Nearest(n.colos[0].Location); !slices.Equal(visited, []ColoIndex{order[0], order[1], order[2], order[0]}) {
+		t.Errorf("the clients visit the colos %v; their order is %v", visited, order)
 	}
 }
 

@@ -132,7 +132,7 @@ func (v *Verdicts) usableVotes(t Target, votes []Counted) (used []Counted, leftO
 
 		switch {
 		case !c.Fresh:
-		case side == 1 && v.badBorderOf(c.Colo, t) != "":
+		case side == 1 && v.isBehindBadBorder(c.Colo, t):
 		case c.explained, c.doubted && trusted:
 			blind[side]++
 		case c.Blind && c.Vote.State != VoteUp && (seen || t.Uplink == NoUplink || side == 1 && v.isConnected()):
@@ -148,15 +148,10 @@ func (v *Verdicts) usableVotes(t Target, votes []Counted) (used []Counted, leftO
 	return from[0], blind[0] + blind[1], false
 }
 
-// badBorderOf returns an upstream that colo uses and that loses packets on its links to other networks, or "". Such a
-// colo has no vote on targets in other colos. badBorders finds these upstreams.
-func (v *Verdicts) badBorderOf(colo string, t Target) string {
-	for _, name := range v.badBorders[familyOf(t.Addr)] {
-		if slices.Contains(coloUpstreams(v.network, colo), name) {
-			return name
-		}
-	}
-	return ""
+// isBehindBadBorder reports whether an upstream of colo loses packets on its links to other networks. Such a colo has
+// no vote on targets in other colos. badBorders finds these upstreams.
+func (v *Verdicts) isBehindBadBorder(colo string, t Target) bool {
+	return overlap(v.badBorders[familyOf(t.Addr)], coloUpstreams(v.network, colo))
 }
 
 // voteCount is the result of counting votes on whether a target is lossy or down. The fields call this the bad state.

@@ -85,25 +85,6 @@ func uplinkRamp(n *Network, u UplinkIndex, measured State, targets []targetVerdi
 	return r
 }
 
-// noteUndrains sets Verdict.undrained. A drained standby has lost its clients, so a ramp must not send them there again.
-func (v *Verdicts) noteUndrains(f *Facts) {
-	ended := util.Filter(f.Overrides, func(o Override) bool {
-		return !o.Stands(f.Now) && f.Now.Sub(o.end()) < maxRampFactor*f.Ramp
-	})
-	if len(ended) == 0 || !f.Upgraded {
-		return
-	}
-
-	for u := range v.Uplinks {
-		v.Uplinks[u].undrained = lastUndrained(v.network.placesOf(UplinkIndex(u)), ended, f.Now)
-	}
-	for i := range v.Services {
-		if s := &v.Services[i]; s.Usable() {
-			s.undrained = lastUndrained(s.Places(), ended, f.Now)
-		}
-	}
-}
-
 // targetRamp returns the ramp of a target that is up. It depends on votes alone, so that it is the same on all nodes.
 // It uses only the up votes. Such a vote "rose" if its observer saw the target down before. The target's own node may
 // have missed the failure, so it counts only if it rose.

@@ -149,7 +149,7 @@ func (v *Verdicts) notableServices(
 	}
 
 	for i := range f.Before.listedServices() {
-		if s := &f.Before.Services[i]; s.isTroubled() || len(s.changes) > 0 {
+		if s := &f.Before.Services[i]; s.isTroubled() || len(s.changes) > 0 || !s.undrained.IsZero() {
 			ids = append(ids, s.ID)
 		}
 	}

@@ -199,13 +199,6 @@ func (v *Verdicts) mark(t *Target, votes, before []Counted, f *Facts) {
 		}
 	}
 
-	// Even a lossy line reaches the address at times, so a long silence is the fault of its observer's path.
-	if slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && c.fromElsewhere && c.Vote.isLosing() }) {
-		for i, c := range votes {
-			votes[i].doubted = c.doubted || c.isOutside() && c.Vote.Silent() && v.now.Sub(c.Vote.fell(v.now)) > sameTrouble
-		}
-	}
-
 	v.doubtMutualLoss(t, host, votes, before, f)
 }
 
@@ -222,7 +215,8 @@ func (v *Verdicts) explain(t *Target, votes, before []Counted, f *Facts) {
 		case c.Vote.Silent() && (old.explained || v.hasJustJoined()) && v.wasCutFrom(t, c.Colo, f):
 			c.doubted, c.explained = true, true
 		case f.Upgraded && onLossyPath(v.network, t, c.Colo, f):
-			c.doubted, c.explained, c.Doubt = true, true, "packets are lost between the two colos"
+			proved := len(v.network.witnesses) > 0
+			c.doubted, c.explained, c.Doubt = proved, proved, "packets are lost between the two colos"
 		case c.doubted && !c.explained: // the proof is a witness, or a node that does not complain
 			line := v.trust[c.Observer][t.family()]
 			fitsLine := c.Vote.State == VoteLossy || line.losing && v.now.Sub(c.Vote.Since) < afterReconnect ||

@@ -69,7 +69,7 @@ type Verdict struct {
 	newVoters     time.Time   // see lastNewVoters
 	former        TargetID    // the service that this one has replaced; 0: none
 	inherited     bool        // Measured comes from a replaced check or a lone earlier run: one success ends it
-	undrained     time.Time   // end of its last drain, if a ramp of that time may still run
+	undrained     time.Time   // recent end of a whole drain: it has no clients that a ramp could leave there
 	measuredSince time.Time   // last change of Measured
 	changes       changeTimes // recent changes of Measured
 	lastConnected pastVerdict // last verdict that this node made while connected
@@ -167,7 +167,7 @@ type Verdicts struct {
 	aloneSince     time.Time
 	legacy         bool               // a node runs release 0.1, so the rules of that release apply
 	before03       bool               // a node runs release 0.1 or 0.2, see attribute and judgePaths
-	badBorders     [families][]string // upstreams that lose packets at their border; see badBorderOf
+	badBorders     [families][]string // upstreams that lose packets at their border; see isBehindBadBorder
 	doubtful       map[TargetID]bool  // targets that need extra probes
 
 	// The tables for answers.
@@ -721,13 +721,6 @@ func Recall(n *Network, services []Service, list []Remembered) *Verdicts {
 			if r.Service == 0 && n.placeOf(UplinkIndex(u)) == r.Uplink {
 				v.Uplinks[u] = r.verdict()
 			}
-		}
-	}
-
-	// The other nodes keep such a target down by a simple majority, and this one must agree.
-	for _, t := range n.targets {
-		if u := &v.Uplinks[t.Uplink]; min(u.Measured, u.lastConnected.measured) == Down && len(n.uplinks[t.Uplink].Probe) == 1 {
-			u.confirmed = map[TargetID]time.Time{t.ID: u.lastConnected.seen}
 		}
 	}
 

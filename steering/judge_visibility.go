@@ -119,12 +119,12 @@ func inFamilies(n *Network, votes []Vote, fits func([]Vote) bool) (list []Vote) 
 //	it loses packets to all other colos, and to each witness that another node reaches without a loss
 //	it has just lost packets to all other colos, and many to one that another observer reaches without a loss
 //	of three colos, it has lost the other two and all witnesses, while one of these colos reaches the other
-//	it has been blind or added, and still loses some packets to everything outside its upstreams
+//	it has been blind or added, and still loses some packets to all other colos and to its witnesses
 func addImpaired(n *Network, names map[string]bool, f *Facts) {
 	for i := range f.Sheets {
 		h := &f.Sheets[i]
 		if _, deaf := f.deafSince(h); deaf || hasLossyLine(n, h, f) || hasLostBoth(n, h, h.Sheet.Votes, f) ||
-			f.Upgraded && (losesEverywhere(n, h, f) || keepsLosing(n, h, f)) {
+			f.Upgraded && h.Losses != nil && losesEverywhere(n, h, f) {
 			names[h.Sheet.Observer] = true
 		}
 	}
@@ -146,44 +146,30 @@ func hasLossyLine(n *Network, h *Heard, f *Facts) bool {
 }
 
 // losesEverywhere is hasLossyLine for an observer without a clean witness. It compares the observer with other colos.
+// Once its fault is proved, further loss is enough, because the proof comes and goes with each burst.
 func losesEverywhere(n *Network, h *Heard, f *Facts) (outdone bool) {
+	proved := f.Before != nil && f.Before.unreliable[h.Sheet.Observer] && len(n.colos) > 2
 	for _, vote := range h.Sheet.Votes {
 		t, known := n.Target(vote.Target)
-		if h.Losses == nil || !known && n.isWitness(vote.Target) && vote.isClean() {
+		loss := h.Losses.lossOf(vote.Target)
+		lost := loss.Recent.Failed
+
+		switch {
+		case !known && n.isWitness(vote.Target) && vote.isClean() && (!proved || lost == 0 && reachesWitness(n, h.Sheet)):
 			return false
-		} else if !known || n.ColoName(t.Uplink) == h.Sheet.Colo {
+		case !known || n.ColoName(t.Uplink) == h.Sheet.Colo:
 			continue
+		case lost == 0 || vote.answered():
+			return false
 		}
 
-		lost := h.Losses.lossOf(t.ID).Recent.Failed
-		if lost == 0 || vote.answered() {
-			return false
-		}
-		outdone = outdone || lost > 1 && slices.ContainsFunc(f.Sheets, func(o Heard) bool {
+		outdone = outdone || proved && loss.Again > 0 || lost > 1 && slices.ContainsFunc(f.Sheets, func(o Heard) bool {
 			theirs, ok := o.voteOn(t.ID)
 			return ok && o.Age <= sameTrouble && o.Sheet.Colo != n.ColoName(t.Uplink) && o.Losses != nil &&
 				(theirs.answered() || theirs.isClean() && o.Losses.lossOf(t.ID).Recent.Failed == 0)
 		})
 	}
 	return outdone
-}
-
-// keepsLosing reports whether an observer was unreliable, and its line is no better. Its votes come and go with each
-// burst of loss, and so would the proof of its fault.
-func keepsLosing(n *Network, h *Heard, f *Facts) bool {
-	if f.Before == nil || !f.Before.unreliable[h.Sheet.Observer] || h.Losses == nil {
-		return false
-	}
-
-	own := coloUpstreams(n, h.Sheet.Colo)
-	outside := util.Filter(h.Sheet.Votes, func(v Vote) bool {
-		t, known := n.Target(v.Target)
-		return known && !overlap(own, n.uplinks[t.Uplink].Upstreams) || slices.ContainsFunc(n.witnesses,
-			func(w Witness) bool { return w.ID == v.Target && !slices.Contains(own, w.Upstream) })
-	})
-	isClean := func(v Vote) bool { return v.answered() || h.Losses.lossOf(v.Target).Recent.Failed == 0 }
-	return len(n.colos) > 2 && !slices.ContainsFunc(outside, isClean) &&
-		slices.ContainsFunc(outside, func(v Vote) bool { return h.Losses.lossOf(v.Target).Again > 0 })
 }
 
 // losesHeartbeats reports whether all other nodes have fallen silent just after packets to this node's host or colo
