@@ -67,7 +67,14 @@ func TestWorldsThatFailed(t *testing.T) {
 			if len(kinds) == known {
 				testenv.Long(t)
 			}
-			tell(t, s, *firstWorld)
+
+			seed := *firstWorld
+			if _, number, ok := strings.Cut(string(text), "# Seed: "); ok { // the story needs these losses
+				if _, err := fmt.Sscan(number, &seed); err != nil {
+					t.Fatal(err)
+				}
+			}
+			tell(t, s, seed)
 		})
 	}
 }
