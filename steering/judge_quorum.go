@@ -81,9 +81,10 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (fo
 	// Add to the reason what limits the verdict: too few voters, or votes that were left out.
 	bad := util.Filter(used, Counted.isBad)
 	foundSilence := func(c Counted) bool { return c.Vote.unanswered() || !was.answers && c.Vote.Detail == "" }
-	if found.state > Up && outside && (len(bad) == 1 && !lossy.witnessed || down.alone) && slices.ContainsFunc(bad, foundSilence) {
+	silent := found.state > Up && slices.ContainsFunc(bad, foundSilence)
+	if silent && outside && (len(bad) == 1 && !lossy.witnessed || down.alone) {
 		found.reason += "; " + OneNode
-	} else if found.state > Up && len(down.groups) == 1 && slices.ContainsFunc(bad, foundSilence) {
+	} else if silent && len(down.groups) == 1 {
 		found.reason += "; " + oneGroup
 	}
 

@@ -93,7 +93,8 @@ func (v *Verdicts) doubtServices(f *Facts) {
 	for i := range v.Services {
 		s := &v.Services[i]
 		for _, c := range s.Votes {
-			if c.Observer == v.self || !c.Fresh || c.explained || !c.Vote.isLosing() || v.now.Sub(c.Vote.Since) > sameTrouble {
+			isNews := c.Fresh && c.Observer != v.self && v.now.Sub(c.Vote.Since) <= sameTrouble
+			if !isNews || c.explained || !c.Vote.isLosing() {
 				continue
 			}
 

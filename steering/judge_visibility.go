@@ -155,7 +155,7 @@ func losesEverywhere(n *Network, h *Heard, f *Facts) (outdone bool) {
 		lost := loss.Recent.Failed
 
 		switch {
-		case !known && n.isWitness(vote.Target) && vote.isClean() && (!proved || lost == 0 && reachesWitness(n, h.Sheet)):
+		case n.isWitness(vote.Target) && vote.isClean() && (!proved || lost == 0 && reachesWitness(n, h.Sheet)):
 			return false
 		case !known || n.ColoName(t.Uplink) == h.Sheet.Colo:
 			continue
@@ -193,12 +193,12 @@ func losesHeartbeats(n *Network, f *Facts) bool {
 			return h.Age <= sameTrouble && h.Losses != nil && (vote.Silent() || h.Losses.lossOf(t.ID).Again > 0)
 		})
 	}
+	findsLoss := func(c Counted) bool { return c.isOutside() && !c.doubted && c.Vote.isLosing() }
 	showsLoss := func(s ServiceVerdict) bool {
 		if c := voteOf(s.Votes, f.Self.Name); !slices.Contains(f.Addresses[f.Self.Name], s.Addr) {
 			return c.doubted && c.Doubt == "" && c.Vote.isLosing()
 		}
-		return s.Lossy && !s.answers && s.failure != gradeRecovering ||
-			slices.ContainsFunc(s.Votes, func(c Counted) bool { return c.isOutside() && !c.doubted && c.Vote.isLosing() })
+		return s.Lossy && !s.answers && s.failure != gradeRecovering || slices.ContainsFunc(s.Votes, findsLoss)
 	}
 	return len(own) > 0 && !slices.ContainsFunc(own, works) || slices.ContainsFunc(f.Before.Services, showsLoss)
 }

@@ -195,8 +195,8 @@ func (m *Monitor) reportDoubts(f *api.Findings, v *steering.Verdicts) {
 	var reported []string
 	report := func(verdict *steering.Verdict) {
 		for _, c := range verdict.Votes {
-			if c.Doubt == "" || c.Vote.Detail == "" && c.Vote.State != steering.VoteUp || verdict.Measured != steering.Up ||
-				slices.Contains(reported, c.Doubt) {
+			worksAgain := c.Vote.Detail == "" && c.Vote.State != steering.VoteUp
+			if c.Doubt == "" || worksAgain || verdict.Measured != steering.Up || slices.Contains(reported, c.Doubt) {
 				continue
 			}
 
