@@ -44,13 +44,18 @@ func nodeStates(members []cluster.Member, node string, at situation) (list []can
 			r.To, r.Reason = incident.Left, "stopped"
 		case m.State == cluster.Dead && !left(incident.Member) && !left(incident.Node):
 			r.To, r.Reason, r.Colo = incident.Dead, "it is down, or the network to it", m.Colo
-			for _, addr := range slices.Concat(m.Addrs, m.DNS) {
-				r.Names = util.AppendNew(r.Names, addr.Addr().String())
-			}
+			r.Names = addressesOf(m)
 		default:
 			continue
 		}
 		list = append(list, candidate{report: r})
+	}
+	return list
+}
+
+func addressesOf(m cluster.Member) (list []string) {
+	for _, addr := range slices.Concat(m.Addrs, m.DNS) {
+		list = util.AppendNew(list, addr.Addr().String())
 	}
 	return list
 }
@@ -82,18 +87,18 @@ func diedWithHost(nodes *incident.Incident, log *incident.Log, now time.Time) bo
 	unexplained := func(death incident.Event) bool {
 		return death.From != incident.Dead && !slices.ContainsFunc(log.Incidents, func(i incident.Incident) bool {
 			return (i.Open || now.Sub(i.End) < waitNode) && slices.ContainsFunc(i.Events, func(e incident.Event) bool {
-				return e.To == "down" && e.At.Sub(death.At).Abs() < waitNode && isPlaceOf(e.On, &death)
+				return e.To == "down" && e.At.Sub(death.At).Abs() < waitNode && isPlaceOf(e.On, death.Colo, death.Names)
 			})
 		})
 	}
 	return nodes.Cause.Kind == string(incident.Node) && !slices.ContainsFunc(nodes.Events, unexplained)
 }
 
-// isPlaceOf reports whether a subject is an address, the colo or an uplink of a dead node.
-func isPlaceOf(on string, death *incident.Event) bool {
+// isPlaceOf reports whether a subject is an address, the colo or an uplink of a node.
+func isPlaceOf(on, colo string, addresses []string) bool {
 	on, _ = cutLevel(on)
-	return on == "colo:"+death.Colo || strings.HasPrefix(on, "uplink:"+death.Colo+"/") ||
-		slices.ContainsFunc(death.Names, func(addr string) bool {
+	return on == "colo:"+colo || strings.HasPrefix(on, "uplink:"+colo+"/") ||
+		slices.ContainsFunc(addresses, func(addr string) bool {
 			return on == "address:"+addr || strings.Contains(on, " of "+addr+" in ")
 		})
 }

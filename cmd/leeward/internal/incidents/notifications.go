@@ -100,7 +100,8 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 	var group errgroup.Group
 	senders := []*notification.Sender{}
 	for _, target := range Targets(ctx, c, n.version, n.recorder.opts.Logger) {
-		sender := notification.NewSender(target, notification.Options{Node: n.recorder.opts.Node, Link: c.Link, Pace: n.pace, Incidents: n.incidents,
+		incidents := func() []api.Incident { return n.incidents(target.ID) }
+		sender := notification.NewSender(target, notification.Options{Node: n.recorder.opts.Node, Link: c.Link, Pace: n.pace, Incidents: incidents,
 			Find: n.recorder.FindIncident, Nodes: n.nodes, Sent: n.recorder.sentKeys, NoteSent: n.noteSent,
 			ToDo: n.toDo, Names: n.recorder.namesNow, Claim: n.claim, Counts: &n.counts, Logger: n.recorder.opts.Logger})
 		senders = append(senders, sender)
@@ -142,6 +143,7 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 
 func newTransport(ctx context.Context) http.RoundTripper {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.DisableKeepAlives = true // an old connection accepts a message during a cut, and TCP delivers it afterwards
 	if host := virtual.HostOf(ctx); host != nil {
 		transport.DialContext, transport.Proxy = host.DialContext, nil
 	}
@@ -222,15 +224,42 @@ func returnAdvice(i api.Incident, overrides []steering.Override) string {
 	return "clients stay away (return=manual) until you run: " + util.FirstFew(commands, 3, "; ")
 }
 
-func (n *Notifications) incidents() []api.Incident {
+func (n *Notifications) incidents(target string) []api.Incident {
 	r := n.recorder
 	list := r.withEffects(toAnnounce(r.Log(), r.opts.Node, r.contact(), time.Now()))
+	list = slices.DeleteFunc(list, func(i api.Incident) bool { return r.isMirror(r.Log().Find(i.ID), target) })
 	if r.opts.Warnings != nil {
 		r.opts.Warnings(func(key, text, do string) {
 			list = slices.Insert(list, 0, notification.Warning(key, text, do, time.Now())) // incidents are sent first
 		})
 	}
 	return append(planNotices(r.opts.Cluster.Overrides(), r.opts.Cluster.Time()), list...)
+}
+
+// isMirror reports whether an ended incident is only the view from inside an outage that a target has heard of. Its
+// reporter had no majority, and another node blamed the reporter's host or colo at the same time, and for longer.
+func (r *Recorder) isMirror(i *incident.Incident, target string) bool {
+	if i == nil || i.Open {
+		return false
+	}
+
+	first := &i.Events[0]
+	doubtful := strings.Contains(first.Reason, steering.OneNode) || first.Heard > 1 && 2*first.Heard <= r.contact().all
+	return doubtful && slices.ContainsFunc(r.Log().Incidents, func(outage incident.Incident) bool {
+		blames := func(e incident.Event) bool {
+			return e.To == "down" && e.Node != first.Node && e.At.Sub(i.Start).Abs() < waitLimit && r.hits(&e, first.Node)
+		}
+		return (outage.Open || outage.End.After(i.End)) && slices.ContainsFunc(outage.Events, blames) &&
+			r.sentKeys(target+" "+outage.ID+" open ") != nil
+	})
+}
+
+// hits reports whether an event is about the host or the colo of a node.
+func (r *Recorder) hits(e *incident.Event, node string) bool {
+	addr, _, _ := strings.Cut(e.Reason, ": ") // a source has the address only here
+	return slices.ContainsFunc(r.opts.Cluster.Members(), func(m cluster.Member) bool {
+		return m.Name == node && (isPlaceOf(e.On, m.Colo, addressesOf(m)) || slices.Contains(addressesOf(m), addr))
+	})
 }
 
 // planNotices announces the drains that are planned, and those that were cancelled lately.

@@ -107,6 +107,7 @@ type Pace struct {
 	Worse  time.Duration // age at which a worse level is sent; a new incident that explains it comes sooner
 	Step   time.Duration // each node waits this much longer than the node before it
 	Listen time.Duration // time within which a node learns what others have sent
+	Refute time.Duration // time within which the nodes end a false incident after a cut
 	First  time.Duration // pause after the first failure; it doubles with each further failure
 	Most   time.Duration // longest pause
 }
@@ -114,7 +115,8 @@ type Pace struct {
 // DefaultPace returns the timing outside tests.
 func DefaultPace() Pace {
 	return Pace{Settle: 2 * time.Second, Count: 5 * time.Second, Calm: 30 * time.Second, Worse: 12 * time.Second,
-		Step: 10 * time.Second, Listen: time.Second, First: 2 * time.Second, Most: 5 * time.Minute}
+		Step: 10 * time.Second, Listen: time.Second, Refute: 1500 * time.Millisecond,
+		First: 2 * time.Second, Most: 5 * time.Minute}
 }
 
 // sendFrom returns the time from which an incident may be sent.

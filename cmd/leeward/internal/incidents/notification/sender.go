@@ -96,6 +96,8 @@ type Sender struct {
 	levels   levels                 // used by Run only
 	missed   missed                 // used by Run only
 	unnoted  []string               // the last keys that the cluster refused to note; used by Run only
+	noRoute  bool                   // the last attempt got no connection; used by Run only
+	resume   time.Time              // nothing is sent before this time; used by Run only
 }
 
 // attempt is the progress of one notification on this node.
@@ -105,6 +107,7 @@ type attempt struct {
 	sent     bool
 	unsure   string // the incident, if a request that says open was written, and got no response
 	done     bool   // sent or given up
+	held     bool   // it was held back once, see deliver
 }
 
 // NewSender returns a sender for a target.
@@ -165,6 +168,7 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 		key := n.key()
 		pending[key] = true
 		a := s.attempt(key, i, now)
+		a.nextTry = util.Later(a.nextTry, s.resume)
 		if !a.done && ctx.Err() == nil && !now.Before(a.nextTry) {
 			s.send(ctx, n, a)
 			sent = s.history() // others may have sent more meanwhile
@@ -176,6 +180,7 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 	}
 	if !failing {
 		s.problem.Store(nil)
+		s.noRoute = false
 	}
 	for key, a := range s.attempts {
 		if pending[key] {
@@ -194,6 +199,8 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 
 // attempt returns the progress of a notification, and decides when this node may send it. If the node is late by more than Pace.Step,
 // because it hung or has just started, it first waits to learn whether another node has sent the notification.
+//
+// An incident that the target does not know may come from the other side of a cut, so the nodes get time to refute it.
 func (s *Sender) attempt(key string, i api.Incident, now time.Time) *attempt {
 	a, pace := s.attempts[key], s.opts.Pace
 	switch {
@@ -201,6 +208,11 @@ func (s *Sender) attempt(key string, i api.Incident, now time.Time) *attempt {
 		a = &attempt{nextTry: now.Add(time.Duration(Rank(s.opts.Node, i.ID, s.opts.Nodes())) * pace.Step)}
 		if now.Sub(pace.sendFrom(i)) > pace.Step {
 			a.nextTry = a.nextTry.Add(pace.Listen)
+		}
+		if seen := s.levels[i.ID]; seen != nil {
+			a.nextTry = util.Later(a.nextTry, seen.since.Add(pace.Refute))
+		} else if i.End != nil && len(s.opts.Sent(s.target.ID+" "+i.ID)) == 0 {
+			a.nextTry = a.nextTry.Add(pace.Refute) // a withdrawal takes a little longer than Pace.Calm
 		}
 		s.attempts[key] = a
 	case now.Sub(a.nextTry) > pace.Step:
@@ -257,16 +269,11 @@ func (s *Sender) send(ctx context.Context, n notification, a *attempt) {
 		message.Names = s.opts.Names(n.incident)
 	}
 	log := s.opts.Logger.With("target", s.target.Name, "incident", n.incident.ID, "event", message.Event)
-	var written atomic.Bool
-	trace := &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { written.Store(true) }}
-	err := s.target.Send(httptrace.WithClientTrace(ctx, trace), message)
-	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() && written.Load() && !n.ended {
-		a.unsure = n.incident.ID
-	}
+	err := s.deliver(ctx, message, a)
 	if err != nil {
 		release()
-		if ctx.Err() != nil {
-			return // the server is stopping
+		if ctx.Err() != nil || time.Now().Before(s.resume) {
+			return // the server is stopping, or the message is held back
 		}
 		a.failures++
 	}
@@ -297,6 +304,32 @@ func (s *Sender) send(ctx context.Context, n notification, a *attempt) {
 		}
 		s.setProblem(err)
 	}
+}
+
+// deliver hands a message to the target. A connection that comes late, or after a failed one, may be the end of a cut
+// in which this node blamed the wrong side. So deliver drops it, once for each message, and pauses the sender.
+func (s *Sender) deliver(ctx context.Context, m Message, a *attempt) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	var written atomic.Bool
+	begun, connected := time.Now(), false
+	trace := &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { written.Store(true) }}
+	trace.GotConn = func(c httptrace.GotConnInfo) {
+		if !connected && !a.held && s.opts.Pace.Refute > 0 && (s.noRoute || time.Since(begun) >= time.Second) {
+			a.held, s.resume = true, time.Now().Add(s.opts.Pace.Refute)
+			cancel()
+			_ = c.Conn.Close() // the transport may write a request although it is cancelled
+		}
+		connected = true
+	}
+
+	err := s.target.Send(httptrace.WithClientTrace(ctx, trace), m)
+	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() && written.Load() && m.Incident.End == nil {
+		a.unsure = m.Incident.ID
+	}
+	s.noRoute = !connected
+	return err
 }
 
 // note tells all nodes that a notification was sent.
