@@ -234,7 +234,8 @@ func (h *history) count(p pendingProbe, now time.Time) {
 	if h.failures >= windowSize { // losses from before a long outage say nothing about the time after it
 		h.score.points = min(h.score.points, 3*lossWeight)
 	}
-	if h.disputed && h.vote.Falls > 1 && h.score.isCut() { // repeated cuts of this node's path are no loss at the target
+	again := h.vote.Falls > 1 || now.Sub(h.fallMemory.overruled) < h.rules.remember
+	if h.disputed && again && h.score.isCut() { // repeated cuts of this node's path are no loss at the target
 		h.score.points = 0
 	}
 

@@ -141,7 +141,7 @@ func TestNewsAndChecksFollowTheAssignment(t *testing.T) {
 func TestAnAddressGetsTwentyProbesASecond(t *testing.T) {
 	list := services(60, "tcp://:80")
 	for i := range list {
-		list[i].Addr = list[0].Addr
+		list[i].Addr, list[i].Check = list[0].Addr, fmt.Sprint("tcp://:", 100+i)
 	}
 	list[0].Check = "tcp://:81 interval=100ms"
 	uplink := steering.Target{ID: 2, Addr: list[0].Addr}

@@ -121,7 +121,8 @@ func reference(all []probeRecord, r rules, presumed, disputed bool) (steering.Vo
 			v.Detail = ""
 		}
 		if r.scored && state == steering.VoteDown && voted && before.State == state &&
-			(before.Detail == "" && v.Detail != "" || !before.Silent() && v.Detail == timeout) {
+			(before.Detail == "" && v.Detail != "" || v.Detail == timeout &&
+				(!before.Silent() || disputed && row == 1 && at.Sub(before.Since) < 10*time.Second)) {
 			v.Since, v.Doubt = at.UTC().Truncate(time.Millisecond), doubt(counted, at)
 		}
 		voted, v.State = true, state

@@ -166,8 +166,17 @@ func (s *scheduler) add(w *watch, watches int, now time.Time) {
 	clock := s.clock(w.lane, w.regular.rank, now)
 	first := clock + phase(w.target.ID, s.seed, within)
 	w.next = clock + phase(w.target.ID, s.seed, w.check.Interval)
-	if w.isService() && w.check.isWeb() && w.next > first { // two close requests can hit a rate limit
-		w.next = max(w.next, first+min(w.check.Interval, 600*time.Millisecond))
+	gap := min(w.check.Interval, 600*time.Millisecond) // two close requests can hit a rate limit
+
+	switch {
+	case w.isService() && watches <= sampleSize && w.check.Type != steering.CheckExec:
+		// The addresses of a check are probed together. Otherwise a fault that hits all would show one by one, and
+		// move clients from each to the next.
+		id := steering.TargetID(observerSeed(w.target.Check))
+		first = clock + phase(id, s.seed, within)
+		w.next = nextStart(phase(id, s.seed, w.check.Interval)-w.check.Interval, first+gap, w.check.Interval)
+	case w.isService() && w.check.isWeb() && w.next > first:
+		w.next = max(w.next, first+gap)
 	}
 	s.scheduleRegular(w, first)
 }

@@ -229,7 +229,7 @@ func TestForget(t *testing.T) {
 		if c.uplink {
 			a = Assignment{Targets: targets(0)}
 		}
-		onStageWith(t, Options{}, c.world, func(p *Prober) { p.Assign(a) }, func(s *stage) {
+		onStageWith(t, atPhaseZero(a), c.world, func(p *Prober) { p.Assign(a) }, func(s *stage) {
 			time.Sleep(cut + 10100*time.Millisecond)
 			before := s.Votes()
 			s.Forget(s.began.Add(cut))
@@ -260,7 +260,7 @@ func TestReached(t *testing.T) {
 		if c.own {
 			a.Own = []netip.Addr{a.Targets[0].Addr}
 		}
-		onStageWith(t, Options{}, c.world, func(p *Prober) { p.Assign(a) }, func(s *stage) {
+		onStageWith(t, atPhaseZero(a), c.world, func(p *Prober) { p.Assign(a) }, func(s *stage) {
 			time.Sleep(19500 * time.Millisecond)
 			if got := max(s.Reached().Sub(s.began), -1); got != c.want {
 				t.Errorf("%s: reached at %v, want %v", c.name, got, c.want)
@@ -286,3 +286,6 @@ func TestRepeatedHandshakes(t *testing.T) {
 		})
 	}
 }
+
+// atPhaseZero returns the options with which the first service is probed at the start of each interval.
+func atPhaseZero(a Assignment) Options { return Options{Observer: a.Targets[0].Check} }

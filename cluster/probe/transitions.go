@@ -57,9 +57,10 @@ func (h *history) updateVote(state steering.VoteState, now time.Time) {
 	h.vote.Turning = h.mayChangeSoon(now)
 
 	// If a target that is down has worked or answered in between, this is a new failure. It gets a new time, so that it
-	// can be compared with failures of other hosts at the same time.
+	// can be compared with failures of other hosts at the same time. For a young, disputed vote, one success is enough.
 	detail := h.nextDetail(changed)
-	isNew := h.vote.Detail == "" && detail != "" || !h.vote.Silent() && detail == timeout
+	answered := !h.vote.Silent() || h.disputed && h.failures == 1 && !h.downFor(recentPeriod, now)
+	isNew := h.vote.Detail == "" && detail != "" || answered && detail == timeout
 	if h.rules.scored && state == steering.VoteDown && !changed && isNew {
 		h.vote.Since = now.UTC().Truncate(time.Millisecond)
 		h.vote.Doubt = now.Sub(h.failingSince).Truncate(time.Millisecond)
@@ -93,6 +94,9 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 	v := &h.vote
 	wasDown := h.voted && v.State == steering.VoteDown || !h.voted && h.presumed
 	v.State, v.Since, v.Doubt = state, now.UTC().Truncate(time.Millisecond), 0
+	if wasDown && state == steering.VoteUp && h.overruled && h.fallMemory.falls > 0 {
+		h.fallMemory.falls, h.fallMemory.overruled = h.fallMemory.falls-1, now // it must not delay the end of a real failure
+	}
 	v.Rose, h.overruled = wasDown && state == steering.VoteUp && !h.overruled, false
 
 	switch {
@@ -184,6 +188,8 @@ type fallMemory struct {
 
 	falls int // number of remembered falls at the time of the last fall
 	last  time.Time
+
+	overruled time.Time // end of the last fall that was not counted, because the verdict stayed up
 }
 
 func newFallMemory(r rules) fallMemory {

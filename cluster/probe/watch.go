@@ -353,6 +353,9 @@ func (s *scheduler) updateVote(w *watch, e finishedProbe, now time.Time) {
 	case w.localFaults >= w.check.Fall:
 		s.dropVote(w)
 	case h.voted:
+		if w.vote.State == steering.VoteLossy && h.vote.State == steering.VoteUp {
+			s.endSharedLoss(w, now)
+		}
 		s.publish(w, h.vote, now)
 	}
 
@@ -360,6 +363,24 @@ func (s *scheduler) updateVote(w *watch, e finishedProbe, now time.Time) {
 	measuring := h.measures() && !h.down() && steering.Vote{Detail: h.detail}.Silent()
 	if (began || measuring && w.asked == 0 && e.result.outcome != passed) && w.witness == nil {
 		s.probeOtherHosts(w, measuring, now)
+	}
+}
+
+// endSharedLoss is called when a lossy service becomes up. It does the same for the other addresses of the check whose
+// loss has ended at the same time. Otherwise clients would move to the first, only to return seconds later.
+func (s *scheduler) endSharedLoss(ended *watch, now time.Time) {
+	if !ended.isService() || len(s.scheduled) > sampleSize {
+		return
+	}
+
+	for _, w := range s.scheduled {
+		h := w.history
+		together := h.score.lastLoss.Sub(ended.history.score.lastLoss).Abs() <= recentPeriod
+		if w.voted && w.check == ended.check && h.vote.State == steering.VoteLossy && h.vote.Detail == "" && together {
+			h.score.points = 0
+			h.updateVote(steering.VoteUp, now)
+			s.publish(w, h.vote, now)
+		}
 	}
 }
 
