@@ -127,6 +127,7 @@ func Judge(n *Network, f Facts) *Verdicts {
 		}
 		verdict.noteTimes(f.Before.verdictOn(n, UplinkIndex(u)), f.Now)
 	}
+	v.noteUndrains(&f)
 
 	previous := cmp.Or(f.Before, v).allocation
 	v.loads = coloLoads(n, &f)
@@ -141,11 +142,18 @@ func (v *Verdict) noteTimes(before *Verdict, now time.Time) {
 	if v.Since = now; before != nil && before.State == v.State {
 		v.Since = before.Since
 	}
+}
 
-	if before != nil && before.State == Drained && v.State != Drained {
-		v.undrained = now
-	} else if before != nil && now.Sub(before.undrained) < confirmedFor {
-		v.undrained = before.undrained
+// noteUndrains sets Verdict.undrained.
+func (v *Verdicts) noteUndrains(f *Facts) {
+	for _, o := range f.Overrides {
+		_, _, ofName := o.Place.Left()
+		if end := o.end(); !ofName && o.Stage == Begun && !o.Stands(f.Now) && f.Now.Sub(end) < confirmedFor {
+			v.changeServices([]Place{o.Place}, func(s *ServiceVerdict) { s.undrained = util.Later(s.undrained, end) })
+			for _, u := range v.network.Covers(o.Place) {
+				v.Uplinks[u].undrained = util.Later(v.Uplinks[u].undrained, end)
+			}
+		}
 	}
 }
 
@@ -320,7 +328,8 @@ func (v *Verdicts) judgeWithHistory(u UplinkIndex, targets []Target, b *ballot, 
 	for i := 0; i < len(found) && before != nil && upgraded; i++ {
 		found[i].counted = util.Filter(found[i].counted, func(c Counted) bool {
 			if before.Measured == Down || c.Observer == v.self {
-				return c.Vote.Rose && before.Measured > Up
+				brief := c.Observer == v.self && f.Now.Sub(before.measuredSince) < tieDelay
+				return c.Vote.Rose && before.Measured > Up && !brief
 			}
 			return before.Measured != Up || v.hasJustJoined() && c.Vote.Since.Before(v.reconnected)
 		})
@@ -361,7 +370,7 @@ func (v *Verdicts) measure(
 	onlyItself := len(targets) == 1 && targets[0].state == Up && !slices.ContainsFunc(targets[0].counted, Counted.isOutside)
 	withdrawn := func() bool { // the other node would name a closed port, whatever its check
 		return len(verdict.Votes) == 1 && len(f.Sheets) == 2 && len(v.unread) == 0 && !v.trust.anyDoubtful() &&
-			f.Now.Sub(util.Later(before.Seen, v.reconnected)) > sameTrouble/2 &&
+			f.Now.Sub(util.Later(before.Seen, v.reconnected)) > afterReconnect &&
 			f.checksDiffer(v.index.roster, of[0].ID)
 	}
 	switch {

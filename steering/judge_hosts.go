@@ -46,8 +46,8 @@ func (f Flaw) String() string {
 func (v *Verdicts) weighFlaws() {
 	v.flaws = maps.Clone(v.flaws)
 	unsure := func(c Counted) bool {
-		return c.Observer == v.self &&
-			(c.doubted || c.Vote.worksAgain() || c.Vote.Silent() && (c.wasLossy || !c.Vote.isDead(v.now)))
+		lossy := c.wasLossy || !c.Vote.isDead(v.now) || !v.trust[v.self][ipv4].outvoted[VoteLossy].IsZero()
+		return c.Observer == v.self && (c.doubted || c.Vote.worksAgain() || c.Vote.Silent() && lossy)
 	}
 	for id, flaw := range v.flaws {
 		if s := v.listed(id); v.Blind || s != nil && s.Measured <= Up && slices.ContainsFunc(s.Votes, unsure) {

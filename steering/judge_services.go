@@ -82,7 +82,7 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 
 	if len(notable) < len(f.Services) {
 		v.judgeBuckets(f)
-	} else {
+	} else if len(f.Services) <= fewServices {
 		v.doubtServices(f)
 	}
 }

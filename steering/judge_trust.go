@@ -136,7 +136,10 @@ func (v *Verdicts) trustOf(s, other *survey, before trust) trust {
 	if !s.reaches() && len(s.losses) > 0 {
 		last = slices.MaxFunc(s.losses, func(a, b loss) int { return a.fell(now).Compare(b.fell(now)) }).fell(now)
 	}
-	found.since = last.Add(-togetherWithin)
+	lossy := slices.ContainsFunc(s.losses, func(l loss) bool { return l.State == VoteLossy })
+	if found.since = last.Add(-togetherWithin); lossy && (s.reaches() || other.reaches()) {
+		found.since = now.Add(-sameTrouble)
+	}
 
 	var hosts few[endpoint]
 	var networks few[foreignNetwork]
@@ -148,7 +151,7 @@ func (v *Verdicts) trustOf(s, other *survey, before trust) trust {
 	}
 
 	strong := len(networks) == several || s.colos.otherColos > 0 && s.colos.cutOff()
-	if !strong && slices.ContainsFunc(s.losses, func(l loss) bool { return l.State == VoteLossy }) {
+	if !strong && lossy {
 		found.since = now.Add(-sameTrouble)
 	}
 	if !strong && slices.ContainsFunc(s.losses, loss.hasEnded) {
@@ -199,15 +202,43 @@ func (v *Verdicts) mark(t *Target, votes, before []Counted, f *Facts) {
 		}
 	}
 
+	v.doubtRefuted(t, votes, before, f)
 	v.doubtMutualLoss(t, host, votes, before, f)
+}
+
+// doubtRefuted remembers that a silence is the fault of one path, because nodes outside the server have reached the
+// address meanwhile. The vote then adds nothing to a later one, until it changes or others take the address out.
+func (v *Verdicts) doubtRefuted(t *Target, votes, before []Counted, f *Facts) {
+	for i := range votes {
+		c := &votes[i]
+		if !c.isBad() || !c.Vote.unanswered() || cmp.Or(f.Before.OfService(t.ID), &v.outside).Measured > Up {
+			continue
+		}
+
+		due := c.Vote.Since.Add(v.network.intervalOf(t.Check)) // by then, the others would show the same
+		if c.Vote.isLosing() {
+			due = c.Vote.Since.Add(ProbesToMend / 2 * v.network.intervalOf(t.Check))
+		}
+		reach := util.Filter(votes, func(o Counted) bool { return o.Fresh && o.reachedAfter(due, v.now) })
+		c.refuted = voteOf(before, c.Observer).refuted
+
+		switch {
+		case len(reach) > 1 && len(reach) == util.Count(votes, func(o Counted) bool { return o.Fresh })-1 && c.Fresh:
+			c.refuted = min(cmp.Or(c.refuted, VoteDown), c.Vote.State)
+		case c.refuted == c.Vote.State, c.refuted == VoteLossy && v.now.Sub(c.Vote.Since) < afterReconnect:
+			c.doubted = true
+		default:
+			c.refuted = VoteUp
+		}
+	}
 }
 
 // explain flags the votes on a target that are shown to be the fault of their observers.
 func (v *Verdicts) explain(t *Target, votes, before []Counted, f *Facts) {
 	before = util.Filter(before, func(c Counted) bool { return c.Vote.Target == t.ID })
 	for i := range votes {
-		c := &votes[i]
-		switch old := voteOf(before, c.Observer); {
+		c, old := &votes[i], voteOf(before, votes[i].Observer)
+		switch {
 		case c.Vote.worksAgain() && old.doubted: // the end of a failure is no new evidence of it
 			c.doubted, c.explained = true, old.explained || old.Blind
 		case c.Vote.answered() && c.Vote.State != VoteUp:
@@ -223,6 +254,13 @@ func (v *Verdicts) explain(t *Target, votes, before []Counted, f *Facts) {
 				line.mends && (old.Blind || old.explained)
 			c.explained = fitsLine && line.witnessed ||
 				c.Observer == v.self && !v.legacy && v.lacksVotes(votes)
+		}
+
+		// The evidence of a lossy line comes and goes with the loss, so a doubt outlasts it for a moment.
+		if c.doubted {
+			c.doubtedAt = v.now
+		} else if c.Vote.isLosing() && !old.Blind && v.now.Sub(old.doubtedAt).Abs() < time.Second {
+			c.doubted, c.explained, c.Doubt, c.doubtedAt = true, old.explained, old.Doubt, old.doubtedAt
 		}
 	}
 }
@@ -301,7 +339,9 @@ func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *F
 func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Counted, f *Facts) {
 	fails := func(c Counted) bool {
 		_, defect := v.defects[[2]string{c.Observer, c.Vote.Detail}]
-		return c.Fresh && !c.doubted && !defect && (c.Vote.State != VoteUp || c.Vote.Turning)
+		defect = defect || c.Vote.worksAgain() && voteOf(before, c.Observer).explained
+		heard := c.Fresh || c.Age <= sameTrouble && c.Vote.isLosing() && f.Self.Name == host
+		return heard && !c.doubted && !defect && (c.Vote.State != VoteUp || c.Vote.Turning)
 	}
 	at := slices.IndexFunc(votes, fails)
 	if at < 0 || votes[at].Vote.State == VoteUp || votes[at].Vote.answered() || util.Count(votes, fails) > 1 {
@@ -312,7 +352,8 @@ func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Count
 	c.wasLossy = c.Vote.State == VoteLossy || v.now.Sub(c.Vote.Since) < sameTrouble && old.wasLossy
 
 	own, other := v.trust[c.Observer][t.family()], v.trust[host][t.family()]
-	outvoted := own.outvoted[c.Vote.State].Sub(c.Vote.Since).Abs() < afterReconnect
+	lag := own.outvoted[c.Vote.State].Sub(c.Vote.Since)
+	outvoted := lag.Abs() < afterReconnect || lag > 0 && old.doubted
 	c.doubted = outvoted && c.isOutside() && !f.Before.OfService(t.ID).DownBefore(c.Vote.Since.Add(-sameTrouble)) &&
 		util.Count(votes, func(c Counted) bool { return !c.Vote.answered() }) <= 2
 
@@ -326,7 +367,7 @@ func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Count
 	case back.worksAgain() && !c.wasLossy && !v.hasJustJoined() && !old.doubted:
 	case back.answered() && !c.wasLossy, strings.HasPrefix(c.Vote.Detail, overLimit):
 	case outvoted || c.wasLossy || v.hasJustJoined() || !c.Vote.isDead(v.now) || !back.isDead(v.now):
-		c.doubted = true
+		c.doubted, c.explained = true, c.Vote.isLosing()
 		c.Doubt = fmt.Sprintf("packets are lost between nodes %s and %s", min(c.Observer, host), max(c.Observer, host))
 	}
 }
@@ -548,10 +589,17 @@ func (s *survey) compare(all [][families]survey, in family, f *Facts) {
 func (s *survey) addOutvoted(last map[VoteState]time.Time, f *Facts) {
 	for _, l := range s.losses {
 		by := util.Filter(s.others, func(h *Heard) bool { vote, ok := h.voteOn(l.Target); return ok && vote.isClean() })
-		if len(by) > 1 || len(by) == 1 && !slices.Contains([]string{"", by[0].Sheet.Observer}, f.nodeAt(l.service.Addr)) {
+		if f.isRefuted(s.Heard, l.Target) ||
+			len(by) > 1 || len(by) == 1 && !slices.Contains([]string{"", by[0].Sheet.Observer}, f.nodeAt(l.service.Addr)) {
 			last[l.State] = util.Later(last[l.State], l.Since)
 		}
 	}
+}
+
+// isRefuted reports whether doubtRefuted has blamed the path of an observer to a service.
+func (f *Facts) isRefuted(h *Heard, id TargetID) bool {
+	before := f.Before.OfService(id)
+	return before != nil && voteOf(before.Votes, h.Sheet.Observer).refuted != VoteUp
 }
 
 // isOwn reports whether a loss is the observer's own: no other node has it, or more reach the target than have lost it.
@@ -598,15 +646,17 @@ const ProbesToMend = 20
 
 // witnessExplains reports whether a witness failed at the same time as a service.
 func witnessExplains(n *Network, w Vote, l loss, now time.Time) bool {
-	_, interval := cutInterval(l.service.Check)
-	if named, ok := n.checks[l.service.Check]; ok {
-		interval = named.Interval
-	}
-
+	interval := n.intervalOf(l.service.Check)
 	if w.worksAgain() && l.State == VoteLossy {
-		return w.State == VoteDown || now.Sub(w.Since) <= sameTrouble+ProbesToMend*max(interval, n.check.Interval)
+		return w.State == VoteDown || now.Sub(w.Since) <= sameTrouble+ProbesToMend*interval
 	}
 	return l.fell(now).Sub(w.fell(now)).Abs() <= sameTrouble+interval
+}
+
+// intervalOf returns the time between two probes of a check, but at least that of the default check.
+func (n *Network) intervalOf(check string) time.Duration {
+	_, interval := cutInterval(check)
+	return max(interval, n.checks[check].Interval, n.check.Interval)
 }
 
 // foreignNetwork is the network of a service: its AS or, if that is not known, a large prefix. For a host, it is the

@@ -69,7 +69,7 @@ type Verdict struct {
 	newVoters     time.Time   // see lastNewVoters
 	former        TargetID    // the service that this one has replaced; 0: none
 	inherited     bool        // Measured comes from a replaced check or a lone earlier run: one success ends it
-	undrained     time.Time   // recent end of a whole drain: it has no clients that a ramp could leave there
+	undrained     time.Time   // recent end of a drain: no earlier ramp of another verdict sends clients here
 	measuredSince time.Time   // last change of Measured
 	changes       changeTimes // recent changes of Measured
 	lastConnected pastVerdict // last verdict that this node made while connected
@@ -124,6 +124,9 @@ type Counted struct {
 	wasLossy      bool // it is lossy, or has just been
 	fromItself    bool // the observer runs on the host of the target
 	fromElsewhere bool // another node does
+
+	doubtedAt time.Time // when there was last evidence for doubted
+	refuted   VoteState // in which other nodes have shown it to be the fault of its path; VoteUp: none
 }
 
 func (c Counted) isBad() bool { return c.Vote.State != VoteUp }
@@ -658,6 +661,7 @@ type Remembered struct {
 	Service     TargetID  `json:"service,omitempty"` // ID of a service in the uplink; 0: the uplink itself
 	Measured    State     `json:"measured"`
 	Lossy       bool      `json:"lossy,omitempty"` // of a service
+	Local       bool      `json:"local,omitempty"` // the node on the server has found the failure, too
 	Since       time.Time `json:"since"`
 	Seen        time.Time `json:"seen"`
 	Company     State     `json:"company"` // last state reached while connected; unknown: none
@@ -684,11 +688,13 @@ func (v *Verdict) remember(list []Remembered, uplink Place, service TargetID) []
 		return list
 	}
 
+	isLocal := func(c Counted) bool { return c.fromItself && c.isBad() && !c.doubted }
 	return append(list, Remembered{
 		Uplink:      uplink,
 		Service:     service,
 		Measured:    v.Measured,
 		Lossy:       v.Lossy && service != 0,
+		Local:       slices.ContainsFunc(v.Votes, isLocal) || v.answers && v.failure == 0,
 		Since:       v.Since,
 		Seen:        v.Seen.Truncate(time.Minute),
 		Company:     v.lastConnected.measured,
@@ -698,7 +704,7 @@ func (v *Verdict) remember(list []Remembered, uplink Place, service TargetID) []
 
 // verdict restores a saved verdict.
 func (r *Remembered) verdict() Verdict {
-	v := Verdict{State: r.Measured, Measured: r.Measured, Since: r.Since, Seen: r.Seen, Lossy: r.Lossy,
+	v := Verdict{State: r.Measured, Measured: r.Measured, Since: r.Since, Seen: r.Seen, Lossy: r.Lossy, answers: r.Local,
 		Stale: r.Measured != Unknown, measuredSince: r.Since, lastConnected: pastVerdict{r.Company, r.CompanySeen}}
 	if v.inherited = r.Service != 0 && r.Company == Up; r.Lossy {
 		v.failure = gradePartial
@@ -720,6 +726,9 @@ func Recall(n *Network, services []Service, list []Remembered) *Verdicts {
 		for u := range v.Uplinks {
 			if r.Service == 0 && n.placeOf(UplinkIndex(u)) == r.Uplink {
 				v.Uplinks[u] = r.verdict()
+				if of := targetsOf(n, UplinkIndex(u)); r.Company == Down && r.Measured == Down && len(of) == 1 {
+					v.Uplinks[u].confirmed = map[TargetID]time.Time{of[0].ID: r.Seen}
+				}
 			}
 		}
 	}

@@ -196,7 +196,7 @@ func losesHeartbeats(n *Network, f *Facts) bool {
 	findsLoss := func(c Counted) bool { return c.isOutside() && !c.doubted && c.Vote.isLosing() }
 	showsLoss := func(s ServiceVerdict) bool {
 		if c := voteOf(s.Votes, f.Self.Name); !slices.Contains(f.Addresses[f.Self.Name], s.Addr) {
-			return c.doubted && c.Doubt == "" && c.Vote.isLosing()
+			return (c.doubted || s.Measured == Up) && c.Doubt == "" && c.Vote.isLosing()
 		}
 		return s.Lossy && !s.answers && s.failure != gradeRecovering || slices.ContainsFunc(s.Votes, findsLoss)
 	}
