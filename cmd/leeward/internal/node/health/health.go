@@ -226,6 +226,11 @@ func (m *Monitor) reportDoubts(f *api.Findings, v *steering.Verdicts) {
 			v.Services[at].Label()).Do("check the network of these nodes: leeward status --votes")
 	}
 
+	overdue := func(s steering.ServiceVerdict) bool { return s.Measured == steering.Unknown && s.Unreached() }
+	if at := slices.IndexFunc(v.Services, overdue); at >= 0 && !v.Blind {
+		f.Warn("%s has not answered this node yet", v.Services[at].Label()).Do("look again in a few seconds")
+	}
+
 	isLeftOut := func(c steering.Counted) bool { return c.Observer == m.self.Name && c.Blind && c.Vote.Silent() }
 	if !v.Blind && slices.ContainsFunc(v.Uplinks, func(u steering.Verdict) bool {
 		return u.State == steering.Up && slices.ContainsFunc(u.Votes, isLeftOut)
