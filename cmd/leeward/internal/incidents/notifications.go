@@ -143,7 +143,6 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 
 func newTransport(ctx context.Context) http.RoundTripper {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.DisableKeepAlives = true // an old connection accepts a message during a cut, and TCP delivers it afterwards
 	if host := virtual.HostOf(ctx); host != nil {
 		transport.DialContext, transport.Proxy = host.DialContext, nil
 	}
@@ -237,7 +236,7 @@ func (n *Notifications) incidents(target string) []api.Incident {
 }
 
 // isMirror reports whether an ended incident is only the view from inside an outage that a target has heard of. Its
-// reporter had no majority, and another node blamed the reporter's host or colo at the same time, and for longer.
+// reporter had no majority, and another node found the reporter's host or colo silent at the same time, and for longer.
 func (r *Recorder) isMirror(i *incident.Incident, target string) bool {
 	if i == nil || i.Open {
 		return false
@@ -247,7 +246,8 @@ func (r *Recorder) isMirror(i *incident.Incident, target string) bool {
 	doubtful := strings.Contains(first.Reason, steering.OneNode) || first.Heard > 1 && 2*first.Heard <= r.contact().all
 	return doubtful && slices.ContainsFunc(r.Log().Incidents, func(outage incident.Incident) bool {
 		blames := func(e incident.Event) bool {
-			return e.To == "down" && e.Node != first.Node && e.At.Sub(i.Start).Abs() < waitLimit && r.hits(&e, first.Node)
+			silent := e.To == "down" && (strings.Contains(e.Reason, "timeout") || strings.Contains(e.Reason, "unreachable"))
+			return silent && e.Node != first.Node && e.At.Sub(i.Start).Abs() < waitLimit && r.hits(&e, first.Node)
 		}
 		return (outage.Open || outage.End.After(i.End)) && slices.ContainsFunc(outage.Events, blames) &&
 			r.sentKeys(target+" "+outage.ID+" open ") != nil

@@ -91,6 +91,7 @@ func (w Webhook) post(ctx context.Context, transport http.RoundTripper, m Messag
 func do(transport http.RoundTripper, request *http.Request) error {
 	client := &http.Client{Transport: transport, Timeout: webhookTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	request.Close = true // an old connection would accept a message during a cut, and TCP would deliver it afterwards
 	response, err := client.Do(request)
 	if err != nil {
 		if wrapped, ok := errors.AsType[*url.Error](err); ok { // its text contains the URL
