@@ -183,6 +183,7 @@ func (r *referee) checkPlan(d *drainState, host string) {
 			r.fail(promise, "the drain of %s begins early", d.on)
 		}
 		if last, excuse := r.isLastHealthy(d.on, others); last {
+			excuse = cmp.Or(excuse, r.looks[host].suspects[d.on].excuse(r.now())) // in a twin, it has failed
 			r.failUnless(excuse, promise, "the drain of %s begins, and leaves no healthy server", d.on)
 		}
 
@@ -268,7 +269,7 @@ func (r *referee) countClients() {
 // checkShare checks that a drain moves its share of the clients, and the same ones at all times and on all nodes. It
 // judges only a single drain of a server that was in all answers, while no server has had trouble.
 func (r *referee) checkShare(d *drainState, host string) {
-	if !r.hasAll[d.on] || len(r.drains) > 1 || !r.allSound() || !d.knows[host] || d.lost ||
+	if !r.hasAll[d.on] || len(r.drains) > 1 || !r.allSound() || !d.knows[host] || d.lost || r.isLeft(d.on) ||
 		r.now()-r.looks[host].since <= afterFault {
 		return
 	}

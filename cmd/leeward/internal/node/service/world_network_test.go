@@ -231,7 +231,7 @@ func (n *network) webFault(f flow, kinds ...string) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, e := range n.faults {
-		if e.spoils(f.from, f.to) && slices.Contains(kinds, e.kind) && n.hits(e, f) {
+		if e.spoils(f.from, f.to, f.ipv6) && slices.Contains(kinds, e.kind) && n.hits(e, f) {
 			return e.kind
 		}
 	}

@@ -92,10 +92,11 @@ const (
 )
 
 // spoils reports whether a fault makes a host's requests to a web server fail, although the packets arrive.
-func (e *event) spoils(from, server string) bool {
+// If other is "ipv4", the fault spares IPv6.
+func (e *event) spoils(from, server string, ipv6 bool) bool {
 	switch e.kind {
 	case "refuse", "error", "hang", "late", "limit":
-		return e.on == server && (e.other == "" || e.other == from)
+		return e.on == server && (e.other == "" || e.other == from || e.other == "ipv4" && !ipv6)
 	case "reject":
 		return e.on == server && from != server
 	case "ca":

@@ -210,6 +210,7 @@ func TestWorldTwins(t *testing.T) {
 	const two = "servers=ab nodes=ab ipv6=ab policy=failover"
 	for _, row := range []struct{ excuse, setup, node, world, twin string }{
 		{unseen, "servers=ab nodes=a policy=failover", "a", "5s 60s firewall a", ""},
+		{unseen, "servers=ab nodes=h ipv6=ab policy=all", "h", "5s 60s error a", "5s 60s error a ipv4"},
 		{either, two, "b", "5s 60s ipv4 a", "5s 60s ipv4 b"},
 		{either, "servers=ab nodes=ab ipv6=a policy=failover", "a", "5s 60s ipv4 a", "5s 60s link b"},
 		{either, "servers=ab nodes=ab ipv6=a witnesses=w policy=failover", "a", "5s 60s ipv4 a", "5s 60s region a"},
@@ -239,7 +240,9 @@ func TestWorldTwins(t *testing.T) {
 						seen[i] += fmt.Sprintln(c.Name, vote.Observer, vote.State)
 					}
 				}
-				needed[i] = fmt.Sprint(w.network.present().forClients(row.node, addrsOf("a")[0]))
+				for _, addr := range w.addrs("a") {
+					needed[i] += fmt.Sprint(w.network.present().forClients(row.node, addr))
+				}
 				if row.excuse == lostState {
 					needed[i] = fmt.Sprint(w.referee.wasNotified("is down"))
 				}

@@ -80,7 +80,7 @@ type finding struct {
 func (s situation) probe(from string, at netip.Addr) finding {
 	f := finding{way: s.way(from, at, webPort)}
 	for _, e := range s.faults {
-		if f.way != dead && e.spoils(from, hostAt(at)) && e.quality() > f.page {
+		if f.way != dead && e.spoils(from, hostAt(at), at.Is6()) && e.quality() > f.page {
 			f.page, f.cause = e.quality(), strings.Replace(e.kind, "certificate", "ca", 1)
 		}
 	}
@@ -166,7 +166,7 @@ func (s *setup) possibleFaults() []*event {
 	}
 	for _, server := range letters(s.servers) {
 		add(server, "", "link", "inbound", "outbound", "ipv4", "ipv6", "firewall", "limit")
-		add(server, "ipv4", "firewall")
+		add(server, "ipv4", "firewall", "refuse", "error", "hang")
 		add(server, "ipv6", "firewall")
 		if s.hasColos() {
 			add(s.upstreamOf[server], "", "upstream", "border", "others")
