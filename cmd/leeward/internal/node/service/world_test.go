@@ -335,3 +335,13 @@ func TestWorldAnswersAtOnceAfterDeath(t *testing.T) {
 		}
 	})
 }
+
+// A twin excuses the nodes if the only good observer dies just after it has found a closed port. They keep its verdict.
+func TestWorldKeepsVerdictBesideCutPath(t *testing.T) {
+	s := mustParse(t, "servers=ab nodes=abh policy=failover\n0s 150s path h a\n30s 120s firewall a\n36s 110s crash b")
+	during(t, s, time.Minute, func(w *world) {
+		if got := len(w.referee.census("h", "a")); got > 0 {
+			t.Errorf("%d of %d clients get the closed port", got, censusSize)
+		}
+	})
+}
