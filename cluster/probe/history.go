@@ -77,6 +77,7 @@ type history struct {
 	presumed  bool // the target is presumed down; only used while there is no vote
 	disputed  bool // the vote is down, but the verdict is not: past falls do not delay the rise
 	overruled bool // the vote was disputed when the target answered again, so no client has to return
+	forgiven  bool // a recent fall was overruled, and is not in fallMemory
 	voted     bool
 	vote      steering.Vote
 }
@@ -234,7 +235,7 @@ func (h *history) count(p pendingProbe, now time.Time) {
 	if h.failures >= windowSize { // losses from before a long outage say nothing about the time after it
 		h.score.points = min(h.score.points, 3*lossWeight)
 	}
-	again := h.vote.Falls > 1 || now.Sub(h.fallMemory.overruled) < h.rules.remember
+	again := h.vote.Falls > 1 || h.forgiven
 	if h.disputed && again && h.score.isCut() { // repeated cuts of this node's path are no loss at the target
 		h.score.points = 0
 	}

@@ -95,12 +95,13 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 	wasDown := h.voted && v.State == steering.VoteDown || !h.voted && h.presumed
 	v.State, v.Since, v.Doubt = state, now.UTC().Truncate(time.Millisecond), 0
 	if wasDown && state == steering.VoteUp && h.overruled && h.fallMemory.falls > 0 {
-		h.fallMemory.falls, h.fallMemory.overruled = h.fallMemory.falls-1, now // it must not delay the end of a real failure
+		h.fallMemory.falls, h.forgiven = h.fallMemory.falls-1, true // it must not delay the end of a real failure
 	}
 	v.Rose, h.overruled = wasDown && state == steering.VoteUp && !h.overruled, false
 
 	switch {
 	case state == steering.VoteDown:
+		h.forgiven = h.forgiven && now.Sub(h.fallMemory.last) < h.rules.remember
 		if !h.score.isLossy() { // otherwise its score delays the return of clients
 			h.fallMemory.fall(now)
 		}
@@ -188,8 +189,6 @@ type fallMemory struct {
 
 	falls int // number of remembered falls at the time of the last fall
 	last  time.Time
-
-	overruled time.Time // end of the last fall that was not counted, because the verdict stayed up
 }
 
 func newFallMemory(r rules) fallMemory {
