@@ -316,6 +316,10 @@ func (s *Sender) deliver(ctx context.Context, m Message, a *attempt) error {
 	begun, connected := time.Now(), false
 	trace := &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { written.Store(true) }}
 	trace.GotConn = func(c httptrace.GotConnInfo) {
+		if c.WasIdle && a.failures == 0 { // an earlier message left it, so it may be dead; the transport dials again
+			_ = c.Conn.Close()
+			return
+		}
 		if !connected && !a.held && s.opts.Pace.Refute > 0 && (s.noRoute || time.Since(begun) >= time.Second) {
 			a.held, s.resume = true, time.Now().Add(s.opts.Pace.Refute)
 			cancel()
@@ -325,7 +329,8 @@ func (s *Sender) deliver(ctx context.Context, m Message, a *attempt) error {
 	}
 
 	err := s.target.Send(httptrace.WithClientTrace(ctx, trace), m)
-	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() && written.Load() && m.Incident.End == nil {
+	timeout, ok := errors.AsType[net.Error](err)
+	if ok && timeout.Timeout() && connected && written.Load() && m.Incident.End == nil {
 		a.unsure = m.Incident.ID
 	}
 	s.noRoute = !connected
