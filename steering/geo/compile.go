@@ -146,8 +146,8 @@ func (m *Map) compileTries(o Options, all *regionBuilder) (err error) {
 	}
 
 	v4 := &compiler{
-		locations: locations.walk4(progress),
-		asns:      asns.walk4(nil),
+		locations: treeWalk{tree: locations, root: locations.v4, children: locations.children, progress: progress},
+		asns:      treeWalk{tree: asns, root: asns.v4, children: asns.children},
 		nets:      &o.Nets.prefixes.v4,
 		latency:   &o.Latency.prefixes.v4,
 		regions:   all,
@@ -159,8 +159,8 @@ func (m *Map) compileTries(o Options, all *regionBuilder) (err error) {
 
 	before = v4.locations.visited
 	v6 := &compiler{
-		locations: locations.walk6(progress),
-		asns:      asns.walk6(nil),
+		locations: treeWalk{tree: locations, root: locations.v6, children: locations.childrenIPv6, progress: progress},
+		asns:      treeWalk{tree: asns, root: asns.v6, children: asns.childrenIPv6},
 		nets:      &o.Nets.prefixes.v6,
 		latency:   &o.Latency.prefixes.v6,
 		regions:   all,

@@ -31,9 +31,11 @@ func (m *Map) flat(which int) []byte {
 	first := [...]uint32{2 * starts, 2*starts + uint32(len(tries[0].nodes))} // position of the family's first node
 	flat := make([]byte, 0, 8*(int(first[1])+len(tries[1].nodes)))
 
+	top := make([]uint32, 2*starts)
 	for i, t := range tries {
-		for bits := range uint32(2 * starts) {
-			flat = binary.LittleEndian.AppendUint32(flat, moved(t.valueAfter(bits), first[i]))
+		t.fill(top, t.root)
+		for _, entry := range top {
+			flat = binary.LittleEndian.AppendUint32(flat, moved(entry, first[i]))
 		}
 	}
 

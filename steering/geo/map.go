@@ -161,7 +161,7 @@ func newTrie(nodes [][2]uint32, root uint32) trie {
 	return t
 }
 
-// fill writes the descendants of the entry at into a part of t.top. The length of the part must be a power of two.
+// fill writes the descendants of the entry at into a table such as t.top. Its length must be a power of two.
 func (t *trie) fill(top []uint32, at uint32) {
 	if len(top) > 1 && at&leafBit == 0 {
 		half := len(top) / 2
@@ -191,16 +191,6 @@ func (t *trie) find(a bits) (value uint32, depth int) {
 }
 
 func depthOf(leaf uint32) int { return int(leaf >> depthShift & 0xff) }
-
-// valueAfter returns the entry that a search reaches after the first maxSkip bits of an address. If the search reaches
-// a leaf earlier, it returns that leaf.
-func (t *trie) valueAfter(first uint32) uint32 {
-	at := t.top[first>>(maxSkip-t.skip)]
-	for bit := maxSkip - t.skip - 1; bit >= 0 && at&leafBit == 0; bit-- {
-		at = t.nodes[at][first>>bit&1]
-	}
-	return at
-}
 
 // child returns one of the two children of an entry. For a leaf it is the leaf itself.
 func (t *trie) child(at uint32, bit int) uint32 {

@@ -166,7 +166,7 @@ func (t *searchTree) find(addr netip.Addr) uint32 {
 	return at
 }
 
-// treeWalk visits the tree of one family once.
+// treeWalk visits the tree of one family once. An empty tree has no nodes to visit.
 type treeWalk struct {
 	tree     *searchTree
 	root     uint32
@@ -177,15 +177,6 @@ type treeWalk struct {
 
 // progressEvery is the number of visited nodes between two progress reports.
 const progressEvery = 1 << 12
-
-// walk4 and walk6 start at the root of a family. An empty tree has no nodes to visit.
-func (t *searchTree) walk4(progress func(visited uint32)) treeWalk {
-	return treeWalk{tree: t, root: t.v4, children: t.children, progress: progress}
-}
-
-func (t *searchTree) walk6(progress func(visited uint32)) treeWalk {
-	return treeWalk{tree: t, root: t.v6, children: t.childrenIPv6, progress: progress}
-}
 
 // split returns the two children of an entry. bitsLeft is the number of address bits that remain. A damaged tree could
 // make the walk endless, so split fails if the tree is deeper than an address is long, or if the walk has visited more

@@ -13,10 +13,9 @@ import (
 // identifies a region. The maps cache results, because many networks have the same database record or rule.
 type regionBuilder struct {
 	Options
-	list     []*steering.Region
-	byOrder  map[string]uint32
-	fallback uint32
-	key      []byte
+	list    []*steering.Region
+	byOrder map[string]uint32
+	key     []byte
 
 	middles   []Middle // by region: the middle of its clients
 	byRecord  map[uint32]recordInfo
@@ -64,7 +63,7 @@ func newRegionBuilder(o Options) *regionBuilder {
 		byAdjustment: map[adjustment]uint32{},
 	}
 
-	r.fallback = r.forOrder(r.nearest(o.Fallback))
+	r.forOrder(r.nearest(o.Fallback)) // region 0 is for clients without a known location
 	r.countries.number(steering.Country{})
 	r.asns.number(0)
 	r.tableIndexes.number("")
@@ -133,7 +132,7 @@ func (r *regionBuilder) resolve(f prefixSources) (v trieValues, err error) {
 // forRecord returns the region and the country of a record. Clients without a known location get the fallback region.
 func (r *regionBuilder) forRecord(at uint32) (recordInfo, error) {
 	if r.Database == nil {
-		return recordInfo{region: r.fallback}, nil
+		return recordInfo{}, nil
 	}
 	if o, ok := r.byRecord[at]; ok {
 		return o, nil
@@ -145,7 +144,7 @@ func (r *regionBuilder) forRecord(at uint32) (recordInfo, error) {
 	}
 
 	country := p.countryCode()
-	o := recordInfo{region: r.fallback, country: r.countries.number(country), rule: r.Nets.countries[country].rule}
+	o := recordInfo{country: r.countries.number(country), rule: r.Nets.countries[country].rule}
 	if p.source != unknown {
 		o.region, o.location = r.forOrder(r.nearest(p.location)), onSphere(p.location)
 	}
