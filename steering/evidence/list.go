@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -40,14 +41,9 @@ func (j *judge) listCuts() {
 // listOvertakes lists the overtakes. Colos that overtake the same nearest colo for the same network share one entry,
 // with the fastest colo first.
 func (j *judge) listOvertakes() {
-	var found []*decision
-	for i := range j.decisions {
-		if d := &j.decisions[i]; d.kind == kindLatency && d.holds(j.now) {
-			found = append(found, d)
-		}
-	}
+	found := util.Filter(j.decisions, func(d decision) bool { return d.kind == kindLatency && d.holds(j.now) })
 
-	slices.SortStableFunc(found, func(a, b *decision) int {
+	slices.SortStableFunc(found, func(a, b decision) int {
 		byGain := cmp.Compare(gain(uint32(b.value)), gain(uint32(a.value)))
 		return cmp.Or(cmp.Compare(a.owner, b.owner), cmp.Compare(a.nearest, b.nearest), byGain)
 	})

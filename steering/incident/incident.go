@@ -68,11 +68,13 @@ func newIncident(o *outage) Incident {
 		Start:  o.main[0].start,
 		Failed: o.failures,
 		Family: o.family(),
+		Events: o.events(),
 	}
 
-	for _, p := range o.troubles {
-		for _, e := range p.events {
-			i.addEvent(e)
+	for _, e := range i.Events {
+		i.Updated = util.Later(i.Updated, e.At)
+		if e.isTrouble() {
+			i.ids = append(append(i.ids, newID(e.Report)), e.alsoIDs...)
 		}
 	}
 
@@ -113,14 +115,6 @@ func newIncident(o *outage) Incident {
 func (i *Incident) qualify(remark string) {
 	i.Title += " (" + remark + ")"
 	i.Cause.Words += " (" + remark + ")"
-}
-
-func (i *Incident) addEvent(e Event) {
-	i.Events = append(i.Events, e)
-	i.Updated = util.Later(i.Updated, e.At)
-	if e.isTrouble() {
-		i.ids = append(append(i.ids, newID(e.Report)), e.alsoIDs...)
-	}
 }
 
 // addTrouble adds the colos and upstreams that p affected to the incident. It also moves i.First back to p's first

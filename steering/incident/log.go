@@ -48,10 +48,8 @@ func Fold(reports []Report) *Log {
 			things[p.on] = again[p]
 		}
 
-		for _, p := range o.troubles {
-			for _, e := range p.events {
-				used[e.key()] = true
-			}
+		for _, e := range o.events() {
+			used[e.key()] = true
 		}
 
 		i.addMeasures(l.measures, things)

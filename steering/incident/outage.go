@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +27,11 @@ func newOutage(troubles []*trouble) *outage {
 	o.main = slices.DeleteFunc(slices.Clone(troubles), func(p *trouble) bool { return !p.open && p.end.Before(start) })
 	o.causeKind, o.cause = findCause(o.main)
 	return o
+}
+
+// events returns a new list with the events of all troubles.
+func (o *outage) events() []Event {
+	return slices.Concat(util.Map(o.troubles, func(p *trouble) []Event { return p.events })...)
 }
 
 // relatedWithin is the longest time between the starts of two related troubles.
@@ -201,18 +207,11 @@ func failures(troubles []*trouble) (list []failure) {
 // still open or, if there is none, the longest. For example, a provider fails for a few seconds, and a minute later it
 // fails for an hour. The outage then begins with the second failure.
 func firstLasting(list []failure) failure {
-	longest := list[0]
-	for _, f := range list {
-		lasted := f.end.Sub(f.start)
-		if f.open || lasted >= relatedWithin {
-			return f
-		}
-
-		if lasted > longest.end.Sub(longest.start) {
-			longest = f
-		}
+	lasted := func(f failure) time.Duration { return f.end.Sub(f.start) }
+	if at := slices.IndexFunc(list, func(f failure) bool { return f.open || lasted(f) >= relatedWithin }); at >= 0 {
+		return list[at]
 	}
-	return longest
+	return slices.MaxFunc(list, func(a, b failure) int { return cmp.Compare(lasted(a), lasted(b)) })
 }
 
 // joinRelapses combines outages into incidents. If something recovers, and fails again before the time newIncidentAfter
