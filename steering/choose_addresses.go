@@ -88,7 +88,7 @@ func (p *Policy) withEndpoint(e endpoint) *Policy {
 		with.pinnedOnly = append(slices.Clip(p.pinnedOnly), false)
 	}
 	if p.weight != nil {
-		with.weight, with.salt = append(slices.Clip(p.weight), 1), append(slices.Clip(p.salt), saltOf(e.String()))
+		with.weight, with.salt = append(slices.Clip(p.weight), 1), append(slices.Clip(p.salt), hashText(e.String()))
 	}
 
 	return &with

@@ -57,19 +57,13 @@ const longCountries = "" +
 // ParseCountry parses a country code in capitals. The error suggests a code only if the word is another name for that
 // country. It does not guess at typing errors, because any two letters are one edit away from some code.
 func ParseCountry(word string) (Country, error) {
-	if c, ok := countryOf(word); ok {
-		return c, nil
+	if isCountry(word) {
+		return Country{word[0], word[1]}, nil
 	}
 	return Country{}, fmt.Errorf("unknown country %q (ISO 3166-1 alpha-2): %s", util.Cut(word), countryAdvice(word))
 }
 
-func countryOf(code string) (Country, bool) {
-	if len(code) != 2 {
-		return Country{}, false
-	}
-	c := Country{code[0], code[1]}
-	return c, c.Assigned()
-}
+func isCountry(code string) bool { return len(code) == 2 && Country{code[0], code[1]}.Assigned() }
 
 // countryAdvice says what to write instead of a word that is not a country code.
 func countryAdvice(word string) string {
@@ -87,12 +81,12 @@ func countryAdvice(word string) string {
 		return "continents have no code, so list their countries (AF, AS, NA and SA are countries, too)"
 	}
 
-	if _, ok := countryOf(code); ok {
+	if isCountry(code) {
 		return "did you mean " + code + "?"
 	}
 
 	whole, _, _ := strings.Cut(code, "-")
-	if _, ok := countryOf(whole); ok {
+	if isCountry(whole) {
 		return "only whole countries have a code, such as " + whole
 	}
 	return "write two capitals, such as DE or US"
@@ -191,10 +185,8 @@ var continents = [...]struct{ code, countries string }{
 
 // ContinentCountries returns the countries of a continent such as EU. For an unknown code it returns none.
 func ContinentCountries(code string) []string {
-	for _, c := range continents {
-		if c.code == code {
-			return strings.Fields(c.countries)
-		}
+	if c, err := parseContinent(code); err == nil {
+		return strings.Fields(continents[c-1].countries)
 	}
 	return nil
 }

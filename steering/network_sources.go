@@ -1,7 +1,6 @@
 package steering
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"regexp"
 	"slices"
@@ -44,7 +43,7 @@ func (s Service) Places() []Place {
 // users of the address. If a colo has the name of the source, the service belongs to the uplink of that colo
 // that has the address, or else to its first uplink.
 func (n *Network) ofSource(s Service, source string) Service {
-	s.source, s.ID = source, serviceBit|hashToID(sha256.Sum256([]byte("source\x00"+source+"\x00"+s.ID.String())))
+	s.source, s.ID = source, serviceBit|hashID("source", source, s.ID.String())
 	if c, ok := n.Colo(source); ok && n.ColoName(s.Uplink) != source {
 		s.Uplink = UplinkIndex(slices.Index(n.coloOf, c))
 	}

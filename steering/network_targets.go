@@ -2,8 +2,6 @@ package steering
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -134,13 +132,13 @@ func (c Check) request() string {
 
 func (n *Network) newTargetID(u UplinkIndex, addr netip.Addr, check Check) TargetID {
 	upstreams := slices.Sorted(slices.Values(n.uplinks[u].Upstreams))
-	sum := sha256.Sum256(fmt.Appendf(nil, "target\x00%s\x00%s\x00%s\x00%s",
-		n.colos[n.coloOf[u]].Name, strings.Join(upstreams, "+"), addr, check.request()))
-	return hashToID(sum)
+	return hashID("target", n.ColoName(u), strings.Join(upstreams, "+"), addr.String(), check.request())
 }
 
-// hashToID converts a hash to a TargetID without serviceBit.
-func hashToID(sum [32]byte) TargetID { return TargetID(binary.BigEndian.Uint64(sum[:])) &^ serviceBit }
+// hashID hashes some texts to a TargetID without serviceBit.
+func hashID(parts ...string) TargetID {
+	return TargetID(hashText(strings.Join(parts, "\x00"))) &^ serviceBit
+}
 
 // Witness is an address outside the network. A node that reaches neither a witness nor another colo is blind: it cannot
 // tell whether others have failed.
@@ -152,8 +150,7 @@ type Witness struct {
 
 // NewWitness returns a witness behind an upstream.
 func NewWitness(upstream string, addr netip.AddrPort) Witness {
-	sum := sha256.Sum256(fmt.Appendf(nil, "witness\x00%s\x00%s", upstream, addr))
-	return Witness{hashToID(sum), upstream, addr}
+	return Witness{hashID("witness", upstream, addr.String()), upstream, addr}
 }
 
 func (n *Network) isWitness(id TargetID) bool {
@@ -363,7 +360,7 @@ func (n *Network) service(u UplinkIndex, addr netip.Addr, check string) Service 
 // addressService returns the service for addr, in an RRset that is steered by address. The ID depends only on addr and
 // on the check's request. So names with the same address and request share one probe.
 func (n *Network) addressService(addr netip.Addr, check string) Service {
-	id := hashToID(sha256.Sum256([]byte("address\x00" + addr.String() + "\x00" + n.requestOf(check))))
+	id := hashID("address", addr.String(), n.requestOf(check))
 	return Service{
 		Target:    Target{ID: serviceBit | id, Uplink: n.UplinkOf(addr), Addr: addr, Check: check},
 		byAddress: true,
@@ -386,7 +383,7 @@ func (n *Network) hostService(host, check string, least int) Service {
 }
 
 func hostID(host, request string, least int) TargetID {
-	return serviceBit | hashToID(sha256.Sum256(fmt.Appendf(nil, "host\x00%s\x00%s\x00%d", host, request, least)))
+	return serviceBit | hashID("host", host, request, strconv.Itoa(least))
 }
 
 // HostID returns the key in Facts.Flaws for a fallback host. Such a host has no service, and so no other ID.
@@ -395,7 +392,7 @@ func HostID(host string) TargetID { return hostID(host, "", 0) }
 // ProbeOf returns the target for probing addr, an address of the host s. Hosts with the same address and check share
 // this target.
 func (n *Network) ProbeOf(s Service, addr netip.Addr) Target {
-	id := hashToID(sha256.Sum256([]byte("of a host\x00" + addr.String() + "\x00" + s.Check)))
+	id := hashID("of a host", addr.String(), s.Check)
 	return Target{ID: serviceBit | id, Uplink: NoUplink, Addr: addr, Check: s.Check}
 }
 

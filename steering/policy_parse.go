@@ -33,7 +33,7 @@ type policyParser struct {
 	unknownColos []string // if there is no network: the colos that the policy names, in order of first mention
 	seen         map[string]bool
 	last         string      // the setting that was parsed last
-	coloList     []ColoIndex // colos in order=, colos= or not=; checkFields allows only one of these
+	coloList     []ColoIndex // colos in order=, colos=, not= or weight=; only one of these can list colos
 	coloWeights  map[ColoIndex]float64
 	check        *urlCheck // the fields of a check= URL
 }
@@ -337,33 +337,23 @@ func (p *policyParser) worksWithoutColos(configured bool) (bool, error) {
 func (p *policyParser) bind() {
 	if p.Kind == PolicyWeighted {
 		p.weighAddresses()
+		p.coloList = slices.Collect(maps.Keys(p.coloWeights))
 	}
 
 	all := len(p.network.colos) + len(p.named)
-	use := func(list []ColoIndex) {
-		p.uses = make([]bool, all)
-		for _, c := range list {
-			p.uses[c] = true
+	if p.coloList != nil {
+		p.uses = slices.Repeat([]bool{p.seen["not"]}, all)
+		for _, c := range p.coloList {
+			p.uses[c] = !p.seen["not"]
 		}
 	}
 
-	switch {
-	case p.seen["order"]:
-		use(p.coloList)
+	if p.seen["order"] {
 		p.lists = slices.Insert(p.lists, 0, p.addressesOf(p.coloList))
 		p.rank = make([]uint16, all)
 		for i, c := range p.coloList {
 			p.rank[c] = uint16(i)
 		}
-	case p.seen["colos"]:
-		use(p.coloList)
-	case p.seen["not"]:
-		use(p.coloList)
-		for c := range p.uses {
-			p.uses[c] = !p.uses[c]
-		}
-	case p.Kind == PolicyWeighted:
-		use(slices.Collect(maps.Keys(p.coloWeights)))
 	}
 
 	p.listed = p.uses != nil && !p.seen["not"]
@@ -379,9 +369,9 @@ func (p *policyParser) bind() {
 		}
 
 		if c < p.colos {
-			p.salt[c] = saltOf(p.network.colos[c].Name)
+			p.salt[c] = hashText(p.network.colos[c].Name)
 		} else {
-			p.salt[c] = saltOf(p.serverName(p.named[c-p.colos]))
+			p.salt[c] = hashText(p.serverName(p.named[c-p.colos]))
 		}
 	}
 }
@@ -395,7 +385,8 @@ func (p *policyParser) weighAddresses() {
 	}
 }
 
-func saltOf(name string) uint64 {
+// hashText returns a hash that is the same on all nodes and in all releases.
+func hashText(name string) uint64 {
 	sum := sha256.Sum256([]byte(name))
 	return binary.BigEndian.Uint64(sum[:])
 }

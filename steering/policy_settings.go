@@ -492,8 +492,9 @@ func (p *policyParser) findColo(name string) (ColoIndex, error) {
 	if err := checkName("colo", name); err != nil {
 		return 0, err
 	}
-	if p.sources != nil {
-		return p.findSource(name)
+	if p.sources != nil { // a source that is not a colo
+		p.sources.listed = util.AppendNew(p.sources.listed, name)
+		return p.indexOf(endpoint{source: name}), CheckSource(name)
 	}
 	if len(p.network.colos) == 0 {
 		p.unknownColos = util.AppendNew(p.unknownColos, name)

@@ -35,12 +35,6 @@ func ParseSourcePolicy(text string, n *Network, given []Given) (*Policy, error) 
 	return parsePolicy(cmp.Or(text, steerVersion), n, &sourcing{of: map[endpoint]givenBy{}}, given)
 }
 
-// findSource returns the ColoIndex of a source that the policy names, and that is not a colo.
-func (p *policyParser) findSource(name string) (ColoIndex, error) {
-	p.sources.listed = util.AppendNew(p.sources.listed, name)
-	return p.indexOf(endpoint{source: name}), CheckSource(name)
-}
-
 // bindSources is bind for a name with sources. A target that several sources gave, such as a balancer in front of
 // them, ranks like the source that the policy prefers. It belongs to no source, so no drain of a source removes it.
 func (p *policyParser) bindSources(given []Given) {
