@@ -124,7 +124,8 @@ func (c *Chain) AwaitMoved(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, homeTime)
 	defer cancel()
 	for range util.NowAndEvery(ctx, 20*time.Millisecond) {
-		if !slices.ContainsFunc(c.Cluster.Members(), isAwaited) {
+		// A move that arrives while the chain runs is in the records at once, but in lastResort only after the next run.
+		if c.Records.State().SameHomes(c.Current().moves) && !slices.ContainsFunc(c.Cluster.Members(), isAwaited) {
 			return
 		}
 	}
