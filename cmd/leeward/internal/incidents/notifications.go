@@ -242,7 +242,8 @@ func (r *Recorder) isMirror(i *incident.Incident, target string) bool {
 		return false
 	}
 
-	first := &i.Events[0]
+	hasReason := func(e incident.Event) bool { return e.Reason != "" } // a colo has it in the events of its uplinks
+	first := &i.Events[max(slices.IndexFunc(i.Events, hasReason), 0)]
 	doubtful := strings.Contains(first.Reason, steering.OneNode) || first.Heard > 1 && 2*first.Heard <= r.contact().all
 	return doubtful && slices.ContainsFunc(r.Log().Incidents, func(outage incident.Incident) bool {
 		blames := func(e incident.Event) bool {
