@@ -341,7 +341,7 @@ func (p *policyParser) bind() {
 	}
 
 	all := len(p.network.colos) + len(p.named)
-	if p.coloList != nil {
+	if p.coloList != nil || p.Kind == PolicyWeighted {
 		p.uses = slices.Repeat([]bool{p.seen["not"]}, all)
 		for _, c := range p.coloList {
 			p.uses[c] = !p.seen["not"]
