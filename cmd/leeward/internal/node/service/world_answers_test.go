@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"testing/synctest"
 	"time"
 
@@ -105,7 +106,15 @@ func (s *setup) visit(node *Service, before [len(visitors)]visitor, overIPv6 boo
 			name, client = [2][]byte{forwarded(name[0], client), forwarded(name[1], client)}, addrsOf(resolverHost)[1]
 		}
 
-		g.a, g.aaaa = addressesIn(node, name[0], client), addressesIn(node, name[1], client)
+		var both sync.WaitGroup // like a browser, it does not wait for one answer before it asks for the other
+		if ask := func() { g.aaaa = addressesIn(node, name[1], client) }; node.View().Waits {
+			both.Go(ask)
+		} else {
+			ask()
+		}
+		g.a = addressesIn(node, name[0], client)
+		both.Wait()
+
 		g.servers = serversOf(g.a...)
 		for draws := 0; s.policy == "weighted" && g.servers != before[i].servers && draws < mostDraws; draws++ {
 			g.servers |= serversOf(addressesIn(node, name[0], client)...)

@@ -188,8 +188,10 @@ func (r *referee) checkPlan(d *drainState, host string) {
 		}
 
 	case skipped && d.skippedAt == 0:
-		if d.skippedAt = r.now(); slices.ContainsFunc(others, staysHealthy) {
-			r.fail(promise, "the drain of %s is skipped, although another server is healthy", d.on)
+		d.skippedAt = r.now()
+		for _, other := range util.Filter(others, staysHealthy) {
+			excuse := r.looks[host].suspects[other].excuse(r.now()) // in a twin, it has failed
+			r.failUnless(excuse, promise, "the drain of %s is skipped, although server %s is healthy", d.on, other)
 		}
 
 	case skipped && !d.begun && r.now()-max(d.skippedAt, r.mutedAt) > afterPartial:
