@@ -164,11 +164,16 @@ func (r *Report) decide(names dnsserver.NameGroup) group {
 	if main == nil {
 		main = names.AAAA
 	}
-	if g.absent = append(r.absent(g.A), r.absent(g.AAAA)...); g.absent == nil && g.Health.HasColo() {
-		if r.facts.View.Verdicts.Blind && slices.ContainsFunc(r.targets(main), r.unreached) {
-			g.level, g.state = api.EffectAtRisk, mayBeDown
-			g.absent = util.Map(r.targets(main), func(t target) target { t.avoided = true; return t })
-		}
+
+	g.absent = append(r.absent(g.A), r.absent(g.AAAA)...)
+	untested := func(t target) bool { return t.healthy() && r.unreached(t) }
+	switch {
+	case !g.Health.HasColo(), slices.ContainsFunc(g.absent, target.failed):
+	case r.facts.View.Verdicts.Blind && slices.ContainsFunc(r.targets(main), untested):
+		g.level, g.state = api.EffectAtRisk, mayBeDown
+		g.absent = util.Map(r.targets(main), func(t target) target { t.avoided = true; return t })
+		return g
+	case g.absent == nil:
 		return g
 	}
 
