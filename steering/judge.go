@@ -317,6 +317,9 @@ func sortByObserver(list []Counted) {
 func (v *Verdicts) judgeWithHistory(u UplinkIndex, targets []Target, b *ballot, before *Verdict, f *Facts) Verdict {
 	verdict, found := v.measure(u, targets, b.votes, before, f)
 	last, upgraded := cmp.Or(before, &v.outside), u == NoUplink || f.Upgraded
+	if upgraded {
+		verdict.cuts = last.cuts.next(&verdict, last, f)
+	}
 	verdict.limitChanges(last, upgraded && v.excusesChanges(last.changes.withinWindow(f.Now), verdict.Votes), f.Now)
 	verdict.carryOver(last, v.Alone == "", upgraded, f.Now)
 	if len(targets) == 0 || targets[0].ID&serviceBit == 0 {

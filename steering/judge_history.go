@@ -176,21 +176,43 @@ func (v *Verdict) carryOver(before *Verdict, connected, upgraded bool, now time.
 	}
 }
 
+// cutCount counts how often in a row a target fell silent together with the other nodes, while clients still reached
+// this node. The others overrule each such failure when they are heard again, so no recovery delay grows.
+type cutCount struct {
+	times int
+	last  time.Time
+}
+
+// next returns the count after a new verdict. Half a minute without a cut ends the row.
+func (c cutCount) next(v, before *Verdict, f *Facts) cutCount {
+	if f.Now.Sub(c.last).Abs() > changeWindow/2 {
+		c = cutCount{}
+	}
+	if v.Silent() && !v.Recovering() && f.Asked != [2]time.Time{} {
+		if c.last = f.Now; before.Measured != Down {
+			c.times++
+		}
+	}
+	return c
+}
+
 // limitChanges keeps a verdict from changing too often. Unknown counts as up.
 //
 //	the measured state is               recent changes               the verdict is
 //	as good as the last one, or worse   any number                   as measured
+//	better than the last one            three cuts (cutCount)        as before
 //	up                                  excused (excusesChanges)     as measured
-//	lossy, and the last one was down    more than two                as before: it only fails a little less
+//	lossy, and the last one was down    over two, or a second fall   as before: it only fails a little less
 //	better than the last one            fewer than maxChanges-2      as measured
 //	better than the last one            maxChanges-2 or more         as before
 func (v *Verdict) limitChanges(before *Verdict, excused bool, now time.Time) {
 	v.changes = before.changes.withinWindow(now)
 	was, is := max(before.Measured, Up), max(v.Measured, Up)
+	flaps := len(v.changes) > 2 || slices.ContainsFunc(v.Votes, func(c Counted) bool { return c.Vote.Falls > 1 })
 
-	switch {
-	case is == was, is == Up && excused:
-	case is < was && (v.changes.mustWait() || v.Lossy && len(v.changes) > 2):
+	switch cut := v.cuts.times >= several; {
+	case is == was, is == Up && excused && !cut:
+	case is < was && (v.changes.mustWait() || v.Lossy && flaps || cut):
 		v.Measured, v.Turning = before.Measured, true
 		if v.failure == 0 && before.failure != 0 {
 			v.failure, v.Lossy = gradeRecovering, v.Measured == AtRisk

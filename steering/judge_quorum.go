@@ -485,6 +485,7 @@ func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
 // healthy, answers use the target with the best grade. The first row that fits applies:
 //
 //	the votes                                                grade
+//	may come from loss between the only two colos            hidden: the same for both, so that nobody moves
 //	all show that the latest probe has passed                recovering
 //	show that it answers only its own node                   hidden
 //	show that it works sometimes, or for some nodes          partial
@@ -502,6 +503,8 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 		reaching := util.Filter(t.counted, func(c Counted) bool { return c.Vote.State != VoteDown || c.Vote.Detail == "" })
 
 		switch {
+		case t.target.ID&serviceBit == 0 && t.counted[0].Doubt != "" && !cause.answered():
+			grade = gradeHidden
 		case cause.Detail == "":
 			grade = gradeRecovering
 		case len(reaching) == 1 && reaching[0].fromItself && (cause.Silent() || cause.Detail == refused) &&

@@ -244,7 +244,7 @@ const (
 // The candidates for a bucket are the nodes that are heard, and have the same services in it. So no address is assigned
 // to a node that is silent, lacks the zone, or runs an earlier release. Rendezvous hashing chooses three candidates, if
 // possible in different colos with different upstreams. A node that is no longer chosen keeps probing until the chosen
-// nodes have votes. If an observer is doubtful and there are few services, more nodes are chosen.
+// nodes have votes. With few services, more nodes are chosen if an observer is doubtful, or all others are late.
 func (n *Network) AssignBuckets(r *Roster, f *Facts, present *[Buckets]bool) (mine [Buckets]bool) {
 	var nodes, candidates []bucketCandidate
 	for i := range f.Sheets {
@@ -261,7 +261,8 @@ func (n *Network) AssignBuckets(r *Roster, f *Facts, present *[Buckets]bool) (mi
 	}
 
 	wanted := bucketObservers
-	if f.Before != nil && f.Before.needsObservers && len(r.services) <= fewServices {
+	allLate := util.Count(nodes, func(c bucketCandidate) bool { return c.Age <= f.Stale/2 }) == 1
+	if f.Before != nil && (f.Before.needsObservers || allLate) && len(r.services) <= fewServices {
 		wanted = mostObservers
 	}
 

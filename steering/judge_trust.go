@@ -243,7 +243,7 @@ func (v *Verdicts) explain(t *Target, votes, before []Counted, f *Facts) {
 			c.doubted, c.explained = true, old.explained || old.Blind
 		case c.Vote.answered() && c.Vote.State != VoteUp:
 			v.doubtWrongAnswer(t, c, votes, f)
-		case c.Vote.Silent() && (old.explained || v.hasJustJoined()) && v.wasCutFrom(t, c.Colo, f):
+		case c.Vote.Silent() && v.isCutFrom(t, c, old.explained, f):
 			c.doubted, c.explained = true, true
 		case f.Upgraded && onLossyPath(v.network, t, c.Colo, f):
 			proved := len(v.network.witnesses) > 0
@@ -256,29 +256,33 @@ func (v *Verdicts) explain(t *Target, votes, before []Counted, f *Facts) {
 				c.Observer == v.self && !v.legacy && v.lacksVotes(votes)
 		}
 
-		// The evidence of a lossy line comes and goes with the loss, so a doubt outlasts it for a moment.
+		// The evidence of a lossy line comes and goes, and votes rise one by one. So a doubt lasts a moment longer.
 		if c.doubted {
 			c.doubtedAt = v.now
-		} else if c.Vote.isLosing() && !old.Blind && v.now.Sub(old.doubtedAt).Abs() < time.Second {
+		} else if since := v.now.Sub(old.doubtedAt).Abs(); !old.Blind && since < time.Second &&
+			(c.Vote.isLosing() || since < tieDelay && c.Vote.Silent() && v.now.Sub(c.Vote.fell(v.now)) > f.Stale) {
 			c.doubted, c.explained, c.Doubt, c.doubtedAt = true, old.explained, old.Doubt, old.doubtedAt
 		}
 	}
 }
 
-// wasCutFrom reports whether t is in this node's colo, and the only other colo is still down because they were apart.
-// Then what the other colo has seen of t meanwhile is no news.
-func (v *Verdicts) wasCutFrom(t *Target, other string, f *Facts) bool {
+// isCutFrom reports whether t is in this node's colo, and the only other colo misses it because the two are apart. That
+// is so while the other colo is still down after a cut. Without witnesses, it is also so when a cut begins.
+func (v *Verdicts) isCutFrom(t *Target, c *Counted, wasExplained bool, f *Facts) bool {
 	n := v.network
-	if len(n.colos) != 2 || n.ColoName(t.Uplink) != f.Self.Colo || other == f.Self.Colo || f.Before == nil ||
-		v.now.Sub(v.reconnected) >= sameTrouble {
+	if len(n.colos) != 2 || n.ColoName(t.Uplink) != f.Self.Colo || c.Colo == f.Self.Colo || f.Before == nil {
 		return false
 	}
 
-	own := slices.IndexFunc(f.Sheets, func(h Heard) bool { return h.Sheet.Observer == v.self })
+	ends := v.hasJustJoined() || wasExplained && v.now.Sub(v.reconnected) < sameTrouble
+	begins := len(n.witnesses) == 0 && c.Vote.State == VoteDown &&
+		v.now.Sub(c.Vote.Since) < f.Stale && !f.Before.IsDown(n, t.ID)
+	own := slices.IndexFunc(f.Sheets, func(h Heard) bool { return h.Sheet.Observer == v.self && h.Losses != nil })
 	return own >= 0 && slices.ContainsFunc(f.Sheets[own].Sheet.Votes, func(vote Vote) bool {
 		target, known := n.Target(vote.Target)
-		return known && n.ColoName(target.Uplink) == other && vote.State == VoteDown && !vote.answered() &&
-			vote.Since.Before(v.reconnected)
+		fails := vote.isLost() || !c.Vote.isDead(v.now) && f.Sheets[own].Losses.lossOf(vote.Target).Recent.Failed > 0
+		return known && n.ColoName(target.Uplink) == c.Colo && fails &&
+			(begins && v.now.Sub(vote.fell(v.now)) < f.Stale || ends && vote.fell(v.now).Before(v.reconnected))
 	})
 }
 
@@ -331,7 +335,7 @@ func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *F
 // first row that fits applies:
 //
 //	the node finds                                                                   its vote is
-//	loss that was doubted, and heartbeats get lost, too                              still doubted
+//	loss that was doubted, and heartbeats get lost, or the checks differ             still doubted
 //	silence, as at the same time at a host that another node reaches from outside    doubted
 //	silence, and the way back works, or fell at another time, or host is doubtful    trusted
 //	complete silence, both ways                                                      trusted: both ports may be closed
@@ -357,9 +361,10 @@ func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Count
 	c.doubted = outvoted && c.isOutside() && !f.Before.OfService(t.ID).DownBefore(c.Vote.Since.Add(-sameTrouble)) &&
 		util.Count(votes, func(c Counted) bool { return !c.Vote.answered() }) <= 2
 
-	switch back, mutual := own.accusers[host]; {
-	case c.Vote.isLosing() && old.Doubt != "" && (other.deaf || !f.heard(host, f.Stale/2)) &&
-		f.heard(host, sameTrouble):
+	back, mutual := own.accusers[host]
+	isEdited := !mutual && !other.doubtful && len(v.unread) == 0 && f.checksDiffer(v.index.roster, t.ID)
+	switch isHidden := isEdited || other.deaf || !f.heard(host, f.Stale/2); {
+	case c.Vote.isLosing() && old.Doubt != "" && isHidden && f.heard(host, sameTrouble):
 		c.doubted, c.explained, c.Doubt = true, true, old.Doubt
 	case !mutual || other.doubtful:
 	case c.Vote.Silent() && !(back.answered() && other.clean) && (back.answered() || !v.hasJustJoined()) &&

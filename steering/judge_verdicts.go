@@ -72,6 +72,7 @@ type Verdict struct {
 	undrained     time.Time   // recent end of a drain: no earlier ramp of another verdict sends clients here
 	measuredSince time.Time   // last change of Measured
 	changes       changeTimes // recent changes of Measured
+	cuts          cutCount
 	lastConnected pastVerdict // last verdict that this node made while connected
 
 	confirmed     map[TargetID]time.Time // by target: when a full quorum last found it down
