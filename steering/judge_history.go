@@ -218,7 +218,7 @@ func (v *Verdict) limitChanges(before *Verdict, excused bool, now time.Time) {
 			v.failure, v.Lossy = gradeRecovering, v.Measured == AtRisk
 		}
 
-		v.Reason = fmt.Sprintf("kept: changed %s in a minute; %s", util.Plural(len(v.changes), "time"), v.Reason)
+		v.Reason = "kept: changed too often; " + v.Reason
 		if strings.Contains(before.Reason, OneNode) && !strings.Contains(v.Reason, OneNode) {
 			v.Reason += "; " + OneNode
 		}

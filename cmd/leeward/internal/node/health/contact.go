@@ -106,7 +106,8 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 		}
 	}
 
-	blind := m.Verdicts() != nil && m.Verdicts().Blind || c.ownLink && m.Awaited() // an edit removes all votes
+	// An edit of a check removes the votes that have shown the node to be blind.
+	blind := m.Verdicts() != nil && m.Verdicts().Blind || c.ownLink && m.Awaited()
 	hears := silence <= lateBeat || !m.in.Config.Cluster.HasPeers() && !blind // a single node has only its probes
 	m.hasHeard = m.hasHeard || hears
 	lostAgain := !hears && !c.first.IsZero() && !c.cutOff && now.Sub(c.last) > lateBeat && m.traffic.stoppedAt(now)
