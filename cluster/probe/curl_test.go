@@ -171,7 +171,7 @@ func TestTLSLikeCurl(t *testing.T) {
 		{"no close_notify and no length*", &tls.Config{}, "HTTP/1.1 200 OK||well", "passed"},
 		{"optional client certificate", &tls.Config{ClientAuth: tls.RequestClientCert}, whole, "passed"},
 		{"the same in TLS 1.2", &tls.Config{ClientAuth: tls.RequestClientCert, MaxVersion: tls.VersionTLS12}, whole, "passed"},
-		{"required client certificate", &tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12}, whole, "tls: handshake failure"},
+		{"required client certificate", &tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12}, whole, "the server requires a client certificate"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			at := serveTLS(t, c.config, func(conn *tls.Conn) {

@@ -106,9 +106,15 @@ func (h *httpCheck) send(ctx context.Context, addr netip.Addr, request []byte, q
 
 	exchange, unnegotiated := exchangeHTTP1, false
 	if h.check.Type == steering.CheckHTTPS {
-		secure := tls.Client(conn, h.tlsConfig(addr, q))
+		config, asked := h.tlsConfig(addr, q), false
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			asked = true
+			return &tls.Certificate{}, nil
+		}
+
+		secure := tls.Client(conn, config)
 		if err := secure.Handshake(); err != nil { // limited by the connection's deadline
-			return handshakeFailure{handshakeError(err)}
+			return handshakeFailure{handshakeError(err, asked)}
 		}
 
 		state := secure.ConnectionState()
@@ -144,6 +150,7 @@ func (h *httpCheck) tlsConfig(addr netip.Addr, q quirks) *tls.Config {
 		ServerName:         withoutPort(h.host(addr)),
 		InsecureSkipVerify: !h.check.Verify,
 		RootCAs:            h.roots,
+		CipherSuites:       ciphers(),
 		NextProtos:         []string{"http/1.1"},
 		Renegotiation:      tls.RenegotiateFreelyAsClient, // some servers renegotiate to request a client certificate
 
@@ -155,9 +162,6 @@ func (h *httpCheck) tlsConfig(addr netip.Addr, q quirks) *tls.Config {
 	}
 	if q.http2 {
 		config.NextProtos = []string{"h2", "http/1.1"}
-	}
-	if len(h.check.Headers) == 0 {
-		config.CipherSuites = ciphers()
 	}
 
 	return config
@@ -174,19 +178,29 @@ func inOwnWords(err error, instead detailError) error {
 	return instead
 }
 
-// handshakeError says why a TLS handshake has failed, without any text of the certificate.
-func handshakeError(err error) error {
+// handshakeError says why a TLS handshake has failed, without any text of the certificate. asked means that the
+// server has asked for a client certificate.
+func handshakeError(err error, asked bool) error {
 	if problem, _, _ := strings.Cut(certificateProblem(err, time.Now()), ":"); problem != "" {
 		return detailError(problem)
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return detailError("invalid certificate")
 	}
+
+	switch refused := isAlert(err, "remote error: tls: handshake failure"); {
+	case asked && (refused || isAlert(err, "remote error: tls: bad certificate")):
+		return detailError("the server requires a client certificate")
+	case refused: // the alert does not say which
+		return detailError("no TLS cipher in common, or no certificate for this name")
+	case strings.HasPrefix(err.Error(), "tls: server selected unsupported protocol version"):
+		return detailError("tls: protocol version not supported") // like the alert of other old servers
+	}
 	return inOwnWords(err, "TLS handshake failed")
 }
 
 // ciphers returns the TLS 1.2 cipher suites that browsers and curl accept. By default, Go disables the suites without
-// forward secrecy. They are safe here, because a check without headers sends no secrets.
+// forward secrecy. It offers them last, so they serve where a server has no others.
 func ciphers() (list []uint16) {
 	for _, c := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
 		if strings.Contains(c.Name, "_AES_") || strings.Contains(c.Name, "_CHACHA20_") {

@@ -9,6 +9,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"io"
 	"math/big"
 	"net"
 	"net/http"
@@ -133,7 +134,7 @@ func TestHTTPSAcceptsWhatBrowsersDo(t *testing.T) {
 		{"RSA key exchange with GCM", old, tls.TLS_RSA_WITH_AES_256_GCM_SHA384, "passed"},
 		{"RSA key exchange with CBC", old, tls.TLS_RSA_WITH_AES_128_CBC_SHA, "passed"},
 		{"CBC with SHA-256", old, tls.TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256, "passed"},
-		{"RC4, which no browser accepts", old, tls.TLS_RSA_WITH_RC4_128_SHA, "tls: handshake failure"},
+		{"RC4, which no browser accepts", old, tls.TLS_RSA_WITH_RC4_128_SHA, "no TLS cipher in common, or no certificate for this name"},
 		{"a malformed certificate", malformed, 0, "malformed certificate"},
 	} {
 		for _, verify := range []bool{true, false} {
@@ -148,6 +149,9 @@ func TestHTTPSAcceptsWhatBrowsersDo(t *testing.T) {
 			h, err := newHTTPCheck(withDefaults(steering.Check{Type: steering.CheckHTTPS, Port: at.Port(), Verify: verify}), &dialer{})
 			if err != nil {
 				t.Fatal(err)
+			}
+			if verify {
+				h.check.Headers = []string{"X-Probe: dns"}
 			}
 			h.roots = x509.NewCertPool()
 			if leaf, err := x509.ParseCertificate(tt.certificate.Certificate[0]); err == nil {
@@ -182,6 +186,74 @@ func TestHTTPSSaysWhyTLSFailed(t *testing.T) {
 	}
 	a, addr = checkOf(t, steering.Check{Type: steering.CheckHTTPS}, site(t, "127.0.0.1", http.NotFound))
 	if got := try(t, a, addr, longTimeout); got != "not a TLS server" {
+		t.Error(got)
+	}
+}
+
+func TestHTTPSNamesFaultOfCertificate(t *testing.T) {
+	now := time.Now()
+	root, roots := newCertificate(t, now.Add(-time.Hour), now.Add(time.Hour))
+	key := root.PrivateKey.(*ecdsa.PrivateKey)
+	issue := func(c *x509.Certificate, by pkix.Name) []byte {
+		der, err := x509.CreateCertificate(rand.Reader, c, &x509.Certificate{Subject: by}, key.Public(), key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return der
+	}
+
+	type cert = *x509.Certificate
+	for want, spoil := range map[string]func(leaf, issuer cert){
+		"passed": func(_, _ cert) {},
+		"certificate has no subject alternative name": func(c, _ cert) { c.DNSNames = nil },
+		"certificate is for another name":             func(c, _ cert) { c.DNSNames = []string{"example.net"} },
+		"certificate has expired":                     func(c, _ cert) { c.NotAfter = now.Add(-time.Hour) },
+		"certificate of an issuer has expired":        func(_, c cert) { c.NotAfter = now.Add(-time.Hour) },
+		"certificate is signed with SHA-1 or MD5":     func(c, _ cert) { c.SignatureAlgorithm = x509.ECDSAWithSHA1 },
+		"the issuer may not sign this certificate":    func(_, c cert) { c.PermittedDNSDomains = []string{"net"} },
+		"the certificate is not for servers": func(c, _ cert) {
+			c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+		},
+		"the certificate has an unknown critical extension": func(c, _ cert) {
+			c.ExtraExtensions = []pkix.Extension{{Id: []int{1, 2, 3}, Critical: true}}
+		},
+	} {
+		const name = "www.example.com"
+		end := now.Add(time.Hour)
+		leaf := &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}, NotAfter: end}
+		issuer := &x509.Certificate{Subject: pkix.Name{CommonName: "issuer"}, NotAfter: end,
+			IsCA: true, BasicConstraintsValid: true}
+		spoil(leaf, issuer)
+
+		chain := [][]byte{issue(leaf, issuer.Subject), issue(issuer, pkix.Name{CommonName: "probe test"})}
+		s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		s.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}}}
+		s.Config.ErrorLog = discardLog()
+		s.StartTLS()
+
+		at := netip.MustParseAddrPort(s.Listener.Addr().String())
+		check := steering.Check{Type: steering.CheckHTTPS, Port: at.Port(), Host: name, Verify: true}
+		h, err := newHTTPCheck(withDefaults(check), &dialer{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		h.roots = roots
+		if got := try(t, h.run, at.Addr(), longTimeout); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+		s.Close()
+	}
+}
+
+// An old server sends no alert, but answers with its own version.
+func TestHTTPSNamesOldVersion(t *testing.T) {
+	at := serve(t, "127.0.0.1", func(c net.Conn) {
+		hello := append([]byte{22, 3, 1, 0, 42, 2, 0, 0, 38, 3, 1}, make([]byte, 36)...) // RFC 2246, section 7.4.1.3
+		_, _ = c.Write(hello)
+		_, _ = io.Copy(io.Discard, c)
+	})
+	a, addr := checkOf(t, steering.Check{Type: steering.CheckHTTPS}, at)
+	if got := try(t, a, addr, longTimeout); got != "tls: protocol version not supported" {
 		t.Error(got)
 	}
 }

@@ -126,13 +126,31 @@ func certificateProblem(err error, now time.Time) string {
 	var authority x509.UnknownAuthorityError
 	var name x509.HostnameError
 	var record tls.RecordHeaderError
+	var chain *tls.CertificateVerificationError
+	whose := "certificate"
+	if errors.As(err, &invalid) && errors.As(err, &chain) && len(chain.UnverifiedCertificates) > 0 &&
+		!invalid.Cert.Equal(chain.UnverifiedCertificates[0]) {
+		whose += " of an issuer"
+	}
+
+	// The judge suspects the node's own clock or authorities if a text begins with "certificate".
 	switch {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && now.Before(invalid.Cert.NotBefore):
-		return "certificate is not valid yet"
+		return whose + " is not valid yet"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return "certificate has expired"
+		return whose + " has expired"
+	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
+		return "the certificate is not for servers"
+	case errors.As(err, &invalid):
+		return "the issuer may not sign this certificate"
+	case errors.Is(err, x509.UnhandledCriticalExtension{}):
+		return "the certificate has an unknown critical extension"
+	case errors.As(err, &authority) && strings.Contains(err.Error(), "insecure algorithm"):
+		return "certificate is signed with SHA-1 or MD5"
 	case errors.As(err, &authority):
 		return "certificate from an unknown authority"
+	case errors.As(err, &name) && len(name.Certificate.DNSNames)+len(name.Certificate.IPAddresses) == 0:
+		return "certificate has no subject alternative name"
 	case errors.As(err, &name):
 		return "certificate is for another name"
 	case errors.As(err, &record):
