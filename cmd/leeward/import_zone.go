@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -53,7 +52,7 @@ The result is one zone file, which is printed; --out writes it as zones/NAME.zon
 
 // readHosterFile reads an export. Its zone is origin, the one that it names, or that of its file name.
 func readHosterFile(path, origin string, outside bool) (*hoster.Zone, error) {
-	data, err := os.ReadFile(path)
+	data, err := hoster.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}

@@ -1,20 +1,21 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
-	"os"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
 
-	"leeward/cmd/leeward/internal/tools/migrate"
 	"leeward/cmd/leeward/internal/tools/migrate/hoster"
 	"leeward/zones"
 )
 
-// readExport reads a hoster's export, and leaves out the records that init writes itself.
+// readExport reads a hoster's export, leaves out the records that init writes itself, and reports what that means for
+// the others.
 func (s setup) readExport(file string) (*hoster.Zone, error) {
 	if s.keepsHoster() {
 		return nil, fmt.Errorf("--from moves a whole domain: give %s, or add --domain %s", s.domain, s.name)
@@ -24,7 +25,7 @@ func (s setup) readExport(file string) (*hoster.Zone, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err := os.ReadFile(file)
+	data, err := hoster.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
@@ -33,25 +34,20 @@ func (s setup) readExport(file string) (*hoster.Zone, error) {
 		return nil, err
 	}
 
-	note := func(lost bool, format string, args ...any) {
-		z.Changes = append(z.Changes,
-			hoster.Change{At: migrate.Place{File: file}, Text: fmt.Sprintf(format, args...), Lost: lost})
-	}
+	move := newSiteMove(s, z)
 	z.Records = slices.DeleteFunc(z.Records, func(r hoster.Record) bool {
-		if !s.replaces(r.Record) {
-			return false
+		label := fmt.Sprintf("%s %s %s", r.Owner.Bare(), zones.TypeName(r.Type), r.Data())
+		if s.replaces(r.Record) {
+			z.Changes = append(z.Changes, hoster.Change{At: r.At, Lost: !s.leadsToHosts(r.Record),
+				Text: "replaced " + label + ": the name now leads to your servers"})
+			return true
 		}
-		note(!s.leadsToHosts(r.Record), "replaced %s %s %s: the name now leads to your servers",
-			r.Owner.Bare(), zones.TypeName(r.Type), r.Data())
-		return true
-	})
 
-	for _, r := range z.Records {
-		if r.Type == dns.TypeMX && s.leadsToSite(z, zones.Name(r.RData[2:])) {
-			note(true, "the MX of %s leads to the web site, so mail would go to your web servers, and fail over with "+
-				"them: point it to a name with the address of the mail server", r.Owner.Bare())
+		if effect := move.effectOn(r.Record); effect != "" {
+			z.Changes = append(z.Changes, hoster.Change{At: r.At, Lost: true, Text: label + ": " + effect})
 		}
-	}
+		return false
+	})
 	return z, nil
 }
 
@@ -80,10 +76,158 @@ func (s setup) leadsToHosts(r zones.Record) bool {
 	return err == nil && slices.Contains(s.addresses(), a)
 }
 
-// leadsToSite reports whether a name is the web site, or an alias of it.
-func (s setup) leadsToSite(z *hoster.Zone, name zones.Name) bool {
-	return s.isSite(name) || slices.ContainsFunc(z.Records, func(r hoster.Record) bool {
-		return r.Owner.Lower() == name.Lower() && r.Type == dns.TypeCNAME && s.isSite(zones.Name(r.RData))
+// siteMove follows the records of an export to the addresses that init changes. Names are in lower case.
+type siteMove struct {
+	setup
+	names           map[zones.Name]bool       // all of the export, with their ancestors
+	aliases, dnames map[zones.Name]zones.Name // targets by owner
+	oldAddresses    map[string]bool           // those that the site loses
+	oldNames        map[zones.Name]bool       // names with such an address, and outside names that had the site
+	movedMail       map[zones.Name]bool       // owners of an MX whose target gets other addresses
+}
+
+func newSiteMove(s setup, z *hoster.Zone) *siteMove {
+	m := &siteMove{
+		setup: s, names: map[zones.Name]bool{zones.Root: true},
+		aliases: map[zones.Name]zones.Name{}, dnames: map[zones.Name]zones.Name{},
+		oldAddresses: map[string]bool{}, oldNames: map[zones.Name]bool{}, movedMail: map[zones.Name]bool{},
+	}
+	for _, r := range z.Records {
+		for name := r.Owner.Lower(); !m.names[name]; name = name[1+name[0]:] {
+			m.names[name] = true
+		}
+		switch r.Type {
+		case dns.TypeCNAME, zones.TypeALIAS:
+			m.aliases[r.Owner.Lower()] = hostIn(r.Record)
+		case dns.TypeDNAME:
+			m.dnames[r.Owner.Lower()] = hostIn(r.Record)
+		}
+	}
+
+	never := func(zones.Name) bool { return false }
+	site := []zones.Name{m.follow(z.Origin, never), m.follow(zones.HostName("www."+s.name), never)}
+	for _, name := range site {
+		m.oldNames[name] = name != zones.Root && !name.Within(z.Origin)
+	}
+	for _, r := range z.Records {
+		isAddress := r.Type == dns.TypeA || r.Type == dns.TypeAAAA
+		if isAddress && slices.Contains(site, r.Owner.Lower()) && !s.leadsToHosts(r.Record) {
+			m.oldAddresses[r.Data()] = true
+		}
+	}
+	for _, r := range z.Records {
+		if m.oldAddresses[r.Data()] {
+			m.oldNames[r.Owner.Lower()] = true
+		} else if r.Type == dns.TypeMX && m.moves(m.follow(hostIn(r.Record), m.moves)) {
+			m.movedMail[r.Owner.Lower()] = true
+		}
+	}
+	return m
+}
+
+// moves reports whether init writes the addresses of a name.
+func (m *siteMove) moves(name zones.Name) bool {
+	return m.replaces(zones.Record{Owner: name, Type: dns.TypeA})
+}
+
+// follow follows aliases, DNAMEs and wildcards, up to the name that has the addresses or one that stop accepts.
+func (m *siteMove) follow(name zones.Name, stop func(zones.Name) bool) zones.Name {
+	for range 32 { // ends a loop
+		encloser := name
+		for !m.names[encloser] {
+			encloser = encloser[1+encloser[0]:]
+		}
+
+		next := m.aliases[name]
+		if target := m.dnames[encloser]; name != encloser && target != "" {
+			next = name[:len(name)-len(encloser)] + target
+		} else if name != encloser && m.names["\x01*"+encloser] {
+			next = "\x01*" + encloser
+		}
+		if next == "" || len(next) > 255 || stop(name) {
+			break
+		}
+		name = next
+	}
+	return name
+}
+
+// hostIn returns the name whose addresses the clients of a record look up, or the root.
+func hostIn(r zones.Record) zones.Name {
+	switch r.Type {
+	case dns.TypeCNAME, zones.TypeALIAS, dns.TypeDNAME, dns.TypeNS:
+		return zones.Name(r.RData).Lower()
+	case dns.TypeMX, dns.TypeAFSDB, dns.TypeKX, dns.TypeRT:
+		return zones.Name(r.RData[2:]).Lower()
+	case dns.TypeSRV:
+		return zones.Name(r.RData[6:]).Lower()
+	case dns.TypeSVCB, dns.TypeHTTPS:
+		if r.RData[2] == 0 { // RFC 9460 section 2.5.2
+			return r.Owner.Lower()
+		}
+		return zones.Name(r.RData[2 : len(r.RData)-len(zones.ParamsOf([]byte(r.RData)))]).Lower()
+	}
+	return zones.Root
+}
+
+// effectOn says what the move means for a record that stays, or returns "".
+func (m *siteMove) effectOn(r zones.Record) string {
+	end := m.follow(hostIn(r), m.moves)
+	isWeb := r.Type == dns.TypeHTTPS && m.isSite(r.Owner)
+	switch {
+	case m.hasStaleHint(r, m.moves(end)):
+		return "an address hint still leads to the old host: remove the hints, or list your servers"
+	case isWeb && m.isSite(end):
+		return ""
+	case isWeb:
+		return "sends browsers to another host, past the failover: remove it, or make . its target"
+	case m.isSite(end):
+		return "leads to the web site, so it now goes to your web servers, and fails over with them: " +
+			"for mail, or another service that they lack, use the address of its server, or a name with that address"
+	case m.moves(end):
+		return "leads to " + end.Bare() + ", which is now one of your name servers: check that this is right"
+	case m.oldNames[end], m.oldAddresses[r.Data()]:
+		return "still leads to the old host of the web site: change it before you give up that host"
+	case m.changesSenders(r):
+		return "SPF finds senders by a name that now leads to your servers, so mail may be refused, " +
+			"also during a failover: add each sender with ip4: or ip6:"
+	}
+	return ""
+}
+
+// hasStaleHint reports whether a hint of SVCB or HTTPS has the old host or, if the target moves, any foreign address.
+func (m *siteMove) hasStaleHint(r zones.Record, targetMoves bool) bool {
+	if r.Type != dns.TypeSVCB && r.Type != dns.TypeHTTPS {
+		return false
+	}
+	words := strings.FieldsFunc(r.Data(), func(c rune) bool { return strings.ContainsRune(` =,"`, c) })
+	return slices.ContainsFunc(words, func(word string) bool {
+		a, err := netip.ParseAddr(word)
+		return m.oldAddresses[word] || err == nil && targetMoves && !slices.Contains(m.addresses(), a)
+	})
+}
+
+// spfLookup matches the mechanisms of SPF that compare the sender with the addresses of a name (RFC 7208 section 5).
+var spfLookup = regexp.MustCompile(`^[-+~?]?(a|mx|ptr)(?::([^/]+))?(?:/|$)`)
+
+// changesSenders reports whether a record is one of SPF, and depends on addresses that init changes.
+func (m *siteMove) changesSenders(r zones.Record) bool {
+	text, isSPF := strings.CutPrefix(strings.ToLower(strings.ReplaceAll(r.Data(), `" "`, "")), `"v=spf1 `)
+	return isSPF && slices.ContainsFunc(strings.Fields(strings.TrimSuffix(text, `"`)), func(term string) bool {
+		match := spfLookup.FindStringSubmatch(term)
+		if match == nil {
+			return false
+		}
+
+		name, err := zones.ParseOrigin(strings.ReplaceAll(cmp.Or(match[2], "%{d}"), "%{d}", r.Owner.Bare()))
+		if err != nil {
+			return false
+		}
+		end := m.follow(name.Lower(), m.moves)
+		if match[1] == "mx" {
+			return m.movedMail[name.Lower()] || m.movedMail[end]
+		}
+		return m.moves(end)
 	})
 }
 

@@ -170,7 +170,8 @@ func TestLimitOfSourcesWithHosts(t *testing.T) {
 func TestImport(t *testing.T) {
 	h := twoCustomers(t)
 	const request = `POST /v1/zones/b.alice.test/import {"text": "@ NS old.test.\n@ 1 MX 1 mx.test."`
-	h.expect("alice", request+`, "nameservers": ["new.test."]}`, 200, "NS    new.test.", "!NS    old", "is now 300")
+	h.expect("alice", request+`, "nameservers": ["new.test."]}`, 200, "NS    new.test.", "!NS    old",
+		"line 2: @ MX: TTL 1 (automatic) is now 300")
 	h.expect("alice", request+"}", 200, "NS    old.test.", "kept the NS records", "!replaced")
 	h.expect("alice", `POST /v1/zones/b.alice.test/import {"text": "@ TXT a"}`, 400, "at least one name server")
 	h.expect("alice", `POST /v1/zones/b.alice.test/import {"text": "$INCLUDE other"}`, 400, "no file can be included")

@@ -54,6 +54,9 @@ func importZone(origin zones.Name, r *http.Request) (any, error) {
 		return nil, err
 	}
 	for _, c := range z.Changes {
+		if c.At.Line > 0 {
+			c.Text = fmt.Sprintf("line %d: %s", c.At.Line, c.Text)
+		}
 		if c.Lost {
 			imported.Warnings = append(imported.Warnings, c.Text)
 		} else {

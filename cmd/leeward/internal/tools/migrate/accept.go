@@ -8,6 +8,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/lint"
@@ -25,6 +26,7 @@ func (s *Site) zoneFiles(m conversion) (files []File, refused []Note) {
 	var skipped []File
 	for _, z := range s.Zones {
 		lines, name := s.zoneLines(z, m), ZonePath(z.Origin)
+		z.Places = util.Map(lines, func(l line) Place { return l.at })
 		c := zoneCheck{zone: z, net: m.net, lines: slices.Clone(lines)}
 		if err := c.run(); err != nil {
 			s.Skip(fmt.Errorf("%w; the zone is in %s", err, name+refusedSuffix))

@@ -11,6 +11,7 @@ import (
 type Zone struct {
 	Origin string // "example.com."
 	At     Place
+	Places []Place // set by Site.Make: the source of each line of the zone file
 
 	entries []entry
 	wants   map[string]*Want    // by owner in lower case

@@ -130,7 +130,7 @@ func (c *config) zone(name, path string) error {
 	z, ttls := migrate.NewZone(origin, at), map[rrset]uint32{}
 	err = master.Read(text, path, master.Options{
 		Origin: origin, TTL: c.seconds("zones_default_ttl", 86400), Files: files, Marks: true,
-		Comment: z.Comment,
+		Comment: func(_ migrate.Place, text string) error { z.Comment(text); return nil },
 		Record:  func(r master.Record) error { return c.record(z, r, ttls) },
 	})
 	if err == nil {

@@ -9,7 +9,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"math"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -37,8 +39,7 @@ type Zone struct {
 type Record struct {
 	zones.Record
 	Comment string // without the semicolon
-
-	at migrate.Place
+	At      migrate.Place
 }
 
 // Change is a difference between the export and the records.
@@ -77,7 +78,7 @@ type Options struct {
 	Origin zones.Name     // "": the zone that the export names
 	Files  *migrate.Files // reads the files of $INCLUDE; nil: they are refused
 
-	MaxRecords int // 0: no limit
+	MaxRecords int // 0: maxRecords
 }
 
 // ErrNoOrigin means that neither the options nor the export name the zone.
@@ -87,6 +88,8 @@ const (
 	defaultTTL = 3600           // applies if the export has no TTL at all
 	unknownTTL = math.MaxUint32 // the export has not given a TTL yet
 	maxErrors  = 10
+	maxBytes   = 16 << 20
+	maxRecords = 500_000
 	meanData   = 100 // bytes for each of MaxRecords, because $GENERATE can repeat a long record
 )
 
@@ -96,10 +99,30 @@ type reader struct {
 	dotless    bool   // the hoster may write full names without the last dot
 	ovh        bool   // the hoster serves the type SPF as TXT
 	minimum    uint32 // of the SOA
-	signed     int    // number of records that the hoster's signer has made
 	read, most int    // records of the export, and their limit
 	data       int    // bytes of their data
+	hidden     int    // records in comments
 	errs       []error
+
+	servers, signed []migrate.Place // of the NS records of the apex, and of those that the hoster's signer has made
+	places          []migrate.Place // for a text that was made of JSON, the source of each line
+}
+
+// ReadFile returns the content of an export, and refuses one that is too large to convert.
+func ReadFile(path string) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+
+	data, err := io.ReadAll(io.LimitReader(file, maxBytes+1))
+	if len(data) > maxBytes {
+		return nil, fmt.Errorf("%s is larger than %d MiB, the limit for an export. A plain zone file needs no import: "+
+			"copy it to zones.directory, and run leeward check. For Route 53, use leeward import route53",
+			path, maxBytes>>20)
+	}
+	return data, err
 }
 
 // Read converts an export. A record that it does not understand is an error.
@@ -110,13 +133,13 @@ func Read(data []byte, o Options) (*Zone, error) {
 		return nil, file.Errorf("%w", err)
 	}
 
-	r := &reader{Zone: Zone{File: o.File}, minimum: defaultTTL, most: o.MaxRecords}
+	r := &reader{Zone: Zone{File: o.File}, minimum: defaultTTL, most: cmp.Or(o.MaxRecords, maxRecords)}
 	read := r.zoneFile
 	if strings.HasPrefix(strings.TrimSpace(text), "{") {
 		read = r.route53
 	}
 	if err := read(text, o); err != nil {
-		return nil, err
+		return nil, cmp.Or(otherFormat(text, file), err)
 	}
 	if r.read == 0 {
 		return nil, file.Errorf("no records")
@@ -127,14 +150,38 @@ func Read(data []byte, o Options) (*Zone, error) {
 		return cmp.Or(strings.Compare(a.At.File, b.At.File), cmp.Compare(a.At.Line, b.At.Line))
 	})
 	if r.Servers = slices.Compact(slices.Sorted(slices.Values(r.Servers))); len(r.Servers) > 0 {
-		replaced := Change{At: file, Text: "replaced the NS records: " + strings.Join(r.Servers, ", ")}
-		r.Changes = slices.Insert(r.Changes, 0, replaced)
+		replaced := fmt.Sprintf("replaced the NS records: %s (%s)", strings.Join(r.Servers, ", "), r.lines(r.servers))
+		r.Changes = slices.Insert(r.Changes, 0, Change{At: file, Text: replaced})
 	}
-	if r.signed > 0 {
+	if len(r.signed) > 0 {
 		r.lose(file, "dropped %s of the old signer: remove the DS record at the registrar, and wait for its TTL "+
-			"before you change the name servers", util.Plural(r.signed, "DNSSEC record"))
+			"before you change the name servers (%s)", util.Plural(len(r.signed), "DNSSEC record"), r.lines(r.signed))
 	}
 	return &r.Zone, nil
+}
+
+// lines lists places: "line 3, 4, included.txt:1".
+func (r *reader) lines(places []migrate.Place) string {
+	number := func(p migrate.Place) string { return strings.TrimPrefix(p.String(), r.File+":") }
+	return "line " + strings.Join(slices.Compact(util.Map(places, number)), ", ")
+}
+
+// otherFormat returns an error if the first line with content shows a format that Read does not know.
+func otherFormat(text string, at migrate.Place) error {
+	start := len(regexp.MustCompile(`^(?:\s|[;#].*)*`).FindString(text))
+	at.Line = 1 + strings.Count(text[:start], "\n")
+	for _, f := range []struct{ begins, name, more string }{
+		{`---|[-?] |[^\s{]+:\s`, "YAML", " (Google Cloud DNS: --zone-file-format, then add its ALIAS records by hand)"},
+		{`\[`, "a list in JSON", ""},
+		{`<[?!a-z]`, "XML or HTML", ""},
+		{`(resource|provider) "|terraform \{`, "a file of Terraform", ""},
+		{`[^\s{]+,|[\w",; \t]*\btype"?[,;\t]`, "a table, such as CSV", ""},
+	} {
+		if regexp.MustCompile(`(?i)^(?:` + f.begins + `)`).MatchString(text[start:]) {
+			return at.Errorf("this is %s, not a zone file: export the zone in the format of BIND%s", f.name, f.more)
+		}
+	}
+	return nil
 }
 
 var (
@@ -169,6 +216,7 @@ func (r *reader) zoneFile(text string, o Options) (err error) {
 		Files:     o.Files,
 		Generate:  true,
 		RepeatTTL: true,
+		Comment:   r.comment,
 		Record:    r.collect,
 	})
 	return errors.Join(append(r.errs, err)...)
@@ -176,10 +224,13 @@ func (r *reader) zoneFile(text string, o Options) (err error) {
 
 // collect adds a record. It ends the reading only after many errors, so that the user can correct several at once.
 func (r *reader) collect(rec master.Record) error {
-	if r.read++; r.most > 0 && r.read > r.most {
+	if r.places != nil {
+		rec.At = r.places[rec.At.Line-1]
+	}
+	if r.read++; r.read > r.most {
 		return rec.At.Errorf("more than %d records", r.most)
 	}
-	if r.data += len(dataOf(rec)); r.most > 0 && r.data > r.most*meanData {
+	if r.data += len(dataOf(rec)); r.data > r.most*meanData {
 		return rec.At.Errorf("more than %d bytes of record data", r.most*meanData)
 	}
 
@@ -242,17 +293,11 @@ func (r *reader) route53(text string, o Options) error {
 	}
 	path := migrate.ZonePath(site.Zones[0].Origin)
 	i := slices.IndexFunc(made.Files, func(f migrate.File) bool { return f.Name == path })
+	r.places = site.Zones[0].Places
 	if err := r.zoneFile(made.Files[i].Text, o); err != nil {
 		return err
 	}
 
-	// The lines are those of the converted text, which the user does not have.
-	for i := range r.Records {
-		r.Records[i].at = file
-	}
-	for i := range r.Changes {
-		r.Changes[i].At = file
-	}
 	for _, n := range made.Lost {
 		r.lose(n.At, "%s: %s", n.What, n.Instead)
 	}
@@ -280,37 +325,39 @@ func (z *Zone) label(rec Record) string {
 //	several TTLs in an RRset                          the lowest (RFC 2181 section 5.2)
 func (r *reader) fitSets() {
 	key := func(rec Record) zones.Record { return zones.Record{Owner: rec.Owner.Lower(), Type: rec.Type} }
-	lowest, types := map[zones.Record]uint32{}, map[zones.Name][]uint16{}
+	lowest, types := map[zones.Record]uint32{}, map[zones.Name]int{}
 	for _, rec := range r.Records {
 		if ttl, known := lowest[key(rec)]; !known || rec.TTL < ttl {
 			lowest[key(rec)] = rec.TTL
 		}
-		types[rec.Owner.Lower()] = util.AppendNew(types[rec.Owner.Lower()], rec.Type)
+	}
+	for set := range lowest {
+		types[set.Owner]++
 	}
 
 	seen := map[zones.Record]bool{}
-	var kept []Record
+	kept := r.Records[:0]
 	for _, rec := range r.Records {
 		identity := key(rec)
 		if identity.RData = zones.Canonical(rec.Type, rec.RData); seen[identity] {
-			r.change(rec.at, "%s: dropped a duplicate", r.label(rec))
+			r.change(rec.At, "%s: dropped a duplicate", r.label(rec))
 			continue
 		}
 		seen[identity] = true
 
 		if ttl := lowest[key(rec)]; ttl != rec.TTL {
-			r.change(rec.at, "%s: TTL %d is now %d, the lowest of this name and type", r.label(rec), rec.TTL, ttl)
+			r.change(rec.At, "%s: TTL %d is now %d, the lowest of this name and type", r.label(rec), rec.TTL, ttl)
 			rec.TTL = ttl
 		}
 
-		beside := types[identity.Owner]
-		hasAddresses := slices.Contains(beside, dns.TypeA) || slices.Contains(beside, dns.TypeAAAA)
-		if rec.Type == dns.TypeCNAME && !hasAddresses && (identity.Owner == r.Origin || len(beside) > 1) {
-			r.change(rec.at, "%s: now an ALIAS, because DNS allows no CNAME beside other records", r.label(rec))
+		_, hasA := lowest[zones.Record{Owner: identity.Owner, Type: dns.TypeA}]
+		_, hasAAAA := lowest[zones.Record{Owner: identity.Owner, Type: dns.TypeAAAA}]
+		if rec.Type == dns.TypeCNAME && !hasA && !hasAAAA && (identity.Owner == r.Origin || types[identity.Owner] > 1) {
+			r.change(rec.At, "%s: now an ALIAS, because DNS allows no CNAME beside other records", r.label(rec))
 			rec.Type = zones.TypeALIAS
 		}
 		if rec.Type == zones.TypeALIAS && isService(r.label(rec)) {
-			r.lose(rec.at, "%s: gives only the addresses of its target, but such a name needs other records: "+
+			r.lose(rec.At, "%s: gives only the addresses of its target, but such a name needs other records: "+
 				"make it a CNAME with nothing beside it", r.label(rec))
 		}
 		kept = append(kept, rec)

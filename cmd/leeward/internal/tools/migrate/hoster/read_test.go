@@ -110,6 +110,16 @@ func TestChanges(t *testing.T) {
 		{"w URL301 https://a.test/", "", "DNS cannot redirect"},
 		{"a.test. A 192.0.2.1", "", "warning: f:1: a.test A: dropped, because the name is outside"},
 		{"@ DNSKEY 257 3 13 AA==\n@ NSEC w A\n@ CDS 0 0 0 00", "", "warning: f: dropped 3 DNSSEC records"},
+		{"@ NS a.test.\n@ NSEC w A\n@ NS b.test.", "", "a.test, b.test (line 1, 3)"},
+		{"@ NS a.test.\n@ NSEC w A\n@ CDS 0 0 0 00", "", "name servers (line 2, 3)"},
+		{"@ NS a.\n; w 60 IN ALIAS a.test.", "", "warning: f:2: w 60 IN ALIAS a.test.: dropped"},
+		{"@ NS a.\n;w\tANAME\tA.test.", "", "warning: f:2: w ANAME A.test.: dropped"},
+		{"@ NS a.\n; w 60 URL https://a.test", "", "warning: f:2: w 60 URL"},
+		{"@ NS a.\n;; unsupported: w IN 60 BALANCER pool1", "", "warning: f:2: "},
+		{"@ NS a.\n; w MX 10 a.test.", "", "changed: f:2: w MX 10 a.test.: dropped"},
+		{"; ALIAS Records\n; A list of hosts.\n; NOT IN USE ANY MORE\nw TXT a", `w 3600 IN TXT "a"`, ""},
+		{`w A 192.0.2.1 ; AWS routing="WEIGHTED"`, `w 3600 IN A 192.0.2.1 ; AWS routing="WEIGHTED"`,
+			"warning: f:1: w A 192.0.2.1: the routing policy"},
 		{"@ ZONEMD 1 1 1 00", "", "digest of the old zone"},
 		{"w DS 1 13 99 00", "w 3600 IN DS 1 13 99 00", ""},
 		{"w A 192.0.2.1\nW A 192.0.2.1", "w 3600 IN A 192.0.2.1", "f:2: W A: dropped a duplicate"},
@@ -164,6 +174,16 @@ func TestErrors(t *testing.T) {
 		copied + "]}":                           "aliases copy too many records",
 		"$GENERATE 1-1 $$INCLUDE read_test.go":  "not allowed",
 		"PK\x03\x04\x00":                        "not a text file",
+		"# zone\n---\nkind: dns":                "f:2: this is YAML",
+		"www:\n  type: A":                       "f:1: this is YAML",
+		`[{"name": "w"}]`:                       "a list in JSON",
+		"<!DOCTYPE html>":                       "XML or HTML",
+		"w,A,192.0.2.1":                         "such as CSV",
+		"Host name;Type;Value":                  "such as CSV",
+		`resource "dns_record" "w" {`:           "Terraform",
+		"$TTL 60 w A 192.0.2.1\nx TXT a":        "f:1: $TTL: too many values",
+		strings.Repeat("; w IN TXT a\n", 101):   "more than 100 records in comments",
+		strings.Repeat("w TXT a\n", 101) + ")":  "f:101: more than 100 records",
 		"{}":                                    "expected the JSON",
 		weighted:                                "leeward import route53",
 		strings.Repeat("w A 192.0.2.300\n", 50): "f:11: too many errors",
@@ -172,6 +192,37 @@ func TestErrors(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.60q: got %v, want %q", export, err, want)
 		}
+	}
+}
+
+func TestLinesOfJSON(t *testing.T) {
+	z, err := hoster.Read([]byte(readFile(t, "route53")), hoster.Options{File: "f"})
+	if err != nil || z.Records[len(z.Records)-1].At.String() != "f:15" {
+		t.Errorf("got %+v (%v), want the last record in line 15", z, err)
+	}
+}
+
+func TestLargeFile(t *testing.T) {
+	path := t.TempDir() + "/export"
+	for size, refused := range map[int64]bool{16 << 20: false, 16<<20 + 1: true} {
+		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, size)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := hoster.ReadFile(path); strings.Contains(fmt.Sprint(err), "larger than 16 MiB") != refused {
+			t.Errorf("%d bytes: %v", size, err)
+		}
+	}
+}
+
+// The comments of one record are joined without a copy for each.
+func TestManyComments(t *testing.T) {
+	export := []byte("w TXT ( a\n" + strings.Repeat("; b\n", 10_000) + ")")
+	if n := testing.AllocsPerRun(1, func() {
+		if _, err := hoster.Read(export, hoster.Options{Origin: origin}); err != nil {
+			t.Error(err)
+		}
+	}); n > 5000 {
+		t.Errorf("%v allocations", n)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/cmd/leeward/internal/tools/migrate"
 	"leeward/cmd/leeward/internal/tools/migrate/master"
 	"leeward/internal/util"
 	"leeward/zones"
@@ -38,7 +39,34 @@ var (
 	onlyProxied = regexp.MustCompile(`(\.cfargotunnel\.com|^public\.r2\.dev)\.$`)
 	// mailForwarder matches the MX records of Cloudflare's and Namecheap's forwarding.
 	mailForwarder = regexp.MustCompile(` (\w+\.mx\.cloudflare\.net|eforward\d\.registrar-servers\.com)\.$`)
+	// routing matches a policy in the comment behind a record, as cli53 writes it.
+	routing = regexp.MustCompile(`(?i)\b(routing|failover|weight|region|geo\w*|healthCheck\w*)=`)
+	// commented matches a record in a comment: any type after the class, or else a type and data that is no prose.
+	commented = regexp.MustCompile(`\bIN\s+(?:\d\w*\s+)?([A-Z][A-Z\d-]*)\s+[^A-Z\s]|` +
+		`(?:^|\s)(A|AAAA|CNAME|MX|NS|TXT|SRV|CAA|(?i:ALIAS|ANAME)|POOL|` + strings.Join(redirectTypes, "|") +
+		`)\s+(?:\w+\s+){0,3}(?:["@]|\S*\w[.:][\w:/])`)
 )
+
+// comment reports a record in a comment line, where hosters put the types that BIND lacks. It stays out of the zone,
+// because its owner may have turned it off. For a standard type that is the only reason, so nothing is lost.
+func (r *reader) comment(at migrate.Place, text string) error {
+	m := commented.FindStringSubmatch(text)
+	if m == nil || r.places != nil {
+		return nil
+	}
+	if r.hidden++; r.hidden > r.most {
+		return at.Errorf("more than %d records in comments", r.most)
+	}
+
+	text = strings.Join(strings.Fields(util.Printable(util.Truncate(text, 600), "")), " ")
+	if _, standard := dns.StringToType[m[1]+m[2]]; standard {
+		r.change(at, "%s: dropped, because it is a comment", text)
+	} else {
+		r.lose(at, "%s: dropped, because it is a comment, but hosters export their own types in this way: "+
+			"if it is in use, remove the semicolon, and convert the export again", text)
+	}
+	return nil
+}
 
 // add converts a record of the export.
 //
@@ -69,9 +97,9 @@ func (r *reader) add(rec master.Record) error {
 		if !dns.IsFqdn(data) && !(r.dotless && strings.Contains(data, ".")) {
 			data = strings.TrimPrefix(data+"."+rec.Origin, "@.")
 		}
-		r.Servers = append(r.Servers, strings.TrimSuffix(data, "."))
+		r.Servers, r.servers = append(r.Servers, strings.TrimSuffix(data, ".")), append(r.servers, rec.At)
 	case slices.Contains(signerTypes, rec.Type), isApex && rec.Type == "DS":
-		r.signed++
+		r.signed = append(r.signed, rec.At)
 	case isApex && rec.Type == "ZONEMD":
 		r.change(rec.At, "%s: dropped, because it is the digest of the old zone", label)
 	case slices.Contains(redirectTypes, rec.Type):
@@ -157,7 +185,7 @@ func (r *reader) keep(rec master.Record, label string) error {
 		return rec.At.Errorf("%s: %q: %s", label, cmp.Or(fault.Token, dataOf(rec)), fault.Reason)
 	}
 	for _, p := range parsed {
-		r.Records = append(r.Records, Record{Record: p, Comment: comment, at: rec.At})
+		r.Records = append(r.Records, Record{Record: p, Comment: comment, At: rec.At})
 	}
 	return err
 }
@@ -173,13 +201,16 @@ func dependence(rec master.Record) string {
 	switch {
 	case onlyProxied.MatchString(data), proxied && (data == "100::" || data == "192.0.2.1"):
 		return "works only through Cloudflare's proxy (a tunnel, worker, bucket or redirect): point the name to a server"
+	case routing.MatchString(rec.Comment):
+		return "the routing policy in its comment is not converted, so all clients get this record, even a standby: " +
+			"add a _steer record, or convert the JSON of Route 53 with leeward import route53"
 	case proxied:
 		return "was proxied by Cloudflare: clients will reach this server directly, so it needs a public " +
 			"certificate and an open firewall"
 	case rec.Type == "MX" && mailForwarder.MatchString(data):
 		return "is the hoster's forwarding of mail, which needs the hoster's name servers: move the mail first"
 	case rec.Type == "TYPE65402":
-		return "is a LUA record of PowerDNS, which is not run: convert the zone with leeward import pdns"
+		return "is a LUA record of PowerDNS, which is not run: convert the zone with leeward import pdns-lua"
 	case rec.Type == "TXT" && ovhRedirect.MatchString(data):
 		return "sets up OVH's redirect or welcome page, which may end with the move: use a web server of your own"
 	case rec.Type == "A" && slices.Contains(goDaddyForwarders, data):

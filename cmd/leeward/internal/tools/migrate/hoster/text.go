@@ -54,7 +54,7 @@ func (z *Zone) Text(servers []string, now time.Time) (string, error) {
 	for _, r := range z.Records {
 		isAddress := slices.Contains([]uint16{dns.TypeA, dns.TypeAAAA, dns.TypeCNAME, zones.TypeALIAS}, r.Type)
 		if isAddress && slices.ContainsFunc(glue, func(g Record) bool { return g.Owner == r.Owner.Lower() }) {
-			z.change(r.at, "%s %s: replaced by the address of the new name server", z.label(r), r.Data())
+			z.change(r.At, "%s %s: replaced by the address of the new name server", z.label(r), r.Data())
 			continue
 		}
 		fmt.Fprintln(&b, r.Line(z.Origin))

@@ -29,6 +29,8 @@ func (r *reader) directive(l line) error {
 		return l.at.Errorf("%s: unknown directive%s", l.words[0].Raw, util.Hint(what, known))
 	case len(args) == 0:
 		return l.at.Errorf("%s: no value", what)
+	case len(args) > 2 && what != "$GENERATE":
+		return l.at.Errorf("%s: too many values: a record needs a line of its own", what)
 	}
 	switch what {
 	case "$TTL":
@@ -77,7 +79,7 @@ func (r *reader) include(at migrate.Place, args []Word) error {
 	if inner.file = inner.origin; r.Marks {
 		inner.owner = r.zone
 	}
-	return inner.all(text, path)
+	return split(text, path, inner.line)
 }
 
 // generate adds the records of $GENERATE.
@@ -93,14 +95,18 @@ func (r *reader) generate(l line, args []Word) error {
 	hasTTL := len(args) > 2 && isDigit(args[2].Raw[0])
 	for rr, ok := parser.Next(); ok; rr, ok = parser.Next() {
 		h := rr.Header()
-		words, err := split(strings.TrimPrefix(rr.String(), h.String()), l.at.File)
+		var words []Word
+		err := split(strings.TrimPrefix(rr.String(), h.String()), l.at.File, func(data line) error {
+			words = append(words, data.words...)
+			return nil
+		})
 		if err != nil || len(words) == 0 {
 			return l.at.Errorf("$GENERATE: %s", rr)
 		}
 		if *r.generated++; *r.generated > maxGenerated {
 			return l.at.Errorf("$GENERATE: more than %d records in one zone", maxGenerated)
 		}
-		rec := Record{At: l.at, Owner: h.Name, Default: r.ttl, Type: dns.Type(h.Rrtype).String(), Data: words[0].words, Origin: r.origin}
+		rec := Record{At: l.at, Owner: h.Name, Default: r.ttl, Type: dns.Type(h.Rrtype).String(), Data: words, Origin: r.origin}
 		if hasTTL {
 			rec.TTL = fmt.Sprint(h.Ttl)
 		}

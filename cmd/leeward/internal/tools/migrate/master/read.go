@@ -29,11 +29,12 @@ type Options struct {
 	Origin    string // completes relative names; "": the file must have $ORIGIN
 	TTL       uint32 // TTL of records without one, until the file has $TTL
 	Files     *migrate.Files
-	Marks     bool         // accept @Z and @F, the origins of zone and file; included files begin at the origin of the zone (gdnsd)
-	Generate  bool         // accept $GENERATE (BIND)
-	RepeatTTL bool         // until the file has $TTL, records without a TTL have the last one given (RFC 1035 section 5.1)
-	Comment   func(string) // is called for comment lines
-	Record    func(Record) error
+	Marks     bool // accept @Z and @F, the origins of zone and file; included files begin at the origin of the zone (gdnsd)
+	Generate  bool // accept $GENERATE (BIND)
+	RepeatTTL bool // until the file has $TTL, records without a TTL have the last one given (RFC 1035 section 5.1)
+
+	Comment func(migrate.Place, string) error // is called for comment lines
+	Record  func(Record) error
 }
 
 // reader reads one file.
@@ -54,27 +55,14 @@ func Read(text, file string, o Options) error {
 	if o.Marks {
 		r.owner = r.zone
 	}
-	return r.all(text, file)
-}
-
-func (r *reader) all(text, file string) error {
-	lines, err := split(text, file)
-	if err != nil {
-		return err
-	}
-	for _, l := range lines {
-		if err := r.line(l); err != nil {
-			return err
-		}
-	}
-	return nil
+	return split(text, file, r.line)
 }
 
 func (r *reader) line(l line) error {
 	switch {
 	case len(l.words) == 0:
 		if r.Comment != nil {
-			r.Comment(l.comment)
+			return r.Comment(l.at, string(l.comment))
 		}
 		return nil
 	case !l.bare && strings.HasPrefix(l.words[0].Raw, "$"):
@@ -96,7 +84,7 @@ func (r *reader) line(l line) error {
 
 // record splits a record: [TTL] [class] type data, with TTL and class in any order.
 func (r *reader) record(l line, words []Word) error {
-	rec := Record{At: l.at, Owner: r.owner, Default: r.ttl, Comment: l.comment, Cut: l.cut, Origin: r.origin}
+	rec := Record{At: l.at, Owner: r.owner, Default: r.ttl, Comment: string(l.comment), Cut: l.cut, Origin: r.origin}
 	for ; len(words) > 0; words = words[1:] {
 		word := words[0]
 		switch {

@@ -45,7 +45,7 @@ type line struct {
 	at      migrate.Place
 	words   []Word
 	bare    bool
-	comment string
+	comment []byte
 	cut     bool // as in Record
 }
 
@@ -56,34 +56,35 @@ type splitter struct {
 	open          migrate.Place // place of the open parenthesis
 	inParentheses bool          // inside parentheses, which cannot be nested
 	now           line
-	all           []line
+	visit         func(line) error
 }
 
-// split splits text into entries.
-func split(text, file string) ([]line, error) {
-	s := &splitter{text: text, at: migrate.Place{File: file, Line: 1}}
+// split passes each entry of text to visit, and stops at the first error.
+func split(text, file string, visit func(line) error) error {
+	s := &splitter{text: text, at: migrate.Place{File: file, Line: 1}, visit: visit}
 	s.begin()
 	for len(s.text) > 0 {
 		if err := s.step(); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if s.inParentheses {
-		return nil, s.open.Errorf("unclosed (")
+		return s.open.Errorf("unclosed (")
 	}
-	s.end()
-	return s.all, nil
+	return s.end()
 }
 
 func (s *splitter) begin() {
 	s.now = line{at: s.at, bare: strings.HasPrefix(s.text, " ") || strings.HasPrefix(s.text, "\t")}
 }
 
-// end adds the current entry, unless it is empty.
-func (s *splitter) end() {
-	if len(s.now.words) > 0 || s.now.comment != "" {
-		s.all = append(s.all, s.now)
+// end visits the current entry, unless it is empty, and begins the next.
+func (s *splitter) end() error {
+	l := s.now
+	if s.begin(); len(l.words) == 0 && len(l.comment) == 0 {
+		return nil
 	}
+	return s.visit(l)
 }
 
 // step reads the next token.
@@ -93,15 +94,14 @@ func (s *splitter) step() error {
 		s.text = s.text[1:]
 		s.at.Line++
 		if !s.inParentheses {
-			s.end()
-			s.begin()
+			return s.end()
 		}
 	case ' ', '\t', '\r':
 		s.text = s.text[1:]
 	case ';':
 		comment, _, _ := strings.Cut(s.text[1:], "\n")
 		s.text = s.text[1+len(comment):]
-		s.now.comment += strings.TrimRight(comment, " \t\r")
+		s.now.comment = append(s.now.comment, strings.TrimRight(comment, " \t\r")...)
 	case '(':
 		if s.inParentheses {
 			return s.at.Errorf("nested (, the first in line %d", s.open.Line)

@@ -66,7 +66,10 @@ func readZone(site *migrate.Site, text, path, origin string, files *migrate.File
 	apex := ""
 	err := master.Read(text, path, master.Options{
 		Origin: origin, TTL: defaultTTL, Files: files, Generate: true, RepeatTTL: true,
-		Comment: func(c string) { lines = append(lines, line{Record: master.Record{Comment: c}, comment: true}) },
+		Comment: func(_ migrate.Place, c string) error {
+			lines = append(lines, line{Record: master.Record{Comment: c}, comment: true})
+			return nil
+		},
 		Record: func(r master.Record) error {
 			r, err := decodeGeneric(r)
 			if err != nil {
