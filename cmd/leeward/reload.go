@@ -95,4 +95,10 @@ func printReload(out, stderr io.Writer, r api.ReloadResult) {
 			fmt.Fprintf(stderr, "  %s\n", z.Error)
 		}
 	}
+	for _, w := range r.Warnings {
+		fmt.Fprintf(out, "warning: %s\n", w.Text)
+		if w.Do != "" {
+			fmt.Fprintf(out, "  do: %s\n", w.Do)
+		}
+	}
 }

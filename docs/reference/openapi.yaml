@@ -2979,6 +2979,11 @@ components:
           items:
             $ref: '#/components/schemas/GeoResult'
           type: array
+        warnings:
+          description: about a configuration that was not reloaded, and private zones
+          items:
+            $ref: '#/components/schemas/Finding'
+          type: array
         zones:
           description: all zones that were read
           items:

@@ -176,11 +176,11 @@ groups:
           summary: "{{ $labels.instance }} does not use the latest steering.geo.{{ $labels.key }}"
           description: a file of `steering.geo` has an error or is gone; the last version stays in service
       - alert: LeewardConfigurationNotTakenUp
-        expr: leeward_config_reload_success == 0
+        expr: leeward_config_reload_success == 0 or min_over_time(leeward_config_outdated[15m]) == 1
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} runs an earlier configuration than its file"
-          description: the file has an error, which `leeward status` prints; an earlier version is in service
+          description: the file has an error, or needs a reload or a restart. `leeward status` says which
       - alert: LeewardQueriesDropped
         expr: rate(leeward_dns_dropped_total{reason="queue"}[5m]) > 0
         labels: {severity: critical}

@@ -73,6 +73,8 @@ type ReloadResult struct {
 	Geo    []GeoResult  `json:"geo"`                // files of the client map
 	Config string       `json:"config,omitempty"`   // result for the configuration, if requested
 	Error  string       `json:"error" text:"lines"` // in the configuration
+
+	Warnings []Finding `json:"warnings,omitempty"` // about a configuration that was not reloaded, and private zones
 }
 
 // OK reports whether the latest content of all files is in service.

@@ -112,6 +112,7 @@ func (k checker) webhook(w *Webhook, path string) {
 // private reads a secret of one line from a file.
 func (k checker) private(path, consequence, file string) (text string, ok bool) {
 	octets, open, err := readPrivate(file)
+	k.files[file] = octets
 	text = strings.TrimSpace(string(octets))
 	if err == nil && (text == "" || strings.ContainsAny(text, "\n\r\x00")) {
 		err = fmt.Errorf("must contain a single line of text")

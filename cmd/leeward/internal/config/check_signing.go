@@ -56,6 +56,7 @@ const unsignable = "queries for its zones get SERVFAIL"
 
 func (k checker) signingSecret(s *Signing, path string) {
 	text, open, err := readPrivate(s.SecretFile)
+	k.files[s.SecretFile] = text
 	if err == nil {
 		s.Secrets, err = signing.ParseSecrets(string(text))
 	}

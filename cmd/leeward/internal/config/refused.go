@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"os"
 	"reflect"
 	"regexp"
 	"slices"
@@ -21,6 +22,23 @@ type Source struct {
 	Environ []string // variables that set keys; flags are included as the variables of their keys
 
 	places map[string]valuePlace // where each key was set
+	files  map[string][]byte     // the files with secrets, as readPrivate has returned them
+}
+
+// Edited returns a file that no longer has what was read from it, or "".
+func (s *Source) Edited() string {
+	if info, err := os.Stat(s.File); err == nil && !info.Mode().IsRegular() {
+		return "" // a pipe would block
+	}
+	if text, _ := read(s.File); !bytes.Equal(text, s.Text) {
+		return s.File
+	}
+	for _, file := range slices.Sorted(maps.Keys(s.files)) {
+		if text, _, _ := readPrivate(file); !bytes.Equal(text, s.files[file]) {
+			return file
+		}
+	}
+	return ""
 }
 
 // Sum returns the checksum of the text.
@@ -43,7 +61,7 @@ func (o Options) source(r *report, text []byte) *Source {
 			set[variable(path)] = o.Flags.Lookup(k.flag).Value.String()
 		}
 	})
-	s := &Source{File: o.File, Text: text, places: r.places}
+	s := &Source{File: o.File, Text: text, places: r.places, files: r.files}
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		s.Environ = append(s.Environ, name+"="+set[name])
 	}

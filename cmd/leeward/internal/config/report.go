@@ -27,10 +27,11 @@ type report struct {
 	places   map[string]valuePlace // by the path of a key, such as colos[2].uplinks[0].prefixes
 	problems []problem
 	warnings []string
+	files    map[string][]byte // see Source.files
 }
 
 func newReport(file string) *report {
-	return &report{file: file, places: map[string]valuePlace{}}
+	return &report{file: file, places: map[string]valuePlace{}, files: map[string][]byte{}}
 }
 
 // bad reports an error in a line of the file.

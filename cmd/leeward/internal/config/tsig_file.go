@@ -17,6 +17,7 @@ import (
 // secretFile reads the secret of a TSIG key, and its algorithm if the file has one.
 func (k checker) secretFile(key *TSIGKey, path string) {
 	text, open, err := readPrivate(key.SecretFile)
+	k.files[key.SecretFile] = text
 	if err == nil {
 		err = key.take(keysInFile(filepath.Base(key.SecretFile), string(text)))
 	}

@@ -46,27 +46,31 @@ func (c *Control) Reload(r api.ReloadRequest) (api.ReloadResult, error) {
 		c.reloadMap(&result, before, r.Now)
 		result.Zones = c.Zones.reloadAll(r)
 		c.WarnOfKeys(result.Zones)
-		c.warnOfPrivacy(&result)
+		c.addWarnings(&result)
 		return result, nil
 	}
 
 	result.Zones = c.Zones.Reload(named, r)
 	c.Zones.Changed()
+	c.addWarnings(&result)
 	if r.Everywhere && result.OK() {
 		return result, c.Settings.Gate.AcceptEverywhere(named)
 	}
 	return result, nil
 }
 
-// warnOfPrivacy adds the problems of private zones to the result for a configuration. Otherwise the operator would
-// believe that a zone is hidden.
-func (c *Control) warnOfPrivacy(result *api.ReloadResult) {
-	if result.Config == "" {
+// addWarnings adds the problems that the reload has left. Otherwise the operator would believe that the configuration
+// is in use, or that a zone is hidden.
+func (c *Control) addWarnings(result *api.ReloadResult) {
+	var found api.Findings
+	if result.Error == "" && result.Config == "" {
+		c.Settings.FileProblems(&found)
+	}
+	if c.Privacy(&found); result.Config == "" {
+		result.Warnings = found.ByLevel()
 		return
 	}
 
-	var found api.Findings
-	c.Privacy(&found)
 	for _, text := range found.Texts() {
 		result.Config += "; but " + text
 	}

@@ -63,8 +63,14 @@ func (p *pending) words() string {
 	return "valid, applied at " + util.Clock(p.Until, time.Now())
 }
 
-// FileProblems reports if the configuration file was refused, needs a restart, or cannot be saved. It shows only the
-// first error in the file, because leeward check shows all.
+// Outdated reports whether the files have a configuration that the node will not run until an operator acts.
+func (k *Keeper) Outdated() bool {
+	return k.Newest().Config.Source.Edited() != "" || k.Fate() == rollout.Withdrawn ||
+		len(needRestart(k.Config, k.InForce().Config)) > 0
+}
+
+// FileProblems reports if the configuration file was refused, needs a reload or a restart, or cannot be saved. It shows
+// only the first error in the file, because leeward check shows all.
 func (k *Keeper) FileProblems(f *api.Findings) {
 	if r := k.refused.Load(); r != nil {
 		first, rest, _ := strings.Cut(r.Err.Error(), "\n")
@@ -80,6 +86,8 @@ func (k *Keeper) FileProblems(f *api.Findings) {
 		if len(r.Gone) > 0 {
 			f.Warn("not valid until the configuration is corrected: %s", strings.Join(r.Gone, "; "))
 		}
+	} else if file := k.Newest().Config.Source.Edited(); file != "" {
+		f.Warn("the configuration has changed, but is not in use: %s", file).Do("leeward reload --config-too")
 	} else if parts := needRestart(k.Config, k.InForce().Config); len(parts) > 0 {
 		f.Warn("parts of the configuration need a restart: %s", strings.Join(parts, ", ")).
 			Do("restart this node: systemctl restart leeward")

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -221,6 +222,33 @@ func TestStartRefused(t *testing.T) {
 		var start *StartError
 		if err == nil || !strings.Contains(err.Error(), row.want) || errors.As(err, &start) != row.start {
 			t.Errorf("%s: %v (a start error: %v)", row.name, err, errors.As(err, &start))
+		}
+	}
+}
+
+// An edit of the configuration, or of a file with one of its secrets, is reported until it is in use.
+func TestEditedConfigurationIsReported(t *testing.T) {
+	p := newFixture(t)
+	p.write(t, "key", "QUJDQUJDQUJDQUJDQUJDQUJD")
+	p.edit(t, "directory: zones", "directory: zones, keys: [{name: k, secret_file: key}]")
+	s, _ := p.startLogged(t)
+
+	for file, edit := range map[string]func(){
+		"leeward.yaml": func() { p.edit(t, "max: 30s", "max: 20s") },
+		"key":          func() { p.write(t, "key", "REVGREVGREVGREVGREVGREVG") },
+	} {
+		edit()
+		names := func(f api.Finding) bool { return strings.HasSuffix(f.Text, "not in use: "+p.dir+"/"+file) }
+		for _, request := range []api.ReloadRequest{{}, {Zones: []string{"example.org"}}, {ConfigToo: true}} {
+			result, err := s.Reload(request)
+			warns := []bool{
+				slices.ContainsFunc(result.Warnings, names),
+				slices.ContainsFunc(s.control.Status().Findings, names),
+				s.metricValues().ConfigOutdated,
+			}
+			if err != nil || !result.OK() || slices.Contains(warns, request.ConfigToo) {
+				t.Errorf("%s, %+v: reload, status and metric warn: %v; %v", file, request, warns, err)
+			}
 		}
 	}
 }

@@ -43,6 +43,7 @@ func (s *Service) metricValues() metrics.State {
 	accepted, refused := s.settings.Result()
 	values := metrics.State{
 		ConfigAccepted: refused == nil,
+		ConfigOutdated: s.settings.Outdated(),
 		LastGood:       refused != nil && refused.Start,
 		ConfigTime:     accepted,
 		MapFiles:       s.inForce.Load().MapFiles(),

@@ -35,7 +35,8 @@ type Options struct {
 
 // State contains the values that the service provides when metrics are read.
 type State struct {
-	ConfigAccepted bool              // the current configuration file is in use
+	ConfigAccepted bool              // the configuration file was valid when it was last read
+	ConfigOutdated bool              // the files have another configuration than the node
 	LastGood       bool              // the node started with the last good configuration
 	ConfigTime     time.Time         // when a configuration was last accepted
 	Overflows      uint64            // queries that were lost because a receive buffer was full

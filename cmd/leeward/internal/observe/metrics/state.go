@@ -11,6 +11,7 @@ import (
 // put sends the values of the service.
 func (s *State) put(put put) {
 	put(configSuccess, oneIf(s.ConfigAccepted))
+	put(configOutdated, oneIf(s.ConfigOutdated))
 	put(configLastGood, oneIf(s.LastGood))
 	for kind, rate := range s.Floods {
 		put(floodNow, float64(rate), kind)

@@ -111,6 +111,7 @@ var (
 	dnstapDropped   = counter("dnstap_dropped_total", "Messages lost because the reader was slow or gone.")
 	dnstapOpen      = gauge("dnstap_open", "1: the reader is connected, or the file is open.")
 	configSuccess   = gauge("config_reload_success", "1: the last start or reload accepted the configuration file.")
+	configOutdated  = gauge("config_outdated", "1: the configuration on disk has changes that are not in use.")
 	configLastGood  = gauge("config_last_good", "1: the node started with the last good configuration.")
 	configTaken     = gauge("config_reload_timestamp_seconds", "Unix time at which a configuration was last accepted.")
 	buildInfo       = gauge("build_info", "Always 1. The label has the version of the program.", "version")
@@ -127,7 +128,7 @@ func allMetrics() []metric {
 		namesNow, overridesNow, leftNow, zoneSerial, zoneSuccess, zoneExpires, zonesBehind, zonesHeld, zoneLoad,
 		geoSuccess, refusedTotal, droppedMessages, sheetAge, clockSkew, differing,
 		agreementTime, adminRefused, incidentsOpen, reportsRefused, adminExpires, incidentsTold, auditLost, dnstapMessages, dnstapDropped,
-		dnstapOpen, configSuccess, configLastGood, configTaken, buildInfo,
+		dnstapOpen, configSuccess, configOutdated, configLastGood, configTaken, buildInfo,
 	}
 }
 
