@@ -196,6 +196,13 @@ func (b *batch) update(r *Request) Result {
 		return refused("%v", barred)
 	}
 
+	if r.Strict && len(r.Prerequisites) > 0 { // before the request replaces the head
+		if result := b.draft(base).checkSeen(r); result.RCode != dns.RcodeSuccess {
+			return result
+		}
+		r.Prerequisites = nil
+	}
+
 	switch {
 	case r.concernsHead() && b.state.File(b.Files, r.Zone) == nil && !r.Forget:
 		return b.changeHead(r)
@@ -232,6 +239,7 @@ func (b *batch) change(d *draft, r *Request) Result {
 	}
 
 	b.remember(d, r)
+	b.markUpdated(d, r)
 	d.commit()
 	b.used, b.written = size{b.used.records + records, b.used.octets + octets}, b.written+written
 	return result

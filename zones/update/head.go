@@ -193,12 +193,13 @@ type Heads struct {
 // AddTo returns the zones in files, plus the zones that were created by requests and have no file. Those have only
 // their SOA and NS records: Overlay.AddTo adds the others.
 func (h *Heads) AddTo(files *zones.Set, s *State, network *steering.Network) *zones.Set {
-	if files != h.files || network != h.network {
-		*h = Heads{files: files, result: files, network: network}
+	var moved []zones.Name
+	if files != h.files || network != h.network || !s.SameHomes(&h.state) {
+		*h, moved = Heads{files: files, result: files, network: network}, slices.Collect(maps.Keys(s.Homes()))
 	}
 
 	changes := map[zones.Name]*zones.Zone{}
-	for _, origin := range s.Changed(&h.state) {
+	for _, origin := range append(s.Changed(&h.state), moved...) {
 		if z := baseOf(files, s, origin, network); z != h.result.Zone(origin) {
 			changes[origin] = z
 		}

@@ -329,5 +329,5 @@ func (s *shelf) add(fresh *node) {
 // dropHistory removes the history of a zone that can no longer be restored.
 func (b *batch) dropHistory(origin zones.Name) []zoneEntry {
 	delete(b.history, origin)
-	return b.dropNotes(historyOrigin(origin))
+	return append(b.dropNotes(historyOrigin(origin)), b.dropNotes(updatedOrigin(origin))...)
 }

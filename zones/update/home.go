@@ -19,6 +19,9 @@ type Home struct {
 	Node   string   // the files of other nodes do not count
 	Left   []string // digests of the last files that were moved into the log
 	Outrun []string // the same of files with lost edits, whose serials the zone has passed
+
+	Deleted  time.Time // if not zero, no file counts until the next move, even if the zone is created again
+	Replaced []string  // nodes on which the file of Node has replaced a former one
 }
 
 // withDigest appends to one of the lists of a Home, and drops its oldest entry if it is full.
@@ -34,7 +37,7 @@ const replacesFile = "replaces the file"
 const (
 	homes = zones.Name(notesPrefix + "of the homes of the moved zones.\x00")
 
-	homeNode    = 1
+	homeNode    = 1 // Node, Deleted and Replaced: so each move resets these, also with a leader of release 0.4
 	homeLeft    = 2
 	homeDynamic = 3 // the RRsets that were dynamic beside the file, see keyOf
 	homeOutrun  = 4
@@ -59,7 +62,11 @@ func (s *State) homeNotes(origin zones.Name) map[uint16][]string {
 // Home returns the home of a zone.
 func (s *State) Home(origin zones.Name) (h Home) {
 	if texts := s.homeNotes(origin); len(texts[homeNode]) > 0 {
-		h = Home{texts[homeNode][0], texts[homeLeft], texts[homeOutrun]}
+		h = Home{Node: texts[homeNode][0], Left: texts[homeLeft], Outrun: texts[homeOutrun]}
+		if len(texts[homeNode]) > 1 {
+			h.Deleted, _ = time.Parse(time.RFC3339Nano, texts[homeNode][1])
+			h.Replaced = texts[homeNode][2:]
+		}
 	}
 	return h
 }
@@ -80,17 +87,41 @@ func (s *State) SameHomes(other *State) bool { return s.Shares(other, homes) }
 
 // File returns the zone from the set of files. It returns nil if there is none, or if the zone has moved into the log.
 func (s *State) File(files *zones.Set, origin zones.Name) *zones.Zone {
-	if s.Head(origin).ReplacesFile() {
-		return nil
+	if file := files.Zone(origin); file != nil && !s.Head(origin).ReplacesFile() && s.Home(origin).Deleted.IsZero() {
+		return file
 	}
-	return files.Zone(origin)
+	return nil
 }
 
 // ReplacesFile reports whether the zone was moved into the log. The head may be nil.
 func (h *Head) ReplacesFile() bool { return h != nil && h.Labels[replacesFile] != "" }
 
+// updatedOrigin returns the origin of the marks that list, for each name, the types that dynamic updates have set.
+func updatedOrigin(origin zones.Name) zones.Name { return notesOrigin("updated "+origin, true) }
+
+// markUpdated marks the RRsets that a dynamic update sets in a zone without a file. A mark ends with its RRset.
+func (b *batch) markUpdated(d *draft, r *Request) {
+	if b.Customers == nil || d.stored.head == nil || r.Source != "" {
+		return
+	}
+
+	in, marks, set := updatedOrigin(r.Zone), map[zones.Name][]string{}, map[string]bool{}
+	for _, c := range r.Changes {
+		set[keyOf(c.Owner, c.Type)] = r.From.IsValid()
+	}
+	for name := range d.before {
+		marks[name] = nil
+		for _, s := range setsOf(d.sets(name), "") {
+			if typ := zones.TypeName(s.typ); set[keyOf(name, s.typ)] || slices.Contains(b.state.marks(in, name), typ) {
+				marks[name] = append(marks[name], typ)
+			}
+		}
+	}
+	b.store(Entry{zones: b.state.setMarks(in, marks)})
+}
+
 // ForFile returns those records of a zone in the log that move to its file. The others stay dynamic: the RRsets that
-// were dynamic beside the last file, and those that updates have set, as far as the history knows.
+// were dynamic beside the last file, and those that updates have set, for which release 0.4 has only its history.
 // So do those of sources. The zone must have its dynamic records.
 func (s *State) ForFile(z *zones.Zone) []zones.Record {
 	dynamic := map[string]bool{}
@@ -114,7 +145,8 @@ func (s *State) ForFile(z *zones.Zone) []zones.Record {
 	}
 
 	return slices.DeleteFunc(slices.Collect(z.All()), func(r zones.Record) bool {
-		return dynamic[keyOf(r.Owner, r.Type)] || ofSources(r)
+		return dynamic[keyOf(r.Owner, r.Type)] || ofSources(r) ||
+			slices.Contains(s.marks(updatedOrigin(z.Origin()), r.Owner.Lower()), zones.TypeName(r.Type))
 	})
 }
 
@@ -128,12 +160,19 @@ func (b *batch) setHome(origin zones.Name, texts map[uint16][]string) zoneEntry 
 	return zoneEntry{origin: homes, nodes: []*node{n}}
 }
 
-// forgetHome returns the steps after which a zone counts as never moved.
-func (b *batch) forgetHome(origin zones.Name) []zoneEntry {
-	if b.state.Home(origin).Node == "" {
-		return nil
+// deleteHome returns the step after which the former files of a deleted zone stay out of service.
+func (b *batch) deleteHome(origin zones.Name, node string, at time.Time) zoneEntry {
+	return b.setHome(origin, map[uint16][]string{homeNode: {node, at.UTC().Format(time.RFC3339Nano)}})
+}
+
+// reopen makes a new file the home of a deleted zone. Without a node, the zone counts as never moved.
+func (b *batch) reopen(r *Request) Result {
+	z := zoneEntry{origin: homes, nodes: []*node{{name: notesName(homes, r.Zone)}}}
+	if r.Node != "" {
+		z = b.setHome(r.Zone, map[uint16][]string{homeNode: {r.Node}})
 	}
-	return []zoneEntry{{origin: homes, nodes: []*node{{name: notesName(homes, origin)}}}}
+	b.store(Entry{zones: []zoneEntry{z}})
+	return Result{}
 }
 
 // toLog makes the log the home of a zone.
@@ -147,7 +186,7 @@ func (b *batch) toLog(r *Request) Result {
 	b.flush(r.Zone)
 	old, hasFile := cmp.Or(b.state.zones.Get(r.Zone), &content{}), len(r.Changes) > 1
 	switch {
-	case hasFile && !old.head.ReplacesFile():
+	case hasFile && !old.head.ReplacesFile() && b.state.Home(r.Zone).Deleted.IsZero():
 		return b.takeFile(r, old)
 	case hasFile || old.head == nil:
 		return refused("zone %s has just moved: see leeward status", r.Zone.Bare())
@@ -206,10 +245,13 @@ func (b *batch) takeFile(r *Request, old *content) Result {
 }
 
 // toFile makes a file the home of a zone that toLog has prepared for the same node. The records that the file lacks
-// stay dynamic.
+// stay dynamic. A request without records reopens a deleted zone.
 func (b *batch) toFile(r *Request) Result {
 	b.flush(r.Zone)
 	old := b.state.zones.Get(r.Zone)
+	if len(r.Changes) == 0 && b.state.Head(r.Zone) == nil && !b.state.Home(r.Zone).Deleted.IsZero() {
+		return b.reopen(r)
+	}
 	if !b.state.Head(r.Zone).ReplacesFile() || b.state.Home(r.Zone).Node != r.Node {
 		return refused("zone %s has just moved: see leeward status", r.Zone.Bare())
 	}
@@ -238,10 +280,15 @@ func (b *batch) toFile(r *Request) Result {
 }
 
 // outrun raises the serial above any that a node has served from a former file. Otherwise secondaries that have fetched
-// its lost edits would keep them.
+// its lost edits would keep them. A request without an SOA only adds its node to Home.Replaced.
 func (b *batch) outrun(r *Request) Result {
 	b.flush(r.Zone)
 	base, home := b.base(r.Zone), b.state.Home(r.Zone)
+	if len(r.Changes) == 0 && home.Node != "" && home.Deleted.IsZero() && b.state.Head(r.Zone) == nil {
+		texts := append([]string{home.Node, "", r.Node}, home.Replaced...)
+		b.store(Entry{zones: []zoneEntry{b.setHome(r.Zone, map[uint16][]string{homeNode: texts})}})
+		return Result{}
+	}
 	if base == nil || base.Unready() != "" || home.Node == "" || len(r.Changes) != 1 {
 		return refused("zone %s has not moved, or is not ready", r.Zone.Bare())
 	}

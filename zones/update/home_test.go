@@ -58,11 +58,16 @@ func TestMovesKeepRecordsAndNotes(t *testing.T) {
 		t.Errorf("dynamic records: %v", got)
 	}
 
-	// A new zone with this name may have its file on any node.
+	// No file brings the deleted zone back, until it is reopened. Then its file may be on any node.
 	move(moveOf(ToLog, file))
 	k.Files = zones.NewSet()
 	k.expect("NOERROR", k.order(Delete, "z."))
-	if homes := k.state.Homes(); len(homes) > 0 {
+	k.Files = zones.NewSet(file)
+	if k.expect("REFUSED", moveOf(ToLog, file)); k.zone("z.") != nil {
+		t.Error("the deleted zone is served")
+	}
+	k.expect("NOERROR", k.order(ToFile, "z."))
+	if homes := k.state.Homes(); len(homes) > 0 || k.zone("z.") != file {
 		t.Errorf("homes: %v", homes)
 	}
 }
@@ -75,3 +80,25 @@ func TestMoveRefusesToDropARecord(t *testing.T) {
 		t.Error("the zone has changed")
 	}
 }
+
+// A node has moved a created zone to a file, in a log that has lost. The winner has fetched that file already.
+func TestLostMoveDoesNotWin(t *testing.T) {
+	for _, newer := range []Order{Change, Delete} {
+		k := newKeeper(t)
+		k.Sources = customer("a")
+		k.expect("NOERROR", k.order(Create, "z.", "+z. 60 SOA n. h. 1 2 3 4 5", "+z. 60 NS n."))
+		common, file := k.state, k.zone("z.")
+		k.expect("NOERROR", Request{Zone: file.Origin(), Order: ToLog, Node: "a"})
+		k.expect("NOERROR", moveOf(ToFile, file))
+		lost := k.Losing(k.state, nil)
+
+		k.state = common
+		k.expect("NOERROR", k.order(newer, "z.", "+z. 60 NS newer."))
+		k.Files = zones.NewSet(file)
+		if k.state.With(k.Supersede(k.state, lost)).File(k.Files, file.Origin()) != nil {
+			t.Errorf("order %d: the file is served", newer)
+		}
+	}
+}
+
+func (c customer) FileNode(zones.Name) string { return string(c) }

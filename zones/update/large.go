@@ -69,7 +69,7 @@ func (g *Group) Written() int {
 // stillValid reports whether the batch would reach the same decisions about a group as Prepare did.
 func (b *batch) stillValid(g *Group) bool {
 	origin, then := g.Requests[0].Zone, g.decided
-	if b.drafts[origin] != nil || !b.state.Shares(g.from, origin) ||
+	if b.drafts[origin] != nil || !b.state.Shares(g.from, origin) || !b.state.SameHomes(g.from) ||
 		b.state.deleted.Get(origin) != g.from.deleted.Get(origin) ||
 		b.Files.Zone(origin) != then.Files.Zone(origin) || b.Network != then.Network {
 		return false

@@ -13,13 +13,15 @@ import (
 type Lost struct {
 	Serials map[zones.Name]uint32 // of its zones, without what signing adds
 	Moved   map[zones.Name]string // see State.Homes
-	Revoked [][sha256.Size]byte   // hashes of tokens
+	Created map[zones.Name]bool   // the moved zones that had no file before their move
+	Revoked [][sha256.Size]byte   // see State.Revoked
 }
 
 // Losing returns what must outlast a state that this server has served.
 func (server Server) Losing(s *State, revoked [][sha256.Size]byte) Lost {
-	l := Lost{Serials: map[zones.Name]uint32{}, Moved: s.Homes(), Revoked: revoked}
+	l := Lost{Serials: map[zones.Name]uint32{}, Moved: s.Homes(), Created: map[zones.Name]bool{}, Revoked: revoked}
 	for origin := range s.Zones() {
+		l.Created[origin] = l.Moved[origin] != "" && s.Home(origin).Left == nil
 		if serial, known := server.serial(s, origin); known {
 			l.Serials[origin] = serial
 		}
@@ -36,7 +38,7 @@ func (server Server) serial(s *State, origin zones.Name) (uint32, bool) {
 }
 
 // Supersede returns the entry with which s can replace a lost state. The entry raises each serial above the lost one,
-// so that secondaries fetch the zone, and removes the revoked tokens. A lost move may have left a second file behind,
+// so that secondaries fetch the zone, and removes what was revoked. A lost move may have left a second file behind,
 // so the entry also records the present home of such a zone.
 func (server Server) Supersede(s *State, lost Lost) Entry {
 	e := s.revocations(lost.Revoked)
@@ -53,7 +55,11 @@ func (server Server) Supersede(s *State, lost Lost) Entry {
 			continue
 		}
 
-		if head := s.Head(origin); head != nil && server.Files.Zone(origin) == nil {
+		if head := s.DeletedHead(origin); head != nil && s.Head(origin) == nil && lost.Created[origin] {
+			e.zones = append(e.zones, b.deleteHome(origin, node, head.Deleted))
+			continue
+		}
+		if head := s.Head(origin); head != nil && (lost.Created[origin] || server.Files.Zone(origin) == nil) {
 			head = head.withLabel(replacesFile, "yes")
 			e.zones = append(e.zones, zoneEntry{origin: origin, offset: b.state.SerialOffset(origin), head: head})
 		}

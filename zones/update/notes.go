@@ -62,6 +62,23 @@ func notesOrigin(origin zones.Name, hasHead bool) zones.Name {
 
 func notesName(in, owner zones.Name) zones.Name { return zones.Name("\x20"+hashOf(string(owner))) + in }
 
+// marks returns the texts that Leeward itself keeps under a key, in a zone of notes.
+func (s *State) marks(in, key zones.Name) []string {
+	for _, n := range notesIn(cmp.Or(s.zones.Get(in), &content{}).names.get(notesName(in, key))) {
+		return n.Texts
+	}
+	return nil
+}
+
+// setMarks returns the steps that replace the marks of some keys. As spellings, they count as no records.
+func (s *State) setMarks(in zones.Name, marks map[zones.Name][]string) []zoneEntry {
+	d := newDraft(zones.Unready(in, ""), cmp.Or(s.zones.Get(in), &content{}))
+	for key, texts := range marks {
+		d.changed[notesName(in, key)] = Note{zones.Root, dns.TypeTXT, Spellings, texts}.putInto(nil)
+	}
+	return d.entries()
+}
+
 // hasNotes is a key in Head.Labels. It marks a zone that has had notes. Release 0.3 keeps the notes of a deleted zone
 // when it creates a new zone with the same origin. The new head lacks the label, so the next owner does not inherit
 // these notes.
@@ -203,7 +220,7 @@ func (b *batch) withNotes(r *Request, decide func(*Request) Result) Result {
 	}
 	if r.Order == Create {
 		e.zones = append(e.zones, b.dropNotes(notesOrigin(r.Zone, false))...)
-		if b.state.deleted.Get(r.Zone) != nil && b.Files.Zone(r.Zone) == nil {
+		if b.state.deleted.Get(r.Zone) != nil && b.state.File(b.Files, r.Zone) == nil {
 			e.zones = append(e.zones, b.dropHistory(r.Zone)...)
 		}
 	}

@@ -234,14 +234,14 @@ func (h *Head) after(r *Request) (next *Head, rest *Request, result Result) {
 }
 
 // delete takes a zone out of service, and keeps it for the time KeepDeleted. If the zone also has a file, the file
-// stays in service.
+// stays in service, unless it is from before a move.
 func (b *batch) delete(r *Request) Result {
 	b.flush(r.Zone)
 	c := b.state.zones.Get(r.Zone)
-	file := b.Files.Zone(r.Zone) != nil
+	file := b.state.File(b.Files, r.Zone) != nil
 	switch {
-	case file && b.state.Head(r.Zone).ReplacesFile():
-		return refused("zone %s still has its old file, which would be served again: remove it first", r.Zone.Bare())
+	case b.Files.Zone(r.Zone) != nil && b.state.Head(r.Zone).ReplacesFile(): // release 0.4 would serve it
+		return refused("zone %s still has its old file: remove it first", r.Zone.Bare())
 	case c != nil && c.head != nil:
 	case file:
 		return refused("zone %s comes from a zone file or from another server: remove it there", r.Zone.Bare())
@@ -255,8 +255,10 @@ func (b *batch) delete(r *Request) Result {
 	delete(z.head.Labels, replacesFile)
 	if file {
 		z.offset = c.offset + serialStep
+	} else if node := b.state.Home(r.Zone).Node; node != "" {
+		b.store(Entry{zones: []zoneEntry{b.deleteHome(r.Zone, node, b.Now)}})
 	}
-	b.store(Entry{zones: append(b.forgetHome(r.Zone), z)})
+	b.store(Entry{zones: []zoneEntry{z}})
 	return Result{}
 }
 

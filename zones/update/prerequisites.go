@@ -73,6 +73,27 @@ func (v *view) checkPrerequisites(prerequisites []Record) Result {
 	return Result{}
 }
 
+// checkSeen checks the prerequisites of a strict request, which are the RRsets that its sender has seen. Unlike in
+// RFC 2136, a TTL other than 0 must match too, and an SOA with serial 0 matches any serial.
+func (d *draft) checkSeen(r *Request) Result {
+	v, seen := view{base: baseFor(d.base, r.Source), offset: d.offset}, slices.Clone(r.Prerequisites)
+	v.dynamic = func(name zones.Name) []rrset { return setsOf(d.sets(name), r.Source) }
+	for i, p := range seen {
+		s, _ := v.find(p.Owner, p.Type)
+		if file := v.file(p.Owner, p.Type); file != nil {
+			s.ttl = file.TTL
+		}
+		if p.TTL != 0 && p.TTL != s.ttl {
+			return unmet(dns.RcodeNXRrset, "%s has other %s records", p.Owner.Bare(), zones.TypeName(p.Type))
+		}
+
+		if seen[i].TTL = 0; p.Type == dns.TypeSOA && len(p.RData) > serialFromEnd && p.Serial() == 0 {
+			seen[i].RData = withSerial(p.RData, v.base.Serial()+v.offset)
+		}
+	}
+	return v.checkPrerequisites(seen)
+}
+
 // unmet returns the result for a prerequisite that fails.
 func unmet(rcode int, why string, args ...any) Result {
 	return Result{rcode, "prerequisite not met: " + fmt.Sprintf(why, args...)}

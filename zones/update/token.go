@@ -2,14 +2,17 @@ package update
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/miekg/dns"
 
+	"leeward/internal/util"
 	"leeward/zones"
 )
 
@@ -69,27 +72,62 @@ func (s *State) Tokens() iter.Seq[Token] {
 // the other.
 func (s *State) SameTokens(other *State) bool { return len(s.tokens.Changed(other.tokens)) == 0 }
 
-// Revoked returns the hashes of the tokens that are in before, but no longer in s.
+// grants is the origin of the marks that say when a token got each zone or name that it did not have from its start.
+// A mark is that time in stampSize octets, followed by the zone or name.
+const (
+	grants    = zones.Name(notesPrefix + "of the rights that tokens gained\x00")
+	stampSize = 8
+)
+
+// rights returns a hash for each zone and name of a token. A right that is taken away and given again gets another
+// hash, so its first revocation does not apply to it.
+func (s *State) rights(t *Token) map[zones.Name][sha256.Size]byte {
+	stamps, sums := map[zones.Name]string{}, map[zones.Name][sha256.Size]byte{}
+	for _, mark := range s.marks(grants, zones.Name(t.Name)) {
+		stamps[zones.Name(mark[stampSize:])] = mark[:stampSize]
+	}
+	for i, name := range slices.Concat(t.Zones, t.Names) {
+		sums[name] = sha256.Sum256(fmt.Appendf(nil, "%x %t %x %s", t.SHA256, i < len(t.Zones), stamps[name], name))
+	}
+	return sums
+}
+
+// Revoked returns the hashes of the tokens that are in before, but no longer in s. It adds a hash for each zone or name
+// that a remaining token has lost.
 func (s *State) Revoked(before *State) (sums [][sha256.Size]byte) {
 	for _, sum := range s.hashes.Changed(before.hashes) {
-		if s.hashes.Get(sum) == nil {
-			sums = append(sums, before.hashes.Get(sum).SHA256)
+		if was, is := before.hashes.Get(sum), s.hashes.Get(sum); is == nil {
+			sums = append(sums, was.SHA256)
+		} else if was != nil {
+			lost, has := before.rights(was), s.rights(is)
+			maps.DeleteFunc(lost, func(name zones.Name, right [sha256.Size]byte) bool { return has[name] == right })
+			sums = slices.AppendSeq(sums, maps.Values(lost))
 		}
 	}
 	return sums
 }
 
-// Without returns a copy of s that lacks the tokens whose hashes are in sums. removed is how many tokens were removed.
+// Without returns a copy of s that lacks the tokens and rights whose hashes are in sums. removed counts the tokens.
 func (s *State) Without(sums [][sha256.Size]byte) (next *State, removed int) {
 	next = s.With(s.revocations(sums))
 	return next, s.tokens.Len() - next.tokens.Len()
 }
 
-// revocations returns the entry that removes the tokens whose hashes are in sums.
+// revocations returns the entry that removes the tokens and rights whose hashes are in sums.
 func (s *State) revocations(sums [][sha256.Size]byte) (e Entry) {
+	gone := map[[sha256.Size]byte]bool{}
 	for _, sum := range sums {
-		if t, found := s.Token(sum); found {
+		gone[sum] = true
+	}
+
+	for t := range s.Tokens() {
+		rights, had := s.rights(&t), len(t.Zones)+len(t.Names)
+		stays := func(name zones.Name) bool { return !gone[rights[name]] }
+		t.Zones, t.Names = util.NotNil(util.Filter(t.Zones, stays)), util.Filter(t.Names, stays)
+		if gone[t.SHA256] {
 			e.tokens = append(e.tokens, &Token{Name: t.Name})
+		} else if len(t.Zones)+len(t.Names) < had {
+			e.tokens = append(e.tokens, &t)
 		}
 	}
 	return e
@@ -119,6 +157,13 @@ func (b *batch) regrant(t Token) Result {
 	}
 
 	t.SHA256, t.By, t.Source = old.SHA256, old.By, old.Source
+	key, had, has := zones.Name(t.Name), b.state.rights(old), b.state.rights(&t)
+	stays := func(name zones.Name) bool { right, found := had[name]; return found && has[name] == right }
+	marks := util.Filter(b.state.marks(grants, key), func(m string) bool { return stays(zones.Name(m[stampSize:])) })
+	for _, name := range slices.DeleteFunc(slices.Concat(t.Zones, t.Names), stays) {
+		marks = append(marks, string(binary.BigEndian.AppendUint64(nil, uint64(b.Now.UnixNano())))+string(name))
+	}
+	b.store(Entry{zones: b.state.setMarks(grants, map[zones.Name][]string{key: marks})})
 	b.storeToken(t, old.Zones)
 	return Result{}
 }
@@ -143,7 +188,7 @@ func (b *batch) revoke(name string) Result {
 	if b.state.tokens.Get(name) == nil {
 		return Result{dns.RcodeNotAuth, fmt.Sprintf("there is no token %q", name)}
 	}
-	b.store(Entry{tokens: []*Token{{Name: name}}})
+	b.store(Entry{b.state.setMarks(grants, map[zones.Name][]string{zones.Name(name): nil}), []*Token{{Name: name}}})
 	return Result{}
 }
 

@@ -295,16 +295,11 @@ func (z *Zone) undoing(p past) (update.Request, error) {
 		}
 		patch.RRsets = append(patch.RRsets, s)
 
-		switch {
-		case key.Owner == z.origin && (isSOA(key) || key.Type == dns.TypeNS):
-			// The leader would compare these with the new head.
-		case after[key] == nil:
+		if after[key] == nil {
 			prerequisites = append(prerequisites, update.Record{Record: key, Class: dns.ClassNONE})
-		default:
-			for _, r := range after[key] {
-				r.TTL = 0
-				prerequisites = append(prerequisites, update.Record{Record: r, Class: dns.ClassINET})
-			}
+		}
+		for _, r := range after[key] {
+			prerequisites = append(prerequisites, update.Record{Record: withoutSerial(r), Class: dns.ClassINET})
 		}
 	}
 

@@ -51,9 +51,11 @@ func (c *reconciler) lostFiles() (paths []string) {
 // describeLost returns a paragraph for each thing that differs between lost and won. If common is known, which is the
 // state from which won has continued, it leaves out what only won has changed.
 func describeLost(server update.Server, lost, won, common *update.State) string {
-	// A zone that only one side has moved into the log is compared with its file.
+	// A zone that only one side has moved into the log, and perhaps deleted there, is compared with its file.
 	moved := slices.AppendSeq(slices.Collect(maps.Keys(lost.Homes())), maps.Keys(won.Homes()))
-	moved = slices.DeleteFunc(moved, func(z zones.Name) bool { return (lost.Head(z) == nil) == (won.Head(z) == nil) })
+	moved = slices.DeleteFunc(moved, func(z zones.Name) bool {
+		return (lost.Head(z) == nil) == (won.Head(z) == nil) && lost.Home(z).Deleted.Equal(won.Home(z).Deleted)
+	})
 
 	had, has := linesOf(server, lost, moved), linesOf(server, won, moved)
 	before := has
@@ -112,7 +114,7 @@ func linesOf(server update.Server, s *update.State, files []zones.Name) map[stri
 	}
 
 	for _, origin := range files {
-		if file := server.Files.Zone(origin); file != nil && file.Unready() == "" && s.Head(origin) == nil {
+		if file := s.File(server.Files, origin); file != nil && file.Unready() == "" && s.Head(origin) == nil {
 			for r := range file.All() {
 				add(ofSet(origin, r.Owner.Lower(), r.Type), r.String())
 			}

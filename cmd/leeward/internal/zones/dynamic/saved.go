@@ -271,6 +271,10 @@ func Restore(directory string, backup []byte, revoked [][sha256.Size]byte) (remo
 
 	// Each revocation counts as a batch, so the nodes take the records of the one that knows the most.
 	state, removed := v.state.AfterBatches(lostBatches).Without(revoked)
-	v = &version{number: v.number + lostBatches + uint64(removed), state: state}
-	return removed, newSavedFile(directory).write(v)
+	number := v.number + lostBatches + uint64(removed)
+	for t := range v.state.Tokens() {
+		kept, _ := state.Token(t.SHA256)
+		number += uint64(len(t.Zones) + len(t.Names) - len(kept.Zones) - len(kept.Names))
+	}
+	return removed, newSavedFile(directory).write(&version{number: number, state: state})
 }

@@ -30,6 +30,7 @@ import (
 //	a file         has it, or has a copy from that node      that file
 //	a file         has served the zone since its start       its last version, until the file arrives
 //	a file         has a file from before the move           that file, until the right one arrives
+//	was deleted    any                                       nothing, until a node gets a new file: see reopen
 
 // homeNodes returns the nodes whose files belong to the moved zones. A node without a cluster may have been renamed.
 func (c *Chain) homeNodes(records *update.State) map[zones.Name]string {
@@ -45,11 +46,20 @@ func (c *Chain) splitFiles(homes map[zones.Name]string) (own, lastResort []*zone
 	for _, file := range c.inFiles() {
 		if node := homes[file.Origin()]; node == "" || node == c.Settings().Config.Node.Name {
 			own = append(own, file)
-		} else if !c.hasCopy(file.Origin(), node) {
+		} else if !c.hasCopy(file.Origin(), node) && !c.wasRemoved(file.Origin()) {
 			lastResort = append(lastResort, file)
 		}
 	}
 	return own, lastResort
+}
+
+// wasRemoved reports whether a moved zone had arrived from its home, whose list no longer has it.
+func (c *Chain) wasRemoved(origin zones.Name) bool {
+	home := c.Records.State().Home(origin)
+	isList := func(z *zones.Zone) bool { return z.Origin() == follow.ListName(home.Node) && z.Unready() == "" }
+	source, _ := c.Secondaries.Source(origin)
+	return source == "" && slices.Contains(home.Replaced, c.Settings().Config.Node.Name) &&
+		slices.ContainsFunc(c.Secondaries.Zones(), isList)
 }
 
 // LeftBehind reports whether a zone has moved, so that a file of this node is not served.
@@ -86,9 +96,10 @@ func (c *Chain) holdMoved(z Zones) Zones {
 	z.held = nil
 	for _, origin := range origins {
 		node, last := z.records.Home(origin).Node, before.WithRecords.Zone(origin)
+		inLog := z.records.Head(origin) != nil || !z.records.Home(origin).Deleted.IsZero()
 		arrived := z.Shared.Homes[origin] == node && !slices.Contains(z.lastResort, z.Chosen.Zone(origin)) &&
 			z.Chosen.Zone(origin) != nil && z.Chosen.Zone(origin).Unready() == ""
-		if node == "" || z.records.Head(origin) != nil || last == nil || !z.waits(origin) && (arrived || !c.Clustered) {
+		if node == "" || inLog || last == nil || !z.waits(origin) && (arrived || !c.Clustered) {
 			continue
 		}
 
@@ -118,7 +129,9 @@ func (c *Chain) AwaitMoved(ctx context.Context) {
 	isAwaited := func(m cluster.Member) bool {
 		z := c.Current()
 		return m.State == cluster.Alive && m.Ready && slices.Contains(c.Settings().Config.Zones.Follow, m.Name) &&
-			slices.ContainsFunc(z.lastResort, func(f *zones.Zone) bool { return z.Shared.Homes[f.Origin()] == m.Name })
+			slices.ContainsFunc(z.lastResort, func(f *zones.Zone) bool {
+				return z.Shared.Homes[f.Origin()] == m.Name && z.moves.Home(f.Origin()).Deleted.IsZero()
+			})
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, homeTime)
@@ -355,15 +368,22 @@ func (c *Chain) releaseToFile(ctx context.Context, origin zones.Name) error {
 }
 
 // OutrunLostEdits keeps the serials of moved zones above those of their former files here, until the context ends.
+// It also records that such a file was replaced, and reopens deleted zones.
 func (c *Chain) OutrunLostEdits(ctx context.Context) error {
 	for range util.Every(ctx, time.Second) {
 		if c.nodesBefore(4) != nil {
 			continue
 		}
 
-		z := c.Current()
+		z, self := c.Current(), c.Settings().Config.Node.Name
 		for origin := range z.records.Homes() {
 			file, base, home := c.Store.Set().Zone(origin), z.Bases.Zone(origin), z.records.Home(origin)
+			if base == nil && !home.Deleted.IsZero() && cmp.Or(file, z.Newest.Zone(origin)) != nil {
+				c.reopen(z, origin, file)
+			} else if file != nil && home.Node != self && z.File(origin) != nil &&
+				!slices.Contains(home.Replaced, self) && c.nodesBefore(5) == nil && c.hasCopy(origin, home.Node) {
+				_ = c.move(update.Request{Zone: origin, Order: update.Outrun, Node: self}, nil) // or in the next round
+			}
 			if file == nil || base == nil || !z.LeftBehind(origin) || !zones.Ahead(file.Serial(), base.Serial()+1) {
 				continue
 			}
@@ -378,6 +398,23 @@ func (c *Chain) OutrunLostEdits(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// reopen ends the deletion of a zone that now comes from a primary, or from a file that was written after the deletion
+// and has other records than those that were moved. The file may be nil.
+func (c *Chain) reopen(z *Zones, origin zones.Name, file *zones.Zone) {
+	cfg, home, u := c.Settings().Config, z.records.Home(origin), update.Request{Zone: origin, Order: update.ToFile}
+	isNew := file == nil && slices.Contains(c.fromPrimaries(cfg, nil), z.Newest.Zone(origin))
+	if info, err := os.Stat(c.Store.File(origin)); file != nil && err == nil && info.ModTime().After(home.Deleted) &&
+		!slices.Contains(home.Left, file.Digest().String()) {
+		unread, err := c.Store.Diff(origin)
+		if isNew = unread == nil && err == nil; len(cfg.Zones.Follow) > 0 { // otherwise each node has its own copy
+			u.Node = cfg.Node.Name
+		}
+	}
+	if isNew {
+		_ = c.move(u, nil) // HomeProblems names the file until a later attempt succeeds
+	}
 }
 
 // HomeProblems reports files that are not served because their zones have moved. Any goroutine may call it.
@@ -401,7 +438,7 @@ func (c *Chain) HomeProblems(f *api.Findings) {
 	for _, origin := range slices.Sorted(maps.Keys(homes)) {
 		name, home, file := origin.Bare(), z.records.Home(origin), c.Store.Set().Zone(origin)
 		place := "the file on " + home.Node
-		if z.records.Head(origin).ReplacesFile() {
+		if z.records.Head(origin).ReplacesFile() || !home.Deleted.IsZero() {
 			place = "the API"
 		}
 
@@ -413,6 +450,12 @@ func (c *Chain) HomeProblems(f *api.Findings) {
 			f.Warn("zone %s has moved to %s, which is not in service here: an older version is served", name, place).
 				Do("start %s and list it in zones.follow, or move the zone: leeward zone convert %s", home.Node, name)
 		case c.Store.File(origin) == "" || !z.LeftBehind(origin):
+		case !home.Deleted.IsZero() && z.records.Head(origin) == nil:
+			f.Warn("zone %s was deleted: %s is not served", name, c.Store.File(origin)).
+				Do("remove that file, and run leeward reload; or change a record in it, to serve the zone again")
+		case z.Bases.Zone(origin) == nil:
+			f.Warn("zone %s has moved to %s, which is gone: %s is not served", name, place, c.Store.File(origin)).
+				Do("remove that file, and run leeward reload; or put a file on %s", home.Node)
 		case file != nil && !unread[origin] && slices.Contains(home.Left, file.Digest().String()):
 			if removable++; removable <= mostNotes {
 				f.Note("zone %s has moved to %s: remove %s, and run leeward reload", name, place, c.Store.File(origin))

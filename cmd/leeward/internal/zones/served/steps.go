@@ -35,7 +35,9 @@ func (c *Chain) collect(z Zones) Zones {
 		var listed []transfer.Listed
 		z.inCatalog = make(map[zones.Name]bool, len(shared.Files))
 		for _, zone := range c.inFiles() {
-			listed, z.inCatalog[zone.Origin()] = append(listed, transfer.Listed{Origin: zone.Origin()}), true
+			if z.moves.Home(zone.Origin()).Deleted.IsZero() {
+				listed, z.inCatalog[zone.Origin()] = append(listed, transfer.Listed{Origin: zone.Origin()}), true
+			}
 		}
 		records, batches := c.Records.Numbered()
 		for origin := range records.Zones() {

@@ -98,6 +98,14 @@ func (c *Chain) admit(u *update.Request) string {
 		return why
 	}
 
+	if u.Strict && len(u.Prerequisites) > 0 && c.nodesBefore(5) != nil { // their leader compares no TTL and no head
+		u.Prerequisites = util.Filter(u.Prerequisites, func(p update.Record) bool {
+			return p.Owner != u.Zone || p.Type != dns.TypeSOA && p.Type != dns.TypeNS
+		})
+		for i := range u.Prerequisites {
+			u.Prerequisites[i].TTL = 0
+		}
+	}
 	if len(c.nodesBefore(4)) == 0 {
 		return ""
 	}
