@@ -431,7 +431,9 @@ func (r *referee) checkStatus(host string, st api.Status) {
 		}
 	}
 
-	if api.Wrong(st.Findings) {
+	// A warning of a closed port 53 says nothing about the servers.
+	ofOthers := func(f api.Finding) bool { return !strings.HasPrefix(f.Text, "name server ") }
+	if api.Wrong(util.Filter(st.Findings, ofOthers)) {
 		return
 	}
 	for _, addr := range r.addresses {
