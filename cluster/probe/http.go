@@ -137,6 +137,9 @@ func (h *httpCheck) send(ctx context.Context, addr netip.Addr, request []byte, q
 	r, err := exchange(conn, request, !q.unpadded)
 	if err == nil {
 		err = h.judge(r)
+		if a, ok := ctx.Value(replyKey{}).(*reply); ok {
+			a.status = r.status
+		}
 	}
 	if err = inOwnWords(err, errMalformed); unnegotiated && r.status == 0 && (err == errMalformed || isClosed(err)) {
 		return noHTTP1{err}
@@ -293,6 +296,28 @@ func (r response) isFinal() bool { return r.status >= 200 || r.status == http.St
 // mayHaveBody reports whether a status allows a body (RFC 9110, section 6.4.1).
 func mayHaveBody(status int) bool {
 	return status >= 200 && status != http.StatusNoContent && status != http.StatusNotModified
+}
+
+// Redirected returns the targets whose check has last accepted a redirect in place of a page. It looks among some
+// targets or, if among is nil, among the operator's. It omits checks that accept no page: they test the redirect.
+func (p *Prober) Redirected(among []steering.TargetID) (list []steering.Target) {
+	p.mu.Lock()
+	watches, owners, shared := p.watches, p.owners, p.shared
+	p.mu.Unlock()
+
+	if among == nil {
+		for id, w := range watches {
+			if w.redirected.Load() && (owners[id] == "" || strings.HasPrefix(shared[id], " ")) { // "" sorts first
+				among = append(among, id)
+			}
+		}
+	}
+	for _, id := range among {
+		if w := watches[id]; w != nil && w.redirected.Load() && slices.Min(w.check.Status) < 300 {
+			list = append(list, w.target)
+		}
+	}
+	return list
 }
 
 func statusError(status int) error { return detailError(fmt.Sprintf("status %d", status)) }

@@ -31,6 +31,7 @@ type reply struct {
 	late      bool // this node had no CPU time during a part of the probe
 
 	validity *validity // of the server's certificate; nil: none was verified
+	status   int       // of the HTTP response; 0: none has come
 }
 
 // conclude decides the outcome of a probe. The first matching row applies:

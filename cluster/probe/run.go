@@ -3,6 +3,7 @@ package probe
 import (
 	"context"
 	"errors"
+	"net/http"
 	"sync"
 	"time"
 
@@ -156,6 +157,9 @@ func (r *runner) end(e ended) {
 	e.cancelled, e.late = e.cancelled || late > maxLag, late > e.watch.check.Timeout/5
 	if e.validity != nil {
 		e.watch.validity.Store(e.validity)
+	}
+	if e.status != 0 {
+		e.watch.redirected.Store(e.err == nil && e.status/100 == 3 && e.status != http.StatusNotModified)
 	}
 	r.finish(e.probe, e.reply, r.now())
 }

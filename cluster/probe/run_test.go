@@ -4,8 +4,10 @@ import (
 	"context"
 	"io"
 	"net"
+	"net/http"
 	"net/netip"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -147,4 +149,37 @@ func cpu(b *testing.B) time.Duration {
 		b.Fatal(err)
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+func TestRedirected(t *testing.T) {
+	at := netip.MustParseAddrPort(site(t, "127.0.0.1", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/page" {
+			w.WriteHeader(http.StatusFound)
+		}
+	}))
+	check := func(path string, status ...int) steering.Check {
+		return steering.Check{Type: steering.CheckHTTP, Port: at.Port(), Path: path, Status: status,
+			Interval: 20 * time.Millisecond, Timeout: longTimeout, Fall: 1, Rise: 1}
+	}
+	p := New(Options{Checks: map[string]steering.Check{
+		"any": check("/", 200, 302), "page": check("/page", 200, 302), "fails": check("/"), "meant": check("/", 302),
+	}})
+
+	a := Assignment{Owners: map[steering.TargetID][]string{2: {"ann", ""}, 3: {"ann"}}}
+	for i, name := range []string{"any", "any", "any", "page", "fails", "meant"} {
+		a.Targets = append(a.Targets, steering.Target{ID: steering.TargetID(i + 1), Addr: at.Addr(), Check: name})
+	}
+	p.Assign(a)
+	withRunning(t, p, func() {
+		for len(p.Votes()) < len(a.Targets) {
+			<-p.Changed()
+		}
+		got := p.Redirected(nil)
+		if len(got) != 2 || !slices.Contains(got, a.Targets[0]) || !slices.Contains(got, a.Targets[1]) {
+			t.Errorf("for the operator: %v", got)
+		}
+		if got := p.Redirected([]steering.TargetID{3, 4}); !slices.Equal(got, a.Targets[2:3]) {
+			t.Errorf("for the customer: %v", got)
+		}
+	})
 }

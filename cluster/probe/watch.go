@@ -71,7 +71,8 @@ type watch struct {
 	vote   steering.Vote
 	took   atomic.Int64 // see Prober.ProbeTime
 
-	validity atomic.Pointer[validity] // of the last certificate that the target has shown
+	validity   atomic.Pointer[validity] // of the last certificate that the target has shown
+	redirected atomic.Bool              // its last HTTP response was a redirect, and passed
 }
 
 // lossWatch measures the loss of an uplink or witness.

@@ -15,6 +15,7 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/edits/settings"
 	"leeward/cmd/leeward/internal/incidents"
+	"leeward/cmd/leeward/internal/node/health"
 	"leeward/cmd/leeward/internal/node/systemd"
 	"leeward/cmd/leeward/internal/zones/hosts"
 	"leeward/dnsserver"
@@ -33,6 +34,7 @@ type Options struct {
 	Incidents *incidents.Recorder
 	Zones     *Zones
 	Hosts     *hosts.Table
+	Health    *health.Monitor // only Observe may call Confirms
 	Settings  *settings.Keeper
 	Manager   *systemd.Notifier // may be nil
 
@@ -40,14 +42,12 @@ type Options struct {
 	Readiness  func() api.Readiness
 	WarnOfKeys func([]api.ZoneResult) // adds to the results of a reload what is wrong with keys
 	Challenges func() []api.Challenge
-	Current    func() *settings.Settings                           // those in force
-	Dynamic    func() *api.Dynamic                                 // nil: this node has no dynamic records
-	Problems   func(*api.Findings)                                 // adds the problems of the other parts of the node
-	Privacy    func(*api.Findings)                                 // adds the problems of private zones
-	StrainOf   func(f *api.Findings, services []steering.TargetID) // adds where their probes are stretched
-	Confirms   func(since time.Time) bool                          // the node has had contact with other hosts; only for Observe
-	Apply      func()                                              // computes and saves new verdicts
-	Orders     sync.Locker                                         // locked while an order is carried out
+	Current    func() *settings.Settings // those in force
+	Dynamic    func() *api.Dynamic       // nil: this node has no dynamic records
+	Problems   func(*api.Findings)       // adds the problems of the other parts of the node
+	Privacy    func(*api.Findings)       // adds the problems of private zones
+	Apply      func()                    // computes and saves new verdicts
+	Orders     sync.Locker               // locked while an order is carried out
 }
 
 // Control implements most of admin.Node.

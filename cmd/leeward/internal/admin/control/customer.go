@@ -85,7 +85,7 @@ func (c *Customer) Status() api.Status {
 	serviceProblems(f, st)
 	c.control.unrecordedProblems(f, c.hasName)
 	f.DropAdvice() // it is for operators
-	c.control.StrainOf(f, slices.Collect(maps.Keys(verdicts)))
+	c.control.Health.ProblemsOf(f, slices.Collect(maps.Keys(verdicts)))
 	c.recordProblems(f, st.Zones)
 	st.Findings, st.Problems = f.ByLevel(), append([]string{}, f.Texts()...)
 	return st

@@ -60,7 +60,7 @@ func (c *Control) recordDepartures(view *dnsserver.View) {
 		last, isKnown := known[d.Place]
 		name, at, _ := d.Place.Left()
 		if last.Action == steering.Drain || d.Since.Before(last.Issued) || !isKnown && failed[name] != "" ||
-			!c.Confirms(d.Since) {
+			!c.Health.Confirms(d.Since) {
 			continue
 		}
 

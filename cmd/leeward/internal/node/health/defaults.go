@@ -45,7 +45,8 @@ func StrictDefaults(f *api.Findings, cfg *config.Config, v *steering.Verdicts) {
 		}
 		for _, code := range []int{301, 302, 303, 307, 308} {
 			if causes[fmt.Sprint("status ", code)] && slices.Equal(c.Status, []int{200}) {
-				f.Note("%s.status does not have the redirect %d: if the site works, set status: [200, %[2]d], or type: https", path, code)
+				f.Note("%s.status does not have the redirect %d: set type: https, or the path that it leads to",
+					path, code)
 			}
 		}
 		if causes["timeout"] && c.Timeout == 500*time.Millisecond {

@@ -17,7 +17,7 @@ func TestStrictDefaults(t *testing.T) {
 		check        steering.Check
 		detail, want string
 	}{
-		{plain, "status 308", "set status: [200, 308]"},
+		{plain, "status 308", "redirect 308: set type: https"},
 		{plain, "timeout", "set timeout: 2s"},
 		{plain, "status 503", ""},
 		{chosen, "status 308", ""},

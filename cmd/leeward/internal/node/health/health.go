@@ -24,7 +24,7 @@ import (
 )
 
 // Monitor has the probes and verdicts of a node. Only the node's loop may call its methods, except for Verdicts,
-// ProbeTime and Problems. It is idle while there are no colos, and no zone steers by address.
+// ProbeTime, Problems and WatchPorts. It is idle while there are no colos, and no zone steers by address.
 type Monitor struct {
 	self     steering.Member
 	cluster  *cluster.Node
@@ -33,6 +33,7 @@ type Monitor struct {
 	verdicts atomic.Pointer[steering.Verdicts]
 	meter    atomic.Pointer[coloload.Meter] // nil: the node's colo has no load
 	running  atomic.Pointer[probe.Prober]   // the prober that was started last
+	closed   atomic.Pointer[[]dnsPort]      // see WatchPorts
 
 	witnesses atomic.Pointer[[]steering.Witness]
 	probesOf  atomic.Pointer[map[steering.TargetID][]steering.Target] // by host
@@ -173,8 +174,10 @@ func (m *Monitor) ProbeTime(id steering.TargetID) time.Duration {
 // firstVote is the time that a new address may be without a vote before the status says so.
 const firstVote = 15 * time.Second
 
-// Problems reports addresses that nobody probes, certificates that expire, and a load that cannot be read.
+// Problems reports weak points, addresses that nobody probes, certificates that expire, and a load that cannot be read.
 func (m *Monitor) Problems(f *api.Findings) {
+	weak, _ := m.WeakPoints()
+	reportWeak(f, weak)
 	reportStrain(f, m.Strain())
 	reportExpiring(f, m.expiring(), time.Now())
 	if v := m.Verdicts(); v != nil {

@@ -21,10 +21,10 @@ func (m *Monitor) Strain() probe.Strain {
 // mostCrowded is how many crowded addresses get a line of their own.
 const mostCrowded = 3
 
-// StrainOf reports where this node probes less often than some services ask for. Any goroutine may call it.
-func (m *Monitor) StrainOf(f *api.Findings, services []steering.TargetID) {
+// ProblemsOf reports where probes of some services are stretched, or see only a redirect. Any goroutine may call it.
+func (m *Monitor) ProblemsOf(f *api.Findings, services []steering.TargetID) {
 	p, probesOf := m.running.Load(), m.probesOf.Load()
-	if p == nil || probesOf == nil {
+	if p == nil || probesOf == nil || len(services) == 0 {
 		return
 	}
 
@@ -41,6 +41,7 @@ func (m *Monitor) StrainOf(f *api.Findings, services []steering.TargetID) {
 			own.Stretch).Do("set a longer interval=, or check fewer addresses")
 	}
 	reportCrowded(f, own.Crowded)
+	reportWeak(f, redirectPoints(p.Redirected(probes)))
 }
 
 // reportStrain says where this node probes less often than the zones ask for.

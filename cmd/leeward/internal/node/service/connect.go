@@ -227,8 +227,7 @@ func (s *Service) connectAdmin() {
 		Dynamic:    s.dynamic.Status,
 		Problems:   s.problems,
 		Privacy:    s.zones.PrivateProblems,
-		Confirms:   s.health.Confirms,
-		StrainOf:   s.health.StrainOf,
+		Health:     s.health,
 		Apply:      s.saveNow,
 		Orders:     &s.orders,
 	})

@@ -58,7 +58,8 @@ func (s *Service) Run(ctx context.Context) error {
 	s.zones.Refresh()
 
 	serve := func(ctx context.Context) error { return s.serve(ctx, started) }
-	for i, run := range append(s.tasks(), serve) {
+	watchPorts := func(ctx context.Context) error { return s.health.WatchPorts(ctx, s.server, s.config) }
+	for i, run := range append(s.tasks(), serve, watchPorts) {
 		group.Go(func() error {
 			virtual.Stagger(ctx, time.Duration(i+1)*time.Microsecond)
 			return run(ctx)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/internal/virtual"
 )
@@ -241,8 +242,9 @@ func (n *network) webFault(f flow, kinds ...string) string {
 // process is the sockets of one run of a node.
 type process struct {
 	*network
-	host   string
-	killed chan struct{}
+	host    string
+	killed  chan struct{}
+	service *Service
 }
 
 func (p *process) isKilled() bool {
@@ -296,6 +298,9 @@ func (p *process) DialContext(ctx context.Context, kind, address string) (net.Co
 	}
 
 	serve := p.serverFor(f)
+	if f.opens = true; kind == "udp" && f.to != resolverHost && !p.carries(f) { // firewalls see a new connection
+		serve = func(*conn) {}
+	}
 	if serve == nil {
 		return fail(syscall.ECONNREFUSED)
 	}
@@ -319,6 +324,10 @@ func (n *network) serverFor(f flow) func(*conn) {
 		return n.serveLookup
 	case f.to == webhookHost:
 		return n.serveWebhook
+	case f.port == dnsPort && n.setup.delegated:
+		if p := n.portOf(f.to); p != nil {
+			return p.serveQuery
+		}
 	case f.port >= customerPorts:
 		return func(c *conn) { c.Close() }
 	case f.port == webPort && n.webFault(f, "refuse", "reject") == "":
@@ -383,6 +392,15 @@ func (n *network) serveLookup(c *conn) {
 	}
 	time.Sleep(time.Duration(q.Name[0]|0x20)*100 + time.Duration(q.Qtype)) // one answer at a time
 	_ = stream.WriteMsg(reply)
+}
+
+// serveQuery answers a query from another node.
+func (p *process) serveQuery(c *conn) {
+	defer c.Close()
+	stream := &dns.Conn{Conn: c}
+	if query, err := stream.ReadMsgHeader(nil); err == nil && p.service.Ready() {
+		_, _ = stream.Write(p.service.server.Answer(query, c.remote.Addr(), dnsserver.TCP, nil))
+	}
 }
 
 // port is the gossip port of a node.

@@ -170,7 +170,7 @@ func (r reinstaller) startAs(host, version string) {
 		Logger: slog.New(slog.NewTextHandler(nodeLog{r.world, host}, nil))})
 
 	n, ended := r.nodes[host], make(chan error)
-	n.service, n.process, n.stops = s, &process{r.network, host, make(chan struct{})}, 0
+	n.service, n.process, n.stops = s, &process{r.network, host, make(chan struct{}), nil}, 0
 	n.running.Store(s)
 	ctx, cancel := context.WithCancel(virtual.With(context.Background(), walled{n.process}))
 	go func() { ended <- s.Run(ctx) }()

@@ -197,6 +197,7 @@ func (w *world) must(err error) {
 
 // build writes the files of the nodes, as leeward init would.
 func (w *world) build(database string) {
+	w.delegated = w.delegated || slices.ContainsFunc(w.events, func(e *event) bool { return e.kind == "dns" })
 	for _, host := range letters(w.setup.nodes) {
 		w.nodes[host] = &node{host: host, stops: 1}
 		w.must(os.MkdirAll(filepath.Join(w.dir, host, "zones"), 0o700))
@@ -320,7 +321,15 @@ func (s *setup) listed(suffix string) string {
 }
 
 func (s *setup) zone(path string) string {
-	text := "$TTL 30\n@ SOA ns host 1 14400 3600 604800 300\n@ NS ns\nns A 192.0.2.53\n@ ALIAS www\n"
+	servers := "@ NS ns\nns A 192.0.2.53\n"
+	if s.delegated {
+		servers = ""
+		for _, host := range letters(s.nodes) {
+			servers += fmt.Sprintf("@ NS ns-%s\nns-%[1]s A %s\n", host, addrsOf(host)[0])
+		}
+	}
+
+	text := "$TTL 30\n@ SOA ns host 1 14400 3600 604800 300\n" + servers + "@ ALIAS www\n"
 	policy := []string{"v=steer1", "policy=" + s.policy}
 	if s.has("hosts") {
 		text += "www CNAME " + s.label("a") + ".\n"
@@ -400,7 +409,7 @@ func (w *world) start(host string, wiped bool) {
 	skew := w.skewOf(host)
 	s := New(Options{Start: settings.Start{Config: cfg, Source: settings.Source{Read: load}}, Version: "0.5.0", Logger: log,
 		Now: func() time.Time { return time.Now().Add(skew) }})
-	n.service, n.process = s, &process{w.network, host, make(chan struct{})}
+	n.service, n.process = s, &process{w.network, host, make(chan struct{}), s}
 
 	n.running.Store(s)
 

@@ -33,6 +33,8 @@ type setup struct {
 	// server), voters (dynamic records), crowd (another name has 30 addresses), noise (1 packet in 400 is lost),
 	// sources (each server is a source) and apps (the sources have 200 more names).
 	with []string
+
+	delegated bool // the NS records name the nodes, which then query each other
 }
 
 func (s *setup) has(option string) bool   { return slices.Contains(s.with, option) }

@@ -12,6 +12,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/util"
+	"leeward/steering"
 )
 
 var weakWorlds = flag.Uint64("weak-worlds", 8, "number of worlds that TestWorldWeakPoints draws")
@@ -46,7 +47,7 @@ func drawWeakStory(seed uint64) *story {
 	s.with = util.Filter(s.with, func(option string) bool { return option != "noise" && option != "crowd" })
 
 	// Without a witness, a node whose peers are all gone cannot tell that the fault is not its own.
-	s.witnesses = witnessHosts
+	s.witnesses, s.delegated = witnessHosts, true
 	if s.hasColos() {
 		for host := range s.upstreamOf {
 			s.upstreamOf[host] = d.oneOf("north", "north", "south")
@@ -88,13 +89,7 @@ func tryFailure(t *testing.T, s *story, hosts string) (list api.WeakPoints, down
 		w.network.faults = slices.Clone(s.events)
 		w.build(database)
 
-		delegation := ""
 		for _, host := range letters(s.nodes) {
-			delegation += fmt.Sprintf("@ NS ns-%s\nns-%[1]s A %s\n", host, addrsOf(host)[0])
-		}
-		zone := strings.Replace(w.zone("/"), "@ NS ns\nns A 192.0.2.53\n", delegation, 1)
-		for _, host := range letters(s.nodes) {
-			w.write(host, "zones/example.com.zone", zone)
 			w.start(host, false)
 		}
 		time.Sleep(30 * time.Second)
@@ -135,4 +130,40 @@ func (w *world) siteWorks() (ok bool) {
 		}
 	}
 	return ok
+}
+
+// A closed port 53 is reported while it lasts. The queries that find it are no clients.
+func TestWorldFindsClosedPort(t *testing.T) {
+	s := mustParse(t, "servers=ab nodes=ab policy=failover with=manual\n5s 60s dns b")
+	during(t, s, 50*time.Second, func(w *world) {
+		a, b := w.nodes["a"], w.nodes["b"]
+		const want = "ns-b: it runs, but does not answer queries from this node at 100.66.0.10 over UDP, " +
+			"100.66.0.10 over TCP"
+		if got := a.status().Problems; !strings.Contains(fmt.Sprint(got), want) || len(b.status().Problems) > 0 {
+			t.Errorf("a says %q, and b says %q", got, b.status().Problems)
+		}
+
+		if w.runUntil(72 * time.Second); len(a.status().Problems) > 0 {
+			t.Errorf("afterwards: %q", a.status().Problems)
+		}
+		for row := range steering.Row(steering.Rows) {
+			if count := b.service.View().Tally.Count(0, row+1); count > 0 {
+				t.Errorf("%d steered answers without a client", count)
+			}
+		}
+	})
+}
+
+// A node that dies or is cut off is not reported for its port.
+func TestWorldBlamesNoOpenPort(t *testing.T) {
+	s := mustParse(t, "servers=ab nodes=ab policy=failover\n18s 20s host b\n70s 20s link a")
+	s.delegated = true
+	during(t, s, 0, func(w *world) {
+		for at := time.Second; at < 100*time.Second; at += time.Second {
+			w.runUntil(at)
+			if list, _ := w.nodes["a"].service.health.WeakPoints(); len(list) > 0 {
+				t.Errorf("at %s: %v", at, list)
+			}
+		}
+	})
 }

@@ -1,0 +1,223 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config"
+	"leeward/dnsserver"
+	"leeward/internal/util"
+	"leeward/internal/virtual"
+	"leeward/steering"
+	"leeward/zones"
+)
+
+// Two faults show in no verdict, but defeat a failover: a name server that queries do not reach, and a check that sees
+// only a redirect. Neither moves a client.
+
+const (
+	portRound   = 2 * time.Second  // between queries to a port that fails, and their timeout
+	portRest    = 30 * time.Second // between queries to a port that answers
+	portFall    = 4                // failures in a row after which a port counts as closed
+	portSilence = 4 * time.Second  // a node that was not heard for so long has more wrong than its port
+)
+
+// dnsPort is port 53 at a public address of another node.
+type dnsPort struct {
+	node    string
+	addr    netip.Addr
+	network string
+}
+
+type portState struct {
+	failures int
+	due      time.Time
+}
+
+// WatchPorts queries the other nodes until the context ends. Its results are no contact in the sense of watchContact.
+func (m *Monitor) WatchPorts(ctx context.Context, server *dnsserver.Server, current func() *config.Config) error {
+	var states map[dnsPort]*portState
+	var servers nameServers
+	for now := range util.Every(ctx, portRound) {
+		members, view := m.cluster.Members(), server.View()
+		if len(members) > 1 && view != nil && view.Zones != servers.of {
+			servers = nameServersOf(view.Zones)
+		}
+
+		ports, next := publicPorts(current(), members, servers), map[dnsPort]*portState{}
+		var asking sync.WaitGroup
+		for _, p := range ports {
+			s := cmp.Or(states[p], &portState{})
+			if next[p] = s; now.Before(s.due) {
+				continue
+			}
+			asking.Go(func() {
+				if s.failures++; p.ask(ctx) == nil || !p.hasRoute(ctx) {
+					*s = portState{due: now.Add(portRest)}
+				}
+			})
+		}
+		asking.Wait()
+
+		states = next
+		m.closed.Store(new(util.Filter(ports, func(p dnsPort) bool { return next[p].failures >= portFall })))
+	}
+	return nil
+}
+
+// nameServers is what the NS records of some zones lead to.
+type nameServers struct {
+	of      *zones.Set
+	addrs   map[netip.Addr]bool
+	outside bool // these zones have no address for one of the names
+}
+
+func nameServersOf(set *zones.Set) nameServers {
+	names := map[zones.Name]bool{}
+	for zone := range set.Each() {
+		if ns := zone.SetAt(zone.Origin().Lower(), dns.TypeNS); ns != nil {
+			for rdata := range ns.All() {
+				names[zones.Name(rdata).Lower()] = true
+			}
+		}
+	}
+
+	s := nameServers{of: set, addrs: map[netip.Addr]bool{}}
+	for name := range names {
+		var addrs []netip.Addr
+		if zone := set.Find([]byte(name), dns.TypeA); zone != nil {
+			addrs = append(zone.SetAt(name, dns.TypeA).Addrs(), zone.SetAt(name, dns.TypeAAAA).Addrs()...)
+		}
+		s.outside = s.outside || len(addrs) == 0
+		for _, a := range addrs {
+			s.addrs[a] = true
+		}
+	}
+	return s
+}
+
+// publicPorts returns the ports to query. They are at addresses of members, so no zone can direct queries elsewhere.
+// The first row that fits applies:
+//
+//	the address                                           is queried
+//	belongs to this node, which may be behind NAT         no
+//	belongs to a node that is silent or not ready         no
+//	is loopback, or belongs to several nodes (anycast)    no
+//	is that of a name server                              yes
+//	is in cluster.nodes, or public and in dns.listen      if a name server has unknown addresses
+func publicPorts(cfg *config.Config, members []cluster.Member, servers nameServers) (ports []dnsPort) {
+	if cfg.Cluster == nil {
+		return nil
+	}
+	listed, owners := map[string][]netip.Addr{}, map[netip.Addr]int{}
+	for _, n := range cfg.Cluster.Nodes {
+		listed[n.Name] = n.Addresses
+	}
+
+	for _, n := range members {
+		if n.Name == cfg.Node.Name {
+			n.DNS, n.Ready = cfg.DNS.Listen, false
+		}
+		serves := n.Ready && n.State == cluster.Alive && n.HeartbeatAge < portSilence
+		for _, a := range util.Unique(listed[n.Name], util.Map(slices.Concat(n.Addrs, n.DNS), netip.AddrPort.Addr)) {
+			listens := slices.Contains(n.DNS, netip.AddrPortFrom(a, 53))
+			public := slices.Contains(listed[n.Name], a) || listens && !a.IsPrivate()
+			if owners[a]++; serves && a.IsGlobalUnicast() && (servers.addrs[a] || servers.outside && public) {
+				ports = append(ports, dnsPort{n.Name, a, "udp"}, dnsPort{n.Name, a, "tcp"})
+			}
+		}
+	}
+	return util.Filter(ports, func(p dnsPort) bool { return owners[p.addr] == 1 })
+}
+
+func (p dnsPort) dial(ctx context.Context, network string) (net.Conn, error) {
+	return virtual.Dial(ctx, &net.Dialer{}, network, netip.AddrPortFrom(p.addr, 53).String())
+}
+
+// hasRoute reports whether this host can send to the address at all. Connecting a UDP socket sends nothing.
+func (p dnsPort) hasRoute(ctx context.Context) bool {
+	conn, err := p.dial(ctx, "udp")
+	return err == nil && conn.Close() == nil
+}
+
+// ask sends one query, and accepts any rcode. The class is CH, which no release steers, holds, takes for a client's
+// contact, or compares on the canary.
+func (p dnsPort) ask(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, portRound)
+	defer cancel()
+	conn, err := p.dial(ctx, p.network)
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+
+	question := dns.Question{Name: "id.server.", Qtype: dns.TypeTXT, Qclass: dns.ClassCHAOS}
+	query := &dns.Msg{MsgHdr: dns.MsgHdr{Id: dns.Id()}, Question: []dns.Question{question}}
+	reply, _, err := new(dns.Client).ExchangeWithConnContext(ctx, query, &dns.Conn{Conn: conn})
+	if err == nil && reply.RecursionAvailable {
+		return errors.New("a resolver has the port")
+	}
+	return err
+}
+
+// WeakPoints returns the faults that would defeat a failover, and the addresses of nodes that answer no query over UDP.
+// Any goroutine may call it.
+func (m *Monitor) WeakPoints() (list []api.WeakPoint, mute []netip.Addr) {
+	closed := map[string][]string{}
+	for _, p := range *cmp.Or(m.closed.Load(), new([]dnsPort)) {
+		closed[p.node] = append(closed[p.node], p.addr.String()+" over "+strings.ToUpper(p.network))
+		if p.network == "udp" {
+			mute = append(mute, p.addr)
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(closed)) {
+		list = append(list, api.WeakPoint{
+			Failure: "name server " + node,
+			Text:    "it runs, but does not answer queries from this node at " + strings.Join(closed[node], ", "),
+			Do: fmt.Sprintf("open port 53 of %s for UDP and TCP, also at its hoster, and check its dns.listen; "+
+				"let %s send to that port", node, m.self.Name),
+		})
+	}
+
+	if p := m.running.Load(); p != nil {
+		list = append(list, redirectPoints(p.Redirected(nil))...)
+	}
+	return list, mute
+}
+
+// redirectPoints returns one weak point for all checks that see only a redirect.
+func redirectPoints(targets []steering.Target) []api.WeakPoint {
+	if len(targets) == 0 {
+		return nil
+	}
+
+	checks, addrs := map[string]bool{}, map[string]bool{}
+	for _, t := range targets {
+		checks[cmp.Or(t.Check, "of uplinks")], addrs[t.Addr.String()] = true, true
+	}
+	few := func(set map[string]bool) string { return util.FirstFew(slices.Sorted(maps.Keys(set)), 3, ", ") }
+	return []api.WeakPoint{{
+		Failure: "check " + few(checks),
+		Text:    "probes get only a redirect from " + few(addrs) + ", so no client moves if the site behind it fails",
+		Do:      "check the page that the redirect leads to; usually, change http to https in the check",
+	}}
+}
+
+func reportWeak(f *api.Findings, list []api.WeakPoint) {
+	for _, p := range list {
+		f.Warn("%s: %s", p.Failure, p.Text).Do("%s", p.Do)
+	}
+}
