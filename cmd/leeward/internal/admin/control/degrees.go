@@ -145,7 +145,7 @@ func (c *Control) obstacle(o steering.Override, outlook dnsserver.DrainOutlook) 
 }
 
 // settlePlans begins or skips the planned drains that are due. Every node does so, because any other may be down. A
-// node waits while it has just started or is blind: it may have missed a cancellation or a failure.
+// node waits while it has just started, is blind or cannot probe: it may have missed a cancellation or a failure.
 func (c *Control) settlePlans() {
 	now, view := c.Cluster.Time(), c.Server.View() // the view that DrainOutlook uses
 	for _, o := range c.Cluster.Overrides() {
@@ -156,7 +156,7 @@ func (c *Control) settlePlans() {
 		}
 
 		present := c.overrideOf(target)
-		if o.Stage == steering.Planned {
+		if o.Stage == steering.Planned && !lacksAllVotes(view.Verdicts, target) {
 			c.settle(o, present, now)
 		}
 
@@ -167,6 +167,16 @@ func (c *Control) settlePlans() {
 				Issued: c.clusterTime(), Version: present.Version + 1, Issuer: o.Issuer})
 		}
 	}
+}
+
+// lacksAllVotes reports whether a target has a check, but no service has a fresh vote, as on a host without a network.
+func lacksAllVotes(v *steering.Verdicts, target steering.Place) bool {
+	for s := range v.AllServices() {
+		if s.Measured != steering.Unknown && !s.Stale {
+			return false
+		}
+	}
+	return slices.ContainsFunc(v.ServicesAt(target), func(s *steering.Service) bool { return s.Check != "" })
 }
 
 // settle begins or skips a plan. present is the override of its target. The first row that fits applies:
