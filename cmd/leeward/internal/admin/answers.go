@@ -31,7 +31,7 @@ func answerRoutes(node Node) []Route {
 				{Name: "client", Words: "also show the answers of this client"}},
 			Reply:  dnsserver.Forecast{},
 			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) { return whatIf(r, node) })},
-		{Method: "GET", Pattern: "/v1/weak-points", Role: RoleRead, Summary: "The single failures that would hurt",
+		{Method: "GET", Pattern: weakPointsPath, Role: RoleRead, Summary: "The single failures that would hurt",
 			Reply:  api.WeakPoints{},
 			Long:   true,
 			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) { return node.WeakPoints(r.Context()) })},
@@ -164,5 +164,5 @@ func (c *Client) WhatIf(query url.Values) (*dnsserver.Forecast, error) {
 
 // WeakPoints returns the single failures that would hurt.
 func (c *Client) WeakPoints() (w api.WeakPoints, err error) {
-	return w, c.Do("GET", "/v1/weak-points", nil, &w)
+	return w, c.Do("GET", weakPointsPath, nil, &w)
 }

@@ -151,7 +151,8 @@ func timeoutOf(method, path string) time.Duration {
 		return upgradeTimeout
 	case path == reloadPath, path == backupPath, path == signingPath, path == dnssecPath, strings.HasSuffix(path, "/diff"), strings.HasSuffix(path, "/rollback"), strings.HasSuffix(path, "/records"), strings.HasPrefix(path, recordsPath),
 		strings.HasPrefix(path, tokensPath), strings.HasSuffix(path, "/convert"), isPowerDNS(path),
-		strings.HasSuffix(path, "/undo"), strings.HasSuffix(path, "/restore"), strings.Contains(path, "/history?"):
+		strings.HasSuffix(path, "/undo"), strings.HasSuffix(path, "/restore"), strings.Contains(path, "/history?"),
+		path == weakPointsPath:
 		return zonesTimeout
 	case method == http.MethodPost && strings.HasPrefix(path, dnssecPath+"/"): // waits for other orders, and signs
 		return zonesTimeout
@@ -205,8 +206,9 @@ func cause(err error) error {
 
 // Paths of requests that take long.
 const (
-	reloadPath  = "/v1/reload"
-	upgradePath = "/v1/upgrade"
+	reloadPath     = "/v1/reload"
+	upgradePath    = "/v1/upgrade"
+	weakPointsPath = "/v1/weak-points"
 )
 
 // Do sends a request. Both body and into may be nil; if into is an io.Writer, it gets the reply undecoded. Do returns a *NoServer if

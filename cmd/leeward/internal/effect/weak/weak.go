@@ -165,7 +165,8 @@ func (t *trial) tryNames() {
 }
 
 // plainlySurvives reports whether a group keeps a healthy address that any client may get, or as many in one colo as
-// min= demands. This is the usual case, and much faster to see than the harm.
+// min= demands. This is the usual case, and much faster to see than the harm. As in answers, an address that waits
+// for its first probe counts as healthy.
 func (t *trial) plainlySurvives(at int) bool {
 	reach := reaches(t.groups[at])[0]
 	least, kept := 1, map[steering.UplinkIndex]int{}
@@ -174,7 +175,7 @@ func (t *trial) plainlySurvives(at int) bool {
 	}
 
 	return t.plain[at] && slices.ContainsFunc(reach.Runs(), func(run steering.Run) bool {
-		if t.View.Verdicts.On(reach, run).State != steering.Up || t.loses(reach, run) {
+		if t.View.Verdicts.On(reach, run).State > steering.Up || t.loses(reach, run) {
 			return false
 		}
 		kept[run.Uplink]++

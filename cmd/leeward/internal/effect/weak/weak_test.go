@@ -52,6 +52,7 @@ type setup struct {
 	voters        []string
 	asn           map[string]uint32 // by address
 	transfers     bool
+	unprobed      bool
 	demand        uint32 // answers per second, all from clients near c1
 }
 
@@ -86,7 +87,9 @@ func (s setup) facts(t testing.TB) Facts {
 		sheet.Votes = append(sheet.Votes, steering.Vote{Target: target.ID})
 	}
 	for _, service := range f.Services {
-		sheet.Votes = append(sheet.Votes, steering.Vote{Target: service.ID})
+		if !s.unprobed {
+			sheet.Votes = append(sheet.Votes, steering.Vote{Target: service.ID})
+		}
 	}
 	if s.demand > 0 {
 		f.Regions = &steering.Regions{Map: steering.Digest{1}}
@@ -214,15 +217,15 @@ func TestFind(t *testing.T) {
 
 // The shortcut never hides a harm.
 func TestPlainlySurvives(t *testing.T) {
-	random, taken := rand.New(rand.NewPCG(1, 1)), 0
+	random, taken := rand.New(rand.NewPCG(1, 1)), map[bool]int{}
 	for _, addrs := range [][]string{{a, b, c}, {"10.1.0.80", "10.2.0.80", "10.3.0.80"}, {a, "10.1.0.80", "10.1.0.81"}} {
 		for _, policy := range []string{
 			"", "min=2", "min=2; empty=closed", "fallback=" + a, "unchecked=" + addrs[0], "count=2",
 			"only=" + addrs[1] + "@10.0.0.0/8", "policy=failover; return=manual; order=" + strings.Join(addrs, ","),
 			fmt.Sprintf("policy=weighted; weight=%s:1,%s:1,%s:0", addrs[0], addrs[1], addrs[2]),
 		} {
-			for range 12 {
-				s := setup{zones: []string{www(check+policy, addrs...)}}
+			for i := range 24 {
+				s := setup{zones: []string{www(check+policy, addrs...)}, unprobed: i >= 12}
 				for _, addr := range addrs {
 					if list := []*[]steering.Place{&s.down, &s.drained, nil, nil}[random.IntN(4)]; list != nil {
 						*list = append(*list, steering.Place("address:"+addr))
@@ -233,7 +236,7 @@ func TestPlainlySurvives(t *testing.T) {
 				for _, f := range x.failures() {
 					try := &trial{index: x, failure: f}
 					for _, at := range util.Filter(x.touchedBy(f), try.plainlySurvives) {
-						taken++
+						taken[s.unprobed]++
 						if h := try.harmTo(x.groups[at], try.suppose([]int{at})); h != harmless {
 							t.Errorf("%s %s: the name %s\n%+v", f.kind, f.name, harms[h].one, s)
 						}
@@ -242,8 +245,8 @@ func TestPlainlySurvives(t *testing.T) {
 			}
 		}
 	}
-	if taken == 0 {
-		t.Error("the shortcut was never taken")
+	if taken[false] == 0 || taken[true] < taken[false]/2 {
+		t.Errorf("the shortcut was taken %d times with probes, and %d times before the first", taken[false], taken[true])
 	}
 }
 
