@@ -46,6 +46,34 @@ func TestChangedCheckKeepsAnAddressDown(t *testing.T) {
 	}
 }
 
+// A drain changes the verdict on its address, and Judge reuses the others.
+func TestDrainAmongReusedVerdicts(t *testing.T) {
+	w := newSteeredName(t, "policy=all", "192.0.2.1 192.0.2.10")
+	f := w.facts("192.0.2.1 192.0.2.10")
+	for i := range byte(fewServices) {
+		f.Services = append(f.Services, w.network.addressService(netip.AddrFrom4([4]byte{203, 0, 113, i}), "icmp://"))
+	}
+	f.Services, _ = Services(f.Services)
+	on := func(v *Verdicts, p Place) *ServiceVerdict { return v.listed(v.ServicesAt(p)[0].ID) }
+
+	const drained, other = "address:192.0.2.1", "address:192.0.2.10"
+	f.Before = Judge(w.network, f)
+	for _, row := range []struct {
+		action Action
+		want   State
+	}{{Drain, Drained}, {Undrain, Down}} {
+		f.Overrides, f.Now = []Override{{Place: drained, Action: row.action}}, f.Now.Add(time.Second)
+		v := Judge(w.network, f)
+		if got := on(v, drained).State; got != row.want {
+			t.Errorf("%s: the address is %s", row.action, got)
+		}
+		if kept := on(v, other).kept; kept.IsZero() || kept != on(f.Before, other).kept {
+			t.Errorf("%s: the other address was judged again", row.action)
+		}
+		f.Before = v
+	}
+}
+
 // Node 1 has the check tcp://:80, and reaches the address. Node 2 has another check, and votes down.
 func TestVotesThatNameAPort(t *testing.T) {
 	n, err := NewNetwork(nil, Check{})

@@ -294,8 +294,7 @@ func findKept(v *Verdicts, f *Facts, blind map[string]bool) (kept []TargetID) {
 		return nil
 	}
 
-	common := fmt.Append(nil, v.Alone, v.hasJustJoined(), v.legacy, blind, v.trust,
-		f.Stale, f.Ramp, f.Map, f.drainedAddresses())
+	common := fmt.Append(nil, v.Alone, v.hasJustJoined(), v.legacy, blind, v.trust, f.Stale, f.Ramp, f.Map)
 	for _, h := range f.Sheets {
 		common = fmt.Append(common, h.Sheet.Observer, h.Sheet.Colo, h.Age <= f.Stale, h.Bulletin != nil)
 	}
@@ -309,6 +308,11 @@ func findKept(v *Verdicts, f *Facts, blind map[string]bool) (kept []TargetID) {
 	}
 
 	changed, buckets := v.basis.changesSince(&old.basis)
+	for e := range f.drainedAddresses() {
+		for _, s := range v.index.roster.with(e) {
+			changed[s.ID] = true
+		}
+	}
 	for i := range old.Services {
 		s := &old.Services[i]
 		if left := s.kept.Sub(f.Now); left > 0 && left <= 2*keepTime && !changed[s.ID] && !buckets[s.ID.Bucket()] {

@@ -97,8 +97,16 @@ func (r *Recorder) Run(ctx context.Context) error {
 			r.read(r.opts.Cluster.Notes(cluster.TopicReport))
 			r.report(ctx, &s)
 		}
+
+		// Each new report folds the whole log again. So during a flood, one round handles many reports.
+		if open := util.Count(r.Log().Incidents, func(i incident.Incident) bool { return i.Open }); open >= flood {
+			_ = util.Sleep(ctx, time.Duration(open)*time.Millisecond) // the next round sees the end of the context
+		}
 	}
 }
+
+// flood is a number of open incidents. The log has at most 500, so the rest between two rounds is at most 0.5 s.
+const flood = 32
 
 // read updates the log from the notes of all nodes.
 func (r *Recorder) read(notes []cluster.Note) {
