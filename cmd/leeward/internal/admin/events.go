@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"math"
 	"slices"
@@ -18,7 +19,7 @@ func newScene(s api.Status) api.Scene {
 	return api.Scene{At: s.Time, Zones: all, BadZones: bad, Status: s}
 }
 
-// fingerprint encodes a status without ages and other values that change all the time. Readers get a new status only when the
+// fingerprint hashes a status without ages and other values that change all the time. Readers get a new status only when the
 // fingerprint changes.
 func fingerprint(s api.Status) []byte {
 	s.Time = time.Time{}
@@ -59,7 +60,8 @@ func fingerprint(s api.Status) []byte {
 		s.Findings[i].Text = withoutDigits(s.Findings[i].Text)
 	}
 	encoded, _ := json.Marshal(s) // a status can always be encoded
-	return encoded
+	sum := sha256.Sum256(encoded)
+	return sum[:]
 }
 
 // beaconWithoutFigures removes what changes with each report of a client.

@@ -10,11 +10,11 @@ import (
 	"leeward/steering/geo"
 )
 
-// Limits of the history: the number of changes, and the longest time between two changes of one event. When an upstream fails, for
-// example, its uplinks do not all change at once.
+// Limits of the history.
 const (
-	historySize = 64
-	eventGap    = 30 * time.Second
+	historySize     = 64               // changes
+	historyVerdicts = 6400             // on services, in all changes; each takes about 1 KB
+	eventGap        = 30 * time.Second // between two changes of one event: uplinks do not all fail at once
 )
 
 // history keeps the verdicts from before each change. Only the loop that computes verdicts writes to it.
@@ -24,6 +24,7 @@ type change struct {
 	at     time.Time
 	scope  scope
 	before *steering.Verdicts
+	begins bool // it is the first of an event
 }
 
 // scope has the network and the client map of a verdict. Verdicts of different scopes cannot be compared, because they refer to uplinks
@@ -51,9 +52,27 @@ func (h *history) add(s scope, before, after *steering.Verdicts, at time.Time) {
 	if before == nil || !slices.ContainsFunc(after.Changes(before), matters) {
 		return
 	}
-	list := append(h.changesIn(s), change{at, s, before.Bare()}) // changes of other scopes are dropped
-	list = append([]change{}, list[max(0, len(list)-historySize):]...)
+
+	list := h.changesIn(s) // changes of other scopes are dropped
+	begins := len(list) == 0 || at.Sub(list[len(list)-1].at) > eventGap
+	list = append(list, change{at, s, before.Bare(), begins})
+
+	for isTooLarge(list) {
+		oldest := 0
+		if !list[1].begins { // the start of an event goes last
+			oldest = 1
+		}
+		list = slices.Delete(list, oldest, oldest+1)
+	}
 	h.changes.Store(&list)
+}
+
+func isTooLarge(list []change) bool {
+	verdicts := 0
+	for _, c := range list {
+		verdicts += len(c.before.Services)
+	}
+	return len(list) > historySize || len(list) > 2 && verdicts > historyVerdicts
 }
 
 // changesIn returns the changes that belong to a scope, oldest first.
@@ -80,13 +99,10 @@ func (h *history) firstAfter(s scope, at time.Time) (change, bool) {
 
 // startOfLastEvent returns the change with which the last event began.
 func (h *history) startOfLastEvent(s scope) (change, bool) {
-	list := h.changesIn(s)
-	if len(list) == 0 {
-		return change{}, false
+	for _, c := range slices.Backward(h.changesIn(s)) {
+		if c.begins {
+			return c, true
+		}
 	}
-	i := len(list) - 1
-	for i > 0 && list[i].at.Sub(list[i-1].at) <= eventGap {
-		i--
-	}
-	return list[i], true
+	return change{}, false
 }

@@ -69,4 +69,13 @@ func TestHistory(t *testing.T) {
 	if got := len(h.changesIn(here)); got != historySize {
 		t.Errorf("%d changes are kept", got)
 	}
+
+	// Large verdicts leave room for fewer changes. The start of the event stays.
+	calm.Services = make([]steering.ServiceVerdict, historyVerdicts/4)
+	for i := range 10 {
+		h.add(here, calm, ams, at(5000+i))
+	}
+	if got, _ := h.startOfLastEvent(here); got.at != at(5000) || len(h.changesIn(here)) != 4 {
+		t.Errorf("%d large changes are kept, from %v", len(h.changesIn(here)), got.at)
+	}
 }
