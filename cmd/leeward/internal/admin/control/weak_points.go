@@ -34,6 +34,7 @@ func (c *Control) WeakPoints(ctx context.Context) (api.WeakPoints, error) {
 		Locate: func(netip.Addr) steering.Site { return steering.Site{} },
 		Copies: func(origin zones.Name, server []netip.Addr) bool { return copies(&cfg.Zones, origin, server) },
 	}
+	facts.Measured, facts.Mute = c.Health.WeakPoints()
 	if view.Map != nil {
 		facts.Locate = view.Map.Site
 	}

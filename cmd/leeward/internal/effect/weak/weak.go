@@ -31,6 +31,9 @@ type Facts struct {
 	Voters []string
 	Locate func(netip.Addr) steering.Site // finds the hoster of an address
 
+	Measured []api.WeakPoint // those that probes have found
+	Mute     []netip.Addr    // addresses of living nodes that answer no queries
+
 	// Copies reports whether a zone is transferred to or from a server. With no addresses, any server counts.
 	Copies func(origin zones.Name, server []netip.Addr) bool
 }
@@ -66,7 +69,7 @@ func Find(ctx context.Context, f Facts) (api.WeakPoints, error) {
 			})
 		}
 	}
-	list = append(list, x.secondaries()...)
+	list = append(list, slices.Concat(f.Measured, x.secondaries())...)
 
 	slices.SortStableFunc(list, func(a, b api.WeakPoint) int { return cmp.Compare(b.Names, a.Names) })
 	return api.WeakPoints{Tried: len(failures), Down: x.downNow, WeakPoints: list[:min(len(list), mostListed)]}, nil
@@ -309,7 +312,7 @@ func (t *trial) tryNameServers() {
 
 	text, do := sentence(names, "is ", "are ")+t.there(), "add a name server "+t.elsewhere()
 	if othersAreDown {
-		text, do = text+", and no other name server works now", "start the other name servers"
+		text, do = text+", and no other name server works now", "start or repair the other name servers"
 	}
 	t.say(text+", so "+sentence(origins, "is unreachable", "are unreachable"), do)
 }
@@ -324,7 +327,8 @@ func (t *trial) lastServers(d *delegation) (names []zones.Name) {
 
 		addrs := util.Filter(s.addrs, func(a netip.Addr) bool {
 			nodes := cmp.Or(t.servers[a], &server{}).nodes
-			return len(nodes) == 0 || slices.ContainsFunc(nodes, func(n *Node) bool { return !n.Down })
+			runs := len(nodes) == 0 || slices.ContainsFunc(nodes, func(n *Node) bool { return !n.Down })
+			return runs && !slices.Contains(t.Mute, a)
 		})
 		if working = append(working, addrs...); t.takes(addrs) {
 			names = append(names, s.name)

@@ -142,6 +142,10 @@ func TestWorldFindsClosedPort(t *testing.T) {
 		if got := a.status().Problems; !strings.Contains(fmt.Sprint(got), want) || len(b.status().Problems) > 0 {
 			t.Errorf("a says %q, and b says %q", got, b.status().Problems)
 		}
+		list, _ := a.service.control.WeakPoints(t.Context())
+		if p := list.WeakPoints; len(p) != 2 || p[0].Failure != "server 100.65.0.10 (ns-a)" || p[0].Names == 0 {
+			t.Errorf("weak points: %+v", p)
+		}
 
 		if w.runUntil(72 * time.Second); len(a.status().Problems) > 0 {
 			t.Errorf("afterwards: %q", a.status().Problems)
