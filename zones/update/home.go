@@ -16,10 +16,9 @@ import (
 
 // Home says whose file belongs to a zone that was moved. The zero value is for a zone that never was.
 type Home struct {
-	Node   string   // the files of other nodes do not count
-	Left   []string // digests of the last files that were moved into the log
-	Outrun []string // the same of files with lost edits, whose serials the zone has passed
-
+	Node     string    // the files of other nodes do not count
+	Left     []string  // digests of the last files that were moved into the log
+	Outrun   []string  // the same of files with lost edits, whose serials the zone has passed
 	Deleted  time.Time // if not zero, no file counts until the next move, even if the zone is created again
 	Replaced []string  // nodes on which the file of Node has replaced a former one
 }
@@ -165,16 +164,6 @@ func (b *batch) deleteHome(origin zones.Name, node string, at time.Time) zoneEnt
 	return b.setHome(origin, map[uint16][]string{homeNode: {node, at.UTC().Format(time.RFC3339Nano)}})
 }
 
-// reopen makes a new file the home of a deleted zone. Without a node, the zone counts as never moved.
-func (b *batch) reopen(r *Request) Result {
-	z := zoneEntry{origin: homes, nodes: []*node{{name: notesName(homes, r.Zone)}}}
-	if r.Node != "" {
-		z = b.setHome(r.Zone, map[uint16][]string{homeNode: {r.Node}})
-	}
-	b.store(Entry{zones: []zoneEntry{z}})
-	return Result{}
-}
-
 // toLog makes the log the home of a zone.
 //
 //	the request has        the zone                    result
@@ -250,7 +239,12 @@ func (b *batch) toFile(r *Request) Result {
 	b.flush(r.Zone)
 	old := b.state.zones.Get(r.Zone)
 	if len(r.Changes) == 0 && b.state.Head(r.Zone) == nil && !b.state.Home(r.Zone).Deleted.IsZero() {
-		return b.reopen(r)
+		z := zoneEntry{origin: homes, nodes: []*node{{name: notesName(homes, r.Zone)}}} // as if it had never moved
+		if r.Node != "" {
+			z = b.setHome(r.Zone, map[uint16][]string{homeNode: {r.Node}})
+		}
+		b.store(Entry{zones: []zoneEntry{z}})
+		return Result{}
 	}
 	if !b.state.Head(r.Zone).ReplacesFile() || b.state.Home(r.Zone).Node != r.Node {
 		return refused("zone %s has just moved: see leeward status", r.Zone.Bare())

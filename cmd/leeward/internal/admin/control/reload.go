@@ -62,6 +62,12 @@ func (c *Control) Reload(r api.ReloadRequest) (api.ReloadResult, error) {
 // addWarnings adds the problems that the reload has left. Otherwise the operator would believe that the configuration
 // is in use, or that a zone is hidden.
 func (c *Control) addWarnings(result *api.ReloadResult) {
+	for i, z := range result.Zones {
+		if name, _ := zones.ParseOrigin(z.Origin); c.Zones.Current().LeftBehind(name) && c.Zones.Store.File(name) != "" {
+			result.Zones[i].Warnings = append(z.Warnings, "the zone has moved, so this file is not served: see leeward status")
+		}
+	}
+
 	var found api.Findings
 	if result.Error == "" && result.Config == "" {
 		c.Settings.FileProblems(&found)

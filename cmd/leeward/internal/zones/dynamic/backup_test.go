@@ -45,3 +45,43 @@ func TestUpdatesAfterLargeRestore(t *testing.T) {
 		s.expect("b", names+1)
 	}, "a", "b")
 }
+
+// After a restore, the nodes take the records with the highest number.
+func TestRestoreCountsLostRights(t *testing.T) {
+	token := update.Token{Name: "t", SHA256: [32]byte{1}, Zones: update.Scope{name(t, "a"), name(t, "b")}}
+	wide := after(noRecords(), update.Request{Order: update.Grant, Token: token})
+	token.Zones = token.Zones[:1]
+	narrow := after(wide, update.Request{Order: update.Grant, Strict: true, Token: token})
+
+	var last uint64
+	for i, seen := range []*version{wide, narrow, noRecords()} {
+		directory := t.TempDir()
+		if _, err := Restore(directory, wide.encode(), seen.state.Revoked(wide.state)); err != nil {
+			t.Fatal(err)
+		}
+		v, err := newSavedFile(directory).load()
+		if err != nil || v.number <= last {
+			t.Fatalf("%d: %v, %v after number %d", i, err, v, last)
+		}
+		last = v.number
+	}
+}
+
+func TestLostDeletionIsNamed(t *testing.T) {
+	file := parseZone(t)
+	move := update.Request{Zone: file.Origin(), Order: update.ToLog, Node: "a"}
+	for r := range file.All() {
+		move.Changes = append(move.Changes, update.Record{Record: r, Class: dns.ClassINET})
+	}
+	lost := after(noRecords(), move, update.Request{Zone: file.Origin(), Order: update.Delete})
+
+	text := describeLost(update.Server{Files: zones.NewSet(file)}, lost.state, &update.State{}, nil)
+	if !strings.Contains(text, "SOA\n; this node had none") {
+		t.Errorf("got %q", text)
+	}
+}
+
+func after(v *version, requests ...update.Request) *version {
+	entry, _ := update.Server{Files: zones.NewSet(), Now: time.Now()}.Evaluate(v.state, requests)
+	return v.with(entry)
+}

@@ -53,9 +53,8 @@ func (c *reconciler) lostFiles() (paths []string) {
 func describeLost(server update.Server, lost, won, common *update.State) string {
 	// A zone that only one side has moved into the log, and perhaps deleted there, is compared with its file.
 	moved := slices.AppendSeq(slices.Collect(maps.Keys(lost.Homes())), maps.Keys(won.Homes()))
-	moved = slices.DeleteFunc(moved, func(z zones.Name) bool {
-		return (lost.Head(z) == nil) == (won.Head(z) == nil) && lost.Home(z).Deleted.Equal(won.Home(z).Deleted)
-	})
+	inFile := func(s *update.State, z zones.Name) bool { return s.Head(z) == nil && s.Home(z).Deleted.IsZero() }
+	moved = slices.DeleteFunc(moved, func(z zones.Name) bool { return inFile(lost, z) == inFile(won, z) })
 
 	had, has := linesOf(server, lost, moved), linesOf(server, won, moved)
 	before := has

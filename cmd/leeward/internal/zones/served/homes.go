@@ -128,10 +128,9 @@ const homeTime = 15 * time.Second
 func (c *Chain) AwaitMoved(ctx context.Context) {
 	isAwaited := func(m cluster.Member) bool {
 		z := c.Current()
+		comes := func(f *zones.Zone) bool { h := z.moves.Home(f.Origin()); return h.Node == m.Name && h.Deleted.IsZero() }
 		return m.State == cluster.Alive && m.Ready && slices.Contains(c.Settings().Config.Zones.Follow, m.Name) &&
-			slices.ContainsFunc(z.lastResort, func(f *zones.Zone) bool {
-				return z.Shared.Homes[f.Origin()] == m.Name && z.moves.Home(f.Origin()).Deleted.IsZero()
-			})
+			slices.ContainsFunc(z.lastResort, comes)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, homeTime)
