@@ -144,8 +144,8 @@ func (report routerReport) names(who Caller, user string) []string {
 //	the address ::                           IPv6 is removed, unless it is set
 //	0.0.0.0, or a link-local address         its family is removed, but an error if no address is set
 //	an empty parameter for IPv6              IPv6 is removed, if the request has another address
-//	a mistyped address, or a prefix          an error
-//	other text, such as a placeholder        ignored, but an error if no address is set
+//	a mistyped address                       an error
+//	a prefix, or text such as a placeholder  ignored, but an error if no address is set
 //	no address, and an unknown parameter     an error
 //	no address                               the address of the client is set
 func (report routerReport) addrs(client string) ([]netip.Addr, error) {
@@ -164,13 +164,15 @@ func (report routerReport) addrs(client string) ([]netip.Addr, error) {
 	lacks4, lacks6, invalid := false, report.emptyIPv6 && len(report.addresses) > 0, false
 	for _, text := range texts {
 		addr, _ := netip.ParseAddr(text)
+		prefix, err := netip.ParsePrefix(text)
+		isNetwork := err == nil && prefix == prefix.Masked() && !prefix.IsSingleIP()
 		switch addr = addr.Unmap(); {
 		case addr.IsUnspecified(), addr.IsLinkLocalUnicast():
 			lacks4, lacks6 = lacks4 || addr.Is4(), lacks6 || addr.Is6()
 			invalid = invalid || !addr.IsUnspecified()
 		case addr.Zone() == "" && (addr.IsGlobalUnicast() || addr.IsLoopback()):
 			set = util.AppendNew(set, addr)
-		case strings.ContainsAny(text, ".:"):
+		case strings.ContainsAny(text, ".:") && !isNetwork:
 			return nil, fmt.Errorf("invalid address %.100q", text)
 		default:
 			invalid = true
