@@ -93,11 +93,14 @@ func greet(conn net.Conn, c *shoutrrr.Config) (*smtp.Client, error) {
 	}
 
 	offered, _ := client.Extension("STARTTLS")
+	required := c.RequireStartTLS || c.Encryption == shoutrrr.EncExplicitTLS
+	// net/smtp guards only a password. A token needs TLS, too (RFC 7628, section 3), unless the URL turns it off.
+	token := c.Auth == shoutrrr.AuthTypes.OAuth2 && !conn.RemoteAddr().(*net.TCPAddr).IP.IsLoopback()
 	switch {
-	case implicit || !c.UseStartTLS:
+	case implicit, !c.UseStartTLS && !required:
 	case offered:
 		return client, client.StartTLS(secure)
-	case c.RequireStartTLS:
+	case required, token:
 		return nil, errors.New("the server does not offer STARTTLS")
 	}
 	return client, nil

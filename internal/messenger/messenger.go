@@ -6,6 +6,7 @@
 package messenger
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -30,6 +31,8 @@ type Message struct {
 	Urgent  bool
 	Alert   string // a pager keeps one alert for all messages with this ID
 	Resolve bool   // ends the alert
+	Planned bool   // a pager records it, and opens no alert
+	Warning bool   // nothing has failed yet
 	Source  string // host that sends the message
 }
 
@@ -71,23 +74,50 @@ func Parse(text string) (*Service, error) {
 // Name returns the scheme of the URL. Any other part may be secret.
 func (s *Service) Name() string { return s.url.Scheme }
 
+// options returns the options of the URL, with one name for each.
+func (s *Service) options() url.Values {
+	aliases := map[string]string{"subject": "title", "fromaddress": "from", "toaddresses": "to", "channels": "chats",
+		"usestarttls": "starttls", "at": "delay", "in": "delay"}
+	query, options := s.url.Query(), url.Values{}
+	for _, key := range slices.Sorted(maps.Keys(query)) {
+		name := cmp.Or(aliases[strings.ToLower(key)], strings.ToLower(key))
+		options[name] = append(options[name], query[key]...)
+	}
+	return options
+}
+
+// Ignored describes the options of the URL that have no effect. It omits their values, which may be secret.
+func (s *Service) Ignored() (list []string) {
+	for name, values := range s.options() {
+		switch {
+		case !slices.Contains(strings.Fields(supported[s.Name()]), name):
+			list = append(list, name+" is not supported")
+		case len(values) > 1 && !slices.Contains(recipientOptions, name):
+			list = append(list, name+" is repeated, and only one value counts")
+		}
+	}
+	slices.Sort(list)
+	return list
+}
+
 // Timeout returns the time limit of Send.
 func (s *Service) Timeout() time.Duration {
+	if limit, _ := time.ParseDuration(s.options().Get("timeout")); limit > 0 {
+		return limit
+	}
 	if s.Name() == "smtp" {
 		return mailTimeout
 	}
 	return shortTimeout
 }
 
+var recipientOptions = []string{"to", "chats", "rooms"}
+
 // PerRecipient returns a service for each mailbox, chat or room of the URL. Send to each by itself: then one that fails
 // causes neither losses nor repetitions for the others.
 func (s *Service) PerRecipient() (list []*Service) {
-	query := s.url.Query()
-	for _, key := range slices.Sorted(maps.Keys(query)) {
-		if !slices.Contains([]string{"to", "toaddresses", "chats", "channels", "rooms"}, strings.ToLower(key)) {
-			continue
-		}
-
+	query := s.options()
+	for _, key := range recipientOptions {
 		comma := func(r rune) bool { return r == ',' }
 		for _, recipient := range strings.FieldsFunc(strings.Join(query[key], ","), comma) {
 			one := *s.url
@@ -95,7 +125,6 @@ func (s *Service) PerRecipient() (list []*Service) {
 			one.RawQuery = query.Encode()
 			list = append(list, &Service{&one, s.protocol})
 		}
-		break
 	}
 
 	if list == nil {
@@ -112,6 +141,7 @@ func (s *Service) Send(ctx context.Context, m Message, do Do) error {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout())
 	defer cancel()
 
+	m.Title = strings.TrimSpace(s.options().Get("title") + " " + m.Title)
 	r := &relay{ctx: ctx, do: do}
 	err := s.protocol.send(new(*s.url), m, r)
 	switch {

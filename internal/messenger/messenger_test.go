@@ -19,6 +19,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/nicholas-fedor/shoutrrr/pkg/services/email/smtp"
 )
 
 const pagerKey = "R023456789ABCDEFGHIJKLMNOPQRSTUV" // of an event orchestration
@@ -71,6 +73,7 @@ func TestRequests(t *testing.T) {
 			`{"text":"DOWN: a\n@` + "\u2060" + `room *b* [c](d)","chat_id":"-34","message_thread_id":5,"disable_web`}},
 		{"discord://token@123", false, []string{"POST https://discord.com/api/webhooks/123/token?wait=true\n",
 			`{"allowed_mentions":{"parse":[]},"content":"DOWN: a\n@room \\*b\\* \\[c\\](d)","flags":4}`}},
+		{"ntfy://ntfy.example/topic?Title=DNS", false, []string{"Title: DNS DOWN: a\r"}},
 		{"discord://token@123?thread_id=4", false, []string{"/123/token?thread_id=4&wait=true\n"}},
 		{"matrix://:token@matrix.example/?rooms=!r:example.com", false, []string{
 			"PUT https://matrix.example/_matrix/client/v3/rooms/%21r:example.com/send/m.room.message/" +
@@ -122,9 +125,45 @@ func TestInvalidURL(t *testing.T) {
 	}
 }
 
+func TestMailTimeout(t *testing.T) {
+	if got := parse(t, "smtp://mail.example/?from=a@b&to=c@d&timeout=2s").Timeout(); got != 2*time.Second {
+		t.Error(got)
+	}
+}
+
+// plainServer is a connection to a mail server on another host, which offers no STARTTLS.
+type plainServer struct {
+	net.Conn
+	replies io.Reader
+}
+
+func (s plainServer) Read(p []byte) (int, error) { return s.replies.Read(p) }
+func (plainServer) Write(p []byte) (int, error)  { return len(p), nil }
+func (plainServer) RemoteAddr() net.Addr         { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 25)} }
+
+func TestMailNeedsTLS(t *testing.T) {
+	for options, refused := range map[string]bool{
+		"":                                false,
+		"auth=OAuth2":                     true,
+		"auth=OAuth2&starttls=no":         false,
+		"encryption=ExplicitTLS":          true,
+		"requirestarttls=yes&starttls=no": true,
+	} {
+		var s smtp.Service
+		if err := s.Initialize(parse(t, "smtp://mail.example/?from=a&to=b&clienthost=c&"+options).url, nil); err != nil {
+			t.Fatal(err)
+		}
+		_, err := greet(plainServer{replies: strings.NewReader("220 hello\r\n250 hello\r\n")}, s.Config)
+		if (err != nil) != refused {
+			t.Errorf("%s: %v", options, err)
+		}
+	}
+}
+
 func TestPerRecipient(t *testing.T) {
 	for url, want := range map[string]string{
-		"smtp://mail.example/?from=a@b&To=c@d,%20e%2Bf@d,": "To=c%40d&from=a%40b To=e%2Bf%40d&from=a%40b",
+		"smtp://mail.example/?from=a@b&To=c@d,%20e%2Bf@d,": "from=a%40b&to=c%40d from=a%40b&to=e%2Bf%40d",
+		"telegram://1:a@telegram?channels=1&chats=2":       "chats=1 chats=2",
 		"telegram://1:a@telegram?chats=1&chats=2:3":        "chats=1 chats=2%3A3",
 		"ntfy://ntfy.example/topic?tags=a,b":               "tags=a,b",
 	} {

@@ -33,6 +33,17 @@ func protocols() map[string]protocol {
 	}
 }
 
+// supported has the options that take effect, by scheme. Shoutrrr accepts more.
+var supported = map[string]string{
+	"smtp":      "title from fromname to auth encryption starttls requirestarttls skiptlsverify clienthost timeout",
+	"ntfy":      "title scheme disabletls tags priority actions click attach filename delay email icon cache firebase",
+	"telegram":  "title chats notification",
+	"discord":   "title thread_id",
+	"matrix":    "rooms disabletls",
+	"pushover":  "title devices priority",
+	"pagerduty": "severity",
+}
+
 func sendNtfy(s *ntfy.Service, m Message, r *relay) error {
 	s.SetHTTPClient(r.client())
 	s.Config.Title = mime.QEncoding.Encode("utf-8", clip(m.Title, 200))
@@ -147,9 +158,18 @@ func sendPushover(s *pushover.Service, m Message, r *relay) error {
 	if priority >= emergency {
 		form.Set("retry", "60")
 		form.Set("expire", "3600")
+		form.Set("tags", m.Alert)
 	}
 
-	response, err := r.client().PostForm("https://api.pushover.net/1/messages.json", form)
+	err := postPushover(r, "messages", form)
+	if err == nil && m.Resolve && s.Config.Priority >= emergency { // the phone may still ring
+		return postPushover(r, "receipts/cancel_by_tag/"+url.PathEscape(m.Alert), url.Values{"token": form["token"]})
+	}
+	return err
+}
+
+func postPushover(r *relay, path string, form url.Values) error {
+	response, err := r.client().PostForm("https://api.pushover.net/1/"+path+".json", form)
 	if err != nil {
 		return err
 	}
@@ -166,25 +186,27 @@ func validPagerDuty(u *url.URL) bool {
 }
 
 func sendPagerDuty(u *url.URL, m Message, r *relay) error {
-	action, severity := "trigger", cmp.Or(u.Query().Get("severity"), "error")
-	if m.Resolve {
-		action = "resolve"
+	server := "https://" + cmp.Or(u.Host, "events.pagerduty.com")
+	payload := map[string]any{
+		"summary":        clip(m.Title, 1024),
+		"source":         m.Source,
+		"custom_details": map[string]string{"text": m.Body},
 	}
-	if m.Urgent {
-		severity = "critical"
-	}
+	event := map[string]any{"routing_key": u.Path[1:], "payload": payload}
 
-	return post(r, "https://"+cmp.Or(u.Host, "events.pagerduty.com")+"/v2/enqueue", map[string]any{
-		"routing_key":  u.Path[1:],
-		"event_action": action,
-		"dedup_key":    m.Alert,
-		"payload": map[string]any{
-			"summary":        clip(m.Title, 1024),
-			"severity":       severity,
-			"source":         m.Source,
-			"custom_details": map[string]string{"text": m.Body},
-		},
-	})
+	action, severity := "trigger", u.Query().Get("severity")
+	switch {
+	case m.Resolve:
+		action = "resolve"
+	case m.Planned:
+		return post(r, server+"/v2/change/enqueue", event)
+	case m.Urgent:
+		severity = "critical"
+	case m.Warning:
+		severity = cmp.Or(severity, "warning")
+	}
+	event["event_action"], event["dedup_key"], payload["severity"] = action, m.Alert, cmp.Or(severity, "error")
+	return post(r, server+"/v2/enqueue", event)
 }
 
 func post(r *relay, to string, payload any) error {

@@ -71,3 +71,19 @@ func TestRulesForMissingZones(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestIgnoredOptions(t *testing.T) {
+	for url, want := range map[string]string{
+		"smtp://mail.example/?from=a@b&to=c@d&to=e@f&Subject=DNS&timeout=2s": "",
+		"smtp://mail.example/?from=a@b&to=c@d&UseHTML=yes":                   "usehtml is not supported",
+		"smtp://mail.example/?from=a@b&to=c@d&subject=a&title=b":             "title is repeated",
+		"ntfy://ntfy.example/topic?disabletlsverification=yes":               "disabletlsverification is not",
+		"telegram://1:a@telegram?chats=1&parsemode=HTML":                     "parsemode is not",
+		"discord://token@123?username=a":                                     "username is not",
+	} {
+		c, _ := mustLoad(t, "leeward.yaml", "zones: {directory: z}\nincidents: {webhooks: [{url: '"+url+"'}]}", nil)
+		if got := strings.Join(c.Warnings, ""); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", url, got, want)
+		}
+	}
+}

@@ -46,7 +46,7 @@ func TestLateConnectionServesTheNextAttempt(t *testing.T) {
 		}}
 		send := func(ctx context.Context, _ Message) error {
 			request, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://hook.example/", nil)
-			return do(transport, request)
+			return do(transport, request, false)
 		}
 
 		s, a := NewSender(Target{Send: send}, Options{Pace: DefaultPace()}), &attempt{}

@@ -20,7 +20,7 @@ func (h Heartbeat) Beat(ctx context.Context) error {
 	if err != nil {
 		return errors.New("invalid url")
 	}
-	return do(h.Transport, request)
+	return do(h.Transport, request, false)
 }
 
 // Run requests the URL now and every minute, until the context ends. It logs the first of a series of failures.

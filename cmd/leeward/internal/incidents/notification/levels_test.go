@@ -245,6 +245,59 @@ func TestPagerResolves(t *testing.T) {
 	}
 }
 
+// requestsFor returns the paths and bodies of the requests that announce an incident to a service.
+func requestsFor(t *testing.T, url string, i api.Incident, now time.Time) (all string) {
+	service, err := messenger.Parse(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	requests, m := make(accepting, 4), newMessage(notification{incident: i, ended: i.End != nil}, "ns1", "", now)
+	if err := sendTo(service, requests)(t.Context(), m); err != nil {
+		t.Fatal(err)
+	}
+
+	for len(requests) > 0 {
+		r := <-requests
+		body, _ := io.ReadAll(r.Body)
+		all += r.URL.Path + " " + string(body)
+	}
+	return all
+}
+
+func TestAlerts(t *testing.T) {
+	pager, phone := "pagerduty:///"+strings.Repeat("a", 32), "pushover://shoutrrr:token@user?priority=2"
+	drain := func(level string) api.Incident {
+		return api.Incident{ID: "a", Cause: api.Cause{Kind: "operator"}, Effect: &api.Effect{Level: level}}
+	}
+	for _, tt := range []struct {
+		url      string
+		incident api.Incident
+		want     string
+	}{
+		{pager, Plan("a", "planned", noon), "/v2/change/enqueue"},
+		{pager, drain(api.EffectMaintenance), "/v2/change/enqueue"},
+		{pager, drain(api.EffectAtRisk), `"severity":"error"`},
+		{pager, drain(api.EffectDown), `"severity":"critical"`},
+		{pager, endIncident(drain("")), `"resolve"`},
+		{pager, Warning("a", "it expires", "", noon), `"severity":"warning"`},
+		{phone, drain(api.EffectDown), "&tags=leeward-a&"},
+		{phone, endIncident(drain("")), "/1/receipts/cancel_by_tag/leeward-a.json token=token"},
+	} {
+		if got := requestsFor(t, tt.url, tt.incident, noon); !strings.Contains(got, tt.want) {
+			t.Errorf("no %s in %s", tt.want, got)
+		}
+	}
+}
+
+func TestReminderIsNoCopy(t *testing.T) {
+	at := func(now time.Time) string {
+		return requestsFor(t, "matrix://:token@matrix.example/?rooms=!r", Warning("a", "it expires", "", now), now)
+	}
+	if at(noon) != at(noon.Add(time.Minute)) || at(noon) == at(noon.AddDate(0, 0, 7)) {
+		t.Error("a retry must have the same ID, and a reminder another")
+	}
+}
+
 func TestHeartbeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		requests := make(accepting, 10)

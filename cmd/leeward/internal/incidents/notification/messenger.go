@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/messenger"
@@ -28,7 +29,7 @@ func PerRecipient(target Target, service *messenger.Service, transport http.Roun
 // sendTo returns the function that sends messages by mail, to a chat or to a pager.
 func sendTo(service *messenger.Service, transport http.RoundTripper) func(context.Context, Message) error {
 	send := func(ctx context.Context, text messenger.Message) error {
-		err := service.Send(ctx, text, func(r *http.Request) error { return do(transport, r) })
+		err := service.Send(ctx, text, func(r *http.Request) error { return do(transport, r, true) })
 		if errors.Is(err, messenger.ErrRejected) {
 			return &PermanentError{err}
 		}
@@ -36,6 +37,7 @@ func sendTo(service *messenger.Service, transport http.RoundTripper) func(contex
 	}
 
 	return func(ctx context.Context, m Message) error {
+		harmless := api.EffectRank(m.effect().Level) <= api.EffectRank(api.EffectMaintenance)
 		text := messenger.Message{
 			Key:     m.Key,
 			Title:   m.headline(),
@@ -43,7 +45,12 @@ func sendTo(service *messenger.Service, transport http.RoundTripper) func(contex
 			Urgent:  m.effect().Level == api.EffectDown,
 			Alert:   "leeward-" + m.Incident.ID,
 			Resolve: m.state() == "ended",
+			Planned: m.Event == planEvent || m.state() == "open" && isMaintenance(m.Incident) && harmless,
+			Warning: m.Event == warningEvent,
 			Source:  m.Node,
+		}
+		if isNotice(m.Incident) { // the weekly reminder must not be dropped as a copy
+			text.Key += m.Sent.Format(time.DateOnly)
 		}
 		if err := send(ctx, text); err != nil || m.Event != testEvent || service.Name() != "pagerduty" {
 			return err

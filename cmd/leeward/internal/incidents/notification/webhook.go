@@ -84,11 +84,12 @@ func (w Webhook) post(ctx context.Context, transport http.RoundTripper, m Messag
 		mac.Write(body)
 		request.Header.Set(Signature, "sha256="+hex.EncodeToString(mac.Sum(nil)))
 	}
-	return do(transport, request)
+	return do(transport, request, w.Format != Generic)
 }
 
-// do sends a request. It does not follow redirects, so only the configured receiver gets messages.
-func do(transport http.RoundTripper, request *http.Request) error {
+// do sends a request. It does not follow redirects, so only the configured receiver gets messages. If isAPI is
+// set, the receiver never answers with a web page, so one comes from a wrong URL or a sign-on proxy.
+func do(transport http.RoundTripper, request *http.Request, isAPI bool) error {
 	client := &http.Client{Transport: transport, Timeout: webhookTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	request.Close = true // an old connection would accept a message during a cut, and TCP would deliver it afterwards
@@ -100,9 +101,9 @@ func do(transport http.RoundTripper, request *http.Request) error {
 		return err
 	}
 	defer response.Body.Close()
-	reply, err := io.ReadAll(io.LimitReader(response.Body, maxResponse))
-	if err != nil && response.StatusCode/100 == 2 {
-		return nil // delivered
+	reply, _ := io.ReadAll(io.LimitReader(response.Body, maxResponse)) // without a body, the status decides
+	if isAPI && response.StatusCode/100 == 2 && strings.HasPrefix(http.DetectContentType(reply), "text/html") {
+		return errors.New("the response is a web page: check the URL")
 	}
 	return check(response, withoutURL(reply, request.URL))
 }
@@ -156,7 +157,7 @@ func teamsCard(m Message) any {
 // check returns the error of a response.
 //
 //	status                  error
-//	2xx                     none
+//	2xx                     none; temporary if the body says that the message was dropped
 //	408, 425, 429, 5xx      temporary, with the pause in Retry-After
 //	3xx                     permanent: redirects are not followed
 //	other                   permanent
@@ -167,6 +168,8 @@ func check(response *http.Response, reply []byte) error {
 		err = fmt.Errorf("%w: %s", err, printable(line[:min(len(line), 200)]))
 	}
 	switch {
+	case status/100 == 2 && dropped(reply):
+		return err
 	case status/100 == 2:
 		return nil
 	case status/100 == 3:
@@ -178,6 +181,17 @@ func check(response *http.Response, reply []byte) error {
 		return err
 	}
 	return &PermanentError{err}
+}
+
+// dropped reports whether a body reports a failure. These services do so with status 200.
+func dropped(reply []byte) bool {
+	var fields map[string]any
+	_ = json.Unmarshal(reply, &fields) // other bodies have no fields
+	begins := func(text string) bool { return bytes.HasPrefix(reply, []byte(text)) }
+	return begins("OK (not found)") || begins("OK (rate limited)") || // Healthchecks.io
+		begins("Webhook message delivery failed") || // connectors of Teams
+		fields["info"] == "no active devices to send to" || // Pushover
+		fields["ok"] == false || fields["success"] == false // chats
 }
 
 // retryAfter returns the pause that a server asks for, in seconds or as a date (RFC 9110, section 10.2.3). It compares the date with
@@ -208,7 +222,9 @@ func printable(text string) string {
 	}, strings.ToValidUTF8(text, "?"))
 }
 
-// slackEscape escapes the three characters that make links and mentions in Slack.
+// slackEscape escapes the three characters that make links and mentions in Slack. Mattermost also takes a plain
+// @all for a mention, unless it has a word joiner.
 func slackEscape(s string) string {
-	return strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(s)
+	return strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;",
+		"@all", "@\u2060all", "@channel", "@\u2060channel", "@here", "@\u2060here").Replace(s)
 }

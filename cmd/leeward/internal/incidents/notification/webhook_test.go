@@ -249,3 +249,31 @@ func TestReplyHidesURL(t *testing.T) {
 		}
 	}
 }
+
+func TestDroppedWithStatus200(t *testing.T) {
+	for body, accepted := range map[string]bool{
+		"ok":                              true,
+		`{"ok":true,"last":{"ok":false}}`: true,
+		"OK (not found)":                  false,
+		"OK (rate limited)":               false,
+		"Webhook message delivery failed with error: 429":    false,
+		`{"status":1,"info":"no active devices to send to"}`: false,
+		`{"ok": false}`:                         false,
+		`{"success":false}`:                     false,
+		"<!doctype html><title>Sign in</title>": false,
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, body)
+		}))
+		err := Webhook{URL: server.URL, Format: Slack}.Target(nil).Send(t.Context(), TestMessage("ns1", noon))
+		if server.Close(); (err == nil) != accepted {
+			t.Errorf("%s: %v", body, err)
+		}
+	}
+}
+
+func TestSlackMentionsNobody(t *testing.T) {
+	if got := slackEscape("@all root@ns1"); got != "@\u2060all root@ns1" {
+		t.Errorf("%q", got)
+	}
+}
