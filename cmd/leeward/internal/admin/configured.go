@@ -35,7 +35,8 @@ func AccessOf(c config.Admin, listen netip.AddrPort) (a Access, err error) {
 	}
 
 	if p := c.Proxy; p != nil {
-		a.Proxy = &Proxy{From: p.From, SHA256: p.SHA256, UserHeader: p.UserHeader, GroupsHeader: p.GroupsHeader}
+		a.Proxy = &Proxy{From: p.From, SHA256: p.SHA256, UserHeader: p.UserHeader, GroupsHeader: p.GroupsHeader,
+			Separator: p.Separator}
 		if a.Proxy.Groups, err = rolesOf("group", p.Groups); err != nil {
 			return a, err
 		}

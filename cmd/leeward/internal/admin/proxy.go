@@ -21,6 +21,7 @@ type Proxy struct {
 	From                     []netip.Prefix
 	SHA256                   [sha256.Size]byte // of its secret
 	UserHeader, GroupsHeader string
+	Separator                string // of groups; "": the header decides
 	Groups                   []Certified
 }
 
@@ -64,7 +65,11 @@ func (p *Proxy) caller(who Caller, h http.Header) (Caller, *denial) {
 
 	who.Name, who.Way = shorten(h.Get(p.UserHeader)), ByProxy
 	who.token.SHA256 = sha256.Sum256([]byte(who.String()))
-	groups := util.Map(strings.Split(h.Get(p.GroupsHeader), ","), strings.TrimSpace)
+	usual := ","
+	if strings.HasPrefix(strings.ToLower(p.GroupsHeader), "x-authentik-") {
+		usual = "|"
+	}
+	groups := util.Map(strings.Split(h.Get(p.GroupsHeader), cmp.Or(p.Separator, usual)), strings.TrimSpace)
 	for _, g := range p.Groups {
 		if g.Name != "" && slices.Contains(groups, g.Name) {
 			who.Role, who.Zones = max(who.Role, g.Role), append(who.Zones, g.Zones...)

@@ -165,6 +165,21 @@ func TestProxyHeaders(t *testing.T) {
 	}
 }
 
+func TestGroupSeparator(t *testing.T) {
+	for _, tt := range []struct{ header, configured, splits string }{
+		{"Remote-Groups", "", ","}, {"X-authentik-groups", "", "|"}, {"Remote-Groups", ";", ";"},
+	} {
+		p := Proxy{GroupsHeader: tt.header, Separator: tt.configured, Groups: []Certified{{Name: "b", Role: RoleAdmin}}}
+		for _, between := range []string{",", "|", ";"} {
+			h := http.Header{}
+			h.Set(tt.header, "a"+between+"b")
+			if _, denied := p.caller(Caller{}, h); (denied == nil) != (between == tt.splits) {
+				t.Errorf("%v: %v", h, denied)
+			}
+		}
+	}
+}
+
 // browserLogins returns a session and a user of the proxy for each role, and their abuse by others.
 func browserLogins(n *testNode) (logins []login) {
 	a := n.access(false)

@@ -66,6 +66,7 @@ type AdminProxy struct {
 	SHA256       [32]byte `mapstructure:"secret_sha256"`
 	UserHeader   string   `mapstructure:"user_header"`
 	GroupsHeader string   `mapstructure:"groups_header"`
+	Separator    string   `mapstructure:"groups_separator"`
 	Groups       []Certified
 }
 

@@ -62,7 +62,9 @@ func adminKeys() []key {
 				{name: "user_header", kind: identifier(), required: true,
 					description: "header with the user, such as `Remote-User`"},
 				{name: "groups_header", kind: identifier(), required: true,
-					description: "header with the user's groups, separated by commas, such as `Remote-Groups`"},
+					description: "header with the user's groups, such as `Remote-Groups`"},
+				{name: "groups_separator", kind: line(), defaultWords: "a vertical bar for `X-authentik-*`, else a comma",
+					description: "what the proxy puts between groups"},
 				{name: "groups", list: true, required: true,
 					description: "groups that have a role",
 					keys: []key{

@@ -137,7 +137,7 @@ func (c Certified) and(other Certified) (Certified, bool) {
 
 func (p AdminProxy) and(other *AdminProxy) *AdminProxy {
 	if other == nil || p.SHA256 != other.SHA256 || p.UserHeader != other.UserHeader ||
-		p.GroupsHeader != other.GroupsHeader {
+		p.GroupsHeader != other.GroupsHeader || p.Separator != other.Separator {
 		return nil
 	}
 	p.From, p.Groups = common(p.From, other.From, inPrefixes), commonEntries(p.Groups, other.Groups, Certified.and)
