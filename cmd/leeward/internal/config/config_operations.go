@@ -81,6 +81,7 @@ type Incidents struct {
 	Link     string // URL of an incident, with {id} for its ID; "": none
 	Webhooks []Webhook
 	Exec     []string // program with arguments; empty: none
+	OwnZones []string `mapstructure:"own_zones"` // nil: not set
 
 	Heartbeat     string // URL to request every minute, as given or read from HeartbeatFile; "": none
 	HeartbeatFile string `mapstructure:"heartbeat_file"`

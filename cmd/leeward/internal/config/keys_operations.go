@@ -113,6 +113,8 @@ func incidentsKeys() []key {
 			}},
 		{name: "exec", kind: argument(), list: true, acceptsSingle: true, defaultWords: "[]",
 			description: "program to run when an incident begins and ends, with an absolute path"},
+		{name: "own_zones", kind: domainName(), list: true, acceptsSingle: true, defaultWords: "[]",
+			description: "zones of tokens that are not [a customer's](notifications.md#customers); `*`: all"},
 		{name: "heartbeat", kind: hook(),
 			description: "URL that each node requests every minute, so that an outside service notices when all are gone"},
 		{name: "heartbeat_file", kind: path(),

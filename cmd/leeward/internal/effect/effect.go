@@ -23,6 +23,8 @@ type Facts struct {
 	Aliases []*zones.RRset                // ALIAS records that may lead to no address
 	Sees    func(origin zones.Name) bool  // limits the report to some zones; nil: all
 
+	OfCustomer func(zones.Name) bool // whether a name is in a customer's zone; nil: none is
+
 	Drains []steering.Override // only for the end and the reason of maintenance; nil: the text omits them
 	Now    time.Time
 }
@@ -265,6 +267,20 @@ func (r *Report) answer(reach *steering.Reach) (row steering.Row, given []target
 		given = append(given, r.target(reach, run))
 	}
 	return choice.Row, given
+}
+
+// OfCustomer reports whether a name is in a customer's zone.
+func (r *Report) OfCustomer(name zones.Name) bool {
+	return r.facts.OfCustomer != nil && r.facts.OfCustomer(name)
+}
+
+// Own returns the report without the names of customers. Sources are the operator's clusters, although they use tokens.
+func (r *Report) Own() *Report {
+	isSource := func(s steering.Service) bool { return s.Source() != "" }
+	return &Report{r.facts, r.anyone, util.Filter(r.groups, func(g group) bool {
+		reach := cmp.Or(g.A, g.AAAA)
+		return reach == nil || !r.OfCustomer(g.Origin) || slices.ContainsFunc(reach.Services(), isSource)
+	})}
 }
 
 // All returns the effect on all names.

@@ -3,12 +3,15 @@ package incidents
 import (
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/effect"
+	"leeward/cmd/leeward/internal/incidents/notification"
 	"leeward/steering"
 	"leeward/steering/incident"
+	"leeward/zones"
 )
 
 // withEffects sets the present effect of the open incidents in a list, and returns the list.
@@ -24,6 +27,38 @@ func (r *Recorder) withEffects(list []api.Incident) []api.Incident {
 		list[at].Effect = effectOf(i, report)
 	}
 	return list
+}
+
+// withoutCustomers limits the failures of addresses and hosts to their effect on the operator's names. It keeps an open
+// incident that hits only customers, because a name of the operator may join it.
+func (r *Recorder) withoutCustomers(list []api.Incident) (kept []api.Incident) {
+	own := sync.OnceValue(func() *effect.Report { return r.opts.Effects().Own() })
+	isOwn := func(rrset string) bool {
+		text, _, _ := strings.Cut(rrset, " ")
+		name, err := zones.ParseName(text)
+		return err != nil || !own().OfCustomer(name)
+	}
+	onNetwork := func(e api.IncidentEvent) bool { return e.Kind == string(incident.Verdict) && !onServices(e.On) }
+	hurts := func(e *api.Effect) bool {
+		return e != nil && api.EffectRank(e.Level) >= api.EffectRank(api.EffectAtRisk)
+	}
+
+	for _, i := range list {
+		if slices.Contains([]string{"address", "addresses", "host", "service", "upstream"}, i.Cause.Kind) &&
+			!slices.ContainsFunc(i.Events, onNetwork) {
+			theirs := len(i.Names) > 0 && !slices.ContainsFunc(i.Names, isOwn)
+			switch {
+			case i.End != nil && theirs: // a target that knows it still gets the end
+				continue
+			case i.End == nil && (theirs || hurts(i.Effect)):
+				if i.Effect = effectOf(i, own()); !hurts(i.Effect) {
+					i.Effect = new(notification.OnlyCustomers())
+				}
+			}
+		}
+		kept = append(kept, i)
+	}
+	return kept
 }
 
 // namesNow returns the state of the names for an incident that has ended, or that is about a node. Another failure may

@@ -100,7 +100,7 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 	var group errgroup.Group
 	senders := []*notification.Sender{}
 	for _, target := range Targets(ctx, c, n.version, n.recorder.opts.Logger) {
-		incidents := func() []api.Incident { return n.incidents(target.ID) }
+		incidents := func() []api.Incident { return n.incidents(target) }
 		sender := notification.NewSender(target, notification.Options{Node: n.recorder.opts.Node, Link: c.Link, Pace: n.pace, Incidents: incidents,
 			Find: n.recorder.FindIncident, Nodes: n.nodes, Sent: n.recorder.sentKeys, NoteSent: n.noteSent,
 			ToDo: n.toDo, Names: n.recorder.namesNow, Claim: n.claim, Counts: &n.counts, Logger: n.recorder.opts.Logger})
@@ -166,7 +166,7 @@ func Targets(ctx context.Context, c config.Incidents, version string, log *slog.
 
 		target := notification.Webhook{Name: w.Name, URL: w.URL, Format: notification.Format(w.Format),
 			Headers: headers, Secret: w.Secret, Version: version}.Target(transport)
-		target.Level = w.Level
+		target.Level, target.Pages = w.Level, w.Level != ""
 		if service, err := messenger.Parse(w.URL); err == nil {
 			list = append(list, notification.PerRecipient(target, service, transport)...)
 		} else {
@@ -223,10 +223,13 @@ func returnAdvice(i api.Incident, overrides []steering.Override) string {
 	return "clients stay away (return=manual) until you run: " + util.FirstFew(commands, 3, "; ")
 }
 
-func (n *Notifications) incidents(target string) []api.Incident {
+func (n *Notifications) incidents(target notification.Target) []api.Incident {
 	r := n.recorder
 	list := r.withEffects(toAnnounce(r.Log(), r.opts.Node, r.contact(), time.Now()))
-	list = slices.DeleteFunc(list, func(i api.Incident) bool { return r.isMirror(r.Log().Find(i.ID), target) })
+	list = slices.DeleteFunc(list, func(i api.Incident) bool { return r.isMirror(r.Log().Find(i.ID), target.ID) })
+	if target.Pages {
+		list = r.withoutCustomers(list)
+	}
 	if r.opts.Warnings != nil {
 		r.opts.Warnings(func(key, text, do string) {
 			list = slices.Insert(list, 0, notification.Warning(key, text, do, time.Now())) // incidents are sent first

@@ -5,14 +5,41 @@ import (
 	"leeward/cmd/leeward/internal/config/rules"
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
+	"leeward/internal/util"
 	"leeward/zones"
+	"leeward/zones/update"
 )
 
 // Effects returns what the clients of each name feel now.
 func (c *Control) Effects() *effect.Report {
 	facts := c.effectFacts(c.Server.View())
 	facts.Drains, facts.Now = c.Cluster.Overrides(), c.Cluster.Time()
+	facts.OfCustomer = c.ofCustomer
 	return effect.Of(facts)
+}
+
+// ofCustomer reports whether a name is in a zone that a customer steers, or was before the zone was deleted.
+func (c *Control) ofCustomer(name zones.Name) bool {
+	z, own := c.Zones.Current(), update.Scope(util.Map(c.Current().Config.Incidents.OwnZones, rules.Name))
+	if zone := z.WithRecords.Find([]byte(name.Lower()), 0); zone != nil {
+		name = zone.Origin()
+	}
+	file := z.File(name)
+	return (file == nil || file.Steered() == 0) && (own == nil || !own.Has(name)) && z.OwnerOfName(name.String()) != ""
+}
+
+// noteCustomers names a zone that pages nobody, until the operator has decided: its token may be that of an own tool.
+func (c *Control) noteCustomers(f *api.Findings) {
+	if i := c.Current().Config.Incidents; i.OwnZones != nil || len(i.Webhooks) == 0 {
+		return
+	}
+	for _, z := range c.Zones.Current().WithRecords.All() {
+		if z.Steered() > 0 && c.ofCustomer(z.Origin()) {
+			f.Note("zones of tokens, such as %s, count as customers', whose failed servers page nobody: "+
+				"list yours in incidents.own_zones, or set it to []", z.Origin().Bare())
+			return
+		}
+	}
 }
 
 // effects is like Control.Effects, for the customer's zones. It does not tell why something is drained.

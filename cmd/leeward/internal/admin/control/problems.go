@@ -39,6 +39,7 @@ func (c *Control) findings(st api.Status, effects *effect.Report) []api.Finding 
 	serviceProblems(f, st)
 	sourceProblems(f, c.Server.View())
 	c.Problems(f)
+	c.noteCustomers(f)
 	zoneProblems(f, st.Zones)
 	dynamicProblems(f, st, c.Config.State.Directory, c.Zones.signedFiles())
 	c.Zones.shadowedProblems(f)

@@ -113,6 +113,11 @@ func (m missed) next(incidents []api.Incident, sent history) missed {
 // wants reports whether the target asks for a level.
 func (t *Target) wants(level string) bool { return api.EffectRank(level) >= api.EffectRank(t.Level) }
 
+// OnlyCustomers returns the effect of an incident that is not announced, because it hits no name of the operator.
+func OnlyCustomers() api.Effect {
+	return api.Effect{Level: api.EffectOK, Text: "Only names of customers are affected"}
+}
+
 // isMaintenance reports whether an incident is a drain. A planned drain that did not begin needs attention instead.
 func isMaintenance(i api.Incident) bool {
 	return i.Cause.Kind == "operator" && !strings.HasPrefix(i.Cause.Name, incident.SkippedDrain)
@@ -122,7 +127,7 @@ func isMaintenance(i api.Incident) bool {
 func (t *Target) wantsIncident(i api.Incident) bool {
 	switch {
 	case i.Effect != nil:
-		return t.wants(i.Effect.Level)
+		return t.wants(i.Effect.Level) && *i.Effect != OnlyCustomers()
 	case i.Cause.Kind == "zone": // all its names may be gone
 		return true
 	case isMaintenance(i), i.Cause.Kind == planEvent:
@@ -155,7 +160,7 @@ func (s *Sender) next(i api.Incident, newer []api.Incident, now time.Time, sent 
 
 	told, _ := sent.level(i)
 	seen.known = seen.known || open && told == seen.severity
-	wanted := s.target.wants(seen.level)
+	wanted := s.target.wantsIncident(i)
 	switch {
 	case due && wanted && (open || !seen.changed || s.target.Level == ""):
 		return n, true

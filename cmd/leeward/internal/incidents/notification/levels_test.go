@@ -75,6 +75,9 @@ func (w *levelWorld) step(word string) {
 	case word == "end":
 		w.first.Effect = nil
 		w.set(endIncident(w.first))
+	case word == "theirs":
+		w.first.Effect = new(OnlyCustomers())
+		w.set(w.first)
 	case word == "old": // a node of 0.3 has announced it
 		w.options("").NoteSent("t " + (&notification{incident: w.first}).key())
 	case strings.HasSuffix(word, "+"):
@@ -109,6 +112,8 @@ func TestLevels(t *testing.T) {
 		{"down", "moved !down !moved moved end", "Resolved (was down)"},
 		{"down", "!down down end", "down Resolved"},
 		{"down", "!moved end", ""},
+		{"", "theirs", ""},
+		{"down", "theirs down theirs down", "down Only names of customers are affected down"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newLevelWorld(t, tt.lowest)
@@ -279,6 +284,7 @@ func TestAlerts(t *testing.T) {
 		{pager, drain(api.EffectAtRisk), `"severity":"error"`},
 		{pager, drain(api.EffectDown), `"severity":"critical"`},
 		{pager, endIncident(drain("")), `"resolve"`},
+		{pager, api.Incident{Effect: new(OnlyCustomers())}, `"resolve"`},
 		{pager, Warning("a", "it expires", "", noon), `"severity":"warning"`},
 		{phone, drain(api.EffectDown), "&tags=leeward-a&"},
 		{phone, endIncident(drain("")), "/1/receipts/cancel_by_tag/leeward-a.json token=token"},

@@ -23,6 +23,7 @@ type Target struct {
 	Send    func(ctx context.Context, m Message) error
 	Timeout time.Duration // time limit for Send
 	Level   string        // lowest level of an effect to send; "": all
+	Pages   bool          // it may wake somebody, so it gets no failures of customers
 }
 
 // PermanentError means that the target rejects a message. It is not sent again.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 // PerRecipient returns a copy of target for each recipient of a service. If there are several, their names get numbers.
 func PerRecipient(target Target, service *messenger.Service, transport http.RoundTripper) (list []Target) {
+	target.Pages = target.Pages || slices.Contains([]string{"ntfy", "pushover", "pagerduty"}, service.Name())
 	recipients := service.PerRecipient()
 	for n, recipient := range recipients {
 		t := target
@@ -44,7 +46,7 @@ func sendTo(service *messenger.Service, transport http.RoundTripper) func(contex
 			Body:    strings.TrimSpace(strings.Join(append(m.details(), m.Link), "\n")),
 			Urgent:  m.effect().Level == api.EffectDown,
 			Alert:   "leeward-" + m.Incident.ID,
-			Resolve: m.state() == "ended",
+			Resolve: m.state() == "ended" || m.effect() == OnlyCustomers(),
 			Planned: m.Event == planEvent || m.state() == "open" && isMaintenance(m.Incident) && harmless,
 			Warning: m.Event == warningEvent,
 			Source:  m.Node,

@@ -1,11 +1,17 @@
 package service
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward/internal/config/rules"
 	"leeward/dnsserver/interop/testenv"
+	"leeward/zones"
+	"leeward/zones/update"
 )
 
 const (
@@ -75,4 +81,75 @@ func TestWorldKeepsTrueAlarms(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The failure of the operator's server joins the incident of the customer's many addresses.
+func TestWorldCustomerPagesNobody(t *testing.T) {
+	for n, row := range []struct {
+		incidents    string
+		paged, noted bool
+	}{
+		{"webhooks: [{level: at-risk, ", false, true},
+		{"own_zones: [], webhooks: [{level: at-risk, ", false, false},
+		{"own_zones: ['*'], webhooks: [{level: at-risk, ", true, false},
+		{"webhooks: [{", true, true},
+	} {
+		t.Run(row.incidents, func(t *testing.T) {
+			if n > 0 {
+				testenv.Long(t)
+			}
+
+			s := mustParse(t, threeNodes+" with=voters\n40s 40s firewall a")
+			inWorld(t, s, 1, func(w *world) {
+				for _, host := range letters(s.setup.nodes) {
+					w.write(host, "leeward.yaml", strings.Replace(s.setup.configuration(), "webhooks: [{", row.incidents, 1))
+				}
+				w.planAll()
+				w.runUntil(10 * time.Second)
+				w.addDeadName()
+				w.runUntil(40 * time.Second)
+				if got := w.referee.effects(); (got != "") != row.paged {
+					t.Errorf("for the customer's failures: %q", got)
+				}
+				if got := fmt.Sprint(w.nodes["h"].status().Findings); strings.Contains(got, "own_zones") != row.noted {
+					t.Errorf("status: %s", got)
+				}
+
+				if !row.paged {
+					w.runUntil(65 * time.Second)
+					if got := w.referee.effects(); !strings.Contains(got, "example.com") || strings.Contains(got, "DOWN") {
+						t.Errorf("for the operator's failover: %q", got)
+					}
+				}
+			})
+		})
+	}
+}
+
+// addDeadName gives the customer a name with more dead addresses than are reported one by one.
+func (w *world) addDeadName() {
+	request := update.Request{Zone: rules.Name(customerZone), Key: rules.Name("tools")}
+	add := func(name string, rrtype uint16, data []byte) {
+		request.Changes = append(request.Changes, update.Record{Class: dns.ClassINET,
+			Record: zones.Record{Owner: rules.Name(name + customerZone), Type: rrtype, TTL: 30, RData: string(data)}})
+	}
+
+	const policy = "v=steer1; check=tcp://:53"
+	add("_steer.www.", dns.TypeTXT, append([]byte{byte(len(policy))}, policy...))
+	for i := range byte(9) {
+		add("www.", dns.TypeA, []byte{100, 95, 0, 1 + i})
+	}
+	if result := w.nodes["h"].service.server.OnDynamicUpdate(request); result.RCode != dns.RcodeSuccess {
+		w.t.Error(result.Why)
+	}
+}
+
+// effects lists the effects in the notifications so far.
+func (r *referee) effects() (text string) {
+	r.notesLock.Lock()
+	defer r.notesLock.Unlock()
+	for _, m := range r.notes {
+		text += fmt.Sprintln(m.Incident.Effect)
+	}
+	return text
 }
