@@ -98,6 +98,9 @@ func (k checker) webhook(w *Webhook, path string) {
 	}
 	if service, err := messenger.Parse(w.URL); err == nil {
 		w.Name = cmp.Or(w.Name, service.Name())
+		for _, why := range service.Ignored() {
+			k.warnKey(path, "an option in the URL has no effect: %s", why)
+		}
 		if w.Format != "generic" || len(w.Headers) > 0 || w.SecretFile != "" {
 			k.badKey(path, "format, headers and secret_file are only for http:// and https://")
 		}
