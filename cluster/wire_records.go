@@ -38,6 +38,7 @@ const (
 	TopicRollout                    // edits that all nodes withdraw
 	TopicAccepted                   // edits that all nodes serve at once
 	TopicPrivate                    // zones that a node answers only to some senders
+	TopicPrivacy                    // how often each zone became private or public
 )
 
 // topics is the number of topics that messages may contain. This node also replicates notes of unknown topics, because
@@ -159,7 +160,7 @@ func (n *Note) withinLimits(now time.Time) bool {
 // validate checks a note before this node issues it.
 func (n *Note) validate() error {
 	switch what := n.Topic.limits().plural; {
-	case n.Topic == 0 || n.Topic > TopicPrivate:
+	case n.Topic == 0 || n.Topic > TopicPrivacy:
 		return fmt.Errorf("unknown topic %d", n.Topic)
 	case n.Key == "" || len(n.Key) > maxNoteKey:
 		return fmt.Errorf("%s: the key has %d octets, must be 1 to %d", what, len(n.Key), maxNoteKey)

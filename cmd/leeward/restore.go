@@ -101,8 +101,23 @@ func (r *restoration) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	warn(cmd.ErrOrStderr(), privacyWarnings(b, cfg))
 	printRestored(cmd.OutOrStdout(), summary, restored, cfg)
 	return nil
+}
+
+// privacyWarnings names the private zones of a backup that the configuration lacks.
+func privacyWarnings(b *backup.Backup, cfg *config.Config) (list []string) {
+	if strings.HasPrefix(b.Version, "0.4.") {
+		return []string{"a backup of release 0.4 may not say which zones are private: check zones.private before the start"}
+	}
+	senders := cfg.Zones.Senders()
+	for _, z := range b.Privacy {
+		if z.Mark%2 == 1 && senders[z.Zone] == nil {
+			list = append(list, z.Zone+" is private, and is answered to nobody until zones.private has it")
+		}
+	}
+	return list
 }
 
 // dropZonesWithoutFile deletes the restored versions of zones that had a file on the node of the backup, but have none

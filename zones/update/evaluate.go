@@ -61,6 +61,9 @@ type Server struct {
 
 	// Sources names the node whose file is in Files, or "". Only Supersede needs it.
 	Sources interface{ FileNode(zones.Name) string }
+
+	// Privacy has a rising number for each zone that is or was private, see State.MarksSince. It may be nil.
+	Privacy interface{ Marks() map[zones.Name]uint64 }
 }
 
 // Evaluate decides about a batch of requests, like the function of the same name.
@@ -91,6 +94,7 @@ func (server Server) EvaluateGroups(s *State, groups []*Group) (Entry, []Result)
 		b.entry.zones = append(b.entry.zones, b.drafts[origin].entries()...)
 	}
 	b.entry.zones = append(b.entry.zones, b.historyEntries()...)
+	b.addMarks()
 	return b.entry, results
 }
 

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -273,4 +274,36 @@ func (d *decoder) notes() (notes []Note) {
 		notes = append(notes, n)
 	}
 	return notes
+}
+
+// marks is the origin of the notes that store Server.Privacy. Their owners are the zones.
+const marks = zones.Name(notesPrefix + "of the marks of private zones...\x00")
+
+// MarksSince returns the stored numbers of Server.Privacy, or none if they are the same as in an earlier state.
+func (s *State) MarksSince(before *State) map[zones.Name]uint64 {
+	all := map[zones.Name]uint64{}
+	if c := s.zones.Get(marks); c != nil && !s.Shares(before, marks) {
+		for n := range c.names.all() {
+			for _, note := range notesIn(n.sets) {
+				all[note.Owner], _ = strconv.ParseUint(note.Texts[0], 10, 64) // addMarks has written it
+			}
+		}
+	}
+	return all
+}
+
+// addMarks adds the marks that have risen to the entry, so that no node gets private records before their mark.
+func (b *batch) addMarks() {
+	if b.Privacy == nil || b.entry.Empty() {
+		return
+	}
+
+	stored := b.state.MarksSince(&State{})
+	for origin, mark := range b.Privacy.Marks() {
+		if mark > stored[origin] {
+			note := Note{Owner: origin, Type: 1, Kind: Spellings, Texts: []string{fmt.Sprint(mark)}}
+			n := &node{name: notesName(marks, origin), sets: note.putInto(nil)}
+			b.entry.zones = append(b.entry.zones, zoneEntry{origin: marks, nodes: []*node{n}})
+		}
+	}
 }

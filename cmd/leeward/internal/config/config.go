@@ -111,6 +111,7 @@ type Zones struct {
 	Follow    []string      // names of other nodes
 	Secondary []Secondary
 	Private   []Private
+	Public    []string
 	Transfer  []Transfer
 	Update    []Update
 	Dynamic   []Dynamic

@@ -91,6 +91,8 @@ func zonesKeys() []key {
 				{name: "tls", defaultWords: "absent: plain text", keys: primaryTLSKeys(),
 					description: "[transfer over TLS](../guides/tls.md#transfers), and never without"},
 			}},
+		{name: "public", kind: domainName(), list: true, acceptsSingle: true, defaultWords: "[]",
+			description: "zones below a private one that are public on purpose. This only ends the warning"},
 		{name: "private", list: true, defaultWords: "[]",
 			description: "zones that [exist only for some senders](private-zones.md). Set it on all nodes",
 			keys: []key{

@@ -178,3 +178,21 @@ func TestForgive(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 }
+
+func TestMentionsPrivate(t *testing.T) {
+	for text, want := range map[string]bool{
+		"":                               true,
+		"zones:\r\n  private:\r\n":       true,
+		"zones: {Privat: [":              true,
+		"zones:\n  private\n  - zones:":  true,
+		`{"zones":{"private":[`:          true,
+		"[[zones.private]]":              true,
+		"zones:\n  # private: []":        false,
+		"key: /etc/ssl/private/key.pem":  false,
+		"  - Kexample.+013+1234.private": false,
+	} {
+		if got := (&Refused{Read: &Config{Source: &Source{Text: []byte(text)}}}).MentionsPrivate(); got != want {
+			t.Errorf("%q: %v", text, got)
+		}
+	}
+}

@@ -13,6 +13,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"leeward/zones/textfile"
 )
 
 // Source has the file and the variables of a configuration, so that it can be read again.
@@ -92,6 +94,14 @@ func (r *Refused) Unwrap() error { return r.Err }
 
 // Refuse returns the error of a valid configuration with files that cannot be used.
 func (c *Config) Refuse(err error) *Refused { return &Refused{Err: err, Read: c, Whole: true} }
+
+// privateKey matches the key private outside comments, also with most typing errors.
+var privateKey = regexp.MustCompile(`(?mi)^([^#\n]*[\s{,"'])?pri?v[a-z_]*["']?\s*([:=\[]|$)|^[^#\n]*zones\.priv`)
+
+// MentionsPrivate reports whether the file may be meant to have private zones. So may one that cannot be read.
+func (r *Refused) MentionsPrivate() bool {
+	return len(r.Read.Source.Text) == 0 || privateKey.MatchString(textfile.Text(r.Read.Source.Text))
+}
 
 // Socket returns the path of the admin socket in the file, or the default path. ok is false if the unreadable part of the file may set
 // another path.

@@ -34,6 +34,7 @@ const (
 	hostsFile     = "hosts.json"
 	serialsFile   = "serials.json"
 	barredFile    = "barred.json"
+	privateFile   = "private.json"
 	sessionsFile  = "sessions.json"
 	identityFile  = "identity.json"
 )
@@ -73,22 +74,14 @@ func (d Directory) Overrides() ([]steering.Override, error) {
 
 // KeepOverrides stores overrides in place of the earlier ones.
 func (d Directory) KeepOverrides(list []steering.Override) error {
-	if err := d.Make(); err != nil {
-		return err
-	}
-	return save(d, overridesFile, list)
+	return create(d, overridesFile, list)
 }
 
 // Notes returns the stored notes.
 func (d Directory) Notes() ([]cluster.Note, error) { return load[cluster.Note](d, notesFile) }
 
 // KeepNotes replaces the stored notes. It creates the directory if necessary, because a node without colos stores nothing else.
-func (d Directory) KeepNotes(list []cluster.Note) error {
-	if err := d.Make(); err != nil {
-		return err
-	}
-	return save(d, notesFile, list)
-}
+func (d Directory) KeepNotes(list []cluster.Note) error { return create(d, notesFile, list) }
 
 // Accepted returns the edits that operators have accepted.
 func (d Directory) Accepted() ([]rollout.Accepted, error) {
@@ -96,12 +89,7 @@ func (d Directory) Accepted() ([]rollout.Accepted, error) {
 }
 
 // KeepAccepted replaces the stored edits that operators have accepted.
-func (d Directory) KeepAccepted(list []rollout.Accepted) error {
-	if err := d.Make(); err != nil {
-		return err
-	}
-	return save(d, acceptedFile, list)
-}
+func (d Directory) KeepAccepted(list []rollout.Accepted) error { return create(d, acceptedFile, list) }
 
 // Crashes returns the stored crashes.
 func (d Directory) Crashes() (crash.List, error) { return load[crash.Crash](d, crashesFile) }
@@ -113,23 +101,13 @@ func (d Directory) KeepCrashes(list crash.List) error { return save(d, crashesFi
 func (d Directory) Seen() (rollout.Seen, error) { return load[rollout.SeenPart](d, seenFile) }
 
 // KeepSeen replaces when the node first read its newest configuration.
-func (d Directory) KeepSeen(s rollout.Seen) error {
-	if err := d.Make(); err != nil {
-		return err
-	}
-	return save(d, seenFile, s)
-}
+func (d Directory) KeepSeen(s rollout.Seen) error { return create(d, seenFile, s) }
 
 // Hosts returns the last good addresses of outside names.
 func (d Directory) Hosts() ([]hosts.Saved, error) { return load[hosts.Saved](d, hostsFile) }
 
 // KeepHosts replaces the stored addresses of outside names.
-func (d Directory) KeepHosts(list []hosts.Saved) error {
-	if err := d.Make(); err != nil {
-		return err
-	}
-	return save(d, hostsFile, list)
-}
+func (d Directory) KeepHosts(list []hosts.Saved) error { return create(d, hostsFile, list) }
 
 // Serial has the offset on the serial of a zone whose ALIAS records lead outside.
 type Serial struct {
@@ -143,12 +121,7 @@ type Serial struct {
 func (d Directory) Serials() ([]Serial, error) { return load[Serial](d, serialsFile) }
 
 // KeepSerials replaces the stored offsets of serials.
-func (d Directory) KeepSerials(list []Serial) error {
-	if err := d.Make(); err != nil {
-		return err
-	}
-	return save(d, serialsFile, list)
-}
+func (d Directory) KeepSerials(list []Serial) error { return create(d, serialsFile, list) }
 
 // Barred is a check with headers or a program that a customer's policy in a zone asks for.
 type Barred struct {
@@ -160,12 +133,20 @@ type Barred struct {
 func (d Directory) Barred() ([]Barred, error) { return load[Barred](d, barredFile) }
 
 // KeepBarred replaces the stored checks of customers.
-func (d Directory) KeepBarred(list []Barred) error {
-	if err := d.Make(); err != nil {
-		return err
-	}
-	return save(d, barredFile, list)
+func (d Directory) KeepBarred(list []Barred) error { return create(d, barredFile, list) }
+
+// Privacy says whether a zone is private.
+type Privacy struct {
+	Zone  string `json:"zone"`
+	Mark  uint64 `json:"mark"`            // how often it became private or public; odd: it is private
+	Waits bool   `json:"waits,omitempty"` // it is new, and waits for the configuration
 }
+
+// Privacy returns the zones that are or were private. Of several entries for a zone, the highest mark counts.
+func (d Directory) Privacy() ([]Privacy, error) { return load[Privacy](d, privateFile) }
+
+// KeepPrivacy replaces the stored privacy of zones.
+func (d Directory) KeepPrivacy(list []Privacy) error { return create(d, privateFile, list) }
 
 // Session is a browser that stays signed in. It has only hashes.
 type Session struct {
@@ -178,12 +159,7 @@ type Session struct {
 func (d Directory) Sessions() ([]Session, error) { return load[Session](d, sessionsFile) }
 
 // KeepSessions replaces the stored sessions.
-func (d Directory) KeepSessions(list []Session) error {
-	if err := d.Make(); err != nil {
-		return err
-	}
-	return save(d, sessionsFile, list)
-}
+func (d Directory) KeepSessions(list []Session) error { return create(d, sessionsFile, list) }
 
 // HasIdentity reports whether Identity has been called for the directory, in this run or an earlier one.
 func (d Directory) HasIdentity() bool {
@@ -245,6 +221,14 @@ func read[T any](d Directory, name string) ([]T, error) {
 		return nil, invalidFile{err, path}
 	}
 	return f.Kept, nil
+}
+
+// create is like save, but makes the directory if it is missing.
+func create[T any](d Directory, name string, list []T) error {
+	if err := d.Make(); err != nil {
+		return err
+	}
+	return save(d, name, list)
 }
 
 // save writes a list.

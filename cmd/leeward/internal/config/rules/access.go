@@ -11,6 +11,7 @@ import (
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/dnsserver"
+	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/tsig"
 )
@@ -129,6 +130,25 @@ func Private(cfg *config.Config) map[zones.Name][]netip.Prefix {
 		}
 	}
 	return from
+}
+
+// BelowPrivate returns a warning about the public zones whose closest zone above is private, or "".
+func BelowPrivate(cfg *config.Config, private *dnsserver.Private, set *zones.Set) string {
+	var open []string
+	for z := range set.Each() {
+		name := z.Origin()
+		for len(name) > 1 && private.Public(name) && (name == z.Origin() || set.Zone(name) == nil) {
+			name = name[1+name[0]:]
+		}
+		if name != z.Origin() && !private.Public(name) && !z.Hidden() &&
+			!slices.Contains(cfg.Zones.Public, z.Origin().String()) {
+			open = append(open, z.Origin().Bare())
+		}
+	}
+	if slices.Sort(open); open == nil {
+		return ""
+	}
+	return util.FirstFew(open, 5, ", ") + ": public, but below a private zone; add each to zones.private or zones.public"
 }
 
 // Dynamic returns the rules for dynamic updates.

@@ -118,6 +118,7 @@ func (s *Service) connectZones(sources *served.Sources) {
 		Clustered:  s.opts.Config.Cluster != nil,
 		Sources:    sources,
 		Settings:   s.inForce.Load,
+		ReadConfig: s.opts.Read,
 		Gate:       s.gate,
 		Records:    s.dynamic,
 		Hosts:      openHosts(s.state, s.inForce.Load, s.log),

@@ -66,6 +66,7 @@ type Head struct {
 	Keys      []dnssec.Rollover   `json:"keys"`
 	Overrides []steering.Override `json:"overrides"`
 	Notes     []cluster.Note      `json:"notes"`
+	Privacy   []state.Privacy     `json:"privacy,omitempty"` // not a file, which earlier releases would refuse
 }
 
 // Files reads the files of a state directory that belong into a backup. The server may write meanwhile: it replaces files atomically, or

@@ -45,7 +45,7 @@ func (b *Backup) Restore(directory state.Directory, node string) (r Restored, er
 		r.Revoked, err = dynamic.Restore(state.Directory(staged).Dynamic(), b.Records, revoked)
 	}
 	if err == nil {
-		err = b.stage(state.Directory(staged), keys.All(), node)
+		err = errors.Join(b.stage(state.Directory(staged), keys.All(), node), b.stagePrivacy(directory, staged))
 	}
 	if err != nil {
 		return r, fmt.Errorf("nothing was restored: %w", err)
@@ -75,6 +75,18 @@ func (b *Backup) stage(d state.Directory, keys []dnssec.Rollover, node string) e
 	}
 	syscall.Sync() // once, because there can be a file for each of 100,000 zones
 	return nil
+}
+
+// stagePrivacy adds the backup's private zones to those of a directory. A zone that was published since becomes private
+// again, because the backup may have records that were removed before that.
+func (b *Backup) stagePrivacy(d state.Directory, staged string) error {
+	list, err := d.Privacy()
+	for i, z := range list {
+		if slices.ContainsFunc(b.Privacy, func(old state.Privacy) bool { return old.Zone == z.Zone && old.Mark%2 == 1 }) {
+			list[i].Mark |= 1
+		}
+	}
+	return errors.Join(err, state.Directory(staged).KeepPrivacy(append(list, b.Privacy...)))
 }
 
 // swap moves the present state aside, and the staged files into its place. It moves only the files of the server, because the directory

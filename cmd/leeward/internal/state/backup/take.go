@@ -50,7 +50,10 @@ func (n Node) Backup(ctx context.Context, to io.Writer) (err error) {
 		b.Warning = "the backup may lack the last changes of keys: " + why
 	}
 
-	if b.Files, err = Files(n.State); err != nil {
+	if b.Privacy, err = n.State.Privacy(); err == nil {
+		b.Files, err = Files(n.State)
+	}
+	if err != nil {
 		return &api.Refusal{Reason: fmt.Sprintf("the server cannot read its state: %v", err)}
 	}
 	return b.Write(to)

@@ -21,6 +21,7 @@ import (
 	"leeward/cmd/leeward/internal/observe/uptime"
 	"leeward/cmd/leeward/internal/zones/served"
 	"leeward/dnsserver"
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/geo"
 	"leeward/zones"
@@ -151,8 +152,8 @@ func checkerOf(cfg *config.Config, network *steering.Network, clients func(steer
 }
 
 // MissingZones returns a warning for each zone that a rule in zones names, but that the configuration does not have.
-// checked has the results of All.
-func MissingZones(cfg *config.Config, checked []api.CheckedZone) []string {
+// It also warns of public zones below private ones. checked has the results of All.
+func MissingZones(cfg *config.Config, checked []api.CheckedZone) (warnings []string) {
 	var inFiles []zones.Name
 	for _, z := range checked {
 		if origin, err := zones.ParseName(z.Origin); err == nil {
@@ -160,15 +161,19 @@ func MissingZones(cfg *config.Config, checked []api.CheckedZone) []string {
 		}
 	}
 	served := servedTogether(cfg, inFiles)
-	if served == nil {
-		return nil
+	if served != nil {
+		warnings = cfg.MissingZones(served)
+	} else {
+		served = zones.NewSet(util.Map(inFiles, func(z zones.Name) *zones.Zone { return zones.Unready(z, "") })...)
 	}
-
-	warnings := cfg.MissingZones(served)
 	if cfg.TakesZones() {
 		for i := range warnings {
 			warnings[i] += onlyFiles
 		}
+	}
+
+	if text := rules.BelowPrivate(cfg, &dnsserver.Private{From: rules.Private(cfg)}, served); text != "" {
+		warnings = append(warnings, text)
 	}
 	return warnings
 }

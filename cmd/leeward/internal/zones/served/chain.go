@@ -30,6 +30,7 @@ import (
 	"leeward/cmd/leeward/internal/zones/hosts"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/config/rules"
 	"leeward/cmd/leeward/internal/edits/rollout"
 	"leeward/cmd/leeward/internal/edits/settings"
@@ -92,7 +93,8 @@ const (
 // Options are the parts of a node that the steps use.
 type Options struct {
 	*Sources
-	Settings   func() *settings.Settings // those in force
+	Settings   func() *settings.Settings      // those in force
+	ReadConfig func() (*config.Config, error) // reads the file
 	Gate       *rollout.Gate
 	Records    *dynamic.Records // nil: no zone has dynamic records
 	Hosts      *hosts.Table
@@ -113,6 +115,8 @@ type Chain struct {
 
 	current     atomic.Pointer[Zones]
 	privacy     atomic.Pointer[privacy]
+	seen        *zones.Set // the zones that are not new, see waitingZones
+	marksRead   *update.State
 	versions    *rollout.Versions
 	secondaries []transfer.Secondary // as configured
 	demands     demands
@@ -134,7 +138,7 @@ type Chain struct {
 func NewChain(o Options) *Chain {
 	c := &Chain{Options: o, Notifier: transfer.NewNotifier(o.Logger), versions: rollout.NewVersions(o.Logger)}
 	c.flat, c.present = loadSerials(o), map[zones.Name]dnsserver.Flat{}
-	c.privacy.Store(&privacy{})
+	c.privacy.Store(loadPrivacy(o))
 	c.demands.barred = loadBarred(o)
 	if o.Clustered {
 		c.newDisk = !o.State.HasIdentity()
@@ -152,6 +156,11 @@ func NewChain(o Options) *Chain {
 		Logger:      o.Logger,
 	})
 	none := zones.NewSet()
+	if c.seen = none; o.known != nil {
+		for origin := range o.Records.State().Zones() {
+			o.known[origin] = o.known[origin] || o.Records.State().Head(origin) != nil
+		}
+	}
 	c.current.Store(&Zones{Selection: &rollout.Selection{}, Shared: &follow.Zones{Set: none}, Bases: none,
 		WithRecords: none, Signed: none, records: &update.State{}, moves: &update.State{}, tokens: &tokenIndex{}})
 	return c
@@ -185,8 +194,11 @@ func (c *Chain) Configure() {
 	c.secondaries = rules.Secondaries(cfg)
 	c.Signer.Configure(rules.Signing(cfg))
 	c.Hosts.Review()
+	starts := c.privacy.Load().config == nil
 	c.reviewPrivate()
-	c.Renew()
+	if c.Renew(); starts && c.known == nil {
+		c.seen = c.Current().Bases
+	}
 	c.Notifier.Targets(rules.NotifyTargets(cfg, c.Private()))
 }
 

@@ -83,8 +83,7 @@ func (c *Chain) Exposes(u *update.Request) string {
 }
 
 // Supports returns an error if a configuration makes a served zone private while a member may answer everyone for it.
-// It accepts the entry of a new zone: a reload loads the zone's file even after an error, and would publish it. Any
-// goroutine may call it.
+// It accepts the entry of a new zone. Any goroutine may call it.
 func (c *Chain) Supports(cfg *config.Config) error {
 	for _, origin := range slices.Sorted(maps.Keys(rules.Private(cfg))) {
 		isPublic := c.Private().Public(origin) && c.Current().WithRecords.Zone(origin) != nil

@@ -2,10 +2,13 @@ package served
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -13,18 +16,23 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/config/rules"
+	"leeward/cmd/leeward/internal/state"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/zones"
+	"leeward/zones/update"
 )
 
-// A zone reaches other nodes without its configuration, by zones.follow or the log. So each node names its private
-// zones in notes, which all nodes store. It also marks them in its list for followers, because a note can be late.
+// A zone travels without its configuration: by zones.follow, the log, or a backup. So it has a mark, see marks. A node
+// also claims its private zones in notes and in its list for followers. Release 0.4 knows only these claims.
 //
-//	zones.private has the zone   another node's note or list has it   this node answers it to
-//	yes                          -                                    the configured senders
-//	no                           yes                                  nobody, and status says so
-//	no                           no                                   all
+//	the zone                                       this node answers it to
+//	is new, and waits for the configuration        nobody
+//	is in zones.private                            the configured senders
+//	is marked as private                           nobody
+//	is claimed by a living node                    nobody: the mark may be on its way
+//	is claimed by another node, and has no mark    nobody
+//	is any other                                   all
 
 const (
 	privateNoteSize = 768                 // the most that a note holds, in octets
@@ -32,132 +40,292 @@ const (
 	privateNoteAge  = 24 * time.Hour      // when they are renewed
 )
 
+// marks counts how often each zone became private or public, so an odd mark means private. Marks are kept in the state
+// directory, in notes and in the log. The highest one wins, whatever the clocks say.
+type marks map[zones.Name]uint64
+
+func (m marks) private(origin zones.Name) bool { return m[origin]%2 == 1 }
+
+func (m marks) raise(origin zones.Name, mark uint64) { m[origin] = max(m[origin], mark) }
+
+// learn takes the marks in notes.
+func (m marks) learn(notes []cluster.Note) {
+	for _, note := range notes {
+		if note.Topic == cluster.TopicPrivate || note.Topic == cluster.TopicPrivacy {
+			for origin, mark := range marksIn(note) {
+				m.raise(origin, mark)
+			}
+		}
+	}
+}
+
 // privacy says which zones are private. It is immutable.
 type privacy struct {
-	zones   *dnsserver.Private    // nil: none
-	missing map[zones.Name]string // the zones that zones.private lacks, and a node that has them
-	fault   error                 // why the other nodes do not know the private zones of this one
+	zones   *dnsserver.Private // nil: none
+	marks   marks
+	waiting map[zones.Name]bool   // new zones that the configuration on disk may hide
+	entries map[zones.Name]string // zones that become public if this node, or one of 0.4, removes its entry; and that node
+	missing map[zones.Name]string // the zones that zones.private lacks, and a node that claims them, or ""
+	saved   []state.Privacy
+	fault   error // why the marks are not saved, or not sent
 
 	config *config.Config
 	notes  []cluster.Note
 	listed map[zones.Name]string // see follow.Follower.Private
+	living map[string]string     // the version of each living node
 	at     time.Time
 }
 
-// reviewPrivate applies the configuration, the notes and the lists. It reports whether the private zones have changed.
-func (c *Chain) reviewPrivate() (changed bool) {
-	cfg, before, now := c.Settings().Config, c.privacy.Load(), c.Cluster.Time()
-	if cfg != before.config {
-		_ = c.Cluster.PutAll(before.inherited(c.Cluster.Members(), cfg)) // if the zones stay private, status says why
+// loadPrivacy returns the marks in the state directory. Expired notes count too, because a backup can be old.
+func loadPrivacy(o Options) *privacy {
+	saved, err := o.State.Privacy()
+	if err != nil {
+		o.Logger.Error("cannot load which zones are private: using the copies in notes and in the log", "error", err)
 	}
 
-	notes, listed := c.Cluster.Notes(cluster.TopicPrivate), c.Follower.Private()
-	same := func(a, b cluster.Note) bool { return a.Key == b.Key && a.Version == b.Version }
-	if cfg == before.config && slices.EqualFunc(notes, before.notes, same) && maps.Equal(listed, before.listed) &&
-		now.Sub(before.at) < time.Minute {
-		if list := before.inherited(c.Cluster.Members(), cfg); list != nil {
-			_ = c.Cluster.PutAll(list) // the next review tries again, and the zones stay private meanwhile
-		}
-		return false
-	}
-
-	p := &privacy{missing: map[zones.Name]string{}, config: cfg, notes: notes, listed: listed, at: now}
-	from, node := rules.Private(cfg), cfg.Node.Name
-	if c.Clustered {
-		p.fault = c.Cluster.PutAll(privateNotes(node, slices.Sorted(maps.Keys(from)), notes, now))
-	}
-
-	for origin, other := range listed {
-		if _, has := from[origin]; !has {
-			from[origin], p.missing[origin] = nil, other
-		}
-	}
-	for _, note := range notes {
-		for _, origin := range originsIn(note) {
-			if _, has := from[origin]; !has && note.Issuer != node {
-				from[origin], p.missing[origin] = nil, note.Issuer
+	p := &privacy{marks: marks{}, waiting: map[zones.Name]bool{}, saved: saved}
+	for _, z := range saved {
+		if origin, err := zones.ParseName(z.Zone); err == nil {
+			if p.marks.raise(origin, z.Mark); z.Waits {
+				p.waiting[origin] = true
 			}
 		}
 	}
+	notes, _ := o.State.Notes() // the node has logged the error
+	p.marks.learn(notes)
+	return p
+}
 
-	var old map[zones.Name][]netip.Prefix
-	if p.zones = before.zones; p.zones != nil {
-		old = p.zones.From
+// Marks returns the marks for the log.
+func (p *privacy) Marks() map[zones.Name]uint64 { return p.marks }
+
+// reviewPrivate applies the chart above. It reports whether the private zones have changed.
+func (c *Chain) reviewPrivate() (changed bool) {
+	before, records := c.privacy.Load(), c.Records.State()
+	p := &privacy{config: c.Settings().Config, listed: c.Follower.Private(), at: c.Cluster.Time()}
+	p.notes = append(c.Cluster.Notes(cluster.TopicPrivate), c.Cluster.Notes(cluster.TopicPrivacy)...)
+	p.waiting, p.living = c.waitingZones(before), map[string]string{}
+	for _, m := range c.Cluster.Members() {
+		if m.State != cluster.Dead && m.State != cluster.Left {
+			p.living[m.Name] = m.Version
+		}
 	}
-	if changed = !maps.EqualFunc(from, old, slices.Equal); changed {
+
+	logged := records.MarksSince(cmp.Or(c.marksRead, &update.State{}))
+	c.marksRead = records
+	same := func(a, b cluster.Note) bool { return a.Key == b.Key && a.Version == b.Version }
+	if p.config == before.config && slices.EqualFunc(p.notes, before.notes, same) && len(logged) == 0 &&
+		maps.Equal(p.listed, before.listed) && maps.Equal(p.living, before.living) &&
+		maps.Equal(p.waiting, before.waiting) && p.at.Sub(before.at) < time.Minute {
+		return false
+	}
+
+	p.marks = maps.Clone(before.marks)
+	p.marks.learn(p.notes)
+	for origin, mark := range logged {
+		p.marks.raise(origin, mark)
+	}
+	c.applyEntries(p, before)
+	p.fault = c.storePrivacy(p, before)
+
+	from, old := p.senders(), cmp.Or(before.zones, &dnsserver.Private{}).From
+	if p.zones = before.zones; !maps.EqualFunc(from, old, slices.Equal) {
 		if p.zones = nil; len(from) > 0 {
 			p.zones = &dnsserver.Private{From: from}
 		}
 		c.present = map[zones.Name]dnsserver.Flat{} // an ALIAS would keep the addresses that it may no longer see
 	}
 	c.privacy.Store(p)
-	return changed
+	return p.zones != before.zones || !maps.Equal(p.marks, before.marks) || !maps.Equal(p.waiting, before.waiting)
 }
 
-// privateNotes returns the notes to issue, so that a node's notes list exactly these zones.
-func privateNotes(node string, origins []zones.Name, present []cluster.Note, now time.Time) (list []cluster.Note) {
-	values, part := map[string]string{}, 0
-	key := func() string { return fmt.Sprint(node, " ", part) }
-	for _, origin := range origins {
-		text := origin.String() + " "
-		if len(values[key()])+len(text) > privateNoteSize {
-			part++
+// applyEntries marks the zones with an entry as private, and those that have just lost it as public. If another node
+// still has the entry, it raises the mark again. Nodes of 0.4 cannot, so the others do both for them.
+func (c *Chain) applyEntries(p, before *privacy) {
+	own, node := rules.Private(p.config), p.config.Node.Name
+	p.entries = map[zones.Name]string{}
+	for origin, other := range p.claims {
+		if other != node && util.Predates(p.living[other], 5) {
+			p.marks[origin], p.entries[origin] = p.marks[origin]|1, other
 		}
-		values[key()] += text
+	}
+	onDisk, _ := c.entriesOnDisk()
+	for origin := range own {
+		// After a start without the entry, only the saved configuration has it, while the file waits.
+		if p.marks[origin] |= 1; onDisk[origin] != nil || before.entries[origin] == node {
+			p.entries[origin] = node
+		}
 	}
 
-	for _, note := range present {
+	for origin, of := range before.entries {
+		_, listed := own[origin]
+		removed := !listed && p.entries[origin] == "" && (of == node || p.living[of] != "")
+		if removed && p.marks.private(origin) && !c.retired(origin) {
+			p.marks[origin]++
+			c.Logger.Warn("the zone is public as soon as no running node has it in zones.private", "zone", origin.Bare())
+		}
+	}
+}
+
+// retired reports whether a zone was deleted, or has lost its file. The removal of its entry must not publish the
+// records, which may still be served, or be restored.
+func (c *Chain) retired(origin zones.Name) bool {
+	if file := c.Store.File(origin); file != "" && !c.Current().Fileless(origin) {
+		_, err := os.Stat(file)
+		return err != nil
+	}
+	records, z := c.Records.State(), c.Current()
+	wasHere := z.Bases.Zone(origin) != nil || records.DeletedHead(origin) != nil
+	return wasHere && z.Newest.Zone(origin) == nil && records.Head(origin) == nil
+}
+
+// claims yields the zones that notes claim, each with its node.
+func (p *privacy) claims(yield func(zones.Name, string) bool) {
+	for _, note := range p.notes {
+		for origin := range marksIn(note) {
+			if note.Topic == cluster.TopicPrivate && !yield(origin, note.Issuer) {
+				return
+			}
+		}
+	}
+}
+
+// senders returns the senders of each private zone, and sets p.missing.
+func (p *privacy) senders() map[zones.Name][]netip.Prefix {
+	from := rules.Private(p.config)
+	p.missing = map[zones.Name]string{}
+	hide := func(origin zones.Name, node string, claimed bool) {
+		if _, has := from[origin]; !has && (claimed || p.marks.private(origin)) {
+			from[origin], p.missing[origin] = nil, node
+		}
+	}
+
+	for origin := range p.waiting {
+		from[origin] = nil
+	}
+	for origin, node := range p.claims {
+		if node != p.config.Node.Name {
+			hide(origin, node, p.living[node] != "")
+		}
+	}
+	for origin := range p.marks {
+		hide(origin, "", false)
+	}
+	for origin, node := range p.listed {
+		hide(origin, node, p.living[node] != "" || p.marks[origin] == 0)
+	}
+	return from
+}
+
+// storePrivacy saves the marks, and sends them with the claims. A claim lasts until its zone is published.
+func (c *Chain) storePrivacy(p, before *privacy) (err error) {
+	node, claimed := p.config.Node.Name, rules.Private(p.config)
+	for origin, of := range p.claims {
+		if of == node && p.marks.private(origin) {
+			claimed[origin] = nil
+		}
+	}
+
+	var words []string
+	for origin := range p.waiting {
+		p.marks.raise(origin, 0)
+	}
+	for _, origin := range slices.Sorted(maps.Keys(p.marks)) {
+		z := state.Privacy{Zone: origin.String(), Mark: p.marks[origin], Waits: p.waiting[origin]}
+		if p.saved = append(p.saved, z); z.Mark > 0 {
+			words = append(words, fmt.Sprint(z.Mark, ":", z.Zone))
+		}
+	}
+	if before.fault != nil || !slices.Equal(p.saved, before.saved) {
+		err = c.State.KeepPrivacy(p.saved)
+	}
+
+	unsent := c.Cluster.PutAll(p.notesFor(cluster.TopicPrivacy, "", words))
+	if !c.Clustered { // the notes are only a second copy
+		return err
+	}
+	words = util.Map(slices.Sorted(maps.Keys(claimed)), zones.Name.String)
+	return cmp.Or(err, unsent, c.Cluster.PutAll(p.notesFor(cluster.TopicPrivate, node, words)))
+}
+
+// notesFor returns the notes to issue, so that those of a node have exactly these words. All nodes share those of "".
+func (p *privacy) notesFor(topic cluster.Topic, node string, words []string) (list []cluster.Note) {
+	values, part := map[string]string{}, 0
+	key := func() string { return fmt.Sprint(node, " ", part) }
+	for _, word := range words {
+		if len(values[key()])+len(word) >= privateNoteSize {
+			part++
+		}
+		values[key()] += word + " "
+	}
+
+	for _, note := range p.notes {
 		switch value, wanted := values[note.Key]; {
-		case note.Issuer != node:
+		case !strings.HasPrefix(note.Key, node+" "):
 		case !wanted:
-			list = append(list, cluster.Note{Topic: cluster.TopicPrivate, Key: note.Key, Deleted: true})
-		case value == string(note.Value) && now.Sub(note.Issued) < privateNoteAge:
+			list = append(list, cluster.Note{Topic: topic, Key: note.Key, Deleted: true})
+		case value == string(note.Value) && p.at.Sub(note.Issued) < privateNoteAge:
 			delete(values, note.Key)
 		}
 	}
 	for key, value := range values {
-		until := now.Add(privateNoteLife)
-		list = append(list, cluster.Note{Topic: cluster.TopicPrivate, Key: key, Value: []byte(value), Until: until})
+		list = append(list, cluster.Note{Topic: topic, Key: key, Value: []byte(value), Until: p.at.Add(privateNoteLife)})
 	}
 	return list
 }
 
-// inherited returns tombstones for the notes of nodes that are gone, if this node is configured with all their zones.
-// Its own notes then decide. next is the configuration that follows that of p, or the same one.
-//
-//	the other node           its note ends
-//	has left                 at once
-//	is dead, or forgotten    if next removes one of its zones. Not before: in a split, both sides would end theirs
-func (p *privacy) inherited(members []cluster.Member, next *config.Config) (list []cluster.Note) {
-	lacks := func(origin zones.Name) bool { return p.zones == nil || p.zones.From[origin] == nil }
-	var kept map[zones.Name][]netip.Prefix
-	if next != p.config {
-		kept = rules.Private(next)
-	}
-	removed := func(origin zones.Name) bool { return next != p.config && kept[origin] == nil }
-
-	for _, note := range p.notes {
-		state := cluster.Dead
-		if at := slices.IndexFunc(members, func(m cluster.Member) bool { return m.Name == note.Issuer }); at >= 0 {
-			state = members[at].State
+// entriesOnDisk returns the private zones in the configuration file, and a test of whether a new zone must wait for it.
+// Any goroutine may call it.
+func (c *Chain) entriesOnDisk() (from map[zones.Name][]netip.Prefix, waits func(zones.Name) bool) {
+	cfg := c.Settings().Config
+	inForce := rules.Private(cfg)
+	if from = inForce; c.ReadConfig != nil && cfg.Source.Edited() != "" {
+		disk, err := c.ReadConfig()
+		if refused, ok := errors.AsType[*config.Refused](err); err != nil {
+			all := len(inForce) > 0 || !ok || refused.MentionsPrivate()
+			return inForce, func(zones.Name) bool { return all }
 		}
-
-		ends := state == cluster.Left || state == cluster.Dead && slices.ContainsFunc(originsIn(note), removed)
-		if ends && !slices.ContainsFunc(originsIn(note), lacks) {
-			list = append(list, cluster.Note{Topic: cluster.TopicPrivate, Key: note.Key, Deleted: true})
-		}
+		from = rules.Private(disk)
 	}
-	return list
+	return from, func(z zones.Name) bool { return from[z] != nil && !slices.Equal(from[z], inForce[z]) }
 }
 
-// originsIn returns the zones that a note names.
-func originsIn(note cluster.Note) (origins []zones.Name) {
-	for text := range strings.FieldsSeq(string(note.Value)) {
-		if origin, err := zones.ParseName(text); err == nil {
-			origins = append(origins, origin)
+// waitingZones returns the new zones that wait for the configuration on disk. Only a configuration that is put into
+// force ends the wait, and not an edit of the file, which may be unfinished.
+func (c *Chain) waitingZones(before *privacy) map[zones.Name]bool {
+	usable := func(z *zones.Zone) bool { return z != nil && z.Unready() == "" && !z.Hidden() }
+	now, seen, waiting := c.Current().Bases, c.seen, maps.Clone(before.waiting)
+	c.seen = now
+	fresh := util.Filter(now.Changed(seen), func(origin zones.Name) bool {
+		return usable(now.Zone(origin)) && !usable(seen.Zone(origin)) && !c.known[origin]
+	})
+	if c.Settings().Config != before.config {
+		fresh = slices.AppendSeq(fresh, maps.Keys(waiting))
+		clear(waiting)
+	}
+
+	if len(fresh) > 0 {
+		_, waits := c.entriesOnDisk()
+		for _, origin := range util.Filter(fresh, waits) {
+			waiting[origin] = true
 		}
 	}
-	return origins
+	return waiting
+}
+
+// marksIn returns the zones that a note names. A claim counts as the first mark of a zone.
+func marksIn(note cluster.Note) marks {
+	m := marks{}
+	for name := range strings.FieldsSeq(string(note.Value)) {
+		number := "1"
+		if note.Topic == cluster.TopicPrivacy {
+			number, name, _ = strings.Cut(name, ":")
+		}
+		if origin, err := zones.ParseName(name); err == nil {
+			m[origin], _ = strconv.ParseUint(number, 10, 63) // 0 is no mark
+		}
+	}
+	return m
 }
 
 // Private returns the private zones. Any goroutine may call it.
@@ -173,25 +341,27 @@ func (c *Chain) IsPrivate(name zones.Name) bool {
 	return !private.Public(name)
 }
 
-// PrivateProblems reports entries of zones.private without a zone, and nodes that do not know that a zone is private.
-// Any goroutine may call it.
+// PrivateProblems reports zones that are more open or more hidden than the operator may think. Any goroutine may call it.
 func (c *Chain) PrivateProblems(f *api.Findings) {
 	p := c.privacy.Load()
 	if p.fault != nil {
-		f.Warn("cannot tell the other nodes which zones are private: %v", p.fault).
+		f.Warn("cannot store which zones are private, or tell the other nodes: %v", p.fault).
 			Do("check that all nodes have the same zones.private")
 	}
 	if p.zones == nil {
 		return
 	}
 
-	var all, missing, unknown []string
+	var all, missing, unknown, waiting []string
 	var other string
 	for _, origin := range slices.Sorted(maps.Keys(p.zones.From)) {
 		all = append(all, origin.Bare())
-		if node := p.missing[origin]; node != "" && c.Current().Answers.Zone(origin) != nil {
+		switch node, lacks := p.missing[origin]; {
+		case p.waiting[origin]:
+			waiting = append(waiting, origin.Bare())
+		case lacks && c.Current().Answers.Zone(origin) != nil:
 			missing, other = append(missing, origin.Bare()), cmp.Or(other, node)
-		} else if node == "" && c.Current().WithRecords.Zone(origin) == nil {
+		case !lacks && c.Current().WithRecords.Zone(origin) == nil:
 			unknown = append(unknown, origin.Bare())
 		}
 	}
@@ -199,11 +369,18 @@ func (c *Chain) PrivateProblems(f *api.Findings) {
 		f.Warn("zones.private has %s, but this node has no such zone: the entry hides nothing",
 			util.FirstFew(unknown, 5, ", ")).Do("correct zones.private, or give these names their own zone")
 	}
+	if waiting != nil {
+		f.Warn("new zones are answered to nobody until the configuration is in use, which may make them private: %s",
+			util.FirstFew(waiting, 5, ", ")).Do("leeward reload --config-too")
+	}
 	if missing != nil {
-		f.Warn("this node answers %s to nobody: zones.private has it on %s, but not here",
-			util.FirstFew(missing, 5, ", "), other).
-			Do("set the same zones.private on all nodes. To make the zones public if %s is gone for good, "+
-				"reload with its entries, and then without them", other)
+		f.Warn("this node answers %s to nobody: zones.private has or had it on %s, but lacks it here",
+			util.FirstFew(missing, 5, ", "), cmp.Or(other, "a node")).
+			Do("set the same zones.private on all nodes. To make the zones public, " +
+				"reload with their entries, and then without them on all running nodes")
+	}
+	if text := rules.BelowPrivate(p.config, p.zones, c.Current().Bases); text != "" {
+		f.Warn("%s", text)
 	}
 	if nodes := c.nodesBefore(4); nodes != nil {
 		f.Warn("an earlier release runs on %s, and knows no private zones: "+

@@ -2,11 +2,13 @@ package served
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
 
 	"leeward/cluster"
+	"leeward/internal/util"
 	"leeward/zones"
 )
 
@@ -17,11 +19,11 @@ func TestPrivateNotes(t *testing.T) {
 		origins = append(origins, zones.HostName(fmt.Sprintf("zone%d.corp.example", i)))
 	}
 
-	now := time.Now()
-	notes := privateNotes("ns1", origins, nil, now)
+	now, words := time.Now(), util.Map(origins, zones.Name.String)
+	notes := (&privacy{at: now}).notesFor(cluster.TopicPrivate, "ns1", words)
 	for i, note := range notes {
 		notes[i].Issuer, notes[i].Issued = "ns1", now
-		if named = append(named, originsIn(note)...); len(note.Value) > privateNoteSize {
+		if named = slices.AppendSeq(named, maps.Keys(marksIn(note))); len(note.Value) > privateNoteSize {
 			t.Errorf("note %s has %d octets", note.Key, len(note.Value))
 		}
 	}
@@ -34,7 +36,7 @@ func TestPrivateNotes(t *testing.T) {
 		age             time.Duration
 		issued, deleted int
 	}{{100, time.Hour, 0, 0}, {100, privateNoteAge, 3, 0}, {1, time.Hour, 1, 2}, {0, time.Hour, 0, 3}} {
-		list := privateNotes("ns1", origins[:row.zones], notes, now.Add(row.age))
+		list := (&privacy{notes: notes, at: now.Add(row.age)}).notesFor(cluster.TopicPrivate, "ns1", words[:row.zones])
 		all := len(list)
 		issued := len(slices.DeleteFunc(list, func(n cluster.Note) bool { return n.Deleted }))
 		if issued != row.issued || all-issued != row.deleted {

@@ -28,6 +28,8 @@ type Sources struct {
 	Store       *zones.Store
 	Secondaries *transfer.Secondaries
 	loadTime    atomic.Int64 // how long the last load of all files took, in nanoseconds
+
+	known map[zones.Name]bool // the zones of the last run, if the node starts with a saved configuration
 }
 
 // ErrNoZone means that all zone files have errors.
@@ -56,6 +58,14 @@ func Open(inForce func() *settings.Settings, processors int, log *slog.Logger) (
 	}
 
 	s := &Sources{Store: zones.NewStore(files), Secondaries: transfer.New(others)}
+	if files.Keeper != nil && cfg.Source.Edited() != "" {
+		own, _ := files.Keeper.Names() // the store reports damaged files
+		fetched, _ := others.Keeper.(journal.Directory).Names()
+		s.known = map[zones.Name]bool{}
+		for _, origin := range append(own, fetched...) {
+			s.known[origin] = true
+		}
+	}
 	outcomes := s.Load(false)
 	if z := cfg.Zones; len(z.Follow) > 0 && z.Directory == "" && len(z.Files) == 0 {
 		s.Load(true) // drops the saved versions of former files, which would hide the followed zones

@@ -52,9 +52,9 @@ func (c *Chain) collect(z Zones) Zones {
 	if c.Clustered {
 		listed := append(follow.Entries(edits.Listed(shared.Files), false),
 			follow.Entries(edits.Listed(c.fromPrimaries(cfg, shared.Files)), true)...)
-		private := rules.Private(cfg)
-		for i := range listed {
-			_, listed[i].Private = private[listed[i].Origin]
+		p := c.privacy.Load()
+		for i, l := range listed {
+			listed[i].Private = p.marks.private(l.Origin) || p.waiting[l.Origin]
 		}
 		if c.disk != "" {
 			listed = append(listed, transfer.Listed{Origin: follow.ListName(cfg.Node.Name), Version: c.disk})

@@ -68,7 +68,7 @@ func (c *Chain) Server() update.Server {
 	server := update.Server{Files: z.Chosen, Signed: z.Signed, Network: c.Settings().Network, Now: time.Now()}
 	server.Sources = fileSources{c, z}
 	if len(c.nodesBefore(4)) == 0 { // earlier releases would count the history as dynamic records
-		server.Customers = z
+		server.Customers, server.Privacy = z, c.privacy.Load()
 	}
 	return server
 }
@@ -91,6 +91,13 @@ func (c *Chain) admit(u *update.Request) string {
 	if u.Order == update.Create || u.Order == update.Change && u.Signed != nil {
 		if why := c.settleSigning(u); why != "" {
 			return why
+		}
+	}
+
+	if c.Clustered && (u.Order == update.Create || u.Order == update.Restore || u.Order == update.ToLog) {
+		_, waits := c.entriesOnDisk() // other nodes would not wait
+		if c.privacy.Load().waiting[u.Zone] || c.Current().Bases.Zone(u.Zone) == nil && waits(u.Zone) {
+			return "new zones wait for a changed configuration: the operator must run leeward reload --config-too"
 		}
 	}
 

@@ -91,8 +91,7 @@ func (e *export) site() (*migrate.Site, error) {
 				continue
 			}
 			site.Lose(l.soa().at, "private zone "+l.origin(), "only the VPCs of the zone can query it",
-				"Leeward answers everyone who reaches it: remove the zone, or serve it from nodes that "+
-					"only your networks reach")
+				"Leeward answers everyone who reaches it: add the zone to zones.private before you serve it")
 		}
 		site.Skip(e.convertZone(site, l, c))
 	}
