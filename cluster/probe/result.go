@@ -128,18 +128,17 @@ func certificateProblem(err error, now time.Time) string {
 	var name x509.HostnameError
 	var record tls.RecordHeaderError
 	var chain *tls.CertificateVerificationError
-	whose := "certificate"
-	if errors.As(err, &invalid) && errors.As(err, &chain) && len(chain.UnverifiedCertificates) > 0 &&
-		!invalid.Cert.Equal(chain.UnverifiedCertificates[0]) {
-		whose += " of an issuer"
-	}
+	ofIssuer := errors.As(err, &invalid) && errors.As(err, &chain) && len(chain.UnverifiedCertificates) > 0 &&
+		!invalid.Cert.Equal(chain.UnverifiedCertificates[0])
 
 	// The judge suspects the node's own clock or authorities if a text begins with "certificate".
 	switch {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && now.Before(invalid.Cert.NotBefore):
-		return whose + " is not valid yet"
+		return "certificate is not valid yet"
+	case ofIssuer && invalid.Reason == x509.Expired:
+		return "certificate of an issuer has expired"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return whose + " has expired"
+		return "certificate has expired"
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
 		return "the certificate is not for servers"
 	case errors.As(err, &invalid):

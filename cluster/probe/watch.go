@@ -66,13 +66,13 @@ type watch struct {
 	gone             bool      // no longer assigned
 	sentinel         bool      // in Prober.sentinels; guarded by the Prober's lock
 
-	unable bool // this node cannot make the probes; guarded by the Prober's lock
-	voted  bool
-	vote   steering.Vote
-	took   atomic.Int64 // see Prober.ProbeTime
+	unable     bool // this node cannot make the probes; guarded by the Prober's lock
+	voted      bool
+	redirected atomic.Bool // its last HTTP response was a redirect, and passed
+	vote       steering.Vote
+	took       atomic.Int64 // see Prober.ProbeTime
 
-	validity   atomic.Pointer[validity] // of the last certificate that the target has shown
-	redirected atomic.Bool              // its last HTTP response was a redirect, and passed
+	validity atomic.Pointer[validity] // of the last certificate that the target has shown
 }
 
 // lossWatch measures the loss of an uplink or witness.
