@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"log/slog"
-	"time"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/incidents"
-	"leeward/cmd/leeward/internal/incidents/notification"
 	"leeward/internal/util"
 )
 
@@ -22,7 +22,8 @@ func notifyCommand() *cobra.Command {
 		Long: `Send a test message to each target in incidents.webhooks, run incidents.exec, and request incidents.heartbeat.
 Print each result. The exit code is 1 if one fails. A pager gets an alert, which is resolved at once.
 
-This command sends the messages itself, as your user. No server is needed.`,
+The running server sends the messages, and a target that it does not use yet fails. If no server can be asked, this
+command sends them itself, as your user, and says so.`,
 		Example: "  leeward notify test",
 		Args:    noArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return testNotifications(cmd, file) },
@@ -45,27 +46,37 @@ func testNotifications(cmd *cobra.Command, file string) error {
 	if err != nil {
 		return err
 	}
-	ctx, c := cmd.Context(), cfg.Incidents
-	targets := incidents.Targets(ctx, c, version, slog.New(slog.DiscardHandler))
-	if len(targets) == 0 && c.Heartbeat == "" {
+	targets := incidents.TestTargets(cmd.Context(), cfg.Incidents, version)
+
+	var test api.NotifyTest
+	client, err := (&server{config: file}).find(cmd)
+	if err == nil {
+		err = client.Do("POST", "/v1/notify/test", nil, &test)
+	}
+	switch lost, ok := errors.AsType[*admin.NoServer](err); {
+	case ok && lost.Order:
+		return err
+	case len(targets)+len(test.Targets) == 0:
 		return usageError{errors.New("nobody is notified: set incidents.webhooks (see docs/reference/notifications.md)")}
+	case err != nil:
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this tests only the file, not a running server: %v\n", err)
+		test = incidents.Test(cmd.Context(), targets, cmp.Or(cfg.Node.Name, "leeward"))
+	}
+
+	for _, t := range targets {
+		if !slices.ContainsFunc(test.Targets, func(used api.TestedTarget) bool { return used.ID == t.ID }) {
+			test.Targets = append(test.Targets, api.TestedTarget{Name: t.Name,
+				Error: "the running server does not use this setting yet; run: leeward reload --config-too"})
+		}
 	}
 
 	var result error
-	report := func(name string, err error) {
+	for _, t := range test.Targets {
 		text := "sent"
-		if err != nil {
-			text, result = "FAILED: "+util.Printable(err.Error(), ""), errBad
+		if t.Error != "" {
+			text, result = "FAILED: "+util.Printable(t.Error, ""), errBad
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", name, text)
-	}
-
-	message := notification.TestMessage(cmp.Or(cfg.Node.Name, "leeward"), time.Now())
-	for _, target := range targets {
-		report(target.Name, target.Send(ctx, message))
-	}
-	if c.Heartbeat != "" {
-		report("heartbeat", incidents.Heartbeat(ctx, c).Beat(ctx))
+		fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", t.Name, text)
 	}
 	return result
 }

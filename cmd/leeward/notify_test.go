@@ -46,11 +46,13 @@ func TestNotifyTest(t *testing.T) {
 	}
 
 	out.Reset()
-	code := run([]string{"notify", "test", "--config", file}, &out, &out)
+	t.Setenv("LEEWARD_ADMIN_SOCKET", filepath.Join(dir, "sock"))
+	var warnings strings.Builder
+	code := run([]string{"notify", "test", "--config", file}, &out, &warnings)
 	want := "ntfy: sent\nold: FAILED: response 410 Gone\n" +
 		"matrix/1: FAILED: response 403 Forbidden\nmatrix/2: sent\nheartbeat: sent\n"
-	if code != 1 || out.String() != want {
-		t.Fatalf("exit code %d: %s", code, &out)
+	if code != 1 || out.String() != want || !strings.Contains(warnings.String(), "not a running server") {
+		t.Fatalf("exit code %d: %s%s", code, &warnings, &out)
 	}
 	for _, want := range []string{"POST /topic Test: Leeward can notify you here", "POST /gone ",
 		"PUT /_matrix/client/v3/rooms/!left/", "PUT /_matrix/client/v3/rooms/!joined/", "GET /beat "} {

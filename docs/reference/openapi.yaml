@@ -2490,6 +2490,16 @@ components:
         - probe_ms
         - last_failure
       type: object
+    NotifyTest:
+      description: NotifyTest has the results of a test message to each target.
+      properties:
+        targets:
+          items:
+            $ref: '#/components/schemas/TestedTarget'
+          type: array
+      required:
+        - targets
+      type: object
     OpenIncident:
       description: OpenIncident is a summary of an open incident.
       properties:
@@ -3795,6 +3805,22 @@ components:
       required:
         - target
         - history
+      type: object
+    TestedTarget:
+      description: TestedTarget is the result of one test message.
+      properties:
+        error:
+          description: '"": the target has accepted it'
+          type: string
+        id:
+          description: changes with the URL, headers and level
+          type: string
+        name:
+          type: string
+      required:
+        - name
+        - id
+        - error
       type: object
     Token:
       description: Token is the token of a customer. It has the role edit.
@@ -5505,6 +5531,38 @@ paths:
         - names
       x-role: read
       x-scoped: true
+  /v1/notify/test:
+    post:
+      operationId: post_v1_notify_test
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/NotifyTest'
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "409":
+          $ref: '#/components/responses/Refused'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/NotJSON'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: Send a test notification to each target in use
+      tags:
+        - notify
+      x-role: admin
   /v1/openapi.yaml:
     get:
       operationId: get_v1_openapi_yaml

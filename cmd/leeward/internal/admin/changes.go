@@ -43,6 +43,9 @@ func changeRoutes(node Node) []Route {
 			Handle: withBody(func(request api.ReloadRequest, _ *http.Request, _ Caller) (any, error) {
 				return node.Reload(request)
 			})},
+		{Method: "POST", Pattern: notifyPath, Role: RoleAdmin, Summary: "Send a test notification to each target in use",
+			Long: true, Reply: api.NotifyTest{},
+			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) { return node.NotifyTest(r.Context()), nil })},
 		{Method: "GET", Pattern: "/v1/keys", Role: RoleRead, Summary: "Fingerprints of the gossip keys, and the members that do not have the next key", Reply: api.Keys{},
 			Handle: replyWith(func(*http.Request, Caller) (any, error) { return node.Keys() })},
 		{Method: "POST", Pattern: "/v1/keys", Role: RoleAdmin, Summary: "Reload the gossip key files", Reply: api.Keys{},

@@ -150,7 +150,7 @@ func timeoutOf(method, path string) time.Duration {
 	case path == upgradePath:
 		return upgradeTimeout
 	case path == reloadPath, path == backupPath, path == signingPath, path == dnssecPath, strings.HasSuffix(path, "/diff"), strings.HasSuffix(path, "/rollback"), strings.HasSuffix(path, "/records"), strings.HasPrefix(path, recordsPath),
-		strings.HasPrefix(path, tokensPath), strings.HasSuffix(path, "/convert"), isPowerDNS(path),
+		strings.HasPrefix(path, tokensPath), strings.HasSuffix(path, "/convert"), isPowerDNS(path), path == notifyPath,
 		strings.HasSuffix(path, "/undo"), strings.HasSuffix(path, "/restore"), strings.Contains(path, "/history?"),
 		path == weakPointsPath:
 		return zonesTimeout
@@ -206,6 +206,7 @@ func cause(err error) error {
 
 // Paths of requests that take long.
 const (
+	notifyPath     = "/v1/notify/test"
 	reloadPath     = "/v1/reload"
 	upgradePath    = "/v1/upgrade"
 	weakPointsPath = "/v1/weak-points"

@@ -83,6 +83,7 @@ var rules = map[string]rule{
 	"POST /v1/overrides":               {drainers, 400, " {}"},
 	"DELETE /v1/overrides/{target...}": {drainers, 409, ""},
 	"POST /v1/reload":                  {admins, 200, ""},
+	"POST /v1/notify/test":             {admins, 200, ""},
 	"POST /v1/keys":                    {admins, 409, ""},
 	"POST /v1/upgrade":                 {admins, 409, ""},
 	"POST /v1/zones/{zone}/rollback":   {admins, 409, ""},

@@ -40,6 +40,7 @@ type Node interface {
 	FlowSource
 	FeedSource
 	IncidentSource
+	NotifyTest(context.Context) api.NotifyTest
 	UptimeSource
 	BackupSource
 }

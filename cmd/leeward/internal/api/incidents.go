@@ -38,6 +38,18 @@ type Incident struct {
 	Effect *Effect `json:"effect"` // on its names, as they are now; null: it has ended, or concerns no name
 }
 
+// NotifyTest has the results of a test message to each target.
+type NotifyTest struct {
+	Targets []TestedTarget `json:"targets"`
+}
+
+// TestedTarget is the result of one test message.
+type TestedTarget struct {
+	Name  string `json:"name"`
+	ID    string `json:"id"`    // changes with the URL, headers and level
+	Error string `json:"error"` // "": the target has accepted it
+}
+
 // WorstName is the steered RRset that an incident hit worst.
 type WorstName struct {
 	Name        string   `json:"name"`         // such as "www.example.com. A"

@@ -23,7 +23,7 @@ type Facts struct {
 	Aliases []*zones.RRset                // ALIAS records that may lead to no address
 	Sees    func(origin zones.Name) bool  // limits the report to some zones; nil: all
 
-	OfCustomer func(zones.Name) bool // whether a name is in a customer's zone; nil: none is
+	OfCustomer func(zones.Name) bool // whether a name is in a customer's zone; only for Own and OfCustomer
 
 	Drains []steering.Override // only for the end and the reason of maintenance; nil: the text omits them
 	Now    time.Time
@@ -270,9 +270,7 @@ func (r *Report) answer(reach *steering.Reach) (row steering.Row, given []target
 }
 
 // OfCustomer reports whether a name is in a customer's zone.
-func (r *Report) OfCustomer(name zones.Name) bool {
-	return r.facts.OfCustomer != nil && r.facts.OfCustomer(name)
-}
+func (r *Report) OfCustomer(name zones.Name) bool { return r.facts.OfCustomer(name) }
 
 // Own returns the report without the names of customers. Sources are the operator's clusters, although they use tokens.
 func (r *Report) Own() *Report {

@@ -38,7 +38,9 @@ type Notifications struct {
 	pace     notification.Pace
 	counts   notification.Counts
 	senders  atomic.Pointer[[]*notification.Sender]
-	configs  chan config.Incidents // capacity 1: contains the newest configuration
+	config   atomic.Pointer[config.Incidents] // the newest
+	beat     atomic.Pointer[error]            // of the last heartbeat; nil: none
+	configs  chan config.Incidents            // capacity 1: contains the newest configuration
 }
 
 // NewNotifications returns the notifications of a node. They are sent only while Run is running, and after Configure was called. A zero
@@ -54,6 +56,7 @@ func NewNotifications(r *Recorder, version string, pace notification.Pace) *Noti
 
 // Configure sets the webhooks and the command.
 func (n *Notifications) Configure(c config.Incidents) {
+	n.config.Store(&c)
 	select {
 	case <-n.configs: // drops an older configuration
 	default:
@@ -67,6 +70,9 @@ func (n *Notifications) Problems() (list []string) {
 		if problem := sender.Problem(); problem != "" {
 			list = append(list, problem)
 		}
+	}
+	if err := n.beat.Load(); err != nil {
+		list = append(list, fmt.Sprint("cannot request incidents.heartbeat: ", *err))
 	}
 	return list
 }
@@ -99,7 +105,7 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 	ctx, cancel := context.WithCancel(ctx)
 	var group errgroup.Group
 	senders := []*notification.Sender{}
-	for _, target := range Targets(ctx, c, n.version, n.recorder.opts.Logger) {
+	for _, target := range targets(ctx, c, n.version, n.recorder.opts.Logger) {
 		incidents := func() []api.Incident { return n.incidents(target) }
 		sender := notification.NewSender(target, notification.Options{Node: n.recorder.opts.Node, Link: c.Link, Pace: n.pace, Incidents: incidents,
 			Find: n.recorder.FindIncident, Nodes: n.nodes, Sent: n.recorder.sentKeys, NoteSent: n.noteSent,
@@ -109,7 +115,7 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 	}
 	n.senders.Store(&senders)
 	if c.Heartbeat != "" {
-		group.Go(func() error { return Heartbeat(ctx, c).Run(ctx, n.recorder.opts.Logger) })
+		group.Go(func() error { return newHeartbeat(ctx, c).Run(ctx, n.recorder.opts.Logger, &n.beat) })
 	}
 
 	changed, unwatch := n.recorder.Watch()
@@ -149,13 +155,42 @@ func newTransport(ctx context.Context) http.RoundTripper {
 	return transport
 }
 
-// Heartbeat returns the heartbeat of a configuration that has one.
-func Heartbeat(ctx context.Context, c config.Incidents) notification.Heartbeat {
+func newHeartbeat(ctx context.Context, c config.Incidents) notification.Heartbeat {
 	return notification.Heartbeat{URL: c.Heartbeat, Transport: newTransport(ctx)}
 }
 
-// Targets returns the targets of a configuration.
-func Targets(ctx context.Context, c config.Incidents, version string, log *slog.Logger) (list []notification.Target) {
+// TestTargets returns the targets of a configuration and its heartbeat. Their IDs also depend on their levels.
+func TestTargets(ctx context.Context, c config.Incidents, version string) []notification.Target {
+	list := targets(ctx, c, version, slog.New(slog.DiscardHandler))
+	if c.Heartbeat != "" {
+		beat := func(ctx context.Context, _ notification.Message) error { return newHeartbeat(ctx, c).Beat(ctx) }
+		list = append(list, notification.Target{Name: "heartbeat", ID: c.Heartbeat, Send: beat})
+	}
+	for i, t := range list {
+		list[i].ID = notification.Identify(t.ID, t.Level)
+	}
+	return list
+}
+
+// Test sends a test message to each target.
+func Test(ctx context.Context, list []notification.Target, node string) api.NotifyTest {
+	results, message := make([]api.TestedTarget, len(list)), notification.TestMessage(node, time.Now())
+	for i, t := range list {
+		results[i] = api.TestedTarget{Name: t.Name, ID: t.ID}
+		if err := t.Send(ctx, message); err != nil {
+			results[i].Error = err.Error()
+		}
+	}
+	return api.NotifyTest{Targets: results}
+}
+
+// NotifyTest tests the targets that are in use.
+func (n *Notifications) NotifyTest(ctx context.Context) api.NotifyTest {
+	return Test(ctx, TestTargets(ctx, *n.config.Load(), n.version), n.recorder.opts.Node)
+}
+
+// targets returns the targets of a configuration.
+func targets(ctx context.Context, c config.Incidents, version string, log *slog.Logger) (list []notification.Target) {
 	transport := newTransport(ctx)
 	for _, w := range c.Webhooks {
 		headers := http.Header{}

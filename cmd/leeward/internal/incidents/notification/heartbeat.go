@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"sync/atomic"
 	"time"
 )
 
@@ -23,18 +24,19 @@ func (h Heartbeat) Beat(ctx context.Context) error {
 	return do(h.Transport, request, false)
 }
 
-// Run requests the URL now and every minute, until the context ends. It logs the first of a series of failures.
-func (h Heartbeat) Run(ctx context.Context, log *slog.Logger) error {
+// Run requests the URL now and every minute, until the context ends. It logs the first of a series of failures, and
+// keeps the result of the last request in problem.
+func (h Heartbeat) Run(ctx context.Context, log *slog.Logger, problem *atomic.Pointer[error]) error {
 	ticker := time.NewTicker(time.Minute)
 	defer ticker.Stop()
+	defer problem.Store(nil)
 
-	failing := false
 	for {
-		err := h.Beat(ctx)
-		if err != nil && !failing && ctx.Err() == nil {
+		if err := h.Beat(ctx); err == nil {
+			problem.Store(nil)
+		} else if problem.Swap(&err) == nil && ctx.Err() == nil {
 			log.Warn("cannot request incidents.heartbeat", "error", err)
 		}
-		failing = err != nil
 
 		select {
 		case <-ctx.Done():

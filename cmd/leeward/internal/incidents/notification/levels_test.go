@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -309,7 +310,8 @@ func TestHeartbeat(t *testing.T) {
 		requests := make(accepting, 10)
 		ctx, cancel := context.WithTimeout(t.Context(), 150*time.Second)
 		defer cancel()
-		err := Heartbeat{URL: "https://example.net/", Transport: requests}.Run(ctx, slog.New(slog.DiscardHandler))
+		h := Heartbeat{URL: "https://example.net/", Transport: requests}
+		err := h.Run(ctx, slog.New(slog.DiscardHandler), new(atomic.Pointer[error]))
 		if err != nil || len(requests) != 3 {
 			t.Errorf("%d requests, want 3 (%v)", len(requests), err)
 		}

@@ -111,7 +111,7 @@ func TestMessage(node string, now time.Time) Message {
 	const title = "Test: Leeward can notify you here"
 	now = now.UTC().Truncate(time.Second)
 	id := "test-" + now.Format("20060102-150405")
-	return Message{Event: testEvent, Key: id, Sent: now, Node: node, Incident: api.Incident{
+	return Message{Event: testEvent, Key: id + " " + node, Sent: now, Node: node, Incident: api.Incident{
 		ID: id, State: "ended", Title: title, Cause: api.Cause{Kind: "operator", Words: title},
 		Start: now, End: &now, Updated: now,
 		Colos: []string{}, Upstreams: []string{}, Names: []string{}, Events: []api.IncidentEvent{},

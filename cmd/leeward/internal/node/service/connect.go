@@ -305,7 +305,7 @@ func (s *Service) Handler(door admin.Door) http.Handler {
 	c := s.control
 	editor := pdns.Node{Chain: s.zones, Update: s.takeover.guardRecords(s.running, s.zones.Update)}
 	node := parts{c, s.upgrader, c.Zones, editor, s.signing, s.zones.Challenges, s.incidents, s.uptime, s.level,
-		s.backups(), s.feed}
+		s.backups(), s.notifications, s.feed}
 	door.Ready = s.ready
 	return admin.Handler(node, s.metrics.Handler(), door)
 }

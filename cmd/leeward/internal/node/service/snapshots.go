@@ -12,6 +12,7 @@ import (
 	"leeward/cmd/leeward/internal/admin/pdns"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/edits/rollout"
+	"leeward/cmd/leeward/internal/incidents"
 	"leeward/cmd/leeward/internal/node/health"
 	"leeward/cmd/leeward/internal/node/lifecycle"
 	"leeward/cmd/leeward/internal/observe/metrics"
@@ -193,6 +194,7 @@ type parts struct {
 	admin.UptimeSource
 	admin.LogLevelSetter
 	admin.BackupSource
+	*incidents.Notifications
 	feed *admin.Feed
 }
 
