@@ -198,7 +198,7 @@ func printRestored(out io.Writer, s backupSummary, r backup.Restored, cfg *confi
 	if s.Tokens > r.Revoked {
 		fmt.Fprintln(out, "warning: a token that was revoked after the backup is valid again, unless a voting node "+
 			"has seen that with release 0.4 or later, and has kept its disk; "+
-			"after the start, check: leeward tokens list")
+			"a narrowed token needs 0.5 for that; after the start, check: leeward tokens list")
 	}
 	if r.Earlier != "" {
 		fmt.Fprintln(out, "the earlier state is in", r.Earlier)
