@@ -10,6 +10,7 @@ import (
 
 	"leeward/cmd/leeward/internal/observe/capture"
 	"leeward/dnsserver"
+	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
 )
@@ -27,6 +28,8 @@ type triedAnswers struct {
 	queries     *capture.Queue
 	endTap      func() // nil: no edit is tried
 	answers     Answers
+	ownerOf     func(name string) string
+	harmed      []string // customers whose names an edit of another zone has broken; at most manyCustomers
 }
 
 // The most answers to compare in a second, and the size of the queue in octets.
@@ -43,6 +46,7 @@ func (t *triedAnswers) look(e Edits, tries bool) *Answers {
 		return &t.answers
 	}
 
+	t.ownerOf = e.OwnerOf
 	t.own, t.others = e.Served, e.Served.Replace(t.preview.Zones(t.edited, t.files, e.Records, e.Network))
 	if t.endTap == nil {
 		t.queries = capture.New(capture.Options{Size: comparedSize, Limit: true})
@@ -67,7 +71,7 @@ func (t *triedAnswers) end() {
 	if t.endTap != nil {
 		t.endTap()
 	}
-	t.endTap, t.answers = nil, Answers{}
+	t.endTap, t.answers, t.ownerOf, t.harmed = nil, Answers{}, nil, nil
 	t.own, t.others, t.preview = nil, nil, update.Preview{}
 }
 
@@ -95,7 +99,7 @@ func (t *triedAnswers) compare(x *dnsserver.Exchange) {
 		return
 	}
 
-	if t.losesAddresses(x, asked) {
+	if t.losesAddresses(x, asked) && !t.harmsFewCustomers(asked) {
 		t.answers.addFor(asked.Name, noData, func() string { return noError })
 		return
 	}
@@ -106,8 +110,29 @@ func (t *triedAnswers) compare(x *dnsserver.Exchange) {
 		if x.Rcode() != dns.RcodeServerFailure && own() != rcode { // an update has added the name since
 			return rcode
 		}
-		return answerWith(t.others, x.View, asked).Rcode
+
+		others := answerWith(t.others, x.View, asked).Rcode
+		if others == noError && own() == rcode && t.harmsFewCustomers(asked) {
+			return rcode
+		}
+		return others
 	})
+}
+
+// manyCustomers is how many customers an edit must harm before their errors count.
+const manyCustomers = 3
+
+// harmsFewCustomers reports whether a broken name is a customer's, in a zone that was not edited, and few customers
+// have such names. Otherwise one customer could keep any name of the operator, by pointing an ALIAS at it.
+func (t *triedAnswers) harmsFewCustomers(asked dnsserver.Question) bool {
+	name := asked.Name.Lower()
+	owner, zone := t.ownerOf(name.String()), t.others.Find([]byte(name), asked.Type)
+	if owner == "" || zone == nil || slices.Contains(t.edited, zone.Origin()) || len(t.harmed) == manyCustomers {
+		return false
+	}
+
+	t.harmed = util.AppendNew(t.harmed, owner)
+	return len(t.harmed) < manyCustomers
 }
 
 // losesAddresses reports whether an edit has left a name without addresses as a side effect, although it still exists.

@@ -31,7 +31,7 @@ func TestCompare(t *testing.T) {
 		{dns.RcodeNotAuth, view.Zones, 0, 0},
 		{dns.RcodeServerFailure, nil, 0, 0}, // the other nodes panic, too
 	} {
-		tried := triedAnswers{own: own[row.rcode], others: row.others}
+		tried := triedAnswers{own: own[row.rcode], others: row.others, ownerOf: noCustomer}
 		tried.compare(&dnsserver.Exchange{Query: query, Response: []byte{0, 0, 128, byte(row.rcode), 0, 0, 0, 0, 0, 0, 0, 0}, View: view})
 		if got := tried.answers; got.All != row.all || len(got.Wrong) != row.wrong {
 			t.Errorf("%s: %+v", dns.RcodeToString[row.rcode], got)
@@ -63,7 +63,7 @@ func TestLostAddresses(t *testing.T) {
 		{"own CNAME", cname + "\n" + web, "www CNAME x.www", "", 0},
 	} {
 		tried := triedAnswers{files: parse(text, row.before), others: parse(text, row.before, row.dynamic)}
-		tried.own = parse(text, row.after)
+		tried.own, tried.ownerOf = parse(text, row.after), noCustomer
 		tried.compared = &Selection{Chosen: tried.own}
 
 		m := new(dns.Msg).SetQuestion("WWW.a.test.", dns.TypeA)
@@ -74,6 +74,52 @@ func TestLostAddresses(t *testing.T) {
 		if got := tried.answers; got.All != 1 || got.Wrong["NODATA"] != row.wrong ||
 			row.wrong > 0 && got.examples["NODATA"] != "www.a.test" {
 			t.Errorf("%s: %+v", row.name, got)
+		}
+	}
+}
+
+func noCustomer(string) string { return "" }
+
+// The operator removes a name at which ALIAS records in other zones point.
+func TestAliasesOfCustomers(t *testing.T) {
+	parse := func(letter rune, record string) *zones.Zone {
+		text := "$TTL 60\n@ SOA ns.test. h 1 2 3 4 5\n@ NS ns.test.\n" + record + "\n"
+		draft, err := zones.ParseDraft(zones.Source{Origin: zones.Name("\x01" + string(letter) + "\x00"), Text: text}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return draft.Zone
+	}
+	with := func(record string) *zones.Set {
+		list := []*zones.Zone{parse('o', record)}
+		for _, letter := range "abcde" {
+			list = append(list, parse(letter, "@ ALIAS web.o."))
+		}
+		return zones.NewSet(list...)
+	}
+	owners := map[string]string{"a.": "alice", "b.": "alice", "c.": "carol", "d.": "dave"}
+
+	for _, row := range []struct {
+		name, asked string
+		edited      zones.Name
+		wrong       int
+	}{
+		{"one customer", "abab", "\x01o\x00", 0},
+		{"two customers", "abcc", "\x01o\x00", 0},
+		{"three customers", "acda", "\x01o\x00", 2},
+		{"the operator's own zone", "ee", "\x01o\x00", 2},
+		{"the customer's zone was edited", "aa", "\x01a\x00", 2},
+	} {
+		tried := triedAnswers{own: with(""), others: with("web A 192.0.2.1"), edited: []zones.Name{row.edited}}
+		tried.ownerOf = func(name string) string { return owners[name] }
+		for _, letter := range row.asked {
+			m := new(dns.Msg).SetQuestion(string(letter)+".", dns.TypeA)
+			query, _ := m.Pack()
+			response, _ := new(dns.Msg).SetRcode(m, dns.RcodeServerFailure).Pack()
+			tried.compare(&dnsserver.Exchange{Query: query, Response: response, View: &dnsserver.View{UDPSize: 1232}})
+		}
+		if got := tried.answers.Wrong["SERVFAIL"]; got != row.wrong {
+			t.Errorf("%s: %d answers count against the edit", row.name, got)
 		}
 	}
 }

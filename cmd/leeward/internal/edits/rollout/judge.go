@@ -26,6 +26,8 @@ type Edits struct {
 	InForce Sums   // of the configuration in force
 	Newest  Fate   // of the newest configuration
 	Fault   string // why the node is not fit; "": it is, or it was told to stop
+
+	OwnerOf func(name string) string // the customer who has a name; "": the operator
 }
 
 // has reports whether an edit of a zone, or the newest configuration, has this fate.

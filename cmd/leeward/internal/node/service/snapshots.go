@@ -32,6 +32,7 @@ func (s *Service) edits() rollout.Edits {
 		Network: in.Network,
 		InForce: in.Sums(),
 		Newest:  s.settings.Fate(),
+		OwnerOf: current.OwnerOfName,
 	}
 	if r := s.readiness.State(); !r.Fit && !r.Leaving {
 		e.Fault = r.Reason
