@@ -17,6 +17,7 @@ import (
 	"leeward/cmd/leeward/internal/incidents"
 	"leeward/cmd/leeward/internal/node/health"
 	"leeward/cmd/leeward/internal/node/systemd"
+	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/zones/hosts"
 	"leeward/dnsserver"
 	"leeward/steering"
@@ -36,6 +37,7 @@ type Options struct {
 	Hosts     *hosts.Table
 	Health    *health.Monitor // only Observe may call Confirms
 	Settings  *settings.Keeper
+	Saver     *state.Saver
 	Manager   *systemd.Notifier // may be nil
 
 	Ready      func() bool // queries are being answered

@@ -102,11 +102,30 @@ func (c *Control) Drain(ctx context.Context, r api.DrainRequest) (api.Override, 
 		c.Logger.Warn("drained", attrs...)
 	}
 
+	warnings = append(warnings, whereMissing(c.Saver.Problem(), c.Cluster.Members())...)
 	shown.Warnings = warnings
 	if addr, ok := place.Address(); ok && shown.Degrees == nil {
 		shown.Warnings = append(c.otherFamily(addr), warnings...)
 	}
 	return shown, nil
+}
+
+// whereMissing says where a new drain has not arrived: on the disk, or on other nodes.
+func whereMissing(diskError string, members []cluster.Member) (warnings []string) {
+	if diskError != "" {
+		warnings = append(warnings, "this node cannot save the drain, so a restart may end it: "+diskError)
+	}
+
+	var silent []string
+	for _, m := range members {
+		if m.State != cluster.Alive && m.State != cluster.Left {
+			silent = append(silent, m.Name)
+		}
+	}
+	if silent != nil {
+		warnings = append(warnings, "these nodes are not heard, and get the drain when they return: "+firstOf(silent))
+	}
+	return warnings
 }
 
 // otherFamily says what the drain of an address does to the other family, and on which nodes it does not.

@@ -231,6 +231,7 @@ func (s *Service) connectAdmin() {
 		Health:     s.health,
 		Apply:      s.saveNow,
 		Orders:     &s.orders,
+		Saver:      s.saver,
 	})
 	s.feed = admin.NewFeed(admin.FeedOptions{
 		Node:      cfg.Node.Name,

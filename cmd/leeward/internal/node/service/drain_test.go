@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -101,6 +102,22 @@ func TestHungUpCaller(t *testing.T) {
 	}
 	if list := s.node.Overrides(); len(list) > 0 {
 		t.Errorf("%v", list)
+	}
+	if err := stop(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestDrainThatIsNotSaved(t *testing.T) {
+	t.Parallel()
+	s, stop := newFixture(t).start(t)
+	if err := os.MkdirAll(filepath.Join(string(s.state), "overrides.json", "in the way"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	o, err := s.control.Drain(t.Context(), api.DrainRequest{Target: "colo:ams", Reason: "x"})
+	if err != nil || !strings.Contains(fmt.Sprint(o.Warnings), "cannot save the drain") {
+		t.Errorf("%q, %v", o.Warnings, err)
 	}
 	if err := stop(); err != nil {
 		t.Error(err)
