@@ -8,7 +8,6 @@ import (
 	"os/user"
 	"path/filepath"
 	"runtime"
-	"runtime/debug"
 	"strconv"
 
 	"leeward/cmd/leeward/internal/config"
@@ -78,17 +77,6 @@ func checkFileLimit(cfg *config.Config, log *slog.Logger) {
 	if most := rights.Files(); most != 0 && most < need {
 		log.Warn("the limit of open files is too low, so connections may be refused: raise LimitNOFILE or ulimit -n, or lower dns.tcp.connections",
 			"limit", most, "required", need)
-	}
-}
-
-// heapGrowth is how much the heap grows, in percent, before Go collects garbage. It is lower than Go's default of 100, which saves
-// memory. This costs little time, because answers allocate nothing.
-const heapGrowth = 50
-
-// limitHeapGrowth sets heapGrowth, unless GOGC is set.
-func limitHeapGrowth() {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(heapGrowth)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"syscall"
 	"time"
@@ -108,7 +109,9 @@ func (st *start) dropRights(cfg *config.Config, log *slog.Logger) error {
 
 // prepare sets this process up for a configuration, and puts the results into the options of the node.
 func (st *start) prepare(o *service.Options) error {
-	limitHeapGrowth()
+	if o.LimitsHeap = os.Getenv("GOGC") == ""; o.LimitsHeap {
+		debug.SetGCPercent(lifecycle.HeapGrowth)
+	}
 	shortenTimeSlices()
 	o.Logger, o.Level = newLogger(o.Config, st.stderr)
 	if err := st.dropRights(o.Config, o.Logger); err != nil { // a saved configuration may name another user

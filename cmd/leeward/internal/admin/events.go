@@ -48,10 +48,6 @@ func fingerprint(s api.Status) []byte {
 		s.Dynamic = &api.Dynamic{Majority: s.Dynamic.Majority, Leader: s.Dynamic.Leader, Problem: s.Dynamic.Problem}
 	}
 	s.Beacon = beaconWithoutFigures(s.Beacon)
-	s.Zones = slices.Clone(s.Zones)
-	for i := range s.Zones {
-		s.Zones[i].Checked, s.Zones[i].Expires, s.Zones[i].Dynamic = nil, nil, 0
-	}
 	s.Problems, s.Findings = slices.Clone(s.Problems), slices.Clone(s.Findings)
 	for i := range s.Problems {
 		s.Problems[i] = withoutDigits(s.Problems[i])
@@ -59,9 +55,18 @@ func fingerprint(s api.Status) []byte {
 	for i := range s.Findings {
 		s.Findings[i].Text = withoutDigits(s.Findings[i].Text)
 	}
-	encoded, _ := json.Marshal(s) // a status can always be encoded
-	sum := sha256.Sum256(encoded)
-	return sum[:]
+
+	// A status can always be encoded. Its zones may take megabytes, so they go one by one.
+	hash := sha256.New()
+	to := json.NewEncoder(hash)
+	var z api.Zone
+	for _, z = range s.Zones {
+		z.Checked, z.Expires, z.Dynamic = nil, nil, 0
+		_ = to.Encode(&z)
+	}
+	s.Zones = nil
+	_ = to.Encode(s)
+	return hash.Sum(nil)
 }
 
 // beaconWithoutFigures removes what changes with each report of a client.

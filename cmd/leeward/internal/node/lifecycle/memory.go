@@ -22,16 +22,36 @@ const (
 // worthwhile, because this costs processor time.
 //
 // idle must return false during long work, because a pause in allocations does not prove that the work has ended.
-func FreeMemory(ctx context.Context, idle func() bool) error {
+// With limitsHeap, FreeMemory also lets a large heap grow less, except during such work.
+func FreeMemory(ctx context.Context, limitsHeap bool, idle func() bool) error {
 	var h heap
+	growth := HeapGrowth
 	for now := range util.Every(ctx, heapEvery) {
-		if size, allocated := heapSize(); h.mustReturnMemory(size, allocated, now) && idle() {
+		size, allocated := heapSize()
+		if next := growthOf(size, idle()); limitsHeap && next != growth {
+			growth = next
+			debug.SetGCPercent(growth)
+		}
+
+		if h.mustReturnMemory(size, allocated, now) && idle() {
 			debug.FreeOSMemory()
 			size, _ = heapSize()
 			h.recordCollection(size, now)
 		}
 	}
 	return nil
+}
+
+// HeapGrowth is how much the heap grows, in percent, before Go collects garbage. It is half of Go's default, which
+// costs little time, because answers allocate nothing.
+const HeapGrowth = 50
+
+// growthOf returns how much a heap may grow. Above 512 MiB, garbage could exhaust a small server.
+func growthOf(size uint64, idle bool) (percent int) {
+	if idle && size > 512<<20 {
+		return HeapGrowth / 3
+	}
+	return HeapGrowth
 }
 
 // heap remembers the size of the heap between two checks.

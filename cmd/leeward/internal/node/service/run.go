@@ -104,7 +104,8 @@ func (s *Service) tasks() []func(context.Context) error {
 		s.reporter.Run,
 		func(ctx context.Context) error {
 			ownsHeap := virtual.HostOf(ctx) == nil
-			return lifecycle.FreeMemory(ctx, func() bool { return ownsHeap && s.Ready() && !s.zones.Store.Busy() })
+			idle := func() bool { return ownsHeap && s.Ready() && !s.zones.Store.Busy() }
+			return lifecycle.FreeMemory(ctx, s.opts.LimitsHeap, idle)
 		},
 	}
 	if s.dynamic != nil {

@@ -82,6 +82,8 @@ type Options struct {
 	// begins to stop, with the time that Run may still need. Both may be nil.
 	Serving  func()
 	Stopping func(limit time.Duration)
+
+	LimitsHeap bool // the node may set how often Go collects garbage
 }
 
 // Service is one running node.
