@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -23,7 +25,7 @@ func notifyCommand() *cobra.Command {
 Print each result. The exit code is 1 if one fails. A pager gets an alert, which is resolved at once.
 
 The running server sends the messages, and a target that it does not use yet fails. If no server can be asked, this
-command sends them itself, as your user, and says so.`,
+command sends them itself, as your user, and says so. The exit code is 1, too, if a server hangs or denies access.`,
 		Example: "  leeward notify test",
 		Args:    noArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return testNotifications(cmd, file) },
@@ -49,6 +51,7 @@ func testNotifications(cmd *cobra.Command, file string) error {
 	targets := incidents.TestTargets(cmd.Context(), cfg.Incidents, version)
 
 	var test api.NotifyTest
+	var result error
 	client, err := (&server{config: file}).find(cmd)
 	if err == nil {
 		err = client.Do("POST", "/v1/notify/test", nil, &test)
@@ -59,7 +62,13 @@ func testNotifications(cmd *cobra.Command, file string) error {
 	case len(targets)+len(test.Targets) == 0:
 		return usageError{errors.New("nobody is notified: set incidents.webhooks (see docs/reference/notifications.md)")}
 	case err != nil:
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this tests only the file, not a running server: %v\n", err)
+		absent := client == nil || errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)
+		if absent || strings.HasPrefix(err.Error(), "unknown path") { // 0.4 does not have the request
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: this tests only the file, not a running server: %v\n", err)
+		} else {
+			fmt.Fprintf(cmd.ErrOrStderr(), "FAILED: the server was not tested: %v\n", err)
+			result = errBad
+		}
 		test = incidents.Test(cmd.Context(), targets, cmp.Or(cfg.Node.Name, "leeward"))
 	}
 
@@ -70,7 +79,6 @@ func testNotifications(cmd *cobra.Command, file string) error {
 		}
 	}
 
-	var result error
 	for _, t := range test.Targets {
 		text := "sent"
 		if t.Error != "" {

@@ -197,7 +197,7 @@ func cause(err error) error {
 	case errno == syscall.EACCES:
 		return errors.New("permission denied: only the user and group of the server can open it (to read only, use --admin)")
 	case errno == syscall.ECONNREFUSED:
-		return errors.New("connection refused: the server is not running")
+		return fmt.Errorf("%w: the server is not running", errno)
 	case isErrno:
 		return errno
 	}
