@@ -281,6 +281,17 @@ func (r *Report) Own() *Report {
 	})}
 }
 
+// CustomerServices says of each service whether only names of customers use it.
+func (r *Report) CustomerServices() map[steering.TargetID]bool {
+	theirs := map[steering.TargetID]bool{}
+	for at, g := range slices.Concat(r.groups, r.Own().groups) {
+		for _, s := range slices.Concat(g.A.Services(), g.AAAA.Services()) {
+			theirs[s.ID] = at < len(r.groups)
+		}
+	}
+	return theirs
+}
+
 // All returns the effect on all names.
 func (r *Report) All() api.Effect { return r.sum(r.groups) }
 

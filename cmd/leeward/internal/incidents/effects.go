@@ -29,9 +29,9 @@ func (r *Recorder) withEffects(list []api.Incident) []api.Incident {
 	return list
 }
 
-// withoutCustomers limits the failures of addresses and hosts to their effect on the operator's names. It keeps an open
-// incident that hits only customers, because a name of the operator may join it.
-func (r *Recorder) withoutCustomers(list []api.Incident) (kept []api.Incident) {
+// withoutCustomers limits the failures of addresses and hosts to their effect on the operator's names. It keeps an
+// incident that hits only customers, because a name of the operator may join it, or may have been in it.
+func (r *Recorder) withoutCustomers(list []api.Incident) []api.Incident {
 	own := sync.OnceValue(func() *effect.Report { return r.opts.Effects().Own() })
 	isOwn := func(rrset string) bool {
 		text, _, _ := strings.Cut(rrset, " ")
@@ -43,22 +43,22 @@ func (r *Recorder) withoutCustomers(list []api.Incident) (kept []api.Incident) {
 		return e != nil && api.EffectRank(e.Level) >= api.EffectRank(api.EffectAtRisk)
 	}
 
-	for _, i := range list {
+	for at, i := range list {
 		if slices.Contains([]string{"address", "addresses", "host", "service", "upstream"}, i.Cause.Kind) &&
 			!slices.ContainsFunc(i.Events, onNetwork) {
 			theirs := len(i.Names) > 0 && !slices.ContainsFunc(i.Names, isOwn)
 			switch {
-			case i.End != nil && theirs: // a target that knows it still gets the end
-				continue
+			case i.End != nil && theirs: // a target that knows it, or has missed it, still gets the end
+				i.Effect = new(notification.OnlyCustomers())
 			case i.End == nil && (theirs || hurts(i.Effect)):
 				if i.Effect = effectOf(i, own()); !hurts(i.Effect) {
 					i.Effect = new(notification.OnlyCustomers())
 				}
 			}
 		}
-		kept = append(kept, i)
+		list[at] = i
 	}
-	return kept
+	return list
 }
 
 // namesNow returns the state of the names for an incident that has ended, or that is about a node. Another failure may

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -106,6 +107,7 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 	var group errgroup.Group
 	senders := []*notification.Sender{}
 	for _, target := range targets(ctx, c, n.version, n.recorder.opts.Logger) {
+		target.Pages = target.Pages && c.OwnZones != nil // otherwise any token may be the operator's own
 		incidents := func() []api.Incident { return n.incidents(target) }
 		sender := notification.NewSender(target, notification.Options{Node: n.recorder.opts.Node, Link: c.Link, Pace: n.pace, Incidents: incidents,
 			Find: n.recorder.FindIncident, Nodes: n.nodes, Sent: n.recorder.sentKeys, NoteSent: n.noteSent,
@@ -266,7 +268,9 @@ func (n *Notifications) incidents(target notification.Target) []api.Incident {
 		list = r.withoutCustomers(list)
 	}
 	if r.opts.Warnings != nil {
-		r.opts.Warnings(func(key, text, do string) {
+		theirs := sync.OnceValue(func() map[steering.TargetID]bool { return r.opts.Effects().CustomerServices() })
+		omit := func(id steering.TargetID) bool { return target.Pages && theirs()[id] }
+		r.opts.Warnings(omit, func(key, text, do string) {
 			list = slices.Insert(list, 0, notification.Warning(key, text, do, time.Now())) // incidents are sent first
 		})
 	}

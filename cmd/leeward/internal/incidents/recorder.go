@@ -26,7 +26,7 @@ type Options struct {
 	Effects   func() *effect.Report // what clients feel now; nil: not known
 
 	// Warnings lists future failures, which are notified but not recorded. It may be nil.
-	Warnings func(warn func(key, text, do string))
+	Warnings func(omit func(steering.TargetID) bool, warn func(key, text, do string))
 
 	BadZones func() []BadZone
 	Moved    func(before, after *dnsserver.View, stop func() bool) dnsserver.Moved // counts the clients with another answer

@@ -1,6 +1,8 @@
 package control
 
 import (
+	"strings"
+
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config/rules"
 	"leeward/cmd/leeward/internal/effect"
@@ -28,15 +30,22 @@ func (c *Control) ofCustomer(name zones.Name) bool {
 	return (file == nil || file.Steered() == 0) && (own == nil || !own.Has(name)) && z.OwnerOfName(name.String()) != ""
 }
 
-// noteCustomers names a zone that pages nobody, until the operator has decided: its token may be that of an own tool.
+// noteCustomers asks for incidents.own_zones if it would have an effect. A mistyped entry would cost a page.
 func (c *Control) noteCustomers(f *api.Findings) {
-	if i := c.Current().Config.Incidents; i.OwnZones != nil || len(i.Webhooks) == 0 {
+	i, served := c.Current().Config.Incidents, c.Zones.Current().WithRecords
+	for _, entry := range i.OwnZones {
+		if !strings.HasPrefix(entry, "*") && served.Zone(rules.Name(entry)) == nil {
+			f.Warn("incidents.own_zones has %s, but there is no such zone", entry).Do("correct or remove the entry")
+		}
+	}
+	if i.OwnZones != nil || len(i.Webhooks) == 0 {
 		return
 	}
-	for _, z := range c.Zones.Current().WithRecords.All() {
+
+	for _, z := range served.All() {
 		if z.Steered() > 0 && c.ofCustomer(z.Origin()) {
-			f.Note("zones of tokens, such as %s, count as customers', whose failed servers page nobody: "+
-				"list yours in incidents.own_zones, or set it to []", z.Origin().Bare())
+			f.Note("failed servers in zones of tokens, such as %s, page you: to leave out customers, "+
+				`list your zones in incidents.own_zones (["*"]: all are yours)`, z.Origin().Bare())
 			return
 		}
 	}

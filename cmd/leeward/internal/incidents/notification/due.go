@@ -18,6 +18,8 @@ type notification struct {
 	ended    bool
 	corrects string // a hash of the last key, if the notification repeats an earlier one to correct it
 	level    string // the key of the level, if only the level has changed
+
+	worse, better bool // than the level that the target knows
 }
 
 // key identifies a notification on all nodes. The key is different after a new failure, and when the cause has changed.
@@ -62,6 +64,9 @@ const (
 // The sides of a cut may have sent the same keys in another order. The last message must have the present state.
 func nextFor(i api.Incident, now time.Time, p Pace, sent history) (n notification, ok bool) {
 	n = notification{incident: i, ended: i.End != nil}
+	if n.ended {
+		n.incident.Effect = nil // it may be OnlyCustomers
+	}
 	last, open := sent.last(i.ID)
 	if slices.Contains(sent[i.ID], n.key()) && open == n.ended {
 		n.corrects = Identify(last)

@@ -160,6 +160,7 @@ func (s *Sender) next(i api.Incident, newer []api.Incident, now time.Time, sent 
 
 	told, _ := sent.level(i)
 	seen.known = seen.known || open && told == seen.severity
+	n.worse, n.better = open && told.betterThan(seen.severity), open && seen.betterThan(told)
 	wanted := s.target.wantsIncident(i)
 	switch {
 	case due && wanted && (open || !seen.changed || s.target.Level == ""):
@@ -173,7 +174,7 @@ func (s *Sender) next(i api.Incident, newer []api.Incident, now time.Time, sent 
 	}
 
 	n.level = sent.nextLevelKey(i)
-	if covered(i, newer, sent) || told.level == seen.level && seen.betterThan(told) {
+	if covered(i, newer, sent) || told.level == seen.level && n.better {
 		s.note(s.target.ID + " " + n.level)
 		seen.known = true
 		return n, false
@@ -191,7 +192,7 @@ func (s *Sender) steady(seen *seenLevel, told severity, now time.Time) bool {
 
 // covered reports whether a newer incident has the same effect, and tells the target of it.
 func covered(i api.Incident, newer []api.Incident, sent history) bool {
-	return slices.ContainsFunc(newer, func(other api.Incident) bool {
+	return *i.Effect != OnlyCustomers() && slices.ContainsFunc(newer, func(other api.Incident) bool {
 		_, open := sent.last(other.ID)
 		return open && other.Effect != nil && *other.Effect == *i.Effect
 	})

@@ -24,6 +24,7 @@ type levelWorld struct {
 	world
 	first, second api.Incident
 	got           []string
+	messages      []Message
 	unreachable   bool
 }
 
@@ -36,6 +37,10 @@ func newLevelWorld(t *testing.T, lowest string) *levelWorld {
 		if w.unreachable {
 			return errors.New("no route")
 		}
+		if m.Incident.End != nil && m.Incident.Effect != nil {
+			t.Error("an ended incident has an effect")
+		}
+		w.messages = append(w.messages, m)
 		w.got = append(w.got, strings.TrimSuffix(m.headline(), ": "+m.Incident.Title))
 		if slices.Contains(m.details(), "Not delivered at the time: down") {
 			w.got = append(w.got, "(was down)")
@@ -71,14 +76,17 @@ func (w *levelWorld) step(word string) {
 	text := strings.Trim(word, "~+")
 	level := strings.TrimRight(text, "*")
 	w.first.Effect = &api.Effect{Level: level, Text: text, Names: 1 + strings.Count(text, "*")}
+	if text == "theirs" {
+		w.first.Effect = new(OnlyCustomers())
+	}
 	w.second.Effect = w.first.Effect
 	switch {
 	case word == "end":
 		w.first.Effect = nil
 		w.set(endIncident(w.first))
-	case word == "theirs":
+	case word == "their-end":
 		w.first.Effect = new(OnlyCustomers())
-		w.set(w.first)
+		w.set(endIncident(w.first))
 	case word == "old": // a node of 0.3 has announced it
 		w.options("").NoteSent("t " + (&notification{incident: w.first}).key())
 	case strings.HasSuffix(word, "+"):
@@ -113,7 +121,9 @@ func TestLevels(t *testing.T) {
 		{"down", "moved !down !moved moved end", "Resolved (was down)"},
 		{"down", "!down down end", "down Resolved"},
 		{"down", "!moved end", ""},
-		{"", "theirs", ""},
+		{"", "theirs their-end", ""},
+		{"down", "theirs !down their-end", "Resolved (was down)"},
+		{"down", "down down+ theirs+", "down down" + strings.Repeat(" "+OnlyCustomers().Text, 2)},
 		{"down", "theirs down theirs down", "down Only names of customers are affected down"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -228,7 +238,7 @@ func TestPagerResolves(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	requests := make(accepting, 4)
+	requests := make(accepting, 5)
 	for _, m := range []Message{
 		newMessage(notification{incident: outage(0)}, "ns1", "", noon),
 		newMessage(notification{incident: outage(0, 0), ended: true}, "ns2", "", noon),
@@ -240,6 +250,7 @@ func TestPagerResolves(t *testing.T) {
 	}
 
 	for _, want := range []string{"trigger leeward-2026-01-02-abcde", "resolve leeward-2026-01-02-abcde",
+		"resolve leeward-2026-01-02-abcde-down",
 		"trigger leeward-test-20260102-120000", "resolve leeward-test-20260102-120000"} {
 		var event map[string]any
 		if err := json.NewDecoder((<-requests).Body).Decode(&event); err != nil {
@@ -248,6 +259,60 @@ func TestPagerResolves(t *testing.T) {
 		if action, key, _ := strings.Cut(want, " "); event["event_action"] != action || event["dedup_key"] != key {
 			t.Errorf("got %v, want %s", event, want)
 		}
+	}
+}
+
+// pagerDuty pages only for a trigger whose key has no open alert.
+type pagerDuty struct {
+	open  map[any]bool
+	pages int
+}
+
+func (p *pagerDuty) RoundTrip(r *http.Request) (*http.Response, error) {
+	var event map[string]any
+	err := json.NewDecoder(r.Body).Decode(&event)
+	if key := event["dedup_key"]; event["event_action"] == "resolve" {
+		delete(p.open, key)
+	} else if key != nil && !p.open[key] {
+		p.open[key] = true
+		p.pages++
+	}
+	return &http.Response{StatusCode: http.StatusAccepted, Body: http.NoBody}, err
+}
+
+func TestPagesAndOpenAlerts(t *testing.T) {
+	service, err := messenger.Parse("pagerduty:///" + strings.Repeat("a", 32))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		cause, steps string
+		pages, open  int
+	}{
+		{"address", "down moved end", 1, 0},
+		{"address", "moved down end", 2, 0},
+		{"address", "moved down moved down moved", 3, 1},
+		{"address", "down down* theirs", 2, 0},
+		{"operator", "maintenance at-risk down maintenance", 2, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, pager := newLevelWorld(t, ""), &pagerDuty{open: map[any]bool{}}
+			w.first.Cause.Kind = tt.cause
+			for step := range strings.FieldsSeq(tt.steps) {
+				w.step(step)
+			}
+
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			for _, m := range w.messages {
+				if err := sendTo(service, pager)(t.Context(), m); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if pager.pages != tt.pages || len(pager.open) != tt.open {
+				t.Errorf("%+v: got %+v", tt, pager)
+			}
+		})
 	}
 }
 

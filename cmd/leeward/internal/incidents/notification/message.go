@@ -62,12 +62,13 @@ type Message struct {
 	// Names is the present state of the names, for an incident that has ended or is about a node. It may be nil.
 	Names *api.Effect `json:"names_now,omitempty"`
 
-	missed string // the effect of an ended incident that the target did not get in time
+	missed        string // the effect of an ended incident that the target did not get in time
+	worse, better bool   // than the level that the target knows
 }
 
 func newMessage(n notification, node, link string, now time.Time) Message {
 	m := Message{Event: "incident.open", Key: n.key(), Sent: now.UTC().Truncate(time.Millisecond), Node: node, Incident: n.incident,
-		Link: strings.ReplaceAll(link, "{id}", n.incident.ID)}
+		Link: strings.ReplaceAll(link, "{id}", n.incident.ID), worse: n.worse, better: n.better}
 	if n.ended {
 		m.Event = "incident.ended"
 	}

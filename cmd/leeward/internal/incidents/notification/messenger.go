@@ -39,26 +39,39 @@ func sendTo(service *messenger.Service, transport http.RoundTripper) func(contex
 	}
 
 	return func(ctx context.Context, m Message) error {
-		harmless := api.EffectRank(m.effect().Level) <= api.EffectRank(api.EffectMaintenance)
+		harmless := isMaintenance(m.Incident) && api.EffectRank(m.effect().Level) <= api.EffectRank(api.EffectMaintenance)
 		text := messenger.Message{
 			Key:     m.Key,
 			Title:   m.headline(),
 			Body:    strings.TrimSpace(strings.Join(append(m.details(), m.Link), "\n")),
 			Urgent:  m.effect().Level == api.EffectDown,
 			Alert:   "leeward-" + m.Incident.ID,
-			Resolve: m.state() == "ended" || m.effect() == OnlyCustomers(),
-			Planned: m.Event == planEvent || m.state() == "open" && isMaintenance(m.Incident) && harmless,
+			Resolve: m.state() == "ended" || m.effect() == OnlyCustomers() || m.better && harmless,
+			Planned: m.Event == planEvent || m.state() == "open" && harmless,
 			Warning: m.Event == warningEvent,
 			Source:  m.Node,
 		}
 		if isNotice(m.Incident) { // the weekly reminder must not be dropped as a copy
 			text.Key += m.Sent.Format(time.DateOnly)
 		}
-		if err := send(ctx, text); err != nil || m.Event != testEvent || service.Name() != "pagerduty" {
+
+		// PagerDuty pages once for each alert, so an outage in a known incident gets a second one.
+		second := text.Alert + "-down"
+		var ends string // an alert to resolve afterwards
+		switch {
+		case service.Name() != "pagerduty":
+		case m.Event == testEvent:
+			ends = text.Alert
+		case text.Urgent && m.worse:
+			text.Alert = second
+		case text.Resolve, m.better && !text.Urgent:
+			ends = second
+		}
+		if err := send(ctx, text); err != nil || ends == "" {
 			return err
 		}
 
-		text.Resolve = true // a test leaves no alert open
+		text.Alert, text.Resolve = ends, true
 		return send(ctx, text)
 	}
 }

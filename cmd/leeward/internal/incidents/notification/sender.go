@@ -164,7 +164,7 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 		if !ok {
 			continue
 		}
-		s.missed.add(i)
+		s.missed.add(n.incident)
 		key := n.key()
 		pending[key] = true
 		a := s.attempt(key, i, now)

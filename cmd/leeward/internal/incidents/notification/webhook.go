@@ -189,7 +189,7 @@ func dropped(reply []byte) bool {
 	_ = json.Unmarshal(reply, &fields) // other bodies have no fields
 	begins := func(text string) bool { return bytes.HasPrefix(reply, []byte(text)) }
 	return begins("OK (not found)") || begins("OK (rate limited)") || // Healthchecks.io
-		begins("Webhook message delivery failed") || // connectors of Teams
+		begins("Webhook message delivery failed") || begins("Microsoft Teams endpoint returned") || // Teams
 		fields["info"] == "no active devices to send to" || // Pushover
 		fields["ok"] == false || fields["success"] == false // chats
 }

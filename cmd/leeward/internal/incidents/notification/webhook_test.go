@@ -257,6 +257,7 @@ func TestDroppedWithStatus200(t *testing.T) {
 		"OK (not found)":                  false,
 		"OK (rate limited)":               false,
 		"Webhook message delivery failed with error: 429":    false,
+		"Microsoft Teams endpoint returned HTTP error 429":   false,
 		`{"status":1,"info":"no active devices to send to"}`: false,
 		`{"ok": false}`:                         false,
 		`{"success":false}`:                     false,

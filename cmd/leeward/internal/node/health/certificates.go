@@ -9,6 +9,7 @@ import (
 
 	"leeward/cluster/probe"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/steering"
 )
 
 // mostExpiring is how many certificates get a line of their own.
@@ -53,8 +54,9 @@ func describeExpiring(c probe.Expiring, now time.Time) string {
 
 // Warnings calls warn() for the certificates that expire next. The key is the same on all nodes. Any goroutine may
 // call it.
-func (m *Monitor) Warnings(warn func(key, text, do string)) {
-	warnExpiring(m.expiring(), time.Now(), warn)
+func (m *Monitor) Warnings(omit func(steering.TargetID) bool, warn func(key, text, do string)) {
+	list := slices.DeleteFunc(m.expiring(), func(c probe.Expiring) bool { return omit(c.Target.ID) })
+	warnExpiring(list, time.Now(), warn)
 }
 
 // warnExpiring warns once of all certificates that end at one time, which are usually copies. It omits expired ones,

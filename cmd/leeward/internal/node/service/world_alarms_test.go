@@ -89,10 +89,10 @@ func TestWorldCustomerPagesNobody(t *testing.T) {
 		incidents    string
 		paged, noted bool
 	}{
-		{"webhooks: [{level: at-risk, ", false, true},
 		{"own_zones: [], webhooks: [{level: at-risk, ", false, false},
+		{"webhooks: [{level: at-risk, ", true, true},
 		{"own_zones: ['*'], webhooks: [{level: at-risk, ", true, false},
-		{"webhooks: [{", true, true},
+		{"own_zones: [mistyped.example], webhooks: [{", true, true},
 	} {
 		t.Run(row.incidents, func(t *testing.T) {
 			if n > 0 {
