@@ -73,9 +73,29 @@ func (m *Monitor) WatchPorts(ctx context.Context, server *dnsserver.Server, curr
 		asking.Wait()
 
 		states = next
-		m.closed.Store(new(util.Filter(ports, func(p dnsPort) bool { return next[p].failures >= portFall })))
+		m.setClosed(util.Filter(ports, func(p dnsPort) bool { return next[p].failures >= portFall }))
 	}
 	return nil
+}
+
+// setClosed stores the closed ports and tells their nodes, which cannot test themselves.
+func (m *Monitor) setClosed(ports []dnsPort) {
+	m.closed.Store(&ports)
+	nodes := strings.Join(util.Unique(util.Map(ports, func(p dnsPort) string { return p.node })), " ")
+	if nodes != m.closedNodes()[m.self.Name] {
+		note := cluster.Note{Topic: cluster.TopicPorts, Key: m.self.Name, Value: []byte(nodes)}
+		note.Until = m.cluster.Time().Add(24 * time.Hour)
+		m.cluster.Put(note) // after an error or the expiry, the next round tries again
+	}
+}
+
+// closedNodes returns, for each node, the names of those at which it has found a closed port.
+func (m *Monitor) closedNodes() map[string]string {
+	found := map[string]string{}
+	for _, note := range m.cluster.Notes(cluster.TopicPorts) {
+		found[note.Key] = string(note.Value)
+	}
+	return found
 }
 
 // nameServers is what the NS records of some zones lead to.
@@ -117,6 +137,7 @@ func nameServersOf(set *zones.Set) nameServers {
 //	belongs to a node that is silent or not ready         no
 //	is loopback, or belongs to several nodes (anycast)    no
 //	is that of a name server                              yes
+//	belongs to a node with port 53 at most on loopback    no
 //	is in cluster.nodes, or public and in dns.listen      if a name server has unknown addresses
 func publicPorts(cfg *config.Config, members []cluster.Member, servers nameServers) (ports []dnsPort) {
 	if cfg.Cluster == nil {
@@ -132,9 +153,10 @@ func publicPorts(cfg *config.Config, members []cluster.Member, servers nameServe
 			n.DNS, n.Ready = cfg.DNS.Listen, false
 		}
 		serves := n.Ready && n.State == cluster.Alive && n.HeartbeatAge < portSilence
+		has53 := slices.ContainsFunc(n.DNS, func(a netip.AddrPort) bool { return a.Port() == 53 && !a.Addr().IsLoopback() })
 		for _, a := range util.Unique(listed[n.Name], util.Map(slices.Concat(n.Addrs, n.DNS), netip.AddrPort.Addr)) {
 			listens := slices.Contains(n.DNS, netip.AddrPortFrom(a, 53))
-			public := slices.Contains(listed[n.Name], a) || listens && !a.IsPrivate()
+			public := has53 && slices.Contains(listed[n.Name], a) || listens && !a.IsPrivate()
 			if owners[a]++; serves && a.IsGlobalUnicast() && (servers.addrs[a] || servers.outside && public) {
 				ports = append(ports, dnsPort{n.Name, a, "udp"}, dnsPort{n.Name, a, "tcp"})
 			}
@@ -184,18 +206,28 @@ func (m *Monitor) WeakPoints() (list []api.WeakPoint, mute []netip.Addr) {
 		}
 	}
 	for _, node := range slices.Sorted(maps.Keys(closed)) {
-		list = append(list, api.WeakPoint{
-			Failure: "name server " + node,
-			Text:    "it runs, but does not answer queries from this node at " + strings.Join(closed[node], ", "),
-			Do: fmt.Sprintf("open port 53 of %s for UDP and TCP, also at its hoster, and check its dns.listen; "+
-				"let %s send to that port", node, m.self.Name),
-		})
+		text := "it runs, but does not answer queries from this node at " + strings.Join(closed[node], ", ")
+		list = append(list, portPoint(node, m.self.Name, text))
+	}
+
+	found := m.closedNodes()
+	for _, n := range m.cluster.Members() {
+		if n.State == cluster.Alive && slices.Contains(strings.Fields(found[n.Name]), m.self.Name) {
+			list = append(list, portPoint(m.self.Name, n.Name, "queries from "+n.Name+" do not reach this node"))
+			break
+		}
 	}
 
 	if p := m.running.Load(); p != nil {
 		list = append(list, redirectPoints(p.Redirected(nil))...)
 	}
 	return list, mute
+}
+
+func portPoint(node, sender, text string) api.WeakPoint {
+	do := fmt.Sprintf("open port 53 of %s for UDP and TCP, also at its hoster, and check its dns.listen; "+
+		"let %s send to that port. If it is hidden on purpose, open it only for the nodes", node, sender)
+	return api.WeakPoint{Failure: "name server " + node, Text: text, Do: do}
 }
 
 // redirectPoints returns one weak point for all checks that see only a redirect.
@@ -212,7 +244,8 @@ func redirectPoints(targets []steering.Target) []api.WeakPoint {
 	return []api.WeakPoint{{
 		Failure: "check " + few(checks),
 		Text:    "probes get only a redirect from " + few(addrs) + ", so no client moves if the site behind it fails",
-		Do:      "check the page that the redirect leads to; usually, change http to https in the check",
+		Do: "check the page that the redirect leads to; usually, change http to https in the check. " +
+			"If the site only redirects, see docs/reference/weak-points.md",
 	}}
 }
 

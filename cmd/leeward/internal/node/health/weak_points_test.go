@@ -12,7 +12,7 @@ import (
 func TestPublicPorts(t *testing.T) {
 	const public, private = "192.0.2.10:53", "10.0.0.5:53"
 	for name, row := range map[string]struct {
-		at                                                string
+		at, dns                                           string
 		self, starts, silent, shared, listed, ns, outside bool
 		asked                                             bool
 	}{
@@ -25,6 +25,9 @@ func TestPublicPorts(t *testing.T) {
 		"loopback":            {at: "127.0.0.2:53", ns: true, outside: true, listed: true},
 		"hidden primary":      {at: public, listed: true},
 		"outside name":        {at: public, outside: true, asked: true},
+		"outside, only votes": {at: public, dns: "127.0.0.1:53", outside: true, listed: true},
+		"outside, other port": {at: "192.0.2.10:5353", outside: true, listed: true},
+		"outside, behind NAT": {at: public, dns: private, outside: true, listed: true, asked: true},
 		"outside, private":    {at: private, outside: true},
 		"outside, and listed": {at: private, outside: true, listed: true, asked: true},
 	} {
@@ -33,6 +36,9 @@ func TestPublicPorts(t *testing.T) {
 		member := cluster.Member{Name: "ns2", State: cluster.Alive, Ready: !row.starts, DNS: at}
 		if cfg.Node.Name = "ns1"; row.self {
 			cfg.Node.Name = "ns2"
+		}
+		if row.dns != "" {
+			member.DNS = []netip.AddrPort{netip.MustParseAddrPort(row.dns)}
 		}
 		if row.silent {
 			member.HeartbeatAge = time.Minute

@@ -139,16 +139,19 @@ func TestWorldFindsClosedPort(t *testing.T) {
 		a, b := w.nodes["a"], w.nodes["b"]
 		const want = "ns-b: it runs, but does not answer queries from this node at 100.66.0.10 over UDP, " +
 			"100.66.0.10 over TCP"
-		if got := a.status().Problems; !strings.Contains(fmt.Sprint(got), want) || len(b.status().Problems) > 0 {
-			t.Errorf("a says %q, and b says %q", got, b.status().Problems)
+		if got := a.status().Problems; !strings.Contains(fmt.Sprint(got), want) {
+			t.Errorf("a says %q", got)
+		}
+		if got := b.status().Problems; len(got) != 1 || !strings.Contains(got[0], "queries from ns-a do not reach") {
+			t.Errorf("b says %q", got)
 		}
 		list, _ := a.service.control.WeakPoints(t.Context())
 		if p := list.WeakPoints; len(p) != 2 || p[0].Failure != "server 100.65.0.10 (ns-a)" || p[0].Names == 0 {
 			t.Errorf("weak points: %+v", p)
 		}
 
-		if w.runUntil(72 * time.Second); len(a.status().Problems) > 0 {
-			t.Errorf("afterwards: %q", a.status().Problems)
+		if w.runUntil(72 * time.Second); len(a.status().Problems)+len(b.status().Problems) > 0 {
+			t.Errorf("afterwards: %q, %q", a.status().Problems, b.status().Problems)
 		}
 		for row := range steering.Row(steering.Rows) {
 			if count := b.service.View().Tally.Count(0, row+1); count > 0 {
