@@ -281,9 +281,9 @@ func printAllStatus(cmd *cobra.Command, client *admin.Client, parent *parents, a
 		unasked += min(len(z.Parent.Problem), 1)
 	}
 
-	if wrong == 0 {
+	if wrong == 0 && unasked == 0 {
 		out.item("", "OK: no problems in "+util.Plural(len(all), "zone"), green)
-	} else {
+	} else if wrong > 0 {
 		out.item("", fmt.Sprintf("problems in %d of %s (see: leeward dnssec status ZONE)",
 			wrong, util.Plural(len(all), "zone")), normal)
 	}

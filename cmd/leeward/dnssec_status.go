@@ -52,7 +52,7 @@ func signingStatus(ctx context.Context, zone api.SignedZoneMembers, parent *pare
 
 // printSigningStatus prints what is wrong with a signed zone, then what to do, then its keys and nodes.
 func printSigningStatus(out *screen, z api.SigningStatus) {
-	if !api.Wrong(z.Findings) {
+	if !api.Wrong(z.Findings) && z.Parent.Problem == "" {
 		text := fmt.Sprintf("OK: %s is signed", bareName(z.Zone))
 		if z.Stage == string(dnssec.Unsigned) {
 			text = "OK"

@@ -48,6 +48,7 @@ func TestSigningFindings(t *testing.T) {
 		{name: "the key changes", stage: "confirmed", ds: parentTags{matching: []uint16{2}},
 			want: []string{"note the key is changing: step 3 of 4 is done. To take the next: leeward dnssec roll example.com"}},
 		{name: "an old DS", members: []api.SigningMember{same}, ds: parentTags{matching: []uint16{2}, stray: []uint16{1}}, want: []string{"warning the parent zone also has a DS"}},
+		{name: "an unknown parent", parent: "timeout", want: []string{"note the parent zone could not be asked"}},
 		{name: "no DS yet", members: []api.SigningMember{same}, want: []string{"note the parent zone has no DS yet"}},
 		{name: "all is well", members: []api.SigningMember{same}, ds: parentTags{matching: []uint16{2}}},
 	} {
@@ -66,6 +67,9 @@ func TestSigningFindings(t *testing.T) {
 			}
 			var out bytes.Buffer
 			printSigningStatus(&screen{Writer: &out, width: plainWidth}, z)
+			if row.parent != "" && strings.HasPrefix(out.String(), "OK") {
+				t.Error("OK, although the DS may match no key")
+			}
 			printSigned(&screen{Writer: &out, width: plainWidth}, []api.SignedZone{z.SignedZone})
 			refuseDS(&screen{Writer: &out, width: plainWidth}, z.Zone, problemMembers(row.members))
 			lines := strings.Split(out.String(), "\n")

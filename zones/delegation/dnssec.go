@@ -51,6 +51,7 @@ func (f *Facts) entryPoints() []*dns.DNSKEY {
 // checkDS compares the parent's DS records with the keys of the zone (RFC 4035 section 2.4, RFC 6840 section 5.11).
 //
 //	parent's DS    keys of the zone                                   finding
+//	not known      any                                                note
 //	none           none                                               ok: unsigned
 //	none           some                                               note: func publish lists the DS to add
 //	some           none                                               error: resolvers that validate refuse all answers
@@ -68,6 +69,12 @@ func (j *judgement) checkDS() {
 	}
 
 	switch {
+	case len(ds) == 0 && (!j.Parent.Asked || j.Parent.Err != ""):
+		j.find(Note, RuleDS, "not tested: whether the parent has a DS",
+			"look at the registrar: with only the DS of a former hoster, resolvers that validate refuse all answers")
+		if len(keys) == 0 {
+			return
+		}
 	case len(ds) == 0 && len(keys) == 0:
 		j.find(OK, RuleDS, "the zone is unsigned, and the parent has no DS", "")
 		return

@@ -121,7 +121,7 @@ func (j *judgement) agree(rule Rule, thing, do string, says func(*Server) string
 	}
 
 	if len(all) == 1 {
-		j.find(OK, rule, fmt.Sprintf("all servers have the same %s: %s", thing, all[0].answer), "")
+		j.find(OK, rule, fmt.Sprintf("all servers that answer have the same %s: %s", thing, all[0].answer), "")
 	}
 }
 

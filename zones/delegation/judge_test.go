@@ -210,6 +210,7 @@ func signedRows() []row {
 		return func(f *Facts) { sign(f); change(f) }
 	}
 	return []row{
+		{"DS not asked", func(f *Facts) { f.Parent = Parent{} }, Note, RuleDS, "not tested"},
 		{"no DS yet", signed(func(f *Facts) { f.Parent.DS = nil }), Note, RuleDS, "resolvers do not validate it yet"},
 		{"DS and no key", signed(func(f *Facts) { changeReplies(f, askDNSKEY, func(r *Reply) { r.Msg.Answer = nil }) }), Error, RuleDS, "the zone has no DNSKEY"},
 		{"DS of another key", signed(func(f *Facts) { f.Parent.DS[0].Digest = strings.Repeat("0", 64) }), Error, RuleDS, "matches a key of the zone"},

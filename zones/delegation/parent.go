@@ -74,7 +74,7 @@ func (j *judgement) sameNS(parent, child []string) {
 		}
 	}
 
-	j.addOK(RuleParentNS, "the zone and the delegation have the same NS records")
+	j.addOK(RuleParentNS, "the zone's NS records name the servers that were tested")
 }
 
 // glue compares the addresses of one name server at the parent with those in the zone.
