@@ -184,7 +184,7 @@ func (o *Options) planned() []publicIncident {
 // summarize sets the state and the summary.
 //
 //	open incidents       state         summary
-//	none                 well          all systems operational
+//	none                 well          all systems operational, if each service has data
 //	maintenance only     maintenance   the newest maintenance
 //	any other            disturbed     the worst incident: upstreams are worst, then colos, uplinks and services
 //
@@ -204,6 +204,9 @@ func (p *page) summarize(unreachable bool) {
 	}
 	if worst == nil {
 		p.Summary = "All systems operational."
+		if slices.ContainsFunc(p.Services, func(s publicService) bool { return s.State == noData }) {
+			p.Summary = "No known incidents."
+		}
 		return
 	}
 	p.State = disturbed

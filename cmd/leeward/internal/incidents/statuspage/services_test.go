@@ -14,7 +14,8 @@ func TestSummaryOfServices(t *testing.T) {
 		reports []incident.Report
 		want    string
 	}{
-		{"well no-data", nil, "well: All systems operational."},
+		{"well well", nil, "well: All systems operational."},
+		{"well no-data", nil, "well: No known incidents."},
 		{"degraded down", nil, "disturbed: B is down."},
 		{"down down", nil, "disturbed: A and B are down."},
 		{"down down down", nil, "disturbed: A, B and 1 more are down."},
