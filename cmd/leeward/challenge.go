@@ -68,6 +68,7 @@ The exit code is 1 if some nodes have not confirmed the token within three secon
 			if err != nil {
 				return err
 			}
+			warnOfUnheard(cmd, client)
 			return showChallenge(cmd, result, at.json)
 		},
 	}

@@ -203,6 +203,7 @@ func undrainCommand() *cobra.Command {
 			if err := client.Undrain(place, userName(), length); err != nil {
 				return err
 			}
+			warnOfUnheard(cmd, client)
 			if at.json {
 				return printJSON(cmd.OutOrStdout(), map[string]string{"target": string(place), "action": "undrain"})
 			}
@@ -237,6 +238,16 @@ func hasPlan(c *admin.Client, place steering.Place) bool {
 	})
 }
 
+// warnOfUnheard names the nodes that an order cannot reach. It ignores errors: a token may not see the nodes.
+func warnOfUnheard(cmd *cobra.Command, c *admin.Client) {
+	status, _ := c.Status()
+	for _, m := range status.Members {
+		if m.State == "dead" || m.State == "suspect" {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s is not heard: if it runs, it answers as before\n", m.Name)
+		}
+	}
+}
+
 func returnCommand() *cobra.Command {
 	var at server
 	cmd := &cobra.Command{
@@ -251,7 +262,11 @@ They return within the TTL. The command is refused while none of these is health
 		RunE: func(cmd *cobra.Command, args []string) error {
 			place := steering.PlaceOfName(args[0])
 			send := func(c *admin.Client) (map[string]string, error) {
-				return map[string]string{"target": string(place), "action": "return"}, c.Undrain(place, userName(), "")
+				if err := c.Undrain(place, userName(), ""); err != nil {
+					return nil, err
+				}
+				warnOfUnheard(cmd, c)
+				return map[string]string{"target": string(place), "action": "return"}, nil
 			}
 			return ask(cmd, &at, send, func(out io.Writer, _ map[string]string) {
 				fmt.Fprintf(out, "the clients of %s are sent back\n", args[0])

@@ -1,6 +1,10 @@
 package main
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 )
@@ -15,6 +19,23 @@ func TestParseStart(t *testing.T) {
 		got, err := parseStart(text, now)
 		if (err != nil) != (want == "") || err == nil && got.Format(time.RFC3339) != want {
 			t.Errorf("%s: got %v, %v, want %s", text, got, err, want)
+		}
+	}
+}
+
+func TestOrdersNameSilentNodes(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		io.WriteString(w, `{"members": [{"name": "ns1", "state": "alive"}, {"name": "ns2", "state": "left"},
+			{"name": "ns3", "state": "dead"}]}`)
+	}))
+	defer node.Close()
+
+	for _, order := range []string{"undrain colo:ams", "return db.example.com", "challenge set example.com token"} {
+		var stderr strings.Builder
+		code := run(append(strings.Fields(order), "--admin", node.URL), io.Discard, &stderr)
+		if got := stderr.String(); code != 0 || !strings.HasPrefix(got, "warning: ns3 is not heard") {
+			t.Errorf("%s: exit code %d, %q", order, code, got)
 		}
 	}
 }
