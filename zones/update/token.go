@@ -38,6 +38,11 @@ func (s Scope) Has(origin zones.Name) bool {
 	})
 }
 
+// wildcards returns the scope without its single zones, of which there can be thousands.
+func (s Scope) wildcards() Scope {
+	return util.NotNil(util.Filter(s, func(z zones.Name) bool { return strings.HasPrefix(string(z), wildcardLabel) }))
+}
+
 // Token permits a customer to change some zones. Only its hash is stored.
 type Token struct {
 	Name    string
@@ -73,7 +78,8 @@ func (s *State) Tokens() iter.Seq[Token] {
 func (s *State) SameTokens(other *State) bool { return len(s.tokens.Changed(other.tokens)) == 0 }
 
 // grants is the origin of the marks that say when a token got each zone or name that it did not have from its start.
-// A mark is that time in stampSize octets, followed by the zone or name.
+// A mark is that time in stampSize octets, followed by the zone or name. A zone that a wildcard has replaced is not
+// lost, so it has a mark while the wildcard includes it, with the time 0 if the token had it from its start.
 const (
 	grants    = zones.Name(notesPrefix + "of the rights that tokens gained\x00")
 	stampSize = 8
@@ -84,10 +90,11 @@ const (
 func (s *State) rights(t *Token) map[zones.Name][sha256.Size]byte {
 	stamps, sums := map[zones.Name]string{}, map[zones.Name][sha256.Size]byte{}
 	for _, mark := range s.marks(grants, zones.Name(t.Name)) {
-		stamps[zones.Name(mark[stampSize:])] = mark[:stampSize]
+		stamps[zones.Name(mark[stampSize:])] = strings.TrimLeft(mark[:stampSize], "\x00")
 	}
-	for i, name := range slices.Concat(t.Zones, t.Names) {
-		sums[name] = sha256.Sum256(fmt.Appendf(nil, "%x %t %x %s", t.SHA256, i < len(t.Zones), stamps[name], name))
+	held := slices.Concat(t.Zones, util.Filter(slices.Collect(maps.Keys(stamps)), t.Zones.wildcards().Has))
+	for i, name := range slices.Concat(held, t.Names) {
+		sums[name] = sha256.Sum256(fmt.Appendf(nil, "%x %t %x %s", t.SHA256, i < len(held), stamps[name], name))
 	}
 	return sums
 }
@@ -160,6 +167,9 @@ func (b *batch) regrant(t Token) Result {
 	key, had, has := zones.Name(t.Name), b.state.rights(old), b.state.rights(&t)
 	stays := func(name zones.Name) bool { right, found := had[name]; return found && has[name] == right }
 	marks := util.Filter(b.state.marks(grants, key), func(m string) bool { return stays(zones.Name(m[stampSize:])) })
+	for _, name := range slices.DeleteFunc(util.Filter(old.Zones, t.Zones.wildcards().Has), stays) {
+		marks = append(marks, string(make([]byte, stampSize))+string(name))
+	}
 	for _, name := range slices.DeleteFunc(slices.Concat(t.Zones, t.Names), stays) {
 		marks = append(marks, string(binary.BigEndian.AppendUint64(nil, uint64(b.Now.UnixNano())))+string(name))
 	}

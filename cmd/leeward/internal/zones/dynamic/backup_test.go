@@ -67,6 +67,33 @@ func TestRestoreCountsLostRights(t *testing.T) {
 	}
 }
 
+// A wildcard that replaces a zone of a token does not take that zone away, until the wildcard is taken away.
+func TestRestoreOfWidenedToken(t *testing.T) {
+	for scopes, want := range map[string]bool{
+		"*.example":                     true,
+		"*.example *":                   true,
+		"*.example a.example":           true,
+		"*.example b.example":           false,
+		"*.example * b.example":         false,
+		"*.example a.example b.example": false,
+		"*.other":                       false,
+	} {
+		token := update.Token{Name: "t", SHA256: [32]byte{1}, Zones: update.Scope{name(t, "a.example")}}
+		backup := after(noRecords(), update.Request{Order: update.Grant, Token: token})
+		last, revoked := backup, [][32]byte{}
+		for scope := range strings.FieldsSeq(scopes) {
+			token.Zones = update.Scope{name(t, scope)}
+			next := after(last, update.Request{Order: update.Grant, Strict: true, Token: token})
+			last, revoked = next, append(revoked, next.state.Revoked(last.state)...)
+		}
+
+		restored, _ := backup.state.Without(revoked)
+		if got, _ := restored.Token(token.SHA256); got.Zones.Has(name(t, "a.example")) != want {
+			t.Errorf("after %s, the restored token has %v", scopes, got.Zones)
+		}
+	}
+}
+
 func TestLostDeletionIsNamed(t *testing.T) {
 	file := parseZone(t)
 	move := update.Request{Zone: file.Origin(), Order: update.ToLog, Node: "a"}
