@@ -433,7 +433,7 @@ func (c *Chain) HomeProblems(f *api.Findings) {
 	}
 
 	const mostNotes = 3
-	removable := 0
+	removable, earlier := 0, c.nodesBefore(5)
 	for _, origin := range slices.Sorted(maps.Keys(homes)) {
 		name, home, file := origin.Bare(), z.records.Home(origin), c.Store.Set().Zone(origin)
 		place := "the file on " + home.Node
@@ -448,6 +448,9 @@ func (c *Chain) HomeProblems(f *api.Findings) {
 		case z.held[origin], slices.Contains(z.lastResort, z.File(origin)):
 			f.Warn("zone %s has moved to %s, which is not in service here: an older version is served", name, place).
 				Do("start %s and list it in zones.follow, or move the zone: leeward zone convert %s", home.Node, name)
+		case !home.Deleted.IsZero() && z.Bases.Zone(origin) == nil && z.Newest.Zone(origin) != nil && earlier != nil:
+			f.Warn("zone %s was deleted, but nodes of an earlier release may serve it from a file or a primary", name).
+				Do("remove that source of the zone, or upgrade %s", util.FirstFew(earlier, 5, ", "))
 		case c.Store.File(origin) == "" || !z.LeftBehind(origin):
 		case !home.Deleted.IsZero() && z.records.Head(origin) == nil:
 			f.Warn("zone %s was deleted: %s is not served", name, c.Store.File(origin)).
