@@ -137,10 +137,10 @@ func BelowPrivate(cfg *config.Config, private *dnsserver.Private, set *zones.Set
 	var open []string
 	for z := range set.Each() {
 		name := z.Origin()
-		for len(name) > 1 && private.Public(name) && (name == z.Origin() || set.Zone(name) == nil) {
+		for len(name) > 1 && private.From[name] == nil && (name == z.Origin() || set.Zone(name) == nil) {
 			name = name[1+name[0]:]
 		}
-		if name != z.Origin() && !private.Public(name) && !z.Hidden() &&
+		if private.Public(z.Origin()) && !private.Public(name) && !z.Hidden() &&
 			!slices.Contains(cfg.Zones.Public, z.Origin().String()) {
 			open = append(open, z.Origin().Bare())
 		}

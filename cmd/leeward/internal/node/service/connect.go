@@ -119,6 +119,7 @@ func (s *Service) connectZones(sources *served.Sources) {
 		Sources:    sources,
 		Settings:   s.inForce.Load,
 		ReadConfig: s.opts.Read,
+		Previous:   s.opts.Previous,
 		Gate:       s.gate,
 		Records:    s.dynamic,
 		Hosts:      openHosts(s.state, s.inForce.Load, s.log),

@@ -26,6 +26,8 @@ const privateZone = "corp.test"
 //	create X, refuses X           the API creates it, or refuses to
 //	delete X, undelete X          the API deletes or restores it
 //	forget X                      the state loses its marks and notes
+//	block X, unblock X            the marks cannot be saved, or soon are saved again
+//	convert X                     leeward zone convert --to file
 //	backup X, restore X           leeward backup and restore
 //	hidden X                      these nodes have the zone, and no node shows it to all at any time
 //	public X                      these nodes show it to all after a while
@@ -44,6 +46,8 @@ func TestPrivateZoneInWorlds(t *testing.T) {
 		"dead primary":  inFile + "kill h, wait 60, unlist hi, apply i, public i, start h, public hi",
 		"empty disk":    inFile + "kill hi, unlist hi, erase i, start hi, hidden hi",
 		"file is gone":  inFile + "unlist hi, apply i, wait 3, unlink h, apply h, zone h, hidden hi",
+		"former file":   inFile + "convert i, wait 3, unlist hi, apply i, wait 3, unlink h, apply h, public hi",
+		"full disk":     "block h, " + inFile + "unblock h",
 		"deleted":       inLog + "delete h, wait 3, unlist hi, apply hi, undelete h, hidden hi",
 		"only the log":  inLog + "kill hi, unlist hi, forget hi, start hi, hidden hi",
 		"restored":      inLog + "backup h, kill hi, unlist hi, erase hi, restore hi, start hi, hidden hi",
@@ -107,6 +111,21 @@ func (p *publisher) do(kind, host string) bool {
 	case "forget":
 		p.must(os.Remove(filepath.Join(dir, "state", "private.json")))
 		p.must(os.Remove(filepath.Join(dir, "state", "notes.json")))
+	case "block":
+		p.must(os.MkdirAll(filepath.Join(dir, "state", "private.json"), 0o700))
+	case "unblock":
+		p.must(os.Remove(filepath.Join(dir, "state", "private.json")))
+		time.Sleep(3 * time.Second)
+		saved, _ := state.Directory(filepath.Join(dir, "state")).Privacy()
+		return len(saved) == 1
+	case "convert":
+		chain, origin := p.nodes[host].service.zones, rules.Name(privateZone)
+		moved, err := chain.Convert(context.Background(), origin, api.ConvertRequest{To: "file"})
+		p.must(err)
+		p.write(host, file, moved.Text)
+		p.do("apply", host)
+		_, err = chain.Convert(context.Background(), origin, api.ConvertRequest{To: "file", Written: true})
+		p.must(err)
 	case "backup":
 		p.must(p.nodes[host].service.backups().Backup(context.Background(), &p.archive))
 	case "restore":

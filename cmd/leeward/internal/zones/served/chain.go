@@ -95,6 +95,7 @@ type Options struct {
 	*Sources
 	Settings   func() *settings.Settings      // those in force
 	ReadConfig func() (*config.Config, error) // reads the file
+	Previous   *config.Config                 // see settings.Start
 	Gate       *rollout.Gate
 	Records    *dynamic.Records // nil: no zone has dynamic records
 	Hosts      *hosts.Table

@@ -93,6 +93,9 @@ func loadPrivacy(o Options) *privacy {
 	}
 	notes, _ := o.State.Notes() // the node has logged the error
 	p.marks.learn(notes)
+	for origin := range rules.Private(cmp.Or(o.Previous, &config.Config{})) { // a single server of 0.4 has only these
+		p.marks.raise(origin, 1)
+	}
 	return p
 }
 
@@ -114,9 +117,10 @@ func (c *Chain) reviewPrivate() (changed bool) {
 	logged := records.MarksSince(cmp.Or(c.marksRead, &update.State{}))
 	c.marksRead = records
 	same := func(a, b cluster.Note) bool { return a.Key == b.Key && a.Version == b.Version }
+	due := p.at.Sub(before.at) >= time.Minute || before.fault != nil && p.at.Sub(before.at) >= time.Second
 	if p.config == before.config && slices.EqualFunc(p.notes, before.notes, same) && len(logged) == 0 &&
 		maps.Equal(p.listed, before.listed) && maps.Equal(p.living, before.living) &&
-		maps.Equal(p.waiting, before.waiting) && p.at.Sub(before.at) < time.Minute {
+		maps.Equal(p.waiting, before.waiting) && !due {
 		return false
 	}
 
@@ -159,7 +163,7 @@ func (c *Chain) applyEntries(p, before *privacy) {
 
 	for origin, of := range before.entries {
 		_, listed := own[origin]
-		removed := !listed && p.entries[origin] == "" && (of == node || p.living[of] != "")
+		removed := !listed && p.entries[origin] == "" && (of == node || util.Predates(p.living[of], 5))
 		if removed && p.marks.private(origin) && !c.retired(origin) {
 			p.marks[origin]++
 			c.Logger.Warn("the zone is public as soon as no running node has it in zones.private", "zone", origin.Bare())
@@ -170,7 +174,7 @@ func (c *Chain) applyEntries(p, before *privacy) {
 // retired reports whether a zone was deleted, or has lost its file. The removal of its entry must not publish the
 // records, which may still be served, or be restored.
 func (c *Chain) retired(origin zones.Name) bool {
-	if file := c.Store.File(origin); file != "" && !c.Current().Fileless(origin) {
+	if file := c.Store.File(origin); file != "" && !c.Current().LeftBehind(origin) {
 		_, err := os.Stat(file)
 		return err != nil
 	}
@@ -346,7 +350,7 @@ func (c *Chain) PrivateProblems(f *api.Findings) {
 	p := c.privacy.Load()
 	if p.fault != nil {
 		f.Warn("cannot store which zones are private, or tell the other nodes: %v", p.fault).
-			Do("check that all nodes have the same zones.private")
+			Do("check that state.directory has free space, and that all nodes have the same zones.private")
 	}
 	if p.zones == nil {
 		return
