@@ -15,8 +15,8 @@ type partialDrain struct {
 	moved uint8 // number of slices
 	count *shareCount
 
-	alone *Verdicts // as if only this place were drained
-	with  *Verdicts // as if this place were drained, and all places that move more slices
+	alone *Verdicts // as if only this place were drained; it lacks the services of other places
+	with  *Verdicts // as if all places with at least this share were drained; only the last drain of a share has it
 }
 
 // shareCount counts the answers that would have a place without its partial drain, and how many of them it moved.
@@ -53,11 +53,16 @@ func (v *Verdicts) withPartial(list []partialDrain) *Verdicts {
 	v.partial = nil
 	list = append([]partialDrain(nil), list...) // nil if it is empty
 	slices.SortStableFunc(list, func(a, b partialDrain) int { return cmp.Compare(b.moved, a.moved) })
+
+	with, places, uplinks := v, []Place{}, []UplinkIndex{}
 	for i := range list {
 		d := &list[i]
-		d.alone = v.SupposeDrained(d.place).Bare()
-		if d.with = d.alone; i > 0 {
-			d.with = list[i-1].with.SupposeDrained(d.place).Bare()
+		own := util.Map(v.ServicesAt(d.place), func(s *Service) Service { return *s })
+		d.alone = v.SupposeAmong(own, nil, func(Service) bool { return false }).SupposeDrained(d.place).Bare()
+		places, uplinks = append(places, d.place), append(uplinks, v.network.Covers(d.place)...)
+		if d.with = nil; i == len(list)-1 || list[i+1].moved != d.moved {
+			d.with = with.Suppose(nil, uplinks).SupposePlaces(nil, places).Bare()
+			with, places, uplinks = d.with, nil, nil
 		}
 	}
 
@@ -73,7 +78,8 @@ func (v *Verdicts) withPartial(list []partialDrain) *Verdicts {
 func (v *Verdicts) reallocate() {
 	input := v.allocation.input
 	input.moved = make([]uint8, len(v.network.colos))
-	for _, d := range v.partial {
+	shares := util.Filter(v.partial, func(d partialDrain) bool { return d.with != nil })
+	for _, d := range shares {
 		for c, room := range coloRooms(d.with, input) {
 			if !room.healthy {
 				input.moved[c] = max(input.moved[c], d.moved)
@@ -83,7 +89,7 @@ func (v *Verdicts) reallocate() {
 
 	v.reallocated = v.Bare()
 	v.reallocated.partial, v.reallocated.allocation = nil, allocate(v, input, nil)
-	for _, d := range v.partial {
+	for _, d := range shares {
 		d.with.allocation = v.reallocated.allocation
 	}
 }
@@ -215,5 +221,5 @@ func (r *Reach) givesDrained(c *Choice, w, v *Verdicts) bool {
 func (r *Reach) differs(run *Run, w, v *Verdicts) bool {
 	var anyone Client
 	then, now := w.gradeTables[r.family].gradeOf(run, &anyone), v.gradeTables[r.family].gradeOf(run, &anyone)
-	return then&^now&(gradeDrained|gradeDrainedDown) != 0
+	return then&(gradeDrained|gradeDrainedDown) != 0 && now&(gradeDrained|gradeDrainedDown) == 0
 }

@@ -60,6 +60,39 @@ func TestPartialDrain(t *testing.T) {
 	}
 }
 
+// Partial drains copy all verdicts once for each share, and still drain the same runs as whole drains do.
+func TestManyPartialDrains(t *testing.T) {
+	n := newSteeredName(t, "policy=all", "10.0.0.1 10.0.0.2 192.0.2.2")
+	addresses := []Place{"address:10.0.0.1", "address:10.0.0.2", "address:192.0.2.2"}
+	places := append(n.network.placesOf(n.reach.runs[0].Uplink), addresses...)
+
+	for down := range addresses {
+		for _, drained := range places {
+			base := n.verdicts("").SupposePlaces(addresses[:down], nil).SupposeDrained(drained)
+			v := base.SupposeShare(places, 10).SupposeShare(addresses[1:], 50)
+			with, copies := base, 0
+			for _, d := range v.partial {
+				if with = with.SupposeDrained(d.place); d.with != nil {
+					if copies++; !d.with.ChoosesLike(with) {
+						t.Errorf("%s: other answers than with whole drains", d.place)
+					}
+				}
+				for _, run := range n.reach.runs {
+					if n.reach.differs(&run, d.alone, v) != n.reach.differs(&run, base.SupposeDrained(d.place), v) {
+						t.Errorf("%s, with %d down and %s drained: wrong for %v", d.place, down, drained, run)
+					}
+				}
+				if len(d.alone.Services) > 1 {
+					t.Fatalf("%s has copied the verdicts on other addresses", d.place)
+				}
+			}
+			if copies != 2 {
+				t.Fatalf("%d copies for two shares", copies)
+			}
+		}
+	}
+}
+
 func TestOverrideByDegrees(t *testing.T) {
 	start := time.Date(2026, 1, 2, 2, 0, 0, 0, time.UTC)
 	const over = 20 * time.Minute

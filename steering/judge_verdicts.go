@@ -579,13 +579,8 @@ func (v *Verdicts) SupposeAmong(among []Service, uplinks []UplinkIndex, isDown f
 	w := *v
 	w.Services, w.allocation, w.partial = nil, nil, nil
 
-	seen := map[TargetID]bool{}
-	for _, s := range among {
-		if seen[s.ID] {
-			continue
-		}
-		seen[s.ID] = true
-
+	among = slices.SortedFunc(slices.Values(among), func(a, b Service) int { return cmp.Compare(a.ID, b.ID) })
+	for _, s := range slices.CompactFunc(among, func(a, b Service) bool { return a.ID == b.ID }) {
 		if now := v.OfService(s.ID); now != nil && isDown(s) {
 			w.Services = append(w.Services, ServiceVerdict{Service: s, Verdict: now.assumedDown(), Site: v.SiteOf(s.ID)})
 		} else if listed := v.listed(s.ID); listed != nil {
@@ -593,7 +588,6 @@ func (v *Verdicts) SupposeAmong(among []Service, uplinks []UplinkIndex, isDown f
 		}
 	}
 
-	slices.SortFunc(w.Services, func(a, b ServiceVerdict) int { return cmp.Compare(a.ID, b.ID) })
 	return w.Suppose(uplinks, nil)
 }
 
