@@ -167,7 +167,7 @@ func (t *trial) tryNames() {
 	}
 }
 
-// plainlySurvives reports whether a group keeps a healthy address that any client may get, or as many in one colo as
+// plainlySurvives reports whether a group keeps a healthy address that any client may get, or as many in one place as
 // min= demands. This is the usual case, and much faster to see than the harm. As in answers, an address that waits
 // for its first probe counts as healthy.
 func (t *trial) plainlySurvives(at int) bool {
@@ -177,12 +177,13 @@ func (t *trial) plainlySurvives(at int) bool {
 		least = max(p.Min, 1)
 	}
 
+	together := least == 1 || reach.ByAddress() && reach.AtOnePlace(t.View.Verdicts)
 	return t.plain[at] && slices.ContainsFunc(reach.Runs(), func(run steering.Run) bool {
 		if t.View.Verdicts.On(reach, run).State > steering.Up || t.loses(reach, run) {
 			return false
 		}
 		kept[run.Uplink]++
-		return least == 1 || run.Uplink != steering.NoUplink && kept[run.Uplink] >= least
+		return (together || run.Uplink != steering.NoUplink) && kept[run.Uplink] >= least
 	})
 }
 

@@ -321,3 +321,13 @@ func TestFindEndsWithItsContext(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// Without the shortcut, the cost grows with the cube of the size of a pool.
+func TestPoolWithMinimumTakesTheShortcut(t *testing.T) {
+	x := newIndex(setup{zones: []string{www(check+"policy=all; min=2", a, b, c)}}.facts(t))
+	for _, f := range x.failures() {
+		if try := (&trial{index: x, failure: f}); len(f.addrs) == 1 && !try.plainlySurvives(0) {
+			t.Errorf("%s %s is tried in full", f.kind, f.name)
+		}
+	}
+}
