@@ -35,6 +35,13 @@ func (s setup) readExport(file string) (*hoster.Zone, error) {
 	}
 
 	move := newSiteMove(s, z)
+	isMX := func(r hoster.Record) bool { return r.Owner.Lower() == z.Origin && r.Type == dns.TypeMX }
+	isAddress := func(r hoster.Record) bool { return r.Owner.Lower() == z.Origin && s.replaces(r.Record) }
+	if i := slices.IndexFunc(z.Records, isAddress); i >= 0 && !slices.ContainsFunc(z.Records, isMX) { // RFC 5321 5.1
+		z.Changes = append(z.Changes, hoster.Change{At: z.Records[i].At, Lost: true, Text: s.name + " has no MX, so " +
+			`its mail now goes to your web servers, and fails over with them: add an MX, or "MX 0 ." if it gets no mail`})
+	}
+
 	z.Records = slices.DeleteFunc(z.Records, func(r hoster.Record) bool {
 		label := fmt.Sprintf("%s %s %s", r.Owner.Bare(), zones.TypeName(r.Type), r.Data())
 		if s.replaces(r.Record) {
@@ -186,8 +193,10 @@ func (m *siteMove) effectOn(r zones.Record) string {
 			"for mail, or another service that they lack, use the address of its server, or a name with that address"
 	case m.moves(end):
 		return "leads to " + end.Bare() + ", which is now one of your name servers: check that this is right"
-	case m.oldNames[end], m.oldAddresses[r.Data()]:
+	case m.oldNames[end], m.oldAddresses[r.Data()], slices.ContainsFunc(spfTerms(r), m.permitsOldHost):
 		return "still leads to the old host of the web site: change it before you give up that host"
+	case r.Type == dns.TypeTLSA && m.isSite(zones.HostName(strings.TrimPrefix(r.Owner.Bare(), "_443._tcp."))):
+		return "now applies to your web servers: check that it matches the certificate of each"
 	case m.changesSenders(r):
 		return "SPF finds senders by a name that now leads to your servers, so mail may be refused, " +
 			"also during a failover: add each sender with ip4: or ip6:"
@@ -210,10 +219,21 @@ func (m *siteMove) hasStaleHint(r zones.Record, targetMoves bool) bool {
 // spfLookup matches the mechanisms of SPF that compare the sender with the addresses of a name (RFC 7208 section 5).
 var spfLookup = regexp.MustCompile(`^[-+~?]?(a|mx|ptr)(?::([^/]+))?(?:/|$)`)
 
+// spfTerms returns the terms of an SPF record in lower case, and none for other records.
+func spfTerms(r zones.Record) []string {
+	_, text, _ := strings.Cut(strings.ToLower(strings.ReplaceAll(r.Data(), `" "`, "")), `"v=spf1 `)
+	return strings.Fields(strings.TrimSuffix(text, `"`))
+}
+
+func (m *siteMove) permitsOldHost(term string) bool {
+	_, network, _ := strings.Cut(term, ":")
+	address, _, _ := strings.Cut(network, "/")
+	return m.oldAddresses[address]
+}
+
 // changesSenders reports whether a record is one of SPF, and depends on addresses that init changes.
 func (m *siteMove) changesSenders(r zones.Record) bool {
-	text, isSPF := strings.CutPrefix(strings.ToLower(strings.ReplaceAll(r.Data(), `" "`, "")), `"v=spf1 `)
-	return isSPF && slices.ContainsFunc(strings.Fields(strings.TrimSuffix(text, `"`)), func(term string) bool {
+	return slices.ContainsFunc(spfTerms(r), func(term string) bool {
 		match := spfLookup.FindStringSubmatch(term)
 		if match == nil {
 			return false

@@ -40,7 +40,14 @@ other SVCB 1 a.test. ipv6hint=2001:db8::6,2001:db8::5 ;address hint
 @ TXT "v=spf1 mx a:mail.%{d} a:a.test a:.. all"
 @ TXT "this is a text"
 _spf TXT "v=spf1 a:www.example.com. -all" ;SPF finds
+v4 TXT "v=spf1 ip4:203.0.113.5/32 -all" ;old host
+v6 TXT "v=spf1 +ip6:2001:db8::5" ;old host
+v4 TXT "v=spf1 ip4:203.0.113.50"
+_443._tcp.www TLSA 3 1 0 ab ;certificate
+_25._tcp.mail TLSA 3 1 0 ab
 other TXT "v=spf1 a -all"`,
+
+		"no MX": "@ A 192.0.2.1 ;has no MX\nshop MX 1 a.test.",
 
 		"outside host": `www CNAME cdn.test. ;replaced
 blog CNAME CDN.test. ;old host
@@ -68,7 +75,8 @@ shop CNAME shop.test.
 			}
 			for i, line := range strings.Split(export, "\n") {
 				_, want, _ := strings.Cut(line, ";")
-				if got := said[i+1]; !strings.Contains(got, want) || want == "" && got != "" {
+				if got := said[i+1]; !strings.Contains(got, want) || want == "" && got != "" ||
+					name != "no MX" && strings.Contains(got, "no MX") {
 					t.Errorf("%s: got %q", line, got)
 				}
 			}

@@ -6,6 +6,7 @@
 package hoster
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -88,7 +89,8 @@ const (
 	defaultTTL = 3600           // applies if the export has no TTL at all
 	unknownTTL = math.MaxUint32 // the export has not given a TTL yet
 	maxErrors  = 10
-	maxBytes   = 16 << 20
+	maxBytes   = 64 << 20
+	maxLines   = 1_000_000
 	maxRecords = 500_000
 	meanData   = 100 // bytes for each of MaxRecords, because $GENERATE can repeat a long record
 )
@@ -117,10 +119,10 @@ func ReadFile(path string) ([]byte, error) {
 	defer file.Close()
 
 	data, err := io.ReadAll(io.LimitReader(file, maxBytes+1))
-	if len(data) > maxBytes {
-		return nil, fmt.Errorf("%s is larger than %d MiB, the limit for an export. A plain zone file needs no import: "+
-			"copy it to zones.directory, and run leeward check. For Route 53, use leeward import route53",
-			path, maxBytes>>20)
+	if len(data) > maxBytes || bytes.Count(data, []byte("\n")) > maxLines {
+		return nil, fmt.Errorf("%s has more than %d MiB or %d lines, the limits for an export. A plain zone file needs "+
+			"no import: copy it to zones.directory, and run leeward check. For Route 53, use leeward import route53",
+			path, maxBytes>>20, maxLines)
 	}
 	return data, err
 }
@@ -163,7 +165,7 @@ func Read(data []byte, o Options) (*Zone, error) {
 // lines lists places: "line 3, 4, included.txt:1".
 func (r *reader) lines(places []migrate.Place) string {
 	number := func(p migrate.Place) string { return strings.TrimPrefix(p.String(), r.File+":") }
-	return "line " + strings.Join(slices.Compact(util.Map(places, number)), ", ")
+	return "line " + util.FirstFew(slices.Compact(util.Map(places, number)), 100, ", ")
 }
 
 // otherFormat returns an error if the first line with content shows a format that Read does not know.

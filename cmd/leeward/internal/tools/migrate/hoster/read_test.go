@@ -120,6 +120,12 @@ func TestChanges(t *testing.T) {
 		{"; ALIAS Records\n; A list of hosts.\n; NOT IN USE ANY MORE\nw TXT a", `w 3600 IN TXT "a"`, ""},
 		{`w A 192.0.2.1 ; AWS routing="WEIGHTED"`, `w 3600 IN A 192.0.2.1 ; AWS routing="WEIGHTED"`,
 			"warning: f:1: w A 192.0.2.1: the routing policy"},
+		{"; the alias for a.test\n; URL is https://a.test\nw TXT a", `w 3600 IN TXT "a"`, ""},
+		{"@ NS a.\n; w 60 ALIAS www", "", "warning: f:2: "},
+		{"@ NS a.\n; w IN ALIAS Web", "", "warning: f:2: "},
+		{"@ NS a.\n; w url http://a.test", "", "warning: f:2: "},
+		{"@ NS a.\n; w IN WR HTTP://a.test", "", "warning: f:2: "},
+		{strings.Repeat("@ NSEC w A\n", 150), "", "50 more)"},
 		{"@ ZONEMD 1 1 1 00", "", "digest of the old zone"},
 		{"w DS 1 13 99 00", "w 3600 IN DS 1 13 99 00", ""},
 		{"w A 192.0.2.1\nW A 192.0.2.1", "w 3600 IN A 192.0.2.1", "f:2: W A: dropped a duplicate"},
@@ -204,13 +210,20 @@ func TestLinesOfJSON(t *testing.T) {
 
 func TestLargeFile(t *testing.T) {
 	path := t.TempDir() + "/export"
-	for size, refused := range map[int64]bool{16 << 20: false, 16<<20 + 1: true} {
+	for size, refused := range map[int64]bool{64 << 20: false, 64<<20 + 1: true} {
 		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, size)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := hoster.ReadFile(path); strings.Contains(fmt.Sprint(err), "larger than 16 MiB") != refused {
+		if _, err := hoster.ReadFile(path); strings.Contains(fmt.Sprint(err), "more than 64 MiB") != refused {
 			t.Errorf("%d bytes: %v", size, err)
 		}
+	}
+
+	if err := os.WriteFile(path, []byte(strings.Repeat("\n", 1_000_001)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := hoster.ReadFile(path); !strings.Contains(fmt.Sprint(err), "1000000 lines") {
+		t.Errorf("too many lines: %v", err)
 	}
 }
 

@@ -41,10 +41,13 @@ var (
 	mailForwarder = regexp.MustCompile(` (\w+\.mx\.cloudflare\.net|eforward\d\.registrar-servers\.com)\.$`)
 	// routing matches a policy in the comment behind a record, as cli53 writes it.
 	routing = regexp.MustCompile(`(?i)\b(routing|failover|weight|region|geo\w*|healthCheck\w*)=`)
-	// commented matches a record in a comment: any type after the class, or else a type and data that is no prose.
-	commented = regexp.MustCompile(`\bIN\s+(?:\d\w*\s+)?([A-Z][A-Z\d-]*)\s+[^A-Z\s]|` +
-		`(?:^|\s)(A|AAAA|CNAME|MX|NS|TXT|SRV|CAA|(?i:ALIAS|ANAME)|POOL|` + strings.Join(redirectTypes, "|") +
-		`)\s+(?:\w+\s+){0,3}(?:["@]|\S*\w[.:][\w:/])`)
+	// ownType matches the types of hosters, and recordData the start of data that is no prose.
+	ownType    = `(?i:ALIAS|ANAME|POOL|` + strings.Join(redirectTypes, "|") + `)\s+`
+	recordData = `(?:["@]|\S*\w[.:][\w:/])`
+	// commented matches a record in a comment: any type after the class, or else a known type with its data.
+	commented = regexp.MustCompile(`\bIN\s+(?:\d\w*\s+)?([A-Z][A-Z\d-]*)\s+(?:[^A-Z\s]|` + recordData + `)|` +
+		`(?:^|\s)(A|AAAA|CNAME|MX|NS|TXT|SRV|CAA|ALIAS|ANAME)\s+(?:\w+\s+){0,3}` + recordData + `|` +
+		`(?:^|\s)` + ownType + `(?:\d+\s+)*` + recordData + `|\s(?:\d+|IN)\s+` + ownType + `\S+$`)
 )
 
 // comment reports a record in a comment line, where hosters put the types that BIND lacks. It stays out of the zone,
