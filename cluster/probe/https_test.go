@@ -134,7 +134,8 @@ func TestHTTPSAcceptsWhatBrowsersDo(t *testing.T) {
 		{"RSA key exchange with GCM", old, tls.TLS_RSA_WITH_AES_256_GCM_SHA384, "passed"},
 		{"RSA key exchange with CBC", old, tls.TLS_RSA_WITH_AES_128_CBC_SHA, "passed"},
 		{"CBC with SHA-256", old, tls.TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256, "passed"},
-		{"RC4, which no browser accepts", old, tls.TLS_RSA_WITH_RC4_128_SHA, "no TLS cipher in common, or no certificate for this name"},
+		{"RC4, which no browser accepts", old, tls.TLS_RSA_WITH_RC4_128_SHA,
+			"no TLS cipher or key type in common, or no certificate for this name"},
 		{"a malformed certificate", malformed, 0, "malformed certificate"},
 	} {
 		for _, verify := range []bool{true, false} {
