@@ -39,7 +39,7 @@ func (s setup) readExport(file string) (*hoster.Zone, error) {
 	isAddress := func(r hoster.Record) bool { return r.Owner.Lower() == z.Origin && s.replaces(r.Record) }
 	if i := slices.IndexFunc(z.Records, isAddress); i >= 0 && !slices.ContainsFunc(z.Records, isMX) { // RFC 5321 5.1
 		z.Changes = append(z.Changes, hoster.Change{At: z.Records[i].At, Lost: true, Text: s.name + " has no MX, so " +
-			`its mail now goes to your web servers, and fails over with them: add an MX, or "MX 0 ." if it gets no mail`})
+			`its mail now goes to your web servers, and fails over with them: add an MX, or "MX 0 ." for no mail`})
 	}
 
 	z.Records = slices.DeleteFunc(z.Records, func(r hoster.Record) bool {
