@@ -3,10 +3,31 @@ package survey_test
 import (
 	"net"
 	"net/netip"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/miekg/dns"
+
+	"leeward/zones/delegation/survey"
 )
+
+// A lost reply does not prove that there is no DS.
+func TestParentDropsQueryForDS(t *testing.T) {
+	t.Parallel()
+	parent := startFaultyForwarder(t, false, func(m *dns.Msg) bool { return m.Question[0].Qtype != dns.TypeDS })
+	s := survey.Survey{Zone: "new.example.com.", Parent: []netip.AddrPort{parent}, Patience: time.Second}
+	own := leeward(t, "127.0.0.3", map[string]string{"example.com": child})
+	s.Known = map[string][]netip.AddrPort{"ns.example.net.": {own}}
+
+	facts, err := s.Run(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(facts.Parent.Err, "query for DS") {
+		t.Errorf("%+v", facts.Parent)
+	}
+}
 
 // otherAddress starts a server that answers only over UDP, and from another port than the queried one.
 func otherAddress(t *testing.T) netip.AddrPort {

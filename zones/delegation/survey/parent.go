@@ -32,6 +32,8 @@ func (s *Survey) parent(ctx context.Context) delegation.Parent {
 		s.read(&p, reply.Msg)
 		if p.Err == "" {
 			s.readDS(ctx, &p, server)
+		}
+		if p.Err == "" {
 			p.Records = s.ownRecords(ctx, server)
 			return p
 		}
@@ -73,6 +75,9 @@ func (s *Survey) read(p *delegation.Parent, m *dns.Msg) {
 
 func (s *Survey) readDS(ctx context.Context, p *delegation.Parent, server netip.AddrPort) {
 	reply := s.exchange(ctx, server, plain(s.Zone, dns.TypeDS, false).SetEdns0(1232, true))
+	if m := reply.Msg; m == nil || m.Rcode != dns.RcodeSuccess && m.Rcode != dns.RcodeNameError {
+		p.Err = fmt.Sprintf("%s does not answer the query for DS", server)
+	}
 	for _, rr := range recordsIn(reply, dns.TypeDS) {
 		p.DS = append(p.DS, rr.(*dns.DS))
 	}
