@@ -41,7 +41,7 @@ type Notifications struct {
 	senders  atomic.Pointer[[]*notification.Sender]
 	config   atomic.Pointer[config.Incidents] // the newest
 	beat     atomic.Pointer[error]            // of the last heartbeat; nil: none
-	configs  chan config.Incidents            // capacity 1: contains the newest configuration
+	changed  chan struct{}                    // signals a new config
 }
 
 // NewNotifications returns the notifications of a node. They are sent only while Run is running, and after Configure was called. A zero
@@ -50,7 +50,7 @@ func NewNotifications(r *Recorder, version string, pace notification.Pace) *Noti
 	if pace == (notification.Pace{}) {
 		pace = notification.DefaultPace()
 	}
-	n := &Notifications{recorder: r, version: version, pace: pace, configs: make(chan config.Incidents, 1)}
+	n := &Notifications{recorder: r, version: version, pace: pace, changed: make(chan struct{}, 1)}
 	n.senders.Store(&[]*notification.Sender{})
 	return n
 }
@@ -58,11 +58,7 @@ func NewNotifications(r *Recorder, version string, pace notification.Pace) *Noti
 // Configure sets the webhooks and the command.
 func (n *Notifications) Configure(c config.Incidents) {
 	n.config.Store(&c)
-	select {
-	case <-n.configs: // drops an older configuration
-	default:
-	}
-	n.configs <- c
+	util.Signal(n.changed)
 }
 
 // Problems describes the targets that cannot be notified.
@@ -91,12 +87,11 @@ func (n *Notifications) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case c := <-n.configs:
-			if running != nil && reflect.DeepEqual(*running, c) {
-				continue
+		case <-n.changed:
+			if c := n.config.Load(); !reflect.DeepEqual(running, c) {
+				stop()
+				running, stop = c, n.start(ctx, *c)
 			}
-			stop()
-			running, stop = &c, n.start(ctx, c)
 		}
 	}
 }

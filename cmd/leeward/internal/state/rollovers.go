@@ -107,9 +107,4 @@ const keyDatesFile = "key-dates.json"
 func (d Directory) KeyDates() ([]dnssec.KeyDate, error) { return load[dnssec.KeyDate](d, keyDatesFile) }
 
 // KeepKeyDates replaces the stored dates of key files.
-func (d Directory) KeepKeyDates(list []dnssec.KeyDate) error {
-	if err := d.Make(); err != nil {
-		return err
-	}
-	return save(d, keyDatesFile, list)
-}
+func (d Directory) KeepKeyDates(list []dnssec.KeyDate) error { return create(d, keyDatesFile, list) }

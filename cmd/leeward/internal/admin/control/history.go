@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leeward/dnsserver"
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/geo"
 )
@@ -76,15 +77,11 @@ func isTooLarge(list []change) bool {
 }
 
 // changesIn returns the changes that belong to a scope, oldest first.
-func (h *history) changesIn(s scope) (list []change) {
+func (h *history) changesIn(s scope) []change {
 	if all := h.changes.Load(); all != nil {
-		for _, c := range *all {
-			if c.scope == s {
-				list = append(list, c)
-			}
-		}
+		return util.Filter(*all, func(c change) bool { return c.scope == s })
 	}
-	return list
+	return nil
 }
 
 // firstAfter returns the first change after a time.

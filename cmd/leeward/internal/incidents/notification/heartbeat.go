@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	"leeward/internal/util"
 )
 
 // Heartbeat tells an outside service that this node runs.
@@ -27,21 +29,14 @@ func (h Heartbeat) Beat(ctx context.Context) error {
 // Run requests the URL now and every minute, until the context ends. It logs the first of a series of failures, and
 // keeps the result of the last request in problem.
 func (h Heartbeat) Run(ctx context.Context, log *slog.Logger, problem *atomic.Pointer[error]) error {
-	ticker := time.NewTicker(time.Minute)
-	defer ticker.Stop()
 	defer problem.Store(nil)
 
-	for {
+	for range util.NowAndEvery(ctx, time.Minute) {
 		if err := h.Beat(ctx); err == nil {
 			problem.Store(nil)
 		} else if problem.Swap(&err) == nil && ctx.Err() == nil {
 			log.Warn("cannot request incidents.heartbeat", "error", err)
 		}
-
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
 	}
+	return nil
 }

@@ -164,7 +164,7 @@ func MissingZones(cfg *config.Config, checked []api.CheckedZone) (warnings []str
 	if served != nil {
 		warnings = cfg.MissingZones(served)
 	} else {
-		served = zones.NewSet(util.Map(inFiles, func(z zones.Name) *zones.Zone { return zones.Unready(z, "") })...)
+		served = zones.NewSet(util.Map(inFiles, withoutContent)...)
 	}
 	if cfg.TakesZones() {
 		for i := range warnings {
@@ -184,19 +184,18 @@ func servedTogether(cfg *config.Config, inFiles []zones.Name) *zones.Set {
 	if len(cfg.Zones.Follow) > 0 {
 		return nil
 	}
-	var served []*zones.Zone
-	for _, origin := range inFiles {
-		served = append(served, zones.Unready(origin, ""))
-	}
+	served := util.Map(inFiles, withoutContent)
 	for _, s := range cfg.Zones.Secondary {
 		origin, err := zones.ParseName(s.Origin)
 		if s.Catalog || err != nil {
 			return nil
 		}
-		served = append(served, zones.Unready(origin, ""))
+		served = append(served, withoutContent(origin))
 	}
 	return zones.NewSet(served...)
 }
+
+func withoutContent(origin zones.Name) *zones.Zone { return zones.Unready(origin, "") }
 
 // Zone finds errors in a zone file.
 func Zone(source zones.Source, beside lint.Beside) api.CheckedZone {
