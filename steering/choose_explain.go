@@ -174,13 +174,8 @@ func (c *Choice) Single() (at int, ok bool) {
 func (c *Choice) Picks() []uint16 { return c.picks[:c.pickedCount] }
 
 // pickedOf returns how many records of a run are picked.
-func (c *Choice) pickedOf(run *Run) (n int) {
-	for _, at := range c.picks[:c.pickedCount] {
-		if at >= run.From && at < run.To {
-			n++
-		}
-	}
-	return n
+func (c *Choice) pickedOf(run *Run) int {
+	return util.Count(c.Picks(), func(at uint16) bool { return at >= run.From && at < run.To })
 }
 
 const belowMin = "its colo or location has fewer healthy addresses than min="

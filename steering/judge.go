@@ -462,12 +462,10 @@ func (v *Verdicts) judgeFamilies(u UplinkIndex, targets []Target, b *ballot, bef
 
 	uplink := &v.Uplinks[u]
 	uplink.Families = both
-	if down4 := both[ipv4].Measured == Down; down4 != (both[ipv6].Measured == Down) {
-		worse := ipv6
-		if down4 {
-			worse = ipv4
+	for in := range families {
+		if both[in].Measured == Down && both[1-in].Measured != Down {
+			uplink.Reason = familyNames[in] + " only: " + uplink.Reason
 		}
-		uplink.Reason = familyNames[worse] + " only: " + uplink.Reason
 	}
 }
 

@@ -73,18 +73,11 @@ type Probed struct {
 //	no address that can be probed                                   none
 //	too few addresses that are not down                             down
 func (s Service) VoteOn(addresses []Probed, before *Vote, now time.Time) *Vote {
-	var votes []Vote
-	pending, usable, least := 0, 0, max(int(s.least), 1)
-	for _, a := range addresses {
-		switch {
-		case a.Pending:
-			pending++
-		case a.Voted:
-			if votes = append(votes, a.Vote); a.Vote.State != VoteDown {
-				usable++
-			}
-		}
-	}
+	voted := util.Filter(addresses, func(a Probed) bool { return a.Voted && !a.Pending })
+	votes := util.Map(voted, func(a Probed) Vote { return a.Vote })
+	usable := util.Count(votes, func(v Vote) bool { return v.State != VoteDown })
+	pending := util.Count(addresses, func(a Probed) bool { return a.Pending })
+	least := max(int(s.least), 1)
 
 	slices.SortStableFunc(votes, compareVotes)
 

@@ -366,14 +366,11 @@ func (v *Verdicts) summarizeLoss(l uplinkFamily, b *ballot, f *Facts) (sum lossS
 
 // haveCommonUpstream reports whether one upstream is used by all other colos that have a fresh vote on an uplink.
 func haveCommonUpstream(n *Network, l uplinkFamily) bool {
-	common := slices.Clone(n.upstreams)
-	for _, c := range l.verdict.Votes {
-		if c.Fresh && c.Colo != n.ColoName(l.uplink) {
-			used := coloUpstreams(n, c.Colo)
-			common = slices.DeleteFunc(common, func(name string) bool { return !slices.Contains(used, name) })
-		}
-	}
-	return len(common) > 0
+	others := util.Filter(l.verdict.Votes, func(c Counted) bool { return c.Fresh && c.Colo != n.ColoName(l.uplink) })
+	return slices.ContainsFunc(n.upstreams, func(name string) bool {
+		uses := func(c Counted) bool { return slices.Contains(coloUpstreams(n, c.Colo), name) }
+		return util.Count(others, uses) == len(others)
+	})
 }
 
 // baselineLoss returns the average share of tries that an observer loses to other colos, on uplinks that use none of

@@ -256,10 +256,7 @@ func (c *serviceIndex) of(s *Service) *Verdict {
 // indexServices returns the index and the sites of the services. It reuses the sites in the previous verdicts, and
 // locates only new services.
 func (f *Facts) indexServices() serviceIndex {
-	var before serviceIndex
-	if f.Before != nil {
-		before = f.Before.index
-	}
+	before := cmp.Or(f.Before, &Verdicts{}).index
 	c := serviceIndex{roster: RosterOf(f.Services, before.roster), sitesFrom: f.Map}
 	if f.Locate == nil {
 		return c

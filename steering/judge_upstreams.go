@@ -450,23 +450,17 @@ func (v *Verdicts) countUplinks(upstream string, a attribution) (through, elsewh
 // summary describes an upstream that is not failing. The text says how many of its uplinks are down, and which other
 // upstreams are to blame.
 func (a attribution) summary(through, elsewhere uplinkCount) string {
-	explained := 0
-	var by []string
-	for _, u := range through.down {
-		if name := a.explainedBy[u]; name != "" {
-			explained++
-			by = util.AppendNew(by, name)
-		}
-	}
+	explained := util.Filter(through.down, func(u UplinkIndex) bool { return a.explainedBy[u] != "" })
+	by := util.Unique(util.Map(explained, func(u UplinkIndex) string { return a.explainedBy[u] }))
 
 	text := fmt.Sprintf("%d of %d uplinks down", len(through.down), through.total())
 	others := amongOthers(len(elsewhere.down), elsewhere.total(), "upstreams")
-	switch explained {
+	switch len(explained) {
 	case 0:
 		return text + others
 	case len(through.down):
 		return text + ", explained by " + strings.Join(by, " and ")
 	default:
-		return text + fmt.Sprintf(", %d of them explained by %s", explained, strings.Join(by, " and ")) + others
+		return text + fmt.Sprintf(", %d of them explained by %s", len(explained), strings.Join(by, " and ")) + others
 	}
 }

@@ -363,10 +363,7 @@ func (v *Verdicts) Suppose(down, drained []UplinkIndex) *Verdicts {
 	}
 	w.markAtRisk()
 
-	input := allocationInput{}
-	if v.allocation != nil {
-		input = v.allocation.input
-	}
+	input := cmp.Or(v.allocation, &allocation{}).input
 	return w.finish(w.network, input, v.allocation).withPartial(v.partial)
 }
 
