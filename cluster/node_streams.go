@@ -188,12 +188,8 @@ func (s *memberStream) explain(err error) error {
 
 // isClosed reports whether an error means that the peer has closed the connection.
 func isClosed(err error) bool {
-	for _, closed := range []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE} {
-		if errors.Is(err, closed) {
-			return true
-		}
-	}
-	return false
+	closed := []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE}
+	return slices.ContainsFunc(closed, func(e error) bool { return errors.Is(err, e) })
 }
 
 // Streams returns the listener for the streams that other nodes open with Dial. The RemoteAddr of a stream is the name

@@ -171,12 +171,6 @@ func (p *peer) sheetAge(now time.Time) time.Duration {
 // dns returns the addresses at which a member answers queries. If it listens on an unspecified address (0.0.0.0 or ::),
 // dns returns the addresses at which peers reach the member.
 func (p *peer) dns() (list []netip.AddrPort) {
-	add := func(a netip.AddrPort) {
-		if !slices.Contains(list, a) {
-			list = append(list, a)
-		}
-	}
-
 	remote := len(p.addrs) > 0 && !p.addrs[0].Addr().IsLoopback() &&
 		slices.ContainsFunc(p.meta.DNS, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
 
@@ -185,13 +179,13 @@ func (p *peer) dns() (list []netip.AddrPort) {
 			continue // this would reach our own host
 		}
 		if !named.Addr().IsUnspecified() {
-			add(named)
+			list = util.AppendNew(list, named)
 			continue
 		}
 
 		for _, a := range p.addrs {
 			if a.Addr().Is4() == named.Addr().Is4() {
-				add(netip.AddrPortFrom(a.Addr(), named.Port()))
+				list = util.AppendNew(list, netip.AddrPortFrom(a.Addr(), named.Port()))
 			}
 		}
 	}

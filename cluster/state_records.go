@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -163,13 +164,8 @@ func (s *notes) list(t Topic) []Note {
 }
 
 // withoutTombstones returns the notes of a topic without tombstones, ordered by key.
-func (s *notes) withoutTombstones(t Topic) (list []Note) {
-	for _, n := range s.list(t) {
-		if !n.Deleted {
-			list = append(list, n)
-		}
-	}
-	return list
+func (s *notes) withoutTombstones(t Topic) []Note {
+	return util.Filter(s.list(t), func(n Note) bool { return !n.Deleted })
 }
 
 // sortedNotes returns all notes, including tombstones, ordered by topic and key.

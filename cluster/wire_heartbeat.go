@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -331,11 +332,5 @@ func (r *reader) addrPort() netip.AddrPort {
 
 // addressesOf returns the addresses of a member, beginning with the one that memberlist uses.
 func (v *meta) addressesOf(first netip.AddrPort) []netip.AddrPort {
-	list := []netip.AddrPort{first}
-	for _, a := range v.Addrs {
-		if !slices.Contains(list, a) {
-			list = append(list, a)
-		}
-	}
-	return list
+	return util.AppendNew([]netip.AddrPort{first}, v.Addrs...)
 }

@@ -112,9 +112,7 @@ func NewStore(config Config) *Store {
 	if config.Now == nil {
 		config.Now = time.Now
 	}
-	if config.Processors == 0 {
-		config.Processors = runtime.GOMAXPROCS(0)
-	}
+	config.Processors = cmp.Or(config.Processors, runtime.GOMAXPROCS(0))
 
 	if config.Progress == nil {
 		config.Progress = func() func(int, int) { return func(int, int) {} }
@@ -135,9 +133,7 @@ func NewStore(config Config) *Store {
 		{&config.Patience, Patience},
 		{&config.settleTime, 3 * time.Second},
 	} {
-		if *d.option == 0 {
-			*d.option = d.otherwise
-		}
+		*d.option = cmp.Or(*d.option, d.otherwise)
 	}
 
 	s := &Store{

@@ -199,13 +199,7 @@ func (s *Store) PassedOver() []string {
 		}
 	}
 
-	missed := files[:0]
-	for _, file := range files {
-		if !read[file] {
-			missed = append(missed, file)
-		}
-	}
-	return missed
+	return slices.DeleteFunc(files, func(file string) bool { return read[file] })
 }
 
 // FileStamp identifies the content of a file by its metadata. If two stamps are equal, and Old returns true, the

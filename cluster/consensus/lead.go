@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"leeward/internal/util"
 )
 
 // errTransferFailed ends a session. After a failed transfer of the leadership, Raft can believe forever that the
@@ -119,12 +121,7 @@ const (
 func nextChange(
 	members []raft.Server, leader string, listed []string, living, gone map[string]bool,
 ) (step, node string) {
-	voters := 0
-	for _, m := range members {
-		if m.Suffrage == raft.Voter {
-			voters++
-		}
-	}
+	voters := util.Count(members, func(m raft.Server) bool { return m.Suffrage == raft.Voter })
 
 	first := func(is func(name string, votes, wanted bool) bool) bool {
 		for _, m := range members {
@@ -153,16 +150,8 @@ func nextChange(
 
 // changeMembers changes Raft's members until the context ends, one at a time.
 func (s *session) changeMembers(ctx context.Context) {
-	ticker := time.NewTicker(changeEvery)
-	defer ticker.Stop()
-
 	seen := map[string]time.Time{}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for range util.Every(ctx, changeEvery) {
 		s.changeMember(ctx, seen)
 	}
 }

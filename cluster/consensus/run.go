@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"leeward/internal/util"
 )
 
 // refuseFor is how long a node keeps refusing requests after it has handed over the leadership. Other nodes may not
@@ -96,13 +98,7 @@ func (l *Log) report(err error) {
 func (l *Log) awaitRepair(ctx context.Context) {
 	path := filepath.Join(l.Directory, logName, entriesName)
 	before, _ := os.Stat(path)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(retryAfter):
-		}
-
+	for util.Sleep(ctx, retryAfter) == nil {
 		now, err := os.Stat(path)
 		if err != nil || !os.SameFile(before, now) || !now.ModTime().Equal(before.ModTime()) {
 			return

@@ -82,7 +82,7 @@ func (show statusParts) printZones(out *screen, s api.Status) {
 			all = append(all, z)
 		}
 	}
-	list, more := worstRows(show, all, mostRows, zoneRank)
+	list, more := worstRows(show, all, mostRows, api.Zone.Rank)
 	t := begin(out, "zone", "from", "serial", "records", "steered", "loaded", "notes")
 	for _, z := range list {
 		var notes []string
@@ -107,17 +107,6 @@ func (show statusParts) printZones(out *screen, s api.Status) {
 	}
 	t.end()
 	show.rest(out, more, "")
-}
-
-// zoneRank orders zones: first those with errors, then those with warnings, then the rest.
-func zoneRank(z api.Zone) int {
-	switch {
-	case z.Error != "":
-		return 0
-	case len(z.Warnings) > 0:
-		return 1
-	}
-	return 2
 }
 
 func printGeo(out *screen, s api.Status) {

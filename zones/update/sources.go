@@ -11,6 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/internal/util"
 	"leeward/zones"
 )
 
@@ -46,12 +47,8 @@ func setsOf(sets []rrset, source string) (own []rrset) {
 }
 
 // withSetsOf returns a copy of sets in which own replaces the RRsets of a source.
-func withSetsOf(sets []rrset, source string, own []rrset) (all []rrset) {
-	for _, s := range sets {
-		if s.source() != source {
-			all = append(all, s)
-		}
-	}
+func withSetsOf(sets []rrset, source string, own []rrset) []rrset {
+	all := util.Filter(sets, func(s rrset) bool { return s.source() != source })
 	for _, s := range own {
 		all = append(all, s.from(source))
 	}

@@ -99,16 +99,9 @@ func withSerial(soa string, serial uint32) string {
 
 // visible returns the dynamic RRsets of a name that the zone file does not hide.
 func visible(base *zones.Zone, name zones.Name, sets []rrset) []rrset {
-	for i, s := range sets {
-		if Hides(base, name, s.typ) != "" {
-			kept := slices.Clone(sets[:i])
-			for _, s := range sets[i+1:] {
-				if Hides(base, name, s.typ) == "" {
-					kept = append(kept, s)
-				}
-			}
-			return kept
-		}
+	hidden := func(s rrset) bool { return Hides(base, name, s.typ) != "" }
+	if slices.ContainsFunc(sets, hidden) {
+		return slices.DeleteFunc(slices.Clone(sets), hidden)
 	}
 	return sets
 }

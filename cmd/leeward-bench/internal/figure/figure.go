@@ -64,9 +64,6 @@ func (l *Latencies) Add(d time.Duration) {
 	l.max = max(l.max, d)
 }
 
-// Count returns the number of latencies.
-func (l *Latencies) Count() uint64 { return l.count }
-
 // Max returns the longest latency.
 func (l *Latencies) Max() time.Duration { return l.max }
 

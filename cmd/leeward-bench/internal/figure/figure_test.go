@@ -62,7 +62,7 @@ func TestPercentiles(t *testing.T) {
 			t.Errorf("quantile %v: got %v, want %v", share, got, want)
 		}
 	}
-	if l.Max() != time.Millisecond || l.Count() != 1000 {
-		t.Errorf("got %d latencies, at most %v", l.Count(), l.Max())
+	if l.Max() != time.Millisecond || l.count != 1000 {
+		t.Errorf("got %d latencies, at most %v", l.count, l.Max())
 	}
 }

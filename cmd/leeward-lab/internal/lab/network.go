@@ -144,11 +144,7 @@ func routers(w plan.World) map[string]string {
 
 // networksOf returns the networks connected to an upstream.
 func networksOf(w plan.World, upstream string) []netip.Prefix {
-	list := []netip.Prefix{w.WitnessPrefix(upstream)}
-	for _, u := range w.Through(upstream) {
-		list = append(list, w.Prefix(u))
-	}
-	return list
+	return append([]netip.Prefix{w.WitnessPrefix(upstream)}, util.Map(w.Through(upstream), w.Prefix)...)
 }
 
 // colos returns the ip commands for each colo. Replies leave through the uplink on which the query arrived. New connections leave

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"sync"
@@ -145,11 +146,7 @@ func (s *refusedCallers) recordRefusal(from string, token bool, now time.Time) (
 	}
 	known := s.list[from]
 	if known == nil && len(s.list) >= maxStrangers {
-		for at, old := range s.list {
-			if now.Sub(old.since) >= memory {
-				delete(s.list, at)
-			}
-		}
+		maps.DeleteFunc(s.list, func(_ string, old *stranger) bool { return now.Sub(old.since) >= memory })
 		if len(s.list) >= maxStrangers {
 			from = unknownHosts
 			known = s.list[from]

@@ -103,18 +103,9 @@ func zoneList(r *http.Request, all []api.Zone) (any, error) {
 // worstZones returns the worst zones: first those with errors, then those with warnings. It also returns the number of all zones with
 // errors.
 func worstZones(all []api.Zone, most int) (zones []api.Zone, bad int) {
-	rank := func(z *api.Zone) int {
-		switch {
-		case z.Error != "":
-			return 0
-		case len(z.Warnings) > 0:
-			return 1
-		}
-		return 2
-	}
 	zones = slices.Clone(all)
-	slices.SortStableFunc(zones, func(a, b api.Zone) int { return cmp.Compare(rank(&a), rank(&b)) })
-	bad = util.Count(zones, func(z api.Zone) bool { return rank(&z) == 0 })
+	slices.SortStableFunc(zones, func(a, b api.Zone) int { return cmp.Compare(a.Rank(), b.Rank()) })
+	bad = util.Count(zones, func(z api.Zone) bool { return z.Error != "" })
 	return zones[:min(len(zones), most)], bad
 }
 

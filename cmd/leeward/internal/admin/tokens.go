@@ -393,13 +393,7 @@ func parseNames(texts []string) ([]zones.Name, error) {
 func isPanel(s update.Scope) bool { return slices.Contains(s, "\x01*"+zones.Root) }
 
 // bare returns names without their final dots.
-func bare(names []zones.Name) []string {
-	list := make([]string, len(names))
-	for i, name := range names {
-		list[i] = name.Bare()
-	}
-	return list
-}
+func bare(names []zones.Name) []string { return util.NotNil(util.Map(names, zones.Name.Bare)) }
 
 // Tokens returns the tokens of customers.
 func (c *Client) Tokens() (list []api.Token, err error) {

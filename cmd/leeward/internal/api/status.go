@@ -271,6 +271,17 @@ type Zone struct {
 	Hidden  int          `json:"hidden"`  // number of dynamic records that are not served, because the file has other records there, or they are errors
 }
 
+// Rank orders zones: first those with errors, then those with warnings, then the rest.
+func (z Zone) Rank() int {
+	switch {
+	case z.Error != "":
+		return 0
+	case len(z.Warnings) > 0:
+		return 1
+	}
+	return 2
+}
+
 // WaitingEdit is the newest version of a zone, if it is not in service yet.
 type WaitingEdit struct {
 	Serial uint32     `json:"serial"`

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"leeward/internal/util"
+	"leeward/steering"
 )
 
 // checker sets defaults that depend on other keys, and checks combinations of keys. It skips checks that need a key with an error.
@@ -117,10 +118,7 @@ func (k checker) knownColo(path, name string) {
 	if name == "" || !k.clean(path, "colos") {
 		return
 	}
-	var names []string
-	for _, colo := range k.c.Colos {
-		names = append(names, colo.Name)
-	}
+	names := util.Map(k.c.Colos, func(colo steering.Colo) string { return colo.Name })
 	switch {
 	case len(names) == 0:
 		k.badKey(path, "there is no colo %q: colos is empty", name)

@@ -17,13 +17,10 @@ const maxSilence = 1500 * time.Millisecond
 
 // rank returns how many members report before a node. Members report in the order of their names, and only if nobody before them has,
 // so that an event causes few reports. Members without recent heartbeats, or with another network configuration, do not count.
-func rank(members []cluster.Member, node string, network steering.Digest) (rank int) {
-	for _, m := range members {
-		if m.Name < node && m.State == cluster.Alive && m.HeartbeatAge < maxSilence && m.NetworkDigest == network {
-			rank++
-		}
-	}
-	return rank
+func rank(members []cluster.Member, node string, network steering.Digest) int {
+	return util.Count(members, func(m cluster.Member) bool {
+		return m.Name < node && m.State == cluster.Alive && m.HeartbeatAge < maxSilence && m.NetworkDigest == network
+	})
 }
 
 // majority reports whether at least half of the members, including this node, have the same verdicts as this node. Otherwise this node

@@ -10,6 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
 )
@@ -119,11 +120,7 @@ func (z *Zones) shadowedProblems(f *api.Findings) {
 }
 
 func formatRecords(records []zones.Record, format func(zones.Record) string) []string {
-	lines := make([]string, len(records))
-	for i, r := range records {
-		lines[i] = format(r)
-	}
-	return lines
+	return util.NotNil(util.Map(records, format))
 }
 
 // Recover lets this node take updates without the missing voting nodes.

@@ -13,6 +13,7 @@ import (
 	"leeward/cmd/leeward/internal/edits/clientmap"
 	"leeward/cmd/leeward/internal/edits/rollout"
 	"leeward/cmd/leeward/internal/node/systemd"
+	"leeward/internal/util"
 	"leeward/zones"
 )
 
@@ -114,10 +115,7 @@ func (c *Control) reloadMap(result *api.ReloadResult, before *clientmap.Map, now
 
 // reloadAll reads all zone files again. The results say which versions are not in service yet.
 func (z *Zones) reloadAll(r api.ReloadRequest) []api.ZoneResult {
-	results := []api.ZoneResult{}
-	for _, o := range z.Load(r.Force) {
-		results = append(results, ZoneResult(o))
-	}
+	results := util.NotNil(util.Map(z.Load(r.Force), ZoneResult))
 	z.Changed()
 
 	if pending := z.Pending(); r.Now && len(pending) > 0 {

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -59,10 +60,7 @@ func (c *Cache) View(cfg *config.Config, nodeKeys []*tsig.Key, earlier map[*tsig
 // transfers to nodes of the cluster.
 func (c *Cache) accessOf(cfg *config.Config, nodeKeys []*tsig.Key, earlier map[*tsig.Key]int) *dnsserver.Access {
 	configured := tsigKeys(cfg)
-	var keys []*tsig.Key
-	for _, k := range configured {
-		keys = append(keys, k)
-	}
+	keys := slices.Collect(maps.Values(configured))
 	a := &dnsserver.Access{}
 	for _, t := range cfg.Zones.Transfer {
 		a.Transfer = append(a.Transfer, dnsserver.Rule{Zones: namesOf(t.Zones), Prefixes: t.Prefixes, Key: keyName(t.Key),

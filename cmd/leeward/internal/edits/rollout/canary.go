@@ -106,12 +106,9 @@ func (w *Watch) Next(l Look) (bad *Period, frozen time.Time) {
 
 // knows reports whether another node has already withdrawn the edits that the canary tried at a time, for the same reason.
 func (l Look) knows(at time.Time, reason string) bool {
-	for _, p := range l.Withdrawn {
-		if p.Reason == reason && p.To.Sub(at).Abs() < clockSlack {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.Withdrawn, func(p Period) bool {
+		return p.Reason == reason && p.To.Sub(at).Abs() < clockSlack
+	})
 }
 
 // before returns the number of nodes that should withdraw edits before this one.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/util"
 )
 
 // notification reports that an incident is open, with its cause, or that it has ended.
@@ -161,11 +162,5 @@ func Rank(node, incident string, nodes []string) int {
 		return sum[:]
 	}
 	own := weight(node)
-	rank := 0
-	for _, other := range slices.Compact(slices.Sorted(slices.Values(nodes))) {
-		if other != node && bytes.Compare(weight(other), own) > 0 {
-			rank++
-		}
-	}
-	return rank
+	return util.Count(util.Unique(nodes), func(other string) bool { return bytes.Compare(weight(other), own) > 0 })
 }

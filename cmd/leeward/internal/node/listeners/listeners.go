@@ -17,6 +17,7 @@ import (
 	"leeward/cmd/leeward/internal/node/lifecycle"
 	"leeward/cmd/leeward/internal/node/sockets"
 	"leeward/dnsserver"
+	"leeward/internal/util"
 )
 
 // Set has the open sockets.
@@ -41,12 +42,7 @@ type HTTP struct {
 }
 
 // Addrs returns the addresses on which queries are answered.
-func (l *Set) Addrs() (list []netip.AddrPort) {
-	for _, d := range l.DNS {
-		list = append(list, d.Addr())
-	}
-	return list
-}
+func (l *Set) Addrs() []netip.AddrPort { return util.Map(l.DNS, (*dnsserver.Listener).Addr) }
 
 // ForQueries returns the listeners of all transports.
 func (l *Set) ForQueries() []*dnsserver.Listener { return slices.Concat(l.DNS, l.TLS) }

@@ -73,15 +73,11 @@ func (s *State) dynamic(put put) {
 	if s.Dynamic == nil {
 		return
 	}
-	records, hidden, missing := 0, 0, 0
+	records, hidden := 0, 0
 	for _, z := range s.Zones {
 		records, hidden = records+z.Dynamic, hidden+z.Hidden
 	}
-	for _, v := range s.Dynamic.Voters {
-		if v.Problem != "" {
-			missing++
-		}
-	}
+	missing := util.Count(s.Dynamic.Voters, func(v api.Voter) bool { return v.Problem != "" })
 	put(dynamicRecords, float64(records-hidden), "served")
 	put(dynamicRecords, float64(hidden), "hidden")
 	put(dynamicBatches, float64(s.Dynamic.Batches))

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"leeward/internal/util"
 )
 
 // Commands returns the pages of a command and of all commands below it, in section 1 of the manual. The commands of completion
@@ -24,13 +26,8 @@ func Commands(root *cobra.Command, e Edition) []Page {
 }
 
 func subcommands(cmd *cobra.Command) []*cobra.Command {
-	var all []*cobra.Command
-	for _, below := range cmd.Commands() {
-		if below.IsAvailableCommand() && below.Name() != "help" {
-			all = append(all, below)
-		}
-	}
-	return all
+	isListed := func(below *cobra.Command) bool { return below.IsAvailableCommand() && below.Name() != "help" }
+	return util.Filter(cmd.Commands(), isListed)
 }
 
 func pageName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }

@@ -91,10 +91,8 @@ func publicKeys(reply *dns.Msg) (keys []string, tags []uint16) {
 }
 
 // ownKeys returns the whole DNSKEY RRset that this node serves for a zone, in the same format as publicKeys.
-func ownKeys(zone *zones.Zone) (keys []string) {
-	for _, key := range apexRecords[*dns.DNSKEY](zone, dns.TypeDNSKEY) {
-		keys = append(keys, keyText(key))
-	}
+func ownKeys(zone *zones.Zone) []string {
+	keys := util.Map(apexRecords[*dns.DNSKEY](zone, dns.TypeDNSKEY), keyText)
 	slices.Sort(keys)
 	return keys
 }

@@ -20,6 +20,7 @@ import (
 
 	"leeward/cluster/consensus"
 	"leeward/dnsserver"
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/update"
@@ -226,11 +227,9 @@ func (r *Records) awaitWhileLed(ctx context.Context, number uint64) bool {
 
 	watching.Go(func() {
 		defer cancel()
-		for err := error(nil); err == nil; _, err = r.newest(ctx, leaderTime) {
-			select {
-			case <-ctx.Done():
+		for util.Sleep(ctx, entriesTime) == nil {
+			if _, err := r.newest(ctx, leaderTime); err != nil {
 				return
-			case <-time.After(entriesTime):
 			}
 		}
 	})

@@ -116,10 +116,7 @@ func (f *Follower) Configure(secondaries []transfer.Secondary) (changed bool) {
 		return false
 	}
 	f.ownSource = now
-	own := make([]zones.Name, 0, len(now.Files))
-	for _, z := range now.Files {
-		own = append(own, z.Origin())
-	}
+	own := util.Map(now.Files, (*zones.Zone).Origin)
 	if same && slices.Equal(own, f.own) {
 		return false
 	}

@@ -74,10 +74,7 @@ func Open(inForce func() *settings.Settings, processors int, log *slog.Logger) (
 		return s, nil
 	}
 
-	var errs []error
-	for _, o := range outcomes {
-		errs = append(errs, o.Err)
-	}
+	errs := util.Map(outcomes, func(o zones.Outcome) error { return o.Err })
 	hasFiles := slices.ContainsFunc(outcomes, func(o zones.Outcome) bool { return o.Origin != "" })
 	switch {
 	case !hasFiles && cfg.TakesZones(), dynamic.HasZones(state.Directory(cfg.State.Directory).Dynamic()):

@@ -142,13 +142,9 @@ func (c *config) resource(at migrate.Place, ref string) (*migrate.Want, error) {
 		return c.only(source{at, ref, base, []*value{top}}, dc)
 	}
 	v := list.get(resource)
-	if v == nil || slices.Contains(p.settings, resource) && p.resourceKey == "" {
-		var names []string
-		for _, key := range list.keys() {
-			if p.resourceKey != "" || !slices.Contains(p.settings, key) {
-				names = append(names, key)
-			}
-		}
+	isResource := func(key string) bool { return p.resourceKey != "" || !slices.Contains(p.settings, key) }
+	if v == nil || !isResource(resource) {
+		names := util.Filter(list.keys(), isResource)
 		return nil, at.Errorf("%s: plugin %s has no resource %q%s", ref, name, resource, util.Hint(resource, names))
 	}
 	return p.read(c, source{at, ref, v, []*value{top}})
