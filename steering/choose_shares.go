@@ -54,15 +54,15 @@ func (v *Verdicts) withPartial(list []partialDrain) *Verdicts {
 	list = append([]partialDrain(nil), list...) // nil if it is empty
 	slices.SortStableFunc(list, func(a, b partialDrain) int { return cmp.Compare(b.moved, a.moved) })
 
-	with, places, uplinks := v, []Place{}, []UplinkIndex{}
+	with, places := v, []Place{}
 	for i := range list {
 		d := &list[i]
 		own := util.Map(v.ServicesAt(d.place), func(s *Service) Service { return *s })
 		d.alone = v.SupposeAmong(own, nil, func(Service) bool { return false }).SupposeDrained(d.place).Bare()
-		places, uplinks = append(places, d.place), append(uplinks, v.network.Covers(d.place)...)
+		places = append(places, d.place)
 		if d.with = nil; i == len(list)-1 || list[i+1].moved != d.moved {
-			d.with = with.Suppose(nil, uplinks).SupposePlaces(nil, places).Bare()
-			with, places, uplinks = d.with, nil, nil
+			d.with = with.withDrains(places).Bare()
+			with, places = d.with, nil
 		}
 	}
 
@@ -107,7 +107,14 @@ func (v *Verdicts) WithPartialOf(later *Verdicts) *Verdicts {
 
 // SupposeDrained returns the verdicts as they would be if a place of any kind were drained for all clients.
 func (v *Verdicts) SupposeDrained(p Place) *Verdicts {
-	return v.Suppose(nil, v.network.Covers(p)).SupposePlaces(nil, []Place{p})
+	return v.withDrains([]Place{p})
+}
+
+func (v *Verdicts) withDrains(places []Place) *Verdicts {
+	w := *v
+	w.Services = slices.Clone(v.Services)
+	w.changeServices(places, (*ServiceVerdict).drain)
+	return w.Suppose(nil, slices.Concat(util.Map(places, v.network.Covers)...))
 }
 
 // SupposeShare returns the verdicts as they would be if places were drained for some slices, instead of their present

@@ -552,8 +552,8 @@ func (v *Verdicts) SupposeUnresolved(hosts []string) *Verdicts {
 
 // changeServices changes the verdicts on the services of some places. v must not share its Services.
 func (v *Verdicts) changeServices(places []Place, change func(*ServiceVerdict)) {
+	var added []ServiceVerdict
 	for _, p := range places {
-		var added []ServiceVerdict
 		for _, s := range v.ServicesAt(p) {
 			if listed := v.listed(s.ID); listed != nil {
 				change(listed)
@@ -562,12 +562,11 @@ func (v *Verdicts) changeServices(places []Place, change func(*ServiceVerdict)) 
 				change(&added[len(added)-1])
 			}
 		}
-
-		if added != nil {
-			v.Services = append(v.Services, added...)
-			slices.SortFunc(v.Services, func(a, b ServiceVerdict) int { return cmp.Compare(a.ID, b.ID) })
-		}
 	}
+
+	v.Services = append(v.Services, added...)
+	slices.SortFunc(v.Services, func(a, b ServiceVerdict) int { return cmp.Compare(a.ID, b.ID) })
+	v.Services = slices.CompactFunc(v.Services, func(a, b ServiceVerdict) bool { return a.ID == b.ID })
 }
 
 // SupposeAmong is like Suppose, for uplinks and services that are down. The result holds only for RRsets whose services
