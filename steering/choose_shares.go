@@ -51,8 +51,7 @@ func (v *Verdicts) partialOf(p Place) *partialDrain {
 // withPartial replaces the partial drains of finished verdicts. v must not be shared yet.
 func (v *Verdicts) withPartial(list []partialDrain) *Verdicts {
 	v.partial = nil
-	list = append([]partialDrain(nil), list...) // nil if it is empty
-	slices.SortStableFunc(list, func(a, b partialDrain) int { return cmp.Compare(b.moved, a.moved) })
+	list = slices.SortedStableFunc(slices.Values(list), func(a, b partialDrain) int { return cmp.Compare(b.moved, a.moved) })
 
 	with, places := v, []Place{}
 	for i := range list {
