@@ -286,7 +286,8 @@ func (c *Chain) entriesOnDisk() (from map[zones.Name][]netip.Prefix, waits func(
 	if from = inForce; c.ReadConfig != nil && cfg.Source.Edited() != "" {
 		disk, err := c.ReadConfig()
 		if refused, ok := errors.AsType[*config.Refused](err); err != nil {
-			all := len(inForce) > 0 || !ok || refused.MentionsPrivate()
+			_, err := os.Stat(cfg.Source.File) // a missing file has no private zones
+			all := len(inForce) > 0 || !errors.Is(err, os.ErrNotExist) && (!ok || refused.MentionsPrivate())
 			return inForce, func(zones.Name) bool { return all }
 		}
 		from = rules.Private(disk)
