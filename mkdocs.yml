@@ -50,9 +50,7 @@ nav:
       - running/cluster.md
       - running/upgrading.md
       - running/backup.md
-      - running/recovery.md
       - running/security.md
-      - running/stolen-key.md
       - running/floods.md
       - running/process.md
   - Reference:
@@ -67,7 +65,6 @@ nav:
       - reference/client-map.md
       - reference/hosts.md
       - reference/zone-files.md
-      - reference/safeguards.md
       - reference/transfers.md
       - reference/private-zones.md
       - reference/dnssec.md

@@ -28,7 +28,7 @@ The command refuses while a majority of them works. The node keeps running.
 In a new cluster, a node answers SERVFAIL for missing names and types until the voting nodes have run once, because
 they might have such records. With --new, it only stops waiting. If they do have records, it serves them when they come.
 
-See docs/running/recovery.md.`,
+See docs/running/backup.md.`,
 		Example: `  leeward recover
   leeward recover --new`,
 		Args: noArgs,

@@ -33,7 +33,7 @@ func usualFaults() []historyFault {
 	}
 }
 
-// allFaults also has the losses from which operators recover as docs/running/recovery.md says.
+// allFaults also has the losses from which operators recover as docs/running/backup.md says.
 func allFaults() []historyFault {
 	return append(usualFaults(), []historyFault{
 		{"kill", (*chronicle).killOne},

@@ -253,7 +253,7 @@ func (c *reconciler) problems(f *api.Findings) {
 	for _, name := range st.Rivals {
 		if !slices.ContainsFunc(st.Voters, func(v consensus.Voter) bool { return v.Name == name }) { // see Voter.Problem
 			f.Warn("node %s has another log of dynamic records, and may serve other records", name).
-				Do("if this lasts for two minutes, choose one log: see docs/running/recovery.md")
+				Do("if this lasts for two minutes, choose one log: see docs/running/backup.md")
 		}
 	}
 }
