@@ -105,7 +105,7 @@ func coloKeys() []key {
 func checkKeys() []key {
 	return []key{
 		{name: "type", kind: oneOf("tcp", "http", "https", "dns", "icmp", "exec"), fallback: "tcp",
-			description: "see [types of checks](checks.md)"},
+			description: "see [types of checks](../guides/checks.md#types-of-checks)"},
 		{name: "port", kind: integer(1, 65535), fallback: int64(443), defaultWords: "443 (http: 80, dns: 53)",
 			description: "port to probe"},
 		{name: "interval", kind: duration(100*time.Millisecond, time.Hour), fallback: "1s",
@@ -129,9 +129,9 @@ func checkKeys() []key {
 		{name: "expect", kind: line(),
 			description: "http, https: text that the first MiB of the body must contain"},
 		{name: "headers", kind: header(), list: true, acceptsSingle: true, defaultWords: "[]",
-			description: "http, https: [additional headers](checks.md#headers), such as `\"Authorization: Bearer {file:token}\"`"},
+			description: "http, https: [additional headers](../guides/checks.md#headers), such as `\"Authorization: Bearer {file:token}\"`"},
 		{name: "command", kind: argument(), list: true, acceptsSingle: true,
-			description: "exec: [program](checks.md#programs) with an absolute path, and its arguments; required"},
+			description: "exec: [program](../guides/checks.md#programs) with an absolute path, and its arguments; required"},
 		{name: "name", kind: domainName(),
 			description: "dns: name to query, required"},
 		{name: "qtype", kind: qtype(), fallback: "SOA",
