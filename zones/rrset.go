@@ -213,9 +213,12 @@ func (s *RRset) record(i int) Record {
 	return s.recordWith(s.RData(i))
 }
 
-// recordWith returns the record of the RRset that has this rdata.
-func (s *RRset) recordWith(rdata []byte) Record {
-	return Record{Owner: s.Owner, Type: s.Type, TTL: s.TTL, RData: string(rdata)}
+// recordWith returns the record of the RRset that has this rdata, in memory of its own.
+func (s *RRset) recordWith(rdata []byte) Record { return s.sharedRecord(bytes.Clone(rdata)) }
+
+// sharedRecord is like recordWith, but copies nothing. So rdata must never change.
+func (s *RRset) sharedRecord(rdata []byte) Record {
+	return Record{Owner: s.Owner, Type: s.Type, TTL: s.TTL, RData: unsafe.String(unsafe.SliceData(rdata), len(rdata))}
 }
 
 type rrsetKey struct {

@@ -176,7 +176,7 @@ func (z *Zone) All() iter.Seq[Record] {
 				continue
 			}
 			for rdata := range s.All() {
-				if !yield(s.recordWith(rdata)) {
+				if !yield(s.sharedRecord(rdata)) {
 					return
 				}
 			}

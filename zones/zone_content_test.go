@@ -219,3 +219,20 @@ func TestRevised(t *testing.T) {
 		t.Error("it tolerates any ALIAS")
 	}
 }
+
+// A copy of all records would double the memory of a zone while a client reads it.
+func TestAllCopiesNoRecords(t *testing.T) {
+	z, records := manyNames(t), 0
+	allocations := testing.AllocsPerRun(1, func() {
+		records = 0
+		for r := range z.All() {
+			lastRecord = r
+			records++
+		}
+	})
+	if allocations > 5 {
+		t.Errorf("%v allocations for %d records", allocations, records)
+	}
+}
+
+var lastRecord Record // keeps the compiler from putting copies on the stack
