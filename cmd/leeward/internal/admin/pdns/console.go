@@ -169,7 +169,13 @@ func takesMail(z *zones.Zone, name zones.Name) bool {
 
 // findings returns what leeward check would find in a file with a version of the zone.
 func (z *Zone) findings(version *zones.Zone) (texts []string) {
+	size := 0
+	for r := range version.All() {
+		size += len(r.Owner) + len(r.RData) + 32 // with room for the TTL, class, type and quotes
+	}
+
 	var text strings.Builder
+	text.Grow(size) // a text that grows step by step leaves four times its size as garbage
 	for r := range version.All() {
 		fmt.Fprintln(&text, r)
 	}

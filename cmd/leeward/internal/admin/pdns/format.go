@@ -97,7 +97,7 @@ func wordOfLocation(word string) string {
 
 // quoteStrings returns the strings of a TXT record in quotes. Unlike in a zone file, printable UTF-8 has no escapes.
 func quoteStrings(data []byte) string {
-	var text []byte
+	text := make([]byte, 0, len(data)+8)
 	for ; len(data) > 0; data = data[1+int(data[0]):] {
 		text = append(text, ` "`...)
 		for rest := data[1 : 1+int(data[0])]; len(rest) > 0; {
