@@ -30,6 +30,7 @@ const (
 	editLimit     = time.Second
 	failoverLimit = 6 * time.Second
 	nodeMemory    = 1 << 30
+	peakLimit     = 800 << 20 // of nodeMemory
 )
 
 const (
@@ -397,7 +398,7 @@ func playGreedy(s *stage) error {
 	memory, memoryErr := node.PeakMemory()
 	result := fmt.Sprintf("with seed %d, edits took up to %.2f s, failover %.1f s, the node %d MiB",
 		seed, edit.Seconds(), failover.Seconds(), memory>>20)
-	if s.note("%s", result); edit > editLimit || failover > failoverLimit || memory > nodeMemory {
+	if s.note("%s", result); edit > editLimit || failover > failoverLimit || memory >= peakLimit {
 		err = errors.Join(err, errors.New(result))
 	}
 	return errors.Join(err, editErr, failoverErr, memoryErr)
