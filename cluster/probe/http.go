@@ -195,7 +195,7 @@ func handshakeError(err error, asked bool) error {
 	case asked && (refused || isAlert(err, "remote error: tls: bad certificate")):
 		return detailError("the server requires a client certificate")
 	case refused: // the alert does not say which
-		return detailError("no shared cipher or key type, or no certificate for this name")
+		return detailError("unsupported key (such as RSA-PSS) or cipher, or unknown name")
 	case strings.HasPrefix(err.Error(), "tls: server selected unsupported protocol version"):
 		return detailError("tls: protocol version not supported") // like the alert of other old servers
 	}

@@ -135,7 +135,7 @@ func TestHTTPSAcceptsWhatBrowsersDo(t *testing.T) {
 		{"RSA key exchange with CBC", old, tls.TLS_RSA_WITH_AES_128_CBC_SHA, "passed"},
 		{"CBC with SHA-256", old, tls.TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256, "passed"},
 		{"RC4, which no browser accepts", old, tls.TLS_RSA_WITH_RC4_128_SHA,
-			"no shared cipher or key type, or no certificate for this name"},
+			"unsupported key (such as RSA-PSS) or cipher, or unknown name"},
 		{"a malformed certificate", malformed, 0, "malformed certificate"},
 	} {
 		for _, verify := range []bool{true, false} {
