@@ -40,12 +40,14 @@ var (
 	// mailForwarder matches the MX records of Cloudflare's and Namecheap's forwarding.
 	mailForwarder = regexp.MustCompile(` (\w+\.mx\.cloudflare\.net|eforward\d\.registrar-servers\.com)\.$`)
 	// routing matches a policy in the comment behind a record, as cli53 writes it.
-	routing = regexp.MustCompile(`(?i)\b(routing|failover|weight|region|geo\w*|healthCheck\w*)=`)
+	routing = regexp.MustCompile(`\bAWS\s+routing=`)
 	// ownType matches the types of hosters, and recordData the start of data that is no prose.
 	ownType    = `(?i:ALIAS|ANAME|POOL|` + strings.Join(redirectTypes, "|") + `)\s+`
 	recordData = `(?:["@]|\S*\w[.:][\w:/])`
+	// class matches IN after a TTL, a full name, or a single word without capitals. Elsewhere it is prose.
+	class = `(?:(?:^|[:;])\s*(?:[^A-Z\s]+\s+)?|(?:\.\w+\.|\s\d\w*)\s+)IN\s+`
 	// commented matches a record in a comment: any type after the class, or else a known type with its data.
-	commented = regexp.MustCompile(`\bIN\s+(?:\d\w*\s+)?([A-Z][A-Z\d-]*)\s+(?:[^A-Z\s]|` + recordData + `)|` +
+	commented = regexp.MustCompile(class + `(?:\d\w*\s+)?([A-Z][A-Z\d-]*)\s+(?:[^A-Z\s]|` + recordData + `)|` +
 		`(?:^|\s)(A|AAAA|CNAME|MX|NS|TXT|SRV|CAA|ALIAS|ANAME)\s+(?:\w+\s+){0,3}` + recordData + `|` +
 		`(?:^|\s)` + ownType + `(?:\d+\s+)*` + recordData + `|\s(?:\d+|IN)\s+` + ownType + `\S+$`)
 )
