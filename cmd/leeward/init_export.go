@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/tools/migrate/hoster"
+	"leeward/internal/util"
 	"leeward/zones"
 )
 
@@ -47,13 +48,11 @@ func (s setup) readExport(file string) (*hoster.Zone, error) {
 		if s.replaces(r.Record) {
 			z.Changes = append(z.Changes, hoster.Change{At: r.At, Lost: !s.leadsToHosts(r.Record),
 				Text: "replaced " + label + ": the name now leads to your servers"})
-			return true
 		}
-
 		if effect := move.effectOn(r.Record); effect != "" {
 			z.Changes = append(z.Changes, hoster.Change{At: r.At, Lost: true, Text: label + ": " + effect})
 		}
-		return false
+		return s.replaces(r.Record)
 	})
 	return z, nil
 }
@@ -91,17 +90,21 @@ type siteMove struct {
 	oldAddresses    map[string]bool           // those that the site loses
 	oldNames        map[zones.Name]bool       // names with such an address, and outside names that had the site
 	movedMail       map[zones.Name]bool       // owners of an MX whose target gets other addresses
+	types           map[zones.Name][]uint16   // by owner, without CNAME
 }
 
 func newSiteMove(s setup, z *hoster.Zone) *siteMove {
 	m := &siteMove{
-		setup: s, names: map[zones.Name]bool{zones.Root: true},
+		setup: s, names: map[zones.Name]bool{zones.Root: true}, types: map[zones.Name][]uint16{},
 		aliases: map[zones.Name]zones.Name{}, dnames: map[zones.Name]zones.Name{},
 		oldAddresses: map[string]bool{}, oldNames: map[zones.Name]bool{}, movedMail: map[zones.Name]bool{},
 	}
 	for _, r := range z.Records {
 		for name := r.Owner.Lower(); !m.names[name]; name = name[1+name[0]:] {
 			m.names[name] = true
+		}
+		if r.Type != dns.TypeCNAME {
+			m.types[r.Owner.Lower()] = util.AppendNew(m.types[r.Owner.Lower()], r.Type)
 		}
 		switch r.Type {
 		case dns.TypeCNAME, zones.TypeALIAS:
@@ -159,6 +162,9 @@ func (m *siteMove) follow(name zones.Name, stop func(zones.Name) bool) zones.Nam
 	return name
 }
 
+// serviceHost matches the host in a URI, or the replacement of a NAPTR with the flag A.
+var serviceHost = regexp.MustCompile(`(?i)(?:(?:://|\bsips?:)(?:[^@/]*@)?|^\d+ \d+ "a" .* )([\w.-]+)`)
+
 // hostIn returns the name whose addresses the clients of a record look up, or the root.
 func hostIn(r zones.Record) zones.Name {
 	switch r.Type {
@@ -168,6 +174,11 @@ func hostIn(r zones.Record) zones.Name {
 		return zones.Name(r.RData[2:]).Lower()
 	case dns.TypeSRV:
 		return zones.Name(r.RData[6:]).Lower()
+	case dns.TypeNAPTR, dns.TypeURI:
+		if match := serviceHost.FindStringSubmatch(r.Data()); match != nil {
+			name, _ := zones.ParseOrigin(match[1]) // an invalid name leads nowhere
+			return cmp.Or(name, zones.Root).Lower()
+		}
 	case dns.TypeSVCB, dns.TypeHTTPS:
 		if r.RData[2] == 0 { // RFC 9460 section 2.5.2
 			return r.Owner.Lower()
@@ -177,8 +188,20 @@ func hostIn(r zones.Record) zones.Name {
 	return zones.Root
 }
 
-// effectOn says what the move means for a record that stays, or returns "".
+// effectOn says what the move means for a record, or returns "".
 func (m *siteMove) effectOn(r zones.Record) string {
+	if m.replaces(r) {
+		end := m.follow(hostIn(r), func(name zones.Name) bool { return m.types[name] != nil })
+		lost := util.Filter(m.types[end], func(t uint16) bool { // the CAA of the domain still applies
+			return !m.replaces(zones.Record{Owner: r.Owner, Type: t}) && (t != dns.TypeCAA || end.Bare() != m.name)
+		})
+		if r.Type != dns.TypeCNAME || len(lost) == 0 {
+			return ""
+		}
+		return fmt.Sprintf("the name no longer gets the %s records of %s: copy those that it needs",
+			strings.Join(util.Map(lost, zones.TypeName), ", "), end.Bare())
+	}
+
 	end := m.follow(hostIn(r), m.moves)
 	isWeb := r.Type == dns.TypeHTTPS && m.isSite(r.Owner)
 	switch {
@@ -193,7 +216,8 @@ func (m *siteMove) effectOn(r zones.Record) string {
 			"for mail, or another service that they lack, use the address of its server, or a name with that address"
 	case m.moves(end):
 		return "leads to " + end.Bare() + ", which is now one of your name servers: check that this is right"
-	case m.oldNames[end], m.oldAddresses[r.Data()], slices.ContainsFunc(spfTerms(r), m.permitsOldHost):
+	case m.oldNames[end], m.oldAddresses[r.Data()], m.oldAddresses[end.Bare()],
+		slices.ContainsFunc(spfTerms(r), m.permitsOldHost):
 		return "still leads to the old host of the web site: change it before you give up that host"
 	case r.Type == dns.TypeTLSA && m.isSite(zones.HostName(strings.TrimPrefix(r.Owner.Bare(), "_443._tcp."))):
 		return "now applies to your web servers: check that it matches the certificate of each"

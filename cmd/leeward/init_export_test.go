@@ -47,6 +47,21 @@ _443._tcp.www TLSA 3 1 0 ab ;certificate
 _25._tcp.mail TLSA 3 1 0 ab
 other TXT "v=spf1 a -all"`,
 
+		"services": `@ A 203.0.113.5 ;replaced
+@ MX 1 a.test.
+@ TXT a
+@ CAA 0 issue "a.test"
+www CNAME web ;the MX, TXT records of example.com
+web CNAME @ ;fails over
+n NAPTR 1 1 "A" "x" "" www ;fails over
+n NAPTR 1 1 "u" "E2U+sip" "!^.*$!sip:a@example.com!" . ;fails over
+n NAPTR 1 1 "" "x" "" www
+n NAPTR 1 1 "a" "x" "" .
+u URI 1 1 "ftp://a:b@WEB.example.com:21/" ;fails over
+u URI 1 1 "ftp://203.0.113.5/" ;old host
+u URI 1 1 "ftp://a.test/a@example.com"
+u URI 1 1 "ftp://a..b"`,
+
 		"no MX": "@ A 192.0.2.1 ;has no MX\nshop MX 1 a.test.",
 
 		"outside host": `www CNAME cdn.test. ;replaced
