@@ -100,12 +100,14 @@ func (n *Notifications) Run(ctx context.Context) error {
 func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var group errgroup.Group
+	o := &n.recorder.opts
+	ends := func(key string) bool { return mayEnd(key, o.Node, o.Cluster.Notes(cluster.TopicTold), n.nodes()) }
 	senders := []*notification.Sender{}
 	for _, target := range targets(ctx, c, n.version, n.recorder.opts.Logger) {
 		target.Pages = target.Pages && c.OwnZones != nil // otherwise any token may be the operator's own
 		incidents := func() []api.Incident { return n.incidents(target) }
 		sender := notification.NewSender(target, notification.Options{Node: n.recorder.opts.Node, Link: c.Link, Pace: n.pace, Incidents: incidents,
-			Find: n.recorder.FindIncident, Nodes: n.nodes, Sent: n.recorder.sentKeys, NoteSent: n.noteSent,
+			Find: n.recorder.FindIncident, Nodes: n.nodes, Sent: n.recorder.sentKeys, NoteSent: n.noteSent, MayEnd: ends,
 			ToDo: n.toDo, Names: n.recorder.namesNow, Claim: n.claim, Counts: &n.counts, Logger: n.recorder.opts.Logger})
 		senders = append(senders, sender)
 		group.Go(func() error { return sender.Run(ctx) })
@@ -363,6 +365,12 @@ func (r *Recorder) sentKeys(prefix string) (keys []string) {
 		}
 	}
 	return keys
+}
+
+// mayEnd leaves the end of a warning to its sender while that lives, because other nodes may not probe the address.
+func mayEnd(key, node string, sent []cluster.Note, alive []string) bool {
+	byOther := func(n cluster.Note) bool { return n.Key == key && n.Issuer != node && slices.Contains(alive, n.Issuer) }
+	return strings.Contains(key, " certificate-") && !slices.ContainsFunc(sent, byOther)
 }
 
 func (n *Notifications) noteSent(key string) error {

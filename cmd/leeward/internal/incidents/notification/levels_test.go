@@ -410,3 +410,41 @@ func TestWarning(t *testing.T) {
 		})
 	}
 }
+
+func TestWarningIsResolved(t *testing.T) {
+	service, err := messenger.Parse("pagerduty:///" + strings.Repeat("a", 32))
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		var w world
+		var mayEnd atomic.Bool
+		o, requests := w.options("ns1", "ns1"), make(accepting, 20)
+		o.Pace, o.MayEnd = DefaultPace(), func(string) bool { return mayEnd.Load() }
+		run(t, NewSender(PerRecipient(Target{ID: "t"}, service, requests)[0], o))
+
+		pager := &pagerDuty{open: map[any]bool{}}
+		for at, step := range []struct {
+			expires, mayEnd bool
+			minutes         time.Duration
+			open            int
+		}{
+			{true, true, 20, 1}, {false, true, 8, 1}, {true, true, 2, 1}, {false, true, 8, 1}, {false, true, 5, 0},
+			{true, true, 2, 1}, {false, false, 20, 1}, {false, true, 13, 0},
+		} {
+			mayEnd.Store(step.mayEnd)
+			if w.set(); step.expires {
+				w.set(Warning("certificate-1", "it expires", "renew it", time.Now()))
+			}
+			time.Sleep(step.minutes * time.Minute) // in virtual time
+			for len(requests) > 0 {
+				if _, err := pager.RoundTrip(<-requests); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if len(pager.open) != step.open {
+				t.Errorf("step %d: open alerts: %v", at, pager.open)
+			}
+		}
+	})
+}

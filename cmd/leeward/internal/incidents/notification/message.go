@@ -24,6 +24,7 @@ type Target struct {
 	Timeout time.Duration // time limit for Send
 	Level   string        // lowest level of an effect to send; "": all
 	Pages   bool          // it may wake somebody, so it gets no failures of customers
+	Alerts  bool          // it keeps a warning open until it gets an end
 }
 
 // PermanentError means that the target rejects a message. It is not sent again.
@@ -81,7 +82,7 @@ func newMessage(n notification, node, link string, now time.Time) Message {
 // warningEvent is the event of a message about a future failure, and the kind of its cause.
 const warningEvent = "warning"
 
-// Warning returns a warning in the form of an incident that never ends. It is due again when the cluster has forgotten
+// Warning returns a warning in the form of an open incident. It is due again when the cluster has forgotten
 // that it was sent.
 func Warning(id, text, do string, now time.Time) api.Incident {
 	now = now.UTC().Truncate(time.Second)

@@ -16,6 +16,7 @@ import (
 // PerRecipient returns a copy of target for each recipient of a service. If there are several, their names get numbers.
 func PerRecipient(target Target, service *messenger.Service, transport http.RoundTripper) (list []Target) {
 	target.Pages = target.Pages || slices.Contains([]string{"ntfy", "pushover", "pagerduty"}, service.Name())
+	target.Alerts = service.Name() == "pagerduty"
 	recipients := service.PerRecipient()
 	for n, recipient := range recipients {
 		t := target

@@ -38,7 +38,8 @@ type Options struct {
 	Counts    *Counts
 	Logger    *slog.Logger
 
-	Names func(api.Incident) *api.Effect // for Message.Names; may be nil
+	Names  func(api.Incident) *api.Effect // for Message.Names; may be nil
+	MayEnd func(key string) bool          // whether a sent key is a warning that this node may end
 }
 
 // Claim reserves a notification for this node for a while. ok is false if another node has reserved it. Release it after a failure, so
@@ -95,6 +96,7 @@ type Sender struct {
 	attempts map[string]*attempt    // by key; used by Run only
 	levels   levels                 // used by Run only
 	missed   missed                 // used by Run only
+	ends     map[string]time.Time   // of the warnings that are gone; used by Run only
 	unnoted  []string               // the last keys that the cluster refused to note; used by Run only
 	noRoute  bool                   // the last attempt got no connection; used by Run only
 	resume   time.Time              // nothing is sent before this time; used by Run only
@@ -223,9 +225,11 @@ func (s *Sender) attempt(key string, i api.Incident, now time.Time) *attempt {
 
 // incidents returns the incidents that may be announced, and the ended ones that the target knows as open under any ID.
 func (s *Sender) incidents(sent history) []api.Incident {
-	list := s.opts.Incidents()
+	list, before := s.opts.Incidents(), s.ends
+	s.ends = map[string]time.Time{}
 	for _, id := range slices.Sorted(maps.Keys(sent)) {
-		if _, open := sent.last(id); !open || slices.ContainsFunc(list, func(i api.Incident) bool { return i.ID == id }) {
+		last, open := sent.last(id)
+		if !open || slices.ContainsFunc(list, func(i api.Incident) bool { return i.ID == id }) {
 			continue
 		}
 		if i := s.opts.Find(id); i != nil && i.End != nil {
@@ -233,6 +237,9 @@ func (s *Sender) incidents(sent history) []api.Incident {
 				i.ID, i.Title = id, i.Title+" (merged into "+i.ID+")"
 			}
 			list = append(list, *i)
+		} else if s.target.Alerts && s.opts.MayEnd(s.target.ID+" "+last) {
+			s.ends[id] = cmp.Or(before[id], time.Now().Add(10*time.Minute)) // after a restart, probes must run first
+			list = append(list, api.Incident{ID: id, Title: id, Start: s.ends[id], End: new(s.ends[id])})
 		}
 	}
 	return list
