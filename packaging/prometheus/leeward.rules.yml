@@ -48,7 +48,9 @@ groups:
           summary: "{{ $labels.address }} fails the check {{ $labels.check }}"
           description: an address or host fails the check of a policy. Clients get others if any is healthy; `leeward status` has the cause
       - alert: LeewardNoHealthyAddress
-        expr: sum(increase(leeward_steered_answers_total{colo="", row!="1"}[5m])) > 0
+        expr: >-
+          sum(increase(leeward_steered_answers_total{colo="", row!="1"}[5m])
+          unless ignoring (colo, row) min_over_time(leeward_own_names_healthy[5m]) == 1) > 0
         labels: {severity: critical}
         annotations:
           summary: some name has no healthy address

@@ -193,3 +193,17 @@ tests:
             exp_annotations:
               summary: clients of a name with return=manual stay on the standby
               description: clients of a name with `return=manual` have failed over, and stay until you run `leeward return`
+  # A customer's name is dead all the time, and one of the operator at 10 m.
+  - interval: 1m
+    input_series:
+      - {series: 'leeward_steered_answers_total{row="3", instance="ns1"}', values: '0+10x20'}
+      - {series: 'leeward_own_names_healthy{instance="ns1"}', values: '1x9 0 1x9'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: LeewardNoHealthyAddress, exp_alerts: []}
+      - eval_time: 12m
+        alertname: LeewardNoHealthyAddress
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: some name has no healthy address
+              description: "some name outside all colos has no healthy address: its clients get drained or failed ones, the fallback, or none"

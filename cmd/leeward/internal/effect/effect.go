@@ -281,15 +281,26 @@ func (r *Report) Own() *Report {
 	})}
 }
 
-// CustomerServices says of each service whether only names of customers use it.
+// CustomerServices says of each service, and each probe of a host, whether only names of customers use it.
 func (r *Report) CustomerServices() map[steering.TargetID]bool {
 	theirs := map[steering.TargetID]bool{}
 	for at, g := range slices.Concat(r.groups, r.Own().groups) {
 		for _, s := range slices.Concat(g.A.Services(), g.AAAA.Services()) {
 			theirs[s.ID] = at < len(r.groups)
+			if view := r.facts.View; view.Hosts != nil && view.Hosts.ByService[s.ID] != nil {
+				for _, p := range view.Hosts.ByService[s.ID].Probed {
+					theirs[view.Network.ProbeOf(s, p.Addr).ID] = theirs[s.ID]
+				}
+			}
 		}
 	}
 	return theirs
+}
+
+// Healthy reports whether each steered name has a healthy target in each of its families.
+func (r *Report) Healthy() bool {
+	lacks := func(t target) bool { row, _ := t.reach.Row(r.facts.View.Verdicts); return row != steering.RowHealthy }
+	return !slices.ContainsFunc(r.groups, func(g group) bool { return slices.ContainsFunc(g.absent, lacks) })
 }
 
 // All returns the effect on all names.

@@ -343,3 +343,30 @@ func TestCustomerServices(t *testing.T) {
 		t.Errorf("only the shared service is the operator's: %v", got)
 	}
 }
+
+func TestProbesOfCustomersHosts(t *testing.T) {
+	f := factsOf(t, steered("www", "check=tcp://:443; hosts=a.test,b.test")+"www CNAME a.test.\n")
+	s, addr := Of(f).groups[0].A.Services()[0], netip.MustParseAddr("192.0.2.1")
+	host := &dnsserver.Host{Probed: []steering.Probed{{Addr: addr}}}
+	f.View.Hosts = &dnsserver.Hosts{ByService: map[steering.TargetID]*dnsserver.Host{s.ID: host}}
+	for _, want := range []bool{true, false} {
+		f.OfCustomer = func(zones.Name) bool { return want }
+		if got := Of(f).CustomerServices()[f.View.Network.ProbeOf(s, addr).ID]; got != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}
+
+func TestHealthy(t *testing.T) {
+	records := steered("www", "check=tcp://:443", "192.0.2.1", "192.0.2.2", "2001:db8::1")
+	for events, want := range map[string]bool{
+		"192.0.2.1=refused":                           true,
+		"192.0.2.1=refused 192.0.2.2=refused":         false,
+		"192.0.2.1=refused address:192.0.2.2=drained": false,
+		"2001:db8::1=refused":                         false,
+	} {
+		if got := Of(factsOf(t, records, strings.Fields(events)...)).Healthy(); got != want {
+			t.Errorf("%s: got %v", events, got)
+		}
+	}
+}

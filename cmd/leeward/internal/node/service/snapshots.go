@@ -43,6 +43,7 @@ func (s *Service) edits() rollout.Edits {
 // metricValues returns the values of metrics that come from several parts.
 func (s *Service) metricValues() metrics.State {
 	accepted, refused := s.settings.Result()
+	effects := s.control.Effects()
 	values := metrics.State{
 		ConfigAccepted: refused == nil,
 		ConfigOutdated: s.settings.Outdated(),
@@ -58,9 +59,10 @@ func (s *Service) metricValues() metrics.State {
 		Dnstap:         s.taps.Dnstap(),
 		Expiring:       s.health.Expiring(),
 		Unprobed:       s.zones.Current().RefusedAddresses(),
+		Levels:         map[string]int{},
+		OwnHealthy:     s.config().Incidents.OwnZones != nil && effects.Own().Healthy(),
 	}
-	values.Levels = map[string]int{}
-	for _, level := range s.control.Effects().Levels() {
+	for _, level := range effects.Levels() {
 		values.Levels[level]++
 	}
 	values.Outside, values.Questions = s.zones.Hosts.Counts()

@@ -114,6 +114,9 @@ func TestWorldCustomerPagesNobody(t *testing.T) {
 				if got := fmt.Sprint(w.nodes["h"].status().Findings); strings.Contains(got, "own_zones") != row.noted {
 					t.Errorf("status: %s", got)
 				}
+				if got := w.nodes["h"].service.metricValues().OwnHealthy; got != (n == 0 || n == 3) {
+					t.Errorf("own names are healthy: %v", got)
+				}
 
 				if !row.paged {
 					w.runUntil(65 * time.Second)

@@ -47,6 +47,7 @@ type State struct {
 	Unprobed       int               // addresses that the guard on probes refuses
 	ZoneLoad       time.Duration
 	Levels         map[string]int           // names by the level of their effect
+	OwnHealthy     bool                     // false without incidents.own_zones
 	Expiring       map[netip.Addr]time.Time // end of certificates with little life left
 	Outside        map[string]int           // outside names by state
 	Questions      map[hosts.Cause]uint64   // to resolvers

@@ -23,6 +23,7 @@ func (s *State) put(put put) {
 	put(probeStretch, max(s.Stretch, 1))
 	put(probeCrowded, float64(s.Crowded))
 	put(probeRefused, float64(s.Unprobed))
+	put(ownHealthy, oneIf(s.OwnHealthy))
 	for _, level := range api.EffectLevels() {
 		put(namesNow, float64(s.Levels[level]), level)
 	}

@@ -81,9 +81,11 @@ var (
 	beaconShare   = gauge("beacon_moved_ratio", "Share of these in networks that are moved, or would be in mode `on`.")
 	beaconBroken  = gauge("beacon_ping_broken",
 		"1: the ping URL of a healthy uplink fails for most clients everywhere.", "colo", "uplink")
-	votesNow     = gauge("votes", "Votes received. `up`, `lossy`, `down`; `stale`: too old to count.", "state")
-	membersNow   = gauge("cluster_members", "Members including this node. `alive`, `suspect`, `dead`, `left`.", "state")
-	viewAge      = gauge("view_age_seconds", "Time since verdicts were last computed, normally under 0.3 s.")
+	votesNow   = gauge("votes", "Votes received. `up`, `lossy`, `down`; `stale`: too old to count.", "state")
+	membersNow = gauge("cluster_members", "Members including this node. `alive`, `suspect`, `dead`, `left`.", "state")
+	viewAge    = gauge("view_age_seconds", "Time since verdicts were last computed, normally under 0.3 s.")
+	ownHealthy = gauge("own_names_healthy",
+		"1: `incidents.own_zones` is set, and each steered name that is not a customer's has a healthy address.")
 	namesNow     = gauge("names", "Names by what their clients feel. `ok`, `maintenance`, `at-risk`, `moved`, `down`.", "level")
 	overridesNow = gauge("overrides_active", "Drains in force.")
 	leftNow      = gauge("failovers_kept",
@@ -125,7 +127,7 @@ func allMetrics() []metric {
 		coloShed, serviceUp, outsideNow, resolverTotal, upstreamUp, probeStretch, probeCrowded, probeRefused,
 		votesNow, membersNow,
 		probeExpiring, viewAge, beaconCuts, beaconOvertakes, beaconReports, beaconSubnets, beaconShare, beaconBroken,
-		namesNow, overridesNow, leftNow, zoneSerial, zoneSuccess, zoneExpires, zonesBehind, zonesHeld, zoneLoad,
+		namesNow, ownHealthy, overridesNow, leftNow, zoneSerial, zoneSuccess, zoneExpires, zonesBehind, zonesHeld, zoneLoad,
 		geoSuccess, refusedTotal, droppedMessages, sheetAge, clockSkew, differing,
 		agreementTime, adminRefused, incidentsOpen, reportsRefused, adminExpires, incidentsTold, auditLost, dnstapMessages, dnstapDropped,
 		dnstapOpen, configSuccess, configOutdated, configLastGood, configTaken, buildInfo,
