@@ -81,11 +81,10 @@ var (
 	beaconShare   = gauge("beacon_moved_ratio", "Share of these in networks that are moved, or would be in mode `on`.")
 	beaconBroken  = gauge("beacon_ping_broken",
 		"1: the ping URL of a healthy uplink fails for most clients everywhere.", "colo", "uplink")
-	votesNow   = gauge("votes", "Votes received. `up`, `lossy`, `down`; `stale`: too old to count.", "state")
-	membersNow = gauge("cluster_members", "Members including this node. `alive`, `suspect`, `dead`, `left`.", "state")
-	viewAge    = gauge("view_age_seconds", "Time since verdicts were last computed, normally under 0.3 s.")
-	ownHealthy = gauge("own_names_healthy",
-		"1: `incidents.own_zones` is set, and each steered name that is not a customer's has a healthy address.")
+	votesNow     = gauge("votes", "Votes received. `up`, `lossy`, `down`; `stale`: too old to count.", "state")
+	membersNow   = gauge("cluster_members", "Members including this node. `alive`, `suspect`, `dead`, `left`.", "state")
+	viewAge      = gauge("view_age_seconds", "Time since verdicts were last computed, normally under 0.3 s.")
+	ownHealthy   = gauge("own_names_healthy", "1: `incidents.own_zones` is set, and all your own names have a healthy address.")
 	namesNow     = gauge("names", "Names by what their clients feel. `ok`, `maintenance`, `at-risk`, `moved`, `down`.", "level")
 	overridesNow = gauge("overrides_active", "Drains in force.")
 	leftNow      = gauge("failovers_kept",
