@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"leeward/internal/util"
 )
 
 // Finding is something that needs an operator.
@@ -76,20 +78,14 @@ func (f *Findings) DropAdvice() {
 }
 
 // Texts returns the texts in the order in which they were reported.
-func (f *Findings) Texts() (list []string) {
-	for _, found := range f.list {
-		list = append(list, found.Text)
-	}
-	return list
+func (f *Findings) Texts() []string {
+	return util.Map(f.list, func(f *Finding) string { return f.Text })
 }
 
 // ByLevel returns the findings by level. Within a level, they keep their order.
 func (f *Findings) ByLevel() []Finding {
 	levels := []string{LevelUsers, LevelCause, LevelWarning, LevelNote}
-	list := []Finding{}
-	for _, found := range f.list {
-		list = append(list, *found)
-	}
+	list := util.NotNil(util.Map(f.list, func(f *Finding) Finding { return *f }))
 	slices.SortStableFunc(list, func(a, b Finding) int {
 		return cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level))
 	})

@@ -35,10 +35,8 @@ func (k checker) steering() {
 // addWitnesses adds the witnesses to the network. It warns of upstreams without a witness, because a node that reaches only such an
 // upstream counts as cut off.
 func (k checker) addWitnesses() {
-	var witnesses []steering.Witness
-	for _, w := range k.c.Steering.Witnesses {
-		witnesses = append(witnesses, steering.NewWitness(w.Upstream, w.Address))
-	}
+	convert := func(w Witness) steering.Witness { return steering.NewWitness(w.Upstream, w.Address) }
+	witnesses := util.Map(k.c.Steering.Witnesses, convert)
 	for _, upstream := range k.c.Network.Upstreams() {
 		if !slices.ContainsFunc(witnesses, func(w steering.Witness) bool { return w.Upstream == upstream || w.Upstream == "" }) {
 			k.warnKey("steering.witnesses", "no witness is reached through %s: list one for each upstream", upstream)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"leeward/internal/util"
 )
 
 // valuePlace is where a value was set: a line of the file, a variable or a flag.
@@ -127,9 +129,6 @@ func (r *report) err() error {
 		}
 		return cmp.Compare(a.place.line, b.place.line)
 	})
-	var errs []error
-	for _, p := range r.problems {
-		errs = append(errs, errors.New(r.placeText(p.place)+p.text))
-	}
+	errs := util.Map(r.problems, func(p problem) error { return errors.New(r.placeText(p.place) + p.text) })
 	return errors.Join(errs...)
 }

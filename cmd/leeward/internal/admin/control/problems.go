@@ -390,10 +390,9 @@ func disagreements(f *api.Findings, members []cluster.Member) {
 
 // oldZones lists the zones that a member serves in an old version.
 func oldZones(m api.Member) string {
-	var words []string
-	for _, l := range m.Lags {
-		words = append(words, fmt.Sprintf("%s has serial %d, newest is %d", l.Zone, l.Serial, l.Newest))
-	}
+	words := util.Map(m.Lags, func(l api.Lag) string {
+		return fmt.Sprintf("%s has serial %d, newest is %d", l.Zone, l.Serial, l.Newest)
+	})
 	if more := m.ZonesBehind - len(m.Lags); more > 0 {
 		words = append(words, fmt.Sprintf("%d more", more))
 	}

@@ -119,11 +119,7 @@ func (z *Zones) reloadAll(r api.ReloadRequest) []api.ZoneResult {
 	z.Changed()
 
 	if pending := z.Pending(); r.Now && len(pending) > 0 {
-		var names []zones.Name
-		for _, p := range pending {
-			names = append(names, p.Newest.Origin())
-		}
-		z.Accept(names...)
+		z.Accept(util.Map(pending, func(p rollout.Pending) zones.Name { return p.Newest.Origin() })...)
 		z.Changed()
 	}
 

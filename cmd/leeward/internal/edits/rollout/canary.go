@@ -112,13 +112,9 @@ func (l Look) knows(at time.Time, reason string) bool {
 }
 
 // before returns the number of nodes that should withdraw edits before this one.
-func (l Look) before() (n time.Duration) {
-	for _, m := range l.Members {
-		if m.State == cluster.Alive && m.Name != l.Canary && m.Name < l.Node {
-			n++
-		}
-	}
-	return min(n, 5)
+func (l Look) before() time.Duration {
+	earlier := func(m cluster.Member) bool { return m.State == cluster.Alive && m.Name != l.Canary && m.Name < l.Node }
+	return time.Duration(min(util.Count(l.Members, earlier), 5))
 }
 
 // Answers counts the canary's answers to queries that the other nodes answer without an error.

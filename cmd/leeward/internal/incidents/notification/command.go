@@ -39,25 +39,19 @@ func (c Command) run(ctx context.Context, m Message) error {
 }
 
 // variables returns the environment variables of a message.
-func (m *Message) variables() (list []string) {
-	for _, v := range variables {
-		list = append(list, v.name+"="+strings.ReplaceAll(v.value(m), "\x00", ""))
-	}
-	return list
+func (m *Message) variables() []string {
+	return util.Map(variables, func(v variable) string { return v.name + "=" + strings.ReplaceAll(v.value(m), "\x00", "") })
 }
 
 // Variables returns the names of the environment variables.
-func Variables() (names []string) {
-	for _, v := range variables {
-		names = append(names, v.name)
-	}
-	return names
-}
+func Variables() []string { return util.Map(variables, func(v variable) string { return v.name }) }
 
-var variables = []struct {
+type variable struct {
 	name  string
 	value func(*Message) string
-}{
+}
+
+var variables = []variable{
 	{"LEEWARD_INCIDENT_ID", func(m *Message) string { return m.Incident.ID }},
 	{"LEEWARD_INCIDENT_STATE", (*Message).state},
 	{"LEEWARD_INCIDENT_TITLE", func(m *Message) string { return m.Incident.Title }},

@@ -40,11 +40,7 @@ func (s *State) put(put put) {
 		put(beaconReports, float64(c.N), c.Source, c.Result, c.Reason)
 	}
 	put(zoneLoad, s.ZoneLoad.Seconds())
-	held := 0
 	for _, z := range s.Zones {
-		if z.Held {
-			held++
-		}
 		if z.Origin != "" {
 			put(zoneSerial, float64(z.Serial), z.Origin)
 			put(zoneSuccess, oneIf(z.Error == ""), z.Origin)
@@ -53,7 +49,7 @@ func (s *State) put(put put) {
 			put(zoneExpires, time.Until(*z.Expires).Seconds(), z.Origin)
 		}
 	}
-	put(zonesHeld, float64(held))
+	put(zonesHeld, float64(util.Count(s.Zones, func(z api.Zone) bool { return z.Held })))
 	for _, f := range s.MapFiles {
 		put(geoSuccess, oneIf(f.Error == ""), f.Key)
 	}

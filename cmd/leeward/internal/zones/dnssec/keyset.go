@@ -8,6 +8,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/signing"
 )
@@ -81,10 +82,8 @@ func keysInService(zone *zones.Zone) []api.SigningKey {
 }
 
 // keySignerTags returns the tags of the keys that sign the DNSKEY RRset of a zone on this node, sorted.
-func keySignerTags(zone *zones.Zone) (tags []uint16) {
-	for _, signature := range offlineSignatures(zone) {
-		tags = append(tags, signature.KeyTag)
-	}
+func keySignerTags(zone *zones.Zone) []uint16 {
+	tags := util.Map(offlineSignatures(zone), func(s *dns.RRSIG) uint16 { return s.KeyTag })
 	if tags == nil {
 		for _, key := range zone.Signer().Keys().KeySigners() {
 			tags = append(tags, key.Tag())

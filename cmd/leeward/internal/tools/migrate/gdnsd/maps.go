@@ -2,6 +2,7 @@ package gdnsd
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -154,12 +155,8 @@ func (m *geoMap) hasOthers(first, general []string) bool {
 
 func (m *geoMap) someAside() bool {
 	general := m.commonDatacenters()
-	for _, first := range m.countries {
-		if m.hasOthers(first, general) {
-			return true
-		}
-	}
-	return false
+	differs := func(first []string) bool { return m.hasOthers(first, general) }
+	return slices.ContainsFunc(slices.Collect(maps.Values(m.countries)), differs)
 }
 
 // file returns the part of a map that goes into the nets file.

@@ -199,12 +199,8 @@ func (z *zone) at(name, rrtype string) []*recordSet {
 // answers reports whether the zone has the records of a name: the name exists, and is not at or below a delegation.
 func (z *zone) answers(name string) bool {
 	name = strings.ToLower(name)
-	for _, at := range dns.Split(name) {
-		if z.names[name[at:]]["NS"] != nil && !strings.EqualFold(name[at:], z.Origin) {
-			return false
-		}
-	}
-	return z.names[name] != nil
+	isCut := func(at int) bool { return z.names[name[at:]]["NS"] != nil && !strings.EqualFold(name[at:], z.Origin) }
+	return z.names[name] != nil && !slices.ContainsFunc(dns.Split(name), isCut)
 }
 
 // follow returns the record sets of a type at a name or, if the name is a simple alias within the zone, at its target.
