@@ -117,7 +117,7 @@ func privacyWarnings(b *backup.Backup, cfg *config.Config) (list []string) {
 			list = append(list, z.Zone+" is private, and is answered to nobody until zones.private has it")
 		}
 	}
-	return list
+	return slices.Compact(list)
 }
 
 // dropZonesWithoutFile deletes the restored versions of zones that had a file on the node of the backup, but have none

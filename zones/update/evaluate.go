@@ -62,8 +62,10 @@ type Server struct {
 	// Sources names the node whose file is in Files, or "". Only Supersede needs it.
 	Sources interface{ FileNode(zones.Name) string }
 
-	// Privacy has a rising number for each zone that is or was private, see State.MarksSince. It may be nil.
-	Privacy interface{ Marks() map[zones.Name]uint64 }
+	// Privacy has numbers to store for each zone that is or was private, see State.MarksSince. It may be nil.
+	Privacy interface {
+		Marks() map[zones.Name][]uint64
+	}
 }
 
 // Evaluate decides about a batch of requests, like the function of the same name.

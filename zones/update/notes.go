@@ -13,6 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/internal/rdata"
 )
@@ -280,28 +281,30 @@ func (d *decoder) notes() (notes []Note) {
 const marks = zones.Name(notesPrefix + "of the marks of private zones...\x00")
 
 // MarksSince returns the stored numbers of Server.Privacy, or none if they are the same as in an earlier state.
-func (s *State) MarksSince(before *State) map[zones.Name]uint64 {
-	all := map[zones.Name]uint64{}
+func (s *State) MarksSince(before *State) map[zones.Name][]uint64 {
+	all := map[zones.Name][]uint64{}
 	if c := s.zones.Get(marks); c != nil && !s.Shares(before, marks) {
 		for n := range c.names.all() {
 			for _, note := range notesIn(n.sets) {
-				all[note.Owner], _ = strconv.ParseUint(note.Texts[0], 10, 64) // addMarks has written it
+				all[note.Owner] = util.Map(note.Texts, func(t string) uint64 { n, _ := strconv.ParseUint(t, 10, 64); return n })
 			}
 		}
 	}
 	return all
 }
 
-// addMarks adds the marks that have risen to the entry, so that no node gets private records before their mark.
+// addMarks adds new marks to the entry, so that no node gets private records before their mark.
 func (b *batch) addMarks() {
 	if b.Privacy == nil || b.entry.Empty() {
 		return
 	}
 
 	stored := b.state.MarksSince(&State{})
-	for origin, mark := range b.Privacy.Marks() {
-		if mark > stored[origin] {
-			note := Note{Owner: origin, Type: 1, Kind: Spellings, Texts: []string{fmt.Sprint(mark)}}
+	for origin, list := range b.Privacy.Marks() {
+		list = util.Filter(list, func(mark uint64) bool { return mark > 0 && !slices.Contains(stored[origin], mark) })
+		if len(list) > 0 {
+			texts := util.Map(append(list, stored[origin]...), func(mark uint64) string { return fmt.Sprint(mark) })
+			note := Note{Owner: origin, Type: 1, Kind: Spellings, Texts: texts}
 			n := &node{name: notesName(marks, origin), sets: note.putInto(nil)}
 			b.entry.zones = append(b.entry.zones, zoneEntry{origin: marks, nodes: []*node{n}})
 		}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	mathrand "math/rand/v2"
 	"os"
 	"path/filepath"
 	"time"
@@ -138,11 +139,18 @@ func (d Directory) KeepBarred(list []Barred) error { return create(d, barredFile
 // Privacy says whether a zone is private.
 type Privacy struct {
 	Zone  string `json:"zone"`
-	Mark  uint64 `json:"mark"`            // how often it became private or public; odd: it is private
+	Mark  uint64 `json:"mark"`            // see NewMark; odd: the zone is private
 	Waits bool   `json:"waits,omitempty"` // it is new, and waits for the configuration
 }
 
-// Privacy returns the zones that are or were private. Of several entries for a zone, the highest mark counts.
+// NewMark returns the first mark of a new writer: a process or a restore. The high bits of a mark identify its writer,
+// and the low 20 bits count how often the zone became private or public.
+func NewMark() uint64 { return (1+mathrand.Uint64N(1<<32))<<20 | 1 }
+
+// SameWriter reports whether two marks have the same writer, so that only the higher one counts.
+func SameWriter(a, b uint64) bool { return a>>20 == b>>20 }
+
+// Privacy returns the marks of the zones that are or were private. A zone can have several.
 func (d Directory) Privacy() ([]Privacy, error) { return load[Privacy](d, privateFile) }
 
 // KeepPrivacy replaces the stored privacy of zones.

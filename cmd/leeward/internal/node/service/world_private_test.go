@@ -35,6 +35,9 @@ func TestPrivateZoneInWorlds(t *testing.T) {
 	const (
 		inFile = "list hi, apply hi, zone h, hidden hi, "
 		inLog  = "list hi, apply hi, create h, hidden hi, "
+
+		publish = "unlist hi, apply hi, public hi, "
+		alone   = "list h, start h, wait 30, kill h, unlist h, "
 	)
 	for name, steps := range map[string]string{
 		"no reload":     "list h, zone h, hidden hi, says new zones, unlist h, hidden hi, apply h, public hi",
@@ -52,6 +55,12 @@ func TestPrivateZoneInWorlds(t *testing.T) {
 		"only the log":  inLog + "kill hi, unlist hi, forget hi, start hi, hidden hi",
 		"restored":      inLog + "backup h, kill hi, unlist hi, erase hi, restore hi, start hi, hidden hi",
 		"older backup":  inLog + "backup h, unlist hi, apply hi, public hi, kill hi, restore hi, start hi, hidden hi",
+
+		// A publication cancels only the marks that it has seen.
+		"alone with an empty disk": inFile + publish + "kill hi, erase h, " + alone + "start ih, wait 9, hidden hi, " +
+			"list h, apply h, " + publish + "kill hi, start hi, public hi",
+		"alone before a publication": inFile + publish + "kill hi, " + alone +
+			"start i, list i, apply i, wait 3, unlist i, apply i, public i, start h, wait 9, hidden hi",
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, &story{setup: setup{servers: "a", nodes: "hi", policy: "all"}}, 1, func(w *world) {
@@ -117,7 +126,7 @@ func (p *publisher) do(kind, host string) bool {
 		p.must(os.Remove(filepath.Join(dir, "state", "private.json")))
 		time.Sleep(3 * time.Second)
 		saved, _ := state.Directory(filepath.Join(dir, "state")).Privacy()
-		return len(saved) == 1
+		return len(saved) == 2 // a mark of each node
 	case "convert":
 		chain, origin := p.nodes[host].service.zones, rules.Name(privateZone)
 		moved, err := chain.Convert(context.Background(), origin, api.ConvertRequest{To: "file"})

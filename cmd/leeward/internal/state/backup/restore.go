@@ -81,9 +81,10 @@ func (b *Backup) stage(d state.Directory, keys []dnssec.Rollover, node string) e
 // again, because the backup may have records that were removed before that.
 func (b *Backup) stagePrivacy(d state.Directory, staged string) error {
 	list, err := d.Privacy()
-	for i, z := range list {
-		if slices.ContainsFunc(b.Privacy, func(old state.Privacy) bool { return old.Zone == z.Zone && old.Mark%2 == 1 }) {
-			list[i].Mark |= 1
+	mark := state.NewMark()
+	for _, z := range b.Privacy {
+		if z.Mark%2 == 1 {
+			list = append(list, state.Privacy{Zone: z.Zone, Mark: mark})
 		}
 	}
 	return errors.Join(err, state.Directory(staged).KeepPrivacy(append(list, b.Privacy...)))

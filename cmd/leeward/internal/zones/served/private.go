@@ -40,20 +40,35 @@ const (
 	privateNoteAge  = 24 * time.Hour      // when they are renewed
 )
 
-// marks counts how often each zone became private or public, so an odd mark means private. Marks are kept in the state
-// directory, in notes and in the log. The highest one wins, whatever the clocks say.
-type marks map[zones.Name]uint64
+// marks has the highest mark of each writer for each zone, in falling order: see state.NewMark. A zone is private while
+// any is odd, so a publication cancels only the marks that it has seen, whatever the clocks say. Marks are kept in the
+// state directory, in notes and in the log.
+type marks map[zones.Name][]uint64
 
-func (m marks) private(origin zones.Name) bool { return m[origin]%2 == 1 }
+func (m marks) private(origin zones.Name) bool {
+	return slices.ContainsFunc(m[origin], func(mark uint64) bool { return mark%2 == 1 })
+}
 
-func (m marks) raise(origin zones.Name, mark uint64) { m[origin] = max(m[origin], mark) }
+// raise adds marks. 0 (no mark) and 1 (a claim) have no writer, and give way to any higher mark.
+func (m marks) raise(origin zones.Name, more ...uint64) {
+	list := slices.Concat(m[origin], more)
+	slices.SortFunc(list, func(a, b uint64) int { return cmp.Compare(b, a) })
+	m[origin] = slices.CompactFunc(list, func(a, b uint64) bool { return state.SameWriter(a, b) || min(a, b) <= 1 })
+}
+
+// hide adds the next odd mark of a writer, unless some writer has marked the zone as private.
+func (m marks) hide(origin zones.Name, first uint64) {
+	for mark := first; !m.private(origin) || m[origin][0] == 1; mark += 2 {
+		m.raise(origin, mark)
+	}
+}
 
 // learn takes the marks in notes.
 func (m marks) learn(notes []cluster.Note) {
 	for _, note := range notes {
 		if note.Topic == cluster.TopicPrivate || note.Topic == cluster.TopicPrivacy {
-			for origin, mark := range marksIn(note) {
-				m.raise(origin, mark)
+			for origin, list := range marksIn(note) {
+				m.raise(origin, list...)
 			}
 		}
 	}
@@ -63,6 +78,7 @@ func (m marks) learn(notes []cluster.Note) {
 type privacy struct {
 	zones   *dnsserver.Private // nil: none
 	marks   marks
+	writer  uint64                // the first mark of this process
 	waiting map[zones.Name]bool   // new zones that the configuration on disk may hide
 	entries map[zones.Name]string // zones that become public if this node, or one of 0.4, removes its entry; and that node
 	missing map[zones.Name]string // the zones that zones.private lacks, and a node that claims them, or ""
@@ -83,7 +99,7 @@ func loadPrivacy(o Options) *privacy {
 		o.Logger.Error("cannot load which zones are private: using the copies in notes and in the log", "error", err)
 	}
 
-	p := &privacy{marks: marks{}, waiting: map[zones.Name]bool{}, saved: saved}
+	p := &privacy{marks: marks{}, writer: state.NewMark(), waiting: map[zones.Name]bool{}, saved: saved}
 	for _, z := range saved {
 		if origin, err := zones.ParseName(z.Zone); err == nil {
 			if p.marks.raise(origin, z.Mark); z.Waits {
@@ -100,12 +116,12 @@ func loadPrivacy(o Options) *privacy {
 }
 
 // Marks returns the marks for the log.
-func (p *privacy) Marks() map[zones.Name]uint64 { return p.marks }
+func (p *privacy) Marks() map[zones.Name][]uint64 { return p.marks }
 
 // reviewPrivate applies the chart above. It reports whether the private zones have changed.
 func (c *Chain) reviewPrivate() (changed bool) {
 	before, records := c.privacy.Load(), c.Records.State()
-	p := &privacy{config: c.Settings().Config, listed: c.Follower.Private(), at: c.Cluster.Time()}
+	p := &privacy{config: c.Settings().Config, listed: c.Follower.Private(), at: c.Cluster.Time(), writer: before.writer}
 	p.notes = append(c.Cluster.Notes(cluster.TopicPrivate), c.Cluster.Notes(cluster.TopicPrivacy)...)
 	p.waiting, p.living = c.waitingZones(before), map[string]string{}
 	for _, m := range c.Cluster.Members() {
@@ -126,8 +142,8 @@ func (c *Chain) reviewPrivate() (changed bool) {
 
 	p.marks = maps.Clone(before.marks)
 	p.marks.learn(p.notes)
-	for origin, mark := range logged {
-		p.marks.raise(origin, mark)
+	for origin, list := range logged {
+		p.marks.raise(origin, list...)
 	}
 	c.applyEntries(p, before)
 	p.fault = c.storePrivacy(p, before)
@@ -140,7 +156,8 @@ func (c *Chain) reviewPrivate() (changed bool) {
 		c.present = map[zones.Name]dnsserver.Flat{} // an ALIAS would keep the addresses that it may no longer see
 	}
 	c.privacy.Store(p)
-	return p.zones != before.zones || !maps.Equal(p.marks, before.marks) || !maps.Equal(p.waiting, before.waiting)
+	return p.zones != before.zones || !maps.EqualFunc(p.marks, before.marks, slices.Equal) ||
+		!maps.Equal(p.waiting, before.waiting)
 }
 
 // applyEntries marks the zones with an entry as private, and those that have just lost it as public. If another node
@@ -150,13 +167,14 @@ func (c *Chain) applyEntries(p, before *privacy) {
 	p.entries = map[zones.Name]string{}
 	for origin, other := range p.claims {
 		if other != node && util.Predates(p.living[other], 5) {
-			p.marks[origin], p.entries[origin] = p.marks[origin]|1, other
+			p.marks.hide(origin, p.writer)
+			p.entries[origin] = other
 		}
 	}
 	onDisk, _ := c.entriesOnDisk()
 	for origin := range own {
 		// After a start without the entry, only the saved configuration has it, while the file waits.
-		if p.marks[origin] |= 1; onDisk[origin] != nil || before.entries[origin] == node {
+		if p.marks.hide(origin, p.writer); onDisk[origin] != nil || before.entries[origin] == node {
 			p.entries[origin] = node
 		}
 	}
@@ -165,7 +183,7 @@ func (c *Chain) applyEntries(p, before *privacy) {
 		_, listed := own[origin]
 		removed := !listed && p.entries[origin] == "" && (of == node || util.Predates(p.living[of], 5))
 		if removed && p.marks.private(origin) && !c.retired(origin) {
-			p.marks[origin]++
+			p.marks[origin] = util.Map(p.marks[origin], func(mark uint64) uint64 { return mark + mark%2 })
 			c.Logger.Warn("the zone is public as soon as no running node has it in zones.private", "zone", origin.Bare())
 		}
 	}
@@ -216,7 +234,7 @@ func (p *privacy) senders() map[zones.Name][]netip.Prefix {
 		hide(origin, "", false)
 	}
 	for origin, node := range p.listed {
-		hide(origin, node, p.living[node] != "" || p.marks[origin] == 0)
+		hide(origin, node, p.living[node] != "" || cmp.Or(p.marks[origin]...) == 0)
 	}
 	return from
 }
@@ -235,9 +253,11 @@ func (c *Chain) storePrivacy(p, before *privacy) (err error) {
 		p.marks.raise(origin, 0)
 	}
 	for _, origin := range slices.Sorted(maps.Keys(p.marks)) {
-		z := state.Privacy{Zone: origin.String(), Mark: p.marks[origin], Waits: p.waiting[origin]}
-		if p.saved = append(p.saved, z); z.Mark > 0 {
-			words = append(words, fmt.Sprint(z.Mark, ":", z.Zone))
+		for _, mark := range p.marks[origin] {
+			z := state.Privacy{Zone: origin.String(), Mark: mark, Waits: p.waiting[origin]}
+			if p.saved = append(p.saved, z); z.Mark > 0 {
+				words = append(words, fmt.Sprint(z.Mark, ":", z.Zone))
+			}
 		}
 	}
 	if before.fault != nil || !slices.Equal(p.saved, before.saved) {
@@ -327,7 +347,8 @@ func marksIn(note cluster.Note) marks {
 			number, name, _ = strings.Cut(name, ":")
 		}
 		if origin, err := zones.ParseName(name); err == nil {
-			m[origin], _ = strconv.ParseUint(number, 10, 63) // 0 is no mark
+			mark, _ := strconv.ParseUint(number, 10, 63) // 0 is no mark
+			m.raise(origin, mark)
 		}
 	}
 	return m
