@@ -63,6 +63,21 @@ func (k checker) cluster() {
 // NextKeyFile returns the file of the next gossip key, during a rotation.
 func NextKeyFile(file string) string { return file + ".next" }
 
+// HasKey reports whether a gossip key is the configured one, or the next one.
+func (c *Cluster) HasKey(key cluster.Fingerprint) bool {
+	return key != cluster.Fingerprint{} && (key == cluster.FingerprintOf(c.Key) || key == cluster.FingerprintOf(c.NextKey))
+}
+
+// LostKey reports whether the key files no longer have the gossip key in use. They may be readable only at the start.
+func (c *Cluster) LostKey(inUse cluster.Fingerprint) bool {
+	if c == nil || inUse == (cluster.Fingerprint{}) {
+		return false
+	}
+	next, _, _ := readKey(NextKeyFile(c.KeyFile)) // first, because the end of a rotation renames it
+	key, _, err := readKey(c.KeyFile)
+	return !errors.Is(err, fs.ErrPermission) && !(&Cluster{Key: key, NextKey: next}).HasKey(inUse)
+}
+
 // readKey reads a gossip key. If all users can read or write the file, it also returns the file's mode, otherwise 0.
 func readKey(file string) (key Secret, open os.FileMode, err error) {
 	text, open, err := readPrivate(file)

@@ -23,15 +23,15 @@ type Options struct {
 	InForce func() *Settings
 	Ready   func() bool            // queries are being answered
 	Writing func(file string) bool // a program is writing the file
+	LostKey func() bool            // the key files lack the gossip key in use
 	Orders  sync.Locker            // locked while an operator's order is carried out
 	Logger  *slog.Logger
 
 	// Supports returns why the other nodes cannot work with a new configuration yet. A start does not ask it.
 	Supports func(*config.Config) error
 
-	// Apply puts settings into force. It returns keys that need a restart, besides those that always do. If only the
-	// client map changes, Config is the same pointer as before, and Orders need not be locked.
-	Apply func(*Settings) (restart []string, err error)
+	// Apply puts settings into force. If only the client map changes, Config stays, and Orders need not be locked.
+	Apply func(*Settings) error
 
 	// Limit puts settings into force that differ only in their rights. It reads no files, which may be gone.
 	Limit func(*Settings) error
@@ -153,7 +153,7 @@ func (k *Keeper) judge(next *Settings) rollout.Fate {
 
 // apply puts a new configuration into force, and returns the result as text. The caller has taken both locks.
 func (k *Keeper) apply(next *Settings) (text string, err error) {
-	others, err := k.Apply(next)
+	err = k.Apply(next)
 	if k.InForce() == next {
 		k.appliedAt.Store(time.Now().Unix())
 	}
@@ -161,7 +161,11 @@ func (k *Keeper) apply(next *Settings) (text string, err error) {
 		return "", err
 	}
 
-	restart := strings.Join(append(needRestart(k.Config, next.Config), others...), ", ")
+	parts := needRestart(k.Config, next.Config)
+	if k.LostKey() {
+		parts = append(parts, "cluster.key_file (to change it without an interruption: leeward keys rotate)")
+	}
+	restart := strings.Join(parts, ", ")
 	k.Logger.Info("configuration applied", "network", next.Digest, "needs_restart", restart)
 	if restart != "" {
 		return "taken up, but for what needs a restart: " + restart, nil
@@ -265,4 +269,4 @@ func (k *Keeper) ReloadMap(asked bool) {
 }
 
 // applyMap puts settings into force that differ only in their client map, which cannot fail.
-func (k *Keeper) applyMap(next *Settings) { _, _ = k.Apply(next) }
+func (k *Keeper) applyMap(next *Settings) { _ = k.Apply(next) }

@@ -66,7 +66,7 @@ func (p *pending) words() string {
 // Outdated reports whether the files have a configuration that the node will not run until an operator acts.
 func (k *Keeper) Outdated() bool {
 	return k.Newest().Config.Source.Edited() != "" || k.Fate() == rollout.Withdrawn ||
-		len(needRestart(k.Config, k.InForce().Config)) > 0
+		len(needRestart(k.Config, k.InForce().Config)) > 0 || k.LostKey()
 }
 
 // FileProblems reports if the configuration file was refused, needs a reload or a restart, or cannot be saved. It shows
@@ -93,6 +93,10 @@ func (k *Keeper) FileProblems(f *api.Findings) {
 			Do("restart this node: systemctl restart leeward")
 	}
 
+	if k.LostKey() {
+		f.Warn("cluster.key_file no longer has the gossip key in use: a restart would cut this node off").
+			Do("restore the file and use leeward keys rotate, or restart all nodes with the new key")
+	}
 	if why, _ := k.unsavable.Load().(string); why != "" && k.FallBack {
 		f.Warn("cannot save all of the configuration for a start with --last-good: %s", strings.ReplaceAll(why, "\n", "; ")).
 			Do("make %s writable, with free space", k.state)

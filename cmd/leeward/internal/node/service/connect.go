@@ -95,6 +95,7 @@ func (s *Service) connectZones(sources *served.Sources) {
 		Ready:   s.Ready,
 		Writing: sources.Store.Writing,
 		Orders:  &s.orders,
+		LostKey: func() bool { return s.config().Cluster.LostKey(s.node.Keys().InUse) },
 		Apply:   s.apply,
 		Limit:   s.limit,
 		Logger:  s.log,

@@ -8,7 +8,6 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/admin"
-	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/edits/settings"
 	"leeward/cmd/leeward/internal/incidents"
 	"leeward/cmd/leeward/internal/node/listeners"
@@ -199,22 +198,22 @@ func (s *Service) reviewEdits(accepted bool) {
 	}
 }
 
-// apply gives new settings to all parts, for settings.Keeper. It returns keys that need a restart.
-func (s *Service) apply(next *settings.Settings) (restart []string, err error) {
+// apply gives new settings to all parts, for settings.Keeper.
+func (s *Service) apply(next *settings.Settings) error {
 	cfg, started := next.Config, s.opts.Config
 	if cfg == s.config() { // only the client map has changed
 		s.inLoop(s.running, func() { s.install(next) })
-		return nil, nil
+		return nil
 	}
 
 	access, err := admin.LoadAccess(cfg.Admin, started.Admin.Listen, s.log)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	access.Identity = cmp.Or(access.Identity, s.guard.Identity()) // an open address keeps its TLS until a restart
 	certificate, err := listeners.BeaconCertificate(cfg, s.log)
 	if err != nil {
-		return nil, err
+		return err
 	}
 
 	s.signing.PinPublished(s.running) // before the configuration can change keys that were published a moment ago
@@ -227,15 +226,17 @@ func (s *Service) apply(next *settings.Settings) (restart []string, err error) {
 	s.beacon.Configure(cfg, certificate)
 	s.level.Configure(cfg.Log.Level)
 
-	if restart, err = setKeys(s.node, cfg.Cluster); err != nil {
-		return nil, err
+	if c := cfg.Cluster; c != nil && c.HasKey(s.node.Keys().InUse) { // other keys would cut this node off
+		if err := s.node.SetKeys(c.Key, c.NextKey); err != nil {
+			return err
+		}
 	}
 	if started.Cluster != nil && len(started.Cluster.Voters) > 0 && cfg.Cluster != nil && len(cfg.Cluster.Voters) > 0 {
 		if err := s.dynamic.SetVoters(cfg.Cluster.Voters); err != nil {
-			return nil, fmt.Errorf("cluster.voters: %w", err)
+			return fmt.Errorf("cluster.voters: %w", err)
 		}
 	}
-	return restart, nil
+	return nil
 }
 
 // limit applies settings that only have fewer rights, for settings.Keeper.
@@ -265,22 +266,4 @@ func (s *Service) install(next *settings.Settings) {
 		s.startHealth(s.running)
 	}
 	s.renew()
-}
-
-// setKeys applies the gossip keys of a configuration. It refuses keys that do not include the key in use, because they
-// would cut this node off.
-//
-//	the node has   the key in use is                    then
-//	no key         any                                  nothing to do
-//	a key          the configured one, or the next one  the configured keys are used
-//	a key          neither                              the configured keys need a restart
-func setKeys(node *cluster.Node, c *config.Cluster) (restart []string, err error) {
-	inUse := node.Keys().InUse
-	switch {
-	case c == nil || inUse == (cluster.Fingerprint{}):
-		return nil, nil
-	case inUse == cluster.FingerprintOf(c.Key) || inUse == cluster.FingerprintOf(c.NextKey):
-		return nil, node.SetKeys(c.Key, c.NextKey)
-	}
-	return []string{"cluster.key_file (to change it without an interruption: leeward keys rotate)"}, nil
 }
