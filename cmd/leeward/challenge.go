@@ -32,7 +32,7 @@ certificate for a domain and its wildcard requires.`,
 }
 
 func challengeSetCommand() *cobra.Command {
-	var at server
+	at := server{warn: warnOfUnheard}
 	var request api.ChallengeRequest
 	var duration time.Duration
 	cmd := &cobra.Command{
@@ -60,16 +60,9 @@ The exit code is 1 if some nodes have not confirmed the token within three secon
 				return usageError{fmt.Errorf("--for %s is out of range (1s to %gh)", duration, challenge.MaxLife.Hours())}
 			}
 			request.For = duration.String()
-			client, err := at.find(cmd)
-			if err != nil {
-				return err
-			}
-			result, err := client.SetChallenge(request)
-			if err != nil {
-				return err
-			}
-			warnOfUnheard(cmd, client)
-			return showChallenge(cmd, result, at.json)
+			send := func(c *admin.Client) (api.ChallengeResult, error) { return c.SetChallenge(request) }
+			show := func(out io.Writer, r api.ChallengeResult) { printChallenge(out, cmd.ErrOrStderr(), r) }
+			return ask(cmd, &at, send, show, func(r api.ChallengeResult) bool { return len(r.Silent) > 0 })
 		},
 	}
 	at.flags(cmd)
@@ -78,26 +71,15 @@ The exit code is 1 if some nodes have not confirmed the token within three secon
 	return cmd
 }
 
-// showChallenge prints a new challenge. It returns errBad if some nodes have not confirmed the challenge.
-func showChallenge(cmd *cobra.Command, r api.ChallengeResult, asJSON bool) error {
-	if asJSON {
-		if err := printJSON(cmd.OutOrStdout(), r); err != nil {
-			return err
-		}
-	} else {
-		where := "here"
-		if r.Nodes > 1 {
-			where = fmt.Sprintf("on %d of %d nodes", r.Nodes-len(r.Silent), r.Nodes)
-		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%s TXT %q %s, until %s\n", r.Name, r.Token, where, r.Until.UTC().Format(time.RFC3339))
+func printChallenge(out, stderr io.Writer, r api.ChallengeResult) {
+	where := "here"
+	if r.Nodes > 1 {
+		where = fmt.Sprintf("on %d of %d nodes", r.Nodes-len(r.Silent), r.Nodes)
 	}
-	if len(r.Silent) == 0 {
-		return nil
+	fmt.Fprintf(out, "%s TXT %q %s, until %s\n", r.Name, r.Token, where, r.Until.UTC().Format(time.RFC3339))
+	if len(r.Silent) > 0 {
+		fmt.Fprintf(stderr, "not confirmed yet by: %s\n", strings.Join(r.Silent, ", "))
 	}
-	if !asJSON {
-		fmt.Fprintf(cmd.ErrOrStderr(), "not confirmed yet by: %s\n", strings.Join(r.Silent, ", "))
-	}
-	return errBad
 }
 
 func challengeListCommand() *cobra.Command {
@@ -133,7 +115,7 @@ func printChallenges(out io.Writer, list []api.Challenge) {
 }
 
 func challengeClearCommand() *cobra.Command {
-	var at server
+	at := server{warn: warnOfUnheard}
 	cmd := &cobra.Command{
 		Use:     "clear NAME [TOKEN]",
 		Short:   "Remove a challenge on all nodes; without TOKEN, all challenges of NAME",

@@ -249,7 +249,7 @@ func warnOfUnheard(cmd *cobra.Command, c *admin.Client) {
 }
 
 func returnCommand() *cobra.Command {
-	var at server
+	at := server{warn: warnOfUnheard}
 	cmd := &cobra.Command{
 		Use:        "return NAME",
 		Short:      "Send the clients of a name with return=manual back after a failover",
@@ -262,11 +262,7 @@ They return within the TTL. The command is refused while none of these is health
 		RunE: func(cmd *cobra.Command, args []string) error {
 			place := steering.PlaceOfName(args[0])
 			send := func(c *admin.Client) (map[string]string, error) {
-				if err := c.Undrain(place, userName(), ""); err != nil {
-					return nil, err
-				}
-				warnOfUnheard(cmd, c)
-				return map[string]string{"target": string(place), "action": "return"}, nil
+				return map[string]string{"target": string(place), "action": "return"}, c.Undrain(place, userName(), "")
 			}
 			return ask(cmd, &at, send, func(out io.Writer, _ map[string]string) {
 				fmt.Fprintf(out, "the clients of %s are sent back\n", args[0])

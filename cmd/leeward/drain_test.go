@@ -24,14 +24,21 @@ func TestParseStart(t *testing.T) {
 }
 
 func TestOrdersNameSilentNodes(t *testing.T) {
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
+		if r.Method == "DELETE" && strings.Contains(r.URL.Path, "challenges") {
+			io.WriteString(w, "[]")
+			return
+		}
 		io.WriteString(w, `{"members": [{"name": "ns1", "state": "alive"}, {"name": "ns2", "state": "left"},
 			{"name": "ns3", "state": "dead"}]}`)
 	}))
 	defer node.Close()
 
-	for _, order := range []string{"undrain colo:ams", "return db.example.com", "challenge set example.com token"} {
+	for _, order := range []string{
+		"undrain colo:ams", "return db.example.com", "challenge set example.com token",
+		"challenge clear example.com", "reload --everywhere example.com",
+	} {
 		var stderr strings.Builder
 		code := run(append(strings.Fields(order), "--admin", node.URL), io.Discard, &stderr)
 		if got := stderr.String(); code != 0 || !strings.HasPrefix(got, "warning: ns3 is not heard") {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -23,6 +24,7 @@ type server struct {
 	tokenFile           string
 	reach               admin.Reach
 	json                bool
+	warn                func(*cobra.Command, *admin.Client) // ask calls it after a success; may be nil
 }
 
 // tokenVariable is the environment variable with the token. There is no flag for it, because all users of the host can read command
@@ -105,7 +107,9 @@ func (f *server) choose(cmd *cobra.Command) (*admin.Client, error) {
 }
 
 // ask sends a request to the server that the options select, and prints the answer: as JSON, or with the function show.
-func ask[T any](cmd *cobra.Command, at *server, request func(*admin.Client) (T, error), show func(io.Writer, T)) error {
+// It returns errBad if one of the tests in bad is true for the answer.
+func ask[T any](cmd *cobra.Command, at *server, request func(*admin.Client) (T, error), show func(io.Writer, T),
+	bad ...func(T) bool) error {
 	client, err := at.find(cmd)
 	if err != nil {
 		return err
@@ -114,7 +118,11 @@ func ask[T any](cmd *cobra.Command, at *server, request func(*admin.Client) (T, 
 	if err != nil {
 		return err
 	}
-	return printResult(cmd.OutOrStdout(), at.json, answer, show, false)
+	if at.warn != nil {
+		at.warn(cmd, client)
+	}
+	failed := slices.ContainsFunc(bad, func(test func(T) bool) bool { return test(answer) })
+	return printResult(cmd.OutOrStdout(), at.json, answer, show, failed)
 }
 
 // byAddress returns a client of the server at an address, with token and certificates.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/zones"
 )
@@ -31,16 +32,13 @@ A zone whose file is gone is no longer served. If many are gone at once, they ar
   leeward reload --socket /run/leeward/leeward.sock --json`,
 		Args: argCount(0, anyNumber),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := at.find(cmd)
-			if err != nil {
-				return err
-			}
 			request.Zones = args
-			result, err := client.Reload(request)
-			if err != nil {
-				return err
+			if request.Everywhere {
+				at.warn = warnOfUnheard
 			}
-			return showReload(cmd, result, at.json)
+			send := func(c *admin.Client) (api.ReloadResult, error) { return c.Reload(request) }
+			show := func(out io.Writer, r api.ReloadResult) { printReload(out, cmd.ErrOrStderr(), r) }
+			return ask(cmd, &at, send, show, func(r api.ReloadResult) bool { return !r.OK() })
 		},
 	}
 	at.flags(cmd)
@@ -49,12 +47,6 @@ A zone whose file is gone is no longer served. If many are gone at once, they ar
 	cmd.Flags().BoolVar(&request.Everywhere, "everywhere", false, "serve the edits of the named zones on all nodes at once")
 	cmd.Flags().BoolVar(&request.Force, "force", false, "drop all zones whose files are gone, even if there are many")
 	return cmd
-}
-
-// showReload prints the result of a reload. It returns errBad if something was not loaded.
-func showReload(cmd *cobra.Command, r api.ReloadResult, asJSON bool) error {
-	show := func(out io.Writer, r api.ReloadResult) { printReload(out, cmd.ErrOrStderr(), r) }
-	return printResult(cmd.OutOrStdout(), asJSON, r, show, !r.OK())
 }
 
 // configWords has plainer words for texts of the API. The API keeps its texts, because programs may depend on them.

@@ -198,7 +198,8 @@ func printRestored(out io.Writer, s backupSummary, r backup.Restored, cfg *confi
 	if s.Tokens > r.Revoked {
 		fmt.Fprintln(out, "warning: a token that was revoked after the backup is valid again, unless a voting node "+
 			"has seen that with release 0.4 or later, and has kept its disk; "+
-			"a narrowed token needs 0.5 for that; after the start, check: leeward tokens list")
+			"a narrowed token needs 0.5 for that, and lacks the zones that have replaced its wildcard; "+
+			"after the start, check: leeward tokens list")
 	}
 	if r.Earlier != "" {
 		fmt.Fprintln(out, "the earlier state is in", r.Earlier)

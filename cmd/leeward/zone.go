@@ -43,15 +43,8 @@ The exit code is 0 if nothing would change, otherwise 1.`,
 		Example: `  leeward zone diff example.com`,
 		Args:    argCount(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := at.find(cmd)
-			if err != nil {
-				return err
-			}
-			d, err := client.ZoneDiff(args[0])
-			if err != nil {
-				return err
-			}
-			return printResult(cmd.OutOrStdout(), at.json, d, printDiff, !d.Same())
+			send := func(c *admin.Client) (api.ZoneDiff, error) { return c.ZoneDiff(args[0]) }
+			return ask(cmd, &at, send, printDiff, func(d api.ZoneDiff) bool { return !d.Same() })
 		},
 	}
 	at.flags(cmd)

@@ -40,7 +40,7 @@ func printDeleted(out io.Writer, list []api.DeletedZone) {
 }
 
 func zoneRestoreCommand() *cobra.Command {
-	var at server
+	at := server{warn: warnOfUnanswered}
 	cmd := &cobra.Command{
 		Use:     "restore NAME",
 		Short:   "Bring back a zone that was deleted through the API in the last week",
@@ -49,7 +49,7 @@ func zoneRestoreCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			send := func(c *admin.Client) (api.RestoredZone, error) { return c.RestoreZone(args[0]) }
 			return ask(cmd, &at, send, func(out io.Writer, z api.RestoredZone) {
-				fmt.Fprintf(out, "%s: restored, serving serial %d, %d records\n", z.Zone, z.Serial, z.Records)
+				fmt.Fprintf(out, "%s: restored, serial %d, %d records\n", z.Zone, z.Serial, z.Records)
 			})
 		},
 	}

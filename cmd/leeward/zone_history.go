@@ -72,15 +72,8 @@ The exit code is 1 if nothing was changed: later changes are in the way, the che
 		Example: `  leeward zone undo example.com 12`,
 		Args:    argCount(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := at.find(cmd)
-			if err != nil {
-				return err
-			}
-			u, err := client.UndoChange(args[0], args[1], request)
-			if err != nil {
-				return err
-			}
-			return printResult(cmd.OutOrStdout(), at.json, u, printUndo, !u.Done)
+			send := func(c *admin.Client) (api.Undo, error) { return c.UndoChange(args[0], args[1], request) }
+			return ask(cmd, &at, send, printUndo, func(u api.Undo) bool { return !u.Done })
 		},
 	}
 	at.flags(cmd)

@@ -51,7 +51,7 @@ func printZoneList(out io.Writer, list []api.Zone) {
 }
 
 func zoneCreateCommand() *cobra.Command {
-	var at server
+	at := server{warn: warnOfUnanswered}
 	var servers []string
 	cmd := &cobra.Command{
 		Use:   "create NAME",
@@ -66,11 +66,21 @@ console, or through the API.`,
 			}
 			send := func(c *admin.Client) (api.CreatedZone, error) { return c.CreateZone(args[0], servers) }
 			return ask(cmd, &at, send, func(out io.Writer, z api.CreatedZone) {
-				fmt.Fprintf(out, "%s: created, serving serial %d\n", z.Name, z.Serial)
+				fmt.Fprintf(out, "%s: created, serial %d\n", z.Name, z.Serial)
 			})
 		},
 	}
 	at.flags(cmd)
 	cmd.Flags().StringSliceVar(&servers, "ns", nil, "`NAMES` of its name servers (required)")
 	return cmd
+}
+
+// warnOfUnanswered repeats the warnings of status about zones that nobody gets, if the token may see them.
+func warnOfUnanswered(cmd *cobra.Command, c *admin.Client) {
+	status, _ := c.Status()
+	for _, f := range status.Findings {
+		if strings.Contains(f.Text, " to nobody") {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s\n  do: %s\n", f.Text, f.Do)
+		}
+	}
 }
