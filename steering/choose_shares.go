@@ -15,7 +15,7 @@ type partialDrain struct {
 	moved uint8 // number of slices
 	count *shareCount
 
-	alone *Verdicts // as if only this place were drained; it lacks the services of other places
+	alone *Verdicts // as if only this place were drained; it lacks other services; nil beyond maxMeasured
 	with  *Verdicts // as if all places with at least this share were drained; only the last drain of a share has it
 }
 
@@ -56,8 +56,10 @@ func (v *Verdicts) withPartial(list []partialDrain) *Verdicts {
 	with, places := v, []Place{}
 	for i := range list {
 		d := &list[i]
-		own := util.Map(v.ServicesAt(d.place), func(s *Service) Service { return *s })
-		d.alone = v.SupposeAmong(own, nil, func(Service) bool { return false }).SupposeDrained(d.place).Bare()
+		if d.alone = nil; i < maxMeasured {
+			own := util.Map(v.ServicesAt(d.place), func(s *Service) Service { return *s })
+			d.alone = v.SupposeAmong(own, nil, func(Service) bool { return false }).SupposeDrained(d.place).Bare()
+		}
 		places = append(places, d.place)
 		if d.with = nil; i == len(list)-1 || list[i+1].moved != d.moved {
 			d.with = with.withDrains(places).Bare()
@@ -105,9 +107,7 @@ func (v *Verdicts) WithPartialOf(later *Verdicts) *Verdicts {
 }
 
 // SupposeDrained returns the verdicts as they would be if a place of any kind were drained for all clients.
-func (v *Verdicts) SupposeDrained(p Place) *Verdicts {
-	return v.withDrains([]Place{p})
-}
+func (v *Verdicts) SupposeDrained(p Place) *Verdicts { return v.withDrains([]Place{p}) }
 
 func (v *Verdicts) withDrains(places []Place) *Verdicts {
 	w := *v
@@ -206,12 +206,7 @@ func (r *Reach) chooseWithShares(client Client, v *Verdicts, preempt bool) Choic
 
 // isDrainedIn reports whether some run is drained in w, but not in v. r may be nil.
 func (r *Reach) isDrainedIn(w, v *Verdicts) bool {
-	for i := 0; r != nil && i < len(r.runs); i++ {
-		if r.differs(&r.runs[i], w, v) {
-			return true
-		}
-	}
-	return false
+	return r != nil && slices.ContainsFunc(r.runs, func(run Run) bool { return r.differs(&run, w, v) })
 }
 
 // givesDrained reports whether a choice gives a run that is drained in w, but not in v.

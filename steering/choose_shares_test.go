@@ -93,6 +93,16 @@ func TestManyPartialDrains(t *testing.T) {
 	}
 }
 
+func TestUnmeasuredDrainsGetNoVerdicts(t *testing.T) {
+	n := newSteeredName(t, "policy=all", "10.0.0.1 10.0.0.2")
+	v := n.verdicts("").SupposeShare(slices.Repeat([]Place{"address:10.0.0.1"}, 2*maxMeasured), 10)
+	for i, d := range v.SupposeShare([]Place{"address:10.0.0.2"}, 50).partial {
+		if (d.alone != nil) != (i < maxMeasured) {
+			t.Fatalf("drain %d has its own verdicts: %t", i, d.alone != nil)
+		}
+	}
+}
+
 func TestOverrideByDegrees(t *testing.T) {
 	start := time.Date(2026, 1, 2, 2, 0, 0, 0, time.UTC)
 	const over = 20 * time.Minute

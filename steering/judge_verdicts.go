@@ -564,9 +564,11 @@ func (v *Verdicts) changeServices(places []Place, change func(*ServiceVerdict)) 
 		}
 	}
 
-	v.Services = append(v.Services, added...)
-	slices.SortFunc(v.Services, func(a, b ServiceVerdict) int { return cmp.Compare(a.ID, b.ID) })
-	v.Services = slices.CompactFunc(v.Services, func(a, b ServiceVerdict) bool { return a.ID == b.ID })
+	if added != nil {
+		v.Services = append(v.Services, added...)
+		slices.SortFunc(v.Services, func(a, b ServiceVerdict) int { return cmp.Compare(a.ID, b.ID) })
+		v.Services = slices.CompactFunc(v.Services, func(a, b ServiceVerdict) bool { return a.ID == b.ID })
+	}
 }
 
 // SupposeAmong is like Suppose, for uplinks and services that are down. The result holds only for RRsets whose services
