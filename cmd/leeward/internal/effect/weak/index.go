@@ -17,7 +17,7 @@ type index struct {
 	Facts
 	groups    []dnsserver.NameGroup // those that are not down now
 	downNow   int                   // number of names in the other groups
-	plain     []bool                // see isPlain
+	plain     [][]steering.Run      // see plainRuns
 	byAddress map[netip.Addr][]int
 	byHost    map[string][]int
 	bySource  map[string][]int
@@ -177,7 +177,7 @@ func (x *index) nameServer(name zones.Name) nameServer {
 func (x *index) addGroup(g dnsserver.NameGroup) {
 	at := len(x.groups)
 	x.groups, x.byZone[g.Origin] = append(x.groups, g), append(x.byZone[g.Origin], at)
-	x.plain = append(x.plain, isPlain(reaches(g)[0]))
+	x.plain = append(x.plain, x.plainRuns(reaches(g)[0]))
 
 	for _, reach := range reaches(g) {
 		for _, run := range reach.Runs() {
@@ -208,13 +208,19 @@ func (x *index) addGroup(g dnsserver.NameGroup) {
 	}
 }
 
-// isPlain reports whether each failure in an RRset is noticed, and all clients may get any healthy address.
-func isPlain(r *steering.Reach) bool {
-	_, _, hides := r.Needs()
-	if p := r.Policy(); hides || r.HasHosts() || p != nil && p.Manual {
-		return false
+// plainRuns returns runs that any client may get while they are healthy. With only= or pins, it takes those that a
+// client without privileges gets now.
+func (x *index) plainRuns(r *steering.Reach) []steering.Run {
+	if p := r.Policy(); r.HasHosts() || p != nil && p.Manual {
+		return nil
 	}
-	return !slices.ContainsFunc(r.Services(), func(s steering.Service) bool { return s.Check == "" })
+	if _, _, hides := r.Needs(); !hides && r.ClientTraits()&^steering.TraitLocation == 0 {
+		return r.Runs()
+	}
+
+	anyone := steering.Client{Region: steering.NewRegion(x.View.Network.Nearest(steering.Location{}))}
+	choice := r.WithoutSpare().Choose(anyone, x.View.Verdicts, x.View.Preempt)
+	return util.Filter(r.Runs(), func(run steering.Run) bool { return choice.Gives(&run, x.View.Verdicts) })
 }
 
 // addressesOf returns the addresses that clients get for a service.

@@ -178,7 +178,7 @@ func (t *trial) plainlySurvives(at int) bool {
 	}
 
 	together := least == 1 || reach.ByAddress() && reach.AtOnePlace(t.View.Verdicts)
-	return t.plain[at] && slices.ContainsFunc(reach.Runs(), func(run steering.Run) bool {
+	return !t.losesUnchecked(reach) && slices.ContainsFunc(t.plain[at], func(run steering.Run) bool {
 		if t.View.Verdicts.On(reach, run).State > steering.Up || t.loses(reach, run) {
 			return false
 		}
@@ -257,13 +257,16 @@ func isDown(v *dnsserver.View, g dnsserver.NameGroup) bool {
 
 // loses reports whether a run is in the failure.
 func (t *trial) loses(reach *steering.Reach, run steering.Run) bool {
-	failed := func(s steering.Service) bool { return s.ID == run.Service() && t.fails(s) }
-	return slices.Contains(t.uplinks, run.Uplink) || slices.ContainsFunc(reach.Services(), failed)
+	return slices.Contains(t.uplinks, run.Uplink) || run.Service() != 0 && t.fails(reach.Services()[run.From])
+}
+
+func (t *trial) losesUnchecked(reach *steering.Reach) bool {
+	return slices.ContainsFunc(reach.Services(), func(s steering.Service) bool { return s.Check == "" && t.fails(s) })
 }
 
 // stillGiven reports whether answers would have failed addresses that nobody checks, and whether they have others.
 func (t *trial) stillGiven(reach *steering.Reach, then *dnsserver.View) (lost, kept bool) {
-	if !slices.ContainsFunc(reach.Services(), func(s steering.Service) bool { return s.Check == "" && t.fails(s) }) {
+	if !t.losesUnchecked(reach) {
 		return false, true
 	}
 

@@ -219,7 +219,11 @@ func TestFind(t *testing.T) {
 func TestPlainlySurvives(t *testing.T) {
 	random, taken := rand.New(rand.NewPCG(1, 1)), map[bool]int{}
 	for _, addrs := range [][]string{{a, b, c}, {"10.1.0.80", "10.2.0.80", "10.3.0.80"}, {a, "10.1.0.80", "10.1.0.81"}} {
+		only, pin := "only="+addrs[1]+"@10.0.0.0/8; ", "; country=DE:"+addrs[2]
 		for _, policy := range []string{
+			only + "policy=all", only + "policy=all; min=2", only + "empty=closed", only + "fallback=" + a,
+			only + "unchecked=" + addrs[0], "min=2; unchecked=" + addrs[1], "policy=spread" + pin,
+			"policy=failover; order=" + addrs[0] + "," + addrs[1] + pin,
 			"", "min=2", "min=2; empty=closed", "fallback=" + a, "unchecked=" + addrs[0], "count=2",
 			"only=" + addrs[1] + "@10.0.0.0/8", "policy=failover; return=manual; order=" + strings.Join(addrs, ","),
 			fmt.Sprintf("policy=weighted; weight=%s:1,%s:1,%s:0", addrs[0], addrs[1], addrs[2]),
@@ -235,6 +239,13 @@ func TestPlainlySurvives(t *testing.T) {
 				x := newIndex(s.facts(t))
 				for _, f := range x.failures() {
 					try := &trial{index: x, failure: f}
+					for _, g := range x.groups {
+						for _, run := range g.A.Runs() {
+							if run.Service() != g.A.Services()[run.From].ID {
+								t.Fatalf("%s: the services are not in the order of the runs", policy)
+							}
+						}
+					}
 					for _, at := range util.Filter(x.touchedBy(f), try.plainlySurvives) {
 						taken[s.unprobed]++
 						if h := try.harmTo(x.groups[at], try.suppose([]int{at})); h != harmless {
@@ -323,11 +334,12 @@ func TestFindEndsWithItsContext(t *testing.T) {
 }
 
 // Without the shortcut, the cost grows with the cube of the size of a pool.
-func TestPoolWithMinimumTakesTheShortcut(t *testing.T) {
-	x := newIndex(setup{zones: []string{www(check+"policy=all; min=2", a, b, c)}}.facts(t))
-	for _, f := range x.failures() {
-		if try := (&trial{index: x, failure: f}); len(f.addrs) == 1 && !try.plainlySurvives(0) {
-			t.Errorf("%s %s is tried in full", f.kind, f.name)
+func TestPoolsTakeTheShortcut(t *testing.T) {
+	for policy, want := range map[string]int{"min=2": 0, "only=" + a + "@10.0.0.0/8": 0, "unchecked=" + a: 1} {
+		x := newIndex(setup{zones: []string{www(check+"policy=all; "+policy, a, b, c)}}.facts(t))
+		inFull := func(f *failure) bool { return len(f.addrs) == 1 && !(&trial{index: x, failure: f}).plainlySurvives(0) }
+		if got := util.Count(x.failures(), inFull); got != want {
+			t.Errorf("%s: %d failures are tried in full, want %d", policy, got, want)
 		}
 	}
 }
