@@ -114,26 +114,21 @@ func (x *index) addServers(addrs ...netip.Addr) {
 }
 
 func (x *index) addDelegations() {
-	known := map[string]*delegation{}
+	known := map[[mostNameServers]zones.Name]*delegation{}
 	for _, zone := range x.View.Zones.All() {
 		set := zone.SetAt(zone.Origin().Lower(), dns.TypeNS)
 		if set == nil {
 			continue
 		}
 
-		var names []zones.Name
-		for rdata := range set.All() {
-			names = append(names, zones.Name(rdata).Lower())
-		}
+		names := util.Map(slices.Collect(set.All()), func(rdata []byte) zones.Name { return zones.Name(rdata).Lower() })
 		if len(names) > mostNameServers {
 			continue
 		}
 		slices.Sort(names)
 
-		key := ""
-		for _, name := range names {
-			key += string(name)
-		}
+		var key [mostNameServers]zones.Name
+		copy(key[:], names)
 		if known[key] == nil {
 			known[key] = x.addDelegation(names)
 		}
@@ -142,13 +137,11 @@ func (x *index) addDelegations() {
 }
 
 func (x *index) addDelegation(names []zones.Name) *delegation {
-	d := &delegation{}
-	for _, name := range names {
-		s := x.nameServer(name)
+	d := &delegation{servers: util.Map(names, x.nameServer)}
+	for _, s := range d.servers {
 		for _, addr := range s.addrs {
 			x.delegationsAt[addr] = append(x.delegationsAt[addr], d)
 		}
-		d.servers = append(d.servers, s)
 	}
 
 	x.delegations = append(x.delegations, d)

@@ -189,10 +189,7 @@ func (t *trial) plainlySurvives(at int) bool {
 
 // suppose returns the view after the failure. It holds only for some groups.
 func (t *trial) suppose(positions []int) *dnsserver.View {
-	var among []steering.Service
-	for _, at := range positions {
-		among = append(among, services(t.groups[at])...)
-	}
+	among := slices.Concat(util.Map(positions, func(at int) []steering.Service { return services(t.groups[at]) })...)
 
 	then := *t.View
 	then.Verdicts = then.Verdicts.SupposeAmong(among, t.uplinks, func(s steering.Service) bool {
