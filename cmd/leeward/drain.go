@@ -142,7 +142,7 @@ func needDegrees(c *admin.Client, byDegrees bool) error {
 		return nil
 	}
 
-	s, err := c.Status()
+	s, err := c.BriefStatus()
 	if err == nil && util.Predates(s.Version, 4) {
 		return fmt.Errorf("the node (%s) does not know --share, --at and --over: upgrade it first", s.Version)
 	}
@@ -232,7 +232,7 @@ func undrainCommand() *cobra.Command {
 
 // hasPlan reports whether a drain of a place is planned. It ignores errors, because they must not prevent an undrain.
 func hasPlan(c *admin.Client, place steering.Place) bool {
-	status, _ := c.Status()
+	status, _ := c.BriefStatus()
 	return slices.ContainsFunc(status.Overrides, func(o api.Override) bool {
 		return o.Target == string(place) && o.Action == api.Planned
 	})
@@ -240,7 +240,7 @@ func hasPlan(c *admin.Client, place steering.Place) bool {
 
 // warnOfUnheard names the nodes that an order cannot reach. It ignores errors: a token may not see the nodes.
 func warnOfUnheard(cmd *cobra.Command, c *admin.Client) {
-	status, _ := c.Status()
+	status, _ := c.BriefStatus()
 	for _, m := range status.Members {
 		if m.State == "dead" || m.State == "suspect" {
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s is not heard: if it runs, it answers as before\n", m.Name)

@@ -5999,6 +5999,12 @@ paths:
   /v1/status:
     get:
       operationId: get_v1_status
+      parameters:
+        - description: 'true: faster, but only version, members and overrides are valid'
+          in: query
+          name: brief
+          schema:
+            type: string
       responses:
         "200":
           content:

@@ -20,7 +20,13 @@ func answerRoutes(node Node) []Route {
 	client := Param{Name: "client", Words: "address of a resolver, or a client subnet; default 127.0.0.1"}
 	return []Route{
 		{Method: "GET", Pattern: "/v1/status", Role: RoleRead, Scoped: true, Summary: "Everything the node knows: findings, verdicts, members, zones", Reply: api.Status{},
-			Handle: replyWith(func(_ *http.Request, who Caller) (any, error) { return who.reporter(node).Status(), nil })},
+			Query: []Param{{Name: "brief", Words: "true: faster, but only version, members and overrides are valid"}},
+			Handle: replyWith(func(r *http.Request, who Caller) (any, error) {
+				if r.URL.Query().Get("brief") == "true" && who.Role != RoleEdit {
+					return node.BriefStatus(), nil
+				}
+				return who.reporter(node).Status(), nil
+			})},
 		{Method: "GET", Pattern: "/v1/explain", Role: RoleRead, Scoped: true, Summary: "Why a client gets its answer, step by step",
 			Query:  []Param{{Name: "name", Words: "domain name", Required: true}, {Name: "type", Words: "record type; default A"}, client},
 			Reply:  dnsserver.Explanation{},
@@ -147,6 +153,14 @@ func flows(r *http.Request, node FlowSource) (any, error) {
 
 // Status returns the status.
 func (c *Client) Status() (s api.Status, err error) { return s, c.Do("GET", "/v1/status", nil, &s) }
+
+// BriefStatus returns at least the version, the members and the overrides. Releases up to 0.4 refuse the parameter.
+func (c *Client) BriefStatus() (s api.Status, err error) {
+	if err = c.Do("GET", "/v1/status?brief=true", nil, &s); err != nil && !isNoServer(err) {
+		return c.Status()
+	}
+	return s, err
+}
 
 // Explain returns why a client gets its answer.
 func (c *Client) Explain(name, qtype, client string) (*dnsserver.Explanation, error) {

@@ -20,6 +20,7 @@ import (
 type Node interface {
 	Readiness() api.Readiness
 	Reporter
+	BriefStatus() api.Status
 	Customer(sees func(origin zones.Name) bool) Reporter
 	WhatIf(what dnsserver.Supposition, client netip.Prefix) (*dnsserver.Forecast, error)
 	WeakPoints(context.Context) (api.WeakPoints, error)

@@ -8,15 +8,17 @@ import (
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
 // Status returns the state of this node, and the state of the cluster as this node sees it.
 func (c *Control) Status() api.Status {
 	now, current, node, effects := c.Cluster.Time(), c.Current(), c.Config.Node, c.Effects()
+	brief := c.BriefStatus()
 	st := api.Status{Node: node.Name, Colo: node.Colo, Version: c.Version, Started: c.Started, Time: now.UTC().Truncate(time.Millisecond), Readiness: c.Readiness(),
-		Colos: []api.Colo{}, Upstreams: []api.Upstream{}, Services: []api.Service{}, Members: []api.Member{}, Zones: c.Zones.List(),
-		Overrides: []api.Override{}, Challenges: c.Challenges(), Geo: current.MapFiles(), Problems: []string{},
+		Colos: []api.Colo{}, Upstreams: []api.Upstream{}, Services: []api.Service{}, Members: append([]api.Member{}, brief.Members...), Zones: c.Zones.List(),
+		Overrides: append([]api.Override{}, brief.Overrides...), Challenges: c.Challenges(), Geo: current.MapFiles(), Problems: []string{},
 		Agreement: c.Incidents.LastAgreement(), Incidents: c.Incidents.Open(effects), Dynamic: c.Dynamic()}
 	if view := c.Server.View(); view != nil && view.Network != nil {
 		st.NetworkDigest, st.VerdictDigest = digest(current.Digest), view.Verdicts.Digest().String()
@@ -29,25 +31,22 @@ func (c *Control) Status() api.Status {
 	st.Outside = c.Hosts.Status()
 	st.Hosters = hosters(c.Server.View())
 	st.Left = c.left(c.Server.View())
-	for _, m := range c.Cluster.Members() {
-		st.Members = append(st.Members, member(m))
-	}
-	for _, o := range c.Cluster.Overrides() {
-		if o.Matters(now) {
-			st.Overrides = append(st.Overrides, c.override(o))
-		}
-	}
 	st.Beacon = c.systems.describe(c.Server.View(), current.Config.Beacon)
 	st.Findings = c.findings(st, effects)
 	if b := st.Beacon; b != nil {
 		b.Cuts, b.Overtakes = b.Cuts[:min(len(b.Cuts), api.ListedFirst)], b.Overtakes[:min(len(b.Overtakes), api.ListedFirst)]
 	}
-	for _, f := range st.Findings {
-		if f.Level != api.LevelNote {
-			st.Problems = append(st.Problems, f.Text)
-		}
+	for _, f := range util.Filter(st.Findings, func(f api.Finding) bool { return f.Level != api.LevelNote }) {
+		st.Problems = append(st.Problems, f.Text)
 	}
 	return st
+}
+
+// BriefStatus returns only the version, the members and the overrides. Its cost does not grow with the zones.
+func (c *Control) BriefStatus() api.Status {
+	now, members := c.Cluster.Time(), util.Map(c.Cluster.Members(), member)
+	orders := util.Filter(c.Cluster.Overrides(), func(o steering.Override) bool { return o.Matters(now) })
+	return api.Status{Version: c.Version, Members: members, Overrides: util.Map(orders, c.override)}
 }
 
 func colos(n *steering.Network, v *steering.Verdicts) []api.Colo {
