@@ -373,15 +373,15 @@ func (s *overrides) forget(now time.Time) {
 // sort recomputes s.list and s.digest. The overrides are ordered by Place.Stored, so that the digest is the same as in
 // earlier releases.
 func (s *overrides) sort() {
-	byStored := make(map[string]steering.Override, len(s.byPlace))
-	for place, o := range s.byPlace {
-		byStored[place.Stored()] = o
+	byStored := make(map[string]steering.Place, len(s.byPlace))
+	for place := range s.byPlace {
+		byStored[place.Stored()] = place
 	}
 
-	var list []steering.Override
+	list := slices.Grow([]steering.Override(nil), len(byStored))
 	h := sha256.New()
 	for _, stored := range slices.Sorted(maps.Keys(byStored)) {
-		o := byStored[stored]
+		o := s.byPlace[byStored[stored]]
 		list = append(list, o)
 		fmt.Fprintf(h, "%q %d %q\n", stored, o.Version, o.Issuer)
 	}
@@ -406,7 +406,7 @@ func (s *overrides) issue(o steering.Override, issuer string, now time.Time) (st
 	case len(o.Stored().Reason) > maxReason:
 		return o, fmt.Errorf("the reason has more than %d octets", maxReason-len(o.Stored().Reason)+len(o.Reason))
 	case !ok && len(s.byPlace) >= maxOverrides:
-		return o, fmt.Errorf("the limit of %d overrides is reached", maxOverrides)
+		return o, fmt.Errorf("the limit of %d overrides is reached; ended ones count for 30 days", maxOverrides)
 	case old.Version >= maxRevision:
 		return o, fmt.Errorf("%s cannot be overridden again: its version has reached the maximum", place)
 	}
