@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"net/url"
 	"os"
 	"os/exec"
@@ -59,7 +60,6 @@ func TestSiteLinks(t *testing.T) {
 // A browser that opens the site as local files finds the answer to a question among the first three results.
 func TestSiteSearch(t *testing.T) {
 	testenv.Long(t)
-	chromium := testenv.Tool(t, "chromium")
 	dir, _ := siteFiles(t)
 
 	for question, want := range map[string]string{
@@ -67,18 +67,75 @@ func TestSiteSearch(t *testing.T) {
 		"no other node is heard, though the configuration": "running/troubleshooting.html#nodes-are-missing",
 		"dns.limit.burst": "reference/configuration.html#node-dns",
 	} {
-		address := "file://" + filepath.Join(dir, "search.html") + "?q=" + url.QueryEscape(question)
-		shown, err := exec.Command(chromium, "--headless", "--no-sandbox", "--user-data-dir="+t.TempDir(),
-			"--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND", "--dump-dom", address).Output()
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		_, results, _ := strings.Cut(string(shown), `<ol id="results">`)
+		shown := browse(t, filepath.Join(dir, "search.html")+"?q="+url.QueryEscape(question))
+		_, results, _ := strings.Cut(shown, `<ol id="results">`)
 		results, _, _ = strings.Cut(results, "</ol>")
 		first := strings.Join(regexp.MustCompile(`href="[^"]*"`).FindAllString(results, 3), " ")
 		if !strings.Contains(first, want) {
 			t.Errorf("%q finds %s, want %s", question, first, want)
 		}
+	}
+}
+
+// browse returns a local page after its scripts have run.
+func browse(t *testing.T, file string) string {
+	shown, err := exec.Command(testenv.Tool(t, "chromium"), "--headless", "--no-sandbox", "--user-data-dir="+t.TempDir(),
+		"--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND", "--dump-dom", "file://"+file).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(shown)
+}
+
+// These questions are in the words of users. If one is not found, change the manual and not the question.
+var questions = []struct{ text, page string }{
+	{"How do I get DNS failover and stay at Cloudflare?", "start/one-name"},
+	{"How do I fail over between two servers?", "start/two-servers"},
+	{"How do I set up GeoDNS?", "guides/steering"},
+	{"Can I do round robin?", "guides/addresses"},
+	{"Why do visitors still reach the dead server?", "guides/clients"},
+	{"How do I get an email alert?", "reference/notifications"},
+	{"How do I get a Let's Encrypt certificate?", "guides/acme"},
+	{"Does it do DynDNS?", "guides/routers"},
+	{"How do I add a secondary (AXFR)?", "guides/replication"},
+	{"Why can't I edit this record in the browser?", "guides/dynamic"},
+	{"How do I undo a change?", "running/edits"},
+	{"How do I take a server out for maintenance?", "running/operations"},
+	{"Can I have a CNAME at the apex?", "guides/hosts"},
+	{"How do I turn on DNSSEC?", "guides/dnssec"},
+	{"How do I move from Route 53?", "guides/migrating"},
+	{"Which ports do I open in the firewall?", "guides/network"},
+	{"How do I restore a backup?", "running/backup"},
+	{"Why does dig say SERVFAIL?", "running/troubleshooting"},
+	{"Does it work with Terraform?", "guides/automation"},
+	{"How do I upgrade without downtime?", "running/upgrading"},
+}
+
+func TestSiteAnswersQuestions(t *testing.T) {
+	testenv.Long(t)
+	dir, content := siteFiles(t)
+
+	// One page asks all questions, because a browser is slow to start.
+	script := content["search.js"]
+	for _, q := range questions {
+		script += fmt.Sprintf(`results.replaceChildren(); search(%q);
+			document.body.appendChild(document.createElement("output")).textContent =
+				[...results.querySelectorAll("a")].slice(0, 3).map(a => a.getAttribute("href"));`, q.text)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "search.js"), []byte(script), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	found := regexp.MustCompile(`<output>(.*?)</output>`).FindAllStringSubmatch(browse(t, dir+"/search.html"), -1)
+	answered := 0
+	for i, first := range found {
+		if q := questions[i]; strings.Contains(first[1], q.page+".html") {
+			answered++
+		} else {
+			t.Logf("%q finds %s, want %s", q.text, first[1], q.page)
+		}
+	}
+	if answered < 18 {
+		t.Errorf("the first three results answer %d of %d questions, want at least 18", answered, len(questions))
 	}
 }
