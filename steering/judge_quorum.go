@@ -212,7 +212,7 @@ func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteStat
 	isBad := func(c Counted) bool { return c.Vote.State >= threshold && !(was.up && c.Vote.worksAgain()) }
 	bad := util.Filter(votes, isBad)
 	if len(bad) == 0 {
-		return voteCount{summary: withCount("up", len(votes), len(votes))}
+		return voteCount{summary: withCount("up", nil, len(votes))}
 	}
 
 	// A server's own node cannot find loss by probing itself, but its witnesses can confirm it.
@@ -233,7 +233,7 @@ func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteStat
 		return was.state == VoteLossy && bad[0].Vote.isLosing() && !c.isBad() && v.now.Sub(c.Vote.Since) < sameTrouble
 	})
 
-	r := voteCount{anyBad: true, summary: withCount(cause, len(bad), len(votes))}
+	r := voteCount{anyBad: true, summary: withCount(cause, bad, len(votes))}
 	switch objection := v.objection(t, votes, bad, all, threshold, was); {
 	case objection == "":
 		r.reached = true
@@ -246,12 +246,15 @@ func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteStat
 	return r
 }
 
-// withCount adds to a result how many of the voting nodes report it.
-func withCount(result string, nodes, of int) string {
+// withCount adds to a result which of the voting nodes report it; nil means all. Long names are cut to fit a report.
+func withCount(result string, by []Counted, of int) string {
 	if of == 1 {
 		return result + " (seen by one node)"
+	} else if by == nil || len(by) == of {
+		return fmt.Sprintf("%s (%d of %d nodes)", result, of, of)
 	}
-	return fmt.Sprintf("%s (%d of %d nodes)", result, nodes, of)
+	names := util.Map(by, func(c Counted) string { return fmt.Sprintf("%.40s", c.Observer) })
+	return fmt.Sprintf("%s (%d of %d nodes: %s)", result, len(by), of, util.FirstFew(names, 3, " and "))
 }
 
 const worksAgain = "works again, and waits out its recovery delay"

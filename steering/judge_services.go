@@ -211,7 +211,7 @@ func (v *Verdicts) judgeBuckets(f *Facts) {
 			return h.Age <= f.Stale && c.roster.probedBy(&h, uint8(i))
 		})
 		if reasons[observers] == "" {
-			reasons[observers] = withCount("up", observers, observers)
+			reasons[observers] = withCount("up", nil, observers)
 		}
 
 		verdict := Verdict{Reason: reasons[observers], Since: f.Now}

@@ -174,7 +174,7 @@ func (v *Verdicts) markAtRisk() {
 func (v *Verdict) markAtRisk(upstream string) {
 	if v.State == Up || v.State == Unknown {
 		v.State = AtRisk
-		v.Reason = "upstream " + upstream + " is failing; " + v.Reason
+		v.Reason = "upstream " + upstream + " fails elsewhere; " + v.Reason
 	}
 }
 

@@ -71,15 +71,15 @@ func (s *screen) colourText(text string, c colour) string {
 }
 
 // colourOf returns the colour of a verdict.
-func colourOf(verdict fmt.Stringer) colour {
+func colourOf(verdict steering.State) colour {
 	switch verdict {
-	case steering.Down, steering.UpstreamFailing:
+	case steering.Down:
 		return red
 	case steering.AtRisk:
 		return yellow
-	case steering.Drained, steering.UpstreamDrained:
+	case steering.Drained:
 		return violet
-	case steering.Up, steering.UpstreamUp:
+	case steering.Up:
 		return green
 	}
 	return normal

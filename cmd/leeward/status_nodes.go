@@ -30,7 +30,7 @@ func (show statusParts) printMembers(out *screen, s api.Status) {
 		t.row(row...)
 	}
 	t.end()
-	show.rest(out, more, "")
+	show.rest(out, more)
 	if a := s.Agreement; a != nil && show.votes {
 		fmt.Fprintln(out)
 		out.item("", fmt.Sprintf("last agreement: %s down; first failed probe at %s, verdict here after %s, on all nodes after %s",
@@ -106,7 +106,7 @@ func (show statusParts) printZones(out *screen, s api.Status) {
 		t.row(z.Origin, z.Source, z.Serial, z.Records, z.Steered, formatTime(z.Loaded), strings.Join(append(notes, z.Warnings...), "; "))
 	}
 	t.end()
-	show.rest(out, more, "")
+	show.rest(out, more)
 }
 
 func printGeo(out *screen, s api.Status) {

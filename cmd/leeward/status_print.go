@@ -46,7 +46,7 @@ func (show statusParts) print(out *screen, s api.Status) {
 	printOverrides(out, util.Filter(s.Overrides, api.Override.Whole), s.Time)
 	printDegrees(out, util.Filter(s.Overrides, func(o api.Override) bool { return !o.Whole() }), s.Time)
 	show.printLeft(out, s.Left)
-	show.printNames(out, s)
+	show.printNames(out, s.Names)
 	show.printUplinks(out, s)
 	show.printUpstreams(out, s.Upstreams)
 	printDemand(out, s)
@@ -79,15 +79,8 @@ func (show statusParts) printFindings(out *screen, s api.Status) {
 		}
 		out.item("", text, green)
 	}
-	if names := s.Names; !felt && names.Unhealthy == 0 && names.Total > 0 {
-		line := util.Plural(names.Total, "steered name") + ": each has a healthy " + s.Unit()
-		if names.Unknown > 0 {
-			line = fmt.Sprintf("%s: the health of %d is unknown", util.Plural(names.Total, "steered name"), names.Unknown)
-		}
-		if names.Reduced > 0 { // from a node of an earlier release
-			line += fmt.Sprintf("; for %d of them another %s is out of use", names.Reduced, s.Unit())
-		}
-		out.item("", line, normal)
+	if s.Effect.Level == api.EffectOK && s.Names.Total > 0 {
+		out.item("", s.Effect.Text, normal)
 	}
 	begun := felt || s.Names.Total > 0 || !api.Wrong(s.Findings)
 	for _, part := range []struct {
@@ -117,7 +110,7 @@ func (show statusParts) printItems(out *screen, mark string, texts []string, c c
 	for _, text := range list {
 		out.item(mark, text, c)
 	}
-	show.rest(out, more, "")
+	show.rest(out, more)
 }
 
 // advice returns what to do now, without repetitions. Advice about causes comes first.
@@ -133,9 +126,9 @@ func advice(findings []api.Finding) (list []string) {
 }
 
 // rest writes how many rows were left out.
-func (show statusParts) rest(out *screen, more int, what string) {
+func (show statusParts) rest(out *screen, more int) {
 	if more > 0 {
-		fmt.Fprintf(out, "and %d more%s: leeward status --all\n", more, what)
+		fmt.Fprintf(out, "and %d more: leeward status --all\n", more)
 	}
 }
 
@@ -219,31 +212,23 @@ func (show statusParts) printLeft(out *screen, left []api.Left) {
 	list, more := firstRows(show, left, mostRows)
 	t := begin(out, "failed over", "clients left", "since", "it is now")
 	for _, l := range list {
-		t.row(l.Name, l.Left, formatTime(l.Since), l.State)
+		t.row(l.Name, l.Left, formatTime(l.Since), strings.Replace(l.State, api.LeftFailing, "out of service", 1))
 	}
 	t.end()
-	show.rest(out, more, "")
+	show.rest(out, more)
 }
 
-func (show statusParts) printNames(out *screen, s api.Status) {
-	names, healthy := s.Names, "healthy colos"
-	if s.Unit() != "colo" {
-		healthy = "healthy"
-	}
+func (show statusParts) printNames(out *screen, names api.NameList) {
 	if names.Total == 0 {
 		return
 	}
-	t := begin(out, "name", "health", healthy, "unhealthy")
+	t := begin(out, "name", "state", "in service", "out of service")
 	list, _ := firstRows(show, names.Names, mostNames)
 	for _, n := range list {
-		t.row(strings.TrimSuffix(n.Name, "."), healthCell(n), cmp.Or(colosOf(n.Healthy), "none"), colosOf(n.Unhealthy))
+		t.row(strings.TrimSuffix(n.Name, "."), levelCell(n), cmp.Or(colosOf(n.Healthy), "none"), colosOf(n.Unhealthy))
 	}
 	t.end()
-	what := ""
-	if last := list[len(list)-1]; last.Health == dnsserver.HealthHealthy {
-		what = ", all healthy"
-	}
-	show.rest(out, names.Total-len(list), what)
+	show.rest(out, names.Total-len(list))
 }
 
 // colosOf lists the colos that fit into a narrow column, and counts the others.
@@ -256,16 +241,13 @@ func colosOf(colos []string) string {
 	return text
 }
 
-// healthCell returns the health of a name in the words of the console, and in the colour of its level.
-func healthCell(n api.SteeredName) coloured {
-	c := effectColours[n.Level]
-	switch n.Health {
-	case dnsserver.HealthHealthy:
-		return coloured{string(n.Health), cmp.Or(c, green)}
-	case dnsserver.HealthReduced:
-		return coloured{"degraded", cmp.Or(c, yellow)}
-	case dnsserver.HealthFailingOpen:
-		return coloured{"failing", cmp.Or(c, alarm)}
+// levelCell returns the state of a name. Nodes of earlier releases send no level, so it shows their own word.
+func levelCell(n api.SteeredName) coloured {
+	switch {
+	case n.Level == "", n.Level == api.EffectOK && n.Health == dnsserver.HealthUnknown:
+		return coloured{string(n.Health), normal}
+	case n.Level == api.EffectOK:
+		return coloured{"up", green}
 	}
-	return coloured{string(n.Health), cmp.Or(c, yellow)}
+	return coloured{n.Level, effectColours[n.Level]}
 }

@@ -34,7 +34,8 @@ func readable(t *testing.T) {
 		return api.Colo{Name: name, Verdict: verdict, Uplinks: []api.Uplink{{Upstreams: []string{upstream}, Verdict: verdict, Measured: verdict, Reason: reason, Since: since}}}
 	}
 	name := func(name string, health dnsserver.Health, healthy, unhealthy string) api.SteeredName {
-		return api.SteeredName{NameHealth: dnsserver.NameHealth{Name: name, Types: []string{"A"}, Health: health, Healthy: strings.Fields(healthy), Unhealthy: strings.Fields(unhealthy)}}
+		level := map[dnsserver.Health]string{"healthy": "ok", "reduced": "moved", "failing-open": "down"}[health]
+		return api.SteeredName{Level: level, NameHealth: dnsserver.NameHealth{Name: name, Types: []string{"A"}, Health: health, Healthy: strings.Fields(healthy), Unhealthy: strings.Fields(unhealthy)}}
 	}
 	well := api.Status{Node: "ns1-ams", Colo: "ams", Version: "1.0.0", Started: since, Time: since.Add(time.Hour), NetworkDigest: "51b5e00d0537760a", VerdictDigest: "e053534313ec5a52",
 		Names: api.NameList{Total: 2, Names: []api.SteeredName{name("api.shop.example.", "healthy", "lhr", ""), name("www.shop.example.", "healthy", "ams lhr", "")}},
@@ -45,6 +46,8 @@ func readable(t *testing.T) {
 			{Name: "ns2-lhr", Colo: "lhr", State: "alive", HeartbeatAge: "0.7s", ClockSkew: "0.0s", Version: "1.0.0", NetworkDigest: "51b5e00d0537760a", VerdictDigest: "e053534313ec5a52", Address: "198.51.100.1:7946"}},
 		Zones: []api.Zone{{Origin: "shop.example.", Source: "file", Serial: 2026112801, FileSerial: 2026112801, Records: 40, Steered: 2, Loaded: since}}}
 
+	well.Effect = api.Effect{Level: "ok", Text: "All 2 names are up", Names: 2}
+
 	outage := well
 	outage.Effect = api.Effect{Level: "down", Text: "DOWN: api.shop.example has no working server", Names: 1}
 	outage.Names = api.NameList{Total: 2, Unhealthy: 1, Reduced: 1, Names: []api.SteeredName{name("api.shop.example.", "failing-open", "", "lhr"), name("www.shop.example.", "reduced", "ams", "lhr")}}
@@ -52,12 +55,12 @@ func readable(t *testing.T) {
 	outage.Upstreams = []api.Upstream{well.Upstreams[0], {Name: "northway", Verdict: steering.UpstreamFailing, Since: since, Reason: "lhr, iad, sjc down since 10:59:58, seen by 4 of 4 provider groups"}}
 	outage.Members = []api.Member{well.Members[0], well.Members[1]}
 	outage.Members[1].State, outage.Members[1].HeartbeatAge = "dead", "64.0s"
-	outage.Incidents = []api.OpenIncident{{ID: "2000-01-01-3pmm6", Start: since, Title: "upstream northway is failing: iad, lhr, sjc", Worst: &api.WorstName{Name: "www.shop.example. A", ClientShare: 0.775}}}
+	outage.Incidents = []api.OpenIncident{{ID: "2000-01-01-3pmm6", Start: since, Title: "upstream northway is down: iad, lhr, sjc", Worst: &api.WorstName{Name: "www.shop.example. A", ClientShare: 0.775}}}
 	until := since.Add(2 * time.Hour)
 	outage.Overrides = []api.Override{{Target: "colo:sin", By: "alice@ns1-ams", Reason: "power works", Issued: since, Until: &until}}
 	outage.Findings = []api.Finding{
-		{Level: "users", Text: "api.shop.example: no healthy colo, clients still get those that fail", Do: "if a name has no healthy colo, add an address in one of these: ams"},
-		{Level: "cause", Text: "upstream northway is failing since 11:00:00: lhr, iad, sjc down", Do: "report the outage to northway"},
+		{Level: "users", Text: "api.shop.example: no colo is up, clients still get those that fail", Do: "if no colo of a name is up, add an address in one of these: ams"},
+		{Level: "cause", Text: "upstream northway is down since 11:00:00: lhr, iad, sjc down", Do: "report the outage to northway"},
 		{Level: "warning", Text: "node ns2-lhr is dead, last heard 64.0s ago", Do: "see whether ns2-lhr runs: systemctl status leeward"}}
 
 	for file, status := range map[string]api.Status{"well": well, "outage": outage} {
@@ -80,9 +83,11 @@ func readable(t *testing.T) {
 
 // TestStatusOfUnknownColos checks that names are not called healthy while their health is unknown.
 func TestStatusOfUnknownColos(t *testing.T) {
-	got := onScreen(statusParts{}, api.Status{Names: api.NameList{Total: 3, Unknown: 2, Names: []api.SteeredName{{NameHealth: dnsserver.NameHealth{Name: "www.example.com.", Health: dnsserver.HealthUnknown}}}}})
-	if first, _, _ := strings.Cut(got, "\n\n"); first != "3 steered names: the health of 2 is unknown" {
-		t.Errorf("%s", first)
+	name := api.SteeredName{Level: "ok", NameHealth: dnsserver.NameHealth{Name: "www.", Health: dnsserver.HealthUnknown}}
+	got := onScreen(statusParts{}, api.Status{Effect: api.Effect{Level: "ok", Text: "www is not checked yet"},
+		Names: api.NameList{Total: 1, Unknown: 1, Names: []api.SteeredName{name}}})
+	if !strings.HasPrefix(got, "www is not checked yet\n\n") || !strings.Contains(got, "www   unknown") {
+		t.Error(got)
 	}
 }
 

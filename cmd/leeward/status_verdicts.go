@@ -46,7 +46,7 @@ func (show statusParts) printUplinks(out *screen, s api.Status) {
 		}
 	}
 	t.end()
-	show.rest(out, more, "")
+	show.rest(out, more)
 }
 
 // printVotes adds the votes behind a verdict to the table of verdicts.
@@ -63,20 +63,17 @@ func printVotes(t *table, votes []api.Vote) {
 	}
 }
 
-// upstreamRanks orders verdicts on upstreams, the worst first.
-var upstreamRanks = []steering.UpstreamState{steering.UpstreamFailing, steering.UpstreamDrained, steering.UpstreamUnknown, steering.UpstreamUp}
-
 func (show statusParts) printUpstreams(out *screen, upstreams []api.Upstream) {
 	if len(upstreams) == 0 {
 		return
 	}
-	list, more := worstRows(show, upstreams, mostRows, func(u api.Upstream) int { return slices.Index(upstreamRanks, u.Verdict) })
+	list, more := worstRows(show, upstreams, mostRows, func(u api.Upstream) int { return verdictRank(u.State()) })
 	t := begin(out, "upstream", "verdict", "since", "reason")
 	for _, u := range list {
-		t.row(u.Name, coloured{u.Verdict.String(), colourOf(u.Verdict)}, formatTime(u.Since), u.Reason)
+		t.row(u.Name, verdictCell(u.State(), false), formatTime(u.Since), u.Reason)
 	}
 	t.end()
-	show.rest(out, more, "")
+	show.rest(out, more)
 }
 
 func printDemand(out *screen, s api.Status) {
@@ -126,7 +123,7 @@ func (show statusParts) printServices(out *screen, s api.Status) {
 		fmt.Fprintf(out, "the worst %d of %d: %d down, %d at risk, %d drained, %d unknown; all are in /metrics\n",
 			len(list), all.Total, all.Down, all.AtRisk, all.Drained, all.Unknown)
 	} else {
-		show.rest(out, more, "")
+		show.rest(out, more)
 	}
 }
 

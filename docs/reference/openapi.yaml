@@ -2310,6 +2310,9 @@ components:
         health:
           $ref: '#/components/schemas/NameHealth'
           description: as in GET /v1/names
+        level:
+          description: as in Effect
+          type: string
         name:
           description: such as "www.example.com."
           type: string
@@ -2317,7 +2320,7 @@ components:
           description: 'text of its _steer record; "": the nearest colo answers'
           type: string
         state:
-          description: well, degraded (a target fails), down, drained or no-data
+          description: well, degraded (at risk or moved), down, drained or no-data
           type: string
         targets:
           items:
@@ -2331,6 +2334,7 @@ components:
         - zone
         - policy
         - state
+        - level
         - health
         - targets
       type: object

@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"cmp"
 	"strings"
 
 	"leeward/internal/util"
@@ -43,14 +44,14 @@ func (p *trouble) base() string {
 // addressSentence describes a failure of one address, many addresses, or a hoster. For other troubles it returns "".
 func (p *trouble) addressSentence(open bool) string {
 	e := p.worstEvent()
-	is, fail, fails := " is ", "fail", " is failing"
+	is, fail := " is ", "fail"
 	if !open {
-		is, fail, fails = " was ", "failed", " failed"
+		is, fail = " was ", "failed"
 	}
 
 	switch {
 	case p.isVerdictOn("hoster"):
-		return "hoster " + HosterName(p.name(), e.Label) + fails
+		return "hoster " + HosterName(p.name(), e.Label) + is + down
 	case p.isVerdictOn("addresses"):
 		return hitNames(e) + "many addresses " + fail + " their checks"
 	case p.isVerdictOn("source"):
@@ -76,7 +77,7 @@ func hitNames(e Event) string {
 	}
 
 	first, _, _ := strings.Cut(e.Names[0], " ") // without the type
-	if first = strings.TrimSuffix(first, "."); e.Total > 1 {
+	if first = cmp.Or(e.Label, strings.TrimSuffix(first, ".")); e.Total > 1 {
 		return first + " and " + util.Plural(e.Total-1, "other name") + ": "
 	}
 	return first + ": "

@@ -71,7 +71,7 @@ type Report struct {
 	Colo   string // member, node: its colo; address: its uplink
 
 	Through string // address: the upstreams or the hoster that may be the cause, joined by +; "": the server answers
-	Label   string // hoster: its name; cut: NotMoved or ""
+	Label   string // hoster: its name; cut: NotMoved or ""; address: what the owner calls Names[0], if that differs
 
 	Took  time.Duration // agreed: time since the first failure
 	Share float64       // moved: share of all IPv4 addresses, on average over the affected names, 0 to 1

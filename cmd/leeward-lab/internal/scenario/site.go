@@ -149,7 +149,7 @@ func manual(s *site) []func() error {
 		s.keeps(s.primary, 2*silentLimit, s.nodes...), s.says(recorded, false, s.nodes...), s.calm,
 
 		s.moves("an unplugged primary", silentLimit, s.breaks(plan.Cut(s.World.Host("ams"))), "iad"),
-		wait, s.breaks(nil), s.says("is healthy again", true, s.nodes...), s.says(recorded, true, s.nodes...),
+		wait, s.breaks(nil), s.says("is up again", true, s.nodes...), s.says(recorded, true, s.nodes...),
 		s.keeps(s.standby, 2*silentLimit, s.nodes...),
 		s.command("return", plan.Name), s.calm,
 	}

@@ -15,7 +15,7 @@ func TestCustomerReports(t *testing.T) {
 	// Numbers are about the customer's zones only, also for an address that others use too.
 	h.expect("admin", "GET /v1/status", 200, `"names_total": 2`, "secret-reason")
 	h.expect("alice", "GET /v1/status", 200, `"total": 1,`, `"total": 2,`, `!"names_total": 2`, `"source": "api"`,
-		"www.alice.test: no healthy address", "drained by the operator; measured down", "is down: connection refused")
+		"www.alice.test: no address is up", "drained by the operator; measured down", "is down: connection refused")
 	h.expect("alice", "GET /v1/zones?match=bob", 200, `"matched": 0`, `"all": 1`)
 	h.expect("alice", "GET /v1/names?match=below", 200, `"matched": 0`, `"total": 1`)
 	h.expect("panel", "GET /v1/status", 200, "secret.test", "bob.test", "!secret-", "!"+h.dir)

@@ -1,11 +1,9 @@
 package api
 
 import (
-	"slices"
 	"time"
 
 	"leeward/dnsserver"
-	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -56,21 +54,6 @@ type Hoster struct {
 	Total  int       `json:"total"`  // number of its checked addresses
 	Since  time.Time `json:"since"`  // when the first of them went down
 	Reason string    `json:"reason"` // evidence for the verdict
-}
-
-// Unit returns what policies choose among: "colo", unless there are no colos or no listed name is steered by colo.
-// Then it returns "host", "address", or both.
-func (s *Status) Unit() string {
-	byColo := slices.ContainsFunc(s.Names.Names, func(n SteeredName) bool { return !n.ByAddress })
-	switch byHost := util.Count(s.Names.Names, func(n SteeredName) bool { return n.ByHost }); {
-	case len(s.Colos) > 0 && (len(s.Names.Names) == 0 || byColo):
-		return "colo"
-	case byHost == 0:
-		return "address"
-	case byHost < len(s.Names.Names):
-		return "address or host"
-	}
-	return "host"
 }
 
 // ServiceCounts has the numbers of probed addresses, by verdict. An address counts once for each of its checks.
@@ -306,4 +289,13 @@ type Flows struct {
 type FlowsBefore struct {
 	At       time.Time `json:"at"`       // the earlier verdicts were in force until then
 	Incident string    `json:"incident"` // newest open incident, which began then; "": none is open, and at is the last change of verdicts
+}
+
+// State returns the verdict on an upstream in the words that are used for servers.
+func (u Upstream) State() steering.State {
+	if u.Verdict == steering.UpstreamFailing && u.Evidence != nil && u.Evidence.Lossy {
+		return steering.AtRisk
+	}
+	return map[steering.UpstreamState]steering.State{steering.UpstreamUp: steering.Up,
+		steering.UpstreamFailing: steering.Down, steering.UpstreamDrained: steering.Drained}[u.Verdict]
 }

@@ -11,7 +11,8 @@ type Name struct {
 	Name    string               `json:"name"`   // such as "www.example.com."
 	Zone    string               `json:"zone"`   // such as "example.com."
 	Policy  string               `json:"policy"` // text of its _steer record; "": the nearest colo answers
-	State   string               `json:"state"`  // well, degraded (a target fails), down, drained or no-data
+	State   string               `json:"state"`  // well, degraded (at risk or moved), down, drained or no-data
+	Level   string               `json:"level"`  // as in Effect
 	Health  dnsserver.NameHealth `json:"health"` // as in GET /v1/names
 	Targets []NameTarget         `json:"targets"`
 }

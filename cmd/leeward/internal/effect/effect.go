@@ -7,7 +7,10 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
+
+	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
@@ -32,7 +35,7 @@ type Facts struct {
 // Report has the level of each name. It is immutable.
 type Report struct {
 	facts  Facts
-	anyone steering.Client // no pin or only= applies to this client
+	anyone func() steering.Client // no pin or only= applies to this client
 	groups []group
 }
 
@@ -71,50 +74,89 @@ func (t target) works() bool {
 
 // Of decides the level of each steered name. It adds the zones and ALIAS records that answer SERVFAIL.
 func Of(f Facts) *Report {
-	r := &Report{facts: f}
+	r := newReport(f)
 	if f.View == nil {
 		return r
 	}
 
-	if n := f.View.Network; n != nil {
-		r.anyone.Region = steering.NewRegion(n.Nearest(steering.Location{}))
-	}
 	for g := range f.Groups {
 		if r.sees(g.Origin) {
-			r.groups = append(r.groups, r.decide(g))
+			r.groups = append(r.groups, r.decide(g, 0))
 		}
 	}
-
 	r.addUnanswered()
-	r.followFallbacks()
 	return r
 }
 
-// followFallbacks marks the names as down whose fallback is a name that is down.
-func (r *Report) followFallbacks() {
-	var down map[zones.Name]bool
-	for i := range r.groups {
-		g := &r.groups[i]
-		if g.state != onFallback {
-			continue
-		}
-
-		if down == nil {
-			down = map[zones.Name]bool{}
-			for name, level := range r.Levels() {
-				if level == api.EffectDown {
-					down[name.Lower()] = true
-				}
-			}
-		}
-		if down[zones.Name(cmp.Or(g.A, g.AAAA).Policy().FallbackName)] {
-			g.level, g.state = api.EffectDown, r.howDown(g)
-		}
-	}
+func newReport(f Facts) *Report {
+	return &Report{facts: f, anyone: sync.OnceValue(func() steering.Client { // calm names do not need it
+		return steering.Client{Region: steering.NewRegion(f.View.Network.Nearest(steering.Location{}))}
+	})}
 }
 
-// fallbackFails reports whether all fallback addresses of an RRset are among its own addresses, and do not work.
-func (r *Report) fallbackFails(reach *steering.Reach) bool {
+// Level returns the level that Of gives to one group. sees is as in Facts.
+func Level(view *dnsserver.View, g dnsserver.NameGroup, sees func(origin zones.Name) bool) string {
+	return newReport(Facts{View: view, Sees: sees}).decide(g, 0).level
+}
+
+// Find returns the zone and the steered RRsets of a lower-case name. Both may be nil.
+func Find(set *zones.Set, n zones.Name) (zone *zones.Zone, sets []*zones.RRset) {
+	if zone = set.Find([]byte(n), dns.TypeA); zone == nil || zone.Steered() == 0 {
+		return zone, nil
+	}
+	for _, rrtype := range []uint16{dns.TypeA, dns.TypeAAAA, dns.TypeCNAME, zones.TypeALIAS} {
+		if s := zone.SetAt(n, rrtype); s != nil && s.Reach() != nil {
+			sets = append(sets, s)
+		}
+	}
+	return zone, sets
+}
+
+// GroupOf returns the group for the steered RRsets of a name, without its origin and names.
+func GroupOf(view *dnsserver.View, sets []*zones.RRset) (g dnsserver.NameGroup) {
+	for _, set := range sets {
+		switch {
+		case set.Reach().Unused() && len(sets) > 1:
+		case set.Type == dns.TypeAAAA:
+			g.AAAA = set.Reach()
+		default:
+			g.A = set.Reach()
+		}
+	}
+	g.Health = view.HealthOfGroup(g)
+	return g
+}
+
+// isDown reports whether a fallback name is known to be down. depth counts the names that have led to it.
+func (r *Report) isDown(name zones.Name, depth int) bool {
+	view := r.facts.View
+	zone, sets := Find(view.Zones, name)
+	switch {
+	case zone == nil || zone.Hidden() || !view.Private.Public(zone.Origin()) && !r.sees(zone.Origin()):
+		return false
+	case zone.Unready() != "" || depth > zones.MaxChain:
+		return true
+	case sets != nil:
+		return r.decide(GroupOf(view, sets), depth).level == api.EffectDown
+	}
+
+	next := cmp.Or(zone.SetAt(name, zones.TypeALIAS), zone.SetAt(name, dns.TypeCNAME))
+	return next != nil &&
+		(next.Type == zones.TypeALIAS && r.isBroken(next) || r.isDown(zones.Name(next.RData(0)).Lower(), depth+1))
+}
+
+func (r *Report) isBroken(alias *zones.RRset) bool {
+	_, ok := r.facts.View.Present(alias)
+	return !ok && !r.facts.View.Awaits(alias)
+}
+
+// fallbackFails reports whether the fallback of an RRset is a name that is down, or has only addresses of the RRset
+// that do not work.
+func (r *Report) fallbackFails(reach *steering.Reach, depth int) bool {
+	if name := reach.Policy().FallbackName; name != nil {
+		return r.isDown(zones.Name(name), depth+1)
+	}
+
 	list := util.Filter(reach.Policy().Fallback, func(a netip.Addr) bool {
 		return slices.ContainsFunc(reach.Services(), func(s steering.Service) bool { return s.Addr.Is4() == a.Is4() })
 	})
@@ -143,10 +185,7 @@ func (r *Report) addUnanswered() {
 	}
 	for _, alias := range r.facts.Aliases {
 		zone := view.Zones.Find([]byte(alias.Owner.Lower()), 0)
-		if zone == nil || !r.sees(zone.Origin()) || alias.Reach() != nil {
-			continue
-		}
-		if _, ok := view.Present(alias); !ok && !view.Awaits(alias) {
+		if zone != nil && r.sees(zone.Origin()) && alias.Reach() == nil && r.isBroken(alias) {
 			add(alias.Owner, brokenAlias)
 		}
 	}
@@ -161,12 +200,10 @@ func (r *Report) addUnanswered() {
 //	a standby has failed, or this node reaches no target                             at-risk
 //	a target is drained                                                              maintenance
 //	otherwise                                                                        ok
-func (r *Report) decide(names dnsserver.NameGroup) group {
-	g, main := group{NameGroup: names, level: api.EffectOK}, names.A
-	if main == nil {
-		main = names.AAAA
-	}
-
+//
+// Every report of a name's state comes from here. depth is 0, unless the group is the fallback of another.
+func (r *Report) decide(names dnsserver.NameGroup, depth int) group {
+	g, main := group{NameGroup: names, level: api.EffectOK}, cmp.Or(names.A, names.AAAA)
 	g.absent = append(r.absent(g.A), r.absent(g.AAAA)...)
 	untested := func(t target) bool { return t.healthy() && r.unreached(t) }
 	switch {
@@ -187,7 +224,7 @@ func (r *Report) decide(names dnsserver.NameGroup) group {
 
 	moves := func(t target) bool { return t.failed() && !t.reach.Waits(t.run) }
 	switch {
-	case row == steering.RowFallback && !r.fallbackFails(main):
+	case row == steering.RowFallback && !r.fallbackFails(main, depth):
 		g.level, g.state = api.EffectMoved, onFallback
 		return g
 	case !slices.ContainsFunc(given, target.works):
@@ -214,7 +251,7 @@ func (r *Report) target(reach *steering.Reach, run steering.Run) target {
 	v := r.facts.View.Verdicts
 	t := target{reach: reach, run: run, verdict: v.On(reach, run)}
 	if reach.HasHosts() {
-		t.flaw = reach.FlawOf(run, r.anyone, v)
+		t.flaw = reach.FlawOf(run, steering.Client{}, v)
 	}
 	if r.unreached(t) && t.healthy() {
 		t.avoided = slices.ContainsFunc(reach.Runs(), func(other steering.Run) bool {
@@ -255,7 +292,7 @@ func (r *Report) absent(reach *steering.Reach) (list []target) {
 // answer returns what one client gets. Other clients may get other targets, but from the same row.
 func (r *Report) answer(reach *steering.Reach) (row steering.Row, given []target) {
 	view, plain := r.facts.View, reach.WithoutSpare()
-	choice := plain.Choose(r.anyone, view.Verdicts, view.Preempt)
+	choice := plain.Choose(r.anyone(), view.Verdicts, view.Preempt)
 	if choice.Row >= steering.RowFallback {
 		if row, _ = reach.Row(view.Verdicts); choice.Row == steering.RowClosed && row < steering.RowFallback {
 			return row, r.targets(reach) // only= hides all from this client

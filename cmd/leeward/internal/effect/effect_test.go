@@ -160,11 +160,11 @@ func TestFirstLine(t *testing.T) {
 		{steered("www", failover+"; return=manual", a, b), a + "=left", "moved",
 			"www is up, now on 198.51.100.20. 192.0.2.10 works again, and waits for: leeward return www"},
 		{steered("www", check+"policy=all; min=2; fallback="+c, a, b), aRefuses, "moved",
-			"www is now on its fallback (fewer than min=2 are healthy). 192.0.2.10 refuses connections"},
+			"www is now on its fallback (fewer than min=2 are up). 192.0.2.10 refuses connections"},
 		{steered("www", check+"policy=all; min=2; empty=closed", a, b), aRefuses, "down",
-			"DOWN: www has too few working servers (fewer than min=2 are healthy)"},
+			"DOWN: www has too few working servers (fewer than min=2 are up)"},
 		{steered("www", check+"policy=all; min=2", a, b), aRefuses, "moved", "www works only in part: clients also " +
-			"get failed servers (fewer than min=2 are healthy). 192.0.2.10 refuses connections"},
+			"get failed servers (fewer than min=2 are up). 192.0.2.10 refuses connections"},
 		{steered("www", check+"fallback="+a, a), aRefuses, "down", "DOWN: www has no working server"},
 		{steered("www", check+"fallback="+a+","+c, a), aRefuses, "moved",
 			"www is now on its fallback. 192.0.2.10 refuses connections"},
@@ -197,9 +197,9 @@ func TestFirstLine(t *testing.T) {
 
 		// Upstreams.
 		{"www A 10.1.0.80\nwww A 10.2.0.80\n", ams + ";" + lhr, "down", "DOWN: www has no working server"},
-		{colos, ams + ";" + lhr, "moved", "www is up, now on iad. upstream northway is failing"},
+		{colos, ams + ";" + lhr, "moved", "www is up, now on iad. upstream northway is down"},
 		{steered("www", "policy=failover; order=iad,ams", "10.1.0.80", "10.3.0.80"), ams + ";" + lhr, "at-risk",
-			"www is up, but has no standby: upstream northway is failing"},
+			"www is up, but has no standby: upstream northway is down"},
 		{colos, "upstream:northway=drained", "maintenance", "www is on iad until 04:00 UTC: new disk"},
 
 		// Many names.
@@ -367,6 +367,21 @@ func TestHealthy(t *testing.T) {
 	} {
 		if got := Of(factsOf(t, records, strings.Fields(events)...)).Healthy(); got != want {
 			t.Errorf("%s: got %v", events, got)
+		}
+	}
+}
+
+func TestKnownName(t *testing.T) {
+	for _, row := range [][3]string{
+		{"www.leeward", "http://www.example.com/", "www"},
+		{"a.b.leeward", "https://a.b.example.com:8443/health", "a.b"},
+		{"www.leeward", "http:///", "www.leeward"},
+		{"shop.leeward", "http://www.example.com/", "shop.leeward"},
+		{"www.eu", "http://www.example.com/", "www.eu"},
+	} {
+		got := Of(factsOf(t, steered(row[0], "check="+row[1], a, b), aRefuses, bAnswers503)).All().Text
+		if got != "DOWN: "+row[2]+".example.com has no working server" {
+			t.Errorf("%s: %s", row, got)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package effect
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/util"
 	"leeward/steering"
+	"leeward/zones"
 )
 
 // state is what a line says about one name, and about several. WHERE stands for the targets that have the clients.
@@ -121,10 +123,10 @@ func (r *Report) places(list []target) (names []string) {
 // line returns the text of an effect. groups are those at its level.
 func (r *Report) line(e api.Effect, groups []*group) string {
 	if e.Level == api.EffectOK {
-		return calmLine(e, groups)
+		return r.calmLine(e, groups)
 	}
 
-	text := describe(e, groups)
+	text := r.describe(e, groups)
 	switch e.Level {
 	case api.EffectDown:
 		return "DOWN: " + text
@@ -136,10 +138,31 @@ func (r *Report) line(e api.Effect, groups []*group) string {
 	return strings.TrimSuffix(text+". "+r.causes(groups), ". ")
 }
 
+// Known returns a name as its owner knows it, without the final dot. If a domain stays at its DNS hoster, leeward init
+// steers www.leeward.example.com for www.example.com. The CNAME is at the hoster, so only the check shows the relation.
+func Known(name, check string) string {
+	name = strings.TrimSuffix(name, ".")
+	site := strings.Replace(name, ".leeward.", ".", 1)
+	if u, err := url.Parse(check); err == nil && strings.EqualFold(u.Hostname(), site) {
+		return site
+	}
+	return name
+}
+
+// Known is like the function Known, with the check of the name's policy.
+func (r *Report) Known(name string) string {
+	if n, err := zones.ParseName(name); err == nil && r.facts.View != nil {
+		if _, sets := Find(r.facts.View.Zones, n.Lower()); sets != nil && sets[0].Reach().Policy() != nil {
+			return Known(name, sets[0].Reach().Policy().Check)
+		}
+	}
+	return Known(name, "")
+}
+
 // describe names some groups, and says the state that they have in common.
-func describe(e api.Effect, groups []*group) string {
+func (r *Report) describe(e api.Effect, groups []*group) string {
 	first := slices.MinFunc(groups, func(a, b *group) int { return a.Names[0].Compare(b.Names[0]) })
-	subject, number := first.Names[0].Bare(), 0
+	subject, number := r.Known(first.Names[0].Bare()), 0
 	if e.Names > 1 {
 		subject, number = subject+" and "+util.Plural(e.Names-1, "more name"), 1
 	}
@@ -150,7 +173,7 @@ func describe(e api.Effect, groups []*group) string {
 	}
 	text := subject + " " + strings.Replace(s[number], "WHERE", util.FirstFew(first.on, mostPlaces, " and "), 1)
 	if !slices.ContainsFunc(groups, func(g *group) bool { return g.minimum == 0 || g.minimum != first.minimum }) {
-		text += fmt.Sprintf(" (fewer than min=%d are healthy)", first.minimum)
+		text += fmt.Sprintf(" (fewer than min=%d are up)", first.minimum)
 	}
 	return text
 }
@@ -165,18 +188,18 @@ func (r *Report) allClear(e api.Effect, list []group) string {
 		g.state, g.on = upOn, r.places(serving)
 		groups = append(groups, g)
 	}
-	return describe(e, groups)
+	return r.describe(e, groups)
 }
 
-func calmLine(e api.Effect, groups []*group) string {
+func (r *Report) calmLine(e api.Effect, groups []*group) string {
 	unknown := slices.ContainsFunc(groups, (*group).unchecked)
 	switch {
 	case e.Names == 0:
 		return "No name is steered"
 	case e.Names == 1 && unknown:
-		return groups[0].Names[0].Bare() + " is not checked yet"
+		return r.Known(groups[0].Names[0].Bare()) + " is not checked yet"
 	case e.Names == 1:
-		return groups[0].Names[0].Bare() + " is up"
+		return r.Known(groups[0].Names[0].Bare()) + " is up"
 	case unknown:
 		return fmt.Sprintf("None of %d names is known to fail; some are not checked yet", e.Names)
 	}
@@ -250,8 +273,8 @@ func cause(culprit string, t target) string {
 	switch {
 	case t.drained():
 		return "is drained"
-	case strings.HasPrefix(culprit, "upstream "):
-		return "is failing"
+	case strings.HasPrefix(culprit, "upstream ") && t.verdict.Measured == steering.Down:
+		return "is down"
 	case t.left:
 		return "works again, and waits for: " + api.ReturnCommand(t.reach.ManualName())
 	case t.avoided:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/incident"
@@ -61,6 +62,11 @@ func (s *Snapshot) failureReport(on string, one *failure, all []*failure, member
 
 	c.complete = func(r *incident.Report) {
 		r.Names, r.Total = s.namesOf(all, one)
+		if len(r.Names) > 0 && !strings.HasPrefix(on, "hoster:") {
+			if name, _, _ := strings.Cut(r.Names[0], ". "); effect.Known(name, one.Check) != name {
+				r.Label = effect.Known(name, one.Check)
+			}
+		}
 		s.addPlace(r, one, all)
 		if strings.HasPrefix(on, incident.ManyAddresses) {
 			r.Reason = sumUp(all)

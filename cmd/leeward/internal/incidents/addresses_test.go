@@ -3,6 +3,8 @@ package incidents
 import (
 	"fmt"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,12 +14,14 @@ import (
 	"leeward/dnsserver"
 	"leeward/steering"
 	"leeward/steering/incident"
+	"leeward/zones"
 )
 
 // hosting is a node in virtual time that checks addresses outside colos. 10.N.0.0/16 is AS 64500+N, if N is below 10.
 type hosting struct {
 	t        *testing.T
 	network  *steering.Network
+	zones    *zones.Set
 	services []steering.Service
 	details  map[steering.TargetID]string // of the down votes
 
@@ -72,7 +76,7 @@ func (h *hosting) run(d time.Duration) {
 	h.services, _ = steering.Services(h.services)
 	for end := h.now.Add(d); h.now.Before(end); h.now = h.now.Add(time.Second) {
 		h.judge()
-		s := &Snapshot{At: h.now, View: &dnsserver.View{Network: h.network, Verdicts: h.verdicts}}
+		s := &Snapshot{At: h.now, View: &dnsserver.View{Zones: h.zones, Network: h.network, Verdicts: h.verdicts}}
 		at := situation{now: h.now, majority: true, log: h.log}
 		if due := h.reporter.choose(h.tracker.candidates(s, at, nil), at); len(due) > 0 {
 			h.reporter.wrote(h.now)
@@ -135,12 +139,12 @@ func TestFailingHosterIsOneIncident(t *testing.T) {
 			h.run(2 * time.Second)
 			h.set(failing[1:], "timeout", 10)
 			h.run(8 * time.Second)
-			h.expect(1, fmt.Sprintf("hoster AS64501 (Hoster 1) is failing: 100 of %d addresses do not answer", 100+healthy))
+			h.expect(1, fmt.Sprintf("hoster AS64501 (Hoster 1) is down: 100 of %d addresses do not answer", 100+healthy))
 
 			h.set(failing[:50], "connection refused", 25) // they boot
 			h.set(failing[50:98], "", 4)
 			h.run(8 * time.Second)
-			h.expect(1, "hoster AS64501 (Hoster 1) failed, and a group of addresses has not recovered")
+			h.expect(1, "hoster AS64501 (Hoster 1) was down, and a group of addresses has not recovered")
 
 			h.set(failing, "", 50)
 			h.run(3 * time.Second)
@@ -218,7 +222,7 @@ func TestOldFailureDoesNotDateTheHoster(t *testing.T) {
 	began := h.now
 	h.set(ids[1:], "timeout", 10)
 	h.run(5 * time.Second)
-	h.expect(2, "hoster AS64501 (Hoster 1) is failing: 40 of 40", "10.1.0.0 is down")
+	h.expect(2, "hoster AS64501 (Hoster 1) is down: 40 of 40", "10.1.0.0 is down")
 	if start := h.log.Incidents[0].Start; !start.Equal(began) {
 		t.Errorf("it began at %s, want %s", start, began)
 	}
@@ -279,5 +283,27 @@ func TestReturnAdvice(t *testing.T) {
 		if _, got, _ := strings.Cut(returnAdvice(i, overrides), ": "); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+// The title has the name that the owner knows. Programs still get the name in the zone.
+func TestTitleHasKnownName(t *testing.T) {
+	h, file := newHosting(t), filepath.Join(t.TempDir(), "zone")
+	text := "$TTL 30\n@ SOA ns.test. h 1 9 9 9 9\n@ NS ns.test.\nwww A 192.0.2.10\n" +
+		`_steer.www TXT "v=steer1; check=http://www.example.com/"` + "\n"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	zone, _, err := zones.Parse(zones.Source{Origin: zones.HostName("leeward.example.com"), File: file, Network: h.network})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	h.zones, h.services = zones.NewSet(zone), zone.Services()
+	h.details[h.services[0].ID] = "status 503"
+	h.run(time.Minute)
+	h.expect(1, "www.example.com: 192.0.2.10 is down")
+	if names := h.log.Open()[0].Names; !slices.Equal(names, []string{"www.leeward.example.com. A"}) {
+		t.Error(names)
 	}
 }

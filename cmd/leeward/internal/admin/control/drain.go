@@ -294,7 +294,7 @@ func (c *Control) warnIfLast(o steering.Override) string {
 		if stranded.Matched == 0 {
 			return ""
 		}
-		names := strings.TrimSuffix(stranded.Names[0].Name, ".")
+		names := c.Effects().Known(stranded.Names[0].Name)
 		if stranded.Matched > 1 {
 			names += " and " + util.Plural(stranded.Matched-1, "more name")
 		}

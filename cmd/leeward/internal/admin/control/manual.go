@@ -12,6 +12,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -203,18 +204,19 @@ func (c *Control) sendBack(ctx context.Context, name, by string) error {
 }
 
 // leftProblems reports names whose clients wait for an operator.
-func (c *Control) leftProblems(f *api.Findings, left []api.Left) {
+func (c *Control) leftProblems(f *api.Findings, left []api.Left, effects *effect.Report) {
 	c.unrecordedProblems(f, func(string) bool { return true })
 
 	left = util.Filter(left, func(l api.Left) bool { return !c.hasLeftMate(l, left) })
 	for _, l := range left[:min(len(left), api.ListedFirst)] {
 		why, command := fmt.Sprintf("they left it at %s: %s", util.Clock(l.Since, time.Now()), l.Reason), api.ReturnCommand(l.Name)
+		l.Name = effects.Known(l.Name)
 		switch l.State {
 		case api.LeftRecovered:
-			f.Cause("%s: %s is healthy again, but clients stay away (return=manual); %s", l.Name, l.Left, why).
+			f.Cause("%s: %s is up again, but clients stay away (return=manual); %s", l.Name, l.Left, why).
 				Do("when its data is up to date, send clients back: %s", command)
 		case api.LeftInUse:
-			f.Cause("%s: clients get %s again, because nothing else is healthy; they leave it when another recovers; %s",
+			f.Cause("%s: clients get %s again, because nothing else is up; they leave it when another recovers; %s",
 				l.Name, l.Left, why).Do("to keep clients on %s: %s", l.Left, command)
 		case api.LeftFailing:
 			f.Note("%s: clients will not return to %s by themselves (return=manual); %s", l.Name, l.Left, why)

@@ -35,7 +35,7 @@ func (c *Control) findings(st api.Status, effects *effect.Report) []api.Finding 
 	uncountedClients(f, st)
 	quietBeacon(f, st, c.Current().Config.Beacon)
 	demandProblems(f, st.Colos)
-	c.leftProblems(f, st.Left)
+	c.leftProblems(f, st.Left, effects)
 	serviceProblems(f, st)
 	sourceProblems(f, c.Server.View())
 	c.Problems(f)
@@ -70,25 +70,25 @@ func nameProblems(f *api.Findings, st api.Status, effects *effect.Report) {
 		}
 	}
 	for _, n := range st.Names.Names[:min(mostLines, st.Names.Unhealthy, len(st.Names.Names))] {
-		name := strings.TrimSuffix(n.Name, ".")
+		name := effects.Known(n.Name)
 		if len(n.Types) == 1 && n.Types[0] == "AAAA" {
 			name += " (AAAA)"
 		}
 		if n.Health == dnsserver.HealthLossy && lossEnded(st.Colos, n.Lossy) {
-			f.Users("%s: connections to %s succeed again; if this lasts, the colo counts as healthy", name, strings.Join(n.Lossy, ", "))
+			f.Users("%s: connections to %s succeed again; if this lasts, the colo counts as up", name, strings.Join(n.Lossy, ", "))
 			continue
 		}
 		if least := effects.Minimum(rules.Name(n.Name)); least > 0 {
-			f.Users("%s: fewer than min=%d addresses are healthy", name, least)
+			f.Users("%s: fewer than min=%d addresses are up", name, least)
 			continue
 		}
-		found := f.Users("%s: no healthy %s, %s", name, n.Unit(), n.Answer())
+		found := f.Users("%s: no %s is up, %s", name, n.Unit(), n.Answer())
 		if len(healthy) > 0 && !n.ByAddress {
-			found.Do("if a name has no healthy colo, add an address in one of these: %s", firstOf(healthy))
+			found.Do("if no colo of a name is up, add an address in one of these: %s", firstOf(healthy))
 		}
 	}
 	if more := st.Names.Unhealthy - mostLines; more > 0 {
-		f.Users("%d more of %d steered names: no healthy %s", more, st.Names.Total, st.Unit()).Do("see all names: leeward status --all")
+		f.Users("%d more of %d steered names: no server is up", more, st.Names.Total).Do("see all names: leeward status --all")
 	}
 }
 
@@ -131,7 +131,7 @@ func healthProblems(f *api.Findings, st api.Status) {
 					down = strings.Join(u.Evidence.Down, ", ") + " lossy; " + words
 				}
 			}
-			found := f.Cause("upstream %s is failing since %s: %s", u.Name, util.Clock(u.Since, time.Now()), down)
+			found := f.Cause("upstream %s is %s since %s: %s", u.Name, u.State(), util.Clock(u.Since, time.Now()), down)
 			if !ended {
 				found.Do("report the outage to %s", u.Name)
 			}

@@ -53,8 +53,8 @@ func TestNamesAfterALoss(t *testing.T) {
 		failing    float64
 		said, todo string
 	}{
-		{.45, "www.example.com: no healthy colo, clients are sent to lossy ones (ams)", "if a name has no healthy colo, add an address in one of these: lhr"},
-		{.02, "www.example.com: connections to ams succeed again; if this lasts, the colo counts as healthy", ""},
+		{.45, "www.example.com: no colo is up, clients are sent to lossy ones (ams)", "if no colo of a name is up, add an address in one of these: lhr"},
+		{.02, "www.example.com: connections to ams succeed again; if this lasts, the colo counts as up", ""},
 	} {
 		st := api.Status{
 			Names: api.NameList{Unhealthy: 1, Names: []api.SteeredName{{NameHealth: dnsserver.NameHealth{Name: "www.example.com.", Health: dnsserver.HealthLossy, Lossy: []string{"ams"}}}}},
@@ -145,7 +145,7 @@ func TestAddressesThatWorkInPartOrAgain(t *testing.T) {
 	serviceProblems(f, st)
 
 	want := []string{
-		"www: no healthy address, clients get those that work only in part (192.0.2.1)",
+		"www: no address is up, clients get those that work only in part (192.0.2.1)",
 		"www: 192.0.2.2 works again, and waits out its recovery delay",
 		"www: 192.0.2.1 is at-risk: 502; it gets clients only if nothing is better",
 	}

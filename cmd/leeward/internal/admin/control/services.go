@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -122,7 +123,7 @@ func allChecksFail(f *api.Findings, st api.Status) {
 func serviceProblems(f *api.Findings, st api.Status) {
 	for _, h := range st.Hosters {
 		name := incident.HosterName(fmt.Sprint("AS", h.ASN), h.Name)
-		f.Cause("hoster %s is failing since %s: %s", name, util.Clock(h.Since, time.Now()), h.Reason).
+		f.Cause("hoster %s is down since %s: %s", name, util.Clock(h.Since, time.Now()), h.Reason).
 			Do("report the outage to %s", name)
 	}
 
@@ -146,7 +147,7 @@ func serviceProblems(f *api.Findings, st api.Status) {
 			continue
 		}
 
-		names := strings.Join(s.Names, ", ")
+		names := strings.Join(util.Map(s.Names, func(name string) string { return effect.Known(name, s.Check) }), ", ")
 		if more := s.NamesTotal - len(s.Names); more > 0 {
 			names += fmt.Sprintf(" and %d more", more)
 		}

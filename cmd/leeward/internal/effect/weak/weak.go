@@ -243,13 +243,7 @@ func (t *trial) harmTo(g dnsserver.NameGroup, then *dnsserver.View) harm {
 
 // isDown reports whether the names of a group have the level down.
 func isDown(v *dnsserver.View, g dnsserver.NameGroup) bool {
-	alone := *v
-	alone.Zones = zones.NewSet() // or effect would visit all zones
-	report := effect.Of(effect.Facts{View: &alone, Groups: slices.Values([]dnsserver.NameGroup{g})})
-	for _, level := range report.Levels() {
-		return level == api.EffectDown
-	}
-	return false
+	return effect.Level(v, g, nil) == api.EffectDown
 }
 
 // loses reports whether a run is in the failure.

@@ -8,8 +8,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/miekg/dns"
-
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
 	"leeward/steering"
 	"leeward/zones"
@@ -48,24 +48,11 @@ type target struct {
 	both  bool   // an uplink with addresses of both families
 }
 
-// Find returns the zone and the steered RRsets of a lower-case name. Both may be nil.
-func Find(set *zones.Set, n zones.Name) (zone *zones.Zone, sets []*zones.RRset) {
-	if zone = set.Find([]byte(n), dns.TypeA); zone == nil || zone.Steered() == 0 {
-		return zone, nil
-	}
-	for _, rrtype := range []uint16{dns.TypeA, dns.TypeAAAA, dns.TypeCNAME, zones.TypeALIAS} {
-		if s := zone.SetAt(n, rrtype); s != nil && s.Reach() != nil {
-			sets = append(sets, s)
-		}
-	}
-	return zone, sets
-}
-
 // followAlias returns the name whose health a lower-case name has: the target of an ALIAS without a policy, or else
 // the name itself. It does not leave a zone that the caller must not see.
 func followAlias(set *zones.Set, n zones.Name, sees func(origin zones.Name) bool) zones.Name {
 	for range zones.MaxChain {
-		zone, steered := Find(set, n)
+		zone, steered := effect.Find(set, n)
 		if zone == nil || steered != nil || !sees(zone.Origin()) {
 			break
 		}
@@ -183,36 +170,30 @@ func (t target) judge(view *dnsserver.View) (now, measured state, cause string) 
 	return measured, measured, cause
 }
 
-// judge returns the state of the names of a group. The first row that fits applies:
-//
-//	no target has data                                        no data
-//	no target is healthy, also if a fallback answers          down
-//	only drained targets answer                               drained
-//	a target is down or degraded                              degraded
-//	no target is known to be well                             no data
-//	any other, also if some targets are drained               well
-func (g *group) judge(view *dnsserver.View) state {
+// fallback returns the name in fallback= of the group's policy, or "".
+func (g *group) fallback() zones.Name {
+	return zones.Name(cmp.Or(g.sets[0].Reach().Policy(), &steering.Policy{}).FallbackName)
+}
+
+// state returns the level of a group, which package effect decides, and the state that the history has for it.
+func (g *group) state(view *dnsserver.View, sees func(zones.Name) bool) (s state, level string) {
 	var count [states]int
 	for _, t := range g.targets {
 		now, _, _ := t.judge(view)
 		count[now]++
 	}
-	if count[noData] == len(g.targets) {
-		return noData
-	}
-	if count[well] == len(g.targets) && cmp.Or(g.targets[0].reach.Policy(), &steering.Policy{}).Min < 2 {
-		return well // the common case, without the cost of HealthOf
-	}
 
-	switch health := view.HealthOf(g.sets).Health; {
-	case health == dnsserver.HealthDrained:
-		return drained
-	case !health.HasColo() && health != dnsserver.HealthLossy:
-		return down
-	case count[down]+count[degraded] > 0:
-		return degraded
-	case count[well] == 0:
-		return noData
+	names := effect.GroupOf(view, g.sets)
+	switch level = effect.Level(view, names, sees); {
+	case count[noData] == len(g.targets):
+	case level == api.EffectDown:
+		s = down
+	case names.Health == dnsserver.HealthDrained:
+		s = drained
+	case level == api.EffectMoved, level == api.EffectAtRisk:
+		s = degraded
+	case count[well]+count[degraded] > 0:
+		s = well
 	}
-	return well
+	return s, level
 }

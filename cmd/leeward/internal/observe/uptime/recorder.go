@@ -167,10 +167,10 @@ func (r *Recorder) publicKeys() map[key]bool {
 	return keys
 }
 
-// condition has the parts of a verdict that decide the state of a target.
+// condition has the parts of a verdict that decide the states of a target and its names.
 type condition struct {
-	state, measured steering.State
-	lossy, stale    bool
+	state, measured          steering.State
+	lossy, stale, recovering bool
 }
 
 // findChanged returns the services whose trouble has changed since the last tick, and whether an uplink has changed.
@@ -178,7 +178,7 @@ func (r *Recorder) findChanged(verdicts *steering.Verdicts) (changed map[key]boo
 	before, changed := r.troubled, map[key]bool{}
 	r.troubled = map[key]condition{}
 	differs := func(k key, v *steering.Verdict) bool {
-		r.troubled[k] = condition{v.State, v.Measured, v.Lossy, v.Stale}
+		r.troubled[k] = condition{v.State, v.Measured, v.Lossy, v.Stale, v.Recovering()}
 		return r.troubled[k] != before[k]
 	}
 
@@ -254,13 +254,14 @@ func (x *index) add(g *group, live map[key]bool, timed int) {
 	}
 }
 
-// judge records the states of the groups that have an affected target.
+// judge records the states of the groups that have an affected target, or whose fallback may have one.
 func (r *Recorder) judge(view *dnsserver.View, affected func(target) bool) {
 	for _, g := range r.index.groups {
-		if !slices.ContainsFunc(g.targets, affected) {
+		if g.fallback() == "" && !slices.ContainsFunc(g.targets, affected) {
 			continue
 		}
-		r.set(g.key, change{State: g.judge(view)})
+		s, _ := g.state(view, anyZone)
+		r.set(g.key, change{State: s})
 		for _, t := range g.targets {
 			now, measured, cause := t.judge(view)
 			r.set(t.key, change{State: now})

@@ -3,6 +3,9 @@ package uptime
 import (
 	"encoding/json"
 	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -35,7 +38,8 @@ func TestStates(t *testing.T) {
 		{name: "www", want: "well well well"},
 		{name: "www", failing: []string{one}, want: "degraded down well"},
 		{name: "www", failing: []string{one, two}, want: "down down down"},
-		{name: "www", failing: []string{one, two}, policy: "; fallback=203.0.113.99", want: "down down down"},
+		{name: "www", failing: []string{one, two}, policy: "; fallback=203.0.113.99", want: "degraded down down"},
+		{name: "www", failing: []string{one, two}, policy: "; fallback=" + one, want: "down down down"},
 		{name: "www", failing: []string{one}, drained: first, want: "well drained well"},
 		{name: "www", failing: []string{two}, drained: first, want: "drained drained down"},
 		{name: "www", policy: "; unchecked=" + one + "," + two, want: "no-data no-data no-data"},
@@ -276,4 +280,42 @@ func BenchmarkManyNames(b *testing.B) {
 			w.tick()
 		}
 	})
+}
+
+// A name on its fallback is down exactly while the fallback is, also between two sweeps.
+func TestFallbackName(t *testing.T) {
+	for _, fallback := range []string{"geo", "link"} {
+		w := newWorld(t, strings.Replace(records, ":80", ":80; fallback="+fallback+".example.com.", 1)+"link CNAME geo\n")
+		w.fail("203.0.113.1", "203.0.113.2")
+		w.pass(20)
+		w.rested = w.time.Add(time.Minute)
+		w.fail("203.0.113.1", "203.0.113.2", "192.0.2.1", "198.51.100.1")
+		w.pass(5)
+
+		w.expect("www", "0 20 5 0")
+		if got := w.SteeredName(nameOf("www")[0], seesAll); got.Level != api.EffectDown {
+			t.Errorf("%s: %+v", fallback, got)
+		}
+	}
+}
+
+// A customer must not learn the state of a private name by making it a fallback.
+func TestPrivateFallback(t *testing.T) {
+	w := newWorld(t, strings.Replace(records, ":80", ":80; fallback=db.corp.test.", 1))
+	origin, file := zones.HostName("corp.test"), filepath.Join(t.TempDir(), "zone")
+	text := "$TTL 30\n@ SOA ns.test. h 1 9 9 9 9\n@ NS ns.test.\ndb A 192.0.2.10\ndb A 198.51.100.10\n"
+	must(t, os.WriteFile(file, []byte(text), 0o600))
+	private, _, err := zones.Parse(zones.Source{Origin: origin, File: file, Network: w.network})
+	must(t, err)
+	w.view.Zones = zones.NewSet(w.view.Zones.All()[0], private)
+	w.view.Private = &dnsserver.Private{From: map[zones.Name][]netip.Prefix{origin: nil}}
+	w.fail("203.0.113.1", "203.0.113.2", "192.0.2.1", "198.51.100.1")
+	w.pass(5)
+
+	w.expect("www", "0 0 5 0")
+	customer := func(n zones.Name) bool { return n != origin }
+	past := w.History(Query{Names: nameOf("www"), Span: Day, Sees: customer})
+	if now := w.SteeredName(nameOf("www")[0], customer); now.Level != api.EffectMoved || len(past.Names) > 0 {
+		t.Errorf("level %s, history %+v", now.Level, past.Names)
+	}
 }

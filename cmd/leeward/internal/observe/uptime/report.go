@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/cmd/leeward/internal/zones/hosts"
 	"leeward/dnsserver"
 	"leeward/internal/util"
@@ -61,7 +62,7 @@ func groupOf(view *dnsserver.View, n zones.Name, sees func(zones.Name) bool) (st
 	}
 
 	steered = followAlias(view.Zones, n, sees)
-	if zone, sets := Find(view.Zones, steered); sets != nil && sees(zone.Origin()) {
+	if zone, sets := effect.Find(view.Zones, steered); sets != nil && sees(zone.Origin()) {
 		return steered, newGroup(sets, view.Network)
 	}
 	return "", nil
@@ -92,9 +93,10 @@ func (r *Recorder) SteeredName(n zones.Name, sees func(origin zones.Name) bool) 
 		return nil
 	}
 
-	zone, _ := Find(view.Zones, n)
+	zone, _ := effect.Find(view.Zones, n)
+	now, level := g.state(view, sees)
 	shown := &api.Name{Name: n.String(), Zone: zone.Origin().String(), Policy: policyText(g.targets[0].reach),
-		State: g.judge(view).String(), Health: view.HealthOf(g.sets)}
+		State: now.String(), Level: level, Health: view.HealthOf(g.sets)}
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -163,15 +165,18 @@ func (r *Recorder) History(q Query) api.History {
 		h.Limits = append(h.Limits, fmt.Sprintf("probe times are kept for only %d addresses and hosts", r.limits.timed))
 	}
 	clocks := r.all.clocksAt(times)
+	open := func(origin zones.Name) bool { return view.Private.Public(origin) || q.Sees(origin) }
 	for _, n := range q.Names {
 		steered, g := groupOf(view, n, q.Sees)
-		if g == nil || slices.ContainsFunc(g.targets, func(t target) bool { return t.isHidden(view, q.Sees) }) {
+		if g == nil || slices.ContainsFunc(g.targets, func(t target) bool { return t.isHidden(view, q.Sees) }) ||
+			g.fallback() != "" && view.Zones.EndsUnseen(g.fallback(), open) {
 			h.Missing = append(h.Missing, n.String())
 			continue
 		}
 
 		b := buckets{r.all, times, util.Map(clocks, func(c clock) clock { return max(c, r.all.since(steered)) })}
-		shown := api.NameHistory{Name: n.String(), State: g.judge(view).String(),
+		now, _ := g.state(view, q.Sees)
+		shown := api.NameHistory{Name: n.String(), State: now.String(),
 			History: b.series(nameKey(steered), g.targets...), Targets: []api.TargetHistory{}}
 		for i := 0; q.Targets && i < len(g.targets); i++ {
 			t := g.targets[i]
@@ -228,8 +233,8 @@ func (r *Recorder) exceeded() (list []string) {
 // Unsteered returns a warning if a name of the status page is not steered, or "".
 func Unsteered(set *zones.Set, n zones.Name) string {
 	why := "is not steered"
-	_, sets := Find(set, followAlias(set, n, anyZone))
-	switch zone, _ := Find(set, n); {
+	_, sets := effect.Find(set, followAlias(set, n, anyZone))
+	switch zone, _ := effect.Find(set, n); {
 	case sets != nil:
 		return ""
 	case zone == nil || zone.NodeAt(n) == nil:

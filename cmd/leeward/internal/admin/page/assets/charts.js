@@ -22,7 +22,7 @@ export function bucketTime({ start, step_seconds: step }, i) {
 }
 
 // The states of a bucket with their tones and names, the one that decides its colour first.
-const states = [['down', 'bad', 'down'], ['degraded', 'warn', 'degraded'], ['drained', 'drained', 'drained'],
+const states = [['down', 'bad', 'down'], ['degraded', 'warn', 'at risk'], ['drained', 'drained', 'drained'],
   ['well', 'good', 'up']]
 
 // bar draws a series of a history. Each bucket has the colour of its worst state.

@@ -17,8 +17,8 @@ import { world } from './world.js'
 // impaired returns the uplinks of a colo that have trouble, or are drained.
 const impaired = colo => colo.uplinks.filter(u => u.lossy || (u.verdict !== 'up' && u.verdict !== 'unknown'))
 
-// coloState returns the verdict on a colo, but degraded if it is up although some of its uplinks are not.
-export const coloState = colo => (colo.verdict === 'up' && impaired(colo).length ? 'degraded' : colo.verdict)
+// coloState returns the verdict on a colo, but at risk if it is up although some of its uplinks are not.
+export const coloState = colo => (colo.verdict === 'up' && impaired(colo).length ? 'at-risk' : colo.verdict)
 
 const uplinkName = u => u.upstreams.join('+')
 
@@ -123,7 +123,7 @@ export function upstreamPage({ item }) {
   const uplinks = world.status.colos.flatMap(uplinksOf).filter(u => u.upstreams.includes(item))
   return {
     title: upstream.name,
-    badges: verdict(upstream.verdict),
+    badges: verdictOf(upstream),
     about: `Upstream of ${count(colosOf(upstream).length, 'colo')}.`,
     actions: drainOrEnd(`upstream:${upstream.name}`, 'main'),
     body: [

@@ -34,7 +34,7 @@ function warnings(f) {
       nameLinks(s.examples, 3, s.names))),
     full.map(d =>
       warn(`${d.colo} would exceed its capacity: ${Math.round(d.then)} of ${d.capacity} answers per second`)),
-    f.failing.length > 0 && warn(`Upstreams would count as failing: ${shorten(f.failing, 3)}`),
+    f.failing.length > 0 && warn(`Upstreams would count as down: ${shorten(f.failing, 3)}`),
   ]
 }
 

@@ -60,20 +60,11 @@ export function rate(perSecond) {
 export const withoutDot = name => name.replace(/(.)\.$/, '$1')
 
 // symbols tell verdicts apart without colour.
-export const symbols = { up: '●', 'at-risk': '▲', degraded: '▲', lossy: '▲', down: '✕', failing: '✕',
-  drained: '◆', unknown: '○' }
+export const symbols = { up: '●', 'at-risk': '▲', lossy: '▲', down: '✕', drained: '◆', unknown: '○' }
 
-export const label = verdict => (verdict === 'at-risk' ? 'at risk' : verdict)
+export const label = verdict => ({ 'at-risk': 'at risk', 'failing': 'down or at risk' })[verdict] ?? verdict
 
 // destination returns where clients are sent, in plain words. The API keeps the released ones.
 export const destination = words => words.replace('(failing open)', '(down)')
-
-// unit returns what policies choose among.
-export function unit(status) {
-  const names = status.names.names
-  if (status.colos.length && !(names.length && names.every(n => n.by_address))) return 'colo'
-  const byHost = names.filter(n => n.by_host).length
-  return !byHost ? 'address' : byHost < names.length ? 'address or host' : 'host'
-}
 
 export const capital = text => text.charAt(0).toUpperCase() + text.slice(1)

@@ -158,7 +158,6 @@ function marker(verdict, x, y, r) {
   switch (verdict) {
     case 'down':
       return s('path', { class: 'shape', d: `M${at(-1, -1)}L${at(1, 1)}M${at(-1, 1)}L${at(1, -1)}` })
-    case 'degraded':
     case 'at-risk':
       return s('path', { class: 'shape', d: `M${at(0, -1.2)}L${at(1.15, 0.9)}L${at(-1.15, 0.9)}z` })
     case 'drained':
@@ -177,12 +176,12 @@ function legend(compare) {
     item(words, 24, s('g', { class: kind, 'stroke-width': 2.5 }, s('path', { d: 'M1 8L23 8' })))
 
   return h('ul', { class: 'legend', 'aria-label': 'Legend of the map' },
-    colo('up'), colo('degraded', 'degraded or at risk'), colo('down'), colo('drained'), colo('unknown'),
+    colo('up'), colo('at-risk', 'at risk'), colo('down'), colo('drained'), colo('unknown'),
     line('flow flow-now', 'clients'),
     compare && [line('flow flow-moved', 'moved clients'), line('flow flow-before', 'before they moved')],
     cutsOnMap().length > 0 && [item('clients that are cut off', 14, ring(7, 8, 4.5)),
       line('flow flow-lost', 'lost path'), cutsOnMap().some(hasMoved) && line('flow flow-detour', 'detour')],
-    line('upstream', 'shared upstream'), compare && line('upstream upstream-failing', 'failing upstream'))
+    line('upstream', 'shared upstream'), compare && line('upstream upstream-failing', 'upstream down or at risk'))
 }
 
 const measureOf = flows => measure(flows.some(f => f.demand_share > 0))

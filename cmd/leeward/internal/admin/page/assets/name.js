@@ -3,12 +3,13 @@
 import { h } from './dom.js'
 import { bar, barKey, bucketTime, lineChart, maxLines, milliseconds, uptime } from './charts.js'
 import { drainOrEnd } from './drain.js'
+import { levels } from './effect.js'
 import { explainCard } from './explain.js'
 import { duration, withoutDot } from './format.js'
 import { incidentsCard } from './incidents.js'
 import { checkLink, coloLink, linked } from './links.js'
 import { mapCard } from './map.js'
-import { healthBadge, healthTone } from './names.js'
+import { nameBadge } from './names.js'
 import { link, queryOf, setQuery } from './route.js'
 import { time } from './times.js'
 import { below, card, columns, figures, joined, loaded, notice, quiet, select, table, tabs, verdict } from './ui.js'
@@ -19,7 +20,7 @@ export function namePage({ item, query }) {
   if (!reply?.ok) return { title: item, body: loaded(reply) }
 
   const name = reply.data
-  const health = { ...name.health, level: world.status.names.names.find(n => n.name === name.name)?.level }
+  const health = { ...name.health, level: name.level }
   const days = { words: '30 days', history: historyOf(name, '30d') }
   const hours = { words: '24 hours', history: historyOf(name, '24h') }
   const period = query.span === '1h' ? { words: '60 minutes', history: historyOf(name, '1h') }
@@ -30,7 +31,7 @@ export function namePage({ item, query }) {
 
   return {
     title: withoutDot(name.name),
-    badges: healthBadge(health, name.state),
+    badges: nameBadge(health),
     about: ['Zone ', link('zones', name.zone), ' · ',
       name.policy ? ['policy ', h('code', null, name.policy)] : 'the nearest healthy colo answers'],
     body: [
@@ -56,15 +57,15 @@ function historyOf(name, span) {
 // What clients get from a name without enough healthy targets.
 const consequences = {
   empty: 'Clients get no address.',
-  'failing-open': 'Clients are still sent to the failing ones, because that is better than no answer.',
+  'failing-open': 'Clients are still sent to those that are down, because that is better than no answer.',
   fallback: 'Clients get the fallback of the policy.',
   drained: 'Clients are still sent to drained ones.',
   lossy: 'Clients are sent to ones that lose many connections.',
 }
 
 function consequence({ health, level, cause, healthy_colos: good }) {
-  const words = `${good.length ? 'Too few targets are' : 'No target is'} healthy${cause && `: ${cause}`}. `
-  return consequences[health] && notice(healthTone({ health, level }), h('b', null, words), consequences[health])
+  const words = `${good.length ? 'Too few targets are' : 'No target is'} up${cause && `: ${cause}`}. `
+  return consequences[health] && notice(levels[level].tone, h('b', null, words), consequences[health])
 }
 
 function keyFigures({ targets }, ...periods) {
@@ -88,7 +89,7 @@ const uptimeCard = ({ words, history }) => history &&
     h('div', { class: 'tall' }, bar(history, history.series), barKey(`${words} ago`)),
     history.limits?.map(sentence => notice('warn', sentence)))
 
-const verdicts = { well: 'up', 'no-data': 'unknown' }
+const verdicts = { well: 'up', degraded: 'at-risk', 'no-data': 'unknown' }
 
 const verdictOf = state => verdicts[state] ?? state
 

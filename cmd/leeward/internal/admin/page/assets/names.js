@@ -2,48 +2,25 @@
 
 import { h } from './dom.js'
 import { bar, uptime } from './charts.js'
-import { levels } from './effect.js'
-import { count, number, unit } from './format.js'
+import { levelBadge } from './effect.js'
 import { coloLink } from './links.js'
 import { href, link, queryOf } from './route.js'
-import { badge, card, joined, loaded, pager, paging, search, table } from './ui.js'
+import { card, joined, loaded, pager, paging, search, table, verdict } from './ui.js'
 import { load, may, world } from './world.js'
 
 export function namesPage() {
-  const { total, unhealthy, unknown } = world.status.names
   const reply = load(`v1/names${queryOf(paging())}`, { slot: 'names' })
-  const health = unhealthy ? `${number(unhealthy)} without a healthy ${unit(world.status)}`
-    : unknown ? `${number(unknown)} with unknown health` : `all with a healthy ${unit(world.status)}`
   return {
     title: 'Names',
-    about: total > 0 && `${count(total, 'steered name')}, ${health}.`,
+    about: world.status.names.total > 0 && world.status.effect.text,
     body: card({ title: 'Steered names', note: 'the worst first', actions: search('Search names') },
       loaded(reply, list => [nameTable(list.names), pager(list.matched)])),
   }
 }
 
-// The tone and the text of each health of a name, in the words of `leeward status`.
-const healths = {
-  empty: ['bad', '✕ empty'],
-  'failing-open': ['bad', '✕ failing'],
-  fallback: ['warn', '➜ fallback'],
-  drained: ['drained', '◆ drained'],
-  lossy: ['warn', '▲ lossy'],
-  unknown: ['quiet', '○ unknown'],
-  reduced: ['warn', '▲ degraded'],
-  healthy: ['good', '● healthy'],
-}
-
-// healthTone returns the tone of a name's level, or else that of its health.
-export const healthTone = ({ health, level = 'ok' }) =>
-  (level === 'ok' ? healths[health]?.[0] ?? 'quiet' : levels[level].tone)
-
-// healthBadge returns the badge of a name. A name whose colos are all healthy is degraded if one of its uplinks fails,
-// which its state tells.
-export function healthBadge({ health, level = 'ok' }, state) {
-  if (health === 'healthy' && state === 'degraded') health = 'reduced'
-  return badge(healthTone({ health, level }), healths[health]?.[1] ?? health)
-}
+// nameBadge returns the state of a name, in the words of `leeward status`.
+export const nameBadge = ({ health, level }) =>
+  (level === 'ok' && health === 'unknown' ? verdict(health) : levelBadge(level))
 
 // nameTable lists names with their health, and their last 24 hours.
 export function nameTable(names) {
@@ -59,7 +36,7 @@ export function nameTable(names) {
     none: world.status.names.total ? 'No name found.' : noNames(),
     columns: [
       { head: 'Name', cell: n => link('names', n.name) },
-      { head: 'Health', class: 'plain', cell: n => healthBadge(n, past.get(n.name)?.state) },
+      { head: 'State', class: 'plain', cell: nameBadge },
       { head: 'Targets', class: 'wide plain links', cell: targets },
       { head: 'Last 24 hours', class: 'history plain', cell: n => series(n) && bar(history, series(n)) },
       { head: 'Uptime', class: 'number plain', cell: n => series(n) && uptime(series(n)) },
@@ -78,7 +55,7 @@ function targets(steered) {
     [...colos, ...services].some(x => (x.name ?? x.address) === name && x.verdict === 'drained')
   const group = (tone, sign, list) => list.length > 0 && h('span', { class: tone }, sign, joined(list.map(coloLink), 6))
   return h('div', { class: 'targets' },
-    group(healthTone(steered) === 'bad' ? 'bad' : 'warn', '✕ ', out.filter(name => !isDrained(name))),
+    group(steered.level === 'down' ? 'bad' : 'warn', '✕ ', out.filter(name => !isDrained(name))),
     group('drained', '◆ ', out.filter(isDrained)),
     group('quiet', '', good))
 }

@@ -5,7 +5,7 @@ import { coloState } from './colos.js'
 import { cutsCard } from './cuts.js'
 import { drainButton } from './drain.js'
 import { drainsCard } from './drains.js'
-import { troubleTone } from './effect.js'
+import { levels, troubleTone } from './effect.js'
 import { capital, number, rate } from './format.js'
 import { incidentsCard } from './incidents.js'
 import { linked } from './links.js'
@@ -24,7 +24,7 @@ const maxCuts = 5
 const maxFindings = 5 // that are shown without a click
 
 export function overviewPage() {
-  const { names, colos, overrides } = world.status
+  const { names, effect, colos, overrides } = world.status
   const findings = otherFindings()
   const hurts = findings.some(f => f.level !== 'note')
   if (!world.scene.zones) return { title: 'Overview', body: [welcome(), hurts && findingsCard('Problems', findings)] }
@@ -65,11 +65,11 @@ function findingsCard(title, findings) {
 }
 
 function keyFigures() {
-  const { names, colos, members, service_counts: checks } = world.status
+  const { names, effect, colos, members, service_counts: checks } = world.status
   const inState = (...states) => colos.filter(c => states.includes(coloState(c))).length
   const operator = may('operate')
   const trouble = troubleTone()
-  const planned = world.status.effect.level === 'maintenance'
+  const worst = levels[effect.level]
 
   // The note of a figure counts its troubles, which are [number, words, tone], the worst first.
   const figure = (name, total, calm, ...troubles) => {
@@ -78,12 +78,11 @@ function keyFigures() {
     return { name, value: number(total), href: href(name.toLowerCase()), note, tone: present[0]?.[2] }
   }
   return figures([
-    figure('Names', names.total, names.total ? 'all available' : 'none is steered',
-      [names.unhealthy, 'unhealthy', trouble], [names.reduced, 'degraded', planned ? 'drained' : 'warn'],
-      [names.unknown, 'unknown']),
+    figure('Names', names.total, names.total ? 'all up' : 'none is steered',
+      [effect.level === 'ok' ? 0 : effect.names, worst.words, worst.tone], [names.unknown, 'unknown']),
     figure('Zones', world.scene.zones, 'no errors', [world.scene.bad_zones, 'with errors', 'warn']),
     operator && colos.length > 0 && figure('Colos', colos.length, 'all up', [inState('down'), 'down', trouble],
-      [inState('degraded', 'at-risk'), 'degraded', 'warn'], [inState('drained'), 'drained', 'drained'],
+      [inState('at-risk'), 'at risk', 'warn'], [inState('drained'), 'drained', 'drained'],
       [inState('unknown'), 'unknown']),
     operator && !colos.length && checks.total > 0 && figure('Checks', checks.total, 'all up',
       [checks.down, 'down', trouble], [checks.at_risk, 'at risk', 'warn'], [checks.drained, 'drained', 'drained'],

@@ -31,7 +31,7 @@ export const sections = [
   {
     path: 'names', name: 'Names', list: namesPage, item: namePage,
     icon: 'M2 10h5c3 0 3-5 6-5h4M7 10c3 0 3 5 6 5h4M15 2.5L17.5 5L15 7.5M15 12.5l2.5 2.5l-2.5 2.5',
-    alarms: () => world.status.names.unhealthy,
+    alarms: () => (world.status.effect.level === 'down' ? world.status.effect.names : 0),
   },
   {
     path: 'zones', name: 'Zones', list: zonesPage, item: zonePage,

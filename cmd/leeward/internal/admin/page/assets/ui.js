@@ -19,8 +19,7 @@ export const columns = (...cards) => h('div', { class: 'columns' }, cards)
 // badge returns a coloured label. tone is good, warn, bad, drained, info or quiet.
 export const badge = (tone, text) => h('span', { class: `badge ${tone}` }, text)
 
-export const tones = { up: 'good', 'at-risk': 'warn', degraded: 'warn', lossy: 'warn', down: 'bad', failing: 'bad',
-  drained: 'drained' }
+export const tones = { up: 'good', 'at-risk': 'warn', lossy: 'warn', down: 'bad', failing: 'bad', drained: 'drained' }
 
 // verdict returns the badge of a verdict.
 export const verdict = (state, text = label(state)) =>

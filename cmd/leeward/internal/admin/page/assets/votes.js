@@ -10,7 +10,9 @@ import { redraw } from './world.js'
 
 export const sinceColumn = { head: 'Since', class: 'nowrap', cell: ({ since }) => when(since) }
 
-export const verdictOf = u => [verdict(u.verdict), remarks(u)]
+// verdictOf shows a verdict. The API calls an upstream failing if it is down or at risk.
+export const verdictOf = u =>
+  [verdict(u.verdict !== 'failing' ? u.verdict : u.evidence?.lossy ? 'at-risk' : 'down'), remarks(u)]
 
 export const verdictColumns = [
   { head: 'Verdict', class: 'plain', cell: verdictOf },

@@ -6,7 +6,7 @@ import { partPath, zonePath } from './change.js'
 import { dnssecCard } from './dnssec.js'
 import { count, number, withoutDot } from './format.js'
 import { historyCard } from './history.js'
-import { healthBadge } from './names.js'
+import { nameBadge } from './names.js'
 import { openPolicy } from './policy.js'
 import { addressOf, ascii, dotted, plainText, relative, ttlText } from './rdata.js'
 import { openDeleteRecord, openEnableRecord, openRecord } from './record.js'
@@ -144,12 +144,13 @@ function recordTable(zone, rrsets) {
 }
 
 // healthOf returns the badge of a record's own address, or else that of its name.
-function healthOf({ data }, { health, level, healthy_colos: good, unhealthy_colos: bad }) {
+function healthOf({ data }, { health, level, healthy_colos: good, unhealthy_colos: bad, lossy_colos: lossy }) {
   const isIn = list => list.some(target => addressOf(target) === data)
-  if (!isIn(bad)) return healthBadge(isIn(good) && health === 'reduced' ? { health: 'healthy' } : { health, level })
+  if (!isIn(bad)) return nameBadge({ health, level: isIn(good) ? 'ok' : level })
+  if (isIn(lossy)) return badge('warn', '▲ at risk')
   const isDrained = world.status.overrides
     .some(o => (o.degrees?.moved ?? 100) === 100 && addressOf(o.target.replace('address:', '')) === data)
-  return isDrained ? healthBadge({ health: 'drained' }) : badge(level === 'down' ? 'bad' : 'warn', '✕ unhealthy')
+  return isDrained ? badge('drained', '◆ drained') : badge(level === 'down' ? 'bad' : 'warn', '✕ out of service')
 }
 
 function content(record) {

@@ -63,14 +63,14 @@ async function failure({ page }) {
   await go(page, '#/', 'Overview')
   await has(page, '#top', /Cause:.*northway.*ams, iad, lhr.*Since/) // the nodes find one colo after the other
   await has(page, '#flows', 'of IPv4 addresses are sent to other colos than before the incident')
-  await soon(page, () => ['.colo-degraded[data-key=ams]', '.colo-down[data-key=lhr]', '.upstream-failing text',
+  await soon(page, () => ['.colo-at-risk[data-key=ams]', '.colo-down[data-key=lhr]', '.upstream-failing text',
     '.flow-moved', '.flow-before'].every(selector => document.querySelector(`#map ${selector}`)))
   await labelsAreApart(page)
   await axe(page, 'overview')
   await shot(page, 'failing')
 
   await page.locator('#top').getByRole('link', { name: 'ams', exact: true }).first().click()
-  await has(page, '.page-head', /ams.*degraded.*1 of 2 uplinks up/)
+  await has(page, '.page-head', /ams.*at risk.*1 of 2 uplinks up/)
   await has(page, '.votes', 'reports down: timeout')
   await phone(page)
 
@@ -84,7 +84,7 @@ async function failure({ page }) {
 
   await go(page, '#/', 'Overview')
   await has(page, '#flows', 'The lines show')
-  await lacks(page, '#map :is(.flow-moved, .flow-before, .colo-degraded)')
+  await lacks(page, '#map :is(.flow-moved, .flow-before, .colo-at-risk)')
 }
 
 async function labelsAreApart(page) {

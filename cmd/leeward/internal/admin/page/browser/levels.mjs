@@ -29,7 +29,7 @@ async function reaches(level, tone, health) {
 }
 
 async function isPlain(level) {
-  assert.doesNotMatch(await page.locator('body').innerText(), /failing open|RRset|reduced|IPv4 addresses|undefined/)
+  assert.doesNotMatch(await page.locator('body').innerText(), /failing|degraded|unhealthy|RRset|reduced|IPv4 addresses|undefined/)
   if (level !== 'down') await lacks(page, '.bad:not(i, li)') // bars and timelines show the past
   await isText(page)
 }
@@ -51,7 +51,7 @@ async function isLocal(element) {
 }
 
 export async function maintenance() {
-  await reaches('ok', 'good', 'healthy')
+  await reaches('ok', 'good', 'up')
   await press('Drain…')
   await press('Drain', dialog)
   await see('Choose what to drain.', dialog)
@@ -64,7 +64,7 @@ export async function maintenance() {
   await dialog.getByLabel('Duration').selectOption('1h')
   await submit()
 
-  await reaches('maintenance', 'drained', 'degraded')
+  await reaches('maintenance', 'drained', 'maintenance')
   await see(reason, top.locator('.line'))
   assert.doesNotMatch(await top.innerText(), /incident/i)
   await lacks(page, '.warn:not(i, li)')
@@ -81,15 +81,15 @@ export async function maintenance() {
 
 export async function failures() {
   statuses[standby] = 503
-  await reaches('at-risk', 'warn', 'degraded')
+  await reaches('at-risk', 'warn', 'at risk')
   await incidentSays('at-risk', `Check the server ${standby}`)
 
   statuses[primary] = 503
-  await reaches('down', 'bad', 'failing')
+  await reaches('down', 'bad', 'down')
   await incidentSays('down', new RegExp(`Act now(?=.*${primary})(?=.*${standby})`))
 
   statuses[standby] = 200
-  await reaches('moved', 'warn', 'degraded')
+  await reaches('moved', 'warn', 'moved')
   await incidentSays('moved', 'Clients have moved')
 
   await go('names/www.example.com')

@@ -44,8 +44,8 @@ async function failover() {
 async function outage() {
   statuses[primary] = 503
   await answers('www.example.com', 'A', [standby])
-  await see('✕ unhealthy', row(primary))
-  await see('● healthy', row(standby))
+  await see('✕ out of service', row(primary))
+  await see('✓ up', row(standby))
   await picture('degraded')
   await row(primary).getByRole('link', { name: 'www' }).click()
   await see(/503/, row(primary))
@@ -238,7 +238,7 @@ async function customer() {
   await save()
   await row(primary).getByRole('link', { name: 'www' }).click()
   await see('expect=<img')
-  await see('No target is healthy')
+  await see('No target is up')
   await go('')
   await see('shop.example', page.getByRole('region', { name: 'Your zones' }))
   await see('DOWN: www.shop.example has no working server', page.locator('#top.bad'))
