@@ -12,6 +12,7 @@ import (
 	"log"
 	"math/big"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -74,6 +75,23 @@ func (n *Node) DialDNS(ctx context.Context, member string) (net.Conn, error) {
 	open, closed := context.WithCancel(context.WithoutCancel(ctx))
 	go n.offerCallbacks(open, member)
 	return watchedConn{conn, closed}, nil
+}
+
+// DialDNSAt is like DialDNS for a node that does not run, and so must be given the member's address.
+func (n *Node) DialDNSAt(ctx context.Context, member string, addr netip.AddrPort) (net.Conn, error) {
+	ctx, stop := context.WithTimeout(ctx, dialTimeout)
+	defer stop()
+
+	conn, err := (&net.Dialer{Timeout: dialTimeout / 2}).DialContext(ctx, "tcp", addr.String())
+	if err != nil {
+		return nil, err
+	}
+	s, err := n.greet(ctx, tls.Client(conn, n.tlsConfig(forDNS)), member)
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return s, nil
 }
 
 // offerCallbacks keeps a stream ready for the DialDNS of a member. Most transfers end before the first offer.

@@ -80,6 +80,7 @@ func TestBlocksOf(t *testing.T) {
 //	the block                              is
 //	begins with a key of leeward.yaml      loaded, together with the complete example
 //	has records with the class IN          checked as a part of a zone
+//	is fenced, on a page about init        run by packaging/debian/test-start, which fails if it leaves one out
 //	is named by "recipe" in a script       run there
 //	is listed in testdata/blocks.txt       what that line says
 func TestDocumentedBlocks(t *testing.T) {
@@ -97,6 +98,7 @@ func TestDocumentedBlocks(t *testing.T) {
 				err = checkConfiguration(t, b, pages)
 			case isZoneText(b):
 				err = checkZoneText(t, b, pages)
+			case (name == "start/one-name.md" || name == "start/two-servers.md") && strings.Contains(text, b.text+"```"):
 			case !slices.Contains(tested, b):
 				err = fmt.Errorf(`no test runs this block: add "recipe %s 'TEXT IN THE BLOCK' FILE" to a script in `+
 					"testdata/manual and run the file there, or give the reason in testdata/blocks.txt", name)

@@ -5,29 +5,28 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"leeward/cluster"
-	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/tools/setup"
 )
 
 func initCommand() *cobra.Command {
 	var dir, notify, domain, from string
+	var install bool
 	cmd := &cobra.Command{
 		Use:   "init DOMAIN ADDRESS...",
-		Short: "Write the files for a name or a domain with failover between your servers",
-		Long: `Write a configuration, a zone and a gossip key for servers that are both web servers and name servers. Then print
-the next commands, a token for the console, which records to enter where, and how to go back.
+		Short: "Set up failover between your servers, for a name or a domain",
+		Long: `Write a configuration, a zone and a gossip key for servers that are both web servers and name servers.
+
+With --install, as root on the primary, init puts them into /etc/leeward, starts the service, and tests it. It prints a
+secret line for "leeward join" on the other servers. Running it again is harmless. The exit code is 1 if a test fails.
 
 A name such as www.example.com moves alone: the domain and its mail stay at your DNS hoster. A registered domain such
 as example.com moves whole. The Public Suffix List tells the two apart. If it is wrong for you, give --domain: the zone
@@ -41,15 +40,15 @@ one server with a comma. If a server is behind NAT, add its private address in t
 
 With --notify, Leeward tells you of outages by mail, on your phone or in a chat: see docs/reference/notifications.md.
 
-On a terminal, init asks for missing arguments, and then also where to notify you. If one of the files exists, it
-writes nothing.`,
-		Example: `  leeward init www.example.com 192.0.2.10 198.51.100.20                               keep the DNS hoster
+On a terminal, init asks for missing arguments, and then also where to notify you. It overwrites no file, except
+that --install replaces the untouched example of the package.`,
+		Example: `  leeward init www.example.com 192.0.2.10 198.51.100.20 --install                     keep the DNS hoster
   leeward init example.com 192.0.2.10 198.51.100.20 --from export.txt                 move a domain that is in use
   leeward init example.com 192.0.2.10,2001:db8:1::10 198.51.100.20,2001:db8:2::20     with IPv6
   leeward init example.com 192.0.2.10,10.0.0.5 198.51.100.20 --out dns                the first is behind NAT`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				if _, err := parseDomain(args[0]); err != nil {
+				if _, err := setup.Parse(args[0], args[0], nil); err != nil {
 					return usageError{err}
 				}
 			}
@@ -62,52 +61,85 @@ writes nothing.`,
 			if err := argCount(2, anyNumber)(cmd, args); err != nil {
 				return err
 			}
-			s, err := parseSetup(args[0], domain, args[1:])
+			s, err := setup.Parse(args[0], domain, args[1:])
+			if err == nil {
+				err = s.Complete(notify, from)
+			}
 			if err != nil {
 				return usageError{err}
 			}
 
-			if err := config.CheckReceiver(notify); notify != "" && err != nil {
-				return usageError{fmt.Errorf("--notify %w", err)}
+			switch {
+			case !install:
+				err = s.Write(cmd.OutOrStdout(), dir, hostAddresses())
+			case cmd.Flags().Changed("out"):
+				return usageError{errors.New("use only one of --install and --out")}
+			default:
+				err = setUp(cmd, func(h setup.Installer) (string, error) { return h.Init(cmd.Context(), s) })
 			}
-			s.notify = notify
-			if from != "" {
-				if s.export, err = s.readExport(from); err != nil {
-					return usageError{err}
-				}
+			if err == nil || errors.Is(err, errBad) {
+				warn(cmd.ErrOrStderr(), s.Warnings())
 			}
-			s.token, s.tokenHash = admin.NewToken()
-
-			files := []newFile{
-				{name: "leeward.yaml", text: s.configuration()},
-				{name: "gossip.key", text: cluster.NewKey() + "\n", secret: true},
-			}
-			files = append(files, s.zoneFiles()...)
-			if notify != "" {
-				files = append(files, newFile{name: notifyFile, text: notify + "\n", secret: true})
-			}
-			if err := createAll(dir, files); err != nil {
-				return err
-			}
-
-			for _, f := range files {
-				fmt.Fprintf(cmd.OutOrStdout(), "wrote %s\n", filepath.Join(dir, f.name))
-			}
-			if s.export != nil {
-				for _, change := range s.export.Changes {
-					fmt.Fprintln(cmd.OutOrStdout(), change)
-				}
-			}
-			s.printSteps(cmd.OutOrStdout(), dir, hostAddresses())
-			warn(cmd.ErrOrStderr(), s.warnings())
-			return nil
+			return err
 		},
 	}
 	cmd.Flags().StringVar(&dir, "out", ".", "`DIRECTORY` to write into")
 	cmd.Flags().StringVar(&domain, "domain", "", "the `ZONE` that has DOMAIN today (default: the registered domain)")
 	cmd.Flags().StringVar(&from, "from", "", "`FILE` that your DNS hoster has exported, with the records of the domain")
 	cmd.Flags().StringVar(&notify, "notify", "", "`URL` to notify of outages, such as ntfy://ntfy.sh/TOPIC")
+	cmd.Flags().BoolVar(&install, "install", false, "write into /etc/leeward, start the service, and test it")
 	return cmd
+}
+
+func joinCommand() *cobra.Command {
+	var copied, show bool
+	cmd := &cobra.Command{
+		Use:   "join",
+		Short: "Set up a standby or a reinstalled server",
+		Long: `Read the secret line of "leeward init --install" from standard input, put its configuration and keys into
+/etc/leeward, start the service, and test it. A reinstalled server gets its zone files back from another one.
+
+Only the untouched example of the package is replaced. Running it again is harmless. The exit code is 1 if a test fails.`,
+		Example: `  leeward join
+  ssh root@198.51.100.20 leeward join --print | leeward join`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 || show && copied { // noArgs would print the secret
+				return usageError{errors.New("usage: leeward join [--print | --copied]; it asks for the secret line")}
+			} else if !show {
+				return setUp(cmd, func(h setup.Installer) (string, error) { return "", h.Join(cmd.Context(), os.Stdin, copied) })
+			}
+			line, err := installer(cmd).Line()
+			fmt.Fprintln(cmd.OutOrStdout(), line)
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&show, "print", false, "only print the secret line, with the present files of this server")
+	cmd.Flags().BoolVar(&copied, "copied", false, "read no line, and restart with the files that are in /etc/leeward")
+	return cmd
+}
+
+func installer(cmd *cobra.Command) setup.Installer {
+	return setup.Installer{Directory: filepath.Dir(defaultConfig), Addresses: hostAddresses(), Out: cmd.OutOrStdout()}
+}
+
+// setUp installs files, starts the service, and prints the next steps.
+func setUp(cmd *cobra.Command, install func(setup.Installer) (next string, err error)) error {
+	if os.Geteuid() != 0 {
+		return usageError{errors.New("only root can set up the server: repeat the command with sudo")}
+	}
+	next, err := install(installer(cmd))
+	if err != nil {
+		return err
+	}
+
+	failed, err := installer(cmd).Start(cmd.Context())
+	if err != nil {
+		return err
+	}
+	if fmt.Fprintln(cmd.OutOrStdout(), next+setup.LastStep); failed {
+		return errBad
+	}
+	return nil
 }
 
 // askMissing asks for the addresses, and for the domain if args is empty. It repeats a question after a wrong answer.
@@ -133,7 +165,7 @@ func askMissing(lines *bufio.Scanner, out io.Writer, args []string) []string {
 			return all
 		}
 		if with := slices.Concat(all, words); len(words) > 0 {
-			if _, err := parseSetup(with[0], "", with[1:]); err != nil {
+			if _, err := setup.Parse(with[0], "", with[1:]); err != nil {
 				fmt.Fprintln(out, err)
 			} else {
 				all = with
@@ -163,95 +195,4 @@ func askReceiver(lines *bufio.Scanner, out io.Writer) string {
 		}
 		fmt.Fprintln(out, "This", err)
 	}
-}
-
-// newFile is a file that init writes.
-type newFile struct {
-	name, text string
-	secret     bool
-}
-
-// createAll creates all files in a directory, or none.
-func createAll(dir string, files []newFile) (err error) {
-	var existing []string
-	for _, f := range files {
-		if _, err := os.Lstat(filepath.Join(dir, f.name)); err == nil {
-			existing = append(existing, filepath.Join(dir, f.name))
-		}
-	}
-	if len(existing) > 0 {
-		advice := "Choose another directory with --out"
-		if isConfigDirectory(dir) {
-			advice += ", or move the example of the package away: mv " + defaultConfig + " " + defaultConfig + ".old"
-		}
-		return usageError{fmt.Errorf("nothing was written, because init never overwrites a file: %s\n%s",
-			strings.Join(existing, ", "), advice)}
-	}
-
-	var made []string
-	for _, f := range files {
-		path := filepath.Join(dir, f.name)
-		if made, err = makeDirectory(made, filepath.Dir(path)); err == nil {
-			made, err = f.create(made, path)
-		}
-		if err != nil {
-			for _, path := range slices.Backward(made) {
-				err = errors.Join(err, os.Remove(path))
-			}
-			return fmt.Errorf("nothing was written: %w", err)
-		}
-	}
-	return nil
-}
-
-func isConfigDirectory(dir string) bool {
-	abs, err := filepath.Abs(dir)
-	return err == nil && abs == filepath.Dir(defaultConfig)
-}
-
-// makeDirectory creates a directory and its parents, and appends the new ones to made. Whatever the umask is, the
-// server's user can read them.
-func makeDirectory(made []string, dir string) ([]string, error) {
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
-		return made, err
-	}
-
-	made, err := makeDirectory(made, filepath.Dir(dir))
-	if err == nil {
-		err = os.Mkdir(dir, 0o755)
-	}
-	if err != nil {
-		return made, err
-	}
-	return append(made, dir), os.Chmod(dir, 0o755)
-}
-
-// create creates the file, and appends it to made. Only the owner can read a secret, and the group leeward if root has
-// written it.
-func (f newFile) create(made []string, path string) ([]string, error) {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return made, err
-	}
-
-	if !f.secret {
-		err = file.Chmod(0o644)
-	} else if group, missing := user.LookupGroup("leeward"); missing == nil && os.Geteuid() == 0 {
-		if gid, invalid := strconv.Atoi(group.Gid); invalid == nil && file.Chown(-1, gid) == nil {
-			err = file.Chmod(0o640)
-		}
-	}
-	if err == nil {
-		_, err = file.WriteString(f.text)
-	}
-	return append(made, path), errors.Join(err, file.Close())
-}
-
-// shellWord quotes a word for a shell, if necessary.
-func shellWord(word string) string {
-	special := func(r rune) bool { return r < 0x80 && !isLetterOrDigit(r) && !strings.ContainsRune("-_./:@", r) }
-	if !strings.ContainsFunc(word, special) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

@@ -18,7 +18,7 @@ import (
 // Whatever init accepts must pass a strict check.
 func TestInitResults(t *testing.T) {
 	most := ""
-	for i := range mostHosts {
+	for i := range 13 {
 		most += fmt.Sprintf(" 192.0.2.%d,2001:db8::%[1]d", i+1)
 	}
 
@@ -104,6 +104,10 @@ func TestInitKeepsHoster(t *testing.T) {
 			strings.Contains(steps, "answers http://"+args[0]+"/") != alone ||
 			strings.Contains(steps, "glue") == alone || strings.Contains(steps, "warning") == alone {
 			t.Errorf("%s: exit code %d: %s", row.args, code, &said)
+		}
+
+		if lines := strings.Count(said.String(), "\n"); lines > 24 {
+			t.Errorf("%s: %d lines do not fit on a screen", row.args, lines)
 		}
 
 		files, err := filepath.Glob(filepath.Join(dir, "zones", "*"))

@@ -15,6 +15,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/node/service"
+	"leeward/cmd/leeward/internal/tools/setup"
 	"leeward/internal/util"
 )
 
@@ -66,7 +67,7 @@ func exitCode(err error) int {
 		return exitDone
 	case errors.As(err, &silent):
 		return exitNoServer
-	case errors.As(err, &usage), errors.As(err, &start), errors.As(err, &request):
+	case errors.As(err, &usage), errors.As(err, &start), errors.As(err, &request), errors.As(err, new(setup.Refusal)):
 		return exitUsage
 	default:
 		return exitBad
@@ -90,7 +91,7 @@ Messages name pages of the manual as docs/PAGE. The folder docs is in /usr/share
 Exit codes: 0 done; 1 done, but the result is bad: a zone with an error, a refused drain, a timeout; 2 wrong usage or
 configuration, or the server cannot start; 3 no server answered.`,
 		Example: `  leeward demo                                    try a whole network on this host
-  leeward init www.example.com 192.0.2.10 198.51.100.20
+  leeward init www.example.com 192.0.2.10 198.51.100.20 --install
   leeward check --config leeward.yaml             check the configuration and its zones
   leeward serve --last-good --config leeward.yaml
   leeward tokens new --name me --role admin       a token for the console and the API
@@ -107,7 +108,7 @@ configuration, or the server cannot start; 3 no server answered.`,
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return usageError{fmt.Errorf("%w (see: %s --help)", err, cmd.CommandPath())}
 	})
-	root.AddCommand(initCommand(), beaconCommand())
+	root.AddCommand(initCommand(), joinCommand(), beaconCommand())
 	root.AddCommand(serveCommand(), checkCommand(), reloadCommand(), upgradeCommand(), statusCommand(), incidentsCommand(), notifyCommand(), explainCommand(), whatIfCommand(),
 		zoneCommand(), dnssecCommand(), importCommand(), readyCommand(), drainCommand(), undrainCommand(), returnCommand(), challengeCommand(), keysCommand(), tokensCommand(), logCommand(), auditCommand(), demoCommand(),
 		backupCommand(), restoreCommand(), recoverCommand(), manualCommand(), loadXDPCommand(), versionCommand())
@@ -134,7 +135,7 @@ configuration, or the server cannot start; 3 no server answered.`,
 // groupCommands sorts the commands in the help by task.
 func groupCommands(root *cobra.Command) {
 	for _, group := range []struct{ title, commands string }{
-		{"Get started:", "demo init import check serve"},
+		{"Get started:", "demo init join import check serve"},
 		{"See what happens:", "status incidents explain whatif beacon notify"},
 		{"Move clients:", "drain undrain return"},
 		{"Manage zones:", "reload zone dnssec challenge"},

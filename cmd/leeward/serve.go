@@ -12,9 +12,10 @@ import (
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/lifecycle"
+	"leeward/cmd/leeward/internal/tools/setup"
 )
 
-const defaultConfig = "/etc/leeward/leeward.yaml"
+const defaultConfig = setup.ConfigFile
 
 func serveCommand() *cobra.Command {
 	var file string
@@ -61,7 +62,7 @@ func readConfig(o config.Options) (*config.Config, error) {
 	}
 	o.Ignore, o.HostName, o.Version = append(lifecycle.ProgramVariables(), tokenVariable), host, version
 	o.Addresses = hostAddresses()
-	if os.Geteuid() != 0 && !isConfigDirectory(cmp.Or(o.Directory, filepath.Dir(o.File))) {
+	if os.Geteuid() != 0 && !setup.IsConfigDirectory(cmp.Or(o.Directory, filepath.Dir(o.File))) {
 		o.Access = accessTo
 	}
 	cfg, err := config.Load(o)

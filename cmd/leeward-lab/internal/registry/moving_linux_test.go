@@ -204,7 +204,7 @@ func (m *move) init(t *testing.T, name string, flags ...string) (steps string, s
 		stops = append(stops, background(t, m.hosts[row[2]], m.leeward(row[2], "serve")))
 	}
 
-	m.says(t, printedCommand(t, steps, "status"), `(?s)\AOK: no problems.*ns1 .* alive .*ns2 .* alive `)
+	m.says(t, "status", `(?s)\AOK: no problems.*ns1 .* alive .*ns2 .* alive `)
 	return steps, func() {
 		for _, stop := range stops {
 			stop()

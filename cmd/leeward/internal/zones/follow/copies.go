@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -61,6 +63,31 @@ func (f *Follower) Copied(ctx context.Context, m cluster.Member) []zones.Name {
 	}
 	list, _ := f.fetch(ctx, m, ListName(f.opts.Node)) // only followers have it
 	return slices.Sorted(maps.Keys(parseList(list).versions))
+}
+
+// ErrNoList means that a member has never followed this node.
+var ErrNoList = errors.New("it has no zones of this node")
+
+// OwnCopies returns a member's copies of the zones that this node had in files. The node must not have started yet, or
+// its new list would have replaced the old one.
+func OwnCopies(ctx context.Context, o Options, member string, at netip.AddrPort) (copies []*zones.Zone, err error) {
+	dial := func(ctx context.Context, _ transfer.Primary) (net.Conn, error) {
+		return o.Cluster.DialDNSAt(ctx, member, at)
+	}
+	from := []transfer.Primary{{Addr: at, Key: (&Follower{opts: o}).keys(presentKeys)[0], Channel: transfer.NewChannel(dial)}}
+	quiet := slog.New(slog.DiscardHandler)
+
+	list, err := transfer.Fetch(ctx, ListName(o.Node), from, quiet)
+	if err != nil && strings.Contains(err.Error(), "it answers ") {
+		return nil, ErrNoList
+	}
+	for origin, v := range parseList(list).versions {
+		if !v.fromPrimary {
+			z, failed := transfer.Fetch(ctx, origin, from, quiet)
+			copies, err = append(copies, z), errors.Join(err, failed)
+		}
+	}
+	return copies, err
 }
 
 // Newest returns the given copy, or a later one from a living node without files. Serials alone do not order copies:

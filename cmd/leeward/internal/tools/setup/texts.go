@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"fmt"
@@ -9,21 +9,20 @@ import (
 	"leeward/internal/util"
 )
 
-func zoneFileOf(origin string) string { return "zones/" + origin + ".zone" }
-
 // notifyFile has the URL to notify, which is secret.
 const notifyFile = "notify.url"
 
-// secretFiles returns the names of the files that only the server may read.
-func (s setup) secretFiles() []string {
-	if s.notify == "" {
-		return []string{"gossip.key"}
+// sharedFiles returns the files that all hosts have. The first is the configuration.
+func (s Plan) sharedFiles() []file {
+	files := []file{{configName, s.configuration(), public}, {keyName, s.key, secret}}
+	if s.notify != "" {
+		files = append(files, file{notifyFile, s.notify + "\n", secret})
 	}
-	return []string{"gossip.key", notifyFile}
+	return files
 }
 
 // configuration returns the text of leeward.yaml.
-func (s setup) configuration() string {
+func (s Plan) configuration() string {
 	var b strings.Builder
 	b.WriteString("# Configuration of the Leeward DNS server, the same on all hosts. All keys: leeward.yaml(5).\n\n")
 	b.WriteString("zones:\n  directory: zones\n")
@@ -36,11 +35,11 @@ func (s setup) configuration() string {
 cluster:
   key_file: gossip.key
   # The token for the console. To revoke it, remove this line on all hosts, and run: leeward reload --config-too
-  first_token_sha256: "%x"
+  first_token_sha256: "%s"
   # Changes in the console need more than half of these hosts.
   voters: [%s]
 `, s.tokenHash, hostNames(s.voters()))
-	if !s.all(setupHost.hasV4) || s.all(setupHost.hasV6) { // with both families, the nodes hear each other if one fails
+	if !s.all(host.hasV4) || s.all(host.hasV6) { // with both families, the nodes hear each other if one fails
 		b.WriteString("  listen: \"[::]:7946\"\n")
 	}
 
@@ -65,8 +64,8 @@ cluster:
 	return b.String()
 }
 
-func hostNames(hosts []setupHost) string {
-	return strings.Join(util.Map(hosts, func(h setupHost) string { return h.name }), ", ")
+func hostNames(hosts []host) string {
+	return strings.Join(util.Map(hosts, func(h host) string { return h.name }), ", ")
 }
 
 // zoneText builds a zone file.
@@ -82,6 +81,10 @@ func (z *zoneText) addresses(owner, ttl string, list []netip.Addr) {
 	}
 }
 
+func (z *zoneText) file(origin string) file {
+	return file{"zones/" + origin + ".zone", z.String(), public}
+}
+
 func addressType(a netip.Addr) string {
 	if a.Is4() {
 		return "A"
@@ -90,9 +93,7 @@ func addressType(a netip.Addr) string {
 }
 
 // zoneFiles returns the zones. The first has the policy.
-func (s setup) zoneFiles() []newFile {
-	file := func(origin string, z *zoneText) newFile { return newFile{name: zoneFileOf(origin), text: z.String()} }
-
+func (s Plan) zoneFiles() []file {
 	z := s.newZone(s.origin())
 	if !s.keepsHoster() {
 		// A policy at the apex would also apply to all names that are added later.
@@ -100,25 +101,25 @@ func (s setup) zoneFiles() []newFile {
 		z.record("@", "30", "ALIAS", "www")
 		s.writeSite(z, "www")
 		z.WriteString(s.otherRecords())
-		return []newFile{file(s.name, z)}
+		return []file{z.file(s.name)}
 	}
 
 	fmt.Fprintf(z, "\n; The web site. At the DNS hoster, %s is a CNAME to this name.\n", s.name)
 	s.writeSite(z, s.labels())
 	if !s.hasOwnZone() {
-		return []newFile{file(s.origin(), z)}
+		return []file{z.file(s.origin())}
 	}
 
 	own := s.newZone(s.name)
 	fmt.Fprintf(own, "\n; Clients use this zone only if the DNS hoster has NS records for %s.\n", s.name)
 	own.record("@", "30", "ALIAS", s.target()+".")
 	own.record("www", "30", "ALIAS", s.target()+".")
-	return []newFile{file(s.origin(), z), file(s.name, own)}
+	return []file{z.file(s.origin()), own.file(s.name)}
 }
 
 // newZone begins a zone with its SOA record and its name servers.
-func (s setup) newZone(origin string) *zoneText {
-	servers := util.Map(s.nameServers(), func(h setupHost) string {
+func (s Plan) newZone(origin string) *zoneText {
+	servers := util.Map(s.nameServers(), func(h host) string {
 		if s.keepsHoster() {
 			return s.outsideName(h) + "."
 		}
@@ -141,7 +142,7 @@ func (s setup) newZone(origin string) *zoneText {
 
 // writeSite writes the addresses and the policy of the site. The check uses HTTP, because a new site gets its
 // certificate only after the delegation.
-func (s setup) writeSite(z *zoneText, owner string) {
+func (s Plan) writeSite(z *zoneText, owner string) {
 	z.addresses(owner, "30", s.addresses())
 	if len(s.hosts) == 1 {
 		return
@@ -150,10 +151,10 @@ func (s setup) writeSite(z *zoneText, owner string) {
 	z.WriteString("\n; Clients get the first server in order= that answers the check with status 200 to 399.\n")
 	z.WriteString("; When all servers have a certificate, change http to https: this notices more faults.\n")
 	z.record("_steer."+owner, "", "TXT", quoteTXT(fmt.Sprintf("v=steer1; check=%s; policy=failover; order=%s",
-		s.checkURL(), strings.Join(util.Map(s.hosts, setupHost.server), ","))))
+		s.checkURL(), strings.Join(util.Map(s.hosts, host.server), ","))))
 }
 
-func (s setup) checkURL() string {
+func (s Plan) checkURL() string {
 	if s.keepsHoster() {
 		return "http://" + s.name + "/"
 	}
@@ -170,7 +171,7 @@ func quoteTXT(text string) string {
 }
 
 // server returns the entry of a host in order=.
-func (h setupHost) server() string { return strings.Join(util.Map(h.addresses(), bracketed), "+") }
+func (h host) server() string { return strings.Join(util.Map(h.addresses(), bracketed), "+") }
 
 // bracketed returns an address, in brackets if it is IPv6.
 func bracketed(a netip.Addr) string {

@@ -1,7 +1,14 @@
-package main
+// Package setup prepares servers for failover, for leeward init and leeward join.
+//
+//	setup.go     the plan, from the arguments of init
+//	export.go    what the plan means for the records of a domain in use
+//	texts.go     its configuration and zones
+//	files.go     writes files, and packs them into the secret line
+//	install.go   puts them into service on this host, and tests the result
+//	steps.go     what the user does next
+package setup
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -10,28 +17,32 @@ import (
 
 	"golang.org/x/net/publicsuffix"
 
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/tools/migrate/hoster"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
 )
 
-// setup is a name with the servers that init prepares for it. Names are in lower-case ASCII, without the final dot.
-type setup struct {
+// Plan is a name with the servers that init prepares for it. Names are in lower-case ASCII, without the final dot.
+type Plan struct {
 	name      string       // as the user gave it
 	domain    string       // the registered domain: name, or a name above it
-	hosts     []setupHost  // in the order of the failover
+	hosts     []host       // in the order of the failover
 	notify    string       // URL to notify of outages; "": none
 	export    *hoster.Zone // records from --from; nil: none
-	token     string       // for the console
-	tokenHash [sha256.Size]byte
+	token     string       // for the console; "": an earlier run has printed it
+	tokenHash string
+	key       string // text of the gossip key's file
 }
 
 // keepsHoster reports whether Leeward gets only one name, while the domain stays at its DNS hoster.
-func (s setup) keepsHoster() bool { return s.name != s.domain }
+func (s Plan) keepsHoster() bool { return s.name != s.domain }
 
 // origin returns the zone that has the policy. If the hoster keeps the domain, this is a new zone below it.
-func (s setup) origin() string {
+func (s Plan) origin() string {
 	switch {
 	case !s.keepsHoster():
 		return s.name
@@ -42,56 +53,56 @@ func (s setup) origin() string {
 }
 
 // labels returns the name without its domain.
-func (s setup) labels() string { return strings.TrimSuffix(s.name, "."+s.domain) }
+func (s Plan) labels() string { return strings.TrimSuffix(s.name, "."+s.domain) }
 
 // target returns the name to which the hoster's CNAME leads.
-func (s setup) target() string { return s.labels() + "." + s.origin() }
+func (s Plan) target() string { return s.labels() + "." + s.origin() }
 
 // hasOwnZone reports whether a name below the domain also gets a zone, so that it can be delegated itself. That zone
 // has the names that a whole domain gets, including www, so it makes no sense for a name that begins with www.
-func (s setup) hasOwnZone() bool { return !strings.HasPrefix(s.name, "www.") }
+func (s Plan) hasOwnZone() bool { return !strings.HasPrefix(s.name, "www.") }
 
 // outsideName returns the name of a name server in the hoster's zone. There it needs no glue. Plain ns1 may be in use.
-func (s setup) outsideName(h setupHost) string { return h.name + "-leeward." + s.domain }
+func (s Plan) outsideName(h host) string { return h.name + "-leeward." + s.domain }
 
 // voters returns the voting nodes. Of two hosts it is the standby, because edits are needed most when the primary is
 // down.
-func (s setup) voters() []setupHost {
+func (s Plan) voters() []host {
 	if len(s.hosts) < 3 {
 		return s.hosts[len(s.hosts)-1:]
 	}
 	return s.hosts[:3]
 }
 
-// setupHost is a web server that is also a name server.
-type setupHost struct {
+// host is a web server that is also a name server.
+type host struct {
 	name   string
 	v4, v6 netip.Addr // at least one is set
 	local  netip.Addr // its address behind NAT
 }
 
-func (h setupHost) addresses() []netip.Addr {
+func (h host) addresses() []netip.Addr {
 	return util.Filter([]netip.Addr{h.v4, h.v6}, netip.Addr.IsValid)
 }
 
-func (h setupHost) hasV4() bool { return h.v4.IsValid() }
-func (h setupHost) hasV6() bool { return h.v6.IsValid() }
+func (h host) hasV4() bool { return h.v4.IsValid() }
+func (h host) hasV6() bool { return h.v6.IsValid() }
 
 // all reports whether all hosts have a property.
-func (s setup) all(has func(setupHost) bool) bool { return util.Count(s.hosts, has) == len(s.hosts) }
+func (s Plan) all(has func(host) bool) bool { return util.Count(s.hosts, has) == len(s.hosts) }
 
 // mostHosts is the number of name servers that registries accept for a domain.
 const mostHosts = 13
 
-// parseSetup parses the arguments of init. domain is the value of --domain.
-func parseSetup(name, domain string, hosts []string) (s setup, err error) {
+// Parse parses the arguments of init. domain is the value of --domain.
+func Parse(name, domain string, hosts []string) (s Plan, err error) {
 	if s.name, err = parseDomain(name); err != nil {
 		return s, err
 	}
 	if s.domain, err = domainOf(s.name, domain); err != nil {
 		return s, err
 	}
-	if s.keepsHoster() && max(len("_steer."+s.target()), len(s.outsideName(setupHost{name: "ns13"}))) > longestName {
+	if s.keepsHoster() && max(len("_steer."+s.target()), len(s.outsideName(host{name: "ns13"}))) > longestName {
 		return s, fmt.Errorf("%q is too long for one name: add --domain with the same name", util.Cut(name))
 	}
 	if len(hosts) > mostHosts {
@@ -115,11 +126,25 @@ func parseSetup(name, domain string, hosts []string) (s setup, err error) {
 		s.hosts = append(s.hosts, h)
 	}
 
-	if !s.all(setupHost.hasV4) && !s.all(setupHost.hasV6) {
+	if !s.all(host.hasV4) && !s.all(host.hasV6) {
 		return s, errors.New("a server with only IPv4 and one with only IPv6 cannot replace each other. " +
 			"Join the addresses of one server with a comma, as in 192.0.2.10,2001:db8::10")
 	}
 	return s, nil
+}
+
+// Complete adds new secrets, the URL to notify, and the file that the DNS hoster has exported. Both may be "".
+func (s *Plan) Complete(notify, export string) (err error) {
+	if err := config.CheckReceiver(notify); notify != "" && err != nil {
+		return fmt.Errorf("--notify %w", err)
+	}
+
+	token, hash := admin.NewToken()
+	s.notify, s.key, s.token, s.tokenHash = notify, cluster.NewKey()+"\n", token, fmt.Sprintf("%x", hash)
+	if export != "" {
+		s.export, err = s.readExport(export)
+	}
+	return err
 }
 
 // domainOf returns the domain of a name: the given one, or else the registered one by the Public Suffix List.
@@ -177,7 +202,7 @@ func isLetterOrDigit(r rune) bool {
 }
 
 // parseHost parses the addresses of one server. A private address beside a public one is its address behind NAT.
-func parseHost(word string) (h setupHost, err error) {
+func parseHost(word string) (h host, err error) {
 	var addrs []netip.Addr
 	for text := range strings.SplitSeq(strings.ReplaceAll(word, "+", ","), ",") {
 		if _, err := steering.ParseHost(text); err == nil {
@@ -217,17 +242,17 @@ func isInternal(a netip.Addr) bool {
 }
 
 // nameServers returns the hosts, and a single host under two names, because registrars ask for two.
-func (s setup) nameServers() []setupHost {
+func (s Plan) nameServers() []host {
 	if len(s.hosts) > 1 {
 		return s.hosts
 	}
 	second := s.hosts[0]
 	second.name = "ns2"
-	return []setupHost{s.hosts[0], second}
+	return []host{s.hosts[0], second}
 }
 
 // addresses returns the addresses of all hosts, IPv4 first.
-func (s setup) addresses() (list []netip.Addr) {
+func (s Plan) addresses() (list []netip.Addr) {
 	for _, h := range s.hosts {
 		list = append(list, h.addresses()...)
 	}
@@ -235,11 +260,12 @@ func (s setup) addresses() (list []netip.Addr) {
 	return list
 }
 
-func (s setup) warnings() (list []string) {
+// Warnings returns the weaknesses of the plan.
+func (s Plan) Warnings() (list []string) {
 	if !s.keepsHoster() && s.export == nil {
 		list = append(list, fmt.Sprintf("the zone has no mail records. If %s is in use, its mail stops when you change "+
-			"the name servers. Give the export of your DNS hoster with --from, or keep the hoster: leeward init www.%[1]s",
-			s.name))
+			"the name servers. Add them to the zone file. Or start over, and give the export of your DNS hoster "+
+			"with --from, or keep the hoster: leeward init www.%[1]s", s.name))
 	}
 
 	if internal := util.Filter(s.addresses(), isInternal); len(internal) > 0 {
@@ -250,7 +276,7 @@ func (s setup) warnings() (list []string) {
 	if len(s.hosts) == 1 {
 		list = append(list,
 			"with one server there is no failover, and some registries refuse two name servers with one address")
-	} else if util.Count(s.hosts, setupHost.hasV4) == 1 || util.Count(s.hosts, setupHost.hasV6) == 1 {
+	} else if util.Count(s.hosts, host.hasV4) == 1 || util.Count(s.hosts, host.hasV6) == 1 {
 		list = append(list, "only one server has both IPv4 and IPv6, so there is failover for only one of the two")
 	}
 	return list

@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ import (
 
 // readExport reads a hoster's export, leaves out the records that init writes itself, and reports what that means for
 // the others.
-func (s setup) readExport(file string) (*hoster.Zone, error) {
+func (s Plan) readExport(file string) (*hoster.Zone, error) {
 	if s.keepsHoster() {
 		return nil, fmt.Errorf("--from moves a whole domain: give %s, or add --domain %s", s.domain, s.name)
 	}
@@ -58,14 +58,14 @@ func (s setup) readExport(file string) (*hoster.Zone, error) {
 }
 
 // isSite reports whether a name gets the addresses of the web site.
-func (s setup) isSite(name zones.Name) bool {
+func (s Plan) isSite(name zones.Name) bool {
 	return slices.Contains([]string{s.name, "www." + s.name}, name.Lower().Bare())
 }
 
 // replaces reports whether a record of an export is in the way of those that init writes.
-func (s setup) replaces(r zones.Record) bool {
+func (s Plan) replaces(r zones.Record) bool {
 	owner := r.Owner.Lower().Bare()
-	isServer := slices.ContainsFunc(s.nameServers(), func(h setupHost) bool { return owner == h.name+"."+s.name })
+	isServer := slices.ContainsFunc(s.nameServers(), func(h host) bool { return owner == h.name+"."+s.name })
 	if s.isSite(r.Owner) || isServer {
 		return slices.Contains([]uint16{dns.TypeA, dns.TypeAAAA, dns.TypeCNAME, zones.TypeALIAS, dns.TypeNS, dns.TypeDS},
 			r.Type)
@@ -74,7 +74,7 @@ func (s setup) replaces(r zones.Record) bool {
 }
 
 // leadsToHosts reports whether a record has the address of a host, or is another name for the web site.
-func (s setup) leadsToHosts(r zones.Record) bool {
+func (s Plan) leadsToHosts(r zones.Record) bool {
 	if r.Type == dns.TypeCNAME || r.Type == zones.TypeALIAS {
 		return s.isSite(zones.Name(r.RData))
 	}
@@ -84,7 +84,7 @@ func (s setup) leadsToHosts(r zones.Record) bool {
 
 // siteMove follows the records of an export to the addresses that init changes. Names are in lower case.
 type siteMove struct {
-	setup
+	Plan
 	names           map[zones.Name]bool       // all of the export, with their ancestors
 	aliases, dnames map[zones.Name]zones.Name // targets by owner
 	oldAddresses    map[string]bool           // those that the site loses
@@ -93,9 +93,9 @@ type siteMove struct {
 	types           map[zones.Name][]uint16   // by owner, without CNAME
 }
 
-func newSiteMove(s setup, z *hoster.Zone) *siteMove {
+func newSiteMove(s Plan, z *hoster.Zone) *siteMove {
 	m := &siteMove{
-		setup: s, names: map[zones.Name]bool{zones.Root: true}, types: map[zones.Name][]uint16{},
+		Plan: s, names: map[zones.Name]bool{zones.Root: true}, types: map[zones.Name][]uint16{},
 		aliases: map[zones.Name]zones.Name{}, dnames: map[zones.Name]zones.Name{},
 		oldAddresses: map[string]bool{}, oldNames: map[zones.Name]bool{}, movedMail: map[zones.Name]bool{},
 	}
@@ -276,7 +276,7 @@ func (m *siteMove) changesSenders(r zones.Record) bool {
 }
 
 // otherRecords returns the end of the zone file of a whole domain.
-func (s setup) otherRecords() string {
+func (s Plan) otherRecords() string {
 	if s.export == nil {
 		return "\n; Add the records for mail (MX, and TXT for SPF, DKIM and DMARC) and all others here.\n"
 	}

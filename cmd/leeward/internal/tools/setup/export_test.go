@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"os"
@@ -76,7 +76,7 @@ shop CNAME shop.test.
 			if err := os.WriteFile(file, []byte(export), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			s, err := parseSetup("example.com", "", []string{"192.0.2.1", "192.0.2.2"})
+			s, err := Parse("example.com", "", []string{"192.0.2.1", "192.0.2.2"})
 			if err == nil {
 				s.export, err = s.readExport(file)
 			}

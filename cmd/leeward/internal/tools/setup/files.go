@@ -1,0 +1,238 @@
+package setup
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"compress/zlib"
+	"encoding/base64"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/term"
+
+	"leeward/cmd/leeward/internal/config"
+	"leeward/internal/util"
+)
+
+// ConfigFile is the configuration of the installed server.
+const ConfigFile = configDirectory + "/" + configName
+
+const (
+	configDirectory = "/etc/leeward"
+	configName      = "leeward.yaml"
+	keyName         = "gossip.key"
+)
+
+// IsConfigDirectory reports whether dir has the configuration of the installed server.
+func IsConfigDirectory(dir string) bool {
+	abs, err := filepath.Abs(dir)
+	return err == nil && abs == configDirectory
+}
+
+// Refusal is an error in what the user has asked for. Nothing was changed.
+type Refusal struct{ error }
+
+// file is a file in the directory of the configuration. The names of its fields are part of the secret line.
+type file struct {
+	Name, Text string
+	Mode       fs.FileMode
+}
+
+const public, secret fs.FileMode = 0o644, 0o640
+
+// createAll creates all files in a directory, or none.
+func createAll(dir string, files []file) (err error) {
+	var existing []string
+	for _, f := range files {
+		if _, err := os.Lstat(filepath.Join(dir, f.Name)); err == nil {
+			existing = append(existing, filepath.Join(dir, f.Name))
+		}
+	}
+	if len(existing) > 0 {
+		advice := "Choose another directory with --out"
+		if IsConfigDirectory(dir) {
+			advice += ", or use --install, which replaces the example of the package"
+		}
+		return Refusal{fmt.Errorf("nothing was written, because init never overwrites a file: %s\n%s",
+			strings.Join(existing, ", "), advice)}
+	}
+
+	var made []string
+	for _, f := range files {
+		path := filepath.Join(dir, f.Name)
+		if made, err = makeDirectory(made, filepath.Dir(path)); err == nil {
+			made, err = f.create(made, path)
+		}
+		if err != nil {
+			for _, path := range slices.Backward(made) {
+				err = errors.Join(err, os.Remove(path))
+			}
+			return fmt.Errorf("nothing was written: %w", err)
+		}
+	}
+	return nil
+}
+
+// makeDirectory creates a directory and its parents, and appends the new ones to made. Whatever the umask is, the
+// server's user can read them.
+func makeDirectory(made []string, dir string) ([]string, error) {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
+		return made, err
+	}
+
+	made, err := makeDirectory(made, filepath.Dir(dir))
+	if err == nil {
+		err = os.Mkdir(dir, 0o755)
+	}
+	if err != nil {
+		return made, err
+	}
+	return append(made, dir), os.Chmod(dir, 0o755)
+}
+
+// create creates the file, and appends it to made.
+func (f file) create(made []string, path string) ([]string, error) {
+	to, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return made, err
+	}
+	_, err = to.WriteString(f.Text)
+	return append(made, path), errors.Join(err, f.permit(path), to.Close())
+}
+
+// permit sets the group and mode. Only the owner can read a secret, and the group leeward if root has written it.
+func (f file) permit(path string) error {
+	mode := f.Mode & 0o700
+	if f.Mode&0o004 != 0 {
+		mode = f.Mode & 0o755
+	} else if group, missing := user.LookupGroup("leeward"); missing == nil && os.Geteuid() == 0 {
+		if gid, invalid := strconv.Atoi(group.Gid); invalid == nil && os.Chown(path, -1, gid) == nil {
+			mode |= mode & 0o500 >> 3
+		}
+	}
+	return os.Chmod(path, mode)
+}
+
+// hostOnly ends a line of the configuration that other hosts do not get.
+const hostOnly = " # this host only\n"
+
+func withoutHostOnly(text string) string {
+	return regexp.MustCompile(`.*`+hostOnly).ReplaceAllString(text, "")
+}
+
+// readShared returns the configuration in dir, followed by the files there that it names, except zones.
+func readShared(dir string) ([]file, error) {
+	names, files := []string{configName}, []file{}
+	for i := 0; i < len(names); i++ {
+		path := filepath.Join(dir, names[i])
+		info, err := os.Stat(path)
+		if i > 0 && (err != nil || !info.Mode().IsRegular() || !filepath.IsLocal(names[i]) || filepath.Ext(path) == ".zone") {
+			continue
+		}
+		text, unread := os.ReadFile(path)
+		if err := cmp.Or(err, unread); err != nil {
+			return nil, err
+		}
+
+		if files = append(files, file{names[i], string(text), info.Mode()}); i == 0 {
+			for _, word := range regexp.MustCompile(`#.*|[^\s"',{}\[\]]+`).FindAllString(string(text), -1) {
+				word = filepath.Clean(strings.TrimPrefix(word, dir+"/"))
+				names = util.AppendNew(names, word, config.NextKeyFile(word))
+			}
+		}
+	}
+	return files, nil
+}
+
+// The secret line has no zones: they would be out of date when a host needs them again.
+const (
+	linePrefix = "leeward-join:"
+	mostInLine = 1 << 20 // octets, packed or not
+)
+
+// Line returns the secret line with the present files of this host.
+func (h Installer) Line() (string, error) {
+	files, err := readShared(h.Directory)
+	if err == nil {
+		_, err = h.load(h.Directory)
+	}
+	if err != nil {
+		return "", err
+	}
+
+	files[0].Text = withoutHostOnly(files[0].Text)
+	line := pack(files)
+	if len(line) >= mostInLine || unpack(line) == nil {
+		return "", errors.New("the files are too large for a line: copy them, and run there: leeward join --copied")
+	}
+	return line, nil
+}
+
+func pack(files []file) string {
+	var packed bytes.Buffer
+	w := zlib.NewWriter(&packed)
+	_ = gob.NewEncoder(w).Encode(files) // a buffer does not fail
+	w.Close()
+	return linePrefix + base64.RawURLEncoding.EncodeToString(packed.Bytes())
+}
+
+// unpack returns the files of the line in a text, or nil. The checksum of zlib shows whether it is whole.
+func unpack(text string) (files []file) {
+	_, text, _ = strings.Cut(strings.Join(strings.Fields(text), ""), linePrefix)
+	packed, _ := base64.RawURLEncoding.DecodeString(regexp.MustCompile(`^[\w-]*`).FindString(text))
+	r, err := zlib.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		return nil
+	}
+
+	plain, err := io.ReadAll(io.LimitReader(r, mostInLine))
+	if err != nil || gob.NewDecoder(bytes.NewReader(plain)).Decode(&files) != nil || len(files) == 0 ||
+		files[0].Name != configName || slices.ContainsFunc(files, func(f file) bool { return !filepath.IsLocal(f.Name) }) {
+		return nil
+	}
+	return files
+}
+
+// readLine reads the secret line, which may be wrapped. A terminal is read raw: else it would cut a line at 4096 octets.
+func readLine(in *os.File, prompt io.Writer) ([]file, error) {
+	before, err := term.MakeRaw(int(in.Fd()))
+	if err == nil {
+		defer term.Restore(int(in.Fd()), before)
+		fmt.Fprint(prompt, "Paste the secret line, which is not shown. Then press Enter until it is checked.\r\n")
+	}
+
+	var text []byte
+	for r, ended := bufio.NewReader(io.LimitReader(in, mostInLine)), false; !ended; {
+		c, err := r.ReadByte()
+		const ctrlC, ctrlD = 3, 4
+		if c == ctrlC {
+			break
+		}
+
+		// What follows an early end would go to the shell. So one empty line before the secret is skipped.
+		isBreak := c == '\r' || c == '\n'
+		isEmpty := isBreak && bytes.HasSuffix(text, []byte{c}) &&
+			(bytes.Contains(text, []byte(linePrefix)) || bytes.HasSuffix(text, []byte{c, c}))
+		if ended = err != nil || c == ctrlD || before != nil && isEmpty; ended || isBreak {
+			if files := unpack(string(text)); files != nil {
+				fmt.Fprint(prompt, "The line is complete.\r\n")
+				return files, nil
+			}
+		}
+		text = append(text, c)
+	}
+	return nil, Refusal{errors.New("the secret line is missing, cut or changed. " + printAgain)}
+}
+
+const printAgain = "To get the line, run this on the other host: leeward join --print"

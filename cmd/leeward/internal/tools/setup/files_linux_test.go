@@ -1,0 +1,94 @@
+package setup
+
+import (
+	"crypto/rand"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"leeward/internal/util"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestExamplesAreKnown(t *testing.T) {
+	h := Installer{Directory: "../../../../../packaging/etc"}
+	if !h.isExample(configName) || !h.isExample(exampleZone) {
+		t.Error("a file in packaging/etc has changed: add its SHA-256 to isExample")
+	}
+}
+
+// typist types when it is prompted.
+type typist struct {
+	keyboard *os.File
+	text     string
+}
+
+func (y typist) Write(prompt []byte) (int, error) {
+	if strings.HasPrefix(string(prompt), "Paste") {
+		go io.WriteString(y.keyboard, y.text)
+	}
+	return len(prompt), nil
+}
+
+// The line is longer than a terminal's own buffer.
+func TestPastedLine(t *testing.T) {
+	noise := make([]byte, 6000)
+	rand.Read(noise)
+	files := []file{{configName, string(noise), public}, {keyName, "key", secret}}
+	line := pack(files)
+
+	for name, row := range map[string]struct {
+		typed string
+		whole bool
+	}{
+		"plain":     {line + "\r", true},
+		"wrapped":   {regexp.MustCompile(`.{1,79}`).ReplaceAllString(line, "  $0\r\n"), true},
+		"with text": {"this line:\r\r'" + line + "' For\r", true},
+		"cut":       {line[:len(line)-2] + "\r\r", false},
+		"gap":       {line[:400] + line[480:] + "\r\r", false},
+		"nothing":   {"\r\r\r", false},
+		"Ctrl-C":    {line + "\x03", false},
+		"Ctrl-D":    {"\x04", false},
+		"elsewhere": {pack(append(files, file{Name: "../a"})) + "\r\r", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+			must(t, err)
+			defer keyboard.Close()
+			must(t, unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
+			number, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
+			must(t, err)
+			terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+			must(t, err)
+			defer terminal.Close()
+
+			got, err := readLine(terminal, typist{keyboard, row.typed})
+			if (err == nil) != row.whole || slices.Equal(got, files) != row.whole {
+				t.Errorf("%d files, %v", len(got), err)
+			}
+		})
+	}
+}
+
+func TestLineHasNamedFiles(t *testing.T) {
+	dir := t.TempDir()
+	text := "a: {b: ./a.key, c: [\"" + dir + "/d/b.key\", a.zone, d]} # old.key\n"
+	files := util.Map(strings.Fields("leeward.yaml a.key a.key.next d/b.key a.zone old.key"),
+		func(name string) file { return file{name, text, public} })
+	must(t, createAll(dir, files))
+	if got, err := readShared(dir); !slices.Equal(got, files[:4]) {
+		t.Errorf("%v, %v", got, err)
+	}
+}
