@@ -63,6 +63,14 @@ func summary(l *Log) (list []string) {
 }
 
 func TestIncidents(t *testing.T) {
+	const twoColos = `
+		0 a uplink:ams/alpha down
+		0 a uplink:ams/beta down
+		0 a colo:ams down
+		20 a uplink:fra/alpha down
+		20 a uplink:fra/gamma down
+		20 a colo:fra down`
+
 	for _, c := range []struct{ what, reports, want string }{
 		{"nothing", "", ""},
 		{"an upstream: first its uplinks, then itself", `
@@ -152,6 +160,15 @@ func TestIncidents(t *testing.T) {
 			5 a uplink:ams/eastlink down
 			5 a colo:ams down`,
 			"open colo ams 0s- ams: colo ams is down"},
+		{"two colos that share an upstream", twoColos, "open colo fra 0s- ams,fra: colo ams is down, colo fra is down"},
+		{"the first of them recovers", twoColos + `
+			90 a uplink:ams/alpha up
+			90 a uplink:ams/beta up
+			90 a colo:ams up`,
+			"open colo fra 0s- ams,fra: colo ams was down, colo fra is down"},
+		{"their upstream is found failing", twoColos + `
+			21 a upstream:alpha failing`,
+			"open upstream alpha 0s- ams,fra: upstream alpha is failing: ams, fra"},
 		{"what has nothing in common is apart", `
 			0 a uplink:ams/northway down
 			1 a uplink:sjc/transpac down`,

@@ -35,7 +35,6 @@ func findCause(troubles []*trouble) (kind string, of *trouble) {
 
 	upstream, colo := has("upstream"), has("colo")
 	apart := func(p *trouble) bool { return p.kind == Verdict && p.colo != colo.colo }
-	isDown := func(e Event) bool { return e.To == down }
 
 	switch {
 	case troubles[0].kind == Override:
@@ -67,6 +66,9 @@ func (o *outage) describeCause() Cause {
 
 	last := o.lastOfCause()
 	c.Words = o.sentence(c, last, last.open)
+	if colos, text := o.lostColos(); len(colos) > 1 { // a new name is announced
+		c = Cause{Kind: "colo", Name: colos[len(colos)-1], Words: text}
+	}
 	switch reason := last.reason(); {
 	case c.Kind == "upstream" && !last.isVerdictOn("hoster"):
 		if lossy := o.lossyUplinks(c.Name); len(lossy) > 0 {
@@ -82,12 +84,27 @@ func (o *outage) describeCause() Cause {
 	return c
 }
 
+// lostColos lists and describes the colos that went down, if the outage has no better cause than an uplink.
+func (o *outage) lostColos() (colos []string, text string) {
+	latest := map[string]string{}
+	for _, p := range o.main {
+		if o.causeKind == "uplink" && p.isVerdictOn("colo") && slices.ContainsFunc(p.events, isDown) {
+			colos, latest[p.colo] = util.AppendNew(colos, p.colo), o.sentence(Cause{Kind: "colo", Name: p.colo}, p, p.open)
+		}
+	}
+	return colos, joinNames(util.Map(colos, func(colo string) string { return latest[colo] }))
+}
+
+func isDown(e Event) bool { return e.To == down }
+
 // lastOfCause returns the newest open trouble with the subject of o.cause, or a level of it. If none is open, it
 // returns the last one.
 func (o *outage) lastOfCause() *trouble {
 	last := o.cause
+	lost, _ := o.lostColos() // if there are several, each is a cause
 	for _, p := range o.main {
-		if p.kind == last.kind && p.base() == last.base() && (p.open || !last.open) {
+		same := p.base() == last.base() || len(lost) > 1 && p.isVerdictOn("colo")
+		if p.kind == last.kind && same && (p.open || !last.open) {
 			last = p
 		}
 	}
@@ -226,7 +243,10 @@ const maxListed = 8
 // title describes an incident in one line.
 func (o *outage) title(c Cause) string {
 	last := o.lastOfCause()
-	text := o.sentence(c, last, last.open)
+	lost, text := o.lostColos()
+	if len(lost) < 2 {
+		text = o.sentence(c, last, last.open)
+	}
 
 	switch c.Kind {
 	case "operator":
@@ -252,7 +272,7 @@ func (o *outage) title(c Cause) string {
 		return c.Words
 	}
 
-	if colos := o.affectedColos(); len(colos) > 0 && (c.Kind == "upstream" || len(colos) > 1) {
+	if colos := o.affectedColos(); len(colos) > 0 && (c.Kind == "upstream" || len(colos) > max(1, len(lost))) {
 		text += ": " + joinNames(colos)
 	}
 	return text

@@ -57,6 +57,9 @@ func (o *Options) title(i *incident.Incident) string {
 	case "upstream":
 		return capitalize(o.upstream(i.Cause.Name)) + " " + verb(i, "is failing", "failed")
 	case "colo":
+		if len(i.Colos) > 1 {
+			return "More than one of our locations " + verb(i, "is failing", "failed")
+		}
 		return capitalize(o.colo(i.Cause.Name)) + " " + verb(i, "is unreachable", "was unreachable")
 	case "uplink":
 		colo, upstreams, _ := strings.Cut(i.Cause.Name, "/")
