@@ -109,13 +109,14 @@ func (z *Zones) secondary() (list []api.Zone) {
 // Bad returns the zones that this node does not serve as it should.
 //
 //	zone from        fault                                                     state
-//	a file           the file has an error, or is held                         refused
+//	a file           the file has an error, or is held without a rollback      refused
 //	a file           the same, and there is no earlier version                 unserved
 //	another server   expired, or not received soon after it was configured     expired
 func (z *Zones) Bad() (list []incidents.BadZone) {
 	for s := range z.Store.Status() {
 		switch {
 		case s.Error == "" || s.Origin == "" || z.Current().LeftBehind(s.Origin):
+		case s.Held && !s.RolledBack.IsZero(): // the operator has chosen this version
 		case s.Loaded.IsZero():
 			list = append(list, incidents.BadZone{Zone: s.Origin, State: incident.Unserved, Reason: s.Error})
 		default:
