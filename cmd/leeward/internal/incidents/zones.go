@@ -1,11 +1,12 @@
 package incidents
 
 import (
-	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"leeward/internal/util"
 	"leeward/steering/incident"
 	"leeward/zones"
 )
@@ -67,17 +68,10 @@ func (t *zoneTracker) candidates(s *Snapshot, log *incident.Log, o Options) (lis
 }
 
 // reportedZones returns the zones with errors that are reported separately: first those that were reported before, then others by name.
-func (t *zoneTracker) reportedZones(reported []string) (shown []string) {
-	for on := range t.bad {
-		shown = append(shown, on)
-	}
-	rank := func(on string) int {
-		if slices.Contains(reported, on) {
-			return 0
-		}
-		return 1
-	}
-	slices.SortFunc(shown, func(a, b string) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a, b)) })
+func (t *zoneTracker) reportedZones(reported []string) []string {
+	all := slices.Sorted(maps.Keys(t.bad))
+	isOld := func(on string) bool { return slices.Contains(reported, on) }
+	shown := append(util.Filter(all, isOld), util.Filter(all, func(on string) bool { return !isOld(on) })...)
 	return shown[:min(len(shown), badZones)]
 }
 
