@@ -192,8 +192,44 @@ func (s *Sender) steady(seen *seenLevel, told severity, now time.Time) bool {
 
 // covered reports whether a newer incident has the same effect, and tells the target of it.
 func covered(i api.Incident, newer []api.Incident, sent history) bool {
-	return *i.Effect != OnlyCustomers() && slices.ContainsFunc(newer, func(other api.Incident) bool {
+	return slices.ContainsFunc(newer, func(other api.Incident) bool {
 		_, open := sent.last(other.ID)
-		return open && other.Effect != nil && *other.Effect == *i.Effect
+		return open && sameEffect(i, other)
 	})
+}
+
+// together reports whether two open failures probably have one cause, as the addresses of one server do. They must
+// begin so close that the effect in the first message includes both. If that says down, it does so anyway.
+func (p Pace) together(a, b api.Incident) bool {
+	apart := a.Start.Sub(b.Start).Abs()
+	return a.ID != b.ID && a.Cause.Kind == b.Cause.Kind && a.Cause.Kind != "operator" && sameEffect(a, b) &&
+		(apart <= p.Settle || apart <= p.Worse && a.Effect.Level == api.EffectDown)
+}
+
+func sameEffect(a, b api.Incident) bool {
+	return a.Effect != nil && b.Effect != nil && *a.Effect == *b.Effect && *a.Effect != OnlyCustomers()
+}
+
+// included reports whether the messages of another incident stand for one that the target has not heard of, and notes
+// that for all nodes. An incident that outlasts the other, or gets another effect, is announced after all.
+func (s *Sender) included(i api.Incident, all []api.Incident, sent history) bool {
+	mark := fmt.Sprintf("included-%s-%d", i.ID, i.Failures)
+	if _, open := sent.last(i.ID); open || i.End != nil || i.Effect == nil {
+		return !open && i.End != nil && sent[mark] != nil && s.missed[i.ID] == api.Effect{}
+	}
+
+	for _, other := range all {
+		_, open := sent.last(other.ID)
+		told, _ := sent.level(other)
+		noted, noWorse := slices.Contains(sent[mark], mark+" "+other.ID), !told.betterThan(severityOf(i.Effect))
+		if open && !noted && noWorse && s.opts.Pace.together(i, other) {
+			noted = true
+			s.note(s.target.ID + " " + mark + " " + other.ID)
+		}
+		if open && noted && (sameEffect(i, other) || other.End != nil && noWorse) {
+			delete(s.missed, i.ID)
+			return true
+		}
+	}
+	return false
 }

@@ -30,7 +30,7 @@ type levelWorld struct {
 
 func newLevelWorld(t *testing.T, lowest string) *levelWorld {
 	w := &levelWorld{first: newIncident(), second: newIncident()}
-	w.second.ID = "second"
+	w.second.ID, w.second.Start = "second", w.first.Start.Add(time.Minute)
 	target := Target{Name: "t", ID: "t", Level: lowest, Send: func(_ context.Context, m Message) error {
 		w.mu.Lock()
 		defer w.mu.Unlock()

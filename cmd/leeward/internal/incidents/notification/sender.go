@@ -163,13 +163,18 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 		if settled := s.opts.Pace.sendFrom(i); settled.After(now) {
 			wait = min(wait, max(settled.Sub(now), time.Millisecond))
 		}
-		if !ok {
+		if !ok || s.included(i, incidents, sent) {
 			continue
+		}
+		group := i.ID // the same node comes first for all of them, so it knows at once what was sent
+		for _, other := range util.Filter(incidents, func(o api.Incident) bool { return s.opts.Pace.together(i, o) }) {
+			group = min(group, other.ID)
+			n.incident.Cause.Words += "; also " + other.Cause.Name
 		}
 		s.missed.add(n.incident)
 		key := n.key()
 		pending[key] = true
-		a := s.attempt(key, i, now)
+		a := s.attempt(key, group, i, now)
 		a.nextTry = util.Later(a.nextTry, s.resume)
 		if !a.done && ctx.Err() == nil && !now.Before(a.nextTry) {
 			s.send(ctx, n, a)
@@ -203,11 +208,11 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 // because it hung or has just started, it first waits to learn whether another node has sent the notification.
 //
 // An incident that the target does not know may come from the other side of a cut, so the nodes get time to refute it.
-func (s *Sender) attempt(key string, i api.Incident, now time.Time) *attempt {
+func (s *Sender) attempt(key, group string, i api.Incident, now time.Time) *attempt {
 	a, pace := s.attempts[key], s.opts.Pace
 	switch {
 	case a == nil:
-		a = &attempt{nextTry: now.Add(time.Duration(Rank(s.opts.Node, i.ID, s.opts.Nodes())) * pace.Step)}
+		a = &attempt{nextTry: now.Add(time.Duration(Rank(s.opts.Node, group, s.opts.Nodes())) * pace.Step)}
 		if now.Sub(pace.sendFrom(i)) > pace.Step {
 			a.nextTry = a.nextTry.Add(pace.Listen)
 		}
@@ -301,7 +306,7 @@ func (s *Sender) send(ctx context.Context, n notification, a *attempt) {
 		a.done = true
 		s.opts.Counts.add(s.target.Name, resultGivenUp, 1)
 		log.Error("incident notification rejected", "error", err)
-		s.setProblem(err)
+		s.problem.Store(new(err.Error()))
 	default:
 		pause := s.opts.Pace.pause(a.failures, err)
 		a.nextTry = time.Now().Add(pause)
@@ -309,7 +314,7 @@ func (s *Sender) send(ctx context.Context, n notification, a *attempt) {
 		if a.failures == 1 {
 			log.Warn("incident notification failed, retrying", "error", err, "in", pause.String())
 		}
-		s.setProblem(err)
+		s.problem.Store(new(err.Error()))
 	}
 }
 
@@ -350,9 +355,4 @@ func (s *Sender) note(key string) {
 		s.unnoted = append(s.unnoted[max(len(s.unnoted)-maxUnnoted, 0):], key)
 		s.opts.Logger.Warn("other nodes may repeat an incident notification", "target", s.target.Name, "error", err)
 	}
-}
-
-func (s *Sender) setProblem(err error) {
-	reason := err.Error()
-	s.problem.Store(&reason)
 }

@@ -1,13 +1,16 @@
 package service
 
 import (
+	"cmp"
 	"fmt"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/miekg/dns"
 
+	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config/rules"
 	"leeward/dnsserver/interop/testenv"
 	"leeward/zones"
@@ -81,6 +84,62 @@ func TestWorldKeepsTrueAlarms(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWorldPagesOnceForEachCause(t *testing.T) {
+	const oneUpstream = "servers=abcd nodes=abcd upstreams=north,north,north,east policy=failover"
+	for n, row := range []struct{ setup, events, want, words string }{
+		{twoNodes, "5s 30s error a\n5s 30s error b", "down ended", "; also 100.6"},
+		{oneUpstream, "5s 50s refuse a\n25s 30s refuse b", "moved moved ended", "colo a was down, colo b was down"},
+		{twoNodes + " ipv6=ab", "5s 30s refuse a\n5s 40s refuse b", "down ended", "; also 3fff:"},
+		{twoNodes + " ipv6=ab with=joined", "5s 30s refuse a", "moved ended", "; also "},
+		{threeNodes + " upstreams=north,east,south", "5s 30s error a\n6s 30s error b", "down ended", ""},
+		{twoNodes, "5s 50s refuse a\n25s 30s refuse b", "moved down ended ended", ""},
+		{twoNodes, "5s 30s refuse a\n7s 120s refuse b", "down ended at-risk ended", ""},
+	} {
+		t.Run(row.events, func(t *testing.T) {
+			if n > 1 {
+				testenv.Long(t)
+			}
+
+			var levels, words []string
+			for _, m := range tell(t, mustParse(t, row.setup+"\n"+row.events), 1).notes {
+				levels = append(levels, cmp.Or(m.Incident.Effect, &api.Effect{Level: m.Incident.State}).Level)
+				words = append(words, m.Incident.Cause.Words)
+			}
+			if strings.Join(levels, " ") != row.want || !strings.Contains(fmt.Sprint(words), row.words) {
+				t.Errorf("%s %q, want %s with %q", levels, words, row.want, row.words)
+			}
+		})
+	}
+}
+
+func TestWorldRollbackPagesNobody(t *testing.T) {
+	inWorld(t, mustParse(t, "servers=ab nodes=a policy=failover"), 1, func(w *world) {
+		w.planAll()
+		w.runUntil(5 * time.Second)
+		s := w.nodes["a"].service
+		post := func(path string) int {
+			reply := httptest.NewRecorder()
+			s.Handler(s.guard.Socket()).ServeHTTP(reply, httptest.NewRequest("POST", path, strings.NewReader("{}")))
+			return reply.Code
+		}
+
+		w.write("a", "zones/example.com.zone", w.zone("/")+"bad 30 A 192.0.2.99\n")
+		post("/v1/reload")
+		code := post("/v1/zones/example.com/rollback")
+		w.runUntil(50 * time.Second)
+		if got := w.referee.effects(); code != 200 || got != "" {
+			t.Errorf("rollback: status %d, notifications %q", code, got)
+		}
+
+		w.write("a", "zones/example.com.zone", w.zone("/")+"bad 30 A nonsense\n")
+		post("/v1/reload")
+		w.runUntil(95 * time.Second)
+		if w.referee.effects() == "" {
+			t.Error("a broken edit after the rollback is not announced")
+		}
+	})
 }
 
 // The failure of the operator's server joins the incident of the customer's many addresses.
