@@ -8,6 +8,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -32,6 +33,10 @@ func StrictDefaults(f *api.Findings, cfg *config.Config, v *steering.Verdicts) {
 	}
 	for i := range v.Uplinks {
 		add("", &v.Uplinks[i])
+	}
+	fails := func(u steering.UpstreamVerdict) bool { return u.Measured == steering.UpstreamFailing }
+	if n := util.Count(v.Upstreams, fails); n > 0 && n < len(v.Upstreams) { // a slow site is slow through all of them
+		delete(causes[""], "timeout")
 	}
 	for s := range v.TroubledServices() {
 		if s.Check != "" && !steering.IsURL(s.Check) {

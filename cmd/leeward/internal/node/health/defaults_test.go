@@ -31,3 +31,19 @@ func TestStrictDefaults(t *testing.T) {
 		}
 	}
 }
+
+func TestFailingUpstreamExplainsTimeouts(t *testing.T) {
+	cfg := &config.Config{Check: steering.Check{Type: steering.CheckHTTP, Timeout: 500 * time.Millisecond}}
+	votes := []steering.Counted{{Vote: steering.Vote{State: steering.VoteDown, Detail: "timeout"}}}
+	failing := steering.UpstreamVerdict{Measured: steering.UpstreamFailing}
+	for notes, other := range []steering.UpstreamVerdict{{}, failing} {
+		var f api.Findings
+		StrictDefaults(&f, cfg, &steering.Verdicts{
+			Uplinks:   []steering.Verdict{{Measured: steering.Down, Votes: votes}},
+			Upstreams: []steering.UpstreamVerdict{failing, other},
+		})
+		if len(f.Texts()) != notes {
+			t.Errorf("the other upstream is %s: %q", other.Measured, f.Texts())
+		}
+	}
+}
