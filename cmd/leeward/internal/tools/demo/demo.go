@@ -215,7 +215,7 @@ Drain a colo; stop and start a name server; edit the zone and reload it:
   {{.Leeward}} demo start-node lhr{{.At}}
   {{.Leeward}} reload --socket {{.Dir}}/ams.sock
 
-Console: {{.Admin}}/#token={{.Token}}
+Console, where you can also add records and zones: {{.Admin}}/#token={{.Token}}
 
 Files: {{.Dir}} (zones/example.com.zone, a configuration per node, log). Ctrl-C ends the demo.
 

@@ -50,12 +50,8 @@ func (n *node) start(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
-	failed := false
-	_, ready := wait(ctx, time.Minute, func() bool {
-		failed = len(ended) > 0
-		return failed || s.Ready()
-	})
-	if failed || !ready {
+	_, ready := wait(ctx, time.Minute, func() bool { return len(ended) > 0 || s.Ready() })
+	if len(ended) > 0 || !ready {
 		stop()
 		if err := <-ended; err != nil {
 			return fmt.Errorf("%s: %w", nodeName(n.number), err)

@@ -54,24 +54,17 @@ func zone() string {
 	var b strings.Builder
 	b.WriteString("$TTL 3600\n@ IN SOA ns1 hostmaster 1 14400 3600 604800 300\n")
 	for n := range world {
-		fmt.Fprintf(&b, "@ IN NS ns%d\n", n+1)
-	}
-	for n := range world {
-		fmt.Fprintf(&b, "ns%d IN A %s\n", n+1, nodeAddr(n+1))
+		fmt.Fprintf(&b, "@ IN NS ns%d\nns%[1]d IN A %s\n", n+1, nodeAddr(n+1))
 	}
 	b.WriteString("\n; All addresses of www. Clients get those of the nearest healthy colo.\n")
 	for i, c := range world {
 		for j, upstream := range c.uplinks {
 			fmt.Fprintf(&b, "www 30 IN A %-12s ; in %s through %s\n", webAddr(i+1, j+1), c.name, upstream)
-		}
-	}
-	for i, c := range world {
-		for j := range c.uplinks {
 			fmt.Fprintf(&b, "www 30 IN AAAA 2001:db8:%d:%d::1\n", i+1, j+1)
 		}
 	}
-	b.WriteString("\n; api is in two colos, both behind northway: when that fails, no healthy colo is left.\n")
-	fmt.Fprintf(&b, "api 30 IN A %s\napi 30 IN A %s\n", webAddr(2, 1), webAddr(3, 1))
+	b.WriteString("\n; api is in lhr and sin: it is down only if both northway and transpac fail.\n")
+	fmt.Fprintf(&b, "api 30 IN A %s\napi 30 IN A %s\n", webAddr(2, 1), webAddr(5, 1))
 	b.WriteString("\nmail IN A 203.0.113.25\nshop IN CNAME www\n*.apps IN CNAME www\nsub IN NS ns.sub\nns.sub IN A 203.0.113.53\n")
 	return b.String()
 }
@@ -81,12 +74,10 @@ func configuration(n int, dnsPort uint16) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# The name server in %s.\nnode: {name: %s, colo: %s}\n", world[n-1].name, nodeName(n), world[n-1].name)
 	fmt.Fprintf(&b, "dns: {listen: [\"%s:%d\"]}\nzones: {directory: zones}\n", nodeAddr(n), dnsPort)
-	b.WriteString("cluster:\n  key_file: gossip.key\n")
+	fmt.Fprintf(&b, "cluster:\n  key_file: gossip.key\n  voters: [%s, %s, %s]\n", nodeName(1), nodeName(4), nodeName(6))
 	fmt.Fprintf(&b, "  listen: %s:%d\n  join: [", nodeAddr(n), gossipPort)
 	for other := range world {
-		if other+1 != n {
-			fmt.Fprintf(&b, "\"%s:%d\", ", nodeAddr(other+1), gossipPort)
-		}
+		fmt.Fprintf(&b, "\"%s:%d\", ", nodeAddr(other+1), gossipPort)
 	}
 	fmt.Fprintf(&b, "]\nadmin: {listen: \"\", socket: %s.sock}\nstate: {directory: state-%s}\n", world[n-1].name, world[n-1].name)
 	fmt.Fprintf(&b, "beacon: {mode: \"on\", listen: \"%s:%d\", url: \"http://beacon.%s:%[2]d/\", proxies: [127.0.0.0/8]}\n",
