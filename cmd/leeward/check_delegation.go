@@ -72,7 +72,7 @@ func (d *delegationCheck) run(cmd *cobra.Command, file string, asJSON, strict bo
 	}
 	facts, err := s.Run(ctx)
 	if errors.Is(err, survey.ErrNobody) {
-		return usageError{fmt.Errorf("%w (use --server NAME=ADDR or --config FILE)", err)}
+		return usageError{fmt.Errorf("%w (use --server NAME=ADDR, or the configuration of the node with the zone file)", err)}
 	}
 	if err != nil {
 		return err
@@ -231,9 +231,9 @@ func printDelegation(out io.Writer, report delegation.Report, atHoster bool) {
 			fmt.Fprintf(out, "  %-8s %-10s -> %s\n", "", "", f.Do)
 		}
 	}
-	if len(report.Publish) > 0 {
+	if len(report.Missing) > 0 {
 		fmt.Fprintf(out, "\nrecords that the parent must publish\n")
-		for _, rr := range report.Publish {
+		for _, rr := range report.Missing {
 			fmt.Fprintf(out, "  %s\n", rr)
 		}
 	}

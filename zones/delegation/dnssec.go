@@ -96,16 +96,17 @@ func (j *judgement) checkDS() {
 	j.cds()
 }
 
+func refersTo(ds *dns.DS, key *dns.DNSKEY) bool {
+	own := key.ToDS(ds.DigestType)
+	return own != nil && own.KeyTag == ds.KeyTag && own.Algorithm == ds.Algorithm && strings.EqualFold(own.Digest, ds.Digest)
+}
+
 // matchingKeys returns the keys that match a DS record of the parent.
 func (j *judgement) matchingKeys(keys []*dns.DNSKEY) []*dns.DNSKEY {
 	var matched []*dns.DNSKEY
 	var stray []string
 	for _, ds := range j.Parent.DS {
-		at := slices.IndexFunc(keys, func(k *dns.DNSKEY) bool {
-			own := k.ToDS(ds.DigestType)
-			return own != nil && own.KeyTag == ds.KeyTag && own.Algorithm == ds.Algorithm &&
-				strings.EqualFold(own.Digest, ds.Digest)
-		})
+		at := slices.IndexFunc(keys, func(k *dns.DNSKEY) bool { return refersTo(ds, k) })
 		if at < 0 {
 			stray = append(stray, fmt.Sprint(ds.KeyTag))
 		} else {
@@ -180,11 +181,7 @@ func (j *judgement) cds() {
 
 		for _, rr := range records {
 			cds := rr.(*dns.CDS)
-			known := slices.ContainsFunc(keys, func(k *dns.DNSKEY) bool {
-				own := k.ToDS(cds.DigestType)
-				return own != nil && own.KeyTag == cds.KeyTag && strings.EqualFold(own.Digest, cds.Digest)
-			})
-
+			known := slices.ContainsFunc(keys, func(k *dns.DNSKEY) bool { return refersTo(&cds.DS, k) })
 			switch {
 			case cds.Algorithm == 0:
 				j.find(Note, RuleCDS, "the zone asks the parent to remove its DS (CDS)", "")

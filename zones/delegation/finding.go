@@ -86,6 +86,7 @@ type Report struct {
 	Good     bool      `json:"good"`     // no finding is an error
 	Findings []Finding `json:"findings"` // the worst first
 	Publish  []string  `json:"publish"`  // records that the parent should publish, as text
+	Missing  []string  `json:"-"`        // those of Publish that it was not seen to have
 }
 
 // judgement is the state while a delegation is checked.

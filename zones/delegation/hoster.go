@@ -59,6 +59,8 @@ func (j *judgement) site() {
 		"was missing; then set the CNAME",
 		util.Plural(int(j.Parent.NegativeTTL+59)/60, "minute"), bare(j.Zone))
 	switch {
+	case j.Parent.Err != "":
+		j.find(Error, RuleSite, "not tested: whether "+site+" leads to the zone", "repeat the test when the parent answers")
 	case len(j.Parent.NS) == 0:
 		j.find(Error, RuleSite, fmt.Sprintf("%s cannot use the zone: no delegation was found", site),
 			"add the NS records below at the DNS hoster")

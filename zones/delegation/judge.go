@@ -15,8 +15,10 @@ func Judge(f *Facts) Report {
 	j := &judgement{Facts: f}
 	j.count()
 	j.names()
-	j.networks()
-	j.colos()
+	if !slices.ContainsFunc(j.Delegated(), lacksAddress) {
+		j.networks()
+		j.colos()
+	}
 	j.agreement()
 	j.timers()
 	j.origin()
@@ -26,8 +28,8 @@ func Judge(f *Facts) Report {
 	j.referral()
 	j.checkDS()
 
-	report := Report{Zone: f.Zone, Publish: f.publish()}
-	j.publication(report.Publish)
+	report := Report{Zone: f.Zone, Publish: []string{}}
+	j.publish(&report)
 
 	for i := range f.Servers {
 		s := &f.Servers[i]
@@ -44,41 +46,41 @@ func Judge(f *Facts) Report {
 	return report
 }
 
-// publish returns the records that the parent must publish. These are the NS records, the glue for name servers in the
+// publish lists the records that the parent must publish. These are the NS records, the glue for name servers in the
 // zone (RFC 9471), and a DS for each key-signing key (RFC 4035 section 2.4).
-func (f *Facts) publish() []string {
-	records := util.Map(f.Delegated(), func(n Name) string { return fmt.Sprintf("%s IN NS %s", f.Zone, n.Host) })
-	for _, n := range f.Delegated() {
-		if !f.Inside(n.Host) {
-			continue
+func (j *judgement) publish(r *Report) {
+	add := func(present bool, format string, args ...any) {
+		if r.Publish = append(r.Publish, fmt.Sprintf(format, args...)); !present {
+			r.Missing = append(r.Missing, fmt.Sprintf(format, args...))
 		}
-
-		addrs := f.Addresses(n.Host)
+	}
+	for _, n := range j.Delegated() {
+		add(slices.Contains(j.Parent.NS, n.Host), "%s IN NS %s", j.Zone, n.Host)
+	}
+	for _, n := range util.Filter(j.Delegated(), func(n Name) bool { return j.Inside(n.Host) }) {
+		addrs := j.Addresses(n.Host)
 		if len(addrs) == 0 {
 			addrs = n.Addrs
 		}
 
 		for _, addr := range addrs {
-			rrtype := dns.TypeA
+			rrtype := "A"
 			if addr.Is6() {
-				rrtype = dns.TypeAAAA
+				rrtype = "AAAA"
 			}
-			records = append(records, fmt.Sprintf("%s IN %s %s", n.Host, dns.TypeToString[rrtype], addr))
+			add(slices.Contains(j.Parent.Glue[n.Host], addr), "%s IN %s %s", n.Host, rrtype, addr)
 		}
 	}
 
-	for _, key := range f.entryPoints() {
+	for _, key := range j.entryPoints() {
 		if ds := key.ToDS(dns.SHA256); ds != nil {
-			records = append(records,
-				fmt.Sprintf("%s IN DS %d %d %d %s", f.Zone, ds.KeyTag, ds.Algorithm, ds.DigestType, ds.Digest))
+			add(slices.ContainsFunc(j.Parent.DS, func(d *dns.DS) bool { return refersTo(d, key) }),
+				"%s IN DS %d %d %d %s", j.Zone, ds.KeyTag, ds.Algorithm, ds.DigestType, ds.Digest)
 		}
 	}
-	return records
-}
 
-func (j *judgement) publication(records []string) {
-	if len(records) > 0 {
-		j.find(Note, RulePublish, fmt.Sprintf("the parent must publish %d records", len(records)),
+	if len(r.Missing) > 0 {
+		j.find(Note, RulePublish, "the parent must publish "+util.Plural(len(r.Missing), "record"),
 			"enter the records below at the registry, or at the DNS hoster of the parent")
 	}
 }

@@ -232,7 +232,8 @@ func signedRows() []row {
 		{"CDS", signed(func(*Facts) {}), Note, RuleCDS, "asks the parent to publish a DS"},
 		{"CDS of no key", signed(func(f *Facts) { changeReplies(f, askCDS, func(r *Reply) { r.Msg.Answer[0].(*dns.CDS).KeyTag++ }) }), Warning, RuleCDS, "matches no key"},
 		{"CDS that removes", signed(func(f *Facts) { changeReplies(f, askCDS, func(r *Reply) { r.Msg.Answer[0].(*dns.CDS).Algorithm = 0 }) }), Note, RuleCDS, "to remove its DS"},
-		{"what to publish", func(*Facts) {}, Note, RulePublish, "7 records"},
+		{"what to publish", func(f *Facts) { f.Parent = Parent{} }, Note, RulePublish, "7 records"},
+		{"only the DS to publish", signed(func(f *Facts) { f.Parent.DS = nil }), Note, RulePublish, "publish 1 record"},
 	}
 }
 
@@ -291,5 +292,26 @@ func serverRows() []row {
 			m.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_LOCAL{Code: unknownOption}}
 		}), Warning, RuleEDNS, "unknown option"},
 		{"options without SOA", answer(askKnown, func(m *dns.Msg) { m.Answer = nil }), Warning, RuleEDNS, "has no SOA record"},
+	}
+}
+
+func TestSaysOnlyWhatWasTested(t *testing.T) {
+	for name, row := range map[string]struct {
+		change func(*Facts)
+		absent []Rule
+	}{
+		"all is published": {sign, []Rule{RulePublish}},
+		"no server":        {func(f *Facts) { f.Servers = nil }, []Rule{RuleGlue}},
+		"no TCP":           {func(f *Facts) { changeReplies(f, askSOATCP, timeOut) }, []Rule{RuleTransfer}},
+		"no address": {func(f *Facts) { f.Names[2].Addrs = nil },
+			[]Rule{RuleCount, RuleAlias, RulePublic, RuleFamilies, RuleNetworks}},
+	} {
+		f := healthy()
+		row.change(f)
+		for _, found := range Judge(f).Findings {
+			if slices.Contains(row.absent, found.Rule) {
+				t.Errorf("%s: %+v", name, found)
+			}
+		}
 	}
 }

@@ -25,6 +25,8 @@ func (j *judgement) count() {
 	case len(names) < 2:
 		j.find(Error, RuleCount, fmt.Sprintf("%d name server: registries require two", len(names)),
 			"add an NS record for a second server at another location")
+	case slices.ContainsFunc(names, lacksAddress): // func names reports this
+		return
 	case len(addrs) < 2:
 		j.find(Error, RuleCount,
 			fmt.Sprintf("%d name servers share %d address: one failure makes the zone unreachable", len(names),
@@ -36,6 +38,8 @@ func (j *judgement) count() {
 
 	j.addOK(RuleCount, "%d name servers with %d addresses", len(names), len(addrs))
 }
+
+func lacksAddress(n Name) bool { return len(n.Addrs) == 0 }
 
 // names checks each name and its addresses.
 //
@@ -66,17 +70,20 @@ func (j *judgement) names() {
 	}
 
 	j.addOK(RuleHostname, "all names are valid hostnames")
+	if slices.ContainsFunc(j.Names, lacksAddress) {
+		return // the other tests need all addresses
+	}
 	j.addOK(RuleAlias, "no name is an alias")
 	j.addOK(RuleAddress, "all names have addresses")
 
 	j.public(sorted(all))
 
 	v4, v6 := split(all)
-	if len(all) > 0 && len(v4) == 0 {
+	if len(v4) == 0 {
 		j.find(Error, RuleFamilies, "no name server has an IPv4 address: registries require at least one",
 			"add an A record")
 	}
-	if len(all) > 0 && len(v6) == 0 {
+	if len(v6) == 0 {
 		j.find(Warning, RuleFamilies,
 			"no name server has an IPv6 address: resolvers with only IPv6 cannot reach the zone", "add AAAA records")
 	}

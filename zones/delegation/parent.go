@@ -54,7 +54,9 @@ func (j *judgement) parent() {
 			j.glue(n)
 		}
 	}
-	j.addOK(RuleGlue, "the parent and the zone have the same addresses of name servers")
+	if len(child) > 0 && len(p.Glue) > 0 {
+		j.addOK(RuleGlue, "the parent and the zone have the same addresses of name servers")
+	}
 }
 
 func (j *judgement) sameNS(parent, child []string) {

@@ -61,7 +61,9 @@ func (j *judgement) checkServer(s *Server) {
 	}
 
 	j.recursion(s)
-	j.transfer(s)
+	if tcp.Msg != nil {
+		j.transfer(s)
+	}
 }
 
 func (j *judgement) source(s *Server) {
