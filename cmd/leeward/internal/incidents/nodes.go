@@ -1,11 +1,14 @@
 package incidents
 
 import (
+	"math"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/util"
 	"leeward/steering/incident"
 )
@@ -51,6 +54,18 @@ func nodeStates(members []cluster.Member, node string, at situation) (list []can
 		list = append(list, candidate{report: r})
 	}
 	return list
+}
+
+// withUnheard adds the listed nodes as dead members if this node once heard others, but none since its start.
+func (r *Recorder) withUnheard(members []cluster.Member) []cluster.Member {
+	if len(members) == 1 && r.opts.Setup.Is(state.Joined, state.Done) {
+		for _, n := range r.opts.Listed.Nodes { // nodeStates skips this node
+			at := util.Map(n.Addresses, func(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a, 0) })
+			members = append(slices.Clip(members),
+				cluster.Member{Name: n.Name, Colo: n.Colo, State: cluster.Dead, Addrs: at, HeartbeatAge: math.MaxInt64 / 2})
+		}
+	}
+	return members
 }
 
 func addressesOf(m cluster.Member) (list []string) {

@@ -19,6 +19,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/incidents/notification"
+	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/messenger"
 	"leeward/internal/util"
 	"leeward/internal/virtual"
@@ -261,6 +262,9 @@ func (n *Notifications) incidents(target notification.Target) []api.Incident {
 	r := n.recorder
 	list := r.withEffects(toAnnounce(r.Log(), r.opts.Node, r.contact(), time.Now()))
 	list = slices.DeleteFunc(list, func(i api.Incident) bool { return r.isMirror(r.Log().Find(i.ID), target.ID) })
+	if r.opts.Setup.Is(state.Waiting) { // the standby is not expected to work yet
+		list = slices.DeleteFunc(list, func(i api.Incident) bool { return i.Effect != nil && i.Effect.Level == api.EffectAtRisk })
+	}
 	if target.Pages {
 		list = r.withoutCustomers(list)
 	}

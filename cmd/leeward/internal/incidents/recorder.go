@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/effect"
+	"leeward/cmd/leeward/internal/state"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -23,6 +25,8 @@ type Options struct {
 	Node      string // name of the node
 	Clustered bool   // there can be other nodes
 	Cluster   *cluster.Node
+	Listed    *config.Cluster
+	Setup     *state.Setup          // may be nil
 	Effects   func() *effect.Report // what clients feel now; nil: not known
 
 	// Warnings lists future failures, which are notified but not recorded. It may be nil.
@@ -148,7 +152,7 @@ func (r *Recorder) report(ctx context.Context, s *Snapshot) {
 		list = append(list, s.cuts(at, r.opts.Node, members)...)
 		list = append(list, s.reportRemoved(log, members)...)
 		list = append(list, memberStates(members)...)
-		list = append(list, nodeStates(members, r.opts.Node, at)...)
+		list = append(list, nodeStates(r.withUnheard(members), r.opts.Node, at)...)
 	}
 	list = append(list, overrides(node.Overrides(), s.View.Network, log, r.opts.Node, node.Time())...)
 	if !r.opts.Clustered || s.At.Sub(r.started) > recentWindow { // just after the start, a missing node may only be late

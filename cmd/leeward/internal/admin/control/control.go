@@ -38,6 +38,7 @@ type Options struct {
 	Health    *health.Monitor // only Observe may call Confirms
 	Settings  *settings.Keeper
 	Saver     *state.Saver
+	Setup     *state.Setup
 	Manager   *systemd.Notifier // may be nil
 
 	Ready      func() bool // queries are being answered

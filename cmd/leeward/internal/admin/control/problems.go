@@ -41,12 +41,16 @@ func (c *Control) findings(st api.Status, effects *effect.Report) []api.Finding 
 	c.Problems(f)
 	c.noteCustomers(f)
 	zoneProblems(f, st.Zones)
-	dynamicProblems(f, st, c.Config.State.Directory, c.Zones.signedFiles())
+	if !c.Waiting() || st.Dynamic != nil && st.Dynamic.Majority {
+		dynamicProblems(f, st, c.Config.State.Directory, c.Zones.signedFiles())
+	}
 	c.Zones.shadowedProblems(f)
 	MapProblems(f, st.Geo)
 	c.Zones.warnings(f)
 	challengeProblems(f, st.Challenges)
-	memberProblems(f, st, c.Config.Cluster, c.rollingOut())
+	if c.setupProblems(f); !c.Waiting() {
+		memberProblems(f, st, c.Config.Cluster, c.rollingOut())
+	}
 	disagreements(f, c.Cluster.Members())
 	return f.ByLevel()
 }

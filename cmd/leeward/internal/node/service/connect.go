@@ -201,6 +201,8 @@ func (s *Service) connectAdmin() {
 		Clustered: cfg.Cluster != nil && len(cfg.Cluster.Nodes) != 1,
 		Cluster:   s.node,
 		Effects:   func() *effect.Report { return s.control.Effects() },
+		Listed:    cfg.Cluster,
+		Setup:     &s.setup,
 		Warnings:  s.health.Warnings,
 		BadZones:  zoneOrders.Bad,
 		Moved:     s.server.Moved,
@@ -233,6 +235,7 @@ func (s *Service) connectAdmin() {
 		Health:     s.health,
 		Apply:      s.saveNow,
 		Orders:     &s.orders,
+		Setup:      &s.setup,
 		Saver:      s.saver,
 	})
 	s.feed = admin.NewFeed(admin.FeedOptions{

@@ -56,6 +56,9 @@ func (s *Service) open() error {
 	if err := s.openCluster(); err != nil {
 		return err
 	}
+	if err := s.setup.Open(s.state, s.opts.Config.Node.Name, s.opts.Config.Cluster); err != nil {
+		s.log.Warn("cannot keep the stage of the set-up", "error", err)
+	}
 	if err := s.openRecords(); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/lifecycle"
 	"leeward/cmd/leeward/internal/node/systemd"
@@ -59,7 +60,7 @@ func (s *Service) Run(ctx context.Context) error {
 
 	serve := func(ctx context.Context) error { return s.serve(ctx, started) }
 	watchPorts := func(ctx context.Context) error { return s.health.WatchPorts(ctx, s.server, s.config) }
-	for i, run := range append(s.tasks(), serve, watchPorts) {
+	for i, run := range append(s.tasks(), serve, watchPorts, s.control.FollowSetup) {
 		group.Go(func() error {
 			virtual.Stagger(ctx, time.Duration(i+1)*time.Microsecond)
 			return run(ctx)
@@ -156,6 +157,9 @@ func (s *Service) serve(ctx context.Context, started func()) error {
 	}
 	if !s.takeover.continuesLog {
 		awaitRecords(ctx, s.dynamic, former)
+	}
+	if s.control.Waiting() {
+		_, _ = s.dynamic.Recover(ctx, api.RecoverRequest{New: true}) // if records stay missing, status says so
 	}
 
 	checked := func(s steering.Service) bool { return s.Check != "" }

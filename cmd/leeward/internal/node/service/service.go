@@ -121,6 +121,7 @@ type Service struct {
 	clients       *clients.Monitor
 	uptime        *uptime.Recorder
 	saver         *state.Saver
+	setup         state.Setup
 	incidents     *incidents.Recorder
 	notifications *incidents.Notifications
 	control       *control.Control

@@ -102,7 +102,9 @@ func (s *Service) problems(f *api.Findings) {
 	}
 	s.gate.Problems(f, s.edits())
 	s.settings.PendingProblems(f)
-	s.zones.Follower.Problems(f)
+	if !s.control.Waiting() {
+		s.zones.Follower.Problems(f)
+	}
 	s.zones.HomeProblems(f)
 	s.zones.EarlierProblems(f)
 	s.zones.PrivateProblems(f)

@@ -12,9 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/edits/settings"
+	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/virtual"
 )
 
@@ -212,4 +214,58 @@ func (r reinstaller) settle(records string, held bool) bool {
 		}
 	}
 	return true
+}
+
+// Only the first start with a key that init has just made tells a new primary from one that has lost its disk.
+func TestPrimaryWithoutStandby(t *testing.T) {
+	const joined = "mark, start h, wait 9, start i, wait 20, "
+	for name, row := range map[string]struct {
+		story              string
+		waits, lacks, page bool
+	}{
+		"new":               {story: "mark, start h", waits: true},
+		"new, restarted":    {story: "mark, start h, wait 9, kill h, wait 20000, start h", waits: true},
+		"no web server yet": {story: "site, mark, start h", waits: true},
+		"copied key":        {story: "wait 9, copy, start h", lacks: true},
+		"old key":           {story: "mark, wait 20000, start h", lacks: true},
+		"reinstalled":       {story: joined + "kill i, kill h, erase h, write 1:1, start h", lacks: true},
+		"standby is dead":   {story: joined + "kill h, kill i, start h", page: true},
+		"standby stopped":   {story: joined + "stop, wait 60, kill h, start h"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, &story{setup: setup{servers: "ab", nodes: "hi", policy: "failover"}}, 1, func(w *world) {
+				r := reinstaller{&editor{world: w, unsure: map[string]bool{}}}
+				for _, host := range letters("hi") {
+					w.write(host, "leeward.yaml", strings.NewReplacer(
+						"directory: zones", "directory: zones, follow: [ns-h, ns-i]",
+						"cluster: {", "cluster: {voters: [ns-i], first_token_sha256: "+strings.Repeat("ab", 32)+", ",
+					).Replace(w.configuration()))
+					w.must(os.Remove(filepath.Join(w.dir, host, "zones/example.com.zone")))
+				}
+				for step := range strings.SplitSeq("write 1:1, "+row.story+", wait 150", ", ") {
+					switch kind, argument, _ := strings.Cut(step, " "); kind {
+					case "mark":
+						time.Sleep(time.Minute)
+						state.MarkNew(filepath.Join(w.dir, "h", "gossip.key"))
+					case "site":
+						w.write("h", "zones/example.com.zone", w.zone("/"))
+						w.network.set(&event{kind: "host", on: "b"}, true)
+					case "copy":
+						w.write("h", "gossip.key", secretText)
+					case "stop":
+						w.halt("i", false)
+					default:
+						r.do(kind, argument)
+					}
+				}
+
+				s := w.nodes["h"].service
+				problems := slices.DeleteFunc(s.control.Status().Problems, func(p string) bool { return strings.Contains(p, w.label("b")) })
+				if slices.Equal(problems, []string{"waiting for ns-i to join"}) != row.waits ||
+					(s.dynamic.Lacking() != "") != row.lacks || (len(s.node.Notes(cluster.TopicTold)) > 0) != row.page {
+					t.Errorf("%q\n%s", problems, strings.Join(w.timeline, "\n"))
+				}
+			})
+		})
+	}
 }

@@ -24,6 +24,7 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/zones/follow"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -44,6 +45,9 @@ func (h Installer) Init(ctx context.Context, s Plan) (next string, err error) {
 	if p := s.hosts[0]; len(among(h.Addresses, p.v4, p.v6, p.local)) == 0 {
 		return "", Refusal{fmt.Errorf("this host does not have the address %s: run init on the primary. Behind NAT, "+
 			`give each server with the address that "ip address" shows there, as in %[1]s,10.0.0.5`, p.addresses()[0])}
+	}
+	if h.text(keyName) == "" {
+		defer state.MarkNew(h.path(keyName))
 	}
 	s.key = cmp.Or(h.text(keyName), s.key)
 	if m := regexp.MustCompile(`first_token_sha256: "(\w+)"`).FindStringSubmatch(h.text(configName)); m != nil {

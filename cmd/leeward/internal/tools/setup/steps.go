@@ -9,6 +9,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/util"
 )
 
@@ -18,6 +19,7 @@ func (s Plan) Write(out io.Writer, dir string, own []netip.Addr) error {
 	if err := createAll(dir, files); err != nil {
 		return err
 	}
+	state.MarkNew(filepath.Join(dir, keyName))
 	printWritten(out, dir, files)
 	s.printNotes(out)
 
