@@ -65,7 +65,7 @@ func TestIncidentsOfCuts(t *testing.T) {
 		{"an outage and a drain stay apart", "1 a uplink:ams/northway down\n2 a upstream:northway failing\n" +
 			"3 a colo:lhr drain\n4 a clients:lhr/northway cut AS1",
 			"open clients northway 0s- ams,lhr: clients in AS1 cannot reach colos behind northway\n" +
-				"open upstream northway 1s- ams: upstream northway is failing: ams\n" +
+				"open upstream northway 1s- ams: upstream northway is down: ams\n" +
 				"open operator colo:lhr 3s- : colo lhr is drained"},
 	} {
 		list := cutReports(t, first+row.then)

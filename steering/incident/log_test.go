@@ -80,7 +80,7 @@ func TestIncidents(t *testing.T) {
 			0.3 a upstream:northway failing
 			0.4 a uplink:iad/northway down
 			0.4 a colo:iad down`,
-			"open upstream northway 0s- ams,iad,lhr: upstream northway is failing: ams, iad, lhr"},
+			"open upstream northway 0s- ams,iad,lhr: upstream northway is down: ams, iad, lhr"},
 		{"it ends when all is well again", `
 			0 a uplink:ams/northway down
 			0 a uplink:lhr/northway down
@@ -88,7 +88,7 @@ func TestIncidents(t *testing.T) {
 			60 a upstream:northway up
 			60 a uplink:ams/northway up
 			63 a uplink:lhr/northway up`,
-			"ended upstream northway 0s-1m3s ams,lhr: upstream northway failed: ams, lhr"},
+			"ended upstream northway 0s-1m3s ams,lhr: upstream northway was down: ams, lhr"},
 		{"an upstream that has recovered, and an uplink of it that has not", `
 			0 a uplink:ams/northway down
 			0 a uplink:lhr/northway down
@@ -96,7 +96,7 @@ func TestIncidents(t *testing.T) {
 			1 a upstream:northway failing
 			60 a upstream:northway up
 			60 a uplink:lhr/northway up`,
-			"open upstream northway 0s- ams,iad,lhr: upstream northway failed, and uplink ams/northway and uplink iad/northway have not recovered"},
+			"open upstream northway 0s- ams,iad,lhr: upstream northway was down, and uplink ams/northway and uplink iad/northway have not recovered"},
 		{"what flaps is one", `
 			0 a uplink:ams/northway down
 			10 a uplink:ams/northway up
@@ -121,7 +121,7 @@ func TestIncidents(t *testing.T) {
 			86.2 a uplink:lhr/northway down
 			86.3 a upstream:northway failing
 			86.4 a uplink:iad/northway down`,
-			"open upstream northway 1m26s- ams,iad,lhr: upstream northway is failing: ams, iad, lhr"},
+			"open upstream northway 1m26s- ams,iad,lhr: upstream northway is down: ams, iad, lhr"},
 		{"a blip of which only a part is seen", `
 			0 a uplink:ams/northway down
 			6 a uplink:ams/northway up
@@ -133,7 +133,7 @@ func TestIncidents(t *testing.T) {
 			146 a uplink:ams/northway up
 			146 a uplink:lhr/northway up
 			146 a upstream:northway up`,
-			"ended upstream northway 1m26s-2m26s ams,iad,lhr: upstream northway failed: ams, iad, lhr"},
+			"ended upstream northway 1m26s-2m26s ams,iad,lhr: upstream northway was down: ams, iad, lhr"},
 		{"an uplink that flaps all the time, and the outage of another", `
 			0 a uplink:ams/eastlink down
 			10 a uplink:ams/eastlink up
@@ -149,7 +149,7 @@ func TestIncidents(t *testing.T) {
 			600 a uplink:ams/northway up
 			600 a uplink:lhr/northway up
 			600 a upstream:northway up`,
-			"ended uplink ams/eastlink 0s-5m10s ams: uplink ams/eastlink was down\nended upstream northway 3m10s-10m0s ams,lhr: upstream northway failed: ams, lhr"},
+			"ended uplink ams/eastlink 0s-5m10s ams: uplink ams/eastlink was down\nended upstream northway 3m10s-10m0s ams,lhr: upstream northway was down: ams, lhr"},
 		{"a colo, whose uplinks go at once", `
 			0 a uplink:ams/northway down
 			0 a uplink:ams/eastlink down
@@ -168,7 +168,7 @@ func TestIncidents(t *testing.T) {
 			"open colo fra 0s- ams,fra: colo ams was down, colo fra is down"},
 		{"their upstream is found failing", twoColos + `
 			21 a upstream:alpha failing`,
-			"open upstream alpha 0s- ams,fra: upstream alpha is failing: ams, fra"},
+			"open upstream alpha 0s- ams,fra: upstream alpha is down: ams, fra"},
 		{"what has nothing in common is apart", `
 			0 a uplink:ams/northway down
 			1 a uplink:sjc/transpac down`,
@@ -178,7 +178,7 @@ func TestIncidents(t *testing.T) {
 			90000 a uplink:lhr/northway down
 			90000 a uplink:iad/northway down
 			90001 a upstream:northway failing`,
-			"open uplink ams/northway 0s- ams: uplink ams/northway is down\nopen upstream northway 25h0m0s- iad,lhr: upstream northway is failing: iad, lhr"},
+			"open uplink ams/northway 0s- ams: uplink ams/northway is down\nopen upstream northway 25h0m0s- iad,lhr: upstream northway is down: iad, lhr"},
 		{"a drain", `
 			0 a colo:ams drain power works`,
 			"open operator colo:ams 0s- : colo ams is drained: power works"},
@@ -201,7 +201,7 @@ func TestIncidents(t *testing.T) {
 			600 a uplink:ams/northway down
 			600 a uplink:lhr/northway down
 			601 a upstream:northway failing`,
-			"open operator colo:ams 0s- : colo ams is drained: power works\nopen upstream northway 10m0s- ams,lhr: upstream northway is failing: ams, lhr"},
+			"open operator colo:ams 0s- : colo ams is drained: power works\nopen upstream northway 10m0s- ams,lhr: upstream northway is down: ams, lhr"},
 		{"a drain of what is in trouble is the answer to that, and keeps it open", `
 			0 a uplink:ams/northway down
 			60 a colo:ams drain away with it
@@ -216,7 +216,7 @@ func TestIncidents(t *testing.T) {
 			90 a uplink:ams/northway up
 			90 a uplink:lhr/northway up
 			90 a upstream:northway up`,
-			"open upstream northway 0s- ams,lhr: upstream northway failed, and colo ams and colo lhr are still drained"},
+			"open upstream northway 0s- ams,lhr: upstream northway was down, and colo ams and colo lhr are still drained"},
 		{"a service, and one in an uplink that is down", `
 			0 a uplink:lhr/northway down
 			1 a service:web_of_192.0.2.1_in_lhr/northway down`,
@@ -336,10 +336,10 @@ func TestCauseLasts(t *testing.T) {
 		more, title, cause string
 		recovering         bool
 	}{
-		{"", "upstream northway failed, and uplink ams/northway has not recovered", "upstream northway failed: ams/northway, lhr/northway went down", true},
-		{"120 a upstream:northway failing", "upstream northway is failing: ams, lhr", "upstream northway is failing: ams/northway, lhr/northway went down", false},
+		{"", "upstream northway was down, and uplink ams/northway has not recovered", "upstream northway was down: ams/northway, lhr/northway went down", true},
+		{"120 a upstream:northway failing", "upstream northway is down: ams, lhr", "upstream northway is down: ams/northway, lhr/northway went down", false},
 		{"120 a uplink:ams/northway lossy\n121 a upstream:northway failing", "upstream northway loses packets: ams, lhr", "upstream northway loses packets: connections fail through ams/northway", false},
-		{"120 a uplink:ams/northway up", "upstream northway failed: ams, lhr", "upstream northway failed: ams/northway, lhr/northway went down", false},
+		{"120 a uplink:ams/northway up", "upstream northway was down: ams, lhr", "upstream northway was down: ams/northway, lhr/northway went down", false},
 	} {
 		i := Fold(reports(t, lines+"\n"+c.more)).Incidents[0]
 		if i.Title != c.title || i.Cause.Words != c.cause || i.Recovering != c.recovering {

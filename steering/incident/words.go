@@ -199,9 +199,9 @@ func (o *outage) sentence(c Cause, p *trouble, open bool) string {
 		return o.nodeSentence()
 	}
 
-	is, fails, loses := "is", "is failing", "loses packets"
+	is, loses := "is", "loses packets"
 	if !open {
-		is, fails, loses = "was", "failed", "lost packets"
+		is, loses = "was", "lost packets"
 	}
 
 	family := o.family()
@@ -220,11 +220,9 @@ func (o *outage) sentence(c Cause, p *trouble, open bool) string {
 		return "service " + c.Name + " " + is + " lossy"
 	case worst == Lossy, worst == failing && len(o.lossyUplinks(c.Name)) > 0:
 		return c.Kind + " " + c.Name + " " + loses + family
-	case worst == failing:
-		return c.Kind + " " + c.Name + " " + fails + family
 	case worst == atRisk:
 		return fmt.Sprintf("%s %s %s at risk", c.Kind, c.Name, is)
-	case worst == down:
+	case worst == down, worst == failing:
 		return fmt.Sprintf("%s %s %s down%s", c.Kind, c.Name, is, family)
 	case worst == Expired:
 		if !open {

@@ -52,15 +52,8 @@ const (
 
 // Label returns the state as customers read it.
 func (s state) Label() string {
-	switch s {
-	case well:
-		return "operational"
-	case disturbed:
-		return "degraded"
-	case noData:
-		return "no data"
-	}
-	return string(s)
+	words := map[state]string{well: "up", disturbed: "at risk", unreachable: "down", noData: "no data"}
+	return cmp.Or(words[s], string(s))
 }
 
 // page is the content of the page in all formats. Programs read its JSON.
@@ -260,7 +253,7 @@ func (p *page) beginWithEffect(level string) {
 	}
 }
 
-const totalOutage = "All locations are unreachable. "
+const totalOutage = "All locations are down. "
 
 // allUnreachable reports whether there are several colos and all are unreachable.
 func allUnreachable(colos []string, states map[string]state) bool {

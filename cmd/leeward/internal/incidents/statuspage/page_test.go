@@ -118,29 +118,29 @@ func TestPage(t *testing.T) {
 		colos   string
 	}{
 		{"nothing", nil, nil, well, "All systems operational.", "ams well, lhr well, iad well"},
-		{"an upstream", nil, outage(false), disturbed, "Upstream provider northway is failing.", "ams disturbed, lhr unreachable, iad well"},
-		{"upstreams are not named", func(o *Options) { o.Upstreams = false }, outage(false), disturbed, "One of our upstream providers is failing.",
+		{"an upstream", nil, outage(false), disturbed, "Upstream provider northway is down.", "ams disturbed, lhr unreachable, iad well"},
+		{"upstreams are not named", func(o *Options) { o.Upstreams = false }, outage(false), disturbed, "One of our upstream providers is down.",
 			"ams disturbed, lhr unreachable, iad well"},
-		{"colos are not named", func(o *Options) { o.Named = false }, outage(false), disturbed, "Upstream provider northway is failing.", ""},
+		{"colos are not named", func(o *Options) { o.Named = false }, outage(false), disturbed, "Upstream provider northway is down.", ""},
 		{"an upstream that has recovered before its uplinks", nil, append(outage(false), verdict(100, "upstream:northway", "up", "")), disturbed,
-			"Upstream provider northway failed.", "ams disturbed, lhr unreachable, iad well"},
+			"Upstream provider northway was down.", "ams disturbed, lhr unreachable, iad well"},
 		{"an outage that is over", nil, outage(true), well, "All systems operational.", "ams well, lhr well, iad well"},
-		{"a colo", nil, []incident.Report{verdict(0, "uplink:lhr/northway", "down", ""), verdict(0, "colo:lhr", "down", "")}, disturbed, "lhr is unreachable.",
+		{"a colo", nil, []incident.Report{verdict(0, "uplink:lhr/northway", "down", ""), verdict(0, "colo:lhr", "down", "")}, disturbed, "lhr is down.",
 			"ams well, lhr unreachable, iad well"},
 		{"a colo without its name", func(o *Options) { o.Named = false }, []incident.Report{verdict(0, "uplink:lhr/northway", "down", ""),
-			verdict(0, "colo:lhr", "down", "")}, disturbed, "One of our locations is unreachable.", ""},
+			verdict(0, "colo:lhr", "down", "")}, disturbed, "One of our locations is down.", ""},
 		{"an uplink", nil, []incident.Report{verdict(0, "uplink:ams/eastlink+transpac", "down", "")}, disturbed,
-			"A network connection in ams (eastlink and transpac) is failing.", "ams disturbed, lhr well, iad well"},
-		{"an uplink at risk", nil, []incident.Report{verdict(0, "uplink:ams/eastlink", "at-risk", "")}, disturbed, "A network connection in ams (eastlink) is degraded.",
+			"A network connection in ams (eastlink and transpac) is down.", "ams disturbed, lhr well, iad well"},
+		{"an uplink at risk", nil, []incident.Report{verdict(0, "uplink:ams/eastlink", "at-risk", "")}, disturbed, "A network connection in ams (eastlink) is at risk.",
 			"ams disturbed, lhr well, iad well"},
 		{"an upstream that loses packets", nil, []incident.Report{verdict(0, "uplink:ams/northway", "lossy", ""), verdict(0, "uplink:lhr/northway", "lossy", ""),
-			verdict(1, "upstream:northway", "failing", "")}, disturbed, "Upstream provider northway is degraded.", "ams disturbed, lhr disturbed, iad well"},
+			verdict(1, "upstream:northway", "failing", "")}, disturbed, "Upstream provider northway is at risk.", "ams disturbed, lhr disturbed, iad well"},
 		{"IPv6 alone", nil, []incident.Report{{Node: "a", At: noon, Kind: incident.Verdict, On: "uplink:ams/eastlink", To: "down", Family: "IPv6"}}, disturbed,
-			"A network connection in ams (eastlink) is failing for IPv6.", "ams disturbed, lhr well, iad well"},
-		{"a service", nil, []incident.Report{verdict(0, "service:web of 192.0.2.99 in iad/northway", "down", "")}, disturbed, "A service in iad is failing.",
+			"A network connection in ams (eastlink) is down for IPv6.", "ams disturbed, lhr well, iad well"},
+		{"a service", nil, []incident.Report{verdict(0, "service:web of 192.0.2.99 in iad/northway", "down", "")}, disturbed, "A service in iad is down.",
 			"ams well, lhr well, iad disturbed"},
 		{"everything", nil, []incident.Report{verdict(0, "colo:ams", "down", ""), verdict(200, "colo:lhr", "down", ""), verdict(400, "colo:iad", "down", "")}, disturbed,
-			"All locations are unreachable. iad is unreachable. 2 more incidents are open.", "ams unreachable, lhr unreachable, iad unreachable"},
+			"All locations are down. iad is down. 2 more incidents are open.", "ams unreachable, lhr unreachable, iad unreachable"},
 		{"a drain", nil, []incident.Report{drain(0, "colo:lhr")}, maintenance, "Maintenance: lhr.", "ams well, lhr maintenance, iad well"},
 		{"a drained uplink", nil, []incident.Report{drain(0, "uplink:ams/northway")}, maintenance, "Maintenance: a network connection in ams.", "ams well, lhr well, iad well"},
 		{"a drained upstream", nil, []incident.Report{drain(0, "upstream:northway")}, maintenance, "Maintenance: upstream provider northway.",
@@ -150,7 +150,7 @@ func TestPage(t *testing.T) {
 		{"a drain that is over", nil, []incident.Report{drain(0, "colo:lhr"), {At: noon.Add(time.Minute), Kind: incident.Override, On: "colo:lhr",
 			To: incident.Undrained, Number: 2}}, well, "All systems operational.", "ams well, lhr well, iad well"},
 		{"a zone that is not loaded", nil, []incident.Report{zoneRefused()}, well, "All systems operational.", "ams well, lhr well, iad well"},
-		{"several", nil, append(outage(false), drain(-3000, "colo:iad")), disturbed, "Upstream provider northway is failing. 1 more incident is open.", "ams disturbed, lhr unreachable, iad maintenance"},
+		{"several", nil, append(outage(false), drain(-3000, "colo:iad")), disturbed, "Upstream provider northway is down. 1 more incident is open.", "ams disturbed, lhr unreachable, iad maintenance"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			o := options()
@@ -177,7 +177,7 @@ func TestPastIncident(t *testing.T) {
 	i := p.Incidents[0]
 	const text = "Affected: ams, lhr. Detected 2.1 s after the first failure. Our DNS answers changed " +
 		"within 2.4 s. Browsers and apps can take longer to switch."
-	if i.Title != "Upstream provider northway failed" || i.Text != text || i.State != "ended" || i.Kind != "upstream" ||
+	if i.Title != "Upstream provider northway was down" || i.Text != text || i.State != "ended" || i.Kind != "upstream" ||
 		i.Start.Format(time.TimeOnly) != "12:00:00" || i.End.Format(time.TimeOnly) != "12:10:00" || i.URL != "https://status.example.com/#"+i.ID {
 		t.Errorf("%+v", i)
 	}
@@ -197,7 +197,7 @@ func TestShareOfQueries(t *testing.T) {
 // The status page uses other words for states than the API.
 func TestStates(t *testing.T) {
 	html, json := getPage(t, options(), outage(false), "/"), getPage(t, options(), outage(false), "/incidents.json")
-	for value, label := range map[string]string{"well": "operational", "disturbed": "degraded", "unreachable": "unreachable"} {
+	for value, label := range map[string]string{"well": "up", "disturbed": "at risk", "unreachable": "down"} {
 		if !strings.Contains(html, ">"+label+"</span>") || !strings.Contains(json, `"state": "`+value+`"`) {
 			t.Errorf("%s, shown as %s: %s\n%s", value, label, html, json)
 		}

@@ -79,7 +79,7 @@ func dayOf(start time.Time, b api.Bucket) publicDay {
 	case b.Down > 0:
 		d.State, d.Words = down, "down for "+length(b.Down)
 	case b.Degraded > 0:
-		d.State, d.Words = disturbed, "available, but degraded for "+length(b.Degraded)
+		d.State, d.Words = disturbed, "up, but at risk for "+length(b.Degraded)
 	case b.Drained > 0:
 		d.State, d.Words = maintenance, "maintenance for "+length(b.Drained)
 	case b.Well > 0:
@@ -103,7 +103,7 @@ func (s publicService) Percent() string {
 	return fmt.Sprintf("%g %% uptime", math.Floor(*s.Uptime*10_000+1e-6)/100)
 }
 
-// summarizeServices replaces the summary if a service is down. Services that are degraded or under maintenance get into
+// summarizeServices replaces the summary if a service is down. Services that are at risk or under maintenance get into
 // the summary only while no incident explains them.
 func (p *page) summarizeServices() {
 	for _, s := range []state{down, disturbed, maintenance} {

@@ -19,9 +19,9 @@ func TestSummaryOfServices(t *testing.T) {
 		{"degraded down", nil, "disturbed: B is down."},
 		{"down down", nil, "disturbed: A and B are down."},
 		{"down down down", nil, "disturbed: A, B and 1 more are down."},
-		{"drained degraded", nil, "disturbed: B is degraded."},
+		{"drained degraded", nil, "disturbed: B is at risk."},
 		{"drained well", nil, "maintenance: A is under maintenance."},
-		{"degraded well", outage(false), "disturbed: Upstream provider northway is failing."},
+		{"degraded well", outage(false), "disturbed: Upstream provider northway is down."},
 		{"down well", outage(false), "disturbed: A is down."},
 	} {
 		o := options()
@@ -44,7 +44,7 @@ func TestBars(t *testing.T) {
 	html := getPage(t, o, nil, "/")
 	for _, want := range []string{"&lt;b&gt;Shop", "99.99 % uptime",
 		`<span class="down" title="` + noon.Format("2006-01-02"),
-		": down for 5s", "degraded for 1h5m\"", ": no data", "no outage in 24h\""} {
+		": down for 5s", "at risk for 1h5m\"", ": no data", "no outage in 24h\""} {
 		if !strings.Contains(html, want) {
 			t.Errorf("the page lacks %s", want)
 		}
@@ -80,7 +80,7 @@ func TestIncidentsOfOtherNames(t *testing.T) {
 }
 
 func TestPageBeginsWithEffect(t *testing.T) {
-	const cause = "One of our servers is failing."
+	const cause = "One of our servers is down."
 	failure := []incident.Report{verdict(0, "address:192.0.2.1", "down", ""),
 		{At: noon, Kind: incident.Moved, On: "address:192.0.2.1", Share: 1, Worst: 1, Total: 1}}
 	deadNode := []incident.Report{{At: noon, Kind: incident.Node, On: "node:ns1", To: incident.Dead}}

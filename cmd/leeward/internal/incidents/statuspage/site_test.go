@@ -125,7 +125,7 @@ func TestFeedsByFeedparser(t *testing.T) {
 				t.Errorf("%s: %v\n%s\nwant %s", row.path, err, out, want)
 			}
 			if entries > 0 && (!strings.Contains(out, "tag:status.example.com,2026-11-28:incident/2026-11-28-") ||
-				!strings.Contains(out, "True Upstream provider northway failed"+row.end+"\n")) {
+				!strings.Contains(out, "True Upstream provider northway was down"+row.end+"\n")) {
 				t.Errorf("%s: %s", row.path, out)
 			}
 			if _, err := read("broken", strings.Replace(text, "</title>", "</titel>", 1)); err == nil {

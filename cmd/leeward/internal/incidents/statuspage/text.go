@@ -44,61 +44,60 @@ func toSecond(t time.Time) time.Time { return t.UTC().Truncate(time.Second) }
 // title describes an incident in one line.
 //
 //	cause      with names                                            without names
-//	upstream   Upstream provider northway is failing                 One of our upstream providers is failing
-//	colo       lhr is unreachable                                    One of our locations is unreachable
-//	uplink     A network connection in ams (northway) is failing     A network connection in one of our locations is failing
-//	service    A service in ams is failing                           A service in one of our locations is failing
-//	address    One of our servers is failing                         One of our servers is failing
-//	host       The server lb.example.net is failing                  One of our servers is failing
-//	addresses  A group of our servers is failing                     A group of our servers is failing
+//	upstream   Upstream provider northway is down                    One of our upstream providers is down
+//	colo       lhr is down                                           One of our locations is down
+//	uplink     A network connection in ams (northway) is down        A network connection in one of our locations is down
+//	service    A service in ams is down                              A service in one of our locations is down
+//	address    One of our servers is down                            One of our servers is down
+//	host       The server lb.example.net is down                     One of our servers is down
+//	addresses  A group of our servers is down                        A group of our servers is down
 //	operator   Maintenance: lhr                                      Maintenance: one of our locations
 func (o *Options) title(i *incident.Incident) string {
 	switch i.Cause.Kind {
 	case "upstream":
-		return capitalize(o.upstream(i.Cause.Name)) + " " + verb(i, "is failing", "failed")
+		return capitalize(o.upstream(i.Cause.Name)) + " " + verb(i)
 	case "colo":
 		if len(i.Colos) > 1 {
-			return "More than one of our locations " + verb(i, "is failing", "failed")
+			return "More than one of our locations " + verb(i)
 		}
-		return capitalize(o.colo(i.Cause.Name)) + " " + verb(i, "is unreachable", "was unreachable")
+		return capitalize(o.colo(i.Cause.Name)) + " " + verb(i)
 	case "uplink":
 		colo, upstreams, _ := strings.Cut(i.Cause.Name, "/")
 		title := "A network connection in " + o.colo(colo)
 		if o.Upstreams && upstreams != "" {
 			title += " (" + strings.ReplaceAll(upstreams, "+", " and ") + ")"
 		}
-		return title + " " + verb(i, "is failing", "failed")
+		return title + " " + verb(i)
 	case "address":
-		return "One of our servers " + verb(i, "is failing", "failed")
+		return "One of our servers " + verb(i)
 	case "host":
-		return capitalize(o.host(i.Cause.Name)) + " " + verb(i, "is failing", "failed")
+		return capitalize(o.host(i.Cause.Name)) + " " + verb(i)
 	case "addresses", "source":
-		return "A group of our servers " + verb(i, "is failing", "failed")
+		return "A group of our servers " + verb(i)
 	case "service":
 		colo, _ := coloOf("service:" + i.Cause.Name)
-		return "A service in " + o.colo(colo) + " " + verb(i, "is failing", "failed")
+		return "A service in " + o.colo(colo) + " " + verb(i)
 	}
 	return "Maintenance: " + o.describeDrained(strings.TrimPrefix(i.Cause.Name, incident.PartialDrain))
 }
 
-// verb says what happened to the cause of an incident. For an outage, it returns present while the outage continues, and past
-// afterwards. If the cause was only at risk or lossy, it returns "is degraded" or "was degraded".
-func verb(i *incident.Incident, present, past string) string {
+// verb says whether the cause of an incident is or was down, or only at risk.
+func verb(i *incident.Incident) string {
 	down, failing, lossy := false, false, false
 	for _, e := range i.Events {
 		down, failing, lossy = down || e.To == "down", failing || e.To == "failing", lossy || e.To == incident.Lossy
 	}
-	if outage := down || failing && !lossy; !outage {
-		present, past = "is degraded", "was degraded"
+	is, state := "was ", "at risk"
+	if down || failing && !lossy {
+		state = "down"
 	}
-	words := past
 	if i.Open && !i.Recovering {
-		words = present
+		is = "is "
 	}
 	if i.Family != "" {
-		words += " for " + i.Family
+		state += " for " + i.Family
 	}
-	return words
+	return is + state
 }
 
 func (o *Options) upstream(name string) string {

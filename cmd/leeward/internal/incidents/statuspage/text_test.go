@@ -15,10 +15,10 @@ func TestHostIsNamedOnlyWithProviders(t *testing.T) {
 		of   *incident.Incident
 		want string
 	}{
-		{Options{Upstreams: true}, &failed, "The server lb.test is failing"},
-		{Options{Upstreams: true, Private: func(string) bool { return true }}, &failed, "One of our servers is failing"},
+		{Options{Upstreams: true}, &failed, "The server lb.test is down"},
+		{Options{Upstreams: true, Private: func(string) bool { return true }}, &failed, "One of our servers is down"},
 		{Options{Upstreams: true}, &drained, "Maintenance: the server lb.test"},
-		{Options{Named: true}, &failed, "One of our servers is failing"},
+		{Options{Named: true}, &failed, "One of our servers is down"},
 		{Options{Named: true}, &drained, "Maintenance: one of our servers"},
 	} {
 		if got := row.o.title(row.of); got != row.want {

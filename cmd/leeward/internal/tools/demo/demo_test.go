@@ -142,10 +142,10 @@ func TestDemo(t *testing.T) {
 	if err != nil || status.Upstreams[0].Verdict.String() != "failing" {
 		t.Errorf("northway is %v (%v)", status.Upstreams[0], err)
 	}
-	d.awaitIncidents(t, "open: upstream northway is failing: ams, iad, lhr")
+	d.awaitIncidents(t, "open: upstream northway is down: ams, iad, lhr")
 	order(HealPath, Order{Upstream: "northway"})
 	d.check(t, "healed", healthyAnswers, all...)
-	d.awaitIncidents(t, "ended: upstream northway failed: ams, iad, lhr")
+	d.awaitIncidents(t, "ended: upstream northway was down: ams, iad, lhr")
 
 	order(FailPath, Order{Upstream: "northway", Refuse: true})
 	d.check(t, "northway refuses", movedAnswers, all...)
@@ -163,7 +163,7 @@ func TestDemo(t *testing.T) {
 		order(StartPath, Order{Colo: c.name})
 		d.check(t, c.name+" started", healthyAnswers, all...)
 	}
-	d.awaitIncidents(t, "ended: upstream northway failed: ams, iad, lhr")
+	d.awaitIncidents(t, "ended: upstream northway was down: ams, iad, lhr")
 
 	order(CutPath, Order{})
 	want := maps.Clone(healthyAnswers)
