@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/miekg/dns"
 	"github.com/spf13/cobra"
 
 	"leeward/cmd/leeward/internal/config"
@@ -192,26 +191,7 @@ func serversInFile(cfg *config.Config, origin zones.Name) map[string][]netip.Add
 	if err != nil {
 		return nil
 	}
-	servers := map[string][]netip.Addr{}
-	set := z.Lookup([]byte(origin), dns.TypeNS).Set
-	for i := range set.Len() {
-		host := zones.Name(set.RData(i)).Lower()
-		servers[host.String()] = nil
-		for _, rrtype := range []uint16{dns.TypeA, dns.TypeAAAA} {
-			if !dns.IsSubDomain(origin.String(), host.String()) {
-				continue
-			}
-			found := z.Lookup([]byte(host), rrtype)
-			if found.Kind != zones.Answer {
-				continue
-			}
-			for k := range found.Set.Len() {
-				addr, _ := netip.AddrFromSlice(found.Set.RData(k)) // Parse has checked the length
-				servers[host.String()] = append(servers[host.String()], addr)
-			}
-		}
-	}
-	return servers
+	return survey.ServersOf(z)
 }
 
 // printDelegation prints the findings, first those of the delegation, then those of each server. atHoster means

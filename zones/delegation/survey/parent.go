@@ -12,9 +12,9 @@ import (
 	"leeward/zones/delegation"
 )
 
-// parent asks the servers of the parent zone for the delegation and the DS records, one after the other,
+// AskParent asks the servers of the parent zone for the delegation and the DS records, one after the other,
 // until one answers.
-func (s *Survey) parent(ctx context.Context) delegation.Parent {
+func (s *Survey) AskParent(ctx context.Context) delegation.Parent {
 	p := delegation.Parent{Asked: true}
 	at := s.Parent
 	if len(at) == 0 {

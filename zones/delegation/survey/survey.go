@@ -13,6 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/zones"
 	"leeward/zones/delegation"
 )
 
@@ -37,6 +38,25 @@ type Survey struct {
 	TLSPorts    map[uint16]uint16           // maps a server's port to its TLS port; without an entry, TLS is not tried
 }
 
+// ServersOf returns the name servers of a zone, with the addresses that it has for them.
+func ServersOf(z *zones.Zone) map[string][]netip.Addr {
+	servers, set := map[string][]netip.Addr{}, z.Lookup([]byte(z.Origin()), dns.TypeNS).Set
+	for i := range set.Len() {
+		host := zones.Name(set.RData(i)).Lower()
+		if servers[host.String()] = nil; !z.Contains(host) {
+			continue
+		}
+		for _, rrtype := range []uint16{dns.TypeA, dns.TypeAAAA} {
+			found := z.Lookup([]byte(host), rrtype)
+			for k := 0; found.Kind == zones.Answer && k < found.Set.Len(); k++ {
+				addr, _ := netip.AddrFromSlice(found.Set.RData(k)) // the parser has checked the length
+				servers[host.String()] = append(servers[host.String()], addr)
+			}
+		}
+	}
+	return servers
+}
+
 // ErrNobody means that no name server of the zone is known.
 var ErrNobody = errors.New("no known name server")
 
@@ -47,7 +67,7 @@ func (s *Survey) Run(ctx context.Context) (*delegation.Facts, error) {
 
 	facts := &delegation.Facts{Zone: s.Zone, Now: time.Now(), Colo: s.Colo}
 	if !s.Undelegated && s.Zone != "." {
-		facts.Parent = s.parent(ctx)
+		facts.Parent = s.AskParent(ctx)
 	}
 
 	if s.Site != "" {
