@@ -26,3 +26,11 @@ func TestHostIsNamedOnlyWithProviders(t *testing.T) {
 		}
 	}
 }
+
+func TestTitleOfTwoColos(t *testing.T) {
+	i := incident.Incident{Cause: incident.Cause{Kind: "colo", Name: "fra"}, Colos: []string{"ams", "fra"},
+		Events: []incident.Event{{Report: incident.Report{To: "down"}}}}
+	if got := new(Options).title(&i); got != "More than one of our locations was down" {
+		t.Error(got)
+	}
+}

@@ -143,6 +143,9 @@ func TestDemo(t *testing.T) {
 		t.Errorf("northway is %v (%v)", status.Upstreams[0], err)
 	}
 	d.awaitIncidents(t, "open: upstream northway is down: ams, iad, lhr")
+	if effect := d.incidents(t, d.nodes[0]).Incidents[0].Effect; effect == nil || effect.Level != api.EffectMoved {
+		t.Errorf("not every name survives: %v", effect)
+	}
 	order(HealPath, Order{Upstream: "northway"})
 	d.check(t, "healed", healthyAnswers, all...)
 	d.awaitIncidents(t, "ended: upstream northway was down: ams, iad, lhr")

@@ -86,7 +86,7 @@ function upstreamLayer(canvas) {
     return s('a', { class: `upstream upstream-${verdict}`, 'data-key': name, href: href('upstreams', name) },
       s('title', null, title),
       all.map(line => s('path', { d: parallel(line, i - (upstreams.length - 1) / 2) })),
-      !(calm && crowded) && text(canvas, room, calm ? name : `${name} ${verdict}`))
+      !(calm && crowded) && text(canvas, room, verdict === 'drained' ? `${name} drained` : name))
   }
   return s('g', { class: `upstream-layer${crowded ? ' crowded' : ''}` }, upstreams.map(draw))
 }

@@ -6,7 +6,7 @@ import { admin, token, customerToken, markup } from './world.mjs'
 
 const steps = {
   firstPaint, addresses, failure, incident, drainByKeyboard, refusedDrain, partialDrain, plannedDrain, tokens,
-  customer, cutClients, lostConnection,
+  customer, cutClients, saveRecord, lostConnection,
 }
 
 const oddName = '<img\\032src=x>.example.org' // as TestConsole writes it
@@ -286,6 +286,20 @@ async function cutClients({ page }) {
   await has(page, 'main [aria-label=Cuts]', '200.160.0.0/16')
   await has(page, '[aria-label=Cuts]', markup)
   await isText(page)
+  await go(page, '#/', 'Overview')
+}
+
+// The demo can save an edit.
+async function saveRecord({ page }) {
+  await go(page, '#/zones/example.com', 'example.com')
+  await page.getByRole('button', { name: 'Add record' }).click()
+  const dialog = page.locator('dialog')
+  await dialog.getByLabel('Type').selectOption('TXT')
+  await dialog.locator('[name=name]').fill('new')
+  await dialog.getByLabel('Text').fill('from the demo')
+  await dialog.locator('[type=submit]').click()
+  await has(page, 'main td', 'from the demo')
+  await shot(page, 'saved')
   await go(page, '#/', 'Overview')
 }
 
