@@ -146,6 +146,7 @@ func (s *Snapshot) namesOf(failures []*failure, first *failure) (names []string,
 //	sums up failures, and has ended in the log                        none
 //	sums up failures that this node has not seen, for a short time    none: this node may be late
 //	sums up failures                                                  up
+//	has no services, and this node may be late in the same way        none: its zone may be on the way
 //	has no services, and all members have the same network            up: no longer configured
 //	has a service without fresh votes, or none                        none
 //	any other                                                         up, since its last service is
@@ -154,10 +155,11 @@ func (t *addressTracker) recovery(
 ) []candidate {
 	c := candidate{report: incident.Report{Kind: incident.Verdict, On: on, To: steering.Up.String()}}
 	base, level := cutLevel(on)
+	_, concluded := t.sizes[base]
+	_, reported := at.log.State(incident.Verdict, on, "")
+	late := !concluded && s.At.Sub(util.Later(reported.Add(-at.ahead), t.started)) < 2*waitLimit
 	if level > 0 || base == incident.ManyAddresses || strings.HasPrefix(on, "hoster:") {
-		_, concluded := t.sizes[base]
-		_, reported := at.log.State(incident.Verdict, on, "")
-		if !bad || !concluded && s.At.Sub(util.Later(reported.Add(-at.ahead), t.started)) < 2*waitLimit {
+		if !bad || late {
 			return nil
 		}
 		return []candidate{c}
@@ -170,7 +172,7 @@ func (t *addressTracker) recovery(
 		verdicts = util.Filter(verdicts, isProbed)
 	}
 	if len(verdicts) == 0 {
-		if c.report.Reason = "no longer configured"; !bad || slices.ContainsFunc(members, s.otherNetwork) {
+		if c.report.Reason = "no longer configured"; !bad || late || slices.ContainsFunc(members, s.otherNetwork) {
 			return nil
 		}
 	}

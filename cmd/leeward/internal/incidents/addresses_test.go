@@ -307,3 +307,17 @@ func TestTitleHasKnownName(t *testing.T) {
 		t.Error(names)
 	}
 }
+
+// A node that joins hears of an incident before it has the zone.
+func TestNewNodeEndsNoIncident(t *testing.T) {
+	h := newHosting(t)
+	h.set(h.customers(20, 1), "status 503", 1)
+	h.run(5 * time.Minute)
+
+	h.services, h.tracker, h.reporter = nil, addressTracker{}, newReporter("ns2")
+	h.run(waitLimit)
+	h.expect(1, "10.20.0.0 is down")
+
+	h.run(2 * waitLimit) // the address was really removed
+	h.expect(1)
+}
