@@ -42,7 +42,8 @@ type Report struct {
 // group is a group of names with the same level.
 type group struct {
 	dnsserver.NameGroup
-	level string
+	level    string
+	untested bool // no probe shows that what clients get works
 
 	// The following fields are empty at the level ok.
 	state   state
@@ -65,6 +66,7 @@ type target struct {
 
 func (t target) drained() bool { return t.verdict.State == steering.Drained }
 func (t target) healthy() bool { return t.verdict.Usable() && t.flaw == 0 && !t.left && !t.avoided }
+func (t target) passes() bool  { return t.works() && t.verdict.Measured != steering.Unknown }
 func (t target) failed() bool  { return !t.healthy() && !t.drained() }
 
 // works reports whether a client that gets the target is served, at least in part.
@@ -94,9 +96,10 @@ func newReport(f Facts) *Report {
 	})}
 }
 
-// Level returns the level that Of gives to one group. sees is as in Facts.
-func Level(view *dnsserver.View, g dnsserver.NameGroup, sees func(origin zones.Name) bool) string {
-	return newReport(Facts{View: view, Sees: sees}).decide(g, 0).level
+// Level returns the level that Of gives to one group, and whether no probe supports it. sees is as in Facts.
+func Level(view *dnsserver.View, g dnsserver.NameGroup, sees func(zones.Name) bool) (level string, untested bool) {
+	decided := newReport(Facts{View: view, Sees: sees}).decide(g, 0)
+	return decided.level, decided.untested
 }
 
 // Find returns the zone and the steered RRsets of a lower-case name. Both may be nil.
@@ -127,22 +130,26 @@ func GroupOf(view *dnsserver.View, sets []*zones.RRset) (g dnsserver.NameGroup) 
 	return g
 }
 
-// isDown reports whether a fallback name is known to be down. depth counts the names that have led to it.
-func (r *Report) isDown(name zones.Name, depth int) bool {
+// judgeName reports whether a fallback name is known to be down, or else whether no probe shows that it works. depth
+// counts the names that have led to it.
+func (r *Report) judgeName(name zones.Name, depth int) (down, untested bool) {
 	view := r.facts.View
 	zone, sets := Find(view.Zones, name)
 	switch {
 	case zone == nil || zone.Hidden() || !view.Private.Public(zone.Origin()) && !r.sees(zone.Origin()):
-		return false
+		return false, true
 	case zone.Unready() != "" || depth > zones.MaxChain:
-		return true
+		return true, false
 	case sets != nil:
-		return r.decide(GroupOf(view, sets), depth).level == api.EffectDown
+		g := r.decide(GroupOf(view, sets), depth)
+		return g.level == api.EffectDown, g.untested || g.unchecked()
 	}
 
 	next := cmp.Or(zone.SetAt(name, zones.TypeALIAS), zone.SetAt(name, dns.TypeCNAME))
-	return next != nil &&
-		(next.Type == zones.TypeALIAS && r.isBroken(next) || r.isDown(zones.Name(next.RData(0)).Lower(), depth+1))
+	if next == nil || next.Type == zones.TypeALIAS && r.isBroken(next) {
+		return next != nil, next == nil
+	}
+	return r.judgeName(zones.Name(next.RData(0)).Lower(), depth+1)
 }
 
 func (r *Report) isBroken(alias *zones.RRset) bool {
@@ -150,22 +157,19 @@ func (r *Report) isBroken(alias *zones.RRset) bool {
 	return !ok && !r.facts.View.Awaits(alias)
 }
 
-// fallbackFails reports whether the fallback of an RRset is a name that is down, or has only addresses of the RRset
-// that do not work.
-func (r *Report) fallbackFails(reach *steering.Reach, depth int) bool {
+// judgeFallback is like judgeName, for the fallback of an RRset. Its addresses are probed only if the RRset has them.
+func (r *Report) judgeFallback(reach *steering.Reach, depth int) (down, untested bool) {
 	if name := reach.Policy().FallbackName; name != nil {
-		return r.isDown(zones.Name(name), depth+1)
+		return r.judgeName(zones.Name(name), depth+1)
 	}
 
 	list := util.Filter(reach.Policy().Fallback, func(a netip.Addr) bool {
 		return slices.ContainsFunc(reach.Services(), func(s steering.Service) bool { return s.Addr.Is4() == a.Is4() })
 	})
-	fails := func(a netip.Addr) bool {
-		return slices.ContainsFunc(r.targets(reach), func(t target) bool {
-			return !t.works() && reach.Label(t.run) == a.String()
-		})
-	}
-	return len(list) > 0 && !reach.HasHosts() && util.Count(list, fails) == len(list)
+	labels := util.Map(list, netip.Addr.String)
+	own := util.Filter(r.targets(reach), func(t target) bool { return slices.Contains(labels, reach.Label(t.run)) })
+	down = len(list) > 0 && len(own) == len(list) && !reach.HasHosts() && !slices.ContainsFunc(own, target.works)
+	return down, !slices.ContainsFunc(own, target.passes)
 }
 
 func (r *Report) sees(origin zones.Name) bool { return r.facts.Sees == nil || r.facts.Sees(origin) }
@@ -222,11 +226,15 @@ func (r *Report) decide(names dnsserver.NameGroup, depth int) group {
 		g.minimum = p.Min
 	}
 
+	if row == steering.RowFallback {
+		if down, untested := r.judgeFallback(main, depth); !down {
+			g.level, g.state, g.untested = api.EffectMoved, onFallback, untested
+			return g
+		}
+	}
+
 	moves := func(t target) bool { return t.failed() && !t.reach.Waits(t.run) }
 	switch {
-	case row == steering.RowFallback && !r.fallbackFails(main, depth):
-		g.level, g.state = api.EffectMoved, onFallback
-		return g
 	case !slices.ContainsFunc(given, target.works):
 		g.level, g.state = api.EffectDown, r.howDown(&g)
 		return g
@@ -234,7 +242,7 @@ func (r *Report) decide(names dnsserver.NameGroup, depth int) group {
 		g.level, g.state = api.EffectMoved, alsoFailed
 		return g
 	case slices.ContainsFunc(g.absent, moves):
-		g.level = api.EffectMoved
+		g.level, g.untested = api.EffectMoved, !slices.ContainsFunc(given, target.passes)
 	case slices.ContainsFunc(g.absent, target.failed):
 		g.level = api.EffectAtRisk
 	case g.absent != nil:

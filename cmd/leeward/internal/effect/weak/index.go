@@ -6,6 +6,8 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -77,7 +79,7 @@ func newIndex(f Facts) *index {
 	}
 
 	for g := range f.Groups {
-		if isDown(f.View, g) {
+		if level, _ := effect.Level(f.View, g, nil); level == api.EffectDown {
 			x.downNow += len(g.Names)
 		} else {
 			x.addGroup(g)

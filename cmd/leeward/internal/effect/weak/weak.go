@@ -215,7 +215,8 @@ func (t *trial) harmTo(g dnsserver.NameGroup, then *dnsserver.View) harm {
 
 	others := util.Filter(reach.Runs(), func(run steering.Run) bool { return !t.loses(reach, run) })
 	works := func(run steering.Run) bool { return t.View.Verdicts.On(reach, run).Measured != steering.Down }
-	switch down := isDown(then, g); {
+	level, _ := effect.Level(then, g, nil)
+	switch down := level == api.EffectDown; {
 	case down && len(others) == 0:
 		return noOther
 	case down && !slices.ContainsFunc(others, works):
@@ -239,11 +240,6 @@ func (t *trial) harmTo(g dnsserver.NameGroup, then *dnsserver.View) harm {
 		return onlyDrained
 	}
 	return harmless
-}
-
-// isDown reports whether the names of a group have the level down.
-func isDown(v *dnsserver.View, g dnsserver.NameGroup) bool {
-	return effect.Level(v, g, nil) == api.EffectDown
 }
 
 // loses reports whether a run is in the failure.

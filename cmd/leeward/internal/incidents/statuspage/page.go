@@ -238,6 +238,7 @@ func (o *Options) level(shown []publicIncident) (worst string) {
 //	says that all colos are unreachable           that
 //	has the level down                            Some of our services are down.
 //	shows no trouble, or the level is not known   nothing more
+//	has a service without data                    nothing more
 //	has any other level                           Our services are available.
 func (p *page) beginWithEffect(level string) {
 	p.Level = cmp.Or(level, api.EffectOK)
@@ -248,6 +249,7 @@ func (p *page) beginWithEffect(level string) {
 		p.State, p.Summary = disturbed, "Some of our services are down."
 	case level == api.EffectDown:
 		p.State, p.Summary = disturbed, "Some of our services are down. "+p.Summary
+	case slices.ContainsFunc(p.Services, func(s publicService) bool { return s.State == noData }):
 	case p.State != well && level != "":
 		p.Summary = "Our services are available. " + p.Summary
 	}

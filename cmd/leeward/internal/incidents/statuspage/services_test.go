@@ -126,3 +126,11 @@ func TestPastOutageIsNoFailover(t *testing.T) {
 		}
 	}
 }
+
+func TestUntestedServiceIsNotCalledAvailable(t *testing.T) {
+	o := options()
+	o.Services = []Service{{Title: "A", Level: api.EffectMoved, History: api.NameHistory{State: "no-data"}}}
+	if p := newPage(o, incident.Fold(outage(false))); p.Summary != "Upstream provider northway is down." {
+		t.Error(p.Summary)
+	}
+}

@@ -184,8 +184,9 @@ func (g *group) state(view *dnsserver.View, sees func(zones.Name) bool) (s state
 	}
 
 	names := effect.GroupOf(view, g.sets)
-	switch level = effect.Level(view, names, sees); {
-	case count[noData] == len(g.targets):
+	level, untested := effect.Level(view, names, sees)
+	switch {
+	case count[noData] == len(g.targets), untested:
 	case level == api.EffectDown:
 		s = down
 	case names.Health == dnsserver.HealthDrained:
