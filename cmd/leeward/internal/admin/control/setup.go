@@ -121,8 +121,10 @@ func (c *Control) nextStep(ctx context.Context, working *time.Time) (step string
 		missing += "\n(not tested whether they exist: " + parent.Err + ")"
 	}
 	if missing != "" && site == target {
-		return "next step: if the domain is in use, copy its records (leeward check --compare OLD-SERVER). If it has a DS " +
-			"record, remove that, and wait two days. Then enter this glue and only these name servers at the registrar:" + missing, false
+		return "next step: test the servers (leeward check --undelegated --delegation " + zone + "). If the domain is in " +
+			"use, copy its records (leeward check --compare OLD-SERVER), and keep the old hoster until two days after " +
+			"the change. If it has a DS record, remove that, and wait two days.\n" +
+			"Then enter this glue and only these name servers at the registrar:" + missing, false
 	} else if missing != "" {
 		return "next step: add these records at your DNS hoster:" + missing, false
 	}
