@@ -27,6 +27,7 @@ func initCommand() *cobra.Command {
 
 With --install, as root on the primary, init puts them into /etc/leeward, starts the service, and tests it. It prints a
 secret line for "leeward join" on the other servers. Running it again is harmless. The exit code is 1 if a test fails.
+If DOMAIN begins with https://, --install checks the servers over HTTPS.
 
 A name such as www.example.com moves alone: the domain and its mail stay at your DNS hoster. A registered domain such
 as example.com moves whole. The Public Suffix List tells the two apart. If it is wrong for you, give --domain: the zone

@@ -109,9 +109,10 @@ func (h Installer) isFree(f file) bool {
 func (h Installer) install(ctx context.Context, files []file) error {
 	for _, f := range files {
 		if !h.isFree(f) && withoutHostOnly(h.text(f.Name)) != withoutHostOnly(f.Text) {
-			return Refusal{fmt.Errorf("nothing was changed: %s was edited, or is from another set-up.\n"+
+			return Refusal{fmt.Errorf("nothing was changed: %s was edited, or init had other arguments.\n"+
 				"To go on with the files here: leeward join --copied\n"+
-				"To start over, stop Leeward, and move %s and /var/lib/leeward away", h.path(f.Name), h.Directory)}
+				"To start over, before the name is live: systemctl stop leeward; mv %s{,.$$}; mv /var/lib/leeward{,.$$}",
+				h.path(f.Name), h.Directory)}
 		}
 	}
 
@@ -357,6 +358,9 @@ func test(cfg *config.Config, status api.Status) (r report) {
 	}
 	for _, s := range status.Services {
 		r.add(s.Measured == steering.Up, "%s at %s: %s", s.Check, s.Address, s.Reason)
+	}
+	if len(status.Services) > 0 && strings.HasPrefix(status.Services[0].Check, "http:") {
+		r.text += "If the site uses HTTPS, change http to https in the primary's zone file.\n"
 	}
 	return r
 }

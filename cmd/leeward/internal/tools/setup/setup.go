@@ -30,6 +30,7 @@ import (
 type Plan struct {
 	name      string       // as the user gave it
 	domain    string       // the registered domain: name, or a name above it
+	https     bool         // the name was given as an https URL
 	hosts     []host       // in the order of the failover
 	notify    string       // URL to notify of outages; "": none
 	export    *hoster.Zone // records from --from; nil: none
@@ -96,6 +97,7 @@ const mostHosts = 13
 
 // Parse parses the arguments of init. domain is the value of --domain.
 func Parse(name, domain string, hosts []string) (s Plan, err error) {
+	s.https = strings.HasPrefix(strings.ToLower(name), "https://")
 	if s.name, err = parseDomain(name); err != nil {
 		return s, err
 	}

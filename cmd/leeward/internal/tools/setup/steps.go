@@ -15,6 +15,7 @@ import (
 
 // Write creates the files in dir, and prints what to do with them. own has the addresses of this host.
 func (s Plan) Write(out io.Writer, dir string, own []netip.Addr) error {
+	s.https = false // only --install tests that the servers have a certificate
 	files := append(s.sharedFiles(), s.zoneFiles()...)
 	if err := createAll(dir, files); err != nil {
 		return err

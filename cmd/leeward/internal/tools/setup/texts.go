@@ -140,8 +140,8 @@ func (s Plan) newZone(origin string) *zoneText {
 	return z
 }
 
-// writeSite writes the addresses and the policy of the site. The check uses HTTP, because a new site gets its
-// certificate only after the delegation.
+// writeSite writes the addresses and the policy of the site. By default the check uses HTTP, because a new site gets
+// its certificate only after the delegation.
 func (s Plan) writeSite(z *zoneText, owner string) {
 	z.addresses(owner, "30", s.addresses())
 	if len(s.hosts) == 1 {
@@ -155,10 +155,14 @@ func (s Plan) writeSite(z *zoneText, owner string) {
 }
 
 func (s Plan) checkURL() string {
-	if s.keepsHoster() {
-		return "http://" + s.name + "/"
+	scheme := "http://"
+	if s.https {
+		scheme = "https://"
 	}
-	return "http://www." + s.name + "/"
+	if s.keepsHoster() {
+		return scheme + s.name + "/"
+	}
+	return scheme + "www." + s.name + "/"
 }
 
 // quoteTXT returns a text as the strings of a TXT record, each of which has at most 255 octets.
