@@ -117,7 +117,7 @@ func TestSpareAnswers(t *testing.T) {
 		{"four.family", "A", inLondon, "", "127.2.1.1", "spare= has no effect"},
 		{"local.family", "A", inTokyo, "", "127.1.1.1", ""},
 		{"other.family", "A", inTokyo, "", "127.1.1.1 127.1.2.1", ""}, // the same A records, but other AAAA records
-		{"checked", "A", inLondon, "", "127.1.2.1", "the answer is 127.1.2.1: healthy; spare=family gives"},
+		{"checked", "A", inLondon, "", "127.1.2.1", "the answer is 127.1.2.1: in service; spare=family gives"},
 		{"checked", "A", inLondon, "fd00:2:1::1", "127.2.1.1", ""},
 	} {
 		w.publish(w.facts(t, strings.Fields(row.down), nil))

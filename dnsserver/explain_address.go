@@ -74,9 +74,9 @@ func (e *Explanation) explainAddresses(view *View, tr *trace) {
 // or at risk.
 func addressReason(tr *trace, given string, anyUp bool) string {
 	p, what := tr.set.Reach().Policy(), unit(tr.set.Reach().HasHosts(), true)
-	none := "no " + what + " is healthy"
+	none := "no " + what + " is in service"
 	if anyUp {
-		none = "the policy leaves no healthy " + what + " for this client"
+		none = "the policy leaves no " + what + " in service for this client"
 	}
 
 	why := addressOrderTexts[p.Kind]
@@ -86,7 +86,7 @@ func addressReason(tr *trace, given string, anyUp bool) string {
 	case tr.choice.Row == steering.RowClosed:
 		return none + ", so the answer is empty"
 	case tr.choice.Row == steering.RowDrained:
-		why = "drained but up, and nothing else is healthy"
+		why = "drained but up, and nothing else is in service"
 	case tr.choice.Row > steering.RowDrained:
 		why = "the last resort, because " + none
 	case tr.choice.Home:
@@ -94,11 +94,11 @@ func addressReason(tr *trace, given string, anyUp bool) string {
 	case tr.choice.Lossy():
 		why = "it works only in part, but nothing is better"
 	case tr.choice.Spare:
-		why = "healthy"
+		why = "in service"
 	case len(tr.choice.Picks()) > 0:
-		why = fmt.Sprintf("%d of the healthy addresses, by count=", len(tr.choice.Picks()))
+		why = fmt.Sprintf("%d of the addresses in service, by count=", len(tr.choice.Picks()))
 	case pin != "":
-		why = "the first healthy choice, beginning with the pin " + pin
+		why = "the first choice in service, beginning with the pin " + pin
 	case p.HasHosts():
 		why = cmp.Or(hostOrderTexts[p.Kind], why)
 	}
@@ -107,17 +107,17 @@ func addressReason(tr *trace, given string, anyUp bool) string {
 }
 
 var addressOrderTexts = map[steering.PolicyKind]string{
-	steering.PolicyNearest:  "healthy, and no healthy address is known to be nearer",
-	steering.PolicyFailover: "the first healthy choice of order=",
-	steering.PolicyWeighted: "healthy, and chosen by weight=",
-	steering.PolicySpread:   "healthy, and chosen by the client's prefix",
-	steering.PolicyAll:      "all healthy addresses",
+	steering.PolicyNearest:  "in service, and no other is known to be nearer",
+	steering.PolicyFailover: "the first of order= that is in service",
+	steering.PolicyWeighted: "in service, and chosen by weight=",
+	steering.PolicySpread:   "in service, and chosen by the client's prefix",
+	steering.PolicyAll:      "all addresses in service",
 }
 
 // hostOrderTexts says, for each kind of policy, why a host was chosen. Kinds without an entry use the text for
 // addresses.
 var hostOrderTexts = map[steering.PolicyKind]string{
-	steering.PolicyNearest:  "healthy, and no healthy host is known to be nearer",
-	steering.PolicyFailover: "the first healthy choice in the order of the policy",
-	steering.PolicyAll:      "one of the healthy hosts",
+	steering.PolicyNearest:  "in service, and no other is known to be nearer",
+	steering.PolicyFailover: "the first choice in service, in the order of the policy",
+	steering.PolicyAll:      "one of the hosts in service",
 }

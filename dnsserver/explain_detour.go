@@ -86,7 +86,7 @@ func cutEffect(view *View, tr *trace, c *evidence.Cut, run steering.Run) string 
 	case tr.hasLeft(view)(run):
 		return "they are moved"
 	}
-	return "this answer ignores that: it has no other healthy address, a pin or return=manual, or the node is alone"
+	return "this answer ignores that: it has no other address in service, a pin or return=manual, or the node is alone"
 }
 
 // overtakeEffect explains how an overtake (a farther colo that clients measure as faster) affects the order of colos.

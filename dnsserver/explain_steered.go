@@ -93,7 +93,7 @@ func familyReason(view *View, tr *trace) string {
 	reach := tr.set.Reach().WithoutSpare()
 	if !reach.FollowsIPv4() {
 		if tr.choice.OnlyIPv4 {
-			return "no IPv6 address is healthy, so the answer is empty, and clients use IPv4"
+			return "no IPv6 address is in service, so the answer is empty, and clients use IPv4"
 		}
 		return ""
 	}
@@ -102,14 +102,14 @@ func familyReason(view *View, tr *trace) string {
 	lead := four.Choose(tr.client, view.Verdicts, view.Preempt)
 	switch server := four.NameOf(view.Network, lead.Colo); {
 	case tr.choice.OnlyIPv4:
-		return fmt.Sprintf("A gives %s, which has no healthy IPv6 address: the answer is empty, and clients use IPv4",
+		return fmt.Sprintf("A gives %s, which has no IPv6 address in service: the answer is empty, and clients use IPv4",
 			server)
 	case tr.choice.Lossy(): // the usual reason explains this case
 	case tr.choice.Row == steering.RowHealthy && lead.Row == steering.RowHealthy && reach.ByAddress():
-		return fmt.Sprintf("the answer is %s: healthy, and A gives the same server (%s)",
+		return fmt.Sprintf("the answer is %s: in service, and A gives the same server (%s)",
 			reach.NameOf(view.Network, tr.choice.Colo), server)
 	case tr.choice.Row == steering.RowHealthy && lead.Row == steering.RowHealthy:
-		return server + " is healthy, and A gives the same colo"
+		return server + " is in service, and A gives the same colo"
 	}
 	return ""
 }
@@ -180,9 +180,9 @@ func ttlReason(view *View, tr *trace) string {
 	switch {
 	case tr.choice.Row == steering.RowHealthy || tr.choice.Row > steering.RowNearest:
 	case tr.set.Reach().ByAddress():
-		reason += "; no " + unit(tr.set.Reach().HasHosts(), true) + " is healthy"
+		reason += "; no " + unit(tr.set.Reach().HasHosts(), true) + " is in service"
 	default:
-		reason += fmt.Sprintf("; no colo is healthy (row %d)", tr.choice.Row)
+		reason += fmt.Sprintf("; no colo is in service (row %d)", tr.choice.Row)
 	}
 
 	for _, run := range tr.set.Reach().Unsettled(tr.client, view.Verdicts, tr.choice) {
@@ -209,9 +209,9 @@ func policyReason(view *View, tr *trace, colo string) string {
 
 	switch {
 	case row == steering.RowFallback:
-		return "none of its colos is healthy: the fallback of the policy answers"
+		return "none of its colos is in service: the fallback of the policy answers"
 	case row == steering.RowClosed:
-		return "none of its colos is healthy, and the policy then gives no address (empty=closed)"
+		return "none of its colos is in service, and the policy then gives no address (empty=closed)"
 	case len(tr.choice.Picks()) > 0 && !tr.choice.Spare:
 		return countReason(view, tr)
 	case kind == steering.PolicyAll:
@@ -259,7 +259,7 @@ var rowConditions = map[steering.Row]string{
 	steering.RowHealthy:  "up or at risk",
 	steering.RowDrained:  "drained but not measured down, because no other is left",
 	steering.RowFailOpen: "down but not drained, because all are down",
-	steering.RowNearest:  "healthy or not, because all are drained and down",
+	steering.RowNearest:  "up or not, because all are drained and down",
 }
 
 // explainColo describes a colo, with the uplinks and addresses of the RRset there.

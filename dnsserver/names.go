@@ -59,6 +59,8 @@ type NameHealth struct {
 	ByAddress bool   `json:"by_address"` // the policy steers single addresses, so the lists have addresses, not colos
 	ByHost    bool   `json:"by_host"`    // the policy has hosts=, so the lists have hosts, not colos
 	Cause     string `json:"cause"`      // why most probes fail, if nothing is healthy; "": not known
+
+	KnownAs string `json:"known_as,omitempty"` // in a forecast or drain: the name that its owner knows
 }
 
 // Unit returns what the policy of the name chooses among: "host", "address" or "colo".

@@ -178,7 +178,7 @@ func (c *Choice) pickedOf(run *Run) int {
 	return util.Count(c.Picks(), func(at uint16) bool { return at >= run.From && at < run.To })
 }
 
-const belowMin = "its colo or location has fewer healthy addresses than min="
+const belowMin = "its colo or location has fewer addresses in service than min="
 
 // Restriction returns why the policy withholds an address from a client even if the address is healthy, or "".
 func (r *Reach) Restriction(run Run, client Client, v *Verdicts) string {

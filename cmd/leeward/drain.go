@@ -111,7 +111,7 @@ leeward undrain plan:TARGET. A new drain replaces the present one, and leaves a 
 	cmd.Flags().Var(durationFlag(&over, 0), "over",
 		"move clients step by step over this time, and back after --for (default: at once)")
 	cmd.Flags().BoolVar(&request.Force, "force", false,
-		"drain even the last healthy colo, or the last healthy address or host of a name")
+		"drain even the last colo in service, or the last such address or host of a name")
 	return cmd
 }
 
@@ -159,16 +159,15 @@ func warnStranded(out *screen, o api.Drained) {
 		return
 	}
 	for _, n := range o.Stranded[:min(len(o.Stranded), mostNames)] {
-		out.item("! ",
-			fmt.Sprintf("%s: no healthy %s left, %s", strings.TrimSuffix(n.Name, "."), n.Unit(), n.Answer()), yellow)
+		out.item("! ", fmt.Sprintf("%s: no %s in service, %s", knownAs(n), n.Unit(), n.Answer()), yellow)
 	}
 	if more := o.StrandedTotal - mostNames; more > 0 {
-		out.item("! ", fmt.Sprintf("%d more names: no healthy %s left", more, o.Stranded[0].Unit()), yellow)
+		out.item("! ", fmt.Sprintf("%d more names: no %s in service", more, o.Stranded[0].Unit()), yellow)
 	}
 
-	add := "an address in a healthy colo"
+	add := "an address in another colo"
 	if o.Stranded[0].ByAddress {
-		add = "a healthy " + o.Stranded[0].Unit()
+		add = "another " + o.Stranded[0].Unit()
 	}
 	out.item("",
 		fmt.Sprintf("Before you switch anything off, give them %s, or run: leeward undrain %s", add, o.Target), normal)

@@ -207,8 +207,8 @@ func printIncident(out io.Writer, i api.Incident) {
 	}
 	t = begin(out, "time", "after", "on", "became", "reason", "reported by")
 	for _, e := range i.Events {
-		by := cmp.Or(e.By, e.Node)
-		t.row(e.At.Format("15:04:05.000"), formatSince(first, e.At), strings.Replace(e.On, ":", " ", 1), e.To, e.Reason, by)
+		to, by := strings.Replace(e.To, "failing", "down or at risk", 1), cmp.Or(e.By, e.Node)
+		t.row(e.At.Format("15:04:05.000"), formatSince(first, e.At), strings.Replace(e.On, ":", " ", 1), to, e.Reason, by)
 	}
 	t.end()
 }

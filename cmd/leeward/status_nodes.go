@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -134,5 +135,6 @@ func printVoters(out *screen, d *api.Dynamic) {
 			names = append(names, v.Name)
 		}
 	}
-	out.item("", fmt.Sprintf("dynamic updates are decided by %s, and stored on %s", d.Leader, strings.Join(names, ", ")), normal)
+	out.item("", fmt.Sprintf("dynamic updates are decided by %s, and stored on %s", d.Leader,
+		cmp.Or(strings.Join(names, ", "), "no voting node that this one reaches")), normal)
 }

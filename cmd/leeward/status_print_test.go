@@ -207,3 +207,19 @@ ns1   up
 		t.Errorf("\n%s", out.String())
 	}
 }
+
+func TestNoVoterIsReached(t *testing.T) {
+	var out strings.Builder
+	printVoters(newScreen(&out), &api.Dynamic{Majority: true, Leader: "ns2"})
+	if !strings.Contains(out.String(), "stored on no voting node") {
+		t.Error(out.String())
+	}
+}
+
+func TestTimelineHasTheWordsOfStatus(t *testing.T) {
+	var out strings.Builder
+	printIncident(&out, api.Incident{Events: []api.IncidentEvent{{On: "upstream:northway", To: "failing"}}})
+	if !strings.Contains(out.String(), "down or at risk") {
+		t.Error(out.String())
+	}
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/url"
@@ -110,7 +111,7 @@ func printForecast(out *screen, f *dnsserver.Forecast, share string) {
 		what string
 		list []string
 	}{{"if down:", f.Down}, {ifDrained, f.Drained}, {"drained now:", f.Already},
-		{"upstreams that would be failing:", f.Failing},
+		{"upstreams that would be down:", f.Failing},
 		{"not steered, so these keep the " + unitOf(f) + ":", f.Unaffected}} {
 		if len(s.list) > 0 {
 			out.item("", s.what+" "+strings.Join(s.list, " "), normal)
@@ -180,16 +181,19 @@ func unitOf(f *dnsserver.Forecast) string {
 func printLost(out *screen, f *dnsserver.Forecast) {
 	unit := unitOf(f)
 	for _, n := range f.Lost.Names {
-		out.item("! ", fmt.Sprintf("%s would have no healthy %s, %s",
-			strings.TrimSuffix(n.Name, "."), n.Unit(), n.Answer()), alarm)
+		out.item("! ", fmt.Sprintf("%s would have no %s in service, %s", knownAs(n), n.Unit(), n.Answer()), alarm)
 	}
 	if more := f.Lost.Then - f.Lost.Now - len(f.Lost.Names); more > 0 {
-		out.item("! ", util.Plural(more, "more name")+" would have no healthy "+unit, alarm)
+		out.item("! ", util.Plural(more, "more name")+" would have no "+unit+" in service", alarm)
 	}
 	if f.Lost.Now > 0 {
-		out.item("! ", util.Plural(f.Lost.Now, "name")+" without a healthy "+unit+" even now (see: leeward status)",
+		out.item("! ", util.Plural(f.Lost.Now, "name")+" with no "+unit+" in service even now (see: leeward status)",
 			yellow)
 	}
+}
+
+func knownAs(n dnsserver.NameHealth) string {
+	return cmp.Or(n.KnownAs, strings.TrimSuffix(n.Name, "."))
 }
 
 // namesOf lists the RRsets of a change.

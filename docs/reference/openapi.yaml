@@ -2358,6 +2358,9 @@ components:
           items:
             type: string
           type: array
+        known_as:
+          description: 'in a forecast or drain: the name that its owner knows'
+          type: string
         lossy_colos:
           description: unhealthy colos that are up, but lose many connections
           items:
@@ -3765,6 +3768,9 @@ components:
           items:
             type: string
           type: array
+        known_as:
+          description: 'in a forecast or drain: the name that its owner knows'
+          type: string
         level:
           description: as in Effect
           type: string

@@ -24,7 +24,7 @@ groups:
         expr: min by (upstream) (leeward_upstream_up) == 0
         labels: {severity: critical}
         annotations:
-          summary: "upstream {{ $labels.upstream }} is failing or drained"
+          summary: "upstream {{ $labels.upstream }} is down, at risk or drained"
           description: an upstream fails in several colos, or is drained. Clients have been moved; `leeward status` has the evidence
       - alert: LeewardUplinkDown
         expr: min by (colo, uplink) (leeward_uplink_up) == 0
@@ -39,22 +39,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "uplink {{ $labels.colo }}/{{ $labels.uplink }} is at risk"
-          description: an uplink has been losing probes, or its upstream has been failing, for 15 minutes
+          description: an uplink has been losing probes, or its upstream has been down or at risk, for 15 minutes
       - alert: LeewardAddressDown
         expr: min by (address, check) (leeward_service_up) == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.address }} fails the check {{ $labels.check }}"
-          description: an address or host fails the check of a policy. Clients get others if any is healthy; `leeward status` has the cause
+          description: an address or host fails the check of a policy. Clients get others if any is in service; `leeward status` has the cause
       - alert: LeewardNoHealthyAddress
         expr: >-
           sum(increase(leeward_steered_answers_total{colo="", row!="1"}[5m])
           unless ignoring (colo, row) min_over_time(leeward_own_names_healthy[5m]) == 1) > 0
         labels: {severity: critical}
         annotations:
-          summary: some name has no healthy address
-          description: "some name outside all colos has no healthy address: its clients get drained or failed ones, the fallback, or none"
+          summary: some name has no address in service
+          description: "some name outside all colos has no address in service: its clients get drained or failed ones, the fallback, or none"
       - alert: LeewardOutsideNameFails
         expr: sum by (instance) (leeward_outside_names{state=~"kept|unresolved"}) > 0
         for: 5m
@@ -82,13 +82,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "client networks that cannot reach {{ $labels.colo }}/{{ $labels.uplink }} and are not moved: {{ $value }}"
-          description: some clients cannot use a healthy uplink, and `beacon.mode` or `beacon.max_share` keeps them there. Run `leeward status`
+          description: some clients cannot use an uplink that is up, and `beacon.mode` or `beacon.max_share` keeps them there. Run `leeward status`
       - alert: LeewardNothingBetterLeft
         expr: sum by (colo, row) (increase(leeward_steered_answers_total{colo!="", row!="1"}[5m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: "clients without a healthy colo are sent to {{ $labels.colo }} (row {{ $labels.row }})"
-          description: "some name has no healthy colo: its clients are sent to drained or failed ones"
+          summary: "clients without a colo in service are sent to {{ $labels.colo }} (row {{ $labels.row }})"
+          description: "some name has no colo in service: its clients are sent to drained or failed ones"
       - alert: LeewardMembersGone
         expr: leeward_cluster_members{state="alive"} < max_over_time(leeward_cluster_members{state="alive"}[1h])
         for: 1m

@@ -17,7 +17,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, upstream: northway}
             exp_annotations:
-              summary: upstream northway is failing or drained
+              summary: upstream northway is down, at risk or drained
               description: an upstream fails in several colos, or is drained. Clients have been moved; `leeward status` has the evidence
       - {eval_time: 5m, alertname: LeewardUpstreamFailing, exp_alerts: []}
       - eval_time: 2m
@@ -49,7 +49,7 @@ tests:
           - exp_labels: {severity: warning, colo: ams, uplink: northway}
             exp_annotations:
               summary: "client networks that cannot reach ams/northway and are not moved: 2"
-              description: some clients cannot use a healthy uplink, and `beacon.mode` or `beacon.max_share` keeps them there. Run `leeward status`
+              description: some clients cannot use an uplink that is up, and `beacon.mode` or `beacon.max_share` keeps them there. Run `leeward status`
       - {eval_time: 9m, alertname: LeewardClientsCutOff, exp_alerts: []}
   # A node is gone: the others see one less, for an hour.
   - interval: 1m
@@ -83,8 +83,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, colo: ams, row: "3"}
             exp_annotations:
-              summary: clients without a healthy colo are sent to ams (row 3)
-              description: "some name has no healthy colo: its clients are sent to drained or failed ones"
+              summary: clients without a colo in service are sent to ams (row 3)
+              description: "some name has no colo in service: its clients are sent to drained or failed ones"
   # Nodes serve different versions of a zone, and answer slowly.
   - interval: 1m
     input_series:
@@ -160,7 +160,7 @@ tests:
           - exp_labels: {severity: warning, address: 192.0.2.10, check: "tcp://:5432"}
             exp_annotations:
               summary: 192.0.2.10 fails the check tcp://:5432
-              description: an address or host fails the check of a policy. Clients get others if any is healthy; `leeward status` has the cause
+              description: an address or host fails the check of a policy. Clients get others if any is in service; `leeward status` has the cause
       - {eval_time: 8m, alertname: LeewardAddressNotChecked, exp_alerts: []}
       - eval_time: 11m
         alertname: LeewardAddressNotChecked
@@ -184,8 +184,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: some name has no healthy address
-              description: "some name outside all colos has no healthy address: its clients get drained or failed ones, the fallback, or none"
+              summary: some name has no address in service
+              description: "some name outside all colos has no address in service: its clients get drained or failed ones, the fallback, or none"
       - eval_time: 16m
         alertname: LeewardClientsStayAway
         exp_alerts:
@@ -205,5 +205,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: some name has no healthy address
-              description: "some name outside all colos has no healthy address: its clients get drained or failed ones, the fallback, or none"
+              summary: some name has no address in service
+              description: "some name outside all colos has no address in service: its clients get drained or failed ones, the fallback, or none"

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
@@ -149,10 +150,13 @@ func Known(name, check string) string {
 	return name
 }
 
-// Known is like the function Known, with the check of the name's policy.
-func (r *Report) Known(name string) string {
-	if n, err := zones.ParseName(name); err == nil && r.facts.View != nil {
-		if _, sets := Find(r.facts.View.Zones, n.Lower()); sets != nil && sets[0].Reach().Policy() != nil {
+// Known is like KnownIn, with the view of the report.
+func (r *Report) Known(name string) string { return KnownIn(r.facts.View, name) }
+
+// KnownIn is like Known, with the check of the name's policy.
+func KnownIn(view *dnsserver.View, name string) string {
+	if n, err := zones.ParseName(name); err == nil && view != nil && strings.Contains(name, ".leeward.") {
+		if _, sets := Find(view.Zones, n.Lower()); sets != nil && sets[0].Reach().Policy() != nil {
 			return Known(name, sets[0].Reach().Policy().Check)
 		}
 	}

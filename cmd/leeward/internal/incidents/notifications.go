@@ -233,7 +233,7 @@ func openAdvice(i api.Incident) string {
 	case level == api.EffectDown && i.Cause.Kind == "operator":
 		return "end the drain, or repair another server now. See: leeward status"
 	case level == api.EffectDown:
-		return "repair a server now, because clients have no healthy one. See: leeward status"
+		return "repair a server now, because clients have no working one. See: leeward status"
 	case i.Cause.Kind == "operator":
 		return ""
 	case level == api.EffectMoved, level == api.EffectAtRisk:

@@ -277,7 +277,7 @@ func TestLoneNodeEndsNoOutage(t *testing.T) {
 func TestOpenAdvice(t *testing.T) {
 	for _, tt := range []struct{ kind, level, want string }{
 		{"zone", api.EffectDown, "make the zone load again"},
-		{"address", api.EffectDown, "repair a server now, because clients have no healthy one"},
+		{"address", api.EffectDown, "repair a server now, because clients have no working one"},
 		{"address", api.EffectMoved, "repair it before something else fails"},
 		{"operator", api.EffectDown, "end the drain, or repair another server now"},
 		{"operator", api.EffectMaintenance, ""},

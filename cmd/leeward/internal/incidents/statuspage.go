@@ -91,7 +91,7 @@ func (p *StatusPage) services(cfg *config.Config, history func(uptime.Query) api
 	all := func(zones.Name) bool { return true }
 	h := history(uptime.Query{Names: names, Span: uptime.Quarter, Targets: true, Sees: all})
 	for i, name := range names {
-		s := statuspage.Service{Title: cmp.Or(cfg.StatusPage.Services[i].Title, name.Bare()), Start: h.Start}
+		s := statuspage.Service{Title: cmp.Or(cfg.StatusPage.Services[i].Title, effects.Known(name.Bare())), Start: h.Start}
 		s.Level = effects.Name(name).Level
 		if len(h.Names) > 0 && h.Names[0].Name == name.String() {
 			s.History, h.Names = h.Names[0], h.Names[1:]

@@ -84,7 +84,7 @@ func cutProblem(f *api.Findings, b *api.Beacon, c *api.Cut, others int) {
 	case c.State == api.DetourReturning:
 		f.Note("the cut of %s from %s is ending", who, c.Uplink)
 	case c.To == "":
-		f.Users("%s; no other healthy uplink is left for them", what).Do("%s", report)
+		f.Users("%s; no other working uplink is left for them", what).Do("%s", report)
 	case c.State == api.DetourReported:
 		f.Users("%s; they are NOT moved, because beacon.mode is report", what).
 			Do(`to move these clients, set beacon.mode to "on" on all nodes, and run: leeward reload --config-too`)

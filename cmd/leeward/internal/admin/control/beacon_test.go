@@ -91,7 +91,7 @@ func TestBeaconProblems(t *testing.T) {
 		{"on", cuts(one), 1, "cause: clients in AS64500 (Example) cannot reach nrt/northway|moved, and use ams/northway"},
 		{"report", cuts(one), 1, `users: |NOT moved, because beacon.mode is report|set beacon.mode to "on"`},
 		{"on", cuts(over), 1, "users: |allows only 25 % of all clients|leeward drain uplink:nrt/northway"},
-		{"on", cuts(cutOf(64500, 0), one), 2, "users: |no other healthy uplink"},
+		{"on", cuts(cutOf(64500, 0), one), 2, "users: |no other working uplink"},
 		{"on", cuts(ending), 1, "note: |is ending"},
 		{"on", cuts(many...), 1, "cause: clients in AS74499 and 9999 other networks cannot"},
 		{"on", evidence.Verdicts{Broken: []steering.UplinkIndex{0}}, 1, "warning: the ping URL of ams/northway fails"},

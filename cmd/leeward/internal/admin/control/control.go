@@ -14,6 +14,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/edits/settings"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/cmd/leeward/internal/incidents"
 	"leeward/cmd/leeward/internal/node/health"
 	"leeward/cmd/leeward/internal/node/systemd"
@@ -97,7 +98,19 @@ func (c *Control) WhatIf(what dnsserver.Supposition, client netip.Prefix) (*dnss
 			return nil, &api.Refusal{Reason: why}
 		}
 	}
-	return c.Server.WhatIf(what, client)
+	f, err := c.Server.WhatIf(what, client)
+	if err == nil {
+		c.addKnown(f.Lost.Names)
+	}
+	return f, err
+}
+
+func (c *Control) known(name string) string { return effect.KnownIn(c.Server.View(), name) }
+
+func (c *Control) addKnown(names []dnsserver.NameHealth) {
+	for i := range names {
+		names[i].KnownAs = c.known(names[i].Name)
+	}
 }
 
 // Names returns the steered names that contain a text, with their health, the worst first.
@@ -106,13 +119,14 @@ func (c *Control) Names(match string, most int) api.NameList {
 }
 
 // Stranded returns the steered names that have no healthy colo but have an address in the given place.
-func (c *Control) Stranded(place steering.Place) dnsserver.NameList {
+func (c *Control) Stranded(place steering.Place) (list dnsserver.NameList) {
 	if _, ok := place.Single(); ok {
-		return c.Server.StrandedBy(place, false, api.ListedFirst)
+		list = c.Server.StrandedBy(place, false, api.ListedFirst)
+	} else {
+		list = c.Server.Stranded(c.Current().Network.Covers(place), api.ListedFirst)
 	}
-
-	network := c.Current().Network
-	return c.Server.Stranded(network.Covers(place), api.ListedFirst)
+	c.addKnown(list.Names)
+	return list
 }
 
 // By returns the author of an order on this node, as "USER@NODE".

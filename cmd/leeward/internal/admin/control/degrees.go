@@ -47,7 +47,7 @@ func schedule(o *steering.Override, r api.DrainRequest, now time.Time) (err erro
 	if r.At != nil {
 		switch {
 		case r.Force:
-			return errors.New("a planned drain cannot be forced: it begins only if all names keep a healthy target")
+			return errors.New("a planned drain cannot be forced: it begins only if all names keep a target in service")
 		case !r.At.After(now):
 			return fmt.Errorf("the start %s is in the past: to drain now, leave it out", r.At.Format(time.RFC3339))
 		case r.At.After(now.AddDate(1, 0, 0)):
@@ -139,7 +139,7 @@ func (c *Control) cannotPreview(place steering.Place, share uint8) string {
 // obstacle says why a planned drain could not begin now; "": it could.
 func (c *Control) obstacle(o steering.Override, outlook dnsserver.DrainOutlook) string {
 	if len(outlook.Stranded) > 0 {
-		return firstOf(outlook.Stranded) + " would have no healthy target"
+		return firstOf(util.Map(outlook.Stranded, c.known)) + " would have no target in service"
 	}
 	return cmp.Or(splitsManual(o, outlook), c.warnIfSentBack(o.Place))
 }

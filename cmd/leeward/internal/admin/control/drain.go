@@ -75,7 +75,8 @@ func (c *Control) Drain(ctx context.Context, r api.DrainRequest) (api.Override, 
 	}
 	if o.Stage != steering.Planned && o.Share == 0 && o.Over > 0 {
 		if names := c.Server.DrainOutlook(place).Stranded; len(names) > 0 {
-			warnings = append(warnings, "when the drain is complete, "+firstOf(names)+" will have no healthy target")
+			warnings = append(warnings,
+				"when the drain is complete, "+firstOf(util.Map(names, c.known))+" will have no target in service")
 		}
 	}
 
@@ -294,11 +295,11 @@ func (c *Control) warnIfLast(o steering.Override) string {
 		if stranded.Matched == 0 {
 			return ""
 		}
-		names := c.Effects().Known(stranded.Names[0].Name)
+		names := c.known(stranded.Names[0].Name)
 		if stranded.Matched > 1 {
 			names += " and " + util.Plural(stranded.Matched-1, "more name")
 		}
-		return names + " would have no healthy " + stranded.Names[0].Unit()
+		return names + " would have no " + stranded.Names[0].Unit() + " in service"
 	}
 
 	network := c.Current().Network

@@ -174,7 +174,7 @@ func (c *Control) sendBack(ctx context.Context, name, by string) error {
 	case len(left) == 0:
 		return &api.Refusal{Reason: fmt.Sprintf("no clients of %s wait to be sent back; leeward status lists those that do", util.Cut(name))}
 	case !slices.ContainsFunc(servers, func(l api.Left) bool { return l.State != api.LeftFailing }):
-		reason := fmt.Sprintf("%s: %s is not healthy yet, so clients stay where they are", name, servers[0].Left)
+		reason := fmt.Sprintf("%s: %s is not up yet, so clients stay where they are", c.known(name), servers[0].Left)
 		return &api.Refusal{Reason: reason}
 	}
 	if err := api.StillWanted(ctx); err != nil {

@@ -162,7 +162,7 @@ func (t *trial) tryNames() {
 
 	for h, words := range harms {
 		if len(names[h]) > 0 {
-			t.say(sentence(names[h], words.one, words.many), strings.Replace(words.do, "ELSEWHERE", t.elsewhere(), 1))
+			t.say(t.sentence(names[h], words.one, words.many), strings.Replace(words.do, "ELSEWHERE", t.elsewhere(), 1))
 		}
 	}
 }
@@ -301,11 +301,11 @@ func (t *trial) tryNameServers() {
 		}
 	}
 
-	text, do := sentence(names, "is ", "are ")+t.there(), "add a name server "+t.elsewhere()
+	text, do := t.sentence(names, "is ", "are ")+t.there(), "add a name server "+t.elsewhere()
 	if othersAreDown {
 		text, do = text+", and no other name server works now", "start or repair the other name servers"
 	}
-	t.say(text+", so "+sentence(origins, "is unreachable", "are unreachable"), do)
+	t.say(text+", so "+t.sentence(origins, "is unreachable", "are unreachable"), do)
 }
 
 // lastServers returns the name servers that work now, if the failure takes all of them.
@@ -387,7 +387,7 @@ func (x *index) secondaries() (list []api.WeakPoint) {
 		list = append(list, api.WeakPoint{
 			Failure: "secondary " + name.Bare(),
 			Text: "it is not known as a node of this cluster; unless it runs Leeward, it gives failed addresses in " +
-				few(copies[name]) + " to everyone",
+				x.few(copies[name]) + " to everyone",
 			Do: "remove it from the NS records, or run Leeward on it",
 		})
 	}
@@ -395,15 +395,16 @@ func (x *index) secondaries() (list []api.WeakPoint) {
 }
 
 // sentence returns the first few names, followed by the words for one name or for many.
-func sentence(names []zones.Name, one, many string) string {
+func (x *index) sentence(names []zones.Name, one, many string) string {
 	if names = slices.Compact(slices.Sorted(slices.Values(names))); len(names) == 1 {
-		return few(names) + " " + one
+		return x.few(names) + " " + one
 	}
-	return few(names) + " " + many
+	return x.few(names) + " " + many
 }
 
-func few(names []zones.Name) string {
-	return listOf(slices.Sorted(slices.Values(util.Map(names, zones.Name.Bare))))
+func (x *index) few(names []zones.Name) string {
+	known := func(n zones.Name) string { return effect.KnownIn(x.View, n.Bare()) }
+	return listOf(slices.Sorted(slices.Values(util.Map(names, known))))
 }
 
 // listOf returns "a", "a and b", "a, b and c", or "a, b, c and 2 more".

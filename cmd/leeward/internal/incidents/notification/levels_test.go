@@ -391,6 +391,9 @@ func TestAllClearHasName(t *testing.T) {
 	if got, want := m.affected(), "Names: 2, such as www.example.com"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
+	if m.Incident.Cause.Kind = "address"; m.affected() != "Names: 2" {
+		t.Errorf("the title has the name, but got %q", m.affected())
+	}
 }
 
 func TestWarning(t *testing.T) {

@@ -227,7 +227,7 @@ func (m *Message) affected() string {
 	}
 	if i.NamesTotal > 0 && i.Effect == nil && m.Names == nil {
 		names := fmt.Sprintf("Names: %d", i.NamesTotal)
-		if len(i.Names) > 0 {
+		if len(i.Names) > 0 && i.Cause.Kind != "address" { // that title has the name as its owner knows it
 			names += ", such as " + owner(i.Names[0])
 		}
 		parts = append(parts, names)

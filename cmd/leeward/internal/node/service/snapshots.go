@@ -91,7 +91,7 @@ func (s *Service) problems(f *api.Findings) {
 	s.clients.Problems(f)
 	if over := s.zones.Current().OverLimit; over > 0 {
 		f.Warn("too many addresses have a check= of their own: %d beyond the limit of %d are not checked, and count as "+
-			"healthy unless their uplink fails", over, steering.MaxChecked)
+			"up unless their uplink fails", over, steering.MaxChecked)
 	}
 
 	s.settings.FileProblems(f)

@@ -89,7 +89,7 @@ func All(cfg *config.Config) (api.CheckResult, error) {
 	result.Notes = twoNodes(cfg, store.Set())
 	checkServices(cfg, store.Set(), &result)
 	if _, over := steering.Services(store.Set().Services()); over > 0 {
-		return result, fmt.Errorf("the zones have %d addresses to check, and those beyond %d would count as healthy: "+
+		return result, fmt.Errorf("the zones have %d addresses to check, and those beyond %d would count as up: "+
 			"set check= only for the names that need it", steering.MaxChecked+over, steering.MaxChecked)
 	}
 	return result, nil

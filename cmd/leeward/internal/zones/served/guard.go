@@ -195,7 +195,7 @@ func (c *Chain) GuardProblems(f *api.Findings) {
 
 	u := c.Current().unchecked
 	for _, why := range slices.Sorted(maps.Keys(u.refused)) {
-		f.Warn("not checked, and counted as healthy: %s: %s", some(u.refused[why]), why).
+		f.Warn("not checked, and counted as up: %s: %s", some(u.refused[why]), why).
 			Do("if the probes are intended, add the addresses to steering.allow_targets on all nodes")
 	}
 	if len(u.former) > 0 {

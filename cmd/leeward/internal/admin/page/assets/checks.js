@@ -16,7 +16,7 @@ export function checksPage() {
     about: `${count(counts.total, 'check')} of addresses and hosts: ${number(counts.down)} down, ` +
       `${number(counts.at_risk)} at risk, ${number(counts.drained)} drained, ${number(counts.unknown)} unknown.`,
     body: [
-      hosters.length > 0 && card('Failing hosters', hosterTable(hosters)),
+      hosters.length > 0 && card('Hosters that are down', hosterTable(hosters)),
       counts.total > services.length &&
         notice('info', `This page has the worst ${services.length}. To find others, search the names.`),
       card({ title: 'Addresses and hosts', actions: filters('Search checks') },
@@ -43,7 +43,7 @@ export const checkTable = services => table({
 })
 
 const hosterTable = hosters => table({
-  caption: 'Failing hosters',
+  caption: 'Hosters that are down',
   items: hosters,
   key: x => x.asn,
   columns: [

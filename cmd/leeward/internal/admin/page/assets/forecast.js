@@ -17,7 +17,7 @@ export function preview(state, target, part = 1) {
 }
 
 const yields = ({ lost }) => lost.then > lost.now &&
-  notice('warn', `▲ The clients of ${count(lost.then - lost.now, 'name')} stay: nothing else is healthy.`)
+  notice('warn', `▲ The clients of ${count(lost.then - lost.now, 'name')} stay: nothing else is in service.`)
 
 function warnings(f) {
   const lost = f.lost.then - f.lost.now
@@ -26,7 +26,7 @@ function warnings(f) {
   const full = f.demand.filter(d => d.capacity && d.then > d.capacity && d.then > d.now)
   const warn = (...children) => notice('warn', '▲ ', children, '.')
   return [
-    lost > 0 && notice('bad', `✕ ${count(lost, 'name')} would have no healthy ${one}: `,
+    lost > 0 && notice('bad', `✕ ${count(lost, 'name')} would have no ${one} in service: `,
       nameLinks(f.lost.names.map(n => n.name), 5),
       `. Clients would be sent to ${several} that are drained, lossy or down.`),
     f.unaffected && warn(`Not steered, so these keep it: ${shorten(f.unaffected, 5)}`),

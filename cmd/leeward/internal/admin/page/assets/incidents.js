@@ -104,7 +104,7 @@ const remedies = {
   service: () => 'Check the service, and start it again if it has stopped.',
   address: name => ['Check the server ', linked(name), ' and the service on it.'],
   host: name => ['Check the host ', linked(name), ', and whether its name resolves.'],
-  addresses: () => ['Look for what the ', h('a', { href: href('checks', '', { bad: 1 }) }, 'failing servers'),
+  addresses: () => ['Look for what the ', h('a', { href: href('checks', '', { bad: 1 }) }, 'servers that are down'),
     ' have in common.'],
   clients: name => ['Ask the upstream of ', coloLink(name), ' about its routes to these clients.'],
   zone: name => ['Correct the zone ', link('zones', name), '.'],

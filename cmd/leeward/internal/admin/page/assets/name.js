@@ -33,7 +33,7 @@ export function namePage({ item, query }) {
     title: withoutDot(name.name),
     badges: nameBadge(health),
     about: ['Zone ', link('zones', name.zone), ' · ',
-      name.policy ? ['policy ', h('code', null, name.policy)] : 'the nearest healthy colo answers'],
+      name.policy ? ['policy ', h('code', null, name.policy)] : 'the nearest colo in service answers'],
     body: [
       consequence(health),
       keyFigures(name, hours, days),

@@ -10,10 +10,10 @@ import { button, field, input, notice } from './ui.js'
 import { redraw, world } from './world.js'
 
 const kinds = [
-  ['failover', 'Failover', 'The first healthy one'],
-  ['nearest', 'Nearest', 'The healthy one that is closest'],
-  ['weighted', 'Weighted', 'A healthy one, by weight'],
-  ['all', 'All', 'All healthy ones'],
+  ['failover', 'Failover', 'The first one in service'],
+  ['nearest', 'Nearest', 'The closest one in service'],
+  ['weighted', 'Weighted', 'One in service, by weight'],
+  ['all', 'All', 'All in service'],
 ]
 
 let lastID = 0

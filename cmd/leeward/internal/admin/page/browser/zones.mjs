@@ -125,7 +125,7 @@ async function meanwhile() {
   await see(`weight=${primary}:3,${standby}:1`, dialog)
   await checked()
   await picture('weighted')
-  await dialog.getByLabel('All healthy ones').check()
+  await dialog.getByLabel('All in service').check()
   await see('policy=all', dialog)
   await save()
   assert.deepEqual(await dig('_steer.www.example.com', 'TXT'),
