@@ -61,7 +61,7 @@ func (j *judgement) checkServer(s *Server) {
 	}
 
 	j.recursion(s)
-	if tcp.Msg != nil {
+	if _, asked := s.Replies[AskTransfer]; asked && tcp.Msg != nil {
 		j.transfer(s)
 	}
 }

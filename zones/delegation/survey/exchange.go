@@ -70,12 +70,12 @@ func (s *Survey) ask(ctx context.Context, server *delegation.Server, inside []st
 		room <- struct{}{}
 		all.Go(func() {
 			defer func() { <-room }()
-			if q.Name == delegation.AskTransfer {
+			if q.Name != delegation.AskTransfer {
+				set(q.Name, s.exchange(ctx, server.Addr, q.Msg))
+			} else if !s.NoTransfer {
 				replies, _ := s.overTCP(ctx, server.Addr, []*dns.Msg{q.Msg}) // the reply contains the error
 				set(q.Name, replies[0])
-				return
 			}
-			set(q.Name, s.exchange(ctx, server.Addr, q.Msg))
 		})
 	}
 	all.Wait()

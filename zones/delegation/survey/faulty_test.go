@@ -3,12 +3,14 @@ package survey_test
 import (
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/miekg/dns"
 
+	"leeward/zones/delegation"
 	"leeward/zones/delegation/survey"
 )
 
@@ -26,6 +28,41 @@ func TestParentDropsQueryForDS(t *testing.T) {
 	}
 	if !strings.Contains(facts.Parent.Err, "query for DS") {
 		t.Errorf("%+v", facts.Parent)
+	}
+}
+
+// A negative answer need not have an SOA record (RFC 2308 section 2.2). That is no reason to switch at once.
+func TestParentOmitsSOA(t *testing.T) {
+	t.Parallel()
+	for withSOA, want := range map[string]uint32{"*.example.com.": 1800, "no name": 10800} {
+		conn := socket(t)
+		go dns.ActivateAndServe(nil, conn, dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
+			m := new(dns.Msg).SetReply(q)
+			m.Authoritative = true
+			if q.Question[0].Name == withSOA {
+				soa, _ := dns.NewRR("example.com. 3600 SOA ns. mail. 1 14400 3600 604800 1800")
+				m.Ns = []dns.RR{soa}
+			}
+			_ = w.WriteMsg(m)
+		}))
+		s := survey.Survey{Zone: "new.example.com.", Site: "www.example.com.", Patience: time.Minute,
+			Parent: []netip.AddrPort{conn.LocalAddr().(*net.UDPAddr).AddrPort()}}
+		if p := s.AskParent(t.Context()); p.NegativeTTL != want {
+			t.Errorf("SOA for %s: got %+v, want %d", withSOA, p, want)
+		}
+	}
+}
+
+func TestNoTransfer(t *testing.T) {
+	t.Parallel()
+	own := leeward(t, "127.0.0.3", map[string]string{"example.com": child})
+	s := newSurvey(t, own, own)
+	for _, s.NoTransfer = range []bool{false, true} {
+		_, all := findingsOf(t, s)
+		tried := slices.ContainsFunc(all, func(f delegation.Finding) bool { return f.Rule == delegation.RuleTransfer })
+		if tried == s.NoTransfer {
+			t.Errorf("NoTransfer is %t: %+v", s.NoTransfer, all)
+		}
 	}
 }
 

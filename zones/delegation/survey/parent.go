@@ -82,17 +82,13 @@ func (s *Survey) readDS(ctx context.Context, p *delegation.Parent, server netip.
 		p.DS = append(p.DS, rr.(*dns.DS))
 	}
 
-	// If there is a DS, the answer has no SOA record. But the DS query for a name that is not delegated gets one.
-	if len(p.DS) > 0 && s.Site != "" {
+	// An answer with a DS has no SOA record, and some hosters omit it for any delegated name. Other names get one.
+	if soaOf(reply) == nil && s.Site != "" {
 		reply = s.exchange(ctx, server, plain(wildcardBeside(s.Zone), dns.TypeDS, false))
 	}
-	if reply.Msg == nil {
-		return
-	}
-	for _, rr := range reply.Msg.Ns {
-		if soa, ok := rr.(*dns.SOA); ok {
-			p.NegativeTTL = min(soa.Hdr.Ttl, soa.Minttl) // RFC 2308 section 5
-		}
+	p.NegativeTTL = 3 * 3600 // RFC 2308 section 5 advises resolvers to remember no longer
+	if soa := soaOf(reply); soa != nil {
+		p.NegativeTTL = min(soa.Hdr.Ttl, soa.Minttl)
 	}
 }
 
@@ -143,11 +139,11 @@ func (s *Survey) DS(ctx context.Context) (records []*dns.DS, err error) {
 
 	for _, server := range at {
 		reply := s.exchange(ctx, server, plain(s.Zone, dns.TypeDS, false).SetEdns0(1232, true))
-		switch {
+		switch soa := soaOf(reply); {
 		case reply.Msg == nil:
 			why = fmt.Sprintf("%s does not answer: %s", server, reply.Err)
 		case !reply.Msg.Authoritative || reply.Msg.Rcode != dns.RcodeSuccess && reply.Msg.Rcode != dns.RcodeNameError ||
-			s.fromZone(reply.Msg):
+			soa != nil && dns.CanonicalName(soa.Hdr.Name) == s.Zone: // the zone itself has answered
 			why = fmt.Sprintf("%s does not serve the parent zone (%s)", server, dns.RcodeToString[reply.Msg.Rcode])
 		default:
 			for _, rr := range recordsIn(reply, dns.TypeDS) {
@@ -159,11 +155,14 @@ func (s *Survey) DS(ctx context.Context) (records []*dns.DS, err error) {
 	return nil, errors.New(why)
 }
 
-// fromZone reports whether a negative answer comes from the zone itself, and not from its parent.
-func (s *Survey) fromZone(m *dns.Msg) bool {
-	return slices.ContainsFunc(m.Ns, func(rr dns.RR) bool {
-		return rr.Header().Rrtype == dns.TypeSOA && dns.CanonicalName(rr.Header().Name) == s.Zone
-	})
+// soaOf returns the SOA record of a negative answer, or nil.
+func soaOf(r delegation.Reply) *dns.SOA {
+	for i := 0; r.Msg != nil && i < len(r.Msg.Ns); i++ {
+		if soa, ok := r.Msg.Ns[i].(*dns.SOA); ok {
+			return soa
+		}
+	}
+	return nil
 }
 
 // findParent looks up the servers of the parent zone. The parent is the nearest name above the zone that has

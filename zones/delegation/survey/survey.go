@@ -32,6 +32,7 @@ type Survey struct {
 	Listed      map[string][]netip.Addr     // addresses from the zone file; used if Known and the parent have none
 	Parent      []netip.AddrPort            // servers of the parent zone; empty: Run looks them up
 	Undelegated bool                        // do not ask the parent
+	NoTransfer  bool                        // try no zone transfer, which servers log and count
 	Resolvers   []netip.AddrPort            // used to look up names
 	Colo        func(netip.Addr) string     // as in delegation.Facts
 	Patience    time.Duration               // timeout for one answer; required

@@ -92,7 +92,8 @@ func (c *Control) nextStep(ctx context.Context, working *time.Time) (step string
 	if zone == "" {
 		return "", false
 	}
-	s := survey.Survey{Zone: zone, Site: site, Resolvers: c.Current().Config.Steering.Resolvers, Patience: 2 * time.Second}
+	s := survey.Survey{Zone: zone, Site: site, Resolvers: c.Current().Config.Steering.Resolvers,
+		Patience: 2 * time.Second, NoTransfer: true}
 	if len(s.Resolvers) == 0 {
 		s.Resolvers = survey.SystemResolvers()
 	}
@@ -126,7 +127,7 @@ func (c *Control) nextStep(ctx context.Context, working *time.Time) (step string
 			"the change. If it has a DS record, remove that, and wait two days.\n" +
 			"Then enter this glue and only these name servers at the registrar:" + missing, false
 	} else if missing != "" {
-		return "next step: add these records at your DNS hoster:" + missing, false
+		return "next step: add these records (at Cloudflare: DNS only) at your DNS hoster:" + missing, false
 	}
 
 	facts, err := s.Run(ctx)
@@ -146,5 +147,6 @@ func (c *Control) nextStep(ctx context.Context, working *time.Time) (step string
 	} else if facts.Now.Before(safe) {
 		return "next step: wait until " + util.Clock(safe, facts.Now) + " UTC: resolvers may remember that the zone was missing", false
 	}
-	return "next step: change the record at your DNS hoster into this one. Do not delete it first.\n" + site + " CNAME " + target, false
+	return "next step: change the record at your DNS hoster into this one (at Cloudflare: DNS only). " +
+		"Do not delete it first.\n" + site + " CNAME " + target, false
 }
