@@ -53,7 +53,7 @@ const (
 //
 //	incident                      sent last                    due
 //	open, not settled             any                          nothing yet, because the incident still grows
-//	open for more than a day      any                          nothing
+//	open for more than a day      any                          nothing, unless another incident has included it
 //	open                          open; once with this cause   nothing
 //	open                          anything else                open
 //	ended, not settled            any                          nothing yet, because the cause may be flapping
@@ -77,7 +77,7 @@ func nextFor(i api.Incident, now time.Time, p Pace, sent history) (n notificatio
 	case now.Before(p.sendFrom(i)) || slices.Contains(sent[i.ID], n.key()):
 		return n, false
 	case !n.ended:
-		return n, now.Sub(i.Start) <= maxAge
+		return n, now.Sub(i.Start) <= maxAge || sent[includedKey(i)] != nil
 	}
 	return n, open || now.Sub(*i.End) <= maxEndedAge
 }

@@ -210,10 +210,12 @@ func sameEffect(a, b api.Incident) bool {
 	return a.Effect != nil && b.Effect != nil && *a.Effect == *b.Effect && *a.Effect != OnlyCustomers()
 }
 
+func includedKey(i api.Incident) string { return fmt.Sprintf("included-%s-%d", i.ID, i.Failures) }
+
 // included reports whether the messages of another incident stand for one that the target has not heard of, and notes
 // that for all nodes. An incident that outlasts the other, or gets another effect, is announced after all.
 func (s *Sender) included(i api.Incident, all []api.Incident, sent history) bool {
-	mark := fmt.Sprintf("included-%s-%d", i.ID, i.Failures)
+	mark := includedKey(i)
 	if _, open := sent.last(i.ID); open || i.End != nil || i.Effect == nil {
 		return !open && i.End != nil && sent[mark] != nil && s.missed[i.ID] == api.Effect{}
 	}

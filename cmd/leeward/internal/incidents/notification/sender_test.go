@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
@@ -173,5 +174,24 @@ func TestCounts(t *testing.T) {
 			}
 		})
 		return zeros == 3
+	})
+}
+
+// The end of the announced incident must not be the last word about one that it included, however old that is.
+func TestIncludedIncidentOutlastsADay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newLevelWorld(t, "")
+		w.first.Start = time.Now().Add(time.Minute - maxAge)
+		w.second.Start = w.first.Start
+		w.step("down+")
+		w.first.Effect = nil
+		w.set(w.second, endIncident(w.first))
+		time.Sleep(2 * time.Minute)
+
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if got := strings.Join(w.got, " "); got != "down Resolved down" {
+			t.Error(got)
+		}
 	})
 }
