@@ -66,6 +66,8 @@ func (t Topic) limits() topicLimits {
 	case TopicRollover:
 		// Except for perHour, these are the limits of unknown topics.
 		return topicLimits{"states of keys", 256, 256, 30 * 24 * time.Hour, true}
+	case TopicPrivacy: // likewise
+		return topicLimits{"marks of private zones", 256, 256, 30 * 24 * time.Hour, true}
 	default:
 		// Older nodes apply these limits to unknown topics. So TopicTelling and the topics after TopicRollover must
 		// have them too.

@@ -254,10 +254,11 @@ func (c *Chain) storePrivacy(p, before *privacy) (err error) {
 	}
 	for _, origin := range slices.Sorted(maps.Keys(p.marks)) {
 		for _, mark := range p.marks[origin] {
-			z := state.Privacy{Zone: origin.String(), Mark: mark, Waits: p.waiting[origin]}
-			if p.saved = append(p.saved, z); z.Mark > 0 {
-				words = append(words, fmt.Sprint(z.Mark, ":", z.Zone))
-			}
+			p.saved = append(p.saved, state.Privacy{Zone: origin.String(), Mark: mark, Waits: p.waiting[origin]})
+		}
+		if cmp.Or(p.marks[origin]...) > 0 {
+			numbers := util.Map(p.marks[origin], func(mark uint64) string { return fmt.Sprint(mark) })
+			words = append(words, strings.Join(numbers, ",")+":"+origin.String())
 		}
 	}
 	if before.fault != nil || !slices.Equal(p.saved, before.saved) {
@@ -273,13 +274,18 @@ func (c *Chain) storePrivacy(p, before *privacy) (err error) {
 }
 
 // notesFor returns the notes to issue, so that those of a node have exactly these words. All nodes share those of "".
+// A word "MARK,MARK:ZONE" loses its marks if the word before it in the note has the same.
 func (p *privacy) notesFor(topic cluster.Topic, node string, words []string) (list []cluster.Note) {
-	values, part := map[string]string{}, 0
+	values, part, last := map[string]string{}, 0, ""
 	key := func() string { return fmt.Sprint(node, " ", part) }
 	for _, word := range words {
+		numbers, name, _ := strings.Cut(word, ":")
 		if len(values[key()])+len(word) >= privateNoteSize {
 			part++
+		} else if topic == cluster.TopicPrivacy && numbers == last {
+			word = ":" + name
 		}
+		last = numbers
 		values[key()] += word + " "
 	}
 
@@ -340,15 +346,16 @@ func (c *Chain) waitingZones(before *privacy) map[zones.Name]bool {
 
 // marksIn returns the zones that a note names. A claim counts as the first mark of a zone.
 func marksIn(note cluster.Note) marks {
-	m := marks{}
+	m, numbers := marks{}, "1"
 	for name := range strings.FieldsSeq(string(note.Value)) {
-		number := "1"
-		if note.Topic == cluster.TopicPrivacy {
-			number, name, _ = strings.Cut(name, ":")
+		if own, rest, _ := strings.Cut(name, ":"); note.Topic == cluster.TopicPrivacy {
+			numbers, name = cmp.Or(own, numbers), rest
 		}
 		if origin, err := zones.ParseName(name); err == nil {
-			mark, _ := strconv.ParseUint(number, 10, 63) // 0 is no mark
-			m.raise(origin, mark)
+			for number := range strings.SplitSeq(numbers, ",") {
+				mark, _ := strconv.ParseUint(number, 10, 63) // 0 is no mark
+				m.raise(origin, mark)
+			}
 		}
 	}
 	return m

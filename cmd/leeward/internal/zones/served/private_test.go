@@ -44,3 +44,24 @@ func TestPrivateNotes(t *testing.T) {
 		}
 	}
 }
+
+func TestManyMarksFitInNotes(t *testing.T) {
+	var words []string
+	want, got := marks{}, marks{}
+	for i := range 2000 {
+		origin, mark := zones.HostName(fmt.Sprintf("zone%d.corp.example", i)), uint64(1<<50+i/300)
+		want.raise(origin, mark, 2<<50, 3<<50)
+		words = append(words, fmt.Sprintf("%d,%d,%d:%s", mark, uint64(2<<50), uint64(3<<50), origin))
+	}
+
+	node, err := cluster.New(cluster.Options{Name: "ns1"})
+	if err == nil {
+		err = node.PutAll((&privacy{at: time.Now()}).notesFor(cluster.TopicPrivacy, "", words))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got.learn(node.AllNotes()); !maps.EqualFunc(got, want, slices.Equal) || len(node.AllNotes()) > 80 {
+		t.Errorf("%d notes have other marks, or are too many", len(node.AllNotes()))
+	}
+}
