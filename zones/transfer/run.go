@@ -13,10 +13,12 @@ import (
 // writeInterval is the minimum time between two writes of the refresh times.
 const writeInterval = 30 * time.Second
 
-// publishPause limits the time spent on publishing. The pause after a publication is at least publishPause times as
+// publishPause limits the time spent on publishing. The pause after a publication is publishPause times as
 // long as the publication took. A publication visits all zones. While a catalog with thousands of zones is fetched,
 // publishing each zone at once would take most of the time.
 const publishPause = 9
+
+const longestPublishPause = 9 * time.Second // a slow publication may only have waited for other work
 
 // Run refreshes all zones until the context ends, and waits until all fetches have ended. It calls changed() after the
 // served zones have changed.
@@ -56,7 +58,7 @@ func (s *Secondaries) Run(ctx context.Context, changed func()) error {
 
 		if report {
 			changed()
-			pausedUntil = time.Now().Add(publishPause * time.Since(began))
+			pausedUntil = time.Now().Add(min(publishPause*time.Since(began), longestPublishPause))
 		}
 
 		if write {

@@ -289,3 +289,21 @@ func TestSlowSenderOfNotify(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowPublicationDelaysTheNextLittle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, published := &Secondaries{wake: make(chan struct{}, 1), changed: true}, make(chan bool)
+		go s.Run(t.Context(), func() { published <- true })
+		time.Sleep(5 * time.Second)
+		s.mu.Lock()
+		s.changed = true
+		s.mu.Unlock()
+		s.wakeUp()
+
+		<-published
+		began := time.Now()
+		if <-published; time.Since(began) > longestPublishPause {
+			t.Errorf("paused for %v", time.Since(began))
+		}
+	})
+}
