@@ -2,6 +2,7 @@ package state
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -20,9 +21,14 @@ const (
 
 const setupFile = "setup.json"
 
-// MarkNew dates a new gossip key to the full hour. A reinstalled primary has the same files as a new one, but there the
-// date is old, or that of a copy. If this fails, status asks for leeward recover --new.
-func MarkNew(key string) { _ = os.Chtimes(key, time.Time{}, time.Now().Truncate(time.Hour)) }
+// NewFile, beside the gossip key, tells a new primary from a reinstalled one, whose other files are the same. The first
+// start removes it. It also expires, because the owner may keep a copy. Without it, status asks for recover --new.
+const NewFile = "new-cluster"
+
+const newLayout = "This cluster is new if its first start is before " + time.RFC3339 + "\n"
+
+// NewText returns the text of NewFile.
+func NewText() string { return time.Now().UTC().Add(3 * time.Hour).Format(newLayout) }
 
 // Setup is the stage of a node's set-up.
 type Setup struct {
@@ -41,11 +47,12 @@ func (s *Setup) Open(d Directory, node string, c *config.Cluster) error {
 		return err
 	}
 
-	if key, err := os.Stat(c.KeyFile); err != nil || c.Nodes[0].Name != node ||
-		key.ModTime().UnixNano()%int64(time.Hour) != 0 || time.Since(key.ModTime()).Abs() > 3*time.Hour {
+	mark := filepath.Join(filepath.Dir(c.KeyFile), NewFile)
+	defer os.Remove(mark) // under systemd, only init and join may do this
+	text, _ := os.ReadFile(mark)
+	if until, err := time.Parse(newLayout, string(text)); err != nil || time.Now().After(until) || c.Nodes[0].Name != node {
 		return s.Enter(Empty)
 	}
-	_ = os.Chtimes(c.KeyFile, time.Time{}, time.Now()) // if this is not permitted, the mark expires
 	return s.Enter(Waiting)
 }
 

@@ -216,7 +216,7 @@ func (r reinstaller) settle(records string, held bool) bool {
 	return true
 }
 
-// Only the first start with a key that init has just made tells a new primary from one that has lost its disk.
+// Only the first start with a mark that init has just made tells a new primary from one that has lost its disk.
 func TestPrimaryWithoutStandby(t *testing.T) {
 	const joined = "mark, start h, wait 9, start i, wait 20, "
 	for name, row := range map[string]struct {
@@ -226,8 +226,9 @@ func TestPrimaryWithoutStandby(t *testing.T) {
 		"new":               {story: "mark, start h", waits: true},
 		"new, restarted":    {story: "mark, start h, wait 9, kill h, wait 20000, start h", waits: true},
 		"no web server yet": {story: "site, mark, start h", waits: true},
+		"new, copied key":   {story: "mark, wait 9, copy, start h", waits: true},
 		"copied key":        {story: "wait 9, copy, start h", lacks: true},
-		"old key":           {story: "mark, wait 20000, start h", lacks: true},
+		"old mark":          {story: "mark, wait 20000, start h", lacks: true},
 		"reinstalled":       {story: joined + "kill i, kill h, erase h, write 1:1, start h", lacks: true},
 		"standby is dead":   {story: joined + "kill h, kill i, start h", page: true},
 		"standby stopped":   {story: joined + "stop, wait 60, kill h, start h"},
@@ -245,8 +246,7 @@ func TestPrimaryWithoutStandby(t *testing.T) {
 				for step := range strings.SplitSeq("write 1:1, "+row.story+", wait 150", ", ") {
 					switch kind, argument, _ := strings.Cut(step, " "); kind {
 					case "mark":
-						time.Sleep(time.Minute)
-						state.MarkNew(filepath.Join(w.dir, "h", "gossip.key"))
+						w.write("h", state.NewFile, state.NewText())
 					case "site":
 						w.write("h", "zones/example.com.zone", w.zone("/"))
 						w.network.set(&event{kind: "host", on: "b"}, true)

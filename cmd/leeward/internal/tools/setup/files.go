@@ -22,6 +22,7 @@ import (
 	"golang.org/x/term"
 
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/util"
 )
 
@@ -49,13 +50,15 @@ type file struct {
 	Mode       fs.FileMode
 }
 
+func (f file) isZone() bool { return filepath.Ext(f.Name) == ".zone" }
+
 const public, secret fs.FileMode = 0o644, 0o640
 
-// createAll creates all files in a directory, or none.
+// createAll creates all files in a directory, or none. After a kill, each is whole, and the first exists only if all do.
 func createAll(dir string, files []file) (err error) {
 	var existing []string
 	for _, f := range files {
-		if _, err := os.Lstat(filepath.Join(dir, f.Name)); err == nil {
+		if _, err := os.Lstat(filepath.Join(dir, f.Name)); err == nil && f.Name != state.NewFile {
 			existing = append(existing, filepath.Join(dir, f.Name))
 		}
 	}
@@ -69,10 +72,10 @@ func createAll(dir string, files []file) (err error) {
 	}
 
 	var made []string
-	for _, f := range files {
+	for _, f := range slices.Backward(files) {
 		path := filepath.Join(dir, f.Name)
 		if made, err = makeDirectory(made, filepath.Dir(path)); err == nil {
-			made, err = f.create(made, path)
+			err = util.ReplaceFile(path, util.UniqueName, f.fill)
 		}
 		if err != nil {
 			for _, path := range slices.Backward(made) {
@@ -80,6 +83,7 @@ func createAll(dir string, files []file) (err error) {
 			}
 			return fmt.Errorf("nothing was written: %w", err)
 		}
+		made = append(made, path)
 	}
 	return nil
 }
@@ -101,14 +105,9 @@ func makeDirectory(made []string, dir string) ([]string, error) {
 	return append(made, dir), os.Chmod(dir, 0o755)
 }
 
-// create creates the file, and appends it to made.
-func (f file) create(made []string, path string) ([]string, error) {
-	to, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return made, err
-	}
-	_, err = to.WriteString(f.Text)
-	return append(made, path), errors.Join(err, f.permit(path), to.Close())
+func (f file) fill(to *os.File) error {
+	_, err := to.WriteString(f.Text)
+	return errors.Join(err, f.permit(to.Name()))
 }
 
 // permit sets the group and mode. Only the owner can read a secret, and the group leeward if root has written it.
@@ -149,6 +148,10 @@ func readShared(dir string) ([]file, error) {
 			for _, word := range regexp.MustCompile(`#.*|[^\s"',{}\[\]]+`).FindAllString(string(text), -1) {
 				word = filepath.Clean(strings.TrimPrefix(word, dir+"/"))
 				names = util.AppendNew(names, word, config.NextKeyFile(word))
+				pair := strings.TrimSuffix(strings.TrimSuffix(word, ".key"), ".private") // a DNSSEC key has two files
+				if _, err := os.Stat(filepath.Join(dir, pair+".private")); err == nil {
+					names = util.AppendNew(names, pair+".private", pair+".key")
+				}
 			}
 		}
 	}

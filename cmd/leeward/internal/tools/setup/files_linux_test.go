@@ -84,11 +84,11 @@ func TestPastedLine(t *testing.T) {
 
 func TestLineHasNamedFiles(t *testing.T) {
 	dir := t.TempDir()
-	text := "a: {b: ./a.key, c: [\"" + dir + "/d/b.key\", a.zone, d]} # old.key\n"
-	files := util.Map(strings.Fields("leeward.yaml a.key a.key.next d/b.key a.zone old.key"),
+	text := "a: {b: ./a.key, c: [\"" + dir + "/d/b.key\", K.private, a.zone, d]} # old.key\n"
+	files := util.Map(strings.Fields("leeward.yaml a.key a.key.next d/b.key K.private K.key a.zone old.key"),
 		func(name string) file { return file{name, text, public} })
 	must(t, createAll(dir, files))
-	if got, err := readShared(dir); !slices.Equal(got, files[:4]) {
+	if got, err := readShared(dir); !slices.Equal(got, files[:6]) {
 		t.Errorf("%v, %v", got, err)
 	}
 }

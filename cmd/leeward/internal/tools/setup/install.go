@@ -46,15 +46,12 @@ func (h Installer) Init(ctx context.Context, s Plan) (next string, err error) {
 		return "", Refusal{fmt.Errorf("this host does not have the address %s: run init on the primary. Behind NAT, "+
 			`give each server with the address that "ip address" shows there, as in %[1]s,10.0.0.5`, p.addresses()[0])}
 	}
-	if h.text(keyName) == "" {
-		defer state.MarkNew(h.path(keyName))
-	}
 	s.key = cmp.Or(h.text(keyName), s.key)
 	if m := regexp.MustCompile(`first_token_sha256: "(\w+)"`).FindStringSubmatch(h.text(configName)); m != nil {
 		s.token, s.tokenHash = "", m[1]
 	}
 
-	if err := h.install(ctx, append(s.sharedFiles(), s.zoneFiles()...)); err != nil {
+	if err := h.install(ctx, s.primaryFiles(h.text(keyName) == "")); err != nil {
 		return "", err
 	}
 	if s.printNotes(h.Out); len(s.hosts) == 1 {
@@ -102,7 +99,7 @@ func (h Installer) isExample(name string) bool {
 // isFree reports whether a file may be written.
 func (h Installer) isFree(f file) bool {
 	_, err := os.Lstat(h.path(f.Name))
-	return errors.Is(err, fs.ErrNotExist) || h.isExample(f.Name)
+	return errors.Is(err, fs.ErrNotExist) || h.isExample(f.Name) || f.Name == state.NewFile
 }
 
 // install checks all that it can before it changes the host. The first file is the configuration.
@@ -127,7 +124,7 @@ func (h Installer) install(ctx context.Context, files []file) error {
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	return h.write(cfg, append(files, lost...))
+	return h.write(cfg, append(files, util.Filter(lost, h.isFree)...))
 }
 
 func (h Installer) load(dir string) (*config.Config, error) {
@@ -184,22 +181,26 @@ func (h Installer) adapt(cfg *config.Config, f *file) error {
 
 // lostZones returns the zone files that this node had before it was reinstalled, from the copies of another node.
 //
-//	this host        the other nodes         result
-//	any              have another key        error
-//	has zone files   any                     none
-//	has none         one answers             its copies; for a new standby, none
-//	has none         none answers            error, unless the host is a standby that has its configuration
+//	this host                          the other nodes       result
+//	any                                have another key      error
+//	has configuration and zone files   any                   none
+//	lacks either                       have equal copies     these; for a new standby, none
+//	lacks either                       have unequal copies   error, because serials do not tell which is newer
+//	lacks either                       none answers          error, unless the host has zone files, or is a configured standby
 func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []file) ([]file, error) {
 	self, err := cluster.New(cluster.Options{Name: cfg.Node.Name, Keys: [][]byte{cfg.Cluster.Key}, Next: cfg.Cluster.NextKey})
 	if err != nil {
 		return nil, err
 	}
 	present, _ := filepath.Glob(filepath.Join(cfg.Zones.Directory, "*.zone"))
-	hasZones := slices.ContainsFunc(present, func(path string) bool { return path != h.path(exampleZone) }) ||
-		filepath.Ext(files[len(files)-1].Name) == ".zone" || cfg.Zones.Directory == ""
+	hasZones := slices.ContainsFunc(present, func(path string) bool { return path != h.path(exampleZone) })
+	complete := hasZones && !h.isFree(files[0]) || slices.ContainsFunc(files, file.isZone) || cfg.Zones.Directory == ""
 	isPrimary := cfg.Cluster.Nodes[0].Name == cfg.Node.Name
 
 	var silent []error
+	var found []*zones.Zone
+	same := func(a, b *zones.Zone) bool { return a.Digest() == b.Digest() }
+	from := ""
 	for i, n := range cfg.Cluster.Nodes {
 		for _, a := range util.Filter(n.Addresses, func(netip.Addr) bool { return n.Name != cfg.Node.Name }) {
 			at := netip.AddrPortFrom(a, cfg.Cluster.Listen.Port())
@@ -211,19 +212,26 @@ func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []fi
 			} else if err != nil {
 				return nil, fmt.Errorf("%s: %w.\nIf Leeward runs there, run leeward join here. %s", at, err, printAgain)
 			}
-			if conn.Close(); hasZones {
+			if conn.Close(); complete {
 				return nil, nil
 			}
 
 			copies, err := follow.OwnCopies(ctx, follow.Options{Node: cfg.Node.Name, Cluster: self}, n.Name, at)
-			if err == nil || errors.Is(err, follow.ErrNoList) && !isPrimary {
-				dir, err := filepath.Rel(h.Directory, cfg.Zones.Directory)
-				return util.Map(copies, func(z *zones.Zone) file { return fileOf(z, dir) }), err
+			if err != nil && (isPrimary || !errors.Is(err, follow.ErrNoList)) {
+				silent = append(silent, fmt.Errorf("cannot fetch the zones from %s: %w", n.Name, err))
+				continue
+			} else if from != "" && !slices.EqualFunc(found, copies, same) {
+				return nil, fmt.Errorf("%s and %s have different copies of this node's zones. "+
+					"Stop Leeward on the one that has missed edits, repeat the command, and start it again", from, n.Name)
 			}
-			silent = append(silent, fmt.Errorf("cannot fetch the zones from %s: %w", n.Name, err))
+			found, from = copies, n.Name
+			break
 		}
 	}
-	if hasZones || !isPrimary && !h.isFree(files[0]) {
+	if from != "" {
+		dir, err := filepath.Rel(h.Directory, cfg.Zones.Directory)
+		return util.Map(found, func(z *zones.Zone) file { return fileOf(z, dir) }), err
+	} else if complete || hasZones || !isPrimary && !h.isFree(files[0]) {
 		return nil, nil
 	}
 	return nil, errors.Join(silent...)
@@ -261,7 +269,7 @@ func (h Installer) write(cfg *config.Config, files []file) error {
 		err = createAll(h.Directory, fresh)
 	}
 	for _, f := range files {
-		err = cmp.Or(err, f.permit(h.path(f.Name)), util.Sync(h.path(f.Name)))
+		err = cmp.Or(err, f.permit(h.path(f.Name)), util.Sync(filepath.Dir(h.path(f.Name))))
 	}
 	if err == nil && len(fresh) > 0 {
 		printWritten(h.Out, h.Directory, fresh)
@@ -297,6 +305,7 @@ func (h Installer) Start(ctx context.Context) (failed bool, err error) {
 		return true, err
 	}
 
+	_ = os.Remove(h.path(state.NewFile)) // the server has read it
 	client := admin.AtSocket(cfg.Admin.Socket)
 	client.ForTerminal()
 	ctx, cancel := context.WithTimeout(ctx, patience)

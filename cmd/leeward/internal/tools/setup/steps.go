@@ -9,18 +9,16 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/util"
 )
 
 // Write creates the files in dir, and prints what to do with them. own has the addresses of this host.
 func (s Plan) Write(out io.Writer, dir string, own []netip.Addr) error {
 	s.https = false // only --install tests that the servers have a certificate
-	files := append(s.sharedFiles(), s.zoneFiles()...)
+	files := s.primaryFiles(true)
 	if err := createAll(dir, files); err != nil {
 		return err
 	}
-	state.MarkNew(filepath.Join(dir, keyName))
 	printWritten(out, dir, files)
 	s.printNotes(out)
 
@@ -74,7 +72,7 @@ func (s Plan) printCopy(out io.Writer, dir string, own []netip.Addr) {
 	for i, h := range s.hosts {
 		copied := s.sharedFiles()
 		if i == 0 {
-			copied = append(copied, file{Name: "zones"})
+			copied = append(util.Filter(s.primaryFiles(true), func(f file) bool { return !f.isZone() }), file{Name: "zones"})
 		}
 		files := strings.Join(util.Map(copied, func(f file) string { return shellWord(filepath.Join(dir, f.Name)) }), " ")
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/util"
 )
 
@@ -17,6 +18,15 @@ func (s Plan) sharedFiles() []file {
 	files := []file{{configName, s.configuration(), public}, {keyName, s.key, secret}}
 	if s.notify != "" {
 		files = append(files, file{notifyFile, s.notify + "\n", secret})
+	}
+	return files
+}
+
+// primaryFiles returns all files of the primary.
+func (s Plan) primaryFiles(isNew bool) []file {
+	files := append(s.sharedFiles(), s.zoneFiles()...)
+	if isNew && len(s.hosts) > 1 {
+		files = append(files, file{state.NewFile, state.NewText(), public})
 	}
 	return files
 }

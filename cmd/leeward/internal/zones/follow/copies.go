@@ -81,8 +81,9 @@ func OwnCopies(ctx context.Context, o Options, member string, at netip.AddrPort)
 	if err != nil && strings.Contains(err.Error(), "it answers ") {
 		return nil, ErrNoList
 	}
-	for origin, v := range parseList(list).versions {
-		if !v.fromPrimary {
+	versions := parseList(list).versions
+	for _, origin := range slices.Sorted(maps.Keys(versions)) {
+		if !versions[origin].fromPrimary {
 			z, failed := transfer.Fetch(ctx, origin, from, quiet)
 			copies, err = append(copies, z), errors.Join(err, failed)
 		}
