@@ -107,7 +107,9 @@ Only the untouched example of the package is replaced. Running it again is harml
 			if len(args) > 0 || show && copied { // noArgs would print the secret
 				return usageError{errors.New("usage: leeward join [--print | --copied]; it asks for the secret line")}
 			} else if !show {
-				return setUp(cmd, func(h setup.Installer) (string, error) { return "", h.Join(cmd.Context(), os.Stdin, copied) })
+				return setUp(cmd, func(h setup.Installer) (string, error) {
+					return setup.LastStep, h.Join(cmd.Context(), os.Stdin, copied)
+				})
 			}
 			line, err := installer(cmd).Line()
 			fmt.Fprintln(cmd.OutOrStdout(), line)
@@ -137,7 +139,7 @@ func setUp(cmd *cobra.Command, install func(setup.Installer) (next string, err e
 	if err != nil {
 		return err
 	}
-	if fmt.Fprintln(cmd.OutOrStdout(), next+setup.LastStep); failed {
+	if fmt.Fprint(cmd.OutOrStdout(), next); failed {
 		return errBad
 	}
 	return nil

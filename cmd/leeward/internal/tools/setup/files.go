@@ -63,12 +63,8 @@ func createAll(dir string, files []file) (err error) {
 		}
 	}
 	if len(existing) > 0 {
-		advice := "Choose another directory with --out"
-		if IsConfigDirectory(dir) {
-			advice += ", or use --install, which replaces the example of the package"
-		}
-		return Refusal{fmt.Errorf("nothing was written, because init never overwrites a file: %s\n%s",
-			strings.Join(existing, ", "), advice)}
+		return Refusal{fmt.Errorf("nothing was written, because init never overwrites a file: %s\n"+
+			"Choose another directory with --out, or use --install", strings.Join(existing, ", "))}
 	}
 
 	var made []string

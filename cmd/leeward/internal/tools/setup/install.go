@@ -55,10 +55,10 @@ func (h Installer) Init(ctx context.Context, s Plan) (next string, err error) {
 		return "", err
 	}
 	if s.printNotes(h.Out); len(s.hosts) == 1 {
-		return "Open port 53 for UDP and TCP.\n", nil
+		return "1. Open port 53 for UDP and TCP.\n" + s.delegation(2), nil
 	}
-	return fmt.Sprintf("%s\nOn each standby, run \"leeward join\", and paste this secret line:\n%s\n\n",
-		s.firewall(), pack(s.sharedFiles())), nil
+	return fmt.Sprintf("%s\nOn each standby, run \"leeward join\", and paste this secret line:\n%s\n\n%s",
+		firewall, pack(s.sharedFiles()), LastStep), nil
 }
 
 // Join installs the files of a secret line or, if they were copied, those in the directory.

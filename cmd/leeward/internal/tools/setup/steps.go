@@ -23,23 +23,32 @@ func (s Plan) Write(out io.Writer, dir string, own []netip.Addr) error {
 	s.printNotes(out)
 
 	s.printCopy(out, dir, own)
-	fmt.Fprintf(out, "2. %s\n3. On each server, the primary first, run as root: leeward join --copied\n", s.firewall())
+	fmt.Fprintf(out, "2. %s\n3. On each server, the primary first, run as root: leeward join --copied\n", firewall)
 	if len(s.hosts) > 1 {
 		fmt.Fprintf(out, "   A server is up if it answers %s with status 200 to 399.\n", s.checkURL())
 	}
-
-	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	if s.keepsHoster() {
-		s.printHoster(table)
-	} else {
-		s.printRegistrar(table)
-	}
-	fmt.Fprintln(table, LastStep)
-	return table.Flush()
+	_, err := fmt.Fprint(out, s.delegation(4))
+	return err
 }
 
-// LastStep ends the output of init and join.
-const LastStep = "For the next step, run: leeward status"
+// delegation returns the steps that lead clients to the servers, numbered from n.
+func (s Plan) delegation(n int) string {
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 3, ' ', 0)
+	if s.keepsHoster() {
+		s.printHoster(table, n)
+	} else {
+		s.printRegistrar(table, n)
+	}
+	table.Flush()
+	return text.String()
+}
+
+const (
+	// LastStep ends the output of an installation. Status has steps only if there are several servers.
+	LastStep = "For the next step, run: leeward status\n"
+	firewall = "Open port 53 for all, port 7946 for these servers: UDP, TCP, IPv4 and IPv6."
+)
 
 func printWritten(out io.Writer, dir string, files []file) {
 	fmt.Fprintf(out, "wrote %s in %s\n", util.FirstFew(util.Map(files, func(f file) string { return f.Name }), 6, ", "), dir)
@@ -59,14 +68,6 @@ func (s Plan) printNotes(out io.Writer) {
 	}
 }
 
-func (s Plan) firewall() string {
-	text := "Open port 53 for all, and port 7946 for these servers, for UDP and TCP."
-	if s.all(host.hasV4) && s.all(host.hasV6) {
-		text += "\n   Open them for IPv4 and IPv6."
-	}
-	return text
-}
-
 func (s Plan) printCopy(out io.Writer, dir string, own []netip.Addr) {
 	fmt.Fprintln(out, "1. Install Leeward, and copy the files. (With --install, init needs no copying.)")
 	for i, h := range s.hosts {
@@ -77,11 +78,8 @@ func (s Plan) printCopy(out io.Writer, dir string, own []netip.Addr) {
 		files := strings.Join(util.Map(copied, func(f file) string { return shellWord(filepath.Join(dir, f.Name)) }), " ")
 
 		switch here := len(among(own, h.v4, h.v6, h.local)) > 0; {
-		case here && IsConfigDirectory(dir) && i > 0:
-			fmt.Fprintf(out, "     # %s is this host, and has them. Remove its zone files when the primary has them\n",
-				h.addresses()[0])
 		case here && IsConfigDirectory(dir):
-			fmt.Fprintf(out, "     # %s is this host, and has them\n", h.addresses()[0])
+			fmt.Fprintf(out, "     # %s is this host, and has them. Keep zone files only on the primary\n", h.addresses()[0])
 		case here:
 			fmt.Fprintf(out, "     cp -pr %s /etc/leeward/\n", files)
 		default:
@@ -99,42 +97,40 @@ func among(own []netip.Addr, addresses ...netip.Addr) []netip.Addr {
 // printHoster prints how to move one name while the hoster keeps the domain. Most hosters refuse NS records beside
 // other records, and a name without records, however briefly, stays missing in caches. So a new name is delegated and
 // tested first, and the name in use changes only once.
-func (s Plan) printHoster(table io.Writer) {
-	fmt.Fprintf(table, "4. Add these records at the DNS hoster of %s:\n", s.domain)
+func (s Plan) printHoster(table io.Writer, n int) {
+	fmt.Fprintf(table, "%d. Add these records at the DNS hoster of %s:\n", n, s.domain)
 	for _, h := range s.nameServers() {
 		for _, a := range h.addresses() {
 			fmt.Fprintf(table, "     %s\t%s\t%s\n", s.outsideName(h), addressType(a), a)
 		}
-	}
-	for _, h := range s.nameServers() {
 		fmt.Fprintf(table, "     %s\tNS\t%s.\n", s.origin(), s.outsideName(h))
 	}
 
-	fmt.Fprintf(table, `5. Test them, and wait as long as the line "site" says:
+	fmt.Fprintf(table, `%[4]d. Test them, and wait as long as the line "site" says:
      leeward check --delegation %[1]s --site %[2]s
-6. Change the record of the name into this one. Do not delete it first.
+%[5]d. Change the record of the name into this one. Do not delete it first.
      %[2]s   CNAME   %[3]s.
 To go back, or if the hoster refuses the change, see docs/start/one-name.md.
-`, s.origin(), s.name, s.target())
+`, s.origin(), s.name, s.target(), n+1, n+2)
 }
 
-func (s Plan) printRegistrar(table io.Writer) {
+func (s Plan) printRegistrar(table io.Writer, n int) {
 	old := "OLD-SERVER"
 	if s.export != nil && len(s.export.Servers) > 0 {
 		old = shellWord(s.export.Servers[0])
 	}
-	fmt.Fprintf(table, `4. Test the servers. If the domain is in use, compare, and add what is missing:
+	fmt.Fprintf(table, `%d. Test the servers. If the domain is in use, compare, and add what is missing:
      leeward check --delegation %s --undelegated
      leeward check --compare %s
-5. At the registrar, add these glue records, also called host records:
-`, s.name, old)
+%d. At the registrar, add these glue records, also called host records:
+`, n, s.name, old, n+1)
 	for _, h := range s.nameServers() {
 		for _, a := range h.addresses() {
 			fmt.Fprintf(table, "     %s.%s\t%s\n", h.name, s.name, a)
 		}
 	}
 
-	fmt.Fprintln(table, "6. If it has a DS record (DNSSEC), remove that, and wait two days. Then enter:")
+	fmt.Fprintf(table, "%d. If it has a DS record (DNSSEC), remove that, and wait two days. Then enter:\n", n+2)
 	for i, h := range s.nameServers() {
 		fmt.Fprintf(table, "     Name server %d   %s.%s\n", i+1, h.name, s.name)
 	}
