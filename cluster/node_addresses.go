@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"syscall"
 )
 
@@ -109,15 +110,4 @@ func localAddrs() []netip.Addr {
 	return addrs
 }
 
-func isLocal(addr netip.Addr) bool {
-	if addr.IsLoopback() {
-		return true
-	}
-	for _, a := range localAddrs() {
-		if a == addr {
-			return true
-		}
-	}
-
-	return false
-}
+func isLocal(addr netip.Addr) bool { return addr.IsLoopback() || slices.Contains(localAddrs(), addr) }

@@ -99,7 +99,7 @@ func (j *joiner) pause(tries int) time.Duration {
 	case j.nameTaken:
 		return min(j.options.Rejoin, j.options.Heartbeat)
 	case j.facts.size() == 1:
-		return min(j.options.Rejoin, j.options.Heartbeat/2<<min(tries, 10))
+		return util.Backoff(j.options.Heartbeat/2, j.options.Rejoin, min(tries, 10))
 	default:
 		return j.options.Rejoin
 	}

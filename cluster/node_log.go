@@ -7,11 +7,13 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"leeward/internal/util"
 )
 
 // memberlistLogger returns a logger for memberlist that writes to the node's log.
 func (n *Node) memberlistLogger() *log.Logger {
-	adapter := &logAdapter{logger: n.logger, now: n.now, refused: n.refused.add, last: map[string]time.Time{}}
+	adapter := &logAdapter{logger: n.logger, now: n.now, refused: n.refused.add, warned: map[string]util.Throttle{}}
 	return log.New(adapter, "", 0)
 }
 
@@ -21,8 +23,8 @@ type logAdapter struct {
 	now     func() time.Time
 	refused func(refusal)
 
-	mu   sync.Mutex
-	last map[string]time.Time // for each beginning of a line: when such a line was last logged as a warning
+	mu     sync.Mutex
+	warned map[string]util.Throttle // for each beginning of a line
 }
 
 // logEvery is the minimum time between two warnings with the same prefix.
@@ -93,15 +95,15 @@ func isDecodingError(text string) bool {
 func (t *logAdapter) allow(prefix string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now := t.now()
 
-	if last, ok := t.last[prefix]; ok && now.Sub(last) < logEvery {
+	throttle := t.warned[prefix]
+	if !throttle.Allow(t.now(), logEvery) {
 		return false
 	}
-	if len(t.last) >= 100 {
-		clear(t.last)
+	if len(t.warned) >= 100 {
+		clear(t.warned)
 	}
-	t.last[prefix] = now
+	t.warned[prefix] = throttle
 	return true
 }
 

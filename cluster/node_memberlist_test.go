@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"leeward/internal/util"
 )
 
 // The test has the rows of the table above Write().
@@ -29,7 +31,7 @@ func TestLogAdapter(t *testing.T) {
 			logger:  slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug})),
 			now:     func() time.Time { return now },
 			refused: func(refusal) { refused++ },
-			last:    map[string]time.Time{},
+			warned:  map[string]util.Throttle{},
 		}
 		for range 3 {
 			tr.Write([]byte(c.line + "\n"))

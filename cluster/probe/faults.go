@@ -49,19 +49,19 @@ const faultLogInterval = time.Minute
 // descriptors fails hundreds of probes a second.
 type faultLog struct {
 	logger *slog.Logger
-	last   time.Time
+	warned util.Throttle
 	since  int // discarded results since the last warning
 }
 
 func (c *faultLog) report(t steering.Target, err error, now time.Time) {
 	c.since++
-	if !c.last.IsZero() && now.Sub(c.last) < faultLogInterval {
+	if !c.warned.Allow(now, faultLogInterval) {
 		return
 	}
 
 	c.logger.Warn("this node cannot probe: discarding results, and removing its votes if this continues",
 		"error", err, "address", t.Addr, "discarded", c.since)
-	c.last, c.since = now, 0
+	c.since = 0
 }
 
 // The lagMeter checks the clock every lagTick. A late check shows that this node was stopped, swapped out or short of

@@ -26,6 +26,27 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
+// Backoff returns a delay that begins at first, and has doubled n times, up to most. It does not overflow.
+func Backoff(first, most time.Duration, n int) time.Duration {
+	n = max(n, 0)
+	if first > most>>n {
+		return most
+	}
+	return first << n
+}
+
+// Throttle limits how often a message is logged. The zero value allows the first one. It has no lock.
+type Throttle struct{ last time.Time }
+
+// Allow reports whether the pause has passed since it last returned true.
+func (t *Throttle) Allow(now time.Time, pause time.Duration) bool {
+	if !t.last.IsZero() && now.Sub(t.last) < pause {
+		return false
+	}
+	t.last = now
+	return true
+}
+
 // InParallel calls do for all elements at the same time, and returns all errors.
 func InParallel[T any](list []T, do func(T) error) error {
 	errs := make([]error, len(list))

@@ -58,3 +58,21 @@ func TestInParallel(t *testing.T) {
 		}
 	})
 }
+
+func TestBackoff(t *testing.T) {
+	for n, seconds := range map[int]time.Duration{-1: 1, 0: 1, 1: 2, 4: 16, 5: 30, 34: 30, 1000: 30} {
+		if got := Backoff(time.Second, 30*time.Second, n); got != seconds*time.Second {
+			t.Errorf("doubled %d times: %s, want %d s", n, got, seconds)
+		}
+	}
+}
+
+// A suppressed message does not delay the next one.
+func TestThrottle(t *testing.T) {
+	var throttle Throttle
+	for second := range int64(150) {
+		if got := throttle.Allow(time.Unix(second, 0), time.Minute); got != (second%60 == 0) {
+			t.Errorf("after %d s: %v", second, got)
+		}
+	}
+}

@@ -226,7 +226,7 @@ const firstRetry, lastRetry = time.Second, 5 * time.Minute
 // backoff returns the delay before the next try, for a zone that was never transferred. failures is how many tries in a
 // row have failed.
 func backoff(failures int) time.Duration {
-	return min(firstRetry<<min(failures-1, 20), lastRetry)
+	return util.Backoff(firstRetry, lastRetry, failures-1)
 }
 
 // jitter shortens a duration by up to a tenth, so that zones that were fetched together are not always

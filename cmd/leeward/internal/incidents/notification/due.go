@@ -144,7 +144,7 @@ func (p Pace) pause(failures int, err error) time.Duration {
 	if asked, ok := errors.AsType[*retryError](err); ok {
 		return min(max(asked.after, p.First), p.Most)
 	}
-	return min(p.First<<min(max(failures-1, 0), 20), p.Most) // a longer shift could overflow
+	return util.Backoff(p.First, p.Most, failures-1)
 }
 
 // Rank returns the position of a node, from 0, in the order in which nodes send a notification. Rendezvous hashing gives all nodes the

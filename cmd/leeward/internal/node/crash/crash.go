@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/dnsserver"
+	"leeward/internal/util"
 )
 
 // Crash is one crash of the server.
@@ -159,5 +160,5 @@ func (l Loop) Wait() time.Duration {
 	if !l.Persists() || l.Query {
 		return 0
 	}
-	return min(time.Minute, 5*time.Second<<min(l.Crashes-persistent, 4))
+	return util.Backoff(5*time.Second, time.Minute, l.Crashes-persistent)
 }

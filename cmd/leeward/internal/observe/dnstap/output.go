@@ -79,11 +79,11 @@ const (
 
 // Run sends messages until the context ends. Then it sends those that are still in the queue.
 func (o *Output) Run(ctx context.Context) error {
-	pause, logged := firstPause, ""
+	retries, logged := 0, ""
 	for ctx.Err() == nil {
 		err := o.session(ctx, func() {
 			o.opts.Logger.Info("dnstap connected", "to", o.to())
-			pause, logged = firstPause, ""
+			retries, logged = 0, ""
 		})
 		if err == nil || ctx.Err() != nil {
 			continue
@@ -92,8 +92,8 @@ func (o *Output) Run(ctx context.Context) error {
 			o.opts.Logger.Warn("dnstap not connected: retrying, messages are dropped when the buffer is full", "to", o.to(), "error", err)
 			logged = text
 		}
-		_ = util.Sleep(ctx, pause)
-		pause = min(2*pause, mostPause)
+		_ = util.Sleep(ctx, util.Backoff(firstPause, mostPause, retries))
+		retries++
 	}
 	return o.closeFile()
 }

@@ -8,6 +8,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
+	"leeward/internal/util"
 )
 
 // Refusals logs refused transfers, updates and NOTIFYs. Anybody can cause them, so it logs each reason only once a minute per
@@ -16,7 +17,7 @@ type Refusals struct {
 	Logger *slog.Logger
 
 	mu      sync.Mutex
-	since   time.Time
+	forget  util.Throttle // empties logged
 	logged  map[refusedClient]bool
 	skipped int // refusals since the last one that was logged
 
@@ -38,8 +39,8 @@ func (l *Refusals) take(r dnsserver.Refusal, now time.Time) (skipped int, ok boo
 	if r.LacksTLS {
 		l.plain, l.plainAt = r, now
 	}
-	if now.Sub(l.since) >= time.Minute {
-		l.since, l.logged = now, map[refusedClient]bool{}
+	if l.forget.Allow(now, time.Minute) {
+		l.logged = map[refusedClient]bool{}
 	}
 	key := refusedClient{r.What, r.Why, r.From}
 	if l.logged[key] || len(l.logged) == mostRefusals {

@@ -111,8 +111,7 @@ func (r *Resolver) note(q question, found result, sent time.Time) {
 	if q.lane[q.family] = quickLane; found.cause == Failed || found.cause == NoResolver || now.Sub(sent) > slowTime {
 		q.lane[q.family] = slowLane
 	}
-	if f := after.Main(); f.Cause == NoResolver && f.failures > 1 && now.Sub(r.logged) > time.Minute {
-		r.logged = now
+	if f := after.Main(); f.Cause == NoResolver && f.failures > 1 && r.logged.Allow(now, time.Minute) {
 		r.Logger.Warn("no resolver answers: see leeward status", "cause", f.Detail)
 	}
 	if after.answersLike(&before) {
@@ -123,8 +122,7 @@ func (r *Resolver) note(q question, found result, sent time.Time) {
 	r.unsaved = r.unsaved || !slices.Equal(before.Families[q.family].Addrs, after.Families[q.family].Addrs)
 	util.Signal(r.changed)
 
-	if after.Unresolved() && !before.Unresolved() && now.Sub(r.logged) > time.Second {
-		r.logged = now
+	if after.Unresolved() && !before.Unresolved() && r.logged.Allow(now, time.Second) {
 		r.Logger.Warn("cannot resolve an outside name: see leeward status", "name", q.Name.Bare(),
 			"cause", after.Main().Detail,
 			"addresses_kept", len(after.Main().Addrs))

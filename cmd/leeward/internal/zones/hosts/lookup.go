@@ -19,6 +19,7 @@ import (
 	"slices"
 	"time"
 
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
 )
@@ -136,9 +137,9 @@ func (l *Lookup) wait(family int, r result) time.Duration {
 	f, other := &l.Families[family], &l.Families[1-family]
 	switch {
 	case r.cause == Failed:
-		return min(firstRetry<<min(f.strikes-1, 5), longestRetry)
+		return util.Backoff(firstRetry, longestRetry, f.strikes-1)
 	case r.cause == NoResolver && (f.answered || f.Addrs != nil):
-		return min(firstRetry<<min(f.failures-1, 5), longestRetry)
+		return util.Backoff(firstRetry, longestRetry, f.failures-1)
 	case r.cause == NoResolver:
 		return firstRetry
 	}

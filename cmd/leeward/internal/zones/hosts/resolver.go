@@ -49,7 +49,7 @@ type Resolver struct {
 	unsaved   bool                // addresses have changed since they were saved
 	results   map[Cause]uint64    // the number of questions
 	saveFault error
-	logged    time.Time // when a failure was last logged
+	logged    util.Throttle // for warnings about failures
 }
 
 // entry is a lookup with its schedule.
