@@ -3,7 +3,6 @@ package probe
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -14,29 +13,8 @@ import (
 	"leeward/steering"
 )
 
-// checkFunc probes an address once. It returns nil if the check passes, otherwise the reason. When ctx ends, it returns
-// soon.
-type checkFunc func(ctx context.Context, addr netip.Addr) error
-
 // witnessFunc probes a witness once, and returns the result like a checkFunc.
 type witnessFunc func(ctx context.Context, addr netip.AddrPort) error
-
-// newCheckFunc returns the function for a check. Its error names the invalid configuration key.
-func newCheckFunc(c steering.Check, d *dialer) (checkFunc, error) {
-	switch c.Type {
-	case steering.CheckTCP:
-		return newTCP(c, d), nil
-	case steering.CheckHTTP, steering.CheckHTTPS:
-		return newHTTP(c, d)
-	case steering.CheckDNS:
-		return newDNS(c, d)
-	case steering.CheckICMP:
-		return d.ping, nil
-	case steering.CheckExec:
-		return newExec(c)
-	}
-	return nil, fmt.Errorf("check.type %q: must be tcp, http, https, dns, icmp or exec", c.Type)
-}
 
 // userAgent is sent with HTTP probes.
 const userAgent = "leeward-probe"
@@ -129,10 +107,12 @@ func hasRoute(addr netip.AddrPort) bool {
 	return true
 }
 
-// newTCP returns a check that passes when a TCP connection is established.
-func newTCP(c steering.Check, d *dialer) checkFunc {
+func newTCP(c steering.Check, d *dialer) (checkFunc, error) { return d.connectTo(c.Port), nil }
+
+// connectTo returns a check that passes when a TCP connection is established.
+func (d *dialer) connectTo(port uint16) checkFunc {
 	return func(ctx context.Context, addr netip.Addr) error {
-		_, closeConn, err := d.dial(ctx, "tcp", netip.AddrPortFrom(addr.Unmap(), c.Port))
+		_, closeConn, err := d.dial(ctx, "tcp", netip.AddrPortFrom(addr.Unmap(), port))
 		if err != nil {
 			return err
 		}

@@ -55,7 +55,7 @@ func TestTCPTimesOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	in := name.(*syscall.SockaddrInet4)
-	a := newTCP(steering.Check{Port: uint16(in.Port)}, &dialer{})
+	a := new(dialer).connectTo(uint16(in.Port))
 	got := "passed"
 	for range 10 { // nobody accepts, so each connection that is made takes a place in the queue
 		if got = try(t, a, netip.AddrFrom4(in.Addr), 200*time.Millisecond); got != "passed" {

@@ -16,7 +16,8 @@
 //
 //  1. prober.go and votes.go have the API.
 //  2. run.go, schedule.go, lanes.go and budget.go decide when a probe starts.
-//  3. dial.go, http.go, dns.go, ping.go and exec.go make one probe, and result.go classifies its result.
+//  3. checks.go lists the types of checks. dial.go, http.go, dns.go, ping.go and exec.go make one probe, and result.go
+//     classifies its result.
 //  4. watch.go, history.go, transitions.go and score.go turn the results into a vote.
 //
 // # Terms

@@ -103,21 +103,6 @@ func New(o Options) *Prober {
 	}
 }
 
-func withDefaults(c steering.Check) steering.Check {
-	c.Type = cmp.Or(c.Type, steering.CheckTCP)
-	c.Port = cmp.Or(c.Port, 443)
-	c.Interval = cmp.Or(max(c.Interval, 0), time.Second)
-	c.Timeout = cmp.Or(max(c.Timeout, 0), 500*time.Millisecond)
-	c.Fall = cmp.Or(max(c.Fall, 0), 6)
-	c.Rise = cmp.Or(max(c.Rise, 0), 5)
-	c.Path = cmp.Or(c.Path, "/")
-	c.Qtype = cmp.Or(c.Qtype, "SOA")
-	if len(c.Status) == 0 {
-		c.Status = []int{200}
-	}
-	return c
-}
-
 // Assignment lists what to probe.
 type Assignment struct {
 	Targets []steering.Target // targets with an unknown check are skipped

@@ -193,7 +193,7 @@ func TestControlSeesEachSocketAndItsErrorIsTheProbes(t *testing.T) {
 		seen = network + " " + address
 		return os.NewSyscallError("setsockopt", syscall.EHOSTUNREACH)
 	}}
-	a := newTCP(steering.Check{Port: at.Port()}, d)
+	a := d.connectTo(at.Port())
 	if got := try(t, a, at.Addr(), longTimeout); got != "no route to host" || seen != "tcp4 "+at.String() {
 		t.Errorf("%q, after control saw %q", got, seen)
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"leeward/internal/virtual"
-	"leeward/steering"
 )
 
 // batch is how many probes start before results are read again.
@@ -143,7 +142,7 @@ func (r *runner) ask(ctx context.Context, p probe) (a reply) {
 	case r.checkFunc != nil:
 		a.err = r.checkFunc(limited, w.target.Addr)
 	case p.kind == connectOnly:
-		a.err = newTCP(w.check.Check, r.dialer)(limited, w.target.Addr)
+		a.err = r.dialer.connectTo(w.check.Port)(limited, w.target.Addr)
 	default:
 		a.err = w.check.run(limited, w.target.Addr)
 	}
@@ -172,27 +171,3 @@ func (r *runner) stop() {
 	}
 	r.probing.Wait()
 }
-
-// check is a steering.Check with its defaults filled in. All targets of the check share one value.
-type check struct {
-	steering.Check
-	price   time.Duration // estimated processor time of a probe
-	run     checkFunc     // nil: not prepared yet, or invalid
-	invalid error
-}
-
-func newCheck(c steering.Check) *check {
-	made := &check{Check: withDefaults(c), price: 150 * time.Microsecond}
-	switch {
-	case made.connects():
-		made.price = 20 * time.Microsecond
-	case c.Type == steering.CheckHTTPS, c.Type == steering.CheckExec:
-		made.price = time.Millisecond
-	}
-	return made
-}
-
-// connects reports whether a check only opens a connection, and does not need the exact time of the answer.
-func (c *check) connects() bool { return c.Type == steering.CheckTCP && c.Slow == 0 }
-
-func (c *check) isWeb() bool { return c.Type == steering.CheckHTTP || c.Type == steering.CheckHTTPS }

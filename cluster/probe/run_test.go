@@ -112,7 +112,7 @@ func BenchmarkThousandTargets(b *testing.B) {
 	}()
 	at := netip.MustParseAddrPort(l.Addr().String())
 	check := withDefaults(steering.Check{Port: at.Port(), Interval: 200 * time.Millisecond, Timeout: longTimeout})
-	tcp := newTCP(check, &dialer{})
+	tcp := new(dialer).connectTo(check.Port)
 	done := make(chan error, 1000)
 	p := New(Options{Check: check})
 	p.checkFunc = func(ctx context.Context, addr netip.Addr) error {

@@ -126,7 +126,7 @@ func (w *watch) isService() bool { return w.loss == nil }
 
 // opensPort reports whether w watches a service over TCP.
 func (w *watch) opensPort() bool {
-	return w.isService() && (w.check.isWeb() || w.check.Type == steering.CheckTCP)
+	return w.isService() && w.check.overTCP
 }
 
 // addrPort returns where the probes go.

@@ -32,6 +32,14 @@ func Plural(n int, thing string) string {
 	return fmt.Sprintf("%d %s", n, thing)
 }
 
+// Series lists words, with a conjunction before the last: "tcp, http or dns".
+func Series(words []string, conjunction string) string {
+	if last := len(words) - 1; last > 0 {
+		return strings.Join(words[:last], ", ") + " " + conjunction + " " + words[last]
+	}
+	return strings.Join(words, "")
+}
+
 // FirstFew lists the first names, and counts the others after the separator and: "ams, iad and 3 more".
 func FirstFew(names []string, most int, and string) string {
 	if more := len(names) - most; more > 0 {

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode"
 
+	"leeward/cluster/probe"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -59,33 +60,25 @@ func (k checker) complete(c *steering.Check, path string) {
 
 // probe validates a check, and clears the keys that other types of checks use.
 //
-//	type   port  keys
-//	tcp    443
-//	http   80    path, host, status, verify, expect, headers
-//	https  443   path, host, status, verify, expect, headers
-//	dns    53    name (required), qtype
-//	icmp   none
-//	exec   none  command (required)
+//	type         keys
+//	http, https  path, host, status, verify, expect, headers
+//	dns          name (required), qtype
+//	exec         command (required)
 func (k checker) probe(check *steering.Check, path string) {
 	if !k.clean(path + ".type") {
 		return
 	}
-	port := uint16(443)
-	isHTTP, isDNS := false, false
-	switch check.Type {
-	case steering.CheckHTTP:
-		isHTTP, port = true, 80
-	case steering.CheckHTTPS:
-		isHTTP = true
-	case steering.CheckDNS:
-		isDNS, port = true, 53
-	case steering.CheckICMP, steering.CheckExec:
-		port = 0
-		k.onlyFor("tcp, http, https and dns", check.Type, path, "port")
+	port := probe.UsualPort(check.Type)
+	if port == 0 {
+		hasPort := func(name string) bool { return probe.UsualPort(steering.CheckType(name)) != 0 }
+		k.onlyFor(util.Series(util.Filter(probe.Types(), hasPort), "and"), check.Type, path, "port")
 	}
 	if !k.isSet(path + ".port") {
 		check.Port = port
 	}
+
+	isHTTP := check.Type == steering.CheckHTTP || check.Type == steering.CheckHTTPS
+	isDNS := check.Type == steering.CheckDNS
 	if !isHTTP {
 		check.Path, check.Host, check.Status, check.Verify = "", "", nil, false
 		k.onlyFor("http and https", check.Type, path, "path", "host", "status", "verify", "expect", "headers")

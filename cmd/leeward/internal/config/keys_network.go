@@ -3,6 +3,7 @@ package config
 import (
 	"time"
 
+	"leeward/cluster/probe"
 	"leeward/steering"
 )
 
@@ -104,7 +105,7 @@ func coloKeys() []key {
 
 func checkKeys() []key {
 	return []key{
-		{name: "type", kind: oneOf("tcp", "http", "https", "dns", "icmp", "exec"), fallback: "tcp",
+		{name: "type", kind: oneOf(probe.Types()...), fallback: "tcp",
 			description: "see [types of checks](../guides/checks.md#types-of-checks)"},
 		{name: "port", kind: integer(1, 65535), fallback: int64(443), defaultWords: "443 (http: 80, dns: 53)",
 			description: "port to probe"},

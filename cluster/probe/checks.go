@@ -1,0 +1,102 @@
+package probe
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"leeward/internal/util"
+	"leeward/steering"
+)
+
+// checkTypes has a line for each type of check. The configuration takes its types and their ports from here.
+var checkTypes = []checkType{
+	{name: steering.CheckTCP, build: newTCP, port: 443, overTCP: true},
+	{name: steering.CheckHTTP, build: newHTTP, port: 80, overTCP: true},
+	{name: steering.CheckHTTPS, build: newHTTP, port: 443, overTCP: true, costly: true},
+	{name: steering.CheckDNS, build: newDNS, port: 53},
+	{name: steering.CheckICMP, build: newPing},
+	{name: steering.CheckExec, build: newExec, costly: true},
+}
+
+type checkType struct {
+	name    steering.CheckType
+	build   func(steering.Check, *dialer) (checkFunc, error)
+	port    uint16 // the default in the configuration; 0: the type has no port
+	overTCP bool   // each probe opens a TCP connection to the port
+	costly  bool   // a probe needs about a millisecond of processor time
+}
+
+// checkFunc probes an address once. It returns nil if the check passes, otherwise the reason. When ctx ends, it returns
+// soon.
+type checkFunc func(ctx context.Context, addr netip.Addr) error
+
+// typeNamed returns the zero value for an unknown name.
+func typeNamed(name steering.CheckType) checkType {
+	for _, t := range checkTypes {
+		if t.name == name {
+			return t
+		}
+	}
+	return checkType{}
+}
+
+// Types returns the names of all types of checks.
+func Types() []string {
+	return util.Map(checkTypes, func(t checkType) string { return string(t.name) })
+}
+
+// UsualPort returns the port that a type of check usually probes, or 0 if the type has none.
+func UsualPort(t steering.CheckType) uint16 { return typeNamed(t).port }
+
+// newCheckFunc returns the function for a check. Its error names the invalid configuration key.
+func newCheckFunc(c steering.Check, d *dialer) (checkFunc, error) {
+	if t := typeNamed(c.Type); t.build != nil {
+		return t.build(c, d)
+	}
+	return nil, fmt.Errorf("check.type %q: must be %s", c.Type, util.Series(Types(), "or"))
+}
+
+// check is a steering.Check with its defaults filled in. All targets of the check share one value.
+type check struct {
+	steering.Check
+	overTCP bool
+	price   time.Duration // estimated processor time of a probe
+	run     checkFunc     // nil: not prepared yet, or invalid
+	invalid error
+}
+
+func newCheck(c steering.Check) *check {
+	c = withDefaults(c)
+	t := typeNamed(c.Type)
+	made := &check{Check: c, overTCP: t.overTCP, price: 150 * time.Microsecond}
+	switch {
+	case made.connects():
+		made.price = 20 * time.Microsecond
+	case t.costly:
+		made.price = time.Millisecond
+	}
+	return made
+}
+
+// connects reports whether a check only opens a connection, and does not need the exact time of the answer.
+func (c *check) connects() bool { return c.Type == steering.CheckTCP && c.Slow == 0 }
+
+func (c *check) isWeb() bool { return c.Type == steering.CheckHTTP || c.Type == steering.CheckHTTPS }
+
+func withDefaults(c steering.Check) steering.Check {
+	c.Type = cmp.Or(c.Type, steering.CheckTCP)
+	c.Port = cmp.Or(c.Port, 443)
+	c.Interval = cmp.Or(max(c.Interval, 0), time.Second)
+	c.Timeout = cmp.Or(max(c.Timeout, 0), 500*time.Millisecond)
+	c.Fall = cmp.Or(max(c.Fall, 0), 6)
+	c.Rise = cmp.Or(max(c.Rise, 0), 5)
+	c.Path = cmp.Or(c.Path, "/")
+	c.Qtype = cmp.Or(c.Qtype, "SOA")
+	if len(c.Status) == 0 {
+		c.Status = []int{200}
+	}
+	return c
+}
