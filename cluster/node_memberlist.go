@@ -1,13 +1,22 @@
 package cluster
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"log"
+	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
+	"sync"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"leeward/internal/util"
 )
 
 // Sizes in octets. packetSize is the largest UDP payload that an IPv6 path never fragments: the minimum MTU is 1280.
@@ -166,4 +175,225 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 		}
 	}
 	return nil
+}
+
+// listen opens the node's transport, and returns it with the addresses at which peers reach this node.
+func (n *Node) listen(ctx context.Context) (*multipath, []netip.AddrPort, error) {
+	g := newGate(n.options.Allow, len(n.options.Keys) > 0, &n.refused)
+	t, err := n.options.open(ctx, n.options.Listen, g, n.options.Sockets)
+	if err != nil {
+		return nil, nil, n.listenError(err)
+	}
+
+	list := n.advertisedAddrs(ctx, t.bound())
+	if len(list) == 0 {
+		t.Shutdown()
+		return nil, nil, errors.New("cluster.advertise: " +
+			"cannot find an address of this host that peers could reach: set one")
+	}
+
+	p := &multipath{transport: n.demultiplex(t), peer: n.facts.addrsOf, allows: g.allows}
+	if t.bound().Addr().IsUnspecified() {
+		p.sources = list
+	}
+	return p, list, nil
+}
+
+// listenError explains why gossip cannot listen.
+func (n *Node) listenError(err error) error {
+	switch {
+	case errors.Is(err, syscall.EADDRINUSE):
+		return fmt.Errorf("cluster.listen: %s is in use by another program", n.options.Listen)
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return fmt.Errorf("cluster.listen: %s is not an address of this host", n.options.Listen)
+	}
+	return fmt.Errorf("cluster.listen: %s: %w", n.options.Listen, err)
+}
+
+// advertisedAddrs returns the addresses at which peers reach this node. bound is the address on which this node
+// listens.
+func (n *Node) advertisedAddrs(ctx context.Context, bound netip.AddrPort) []netip.AddrPort {
+	var list []netip.AddrPort
+	for _, a := range n.options.Advertise {
+		if a.Port() == 0 {
+			a = netip.AddrPortFrom(a.Addr(), bound.Port())
+		}
+		list = append(list, netip.AddrPortFrom(a.Addr().Unmap(), a.Port()))
+	}
+
+	if len(list) > 0 {
+		return list
+	}
+
+	addr := bound.Addr()
+	if addr.IsUnspecified() {
+		addr = n.outboundAddress(ctx, addr.Is4())
+	}
+	if !addr.IsValid() {
+		return nil
+	}
+	return []netip.AddrPort{netip.AddrPortFrom(addr.Unmap(), bound.Port())}
+}
+
+// outboundAddress returns the source address of this host's packets to the first configured peer. Without peers, it
+// returns the first global address of this host, or loopback.
+func (n *Node) outboundAddress(ctx context.Context, v4 bool) netip.Addr {
+	j := &joiner{Node: n, loggedUnresolved: map[string]bool{}}
+	for _, peer := range j.resolve(ctx) {
+		// Connecting a UDP socket chooses the source address and sends nothing.
+		conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(peer))
+		if err != nil {
+			continue
+		}
+
+		addr := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
+		conn.Close()
+		if addr != peer.Addr() && (addr.Is4() || !v4) {
+			return addr.WithZone("")
+		}
+	}
+
+	var loopback netip.Addr
+	for _, addr := range localAddrs() {
+		switch {
+		case v4 && !addr.Is4():
+		case addr.IsGlobalUnicast():
+			return addr
+		case addr.IsLoopback() && !loopback.IsValid():
+			loopback = addr
+		}
+	}
+	return loopback
+}
+
+func localAddrs() []netip.Addr {
+	list, _ := net.InterfaceAddrs() // an error counts as no addresses
+	var addrs []netip.Addr
+	for _, a := range list {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			addrs = append(addrs, p.Addr().Unmap())
+		}
+	}
+	return addrs
+}
+
+func isLocal(addr netip.Addr) bool { return addr.IsLoopback() || slices.Contains(localAddrs(), addr) }
+
+// memberlistLogger returns a logger for memberlist that writes to the node's log.
+func (n *Node) memberlistLogger() *log.Logger {
+	adapter := &logAdapter{logger: n.logger, now: n.now, refused: n.refused.add, warned: map[string]util.Throttle{}}
+	return log.New(adapter, "", 0)
+}
+
+// logAdapter converts memberlist's log lines, one per call, into structured messages.
+type logAdapter struct {
+	logger  *slog.Logger
+	now     func() time.Time
+	refused func(refusal)
+
+	mu     sync.Mutex
+	warned map[string]util.Throttle // for each beginning of a line
+}
+
+// logEvery is the minimum time between two warnings with the same prefix.
+const logEvery = time.Minute
+
+// Write logs a line of memberlist.
+//
+//	line                                          level    how often                     counts as refused
+//	a received message could not be read          warn     once a minute                 yes
+//	conflict of names: resolveConflict logs it    debug    always                        no
+//	a claim that this node is dead was refuted    debug    always                        no: normal after a restart
+//	other warnings and errors                     warn     once a minute for a prefix    no
+//	anything else                                 debug    always                        no
+func (t *logAdapter) Write(line []byte) (int, error) {
+	level, text := slog.LevelDebug, strings.TrimSpace(string(line))
+	for _, serious := range []string{"[WARN] ", "[ERR] ", "[ERROR] "} {
+		if rest, ok := strings.CutPrefix(text, serious); ok {
+			level, text = slog.LevelWarn, rest
+		}
+	}
+
+	text = strings.TrimPrefix(text, "[DEBUG] ")
+	text = strings.TrimPrefix(text, "[INFO] ")
+	text = strings.TrimPrefix(text, "memberlist: ")
+	prefix, _, _ := strings.Cut(text, ":")
+	prefix, _, _ = strings.Cut(prefix, "'") // followed by a name
+	if len(prefix) > 40 {
+		prefix = prefix[:40]
+	}
+
+	switch {
+	case level == slog.LevelWarn && isDecodingError(text):
+		t.refused(refusalOf(text))
+		prefix = "unreadable"
+		text = "received gossip that cannot be read, from a node with another key or another program: " + text
+	case strings.HasPrefix(text, "Conflicting address"), strings.HasPrefix(text, "Refuting a "):
+		level = slog.LevelDebug
+	}
+
+	if level == slog.LevelWarn && !t.allow(prefix) {
+		level = slog.LevelDebug
+	}
+	t.logger.Log(context.Background(), level, text)
+	return len(line), nil
+}
+
+// refusalOf returns why a message was refused. text is the log line that reports the unreadable message.
+func refusalOf(text string) refusal {
+	if isKeyMismatch(text) {
+		return refusedKey
+	}
+	return refusedMalformed
+}
+
+// isDecodingError reports whether a line is about a packet or stream that could not be read.
+func isDecodingError(text string) bool {
+	for _, start := range []string{
+		"Decrypt packet failed", "failed to receive", "Failed to decode", "msg type (", "Failed to receive",
+	} {
+		if strings.HasPrefix(text, start) {
+			return true
+		}
+	}
+	return false
+}
+
+// allow reports whether a line with this beginning may be logged as a warning again.
+func (t *logAdapter) allow(prefix string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	throttle := t.warned[prefix]
+	if !throttle.Allow(t.now(), logEvery) {
+		return false
+	}
+	if len(t.warned) >= 100 {
+		clear(t.warned)
+	}
+	t.warned[prefix] = throttle
+	return true
+}
+
+// peerDroppedKey reports whether a memberlist error means that the peer can no longer decrypt this node's messages,
+// because it has dropped the old key. This node can still read the peer's answer.
+func peerDroppedKey(text string) bool {
+	return strings.Contains(text, "remote error: no installed keys could decrypt the message")
+}
+
+// isKeyMismatch reports whether the text of an error means that the nodes have no common key. Memberlist exports no
+// types for its errors.
+func isKeyMismatch(text string) bool {
+	for _, s := range []string{
+		"no installed keys could decrypt the message",
+		"encryption is not configured",
+		"encryption is configured but remote state is not encrypted",
+		errOtherKey.Error(),
+	} {
+		if strings.Contains(text, s) {
+			return true
+		}
+	}
+
+	return false
 }

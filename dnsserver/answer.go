@@ -2,8 +2,10 @@ package dnsserver
 
 import (
 	"bytes"
+	"encoding/binary"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -427,4 +429,285 @@ func (a *responder) answerChaos() (rcode int) {
 	r.out = append(r.out, text...)
 	r.count(answerSection)
 	return rcodeNoError
+}
+
+// maxProofs is the number of NSEC or NSEC3 RRsets that a response may need. Each name of a chain needs one if it comes
+// from a wildcard. The denial of the last name needs up to three.
+const maxProofs = maxChain + 3
+
+// proofs collects the NSEC or NSEC3 RRsets of a response, for all names of a CNAME chain.
+type proofs struct {
+	sets    [maxProofs]*zones.RRset
+	signers [maxProofs]*zones.Signer // signer of each RRset; nil: the signatures are in the zone
+	size    int
+	types   *zones.RRset // for NoData: the RRset in sets that proves which types the last name has
+}
+
+// collectProofs adds the proofs for the current name if the query has the DO bit (RFC 4035 3.1.3).
+func (a *responder) collectProofs() {
+	if !a.query.edns.do {
+		return
+	}
+
+	proof, p := a.found.Zone.Proof(a.name(), &a.found), &a.proofs
+	for _, set := range proof.Sets() {
+		if p.size < len(p.sets) && !slices.Contains(p.sets[:p.size], set) {
+			p.sets[p.size], p.signers[p.size] = set, a.found.Zone.Signer()
+			p.size++
+		}
+	}
+	p.types = proof.Types()
+}
+
+func (a *responder) putProofs() {
+	p := &a.proofs
+	for i, set := range p.sets[:p.size] {
+		if set != p.types || p.signers[i] == nil || !a.putTypes(set, p.signers[i]) {
+			a.putAuthority(set, set.TTL, p.signers[i])
+		}
+	}
+}
+
+// putTypes writes the NSEC or NSEC3 of a name that has no records of the requested type, if its bitmap lists this type
+// or CNAME. Otherwise it writes nothing and returns false.
+//
+// Such a name has the records at other times, because of an ALIAS or a policy. putTypes removes both types from the
+// bitmap. It also limits the TTL, because resolvers may deny the type until the NSEC expires (RFC 8198).
+func (a *responder) putTypes(set *zones.RRset, signer *zones.Signer) bool {
+	var buf [2 * maxName]byte
+	types := set.Without(buf[:0], a.query.qtype, typeCNAME)
+	if a.found.Kind != zones.NoData || bytes.Equal(types, set.RData(0)) || a.reply.truncated() {
+		return false
+	}
+
+	rs := outRRset{set: set, ttl: set.TTL, signer: signer}
+	if a.view.Network != nil {
+		rs.ttl = min(rs.ttl, a.view.TTL.Min)
+	}
+	if a.closedTTL > 0 {
+		rs.ttl = min(rs.ttl, a.closedTTL)
+	}
+
+	r := &a.reply
+	before := r.mark(authoritySection)
+	at := r.putHead(authoritySection, &rs, set.Type)
+	r.out = append(r.out, types...)
+	put16(r.out, at-2, uint16(len(types)))
+
+	covered := set.Covered()
+	covered.Records, covered.Gap = r.out[at-2:], 0
+	if !r.sign(authoritySection, &rs, &covered) {
+		r.undo(authoritySection, before)
+		r.flags |= flagTC
+	}
+	return true
+}
+
+// writeSOA writes the SOA of a negative response. The TTL of the SOA limits how long resolvers cache the response
+// (RFC 2308 3).
+func (a *responder) writeSOA() {
+	ttl := a.found.Zone.NegativeTTL()
+	if a.closedTTL > 0 {
+		ttl = min(ttl, a.closedTTL)
+	}
+	a.putAuthority(a.found.Zone.SOA(), ttl, a.found.Zone.Signer())
+}
+
+// putAuthority writes an RRset to the authority section. If the RRset does not fit, putAuthority marks the response as
+// truncated (RFC 4035 3.1.1). Without a signer, it uses the signatures in the zone.
+func (a *responder) putAuthority(set *zones.RRset, ttl uint32, signer *zones.Signer) {
+	if a.reply.truncated() {
+		return
+	}
+	if !a.reply.put(authoritySection, &outRRset{set: set, ttl: ttl, signed: a.query.edns.do, signer: signer}) {
+		a.reply.flags |= flagTC
+	}
+}
+
+// writeReferral writes the name servers of a delegation, their addresses, and the DS records or the proof that there
+// are none (RFC 4035 3.1.4). If some addresses below the zone cut do not fit, it marks the response as truncated
+// (RFC 9471 3.1).
+func (a *responder) writeReferral() {
+	if !a.writePrepared() {
+		a.writeByRecord()
+	}
+}
+
+func (a *responder) writeByRecord() {
+	cut := a.found.Set
+	a.putAuthority(cut, cut.TTL, nil) // without signatures: only the child zone signs its NS records
+	a.putDelegationProofs()
+
+	for _, glue := range cut.Glue() {
+		if !a.reply.truncated() && !a.reply.put(additionalSection, &outRRset{set: glue, ttl: glue.TTL}) {
+			a.reply.flags |= flagTC
+		}
+	}
+	for _, set := range cut.Additional() {
+		a.putAdditional(set, 0)
+	}
+}
+
+func (a *responder) putDelegationProofs() {
+	if ds := a.found.Set.DS(); ds != nil && a.query.edns.do && a.found.Zone.Signed() {
+		a.putAuthority(ds, ds.TTL, a.found.Zone.Signer())
+	}
+	a.putProofs()
+}
+
+// writePrepared writes a referral from records that were encoded when the zone was loaded. It returns false if there
+// are no such records, if they do not fit, or if they need signatures. It also returns false if writeByRecord would
+// compress names differently. That happens after a CNAME, or if the queried name and a name server share labels below
+// the zone cut.
+func (a *responder) writePrepared() bool {
+	cut := a.found.Set
+	if a.found.Below || a.hops > 0 || a.query.edns.do && a.found.Zone.Signer() != nil && len(cut.Additional()) > 0 {
+		return false
+	}
+
+	servers, addresses, ok := cut.Referral()
+	if !ok || len(a.reply.out)+len(servers.Octets)+len(addresses.Octets) > a.reply.limit {
+		return false
+	}
+
+	start, names := len(a.reply.out), a.reply.names.n
+	// The name of the zone cut is a suffix of the question, which is not compressed.
+	owner := headerSize + len(a.query.name) - len(cut.Owner)
+	a.reply.putPrepared(authoritySection, servers, owner, start)
+	a.putDelegationProofs()
+	a.reply.putPrepared(additionalSection, addresses, owner, start)
+	if len(a.reply.out) <= a.reply.limit && !a.reply.truncated() {
+		return true
+	}
+
+	a.reply.out, a.reply.names.n = a.reply.out[:start], names
+	a.reply.flags &^= flagTC
+	put16(a.reply.out, int(authoritySection), 0)
+	put16(a.reply.out, int(additionalSection), 0)
+	return false
+}
+
+// beginReply starts the response. It leaves reserved octets free for a TSIG record after the OPT record.
+func (a *responder) beginReply(rcode int, transport Transport, out []byte, reserved int) {
+	q := &a.query
+	a.limit = maxMessage
+	if transport == UDP {
+		a.limit = q.edns.limit(a.view.UDPSize)
+	}
+	a.limit -= reserved
+
+	if a.limited {
+		q.edns.keepCookie()
+	}
+	q.edns.drop(rcode, transport)
+	if headerSize+len(q.question)+q.edns.optSize(a.view.NSID) > a.limit {
+		q.edns.nsid = false // the longest name and the longest NSID do not both fit in 512 octets
+	}
+
+	a.reply.out = out
+	a.reply.begin(q, a.limit-q.edns.optSize(a.view.NSID))
+}
+
+// finishReply completes the response and returns it.
+func (a *responder) finishReply(rcode int) []byte {
+	if a.limited {
+		a.omitRecords()
+	}
+
+	var expire uint32
+	expire, a.query.edns.expire = a.expire()
+	return a.reply.finish(&a.query, rcode, &responseOPT{
+		udpSize:   a.view.UDPSize,
+		nsid:      a.view.NSID,
+		keepAlive: a.view.KeepAlive,
+		zone:      a.zone,
+		expire:    expire,
+		scope:     a.scope,
+		why:       a.extendedError(rcode),
+		cookie:    a.cookie,
+		limit:     a.limit,
+	})
+}
+
+// omitRecords truncates the response to its header and question, so that it is not larger than the query. It keeps the
+// rcode.
+func (a *responder) omitRecords() {
+	if question := headerSize + len(a.query.question); len(a.reply.out) > question {
+		a.reply.out = a.reply.out[:question]
+		clear(a.reply.out[answerSection:headerSize])
+		a.reply.flags |= flagTC
+	}
+	a.limit = 0 // omits an extended error
+}
+
+// expire returns the value of the EXPIRE option (RFC 7314 3). ok is false if the response has no such option.
+//
+//	query or zone                                            value
+//	not requested, or not for SOA, AXFR or IXFR at the apex  none
+//	the zone was transferred from another server             time until it expires here
+//	any other zone                                           the expire field of its SOA
+func (a *responder) expire() (seconds uint32, ok bool) {
+	q := &a.query
+	if !q.edns.expire || a.zone == nil || len(q.name) != len(a.zone.Origin()) ||
+		q.qtype != typeSOA && q.qtype != typeAXFR && q.qtype != typeIXFR {
+		return 0, false
+	}
+
+	if a.view.Expires != nil {
+		if at := a.view.Expires(a.zone.Origin()); !at.IsZero() {
+			return uint32(max(0, time.Until(at)/time.Second)), true
+		}
+	}
+
+	soa := a.zone.SOA().RData(0)
+	return binary.BigEndian.Uint32(soa[len(soa)-8:]), true
+}
+
+// extendedError returns the extended error of the response.
+//
+//	response                             code
+//	without OPT                          none
+//	error or update with a reason        code of the reason
+//	SERVFAIL                             14 Not Ready: no view is published
+//	REFUSED, class IN                    20 Not Authoritative
+//	no colo is healthy                   0 Other: see rowTexts
+//	health known only from old checks    0 Other
+//	any other                            none
+func (a *responder) extendedError(rcode int) extendedError {
+	q := &a.query
+	switch {
+	case !q.edns.present:
+		return extendedError{}
+	case a.reason.text != "" && (rcode != rcodeNoError || q.opcode() == opcodeUpdate):
+		return a.reason
+	case rcode == rcodeServFail:
+		return extendedError{extendedNotReady, "the server is starting"}
+	case rcode == rcodeRefused && q.qclass == classIN:
+		return extendedError{extendedNotAuthoritative, "no zone of this server contains the name"}
+	case a.rowByAddress && addressRowTexts[a.row] != "":
+		return extendedError{extendedOther, addressRowTexts[a.row]}
+	case rowTexts[a.row] != "":
+		return extendedError{extendedOther, rowTexts[a.row]}
+	case a.stale:
+		return extendedError{extendedOther, "based on the last known health: there are no recent checks"}
+	default:
+		return extendedError{}
+	}
+}
+
+// rowTexts has the texts of the extended errors for answers without a healthy colo. The index is the steering.Row that
+// chose the answer.
+var rowTexts = [1 + steering.Rows]string{
+	steering.RowFailOpen: "last resort: no colo that has this name is healthy",
+	steering.RowNearest:  "last resort: no colo that has this name is healthy",
+	steering.RowFallback: "fallback of the policy: no colo that has this name is healthy",
+	steering.RowClosed:   "no address because of the policy: no colo that has this name is healthy",
+}
+
+// addressRowTexts replace rowTexts for names that are steered by address.
+var addressRowTexts = [1 + steering.Rows]string{
+	steering.RowFailOpen: "last resort: no address of this name is healthy",
+	steering.RowNearest:  "last resort: no address of this name is healthy",
+	steering.RowFallback: "fallback of the policy: no address of this name is healthy",
+	steering.RowClosed:   "no address because of the policy: none that you may get is healthy",
 }

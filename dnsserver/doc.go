@@ -7,7 +7,7 @@
 //  2. view: everything that an answer depends on, such as zones, verdicts and access rules. Start at view.go.
 //  3. answer: builds the response to one question. Start at responder.respond in answer.go.
 //  4. server: receives each message, counts it, and handles transfers, updates and NOTIFY. Start at server.go.
-//  5. transports, listen, udp, tcp, tls, proxy: carry messages between sockets and the server. Start at transports.go.
+//  5. transports, udp, tcp, tls, proxy: carry messages between sockets and the server. Start at transports.go.
 //  6. names: reports the health of steered names, and which names use an address. Start at names.go.
 //  7. explain: answers one question and says why. Start at explain.go.
 //  8. forecast: compares the answers of two views for all clients. Start at forecast.go.
@@ -16,12 +16,11 @@
 //
 //	udp.go, udp_batch_*          receive it from a socket
 //	tcp_conn.go, tls.go          or from a connection, which may be encrypted
-//	server_batch.go              does some steps once for all queries that arrive together
 //	server.go, wire_query.go     parse it, and check its cookie and the rate limit
 //	answer.go                    finds the zone and looks up the name, with package zones
 //	answer_steer.go              finds the client's region and chooses a colo or host, with package steering
 //	answer_alias.go              finds the addresses of an ALIAS
-//	answer_authority.go          adds the SOA, the proofs of a denial, or a referral
+//	answer.go                    adds the SOA, the proofs of a denial, or a referral
 //	wire_reply.go, wire_edns.go  encode the response
 //
 // Server.Answer depends only on its arguments and on the published view. It takes no lock and does not allocate. Signed

@@ -1,14 +1,17 @@
 package dnsserver
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"leeward/internal/util"
 	"leeward/steering"
+	"leeward/steering/evidence"
 )
 
 // explainSteered explains a steered answer.
@@ -333,4 +336,251 @@ func (tr *trace) reason(v *steering.Verdict) string {
 		return v.PublicReason()
 	}
 	return v.Reason
+}
+
+// explainAddresses explains the answer for an RRset that is steered by address.
+func (e *Explanation) explainAddresses(view *View, tr *trace) {
+	reach, v := tr.set.Reach(), view.Verdicts
+	if _, _, sender := reach.Needs(); sender {
+		e.Steps = append(e.Steps,
+			fmt.Sprintf("only= looks at the sender of the query, here %s, and never at a client subnet; "+
+				"to assume another sender, give its address as the client", tr.client.Sender))
+	}
+
+	outcomes, passed := reach.Outcomes(tr.client, v, view.Preempt), true
+	var given []string
+	for _, colo := range reach.Order(reach.Prepare(tr.client, v)) {
+		for _, run := range util.Filter(reach.Runs(), func(run steering.Run) bool { return run.Colo == colo }) {
+			verdict, restriction := v.On(reach, run), reach.Restriction(run, tr.client, v)
+			if tr.hasLeft(view)(run) {
+				restriction = cmp.Or(restriction, tr.cutOff())
+			}
+			a := ExplainedAddress{
+				Address: reach.Label(run),
+				Source:  reach.Services()[run.From].Source(),
+				Verdict: verdict.State,
+				Reason:  cmp.Or(restriction, tr.reason(verdict)),
+			}
+
+			for _, o := range outcomes {
+				if o.Row < steering.RowFallback && o.Gives(&run, v) {
+					a.Share += o.Share
+				}
+			}
+
+			switch {
+			case a.Share > 0 && tr.choice.Gives(&run, v):
+				given, passed = append(given, a.Address), false
+			case a.Share > 0:
+			case restriction != "":
+				e.Steps = append(e.Steps, fmt.Sprintf("%s is passed over: %s", a.Address, restriction))
+			case verdict.State > steering.Up:
+				e.Steps = append(e.Steps, fmt.Sprintf("%s is %s: %s", a.Address, verdict.State, tr.reason(verdict)))
+			case passed && reach.Back(colo, v) < steering.Slices:
+				e.Steps = append(e.Steps,
+					fmt.Sprintf("%s is passed over: its clients return gradually, and %d %% are back",
+						a.Address, reach.Back(colo, v)))
+			}
+
+			e.Addresses = append(e.Addresses, a)
+		}
+	}
+
+	for _, source := range reach.Policy().UnlistedSources() {
+		e.Steps = append(e.Steps, fmt.Sprintf("source %s gets no clients: the policy does not list it", source))
+	}
+
+	e.Reason = addressReason(tr, strings.Join(given, ", "),
+		slices.ContainsFunc(e.Addresses, func(a ExplainedAddress) bool { return a.Verdict <= steering.AtRisk }))
+	if len(outcomes) > 1 {
+		e.Reason += fmt.Sprintf("; drawn by weight among %d %s, for each query",
+			len(outcomes), plural(unit(reach.HasHosts(), true)))
+	}
+}
+
+// addressReason explains why the answer has the addresses in given. anyUp is true if the verdict on any address is up
+// or at risk.
+func addressReason(tr *trace, given string, anyUp bool) string {
+	p, what := tr.set.Reach().Policy(), unit(tr.set.Reach().HasHosts(), true)
+	none := "no " + what + " is in service"
+	if anyUp {
+		none = "the policy leaves no " + what + " in service for this client"
+	}
+
+	why := addressOrderTexts[p.Kind]
+	switch _, pin := p.Pin(tr.client.Origin); {
+	case tr.choice.Row == steering.RowFallback:
+		return none + ": the fallback of the policy answers"
+	case tr.choice.Row == steering.RowClosed:
+		return none + ", so the answer is empty"
+	case tr.choice.Row == steering.RowDrained:
+		why = "drained but up, and nothing else is in service"
+	case tr.choice.Row > steering.RowDrained:
+		why = "the last resort, because " + none
+	case tr.choice.Home:
+		why = "in this node's colo, and the node is blind and alone"
+	case tr.choice.Lossy():
+		why = "it works only in part, but nothing is better"
+	case tr.choice.Spare:
+		why = "in service"
+	case len(tr.choice.Picks()) > 0:
+		why = fmt.Sprintf("%d of the addresses in service, by count=", len(tr.choice.Picks()))
+	case pin != "":
+		why = "the first choice in service, beginning with the pin " + pin
+	case p.HasHosts():
+		why = cmp.Or(hostOrderTexts[p.Kind], why)
+	}
+
+	return fmt.Sprintf("the answer is %s: %s", given, why)
+}
+
+var addressOrderTexts = map[steering.PolicyKind]string{
+	steering.PolicyNearest:  "in service, and no other is known to be nearer",
+	steering.PolicyFailover: "the first of order= that is in service",
+	steering.PolicyWeighted: "in service, and chosen by weight=",
+	steering.PolicySpread:   "in service, and chosen by the client's prefix",
+	steering.PolicyAll:      "all addresses in service",
+}
+
+// hostOrderTexts says, for each kind of policy, why a host was chosen. Kinds without an entry use the text for
+// addresses.
+var hostOrderTexts = map[steering.PolicyKind]string{
+	steering.PolicyNearest:  "in service, and no other is known to be nearer",
+	steering.PolicyFailover: "the first choice in service, in the order of the policy",
+	steering.PolicyAll:      "one of the hosts in service",
+}
+
+// cutOff explains why a client does not get the addresses of a healthy uplink. For customers, it omits the cause.
+func (tr *trace) cutOff() string {
+	if tr.sees != nil {
+		return "this client is kept away from it"
+	}
+	return "the client's network cannot reach it"
+}
+
+// hasLeft returns a function that reports whether the client's network avoids the uplink of a steering.Run.
+func (tr *trace) hasLeft(view *View) func(steering.Run) bool {
+	client := tr.set.Reach().Prepare(tr.client, view.Verdicts)
+	return func(run steering.Run) bool { return client.HasLeft(run.Uplink) }
+}
+
+// detourSteps explains the beacon's evidence about the client's network, if it affects the RRset. Customers do not see
+// this evidence.
+func detourSteps(view *View, tr *trace, addr netip.Addr) (steps []string) {
+	if view.Evidence == nil || tr.sees != nil || !tr.set.Reach().InColos() {
+		return nil
+	}
+
+	subnet := evidence.SubnetOf(addr)
+	network, isResolver := view.Evidence.Resolvers[subnet]
+	if !isResolver {
+		network = view.Map.ClientNetwork(addr)
+	}
+
+	for _, c := range view.Evidence.CutsOf(network) {
+		runs := tr.set.Reach().Runs()
+		if at := slices.IndexFunc(runs, func(run steering.Run) bool { return run.Uplink == c.Uplink }); at >= 0 {
+			steps = append(steps, fmt.Sprintf("clients in %s cannot reach %s since %s: %s; %s", network,
+				view.Network.UplinkName(c.Uplink), util.Clock(c.Since, time.Now()), c.Reason(),
+				cutEffect(view, tr, &c, runs[at])))
+		}
+	}
+
+	trip := func(l evidence.Latency) string {
+		return fmt.Sprintf("%s %d ms", view.Network.Colos()[l.Colo].Name, l.RTT.Milliseconds())
+	}
+	for _, o := range view.Evidence.Overtakes {
+		if o.Network == network && o.Nearest == tr.client.Region.Plain().Order()[0] {
+			steps = append(steps, fmt.Sprintf("clients in %s measure %s since %s; %s", network,
+				strings.Join(util.Map(o.Order, trip), ", "), util.Clock(o.Since, time.Now()),
+				overtakeEffect(view, tr, &o)))
+		}
+	}
+
+	if isResolver && len(steps) > 0 {
+		steps = slices.Insert(steps, 0, fmt.Sprintf("the resolvers in %s mainly serve clients in %s", subnet, network))
+	}
+	return steps
+}
+
+// These texts explain why clients are not moved, although the beacon has measured a problem.
+const (
+	onlyReported = "they are not moved, because beacon.mode is report"
+	overLimit    = "they are not moved, because of beacon.max_share"
+)
+
+// cutEffect explains how a cut (a client network that cannot reach an uplink) affects the answer. run must be in that
+// uplink.
+func cutEffect(view *View, tr *trace, c *evidence.Cut, run steering.Run) string {
+	switch {
+	case !view.MovesClients:
+		return onlyReported
+	case c.OverLimit:
+		return overLimit
+	case c.Ramp.Active() && tr.hasLeft(view)(run):
+		return fmt.Sprintf("they return until %s, but not yet this client", util.Clock(c.Ramp.End, time.Now()))
+	case c.Ramp.Active():
+		return fmt.Sprintf("they return until %s, and this client is back", util.Clock(c.Ramp.End, time.Now()))
+	case tr.hasLeft(view)(run):
+		return "they are moved"
+	}
+	return "this answer ignores that: it has no other address in service, a pin or return=manual, or the node is alone"
+}
+
+// overtakeEffect explains how an overtake (a farther colo that clients measure as faster) affects the order of colos.
+func overtakeEffect(view *View, tr *trace, o *evidence.Overtake) string {
+	switch region := tr.client.Region; {
+	case !view.MovesClients:
+		return onlyReported
+	case o.OverLimit:
+		return overLimit
+	case slices.Equal(region.Order(), region.Plain().Order()):
+		return "the order stays, because the nets file comes first"
+	case tr.set.Reach().Prepare(tr.client, view.Verdicts).Region != region:
+		return "the order stays while a colo is full"
+	}
+	return "this order replaces that by distance"
+}
+
+// coloWithoutSpare returns the colo that was chosen before spare= was applied. spare=family may have replaced it in the
+// answer.
+func (tr *trace) coloWithoutSpare(view *View) steering.ColoIndex {
+	if !tr.choice.Spare {
+		return tr.choice.Colo
+	}
+	return tr.set.Reach().WithoutSpare().Choose(tr.client, view.Verdicts, view.Preempt).Colo
+}
+
+// spareReason explains how spare= has changed the choice. The caller appends the text to the reason for the choice.
+func spareReason(view *View, tr *trace) string {
+	reach := tr.set.Reach()
+	if reach.Policy() == nil || reach.Policy().Spare == steering.SpareNone {
+		return ""
+	}
+
+	own, near := uplinksGiven(view, reach, &tr.choice), reach.Policy().Spare == steering.SpareNear
+	switch has, _ := reach.HasSpare(); {
+	case !has:
+		return "; spare= has no effect on these records: see leeward check and leeward status"
+	case tr.choice.Spare && near:
+		return fmt.Sprintf("; spare=near gives two addresses without a common upstream, on %s", own)
+	case tr.choice.Spare:
+		return fmt.Sprintf("; spare=family gives those on %s, and the other family through another upstream", own)
+	case tr.choice.Row != steering.RowHealthy || tr.choice.Home:
+		return ""
+	case near:
+		return "; spare=near adds nothing: the answer has several upstreams, or no other is usable and near enough"
+	}
+	return "; spare=family changes nothing: no other upstream is usable for this client"
+}
+
+// uplinksGiven lists the uplinks that have an address in an answer.
+func uplinksGiven(view *View, reach *steering.Reach, c *steering.Choice) string {
+	var names []string
+	for run := range reach.Given(c, view.Verdicts) {
+		if run.Uplink != steering.NoUplink {
+			names = util.AppendNew(names, view.Network.UplinkName(run.Uplink))
+		}
+	}
+	return strings.Join(names, " and ")
 }

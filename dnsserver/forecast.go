@@ -5,13 +5,164 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
+	"sync"
 
 	"github.com/miekg/dns"
 
 	"leeward/internal/util"
 	"leeward/steering"
+	"leeward/steering/geo"
 	"leeward/zones"
 )
+
+// Forecast describes how steered answers would change if uplinks were down or drained. It changes nothing.
+type Forecast struct {
+	Down    []string         `json:"down"`             // uplinks, addresses and hosts assumed to be down
+	Drained []string         `json:"drained"`          // uplinks, addresses and hosts assumed to be drained
+	Already []string         `json:"already_drained"`  // uplinks, addresses and hosts that are drained already
+	Failing []string         `json:"failing"`          // upstreams that would be failing
+	Lost    ForecastLost     `json:"lost"`             // names that would have no healthy colo
+	Demand  []ForecastDemand `json:"demand"`           // traffic of all colos; empty: no colo has a capacity or load
+	Names   int              `json:"names"`            // number of steered RRsets
+	Changes []ForecastChange `json:"changes"`          // sorted by the number of RRsets, the largest first
+	Single  []ForecastSingle `json:"single"`           // RRsets that would newly depend on a single upstream
+	Client  *ForecastClient  `json:"client,omitempty"` // null: no client was given
+
+	// at most 8 names that would keep an address or host, because they do not steer it
+	Unaffected []string `json:"unaffected,omitempty"`
+}
+
+// ForecastLost describes the steered names that would have no healthy colo.
+type ForecastLost struct {
+	Now   int          `json:"now"`   // number of names that have none now, and would not get worse
+	Then  int          `json:"then"`  // number of all names that would have none
+	Names []NameHealth `json:"names"` // some of the names that would get worse, with their new health
+}
+
+// ForecastChange describes RRsets whose clients would move in the same way.
+type ForecastChange struct {
+	Names    int            `json:"names"`    // number of RRsets
+	Examples []string       `json:"examples"` // at most 8, such as "www.example.com. A"
+	Moves    []ForecastMove `json:"moves"`    // the largest first
+}
+
+// ForecastMove describes clients that would be sent elsewhere.
+type ForecastMove struct {
+	From string `json:"from"` // where the clients are sent now, in the same format as to
+
+	// a colo, several colos joined by +, "fallback" or "nothing"; followed by " (failing open)" if these colos are not
+	// healthy
+	To string `json:"to"`
+
+	Drained     bool    `json:"to_drained"`   // drained colos would answer, because nothing is healthy
+	DemandShare float64 `json:"demand_share"` // share of recent steered answers, 0 to 1; 0: not known
+	ClientShare float64 `json:"client_share"` // share of all IPv4 addresses, not of your users, 0 to 1
+
+	// order of colos for these clients, for at most 4 regions, the largest first; empty: clients of all regions
+	Regions []string `json:"regions"`
+
+	InAll int `json:"regions_in_all"` // number of regions
+}
+
+// maxRegions limits the regions listed for a move.
+const maxRegions = 4
+
+// ForecastDemand is the traffic of a colo, in steered answers per second.
+type ForecastDemand struct {
+	Colo     string  `json:"colo"`
+	Capacity float64 `json:"capacity"` // as configured; 0: none
+	Now      float64 `json:"now"`      // at present
+	Then     float64 `json:"then"`     // after the change
+}
+
+// ForecastSingle describes the RRsets that would depend on a single upstream.
+type ForecastSingle struct {
+	Upstream string   `json:"upstream"`
+	Names    int      `json:"names"`    // number of RRsets
+	Examples []string `json:"examples"` // at most 8
+}
+
+// ForecastClient describes how the answers of one client would change.
+type ForecastClient struct {
+	Address string           `json:"address"`
+	Answers []ForecastAnswer `json:"answers"` // at most 1000
+	Same    int              `json:"same"`    // number of RRsets with the same answer
+}
+
+// ForecastAnswer lists the addresses or hosts that the client gets for an RRset.
+type ForecastAnswer struct {
+	Name   string   `json:"name"`   // owner of the RRset
+	Type   string   `json:"type"`   // A, AAAA, CNAME or ALIAS
+	Before []string `json:"before"` // now
+	After  []string `json:"after"`  // after the change
+}
+
+// Flows describes where clients are sent.
+type Flows struct {
+	// steered RRset, such as "www.example.com. A"; "": an assumed RRset with addresses in every uplink
+	Name string `json:"name"`
+
+	Compared bool       `json:"compared"` // whether before is known
+	Colos    []FlowColo `json:"colos"`    // in the order of the configuration
+
+	// the largest first, at most 200; small flows to the same colos are merged
+	Flows []Flow `json:"flows"`
+
+	// share of all IPv4 addresses that are sent elsewhere than before
+	Moved float64 `json:"moved_client_share"`
+
+	LeftOut   float64 `json:"left_out_client_share"` // share of all IPv4 addresses in flows not listed
+	LeftOutOf int     `json:"left_out"`              // number of flows not listed
+
+	// share of recent steered answers that changed; 0: none, or not known
+	MovedDemand float64 `json:"moved_demand_share"`
+}
+
+// FlowColo is a colo's share of the clients. A client that gets several colos is divided equally among them.
+type FlowColo struct {
+	Name   string  `json:"name"`
+	Now    float64 `json:"now_client_share"`    // share of all IPv4 addresses, 0 to 1
+	Before float64 `json:"before_client_share"` // share of all IPv4 addresses, 0 to 1
+
+	NowDemand    float64 `json:"now_demand_share"`    // share of recent steered answers, 0 to 1; 0: none, or not known
+	BeforeDemand float64 `json:"before_demand_share"` // share of recent steered answers, 0 to 1; 0: none, or not known
+}
+
+// Flow describes the clients of one region that are sent to the same colos.
+type Flow struct {
+	// order of colos for these clients, or the number of merged regions
+	Region string `json:"region"`
+
+	Location    *ExplainedLocation `json:"location"`     // middle of the region; null: not known
+	Now         FlowEnd            `json:"now"`          // where they are sent
+	Before      *FlowEnd           `json:"before"`       // where they were sent; null: not known
+	ClientShare float64            `json:"client_share"` // share of all IPv4 addresses, not of your users, 0 to 1
+	DemandShare float64            `json:"demand_share"` // share of recent steered answers, 0 to 1; 0: not known
+}
+
+// FlowEnd is the destination of a flow.
+type FlowEnd struct {
+	Colos []string `json:"colos"` // empty: the answer has no colo
+	Words string   `json:"words"` // the destination as text, in the format of ForecastMove.to
+
+	drained bool // drained colos answer
+}
+
+// Moved is the effect of a change of verdicts on steered answers. It covers only RRsets with an address in an uplink
+// that became usable or unusable.
+type Moved struct {
+	Names    []string // examples, such as "www.example.com. A", sorted by the share of moved clients
+	Worst    float64  // share of all IPv4 addresses that were moved for the first example, 0 to 1
+	Total    int      // number of RRsets
+	Share    float64  // share of all IPv4 addresses that were moved, on average over the RRsets, 0 to 1
+	TTL      uint32   // longest time in seconds for which old answers may be cached
+	Complete bool     // all RRsets were compared
+
+	Counted     bool    // the demand is known, and Names is sorted by it
+	Demand      float64 // like Share, but as a share of the recent steered answers
+	WorstDemand float64 // like Worst, but as a share of the recent steered answers
+}
 
 // Supposition is the change that a forecast assumes.
 type Supposition struct {
@@ -284,4 +435,179 @@ type movedName struct {
 func (s *Server) newComparison(now, then *View) *comparison {
 	return &comparison{now: now, then: then, groups: &s.clientGroups, pinnedGroups: map[groupsKey][]clientGroup{},
 		regionShares: map[*steering.Region]float64{}, sets: map[*steering.Reach][]*zones.RRset{}}
+}
+
+// clientGroup is a set of clients that get the same answers if they are in the same slice (see steering.Slices).
+type clientGroup struct {
+	client steering.Client
+	share  float64
+}
+
+// clientGroups caches the groups of a client map. With a large database, calculating the groups takes some tenths of a
+// second.
+type clientGroups struct {
+	mu    sync.Mutex
+	of    *geo.Map
+	lists map[steering.Traits][]clientGroup
+}
+
+// list divides all clients into groups, and always returns these in the same order. The clients in a group have the
+// same region, and the same values for the traits in key.
+func (c *clientGroups) list(m *geo.Map, key steering.Traits) []clientGroup {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.of != m {
+		c.of, c.lists = m, map[steering.Traits][]clientGroup{}
+	}
+
+	if c.lists[key] == nil {
+		var list []clientGroup
+		for class, share := range m.SharesBy(key) {
+			list = append(list,
+				clientGroup{steering.Client{Region: class.Region, Origin: class.Origin, At: class.At}, share})
+		}
+
+		seen := map[*steering.Region]bool{}
+		for _, s := range list {
+			seen[s.client.Region] = true
+		}
+		for _, r := range m.Regions() {
+			if !seen[r] { // the region has only IPv6 clients, and their share is unknown
+				list = append(list, clientGroup{client: steering.Client{Region: r}})
+			}
+		}
+
+		slices.SortFunc(list, func(a, b clientGroup) int {
+			x, y := a.client, b.client
+			return cmp.Or(
+				cmp.Compare(b.share, a.share),
+				slices.Compare(x.Region.Order(), y.Region.Order()),
+				strings.Compare(x.Origin.Country.String(), y.Origin.Country.String()),
+				cmp.Compare(x.Origin.ASN, y.Origin.ASN),
+			)
+		})
+		c.lists[key] = list
+	}
+	return c.lists[key]
+}
+
+// clientGroups returns the groups of all clients.
+func (w *comparison) clientGroups(by steering.Traits) []clientGroup {
+	return w.groups.list(w.now.Map, by)
+}
+
+// demandShare returns the share of recent queries that come from a group of clients. It assumes that all clients of a
+// region send equally many queries, whether or not they have a detour.
+func (w *comparison) demandShare(s clientGroup) float64 {
+	if len(w.regionShares) == 0 {
+		for _, group := range w.clientGroups(0) {
+			w.regionShares[group.client.Region.Plain()] += group.share
+		}
+	}
+
+	rate, all := w.now.Verdicts.Demand(s.client.Region)
+	switch regionShare := w.regionShares[s.client.Region.Plain()]; {
+	case all == 0, regionShare == 0 && s.client.Region != s.client.Region.Plain():
+		return 0
+	case regionShare == 0:
+		return rate / all
+	default:
+		return rate / all * s.share / regionShare
+	}
+}
+
+// totalDemand returns the sum of all demand shares. This is 1, or 0 if the recent demand is unknown.
+func (w *comparison) totalDemand() float64 {
+	if _, all := w.now.Verdicts.Demand(w.now.Map.Regions()[0]); all > 0 {
+		return 1
+	}
+	return 0
+}
+
+// groupsKey identifies the groups of clients that a policy distinguishes.
+type groupsKey struct {
+	policy *steering.Policy
+	by     steering.Traits
+}
+
+// groupsFor divides the clients into groups that can get different answers for an RRset. Groups differ in their region,
+// in their location, or in the pin of the policy that matches them.
+func (w *comparison) groupsFor(reach *steering.Reach) []clientGroup {
+	by, p := reach.ClientTraits(), reach.Policy()
+	if by&^steering.TraitLocation == 0 {
+		return w.clientGroups(by)
+	}
+	if list := w.pinnedGroups[groupsKey{p, by}]; list != nil {
+		return list
+	}
+
+	type pinned struct {
+		region *steering.Region
+		pin    int
+		at     steering.Point
+	}
+
+	at := map[pinned]int{}
+	var list []clientGroup
+	for _, s := range w.clientGroups(by) {
+		pin, _ := p.Pin(s.client.Origin)
+		key := pinned{s.client.Region, pin, s.client.At}
+		i, known := at[key]
+		if !known {
+			i = len(list)
+			at[key] = i
+			list = append(list, clientGroup{client: s.client})
+		}
+		list[i].share += s.share
+	}
+
+	w.pinnedGroups[groupsKey{p, by}] = list
+	return list
+}
+
+// client compares the answers of one client.
+func (w *comparison) client(subnet netip.Prefix) *ForecastClient {
+	f := &ForecastClient{Address: subnet.String(), Answers: []ForecastAnswer{}}
+	region, depth := w.now.Map.Lookup(subnet.Addr())
+	client := steering.Client{Region: region, Sender: subnet.Addr()}
+	client.Key, _ = steering.KeyOf(subnet.Addr(), depth)
+	w.now.lookUp(subnet.Addr(), ^steering.Traits(0), nil, &client)
+
+	for _, sets := range w.sets {
+		for _, set := range sets {
+			before, after := answerOf(w.now, set, client), answerOf(w.then, set, client)
+			if slices.Equal(before, after) {
+				f.Same++
+			} else {
+				f.Answers = append(f.Answers,
+					ForecastAnswer{set.Owner.String(), zones.TypeName(set.Type), before, after})
+			}
+		}
+	}
+
+	slices.SortFunc(f.Answers, func(a, b ForecastAnswer) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Type, b.Type))
+	})
+	f.Answers = f.Answers[:min(len(f.Answers), maxClientsAnswers)]
+	return f
+}
+
+// answerOf returns the addresses, or the fallback name, that a client can get for an RRset.
+func answerOf(v *View, set *zones.RRset, client steering.Client) []string {
+	reach := set.Reach()
+	list := []string{}
+	for _, c := range reach.Outcomes(client, v.Verdicts, v.Preempt) {
+		if c.Row == steering.RowFallback && reach.Policy().FallbackName != nil {
+			return append(list, zones.Name(reach.Policy().FallbackName).String())
+		}
+		if c.Row == steering.RowFallback && reach.HasHosts() {
+			return util.Map(reach.Policy().Fallback, netip.Addr.String)
+		}
+
+		for run := range reach.Given(&c.Choice, v.Verdicts) {
+			list = append(list, addressesIn(set, run)...)
+		}
+	}
+	return list
 }

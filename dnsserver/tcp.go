@@ -2,6 +2,7 @@ package dnsserver
 
 import (
 	"cmp"
+	"container/list"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,9 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // maxIdleWorkers limits how many goroutines of a listener wait for another connection. Reusing a goroutine is cheaper
@@ -202,4 +205,329 @@ func (t *Transports) Crowd() (network netip.Prefix, conns int) {
 	t.conns.mu.Lock()
 	defer t.conns.mu.Unlock()
 	return t.conns.networks.larger(t.Connections / 2)
+}
+
+// tcpConns are the open TCP connections.
+type tcpConns struct {
+	mu       sync.Mutex
+	stopped  bool
+	byIdle   list.List // elements are *tcpEntry, idle longest first
+	networks tcpNetworks
+	handing  atomic.Bool // connections are being handed over: see beginHandOver
+}
+
+// tcpEntry is the entry of a connection in tcpConns. The mutex of tcpConns protects its fields.
+type tcpEntry struct {
+	conn      net.Conn      // nil: removed
+	element   *list.Element // in byIdle
+	client    netip.Addr    // zero: the connection belongs to no network
+	in        [2]tcpMember  // the networks, smallest first
+	transfers int           // number of running transfers
+
+	readsQueries atomic.Bool // the client is known, and the connection has begun to read queries
+}
+
+// add adds a connection and returns its entry. It returns nil after stop. At the limit, the new connection replaces
+// another one.
+func (c *tcpConns) add(conn net.Conn, client netip.Addr, limit int) (entry *tcpEntry, replaced bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.stopped {
+		return nil, false
+	}
+	if c.byIdle.Len() >= limit {
+		replaced = c.closeLongestIdle()
+	}
+
+	entry = &tcpEntry{conn: conn, client: client}
+	entry.element = c.byIdle.PushBack(entry)
+	c.networks.add(entry)
+	return entry, replaced
+}
+
+// turns returns the locks that entry shares with the other connections from the same client network.
+func (c *tcpConns) turns(entry *tcpEntry) *tcpTurns {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if network := entry.in[0].network; network != nil {
+		return &network.turns
+	}
+	return new(tcpTurns)
+}
+
+// setClient sets the client of a connection to the address from its PROXY header.
+func (c *tcpConns) setClient(entry *tcpEntry, client netip.Addr) {
+	c.change(entry, func() { entry.client = client })
+}
+
+// addTransfers changes the number of running transfers. A connection with transfers belongs to no network. Otherwise a
+// secondary with several transfers could lose its connections to make room for other clients.
+func (c *tcpConns) addTransfers(entry *tcpEntry, n int) {
+	c.change(entry, func() { entry.transfers += n })
+}
+
+// change calls f, which may modify entry. It then updates the client networks to which entry belongs.
+func (c *tcpConns) change(entry *tcpEntry, f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.networks.remove(entry)
+	if f(); entry.conn != nil && entry.transfers == 0 {
+		c.networks.add(entry)
+	}
+}
+
+// beginRead sets the deadline for the next query. It returns false if the connection must end.
+func (c *tcpConns) beginRead(entry *tcpEntry, idle time.Duration) bool {
+	return c.touch(entry, idle, net.Conn.SetDeadline)
+}
+
+// beginWrite sets the deadline for writing answers. It returns false if the connection must end.
+func (c *tcpConns) beginWrite(entry *tcpEntry, idle time.Duration) bool {
+	return c.touch(entry, idle, net.Conn.SetWriteDeadline)
+}
+
+func (c *tcpConns) touch(entry *tcpEntry, idle time.Duration, set func(net.Conn, time.Time) error) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if entry.conn == nil || c.stopped {
+		return false
+	}
+
+	c.byIdle.MoveToBack(entry.element)
+	c.networks.touch(entry)
+	return set(entry.conn, time.Now().Add(idle)) == nil
+}
+
+// isOpen reports whether a connection is still open. It may have been closed to make room for another.
+func (c *tcpConns) isOpen(entry *tcpEntry) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return entry.conn != nil
+}
+
+// isServed reports whether a connection is open, and the server has not stopped.
+func (c *tcpConns) isServed(entry *tcpEntry) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return entry.conn != nil && !c.stopped
+}
+
+// makeRoom closes a connection to free a descriptor. It never closes the only connection, which may just have been
+// accepted: without a free descriptor, accept fails even if no client is waiting.
+func (c *tcpConns) makeRoom() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.byIdle.Len() > 1 && c.closeLongestIdle()
+}
+
+// closeLongestIdle closes a connection to make room for another. The first matching row applies:
+//
+//	a network has a share of 2 or more    longest idle connection of the network with the largest share
+//	there is a connection                 longest idle connection of all
+func (c *tcpConns) closeLongestIdle() bool {
+	entry := c.networks.longestIdle()
+	if front := c.byIdle.Front(); entry == nil && front != nil {
+		entry = front.Value.(*tcpEntry)
+	}
+	if entry == nil {
+		return false
+	}
+
+	_ = c.detach(entry).Close()
+	return true
+}
+
+// remove closes a connection and removes its entry.
+func (c *tcpConns) remove(entry *tcpEntry) {
+	c.mu.Lock()
+	conn := c.detach(entry)
+	c.mu.Unlock()
+	if conn != nil {
+		_ = conn.Close()
+	}
+}
+
+// detach removes an entry and returns its connection, or nil if it was removed before.
+func (c *tcpConns) detach(entry *tcpEntry) net.Conn {
+	conn := entry.conn
+	if conn != nil {
+		c.byIdle.Remove(entry.element)
+		c.networks.remove(entry)
+		entry.conn = nil
+	}
+	return conn
+}
+
+// closeGrace is how long a client may take to read its last answers when the server closes the connection.
+const closeGrace = time.Second
+
+// stop ends all connections. If a connection is answering a query, it sends the answer first.
+func (c *tcpConns) stop() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.stopped = true
+	for entry := c.byIdle.Front(); entry != nil; entry = entry.Next() {
+		conn := entry.Value.(*tcpEntry).conn
+		_ = conn.SetWriteDeadline(time.Now().Add(closeGrace))
+		_ = conn.SetReadDeadline(time.Unix(1, 0))
+	}
+}
+
+// beginHandOver makes all connections stop answering. It does not interrupt connections that are still reading a PROXY
+// header.
+func (c *tcpConns) beginHandOver() {
+	c.handing.Store(true)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for element := c.byIdle.Front(); element != nil; element = element.Next() {
+		if entry := element.Value.(*tcpEntry); entry.readsQueries.Load() {
+			_ = entry.conn.SetReadDeadline(time.Unix(1, 0))
+		}
+	}
+}
+
+// tcpNetworks finds the network with the most connections in constant time.
+type tcpNetworks struct {
+	open    map[netip.Prefix]*tcpNetwork
+	byShare []*list.List // the networks, at index share-2; each list begins with the longest idle network
+}
+
+// tcpNetwork is a network with open connections.
+type tcpNetwork struct {
+	prefix  netip.Prefix
+	weight  int
+	conns   list.List     // elements are *tcpEntry, idle longest first
+	shares  *list.List    // list in byShare that contains this network; nil: its share is below 2
+	element *list.Element // in shares
+	turns   tcpTurns
+}
+
+// tcpTurns are the locks by which the connections of a network take turns.
+type tcpTurns struct {
+	answer    sync.Mutex // held by the connection that answers queries
+	handshake sync.Mutex // held by the connection that waits for the handshake budget
+}
+
+// tcpNetworkSize is a prefix length with a weight. The share of a network is the number of its connections, divided by
+// this weight.
+type tcpNetworkSize struct{ bits, weight int }
+
+// The sizes of networks, smallest first. An attacker may own a large network, with few connections from each part. A
+// large network may also have many users, so its connections weigh less.
+var (
+	tcpSizesIPv4 = [...]tcpNetworkSize{{24, 1}, {16, 32}}
+	tcpSizesIPv6 = [...]tcpNetworkSize{{48, 1}, {32, 32}}
+)
+
+// tcpMember links a connection to one of its networks.
+type tcpMember struct {
+	network *tcpNetwork
+	element *list.Element // in network.conns
+}
+
+// add adds the connection e to each network that contains its client. It does nothing if e has no client address.
+func (n *tcpNetworks) add(e *tcpEntry) {
+	if !e.client.IsValid() {
+		return
+	}
+
+	if n.open == nil {
+		n.open = map[netip.Prefix]*tcpNetwork{}
+	}
+
+	sizes := &tcpSizesIPv6
+	if e.client.Is4() {
+		sizes = &tcpSizesIPv4
+	}
+
+	for i, size := range sizes {
+		prefix := netip.PrefixFrom(e.client, size.bits).Masked()
+		network := n.open[prefix]
+		if network == nil {
+			network = &tcpNetwork{prefix: prefix, weight: size.weight}
+			n.open[prefix] = network
+		}
+
+		e.in[i] = tcpMember{network, network.conns.PushBack(e)}
+		n.sort(network)
+	}
+}
+
+// remove removes a connection from its networks.
+func (n *tcpNetworks) remove(e *tcpEntry) {
+	for _, m := range e.in {
+		if m.network == nil {
+			return
+		}
+		m.network.conns.Remove(m.element)
+		n.sort(m.network)
+		if m.network.conns.Len() == 0 {
+			delete(n.open, m.network.prefix)
+		}
+	}
+	e.in = [2]tcpMember{}
+}
+
+// sort moves a network to the right list in byShare after its number of connections has changed.
+func (n *tcpNetworks) sort(network *tcpNetwork) {
+	var shares *list.List
+	if share := network.conns.Len() / network.weight; share >= 2 {
+		for len(n.byShare) <= share-2 {
+			n.byShare = append(n.byShare, new(list.List))
+		}
+		shares = n.byShare[share-2]
+	}
+
+	if shares == network.shares {
+		return
+	}
+
+	if network.shares != nil {
+		network.shares.Remove(network.element)
+	}
+	if network.shares = shares; shares != nil {
+		network.element = shares.PushBack(network)
+	}
+}
+
+// touch notes that a connection is not idle.
+func (n *tcpNetworks) touch(e *tcpEntry) {
+	for _, m := range e.in {
+		if m.network == nil {
+			return
+		}
+		m.network.conns.MoveToBack(m.element)
+		if m.network.shares != nil {
+			m.network.shares.MoveToBack(m.network.element)
+		}
+	}
+}
+
+// larger returns a network whose number of connections exceeds the argument. conns is that number, or 0 if there is no
+// such network.
+func (n *tcpNetworks) larger(than int) (network netip.Prefix, conns int) {
+	for _, shares := range slices.Backward(n.byShare) {
+		for e := shares.Front(); e != nil; e = e.Next() {
+			if network := e.Value.(*tcpNetwork); network.conns.Len() > than {
+				return network.prefix, network.conns.Len()
+			}
+		}
+	}
+	return netip.Prefix{}, 0
+}
+
+// longestIdle returns the longest idle connection of the network with the largest share (connections divided by
+// weight). It returns nil if all shares are below 2.
+func (n *tcpNetworks) longestIdle() *tcpEntry {
+	for last := len(n.byShare) - 1; last >= 0; last-- {
+		if network := n.byShare[last].Front(); network != nil {
+			return network.Value.(*tcpNetwork).conns.Front().Value.(*tcpEntry)
+		}
+		n.byShare = n.byShare[:last]
+	}
+	return nil
 }

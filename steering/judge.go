@@ -38,6 +38,11 @@ type Facts struct {
 	Now   time.Time     // present time; it decides which drains are active, and is the time of new changes
 }
 
+// heard reports whether the last heartbeat of an observer is at most this old.
+func (f *Facts) heard(observer string, within time.Duration) bool {
+	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Sheet.Observer == observer && h.Age <= within })
+}
+
 // Judge computes the verdicts on all uplinks, upstreams and services from votes and drains. For an address outside all
 // colos, the calls are judgeServices, judgeWithHistory, measure, judgeTarget and countNodes.
 //

@@ -2,8 +2,11 @@ package steering
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"leeward/internal/util"
@@ -311,4 +314,306 @@ func (v *Verdicts) WasLossy(t Target) bool {
 	return slices.ContainsFunc(v.ServicesAt(Service{Target: t}.Place()), func(s *Service) bool {
 		return v.OfService(s.ID).Lossy || voteOf(v.OfService(s.ID).Votes, v.self).Vote.isLosing()
 	})
+}
+
+// A host is steered like an address: it has a run, a service and a verdict. But its addresses come from the DNS, and
+// differ from node to node. So each node probes the addresses that it has, and combines the results into one vote on
+// the host. A problem that only one node has with a host is a Flaw. It changes only the answers of that node.
+
+// Flaw is a set of reasons for a node to avoid a host, whatever its verdict.
+type Flaw uint8
+
+// The flaws.
+const (
+	Unresolved Flaw = 1 << iota // the DNS of the host fails, so clients could not follow a CNAME
+	NoAddress                   // this node has no address for the host
+	NotAsked                    // NoAddress is set only because the first lookup has not ended
+	DeadIPv4                    // all IPv4 addresses that this node has for the host are down
+	DeadIPv6                    // the same for IPv6
+)
+
+func (f Flaw) String() string {
+	switch {
+	case f&Unresolved != 0:
+		return "its DNS fails, so clients could not follow a CNAME"
+	case f&NoAddress != 0:
+		return "this node has no address of it"
+	case f == DeadIPv6:
+		return "all its IPv6 addresses that this node has fail"
+	case f != 0:
+		return "all its addresses that this node has are down"
+	}
+	return ""
+}
+
+// weighFlaws drops the flaws from this node's probes while its vote on the host does not count. It also drops them
+// while the host may only lose some packets on the way to this node.
+func (v *Verdicts) weighFlaws() {
+	v.flaws = maps.Clone(v.flaws)
+	unsure := func(c Counted) bool {
+		lossy := c.wasLossy || !c.Vote.isDead(v.now) || !v.trust[v.self][ipv4].outvoted[VoteLossy].IsZero()
+		return c.Observer == v.self && (c.doubted || c.Vote.worksAgain() || c.Vote.Silent() && lossy)
+	}
+	for id, flaw := range v.flaws {
+		if s := v.listed(id); v.Blind || s != nil && s.Measured <= Up && slices.ContainsFunc(s.Votes, unsure) {
+			v.flaws[id] = flaw &^ (DeadIPv4 | DeadIPv6)
+		}
+	}
+}
+
+// Probed is the result of probing one address of a host.
+type Probed struct {
+	Addr    netip.Addr
+	Vote    Vote
+	Voted   bool
+	Pending bool // the first vote is still to come. If Voted and Pending are false, the address cannot be probed
+}
+
+// VoteOn combines the votes on the addresses of a host into one vote. before is the previous vote, and may be nil. The
+// first row that fits applies:
+//
+//	the host has                                                    the vote is
+//	min= or more addresses with a vote that is not down             the worst vote among the best min= addresses
+//	enough pending addresses to reach min=, or only pending ones    as before
+//	no address that can be probed                                   none
+//	too few addresses that are not down                             down
+func (s Service) VoteOn(addresses []Probed, before *Vote, now time.Time) *Vote {
+	voted := util.Filter(addresses, func(a Probed) bool { return a.Voted && !a.Pending })
+	votes := util.Map(voted, func(a Probed) Vote { return a.Vote })
+	usable := util.Count(votes, func(v Vote) bool { return v.State != VoteDown })
+	pending := util.Count(addresses, func(a Probed) bool { return a.Pending })
+	least := max(int(s.least), 1)
+
+	slices.SortStableFunc(votes, compareVotes)
+
+	var vote Vote
+	switch {
+	case usable < least && usable+pending >= least, len(votes) == 0 && pending > 0:
+		return before
+	case len(votes) == 0:
+		return nil
+	case len(votes) >= least:
+		vote = votes[least-1]
+	default:
+		vote = Vote{State: VoteDown, Detail: fmt.Sprintf("fewer addresses than min=%d", least)}
+	}
+
+	// The host keeps its own history, because its addresses come and go.
+	switch vote.Target = s.ID; {
+	case before != nil && before.State == vote.State:
+		vote.Since, vote.Rose, vote.Falls, vote.Doubt = before.Since, before.Rose, before.Falls, before.Doubt
+	case before != nil:
+		vote.Since, vote.Rose = now.Truncate(time.Millisecond), before.State == VoteDown && vote.State == VoteUp
+	case vote.Since.IsZero():
+		vote.Since = now.Truncate(time.Millisecond)
+	}
+	return &vote
+}
+
+// compareVotes orders votes from the best to the worst.
+func compareVotes(a, b Vote) int {
+	worse := func(v Vote) int {
+		if v.Turning == (v.State == VoteDown) {
+			return 0
+		}
+		return 1
+	}
+	return cmp.Or(cmp.Compare(a.State, b.State), worse(a)-worse(b))
+}
+
+// AddressesToGive returns the addresses that an ALIAS answers with, for one family of a host. It also reports whether
+// all of them are down. before is the previous result. It returns the first of these lists that is not empty:
+//
+//	addresses that are up
+//	addresses that are lossy
+//	while some wait for their first probe: the last result, without those that are down now
+//	addresses without a vote
+//	all addresses
+func AddressesToGive(addresses []Probed, before []netip.Addr) (given []netip.Addr, dead bool) {
+	where := func(fits func(Probed) bool) []netip.Addr {
+		return util.Map(util.Filter(addresses, fits), func(a Probed) netip.Addr { return a.Addr })
+	}
+	in := func(state VoteState) []netip.Addr {
+		return where(func(a Probed) bool { return a.Voted && a.Vote.State == state })
+	}
+
+	var bridge []netip.Addr
+	if down := in(VoteDown); slices.ContainsFunc(addresses, func(a Probed) bool { return a.Pending }) {
+		bridge = util.Filter(before, func(addr netip.Addr) bool { return !slices.Contains(down, addr) })
+	}
+
+	withoutVote := where(func(a Probed) bool { return !a.Voted })
+	for _, list := range [][]netip.Addr{in(VoteUp), in(VoteLossy), bridge, withoutVote} {
+		if len(list) > 0 {
+			return list, false
+		}
+	}
+	return in(VoteDown), len(addresses) > 0
+}
+
+// What follows keeps verdicts steady during an edit of check=, while some nodes still have the old check.
+
+// inheritedVerdicts returns the previous verdicts for new services that replace others. An edit of check= creates new
+// services, but the servers stay the same. So a new service starts with the verdict on the one that it replaces.
+func inheritedVerdicts(v *Verdicts, f *Facts) map[TargetID]*Verdict {
+	if f.Before == nil || f.Before.index.roster == v.index.roster {
+		return nil
+	}
+
+	gone := map[endpoint]*Verdict{}
+	for i := range f.Before.Services {
+		s := &f.Before.Services[i]
+		worse := gone[s.endpoint()]
+		if v.index.roster.find(s.ID) != nil || worse != nil && worse.Measured >= s.Measured {
+			continue
+		}
+
+		gone[s.endpoint()] = &Verdict{
+			State: s.State, Measured: s.Measured, Since: s.Since, Seen: s.Seen, Lossy: s.Lossy,
+			answers: s.answers, failure: s.failure, measuredSince: s.measuredSince, lastConnected: s.lastConnected,
+			inherited: true, former: s.ID, newVoters: f.Now,
+		}
+	}
+
+	heirs := map[TargetID]*Verdict{}
+	for e, verdict := range gone {
+		for _, s := range v.index.roster.with(e) {
+			if s.byAddress && f.Before.OfService(s.ID) == nil {
+				heirs[s.ID] = verdict
+			}
+		}
+	}
+	return heirs
+}
+
+// NamePort adds the address and port to vote, which is this node's own. It does so if the port is closed or silent, and
+// another node does not have the same checks. That node then counts the vote for all its checks of the port. Without
+// such votes, a node that runs on the server itself would never notice a firewall.
+//
+// NamePort uses the fields Self, Before, Sheets and Stale of f.
+func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
+	portFails := vote.State != VoteUp && (vote.unanswered() || vote.Detail == refused)
+	if !portFails || !f.checksDiffer(r, vote.Target) {
+		return vote
+	}
+
+	s, fault := r.find(vote.Target), portRefuses
+	if s == nil || f.Before == nil {
+		return vote
+	}
+
+	if vote.Silent() {
+		if fault = portSilent; f.Before.trust[f.Self.Name][s.family()].doubts(vote) {
+			fault = portDoubted
+		}
+	}
+	if detail := fmt.Sprintf("%s port %d %s", s.Label(), n.portOf(s), fault); len(detail) <= 64 {
+		vote.Detail = detail
+	}
+	return vote
+}
+
+// checksDiffer reports whether a node that is heard may lack a service.
+func (f *Facts) checksDiffer(r *Roster, id TargetID) bool {
+	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && !r.sharedBy(&h, id.Bucket()) })
+}
+
+// The following words end the Detail of a vote that names a port. Earlier releases read "unreachable" as silence.
+const (
+	portSilent  = "unreachable"
+	portDoubted = "seems unreachable" // the observer may be the cause: other nodes react, but do not count the vote
+	portRefuses = "refuses"
+
+	refused = "connection refused"
+)
+
+// namedPort returns the address or host, and the port, that NamePort has put into a vote.
+func (v Vote) namedPort() (e endpoint, port string, ok bool) {
+	host, rest, _ := strings.Cut(v.Detail, " port ")
+	port, fault, _ := strings.Cut(rest, " ")
+	if fault != portSilent && fault != portDoubted && fault != portRefuses {
+		return e, "", false
+	}
+
+	if e.addr, _ = netip.ParseAddr(host); !e.addr.IsValid() {
+		e.host = host
+	}
+	return e, port, true
+}
+
+// Concerned returns this node's services for which a vote of another node counts.
+func (n *Network) Concerned(vote Vote, r *Roster) []TargetID {
+	e, port, ok := vote.namedPort()
+	if !ok || r.find(vote.Target) != nil {
+		return []TargetID{vote.Target}
+	}
+
+	var list []TargetID
+	for _, s := range r.with(e) {
+		if s.Check != "" && s.byAddress && fmt.Sprint(n.portOf(s)) == port {
+			list = append(list, s.ID)
+		}
+	}
+	return list
+}
+
+// translateSheets returns the sheets as if all nodes had this node's checks. Two kinds of votes can be translated:
+// votes that name a port, and votes on a check that this node has replaced.
+func translateSheets(v *Verdicts, f *Facts) []Heard {
+	own := map[TargetID][]TargetID{} // this node's services, by the ID in such a vote
+	for i := range f.Sheets {
+		for vote := range f.Sheets[i].votes() {
+			if _, _, ok := vote.namedPort(); ok && own[vote.Target] == nil {
+				own[vote.Target] = v.network.Concerned(vote, v.index.roster)
+			}
+		}
+	}
+
+	for i := range f.Before.listedServices() {
+		s := &f.Before.Services[i]
+		votesOnIt := func(h Heard) bool { _, ok := h.voteOn(s.former); return ok }
+		if s.former != 0 && v.index.roster.find(s.former) == nil && slices.ContainsFunc(f.Sheets, votesOnIt) {
+			own[s.former] = append(own[s.former], s.ID)
+		}
+	}
+
+	if len(own) == 0 {
+		return f.Sheets
+	}
+
+	sheets := slices.Clone(f.Sheets)
+	for i, h := range f.Sheets {
+		sheets[i].Sheet = new(*h.Sheet)
+		if sheets[i].Sheet.Votes = h.translated(h.Sheet.Votes, own); h.Bulletin != nil {
+			sheets[i].Bulletin = &Bulletin{h.Bulletin.Buckets, h.translated(h.Bulletin.Votes, own)}
+		}
+	}
+	return sheets
+}
+
+// translated returns votes, plus copies that refer to this node's checks. own maps the observer's check IDs to this
+// node's. If the observer also votes on this node's own check, that vote wins. A vote that reports a wrong page is not
+// copied, because it says nothing about another check.
+func (h *Heard) translated(votes []Vote, own map[TargetID][]TargetID) (list []Vote) {
+	for _, vote := range votes {
+		id, trusted := vote.Target, vote.State == VoteUp || vote.unanswered() || vote.Detail == refused
+		if _, _, ok := vote.namedPort(); ok {
+			trusted = !strings.HasSuffix(vote.Detail, portDoubted)
+			if vote.Silent() {
+				vote.Detail = "timeout"
+			} else {
+				vote.Detail = refused
+			}
+		}
+
+		list = append(list, vote)
+		for _, vote.Target = range own[id] {
+			if _, has := h.voteOn(vote.Target); trusted && !has {
+				list = append(list, vote)
+			}
+		}
+	}
+
+	slices.SortStableFunc(list, byTarget)
+	return slices.CompactFunc(list, func(a, b Vote) bool { return a.Target == b.Target })
 }

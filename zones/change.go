@@ -223,3 +223,380 @@ func (d Digest) Before(c *Change) Digest { return d.After(c.inverse()) }
 // Ahead reports whether serial a is greater than b (RFC 1982 section 3.2). If they differ by exactly half the
 // range, neither is.
 func Ahead(a, b uint32) bool { return a != b && a-b < 1<<31 }
+
+// history contains the last changes of a zone, oldest first. It is immutable.
+type history struct {
+	changes []*Change
+	octets  int
+}
+
+// A history has at most maxChanges changes. Together they take at most minOctets octets, or half the size of the zone
+// if this is more. The last change is always kept, so that it can be undone.
+const (
+	maxChanges = 1000
+	minOctets  = 1 << 20
+)
+
+// After returns a copy of z that continues the history of before. The new history ends with the change from before to
+// z, if there is one. It is empty if before is nil or an unready zone.
+func (z *Zone) After(before *Zone, at time.Time) *Zone {
+	fresh := *z
+	fresh.history = nil
+	if before == nil || before.soa == nil || z.soa == nil {
+		return &fresh
+	}
+
+	fresh.history = before.history
+	if c := Between(before, z); c != nil {
+		c.At = at
+		fresh.remember(c)
+	}
+	return &fresh
+}
+
+// WithHistory returns the same version with another history. The last change must lead to this version.
+func (z *Zone) WithHistory(changes []*Change) *Zone {
+	fresh := *z
+	fresh.history = nil
+	for _, c := range changes {
+		fresh.remember(c)
+	}
+	return &fresh
+}
+
+// remember appends a change to the history.
+func (z *Zone) remember(c *Change) {
+	h := history{octets: c.octets()}
+	if z.history != nil {
+		h.octets += z.history.octets
+	}
+	h.changes = append(slices.Clone(z.History()), c)
+
+	most := max(minOctets, z.content.size/2)
+	for len(h.changes) > 1 && (len(h.changes) > maxChanges || h.octets > most) {
+		h.octets -= h.changes[0].octets()
+		h.changes = h.changes[1:]
+	}
+	z.history = &h
+}
+
+// History returns the last changes before this version, oldest first. The caller must not change them.
+func (z *Zone) History() []*Change {
+	if z.history == nil {
+		return nil
+	}
+	return z.history.changes
+}
+
+// HistoryOctets returns the size of the history in octets.
+func (z *Zone) HistoryOctets() int {
+	if z.history == nil {
+		return 0
+	}
+	return z.history.octets
+}
+
+// WithShortHistory returns the same version with a shorter history. It drops the oldest changes until the history takes
+// at most half the size of the zone. The history may become empty.
+func (z *Zone) WithShortHistory() *Zone {
+	h := history{z.History(), z.HistoryOctets()}
+	for h.octets > z.content.size/2 {
+		h = history{h.changes[1:], h.octets - h.changes[0].octets()}
+	}
+
+	fresh := *z
+	fresh.history = &history{slices.Clone(h.changes), h.octets}
+	return &fresh
+}
+
+// Since returns all changes since the zone had this serial, combined into one (RFC 1995 section 6). It returns false if
+// they are not known. Then a client must fetch the whole zone. For the serial in service it returns an empty change.
+//
+// Since does not look back past a change that did not increase the serial (RFC 1982), because earlier serials
+// are ambiguous.
+func (z *Zone) Since(serial uint32) (*Change, bool) {
+	if z.soa == nil {
+		return nil, false
+	}
+
+	if serial == z.serial {
+		return &Change{Before: z.soa.record(0), After: z.soa.record(0)}, true
+	}
+
+	changes := z.History()
+	for i := len(changes) - 1; i >= 0 && changes[i].forward(); i-- {
+		if changes[i].From() == serial {
+			ambiguous := i > 0 && changes[i-1].From() == serial // an edit has changed the zone, but not its serial
+			return Condense(changes[i:]), !ambiguous && Ahead(z.serial, serial)
+		}
+	}
+	return nil, false
+}
+
+// Apply returns the next version of the zone, with the change at the end of its history. It fails if the change begins
+// with another serial, removes missing records, adds existing ones, or leads to an invalid zone. To find the records to
+// remove, Apply ignores TTLs and case.
+func (z *Zone) Apply(c *Change) (*Zone, error) {
+	next, err := z.apply([]*Change{c}, c)
+	if err != nil {
+		return nil, fmt.Errorf("zone %s: a change from serial %d to %d: %w", z.origin.Bare(), c.From(), c.To(), err)
+	}
+	return next, nil
+}
+
+// Replay returns the zone after several changes, and adds all of them to its history. It takes about as long as Apply
+// with a single change. The changes must come from Apply or After.
+func (z *Zone) Replay(changes []*Change) (*Zone, error) {
+	if len(changes) == 0 {
+		return z, nil
+	}
+
+	whole := Condense(changes)
+	for i, c := range changes[1:] {
+		if c.From() != changes[i].To() {
+			return nil, fmt.Errorf("zone %s: the change from serial %d does not continue the one before it, "+
+				"which ends at %d", z.origin.Bare(), c.From(), changes[i].To())
+		}
+	}
+
+	next, err := z.apply(changes, whole)
+	if err != nil {
+		return nil, fmt.Errorf("zone %s: %d changes from serial %d to %d: %w",
+			z.origin.Bare(), len(changes), whole.From(), whole.To(), err)
+	}
+	return next, nil
+}
+
+// apply returns the next version after the change c. It adds steps to the history. These are the changes that c
+// combines, or c itself.
+func (z *Zone) apply(steps []*Change, c *Change) (*Zone, error) {
+	if z.soa == nil {
+		return nil, fmt.Errorf("there is no zone to change")
+	}
+	if c.From() != z.serial {
+		return nil, fmt.Errorf("the zone has serial %d", z.serial)
+	}
+
+	e := changeApplier{zone: z, owners: []Name{z.origin}, removed: map[identity]bool{}, added: map[identity]bool{}}
+	if err := e.collect(c); err != nil {
+		return nil, err
+	}
+
+	data, exact, err := e.apply(c)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := data.verifyZONEMD(); err != nil {
+		return nil, err
+	}
+
+	next := z.updateTree(data, data.serial, e.touched)
+	next.hidden = z.hidden
+
+	if len(steps) == 1 {
+		exact.At = c.At
+		steps = []*Change{exact}
+	}
+	next.history = z.history
+	for _, step := range steps {
+		next.remember(step)
+	}
+	return next, nil
+}
+
+// changeApplier applies a change. It collects all RRsets of the changed owners again, with the rules for zone files.
+// All other RRsets are shared with the last version.
+type changeApplier struct {
+	zone    *Zone
+	owners  []Name            // lower-case owners of all records in the change, each once
+	removed map[identity]bool // records to remove; true once the record was found
+	added   map[identity]bool
+	touched map[Name]bool // owners whose records differ afterwards
+}
+
+// collect finds out which owners and records a change touches.
+func (a *changeApplier) collect(c *Change) error {
+	known := map[Name]bool{a.zone.origin: true}
+	addOwner := func(owner Name) {
+		if !known[owner] {
+			known[owner], a.owners = true, append(a.owners, owner)
+		}
+	}
+
+	for i := range c.Added {
+		id := c.Added[i].identity()
+		addOwner(id.owner)
+		a.added[id] = true
+	}
+
+	for i := range c.Removed {
+		r := &c.Removed[i]
+		id := r.identity()
+		if _, twice := a.removed[id]; twice {
+			return fmt.Errorf("it removes %s twice", r.shortName(a.zone.origin))
+		}
+		addOwner(id.owner)
+		a.removed[id] = false
+	}
+	return nil
+}
+
+// apply returns the new content. It also returns the change, with the removed records exactly as the zone had them.
+func (a *changeApplier) apply(c *Change) (*content, *Change, error) {
+	r := newCollector(Source{Origin: a.zone.origin}, c.At)
+	r.anyAlias = a.zone.content.anyAlias
+
+	var old []*RRset
+	for _, owner := range a.owners {
+		old = append(old, a.zone.content.find(ownedBy, owner)...)
+	}
+
+	for _, s := range old {
+		if err := a.keepRest(s, r); err != nil {
+			return nil, nil, err
+		}
+	}
+
+	if c.After.Type != dns.TypeSOA {
+		return nil, nil, fmt.Errorf("it has no SOA")
+	}
+	for i := range c.Removed {
+		if !a.removed[c.Removed[i].identity()] {
+			return nil, nil, fmt.Errorf("it removes %s, which does not exist", c.Removed[i].shortName(a.zone.origin))
+		}
+	}
+
+	for _, rec := range append([]Record{c.After}, c.Added...) {
+		if err := r.addRecord(rec); err != nil {
+			return nil, nil, err
+		}
+	}
+
+	data, err := r.content("")
+	if err != nil {
+		return nil, nil, err
+	}
+
+	exact := &Change{Before: a.zone.soa.record(0), After: data.soa().record(0)}
+	exact.addDifferences(old, data.sets())
+	a.touched = reuseRRsets(data.origin, old, data.sets()).touched
+	return a.zone.content.replace(newContent(&arena{}, data.origin, old), data), exact, nil
+}
+
+// keepRest collects the records of an RRset that the change does not remove.
+func (a *changeApplier) keepRest(s *RRset, c *collector) error {
+	if s.Type == dns.TypeSOA {
+		return nil
+	}
+
+	for rdata := range s.All() {
+		rec := s.recordWith(rdata)
+		id := rec.identity()
+		if _, goes := a.removed[id]; goes {
+			a.removed[id] = true
+			continue
+		}
+
+		if a.added[id] {
+			return fmt.Errorf("it adds %s, which exists already", rec.shortName(a.zone.origin))
+		}
+		if err := c.add(s.Owner, s.Type, s.TTL, rdata, filePosition{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// At returns the version that was in service at a time, with the serial and the history that it had. If the history
+// does not reach back that far, At returns the oldest known version.
+func (z *Zone) At(t time.Time) (*Zone, error) {
+	later := 0
+	for _, c := range z.History() {
+		later++
+		if !c.At.After(t) {
+			later = 0
+		}
+	}
+
+	return z.Earlier(later)
+}
+
+// Earlier undoes the latest changes; the argument says how many. It returns the earlier version, with the serial and
+// the history that this version had.
+func (z *Zone) Earlier(changes int) (*Zone, error) {
+	if changes == 0 {
+		return z, nil
+	}
+
+	kept := len(z.History()) - changes
+	undo := Condense(z.History()[kept:]).inverse()
+	before, err := z.apply(nil, undo)
+	if err != nil {
+		return nil, fmt.Errorf("zone %s: going back to serial %d: %w", z.origin.Bare(), undo.To(), err)
+	}
+
+	before.fileSerial, before.history = before.serial, nil
+	if kept > 0 {
+		h := history{changes: z.History()[:kept:kept]}
+		for _, c := range h.changes {
+			h.octets += c.octets()
+		}
+		before.history = &h
+	}
+	return before, nil
+}
+
+// fileSerials returns the serials in the history of the file, newest first.
+func (z *Zone) fileSerials() (list []uint32) {
+	changes := z.History()
+	for i := len(changes) - 1; i >= 0 && changes[i].forward(); i-- {
+		list = append(list, changes[i].From())
+	}
+	return list
+}
+
+// rollbackTarget finds the version to go back to. It returns the index of the change that followed this version.
+func (z *Zone) rollbackTarget(serial uint32) (int, error) {
+	history := z.History()
+	digests := make([]Digest, len(history)+1) // of the version before each change, and of the current version
+	digests[len(history)] = z.Digest()
+	for i := len(history) - 1; i >= 0; i-- {
+		digests[i] = digests[i+1].Before(history[i])
+	}
+
+	if serial != 0 {
+		for i := len(history) - 1; i >= 0; i-- {
+			if history[i].From() == serial {
+				return i, nil
+			}
+		}
+
+		if serial == z.serial {
+			return 0, fmt.Errorf("serial %d is in service", serial)
+		}
+		return 0, fmt.Errorf("no version with serial %d is kept", serial)
+	}
+
+	at := len(history)
+	if z.rolledBack() {
+		at = max(0, lastOf(digests[:at], z.Digest()))
+	}
+	for at > 0 && digests[at-1] == z.Digest() { // only the serial changed
+		at--
+	}
+
+	if at == 0 {
+		return 0, fmt.Errorf("no earlier version is kept")
+	}
+	return at - 1, nil
+}
+
+// lastOf returns the last index of d in digests, or -1.
+func lastOf(digests []Digest, d Digest) int {
+	for i := len(digests) - 1; i >= 0; i-- {
+		if digests[i] == d {
+			return i
+		}
+	}
+	return -1
+}

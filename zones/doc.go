@@ -8,16 +8,16 @@
 // After name.go and record.go, the name of a file begins with its job. Read the jobs in this order:
 //
 //  1. rrset: the records of one name and type. Start at rrset.go.
-//  2. zone: one version of a zone, and how a query finds its answer there. Start at zone.go and zone_lookup.go.
+//  2. zone: one version of a zone, and how a query finds its answer there. Start at zone.go.
 //  3. tree: from RRsets to the nodes of a version. Start at tree.go.
 //  4. parse: from the text of a file to checked RRsets. Start at Parse in parse.go.
 //  5. change: the differences between versions, and the history of a zone. Start at change.go.
 //  6. sign: DNSSEC signatures, made when an answer needs them. Start at Zone.Sign in sign.go.
 //  7. store: from a directory of files to the zones in service. Start at store.go.
 //
-// After an edit, an event starts a scan (store_run.go). The scan lists the files (store_files.go), reads the changed
-// ones, and holds or verifies each new version (store_read.go). Then it saves the version for the next start
-// (store_keep.go) and puts it into service (store_scan.go).
+// After an edit, an event starts a scan (store.go). The scan lists the files (store_scan.go), reads the changed ones,
+// and holds or verifies each new version (store_read.go). Then it saves the version for the next start (store_keep.go)
+// and puts it into service.
 //
 // The parser reads the whole file of an edited zone, but hashes and indexes only the RRsets that differ from the last
 // version (revised in zone_content.go).
@@ -33,7 +33,7 @@
 //   - An edit is held if the file is valid, but the store waits for an operator to accept it.
 //   - An unready zone is configured, but has no data.
 //   - A zone cut or DNAME occludes the names below it: their records do not answer queries.
-//   - The tree of a version is its nodes, one for each name (zone_node.go). A hash table finds them (zone_nodes.go).
+//   - The tree of a version is its nodes, one for each name. A hash table finds them (zone_nodes.go).
 //   - A stamp is the metadata of a file that shows whether the file has changed.
 //   - Reach, run and service are terms of package steering.
 package zones

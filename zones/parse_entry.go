@@ -3,7 +3,12 @@ package zones
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -12,6 +17,170 @@ import (
 	"leeward/zones/internal/rdata"
 	"leeward/zones/textfile"
 )
+
+// scanner splits a zone file into entries, and entries into words (RFC 1035 section 5.1).
+type scanner struct {
+	file string // for errors
+	text string // ends in \n
+	at   int
+	line int // current line, from 1
+}
+
+// entry is a directive or a record in a zone file.
+type entry struct {
+	line            int  // number of its first line
+	inheritsOwner   bool // it starts with a blank, so it has the owner of the previous entry
+	words           []rdata.Word
+	text            string // from the start of its first line to the end of its last
+	comment         string // the first comment that directly follows a word; if there is none, the first comment
+	commentAttached bool   // the comment directly follows a word
+	nonASCII        bool   // a word without quotes has a character that is not ASCII
+	multiline       bool   // a quoted word spans several lines
+}
+
+// Effects of a byte in a word without quotes.
+const (
+	wordByte uint8 = iota
+	wordEnd
+	escapeByte
+	nonASCIIByte
+)
+
+// byteClass maps each byte to its effect in a word without quotes.
+var byteClass = func() (does [256]uint8) {
+	for c := range does {
+		switch {
+		case strings.IndexByte(" \t\n;()\"", byte(c)) >= 0:
+			does[c] = wordEnd
+		case c == '\\':
+			does[c] = escapeByte
+		case c >= 0x80:
+			does[c] = nonASCIIByte
+		}
+	}
+	return does
+}()
+
+// next reads the next entry into e, and reuses the memory of e. At the end of the text it returns false. After an
+// error, the next call continues with the next entry that has an owner.
+func (s *scanner) next(e *entry) (more bool, err error) {
+	*e = entry{words: e.words[:0]}
+	from, depth, open := s.at, 0, scanner{}
+
+	for s.at < len(s.text) {
+		switch s.text[s.at] {
+		case ' ', '\t':
+			s.at++
+		case '\n':
+			s.at++
+			s.line++
+			switch {
+			case depth > 0:
+			case len(e.words) > 0:
+				e.text = s.text[from : s.at-1]
+				return true, nil
+			default:
+				from = s.at
+			}
+		case ';':
+			s.comment(e)
+		case '(':
+			if depth == 0 {
+				open = *s
+			}
+			depth++
+			s.at++
+		case ')':
+			if depth == 0 {
+				return true, s.skipFault(*s, ")", "closing parenthesis without an opening one")
+			}
+			depth--
+			s.at++
+		default:
+			if len(e.words) == 0 {
+				e.line, e.inheritsOwner = s.line, strings.Trim(s.text[from:s.at], "(") != ""
+			}
+			if err := s.readWord(e); err != nil {
+				return true, err
+			}
+		}
+	}
+
+	if depth > 0 {
+		return true, s.skipFault(open, "(", "not closed")
+	}
+	return false, nil
+}
+
+// comment skips a comment.
+func (s *scanner) comment(e *entry) {
+	end := s.at + strings.IndexByte(s.text[s.at:], '\n')
+	cut := len(e.words) > 0 && byteClass[s.text[s.at-1]] != wordEnd
+	if e.comment == "" || cut && !e.commentAttached {
+		e.comment, e.commentAttached = s.text[s.at:end], cut
+	}
+	s.at = end
+}
+
+// readWord appends the next word to the entry.
+func (s *scanner) readWord(e *entry) error {
+	if s.text[s.at] == '"' {
+		return s.readQuoted(e)
+	}
+
+	end := s.at
+	for ; byteClass[s.text[end]] != wordEnd; end++ {
+		switch byteClass[s.text[end]] {
+		case escapeByte:
+			if s.text[end+1] != '\n' {
+				end++
+			}
+		case nonASCIIByte:
+			e.nonASCII = true
+		}
+	}
+
+	e.words = append(e.words, rdata.Word{Text: s.text[s.at:end], Line: s.line - e.line})
+	s.at = end
+	return nil
+}
+
+// readQuoted appends a quoted word, which may have several lines. It returns an error if other text directly follows a
+// word of several lines. Then a quote is probably missing, and the records on these lines would be lost.
+func (s *scanner) readQuoted(e *entry) error {
+	end, lines := s.at+1, 0
+	for ; end < len(s.text) && s.text[end] != '"'; end++ {
+		if s.text[end] == '\\' {
+			end++
+		}
+		if s.text[end] == '\n' {
+			lines++
+		}
+	}
+
+	if end >= len(s.text) || lines > 0 && (s.text[end+1] == '"' || byteClass[s.text[end+1]] != wordEnd) {
+		return s.skipFault(*s, `"`, "not closed")
+	}
+
+	e.words = append(e.words, rdata.Word{Text: s.text[s.at+1 : end], Quoted: true, Line: s.line - e.line})
+	e.multiline = e.multiline || lines > 0
+	s.at, s.line = end+1, s.line+lines
+	return nil
+}
+
+// skipFault returns an error about an opening token, and continues at the next line that starts with an owner.
+func (s *scanner) skipFault(open scanner, token, reason string) error {
+	*s = open
+	for s.at < len(s.text) {
+		s.at += 1 + strings.IndexByte(s.text[s.at:], '\n')
+		s.line++
+		if s.at < len(s.text) && strings.IndexByte(" \t\n;)", s.text[s.at]) < 0 {
+			break
+		}
+	}
+
+	return filePosition{s.file, open.line}.fault(token, reason)
+}
 
 // fileParser parses one file of a zone.
 type fileParser struct {
@@ -270,4 +439,226 @@ func (f *fileParser) report(e *entry, r *Record) {
 
 func texts(words []rdata.Word) []string {
 	return util.Map(words, func(w rdata.Word) string { return w.Text })
+}
+
+// parseDirective handles an entry that starts with a dollar sign.
+func (f *fileParser) parseDirective(e *entry) error {
+	at, args := filePosition{f.file, e.line}, texts(e.words)
+	f.report(e, nil)
+
+	switch directive := strings.ToUpper(args[0]); directive {
+	case "$TTL":
+		if len(args) != 2 {
+			return at.fault(directive, "must be followed by one TTL")
+		}
+
+		seconds, ok := parseTTL(strings.ToUpper(args[1]))
+		if f.ttl = (defaultTTL{seconds, true, true}); !ok {
+			return at.fault(args[1], notTTL)
+		}
+		return nil
+	case "$ORIGIN":
+		if len(args) != 2 {
+			return at.fault(directive, "must be followed by one name")
+		}
+
+		origin, err := f.absoluteName(args[1])
+		if err != nil {
+			return at.fault(args[1], err.Error())
+		}
+		f.origin = Name(origin)
+		return nil
+	case "$INCLUDE":
+		return f.include(at, args[1:])
+	case "$GENERATE":
+		return f.generate(at, e.text)
+	default:
+		return at.fault(args[0], e.explain("", `unknown directive; a name that starts with $ is written \$`))
+	}
+}
+
+// include parses the file of an $INCLUDE. The $ORIGIN, $TTL and last owner of that file do not apply to the
+// rest of this one.
+func (f *fileParser) include(at filePosition, args []string) error {
+	if f.withoutFile {
+		return at.fault("$INCLUDE", "is only possible in a zone file")
+	}
+	if len(args) != 1 && len(args) != 2 {
+		return at.fault("$INCLUDE", "must be followed by a file, and optionally an origin")
+	}
+
+	name, origin := args[0], f.origin
+	if !filepath.IsLocal(name) || slices.Contains(strings.Split(name, "/"), "..") {
+		return at.fault(name, "$INCLUDE must be a relative path without .., below the directory of the zone file")
+	}
+
+	if len(args) == 2 {
+		wire, err := f.absoluteName(args[1])
+		if err != nil {
+			return at.fault(args[1], err.Error())
+		}
+		origin = Name(wire)
+	}
+
+	rel := path.Join(f.dir, name)
+	shown := filepath.Join(f.root, rel)
+	if slices.Contains(f.includedBy, shown) {
+		return at.fault(name, "the file includes itself")
+	}
+	if len(f.includedBy) > maxInclude {
+		return at.fault(name, fmt.Sprintf("files include each other more than %d levels deep", maxInclude))
+	}
+
+	data, err := f.open(shown, f.root)
+	if err != nil {
+		return at.fault(name, fileError(err))
+	}
+
+	sub := &fileParser{
+		collector: f.collector, file: shown, dir: path.Dir(rel), includedBy: append(slices.Clone(f.includedBy), shown),
+		origin: origin, ttl: f.ttl,
+	}
+	sub.parseText(data)
+	return nil
+}
+
+// maxInclude limits how deeply files may include others.
+const maxInclude = 8
+
+// generate parses the records of a $GENERATE, up to the first error.
+func (f *fileParser) generate(at filePosition, text string) error {
+	g, err := newGenerator(text)
+	for known := len(f.faults); err == nil && len(f.faults) == known; {
+		var line string
+		if line, err = g.next(); line == "" {
+			break
+		}
+
+		if f.generated += len(line); f.withoutFile && f.generated > maxGeneratedText {
+			return at.fault("$GENERATE", fmt.Sprintf("makes more than %d MiB of text", maxGeneratedText>>20))
+		}
+		f.parseEntries(scanner{file: f.file, text: line, line: at.line})
+	}
+
+	if err != nil {
+		return at.fault("$GENERATE", err.Error())
+	}
+	return nil
+}
+
+// generator returns the records of a $GENERATE one by one.
+type generator struct {
+	template          string
+	number, end, step int64
+}
+
+// maxGenerated is the maximum number of records of one $GENERATE.
+const maxGenerated = 1 << 16
+
+// newGenerator parses `$GENERATE START-END[/STEP] OWNER [TTL] [CLASS] TYPE RDATA`.
+func newGenerator(entry string) (*generator, error) {
+	if strings.Contains(entry, "\n") {
+		return nil, fmt.Errorf("must be on one line")
+	}
+
+	fields := strings.Fields(entry)
+	if len(fields) < 4 {
+		return nil, fmt.Errorf("must be $GENERATE START-END[/STEP] OWNER TYPE RDATA")
+	}
+
+	bad := fmt.Errorf("invalid range %q: must be START-END[/STEP] with at most %d steps", fields[1], maxGenerated)
+	between, stepText, stepped := strings.Cut(fields[1], "/")
+	from, to, ok := strings.Cut(between, "-")
+	g := &generator{step: 1}
+	numbers := []struct {
+		into *int64
+		text string
+	}{{&g.number, from}, {&g.end, to}, {&g.step, stepText}}
+	if !stepped {
+		numbers = numbers[:2]
+	}
+
+	for _, n := range numbers {
+		value, err := strconv.ParseUint(n.text, 10, 31)
+		if err != nil || !ok {
+			return nil, bad
+		}
+		*n.into = int64(value)
+	}
+
+	if g.step == 0 || g.end < g.number || (g.end-g.number)/g.step >= maxGenerated {
+		return nil, bad
+	}
+
+	_, rest, _ := strings.Cut(entry, fields[1])
+	g.template = strings.TrimLeft(rest, " \t")
+	return g, nil
+}
+
+// next returns the next record, or "" after the last.
+func (g *generator) next() (string, error) {
+	if g.number > g.end {
+		return "", nil
+	}
+
+	var line []byte
+	for rest := g.template; rest != ""; {
+		switch {
+		case strings.HasPrefix(rest, `\$`), strings.HasPrefix(rest, "$$"):
+			line, rest = append(line, '$'), rest[2:]
+		case rest[0] == '\\' && len(rest) > 1:
+			line, rest = append(line, rest[:2]...), rest[2:]
+		case rest[0] == '$':
+			value, size, err := g.value(rest)
+			if err != nil {
+				return "", err
+			}
+			line, rest = append(line, value...), rest[size:]
+		default:
+			line, rest = append(line, rest[0]), rest[1:]
+		}
+	}
+
+	if line[0] == '$' {
+		return "", fmt.Errorf("cannot generate directives")
+	}
+	g.number += g.step
+	return string(append(line, '\n')), nil
+}
+
+// value expands the $ or ${OFFSET[,WIDTH[,BASE]]} with which text begins. It returns the expansion, and how many octets
+// of text the expansion replaces.
+func (g *generator) value(text string) (string, int, error) {
+	if !strings.HasPrefix(text, "${") {
+		return strconv.FormatInt(g.number, 10), 1, nil
+	}
+
+	end := strings.IndexByte(text, '}')
+	if end < 0 {
+		return "", 0, fmt.Errorf("%q: ${ without }", text)
+	}
+
+	modifier := text[:end+1]
+	bad := fmt.Errorf("invalid %q: must be ${OFFSET,WIDTH,BASE} with BASE d, o, x or X", modifier)
+	parts := strings.Split(text[2:end], ",")
+	offset, err := strconv.ParseInt(parts[0], 10, 32)
+	if err != nil || len(parts) > 3 || g.number+offset < 0 {
+		return "", 0, bad
+	}
+
+	width, base := uint64(0), "d"
+	if len(parts) > 1 {
+		if width, err = strconv.ParseUint(parts[1], 10, 8); err != nil {
+			return "", 0, bad
+		}
+	}
+	if len(parts) > 2 {
+		base = parts[2]
+	}
+
+	if len(base) != 1 || !strings.Contains("doxX", base) {
+		return "", 0, bad
+	}
+
+	return fmt.Sprintf("%0*"+base, int(width), g.number+offset), len(modifier), nil
 }

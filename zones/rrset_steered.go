@@ -1,13 +1,16 @@
 package zones
 
 import (
+	"cmp"
 	"encoding/binary"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
 
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -229,3 +232,239 @@ func HintSize(key uint16) int {
 
 // isService reports whether the type has address hints.
 func (s *RRset) isService() bool { return s.Type == dns.TypeSVCB || s.Type == dns.TypeHTTPS }
+
+// sourceLabel is the first label of the TXT records that say which source gave which address or host of a name:
+//
+//	www          CNAME  lb.cloud.example.
+//	_source.www  TXT    "eu" "192.0.2.10"
+//	_source.www  TXT    "us" "lb.cloud.example"
+//
+// If the name has a CNAME or an ALIAS, these records list all its targets. Otherwise they describe its A and AAAA
+// records.
+const sourceLabel = "\x07_source"
+
+// SourceRecord returns the record which says that a source gave r, an A, AAAA, CNAME or ALIAS record. It returns false
+// for other types, and if the owner is too long for another label.
+func SourceRecord(source string, r Record) (Record, bool) {
+	var target string
+	switch r.Type {
+	case dns.TypeA, dns.TypeAAAA:
+		addr, _ := netip.AddrFromSlice([]byte(r.RData))
+		target = addr.String()
+	case dns.TypeCNAME, TypeALIAS:
+		target = Name(r.RData).Lower().Bare()
+	}
+
+	owner := sourceLabel + r.Owner.Lower()
+	if target == "" || len(target) > 255 || len(owner) > 255 {
+		return Record{}, false
+	}
+
+	rdata := append(append([]byte{byte(len(source))}, source...), byte(len(target)))
+	return Record{Owner: owner, Type: dns.TypeTXT, TTL: r.TTL, RData: string(rdata) + target}, true
+}
+
+// IsSourceRecord reports whether r has the owner and the type of a record from SourceRecord.
+func (r Record) IsSourceRecord() bool {
+	return r.Type == dns.TypeTXT && strings.HasPrefix(string(r.Owner.Lower()), sourceLabel)
+}
+
+// sourcesOf returns the RRset with the sources of a lower-case name, or nil.
+func (z *Zone) sourcesOf(name Name) *RRset {
+	if !z.hasSources || len(sourceLabel)+len(name) > 255 {
+		return nil
+	}
+	return z.SetAt(sourceLabel+name, dns.TypeTXT)
+}
+
+// AliasCountOf is like AliasCount, but omits the names that only other sources have.
+func (z *Zone) AliasCountOf(source string) (count int) {
+	gave := func(g steering.Given) bool { return g.Source == source }
+	for name := range z.aliases {
+		if sources := z.sourcesOf(name); sources == nil || slices.ContainsFunc(givenIn(sources), gave) {
+			count++
+		}
+	}
+	return count
+}
+
+// isSources reports whether the RRset has records from SourceRecord.
+func (s *RRset) isSources() bool {
+	return s.Type == dns.TypeTXT && len(s.Owner) > len(sourceLabel) &&
+		strings.EqualFold(string(s.Owner[:len(sourceLabel)]), sourceLabel)
+}
+
+// givenIn returns the sorted entries of an RRset with sources. It skips other text, and a host that is the name itself.
+func givenIn(sources *RRset) (given []steering.Given) {
+	self := sources.Owner.Lower().parent().Bare()
+	for rdata := range sources.All() {
+		if parts := textOf(rdata); len(parts) == 2 && parts[1] != self {
+			given = append(given, steering.Given{Source: parts[0], Target: parts[1]})
+		}
+	}
+
+	slices.SortFunc(given, func(a, b steering.Given) int {
+		return cmp.Or(strings.Compare(a.Source, b.Source), strings.Compare(a.Target, b.Target))
+	})
+	return given
+}
+
+// sourcePolicy returns the policy for an RRset whose name has sources, or nil if it has none. This is the nearest
+// policy without hosts=. If there is none, or it does not fit the network, the default policy applies.
+func (b *treeBuilder) sourcePolicy(s *RRset) *steering.Policy {
+	if !b.zone.hasSources {
+		return nil
+	}
+	name := s.Owner.Lower()
+	sources := b.zone.sourcesOf(name)
+	if sources == nil {
+		return nil
+	}
+
+	text, given := "", givenIn(sources)
+	for _, policy := range b.zone.policiesAbove(slices.Values([]Name{name})) {
+		if below, _ := policy.isSteer(); !b.policies[below].HasHosts() {
+			text = policy.text()
+			break
+		}
+	}
+
+	key := fmt.Sprintf("%q %q", text, given)
+	if b.sourcePolicies[key] == nil {
+		policy, err := steering.ParseSourcePolicy(text, b.network, given)
+		if err != nil {
+			policy, _ = steering.ParseSourcePolicy("", b.network, given) // the default policy is always valid
+		}
+		if b.sourcePolicies == nil {
+			b.sourcePolicies = map[string]*steering.Policy{}
+		}
+		b.sourcePolicies[key] = policy
+	}
+	return b.sourcePolicies[key]
+}
+
+// FirstHost returns the host that a policy prefers among the records from SourceRecord of one name, or "".
+func (z *Zone) FirstHost(policy Record, sources []Record) Name {
+	var octets []byte
+	for _, r := range sources {
+		octets = appendRecord(octets, []byte(r.RData))
+	}
+
+	given := givenIn(&RRset{Owner: sources[0].Owner, records: pack(octets)})
+	p, _ := steering.ParseSourcePolicy(strings.Join(textOf([]byte(policy.RData)), ""), z.network, given)
+	if host := p.FirstHost(); host != "" {
+		return HostName(host)
+	}
+	return ""
+}
+
+// namesSources reports whether a policy is valid only if some of the names in it are sources. Such a policy steers
+// only names with sources.
+func namesSources(text string, n *steering.Network) bool {
+	p, _ := steering.ParseSourcePolicy(text, n, nil)
+	return len(p.NamedSources()) > 0 && !p.HasHosts() && len(p.Addresses()) == 0
+}
+
+// mistypedColos returns the policies with an unknown colo that cannot be a source, because addresses without a source
+// need the policy: the addresses of its own name, or of a name in several uplinks. data must come from withoutSourced.
+func (p policies) mistypedColos(data *content, n *steering.Network) (wrong []*policyError) {
+	if len(p) == 0 {
+		return nil
+	}
+
+	for _, policy := range data.sets() {
+		top, is := policy.isSteer()
+		if parsed, valid := p[top]; !is || !valid || parsed != nil {
+			continue
+		}
+		_, err := steering.ParsePolicy(policy.text(), n)
+		if err == nil {
+			continue
+		}
+
+		needs := func(s *RRset) bool {
+			name := s.Owner.Lower()
+			if s.Type != dns.TypeA && s.Type != dns.TypeAAAA || p.topOf(name, data.origin) != top {
+				return false
+			}
+			_, steered := n.Reach(s.Addrs(), nil)
+			return steered != nil || name == top && (top != data.origin || s.Len() > 1)
+		}
+		if slices.ContainsFunc(data.sets(), needs) {
+			wrong = append(wrong, newPolicyError(policy, err))
+		}
+	}
+	return wrong
+}
+
+// NamesUnknownColo reports whether a fault from PolicyFaults only repeats an unknown colo that z already has in the
+// policy at name. name is in lower case, and begins with _steer.
+func (z *Zone) NamesUnknownColo(name Name, fault string) bool {
+	s := z.SetAt(name, dns.TypeTXT)
+	if s == nil || !namesSources(s.text(), z.network) {
+		return false
+	}
+	_, err := steering.ParsePolicy(s.text(), z.network)
+	return err != nil && strings.Contains(fault, fmt.Sprintf("%q: %v", name.relative(z.origin), err))
+}
+
+// withoutSourced returns data without the addresses and aliases of names with sources. The sources are in data, or in
+// zone, which may be nil.
+func withoutSourced(data *content, zone *Zone) *content {
+	sourced := map[Name]bool{}
+	for _, s := range data.sets() {
+		if s.isSources() {
+			sourced[s.Owner.Lower().parent()] = true
+		}
+	}
+	if len(sourced) == 0 && (zone == nil || !zone.hasSources) {
+		return data
+	}
+
+	sets := slices.DeleteFunc(slices.Clone(data.sets()), func(s *RRset) bool {
+		name := s.Owner.Lower()
+		return (s.Type == dns.TypeA || s.Type == dns.TypeAAAA || s.isAlias()) &&
+			(sourced[name] || zone != nil && zone.sourcesOf(name) != nil)
+	})
+	return &content{origin: data.origin, signed: data.signed, top: &layer{sets: sets}}
+}
+
+// UnmatchedSources compares the sources of the zone with those that its policies name. unlisted maps a source to the
+// names whose policy omits it. absent has the sources that a policy names, but that have no records. noSpare has the
+// names with sources for which spare= gives few clients or none a spare. All lists are sorted. In a zone that uses
+// sources, UnmatchedSources reads all records.
+func (z *Zone) UnmatchedSources() (unlisted map[string][]string, absent, noSpare []string) {
+	if !z.hasSources {
+		return nil, nil, nil
+	}
+
+	unlisted, gave := map[string][]string{}, map[string]bool{}
+	for _, n := range z.nodes.allNodes() {
+		for _, s := range n.Sets() {
+			if _, is := s.isSteer(); is {
+				p, _ := steering.ParseSourcePolicy(s.text(), z.network, nil)
+				absent = util.AppendNew(absent, p.NamedSources()...)
+			} else if s.isSources() {
+				for _, g := range givenIn(s) {
+					gave[g.Source] = true
+				}
+			} else if s.Reach() != nil && s.Reach().Policy().HasSources() {
+				p := s.Reach().Policy()
+				for _, source := range p.UnlistedSources() {
+					unlisted[source] = append(unlisted[source], s.Owner.Bare())
+				}
+				has, nearby := s.Reach().HasSpare()
+				if p.Spare == steering.SpareNear && !nearby || p.Spare == steering.SpareFamily && !has {
+					noSpare = append(noSpare, s.Owner.Bare())
+				}
+			}
+		}
+	}
+
+	for source, names := range unlisted {
+		unlisted[source] = slices.Compact(slices.Sorted(slices.Values(names)))
+	}
+	slices.Sort(absent)
+	slices.Sort(noSpare)
+	return unlisted, slices.DeleteFunc(absent, func(source string) bool { return gave[source] }), slices.Compact(noSpare)
+}

@@ -163,9 +163,6 @@ func (r Record) policy(n *steering.Network) *steering.Policy {
 	return p
 }
 
-// text returns the strings of the first record of a TXT RRset as one.
-func (s *RRset) text() string { return strings.Join(textOf(s.RData(0)), "") }
-
 // textOf returns the strings of TXT rdata.
 func textOf(rdata []byte) (parts []string) {
 	for len(rdata) > 0 {

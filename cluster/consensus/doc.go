@@ -25,9 +25,9 @@
 //
 // # Order of reading
 //
-// Start with log.go, which has the API. Then read run.go and session.go (running Raft), start.go (the first start),
-// lead.go (the leader's work, and Ask), peers.go (greetings, joins and saved states) and recover.go (going on alone,
-// and the choice between two logs). The other files connect Raft to the disk, the network, the Machine and the logger.
+// Start with log.go, which has the API. Then read session.go (running Raft), start.go (the first start), lead.go (the
+// leader's work, and Ask), peers.go (greetings, joins and saved states) and recover.go (going on alone, and the choice
+// between two logs). store.go and transport.go connect Raft to the disk and the network.
 //
 // # Terms
 //

@@ -14,11 +14,11 @@
 //
 // # Order of reading
 //
-//  1. prober.go and votes.go have the API.
+//  1. prober.go has the API.
 //  2. run.go, schedule.go, lanes.go and budget.go decide when a probe starts.
 //  3. checks.go lists the types of checks. dial.go, http.go, dns.go, ping.go and exec.go make one probe, and result.go
 //     classifies its result.
-//  4. watch.go, history.go, transitions.go and score.go turn the results into a vote.
+//  4. watch.go, history.go and losses.go turn the results into a vote.
 //
 // # Terms
 //

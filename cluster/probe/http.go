@@ -2,6 +2,7 @@ package probe
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"crypto/tls"
@@ -16,6 +17,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
+	"syscall"
 	"time"
 
 	"leeward/steering"
@@ -366,4 +369,169 @@ func find(r io.Reader, text []byte) error {
 
 		window = append(window[:0], window[max(0, len(window)-len(text)):]...) // the text may begin here
 	}
+}
+
+// quirkIntervals is how long a check remembers quirks at most, in intervals.
+const quirkIntervals = 60
+
+// quirks says how the requests to an address must differ from the usual ones.
+type quirks struct {
+	http2    bool // the server refuses HTTP/1.1, so the handshake offers HTTP/2, too
+	decline  bool // the server sends data during a renegotiation, which crypto/tls refuses
+	unpadded bool // a padded request was refused
+	down     bool // the request without padding failed, too
+}
+
+// after returns the quirks of an address after a request has ended with err. It also reports whether the probe must
+// repeat the request. retried means that this probe has already dropped the padding. The first matching row applies:
+//
+//	request    result                       then
+//	TLS        HTTP/1.1 refused             repeat, and offer HTTP/2 if the check can use it
+//	TLS        unexpected message           repeat, and decline to renegotiate
+//	padded     refused                      repeat without padding: large packets do arrive
+//	retried    failed, but not timed out    the server is down; keep to one request a probe
+//	any        passed                       if the server was down, pad again
+func (q quirks) after(err error, retried, canHTTP2 bool) (_ quirks, repeat bool) {
+	_, early := errors.AsType[handshakeFailure](err) // the handshake failed, so the request is not the cause
+	switch {
+	case !q.http2 && canHTTP2 && refusesHTTP1(err):
+		q.http2, repeat = true, true
+	case !q.decline && !early && isAlert(err, "local error: tls: unexpected message"):
+		q.decline, repeat = true, true
+	case !q.unpadded && !early && mayRefusePadding(err):
+		q.unpadded, repeat = true, true
+	case retried && err != nil && detail(err, netip.Addr{}) != timeout:
+		q.down = true // not after a timeout: two requests may have taken too long
+	case q.down && err == nil:
+		q.unpadded, q.down = false, false
+	}
+	return q, repeat
+}
+
+// refusesHTTP1 reports whether err suggests that the server speaks only HTTP/2.
+func refusesHTTP1(err error) bool {
+	_, unanswered := errors.AsType[noHTTP1](err)
+	return unanswered || err == statusError(426) || err == statusError(505) ||
+		isAlert(err, "remote error: tls: no application protocol")
+}
+
+// mayRefusePadding reports whether err suggests that a server or firewall refuses a long or unknown header field. A
+// timeout does not: it is the sign that large packets are lost.
+func mayRefusePadding(err error) bool {
+	switch err {
+	case statusError(400), statusError(403), statusError(406), statusError(413), statusError(414), statusError(431),
+		errStreamReset:
+		return true
+	}
+	return isClosed(err)
+}
+
+// isClosed reports whether the server has closed or reset the connection.
+func isClosed(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// handshakeFailure is an error of the first TLS handshake.
+type handshakeFailure struct{ error }
+
+func (e handshakeFailure) Unwrap() error { return e.error }
+
+// noHTTP1 is the error for a server that may not speak HTTP/1.1. The server chose no protocol in the TLS handshake, and
+// then closed the connection or did not answer in HTTP/1.1. A server that chose HTTP/1.1 and then fails in this way is
+// down.
+type noHTTP1 struct{ error }
+
+func (e noHTTP1) Unwrap() error { return e.error }
+
+// isAlert reports whether err is the TLS alert with this text. Package crypto/tls has no exported type for alerts.
+func isAlert(err error, text string) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Error() == text
+}
+
+// declining is a TLS connection that continues to read after it has refused the server's request to renegotiate. The
+// refusal is only a warning, and need not end the connection (RFC 5246, section 7.2.2).
+type declining struct{ net.Conn }
+
+func (c declining) Read(to []byte) (int, error) {
+	n, err := c.Conn.Read(to)
+	if isAlert(err, "local error: tls: no renegotiation") {
+		err = nil
+	}
+	return n, err
+}
+
+// quirkCache remembers quirks, so that a probe needs only one connection. It regularly forgets all quirks, because
+// servers change and addresses go away.
+type quirkCache struct {
+	keep time.Duration
+
+	mu    sync.Mutex
+	of    map[netip.Addr]quirks
+	until time.Time
+}
+
+func (c *quirkCache) get(addr netip.Addr) quirks {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Now().After(c.until) {
+		c.of = nil
+	}
+	return c.of[addr]
+}
+
+func (c *quirkCache) set(addr netip.Addr, q quirks) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.of == nil {
+		c.of, c.until = map[netip.Addr]quirks{}, time.Now().Add(c.keep)
+	}
+	c.of[addr] = q
+}
+
+// validity is the time in which a certificate is valid.
+type validity struct {
+	until time.Time
+	life  time.Duration // of the server's own certificate, even if an issuer ends it early
+}
+
+// validityOf returns the time in which a server's certificate can be verified: until its longest-lived chain breaks.
+// It returns nil without a chain.
+func validityOf(chains [][]*x509.Certificate) (v *validity) {
+	for _, chain := range chains {
+		first := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		if v == nil || first.NotAfter.After(v.until) {
+			v = &validity{first.NotAfter, chain[0].NotAfter.Sub(chain[0].NotBefore)}
+		}
+	}
+	return v
+}
+
+// Expiring is a certificate that has less than a sixth of its life left. ACME clients renew when a third is left, so
+// their renewal has been failing for a while.
+type Expiring struct {
+	Target steering.Target
+	Host   string // that the check asks for; "": the address
+	Until  time.Time
+}
+
+// Expiring returns the expiring certificates that HTTPS checks have seen last, the most urgent first. It omits checks
+// that do not verify certificates, because these keep passing.
+func (p *Prober) Expiring() (list []Expiring) {
+	p.mu.Lock()
+	watches := p.watches
+	p.mu.Unlock()
+
+	now := p.now()
+	for _, w := range watches {
+		if v := w.validity.Load(); v != nil && v.until.Sub(now) < v.life/6 {
+			list = append(list, Expiring{w.target, withoutPort(w.check.Host), v.until})
+		}
+	}
+
+	slices.SortFunc(list, func(a, b Expiring) int {
+		return cmp.Or(a.Until.Compare(b.Until), a.Target.Addr.Compare(b.Target.Addr), cmp.Compare(a.Host, b.Host))
+	})
+	return list
 }

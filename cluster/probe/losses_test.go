@@ -1,14 +1,18 @@
 package probe
 
 import (
+	"context"
+	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"leeward/steering"
@@ -200,3 +204,279 @@ func TestDoubtfulTargetIsProbedMoreOften(t *testing.T) {
 		}
 	}
 }
+
+// The test has the rows of the charts above nextState(), mayChangeSoon() and nextDetail() that depend on the score.
+func TestScoreFollowsResults(t *testing.T) {
+	r := strings.Repeat
+	lossy := "P" + r("FP", 6)
+	for _, c := range []struct {
+		name, results, vote string
+		points              int
+		measures            bool
+	}{
+		{"no loss", "PPP", "up", 0, false},
+		{"a loss is measured", "PFp", "up", 6, true},
+		{"also when its points are gone", "PF" + r("p", 23), "up", 0, true},
+		{"until it has proved a single one", "PF" + r("p", 24), "up", 0, false},
+		{"one loss in eight does not add up", "P" + r("Fppppppp", 20), "up", 0, true},
+		{"slow successes are no losses", "PSSSSS", "up", 0, false},
+		{"two losses are nothing", "PFPFP", "up", 12, true},
+		{"three are about to change", "PFPFPFP", "up turning", 18, true},
+		{"for half a minute", "PFPFPF" + r("P", 30), "up", 0, false},
+		{"five are not enough", "P" + r("FP", 5), "up turning", 30, true},
+		{"six are lossy", lossy, "lossy lost", 36, false},
+		{"repeated handshakes are lossy, and never down", "P" + r("D", 20), "lossy delayed", mostScore, false},
+		{"lossy needs two more failures to fall", lossy + "FFFF", "lossy turning lost", 57, false},
+		{"and then falls", lossy + "FFFFF", "down lost", 57, false},
+		{"and is lossy again at the first success", lossy + "FFFFFP", "lossy turning lost", 56, false},
+		{"a heavy loss may soon fall", "P" + r("FP", 11), "lossy turning lost", 59, false},
+		{"until ten probes pass", "P" + r("FP", 11) + r("P", 9), "lossy lost", 50, false},
+		{"two losses in twenty do not show that it works", lossy + r("P", 16), "lossy lost", 20, false},
+		{"one does", lossy + r("P", 17), "lossy", 19, false},
+		{"a further loss leaves this", lossy + r("P", 19) + "F", "lossy", 24, false},
+		{"three end it", lossy + r("P", 19) + "FPFPF", "lossy lost", 36, false},
+		{"it is lossy until the score is gone", lossy + r("P", 35), "lossy", 1, false},
+		{"and then up", lossy + r("P", 36), "up", 0, false},
+		{"a long outage counts like a short one", "P" + r("F", 50), "down lost", 21, false},
+		{"down is measured when it answers", "PFFFP" + r("p", 8), "down lost", 12, true},
+		{"until it works", "PFFFP" + r("p", 9), "down", 11, false},
+		{"after an outage it is plainly up", "PFFFFPPPPP", "up", 16, true},
+		{"down that fails in part is lossy", "PFFFPFPFPFP", "lossy lost", 38, false},
+		{"one timeout leaves the reason", "PFFFT", "down lost", 21, false},
+		{"two show at once", "PFFFTT", "down timeout", 21, false},
+		{"two refusals do not", "PFFFRR", "down lost", 21, false},
+	} {
+		h := newHistory(1, rules{interval: time.Second, fall: 3, rise: 5, remember: 10 * time.Minute, scored: true}, false)
+		play(h, epoch, c.results)
+		if got := describeVote(h); got != c.vote || h.score.points != c.points || h.measures() != c.measures {
+			t.Errorf("%s: %q with %d points, measures: %t; want %q, %d, %t", c.name, got, h.score.points, h.measures(),
+				c.vote, c.points, c.measures)
+		}
+	}
+}
+
+// urlCheck has the default pace of a URL.
+var urlCheck = steering.Check{Type: steering.CheckHTTP, Port: 80, Interval: time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 5}
+
+// withURL returns an assignment in which these targets are services with urlCheck.
+func withURL(list ...steering.TargetID) Assignment {
+	a := Assignment{Targets: targets(list...), CheckOf: func(string) (steering.Check, bool) { return urlCheck, true }}
+	for i := range a.Targets {
+		a.Targets[i].Check = "http://:80/"
+	}
+	return a
+}
+
+// flakyServer is a service that fails at random, and one observer in virtual time.
+type flakyServer struct {
+	*Simulation
+	random  *rand.Rand
+	failure reply
+	running []endingProbe // by their end
+	probes  int
+}
+
+type endingProbe struct {
+	probe
+	reply reply
+	end   time.Time
+}
+
+var flakyFailures = map[string]reply{
+	"502":     {err: detailError("status 502"), took: 20 * time.Millisecond},
+	"timeout": {err: context.DeadlineExceeded, took: urlCheck.Timeout},
+}
+
+func newFlakyServer(seed uint64, failure reply) *flakyServer {
+	s := Simulate(Options{Hold: 10 * time.Minute}, withURL(1), epoch, nil)
+	return &flakyServer{Simulation: s, random: rand.New(rand.NewPCG(seed, 1)), failure: failure}
+}
+
+// run lets a share of the requests fail, for a time or until stop returns true for the vote. It returns the time that passed.
+func (s *flakyServer) run(share float64, limit time.Duration, stop func(steering.Vote) bool) time.Duration {
+	began := s.now
+	for {
+		due := s.scheduler.wake(s.now)
+		if len(s.running) > 0 && s.running[0].end.Before(due) {
+			due = s.running[0].end
+		}
+		if due.Sub(began) >= limit {
+			s.now = began.Add(limit)
+			return limit
+		}
+		if due.After(s.now) {
+			s.now = due
+		}
+
+		for len(s.running) > 0 && !s.running[0].end.After(s.now) {
+			p := s.running[0]
+			s.running = slices.Delete(s.running, 0, 1)
+			if s.scheduler.finish(p.probe, p.reply, s.now); stop != nil && stop(p.watch.vote) {
+				return s.now.Sub(began)
+			}
+		}
+		s.scheduler.review(s.now, 0)
+
+		for p, ok := s.scheduler.take(s.now); ok; p, ok = s.scheduler.take(s.now) {
+			a := reply{took: 20 * time.Millisecond}
+			if s.probes++; s.random.Float64() < share {
+				a = s.failure
+			}
+			s.running = append(s.running, endingProbe{p, a, s.now.Add(a.took)})
+			slices.SortStableFunc(s.running, func(a, b endingProbe) int { return a.end.Compare(b.end) })
+		}
+	}
+}
+
+// timesToFind returns the median, the 99th percentile and the maximum of the time until the vote is lossy or down,
+// after a quarter of the requests have begun to fail.
+func timesToFind(runs int, failure reply) (median, p99, worst time.Duration) {
+	var took []time.Duration
+	for seed := range uint64(runs) {
+		s := newFlakyServer(seed, failure)
+		s.run(0, 5*time.Second+time.Duration(s.random.Int64N(int64(time.Second))), nil)
+		took = append(took, s.run(.25, time.Hour, func(v steering.Vote) bool { return v.State != steering.VoteUp }))
+	}
+	slices.Sort(took)
+	return took[runs/2], took[runs*99/100], took[runs-1]
+}
+
+// costOfLoss returns how often in a day the vote turns lossy, turns down, and changes at all. It also returns the
+// probes per interval.
+func costOfLoss(share float64, during time.Duration, failure reply) (lossy, down, changes, probes float64) {
+	s, last, perDay := newFlakyServer(1, failure), steering.Vote{}, 24/during.Hours()
+	s.run(share, during, func(v steering.Vote) bool {
+		switch {
+		case v.State == last.State:
+		case v.State == steering.VoteLossy:
+			lossy += perDay
+		case v.State == steering.VoteDown:
+			down += perDay
+		}
+		if v != last {
+			changes += perDay
+		}
+		last = v
+		return false
+	})
+	return lossy, down, changes, float64(s.probes) / during.Seconds()
+}
+
+func TestRandomFailures(t *testing.T) {
+	for name, failure := range flakyFailures {
+		if median, p99, _ := timesToFind(500, failure); median > 14*time.Second || p99 > 30*time.Second {
+			t.Errorf("a quarter of %s: found after %v, and 99 %% after %v", name, median, p99)
+		}
+		for share, most := range map[float64]float64{0: 1.001, .01: 1.3, .02: 1.6} {
+			if lossy, _, _, probes := costOfLoss(share, 12*time.Hour, failure); lossy > 2 || probes > most {
+				t.Errorf("%g of %s: lossy %g times a day, with %.2f probes per interval", share, name, lossy, probes)
+			}
+		}
+	}
+}
+
+// BenchmarkRandomFailures reports the figures of TestRandomFailures from more runs.
+func BenchmarkRandomFailures(b *testing.B) {
+	for name, failure := range flakyFailures {
+		b.Run("quarter of "+name, func(b *testing.B) {
+			for b.Loop() {
+				median, p99, worst := timesToFind(2000, failure)
+				b.ReportMetric(median.Seconds(), "s-median")
+				b.ReportMetric(p99.Seconds(), "s-p99")
+				b.ReportMetric(worst.Seconds(), "s-worst")
+			}
+		})
+		for _, share := range []float64{.01, .02} {
+			b.Run(fmt.Sprint(share, " of ", name), func(b *testing.B) {
+				for b.Loop() {
+					lossy, down, changes, probes := costOfLoss(share, 30*24*time.Hour, failure)
+					b.ReportMetric(lossy, "lossy/day")
+					b.ReportMetric(down, "down/day")
+					b.ReportMetric(changes, "changes/day")
+					b.ReportMetric(probes, "probes/interval")
+				}
+			})
+		}
+	}
+}
+
+// A node that was cut off forgets the silence since then, and nothing else.
+func TestForget(t *testing.T) {
+	const cut = 20 * time.Second
+	for _, c := range []struct {
+		name      string
+		world     world
+		uplink    bool
+		forgotten bool
+	}{
+		{name: "up", world: worldWithOutages(silent)},
+		{name: "silent since the cut", world: worldWithOutages(silent, cut), forgotten: true},
+		{name: "about to fall", world: worldWithOutages(silent, cut+6900*time.Millisecond), forgotten: true},
+		{name: "silent before", world: worldWithOutages(silent, cut/2)},
+		{name: "refused since the cut", world: worldWithOutages(refused, cut)},
+		{name: "an uplink", world: worldWithOutages(silent, cut), uplink: true, forgotten: true},
+	} {
+		a := withURL(0)
+		if c.uplink {
+			a = Assignment{Targets: targets(0)}
+		}
+		onStageWith(t, atPhaseZero(a), c.world, func(p *Prober) { p.Assign(a) }, func(s *stage) {
+			time.Sleep(cut + 10100*time.Millisecond)
+			before := s.Votes()
+			s.Forget(s.began.Add(cut))
+			if after := s.Votes(); (len(after) == 0) != c.forgotten || !c.forgotten && !slices.Equal(after, before) {
+				t.Errorf("%s: %+v became %+v", c.name, before, after)
+			}
+			if time.Sleep(10 * time.Second); len(s.Votes()) != 1 {
+				t.Errorf("%s: it is not probed again", c.name)
+			}
+		})
+	}
+}
+
+func TestReached(t *testing.T) {
+	const from = 4500 * time.Millisecond
+	for _, c := range []struct {
+		name  string
+		world world
+		own   bool
+		want  time.Duration // start of the last probe that counts; -1: none
+	}{
+		{"a success", worldWithOutages(silent), false, 19 * time.Second},
+		{"a refusal", worldWithOutages(refused, from), false, 19 * time.Second},
+		{"silence", worldWithOutages(silent, from), false, 4 * time.Second},
+		{"this host", worldWithOutages(silent), true, -1},
+	} {
+		a := withURL(0)
+		if c.own {
+			a.Own = []netip.Addr{a.Targets[0].Addr}
+		}
+		onStageWith(t, atPhaseZero(a), c.world, func(p *Prober) { p.Assign(a) }, func(s *stage) {
+			time.Sleep(19500 * time.Millisecond)
+			if got := max(s.Reached().Sub(s.began), -1); got != c.want {
+				t.Errorf("%s: reached at %v, want %v", c.name, got, c.want)
+			}
+		})
+	}
+}
+
+// Repeated handshakes show a loss of packets, although every probe passes. Uplinks count their losses instead.
+func TestRepeatedHandshakes(t *testing.T) {
+	for want, a := range map[steering.VoteState]Assignment{steering.VoteLossy: withURL(0), steering.VoteUp: {Targets: targets(0)}} {
+		synctest.Test(t, func(t *testing.T) {
+			p := New(Options{})
+			p.checkFunc = func(ctx context.Context, _ netip.Addr) error {
+				ctx.Value(replyKey{}).(*reply).repeated = true
+				return nil
+			}
+			p.Assign(a)
+			withRunning(t, p, func() { time.Sleep(time.Minute) })
+			if v := p.Votes()[0]; v.State != want || v.Silent() != (want == steering.VoteLossy) {
+				t.Errorf("the vote is %+v, want %v", v, want)
+			}
+		})
+	}
+}
+
+// atPhaseZero returns the options with which the first service is probed at the start of each interval.
+func atPhaseZero(a Assignment) Options { return Options{Observer: a.Targets[0].Check} }

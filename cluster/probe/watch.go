@@ -110,18 +110,6 @@ type finishedProbe struct {
 	localFault error
 }
 
-func (p *Prober) newWatch(t steering.Target, c *check, presumedDown bool) *watch {
-	w := &watch{
-		target:  t,
-		check:   c,
-		history: newHistory(t.ID, rules{c.Interval, c.Fall, c.Rise, p.remember, t.Check != ""}, presumedDown),
-	}
-	if t.Check == "" {
-		w.loss = &lossWatch{}
-	}
-	return w
-}
-
 func (w *watch) isService() bool { return w.loss == nil }
 
 // opensPort reports whether w watches a service over TCP.

@@ -2,15 +2,12 @@
 // outposts. The package has no clock, lock or I/O. Only one goroutine may use a Table. Read the files in this order:
 //
 //	limits.go      all thresholds and limits
-//	report.go      what a client has seen
-//	tally.go       a sample of subnets, each with one vote
-//	table.go       counts reports in tallies
+//	table.go       counts reports in tallies: samples of subnets, each with one vote
 //	lookups.go     ties clients to their resolvers
-//	packets.go     exchanges tallies and decisions with other nodes, in the format of wire.go
+//	packets.go     exchanges tallies and decisions with other nodes
 //	decision.go    a cut, overtake or tie with its times, in a form that nodes can merge
-//	judge.go       makes decisions; cuts.go and overtakes.go have the rules
-//	list.go        lists the decisions that apply, and limits the share of moved clients
-//	verdicts.go    the result, and the detours that follow from it
+//	judge.go       makes decisions, by the rules for cuts and overtakes
+//	verdicts.go    the decisions that apply, the limit on moved clients, and the detours that follow
 //
 // # Terms
 //

@@ -5,7 +5,7 @@
 // The package parses geo and AS databases (MaxMind DB, in MaxMind's layout or a flat one), the nets file and the
 // latency table. Compile turns them into tries. The package opens no files, and does not know which colos are healthy.
 //
-// Read map.go first, then compile.go and regions.go, which build the map. The sources are parsed in database.go,
+// Read map.go first, then compile.go, which builds the map. The sources are parsed in database.go,
 // nets.go and latency.go. detours.go changes a finished map for some client networks.
 //
 // # The nets file
@@ -46,6 +46,6 @@
 //
 // A file may come from a spreadsheet. Its cells may then be in quotes, and be separated by commas, semicolons or tabs.
 // The latency table may have decimal commas. After a line with semicolons between its cells, only # starts a comment.
-// If a file has a heading, the names of the columns say what they mean (columns.go). Such a file may have titles above
+// If a file has a heading, the names of the columns say what they mean (table.go). Such a file may have titles above
 // the heading, and additional columns.
 package geo

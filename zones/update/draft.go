@@ -1,14 +1,19 @@
 package update
 
 import (
+	"cmp"
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/miekg/dns"
 
+	"leeward/steering"
 	"leeward/zones"
+	"leeward/zones/lint"
 )
 
 // draft is the state of a zone while a batch of updates is applied to it.
@@ -272,4 +277,369 @@ func contains(s *zones.RRset, rdata string) bool {
 		}
 	}
 	return false
+}
+
+// view is a zone as clients see it: the zone file with dynamic records.
+type view struct {
+	base    *zones.Zone
+	dynamic func(zones.Name) []rrset // all dynamic RRsets of a name, also hidden ones; nil: none
+	offset  uint32                   // added to the serial
+}
+
+// file returns the RRset in the zone file, or nil.
+func (v *view) file(name zones.Name, typ uint16) *zones.RRset {
+	if s := v.base.SetAt(name, typ); s != nil {
+		return s.AsWritten()
+	}
+	return nil
+}
+
+// served returns the dynamic RRsets of a name that the zone file does not hide.
+func (v *view) served(name zones.Name) []rrset {
+	if v.dynamic == nil {
+		return nil
+	}
+	sets, _ := union(v.base, name, v.dynamic(name))
+	return sets
+}
+
+// find returns a dynamic RRset that is served.
+func (v *view) find(name zones.Name, typ uint16) (rrset, bool) {
+	sets := v.served(name)
+	if i := slices.IndexFunc(sets, func(s rrset) bool { return s.typ == typ }); i >= 0 {
+		return sets[i], true
+	}
+	return rrset{}, false
+}
+
+func (v *view) has(name zones.Name, typ uint16) bool {
+	if v.base.SetAt(name, typ) != nil {
+		return true
+	}
+	_, there := v.find(name, typ)
+	return there
+}
+
+func (v *view) inUse(name zones.Name) bool { return v.base.InUse(name) || len(v.served(name)) > 0 }
+
+// rdata returns the data of all records of an RRset.
+func (v *view) rdata(name zones.Name, typ uint16) (all []string) {
+	if s := v.file(name, typ); s != nil {
+		for rdata := range s.All() {
+			all = append(all, string(rdata))
+		}
+		if typ == dns.TypeSOA {
+			all[0] = withSerial(all[0], serialOf(all[0])+v.offset)
+		}
+		return all
+	}
+
+	s, _ := v.find(name, typ)
+	return slices.Collect(s.all())
+}
+
+// appendRecords appends all records of a name.
+func (v *view) appendRecords(to []zones.Record, name zones.Name) []zones.Record {
+	if n := v.base.NodeAt(name); n != nil {
+		for _, s := range n.Sets() {
+			for rdata := range s.AsWritten().All() {
+				to = append(to, zones.Record{Owner: s.Owner, Type: s.Type, TTL: s.TTL, RData: string(rdata)})
+			}
+		}
+	}
+
+	for _, s := range v.served(name) {
+		to = s.appendRecords(to, name)
+	}
+	return to
+}
+
+// The serial is 20 octets before the end of an SOA (RFC 1035 3.3.13).
+const serialFromEnd = 20
+
+func serialOf(soa string) uint32 {
+	return binary.BigEndian.Uint32([]byte(soa[len(soa)-serialFromEnd:]))
+}
+
+func withSerial(soa string, serial uint32) string {
+	at := len(soa) - serialFromEnd
+	return string(binary.BigEndian.AppendUint32([]byte(soa[:at]), serial)) + soa[at+4:]
+}
+
+// visible returns the dynamic RRsets of a name that the zone file does not hide.
+func visible(base *zones.Zone, name zones.Name, sets []rrset) []rrset {
+	hidden := func(s rrset) bool { return Hides(base, name, s.typ) != "" }
+	if slices.ContainsFunc(sets, hidden) {
+		return slices.DeleteFunc(slices.Clone(sets), hidden)
+	}
+	return sets
+}
+
+// Hides returns why the zone file hides dynamic records, or "" if it does not. The records of the file always
+// take precedence.
+//
+//	the zone file has                     hides dynamic records of type
+//	an RRset of the same name and type    any
+//	a CNAME at the name                   any
+//	a DNAME above the name                any, because clients look up another name
+//	a record at the name                  CNAME
+//	an ALIAS at the name                  A, AAAA
+//	A or AAAA at the name                 ALIAS
+//	a record below the name               NS, DNAME, because they would hide it
+//	a record at the name, except DS       NS, for the same reason, unless the name is the apex
+func Hides(base *zones.Zone, name zones.Name, typ uint16) string {
+	n := base.NodeAt(name)
+	has := func(types ...uint16) bool {
+		isListed := func(s *zones.RRset) bool { return slices.Contains(types, s.Type) }
+		return n != nil && slices.ContainsFunc(n.Sets(), isListed)
+	}
+
+	switch {
+	case has(typ):
+		return fmt.Sprintf("the zone file has the %s records of %s", zones.TypeName(typ), name.Bare())
+	case has(dns.TypeCNAME):
+		return fmt.Sprintf("the zone file has a CNAME at %s", name.Bare())
+	case base.Lookup([]byte(name), typ).Kind == zones.DNAME:
+		return fmt.Sprintf("the zone file has a DNAME above %s", name.Bare())
+	case n == nil:
+		return ""
+	case typ == dns.TypeCNAME && len(n.Sets()) > 0:
+		return fmt.Sprintf("the zone file has other records at %s, and none can be beside a CNAME", name.Bare())
+	case (typ == dns.TypeA || typ == dns.TypeAAAA) && has(zones.TypeALIAS),
+		typ == zones.TypeALIAS && has(dns.TypeA, dns.TypeAAAA):
+		return fmt.Sprintf("the zone file has the addresses of %s", name.Bare())
+	case (typ == dns.TypeNS || typ == dns.TypeDNAME) && n.HasBelow():
+		return fmt.Sprintf("the zone file has names below %s, which would be hidden", name.Bare())
+	case typ == dns.TypeNS && slices.ContainsFunc(n.Sets(), func(s *zones.RRset) bool { return s.Type != dns.TypeDS }):
+		return fmt.Sprintf("the zone file has records at %s, which would be hidden", name.Bare())
+	}
+	return ""
+}
+
+// validate refuses the current update if it causes an error that leeward check would report for a zone file. Errors
+// that existed before do not count. It checks only what the changes can affect, because a check of the whole zone for
+// each update would take too long. keys has the DNSKEY records that signing adds.
+//
+// In a zone without a file, the name servers may lack addresses: tools create such a zone first, and delete it last.
+func (d *draft) validate(r *Request, keys []zones.Record, fileless bool) Result {
+	together := zones.Assemble(d.base.Origin())
+	for name := range d.before {
+		if why := d.takesMarks(name); why != "" {
+			return refused("%s", why)
+		}
+		for _, r := range d.appendRecords(nil, name) {
+			if err := together.Put(r); err != nil {
+				return refused("%v", err)
+			}
+		}
+	}
+
+	if d.zone == nil {
+		d.zone = d.stored.mergedWith(d.base)
+	}
+
+	changed := slices.Sorted(maps.Keys(d.before))
+	next, err := d.zone.with(func(yield func(was, is *node) bool) {
+		for _, name := range changed {
+			if !yield(&node{name, d.before[name]}, &node{name, d.changed[name]}) {
+				return
+			}
+		}
+	}, d.stored.offset, time.Time{})
+	if err != nil {
+		return refused("%v", err)
+	}
+	d.checked = next
+
+	why, waiting := newlyUnfit(d.zone, next, r)
+	if why = cmp.Or(why, newError(d.zone, next, changed, keys, fileless)); why != "" {
+		return refused("%s", why)
+	}
+	return Result{Why: waiting}
+}
+
+// newlyUnfit returns a refusal if the update adds an unfit record, or makes a served record unfit. A strict update may
+// add some RRsets that are unfit only because their targets are missing, because tools send RRsets in any order.
+// waiting then describes such a record.
+func newlyUnfit(before, after *merged, r *Request) (refusal, waiting string) {
+	mayWait := r.Strict && r.Order == Change && len(after.unfit) <= maxWaiting
+	was := map[zones.Record]bool{}
+	for _, f := range before.unfit {
+		f.Record.TTL = 0
+		was[f.Record] = true
+	}
+
+	for _, c := range r.Changes {
+		if c.TTL = 0; c.Class == dns.ClassINET {
+			delete(was, c.Record)
+		}
+	}
+
+	for _, f := range after.unfit {
+		switch f.Record.TTL = 0; {
+		case was[f.Record]:
+		case mayWait && before.served.SetAt(f.Record.Owner.Lower(), f.Record.Type) == nil &&
+			lacksTarget(after.whole, f):
+			waiting = describe(f) + ": this record is not served until its target has an address"
+		default:
+			return describe(f), ""
+		}
+	}
+	return "", waiting
+}
+
+// maxWaiting limits how many records in one zone may wait for their targets. The limit is needed because each update
+// checks these records again.
+const maxWaiting = 1000
+
+// lacksTarget reports whether the fault f would go away if the target of its record had an address.
+func lacksTarget(z *zones.Zone, f lint.Fault) bool {
+	if !slices.Contains([]string{"ns-target", "glue-missing", "alias-target"}, f.Lint) {
+		return false
+	}
+	kind := z.Lookup([]byte(zones.Name(f.Record.RData).Lower()), dns.TypeA).Kind
+	return kind == zones.NXDomain || kind == zones.NoData || kind == zones.Referral
+}
+
+// newError returns an error that the changed names cause in the served zone, or "". It ignores errors that
+// existed before.
+func newError(before, after *merged, changed []zones.Name, keys []zones.Record, fileless bool) string {
+	was, is := before.served, after.served
+	changed = slices.Concat(changed, ownersOf(before.unfit))
+	if faults := newPolicyFaults(was, is, changed); len(faults) > 0 {
+		return faults[0]
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(steeredNames(is, changed))) {
+		if why := is.RefusedTarget(name, was, after.base); why != "" {
+			return why
+		}
+	}
+
+	sets := is.Dependents(was, changed)
+	if fileless {
+		isApexNS := func(s *zones.RRset) bool { return s.Type == dns.TypeNS && s.Owner.Lower() == is.Origin() }
+		sets = slices.DeleteFunc(sets, isApexNS)
+	}
+	if len(keys) > 0 && slices.ContainsFunc(sets, isForParent) {
+		was, is = was.With(keys), is.With(keys)
+	}
+
+	if faults := newFaults(was, is, sets); len(faults) > 0 {
+		return describe(faults[0])
+	}
+
+	if is.ServiceCount() <= steering.MaxChecked {
+		return ""
+	}
+	if _, over := steering.Services(is.Services()); over > 0 {
+		if _, already := steering.Services(was.Services()); over > already {
+			return fmt.Sprintf("check= would be for more than %d addresses: set it only for the names that need it",
+				steering.MaxChecked)
+		}
+	}
+	return ""
+}
+
+func isForParent(s *zones.RRset) bool { return s.Type == dns.TypeCDS || s.Type == dns.TypeCDNSKEY }
+
+// newPolicyFaults returns the errors in steering policies that the changed names cause. It omits errors that existed
+// before, because a zone from another server may have invalid policies.
+func newPolicyFaults(before, after *zones.Zone, changed []zones.Name) []string {
+	names := steeredNames(after, changed)
+	faults := policyFaults(after, names)
+	if len(faults) == 0 {
+		return nil
+	}
+	old := policyFaults(before, names)
+	policies := slices.DeleteFunc(slices.Collect(maps.Keys(names)), func(name zones.Name) bool {
+		return !strings.HasPrefix(string(name), steerLabel)
+	})
+	return slices.DeleteFunc(faults, func(fault string) bool {
+		hadIt := func(policy zones.Name) bool { return before.NamesUnknownColo(policy, fault) }
+		return slices.Contains(old, fault) || slices.ContainsFunc(policies, hadIt)
+	})
+}
+
+// policyFaults returns what is wrong with the steering policies among the records of some names.
+func policyFaults(z *zones.Zone, names map[zones.Name]bool) []string {
+	if len(names) == 0 {
+		return nil
+	}
+
+	v := view{base: z}
+	return z.PolicyFaults(func(yield func(zones.Record) bool) {
+		for _, name := range slices.Sorted(maps.Keys(names)) {
+			for _, r := range v.appendRecords(nil, name) {
+				if !yield(r) {
+					return
+				}
+			}
+		}
+	})
+}
+
+// steerLabel is the first label of TXT records with a steering policy, in wire form.
+const steerLabel = "\x06_steer"
+
+// sourceLabel is the first label of the records from zones.SourceRecord, in wire form.
+const sourceLabel = "\x07_source"
+
+// steeredNames returns the names whose steering may be affected by the changed names, and the names of their policies.
+// It returns nil if no policy applies to the changed names.
+func steeredNames(z *zones.Zone, changed []zones.Name) map[zones.Name]bool {
+	names := map[zones.Name]bool{}
+	for _, name := range changed {
+		for _, policy := range policiesOf(z, name) {
+			names[policy] = true
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+
+	v := view{base: z}
+	for _, name := range changed {
+		names[name] = true
+		highest, is := strings.CutPrefix(string(name), steerLabel)
+		if !is || name == z.Origin() {
+			continue
+		}
+
+		policies := policiesOf(z, zones.Name(highest))
+		if len(policies) == 0 {
+			continue
+		}
+
+		least := z.LeastAddresses(v.rdata(policies[0], dns.TypeTXT)[0])
+		for _, below := range slices.AppendSeq([]zones.Name{zones.Name(highest)}, z.NamesBelow(zones.Name(highest))) {
+			enough := len(v.rdata(below, dns.TypeA)) >= least || len(v.rdata(below, dns.TypeAAAA)) >= least
+			isAlias := z.SetAt(below, dns.TypeCNAME) != nil || z.SetAt(below, zones.TypeALIAS) != nil
+			if !enough && !isAlias && z.SetAt(sourceLabel+below, dns.TypeTXT) == nil {
+				continue
+			}
+
+			// A nearer policy with hosts= does not steer addresses, so this policy still applies to them.
+			over := policiesOf(z, below)
+			nearer := over[:slices.Index(over, policies[0])]
+			if len(nearer) == 0 ||
+				enough && !slices.ContainsFunc(nearer, func(p zones.Name) bool { return !z.ListsHostsAt(p) }) {
+				names[below] = true
+			}
+		}
+	}
+	return names
+}
+
+// policiesOf returns the names of the policies for a name and the names above it. The first one applies to the name.
+func policiesOf(z *zones.Zone, name zones.Name) (policies []zones.Name) {
+	for {
+		if policy := steerLabel + name; z.SetAt(policy, dns.TypeTXT) != nil {
+			policies = append(policies, policy)
+		}
+		if name == z.Origin() {
+			return policies
+		}
+		name = name[1+int(name[0]):]
+	}
 }

@@ -8,7 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/miekg/dns"
+
 	"leeward/internal/util"
+	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/lint"
 )
@@ -280,4 +283,260 @@ func Hidden(base *zones.Zone, s *State) (hidden []zones.Record) {
 		}
 	}
 	return hidden
+}
+
+// merged is a zone file together with dynamic records. It is immutable.
+//
+// A dynamic record can be unfit because the file was edited, because its target is still missing, or because an earlier
+// release had looser checks. Secondaries may refuse the whole zone because of one such record, so the record is stored
+// but not served. Only the file and the dynamic records determine which records are unfit, so all nodes agree.
+type merged struct {
+	base   *zones.Zone
+	names  names        // the dynamic records
+	whole  *zones.Zone  // the file, and all dynamic records that it does not hide
+	served *zones.Zone  // the same, without the unfit ones
+	unfit  []lint.Fault // dynamic records that are errors
+}
+
+// merge returns a zone file with these dynamic records. If possible, it starts from an earlier result, which may
+// be nil. If some records would be invalid even in a zone file, merge returns an error, and a result with all
+// other records.
+func (c *content) merge(base *zones.Zone, from *merged, now time.Time) (*merged, error) {
+	if c.continues(from, base) {
+		if m, err := from.withNames(base, c.names, c.offset, now); err == nil {
+			return m, nil
+		}
+	}
+
+	bare := &merged{base: base, whole: base, served: base}
+	m, err := bare.withNames(base, c.names, c.offset, now)
+	if err == nil {
+		return m, nil
+	}
+
+	var valid []*node
+	for n := range c.names.all() {
+		together := zones.Assemble(base.Origin())
+		v := view{base: base, dynamic: c.names.get}
+		invalid := func(r zones.Record) bool { return together.Put(r) != nil }
+		if !slices.ContainsFunc(v.appendRecords(nil, n.name), invalid) {
+			valid = append(valid, n)
+		}
+	}
+
+	m, again := bare.withNames(base, names(nil).with(valid), c.offset, now)
+	if again != nil {
+		return bare, again
+	}
+	m.names = c.names
+	return m, fmt.Errorf("invalid dynamic records are not served: %w", err)
+}
+
+// continues reports whether merge can start from the earlier result from, which may be nil. This requires that the old
+// and the new base zone hide the same dynamic records. They do if both are the same file, or if both have only SOA and
+// NS records and the same network. In a zone with sources, the policies must be the same too: see orderedUnion.
+func (c *content) continues(from *merged, base *zones.Zone) bool {
+	if from == nil {
+		return false
+	}
+
+	if c.sourced > 0 {
+		for _, is := range differences(from.names, c.names) {
+			if strings.HasPrefix(string(is.name), steerLabel) {
+				return false
+			}
+		}
+	}
+	return from.base == base ||
+		c.head != nil && isHead(from.base) && isHead(base) && from.base.Network() == base.Network()
+}
+
+// isHead reports whether a zone has only its SOA and NS records.
+func isHead(z *zones.Zone) bool {
+	ns := z.SetAt(z.Origin(), dns.TypeNS)
+	return ns != nil && z.Records() == 1+ns.Len()
+}
+
+// mergedWith returns a zone file with these dynamic records. Usually the overlay has made it already.
+func (c *content) mergedWith(base *zones.Zone) *merged {
+	m, _ := c.merge(base, c.recent.Load(), time.Time{}) // the overlay reports the error
+	c.recent.Store(m)
+	return m
+}
+
+// withNames returns the merged zone with another set of dynamic records. For a zone without a file, base may have new
+// SOA and NS records.
+func (m *merged) withNames(base *zones.Zone, dynamic names, offset uint32, now time.Time) (*merged, error) {
+	from := *m
+	from.base, from.names = base, dynamic
+	return from.with(differences(m.names, dynamic), offset, now)
+}
+
+// with applies these differences in the dynamic records, and returns the new zone. It does not update m.names.
+func (m *merged) with(between iter.Seq2[*node, *node], offset uint32, now time.Time) (*merged, error) {
+	c, changed := m.change(between, offset, now)
+	next := *m
+	if c.Before == c.After && len(c.Removed)+len(c.Added) == 0 { // as after a start, when the log repeats its state
+		return &next, nil
+	}
+
+	whole, err := m.whole.Apply(c)
+	if err != nil {
+		return nil, err
+	}
+	next.whole = whole.WithNote(m.base.Note())
+	next.served, next.unfit = next.whole, nil
+
+	// Removing an unfit record may make other records unfit, so repeat until there are none.
+	before, changed := m.whole, append(changed, ownersOf(m.unfit)...)
+	for {
+		unfit := next.unfitAmong(next.served.Dependents(before, changed))
+		if len(unfit) == 0 {
+			return &next, nil
+		}
+
+		c := &zones.Change{Before: soa(whole), After: soa(whole), At: now}
+		for _, f := range unfit {
+			c.Removed = append(c.Removed, f.Record)
+		}
+
+		without, err := next.served.Apply(c)
+		if err != nil {
+			return nil, err
+		}
+		before, changed = next.served, ownersOf(unfit)
+		next.served, next.unfit = without.WithNote(m.base.Note()), append(next.unfit, unfit...)
+	}
+}
+
+// change converts differences in the dynamic records to a change of m.whole. It also returns the changed names.
+func (m *merged) change(
+	between iter.Seq2[*node, *node], offset uint32, now time.Time,
+) (c *zones.Change, changed []zones.Name) {
+	c = &zones.Change{Before: soa(m.whole), After: soa(m.base), At: now}
+	c.After.RData = withSerial(c.After.RData, m.base.Serial()+offset)
+	if digest := m.whole.SetAt(m.whole.Origin(), dns.TypeZONEMD); digest != nil {
+		for rdata := range digest.All() {
+			c.Removed = append(c.Removed,
+				zones.Record{Owner: digest.Owner, Type: digest.Type, TTL: digest.TTL, RData: string(rdata)})
+		}
+	}
+
+	if isHead(m.base) {
+		if was, is := apexNS(m.whole), apexNS(m.base); !slices.Equal(was, is) {
+			c.Removed, c.Added, changed = append(c.Removed, was...), is, []zones.Name{m.base.Origin()}
+		}
+	}
+
+	policies := view{base: m.base, dynamic: m.names.get}
+	for was, is := range between {
+		changed = append(changed, is.name)
+		sets, marks := policies.orderedUnion(was)
+		if len(marks) > 0 && m.whole.SetAt(marks[0].Owner, dns.TypeTXT) != nil {
+			c.Removed = append(c.Removed, marks...)
+		}
+		for _, s := range sets {
+			if m.whole.SetAt(was.name, s.typ) != nil { // invalid records were never added
+				c.Removed = s.appendRecords(c.Removed, was.name)
+			}
+		}
+
+		sets, marks = policies.orderedUnion(is)
+		c.Added = append(c.Added, marks...)
+		for _, s := range sets {
+			c.Added = s.appendRecords(c.Added, is.name)
+		}
+	}
+	return c, changed
+}
+
+func (m *merged) withShortHistory() *merged {
+	next := *m
+	if next.served = m.served.WithShortHistory(); m.whole == m.served {
+		next.whole = next.served
+	} else {
+		next.whole = m.whole.WithShortHistory()
+	}
+	return &next
+}
+
+func apexNS(z *zones.Zone) (records []zones.Record) {
+	s := z.SetAt(z.Origin(), dns.TypeNS)
+	for rdata := range s.All() {
+		records = append(records, zones.Record{Owner: s.Owner, Type: s.Type, TTL: s.TTL, RData: string(rdata)})
+	}
+	return records
+}
+
+// childKey is the lint that compares CDS and CDNSKEY records with the keys of the zone.
+const childKey = "child-key"
+
+// unfitAmong returns the dynamic records in these RRsets that must not be served, without duplicates. It never returns
+// CDS and CDNSKEY records for a missing key, because signing may add that key. A parent that saw only some of these
+// records would remove the DS records for the others.
+func (m *merged) unfitAmong(sets []*zones.RRset) []lint.Fault {
+	sets = slices.DeleteFunc(sets, func(s *zones.RRset) bool { return m.base.SetAt(s.Owner.Lower(), s.Type) != nil })
+
+	seen := map[zones.Record]bool{}
+	return slices.DeleteFunc(lint.Faults(m.served, sets, lint.Beside{}), func(f lint.Fault) bool {
+		if f.Lint == childKey || seen[f.Record] {
+			return true
+		}
+		seen[f.Record] = true
+		return false
+	})
+}
+
+// unfitRecords returns the dynamic records that are not served because the linter finds errors in them.
+func (m *merged) unfitRecords() map[zones.Record]bool {
+	all := map[zones.Record]bool{}
+	for _, f := range m.unfit {
+		all[f.Record] = true
+	}
+	return all
+}
+
+func ownersOf(faults []lint.Fault) []zones.Name {
+	return util.Map(faults, func(f lint.Fault) zones.Name { return f.Record.Owner })
+}
+
+// newFaults checks sets, which are RRsets of the version after. It returns only the errors that the version before did
+// not have.
+func newFaults(before, after *zones.Zone, sets []*zones.RRset) []lint.Fault {
+	return slices.DeleteFunc(lint.Faults(after, sets, lint.Beside{}), func(f lint.Fault) bool {
+		return hasFault(before, f)
+	})
+}
+
+// hasFault reports whether a version of the zone has the same error.
+func hasFault(z *zones.Zone, f lint.Fault) bool {
+	s := z.SetAt(f.Record.Owner.Lower(), f.Record.Type)
+	return s != nil && slices.ContainsFunc(lint.Faults(z, []*zones.RRset{s}, lint.Beside{}), func(old lint.Fault) bool {
+		return old.Lint == f.Lint && old.Record.RData == f.Record.RData
+	})
+}
+
+// describe returns a fault as one line.
+func describe(f lint.Fault) string { return f.Record.Owner.Bare() + ": " + f.What }
+
+// Preview adds dynamic records to versions of zones that this node does not serve. It remembers its last result, so
+// that a small change is cheap. The zero value is ready. Only one goroutine may use it at a time.
+type Preview struct{ last map[zones.Name]*merged }
+
+// Zones returns some zones as a node with these files would serve them, without signatures. A zone that the
+// node lacks is nil.
+func (p *Preview) Zones(
+	origins []zones.Name, files *zones.Set, s *State, n *steering.Network,
+) map[zones.Name]*zones.Zone {
+	result, last := map[zones.Name]*zones.Zone{}, map[zones.Name]*merged{}
+	for _, origin := range origins {
+		z := baseOf(files, s, origin, n)
+		if c := s.zones.Get(origin); c != nil && z != nil && z.Bars(origin) == nil {
+			last[origin], _ = c.merge(z, p.last[origin], time.Time{}) // that node reports the error
+			z = last[origin].served
+		}
+		result[origin] = z
+	}
+	p.last = last
+	return result
 }

@@ -1,8 +1,6 @@
 package evidence
 
-import (
-	"testing"
-)
+import "testing"
 
 func TestDecisionsFollowTheirColos(t *testing.T) {
 	for _, row := range []struct {
