@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"leeward/cmd/leeward/internal/serving/dnssec"
+	"leeward/cmd/leeward/internal/serving/dynamic"
 	"leeward/cmd/leeward/internal/state/backup"
-	"leeward/cmd/leeward/internal/zones/dnssec"
-	"leeward/cmd/leeward/internal/zones/dynamic"
 	"leeward/internal/util"
 	updates "leeward/zones/update"
 )

@@ -10,7 +10,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
-	"leeward/cmd/leeward/internal/zones/challenge"
+	"leeward/cmd/leeward/internal/serving/challenge"
 )
 
 func challengeCommand() *cobra.Command {

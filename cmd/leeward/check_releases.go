@@ -9,7 +9,7 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
-	"leeward/cmd/leeward/internal/zones/served"
+	"leeward/cmd/leeward/internal/serving/served"
 	"leeward/internal/util"
 	"leeward/zones/lint"
 )

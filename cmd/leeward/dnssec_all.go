@@ -9,7 +9,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
-	"leeward/cmd/leeward/internal/zones/dnssec"
+	"leeward/cmd/leeward/internal/serving/dnssec"
 	"leeward/internal/util"
 )
 

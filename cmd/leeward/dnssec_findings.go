@@ -10,7 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
-	"leeward/cmd/leeward/internal/zones/dnssec"
+	"leeward/cmd/leeward/internal/serving/dnssec"
 )
 
 // parentTags has the key tags of the DS records in the parent zone.

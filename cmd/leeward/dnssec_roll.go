@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"leeward/cmd/leeward/internal/api"
-	"leeward/cmd/leeward/internal/zones/dnssec"
+	"leeward/cmd/leeward/internal/serving/dnssec"
 )
 
 // keyRoll has the options of "leeward dnssec roll" and "leeward dnssec unsign", which take one step each.

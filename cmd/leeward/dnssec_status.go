@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"leeward/cmd/leeward/internal/api"
-	"leeward/cmd/leeward/internal/zones/dnssec"
+	"leeward/cmd/leeward/internal/serving/dnssec"
 	"leeward/internal/util"
 	"leeward/zones/delegation/survey"
 )

@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"leeward/cmd/leeward/internal/tools/migrate/gdnsd"
-	"leeward/cmd/leeward/internal/tools/migrate/geodns"
-	"leeward/cmd/leeward/internal/tools/migrate/pdns"
-	"leeward/cmd/leeward/internal/tools/migrate/route53"
+	"leeward/cmd/leeward/internal/tools/importer/gdnsd"
+	"leeward/cmd/leeward/internal/tools/importer/geodns"
+	"leeward/cmd/leeward/internal/tools/importer/pdns"
+	"leeward/cmd/leeward/internal/tools/importer/route53"
 )
 
 func importCommand() *cobra.Command {

@@ -12,12 +12,12 @@ import (
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/tools/check"
-	"leeward/cmd/leeward/internal/tools/migrate"
+	"leeward/cmd/leeward/internal/tools/importer"
 	"leeward/steering/geo"
 )
 
 // convert turns a site into files, writes or prints them, and checks them.
-func (i *importOptions) convert(cmd *cobra.Command, site *migrate.Site, err error) error {
+func (i *importOptions) convert(cmd *cobra.Command, site *importer.Site, err error) error {
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (i *importOptions) convert(cmd *cobra.Command, site *migrate.Site, err erro
 }
 
 // worldOf compiles the geo database of the imported configuration, or the embedded one.
-func worldOf(site *migrate.Site) (migrate.World, error) {
+func worldOf(site *importer.Site) (importer.World, error) {
 	database, err := geo.Embedded()
 	if site.Database != "" {
 		var data []byte
@@ -96,7 +96,7 @@ func worldOf(site *migrate.Site) (migrate.World, error) {
 
 // checkImport checks the imported files like the command "leeward check". It removes the prefix printed from the paths in messages.
 func checkImport(stderr io.Writer, dir, printed string) error {
-	file := filepath.Join(dir, migrate.ConfigFile)
+	file := filepath.Join(dir, importer.ConfigFile)
 	cfg, err := config.Load(config.Options{File: file, HostName: "imported", Version: version}) // ignores the environment of this process
 	if err != nil {
 		return fmt.Errorf("the result is not a valid configuration: %w", err)
@@ -116,7 +116,7 @@ func checkImport(stderr io.Writer, dir, printed string) error {
 }
 
 // write writes files. Without --force it writes nothing if any of the files exists.
-func (i *importOptions) write(dir string, files []migrate.File) error {
+func (i *importOptions) write(dir string, files []importer.File) error {
 	var existing []string
 	for _, f := range files {
 		path := target(dir, f)
@@ -136,10 +136,12 @@ func (i *importOptions) write(dir string, files []migrate.File) error {
 }
 
 // target returns the path of a file in dir.
-func target(dir string, f migrate.File) string { return filepath.Join(dir, filepath.FromSlash(f.Name)) }
+func target(dir string, f importer.File) string {
+	return filepath.Join(dir, filepath.FromSlash(f.Name))
+}
 
 // replace writes all files under temporary names, and then renames them. So a full disk does not leave a mixture of old and new files.
-func replace(dir string, files []migrate.File) error {
+func replace(dir string, files []importer.File) error {
 	const beside = ".new"
 	for _, f := range files {
 		path := target(dir, f)

@@ -11,8 +11,8 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/tools/check"
-	"leeward/cmd/leeward/internal/tools/migrate"
-	"leeward/cmd/leeward/internal/tools/migrate/hoster"
+	"leeward/cmd/leeward/internal/tools/importer"
+	"leeward/cmd/leeward/internal/tools/importer/hoster"
 	"leeward/zones"
 	"leeward/zones/lint"
 )
@@ -57,7 +57,7 @@ func readHosterFile(path, origin string, outside bool) (*hoster.Zone, error) {
 		return nil, err
 	}
 
-	o := hoster.Options{File: path, Files: &migrate.Files{Root: filepath.Dir(path), Outside: outside}}
+	o := hoster.Options{File: path, Files: &importer.Files{Root: filepath.Dir(path), Outside: outside}}
 	if origin == "" {
 		if z, err := hoster.Read(data, o); !errors.Is(err, hoster.ErrNoOrigin) {
 			return z, err
@@ -73,7 +73,7 @@ func readHosterFile(path, origin string, outside bool) (*hoster.Zone, error) {
 func (i *importOptions) writeZone(cmd *cobra.Command, z *hoster.Zone, servers []string) error {
 	if len(servers) == 0 {
 		servers = []string{"ns1.invalid", "ns2.invalid"}
-		z.Changes = append(z.Changes, hoster.Change{At: migrate.Place{File: z.File}, Lost: true,
+		z.Changes = append(z.Changes, hoster.Change{At: importer.Place{File: z.File}, Lost: true,
 			Text: "ns1.invalid and ns2.invalid stand for your name servers: name them with --nameserver"})
 	}
 	text, err := z.Text(servers, time.Now())
@@ -81,10 +81,10 @@ func (i *importOptions) writeZone(cmd *cobra.Command, z *hoster.Zone, servers []
 		return usageError{err}
 	}
 
-	file := migrate.File{Name: migrate.ZonePath(z.Origin.String()), Text: text}
+	file := importer.File{Name: importer.ZonePath(z.Origin.String()), Text: text}
 	if i.out == "-" {
 		fmt.Fprint(cmd.OutOrStdout(), text)
-	} else if err := i.write(i.out, []migrate.File{file}); err != nil {
+	} else if err := i.write(i.out, []importer.File{file}); err != nil {
 		return err
 	} else {
 		file.Name = target(i.out, file)

@@ -47,10 +47,10 @@ var forbidden = []struct {
 	{"leeward/cluster", "", "leeward/zones", "gossip carries votes and notes, not zones"},
 	{"leeward/cluster", "", "leeward/dnsserver", "gossip does not answer queries"},
 	{"leeward/cluster", "", "leeward/cmd", "nothing imports the program"},
-	{inside + "tools/migrate", "", "net", "an import reads files only"},
-	{inside + "tools/migrate", "", inside + "config", "an import writes the configuration as text; the command loads it"},
-	{inside + "tools/migrate", "", "leeward/dnsserver", "an import writes text"},
-	{inside + "tools/migrate", "", "leeward/cluster", "an import writes text"},
+	{inside + "tools/importer", "", "net", "an import reads files only"},
+	{inside + "tools/importer", "", inside + "config", "an import writes the configuration as text; the command loads it"},
+	{inside + "tools/importer", "", "leeward/dnsserver", "an import writes text"},
+	{inside + "tools/importer", "", "leeward/cluster", "an import writes text"},
 	{"leeward", inside + "config", "github.com/spf13/viper", "only the configuration package reads files and variables"},
 	{"leeward", "leeward/cmd", "github.com/spf13/cobra", "libraries have no command line"},
 	{"leeward", "leeward/cmd", "github.com/prometheus/client_golang/prometheus", "libraries count; the program exports metrics"},
@@ -63,26 +63,26 @@ var forbidden = []struct {
 	{"leeward", inside + "observe/dnstap", "github.com/dnstap/golang-dnstap", "it must be replaceable in one place"},
 	{"leeward", inside + "observe/dnstap", "github.com/farsightsec/golang-framestream", "it must be replaceable in one place"},
 	{inside + "observe/capture", "", "log/slog", "it runs while queries are answered: the reader of the copies logs"},
-	{inside, inside + "tools/demo", inside + "node/service", "parts get snapshots and functions, not the whole service"},
+	{inside, inside + "tools/demo", inside + "node/daemon", "parts get snapshots and functions, not the whole service"},
 	{inside + "api", "", inside, "every part returns these types"},
 	{inside + "api", "", "net/http", "package admin carries these types"},
-	{inside + "config", inside + "config/rules", inside, "every part reads the configuration"},
+	{inside + "config", inside + "config/derive", inside, "every part reads the configuration"},
 	{inside + "edits", "", inside + "admin", "parts return the types of package api"},
-	{inside + "zones", "", inside + "admin", "parts return the types of package api"},
+	{inside + "serving", "", inside + "admin", "parts return the types of package api"},
 	{inside + "state", "", inside + "admin", "parts return the types of package api"},
 	{inside + "incidents", "", inside + "admin", "parts return the types of package api"},
 	{inside + "observe", inside + "observe/metrics", inside + "admin", "parts return the types of package api"},
-	{inside + "node", inside + "node/service " + inside + "node/listeners", inside + "admin", "parts return the types of package api"},
-	{inside + "edits", "", inside + "zones", "the gate and the settings come before the chain of zones"},
+	{inside + "node", inside + "node/daemon " + inside + "node/listeners", inside + "admin", "parts return the types of package api"},
+	{inside + "edits", "", inside + "serving", "the gate and the settings come before the chain of zones"},
 	{inside + "edits/rollout", "", inside + "config", "the gate gets a Policy"},
 	{inside + "edits/rollout", "", inside + "edits/settings", "the settings ask the gate"},
-	{inside + "zones", inside + "zones/served", inside + "edits", "a step does not know which edits are served"},
-	{inside + "zones", "", inside + "zones/served", "a step does not know the chain"},
-	{inside + "zones", "", inside + "node", "zones do not depend on verdicts or on the process"},
-	{inside + "node/health", "", inside + "zones", "verdicts get the addresses to probe as values"},
-	{inside + "node/service", "", "leeward/cluster/probe", "package health runs the probes"},
-	{inside + "node/service", "", inside + "edits/clientmap", "package settings loads the client map"},
-	{inside + "node/service", "", "leeward/zones/journal", "package served opens the zones"},
+	{inside + "serving", inside + "serving/served", inside + "edits", "a step does not know which edits are served"},
+	{inside + "serving", "", inside + "serving/served", "a step does not know the chain"},
+	{inside + "serving", "", inside + "node", "zones do not depend on verdicts or on the process"},
+	{inside + "node/health", "", inside + "serving", "verdicts get the addresses to probe as values"},
+	{inside + "node/daemon", "", "leeward/cluster/probe", "package health runs the probes"},
+	{inside + "node/daemon", "", inside + "edits/clientmap", "package settings loads the client map"},
+	{inside + "node/daemon", "", "leeward/zones/journal", "package served opens the zones"},
 	{inside, inside + "tools", inside + "tools", "a node runs without the tools"},
 	{inside + "edits/clientmap", "", "leeward/cluster", "the client map is made from files"},
 	{"leeward", "leeward/zones", "github.com/fsnotify/fsnotify", "only the zone store watches files"},
@@ -92,7 +92,7 @@ var forbidden = []struct {
 }
 
 // allowed is the only import that is exempt from the rules: the console's paste reads exports as leeward import does.
-var allowed = [2]string{inside + "admin", inside + "tools/migrate/hoster"}
+var allowed = [2]string{inside + "admin", inside + "tools/importer/hoster"}
 
 // TestImports checks the imports of all packages, without their tests.
 func TestImports(t *testing.T) {
@@ -124,7 +124,7 @@ func TestShape(t *testing.T) {
 		t.Errorf("internal has %d folders (%v): put a new package into one of them", len(folders), err)
 	}
 
-	files, err := filepath.Glob("internal/node/service/*.go")
+	files, err := filepath.Glob("internal/node/daemon/*.go")
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
 	}
@@ -137,7 +137,7 @@ func TestShape(t *testing.T) {
 		methods, lines = methods+strings.Count(string(text), "\nfunc ("), lines+strings.Count(string(text), "\n")
 	}
 	if methods > 60 || lines > 2300 {
-		t.Errorf("package service has %d methods and %d lines: move decisions into the parts", methods, lines)
+		t.Errorf("package daemon has %d methods and %d lines: move decisions into the parts", methods, lines)
 	}
 }
 

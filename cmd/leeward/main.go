@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"leeward/cmd/leeward/internal/admin"
-	"leeward/cmd/leeward/internal/node/service"
+	"leeward/cmd/leeward/internal/node/daemon"
 	"leeward/cmd/leeward/internal/tools/setup"
 	"leeward/internal/util"
 )
@@ -59,7 +59,7 @@ func (e usageError) Unwrap() error { return e.error }
 //	other                                    1
 func exitCode(err error) int {
 	var usage usageError
-	var start *service.StartError
+	var start *daemon.StartError
 	var silent *admin.NoServer
 	var request *admin.BadRequest
 	switch {

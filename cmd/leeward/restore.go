@@ -17,9 +17,9 @@ import (
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/rights"
+	"leeward/cmd/leeward/internal/serving/dynamic"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/state/backup"
-	"leeward/cmd/leeward/internal/zones/dynamic"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/journal"

@@ -20,9 +20,9 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/edits/rollout"
 	"leeward/cmd/leeward/internal/edits/settings"
+	"leeward/cmd/leeward/internal/node/daemon"
 	"leeward/cmd/leeward/internal/node/handover"
 	"leeward/cmd/leeward/internal/node/lifecycle"
-	"leeward/cmd/leeward/internal/node/service"
 	"leeward/cmd/leeward/internal/node/sockets"
 	"leeward/cmd/leeward/internal/node/systemd"
 	"leeward/internal/util"
@@ -108,7 +108,7 @@ func (st *start) dropRights(cfg *config.Config, log *slog.Logger) error {
 }
 
 // prepare sets this process up for a configuration, and puts the results into the options of the node.
-func (st *start) prepare(o *service.Options) error {
+func (st *start) prepare(o *daemon.Options) error {
 	if o.LimitsHeap = os.Getenv("GOGC") == ""; o.LimitsHeap {
 		debug.SetGCPercent(lifecycle.HeapGrowth)
 	}
@@ -132,7 +132,7 @@ func (st *start) prepare(o *service.Options) error {
 }
 
 // heedCrashes changes the options of a node whose last processes have crashed. It may wait for a while.
-func (st *start) heedCrashes(ctx context.Context, o *service.Options) (err error) {
+func (st *start) heedCrashes(ctx context.Context, o *daemon.Options) (err error) {
 	crashes, last := findCrashes(o.Config, o.FallsBack(), o.Logger)
 	o.Poison = crashes.Poison()
 	if loop := crashes.Loop(); loop.Persists() && st.lastGood {
@@ -157,7 +157,7 @@ func (st *start) heedCrashes(ctx context.Context, o *service.Options) (err error
 
 // run serves with a configuration until a signal or another process ends it.
 func (st *start) run(ctx context.Context, chosen settings.Start) error {
-	o := service.Options{Start: chosen, Version: version, Predecessor: st.former, Serving: spareThreads}
+	o := daemon.Options{Start: chosen, Version: version, Predecessor: st.former, Serving: spareThreads}
 	if err := st.prepare(&o); err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (st *start) run(ctx context.Context, chosen settings.Start) error {
 	o.Successor = func(program string) (*handover.Successor, error) {
 		return handover.Start(program, os.Args[1:], environment)
 	}
-	s := service.New(o)
+	s := daemon.New(o)
 
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -220,7 +220,7 @@ func greet() (*handover.Line, error) {
 //	SIGTERM    no                  report unready, stop after process.grace
 //	SIGTERM    yes                 stop
 //	SIGINT     any                 stop
-func end(ctx context.Context, stop func(), signals <-chan os.Signal, s *service.Service, log *slog.Logger) {
+func end(ctx context.Context, stop func(), signals <-chan os.Signal, s *daemon.Service, log *slog.Logger) {
 	var over <-chan time.Time
 	for {
 		select {
@@ -242,7 +242,7 @@ func end(ctx context.Context, stop func(), signals <-chan os.Signal, s *service.
 }
 
 // reloadOnSignals reloads after each signal, and logs the result, because a signal has no reply.
-func reloadOnSignals(ctx context.Context, signals <-chan os.Signal, s *service.Service, log *slog.Logger) {
+func reloadOnSignals(ctx context.Context, signals <-chan os.Signal, s *daemon.Service, log *slog.Logger) {
 	for {
 		select {
 		case <-ctx.Done():

@@ -141,7 +141,7 @@ func All() []Benchmark {
 			limits: map[string]float64{"below": 100}}.run},
 		{"reload", "BenchmarkServe: a zone of 100,000 names, from parsed to served", goBenchmark{pkg: "leeward/zones", name: "BenchmarkServe",
 			limits: map[string]float64{"anew": 50e6, "next": 50e6}}.run},
-		{"verdict", "BenchmarkVerdictToAnswer: from a changed verdict to a changed answer", goBenchmark{pkg: "leeward/cmd/leeward/internal/node/service",
+		{"verdict", "BenchmarkVerdictToAnswer: from a changed verdict to a changed answer", goBenchmark{pkg: "leeward/cmd/leeward/internal/node/daemon",
 			name: "BenchmarkVerdictToAnswer", limits: map[string]float64{"1_zones": 1e6, "10000_zones": 1e6}}.run},
 	}
 }

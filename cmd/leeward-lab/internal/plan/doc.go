@@ -28,5 +28,5 @@
 // destination's upstream. If the colo has no such uplink, they leave through its first uplink. Colos keep these routes even while
 // an uplink drops everything, because a router notices a dead cable, but not a dead provider.
 //
-// All nodes use the clock of the host. Wrong clocks are tested in cluster and cmd/leeward/internal/node/service (TestDrainWithWrongClock).
+// All nodes use the clock of the host. Wrong clocks are tested in cluster and cmd/leeward/internal/node/daemon (TestDrainWithWrongClock).
 package plan

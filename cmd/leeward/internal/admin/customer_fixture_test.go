@@ -17,7 +17,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/edits/settings"
-	"leeward/cmd/leeward/internal/node/service"
+	"leeward/cmd/leeward/internal/node/daemon"
 	"leeward/dnsserver/interop/peers"
 	"leeward/dnsserver/interop/testenv"
 )
@@ -77,7 +77,7 @@ func (h *hoster) run() {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	node := service.New(service.Options{
+	node := daemon.New(daemon.Options{
 		Start:   settings.Start{Config: cfg, Source: settings.Source{Read: load}},
 		Version: "test",
 		Logger:  slog.New(slog.NewTextHandler(h.log, nil)),

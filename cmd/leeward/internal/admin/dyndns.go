@@ -11,7 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"leeward/cmd/leeward/internal/admin/pdns"
+	"leeward/cmd/leeward/internal/admin/pdnsapi"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
@@ -53,7 +53,7 @@ func isDynDNS(urlPath string) bool {
 }
 
 // dynDNS answers with one line for each name. Clients read these lines only if the status is 200.
-func dynDNS(w http.ResponseWriter, r *http.Request, who Caller, editor pdns.Node) {
+func dynDNS(w http.ResponseWriter, r *http.Request, who Caller, editor pdnsapi.Node) {
 	report, err := readRouterReport(r)
 	var addrs []netip.Addr
 	if err == nil {
@@ -143,7 +143,7 @@ func clientAddress(r *http.Request) string {
 //	cannot have these addresses                   dnserr
 //	had them already                              nochg
 //	has them now                                  good
-func setAddresses(editor pdns.Node, who Caller, host string, addrs []netip.Addr) (code, why string) {
+func setAddresses(editor pdnsapi.Node, who Caller, host string, addrs []netip.Addr) (code, why string) {
 	name, err := zones.ParseOrigin(host)
 	if name = name.Lower(); err != nil || name.Labels() < 2 {
 		return "notfqdn", "invalid domain name"

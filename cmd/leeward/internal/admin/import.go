@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
-	"leeward/cmd/leeward/internal/tools/migrate/hoster"
+	"leeward/cmd/leeward/internal/tools/importer/hoster"
 	"leeward/zones"
 )
 

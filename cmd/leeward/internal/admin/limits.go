@@ -13,7 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"leeward/cmd/leeward/internal/admin/pdns"
+	"leeward/cmd/leeward/internal/admin/pdnsapi"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/zones/update"
 )
@@ -177,7 +177,7 @@ func tooMany(w http.ResponseWriter, r *http.Request, wait time.Duration, err err
 
 // editor returns the zones of a node, with an Update that refuses to exceed the caller's limits. Operators and panels
 // have all zones, so only the limits of the log apply to them.
-func (c Caller) editor(node ZoneEditor) pdns.Node {
+func (c Caller) editor(node ZoneEditor) pdnsapi.Node {
 	editor := node.Editor()
 	editor.Update, editor.Source = c.asAuthor(editor.Update), c.token.Source
 	if c.hasAllZones() {

@@ -15,20 +15,20 @@ import (
 
 	"github.com/miekg/dns"
 
-	"leeward/cmd/leeward/internal/admin/pdns"
+	"leeward/cmd/leeward/internal/admin/pdnsapi"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/util"
 )
 
 // ZoneEditor gives PowerDNS' API the zones of the node.
 type ZoneEditor interface {
-	Editor() pdns.Node
+	Editor() pdnsapi.Node
 }
 
 // An editing function answers a request with the zones that the caller may see. Without a value, the status is 204.
 type (
-	editAll func(v *pdns.View, r *http.Request) (any, error)
-	editOne func(z *pdns.Zone, r *http.Request) (any, error)
+	editAll func(v *pdnsapi.View, r *http.Request) (any, error)
+	editOne func(z *pdnsapi.Zone, r *http.Request) (any, error)
 )
 
 // created is a reply with status 201.
@@ -50,14 +50,14 @@ func powerDNSRoutes(node ZoneEditor) (list []Route) {
 		})
 	}
 
-	const server, zone = pdns.ServerPath, pdns.ServerPath + "/zones/{zone}"
+	const server, zone = pdnsapi.ServerPath, pdnsapi.ServerPath + "/zones/{zone}"
 	about := fields{
 		"type": "Server", "id": "localhost", "url": server, "zones_url": server + "/zones{/zone}",
 		"config_url": server + "/config{/config_setting}", "autoprimaries_url": server + "/autoprimaries{/autoprimary}",
 		"daemon_type": "authoritative", "version": "4.7.3-leeward", // clients choose their requests by this number
 	}
 	add("GET", "/api", "Versions of PowerDNS' API", always([]fields{{"url": "/api/v1", "version": 1}}))
-	add("GET", "/api/docs", "Description of PowerDNS' API for clients, as Swagger 2.0", always(pdns.Description()))
+	add("GET", "/api/docs", "Description of PowerDNS' API for clients, as Swagger 2.0", always(pdnsapi.Description()))
 	add("GET", "/api/v1", "Features of PowerDNS' API",
 		always([]fields{{"server_url": "/api/v1/servers{/server}", "api_features": []string{}}}))
 	add("GET", "/api/v1/servers", "List with the only server", always([]fields{about}))
@@ -65,42 +65,42 @@ func powerDNSRoutes(node ZoneEditor) (list []Route) {
 	add("PUT", server+"/cache/flush", "Do nothing: there is no cache",
 		always(fields{"count": 0, "result": "Flushed cache."}))
 	add("GET", server+"/search-data", "Search zones and records",
-		func(v *pdns.View, r *http.Request) (any, error) { return v.Search(r.Context(), r.URL.Query()) })
+		func(v *pdnsapi.View, r *http.Request) (any, error) { return v.Search(r.Context(), r.URL.Query()) })
 	add("GET", server+"/zones", "List of zones",
-		func(v *pdns.View, r *http.Request) (any, error) { return v.List(r.URL.Query()) })
+		func(v *pdnsapi.View, r *http.Request) (any, error) { return v.List(r.URL.Query()) })
 	add("POST", server+"/zones", "Create a zone", createZone)
 
 	add("GET", zone, "A zone with its RRsets",
-		inZone(func(z *pdns.Zone, r *http.Request) (any, error) { return z.Read(r.URL.Query()) }))
+		inZone(func(z *pdnsapi.Zone, r *http.Request) (any, error) { return z.Read(r.URL.Query()) }))
 	add("PATCH", zone, "Replace or delete RRsets",
-		inZoneWith(func(z *pdns.Zone, p pdns.Patch) (any, error) { return nil, z.Patch(p) }))
+		inZoneWith(func(z *pdnsapi.Zone, p pdnsapi.Patch) (any, error) { return nil, z.Patch(p) }))
 	add("PUT", zone, "Change the settings of a zone",
-		inZoneWith(func(z *pdns.Zone, s pdns.Settings) (any, error) { return nil, z.Set(s) }))
+		inZoneWith(func(z *pdnsapi.Zone, s pdnsapi.Settings) (any, error) { return nil, z.Set(s) }))
 	add("DELETE", zone, "Delete a zone",
-		inZone(func(z *pdns.Zone, _ *http.Request) (any, error) { return nil, z.Delete() }))
+		inZone(func(z *pdnsapi.Zone, _ *http.Request) (any, error) { return nil, z.Delete() }))
 	add("GET", zone+"/export", "A zone as text", inZone(exportZone))
 	add("GET", zone+"/metadata", "Empty list: zones have no metadata",
-		inZone(func(*pdns.Zone, *http.Request) (any, error) { return []fields{}, nil }))
+		inZone(func(*pdnsapi.Zone, *http.Request) (any, error) { return []fields{}, nil }))
 	add("PUT", zone+"/notify", "Notify the secondaries", inZone(notifySecondaries))
 	add("PUT", zone+"/rectify", "Do nothing: zones need no rectifying",
-		inZone(func(*pdns.Zone, *http.Request) (any, error) { return fields{"result": "Rectified"}, nil }))
+		inZone(func(*pdnsapi.Zone, *http.Request) (any, error) { return fields{"result": "Rectified"}, nil }))
 
 	add("GET", zone+"/cryptokeys", "Public keys of a zone, with DS records",
-		inZone(func(z *pdns.Zone, _ *http.Request) (any, error) { return z.Keys(), nil }))
+		inZone(func(z *pdnsapi.Zone, _ *http.Request) (any, error) { return z.Keys(), nil }))
 	add("POST", zone+"/cryptokeys", "Turn signing on", inZoneWith(addKey))
 	add("GET", zone+"/cryptokeys/{key}", "One public key",
-		inZone(func(z *pdns.Zone, r *http.Request) (any, error) { return z.Key(r.PathValue("key")) }))
+		inZone(func(z *pdnsapi.Zone, r *http.Request) (any, error) { return z.Key(r.PathValue("key")) }))
 	add("DELETE", zone+"/cryptokeys/{key}", "Turn signing off",
-		inZone(func(z *pdns.Zone, r *http.Request) (any, error) { return nil, z.RemoveKey(r.PathValue("key")) }))
+		inZone(func(z *pdnsapi.Zone, r *http.Request) (any, error) { return nil, z.RemoveKey(r.PathValue("key")) }))
 	return list
 }
 
 func always(value any) editAll {
-	return func(*pdns.View, *http.Request) (any, error) { return value, nil }
+	return func(*pdnsapi.View, *http.Request) (any, error) { return value, nil }
 }
 
-func createZone(v *pdns.View, r *http.Request) (any, error) {
-	var settings pdns.Settings
+func createZone(v *pdnsapi.View, r *http.Request) (any, error) {
+	var settings pdnsapi.Settings
 	if err := readLoosely(r, &settings); err != nil {
 		return nil, err
 	}
@@ -113,26 +113,26 @@ func createZone(v *pdns.View, r *http.Request) (any, error) {
 	return created{details}, err
 }
 
-func exportZone(z *pdns.Zone, r *http.Request) (any, error) {
+func exportZone(z *pdnsapi.Zone, r *http.Request) (any, error) {
 	if strings.Contains(r.Header.Get("Accept"), "application/json") {
 		return fields{"zone": z.Export()}, nil
 	}
 	return z.Export(), nil
 }
 
-func notifySecondaries(z *pdns.Zone, _ *http.Request) (any, error) {
+func notifySecondaries(z *pdnsapi.Zone, _ *http.Request) (any, error) {
 	z.Notify()
 	return fields{"result": "Notification queued"}, nil
 }
 
-func addKey(z *pdns.Zone, wanted pdns.NewKey) (any, error) {
+func addKey(z *pdnsapi.Zone, wanted pdnsapi.NewKey) (any, error) {
 	key, err := z.AddKey(wanted)
 	return created{key}, err
 }
 
 // lackedByAPI returns an error if a path is about a feature of PowerDNS that Leeward lacks.
 func lackedByAPI(method, path string) error {
-	rest, ours := strings.CutPrefix(path, pdns.ServerPath+"/")
+	rest, ours := strings.CutPrefix(path, pdnsapi.ServerPath+"/")
 	words := strings.Split(rest, "/")
 	if len(words) > 2 && words[0] == "zones" {
 		words = words[2:]
@@ -142,18 +142,18 @@ func lackedByAPI(method, path string) error {
 		"tsigkeys", "metadata", "views", "networks", "autoprimaries", "config", "statistics", "axfr-retrieve",
 	}
 	if ours && (slices.Contains(lacked, words[0]) || words[0] == "cryptokeys" && method == "PUT") {
-		return pdns.Unsupported(shorten(method) + " of " + words[0] + " in PowerDNS' API")
+		return pdnsapi.Unsupported(shorten(method) + " of " + words[0] + " in PowerDNS' API")
 	}
 	return nil
 }
 
 // editRoutes returns the requests about zones that PowerDNS' API does not have.
 func editRoutes(node ZoneEditor) []Route {
-	page := func(z *pdns.Zone, r *http.Request) (any, error) { return z.Page(r.URL.Query()) }
-	check := func(z *pdns.Zone, p pdns.Patch) (any, error) { return z.Check(p) }
-	history := func(z *pdns.Zone, r *http.Request) (any, error) { return z.History(r.URL.Query()) }
-	deleted := func(v *pdns.View, _ *http.Request) (any, error) { return v.Deleted(time.Now()), nil }
-	restore := func(v *pdns.View, r *http.Request) (any, error) { return v.Restore(r.PathValue("zone")) }
+	page := func(z *pdnsapi.Zone, r *http.Request) (any, error) { return z.Page(r.URL.Query()) }
+	check := func(z *pdnsapi.Zone, p pdnsapi.Patch) (any, error) { return z.Check(p) }
+	history := func(z *pdnsapi.Zone, r *http.Request) (any, error) { return z.History(r.URL.Query()) }
+	deleted := func(v *pdnsapi.View, _ *http.Request) (any, error) { return v.Deleted(time.Now()), nil }
+	restore := func(v *pdnsapi.View, r *http.Request) (any, error) { return v.Restore(r.PathValue("zone")) }
 	return []Route{{
 		Method: "GET", Pattern: "/v1/zones/{zone}/rrsets", Role: RoleRead, Scoped: true, Long: true,
 		Summary: "One page of the RRsets of a zone",
@@ -166,7 +166,7 @@ func editRoutes(node ZoneEditor) []Route {
 	}, {
 		Method: "POST", Pattern: "/v1/zones/{zone}/check", Role: RoleEdit, Long: true, MaxBody: maxRecordsBody, Trial: true,
 		Summary: "Errors and new warnings of a change of RRsets, without making it",
-		Body:    pdns.Patch{}, Reply: api.CheckedChange{}, Handle: editing(node, inZoneWith(check)),
+		Body:    pdnsapi.Patch{}, Reply: api.CheckedChange{}, Handle: editing(node, inZoneWith(check)),
 	}, {
 		Method: "GET", Pattern: "/v1/zones/{zone}/history", Role: RoleRead, Scoped: true, Long: true,
 		Summary: "One page of the changes of a zone, the newest first",
@@ -190,7 +190,7 @@ func editRoutes(node ZoneEditor) []Route {
 	}}
 }
 
-func undoChange(z *pdns.Zone, r *http.Request) (any, error) {
+func undoChange(z *pdnsapi.Zone, r *http.Request) (any, error) {
 	var request api.UndoRequest
 	if err := Read(r, &request); err != nil {
 		return nil, err
@@ -206,7 +206,7 @@ func (c *Client) ZoneHistory(zone string, offset, limit int) (h api.ZoneHistory,
 // ExportZone returns the records of a zone as a zone file.
 func (c *Client) ExportZone(zone string) (string, error) {
 	var text strings.Builder
-	err := c.Do("GET", pdns.ServerPath+"/zones/"+url.PathEscape(zone)+"/export", nil, &text)
+	err := c.Do("GET", pdnsapi.ServerPath+"/zones/"+url.PathEscape(zone)+"/export", nil, &text)
 	return text.String(), err
 }
 
@@ -225,7 +225,7 @@ func (c *Client) DeletedZones() (list []api.DeletedZone, err error) {
 // CreateZone creates a zone without a file.
 func (c *Client) CreateZone(name string, servers []string) (z api.CreatedZone, err error) {
 	body := fields{"name": dns.Fqdn(name), "nameservers": util.Map(servers, dns.Fqdn)}
-	return z, c.Do("POST", pdns.ServerPath+"/zones?rrsets=false", body, &z)
+	return z, c.Do("POST", pdnsapi.ServerPath+"/zones?rrsets=false", body, &z)
 }
 
 // RestoreZone brings a deleted zone back.
@@ -261,10 +261,10 @@ func editing(node ZoneEditor, do editAll) Handle {
 	}
 }
 
-// failEdit writes an error of package pdns. For an invalid request, PowerDNS has status 422, and /v1 has 400.
+// failEdit writes an error of package pdnsapi. For an invalid request, PowerDNS has status 422, and /v1 has 400.
 func failEdit(w http.ResponseWriter, r *http.Request, err error) {
 	status := http.StatusUnprocessableEntity
-	if e, ok := errors.AsType[*pdns.Error](err); ok {
+	if e, ok := errors.AsType[*pdnsapi.Error](err); ok {
 		status = e.Status
 	}
 
@@ -281,7 +281,7 @@ func failEdit(w http.ResponseWriter, r *http.Request, err error) {
 
 // inZone calls do with the zone in the path.
 func inZone(do editOne) editAll {
-	return func(v *pdns.View, r *http.Request) (any, error) {
+	return func(v *pdnsapi.View, r *http.Request) (any, error) {
 		open := v.OpenToChange
 		if r.Method == "GET" || r.Method == "HEAD" {
 			open = v.Open
@@ -296,8 +296,8 @@ func inZone(do editOne) editAll {
 }
 
 // inZoneWith is like inZone, for requests with a body.
-func inZoneWith[T any](do func(z *pdns.Zone, body T) (any, error)) editAll {
-	return inZone(func(z *pdns.Zone, r *http.Request) (any, error) {
+func inZoneWith[T any](do func(z *pdnsapi.Zone, body T) (any, error)) editAll {
+	return inZone(func(z *pdnsapi.Zone, r *http.Request) (any, error) {
 		var body T
 		if err := readLoosely(r, &body); err != nil {
 			return nil, err
@@ -314,17 +314,17 @@ func readLoosely(r *http.Request, into any) error {
 	text, err := io.ReadAll(r.Body)
 	if bytes.Count(text, []byte(",")) > maxValues {
 		reason := fmt.Sprintf("the body has more than %d values: send several requests", maxValues)
-		return &pdns.Error{Status: http.StatusRequestEntityTooLarge, Reason: reason}
+		return &pdnsapi.Error{Status: http.StatusRequestEntityTooLarge, Reason: reason}
 	}
 	if !utf8.Valid(text) { // package json would replace the octets silently
-		return &pdns.Error{Status: http.StatusBadRequest, Reason: "invalid JSON: the body is not in UTF-8"}
+		return &pdnsapi.Error{Status: http.StatusBadRequest, Reason: "invalid JSON: the body is not in UTF-8"}
 	}
 	if err == nil {
 		err = json.Unmarshal(text, into)
 	}
 
 	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
-		return &pdns.Error{Status: http.StatusBadRequest, Reason: "invalid JSON: " + err.Error()}
+		return &pdnsapi.Error{Status: http.StatusBadRequest, Reason: "invalid JSON: " + err.Error()}
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fmt.Errorf("invalid body: unexpected %.40s in %q", wrong.Value, wrong.Field)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"leeward/cmd/leeward/internal/admin/pdns"
+	"leeward/cmd/leeward/internal/admin/pdnsapi"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -298,7 +298,7 @@ func (i *issuer) revoke(r *http.Request, who Caller) (any, error) {
 
 func (i *issuer) removeSource(request api.SourceRemoval, r *http.Request, who Caller) (any, error) {
 	removed, err := who.editor(i.node).RemoveSource(r.PathValue("source"), request.Confirm)
-	if e, ok := errors.AsType[*pdns.Error](err); ok {
+	if e, ok := errors.AsType[*pdnsapi.Error](err); ok {
 		return nil, &api.Refusal{Reason: e.Reason, Later: e.Status == http.StatusServiceUnavailable}
 	}
 	return removed, err

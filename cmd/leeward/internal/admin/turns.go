@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"leeward/cmd/leeward/internal/admin/pdns"
+	"leeward/cmd/leeward/internal/admin/pdnsapi"
 	"leeward/zones"
 	"leeward/zones/update"
 )
@@ -142,7 +142,7 @@ func concernsLarge(node ZoneEditor, r *http.Request, who Caller) bool {
 	chain := node.Editor().Chain
 	set, state := chain.Current().WithRecords, chain.Records.State()
 
-	origin, err := pdns.ParseID(r.PathValue("zone"))
+	origin, err := pdnsapi.ParseID(r.PathValue("zone"))
 	if !isPowerDNS(r.URL.Path) {
 		origin, err = zones.ParseOrigin(r.PathValue("zone"))
 	}

@@ -8,7 +8,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
-	"leeward/cmd/leeward/internal/config/rules"
+	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/cmd/leeward/internal/incidents/statuspage"
 	"leeward/cmd/leeward/internal/observe/uptime"
@@ -83,7 +83,7 @@ func (p *StatusPage) privateHost(host string) bool { return p.private(zones.Host
 // services returns the services of a configuration that are not private, with their histories and levels.
 func (p *StatusPage) services(cfg *config.Config, history func(uptime.Query) api.History,
 	effects *effect.Report) (list []statuspage.Service) {
-	names := rules.PublicNames(cfg)
+	names := derive.PublicNames(cfg)
 	if len(names) == 0 {
 		return nil
 	}

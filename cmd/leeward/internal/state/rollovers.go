@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"leeward/cmd/leeward/internal/zones/dnssec"
+	"leeward/cmd/leeward/internal/serving/dnssec"
 )
 
 // The states of keys are in two files: all of them as they once were, and a line of JSON for each change since.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"leeward/cmd/leeward/internal/zones/dnssec"
+	"leeward/cmd/leeward/internal/serving/dnssec"
 )
 
 // Appended states are read until all are written again. A line that a crash has torn is named, and costs no other.

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"leeward/cmd/leeward/internal/zones/hosts"
+	"leeward/cmd/leeward/internal/serving/hosts"
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/edits/rollout"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
-	"leeward/cmd/leeward/internal/config/rules"
-	"leeward/cmd/leeward/internal/zones/hosts"
+	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/cmd/leeward/internal/serving/hosts"
 	"leeward/dnsserver"
 	"leeward/steering"
 	"leeward/zones"
@@ -96,7 +96,7 @@ func (c *Customer) recordProblems(f *api.Findings, list []api.Zone) {
 	var failing, hidden, servers []string
 	bases, state := c.control.Zones.Served(), c.control.Zones.Dynamic.State()
 	for _, shown := range list {
-		origin := rules.Name(shown.Origin)
+		origin := derive.Name(shown.Origin)
 		for _, warning := range shown.Warnings {
 			servers = append(servers, "zone "+origin.Bare()+": "+warning)
 		}
@@ -128,7 +128,7 @@ func (c *Customer) recordProblems(f *api.Findings, list []api.Zone) {
 }
 
 func (c *Customer) hasName(name string) bool {
-	zone := c.view.Zones.Find([]byte(rules.Name(name)), 0)
+	zone := c.view.Zones.Find([]byte(derive.Name(name)), 0)
 	return zone != nil && c.sees(zone.Origin())
 }
 

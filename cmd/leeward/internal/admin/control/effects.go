@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"leeward/cmd/leeward/internal/api"
-	"leeward/cmd/leeward/internal/config/rules"
+	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
 	"leeward/internal/util"
@@ -22,7 +22,7 @@ func (c *Control) Effects() *effect.Report {
 
 // ofCustomer reports whether a name is in a zone that a customer steers, or was before the zone was deleted.
 func (c *Control) ofCustomer(name zones.Name) bool {
-	z, own := c.Zones.Current(), update.Scope(util.Map(c.Current().Config.Incidents.OwnZones, rules.Name))
+	z, own := c.Zones.Current(), update.Scope(util.Map(c.Current().Config.Incidents.OwnZones, derive.Name))
 	if zone := z.WithRecords.Find([]byte(name.Lower()), 0); zone != nil {
 		name = zone.Origin()
 	}
@@ -34,7 +34,7 @@ func (c *Control) ofCustomer(name zones.Name) bool {
 func (c *Control) noteCustomers(f *api.Findings) {
 	i, served := c.Current().Config.Incidents, c.Zones.Current().WithRecords
 	for _, entry := range i.OwnZones {
-		if !strings.HasPrefix(entry, "*") && served.Zone(rules.Name(entry)) == nil {
+		if !strings.HasPrefix(entry, "*") && served.Zone(derive.Name(entry)) == nil {
 			f.Warn("incidents.own_zones has %s, but there is no such zone", entry).Do("correct or remove the entry")
 		}
 	}
@@ -73,7 +73,7 @@ func withLevels(list dnsserver.NameList, effects *effect.Report) api.NameList {
 	byName := map[zones.Name]*api.SteeredName{}
 	for i, health := range list.Names {
 		shown.Names[i] = api.SteeredName{NameHealth: health, Level: api.EffectOK}
-		byName[rules.Name(health.Name).Lower()] = &shown.Names[i]
+		byName[derive.Name(health.Name).Lower()] = &shown.Names[i]
 	}
 	for name, level := range effects.Levels() {
 		if level != api.EffectOK && byName[name.Lower()] != nil {

@@ -10,7 +10,7 @@ import (
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
-	"leeward/cmd/leeward/internal/config/rules"
+	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/cmd/leeward/internal/incidents"
 	"leeward/dnsserver"
@@ -82,7 +82,7 @@ func nameProblems(f *api.Findings, st api.Status, effects *effect.Report) {
 			f.Users("%s: connections to %s succeed again; if this lasts, the colo counts as up", name, strings.Join(n.Lossy, ", "))
 			continue
 		}
-		if least := effects.Minimum(rules.Name(n.Name)); least > 0 {
+		if least := effects.Minimum(derive.Name(n.Name)); least > 0 {
 			f.Users("%s: fewer than min=%d addresses are up", name, least)
 			continue
 		}

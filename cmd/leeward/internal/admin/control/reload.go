@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
-	"leeward/cmd/leeward/internal/config/rules"
+	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/cmd/leeward/internal/edits/clientmap"
 	"leeward/cmd/leeward/internal/edits/rollout"
 	"leeward/cmd/leeward/internal/node/systemd"
@@ -41,12 +41,12 @@ func (c *Control) Reload(r api.ReloadRequest) (api.ReloadResult, error) {
 	before := c.Current().Clients
 	if r.ConfigToo {
 		var err error
-		private := slices.Sorted(maps.Keys(rules.Private(c.Settings.Newest().Config)))
+		private := slices.Sorted(maps.Keys(derive.Private(c.Settings.Newest().Config)))
 		if result.Config, err = c.Settings.Reload(); err != nil {
 			result.Error = err.Error()
 		}
 
-		kept := rules.Private(c.Settings.Newest().Config)
+		kept := derive.Private(c.Settings.Newest().Config)
 		for _, origin := range private {
 			if kept[origin] == nil && c.Zones.Current().Bases.Zone(origin) != nil {
 				result.Config += "; " + origin.Bare() + " has left zones.private, which can make it public"

@@ -13,7 +13,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/edits/rollout"
 	"leeward/cmd/leeward/internal/incidents"
-	"leeward/cmd/leeward/internal/zones/served"
+	"leeward/cmd/leeward/internal/serving/served"
 	"leeward/internal/util"
 	"leeward/steering/incident"
 	"leeward/zones"

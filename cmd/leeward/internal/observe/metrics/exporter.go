@@ -16,7 +16,7 @@ import (
 	"leeward/cmd/leeward/internal/incidents"
 	"leeward/cmd/leeward/internal/node/beacon"
 	"leeward/cmd/leeward/internal/observe/dnstap"
-	"leeward/cmd/leeward/internal/zones/hosts"
+	"leeward/cmd/leeward/internal/serving/hosts"
 	"leeward/dnsserver"
 )
 

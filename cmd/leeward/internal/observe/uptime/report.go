@@ -9,7 +9,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/effect"
-	"leeward/cmd/leeward/internal/zones/hosts"
+	"leeward/cmd/leeward/internal/serving/hosts"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"

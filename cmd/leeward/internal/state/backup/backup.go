@@ -23,8 +23,8 @@ import (
 	"time"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/serving/dnssec"
 	"leeward/cmd/leeward/internal/state"
-	"leeward/cmd/leeward/internal/zones/dnssec"
 	"leeward/steering"
 )
 

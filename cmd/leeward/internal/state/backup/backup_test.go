@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"leeward/cmd/leeward/internal/serving/dnssec"
 	"leeward/cmd/leeward/internal/state"
-	"leeward/cmd/leeward/internal/zones/dnssec"
 )
 
 var exampleKey = dnssec.KeyID{Secret: "0a0b0c0d", Algorithm: 13}

@@ -10,9 +10,9 @@ import (
 	"syscall"
 	"time"
 
+	"leeward/cmd/leeward/internal/serving/dnssec"
+	"leeward/cmd/leeward/internal/serving/dynamic"
 	"leeward/cmd/leeward/internal/state"
-	"leeward/cmd/leeward/internal/zones/dnssec"
-	"leeward/cmd/leeward/internal/zones/dynamic"
 )
 
 // Restored is the result of Restore.

@@ -9,9 +9,9 @@ import (
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/serving/dnssec"
+	"leeward/cmd/leeward/internal/serving/dynamic"
 	"leeward/cmd/leeward/internal/state"
-	"leeward/cmd/leeward/internal/zones/dnssec"
-	"leeward/cmd/leeward/internal/zones/dynamic"
 )
 
 // Node has the parts of a running node that go into its backup.

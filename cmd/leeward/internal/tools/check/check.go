@@ -14,12 +14,12 @@ import (
 	"leeward/cmd/leeward/internal/admin/control"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
-	"leeward/cmd/leeward/internal/config/rules"
+	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/cmd/leeward/internal/edits/clientmap"
 	"leeward/cmd/leeward/internal/edits/settings"
 	"leeward/cmd/leeward/internal/node/listeners"
 	"leeward/cmd/leeward/internal/observe/uptime"
-	"leeward/cmd/leeward/internal/zones/served"
+	"leeward/cmd/leeward/internal/serving/served"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -51,7 +51,7 @@ func All(cfg *config.Config) (api.CheckResult, error) {
 	if _, err := listeners.CertificateFiles(cfg, slog.New(slog.DiscardHandler)); err != nil {
 		return result, err
 	}
-	z, err := rules.Store(cfg, loaded.Network)
+	z, err := derive.Store(cfg, loaded.Network)
 	if err != nil {
 		return result, err
 	}
@@ -100,7 +100,7 @@ const onlyFiles = " (only zone files were checked)"
 
 // checkServices reports the names of the status page that the zone files do not steer.
 func checkServices(cfg *config.Config, files *zones.Set, result *api.CheckResult) {
-	for _, name := range rules.PublicNames(cfg) {
+	for _, name := range derive.PublicNames(cfg) {
 		if text := uptime.Unsteered(files, name); text != "" {
 			result.Warnings = append(result.Warnings, text+onlyFiles)
 		}
@@ -112,7 +112,7 @@ type Checker func(origin zones.Name, file string) api.CheckedZone
 
 // CheckerOf returns a Checker. The files that it checks need not be in the configuration.
 func CheckerOf(cfg *config.Config) (Checker, error) {
-	if _, err := rules.Store(cfg, cfg.Network); err != nil {
+	if _, err := derive.Store(cfg, cfg.Network); err != nil {
 		return nil, err
 	}
 
@@ -142,11 +142,11 @@ func checkerOf(cfg *config.Config, network *steering.Network, clients func(steer
 	return func(origin zones.Name, file string) api.CheckedZone {
 		updated := func(r dnsserver.DynamicRule) bool { return len(r.Zones) == 0 || slices.Contains(r.Zones, origin) }
 		return Zone(zones.Source{Origin: origin, File: file, Network: network}, lint.Beside{
-			Dynamic:      rules.MayGetAddresses(cfg, origin),
+			Dynamic:      derive.MayGetAddresses(cfg, origin),
 			Clients:      clients,
 			WithoutAS:    cfg.Steering.Geo.ASN == "",
 			WithoutColos: len(cfg.Colos) == 0,
-			Updated:      slices.ContainsFunc(rules.Dynamic(cfg), updated),
+			Updated:      slices.ContainsFunc(derive.Dynamic(cfg), updated),
 		})
 	}
 }
@@ -172,7 +172,7 @@ func MissingZones(cfg *config.Config, checked []api.CheckedZone) (warnings []str
 		}
 	}
 
-	if text := rules.BelowPrivate(cfg, &dnsserver.Private{From: rules.Private(cfg)}, served); text != "" {
+	if text := derive.BelowPrivate(cfg, &dnsserver.Private{From: derive.Private(cfg)}, served); text != "" {
 		warnings = append(warnings, text)
 	}
 	return warnings

@@ -5,9 +5,9 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
-	"leeward/cmd/leeward/internal/config/rules"
+	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/cmd/leeward/internal/serving/dnssec"
 	"leeward/cmd/leeward/internal/state"
-	"leeward/cmd/leeward/internal/zones/dnssec"
 	"leeward/zones"
 	"leeward/zones/lint"
 )
@@ -22,8 +22,8 @@ func checkSigning(cfg *config.Config, files *zones.Set, checked []api.CheckedZon
 	}
 	saved, _ := state.Directory(cfg.State.Directory).PeekRollovers() // a check may run on another host, or as another user
 	draft := dnssec.Draft{
-		Rules:  rules.Signing(cfg),
-		Source: dnssec.Source{Set: files.With(fetched...), Files: files.All(), Transferred: rules.Transferred(cfg)},
+		Rules:  derive.Signing(cfg),
+		Source: dnssec.Source{Set: files.With(fetched...), Files: files.All(), Transferred: derive.Transferred(cfg)},
 		Saved:  saved,
 		Now:    time.Now(),
 	}

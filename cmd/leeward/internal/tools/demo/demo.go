@@ -27,7 +27,7 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/admin/audit"
 	"leeward/cmd/leeward/internal/config"
-	"leeward/cmd/leeward/internal/node/service"
+	"leeward/cmd/leeward/internal/node/daemon"
 	"leeward/steering"
 )
 
@@ -62,15 +62,15 @@ func New(o Options) *Demo { return &Demo{opts: o} }
 func (d *Demo) Run(ctx context.Context) (err error) {
 	d.dir, err = os.MkdirTemp("", "leeward-demo-")
 	if err != nil {
-		return &service.StartError{Err: err}
+		return &daemon.StartError{Err: err}
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(d.dir)) }()
 	if err := write(d.dir, d.opts.Port, cluster.NewKey()); err != nil {
-		return &service.StartError{Err: err}
+		return &daemon.StartError{Err: err}
 	}
 	log, err := os.Create(filepath.Join(d.dir, "log"))
 	if err != nil {
-		return &service.StartError{Err: err}
+		return &daemon.StartError{Err: err}
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
 
@@ -79,11 +79,11 @@ func (d *Demo) Run(ctx context.Context) (err error) {
 	logger := slog.New(slog.NewTextHandler(log, nil))
 	d.createToken(logger)
 	if err := d.open(ctx, logger); err != nil {
-		return &service.StartError{Err: explainAddress(err)}
+		return &daemon.StartError{Err: explainAddress(err)}
 	}
 	l, err := admin.ListenTCP(d.opts.Admin)
 	if err != nil {
-		return &service.StartError{Err: fmt.Errorf("%w (is another demo running? use --admin for another address)", err)}
+		return &daemon.StartError{Err: fmt.Errorf("%w (is another demo running? use --admin for another address)", err)}
 	}
 	d.admin = "http://" + l.Addr().String()
 	group.Go(func() error { return admin.Serve(ctx, l, d.handler(ctx), logger) })

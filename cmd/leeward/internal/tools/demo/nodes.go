@@ -11,7 +11,7 @@ import (
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/edits/settings"
-	"leeward/cmd/leeward/internal/node/service"
+	"leeward/cmd/leeward/internal/node/daemon"
 	"leeward/steering"
 )
 
@@ -23,7 +23,7 @@ type node struct {
 	opts   Options
 
 	mu      sync.Mutex
-	service *service.Service // nil while stopped
+	service *daemon.Service // nil while stopped
 	stop    context.CancelFunc
 	ended   chan error
 }
@@ -46,7 +46,7 @@ func (n *node) start(ctx context.Context) error {
 		return err
 	}
 	start := settings.Start{Config: cfg, Source: settings.Source{Read: n.load}}
-	s := service.New(service.Options{Start: start, Version: n.opts.Version, Logger: n.log})
+	s := daemon.New(daemon.Options{Start: start, Version: n.opts.Version, Logger: n.log})
 	ctx, stop := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
@@ -75,7 +75,7 @@ func (n *node) halt() error {
 }
 
 // runningService returns the node's service, nil while it is stopped.
-func (n *node) runningService() *service.Service {
+func (n *node) runningService() *daemon.Service {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.service

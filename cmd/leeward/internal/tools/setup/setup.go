@@ -20,7 +20,7 @@ import (
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/config"
-	"leeward/cmd/leeward/internal/tools/migrate/hoster"
+	"leeward/cmd/leeward/internal/tools/importer/hoster"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"

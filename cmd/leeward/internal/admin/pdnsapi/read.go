@@ -1,0 +1,330 @@
+package pdnsapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/internal/util"
+	"leeward/zones"
+	"leeward/zones/update"
+)
+
+// Summary is a zone in the list of zones.
+type Summary struct {
+	ID             string   `json:"id"`
+	Name           string   `json:"name"`
+	URL            string   `json:"url"`
+	Kind           string   `json:"kind"`
+	Account        string   `json:"account"`
+	DNSSEC         *bool    `json:"dnssec,omitempty"`
+	Serial         uint32   `json:"serial"`                  // before signing
+	EditedSerial   *uint32  `json:"edited_serial,omitempty"` // in answers
+	NotifiedSerial uint32   `json:"notified_serial"`
+	LastCheck      int      `json:"last_check"`
+	Catalog        string   `json:"catalog"`
+	Masters        []string `json:"masters"`
+}
+
+// Details is a zone with all its settings.
+type Details struct {
+	Summary
+	SOAEdit     string   `json:"soa_edit"`
+	SOAEditAPI  string   `json:"soa_edit_api"`
+	APIRectify  bool     `json:"api_rectify"`
+	NSEC3Param  string   `json:"nsec3param"`
+	NSEC3Narrow bool     `json:"nsec3narrow"`
+	MasterKeys  []string `json:"master_tsig_key_ids"`
+	SlaveKeys   []string `json:"slave_tsig_key_ids"`
+	RRsets      []RRset  `json:"rrsets,omitzero"`
+}
+
+func (z *Zone) label(key string) string {
+	switch {
+	case z.head != nil:
+		return z.head.Labels[key]
+	case key == "soa_edit_api": // DNSControl cannot read a zone in which it is empty
+		return defaultSOAEdit
+	}
+	return ""
+}
+
+// kind returns Slave for a zone from a primary, and otherwise the kind that a client has set.
+func (z *Zone) kind() string {
+	chain := z.view.node.Chain
+	source, fetched := chain.Secondaries.Source(z.origin)
+	if fetched && z.head == nil && !slices.Contains(derive.NodeLists(chain.Settings().Config), source) &&
+		chain.Store.File(z.origin) == "" {
+		return "Slave"
+	}
+	return cmp.Or(z.label("kind"), "Native")
+}
+
+func (z *Zone) summary() Summary {
+	id := idOf(z.origin)
+	// A client may send back what it has read. That must not turn signing off because this node lacks the secret.
+	failsToSign := z.head != nil && z.head.Signed && z.signed().Unready() != ""
+	return Summary{
+		ID:           id,
+		Name:         z.origin.String(),
+		URL:          ServerPath + "/zones/" + id,
+		Kind:         z.kind(),
+		Account:      z.label("account"),
+		DNSSEC:       new(z.signed().Signed() || failsToSign),
+		Serial:       z.records.Serial(),
+		EditedSerial: new(z.signed().Serial()),
+		Masters:      []string{},
+	}
+}
+
+// List returns all zones, or the one in the parameter zone.
+func (v *View) List(query url.Values) ([]Summary, error) {
+	var found []*Zone
+	if query.Has("zone") {
+		origin, err := parseName(query.Get("zone"))
+		if err != nil {
+			return nil, err
+		}
+		if z := v.find(origin); z != nil {
+			found = append(found, z)
+		}
+	} else {
+		found = v.all()
+	}
+
+	list := make([]Summary, len(found))
+	for i, z := range found {
+		if list[i] = z.summary(); query.Get("dnssec") == "false" {
+			list[i].DNSSEC, list[i].EditedSerial = nil, nil
+		}
+	}
+	return list, nil
+}
+
+// Read returns the zone, with the RRsets that the parameters rrsets, rrset_name and rrset_type select.
+func (z *Zone) Read(query url.Values) (d Details, err error) {
+	d = Details{
+		Summary:    z.summary(),
+		SOAEdit:    z.label("soa_edit"),
+		SOAEditAPI: z.label("soa_edit_api"),
+		APIRectify: z.label("api_rectify") != "",
+		NSEC3Param: z.nsec3Param(),
+		MasterKeys: []string{},
+		SlaveKeys:  []string{},
+	}
+	switch with := query.Get("rrsets"); with {
+	case "false":
+		return d, nil
+	case "", "true":
+	default:
+		return d, fmt.Errorf("invalid rrsets=%.20q (use true or false)", with)
+	}
+
+	sets, err := z.selected(query)
+	if z.label(hiddenSOA) != "" {
+		sets = slices.DeleteFunc(sets, func(s *set) bool { return s.typ == dns.TypeSOA })
+	}
+	d.RRsets = make([]RRset, len(sets))
+	for i, s := range sets {
+		d.RRsets[i] = s.rrset()
+	}
+	return d, err
+}
+
+func (z *Zone) nsec3Param() string {
+	if s := z.signed().SetAt(z.origin, dns.TypeNSEC3PARAM); s != nil {
+		return contentOf(zones.Record{Type: s.Type, RData: string(s.RData(0))})
+	}
+	return ""
+}
+
+// selected returns the RRsets with the name and type in a query. For one name, it does not look at the others.
+func (z *Zone) selected(query url.Values) (sets []*set, err error) {
+	if !query.Has("rrset_name") {
+		return z.sets(), nil
+	}
+
+	name, err := zones.ParseName(query.Get("rrset_name"))
+	if err != nil {
+		return nil, err
+	}
+	typ := dns.TypeANY
+	if text := query.Get("rrset_type"); text != "" && text != "ANY" {
+		typ, err = parseType(text)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	var records []zones.Record
+	if node := z.records.NodeAt(name.Lower()); node != nil {
+		for _, s := range node.Sets() {
+			records = append(records, recordsOf(s, name.Lower())...)
+		}
+	}
+	records = slices.DeleteFunc(records, z.isPlaceholder)
+
+	for _, s := range group(slices.Values(records), z.notesAt(name.Lower())) {
+		if s.owner = name; typ == dns.TypeANY || typ == s.typ { // as the client has spelled it
+			sets = append(sets, s)
+		}
+	}
+	return sets, nil
+}
+
+// recordsOf returns the records of an RRset as written.
+func recordsOf(s *zones.RRset, owner zones.Name) (records []zones.Record) {
+	for data := range s.AsWritten().All() {
+		records = append(records, zones.Record{Owner: owner, Type: s.Type, TTL: s.TTL, RData: string(data)})
+	}
+	return records
+}
+
+// shown returns the records that clients see.
+func (z *Zone) shown() iter.Seq[zones.Record] {
+	return func(yield func(zones.Record) bool) {
+		z.records.All()(func(r zones.Record) bool { return z.isPlaceholder(r) || yield(r) })
+	}
+}
+
+// sets returns all RRsets as written.
+func (z *Zone) sets() []*set { return group(z.shown(), z.notes()) }
+
+// group groups records and notes by name and type. The names below a name follow it.
+func group(records iter.Seq[zones.Record], notes iter.Seq[update.Note]) []*set {
+	sets := map[string]*set{} // by a key for sorting: Name.Compare would take most of the time
+	setOf := func(owner zones.Name, typ uint16) *set {
+		key := string([]byte{0, byte(typ >> 8), byte(typ)}) + string(owner)
+		for rest := string(owner); rest[0] != 0; rest = rest[1+int(rest[0]):] {
+			key = rest[1:1+int(rest[0])] + "\x00" + key
+		}
+		if sets[key] == nil {
+			sets[key] = &set{owner: owner, typ: typ}
+		}
+		return sets[key]
+	}
+
+	for r := range records {
+		s := setOf(r.Owner.Lower(), r.Type)
+		s.records = append(s.records, r)
+	}
+	for n := range notes {
+		s := setOf(n.Owner, n.Type)
+		s.notes = append(s.notes, n)
+	}
+
+	maps.DeleteFunc(sets, func(_ string, s *set) bool { return s.isEmpty() })
+	return util.Map(slices.Sorted(maps.Keys(sets)), func(key string) *set { return sets[key] })
+}
+
+// Export returns the zone as text. A client without a source gets the union of all sources.
+func (z *Zone) Export() string {
+	if z.source == "" {
+		z = z.united()
+	}
+
+	var text strings.Builder
+	sent := spellingsIn(z.notes())
+	for r := range z.shown() {
+		fmt.Fprintf(&text, "%s\t%d\tIN\t%s\t%s\n", r.Owner.Lower(), r.TTL, zones.TypeName(r.Type), sent.contentOf(r))
+	}
+	return text.String()
+}
+
+// Found is a zone, a record or a comment that a search has found.
+type Found struct {
+	Name       string `json:"name"`
+	ObjectType string `json:"object_type"`
+	ZoneID     string `json:"zone_id"`
+	*FoundRecord
+}
+
+// FoundRecord has the fields that zones lack.
+type FoundRecord struct {
+	Record
+	TTL  uint32 `json:"ttl"`
+	Type string `json:"type"`
+	Zone string `json:"zone"`
+}
+
+// Search returns the zones, records and comments whose name or content matches the parameter q, in which * and ? are
+// wildcards.
+func (v *View) Search(ctx context.Context, query url.Values) ([]Found, error) {
+	q, want := query.Get("q"), cmp.Or(query.Get("object_type"), "all")
+	most, err := strconv.Atoi(cmp.Or(query.Get("max"), "100"))
+	switch {
+	case q == "" || len(q) > 255:
+		return nil, errors.New("q= must have 1 to 255 characters")
+	case err != nil || most < 1:
+		return nil, errors.New("max= must be a number above 0")
+	case !slices.Contains([]string{"all", "zone", "record", "comment"}, want):
+		return nil, errors.New("object_type= must be all, zone, record or comment")
+	}
+
+	wildcards := strings.NewReplacer(`\*`, ".*", `\?`, ".")
+	pattern, err := regexp.Compile(`(?is)^` + wildcards.Replace(regexp.QuoteMeta(q)) + `$`)
+	if err != nil {
+		return nil, errors.New("q= must be UTF-8")
+	}
+	matches := func(text string) bool {
+		bare, dotted := strings.CutSuffix(text, ".")
+		return pattern.MatchString(bare) || dotted && pattern.MatchString(text)
+	}
+
+	found := []Found{}
+	for _, z := range v.all() {
+		id, zone := idOf(z.origin), z.origin.String()
+		if (want == "all" || want == "zone") && matches(zone) {
+			found = append(found, Found{Name: zone, ObjectType: "zone", ZoneID: id})
+		}
+		for f := range z.searchable {
+			if want == "zone" || len(found) >= most || ctx.Err() != nil {
+				break
+			}
+			if (want == "all" || want == f.ObjectType) && (matches(f.Name) || matches(f.Content)) {
+				f.ZoneID, f.Zone = id, zone
+				found = append(found, f)
+			}
+		}
+		if len(found) >= most || ctx.Err() != nil {
+			break
+		}
+	}
+	return found, ctx.Err()
+}
+
+// searchable yields the records of the zone, and then its disabled records and comments.
+func (z *Zone) searchable(yield func(Found) bool) {
+	sent := spellingsIn(z.notes())
+	for r := range z.shown() {
+		record := &FoundRecord{Record: Record{Content: sent.contentOf(r)}, TTL: r.TTL, Type: zones.TypeName(r.Type)}
+		if !yield(Found{Name: r.Owner.Lower().String(), ObjectType: "record", FoundRecord: record}) {
+			return
+		}
+	}
+
+	for _, s := range group(slices.Values([]zones.Record{}), z.notes()) {
+		row := s.row()
+		for i, content := range slices.Concat(row.Disabled, row.Comments) {
+			record := &FoundRecord{Record: Record{Content: content}, TTL: row.TTL, Type: row.Type}
+			f := Found{Name: row.Name, ObjectType: "comment", FoundRecord: record}
+			if i < len(row.Disabled) {
+				f.ObjectType, f.Disabled = "record", true
+			}
+			if !yield(f) {
+				return
+			}
+		}
+	}
+}

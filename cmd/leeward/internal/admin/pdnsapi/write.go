@@ -1,0 +1,359 @@
+package pdnsapi
+
+import (
+	"cmp"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/util"
+	"leeward/zones"
+	"leeward/zones/update"
+)
+
+// Settings is the body of a request that creates a zone or changes its settings. Fields that are nil stay as they are.
+type Settings struct {
+	Name        string   `json:"name"`
+	Nameservers []string `json:"nameservers"`
+	RRsets      []RRset  `json:"rrsets"`
+	Text        string   `json:"zone"`
+	DNSSEC      *bool    `json:"dnssec"`
+	Serial      uint32   `json:"serial"` // for a new zone without SOA
+
+	// These are kept for clients, and have no effect.
+	Kind       string  `json:"kind"`
+	Account    *string `json:"account"`
+	SOAEdit    *string `json:"soa_edit"`
+	SOAEditAPI *string `json:"soa_edit_api"`
+	APIRectify *bool   `json:"api_rectify"`
+
+	// These are only read to refuse them.
+	Masters     []string `json:"masters"`
+	Catalog     string   `json:"catalog"`
+	NSEC3Param  string   `json:"nsec3param"`
+	NSEC3Narrow bool     `json:"nsec3narrow"`
+	Presigned   bool     `json:"presigned"`
+	MasterKeys  []string `json:"master_tsig_key_ids"`
+	SlaveKeys   []string `json:"slave_tsig_key_ids"`
+}
+
+// labels returns the settings that are kept with the zone. nsec3 is the zone's present nsec3param.
+func (s *Settings) labels(nsec3 string) (map[string]string, error) {
+	switch {
+	case len(s.Masters) > 0:
+		return nil, Unsupported("masters in the API: configure zones.secondary")
+	case s.Catalog != "":
+		return nil, Unsupported("a catalog for each zone: zones.catalog lists all zones")
+	case s.NSEC3Param != "" && s.NSEC3Param != nsec3 || s.NSEC3Narrow:
+		return nil, Unsupported("NSEC3 settings in the API: configure zones.signing")
+	case s.Presigned:
+		return nil, Unsupported("presigned zones in the API: use a zone file")
+	case len(s.MasterKeys)+len(s.SlaveKeys) > 0:
+		return nil, Unsupported("TSIG keys in the API: configure zones.transfer")
+	}
+
+	labels := map[string]string{}
+	switch strings.ToLower(s.Kind) {
+	case "":
+	case "native":
+		labels["kind"] = "Native"
+	case "master", "primary":
+		labels["kind"] = "Master"
+	default:
+		return nil, Unsupported(fmt.Sprintf("zones of kind %.20q in the API (use Native or Master)", s.Kind))
+	}
+
+	texts := map[string]*string{"account": s.Account, "soa_edit": s.SOAEdit, "soa_edit_api": s.SOAEditAPI}
+	for key, text := range texts {
+		if text != nil {
+			labels[key] = *text
+		}
+	}
+	if s.APIRectify != nil {
+		labels["api_rectify"] = map[bool]string{true: "true"}[*s.APIRectify]
+	}
+	return labels, nil
+}
+
+func newRequest(origin zones.Name, order update.Order) update.Request {
+	return update.Request{Zone: origin, Key: zones.Root, Order: order, Strict: true}
+}
+
+// Create creates a zone, and returns it.
+func (v *View) Create(s Settings) (*Zone, error) {
+	origin, err := parseName(s.Name)
+	if err = cmp.Or(err, checkCharacters(s.Name)); err != nil {
+		return nil, err
+	}
+	switch {
+	case strings.HasPrefix(s.Name, "*"):
+		return nil, errors.New("the name of a zone cannot be a wildcard")
+	case !v.scope.Has(origin):
+		return nil, errorf(http.StatusForbidden, "zone %s is not among the zones of this token", origin)
+	}
+
+	r, err := s.creation(origin)
+	err = cmp.Or(err, v.checkPolicies(r.Changes, nil))
+	if err != nil && v.find(origin) != nil {
+		return nil, errorf(http.StatusConflict, "zone %s exists already", origin)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	r.Scope = v.scope
+	if err := errorOf(v.node.Update(r)); err != nil {
+		return nil, err
+	}
+	return v.after(origin)
+}
+
+// creation returns the update that creates a zone with the settings.
+func (s *Settings) creation(origin zones.Name) (r update.Request, err error) {
+	r = newRequest(origin, update.Create)
+	r.Signed, s.SOAEditAPI = s.DNSSEC, cmp.Or(s.SOAEditAPI, new(defaultSOAEdit))
+	if r.Labels, err = s.labels(""); err != nil {
+		return r, err
+	}
+
+	records, notes, err := s.records(origin)
+	if r.Notes = notes; err == nil {
+		r.Changes, err = additions(withApex(origin, records, cmp.Or(s.Serial, firstSerial(time.Now()))))
+	}
+	return r, err
+}
+
+// What applies if a client gives no value.
+const (
+	defaultTTL     = 3600 // seconds
+	defaultSOAEdit = "DEFAULT"
+)
+
+// records returns the records and notes that a client has given for a new zone.
+func (s *Settings) records(origin zones.Name) (records []zones.Record, notes []update.Note, err error) {
+	if s.Text != "" && len(s.RRsets) > 0 {
+		return nil, nil, errors.New("give either rrsets or zone, not both")
+	}
+	if len(s.Text) > maxText {
+		return nil, nil, fmt.Errorf("the zone text is longer than %d MiB: add some records with PATCH", maxText>>20)
+	}
+	if records, err = zones.ParseRecords(origin, s.Text, defaultTTL); err != nil {
+		return nil, nil, err
+	}
+
+	sets := s.RRsets
+	if len(s.Nameservers) > 0 {
+		sets = append(slices.Clip(sets), nameServers(origin, defaultTTL, s.Nameservers))
+	}
+
+	for i, set := range sets {
+		if i == len(s.RRsets) && find(records, origin, dns.TypeNS) != nil {
+			return nil, nil, errors.New("give either nameservers or NS records of the zone itself, not both")
+		}
+		key, err := set.key(origin)
+		if err != nil {
+			return nil, nil, set.explain(err)
+		}
+		more, its, err := set.parse(key)
+		if err != nil {
+			return nil, nil, set.explain(err)
+		}
+		isEmpty := func(n update.Note) bool { return len(n.Texts) == 0 }
+		records, notes = append(records, more...), append(notes, slices.DeleteFunc(its, isEmpty)...)
+	}
+	return records, notes, nil
+}
+
+// nameServers returns the RRset for the field nameservers.
+func nameServers(origin zones.Name, ttl uint32, names []string) RRset {
+	records := util.Map(names, func(name string) Record { return Record{Content: name} })
+	return RRset{Name: origin.String(), Type: "NS", TTL: json.Number(fmt.Sprint(ttl)), Records: records}
+}
+
+// find returns the first record with a name and type, or nil.
+func find(records []zones.Record, name zones.Name, typ uint16) *zones.Record {
+	for i, r := range records {
+		if r.Type == typ && r.Owner.Lower() == name {
+			return &records[i]
+		}
+	}
+	return nil
+}
+
+// placeholder returns the NS record of a zone to which clients have given none, because secondaries need one. Many
+// tools add the NS records in a second step, and remove them before the zone.
+func placeholder(origin zones.Name) zones.Record {
+	return zones.Record{Owner: origin, Type: dns.TypeNS, TTL: defaultTTL, RData: "\x0eno-name-server\x07invalid\x00"}
+}
+
+// isPlaceholder reports whether a record is the placeholder, and the zone has no other name server. Clients do not see
+// it, or they would keep it beside their own.
+func (z *Zone) isPlaceholder(r zones.Record) bool {
+	return r == placeholder(z.origin) && z.head != nil && z.records.SetAt(z.origin, dns.TypeNS).Len() == 1
+}
+
+// firstSerial returns the first serial of a day, in the form YYYYMMDD01.
+func firstSerial(now time.Time) uint32 {
+	year, month, day := now.UTC().Date()
+	return uint32(year*1e6 + int(month)*1e4 + day*100 + 1)
+}
+
+// withApex adds the NS and SOA records that every zone needs, if they are missing.
+func withApex(origin zones.Name, records []zones.Record, serial uint32) []zones.Record {
+	if find(records, origin, dns.TypeNS) == nil {
+		records = append(records, placeholder(origin))
+	}
+	if find(records, origin, dns.TypeSOA) != nil {
+		return records
+	}
+
+	mailbox := "\x0ahostmaster" + origin
+	if len(mailbox) > 255 {
+		mailbox = origin
+	}
+	data := []byte(find(records, origin, dns.TypeNS).RData + string(mailbox))
+	for _, number := range []uint32{serial, 10800, 3600, 604800, 3600} {
+		data = binary.BigEndian.AppendUint32(data, number)
+	}
+	return append(records, zones.Record{Owner: origin, Type: dns.TypeSOA, TTL: defaultTTL, RData: string(data)})
+}
+
+// Patch changes RRsets.
+func (z *Zone) Patch(p Patch) error {
+	r, err := z.request(p)
+	if err != nil || len(r.Changes)+len(r.Notes)+len(r.Labels) == 0 {
+		return err
+	}
+	return errorOf(z.view.node.Update(r))
+}
+
+// Set changes the settings of the zone.
+func (z *Zone) Set(s Settings) (err error) {
+	if !z.hasRecordsOf(s) {
+		return Unsupported("a change of records in a PUT: use PATCH")
+	}
+
+	r := newRequest(z.origin, update.Change)
+	if r.Labels, err = s.labels(z.nsec3Param()); err != nil {
+		return err
+	}
+	r.Signed = s.DNSSEC
+	if z.head != nil {
+		return errorOf(z.view.node.Update(r))
+	}
+
+	// Other zones have no settings here, but a client may send back what it has read.
+	same := r.Signed == nil || *r.Signed == z.signed().Signed()
+	for key, value := range r.Labels {
+		same = same && (value == "" || value == z.label(key) || key == "kind" && value == z.kind())
+	}
+	if !same {
+		return z.notFromAPI("the configuration has its settings")
+	}
+	return nil
+}
+
+// hasRecordsOf reports whether the RRsets in some settings are those of the zone. PowerDNS ignores them in a PUT, so
+// clients repeat what they have read or created.
+func (z *Zone) hasRecordsOf(s Settings) bool {
+	sets := s.RRsets
+	if len(s.Nameservers) > 0 {
+		ttl := z.records.SetAt(z.origin, dns.TypeNS).TTL
+		names := util.Map(s.Nameservers, dns.Fqdn) // PowerDNS-Operator sends no last dot
+		sets = append(slices.Clip(sets), nameServers(z.origin, ttl, names))
+	}
+
+	differs := func(set RRset) bool {
+		key, err := set.key(z.origin)
+		if err != nil {
+			return true
+		}
+		records, _, err := set.parse(key)
+		return err != nil || key.Type != dns.TypeSOA && !z.has(key, records) // each PUT may raise the serial
+	}
+	return s.Text == "" && !slices.ContainsFunc(sets, differs)
+}
+
+// has reports whether the RRset with a name and type has exactly these records.
+func (z *Zone) has(key zones.Record, records []zones.Record) bool {
+	s := z.records.SetAt(key.Owner, key.Type)
+	if s == nil {
+		return len(records) == 0
+	}
+
+	sorted := func(list []zones.Record) []string {
+		text := func(r zones.Record) string { return fmt.Sprint(r.TTL, " ", zones.Canonical(r.Type, r.RData)) }
+		return slices.Sorted(slices.Values(util.Map(list, text)))
+	}
+	return slices.Equal(sorted(records), sorted(recordsOf(s, key.Owner)))
+}
+
+// notFromAPI returns the error for a request that is only possible for zones that the API has made.
+func (z *Zone) notFromAPI(advice string) error {
+	source := cmp.Or(z.path(), "a file or another server")
+	return fmt.Errorf("zone %s comes from %s: %s", z.origin, source, advice)
+}
+
+// Delete deletes the zone. It can be restored for a week.
+func (z *Zone) Delete() error {
+	if z.view.node.Chain.Records.State().Head(z.origin) == nil && z.head == nil { // a file may hide such a zone
+		return z.notFromAPI("remove it there")
+	}
+
+	r := newRequest(z.origin, update.Delete)
+	r.Token = z.view.node.Customer
+	return errorOf(z.view.node.Update(r))
+}
+
+// Notify sends NOTIFY to the secondaries.
+func (z *Zone) Notify() { z.view.node.Chain.Notifier.Notify(z.origin) }
+
+// Deleted returns the zones that can be restored, sorted by name.
+func (v *View) Deleted(now time.Time) []api.DeletedZone {
+	list := []api.DeletedZone{}
+	for origin, head := range v.node.Chain.Records.State().Deleted() {
+		at := head.Deleted.UTC().Truncate(time.Second)
+		until := at.Add(update.KeepDeleted)
+		if v.scope.Has(origin) && head.RestorableBy(v.node.Customer) && now.Before(until) {
+			list = append(list, api.DeletedZone{Zone: origin.String(), Deleted: at, Until: until})
+		}
+	}
+
+	slices.SortFunc(list, func(a, b api.DeletedZone) int { return strings.Compare(a.Zone, b.Zone) })
+	return list
+}
+
+// Restore brings a deleted zone back.
+func (v *View) Restore(id string) (restored api.RestoredZone, err error) {
+	origin, err := ParseID(id)
+	if err != nil {
+		return restored, err
+	}
+
+	r := newRequest(origin, update.Restore)
+	r.Scope, r.Token = v.scope, v.node.Customer
+	result := update.Result{RCode: dns.RcodeNotAuth}
+	if v.scope.Has(origin) {
+		result = v.node.Update(r)
+	}
+	if result.RCode == dns.RcodeNotAuth {
+		result.Why = fmt.Sprintf("there is no deleted zone %s", origin)
+	}
+	if err := errorOf(result); err != nil {
+		return restored, err
+	}
+
+	z, err := v.after(origin)
+	if err != nil {
+		return restored, err
+	}
+	return api.RestoredZone{Zone: origin.String(), Serial: z.signed().Serial(), Records: z.records.Records()}, nil
+}

@@ -1,0 +1,187 @@
+package derive
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"reflect"
+	"slices"
+	"sync"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward/internal/config"
+	"leeward/dnsserver"
+	"leeward/internal/util"
+	"leeward/zones"
+	"leeward/zones/tsig"
+)
+
+// Cache has the parts of a view that the configuration decides. The loop needs them often, and they seldom change.
+type Cache struct {
+	Cluster *config.Cluster // as the node started with it: a reload cannot add or remove the cluster or its key
+	// ReleaseOf returns the first release that knows all policies of a zone. Earlier ones do not get the zone.
+	ReleaseOf func(zones.Name) int
+
+	from     *config.Config
+	nodeKeys []*tsig.Key
+	access   *dnsserver.Access
+	limiter  *dnsserver.RateLimiter
+}
+
+// View returns a view without zones, cookies and verdicts. nodeKeys sign the transfers between the cluster's nodes,
+// and earlier has the release for those of them that earlier releases use.
+func (c *Cache) View(cfg *config.Config, nodeKeys []*tsig.Key, earlier map[*tsig.Key]int) *dnsserver.View {
+	if c.from != cfg || !slices.EqualFunc(c.nodeKeys, nodeKeys, func(a, b *tsig.Key) bool { return a.Name == b.Name }) {
+		c.from, c.nodeKeys, c.access = cfg, nodeKeys, c.accessOf(cfg, nodeKeys, earlier)
+	}
+
+	l := cfg.DNS.Limit
+	limit := dnsserver.RateLimit{Rate: l.Rate, Burst: l.Burst, Exempt: l.Exempt, Enforce: l.Mode == "on"}
+	switch {
+	case l.Mode == "off":
+		c.limiter = nil
+	case c.limiter == nil || !reflect.DeepEqual(c.limiter.RateLimit, limit): // otherwise it keeps its counters
+		c.limiter = dnsserver.NewRateLimiter(limit)
+	}
+
+	return &dnsserver.View{
+		NSID:      cfg.DNS.NSID,
+		Version:   cfg.DNS.Version,
+		UDPSize:   cfg.DNS.UDPSize,
+		KeepAlive: cfg.DNS.TCP.Idle,
+		Proxy:     cfg.DNS.Proxy,
+		Access:    c.access,
+		Limit:     c.limiter,
+	}
+}
+
+// accessOf returns the access rules. They permit what the configuration allows, NOTIFYs from the primaries of secondary zones, and all
+// transfers to nodes of the cluster.
+func (c *Cache) accessOf(cfg *config.Config, nodeKeys []*tsig.Key, earlier map[*tsig.Key]int) *dnsserver.Access {
+	configured := tsigKeys(cfg)
+	keys := slices.Collect(maps.Values(configured))
+	a := &dnsserver.Access{}
+	for _, t := range cfg.Zones.Transfer {
+		a.Transfer = append(a.Transfer, dnsserver.Rule{Zones: namesOf(t.Zones), Prefixes: t.Prefixes, Key: keyName(t.Key),
+			Except: NodeLists(cfg), TLS: t.TLS})
+	}
+	for _, u := range cfg.Zones.Update {
+		a.Update = append(a.Update, dnsserver.Rule{Zones: namesOf(u.Zones), Prefixes: u.Prefixes, Key: keyName(u.Key)})
+	}
+	a.Dynamic = Dynamic(cfg)
+	a.Notify = notifiers(cfg.Zones.Secondary)
+	for _, k := range nodeKeys {
+		keys = append(keys, k)
+		rule := dnsserver.Rule{Key: k.Name, TLS: true, Private: true}
+		if release, ok := earlier[k]; ok {
+			rule.Unless = func(origin zones.Name) bool { return c.ReleaseOf(origin) > release }
+			rule.TLS, rule.Private = release >= 3, false
+			rule.Sole = true // zones.transfer may admit the address of the node
+		}
+		if c.Cluster.Key == nil {
+			rule.Prefixes = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}
+		}
+		a.Transfer = append(a.Transfer, rule)
+		a.Signers = append(a.Signers, k.Name)
+	}
+	a.Keys = tsig.NewKeys(keys...)
+	return a
+}
+
+// notifiers returns the rules for NOTIFYs of secondary zones. A zone accepts NOTIFYs from its primaries, and from any server that has
+// its key, because they only make this node query the primaries. The rules of a catalog also cover its member zones, which can have any
+// name. Zones with the same primaries and key share their rules, because there can be thousands.
+func notifiers(secondaries []config.Secondary) (rules []dnsserver.Rule) {
+	at := map[string]int{}
+	for _, z := range secondaries {
+		alike := fmt.Sprint(z.Primaries, z.Key, z.Catalog)
+		i, there := at[alike]
+		if !there {
+			i, at[alike] = len(rules), len(rules)
+			var byAddress dnsserver.Rule
+			for _, p := range z.Primaries {
+				byAddress.Prefixes = append(byAddress.Prefixes, netip.PrefixFrom(p.Addr(), p.Addr().BitLen()))
+			}
+			rules = append(rules, byAddress)
+			if z.Key != "" {
+				rules = append(rules, dnsserver.Rule{Key: keyName(z.Key)})
+			}
+		}
+		if z.Catalog {
+			continue
+		}
+		rules[i].Zones = append(rules[i].Zones, Name(z.Origin))
+		if z.Key != "" {
+			rules[i+1].Zones = rules[i].Zones
+		}
+	}
+	return rules
+}
+
+// Private returns the senders of each private zone.
+func Private(cfg *config.Config) map[zones.Name][]netip.Prefix {
+	from := map[zones.Name][]netip.Prefix{}
+	for name, prefixes := range cfg.Zones.Senders() {
+		if origin, err := zones.ParseName(name); err == nil { // it may come from a refused file
+			from[origin] = prefixes
+		}
+	}
+	return from
+}
+
+// BelowPrivate returns a warning about the public zones whose closest zone above is private, or "".
+func BelowPrivate(cfg *config.Config, private *dnsserver.Private, set *zones.Set) string {
+	var open []string
+	for z := range set.Each() {
+		name := z.Origin()
+		for len(name) > 1 && private.From[name] == nil && (name == z.Origin() || set.Zone(name) == nil) {
+			name = name[1+name[0]:]
+		}
+		if private.Public(z.Origin()) && !private.Public(name) && !z.Hidden() &&
+			!slices.Contains(cfg.Zones.Public, z.Origin().String()) {
+			open = append(open, z.Origin().Bare())
+		}
+	}
+	if slices.Sort(open); open == nil {
+		return ""
+	}
+	return util.FirstFew(open, 5, ", ") + ": public, but below a private zone; add each to zones.private or zones.public"
+}
+
+// Dynamic returns the rules for dynamic updates.
+func Dynamic(cfg *config.Config) (rules []dnsserver.DynamicRule) {
+	for _, d := range cfg.Zones.Dynamic {
+		rules = append(rules, dnsserver.DynamicRule{Rule: dnsserver.Rule{Zones: namesOf(d.Zones), Prefixes: d.Prefixes, Key: keyName(d.Key)},
+			Names: namesOf(d.Names), Types: typesOf(d.Types), Source: d.Source})
+	}
+	return rules
+}
+
+// MayGetAddresses returns a function that reports whether a name of a zone may get addresses by dynamic update.
+func MayGetAddresses(cfg *config.Config, origin zones.Name) func(zones.Name) bool {
+	rules := slices.DeleteFunc(Dynamic(cfg), func(r dnsserver.DynamicRule) bool {
+		return len(r.Zones) > 0 && !slices.Contains(r.Zones, origin) || len(r.Types) > 0 &&
+			!slices.ContainsFunc(r.Types, func(t uint16) bool {
+				return t == dns.TypeA || t == dns.TypeAAAA || t == dns.TypeCNAME || t == zones.TypeALIAS
+			})
+	})
+	return func(name zones.Name) bool {
+		return slices.ContainsFunc(rules, func(r dnsserver.DynamicRule) bool { return r.HasName(name) })
+	}
+}
+
+// Transferred returns a function that reports whether zones.transfer allows any server to fetch a zone.
+func Transferred(cfg *config.Config) func(zones.Name) bool {
+	named := sync.OnceValue(func() map[zones.Name]bool {
+		set := map[zones.Name]bool{}
+		for _, t := range cfg.Zones.Transfer {
+			for _, name := range namesOf(t.Zones) {
+				set[name] = true
+			}
+		}
+		return set
+	})
+	all := slices.ContainsFunc(cfg.Zones.Transfer, func(t config.Transfer) bool { return len(t.Zones) == 0 })
+	return func(zone zones.Name) bool { return all || named()[zone] }
+}

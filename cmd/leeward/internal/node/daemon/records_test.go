@@ -1,0 +1,51 @@
+package daemon
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/dnsserver/interop/testenv"
+	"leeward/zones"
+	"leeward/zones/update"
+)
+
+// secretText is the content of a secret file.
+const secretText = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n"
+
+// A large zone is signed in the background if its tree is built again, as for a policy of the whole zone.
+// An update must wait for that.
+func TestUpdateWaitsForSignedZone(t *testing.T) {
+	t.Parallel()
+	var text strings.Builder
+	for i := range 20_000 {
+		fmt.Fprintf(&text, "h%d 60 TXT old\n", i)
+	}
+	p := newFixture(t)
+	p.write(t, "zones/example.org.zone", zoneText+text.String())
+	p.write(t, "signing.key", secretText)
+	p.edit(t, "directory: zones", "directory: zones, signing: [{secret_file: signing.key, nsec3: true}], "+
+		"keys: [{name: tools, secret: dGhlIGtleSBvZiB0aGUgY2xpZW50cw==}], dynamic: [{key: tools}]")
+	s, _ := p.startLogged(t)
+
+	u := update.Request{Zone: derive.Name("example.org"), Key: derive.Name("tools")}
+	for owner, text := range map[string]string{
+		"new.example.org":    "new",
+		"_steer.example.org": "v=steer1; policy=failover; order=ams,lhr",
+	} {
+		record := zones.Record{Owner: derive.Name(owner), Type: dns.TypeTXT, TTL: 60, RData: string(rune(len(text))) + text}
+		u.Changes = append(u.Changes, update.Record{Class: dns.ClassINET, Record: record})
+	}
+	var result update.Result
+	testenv.WaitFor(t, "the update", func() bool {
+		result = s.server.OnDynamicUpdate(u)
+		return result.RCode != dns.RcodeServerFailure
+	})
+	if got := texts(t, s, "new.example.org."); !slices.Equal(got, []string{"new"}) {
+		t.Errorf("after %+v, the answer has %q", result, got)
+	}
+}

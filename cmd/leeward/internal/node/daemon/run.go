@@ -1,0 +1,313 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/node/lifecycle"
+	"leeward/cmd/leeward/internal/node/systemd"
+	"leeward/cmd/leeward/internal/serving/dynamic"
+	"leeward/cmd/leeward/internal/serving/served"
+	"leeward/dnsserver"
+	"leeward/internal/util"
+	"leeward/internal/virtual"
+	"leeward/steering"
+)
+
+// Run answers queries until the context ends, or the node cannot continue.
+func (s *Service) Run(ctx context.Context) error {
+	ctx, s.stop = context.WithCancel(ctx)
+	defer s.stop()
+	group, ctx := errgroup.WithContext(ctx)
+	s.running = ctx
+	if s.opts.Stopping != nil {
+		defer context.AfterFunc(ctx, func() { s.opts.Stopping(s.stopLimit()) })()
+	}
+
+	started := lifecycle.TakeTime(s.opts.Manager, "reading configuration and zones")
+	defer started()
+	release, err := s.state.Use()
+	if err != nil {
+		return &StartError{err}
+	}
+	defer release()
+
+	if err := s.open(); err != nil {
+		if !errors.Is(err, served.ErrNoZone) {
+			err = &StartError{err}
+		}
+		return errors.Join(err, s.listeners.Close())
+	}
+	s.taps.Configure(s.opts.Config)
+	defer s.taps.Configure(&config.Config{})
+
+	s.zones.Configure()
+	if !s.opts.Crashed.IsZero() && s.gate.JudgeCrash(s.edits(), s.opts.Ended, s.opts.Crashed) {
+		s.zones.Renew()
+	}
+	s.startHealth(ctx)
+	s.zones.Refresh()
+
+	serve := func(ctx context.Context) error { return s.serve(ctx, started) }
+	watchPorts := func(ctx context.Context) error { return s.health.WatchPorts(ctx, s.server, s.config) }
+	for i, run := range append(s.tasks(), serve, watchPorts, s.control.FollowSetup) {
+		group.Go(func() error {
+			virtual.Stagger(ctx, time.Duration(i+1)*time.Microsecond)
+			return run(ctx)
+		})
+	}
+
+	err = group.Wait()
+	s.upgrader.Finish(s.takeover.from)
+	if err != nil && !s.Ready() {
+		return &StartError{err}
+	}
+	return err
+}
+
+// tasks returns everything that runs beside the answers, until the context ends.
+func (s *Service) tasks() []func(context.Context) error {
+	list := []func(context.Context) error{
+		s.loop,
+		s.watchEdits,
+		s.node.Run,
+		s.settings.WatchMap,
+		s.zones.WatchTraits,
+		s.settings.Save,
+		func(ctx context.Context) error { return s.zones.Store.Run(ctx, s.zonesChanged) },
+		func(ctx context.Context) error { return s.zones.Secondaries.Run(ctx, s.zonesChanged) },
+		s.zones.Hosts.Run,
+		s.zones.KeepSerials,
+		s.zones.OutrunLostEdits,
+		s.zones.Notifier.Run,
+		s.zones.Follower.Run,
+		s.signer.Run,
+		func(ctx context.Context) error { return s.signer.States.Run(ctx, s.control.Zones.Served) },
+		s.signing.Run,
+		s.clients.Run,
+		s.saver.Run,
+		s.uptime.Run,
+		s.incidents.Run,
+		s.notifications.Run,
+		s.floods.Run,
+		s.feed.Run,
+		s.readiness.Run,
+		s.reporter.Run,
+		func(ctx context.Context) error {
+			ownsHeap := virtual.HostOf(ctx) == nil
+			idle := func() bool { return ownsHeap && s.Ready() && !s.zones.Store.Busy() }
+			return lifecycle.FreeMemory(ctx, s.opts.LimitsHeap, idle)
+		},
+	}
+	if s.dynamic != nil {
+		list = append(list, func(ctx context.Context) error { return s.takeover.runRecords(ctx, s.dynamic) })
+	}
+	if s.opts.Config.StatusPage.Listen.IsValid() {
+		list = append(list, func(ctx context.Context) error {
+			return s.statusPage.Run(ctx, s.incidents, s.uptime.History)
+		})
+	}
+	if s.beacon != nil {
+		list = append(list, func(ctx context.Context) error {
+			s.takeover.from.AwaitTurn(ctx)
+			return s.beacon.Serve(ctx, s.listeners.Beacon)
+		})
+	}
+
+	for _, l := range s.listeners.HTTP {
+		server := admin.NewServer(l.Socket)
+		if l.Door != nil {
+			s.takeover.admins = append(s.takeover.admins, server)
+		}
+		list = append(list, func(ctx context.Context) error {
+			// A command that comes after leeward upgrade must see the log of dynamic records in service. Health checks
+			// use the other sockets, and cannot wait for that.
+			s.takeover.from.AwaitTurn(ctx)
+			if s.takeover.continuesLog && l.Socket.Addr().Network() == "unix" {
+				awaitRecords(ctx, s.dynamic, s.takeover.from)
+			}
+			if l.Door == nil {
+				return server.Serve(ctx, l.Listener, s.statusPage, s.log)
+			}
+			return server.Serve(ctx, l.Listener, s.Handler(*l.Door), s.log)
+		})
+	}
+	return list
+}
+
+// serve waits until the node knows what the others know. Then it calls started, and answers queries.
+func (s *Service) serve(ctx context.Context, started func()) error {
+	cfg, former := s.opts.Config, s.takeover.from
+	awaitPeer(ctx, s.node, s.verdictsFrom, s.log)
+	if len(s.config().Zones.Signing) > 0 {
+		if former == nil { // an old process has handed over the states
+			awaitKeyStates(ctx, s.node, s.log)
+		}
+		s.signing.ApplyKeys()
+	}
+	if !s.takeover.continuesLog {
+		awaitRecords(ctx, s.dynamic, former)
+	}
+	if s.control.Waiting() {
+		_, _ = s.dynamic.Recover(ctx, api.RecoverRequest{New: true}) // if records stay missing, status says so
+	}
+
+	checked := func(s steering.Service) bool { return s.Check != "" }
+	if former == nil && (len(s.config().Colos) > 0 || slices.ContainsFunc(s.zones.Current().Services, checked)) {
+		awaitBulletins(ctx, s.node)
+	}
+
+	if former == nil {
+		s.zones.AwaitMoved(ctx)
+		s.zones.LearnFirst(ctx, s.zonesChanged)
+		s.awaitFirstResults(ctx)
+		s.clients.AwaitOthers(ctx)
+	}
+
+	s.zones.AwaitHosts(ctx, func() *dnsserver.View { s.renewNow(); return s.View() })
+	served.ProvideTraits(s.inForce.Load(), s.zones.Current().WithRecords, s.log)
+	started()
+	if ctx.Err() != nil { // the node was stopped while it was starting
+		for _, l := range s.listeners.ForQueries() {
+			l.Close()
+		}
+		return nil
+	}
+
+	s.reviewEdits(false) // other nodes, or this one after a crash, may have withdrawn the last edits
+	s.renewNow()
+	if s.opts.Serving != nil {
+		s.opts.Serving()
+	}
+	close(s.ready)
+	s.readiness.Check()
+
+	reportReady := func() { s.opts.Manager.Tell("READY=1", systemd.Status("%s", s.summary())) }
+	if former != nil {
+		go s.takeOver(ctx, reportReady)
+	}
+	reportReady()
+	s.log.Info("ready", "node", cfg.Node.Name, "colo", cfg.Node.Colo, "listen", fmt.Sprint(s.listeners.Addrs()),
+		"zones", s.zones.Current().Bases.Len())
+	return s.transports.Run(ctx)
+}
+
+// How long a node waits for a peer before it answers queries: less if it has saved verdicts to start with.
+const (
+	peerWait      = 3 * time.Second
+	peerWaitSaved = time.Second
+)
+
+// awaitPeer waits until the node can answer queries. The first row that becomes true decides which verdicts the first answers
+// use:
+//
+//	a peer has answered, or there is none    the verdicts of the cluster
+//	1 s has passed, with saved verdicts      the saved verdicts, marked as stale
+//	3 s have passed                          none, so that everything counts as up
+func awaitPeer(ctx context.Context, node *cluster.Node, saved time.Time, log *slog.Logger) {
+	wait, with := peerWait, "everything counts as up until it is measured"
+	if !saved.IsZero() {
+		wait, with = peerWaitSaved, "starting with the saved verdicts of "+saved.Format(time.DateTime)+" UTC"
+	}
+
+	select {
+	case <-node.Ready():
+	case <-time.After(wait):
+		log.Warn("no peer has answered yet: " + with)
+	case <-ctx.Done():
+	}
+}
+
+// bulletinsWait is how long a node waits for the votes of the others on services. These come with their next heartbeat.
+const bulletinsWait = 1500 * time.Millisecond
+
+// awaitBulletins waits for the votes on services, and so for the loss reports, which come with the same heartbeat. The
+// node would otherwise give addresses that the others know to fail.
+func awaitBulletins(ctx context.Context, node *cluster.Node) {
+	ctx, cancel := context.WithTimeout(ctx, bulletinsWait)
+	defer cancel()
+	for range util.NowAndEvery(ctx, 20*time.Millisecond) {
+		if !node.LacksBulletins() {
+			return
+		}
+	}
+}
+
+// awaitFirstResults waits until the addresses without a verdict have answered, or have had their time. The node would
+// otherwise give a dead one.
+func (s *Service) awaitFirstResults(ctx context.Context) {
+	s.renewNow()
+	ctx, cancel := context.WithTimeout(ctx, steering.FirstAnswer)
+	defer cancel()
+	for range util.NowAndEvery(ctx, 20*time.Millisecond) {
+		if !s.health.Awaited() {
+			return
+		}
+	}
+}
+
+// How long a node that signs waits for the states of keys before it answers queries: less for members that say nothing,
+// as they may have just died.
+const (
+	keysWait       = time.Minute
+	keysWaitSilent = 3 * time.Second
+)
+
+// awaitKeyStates waits until the node knows the key changes that it has missed. It would otherwise sign with former
+// keys.
+func awaitKeyStates(ctx context.Context, node *cluster.Node, log *slog.Logger) {
+	began := time.Now()
+	for range util.NowAndEvery(ctx, 20*time.Millisecond) {
+		unread, unheard := node.LedgerBehind()
+		switch waited := time.Since(began); {
+		case unread+unheard == 0:
+			return
+		case waited > keysWait, unread == 0 && waited > keysWaitSilent:
+			log.Warn("not all nodes have sent the states of their keys: starting without them", "nodes", unread+unheard)
+			return
+		}
+	}
+}
+
+// hasKeyStates reports whether the node has read the states of keys of all living members.
+func hasKeyStates(node *cluster.Node) bool {
+	select {
+	case <-node.Ready():
+		unread, unheard := node.LedgerBehind()
+		return unread+unheard == 0
+	default:
+		return false
+	}
+}
+
+// How long a node waits for the newest dynamic records before it answers queries: less if it replaces a process that answers meanwhile, and
+// that has handed over its records.
+const (
+	recordsWait        = 20 * time.Second
+	recordsWaitUpgrade = 3 * time.Second
+)
+
+// awaitRecords waits until the node can answer with the newest dynamic records.
+func awaitRecords(ctx context.Context, records *dynamic.Records, former *lifecycle.Predecessor) {
+	if records == nil {
+		return
+	}
+	wait := recordsWait
+	if former != nil {
+		wait = recordsWaitUpgrade
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	records.Await(ctx)
+}

@@ -1,0 +1,247 @@
+// Package daemon runs a node. It decides nothing itself: it opens files and sockets, connects the parts, and runs one
+// loop that publishes the views from which queries are answered.
+//
+//	service.go     the parts, and what the process may ask of them
+//	open.go        loads the files, and opens the sockets
+//	connect.go     makes the parts, and connects them
+//	run.go         starts them, and waits until the node may answer
+//	loop.go        the loop, and what puts work into it
+//	snapshots.go   what the node reports of itself
+//	upgrade.go     hands the node over to another process
+//
+// Package settings chooses the configuration, package served makes the zones, and package health the verdicts.
+//
+// Locks are taken in this order: Service.orders, the lock of settings.Keeper, and then the loop, by Service.inLoop. The
+// loop itself waits for none of them.
+package daemon
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/admin/audit"
+	"leeward/cmd/leeward/internal/admin/control"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/cmd/leeward/internal/edits/rollout"
+	"leeward/cmd/leeward/internal/edits/settings"
+	"leeward/cmd/leeward/internal/incidents"
+	"leeward/cmd/leeward/internal/incidents/notification"
+	"leeward/cmd/leeward/internal/node/beacon"
+	"leeward/cmd/leeward/internal/node/clients"
+	"leeward/cmd/leeward/internal/node/crash"
+	"leeward/cmd/leeward/internal/node/handover"
+	"leeward/cmd/leeward/internal/node/health"
+	"leeward/cmd/leeward/internal/node/lifecycle"
+	"leeward/cmd/leeward/internal/node/listeners"
+	"leeward/cmd/leeward/internal/node/sockets"
+	"leeward/cmd/leeward/internal/node/systemd"
+	"leeward/cmd/leeward/internal/observe/floods"
+	"leeward/cmd/leeward/internal/observe/metrics"
+	"leeward/cmd/leeward/internal/observe/querylog"
+	"leeward/cmd/leeward/internal/observe/taps"
+	"leeward/cmd/leeward/internal/observe/uptime"
+	"leeward/cmd/leeward/internal/serving/dnssec"
+	"leeward/cmd/leeward/internal/serving/dynamic"
+	"leeward/cmd/leeward/internal/serving/served"
+	"leeward/cmd/leeward/internal/state"
+	"leeward/dnsserver"
+	"leeward/zones"
+)
+
+// Options configure a node.
+type Options struct {
+	settings.Start // the configuration at the start, and where to find others
+
+	Version string
+	Logger  *slog.Logger
+	Level   *slog.LevelVar    // level of the logger; nil: it cannot be changed
+	Manager *systemd.Notifier // nil: no service manager started this process
+	Sockets *sockets.Set      // sockets that are already open
+	Pace    notification.Pace // timing of incident notifications; zero: the default
+	Now     func() time.Time  // the clock of this node for gossip and probes; nil: the system's clock
+
+	Predecessor *handover.Line                                    // to the process that this one replaces; nil: none
+	Successor   func(program string) (*handover.Successor, error) // starts one that replaces this; nil: not possible
+
+	Poison  []crash.Poison   // queries to refuse
+	Loop    crash.Loop       // why the node starts with earlier zones; zero: it does not
+	Crashed time.Time        // when this process started, if the last one was killed or has crashed; otherwise zero
+	Ended   rollout.End      // how that one ended
+	Lanes   *dnsserver.Lanes // records the queries that are being answered; nil: not recorded
+
+	// Serving is called before the first query is answered. Stopping is called in a goroutine of its own when the node
+	// begins to stop, with the time that Run may still need. Both may be nil.
+	Serving  func()
+	Stopping func(limit time.Duration)
+
+	LimitsHeap bool // the node may set how often Go collects garbage
+}
+
+// Service is one running node.
+type Service struct {
+	opts    Options
+	log     *slog.Logger
+	started time.Time
+	state   state.Directory
+	procs   int             // number of processors at the start: the limit may change later
+	running context.Context // the context of Run
+	stop    func()          // ends Run
+
+	// New makes the following parts.
+	server     *dnsserver.Server
+	taps       *taps.Taps
+	guard      *admin.Guard
+	level      *lifecycle.LogLevel
+	readiness  *lifecycle.Readiness
+	reporter   *lifecycle.Reporter
+	upgrader   *lifecycle.Upgrader
+	statusPage *incidents.StatusPage
+	takeover   takeover
+
+	// open makes the following parts.
+	gate          *rollout.Gate
+	settings      *settings.Keeper
+	signer        *dnssec.Signer
+	listeners     listeners.Set
+	beacon        *beacon.Server // nil: beacon.listen is not open
+	node          *cluster.Node
+	dynamic       *dynamic.Records // nil: no zone has dynamic records
+	zones         *served.Chain
+	signing       *dnssec.Monitor
+	health        *health.Monitor
+	clients       *clients.Monitor
+	uptime        *uptime.Recorder
+	saver         *state.Saver
+	setup         state.Setup
+	incidents     *incidents.Recorder
+	notifications *incidents.Notifications
+	control       *control.Control
+	feed          *admin.Feed
+	floods        *floods.Monitor
+	refusals      querylog.Refusals
+	metrics       *metrics.Exporter
+	transports    *dnsserver.Transports
+	verdictsFrom  time.Time // time of the saved verdicts that the node started with; zero: none
+
+	orders     sync.Mutex                        // locked while an operator's order is carried out
+	work       chan func()                       // functions that the loop calls between two views
+	newRecords chan struct{}                     // one slot: dynamic records or signatures have changed
+	inForce    atomic.Pointer[settings.Settings] // only the loop changes them
+	ready      chan struct{}                     // closed when queries are being answered
+	judgedAt   atomic.Int64                      // when the loop last published a view, in Unix nanoseconds
+
+	// Only the loop uses the following fields.
+	kernel kernel
+	rules  derive.Cache
+}
+
+// New returns a node. It opens nothing and starts nothing.
+func New(o Options) *Service {
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	cfg := o.Config
+	dir := state.Directory(cfg.State.Directory)
+	s := &Service{
+		opts:       o,
+		log:        o.Logger,
+		started:    now(),
+		state:      dir,
+		procs:      runtime.GOMAXPROCS(0),
+		server:     dnsserver.New(),
+		guard:      admin.NewGuard(admin.GuardOptions{Logger: o.Logger, Audit: audit.New(string(dir)), State: dir}),
+		level:      lifecycle.NewLogLevel(o.Logger, o.Level, cfg.Log.Level),
+		takeover:   takeover{from: lifecycle.NewPredecessor(o.Predecessor), sockets: o.Sockets},
+		ready:      make(chan struct{}),
+		work:       make(chan func()),
+		newRecords: make(chan struct{}, 1),
+	}
+	rand.Read(s.takeover.secret[:]) // never fails (crypto/rand)
+	s.taps = taps.New(s.server, s.log)
+	isPrivate := func(name zones.Name) bool { return s.zones.IsPrivate(name) }
+	s.statusPage = incidents.NewStatusPage(s.config, isPrivate, s.log)
+	s.connectProcess()
+	return s
+}
+
+func now() time.Time { return time.Now().UTC().Truncate(time.Second) }
+
+// config returns the configuration in force.
+func (s *Service) config() *config.Config { return s.inForce.Load().Config }
+
+// StartError is the error of a node that never answered queries, because of its configuration or its system.
+type StartError struct{ Err error }
+
+func (e *StartError) Error() string { return e.Err.Error() }
+
+func (e *StartError) Unwrap() error { return e.Err }
+
+// Ready reports whether queries are being answered.
+func (s *Service) Ready() bool {
+	select {
+	case <-s.ready:
+		return true
+	default:
+		return false
+	}
+}
+
+// View returns the view from which the node answers, or nil before there is one.
+func (s *Service) View() *dnsserver.View { return s.server.View() }
+
+// Reload loads the zones and the files of the client map again, and the configuration if the request says so.
+func (s *Service) Reload(r api.ReloadRequest) (api.ReloadResult, error) {
+	if !s.Ready() {
+		return api.ReloadResult{}, api.ErrStarting
+	}
+	return s.control.Reload(r)
+}
+
+// stopTime is how long the service manager waits for the end of the process, after the grace period. packaging/systemd/leeward.service
+// has the same value in TimeoutStopSec.
+const stopTime = time.Minute
+
+// Leave reports to health checks, other nodes, hooks and the service manager that the node is about to stop. It still answers
+// queries.
+func (s *Service) Leave() {
+	s.readiness.Leave()
+	s.opts.Manager.Tell("STOPPING=1", systemd.Extend(s.Grace()+stopTime), "STATUS=leaving: queries are answered for a while")
+}
+
+// Grace returns how long the node should still answer queries after Leave. If it does not answer queries yet, this is 0.
+func (s *Service) Grace() time.Duration {
+	if !s.Ready() {
+		return 0
+	}
+	return s.config().Process.Grace
+}
+
+// Replaced returns the process that has replaced this one in an upgrade, 0 if none has.
+func (s *Service) Replaced() int { return s.upgrader.PID() }
+
+// Signalled records a change that a signal requested, and its result.
+func (s *Service) Signalled(signal string, result error) { s.guard.Signalled(signal, result) }
+
+// stopLimit returns how long Run may go on after its context has ended.
+func (s *Service) stopLimit() time.Duration {
+	limit, hooks := lifecycle.StopTime, s.opts.Config.Process.Hooks
+	if in := s.inForce.Load(); in != nil {
+		hooks = in.Config.Process.Hooks
+	}
+	if len(hooks.Ready)+len(hooks.Unready) > 0 {
+		limit += 2 * hooks.Timeout // one may be running, and another waiting
+	}
+	if s.upgrader.Replaced() {
+		limit += s.linger() + endTime // it also waits for the process before it
+	}
+	return limit
+}

@@ -1,0 +1,318 @@
+// Package served makes the zones that a node answers from. Every zone goes through one chain of steps:
+//
+//	step            takes                           returns
+//	collect         files, primaries, other nodes   Newest: each zone as it was last edited
+//	choose          Newest                          Chosen: without edits that wait or were withdrawn (package rollout)
+//	addRecords      Chosen                          Bases: with the heads of the zones that have no file
+//	                                                WithRecords: with the dynamic records (package dynamic)
+//	findHosts       WithRecords                     Raised: with serials for the addresses of hosts (package hosts)
+//	sign            Raised                          Signed (package dnssec)
+//	addChallenges   Signed                          Answers: with the ACME challenges (package acme), for the view
+//
+// Each step takes a Zones and returns another. After a change, the chain runs from the step that the change concerns.
+//
+// To add a step, write its function in steps.go, give its result a field in Zones, and let the next step read that
+// field. Then list it among the constants below, and in renew. If something outside can change its result, call Renew
+// when that happens, or ask for it in Refresh. A step that changes records belongs before sign: what comes later runs
+// for every view, several times a second. Zone.With adds records only to answers, where Zone.Bars permits. Zone.Apply
+// makes a new version, which transfers have too. Set.With puts either into the result. From addRecords on, a step must
+// look only at the zones that Set.Changed returns: each request to the API runs it, and there may be 100,000 zones.
+package served
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"leeward/cmd/leeward/internal/serving/hosts"
+	"leeward/cmd/leeward/internal/state"
+
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/cmd/leeward/internal/edits/rollout"
+	"leeward/cmd/leeward/internal/edits/settings"
+	"leeward/cmd/leeward/internal/serving/acme"
+	"leeward/cmd/leeward/internal/serving/dnssec"
+	"leeward/cmd/leeward/internal/serving/dynamic"
+	"leeward/cmd/leeward/internal/serving/follow"
+	"leeward/dnsserver"
+	"leeward/steering"
+	"leeward/zones"
+	"leeward/zones/transfer"
+	"leeward/zones/update"
+)
+
+// Zones has the zones of a node after each step. It is immutable.
+type Zones struct {
+	*rollout.Selection // has Newest and Chosen
+	Bases              *zones.Set
+	WithRecords        *zones.Set
+	Raised             *zones.Set
+	Signed             *zones.Set
+	Answers            *zones.Set
+
+	Shared    *follow.Zones      // what other nodes learn of the newest zones
+	Services  []steering.Service // addresses of check= policies to probe
+	OverLimit int                // number of such addresses beyond the limit
+
+	Owners  map[steering.TargetID][]string // of the services that are not only the operator's, see ownerOf
+	Trusted map[steering.TargetID]bool     // the hosts that zone files check, whose addresses may be private
+
+	unchecked unchecked           // services that nobody probes, or that this node may be unable to probe
+	guardedBy *steering.Network   // whose rules have decided this
+	inFile    map[zones.Name]bool // the zones that come from files, here or on a followed node
+
+	records *update.State // in WithRecords
+	tokens  *tokenIndex
+	toSign  []*zones.Zone // the chosen zones that count as having a file
+
+	moves      *update.State       // has the homes that collect has used
+	lastResort []*zones.Zone       // files of zones that have moved to another node, but have not arrived from there
+	held       map[zones.Name]bool // see holdMoved
+
+	catalog   *zones.Zone         // lists the zones in files and those without one for secondary servers; nil: not configured
+	inCatalog map[zones.Name]bool // the zones that it lists for their files
+	listed    *update.State       // has the zones without a file that it lists
+}
+
+// step is the place of a step in the chain.
+type step int
+
+const (
+	collect step = iota
+	choose
+	addRecords
+	findHosts
+	sign
+	addChallenges
+)
+
+// Options are the parts of a node that the steps use.
+type Options struct {
+	*Sources
+	Settings   func() *settings.Settings      // those in force
+	ReadConfig func() (*config.Config, error) // reads the file
+	Previous   *config.Config                 // see settings.Start
+	Gate       *rollout.Gate
+	Records    *dynamic.Records // nil: no zone has dynamic records
+	Hosts      *hosts.Table
+	State      state.Directory
+	Signer     *dnssec.Signer
+	Challenges *acme.Challenges
+	Cluster    *cluster.Node
+	Clustered  bool // the node started with a cluster, which a reload cannot change
+	Logger     *slog.Logger
+}
+
+// Chain runs the steps. Only the node's loop may call its methods, except where their comments say otherwise.
+type Chain struct {
+	Options
+	Follower *follow.Follower   // transfers the zones of other nodes
+	Notifier *transfer.Notifier // reports changed zones to secondary servers
+	Meter    update.Meter       // for the limits of customers
+
+	current     atomic.Pointer[Zones]
+	privacy     atomic.Pointer[privacy]
+	seen        *zones.Set // the zones that are not new, see waitingZones
+	marksRead   *update.State
+	versions    *rollout.Versions
+	secondaries []transfer.Secondary // as configured
+	demands     demands
+	disk        string     // see state.Directory.Identity
+	newDisk     bool       // this is the first start with it
+	announced   *zones.Set // the zones that secondary servers know of
+	compared    sync.Map   // by copyID, see Learn
+	comparing   sync.Map   // likewise
+	adopting    sync.Mutex // delays transfers until an adopted copy is in service
+
+	flat     map[zones.Name]*flatZone       // by origin
+	present  map[zones.Name]dnsserver.Flat  // for the view; replaced, and never changed
+	reviewed time.Time                      // when it was last compared with the addresses
+	serials  atomic.Pointer[[]state.Serial] // to save
+	serving  atomic.Bool                    // AwaitHosts has returned
+}
+
+// NewChain returns a chain that has no zones yet.
+func NewChain(o Options) *Chain {
+	c := &Chain{Options: o, Notifier: transfer.NewNotifier(o.Logger), versions: rollout.NewVersions(o.Logger)}
+	c.flat, c.present = loadSerials(o), map[zones.Name]dnsserver.Flat{}
+	c.privacy.Store(loadPrivacy(o))
+	c.demands.barred = loadBarred(o)
+	if o.Clustered {
+		c.newDisk = !o.State.HasIdentity()
+		var err error
+		if c.disk, err = o.State.Identity(); err != nil {
+			o.Logger.Error("cannot save the identity of the disk: followers may drop zones", "error", err)
+		}
+	}
+
+	c.Follower = follow.New(follow.Options{
+		Node:        o.Settings().Config.Node.Name,
+		Cluster:     o.Cluster,
+		Secondaries: o.Secondaries,
+		Current:     func() (*follow.Zones, []string) { return c.Current().Shared, o.Settings().Config.Zones.Follow },
+		Logger:      o.Logger,
+	})
+	none := zones.NewSet()
+	if c.seen = none; o.known != nil {
+		for origin := range o.Records.State().Zones() {
+			o.known[origin] = o.known[origin] || o.Records.State().Head(origin) != nil
+		}
+	}
+	c.current.Store(&Zones{Selection: &rollout.Selection{}, Shared: &follow.Zones{Set: none}, Bases: none,
+		WithRecords: none, Signed: none, records: &update.State{}, moves: &update.State{}, tokens: &tokenIndex{}})
+	return c
+}
+
+// Current returns the zones in service. Any goroutine may call it, after the first call of Configure.
+func (c *Chain) Current() *Zones { return c.current.Load() }
+
+// renew runs the chain from a step to its end.
+func (c *Chain) renew(first step) {
+	steps := []func(Zones) Zones{
+		collect:       c.collect,
+		choose:        c.choose,
+		addRecords:    c.addRecords,
+		findHosts:     c.findHosts,
+		sign:          c.sign,
+		addChallenges: c.addChallenges,
+	}
+
+	z := *c.Current()
+	for _, do := range steps[first:] {
+		z = do(z)
+	}
+	c.current.Store(&z)
+	c.Meter.Follow(z.records, z.WithRecords)
+}
+
+// Configure applies the settings in force, and runs all steps.
+func (c *Chain) Configure() {
+	cfg := c.Settings().Config
+	c.secondaries = derive.Secondaries(cfg)
+	c.Signer.Configure(derive.Signing(cfg))
+	c.Hosts.Review()
+	starts := c.privacy.Load().config == nil
+	c.reviewPrivate()
+	if c.Renew(); starts && c.known == nil {
+		c.seen = c.Current().Bases
+	}
+	c.Notifier.Targets(derive.NotifyTargets(cfg, c.Private()))
+}
+
+// resolveWait is how long an edit waits for the addresses of its new outside names.
+const resolveWait = 2 * time.Second
+
+// Prepare signs the newest zones ahead, so that Renew takes little of the loop's time. It also resolves their outside
+// names, so that an ALIAS can replace addresses without a gap. Any goroutine may call it.
+func (c *Chain) Prepare(ctx context.Context) {
+	in := c.Settings()
+	newest := zones.NewSet(append(c.Secondaries.Zones(), c.Store.Set().All()...)...)
+	s := c.versions.Choose(newest, in.Network, c.Gate.Rules(in.Policy()))
+	c.Signer.Prepare(c.signingSource(s.Chosen, Zones{Selection: s, toSign: c.filesToSign(s.Pending)}))
+
+	ctx, cancel := context.WithTimeout(ctx, resolveWait)
+	defer cancel()
+	c.Hosts.Await(ctx, hosts.OutsideIn(s.Chosen, c.Current().Chosen))
+}
+
+// Renew runs all steps, because zones have changed, or which of their edits are served.
+func (c *Chain) Renew() { c.renew(collect) }
+
+// RenewRecords puts new dynamic records into service.
+func (c *Chain) RenewRecords() {
+	if c.Records.State().SameHomes(c.Current().moves) {
+		c.renew(addRecords)
+	} else {
+		c.Renew()
+	}
+}
+
+// Refresh applies the changes that the cluster sends without an event: private zones, nodes to follow, keys and
+// challenges. It also applies new addresses of hosts.
+func (c *Chain) Refresh() {
+	if c.Follower.Configure(c.secondaries) {
+		c.Renew()
+	}
+	for c.reviewPrivate() { // after each Renew, which may bring a private zone
+		c.Renew()
+		c.Notifier.Targets(derive.NotifyTargets(c.Settings().Config, c.Private()))
+	}
+	if c.Signer.Learn(c.Cluster.Notes(cluster.TopicRollover)) {
+		c.renew(sign)
+	}
+	if c.Hosts.Refresh() || c.flatDue() {
+		c.renew(findHosts)
+	}
+	c.renew(addChallenges)
+}
+
+// Fill puts the zones into a view that is not published yet.
+func (c *Chain) Fill(view *dnsserver.View) {
+	z := c.Current()
+	view.Zones, view.Expires, view.Incomplete = z.Answers, c.Secondaries.Expires, c.Records.Incomplete()
+	view.Hosts, view.Private = c.Hosts.Hosts(), c.Private()
+	if len(c.Settings().Config.Zones.Signing) > 0 || len(z.Pending) > 0 || c.Records != nil || len(c.flat) > 0 {
+		view.Unsigned = z.Offered
+	}
+
+	if c.Records != nil {
+		state, files := z.records, z.Bases
+		view.Dynamic = func(origin, owner zones.Name, qtype uint16) bool {
+			base := files.Zone(origin)
+			return base != nil && state.Serves(base, owner, qtype)
+		}
+		view.Alone = func(origin zones.Name, source string) *zones.Zone {
+			return state.Alone(files.Zone(origin), source)
+		}
+	}
+}
+
+// Published is called when that view is in service. Only now may updates be answered, and other servers hear of the
+// zones, because they ask at once.
+func (c *Chain) Published() {
+	if c.Records != nil {
+		c.Records.Published()
+	}
+
+	z, cfg := c.Current(), c.Settings().Config
+	if z.Signed != c.announced && !c.Records.Incomplete() { // otherwise transfers fail
+		c.announced = z.Signed
+		c.Notifier.Serve(z.Signed, derive.NodeLists(cfg))
+	}
+	if c.Clustered {
+		c.Follower.Announce()
+	}
+}
+
+// Fileless reports whether a zone in service was created by a request, and has no file.
+func (z *Zones) Fileless(origin zones.Name) bool {
+	return z.File(origin) == nil && z.Bases.Zone(origin) != nil && !z.held[origin]
+}
+
+// File returns a zone as its file or primary has it, or nil if it is not served from there.
+func (z *Zones) File(origin zones.Name) *zones.Zone { return z.records.File(z.Chosen, origin) }
+
+// Head returns the settings of a zone in service that has no file, or nil.
+func (z *Zones) Head(origin zones.Name) *update.Head {
+	if !z.Fileless(origin) {
+		return nil
+	}
+	return z.records.Head(origin)
+}
+
+// State returns the dynamic records that these zones have.
+func (z *Zones) State() *update.State { return z.records }
+
+// Empty reports whether there is no zone to answer from.
+func (z *Zones) Empty() bool {
+	for zone := range z.Signed.Each() {
+		if zone.Unready() == "" && !zone.Hidden() {
+			return false
+		}
+	}
+	return true
+}

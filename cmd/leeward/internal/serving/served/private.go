@@ -1,0 +1,423 @@
+package served
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/cmd/leeward/internal/state"
+	"leeward/dnsserver"
+	"leeward/internal/util"
+	"leeward/zones"
+	"leeward/zones/update"
+)
+
+// A zone travels without its configuration: by zones.follow, the log, or a backup. So it has a mark, see marks. A node
+// also claims its private zones in notes and in its list for followers. Release 0.4 knows only these claims.
+//
+//	the zone                                       this node answers it to
+//	is new, and waits for the configuration        nobody
+//	is in zones.private                            the configured senders
+//	is marked as private                           nobody
+//	is claimed by a living node                    nobody: the mark may be on its way
+//	is claimed by another node, and has no mark    nobody
+//	is any other                                   all
+
+const (
+	privateNoteSize = 768                 // the most that a note holds, in octets
+	privateNoteLife = 29 * 24 * time.Hour // how long the notes outlast their node
+	privateNoteAge  = 24 * time.Hour      // when they are renewed
+)
+
+// marks has the highest mark of each writer for each zone, in falling order: see state.NewMark. A zone is private while
+// any is odd, so a publication cancels only the marks that it has seen, whatever the clocks say. Marks are kept in the
+// state directory, in notes and in the log.
+type marks map[zones.Name][]uint64
+
+func (m marks) private(origin zones.Name) bool {
+	return slices.ContainsFunc(m[origin], func(mark uint64) bool { return mark%2 == 1 })
+}
+
+// raise adds marks. 0 (no mark) and 1 (a claim) have no writer, and give way to any higher mark.
+func (m marks) raise(origin zones.Name, more ...uint64) {
+	list := slices.Concat(m[origin], more)
+	slices.SortFunc(list, func(a, b uint64) int { return cmp.Compare(b, a) })
+	m[origin] = slices.CompactFunc(list, func(a, b uint64) bool { return state.SameWriter(a, b) || min(a, b) <= 1 })
+}
+
+// hide adds the next odd mark of a writer, unless some writer has marked the zone as private.
+func (m marks) hide(origin zones.Name, first uint64) {
+	for mark := first; !m.private(origin) || m[origin][0] == 1; mark += 2 {
+		m.raise(origin, mark)
+	}
+}
+
+// learn takes the marks in notes.
+func (m marks) learn(notes []cluster.Note) {
+	for _, note := range notes {
+		if note.Topic == cluster.TopicPrivate || note.Topic == cluster.TopicPrivacy {
+			for origin, list := range marksIn(note) {
+				m.raise(origin, list...)
+			}
+		}
+	}
+}
+
+// privacy says which zones are private. It is immutable.
+type privacy struct {
+	zones   *dnsserver.Private // nil: none
+	marks   marks
+	writer  uint64                // the first mark of this process
+	waiting map[zones.Name]bool   // new zones that the configuration on disk may hide
+	entries map[zones.Name]string // zones that become public if this node, or one of 0.4, removes its entry; and that node
+	missing map[zones.Name]string // the zones that zones.private lacks, and a node that claims them, or ""
+	saved   []state.Privacy
+	fault   error // why the marks are not saved, or not sent
+
+	config *config.Config
+	notes  []cluster.Note
+	listed map[zones.Name]string // see follow.Follower.Private
+	living map[string]string     // the version of each living node
+	at     time.Time
+}
+
+// loadPrivacy returns the marks in the state directory. Expired notes count too, because a backup can be old.
+func loadPrivacy(o Options) *privacy {
+	saved, err := o.State.Privacy()
+	if err != nil {
+		o.Logger.Error("cannot load which zones are private: using the copies in notes and in the log", "error", err)
+	}
+
+	p := &privacy{marks: marks{}, writer: state.NewMark(), waiting: map[zones.Name]bool{}, saved: saved}
+	for _, z := range saved {
+		if origin, err := zones.ParseName(z.Zone); err == nil {
+			if p.marks.raise(origin, z.Mark); z.Waits {
+				p.waiting[origin] = true
+			}
+		}
+	}
+	notes, _ := o.State.Notes() // the node has logged the error
+	p.marks.learn(notes)
+	for origin := range derive.Private(cmp.Or(o.Previous, &config.Config{})) { // a single server of 0.4 has only these
+		p.marks.raise(origin, 1)
+	}
+	return p
+}
+
+// Marks returns the marks for the log.
+func (p *privacy) Marks() map[zones.Name][]uint64 { return p.marks }
+
+// reviewPrivate applies the chart above. It reports whether the private zones have changed.
+func (c *Chain) reviewPrivate() (changed bool) {
+	before, records := c.privacy.Load(), c.Records.State()
+	p := &privacy{config: c.Settings().Config, listed: c.Follower.Private(), at: c.Cluster.Time(), writer: before.writer}
+	p.notes = append(c.Cluster.Notes(cluster.TopicPrivate), c.Cluster.Notes(cluster.TopicPrivacy)...)
+	p.waiting, p.living = c.waitingZones(before), map[string]string{}
+	for _, m := range c.Cluster.Members() {
+		if m.State != cluster.Dead && m.State != cluster.Left {
+			p.living[m.Name] = m.Version
+		}
+	}
+
+	logged := records.MarksSince(cmp.Or(c.marksRead, &update.State{}))
+	c.marksRead = records
+	same := func(a, b cluster.Note) bool { return a.Key == b.Key && a.Version == b.Version }
+	due := p.at.Sub(before.at) >= time.Minute || before.fault != nil && p.at.Sub(before.at) >= time.Second
+	if p.config == before.config && slices.EqualFunc(p.notes, before.notes, same) && len(logged) == 0 &&
+		maps.Equal(p.listed, before.listed) && maps.Equal(p.living, before.living) &&
+		maps.Equal(p.waiting, before.waiting) && !due {
+		return false
+	}
+
+	p.marks = maps.Clone(before.marks)
+	p.marks.learn(p.notes)
+	for origin, list := range logged {
+		p.marks.raise(origin, list...)
+	}
+	c.applyEntries(p, before)
+	p.fault = c.storePrivacy(p, before)
+
+	from, old := p.senders(), cmp.Or(before.zones, &dnsserver.Private{}).From
+	if p.zones = before.zones; !maps.EqualFunc(from, old, slices.Equal) {
+		if p.zones = nil; len(from) > 0 {
+			p.zones = &dnsserver.Private{From: from}
+		}
+		c.present = map[zones.Name]dnsserver.Flat{} // an ALIAS would keep the addresses that it may no longer see
+	}
+	c.privacy.Store(p)
+	return p.zones != before.zones || !maps.EqualFunc(p.marks, before.marks, slices.Equal) ||
+		!maps.Equal(p.waiting, before.waiting)
+}
+
+// applyEntries marks the zones with an entry as private, and those that have just lost it as public. If another node
+// still has the entry, it raises the mark again. Nodes of 0.4 cannot, so the others do both for them.
+func (c *Chain) applyEntries(p, before *privacy) {
+	own, node := derive.Private(p.config), p.config.Node.Name
+	p.entries = map[zones.Name]string{}
+	for origin, other := range p.claims {
+		if other != node && util.Predates(p.living[other], 5) {
+			p.marks.hide(origin, p.writer)
+			p.entries[origin] = other
+		}
+	}
+	onDisk, _ := c.entriesOnDisk()
+	for origin := range own {
+		// After a start without the entry, only the saved configuration has it, while the file waits.
+		if p.marks.hide(origin, p.writer); onDisk[origin] != nil || before.entries[origin] == node {
+			p.entries[origin] = node
+		}
+	}
+
+	for origin, of := range before.entries {
+		_, listed := own[origin]
+		removed := !listed && p.entries[origin] == "" && (of == node || util.Predates(p.living[of], 5))
+		if removed && p.marks.private(origin) && !c.retired(origin) {
+			p.marks[origin] = util.Map(p.marks[origin], func(mark uint64) uint64 { return mark + mark%2 })
+			c.Logger.Warn("the zone is public as soon as no running node has it in zones.private", "zone", origin.Bare())
+		}
+	}
+}
+
+// retired reports whether a zone was deleted, or has lost its file. The removal of its entry must not publish the
+// records, which may still be served, or be restored.
+func (c *Chain) retired(origin zones.Name) bool {
+	if file := c.Store.File(origin); file != "" && !c.Current().LeftBehind(origin) {
+		_, err := os.Stat(file)
+		return err != nil
+	}
+	records, z := c.Records.State(), c.Current()
+	wasHere := z.Bases.Zone(origin) != nil || records.DeletedHead(origin) != nil
+	return wasHere && z.Newest.Zone(origin) == nil && records.Head(origin) == nil
+}
+
+// claims yields the zones that notes claim, each with its node.
+func (p *privacy) claims(yield func(zones.Name, string) bool) {
+	for _, note := range p.notes {
+		for origin := range marksIn(note) {
+			if note.Topic == cluster.TopicPrivate && !yield(origin, note.Issuer) {
+				return
+			}
+		}
+	}
+}
+
+// senders returns the senders of each private zone, and sets p.missing.
+func (p *privacy) senders() map[zones.Name][]netip.Prefix {
+	from := derive.Private(p.config)
+	p.missing = map[zones.Name]string{}
+	hide := func(origin zones.Name, node string, claimed bool) {
+		if _, has := from[origin]; !has && (claimed || p.marks.private(origin)) {
+			from[origin], p.missing[origin] = nil, node
+		}
+	}
+
+	for origin := range p.waiting {
+		from[origin] = nil
+	}
+	for origin, node := range p.claims {
+		if node != p.config.Node.Name {
+			hide(origin, node, p.living[node] != "")
+		}
+	}
+	for origin := range p.marks {
+		hide(origin, "", false)
+	}
+	for origin, node := range p.listed {
+		hide(origin, node, p.living[node] != "" || cmp.Or(p.marks[origin]...) == 0)
+	}
+	return from
+}
+
+// storePrivacy saves the marks, and sends them with the claims. A claim lasts until its zone is published.
+func (c *Chain) storePrivacy(p, before *privacy) (err error) {
+	node, claimed := p.config.Node.Name, derive.Private(p.config)
+	for origin, of := range p.claims {
+		if of == node && p.marks.private(origin) {
+			claimed[origin] = nil
+		}
+	}
+
+	var words []string
+	for origin := range p.waiting {
+		p.marks.raise(origin, 0)
+	}
+	for _, origin := range slices.Sorted(maps.Keys(p.marks)) {
+		for _, mark := range p.marks[origin] {
+			p.saved = append(p.saved, state.Privacy{Zone: origin.String(), Mark: mark, Waits: p.waiting[origin]})
+		}
+		if cmp.Or(p.marks[origin]...) > 0 {
+			numbers := util.Map(p.marks[origin], func(mark uint64) string { return fmt.Sprint(mark) })
+			words = append(words, strings.Join(numbers, ",")+":"+origin.String())
+		}
+	}
+	if before.fault != nil || !slices.Equal(p.saved, before.saved) {
+		err = c.State.KeepPrivacy(p.saved)
+	}
+
+	unsent := c.Cluster.PutAll(p.notesFor(cluster.TopicPrivacy, "", words))
+	if !c.Clustered { // the notes are only a second copy
+		return err
+	}
+	words = util.Map(slices.Sorted(maps.Keys(claimed)), zones.Name.String)
+	return cmp.Or(err, unsent, c.Cluster.PutAll(p.notesFor(cluster.TopicPrivate, node, words)))
+}
+
+// notesFor returns the notes to issue, so that those of a node have exactly these words. All nodes share those of "".
+// A word "MARK,MARK:ZONE" loses its marks if the word before it in the note has the same.
+func (p *privacy) notesFor(topic cluster.Topic, node string, words []string) (list []cluster.Note) {
+	values, part, last := map[string]string{}, 0, ""
+	key := func() string { return fmt.Sprint(node, " ", part) }
+	for _, word := range words {
+		numbers, name, _ := strings.Cut(word, ":")
+		if len(values[key()])+len(word) >= privateNoteSize {
+			part++
+		} else if topic == cluster.TopicPrivacy && numbers == last {
+			word = ":" + name
+		}
+		last = numbers
+		values[key()] += word + " "
+	}
+
+	for _, note := range p.notes {
+		switch value, wanted := values[note.Key]; {
+		case !strings.HasPrefix(note.Key, node+" "):
+		case !wanted:
+			list = append(list, cluster.Note{Topic: topic, Key: note.Key, Deleted: true})
+		case value == string(note.Value) && p.at.Sub(note.Issued) < privateNoteAge:
+			delete(values, note.Key)
+		}
+	}
+	for key, value := range values {
+		list = append(list, cluster.Note{Topic: topic, Key: key, Value: []byte(value), Until: p.at.Add(privateNoteLife)})
+	}
+	return list
+}
+
+// entriesOnDisk returns the private zones in the configuration file, and a test of whether a new zone must wait for it.
+// Any goroutine may call it.
+func (c *Chain) entriesOnDisk() (from map[zones.Name][]netip.Prefix, waits func(zones.Name) bool) {
+	cfg := c.Settings().Config
+	inForce := derive.Private(cfg)
+	if from = inForce; c.ReadConfig != nil && cfg.Source.Edited() != "" {
+		disk, err := c.ReadConfig()
+		if refused, ok := errors.AsType[*config.Refused](err); err != nil {
+			_, err := os.Stat(cfg.Source.File) // a missing file has no private zones
+			all := len(inForce) > 0 || !errors.Is(err, os.ErrNotExist) && (!ok || refused.MentionsPrivate())
+			return inForce, func(zones.Name) bool { return all }
+		}
+		from = derive.Private(disk)
+	}
+	return from, func(z zones.Name) bool { return from[z] != nil && !slices.Equal(from[z], inForce[z]) }
+}
+
+// waitingZones returns the new zones that wait for the configuration on disk. Only a configuration that is put into
+// force ends the wait, and not an edit of the file, which may be unfinished.
+func (c *Chain) waitingZones(before *privacy) map[zones.Name]bool {
+	usable := func(z *zones.Zone) bool { return z != nil && z.Unready() == "" && !z.Hidden() }
+	now, seen, waiting := c.Current().Bases, c.seen, maps.Clone(before.waiting)
+	c.seen = now
+	fresh := util.Filter(now.Changed(seen), func(origin zones.Name) bool {
+		return usable(now.Zone(origin)) && !usable(seen.Zone(origin)) && !c.known[origin]
+	})
+	if c.Settings().Config != before.config {
+		fresh = slices.AppendSeq(fresh, maps.Keys(waiting))
+		clear(waiting)
+	}
+
+	if len(fresh) > 0 {
+		_, waits := c.entriesOnDisk()
+		for _, origin := range util.Filter(fresh, waits) {
+			waiting[origin] = true
+		}
+	}
+	return waiting
+}
+
+// marksIn returns the zones that a note names. A claim counts as the first mark of a zone.
+func marksIn(note cluster.Note) marks {
+	m, numbers := marks{}, "1"
+	for name := range strings.FieldsSeq(string(note.Value)) {
+		if own, rest, _ := strings.Cut(name, ":"); note.Topic == cluster.TopicPrivacy {
+			numbers, name = cmp.Or(own, numbers), rest
+		}
+		if origin, err := zones.ParseName(name); err == nil {
+			for number := range strings.SplitSeq(numbers, ",") {
+				mark, _ := strconv.ParseUint(number, 10, 63) // 0 is no mark
+				m.raise(origin, mark)
+			}
+		}
+	}
+	return m
+}
+
+// Private returns the private zones. Any goroutine may call it.
+func (c *Chain) Private() *dnsserver.Private { return c.privacy.Load().zones }
+
+// IsPrivate reports whether a lower-case name belongs to a private zone, even if that zone is not loaded. Any goroutine
+// may call it.
+func (c *Chain) IsPrivate(name zones.Name) bool {
+	private, set := c.Private(), c.Current().WithRecords
+	for len(name) > 1 && private.Public(name) && set.Zone(name) == nil {
+		name = parent(name)
+	}
+	return !private.Public(name)
+}
+
+// PrivateProblems reports zones that are more open or more hidden than the operator may think. Any goroutine may call it.
+func (c *Chain) PrivateProblems(f *api.Findings) {
+	p := c.privacy.Load()
+	if p.fault != nil {
+		f.Warn("cannot store which zones are private, or tell the other nodes: %v", p.fault).
+			Do("check that state.directory has free space, and that all nodes have the same zones.private")
+	}
+	if p.zones == nil {
+		return
+	}
+
+	var all, missing, unknown, waiting []string
+	var other string
+	for _, origin := range slices.Sorted(maps.Keys(p.zones.From)) {
+		all = append(all, origin.Bare())
+		switch node, lacks := p.missing[origin]; {
+		case p.waiting[origin]:
+			waiting = append(waiting, origin.Bare())
+		case lacks && c.Current().Answers.Zone(origin) != nil:
+			missing, other = append(missing, origin.Bare()), cmp.Or(other, node)
+		case !lacks && c.Current().WithRecords.Zone(origin) == nil:
+			unknown = append(unknown, origin.Bare())
+		}
+	}
+	if unknown != nil && !c.Current().Empty() {
+		f.Warn("zones.private has %s, but this node has no such zone: the entry hides nothing",
+			util.FirstFew(unknown, 5, ", ")).Do("correct zones.private, or give these names their own zone")
+	}
+	if waiting != nil {
+		f.Warn("new zones are answered to nobody until the configuration is in use, which may make them private: %s",
+			util.FirstFew(waiting, 5, ", ")).Do("leeward reload --config-too")
+	}
+	if missing != nil {
+		f.Warn("this node answers %s to nobody: zones.private has or had it on %s, but lacks it here",
+			util.FirstFew(missing, 5, ", "), cmp.Or(other, "a node")).
+			Do("set the same zones.private on all nodes. To make the zones public, " +
+				"reload with their entries, and then without them on all running nodes")
+	}
+	if text := derive.BelowPrivate(p.config, p.zones, c.Current().Bases); text != "" {
+		f.Warn("%s", text)
+	}
+	if nodes := c.nodesBefore(4); nodes != nil {
+		f.Warn("an earlier release runs on %s, and knows no private zones: "+
+			"it answers everyone for %s, unless it gets the zone by zones.follow",
+			util.FirstFew(nodes, 5, ", "), util.FirstFew(all, 5, ", ")).Do("upgrade or stop these nodes")
+	}
+}

@@ -1,0 +1,153 @@
+package served
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/cmd/leeward/internal/edits/settings"
+	"leeward/cmd/leeward/internal/serving/dynamic"
+	"leeward/cmd/leeward/internal/state"
+	"leeward/internal/util"
+	"leeward/steering"
+	"leeward/zones"
+	"leeward/zones/journal"
+	"leeward/zones/lint"
+	"leeward/zones/transfer"
+)
+
+// Sources has the zones in files, and those from other servers. Any goroutine may use it.
+type Sources struct {
+	Store       *zones.Store
+	Secondaries *transfer.Secondaries
+	loadTime    atomic.Int64 // how long the last load of all files took, in nanoseconds
+
+	known map[zones.Name]bool // the zones of the last run, if the node starts with a saved configuration
+}
+
+// ErrNoZone means that all zone files have errors.
+var ErrNoZone = errors.New("no zone can be served")
+
+// Open loads all zone files, with the given number of processors. If all of them have errors, it fails, unless the node
+// also gets zones from other servers or by requests.
+func Open(inForce func() *settings.Settings, processors int, log *slog.Logger) (*Sources, error) {
+	cfg, network := inForce().Config, inForce().Network
+	files, err := derive.Store(cfg, network)
+	if err != nil {
+		return nil, err
+	}
+	files.Log, files.Processors = log, processors
+	files.Progress = func() func(done, total int) { return util.ProgressLogger(log, time.Now)("loading zones") }
+	files.Inspect = func(source zones.Source) []zones.Warning { return inspect(inForce().Config, source) }
+	files.MayBeEmpty = func() bool { return NeedsNoFiles(inForce().Config) }
+	files.Beside = func() []string { return inForce().Clients.Files() }
+
+	// Zones from other servers are saved apart, because a zone may later come from a file instead, or the reverse.
+	others := transfer.Config{Network: network, Verify: derive.Verify(cfg).Check, Log: log}
+	if saved := cfg.State.Directory; saved != "" {
+		files.Keeper = journal.Directory(filepath.Join(saved, "zones"))
+		others.Keeper = journal.Directory(filepath.Join(saved, "secondary", "zones"))
+		others.Clocks = filepath.Join(saved, "secondary", "refreshed.json")
+	}
+
+	s := &Sources{Store: zones.NewStore(files), Secondaries: transfer.New(others)}
+	if files.Keeper != nil && cfg.Source.Edited() != "" {
+		own, _ := files.Keeper.Names() // the store reports damaged files
+		fetched, _ := others.Keeper.(journal.Directory).Names()
+		s.known = map[zones.Name]bool{}
+		for _, origin := range append(own, fetched...) {
+			s.known[origin] = true
+		}
+	}
+	outcomes := s.Load(false)
+	if z := cfg.Zones; len(z.Follow) > 0 && z.Directory == "" && len(z.Files) == 0 {
+		s.Load(true) // drops the saved versions of former files, which would hide the followed zones
+	}
+	if s.Store.Set().Len() > 0 || len(cfg.Zones.Secondary)+len(cfg.Zones.Follow) > 0 {
+		return s, nil
+	}
+
+	errs := util.Map(outcomes, func(o zones.Outcome) error { return o.Err })
+	hasFiles := slices.ContainsFunc(outcomes, func(o zones.Outcome) bool { return o.Origin != "" })
+	switch {
+	case !hasFiles && cfg.TakesZones(), dynamic.HasZones(state.Directory(cfg.State.Directory).Dynamic()):
+		return s, nil
+	case hasFiles:
+		return nil, fmt.Errorf("%w:\n%w", ErrNoZone, errors.Join(errs...))
+	}
+	return nil, cmp.Or(errors.Join(errs...), ErrNoZone)
+}
+
+// NeedsNoFiles reports whether a node follows another, has zones without a file, or has tokens that can create them.
+func NeedsNoFiles(cfg *config.Config) bool {
+	return len(cfg.Zones.Follow) > 0 || cfg.TakesZones() ||
+		dynamic.HasZones(state.Directory(cfg.State.Directory).Dynamic())
+}
+
+// inspect returns the errors that leeward check finds in a zone that can be served nevertheless.
+func inspect(cfg *config.Config, source zones.Source) (warnings []zones.Warning) {
+	_, found, err := lint.Check(source, time.Now(), lint.Beside{Dynamic: derive.MayGetAddresses(cfg, source.Origin)})
+	if err != nil {
+		return nil // the file has changed in the meantime, and will be read again
+	}
+	for _, f := range found {
+		if f.Severity != lint.Error {
+			continue
+		}
+		for _, p := range f.Places {
+			text := p.What
+			if p.Name != "" {
+				text = fmt.Sprintf("%q: %s", p.Name, p.What)
+			}
+			warnings = append(warnings, zones.Warning{File: p.File, Line: p.Line, Text: text})
+		}
+	}
+	return warnings
+}
+
+// Load reads all zone files again.
+func (s *Sources) Load(force bool) []zones.Outcome {
+	begun := time.Now()
+	defer func() { s.loadTime.Store(int64(time.Since(begun))) }()
+	return s.Store.Load(force)
+}
+
+// LoadTime returns how long the last call of Load took.
+func (s *Sources) LoadTime() time.Duration { return time.Duration(s.loadTime.Load()) }
+
+// Resteer binds the addresses in all zones to the colos of another network.
+func (s *Sources) Resteer(network *steering.Network) {
+	s.Store.Resteer(network)
+	s.Secondaries.Resteer(network)
+}
+
+// inFiles returns the zones that have files. Queries for a zone without a usable version get SERVFAIL.
+func (s *Sources) inFiles() []*zones.Zone {
+	set := s.Store.Set()
+	all := set.All()
+	for z := range s.Store.Status() {
+		if z.Origin != "" && set.Zone(z.Origin) == nil {
+			all = append(all, zones.Unready(z.Origin, "its file has an error, and there is no version before it"))
+		}
+	}
+	return all
+}
+
+// fromPrimaries returns the zones that come from primaries. It omits catalogs, and zones that are also in files.
+func (s *Sources) fromPrimaries(cfg *config.Config, files []*zones.Zone) []*zones.Zone {
+	lists, inFiles := derive.NodeLists(cfg), make(map[zones.Name]bool, len(files))
+	for _, z := range files {
+		inFiles[z.Origin()] = true
+	}
+	return slices.DeleteFunc(slices.Clone(s.Secondaries.Zones()), func(z *zones.Zone) bool {
+		source, _ := s.Secondaries.Source(z.Origin())
+		return z.Hidden() || inFiles[z.Origin()] || slices.Contains(lists, source)
+	})
+}

@@ -1,0 +1,277 @@
+package pdns
+
+import (
+	"fmt"
+	"strings"
+
+	"leeward/cmd/leeward/internal/tools/importer"
+)
+
+// expr is an expression: a literal, a table, a call, or the name of a variable.
+type expr struct {
+	kind   tokenKind // text, number or name; a table has the kind sign
+	text   string
+	call   bool
+	args   []*expr // arguments of a call
+	fields []field // fields of a table
+}
+
+// field is a field of a table. If the field has no key, key is "".
+type field struct {
+	key   string
+	value *expr
+}
+
+// branch is a condition with the value to return if it is true. For else, the condition is missing.
+type branch struct {
+	cond  *expr
+	value *expr
+}
+
+// script is the script of a record: the values that it returns, by branch.
+type script []branch
+
+// parser reads tokens.
+type parser struct {
+	tokens    []token
+	depth     int
+	variables map[string]*expr
+	snippets  snippets
+}
+
+// parse reads the script of a LUA record: an expression, or a semicolon and a statement.
+//
+//	script    = expr | ";" { setting } statement
+//	setting   = [ "local" ] name "=" expr | "include" "(" string ")"
+//	statement = "return" expr | "if" cond "then" statement { "elseif" cond "then" statement } [ "else" statement ] "end"
+//	cond      = term { "or" term }
+//	term      = expr [ "==" string ] | "(" cond ")"
+//	expr      = literal | table | name [ "(" [ expr { "," expr } ] ")" | table | string ]
+func parse(code string, of snippets) (script, error) {
+	tokens, err := lex(code)
+	if err != nil {
+		return nil, err
+	}
+	p := &parser{tokens: tokens, variables: map[string]*expr{}, snippets: of}
+	var s script
+	if p.take(sign, ";") {
+		if err = p.settings(); err == nil {
+			s, err = p.statement()
+		}
+	} else {
+		var e *expr
+		e, err = p.expr()
+		s = script{{value: e}}
+	}
+	if err != nil {
+		return nil, err
+	}
+	for p.take(sign, ";") {
+	}
+	if t := p.peek(); t.kind != end {
+		return nil, fmt.Errorf("unexpected %s", t)
+	}
+	return s, nil
+}
+
+func (p *parser) peek() token {
+	if len(p.tokens) == 0 {
+		return token{}
+	}
+	return p.tokens[0]
+}
+
+func (p *parser) next() token {
+	t := p.peek()
+	if t.kind != end {
+		p.tokens = p.tokens[1:]
+	}
+	return t
+}
+
+func (p *parser) take(kind tokenKind, text string) bool {
+	if p.peek() != (token{kind, text}) {
+		return false
+	}
+	p.next()
+	return true
+}
+
+func (p *parser) want(kind tokenKind, text string) error {
+	if !p.take(kind, text) {
+		return fmt.Errorf("found %s, expected %q", p.peek(), text)
+	}
+	return nil
+}
+
+// statement reads a return statement, or an if statement whose branches return.
+func (p *parser) statement() (script, error) {
+	if p.take(name, "return") {
+		e, err := p.expr()
+		p.take(sign, ";")
+		return script{{value: e}}, err
+	}
+	if err := p.want(name, "if"); err != nil {
+		return nil, err
+	}
+	var all script
+	for {
+		conds, err := p.cond()
+		if err == nil {
+			err = p.want(name, "then")
+		}
+		if err != nil {
+			return nil, err
+		}
+		value, err := p.returned()
+		if err != nil {
+			return nil, err
+		}
+		for _, cond := range conds {
+			all = append(all, branch{cond, value})
+		}
+		if !p.take(name, "elseif") && !p.takeNextIf() {
+			break
+		}
+	}
+	if p.take(name, "else") {
+		value, err := p.returned()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, branch{value: value})
+	}
+	if err := p.want(name, "end"); err != nil {
+		return nil, err
+	}
+	if p.take(name, "return") { // the value if no branch applies
+		value, err := p.expr()
+		if err != nil || all[len(all)-1].cond == nil {
+			return nil, fmt.Errorf("unsupported second return")
+		}
+		all = append(all, branch{value: value})
+	}
+	return all, nil
+}
+
+// takeNextIf reads "end if". It means the same as elseif, because each branch returns.
+func (p *parser) takeNextIf() bool {
+	if len(p.tokens) < 2 || p.tokens[1] != (token{name, "if"}) {
+		return false
+	}
+	return p.take(name, "end") && p.take(name, "if")
+}
+
+func (p *parser) returned() (*expr, error) {
+	if err := p.want(name, "return"); err != nil {
+		return nil, err
+	}
+	e, err := p.expr()
+	p.take(sign, ";")
+	return e, err
+}
+
+// cond reads a condition. It returns the terms of which any must be true.
+func (p *parser) cond() (terms []*expr, err error) {
+	if err := p.deeper(); err != nil {
+		return nil, err
+	}
+	defer func() { p.depth-- }()
+
+	for more := true; more; more = p.take(name, "or") {
+		next, err := p.term()
+		if err != nil {
+			return nil, err
+		}
+		terms = append(terms, next...)
+	}
+	return terms, nil
+}
+
+// term reads a part of a condition. It turns countryCode() == 'DE' into country('DE'), and likewise for continents.
+func (p *parser) term() ([]*expr, error) {
+	if p.take(sign, "(") {
+		terms, err := p.cond()
+		if err != nil {
+			return nil, err
+		}
+		return terms, p.want(sign, ")")
+	}
+
+	e, err := p.expr()
+	if err != nil || !p.take(sign, "==") {
+		return []*expr{e}, err
+	}
+	code := p.next()
+	function, isCode := strings.CutSuffix(e.text, "Code")
+	if !e.call || !isCode || len(e.args) > 0 || code.kind != text {
+		return nil, fmt.Errorf("unsupported comparison")
+	}
+	return []*expr{{kind: name, text: function, call: true, args: []*expr{{kind: text, text: code.text}}}}, nil
+}
+
+func (p *parser) deeper() error {
+	if p.depth++; p.depth > importer.MaxNested {
+		return fmt.Errorf("nested more than %d deep", importer.MaxNested)
+	}
+	return nil
+}
+
+// snippets contains the code of records of the type LUA LUA, by their owners in lower case and relative to the zone.
+type snippets map[string][]string
+
+// snippetsOf collects the code that scripts can include.
+func snippetsOf(z *importer.Zone, lines []line) snippets {
+	all := snippets{}
+	for _, l := range lines {
+		if l.Type == "LUA" && len(l.Data) > 1 && strings.EqualFold(l.Data[0].Text(), "LUA") {
+			owner := strings.ToLower(z.Relative(l.Owner))
+			all[owner] = append(all[owner], possibleScripts(l.Data[1:])[0])
+		}
+	}
+	return all
+}
+
+// settings reads assignments and includes. Variables are replaced by their values where they are used.
+func (p *parser) settings() error {
+	for {
+		var err error
+		switch {
+		case p.take(sign, ";"), p.take(name, "local"):
+		case p.take(name, "include"):
+			err = p.include()
+		case len(p.tokens) > 1 && p.tokens[0].kind == name && p.tokens[1] == (token{sign, "="}):
+			variable := p.next().text
+			p.next()
+			p.variables[variable], err = p.expr()
+		default:
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// include reads the settings of another record, which cannot include others.
+func (p *parser) include() error {
+	arg, err := &expr{}, p.want(sign, "(")
+	if err == nil {
+		err = p.args(arg)
+	}
+	if err != nil || len(arg.args) != 1 || len(p.snippets[strings.ToLower(arg.args[0].text)]) != 1 {
+		return fmt.Errorf("include needs the name of one record of the type LUA LUA")
+	}
+
+	inner := &parser{variables: p.variables}
+	if inner.tokens, err = lex(p.snippets[strings.ToLower(arg.args[0].text)][0]); err != nil {
+		return err
+	}
+	if err := inner.settings(); err != nil {
+		return err
+	}
+	if t := inner.peek(); t.kind != end {
+		return fmt.Errorf("unexpected %s in %s", t, arg.args[0].text)
+	}
+	return nil
+}
