@@ -75,7 +75,8 @@ func (d Directory) Overrides() ([]steering.Override, error) {
 
 // KeepOverrides stores overrides in place of the earlier ones.
 func (d Directory) KeepOverrides(list []steering.Override) error {
-	return create(d, overridesFile, list)
+	type stored steering.Override // without MarshalJSON, whose text package json would parse again
+	return create(d, overridesFile, util.Map(list, func(o steering.Override) stored { return stored(o.Stored()) }))
 }
 
 // Notes returns the stored notes.
