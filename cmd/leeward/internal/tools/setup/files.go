@@ -219,10 +219,9 @@ func readLine(in *os.File, prompt io.Writer) ([]file, error) {
 			break
 		}
 
-		// What follows an early end would go to the shell. So one empty line before the secret is skipped.
+		// What follows an early end would go to the shell. One empty line is no end: terminals paste CRLF as two CRs.
 		isBreak := c == '\r' || c == '\n'
-		isEmpty := isBreak && bytes.HasSuffix(text, []byte{c}) &&
-			(bytes.Contains(text, []byte(linePrefix)) || bytes.HasSuffix(text, []byte{c, c}))
+		isEmpty := isBreak && bytes.HasSuffix(text, []byte{c, c})
 		if ended = err != nil || c == ctrlD || before != nil && isEmpty; ended || isBreak {
 			if files := unpack(string(text)); files != nil {
 				fmt.Fprint(prompt, "The line is complete.\r\n")

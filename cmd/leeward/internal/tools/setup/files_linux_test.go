@@ -55,13 +55,14 @@ func TestPastedLine(t *testing.T) {
 	}{
 		"plain":     {line + "\r", true},
 		"wrapped":   {regexp.MustCompile(`.{1,79}`).ReplaceAllString(line, "  $0\r\n"), true},
+		"two CRs":   {line[:79] + "\r\r" + line[79:] + "\r", true},
 		"with text": {"this line:\r\r'" + line + "' For\r", true},
-		"cut":       {line[:len(line)-2] + "\r\r", false},
-		"gap":       {line[:400] + line[480:] + "\r\r", false},
+		"cut":       {line[:len(line)-2] + "\r\r\r", false},
+		"gap":       {line[:400] + line[480:] + "\r\r\r", false},
 		"nothing":   {"\r\r\r", false},
 		"Ctrl-C":    {line + "\x03", false},
 		"Ctrl-D":    {"\x04", false},
-		"elsewhere": {pack(append(files, file{Name: "../a"})) + "\r\r", false},
+		"elsewhere": {pack(append(files, file{Name: "../a"})) + "\r\r\r", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
