@@ -46,7 +46,7 @@ func manyAddresses(ctx context.Context, b *Bench) (Result, error) {
 	}
 
 	for _, n := range []int{1000, 10_000, 100_000} {
-		err := b.withCluster(ctx, b.size(n), longInterval, func(c *checkingCluster) error {
+		err := withCluster(ctx, b, b.size(n), longInterval, func(c *checkingCluster) error {
 			cells, err := c.costs(ctx, 2*b.Duration)
 			r.Table.Add(append([]string{fmt.Sprint(b.size(n))}, cells...)...)
 			return err
@@ -57,7 +57,7 @@ func manyAddresses(ctx context.Context, b *Bench) (Result, error) {
 	}
 
 	n := b.size(20_000)
-	err := b.withCluster(ctx, n, failInterval, func(c *checkingCluster) error {
+	err := withCluster(ctx, b, n, failInterval, func(c *checkingCluster) error {
 		took, err := c.timeToLeave(ctx)
 		r.Notes = []string{
 			fmt.Sprintf("The figures are for each of %d nodes, with an interval of %v.", checkingNodes, longInterval),
@@ -70,8 +70,8 @@ func manyAddresses(ctx context.Context, b *Bench) (Result, error) {
 }
 
 // withCluster starts a cluster, and calls measure when all nodes have probed all addresses.
-func (b *Bench) withCluster(
-	ctx context.Context, addresses int, interval time.Duration, measure func(*checkingCluster) error,
+func withCluster(
+	ctx context.Context, b *Bench, addresses int, interval time.Duration, measure func(*checkingCluster) error,
 ) error {
 	dir, err := b.makeDir("addresses")
 	if err != nil {

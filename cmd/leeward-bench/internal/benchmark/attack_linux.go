@@ -115,7 +115,7 @@ func crowd(ctx context.Context, b *Bench) (Result, error) {
 		for _, connections := range []int{0, slow} {
 			var answered, middle, late []float64
 			for range b.Rounds {
-				r, err := b.crowdRound(ctx, p, w, connections)
+				r, err := crowdRound(ctx, b, p, w, connections)
 				if err != nil {
 					return Result{}, err
 				}
@@ -130,7 +130,7 @@ func crowd(ctx context.Context, b *Bench) (Result, error) {
 }
 
 // crowdRound starts a server for one measurement, because slow connections of the last one may still be open.
-func (b *Bench) crowdRound(ctx context.Context, p *peer.Program, w workload.Workload, connections int) (r load.CrowdResult, err error) {
+func crowdRound(ctx context.Context, b *Bench, p *peer.Program, w workload.Workload, connections int) (r load.CrowdResult, err error) {
 	dir, err := b.makeDir(p.Name)
 	if err != nil {
 		return r, err

@@ -60,7 +60,7 @@ func probes(ctx context.Context, b *Bench) (Result, error) {
 		defer l.Close()
 		go s.count(l)
 
-		if s.Server, err = b.startProbing(program, w); err != nil {
+		if s.Server, err = startProbing(b, program, w); err != nil {
 			return r, err
 		}
 		defer b.stopServer(s.Server)
@@ -90,7 +90,7 @@ func probes(ctx context.Context, b *Bench) (Result, error) {
 }
 
 // startProbing starts a server with a zone whose addresses it probes.
-func (b *Bench) startProbing(program *peer.Program, w *wire.Wire) (*peer.Server, error) {
+func startProbing(b *Bench, program *peer.Program, w *wire.Wire) (*peer.Server, error) {
 	var zone, resources strings.Builder
 	zone.WriteString("$TTL 30\n@ SOA ns hostmaster 1 3600 600 86400 30\n@ NS ns\nns A 127.0.0.1\n")
 	for i := range b.size(probedNames) {

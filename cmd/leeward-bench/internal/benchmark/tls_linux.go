@@ -62,12 +62,12 @@ func overTLS(ctx context.Context, whole *Bench) (r Result, err error) {
 	if handshake.N == 0 {
 		return r, nil
 	}
-	return r, b.floodWithHandshakes(ctx, w, float64(len(b.ServerCPUs))*1e6/handshake.Median, &r)
+	return r, floodWithHandshakes(ctx, &b, w, float64(len(b.ServerCPUs))*1e6/handshake.Median, &r)
 }
 
 // floodWithHandshakes measures UDP during floods. The first flood offers the most handshakes that the server's
 // processors could do. The number that it answers within its budget is its capacity.
-func (b *Bench) floodWithHandshakes(ctx context.Context, w workload.Workload, most float64, r *Result) error {
+func floodWithHandshakes(ctx context.Context, b *Bench, w workload.Workload, most float64, r *Result) error {
 	t := table.Table{Heading: []string{"handshakes", "offered/s", "answered/s", "UDP queries", "lost", "p50 µs", "p99 µs",
 		"max µs", "generator paused"}}
 	rates := []float64{0, most, 0}
