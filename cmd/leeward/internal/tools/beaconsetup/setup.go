@@ -1,5 +1,5 @@
 // Package beaconsetup writes what the beacon needs outside Leeward's configuration: records, headers, the script tag
-// and the settings of proxies (setup.go, parts.tmpl). It also tests them (verify.go, browser.go).
+// and the settings of proxies (setup.go, parts.tmpl). It also tests them (verify.go).
 package beaconsetup
 
 import (

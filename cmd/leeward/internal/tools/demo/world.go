@@ -1,13 +1,26 @@
 package demo
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
+	"time"
 
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/edits/settings"
+	"leeward/cmd/leeward/internal/node/daemon"
 	"leeward/internal/util"
+	"leeward/steering"
 )
 
 // colo is a colo of the demo. Colo N (from 1) has its name server at 127.N.0.53. Its uplink U (from 1) has the prefixes 127.N.U.0/24
@@ -112,4 +125,181 @@ func write(dir string, dnsPort uint16, key string) error {
 		}
 	}
 	return nil
+}
+
+// node is a name server that can be stopped and started.
+type node struct {
+	number int
+	load   func() (*config.Config, error)
+	log    *slog.Logger
+	opts   Options
+
+	mu      sync.Mutex
+	service *daemon.Service // nil while stopped
+	stop    context.CancelFunc
+	ended   chan error
+}
+
+func newNode(n int, dir string, o Options, log *slog.Logger) *node {
+	file := filepath.Join(dir, world[n-1].name+".yaml")
+	return &node{number: n, opts: o, log: log.With("node", nodeName(n)),
+		load: func() (*config.Config, error) { return o.Load(file) }}
+}
+
+// start starts the node, and waits until it answers.
+func (n *node) start(ctx context.Context) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.service != nil {
+		return nil
+	}
+	cfg, err := n.load()
+	if err != nil {
+		return err
+	}
+	start := settings.Start{Config: cfg, Source: settings.Source{Read: n.load}}
+	s := daemon.New(daemon.Options{Start: start, Version: n.opts.Version, Logger: n.log})
+	ctx, stop := context.WithCancel(ctx)
+	ended := make(chan error, 1)
+	go func() { ended <- s.Run(ctx) }()
+	_, ready := wait(ctx, time.Minute, func() bool { return len(ended) > 0 || s.Ready() })
+	if len(ended) > 0 || !ready {
+		stop()
+		if err := <-ended; err != nil {
+			return fmt.Errorf("%s: %w", nodeName(n.number), err)
+		}
+		return fmt.Errorf("%s did not become ready", nodeName(n.number))
+	}
+	n.service, n.stop, n.ended = s, stop, ended
+	return nil
+}
+
+// halt stops the node, and waits until it has ended.
+func (n *node) halt() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.service == nil {
+		return nil
+	}
+	n.stop()
+	n.service = nil
+	return <-n.ended
+}
+
+// runningService returns the node's service, nil while it is stopped.
+func (n *node) runningService() *daemon.Service {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.service
+}
+
+// allVerdicts reports whether the node's verdicts pass a test. It tests the uplinks of one upstream, or all uplinks. For a stopped
+// node, it always returns true.
+func (n *node) allVerdicts(upstream string, is func(*steering.Verdict) bool) bool {
+	s := n.runningService()
+	if s == nil {
+		return true
+	}
+	view := s.View()
+	if view == nil {
+		return false
+	}
+	uplinks := view.Network.Uplinks()
+	for u := range uplinks {
+		if (upstream == "" || slices.Contains(uplinks[u].Upstreams, upstream)) && !is(&view.Verdicts.Uplinks[u]) {
+			return false
+		}
+	}
+	return true
+}
+
+// health is how a web service reacts to requests.
+type health int
+
+const (
+	healthy health = iota
+	silent         // accepts requests, but never answers
+	refused        // the port is closed
+)
+
+// web is a web service behind one uplink.
+type web struct {
+	addr     netip.AddrPort
+	upstream string
+
+	mu     sync.Mutex
+	state  health
+	server *http.Server // nil while the port is closed
+	served sync.WaitGroup
+}
+
+// serveHTTP answers a request if healthy, else waits until the client gives up.
+func (w *web) serveHTTP(rw http.ResponseWriter, r *http.Request) {
+	w.mu.Lock()
+	state := w.state
+	w.mu.Unlock()
+	if state != healthy {
+		<-r.Context().Done()
+		return
+	}
+	_, _ = io.WriteString(rw, "ok\n")
+}
+
+// set changes the state of the service.
+func (w *web) set(state health) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.state = state
+	switch {
+	case state == refused && w.server != nil:
+		err := w.server.Close()
+		w.served.Wait()
+		w.server = nil
+		return err
+	case state != refused && w.server == nil:
+		return w.open()
+	}
+	return nil
+}
+
+func (w *web) open() error {
+	l, err := net.Listen("tcp", w.addr.String())
+	if err != nil {
+		return fmt.Errorf("web service %s: %w", w.addr, err)
+	}
+	server := &http.Server{Handler: http.HandlerFunc(w.serveHTTP), ReadHeaderTimeout: 5 * time.Second}
+	w.server = server
+	w.served.Go(func() { _ = server.Serve(l) }) // ends when the server is closed
+	return nil
+}
+
+// openWebs starts a web service for each uplink.
+func openWebs() (webs []*web, err error) {
+	for i, c := range world {
+		for j, upstream := range c.uplinks {
+			w := &web{addr: netip.AddrPortFrom(webAddr(i+1, j+1), webPort), upstream: upstream, state: refused}
+			if err := w.set(healthy); err != nil {
+				return nil, errors.Join(err, closeWebs(webs))
+			}
+			webs = append(webs, w)
+		}
+	}
+	return webs, nil
+}
+
+func closeWebs(webs []*web) error {
+	return errors.Join(util.Map(webs, func(w *web) error { return w.set(refused) })...)
+}
+
+// wait polls until a condition is met, or until the time is over. It returns how long it waited, and whether the condition is met.
+func wait(ctx context.Context, most time.Duration, met func() bool) (time.Duration, bool) {
+	begun := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	for range util.NowAndEvery(ctx, 5*time.Millisecond) {
+		if met() {
+			return time.Since(begun), true
+		}
+	}
+	return time.Since(begun), false
 }

@@ -1,16 +1,331 @@
 package importer
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"leeward/internal/util"
 	"leeward/steering"
 )
+
+// network contains the colos of a site, and their addresses.
+type network struct {
+	colos   []steering.Colo
+	coloOf  map[netip.Addr]string // name of the colo of an address; "": none
+	renamed map[string]string     // names of colos, by their names on the peer
+
+	coloOfHost map[string]string   // by Group.hostWord
+	hostsIn    map[string][]string // by colo
+}
+
+// layout makes the colos. Most addresses need none, because a policy can name them.
+//
+//	the address                                           its colo
+//	is in a place of the peer, such as a datacenter       the first of these places
+//	must be in one answer with others, and not with all   set-ADDRESS, with the addresses that are in the same groups
+//	is one of several in a group, beside hosts            likewise
+//	belongs to a name with too many for policies          likewise
+//	any other                                             none
+func (s *Site) layout() *network {
+	n := &network{coloOf: map[netip.Addr]string{}, renamed: map[string]string{}, coloOfHost: map[string]string{},
+		hostsIn: map[string][]string{}}
+	taken, members := map[string]bool{}, map[string][]netip.Addr{}
+	for _, c := range s.Colos {
+		n.renamed[c.Name] = freeName(c.Name, taken)
+	}
+
+	for w := range s.eachPolicy() {
+		for _, g := range w.Groups {
+			colo := n.renamed[g.Colo]
+			if colo != "" && g.Host != "" {
+				if before := n.placeHost(g, colo); before != "" && before != colo {
+					s.Lose(w.At, fmt.Sprintf("%s: %s in %s", w.Was, g.Host, g.Colo), "the host is also in "+before,
+						"a host can be in one colo only, so clients may get other hosts or shares: "+
+							"use a second name for it there, such as a CNAME of your own, and import again")
+				}
+			}
+			for _, a := range g.Addrs {
+				switch before := n.coloOf[a]; {
+				case colo == "" || before == colo:
+				case before == "":
+					n.coloOf[a], members[colo] = colo, append(members[colo], a)
+				default:
+					s.Lose(w.At, fmt.Sprintf("%s: %s in %s", w.Was, a, g.Colo), "the address is also in "+before,
+						"an address can be in one colo only: use different addresses, or merge the colos")
+				}
+			}
+		}
+	}
+
+	for _, c := range s.Colos {
+		if c.Name = n.renamed[c.Name]; len(members[c.Name])+len(n.hostsIn[c.Name]) > 0 {
+			n.add(c, members[c.Name])
+		}
+	}
+	for _, set := range s.sets(n) {
+		n.add(Colo{Name: freeName("set-"+set[0].String(), taken)}, set)
+	}
+	return n
+}
+
+// eachPolicy iterates over the policies of all names, by zone and owner.
+func (s *Site) eachPolicy() func(yield func(*Want) bool) {
+	return func(yield func(*Want) bool) {
+		for _, z := range s.Zones {
+			for _, owner := range slices.Sorted(maps.Keys(z.wants)) {
+				if !yield(z.wants[owner]) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// add adds a colo with one uplink, which is not probed: the policies have the checks.
+func (n *network) add(c Colo, addrs []netip.Addr) {
+	uplink := steering.Uplink{Upstreams: []string{cmp.Or(ColoName(c.Place), c.Name)}, Hosts: n.hostsIn[c.Name]}
+	for _, a := range addrs {
+		n.coloOf[a], uplink.Prefixes = c.Name, append(uplink.Prefixes, netip.PrefixFrom(a, a.BitLen()))
+	}
+
+	colo := steering.Colo{Name: c.Name, Unlocated: c.Location == nil, Uplinks: []steering.Uplink{uplink}}
+	if c.Location != nil {
+		colo.Location = *c.Location
+	}
+	n.colos = append(n.colos, colo)
+}
+
+// sets returns the addresses that need a colo and have none yet. Those in the same groups form one set.
+func (s *Site) sets(n *network) (sets [][]netip.Addr) {
+	var order []netip.Addr
+	groupsOf, forced, number := map[netip.Addr][]int{}, map[netip.Addr]bool{}, 0
+	for w := range s.eachPolicy() {
+		large, givesAll := w.isLarge(), w.Kind == steering.PolicyNone || w.Kind == steering.PolicyAll && !w.hasAside()
+		hasHosts := w.HasHosts()
+		for _, g := range w.Groups {
+			number++
+			large := large || hasHosts && len(g.Addrs) > 1 // beside hosts, the families are not steered separately
+			// The policy nearest takes a colo for one place, so each of its groups divides the sets.
+			if !large && (givesAll || perFamily(g.Addrs) < 2 && w.Kind != steering.PolicyNearest) {
+				continue
+			}
+			for _, a := range g.Addrs {
+				if groupsOf[a] == nil && n.coloOf[a] == "" {
+					order = append(order, a)
+				}
+				groupsOf[a], forced[a] = append(groupsOf[a], number), forced[a] || large
+			}
+		}
+	}
+
+	byGroups := map[string]int{}
+	for _, a := range order {
+		key := fmt.Sprint(groupsOf[a])
+		if _, known := byGroups[key]; !known {
+			byGroups[key], sets = len(sets), append(sets, nil)
+		}
+		sets[byGroups[key]] = append(sets[byGroups[key]], a)
+	}
+	return slices.DeleteFunc(sets, func(set []netip.Addr) bool { return perFamily(set) < 2 && !forced[set[0]] })
+}
+
+// ColoName returns a valid name for a colo: it replaces odd characters, and shortens long names.
+func ColoName(name string) string {
+	const longest = 100
+	return strings.Map(func(r rune) rune {
+		if r < 0x80 && strings.ContainsRune("-._0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz", r) {
+			return r
+		}
+		return '-'
+	}, name[:min(len(name), longest)])
+}
+
+// freeName takes a clean name that is not taken yet.
+func freeName(name string, taken map[string]bool) string {
+	name = cmp.Or(ColoName(name), "colo")
+	free := name
+	for i := 2; taken[free]; i++ {
+		free = fmt.Sprintf("%s-%d", name, i)
+	}
+	taken[free] = true
+	return free
+}
+
+// Limits and defaults of a check in the configuration.
+const (
+	maxTimeout  = 10 * time.Second
+	maxInterval = time.Hour
+	maxProbes   = 1000 // fall and rise
+	maxExpect   = 255
+)
+
+// Check is a check of the peer. Its timeout is always set. Interval, Fall and Rise are 0 for Leeward's defaults.
+type Check struct {
+	Name string // name of the check on the peer
+	steering.Check
+	At Place
+}
+
+// WebStatus returns all assigned status codes from 200 to 399.
+func WebStatus() []int {
+	return []int{200, 201, 202, 203, 204, 205, 206, 207, 208, 226, 300, 301, 302, 303, 304, 305, 307, 308}
+}
+
+// key identifies the check, regardless of its name.
+func (c *Check) key() string { return fmt.Sprintf("%#v", c.Check) }
+
+// AddGroups adds groups that the peer probes with a check, or not at all if it is nil. A name has one check in Leeward,
+// so AddGroups returns an error if the policy already has another.
+func (w *Want) AddGroups(check *Check, groups ...Group) error {
+	for _, g := range groups {
+		g.Unprobed = g.Unprobed || check == nil
+		w.Groups = append(w.Groups, g)
+	}
+
+	switch {
+	case check == nil:
+	case w.Check == nil:
+		for i := range len(w.Groups) - len(groups) {
+			w.Groups[i].Unprobed = true
+		}
+		w.Check = check
+	case w.Check.key() != check.key():
+		return fmt.Errorf("all of them have the check %s: make sure that they answer it", w.Check.Name)
+	}
+	return nil
+}
+
+// OtherCheck describes in notes why AddGroups returns an error.
+const OtherCheck = "its addresses have another check than the rest of the name"
+
+// fitChecks changes all checks so that the configuration accepts them, and notes the changes.
+func (s *Site) fitChecks() {
+	for w := range s.eachPolicy() {
+		if w.Check != nil {
+			s.fitCheck(w.Check)
+		}
+	}
+}
+
+func (s *Site) fitCheck(c *Check) {
+	limit(s, c, "timeout", &c.Timeout, maxTimeout)
+	limit(s, c, "interval", &c.Interval, maxInterval)
+	limit(s, c, "fall", &c.Fall, maxProbes)
+	limit(s, c, "rise", &c.Rise, maxProbes)
+
+	if c.Path != "" {
+		c.Path = requestPath(c.Path)
+	}
+	if len(c.Expect) > maxExpect || comment(c.Expect) != c.Expect {
+		s.Lose(c.At, fmt.Sprintf("check %s: text %q", c.Name, util.Cut(c.Expect)), "the response must contain it",
+			fmt.Sprintf("only the status counts: set expect to one line of at most %d octets", maxExpect))
+		c.Expect = ""
+	}
+	isOdd := func(r rune) bool { return r >= 0x80 || !isAlphanumeric(byte(r)) && !strings.ContainsRune(".-_:[]", r) }
+	if strings.ContainsFunc(c.Host, isOdd) {
+		s.Lose(c.At, fmt.Sprintf("check %s: host %q", c.Name, c.Host), "not a valid host name",
+			"requests have the address as their host: set host in the check")
+		c.Host = ""
+	}
+	if isTooHigh := func(code int) bool { return code > 599 }; slices.ContainsFunc(c.Status, isTooHigh) {
+		s.Lose(c.At, fmt.Sprintf("check %s: status %v", c.Name, c.Status), "", "codes above 599 count as failures")
+		c.Status = slices.DeleteFunc(c.Status, isTooHigh)
+	}
+}
+
+// limit reduces a setting of a check to the highest value that Leeward accepts.
+func limit[T cmp.Ordered](s *Site, c *Check, key string, value *T, most T) {
+	if *value > most {
+		s.Lose(c.At, fmt.Sprintf("check %s: %s %v", c.Name, key, *value), "",
+			fmt.Sprintf("reduced to %v, the limit in Leeward", most))
+		*value = most
+	}
+}
+
+// requestPath returns a path as HTTP sends it.
+func requestPath(path string) string {
+	var b strings.Builder
+	b.WriteString("/")
+	path = strings.TrimPrefix(path, "/")
+	for i, c := range []byte(path) {
+		isEscape := len(path) > i+2 && strings.Trim(path[i+1:i+3], "0123456789abcdefABCDEF") == ""
+		if c <= ' ' || c >= 0x7f || c == '#' || c == '%' && !isEscape {
+			fmt.Fprintf(&b, "%%%02X", c)
+		} else {
+			b.WriteByte(c)
+		}
+	}
+	return b.String()
+}
+
+// urlTimeout is the timeout of a check that a policy writes as a URL.
+const urlTimeout = 2 * time.Second
+
+// plainText matches text that a policy can have without escapes.
+var plainText = regexp.MustCompile(`^[^;"\\[:^print:]]*$`)
+
+// asURL returns the check as a URL, with the fields of a policy that go with it, or "" if these cannot describe it.
+func (c *Check) asURL() string {
+	url := string(c.Type) + "://" + c.Host
+	if usual := map[steering.CheckType]uint16{"http": 80, "https": 443}[c.Type]; c.Port != usual {
+		port := fmt.Sprint(":", c.Port)
+		url = strings.TrimSuffix(url, port) + port
+	}
+	url += c.Path
+
+	// Without a host, a URL has the steered name, and a named check the address.
+	got, _ := new(steering.Network).CheckOf(url)
+	web := slices.Equal(c.Status, WebStatus()) && c.Host != "" && got.Host == c.Host && got.Path == c.Path
+	if got.Port != c.Port || got.Verify != c.Verify || c.Timeout != urlTimeout || c.Fall+c.Rise+len(c.Headers) > 0 ||
+		c.Type != steering.CheckTCP && !web || !plainText.MatchString(url+c.Expect) ||
+		strings.TrimSpace(c.Expect) != c.Expect {
+		return ""
+	}
+
+	if c.Expect != "" {
+		url += "; expect=" + c.Expect
+	}
+	if c.Interval != 0 {
+		url += "; interval=" + c.Interval.String()
+	}
+	return url
+}
+
+// namedChecks has the checks that policies do not write as a URL.
+type namedChecks struct {
+	list  []*Check
+	names map[string]string // by Check.key
+}
+
+// namedChecks collects the checks that need a name, and names them.
+func (s *Site) namedChecks() namedChecks {
+	named, taken := namedChecks{names: map[string]string{}}, map[string]bool{}
+	for w := range s.eachPolicy() {
+		if c := w.Check; c != nil && named.names[c.key()] == "" && (c.asURL() == "" || w.isLarge()) {
+			named.list, named.names[c.key()] = append(named.list, c), freeName(c.Name, taken)
+		}
+	}
+	return named
+}
+
+// word returns the value of check= for a check.
+func (n namedChecks) word(c *Check) string { return cmp.Or(n.names[c.key()], c.asURL()) }
+
+func (n namedChecks) byName() map[string]steering.Check {
+	checks := map[string]steering.Check{}
+	for _, c := range n.list {
+		checks[n.word(c)] = c.Check
+	}
+	return checks
+}
 
 // configText returns the configuration: zones, colos and checks.
 func (s *Site) configText(n *network, checks namedChecks, nets bool) (string, error) {

@@ -1,10 +1,14 @@
 package importer
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/miekg/dns"
 
 	"leeward/internal/util"
 	"leeward/steering"
@@ -162,4 +166,239 @@ func (s *Site) noteCount(name string, w *Want) {
 			fmt.Sprintf("they get %d addresses, from other choices too if they have fewer: change or remove count=",
 				w.Count))
 	}
+}
+
+// A name with a host among its groups is written as one CNAME or ALIAS. Its policy lists all hosts and addresses in
+// hosts=, and is otherwise made like that of addresses.
+
+// hostWord returns the host of a group as a policy writes it, or "".
+func (g Group) hostWord() string { return strings.ToLower(g.Host) }
+
+// HasHosts reports whether any group is a host.
+func (w *Want) HasHosts() bool {
+	return slices.ContainsFunc(w.Groups, func(g Group) bool { return g.Host != "" })
+}
+
+// entries returns the hosts and addresses of some groups as hosts= lists them.
+func entries(groups ...Group) (words []string) {
+	for _, g := range groups {
+		if words = append(words, util.Map(g.Addrs, addressWord)...); g.Host != "" {
+			words = append(words, g.hostWord())
+		}
+	}
+	return util.Unique(words)
+}
+
+// unchecked returns the hosts and addresses that the check must leave out.
+func (w *Want) unchecked() []string {
+	probed := entries(util.Filter(w.Groups, func(g Group) bool { return !g.Unprobed })...)
+	return slices.DeleteFunc(entries(w.Groups...), func(word string) bool { return slices.Contains(probed, word) })
+}
+
+// mainHost returns the host that most clients get. It is the target of the record, which other servers do not steer.
+func (w *Want) mainHost() string {
+	rank := func(g Group) int {
+		switch {
+		case g.Aside:
+			return -1
+		case w.Kind == steering.PolicyWeighted:
+			return g.Weight
+		}
+		return 0
+	}
+	hosts := util.Filter(w.Groups, func(g Group) bool { return g.Host != "" })
+	return slices.MaxFunc(hosts, func(a, b Group) int { return cmp.Compare(rank(a), rank(b)) }).Host
+}
+
+// wantHosts adds the record of a policy with hosts. It returns an error if the name already has a policy.
+func (z *Zone) wantHosts(owner string, ttl uint32, w *Want) (err error) {
+	w.Count = 0 // an answer has one host
+	h := dns.RR_Header{Name: owner, Rrtype: dns.TypeCNAME, Class: dns.ClassINET, Ttl: ttl}
+	line := entry{record: &dns.CNAME{Hdr: h, Target: w.mainHost()}, at: w.At, alias: w.Flat, want: w}
+
+	switch key := strings.ToLower(owner); {
+	case w.needsNoPolicy():
+		line.comment = " " + w.Was
+	case z.wants[key] != nil:
+		err = z.wants[key].merge(w)
+	default:
+		z.wants[key] = w
+	}
+	z.add(line)
+	return err
+}
+
+// needsAlias reports whether the CNAME of a policy is at a name that has other data, but no addresses. Some peers allow
+// this.
+func (z *Zone) needsAlias(e entry) bool {
+	if e.want == nil || e.target() == "" || e.alias {
+		return false
+	}
+	types := z.owners[strings.ToLower(e.record.Header().Name)]
+	return !slices.Contains(types, dns.TypeA) && !slices.Contains(types, dns.TypeAAAA) &&
+		slices.ContainsFunc(types, func(t uint16) bool { return t != dns.TypeCNAME })
+}
+
+// placeHost puts the host of a group into its colo, and returns the colo that it was in before.
+func (n *network) placeHost(g Group, colo string) (before string) {
+	host, err := steering.ParseHost(g.Host)
+	if before = n.coloOfHost[g.hostWord()]; before == "" && err == nil {
+		n.coloOfHost[g.hostWord()], n.hostsIn[colo] = colo, append(n.hostsIn[colo], host)
+	}
+	return before
+}
+
+// hostChoice returns the word for a host: its colo if the peer has it there in this policy, otherwise the host.
+func (c choices) hostChoice(host string) string {
+	colo := c.coloOfHost[host]
+	isElsewhere := func(g Group) bool { return g.hostWord() == host && c.renamed[g.Colo] != colo }
+	if colo == "" || slices.ContainsFunc(c.Groups, isElsewhere) {
+		return host
+	}
+	return colo
+}
+
+// preventHostSteering gives policy=none to a CNAME or ALIAS whose target is in hosts= of the policy above it.
+func (z *Zone) preventHostSteering(owner, target string, policies map[string]string, m conversion) {
+	above, _ := m.parse(z.inheritedPolicy(policies, owner, func(string) bool { return true }))
+	if policies[owner] != "" || !above.HasHosts() {
+		return
+	}
+	if hosts, _ := above.Hosts(); slices.Contains(hosts, wireName(target).Bare()) {
+		policies[owner] = noPolicy
+	}
+}
+
+// resolves reports whether a zone has an ALIAS or hosts= with a name that is in none of the zones.
+func (s *Site) resolves() bool {
+	isOutside := func(name string) bool { return name != "" && s.zoneOf(wireName(name)) == "" }
+	for _, z := range s.Zones {
+		for _, e := range z.entries {
+			hasHosts := e.want != nil && e.target() != "" && !e.want.needsNoPolicy()
+			if (e.alias || z.needsAlias(e)) && isOutside(e.target()) ||
+				hasHosts && slices.ContainsFunc(e.want.Groups, func(g Group) bool { return isOutside(g.Host) }) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+const noPolicy = "v=steer1; policy=none"
+
+// preventSteering corrects the policies of names that Leeward would otherwise steer differently from the peer.
+//
+// A name without a policy gets policy=none if its addresses are in several colos, or if it would inherit a policy.
+func (s *Site) preventSteering(z *Zone, policies map[string]string, m conversion) {
+	all, targets := z.addresses(), map[string]string{}
+	for _, e := range z.entries {
+		if e.target() != "" && len(z.wants) > 0 {
+			owner := strings.ToLower(e.record.Header().Name)
+			all[owner], targets[owner] = cmp.Or(all[owner], &[2][]netip.Addr{}), e.target()
+		}
+	}
+	forAddresses := func(text string) bool { return !strings.Contains(text, "; hosts=") }
+
+	owners := slices.SortedFunc(maps.Keys(all), func(a, b string) int { // parents come before their children
+		return cmp.Or(cmp.Compare(dns.CountLabel(a), dns.CountLabel(b)), strings.Compare(a, b))
+	})
+	for _, owner := range owners {
+		addrs, w := all[owner], z.wants[owner]
+		if z.isDelegated(owner) {
+			continue // glue is never steered
+		}
+		if targets[owner] != "" {
+			z.preventHostSteering(owner, targets[owner], policies, m)
+		}
+		for _, family := range addrs {
+			if len(family) == 0 || !forAddresses(policies[owner]) {
+				continue
+			}
+			inColos := m.reach("", family) != nil
+			if own := policies[owner]; own != "" && own != noPolicy && inColos && m.reach(own, family) == nil {
+				policies[owner] += "; min=1" // only a policy that steers by address may name none of a family
+			}
+
+			switch own, inherited := policies[owner], z.inheritedPolicy(policies, owner, forAddresses); {
+			case own == "" && inherited != noPolicy && (inColos || m.reach(inherited, family) != nil):
+				policies[owner] = noPolicy
+			case own != "" && w != nil && !containsAll(w.addrs(), family) && mayOmit(m.reach(own, family)):
+				s.Lose(w.At, z.Relative(owner)+": other addresses beside "+w.Was, "every answer has them",
+					"the policy applies to all addresses of the name, so answers may lack them: write "+
+						"its _steer record by hand")
+			}
+		}
+	}
+}
+
+func containsAll(list, addrs []netip.Addr) bool {
+	return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !slices.Contains(list, a) })
+}
+
+// addresses returns the IPv4 and IPv6 addresses of each owner.
+func (z *Zone) addresses() map[string]*[2][]netip.Addr {
+	all := map[string]*[2][]netip.Addr{}
+	for _, e := range z.entries {
+		addr, ok := addrOf(e.record)
+		if !ok {
+			continue
+		}
+		owner := strings.ToLower(e.record.Header().Name)
+		if all[owner] == nil {
+			all[owner] = &[2][]netip.Addr{}
+		}
+		family := 0
+		if e.record.Header().Rrtype == dns.TypeAAAA {
+			family = 1
+		}
+		all[owner][family] = append(all[owner][family], addr)
+	}
+	return all
+}
+
+// isDelegated reports whether a name is at or below a delegation.
+func (z *Zone) isDelegated(owner string) bool {
+	for name := owner; name != strings.ToLower(z.Origin); {
+		if slices.Contains(z.owners[name], dns.TypeNS) {
+			return true
+		}
+		next, end := dns.NextLabel(name, 0)
+		if end {
+			return false
+		}
+		name = name[next:]
+	}
+	return false
+}
+
+// inheritedPolicy returns the nearest policy above a name that fits, "" for none.
+func (z *Zone) inheritedPolicy(policies map[string]string, owner string, fits func(string) bool) string {
+	for name := owner; name != strings.ToLower(z.Origin); {
+		next, end := dns.NextLabel(name, 0)
+		if end {
+			return ""
+		}
+		name = name[next:]
+		if policies[name] != "" && fits(policies[name]) {
+			return policies[name]
+		}
+	}
+	return ""
+}
+
+// reach returns how a valid policy, or none for "", steers addresses. It returns nil if it does not.
+func (m conversion) reach(text string, addrs []netip.Addr) *steering.Reach {
+	p, _ := m.parse(text)
+	_, reach := m.net.Reach(addrs, p)
+	return reach
+}
+
+// mayOmit reports whether an answer may lack some addresses of an RRset.
+func mayOmit(r *steering.Reach) bool {
+	if r == nil || r.Policy() == nil {
+		return false
+	}
+	p, several := r.Policy(), len(r.Runs()) > 1
+	return r.Outside() > 0 || several && p.Kind != steering.PolicyAll ||
+		p.Check != "" && (several || p.Closed || p.FallbackName != nil)
 }

@@ -11,7 +11,11 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
 
 	"leeward/internal/util"
 	"leeward/steering"
@@ -223,4 +227,216 @@ func (w *Want) merge(other *Want) error {
 		return fmt.Errorf("in Leeward a name has one policy for A and AAAA: %s", w.Was)
 	}
 	return err
+}
+
+// Zone is a zone of the peer. Make it with NewZone.
+type Zone struct {
+	Origin string // "example.com."
+	At     Place
+	Places []Place // set by Site.Make: the source of each line of the zone file
+
+	entries []entry
+	wants   map[string]*Want    // by owner in lower case
+	owners  map[string][]uint16 // record types by owner in lower case
+}
+
+// entry is a line of a zone: a comment, a record, or both.
+type entry struct {
+	record  dns.RR // nil: a comment alone
+	comment string
+	at      Place
+	want    *Want // the policy that the record belongs to; nil: none
+	alias   bool  // the record is a CNAME that stands for an ALIAS
+}
+
+// target returns the target of a CNAME or ALIAS, "" for other lines.
+func (e entry) target() string {
+	if cname, ok := e.record.(*dns.CNAME); ok {
+		return cname.Target
+	}
+	return ""
+}
+
+// NewZone returns an empty zone. The origin ends with a dot.
+func NewZone(origin string, at Place) *Zone {
+	return &Zone{Origin: origin, At: at, wants: map[string]*Want{}, owners: map[string][]uint16{}}
+}
+
+// Comment adds a line of comment.
+func (z *Zone) Comment(text string) { z.add(entry{comment: text}) }
+
+// Record adds a record as the peer has it, with the comment after it.
+func (z *Zone) Record(rr dns.RR, comment string, at Place) {
+	z.add(entry{record: rr, comment: comment, at: at})
+}
+
+// Want adds the policy of a name, and its addresses of type t, or of both types if t is dns.TypeNone. For hosts, it
+// adds a CNAME or ALIAS. If the name already has a different policy, Want returns an error, and the earlier policy
+// applies.
+func (z *Zone) Want(owner string, ttl uint32, t uint16, w *Want) error {
+	if w.HasHosts() {
+		return z.wantHosts(owner, ttl, w)
+	}
+
+	key := strings.ToLower(owner)
+	first, err := w, error(nil)
+	if w.needsNoPolicy() {
+		first = nil
+	} else if known := z.wants[key]; known != nil {
+		first = known
+		err = known.merge(w)
+	} else {
+		z.wants[key] = w
+	}
+	for _, a := range w.addrs() {
+		rr := Address(owner, ttl, a)
+		if t == dns.TypeNone || rr.Header().Rrtype == t {
+			line := entry{record: rr, at: w.At, want: first}
+			if first == nil {
+				line.comment = " " + w.Was
+			}
+			z.add(line)
+		}
+	}
+	return err
+}
+
+// Address returns the A or AAAA record of an address.
+func Address(owner string, ttl uint32, a netip.Addr) dns.RR {
+	h := dns.RR_Header{Name: owner, Rrtype: dns.TypeA, Class: dns.ClassINET, Ttl: ttl}
+	if a.Is4() {
+		return &dns.A{Hdr: h, A: a.AsSlice()}
+	}
+	h.Rrtype = dns.TypeAAAA
+	return &dns.AAAA{Hdr: h, AAAA: a.AsSlice()}
+}
+
+// addrOf returns the address in an A or AAAA record.
+func addrOf(rr dns.RR) (netip.Addr, bool) {
+	switch rr := rr.(type) {
+	case *dns.A:
+		return netip.AddrFromSlice(rr.A.To4())
+	case *dns.AAAA:
+		return netip.AddrFromSlice(rr.AAAA.To16())
+	}
+	return netip.Addr{}, false
+}
+
+// add adds a line.
+func (z *Zone) add(e entry) {
+	z.entries = append(z.entries, e)
+	if e.record != nil && !e.alias {
+		owner := strings.ToLower(e.record.Header().Name)
+		z.owners[owner] = append(z.owners[owner], e.record.Header().Rrtype)
+	}
+}
+
+// Exists reports whether there is any record at the owner.
+func (z *Zone) Exists(owner string) bool { return z.owners[strings.ToLower(owner)] != nil }
+
+// Relative returns a name as the zone writes it: "www", "@", or in full outside the zone.
+func (z *Zone) Relative(name string) string {
+	lower, origin := strings.ToLower(name), strings.ToLower(z.Origin)
+	switch {
+	case lower == origin:
+		return "@"
+	case origin == ".":
+		return strings.TrimSuffix(name, ".")
+	case strings.HasSuffix(lower, "."+origin) && !strings.HasSuffix(lower, `\.`+origin):
+		return name[:len(name)-len(origin)-1]
+	}
+	return name
+}
+
+func isAddress(rr dns.RR) bool {
+	_, ok := addrOf(rr)
+	return ok
+}
+
+// Alias adds an ALIAS record, which gives a name the addresses of another name.
+func (z *Zone) Alias(rr *dns.CNAME, at Place) {
+	z.add(entry{record: rr, at: at, alias: true})
+}
+
+// Name converts a domain name without escapes to the format of zone files. ok is false if a label is empty or too long.
+func Name(text string) (name string, ok bool) {
+	name = Escape(strings.ReplaceAll(text, `\`, `\092`))
+	_, ok = dns.IsDomainName(name)
+	return name, ok
+}
+
+// Escape escapes all characters of a name that some name server refuses or misreads in a zone file. It keeps escapes.
+func Escape(name string) string {
+	var b strings.Builder
+	for i := 0; i < len(name); i++ {
+		switch c := name[i]; {
+		case c == '\\' && i+1 < len(name) && ' ' <= name[i+1] && name[i+1] < 0x7f:
+			b.WriteString(name[i : i+2])
+			i++
+		case c == '\\' && i+1 < len(name): // the next octet gets its own escape
+		case isAlphanumeric(c) || strings.IndexByte("-_*/.", c) >= 0:
+			b.WriteByte(c)
+		default:
+			fmt.Fprintf(&b, `\%03d`, c)
+		}
+	}
+	return b.String()
+}
+
+func isAlphanumeric(c byte) bool {
+	return '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
+}
+
+// dataWord matches a word of record data, with its escapes and quoted parts.
+var dataWord = regexp.MustCompile(`(?:\\.|"(?:\\.|[^"\\])*"|[^ \t"\\])+`)
+
+// escapeNames escapes the names in record data that miekg/dns has printed. Only names end in a dot.
+func escapeNames(data string) string {
+	return dataWord.ReplaceAllStringFunc(data, func(word string) string {
+		if strings.HasSuffix(word, ".") {
+			return Escape(word)
+		}
+		return word
+	})
+}
+
+// wireName returns a name in a form that does not depend on case and escapes. It returns "" for an invalid name.
+func wireName(name string) zones.Name {
+	wire, err := zones.ParseName(Escape(name))
+	if err != nil {
+		return ""
+	}
+	return wire.Lower()
+}
+
+// Contains reports whether a name is at or below the origin of the zone.
+func (z *Zone) Contains(name string) bool { return wireName(name).Within(wireName(z.Origin)) }
+
+// zoneOf returns the origin of the site's zone that has a name, "" if there is none.
+func (s *Site) zoneOf(name zones.Name) zones.Name {
+	for name = name.Lower(); name != "" && !s.origins[name]; {
+		name = name[1+int(name[0]):]
+	}
+	return name
+}
+
+// zoneFile returns the name of a zone's file. It ends in .zone only if the zone can be loaded from a directory.
+func zoneFile(origin string) string {
+	name := strings.TrimSuffix(origin, ".")
+	file := strings.Map(func(r rune) rune {
+		if r < 0x80 && (isAlphanumeric(byte(r)) || strings.ContainsRune("-_.", r)) {
+			return r
+		}
+		return '-'
+	}, Escape(name))
+
+	switch {
+	case name == "":
+		return "root"
+	case file == name:
+		return name + ".zone"
+	case strings.HasSuffix(file, ".zone"):
+		return file + ".txt"
+	}
+	return file
 }

@@ -3,7 +3,9 @@ package gdnsd
 import (
 	"cmp"
 	"maps"
+	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -173,4 +175,240 @@ func (c *config) unknown(at importer.Place, ref, name string) error {
 	}
 	c.site.Lose(at, ref, "plugin "+name+" answers", "Leeward has no plugins")
 	return nil
+}
+
+// params are the settings of a resource. Its other keys are addresses.
+var params = []string{"plugin", "service_types", "up_thresh", "ignore_health", "multi", "addrs_v4", "addrs_v6"}
+
+// address parses an address.
+func address(v *value) (netip.Addr, error) {
+	if v.kind != isString {
+		return netip.Addr{}, v.at.Errorf("expected an address")
+	}
+	a, err := netip.ParseAddr(v.text)
+	if err != nil || a.Zone() != "" {
+		return a, v.at.Errorf("%q is not an address", v.text)
+	}
+	return a.Unmap(), nil
+}
+
+// addAddresses adds each address as a group.
+func (c *config) addAddresses(s source, w *importer.Want, values []*value) error {
+	var groups []importer.Group
+	for _, v := range values {
+		a, err := address(v)
+		if err != nil {
+			return err
+		}
+		groups = append(groups, importer.Group{Addrs: []netip.Addr{a}})
+	}
+	return c.addGroups(s, w, groups)
+}
+
+// nameOf returns a value if it is an absolute domain name, as targets of CNAME are. Otherwise it returns "".
+func nameOf(v *value) string {
+	name := importer.Escape(v.text)
+	if _, ok := dns.IsDomainName(name); !ok || v.kind != isString || !dns.IsFqdn(name) || name == "." {
+		return ""
+	}
+	return name
+}
+
+// convertStatic converts an address or CNAME.
+func (c *config) convertStatic(s source) (*importer.Want, error) {
+	if name := nameOf(s.value); name != "" {
+		return &importer.Want{Kind: steering.PolicyNone, Groups: []importer.Group{{Host: name}}}, nil
+	}
+	a, err := address(s.value)
+	if err != nil {
+		return nil, err
+	}
+	return &importer.Want{Kind: steering.PolicyNone, Groups: []importer.Group{{Addrs: []netip.Addr{a}}}}, nil
+}
+
+// families returns the parts of a resource that have addresses: addrs_v4 and addrs_v6, or the resource itself.
+func (s source) families() (all []source) {
+	for _, key := range []string{"addrs_v4", "addrs_v6"} {
+		if v := s.value.get(key); v != nil {
+			all = append(all, s.partSource(v, "/"+key))
+		}
+	}
+	if len(all) == 0 {
+		all = append(all, s)
+	}
+	return all
+}
+
+// simplefo converts a resource with two addresses. The second is in answers only while the first is down.
+func (c *config) simplefo(s source) (*importer.Want, error) {
+	w := &importer.Want{Kind: steering.PolicyFailover}
+	for _, f := range s.families() {
+		var values []*value
+		for _, key := range []string{"primary", "secondary"} {
+			v := f.value.get(key)
+			if v == nil {
+				return nil, f.value.at.Errorf("%s: no %s", f.name, key)
+			}
+			values = append(values, v)
+		}
+		if err := c.addAddresses(f, w, values); err != nil {
+			return nil, err
+		}
+	}
+	return w, nil
+}
+
+// multifo converts a resource that answers with all addresses that are up. With ignore_health, it answers with all addresses.
+func (c *config) multifo(s source) (*importer.Want, error) {
+	w := &importer.Want{Kind: steering.PolicyAll}
+	for _, f := range s.families() {
+		var values []*value
+		if f.value.kind == isHash {
+			for _, p := range f.value.pairs {
+				if !slices.Contains(params, p.key) {
+					values = append(values, p.value)
+				}
+			}
+		} else {
+			values = f.value.list()
+		}
+		if err := c.addAddresses(f, w, values); err != nil {
+			return nil, err
+		}
+		c.thresh(f, w, w.Groups[len(w.Groups)-len(values):])
+		if f.isTrue("ignore_health") {
+			w.Kind = steering.PolicyNone
+		}
+	}
+	if len(w.Groups) == 0 {
+		return nil, s.value.at.Errorf("%s: no addresses", s.name)
+	}
+	return w, nil
+}
+
+// thresh converts up_thresh, which is the share of the weights of some groups that must be up. Leeward counts
+// addresses, so it takes the fewest that can be enough, and notes if others of that number are not.
+func (c *config) thresh(s source, w *importer.Want, groups []importer.Group) {
+	v := cmp.Or(s.setting("up_thresh"), &value{at: s.value.at, text: "0.5"})
+	part, err := strconv.ParseFloat(v.text, 64)
+	if err != nil || len(groups) == 0 || groups[0].Unprobed {
+		return
+	}
+
+	var weights []float64
+	total := 0.0
+	for _, g := range groups {
+		for range g.Addrs {
+			weights = append(weights, float64(max(g.Weight, 1))/float64(len(g.Addrs)))
+		}
+		total += float64(max(g.Weight, 1))
+	}
+	slices.Sort(weights)
+	need, heaviest, lightest := importer.Need{Of: len(weights)}, 0.0, 0.0
+	for ; need.Healthy < need.Of && heaviest < part*total; need.Healthy++ {
+		heaviest, lightest = heaviest+weights[need.Of-1-need.Healthy], lightest+weights[need.Healthy]
+	}
+
+	if lightest < part*total {
+		c.site.Lose(v.at, s.name+": up_thresh = "+v.text,
+			"if a smaller share of the weights is up, gdnsd uses all addresses, or those of the next datacenter",
+			"Leeward does not count weights, so it uses those that are up for longer")
+	}
+	if w.Needs == nil {
+		w.Needs = map[netip.Addr]importer.Need{}
+	}
+	for _, a := range flat(&importer.Want{Groups: groups}) {
+		w.Needs[a] = need
+	}
+}
+
+// convertWeighted converts a choice by weight.
+//
+//	in the resource       multi    result
+//	[address, weight]     false    policy=weighted
+//	[address, weight]     true     policy=weighted, with a note
+//	groups of addresses   false    a colo for each group, with the sum of its weights; if the weights differ, with a note
+//	groups of addresses   true     a colo for each group, with a note
+//	[name, weight]        any      policy=weighted, with hosts=
+func (c *config) convertWeighted(s source) (*importer.Want, error) {
+	w := &importer.Want{Kind: steering.PolicyWeighted}
+	for _, f := range s.families() {
+		if err := f.value.hash(f.name); err != nil {
+			return nil, err
+		}
+		var groups []importer.Group
+		for _, p := range f.value.pairs {
+			if slices.Contains(params, p.key) {
+				continue
+			}
+			g, err := c.group(f, p)
+			if err != nil {
+				return nil, err
+			}
+			groups = append(groups, g)
+		}
+		if err := c.addGroups(f, w, groups); err != nil {
+			return nil, err
+		}
+		c.thresh(f, w, w.Groups[len(w.Groups)-len(groups):])
+		if v := f.setting("multi"); f.isTrue("multi") && !w.HasHosts() {
+			c.site.Lose(v.at, s.name+": multi = true",
+				"an answer has several addresses or groups, each with a probability by its weight",
+				"an answer has one address or group, chosen by weight")
+		}
+	}
+	if len(w.Groups) == 0 {
+		return nil, s.value.at.Errorf("%s: no addresses", s.name)
+	}
+	return w, nil
+}
+
+// group parses a name or an address with its weight, or a hash of several such addresses.
+func (c *config) group(s source, p pair) (g importer.Group, err error) {
+	if p.kind == isArray && len(p.items) == 2 && nameOf(p.items[0]) != "" {
+		g.Host = nameOf(p.items[0])
+		g.Weight, err = weightOf(p.items[1])
+		return g, err
+	}
+
+	list := []pair{p}
+	if p.kind == isHash {
+		list = p.value.pairs
+	}
+	first, differ := 0, false
+	for i, item := range list {
+		if item.kind != isArray || len(item.items) != 2 {
+			return g, item.at.Errorf("%s: %s: expected [ADDRESS, WEIGHT]", s.name, item.key)
+		}
+		a, err := address(item.items[0])
+		if err != nil {
+			return g, err
+		}
+		weight, err := weightOf(item.items[1])
+		if err != nil {
+			return g, err
+		}
+		if i == 0 {
+			first = weight
+		}
+		differ = differ || weight != first
+		g.Addrs, g.Weight = append(g.Addrs, a), g.Weight+weight
+	}
+	if len(g.Addrs) == 0 {
+		return g, p.at.Errorf("%s: %s: no addresses", s.name, p.key)
+	}
+	if differ {
+		c.site.Lose(p.at, s.name+": "+p.key+": weights in a group", "some answers omit addresses of the group that have a low weight",
+			"an answer has all healthy addresses of the group")
+	}
+	return g, nil
+}
+
+// weightOf parses a weight.
+func weightOf(v *value) (int, error) {
+	n, err := strconv.ParseUint(v.text, 0, 31)
+	if err != nil || v.kind != isString || n > 1048575 {
+		return 0, v.at.Errorf("%q is not a weight (0 to 1048575)", v.text)
+	}
+	return int(n), nil
 }

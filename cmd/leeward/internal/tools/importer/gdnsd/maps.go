@@ -3,9 +3,12 @@ package gdnsd
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"leeward/cmd/leeward/internal/tools/importer"
@@ -215,5 +218,226 @@ func (c *config) tellApart(maps []*geoMap) {
 		if same := slices.IndexFunc(c.site.Colos, func(o importer.Colo) bool { return o.Name == colo.Place }); same >= 0 && colo.Location == nil {
 			c.site.Colos[i].Location = c.site.Colos[same].Location
 		}
+	}
+}
+
+// countries returns the order of datacenters for each country, if it differs from the default order of the map. The levels of a
+// map are continent, country, subdivisions and city; each can have a default.
+//
+//	value of the country     order
+//	an array                 the order in the array
+//	a hash                   its default, else the default of the continent; see also subdivisions
+//	"auto"                   the nearest datacenter
+//	missing                  the default of the continent, else the default of the map
+func (c *config) countries(m *geoMap) (map[string][]string, error) {
+	all := map[string][]string{}
+	for _, continent := range pairsOf(m.value.get("map")) {
+		if continent.key == "default" {
+			continue
+		}
+		known := importer.Countries(strings.ToUpper(continent.key))
+		if len(known) == 0 {
+			return nil, continent.at.Errorf("%s: unknown continent %q: AF, AS, NA, SA, EU, OC, AN", m.name, continent.key)
+		}
+		general := continent.value
+		if continent.kind == isHash {
+			general = continent.get("default")
+		}
+		named := map[string]*value{}
+		for _, p := range continent.pairs {
+			if code := strings.ToUpper(p.key); slices.Contains(known, code) {
+				named[code] = p.value
+			} else if p.key != "default" {
+				c.site.Lose(p.at, m.name+": map: "+continent.key+" => "+p.key, "",
+					"the databases of MaxMind have no such place here, so gdnsd never uses it: nothing is lost")
+			}
+		}
+		for _, country := range known {
+			first, err := c.country(m, continent.key+" => "+country, named[country], general)
+			if err != nil {
+				return nil, err
+			}
+			if len(first) > 0 && (m.nearestFirst || !slices.Equal(first, m.order)) {
+				all[country] = first
+			}
+			if err := c.subdivisions(m, continent.key+" => "+country, named[country], all); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return all, nil
+}
+
+// stateCode matches the code of a subdivision (ISO 3166-2). Other keys are names of cities.
+var stateCode = regexp.MustCompile(`^[A-Z0-9]{1,3}$`)
+
+// subdivisions adds the orders for the states of a country, such as US-CA. They become pins, which would override nets.
+func (c *config) subdivisions(m *geoMap, where string, country *value, all map[string][]string) error {
+	for _, p := range pairsOf(country) {
+		if p.key == "default" {
+			continue
+		}
+		if !stateCode.MatchString(p.key) || len(m.nets) > 0 || p.text == "auto" {
+			c.noteBelow(m, where, p)
+			continue
+		}
+
+		for _, city := range p.pairs {
+			if city.key != "default" {
+				c.noteBelow(m, where+" => "+p.key, city)
+			}
+		}
+		first, err := c.country(m, where+" => "+p.key, p.value, nil)
+		if err != nil {
+			return err
+		}
+		if len(first) > 0 {
+			all[where[len(where)-2:]+"-"+p.key] = first
+		}
+	}
+	return nil
+}
+
+// noteBelow notes a part of a country or state that has an order of its own.
+func (c *config) noteBelow(m *geoMap, where string, p pair) {
+	c.site.Lose(p.at, m.name+": map: "+where+" => "+p.key, "clients of this region or city get other datacenters",
+		"they get those of the level above, unless the nets file (steering.geo.nets) has their prefixes")
+}
+
+func isState(place string) bool { return len(place) > 2 }
+
+// country returns the order of a country or state, or nil if the order of the level above applies.
+func (c *config) country(m *geoMap, where string, v, general *value) ([]string, error) {
+	if v != nil && v.kind == isHash {
+		v = v.get("default")
+	}
+	if v == nil {
+		v = general
+	}
+	if v == nil {
+		return nil, nil
+	}
+	if v.kind == isString && v.text == "auto" {
+		if !m.nearestFirst {
+			c.site.Lose(v.at, m.name+": map: auto", "these clients get the nearest datacenter",
+				"they get the default order: make auto the default of the map, and import again")
+		}
+		return nil, nil
+	}
+	first := texts(v.list())
+	for _, item := range v.list() {
+		if !slices.Contains(m.all, item.text) {
+			return nil, item.at.Errorf("%s: map: %s: unknown datacenter %q%s", m.name, where, item.text,
+				util.Hint(item.text, m.all))
+		}
+	}
+	if len(first) == 0 {
+		c.site.Lose(v.at, m.name+": map: "+where, "these clients get no address", "Leeward answers every client")
+	}
+	return first, nil
+}
+
+func pairsOf(v *value) []pair {
+	if v == nil {
+		return nil
+	}
+	return v.pairs
+}
+
+// coordinates reads the locations of datacenters.
+func (m *geoMap) coordinates() error {
+	coords := m.value.get("auto_dc_coords")
+	if err := coords.hash(m.name + ": auto_dc_coords"); err != nil {
+		return err
+	}
+	for _, p := range pairsOf(coords) {
+		if !slices.Contains(m.all, p.key) {
+			return p.at.Errorf("%s: auto_dc_coords: unknown datacenter %q%s", m.name, p.key,
+				util.Hint(p.key, m.all))
+		}
+		if len(p.items) != 2 {
+			return p.at.Errorf("%s: auto_dc_coords: %s: expected [LATITUDE, LONGITUDE]", m.name, p.key)
+		}
+		lat, latErr := strconv.ParseFloat(p.items[0].text, 64)
+		lon, lonErr := strconv.ParseFloat(p.items[1].text, 64)
+		at := steering.Location{Lat: lat, Lon: lon}
+		if latErr != nil || lonErr != nil || !at.Valid() {
+			return p.at.Errorf("%s: auto_dc_coords: %s: %s, %s is out of range (lat -90 to 90, lon -180 to 180)",
+				m.name, p.key,
+				p.items[0].text, p.items[1].text)
+		}
+		m.coords[p.key] = &at
+	}
+	return nil
+}
+
+// nets returns the prefixes of a map, from the configuration or a file.
+func (c *config) nets(m *geoMap) (all []importer.Net, err error) {
+	v := m.value.get("nets")
+	if v != nil && v.kind == isString {
+		path := c.geoFile(v.text)
+		text, err := c.files.Read(path)
+		if err != nil {
+			return nil, v.at.Errorf("%s: nets: %w", m.name, err)
+		}
+		if v, err = parse(text, path, c.files); err != nil {
+			return nil, err
+		}
+	}
+	if err := v.hash(m.name + ": nets"); v == nil || err != nil {
+		return nil, err
+	}
+	for _, p := range v.pairs {
+		prefix, err := netip.ParsePrefix(p.key)
+		if err != nil {
+			return nil, p.at.Errorf("%s: nets: %q is not a prefix", m.name, p.key)
+		}
+		colos := texts(p.value.list())
+		for _, name := range colos {
+			if !slices.Contains(m.all, name) {
+				return nil, p.at.Errorf("%s: nets: unknown datacenter %q%s", m.name, name, util.Hint(name, m.all))
+			}
+		}
+		if len(colos) == 0 {
+			c.site.Lose(p.at, m.name+": nets: "+p.key+" => []", "these clients get no address",
+				"Leeward answers every client")
+			continue
+		}
+		all = append(all, importer.Net{Prefix: asIPv4(prefix.Masked()), Colos: colos, At: p.at})
+	}
+	return all, nil
+}
+
+// asIPv4 converts a prefix in ::/96, which gdnsd uses for IPv4 clients.
+func asIPv4(p netip.Prefix) netip.Prefix {
+	octets := p.Addr().As16()
+	if p.Bits() < 96 || [12]byte(octets[:12]) != [12]byte{} {
+		return p
+	}
+	return netip.PrefixFrom(netip.AddrFrom4([4]byte(octets[12:])), p.Bits()-96)
+}
+
+// noteShortOrders notes that clients can get datacenters that their orders lack. Leeward tries all colos of a name.
+func (c *config) noteShortOrders(m *geoMap) {
+	general := m.commonDatacenters()
+	const instead = "when these datacenters are down, Leeward tries the other colos of the name. To prevent this, " +
+		"use a separate name with colos= and empty=closed"
+
+	if v := m.value.get("auto_dc_limit"); v != nil && m.nearestFirst {
+		if limit, err := number(v, 1, len(general)-1); err == nil {
+			c.site.Lose(v.at, m.name+": auto_dc_limit = "+strconv.Itoa(limit),
+				"clients get only their nearest datacenters", instead)
+		}
+	}
+
+	short := m.nearestFirst && m.value.get("auto_dc_limit") == nil && len(general) > 3 // the default limit
+	for _, first := range m.countries {
+		short = short || m.hasOthers(general, first)
+	}
+	for _, n := range m.nets {
+		short = short || m.hasOthers(general, n.Colos)
+	}
+	if short {
+		c.site.Task(m.name+": some clients get only some datacenters", instead)
 	}
 }

@@ -1,10 +1,119 @@
 package gdnsd
 
 import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 
 	"leeward/cmd/leeward/internal/tools/importer"
+	"leeward/internal/util"
 )
+
+// value is a value of vscf: a hash, an array or a string.
+type value struct {
+	at    importer.Place
+	text  string   // content of a string
+	items []*value // items of an array
+	pairs []pair   // pairs of a hash, in order
+	index map[string]*value
+	kind  kind
+}
+
+type kind uint8
+
+const (
+	isString kind = iota
+	isArray
+	isHash
+)
+
+// pair is a key of a hash with its value.
+type pair struct {
+	key string
+	at  importer.Place
+	*value
+}
+
+// get returns the value of a key, nil if there is none.
+func (v *value) get(key string) *value {
+	if v == nil {
+		return nil
+	}
+	return v.index[key]
+}
+
+// keys returns the keys of a hash.
+func (v *value) keys() []string {
+	return util.Map(pairsOf(v), func(p pair) string { return p.key })
+}
+
+// list returns the items of an array. A single value counts as an array of one.
+func (v *value) list() []*value {
+	switch {
+	case v == nil:
+		return nil
+	case v.kind == isArray:
+		return v.items
+	}
+	return []*value{v}
+}
+
+// hash returns an error unless v is a hash or nil.
+func (v *value) hash(what string) error {
+	if v == nil || v.kind == isHash {
+		return nil
+	}
+	return v.at.Errorf("%s: must be a hash { ... }", what)
+}
+
+// v.only returns an error if v is not a hash, or has a key that is not in known.
+func (v *value) only(what string, known ...string) error {
+	if err := v.hash(what); err != nil {
+		return err
+	}
+	for _, p := range v.pairs {
+		if !slices.Contains(known, p.key) {
+			return p.at.Errorf("%s: unknown key %q%s", what, p.key, util.Hint(p.key, known))
+		}
+	}
+	return nil
+}
+
+// add adds a pair. It refuses duplicate keys.
+func (v *value) add(p pair) error {
+	if before := v.get(p.key); before != nil {
+		return p.at.Errorf("duplicate key %q, first in %s", p.key, before.at)
+	}
+	v.set(p)
+	return nil
+}
+
+// set adds a pair with a new key.
+func (v *value) set(p pair) {
+	if v.index == nil {
+		v.index = map[string]*value{}
+	}
+	v.index[p.key], v.pairs = p.value, append(v.pairs, p)
+}
+
+// textOf returns a string in a hash, "" if there is none.
+func (v *value) textOf(key string) string {
+	if item := v.get(key); item != nil {
+		return item.text
+	}
+	return ""
+}
+
+// number parses an integer. As in C, it may be octal or hexadecimal.
+func number(v *value, least, most int) (int, error) {
+	n, err := strconv.ParseInt(v.text, 0, 32)
+	if err != nil || v.kind != isString || int(n) < least || int(n) > most {
+		return 0, v.at.Errorf("%q is not a number from %d to %d", v.text, least, most)
+	}
+	return int(n), nil
+}
 
 // parser parses one file of vscf.
 type parser struct {
@@ -231,4 +340,100 @@ func decodeEscape(text string) (octet byte, size int) {
 		return 0, 0
 	}
 	return byte(n), 4
+}
+
+// path parses "$include{ path }".
+func (p *parser) path() (string, error) {
+	p.text = strings.TrimPrefix(p.text, "$include{")
+	p.blank()
+	path, err := p.string()
+	if err != nil {
+		return "", err
+	}
+	p.blank()
+	if !strings.HasPrefix(p.text, "}") {
+		return "", p.at.Errorf("$include{%s: no } behind it", path)
+	}
+	p.text = p.text[1:]
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(filepath.Dir(p.at.File), path)
+	}
+	return path, nil
+}
+
+// include parses an included file as a value.
+func (p *parser) include() (*value, error) {
+	at := p.at
+	path, err := p.path()
+	if err != nil {
+		return nil, err
+	}
+	return p.open(at, path)
+}
+
+// open parses an included file.
+func (p *parser) open(at importer.Place, path string) (*value, error) {
+	path = filepath.Clean(path)
+	if slices.Contains(p.includedFrom, path) || len(p.includedFrom) > importer.MaxNested {
+		return nil, at.Errorf("$include{%s}: it includes itself", path)
+	}
+	if p.files == nil {
+		return nil, at.Errorf("$include{%s}: no file can be included here", path)
+	}
+	text, err := p.files.Read(path)
+	if err != nil {
+		return nil, at.Errorf("$include{%s}: %w", path, err)
+	}
+	inner := &parser{files: p.files, text: text, at: importer.Place{File: path, Line: 1},
+		includedFrom: append(slices.Clip(p.includedFrom), path), depth: p.depth}
+	return inner.file()
+}
+
+// merge adds the pairs of included files to a hash.
+//
+//	the path                        is read
+//	names a directory               all files in it, if there are any
+//	has *, ? or [                   all files that it matches; there must be at least one
+//	anything else                   the file
+func (p *parser) merge(v *value) error {
+	at := p.at
+	path, err := p.path()
+	if err != nil {
+		return err
+	}
+	paths := []string{path}
+	info, statErr := os.Stat(path)
+	switch {
+	case p.files == nil:
+	case statErr == nil && info.IsDir():
+		paths, _ = filepath.Glob(filepath.Join(escapeGlob(path), "*")) // the pattern is right
+	case strings.ContainsAny(path, "*?["):
+		if paths, err = filepath.Glob(path); err != nil || len(paths) == 0 {
+			return at.Errorf("$include{%s}: no such file", path)
+		}
+	}
+	hidden := strings.HasPrefix(filepath.Base(path), ".") && (statErr != nil || !info.IsDir())
+	for _, path := range paths {
+		if !hidden && strings.HasPrefix(filepath.Base(path), ".") { // as in glob(3), * does not match a first dot
+			continue
+		}
+		inner, err := p.open(at, path)
+		if err != nil {
+			return err
+		}
+		if err := inner.hash("$include{" + path + "}"); err != nil {
+			return err
+		}
+		for _, pair := range inner.pairs {
+			if err := v.add(pair); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// escapeGlob returns a pattern that matches the given path and nothing else.
+func escapeGlob(path string) string {
+	return strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(path)
 }

@@ -1,11 +1,121 @@
 package pdns
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"leeward/cmd/leeward/internal/tools/importer"
 )
+
+// token is a token of Lua.
+type token struct {
+	kind tokenKind
+	text string // the token itself, or the content of a string
+}
+
+type tokenKind uint8
+
+const (
+	end tokenKind = iota
+	name
+	number
+	text
+	sign
+)
+
+func (t token) String() string {
+	if t.kind == end {
+		return "the end"
+	}
+	return fmt.Sprintf("%q", t.text)
+}
+
+// signs are the operators and punctuation of Lua, the longer ones first.
+var signs = []string{"==", "~=", "<=", ">=", "..", "(", ")", "{", "}", "[", "]", ",", ";", "=", ".", ":", "+", "-", "*",
+	"/", "%", "#", "<", ">", "^"}
+
+// lex takes Lua apart into tokens.
+func lex(code string) (all []token, err error) {
+	for code != "" {
+		c := code[0]
+		size := 1
+		switch {
+		case c == ' ' || c == '\t' || c == '\n' || c == '\r':
+		case strings.HasPrefix(code, "--"):
+			if size, err = commentSize(code); err != nil {
+				return nil, err
+			}
+		case c == '\'' || c == '"':
+			var t string
+			if t, size, err = quotedString(code); err != nil {
+				return nil, err
+			}
+			all = append(all, token{text, t})
+		case isLetter(c):
+			size = len(code) - len(strings.TrimLeftFunc(code, func(r rune) bool { return r < 0x80 && (isLetter(byte(r)) || isDigit(byte(r))) }))
+			all = append(all, token{name, code[:size]})
+		case isDigit(c):
+			size = len(code) - len(strings.TrimLeft(code, "0123456789."))
+			all = append(all, token{number, code[:size]})
+		default:
+			s := signOf(code)
+			if s == "" {
+				return nil, fmt.Errorf("unexpected %q", code[:1])
+			}
+			size = len(s)
+			all = append(all, token{sign, s})
+		}
+		code = code[size:]
+	}
+	return all, nil
+}
+
+// commentSize returns the size of the comment at the start of code. It ends with the line, unless it is in long
+// brackets such as --[[ ]] or --[=[ ]=].
+func commentSize(code string) (int, error) {
+	inner, long := strings.CutPrefix(code, "--[")
+	level := inner[:len(inner)-len(strings.TrimLeft(inner, "="))]
+	if !long || !strings.HasPrefix(inner[len(level):], "[") {
+		line, _, _ := strings.Cut(code, "\n")
+		return len(line), nil
+	}
+
+	_, rest, closed := strings.Cut(code, "]"+level+"]")
+	if !closed {
+		return 0, fmt.Errorf("unclosed comment")
+	}
+	return len(code) - len(rest), nil
+}
+
+func isLetter(c byte) bool { return c == '_' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' }
+func isDigit(c byte) bool  { return '0' <= c && c <= '9' }
+
+func signOf(code string) string {
+	for _, s := range signs {
+		if strings.HasPrefix(code, s) {
+			return s
+		}
+	}
+	return ""
+}
+
+// quotedString returns the string at the start of code, and its size with the quotes.
+func quotedString(code string) (string, int, error) {
+	var b strings.Builder
+	for i := 1; i < len(code); i++ {
+		switch {
+		case code[i] == code[0]:
+			return b.String(), i + 1, nil
+		case code[i] == '\\' && i+1 < len(code):
+			if i++; !strings.Contains(`\'"`, code[i:i+1]) {
+				return "", 0, fmt.Errorf("escape %s in a string", code[i-1:i+1])
+			}
+		}
+		b.WriteByte(code[i])
+	}
+	return "", 0, fmt.Errorf("unclosed quote %s", code[:1])
+}
 
 // expr is an expression: a literal, a table, a call, or the name of a variable.
 type expr struct {
@@ -274,4 +384,87 @@ func (p *parser) include() error {
 		return fmt.Errorf("unexpected %s in %s", t, arg.args[0].text)
 	}
 	return nil
+}
+
+// expr reads an expression.
+func (p *parser) expr() (*expr, error) {
+	if err := p.deeper(); err != nil {
+		return nil, err
+	}
+	defer func() { p.depth-- }()
+	t := p.next()
+	switch {
+	case t.kind == text || t.kind == number:
+		return &expr{kind: t.kind, text: t.text}, nil
+	case t == token{sign, "{"}:
+		return p.table()
+	case t.kind == name:
+		e := &expr{kind: name, text: t.text}
+		if next := p.peek(); next == (token{sign, "{"}) || next.kind == text { // a call with this alone
+			arg, err := p.expr()
+			e.call, e.args = true, []*expr{arg}
+			return e, err
+		}
+		if !p.take(sign, "(") {
+			return cmp.Or(p.variables[t.text], e), nil
+		}
+		e.call = true
+		return e, p.args(e)
+	}
+	return nil, fmt.Errorf("unexpected %s", t)
+}
+
+// args reads the arguments of a call up to its end.
+func (p *parser) args(e *expr) error {
+	for !p.take(sign, ")") {
+		if len(e.args) > 0 {
+			if err := p.want(sign, ","); err != nil {
+				return err
+			}
+		}
+		a, err := p.expr()
+		if err != nil {
+			return err
+		}
+		e.args = append(e.args, a)
+	}
+	return nil
+}
+
+// table reads a table up to its end.
+func (p *parser) table() (*expr, error) {
+	e := &expr{kind: sign}
+	for !p.take(sign, "}") {
+		f, err := p.field()
+		if err != nil {
+			return nil, err
+		}
+		e.fields = append(e.fields, f)
+		if !p.take(sign, ",") && !p.take(sign, ";") && p.peek() != (token{sign, "}"}) {
+			return nil, fmt.Errorf("found %s, expected , or }", p.peek())
+		}
+	}
+	return e, nil
+}
+
+// field reads KEY = value, [KEY] = value, or a value.
+func (p *parser) field() (f field, err error) {
+	if p.take(sign, "[") {
+		key, err := p.expr()
+		if err == nil {
+			err = p.want(sign, "]")
+		}
+		if err == nil {
+			err = p.want(sign, "=")
+		}
+		if err != nil {
+			return f, err
+		}
+		f.key = key.text
+	} else if len(p.tokens) > 1 && p.tokens[0].kind == name && p.tokens[1] == (token{sign, "="}) {
+		f.key = p.next().text
+		p.next()
+	}
+	f.value, err = p.expr()
+	return f, err
 }
