@@ -9,7 +9,10 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strconv"
+	"strings"
 
 	"github.com/miekg/dns"
 
@@ -160,4 +163,173 @@ func (w Workload) ForGdnsd(names int) (Workload, error) {
 			fmt.Fprintf(out, "h%d DYNA %s\n", i, peer.Resource)
 		}
 	})
+}
+
+const origin = "bench.test"
+
+// maxQueries limits the size of a set. More queries would not fit into the processor's cache, and would slow down the generator.
+const maxQueries = 10_000
+
+// Static returns one zone of names with an A record each.
+func Static(dir string, names int) (Workload, error) {
+	w := Workload{Site: peer.Site{Zones: dir, Origins: []string{origin}},
+		Ready: []peer.Question{{Name: "h1." + origin, Qtype: dns.TypeA}, {Name: fmt.Sprintf("h%d.%s", names-1, origin), Qtype: dns.TypeA}}}
+	if err := WriteZone(dir, origin, 1, Hosts(names)); err != nil {
+		return w, err
+	}
+	return w, w.addQueries(names, func(i int) error {
+		return w.Set.Add(fmt.Sprintf("h%d.%s", i, origin), dns.TypeA, dns.RcodeSuccess, 1, query.Options{})
+	})
+}
+
+// Hosts returns a function that writes names with an A record each.
+func Hosts(names int) func(w *bufio.Writer) {
+	return func(w *bufio.Writer) {
+		for i := range names {
+			w.WriteString("h" + strconv.Itoa(i) + " A 192.0." + strconv.Itoa(i>>8&255) + "." + strconv.Itoa(i&255) + "\n")
+		}
+	}
+}
+
+// addQueries fills the set with queries for up to maxQueries of the names, in random order.
+func (w *Workload) addQueries(names int, add func(i int) error) error {
+	stride := max(names/maxQueries, 1)
+	for i := 0; i < names; i += stride {
+		if err := add(i); err != nil {
+			return err
+		}
+	}
+	w.Set.Shuffle()
+	return nil
+}
+
+// NoNames returns the zone of Static with queries for random names that do not exist. All queries have the same size.
+func NoNames(dir string, names int) (Workload, error) {
+	w, err := Static(dir, names)
+	w.Set = nil
+	r := rand.New(rand.NewPCG(3, 4))
+	for i := 0; i < 2*maxQueries && err == nil; i++ {
+		err = w.Set.Add(fmt.Sprintf("x%016x.%s", r.Uint64(), origin), dns.TypeA, dns.RcodeNameError, 0, query.Options{MinAuthority: 1})
+	}
+	return w, err
+}
+
+// Referrals returns one zone of delegations, each to two servers with IPv4 and IPv6 glue.
+func Referrals(dir string, cuts int) (Workload, error) {
+	w := Workload{Site: peer.Site{Zones: dir, Origins: []string{origin}}, Ready: []peer.Question{{Name: origin, Qtype: dns.TypeSOA}}}
+	err := WriteZone(dir, origin, 1, func(out *bufio.Writer) {
+		for i := range cuts {
+			a, b := i>>8&255, i&255
+			fmt.Fprintf(out, "d%[1]d NS ns1.d%[1]d\nd%[1]d NS ns2.d%[1]d\nns1.d%[1]d A 192.0.%[2]d.%[3]d\nns1.d%[1]d AAAA 2001:db8:1::%[1]x\n"+
+				"ns2.d%[1]d A 198.51.%[2]d.%[3]d\nns2.d%[1]d AAAA 2001:db8:2::%[1]x\n", i, a, b)
+		}
+	})
+	if err != nil {
+		return w, err
+	}
+	return w, w.addQueries(cuts, func(i int) error {
+		return w.Set.Add(fmt.Sprintf("www.d%d.%s", i, origin), dns.TypeA, dns.RcodeSuccess, 0, query.Options{MinAuthority: 2})
+	})
+}
+
+// Large returns one zone. Each name has five long TXT records or 70 A records, so that answers have nearly 1232 octets.
+func Large(dir string, names int) (Workload, error) {
+	const texts, addresses = 5, 70
+	w := Workload{Site: peer.Site{Zones: dir, Origins: []string{origin}}, Ready: []peer.Question{{Name: origin, Qtype: dns.TypeSOA}}}
+	err := WriteZone(dir, origin, 1, func(out *bufio.Writer) {
+		for i := range names {
+			if i%2 == 0 {
+				for n := range texts {
+					fmt.Fprintf(out, "h%d TXT \"%d %s\"\n", i, n, strings.Repeat("x", 208))
+				}
+				continue
+			}
+			for n := range addresses {
+				fmt.Fprintf(out, "h%d A 192.0.%d.%d\n", i, i&255, n)
+			}
+		}
+	})
+	if err != nil {
+		return w, err
+	}
+	return w, w.addQueries(names, func(i int) error {
+		qtype, answers := dns.TypeTXT, texts
+		if i%2 == 1 {
+			qtype, answers = dns.TypeA, addresses
+		}
+		return w.Set.Add(fmt.Sprintf("h%d.%s", i, origin), qtype, dns.RcodeSuccess, answers, query.Options{Size: 1232})
+	})
+}
+
+// ManyZones returns many zones of eight records each, without queries.
+func ManyZones(dir string, zones int) (Workload, error) {
+	w := Workload{Site: peer.Site{Zones: dir}}
+	for i := range zones {
+		name := fmt.Sprintf("z%d.test", i)
+		w.Site.Origins = append(w.Site.Origins, name)
+		err := WriteZone(dir, name, 1, func(out *bufio.Writer) {
+			out.WriteString("@ A 192.0.2.1\n@ A 198.51.100.1\n@ A 203.0.113.1\nwww CNAME @\n@ TXT \"v=spf1 mx -all\"\n")
+		})
+		if err != nil {
+			return w, err
+		}
+		if i%(max(zones/10, 1)) == 0 || i == zones-1 {
+			w.Ready = append(w.Ready, peer.Question{Name: name, Qtype: dns.TypeA})
+		}
+	}
+	return w, nil
+}
+
+// Signed returns the zone of Static, signed with one key and NSEC, and queries with the DO bit. Without ldns-signzone, the zone is not
+// signed, and signed is false.
+func Signed(dir string, names int) (w Workload, signed bool, err error) {
+	if w, err = Static(dir, names); err != nil {
+		return w, false, err
+	}
+	answers := 1
+	if _, missing := exec.LookPath("ldns-signzone"); missing == nil {
+		if err = sign(filepath.Join(dir, origin+".zone")); err != nil {
+			return w, false, err
+		}
+		answers, signed = 2, true
+	}
+	return w, signed, w.askForSignatures(names, answers)
+}
+
+// SignHere makes Leeward sign the zone, and sets the DO bit in all queries.
+func (w *Workload) SignHere(names int) error {
+	w.Site.Sign = true
+	return w.askForSignatures(names, 2)
+}
+
+// askForSignatures replaces the queries by those with the DO bit.
+func (w *Workload) askForSignatures(names, answers int) error {
+	w.Set = nil
+	return w.addQueries(names, func(i int) error {
+		return w.Set.Add(fmt.Sprintf("h%d.%s", i, origin), dns.TypeA, dns.RcodeSuccess, answers, query.Options{Size: 1232, DO: true})
+	})
+}
+
+// sign signs a zone file in place.
+func sign(file string) error {
+	keys, err := os.MkdirTemp(filepath.Dir(file), "keys-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(keys)
+	run := func(program string, args ...string) (string, error) {
+		cmd := exec.Command(program, args...)
+		cmd.Dir = keys
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			return "", fmt.Errorf("%s: %w: %s", program, err, out)
+		}
+		return strings.TrimSpace(string(out)), nil
+	}
+	key, err := run("ldns-keygen", "-a", "ECDSAP256SHA256", "-k", origin)
+	if err != nil {
+		return err
+	}
+	_, err = run("ldns-signzone", "-f", file, "-o", origin, "-e", "20360101000000", file, key)
+	return err
 }

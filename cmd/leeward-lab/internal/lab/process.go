@@ -4,12 +4,17 @@ package lab
 
 import (
 	"bufio"
+	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"leeward/cmd/internal/netns"
 )
@@ -98,3 +103,73 @@ func (p *process) Close() error {
 	p.stop(syscall.SIGKILL)
 	return nil
 }
+
+// quota is a control group that limits processor time or memory.
+type quota string
+
+// newGroup creates a control group for a controller. With cgroup v1, it is below the group of this process.
+func newGroup(controller, name string) (q quota, version1 bool, err error) {
+	parent := "/sys/fs/cgroup"
+	own, _ := os.ReadFile("/proc/self/cgroup") // without the file, Mkdir fails too
+	for line := range strings.Lines(string(own)) {
+		if parts := strings.SplitN(strings.TrimSpace(line), ":", 3); len(parts) == 3 && parts[1] == controller {
+			parent, version1 = filepath.Join(parent, controller, parts[2]), true
+		}
+	}
+
+	group := filepath.Join(parent, fmt.Sprintf("lab%d-%s", os.Getpid(), name))
+	return quota(group), version1, os.Mkdir(group, 0o755)
+}
+
+// quotaPeriod is how often a limited process gets processor time. It is short, so that the process reacts without long
+// pauses.
+const quotaPeriod = 10 * time.Millisecond
+
+// newQuota creates a control group whose processes get a share of one processor, in percent.
+func newQuota(name string, percent int) (quota, error) {
+	q, version1, err := newGroup("cpu", name)
+	period, limit := quotaPeriod.Microseconds(), quotaPeriod.Microseconds()*int64(percent)/100
+	if version1 {
+		return q, errors.Join(err, q.put("cpu.cfs_period_us", period), q.put("cpu.cfs_quota_us", limit))
+	}
+	return q, errors.Join(err, q.put("cpu.max", fmt.Sprint(limit, period)))
+}
+
+// LimitMemory starts a node again with limited memory, and returns what limits it. As the manual advises, GOMEMLIMIT
+// is 10 % lower. If this host allows a control group, the kernel kills a node that needs more.
+func (l *Lab) LimitMemory(n *Node, bytes int) (means string, err error) {
+	n.environment = []string{"GOMEMLIMIT=" + strconv.Itoa(bytes/10*9)}
+	if err := errors.Join(n.Stop(), n.Start()); err != nil {
+		return "", err
+	}
+
+	q, version1, err := newGroup("memory", n.Colo+"-memory")
+	if err == nil {
+		l.helpers = append(l.helpers, q)
+		file := "memory.max"
+		if version1 {
+			file = "memory.limit_in_bytes"
+		}
+		err = errors.Join(q.put(file, bytes), q.limit(n.process))
+	}
+	if err != nil {
+		return fmt.Sprintf("only GOMEMLIMIT (%v)", err), nil
+	}
+	return "a control group", nil
+}
+
+// put writes to a file of the group. It creates none, in case the directory is not a control group.
+func (q quota) put(name string, value any) error {
+	file, err := os.OpenFile(filepath.Join(string(q), name), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprint(file, value)
+	return errors.Join(err, file.Close())
+}
+
+// limit moves a process into the group.
+func (q quota) limit(p *process) error { return q.put("cgroup.procs", p.cmd.Process.Pid) }
+
+// Close removes the group. Its processes must have ended.
+func (q quota) Close() error { return os.Remove(string(q)) }

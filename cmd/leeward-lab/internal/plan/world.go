@@ -3,7 +3,10 @@ package plan
 import (
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 
 	"leeward/internal/util"
 )
@@ -163,4 +166,146 @@ func (w World) Targets(uplinks []Uplink) []string {
 		name("uplink:"+u.String(), []Uplink{u})
 	}
 	return targets
+}
+
+// Addresses. Colo N, uplink U, upstream K and eyeball network E count from 1.
+//
+//	10.N.U.0/24            uplink: .1 web, .53 name server, .100 to .199 customers, .254 the upstream's router
+//	172.16.(16I+K).0/30    peering of upstreams I < K: .1 and .2
+//	172.17.(16E+K).0/30    eyeball network and upstream: .1 the upstream, .2 the eyeball network
+//	192.0.2.8K/29          witness of an upstream: .8K+1 the router, .8K+2 the witness
+//	203.0.113.0/24, ...    eyeball network: .10 client, .11 queries name servers, .53 resolver, .54 resolver without ECS, .100 and up: floods
+//	                       in the first one also: .20 to .23 name servers of providers, .100 to .133 their web servers
+//	198.19.0.0/24, ...     many client networks near iad; appear only as client subnets (ECS)
+//	198.18.N.0/24          clients near colo N; appear only as client subnets (ECS)
+
+// colosPrefix contains the prefixes of all uplinks.
+var colosPrefix = netip.MustParsePrefix("10.0.0.0/8")
+
+// Web returns the address of the web server on an uplink.
+func (w World) Web(u Uplink) netip.Addr { return w.on(u, 1) }
+
+// Server returns the address of the name server on an uplink.
+func (w World) Server(u Uplink) netip.Addr { return w.on(u, 53) }
+
+// Gateway returns the address of the upstream's router on an uplink.
+func (w World) Gateway(u Uplink) netip.Addr { return w.on(u, 254) }
+
+// Prefix returns the network of an uplink.
+func (w World) Prefix(u Uplink) netip.Prefix { return netip.PrefixFrom(w.on(u, 0), 24) }
+
+func (w World) on(u Uplink, host byte) netip.Addr {
+	n := w.number(u.Colo)
+	return netip.AddrFrom4([4]byte{10, byte(n), byte(slices.Index(w.Colos[n-1].Upstreams, u.Upstream) + 1), host})
+}
+
+// Peering returns the addresses of the link between two upstreams.
+func (w World) Peering(one, other string) (netip.Addr, netip.Addr) {
+	i, k := w.upstream(one), w.upstream(other)
+	if i > k {
+		there, here := w.Peering(other, one)
+		return here, there
+	}
+	return netip.AddrFrom4([4]byte{172, 16, byte(16*i + k), 1}), netip.AddrFrom4([4]byte{172, 16, byte(16*i + k), 2})
+}
+
+// Access returns the addresses of the link between an eyeball network and an upstream.
+func (w World) Access(eye, upstream string) (theirs, ours netip.Addr) {
+	e := slices.IndexFunc(w.Eyeballs, func(e Eyeball) bool { return e.Name == eye }) + 1
+	third := byte(16*e + w.upstream(upstream))
+	return netip.AddrFrom4([4]byte{172, 17, third, 1}), netip.AddrFrom4([4]byte{172, 17, third, 2})
+}
+
+// Witness returns the addresses of an upstream's witness and of its router.
+func (w World) Witness(upstream string) (witness, router netip.Addr) {
+	base := byte(8 * w.upstream(upstream))
+	return netip.AddrFrom4([4]byte{192, 0, 2, base + 2}), netip.AddrFrom4([4]byte{192, 0, 2, base + 1})
+}
+
+// WitnessPrefix returns the network of an upstream's witness.
+func (w World) WitnessPrefix(upstream string) netip.Prefix {
+	witness, _ := w.Witness(upstream)
+	return netip.PrefixFrom(witness, 29).Masked()
+}
+
+// ClientPrefix returns the client subnet that the nets file locates at a colo.
+func (w World) ClientPrefix(colo string) netip.Prefix {
+	return netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 18, byte(w.number(colo)), 0}), 24)
+}
+
+// crowdLocation is the location of all client networks in Crowd: Washington, next to iad.
+var crowdLocation = Location{38.94, -77.46}
+
+// Crowd returns many client networks at one location.
+func Crowd() []netip.Prefix {
+	var list []netip.Prefix
+	for i := range byte(50) {
+		list = append(list, netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 19, i, 0}), 24))
+	}
+	return list
+}
+
+// Host returns an address of the eyeball network.
+func (e Eyeball) Host(last byte) netip.Addr {
+	a := e.Prefix.Addr().As4()
+	a[3] = last
+	return netip.AddrFrom4(a)
+}
+
+// Hosts of an eyeball network.
+const (
+	ClientHost   = 10
+	QuerierHost  = 11
+	ResolverHost = 53  // sends client subnets to name servers
+	PlainHost    = 54  // sends no client subnets
+	FloodHost    = 100 // this one and those after it flood the name servers
+)
+
+// NodeName returns the name of the node in a colo.
+func (w World) NodeName(colo string) string { return fmt.Sprintf("ns%d-%s", w.number(colo), colo) }
+
+func (w World) nodeNames(colos []string) []string {
+	return util.Map(colos, w.NodeName)
+}
+
+func (w World) upstream(name string) int {
+	i := slices.Index(w.Upstreams, name)
+	if i < 0 {
+		panic(fmt.Sprintf("the world has no upstream %q", name)) // a mistake in a scenario
+	}
+	return i + 1
+}
+
+// In a world with IPv6, every IPv4 address has a twin: 2001:db8::/96 with the same last four octets. So both families share one address
+// plan.
+var twins = netip.MustParsePrefix("2001:db8::/96")
+
+// V6 returns the twin of an IPv4 address.
+func V6(addr netip.Addr) netip.Addr {
+	a, four := twins.Addr().As16(), addr.As4()
+	copy(a[12:], four[:])
+	return netip.AddrFrom16(a)
+}
+
+// V4 returns the IPv4 address of an IPv6 twin, or the zero address if there is none.
+func V4(twin netip.Addr) netip.Addr {
+	if !twins.Contains(twin) {
+		return netip.Addr{}
+	}
+	a := twin.As16()
+	return netip.AddrFrom4([4]byte(a[12:]))
+}
+
+var addressInText = regexp.MustCompile(`\d+\.\d+\.\d+\.\d+(/\d+)?`)
+
+// V6Text replaces all IPv4 addresses and prefixes in a text by their twins.
+func V6Text(text string) string {
+	return addressInText.ReplaceAllStringFunc(text, func(word string) string {
+		addr, length, isPrefix := strings.Cut(word, "/")
+		twin := V6(netip.MustParseAddr(addr)).String()
+		if bits, err := strconv.Atoi(length); isPrefix && err == nil {
+			twin += "/" + strconv.Itoa(96+bits)
+		}
+		return twin
+	})
 }

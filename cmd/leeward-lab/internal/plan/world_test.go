@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 )
@@ -24,5 +25,65 @@ func TestTargets(t *testing.T) {
 		if got := strings.Join(w.Targets(row.uplinks), " "); got != row.want {
 			t.Errorf("%v: got %q, want %q", row.uplinks, got, row.want)
 		}
+	}
+}
+
+// TestAddresses checks that each address belongs to one host, and that the prefixes of uplinks do not overlap.
+func TestAddresses(t *testing.T) {
+	for _, w := range []World{Two(), Three(), Six()} {
+		owner := map[netip.Addr]string{}
+		claim := func(who string, addrs ...netip.Addr) {
+			for _, a := range addrs {
+				if !a.IsValid() || owner[a] != "" {
+					t.Errorf("%s belongs to %q and to %q", a, who, owner[a])
+				}
+				owner[a] = who
+			}
+		}
+		for _, u := range w.Uplinks() {
+			claim(u.String(), w.Web(u), w.Server(u), w.Gateway(u))
+			for _, other := range w.Uplinks() {
+				if u != other && w.Prefix(u).Overlaps(w.Prefix(other)) {
+					t.Errorf("%s and %s have the same prefix", u, other)
+				}
+			}
+		}
+		for i, upstream := range w.Upstreams {
+			witness, router := w.Witness(upstream)
+			claim("witness of "+upstream, witness, router)
+			if !w.WitnessPrefix(upstream).Contains(router) {
+				t.Errorf("the witness of %s does not reach its router", upstream)
+			}
+			for _, other := range w.Upstreams[i+1:] {
+				here, there := w.Peering(upstream, other)
+				claim("peering", here, there)
+				if back, forth := w.Peering(other, upstream); back != there || forth != here {
+					t.Errorf("Peering(%s, %s) differs when the arguments are swapped", upstream, other)
+				}
+			}
+			for _, e := range w.Eyeballs {
+				theirs, ours := w.Access(e.Name, upstream)
+				claim("access", theirs, ours)
+			}
+		}
+		for _, e := range w.Eyeballs {
+			claim(e.Name, e.Host(ClientHost), e.Host(QuerierHost), e.Host(ResolverHost), e.Host(PlainHost))
+		}
+	}
+}
+
+func TestTwins(t *testing.T) {
+	for _, row := range [][2]string{
+		{"addr add 10.1.2.53/24 dev eastlink", "addr add 2001:db8::a01:235/120 dev eastlink"},
+		{"route add default via 10.1.2.254 table 102", "route add default via 2001:db8::a01:2fe table 102"},
+		{"link set lo up", "link set lo up"},
+	} {
+		if got := V6Text(row[0]); got != row[1] {
+			t.Errorf("%s: got %s, want %s", row[0], got, row[1])
+		}
+	}
+	web := Dual().Web(Uplink{"ams", "eastlink"})
+	if twin := V6(web); V4(twin) != web || V4(web).IsValid() {
+		t.Errorf("the twin of %s is %s, which converts back to %s", web, twin, V4(twin))
 	}
 }

@@ -6,14 +6,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/miekg/dns"
 	"golang.org/x/sys/unix"
 
 	"leeward/cmd/leeward-lab/internal/lab"
 	"leeward/cmd/leeward-lab/internal/plan"
 	"leeward/cmd/leeward-lab/internal/timeline"
+	"leeward/internal/util"
 )
 
 // updateScenarios returns tests of dynamic updates. The nodes in ams, iad and nrt must store them; sjc gets them, too.
@@ -167,4 +173,263 @@ func (s *stage) waitDisk(colo string, full bool) error {
 		}
 		return ""
 	})
+}
+
+// updating sends updates to all nodes, and checks the answers.
+type updating struct {
+	*stage
+	ledger    ledger
+	heartbeat heartbeat
+	clients   []*lab.Updater
+
+	running sync.WaitGroup
+	slots   chan struct{} // one for each update that has no answer yet
+	due     int           // updates that should have been sent
+	mu      sync.Mutex
+	seconds []float64     // until each acknowledgment
+	last    time.Time     // last acknowledgment
+	gap     time.Duration // longest time between two
+	failed  []error
+}
+
+// startUpdates sends a number of updates a second until the context ends. They go to all nodes in turn, over UDP and TCP.
+func (s *stage) startUpdates(ctx context.Context, rate int) *updating {
+	u := &updating{stage: s, heartbeat: heartbeat{stage: s}, slots: make(chan struct{}, mostWaiting), last: time.Now()}
+	for _, network := range []string{"udp4", "tcp4"} {
+		for _, colo := range s.World.Names() {
+			u.clients = append(u.clients, s.Updater(colo, network))
+		}
+	}
+	u.running.Go(func() { u.send(ctx, rate) })
+	u.running.Go(func() { u.beat(ctx) })
+	for _, colo := range s.World.Names() {
+		u.running.Go(func() { u.heartbeat.watch(ctx, colo) })
+	}
+	return u
+}
+
+// mostWaiting limits the updates without an answer, so that a busy host gets fewer instead of more and more.
+const mostWaiting = 2000
+
+func (u *updating) send(ctx context.Context, rate int) {
+	began, sent := time.Now(), 0
+	for range util.NowAndEvery(ctx, 10*time.Millisecond) {
+		u.due = int(time.Since(began).Seconds() * float64(rate))
+		for ; sent < u.due && ctx.Err() == nil; sent++ {
+			client := u.clients[sent%len(u.clients)]
+			u.slots <- struct{}{}
+			u.running.Go(func() {
+				u.update(client)
+				<-u.slots
+			})
+		}
+	}
+}
+
+func (u *updating) update(client *lab.Updater) {
+	o, sent := u.ledger.next(), time.Now()
+	rcode, failed := client.Update(u.ctx, o.message())
+	err := u.ledger.settle(o, rcode, failed)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if err != nil {
+		u.failed = append(u.failed, fmt.Errorf("%s: %w", u.formatTime(time.Now()), err))
+	}
+	if failed == nil && rcode == dns.RcodeSuccess {
+		now := time.Now()
+		u.seconds = append(u.seconds, now.Sub(sent).Seconds())
+		u.gap, u.last = max(u.gap, now.Sub(u.last)), now
+	}
+}
+
+// beat updates the heartbeat, always through the last node.
+func (u *updating) beat(ctx context.Context) {
+	for range util.NowAndEvery(ctx, 20*time.Millisecond) {
+		m, number := u.heartbeat.beat()
+		if rcode, err := u.clients[len(u.clients)-1].Update(u.ctx, m); err == nil && rcode == dns.RcodeSuccess {
+			u.heartbeat.acknowledge(number)
+		}
+	}
+}
+
+// finish waits for the last answers. Then it checks that all nodes have the same zone, with all acknowledged updates and no refused ones.
+func (u *updating) finish() error {
+	u.running.Wait()
+	for _, c := range u.clients {
+		c.Close()
+	}
+	var answers []string
+	for _, a := range slices.Sorted(maps.Keys(u.ledger.answers)) {
+		answers = append(answers, fmt.Sprintf("%d %s", u.ledger.answers[a], a))
+	}
+	u.note("%d updates: %s", u.ledger.updates, strings.Join(answers, ", "))
+	if len(u.seconds) == 0 {
+		return errors.New("no update was acknowledged")
+	}
+	slices.Sort(u.seconds)
+	u.note("acknowledged after %.3f s (median), %.3f s (p99); the longest time without an acknowledgment was %s",
+		timeline.Quantile(u.seconds, 0.5), timeline.Quantile(u.seconds, 0.99), u.gap.Round(time.Millisecond))
+	return errors.Join(firstErrors(u.failed), u.heartbeat.report(), u.checkZone())
+}
+
+// checkFlow checks that enough updates got an answer other than SERVFAIL, in percent, and that they were not interrupted for too long.
+func (u *updating) checkFlow(percent int, interruption time.Duration) error {
+	decided := u.ledger.updates - u.ledger.answers["SERVFAIL"] - u.ledger.answers[noAnswer]
+	if decided*100 < u.due*percent || u.gap > interruption {
+		return fmt.Errorf("only %d of %d updates were decided, with an interruption of %s", decided, u.due, u.gap.Round(time.Millisecond))
+	}
+	return nil
+}
+
+// checkZone waits until all nodes have the same zone, and compares it with the ledger.
+func (u *updating) checkZone() error {
+	if err := u.Await(u.ctx, patience, "all nodes to agree", u.disagreement); err != nil {
+		return err
+	}
+	records, err := u.Transfer(u.ctx, u.World.Names()[0])
+	return errors.Join(err, u.ledger.check(records))
+}
+
+// ignoreVerdicts begins a fault after which only dynamic records count: nodes that just start may consider anything down.
+func (s *stage) ignoreVerdicts() {
+	s.begin(time.Now(), impact{untrusted: s.World.Names()})
+	s.allowFailures(time.Now())
+	s.everDown = plan.SetOf(s.World.Uplinks()...)
+	for u := range s.everDown {
+		s.everPossible[u] = []plan.State{plan.Up, plan.AtRisk, plan.Lossy, plan.Down}
+	}
+	for _, upstream := range s.World.Upstreams {
+		s.everFailing[upstream] = true
+	}
+}
+
+// judgeVerdicts ends the fault of ignoreVerdicts, and waits until everything is as before. Until then clients may fail, because resolvers
+// avoid name servers that did not answer.
+func (s *stage) judgeVerdicts() error {
+	s.healNow()
+	s.allowFailures(time.Now())
+	defer func() { s.forbidFailures(time.Now()) }()
+	return errors.Join(s.waitRecovered(), s.waitConnected())
+}
+
+// dynamicSettings returns settings for nodes that accept updates of TXT records. Only some must store them.
+func dynamicSettings(w plan.World, voters ...string) map[string]plan.Settings {
+	set := plan.Settings{Voters: voters, Zones: fmt.Sprintf("directory: zones, transfer: [{zones: [%s], prefixes: [10.0.0.0/8]}], keys: [{name: %s, secret: %q}], "+
+		"dynamic: [{zones: [%[1]s], key: %[2]s, names: [\"*%[4]s\", %[5]s], types: [TXT]}]",
+		plan.Origin, plan.UpdateKey, plan.UpdateSecret, strings.TrimSuffix(dynamicSuffix, "."), strings.TrimSuffix(heartbeatName, "."))}
+	all := map[string]plan.Settings{}
+	for _, colo := range w.Names() {
+		all[colo] = set
+	}
+	return all
+}
+
+// blow is a moment in which some nodes are killed.
+type blow struct {
+	wait    time.Duration // before it
+	split   []string      // colos that cannot gossip with the others during the wait, and until the next blow
+	victims []string      // colos whose nodes are killed
+	down    time.Duration // until they start again
+}
+
+// The longest times of a blow. Most waits are short, so that nodes are also killed while they start or elect a leader.
+const (
+	longestWait = 9 * time.Second
+	longestDown = 2 * time.Second
+)
+
+// planBlows chooses random nodes and times.
+//
+//	number of the blow    victims
+//	10n+3                 two voting nodes
+//	10n+7                 all voting nodes
+//	the last one          all nodes, so that the records at the end come from their disks
+//	other                 one node, which may be a voting one
+//
+// From blow 10n+5 to 10n+8, the network is split.
+func planBlows(random *rand.Rand, colos, voters []string, count int) (blows []blow) {
+	some := func(from []string, n int) []string {
+		return util.Map(random.Perm(len(from))[:n], func(i int) string { return from[i] })
+	}
+	var split []string
+	for i := range count {
+		f := random.Float64()
+		b := blow{wait: time.Duration(f * f * float64(longestWait)), down: time.Duration(random.Int64N(int64(longestDown)))}
+		switch i % 10 {
+		case 3:
+			b.victims = some(voters, 2)
+		case 7:
+			b.victims = voters
+		default:
+			b.victims = some(colos, 1)
+		}
+		switch i % 10 {
+		case 5:
+			split = some(colos, 1+random.IntN(2))
+		case 9:
+			split = nil
+		}
+		if i == count-1 {
+			b.victims, split = colos, nil
+		}
+		b.split = split
+		blows = append(blows, b)
+	}
+	return blows
+}
+
+const (
+	kills         = 100
+	rateWithKills = 50 // updates a second
+)
+
+// killDuringUpdates returns a function that kills nodes during updates.
+func killDuringUpdates(voters []string) func(*stage) error {
+	return func(s *stage) error {
+		s.ignoreVerdicts() // sometimes no name server runs
+		ctx, stop := context.WithCancel(s.ctx)
+		defer stop()
+		u := s.startUpdates(ctx, rateWithKills)
+		u.heartbeat.late.begin("nodes are killed", s.World.Uplinks())
+		random := rand.New(rand.NewPCG(1, uint64(s.out.Run)))
+		err := errors.Join(s.strike(planBlows(random, s.World.Names(), voters, kills)), s.AwaitReady(s.ctx))
+		u.heartbeat.late.end(false)
+		err = errors.Join(err, s.sleep(settle))
+		stop()
+		err = errors.Join(err, u.finish(), u.checkFlow(10, 2*time.Minute)) // the nodes are mostly down
+		return errors.Join(err, s.judgeVerdicts())
+	}
+}
+
+// strike carries out a plan.
+func (s *stage) strike(blows []blow) error {
+	var split []string
+	for _, b := range blows {
+		if !slices.Equal(b.split, split) {
+			split = b.split
+			if _, err := s.Change(s.splitOf(split)); err != nil {
+				return err
+			}
+		}
+		if err := s.sleep(b.wait); err != nil {
+			return err
+		}
+		if err := s.everyNode(func(n *lab.Node) error {
+			if !slices.Contains(b.victims, n.Colo) {
+				return nil
+			}
+			return errors.Join(n.Kill(), s.sleep(b.down), n.Start())
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// splitOf returns the fault that separates some colos from the others, or none.
+func (s *stage) splitOf(colos []string) plan.Fault {
+	if len(colos) == 0 {
+		return nil
+	}
+	return s.World.SplitGossip(colos...)
 }

@@ -1,0 +1,493 @@
+package benchmark
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward-bench/internal/figure"
+	"leeward/cmd/leeward-bench/internal/peer"
+	"leeward/cmd/leeward-bench/internal/table"
+	"leeward/cmd/leeward-bench/internal/workload"
+	"leeward/internal/util"
+)
+
+// starter is a server to start repeatedly, with the results of each round.
+type starter struct {
+	label          string
+	program        *peer.Program
+	workload       workload.Workload
+	firstRoundOnly bool // start the server only in the first round: it has no limit, and may take minutes
+
+	seconds, mib []float64
+	problem      string
+}
+
+const (
+	startPatience = 5 * time.Minute
+	settle        = 2 * time.Second // time between readiness and the measurement of memory
+)
+
+// measureStarts lets all servers start in turns, one at a time, each with all processors.
+func (b *Bench) measureStarts(ctx context.Context, starters []*starter) error {
+	for round := range b.Rounds {
+		b.logf("  round %d of %d", round+1, b.Rounds)
+		for _, s := range starters {
+			if s.problem != "" || s.firstRoundOnly && round > 0 {
+				continue
+			}
+			if err := b.start(ctx, s); err != nil && ctx.Err() == nil {
+				s.problem = err.Error()
+			}
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+		}
+	}
+	return nil
+}
+
+func (b *Bench) start(ctx context.Context, s *starter) error {
+	dir, err := b.makeDir(s.program.Name)
+	if err != nil {
+		return err
+	}
+	server, err := peer.Start(s.program, s.workload.Site, peer.Place{Dir: dir})
+	if err != nil {
+		return err
+	}
+	defer b.stopServer(server)
+	took, err := server.Ready(ctx, startPatience, s.workload.Ready...)
+	if err != nil {
+		return err
+	}
+	if err := util.Sleep(ctx, settle); err != nil {
+		return err
+	}
+	mib, err := server.Memory()
+	s.seconds, s.mib = append(s.seconds, took.Seconds()), append(s.mib, mib)
+	return err
+}
+
+func millionNames(ctx context.Context, b *Bench) (Result, error) {
+	w, err := b.write(workload.Static, b.size(1_000_000))
+	if err != nil {
+		return Result{}, err
+	}
+	return b.startAll(ctx, w, startLimit{knot, 1.0}, startLimit{gdnsd, 1.25})
+}
+
+func manyZones(ctx context.Context, b *Bench) (Result, error) {
+	w, err := b.write(workload.ManyZones, b.size(100_000))
+	if err != nil {
+		return Result{}, err
+	}
+	return b.startAll(ctx, w, startLimit{max: 4}, startLimit{max: 250})
+}
+
+// startLimit is a limit for the time of a start, or for the memory afterwards.
+type startLimit struct {
+	peer string // max is a ratio to this peer; "": it is in seconds or MiB
+	max  float64
+}
+
+// cells returns four cells for the row of s: its values, Leeward's ratio to them, the limit, and whether Leeward meets
+// the limit.
+func (l startLimit) cells(s *starter, values, ours []float64, decimals int) []string {
+	cells := []string{figure.Of(values).Text(decimals), "", "", ""}
+	ratios := figure.Ratios(ours, values)
+	if s.label == "leeward" {
+		if l.peer == "" {
+			cells[2], cells[3] = limitCells(values, l.max)
+		}
+		return cells
+	}
+
+	cells[1] = ratios.Text(2)
+	if s.label == l.peer && ratios.N > 0 {
+		cells[2], cells[3] = fmt.Sprintf("%.2f", l.max), met(ratios.Median <= l.max)
+	}
+	return cells
+}
+
+// reportUnchecked returns a note if the limit needs a peer that has no result.
+func (l startLimit) reportUnchecked(starters []*starter) []string {
+	hasResult := func(s *starter) bool { return s.label == l.peer && len(s.seconds) > 0 }
+	if l.peer == "" || slices.ContainsFunc(starters, hasResult) {
+		return nil
+	}
+	return []string{limit{[]string{l.peer}, l.max}.uncheckedNote()}
+}
+
+// startAll starts all servers with the same workload.
+func (b *Bench) startAll(ctx context.Context, w workload.Workload, seconds, mib startLimit) (Result, error) {
+	ours := &starter{label: "leeward", program: b.Leeward, workload: w}
+	starters := []*starter{ours}
+	for _, p := range b.Peers {
+		unlimited := p.Name != seconds.peer && p.Name != mib.peer
+		starters = append(starters, &starter{label: p.Name, program: p, workload: w, firstRoundOnly: unlimited})
+	}
+	if err := b.measureStarts(ctx, starters); err != nil {
+		return Result{}, err
+	}
+
+	t := table.Table{Heading: []string{"server", "ready s", "leeward ÷ server", "limit", "met",
+		"Pss MiB", "leeward ÷ server", "limit", "met"}}
+	for _, s := range starters {
+		t.Add(slices.Concat([]string{s.label},
+			seconds.cells(s, s.seconds, ours.seconds, 2), mib.cells(s, s.mib, ours.mib, 0))...)
+	}
+
+	bad := startProblems(starters)
+	notes := slices.Concat(bad, seconds.reportUnchecked(starters), mib.reportUnchecked(starters))
+	return Result{Table: t, Bad: bad, Notes: notes}, nil
+}
+
+// limitCells returns two cells: the limit, and whether the median is within it.
+func limitCells(values []float64, limit float64) (string, string) {
+	if len(values) == 0 {
+		return "", ""
+	}
+	return fmt.Sprintf("%g", limit), met(figure.Of(values).Median <= limit)
+}
+
+// startProblems returns the problems of servers without results.
+func startProblems(starters []*starter) []string {
+	var list []string
+	for _, s := range starters {
+		if s.problem != "" {
+			list = append(list, fmt.Sprintf("No result for %s: %s.", s.label, s.problem))
+		}
+	}
+	return list
+}
+
+// database measures how much time and memory a city database adds to the start, compared with the built-in country map.
+func database(ctx context.Context, b *Bench) (Result, error) {
+	path, err := b.database(3_700_000)
+	if err != nil {
+		return Result{}, err
+	}
+	probed, err := listen(workload.Colos())
+	if err != nil {
+		return Result{}, err
+	}
+	defer probed.close()
+	dir, err := b.makeDir("zones")
+	if err != nil {
+		return Result{}, err
+	}
+	starters, err := databaseStarters(b, filepath.Join(dir, "zones"), peer.Steer{Colos: workload.Colos(), Database: path, Port: probed.port})
+	if err != nil {
+		return Result{}, err
+	}
+	if err := b.measureStarts(ctx, starters); err != nil {
+		return Result{}, err
+	}
+	t := table.Table{Heading: []string{"server", "ready s", "Pss MiB", "limit", "met"}}
+	for _, s := range starters {
+		t.Add(s.label, figure.Of(s.seconds).Text(2), figure.Of(s.mib).Text(0))
+	}
+	with, without := starters[0], starters[1]
+	if with.problem == "" && without.problem == "" {
+		seconds, mib := differences(with.seconds, without.seconds), differences(with.mib, without.mib)
+		limit, ok := limitCells(seconds, 4)
+		t.Add("leeward: additional seconds", figure.Of(seconds).Text(2), "", limit, ok)
+		limit, ok = limitCells(mib, 40)
+		t.Add("leeward: additional memory", "", figure.Of(mib).Text(0), limit, ok)
+	}
+	bad := startProblems(starters)
+	return Result{Table: t, Bad: bad, Notes: bad}, nil
+}
+
+func databaseStarters(b *Bench, dir string, steer peer.Steer) ([]*starter, error) {
+	const few = 100 // number of names: small, because only the database matters
+	w, err := workload.Steered(dir, few, steer, workload.Steering{})
+	if err != nil {
+		return nil, err
+	}
+	without := w
+	none := steer
+	none.Database = ""
+	without.Site.Steer = &none
+	plain := w
+	plain.Site.Steer = nil
+	list := []*starter{{label: "leeward with database", program: b.Leeward, workload: w}, {label: "leeward without database", program: b.Leeward, workload: without},
+		{label: "leeward without colos", program: b.Leeward, workload: plain}}
+	for _, p := range b.peers(gdnsd) {
+		theirs, err := w.ForGdnsd(few)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, &starter{label: "gdnsd with database", program: p, workload: theirs})
+	}
+	return list, nil
+}
+
+// differences returns a[i]-b[i] for each round i.
+func differences(a, b []float64) []float64 {
+	var list []float64
+	for i := range min(len(a), len(b)) {
+		list = append(list, a[i]-b[i])
+	}
+	return list
+}
+
+// editLimit is the limit for the processor time of an edit.
+var editLimit = limit{[]string{knot}, 0.65}
+
+// editLargeZone measures the processor time for one edited record in the file of a large zone. Leeward also saves the
+// change in its state directory.
+func editLargeZone(ctx context.Context, b *Bench) (Result, error) {
+	var contenders []*contender
+	defer func() { b.stop(contenders) }()
+
+	files := map[*contender]*workload.Editable{}
+	for _, program := range append([]*peer.Program{b.Leeward}, b.peers(knot)...) {
+		c, file, err := b.serveEditable(ctx, program)
+		if c != nil {
+			contenders, files[c] = append(contenders, c), file
+		}
+		if err != nil {
+			return Result{}, err
+		}
+	}
+
+	for round := range b.Rounds {
+		b.logf("  round %d of %d", round+1, b.Rounds)
+		for _, c := range contenders {
+			if err := measureEdit(ctx, c, files[c]); err != nil {
+				return Result{}, err
+			}
+		}
+	}
+
+	seconds := func(s sample) float64 { return s.cpu.Seconds() }
+	t := table.Table{Heading: []string{"server", "CPU s/edit", "leeward ÷ server", "limit", "met"}}
+	for _, c := range contenders {
+		r := comparisonCells(contenders, c, seconds, []limit{editLimit})
+		t.Add(c.label, figure.Of(c.values(seconds)).Text(2), r[0], r[1], r[2])
+	}
+	return Result{Table: t, Notes: reportUnchecked(contenders, seconds, []limit{editLimit})}, nil
+}
+
+// serveEditable starts a server with a zone file of its own. The caller must stop a contender that is not nil,
+// even after an error.
+func (b *Bench) serveEditable(ctx context.Context, program *peer.Program) (*contender, *workload.Editable, error) {
+	zones, err := b.makeDir("zones")
+	if err != nil {
+		return nil, nil, err
+	}
+	file, err := workload.NewRegistry(zones, b.size(1_000_000))
+	if err != nil {
+		return nil, nil, err
+	}
+
+	dir, err := b.makeDir(program.Name)
+	if err != nil {
+		return nil, nil, err
+	}
+	if program == b.Leeward {
+		program = peer.LeewardWithState(program.Path, fmt.Sprintf("{directory: %q}", zones))
+	}
+
+	c, site := &contender{label: program.Name}, peer.Site{Zones: zones, Origins: []string{file.Origin()}}
+	if c.server, err = peer.Start(program, site, peer.Place{Dir: dir}); err != nil {
+		return nil, nil, err
+	}
+	if _, err = c.server.Ready(ctx, startPatience, peer.Question{Name: file.Origin(), Qtype: dns.TypeSOA}); err == nil {
+		_, err = cpuAtRest(ctx, c.server)
+	}
+	return c, file, err
+}
+
+// measureEdit edits the file, and records the processor time that the server uses until it is idle again.
+func measureEdit(ctx context.Context, c *contender, file *workload.Editable) error {
+	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	defer cancel()
+
+	before, err := c.server.CPU()
+	if err = errors.Join(err, file.Edit()); err == nil && c.label == knot { // Leeward notices the edit by itself
+		err = c.server.Reload()
+	}
+	if err != nil {
+		return err
+	}
+
+	for serial := uint32(0); serial != file.Serial(); serial, _ = c.server.Serial(file.Origin()) {
+		if err := util.Sleep(ctx, 50*time.Millisecond); err != nil {
+			return fmt.Errorf("%s does not serve the edit: %w", c.label, err)
+		}
+	}
+
+	after, err := cpuAtRest(ctx, c.server)
+	c.samples = append(c.samples, sample{cpu: after - before})
+	return err
+}
+
+// cpuAtRest waits until a server has saved its zones and freed its memory, and returns its processor time.
+func cpuAtRest(ctx context.Context, s *peer.Server) (time.Duration, error) {
+	for {
+		before, err := s.CPU()
+		if err = errors.Join(err, util.Sleep(ctx, settle)); err != nil {
+			return 0, err
+		}
+		if after, err := s.CPU(); err != nil || after-before < settle/50 {
+			return after, err
+		}
+	}
+}
+
+// Limits for the measurements with the most zones, in seconds of processor time.
+const mostCheck, mostSecondary = 15, 15
+
+// growth measures operations with 100, 1,000 and 10,000 zones. No cost may grow faster than the number of zones.
+func growth(ctx context.Context, b *Bench) (Result, error) {
+	t := table.Table{Heading: []string{"zones", "check s", "start s", "secondary s", "status ms", "metrics ms", "reload ms", "one edit ms"}}
+	for _, zones := range []int{100, 1000, 10_000} {
+		b.logf("  %d zones", b.size(zones))
+		costs, err := b.grow(ctx, b.size(zones))
+		if err != nil {
+			return Result{}, err
+		}
+		cells := []string{fmt.Sprint(b.size(zones))}
+		for i, c := range costs {
+			if i < 3 {
+				cells = append(cells, fmt.Sprintf("%.2f", c.Seconds()))
+			} else {
+				cells = append(cells, fmt.Sprintf("%.1f", 1000*c.Seconds()))
+			}
+		}
+		t.Add(cells...)
+	}
+	t.Add("limit", fmt.Sprint(mostCheck), "", fmt.Sprint(mostSecondary))
+	return Result{Table: t, Notes: []string{"Processor time of the program that does the work, measured once."}}, nil
+}
+
+// grow measures all operations with this number of zones, in the order of the table's columns.
+func (b *Bench) grow(ctx context.Context, zones int) (costs []time.Duration, err error) {
+	dir, err := b.makeDir("growth")
+	if err != nil {
+		return nil, err
+	}
+	w, err := workload.ManyZones(filepath.Join(dir, "zones"), zones)
+	if err != nil {
+		return nil, err
+	}
+	w.Ready = nil
+	for _, origin := range w.Site.Origins {
+		w.Ready = append(w.Ready, peer.Question{Name: origin, Qtype: dns.TypeSOA})
+	}
+	primary, at := peer.LeewardWithState(b.Leeward.Path, fmt.Sprintf("{directory: %q, catalog: catalog.test, transfer: [{prefixes: [127.0.0.0/8]}]}", w.Site.Zones)), filepath.Join(dir, "primary")
+	started, of, err := b.costOfAnswers(ctx, primary, w, at)
+	if err != nil {
+		return nil, err
+	}
+	defer of.Stop()
+	leeward := func(args ...string) (*exec.Cmd, error) {
+		cmd := exec.CommandContext(ctx, b.Leeward.Path, append(args, "--config", filepath.Join(at, "leeward.yaml"))...)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("leeward %s: %w: %.200s", args[0], err, out)
+		}
+		return cmd, nil
+	}
+	check, err := leeward("check")
+	if err != nil {
+		return nil, err
+	}
+	secondary := peer.LeewardWithState(b.Leeward.Path, fmt.Sprintf("{secondary: [{origin: catalog.test, primaries: [%q], catalog: true}]}", of.Addr))
+	fetched, second, err := b.costOfAnswers(ctx, secondary, w, filepath.Join(dir, "secondary"))
+	if err != nil {
+		return nil, err
+	}
+	if err := second.Stop(); err != nil {
+		return nil, err
+	}
+	costs = []time.Duration{check.ProcessState.UserTime() + check.ProcessState.SystemTime(), started, fetched}
+	for _, do := range []func() error{
+		func() error { _, err := leeward("status", "--json"); return err },
+		func() error { return scrapeMetrics(ctx, filepath.Join(at, "admin.sock")) },
+		func() error { _, err := leeward("reload"); return err },
+		func() error { return editZone(ctx, of, w.Site.Zones, w.Site.Origins[0]) },
+	} {
+		cost, err := costOf(of, do)
+		if err != nil {
+			return nil, err
+		}
+		costs = append(costs, cost)
+	}
+	return costs, nil
+}
+
+// costOfAnswers starts a server, waits until it answers all questions, and returns the processor time that it has used.
+func (b *Bench) costOfAnswers(ctx context.Context, p *peer.Program, w workload.Workload, dir string) (time.Duration, *peer.Server, error) {
+	server, err := peer.Start(p, w.Site, peer.Place{Dir: dir})
+	if err != nil {
+		return 0, nil, err
+	}
+	if _, err = server.Ready(ctx, 2*startPatience, w.Ready...); err == nil {
+		var cost time.Duration
+		if cost, err = server.CPU(); err == nil {
+			return cost, server, nil
+		}
+	}
+	_ = server.Stop() // return the first error
+	return 0, nil, err
+}
+
+// costOf returns the processor time that a server uses while do() runs, and in the second after it.
+func costOf(server *peer.Server, do func() error) (time.Duration, error) {
+	before, err := server.CPU()
+	if err != nil {
+		return 0, err
+	}
+	if err := do(); err != nil {
+		return 0, err
+	}
+	time.Sleep(time.Second)
+	after, err := server.CPU()
+	return after - before, err
+}
+
+// editZone writes a zone with the next serial, and waits until the server answers with this serial.
+func editZone(ctx context.Context, server *peer.Server, dir, origin string) error {
+	const next = 2
+	if err := workload.WriteZone(dir, origin, next, workload.Hosts(1)); err != nil {
+		return err
+	}
+	for ctx.Err() == nil {
+		if serial, err := server.Serial(origin); err == nil && serial == next {
+			return nil
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	return ctx.Err()
+}
+
+// scrapeMetrics requests the metrics from an admin socket.
+func scrapeMetrics(ctx context.Context, socket string) error {
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", socket)
+	}}}
+	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://leeward/metrics", nil)
+	if err != nil {
+		return err
+	}
+	answer, err := client.Do(ask)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return fmt.Errorf("metrics: %s", answer.Status)
+	}
+	return nil
+}
