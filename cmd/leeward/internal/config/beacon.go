@@ -269,6 +269,3 @@ func (k checker) outpost() {
 		}
 	}
 }
-
-// IsOutpost reports whether the node stands outside all colos, and so gives evidence of its own for a client network.
-func (c *Config) IsOutpost() bool { return c.Beacon != nil && c.Node.Colo == "" }

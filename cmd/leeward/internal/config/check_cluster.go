@@ -5,7 +5,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/netip"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"leeward/cluster"
 	"leeward/internal/util"
@@ -109,4 +113,199 @@ func readPrivate(file string) (text []byte, open os.FileMode, err error) {
 		open = info.Mode().Perm()
 	}
 	return []byte(textfile.Text(text)), open, nil
+}
+
+// Some defaults depend on the host that reads the file, so that one short file works on all hosts and for all users.
+
+// ListedNode is an entry of cluster.nodes.
+type ListedNode struct {
+	Name      string
+	Colo      string       // default of node.colo
+	Addresses []netip.Addr // at which others reach it
+	Local     netip.Addr   // address of its host behind NAT; zero: none
+}
+
+// listedNodes checks cluster.nodes, and sets the defaults that follow from it. It returns the default of node.name.
+func (k checker) listedNodes(o Options) (name string) {
+	c := k.c.Cluster
+	if c == nil || len(c.Nodes) == 0 || !k.clean("cluster.nodes", "cluster.listen") {
+		return o.HostName
+	}
+	k.distinctNodes()
+
+	if !k.isSet("cluster.join") {
+		for _, n := range c.Nodes {
+			c.Join = append(c.Join, util.Map(c.gossipAddresses(n), netip.AddrPort.String)...)
+		}
+	}
+
+	self, ok := ownEntry(c.Nodes, k.c.Node.Name, o)
+	if !ok {
+		if !k.isSet("cluster.advertise") {
+			k.c.HostWarnings = append(k.c.HostWarnings,
+				fmt.Sprintf("cluster.nodes: cannot tell which node this host is, "+
+					"so others may not reach it. Behind NAT, add a line with its name, such as: node: {name: %s}",
+					c.Nodes[0].Name))
+		}
+		return o.HostName
+	}
+
+	if !k.isSet("cluster.advertise") {
+		c.Advertise = c.gossipAddresses(self)
+	}
+	if !k.isSet("node.colo") {
+		k.c.Node.Colo = self.Colo
+	}
+
+	// On many hosts, a local resolver has port 53 at 127.0.0.53, so that no server can listen on all addresses.
+	if !k.isSet("dns.listen") && util.Count(self.Addresses, o.hasAddress) == len(self.Addresses) {
+		own := util.Unique(self.Addresses, []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})})
+		k.c.DNS.Listen = util.Map(own, func(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a, 53) })
+	}
+	return self.Name
+}
+
+func (k checker) distinctNodes() {
+	c := k.c.Cluster
+	names, owners := map[string]bool{}, map[netip.Addr]string{}
+	for i, n := range c.Nodes {
+		path := item("cluster.nodes", i)
+		if names[n.Name] {
+			k.badKey(path+".name", "%s is listed twice", n.Name)
+		}
+		names[n.Name] = true
+		k.knownColo(path+".colo", n.Colo)
+
+		for _, a := range n.Addresses {
+			if owner, ok := owners[a]; ok {
+				k.badKey(path+".addresses", "%s is already an address of %s", a, owner)
+			} else if !a.IsGlobalUnicast() && !a.IsLoopback() {
+				k.badKey(path+".addresses", "%s is not an address that other nodes can reach", a)
+			}
+			owners[a] = n.Name
+		}
+		if len(c.gossipAddresses(n)) == 0 {
+			k.badKey(path+".addresses", `needs an IPv4 address, or an IPv6 address and cluster.listen: "[::]:%d"`,
+				c.Listen.Port())
+		}
+	}
+}
+
+// mostAdvertised is the limit of cluster.advertise.
+const mostAdvertised = 4
+
+// gossipAddresses returns the addresses of a node that gossip can use. A socket for IPv6 also serves IPv4.
+func (c *Cluster) gossipAddresses(n ListedNode) (list []netip.AddrPort) {
+	for _, a := range n.Addresses {
+		if (a.Is4() || c.Listen.Addr().Is6()) && len(list) < mostAdvertised {
+			list = append(list, netip.AddrPortFrom(a, c.Listen.Port()))
+		}
+	}
+	return list
+}
+
+// ownEntry returns the entry of this host.
+//
+//	node.name  entries with an address of this host  entry
+//	set        -                                     that with this name
+//	absent     one                                   that one
+//	absent     none or several                       that with the host name, up to its first dot
+func ownEntry(nodes []ListedNode, name string, o Options) (entry ListedNode, ok bool) {
+	if name == "" {
+		here := util.Filter(nodes, func(n ListedNode) bool {
+			return o.hasAddress(n.Local) || slices.ContainsFunc(n.Addresses, o.hasAddress)
+		})
+		if len(here) == 1 {
+			return here[0], true
+		}
+		name, _, _ = strings.Cut(o.HostName, ".")
+	}
+
+	if at := slices.IndexFunc(nodes, func(n ListedNode) bool { return n.Name == name }); at >= 0 {
+		return nodes[at], true
+	}
+	return entry, false
+}
+
+func (o Options) hasAddress(a netip.Addr) bool { return slices.Contains(o.Addresses, a) }
+
+// Access is what a user may do with a file or directory.
+type Access struct {
+	Exists bool // or may exist, in a directory that is closed to the user
+	Read   bool
+	Write  bool // or create it
+}
+
+// ownPaths puts the admin socket and the state beside the configuration, for a user who may write there. For each of
+// the two, the first row that fits applies:
+//
+//	the default path                                                   is used
+//	is one that the user may write or create; for the state, or read   yes
+//	does not exist, or the path beside the configuration does          no
+//	is that of another user's server, and this is a second server      no
+//	any other                                                          yes, so that a lack of rights is an error
+func (k checker) ownPaths(o Options) {
+	if o.Access == nil || !o.Access(k.dir).Write {
+		return
+	}
+
+	socket, state := o.Access(k.c.Admin.Socket), o.Access(k.c.State.Directory)
+	socket.Write = socket.Write || o.Access(filepath.Dir(k.c.Admin.Socket)).Write
+	second := o.Serves && !socket.Write
+	move := func(key string, path *string, usual Access, own string) {
+		if !k.isSet(key) && !usual.Write && (!usual.Exists || o.Access(filepath.Join(k.dir, own)).Exists || second) {
+			*path = own
+		}
+	}
+
+	move("admin.socket", &k.c.Admin.Socket, socket, "leeward.sock")
+	if !state.Read {
+		move("state.directory", &k.c.State.Directory, state, "leeward.state")
+	}
+}
+
+// HasTwoNodes reports whether the configuration suggests a cluster of exactly two nodes.
+//
+//	cluster.nodes  cluster.join                                       two nodes
+//	set            -                                                  if it has two entries
+//	absent         one host                                           yes
+//	absent         two hosts                                          unless this node is known to be neither
+//	absent         any, if this node is in one of three or more colos  no
+//
+// Three voters also show that there are more nodes.
+func (c *Config) HasTwoNodes() bool {
+	switch cl := c.Cluster; {
+	case cl == nil || len(cl.Voters) > 2:
+		return false
+	case len(cl.Nodes) > 0:
+		return len(cl.Nodes) == 2
+	case c.Node.Colo != "" && len(c.Colos) > 2:
+		return false
+	default:
+		return len(cl.Join) == 1 || len(cl.Join) == 2 && cl.mayJoinItself()
+	}
+}
+
+// IsBehindNAT reports whether the entry of this node in cluster.nodes has a local address.
+func (c *Config) IsBehindNAT() bool {
+	return c.Cluster != nil &&
+		slices.ContainsFunc(c.Cluster.Nodes, func(n ListedNode) bool { return n.Name == c.Node.Name && n.Local.IsValid() })
+}
+
+// HasPeers reports whether the configuration names other nodes. c may be nil.
+func (c *Cluster) HasPeers() bool { return c != nil && len(c.Join) > 0 && len(c.Nodes) != 1 }
+
+// mayJoinItself reports whether cluster.join may have an address of this node.
+func (c *Cluster) mayJoinItself() bool {
+	own := append(slices.Clip(c.Advertise), c.Listen)
+	if len(c.Advertise) == 0 && c.Listen.Addr().IsUnspecified() {
+		return true
+	}
+
+	return slices.ContainsFunc(c.Join, func(host string) bool {
+		peer, err := netip.ParseAddrPort(host)
+		return err != nil || slices.ContainsFunc(own, func(a netip.AddrPort) bool {
+			return a == peer || a.Port() == 0 && a.Addr() == peer.Addr()
+		})
+	})
 }

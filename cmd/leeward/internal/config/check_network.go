@@ -1,13 +1,20 @@
 package config
 
 import (
+	"errors"
+	"fmt"
 	"maps"
 	"net/netip"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"sort"
 	"strconv"
 	"strings"
+	"time"
+	"unicode"
 
+	"leeward/cluster/probe"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -177,5 +184,316 @@ func (k checker) coloProblem(before []steering.Colo, colo steering.Colo, path st
 			k.badAt(k.placeOf(at), at, err.Error())
 			return
 		}
+	}
+}
+
+func (k checker) steering() {
+	s := &k.c.Steering
+	if s.TTL.Min > s.TTL.Max && k.clean("steering.ttl") {
+		path := "steering.ttl.min"
+		if !k.isSet(path) {
+			path = "steering.ttl.max"
+		}
+		k.badKey(path, "ttl.min (%s) is more than ttl.max (%s)",
+			time.Duration(s.TTL.Min)*time.Second, time.Duration(s.TTL.Max)*time.Second)
+	}
+	k.geo()
+	if k.c.Network == nil || !k.clean("steering.witnesses") {
+		return
+	}
+	for i, w := range s.Witnesses {
+		k.witness(i, w)
+	}
+	if k.clean("steering.witnesses") && len(s.Witnesses) > 0 {
+		k.addWitnesses()
+	}
+}
+
+// addWitnesses adds the witnesses to the network. It warns of upstreams without a witness, because a node that reaches only such an
+// upstream counts as cut off.
+func (k checker) addWitnesses() {
+	convert := func(w Witness) steering.Witness { return steering.NewWitness(w.Upstream, w.Address) }
+	witnesses := util.Map(k.c.Steering.Witnesses, convert)
+	for _, upstream := range k.c.Network.Upstreams() {
+		if !slices.ContainsFunc(witnesses, func(w steering.Witness) bool { return w.Upstream == upstream || w.Upstream == "" }) {
+			k.warnKey("steering.witnesses", "no witness is reached through %s: list one for each upstream", upstream)
+		}
+	}
+	if network, err := steering.NewNetwork(k.c.Colos, k.c.Check, witnesses...); err == nil { // the same colos were valid before
+		if network, err = network.WithChecks(k.c.checksByName()); err == nil {
+			k.c.Network = network
+		}
+	}
+}
+
+// ownWitnesses warns of witnesses that are no other hosts. It refuses none, because release 0.3 accepts them.
+func (k checker) ownWitnesses(o Options) {
+	if !k.clean("steering.witnesses") {
+		return
+	}
+
+	for i, w := range k.c.Steering.Witnesses {
+		addr, why := w.Address.Addr(), ""
+		has := func(n ListedNode) bool { return slices.Contains(n.Addresses, addr) }
+		switch {
+		case k.c.Cluster != nil && slices.ContainsFunc(k.c.Cluster.Nodes, has):
+			why = "is in cluster.nodes, so it is ignored"
+		case addr.IsLoopback() || o.hasAddress(addr):
+			why = "is this host, so it cannot show whether the node is cut off"
+		default:
+			continue
+		}
+		k.c.OwnWitnesses = append(k.c.OwnWitnesses, fmt.Sprintf("witness %s %s", addr, why))
+		k.warnKey(item("steering.witnesses", i)+".address", "%s %s: choose a host that is none of your servers", addr, why)
+	}
+}
+
+// geo sets the default location of clients, for those that no file locates.
+//
+//	lat    lon    location
+//	set    set    as set
+//	set    -      error
+//	-      set    error
+//	-      -      the location of the first colo
+func (k checker) geo() {
+	const path = "steering.geo.default"
+	lat, lon := k.isSet(path+".lat"), k.isSet(path+".lon")
+	switch {
+	case !k.clean(path) || lat && lon:
+	case lat:
+		k.badKey(path+".lat", "requires lon, too")
+	case lon:
+		k.badKey(path+".lon", "requires lat, too")
+	case len(k.c.Colos) > 0:
+		k.c.Steering.Geo.Default = k.c.Colos[0].Location
+	}
+}
+
+// witness checks a witness.
+//
+//	upstream    address                  result
+//	none        any                      as for a known one
+//	unknown     any                      error with the nearest name
+//	known       in an uplink's prefix    error: it would fail with the uplink
+//	known       listed before            error
+//	known       other                    valid
+func (k checker) witness(i int, w Witness) {
+	path, network := item("steering.witnesses", i), k.c.Network
+	if upstreams := network.Upstreams(); w.Upstream != "" && !slices.Contains(upstreams, w.Upstream) {
+		if len(upstreams) == 0 {
+			k.badKey(path+".upstream", "there is no upstream %q: colos is empty, so leave this key out", w.Upstream)
+			return
+		}
+		k.badKey(path+".upstream", "there is no upstream %q%s", w.Upstream, util.Hint(w.Upstream, upstreams))
+		return
+	}
+	if u := network.UplinkOf(w.Address.Addr()); u != steering.NoUplink {
+		k.badKey(path+".address", "%s is in a prefix of %s: witnesses must be outside your network", w.Address.Addr(), network.UplinkName(u))
+		return
+	}
+	if slices.Contains(k.c.Steering.Witnesses[:i], w) {
+		k.badKey(path, "%s is listed twice", strings.TrimSuffix(w.Address.String()+" through "+w.Upstream, " through "))
+	}
+}
+
+// probes validates the check of uplinks, and the named checks.
+func (k checker) probes() {
+	k.probe(&k.c.Check, "check")
+	first := map[string]int{}
+	for i := range k.c.Checks {
+		c, path := &k.c.Checks[i], item("checks", i)
+		if !k.clean(path) {
+			continue
+		}
+		if j, ok := first[c.Name]; ok {
+			k.badKey(path+".check", "%s is already the name of %s", c.Name, item("checks", j))
+		}
+		first[c.Name] = i
+		k.complete(&c.Check, path)
+		k.probe(&c.Check, path)
+	}
+}
+
+// complete sets the defaults of a named check. The default times and counts are those of the check of uplinks. All other defaults are
+// constant.
+func (k checker) complete(c *steering.Check, path string) {
+	from := k.c.Check
+	for _, d := range []struct {
+		key string
+		set func()
+	}{
+		{"type", func() { c.Type = steering.CheckTCP }},
+		{"interval", func() { c.Interval = from.Interval }},
+		{"timeout", func() { c.Timeout = from.Timeout }},
+		{"fall", func() { c.Fall = from.Fall }},
+		{"rise", func() { c.Rise = from.Rise }},
+		{"slow", func() { c.Slow = from.Slow }},
+		{"path", func() { c.Path = "/" }},
+		{"status", func() { c.Status = []int{200} }},
+		{"verify", func() { c.Verify = true }},
+		{"qtype", func() { c.Qtype = "SOA" }},
+	} {
+		if !k.isSet(path + "." + d.key) {
+			d.set()
+		}
+	}
+}
+
+// probe validates a check, and clears the keys that other types of checks use.
+//
+//	type         keys
+//	http, https  path, host, status, verify, expect, headers
+//	dns          name (required), qtype
+//	exec         command (required)
+func (k checker) probe(check *steering.Check, path string) {
+	if !k.clean(path + ".type") {
+		return
+	}
+	port := probe.UsualPort(check.Type)
+	if port == 0 {
+		hasPort := func(name string) bool { return probe.UsualPort(steering.CheckType(name)) != 0 }
+		k.onlyFor(util.Series(util.Filter(probe.Types(), hasPort), "and"), check.Type, path, "port")
+	}
+	if !k.isSet(path + ".port") {
+		check.Port = port
+	}
+
+	isHTTP := check.Type == steering.CheckHTTP || check.Type == steering.CheckHTTPS
+	isDNS := check.Type == steering.CheckDNS
+	if !isHTTP {
+		check.Path, check.Host, check.Status, check.Verify = "", "", nil, false
+		k.onlyFor("http and https", check.Type, path, "path", "host", "status", "verify", "expect", "headers")
+	} else if k.clean(path + ".headers") {
+		k.headers(check, path+".headers")
+	}
+	if check.Type == steering.CheckExec {
+		k.program(check, path)
+	} else {
+		k.onlyFor("exec", check.Type, path, "command")
+	}
+	if !isDNS {
+		check.Name, check.Qtype = "", ""
+		k.onlyFor("dns", check.Type, path, "name", "qtype")
+	}
+	if isHTTP && len(check.Status) == 0 && k.clean(path+".status") {
+		k.badKey(path+".status", "requires at least one status")
+	}
+	if isDNS && check.Name == "" && k.clean(path+".name") {
+		k.badKey(path, "type dns requires name")
+	}
+	k.probeTimes(check, path)
+}
+
+// checkOff is the consequence that a warning names if a check lacks its secret, its program or a right.
+const checkOff = "this node does not probe with this check"
+
+// headers reads the secrets of a check's headers.
+func (k checker) headers(check *steering.Check, path string) {
+	read := func(written string) string {
+		file := written
+		if !filepath.IsAbs(file) {
+			file = filepath.Join(k.dir, file)
+		}
+
+		secret, _ := k.private(path, checkOff, file)
+		if strings.ContainsFunc(secret, unicode.IsControl) {
+			k.badFile(path, checkOff, "%s has control characters", file)
+			secret = ""
+		}
+		check.Secrets[written] = secret
+		return ""
+	}
+
+	for _, header := range check.Headers {
+		if check.Secrets == nil {
+			check.Secrets = steering.Secrets{}
+		}
+		switch name, _, _ := strings.Cut(strings.ToLower(header), ":"); {
+		case name == "host":
+			k.badKey(path, "use the key host for the Host header")
+		case slices.Contains([]string{"connection", "content-length", "transfer-encoding", "trailer",
+			"accept-encoding"}, name):
+			k.badKey(path,
+				"%s cannot be set: a probe has no body, reads one plain response, and closes its connection", name)
+		case strings.Contains(steering.ExpandHeader(header, read), "{file:"):
+			k.badKey(path, `{file: lacks its } (example: "Authorization: Bearer {file:token}")`)
+		}
+	}
+}
+
+// execTimeout is the default timeout of a program, which needs longer than a connection.
+const execTimeout = 5 * time.Second
+
+// program validates a check of type exec.
+func (k checker) program(check *steering.Check, path string) {
+	if !k.isSet(path + ".timeout") {
+		check.Timeout = max(check.Timeout, min(execTimeout, 10*check.Interval))
+	}
+
+	switch key := path + ".command"; {
+	case !k.clean(key):
+	case len(check.Command) == 0:
+		k.badKey(path, "type exec requires command")
+	case !filepath.IsAbs(check.Command[0]):
+		k.badKey(key, "%q is not an absolute path", check.Command[0])
+	}
+}
+
+// guard gives the network the limits of probes, and checks that the server can make the probes of all checks.
+func (k checker) guard(mayPing func(*Config) error) {
+	c := k.c
+	if c.Network == nil || !k.clean("check", "checks", "steering.allow_targets") {
+		return
+	}
+
+	guard := steering.Guard{Allow: c.Steering.AllowTargets}
+	if mayPing != nil {
+		guard.MayPing = func() error { return mayPing(c) }
+	}
+	if c.Network = c.Network.WithGuard(guard); c.Cluster != nil {
+		c.Network = c.Network.WithNodes(util.Map(c.Cluster.Nodes, func(n ListedNode) []netip.Addr { return n.Addresses }))
+	}
+	if mayPing == nil {
+		return
+	}
+
+	k.possible(c.Check, "check")
+	for i, named := range c.Checks {
+		k.possible(named.Check, item("checks", i))
+	}
+}
+
+// possible checks that this host lets the server make a probe.
+func (k checker) possible(check steering.Check, path string) {
+	switch check.Type {
+	case steering.CheckICMP:
+		if err := k.c.Network.MayPing(); err != nil {
+			k.badFile(path+".type", checkOff, "%s", err)
+		}
+	case steering.CheckExec:
+		if _, err := exec.LookPath(check.Command[0]); err != nil {
+			k.badFile(path+".command", checkOff, "%s cannot be run: %s",
+				check.Command[0], util.WithoutPath(errors.Unwrap(err)))
+		}
+	}
+}
+
+// onlyFor refuses keys of other types.
+func (k checker) onlyFor(types string, is steering.CheckType, path string, options ...string) {
+	for _, name := range options {
+		if path := path + "." + name; k.isSet(path) {
+			k.badKey(path, "valid for type %s only, not for %s", types, is)
+		}
+	}
+}
+
+// probeTimes refuses timeouts so long that more than ten probes of a target would run at once. It also refuses a limit for slow answers
+// that is not below the timeout.
+func (k checker) probeTimes(check *steering.Check, path string) {
+	if k.clean(path+".timeout", path+".interval") && check.Timeout > 10*check.Interval {
+		k.badKey(path+".timeout", "%s is more than ten times %s.interval (%s)", check.Timeout, path, check.Interval)
+	}
+	if k.clean(path+".timeout", path+".slow") && check.Slow >= check.Timeout {
+		k.badKey(path+".slow", "%s is not less than %s.timeout (%s)", check.Slow, path, check.Timeout)
 	}
 }

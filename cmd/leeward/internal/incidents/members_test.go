@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"leeward/cluster"
 	"leeward/steering"
 	"leeward/steering/incident"
 )
@@ -64,5 +65,68 @@ func TestPlanNotices(t *testing.T) {
 	}
 	if list := planNotices([]steering.Override{plannedWorks(), cancelled}, worksStart); list != nil {
 		t.Errorf("at the start: %+v", list)
+	}
+}
+
+// death returns the report of node a that node c is dead.
+func death(at time.Time) incident.Report {
+	return incident.Report{Node: "a", At: at, Kind: incident.Node, On: "node:c", To: incident.Dead, Heard: 2,
+		Names: []string{"192.0.2.1"}}
+}
+
+func TestRemovedNodeEndsItsIncident(t *testing.T) {
+	now := time.Now()
+	a, b := cluster.Member{Name: "a", State: cluster.Alive}, cluster.Member{Name: "b", State: cluster.Alive}
+	c := cluster.Member{Name: "c", State: cluster.Dead, HeartbeatAge: time.Hour}
+	for _, row := range []struct {
+		what, node string
+		members    []cluster.Member
+		dead       time.Duration
+		ends       bool
+	}{
+		{"still a member", "a", []cluster.Member{a, b, c}, time.Hour, false},
+		{"unknown to the reporter", "a", []cluster.Member{a, b}, time.Hour, true},
+		{"unknown to another node", "b", []cluster.Member{a, b}, time.Hour, false},
+		{"the survivor has restarted", "a", []cluster.Member{a}, time.Hour, false},
+		{"the survivor has given up", "a", []cluster.Member{a}, keepLost + time.Hour, true},
+	} {
+		at := situation{now: now, log: incident.Fold([]incident.Report{death(now.Add(-row.dead))}),
+			contact: contactOf(row.members, row.node, true)}
+		if got := removedNodes(row.members, row.node, at); (got != nil) != row.ends {
+			t.Errorf("%s: %v", row.what, got)
+		}
+	}
+
+	left := incident.Report{Node: "a", At: now, Kind: incident.Node, On: "node:c", To: incident.Left}
+	log := incident.Fold([]incident.Report{death(now.Add(-time.Hour)), left})
+	if i := log.Incidents[0]; i.Open || i.Title != "node c did not answer, and is no longer in the cluster" {
+		t.Errorf("after the removal: %+v", i)
+	}
+	if got := nodeStates([]cluster.Member{c}, "b", situation{now: now, log: log}); got != nil {
+		t.Errorf("a node that still knows the member reports %v", got)
+	}
+}
+
+func TestNodeIsAnnouncedUnlessItsHostIs(t *testing.T) {
+	now := time.Now()
+	died := now.Add(-time.Hour)
+	for _, row := range []struct {
+		what, on  string
+		down, up  time.Time
+		announced bool
+	}{
+		{"its host", "address:192.0.2.1", died, time.Time{}, false},
+		{"its host has just returned", "address:192.0.2.1", died, now.Add(-time.Second), false},
+		{"its host has returned without it", "address:192.0.2.1", died, now.Add(-2 * time.Minute), true},
+		{"its web server has failed long before", "address:192.0.2.1", died.Add(-time.Hour), time.Time{}, true},
+		{"another host", "address:192.0.2.2", died, time.Time{}, true},
+	} {
+		reports := []incident.Report{death(died), {Node: "a", At: row.down, Kind: incident.Verdict, On: row.on, To: "down"}}
+		if !row.up.IsZero() {
+			reports = append(reports, incident.Report{Node: "a", At: row.up, Kind: incident.Verdict, On: row.on, To: "up"})
+		}
+		if got := toAnnounce(incident.Fold(reports), "a", contact{}, now); (len(got) == 2) != row.announced {
+			t.Errorf("%s: %+v", row.what, got)
+		}
 	}
 }

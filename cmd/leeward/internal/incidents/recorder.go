@@ -4,14 +4,19 @@ package incidents
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/effect"
+	"leeward/cmd/leeward/internal/incidents/notification"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/dnsserver"
 	"leeward/internal/util"
@@ -205,4 +210,234 @@ func (r *Recorder) notify() {
 	for c := range r.watchers {
 		util.Signal(c)
 	}
+}
+
+// withEffects sets the present effect of the open incidents in a list, and returns the list.
+func (r *Recorder) withEffects(list []api.Incident) []api.Incident {
+	var report *effect.Report
+	for at, i := range list {
+		if i.State != "open" || r.opts.Effects == nil {
+			continue
+		}
+		if report == nil {
+			report = r.opts.Effects()
+		}
+		list[at].Effect = effectOf(i, report)
+	}
+	return list
+}
+
+// withoutCustomers limits the failures of addresses and hosts to their effect on the operator's names. It keeps an
+// incident that hits only customers, because a name of the operator may join it, or may have been in it.
+func (r *Recorder) withoutCustomers(list []api.Incident) []api.Incident {
+	own := sync.OnceValue(func() *effect.Report { return r.opts.Effects().Own() })
+	isOwn := func(rrset string) bool {
+		text, _, _ := strings.Cut(rrset, " ")
+		name, err := zones.ParseName(text)
+		return err != nil || !own().OfCustomer(name)
+	}
+	onNetwork := func(e api.IncidentEvent) bool { return e.Kind == string(incident.Verdict) && !onServices(e.On) }
+	hurts := func(e *api.Effect) bool {
+		return e != nil && api.EffectRank(e.Level) >= api.EffectRank(api.EffectAtRisk)
+	}
+
+	for at, i := range list {
+		if slices.Contains([]string{"address", "addresses", "host", "service", "upstream"}, i.Cause.Kind) &&
+			!slices.ContainsFunc(i.Events, onNetwork) {
+			theirs := len(i.Names) > 0 && !slices.ContainsFunc(i.Names, isOwn)
+			switch {
+			case i.End != nil && theirs: // a target that knows it, or has missed it, still gets the end
+				i.Effect = new(notification.OnlyCustomers())
+			case i.End == nil && (theirs || hurts(i.Effect)):
+				if i.Effect = effectOf(i, own()); !hurts(i.Effect) {
+					i.Effect = new(notification.OnlyCustomers())
+				}
+			}
+		}
+		list[at] = i
+	}
+	return list
+}
+
+// namesNow returns the state of the names for an incident that has ended, or that is about a node. Another failure may
+// affect them. It returns nil for other incidents, and if there are no names.
+func (r *Recorder) namesNow(i api.Incident) *api.Effect {
+	if r.opts.Effects == nil || i.End == nil && i.Cause.Kind != "node" {
+		return nil
+	}
+
+	report := r.opts.Effects()
+	if i.Cause.Kind != "node" && i.Cause.Kind != "addresses" { // the log does not list the addresses
+		return effectOf(i, report)
+	}
+	if all := report.All(); all.Names > 0 {
+		return &all
+	}
+	return nil
+}
+
+// effectOf returns the effect on the names that an incident concerns, or nil if there are none.
+func effectOf(i api.Incident, report *effect.Report) *api.Effect {
+	if i.Cause.Kind == "zone" {
+		return report.Zone(i.Cause.Name)
+	}
+
+	var places []steering.Place
+	many := false
+	for _, e := range i.Events {
+		base, _ := cutLevel(e.On)
+		many = many || base == incident.ManyAddresses || strings.HasPrefix(base, "hoster:")
+		place, err := steering.ParsePlace(string(placeOf(string(steering.StoredPlace(base)))))
+		if err == nil && !slices.Contains(places, place) {
+			places = append(places, place)
+		}
+	}
+
+	// A name that was down long before has an incident of its own, and must not make a drain or a failover look like an
+	// outage.
+	var before time.Time
+	if slices.Contains([]string{"operator", "colo", "uplink", "upstream"}, i.Cause.Kind) {
+		before = i.Start.Add(-2 * waitLimit)
+	}
+	return report.At(places, many, before)
+}
+
+// IncidentList returns all incidents for the admin API.
+func (r *Recorder) IncidentList() api.Incidents {
+	list := listed(r.Log(), r.sentKeys(""))
+	r.withEffects(list.Incidents)
+	return list
+}
+
+// listed returns the incidents of a log, and the withdrawn ones for which a notification was sent.
+func listed(log *incident.Log, sent []string) api.Incidents {
+	list := api.Incidents{Incidents: []api.Incident{}, Events: events(log.Loose)}
+	for i := range log.Incidents {
+		list.Incidents = append(list.Incidents, shown(&log.Incidents[i]))
+	}
+
+	announced := map[*incident.Incident]bool{}
+	for _, key := range sent {
+		if fields := strings.Fields(key); len(log.Withdrawn) > 0 && len(fields) > 1 { // target, ID, state
+			announced[log.Find(fields[1])] = true
+		}
+	}
+	for i := range log.Withdrawn {
+		if announced[&log.Withdrawn[i]] {
+			list.Incidents = append(list.Incidents, shown(&log.Withdrawn[i]))
+		}
+	}
+	slices.SortStableFunc(list.Incidents, func(a, b api.Incident) int { return b.Start.Compare(a.Start) })
+	return list
+}
+
+// newest is how many incidents Newest returns, unless more are open.
+const newest = 20
+
+// Newest returns the open incidents with their events, and the newest ended incidents without events.
+func (r *Recorder) Newest() api.Incidents {
+	list := api.Incidents{Incidents: []api.Incident{}, Events: []api.IncidentEvent{}}
+	for _, i := range r.Log().Incidents {
+		if len(list.Incidents) >= newest && !i.Open {
+			continue
+		}
+		if !i.Open {
+			i.Events = nil
+		}
+		list.Incidents = append(list.Incidents, shown(&i))
+	}
+	r.withEffects(list.Incidents)
+	return list
+}
+
+// FindIncident returns the incident that has the given ID, or nil if there is none.
+func (r *Recorder) FindIncident(id string) *api.Incident {
+	found := r.Log().Find(id)
+	if found == nil {
+		return nil
+	}
+	return &r.withEffects([]api.Incident{shown(found)})[0]
+}
+
+// Open returns a summary of the open incidents. If effects is nil, it omits their effect.
+func (r *Recorder) Open(effects *effect.Report) []api.OpenIncident {
+	list := []api.OpenIncident{}
+	for _, found := range r.Log().Open() {
+		i := shown(&found)
+		open := api.OpenIncident{ID: i.ID, Title: i.Title, Cause: i.Cause, Start: i.Start, Worst: i.Worst}
+		if effects != nil {
+			open.Effect = effectOf(i, effects)
+		}
+		list = append(list, open)
+	}
+	return list
+}
+
+// LastAgreement returns how long all members took to agree on the last outage, or nil.
+func (r *Recorder) LastAgreement() *api.Agreement {
+	a := r.agreement.last.Load()
+	if a == nil {
+		return nil
+	}
+	return &api.Agreement{On: a.On, FirstFailure: a.First.UTC().Truncate(time.Millisecond),
+		JudgedAfter: a.Judged.Round(time.Millisecond).String(), AgreedAfter: a.Agreed.Round(time.Millisecond).String()}
+}
+
+// Refused returns how many reports the cluster did not accept.
+func (r *Recorder) Refused() uint64 { return r.refused.Load() }
+
+func shown(i *incident.Incident) api.Incident {
+	a := api.Incident{ID: i.ID, State: "ended", Cause: api.Cause(i.Cause), Title: i.Title, Start: i.Start, Failures: i.Failed, FirstFailure: timeOrNil(i.First),
+		End: timeOrNil(i.End), Colos: util.NotNil(i.Colos), Upstreams: util.NotNil(i.Upstreams), Names: util.NotNil(i.Names), NamesTotal: i.Total, Partly: i.Part,
+		Detected: sinceFailure(i.Detected), Agreed: sinceFailure(i.Agreed), Moved: sinceFailure(i.Moved), Updated: i.Updated, Events: events(i.Events)}
+	if i.Open {
+		a.State = "open"
+	}
+	if i.Known {
+		a.ClientShare, a.Worst = &i.Share, worstName(i)
+	}
+	if i.Demand.Known {
+		a.DemandShare = &i.Demand.Share
+	}
+	return a
+}
+
+// worstName returns the name with the largest share of moved clients. It returns nil if there are none, or if the share is not known.
+func worstName(i *incident.Incident) *api.WorstName {
+	if i.Worst == 0 && i.Demand.Worst == 0 || len(i.Names) == 0 {
+		return nil
+	}
+
+	worst := &api.WorstName{Name: i.Names[0], ClientShare: i.Worst}
+	if i.Demand.Known {
+		worst.DemandShare = new(i.Demand.Worst)
+	}
+	return worst
+}
+
+func events(of []incident.Event) []api.IncidentEvent {
+	list := []api.IncidentEvent{}
+	for _, e := range of {
+		list = append(list, api.IncidentEvent{At: e.At, Kind: string(e.Kind), On: e.On, From: e.From, To: e.To, Reason: e.Reason, By: e.By, Node: e.Node})
+	}
+	return list
+}
+
+func timeOrNil(t time.Time) *time.Time {
+	if t.IsZero() {
+		return nil
+	}
+	return &t
+}
+
+// sinceFailure returns the time since the first failure as text, or "" if this time is not known.
+func sinceFailure(d time.Duration) string {
+	if d <= 0 {
+		return ""
+	}
+	return seconds(d)
+}
+
+func seconds(d time.Duration) string {
+	return fmt.Sprintf("%.1fs", d.Round(100*time.Millisecond).Seconds())
 }

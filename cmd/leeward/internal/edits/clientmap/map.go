@@ -9,11 +9,14 @@ import (
 	"io"
 	"log/slog"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/state"
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/geo"
 	"leeward/zones"
@@ -282,4 +285,168 @@ func (b *builder) compile() (geo.Source, error) {
 		return 0, nil
 	}
 	return b.tries.compile(b.wanted, b.Progress)
+}
+
+// tries has what was compiled from the files of a map. Compiling takes seconds and memory, so it has only the traits
+// that zones have needed.
+type tries struct {
+	source  source
+	network *steering.Network
+	nets    *geo.Nets
+	latency *geo.Latency
+	state   state.Directory // may have copies of the databases
+
+	mu      sync.Mutex    // locked while traits are added
+	wanted  atomic.Uint32 // steering.Traits
+	current atomic.Pointer[compiled]
+}
+
+type compiled struct {
+	*geo.Map
+	has    steering.Traits
+	failed error // why it lacks wanted traits
+	blamed geo.Source
+}
+
+// Regions returns the map to answer from, and the traits that it does not have yet.
+func (m *Map) Regions() (regions *geo.Map, lacks steering.Traits) {
+	c := m.tries.current.Load()
+	return c.Map, ^c.has
+}
+
+// Provide adds traits to the map, unless it has them. This may take seconds. Regions keep their numbers.
+func (m *Map) Provide(traits steering.Traits, log *slog.Logger) error {
+	t := m.tries
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	traits |= steering.Traits(t.wanted.Or(uint32(traits)))
+	before := *t.current.Load()
+	if traits&^before.has == 0 {
+		return nil
+	}
+
+	of, err := t.compile(traits, util.ProgressLogger(log, time.Now))
+	if err != nil {
+		before.failed, before.blamed = err, of
+		t.current.Store(&before)
+	}
+	return err
+}
+
+// compile makes a map with the traits. If it fails, it also returns which file caused the error.
+func (t *tries) compile(traits steering.Traits, progress func(string) func(done, total int)) (geo.Source, error) {
+	files, sums := &t.source.files, &t.source.sums
+	o := geo.Options{Network: t.network, Fallback: t.source.fallback, Traits: traits,
+		Progress: progress("compiling " + databaseName(files[geo.FromDatabase]))}
+	has := traits | steering.TraitAS
+
+	var err error
+	if t.source.colos != "" || traits&^(steering.TraitAS|steering.TraitHoster) != 0 {
+		o.Nets, o.Latency, has = t.nets, t.latency, has|steering.TraitCountry
+		if o.Database, err = openVersion(t, geo.FromDatabase, geo.Open); o.Database != nil {
+			file, sum := files[geo.FromDatabase], sums[geo.FromDatabase]
+			o.Reopen = func() (*geo.Database, error) { return reopen(file, sum) }
+		} else if err == nil {
+			o.Database, err = geo.Embedded()
+		}
+		if err != nil {
+			return geo.FromDatabase, err
+		}
+	}
+	if o.ASNs, err = openVersion(t, geo.FromASNs, geo.OpenASNs); err != nil {
+		return geo.FromASNs, err
+	} else if o.ASNs == nil {
+		has |= steering.TraitHoster
+	}
+
+	regions, err := geo.Compile(o)
+	if err == nil {
+		t.current.Store(&compiled{Map: regions, has: has})
+		return 0, nil
+	}
+
+	of := geo.FromDatabase
+	if fault, ok := errors.AsType[*geo.Fault](err); ok {
+		of = fault.Of
+	}
+	if of == geo.FromDatabase || of == geo.FromASNs {
+		err = fmt.Errorf("steering.geo.%s: %s: %w", key(of), databaseName(files[of]), err)
+	}
+	return of, err
+}
+
+// openVersion opens the version of a database that is in use, or returns nil if there is none. If the file has changed
+// since, the last good configuration may have a copy.
+func openVersion[T any](t *tries, of geo.Source, open func([]byte) (*T, error)) (*T, error) {
+	file, sum := t.source.files[of], t.source.sums[of]
+	if file == "" || sum == (checksum{}) {
+		return nil, nil
+	}
+
+	data, err := readVersion(file, sum)
+	if err != nil {
+		if good, _ := t.state.LastGood(); good != nil {
+			path, _ := good.Copy(key(of))
+			data, _ = readVersion(path, sum)
+		}
+		if data == nil {
+			return nil, fmt.Errorf("steering.geo.%s: %w", key(of), err)
+		}
+	}
+
+	database, err := open(data)
+	if err != nil {
+		return nil, fmt.Errorf("steering.geo.%s: %s: %w", key(of), file, err)
+	}
+	return database, nil
+}
+
+// Originals returns the files to copy for the last good configuration.
+func (m *Map) Originals() (files []state.Original) {
+	for of, file := range m.source.files {
+		if file != "" && m.source.sums[of] != (checksum{}) {
+			files = append(files, state.Original{Of: key(geo.Source(of)), File: file, Sum: m.source.sums[of]})
+		}
+	}
+	return files
+}
+
+// LostLines reports whether a text file lost most of the lines that it had in the last good configuration.
+func (m *Map) LostLines(n *steering.Network, good *state.LastGood) bool {
+	had := func(of geo.Source) string {
+		if good.Copies[key(of)].File != m.source.files[of] {
+			return ""
+		}
+		path, _ := good.Copy(key(of)) // without a good copy there is nothing to compare with
+		text, _ := readFile(path)
+		return string(text)
+	}
+	nets, _ := geo.ParseNets(had(geo.FromNets), "", n)
+	latency, _ := geo.ParseLatency(had(geo.FromLatency), "", n)
+	return lostLines(nets.Len(), m.nets.Len()) || lostLines(latency.Len(), m.latency.Len())
+}
+
+// FromLastGood makes the map of a configuration from the copies of its files in the last good configuration.
+func FromLastGood(cfg *config.Config, good *state.LastGood, o Options, log *slog.Logger) (*Map, error) {
+	copied := *cfg
+	g := &copied.Steering.Geo
+	for of, file := range []*string{geo.FromDatabase: &g.Database, geo.FromASNs: &g.ASN, geo.FromNets: &g.Nets, geo.FromLatency: &g.Latency} {
+		kept, err := good.Copy(key(geo.Source(of)))
+		switch {
+		case err != nil:
+			log.Warn("cannot use a copy of the last good configuration", "error", err)
+		case *file != "" && kept != "":
+			*file = kept
+		}
+	}
+	m, err := New(&copied, o)
+	if err != nil {
+		return nil, fmt.Errorf("the last good configuration cannot be used either: %w", err)
+	}
+	m.source.files = sourceOf(cfg).files
+	for of := range m.loaded {
+		m.loaded[of] = good.Kept
+	}
+	return m, nil
 }

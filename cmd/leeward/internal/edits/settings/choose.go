@@ -6,7 +6,6 @@
 //	start.go      collects the facts for the decision when a process starts
 //	keeper.go     does so while it runs, for reloads, edited files, and edits whose time has come
 //	lastgood.go   saves and reads the earlier configurations
-//	status.go     what leeward status says about each case
 //
 // An edit waits for the canary or for zones.delay. It is withdrawn if it may have harmed the canary. rollout.Gate.Rules
 // decides both, as for zones, by the policy in force: so an edit that removes the canary or the delay waits, too.

@@ -7,10 +7,12 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/dnsserver"
 	"leeward/internal/util"
@@ -278,5 +280,135 @@ func (m *Monitor) logChanges(in *input, before, after *evidence.Verdicts) {
 	}
 	if logged > mostLogged {
 		m.log.Warn("more cuts changed: see leeward beacon", "cuts", logged-mostLogged)
+	}
+}
+
+// Memo returns the decisions for the next process, or nil.
+func (m *Monitor) Memo() *evidence.Memo {
+	r := m.result.Load()
+	if r == nil {
+		return nil
+	}
+	return new(r.verdicts.Memo(r.network, m.cluster.Time()))
+}
+
+// resultFor returns the last result. If that is for other colos, or the process has just begun, it makes one with the
+// decisions that still apply. Clients must not return to a cut uplink, even for a moment.
+func (m *Monitor) resultFor(in *input) *result {
+	last := m.result.Load()
+	if last != nil && last.network.Digest() == in.network.Digest() {
+		return last
+	}
+
+	t, now := evidence.NewTable(evidence.Options{Network: in.network}), m.cluster.Time()
+	if last != nil {
+		t.Recall(last.verdicts.Memo(last.network, now), now)
+	} else if memo := m.inherited.Load(); memo != nil {
+		t.Recall(*memo, now)
+	}
+	r := in.resultOf(in.judge(t, nil, now))
+	r.clients = in.plain.Detoured(r.detours)
+	m.result.CompareAndSwap(last, r)
+	return r
+}
+
+// learnTime is how long a node that has joined needs to hear the decisions of the others, and to judge.
+const learnTime = 3 * judgeEvery
+
+// AwaitOthers waits until a node that has just started and moves clients has heard the decisions of the others.
+func (m *Monitor) AwaitOthers(ctx context.Context) {
+	in := m.input.Load()
+	if in == nil || in.config.Beacon.Mode != "on" {
+		return
+	}
+
+	isPeer := func(p cluster.Member) bool { return p.Name != in.config.Node.Name && p.State == cluster.Alive }
+	if slices.ContainsFunc(m.cluster.Members(), isPeer) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(learnTime):
+		}
+	}
+}
+
+// outpostNetworks returns the networks that a node speaks for: none if it stands in a colo.
+func outpostNetworks(in *input, node *cluster.Node) []steering.ClientNetwork {
+	own := node.Addr().Addr()
+	switch {
+	case !in.config.IsOutpost():
+		return nil
+	case len(in.config.Beacon.Outpost) > 0:
+		return in.config.Beacon.Outpost
+	case own.IsGlobalUnicast() && !own.IsPrivate():
+		return []steering.ClientNetwork{in.plain.ClientNetwork(own)}
+	}
+	return nil
+}
+
+// outpostReports returns the votes of an outpost, as a report for each network that it speaks for.
+func outpostReports(in *input, node *cluster.Node) (list []evidence.Report) {
+	networks := outpostNetworks(in, node)
+	if len(networks) == 0 {
+		return nil
+	}
+
+	results := resultsOf(in.network, node.Sheets()[0].Sheet.Votes)
+	for _, network := range networks {
+		list = append(list, evidence.Report{
+			Subnet:  evidence.SubnetOf(node.Addr().Addr()),
+			Network: network,
+			Source:  evidence.Outpost,
+			Results: results,
+		})
+	}
+	return list
+}
+
+// resultsOf turns votes into results. The best target of an uplink counts, as the outpost may lack an address family.
+func resultsOf(n *steering.Network, votes []steering.Vote) (results []evidence.Result) {
+	best := map[steering.UplinkIndex]steering.VoteState{}
+	for _, vote := range votes {
+		if t, ok := n.Target(vote.Target); ok {
+			if state, known := best[t.Uplink]; !known || vote.State < state {
+				best[t.Uplink] = vote.State
+			}
+		}
+	}
+
+	outcomes := [...]evidence.Outcome{
+		steering.VoteUp:    evidence.Reached,
+		steering.VoteLossy: evidence.Stalled,
+		steering.VoteDown:  evidence.Failed,
+	}
+	for _, u := range slices.Sorted(maps.Keys(best)) {
+		results = append(results, evidence.Result{Uplink: u, Outcome: outcomes[best[u]]})
+	}
+	return results
+}
+
+// Problems reports an outpost that speaks for nobody.
+func (m *Monitor) Problems(f *api.Findings) {
+	in := m.input.Load()
+	if in == nil || !in.config.IsOutpost() {
+		return
+	}
+
+	networks := outpostNetworks(in, m.cluster)
+	if len(networks) == 0 && in.config.Cluster != nil {
+		f.Warn("this outpost speaks for no client network, because its address %s is not public", m.cluster.Addr().Addr()).
+			Do("name the network in beacon.outpost, or set node.colo")
+	}
+	if !slices.ContainsFunc(in.network.Uplinks(), func(u steering.Uplink) bool { return len(u.Probe) > 0 }) {
+		f.Warn("this outpost gives no evidence, because no uplink has an address to probe").
+			Do("set colos[].uplinks[].probe or, for colos[].addresses, check.port")
+	}
+	for _, network := range networks {
+		if asn := network.ASN(); asn != 0 && !in.plain.HasASN(asn) {
+			f.Warn("beacon.outpost: no client is known to be in %s", network).
+				Do("set steering.geo.asn to a database that has it")
+		} else if asn == 0 && in.plain.ClientNetwork(network.Prefix().Addr()) != network {
+			f.Warn("beacon.outpost: clients in %s count as %s", network, in.plain.ClientNetwork(network.Prefix().Addr())).
+				Do("name the AS instead")
+		}
 	}
 }

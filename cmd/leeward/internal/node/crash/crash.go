@@ -5,12 +5,24 @@
 package crash
 
 import (
+	"bytes"
+	"context"
 	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/miekg/dns"
+	"golang.org/x/sys/unix"
 
 	"leeward/dnsserver"
 	"leeward/internal/util"
@@ -161,4 +173,202 @@ func (l Loop) Wait() time.Duration {
 		return 0
 	}
 	return util.Backoff(5*time.Second, time.Minute, l.Crashes-persistent)
+}
+
+// A file has a header, the lanes, and Go's report. Its process has a lock on it.
+const (
+	filePrefix = "running-"
+	headerSize = dnsserver.LaneSize
+	maxFile    = 64 << 20 // octets: the rest of a file is not read
+)
+
+// header is the beginning of a file, as JSON.
+type header struct {
+	Version   string    `json:"version"`
+	Started   time.Time `json:"started"`
+	Lanes     int       `json:"lanes"`
+	Successor bool      `json:"successor"` // the process should replace another one, which kills it if it fails
+	Boot      string    `json:"boot"`      // see bootID
+}
+
+// bootID identifies the time from a start of the host to the next one. If this is not known, it is "".
+func bootID() string {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has it
+	return string(bytes.TrimSpace(id))
+}
+
+// Recorder is the file of this process. A nil Recorder records nothing.
+type Recorder struct {
+	lanes *dnsserver.Lanes
+	file  *os.File
+}
+
+// Lanes returns the memory for the queries that are being answered.
+func (r *Recorder) Lanes() *dnsserver.Lanes {
+	if r == nil {
+		return nil
+	}
+	return r.lanes
+}
+
+// Options configure a Recorder.
+type Options struct {
+	Directory string
+	Version   string
+	Started   time.Time
+	Lanes     int  // at least the number of queries that are answered at the same time
+	Successor bool // this process replaces another one
+}
+
+// Start creates the file of this process. All of it is written at once, because the process would be killed if there was no space for a
+// page when a query arrives.
+func Start(o Options) (r *Recorder, err error) {
+	file, err := os.CreateTemp(o.Directory, filePrefix+"*")
+	if err != nil {
+		return nil, err
+	}
+	r = &Recorder{file: file}
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%s: %w", file.Name(), errors.Join(err, r.Close()))
+		}
+	}()
+	head, err := json.Marshal(header{o.Version, o.Started, o.Lanes, o.Successor, bootID()})
+	if err != nil {
+		return nil, err
+	}
+	content := make([]byte, headerSize+o.Lanes*dnsserver.LaneSize)
+	copy(content, head)
+	if err := unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		return nil, err
+	}
+	if _, err := file.Write(content); err != nil {
+		return nil, err
+	}
+	memory, err := unix.Mmap(int(file.Fd()), 0, len(content), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	if err != nil {
+		return nil, err
+	}
+	r.lanes = dnsserver.NewLanes(memory[headerSize:])
+	return r, debug.SetCrashOutput(file, debug.CrashOptions{}) // writes after the lanes, because the descriptors share their offset
+}
+
+// aliveEvery is the time between two signs that the process runs.
+const aliveEvery = time.Minute
+
+// Run sets the time of the file while the process runs, until the context ends. The system does not do so for each query.
+func (r *Recorder) Run(ctx context.Context) {
+	if r == nil {
+		return
+	}
+	for now := range util.Every(ctx, aliveEvery) {
+		_ = os.Chtimes(r.file.Name(), now, now) // otherwise more edits of the canary are withdrawn after a crash than necessary
+	}
+}
+
+// Close removes the file, because this process has not crashed. The lanes stay in memory until the process ends.
+func (r *Recorder) Close() error {
+	if r == nil {
+		return nil
+	}
+	return errors.Join(debug.SetCrashOutput(nil, debug.CrashOptions{}), os.Remove(r.file.Name()), r.file.Close())
+}
+
+// Read returns the crashes that left a file in the directory, and removes the files. It skips the files of running processes.
+func Read(directory string, now time.Time) (found []Crash, err error) {
+	paths, err := filepath.Glob(filepath.Join(directory, filePrefix+"*"))
+	errs := []error{err}
+	for _, path := range paths {
+		crash, err := read(path)
+		if errs = append(errs, err); crash != nil {
+			crash.Found = now
+			found = append(found, *crash)
+		}
+	}
+	return found, errors.Join(errs...)
+}
+
+// read reads and removes a file. It returns nil if the file is in use or damaged, or does not tell of a crash.
+func read(path string) (*Crash, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	if unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
+		return nil, nil
+	}
+	text, err := io.ReadAll(io.LimitReader(file, maxFile))
+	crash := parse(text)
+	if info, statErr := file.Stat(); crash != nil && statErr == nil {
+		crash.LastRan = info.ModTime() // see Run; later if there is a report
+	}
+	return crash, errors.Join(err, os.Remove(path))
+}
+
+func parse(text []byte) *Crash {
+	var h header
+	if len(text) < headerSize || json.Unmarshal(bytes.TrimRight(text[:headerSize], "\x00"), &h) != nil {
+		return nil
+	}
+	lanes := text[headerSize:]
+	if h.Lanes < 0 || h.Lanes > len(lanes)/dnsserver.LaneSize {
+		return nil
+	}
+	size := h.Lanes * dnsserver.LaneSize
+	cause, goroutine := parseReport(lanes[size:])
+	query, ok := blame(cause, goroutine, dnsserver.NewLanes(lanes[:size]))
+	if !ok && cause == "" && h.Successor {
+		return nil
+	}
+	return &Crash{Version: h.Version, Started: h.Started, Cause: cause, Query: hex.EncodeToString(query.Octets), Size: query.Size,
+		Restarted: h.Boot != "" && h.Boot != bootID()}
+}
+
+var runningGoroutine = regexp.MustCompile(`(?m)^goroutine ([1-9]\d*) .*\[running`)
+
+// parseReport finds the cause in Go's report of a crash, and the number of the goroutine that crashed.
+//
+//	the report begins with    cause
+//	panic:                    that line
+//	SIG                       none: another process sent a signal, such as SIGABRT of systemd's watchdog, so the goroutine is innocent
+//	anything else             a fatal error, which only the log names
+//	nothing                   none
+func parseReport(text []byte) (cause string, goroutine uint64) {
+	text = bytes.TrimSpace(text)
+	if len(text) == 0 || bytes.HasPrefix(text, []byte("SIG")) {
+		return "", 0
+	}
+	cause = "fatal error"
+	if first, _, _ := bytes.Cut(text, []byte("\n")); bytes.HasPrefix(first, []byte("panic:")) {
+		cause = string(first)
+	}
+	if found := runningGoroutine.FindSubmatch(text); found != nil {
+		goroutine, _ = strconv.ParseUint(string(found[1]), 10, 64) // a damaged number names no goroutine
+	}
+	return cause, goroutine
+}
+
+// blame returns the query that crashed a process.
+//
+//	the process          queries in progress           blamed
+//	crashed              of the goroutine that crashed that query
+//	crashed              others                        none
+//	was killed           one was slow                  that query: it may have used up the memory
+//	was killed           several different were slow   none: the host was slow
+//	was killed           none was slow                 none
+func blame(cause string, goroutine uint64, lanes *dnsserver.Lanes) (query dnsserver.Recorded, ok bool) {
+	if cause != "" {
+		return lanes.Of(goroutine)
+	}
+	slow := lanes.Slow()
+	for _, q := range slow {
+		if !q.Repeats(slow[0]) {
+			return dnsserver.Recorded{}, false
+		}
+	}
+	if len(slow) == 0 {
+		return dnsserver.Recorded{}, false
+	}
+	return slow[0], true
 }

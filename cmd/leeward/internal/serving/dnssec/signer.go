@@ -2,8 +2,12 @@
 package dnssec
 
 import (
+	"cmp"
+	"context"
+	"iter"
 	"log/slog"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,6 +18,7 @@ import (
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
+	"leeward/zones/signing"
 )
 
 // Options has what a Signer needs from its node.
@@ -281,4 +286,219 @@ func sign(zone *zones.Zone, rule *Rule, rollover Rollover, how zones.Signing) *z
 	keys.CDS, keys.Dated = rule.CDS, how.Keys.Dated
 	how.Keys = keys
 	return zone.Sign(how)
+}
+
+// Rule configures which zones are signed, and with which keys. If the keys cannot be read, it has neither Secrets nor Keys, and queries
+// for its zones get SERVFAIL.
+type Rule struct {
+	Zones     []zones.Name     // empty: all zones with a file, and those whose switch is on
+	Secrets   []signing.Secret // the keys are derived from these secrets
+	Keys      []*signing.Key   // keys from files, instead of Secrets
+	KeyFiles  []string         // the file of each of Keys
+	Algorithm signing.Algorithm
+	NSEC3     bool
+	CDS       bool // always publish CDS and CDNSKEY, not only while a key changes
+}
+
+// Configure replaces the rules. If only secrets have changed, Learn puts them into service.
+func (s *Signer) Configure(rules []Rule) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if reflect.DeepEqual(rules, s.rules) {
+		return
+	}
+	if slices.EqualFunc(rules, s.rules, sameButSecrets) {
+		for name := range s.served {
+			s.outdated[name] = true
+		}
+	} else {
+		s.versions = map[*zones.Zone]*zones.Zone{}
+	}
+
+	s.rules = rules
+	s.named, s.general = map[zones.Name]*Rule{}, nil
+	for i := range slices.Backward(rules) {
+		rule := &rules[i]
+		for _, name := range rule.Zones {
+			s.named[name] = rule
+		}
+		if len(rule.Zones) == 0 {
+			s.general = rule
+		}
+	}
+	s.advanceDates()
+	s.changes++
+}
+
+// Covers reports whether a rule names a zone, and whether there is a rule for all zones.
+func (s *Signer) Covers(origin zones.Name) (named, general bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.named[origin] != nil, s.general != nil
+}
+
+// Algorithm returns the algorithm of the keys that a zone gets when its signing begins.
+func (s *Signer) Algorithm(origin zones.Name) signing.Algorithm {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	switch rule := cmp.Or(s.named[origin], s.general); {
+	case rule == nil:
+		return signing.ECDSAP256
+	case len(rule.Keys) > 0:
+		return rule.Keys[0].Algorithm()
+	default:
+		return rule.Algorithm
+	}
+}
+
+// Stopped reports whether an operator has taken all steps to stop signing a zone.
+func (s *Signer) Stopped(origin zones.Name) bool {
+	r, _ := s.States.get(origin.String())
+	return r.Stage == Unsigned
+}
+
+// zonesToSign returns the zones to sign, each with its rule. The caller has the lock.
+func (s *Signer) zonesToSign(from Source) iter.Seq2[*zones.Zone, *Rule] {
+	return func(yield func(*zones.Zone, *Rule) bool) {
+		for zone := range from.Set.Each() {
+			if rule := s.ruleFor(from, zone); rule != nil && !yield(zone, rule) {
+				return
+			}
+		}
+	}
+}
+
+// ruleFor returns the rule that signs a zone, which may be nil. The caller has the lock.
+//
+//	the zone                                          rule
+//	is not ready, is hidden, or is signed already     none
+//	is named by rules                                 the first of these
+//	has a file, or a switch that is on                the first rule without names
+//	any other                                         none
+func (s *Signer) ruleFor(from Source, zone *zones.Zone) *Rule {
+	if zone == nil || zone.Unready() != "" || zone.Hidden() || zone.Signed() {
+		return nil
+	}
+	if rule := s.named[zone.Origin()]; rule != nil {
+		return rule
+	}
+
+	if !sameList(from.Files, s.files) {
+		s.files, s.inFiles = from.Files, make(map[zones.Name]bool, len(from.Files))
+		for _, file := range from.Files {
+			s.inFiles[file.Origin()] = true
+		}
+	}
+	if on, _ := from.switchOf(zone.Origin()); on || s.inFiles[zone.Origin()] {
+		return s.general
+	}
+	return nil
+}
+
+func (from Source) switchOf(origin zones.Name) (on, has bool) {
+	if from.Switch == nil {
+		return false, false
+	}
+	return from.Switch(origin)
+}
+
+// Run renews signatures every day, and makes signatures before queries need them. It returns when the context ends.
+func (s *Signer) Run(ctx context.Context) error {
+	zones.LowerPriority()
+	ahead := newProgress()
+	tick := time.NewTicker(time.Minute)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+			s.renew()
+		case <-s.nextDate():
+			s.renew()
+		case <-s.newVersions:
+			s.storeDates()
+			s.prepareWaiting()
+			s.signAhead(ctx, ahead)
+		}
+	}
+}
+
+// prepareWaiting signs the large zones that Sign did not wait for, and puts them into service.
+func (s *Signer) prepareWaiting() {
+	if from := s.waiting.Swap(nil); from != nil {
+		s.Prepare(*from)
+		s.mu.Lock()
+		s.dropped = append(s.dropped, from.Set.Changed(nil)...) // even if they no longer wait
+		s.mu.Unlock()
+		s.Changed()
+	}
+}
+
+// renew renews the signatures when a new day begins, or when a date of a key file passes.
+func (s *Signer) renew() {
+	today := dayOf(s.Now())
+	s.mu.Lock()
+	same := today == s.day || len(s.rules) == 0
+	s.day = today
+	if !same {
+		s.changes++
+		for zone, signed := range s.versions {
+			slow := zone.Records() >= largeZone && zone.SetAt(zone.Origin(), dns.TypeZONEMD) != nil
+			if signed.Signer() != nil && !slow {
+				s.versions[zone] = signed.Renew(today)
+			} else {
+				delete(s.versions, zone) // Prepare or Sign makes it again
+			}
+		}
+	}
+	dated := s.advanceDates()
+	s.mu.Unlock()
+	if !same || dated {
+		s.storeDates()
+		s.Changed()
+	}
+}
+
+// progress says which signatures have been made ahead.
+type progress struct {
+	seen    *zones.Set                 // the zones in service when signAhead last looked
+	records int                        // of the signed ones
+	ready   map[zones.Name]*zones.Zone // the last version of each zone that has all its signatures
+	due     map[zones.Name]bool        // zones that have a later version
+}
+
+func newProgress() *progress {
+	return &progress{ready: map[zones.Name]*zones.Zone{}, due: map[zones.Name]bool{}}
+}
+
+// signAhead makes the signatures of all versions in service, except those that they share with the ready ones. It stops
+// early if a new version is waiting.
+func (s *Signer) signAhead(ctx context.Context, p *progress) {
+	served := s.inService.Load().Set
+	for _, origin := range served.Changed(p.seen) {
+		if p.due[origin] || p.ready[origin] != nil {
+			p.records -= p.seen.Zone(origin).Records()
+		}
+		if zone := served.Zone(origin); zone != nil && zone.Signer() != nil {
+			p.due[origin], p.records = true, p.records+zone.Records()
+		} else {
+			delete(p.due, origin)
+			delete(p.ready, origin)
+		}
+	}
+	p.seen = served
+
+	const perRecord = 4 // signatures of the record, of its NSEC, and of parts of a steered RRset
+	s.cache.Grow(perRecord * p.records)
+	more := func() bool { return ctx.Err() == nil && s.waiting.Load() == nil }
+	for origin := range p.due {
+		zone := served.Zone(origin)
+		if zone.SignAheadSince(p.ready[origin], more); !more() {
+			return
+		}
+		p.ready[origin] = zone
+		delete(p.due, origin)
+	}
 }

@@ -3,20 +3,24 @@ package dnssec
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sort"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"leeward/cluster"
 	"leeward/internal/util"
 	"leeward/steering"
+	"leeward/zones"
 )
 
 // Disk stores rollovers for the next start.
@@ -237,4 +241,254 @@ func (r Rollover) text() []byte {
 func (r Rollover) oldText() []byte {
 	r.DSTTL, r.KeyTTL, r.Pinned, r.Seen = 0, 0, time.Time{}, 0
 	return r.text()
+}
+
+// diskState is what States know of their disk.
+type diskState struct {
+	mu       sync.Mutex // locked while the disk is used; always locked before States.mu
+	saved    uint64     // number of the last change that is on the disk
+	appended int        // rollovers that were appended since all were written
+	rewrite  bool       // all must be written, because some were freed, or a write has failed
+	fault    atomic.Pointer[error]
+
+	empty  atomic.Bool           // it had no rollovers when it was read
+	unread atomic.Pointer[error] // why some could not be read
+}
+
+// Load adds the rollovers that are on the disk. After an error, it has added those that could be read.
+func (s *States) Load() error {
+	if s.Disk == nil {
+		return nil
+	}
+	s.disk.mu.Lock()
+	defer s.disk.mu.Unlock()
+
+	before, _ := s.Head()
+	list, err := s.Disk.Rollovers()
+	for _, r := range list {
+		s.add(r)
+	}
+	if s.disk.saved == before {
+		s.disk.saved, _ = s.Head()
+	}
+	s.disk.appended, s.disk.rewrite = max(0, len(list)-s.count()), err != nil && len(list) > 0
+
+	s.disk.empty.Store(len(list) == 0)
+	if err != nil {
+		s.disk.unread.Store(&err)
+	}
+	return err
+}
+
+func (s *States) count() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.byZone)
+}
+
+// Save writes the changes to the disk. It appends them, until that has doubled the size. It always writes a small set
+// as a whole, because release 0.2.0 does not read what is appended.
+func (s *States) Save() (err error) {
+	d := &s.disk
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	list, last := s.since(d.saved)
+	if s.Disk == nil || len(list) == 0 && !d.rewrite {
+		d.saved = last
+		return nil
+	}
+
+	d.appended += len(list)
+	if all := s.count(); d.rewrite || all <= maxNoted || d.appended >= all {
+		d.appended, err = 0, s.Disk.KeepRollovers(s.All())
+	} else {
+		err = s.Disk.AppendRollovers(list)
+	}
+
+	d.saved, d.rewrite = last, err != nil
+	if err == nil {
+		d.fault.Store(nil)
+	} else if d.fault.Swap(&err) == nil {
+		s.Logger.Error("cannot save the states of keys: after a restart, resolvers could reject answers",
+			"error", err)
+	}
+	return err
+}
+
+// Each node that has a zone renews Rollover.Seen now and then. So a rollover expires only if no node has had its zone
+// for two months.
+const (
+	renewDays = 30
+	keepDays  = 90
+
+	sweepEvery = time.Hour
+	minMissed  = 24 // sweeps, so that a node that was switched off for months, or whose clock jumps, frees nothing at once
+)
+
+// unseenFor reports whether Seen is older than a number of days.
+func (r Rollover) unseenFor(days, today uint32) bool { return r.Seen != 0 && today > r.Seen+days }
+
+// sweep renews the rollovers of the zones that this node has, and frees those that have expired.
+//
+//	this node has the zone    Seen                       result
+//	any                       unknown                    today
+//	yes                       more than 30 days ago      today
+//	not for 24 sweeps         more than 90 days ago      freed
+//	any other                                            kept
+func (s *States) sweep(served *zones.Set) {
+	today := dayOf(s.Now())
+	var renewed []Rollover
+	freed := 0
+
+	s.mu.Lock()
+	for zone, e := range s.byZone {
+		e.missed++
+		if name, err := zones.ParseName(zone); err == nil && served.Zone(name) != nil {
+			e.missed = 0
+		}
+		switch {
+		case e.Seen == 0, e.missed == 0 && e.unseenFor(renewDays, today):
+			renewed = append(renewed, e.Rollover)
+		case e.missed >= minMissed && e.unseenFor(keepDays, today):
+			delete(s.byZone, zone)
+			s.digest ^= e.sum
+			freed++
+		}
+	}
+	s.shortenLog()
+	s.mu.Unlock()
+
+	for _, r := range renewed {
+		r.Seen = today
+		s.add(r)
+	}
+	if freed > 0 {
+		s.Logger.Info("freed the states of keys of removed zones", "zones", freed)
+		s.disk.mu.Lock()
+		defer s.disk.mu.Unlock()
+		s.disk.rewrite = true
+	}
+}
+
+// Run saves changes, renews notes, and frees the rollovers of removed zones, until the context ends. served returns the
+// zones of the node.
+func (s *States) Run(ctx context.Context, served func() *zones.Set) error {
+	minute, sweep := time.NewTicker(time.Minute), time.NewTicker(sweepEvery)
+	defer minute.Stop()
+	defer sweep.Stop()
+
+	s.sweep(served())
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-s.changed:
+		case <-minute.C:
+			s.sendNotes()
+		case <-sweep.C:
+			s.sweep(served())
+		}
+		_ = s.Save() // it logs the error, and leeward status shows it
+	}
+	return nil
+}
+
+// Release 0.2.0 has no ledger: it reads and sends rollovers as notes, which expire, and of which there can be only few.
+// So all nodes read these notes, and keep as many rollovers in them as that release can track.
+const (
+	noteLife  = 30*24*time.Hour - time.Minute
+	renewNote = 20 * 24 * time.Hour // a note is renewed when it has less time left
+
+	maxNoted     = 200
+	maxNotedPins = 100 // number of notes up to which pins get one; the others are left for keys that change
+
+	// The note of a removed zone must expire before its rollover is freed, or it would bring the rollover back.
+	notedDays = keepDays - 31
+)
+
+// noteBridge keeps rollovers in notes.
+type noteBridge struct {
+	put func(cluster.Note) (cluster.Note, error)
+	now func() time.Time
+
+	mu     sync.Mutex
+	list   []cluster.Note // as last read
+	byZone map[string]cluster.Note
+}
+
+// read returns the rollovers in the notes, if these have changed since the last call.
+func (b *noteBridge) read(notes []cluster.Note) (list []Rollover) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if slices.EqualFunc(notes, b.list, func(a, b cluster.Note) bool { return a.Version == b.Version && a.Key == b.Key }) {
+		return nil
+	}
+
+	// The list may be older than the last notes that were sent. These still count, or there would be too many.
+	b.list = notes
+	maps.DeleteFunc(b.byZone, func(_ string, note cluster.Note) bool { return b.now().Sub(note.Issued) > time.Minute })
+	for _, note := range notes {
+		if note.Version >= b.byZone[note.Key].Version {
+			b.byZone[note.Key] = note
+		}
+		var r Rollover
+		if json.Unmarshal(note.Value, &r) == nil && r.Zone == note.Key {
+			list = append(list, r)
+		}
+	}
+	return list
+}
+
+// errNoRoom is the error of a rollover that gets no note.
+var errNoRoom = fmt.Errorf("it tracks at most %d pinned zones, and %d with those whose keys have changed",
+	maxNotedPins, maxNoted)
+
+// send sends a rollover as a note, unless the present note is as good.
+func (b *noteBridge) send(r Rollover) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	note, noted := b.byZone[r.Zone]
+	switch {
+	case b.put == nil, noted && carries(note, r) && note.Until.Sub(b.now()) > renewNote:
+		return nil
+	case !noted && (len(b.byZone) >= maxNoted || r.Steps == 0 && len(b.byZone) >= maxNotedPins):
+		return errNoRoom
+	}
+
+	until := b.now().Add(noteLife)
+	note, err := b.put(cluster.Note{Topic: cluster.TopicRollover, Key: r.Zone, Value: r.text(), Until: until})
+	if err == nil {
+		b.byZone[r.Zone] = note
+	}
+	return err
+}
+
+// carries reports whether a note has a rollover, or a newer one.
+func carries(note cluster.Note, r Rollover) bool {
+	var sent Rollover
+	return json.Unmarshal(note.Value, &sent) == nil && r.compareSteps(sent) <= 0
+}
+
+// has reports whether a zone has a note.
+func (b *noteBridge) has(zone string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	_, noted := b.byZone[zone]
+	return noted
+}
+
+// sendNotes renews notes that are missing, outdated or about to expire. Changed keys get the free notes before pins do.
+func (s *States) sendNotes() {
+	list, _ := s.since(0)
+	today := dayOf(s.Now())
+	for _, pins := range []bool{false, true} {
+		for _, r := range list {
+			if pins != (r.Steps == 0) || r.unseenFor(notedDays, today) {
+				continue
+			}
+			if err := s.notes.send(r); err != nil && err != errNoRoom {
+				s.Logger.Warn("cannot send the state of a key to nodes of release 0.2.0", "zone", r.Zone, "error", err)
+				return
+			}
+		}
+	}
 }

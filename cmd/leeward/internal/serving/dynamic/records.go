@@ -6,11 +6,16 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io/fs"
+	"iter"
 	"log/slog"
+	"maps"
 	"math"
 	"net"
 	"os"
+	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +24,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"leeward/cluster/consensus"
+	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -320,4 +326,195 @@ func (r *Records) newest(ctx context.Context, within time.Duration) (uint64, err
 		err = errors.New(d.Why)
 	}
 	return d.version, err
+}
+
+// buildTime is how long the node's loop waits for large zones. Verdicts and the updates of other zones wait with it.
+const buildTime = 20 * time.Millisecond
+
+// mostBuilders bounds the memory of a node that gets many large zones at once.
+const mostBuilders = 4
+
+// builder is a goroutine that builds a large zone.
+type builder struct {
+	version *version
+	done    context.Context
+}
+
+// ready returns the version that can go into service without long work. Its large zones may be late: each stays as it
+// is until its builder is done.
+func (r *Records) ready(server update.Server, newest *version) *version {
+	if r.added.missing { // there is nothing to serve meanwhile
+		return newest
+	}
+
+	builders := map[zones.Name]*builder{}
+	var started []*builder
+	for _, origin := range newest.state.Changed(r.added.state) {
+		switch build := r.overlay.Prepare(server, newest.state, origin); {
+		case build == nil:
+		case r.builders[origin] != nil:
+			builders[origin] = r.builders[origin]
+		default:
+			done, finish := context.WithCancel(context.Background())
+			builders[origin] = &builder{newest, done}
+			started = append(started, builders[origin])
+			go func() {
+				r.building <- struct{}{}
+				build()
+				<-r.building
+				finish()
+			}()
+		}
+	}
+	r.await(started)
+
+	late, states := map[zones.Name]uint64{}, map[zones.Name]*update.State{}
+	for origin, b := range builders {
+		from := r.added
+		if b.done.Err() != nil {
+			from = b.version
+			delete(builders, origin)
+		}
+		if from.state.Shares(newest.state, origin) {
+			continue
+		}
+
+		late[origin], states[origin] = min(from.numberOf(origin), newest.number-1), from.state
+		if builders[origin] == nil { // the zone needs another builder
+			r.Changed()
+		}
+	}
+
+	if r.builders = builders; len(late) == 0 {
+		return newest
+	}
+	return &version{number: newest.number, state: newest.state.WithZonesOf(states), late: late}
+}
+
+// await waits a moment for new builders. Those that need longer wake the loop when they are done.
+func (r *Records) await(started []*builder) {
+	end := time.Now().Add(buildTime)
+	for _, b := range started {
+		select {
+		case <-b.done.Done():
+		case <-time.After(time.Until(end)):
+			context.AfterFunc(b.done, r.Changed)
+		}
+	}
+}
+
+// Postpone is called after AddTo, with the zones whose previous versions stay in service for now. If these lack some of
+// the records, their updates wait.
+func (r *Records) Postpone(origins []zones.Name) {
+	shown := r.shown.Load()
+	for _, origin := range origins {
+		if _, late := shown.late[origin]; !late && r.added.state.Shares(shown.state, origin) {
+			continue
+		}
+
+		next := *r.added
+		next.late = map[zones.Name]uint64{}
+		maps.Copy(next.late, r.added.late)
+		next.late[origin] = shown.numberOf(origin)
+		r.added = &next
+	}
+}
+
+// Lacking returns why the answers of this node lack the dynamic records, or "" if they have them. It works for a nil pointer, too.
+func (r *Records) Lacking() string {
+	if r == nil || !r.shown.Load().missing {
+		return ""
+	}
+	if names, _ := r.awaited.Load().(string); names != "" {
+		return "it has no copy of the dynamic records, and waits for " + names
+	}
+	return "it has no copy of the dynamic records yet"
+}
+
+// Status tells whether updates are possible. Without dynamic records, it returns nil.
+func (r *Records) Status() *api.Dynamic {
+	if r.idle() {
+		return nil
+	}
+	log := r.log.Status()
+	st := &api.Dynamic{Batches: r.served.Load().number, Majority: log.Majority, Leader: log.Leader, Problem: log.Problem, Voters: []api.Voter{},
+		Members: slices.AppendSeq([]string{}, maps.Keys(log.Members))}
+	slices.Sort(st.Members)
+	for _, v := range log.Voters {
+		shown := api.Voter{Name: v.Name, Problem: v.Problem}
+		if log.Majority && shown.Problem == "" && !log.Members[v.Name] {
+			shown.Problem = "it has no vote yet"
+		}
+		if !v.Contact.IsZero() {
+			heard := v.Contact.UTC().Truncate(time.Second)
+			shown.Heard = &heard
+		}
+		st.Voters = append(st.Voters, shown)
+	}
+	return st
+}
+
+// MayLackZones reports whether zones without a file may have been created while this node was away.
+func (r *Records) MayLackZones() bool {
+	return r.Incomplete() || !r.current.Load() && hasZones(r.State())
+}
+
+// Problems reports changes that were lost, nodes with another log, and dynamic policies that have no effect. It works
+// for a nil pointer, too.
+func (r *Records) Problems(f *api.Findings, gossipPort uint16) {
+	if r == nil {
+		return
+	}
+	r.reconciler.problems(f)
+	if names, _ := r.awaited.Load().(string); names != "" && r.served.Load().missing {
+		f.Warn("names and types that are not in the zone files get SERVFAIL until this node hears from %s", names).
+			Do("start %s, and open port %d (UDP and TCP) between the nodes. Only in a new cluster: leeward recover --new",
+				names, gossipPort)
+	}
+
+	if r.faults.Load() == nil {
+		return
+	}
+	faults := maps.Collect(r.faults.Load().(iter.Seq2[zones.Name, string]))
+	if list := slices.Sorted(maps.Values(faults)); len(list) > 0 {
+		f.Warn("%s", util.FirstFew(list, 3, "; ")).Do("correct the policy, in the console or with the program that wrote it")
+	}
+}
+
+// idle reports whether the log does not run, because nothing has needed it yet. It works for a nil pointer, too.
+func (r *Records) idle() bool {
+	if r == nil {
+		return true
+	}
+	select {
+	case <-r.wanted:
+		return false
+	default:
+		return true
+	}
+}
+
+// demandedName is the file that says that a request has started the log. Without it, a node whose saved records were lost
+// would not look into its log.
+const demandedName = "demanded"
+
+func wasDemanded(directory string) bool {
+	_, err := os.Stat(filepath.Join(directory, demandedName))
+	return err == nil
+}
+
+// demand starts the log, unless it runs already.
+func (r *Records) demand() error {
+	if !r.idle() {
+		return nil
+	}
+	err := r.file.flush()
+	if err == nil {
+		err = os.WriteFile(filepath.Join(r.Directory, demandedName), nil, 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot store dynamic records: %w", err)
+	}
+	r.want()
+	return nil
 }

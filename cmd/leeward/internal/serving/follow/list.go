@@ -3,13 +3,17 @@
 package follow
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
+	"leeward/cluster"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/transfer"
@@ -123,4 +127,240 @@ func parseVersion(text string) (v version) {
 		return version{}
 	}
 	return v
+}
+
+// list is the parsed zone list of a followed node.
+type list struct {
+	from     *zones.Zone
+	versions map[zones.Name]version
+	private  []zones.Name
+}
+
+// read parses this node's copy of a followed node's list. It parses each version only once.
+func (f *Follower) read(node string, from *zones.Zone) list {
+	if f.lists[node].from != from {
+		f.lists[node] = parseList(from)
+	}
+	return f.lists[node]
+}
+
+func parseList(from *zones.Zone) list {
+	l := list{from: from, versions: map[zones.Name]version{}}
+	if from != nil && from.Unready() == "" {
+		members, _ := transfer.Members(from) // ignores errors in the list: the status of the secondary zone shows them
+		for _, m := range members {
+			l.versions[m.Origin] = parseVersion(m.Version)
+			if m.Private {
+				l.private = append(l.private, m.Origin)
+			}
+		}
+	}
+	return l
+}
+
+// Private returns the zones that followed nodes list as private, each with one of these nodes.
+func (f *Follower) Private() map[zones.Name]string {
+	now, nodes := f.opts.Current()
+	private := map[zones.Name]string{}
+	for _, node := range nodes {
+		for _, origin := range f.read(node, now.Set.Zone(ListName(node))).private {
+			private[origin] = node
+		}
+	}
+	return private
+}
+
+// compare finds zones that are older here than on a followed node. It requests these zones, and also returns them.
+//
+//	the followed node has                the zone here                      then
+//	a newer list                         any                                the list is requested
+//	the same version, or none            any                                nothing
+//	another version                      transferred from that node         the zone is requested; counts as behind
+//	another version                      from elsewhere                     nothing; see findConflicts
+func (f *Follower) compare(node string, set *zones.Set, members []cluster.Member) (lags []cluster.Lag) {
+	at := slices.IndexFunc(members, func(m cluster.Member) bool { return m.Name == node })
+	if at < 0 {
+		return nil
+	}
+	origin := ListName(node)
+	newest, here := version{serial: members[at].Zones.Edition}, version{serial: versionOf(set.Zone(origin)).serial}
+	if newest.serial != 0 && newest != here {
+		f.request(origin, newest, here)
+		lags = append(lags, cluster.Lag{Zone: "(list of " + node + ")", Serial: here.serial, Newest: newest.serial})
+	}
+	versions := f.read(node, set.Zone(origin)).versions
+	for _, zone := range slices.Sorted(maps.Keys(versions)) {
+		theirs, ours := versions[zone], versionOf(set.Zone(zone))
+		source, transferred := f.opts.Secondaries.Source(zone)
+		switch {
+		case theirs.sameContent(version{}):
+		case theirs.sameContent(ours):
+			delete(f.requests, zone)
+		case transferred && source == origin:
+			f.request(zone, theirs, ours)
+			lags = append(lags, cluster.Lag{Zone: zone.String(), Serial: ours.serial, Newest: theirs.serial})
+		}
+	}
+	return lags
+}
+
+// findConflicts finds zones that are edited in two places: in files on two followed nodes, or on a followed node and here. Zones from a
+// primary are never in conflict.
+func (f *Follower) findConflicts(nodes []string, now *Zones) {
+	found, set := []string{}, now.Set
+	own := make(map[zones.Name]bool, len(f.own))
+	for _, zone := range f.own {
+		own[zone] = true
+	}
+	byList := make(map[zones.Name]string, len(nodes))
+	for _, node := range nodes {
+		byList[ListName(node)] = node
+	}
+	for _, node := range nodes {
+		for zone, theirs := range f.lists[node].versions {
+			if !now.counts(node, zone) {
+				continue
+			}
+			ours, place := versionOf(set.Zone(zone)), "here"
+			if !own[zone] {
+				source, _ := f.opts.Secondaries.Source(zone)
+				place = byList[source]
+				ours = f.lists[place].versions[zone]
+			}
+			if place == "" || place == node || theirs.fromPrimary || ours.fromPrimary || theirs.sameContent(version{}) || theirs.sameContent(ours) {
+				continue
+			}
+			found = append(found, conflict{zone, ours, theirs, place, node}.String())
+		}
+	}
+	slices.Sort(found)
+	publish(&f.conflicts, found, f.opts.Logger)
+}
+
+// Nodes that do not follow each other should have the same zone files. A difference is reported only if it lasts, because files differ
+// for a while when a change is deployed node by node.
+const (
+	compareEvery = 5 * time.Second  // after a change
+	repeatEvery  = 30 * time.Second // otherwise, because a comparison may fetch long lists
+	reportAfter  = 8 * time.Second
+	mostZones    = 3 // one sentence names at most this many zones, and counts the rest
+)
+
+// difference is a zone that is in files on this node and on others, but with different contents.
+type difference struct {
+	nodes        string // nodes with the other content
+	zone         zones.Name
+	here, theirs uint32 // serials
+}
+
+// Differences contains the results of the last comparison, each with the time when it was first found.
+type Differences map[difference]time.Time
+
+// compareAgain returns the differences after another comparison. If a difference has changed, for example because one more node has the
+// edit, its time begins again.
+func (d Differences) compareAgain(found []difference, now time.Time) Differences {
+	compareAgain := Differences{}
+	for _, one := range found {
+		since, known := d[one]
+		if !known {
+			since = now
+		}
+		compareAgain[one] = since
+	}
+	return compareAgain
+}
+
+// describeLasting describes the differences that have lasted, in one sentence per group of nodes.
+func (d Differences) describeLasting(now time.Time) []string {
+	byNodes := map[string][]string{}
+	for one, since := range d {
+		if now.Sub(since) >= reportAfter {
+			byNodes[one.nodes] = append(byNodes[one.nodes], fmt.Sprintf("%s (serial %d here, %d there)", one.zone.Bare(), one.here, one.theirs))
+		}
+	}
+	sentences := []string{}
+	for nodes, list := range byNodes {
+		slices.Sort(list)
+		listed := util.FirstFew(list, mostZones, ", ")
+		sentences = append(sentences, fmt.Sprintf("zones differ from those on %s: %s", nodes, listed))
+	}
+	slices.Sort(sentences)
+	return sentences
+}
+
+// Run compares the zone files of the nodes regularly until the context ends.
+func (f *Follower) Run(ctx context.Context) error {
+	var found Differences
+	var last state
+	var changed, compared time.Time
+	for now := range util.Every(ctx, compareEvery) {
+		here, _ := f.opts.Current()
+		serials := util.Map(f.opts.Cluster.Members(), func(m cluster.Member) uint32 { return m.Zones.Edition })
+		if present := (state{here, serials}); !present.same(last) {
+			last, changed = present, now
+		}
+
+		if compared.Sub(changed) < reportAfter || now.Sub(compared) >= repeatEvery {
+			found, compared = f.FindDifferences(ctx, found, now), now
+		}
+	}
+	return nil
+}
+
+// FindDifferences compares the zone files of this node with those of the other nodes, and publishes the differences that have lasted.
+func (f *Follower) FindDifferences(ctx context.Context, before Differences, now time.Time) Differences {
+	here, followed := f.opts.Current()
+	var found []difference
+	for _, group := range f.otherFiles(here.Files, followed) {
+		found = append(found, f.compareFiles(ctx, group, here.Files)...)
+	}
+	next := before.compareAgain(found, now)
+	publish(&f.differences, next.describeLasting(now), f.opts.Logger)
+	return next
+}
+
+// otherFiles returns the living nodes whose zone files differ from the given ones, in groups with the same files. It omits followed
+// nodes, which compare() checks.
+func (f *Follower) otherFiles(files []*zones.Zone, followed []string) (groups [][]cluster.Member) {
+	if len(files) == 0 {
+		return nil
+	}
+	at := map[uint16]int{}
+	for _, m := range f.opts.Cluster.Members() {
+		hash := uint16(m.Zones.Edition)
+		if !f.canAsk(m) || m.State != cluster.Alive || m.Zones.Edition == 0 ||
+			hash == fileHash(files) || hash == fileHash(nil) || slices.Contains(followed, m.Name) {
+			continue
+		}
+		i, known := at[hash]
+		if !known {
+			i, at[hash] = len(groups), len(groups)
+			groups = append(groups, nil)
+		}
+		groups[i] = append(groups[i], m)
+	}
+	return groups
+}
+
+// compareFiles compares zones with those of a group of nodes. It fetches only the list of the first node, because all nodes of the
+// group have the same files.
+func (f *Follower) compareFiles(ctx context.Context, group []cluster.Member, files []*zones.Zone) (found []difference) {
+	list, err := f.fetch(ctx, group[0], ListName(group[0].Name))
+	if err != nil {
+		f.opts.Logger.Debug("cannot compare zones with those of a node", "node", group[0].Name, "error", err)
+		return nil
+	}
+	here := make(map[zones.Name]version, len(files))
+	for _, z := range files {
+		here[z.Origin()] = versionOf(z)
+	}
+	names := util.Map(group, func(m cluster.Member) string { return m.Name })
+	entries, _ := transfer.Members(list) // ignores errors in the list, because the followers of that node report them
+	for _, e := range entries {
+		ours, theirs := here[e.Origin], parseVersion(e.Version)
+		if ours.digest != "" && theirs.digest != "" && !theirs.fromPrimary && ours.digest != theirs.digest {
+			found = append(found, difference{strings.Join(names, ", "), e.Origin, ours.serial, theirs.serial})
+		}
+	}
+	return found
 }

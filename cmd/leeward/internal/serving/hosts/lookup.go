@@ -1,15 +1,10 @@
 // Package hosts finds the addresses of the hosts that zones name, in the background, so that no query waits for them.
 //
 //	table.go      finds the outside names in the zones, and makes the table of hosts for the view
-//	host.go       makes each host of the table from the lookups and the zones
-//	hide.go       hides the hosts of private zones from customers
-//	resolver.go   keeps the names and their lookups
-//	lanes.go      asks for each name again when its TTL has passed
+//	resolver.go   keeps the lookups, also across a restart, and repeats each when its TTL has passed
 //	exchange.go   sends one question to the resolvers, and reads the response
 //	lookup.go     decides what a response changes: the last good addresses stay
-//	saved.go      keeps them across a restart
-//	problems.go   what status says about it
-//	status.go     the lookups as status, explain and the metrics show them
+//	status.go     the lookups and their problems, as status, explain and the metrics show them
 //
 // Package health probes the addresses.
 package hosts

@@ -190,3 +190,194 @@ func (r *Resolver) Servers() []netip.AddrPort {
 	}
 	return SystemResolvers("/etc/resolv.conf")
 }
+
+// Run resolves names and saves their addresses until the context ends.
+func (r *Resolver) Run(ctx context.Context) error {
+	var running sync.WaitGroup
+	running.Go(func() { r.runLane(ctx, firstLane, r.wake, &running) })
+	running.Go(func() { r.runLane(ctx, quickLane, nil, &running) })
+	running.Go(func() { r.runLane(ctx, slowLane, nil, &running) })
+	r.keepSaving(ctx)
+	running.Wait()
+	return nil
+}
+
+// lane is a queue of questions with places of its own. So thousands of new or slow names delay no other name.
+type lane uint8
+
+const (
+	firstLane lane = iota // never asked before
+	quickLane
+	slowLane // the last question was slow, or got no answer
+)
+
+// question is a name and an address family.
+type question struct {
+	*entry
+	family int
+}
+
+func (r *Resolver) runLane(ctx context.Context, in lane, wake <-chan struct{}, running *sync.WaitGroup) {
+	tick := time.NewTicker(scanEvery)
+	defer tick.Stop()
+	taken := make(chan struct{}, places)
+
+	for ctx.Err() == nil {
+		var servers []netip.AddrPort
+		for _, q := range r.due(in, time.Now()) {
+			select {
+			case taken <- struct{}{}:
+			case <-ctx.Done():
+				return
+			}
+			if servers == nil {
+				servers = r.Servers()
+			}
+
+			release := sync.OnceFunc(func() { <-taken })
+			running.Go(func() {
+				defer release()
+				defer time.AfterFunc(placeTime, release).Stop()
+				began := time.Now()
+				if found := r.ask(ctx, servers, q.Name, q.family).guarded(r.Permits); ctx.Err() == nil {
+					r.note(q, found, began)
+				}
+			})
+		}
+
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		case <-wake:
+		}
+	}
+}
+
+// due marks the questions of a lane that are due as running, and returns them. It also forgets names that no zone has
+// had for a while.
+func (r *Resolver) due(in lane, now time.Time) (list []question) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for name, e := range r.entries {
+		wanted := e.unwanted.IsZero()
+		if !wanted && now.Sub(e.unwanted) > forgetTime {
+			delete(r.entries, name)
+			continue
+		}
+		for family := range e.Families {
+			if e.lane[family] == in && !e.running[family] && !now.Before(e.due[family]) &&
+				(wanted || e.expected && e.awaited(now)) {
+				list, e.running[family] = append(list, question{e, family}), true
+			}
+		}
+	}
+	return list
+}
+
+// note takes the result of a question that was sent at a time.
+func (r *Resolver) note(q question, found result, sent time.Time) {
+	now := time.Now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.results[found.cause]++
+	before := q.Lookup
+	after := before.after(q.family, found, now)
+	q.Families, q.Via = after.Families, after.Via
+	q.running[q.family], q.due[q.family] = false, now.Add(q.wait(q.family, found))
+	if other := &q.due[1-q.family]; after.Unresolved() && other.After(now.Add(longestRetry)) {
+		*other = now.Add(longestRetry) // it was planned before the name was known to be in trouble
+	}
+	if q.lane[q.family] = quickLane; found.cause == Failed || found.cause == NoResolver || now.Sub(sent) > slowTime {
+		q.lane[q.family] = slowLane
+	}
+	if f := after.Main(); f.Cause == NoResolver && f.failures > 1 && r.logged.Allow(now, time.Minute) {
+		r.Logger.Warn("no resolver answers: see leeward status", "cause", f.Detail)
+	}
+	if after.answersLike(&before) {
+		return
+	}
+
+	r.news[q.Name] = true
+	r.unsaved = r.unsaved || !slices.Equal(before.Families[q.family].Addrs, after.Families[q.family].Addrs)
+	util.Signal(r.changed)
+
+	if after.Unresolved() && !before.Unresolved() && r.logged.Allow(now, time.Second) {
+		r.Logger.Warn("cannot resolve an outside name: see leeward status", "name", q.Name.Bare(),
+			"cause", after.Main().Detail,
+			"addresses_kept", len(after.Main().Addrs))
+	}
+}
+
+// Saved is the part of a lookup that is kept in the state directory.
+type Saved struct {
+	Name  string       `json:"name"`
+	Addrs []netip.Addr `json:"addresses"` // of one family
+	TTL   uint32       `json:"ttl"`
+	Good  time.Time    `json:"confirmed"`
+	Via   []string     `json:"via,omitempty"`
+}
+
+// restore takes the saved addresses that are not too old.
+func (r *Resolver) restore(list []Saved) {
+	now := time.Now()
+	for _, s := range list {
+		name, err := zones.ParseName(s.Name)
+		if err != nil || len(s.Addrs) == 0 || now.Sub(s.Good) > KeepTime {
+			continue
+		}
+		e, family := r.entryOf(name.Lower(), now), ipv6
+		if s.Addrs[0].Is4() {
+			family = ipv4
+		}
+
+		e.Families[ipv4].answered, e.Via = true, nil
+		e.Families[family] = Family{Addrs: s.Addrs, TTL: s.TTL, Good: s.Good, answered: true}
+		for _, text := range s.Via {
+			if via, err := zones.ParseName(text); err == nil {
+				e.Via = append(e.Via, via.Lower())
+			}
+		}
+	}
+}
+
+// confirmEvery is how often the addresses are saved although they are the same, so that their age is right.
+const confirmEvery = 5 * time.Minute
+
+// keepSaving saves new addresses soon, and all when the context ends. With many names it pauses longer.
+func (r *Resolver) keepSaving(ctx context.Context) {
+	saved := time.Now()
+	for stopping := false; !stopping; {
+		stopping = util.Sleep(ctx, time.Second) != nil
+
+		r.mu.Lock()
+		since, count := time.Since(saved), len(r.entries)
+		due := r.unsaved && since > time.Duration(count)*time.Millisecond ||
+			count > 0 && (stopping || since > confirmEvery)
+		r.unsaved = r.unsaved && !due
+		r.mu.Unlock()
+		if !due {
+			continue
+		}
+
+		err := r.Save(r.toSave())
+		r.mu.Lock()
+		saved, r.saveFault, r.unsaved = time.Now(), err, r.unsaved || err != nil
+		r.mu.Unlock()
+	}
+}
+
+func (r *Resolver) toSave() (list []Saved) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for name, e := range r.entries {
+		for _, f := range &e.Families {
+			if f.Addrs != nil {
+				list = append(list,
+					Saved{name.String(), f.Addrs, f.TTL, f.Good.UTC(), util.Map(e.Via, zones.Name.String)})
+			}
+		}
+	}
+	return list
+}
