@@ -3,20 +3,27 @@
 package state
 
 import (
+	"bytes"
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	mathrand "math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
-	"leeward/cmd/leeward/internal/serving/hosts"
+	"golang.org/x/sys/unix"
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/edits/rollout"
 	"leeward/cmd/leeward/internal/node/crash"
+	"leeward/cmd/leeward/internal/serving/dnssec"
+	"leeward/cmd/leeward/internal/serving/hosts"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -251,3 +258,175 @@ func save[T any](d Directory, name string, list []T) error {
 	}
 	return util.WriteFile(filepath.Join(string(d), name), append(text, '\n'))
 }
+
+// ErrInUse means that a server, or a restore, uses the directory.
+var ErrInUse = errors.New("the state directory is in use")
+
+// Use marks the directory as in use until release is called. Several servers may do so, as during an upgrade. It fails only while a
+// backup is restored: a server answers queries even without its state.
+func (d Directory) Use() (release func(), err error) {
+	release, err = d.lock(unix.LOCK_SH)
+	switch {
+	case errors.Is(err, ErrInUse):
+		return nil, fmt.Errorf("%w: wait until leeward restore has ended", err)
+	case err != nil:
+		return func() {}, nil
+	}
+	return release, nil
+}
+
+// Own creates the directory if it is missing, and reserves it for this process until release is called.
+func (d Directory) Own() (release func(), err error) {
+	if err := d.Make(); err != nil {
+		return nil, err
+	}
+	return d.lock(unix.LOCK_EX)
+}
+
+func (d Directory) lock(how int) (release func(), err error) {
+	f, err := os.Open(string(d))
+	if err != nil {
+		return nil, fmt.Errorf("state.directory: %w", err)
+	}
+
+	// Other errors come from file systems without locks, which must work, too.
+	if err := unix.Flock(int(f.Fd()), how|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
+		f.Close()
+		return nil, fmt.Errorf("%s: %w", d, ErrInUse)
+	}
+	return func() { f.Close() }, nil
+}
+
+// Dynamic returns the directory of the dynamic records.
+func (d Directory) Dynamic() string { return filepath.Join(string(d), "dynamic") }
+
+// revokedFile has the hashes of the revoked tokens, one a line. A restore leaves it in place.
+const revokedFile = "revoked.log"
+
+// AddRevoked stores the hashes of tokens that were revoked.
+func (d Directory) AddRevoked(sums [][sha256.Size]byte) error {
+	file, err := os.OpenFile(filepath.Join(string(d), revokedFile), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+
+	var text []byte
+	for _, sum := range sums {
+		text = fmt.Appendf(text, "\n%x", sum) // a crash may have cut the last line short
+	}
+	_, err = file.Write(text)
+	return errors.Join(err, file.Sync(), file.Close())
+}
+
+// Revoked returns the hashes of all tokens whose revocation this node has seen.
+func (d Directory) Revoked() (sums [][sha256.Size]byte, err error) {
+	text, err := os.ReadFile(filepath.Join(string(d), revokedFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+
+	for line := range strings.FieldsSeq(string(text)) {
+		if sum, _ := hex.DecodeString(line); len(sum) == sha256.Size {
+			sums = append(sums, [sha256.Size]byte(sum))
+		}
+	}
+	return sums, err
+}
+
+// The states of keys are in two files: all of them as they once were, and a line of JSON for each change since.
+const (
+	rolloversFile = "rollovers.json"
+	rolloversLog  = "rollovers.log"
+)
+
+// Rollovers returns the stored states of the keys that sign zones. A zone may have several. With an error, it returns
+// those that it could read.
+func (d Directory) Rollovers() ([]dnssec.Rollover, error) { return d.rollovers(load[dnssec.Rollover]) }
+
+// PeekRollovers is like Rollovers, but leaves an invalid file alone.
+func (d Directory) PeekRollovers() ([]dnssec.Rollover, error) {
+	return d.rollovers(read[dnssec.Rollover])
+}
+
+func (d Directory) rollovers(from func(Directory, string) ([]dnssec.Rollover, error)) ([]dnssec.Rollover, error) {
+	if d == "" {
+		return nil, nil
+	}
+
+	// The log is read first, because a process that this one replaces may move its content to the other file meanwhile.
+	path := filepath.Join(string(d), rolloversLog)
+	lines, logErr := os.ReadFile(path)
+	if errors.Is(logErr, os.ErrNotExist) {
+		logErr = nil
+	}
+	list, err := from(d, rolloversFile)
+
+	number := 0
+	for line := range bytes.Lines(lines) {
+		number++
+		var r dnssec.Rollover
+		if bad := json.Unmarshal(line, &r); bad == nil {
+			list = append(list, r)
+		} else if logErr == nil {
+			logErr = fmt.Errorf("%s:%d: %w", path, number, bad)
+		}
+	}
+	return list, errors.Join(err, logErr)
+}
+
+// KeepRollovers replaces the stored states of the keys that sign zones.
+func (d Directory) KeepRollovers(list []dnssec.Rollover) error {
+	if d == "" {
+		return nil
+	}
+	if err := d.Make(); err != nil {
+		return err
+	}
+	if err := errors.Join(save(d, rolloversFile, list), d.sync()); err != nil {
+		return err
+	}
+
+	if err := os.Remove(filepath.Join(string(d), rolloversLog)); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// AppendRollovers adds to the stored states of the keys that sign zones.
+func (d Directory) AppendRollovers(list []dnssec.Rollover) error {
+	if d == "" {
+		return nil
+	}
+	var lines bytes.Buffer
+	encoder := json.NewEncoder(&lines)
+	for _, r := range list {
+		if err := encoder.Encode(r); err != nil {
+			return err
+		}
+	}
+
+	f, err := os.OpenFile(filepath.Join(string(d), rolloversLog), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(lines.Bytes())
+	return errors.Join(err, f.Sync(), f.Close(), d.sync())
+}
+
+// sync puts the names of the files on the disk.
+func (d Directory) sync() error {
+	f, err := os.Open(string(d))
+	if err != nil {
+		return err
+	}
+	_ = f.Sync() // some file systems cannot do this
+	return f.Close()
+}
+
+const keyDatesFile = "key-dates.json"
+
+// KeyDates returns the stored dates of key files that raise the serials of zones.
+func (d Directory) KeyDates() ([]dnssec.KeyDate, error) { return load[dnssec.KeyDate](d, keyDatesFile) }
+
+// KeepKeyDates replaces the stored dates of key files.
+func (d Directory) KeepKeyDates(list []dnssec.KeyDate) error { return create(d, keyDatesFile, list) }
