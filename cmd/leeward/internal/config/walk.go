@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -247,11 +248,7 @@ func (r *report) hasGroup(group string) bool {
 // recordPlace records where a key was set. It forgets the places of all keys below, because they belong to an earlier value.
 func (r *report) recordPlace(path string, at valuePlace) {
 	if r.isSet(path) {
-		for p := range r.places {
-			if below(p, path) {
-				delete(r.places, p)
-			}
-		}
+		maps.DeleteFunc(r.places, func(p string, _ valuePlace) bool { return below(p, path) })
 	}
 	r.places[path] = at
 }

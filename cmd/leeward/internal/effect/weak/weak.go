@@ -409,8 +409,8 @@ func (x *index) few(names []zones.Name) string {
 
 // listOf returns "a", "a and b", "a, b and c", or "a, b, c and 2 more".
 func listOf(items []string) string {
-	if last := len(items) - 1; last > 0 && last < mostNamed {
-		return strings.Join(items[:last], ", ") + " and " + items[last]
+	if len(items) <= mostNamed {
+		return util.Series(items, "and")
 	}
 	return util.FirstFew(items, mostNamed, " and ")
 }

@@ -81,8 +81,7 @@ func (r *Reporter) Run(ctx context.Context) error {
 	if r.Manager == nil {
 		return nil
 	}
-	signs, stop := ticks(r.Manager.Watchdog() / 4)
-	defer stop()
+	signs := time.Tick(r.Manager.Watchdog() / 4) // nil without a watchdog
 	summaries := time.NewTicker(summaryEvery)
 	defer summaries.Stop()
 	reported, before := "", r.Pulse()
@@ -103,15 +102,6 @@ func (r *Reporter) Run(ctx context.Context) error {
 			before = now
 		}
 	}
-}
-
-// ticks returns the channel of a ticker, and a function to stop it. If the interval is 0, the channel never gets a tick.
-func ticks(every time.Duration) (<-chan time.Time, func()) {
-	if every <= 0 {
-		return nil, func() {}
-	}
-	t := time.NewTicker(every)
-	return t.C, t.Stop
 }
 
 // Pulse has values that change while the server works. If two pulses differ, the server has worked in between.

@@ -301,11 +301,7 @@ func networkOf(client netip.Addr) netip.Prefix {
 	if client.Is4() {
 		bits = 24
 	}
-	network, err := client.Prefix(bits)
-	if err != nil {
-		return netip.Prefix{}
-	}
-	return network
+	return netip.PrefixFrom(client, bits).Masked()
 }
 
 // summary returns the name, answer, type and network of at least a third of the queries, such as "60 % for www.example.com, 98 % of type
