@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"leeward/cmd/leeward/internal/output"
 	"leeward/cmd/leeward/internal/serving/dnssec"
 	"leeward/cmd/leeward/internal/serving/dynamic"
 	"leeward/cmd/leeward/internal/state/backup"
@@ -167,7 +168,7 @@ func toReplace(file string) ([]dnssec.Rollover, error) {
 
 func printBackup(out io.Writer, s backupSummary, asJSON bool) (err error) {
 	if asJSON {
-		err = printJSON(out, s)
+		err = output.JSON(out, s)
 	} else {
 		fmt.Fprintln(out, "saved", s)
 	}

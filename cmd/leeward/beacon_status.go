@@ -10,6 +10,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 	"leeward/internal/util"
 )
 
@@ -43,38 +44,28 @@ over-limit (not moved, because too many clients are moved already).`,
 	return cmd
 }
 
-// beaconSummary describes the beacon in one line.
-func beaconSummary(b *api.Beacon) string {
-	effect := "nobody is moved"
-	if b.Mode == api.BeaconOn {
-		effect = percent(b.Share) + " are moved"
-	}
-	return fmt.Sprintf("beacon in mode %s: %s, %s from %s; %s", b.Mode, util.Plural(b.CutsTotal, "cut"),
-		util.Plural(b.OvertakesTotal, "overtake"), util.Plural(b.Subnets, "subnet"), effect)
-}
-
 func printBeacon(w io.Writer, b api.Beacon) {
-	out := newScreen(w)
-	out.item("", beaconSummary(&b), normal)
+	out := output.NewScreen(w)
+	out.Item("", output.BeaconSummary(&b), output.Normal)
 	if len(b.Broken) > 0 {
-		out.item("! ", "the ping URL fails for most clients: "+strings.Join(b.Broken, ", "), yellow)
+		out.Item("! ", "the ping URL fails for most clients: "+strings.Join(b.Broken, ", "), output.Yellow)
 	}
 
 	if len(b.Cuts) > 0 {
-		t := begin(out, "clients in", "cannot use", "state", "instead", "since", "failing")
+		t := output.BeginTable(out, "clients in", "cannot use", "state", "instead", "since", "failing")
 		for _, c := range b.Cuts {
-			t.row(c.Clients.String(), c.Uplink, c.State, cmp.Or(c.To, "none"), formatTime(c.Since),
+			t.Row(c.Clients.String(), c.Uplink, c.State, cmp.Or(c.To, "none"), output.Time(c.Since),
 				fmt.Sprintf("%d/%d %s", c.Failed, c.Tried, c.Source))
 		}
-		t.end()
+		t.End()
 	}
 
 	if len(b.Overtakes) > 0 {
 		trip := func(r api.RoundTrip) string { return fmt.Sprintf("%s %.0f ms", r.Colo, r.Ms) }
-		t := begin(out, "clients in", "nearest", "state", "since", "measured order")
+		t := output.BeginTable(out, "clients in", "nearest", "state", "since", "measured order")
 		for _, o := range b.Overtakes {
-			t.row(o.Clients.String(), o.Nearest, o.State, formatTime(o.Since), strings.Join(util.Map(o.Order, trip), ", "))
+			t.Row(o.Clients.String(), o.Nearest, o.State, output.Time(o.Since), strings.Join(util.Map(o.Order, trip), ", "))
 		}
-		t.end()
+		t.End()
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 	"leeward/cmd/leeward/internal/serving/challenge"
 )
 
@@ -90,28 +91,11 @@ func challengeListCommand() *cobra.Command {
 		Example: "  leeward challenge list",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return ask(cmd, &at, (*admin.Client).Challenges, printChallenges)
+			return ask(cmd, &at, (*admin.Client).Challenges, output.Challenges)
 		},
 	}
 	at.flags(cmd)
 	return cmd
-}
-
-func printChallenges(out io.Writer, list []api.Challenge) {
-	if len(list) == 0 {
-		fmt.Fprintln(out, "no challenges")
-		return
-	}
-
-	t := newTable(out, "challenge", "token", "by", "until", "answered")
-	for _, c := range list {
-		answered := "yes"
-		if c.Problem != "" {
-			answered = "no: " + c.Problem
-		}
-		t.row(c.Name, c.Token, c.By, clock(c.Until), answered)
-	}
-	t.end()
 }
 
 func challengeClearCommand() *cobra.Command {

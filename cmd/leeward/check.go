@@ -9,10 +9,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/output"
 	"leeward/cmd/leeward/internal/tools/check"
 	"leeward/steering"
 	"leeward/zones"
@@ -85,7 +88,7 @@ such as _dmarc. It lists the answers that would change. If one differs or is mis
 				err = cmp.Or(err, compareZones(cmd, oldServer, result.Zones, served))
 			}
 			if asJSON {
-				err = cmp.Or(printJSON(cmd.OutOrStdout(), result), err)
+				err = cmp.Or(output.JSON(cmd.OutOrStdout(), result), err)
 			} else {
 				printCheck(cmd.OutOrStdout(), cmd.ErrOrStderr(), result)
 			}
@@ -119,15 +122,15 @@ func checkConfig(cmd *cobra.Command, file string) (api.CheckResult, error) {
 	}
 	warn(cmd.ErrOrStderr(), result.Warnings)
 	warn(cmd.ErrOrStderr(), check.MissingZones(cfg, result.Zones))
-	checkReleases(cfg, result.Zones)
-	warn(cmd.ErrOrStderr(), refusedTargets(cfg))
+	check.Releases(cfg, result.Zones)
+	warn(cmd.ErrOrStderr(), check.RefusedTargets(cfg))
 	if result.OK(false) {
-		if err := checkAsServer(cfg, file); err != nil {
+		if err := check.AsServer(cfg, file); err != nil {
 			return api.CheckResult{}, err
 		}
 		if file == defaultConfig { // others may be for another host
-			warn(cmd.ErrOrStderr(), slices.Concat(missingAddresses("dns.listen", cfg.DNS.Listen),
-				missingAddresses("dns.tls.listen", cfg.DNS.TLS.Listen), cfg.HostWarnings))
+			warn(cmd.ErrOrStderr(), slices.Concat(check.MissingAddresses("dns.listen", cfg.DNS.Listen),
+				check.MissingAddresses("dns.tls.listen", cfg.DNS.TLS.Listen), cfg.HostWarnings))
 		}
 		result.Config = file + " is valid"
 	}
@@ -271,4 +274,14 @@ func originOf(path string) string {
 		return ""
 	}
 	return ""
+}
+
+// loadForServer reads a configuration for leeward check, which must judge the right to send ICMP as the server would.
+func loadForServer(file string) (*config.Config, error) {
+	var once sync.Once
+	var refusal error
+	return readConfig(config.Options{File: file, Environ: os.Environ(), MayPing: func(cfg *config.Config) error {
+		once.Do(func() { refusal = check.ServerMayPing(cfg, file) })
+		return refusal
+	}})
 }

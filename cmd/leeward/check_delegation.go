@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/output"
 	"leeward/zones"
 	"leeward/zones/delegation"
 	"leeward/zones/delegation/survey"
@@ -78,7 +79,7 @@ func (d *delegationCheck) run(cmd *cobra.Command, file string, asJSON, strict bo
 	}
 	report := delegation.Judge(facts)
 	if asJSON {
-		err = printJSON(cmd.OutOrStdout(), report)
+		err = output.JSON(cmd.OutOrStdout(), report)
 	} else {
 		printDelegation(cmd.OutOrStdout(), report, d.site != "")
 	}

@@ -3,17 +3,14 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
-	"slices"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
-	"leeward/cmd/leeward/internal/serving/dnssec"
-	"leeward/internal/util"
+	"leeward/cmd/leeward/internal/output"
+	"leeward/cmd/leeward/internal/tools/signed"
+	"leeward/zones/delegation/survey"
 )
 
 func dnssecCommand() *cobra.Command {
@@ -62,22 +59,22 @@ lacks the secret of this key answers SERVFAIL for the zone, so that resolvers as
 			if err != nil {
 				return err
 			}
-			if err := checkDS(zone, force); err != nil {
+			if err := signed.CheckDS(zone, force); err != nil {
 				return err
 			}
-			if wrong := problemMembers(zone.Members); len(wrong) > 0 && !force {
-				refuseDS(newScreen(cmd.ErrOrStderr()), zone.Zone, wrong)
+			if wrong := signed.ProblemMembers(zone.Members); len(wrong) > 0 && !force {
+				signed.RefuseDS(output.NewScreen(cmd.ErrOrStderr()), zone.Zone, wrong)
 				return errBad
 			}
-			if needsPin(zone) {
+			if signed.NeedsPin(zone) {
 				if _, err := client.RollKey(zone.Zone, api.KeyRollRequest{Action: api.ActionPin, Force: force, By: userName()}); err != nil {
 					return err
 				}
 			} else if zone.Stage != "" && !zone.Pinned {
-				newScreen(cmd.ErrOrStderr()).item("! ", "the key is not pinned, because nodes sign the zone differently", yellow)
+				output.NewScreen(cmd.ErrOrStderr()).Item("! ", "the key is not pinned, because nodes sign the zone differently", output.Yellow)
 			}
-			warnOfDS(cmd.ErrOrStderr(), zone.SignedZone)
-			return printDS(cmd, parentKeys(zone.Keys), at.json)
+			signed.WarnOfDS(cmd.ErrOrStderr(), zone.SignedZone)
+			return printDS(cmd, signed.ParentKeys(zone.Keys), at.json)
 		},
 	}
 	at.flags(cmd)
@@ -86,91 +83,14 @@ lacks the secret of this key answers SERVFAIL for the zone, so that resolvers as
 	return cmd
 }
 
-// checkDS returns why a zone has no DS to publish now, apart from the problems of other nodes.
-func checkDS(zone api.SignedZoneMembers, force bool) error {
-	if len(parentKeys(zone.Keys)) == 0 {
-		return fmt.Errorf("no DS of %s: %s", bareName(zone.Zone), whyNoDS(&zone.SignedZone))
-	}
-	if (zone.Stage == string(dnssec.Stable) || zone.Stage == "") && zone.Ready != nil && !force {
-		return fmt.Errorf("resolvers may still have unsigned answers: publish the DS after %s", zone.Ready.UTC().Format(time.DateTime+" UTC"))
-	}
-	if bars := barsDS(zone.Flaws); len(bars) > 0 && !force {
-		return fmt.Errorf("do not publish a DS yet (or use --force): %s\n- %s", bars[0].Text, bars[0].Do)
-	}
-	return nil
-}
-
-// warnOfDS prints what else to know before the DS of a zone is published.
-func warnOfDS(stderr io.Writer, zone api.SignedZone) {
-	for _, flaw := range zone.Flaws {
-		fmt.Fprintf(stderr, "warning: %s\n- %s\n", flaw.Text, flaw.Do)
-	}
-	if secondProvider(zone.Keys) {
-		fmt.Fprintf(stderr, "note: if another provider signs %s, the parent zone needs its DS too\n", bareName(zone.Zone))
-	}
-}
-
-// needsPin reports whether the key of a zone must be pinned before its DS is printed.
-func needsPin(zone api.SignedZoneMembers) bool {
-	return zone.Stage != "" && !zone.Pinned && !slices.ContainsFunc(zone.Members, signsOtherwise)
-}
-
 func printDS(cmd *cobra.Command, keys []api.SigningKey, asJSON bool) error {
 	if asJSON {
-		return printJSON(cmd.OutOrStdout(), keys)
+		return output.JSON(cmd.OutOrStdout(), keys)
 	}
 	if len(keys) > 0 {
-		fmt.Fprintln(cmd.OutOrStdout(), dsOf(keys))
+		fmt.Fprintln(cmd.OutOrStdout(), signed.DSOf(keys))
 	}
 	return nil
-}
-
-func whyNoDS(z *api.SignedZone) string {
-	switch {
-	case z.Problem != "":
-		return z.Problem
-	case isUnsigning(z.Stage):
-		return "the zone is unsigned, or about to be: to sign it, run: leeward dnssec unsign " + bareName(z.Zone) + " --abort"
-	}
-	return "no key-signing key signs its DNSKEY records: add one to zones.signing, or put the signed records into the zone file"
-}
-
-// signsOtherwise reports whether a member is known to give answers that do not match the DS.
-func signsOtherwise(m api.SigningMember) bool {
-	return m.State == api.SigningOther || m.State == api.SigningUnsigned
-}
-
-// parentKeys returns the keys that need a DS in the parent zone.
-func parentKeys(all []api.SigningKey) []api.SigningKey {
-	return util.NotNil(util.Filter(all, func(key api.SigningKey) bool { return key.Parent }))
-}
-
-// problemMembers returns the members with a problem that could make resolvers reject their answers.
-func problemMembers(all []api.SigningMember) []api.SigningMember {
-	return util.Filter(all, func(m api.SigningMember) bool { return m.Problem != "" })
-}
-
-// refuseDS explains why it is too early to publish the DS, and what to do first.
-func refuseDS(out *screen, zone string, wrong []api.SigningMember) {
-	out.item("leeward: ", fmt.Sprintf("do not publish a DS of %s yet: resolvers could reject the answers of %s", bareName(zone), util.Plural(len(wrong), "node")), normal)
-	for _, m := range wrong {
-		out.item("! ", m.Name+" "+m.Problem, yellow)
-	}
-	var steps []string
-	for _, m := range wrong {
-		if !slices.Contains(steps, m.Do) {
-			steps = append(steps, m.Do)
-			out.item("- ", m.Do, normal)
-		}
-	}
-	out.item("", "To print the DS anyway, use --force.", normal)
-}
-
-func bareName(zone string) string {
-	if zone == "." {
-		return zone
-	}
-	return strings.TrimSuffix(zone, ".")
 }
 
 func dnssecStatusCommand() *cobra.Command {
@@ -204,7 +124,7 @@ parent itself, through the resolvers of this host. --all does so for each zone, 
 				return err
 			}
 			if all {
-				return printAllStatus(cmd, client, newParents(survey), at.json)
+				return printAllStatus(cmd, client, signed.NewParents(survey), at.json)
 			}
 			if len(args) == 0 {
 				return listSigned(cmd, client, at.json)
@@ -213,11 +133,11 @@ parent itself, through the resolvers of this host. --all does so for each zone, 
 			if err != nil {
 				return err
 			}
-			status := signingStatus(cmd.Context(), zone, newParents(survey))
+			status := signed.Status(cmd.Context(), zone, signed.NewParents(survey))
 			if at.json {
-				return printJSON(cmd.OutOrStdout(), status)
+				return output.JSON(cmd.OutOrStdout(), status)
 			}
-			printSigningStatus(newScreen(cmd.OutOrStdout()), status)
+			signed.PrintStatus(output.NewScreen(cmd.OutOrStdout()), status)
 			return nil
 		},
 	}
@@ -234,8 +154,24 @@ func listSigned(cmd *cobra.Command, client *admin.Client, asJSON bool) error {
 		return err
 	}
 	if asJSON {
-		return printJSON(cmd.OutOrStdout(), list)
+		return output.JSON(cmd.OutOrStdout(), list)
 	}
-	printSigned(newScreen(cmd.OutOrStdout()), list)
+	signed.PrintList(output.NewScreen(cmd.OutOrStdout()), list)
 	return nil
+}
+
+// parentSurvey returns a survey that can ask the parent zone for its DS records.
+func parentSurvey(parents, resolvers []string) (*survey.Survey, error) {
+	s := &survey.Survey{Patience: serverTimeout}
+	var err error
+	if s.Parent, err = addresses("--parent", parents); err != nil {
+		return nil, err
+	}
+	if s.Resolvers, err = addresses("--resolver", resolvers); err != nil {
+		return nil, err
+	}
+	if len(s.Resolvers) == 0 {
+		s.Resolvers = survey.SystemResolvers()
+	}
+	return s, nil
 }

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 )
 
 // tableRows returns the cells of each row of the tables in a page whose first column has this heading.
@@ -67,7 +68,7 @@ func TestDocumentedColumns(t *testing.T) {
 	status.Overrides = append(status.Overrides, api.Override{}) // a whole drain
 
 	var out strings.Builder
-	statusParts{}.print(&screen{Writer: &out, width: 1000}, status)
+	output.StatusParts{}.Print(&output.Screen{Writer: &out, Width: 1000}, status)
 	var printed []string
 	for _, line := range regexp.MustCompile(`(?m)^[A-Z][A-Z ]+  [A-Z ]+$`).FindAllString(out.String(), -1) {
 		printed = append(printed, regexp.MustCompile(`  +`).ReplaceAllString(line, ", "))

@@ -14,6 +14,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -88,7 +89,7 @@ leeward undrain plan:TARGET. A new drain replaces the present one, and leaves a 
 				if o.Action == api.Planned {
 					fmt.Fprintf(out, "%s will be drained by %s, %s\n", o.Target, o.By, until)
 					fmt.Fprintf(out, "begins %s (%s), in %s\n", request.At.Format("Monday 2006-01-02 15:04 MST -07:00"),
-						o.Issued.UTC().Format(time.RFC3339), span(time.Until(o.Issued)))
+						o.Issued.UTC().Format(time.RFC3339), output.Span(time.Until(o.Issued)))
 				} else {
 					fmt.Fprintf(out, "%s drained by %s, %s\n", o.Target, o.By, until)
 				}
@@ -97,7 +98,7 @@ leeward undrain plan:TARGET. A new drain replaces the present one, and leaves a 
 				} else if d != nil {
 					fmt.Fprintf(out, "moves %d%% of its clients\n", d.Share)
 				}
-				warnStranded(newScreen(cmd.ErrOrStderr()), o)
+				warnStranded(output.NewScreen(cmd.ErrOrStderr()), o)
 			})
 		},
 	}
@@ -151,26 +152,26 @@ func needDegrees(c *admin.Client, byDegrees bool) error {
 
 // warnStranded lists the names for which a drain leaves no healthy colo. The drain is still possible, because clients of these names
 // get the drained addresses.
-func warnStranded(out *screen, o api.Drained) {
+func warnStranded(out *output.Screen, o api.Drained) {
 	for _, warning := range o.Warnings {
-		out.item("! ", warning, yellow)
+		out.Item("! ", warning, output.Yellow)
 	}
 	if len(o.Stranded) == 0 {
 		return
 	}
-	for _, n := range o.Stranded[:min(len(o.Stranded), mostNames)] {
-		out.item("! ", fmt.Sprintf("%s: no %s in service, %s", knownAs(n), n.Unit(), n.Answer()), yellow)
+	for _, n := range o.Stranded[:min(len(o.Stranded), output.MostNames)] {
+		out.Item("! ", fmt.Sprintf("%s: no %s in service, %s", knownAs(n), n.Unit(), n.Answer()), output.Yellow)
 	}
-	if more := o.StrandedTotal - mostNames; more > 0 {
-		out.item("! ", fmt.Sprintf("%d more names: no %s in service", more, o.Stranded[0].Unit()), yellow)
+	if more := o.StrandedTotal - output.MostNames; more > 0 {
+		out.Item("! ", fmt.Sprintf("%d more names: no %s in service", more, o.Stranded[0].Unit()), output.Yellow)
 	}
 
 	add := "an address in another colo"
 	if o.Stranded[0].ByAddress {
 		add = "another " + o.Stranded[0].Unit()
 	}
-	out.item("",
-		fmt.Sprintf("Before you switch anything off, give them %s, or run: leeward undrain %s", add, o.Target), normal)
+	out.Item("",
+		fmt.Sprintf("Before you switch anything off, give them %s, or run: leeward undrain %s", add, o.Target), output.Normal)
 }
 
 func undrainCommand() *cobra.Command {
@@ -204,7 +205,7 @@ func undrainCommand() *cobra.Command {
 			}
 			warnOfUnheard(cmd, client)
 			if at.json {
-				return printJSON(cmd.OutOrStdout(), map[string]string{"target": string(place), "action": "undrain"})
+				return output.JSON(cmd.OutOrStdout(), map[string]string{"target": string(place), "action": "undrain"})
 			}
 
 			keepsPlan := hadPlan && hasPlan(client, place)
@@ -219,7 +220,7 @@ func undrainCommand() *cobra.Command {
 					place.Plan())
 			}
 			if over != 0 {
-				fmt.Fprintf(cmd.OutOrStdout(), "its clients return over %s\n", span(over))
+				fmt.Fprintf(cmd.OutOrStdout(), "its clients return over %s\n", output.Span(over))
 			}
 			return nil
 		},

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/output"
 	"leeward/dnsserver"
 )
 
@@ -31,7 +32,7 @@ The client is a resolver if given as an address, and an EDNS client subnet if gi
 		Args: argCount(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			send := func(c *admin.Client) (*dnsserver.Explanation, error) { return c.Explain(args[0], qtype, client) }
-			show := func(out io.Writer, e *dnsserver.Explanation) { printExplanation(newScreen(out), e) }
+			show := func(out io.Writer, e *dnsserver.Explanation) { printExplanation(output.NewScreen(out), e) }
 			return ask(cmd, &at, send, show)
 		},
 	}
@@ -41,36 +42,36 @@ The client is a resolver if given as an address, and an EDNS client subnet if gi
 	return cmd
 }
 
-func printExplanation(out *screen, e *dnsserver.Explanation) {
+func printExplanation(out *output.Screen, e *dnsserver.Explanation) {
 	fmt.Fprintf(out, "%s %s for %s (%s)\n\n", e.Name, e.Type, e.Client.Address, e.Client.Source)
 	for i, step := range e.Steps {
-		out.item(fmt.Sprintf("%2d. ", i+1), step, normal)
+		out.Item(fmt.Sprintf("%2d. ", i+1), step, output.Normal)
 	}
 	if len(e.Addresses) > 0 {
 		what := "address"
 		if slices.ContainsFunc(e.Addresses, func(a dnsserver.ExplainedAddress) bool { return net.ParseIP(a.Address) == nil }) {
 			what = "target"
 		}
-		t := begin(out, what, "verdict", "answers", "reason")
+		t := output.BeginTable(out, what, "verdict", "answers", "reason")
 		for _, a := range e.Addresses {
 			if a.Source != "" {
 				a.Address += " source:" + a.Source
 			}
-			t.row(a.Address, verdictCell(a.Verdict, false), percent(a.Share), a.Reason)
+			t.Row(a.Address, output.VerdictCell(a.Verdict, false), output.Percent(a.Share), a.Reason)
 		}
-		t.end()
+		t.End()
 	} else if len(e.Colos) > 0 {
-		t := begin(out, "colo", "km", "row", "uplink", "verdict", "addresses in the colo")
+		t := output.BeginTable(out, "colo", "km", "row", "uplink", "verdict", "addresses in the colo")
 		for _, c := range e.Colos {
 			for i, u := range c.Uplinks {
 				if i > 0 {
-					t.row("", "", "", strings.Join(u.Upstreams, "+"), verdictCell(u.Verdict, false), "")
+					t.Row("", "", "", strings.Join(u.Upstreams, "+"), output.VerdictCell(u.Verdict, false), "")
 					continue
 				}
-				t.row(c.Name, c.Km, c.Row, strings.Join(u.Upstreams, "+"), verdictCell(u.Verdict, false), strings.Join(c.Addresses, " "))
+				t.Row(c.Name, c.Km, c.Row, strings.Join(u.Upstreams, "+"), output.VerdictCell(u.Verdict, false), strings.Join(c.Addresses, " "))
 			}
 		}
-		t.end()
+		t.End()
 	}
 	printHosts(out, e.Hosts)
 	fmt.Fprintln(out)
@@ -78,27 +79,27 @@ func printExplanation(out *screen, e *dnsserver.Explanation) {
 	if e.TTLReason != "" {
 		summary += ": " + e.TTLReason
 	}
-	out.item("", summary, normal)
+	out.Item("", summary, output.Normal)
 	for _, rr := range e.Answer {
 		fmt.Fprintln(out, rr)
 	}
 }
 
-func printHosts(out *screen, hosts []dnsserver.ExplainedHost) {
+func printHosts(out *output.Screen, hosts []dnsserver.ExplainedHost) {
 	for _, h := range hosts {
 		fmt.Fprintln(out)
-		out.item("", fmt.Sprintf("host %s, check %s", h.Name, cmp.Or(h.Check, "none")), normal)
+		out.Item("", fmt.Sprintf("host %s, check %s", h.Name, cmp.Or(h.Check, "none")), output.Normal)
 		if h.Problem != "" {
-			out.item("! ", h.Problem, yellow)
+			out.Item("! ", h.Problem, output.Yellow)
 		}
 		if len(h.Addresses) == 0 {
 			continue
 		}
 
-		t := newTable(out, "address", "state", "age", "detail")
+		t := output.NewTable(out, "address", "state", "age", "detail")
 		for _, a := range h.Addresses {
-			t.row(a.Address, a.State, cmp.Or(a.Age, "-"), a.Detail)
+			t.Row(a.Address, a.State, cmp.Or(a.Age, "-"), a.Detail)
 		}
-		t.end()
+		t.End()
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 	"leeward/internal/util"
 )
 
@@ -97,11 +98,11 @@ func printIncidents(out io.Writer, all api.Incidents, open int) {
 	}
 	fmt.Fprintf(out, "%s, %d open\n", count, open)
 
-	t := begin(out, "incident", "state", "began", "lasted", "moved", "what")
+	t := output.BeginTable(out, "incident", "state", "began", "lasted", "moved", "what")
 	for _, i := range all.Incidents {
-		t.row(i.ID, i.State, clock(i.Start), durationOf(i), movedShare(i), headline(i, "; "))
+		t.Row(i.ID, i.State, output.Clock(i.Start), durationOf(i), movedShare(i), headline(i, "; "))
 	}
-	t.end()
+	t.End()
 }
 
 func isDrain(i api.Incident) bool { return i.Cause.Kind == "operator" }
@@ -128,10 +129,8 @@ func movedShare(i api.Incident) string {
 	if share == 0 || share >= 0.9995 { // the second would be printed as 100 %
 		return "-"
 	}
-	return shareOf(share, whole)
+	return output.ShareOf(share, whole)
 }
-
-func shareOf(share float64, whole string) string { return percent(share) + " of " + whole }
 
 // durationOf returns the duration of an incident. For an open incident, this is the time since its start.
 func durationOf(i api.Incident) string {
@@ -139,7 +138,7 @@ func durationOf(i api.Incident) string {
 	if i.End != nil {
 		end = *i.End
 	}
-	return span(end.Sub(i.Start))
+	return output.Span(end.Sub(i.Start))
 }
 
 func showIncident(cmd *cobra.Command, client *admin.Client, id string, asJSON bool) error {
@@ -152,70 +151,70 @@ func showIncident(cmd *cobra.Command, client *admin.Client, id string, asJSON bo
 
 func printIncident(out io.Writer, i api.Incident) {
 	fmt.Fprintf(out, "%s\n\n", headline(i, "\n"))
-	t := newRows(out)
+	t := output.NewRows(out)
 	kind := "incident"
 	if isDrain(i) {
 		kind = "drain"
 	}
-	t.row(kind, fmt.Sprintf("%s, %s", i.ID, i.State))
-	t.row("cause", i.Cause.Words)
-	t.row("began", i.Start.Format(time.DateTime)+" UTC")
+	t.Row(kind, fmt.Sprintf("%s, %s", i.ID, i.State))
+	t.Row("cause", i.Cause.Words)
+	t.Row("began", i.Start.Format(time.DateTime)+" UTC")
 	if i.End != nil {
-		t.row("ended", fmt.Sprintf("%s UTC, after %s", i.End.Format(time.DateTime), durationOf(i)))
+		t.Row("ended", fmt.Sprintf("%s UTC, after %s", i.End.Format(time.DateTime), durationOf(i)))
 	} else {
-		t.row("open for", durationOf(i))
+		t.Row("open for", durationOf(i))
 	}
 	if i.Failures > 1 && len(i.Events) > 0 {
-		t.row("failed", fmt.Sprintf("%d times since %s UTC", i.Failures, i.Events[0].At.Format(time.TimeOnly)))
+		t.Row("failed", fmt.Sprintf("%d times since %s UTC", i.Failures, i.Events[0].At.Format(time.TimeOnly)))
 	}
 	if i.FirstFailure != nil {
-		t.row("first failure", i.FirstFailure.Format("15:04:05.000")+" UTC, by a probe")
-		t.row("  detected", delayText(i.Detected, ""))
+		t.Row("first failure", i.FirstFailure.Format("15:04:05.000")+" UTC, by a probe")
+		t.Row("  detected", delayText(i.Detected, ""))
 	}
 	if i.FirstFailure != nil && len(i.Colos) > 0 { // agreement is measured only for uplinks
-		t.row("  agreed", delayText(i.Agreed, ", by all nodes"))
-		t.row("  old answers", oldAnswers(i))
+		t.Row("  agreed", delayText(i.Agreed, ", by all nodes"))
+		t.Row("  old answers", oldAnswers(i))
 	}
 	inPart := movedShare(i) != "-"
 	if inPart && i.Worst != nil {
-		t.row("most affected", fmt.Sprintf("%s: %s moved", recordSet(i.Worst.Name), shareOf(i.Worst.Moved())))
+		t.Row("most affected", fmt.Sprintf("%s: %s moved", output.RecordSet(i.Worst.Name), output.ShareOf(i.Worst.Moved())))
 	}
 	if inPart && i.ClientShare != nil {
-		names := fmt.Sprintf("%s, on average over %s", shareOf(i.MovedOnAverage()), util.Plural(i.NamesTotal, "record set"))
+		names := fmt.Sprintf("%s, on average over %s", output.ShareOf(i.MovedOnAverage()), util.Plural(i.NamesTotal, "record set"))
 		if i.Partly {
 			names += " or more"
 		}
 		if len(i.Names) > 0 {
 			names += ": " + affectedNames(i)
 		}
-		t.row("moved", names)
+		t.Row("moved", names)
 	} else if len(i.Names) > 0 {
-		t.row("names", affectedNames(i))
+		t.Row("names", affectedNames(i))
 	}
 	for _, l := range []struct {
 		what string
 		list []string
 	}{{"colos", i.Colos}, {"upstreams", i.Upstreams}} {
 		if len(l.list) > 0 {
-			t.row(l.what, strings.Join(l.list, ", "))
+			t.Row(l.what, strings.Join(l.list, ", "))
 		}
 	}
-	t.end()
+	t.End()
 	first := i.Start
 	if i.FirstFailure != nil {
 		first = *i.FirstFailure
 	}
-	t = begin(out, "time", "after", "on", "became", "reason", "reported by")
+	t = output.BeginTable(out, "time", "after", "on", "became", "reason", "reported by")
 	for _, e := range i.Events {
 		to, by := strings.Replace(e.To, "failing", "down or at risk", 1), cmp.Or(e.By, e.Node)
-		t.row(e.At.Format("15:04:05.000"), formatSince(first, e.At), strings.Replace(e.On, ":", " ", 1), to, e.Reason, by)
+		t.Row(e.At.Format("15:04:05.000"), output.Since(first, e.At), strings.Replace(e.On, ":", " ", 1), to, e.Reason, by)
 	}
-	t.end()
+	t.End()
 }
 
 // affectedNames lists the names that an incident has hit.
 func affectedNames(i api.Incident) string {
-	names := strings.Join(util.Map(i.Names, recordSet), ", ")
+	names := strings.Join(util.Map(i.Names, output.RecordSet), ", ")
 	if more := i.NamesTotal - len(i.Names); more > 0 {
 		names += fmt.Sprintf(" and %d more", more)
 	}

@@ -78,3 +78,11 @@ func TestIncidentBeginsWithItsEffect(t *testing.T) {
 		t.Errorf("%s\n%s", &list, &one)
 	}
 }
+
+func TestTimelineHasTheWordsOfStatus(t *testing.T) {
+	var out strings.Builder
+	printIncident(&out, api.Incident{Events: []api.IncidentEvent{{On: "upstream:northway", To: "failing"}}})
+	if !strings.Contains(out.String(), "down or at risk") {
+		t.Error(out.String())
+	}
+}

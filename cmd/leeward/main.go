@@ -15,6 +15,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/node/daemon"
+	"leeward/cmd/leeward/internal/output"
 	"leeward/cmd/leeward/internal/tools/setup"
 	"leeward/internal/util"
 )
@@ -191,4 +192,18 @@ func argCount(least, most int) cobra.PositionalArgs {
 		}
 		return usageError{fmt.Errorf("usage: %s (see: %s --help)", strings.TrimSuffix(cmd.UseLine(), " [flags]"), cmd.CommandPath())}
 	}
+}
+
+// printResult prints a result as JSON, or with the function show. If the result is bad, it returns errBad.
+func printResult[T any](out io.Writer, asJSON bool, result T, show func(io.Writer, T), bad bool) error {
+	if !asJSON {
+		show(out, result)
+	} else if err := output.JSON(out, result); err != nil {
+		return err
+	}
+
+	if bad {
+		return errBad
+	}
+	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"leeward/cmd/leeward/internal/output"
 )
 
 func readyCommand() *cobra.Command {
@@ -35,7 +37,7 @@ Exit codes: 0 ready; 1 not ready; 2 wrong usage; 3 no server answered, which als
 			case err != nil:
 				return err
 			case at.json:
-				err = printJSON(cmd.OutOrStdout(), r)
+				err = output.JSON(cmd.OutOrStdout(), r)
 			case !quiet && r.Ready && r.Leaving:
 				fmt.Fprintln(cmd.OutOrStdout(), "stopping, but still ready, because no other node is ready")
 			case !quiet:

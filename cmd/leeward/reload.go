@@ -10,6 +10,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 	"leeward/zones"
 )
 
@@ -65,7 +66,7 @@ func printReload(out, stderr io.Writer, r api.ReloadResult) {
 			fmt.Fprintln(out)
 			continue
 		}
-		fmt.Fprintf(out, ", still using the version loaded at %s\n", clock(g.Loaded))
+		fmt.Fprintf(out, ", still using the version loaded at %s\n", output.Clock(g.Loaded))
 		fmt.Fprintf(stderr, "  %s\n", g.Error)
 	}
 	for _, z := range r.Zones {

@@ -24,7 +24,9 @@ import (
 	"leeward/cmd/leeward/internal/node/handover"
 	"leeward/cmd/leeward/internal/node/lifecycle"
 	"leeward/cmd/leeward/internal/node/sockets"
+	"leeward/cmd/leeward/internal/node/startup"
 	"leeward/cmd/leeward/internal/node/systemd"
+	"leeward/cmd/leeward/internal/tools/check"
 	"leeward/internal/util"
 )
 
@@ -70,7 +72,7 @@ func serve(ctx context.Context, st start) (err error) {
 	}
 
 	read := func(o config.Options) (*config.Config, error) {
-		o.MayPing, o.Serves = mayPing, true
+		o.MayPing, o.Serves = check.MayPing, true
 		return readConfig(o)
 	}
 	source := settings.Source{
@@ -101,7 +103,7 @@ func serve(ctx context.Context, st start) (err error) {
 }
 
 func (st *start) dropRights(cfg *config.Config, log *slog.Logger) error {
-	if err := dropPrivileges(cfg, st.former != nil, log); err != nil {
+	if err := startup.DropPrivileges(cfg, st.former != nil, log); err != nil {
 		return usageError{err}
 	}
 	return nil
@@ -112,8 +114,8 @@ func (st *start) prepare(o *daemon.Options) error {
 	if o.LimitsHeap = os.Getenv("GOGC") == ""; o.LimitsHeap {
 		debug.SetGCPercent(lifecycle.HeapGrowth)
 	}
-	shortenTimeSlices()
-	o.Logger, o.Level = newLogger(o.Config, st.stderr)
+	startup.ShortenTimeSlices()
+	o.Logger, o.Level = startup.NewLogger(o.Config, st.stderr)
 	if err := st.dropRights(o.Config, o.Logger); err != nil { // a saved configuration may name another user
 		return err
 	}
@@ -124,7 +126,7 @@ func (st *start) prepare(o *daemon.Options) error {
 	for _, warning := range slices.Concat(o.Config.Warnings, o.Config.HostWarnings) {
 		o.Logger.Warn(warning)
 	}
-	checkFileLimit(o.Config, o.Logger)
+	startup.CheckFileLimit(o.Config, o.Logger)
 
 	err := st.attach(o.Logger)
 	o.Manager, o.Sockets = st.manager, st.sockets
@@ -133,7 +135,7 @@ func (st *start) prepare(o *daemon.Options) error {
 
 // heedCrashes changes the options of a node whose last processes have crashed. It may wait for a while.
 func (st *start) heedCrashes(ctx context.Context, o *daemon.Options) (err error) {
-	crashes, last := findCrashes(o.Config, o.FallsBack(), o.Logger)
+	crashes, last := startup.FindCrashes(o.Config, version, o.FallsBack(), o.Logger)
 	o.Poison = crashes.Poison()
 	if loop := crashes.Loop(); loop.Persists() && st.lastGood {
 		o.Loop = loop
@@ -141,7 +143,7 @@ func (st *start) heedCrashes(ctx context.Context, o *daemon.Options) (err error)
 	if last != nil {
 		o.Crashed, o.Ended = st.begun, rollout.EndOf(*last)
 		if st.former == nil {
-			outlast(ctx, crashes.Loop(), st.manager, o.Logger)
+			startup.Outlast(ctx, crashes.Loop(), st.manager, o.Logger)
 		}
 	}
 
@@ -157,7 +159,7 @@ func (st *start) heedCrashes(ctx context.Context, o *daemon.Options) (err error)
 
 // run serves with a configuration until a signal or another process ends it.
 func (st *start) run(ctx context.Context, chosen settings.Start) error {
-	o := daemon.Options{Start: chosen, Version: version, Predecessor: st.former, Serving: spareThreads}
+	o := daemon.Options{Start: chosen, Version: version, Predecessor: st.former, Serving: startup.SpareThreads}
 	if err := st.prepare(&o); err != nil {
 		return err
 	}
@@ -166,7 +168,7 @@ func (st *start) run(ctx context.Context, chosen settings.Start) error {
 	}
 
 	log, name, environment := o.Logger, o.Config.Node.Name, st.manager.Environment()
-	recorder := recordQueries(o.Config, st.former != nil, log)
+	recorder := startup.RecordQueries(o.Config, version, st.former != nil, log)
 	stopping, stopped := context.WithCancel(context.Background())
 	defer stopped()
 	o.Lanes = recorder.Lanes()

@@ -2,8 +2,6 @@ package main
 
 import (
 	"cmp"
-	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -70,14 +68,4 @@ func readConfig(o config.Options) (*config.Config, error) {
 		return nil, usageError{err}
 	}
 	return cfg, nil
-}
-
-func newLogger(cfg *config.Config, out io.Writer) (*slog.Logger, *slog.LevelVar) {
-	level := new(slog.LevelVar)
-	level.Set(cfg.Log.Level)
-	options := &slog.HandlerOptions{Level: level}
-	if cfg.Log.Format == "json" {
-		return slog.New(slog.NewJSONHandler(out, options)), level
-	}
-	return slog.New(slog.NewTextHandler(out, options)), level
 }

@@ -3,20 +3,19 @@ package main
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 )
 
 func statusCommand() *cobra.Command {
 	var at server
-	var show statusParts
+	var show output.StatusParts
 	var watch, exitCode bool
 	cmd := &cobra.Command{
 		Use:        "status",
@@ -44,32 +43,32 @@ Lines are as wide as the terminal, or 80 columns; COLUMNS sets another width, an
 			if watch {
 				return watchStatus(cmd, client, show)
 			}
-			status, err := show.ask(client)
+			status, err := askStatus(client, show.All)
 			if err != nil {
 				return err
 			}
-			asText := func(out io.Writer, status api.Status) { show.print(newScreen(out), status) }
+			asText := func(out io.Writer, status api.Status) { show.Print(output.NewScreen(out), status) }
 			return printResult(cmd.OutOrStdout(), at.json, status, asText, exitCode && api.Wrong(status.Findings))
 		},
 	}
 	at.flags(cmd)
-	cmd.Flags().BoolVar(&show.votes, "votes", false, "show the votes behind every verdict")
-	cmd.Flags().BoolVar(&show.all, "all", false, "show complete lists, and the outside names with their addresses")
+	cmd.Flags().BoolVar(&show.Votes, "votes", false, "show the votes behind every verdict")
+	cmd.Flags().BoolVar(&show.All, "all", false, "show complete lists, and the outside names with their addresses")
 	cmd.Flags().BoolVar(&watch, "watch", false, "repeat every second, until Ctrl-C")
 	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit code 1 if there is a line with !")
 	return cmd
 }
 
-// ask returns the status of a node. With --all the status includes all steered names. Nodes of older releases send problems instead of
-// findings, so ask converts their problems.
-func (show statusParts) ask(client *admin.Client) (api.Status, error) {
+// askStatus returns the status of a node. With --all the status includes all steered names. Nodes of older releases send problems instead of
+// findings, so it converts their problems.
+func askStatus(client *admin.Client, all bool) (api.Status, error) {
 	status, err := client.Status()
 	if status.Findings == nil {
 		for _, problem := range status.Problems {
 			status.Findings = append(status.Findings, api.Finding{Level: api.LevelWarning, Text: problem})
 		}
 	}
-	if err == nil && show.all && status.Names.Total > len(status.Names.Names) {
+	if err == nil && all && status.Names.Total > len(status.Names.Names) {
 		status.Names, err = client.Names(admin.MostNames)
 	}
 	return status, err
@@ -77,36 +76,20 @@ func (show statusParts) ask(client *admin.Client) (api.Status, error) {
 
 // watchStatus shows the status every second until a signal ends the program. It also continues while the node does not answer, because
 // the node may be restarting.
-func watchStatus(cmd *cobra.Command, client *admin.Client, show statusParts) error {
+func watchStatus(cmd *cobra.Command, client *admin.Client, show output.StatusParts) error {
 	for {
 		var page bytes.Buffer
-		out := newScreen(cmd.OutOrStdout()) // its size may have changed
+		out := output.NewScreen(cmd.OutOrStdout()) // its size may have changed
 		out.Writer = &page
-		status, err := show.ask(client)
+		status, err := askStatus(client, show.All)
 		if err != nil {
-			out.item("! ", err.Error(), alarm)
+			out.Item("! ", err.Error(), output.Alarm)
 		} else {
-			show.print(out, status)
+			show.Print(out, status)
 		}
-		if err := refresh(cmd.OutOrStdout(), out.height, page.String()); err != nil {
+		if err := output.Refresh(cmd.OutOrStdout(), out.Height, page.String()); err != nil {
 			return nil // the reader is gone
 		}
 		time.Sleep(time.Second)
 	}
-}
-
-// refresh replaces the page on a terminal. If the page is too long, refresh omits the last lines, because the worst problems come
-// first.
-func refresh(out io.Writer, height int, page string) error {
-	if height == 0 {
-		_, err := fmt.Fprintln(out, page)
-		return err
-	}
-	lines := strings.Split(strings.TrimSuffix(page, "\n"), "\n")
-	if more := len(lines) - (height - 1); more > 0 {
-		lines = append(lines[:height-2], fmt.Sprintf("... %d more lines", more+1))
-	}
-	const home, clearLine, clearBelow = "\x1b[H", "\x1b[K\n", "\x1b[J"
-	_, err := io.WriteString(out, home+strings.Join(lines, clearLine)+clearLine+clearBelow)
-	return err
 }

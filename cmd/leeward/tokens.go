@@ -14,6 +14,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 	"leeward/internal/util"
 )
 
@@ -73,7 +74,7 @@ set the addresses of its --names, admin can do everything.`,
 			token, sum := admin.NewToken()
 			digest := hex.EncodeToString(sum[:])
 			if asJSON {
-				return printJSON(cmd.OutOrStdout(), map[string]string{"token": token, "name": name, "role": role, "sha256": digest})
+				return output.JSON(cmd.OutOrStdout(), map[string]string{"token": token, "name": name, "role": role, "sha256": digest})
 			}
 			fmt.Fprintln(cmd.OutOrStdout(), token)
 			fmt.Fprintf(cmd.ErrOrStderr(), "add to admin.tokens on every node, then run leeward reload --config-too:\n    - {name: %q, role: %s, %ssha256: %s}\n", name, role, limit, digest)
@@ -158,12 +159,12 @@ func listTokensCommand() *cobra.Command {
 }
 
 func printTokens(out io.Writer, list []api.Token) {
-	rows := newTable(out, "token", "zones", "names", "created", "by", "source")
+	rows := output.NewTable(out, "token", "zones", "names", "created", "by", "source")
 	for _, t := range list {
-		rows.row(t.Name, strings.Join(t.Zones, ","), strings.Join(t.Names, ","), t.Created.Format(time.DateOnly), t.By,
+		rows.Row(t.Name, strings.Join(t.Zones, ","), strings.Join(t.Names, ","), t.Created.Format(time.DateOnly), t.By,
 			t.Source)
 	}
-	rows.end()
+	rows.End()
 }
 
 func revokeTokenCommand() *cobra.Command {

@@ -7,9 +7,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"leeward/cmd/leeward/internal/api"
-
 	"github.com/spf13/cobra"
+
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 )
 
 func upgradeCommand() *cobra.Command {
@@ -51,7 +52,7 @@ Exit codes: 0 upgraded; 1 not upgraded, the old process continues; 2 wrong usage
 			case err != nil:
 				return err
 			case at.json:
-				return printJSON(cmd.OutOrStdout(), result)
+				return output.JSON(cmd.OutOrStdout(), result)
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "upgraded from %s to %s in %s, new process %d\n", result.From, result.To, result.Took, result.PID)
 			return nil

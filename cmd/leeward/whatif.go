@@ -12,6 +12,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -58,7 +59,7 @@ With --each, it tries the failure of each server, host, source, colo, upstream a
 				query.Set("share", share)
 			}
 			send := func(c *admin.Client) (*dnsserver.Forecast, error) { return c.WhatIf(query) }
-			show := func(out io.Writer, f *dnsserver.Forecast) { printForecast(newScreen(out), f, share) }
+			show := func(out io.Writer, f *dnsserver.Forecast) { printForecast(output.NewScreen(out), f, share) }
 			return ask(cmd, &at, send, show)
 		},
 	}
@@ -76,11 +77,11 @@ With --each, it tries the failure of each server, host, source, colo, upstream a
 const mostWeakPoints = 50
 
 func printWeakPoints(to io.Writer, w api.WeakPoints) {
-	out, tried := newScreen(to), util.Plural(w.Tried, "single failure")
+	out, tried := output.NewScreen(to), util.Plural(w.Tried, "single failure")
 	none := "No weak points"
 	if w.Down > 0 {
 		none += " among the other names"
-		out.item("! ", "down already, and left out: "+util.Plural(w.Down, "name")+" (see leeward status)", yellow)
+		out.Item("! ", "down already, and left out: "+util.Plural(w.Down, "name")+" (see leeward status)", output.Yellow)
 	}
 	if len(w.WeakPoints) == 0 {
 		fmt.Fprintf(out, "%s: tried %s\n", none, tried)
@@ -89,8 +90,8 @@ func printWeakPoints(to io.Writer, w api.WeakPoints) {
 
 	fmt.Fprintf(out, "Weak points, after trying %s:\n\n", tried)
 	for _, p := range w.WeakPoints[:min(len(w.WeakPoints), mostWeakPoints)] {
-		out.item("! ", p.Failure+": "+p.Text, yellow)
-		out.item("  ", "to do: "+p.Do, normal)
+		out.Item("! ", p.Failure+": "+p.Text, output.Yellow)
+		out.Item("  ", "to do: "+p.Do, output.Normal)
 	}
 	if len(w.WeakPoints) > mostWeakPoints {
 		fmt.Fprintln(out, "\nThere are more: --json shows up to 1000")
@@ -100,7 +101,7 @@ func printWeakPoints(to io.Writer, w api.WeakPoints) {
 // mostChanges limits how many kinds of changes are shown.
 const mostChanges = 20
 
-func printForecast(out *screen, f *dnsserver.Forecast, share string) {
+func printForecast(out *output.Screen, f *dnsserver.Forecast, share string) {
 	ifDrained := "if drained:"
 	if share != "" {
 		ifDrained = "if drained for " + strings.TrimSuffix(share, "%") + "% of its clients:"
@@ -114,7 +115,7 @@ func printForecast(out *screen, f *dnsserver.Forecast, share string) {
 		{"upstreams that would be down:", f.Failing},
 		{"not steered, so these keep the " + unitOf(f) + ":", f.Unaffected}} {
 		if len(s.list) > 0 {
-			out.item("", s.what+" "+strings.Join(s.list, " "), normal)
+			out.Item("", s.what+" "+strings.Join(s.list, " "), output.Normal)
 		}
 	}
 	changing := 0
@@ -124,7 +125,7 @@ func printForecast(out *screen, f *dnsserver.Forecast, share string) {
 	fmt.Fprintf(out, "%d of %d steered record sets would get other answers\n", changing, f.Names)
 	for _, c := range f.Changes[:min(len(f.Changes), mostChanges)] {
 		fmt.Fprintln(out)
-		out.item("", namesOf(c), normal)
+		out.Item("", namesOf(c), output.Normal)
 		header := []string{"ipv4", "demand", "from", "to", "regions"}
 		regional := slices.ContainsFunc(c.Moves, func(m dnsserver.ForecastMove) bool {
 			return strings.Join(m.Regions, "") != ""
@@ -133,29 +134,29 @@ func printForecast(out *screen, f *dnsserver.Forecast, share string) {
 		if plain {
 			header = []string{"share", "from", "to"}
 		}
-		t := newTable(out, header...)
+		t := output.NewTable(out, header...)
 		for _, m := range c.Moves {
 			from, to := destination(m.From), destination(m.To)
 			if m.Drained {
 				to += " (drained)"
 			}
 			if plain {
-				t.row(percent(m.ClientShare), from, to)
+				t.Row(output.Percent(m.ClientShare), from, to)
 			} else {
-				t.row(percent(m.ClientShare), demandOf(f, m), from, to, regionsOf(m))
+				t.Row(output.Percent(m.ClientShare), demandOf(f, m), from, to, regionsOf(m))
 			}
 		}
-		t.end()
+		t.End()
 	}
 	if more := len(f.Changes) - mostChanges; more > 0 {
 		fmt.Fprintf(out, "\nand %s of changes: --json shows all\n", util.Plural(more, "more kind"))
 	}
 	if len(f.Single) > 0 {
-		t := begin(out, "would depend on", "RRsets", "such as")
+		t := output.BeginTable(out, "would depend on", "RRsets", "such as")
 		for _, s := range f.Single {
-			t.row(s.Upstream, s.Names, strings.Join(s.Examples, ", "))
+			t.Row(s.Upstream, s.Names, strings.Join(s.Examples, ", "))
 		}
-		t.end()
+		t.End()
 	}
 	printForecastDemands(out, f)
 	if f.Client != nil {
@@ -178,17 +179,17 @@ func unitOf(f *dnsserver.Forecast) string {
 }
 
 // printLost lists the names that would have no healthy colo.
-func printLost(out *screen, f *dnsserver.Forecast) {
+func printLost(out *output.Screen, f *dnsserver.Forecast) {
 	unit := unitOf(f)
 	for _, n := range f.Lost.Names {
-		out.item("! ", fmt.Sprintf("%s would have no %s in service, %s", knownAs(n), n.Unit(), n.Answer()), alarm)
+		out.Item("! ", fmt.Sprintf("%s would have no %s in service, %s", knownAs(n), n.Unit(), n.Answer()), output.Alarm)
 	}
 	if more := f.Lost.Then - f.Lost.Now - len(f.Lost.Names); more > 0 {
-		out.item("! ", util.Plural(more, "more name")+" would have no "+unit+" in service", alarm)
+		out.Item("! ", util.Plural(more, "more name")+" would have no "+unit+" in service", output.Alarm)
 	}
 	if f.Lost.Now > 0 {
-		out.item("! ", util.Plural(f.Lost.Now, "name")+" with no "+unit+" in service even now (see: leeward status)",
-			yellow)
+		out.Item("! ", util.Plural(f.Lost.Now, "name")+" with no "+unit+" in service even now (see: leeward status)",
+			output.Yellow)
 	}
 }
 
@@ -228,7 +229,7 @@ func regionsOf(m dnsserver.ForecastMove) string {
 func demandOf(f *dnsserver.Forecast, m dnsserver.ForecastMove) string {
 	for _, l := range f.Demand {
 		if l.Now > 0 {
-			return percent(m.DemandShare)
+			return output.Percent(m.DemandShare)
 		}
 	}
 	return "-"
@@ -238,7 +239,7 @@ func printForecastDemands(out io.Writer, f *dnsserver.Forecast) {
 	if len(f.Demand) == 0 {
 		return
 	}
-	t := begin(out, "colo", "capacity", "demand now", "then")
+	t := output.BeginTable(out, "colo", "capacity", "demand now", "then")
 	for _, l := range f.Demand {
 		capacity, then := "", fmt.Sprintf("%.4g/s", l.Then)
 		if l.Capacity > 0 {
@@ -247,9 +248,9 @@ func printForecastDemands(out io.Writer, f *dnsserver.Forecast) {
 				then += " (full)"
 			}
 		}
-		t.row(l.Colo, capacity, fmt.Sprintf("%.4g/s", l.Now), then)
+		t.Row(l.Colo, capacity, fmt.Sprintf("%.4g/s", l.Now), then)
 	}
-	t.end()
+	t.End()
 }
 
 func printForecastClient(out io.Writer, c *dnsserver.ForecastClient) {
@@ -257,9 +258,9 @@ func printForecastClient(out io.Writer, c *dnsserver.ForecastClient) {
 	if len(c.Answers) == 0 {
 		return
 	}
-	t := begin(out, "name", "type", "now", "then")
+	t := output.BeginTable(out, "name", "type", "now", "then")
 	for _, a := range c.Answers {
-		t.row(a.Name, a.Type, strings.Join(a.Before, " "), strings.Join(a.After, " "))
+		t.Row(a.Name, a.Type, strings.Join(a.Before, " "), strings.Join(a.After, " "))
 	}
-	t.end()
+	t.End()
 }

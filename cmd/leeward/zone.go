@@ -9,6 +9,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 	"leeward/internal/util"
 	"leeward/zones"
 )
@@ -100,18 +101,18 @@ func zoneVersionsCommand() *cobra.Command {
 }
 
 func printVersions(out io.Writer, versions []api.ZoneVersion) {
-	t := newTable(out, "serial", "since", "removed", "added", "")
+	t := output.NewTable(out, "serial", "since", "removed", "added", "")
 	for _, v := range versions {
 		since, state := "-", v.Waiting
 		if v.At != nil {
-			since = clock(*v.At)
+			since = output.Clock(*v.At)
 		}
 		if v.InService {
 			state = "in service"
 		}
-		t.row(v.Serial, since, v.Removed, v.Added, state)
+		t.Row(v.Serial, since, v.Removed, v.Added, state)
 	}
-	t.end()
+	t.End()
 }
 
 func zoneRollbackCommand() *cobra.Command {
@@ -143,7 +144,7 @@ It is served at once, with a higher serial. The file stays as it is, and is serv
 				return err
 			}
 			if at.json {
-				return printJSON(cmd.OutOrStdout(), z)
+				return output.JSON(cmd.OutOrStdout(), z)
 			}
 			printRollback(cmd.OutOrStdout(), cmd.ErrOrStderr(), z)
 			if request.Undo && z.Bad() {

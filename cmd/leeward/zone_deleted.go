@@ -9,6 +9,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 )
 
 func zoneDeletedCommand() *cobra.Command {
@@ -32,11 +33,11 @@ func printDeleted(out io.Writer, list []api.DeletedZone) {
 		return
 	}
 
-	t := newTable(out, "zone", "deleted", "kept until")
+	t := output.NewTable(out, "zone", "deleted", "kept until")
 	for _, z := range list {
-		t.row(z.Zone, z.Deleted.Format(time.RFC3339), z.Until.Format(time.RFC3339))
+		t.Row(z.Zone, z.Deleted.Format(time.RFC3339), z.Until.Format(time.RFC3339))
 	}
-	t.end()
+	t.End()
 }
 
 func zoneRestoreCommand() *cobra.Command {

@@ -10,6 +10,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 )
 
 func zoneListCommand() *cobra.Command {
@@ -35,7 +36,7 @@ func printZoneList(out io.Writer, list []api.Zone) {
 		return
 	}
 
-	t := newTable(out, "zone", "source", "serial", "records", "error")
+	t := output.NewTable(out, "zone", "source", "serial", "records", "error")
 	for _, z := range list {
 		name := z.File
 		if z.Origin != "" {
@@ -45,9 +46,9 @@ func printZoneList(out io.Writer, list []api.Zone) {
 			z.Records += z.Dynamic
 		}
 		problem, _, _ := strings.Cut(z.Error, "\n")
-		t.row(name, z.Source, z.Serial, z.Records, problem)
+		t.Row(name, z.Source, z.Serial, z.Records, problem)
 	}
-	t.end()
+	t.End()
 }
 
 func zoneCreateCommand() *cobra.Command {

@@ -1,4 +1,4 @@
-// Package check finds errors in a configuration and its zones, without a running node.
+// Package check finds errors in a configuration and its zones. It needs no running node.
 package check
 
 import (

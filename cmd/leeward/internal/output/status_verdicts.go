@@ -1,4 +1,4 @@
-package main
+package output
 
 import (
 	"cmp"
@@ -15,15 +15,16 @@ func verdictRank(s steering.State) int {
 	return slices.Index([]steering.State{steering.Down, steering.AtRisk, steering.Drained, steering.Unknown, steering.Up}, s)
 }
 
-func verdictCell(verdict steering.State, stale bool) coloured {
+// VerdictCell returns the table cell for a verdict.
+func VerdictCell(verdict steering.State, stale bool) Coloured {
 	text := verdict.String()
 	if stale {
 		text += " (stale)"
 	}
-	return coloured{text, colourOf(verdict)}
+	return Coloured{text, colourOf(verdict)}
 }
 
-func (show statusParts) printUplinks(out *screen, s api.Status) {
+func (show StatusParts) printUplinks(out *Screen, s api.Status) {
 	type uplink struct {
 		name string
 		api.Uplink
@@ -38,19 +39,19 @@ func (show statusParts) printUplinks(out *screen, s api.Status) {
 		return
 	}
 	list, more := worstRows(show, all, mostRows, func(u uplink) int { return verdictRank(u.Verdict) })
-	t := begin(out, "uplink", "verdict", "since", "reason")
+	t := BeginTable(out, "uplink", "verdict", "since", "reason")
 	for _, u := range list {
-		t.row(u.name, verdictCell(u.Verdict, u.Stale), formatTime(u.Since), u.Reason)
-		if show.votes {
+		t.Row(u.name, VerdictCell(u.Verdict, u.Stale), Time(u.Since), u.Reason)
+		if show.Votes {
 			printVotes(t, u.Votes)
 		}
 	}
-	t.end()
+	t.End()
 	show.rest(out, more)
 }
 
 // printVotes adds the votes behind a verdict to the table of verdicts.
-func printVotes(t *table, votes []api.Vote) {
+func printVotes(t *Table, votes []api.Vote) {
 	for _, v := range votes {
 		age := v.Age
 		if !v.Fresh {
@@ -59,28 +60,28 @@ func printVotes(t *table, votes []api.Vote) {
 		if v.Blind {
 			age += ", blind"
 		}
-		t.row("  "+v.Observer, v.State, age, v.Address+" "+v.Detail)
+		t.Row("  "+v.Observer, v.State, age, v.Address+" "+v.Detail)
 	}
 }
 
-func (show statusParts) printUpstreams(out *screen, upstreams []api.Upstream) {
+func (show StatusParts) printUpstreams(out *Screen, upstreams []api.Upstream) {
 	if len(upstreams) == 0 {
 		return
 	}
 	list, more := worstRows(show, upstreams, mostRows, func(u api.Upstream) int { return verdictRank(u.State()) })
-	t := begin(out, "upstream", "verdict", "since", "reason")
+	t := BeginTable(out, "upstream", "verdict", "since", "reason")
 	for _, u := range list {
-		t.row(u.Name, verdictCell(u.State(), false), formatTime(u.Since), u.Reason)
+		t.Row(u.Name, VerdictCell(u.State(), false), Time(u.Since), u.Reason)
 	}
-	t.end()
+	t.End()
 	show.rest(out, more)
 }
 
-func printDemand(out *screen, s api.Status) {
+func printDemand(out *Screen, s api.Status) {
 	if len(s.Colos) == 0 || s.Colos[0].Demand == nil {
 		return
 	}
-	t := begin(out, "colo", "capacity", "demand", "nearest to", "load", "sheds")
+	t := BeginTable(out, "colo", "capacity", "demand", "nearest to", "load", "sheds")
 	for _, c := range s.Colos {
 		capacity, load := "", ""
 		if c.Demand.Capacity > 0 {
@@ -89,12 +90,12 @@ func printDemand(out *screen, s api.Status) {
 		if c.Demand.Load != nil {
 			load = fmt.Sprintf("%g", *c.Demand.Load)
 		}
-		t.row(c.Name, capacity, fmt.Sprintf("%g/s", c.Demand.Demand), fmt.Sprintf("%g/s", c.Demand.Natural), load, fmt.Sprintf("%.0f %%", 100*c.Demand.Shed))
+		t.Row(c.Name, capacity, fmt.Sprintf("%g/s", c.Demand.Demand), fmt.Sprintf("%g/s", c.Demand.Natural), load, fmt.Sprintf("%.0f %%", 100*c.Demand.Shed))
 	}
-	t.end()
+	t.End()
 }
 
-func (show statusParts) printServices(out *screen, s api.Status) {
+func (show StatusParts) printServices(out *Screen, s api.Status) {
 	if len(s.Services) == 0 {
 		return
 	}
@@ -103,7 +104,7 @@ func (show statusParts) printServices(out *screen, s api.Status) {
 	if slices.ContainsFunc(list, func(v api.Service) bool { return v.Host }) {
 		what = "target"
 	}
-	t := begin(out, "check of "+what, "verdict", "since", "reason")
+	t := BeginTable(out, "check of "+what, "verdict", "since", "reason")
 	for _, v := range list {
 		what := v.Check + " " + v.Address
 		if v.Source != "" {
@@ -112,12 +113,12 @@ func (show statusParts) printServices(out *screen, s api.Status) {
 		if v.Colo != "" {
 			what += " " + uplinkName(v.Colo, v.Upstreams)
 		}
-		t.row(what, verdictCell(v.Verdict, v.Stale), formatTime(v.Since), v.Reason)
-		if show.votes {
+		t.Row(what, VerdictCell(v.Verdict, v.Stale), Time(v.Since), v.Reason)
+		if show.Votes {
 			printVotes(t, v.Votes)
 		}
 	}
-	t.end()
+	t.End()
 
 	if all := s.ServiceCounts; all.Total > len(s.Services) {
 		fmt.Fprintf(out, "the worst %d of %d: %d down, %d at risk, %d drained, %d unknown; all are in /metrics\n",
@@ -128,20 +129,20 @@ func (show statusParts) printServices(out *screen, s api.Status) {
 }
 
 // printOutside lists the outside names, with --all. Otherwise the findings name those that fail.
-func (show statusParts) printOutside(out *screen, o api.Outside) {
-	if !show.all || o.Total == 0 {
+func (show StatusParts) printOutside(out *Screen, o api.Outside) {
+	if !show.All || o.Total == 0 {
 		return
 	}
 
-	t := begin(out, "outside name", "state", "age", "AD", "addresses")
+	t := BeginTable(out, "outside name", "state", "age", "AD", "addresses")
 	for _, n := range o.Names {
 		validated := "no"
 		if n.Validated {
 			validated = "yes"
 		}
-		t.row(n.Name, n.State, cmp.Or(n.Age, "-"), validated, cmp.Or(strings.Join(n.Addresses, " "), n.Detail))
+		t.Row(n.Name, n.State, cmp.Or(n.Age, "-"), validated, cmp.Or(strings.Join(n.Addresses, " "), n.Detail))
 	}
-	t.end()
+	t.End()
 	if o.Total > len(o.Names) {
 		fmt.Fprintf(out, "the worst %d of %d; leeward explain shows those of any name\n", len(o.Names), o.Total)
 	}

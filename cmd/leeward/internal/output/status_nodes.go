@@ -1,8 +1,9 @@
-package main
+package output
 
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -10,7 +11,7 @@ import (
 	"leeward/internal/util"
 )
 
-func (show statusParts) printMembers(out *screen, s api.Status) {
+func (show StatusParts) printMembers(out *Screen, s api.Status) {
 	list, more := worstRows(show, s.Members, mostRows, func(m api.Member) int { return memberRank(m, s) })
 	header := []string{"node", "colo", "state", "heard", "clock", "version", "sees", "address"}
 	noColos := len(s.Colos) == 0 && !slices.ContainsFunc(s.Members, func(m api.Member) bool { return m.Colo != "" })
@@ -18,7 +19,7 @@ func (show statusParts) printMembers(out *screen, s api.Status) {
 		header = slices.Delete(header, 1, 2)
 	}
 
-	t := begin(out, header...)
+	t := BeginTable(out, header...)
 	for _, m := range list {
 		addresses := m.Addresses
 		if len(addresses) == 0 {
@@ -28,14 +29,14 @@ func (show statusParts) printMembers(out *screen, s api.Status) {
 		if noColos {
 			row = slices.Delete(row, 1, 2)
 		}
-		t.row(row...)
+		t.Row(row...)
 	}
-	t.end()
+	t.End()
 	show.rest(out, more)
-	if a := s.Agreement; a != nil && show.votes {
+	if a := s.Agreement; a != nil && show.Votes {
 		fmt.Fprintln(out)
-		out.item("", fmt.Sprintf("last agreement: %s down; first failed probe at %s, verdict here after %s, on all nodes after %s",
-			strings.Join(a.On, ", "), formatTime(a.FirstFailure), a.JudgedAfter, a.AgreedAfter), normal)
+		out.Item("", fmt.Sprintf("last agreement: %s down; first failed probe at %s, verdict here after %s, on all nodes after %s",
+			strings.Join(a.On, ", "), Time(a.FirstFailure), a.JudgedAfter, a.AgreedAfter), Normal)
 	}
 }
 
@@ -53,14 +54,14 @@ func memberRank(m api.Member, s api.Status) int {
 	return 3
 }
 
-func stateCell(state string) coloured {
+func stateCell(state string) Coloured {
 	switch state {
 	case "dead":
-		return coloured{state, red}
+		return Coloured{state, Red}
 	case "suspect":
-		return coloured{state, yellow}
+		return Coloured{state, Yellow}
 	}
-	return coloured{state, normal}
+	return Coloured{state, Normal}
 }
 
 // viewOf compares a member's network configuration and verdicts with those of this node.
@@ -76,7 +77,7 @@ func viewOf(m api.Member, s api.Status) string {
 	return "the same"
 }
 
-func (show statusParts) printZones(out *screen, s api.Status) {
+func (show StatusParts) printZones(out *Screen, s api.Status) {
 	var all []api.Zone
 	for _, z := range s.Zones {
 		if z.Origin != "" { // files and directories without a zone name are findings
@@ -84,7 +85,7 @@ func (show statusParts) printZones(out *screen, s api.Status) {
 		}
 	}
 	list, more := worstRows(show, all, mostRows, api.Zone.Rank)
-	t := begin(out, "zone", "from", "serial", "records", "steered", "loaded", "notes")
+	t := BeginTable(out, "zone", "from", "serial", "records", "steered", "loaded", "notes")
 	for _, z := range list {
 		var notes []string
 		if z.Error != "" {
@@ -92,7 +93,7 @@ func (show statusParts) printZones(out *screen, s api.Status) {
 		}
 		switch w := z.Waiting; {
 		case w != nil && w.Until != nil:
-			notes = append(notes, fmt.Sprintf("serial %d is served at %s", w.Serial, formatTime(*w.Until)))
+			notes = append(notes, fmt.Sprintf("serial %d is served at %s", w.Serial, Time(*w.Until)))
 		case w != nil:
 			notes = append(notes, fmt.Sprintf("serial %d was withdrawn", w.Serial))
 		case z.FileSerial != z.Serial:
@@ -104,28 +105,28 @@ func (show statusParts) printZones(out *screen, s api.Status) {
 		if z.Primary != "" {
 			notes = append(notes, "from "+z.Primary)
 		}
-		t.row(z.Origin, z.Source, z.Serial, z.Records, z.Steered, formatTime(z.Loaded), strings.Join(append(notes, z.Warnings...), "; "))
+		t.Row(z.Origin, z.Source, z.Serial, z.Records, z.Steered, Time(z.Loaded), strings.Join(append(notes, z.Warnings...), "; "))
 	}
-	t.end()
+	t.End()
 	show.rest(out, more)
 }
 
-func printGeo(out *screen, s api.Status) {
+func printGeo(out *Screen, s api.Status) {
 	if len(s.Geo) == 0 {
 		return
 	}
-	t := begin(out, "client map", "loaded", "file")
+	t := BeginTable(out, "client map", "loaded", "file")
 	for _, f := range s.Geo {
 		if f.Error != "" {
 			f.File += " (see ! above)"
 		}
-		t.row(f.Key, formatTime(f.Loaded), f.File)
+		t.Row(f.Key, Time(f.Loaded), f.File)
 	}
-	t.end()
+	t.End()
 }
 
 // printVoters prints which nodes store dynamic updates.
-func printVoters(out *screen, d *api.Dynamic) {
+func printVoters(out *Screen, d *api.Dynamic) {
 	if d == nil || !d.Majority {
 		return
 	}
@@ -135,6 +136,24 @@ func printVoters(out *screen, d *api.Dynamic) {
 			names = append(names, v.Name)
 		}
 	}
-	out.item("", fmt.Sprintf("dynamic updates are decided by %s, and stored on %s", d.Leader,
-		cmp.Or(strings.Join(names, ", "), "no voting node that this one reaches")), normal)
+	out.Item("", fmt.Sprintf("dynamic updates are decided by %s, and stored on %s", d.Leader,
+		cmp.Or(strings.Join(names, ", "), "no voting node that this one reaches")), Normal)
+}
+
+// Challenges writes a table of ACME challenges.
+func Challenges(out io.Writer, list []api.Challenge) {
+	if len(list) == 0 {
+		fmt.Fprintln(out, "no challenges")
+		return
+	}
+
+	t := NewTable(out, "challenge", "token", "by", "until", "answered")
+	for _, c := range list {
+		answered := "yes"
+		if c.Problem != "" {
+			answered = "no: " + c.Problem
+		}
+		t.Row(c.Name, c.Token, c.By, Clock(c.Until), answered)
+	}
+	t.End()
 }

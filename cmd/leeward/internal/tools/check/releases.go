@@ -1,4 +1,4 @@
-package main
+package check
 
 import (
 	"fmt"
@@ -14,9 +14,9 @@ import (
 	"leeward/zones/lint"
 )
 
-// checkReleases adds a warning to each zone that a member of the cluster cannot serve, because it runs an earlier
+// Releases adds a warning to each zone that a member of the cluster cannot serve, because it runs an earlier
 // release. It asks this host's server for the members. If none answers, nothing is known of them.
-func checkReleases(cfg *config.Config, checked []api.CheckedZone) {
+func Releases(cfg *config.Config, checked []api.CheckedZone) {
 	isNew := func(z api.CheckedZone) bool { return z.Release > 0 || z.Flattens }
 	if cfg.Admin.Socket == "" || !slices.ContainsFunc(checked, isNew) {
 		return

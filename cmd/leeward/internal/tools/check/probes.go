@@ -1,16 +1,16 @@
-package main
+package check
 
 import (
 	"errors"
 	"os"
 	"os/exec"
 	"strings"
-	"sync"
 
 	"leeward/cluster/probe"
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/rights"
+	"leeward/cmd/leeward/internal/tools/setup"
 )
 
 // noPing returns the error for a server that cannot send ICMP.
@@ -19,30 +19,20 @@ func noPing(who string) error {
 		"or start the server with the ambient capability CAP_NET_RAW")
 }
 
-// mayPing returns why this process cannot send ICMP now, or nil.
-func mayPing(*config.Config) error {
+// MayPing returns why this process cannot send ICMP now, or nil.
+func MayPing(*config.Config) error {
 	if !probe.MayPing() {
 		return noPing("the server's user")
 	}
 	return nil
 }
 
-// loadForServer reads a configuration for leeward check, which must judge the right to send ICMP as the server would.
-func loadForServer(file string) (*config.Config, error) {
-	var once sync.Once
-	var refusal error
-	return readConfig(config.Options{File: file, Environ: os.Environ(), MayPing: func(cfg *config.Config) error {
-		once.Do(func() { refusal = serverMayPing(cfg, file) })
-		return refusal
-	}})
-}
-
-// serverMayPing returns why the server could not send ICMP, or nil. It runs as process.user if root starts it, or if
+// ServerMayPing returns why the server could not send ICMP, or nil. It runs as process.user if root starts it, or if
 // the configuration is the installed one or names the user. Otherwise it runs like this process.
-func serverMayPing(cfg *config.Config, file string) error {
+func ServerMayPing(cfg *config.Config, file string) error {
 	server, _ := rights.Find(cfg.Process.User, false) // the server reports an error when it starts
-	if server == nil || os.Geteuid() != 0 && file != defaultConfig && !cfg.Process.Named {
-		return mayPing(cfg)
+	if server == nil || os.Geteuid() != 0 && file != setup.ConfigFile && !cfg.Process.Named {
+		return MayPing(cfg)
 	}
 	if server.Root() || server.Current() && probe.MayPing() || rights.RawGranted() || server.MayPing(serviceGroups()) {
 		return nil
@@ -56,9 +46,9 @@ func serverMayPing(cfg *config.Config, file string) error {
 	return noPing("the server's user, " + server.Name + ",")
 }
 
-// refusedTargets returns the addresses that this host's server refuses to probe. Only the server has the zones of
+// RefusedTargets returns the addresses that this host's server refuses to probe. Only the server has the zones of
 // primaries and the dynamic records, so nothing is known if it does not answer.
-func refusedTargets(cfg *config.Config) (warnings []string) {
+func RefusedTargets(cfg *config.Config) (warnings []string) {
 	if z := cfg.Zones; cfg.Admin.Socket == "" || len(z.Secondary)+len(z.Follow)+len(z.Dynamic) == 0 {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package main
+package output
 
 import (
 	"encoding/json"
@@ -10,7 +10,8 @@ import (
 	"leeward/internal/util"
 )
 
-func printJSON(out io.Writer, value any) error {
+// JSON writes a value as indented JSON.
+func JSON(out io.Writer, value any) error {
 	var text strings.Builder
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
@@ -23,22 +24,8 @@ func printJSON(out io.Writer, value any) error {
 	return err
 }
 
-// printResult prints a result as JSON, or with the function show. If the result is bad, it returns errBad.
-func printResult[T any](out io.Writer, asJSON bool, result T, show func(io.Writer, T), bad bool) error {
-	if !asJSON {
-		show(out, result)
-	} else if err := printJSON(out, result); err != nil {
-		return err
-	}
-
-	if bad {
-		return errBad
-	}
-	return nil
-}
-
-// clock formats a time in UTC, with the date if it is not today.
-func clock(t time.Time) string {
+// Clock formats a time in UTC, with the date if it is not today.
+func Clock(t time.Time) string {
 	switch now := time.Now().UTC(); {
 	case t.IsZero():
 		return "-"
@@ -49,16 +36,16 @@ func clock(t time.Time) string {
 	}
 }
 
-// formatTime formats a time in UTC. For today it omits the date.
-func formatTime(t time.Time) string {
-	if short := clock(t); len(short) <= len(time.TimeOnly) {
+// Time formats a time in UTC. For today it omits the date.
+func Time(t time.Time) string {
+	if short := Clock(t); len(short) <= len(time.TimeOnly) {
 		return short
 	}
 	return t.UTC().Format("2 Jan 15:04")
 }
 
-// recordSet formats the name of an RRset: "www.example.com. A" becomes "www.example.com (A)". It does not change truncated names.
-func recordSet(name string) string {
+// RecordSet formats the name of an RRset: "www.example.com. A" becomes "www.example.com (A)". It does not change truncated names.
+func RecordSet(name string) string {
 	owner, kind, complete := strings.Cut(name, ". ")
 	if !complete {
 		return name
@@ -71,8 +58,8 @@ func uplinkName(colo string, upstreams []string) string {
 	return colo + "/" + strings.Join(upstreams, "+")
 }
 
-// span formats a duration. Short ones have tenths of a second, and long ones are in days.
-func span(d time.Duration) string {
+// Span formats a duration. Short ones have tenths of a second, and long ones are in days.
+func Span(d time.Duration) string {
 	switch d = max(d, 0); {
 	case d < time.Minute:
 		return fmt.Sprintf("%.1fs", d.Seconds())
@@ -83,8 +70,8 @@ func span(d time.Duration) string {
 	}
 }
 
-// formatSince formats the time from the moment first to the moment at. This time may be negative.
-func formatSince(first, at time.Time) string {
+// Since formats the time from the moment first to the moment at. This time may be negative.
+func Since(first, at time.Time) string {
 	switch d := at.Sub(first); {
 	case d.Abs() < time.Minute:
 		return fmt.Sprintf("%+.1fs", d.Seconds())
@@ -95,4 +82,8 @@ func formatSince(first, at time.Time) string {
 	}
 }
 
-func percent(part float64) string { return fmt.Sprintf("%.1f %%", 100*part) }
+// Percent formats a part of 1 as a percentage.
+func Percent(part float64) string { return fmt.Sprintf("%.1f %%", 100*part) }
+
+// ShareOf formats a share, and names the whole.
+func ShareOf(share float64, whole string) string { return Percent(share) + " of " + whole }

@@ -1,4 +1,4 @@
-package main
+package signed
 
 import (
 	"cmp"
@@ -43,9 +43,9 @@ func matchDS(keys []api.SigningKey, records []*dns.DS) (tags parentTags) {
 	return tags
 }
 
-// secondProvider reports whether a zone publishes keys with which someone else may sign it (RFC 8901). The parent zone
+// SecondProvider reports whether a zone publishes keys with which someone else may sign it (RFC 8901). The parent zone
 // then needs their DS too, and the key of that DS need not be among those of this zone.
-func secondProvider(keys []api.SigningKey) bool {
+func SecondProvider(keys []api.SigningKey) bool {
 	return slices.ContainsFunc(keys, func(k api.SigningKey) bool { return k.Foreign && k.Passive })
 }
 
@@ -70,7 +70,7 @@ func secondProvider(keys []api.SigningKey) bool {
 //
 // While the key changes, a note says so.
 func signingFindings(z api.SigningStatus, ds parentTags) []api.Finding {
-	name, list := bareName(z.Zone), []api.Finding{}
+	name, list := BareName(z.Zone), []api.Finding{}
 	add := func(level, text, do string) { list = append(list, api.Finding{Level: level, Text: text, Do: do}) }
 	if z.Problem != "" {
 		do := "correct secret_file in zones.signing, then: leeward reload --config-too"
@@ -80,7 +80,7 @@ func signingFindings(z api.SigningStatus, ds parentTags) []api.Finding {
 		add(api.LevelUsers, fmt.Sprintf("queries for %s get SERVFAIL: %s", name, z.Problem), do)
 		return list
 	}
-	if isUnsigning(z.Stage) {
+	if IsUnsigning(z.Stage) {
 		return unsignFindings(name, dnssec.Stage(z.Stage), z.Parent.DS)
 	}
 	if len(ds.stray)+len(ds.passive) > 0 && len(ds.matching) == 0 {
@@ -97,10 +97,10 @@ func signingFindings(z api.SigningStatus, ds parentTags) []api.Finding {
 		}
 		list = append(list, flaw)
 	}
-	wrong := problemMembers(z.Members)
+	wrong := ProblemMembers(z.Members)
 	for _, m := range wrong {
 		level := api.LevelWarning
-		if len(ds.matching) > 0 && signsOtherwise(m) {
+		if len(ds.matching) > 0 && SignsOtherwise(m) {
 			level = api.LevelUsers
 		}
 		add(level, m.Name+" "+m.Problem, m.Do)
@@ -115,7 +115,7 @@ func signingFindings(z api.SigningStatus, ds parentTags) []api.Finding {
 		add(api.LevelNote, "the parent zone has no DS yet, so resolvers do not validate answers",
 			"once the zone has been signed for its longest TTL, give the registrar the DS: leeward dnssec ds "+name)
 	}
-	if isChanging(z.SignedZoneMembers) {
+	if IsChanging(z.SignedZoneMembers) {
 		add(api.LevelNote, changeProgress(z.SignedZone), "")
 	}
 	levels := []string{api.LevelUsers, api.LevelWarning, api.LevelNote}
@@ -133,24 +133,24 @@ func changeProgress(z api.SignedZone) string {
 		next += ", after " + z.Ready.UTC().Format(time.DateTime+" UTC")
 	}
 	return fmt.Sprintf("the key is changing: step %d of 4 is done. To take %s: leeward dnssec roll %s",
-		slices.Index(stages, dnssec.Stage(z.Stage)), next, bareName(z.Zone))
+		slices.Index(stages, dnssec.Stage(z.Stage)), next, BareName(z.Zone))
 }
 
 // noMatchingDS returns the finding for a parent zone whose DS records do not validate the answers of this node.
 func noMatchingDS(z api.SignedZone, ds parentTags) api.Finding {
-	name, tags := bareName(z.Zone), tagList(slices.Concat(ds.passive, ds.stray))
+	name, tags := BareName(z.Zone), tagList(slices.Concat(ds.passive, ds.stray))
 	f := api.Finding{Level: api.LevelUsers,
 		Text: fmt.Sprintf("the DS of the parent zone (%s) matches no key: resolvers reject all answers", tags),
 		Do:   "sign with the former secret again, or replace the DS at the registrar: leeward dnssec ds " + name}
-	if len(ds.passive) > 0 || secondProvider(z.Keys) {
+	if len(ds.passive) > 0 || SecondProvider(z.Keys) {
 		f.Text = fmt.Sprintf("the key of the parent zone's DS (%s) does not sign the DNSKEY records here: "+
 			"resolvers reject the answers of this node", tags)
 	}
 
 	switch {
-	case len(parentKeys(z.Keys)) == 0:
+	case len(ParentKeys(z.Keys)) == 0:
 		f.Do = "add the key-signing key to zones.signing, or put the signed DNSKEY records into the zone file"
-	case secondProvider(z.Keys):
+	case SecondProvider(z.Keys):
 		f.Do = "keep the DS of the other provider, and add this one at the registrar: leeward dnssec ds " + name
 	case z.Stage == "":
 		f.Do = "sign with the former key again, or replace the DS at the registrar: leeward dnssec ds " + name
@@ -166,8 +166,8 @@ func otherDS(z api.SignedZone, ds parentTags) (list []api.Finding) {
 	add := func(level, do, format string, args ...any) {
 		list = append(list, api.Finding{Level: level, Text: fmt.Sprintf(format, args...), Do: do})
 	}
-	switch name := bareName(z.Zone); {
-	case !ds.former || len(parentKeys(z.Keys)) == 0:
+	switch name := BareName(z.Zone); {
+	case !ds.former || len(ParentKeys(z.Keys)) == 0:
 	case z.Stage == string(dnssec.Published):
 		add(api.LevelWarning, "go on with the change; or, after --abort, replace it: leeward dnssec ds "+name,
 			"the parent zone has the DS of the next key (%s), which does not sign the zone yet", tagList(ds.matching))
@@ -177,12 +177,12 @@ func otherDS(z api.SignedZone, ds parentTags) (list []api.Finding) {
 	}
 
 	switch {
-	case len(ds.stray) > 0 && secondProvider(z.Keys):
+	case len(ds.stray) > 0 && SecondProvider(z.Keys):
 		add(api.LevelNote, "", "the parent zone has another DS (%s), which may be that of the other provider", tagList(ds.stray))
 	case len(ds.stray) > 0:
 		add(api.LevelWarning, "remove it at the registrar, unless a key is being changed",
 			"the parent zone also has a DS that matches no key: %s", tagList(ds.stray))
-	case secondProvider(z.Keys) && len(ds.passive) == 0:
+	case SecondProvider(z.Keys) && len(ds.passive) == 0:
 		add(api.LevelNote, "", "the zone's records have keys that do not sign here: if another provider signs with them, "+
 			"the parent zone needs its DS too")
 	}

@@ -1,4 +1,4 @@
-package main
+package signed
 
 import (
 	"slices"
@@ -6,21 +6,22 @@ import (
 	"testing"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 )
 
-// The test has the rows of the table above choose(). Each zone is named after its stage; "old" is stable with the key
+// The test has the rows of the table above Choose(). Each zone is named after its stage; "old" is stable with the key
 // of an old secret.
 func TestChooseZones(t *testing.T) {
 	for _, row := range []struct {
-		roll        keyRoll
+		roll        Step
 		zones, want string
 	}{
-		{keyRoll{}, "stable old published switched confirmed leaving unsigned", "old published switched confirmed"},
-		{keyRoll{}, "stable old", "old"},
-		{keyRoll{}, "stable stable leaving", "stable stable"},
-		{keyRoll{abort: true}, "stable old switched removed", "switched"},
-		{keyRoll{unsign: true}, "stable switched leaving removed unsigned", "stable switched leaving removed"},
-		{keyRoll{unsign: true, abort: true}, "stable switched leaving unsigned", "leaving unsigned"},
+		{Step{}, "stable old published switched confirmed leaving unsigned", "old published switched confirmed"},
+		{Step{}, "stable old", "old"},
+		{Step{}, "stable stable leaving", "stable stable"},
+		{Step{Abort: true}, "stable old switched removed", "switched"},
+		{Step{Unsign: true}, "stable switched leaving removed unsigned", "stable switched leaving removed"},
+		{Step{Unsign: true, Abort: true}, "stable switched leaving unsigned", "leaving unsigned"},
 	} {
 		var all []api.SignedZoneMembers
 		for name := range strings.FieldsSeq(row.zones) {
@@ -29,7 +30,7 @@ func TestChooseZones(t *testing.T) {
 		}
 
 		var got []string
-		for _, z := range row.roll.choose(all) {
+		for _, z := range row.roll.Choose(all) {
 			got = append(got, z.Zone)
 		}
 		if !slices.Equal(got, strings.Fields(row.want)) {
@@ -43,16 +44,16 @@ func TestLostNodeStopsSteps(t *testing.T) {
 	deaf := api.SigningMember{Name: "ns2", State: api.SigningSame, Lost: true, Problem: "sends no gossip", Do: "stop it"}
 	down := api.SigningMember{Name: "ns3", State: api.SigningUnknown, Lost: true}
 	zone := api.SignedZoneMembers{SignedZone: api.SignedZone{Stage: "confirmed"}, Members: []api.SigningMember{down, deaf}}
-	for _, r := range []keyRoll{{}, {abort: true}, {unsign: true}} {
-		if _, err := r.checkStep(t.Context(), zone, nil); err == nil || !strings.HasPrefix(err.Error(), "ns2 sends no gossip") {
+	for _, r := range []Step{{}, {Abort: true}, {Unsign: true}} {
+		if _, err := r.Check(t.Context(), zone, nil); err == nil || !strings.HasPrefix(err.Error(), "ns2 sends no gossip") {
 			t.Errorf("%+v: %v", r, err)
 		}
 	}
 
 	zone.Members = zone.Members[:1]
 	var out strings.Builder
-	warnOfSilent(&screen{Writer: &out, width: plainWidth}, zone, zone)
-	if _, err := (&keyRoll{}).checkStep(t.Context(), zone, nil); err != nil || strings.Count(out.String(), "ns3 is lost") != 1 {
+	WarnOfSilent(&output.Screen{Writer: &out, Width: output.PlainWidth}, zone, zone)
+	if _, err := (&Step{}).Check(t.Context(), zone, nil); err != nil || strings.Count(out.String(), "ns3 is lost") != 1 {
 		t.Errorf("%v: %s", err, &out)
 	}
 }

@@ -1,8 +1,10 @@
-package main
+// Package startup prepares the process of a server: its user, limits and log, and what it knows of earlier crashes.
+package startup
 
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"os/user"
@@ -14,7 +16,7 @@ import (
 	"leeward/cmd/leeward/internal/node/rights"
 )
 
-// dropPrivileges changes from root to the user in process.user. To do so it restarts the program, and does not return.
+// DropPrivileges changes from root to the user in process.user. To do so it restarts the program, and does not return.
 //
 //	started by     process.user              result
 //	root           ""                        stays root
@@ -22,7 +24,7 @@ import (
 //	root           another user              changes to that user; a successor stays root like the process that it replaces
 //	another user   set to a third one        error: only root can change
 //	another user   any other                 stays as it is
-func dropPrivileges(cfg *config.Config, succeeds bool, log *slog.Logger) error {
+func DropPrivileges(cfg *config.Config, succeeds bool, log *slog.Logger) error {
 	rights.Shut()
 	p := cfg.Process
 	if os.Geteuid() != 0 {
@@ -70,8 +72,8 @@ func socketDirectory(cfg *config.Config) string {
 // zone files.
 const otherFiles = 1024
 
-// checkFileLimit warns if the process may open fewer files than the configuration may need.
-func checkFileLimit(cfg *config.Config, log *slog.Logger) {
+// CheckFileLimit warns if the process may open fewer files than the configuration may need.
+func CheckFileLimit(cfg *config.Config, log *slog.Logger) {
 	each := cmp.Or(cfg.DNS.UDP.Sockets, runtime.GOMAXPROCS(0))
 	need := uint64(cfg.DNS.TCP.Connections + len(cfg.DNS.Listen)*(each+1) + otherFiles)
 	if most := rights.Files(); most != 0 && most < need {
@@ -80,10 +82,21 @@ func checkFileLimit(cfg *config.Config, log *slog.Logger) {
 	}
 }
 
-// spareThreads allows two threads per processor, unless GOMAXPROCS is set. With only one, a thread that has received queries may have
+// SpareThreads allows two threads per processor, unless GOMAXPROCS is set. With only one, a thread that has received queries may have
 // to wait for long work, such as parsing zones. The function is called when queries begin, because the threads need memory.
-func spareThreads() {
+func SpareThreads() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(2 * runtime.GOMAXPROCS(0))
 	}
+}
+
+// NewLogger returns the configured log, and its level, which can be changed later.
+func NewLogger(cfg *config.Config, out io.Writer) (*slog.Logger, *slog.LevelVar) {
+	level := new(slog.LevelVar)
+	level.Set(cfg.Log.Level)
+	options := &slog.HandlerOptions{Level: level}
+	if cfg.Log.Format == "json" {
+		return slog.New(slog.NewJSONHandler(out, options)), level
+	}
+	return slog.New(slog.NewTextHandler(out, options)), level
 }

@@ -1,4 +1,4 @@
-package main
+package check
 
 import (
 	"bytes"
@@ -16,17 +16,18 @@ import (
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/rights"
+	"leeward/cmd/leeward/internal/tools/setup"
 )
 
-// checkAsServer repeats the check of a configuration as the server's user, who may not read all files that root can. It returns an error if
+// AsServer repeats the check of a configuration as the server's user, who may not read all files that root can. It returns an error if
 // access is denied.
 //
 //	started by      configuration                     result
 //	another user    any                               nil: the check itself has read the files
 //	root            elsewhere, without process.user   nil: it may be a draft
 //	root            any other                         as described
-func checkAsServer(cfg *config.Config, file string) error {
-	if os.Geteuid() != 0 || file != defaultConfig && !cfg.Process.Named {
+func AsServer(cfg *config.Config, file string) error {
+	if os.Geteuid() != 0 || file != setup.ConfigFile && !cfg.Process.Named {
 		return nil
 	}
 	server, err := rights.Find(cfg.Process.User, false)
@@ -73,9 +74,9 @@ func serviceGroups() (list []uint32) {
 	return list
 }
 
-// missingAddresses returns a warning for each address that this host does not have. The server does not start without it. It is no error,
+// MissingAddresses returns a warning for each address that this host does not have. The server does not start without it. It is no error,
 // because the address may come later: when an image is started, or a service adds it.
-func missingAddresses(key string, listen []netip.AddrPort) (warnings []string) {
+func MissingAddresses(key string, listen []netip.AddrPort) (warnings []string) {
 	for _, a := range listen {
 		if a.Addr().IsUnspecified() {
 			continue

@@ -1,4 +1,4 @@
-package main
+package startup
 
 import (
 	"os"
@@ -15,7 +15,7 @@ func TestShortenTimeSlices(t *testing.T) {
 	if err != nil || before.Runtime == 0 {
 		t.Skip("this system has no time slices for threads")
 	}
-	shortenTimeSlices()
+	ShortenTimeSlices()
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)

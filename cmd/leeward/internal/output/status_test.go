@@ -1,7 +1,8 @@
-package main
+package output
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,10 +18,12 @@ import (
 	"leeward/steering"
 )
 
+var update = flag.Bool("update", false, "rewrite the files in testdata/status")
+
 // onScreen returns a status as printed on a terminal with 80 columns.
-func onScreen(show statusParts, s api.Status) string {
+func onScreen(show StatusParts, s api.Status) string {
 	var out bytes.Buffer
-	show.print(&screen{Writer: &out, width: 80}, s)
+	show.Print(&Screen{Writer: &out, Width: 80}, s)
 	return out.String()
 }
 
@@ -65,7 +68,7 @@ func readable(t *testing.T) {
 
 	for file, status := range map[string]api.Status{"well": well, "outage": outage} {
 		path := filepath.Join("testdata", "status", file+".txt")
-		got := onScreen(statusParts{}, status)
+		got := onScreen(StatusParts{}, status)
 		if *update {
 			if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
 				t.Fatal(err)
@@ -84,7 +87,7 @@ func readable(t *testing.T) {
 // TestStatusOfUnknownColos checks that names are not called healthy while their health is unknown.
 func TestStatusOfUnknownColos(t *testing.T) {
 	name := api.SteeredName{Level: "ok", NameHealth: dnsserver.NameHealth{Name: "www.", Health: dnsserver.HealthUnknown}}
-	got := onScreen(statusParts{}, api.Status{Effect: api.Effect{Level: "ok", Text: "www is not checked yet"},
+	got := onScreen(StatusParts{}, api.Status{Effect: api.Effect{Level: "ok", Text: "www is not checked yet"},
 		Names: api.NameList{Total: 1, Unknown: 1, Names: []api.SteeredName{name}}})
 	if !strings.HasPrefix(got, "www is not checked yet\n\n") || !strings.Contains(got, "www   unknown") {
 		t.Error(got)
@@ -93,7 +96,7 @@ func TestStatusOfUnknownColos(t *testing.T) {
 
 // TestStatusWithANote checks that a note does not count as a problem.
 func TestStatusWithANote(t *testing.T) {
-	got := onScreen(statusParts{}, api.Status{Findings: []api.Finding{{Level: api.LevelNote, Text: "an older release runs on ns1"}}})
+	got := onScreen(StatusParts{}, api.Status{Findings: []api.Finding{{Level: api.LevelNote, Text: "an older release runs on ns1"}}})
 	if !strings.HasPrefix(got, "OK: no problems\n\nNOTE\nan older release runs on ns1\n\n") {
 		t.Errorf("%s", got)
 	}
@@ -103,7 +106,7 @@ func TestStatusWithANote(t *testing.T) {
 // ends. This is not a problem.
 func TestStatusRightAfterAnIncident(t *testing.T) {
 	for cause, want := range map[string]string{"uplink": "OK now; the incident below is still open\n", "operator": "OK: no problems\n"} {
-		if got := onScreen(statusParts{}, api.Status{Incidents: []api.OpenIncident{{Cause: api.Cause{Kind: cause}}}}); !strings.HasPrefix(got, want) {
+		if got := onScreen(StatusParts{}, api.Status{Incidents: []api.OpenIncident{{Cause: api.Cause{Kind: cause}}}}); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: %s", cause, got)
 		}
 	}
@@ -121,7 +124,7 @@ func TestStatusOfManyThings(t *testing.T) {
 		s.Members = append(s.Members, api.Member{Name: fmt.Sprintf("ns%d-ams.example.net", i), Colo: "eu-frankfurt-12", NetworkDigest: "51b5e00d0537760a", State: []string{"alive", "suspect"}[i%2], HeartbeatAge: "100.0s", ClockSkew: "-10.0s", Version: "1.0.0", Addresses: []string{"[2001:db8:1:1::53]:7946", "[2001:db8:2:1::53]:7946"}})
 		s.Colos = append(s.Colos, api.Colo{Name: fmt.Sprintf("colo%d", i), Uplinks: []api.Uplink{{Upstreams: []string{"northway", "eastlink"}, Verdict: steering.AtRisk, Since: since, Reason: strings.Repeat("3 of 3 provider groups say up ", 4)}}})
 	}
-	text := onScreen(statusParts{}, s)
+	text := onScreen(StatusParts{}, s)
 	if lines := strings.Count(text, "\n"); lines > 270 {
 		t.Errorf("%d lines", lines)
 	}
@@ -130,7 +133,7 @@ func TestStatusOfManyThings(t *testing.T) {
 			t.Errorf("too long: %s", line)
 		}
 	}
-	if all := onScreen(statusParts{all: true}, s); strings.Count(all, "customer-99.") != 2 {
+	if all := onScreen(StatusParts{All: true}, s); strings.Count(all, "customer-99.") != 2 {
 		t.Error("--all leaves something out")
 	}
 }
@@ -146,7 +149,7 @@ func TestRefresh(t *testing.T) {
 		{4, "a\nb\nc\nd\ne\n", "\x1b[Ha\x1b[K\nb\x1b[K\n... 3 more lines\x1b[K\n\x1b[J"},
 	} {
 		var out bytes.Buffer
-		if err := refresh(&out, row.height, row.page); err != nil || out.String() != row.want {
+		if err := Refresh(&out, row.height, row.page); err != nil || out.String() != row.want {
 			t.Errorf("height %d: %q, %v", row.height, out.String(), err)
 		}
 	}
@@ -156,13 +159,13 @@ func TestRefresh(t *testing.T) {
 func TestOnlyDownIsRed(t *testing.T) {
 	for _, level := range api.EffectLevels() {
 		var out bytes.Buffer
-		statusParts{}.print(&screen{Writer: &out, width: 80, colour: true}, api.Status{
+		StatusParts{}.Print(&Screen{Writer: &out, Width: 80, colour: true}, api.Status{
 			Effect:   api.Effect{Level: level, Text: "the first line"},
 			Findings: []api.Finding{{Level: api.LevelUsers, Text: "a problem"}},
 			Services: []api.Service{{Address: "192.0.2.10", Verdict: steering.Down}},
 			Members:  []api.Member{{Name: "ns1", State: "alive"}, {Name: "ns2", State: "dead"}},
 		})
-		if isRed := strings.Contains(out.String(), string(red)+"m"); isRed != (level == api.EffectDown) {
+		if isRed := strings.Contains(out.String(), string(Red)+"m"); isRed != (level == api.EffectDown) {
 			t.Errorf("%s: %q", level, out.String())
 		}
 	}
@@ -171,15 +174,15 @@ func TestOnlyDownIsRed(t *testing.T) {
 // TestScreen checks that colours are used on terminals only, and where the width comes from.
 func TestScreen(t *testing.T) {
 	t.Setenv("COLUMNS", "")
-	if s := newScreen(&bytes.Buffer{}); s.width != 80 || s.colour || s.colourText("down", red) != "down" {
+	if s := NewScreen(&bytes.Buffer{}); s.Width != 80 || s.colour || s.colourText("down", Red) != "down" {
 		t.Errorf("no terminal: %+v", s)
 	}
 	t.Setenv("COLUMNS", "120")
-	if s := newScreen(&bytes.Buffer{}); s.width != 120 {
+	if s := NewScreen(&bytes.Buffer{}); s.Width != 120 {
 		t.Errorf("with COLUMNS: %+v", s)
 	}
-	s := screen{colour: true}
-	if got := s.colourText("down", red); got != "\x1b[31mdown\x1b[0m" {
+	s := Screen{colour: true}
+	if got := s.colourText("down", Red); got != "\x1b[31mdown\x1b[0m" {
 		t.Errorf("%q", got)
 	}
 }
@@ -187,12 +190,12 @@ func TestScreen(t *testing.T) {
 // TestTable checks that tables fit a narrow screen: the last column is wrapped, and a long first cell gets its own line.
 func TestTable(t *testing.T) {
 	var out bytes.Buffer
-	table := newTable(&screen{Writer: &out, width: 40}, "name", "state", "reason")
-	table.row("www", "down", "3 of 3 provider groups say down: timeout")
-	table.row("a-long-name.of-a-service.example.com", "up", "")
-	table.row("", "", "continued")
-	table.row("ns1", "up", "[2001:db8:1:1:1:1:1:53]:7946 192.0.2.1:7946")
-	table.end()
+	table := NewTable(&Screen{Writer: &out, Width: 40}, "name", "state", "reason")
+	table.Row("www", "down", "3 of 3 provider groups say down: timeout")
+	table.Row("a-long-name.of-a-service.example.com", "up", "")
+	table.Row("", "", "continued")
+	table.Row("ns1", "up", "[2001:db8:1:1:1:1:1:53]:7946 192.0.2.1:7946")
+	table.End()
 	want := `NAME  STATE  REASON
 www   down   3 of 3 provider groups say
              down: timeout
@@ -210,16 +213,8 @@ ns1   up
 
 func TestNoVoterIsReached(t *testing.T) {
 	var out strings.Builder
-	printVoters(newScreen(&out), &api.Dynamic{Majority: true, Leader: "ns2"})
+	printVoters(NewScreen(&out), &api.Dynamic{Majority: true, Leader: "ns2"})
 	if !strings.Contains(out.String(), "stored on no voting node") {
-		t.Error(out.String())
-	}
-}
-
-func TestTimelineHasTheWordsOfStatus(t *testing.T) {
-	var out strings.Builder
-	printIncident(&out, api.Incident{Events: []api.IncidentEvent{{On: "upstream:northway", To: "failing"}}})
-	if !strings.Contains(out.String(), "down or at risk") {
 		t.Error(out.String())
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package output
 
 import (
 	"cmp"
@@ -12,21 +12,21 @@ import (
 	"leeward/internal/util"
 )
 
-// statusParts selects the parts of a status to show.
-type statusParts struct {
-	votes bool // show the votes behind every verdict
-	all   bool // show complete lists
+// StatusParts selects the parts of a status to show.
+type StatusParts struct {
+	Votes bool // show the votes behind every verdict
+	All   bool // show complete lists
 }
 
 // Lengths of lists without --all.
 const (
 	mostRows     = 20
-	mostNames    = 10
+	MostNames    = 10
 	mostFindings = 10 // maximum number of findings for each level
 )
 
-// print writes a status: the effect on clients, its causes, what to do now, then the lists.
-func (show statusParts) print(out *screen, s api.Status) {
+// Print writes a status: the effect on clients, its causes, what to do now, then the lists.
+func (show StatusParts) Print(out *Screen, s api.Status) {
 	out.calm = s.Effect.Level != api.EffectDown
 	show.printFindings(out, s)
 	where := ""
@@ -34,12 +34,12 @@ func (show statusParts) print(out *screen, s api.Status) {
 		where = " in " + cmp.Or(s.Colo, "no colo")
 	}
 	fmt.Fprintln(out)
-	out.item("", fmt.Sprintf("node %s%s, leeward %s, up since %s UTC", s.Node, where, s.Version, clock(s.Started)), normal)
-	if s.NetworkDigest != "" && len(s.Colos) > 0 && (show.all || show.votes) {
+	out.Item("", fmt.Sprintf("node %s%s, leeward %s, up since %s UTC", s.Node, where, s.Version, Clock(s.Started)), Normal)
+	if s.NetworkDigest != "" && len(s.Colos) > 0 && (show.All || show.Votes) {
 		fmt.Fprintf(out, "network %s, verdicts %s\n", s.NetworkDigest, s.VerdictDigest)
 	}
 	if s.Beacon != nil {
-		out.item("", beaconSummary(s.Beacon), normal)
+		out.Item("", BeaconSummary(s.Beacon), Normal)
 	}
 	printVoters(out, s.Dynamic)
 	printIncidentsOpen(out, s.Incidents)
@@ -57,36 +57,36 @@ func (show statusParts) print(out *screen, s api.Status) {
 	printGeo(out, s)
 	if len(s.Challenges) > 0 {
 		fmt.Fprintln(out)
-		printChallenges(out, s.Challenges)
+		Challenges(out, s.Challenges)
 	}
 }
 
 // effectColours has the colour of each level but ok.
-var effectColours = map[string]colour{
-	api.EffectMaintenance: violet, api.EffectAtRisk: yellow, api.EffectMoved: yellow, api.EffectDown: alarm,
+var effectColours = map[string]Colour{
+	api.EffectMaintenance: Violet, api.EffectAtRisk: Yellow, api.EffectMoved: Yellow, api.EffectDown: Alarm,
 }
 
 // printFindings writes the effect and the findings, then what to do about them.
-func (show statusParts) printFindings(out *screen, s api.Status) {
+func (show StatusParts) printFindings(out *Screen, s api.Status) {
 	effectColour, felt := effectColours[s.Effect.Level]
 	if felt {
-		out.item("", s.Effect.Text, effectColour)
+		out.Item("", s.Effect.Text, effectColour)
 	}
 	if !api.Wrong(s.Findings) && s.Names.Unknown == 0 && (!felt || s.Effect.Level == api.EffectMaintenance) {
 		text := "OK: no problems"
 		if slices.ContainsFunc(s.Incidents, func(i api.OpenIncident) bool { return i.Cause.Kind != "operator" }) {
 			text = "OK now; the incident below is still open"
 		}
-		out.item("", text, green)
+		out.Item("", text, Green)
 	}
 	if s.Effect.Level == api.EffectOK && s.Names.Total > 0 {
-		out.item("", s.Effect.Text, normal)
+		out.Item("", s.Effect.Text, Normal)
 	}
 	begun := felt || s.Names.Total > 0 || !api.Wrong(s.Findings)
 	for _, part := range []struct {
 		level, heading, mark string
-		colour               colour
-	}{{api.LevelUsers, "", "! ", yellow}, {api.LevelCause, "CAUSE", "! ", yellow}, {api.LevelWarning, "ALSO", "! ", yellow}, {api.LevelNote, "NOTE", "", normal}} {
+		colour               Colour
+	}{{api.LevelUsers, "", "! ", Yellow}, {api.LevelCause, "CAUSE", "! ", Yellow}, {api.LevelWarning, "ALSO", "! ", Yellow}, {api.LevelNote, "NOTE", "", Normal}} {
 		var texts []string
 		for _, f := range s.Findings {
 			if f.Level == part.level {
@@ -94,21 +94,21 @@ func (show statusParts) printFindings(out *screen, s api.Status) {
 			}
 		}
 		if len(texts) > 0 && part.heading != "" && begun {
-			out.heading(part.heading)
+			out.Heading(part.heading)
 		}
 		begun = begun || len(texts) > 0
 		show.printItems(out, part.mark, texts, part.colour)
 	}
 	if list := advice(s.Findings); len(list) > 0 {
-		out.heading("DO NOW")
-		show.printItems(out, "- ", list, normal)
+		out.Heading("DO NOW")
+		show.printItems(out, "- ", list, Normal)
 	}
 }
 
-func (show statusParts) printItems(out *screen, mark string, texts []string, c colour) {
+func (show StatusParts) printItems(out *Screen, mark string, texts []string, c Colour) {
 	list, more := firstRows(show, texts, mostFindings)
 	for _, text := range list {
-		out.item(mark, text, c)
+		out.Item(mark, text, c)
 	}
 	show.rest(out, more)
 }
@@ -126,71 +126,71 @@ func advice(findings []api.Finding) (list []string) {
 }
 
 // rest writes how many rows were left out.
-func (show statusParts) rest(out *screen, more int) {
+func (show StatusParts) rest(out *Screen, more int) {
 	if more > 0 {
 		fmt.Fprintf(out, "and %d more: leeward status --all\n", more)
 	}
 }
 
 // firstRows returns the rows to show, and how many are left out.
-func firstRows[T any](show statusParts, list []T, most int) (rows []T, more int) {
-	if show.all || len(list) <= most {
+func firstRows[T any](show StatusParts, list []T, most int) (rows []T, more int) {
+	if show.All || len(list) <= most {
 		return list, 0
 	}
 	return list[:most], len(list) - most
 }
 
 // worstRows sorts rows by rank, and cuts the list.
-func worstRows[T any](show statusParts, list []T, most int, rank func(T) int) (rows []T, more int) {
+func worstRows[T any](show StatusParts, list []T, most int, rank func(T) int) (rows []T, more int) {
 	list = slices.Clone(list)
 	slices.SortStableFunc(list, func(a, b T) int { return cmp.Compare(rank(a), rank(b)) })
 	return firstRows(show, list, most)
 }
 
-func printIncidentsOpen(out *screen, incidents []api.OpenIncident) {
+func printIncidentsOpen(out *Screen, incidents []api.OpenIncident) {
 	if len(incidents) == 0 {
 		return
 	}
-	t := begin(out, "open incident", "since", "what")
+	t := BeginTable(out, "open incident", "since", "what")
 	for _, i := range incidents {
 		what := i.Title
 		if i.Worst != nil {
 			if share, of := i.Worst.Moved(); share > 0 && share < 0.9995 { // it would be shown as 100 %
-				what += fmt.Sprintf("; %s moved for %s", shareOf(share, of), recordSet(i.Worst.Name))
+				what += fmt.Sprintf("; %s moved for %s", ShareOf(share, of), RecordSet(i.Worst.Name))
 			}
 		}
-		t.row(i.ID, formatTime(i.Start), what)
+		t.Row(i.ID, Time(i.Start), what)
 	}
-	t.end()
+	t.End()
 }
 
-func printOverrides(out *screen, overrides []api.Override, now time.Time) {
+func printOverrides(out *Screen, overrides []api.Override, now time.Time) {
 	if len(overrides) == 0 {
 		return
 	}
-	t := begin(out, "drained", "since", "until", "by", "reason")
+	t := BeginTable(out, "drained", "since", "until", "by", "reason")
 	for _, o := range overrides {
-		t.row(coloured{o.Target, violet}, formatTime(o.Issued), describeEnd(o, now), o.By, o.Reason)
+		t.Row(Coloured{o.Target, Violet}, Time(o.Issued), describeEnd(o, now), o.By, o.Reason)
 	}
-	t.end()
+	t.End()
 }
 
 // printDegrees lists the drains that are partial, slow or planned.
-func printDegrees(out *screen, overrides []api.Override, now time.Time) {
+func printDegrees(out *Screen, overrides []api.Override, now time.Time) {
 	if len(overrides) == 0 {
 		return
 	}
 
-	t := begin(out, "by degrees", "state", "requested", "moved", "measured", "start", "until", "by", "reason")
+	t := BeginTable(out, "by degrees", "state", "requested", "moved", "measured", "start", "until", "by", "reason")
 	for _, o := range overrides {
 		d, measured := o.Degrees, "-"
 		if d.Measured != nil {
 			measured = fmt.Sprint(*d.Measured, "%")
 		}
-		t.row(coloured{o.Target, violet}, o.Action, fmt.Sprint(d.Share, "%"), fmt.Sprint(d.Moved, "%"), measured,
-			formatTime(o.Issued), describeEnd(o, now), o.By, o.Reason)
+		t.Row(Coloured{o.Target, Violet}, o.Action, fmt.Sprint(d.Share, "%"), fmt.Sprint(d.Moved, "%"), measured,
+			Time(o.Issued), describeEnd(o, now), o.By, o.Reason)
 	}
-	t.end()
+	t.End()
 }
 
 // describeEnd returns when a drain ends, and how much time is left. The time left is correct even if the reader's clock is wrong.
@@ -199,35 +199,35 @@ func describeEnd(o api.Override, now time.Time) string {
 	case o.Until == nil:
 		return "undrained"
 	case now.IsZero(): // nodes of release 0.1 do not send the time
-		return formatTime(*o.Until)
+		return Time(*o.Until)
 	}
-	return fmt.Sprintf("%s, in %s", formatTime(*o.Until), span(o.Until.Sub(now)))
+	return fmt.Sprintf("%s, in %s", Time(*o.Until), Span(o.Until.Sub(now)))
 }
 
-func (show statusParts) printLeft(out *screen, left []api.Left) {
+func (show StatusParts) printLeft(out *Screen, left []api.Left) {
 	if len(left) == 0 {
 		return
 	}
 
 	list, more := firstRows(show, left, mostRows)
-	t := begin(out, "failed over", "clients left", "since", "it is now")
+	t := BeginTable(out, "failed over", "clients left", "since", "it is now")
 	for _, l := range list {
-		t.row(l.Name, l.Left, formatTime(l.Since), strings.Replace(l.State, api.LeftFailing, "out of service", 1))
+		t.Row(l.Name, l.Left, Time(l.Since), strings.Replace(l.State, api.LeftFailing, "out of service", 1))
 	}
-	t.end()
+	t.End()
 	show.rest(out, more)
 }
 
-func (show statusParts) printNames(out *screen, names api.NameList) {
+func (show StatusParts) printNames(out *Screen, names api.NameList) {
 	if names.Total == 0 {
 		return
 	}
-	t := begin(out, "name", "state", "in service", "out of service")
-	list, _ := firstRows(show, names.Names, mostNames)
+	t := BeginTable(out, "name", "state", "in service", "out of service")
+	list, _ := firstRows(show, names.Names, MostNames)
 	for _, n := range list {
-		t.row(strings.TrimSuffix(n.Name, "."), levelCell(n), cmp.Or(colosOf(n.Healthy), "none"), colosOf(n.Unhealthy))
+		t.Row(strings.TrimSuffix(n.Name, "."), levelCell(n), cmp.Or(colosOf(n.Healthy), "none"), colosOf(n.Unhealthy))
 	}
-	t.end()
+	t.End()
 	show.rest(out, names.Total-len(list))
 }
 
@@ -242,12 +242,22 @@ func colosOf(colos []string) string {
 }
 
 // levelCell returns the state of a name. Nodes of earlier releases send no level, so it shows their own word.
-func levelCell(n api.SteeredName) coloured {
+func levelCell(n api.SteeredName) Coloured {
 	switch {
 	case n.Level == "", n.Level == api.EffectOK && n.Health == dnsserver.HealthUnknown:
-		return coloured{string(n.Health), normal}
+		return Coloured{string(n.Health), Normal}
 	case n.Level == api.EffectOK:
-		return coloured{"up", green}
+		return Coloured{"up", Green}
 	}
-	return coloured{n.Level, effectColours[n.Level]}
+	return Coloured{n.Level, effectColours[n.Level]}
+}
+
+// BeaconSummary describes the beacon in one line.
+func BeaconSummary(b *api.Beacon) string {
+	effect := "nobody is moved"
+	if b.Mode == api.BeaconOn {
+		effect = Percent(b.Share) + " are moved"
+	}
+	return fmt.Sprintf("beacon in mode %s: %s, %s from %s; %s", b.Mode, util.Plural(b.CutsTotal, "cut"),
+		util.Plural(b.OvertakesTotal, "overtake"), util.Plural(b.Subnets, "subnet"), effect)
 }

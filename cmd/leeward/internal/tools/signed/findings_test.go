@@ -1,4 +1,4 @@
-package main
+package signed
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/output"
 	"leeward/zones/signing"
 )
 
@@ -66,14 +67,14 @@ func TestSigningFindings(t *testing.T) {
 				t.Errorf("got %+v, want %q", z.Findings, row.want)
 			}
 			var out bytes.Buffer
-			printSigningStatus(&screen{Writer: &out, width: plainWidth}, z)
+			PrintStatus(&output.Screen{Writer: &out, Width: output.PlainWidth}, z)
 			if row.parent != "" && strings.HasPrefix(out.String(), "OK") {
 				t.Error("OK, although the DS may match no key")
 			}
-			printSigned(&screen{Writer: &out, width: plainWidth}, []api.SignedZone{z.SignedZone})
-			refuseDS(&screen{Writer: &out, width: plainWidth}, z.Zone, problemMembers(row.members))
+			PrintList(&output.Screen{Writer: &out, Width: output.PlainWidth}, []api.SignedZone{z.SignedZone})
+			RefuseDS(&output.Screen{Writer: &out, Width: output.PlainWidth}, z.Zone, ProblemMembers(row.members))
 			lines := strings.Split(out.String(), "\n")
-			if i := slices.IndexFunc(lines, func(line string) bool { return utf8.RuneCountInString(line) > plainWidth }); i >= 0 {
+			if i := slices.IndexFunc(lines, func(line string) bool { return utf8.RuneCountInString(line) > output.PlainWidth }); i >= 0 {
 				t.Errorf("too long: %q", lines[i])
 			}
 			t.Log(out.String())

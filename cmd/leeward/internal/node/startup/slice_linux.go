@@ -1,4 +1,4 @@
-package main
+package startup
 
 import (
 	"os"
@@ -11,10 +11,10 @@ import (
 // timeSlice is the time slice of all threads, the shortest that Linux permits. Its default is some milliseconds.
 const timeSlice = 100 * time.Microsecond
 
-// shortenTimeSlices sets timeSlice, so that queries do not wait until other work on their processor has used up its time slice: a thread
+// ShortenTimeSlices sets timeSlice, so that queries do not wait until other work on their processor has used up its time slice: a thread
 // that wakes up interrupts threads with longer slices. Each thread's share of the processor stays the same. Linux before 6.12 ignores
 // this.
-func shortenTimeSlices() {
+func ShortenTimeSlices() {
 	for range 2 { // the second time, for threads that others have started meanwhile: new threads take over the slice of their creator
 		threads, _ := os.ReadDir("/proc/self/task")
 		for _, thread := range threads {

@@ -1,4 +1,4 @@
-package main
+package startup
 
 import (
 	"context"
@@ -17,9 +17,9 @@ import (
 	"leeward/internal/util"
 )
 
-// findCrashes returns all crashes of this version, and logs new ones. It also returns the last of the new ones, or nil. Errors are only
+// FindCrashes returns all crashes of this version, and logs new ones. It also returns the last of the new ones, or nil. Errors are only
 // logged, because the server can answer nevertheless. If fallBack is true, the server can start with earlier zones.
-func findCrashes(cfg *config.Config, fallBack bool, log *slog.Logger) (list crash.List, last *crash.Crash) {
+func FindCrashes(cfg *config.Config, version string, fallBack bool, log *slog.Logger) (list crash.List, last *crash.Crash) {
 	directory := state.Directory(cfg.State.Directory)
 	if directory == "" {
 		return nil, nil
@@ -49,8 +49,8 @@ func findCrashes(cfg *config.Config, fallBack bool, log *slog.Logger) (list cras
 	return list, last
 }
 
-// recordQueries records the queries in progress for the next start. It returns nil if that is not possible.
-func recordQueries(cfg *config.Config, successor bool, log *slog.Logger) *crash.Recorder {
+// RecordQueries records the queries in progress for the next start. It returns nil if that is not possible.
+func RecordQueries(cfg *config.Config, version string, successor bool, log *slog.Logger) *crash.Recorder {
 	directory := state.Directory(cfg.State.Directory)
 	if directory == "" {
 		return nil
@@ -68,8 +68,8 @@ func recordQueries(cfg *config.Config, successor bool, log *slog.Logger) *crash.
 	return nil
 }
 
-// outlast waits before a server starts that has crashed soon after each start.
-func outlast(ctx context.Context, loop crash.Loop, manager *systemd.Notifier, log *slog.Logger) {
+// Outlast waits before a server starts that has crashed soon after each start.
+func Outlast(ctx context.Context, loop crash.Loop, manager *systemd.Notifier, log *slog.Logger) {
 	wait := loop.Wait()
 	if wait == 0 {
 		return

@@ -1,0 +1,92 @@
+package signed
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/sync/errgroup"
+
+	"leeward/zones/delegation/survey"
+)
+
+// parentTime limits how long the command tries to ask the parent zone.
+const parentTime = 10 * time.Second
+
+// Limits for asking about many zones.
+const (
+	maxAsked       = 32           // zones at the same time
+	maxParentFails = 2 * maxAsked // failures in a row, after which a parent zone is not asked again
+)
+
+// Parents asks parent zones for DS records. Several goroutines may use it.
+type Parents struct {
+	survey *survey.Survey
+
+	mu     sync.Mutex
+	failed map[string]parentFailures // by the name above the zone
+}
+
+type parentFailures struct {
+	count int
+	last  error
+}
+
+// NewParents returns Parents that use the servers and resolvers of s.
+func NewParents(s *survey.Survey) *Parents {
+	return &Parents{survey: s, failed: map[string]parentFailures{}}
+}
+
+// ask returns the DS records of a zone. It gives up a parent that keeps failing, because waiting for it again for each
+// of its zones could take hours.
+func (p *Parents) ask(ctx context.Context, zone string, limit time.Duration) ([]*dns.DS, error) {
+	_, above, _ := strings.Cut(zone, ".")
+	p.mu.Lock()
+	before := p.failed[above]
+	p.mu.Unlock()
+	if before.count >= maxParentFails {
+		return nil, before.last
+	}
+
+	if ctx == nil {
+		ctx = context.Background()
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	s := *p.survey
+	s.Zone = zone
+	records, err := s.DS(ctx)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err == nil {
+		delete(p.failed, above)
+	} else {
+		p.failed[above] = parentFailures{p.failed[above].count + 1, err}
+	}
+	return records, err
+}
+
+// askTTL returns the DS records of a zone, and their TTL.
+func (p *Parents) askTTL(ctx context.Context, zone string, limit time.Duration) (records []*dns.DS, ttl uint32, err error) {
+	if records, err = p.ask(ctx, zone, limit); err != nil {
+		return nil, 0, fmt.Errorf("cannot ask the parent zone for its DS: %w", err)
+	}
+	for _, ds := range records {
+		ttl = max(ttl, ds.Hdr.Ttl)
+	}
+	return records, ttl, nil
+}
+
+// Concurrently calls do with the numbers from 0 to n-1, some at a time.
+func Concurrently(n int, do func(i int)) {
+	var group errgroup.Group
+	group.SetLimit(maxAsked)
+	for i := range n {
+		group.Go(func() error { do(i); return nil })
+	}
+	_ = group.Wait() // the functions return no errors
+}
