@@ -141,6 +141,7 @@ func target(dir string, f importer.File) string {
 }
 
 // replace writes all files under temporary names, and then renames them. So a full disk does not leave a mixture of old and new files.
+// util.ReplaceFile would rename each file at once, and ignore the umask.
 func replace(dir string, files []importer.File) error {
 	const beside = ".new"
 	for _, f := range files {
@@ -155,7 +156,7 @@ func replace(dir string, files []importer.File) error {
 		if err == nil {
 			written = append(written, file.Name())
 			_, err = file.WriteString(f.Text)
-			err = errors.Join(err, file.Close())
+			err = errors.Join(err, file.Sync(), file.Close())
 		}
 		if err != nil {
 			for _, name := range written {

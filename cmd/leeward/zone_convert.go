@@ -86,12 +86,12 @@ func convertToFile(cmd *cobra.Command, at *server, name string) (z api.Converted
 	}
 
 	// The server ignores this name. If the user may not write here, the zone stays as it is.
-	next, err := os.CreateTemp(filepath.Dir(path), ".convert*")
+	trial, err := os.CreateTemp(filepath.Dir(path), ".convert*")
 	if err != nil {
 		return z, fmt.Errorf("cannot write %s: %w", path, errors.Unwrap(err))
 	}
-	defer os.Remove(next.Name())
-	defer next.Close()
+	defer os.Remove(trial.Name())
+	defer trial.Close()
 
 	z, err = client.ConvertZone(name, api.ConvertRequest{To: "file"})
 	if z.File = path; err != nil || z.Text == "" {
@@ -99,7 +99,7 @@ func convertToFile(cmd *cobra.Command, at *server, name string) (z api.Converted
 	}
 
 	var done api.ConvertedZone
-	if z.Kept, err = replaceZoneFile(path, next, z.Text); err == nil {
+	if z.Kept, err = replaceZoneFile(path, z.Text); err == nil {
 		done, err = client.ConvertZone(name, api.ConvertRequest{To: "file", Written: true})
 	}
 	if err != nil {
@@ -131,18 +131,22 @@ func zoneFilePath(configFile, name string) (string, error) {
 	return filepath.Join(cfg.Zones.Directory, origin.Lower().Bare()+".zone"), nil
 }
 
-// replaceZoneFile writes a text to next, and renames it to path. It returns the new name of the file that was there.
-func replaceZoneFile(path string, next *os.File, text string) (kept string, err error) {
-	_, err = next.WriteString(text)
-	if err = cmp.Or(err, next.Chmod(0o644), next.Sync()); err != nil { // the server runs as another user
-		return "", err
-	}
+// replaceZoneFile writes a text to path. It returns the new name of the file that was there.
+func replaceZoneFile(path, text string) (kept string, err error) {
+	err = util.ReplaceFile(path, util.UniqueName, func(next *os.File) error {
+		_, err := next.WriteString(text)
+		if err = cmp.Or(err, next.Chmod(0o644)); err != nil { // the server runs as another user
+			return err
+		}
 
-	kept = path + "." + time.Now().UTC().Format("20060102-150405.000")
-	if err := os.Link(path, kept); errors.Is(err, fs.ErrNotExist) {
-		kept = ""
-	} else if err != nil {
+		kept = path + "." + time.Now().UTC().Format("20060102-150405.000")
+		if err = os.Link(path, kept); errors.Is(err, fs.ErrNotExist) {
+			kept, err = "", nil
+		}
+		return err
+	})
+	if err != nil {
 		return "", err
 	}
-	return kept, cmp.Or(os.Rename(next.Name(), path), util.Sync(filepath.Dir(path)))
+	return kept, util.Sync(filepath.Dir(path))
 }
