@@ -2,22 +2,31 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/node/rights"
 	"leeward/cmd/leeward/internal/output"
 	"leeward/cmd/leeward/internal/serving/dnssec"
 	"leeward/cmd/leeward/internal/serving/dynamic"
+	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/state/backup"
 	"leeward/internal/util"
+	"leeward/zones"
+	"leeward/zones/journal"
 	updates "leeward/zones/update"
 )
 
@@ -195,4 +204,214 @@ func readBackup(file string, stdin io.Reader) (*backup.Backup, error) {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	return b, nil
+}
+
+// restoration contains the options of leeward restore.
+type restoration struct {
+	config  string
+	records string // zone whose dynamic records are printed; "": restore the backup
+	force   bool
+}
+
+func restoreCommand() *cobra.Command {
+	var r restoration
+	cmd := &cobra.Command{
+		Use:   "restore FILE",
+		Short: "Put a backup into the state directory of a stopped node",
+		Long: `Put a file of leeward backup into state.directory, after all nodes have lost their state.
+
+Stop all nodes, restore the same file on each, then start them. If another node still runs with its state, you need no
+backup: a node with an empty disk gets everything from it.
+
+The files that the backup replaces are kept in state.directory. A key that was changed after the backup stays, if the node
+still knows it. So does the revocation of a token, if the node has seen it with release 0.4 or later. With - as FILE,
+the backup is read from standard input.`,
+		Example: `  systemctl stop leeward && leeward restore leeward.backup
+  leeward restore leeward.backup --print-records example.com    only print the dynamic records of a zone`,
+		Args: argCount(1, 1),
+		RunE: r.run,
+	}
+	cmd.Flags().StringVar(&r.config, "config", defaultConfig, "configuration `FILE` of the node")
+	cmd.Flags().StringVar(&r.records, "print-records", "", "change nothing, and print the dynamic records of `ZONE` in the backup")
+	cmd.Flags().BoolVar(&r.force, "force", false, "restore although other nodes run; their dynamic records win")
+	return cmd
+}
+
+func (r *restoration) run(cmd *cobra.Command, args []string) error {
+	b, err := readBackup(args[0], cmd.InOrStdin())
+	if err != nil {
+		return usageError{err}
+	}
+	summary, err := summarizeBackup(b)
+	if err != nil {
+		return usageError{fmt.Errorf("%s: %w", args[0], err)}
+	}
+	if r.records != "" {
+		return printSavedRecords(cmd.OutOrStdout(), b, r.records)
+	}
+
+	cfg, err := loadConfig(r.config, nil)
+	if err != nil {
+		return err
+	}
+	directory := state.Directory(cfg.State.Directory)
+	if directory == "" {
+		return usageError{errors.New("state.directory is empty, so this node keeps no state: set it first")}
+	}
+	if err := actAsServer(cfg); err != nil {
+		return err
+	}
+
+	release, err := directory.Own()
+	if errors.Is(err, state.ErrInUse) {
+		return fmt.Errorf("%w: stop the server first (systemctl stop leeward)", err)
+	} else if err != nil {
+		return err
+	}
+	defer release()
+	if running := runningPeers(cmd.Context(), cfg); len(running) > 0 && !r.force {
+		return fmt.Errorf("other nodes run: %s\n"+
+			"If they have their state, just start this node: it gets keys, drains and dynamic records from them.\n"+
+			"If not, stop all nodes, restore the backup on each, and then start them", strings.Join(running, ", "))
+	}
+
+	restored, err := b.Restore(directory, cfg.Node.Name)
+	if err == nil && b.Node != cfg.Node.Name && len(cfg.Zones.Follow)+len(cfg.Zones.Secondary) > 0 {
+		err = dropZonesWithoutFile(cfg)
+	}
+	if err != nil {
+		return err
+	}
+	warn(cmd.ErrOrStderr(), privacyWarnings(b, cfg))
+	printRestored(cmd.OutOrStdout(), summary, restored, cfg)
+	return nil
+}
+
+// privacyWarnings names the private zones of a backup that the configuration lacks.
+func privacyWarnings(b *backup.Backup, cfg *config.Config) (list []string) {
+	if strings.HasPrefix(b.Version, "0.4.") {
+		return []string{"a backup of release 0.4 may not say which zones are private: check zones.private before the start"}
+	}
+	senders := cfg.Zones.Senders()
+	for _, z := range b.Privacy {
+		if z.Mark%2 == 1 && senders[z.Zone] == nil {
+			list = append(list, z.Zone+" is private, and is answered to nobody until zones.private has it")
+		}
+	}
+	return slices.Compact(list)
+}
+
+// dropZonesWithoutFile deletes the restored versions of zones that had a file on the node of the backup, but have none
+// here. The server would serve them as zones whose files are missing, in place of those that it fetches.
+func dropZonesWithoutFile(cfg *config.Config) error {
+	hasFile := map[string]bool{}
+	for _, origin := range zones.NewStore(zones.Config{Directory: cfg.Zones.Directory}).Origins() {
+		hasFile[origin.String()] = true
+	}
+	for _, f := range cfg.Zones.Files {
+		hasFile[f.Origin] = true
+	}
+
+	saved := journal.Directory(filepath.Join(cfg.State.Directory, "zones"))
+	origins, _ := saved.Names() // the server skips and reports damaged files
+	for _, origin := range slices.DeleteFunc(origins, func(o zones.Name) bool { return hasFile[o.String()] }) {
+		if err := saved.Drop(origin); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// actAsServer lets root go on as the owner of the state directory, so that the server can use the new files. Like the server, it creates
+// a missing directory for process.user.
+func actAsServer(cfg *config.Config) error {
+	rights.Shut()
+	if os.Geteuid() != 0 {
+		return nil
+	}
+
+	if p := cfg.Process; p.User != "" {
+		user, err := rights.Find(p.User, p.Named)
+		if err == nil && user != nil {
+			err = user.Own(cfg.State.Directory, 0o750)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return rights.BecomeOwner(cfg.State.Directory)
+}
+
+// peerTime is how long restore waits for a connection to another node.
+const peerTime = 2 * time.Second
+
+// runningPeers returns the addresses in cluster.join that accept connections.
+func runningPeers(ctx context.Context, cfg *config.Config) []string {
+	if cfg.Cluster == nil {
+		return nil
+	}
+
+	running := make([]string, len(cfg.Cluster.Join))
+	var group sync.WaitGroup
+	for i, address := range cfg.Cluster.Join {
+		group.Go(func() {
+			if conn, err := (&net.Dialer{Timeout: peerTime}).DialContext(ctx, "tcp", address); err == nil {
+				conn.Close()
+				running[i] = address
+			}
+		})
+	}
+	group.Wait()
+	return slices.DeleteFunc(running, func(address string) bool { return address == "" })
+}
+
+func printRestored(out io.Writer, s backupSummary, r backup.Restored, cfg *config.Config) {
+	fmt.Fprintln(out, "restored", s)
+	if s.Warning != "" {
+		fmt.Fprintln(out, "warning:", s.Warning)
+	}
+	if r.NewerKeys > 0 {
+		fmt.Fprintf(out, "kept %s that this node has changed or pinned since\n", util.Plural(r.NewerKeys, "key"))
+	}
+	if r.Revoked > 0 {
+		fmt.Fprintf(out, "left out %s that this node knows as revoked\n", util.Plural(r.Revoked, "token"))
+	}
+	if s.Tokens > r.Revoked {
+		fmt.Fprintln(out, "warning: a token that was revoked after the backup is valid again, unless a voting node "+
+			"has seen that with release 0.4 or later, and has kept its disk; "+
+			"a narrowed token needs 0.5 for that, and lacks the zones that have replaced its wildcard; "+
+			"after the start, check: leeward tokens list")
+	}
+	if r.Earlier != "" {
+		fmt.Fprintln(out, "the earlier state is in", r.Earlier)
+	}
+
+	fmt.Fprintln(out, "\nnext:")
+	if cfg.Cluster != nil {
+		fmt.Fprintln(out, "- restore the same file on all other nodes, before you start any")
+	}
+	fmt.Fprintln(out, "- start the server: systemctl start leeward")
+	if len(cfg.Zones.Signing) > 0 {
+		fmt.Fprintln(out, "- if a key may have changed after the backup, compare it with the parent zone: leeward dnssec status ZONE")
+	}
+}
+
+// printSavedRecords prints the dynamic records of a zone in a backup, as leeward zone records does.
+func printSavedRecords(out io.Writer, b *backup.Backup, zone string) error {
+	origin, err := zones.ParseOrigin(zone)
+	if err != nil {
+		return usageError{fmt.Errorf("--print-records: %w", err)}
+	}
+	records, err := dynamic.Decode(b.Records)
+	if err != nil {
+		return err
+	}
+
+	if records.LenOf(origin.Lower()) == 0 {
+		return fmt.Errorf("the backup has no dynamic records of the zone %s", origin.Bare())
+	}
+	for r := range records.Records(origin.Lower()) {
+		fmt.Fprintln(out, meaningOf(r.Common())+r.Common())
+	}
+	return nil
 }

@@ -2,15 +2,35 @@ package main
 
 import (
 	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
 	"os"
+	"os/signal"
 	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/edits/rollout"
+	"leeward/cmd/leeward/internal/edits/settings"
+	"leeward/cmd/leeward/internal/node/daemon"
+	"leeward/cmd/leeward/internal/node/handover"
 	"leeward/cmd/leeward/internal/node/lifecycle"
+	"leeward/cmd/leeward/internal/node/sockets"
+	"leeward/cmd/leeward/internal/node/startup"
+	"leeward/cmd/leeward/internal/node/systemd"
+	"leeward/cmd/leeward/internal/tools/check"
 	"leeward/cmd/leeward/internal/tools/setup"
+	"leeward/internal/util"
 )
 
 const defaultConfig = setup.ConfigFile
@@ -68,4 +88,245 @@ func readConfig(o config.Options) (*config.Config, error) {
 		return nil, usageError{err}
 	}
 	return cfg, nil
+}
+
+// start has the parameters of a server, and its connection to the service manager.
+type start struct {
+	file     string
+	flags    *pflag.FlagSet
+	lastGood bool // --last-good
+	stderr   io.Writer
+	begun    time.Time
+	hangups  chan os.Signal
+	former   *handover.Line // to the process that this one replaces; nil: none
+
+	managerRead bool // the variables of the service manager were read, which works only once
+	manager     *systemd.Notifier
+	sockets     *sockets.Set
+}
+
+// attach connects to the service manager that started this process, if any, and takes the sockets that the manager has opened.
+func (st *start) attach(log *slog.Logger) (err error) {
+	if st.managerRead {
+		return nil
+	}
+	st.managerRead = true
+	if st.manager, err = systemd.Manager(); err != nil {
+		log.Warn("cannot notify the service manager", "error", err)
+	}
+	if st.sockets, err = systemd.Sockets(); err != nil {
+		return usageError{err}
+	}
+	return nil
+}
+
+// serve runs a node with the configuration that package settings chooses.
+func serve(ctx context.Context, st start) (err error) {
+	st.begun, st.hangups = time.Now(), make(chan os.Signal, 1)
+	signal.Notify(st.hangups, syscall.SIGHUP) // from now until the process ends, because the default is to end it
+	if path, err := filepath.Abs(st.file); err == nil {
+		st.file = path // absolute, because errors that name the file may be read in another directory
+	}
+	if st.former, err = greet(); err != nil {
+		return err
+	}
+
+	read := func(o config.Options) (*config.Config, error) {
+		o.MayPing, o.Serves = check.MayPing, true
+		return readConfig(o)
+	}
+	source := settings.Source{
+		File:     st.file,
+		FallBack: st.lastGood,
+		Read: func() (*config.Config, error) {
+			return read(config.Options{File: st.file, Flags: st.flags, Environ: os.Environ()})
+		},
+		ReadCopy:   read,
+		DropRights: func(cfg *config.Config) error { return st.dropRights(cfg, slog.New(slog.DiscardHandler)) },
+	}
+	if st.former != nil {
+		source.Phase = settings.Upgrading
+	}
+
+	chosen, err := source.First()
+	for err == nil {
+		if err = st.run(ctx, chosen); err == nil {
+			return nil
+		}
+		chosen, err = chosen.AfterFailure(err)
+	}
+
+	if st.former != nil {
+		_ = st.former.Send(handover.Message{Kind: handover.Failed, Version: version, Words: err.Error()}, nil) // it may be gone
+	}
+	return err
+}
+
+func (st *start) dropRights(cfg *config.Config, log *slog.Logger) error {
+	if err := startup.DropPrivileges(cfg, st.former != nil, log); err != nil {
+		return usageError{err}
+	}
+	return nil
+}
+
+// prepare sets this process up for a configuration, and puts the results into the options of the node.
+func (st *start) prepare(o *daemon.Options) error {
+	if o.LimitsHeap = os.Getenv("GOGC") == ""; o.LimitsHeap {
+		debug.SetGCPercent(lifecycle.HeapGrowth)
+	}
+	startup.ShortenTimeSlices()
+	o.Logger, o.Level = startup.NewLogger(o.Config, st.stderr)
+	if err := st.dropRights(o.Config, o.Logger); err != nil { // a saved configuration may name another user
+		return err
+	}
+
+	if r := o.Refused; r != nil {
+		o.Logger.Error("the configuration has errors: using the last good one", "error", r.Err, "of", r.Since.Format(time.RFC3339))
+	}
+	for _, warning := range slices.Concat(o.Config.Warnings, o.Config.HostWarnings) {
+		o.Logger.Warn(warning)
+	}
+	startup.CheckFileLimit(o.Config, o.Logger)
+
+	err := st.attach(o.Logger)
+	o.Manager, o.Sockets = st.manager, st.sockets
+	return err
+}
+
+// heedCrashes changes the options of a node whose last processes have crashed. It may wait for a while.
+func (st *start) heedCrashes(ctx context.Context, o *daemon.Options) (err error) {
+	crashes, last := startup.FindCrashes(o.Config, version, o.FallsBack(), o.Logger)
+	o.Poison = crashes.Poison()
+	if loop := crashes.Loop(); loop.Persists() && st.lastGood {
+		o.Loop = loop
+	}
+	if last != nil {
+		o.Crashed, o.Ended = st.begun, rollout.EndOf(*last)
+		if st.former == nil {
+			startup.Outlast(ctx, crashes.Loop(), st.manager, o.Logger)
+		}
+	}
+
+	before := o.Config
+	if o.Start, err = o.AfterCrashes(o.Loop, o.Logger); err != nil {
+		return usageError{err}
+	}
+	if o.Config != before {
+		return st.prepare(o)
+	}
+	return nil
+}
+
+// run serves with a configuration until a signal or another process ends it.
+func (st *start) run(ctx context.Context, chosen settings.Start) error {
+	o := daemon.Options{Start: chosen, Version: version, Predecessor: st.former, Serving: startup.SpareThreads}
+	if err := st.prepare(&o); err != nil {
+		return err
+	}
+	if err := st.heedCrashes(ctx, &o); err != nil {
+		return err
+	}
+
+	log, name, environment := o.Logger, o.Config.Node.Name, st.manager.Environment()
+	recorder := startup.RecordQueries(o.Config, version, st.former != nil, log)
+	stopping, stopped := context.WithCancel(context.Background())
+	defer stopped()
+	o.Lanes = recorder.Lanes()
+	o.Stopping = func(limit time.Duration) { lifecycle.LimitStop(stopping, limit, log, func() { os.Exit(1) }) }
+	o.Successor = func(program string) (*handover.Successor, error) {
+		return handover.Start(program, os.Args[1:], environment)
+	}
+	s := daemon.New(o)
+
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	ends := make(chan os.Signal, 2)
+	signal.Notify(ends, syscall.SIGTERM, syscall.SIGINT)
+	defer signal.Stop(ends)
+	go recorder.Run(ctx)
+	go end(ctx, stop, ends, s, log)
+	go reloadOnSignals(ctx, st.hangups, s, log)
+
+	err := s.Run(ctx)
+	_ = recorder.Close() // not deferred, because after a panic the file must stay
+	switch {
+	case err != nil:
+		return err
+	case s.Replaced() != 0:
+		log.Info("replaced", "node", name, "process", s.Replaced())
+	default:
+		log.Info("stopped", "node", name)
+	}
+	return nil
+}
+
+// greet says hello to the process that this one will replace. It returns nil if this process replaces none.
+func greet() (*handover.Line, error) {
+	former, err := handover.Predecessor()
+	if former == nil {
+		if err != nil {
+			err = usageError{err}
+		}
+		return nil, err
+	}
+	hello := handover.Message{Kind: handover.Hello, Format: handover.Format, Revision: handover.Revision, Version: version}
+	if err := former.Send(hello, nil); err != nil {
+		return nil, fmt.Errorf("contacting the process to replace: %w", err)
+	}
+	return former, nil
+}
+
+// end stops the service on signals.
+//
+//	signal     stopping already    action
+//	SIGTERM    no                  report unready, stop after process.grace
+//	SIGTERM    yes                 stop
+//	SIGINT     any                 stop
+func end(ctx context.Context, stop func(), signals <-chan os.Signal, s *daemon.Service, log *slog.Logger) {
+	var over <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-over:
+			stop()
+		case sig := <-signals:
+			s.Leave()
+			grace := s.Grace()
+			if sig != syscall.SIGTERM || over != nil || grace == 0 {
+				stop()
+				continue
+			}
+			over = time.After(grace)
+			go log.Info("stopping after the grace time", "grace", grace.String()) // a log that hangs must not prevent the stop
+		}
+	}
+}
+
+// reloadOnSignals reloads after each signal, and logs the result, because a signal has no reply.
+func reloadOnSignals(ctx context.Context, signals <-chan os.Signal, s *daemon.Service, log *slog.Logger) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-signals:
+		}
+		for range util.NowAndEvery(ctx, 50*time.Millisecond) { // the start may have read the files before the edit
+			if s.Ready() {
+				break
+			}
+		}
+
+		result, err := s.Reload(api.ReloadRequest{ConfigToo: true})
+		switch {
+		case err != nil:
+			log.Error("reload on SIGHUP failed", "error", err)
+		case !result.OK(): // the errors are in the log already
+			log.Warn("reloaded on SIGHUP, except for the errors above")
+			err = errors.New("some files were not loaded; see the log")
+		default:
+			log.Info("reloaded on SIGHUP")
+		}
+		s.Signalled("SIGHUP", err)
+	}
 }

@@ -3,6 +3,7 @@ package output
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
 	"leeward/internal/util"
+	"leeward/steering"
 )
 
 // StatusParts selects the parts of a status to show.
@@ -260,4 +262,289 @@ func BeaconSummary(b *api.Beacon) string {
 	}
 	return fmt.Sprintf("beacon in mode %s: %s, %s from %s; %s", b.Mode, util.Plural(b.CutsTotal, "cut"),
 		util.Plural(b.OvertakesTotal, "overtake"), util.Plural(b.Subnets, "subnet"), effect)
+}
+
+// verdictRank orders verdicts, the worst first.
+func verdictRank(s steering.State) int {
+	return slices.Index([]steering.State{steering.Down, steering.AtRisk, steering.Drained, steering.Unknown, steering.Up}, s)
+}
+
+// VerdictCell returns the table cell for a verdict.
+func VerdictCell(verdict steering.State, stale bool) Coloured {
+	text := verdict.String()
+	if stale {
+		text += " (stale)"
+	}
+	return Coloured{text, colourOf(verdict)}
+}
+
+func (show StatusParts) printUplinks(out *Screen, s api.Status) {
+	type uplink struct {
+		name string
+		api.Uplink
+	}
+	var all []uplink
+	for _, c := range s.Colos {
+		for _, u := range c.Uplinks {
+			all = append(all, uplink{uplinkName(c.Name, u.Upstreams), u})
+		}
+	}
+	if len(all) == 0 {
+		return
+	}
+	list, more := worstRows(show, all, mostRows, func(u uplink) int { return verdictRank(u.Verdict) })
+	t := BeginTable(out, "uplink", "verdict", "since", "reason")
+	for _, u := range list {
+		t.Row(u.name, VerdictCell(u.Verdict, u.Stale), Time(u.Since), u.Reason)
+		if show.Votes {
+			printVotes(t, u.Votes)
+		}
+	}
+	t.End()
+	show.rest(out, more)
+}
+
+// printVotes adds the votes behind a verdict to the table of verdicts.
+func printVotes(t *Table, votes []api.Vote) {
+	for _, v := range votes {
+		age := v.Age
+		if !v.Fresh {
+			age += ", stale"
+		}
+		if v.Blind {
+			age += ", blind"
+		}
+		t.Row("  "+v.Observer, v.State, age, v.Address+" "+v.Detail)
+	}
+}
+
+func (show StatusParts) printUpstreams(out *Screen, upstreams []api.Upstream) {
+	if len(upstreams) == 0 {
+		return
+	}
+	list, more := worstRows(show, upstreams, mostRows, func(u api.Upstream) int { return verdictRank(u.State()) })
+	t := BeginTable(out, "upstream", "verdict", "since", "reason")
+	for _, u := range list {
+		t.Row(u.Name, VerdictCell(u.State(), false), Time(u.Since), u.Reason)
+	}
+	t.End()
+	show.rest(out, more)
+}
+
+func printDemand(out *Screen, s api.Status) {
+	if len(s.Colos) == 0 || s.Colos[0].Demand == nil {
+		return
+	}
+	t := BeginTable(out, "colo", "capacity", "demand", "nearest to", "load", "sheds")
+	for _, c := range s.Colos {
+		capacity, load := "", ""
+		if c.Demand.Capacity > 0 {
+			capacity = fmt.Sprintf("%g/s", c.Demand.Capacity)
+		}
+		if c.Demand.Load != nil {
+			load = fmt.Sprintf("%g", *c.Demand.Load)
+		}
+		t.Row(c.Name, capacity, fmt.Sprintf("%g/s", c.Demand.Demand), fmt.Sprintf("%g/s", c.Demand.Natural), load, fmt.Sprintf("%.0f %%", 100*c.Demand.Shed))
+	}
+	t.End()
+}
+
+func (show StatusParts) printServices(out *Screen, s api.Status) {
+	if len(s.Services) == 0 {
+		return
+	}
+	list, more := worstRows(show, s.Services, mostRows, func(v api.Service) int { return verdictRank(v.Verdict) })
+	what := "address"
+	if slices.ContainsFunc(list, func(v api.Service) bool { return v.Host }) {
+		what = "target"
+	}
+	t := BeginTable(out, "check of "+what, "verdict", "since", "reason")
+	for _, v := range list {
+		what := v.Check + " " + v.Address
+		if v.Source != "" {
+			what += " source:" + v.Source
+		}
+		if v.Colo != "" {
+			what += " " + uplinkName(v.Colo, v.Upstreams)
+		}
+		t.Row(what, VerdictCell(v.Verdict, v.Stale), Time(v.Since), v.Reason)
+		if show.Votes {
+			printVotes(t, v.Votes)
+		}
+	}
+	t.End()
+
+	if all := s.ServiceCounts; all.Total > len(s.Services) {
+		fmt.Fprintf(out, "the worst %d of %d: %d down, %d at risk, %d drained, %d unknown; all are in /metrics\n",
+			len(list), all.Total, all.Down, all.AtRisk, all.Drained, all.Unknown)
+	} else {
+		show.rest(out, more)
+	}
+}
+
+// printOutside lists the outside names, with --all. Otherwise the findings name those that fail.
+func (show StatusParts) printOutside(out *Screen, o api.Outside) {
+	if !show.All || o.Total == 0 {
+		return
+	}
+
+	t := BeginTable(out, "outside name", "state", "age", "AD", "addresses")
+	for _, n := range o.Names {
+		validated := "no"
+		if n.Validated {
+			validated = "yes"
+		}
+		t.Row(n.Name, n.State, cmp.Or(n.Age, "-"), validated, cmp.Or(strings.Join(n.Addresses, " "), n.Detail))
+	}
+	t.End()
+	if o.Total > len(o.Names) {
+		fmt.Fprintf(out, "the worst %d of %d; leeward explain shows those of any name\n", len(o.Names), o.Total)
+	}
+}
+
+func (show StatusParts) printMembers(out *Screen, s api.Status) {
+	list, more := worstRows(show, s.Members, mostRows, func(m api.Member) int { return memberRank(m, s) })
+	header := []string{"node", "colo", "state", "heard", "clock", "version", "sees", "address"}
+	noColos := len(s.Colos) == 0 && !slices.ContainsFunc(s.Members, func(m api.Member) bool { return m.Colo != "" })
+	if noColos {
+		header = slices.Delete(header, 1, 2)
+	}
+
+	t := BeginTable(out, header...)
+	for _, m := range list {
+		addresses := m.Addresses
+		if len(addresses) == 0 {
+			addresses = []string{m.Address}
+		}
+		row := []any{m.Name, m.Colo, stateCell(m.State), m.HeartbeatAge + " ago", m.ClockSkew, m.Version, viewOf(m, s), strings.Join(addresses, " ")}
+		if noColos {
+			row = slices.Delete(row, 1, 2)
+		}
+		t.Row(row...)
+	}
+	t.End()
+	show.rest(out, more)
+	if a := s.Agreement; a != nil && show.Votes {
+		fmt.Fprintln(out)
+		out.Item("", fmt.Sprintf("last agreement: %s down; first failed probe at %s, verdict here after %s, on all nodes after %s",
+			strings.Join(a.On, ", "), Time(a.FirstFailure), a.JudgedAfter, a.AgreedAfter), Normal)
+	}
+}
+
+// memberRank orders members: first dead and suspect members, then members with another network configuration or other verdicts, then
+// the rest.
+func memberRank(m api.Member, s api.Status) int {
+	switch {
+	case m.State == "dead", m.State == "suspect":
+		return 0
+	case m.State == "alive" && viewOf(m, s) != "the same":
+		return 1
+	case m.State == "alive":
+		return 2
+	}
+	return 3
+}
+
+func stateCell(state string) Coloured {
+	switch state {
+	case "dead":
+		return Coloured{state, Red}
+	case "suspect":
+		return Coloured{state, Yellow}
+	}
+	return Coloured{state, Normal}
+}
+
+// viewOf compares a member's network configuration and verdicts with those of this node.
+func viewOf(m api.Member, s api.Status) string {
+	switch {
+	case m.State != "alive", m.NetworkDigest == "" && s.NetworkDigest != "":
+		return "-"
+	case m.NetworkDigest != s.NetworkDigest:
+		return "different network"
+	case m.VerdictDigest != s.VerdictDigest:
+		return "different verdicts"
+	}
+	return "the same"
+}
+
+func (show StatusParts) printZones(out *Screen, s api.Status) {
+	var all []api.Zone
+	for _, z := range s.Zones {
+		if z.Origin != "" { // files and directories without a zone name are findings
+			all = append(all, z)
+		}
+	}
+	list, more := worstRows(show, all, mostRows, api.Zone.Rank)
+	t := BeginTable(out, "zone", "from", "serial", "records", "steered", "loaded", "notes")
+	for _, z := range list {
+		var notes []string
+		if z.Error != "" {
+			notes = append(notes, "see ! above")
+		}
+		switch w := z.Waiting; {
+		case w != nil && w.Until != nil:
+			notes = append(notes, fmt.Sprintf("serial %d is served at %s", w.Serial, Time(*w.Until)))
+		case w != nil:
+			notes = append(notes, fmt.Sprintf("serial %d was withdrawn", w.Serial))
+		case z.FileSerial != z.Serial:
+			notes = append(notes, fmt.Sprintf("the file has serial %d", z.FileSerial))
+		}
+		if z.Dynamic > 0 && z.Source != "api" {
+			notes = append(notes, "and "+util.Plural(z.Dynamic, "dynamic record"))
+		}
+		if z.Primary != "" {
+			notes = append(notes, "from "+z.Primary)
+		}
+		t.Row(z.Origin, z.Source, z.Serial, z.Records, z.Steered, Time(z.Loaded), strings.Join(append(notes, z.Warnings...), "; "))
+	}
+	t.End()
+	show.rest(out, more)
+}
+
+func printGeo(out *Screen, s api.Status) {
+	if len(s.Geo) == 0 {
+		return
+	}
+	t := BeginTable(out, "client map", "loaded", "file")
+	for _, f := range s.Geo {
+		if f.Error != "" {
+			f.File += " (see ! above)"
+		}
+		t.Row(f.Key, Time(f.Loaded), f.File)
+	}
+	t.End()
+}
+
+// printVoters prints which nodes store dynamic updates.
+func printVoters(out *Screen, d *api.Dynamic) {
+	if d == nil || !d.Majority {
+		return
+	}
+	var names []string
+	for _, v := range d.Voters {
+		if v.Problem == "" {
+			names = append(names, v.Name)
+		}
+	}
+	out.Item("", fmt.Sprintf("dynamic updates are decided by %s, and stored on %s", d.Leader,
+		cmp.Or(strings.Join(names, ", "), "no voting node that this one reaches")), Normal)
+}
+
+// Challenges writes a table of ACME challenges.
+func Challenges(out io.Writer, list []api.Challenge) {
+	if len(list) == 0 {
+		fmt.Fprintln(out, "no challenges")
+		return
+	}
+
+	t := NewTable(out, "challenge", "token", "by", "until", "answered")
+	for _, c := range list {
+		answered := "yes"
+		if c.Problem != "" {
+			answered = "no: " + c.Problem
+		}
+		t.Row(c.Name, c.Token, c.By, Clock(c.Until), answered)
+	}
+	t.End()
 }

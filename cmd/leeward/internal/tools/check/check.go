@@ -19,7 +19,9 @@ import (
 	"leeward/cmd/leeward/internal/edits/settings"
 	"leeward/cmd/leeward/internal/node/listeners"
 	"leeward/cmd/leeward/internal/observe/uptime"
+	"leeward/cmd/leeward/internal/serving/dnssec"
 	"leeward/cmd/leeward/internal/serving/served"
+	"leeward/cmd/leeward/internal/state"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -217,4 +219,95 @@ func Zone(source zones.Source, beside lint.Beside) api.CheckedZone {
 		}
 	}
 	return result
+}
+
+// markFlattened marks the zones with an ALIAS that is known to lead outside.
+func markFlattened(cfg *config.Config, files *zones.Set, checked []api.CheckedZone) {
+	served := servedTogether(cfg, util.Map(files.All(), (*zones.Zone).Origin))
+	leaves := func(s *zones.RRset) bool {
+		trail := files.Follow(s.Owner.Lower(), func(zones.Name) zones.Name { return "" })
+		elsewhere := func(name zones.Name) bool { return !served.Serves(name) }
+		return s.Type == zones.TypeALIAS && trail.Leaves && slices.ContainsFunc(trail.Outside, elsewhere)
+	}
+
+	for i := range checked {
+		if origin, err := zones.ParseName(checked[i].Origin); err == nil && served != nil && files.Zone(origin) != nil {
+			checked[i].Flattens = slices.ContainsFunc(files.Zone(origin).Exits(), leaves)
+		}
+	}
+}
+
+// unusedHosts returns a warning for each host of a colo that no policy has. It returns none if there may be other
+// policies than those in the files.
+func unusedHosts(cfg *config.Config, files *zones.Set) (warnings []string) {
+	if z := cfg.Zones; len(z.Secondary)+len(z.Follow)+len(z.Dynamic) > 0 || cfg.Network == nil {
+		return nil
+	}
+
+	used := map[string]bool{}
+	for _, s := range files.Services() {
+		used[s.Host] = true
+	}
+	for _, colo := range cfg.Network.Colos() {
+		for _, uplink := range colo.Uplinks {
+			for _, host := range util.Filter(uplink.Hosts, func(host string) bool { return !used[host] }) {
+				warnings = append(warnings, fmt.Sprintf("colo %s has the host %s, but no policy uses it: "+
+					"correct it, or add it to hosts=", colo.Name, host))
+			}
+		}
+	}
+	return warnings
+}
+
+// checkSigning adds a warning to checked zones for each flaw that they have when they are signed and served together.
+func checkSigning(cfg *config.Config, files *zones.Set, checked []api.CheckedZone) {
+	var fetched []*zones.Zone
+	for _, s := range cfg.Zones.Secondary {
+		if origin, err := zones.ParseName(s.Origin); err == nil && !s.Catalog && files.Zone(origin) == nil {
+			fetched = append(fetched, zones.Unready(origin, "it is not fetched yet"))
+		}
+	}
+	saved, _ := state.Directory(cfg.State.Directory).PeekRollovers() // a check may run on another host, or as another user
+	draft := dnssec.Draft{
+		Rules:  derive.Signing(cfg),
+		Source: dnssec.Source{Set: files.With(fetched...), Files: files.All(), Transferred: derive.Transferred(cfg)},
+		Saved:  saved,
+		Now:    time.Now(),
+	}
+	byOrigin := map[string]*api.CheckedZone{}
+	for i := range checked {
+		byOrigin[checked[i].Origin] = &checked[i]
+	}
+
+	for _, flaw := range draft.Flaws() {
+		z := byOrigin[flaw.Zone.String()]
+		found := lint.Finding{Lint: flaw.Kind, Severity: lint.Warning, Count: 1, Why: flaw.Why, Do: flaw.Do,
+			Places: []lint.Place{{File: z.File, What: flaw.What}}}
+		z.Findings, z.Warnings = append(z.Findings, found), append(z.Warnings, found.Lines()...)
+	}
+}
+
+// twoNodes returns a note if a cluster of two nodes has names with a standby address. It is no warning, because no edit
+// of the files can help.
+func twoNodes(cfg *config.Config, files *zones.Set) []string {
+	if !cfg.HasTwoNodes() {
+		return nil
+	}
+
+	var names []string
+	for _, z := range files.All() {
+		for s := range z.SteeredSets() {
+			if s.Reach().HasStandby() {
+				names = append(names, s.Owner.Lower().Bare())
+			}
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+
+	slices.Sort(names)
+	return []string{fmt.Sprintf("with two nodes, a cut between them sends clients of %s to both primary and standby, "+
+		"because each node takes the other side for dead. A third node in another network breaks the tie",
+		util.FirstFew(slices.Compact(names), 3, " and "))}
 }

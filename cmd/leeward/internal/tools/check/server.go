@@ -10,13 +10,21 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 
+	"leeward/cluster"
+	"leeward/cluster/probe"
+	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/rights"
+	"leeward/cmd/leeward/internal/serving/served"
 	"leeward/cmd/leeward/internal/tools/setup"
+	"leeward/internal/util"
+	"leeward/zones/lint"
 )
 
 // AsServer repeats the check of a configuration as the server's user, who may not read all files that root can. It returns an error if
@@ -89,4 +97,91 @@ func MissingAddresses(key string, listen []netip.AddrPort) (warnings []string) {
 		}
 	}
 	return warnings
+}
+
+// noPing returns the error for a server that cannot send ICMP.
+func noPing(who string) error {
+	return errors.New(who + ` has no right to send ICMP: permit it with sysctl net.ipv4.ping_group_range="0 2147483647", ` +
+		"or start the server with the ambient capability CAP_NET_RAW")
+}
+
+// MayPing returns why this process cannot send ICMP now, or nil.
+func MayPing(*config.Config) error {
+	if !probe.MayPing() {
+		return noPing("the server's user")
+	}
+	return nil
+}
+
+// ServerMayPing returns why the server could not send ICMP, or nil. It runs as process.user if root starts it, or if
+// the configuration is the installed one or names the user. Otherwise it runs like this process.
+func ServerMayPing(cfg *config.Config, file string) error {
+	server, _ := rights.Find(cfg.Process.User, false) // the server reports an error when it starts
+	if server == nil || os.Geteuid() != 0 && file != setup.ConfigFile && !cfg.Process.Named {
+		return MayPing(cfg)
+	}
+	if server.Root() || server.Current() && probe.MayPing() || rights.RawGranted() || server.MayPing(serviceGroups()) {
+		return nil
+	}
+
+	granted, _ := exec.Command("systemctl", "show", "--property=AmbientCapabilities", "--value",
+		"leeward.service").Output()
+	if strings.Contains(string(granted), "cap_net_raw") { // empty without systemd
+		return nil
+	}
+	return noPing("the server's user, " + server.Name + ",")
+}
+
+// RefusedTargets returns the addresses that this host's server refuses to probe. Only the server has the zones of
+// primaries and the dynamic records, so nothing is known if it does not answer.
+func RefusedTargets(cfg *config.Config) (warnings []string) {
+	if z := cfg.Zones; cfg.Admin.Socket == "" || len(z.Secondary)+len(z.Follow)+len(z.Dynamic) == 0 {
+		return nil
+	}
+	status, err := admin.AtSocket(cfg.Admin.Socket).Of(cfg.Node.Name).Status()
+	if err != nil {
+		return nil
+	}
+
+	for _, f := range status.Findings {
+		if strings.Contains(f.Do, "steering.allow_targets") {
+			warnings = append(warnings, f.Text+"; "+f.Do)
+		}
+	}
+	return warnings
+}
+
+// Releases adds a warning to each zone that a member of the cluster cannot serve, because it runs an earlier
+// release. It asks this host's server for the members. If none answers, nothing is known of them.
+func Releases(cfg *config.Config, checked []api.CheckedZone) {
+	isNew := func(z api.CheckedZone) bool { return z.Release > 0 || z.Flattens }
+	if cfg.Admin.Socket == "" || !slices.ContainsFunc(checked, isNew) {
+		return
+	}
+	status, err := admin.AtSocket(cfg.Admin.Socket).Of(cfg.Node.Name).Status()
+	if err != nil {
+		return
+	}
+
+	for i := range checked {
+		z := &checked[i]
+		var nodes []string
+		for _, m := range status.Members {
+			if m.State != string(cluster.Left) && util.Predates(m.Version, max(z.Release, 3)) {
+				nodes = append(nodes, fmt.Sprintf("%s (%s)", m.Name, m.Version))
+			}
+		}
+
+		if names := []string{strings.TrimSuffix(z.Origin, ".")}; isNew(*z) && len(nodes) > 0 {
+			what := served.TooNew(z.Release, names, nodes)
+			if z.Release == 0 {
+				what = served.CannotFlatten(names, nodes)
+			}
+			found := lint.Finding{Lint: "steer-release", Severity: lint.Warning, Count: 1,
+				Why:    "clients get other answers from these nodes",
+				Do:     "upgrade them before you use the new settings",
+				Places: []lint.Place{{File: z.File, What: what}}}
+			z.Findings, z.Warnings = append(z.Findings, found), append(z.Warnings, found.Lines()...)
+		}
+	}
 }

@@ -3,11 +3,14 @@
 package signed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/output"
@@ -144,4 +147,220 @@ func PrintList(out *output.Screen, list []api.SignedZone) {
 		t.Row(BareName(z.Zone), strings.Join(tags, " "), strings.Join(algorithms, " "), z.Serial, until)
 	}
 	t.End()
+}
+
+// parentTags has the key tags of the DS records in the parent zone.
+type parentTags struct {
+	matching []uint16 // of DS records that match a key which signs the DNSKEY records
+	passive  []uint16 // of DS records that match another key of the zone
+	stray    []uint16 // of all other DS records
+	former   bool     // no DS record matches a key that needs one now
+}
+
+// matchDS compares the DS records in the parent zone with the keys of the zone.
+func matchDS(keys []api.SigningKey, records []*dns.DS) (tags parentTags) {
+	tags.former = true
+	for _, ds := range records {
+		match := slices.IndexFunc(keys, func(k api.SigningKey) bool {
+			rr, err := dns.NewRR(k.DNSKEY)
+			key, is := rr.(*dns.DNSKEY)
+			return err == nil && is && dnssec.Matches(ds, key)
+		})
+		switch {
+		case match < 0:
+			tags.stray = append(tags.stray, ds.KeyTag)
+		case keys[match].Passive:
+			tags.passive = append(tags.passive, ds.KeyTag)
+		default:
+			tags.matching = append(tags.matching, ds.KeyTag)
+			tags.former = tags.former && !keys[match].Parent
+		}
+	}
+	return tags
+}
+
+// SecondProvider reports whether a zone publishes keys with which someone else may sign it (RFC 8901). The parent zone
+// then needs their DS too, and the key of that DS need not be among those of this zone.
+func SecondProvider(keys []api.SigningKey) bool {
+	return slices.ContainsFunc(keys, func(k api.SigningKey) bool { return k.Foreign && k.Passive })
+}
+
+// signingFindings returns what is wrong with a signed zone, worst first. If nothing is wrong, it returns the next step, if any.
+//
+// The zone can also be on the way to an unsigned one, see unsignFindings.
+//
+//	nodes                 DS of the parent           finding
+//	this one has no key   any                        users get SERVFAIL
+//	any                   matches only another node  users: resolvers reject the answers of this node
+//	any                   only of keys that do not   users: resolvers reject the answers of this node
+//	                      sign the DNSKEY records
+//	any                   none matches               users: resolvers reject all answers
+//	some sign otherwise   one matches                users: resolvers reject the answers of these nodes
+//	some sign otherwise   none, or unknown           warning: correct the nodes first
+//	any                   only of a former key       warning: replace it
+//	any                   only of the next key       warning: go on with the change
+//	any                   one matches, others not    warning: remove the others; with a second provider only a note
+//	any                   none of a second provider  note: it may need one
+//	any                   unknown                    note: why
+//	all sign the same     none                       note: publish the DS
+//
+// While the key changes, a note says so.
+func signingFindings(z api.SigningStatus, ds parentTags) []api.Finding {
+	name, list := BareName(z.Zone), []api.Finding{}
+	add := func(level, text, do string) { list = append(list, api.Finding{Level: level, Text: text, Do: do}) }
+	if z.Problem != "" {
+		do := "correct secret_file in zones.signing, then: leeward reload --config-too"
+		if z.Stage == "" || strings.Contains(z.Problem, "DNSKEY") {
+			do = "correct zones.signing or the DNSKEY records of the zone, then: leeward reload --config-too"
+		}
+		add(api.LevelUsers, fmt.Sprintf("queries for %s get SERVFAIL: %s", name, z.Problem), do)
+		return list
+	}
+	if IsUnsigning(z.Stage) {
+		return unsignFindings(name, dnssec.Stage(z.Stage), z.Parent.DS)
+	}
+	if len(ds.stray)+len(ds.passive) > 0 && len(ds.matching) == 0 {
+		if right := withKey(z.Members, ds.stray); right != "" {
+			add(api.LevelUsers, fmt.Sprintf("the DS of the parent zone (%s) matches the key of %s, but not that of this node: resolvers reject the answers of this node", tagList(ds.stray), right),
+				fmt.Sprintf("copy zones.signing and the secret file from %s to this node, then run here: leeward reload --config-too", right))
+			return list
+		}
+		list = append(list, noMatchingDS(z.SignedZone, ds))
+	}
+	for _, flaw := range z.Flaws {
+		if len(ds.matching) == 0 {
+			flaw.Level = api.LevelWarning
+		}
+		list = append(list, flaw)
+	}
+	wrong := ProblemMembers(z.Members)
+	for _, m := range wrong {
+		level := api.LevelWarning
+		if len(ds.matching) > 0 && SignsOtherwise(m) {
+			level = api.LevelUsers
+		}
+		add(level, m.Name+" "+m.Problem, m.Do)
+	}
+	if len(ds.matching) > 0 {
+		list = append(list, otherDS(z.SignedZone, ds)...)
+	}
+	switch {
+	case z.Parent.Problem != "":
+		add(api.LevelNote, "the parent zone could not be asked for its DS: "+z.Parent.Problem, "")
+	case len(ds.matching)+len(ds.passive)+len(ds.stray) == 0 && len(wrong) == 0 && len(barsDS(z.Flaws)) == 0:
+		add(api.LevelNote, "the parent zone has no DS yet, so resolvers do not validate answers",
+			"once the zone has been signed for its longest TTL, give the registrar the DS: leeward dnssec ds "+name)
+	}
+	if IsChanging(z.SignedZoneMembers) {
+		add(api.LevelNote, changeProgress(z.SignedZone), "")
+	}
+	levels := []string{api.LevelUsers, api.LevelWarning, api.LevelNote}
+	slices.SortStableFunc(list, func(a, b api.Finding) int {
+		return cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level))
+	})
+	return list
+}
+
+// changeProgress says how far the change of a key has come, and how it goes on.
+func changeProgress(z api.SignedZone) string {
+	stages := []dnssec.Stage{dnssec.Stable, dnssec.Published, dnssec.Switched, dnssec.Confirmed}
+	next := "the next"
+	if z.Ready != nil {
+		next += ", after " + z.Ready.UTC().Format(time.DateTime+" UTC")
+	}
+	return fmt.Sprintf("the key is changing: step %d of 4 is done. To take %s: leeward dnssec roll %s",
+		slices.Index(stages, dnssec.Stage(z.Stage)), next, BareName(z.Zone))
+}
+
+// noMatchingDS returns the finding for a parent zone whose DS records do not validate the answers of this node.
+func noMatchingDS(z api.SignedZone, ds parentTags) api.Finding {
+	name, tags := BareName(z.Zone), tagList(slices.Concat(ds.passive, ds.stray))
+	f := api.Finding{Level: api.LevelUsers,
+		Text: fmt.Sprintf("the DS of the parent zone (%s) matches no key: resolvers reject all answers", tags),
+		Do:   "sign with the former secret again, or replace the DS at the registrar: leeward dnssec ds " + name}
+	if len(ds.passive) > 0 || SecondProvider(z.Keys) {
+		f.Text = fmt.Sprintf("the key of the parent zone's DS (%s) does not sign the DNSKEY records here: "+
+			"resolvers reject the answers of this node", tags)
+	}
+
+	switch {
+	case len(ParentKeys(z.Keys)) == 0:
+		f.Do = "add the key-signing key to zones.signing, or put the signed DNSKEY records into the zone file"
+	case SecondProvider(z.Keys):
+		f.Do = "keep the DS of the other provider, and add this one at the registrar: leeward dnssec ds " + name
+	case z.Stage == "":
+		f.Do = "sign with the former key again, or replace the DS at the registrar: leeward dnssec ds " + name
+	default:
+		f.Do = "if this node has lost its state or missed a key change, restore a backup, or repeat the steps: " +
+			"leeward dnssec roll " + name + " --force. Otherwise " + f.Do
+	}
+	return f
+}
+
+// otherDS returns what is missing or needless in a parent zone that has a valid DS.
+func otherDS(z api.SignedZone, ds parentTags) (list []api.Finding) {
+	add := func(level, do, format string, args ...any) {
+		list = append(list, api.Finding{Level: level, Text: fmt.Sprintf(format, args...), Do: do})
+	}
+	switch name := BareName(z.Zone); {
+	case !ds.former || len(ParentKeys(z.Keys)) == 0:
+	case z.Stage == string(dnssec.Published):
+		add(api.LevelWarning, "go on with the change; or, after --abort, replace it: leeward dnssec ds "+name,
+			"the parent zone has the DS of the next key (%s), which does not sign the zone yet", tagList(ds.matching))
+	default:
+		add(api.LevelWarning, "replace it at the registrar: leeward dnssec ds "+name,
+			"the parent zone still has the DS of a former key (%s)", tagList(ds.matching))
+	}
+
+	switch {
+	case len(ds.stray) > 0 && SecondProvider(z.Keys):
+		add(api.LevelNote, "", "the parent zone has another DS (%s), which may be that of the other provider", tagList(ds.stray))
+	case len(ds.stray) > 0:
+		add(api.LevelWarning, "remove it at the registrar, unless a key is being changed",
+			"the parent zone also has a DS that matches no key: %s", tagList(ds.stray))
+	case SecondProvider(z.Keys) && len(ds.passive) == 0:
+		add(api.LevelNote, "", "the zone's records have keys that do not sign here: if another provider signs with them, "+
+			"the parent zone needs its DS too")
+	}
+	return list
+}
+
+// barsDS returns the flaws with which resolvers reject answers once the parent zone has a DS.
+func barsDS(flaws []api.Finding) []api.Finding {
+	return slices.DeleteFunc(slices.Clone(flaws), func(f api.Finding) bool { return f.Level != api.LevelUsers })
+}
+
+// unsignFindings returns what is wrong with a zone that is on the way to an unsigned one, or else the next step.
+//
+//	stage                parent zone    finding
+//	unsigned             has a DS       users: resolvers reject all answers
+//	unsigned             has none       note: the zone is unsigned
+//	leaving              has a DS       warning: remove it
+//	leaving, removed     any other      note: take the next step
+func unsignFindings(name string, stage dnssec.Stage, parent []string) []api.Finding {
+	switch {
+	case stage == dnssec.Unsigned && len(parent) > 0:
+		return []api.Finding{{Level: api.LevelUsers, Text: "the zone is unsigned, but the parent zone has a DS: resolvers reject all answers",
+			Do: "sign the zone again: leeward dnssec unsign " + name + " --abort"}}
+	case stage == dnssec.Unsigned:
+		return []api.Finding{{Level: api.LevelNote, Text: "the zone is unsigned: an operator has stopped signing it"}}
+	case stage == dnssec.Leaving && len(parent) > 0:
+		return []api.Finding{{Level: api.LevelWarning, Text: "the zone is becoming unsigned, but the parent zone still has a DS", Do: "remove the DS at the registrar"}}
+	}
+	return []api.Finding{{Level: api.LevelNote, Text: "the zone is becoming unsigned", Do: "take the next step: leeward dnssec unsign " + name}}
+}
+
+// withKey returns the first member that publishes a key with one of these tags, or "".
+func withKey(members []api.SigningMember, tags []uint16) string {
+	for _, m := range members {
+		if m.State != api.SigningSame && slices.ContainsFunc(m.Tags, func(tag uint16) bool { return slices.Contains(tags, tag) }) {
+			return m.Name
+		}
+	}
+	return ""
+}
+
+// tagList joins key tags with commas.
+func tagList(tags []uint16) string {
+	return strings.Trim(strings.ReplaceAll(fmt.Sprint(tags), " ", ", "), "[]")
 }
