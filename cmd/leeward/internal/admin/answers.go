@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"leeward/cmd/leeward/internal/admin/control"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
 	"leeward/steering"
@@ -16,7 +17,7 @@ import (
 )
 
 // answerRoutes returns the requests about DNS answers and their reasons.
-func answerRoutes(node Node) []Route {
+func answerRoutes(node *control.Control) []Route {
 	client := Param{Name: "client", Words: "address of a resolver, or a client subnet; default 127.0.0.1"}
 	return []Route{
 		{Method: "GET", Pattern: "/v1/status", Role: RoleRead, Scoped: true, Summary: "Everything the node knows: findings, verdicts, members, zones", Reply: api.Status{},
@@ -62,7 +63,7 @@ func explain(r *http.Request, node Reporter) (any, error) {
 	return node.Explain(name, qtype, asker)
 }
 
-func whatIf(r *http.Request, node Node) (any, error) {
+func whatIf(r *http.Request, node *control.Control) (any, error) {
 	query := r.URL.Query()
 	var what dnsserver.Supposition
 	for key, to := range map[string]*[]steering.Place{"down": &what.Down, "drained": &what.Drained} {

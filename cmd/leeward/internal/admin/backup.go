@@ -2,15 +2,11 @@ package admin
 
 import (
 	"bytes"
-	"context"
 	"io"
 	"net/http"
-)
 
-// BackupSource writes backups.
-type BackupSource interface {
-	Backup(ctx context.Context, to io.Writer) error
-}
+	"leeward/cmd/leeward/internal/state/backup"
+)
 
 const (
 	backupPath  = "/v1/backup"
@@ -18,7 +14,7 @@ const (
 )
 
 // backupRoutes returns the request for a backup. It needs the role admin, because a backup has all zones and the audit log.
-func backupRoutes(node BackupSource) []Route {
+func backupRoutes(node backup.Node) []Route {
 	send := func(w http.ResponseWriter, r *http.Request, _ Caller) {
 		var archive bytes.Buffer // complete before the reply begins, so that an error can be reported
 		if err := node.Backup(r.Context(), &archive); err != nil {

@@ -3,11 +3,12 @@ package admin
 import (
 	"net/http"
 
+	"leeward/cmd/leeward/internal/admin/control"
 	"leeward/cmd/leeward/internal/api"
 )
 
 // beaconRoutes returns the request about the evidence from clients.
-func beaconRoutes(node Node) []Route {
+func beaconRoutes(node *control.Control) []Route {
 	return []Route{{
 		Method: "GET", Pattern: "/v1/beacon", Role: RoleRead, Reply: api.Beacon{},
 		Summary: "All client networks that are cut off from an uplink, or that have a faster colo",

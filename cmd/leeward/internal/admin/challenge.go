@@ -5,18 +5,12 @@ import (
 	"net/url"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/serving/acme"
 )
-
-// Challenger manages ACME challenges.
-type Challenger interface {
-	Challenges() []api.Challenge
-	SetChallenge(api.ChallengeRequest) (api.ChallengeResult, error)
-	ClearChallenges(name, token, by string) ([]api.Challenge, error)
-}
 
 // challengeRoutes returns the requests about challenges. Changes need the role admin, because whoever can set a challenge can get a
 // certificate for any name. To permit single zones only, use dynamic updates (RFC 2136) with a key.
-func challengeRoutes(node Challenger) []Route {
+func challengeRoutes(node *acme.Challenges) []Route {
 	return []Route{
 		{Method: "GET", Pattern: "/v1/challenges", Role: RoleRead, Summary: "ACME challenges", Reply: []api.Challenge{},
 			Handle: replyWith(func(*http.Request, Caller) (any, error) { return node.Challenges(), nil })},

@@ -4,13 +4,15 @@ import (
 	"net/http"
 	"net/url"
 
+	"leeward/cmd/leeward/internal/admin/control"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/incidents"
 	"leeward/dnsserver"
 	"leeward/steering"
 )
 
 // changeRoutes returns the requests about drains, reloads and gossip keys.
-func changeRoutes(node Node) []Route {
+func changeRoutes(node *control.Control, notifier *incidents.Notifications) []Route {
 	by := Param{Name: "by", Words: "who undrains; only used in requests through the admin socket"}
 	over := Param{Name: "over", Words: "a duration over which clients return; default: at once"}
 	return []Route{
@@ -45,7 +47,7 @@ func changeRoutes(node Node) []Route {
 			})},
 		{Method: "POST", Pattern: notifyPath, Role: RoleAdmin, Summary: "Send a test notification to each target in use",
 			Long: true, Reply: api.NotifyTest{},
-			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) { return node.NotifyTest(r.Context()), nil })},
+			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) { return notifier.NotifyTest(r.Context()), nil })},
 		{Method: "GET", Pattern: "/v1/keys", Role: RoleRead, Summary: "Fingerprints of the gossip keys, and the members that do not have the next key", Reply: api.Keys{},
 			Handle: replyWith(func(*http.Request, Caller) (any, error) { return node.Keys() })},
 		{Method: "POST", Pattern: "/v1/keys", Role: RoleAdmin, Summary: "Reload the gossip key files", Reply: api.Keys{},

@@ -1,31 +1,18 @@
 package admin
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/serving/dnssec"
 	"leeward/zones"
 )
 
-// SignedZoneSource knows the zones that the node signs.
-type SignedZoneSource interface {
-	SignedZones() []api.SignedZone
-	// SignedZone returns the keys of a zone, and compares them with those of the other living members.
-	SignedZone(context.Context, zones.Name) (api.SignedZoneMembers, error)
-	// RollKey takes one step in changing the key of a zone.
-	RollKey(zones.Name, api.KeyRollRequest) (api.SignedZone, error)
-	// ComparedZones is SignedZone for all signed zones.
-	ComparedZones(context.Context) []api.SignedZoneMembers
-	// RollKeys is RollKey for many zones. A refusal is no error.
-	RollKeys(api.KeyRollsRequest) ([]api.KeyStepResult, error)
-}
-
 // dnssecRoutes returns the requests about signed zones.
-func dnssecRoutes(node SignedZoneSource) []Route {
+func dnssecRoutes(node *dnssec.Monitor) []Route {
 	list := func(_ *http.Request, who Caller) (any, error) { return who.signedZones(node.SignedZones()), nil }
 	keys := func(name zones.Name, r *http.Request) (api.SignedZoneMembers, error) {
 		return node.SignedZone(r.Context(), name)
@@ -79,7 +66,7 @@ func escapeZone(zone string) string {
 const signingPath = "/v1/signing"
 
 // signingRoutes returns the requests about many signed zones at once.
-func signingRoutes(node SignedZoneSource) []Route {
+func signingRoutes(node *dnssec.Monitor) []Route {
 	roll := func(request api.KeyRollsRequest, _ *http.Request, who Caller) (any, error) {
 		request.By = who.By(request.By)
 		return node.RollKeys(request)

@@ -11,6 +11,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"leeward/cmd/leeward/internal/serving/served"
 )
 
 // Door is one of the two entrances to the API: the Unix socket or the TCP address. It identifies the callers.
@@ -19,8 +21,8 @@ type Door struct {
 
 	guard   *Guard
 	socket  bool
-	created tokenFinder // nil: there is no log
-	zones   ZoneEditor  // nil: there are none
+	created tokenFinder   // nil: there is no log
+	zones   *served.Chain // nil: there are none
 }
 
 // tokenFinder returns the token with a hash from the log of dynamic records. If the node lacks the log, it says why.

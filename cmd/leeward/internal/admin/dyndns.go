@@ -25,7 +25,7 @@ const (
 )
 
 // dynDNSRoutes returns the requests of the dyndns2 protocol, with which routers report their addresses.
-func dynDNSRoutes(node ZoneEditor) []Route {
+func dynDNSRoutes(node pdnsapi.Node) []Route {
 	get := Route{
 		Method: "GET", Pattern: dynDNSPath, Role: RoleEdit, Reply: plain,
 		Summary: "Set the addresses of names, for routers and ddclient (dyndns2)",

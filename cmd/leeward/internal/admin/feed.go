@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"leeward/cmd/leeward/internal/admin/control"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/util"
 )
@@ -202,17 +203,14 @@ const (
 	streamLifetime = 15 * time.Minute // then the client must connect and authenticate again
 )
 
-// FeedSource has a feed of changes.
-type FeedSource interface{ Feed() *Feed }
-
 // feedRoutes returns the request for the stream of events.
-func feedRoutes(node Node) []Route {
+func feedRoutes(feed *Feed, node *control.Control) []Route {
 	serve := func(w http.ResponseWriter, r *http.Request, who Caller) {
 		if who.Role == RoleEdit {
-			node.Feed().serveCustomer(w, r, who, node)
+			feed.serveCustomer(w, r, who, node)
 			return
 		}
-		node.Feed().serve(w, r, who)
+		feed.serve(w, r, who)
 	}
 	return []Route{{Method: "GET", Pattern: eventsPath, Role: RoleRead, Scoped: true,
 		Summary: "Changes as server-sent events", Reply: Media("text/event-stream"),

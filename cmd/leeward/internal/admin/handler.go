@@ -12,11 +12,11 @@ import (
 	"leeward/internal/util"
 )
 
-// Handler returns the handler for API requests that arrive through this door. Requests for /metrics go to the given handler.
-func Handler(node Node, metrics http.Handler, door Door) http.Handler {
-	door.created = (&issuer{node: node, guard: door.guard}).find
-	door.zones = node
-	return door.handler(routes(node, metrics, door.guard))
+// Handler returns the handler for API requests that arrive through this door.
+func Handler(parts Parts, door Door) http.Handler {
+	door.created = (&issuer{node: parts.Editor, guard: door.guard}).find
+	door.zones = parts.Editor.Chain
+	return door.handler(routes(parts, door.guard))
 }
 
 // handler returns a handler for the given routes.

@@ -177,8 +177,7 @@ func tooMany(w http.ResponseWriter, r *http.Request, wait time.Duration, err err
 
 // editor returns the zones of a node, with an Update that refuses to exceed the caller's limits. Operators and panels
 // have all zones, so only the limits of the log apply to them.
-func (c Caller) editor(node ZoneEditor) pdnsapi.Node {
-	editor := node.Editor()
+func (c Caller) editor(editor pdnsapi.Node) pdnsapi.Node {
 	editor.Update, editor.Source = c.asAuthor(editor.Update), c.token.Source
 	if c.hasAllZones() {
 		return editor

@@ -10,12 +10,13 @@ import (
 	"strconv"
 	"strings"
 
+	"leeward/cmd/leeward/internal/admin/control"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/util"
 )
 
 // listRoutes returns the requests for zones and steered names.
-func listRoutes(node Node) []Route {
+func listRoutes(node *control.Control) []Route {
 	offset := Param{Name: "offset", Words: "number of entries to skip; give it for the first page, too"}
 	return []Route{
 		{Method: "GET", Pattern: "/v1/zones", Role: RoleRead, Scoped: true, Summary: "Zones, those with errors first",

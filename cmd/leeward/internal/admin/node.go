@@ -1,49 +1,37 @@
 // Package admin has the admin API of a node, and the client that the commands use. The API uses HTTP on a Unix socket and a TCP
 // address.
 //
-// The package defines requests and access control. Package api has the JSON types, and the interface Node does the work.
+// The package defines requests and access control. Package api has the JSON types, and the Parts do the work.
 package admin
 
 import (
-	"context"
 	"net/http"
-	"net/netip"
 	"slices"
 
-	"leeward/cmd/leeward/internal/api"
-	"leeward/dnsserver"
-	"leeward/steering"
-	"leeward/zones"
+	"leeward/cmd/leeward/internal/admin/control"
+	"leeward/cmd/leeward/internal/admin/pdnsapi"
+	"leeward/cmd/leeward/internal/incidents"
+	"leeward/cmd/leeward/internal/observe/uptime"
+	"leeward/cmd/leeward/internal/serving/acme"
+	"leeward/cmd/leeward/internal/serving/dnssec"
+	"leeward/cmd/leeward/internal/state/backup"
 )
 
-// Node does the work behind the API.
-type Node interface {
-	Readiness() api.Readiness
-	Reporter
-	BriefStatus() api.Status
-	Customer(sees func(origin zones.Name) bool) Reporter
-	WhatIf(what dnsserver.Supposition, client netip.Prefix) (*dnsserver.Forecast, error)
-	WeakPoints(context.Context) (api.WeakPoints, error)
-	// Stranded returns the names that have an address in the place, but no healthy colo.
-	Stranded(place steering.Place) dnsserver.NameList
-	Reload(api.ReloadRequest) (api.ReloadResult, error)
-	Upgrade(api.UpgradeRequest) (api.UpgradeResult, error)
-	Drain(context.Context, api.DrainRequest) (api.Override, error)
-	Undrain(ctx context.Context, place steering.Place, by, over string) error
-	Beacon() (api.Beacon, error)
-	Keys() (api.Keys, error)
-	ReloadKeys() (api.Keys, error)
-	ZoneKeeper
-	ZoneEditor
-	SignedZoneSource
-	Challenger
-	LogLevelSetter
-	FlowSource
-	FeedSource
-	IncidentSource
-	NotifyTest(context.Context) api.NotifyTest
-	UptimeSource
-	BackupSource
+// Parts do the work behind the API. Each group of routes gets only the part that it calls.
+type Parts struct {
+	Control       *control.Control
+	Zones         *control.Zones
+	Editor        pdnsapi.Node
+	Signing       *dnssec.Monitor
+	Challenges    *acme.Challenges
+	Incidents     *incidents.Recorder
+	Notifications *incidents.Notifications
+	Uptime        *uptime.Recorder
+	Backups       backup.Node
+	Upgrader      Upgrader
+	Level         LogLevelSetter
+	Feed          *Feed
+	Metrics       http.Handler
 }
 
 // Route is a request of the API. Access control, the mux and /v1/openapi.yaml are made from the table of routes.
@@ -78,11 +66,32 @@ type Param struct {
 type Media string
 
 // routes returns all requests.
-func routes(node Node, metrics http.Handler, guard *Guard) []Route {
-	return slices.Concat(processRoutes(node, metrics), answerRoutes(node), changeRoutes(node), upgradeRoutes(node), zoneRoutes(node), recordRoutes(node), dnssecRoutes(node), challengeRoutes(node), auditRoutes(guard.audit),
-		uptimeRoutes(node), tokenRoutes(node, guard), sessionRoutes(guard), dynDNSRoutes(node), beaconRoutes(node),
-		flowRoutes(node), listRoutes(node), feedRoutes(node), levelRoutes(node), incidentRoutes(node), backupRoutes(node),
-		editRoutes(node), powerDNSRoutes(node), pageRoutes())
+func routes(p Parts, guard *Guard) []Route {
+	return slices.Concat(
+		processRoutes(p.Control, p.Metrics),
+		answerRoutes(p.Control),
+		changeRoutes(p.Control, p.Notifications),
+		upgradeRoutes(p.Upgrader),
+		zoneRoutes(p.Zones),
+		recordRoutes(p.Zones),
+		dnssecRoutes(p.Signing),
+		challengeRoutes(p.Challenges),
+		auditRoutes(guard.audit),
+		uptimeRoutes(p.Uptime),
+		tokenRoutes(p.Editor, guard),
+		sessionRoutes(guard),
+		dynDNSRoutes(p.Editor),
+		beaconRoutes(p.Control),
+		flowRoutes(p.Control),
+		listRoutes(p.Control),
+		feedRoutes(p.Feed, p.Control),
+		levelRoutes(p.Level),
+		incidentRoutes(p.Incidents),
+		backupRoutes(p.Backups),
+		editRoutes(p.Editor),
+		powerDNSRoutes(p.Editor),
+		pageRoutes(),
+	)
 }
 
 // replyWith returns a Handle that replies with the value or error of a function.

@@ -27,7 +27,7 @@ const docsDir = "../../../../docs/"
 
 // table returns all routes. It needs no running node.
 func table() []Route {
-	return routes(nil, nil, NewGuard(GuardOptions{Logger: slog.New(slog.DiscardHandler), Audit: audit.New("")}))
+	return routes(Parts{}, NewGuard(GuardOptions{Logger: slog.New(slog.DiscardHandler), Audit: audit.New("")}))
 }
 
 // api.md lists all requests with their roles.

@@ -20,11 +20,6 @@ import (
 	"leeward/internal/util"
 )
 
-// ZoneEditor gives PowerDNS' API the zones of the node.
-type ZoneEditor interface {
-	Editor() pdnsapi.Node
-}
-
 // An editing function answers a request with the zones that the caller may see. Without a value, the status is 204.
 type (
 	editAll func(v *pdnsapi.View, r *http.Request) (any, error)
@@ -38,7 +33,7 @@ type created struct{ value any }
 type fields = map[string]any
 
 // powerDNSRoutes returns the requests of PowerDNS' API.
-func powerDNSRoutes(node ZoneEditor) (list []Route) {
+func powerDNSRoutes(node pdnsapi.Node) (list []Route) {
 	add := func(method, pattern, summary string, do editAll) {
 		role := RoleEdit
 		if method == "GET" {
@@ -148,7 +143,7 @@ func lackedByAPI(method, path string) error {
 }
 
 // editRoutes returns the requests about zones that PowerDNS' API does not have.
-func editRoutes(node ZoneEditor) []Route {
+func editRoutes(node pdnsapi.Node) []Route {
 	page := func(z *pdnsapi.Zone, r *http.Request) (any, error) { return z.Page(r.URL.Query()) }
 	check := func(z *pdnsapi.Zone, p pdnsapi.Patch) (any, error) { return z.Check(p) }
 	history := func(z *pdnsapi.Zone, r *http.Request) (any, error) { return z.History(r.URL.Query()) }
@@ -234,7 +229,7 @@ func (c *Client) RestoreZone(zone string) (z api.RestoredZone, err error) {
 }
 
 // editing returns a Handle that calls do with the zones of the caller.
-func editing(node ZoneEditor, do editAll) Handle {
+func editing(node pdnsapi.Node, do editAll) Handle {
 	return func(w http.ResponseWriter, r *http.Request, who Caller) {
 		var value any
 		view, err := who.editor(node).View(who.Scope())

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"leeward/cmd/leeward/internal/admin/control"
 	"leeward/cmd/leeward/internal/admin/page"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/docs"
@@ -12,13 +13,13 @@ import (
 const plain = Media("text/plain")
 
 // processRoutes returns the requests of load balancers and monitoring.
-func processRoutes(node Node, metrics http.Handler) []Route {
+func processRoutes(node *control.Control, metrics http.Handler) []Route {
 	return []Route{
 		{Method: "GET", Pattern: "/health", Role: RoleOpen, Summary: "200 while the process runs", Reply: plain,
 			Handle: func(w http.ResponseWriter, _ *http.Request, _ Caller) { fmt.Fprintln(w, "ok") }},
 		{Method: "GET", Pattern: "/ready", Role: RoleOpen, Summary: "200 if the node should get queries, else 503; for load balancers", Reply: plain,
 			Handle: func(w http.ResponseWriter, _ *http.Request, _ Caller) {
-				r := node.Readiness()
+				r := node.Daemon.Readiness()
 				if !r.Ready || r.Leaving {
 					http.Error(w, r.Words(), http.StatusServiceUnavailable)
 					return
@@ -26,7 +27,7 @@ func processRoutes(node Node, metrics http.Handler) []Route {
 				fmt.Fprintln(w, r.Words())
 			}},
 		{Method: "GET", Pattern: "/v1/ready", Role: RoleOpen, Summary: "Whether the node should get queries, and why", Reply: api.Readiness{},
-			Handle: replyWith(func(*http.Request, Caller) (any, error) { return node.Readiness(), nil })},
+			Handle: replyWith(func(*http.Request, Caller) (any, error) { return node.Daemon.Readiness(), nil })},
 		{Method: "GET", Pattern: "/metrics", Role: RoleRead, Summary: "Metrics for Prometheus", Reply: plain,
 			Handle: func(w http.ResponseWriter, r *http.Request, _ Caller) { metrics.ServeHTTP(w, r) }},
 		{Method: "GET", Pattern: "/v1/openapi.yaml", Role: RoleRead, Scoped: true, Summary: "This API as OpenAPI 3.1", Reply: Media("application/yaml"),
@@ -77,9 +78,14 @@ func (c *Client) SetLevel(r api.LevelRequest) (l api.Level, err error) {
 	return l, c.Do("PUT", "/v1/log/level", r, &l)
 }
 
+// Upgrader replaces the process by another.
+type Upgrader interface {
+	Upgrade(api.UpgradeRequest) (api.UpgradeResult, error)
+}
+
 // upgradeRoutes returns the request that replaces the running program. It is accepted only on the socket, because the new program gets
 // all rights of the server.
-func upgradeRoutes(node Node) []Route {
+func upgradeRoutes(node Upgrader) []Route {
 	return []Route{{Method: "POST", Pattern: "/v1/upgrade", Role: RoleAdmin,
 		Summary: "Replace the running program without losing a query; only possible through the admin socket", Long: true, Body: api.UpgradeRequest{}, Reply: api.UpgradeResult{},
 		Handle: func(w http.ResponseWriter, r *http.Request, who Caller) {

@@ -7,11 +7,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"leeward/cmd/leeward/internal/admin/audit"
+	"leeward/cmd/leeward/internal/admin/pdnsapi"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/zones/update"
@@ -26,7 +28,8 @@ func sendFrom(g *Guard, from, request string, headers ...string) *httptest.Respo
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Add(name, value)
 	}
-	g.Address().handler(append(append(tokenRoutes(nil, g), sessionRoutes(g)...), dynDNSRoutes(nil)...)).ServeHTTP(w, r)
+	table := slices.Concat(tokenRoutes(pdnsapi.Node{}, g), sessionRoutes(g), dynDNSRoutes(pdnsapi.Node{}))
+	g.Address().handler(table).ServeHTTP(w, r)
 	return w
 }
 

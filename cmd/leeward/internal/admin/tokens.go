@@ -35,7 +35,7 @@ const (
 )
 
 // tokenRoutes returns the requests about the caller, and about the tokens in the log of dynamic records.
-func tokenRoutes(node ZoneEditor, guard *Guard) []Route {
+func tokenRoutes(node pdnsapi.Node, guard *Guard) []Route {
 	describe := func(_ *http.Request, who Caller) (any, error) {
 		return api.Caller{
 			Name: who.Name, Role: who.Role.String(), Zones: bare(who.Zones), Names: bare(who.Names),
@@ -77,7 +77,7 @@ func tokenRoutes(node ZoneEditor, guard *Guard) []Route {
 //	panel       all, except those of panels: they would keep their rights after it was revoked
 //	customer    the tokens that it owns: those that it has created for its routers
 type issuer struct {
-	node     ZoneEditor
+	node     pdnsapi.Node
 	guard    *Guard
 	counting sync.Mutex // held while a customer's token is counted and stored
 }
@@ -122,13 +122,13 @@ func (i *issuer) withOwner(t update.Token) (stored storedToken, valid bool) {
 	if owner, found := i.guard.access.Load().bearer(sum); found {
 		return storedToken{t, append(update.Scope{}, owner.Zones...)}, true
 	}
-	owner, found := i.node.Editor().Chain.Records.State().Token(sum)
+	owner, found := i.node.Chain.Records.State().Token(sum)
 	return storedToken{t, append(update.Scope{}, owner.Zones...)}, found
 }
 
 // find is a tokenFinder.
 func (i *issuer) find(sum [sha256.Size]byte) (stored storedToken, found bool, lacking string) {
-	records := i.node.Editor().Chain.Records
+	records := i.node.Chain.Records
 	lacking = records.Lacking()
 	t, found := records.State().Token(sum)
 	if !found {
@@ -141,7 +141,7 @@ func (i *issuer) find(sum [sha256.Size]byte) (stored storedToken, found bool, la
 
 // managed returns the tokens that a caller manages.
 func (i *issuer) managed(who Caller) (list []update.Token, err error) {
-	records := i.node.Editor().Chain.Records
+	records := i.node.Chain.Records
 	if why := records.Lacking(); why != "" {
 		return nil, &api.Refusal{Reason: "ask another node instead of this one: " + why, Later: true}
 	}
@@ -158,7 +158,7 @@ func (i *issuer) managed(who Caller) (list []update.Token, err error) {
 // named returns the token in the path of a request.
 func (i *issuer) named(r *http.Request, who Caller) (update.Token, error) {
 	// Another node may just have created the token. An update without changes returns when this one has caught up.
-	result := i.node.Editor().Update(update.Request{Zone: zones.Root, Key: zones.Root})
+	result := i.node.Update(update.Request{Zone: zones.Root, Key: zones.Root})
 	if result.RCode == dns.RcodeServerFailure {
 		return update.Token{}, &api.Refusal{Reason: result.Why, Later: true}
 	}
@@ -288,7 +288,7 @@ func (i *issuer) revoke(r *http.Request, who Caller) (any, error) {
 
 	// Its routers have lost their rights already. If one cannot be removed, it stays in the list with a warning.
 	owns := isOwnedBy(token.SHA256)
-	for t := range i.node.Editor().Chain.Records.State().Tokens() {
+	for t := range i.node.Chain.Records.State().Tokens() {
 		if owns(t) && i.store(update.Request{Order: update.Revoke, Token: t}) != nil {
 			break
 		}
@@ -317,7 +317,7 @@ func (i *issuer) describe(t update.Token) api.Token {
 		return described
 	}
 
-	set := i.node.Editor().Chain.Current().WithRecords
+	set := i.node.Chain.Current().WithRecords
 	for _, name := range t.Names {
 		if set != nil && set.Serves(name) && stored.limit.Has(set.Find([]byte(name), dns.TypeA).Origin().Lower()) {
 			continue
@@ -339,7 +339,7 @@ func (i *issuer) describeChange(t update.Token, who Caller) api.ChangedToken {
 	owns := isOwnedBy(t.SHA256)
 	overlaps := []string{}
 	if who.hasAllZones() {
-		for _, other := range i.node.Editor().Chain.Current().Overlaps(t) {
+		for _, other := range i.node.Chain.Current().Overlaps(t) {
 			if t.Source != "" && other.Source != "" && other.Source != t.Source {
 				continue
 			}
@@ -354,7 +354,7 @@ func (i *issuer) describeChange(t update.Token, who Caller) api.ChangedToken {
 }
 
 func (i *issuer) store(r update.Request) error {
-	switch result := i.node.Editor().Update(r); {
+	switch result := i.node.Update(r); {
 	case result.RCode == dns.RcodeSuccess:
 		return nil
 	case result.RCode == dns.RcodeRefused && r.Strict: // a leader of release 0.3 misses the hash

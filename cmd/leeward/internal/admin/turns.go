@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/admin/pdnsapi"
+	"leeward/cmd/leeward/internal/serving/served"
 	"leeward/zones"
 	"leeward/zones/update"
 )
@@ -138,8 +139,7 @@ func weigh(route *Route, r *http.Request, who Caller, large func() bool) weight 
 }
 
 // concernsLarge reports whether the zone of a request is large. Without such a zone, all zones of the caller count.
-func concernsLarge(node ZoneEditor, r *http.Request, who Caller) bool {
-	chain := node.Editor().Chain
+func concernsLarge(chain *served.Chain, r *http.Request, who Caller) bool {
 	set, state := chain.Current().WithRecords, chain.Records.State()
 
 	origin, err := pdnsapi.ParseID(r.PathValue("zone"))

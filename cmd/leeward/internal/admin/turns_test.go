@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leeward/cmd/leeward/internal/admin/pdnsapi"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/zones/update"
 )
@@ -89,7 +90,7 @@ func TestTurns(t *testing.T) {
 
 func TestWeigh(t *testing.T) {
 	const zones, zone = "/api/v1/servers/localhost/zones", "/api/v1/servers/localhost/zones/{zone}"
-	table := slices.Concat(powerDNSRoutes(nil), editRoutes(nil), recordRoutes(nil), zoneRoutes(nil))
+	table := slices.Concat(powerDNSRoutes(pdnsapi.Node{}), editRoutes(pdnsapi.Node{}), recordRoutes(nil), zoneRoutes(nil))
 	for _, tt := range []struct {
 		method, pattern, query, body string
 		small, large                 weight

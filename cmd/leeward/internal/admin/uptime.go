@@ -10,12 +10,6 @@ import (
 	"leeward/zones"
 )
 
-// UptimeSource provides the targets and the history of steered names.
-type UptimeSource interface {
-	SteeredName(name zones.Name, sees func(origin zones.Name) bool) *api.Name
-	History(uptime.Query) api.History
-}
-
 // The most names in one request for histories, without and with their targets.
 const (
 	maxHistories       = 200
@@ -23,7 +17,7 @@ const (
 )
 
 // uptimeRoutes returns the requests for a steered name, and for histories.
-func uptimeRoutes(node UptimeSource) []Route {
+func uptimeRoutes(node *uptime.Recorder) []Route {
 	one := func(w http.ResponseWriter, r *http.Request, who Caller) {
 		name, err := zones.ParseName(r.PathValue("name"))
 		if err != nil {

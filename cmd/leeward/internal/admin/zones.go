@@ -1,26 +1,17 @@
 package admin
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"net/url"
 
+	"leeward/cmd/leeward/internal/admin/control"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/zones"
 )
 
-// ZoneKeeper provides the versions of zones, and their dynamic records.
-type ZoneKeeper interface {
-	ZoneDiff(zones.Name) (api.ZoneDiff, error)
-	ZoneVersions(zones.Name) ([]api.ZoneVersion, error)
-	Rollback(zones.Name, api.RollbackRequest) (api.ZoneResult, error)
-	ConvertZone(context.Context, zones.Name, api.ConvertRequest) (api.ConvertedZone, error)
-	RecordKeeper
-}
-
 // zoneRoutes returns the requests about one zone.
-func zoneRoutes(node ZoneKeeper) []Route {
+func zoneRoutes(node *control.Zones) []Route {
 	versions := func(name zones.Name, _ *http.Request) ([]api.ZoneVersion, error) { return node.ZoneVersions(name) }
 	return []Route{
 		importRoute(),
@@ -85,15 +76,8 @@ func (c *Client) ConvertZone(zone string, r api.ConvertRequest) (z api.Converted
 	return z, c.Do("POST", zonePath(zone, "convert"), r, &z)
 }
 
-// RecordKeeper shows and removes dynamic records.
-type RecordKeeper interface {
-	ZoneRecords(zones.Name) (api.ZoneRecords, error)
-	RemoveRecords(api.Removal) (api.RemovedRecords, error)
-	Recover(context.Context, api.RecoverRequest) (api.Recovery, error)
-}
-
 // recordRoutes returns the requests about dynamic records. To remove some needs the role admin, as no rule of zones.dynamic applies.
-func recordRoutes(node RecordKeeper) []Route {
+func recordRoutes(node *control.Zones) []Route {
 	records := func(name zones.Name, _ *http.Request) (api.ZoneRecords, error) { return node.ZoneRecords(name) }
 	return []Route{
 		{Method: "GET", Pattern: "/v1/zones/{zone}/records", Role: RoleRead, Summary: "Dynamic records of a zone", Long: true, Reply: api.ZoneRecords{},

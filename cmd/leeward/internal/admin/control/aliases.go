@@ -77,5 +77,5 @@ func (c *Control) aliasProblems(f *api.Findings) {
 	if more := len(failing) - mostLines; more > 0 {
 		f.Users("%d more names with an ALIAS answer SERVFAIL", more).Do("see the outside names: leeward status --all")
 	}
-	c.Hosts.NoteValidation(f, all.signed)
+	c.Zones.Hosts.NoteValidation(f, all.signed)
 }

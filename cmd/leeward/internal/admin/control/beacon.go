@@ -18,7 +18,7 @@ import (
 
 // Beacon returns all cuts and overtakes.
 func (c *Control) Beacon() (api.Beacon, error) {
-	if b := c.systems.describe(c.Server.View(), c.Current().Config.Beacon); b != nil {
+	if b := c.systems.describe(c.Server.View(), c.Settings.InForce().Config.Beacon); b != nil {
 		return *b, nil
 	}
 	return api.Beacon{}, &api.Refusal{Reason: "this node has no beacon in its configuration, or beacon.mode is off"}

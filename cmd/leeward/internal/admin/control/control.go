@@ -18,14 +18,24 @@ import (
 	"leeward/cmd/leeward/internal/incidents"
 	"leeward/cmd/leeward/internal/node/health"
 	"leeward/cmd/leeward/internal/node/systemd"
-	"leeward/cmd/leeward/internal/serving/hosts"
+	"leeward/cmd/leeward/internal/serving/dnssec"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/dnsserver"
 	"leeward/steering"
 	"leeward/zones"
 )
 
-// Options are the values and functions of the node that Control uses.
+// Daemon is the running node. It does what no single part can.
+type Daemon interface {
+	Ready() bool // queries are being answered
+	Readiness() api.Readiness
+	Busy() error            // says why zones and configuration cannot be changed now; nil: they can
+	Problems(*api.Findings) // adds the problems of the other parts of the node
+	SaveNow()               // computes and saves new verdicts
+	ZonesChanged()          // puts changes into service
+}
+
+// Options are the values and parts of the node that Control uses.
 type Options struct {
 	Config    *config.Config // the configuration at the start
 	Version   string
@@ -35,26 +45,17 @@ type Options struct {
 	Server    *dnsserver.Server
 	Incidents *incidents.Recorder
 	Zones     *Zones
-	Hosts     *hosts.Table
 	Health    *health.Monitor // only Observe may call Confirms
 	Settings  *settings.Keeper
 	Saver     *state.Saver
 	Setup     *state.Setup
 	Manager   *systemd.Notifier // may be nil
-
-	Ready      func() bool // queries are being answered
-	Readiness  func() api.Readiness
-	WarnOfKeys func([]api.ZoneResult) // adds to the results of a reload what is wrong with keys
-	Challenges func() []api.Challenge
-	Current    func() *settings.Settings // those in force
-	Dynamic    func() *api.Dynamic       // nil: this node has no dynamic records
-	Problems   func(*api.Findings)       // adds the problems of the other parts of the node
-	Privacy    func(*api.Findings)       // adds the problems of private zones
-	Apply      func()                    // computes and saves new verdicts
-	Orders     sync.Locker               // locked while an order is carried out
+	Signing   *dnssec.Monitor
+	Daemon    Daemon
+	Orders    sync.Locker // locked while an order is carried out
 }
 
-// Control implements most of admin.Node.
+// Control reports the state of a node, and carries out orders.
 type Control struct {
 	Options
 	history    history
@@ -78,14 +79,14 @@ func (c *Control) Explain(name zones.Name, qtype uint16, asker dnsserver.Asker) 
 
 // explain calls a function that explains an answer, and adds what the resolvers have said.
 func (c *Control) explain(do func() (*dnsserver.Explanation, error)) (*dnsserver.Explanation, error) {
-	if clients := c.Current().Clients; clients != nil && clients.HasDatabase() {
+	if clients := c.Settings.InForce().Clients; clients != nil && clients.HasDatabase() {
 		c.explainMu.Lock()
 		defer c.explainMu.Unlock()
 	}
 
 	e, err := do()
 	if err == nil {
-		c.Hosts.Complete(e)
+		c.Zones.Hosts.Complete(e)
 	}
 	return e, err
 }
@@ -123,7 +124,7 @@ func (c *Control) Stranded(place steering.Place) (list dnsserver.NameList) {
 	if _, ok := place.Single(); ok {
 		list = c.Server.StrandedBy(place, false, api.ListedFirst)
 	} else {
-		list = c.Server.Stranded(c.Current().Network.Covers(place), api.ListedFirst)
+		list = c.Server.Stranded(c.Settings.InForce().Network.Covers(place), api.ListedFirst)
 	}
 	c.addKnown(list.Names)
 	return list

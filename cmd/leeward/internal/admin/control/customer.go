@@ -38,7 +38,7 @@ func (c *Customer) Names(match string, most int) api.NameList {
 
 // Explain returns why a client gets its answer.
 func (c *Customer) Explain(name zones.Name, qtype uint16, asker dnsserver.Asker) (*dnsserver.Explanation, error) {
-	if !c.control.Ready() {
+	if !c.control.Daemon.Ready() {
 		return nil, api.ErrStarting
 	}
 	return c.control.explain(func() (*dnsserver.Explanation, error) { return c.part.Explain(name, qtype, asker) })
@@ -46,7 +46,7 @@ func (c *Customer) Explain(name zones.Name, qtype uint16, asker dnsserver.Asker)
 
 // Status returns the zones, their steered names and their services.
 func (c *Customer) Status() api.Status {
-	ready, effects := c.control.Ready(), c.effects()
+	ready, effects := c.control.Daemon.Ready(), c.effects()
 	st := api.Status{
 		Time:      c.control.Cluster.Time().UTC().Truncate(time.Millisecond),
 		Readiness: api.Readiness{Ready: ready, Fit: ready},
@@ -94,7 +94,7 @@ func (c *Customer) Status() api.Status {
 // recordProblems reports records of some zones that clients do not get, and faults of their name servers.
 func (c *Customer) recordProblems(f *api.Findings, list []api.Zone) {
 	var failing, hidden, servers []string
-	bases, state := c.control.Zones.Served(), c.control.Zones.Dynamic.State()
+	bases, state := c.control.Zones.Served(), c.control.Zones.Records.State()
 	for _, shown := range list {
 		origin := derive.Name(shown.Origin)
 		for _, warning := range shown.Warnings {

@@ -150,8 +150,8 @@ func (c *Control) settlePlans() {
 	now, view := c.Cluster.Time(), c.Server.View() // the view that DrainOutlook uses
 	for _, o := range c.Cluster.Overrides() {
 		target, ok := o.Place.Planned()
-		if !ok || now.Before(o.Issued) || !c.Ready() || view == nil || view.Verdicts == nil || view.Verdicts.Blind ||
-			time.Since(c.Started) < c.Current().Config.Steering.Stale {
+		if !ok || now.Before(o.Issued) || !c.Daemon.Ready() || view == nil || view.Verdicts == nil || view.Verdicts.Blind ||
+			time.Since(c.Started) < c.Settings.InForce().Config.Steering.Stale {
 			continue
 		}
 

@@ -30,7 +30,7 @@ import (
 //	the caller has hung up                                     refused
 //	otherwise                                                  drained
 func (c *Control) Drain(ctx context.Context, r api.DrainRequest) (api.Override, error) {
-	if !c.Ready() {
+	if !c.Daemon.Ready() {
 		return api.Override{}, api.ErrStarting
 	}
 	place, warnings, err := c.parseTarget(r.Target)
@@ -91,7 +91,7 @@ func (c *Control) Drain(ctx context.Context, r api.DrainRequest) (api.Override, 
 	if err := c.Cluster.Override(o); err != nil {
 		return api.Override{}, err
 	}
-	c.Apply()
+	c.Daemon.SaveNow()
 	until := "undrained"
 	if !o.Until.IsZero() {
 		until = o.Until.Format(time.RFC3339)
@@ -174,7 +174,7 @@ func (c *Control) Undrain(ctx context.Context, place steering.Place, by, over st
 		if !ended {
 			return &api.Refusal{Reason: fmt.Sprintf("no drain of %s is planned", target)}
 		}
-		c.Apply()
+		c.Daemon.SaveNow()
 		return err
 	}
 
@@ -208,7 +208,7 @@ func (c *Control) Undrain(ctx context.Context, place steering.Place, by, over st
 		}
 	}
 
-	c.Apply()
+	c.Daemon.SaveNow()
 	if !drained && plan.Stage == steering.Planned {
 		return &api.Refusal{Reason: fmt.Sprintf("%s; to cancel its planned drain: leeward undrain %s",
 			c.notDrained(place), plan.Place)}
@@ -222,7 +222,7 @@ func (c *Control) Undrain(ctx context.Context, place steering.Place, by, over st
 
 // notDrained returns why a place cannot be undrained: it is not drained, or the drain covers a larger place.
 func (c *Control) notDrained(place steering.Place) string {
-	network := c.Current().Network
+	network := c.Settings.InForce().Network
 	covered := network.Covers(place)
 	label, isSingle := place.Single()
 	if isSingle {
@@ -263,10 +263,10 @@ func (c *Control) parseTarget(target string) (place steering.Place, warnings []s
 	}
 	label, ok := place.Single()
 	if !ok {
-		_, err = c.Current().Network.Find(place)
+		_, err = c.Settings.InForce().Network.Find(place)
 		return place, nil, err
 	}
-	if !c.Ready() {
+	if !c.Daemon.Ready() {
 		return "", nil, api.ErrStarting
 	}
 
@@ -302,7 +302,7 @@ func (c *Control) warnIfLast(o steering.Override) string {
 		return names + " would have no " + stranded.Names[0].Unit() + " in service"
 	}
 
-	network := c.Current().Network
+	network := c.Settings.InForce().Network
 	overrides := append(c.Cluster.Overrides(), o)
 	for i := range overrides {
 		overrides[i].Over = 0 // judge slow drains by their result

@@ -22,7 +22,7 @@ func (c *Control) Effects() *effect.Report {
 
 // ofCustomer reports whether a name is in a zone that a customer steers, or was before the zone was deleted.
 func (c *Control) ofCustomer(name zones.Name) bool {
-	z, own := c.Zones.Current(), update.Scope(util.Map(c.Current().Config.Incidents.OwnZones, derive.Name))
+	z, own := c.Zones.Current(), update.Scope(util.Map(c.Settings.InForce().Config.Incidents.OwnZones, derive.Name))
 	if zone := z.WithRecords.Find([]byte(name.Lower()), 0); zone != nil {
 		name = zone.Origin()
 	}
@@ -32,7 +32,7 @@ func (c *Control) ofCustomer(name zones.Name) bool {
 
 // noteCustomers asks for incidents.own_zones if it would have an effect. A mistyped entry would cost a page.
 func (c *Control) noteCustomers(f *api.Findings) {
-	i, served := c.Current().Config.Incidents, c.Zones.Current().WithRecords
+	i, served := c.Settings.InForce().Config.Incidents, c.Zones.Current().WithRecords
 	for _, entry := range i.OwnZones {
 		if !strings.HasPrefix(entry, "*") && served.Zone(derive.Name(entry)) == nil {
 			f.Warn("incidents.own_zones has %s, but there is no such zone", entry).Do("correct or remove the entry")

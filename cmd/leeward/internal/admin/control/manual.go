@@ -102,7 +102,7 @@ func (c *Control) decidedWithout() string {
 	var silent []string
 	for _, m := range members {
 		if m.Name != c.Config.Node.Name && m.State != cluster.Left &&
-			(m.State != cluster.Alive || m.SheetAge > c.Current().Config.Steering.Stale) {
+			(m.State != cluster.Alive || m.SheetAge > c.Settings.InForce().Config.Steering.Stale) {
 			silent = append(silent, m.Name)
 		}
 	}
@@ -169,7 +169,7 @@ func (c *Control) sendBack(ctx context.Context, name, by string) error {
 	left := util.Filter(c.left(view), func(l api.Left) bool { return l.Name == name })
 	servers := util.Filter(left, func(l api.Left) bool { return !c.hasLeftMate(l, left) }) // IPv6 follows IPv4
 	switch {
-	case !c.Ready():
+	case !c.Daemon.Ready():
 		return api.ErrStarting
 	case len(left) == 0:
 		return &api.Refusal{Reason: fmt.Sprintf("no clients of %s wait to be sent back; leeward status lists those that do", util.Cut(name))}
@@ -188,7 +188,7 @@ func (c *Control) sendBack(ctx context.Context, name, by string) error {
 		}
 	}
 
-	defer c.Apply()
+	defer c.Daemon.SaveNow()
 	for _, l := range left {
 		place := steering.PlaceLeft(name, l.Left)
 		if again[place] && l.State == api.LeftFailing {

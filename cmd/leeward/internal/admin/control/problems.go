@@ -28,17 +28,17 @@ func (c *Control) findings(st api.Status, effects *effect.Report) []api.Finding 
 	c.drainProblems(f, st)
 	readyProblems(f, st.Readiness)
 	healthProblems(f, st)
-	for _, warning := range c.Current().Config.OwnWitnesses {
+	for _, warning := range c.Settings.InForce().Config.OwnWitnesses {
 		f.Warn("%s", warning).Do("in steering.witnesses, choose a host that is none of your servers")
 	}
 	beaconProblems(f, st.Beacon)
 	uncountedClients(f, st)
-	quietBeacon(f, st, c.Current().Config.Beacon)
+	quietBeacon(f, st, c.Settings.InForce().Config.Beacon)
 	demandProblems(f, st.Colos)
 	c.leftProblems(f, st.Left, effects)
 	serviceProblems(f, st)
 	sourceProblems(f, c.Server.View())
-	c.Problems(f)
+	c.Daemon.Problems(f)
 	c.noteCustomers(f)
 	zoneProblems(f, st.Zones)
 	if !c.Waiting() || st.Dynamic != nil && st.Dynamic.Majority {

@@ -15,18 +15,9 @@ import (
 	"leeward/zones/update"
 )
 
-// Updater has the dynamic records of a node.
-type Updater interface {
-	State() *update.State                  // the records in service
-	Update(r update.Request) update.Result // on all nodes
-	Lacking() string                       // why State is not the records of the cluster; "": it is
-
-	Recover(context.Context, api.RecoverRequest) (api.Recovery, error)
-}
-
 // lackingRecords returns an error if this node cannot say which dynamic records there are.
 func (z *Zones) lackingRecords() error {
-	if why := z.Dynamic.Lacking(); why != "" {
+	if why := z.Records.Lacking(); why != "" {
 		return &api.Refusal{Reason: "ask another node instead of this one: " + why}
 	}
 	return nil
@@ -38,12 +29,12 @@ func (z *Zones) ZoneRecords(name zones.Name) (api.ZoneRecords, error) {
 		return api.ZoneRecords{}, err
 	}
 	base := z.Served().Zone(name)
-	if base == nil && z.Dynamic.State().LenOf(name) == 0 {
+	if base == nil && z.Records.State().LenOf(name) == 0 {
 		return api.ZoneRecords{}, &api.Refusal{Reason: fmt.Sprintf("zone %s: no such zone is served here%s", name.Bare(), z.nearest(name))}
 	}
 
 	sources := map[string][]string{}
-	for source, r := range z.Dynamic.State().Sourced(name) {
+	for source, r := range z.Records.State().Sourced(name) {
 		sources[r.Common()] = append(sources[r.Common()], source)
 	}
 
@@ -58,7 +49,7 @@ func (z *Zones) ZoneRecords(name zones.Name) (api.ZoneRecords, error) {
 
 // countDynamic sets the numbers of dynamic records.
 func (z *Zones) countDynamic(list []api.Zone) {
-	state := z.Dynamic.State()
+	state := z.Records.State()
 	hidden := z.hidden.count(z.Served(), state)
 	origins := map[string]zones.Name{}
 	for origin := range state.Zones() {
@@ -73,7 +64,7 @@ func (z *Zones) countDynamic(list []api.Zone) {
 
 // dynamicRecords returns the dynamic records of a zone that are served, and those that its file hides.
 func (z *Zones) dynamicRecords(base *zones.Zone) (served, hidden []zones.Record) {
-	state := z.Dynamic.State()
+	state := z.Records.State()
 	hidden = update.Hidden(base, state)
 	next := 0 // index of the next hidden record: both lists have the same order
 	for r := range state.Records(base.Origin()) {
@@ -89,7 +80,7 @@ func (z *Zones) dynamicRecords(base *zones.Zone) (served, hidden []zones.Record)
 // signedFiles returns the zones that had dynamic updates, and are signed in their files now. Their serials are those of the files again,
 // without the numbers in the map, which updates had added.
 func (z *Zones) signedFiles() map[string]uint32 {
-	signed, state := map[string]uint32{}, z.Dynamic.State()
+	signed, state := map[string]uint32{}, z.Records.State()
 	for origin := range state.Zones() {
 		if base := z.Served().Zone(origin); base != nil && base.Signed() {
 			signed[origin.String()] = state.SerialOffset(origin)
@@ -125,7 +116,7 @@ func formatRecords(records []zones.Record, format func(zones.Record) string) []s
 
 // Recover lets this node take updates without the missing voting nodes.
 func (z *Zones) Recover(ctx context.Context, r api.RecoverRequest) (api.Recovery, error) {
-	result, err := z.Dynamic.Recover(ctx, r)
+	result, err := z.Records.Recover(ctx, r)
 	if err != nil {
 		return result, &api.Refusal{Reason: "cannot recover: " + err.Error()}
 	}
@@ -138,7 +129,7 @@ const mostRemoved = 500
 // RemoveRecords removes dynamic records on all nodes, also of zones that are gone. The records of zone files stay. It returns an error if
 // there are none, or if the voting nodes cannot store the change; then some may already be removed.
 func (z *Zones) RemoveRecords(r api.Removal) (api.RemovedRecords, error) {
-	if !z.Ready() {
+	if !z.Daemon.Ready() {
 		return api.RemovedRecords{}, api.ErrStarting
 	}
 	if err := z.lackingRecords(); err != nil {
@@ -153,7 +144,7 @@ func (z *Zones) RemoveRecords(r api.Removal) (api.RemovedRecords, error) {
 		for some := range slices.Chunk(changes, mostRemoved) {
 			request := update.Request{Zone: origin, Key: zones.Root, Changes: some, Forget: true}
 			request.Token.By = r.By
-			if result := z.Dynamic.Update(request); result.RCode != dns.RcodeSuccess {
+			if result := z.Records.Update(request); result.RCode != dns.RcodeSuccess {
 				later := result.RCode == dns.RcodeServerFailure
 				return removed, &api.Refusal{Reason: "the records cannot be removed: " + result.Why, Later: later}
 			}
@@ -168,7 +159,7 @@ func (z *Zones) RemoveRecords(r api.Removal) (api.RemovedRecords, error) {
 // recordZones returns the zones in which to look for the dynamic records of a name: the one that answers for it, then those that are no
 // longer served but still have records, the nearest first.
 func (z *Zones) recordZones(r api.Removal) (origins []zones.Name) {
-	state := z.Dynamic.State()
+	state := z.Records.State()
 	for origin := range state.Zones() {
 		if r.Name.Within(origin) && state.LenOf(origin) > 0 && z.Served().Zone(origin) == nil {
 			origins = append(origins, origin)
@@ -184,7 +175,7 @@ func (z *Zones) recordZones(r api.Removal) (origins []zones.Name) {
 // removal returns the dynamic records to remove from a zone, and the changes that remove them.
 func (z *Zones) removal(origin zones.Name, r api.Removal) (removed api.RemovedRecords, changes []update.Record) {
 	removed.Origin = origin.String()
-	for have := range z.Dynamic.State().Records(origin) {
+	for have := range z.Records.State().Records(origin) {
 		if have.Owner != r.Name && !(r.Below && have.Owner.Within(r.Name)) || r.Type != 0 && have.Type != r.Type {
 			continue
 		}

@@ -20,7 +20,7 @@ import (
 // Reload loads all zones and the files of the client map again. If the request names zones, it loads only these. If
 // ConfigToo is set, it loads the configuration first.
 func (c *Control) Reload(r api.ReloadRequest) (api.ReloadResult, error) {
-	if err := c.Zones.Busy(); err != nil {
+	if err := c.Daemon.Busy(); err != nil {
 		return api.ReloadResult{}, err
 	}
 	var named []zones.Name
@@ -38,7 +38,7 @@ func (c *Control) Reload(r api.ReloadRequest) (api.ReloadResult, error) {
 	c.Manager.Tell(systemd.Reloading()...)
 	defer c.Manager.Tell("READY=1")
 	result := api.ReloadResult{Zones: []api.ZoneResult{}, Geo: []api.GeoResult{}}
-	before := c.Current().Clients
+	before := c.Settings.InForce().Clients
 	if r.ConfigToo {
 		var err error
 		private := slices.Sorted(maps.Keys(derive.Private(c.Settings.Newest().Config)))
@@ -57,13 +57,13 @@ func (c *Control) Reload(r api.ReloadRequest) (api.ReloadResult, error) {
 	if len(named) == 0 {
 		c.reloadMap(&result, before, r.Now)
 		result.Zones = c.Zones.reloadAll(r)
-		c.WarnOfKeys(result.Zones)
+		c.Signing.WarnOfReload(result.Zones)
 		c.addWarnings(&result)
 		return result, nil
 	}
 
 	result.Zones = c.Zones.Reload(named, r)
-	c.Zones.Changed()
+	c.Daemon.ZonesChanged()
 	c.addWarnings(&result)
 	if r.Everywhere && result.OK() {
 		return result, c.Settings.Gate.AcceptEverywhere(named)
@@ -84,7 +84,7 @@ func (c *Control) addWarnings(result *api.ReloadResult) {
 	if result.Error == "" && result.Config == "" {
 		c.Settings.FileProblems(&found)
 	}
-	if c.Privacy(&found); result.Config == "" {
+	if c.Zones.PrivateProblems(&found); result.Config == "" {
 		result.Warnings = found.ByLevel()
 		return
 	}
@@ -99,7 +99,7 @@ func (c *Control) addWarnings(result *api.ReloadResult) {
 func (c *Control) reloadMap(result *api.ReloadResult, before *clientmap.Map, now bool) {
 	c.Settings.ReloadMap(true)
 	if now {
-		c.Zones.Accept(rollout.Config)
+		c.Zones.accept(rollout.Config)
 		result.Config = cmp.Or(c.Settings.Review(), result.Config)
 	}
 
@@ -116,11 +116,11 @@ func (c *Control) reloadMap(result *api.ReloadResult, before *clientmap.Map, now
 // reloadAll reads all zone files again. The results say which versions are not in service yet.
 func (z *Zones) reloadAll(r api.ReloadRequest) []api.ZoneResult {
 	results := util.NotNil(util.Map(z.Load(r.Force), ZoneResult))
-	z.Changed()
+	z.Daemon.ZonesChanged()
 
-	if pending := z.Pending(); r.Now && len(pending) > 0 {
-		z.Accept(util.Map(pending, func(p rollout.Pending) zones.Name { return p.Newest.Origin() })...)
-		z.Changed()
+	if pending := z.Current().Pending; r.Now && len(pending) > 0 {
+		z.accept(util.Map(pending, func(p rollout.Pending) zones.Name { return p.Newest.Origin() })...)
+		z.Daemon.ZonesChanged()
 	}
 
 	for i := range results {

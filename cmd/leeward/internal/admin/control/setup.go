@@ -23,7 +23,7 @@ func (c *Control) Waiting() bool { return c.Setup.Is(state.Waiting) && len(c.Clu
 
 // setupProblems adds the next step after leeward init. Only the missing standby is a warning.
 func (c *Control) setupProblems(f *api.Findings) {
-	cl, to := c.Config.Cluster, c.Current().Config.Incidents
+	cl, to := c.Config.Cluster, c.Settings.InForce().Config.Incidents
 	if c.Waiting() {
 		f.Warn("waiting for %s to join", cl.Nodes[1].Name).
 			Do("open port %d (UDP and TCP) between the nodes, and run on %s: leeward join", cl.Listen.Port(), cl.Nodes[1].Name)
@@ -92,7 +92,7 @@ func (c *Control) nextStep(ctx context.Context, working *time.Time) (step string
 	if zone == "" {
 		return "", false
 	}
-	s := survey.Survey{Zone: zone, Site: site, Resolvers: c.Current().Config.Steering.Resolvers,
+	s := survey.Survey{Zone: zone, Site: site, Resolvers: c.Settings.InForce().Config.Steering.Resolvers,
 		Patience: 2 * time.Second, NoTransfer: true}
 	if len(s.Resolvers) == 0 {
 		s.Resolvers = survey.SystemResolvers()

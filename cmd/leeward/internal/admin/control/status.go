@@ -14,12 +14,12 @@ import (
 
 // Status returns the state of this node, and the state of the cluster as this node sees it.
 func (c *Control) Status() api.Status {
-	now, current, node, effects := c.Cluster.Time(), c.Current(), c.Config.Node, c.Effects()
+	now, current, node, effects := c.Cluster.Time(), c.Settings.InForce(), c.Config.Node, c.Effects()
 	brief := c.BriefStatus()
-	st := api.Status{Node: node.Name, Colo: node.Colo, Version: c.Version, Started: c.Started, Time: now.UTC().Truncate(time.Millisecond), Readiness: c.Readiness(),
+	st := api.Status{Node: node.Name, Colo: node.Colo, Version: c.Version, Started: c.Started, Time: now.UTC().Truncate(time.Millisecond), Readiness: c.Daemon.Readiness(),
 		Colos: []api.Colo{}, Upstreams: []api.Upstream{}, Services: []api.Service{}, Members: append([]api.Member{}, brief.Members...), Zones: c.Zones.List(),
-		Overrides: append([]api.Override{}, brief.Overrides...), Challenges: c.Challenges(), Geo: current.MapFiles(), Problems: []string{},
-		Agreement: c.Incidents.LastAgreement(), Incidents: c.Incidents.Open(effects), Dynamic: c.Dynamic()}
+		Overrides: append([]api.Override{}, brief.Overrides...), Challenges: c.Zones.Challenges.Challenges(), Geo: current.MapFiles(), Problems: []string{},
+		Agreement: c.Incidents.LastAgreement(), Incidents: c.Incidents.Open(effects), Dynamic: c.Zones.Records.Status()}
 	if view := c.Server.View(); view != nil && view.Network != nil {
 		st.NetworkDigest, st.VerdictDigest = digest(current.Digest), view.Verdicts.Digest().String()
 		st.Strangers, st.Blind, st.Alone = view.Verdicts.Strangers, view.Verdicts.Blind, view.Verdicts.Alone
@@ -28,7 +28,7 @@ func (c *Control) Status() api.Status {
 		st.Services, st.ServiceCounts = services(view, view.Verdicts.AllServices(), name)
 	}
 	st.Effect, st.Names = effects.All(), withLevels(c.Server.Names("", api.ListedFirst), effects)
-	st.Outside = c.Hosts.Status()
+	st.Outside = c.Zones.Hosts.Status()
 	st.Hosters = hosters(c.Server.View())
 	st.Left = c.left(c.Server.View())
 	st.Beacon = c.systems.describe(c.Server.View(), current.Config.Beacon)

@@ -22,8 +22,8 @@ func (c *Control) WeakPoints(ctx context.Context) (api.WeakPoints, error) {
 		return api.WeakPoints{}, err
 	}
 
-	view, cfg := c.Server.View(), c.Current().Config
-	if view == nil || !c.Ready() {
+	view, cfg := c.Server.View(), c.Settings.InForce().Config
+	if view == nil || !c.Daemon.Ready() {
 		return api.WeakPoints{}, api.ErrStarting
 	}
 

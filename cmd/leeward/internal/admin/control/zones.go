@@ -13,6 +13,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/edits/rollout"
 	"leeward/cmd/leeward/internal/incidents"
+	"leeward/cmd/leeward/internal/serving/follow"
 	"leeward/cmd/leeward/internal/serving/served"
 	"leeward/internal/util"
 	"leeward/steering/incident"
@@ -22,19 +23,19 @@ import (
 
 // Zones shows and changes the zones of a node, from files and from other servers.
 type Zones struct {
-	*served.Sources
-	Served   func() *zones.Set
-	Current  func() *served.Zones
-	Followed func() []zones.Name      // names of the zone lists of followed nodes, which are catalogs that must not be shown
-	Pending  func() []rollout.Pending // zones of which an older version is served
-	Accept   func(...zones.Name)      // serves the edits of these zones at once, with the next change
-	Changed  func()                   // puts changes into service
-	Ready    func() bool
-	Busy     func() error // says why zones and configuration cannot be changed now; nil: they can
-	Dynamic  Updater
-	Convert  func(context.Context, zones.Name, api.ConvertRequest) (api.ConvertedZone, error)
-	hidden   hiddenCounts
+	*served.Chain
+	Daemon Daemon
+	hidden hiddenCounts
 }
+
+// Served returns the zones in service, without their dynamic records.
+func (z *Zones) Served() *zones.Set { return z.Current().Bases }
+
+// followed returns the names of the zone lists of followed nodes, which are catalogs that must not be shown.
+func (z *Zones) followed() []zones.Name { return follow.ListNames(z.Settings().Config.Zones.Follow...) }
+
+// accept serves the edits of these zones at once, with the next change.
+func (z *Zones) accept(names ...zones.Name) { z.Gate.Accept(z.Settings().Policy(), names...) }
 
 // List returns the state of all zones, starting with zones in files.
 func (z *Zones) List() []api.Zone {
@@ -57,7 +58,7 @@ func (z *Zones) List() []api.Zone {
 	list = append(append(list, z.fileless()...), z.secondary()...)
 	z.countDynamic(list)
 	pending := map[string]rollout.Pending{}
-	for _, p := range z.Pending() {
+	for _, p := range z.Current().Pending {
 		pending[p.Newest.Origin().String()] = p
 	}
 	for i := range list {
@@ -71,7 +72,7 @@ func (z *Zones) List() []api.Zone {
 
 // pending returns the versions of a zone if the newest one is not in service, otherwise nil.
 func (z *Zones) pending(origin string) *rollout.Pending {
-	for _, p := range z.Pending() {
+	for _, p := range z.Current().Pending {
 		if p.Newest.Origin().String() == origin {
 			return &p
 		}
@@ -81,7 +82,7 @@ func (z *Zones) pending(origin string) *rollout.Pending {
 
 // secondary returns the state of the zones from other servers.
 func (z *Zones) secondary() (list []api.Zone) {
-	followed, current := z.Followed(), z.Current()
+	followed, current := z.followed(), z.Current()
 	for _, s := range z.Secondaries.Status() {
 		if slices.Contains(followed, s.Origin) || current.Fileless(s.Origin) {
 			continue
@@ -123,7 +124,7 @@ func (z *Zones) Bad() (list []incidents.BadZone) {
 			list = append(list, incidents.BadZone{Zone: s.Origin, State: incident.Refused, Reason: s.Error})
 		}
 	}
-	followed := z.Followed()
+	followed := z.followed()
 	for _, s := range z.Secondaries.Expired() {
 		if !slices.Contains(followed, s.Origin) {
 			list = append(list, incidents.BadZone{Zone: s.Origin, State: incident.Expired, Reason: s.Error})
@@ -151,7 +152,7 @@ func (z *Zones) Reload(names []zones.Name, r api.ReloadRequest) (results []api.Z
 		}
 		results = append(results, ZoneResult(outcomes[i]))
 	}
-	z.Accept(names...)
+	z.accept(names...)
 	return results
 }
 
@@ -239,7 +240,7 @@ func (z *Zones) ZoneVersions(name zones.Name) ([]api.ZoneVersion, error) {
 
 // Rollback puts an earlier version of a zone into service, or returns to the version in the file.
 func (z *Zones) Rollback(name zones.Name, r api.RollbackRequest) (api.ZoneResult, error) {
-	if err := z.Busy(); err != nil {
+	if err := z.Daemon.Busy(); err != nil {
 		return api.ZoneResult{}, err
 	}
 	if z.Current().LeftBehind(name) {
@@ -253,17 +254,17 @@ func (z *Zones) Rollback(name zones.Name, r api.RollbackRequest) (api.ZoneResult
 	if err != nil {
 		return api.ZoneResult{}, z.refusal(name, err)
 	}
-	z.Accept(name)
-	z.Changed()
+	z.accept(name)
+	z.Daemon.ZonesChanged()
 	return ZoneResult(outcome), nil
 }
 
 // ConvertZone carries out a step of moving a zone between its file and the API.
 func (z *Zones) ConvertZone(ctx context.Context, name zones.Name, r api.ConvertRequest) (api.ConvertedZone, error) {
-	if !z.Ready() {
+	if !z.Daemon.Ready() {
 		return api.ConvertedZone{}, api.ErrStarting
 	}
-	if err := z.Busy(); err != nil {
+	if err := z.Daemon.Busy(); err != nil {
 		return api.ConvertedZone{}, err
 	}
 
@@ -271,8 +272,8 @@ func (z *Zones) ConvertZone(ctx context.Context, name zones.Name, r api.ConvertR
 		if o, err := z.Store.Reload(name, false); cmp.Or(err, o.Err) != nil {
 			return api.ConvertedZone{}, &api.Refusal{Reason: cmp.Or(err, o.Err).Error()}
 		}
-		z.Accept(name)
-		z.Changed()
+		z.accept(name)
+		z.Daemon.ZonesChanged()
 	}
 	return z.Convert(ctx, name, r)
 }

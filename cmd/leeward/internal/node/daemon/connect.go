@@ -14,7 +14,6 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/config/derive"
-	"leeward/cmd/leeward/internal/edits/rollout"
 	"leeward/cmd/leeward/internal/edits/settings"
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/cmd/leeward/internal/incidents"
@@ -26,7 +25,6 @@ import (
 	"leeward/cmd/leeward/internal/observe/uptime"
 	"leeward/cmd/leeward/internal/serving/acme"
 	"leeward/cmd/leeward/internal/serving/dnssec"
-	"leeward/cmd/leeward/internal/serving/follow"
 	"leeward/cmd/leeward/internal/serving/served"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/state/backup"
@@ -37,7 +35,8 @@ import (
 	"leeward/zones/transfer"
 )
 
-// The parts of a node do not get the service itself, only the values and functions that they need.
+// The parts of a node get only the values and functions that they need. Package control gets the service itself, as a
+// control.Daemon.
 
 // connectProcess makes the parts that speak for the process. Signals reach them before anything is open.
 func (s *Service) connectProcess() {
@@ -108,7 +107,7 @@ func (s *Service) connectZones(sources *served.Sources) {
 		Cluster: s.node,
 		Zones:   func() *zones.Set { return s.zones.Current().Signed },
 		Ready:   s.Ready,
-		Apply:   s.saveNow,
+		Apply:   s.SaveNow,
 		Publish: s.renewNow,
 		Done:    s.running.Done(),
 		Logger:  s.log,
@@ -138,7 +137,7 @@ func (s *Service) connectZones(sources *served.Sources) {
 		Members:  s.node.Members,
 		Listen:   s.listeners.Addrs,
 		Source:   s.zones.ToSign,
-		Apply:    s.zonesChanged,
+		Apply:    s.ZonesChanged,
 		By:       challenges.By,
 		Orders:   &s.orders,
 		Joined:   func() bool { return hasKeyStates(s.node) },
@@ -182,19 +181,7 @@ func (s *Service) connectHealth() {
 // connectAdmin makes the parts that show the node to operators, and carry out their orders.
 func (s *Service) connectAdmin() {
 	cfg := s.opts.Config
-	zoneOrders := &control.Zones{
-		Sources:  s.zones.Sources,
-		Served:   func() *zones.Set { return s.zones.Current().Bases },
-		Current:  s.zones.Current,
-		Pending:  func() []rollout.Pending { return s.zones.Current().Pending },
-		Followed: func() []zones.Name { return follow.ListNames(s.config().Zones.Follow...) },
-		Accept:   func(names ...zones.Name) { s.gate.Accept(s.inForce.Load().Policy(), names...) },
-		Changed:  s.zonesChanged,
-		Ready:    s.Ready,
-		Busy:     s.upgrader.Busy,
-		Dynamic:  s.dynamic,
-		Convert:  s.zones.Convert,
-	}
+	zoneOrders := &control.Zones{Chain: s.zones, Daemon: s}
 
 	s.incidents = incidents.New(incidents.Options{
 		Node:      cfg.Node.Name,
@@ -213,30 +200,22 @@ func (s *Service) connectAdmin() {
 	s.notifications.Configure(cfg.Incidents)
 
 	s.control = control.New(control.Options{
-		Config:     cfg,
-		Version:    s.opts.Version,
-		Started:    s.started,
-		Logger:     s.log,
-		Cluster:    s.node,
-		Server:     s.server,
-		Incidents:  s.incidents,
-		Zones:      zoneOrders,
-		Hosts:      s.zones.Hosts,
-		Settings:   s.settings,
-		Manager:    s.opts.Manager,
-		Ready:      s.Ready,
-		Readiness:  s.readiness.State,
-		WarnOfKeys: s.signing.WarnOfReload,
-		Challenges: s.zones.Challenges.Challenges,
-		Current:    s.inForce.Load,
-		Dynamic:    s.dynamic.Status,
-		Problems:   s.problems,
-		Privacy:    s.zones.PrivateProblems,
-		Health:     s.health,
-		Apply:      s.saveNow,
-		Orders:     &s.orders,
-		Setup:      &s.setup,
-		Saver:      s.saver,
+		Config:    cfg,
+		Version:   s.opts.Version,
+		Started:   s.started,
+		Logger:    s.log,
+		Cluster:   s.node,
+		Server:    s.server,
+		Incidents: s.incidents,
+		Zones:     zoneOrders,
+		Settings:  s.settings,
+		Manager:   s.opts.Manager,
+		Signing:   s.signing,
+		Health:    s.health,
+		Daemon:    s,
+		Orders:    &s.orders,
+		Setup:     &s.setup,
+		Saver:     s.saver,
 	})
 	s.feed = admin.NewFeed(admin.FeedOptions{
 		Node:      cfg.Node.Name,
@@ -265,7 +244,7 @@ func (s *Service) connectAdmin() {
 func (s *Service) connectQueries() {
 	s.server.OnNotify = func(n dnsserver.Notice) { s.zones.Secondaries.Notify(n.Zone, n.From, n.Serial, n.HasSerial) }
 	s.server.OnPeerTransfer = func(node string, origin zones.Name) error {
-		return s.zones.Learn(s.running, node, origin, s.zonesChanged)
+		return s.zones.Learn(s.running, node, origin, s.ZonesChanged)
 	}
 	s.refusals.Logger, s.server.OnRefused = s.log, s.refusals.Add
 	s.server.OnUpdateRefused = s.zones.Challenges.Refused
@@ -308,12 +287,22 @@ func (s *Service) connectQueries() {
 
 // Handler returns the admin API for a door: the admin socket or the admin address, which have different access rules.
 func (s *Service) Handler(door admin.Door) http.Handler {
-	c := s.control
-	editor := pdnsapi.Node{Chain: s.zones, Update: s.takeover.guardRecords(s.running, s.zones.Update)}
-	node := parts{c, s.upgrader, c.Zones, editor, s.signing, s.zones.Challenges, s.incidents, s.uptime, s.level,
-		s.backups(), s.notifications, s.feed}
 	door.Ready = s.ready
-	return admin.Handler(node, s.metrics.Handler(), door)
+	return admin.Handler(admin.Parts{
+		Control:       s.control,
+		Zones:         s.control.Zones,
+		Editor:        pdnsapi.Node{Chain: s.zones, Update: s.takeover.guardRecords(s.running, s.zones.Update)},
+		Signing:       s.signing,
+		Challenges:    s.zones.Challenges,
+		Incidents:     s.incidents,
+		Notifications: s.notifications,
+		Uptime:        s.uptime,
+		Backups:       s.backups(),
+		Upgrader:      s.upgrader,
+		Level:         s.level,
+		Feed:          s.feed,
+		Metrics:       s.metrics.Handler(),
+	}, door)
 }
 
 func (s *Service) backups() backup.Node {

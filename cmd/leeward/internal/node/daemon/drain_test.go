@@ -153,7 +153,7 @@ func nodeWithClock(t *testing.T) (s *Service, after func(time.Duration) string) 
 
 	return s, func(d time.Duration) (shown string) {
 		ahead.Add(int64(d))
-		s.control.Apply()
+		s.SaveNow()
 		status := s.control.Status()
 		for _, o := range status.Overrides {
 			shown += o.Action + " " + o.Reason + "; "

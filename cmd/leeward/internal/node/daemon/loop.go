@@ -162,14 +162,14 @@ func (s *Service) inLoop(ctx context.Context, do func()) {
 // renewNow publishes a new view, and waits for it.
 func (s *Service) renewNow() { s.inLoop(s.running, s.renew) }
 
-// saveNow does the same for an operator's order, and also waits until the state is on disk.
-func (s *Service) saveNow() {
+// SaveNow does the same for an operator's order, and also waits until the state is on disk.
+func (s *Service) SaveNow() {
 	s.renewNow()
 	s.saver.Flush(s.running)
 }
 
-// zonesChanged puts new zones into service.
-func (s *Service) zonesChanged() {
+// ZonesChanged puts new zones into service.
+func (s *Service) ZonesChanged() {
 	s.zones.Prepare(s.running)
 	s.inLoop(s.running, func() {
 		s.zones.Renew()
@@ -194,7 +194,7 @@ func (s *Service) watchEdits(ctx context.Context) error {
 func (s *Service) reviewEdits(accepted bool) {
 	s.settings.Review()
 	if accepted || s.zones.Current().Outdated(s.gate.Rules(s.inForce.Load().Policy())) {
-		s.zonesChanged()
+		s.ZonesChanged()
 	}
 }
 

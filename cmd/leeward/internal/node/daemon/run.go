@@ -84,8 +84,8 @@ func (s *Service) tasks() []func(context.Context) error {
 		s.settings.WatchMap,
 		s.zones.WatchTraits,
 		s.settings.Save,
-		func(ctx context.Context) error { return s.zones.Store.Run(ctx, s.zonesChanged) },
-		func(ctx context.Context) error { return s.zones.Secondaries.Run(ctx, s.zonesChanged) },
+		func(ctx context.Context) error { return s.zones.Store.Run(ctx, s.ZonesChanged) },
+		func(ctx context.Context) error { return s.zones.Secondaries.Run(ctx, s.ZonesChanged) },
 		s.zones.Hosts.Run,
 		s.zones.KeepSerials,
 		s.zones.OutrunLostEdits,
@@ -169,7 +169,7 @@ func (s *Service) serve(ctx context.Context, started func()) error {
 
 	if former == nil {
 		s.zones.AwaitMoved(ctx)
-		s.zones.LearnFirst(ctx, s.zonesChanged)
+		s.zones.LearnFirst(ctx, s.ZonesChanged)
 		s.awaitFirstResults(ctx)
 		s.clients.AwaitOthers(ctx)
 	}

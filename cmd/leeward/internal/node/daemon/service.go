@@ -195,6 +195,12 @@ func (s *Service) Ready() bool {
 	}
 }
 
+// Readiness returns whether the node should get queries.
+func (s *Service) Readiness() api.Readiness { return s.readiness.State() }
+
+// Busy returns why zones and configuration cannot be changed now, or nil.
+func (s *Service) Busy() error { return s.upgrader.Busy() }
+
 // View returns the view from which the node answers, or nil before there is one.
 func (s *Service) View() *dnsserver.View { return s.server.View() }
 

@@ -7,18 +7,14 @@ import (
 	"time"
 
 	"leeward/cluster"
-	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/admin/control"
-	"leeward/cmd/leeward/internal/admin/pdnsapi"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/edits/rollout"
-	"leeward/cmd/leeward/internal/incidents"
 	"leeward/cmd/leeward/internal/node/health"
 	"leeward/cmd/leeward/internal/node/lifecycle"
 	"leeward/cmd/leeward/internal/observe/metrics"
 	"leeward/internal/util"
 	"leeward/steering"
-	"leeward/zones"
 )
 
 // edits returns which edits the node serves, for the gate.
@@ -80,8 +76,8 @@ func (s *Service) metricValues() metrics.State {
 	return values
 }
 
-// problems collects the problems of all parts.
-func (s *Service) problems(f *api.Findings) {
+// Problems collects the problems of all parts.
+func (s *Service) Problems(f *api.Findings) {
 	var gossipPort uint16
 	if c := s.opts.Config.Cluster; c != nil {
 		gossipPort = c.Listen.Port()
@@ -186,27 +182,3 @@ func (s *Service) summary() string {
 	}
 	return strings.Join(list, ", ")
 }
-
-// parts implements the admin API by combining the parts of the node.
-type parts struct {
-	*control.Control
-	*lifecycle.Upgrader
-	admin.ZoneKeeper
-	editor pdnsapi.Node
-	admin.SignedZoneSource
-	admin.Challenger
-	admin.IncidentSource
-	admin.UptimeSource
-	admin.LogLevelSetter
-	admin.BackupSource
-	*incidents.Notifications
-	feed *admin.Feed
-}
-
-func (p parts) Readiness() api.Readiness { return p.Control.Readiness() }
-
-func (p parts) Customer(sees func(zones.Name) bool) admin.Reporter { return p.Control.Customer(sees) }
-
-func (p parts) Editor() pdnsapi.Node { return p.editor }
-
-func (p parts) Feed() *admin.Feed { return p.feed }
