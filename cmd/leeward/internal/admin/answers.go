@@ -3,15 +3,17 @@ package admin
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net/http"
 	"net/netip"
-	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
 	"leeward/cmd/leeward/internal/admin/control"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
 )
@@ -152,32 +154,106 @@ func flows(r *http.Request, node FlowSource) (any, error) {
 	return node.Flows(name, qtype)
 }
 
-// Status returns the status.
-func (c *Client) Status() (s api.Status, err error) { return s, c.Do("GET", "/v1/status", nil, &s) }
-
-// BriefStatus returns at least the version, the members and the overrides. Releases up to 0.4 refuse the parameter.
-func (c *Client) BriefStatus() (s api.Status, err error) {
-	if err = c.Do("GET", "/v1/status?brief=true", nil, &s); err != nil && !isNoServer(err) {
-		return c.Status()
+// listRoutes returns the requests for zones and steered names.
+func listRoutes(node *control.Control) []Route {
+	offset := Param{Name: "offset", Words: "number of entries to skip; give it for the first page, too"}
+	return []Route{
+		{Method: "GET", Pattern: "/v1/zones", Role: RoleRead, Scoped: true, Summary: "Zones, those with errors first",
+			Query: []Param{{Name: "match", Words: "part of the name or error"},
+				{Name: "limit", Words: "maximum number of zones, up to 1000; default 100"}, offset},
+			Reply: api.ZoneList{},
+			Handle: replyWith(func(r *http.Request, who Caller) (any, error) {
+				return zoneList(r, who.reporter(node).Status().Zones)
+			})},
+		{Method: "GET", Pattern: "/v1/names", Role: RoleRead, Scoped: true, Summary: "Steered names with their health, the worst first",
+			Query: []Param{{Name: "match", Words: "part of the name"},
+				{Name: "limit", Words: "maximum number of names, up to 100000; default 100"}, offset},
+			Reply: api.NameList{},
+			Handle: replyWith(func(r *http.Request, who Caller) (any, error) {
+				return nameList(r, who.reporter(node).Names)
+			})},
 	}
-	return s, err
 }
 
-// Explain returns why a client gets its answer.
-func (c *Client) Explain(name, qtype, client string) (*dnsserver.Explanation, error) {
-	query := url.Values{"name": {name}, "type": {qtype}, "client": {client}}
-	var e dnsserver.Explanation
-	return &e, c.Do("GET", "/v1/explain?"+query.Encode(), nil, &e)
+// The highest limits of lists.
+const (
+	maxZones  = 1000
+	MostNames = 100_000
+)
+
+// limitOf parses the limit of a list.
+func limitOf(r *http.Request, most int) (int, error) {
+	text := r.URL.Query().Get("limit")
+	if text == "" {
+		return api.ListedFirst, nil
+	}
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 1 || n > most {
+		return 0, fmt.Errorf("invalid limit %.20q (use 1 to %d)", text, most)
+	}
+	return n, nil
 }
 
-// WhatIf returns how answers would change if places were down or drained. The query has the parameters of the
-// request.
-func (c *Client) WhatIf(query url.Values) (*dnsserver.Forecast, error) {
-	var f dnsserver.Forecast
-	return &f, c.Do("GET", "/v1/whatif?"+query.Encode(), nil, &f)
+// pageOf returns the part of a list that the offset of a request and a limit select.
+func pageOf[T any](r *http.Request, list []T, limit int) ([]T, error) {
+	text := cmp.Or(r.URL.Query().Get("offset"), "0")
+	offset, err := strconv.Atoi(text)
+	if err != nil || offset < 0 {
+		return nil, fmt.Errorf("invalid offset %.20q (use 0 or more)", text)
+	}
+
+	list = list[min(offset, len(list)):]
+	return list[:min(limit, len(list))], nil
 }
 
-// WeakPoints returns the single failures that would hurt.
-func (c *Client) WeakPoints() (w api.WeakPoints, err error) {
-	return w, c.Do("GET", weakPointsPath, nil, &w)
+func nameList(r *http.Request, names func(match string, most int) api.NameList) (any, error) {
+	limit, err := limitOf(r, MostNames)
+	if err != nil {
+		return nil, err
+	}
+
+	// Which of equally healthy names come first depends on how many are asked for, so pages are cut from all.
+	most := limit
+	if r.URL.Query().Has("offset") {
+		most = math.MaxInt
+	}
+	list := names(strings.TrimSpace(r.URL.Query().Get("match")), most)
+	list.Names, err = pageOf(r, list.Names, limit)
+	return list, err
+}
+
+func zoneList(r *http.Request, all []api.Zone) (any, error) {
+	limit, err := limitOf(r, maxZones)
+	if err != nil {
+		return nil, err
+	}
+	part := strings.ToLower(strings.TrimSpace(r.URL.Query().Get("match")))
+	matched := []api.Zone{}
+	for _, z := range all {
+		said := strings.ToLower(z.Origin + "\n" + z.File + "\n" + z.Error + "\n" + strings.Join(z.Warnings, "\n"))
+		if strings.Contains(said, part) {
+			matched = append(matched, z)
+		}
+	}
+	list, _ := worstZones(matched, len(matched))
+	list, err = pageOf(r, list, limit)
+	return api.ZoneList{Zones: list, Matched: len(matched), All: len(all)}, err
+}
+
+// worstZones returns the worst zones: first those with errors, then those with warnings. It also returns the number of all zones with
+// errors.
+func worstZones(all []api.Zone, most int) (zones []api.Zone, bad int) {
+	zones = slices.Clone(all)
+	slices.SortStableFunc(zones, func(a, b api.Zone) int { return cmp.Compare(a.Rank(), b.Rank()) })
+	bad = util.Count(zones, func(z api.Zone) bool { return z.Error != "" })
+	return zones[:min(len(zones), most)], bad
+}
+
+// beaconRoutes returns the request about the evidence from clients.
+func beaconRoutes(node *control.Control) []Route {
+	return []Route{{
+		Method: "GET", Pattern: "/v1/beacon", Role: RoleRead, Reply: api.Beacon{},
+		Summary: "All client networks that are cut off from an uplink, or that have a faster colo",
+		Handle:  replyWith(func(*http.Request, Caller) (any, error) { return node.Beacon() }),
+	}}
 }

@@ -194,8 +194,3 @@ func auditRoutes(log *audit.Log) []Route {
 			return log.Last(last)
 		})}}
 }
-
-// Audit returns the last records of the audit log.
-func (c *Client) Audit(last int) (list []audit.Record, err error) {
-	return list, c.Do("GET", "/v1/audit?"+url.Values{"last": {strconv.Itoa(last)}}.Encode(), nil, &list)
-}

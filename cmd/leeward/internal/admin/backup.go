@@ -2,7 +2,6 @@ package admin
 
 import (
 	"bytes"
-	"io"
 	"net/http"
 
 	"leeward/cmd/leeward/internal/state/backup"
@@ -35,6 +34,3 @@ func backupRoutes(node backup.Node) []Route {
 		Handle:  send,
 	}}
 }
-
-// Backup writes a backup of the node.
-func (c *Client) Backup(to io.Writer) error { return c.Do("GET", backupPath, nil, to) }

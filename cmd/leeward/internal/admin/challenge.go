@@ -2,7 +2,6 @@ package admin
 
 import (
 	"net/http"
-	"net/url"
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/serving/acme"
@@ -29,24 +28,4 @@ func challengeRoutes(node *acme.Challenges) []Route {
 	}
 }
 
-// Challenges returns the challenges in force.
-func (c *Client) Challenges() (list []api.Challenge, err error) {
-	return list, c.Do("GET", "/v1/challenges", nil, &list)
-}
-
 const challengesPath = "/v1/challenges"
-
-// SetChallenge sets a challenge.
-func (c *Client) SetChallenge(r api.ChallengeRequest) (result api.ChallengeResult, err error) {
-	return result, c.Do("POST", challengesPath, r, &result)
-}
-
-// ClearChallenges removes the challenge with this token, or all challenges of the name if the token is empty. It returns the removed
-// challenges.
-func (c *Client) ClearChallenges(name, token, by string) (list []api.Challenge, err error) {
-	query := url.Values{"by": {by}}
-	if token != "" {
-		query.Set("token", token)
-	}
-	return list, c.Do("DELETE", "/v1/challenges/"+url.PathEscape(name)+"?"+query.Encode(), nil, &list)
-}

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"net/http"
-	"net/url"
 
 	"leeward/cmd/leeward/internal/admin/control"
 	"leeward/cmd/leeward/internal/api"
@@ -54,28 +53,3 @@ func changeRoutes(node *control.Control, notifier *incidents.Notifications) []Ro
 			Handle: replyWith(func(*http.Request, Caller) (any, error) { return node.ReloadKeys() })},
 	}
 }
-
-// Drain starts a drain.
-func (c *Client) Drain(r api.DrainRequest) (o api.Drained, err error) {
-	return o, c.Do("POST", "/v1/overrides", r, &o)
-}
-
-// Undrain ends a drain. over is how long clients take to return; "": they return at once.
-func (c *Client) Undrain(place steering.Place, by, over string) error {
-	query := url.Values{"by": {by}}
-	if over != "" {
-		query.Set("over", over)
-	}
-	return c.Do("DELETE", "/v1/overrides/"+(&url.URL{Path: "/" + string(place)}).EscapedPath()[1:]+"?"+query.Encode(), nil, nil)
-}
-
-// Reload reloads zones and client map.
-func (c *Client) Reload(r api.ReloadRequest) (result api.ReloadResult, err error) {
-	return result, c.Do("POST", reloadPath, r, &result)
-}
-
-// Keys returns the state of the gossip keys.
-func (c *Client) Keys() (k api.Keys, err error) { return k, c.Do("GET", "/v1/keys", nil, &k) }
-
-// ReloadKeys reloads the key files.
-func (c *Client) ReloadKeys() (k api.Keys, err error) { return k, c.Do("POST", "/v1/keys", nil, &k) }

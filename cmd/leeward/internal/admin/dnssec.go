@@ -3,8 +3,6 @@ package admin
 import (
 	"fmt"
 	"net/http"
-	"net/url"
-	"strings"
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/serving/dnssec"
@@ -40,29 +38,6 @@ func dnssecRoutes(node *dnssec.Monitor) []Route {
 
 const dnssecPath = "/v1/dnssec"
 
-// SignedZones returns the zones that the node signs.
-func (c *Client) SignedZones() (list []api.SignedZone, err error) {
-	return list, c.Do("GET", dnssecPath, nil, &list)
-}
-
-// SignedZone returns a zone that the node signs, compared with all living members.
-func (c *Client) SignedZone(zone string) (z api.SignedZoneMembers, err error) {
-	return z, c.Do("GET", dnssecPath+"/"+escapeZone(zone), nil, &z)
-}
-
-// RollKey takes a step of a change of the key that signs a zone.
-func (c *Client) RollKey(zone string, r api.KeyRollRequest) (z api.SignedZone, err error) {
-	return z, c.Do("POST", dnssecPath+"/"+escapeZone(zone), r, &z)
-}
-
-// escapeZone escapes the name of a zone for a path. It also escapes the dot of the root zone, which would mean the current directory.
-func escapeZone(zone string) string {
-	if strings.Trim(zone, ".") == "" {
-		return strings.ReplaceAll(zone, ".", "%2E")
-	}
-	return url.PathEscape(zone)
-}
-
 const signingPath = "/v1/signing"
 
 // signingRoutes returns the requests about many signed zones at once.
@@ -80,14 +55,4 @@ func signingRoutes(node *dnssec.Monitor) []Route {
 			Body: api.KeyRollsRequest{}, Reply: []api.KeyStepResult{}, Long: true, MaxBody: maxZonesBody,
 			Handle: withBody(roll)},
 	}
-}
-
-// ComparedZones returns all zones that the node signs, compared with other servers.
-func (c *Client) ComparedZones() (list []api.SignedZoneMembers, err error) {
-	return list, c.Do("GET", signingPath, nil, &list)
-}
-
-// RollKeys takes a step for each of some zones, and returns the results in the same order.
-func (c *Client) RollKeys(r api.KeyRollsRequest) (list []api.KeyStepResult, err error) {
-	return list, c.Do("POST", signingPath, r, &list)
 }

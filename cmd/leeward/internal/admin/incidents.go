@@ -55,14 +55,3 @@ func selectIncidents(all api.Incidents, query url.Values) (any, error) {
 	all.Incidents = util.NotNil(list[:min(len(list), limit)])
 	return all, nil
 }
-
-// Incidents returns the incidents in a state: open, ended or all.
-func (c *Client) Incidents(state string) (list api.Incidents, err error) {
-	query := url.Values{"state": {state}, "limit": {"500"}}
-	return list, c.Do("GET", "/v1/incidents?"+query.Encode(), nil, &list)
-}
-
-// Incident returns one incident.
-func (c *Client) Incident(id string) (i api.Incident, err error) {
-	return i, c.Do("GET", "/v1/incidents/"+url.PathEscape(id), nil, &i)
-}

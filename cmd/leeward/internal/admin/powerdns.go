@@ -7,17 +7,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
-	"github.com/miekg/dns"
-
 	"leeward/cmd/leeward/internal/admin/pdnsapi"
 	"leeward/cmd/leeward/internal/api"
-	"leeward/internal/util"
 )
 
 // An editing function answers a request with the zones that the caller may see. Without a value, the status is 204.
@@ -193,40 +189,7 @@ func undoChange(z *pdnsapi.Zone, r *http.Request) (any, error) {
 	return z.Undo(r.PathValue("change"), request.Force)
 }
 
-// ZoneHistory returns some changes of a zone.
-func (c *Client) ZoneHistory(zone string, offset, limit int) (h api.ZoneHistory, err error) {
-	return h, c.Do("GET", zonePath(zone, fmt.Sprintf("history?offset=%d&limit=%d", offset, limit)), nil, &h)
-}
-
-// ExportZone returns the records of a zone as a zone file.
-func (c *Client) ExportZone(zone string) (string, error) {
-	var text strings.Builder
-	err := c.Do("GET", pdnsapi.ServerPath+"/zones/"+url.PathEscape(zone)+"/export", nil, &text)
-	return text.String(), err
-}
-
-// UndoChange undoes a change of a zone.
-func (c *Client) UndoChange(zone, id string, r api.UndoRequest) (u api.Undo, err error) {
-	return u, c.Do("POST", zonePath(zone, "history/"+url.PathEscape(id)+"/undo"), r, &u)
-}
-
 const deletedPath = "/v1/deleted"
-
-// DeletedZones returns the zones that can be restored.
-func (c *Client) DeletedZones() (list []api.DeletedZone, err error) {
-	return list, c.Do("GET", deletedPath, nil, &list)
-}
-
-// CreateZone creates a zone without a file.
-func (c *Client) CreateZone(name string, servers []string) (z api.CreatedZone, err error) {
-	body := fields{"name": dns.Fqdn(name), "nameservers": util.Map(servers, dns.Fqdn)}
-	return z, c.Do("POST", pdnsapi.ServerPath+"/zones?rrsets=false", body, &z)
-}
-
-// RestoreZone brings a deleted zone back.
-func (c *Client) RestoreZone(zone string) (z api.RestoredZone, err error) {
-	return z, c.Do("POST", zonePath(zone, "restore"), nil, &z)
-}
 
 // editing returns a Handle that calls do with the zones of the caller.
 func editing(node pdnsapi.Node, do editAll) Handle {

@@ -49,9 +49,6 @@ func pageRoutes() []Route {
 	}
 }
 
-// Ready returns whether the node should get queries.
-func (c *Client) Ready() (r api.Readiness, err error) { return r, c.Do("GET", "/v1/ready", nil, &r) }
-
 // LogLevelSetter returns and changes the log level.
 type LogLevelSetter interface {
 	Level() api.Level
@@ -68,14 +65,6 @@ func levelRoutes(node LogLevelSetter) []Route {
 				return node.SetLevel(request)
 			})},
 	}
-}
-
-// Level returns the log level.
-func (c *Client) Level() (l api.Level, err error) { return l, c.Do("GET", "/v1/log/level", nil, &l) }
-
-// SetLevel changes the log level for a while.
-func (c *Client) SetLevel(r api.LevelRequest) (l api.Level, err error) {
-	return l, c.Do("PUT", "/v1/log/level", r, &l)
 }
 
 // Upgrader replaces the process by another.
@@ -101,9 +90,4 @@ func upgradeRoutes(node Upgrader) []Route {
 			result, err := node.Upgrade(request)
 			Reply(w, result, err)
 		}}}
-}
-
-// Upgrade replaces the running program.
-func (c *Client) Upgrade(r api.UpgradeRequest) (result api.UpgradeResult, err error) {
-	return result, c.Do("POST", upgradePath, r, &result)
 }

@@ -5,15 +5,143 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io/fs"
 	stdlog "log"
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
+
+	"leeward/internal/util"
 )
+
+// ListenTCP listens on the address.
+func ListenTCP(addr string) (net.Listener, error) {
+	l, err := net.Listen("tcp", addr)
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return nil, fmt.Errorf("admin.listen: %s is in use by another program", addr)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("admin.listen: %w", err)
+	}
+	return l, nil
+}
+
+// SocketFile is the file of the Unix socket.
+type SocketFile struct {
+	Path  string
+	Mode  fs.FileMode
+	Group string // "": group of the process
+}
+
+// ListenSocket listens on a Unix socket. It replaces an existing socket file if no server answers on it.
+func ListenSocket(f SocketFile) (net.Listener, error) {
+	if err := os.MkdirAll(filepath.Dir(f.Path), 0o755); err != nil {
+		return nil, fmt.Errorf(`admin.socket: %w (use another path, or "" to disable the socket)`, err)
+	}
+	if err := clearStale(f.Path); err != nil {
+		return nil, err
+	}
+	l, err := net.Listen("unix", f.Path)
+	if err != nil {
+		return nil, fmt.Errorf("admin.socket: %w", err)
+	}
+	if err := f.setPermissions(); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	return peers{l}, nil
+}
+
+// setPermissions sets group and mode of the file.
+func (f SocketFile) setPermissions() error {
+	if f.Group != "" {
+		group, err := user.LookupGroup(f.Group)
+		if err != nil {
+			return fmt.Errorf("admin.socket_group: %w", err)
+		}
+		gid, err := strconv.Atoi(group.Gid)
+		if err == nil {
+			err = os.Chown(f.Path, -1, gid)
+		}
+		if err != nil {
+			return fmt.Errorf("admin.socket_group: %w (the server must belong to the group)", err)
+		}
+	}
+	if err := os.Chmod(f.Path, f.Mode); err != nil {
+		return fmt.Errorf("admin.socket: %w", err)
+	}
+	return nil
+}
+
+// clearStale removes the socket file of a server that no longer runs.
+func clearStale(path string) error {
+	info, err := os.Lstat(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("admin.socket: %w", err)
+	}
+	if info.Mode()&os.ModeSocket == 0 {
+		return fmt.Errorf("admin.socket: %s exists, but is not a socket", path)
+	}
+	conn, err := net.DialTimeout("unix", path, time.Second)
+	if err == nil {
+		_ = conn.Close()
+		return fmt.Errorf("admin.socket: another server answers on %s", path)
+	}
+	if !errors.Is(err, syscall.ECONNREFUSED) {
+		return fmt.Errorf("admin.socket: %w", err)
+	}
+	if err := os.Remove(path); err != nil {
+		return fmt.Errorf("admin.socket: %w", err)
+	}
+	return nil
+}
+
+// Inherit returns a listener for an open socket, and closes the given descriptor. Closing the listener does not remove the file of a
+// Unix socket: see Own.
+func Inherit(fd int) (net.Listener, error) {
+	l, err := util.Inherit(fd, "admin", net.FileListener)
+	if err != nil {
+		return nil, fmt.Errorf("inherited socket for the admin API: %w", err)
+	}
+	if unix, ok := l.(*net.UnixListener); ok {
+		unix.SetUnlinkOnClose(false)
+		return peers{l}, nil
+	}
+	return l, nil
+}
+
+// Duplicate duplicates the descriptor of a listener's socket, for another process.
+func Duplicate(l net.Listener) ([]int, error) {
+	if p, ok := l.(peers); ok {
+		l = p.Listener
+	}
+	conn, ok := l.(syscall.Conn)
+	if !ok {
+		return nil, fmt.Errorf("%s has no descriptor", l.Addr())
+	}
+	return util.AppendDuplicate(nil, conn)
+}
+
+// Own decides whether a listener removes its socket file when it is closed.
+func Own(l net.Listener, owned bool) {
+	if p, ok := l.(peers); ok {
+		l = p.Listener
+	}
+	if unix, ok := l.(*net.UnixListener); ok {
+		unix.SetUnlinkOnClose(owned)
+	}
+}
 
 // Limits for clients.
 const (
@@ -157,4 +285,106 @@ func closeNow(conn net.Conn) {
 		conn = secure.NetConn()
 	}
 	_ = conn.Close()
+}
+
+// A process that hands over to another can store no changes, and most clients do not repeat a request. So the server
+// pauses before:
+//
+//	a client that                    then
+//	connects                         waits in the queue of the socket, which both processes have
+//	has sent a request               gets its answer
+//	soon sends another one           gets its answer, and is asked to close the connection
+//	leaves its connection unused     loses it, as after any idle time
+
+const (
+	pauseCheck = 10 * time.Millisecond
+	quietTime  = 250 * time.Millisecond // after which a client is unlikely to use its connection at this moment
+	finishTime = 3 * time.Second        // for requests that are under way
+	pauseTime  = 5 * time.Second        // at most after that, so that health checks get an answer if an upgrade hangs
+)
+
+// Pause stops taking connections, and returns when no request is under way. The pause ends with the context.
+func (s *Server) Pause(ctx context.Context) {
+	ctx, end := context.WithCancel(ctx)
+	s.pause.Store(&ctx)
+	s.setDeadline(time.Now()) // interrupts Accept
+
+	soon, cancel := context.WithTimeout(ctx, finishTime)
+	defer cancel()
+	for range util.NowAndEvery(soon, pauseCheck) {
+		if s.waiting.Load() && s.conns.closeIfQuiet(int(s.lasting.Load())) {
+			break
+		}
+	}
+	time.AfterFunc(pauseTime, end)
+}
+
+func (s *Server) paused() bool {
+	ctx := s.pause.Load()
+	return ctx != nil && (*ctx).Err() == nil
+}
+
+func (s *Server) setDeadline(t time.Time) {
+	socket := s.socket
+	if p, ok := socket.(peers); ok {
+		socket = p.Listener
+	}
+	if l, ok := socket.(interface{ SetDeadline(time.Time) error }); ok {
+		_ = l.SetDeadline(t) // fails if the socket is closed
+	}
+}
+
+// pausingListener takes no connections while its server pauses.
+type pausingListener struct {
+	net.Listener
+	server *Server
+}
+
+func (l pausingListener) Accept() (net.Conn, error) {
+	for s := l.server; ; time.Sleep(pauseCheck) {
+		conn, err := l.Listener.Accept()
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			return conn, err
+		}
+
+		paused := s.paused()
+		if s.waiting.Store(paused); !paused {
+			s.setDeadline(time.Time{})
+		}
+	}
+}
+
+// watchRequests ends connections in a pause, and counts the requests for which it cannot wait.
+func (s *Server) watchRequests(handler http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == upgradePath || r.URL.Path == eventsPath {
+			s.lasting.Add(1)
+			defer s.lasting.Add(-1)
+		}
+		if s.paused() {
+			w.Header().Set("Connection", "close")
+		}
+		handler.ServeHTTP(w, r)
+	})
+}
+
+// closeIfQuiet closes all idle connections, and returns true. It does neither while one was used a moment ago, or while
+// more than the given number are busy.
+func (c *connLimit) closeIfQuiet(busy int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var idle []net.Conn
+	for conn, state := range c.open {
+		if state == http.StateIdle {
+			idle = append(idle, conn)
+		}
+	}
+	if len(c.open)-len(idle) > busy || len(idle) > 0 && time.Since(c.lastIdle) < quietTime {
+		return false
+	}
+
+	for _, conn := range idle {
+		closeNow(conn)
+	}
+	return true
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -394,23 +393,3 @@ func isPanel(s update.Scope) bool { return slices.Contains(s, "\x01*"+zones.Root
 
 // bare returns names without their final dots.
 func bare(names []zones.Name) []string { return util.NotNil(util.Map(names, zones.Name.Bare)) }
-
-// Tokens returns the tokens of customers.
-func (c *Client) Tokens() (list []api.Token, err error) {
-	return list, c.Do("GET", tokensPath, nil, &list)
-}
-
-// CreateToken creates a token for a customer.
-func (c *Client) CreateToken(r api.TokenRequest) (t api.CreatedToken, err error) {
-	return t, c.Do("POST", tokensPath, r, &t)
-}
-
-// RevokeToken revokes the token of a customer.
-func (c *Client) RevokeToken(name string) (t api.ChangedToken, err error) {
-	return t, c.Do("DELETE", tokensPath+"/"+url.PathEscape(name), nil, &t)
-}
-
-// RemoveSource removes a source for good, or says what that would do.
-func (c *Client) RemoveSource(name string, r api.SourceRemoval) (s api.RemovedSource, err error) {
-	return s, c.Do("POST", "/v1/sources/"+url.PathEscape(name)+"/remove", r, &s)
-}

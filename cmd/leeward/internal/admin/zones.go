@@ -1,12 +1,15 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"time"
 
 	"leeward/cmd/leeward/internal/admin/control"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/tools/importer/hoster"
 	"leeward/zones"
 )
 
@@ -51,29 +54,6 @@ func ofZone(do func(zones.Name, *http.Request) (any, error)) Handle {
 		}
 		return do(name.Lower(), r)
 	})
-}
-
-// zonePath returns the path of a request about a zone.
-func zonePath(zone, what string) string { return "/v1/zones/" + escapeZone(zone) + "/" + what }
-
-// ZoneDiff returns what the file of a zone would change.
-func (c *Client) ZoneDiff(zone string) (d api.ZoneDiff, err error) {
-	return d, c.Do("GET", zonePath(zone, "diff"), nil, &d)
-}
-
-// ZoneVersions returns the versions of a zone, oldest first.
-func (c *Client) ZoneVersions(zone string) (v []api.ZoneVersion, err error) {
-	return v, c.Do("GET", zonePath(zone, "versions"), nil, &v)
-}
-
-// Rollback puts an earlier version of a zone into service, or returns to the version in the file.
-func (c *Client) Rollback(zone string, r api.RollbackRequest) (result api.ZoneResult, err error) {
-	return result, c.Do("POST", zonePath(zone, "rollback"), r, &result)
-}
-
-// ConvertZone carries out a step of moving a zone between its file and the API.
-func (c *Client) ConvertZone(zone string, r api.ConvertRequest) (z api.ConvertedZone, err error) {
-	return z, c.Do("POST", zonePath(zone, "convert"), r, &z)
 }
 
 // recordRoutes returns the requests about dynamic records. To remove some needs the role admin, as no rule of zones.dynamic applies.
@@ -135,18 +115,57 @@ const (
 	recoverPath = "/v1/recover"
 )
 
-// Recover lets the node take updates without the missing voting nodes.
-func (c *Client) Recover(request api.RecoverRequest) (r api.Recovery, err error) {
-	return r, c.Do("POST", recoverPath, request, &r)
+// Limits of an import.
+const (
+	maxImportBody    = 4 << 20 // bytes, like the text of a new zone
+	maxImportRecords = 100_000
+	maxImportServers = 64
+)
+
+// importRoute returns the request that converts the export of a hoster. It reads and changes no zone.
+func importRoute() Route {
+	return Route{
+		Method: "POST", Pattern: "/v1/zones/{zone}/import", Role: RoleEdit, Long: true, Trial: true,
+		Summary: "The export of a DNS hoster as the text of a zone, without creating it",
+		MaxBody: maxImportBody, Body: api.ImportRequest{}, Reply: api.ImportedZone{}, Handle: ofZone(importZone),
+	}
 }
 
-// ZoneRecords returns the dynamic records of a zone.
-func (c *Client) ZoneRecords(zone string) (r api.ZoneRecords, err error) {
-	return r, c.Do("GET", zonePath(zone, "records"), nil, &r)
-}
+func importZone(origin zones.Name, r *http.Request) (any, error) {
+	var request api.ImportRequest
+	if err := Read(r, &request); err != nil {
+		return nil, err
+	}
+	z, err := hoster.Read([]byte(request.Text),
+		hoster.Options{File: "text", Origin: origin, MaxRecords: maxImportRecords})
+	if err != nil {
+		return nil, err
+	}
 
-// RemoveRecords removes the dynamic records of a name, and of all names below if that is set. An empty type stands for all types.
-func (c *Client) RemoveRecords(name, qtype string, below bool) (r api.RemovedRecords, err error) {
-	query := url.Values{"type": {qtype}, "below": {fmt.Sprint(below)}}
-	return r, c.Do("DELETE", recordsPath+escapeZone(name)+"?"+query.Encode(), nil, &r)
+	servers := request.Nameservers
+	if len(servers) == 0 {
+		servers = z.KeepServers()
+	}
+	switch {
+	case len(servers) == 0:
+		return nil, errors.New("the text has no NS records: name at least one name server")
+	case len(servers) > maxImportServers:
+		return nil, fmt.Errorf("more than %d name servers", maxImportServers)
+	}
+
+	imported := api.ImportedZone{Changes: []string{}, Warnings: []string{}}
+	if imported.Zone, err = z.Text(servers, time.Now()); err != nil {
+		return nil, err
+	}
+	for _, c := range z.Changes {
+		if c.At.Line > 0 {
+			c.Text = fmt.Sprintf("line %d: %s", c.At.Line, c.Text)
+		}
+		if c.Lost {
+			imported.Warnings = append(imported.Warnings, c.Text)
+		} else {
+			imported.Changes = append(imported.Changes, c.Text)
+		}
+	}
+	return imported, nil
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"time"
 
 	"leeward/dnsserver"
@@ -298,4 +299,75 @@ func (u Upstream) State() steering.State {
 	}
 	return map[steering.UpstreamState]steering.State{steering.UpstreamUp: steering.Up,
 		steering.UpstreamFailing: steering.Down, steering.UpstreamDrained: steering.Drained}[u.Verdict]
+}
+
+// Effect is what the clients of some names feel.
+type Effect struct {
+	Level string `json:"level"` // from best to worst: ok, maintenance, at-risk, moved, down
+	Text  string `json:"text"`  // the first line, such as "DOWN: www.example.com has no working server"
+	Names int    `json:"names"` // number of names at this level
+}
+
+// The values of Effect.Level, from best to worst.
+const (
+	EffectOK          = "ok"
+	EffectMaintenance = "maintenance" // something is drained, and nothing fails
+	EffectAtRisk      = "at-risk"     // something fails that has no clients in calm times
+	EffectMoved       = "moved"       // clients have left something that fails
+	EffectDown        = "down"        // clients get no server that works
+)
+
+// EffectLevels returns the levels from best to worst.
+func EffectLevels() []string {
+	return []string{EffectOK, EffectMaintenance, EffectAtRisk, EffectMoved, EffectDown}
+}
+
+// EffectRank returns 0 for ok, up to 4 for down. It returns -1 for a word that is not a level.
+func EffectRank(level string) int { return slices.Index(EffectLevels(), level) }
+
+// NameList is a selection of steered names with their health, the worst first.
+type NameList struct {
+	Total     int           `json:"total"`     // number of steered names
+	Unhealthy int           `json:"unhealthy"` // number without a healthy colo
+	Reduced   int           `json:"reduced"`   // number with healthy and unhealthy colos
+	Unknown   int           `json:"unknown"`   // number whose colos are all unknown
+	Matched   int           `json:"matched"`   // number of names that match
+	Names     []SteeredName `json:"names"`     // the worst of the names that match
+}
+
+// SteeredName is a steered name with its health, and what its clients feel.
+type SteeredName struct {
+	dnsserver.NameHealth
+	Level string `json:"level"` // as in Effect
+}
+
+// Outside has the names of other servers that ALIAS records and hosts= lead to.
+type Outside struct {
+	Total int           `json:"total"`
+	Names []OutsideName `json:"names"` // the worst first; of more than 1000, only 100; none in events
+}
+
+// OutsideName is what the resolvers have told this node about a name.
+type OutsideName struct {
+	Name      string   `json:"name"`      // without the last dot
+	State     string   `json:"state"`     // unresolved (it fails, and has no addresses), kept (it fails, and the last good addresses stay), pending or resolved
+	Detail    string   `json:"detail"`    // why it fails, such as SERVFAIL
+	Addresses []string `json:"addresses"` // of both families
+	Age       string   `json:"age"`       // time since the answer with the oldest of them; "": there are none
+	Validated bool     `json:"validated"` // the resolver set AD for all of them
+}
+
+// WeakPoints lists the single failures that would hurt.
+type WeakPoints struct {
+	Tried      int         `json:"tried"`       // number of single failures that were tried
+	Down       int         `json:"down"`        // number of steered names that are left out, because they are down already
+	WeakPoints []WeakPoint `json:"weak_points"` // the worst first, at most 1000
+}
+
+// WeakPoint is a single failure that would hurt.
+type WeakPoint struct {
+	Failure string `json:"failure"` // what fails, such as "upstream northway" or "server 192.0.2.10"
+	Text    string `json:"text"`    // what would happen
+	Do      string `json:"do"`      // what to change
+	Names   int    `json:"names"`   // number of names that would be down
 }

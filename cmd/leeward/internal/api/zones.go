@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/lint"
 )
@@ -176,4 +177,131 @@ type Voter struct {
 type CreatedZone struct {
 	Name   string `json:"name"`
 	Serial uint32 `json:"serial"`
+}
+
+// RRsetPage is a part of the RRsets of a zone, in canonical order.
+type RRsetPage struct {
+	Zone    string  `json:"zone"`
+	HasFile bool    `json:"has_file"` // the zone comes from a file or another server; false: the API has made it
+	File    string  `json:"file"`     // "": none on this node, or the caller has the role edit
+	Total   int     `json:"total"`    // number of RRsets that match
+	RRsets  []RRset `json:"rrsets"`
+}
+
+// RRset has all records of one name and type, as written.
+type RRset struct {
+	Name     string   `json:"name"` // with a final dot
+	Type     string   `json:"type"`
+	TTL      uint32   `json:"ttl"`      // in seconds
+	Records  []string `json:"records"`  // the data of each record that is not disabled
+	Disabled []string `json:"disabled"` // the data of records that are kept, but not served
+	Comments []string `json:"comments"` // what clients have noted about the RRset
+	InFile   bool     `json:"in_file"`  // it comes from the file or another server, so the API cannot change it
+	Source   string   `json:"source"`   // the source that gave these records, and alone can change them; "": none
+}
+
+// CheckedChange is what would happen to a change of RRsets.
+type CheckedChange struct {
+	Error    string   `json:"error"`    // why the change would be refused; "": it would be accepted
+	Warnings []string `json:"warnings"` // what leeward check would find only after the change; at most 100
+}
+
+// DeletedZone is a zone that can be restored.
+type DeletedZone struct {
+	Zone    string    `json:"zone"`
+	Deleted time.Time `json:"deleted"`
+	Until   time.Time `json:"until"` // end of the time in which it can be restored
+}
+
+// RestoredZone is a zone that is served again.
+type RestoredZone struct {
+	Zone    string `json:"zone"`
+	Serial  uint32 `json:"serial"`
+	Records int    `json:"records"`
+}
+
+// ZoneHistory is a part of the history of a zone.
+type ZoneHistory struct {
+	Zone    string       `json:"zone"`
+	Total   int          `json:"total"`   // number of changes that the caller may see
+	Changes []ZoneChange `json:"changes"` // the newest first
+}
+
+// ZoneChange is a change of the records of a zone.
+type ZoneChange struct {
+	ID     string    `json:"id"` // a number, or f and six more characters for a change of the file on this node
+	At     time.Time `json:"at"`
+	Via    string    `json:"via"`    // api (also the console), update (also routers), or file (also another server)
+	By     string    `json:"by"`     // a token, user or key; the path of the file, or the node that has it
+	Source string    `json:"source"` // whose records have changed; "": those of the operator
+	Difference
+}
+
+// Difference has the records that a change removes and adds, as lines of a zone file. Both lists are empty if the
+// change was too large to keep.
+type Difference struct {
+	Removed []string `json:"removed"` // at most 100
+	Added   []string `json:"added"`   // at most 100
+	More    int      `json:"more"`    // number of records beyond these
+}
+
+// UndoRequest is the body of a request to undo a change.
+type UndoRequest struct {
+	Force bool `json:"force"` // undo the change although the checks warn
+}
+
+// Undo is the result of a request to undo a change.
+type Undo struct {
+	Done       bool     `json:"done"`     // false: nothing has changed, because of the error or the warnings
+	Error      string   `json:"error"`    // why the change cannot be undone, and what to do instead; "": it can
+	Warnings   []string `json:"warnings"` // of the checks, about the zone after the undo
+	Difference          // what undoes the change; empty if later changes are in the way
+}
+
+// ImportRequest has the export of a DNS hoster.
+type ImportRequest struct {
+	Text        string   `json:"text"`                  // as the hoster has written it
+	Nameservers []string `json:"nameservers,omitempty"` // the new ones; default: those of the text
+}
+
+// ImportedZone is a converted export.
+type ImportedZone struct {
+	Zone     string   `json:"zone"`     // text of a zone file
+	Changes  []string `json:"changes"`  // differences from the export
+	Warnings []string `json:"warnings"` // records that need the old hoster, and other things to act on
+}
+
+// Comparison is the result of leeward check --compare for one zone.
+type Comparison struct {
+	Server      string     `json:"server"`      // address and port of the old name server
+	Questions   int        `json:"questions"`   // pairs of name and type
+	Unanswered  int        `json:"unanswered"`  // questions without a usable answer
+	Differences []Mismatch `json:"differences"` // equal ones of a name are listed once
+}
+
+// The kinds of a Mismatch.
+const (
+	Different  = "different"
+	Unanswered = "unanswered"
+	Noted      = "note"
+)
+
+// Mismatch is a question whose answers are not known to be the same.
+type Mismatch struct {
+	Kind string   `json:"kind"`          // different, unanswered or note
+	Name string   `json:"name"`          // of the question
+	Type string   `json:"type"`          // of the question
+	Old  []string `json:"old"`           // type and data of the old server's records
+	New  []string `json:"new"`           // type and data of the zone's records
+	Why  string   `json:"why,omitempty"` // reason of the kinds unanswered and note
+}
+
+// Count returns the number of differences of a kind.
+func (c *Comparison) Count(kind string) int {
+	return util.Count(c.Differences, func(d Mismatch) bool { return d.Kind == kind })
+}
+
+// failed reports whether an answer differs or is missing or, if strict, has a note. c may be nil.
+func (c *Comparison) failed(strict bool) bool {
+	return c != nil && (c.Unanswered+c.Count(Different) > 0 || strict && len(c.Differences) > 0)
 }

@@ -9,7 +9,6 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config/derive"
-	"leeward/cmd/leeward/internal/serving/hosts"
 	"leeward/dnsserver"
 	"leeward/steering"
 	"leeward/zones"
@@ -23,12 +22,6 @@ type Customer struct {
 	sees    func(origin zones.Name) bool
 	view    *dnsserver.View
 	part    *dnsserver.Part
-}
-
-// Customer returns the present state of the zones for which sees is true.
-func (c *Control) Customer(sees func(origin zones.Name) bool) *Customer {
-	view := cmp.Or(hosts.Hide(c.Server.View(), sees), &dnsserver.View{Zones: &zones.Set{}})
-	return &Customer{control: c, sees: sees, view: view, part: c.Server.Part(view, sees)}
 }
 
 // Names returns the steered names that contain a text, with their health, the worst first.

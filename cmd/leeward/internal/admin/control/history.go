@@ -2,13 +2,16 @@ package control
 
 import (
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/geo"
+	"leeward/zones"
 )
 
 // Limits of the history.
@@ -37,13 +40,6 @@ type scope struct {
 
 // scopeOf returns the scope of a view. Detours do not count, because they keep the numbers of regions.
 func scopeOf(view *dnsserver.View) scope { return scope{view.Network, view.Map.Plain()} }
-
-// Observe receives a new view, and the verdicts that were in force before it. The loop that computes verdicts calls it.
-func (c *Control) Observe(view *dnsserver.View, before *steering.Verdicts, at time.Time) {
-	c.history.add(scopeOf(view), before, view.Verdicts, at)
-	c.recordDepartures(view)
-	c.settlePlans()
-}
 
 // add keeps the verdicts from before a change. A verdict that goes from unknown to up does not count as a change.
 func (h *history) add(s scope, before, after *steering.Verdicts, at time.Time) {
@@ -102,4 +98,34 @@ func (h *history) startOfLastEvent(s scope) (change, bool) {
 		}
 	}
 	return change{}, false
+}
+
+// Limits of the cache: the number of flows, and how long they may be used after the view has changed. While the verdicts stay the same,
+// flows change slowly.
+const (
+	flowsCached = 16
+	flowsKept   = 2 * time.Second
+)
+
+// flowCache caches flows. With a large client map, they take some tenths of a second to compute.
+type flowCache struct {
+	mu     sync.Mutex
+	view   *dnsserver.View
+	before *steering.Verdicts
+	at     time.Time
+	flows  map[question]api.Flows
+}
+
+type question struct {
+	name  zones.Name
+	qtype uint16
+}
+
+// valid reports whether the cached flows can still be used.
+func (f *flowCache) valid(view *dnsserver.View, before *steering.Verdicts, now time.Time) bool {
+	if f.view == view && f.before == before {
+		return true
+	}
+	return f.view != nil && view != nil && f.before == before && now.Sub(f.at) < flowsKept && f.view.Zones == view.Zones &&
+		f.view.Network == view.Network && f.view.Map == view.Map && view.Verdicts != nil && f.view.Verdicts.Digest() == view.Verdicts.Digest()
 }

@@ -1,15 +1,22 @@
 package control
 
 import (
+	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/cmd/leeward/internal/effect"
+	"leeward/cmd/leeward/internal/incidents"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
+	"leeward/zones"
+	"leeward/zones/update"
 )
 
 // Status returns the state of this node, and the state of the cluster as this node sees it.
@@ -161,4 +168,145 @@ func timeOrNil(t time.Time) *time.Time {
 
 func seconds(d time.Duration) string {
 	return fmt.Sprintf("%.1fs", d.Round(100*time.Millisecond).Seconds())
+}
+
+// Observe receives a new view, and the verdicts that were in force before it. The loop that computes verdicts calls it.
+func (c *Control) Observe(view *dnsserver.View, before *steering.Verdicts, at time.Time) {
+	c.history.add(scopeOf(view), before, view.Verdicts, at)
+	c.recordDepartures(view)
+	c.settlePlans()
+}
+
+// Flows returns where clients are sent now, and where they were sent earlier, for comparison. The first matching row determines the
+// earlier time:
+//
+//	an incident is open     before the newest open incident
+//	verdicts have changed   before their last change
+//	otherwise               no comparison
+func (c *Control) Flows(name zones.Name, qtype uint16) (api.Flows, error) {
+	view := c.Server.View()
+	var before *api.FlowsBefore
+	var verdicts *steering.Verdicts
+	if view != nil && view.Network != nil {
+		if change, incident, ok := c.lastEvent(scopeOf(view)); ok {
+			before, verdicts = &api.FlowsBefore{At: change.at.UTC(), Incident: incident}, change.before
+		}
+	}
+	f := &c.flows
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if now := time.Now(); !f.valid(view, verdicts, now) || len(f.flows) >= flowsCached {
+		f.view, f.before, f.at, f.flows = view, verdicts, now, map[question]api.Flows{}
+	}
+	q := question{name.Lower(), qtype}
+	if cached, ok := f.flows[q]; ok {
+		return cached, nil
+	}
+	found, err := c.Server.Flows(dnsserver.FlowsOf{View: view, Name: name, Type: qtype, Before: verdicts})
+	if unsteered, ok := errors.AsType[*dnsserver.NotSteered](err); ok {
+		return api.Flows{}, &api.Refusal{Reason: unsteered.Error()}
+	}
+	if err != nil {
+		return api.Flows{}, err
+	}
+	flows := api.Flows{Before: before, Flows: found}
+	f.flows[q] = flows
+	return flows, nil
+}
+
+// lastEvent returns the change to compare with. If this change began an open incident, lastEvent also returns the ID of the incident.
+func (c *Control) lastEvent(s scope) (before change, incident string, ok bool) {
+	for _, i := range c.Incidents.Log().Incidents {
+		if !i.Open || i.Cause.Kind == "clients" || i.Cause.Kind == "node" { // these change no verdict
+			continue
+		}
+		began := i.Start
+		if !i.First.IsZero() && i.First.Before(began) {
+			began = i.First
+		}
+		if before, ok = c.history.firstAfter(s, began.Add(-incidents.ClocksApart)); ok { // the time may come from another node's clock
+			return before, i.ID, true
+		}
+	}
+	before, ok = c.history.startOfLastEvent(s)
+	return before, "", ok
+}
+
+// Beacon returns all cuts and overtakes.
+func (c *Control) Beacon() (api.Beacon, error) {
+	if b := c.systems.describe(c.Server.View(), c.Settings.InForce().Config.Beacon); b != nil {
+		return *b, nil
+	}
+	return api.Beacon{}, &api.Refusal{Reason: "this node has no beacon in its configuration, or beacon.mode is off"}
+}
+
+// Effects returns what the clients of each name feel now.
+func (c *Control) Effects() *effect.Report {
+	facts := c.effectFacts(c.Server.View())
+	facts.Drains, facts.Now = c.Cluster.Overrides(), c.Cluster.Time()
+	facts.OfCustomer = c.ofCustomer
+	return effect.Of(facts)
+}
+
+// ofCustomer reports whether a name is in a zone that a customer steers, or was before the zone was deleted.
+func (c *Control) ofCustomer(name zones.Name) bool {
+	z, own := c.Zones.Current(), update.Scope(util.Map(c.Settings.InForce().Config.Incidents.OwnZones, derive.Name))
+	if zone := z.WithRecords.Find([]byte(name.Lower()), 0); zone != nil {
+		name = zone.Origin()
+	}
+	file := z.File(name)
+	return (file == nil || file.Steered() == 0) && (own == nil || !own.Has(name)) && z.OwnerOfName(name.String()) != ""
+}
+
+// noteCustomers asks for incidents.own_zones if it would have an effect. A mistyped entry would cost a page.
+func (c *Control) noteCustomers(f *api.Findings) {
+	i, served := c.Settings.InForce().Config.Incidents, c.Zones.Current().WithRecords
+	for _, entry := range i.OwnZones {
+		if !strings.HasPrefix(entry, "*") && served.Zone(derive.Name(entry)) == nil {
+			f.Warn("incidents.own_zones has %s, but there is no such zone", entry).Do("correct or remove the entry")
+		}
+	}
+	if i.OwnZones != nil || len(i.Webhooks) == 0 {
+		return
+	}
+
+	for _, z := range served.All() {
+		if z.Steered() > 0 && c.ofCustomer(z.Origin()) {
+			f.Note("failed servers in zones of tokens, such as %s, page you: to leave out customers, "+
+				`list your zones in incidents.own_zones (["*"]: all are yours)`, z.Origin().Bare())
+			return
+		}
+	}
+}
+
+// effects is like Control.Effects, for the customer's zones. It does not tell why something is drained.
+func (c *Customer) effects() *effect.Report {
+	facts := c.control.effectFacts(c.view)
+	facts.Sees = c.sees
+	return effect.Of(facts)
+}
+
+func (c *Control) effectFacts(view *dnsserver.View) effect.Facts {
+	if view == nil {
+		return effect.Facts{}
+	}
+	return effect.Facts{View: view, Groups: c.Server.NameGroups(view), Aliases: c.aliasesIn(view).sets}
+}
+
+// withLevels adds the level of each name to a list.
+func withLevels(list dnsserver.NameList, effects *effect.Report) api.NameList {
+	shown := api.NameList{Total: list.Total, Unhealthy: list.Unhealthy, Reduced: list.Reduced, Unknown: list.Unknown,
+		Matched: list.Matched, Names: make([]api.SteeredName, len(list.Names))}
+
+	byName := map[zones.Name]*api.SteeredName{}
+	for i, health := range list.Names {
+		shown.Names[i] = api.SteeredName{NameHealth: health, Level: api.EffectOK}
+		byName[derive.Name(health.Name).Lower()] = &shown.Names[i]
+	}
+	for name, level := range effects.Levels() {
+		if level != api.EffectOK && byName[name.Lower()] != nil {
+			byName[name.Lower()].Level = level
+		}
+	}
+	return shown
 }

@@ -2,10 +2,8 @@
 // loop that publishes the views from which queries are answered.
 //
 //	service.go     the parts, and what the process may ask of them
-//	open.go        loads the files, and opens the sockets
-//	connect.go     makes the parts, and connects them
-//	run.go         starts them, and waits until the node may answer
-//	loop.go        the loop, and what puts work into it
+//	open.go        loads the files, opens the sockets, makes the parts, and connects them
+//	run.go         starts them, waits until the node may answer, and runs the loop
 //	snapshots.go   what the node reports of itself
 //	upgrade.go     hands the node over to another process
 //
