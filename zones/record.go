@@ -66,7 +66,7 @@ type identity struct {
 }
 
 func (r *Record) identity() identity {
-	return identity{r.Owner.Lower(), r.Type, canonical(r.Type, []byte(r.RData))}
+	return identity{r.Owner.Lower(), r.Type, Canonical(r.Type, r.RData)}
 }
 
 // shortName names the record for people: "www A".
