@@ -2,7 +2,6 @@ package steering
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -533,12 +532,12 @@ func (v *Verdict) drain() {
 // drainBy marks a verdict as drained by an override. The measured state stays visible in the reason.
 func (v *Verdict) drainBy(o Override) {
 	v.drain()
-	v.Reason = fmt.Sprintf("%s; measured %s: %s", o, v.Measured, v.Reason)
+	v.Reason = o.String() + "; measured " + v.Measured.String() + ": " + v.Reason // Sprintf is slow with many drains
 }
 
 // drainedAddresses returns the active drains of single addresses and hosts.
 func (f *Facts) drainedAddresses() map[endpoint]Override {
-	drains := map[endpoint]Override{}
+	drains := make(map[endpoint]Override, len(f.Overrides))
 	for _, o := range f.Overrides {
 		if e, ok := o.Place.endpoint(); ok && o.Active(f.Now) {
 			drains[e] = o

@@ -394,7 +394,7 @@ func (o *Override) UnmarshalJSON(text []byte) error {
 
 // String describes the override: the place, the user, the reason and the end.
 func (o Override) String() string {
-	s := fmt.Sprintf("%s drained by %s (%s)", o.Place, o.By, o.Reason)
+	s := string(o.Place) + " drained by " + o.By + " (" + o.Reason + ")"
 	if !o.Until.IsZero() {
 		s += " until " + o.Until.UTC().Format(time.RFC3339)
 	}
