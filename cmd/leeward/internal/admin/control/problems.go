@@ -58,7 +58,7 @@ func (c *Control) findings(st api.Status, effects *effect.Report) []api.Finding 
 	MapProblems(f, st.Geo)
 	c.Zones.warnings(f)
 	challengeProblems(f, st.Challenges)
-	if c.setupProblems(f); !c.Waiting() {
+	if c.setupProblems(f, st.Effect.Level); !c.Waiting() {
 		memberProblems(f, st, c.Config.Cluster, c.rollingOut())
 	}
 	disagreements(f, c.Cluster.Members())
@@ -484,13 +484,16 @@ func (c *Control) aliasProblems(f *api.Findings) {
 func (c *Control) Waiting() bool { return c.Setup.Is(state.Waiting) && len(c.Cluster.Members()) == 1 }
 
 // setupProblems adds the next step after leeward init. Only the missing standby is a warning.
-func (c *Control) setupProblems(f *api.Findings) {
+func (c *Control) setupProblems(f *api.Findings, level string) {
 	cl, to := c.Config.Cluster, c.Settings.InForce().Config.Incidents
 	if c.Waiting() {
 		f.Warn("waiting for %s to join", cl.Nodes[1].Name).
 			Do("open port %d (UDP and TCP) between the nodes, and run on %s: leeward join", cl.Listen.Port(), cl.Nodes[1].Name)
 	}
 	step, _ := c.step.Load().(string)
+	if level == api.EffectDown && strings.HasPrefix(step, "next step") {
+		f.Note("do not take the next step before a server is up")
+	}
 	for line := range strings.Lines(step) {
 		f.Note("%s", strings.TrimSpace(line))
 	}
