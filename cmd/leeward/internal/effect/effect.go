@@ -166,8 +166,7 @@ func (r *Report) judgeFallback(reach *steering.Reach, depth int) (down, untested
 	list := util.Filter(reach.Policy().Fallback, func(a netip.Addr) bool {
 		return slices.ContainsFunc(reach.Services(), func(s steering.Service) bool { return s.Addr.Is4() == a.Is4() })
 	})
-	labels := util.Map(list, netip.Addr.String)
-	own := util.Filter(r.targets(reach), func(t target) bool { return slices.Contains(labels, reach.Label(t.run)) })
+	own := util.Filter(r.targets(reach), func(t target) bool { return slices.Contains(list, reach.Address(t.run)) })
 	down = len(list) > 0 && len(own) == len(list) && !reach.HasHosts() && !slices.ContainsFunc(own, target.works)
 	return down, !slices.ContainsFunc(own, target.passes)
 }

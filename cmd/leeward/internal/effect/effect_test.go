@@ -2,6 +2,7 @@ package effect
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -382,6 +383,44 @@ func TestKnownName(t *testing.T) {
 		got := Of(factsOf(t, steered(row[0], "check="+row[1], a, b), aRefuses, bAnswers503)).All().Text
 		if got != "DOWN: "+row[2]+".example.com has no working server" {
 			t.Errorf("%s: %s", row, got)
+		}
+	}
+}
+
+// The history asks for the level of every name in every outage, so a panic would end all nodes at once.
+func TestEveryOutageHasOneLevel(t *testing.T) {
+	const x, y = "10.1.0.80", "10.3.0.80"
+	for _, kind := range []struct{ records, first, second string }{
+		{steered("www", "policy=failover; order=ams,iad; %s", x, y), "ams/northway", "iad/eastlink"},
+		{steered("www", check+"policy=failover; order=ams,iad; %s", x, y), "ams/northway", y},
+		{steered("www", failover+"; %s", a, b, "2001:db8::a"), a, b},
+		{"www CNAME a.test.\n" + steered("www", check+"policy=failover; hosts=a.test,b.test; %s"), "a.test", "b.test"},
+	} {
+		for _, more := range []string{"ttl=9/3", "empty=closed", "return=manual", "fallback=" + c, "fallback=" + a,
+			"fallback=other.example.com", "fallback=missing.example.com", "fallback=outside.test"} {
+			if strings.Contains(kind.records, "CNAME") && (more == "fallback="+c || more == "fallback="+a) {
+				continue // a CNAME cannot have addresses
+			}
+
+			records := fmt.Sprintf(kind.records, more) + "other A 10.1.0.81\nother A 10.3.0.81\n"
+			states := []string{"=", "=timeout", "=lossy", "=drained"}
+			for i := range 16 {
+				events := []string{kind.first + states[i/4], kind.second + states[i%4]}
+				for n, e := range events {
+					if strings.Contains(e, "/") && strings.HasSuffix(e, "drained") {
+						events[n] = "uplink:" + e
+					}
+				}
+
+				f := factsOf(t, records, events...)
+				r := Of(f)
+				levels := maps.Collect(r.Levels())
+				for g := range f.Groups {
+					if got, _ := Level(f.View, g, nil); got != levels[g.Names[0]] || r.All().Text == "" {
+						t.Errorf("%s%v: the level is %q, but status has %v", records, events, got, r.All())
+					}
+				}
+			}
 		}
 	}
 }
