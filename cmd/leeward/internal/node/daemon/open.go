@@ -310,7 +310,7 @@ func (s *Service) connectZones(sources *served.Sources) {
 		Limit:   s.limit,
 		Logger:  s.log,
 
-		Supports: func(cfg *config.Config) error { return s.zones.Supports(cfg) },
+		Supports: func(cfg *config.Config) error { return s.zones.Supports(cfg, s.server.View()) },
 	}, s.started)
 
 	challenges := acme.New(acme.Options{

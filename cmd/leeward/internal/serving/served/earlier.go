@@ -11,6 +11,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
@@ -83,10 +84,11 @@ func (c *Chain) Exposes(u *update.Request) string {
 }
 
 // Supports returns an error if a configuration makes a served zone private while a member may answer everyone for it.
-// It accepts the entry of a new zone. Any goroutine may call it.
-func (c *Chain) Supports(cfg *config.Config) error {
+// It accepts the entry of a new zone. Any goroutine may call it, with the view in service or nil: in the chain, a new
+// zone appears a moment before it is hidden.
+func (c *Chain) Supports(cfg *config.Config, view *dnsserver.View) error {
 	for _, origin := range slices.Sorted(maps.Keys(derive.Private(cfg))) {
-		isPublic := c.Private().Public(origin) && c.Current().WithRecords.Zone(origin) != nil
+		isPublic := view != nil && view.Private.Public(origin) && view.Zones.Zone(origin) != nil
 		if why := c.needs("hiding it", 4); why != "" && isPublic {
 			return fmt.Errorf("zones.private: %s stays public: %s", origin.Bare(), why)
 		}
