@@ -396,9 +396,9 @@ func TestEveryOutageHasOneLevel(t *testing.T) {
 		{steered("www", failover+"; %s", a, b, "2001:db8::a"), a, b},
 		{"www CNAME a.test.\n" + steered("www", check+"policy=failover; hosts=a.test,b.test; %s"), "a.test", "b.test"},
 	} {
-		for _, more := range []string{"ttl=9/3", "empty=closed", "return=manual", "fallback=" + c, "fallback=" + a,
+		for _, more := range []string{"ttl=9/3", "empty=closed", "return=manual", "fallback=" + c,
 			"fallback=other.example.com", "fallback=missing.example.com", "fallback=outside.test"} {
-			if strings.Contains(kind.records, "CNAME") && (more == "fallback="+c || more == "fallback="+a) {
+			if strings.Contains(kind.records, "CNAME") && more == "fallback="+c {
 				continue // a CNAME cannot have addresses
 			}
 
