@@ -42,7 +42,7 @@ type Survey struct {
 // ServersOf returns the name servers of a zone, with the addresses that it has for them.
 func ServersOf(z *zones.Zone) map[string][]netip.Addr {
 	servers, set := map[string][]netip.Addr{}, z.Lookup([]byte(z.Origin()), dns.TypeNS).Set
-	for i := range set.Len() {
+	for i := 0; set != nil && i < set.Len(); i++ { // an unready zone has no records
 		host := zones.Name(set.RData(i)).Lower()
 		if servers[host.String()] = nil; !z.Contains(host) {
 			continue

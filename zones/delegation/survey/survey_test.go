@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leeward/dnsserver/interop/testenv"
+	"leeward/zones"
 	"leeward/zones/delegation"
 	"leeward/zones/delegation/survey"
 )
@@ -189,5 +190,11 @@ func TestDead(t *testing.T) {
 	}
 	if !slices.Contains(found, "error udp") {
 		t.Errorf("got %q", found)
+	}
+}
+
+func TestUnreadyZoneHasNoServers(t *testing.T) {
+	if servers := survey.ServersOf(zones.Unready(zones.HostName("example.com"), "expired")); len(servers) > 0 {
+		t.Error(servers)
 	}
 }
