@@ -24,7 +24,7 @@ const maxCuts = 5
 const maxFindings = 5 // that are shown without a click
 
 export function overviewPage() {
-  const { names, effect, colos, overrides } = world.status
+  const { names, colos, overrides } = world.status
   const findings = otherFindings()
   const hurts = findings.some(f => f.level !== 'note')
   if (!world.scene.zones) return { title: 'Overview', body: [welcome(), hurts && findingsCard('Problems', findings)] }
