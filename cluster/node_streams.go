@@ -21,6 +21,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"leeward/internal/release"
 	"leeward/internal/util"
 )
 
@@ -96,7 +97,9 @@ func (n *Node) DialDNSAt(ctx context.Context, member string, addr netip.AddrPort
 
 // offerCallbacks keeps a stream ready for the DialDNS of a member. Most transfers end before the first offer.
 func (n *Node) offerCallbacks(ctx context.Context, member string) {
-	accepts := func(m Member) bool { return m.Name == member && m.Version != "" && !util.Predates(m.Version, 5) }
+	accepts := func(m Member) bool {
+		return m.Name == member && m.Version != "" && !release.Lacks(m.Version, release.Callbacks)
+	}
 	for range util.Every(ctx, streamTimeout) {
 		for slices.ContainsFunc(n.Members(), accepts) {
 			s, err := n.dial(ctx, member, []string{forCallback})

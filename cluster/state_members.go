@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -295,12 +296,7 @@ func (f *facts) isPeer(name string) bool {
 }
 
 // Earlier reports whether a release is 0.1 or 0.2. These releases can neither steer by address nor keep the ledger.
-func Earlier(version string) bool { return !keepsLedger(version) }
-
-// keepsLedger reports whether a release has the ledger.
-func keepsLedger(version string) bool {
-	return !strings.HasPrefix(version, "0.1.") && !strings.HasPrefix(version, "0.2.")
-}
+func Earlier(version string) bool { return release.Lacks(version, release.Ledger) }
 
 // ledgerPeers returns the living members whose release knows the ledger and bulletins. Older releases would count such
 // messages as unreadable.
@@ -308,7 +304,7 @@ func (f *facts) ledgerPeers() (list []peer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, p := range f.sorted() {
-		if p.gone.IsZero() && !p.meta.unreadable && keepsLedger(p.meta.Version) {
+		if p.gone.IsZero() && !p.meta.unreadable && !Earlier(p.meta.Version) {
 			list = append(list, peer{name: p.name, addrs: p.addrs})
 		}
 	}
@@ -332,7 +328,7 @@ func (f *facts) streamAddr(member string) (netip.AddrPort, error) {
 		return netip.AddrPort{}, errors.New("that is this node")
 	case !ok:
 		return netip.AddrPort{}, errors.New("no such member is known; it may not have joined yet")
-	case strings.HasPrefix(p.meta.Version, "0.1."):
+	case release.Lacks(p.meta.Version, release.Streams):
 		return netip.AddrPort{}, fmt.Errorf("it runs release %s, so %w: upgrade it", p.meta.Version, ErrNoStreams)
 	}
 	return p.addrs[0], nil

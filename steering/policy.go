@@ -12,6 +12,7 @@ import (
 	"time"
 	"unique"
 
+	"leeward/internal/release"
 	"leeward/internal/util"
 )
 
@@ -138,9 +139,9 @@ func (p *Policy) Release() int {
 	case !p.IsNew():
 		return 0
 	case p.servers != nil || p.escapes || p.sources != nil:
-		return 4
+		return release.Servers
 	}
-	return 3
+	return release.Addresses
 }
 
 // addressesOf returns the addresses among colos. It skips the entries that stand for anything else.

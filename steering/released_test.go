@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leeward/dnsserver/interop/testenv"
+	"leeward/internal/release"
 	"leeward/internal/util"
 )
 
@@ -148,7 +149,7 @@ func judgeAmongReleased(t *testing.T, version string, addOld func(*Facts)) {
 			if seed%2 == 1 {
 				refuseAll(f.Sheets)
 			}
-			if util.Predates(version, 4) {
+			if release.Lacks(version, release.Servers) {
 				avoidCorrections(w.n, &f)
 			}
 			v = Judge(w.n, f)

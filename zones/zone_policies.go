@@ -11,6 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/internal/release"
 	"leeward/steering"
 )
 
@@ -127,7 +128,7 @@ func (r Record) IsNewPolicy(n *steering.Network) bool { return r.policy(n).IsNew
 // Release returns the first release that supports this policy or source record. See steering.Policy.Release.
 func (r Record) Release(n *steering.Network) int {
 	if r.IsSourceRecord() {
-		return 4
+		return release.Sources
 	}
 	return r.policy(n).Release()
 }
@@ -188,7 +189,7 @@ func (z *Zone) countSteered(s *RRset, by int) {
 	if s.Reach().Policy().IsNew() {
 		z.newPolicies += uint32(by)
 	}
-	if s.Reach().Policy().Release() > 3 {
+	if s.Reach().Policy().Release() > release.Addresses {
 		z.needRelease4 += uint32(by)
 	}
 
@@ -275,9 +276,9 @@ func (z *Zone) HasNewPolicy() bool { return z.newPolicies > 0 }
 func (z *Zone) Release() int {
 	switch {
 	case z.needRelease4 > 0:
-		return 4
+		return release.Servers
 	case z.newPolicies > 0:
-		return 3
+		return release.Addresses
 	}
 	return 0
 }

@@ -15,7 +15,7 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/output"
-	"leeward/internal/util"
+	"leeward/internal/release"
 	"leeward/steering"
 )
 
@@ -144,7 +144,7 @@ func needDegrees(c *admin.Client, byDegrees bool) error {
 	}
 
 	s, err := c.BriefStatus()
-	if err == nil && util.Predates(s.Version, 4) {
+	if err == nil && release.Lacks(s.Version, release.DrainDegrees) {
 		return fmt.Errorf("the node (%s) does not know --share, --at and --over: upgrade it first", s.Version)
 	}
 	return err

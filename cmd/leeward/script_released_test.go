@@ -18,14 +18,14 @@ import (
 	"leeward/dnsserver/interop/testenv"
 )
 
-// release is a released version of the program.
-type release struct{ version, commit string }
+// oldRelease is a released version of the program.
+type oldRelease struct{ version, commit string }
 
 // releases returns the releases in testdata/released/commits, the oldest first.
-var releases = sync.OnceValue(func() (list []release) {
+var releases = sync.OnceValue(func() (list []oldRelease) {
 	for line := range strings.Lines(releasedCommits) {
 		version, commit, _ := strings.Cut(strings.TrimSpace(line), " ")
-		list = append(list, release{version, commit})
+		list = append(list, oldRelease{version, commit})
 	}
 	return list
 })
@@ -34,13 +34,13 @@ var releases = sync.OnceValue(func() (list []release) {
 var releasedCommits string
 
 // program returns the name by which tests run the release.
-func (r release) program() string { return "leeward-" + r.version }
+func (r oldRelease) program() string { return "leeward-" + r.version }
 
 // inGit reports whether git has the release. A source archive has none.
-func (r release) inGit() bool { return exec.Command("git", "cat-file", "-e", r.commit).Run() == nil }
+func (r oldRelease) inGit() bool { return exec.Command("git", "cat-file", "-e", r.commit).Run() == nil }
 
 // build builds the release into a directory.
-func (r release) build(directory string) error {
+func (r oldRelease) build(directory string) error {
 	source, err := os.MkdirTemp("", r.program())
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ func needReleased(t *testing.T) {
 }
 
 // withEachRelease runs a test once for each release.
-func withEachRelease(t *testing.T, test func(*testing.T, release)) {
+func withEachRelease(t *testing.T, test func(*testing.T, oldRelease)) {
 	t.Parallel()
 	needReleased(t)
 	for _, r := range releases() {
@@ -102,7 +102,7 @@ func withEachRelease(t *testing.T, test func(*testing.T, release)) {
 // The scripts in a subdirectory such as 0.3.0 need that release or a later one. Those in 0.3.0/only test what that
 // release lacks, so they run with no other.
 func TestScriptsWithReleased(t *testing.T) {
-	withEachRelease(t, func(t *testing.T, r release) {
+	withEachRelease(t, func(t *testing.T, r oldRelease) {
 		const scripts = "testdata/released/script"
 		runScripts(t, scripts, "RELEASED="+r.program())
 

@@ -106,7 +106,7 @@ func TestUpgradeKeepsRecords(t *testing.T) {
 // TestUpgradeFromReleasedKeepsRecords: a released process answers on its open connections until it ends, so no update
 // may succeed before.
 func TestUpgradeFromReleasedKeepsRecords(t *testing.T) {
-	withEachRelease(t, func(t *testing.T, r release) {
+	withEachRelease(t, func(t *testing.T, r oldRelease) {
 		s := newSite(t)
 		s.install(r.program())
 		ns1 := s.serve("ns1")
@@ -143,7 +143,7 @@ func TestStopAfterUpgrade(t *testing.T) {
 }
 
 func TestStopAfterUpgradeFromReleased(t *testing.T) {
-	withEachRelease(t, func(t *testing.T, r release) {
+	withEachRelease(t, func(t *testing.T, r oldRelease) {
 		s := newSite(t)
 		s.install(r.program())
 		stopAfterUpgrade(s, func() { s.install("leeward") })

@@ -136,7 +136,7 @@ func childrenOf(t *testing.T, pid int) (list []int) {
 // and counters.
 func TestUpgradeFromReleased(t *testing.T) { withEachRelease(t, upgradeFromReleased) }
 
-func upgradeFromReleased(t *testing.T, r release) {
+func upgradeFromReleased(t *testing.T, r oldRelease) {
 	s := newSite(t)
 	s.install(r.program())
 	ns1 := s.serve("ns1")

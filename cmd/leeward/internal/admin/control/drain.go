@@ -17,6 +17,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
+	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -138,7 +139,8 @@ func whereMissing(diskError string, members []cluster.Member) (warnings []string
 func (c *Control) otherFamily(addr netip.Addr) []string {
 	notes := c.Server.DrainEffects(addr)
 	for _, m := range c.Cluster.Members() {
-		if notes != nil && m.State != cluster.Left && util.Predates(m.Version, 4) && !cluster.Earlier(m.Version) {
+		onlyAddress := release.Lacks(m.Version, release.Servers) && !release.Lacks(m.Version, release.Addresses)
+		if notes != nil && m.State != cluster.Left && onlyAddress {
 			notes = append(notes, fmt.Sprintf("node %s (%s) drains only %s: upgrade it, or drain the other family, too",
 				m.Name, m.Version, addr))
 		}
@@ -285,7 +287,7 @@ func (c *Control) parseTarget(target string) (place steering.Place, warnings []s
 			label, firstOf(names)))
 	}
 	for _, m := range c.Cluster.Members() {
-		if m.State != cluster.Left && cluster.Earlier(m.Version) {
+		if m.State != cluster.Left && release.Lacks(m.Version, release.Addresses) {
 			warnings = append(warnings, fmt.Sprintf("%s stays in the answers of node %s until you upgrade it: release %s cannot drain addresses or hosts",
 				label, m.Name, m.Version))
 		}
@@ -425,7 +427,7 @@ func (c *Control) fitDegrees(o *steering.Override) error {
 // oldNode says which node would ignore an override; "": none.
 func (c *Control) oldNode(o steering.Override) string {
 	for _, m := range c.Cluster.Members() {
-		if o.Degrees != (steering.Degrees{}) && m.State != cluster.Left && util.Predates(m.Version, 4) {
+		if o.Degrees != (steering.Degrees{}) && m.State != cluster.Left && release.Lacks(m.Version, release.DrainDegrees) {
 			return fmt.Sprintf("node %s (%s) does not know --share, --at and --over", m.Name, m.Version)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"leeward/cluster"
 	"leeward/cluster/probe"
 	"leeward/dnsserver"
+	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -196,7 +197,7 @@ func (m *Monitor) addresses(members []cluster.Member) map[string][]netip.Addr {
 
 // isBefore05 reports whether a living member runs a release before 0.5.
 func isBefore05(m cluster.Member) bool {
-	return m.State != cluster.Dead && m.State != cluster.Left && util.Predates(m.Version, 5)
+	return m.State != cluster.Dead && m.State != cluster.Left && release.Lacks(m.Version, release.UplinkRules)
 }
 
 // hostAddresses returns the addresses that tell one host from others, which those of the loopback do not.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"leeward/cluster"
+	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/transfer"
@@ -47,7 +48,8 @@ func (f *Follower) CopyOn(ctx context.Context, node string, origin zones.Name) (
 			if slices.ContainsFunc(m.Zones.Lags, isMissing) {
 				return nil, nil
 			}
-			if steady && util.Predates(m.Version, 5) && strings.Contains(err.Error(), "cannot open a stream") {
+			noStream := strings.Contains(err.Error(), "cannot open a stream")
+			if steady && noStream && release.Lacks(m.Version, release.Callbacks) {
 				err = fmt.Errorf("%w: %w", ErrOneWay, err)
 			}
 			return nil, err

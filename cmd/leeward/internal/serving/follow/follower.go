@@ -14,6 +14,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/transfer"
@@ -153,13 +154,13 @@ func (f *Follower) list(node string, members []cluster.Member, now *Zones) trans
 
 // canAsk reports whether a member is another node, and has told how to fetch its zones. Streams need no address for queries.
 func (f *Follower) canAsk(m cluster.Member) bool {
-	return m.Name != f.opts.Node && (len(m.DNS) > 0 || m.Version != "" && !cluster.Earlier(m.Version))
+	return m.Name != f.opts.Node && (len(m.DNS) > 0 || m.Version != "" && !release.Lacks(m.Version, release.ZoneStreams))
 }
 
 // primariesOf returns the ways to fetch zones from a member: a stream of the cluster or, if it runs an earlier release,
 // plain text to each of its addresses for queries.
 func (f *Follower) primariesOf(m cluster.Member) []transfer.Primary {
-	if cluster.Earlier(m.Version) {
+	if release.Lacks(m.Version, release.ZoneStreams) {
 		key := f.keys(earlierKeys)[0]
 		return util.Map(m.DNS, func(addr netip.AddrPort) transfer.Primary { return transfer.Primary{Addr: addr, Key: key} })
 	}
@@ -168,7 +169,7 @@ func (f *Follower) primariesOf(m cluster.Member) []transfer.Primary {
 		return f.opts.Cluster.DialDNS(ctx, m.Name)
 	}))
 	suffix := presentKeys
-	if util.Predates(m.Version, 4) {
+	if release.Lacks(m.Version, release.PrivateZones) {
 		suffix = release3Keys
 	}
 	return []transfer.Primary{{Addr: m.Addr, Key: f.keys(suffix)[0], Channel: channel.(*transfer.Channel)}}

@@ -12,6 +12,7 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/dnsserver"
+	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
@@ -25,7 +26,7 @@ import (
 // ReleaseOf returns the first release that can serve the version of a zone for followers. Any goroutine may call it.
 func (c *Chain) ReleaseOf(origin zones.Name) int {
 	if !c.Private().Public(origin) {
-		return 4
+		return release.PrivateZones
 	}
 	if zone := c.Current().Offered.Zone(origin); zone != nil {
 		return zone.Release()
@@ -33,10 +34,10 @@ func (c *Chain) ReleaseOf(origin zones.Name) int {
 	return 0
 }
 
-// nodesBefore returns the members that run a release before the given one, and have not left.
-func (c *Chain) nodesBefore(release int) (list []string) {
+// nodesWithout returns the members that lack a feature, and have not left.
+func (c *Chain) nodesWithout(feature int) (list []string) {
 	for _, m := range c.Cluster.Members() {
-		if m.State != cluster.Left && util.Predates(m.Version, release) {
+		if m.State != cluster.Left && release.Lacks(m.Version, feature) {
 			list = append(list, fmt.Sprintf("%s (%s)", m.Name, m.Version))
 		}
 	}
@@ -44,34 +45,34 @@ func (c *Chain) nodesBefore(release int) (list []string) {
 }
 
 // newestPart returns the part of a request that needs the latest release, and that release; 0: all can serve it.
-func (c *Chain) newestPart(u *update.Request) (what string, release int) {
+func (c *Chain) newestPart(u *update.Request) (what string, first int) {
 	if !u.Standard() {
-		what, release = "this request", 3
+		what, first = "this request", release.Requests
 	}
 	if len(u.Notes) > 0 {
-		what, release = "a change of comments or disabled records", 4
+		what, first = "a change of comments or disabled records", release.Notes
 	}
 	if u.Source+u.Token.Source != "" && u.Order != update.Revoke {
-		what, release = "a source", 4
+		what, first = "a source", release.Sources
 	}
 	for _, r := range u.Changes {
-		if needs := r.Release(c.Settings().Network); r.Class == dns.ClassINET && needs > release {
-			what, release = r.Owner.Bare()+": the policy", needs
+		if needs := r.Release(c.Settings().Network); r.Class == dns.ClassINET && needs > first {
+			what, first = r.Owner.Bare()+": the policy", needs
 		}
-		if release < 3 && c.outsideTarget(r) != "" {
-			what, release = r.Owner.Bare()+": an ALIAS to an outside name", 3
+		if first < release.OutsideAlias && c.outsideTarget(r) != "" {
+			what, first = r.Owner.Bare()+": an ALIAS to an outside name", release.OutsideAlias
 		}
 	}
-	return what, release
+	return what, first
 }
 
-// needs returns why the members cannot have something of a release, or "".
-func (c *Chain) needs(what string, release int) string {
-	nodes := c.nodesBefore(release)
+// needs returns why the members cannot have a feature, or "".
+func (c *Chain) needs(what string, feature int) string {
+	nodes := c.nodesWithout(feature)
 	if nodes == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s needs release 0.%d on all nodes: upgrade %s", what, release, util.FirstFew(nodes, 5, ", "))
+	return fmt.Sprintf("%s needs release 0.%d on all nodes: upgrade %s", what, feature, util.FirstFew(nodes, 5, ", "))
 }
 
 // Exposes returns why a request would give private records to a member that answers everyone, or "". Such a member
@@ -80,7 +81,7 @@ func (c *Chain) Exposes(u *update.Request) string {
 	if c.Private().Public(u.Zone) || u.Order == update.Delete {
 		return ""
 	}
-	return c.needs("a change of a private zone", 4)
+	return c.needs("a change of a private zone", release.PrivateZones)
 }
 
 // Supports returns an error if a configuration makes a served zone private while a member may answer everyone for it.
@@ -89,7 +90,7 @@ func (c *Chain) Exposes(u *update.Request) string {
 func (c *Chain) Supports(cfg *config.Config, view *dnsserver.View) error {
 	for _, origin := range slices.Sorted(maps.Keys(derive.Private(cfg))) {
 		isPublic := view != nil && view.Private.Public(origin) && view.Zones.Zone(origin) != nil
-		if why := c.needs("hiding it", 4); why != "" && isPublic {
+		if why := c.needs("hiding it", release.PrivateZones); why != "" && isPublic {
 			return fmt.Errorf("zones.private: %s stays public: %s", origin.Bare(), why)
 		}
 	}
@@ -98,18 +99,18 @@ func (c *Chain) Supports(cfg *config.Config, view *dnsserver.View) error {
 
 // EarlierProblems reports members that cannot serve some zones. Any goroutine may call it.
 func (c *Chain) EarlierProblems(f *api.Findings) {
-	if len(c.nodesBefore(4)) == 0 {
+	if c.nodesWithout(release.Servers) == nil {
 		return
 	}
 
 	var created, flattened []string
-	names, nodes := map[int][]string{}, c.nodesBefore(3)
+	names, nodes := map[int][]string{}, c.nodesWithout(release.Requests)
 	current, leaving := c.Current(), c.Hosts.Leaving()
 	for zone := range current.WithRecords.Each() {
-		if name, release := zone.Origin().Bare(), zone.Release(); nodes != nil && current.Head(zone.Origin()) != nil {
+		if name, first := zone.Origin().Bare(), zone.Release(); nodes != nil && current.Head(zone.Origin()) != nil {
 			created = append(created, name)
-		} else if release > 0 {
-			names[release] = append(names[release], name)
+		} else if first > 0 {
+			names[first] = append(names[first], name)
 		} else if nodes != nil && leaving[zone.Origin()] != nil {
 			flattened = append(flattened, name)
 		}
@@ -119,10 +120,10 @@ func (c *Chain) EarlierProblems(f *api.Findings) {
 			"and gets no dynamic updates", util.FirstFew(nodes, 5, ", "), util.FirstFew(created, 5, ", ")).
 			Do("upgrade these nodes")
 	}
-	for _, release := range slices.Sorted(maps.Keys(names)) {
-		if nodes := c.nodesBefore(release); nodes != nil {
-			slices.Sort(names[release])
-			f.Warn("%s", TooNew(release, names[release], nodes)).
+	for _, first := range slices.Sorted(maps.Keys(names)) {
+		if nodes := c.nodesWithout(first); nodes != nil {
+			slices.Sort(names[first])
+			f.Warn("%s", TooNew(first, names[first], nodes)).
 				Do("upgrade these nodes, or remove the new settings from the policies")
 		}
 	}
@@ -132,9 +133,9 @@ func (c *Chain) EarlierProblems(f *api.Findings) {
 }
 
 // TooNew says that some nodes cannot serve zones that need a release.
-func TooNew(release int, zones, nodes []string) string {
+func TooNew(first int, zones, nodes []string) string {
 	what := "steer single addresses or hosts, or give a spare"
-	if release > 3 {
+	if first > release.Addresses {
 		what = "join addresses with + or read ;; in a policy, or steer among sources"
 	}
 	return fmt.Sprintf("an earlier release runs on %s, and cannot %s: "+

@@ -17,6 +17,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/edits/rollout"
 	"leeward/cmd/leeward/internal/serving/follow"
+	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
@@ -151,7 +152,7 @@ func (c *Chain) AwaitMoved(ctx context.Context) {
 //	file    yes        when all living nodes have that file, the log gives up its records
 func (c *Chain) Convert(ctx context.Context, origin zones.Name, r api.ConvertRequest) (api.ConvertedZone, error) {
 	result := api.ConvertedZone{Zone: origin.String(), Node: c.Settings().Config.Node.Name, Warnings: []string{}}
-	if nodes := c.nodesBefore(4); nodes != nil {
+	if nodes := c.nodesWithout(release.Moves); nodes != nil {
 		return result, &api.Refusal{Reason: "moving a zone needs release 0.4 on all nodes: upgrade " +
 			util.FirstFew(nodes, 5, ", ")}
 	}
@@ -370,7 +371,7 @@ func (c *Chain) releaseToFile(ctx context.Context, origin zones.Name) error {
 // It also records that such a file was replaced, and reopens deleted zones.
 func (c *Chain) OutrunLostEdits(ctx context.Context) error {
 	for range util.Every(ctx, time.Second) {
-		if c.nodesBefore(4) != nil {
+		if c.nodesWithout(release.Moves) != nil {
 			continue
 		}
 
@@ -380,7 +381,8 @@ func (c *Chain) OutrunLostEdits(ctx context.Context) error {
 			if base == nil && !home.Deleted.IsZero() && cmp.Or(file, z.Newest.Zone(origin)) != nil {
 				c.reopen(z, origin, file)
 			} else if file != nil && home.Node != self && z.File(origin) != nil &&
-				!slices.Contains(home.Replaced, self) && c.nodesBefore(5) == nil && c.hasCopy(origin, home.Node) {
+				!slices.Contains(home.Replaced, self) && c.nodesWithout(release.Deletions) == nil &&
+				c.hasCopy(origin, home.Node) {
 				_ = c.move(update.Request{Zone: origin, Order: update.Outrun, Node: self}, nil) // or in the next round
 			}
 			if file == nil || base == nil || !z.LeftBehind(origin) || !zones.Ahead(file.Serial(), base.Serial()+1) {
@@ -433,7 +435,7 @@ func (c *Chain) HomeProblems(f *api.Findings) {
 	}
 
 	const mostNotes = 3
-	removable, earlier := 0, c.nodesBefore(5)
+	removable, earlier := 0, c.nodesWithout(release.Deletions)
 	for _, origin := range slices.Sorted(maps.Keys(homes)) {
 		name, home, file := origin.Bare(), z.records.Home(origin), c.Store.Set().Zone(origin)
 		place := "the file on " + home.Node

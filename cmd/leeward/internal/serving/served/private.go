@@ -18,6 +18,7 @@ import (
 	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/dnsserver"
+	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
@@ -166,7 +167,7 @@ func (c *Chain) applyEntries(p, before *privacy) {
 	own, node := derive.Private(p.config), p.config.Node.Name
 	p.entries = map[zones.Name]string{}
 	for origin, other := range p.claims {
-		if other != node && util.Predates(p.living[other], 5) {
+		if other != node && release.Lacks(p.living[other], release.StoredPrivacy) {
 			p.marks.hide(origin, p.writer)
 			p.entries[origin] = other
 		}
@@ -181,7 +182,7 @@ func (c *Chain) applyEntries(p, before *privacy) {
 
 	for origin, of := range before.entries {
 		_, listed := own[origin]
-		removed := !listed && p.entries[origin] == "" && (of == node || util.Predates(p.living[of], 5))
+		removed := !listed && p.entries[origin] == "" && (of == node || release.Lacks(p.living[of], release.StoredPrivacy))
 		if removed && p.marks.private(origin) && !c.retired(origin) {
 			p.marks[origin] = util.Map(p.marks[origin], func(mark uint64) uint64 { return mark + mark%2 })
 			c.Logger.Warn("the zone is public as soon as no running node has it in zones.private", "zone", origin.Bare())
@@ -415,7 +416,7 @@ func (c *Chain) PrivateProblems(f *api.Findings) {
 	if text := derive.BelowPrivate(p.config, p.zones, c.Current().Bases); text != "" {
 		f.Warn("%s", text)
 	}
-	if nodes := c.nodesBefore(4); nodes != nil {
+	if nodes := c.nodesWithout(release.PrivateZones); nodes != nil {
 		f.Warn("an earlier release runs on %s, and knows no private zones: "+
 			"it answers everyone for %s, unless it gets the zone by zones.follow",
 			util.FirstFew(nodes, 5, ", "), util.FirstFew(all, 5, ", ")).Do("upgrade or stop these nodes")

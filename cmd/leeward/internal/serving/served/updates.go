@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
@@ -67,7 +68,7 @@ func (c *Chain) Server() update.Server {
 	z := c.Current()
 	server := update.Server{Files: z.Chosen, Signed: z.Signed, Network: c.Settings().Network, Now: time.Now()}
 	server.Sources = fileSources{c, z}
-	if len(c.nodesBefore(4)) == 0 { // earlier releases would count the history as dynamic records
+	if c.nodesWithout(release.History) == nil { // earlier releases would count the history as dynamic records
 		server.Customers, server.Privacy = z, c.privacy.Load()
 	}
 	return server
@@ -105,7 +106,8 @@ func (c *Chain) admit(u *update.Request) string {
 		return why
 	}
 
-	if u.Strict && len(u.Prerequisites) > 0 && c.nodesBefore(5) != nil { // their leader compares no TTL and no head
+	// An older leader compares no TTL and no head.
+	if u.Strict && len(u.Prerequisites) > 0 && c.nodesWithout(release.StrictUndo) != nil {
 		u.Prerequisites = util.Filter(u.Prerequisites, func(p update.Record) bool {
 			return p.Owner != u.Zone || p.Type != dns.TypeSOA && p.Type != dns.TypeNS
 		})
@@ -113,7 +115,7 @@ func (c *Chain) admit(u *update.Request) string {
 			u.Prerequisites[i].TTL = 0
 		}
 	}
-	if len(c.nodesBefore(4)) == 0 {
+	if c.nodesWithout(release.History) == nil {
 		return ""
 	}
 

@@ -23,7 +23,7 @@ import (
 	"leeward/cmd/leeward/internal/node/rights"
 	"leeward/cmd/leeward/internal/serving/served"
 	"leeward/cmd/leeward/internal/tools/setup"
-	"leeward/internal/util"
+	"leeward/internal/release"
 	"leeward/zones/lint"
 )
 
@@ -167,7 +167,7 @@ func Releases(cfg *config.Config, checked []api.CheckedZone) {
 		z := &checked[i]
 		var nodes []string
 		for _, m := range status.Members {
-			if m.State != string(cluster.Left) && util.Predates(m.Version, max(z.Release, 3)) {
+			if m.State != string(cluster.Left) && release.Lacks(m.Version, max(z.Release, release.OutsideAlias)) {
 				nodes = append(nodes, fmt.Sprintf("%s (%s)", m.Name, m.Version))
 			}
 		}
