@@ -309,8 +309,9 @@ func withoutAddress(err error) error {
 type Channel struct {
 	open func(context.Context, Primary) (net.Conn, error)
 
-	mu   sync.Mutex
-	idle []*idleConn
+	mu     sync.Mutex
+	idle   []*idleConn
+	closed bool
 }
 
 type idleConn struct {
@@ -397,13 +398,27 @@ func (c *Channel) keep(conn net.Conn, to netip.AddrPort) {
 	idle := &idleConn{conn, to}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.idle = append(c.idle, idle)
+	if c.closed {
+		_ = conn.Close()
+		return
+	}
 
+	c.idle = append(c.idle, idle)
 	time.AfterFunc(keepIdle, func() {
 		if c.remove(func(i *idleConn) bool { return i == idle }) != nil {
 			_ = conn.Close()
 		}
 	})
+}
+
+// Close closes the connections that wait for a request. The channel keeps none afterwards.
+func (c *Channel) Close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, idle := range c.idle {
+		_ = idle.Close()
+	}
+	c.idle, c.closed = nil, true
 }
 
 func (c *Channel) remove(matches func(*idleConn) bool) *idleConn {

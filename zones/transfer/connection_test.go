@@ -83,6 +83,28 @@ func TestChannel(t *testing.T) {
 	}
 }
 
+// No connection outlives a closed channel, not even that of a request that ends later.
+func TestChannelClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &pipedPrimary{t: t, requests: 100, ended: make(chan struct{}, 10)}
+		channel := NewChannel(p.open)
+		fetch := func() {
+			primaries := []Primary{{Addr: one, Channel: channel}}
+			if _, err := Fetch(t.Context(), name(t, "example.com"), primaries, slog.New(slog.DiscardHandler)); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		fetch()
+		for _, step := range []func(){channel.Close, fetch} {
+			step()
+			if synctest.Wait(); len(p.ended) != p.opened {
+				t.Errorf("%d connections were opened, and %d ended", p.opened, len(p.ended))
+			}
+		}
+	})
+}
+
 func TestChannelNeedsTLS13(t *testing.T) {
 	channel := OverTLS(func() (*tls.Config, error) { return &tls.Config{InsecureSkipVerify: true}, nil })
 	for version, accepted := range map[uint16]bool{tls.VersionTLS12: false, tls.VersionTLS13: true} {

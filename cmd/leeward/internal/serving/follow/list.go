@@ -304,6 +304,10 @@ func (f *Follower) Run(ctx context.Context) error {
 			found, compared = f.FindDifferences(ctx, found, now), now
 		}
 	}
+
+	for _, channel := range f.channels.Range {
+		channel.(*transfer.Channel).Close()
+	}
 	return nil
 }
 
