@@ -300,6 +300,9 @@ func (r *Report) absent(reach *steering.Reach) (list []target) {
 func (r *Report) answer(reach *steering.Reach) (row steering.Row, given []target) {
 	view, plain := r.facts.View, reach.WithoutSpare()
 	choice := plain.Choose(r.anyone(), view.Verdicts, view.Preempt)
+	if choice.OnlyIPv4 {
+		return choice.Row, nil
+	}
 	if choice.Row >= steering.RowFallback {
 		if row, _ = reach.Row(view.Verdicts); choice.Row == steering.RowClosed && row < steering.RowFallback {
 			return row, r.targets(reach) // only= hides all from this client

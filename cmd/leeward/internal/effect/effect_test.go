@@ -176,6 +176,7 @@ func TestFirstLine(t *testing.T) {
 		// Both families.
 		{both, "2001:db8::a=timeout;2001:db8::b=timeout", "moved",
 			"www is up, but only over IPv4. 2001:db8::a does not answer, 2001:db8::b does not answer"},
+		{both, "2001:db8::a=timeout", "moved", "www is up, but only over IPv4. 2001:db8::a does not answer"},
 		{both, "2001:db8::b=timeout", "at-risk", "www is up, but has lost a standby: 2001:db8::b does not answer"},
 		{strings.Replace(both, check, check+"return=manual; ", 1), aRefuses + ";" + a + "=left;2001:db8::a=left",
 			"moved", "www is up, now on 198.51.100.20. 192.0.2.10 refuses connections"},
