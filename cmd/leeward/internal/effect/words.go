@@ -150,6 +150,19 @@ func Known(name, check string) string {
 	return name
 }
 
+// Steered is the reverse of KnownIn, for a name that is in no zone of the view.
+func Steered(view *dnsserver.View, known string) string {
+	known = strings.TrimSuffix(known, ".")
+	labels := strings.Split(known, ".")
+	for i := 1; i < len(labels); i++ {
+		name := strings.Join(slices.Insert(slices.Clone(labels), i, "leeward"), ".")
+		if KnownIn(view, name) != name && view.Zones.Find([]byte(zones.HostName(known)), 0) == nil {
+			return name
+		}
+	}
+	return known
+}
+
 // Known is like KnownIn, with the view of the report.
 func (r *Report) Known(name string) string { return KnownIn(r.facts.View, name) }
 

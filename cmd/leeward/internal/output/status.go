@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -48,7 +49,7 @@ func (show StatusParts) Print(out *Screen, s api.Status) {
 	printOverrides(out, util.Filter(s.Overrides, api.Override.Whole), s.Time)
 	printDegrees(out, util.Filter(s.Overrides, func(o api.Override) bool { return !o.Whole() }), s.Time)
 	show.printLeft(out, s.Left)
-	show.printNames(out, s.Names)
+	show.printNames(out, s.Names, s.Services)
 	show.printUplinks(out, s)
 	show.printUpstreams(out, s.Upstreams)
 	printDemand(out, s)
@@ -220,17 +221,28 @@ func (show StatusParts) printLeft(out *Screen, left []api.Left) {
 	show.rest(out, more)
 }
 
-func (show StatusParts) printNames(out *Screen, names api.NameList) {
+func (show StatusParts) printNames(out *Screen, names api.NameList, services []api.Service) {
 	if names.Total == 0 {
 		return
 	}
 	t := BeginTable(out, "name", "state", "in service", "out of service")
 	list, _ := firstRows(show, names.Names, MostNames)
 	for _, n := range list {
-		t.Row(strings.TrimSuffix(n.Name, "."), levelCell(n), cmp.Or(colosOf(n.Healthy), "none"), colosOf(n.Unhealthy))
+		t.Row(knownName(n.Name, services), levelCell(n), cmp.Or(colosOf(n.Healthy), "none"), colosOf(n.Unhealthy))
 	}
 	t.End()
 	show.rest(out, names.Total-len(list))
+}
+
+// knownName returns a steered name as its owner knows it.
+func knownName(name string, services []api.Service) string {
+	name = strings.TrimSuffix(name, ".")
+	for _, s := range services {
+		if known := effect.Known(name, s.Check); known != name {
+			return known
+		}
+	}
+	return name
 }
 
 // colosOf lists the colos that fit into a narrow column, and counts the others.

@@ -79,6 +79,9 @@ func New(o Options) *Control { return &Control{Options: o} }
 
 // Explain returns why a client gets its answer.
 func (c *Control) Explain(name zones.Name, qtype uint16, asker dnsserver.Asker) (*dnsserver.Explanation, error) {
+	if steered := effect.Steered(c.Server.View(), name.Bare()); steered != name.Bare() {
+		name = zones.HostName(steered)
+	}
 	return c.explain(func() (*dnsserver.Explanation, error) { return c.Server.Explain(name, qtype, asker) })
 }
 

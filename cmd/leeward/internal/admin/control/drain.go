@@ -746,13 +746,15 @@ var leftStates = [...]string{steering.AbsenceVoid: api.LeftVoid, steering.Absenc
 //	otherwise                             they return, except to what they would leave again at once
 func (c *Control) sendBack(ctx context.Context, name, by string) error {
 	view := c.Server.View()
+	name = effect.Steered(view, name)
 	left := util.Filter(c.left(view), func(l api.Left) bool { return l.Name == name })
 	servers := util.Filter(left, func(l api.Left) bool { return !c.hasLeftMate(l, left) }) // IPv6 follows IPv4
 	switch {
 	case !c.Daemon.Ready():
 		return api.ErrStarting
 	case len(left) == 0:
-		return &api.Refusal{Reason: fmt.Sprintf("no clients of %s wait to be sent back; leeward status lists those that do", util.Cut(name))}
+		return &api.Refusal{Reason: fmt.Sprintf("no clients of %s wait to be sent back; leeward status lists those that do",
+			util.Cut(c.known(name)))}
 	case !slices.ContainsFunc(servers, func(l api.Left) bool { return l.State != api.LeftFailing }):
 		reason := fmt.Sprintf("%s: %s is not up yet, so clients stay where they are", c.known(name), servers[0].Left)
 		return &api.Refusal{Reason: reason}
