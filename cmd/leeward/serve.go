@@ -28,6 +28,7 @@ import (
 	"leeward/cmd/leeward/internal/node/sockets"
 	"leeward/cmd/leeward/internal/node/startup"
 	"leeward/cmd/leeward/internal/node/systemd"
+	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/tools/check"
 	"leeward/cmd/leeward/internal/tools/setup"
 	"leeward/internal/util"
@@ -84,6 +85,13 @@ func readConfig(o config.Options) (*config.Config, error) {
 		o.Access = accessTo
 	}
 	cfg, err := config.Load(o)
+	if err == nil && !cfg.IsListed() { // after a boot, the host may not have its address yet
+		if o.HostName = state.Directory(cfg.State.Directory).NodeName(); o.HostName != "" {
+			if named, err := config.Load(o); err == nil && named.IsListed() {
+				cfg = named
+			}
+		}
+	}
 	if err != nil {
 		return nil, usageError{err}
 	}

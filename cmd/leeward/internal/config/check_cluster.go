@@ -286,6 +286,12 @@ func (c *Config) HasTwoNodes() bool {
 	}
 }
 
+// IsListed reports whether this node has an entry in cluster.nodes, or there are none.
+func (c *Config) IsListed() bool {
+	return c.Cluster == nil || len(c.Cluster.Nodes) == 0 ||
+		slices.ContainsFunc(c.Cluster.Nodes, func(n ListedNode) bool { return n.Name == c.Node.Name })
+}
+
 // IsBehindNAT reports whether the entry of this node in cluster.nodes has a local address.
 func (c *Config) IsBehindNAT() bool {
 	return c.Cluster != nil &&

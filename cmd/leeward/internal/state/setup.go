@@ -33,12 +33,13 @@ func NewText() string { return time.Now().UTC().Add(3 * time.Hour).Format(newLay
 // Setup is the stage of a node's set-up.
 type Setup struct {
 	disk  Directory
+	node  string
 	stage atomic.Value
 }
 
 // Open reads the stage, or chooses the first. Call it before the dynamic records are opened.
 func (s *Setup) Open(d Directory, node string, c *config.Cluster) error {
-	if s.disk = d; c == nil || len(c.Nodes) < 2 {
+	if s.disk, s.node = d, node; c == nil || len(c.Nodes) < 2 {
 		return nil
 	}
 	kept, err := load[string](d, setupFile)
@@ -62,5 +63,11 @@ func (s *Setup) Is(stages ...any) bool { return s != nil && slices.Contains(stag
 // Enter changes the stage, even if it cannot store it.
 func (s *Setup) Enter(stage string) error {
 	s.stage.Store(stage)
-	return create(s.disk, setupFile, []string{stage})
+	return create(s.disk, setupFile, []string{stage, s.node})
+}
+
+// NodeName returns the name that the node had in its set-up, or "".
+func (d Directory) NodeName() string {
+	kept, _ := read[string](d, setupFile) // Open reports the error
+	return append(kept, "", "")[1]
 }
