@@ -231,7 +231,8 @@ func dynamicProblems(f *api.Findings, st api.Status, directory string, signed ma
 		voterProblems(f, d, st, filepath.Join(directory, "dynamic"))
 		for _, m := range st.Members {
 			if d.Majority && m.State == string(cluster.Alive) && !slices.Contains(d.Members, m.Name) {
-				f.Warn("node %s does not serve the dynamic records", m.Name).Do("set the same cluster.voters on %s, or upgrade it", m.Name)
+				f.Warn("node %s does not serve the dynamic records", m.Name).
+					Do("set the same cluster.voters on %s, open its gossip port for TCP, or upgrade it", m.Name)
 			}
 		}
 	}
@@ -302,6 +303,8 @@ func voterProblems(f *api.Findings, d *api.Dynamic, st api.Status, directory str
 		found.Do("start the missing voting nodes; to take changes here without them: leeward recover")
 	case living < len(missing):
 		found.Do("start the missing voting nodes, or replace them in cluster.voters on all nodes")
+	case strings.Contains(strings.Join(missing, ""), "i/o timeout"):
+		found.Do("open the gossip port of the voting nodes for TCP")
 	case !strings.Contains(strings.Join(missing, ""), "another log"): // that problem says what to do
 		found.Do("run the same release with the same cluster.voters on all nodes")
 	}
@@ -323,7 +326,7 @@ func repair(d *api.Dynamic, directory string) string {
 	case is("no majority"):
 		return "start all voting nodes; if most have lost their disks, run leeward recover on the one that has the log"
 	case strings.HasPrefix(d.Problem, "waiting") && len(d.Voters) == 1:
-		return fmt.Sprintf("start %s, with the same cluster.voters", d.Voters[0].Name)
+		return fmt.Sprintf("start %s, with the same cluster.voters, and open its gossip port for TCP", d.Voters[0].Name)
 	case strings.HasPrefix(d.Problem, "waiting"):
 		return "start all voting nodes, with the same cluster.voters on all nodes; until all are installed, list only one"
 	case is("no space left", "permission denied", "read-only"):

@@ -49,7 +49,7 @@ func TestDynamicProblems(t *testing.T) {
 			"dynamic updates to this node fail: waiting for a leader: ns2 has the log, but no majority of the voting nodes is connected",
 			"start all voting nodes; if most have lost their disks, run leeward recover on the one that has the log"},
 		{&api.Dynamic{Problem: "waiting for ns1", Voters: voters("refused")},
-			"dynamic updates to this node fail: waiting for ns1", "start ns1, with the same cluster.voters"},
+			"dynamic updates to this node fail: waiting for ns1", "start ns1, with the same cluster.voters, and open its gossip port for TCP"},
 		{&api.Dynamic{Problem: "entry 7 is damaged", Voters: voters("", "", "")}, "dynamic updates to this node fail: entry 7 is damaged",
 			"stop this node, remove /state/dynamic/log, and start it again: no records are lost"},
 		{&api.Dynamic{Problem: "invalid database", Voters: voters("")}, "dynamic updates to this node fail: invalid database",

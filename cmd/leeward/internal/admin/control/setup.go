@@ -5,11 +5,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
+	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/util"
@@ -21,9 +23,12 @@ import (
 // Waiting reports whether this is the primary of a new cluster, which no other node has joined yet.
 func (c *Control) Waiting() bool { return c.Setup.Is(state.Waiting) && len(c.Cluster.Members()) == 1 }
 
-// setupProblems adds the next step after leeward init. Only the missing standby is a warning.
+// broken begins a step without which resolvers may fail for a whole domain.
+const broken = "the domain has moved here, but its delegation is wrong: "
+
+// setupProblems adds the next step after leeward init. Only a missing standby and a broken domain are warnings.
 func (c *Control) setupProblems(f *api.Findings, level string) {
-	cl, to := c.Config.Cluster, c.Settings.InForce().Config.Incidents
+	cl := c.Config.Cluster
 	if c.Waiting() {
 		f.Warn("waiting for %s to join", cl.Nodes[1].Name).
 			Do("open port %d (UDP and TCP) between the nodes, and run on %s: leeward join", cl.Listen.Port(), cl.Nodes[1].Name)
@@ -32,12 +37,52 @@ func (c *Control) setupProblems(f *api.Findings, level string) {
 	if level == api.EffectDown && strings.HasPrefix(step, "next step") {
 		f.Note("do not take the next step before a server is up")
 	}
+	if strings.HasPrefix(step, broken) {
+		f.Warn("%s", step)
+		step = ""
+	}
 	for line := range strings.Lines(step) {
 		f.Note("%s", strings.TrimSpace(line))
 	}
-	if cl != nil && cl.FirstToken != [32]byte{} && len(to.Webhooks)+len(to.Exec) == 0 {
-		f.Note("nobody is notified of a failure: set incidents.webhooks (docs/reference/notifications.md)")
+
+	switch {
+	case !c.isFromInit():
+	case c.lacksTarget():
+		f.Note("nobody is notified of a failure: set incidents.webhooks on each node (docs/reference/notifications.md)")
+	default:
+		others := util.Filter(c.Cluster.Members(), func(m cluster.Member) bool { return m.Name != c.Config.Node.Name })
+		if len(others) > 0 && util.Count(others, func(m cluster.Member) bool { return c.saysNoTarget(m.Name) }) == len(others) {
+			f.Warn("nobody is notified if this host fails: node %s has no incidents.webhooks", others[0].Name).
+				Do("set the same there, and run there: leeward reload --config-too")
+		}
 	}
+}
+
+func (c *Control) isFromInit() bool {
+	return c.Config.Cluster != nil && c.Config.Cluster.FirstToken != [32]byte{}
+}
+
+func (c *Control) lacksTarget() bool {
+	to := c.Settings.InForce().Config.Incidents
+	return len(to.Webhooks)+len(to.Exec) == 0
+}
+
+func (c *Control) saysNoTarget(node string) bool {
+	return slices.ContainsFunc(c.Cluster.Notes(cluster.TopicNoTarget), func(n cluster.Note) bool {
+		return n.Key == node && string(n.Value) == "true"
+	})
+}
+
+// ShareNoTarget tells the other nodes whether this one has nobody to notify, until the context ends.
+func (c *Control) ShareNoTarget(ctx context.Context) error {
+	for node := c.Config.Node.Name; c.isFromInit() && util.Sleep(ctx, time.Second) == nil; {
+		if lacks := c.lacksTarget(); lacks != c.saysNoTarget(node) {
+			note := cluster.Note{Topic: cluster.TopicNoTarget, Key: node, Value: fmt.Append(nil, lacks)}
+			note.Until = c.Cluster.Time().Add(24 * time.Hour)
+			c.Cluster.Put(note) // after an error or the expiry, the next round tries again
+		}
+	}
+	return nil
 }
 
 // FollowSetup waits for another node, and then tests the delegation until the name is live. No status waits for this.
@@ -88,6 +133,40 @@ func siteOf(set *zones.Set) (zone, site, target string) {
 	return "", "", ""
 }
 
+// addressesOf returns the addresses of the node after which leeward init has named a name server.
+func (c *Control) addressesOf(host string) []netip.Addr {
+	for _, n := range c.Config.Cluster.Nodes {
+		if strings.HasPrefix(host, n.Name+".") || strings.HasPrefix(host, n.Name+"-leeward.") {
+			return n.Addresses
+		}
+	}
+	return nil
+}
+
+func addressRecords(host string, addrs []netip.Addr) (lines string) {
+	for _, a := range addrs {
+		lines += fmt.Sprintf("\n%s %s %s", host, map[int]string{32: "A", 128: "AAAA"}[a.BitLen()], a)
+	}
+	return lines
+}
+
+// wrongAddresses returns the right records for each name server that has no address, or one that is not of its node and
+// does not answer for the zone. A node may answer at more addresses than cluster.nodes lists.
+func (c *Control) wrongAddresses(facts *delegation.Facts) (lines string) {
+	for _, n := range facts.Names {
+		own := c.addressesOf(n.Host)
+		isWrong := func(s delegation.Server) bool {
+			answers := func(r delegation.Reply) bool { return r.Msg != nil && r.Msg.Authoritative }
+			return s.Host == n.Host && !slices.Contains(own, s.Addr.Addr()) &&
+				!slices.ContainsFunc(slices.Collect(maps.Values(s.Replies)), answers)
+		}
+		if len(n.Addrs) == 0 || slices.ContainsFunc(facts.Servers, isWrong) {
+			lines += addressRecords(n.Host, own)
+		}
+	}
+	return lines
+}
+
 // nextStep tests the delegation. working is the time at which it first worked.
 func (c *Control) nextStep(ctx context.Context, working *time.Time) (step string, live bool) {
 	set := c.Zones.Served()
@@ -108,18 +187,11 @@ func (c *Control) nextStep(ctx context.Context, working *time.Time) (step string
 
 	// Ask only the parent at first: resolvers would remember missing names, and its name servers may be a hoster's.
 	parent, missing := s.AskParent(ctx), ""
-	for _, host := range slices.Sorted(maps.Keys(survey.ServersOf(set.Zone(zones.HostName(zone[:len(zone)-1]))))) {
-		if slices.Contains(parent.NS, host) {
-			continue
+	hosts := slices.Sorted(maps.Keys(survey.ServersOf(set.Zone(zones.HostName(zone[:len(zone)-1])))))
+	for _, host := range hosts {
+		if !slices.Contains(parent.NS, host) {
+			missing += fmt.Sprintf("%s\n%s NS %s", addressRecords(host, c.addressesOf(host)), zone, host)
 		}
-		for _, n := range c.Config.Cluster.Nodes {
-			for _, a := range n.Addresses {
-				if strings.HasPrefix(host, n.Name+".") || strings.HasPrefix(host, n.Name+"-leeward.") {
-					missing += fmt.Sprintf("\n%s %s %s", host, map[int]string{32: "A", 128: "AAAA"}[a.BitLen()], a)
-				}
-			}
-		}
-		missing += fmt.Sprintf("\n%s NS %s", zone, host)
 	}
 	if parent.Err != "" {
 		missing += "\n(not tested whether they exist: " + parent.Err + ")"
@@ -137,16 +209,29 @@ func (c *Control) nextStep(ctx context.Context, working *time.Time) (step string
 	if err != nil {
 		return "cannot test the delegation: " + err.Error(), false
 	}
+	if wrong := c.wrongAddresses(facts); wrong != "" {
+		return "next step: give the name servers only these addresses (at Cloudflare: DNS only), " +
+			"and wait until resolvers have them:" + wrong, false
+	}
+
+	lead := "next step: "
+	if site == target {
+		lead = broken
+	}
 	for _, f := range delegation.Judge(facts).Findings {
 		if f.Level == delegation.Error && f.Rule != delegation.RulePublic { // init has warned of private addresses
-			return fmt.Sprintf("next step: %s (%s)", f.Do, strings.TrimPrefix(f.Server+": "+f.Text, ": ")), false
+			if at := slices.IndexFunc(parent.NS, func(h string) bool { return !slices.Contains(hosts, h) }); at >= 0 {
+				f.Do = "remove the name server " + parent.NS[at] + " from the delegation"
+			}
+			return fmt.Sprintf("%s%s (%s)", lead, f.Do, strings.TrimPrefix(f.Server+": "+f.Text, ": ")), false
 		}
 		live = live || f.Rule == delegation.RuleSite && f.Level == delegation.OK
 	}
 
 	*working = cmp.Or(*working, facts.Now)
 	if safe := working.Add(time.Duration(parent.NegativeTTL) * time.Second); live {
-		return site[:len(site)-1] + " is live: its records lead to these nodes, which answer this host", true
+		return fmt.Sprintf("%s is live, as tested at %s UTC. To test it again: leeward check --delegation %s --site %[1]s",
+			site[:len(site)-1], util.Clock(facts.Now, facts.Now), zone[:len(zone)-1]), true
 	} else if facts.Now.Before(safe) {
 		return "next step: wait until " + util.Clock(safe, facts.Now) + " UTC: resolvers may remember that the zone was missing", false
 	}

@@ -66,7 +66,7 @@ func (s *Service) Run(ctx context.Context) error {
 
 	serve := func(ctx context.Context) error { return s.serve(ctx, started) }
 	watchPorts := func(ctx context.Context) error { return s.health.WatchPorts(ctx, s.server, s.config) }
-	for i, run := range append(s.tasks(), serve, watchPorts, s.control.FollowSetup) {
+	for i, run := range append(s.tasks(), serve, watchPorts, s.control.FollowSetup, s.control.ShareNoTarget) {
 		group.Go(func() error {
 			virtual.Stagger(ctx, time.Duration(i+1)*time.Microsecond)
 			return run(ctx)
