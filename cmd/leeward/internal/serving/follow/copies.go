@@ -70,9 +70,11 @@ func (f *Follower) Copied(ctx context.Context, m cluster.Member) []zones.Name {
 // ErrNoList means that a member has never followed this node.
 var ErrNoList = errors.New("it has no zones of this node")
 
-// OwnCopies returns a member's copies of the zones that this node had in files. The node must not have started yet, or
-// its new list would have replaced the old one.
-func OwnCopies(ctx context.Context, o Options, member string, at netip.AddrPort) (copies []*zones.Zone, err error) {
+// OwnCopies returns a member's copies of the zones that this node had in files, and which zones were private. The node
+// must not have started yet, or its new list would have replaced the old one.
+func OwnCopies(
+	ctx context.Context, o Options, member string, at netip.AddrPort,
+) (copies []*zones.Zone, private []zones.Name, err error) {
 	dial := func(ctx context.Context, _ transfer.Primary) (net.Conn, error) {
 		return o.Cluster.DialDNSAt(ctx, member, at)
 	}
@@ -81,7 +83,7 @@ func OwnCopies(ctx context.Context, o Options, member string, at netip.AddrPort)
 
 	list, err := transfer.Fetch(ctx, ListName(o.Node), from, quiet)
 	if err != nil && strings.Contains(err.Error(), "it answers ") {
-		return nil, ErrNoList
+		return nil, nil, ErrNoList
 	}
 	versions := parseList(list).versions
 	for _, origin := range slices.Sorted(maps.Keys(versions)) {
@@ -90,7 +92,7 @@ func OwnCopies(ctx context.Context, o Options, member string, at netip.AddrPort)
 			copies, err = append(copies, z), errors.Join(err, failed)
 		}
 	}
-	return copies, err
+	return copies, parseList(list).private, err
 }
 
 // Newest returns the given copy, or a later one from a living node without files. Serials alone do not order copies:

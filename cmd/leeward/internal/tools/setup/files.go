@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/term"
 
@@ -158,7 +159,23 @@ func readShared(dir string) ([]file, error) {
 const (
 	linePrefix = "leeward-join:"
 	mostInLine = 1 << 20 // octets, packed or not
+	lineLife   = 24 * time.Hour
 )
+
+// dated appends the time at which the files were current.
+func dated(files []file, at time.Time) []file {
+	return append(files, file{Name: "date", Text: at.UTC().Format(time.DateTime)})
+}
+
+// withoutDate returns the files of a line. An old line sets up no host, which would lack later edits, such as DNSSEC.
+func (h Installer) withoutDate(files []file) ([]file, error) {
+	last := len(files) - 1
+	at, err := time.Parse(time.DateTime, files[last].Text)
+	if err != nil || time.Since(at) > lineLife && h.isFree(files[0]) {
+		return nil, Refusal{errors.New("the secret line is older than a day, and may lack later edits. " + printAgain)}
+	}
+	return files[:last], nil
+}
 
 // Line returns the secret line with the present files of this host.
 func (h Installer) Line() (string, error) {
@@ -171,7 +188,7 @@ func (h Installer) Line() (string, error) {
 	}
 
 	files[0].Text = withoutHostOnly(files[0].Text)
-	line := pack(files)
+	line := pack(dated(files, time.Now()))
 	if len(line) >= mostInLine || unpack(line) == nil {
 		return "", errors.New("the files are too large for a line: copy them, and run there: leeward join --copied")
 	}
@@ -188,7 +205,8 @@ func pack(files []file) string {
 
 // unpack returns the files of the line in a text, or nil. The checksum of zlib shows whether it is whole.
 func unpack(text string) (files []file) {
-	_, text, _ = strings.Cut(strings.Join(strings.Fields(text), ""), linePrefix)
+	pastes := strings.Split(strings.Join(strings.Fields(text), ""), linePrefix)
+	text = pastes[len(pastes)-1] // a double click selects no prefix
 	packed, _ := base64.RawURLEncoding.DecodeString(regexp.MustCompile(`^[\w-]*`).FindString(text))
 	r, err := zlib.NewReader(bytes.NewReader(packed))
 	if err != nil {
@@ -196,7 +214,7 @@ func unpack(text string) (files []file) {
 	}
 
 	plain, err := io.ReadAll(io.LimitReader(r, mostInLine))
-	if err != nil || gob.NewDecoder(bytes.NewReader(plain)).Decode(&files) != nil || len(files) == 0 ||
+	if err != nil || gob.NewDecoder(bytes.NewReader(plain)).Decode(&files) != nil || len(files) < 2 ||
 		files[0].Name != configName || slices.ContainsFunc(files, func(f file) bool { return !filepath.IsLocal(f.Name) }) {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -57,6 +58,8 @@ func TestPastedLine(t *testing.T) {
 		"wrapped":   {regexp.MustCompile(`.{1,79}`).ReplaceAllString(line, "  $0\r\n"), true},
 		"two CRs":   {line[:79] + "\r\r" + line[79:] + "\r", true},
 		"with text": {"this line:\r\r'" + line + "' For\r", true},
+		"no prefix": {line[len(linePrefix):] + "\r", true},
+		"again":     {line[:400] + "\r" + line + "\r", true},
 		"cut":       {line[:len(line)-2] + "\r\r\r", false},
 		"gap":       {line[:400] + line[480:] + "\r\r\r", false},
 		"nothing":   {"\r\r\r", false},
@@ -81,6 +84,22 @@ func TestPastedLine(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOldLineSetsUpNoHost(t *testing.T) {
+	h, files := Installer{Directory: t.TempDir()}, []file{{configName, "a: b", public}}
+	check := func(age time.Duration, accepted bool) {
+		t.Helper()
+		got, err := h.withoutDate(dated(files, time.Now().Add(-age)))
+		if (err == nil) != accepted || slices.Equal(got, files) != accepted {
+			t.Errorf("%s: %v, %v", age, got, err)
+		}
+	}
+
+	check(23*time.Hour, true)
+	check(25*time.Hour, false)
+	must(t, createAll(h.Directory, files))
+	check(25*time.Hour, true) // a repetition changes nothing
 }
 
 func TestLineHasNamedFiles(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/miekg/dns"
@@ -24,6 +25,7 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/cmd/leeward/internal/serving/follow"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/util"
@@ -37,6 +39,8 @@ type Installer struct {
 	Directory string       // of the configuration
 	Addresses []netip.Addr // of this host
 	Out       io.Writer
+
+	replaces []string // files that may change; the former ones are kept as NAME.old
 }
 
 // Init installs the files of a plan on its primary, and returns what to do on the other hosts. A second run keeps the
@@ -46,7 +50,10 @@ func (h Installer) Init(ctx context.Context, s Plan) (next string, err error) {
 		return "", Refusal{fmt.Errorf("this host does not have the address %s: run init on the primary. Behind NAT, "+
 			`give each server with the address that "ip address" shows there, as in %[1]s,10.0.0.5`, p.addresses()[0])}
 	}
-	s.key = cmp.Or(h.text(keyName), s.key)
+	s.key, s.notify = cmp.Or(h.text(keyName), s.key), strings.Replace(s.notify, "https://ntfy.sh/", "ntfy://ntfy.sh/", 1)
+	if h.text(notifyFile) != s.notify+"\n" {
+		h.replaces = []string{notifyFile}
+	}
 	if m := regexp.MustCompile(`first_token_sha256: "(\w+)"`).FindStringSubmatch(h.text(configName)); m != nil {
 		s.token, s.tokenHash = "", m[1]
 	}
@@ -57,8 +64,12 @@ func (h Installer) Init(ctx context.Context, s Plan) (next string, err error) {
 	if s.printNotes(h.Out); len(s.hosts) == 1 {
 		return "1. Open port 53 for UDP and TCP.\n" + s.delegation(2), nil
 	}
+	written, err := os.Stat(h.path(configName))
+	if err != nil {
+		return "", err
+	}
 	return fmt.Sprintf("%s\nOn each standby, run \"leeward join\", and paste this secret line:\n%s\n\n%s",
-		firewall, pack(s.sharedFiles()), LastStep), nil
+		firewall, pack(dated(s.sharedFiles(), written.ModTime())), LastStep), nil
 }
 
 // Join installs the files of a secret line or, if they were copied, those in the directory.
@@ -66,8 +77,8 @@ func (h Installer) Join(ctx context.Context, in *os.File, copied bool) (err erro
 	var files []file
 	if copied {
 		files, err = readShared(h.Directory)
-	} else {
-		files, err = readLine(in, h.Out)
+	} else if files, err = readLine(in, h.Out); err == nil {
+		files, err = h.withoutDate(files)
 	}
 	if err == nil {
 		err = h.install(ctx, files)
@@ -99,20 +110,23 @@ func (h Installer) isExample(name string) bool {
 // isFree reports whether a file may be written.
 func (h Installer) isFree(f file) bool {
 	_, err := os.Lstat(h.path(f.Name))
-	return errors.Is(err, fs.ErrNotExist) || h.isExample(f.Name) || f.Name == state.NewFile
+	return errors.Is(err, fs.ErrNotExist) || h.isExample(f.Name) || f.Name == state.NewFile ||
+		slices.Contains(h.replaces, f.Name)
 }
 
 // install checks all that it can before it changes the host. The first file is the configuration.
 func (h Installer) install(ctx context.Context, files []file) error {
 	for _, f := range files {
 		if !h.isFree(f) && withoutHostOnly(h.text(f.Name)) != withoutHostOnly(f.Text) {
-			return Refusal{fmt.Errorf("nothing was changed: %s was edited, or init had other arguments.\n"+
-				"To go on with the files here: leeward join --copied\n"+
-				"To start over, before the name is live: systemctl stop leeward; mv %s{,.$$}; mv /var/lib/leeward{,.$$}",
-				h.path(f.Name), h.Directory)}
+			return Refusal{fmt.Errorf("nothing was changed: %s was edited, or the command brings another version.\n"+
+				"To take the new version, run this and repeat the command: mv %[1]s{,.old}\n"+
+				"To keep this host's version, and only restart: leeward join --copied\n"+
+				"To start over before the name is live, on all servers: "+
+				"systemctl stop leeward; mv %s{,.$$}; mv /var/lib/leeward{,.$$}", h.path(f.Name), h.Directory)}
 		}
 	}
 
+	given := files[0].Text
 	cfg, err := h.try(files)
 	if err == nil {
 		err = h.adapt(cfg, &files[0])
@@ -123,6 +137,10 @@ func (h Installer) install(ctx context.Context, files []file) error {
 	lost, err := h.lostZones(ctx, cfg, files)
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
+	}
+
+	if files[0].Text != given && files[0].Text != h.text(configName) && !h.isFree(files[0]) { // it lacks dns.listen
+		h.replaces = append(h.replaces, configName)
 	}
 	return h.write(cfg, append(files, util.Filter(lost, h.isFree)...))
 }
@@ -159,24 +177,40 @@ func (h Installer) try(files []file) (*config.Config, error) {
 	return cfg, err
 }
 
-// adapt checks that this host is a node of the configuration. Behind NAT, it adds dns.listen: the default there is all
-// addresses, which fails beside systemd-resolved.
+// adapt checks that this host is a node of the configuration. It adds dns.listen where the default would fail: beside a
+// resolver on 127.0.0.1, and behind NAT, where the default is all addresses, including that of systemd-resolved.
 func (h Installer) adapt(cfg *config.Config, f *file) error {
+	var listed []netip.Addr
 	for _, n := range cfg.Cluster.Nodes {
+		listed = append(listed, n.Addresses...)
 		own := among(h.Addresses, append([]netip.Addr{n.Local}, n.Addresses...)...)
 		if n.Name != cfg.Node.Name || len(own) == 0 && h.isFree(*f) { // a line may have the node.name of another host
 			continue
 		}
-		if cfg.IsBehindNAT() && !strings.Contains("\n"+f.Text, "\ndns:") {
-			f.Text = fmt.Sprintf(`dns: {listen: ["%s:53", "127.0.0.1:53"]}`,
-				strings.Join(util.Map(own, bracketed), `:53", "`)) + hostOnly + f.Text
+
+		listen, taken := util.Map(own, bracketed), isLoopbackTaken()
+		if !taken {
+			listen = append(listen, "127.0.0.1")
+		}
+		if (taken || cfg.IsBehindNAT()) && !strings.Contains("\n"+f.Text, "\ndns:") {
+			f.Text = fmt.Sprintf(`dns: {listen: ["%s:53"]}`, strings.Join(listen, `:53", "`)) + hostOnly + f.Text
 		}
 		return nil
 	}
-	return fmt.Errorf("cannot tell which entry of cluster.nodes is this host, which has %v.\n"+
-		"Behind NAT, add \"local: ADDRESS\" to its entry on the other host, and run there: leeward join --print\n"+
+	return fmt.Errorf("cannot tell which entry of cluster.nodes is this host: they have %v, and it has %v.\n"+
+		"Correct its entry on the other host, and run there: leeward join --copied; leeward join --print\n"+
+		"Behind NAT, add \"local: ADDRESS\" to the entry. "+
 		"If two entries have this address, give each host the host name of its entry, such as ns1. Do not set node.name",
-		util.Filter(h.Addresses, netip.Addr.IsGlobalUnicast))
+		listed, util.Filter(h.Addresses, netip.Addr.IsGlobalUnicast))
+}
+
+// isLoopbackTaken reports whether another program than the service has port 53 of 127.0.0.1.
+func isLoopbackTaken() bool {
+	l, err := net.Listen("tcp", "127.0.0.1:53")
+	if err == nil {
+		l.Close()
+	}
+	return errors.Is(err, syscall.EADDRINUSE) && hasService() && systemctl("is-active") != nil
 }
 
 // lostZones returns the zone files that this node had before it was reinstalled, from the copies of another node.
@@ -186,6 +220,7 @@ func (h Installer) adapt(cfg *config.Config, f *file) error {
 //	has configuration and zone files   any                   none
 //	lacks either                       have equal copies     these; for a new standby, none
 //	lacks either                       have unequal copies   error, because serials do not tell which is newer
+//	lacks either                       have a private copy   error, unless the configuration keeps it private
 //	lacks either                       none answers          error, unless the host has zone files, or is a configured standby
 func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []file) ([]file, error) {
 	self, err := cluster.New(cluster.Options{Name: cfg.Node.Name, Keys: [][]byte{cfg.Cluster.Key}, Next: cfg.Cluster.NextKey})
@@ -200,6 +235,8 @@ func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []fi
 	var silent []error
 	var found []*zones.Zone
 	same := func(a, b *zones.Zone) bool { return a.Digest() == b.Digest() }
+	entries := derive.Private(cfg)
+	isPublic := func(origin zones.Name) bool { _, listed := entries[origin]; return !listed }
 	from := ""
 	for i, n := range cfg.Cluster.Nodes {
 		for _, a := range util.Filter(n.Addresses, func(netip.Addr) bool { return n.Name != cfg.Node.Name }) {
@@ -216,13 +253,17 @@ func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []fi
 				return nil, nil
 			}
 
-			copies, err := follow.OwnCopies(ctx, follow.Options{Node: cfg.Node.Name, Cluster: self}, n.Name, at)
+			copies, private, err := follow.OwnCopies(ctx, follow.Options{Node: cfg.Node.Name, Cluster: self}, n.Name, at)
 			if err != nil && (isPrimary || !errors.Is(err, follow.ErrNoList)) {
 				silent = append(silent, fmt.Errorf("cannot fetch the zones from %s: %w", n.Name, err))
 				continue
 			} else if from != "" && !slices.EqualFunc(found, copies, same) {
 				return nil, fmt.Errorf("%s and %s have different copies of this node's zones. "+
 					"Stop Leeward on the one that has missed edits, repeat the command, and start it again", from, n.Name)
+			}
+			if open := util.Filter(private, isPublic); len(open) > 0 {
+				return nil, fmt.Errorf("zone %s is private, but the files do not have it in zones.private. %s",
+					open[0].Bare(), printAgain)
 			}
 			found, from = copies, n.Name
 			break
@@ -265,6 +306,11 @@ func (h Installer) write(cfg *config.Config, files []file) error {
 	if err == nil && h.isExample(configName) {
 		err = os.Remove(h.path(configName))
 	}
+	for _, f := range fresh {
+		if err == nil && slices.Contains(h.replaces, f.Name) && h.text(f.Name) != "" {
+			err = os.Rename(h.path(f.Name), h.path(f.Name)+".old")
+		}
+	}
 	if err == nil {
 		err = createAll(h.Directory, fresh)
 	}
@@ -291,17 +337,19 @@ func systemctl(args ...string) error {
 	return nil
 }
 
-// patience is how long a new node gets to hear the others, fetch its zones, and probe the servers.
-const patience = 20 * time.Second
+const (
+	patience = 25 * time.Second // for a new node to hear the others, fetch its zones, and probe the servers
+	steady   = 4 * time.Second  // a member that has joined over TCP counts as alive for 3 s, even without UDP
+)
 
-// Start starts the service, and prints what works and what does not.
+// Start starts or reloads the service, and prints what works and what does not.
 func (h Installer) Start(ctx context.Context) (failed bool, err error) {
 	if !hasService() {
 		fmt.Fprintln(h.Out, "This host has no systemd service. Start the server: leeward serve --last-good")
 		return false, nil
 	}
 	cfg, err := h.load(h.Directory)
-	if err = cmp.Or(err, systemctl("enable", "--now")); err != nil {
+	if err = cmp.Or(err, systemctl("enable"), systemctl("reload-or-restart")); err != nil {
 		return true, err
 	}
 
@@ -311,12 +359,17 @@ func (h Installer) Start(ctx context.Context) (failed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var r report
-	for range util.NowAndEvery(ctx, time.Second/2) {
+	bad := time.Now()
+	for now := range util.NowAndEvery(ctx, time.Second/2) {
 		status, err := client.Status()
 		if err != nil {
 			return true, err
 		}
-		if r = test(cfg, status); !r.failed {
+
+		alone := len(status.Members) < 2
+		if r = h.test(cfg, status); r.failed || !alone && len(status.Services) == 0 {
+			bad = now
+		} else if alone || now.Sub(bad) >= steady {
 			break
 		}
 	}
@@ -346,7 +399,7 @@ func (r *report) add(ok bool, format string, args ...any) {
 }
 
 // test queries each node that has joined, and reports the zones and the verdicts on the servers.
-func test(cfg *config.Config, status api.Status) (r report) {
+func (h Installer) test(cfg *config.Config, status api.Status) (r report) {
 	for i, n := range cfg.Cluster.Nodes {
 		at := slices.IndexFunc(status.Members, func(m api.Member) bool { return m.Name == n.Name })
 		if at >= 0 && status.Members[at].State == "alive" {
@@ -355,10 +408,14 @@ func test(cfg *config.Config, status api.Status) (r report) {
 			}
 			for _, a := range n.Addresses {
 				problem := cmp.Or(query("udp", a, status.Zones), query("tcp", a, status.Zones))
+				if problem != "" && n.Name == status.Node && !slices.Contains(h.Addresses, a) {
+					problem = "does not answer: this host does not have that address"
+				}
 				r.add(problem == "", "port 53 of the %s (%s) %s", role(i), a, cmp.Or(problem, "answers this host"))
 			}
 		} else if at >= 0 || i == 0 { // a standby may come later
-			r.add(false, "port %d of the %s (%s) does not answer", cfg.Cluster.Listen.Port(), role(i), n.Addresses[0])
+			r.add(false, "port %d of the %s (%s) does not answer: open it for UDP and TCP on both hosts",
+				cfg.Cluster.Listen.Port(), role(i), n.Addresses[0])
 		}
 	}
 
@@ -368,7 +425,15 @@ func test(cfg *config.Config, status api.Status) (r report) {
 	for _, s := range status.Services {
 		r.add(s.Measured == steering.Up, "%s at %s: %s", s.Check, s.Address, s.Reason)
 	}
-	if len(status.Services) > 0 && strings.HasPrefix(status.Services[0].Check, "http:") {
+	for _, problem := range status.Problems {
+		if strings.Contains(problem, "only a redirect") {
+			r.text += "warning: " + problem + "\n"
+		}
+	}
+
+	if len(status.Services) == 0 {
+		r.text += "No web server was tested: this node has no zone with a check.\n"
+	} else if strings.HasPrefix(status.Services[0].Check, "http:") {
 		r.text += "If the site uses HTTPS, change http to https in the primary's zone file.\n"
 	}
 	return r

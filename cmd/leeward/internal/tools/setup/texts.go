@@ -159,7 +159,9 @@ func (s Plan) writeSite(z *zoneText, owner string) {
 	}
 
 	z.WriteString("\n; Clients get the first server in order= that answers the check with status 200 to 399.\n")
-	z.WriteString("; When all servers have a certificate, change http to https: this notices more faults.\n")
+	if !s.https {
+		z.WriteString("; When all servers have a certificate, change http to https: this notices more faults.\n")
+	}
 	z.record("_steer."+owner, "", "TXT", quoteTXT(fmt.Sprintf("v=steer1; check=%s; policy=failover; order=%s",
 		s.checkURL(), strings.Join(util.Map(s.hosts, host.server), ","))))
 }
