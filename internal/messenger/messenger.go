@@ -90,7 +90,7 @@ func (s *Service) options() url.Values {
 func (s *Service) Ignored() (list []string) {
 	for name, values := range s.options() {
 		switch {
-		case !slices.Contains(strings.Fields(supported[s.Name()]), name):
+		case !slices.Contains(strings.Fields(s.protocol.options), name):
 			list = append(list, name+" is not supported")
 		case len(values) > 1 && !slices.Contains(recipientOptions, name):
 			list = append(list, name+" is repeated, and only one value counts")
@@ -190,19 +190,21 @@ func (r *relay) RoundTrip(request *http.Request) (*http.Response, error) {
 
 // protocol is a kind of service.
 type protocol struct {
-	form  string // of its URLs
-	valid func(*url.URL) bool
-	send  func(*url.URL, Message, *relay) error
+	form    string // of its URLs
+	valid   func(*url.URL) bool
+	send    func(*url.URL, Message, *relay) error
+	options string // those of the URL that take effect, with spaces between them; Shoutrrr accepts more
 }
 
 // newProtocol returns a protocol that sets up a service of Shoutrrr for each message, because sending changes it.
 func newProtocol[T any, S interface {
 	*T
 	Initialize(*url.URL, types.StdLogger) error
-}](form string, send func(S, Message, *relay) error) protocol {
+}](form string, send func(S, Message, *relay) error, options string) protocol {
 	return protocol{
-		form:  form,
-		valid: func(u *url.URL) bool { return S(new(T)).Initialize(new(*u), nil) == nil },
+		form:    form,
+		options: options,
+		valid:   func(u *url.URL) bool { return S(new(T)).Initialize(new(*u), nil) == nil },
 		send: func(u *url.URL, m Message, r *relay) error {
 			service := S(new(T))
 			if err := service.Initialize(u, nil); err != nil {

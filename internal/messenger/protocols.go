@@ -33,25 +33,16 @@ import (
 // protocols returns the protocols by the scheme of their URLs.
 func protocols() map[string]protocol {
 	return map[string]protocol{
-		"smtp":      newProtocol("smtp://USER:PASSWORD@HOST:587/?from=ADDRESS&to=ADDRESS", sendMail),
-		"ntfy":      newProtocol("ntfy://ntfy.sh/TOPIC", sendNtfy),
-		"telegram":  newProtocol("telegram://TOKEN@telegram?chats=CHAT", sendTelegram),
-		"discord":   newProtocol("discord://TOKEN@ID", sendDiscord),
+		"smtp": newProtocol("smtp://USER:PASSWORD@HOST:587/?from=ADDRESS&to=ADDRESS", sendMail,
+			"title from fromname to auth encryption starttls requirestarttls skiptlsverify clienthost timeout"),
+		"ntfy": newProtocol("ntfy://ntfy.sh/TOPIC", sendNtfy,
+			"title scheme disabletls tags priority actions click attach filename delay email icon cache firebase"),
+		"telegram":  newProtocol("telegram://TOKEN@telegram?chats=CHAT", sendTelegram, "title chats notification"),
+		"discord":   newProtocol("discord://TOKEN@ID", sendDiscord, "title thread_id"),
 		"matrix":    matrixProtocol(),
-		"pushover":  newProtocol("pushover://shoutrrr:TOKEN@USER", sendPushover),
-		"pagerduty": {"pagerduty:///KEY", validPagerDuty, sendPagerDuty},
+		"pushover":  newProtocol("pushover://shoutrrr:TOKEN@USER", sendPushover, "title devices priority"),
+		"pagerduty": {"pagerduty:///KEY", validPagerDuty, sendPagerDuty, "severity"},
 	}
-}
-
-// supported has the options that take effect, by scheme. Shoutrrr accepts more.
-var supported = map[string]string{
-	"smtp":      "title from fromname to auth encryption starttls requirestarttls skiptlsverify clienthost timeout",
-	"ntfy":      "title scheme disabletls tags priority actions click attach filename delay email icon cache firebase",
-	"telegram":  "title chats notification",
-	"discord":   "title thread_id",
-	"matrix":    "rooms disabletls",
-	"pushover":  "title devices priority",
-	"pagerduty": "severity",
 }
 
 func sendNtfy(s *ntfy.Service, m Message, r *relay) error {
@@ -111,7 +102,7 @@ func sendDiscord(s *discord.Service, m Message, r *relay) error {
 
 // matrixProtocol accepts only access tokens and IDs of rooms. With a user, Shoutrrr would log in to read the URL.
 func matrixProtocol() protocol {
-	p := newProtocol("matrix://:TOKEN@HOST/?rooms=!ROOM:SERVER", sendMatrix)
+	p := newProtocol("matrix://:TOKEN@HOST/?rooms=!ROOM:SERVER", sendMatrix, "rooms disabletls")
 	valid := p.valid
 	p.valid = func(u *url.URL) bool {
 		query := u.Query()
@@ -136,13 +127,8 @@ func sendMatrix(s *matrix.Service, m Message, r *relay) error {
 	event := map[string]any{"msgtype": "m.text", "body": withoutMentions(m.text()), "m.mentions": struct{}{}}
 
 	for _, room := range s.Config.Rooms {
-		request, err := jsonRequest(http.MethodPut, fmt.Sprintf("%s/_matrix/client/v3/rooms/%s/send/m.room.message/%s",
-			server, url.PathEscape(room), m.id()), event)
-		if err != nil {
-			return err
-		}
-		request.Header.Set("Authorization", "Bearer "+s.Config.Password)
-		if err := submit(r, request); err != nil {
+		to := fmt.Sprintf("%s/_matrix/client/v3/rooms/%s/send/m.room.message/%s", server, url.PathEscape(room), m.id())
+		if err := sendJSON(r, http.MethodPut, to, s.Config.Password, event); err != nil {
 			return err
 		}
 	}
@@ -220,27 +206,24 @@ func sendPagerDuty(u *url.URL, m Message, r *relay) error {
 }
 
 func post(r *relay, to string, payload any) error {
-	request, err := jsonRequest(http.MethodPost, to, payload)
+	return sendJSON(r, http.MethodPost, to, "", payload)
+}
+
+// sendJSON sends a request with a bearer token, unless that is "".
+func sendJSON(r *relay, method, to, token string, payload any) error {
+	body, err := json.Marshal(payload)
 	if err != nil {
 		return err
 	}
-	return submit(r, request)
-}
-
-func jsonRequest(method, to string, payload any) (*http.Request, error) {
-	body, err := json.Marshal(payload)
-	if err != nil {
-		return nil, err
-	}
 	request, err := http.NewRequest(method, to, bytes.NewReader(body))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	request.Header.Set("Content-Type", "application/json")
-	return request, nil
-}
+	if token != "" {
+		request.Header.Set("Authorization", "Bearer "+token)
+	}
 
-func submit(r *relay, request *http.Request) error {
 	response, err := r.client().Do(request)
 	if err != nil {
 		return err
