@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -25,6 +26,14 @@ import (
 	"leeward/zones"
 	"leeward/zones/lint"
 )
+
+// importFormats has the formats that become a whole configuration. Each is a command below "import".
+var importFormats = []importer.Format{
+	gdnsd.Format,
+	geodns.Format,
+	pdns.Format,
+	route53.Format,
+}
 
 func importCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -53,8 +62,10 @@ import zone differs: it makes only a zone file, from the export of a DNS hoster.
 	cmd.PersistentFlags().StringVar(&to.out, "out", "-", "`DIRECTORY` to write into; with -, the result is printed")
 	cmd.PersistentFlags().BoolVar(&to.force, "force", false, "overwrite existing files")
 	cmd.PersistentFlags().BoolVar(&to.strict, "strict", false, "exit code 1 if something could not be converted")
-	cmd.AddCommand(importGdnsdCommand(to), importGeodnsCommand(to), importPdnsCommand(to), importRoute53Command(to),
-		importZoneCommand(to))
+	for _, format := range importFormats {
+		cmd.AddCommand(importFormatCommand(to, format))
+	}
+	cmd.AddCommand(importZoneCommand(to))
 	return cmd
 }
 
@@ -64,95 +75,38 @@ type importOptions struct {
 	force, strict bool
 }
 
-func importGdnsdCommand(to *importOptions) *cobra.Command {
-	var outside bool
+func importFormatCommand(to *importOptions, format importer.Format) *cobra.Command {
+	var in importer.Input
 	cmd := &cobra.Command{
-		Use:   "gdnsd DIR",
-		Short: "Convert a configuration directory of gdnsd",
-		Long: `Convert a configuration directory of gdnsd 3: the file config with its includes, and the directory zones.
-
-Resources of the plugins static, simplefo, multifo, weighted, metafo and geoip are converted where zones use them in DYNA
-and DYNC: the name gets all their addresses, and a _steer record. States that the file admin_state forces are listed, with the
-drains that replace them.`,
-		Example: `  leeward import gdnsd /etc/gdnsd
-  leeward import gdnsd /etc/gdnsd --out leeward`,
-		Args: argCount(1, 1),
+		Use:     format.Use,
+		Short:   format.Short,
+		Long:    format.Long,
+		Example: format.Example,
+		Args:    argCount(1, cmp.Or(format.MaxPaths, anyNumber)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			site, err := gdnsd.Read(args[0], outside)
-			return to.convert(cmd, site, err)
-		},
-	}
-	cmd.Flags().BoolVar(&outside, "outside", false, "also read included files outside the directory")
-	return cmd
-}
-
-func importGeodnsCommand(to *importOptions) *cobra.Command {
-	return &cobra.Command{
-		Use:   "geodns FILE...",
-		Short: "Convert zone files of geodns",
-		Long: `Convert zone files of geodns (NAME.json), or all in a directory.
-
-Labels for countries and autonomous systems, weights, max_hosts, aliases and health tests are converted.`,
-		Example: `  leeward import geodns dns/example.com.json
-  leeward import geodns dns --out leeward`,
-		Args: argCount(1, anyNumber),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			site, err := geodns.Read(args)
-			return to.convert(cmd, site, err)
-		},
-	}
-}
-
-func importPdnsCommand(to *importOptions) *cobra.Command {
-	var outside bool
-	var origin string
-	cmd := &cobra.Command{
-		Use:   "pdns-lua FILE...",
-		Short: "Convert zone files of PowerDNS with LUA records",
-		Long: `Convert zone files of PowerDNS with LUA records, or the output of pdnsutil list-zone.
-
-LUA records of type A and AAAA are converted if they consist of addresses, ifportup, ifurlup, pickrandom, pickrandomsample,
-pickhashed, pickwrandom, pickwhashed, pickchashed, pickclosest, all, variables, include, and if by country or autonomous
-system. No code is run.
-
-The zone is that of the SOA record. Relative names are relative to --origin, or to the name of the file (NAME.zone,
-db.NAME).`,
-		Example: `  pdnsutil list-zone example.com > example.com.zone
-  leeward import pdns-lua example.com.zone --out leeward`,
-		Args: argCount(1, anyNumber),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if origin != "" && len(args) > 1 {
+			if in.Origin != "" && len(args) > 1 {
 				return usageError{fmt.Errorf("--origin allows one zone file only, not %d", len(args))}
 			}
-			if origin != "" && !strings.HasSuffix(origin, ".") {
-				origin += "."
+			if in.Origin != "" && !strings.HasSuffix(in.Origin, ".") {
+				in.Origin += "."
 			}
-			site, err := pdns.Read(args, origin, outside)
-			return to.convert(cmd, site, err)
+
+			in.Paths = args
+			site, err := format.Read(in)
+			if err != nil {
+				return err
+			}
+			return to.convert(cmd, site)
 		},
 	}
-	cmd.Flags().StringVar(&origin, "origin", "", "`NAME` to append to relative names")
-	cmd.Flags().BoolVar(&outside, "outside", false, "also read included files outside the directory")
+
+	if format.HasOrigin {
+		cmd.Flags().StringVar(&in.Origin, "origin", "", "`NAME` to append to relative names")
+	}
+	if format.HasIncludes {
+		cmd.Flags().BoolVar(&in.Outside, "outside", false, "also read included files outside the directory")
+	}
 	return cmd
-}
-
-func importRoute53Command(to *importOptions) *cobra.Command {
-	return &cobra.Command{
-		Use:   "route53 FILE...",
-		Short: "Convert hosted zones of Amazon Route 53",
-		Long: `Convert hosted zones of Amazon Route 53 from the JSON that the AWS CLI prints: one list of records for each zone, the health checks,
-for IP-based routing the CIDR blocks, and the list of hosted zones, which shows the private ones.
-
-All routing policies of A and AAAA records are converted, aliases too. Aliases to AWS resources become CNAMEs where DNS allows it.`,
-		Example: `  aws route53 list-resource-record-sets --hosted-zone-id ID --output json > example.com.json
-  aws route53 list-health-checks --output json > checks.json
-  leeward import route53 example.com.json checks.json --out leeward`,
-		Args: argCount(1, anyNumber),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			site, err := route53.Read(args)
-			return to.convert(cmd, site, err)
-		},
-	}
 }
 
 func importZoneCommand(to *importOptions) *cobra.Command {
@@ -242,10 +196,7 @@ func (i *importOptions) writeZone(cmd *cobra.Command, z *hoster.Zone, servers []
 }
 
 // convert turns a site into files, writes or prints them, and checks them.
-func (i *importOptions) convert(cmd *cobra.Command, site *importer.Site, err error) error {
-	if err != nil {
-		return err
-	}
+func (i *importOptions) convert(cmd *cobra.Command, site *importer.Site) error {
 	if err := site.Skipped(); err != nil && len(site.Zones) == 0 {
 		return err
 	}

@@ -11,6 +11,23 @@ import (
 	"leeward/zones/textfile"
 )
 
+// Format is the configuration format of a peer, and the command that imports it.
+type Format struct {
+	Use, Short, Long, Example string // the help of the command
+
+	MaxPaths    int  // 0: no limit
+	HasOrigin   bool // the command has the flag --origin
+	HasIncludes bool // the command has the flag --outside
+	Read        func(Input) (*Site, error)
+}
+
+// Input has the arguments and flags of an import.
+type Input struct {
+	Paths   []string // at least one
+	Origin  string   // completes relative names, and ends with a dot; "": not given
+	Outside bool     // as in Files
+}
+
 // Limits for the files of a peer.
 const (
 	maxFile  = 256 << 20 // octets of a file

@@ -75,7 +75,7 @@ func FuzzGdnsd(f *testing.F) {
 		dir := t.TempDir()
 		save(t, filepath.Join(dir, "config"), config)
 		save(t, filepath.Join(dir, "zones", "example.com"), zone)
-		site, err := gdnsd.Read(dir, false)
+		site, err := gdnsd.Read(importer.Input{Paths: []string{dir}})
 		checkConversion(t, site, err)
 	})
 }
@@ -113,7 +113,7 @@ func FuzzRoute53(f *testing.F) {
 		paths := []string{filepath.Join(dir, "example.com.json"), filepath.Join(dir, "checks.json")}
 		save(t, paths[0], zone)
 		save(t, paths[1], checks)
-		site, err := route53.Read(paths)
+		site, err := route53.Read(importer.Input{Paths: paths})
 		checkConversion(t, site, err)
 	})
 }

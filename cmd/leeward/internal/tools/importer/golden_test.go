@@ -117,13 +117,13 @@ func read(peer string, in []txtar.File) (*importer.Site, error) {
 	}
 	switch peer {
 	case "gdnsd":
-		return gdnsd.Read("in", false)
+		return gdnsd.Read(importer.Input{Paths: []string{"in"}})
 	case "geodns":
-		return geodns.Read(names)
+		return geodns.Read(importer.Input{Paths: names})
 	case "pdns":
-		return pdns.Read(names, "", false)
+		return pdns.Read(importer.Input{Paths: names})
 	case "route53":
-		return route53.Read(names)
+		return route53.Read(importer.Input{Paths: names})
 	}
 	return nil, fmt.Errorf("no peer %s", peer)
 }

@@ -80,7 +80,7 @@ func TestRefusedGdnsd(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Chdir("in")
-			site, err := gdnsd.Read(".", false)
+			site, err := gdnsd.Read(importer.Input{Paths: []string{"."}})
 			expectRefusal(t, site, err, row.err)
 		})
 	}

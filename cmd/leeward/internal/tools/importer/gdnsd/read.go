@@ -17,6 +17,22 @@ import (
 	"leeward/cmd/leeward/internal/tools/importer/master"
 )
 
+// Format is a configuration directory of gdnsd.
+var Format = importer.Format{
+	Use:   "gdnsd DIR",
+	Short: "Convert a configuration directory of gdnsd",
+	Long: `Convert a configuration directory of gdnsd 3: the file config with its includes, and the directory zones.
+
+Resources of the plugins static, simplefo, multifo, weighted, metafo and geoip are converted where zones use them in DYNA
+and DYNC: the name gets all their addresses, and a _steer record. States that the file admin_state forces are listed, with the
+drains that replace them.`,
+	Example: `  leeward import gdnsd /etc/gdnsd
+  leeward import gdnsd /etc/gdnsd --out leeward`,
+	MaxPaths:    1,
+	HasIncludes: true,
+	Read:        Read,
+}
+
 // config is a configuration during its conversion.
 type config struct {
 	site     *importer.Site
@@ -30,10 +46,11 @@ type config struct {
 	states   map[string]string // what to drain, by the names of the states that admin_state can force
 }
 
-// Read reads a configuration directory (gdnsd -c): the file "config", and the zones in the directory "zones". Unless outside is true,
-// it refuses included files from other directories.
-func Read(dir string, outside bool) (*importer.Site, error) {
-	c := newConfig(dir, &importer.Files{Root: dir, Outside: outside})
+// Read reads a configuration directory (gdnsd -c): the file "config", and the zones in the directory "zones". Unless
+// in.Outside is true, it refuses included files from other directories.
+func Read(in importer.Input) (*importer.Site, error) {
+	dir := in.Paths[0]
+	c := newConfig(dir, &importer.Files{Root: dir, Outside: in.Outside})
 	if _, err := c.files.List(dir); err != nil {
 		return nil, err
 	}

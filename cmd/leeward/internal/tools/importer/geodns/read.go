@@ -16,6 +16,18 @@ import (
 	"leeward/internal/util"
 )
 
+// Format is the zone files of geodns.
+var Format = importer.Format{
+	Use:   "geodns FILE...",
+	Short: "Convert zone files of geodns",
+	Long: `Convert zone files of geodns (NAME.json), or all in a directory.
+
+Labels for countries and autonomous systems, weights, max_hosts, aliases and health tests are converted.`,
+	Example: `  leeward import geodns dns/example.com.json
+  leeward import geodns dns --out leeward`,
+	Read: Read,
+}
+
 // zone is a zone during its conversion.
 type zone struct {
 	*importer.Zone
@@ -32,10 +44,10 @@ type zone struct {
 }
 
 // Read reads zone files, and all zone files in directories. NAME.json contains the zone NAME.
-func Read(paths []string) (*importer.Site, error) {
+func Read(in importer.Input) (*importer.Site, error) {
 	site := &importer.Site{Peer: "geodns"}
 	files := &importer.Files{Outside: true} // zones cannot include files, so every file was chosen by the user
-	for _, path := range paths {
+	for _, path := range in.Paths {
 		list := []string{path}
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
 			if list, err = filepath.Glob(filepath.Join(path, "*.json")); err != nil || len(list) == 0 {

@@ -19,23 +19,42 @@ import (
 	"leeward/internal/util"
 )
 
+// Format is the zone files of PowerDNS.
+var Format = importer.Format{
+	Use:   "pdns-lua FILE...",
+	Short: "Convert zone files of PowerDNS with LUA records",
+	Long: `Convert zone files of PowerDNS with LUA records, or the output of pdnsutil list-zone.
+
+LUA records of type A and AAAA are converted if they consist of addresses, ifportup, ifurlup, pickrandom, pickrandomsample,
+pickhashed, pickwrandom, pickwhashed, pickchashed, pickclosest, all, variables, include, and if by country or autonomous
+system. No code is run.
+
+The zone is that of the SOA record. Relative names are relative to --origin, or to the name of the file (NAME.zone,
+db.NAME).`,
+	Example: `  pdnsutil list-zone example.com > example.com.zone
+  leeward import pdns-lua example.com.zone --out leeward`,
+	HasOrigin:   true,
+	HasIncludes: true,
+	Read:        Read,
+}
+
 // defaultTTL is the TTL that PowerDNS uses until a record or $TTL gives one.
 const defaultTTL = 3600
 
-// Read reads zone files, each with one zone, which is named after the owner of its SOA. Names are relative to origin or, if that is
-// empty, to the zone in the name of the file (NAME.zone, db.NAME). Unless outside is true, a file can include only files in its own
-// directory or below.
-func Read(paths []string, origin string, outside bool) (*importer.Site, error) {
+// Read reads zone files, each with one zone, which is named after the owner of its SOA. Names are relative to in.Origin
+// or, if that is empty, to the zone in the name of the file (NAME.zone, db.NAME). Unless in.Outside is true, a file can
+// include only files in its own directory or below.
+func Read(in importer.Input) (*importer.Site, error) {
 	site := &importer.Site{Peer: "pdns-lua"}
-	for _, path := range paths {
+	for _, path := range in.Paths {
 		if ext := filepath.Ext(path); ext == ".yaml" || ext == ".yml" {
 			site.Skip(fmt.Errorf("%s: the YAML zones of the geoip backend cannot be imported, only zone files", path))
 			continue
 		}
-		files := &importer.Files{Root: filepath.Dir(path), Outside: outside}
+		files := &importer.Files{Root: filepath.Dir(path), Outside: in.Outside}
 		text, err := files.Read(path)
 		if err == nil {
-			err = readZone(site, text, path, cmp.Or(origin, originOf(path)), files)
+			err = readZone(site, text, path, cmp.Or(in.Origin, originOf(path)), files)
 		}
 		site.Skip(err)
 	}

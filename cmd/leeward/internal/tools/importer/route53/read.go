@@ -12,6 +12,20 @@ import (
 	"leeward/cmd/leeward/internal/tools/importer/jsonfile"
 )
 
+// Format is the JSON of the AWS CLI.
+var Format = importer.Format{
+	Use:   "route53 FILE...",
+	Short: "Convert hosted zones of Amazon Route 53",
+	Long: `Convert hosted zones of Amazon Route 53 from the JSON that the AWS CLI prints: one list of records for each zone, the health checks,
+for IP-based routing the CIDR blocks, and the list of hosted zones, which shows the private ones.
+
+All routing policies of A and AAAA records are converted, aliases too. Aliases to AWS resources become CNAMEs where DNS allows it.`,
+	Example: `  aws route53 list-resource-record-sets --hosted-zone-id ID --output json > example.com.json
+  aws route53 list-health-checks --output json > checks.json
+  leeward import route53 example.com.json checks.json --out leeward`,
+	Read: Read,
+}
+
 // export contains the contents of all files.
 type export struct {
 	limited bool // maxCopied applies
@@ -35,10 +49,10 @@ type list struct {
 }
 
 // Read reads files in any order, except that the pages of a list follow each other.
-func Read(paths []string) (*importer.Site, error) {
+func Read(in importer.Input) (*importer.Site, error) {
 	files := &importer.Files{Outside: true} // they cannot include files, so every file was chosen by the user
 	e := newExport()
-	for _, path := range paths {
+	for _, path := range in.Paths {
 		text, err := files.Read(path)
 		if err != nil {
 			return nil, err
