@@ -42,7 +42,7 @@ func (s *Site) layout() *network {
 		n.renamed[c.Name] = freeName(c.Name, taken)
 	}
 
-	for w := range s.eachPolicy() {
+	for _, w := range s.wants() {
 		for _, g := range w.Groups {
 			colo := n.renamed[g.Colo]
 			if colo != "" && g.Host != "" {
@@ -76,17 +76,14 @@ func (s *Site) layout() *network {
 	return n
 }
 
-// eachPolicy iterates over the policies of all names, by zone and owner.
-func (s *Site) eachPolicy() func(yield func(*Want) bool) {
-	return func(yield func(*Want) bool) {
-		for _, z := range s.Zones {
-			for _, owner := range slices.Sorted(maps.Keys(z.wants)) {
-				if !yield(z.wants[owner]) {
-					return
-				}
-			}
+// wants returns the policies of all names, by zone and owner.
+func (s *Site) wants() (all []*Want) {
+	for _, z := range s.Zones {
+		for _, owner := range slices.Sorted(maps.Keys(z.wants)) {
+			all = append(all, z.wants[owner])
 		}
 	}
+	return all
 }
 
 // add adds a colo with one uplink, which is not probed: the policies have the checks.
@@ -107,7 +104,7 @@ func (n *network) add(c Colo, addrs []netip.Addr) {
 func (s *Site) sets(n *network) (sets [][]netip.Addr) {
 	var order []netip.Addr
 	groupsOf, forced, number := map[netip.Addr][]int{}, map[netip.Addr]bool{}, 0
-	for w := range s.eachPolicy() {
+	for _, w := range s.wants() {
 		large, givesAll := w.isLarge(), w.Kind == steering.PolicyNone || w.Kind == steering.PolicyAll && !w.hasAside()
 		hasHosts := w.HasHosts()
 		for _, g := range w.Groups {
@@ -140,13 +137,13 @@ func (s *Site) sets(n *network) (sets [][]netip.Addr) {
 // ColoName returns a valid name for a colo: it replaces odd characters, and shortens long names.
 func ColoName(name string) string {
 	const longest = 100
-	return strings.Map(func(r rune) rune {
-		if r < 0x80 && strings.ContainsRune("-._0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz", r) {
-			return r
-		}
-		return '-'
-	}, name[:min(len(name), longest)])
+	return withoutOddCharacters(name[:min(len(name), longest)])
 }
+
+// withoutOddCharacters replaces all but letters, digits, dots and underscores by hyphens.
+func withoutOddCharacters(name string) string { return oddCharacter.ReplaceAllString(name, "-") }
+
+var oddCharacter = regexp.MustCompile(`[^\w.]`)
 
 // freeName takes a clean name that is not taken yet.
 func freeName(name string, taken map[string]bool) string {
@@ -206,15 +203,7 @@ func (w *Want) AddGroups(check *Check, groups ...Group) error {
 // OtherCheck describes in notes why AddGroups returns an error.
 const OtherCheck = "its addresses have another check than the rest of the name"
 
-// fitChecks changes all checks so that the configuration accepts them, and notes the changes.
-func (s *Site) fitChecks() {
-	for w := range s.eachPolicy() {
-		if w.Check != nil {
-			s.fitCheck(w.Check)
-		}
-	}
-}
-
+// fitCheck changes a check so that the configuration accepts it, and notes the changes.
 func (s *Site) fitCheck(c *Check) {
 	limit(s, c, "timeout", &c.Timeout, maxTimeout)
 	limit(s, c, "interval", &c.Interval, maxInterval)
@@ -308,7 +297,7 @@ type namedChecks struct {
 // namedChecks collects the checks that need a name, and names them.
 func (s *Site) namedChecks() namedChecks {
 	named, taken := namedChecks{names: map[string]string{}}, map[string]bool{}
-	for w := range s.eachPolicy() {
+	for _, w := range s.wants() {
 		if c := w.Check; c != nil && named.names[c.key()] == "" && (c.asURL() == "" || w.isLarge()) {
 			named.list, named.names[c.key()] = append(named.list, c), freeName(c.Name, taken)
 		}

@@ -45,7 +45,11 @@ type Result struct {
 // database world.
 func (s *Site) Make(world World) (*Result, error) {
 	s.skipDuplicates()
-	s.fitChecks()
+	for _, w := range s.wants() {
+		if w.Check != nil {
+			s.fitCheck(w.Check)
+		}
+	}
 	n, checks := s.layout(), s.namedChecks()
 	net, err := steering.NewNetwork(n.colos, steering.Check{})
 	if err == nil {
@@ -106,7 +110,7 @@ func (s *Site) leftToDo(n *network) (to []Note) {
 	isGuessed := func(g Group) bool { return !located[g.Colo] }
 
 	var byASN, byState, nearest, checked bool
-	for w := range s.eachPolicy() {
+	for _, w := range s.wants() {
 		byASN, checked = byASN || len(w.ASNs) > 0, checked || w.Check != nil
 		byState = byState || slices.ContainsFunc(w.Countries, func(r Rule) bool { return strings.Contains(r.Of, "-") })
 		nearest = nearest ||
@@ -230,7 +234,8 @@ func (s *Site) zoneLines(z *Zone, m conversion) []line {
 		}
 
 		owner := strings.ToLower(e.record.Header().Name)
-		if text := policies[owner]; text != "" && (isAddress(e.record) || e.target() != "") {
+		addr, isAddress := addrOf(e.record)
+		if text := policies[owner]; text != "" && (isAddress || e.target() != "") {
 			if w := z.wants[owner]; w != nil && w.Was != "" {
 				lines = append(lines, line{text: "; " + comment(w.Was)})
 			}
@@ -239,7 +244,7 @@ func (s *Site) zoneLines(z *Zone, m conversion) []line {
 		}
 
 		behind := e.comment
-		if addr, _ := addrOf(e.record); e.want != nil && m.coloOf[addr] != "" {
+		if e.want != nil && m.coloOf[addr] != "" {
 			behind = " " + m.coloOf[addr]
 		}
 		if e.alias {

@@ -241,15 +241,13 @@ func (w *netsWriter) line(p netip.Prefix, colos []string) {
 
 // countries writes the lines for countries, and the lines for all other clients.
 func (w *netsWriter) countries() {
-	all := map[string]bool{}
-	var others []string
+	var all, others []string
 	for _, m := range w.maps {
 		others = append(others, m.Others...)
-		for country := range m.Countries {
-			all[country] = true
-		}
+		all = slices.AppendSeq(all, maps.Keys(m.Countries))
 	}
-	for _, country := range slices.Sorted(maps.Keys(all)) {
+	slices.Sort(all)
+	for _, country := range slices.Compact(all) {
 		var colos []string
 		for _, m := range w.maps {
 			colos = append(colos, m.countryColos(country)...)

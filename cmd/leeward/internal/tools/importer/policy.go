@@ -290,19 +290,22 @@ const noPolicy = "v=steer1; policy=none"
 //
 // A name without a policy gets policy=none if its addresses are in several colos, or if it would inherit a policy.
 func (s *Site) preventSteering(z *Zone, policies map[string]string, m conversion) {
-	all, targets := z.addresses(), map[string]string{}
+	all, targets := map[string][]netip.Addr{}, map[string]string{}
 	for _, e := range z.entries {
-		if e.target() != "" && len(z.wants) > 0 {
+		if addr, ok := addrOf(e.record); ok {
 			owner := strings.ToLower(e.record.Header().Name)
-			all[owner], targets[owner] = cmp.Or(all[owner], &[2][]netip.Addr{}), e.target()
+			all[owner] = append(all[owner], addr)
+		} else if e.target() != "" && len(z.wants) > 0 {
+			targets[strings.ToLower(e.record.Header().Name)] = e.target()
 		}
 	}
 	forAddresses := func(text string) bool { return !strings.Contains(text, "; hosts=") }
 
-	owners := slices.SortedFunc(maps.Keys(all), func(a, b string) int { // parents come before their children
+	owners := slices.AppendSeq(slices.Collect(maps.Keys(all)), maps.Keys(targets))
+	slices.SortFunc(owners, func(a, b string) int { // parents come before their children
 		return cmp.Or(cmp.Compare(dns.CountLabel(a), dns.CountLabel(b)), strings.Compare(a, b))
 	})
-	for _, owner := range owners {
+	for _, owner := range slices.Compact(owners) {
 		addrs, w := all[owner], z.wants[owner]
 		if z.isDelegated(owner) {
 			continue // glue is never steered
@@ -310,7 +313,7 @@ func (s *Site) preventSteering(z *Zone, policies map[string]string, m conversion
 		if targets[owner] != "" {
 			z.preventHostSteering(owner, targets[owner], policies, m)
 		}
-		for _, family := range addrs {
+		for _, family := range [][]netip.Addr{util.Filter(addrs, netip.Addr.Is4), util.Filter(addrs, netip.Addr.Is6)} {
 			if len(family) == 0 || !forAddresses(policies[owner]) {
 				continue
 			}
@@ -333,27 +336,6 @@ func (s *Site) preventSteering(z *Zone, policies map[string]string, m conversion
 
 func containsAll(list, addrs []netip.Addr) bool {
 	return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !slices.Contains(list, a) })
-}
-
-// addresses returns the IPv4 and IPv6 addresses of each owner.
-func (z *Zone) addresses() map[string]*[2][]netip.Addr {
-	all := map[string]*[2][]netip.Addr{}
-	for _, e := range z.entries {
-		addr, ok := addrOf(e.record)
-		if !ok {
-			continue
-		}
-		owner := strings.ToLower(e.record.Header().Name)
-		if all[owner] == nil {
-			all[owner] = &[2][]netip.Addr{}
-		}
-		family := 0
-		if e.record.Header().Rrtype == dns.TypeAAAA {
-			family = 1
-		}
-		all[owner][family] = append(all[owner][family], addr)
-	}
-	return all
 }
 
 // isDelegated reports whether a name is at or below a delegation.

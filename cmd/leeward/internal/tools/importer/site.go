@@ -1,9 +1,9 @@
 // Package importer converts the configuration of another name server, which is called the peer, into zones with _steer records and a
 // configuration. It lists what it could not convert.
 //
-// The packages gdnsd, geodns, pdns and route53 read the configuration of a peer into a Site, which has the zones, and a
-// Want for each name with a policy. Make turns the Site into files. It parses each policy and checks each zone as
-// Leeward does, and lists what Leeward refuses.
+// The packages gdnsd, geodns, pdns and route53 each have a Format. It reads the configuration of a peer into a Site,
+// which has the zones, and a Want for each name with a policy. Make turns the Site into files. It parses each policy
+// and checks each zone as Leeward does, and lists what Leeward refuses.
 package importer
 
 import (
@@ -211,11 +211,8 @@ func (w *Want) merge(other *Want) error {
 	err := w.AddGroups(other.Check, other.Groups...)
 	for _, rules := range []struct{ to, from *[]Rule }{{&w.Countries, &other.Countries}, {&w.ASNs, &other.ASNs}} {
 		for _, r := range *rules.from {
-			moved := Rule{Of: r.Of}
-			for _, g := range r.Groups {
-				moved.Groups = append(moved.Groups, g+shift)
-			}
-			*rules.to = append(*rules.to, moved)
+			moved := util.Map(r.Groups, func(g int) int { return g + shift })
+			*rules.to = append(*rules.to, Rule{r.Of, moved})
 		}
 	}
 
@@ -348,11 +345,6 @@ func (z *Zone) Relative(name string) string {
 	return name
 }
 
-func isAddress(rr dns.RR) bool {
-	_, ok := addrOf(rr)
-	return ok
-}
-
 // Alias adds an ALIAS record, which gives a name the addresses of another name.
 func (z *Zone) Alias(rr *dns.CNAME, at Place) {
 	z.add(entry{record: rr, at: at, alias: true})
@@ -423,12 +415,7 @@ func (s *Site) zoneOf(name zones.Name) zones.Name {
 // zoneFile returns the name of a zone's file. It ends in .zone only if the zone can be loaded from a directory.
 func zoneFile(origin string) string {
 	name := strings.TrimSuffix(origin, ".")
-	file := strings.Map(func(r rune) rune {
-		if r < 0x80 && (isAlphanumeric(byte(r)) || strings.ContainsRune("-_.", r)) {
-			return r
-		}
-		return '-'
-	}, Escape(name))
+	file := withoutOddCharacters(Escape(name))
 
 	switch {
 	case name == "":

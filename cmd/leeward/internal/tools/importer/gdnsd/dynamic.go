@@ -26,15 +26,11 @@ type source struct {
 
 // setting returns a setting of the resource, or one that it inherits, or nil.
 func (s source) setting(key string) *value {
-	if v := s.value.get(key); v != nil {
-		return v
+	found := s.value.get(key)
+	for _, parent := range s.parents {
+		found = cmp.Or(found, parent.get(key))
 	}
-	for _, v := range s.parents {
-		if v := v.get(key); v != nil {
-			return v
-		}
-	}
-	return nil
+	return found
 }
 
 // isTrue returns true if a setting has the value "true".
@@ -100,12 +96,11 @@ func (c *config) dynamic(z *importer.Zone, r master.Record) error {
 // ttl parses the TTL of DYNA and DYNC: MAX or MAX/MIN. MIN is half of MAX by default.
 func (c *config) ttl(r master.Record) (steering.TTL, error) {
 	longest, shortest, both := strings.Cut(r.TTL, "/")
-	most := r.Default
-	var err error
-	if longest != "" {
-		if most, err = master.ParseTTL(longest); err != nil {
-			return steering.TTL{}, r.At.Errorf("%s: %w", r.Owner, err)
-		}
+	first := r
+	first.TTL = longest
+	most, err := first.Seconds()
+	if err != nil {
+		return steering.TTL{}, err
 	}
 	least := most / 2
 	if both {
@@ -165,10 +160,7 @@ func (c *config) partOf(p plugin, list *value, resource string) (base *value, dc
 // unknown handles a reference to an unsupported plugin. If the plugin is known to gdnsd or in the configuration, unknown notes that the
 // answer cannot be converted. Otherwise it returns an error.
 func (c *config) unknown(at importer.Place, ref, name string) error {
-	switch {
-	case slices.Contains(unsupportedPlugins, name):
-	case c.plugins.get(name) != nil: // a third-party plugin
-	default:
+	if !slices.Contains(unsupportedPlugins, name) && c.plugins.get(name) == nil { // nor is it a third-party plugin
 		names := slices.AppendSeq(slices.Clone(unsupportedPlugins), maps.Keys(plugins()))
 		slices.Sort(names)
 		return at.Errorf("%s: unknown plugin %q%s", ref, name, util.Hint(name, names))
@@ -179,6 +171,11 @@ func (c *config) unknown(at importer.Place, ref, name string) error {
 
 // params are the settings of a resource. Its other keys are addresses.
 var params = []string{"plugin", "service_types", "up_thresh", "ignore_health", "multi", "addrs_v4", "addrs_v6"}
+
+// entries returns the pairs of a resource that are no settings.
+func (s source) entries() []pair {
+	return util.Filter(s.value.pairs, func(p pair) bool { return !slices.Contains(params, p.key) })
+}
 
 // address parses an address.
 func address(v *value) (netip.Addr, error) {
@@ -262,15 +259,9 @@ func (c *config) simplefo(s source) (*importer.Want, error) {
 func (c *config) multifo(s source) (*importer.Want, error) {
 	w := &importer.Want{Kind: steering.PolicyAll}
 	for _, f := range s.families() {
-		var values []*value
+		values := f.value.list()
 		if f.value.kind == isHash {
-			for _, p := range f.value.pairs {
-				if !slices.Contains(params, p.key) {
-					values = append(values, p.value)
-				}
-			}
-		} else {
-			values = f.value.list()
+			values = util.Map(f.entries(), func(p pair) *value { return p.value })
 		}
 		if err := c.addAddresses(f, w, values); err != nil {
 			return nil, err
@@ -337,10 +328,7 @@ func (c *config) convertWeighted(s source) (*importer.Want, error) {
 			return nil, err
 		}
 		var groups []importer.Group
-		for _, p := range f.value.pairs {
-			if slices.Contains(params, p.key) {
-				continue
-			}
+		for _, p := range f.entries() {
 			g, err := c.group(f, p)
 			if err != nil {
 				return nil, err
@@ -375,8 +363,8 @@ func (c *config) group(s source, p pair) (g importer.Group, err error) {
 	if p.kind == isHash {
 		list = p.value.pairs
 	}
-	first, differ := 0, false
-	for i, item := range list {
+	weights := map[int]bool{}
+	for _, item := range list {
 		if item.kind != isArray || len(item.items) != 2 {
 			return g, item.at.Errorf("%s: %s: expected [ADDRESS, WEIGHT]", s.name, item.key)
 		}
@@ -388,16 +376,13 @@ func (c *config) group(s source, p pair) (g importer.Group, err error) {
 		if err != nil {
 			return g, err
 		}
-		if i == 0 {
-			first = weight
-		}
-		differ = differ || weight != first
+		weights[weight] = true
 		g.Addrs, g.Weight = append(g.Addrs, a), g.Weight+weight
 	}
 	if len(g.Addrs) == 0 {
 		return g, p.at.Errorf("%s: %s: no addresses", s.name, p.key)
 	}
-	if differ {
+	if len(weights) > 1 {
 		c.site.Lose(p.at, s.name+": "+p.key+": weights in a group", "some answers omit addresses of the group that have a low weight",
 			"an answer has all healthy addresses of the group")
 	}

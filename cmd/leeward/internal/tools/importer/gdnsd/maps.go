@@ -164,25 +164,22 @@ func (m *geoMap) someAside() bool {
 
 // file returns the part of a map that goes into the nets file.
 func (c *config) file(m *geoMap) importer.Map {
-	colos := func(datacenters []string) []string {
-		return util.Map(datacenters, m.colo)
-	}
 	made, general := importer.Map{Countries: map[string][]string{}}, m.commonDatacenters()
 	for _, n := range m.nets {
 		if m.hasOthers(n.Colos, general) {
 			c.site.Lose(n.At, fmt.Sprintf("%s: nets: %s => [%s]", m.name, n.Prefix, strings.Join(n.Colos, ", ")),
 				"these clients get a datacenter without coordinates", "add its location, and add the colo to colos=. Until then these clients get the other colos")
 		}
-		n.Colos = colos(n.Colos)
+		n.Colos = util.Map(n.Colos, m.colo)
 		made.Nets = append(made.Nets, n)
 	}
 	for country, first := range m.countries {
 		if !m.hasOthers(first, general) && !isState(country) {
-			made.Countries[country] = colos(first)
+			made.Countries[country] = util.Map(first, m.colo)
 		}
 	}
 	if !m.nearestFirst {
-		made.Others = colos(m.order)
+		made.Others = util.Map(m.order, m.colo)
 	}
 	return made
 }

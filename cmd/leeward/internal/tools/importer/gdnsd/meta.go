@@ -162,8 +162,6 @@ func (c *config) datacenter(s source, name string) (a *importer.Want, err error)
 			return nil, nil
 		}
 		a, err = p.read(c, s.synthesized())
-	case v.kind == isArray:
-		a, err = c.multifo(s.synthesized())
 	case strings.HasPrefix(v.text, "%") || strings.HasPrefix(v.text, "!"):
 		ref := strings.TrimPrefix(v.text, "%")
 		if strings.HasPrefix(ref, "!") {
@@ -179,7 +177,7 @@ func (c *config) datacenter(s source, name string) (a *importer.Want, err error)
 	case nameOf(v) != "":
 		a = &importer.Want{Kind: steering.PolicyNone}
 		err = c.addGroups(s, a, []importer.Group{{Host: nameOf(v)}})
-	default:
+	default: // an address, or an array
 		a, err = c.multifo(s.synthesized())
 	}
 	return a, err

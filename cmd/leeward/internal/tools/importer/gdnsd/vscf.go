@@ -142,7 +142,7 @@ func (p *parser) file() (*value, error) {
 		return v, err
 	}
 	v := &value{at: p.at, kind: isHash}
-	return v, p.pairs(v, 0)
+	return v, p.pairs(v, "")
 }
 
 // blank skips blanks and comments.
@@ -155,11 +155,8 @@ func (p *parser) blank() {
 		case ' ', '\t', '\r':
 			p.text = p.text[1:]
 		case '#', ';':
-			end := strings.IndexByte(p.text, '\n')
-			if end < 0 {
-				end = len(p.text)
-			}
-			p.text = p.text[end:]
+			comment, _, _ := strings.Cut(p.text, "\n")
+			p.text = p.text[len(comment):]
 		default:
 			return
 		}
@@ -172,35 +169,34 @@ func (p *parser) nextCharacters() string {
 	return line[:min(len(line), 20)]
 }
 
-// comma skips one comma.
-func (p *parser) comma() {
-	if p.blank(); strings.HasPrefix(p.text, ",") {
-		p.text = p.text[1:]
-		p.blank()
-	}
+// take skips a text if it comes next, and reports whether it did.
+func (p *parser) take(text string) (found bool) {
+	p.text, found = strings.CutPrefix(p.text, text)
+	return found
 }
 
-// pairs parses the pairs of a hash up to a closing character, or up to the end of the text if that character is 0.
-func (p *parser) pairs(v *value, end byte) error {
+// comma skips one comma. The caller skips the blanks after it.
+func (p *parser) comma() {
+	p.blank()
+	p.take(",")
+}
+
+// pairs parses the pairs of a hash up to a closing bracket, or up to the end of the text if end is "".
+func (p *parser) pairs(v *value, end string) (err error) {
 	from := p.at
 	for {
 		p.blank()
 		switch {
-		case p.text == "" && end == 0:
+		case p.text == "" && end == "", end != "" && p.take(end):
 			return nil
 		case p.text == "":
 			return from.Errorf("unclosed {")
-		case end != 0 && p.text[0] == end:
-			p.text = p.text[1:]
-			return nil
-		case strings.HasPrefix(p.text, "$include{"):
-			if err := p.merge(v); err != nil {
-				return err
-			}
-			p.comma()
-			continue
+		case p.take("$include{"):
+			err = p.merge(v)
+		default:
+			err = p.pair(v)
 		}
-		if err := p.pair(v); err != nil {
+		if err != nil {
 			return err
 		}
 		p.comma()
@@ -215,12 +211,7 @@ func (p *parser) pair(v *value) error {
 		return err
 	}
 	p.blank()
-	switch {
-	case strings.HasPrefix(p.text, "=>"):
-		p.text = p.text[2:]
-	case strings.HasPrefix(p.text, "="):
-		p.text = p.text[1:]
-	default:
+	if !p.take("=>") && !p.take("=") {
 		return p.at.Errorf("%q: expected => and a value after the key", key)
 	}
 	p.blank()
@@ -241,14 +232,18 @@ func (p *parser) value() (*value, error) {
 	switch {
 	case p.text == "":
 		return nil, p.at.Errorf("the text ends, expected a value")
-	case p.text[0] == '{':
-		v.kind, p.text = isHash, p.text[1:]
-		return v, p.pairs(v, '}')
-	case p.text[0] == '[':
-		v.kind, p.text = isArray, p.text[1:]
+	case p.take("{"):
+		v.kind = isHash
+		return v, p.pairs(v, "}")
+	case p.take("["):
+		v.kind = isArray
 		return v, p.items(v)
-	case strings.HasPrefix(p.text, "$include{"):
-		return p.include()
+	case p.take("$include{"):
+		path, err := p.path()
+		if err != nil {
+			return nil, err
+		}
+		return p.open(v.at, path)
 	}
 	var err error
 	v.text, err = p.string()
@@ -262,8 +257,7 @@ func (p *parser) items(v *value) error {
 		switch {
 		case p.text == "":
 			return v.at.Errorf("unclosed [")
-		case p.text[0] == ']':
-			p.text = p.text[1:]
+		case p.take("]"):
 			return nil
 		}
 		item, err := p.value()
@@ -329,46 +323,28 @@ func decodeEscape(text string) (octet byte, size int) {
 	if text[1] < '0' || text[1] > '9' {
 		return text[1], 2
 	}
-	n := 0
-	for i := 1; i <= 3; i++ {
-		if i >= len(text) || text[i] < '0' || text[i] > '9' {
-			return 0, 0
-		}
-		n = n*10 + int(text[i]-'0')
-	}
-	if n > 255 {
+	n, err := strconv.ParseUint(text[1:min(4, len(text))], 10, 8)
+	if err != nil || len(text) < 4 {
 		return 0, 0
 	}
 	return byte(n), 4
 }
 
-// path parses "$include{ path }".
+// path parses the rest of "$include{ path }".
 func (p *parser) path() (string, error) {
-	p.text = strings.TrimPrefix(p.text, "$include{")
 	p.blank()
 	path, err := p.string()
 	if err != nil {
 		return "", err
 	}
 	p.blank()
-	if !strings.HasPrefix(p.text, "}") {
+	if !p.take("}") {
 		return "", p.at.Errorf("$include{%s: no } behind it", path)
 	}
-	p.text = p.text[1:]
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(filepath.Dir(p.at.File), path)
 	}
 	return path, nil
-}
-
-// include parses an included file as a value.
-func (p *parser) include() (*value, error) {
-	at := p.at
-	path, err := p.path()
-	if err != nil {
-		return nil, err
-	}
-	return p.open(at, path)
 }
 
 // open parses an included file.

@@ -237,25 +237,18 @@ func (z *zone) health(of string, n *node) (*importer.Check, error) {
 		z.checks[of] = nil
 		return nil, nil
 	}
-	port, err := h.get("port").number("port", fallback, 65535)
-	if err != nil {
+
+	port, badPort := h.get("port").number("port", fallback, 65535)
+	seconds, badTimeout := h.get("timeout").number("timeout", 0, 1<<31-1)
+	interval, badInterval := h.get("frequency").number("frequency", 0, 1<<31-1)
+	retries, badRetries := h.get("retries").number("retries", 0, 1<<31-1)
+	if err := cmp.Or(badPort, badTimeout, badInterval, badRetries); err != nil {
 		return nil, err
 	}
+
 	check.Port = uint16(max(port, 1))
-	seconds, err := h.get("timeout").number("timeout", 0, 1<<31-1)
-	if err != nil {
-		return nil, err
-	}
 	check.Timeout = time.Duration(cmp.Or(seconds, defaultTimeout)) * time.Second
-	interval, err := h.get("frequency").number("frequency", 0, 1<<31-1)
-	if err != nil {
-		return nil, err
-	}
 	check.Interval = time.Duration(interval) * time.Second
-	retries, err := h.get("retries").number("retries", 0, 1<<31-1)
-	if err != nil {
-		return nil, err
-	}
 	check.Fall = retries
 	check.Name = strings.TrimSpace(fmt.Sprintf("health %s %d %s%s", kind, check.Port, check.Host, check.Path))
 	z.checks[of] = check

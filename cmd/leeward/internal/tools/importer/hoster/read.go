@@ -232,7 +232,7 @@ func (r *reader) collect(rec master.Record) error {
 	if r.read++; r.read > r.most {
 		return rec.At.Errorf("more than %d records", r.most)
 	}
-	if r.data += len(dataOf(rec)); r.data > r.most*meanData {
+	if r.data += len(master.Join(rec.Data)); r.data > r.most*meanData {
 		return rec.At.Errorf("more than %d bytes of record data", r.most*meanData)
 	}
 

@@ -97,7 +97,7 @@ func (r *reader) add(rec master.Record) error {
 
 	isApex := owner.Lower() == r.Origin
 	label := relative(owner, r.Origin) + " " + rec.Type
-	switch data := dataOf(rec); {
+	switch data := master.Join(rec.Data); {
 	case isApex && rec.Type == "NS":
 		if !dns.IsFqdn(data) && !(r.dotless && strings.Contains(data, ".")) {
 			data = strings.TrimPrefix(data+"."+rec.Origin, "@.")
@@ -117,10 +117,6 @@ func (r *reader) add(rec master.Record) error {
 		return r.keep(rec, label)
 	}
 	return nil
-}
-
-func dataOf(rec master.Record) string {
-	return strings.Join(util.Map(rec.Data, func(w master.Word) string { return w.Raw }), " ")
 }
 
 // dropSOA checks that the SOA belongs to the zone. It does not parse the data, which is invalid in some exports.
@@ -176,18 +172,18 @@ func (r *reader) keep(rec master.Record, label string) error {
 		}
 	}
 	if why := dependence(rec); why != "" {
-		r.lose(rec.At, "%s %s: %s", label, dataOf(rec), why)
+		r.lose(rec.At, "%s %s: %s", label, master.Join(rec.Data), why)
 	}
 
 	comment := strings.TrimSpace(tags.ReplaceAllString(rec.Comment, ""))
-	line := fmt.Sprintf("$ORIGIN %s\n%s %d IN %s %s", rec.Origin, rec.Owner, ttl, rec.Type, dataOf(rec))
+	line := fmt.Sprintf("$ORIGIN %s\n%s %d IN %s %s", rec.Origin, rec.Owner, ttl, rec.Type, master.Join(rec.Data))
 	if !rec.Cut { // the parser refuses a text that a semicolon has cut
 		line += " "
 	}
 	parsed, err := zones.ParseRecords(r.Origin, line+";"+comment+"\n", ttl)
 	if refused := (*zones.Refused)(nil); errors.As(err, &refused) {
 		fault := refused.Faults[0]
-		return rec.At.Errorf("%s: %q: %s", label, cmp.Or(fault.Token, dataOf(rec)), fault.Reason)
+		return rec.At.Errorf("%s: %q: %s", label, cmp.Or(fault.Token, master.Join(rec.Data)), fault.Reason)
 	}
 	for _, p := range parsed {
 		r.Records = append(r.Records, Record{Record: p, Comment: comment, At: rec.At})
@@ -201,7 +197,7 @@ func isService(name string) bool { return strings.Contains("."+name, "._") }
 
 // dependence says how a valid record depends on the hoster, or returns "".
 func dependence(rec master.Record) string {
-	data := strings.ToLower(dataOf(rec))
+	data := strings.ToLower(master.Join(rec.Data))
 	proxied := strings.Contains(rec.Comment, "cf-proxied:true")
 	switch {
 	case onlyProxied.MatchString(data), proxied && (data == "100::" || data == "192.0.2.1"):

@@ -110,7 +110,7 @@ func (r *reader) record(l line, words []Word) error {
 	}
 
 	for i, word := range words[1:] {
-		if r.Marks && isName(rec.Type, i) {
+		if r.Marks && slices.Contains(nameWords[rec.Type], i) {
 			name, err := r.name(word)
 			if err != nil {
 				return l.at.Errorf("%s: %w", word.Raw, err)
@@ -122,21 +122,9 @@ func (r *reader) record(l line, words []Word) error {
 	return r.Record(rec)
 }
 
-// isName reports whether a word of the data is a name, for the types that gdnsd knows.
-func isName(rrtype string, word int) bool {
-	switch rrtype {
-	case "NS", "CNAME", "PTR":
-		return word == 0
-	case "SOA":
-		return word < 2
-	case "MX":
-		return word == 1
-	case "SRV":
-		return word == 3
-	case "NAPTR":
-		return word == 5
-	}
-	return false
+// nameWords has the positions of the names in the data, for the types that gdnsd knows.
+var nameWords = map[string][]int{
+	"NS": {0}, "CNAME": {0}, "PTR": {0}, "SOA": {0, 1}, "MX": {1}, "SRV": {3}, "NAPTR": {5},
 }
 
 // name returns the absolute form of a name, with the escapes that zone files need.
@@ -251,10 +239,7 @@ func (r *reader) generate(l line, args []Word) error {
 	if r.origin == "" {
 		return l.at.Errorf("$GENERATE: unknown zone: name the file NAME.zone, or use --origin NAME")
 	}
-	text := "$GENERATE"
-	for _, a := range args {
-		text += " " + a.Raw
-	}
+	text := "$GENERATE " + Join(args)
 	parser := dns.NewZoneParser(strings.NewReader(text+"\n"), r.origin, "")
 	hasTTL := len(args) > 2 && isDigit(args[2].Raw[0])
 	for rr, ok := parser.Next(); ok; rr, ok = parser.Next() {

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"leeward/cmd/leeward/internal/tools/importer"
+	"leeward/internal/util"
 )
 
 // Word is a word of a record.
@@ -36,6 +37,11 @@ func (w Word) Text() string {
 		b.WriteByte(raw[i])
 	}
 	return b.String()
+}
+
+// Join returns words as they are written, with spaces between them.
+func Join(words []Word) string {
+	return strings.Join(util.Map(words, func(w Word) string { return w.Raw }), " ")
 }
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }

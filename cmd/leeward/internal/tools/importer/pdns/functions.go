@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/tools/importer"
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -253,21 +254,15 @@ func (c carrier) convertChecked(e *expr, check *importer.Check) (*importer.Want,
 	}
 
 	selector := choice.up
-	sets := [][]netip.Addr{}
-	if list := e.args[1]; len(list.fields) > 0 && list.fields[0].value.kind == sign {
-		for _, f := range list.fields {
-			set, err := c.addrs(f.value)
-			if err != nil {
-				return nil, err
-			}
-			sets = append(sets, set)
-		}
-	} else {
-		set, err := c.addrs(list)
-		if err != nil {
+	lists := []*expr{e.args[1]}
+	if fields := e.args[1].fields; len(fields) > 0 && fields[0].value.kind == sign {
+		lists = util.Map(fields, func(f field) *expr { return f.value })
+	}
+	sets := make([][]netip.Addr, len(lists))
+	for i, list := range lists {
+		if sets[i], err = c.addrs(list); err != nil {
 			return nil, err
 		}
-		sets = append(sets, set)
 	}
 	w := among(kindOf(selector), sets[0])
 	if w.Check, w.Closed = check, choice.backup == "empty"; len(sets) == 1 {

@@ -3,9 +3,11 @@ package pdns
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"leeward/cmd/leeward/internal/tools/importer"
+	"leeward/cmd/leeward/internal/tools/importer/master"
 )
 
 // token is a token of Lua.
@@ -59,12 +61,12 @@ func lex(code string) (all []token, err error) {
 			size = len(code) - len(strings.TrimLeft(code, "0123456789."))
 			all = append(all, token{number, code[:size]})
 		default:
-			s := signOf(code)
-			if s == "" {
+			i := slices.IndexFunc(signs, func(s string) bool { return strings.HasPrefix(code, s) })
+			if i < 0 {
 				return nil, fmt.Errorf("unexpected %q", code[:1])
 			}
-			size = len(s)
-			all = append(all, token{sign, s})
+			size = len(signs[i])
+			all = append(all, token{sign, signs[i]})
 		}
 		code = code[size:]
 	}
@@ -90,15 +92,6 @@ func commentSize(code string) (int, error) {
 
 func isLetter(c byte) bool { return c == '_' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' }
 func isDigit(c byte) bool  { return '0' <= c && c <= '9' }
-
-func signOf(code string) string {
-	for _, s := range signs {
-		if strings.HasPrefix(code, s) {
-			return s
-		}
-	}
-	return ""
-}
 
 // quotedString returns the string at the start of code, and its size with the quotes.
 func quotedString(code string) (string, int, error) {
@@ -227,10 +220,7 @@ func (p *parser) statement() (script, error) {
 	var all script
 	for {
 		conds, err := p.cond()
-		if err == nil {
-			err = p.want(name, "then")
-		}
-		if err != nil {
+		if err := cmp.Or(err, p.want(name, "then")); err != nil {
 			return nil, err
 		}
 		value, err := p.returned()
@@ -331,7 +321,7 @@ func (p *parser) deeper() error {
 type snippets map[string][]string
 
 // snippetsOf collects the code that scripts can include.
-func snippetsOf(z *importer.Zone, lines []line) snippets {
+func snippetsOf(z *importer.Zone, lines []master.Record) snippets {
 	all := snippets{}
 	for _, l := range lines {
 		if l.Type == "LUA" && len(l.Data) > 1 && strings.EqualFold(l.Data[0].Text(), "LUA") {
@@ -451,13 +441,7 @@ func (p *parser) table() (*expr, error) {
 func (p *parser) field() (f field, err error) {
 	if p.take(sign, "[") {
 		key, err := p.expr()
-		if err == nil {
-			err = p.want(sign, "]")
-		}
-		if err == nil {
-			err = p.want(sign, "=")
-		}
-		if err != nil {
+		if err := cmp.Or(err, p.want(sign, "]"), p.want(sign, "=")); err != nil {
 			return f, err
 		}
 		f.key = key.text

@@ -16,7 +16,6 @@ import (
 
 	"leeward/cmd/leeward/internal/tools/importer"
 	"leeward/cmd/leeward/internal/tools/importer/master"
-	"leeward/internal/util"
 )
 
 // Format is the zone files of PowerDNS.
@@ -76,20 +75,14 @@ func originOf(path string) string {
 	return ""
 }
 
-// line is a record. If it has no type, it is a comment.
-type line struct {
-	master.Record
-	comment bool
-}
-
 func readZone(site *importer.Site, text, path, origin string, files *importer.Files) error {
-	var lines []line
+	var lines []master.Record // those without a type are comments
 	var soa []master.Word
 	apex := ""
 	err := master.Read(text, path, master.Options{
 		Origin: origin, TTL: defaultTTL, Files: files, Generate: true, RepeatTTL: true,
 		Comment: func(_ importer.Place, c string) error {
-			lines = append(lines, line{Record: master.Record{Comment: c}, comment: true})
+			lines = append(lines, master.Record{Comment: c})
 			return nil
 		},
 		Record: func(r master.Record) error {
@@ -106,7 +99,7 @@ func readZone(site *importer.Site, text, path, origin string, files *importer.Fi
 				}
 				apex, soa = r.Owner, r.Data
 			}
-			lines = append(lines, line{Record: r})
+			lines = append(lines, r)
 			return nil
 		},
 	})
@@ -120,11 +113,11 @@ func readZone(site *importer.Site, text, path, origin string, files *importer.Fi
 	z := importer.NewZone(apex, at)
 	code := snippetsOf(z, lines)
 	for _, l := range withoutClashes(site, z, lines) {
-		if l.comment {
+		if l.Type == "" {
 			z.Comment(l.Comment)
 			continue
 		}
-		if err := record(site, z, l.Record, code); err != nil {
+		if err := record(site, z, l, code); err != nil {
 			return err
 		}
 	}
@@ -225,8 +218,7 @@ func oneString(data []master.Word) []master.Word {
 		return data
 	}
 
-	words := util.Map(data, func(w master.Word) string { return w.Raw })
-	return []master.Word{{Raw: `"` + strings.Join(words, " ") + `"`, Quoted: true}}
+	return []master.Word{{Raw: `"` + master.Join(data) + `"`, Quoted: true}}
 }
 
 // withoutAutoHints removes ipv4hint=auto and ipv6hint=auto, and notes them. It also joins keys and their quoted values.
@@ -271,9 +263,9 @@ func alias(z *importer.Zone, r master.Record, ttl uint32) {
 
 // withoutClashes leaves out and notes records, so that no ALIAS is beside addresses. PowerDNS uses an ALIAS only for
 // the type that a name lacks. The records that answer for A stay.
-func withoutClashes(site *importer.Site, z *importer.Zone, lines []line) []line {
+func withoutClashes(site *importer.Site, z *importer.Zone, lines []master.Record) []master.Record {
 	type key struct{ owner, rrtype string }
-	keyOf := func(l line) key {
+	keyOf := func(l master.Record) key {
 		if l.Type == "LUA" && len(l.Data) > 0 {
 			return key{strings.ToLower(l.Owner), strings.ToUpper(l.Data[0].Text())}
 		}
@@ -284,7 +276,7 @@ func withoutClashes(site *importer.Site, z *importer.Zone, lines []line) []line 
 		has[keyOf(l)] = true
 	}
 
-	return slices.DeleteFunc(lines, func(l line) bool {
+	return slices.DeleteFunc(lines, func(l master.Record) bool {
 		k := keyOf(l)
 		hasA := has[key{k.owner, "A"}]
 		clashes := k.rrtype == "ALIAS" && hasA || k.rrtype == "AAAA" && !hasA && has[key{k.owner, "ALIAS"}]

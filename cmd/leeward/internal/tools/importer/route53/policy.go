@@ -63,19 +63,13 @@ func (z *zone) setPolicy(w *importer.Want, policy routing, all []choice) {
 // describe describes a policy: "weighted: eu (70), us (30)".
 func describe(policy routing, all []choice) string {
 	const most = 8
-	var parts []string
-	for i, c := range all {
-		if i == most {
-			parts = append(parts, fmt.Sprintf("and %d more", len(all)-most))
-			break
-		}
-		part := c.SetIdentifier
+	parts := util.Map(all, func(c choice) string {
 		if _, share := c.routing(); share != "" {
-			part += " (" + share + ")"
+			return c.SetIdentifier + " (" + share + ")"
 		}
-		parts = append(parts, part)
-	}
-	return string(policy) + ": " + strings.Join(parts, ", ")
+		return c.SetIdentifier
+	})
+	return string(policy) + ": " + util.FirstFew(parts, most, ", and ")
 }
 
 // place adds the colo of a geoproximity record, and returns its name.
@@ -102,8 +96,7 @@ func (z *zone) health(c choice) *importer.Check {
 	if c.health == "" {
 		return nil
 	}
-	h := z.checks.all[c.health]
-	if h == nil {
+	if z.checks.all[c.health] == nil {
 		z.site.Lose(c.at, z.label(c.recordSet)+": health check "+c.health, "", "import it too: add the output of aws route53 list-health-checks")
 		return nil
 	}

@@ -3,6 +3,7 @@
 package route53
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -165,10 +166,7 @@ func (e *export) document(in *jsonfile.Reader) error {
 // items reads the items of a page.
 func (e *export) items(in *jsonfile.Reader, page *list) error {
 	if t, at, err := in.Token(); err != nil || fmt.Sprint(t) != "[" {
-		if err == nil {
-			err = at.Errorf("%s: expected a list", page.key)
-		}
-		return err
+		return cmp.Or(err, at.Errorf("%s: expected a list", page.key))
 	}
 	for ; in.More(); page.count++ {
 		var err error
