@@ -78,7 +78,6 @@ func share() kind {
 			}
 			return f, nil
 		},
-		read: func(text string) (any, bool) { return text, true },
 	}
 }
 
@@ -103,7 +102,6 @@ func clientNetwork() kind {
 			}
 			return n, nil
 		},
-		read: func(text string) (any, bool) { return text, true },
 	}
 }
 

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -13,8 +12,8 @@ import (
 type checker struct {
 	*report
 	c              *Config
-	dir            string // directory that relative paths start at
-	ignoreBadFiles bool   // see badFile
+	usedKeys       map[string]bool // TSIG keys that rules name; set by keyNames
+	ignoreBadFiles bool            // see badFile
 }
 
 // badFile reports that the file of a secret cannot be used. This is an error, unless the node starts with the last good configuration.
@@ -29,7 +28,8 @@ func (k checker) badFile(path, consequence, format string, args ...any) {
 
 func (k checker) check(o Options) {
 	k.ownPaths(o)
-	k.resolve()
+	k.c.Admin.Socket = k.resolve(k.c.Admin.Socket) // only now, because ownPaths may set these two
+	k.c.State.Directory = k.resolve(k.c.State.Directory)
 	k.node(k.listedNodes(o))
 	k.dns(o.Version)
 	k.dnsTLS()
@@ -51,55 +51,6 @@ func (k checker) check(o Options) {
 	k.effects()
 }
 
-// resolve makes paths relative to the directory of the configuration file.
-func (k checker) resolve() {
-	c := k.c
-	paths := []*string{
-		&c.Zones.Directory, &c.Steering.Geo.Database, &c.Steering.Geo.ASN, &c.Steering.Geo.Nets, &c.Steering.Geo.Latency,
-		&c.Admin.Socket, &c.State.Directory,
-	}
-	for i := range c.Zones.Files {
-		paths = append(paths, &c.Zones.Files[i].File)
-	}
-	for i := range c.Zones.Keys {
-		paths = append(paths, &c.Zones.Keys[i].SecretFile)
-	}
-	for i := range c.Zones.Signing {
-		paths = append(paths, &c.Zones.Signing[i].SecretFile)
-		for j := range c.Zones.Signing[i].KeyFiles {
-			paths = append(paths, &c.Zones.Signing[i].KeyFiles[j])
-		}
-	}
-	for i := range c.Incidents.Webhooks {
-		paths = append(paths, &c.Incidents.Webhooks[i].URLFile, &c.Incidents.Webhooks[i].SecretFile)
-	}
-	paths = append(paths, &c.Incidents.HeartbeatFile, &c.DNS.TLS.Certificate, &c.DNS.TLS.Key)
-	for _, s := range c.Zones.Secondary {
-		if s.TLS != nil {
-			paths = append(paths, &s.TLS.CA, &s.TLS.Certificate, &s.TLS.Key)
-		}
-	}
-	if tls := c.Admin.TLS; tls != nil {
-		paths = append(paths, &tls.Certificate, &tls.Key, &tls.ClientCA)
-	}
-	if tls := c.WrittenBeacon.TLS; tls != nil {
-		paths = append(paths, &tls.Certificate, &tls.Key)
-	}
-	for i := range c.Colos {
-		if load := c.Colos[i].Load; load != nil {
-			paths = append(paths, &load.File)
-		}
-	}
-	if c.Cluster != nil {
-		paths = append(paths, &c.Cluster.KeyFile)
-	}
-	for _, p := range paths {
-		if *p != "" && !filepath.IsAbs(*p) {
-			*p = filepath.Join(k.dir, *p)
-		}
-	}
-}
-
 func (k checker) node(hostName string) {
 	c := k.c
 	if !k.isSet("node.name") {
@@ -111,6 +62,15 @@ func (k checker) node(hostName string) {
 	if k.isSet("node.colo") {
 		k.knownColo("node.colo", c.Node.Colo)
 	}
+}
+
+// listedOnce refuses item i of a list if an earlier item has the same value of a key. first has the earlier values.
+func (k checker) listedOnce(first map[string]int, list string, i int, key, value string) {
+	if j, there := first[value]; there {
+		k.badKey(item(list, i)+"."+key, "%s is already listed as %s", value, item(list, j))
+		return
+	}
+	first[value] = i
 }
 
 // knownColo checks that the value of a key is empty or the name of a colo.
@@ -229,26 +189,8 @@ func (k checker) idleChecks() {
 
 // unusedKeys warns of TSIG keys that no rule names. Such a key gives no rights.
 func (k checker) unusedKeys() {
-	z := k.c.Zones
-	used := map[string]bool{}
-	for _, s := range z.Secondary {
-		used[s.Key] = true
-	}
-	for _, t := range z.Transfer {
-		used[t.Key] = true
-	}
-	for _, u := range z.Update {
-		used[u.Key] = true
-	}
-	for _, d := range z.Dynamic {
-		used[d.Key] = true
-	}
-	for _, n := range z.Notify {
-		used[n.Key] = true
-	}
-
-	for i, key := range z.Keys {
-		if !used[key.Name] {
+	for i, key := range k.c.Zones.Keys {
+		if !k.usedKeys[key.Name] {
 			k.noEffect(item("zones.keys", i), "no entry of zones.secondary, transfer, update, dynamic or notify has this key")
 		}
 	}

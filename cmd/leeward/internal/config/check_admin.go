@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"net/netip"
 	"regexp"
@@ -75,14 +74,12 @@ func (k checker) adminTokens() {
 	if !k.clean("admin.tokens") {
 		return
 	}
-	tokens := k.c.Admin.Tokens
+	tokens, first := k.c.Admin.Tokens, map[string]int{}
 	for i, t := range tokens {
 		path := item("admin.tokens", i)
 		k.adminRights(path, t.Role, t.Zones, t.Names)
-		if j := slices.IndexFunc(tokens[:i], func(o Token) bool { return o.Name == t.Name }); j >= 0 {
-			k.badKey(path+".name", "%s is already listed as %s", t.Name, item("admin.tokens", j))
-		}
-		if j := slices.IndexFunc(tokens[:i], func(o Token) bool { return bytes.Equal(o.SHA256[:], t.SHA256[:]) }); j >= 0 {
+		k.listedOnce(first, "admin.tokens", i, "name", t.Name)
+		if j := slices.IndexFunc(tokens[:i], func(o Token) bool { return o.SHA256 == t.SHA256 }); j >= 0 {
 			k.badKey(path+".sha256", "the same token as %s: create another with leeward tokens new", tokens[j].Name)
 		}
 	}
@@ -127,11 +124,10 @@ func (k checker) adminTLS() {
 	case len(t.Clients) == 0 && t.ClientCA != "":
 		k.badKey("admin.tls.clients", "no client certificate would be accepted (remove client_ca if this is intended)")
 	}
+	first := map[string]int{}
 	for i, c := range t.Clients {
 		k.adminRights(item("admin.tls.clients", i), c.Role, c.Zones, nil)
-		if j := slices.IndexFunc(t.Clients[:i], func(o Certified) bool { return o.Name == c.Name }); j >= 0 {
-			k.badKey(item("admin.tls.clients", i)+".name", "%s is already listed as %s", c.Name, item("admin.tls.clients", j))
-		}
+		k.listedOnce(first, "admin.tls.clients", i, "name", c.Name)
 	}
 }
 

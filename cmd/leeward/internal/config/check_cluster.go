@@ -54,9 +54,7 @@ func (k checker) cluster() {
 		return
 	}
 	c.Key = key
-	if open != 0 {
-		k.warnKey("cluster.key_file", "all users can read or write %s (mode %04o): chmod o= %s", c.KeyFile, open, c.KeyFile)
-	}
+	k.warnOpen("cluster.key_file", c.KeyFile, open)
 	next := NextKeyFile(c.KeyFile)
 	c.NextKey, _, err = readKey(next)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

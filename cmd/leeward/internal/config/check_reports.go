@@ -124,9 +124,7 @@ func (k checker) private(path, consequence, file string) (text string, ok bool) 
 		k.badFile(path, consequence, "%s: %s", file, util.WithoutPath(err))
 		return "", false
 	}
-	if open != 0 {
-		k.warnKey(path, "all users can read or write %s (mode %04o): chmod o= %s", file, open, file)
-	}
+	k.warnOpen(path, file, open)
 	return text, true
 }
 
@@ -156,9 +154,7 @@ func (k checker) dnstap(version string) {
 	if d.To.Network == "tcp" {
 		return
 	}
-	if !filepath.IsAbs(d.To.Address) {
-		d.To.Address = filepath.Join(k.dir, d.To.Address)
-	}
+	d.To.Address = k.resolve(d.To.Address)
 	if d.To.Network == "unix" && len(d.To.Address) > maxSocket {
 		k.badKey("dnstap.to", "%s is longer than %d octets", d.To.Address, maxSocket)
 	}

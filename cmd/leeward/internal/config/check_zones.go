@@ -41,15 +41,10 @@ func (k checker) zoneFiles() {
 	}
 	first := map[string]int{}
 	for i, f := range k.c.Zones.Files {
-		path := item("zones.files", i)
 		if f.File == "" {
-			k.badKey(path+".file", "must not be empty")
+			k.badKey(item("zones.files", i)+".file", "must not be empty")
 		}
-		if j, ok := first[f.Origin]; ok {
-			k.badKey(path+".origin", "%s is already listed as %s", f.Origin, item("zones.files", j))
-			continue
-		}
-		first[f.Origin] = i
+		k.listedOnce(first, "zones.files", i, "origin", f.Origin)
 	}
 }
 
@@ -69,11 +64,7 @@ func (k checker) secondaries() {
 		if len(s.Primaries) == 0 {
 			k.badKey(path+".primaries", "requires at least one address")
 		}
-		if j, there := first[s.Origin]; there {
-			k.badKey(path+".origin", "%s is already listed as %s", s.Origin, item("zones.secondary", j))
-		} else {
-			first[s.Origin] = i
-		}
+		k.listedOnce(first, "zones.secondary", i, "origin", s.Origin)
 		if j, there := files[s.Origin]; there {
 			k.badKey(path+".origin", "%s also has a file, %s: remove one of them", s.Origin, item("zones.files", j))
 		}
@@ -142,11 +133,7 @@ func (k checker) secrets() {
 	first := map[string]int{}
 	for i := range k.c.Zones.Keys {
 		key, path := &k.c.Zones.Keys[i], item("zones.keys", i)
-		if j, there := first[key.Name]; there {
-			k.badKey(path+".name", "%s is already listed as %s", key.Name, item("zones.keys", j))
-		} else {
-			first[key.Name] = i
-		}
+		k.listedOnce(first, "zones.keys", i, "name", key.Name)
 		if (key.Secret == nil) == (key.SecretFile == "") {
 			k.badKey(path, "requires either secret or secret_file")
 			continue
@@ -174,6 +161,7 @@ func (k checker) keyNames() {
 		names, there[key.Name] = append(names, key.Name), true
 	}
 	check := func(list string, i int, name string) {
+		k.usedKeys[name] = true
 		path := item(list, i) + ".key"
 		switch {
 		case there[name]:
@@ -189,8 +177,8 @@ func (k checker) keyNames() {
 	for i, t := range z.Transfer {
 		check("zones.transfer", i, t.Key)
 		if t.Key == "" && len(t.Prefixes) == 0 {
-			k.badAt(k.placeOf(item("zones.transfer", i)), item("zones.transfer", i), fmt.Sprintf(
-				"%s: anybody could transfer zones: set prefixes or key (0.0.0.0/0 and ::/0 if this is intended)", item("zones.transfer", i)))
+			k.badKey(item("zones.transfer", i),
+				"anybody could transfer zones: set prefixes or key (0.0.0.0/0 and ::/0 if this is intended)")
 		}
 	}
 	for i, u := range z.Update {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -211,6 +212,11 @@ func dnsKeys() []key {
 }
 
 func zonesKeys() []key {
+	update := sameAs("zones.transfer[]", []key{
+		{name: "zones", kind: domainName(), list: true, acceptsSingle: true, defaultWords: "all"},
+		{name: "prefixes", kind: prefix(), list: true, acceptsSingle: true, defaultWords: "any"},
+		{name: "key", kind: keyName(), required: true},
+	})
 	return []key{
 		{name: "directory", kind: path(),
 			description: "has a file `NAME.zone` for each zone"},
@@ -266,19 +272,11 @@ func zonesKeys() []key {
 			}},
 		{name: "update", list: true, defaultWords: "[]",
 			description: "clients that may set [ACME challenges](../guides/acme.md) by dynamic update (RFC 2136). Same form as `transfer`, but `key` is required",
-			keys: sameAs("zones.transfer[]", []key{
-				{name: "zones", kind: domainName(), list: true, acceptsSingle: true, defaultWords: "all"},
-				{name: "prefixes", kind: prefix(), list: true, acceptsSingle: true, defaultWords: "any"},
-				{name: "key", kind: keyName(), required: true},
-			})},
+			keys:        update},
 		{name: "dynamic", list: true, defaultWords: "[]",
 			description: "clients that may change [records](../guides/dynamic.md) by dynamic update (RFC 2136). `zones`, `prefixes` and `key` are as in `update`. " +
 				"With `cluster`, requires `cluster.voters`",
-			keys: append(sameAs("zones.transfer[]", []key{
-				{name: "zones", kind: domainName(), list: true, acceptsSingle: true, defaultWords: "all"},
-				{name: "prefixes", kind: prefix(), list: true, acceptsSingle: true, defaultWords: "any"},
-				{name: "key", kind: keyName(), required: true},
-			}), []key{
+			keys: slices.Concat(update, []key{
 				{name: "names", kind: domainName(), list: true, acceptsSingle: true, defaultWords: "all",
 					description: "names that these clients may change. `*.apps.example.com` is for all names below `apps.example.com`"},
 				{name: "types", kind: qtype(), list: true, acceptsSingle: true, defaultWords: "all",
@@ -286,7 +284,7 @@ func zonesKeys() []key {
 				{name: "source", kind: line(), defaultWords: "none",
 					description: "the key sees and changes only the records of this [source](../guides/clusters.md). " +
 						"All rules of a key must have the same source"},
-			}...)},
+			})},
 		{name: "notify", list: true, defaultWords: "[]",
 			description: "servers to notify of new zone versions (RFC 1996)",
 			keys: []key{
@@ -538,7 +536,7 @@ func adminKeys() []key {
 	return []key{
 		{name: "listen", kind: orOff(addrPort()), fallback: "127.0.0.1:9353",
 			description: "admin API. Beyond loopback it requires `tls`, and `tokens` or `tls.clients`. `\"\"`: off"},
-		{name: "socket", kind: path(), fallback: defaultSocket,
+		{name: "socket", kind: writtenPath(), fallback: defaultSocket,
 			description: "Unix socket of the admin API, at most 107 octets. All who can open it may do everything. Has another default [without root](../running/process.md#without-root). `\"\"`: off"},
 		{name: "socket_mode", kind: fileMode(), fallback: "0660",
 			description: "mode of the socket"},
@@ -653,7 +651,7 @@ func incidentsKeys() []key {
 
 func stateKeys() []key {
 	return []key{
-		{name: "directory", kind: path(), fallback: "/var/lib/leeward",
+		{name: "directory", kind: writtenPath(), fallback: "/var/lib/leeward",
 			description: "directory of the audit log, and of everything that must survive a restart. Created if missing. Has another default [without root](../running/process.md#without-root). `\"\"`: keep nothing"},
 	}
 }

@@ -27,7 +27,9 @@ type kind struct {
 	noun  string                        // name of the type in the documentation
 	bound string                        // limits, for the documentation; "": none
 	parse func(value any) (any, error)  // turns a value of the file into a typed one
-	read  func(text string) (any, bool) // turns the text of a variable into a value of the file
+	read  func(text string) (any, bool) // turns the text of a variable into a value of the file; nil: it stays text
+
+	isPath bool // the walker resolves the value
 }
 
 // wrongType returns the error for a value of the wrong type. The right type needs an article: "an integer".
@@ -55,7 +57,6 @@ func textual[T any](noun, what string, parse func(text string) (T, error)) kind 
 			}
 			return parse(text)
 		},
-		read: func(text string) (any, bool) { return text, true },
 	}
 }
 
@@ -91,8 +92,15 @@ func identifier() kind {
 // maxName is the maximum length of a name in octets. Names must be short, because every heartbeat contains them.
 const maxName = 128
 
-// path accepts the path of a file or directory, or "".
+// path accepts the path of a file or directory, or "". Relative paths start at the directory of the configuration.
 func path() kind {
+	k := writtenPath()
+	k.isPath = true
+	return k
+}
+
+// writtenPath is like path, but leaves a relative path as it is.
+func writtenPath() kind {
 	return textual("path", "a path", func(text string) (string, error) {
 		if strings.ContainsFunc(text, unicode.IsControl) {
 			return "", fmt.Errorf("%q has control characters", text)
@@ -112,9 +120,8 @@ func argument() kind {
 }
 
 func oneOf(choices ...string) kind {
-	last := len(choices) - 1
-	all := strings.Join(choices[:last], ", ") + " or " + choices[last]
-	quoted := "`" + strings.Join(choices[:last], "`, `") + "` or `" + choices[last] + "`"
+	all := util.Series(choices, "or")
+	quoted := util.Series(util.Map(choices, func(choice string) string { return "`" + choice + "`" }), "or")
 	return textual(quoted, all, func(text string) (string, error) {
 		if !slices.Contains(choices, text) {
 			return "", fmt.Errorf("must be %s, not %q", all, text)
@@ -148,7 +155,6 @@ func logLevel() kind {
 			}
 			return levels[level.(string)], nil
 		},
-		read: choice.read,
 	}
 }
 
@@ -243,7 +249,6 @@ func duration(low, high time.Duration) kind {
 			}
 			return k.parse(value)
 		},
-		read: k.read,
 	}
 }
 
@@ -288,7 +293,6 @@ func wholeSeconds() kind {
 			}
 			return int64(seconds / time.Second), nil
 		},
-		read: k.read,
 	}
 }
 
@@ -335,7 +339,6 @@ func orOff(k kind) kind {
 			}
 			return k.parse(value)
 		},
-		read: k.read,
 	}
 }
 
@@ -500,7 +503,7 @@ func escapeLength(rest string) int {
 	case len(rest) < 3:
 		return 0
 	}
-	if n, err := strconv.ParseUint(rest[:3], 10, 8); err != nil || n > 255 {
+	if _, err := strconv.ParseUint(rest[:3], 10, 8); err != nil {
 		return 0
 	}
 	return 3

@@ -80,12 +80,12 @@ func (o Options) load(data []byte, parse parser) (*Config, error) {
 // build merges the values of the file with environment, flags and defaults, and checks them. It adds errors to the report, and leaves
 // invalid values out of the configuration.
 func (o Options) build(r *report, root group) (*Config, error) {
-	l := layers{file: walker{r}.group(keys(), root, ""), env: environment(r, o), flags: flags(r, o.Flags)}
-	c, err := l.merge(r)
+	r.dir = cmp.Or(o.Directory, filepath.Dir(o.File))
+	c, err := merge(r, walker{r}.group(keys(), root, ""), environment(r, o), flags(r, o.Flags))
 	if err != nil {
 		return nil, fmt.Errorf("configuration %s: %w", o.File, err)
 	}
-	checker{report: r, c: c, dir: cmp.Or(o.Directory, filepath.Dir(o.File)), ignoreBadFiles: o.Forgive}.check(o)
+	checker{report: r, c: c, usedKeys: map[string]bool{}, ignoreBadFiles: o.Forgive}.check(o)
 	return c, nil
 }
 
@@ -128,16 +128,11 @@ func read(file string) ([]byte, error) {
 	return data, nil
 }
 
-// layers are the values of each source, already typed and checked.
-type layers struct {
-	file, env map[string]any
-	flags     map[string]*pflag.Flag // by key
-}
-
-// merge puts the layers over the defaults. The defaults of cluster and beacon apply only if their group is set.
+// merge puts the layers over the defaults, the last one on top. The defaults of cluster and beacon apply only if their
+// group is set.
 //
 // The values already have the types of Config. An error means that Config does not match the table of keys, which is a bug.
-func (l layers) merge(r *report) (*Config, error) {
+func merge(r *report, layers ...map[string]any) (*Config, error) {
 	v := viper.New()
 	absent := func(group, path string) bool { return below(path, group) && !r.hasGroup(group) }
 	walkKeys(keys(), "", func(path string, k key) {
@@ -148,14 +143,8 @@ func (l layers) merge(r *report) (*Config, error) {
 			v.SetDefault(path, value)
 		}
 	})
-	if err := v.MergeConfigMap(l.file); err != nil {
-		return nil, err
-	}
-	if err := v.MergeConfigMap(l.env); err != nil {
-		return nil, err
-	}
-	for path, flag := range l.flags {
-		if err := v.BindPFlag(path, flag); err != nil {
+	for _, layer := range layers {
+		if err := v.MergeConfigMap(layer); err != nil {
 			return nil, err
 		}
 	}
@@ -243,8 +232,10 @@ func variableHint(name string, names []string) string {
 // variableNode turns the text of a variable into the value that a file would have.
 func variableNode(k key, text string) *node {
 	read := func(text string) *node {
-		if v, ok := k.kind.read(text); ok {
-			return &node{value: v}
+		if k.kind.read != nil {
+			if v, ok := k.kind.read(text); ok {
+				return &node{value: v}
+			}
 		}
 		return &node{value: text}
 	}
@@ -260,21 +251,17 @@ func variableNode(k key, text string) *node {
 	return &node{value: items}
 }
 
-// flags checks the flags that were set, and returns them by key.
-func flags(r *report, set *pflag.FlagSet) map[string]*pflag.Flag {
-	given := map[string]*pflag.Flag{}
-	if set == nil {
-		return given
-	}
+// flags returns the values of the flags that were set, nested in groups as in a file.
+func flags(r *report, given *pflag.FlagSet) map[string]any {
+	values := map[string]any{}
 	walkKeys(keys(), "", func(path string, k key) {
-		if k.flag == "" || !set.Changed(k.flag) {
+		if k.flag == "" || given == nil || !given.Changed(k.flag) {
 			return
 		}
-		f := set.Lookup(k.flag)
-		r.recordPlace(path, valuePlace{name: "--" + f.Name})
-		if _, ok := (walker{r}).value(k, variableNode(k, f.Value.String()), path); ok {
-			given[path] = f
+		r.recordPlace(path, valuePlace{name: "--" + k.flag})
+		if v, ok := (walker{r}).value(k, variableNode(k, given.Lookup(k.flag).Value.String()), path); ok {
+			set(values, strings.Split(path, "."), v)
 		}
 	})
-	return given
+	return values
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 	"go.yaml.in/yaml/v3"
 
+	"leeward/internal/util"
 	"leeward/zones/textfile"
 )
 
@@ -121,11 +122,8 @@ func describe(value any) string {
 // join returns the path of a key in a group. It quotes names with special characters such as a dot, which would otherwise separate
 // keys.
 func join(path, name string) string {
-	plain := name != ""
-	for _, c := range []byte(name) {
-		plain = plain && (c == '_' || c == '-' || c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z')
-	}
-	if !plain {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+	if name == "" || strings.Trim(name, plain) != "" {
 		name = strconv.Quote(name)
 	}
 	if path == "" {
@@ -190,11 +188,7 @@ func yamlNode(y *yaml.Node, bad complain) *node {
 		bad(y.Line, "syntax: the tag %s is not supported", y.Tag)
 		n.value = other("a tagged value")
 	case y.Kind == yaml.SequenceNode:
-		items := list{}
-		for _, c := range y.Content {
-			items = append(items, yamlNode(c, bad))
-		}
-		n.value = items
+		n.value = list(util.Map(y.Content, func(c *yaml.Node) *node { return yamlNode(c, bad) }))
 	case y.Kind == yaml.MappingNode:
 		n.value = yamlGroup(y, bad)
 	default:

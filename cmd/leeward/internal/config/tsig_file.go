@@ -27,9 +27,7 @@ func (k checker) secretFile(key *TSIGKey, path string) {
 		return
 	}
 
-	if open != 0 {
-		k.warnKey(path, "all users can read or write %s (mode %04o): chmod o= %s", key.SecretFile, open, key.SecretFile)
-	}
+	k.warnOpen(path, key.SecretFile, open)
 }
 
 // fileKey is a TSIG key as a file has it. The fields that the file lacks are empty.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -110,6 +111,9 @@ func (w walker) single(k key, n *node, path string) (any, bool) {
 			w.badKey(path, "%s", err)
 			return nil, false
 		}
+		if k.kind.isPath {
+			v = w.resolve(v.(string))
+		}
 		return v, true
 	}
 	g, ok := n.value.(group)
@@ -200,6 +204,7 @@ type problem struct {
 // report collects the places of all keys, and their errors.
 type report struct {
 	file     string
+	dir      string                // directory that relative paths start at
 	places   map[string]valuePlace // by the path of a key, such as colos[2].uplinks[0].prefixes
 	problems []problem
 	warnings []string
@@ -208,6 +213,14 @@ type report struct {
 
 func newReport(file string) *report {
 	return &report{file: file, places: map[string]valuePlace{}, files: map[string][]byte{}}
+}
+
+// resolve makes a path relative to the directory of the configuration. "" stays as it is.
+func (r *report) resolve(file string) string {
+	if file == "" || filepath.IsAbs(file) {
+		return file
+	}
+	return filepath.Join(r.dir, file)
 }
 
 // bad reports an error in a line of the file.
