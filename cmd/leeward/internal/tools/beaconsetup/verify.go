@@ -269,13 +269,11 @@ func (b *browser) script(from string) error {
 func (b *browser) preflight(to *url.URL) error {
 	reply, _, err := b.ask("OPTIONS", to.String(),
 		"Access-Control-Request-Method", "POST", "Access-Control-Request-Headers", "content-type")
-	if err == nil {
-		err = allows(reply, "Access-Control-Allow-Origin", "*", origin)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		err = allows(reply, "Access-Control-Allow-Headers", "*", "content-type")
-	}
-	return err
+	return cmp.Or(allows(reply, "Access-Control-Allow-Origin", "*", origin),
+		allows(reply, "Access-Control-Allow-Headers", "*", "content-type"))
 }
 
 // allows checks that a header has one of some values. Browsers refuse a CORS header that a proxy has added again.

@@ -43,12 +43,8 @@ func RefuseDS(out *output.Screen, zone string, wrong []api.SigningMember) {
 	for _, m := range wrong {
 		out.Item("! ", m.Name+" "+m.Problem, output.Yellow)
 	}
-	var steps []string
-	for _, m := range wrong {
-		if !slices.Contains(steps, m.Do) {
-			steps = append(steps, m.Do)
-			out.Item("- ", m.Do, output.Normal)
-		}
+	for _, step := range util.Unique(util.Map(wrong, func(m api.SigningMember) string { return m.Do })) {
+		out.Item("- ", step, output.Normal)
 	}
 	out.Item("", "To print the DS anyway, use --force.", output.Normal)
 }

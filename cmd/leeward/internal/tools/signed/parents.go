@@ -51,9 +51,6 @@ func (p *Parents) ask(ctx context.Context, zone string, limit time.Duration) ([]
 		return nil, before.last
 	}
 
-	if ctx == nil {
-		ctx = context.Background()
-	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	s := *p.survey
