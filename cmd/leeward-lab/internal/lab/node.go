@@ -37,9 +37,9 @@ type Node struct {
 
 const logFile = "log"
 
-// Start starts the node, with additional flags.
-func (n *Node) Start(flags ...string) (err error) {
-	cmd := exec.Command(n.program, append([]string{"serve", "--config", Configuration}, flags...)...)
+// Start starts the node.
+func (n *Node) Start() (err error) {
+	cmd := exec.Command(n.program, "serve", "--config", Configuration)
 	cmd.Dir, cmd.Env = n.dir, append(os.Environ(), n.environment...)
 	n.process, err = startCommand(n.namespace, cmd, logFile, func(line []byte) { n.record.readLog(n.Colo, line) })
 	return err
@@ -53,21 +53,6 @@ const (
 
 // ZoneFile is the zone file in a node's directory.
 var ZoneFile = filepath.Join("zones", plan.Origin+".zone")
-
-// Open opens a file of the node, as os.OpenFile does.
-func (n *Node) Open(name string, flag int) (*os.File, error) {
-	return os.OpenFile(filepath.Join(n.dir, name), flag, 0o600)
-}
-
-// Append adds text to a file of the node.
-func (n *Node) Append(name, text string) error {
-	f, err := n.Open(name, os.O_WRONLY|os.O_APPEND)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(text)
-	return errors.Join(err, f.Close())
-}
 
 // Edit replaces a text in a file of the node.
 func (n *Node) Edit(name, from, to string) error {
@@ -225,7 +210,7 @@ func (n *Node) FillDisk() error {
 	if !n.ownsDisk {
 		return fmt.Errorf("the node in %s uses the disk of this host, which must not be filled", n.Colo)
 	}
-	file, err := n.Open(ballast, os.O_CREATE|os.O_WRONLY|os.O_APPEND)
+	file, err := os.OpenFile(filepath.Join(n.dir, ballast), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}

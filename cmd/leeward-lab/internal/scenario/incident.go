@@ -151,7 +151,7 @@ func (s *stage) commonIncidents(colos []string, fits func(lab.Incident) bool) (f
 //	an upstream is failing                it never failed
 //	something is drained                  it was never drained
 //	something is at risk                  there was no fault
-//	a zone differs from its file          the scenario did not damage the file
+//	a zone differs from its file          always
 //
 // Events before the start of the stage do not count.
 func (s *stage) auditIncidents() error {
@@ -213,5 +213,5 @@ func (s *stage) explains(e lab.IncidentEvent) bool {
 	case "drain":
 		return was(plan.Drained)
 	}
-	return e.Kind != "zone" || s.damagedZone
+	return e.Kind != "zone"
 }

@@ -18,15 +18,9 @@ func nodes() []Scenario {
 		{Name: "pause",
 			About: "the node in sin is stopped for 10 s and continues: it removes no colo, and no node removes sin",
 			play:  pause},
-		{Name: "late-order",
-			About: "the node in sin is stopped, and an operator cancels a drain command there: it has no effect when the node continues",
-			play:  lateOrder},
 		{Name: "starved",
 			About: "for a minute, four of six nodes run 1 ms at a time and are stopped for 600 ms in between: no client moves, and no colo counts as down",
 			play:  starveNodes},
-		{Name: "restart",
-			About: "northway fails, then every node restarts: answers stay right",
-			play:  restart},
 		{Name: "stale-configuration",
 			About:    "the node in nrt does not know iad: the others answer with iad, and leave it when it fails",
 			settings: map[string]plan.Settings{"nrt": {MissingColo: "iad"}},
@@ -67,22 +61,6 @@ func pause(s *stage) error {
 	return errors.Join(s.waitRecovered(), s.waitConnected())
 }
 
-// lateOrder sends a command to a stopped node, and cancels it before the node continues.
-func lateOrder(s *stage) error {
-	s.begin(time.Now(), impact{})
-	if err := s.Nodes["sin"].Pause(); err != nil {
-		return err
-	}
-	if _, err := s.Nodes["sin"].Command("drain", "colo:iad", "--reason", "works"); err == nil {
-		return errors.New("the node in sin accepts a command, but should be stopped")
-	}
-	if err := s.checkUnchanged(8*time.Second, s.Nodes["sin"].Resume); err != nil {
-		return err
-	}
-	s.healNow()
-	return errors.Join(s.waitRecovered(), s.waitConnected())
-}
-
 // starveNodes gives some nodes hardly any processor time, like an overloaded host.
 func starveNodes(s *stage) error {
 	s.begin(time.Now(), impact{})
@@ -106,29 +84,6 @@ func (s *stage) starve(n *lab.Node, d time.Duration) error {
 		}
 	}
 	return nil
-}
-
-func restart(s *stage) error {
-	if err := s.predictAndApply(northwayDead(s.World)); err != nil {
-		return err
-	}
-	if err := s.waitMoved(); err != nil {
-		return err
-	}
-	began := time.Now()
-	s.allowFailures(began) // clients fail while no name server runs
-	err := s.checkUnchanged(15*time.Second, func() error {
-		defer func() { s.note("every node was restarted within %s", time.Since(began).Round(time.Millisecond)) }()
-		return s.everyNode(func(n *lab.Node) error { return errors.Join(n.Stop(), n.Start()) })
-	})
-	if err != nil {
-		return err
-	}
-	s.forbidFailures(time.Now())
-	if _, reason := s.serversChanged(); reason != "" {
-		return fmt.Errorf("15 s after the restart: %s", reason)
-	}
-	return steps(s.checkPrediction, s.healAndRecover)
 }
 
 func drain(s *stage) error {

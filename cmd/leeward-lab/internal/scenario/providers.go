@@ -105,7 +105,7 @@ func lostDNS(reply lab.Reaction) func(*cloud) []func() error {
 
 		return []func() error{
 			fail, c.clientGets(plan.Second), c.statusSays("the last good addresses stay"),
-			node.Kill, func() error { return node.Start() }, moved, c.statusSays("the last good addresses stay"),
+			node.Kill, node.Start, moved, c.statusSays("the last good addresses stay"),
 			func() error { p.Recover(); return nil }, c.waitHealthy, c.clientGets(plan.First),
 			c.alwaysGave(plan.Apex, kept), c.alwaysGave(plan.Shop, kept),
 		}

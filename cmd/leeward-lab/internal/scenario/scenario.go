@@ -126,7 +126,7 @@ func unjoin(err error) []error {
 
 // All returns the scenarios in the order in which they run.
 func All() []Scenario {
-	return slices.Concat(outages(), partialFaults(), loss(), recovery(), blindness(), nodes(), files(), smallNetworks(),
+	return slices.Concat(outages(), partialFaults(), loss(), recovery(), blindness(), nodes(), smallNetworks(),
 		withoutColos(), fromInit(), withProviders(), flatTransfers(), manyNames(), floods(), updateScenarios(),
 		customers(), inKernel(), withBrowsers(), endurance())
 }

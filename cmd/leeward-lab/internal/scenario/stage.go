@@ -41,7 +41,6 @@ type stage struct {
 	windows        []window // periods in which clients may fail
 	lateErrors     []error  // errors about reactions that came after their limit
 	onlyV6         bool     // faults affect only IPv6
-	damagedZone    bool     // the scenario damaged a zone file
 	randomLoss     bool     // loss is random: uplinks at risk may also be up, and clients may fail
 }
 
