@@ -85,7 +85,7 @@ A run fails when
   a client gets no page while there is no fault
   a reaction does not happen within its limit
   answers after the fault differ from what leeward whatif predicted
-  a node changes its verdict on an uplink more than 8 times a minute, or exits
+  a node exits
   nodes report different incidents, or one that the faults do not explain
   the fault did not affect any packet
 

@@ -24,8 +24,8 @@ func TestScenarios(t *testing.T) {
 	}{
 		{"upstream", "", "upstream", "uplink"},
 		{"upstream uplink", "", "uplink", "hour"},
-		{"smoke", "", "upstream", "flap-20s"},
-		{"all", "", "flap-20s", "hour"},
+		{"smoke", "", "upstream", "uplink"},
+		{"all", "", "uplink", "hour"},
 		{"all hour", "", "hour", ""},
 		{"upstreem", "upstreem", "", ""},
 	} {

@@ -175,21 +175,9 @@ func Lose(percent int, uplinks ...Uplink) Fault {
 	return Join(into(uplinks, rule), outOf(uplinks, rule))
 }
 
-// LoseInto drops a share of the packets to uplinks, in percent.
-func LoseInto(percent int, uplinks ...Uplink) Fault {
-	return into(uplinks, percentOf(percent)+" "+drop)
-}
-
 // LoseThrough drops a share of the packets that upstreams forward, in percent.
 func LoseThrough(percent int, upstreams ...string) Fault {
 	return through(upstreams, percentOf(percent)+" "+drop)
-}
-
-// LoseEntering drops a share of the packets that enter an upstream from other networks, in percent. Packets from its
-// own colos pass.
-func LoseEntering(percent int, upstream string) Fault {
-	rule := percentOf(percent) + " " + drop
-	return through([]string{upstream}, `iifname "peer-*" `+rule, `iifname "eye-*" `+rule)
 }
 
 // LoseEverywhere drops a share of the packets on every link, in percent. Between colos of different upstreams, packets pass three

@@ -72,7 +72,6 @@ type Settings struct {
 	MissingColo string        // colo that is left out of the configuration
 	Ramp        time.Duration // value of steering.ramp
 	Recovery    time.Duration // value of steering.hold; 0: 10 minutes
-	Slow        time.Duration // value of check.slow
 	Kernel      bool          // the kernel answers, too, at all uplinks and without rate limit
 	Beacon      bool          // evidence from clients moves them; needs CertificateFiles
 	QuietPort   bool          // the node also answers on QuietPort
@@ -114,7 +113,7 @@ func (w World) Configuration(colo string, set Settings) string {
 func (w World) commonKeys(set Settings) string {
 	var b strings.Builder
 	b.WriteString("admin: {listen: \"\", socket: admin.sock}\nstate: {directory: state}\nlog: {level: info, format: json}\nprocess: {grace: 0s, user: \"\"}\n")
-	fmt.Fprintf(&b, "check: {type: http, port: 80, path: /healthz, slow: %s}\n", set.Slow)
+	b.WriteString("check: {type: http, port: 80, path: /healthz, slow: 0s}\n")
 	b.WriteString("checks: [{check: site, type: http, port: 80, path: /healthz}]\n")
 	fmt.Fprintf(&b, "steering:\n  ramp: %s\n  hold: %s\n  geo: {nets: nets.txt}\n  witnesses:\n", set.Ramp, cmp.Or(set.Recovery, 10*time.Minute))
 	for _, upstream := range w.Upstreams {

@@ -63,13 +63,6 @@ func Six() World {
 	}
 }
 
-// Chain returns the same network, but nrt uses only eastlink. So five provider groups vote on lhr and iad.
-func Chain() World {
-	w := Six()
-	w.Colos[w.number("nrt")-1].Upstreams = []string{"eastlink"}
-	return w
-}
-
 // Dual returns the same network with IPv4 and IPv6.
 func Dual() World {
 	w := Six()

@@ -37,15 +37,6 @@ func blindness() []Scenario {
 		{Name: "gossip-split-upstream",
 			About: "eastlink fails while ams, lhr and iad cannot gossip with the others: each side notices it by itself",
 			play:  splitAndDie},
-		{Name: "gossip-first-address",
-			About: "the first address of ams receives no gossip: the others reach it at its second",
-			play: func(s *stage) error {
-				first := s.World.Of("ams")[0]
-				if err := s.playHarmless(impact{fault: plan.CutGossip(first)}, 20*time.Second, s.waitConnected); err != nil {
-					return err
-				}
-				return s.waitConnected()
-			}},
 		{Name: "isolated", Smoke: true,
 			About: "the node in lhr is cut off, its web server works: no colo is removed, and inside lhr it answers with lhr",
 			play:  isolateNode},

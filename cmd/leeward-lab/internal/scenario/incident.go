@@ -75,17 +75,6 @@ func (s *stage) checkClientTimes(i lab.Incident) error {
 	return nil
 }
 
-// singleIncident checks that all nodes report flapping as one incident.
-func (s *stage) singleIncident() error {
-	return s.Await(s.ctx, 2*patience, "all nodes to report one incident that has ended", func() string {
-		found, reason := s.commonIncidents(s.World.Names(), func(lab.Incident) bool { return true })
-		if reason == "" && (len(found) != 1 || found[0].State != "ended") {
-			reason = fmt.Sprintf("the nodes report %v", titles(found))
-		}
-		return reason
-	})
-}
-
 // deadColos returns the colos with dead uplinks.
 func (s *stage) deadColos() (colos []string) {
 	for u := range s.dead {

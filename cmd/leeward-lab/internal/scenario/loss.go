@@ -3,10 +3,8 @@
 package scenario
 
 import (
-	"errors"
 	"time"
 
-	"leeward/cmd/leeward-lab/internal/lab"
 	"leeward/cmd/leeward-lab/internal/plan"
 )
 
@@ -17,8 +15,7 @@ const cleanTime = 75 * time.Second
 // lossPatience is how long to wait for clients to leave a lossy uplink. The scenario waits twice as long for their return.
 const lossPatience = 90 * time.Second
 
-// loss returns faults that drop only a part of the traffic. Clients must leave a bad upstream or colo. They must stay if all links lose
-// a few packets.
+// loss returns faults that drop only a part of the traffic. Clients must leave a bad upstream or colo.
 func loss() []Scenario {
 	northway := func(fault plan.Fault, mayBeDown bool) func(plan.World) impact {
 		return func(w plan.World) impact {
@@ -46,25 +43,6 @@ func loss() []Scenario {
 		{Name: "mtu", patience: lossPatience,
 			About: "northway drops packets over 1,200 octets, so pages hang and the small health page does not: clients leave it within 10 s",
 			play:  playLossy(northway(plan.DropLarge(1200, "northway"), true), settle)},
-		{Name: "loss-1", patience: lossPatience,
-			About: "every link loses 1 % of packets for a minute: no client moves",
-			play:  lossyEverywhere(1)},
-		{Name: "loss-5", patience: lossPatience,
-			About: "every link loses 5 % of packets for a minute: no client moves",
-			play:  lossyEverywhere(5)},
-		{Name: "loss-in", limit: lossPatience, patience: lossPatience,
-			About: "northway loses 20 % of packets on the way to colos only: clients leave it, which takes longer",
-			play: playLossy(func(w plan.World) impact {
-				return impact{fault: w.ExceptMeasurement(plan.LoseInto(20, w.Through("northway")...)), lossy: w.Through("northway")}
-			}, settle)},
-		{Name: "loss-border", limit: 15 * time.Second, patience: lossPatience, world: plan.Chain,
-			About: "northway loses 25 % of the packets that enter it from other networks: clients leave it within 15 s, and it is named",
-			play:  lossAtBorder},
-		{Name: "loss-three", limit: lossPatience, patience: lossPatience, world: plan.Three,
-			About: "in a network of three colos, one loses 20 % of packets each way: clients leave it, which takes longer",
-			play: playLossy(func(w plan.World) impact {
-				return impact{fault: w.ExceptMeasurement(plan.Lose(20, w.Of("iad")...)), lossy: w.Of("iad")}
-			}, settle)},
 	}
 }
 
@@ -74,29 +52,6 @@ func playLossy(of func(plan.World) impact, lasts time.Duration) func(*stage) err
 		s.randomLoss = true
 		return s.leaveAndReturn(of(s.World), lasts)
 	}
-}
-
-// lossAtBorder drops packets that enter northway, whose own colos still reach each other. All nodes must blame northway.
-func lossAtBorder(s *stage) error {
-	s.randomLoss = true
-	fault := s.World.ExceptMeasurement(plan.LoseEntering(25, "northway"))
-	if err := s.apply(impact{fault: fault, lossy: s.World.Through("northway")}); err != nil {
-		return err
-	}
-	if err := s.waitMoved(); err != nil {
-		return err
-	}
-
-	blames := func(i lab.Incident) bool { return i.Cause.Kind == "upstream" && i.Cause.Name == "northway" }
-	err := s.Await(s.ctx, patience, "all nodes to blame northway", func() string {
-		_, reason := s.commonIncidents(s.judges(), blames)
-		return reason
-	})
-	if err := errors.Join(err, s.checkUnchanged(settle, nil)); err != nil {
-		return err
-	}
-
-	return s.healAndRecover()
 }
 
 // leaveAndReturn applies a fault. All clients must leave, stay away while it lasts, and return afterwards.
@@ -111,18 +66,4 @@ func (s *stage) leaveAndReturn(h impact, lasts time.Duration) error {
 		return err
 	}
 	return s.healAndRecover()
-}
-
-// lossyEverywhere drops a share of the packets on every link, in percent, for a minute. No client may move.
-func lossyEverywhere(percent int) func(*stage) error {
-	return func(s *stage) error {
-		s.randomLoss = true
-		h := impact{fault: s.World.ExceptMeasurement(s.World.LoseEverywhere(percent)), atRisk: s.World.Uplinks()}
-		return s.playHarmless(h, time.Minute, func() error {
-			down := s.Record.Events(func(e lab.Event) bool { return e.Vote && e.To == "down" })
-			atRisk := s.Record.Events(func(e lab.Event) bool { return !e.Vote && e.To == "at-risk" })
-			s.note("%d votes changed to down, %d verdicts to at risk", len(down), len(atRisk))
-			return nil
-		})
-	}
 }

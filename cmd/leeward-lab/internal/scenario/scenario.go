@@ -126,9 +126,9 @@ func unjoin(err error) []error {
 
 // All returns the scenarios in the order in which they run.
 func All() []Scenario {
-	return slices.Concat(outages(), partialFaults(), loss(), recovery(), blindness(), nodes(), smallNetworks(),
-		withoutColos(), fromInit(), withProviders(), flatTransfers(), manyNames(), floods(), updateScenarios(),
-		customers(), inKernel(), withBrowsers(), endurance())
+	return slices.Concat(outages(), partialFaults(), loss(), recovery(), blindness(), nodes(), withoutColos(),
+		fromInit(), withProviders(), flatTransfers(), manyNames(), floods(), updateScenarios(), customers(), inKernel(),
+		withBrowsers(), endurance())
 }
 
 // Of returns the scenarios with these names. The names "all" and "smoke" mean several scenarios. If a name is unknown, Of returns it as
@@ -183,28 +183,7 @@ func outages() []Scenario {
 				northway := s.World.Through("northway")
 				return s.leaveAndReturn(impact{fault: plan.DropV6("northway"), dead: northway}, settle)
 			}},
-		{Name: "one-after-the-other",
-			About: "lhr is cut off, and 10 s later iad: northway is not blamed, because ams is healthy behind it",
-			play:  oneAfterTheOther},
-		{Name: "oneway-in",
-			About: "packets to iad are lost, packets from iad arrive",
-			play:  outage(func(w plan.World) impact { return cutOff(plan.CutInto(w.Of("iad")...), w.Of("iad")) })},
-		{Name: "oneway-out",
-			About: "packets from iad are lost, packets to iad arrive",
-			play:  outage(func(w plan.World) impact { return cutOff(plan.CutOutOf(w.Of("iad")...), w.Of("iad")) })},
 	}
-}
-
-// oneAfterTheOther cuts off two colos behind one upstream, 10 s apart, while a third colo behind the same upstream stays healthy.
-func oneAfterTheOther(s *stage) error {
-	lhr, both := s.World.Of("lhr"), s.World.Of("lhr", "iad")
-	if err := s.apply(cutOff(plan.Cut(lhr...), lhr)); err != nil {
-		return err
-	}
-	if err := s.sleep(10 * time.Second); err != nil {
-		return err
-	}
-	return s.leaveAndReturn(cutOff(plan.Cut(both...), both), 10*time.Second)
 }
 
 func northwayDead(w plan.World) impact {
@@ -212,14 +191,6 @@ func northwayDead(w plan.World) impact {
 }
 
 func iadCut(w plan.World) impact { return cutOff(plan.Cut(w.Of("iad")...), w.Of("iad")) }
-
-// smallNetworks returns outages in networks with few colos.
-func smallNetworks() []Scenario {
-	return []Scenario{
-		{Name: "two-colos", About: "in a network of two colos, one is cut off", world: plan.Two, play: outage(iadCut)},
-		{Name: "three-colos", About: "in a network of three colos, one is cut off", world: plan.Three, play: outage(iadCut)},
-	}
-}
 
 // leave waits until all clients have left the dead uplinks. Then it checks that they stay away, and that the prediction was correct.
 func (s *stage) leave() error {

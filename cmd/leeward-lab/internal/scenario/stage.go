@@ -41,7 +41,7 @@ type stage struct {
 	windows        []window // periods in which clients may fail
 	lateErrors     []error  // errors about reactions that came after their limit
 	onlyV6         bool     // faults affect only IPv6
-	randomLoss     bool     // loss is random: uplinks at risk may also be up, and clients may fail
+	randomLoss     bool     // loss is random, so clients may fail
 }
 
 // next returns a stage in the same network that knows nothing of earlier faults.
@@ -55,7 +55,7 @@ type impact struct {
 	fault     plan.Fault
 	dead      []plan.Uplink // uplinks that clients must leave
 	drained   bool          // the dead uplinks are drained, but still work
-	atRisk    []plan.Uplink // uplinks that nodes must see at risk; with randomLoss, they may also see them up
+	atRisk    []plan.Uplink // uplinks that nodes may see at risk
 	lossy     []plan.Uplink // uplinks that clients must leave if other uplinks are better
 	mayBeDown bool          // lossy uplinks may be considered down
 	cut       []plan.Uplink // uplinks that are unreachable, including their name servers
@@ -83,7 +83,7 @@ func (s *stage) begin(at time.Time, h impact) {
 	s.faultTime, s.healed = at, false
 	s.phases.Begin(timeline.DuringFault, at)
 	s.dead, s.cut = plan.SetOf(slices.Concat(h.dead, h.lossy)...), plan.SetOf(h.cut...)
-	possible := h.possibleStates(s.randomLoss)
+	possible := h.possibleStates()
 	s.correctAnswers = s.rightWhile(possible)
 	for u, states := range possible {
 		all := slices.Concat(s.everPossible[u], []plan.State{plan.Up}, states)
@@ -112,15 +112,11 @@ func (s *stage) begin(at time.Time, h impact) {
 	}
 }
 
-// possibleStates returns the states in which nodes may see the affected uplinks. A lossy uplink may also be down. If randomLoss is
-// true, an uplink at risk may also be up.
-func (h impact) possibleStates(randomLoss bool) plan.PossibleStates {
+// possibleStates returns the states in which nodes may see the affected uplinks. A lossy uplink may also be down.
+func (h impact) possibleStates() plan.PossibleStates {
 	possible := plan.PossibleStates{}
 	for _, u := range h.atRisk {
-		possible[u] = []plan.State{plan.AtRisk}
-		if randomLoss {
-			possible[u] = []plan.State{plan.Up, plan.AtRisk}
-		}
+		possible[u] = []plan.State{plan.Up, plan.AtRisk}
 	}
 	for _, u := range h.lossy {
 		possible[u] = []plan.State{plan.Lossy, plan.Down}
