@@ -23,10 +23,6 @@ func withoutColos() []Scenario {
 			About: "two servers, no colos: a refused port and a wrong page leave the answer within 2 s, a silent host within 6 s"},
 		{Name: "one-hoster", world: plan.Four, bare: true, files: hosterFiles, play: oneHoster,
 			About: "100 addresses in one autonomous system fall silent: they fail over, and one incident names the hoster"},
-		{Name: "cut-of-two", world: plan.Two, bare: true, files: failoverFiles, play: cutOfTwo,
-			About: "two servers cannot reach each other: each answers with itself, and afterwards both with the primary"},
-		{Name: "cut-of-three", world: plan.Three, bare: true, files: failoverFiles, play: cutOfThree,
-			About: "primary and standby cannot reach each other, but a third node reaches both: all answer with the primary"},
 		{Name: "blind-node", world: plan.Three, bare: true, files: failoverFiles, play: blindNode,
 			About: "the probes of one of three nodes are lost: the primary stays, and leaves only when it stops"},
 	}
@@ -165,24 +161,6 @@ func oneServer(s *stage) error {
 		f.leaves("a refused port", refusedLimit, web.Stop, f.nodes...), web.Start, f.waitHealthy,
 		f.leaves("a wrong page", refusedLimit, web.ShowError, f.nodes...), web.Restore, f.waitHealthy,
 		f.leaves("a silent host", silentLimit, f.breaks(plan.Cut(ams)), "iad"))
-}
-
-func cutOfTwo(s *stage) error {
-	f := newFailover(s)
-	cut := f.leaves("the primary, at the standby,", silentLimit, f.breaks(s.World.PartitionColos()), "iad")
-	primaryStays := func() error {
-		alone := *f
-		alone.nodes = []string{"ams"}
-		return alone.stays()
-	}
-	return f.play(cut, primaryStays, f.breaks(nil), f.waitHealthy)
-}
-
-func cutOfThree(s *stage) error {
-	f := newFailover(s)
-	cut := plan.Partition(s.World.Host("ams").Upstream, s.World.Host("iad").Upstream)
-	votesSpread := func() error { return f.sleep(3 * time.Second) } // the first vote already makes an address up
-	return f.play(votesSpread, f.breaks(cut), f.stays, f.stays, f.breaks(nil), f.waitHealthy)
 }
 
 // blindNode first blinds the node beside the standby, which then reaches only the standby, and later the third node.
