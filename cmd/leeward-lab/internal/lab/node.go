@@ -54,18 +54,6 @@ const (
 // ZoneFile is the zone file in a node's directory.
 var ZoneFile = filepath.Join("zones", plan.Origin+".zone")
 
-// Edit replaces a text in a file of the node.
-func (n *Node) Edit(name, from, to string) error {
-	text, err := os.ReadFile(filepath.Join(n.dir, name))
-	if err != nil {
-		return err
-	}
-	if !strings.Contains(string(text), from) {
-		return fmt.Errorf("%s of the node in %s does not contain %q", name, n.Colo, from)
-	}
-	return n.Replace(name, strings.Replace(string(text), from, to, 1))
-}
-
 // Replace replaces a file of the node at once, like most editors.
 func (n *Node) Replace(name, text string) error {
 	file := filepath.Join(n.dir, name)

@@ -26,8 +26,6 @@ type Web struct {
 	delay     atomic.Int64 // delay of every answer in nanoseconds
 	spoiled   atomic.Bool  // the health page has an error message, but still status 200
 	busy      atomic.Bool  // all pages have status 503
-	flaky     atomic.Bool  // two of five pages have status 502
-	requests  atomic.Int64
 
 	mu     sync.Mutex
 	server *http.Server // nil while the web server is stopped
@@ -110,15 +108,8 @@ func (w *Web) Overload() error {
 	return nil
 }
 
-// FailInPart makes the web server answer two of five requests with status 502.
-func (w *Web) FailInPart() error {
-	w.flaky.Store(true)
-	return nil
-}
-
-// Restore undoes ShowError, Overload and FailInPart.
+// Restore undoes ShowError and Overload.
 func (w *Web) Restore() error {
-	w.flaky.Store(false)
 	w.busy.Store(false)
 	w.spoiled.Store(false)
 	return nil
@@ -151,10 +142,8 @@ func (w *Web) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	if turn := w.requests.Add(1) % 5; w.busy.Load() {
+	if w.busy.Load() {
 		out.WriteHeader(http.StatusServiceUnavailable)
-	} else if w.flaky.Load() && turn%2 == 1 {
-		out.WriteHeader(http.StatusBadGateway)
 	}
 	_, _ = io.WriteString(out, w.says) // fails if the client has disconnected
 	if r.URL.Path != healthPath {

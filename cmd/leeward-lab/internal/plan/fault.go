@@ -73,11 +73,6 @@ func CutProbes(uplinks ...Uplink) Fault {
 	return outOf(uplinks, fmt.Sprintf("tcp dport %d counter drop", webPort))
 }
 
-// CutWeb drops connections to the web servers on uplinks, like a firewall. Their own colo still reaches them.
-func CutWeb(uplinks ...Uplink) Fault {
-	return into(uplinks, fmt.Sprintf("tcp dport %d counter drop", webPort))
-}
-
 // CutDNS drops queries and answers on uplinks.
 func CutDNS(uplinks ...Uplink) Fault { return cutPort(uplinks, dnsPort) }
 

@@ -186,6 +186,14 @@ func (s *stage) everyNode(do func(*lab.Node) error) error {
 	return util.InParallel(slices.Collect(maps.Values(s.Nodes)), do)
 }
 
+// commandAt returns a step that runs a command of leeward on the node in a colo.
+func (s *stage) commandAt(colo string, args ...string) func() error {
+	return func() error {
+		_, err := s.Nodes[colo].Command(args...)
+		return err
+	}
+}
+
 // note adds a line to the printed result.
 func (s *stage) note(format string, args ...any) {
 	s.out.Notes = append(s.out.Notes, fmt.Sprintf(format, args...))
