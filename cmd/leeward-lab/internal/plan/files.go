@@ -112,7 +112,7 @@ func (w World) Configuration(colo string, set Settings) string {
 // commonKeys returns the part of leeward.yaml that does not depend on where a node runs.
 func (w World) commonKeys(set Settings) string {
 	var b strings.Builder
-	b.WriteString("admin: {listen: \"\", socket: admin.sock}\nstate: {directory: state}\nlog: {level: info, format: json}\nprocess: {grace: 0s, user: \"\"}\n")
+	b.WriteString(ProcessKeys)
 	b.WriteString("check: {type: http, port: 80, path: /healthz, slow: 0s}\n")
 	b.WriteString("checks: [{check: site, type: http, port: 80, path: /healthz}]\n")
 	fmt.Fprintf(&b, "steering:\n  ramp: %s\n  hold: %s\n  geo: {nets: nets.txt}\n  witnesses:\n", set.Ramp, cmp.Or(set.Recovery, 10*time.Minute))

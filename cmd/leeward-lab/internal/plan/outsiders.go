@@ -58,11 +58,7 @@ func (p Provider) Usual(resolver netip.Addr) []netip.Addr {
 
 // Silence drops all packets from the colos to some addresses.
 func (w World) Silence(addrs ...netip.Addr) Fault {
-	fault := Fault{}
-	for _, u := range w.Uplinks() {
-		fault[u.Upstream] = []string{fmt.Sprintf("ip daddr { %s } %s", list(addrs), drop)}
-	}
-	return fault
+	return through(w.Upstreams, fmt.Sprintf("ip daddr { %s } %s", list(addrs), drop))
 }
 
 // The names in ProviderZone, besides Name.
@@ -168,17 +164,12 @@ func (w World) knot() nameserver.Program {
 
 // SignedDynamic returns the settings of nodes that sign the zone, accept all updates of it, and notify the secondaries.
 // All vote.
-func (w World) SignedDynamic() map[string]Settings {
+func (w World) SignedDynamic() Settings {
 	secondaries := util.Map(Secondaries(), Secondary.Addr)
 	zones := fmt.Sprintf("directory: zones, signing: [{secret_file: %s}], transfer: [{prefixes: [0.0.0.0/0]}], "+
 		"notify: [{addresses: [%s]}], keys: [{name: %s, secret: %q}], dynamic: [{key: %[3]s}]",
 		SigningKey, list(secondaries), UpdateKey, UpdateSecret)
-
-	all := map[string]Settings{}
-	for _, colo := range w.Names() {
-		all[colo] = Settings{Voters: w.Names(), Zones: zones}
-	}
-	return all
+	return Settings{Voters: w.Names(), Zones: zones}
 }
 
 // SigningKey is the file with the secret from which nodes derive the keys of zones.

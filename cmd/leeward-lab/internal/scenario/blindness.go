@@ -46,6 +46,21 @@ func blindness() []Scenario {
 	}
 }
 
+// playHarmless applies a fault for some time. Meanwhile no client may move. Then it calls look(), unless that is nil.
+func (s *stage) playHarmless(h impact, d time.Duration, look func() error) error {
+	if err := s.apply(h); err != nil {
+		return err
+	}
+	err := s.checkUnchanged(d, nil)
+	if look != nil {
+		err = errors.Join(err, look())
+	}
+	if err != nil {
+		return err
+	}
+	return s.healAndRecover()
+}
+
 // waitConnected waits until all nodes consider each other alive.
 func (s *stage) waitConnected() error {
 	return s.Await(s.ctx, patience, "all nodes to hear each other", func() string {

@@ -68,10 +68,7 @@ func rounds(w plan.World) []round {
 // replace replaces the process of a node. No client may move.
 func replace(colo string, do func(*lab.Node) error) func(*stage) error {
 	return func(s *stage) error {
-		s.begin(time.Now(), impact{})
-		err := s.checkUnchanged(8*time.Second, func() error { return do(s.Nodes[colo]) })
-		s.healNow()
-		return errors.Join(err, s.waitRecovered(), s.waitConnected())
+		return s.staysCalm(8*time.Second, func() error { return do(s.Nodes[colo]) })
 	}
 }
 
@@ -298,10 +295,7 @@ func (e *errands) connectedSince(made, now time.Time, colos ...string) time.Time
 
 // command runs a command on a node.
 func (e *errands) command(colo string, args ...string) error {
-	return e.insist(colo, func() error {
-		_, err := e.Nodes[colo].Command(args...)
-		return err
-	})
+	return e.insist(colo, e.commandAt(colo, args...))
 }
 
 // insist calls do() for a node until it succeeds, as users would.

@@ -22,7 +22,7 @@ import (
 
 // historyScenarios returns the tests that record a history, and check it with package history.
 func historyScenarios() []Scenario {
-	settings := plan.Three().SignedDynamic()
+	settings := sameSettings(plan.Three().SignedDynamic())
 	return []Scenario{
 		{Name: "history", Smoke: true,
 			About: "clients of RFC 2136 and the API write to three signed nodes, and read them, BIND and Knot, " +

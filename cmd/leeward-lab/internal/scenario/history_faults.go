@@ -133,12 +133,6 @@ func (c *chronicle) network(f plan.Fault) func() error {
 	}
 }
 
-// repair ends the fault of the network. It fails if that has hit no packet.
-func (c *chronicle) repair() error {
-	_, err := c.Break(nil)
-	return err
-}
-
 // goOn waits until a new update is acknowledged: of three nodes, one may fail.
 func (c *chronicle) goOn() error {
 	since := time.Now()
@@ -208,7 +202,8 @@ func (c *chronicle) pause() error {
 
 // split applies a fault to the uplinks of a node, for a second at least.
 func (c *chronicle) split(n *lab.Node, fault func(...plan.Uplink) plan.Fault) error {
-	return steps(c.network(fault(c.World.Of(n.Colo)...)), func() error { return c.sleep(time.Second) }, c.goOn, c.repair)
+	wait := func() error { return c.sleep(time.Second) }
+	return steps(c.network(fault(c.World.Of(n.Colo)...)), wait, c.goOn, c.breaks(nil))
 }
 
 func (c *chronicle) splitOneWay() error {
@@ -292,7 +287,8 @@ func (c *chronicle) wipeOne() error {
 		return err
 	}
 	cut := c.network(plan.CutGossip(c.World.Of(n.Colo)...))
-	return steps(c.kill(n), c.wipe(n), cut, c.start(n), func() error { return c.checkUnready(n) }, c.repair, c.awaitVotes)
+	check := func() error { return c.checkUnready(n) }
+	return steps(c.kill(n), c.wipe(n), cut, c.start(n), check, c.breaks(nil), c.awaitVotes)
 }
 
 // checkUnready checks a node without records. If it is ready, the run goes on, to show what it answers.

@@ -81,26 +81,11 @@ func (f *failover) otherAnswer(want netip.Addr, nodes ...string) string {
 // waitHealthy waits until the nodes hear each other, know that all addresses are up, and answer with the primary.
 func (f *failover) waitHealthy() error {
 	return f.Await(f.ctx, f.patience, "all addresses to be up", func() string {
-		if reason := f.unhealthy(); reason != "" {
+		if reason := f.unhealthy(f.nodes); reason != "" {
 			return reason
 		}
 		return f.otherAnswer(f.primary, f.nodes...)
 	})
-}
-
-// unhealthy describes a node that does not hear all others, or does not see all addresses up, or returns "".
-func (f *failover) unhealthy() string {
-	for _, host := range f.nodes {
-		status, err := f.Nodes[host].Status(f.ctx)
-		if err != nil {
-			return err.Error()
-		}
-		if status.Alive() != len(f.nodes) || !status.ServicesUp() {
-			return fmt.Sprintf("the node in %s hears %d nodes, and has the verdicts %v",
-				host, status.Alive(), status.Services)
-		}
-	}
-	return ""
 }
 
 // leaves causes a fault, after which these nodes must answer with the standby within the limit.
@@ -138,14 +123,6 @@ func (f *failover) stays() error {
 		}
 	}
 	return nil
-}
-
-// breaks returns a step that replaces the fault in the network. Without a fault, it repairs the network.
-func (f *failover) breaks(fault plan.Fault) func() error {
-	return func() error {
-		_, err := f.Break(fault)
-		return err
-	}
 }
 
 // play waits until all is healthy, and runs the steps. A late reaction fails the scenario, but does not end it.

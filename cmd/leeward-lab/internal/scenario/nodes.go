@@ -38,9 +38,16 @@ func nodes() []Scenario {
 // pauseTime is how long a node is stopped.
 const pauseTime = 10 * time.Second
 
-func pause(s *stage) error {
+// staysCalm calls do(), which disturbs some nodes. No client may move for some time, and all nodes must recover.
+func (s *stage) staysCalm(d time.Duration, do func() error) error {
 	s.begin(time.Now(), impact{})
-	err := s.checkUnchanged(pauseTime+8*time.Second, func() error {
+	err := s.checkUnchanged(d, do)
+	s.healNow()
+	return errors.Join(err, s.waitRecovered(), s.waitConnected())
+}
+
+func pause(s *stage) error {
+	return s.staysCalm(pauseTime+8*time.Second, func() error {
 		if err := s.Nodes["sin"].Pause(); err != nil {
 			return err
 		}
@@ -54,25 +61,14 @@ func pause(s *stage) error {
 		}
 		return errors.Join(err, s.Nodes["sin"].Resume())
 	})
-	if err != nil {
-		return err
-	}
-	s.healNow()
-	return errors.Join(s.waitRecovered(), s.waitConnected())
 }
 
 // starveNodes gives some nodes hardly any processor time, like an overloaded host.
 func starveNodes(s *stage) error {
-	s.begin(time.Now(), impact{})
-	err := s.checkUnchanged(time.Minute, func() error {
+	return s.staysCalm(time.Minute, func() error {
 		colos := []string{"ams", "lhr", "iad", "sin"}
 		return util.InParallel(colos, func(colo string) error { return s.starve(s.Nodes[colo], time.Minute) })
 	})
-	if err != nil {
-		return err
-	}
-	s.healNow()
-	return errors.Join(s.waitRecovered(), s.waitConnected())
 }
 
 // starve repeatedly suspends a node for longer than the timeout of a check. In between, the node does not run long enough to finish a

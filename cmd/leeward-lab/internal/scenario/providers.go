@@ -61,10 +61,9 @@ func overloadedProviders(c *cloud) []func() error {
 }
 
 func silentProvider(c *cloud) []func() error {
-	breaks := (&failover{stage: c.stage}).breaks
 	return []func() error{
-		c.leavesFirst("silence", silentLimit, breaks(c.World.Silence(plan.First.Web(0), plan.First.Web(1)))),
-		c.clientGets(plan.Second), breaks(nil), c.waitHealthy, c.clientGets(plan.First),
+		c.leavesFirst("silence", silentLimit, c.breaks(c.World.Silence(plan.First.Web(0), plan.First.Web(1)))),
+		c.clientGets(plan.Second), c.breaks(nil), c.waitHealthy, c.clientGets(plan.First),
 	}
 }
 
@@ -267,19 +266,7 @@ func (c *cloud) servedBy(p plan.Provider) func(node string) answers {
 }
 
 func (c *cloud) waitHealthy() error {
-	err := c.Await(c.ctx, c.patience, "all hosts to be up", func() string {
-		for _, node := range c.nodes {
-			status, err := c.Nodes[node].Status(c.ctx)
-			if err != nil {
-				return err.Error()
-			}
-			if status.Alive() != len(c.nodes) || !status.ServicesUp() {
-				return fmt.Sprintf("the node in %s hears %d nodes, and has the verdicts %v",
-					node, status.Alive(), status.Services)
-			}
-		}
-		return ""
-	})
+	err := c.Await(c.ctx, c.patience, "all hosts to be up", func() string { return c.unhealthy(c.nodes) })
 	if err != nil {
 		return err
 	}

@@ -126,8 +126,8 @@ func unjoin(err error) []error {
 
 // All returns the scenarios in the order in which they run.
 func All() []Scenario {
-	return slices.Concat(outages(), partialFaults(), loss(), recovery(), blindness(), nodes(), withoutColos(),
-		fromInit(), withProviders(), flatTransfers(), manyNames(), floods(), updateScenarios(), customers(), inKernel(),
+	return slices.Concat(outages(), loss(), recovery(), blindness(), nodes(), withoutColos(), fromInit(),
+		withProviders(), flatTransfers(), manyNames(), floods(), updateScenarios(), customers(), inKernel(),
 		withBrowsers(), endurance())
 }
 
@@ -183,6 +183,9 @@ func outages() []Scenario {
 				northway := s.World.Through("northway")
 				return s.leaveAndReturn(impact{fault: plan.DropV6("northway"), dead: northway}, settle)
 			}},
+		{Name: "servers", Smoke: true,
+			About: "the web server of iad refuses connections, its network and name server work",
+			play:  stopWebServer},
 	}
 }
 
@@ -226,4 +229,33 @@ func outageWithIncident(of func(plan.World) impact, kind, name string) func(*sta
 		}
 		return s.incidentEnded(kind, name)
 	}
+}
+
+// stopWebServer stops the web server of iad, and starts it again after all clients have left.
+func stopWebServer(s *stage) error {
+	h, web := impact{dead: s.World.Of("iad")}, s.Web(s.World.Host("iad"))
+	if err := s.predict(h); err != nil {
+		return err
+	}
+	s.begin(time.Now(), h)
+	if err := web.Stop(); err != nil {
+		return err
+	}
+	if err := errors.Join(s.leave(), s.incidentOpened("colo", "iad", true)); err != nil {
+		return err
+	}
+	s.healNow()
+	if err := web.Start(); err != nil {
+		return err
+	}
+	return errors.Join(s.waitRecovered(), s.incidentEnded("colo", "iad"))
+}
+
+// sameSettings returns the same settings for the nodes in all colos.
+func sameSettings(set plan.Settings) map[string]plan.Settings {
+	all := map[string]plan.Settings{}
+	for _, colo := range plan.Six().Names() {
+		all[colo] = set
+	}
+	return all
 }

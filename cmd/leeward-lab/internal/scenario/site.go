@@ -113,7 +113,8 @@ func (s *site) await(what string, limit time.Duration, server netip.Addr) error 
 
 // calm waits until all is healthy, and the client gets the primary.
 func (s *site) calm() error {
-	if err := s.Await(s.ctx, s.patience, "all addresses to be up", s.unhealthy); err != nil {
+	unhealthy := func() string { return s.unhealthy(s.nodes) }
+	if err := s.Await(s.ctx, s.patience, "all addresses to be up", unhealthy); err != nil {
 		return err
 	}
 	if err := s.sleep(3 * time.Second); err != nil { // the first vote already makes an address up

@@ -186,6 +186,30 @@ func (s *stage) everyNode(do func(*lab.Node) error) error {
 	return util.InParallel(slices.Collect(maps.Values(s.Nodes)), do)
 }
 
+// unhealthy describes one of some nodes that does not hear all of them, or does not see all addresses up. Otherwise it
+// returns "".
+func (s *stage) unhealthy(nodes []string) string {
+	for _, host := range nodes {
+		status, err := s.Nodes[host].Status(s.ctx)
+		if err != nil {
+			return err.Error()
+		}
+		if status.Alive() != len(nodes) || !status.ServicesUp() {
+			return fmt.Sprintf("the node in %s hears %d nodes, and has the verdicts %v",
+				host, status.Alive(), status.Services)
+		}
+	}
+	return ""
+}
+
+// breaks returns a step that replaces the fault in the network. Without a fault, it repairs the network.
+func (s *stage) breaks(fault plan.Fault) func() error {
+	return func() error {
+		_, err := s.Break(fault)
+		return err
+	}
+}
+
 // commandAt returns a step that runs a command of leeward on the node in a colo.
 func (s *stage) commandAt(colo string, args ...string) func() error {
 	return func() error {
@@ -208,6 +232,9 @@ func (s *stage) healNow() {
 
 // patience is how long to wait for something that must happen. It is longer than the limit, so that late reactions are measured too.
 const patience = 45 * time.Second
+
+// settle is how long a scenario checks that answers stay correct after a change.
+const settle = 2 * time.Second
 
 // loadsToMove is the number of consecutive page loads after which a client counts as moved.
 const loadsToMove = 5
@@ -288,6 +315,15 @@ func (s *stage) notUp() string {
 		}
 	}
 	return ""
+}
+
+// verdict returns a node's last verdict on an uplink. Nodes log only changes: without one, the verdict is up.
+func (s *stage) verdict(colo string, u plan.Uplink) string {
+	list := s.Record.Events(func(e lab.Event) bool { return !e.Vote && e.Colo == colo && e.Uplink == u })
+	if len(list) == 0 {
+		return "up"
+	}
+	return list[len(list)-1].To
 }
 
 // firstVote returns the time at which a node first voted that a dead uplink is down.

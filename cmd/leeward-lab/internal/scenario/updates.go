@@ -25,7 +25,7 @@ import (
 // updateScenarios returns tests of dynamic updates. The nodes in ams, iad and nrt must store them; sjc gets them, too.
 func updateScenarios() []Scenario {
 	voters := []string{"ams", "iad", "nrt"}
-	settings, full, alone := dynamicSettings(plan.Four(), voters...), dynamicSettings(plan.Four(), voters...), dynamicSettings(plan.Two(), "ams")
+	settings, full, alone := dynamicSettings(voters...), dynamicSettings(voters...), dynamicSettings("ams")
 	for _, one := range []map[string]plan.Settings{full, alone} {
 		set := one["ams"]
 		set.DiskSize = smallDisk
@@ -313,15 +313,11 @@ func (s *stage) judgeVerdicts() error {
 }
 
 // dynamicSettings returns settings for nodes that accept updates of TXT records. Only some must store them.
-func dynamicSettings(w plan.World, voters ...string) map[string]plan.Settings {
+func dynamicSettings(voters ...string) map[string]plan.Settings {
 	set := plan.Settings{Voters: voters, Zones: fmt.Sprintf("directory: zones, transfer: [{zones: [%s], prefixes: [10.0.0.0/8]}], keys: [{name: %s, secret: %q}], "+
 		"dynamic: [{zones: [%[1]s], key: %[2]s, names: [\"*%[4]s\", %[5]s], types: [TXT]}]",
 		plan.Origin, plan.UpdateKey, plan.UpdateSecret, strings.TrimSuffix(dynamicSuffix, "."), strings.TrimSuffix(heartbeatName, "."))}
-	all := map[string]plan.Settings{}
-	for _, colo := range w.Names() {
-		all[colo] = set
-	}
-	return all
+	return sameSettings(set)
 }
 
 // blow is a moment in which some nodes are killed.

@@ -65,16 +65,10 @@ func changeAnswers(s *stage) error {
 	if err := s.serveHot(before); err != nil {
 		return err
 	}
-	command := func(words ...string) func() error {
-		return func() error {
-			_, err := s.Nodes["iad"].Command(words...)
-			return err
-		}
-	}
 	for _, c := range []addressChange{
 		{"edited zone", names, after, func() error { return s.serveHot(after) }},
-		{"drain", []string{plan.Name}, iad, command("drain", "colo:ams", "--reason", "works", "--force")},
-		{"end of the drain", []string{plan.Name}, ams, command("undrain", "colo:ams")},
+		{"drain", []string{plan.Name}, iad, s.commandAt("iad", "drain", "colo:ams", "--reason", "works", "--force")},
+		{"end of the drain", []string{plan.Name}, ams, s.commandAt("iad", "undrain", "colo:ams")},
 		{"verdict", []string{plan.Name}, iad, s.Web(s.World.Of("ams")[0]).Stop},
 	} {
 		if err := s.watch(c); err != nil {
@@ -161,15 +155,9 @@ func replaceProcess(s *stage) error {
 		return err
 	}
 	node := s.Nodes["iad"]
-	command := func(words ...string) func() error {
-		return func() error {
-			_, err := node.Command(words...)
-			return err
-		}
-	}
 	for _, r := range []replacement{
-		{"upgrade", command("upgrade"), false},
-		{"reload", command("reload", "--config-too"), false},
+		{"upgrade", s.commandAt("iad", "upgrade"), false},
+		{"reload", s.commandAt("iad", "reload", "--config-too"), false},
 		{"kill", s.restart(node, node.Kill), true},
 		{"stop", s.restart(node, node.Stop), true},
 	} {
