@@ -28,24 +28,16 @@ type Status struct {
 	Overrides     []any  `json:"overrides"`
 	Challenges    []any  `json:"challenges"`
 	Colos         []struct {
-		Name    string `json:"name"`
+		Name    string
 		Uplinks []struct {
-			Upstreams []string `json:"upstreams"`
-			Verdict   string   `json:"verdict"`
-			Reason    string   `json:"reason"`
-			Stale     bool     `json:"stale"`
-			Votes     []struct {
-				Observer string `json:"observer"`
-				State    string `json:"state"`
-				Fresh    bool   `json:"fresh"`
-			} `json:"votes"`
-		} `json:"uplinks"`
-	} `json:"colos"`
-	Services []struct{ Address, Verdict string } `json:"services"`
-	Members  []struct {
-		Name  string `json:"name"`
-		State string `json:"state"`
-	} `json:"members"`
+			Upstreams       []string
+			Verdict, Reason string
+			Stale           bool
+			Votes           []any
+		}
+	}
+	Services []struct{ Address, Verdict string }
+	Members  []struct{ State string }
 }
 
 // Status requests the node's status.

@@ -38,11 +38,10 @@ const TryTime = resolveTime + fetchTime
 type client struct {
 	Client
 	namespace *netns.Namespace
-	record    *Record
 }
 
 // startResolvers starts two resolvers in every eyeball network. One of them sends client subnets.
-func (l *Lab) startResolvers(ctx context.Context) error {
+func (l *Lab) startResolvers() error {
 	for _, e := range l.World.Eyeballs {
 		for _, host := range []byte{plan.ResolverHost, plan.PlainHost} {
 			if err := l.startResolver(e, e.Host(host)); err != nil {
@@ -75,19 +74,15 @@ func (l *Lab) startNameServer(host string, at netip.AddrPort, program nameserver
 // startClients starts all clients.
 func (l *Lab) startClients(ctx context.Context) {
 	for _, who := range l.Record.Clients() {
-		c := &client{Client: who, namespace: l.namespaces[who.Name], record: l.Record}
-		l.tasks.Go(func() { c.run(ctx, &l.tasks, l.opts.Interval) })
-	}
-}
-
-type starter interface{ Go(func()) }
-
-func (c *client) run(ctx context.Context, helpers starter, every time.Duration) {
-	for range util.NowAndEvery(ctx, every) {
-		attempt := c.record.begin(c.Client, time.Now())
-		helpers.Go(func() {
-			answer, err := c.try(ctx)
-			c.record.finish(attempt, answer, err)
+		c := &client{Client: who, namespace: l.namespaces[who.Name]}
+		l.tasks.Go(func() {
+			for range util.NowAndEvery(ctx, l.opts.Interval) {
+				attempt := l.Record.begin(who, time.Now())
+				l.tasks.Go(func() {
+					answer, err := c.try(ctx)
+					l.Record.finish(attempt, answer, err)
+				})
+			}
 		})
 	}
 }
@@ -187,15 +182,7 @@ func (l *Lab) Query(ctx context.Context, server, name string, qtype uint16) (*dn
 	ctx, cancel := context.WithTimeout(ctx, resolveTime)
 	defer cancel()
 
-	eye := l.World.Eyeballs[0]
-	dial := func() (net.Conn, error) { return l.DialServer(ctx, server, "udp4") }
-	if server == Validator {
-		to := netip.AddrPortFrom(eye.Host(plan.PlainHost), 53).String()
-		dial = func() (net.Conn, error) {
-			return l.namespaces[eye.Name].Dial(ctx, "udp4", eye.Host(plan.ClientHost).String(), to)
-		}
-	}
-	conn, err := dial()
+	conn, err := l.DialServer(ctx, server, "udp4")
 	if err != nil {
 		return nil, err
 	}

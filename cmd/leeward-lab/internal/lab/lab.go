@@ -49,7 +49,7 @@ type Lab struct {
 	trusted    []*dns.DNSKEY // by the validator
 	broken     plan.Fault
 	webs       map[plan.Uplink]*Web
-	helpers    []io.Closer // witnesses, resolvers
+	helpers    []io.Closer // web servers, resolvers
 	stop       context.CancelFunc
 	tasks      sync.WaitGroup
 }
@@ -81,7 +81,7 @@ func New(ctx context.Context, opts Options) (*Lab, error) {
 	if opts.Bare {
 		return l, nil
 	}
-	if err := l.startResolvers(ctx); err != nil {
+	if err := l.startResolvers(); err != nil {
 		return l, fmt.Errorf("starting resolvers: %w", err)
 	}
 	if err := l.startQueries(ctx); err != nil {
@@ -98,9 +98,6 @@ func (l *Lab) Close() error {
 		errs = append(errs, n.Kill())
 	}
 	errs = append(errs, util.Map(l.helpers, io.Closer.Close)...)
-	for _, w := range l.webs {
-		errs = append(errs, w.Stop())
-	}
 	l.tasks.Wait()
 	for _, s := range l.namespaces {
 		s.Close()

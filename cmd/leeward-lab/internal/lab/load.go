@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
-	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
 	"leeward/cmd/leeward-lab/internal/plan"
@@ -119,7 +118,7 @@ func (l *Load) succeed(took time.Duration) {
 func (l *Load) ask(ctx context.Context, eye plan.Eyeball, server plan.Uplink, network, name string) (plan.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-	conn, err := l.namespaces[eye.Name].Dial(ctx, network, eye.Host(plan.QuerierHost).String(), netip.AddrPortFrom(l.World.Server(server), 53).String())
+	conn, err := l.dialFrom(ctx, eye, plan.QuerierHost, network, plan.Port53(l.World.Server(server)))
 	if err != nil {
 		return "", err
 	}
@@ -165,14 +164,10 @@ func (l *Lab) StartStream(ctx context.Context, eye plan.Eyeball, server plan.Upl
 		if i%8 == 0 {
 			m.IsEdns0().Option = append(m.IsEdns0().Option, &dns.EDNS0_LOCAL{Code: dns.EDNS0LOCALSTART})
 		}
-		query, err := m.Pack()
-		if err != nil {
-			return nil, err
-		}
-		s.queries = append(s.queries, query)
+		s.queries = append(s.queries, mustPack(m))
 	}
 	var err error
-	s.conn, err = l.namespaces[eye.Name].Dial(ctx, "udp4", eye.Host(plan.QuerierHost).String(), netip.AddrPortFrom(l.World.Server(server), 53).String())
+	s.conn, err = l.dialFrom(ctx, eye, plan.QuerierHost, "udp4", plan.Port53(l.World.Server(server)))
 	if err != nil {
 		return nil, err
 	}
@@ -289,7 +284,7 @@ func (l *Lab) Flood(ctx context.Context) error {
 	for source := range byte(floodSources) {
 		for i, u := range l.World.Uplinks() {
 			eye := l.World.Eyeballs[i%len(l.World.Eyeballs)]
-			conn, err := l.namespaces[eye.Name].Dial(ctx, "udp4", eye.Host(plan.FloodHost+source).String(), netip.AddrPortFrom(l.World.Server(u), 53).String())
+			conn, err := l.dialFrom(ctx, eye, plan.FloodHost+source, "udp4", plan.Port53(l.World.Server(u)))
 			if err != nil {
 				return err
 			}
@@ -324,11 +319,7 @@ func flood(ctx context.Context, conns map[string][]net.Conn) {
 
 // prepareFlood makes the system split each written burst into queries, and drop all answers.
 func prepareFlood(conn net.Conn) error {
-	program, err := bpf.Assemble([]bpf.Instruction{bpf.RetConstant{Val: 0}})
-	if err != nil {
-		return err
-	}
-	dropAll := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: program[0].Op, K: program[0].K}}
+	dropAll := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: 0}}
 	return util.WithDescriptor(conn.(syscall.Conn), func(fd int) error {
 		return errors.Join(unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &dropAll),
 			unix.SetsockoptInt(fd, unix.SOL_UDP, unix.UDP_SEGMENT, len(newBurst())/floodBurst))
@@ -337,10 +328,7 @@ func prepareFlood(conn net.Conn) error {
 
 // newBurst returns queries of equal size: half of them for a steered name, the others for random names.
 func newBurst() (burst []byte) {
-	query, err := newQuery("failover."+plan.Origin+".", dns.TypeA, netip.Prefix{}).Pack()
-	if err != nil {
-		panic(err) // the name is wrong
-	}
+	query := mustPack(newQuery("failover."+plan.Origin+".", dns.TypeA, netip.Prefix{}))
 	const label = 12 + 1 // octets before the first letter of the name
 	for i := range floodBurst {
 		burst = append(burst, query...)

@@ -33,18 +33,18 @@ type Reaction struct {
 
 // StartProviders starts all providers, and an unbound on the host of each node.
 func (l *Lab) StartProviders() error {
-	namespace := l.namespaces[l.World.Eyeballs[0].Name]
+	host := l.World.Eyeballs[0].Name
 	for which := range plan.Provider(plan.Providers) {
 		p := &Provider{Provider: which}
 		l.Providers = append(l.Providers, p)
 		for i := range plan.ProviderWebs {
-			web := &Web{namespace: namespace, addrs: []netip.Addr{p.Web(i)}, says: p.Host()}
-			p.Webs, l.helpers = append(p.Webs, web), append(l.helpers, closer(web.Stop))
-			if err := web.Start(); err != nil {
+			web, err := l.startWeb(host, p.Host(), p.Web(i))
+			if err != nil {
 				return err
 			}
+			p.Webs = append(p.Webs, web)
 		}
-		if err := l.serveDNS(p, namespace, netip.AddrPortFrom(p.Server(), 53)); err != nil {
+		if err := l.serveDNS(p, l.namespaces[host], plan.Port53(p.Server())); err != nil {
 			return err
 		}
 	}

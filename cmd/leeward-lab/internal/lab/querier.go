@@ -22,6 +22,7 @@ import (
 type querier struct {
 	questions []Question
 	queries   [][]byte // encoded query for each question
+	every     time.Duration
 	conn      net.Conn
 	record    *Record
 }
@@ -51,29 +52,19 @@ func (l *Lab) startQueries(ctx context.Context) error {
 	return nil
 }
 
-// startQuerier starts a querier.
-func (l *Lab) startQuerier(ctx context.Context, eye plan.Eyeball, server plan.Uplink, names []plan.Steered, v6 bool, every time.Duration) (err error) {
-	q := &querier{record: l.Record}
+// startQuerier starts a querier for some names, with a client subnet near each colo.
+func (l *Lab) startQuerier(ctx context.Context, eye plan.Eyeball, server plan.Uplink, names []plan.Steered, v6 bool, every time.Duration) error {
+	q := &querier{record: l.Record, every: every}
 	for _, name := range names {
 		for _, near := range l.World.Names() {
-			query, err := newQuery(name.Name, addressType(v6), l.World.ClientPrefix(near)).Pack()
-			if err != nil {
-				return err
-			}
-			q.questions, q.queries = append(q.questions, Question{server, name, near, v6}), append(q.queries, query)
+			q.add(Question{server, name, near, v6}, name.Name, l.World.ClientPrefix(near))
 		}
 	}
 	port := uint16(53)
 	if l.opts.Settings[server.Colo].QuietPort {
 		port = plan.QuietPort
 	}
-	q.conn, err = l.namespaces[eye.Name].Dial(ctx, "udp4", eye.Host(plan.QuerierHost).String(), netip.AddrPortFrom(l.World.Server(server), port).String())
-	if err != nil {
-		return err
-	}
-	l.tasks.Go(q.listen)
-	l.tasks.Go(func() { q.run(ctx, every) })
-	return nil
+	return l.launch(ctx, q, eye, netip.AddrPortFrom(l.World.Server(server), port))
 }
 
 // Follow asks all name servers for plan.Name until ctx ends, with the client subnet of an address. It returns the
@@ -81,21 +72,12 @@ func (l *Lab) startQuerier(ctx context.Context, eye plan.Eyeball, server plan.Up
 func (l *Lab) Follow(ctx context.Context, client netip.Addr) (questions []Question, err error) {
 	subnet := netip.PrefixFrom(client, 24).Masked()
 	for _, u := range l.World.Uplinks() {
-		query, err := newQuery(plan.Name, dns.TypeA, subnet).Pack()
-		if err != nil {
+		q := &querier{record: l.Record, every: l.opts.Interval}
+		q.add(Question{Server: u, Steered: l.Names[0], Near: subnet.String()}, plan.Name, subnet)
+		if err := l.launch(ctx, q, plan.Resolvers, plan.Port53(l.World.Server(u))); err != nil {
 			return nil, err
 		}
-
-		question := Question{Server: u, Steered: l.Names[0], Near: subnet.String()}
-		q := &querier{record: l.Record, questions: []Question{question}, queries: [][]byte{query}}
-		server := netip.AddrPortFrom(l.World.Server(u), 53).String()
-		from := plan.Resolvers.Host(plan.QuerierHost).String()
-		if q.conn, err = l.namespaces[plan.Resolvers.Name].Dial(ctx, "udp4", from, server); err != nil {
-			return nil, err
-		}
-		l.tasks.Go(q.listen)
-		l.tasks.Go(func() { q.run(ctx, l.opts.Interval) })
-		questions = append(questions, question)
+		questions = append(questions, q.questions...)
 	}
 	return questions, nil
 }
@@ -103,19 +85,40 @@ func (l *Lab) Follow(ctx context.Context, client netip.Addr) (questions []Questi
 // Watch asks the name server of a host for plan.Name until ctx ends, from an eyeball network. It asks at the address of
 // the web server, which "leeward init" publishes for both. The answers are recorded under the question.
 func (l *Lab) Watch(ctx context.Context, question Question) error {
-	query, err := newQuery(plan.Name, addressType(question.V6), netip.Prefix{}).Pack()
-	if err != nil {
-		return err
-	}
+	q := &querier{record: l.Record, every: l.opts.Interval}
+	q.add(question, plan.Name, netip.Prefix{})
+	return l.launch(ctx, q, l.World.Eyeballs[0], plan.Port53(l.World.Web(question.Server)))
+}
 
-	q := &querier{record: l.Record, questions: []Question{question}, queries: [][]byte{query}}
-	eye, server := l.World.Eyeballs[0], netip.AddrPortFrom(l.World.Web(question.Server), 53).String()
-	if q.conn, err = l.namespaces[eye.Name].Dial(ctx, "udp4", eye.Host(plan.QuerierHost).String(), server); err != nil {
+// launch runs a querier in an eyeball network until ctx ends.
+func (l *Lab) launch(ctx context.Context, q *querier, eye plan.Eyeball, server netip.AddrPort) (err error) {
+	if q.conn, err = l.dialFrom(ctx, eye, plan.QuerierHost, "udp4", server); err != nil {
 		return err
 	}
 	l.tasks.Go(q.listen)
-	l.tasks.Go(func() { q.run(ctx, l.opts.Interval) })
+	l.tasks.Go(func() { q.run(ctx) })
 	return nil
+}
+
+// dialFrom connects from a host of an eyeball network.
+func (l *Lab) dialFrom(ctx context.Context, e plan.Eyeball, host byte, network string,
+	to netip.AddrPort) (net.Conn, error) {
+	return l.namespaces[e.Name].Dial(ctx, network, e.Host(host).String(), to.String())
+}
+
+// add adds a query whose answers are recorded under a question.
+func (q *querier) add(question Question, name string, subnet netip.Prefix) {
+	query := mustPack(newQuery(name, addressType(question.V6), subnet))
+	q.questions, q.queries = append(q.questions, question), append(q.queries, query)
+}
+
+// mustPack encodes a query of the laboratory.
+func mustPack(query *dns.Msg) []byte {
+	octets, err := query.Pack()
+	if err != nil {
+		panic(err) // a scenario has a wrong name
+	}
+	return octets
 }
 
 // addressType returns the record type for IPv4 or IPv6 addresses.
@@ -140,10 +143,10 @@ func newQuery(name string, of uint16, subnet netip.Prefix) *dns.Msg {
 
 // run repeats the queries. The index of a query is its ID modulo the number of queries. listen() uses this to find the question of an
 // answer.
-func (q *querier) run(ctx context.Context, every time.Duration) {
+func (q *querier) run(ctx context.Context) {
 	defer q.conn.Close()
 	var id uint16
-	for range util.NowAndEvery(ctx, every) {
+	for range util.NowAndEvery(ctx, q.every) {
 		for i, query := range q.queries {
 			binary.BigEndian.PutUint16(query, id+uint16(i))
 			_, _ = q.conn.Write(query) // the error is an ICMP error for an earlier query

@@ -222,13 +222,15 @@ func (l *Lab) StartSecondaries() error {
 	return nil
 }
 
-// DialServer connects to a secondary, or to the node in a colo. It does so from the server's own network, so that no
-// fault matters.
+// DialServer connects to the Validator, a secondary, or the node in a colo. It does so from the server's own network,
+// so that no fault matters.
 func (l *Lab) DialServer(ctx context.Context, server, network string) (net.Conn, error) {
+	if eye := l.World.Eyeballs[0]; server == Validator {
+		return l.dialFrom(ctx, eye, plan.ClientHost, network, plan.Port53(eye.Host(plan.PlainHost)))
+	}
 	for _, s := range plan.Secondaries() {
 		if s.Name == server {
-			to := netip.AddrPortFrom(s.Addr(), 53)
-			return l.namespaces[s.Eyeball.Name].Dial(ctx, network, s.Addr().String(), to.String())
+			return l.dialFrom(ctx, s.Eyeball, plan.ResolverHost, network, plan.Port53(s.Addr()))
 		}
 	}
 	return l.dialInside(ctx, server, network)

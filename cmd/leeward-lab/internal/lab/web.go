@@ -32,26 +32,30 @@ type Web struct {
 }
 
 // startWebServers starts the web servers of all colos and witnesses.
-func (l *Lab) startWebServers() error {
+func (l *Lab) startWebServers() (err error) {
 	for _, u := range l.World.Uplinks() {
-		web := &Web{namespace: l.namespaces[u.Colo], addrs: []netip.Addr{l.World.Web(u)}, says: u.Colo}
+		addrs := []netip.Addr{l.World.Web(u)}
 		if l.World.V6 {
-			web.addrs = append(web.addrs, plan.V6(l.World.Web(u)))
+			addrs = append(addrs, plan.V6(l.World.Web(u)))
 		}
-		if err := web.Start(); err != nil {
+		if l.webs[u], err = l.startWeb(u.Colo, u.Colo, addrs...); err != nil {
 			return err
 		}
-		l.webs[u] = web
 	}
 	for _, upstream := range l.World.Upstreams {
 		witness, _ := l.World.Witness(upstream)
-		web := &Web{namespace: l.namespaces[witnessHost(upstream)], addrs: []netip.Addr{witness}, says: "witness"}
-		if err := web.Start(); err != nil {
+		if _, err := l.startWeb(witnessHost(upstream), "witness", witness); err != nil {
 			return err
 		}
-		l.helpers = append(l.helpers, closer(web.Stop))
 	}
 	return nil
+}
+
+// startWeb starts a web server on a host. It runs until the laboratory is closed.
+func (l *Lab) startWeb(host, says string, addrs ...netip.Addr) (*Web, error) {
+	web := &Web{namespace: l.namespaces[host], addrs: addrs, says: says}
+	l.helpers = append(l.helpers, closer(web.Stop))
+	return web, web.Start()
 }
 
 // closer is a function that implements io.Closer.
@@ -117,15 +121,14 @@ func (w *Web) Restore() error {
 
 // StartCustomers adds the addresses of customers to an uplink, and starts a web server on them.
 func (l *Lab) StartCustomers(u plan.Uplink) error {
-	web := &Web{namespace: l.namespaces[u.Colo], addrs: l.World.Customers(u), says: "customer"}
 	var batch strings.Builder
-	configureLink(&batch, u.Upstream, 24, web.addrs...)
-	if err := web.namespace.Batch(batch.String()); err != nil {
+	configureLink(&batch, u.Upstream, 24, l.World.Customers(u)...)
+	if err := l.namespaces[u.Colo].Batch(batch.String()); err != nil {
 		return err
 	}
 
-	l.helpers = append(l.helpers, closer(web.Stop))
-	return web.Start()
+	_, err := l.startWeb(u.Colo, "customer", l.World.Customers(u)...)
+	return err
 }
 
 // The normal page needs several packets, and the page for health checks only one. So a fault can break normal pages, but not health
