@@ -37,10 +37,7 @@ func attack(ctx context.Context, b *Bench) (Result, error) {
 			targets = append(targets, &target{label: p.Name + ", limited", program: p, limited: true})
 		}
 	}
-	dir, err := b.makeDir("zones")
-	if err != nil {
-		return Result{}, err
-	}
+	dir := b.newDir("zones")
 	users, err := workload.Static(dir, b.size(names))
 	if err != nil {
 		return Result{}, err
@@ -50,13 +47,9 @@ func attack(ctx context.Context, b *Bench) (Result, error) {
 		return Result{}, err
 	}
 	for _, t := range targets {
-		dir, err := b.makeDir(t.program.Name)
-		if err != nil {
-			return Result{}, err
-		}
-		site := users.Site
+		site, at := users.Site, peer.Place{Dir: b.newDir(t.program.Name), CPUs: b.ServerCPUs}
 		site.Limit = t.limited
-		if t.server, err = peer.Start(t.program, site, peer.Place{Dir: dir, CPUs: b.ServerCPUs}); err != nil {
+		if t.server, err = peer.Start(t.program, site, at); err != nil {
 			return Result{}, err
 		}
 		defer b.stopServer(t.server)
@@ -106,7 +99,7 @@ func crowd(ctx context.Context, b *Bench) (Result, error) {
 	if err := allowFiles(slow + 1000); err != nil {
 		return Result{}, err
 	}
-	w, err := b.write(workload.Static, b.size(names))
+	w, err := workload.Static(b.newDir("zones"), b.size(names))
 	if err != nil {
 		return Result{}, err
 	}
@@ -131,11 +124,7 @@ func crowd(ctx context.Context, b *Bench) (Result, error) {
 
 // crowdRound starts a server for one measurement, because slow connections of the last one may still be open.
 func crowdRound(ctx context.Context, b *Bench, p *peer.Program, w workload.Workload, connections int) (r load.CrowdResult, err error) {
-	dir, err := b.makeDir(p.Name)
-	if err != nil {
-		return r, err
-	}
-	server, err := peer.Start(p, w.Site, peer.Place{Dir: dir, CPUs: b.ServerCPUs})
+	server, err := peer.Start(p, w.Site, peer.Place{Dir: b.newDir(p.Name), CPUs: b.ServerCPUs})
 	if err != nil {
 		return r, err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -37,7 +36,7 @@ type Bench struct {
 type Benchmark struct {
 	Name  string
 	About string
-	run   func(ctx context.Context, b *Bench) (Result, error)
+	Run   func(ctx context.Context, b *Bench) (Result, error)
 }
 
 // Result is the result of a benchmark.
@@ -46,9 +45,6 @@ type Result struct {
 	Notes []string
 	Bad   []string // servers that lost or refused queries, or answered wrongly
 }
-
-// Run runs the benchmark.
-func (r Benchmark) Run(ctx context.Context, b *Bench) (Result, error) { return r.run(ctx, b) }
 
 // Find returns the benchmark with this name.
 func Find(name string) (Benchmark, bool) {
@@ -60,11 +56,10 @@ func Find(name string) (Benchmark, bool) {
 	return Benchmark{}, false
 }
 
-// makeDir creates a new directory.
-func (b *Bench) makeDir(name string) (string, error) {
+// newDir returns the path of a new directory. The first zone file or server creates it.
+func (b *Bench) newDir(name string) string {
 	b.directories++
-	dir := filepath.Join(b.Dir, fmt.Sprintf("%d-%s", b.directories, name))
-	return dir, os.MkdirAll(dir, 0o755)
+	return filepath.Join(b.Dir, fmt.Sprintf("%d-%s", b.directories, name))
 }
 
 // logf prints a line of progress.
@@ -85,15 +80,6 @@ func (b *Bench) peers(names ...string) []*peer.Program {
 
 // names is the number of names in most zones.
 const names = 10_000
-
-// write writes the zones of a workload with n names into a new directory.
-func (b *Bench) write(of func(dir string, n int) (workload.Workload, error), n int) (workload.Workload, error) {
-	dir, err := b.makeDir("zones")
-	if err != nil {
-		return workload.Workload{}, err
-	}
-	return of(dir, n)
-}
 
 // stopServer stops a server. An error is only logged, because the measurement is over.
 func (b *Bench) stopServer(server *peer.Server) {

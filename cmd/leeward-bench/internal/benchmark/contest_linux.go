@@ -94,12 +94,9 @@ func (b *Bench) measureRounds(ctx context.Context, contenders []*contender, with
 }
 
 // open starts a contender and warms it up.
-func (b *Bench) open(ctx context.Context, c *contender, with method) error {
-	dir, err := b.makeDir(c.label)
-	if err != nil {
-		return err
-	}
-	if c.server, err = peer.Start(c.program, c.workload.Site, peer.Place{Dir: dir, CPUs: b.ServerCPUs, Wire: c.wire}); err != nil {
+func (b *Bench) open(ctx context.Context, c *contender, with method) (err error) {
+	at := peer.Place{Dir: b.newDir(c.label), CPUs: b.ServerCPUs, Wire: c.wire}
+	if c.server, err = peer.Start(c.program, c.workload.Site, at); err != nil {
 		return err
 	}
 	if _, err := c.server.Ready(ctx, patience, c.workload.Ready...); err != nil {

@@ -27,11 +27,7 @@ type cost struct {
 }
 
 func (k cost) run(ctx context.Context, b *Bench) (Result, error) {
-	dir, err := b.makeDir("zones")
-	if err != nil {
-		return Result{}, err
-	}
-	w, err := k.workload(dir, b)
+	w, err := k.workload(b.newDir("zones"), b)
 	if err != nil {
 		return Result{}, err
 	}
@@ -105,11 +101,7 @@ func signingStatic(ctx context.Context, b *Bench) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	dir, err := b.makeDir("zones")
-	if err != nil {
-		return Result{}, err
-	}
-	file, signed, err := workload.Signed(dir, b.size(names))
+	file, signed, err := workload.Signed(b.newDir("zones"), b.size(names))
 	if err == nil && !signed {
 		err = errors.New("ldns-signzone is not installed")
 	}
@@ -123,7 +115,7 @@ func signingStatic(ctx context.Context, b *Bench) (Result, error) {
 
 // signingSteered compares steered answers with other answers. Leeward signs both.
 func signingSteered(ctx context.Context, b *Bench) (Result, error) {
-	probed, err := listen(workload.Colos())
+	steer, probed, err := b.steering(networks)
 	if err != nil {
 		return Result{}, err
 	}
@@ -132,11 +124,7 @@ func signingSteered(ctx context.Context, b *Bench) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	database, err := b.database(networks)
-	if err != nil {
-		return Result{}, err
-	}
-	steered, err := b.signedHere(&peer.Steer{Colos: workload.Colos(), Database: database, Port: probed.port})
+	steered, err := b.signedHere(&steer)
 	if err != nil {
 		return Result{}, err
 	}
@@ -146,10 +134,7 @@ func signingSteered(ctx context.Context, b *Bench) (Result, error) {
 
 // signedHere returns a zone that Leeward signs, steered if steer is not nil.
 func (b *Bench) signedHere(steer *peer.Steer) (w workload.Workload, err error) {
-	dir, err := b.makeDir("zones")
-	if err != nil {
-		return w, err
-	}
+	dir := b.newDir("zones")
 	if steer == nil {
 		w, err = workload.Static(dir, b.size(names))
 	} else {
@@ -167,12 +152,12 @@ type steeredBenchmark struct {
 }
 
 func (k steeredBenchmark) run(ctx context.Context, b *Bench) (Result, error) {
-	probed, err := listen(workload.Colos())
+	steer, probed, err := b.steering(networks)
 	if err != nil {
 		return Result{}, err
 	}
 	defer probed.close()
-	contenders, err := k.contenders(ctx, b, probed.port)
+	contenders, err := k.contenders(ctx, b, steer)
 	if err != nil {
 		return Result{}, err
 	}
@@ -194,16 +179,8 @@ const (
 )
 
 // contenders returns Leeward with steering, Leeward without steering, and gdnsd with its geoip plugin.
-func (k steeredBenchmark) contenders(ctx context.Context, b *Bench, port uint16) ([]*contender, error) {
-	database, err := b.database(networks)
-	if err != nil {
-		return nil, err
-	}
-	dir, err := b.makeDir("zones")
-	if err != nil {
-		return nil, err
-	}
-	steer := peer.Steer{Colos: workload.Colos(), Database: database, Port: port}
+func (k steeredBenchmark) contenders(ctx context.Context, b *Bench, steer peer.Steer) ([]*contender, error) {
+	dir := b.newDir("zones")
 	n := b.size(names)
 	w, err := workload.Steered(dir, n, steer, workload.Steering{Subnets: k.subnets})
 	if err != nil {
@@ -231,6 +208,20 @@ func (k steeredBenchmark) contenders(ctx context.Context, b *Bench, port uint16)
 
 // networks is the number of networks in the city database for steered answers.
 const networks = 200_000
+
+// steering returns the settings for steering among the colos, with a city database of about this number of networks.
+// The colos are up until the caller closes the targets.
+func (b *Bench) steering(networks int) (peer.Steer, *checkTargets, error) {
+	database, err := b.database(networks)
+	if err != nil {
+		return peer.Steer{}, nil, err
+	}
+	probed, err := listen(workload.Colos())
+	if err != nil {
+		return peer.Steer{}, nil, err
+	}
+	return peer.Steer{Colos: workload.Colos(), Database: database, Port: probed.port}, probed, nil
+}
 
 // database returns the path of a city database. If none is configured, it generates one with about this number of networks.
 func (b *Bench) database(networks int) (string, error) {
@@ -370,20 +361,12 @@ var policyNames = []struct {
 
 // policies measures answers by each policy, to queries with different client subnets.
 func policies(ctx context.Context, b *Bench) (Result, error) {
-	probed, err := listen(workload.Colos())
+	steer, probed, err := b.steering(networks)
 	if err != nil {
 		return Result{}, err
 	}
 	defer probed.close()
-	database, err := b.database(networks)
-	if err != nil {
-		return Result{}, err
-	}
-	dir, err := b.makeDir("zones")
-	if err != nil {
-		return Result{}, err
-	}
-	steer := peer.Steer{Colos: workload.Colos(), Database: database, Port: probed.port}
+	dir := b.newDir("zones")
 	var contenders []*contender
 	for _, p := range policyNames {
 		w, err := workload.Steered(filepath.Join(dir, strings.ReplaceAll(p.label, " ", "-")), b.size(names), steer,

@@ -19,7 +19,7 @@ func fixedRate(rate int) method {
 
 // halfIdle measures processor time and latency at a moderate rate. The server then wakes up for every few queries.
 func halfIdle(ctx context.Context, b *Bench) (Result, error) {
-	w, err := b.write(workload.Static, b.size(names))
+	w, err := workload.Static(b.newDir("zones"), b.size(names))
 	if err != nil {
 		return Result{}, err
 	}
@@ -48,10 +48,7 @@ func measureTail(ctx context.Context, b *Bench) (Result, error) {
 		return Result{}, err
 	}
 	defer probed.close()
-	dir, err := b.makeDir("zones")
-	if err != nil {
-		return Result{}, err
-	}
+	dir := b.newDir("zones")
 	n := b.size(100_000)
 	w, err := workload.Static(dir, n)
 	if err != nil {

@@ -106,17 +106,22 @@ func startProbing(b *Bench, program *peer.Program, w *wire.Wire) (*peer.Server, 
 		}
 	}
 
-	dir, err := b.makeDir(program.Name)
-	if err != nil {
-		return nil, err
-	}
+	dir := b.newDir(program.Name)
 	site := peer.Site{Zones: dir, Origins: []string{"probes.test"}, Gdnsd: fmt.Sprintf(
 		"service_types => { port => { plugin => tcp_connect, port => %d, interval => %.0f, timeout => 1 } }\n"+
 			"plugins => { multifo => { service_types => port\n%s} }", checkPort, probeInterval.Seconds(), &resources)}
-	if err := os.WriteFile(filepath.Join(dir, "probes.test.zone"), []byte(zone.String()), 0o644); err != nil {
+	if err := writeZone(dir, "probes.test", zone.String()); err != nil {
 		return nil, err
 	}
 	return peer.Start(program, site, peer.Place{Dir: dir + "-run", CPUs: b.ServerCPUs, Wire: w})
+}
+
+// writeZone writes a whole zone file, and creates its directory if needed.
+func writeZone(dir, origin, text string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, origin+".zone"), []byte(text), 0o644)
 }
 
 // count accepts probes until the listener is closed.
@@ -201,11 +206,8 @@ func manyAddresses(ctx context.Context, b *Bench) (Result, error) {
 // withCluster starts a cluster, and calls measure when all nodes have probed all addresses.
 func withCluster(
 	ctx context.Context, b *Bench, addresses int, interval time.Duration, measure func(*checkingCluster) error,
-) error {
-	dir, err := b.makeDir("addresses")
-	if err != nil {
-		return err
-	}
+) (err error) {
+	dir := b.newDir("addresses")
 	if err := writeCheckedZones(dir, addresses, interval); err != nil {
 		return err
 	}
@@ -263,7 +265,7 @@ func writeCheckedZones(dir string, addresses int, interval time.Duration) error 
 			fmt.Fprintf(&zone, "victim A 127.200.0.1\n A 127.200.0.2\n_steer.victim TXT \"v=steer1; check=tcp://:81; interval=%s\"\n", interval)
 		}
 
-		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("z%d.test.zone", from/perZone)), []byte(zone.String()), 0o644); err != nil {
+		if err := writeZone(dir, fmt.Sprintf("z%d.test", from/perZone), zone.String()); err != nil {
 			return err
 		}
 	}

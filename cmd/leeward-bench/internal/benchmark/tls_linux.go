@@ -26,7 +26,7 @@ func overTLS(ctx context.Context, whole *Bench) (r Result, err error) {
 	b := *whole
 	b.Duration = min(b.Duration, time.Second) // there are many measurements, and a flood keeps all its connections
 	defer func() { whole.directories = b.directories }()
-	w, err := b.write(workload.Static, b.size(names))
+	w, err := workload.Static(b.newDir("zones"), b.size(names))
 	if err != nil {
 		return r, err
 	}

@@ -82,7 +82,7 @@ func steeredCases() []kernelCase {
 }
 
 func staticWorkload(b *Bench) ([]*contender, error) {
-	w, err := b.write(workload.Static, hotNames)
+	w, err := workload.Static(b.newDir("zones"), hotNames)
 	list := []*contender{{label: "leeward", program: b.Leeward, workload: w}, {label: "leeward over sockets", program: b.Leeward, workload: w}}
 	list = append(list, b.rivals(w, gdnsd, "nsd", "knot")...)
 	return list, err
@@ -93,10 +93,7 @@ func steeredWorkloads(b *Bench, k kernelCase) ([]*contender, error) {
 	if err != nil {
 		return nil, err
 	}
-	dir, err := b.makeDir("zones")
-	if err != nil {
-		return nil, err
-	}
+	dir := b.newDir("zones")
 	steer := peer.Steer{Colos: workload.Colos(), Database: database, Port: checkPort, Ramp: k.ramp}
 	if k.ramp > 0 {
 		steer.Check = ", fall: 1, rise: 1" // so that the ramp begins soon

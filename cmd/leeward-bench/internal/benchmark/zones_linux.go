@@ -56,11 +56,7 @@ func (b *Bench) measureStarts(ctx context.Context, starters []*starter) error {
 }
 
 func (b *Bench) start(ctx context.Context, s *starter) error {
-	dir, err := b.makeDir(s.program.Name)
-	if err != nil {
-		return err
-	}
-	server, err := peer.Start(s.program, s.workload.Site, peer.Place{Dir: dir})
+	server, err := peer.Start(s.program, s.workload.Site, peer.Place{Dir: b.newDir(s.program.Name)})
 	if err != nil {
 		return err
 	}
@@ -78,7 +74,7 @@ func (b *Bench) start(ctx context.Context, s *starter) error {
 }
 
 func millionNames(ctx context.Context, b *Bench) (Result, error) {
-	w, err := b.write(workload.Static, b.size(1_000_000))
+	w, err := workload.Static(b.newDir("zones"), b.size(1_000_000))
 	if err != nil {
 		return Result{}, err
 	}
@@ -86,7 +82,7 @@ func millionNames(ctx context.Context, b *Bench) (Result, error) {
 }
 
 func manyZones(ctx context.Context, b *Bench) (Result, error) {
-	w, err := b.write(workload.ManyZones, b.size(100_000))
+	w, err := workload.ManyZones(b.newDir("zones"), b.size(100_000))
 	if err != nil {
 		return Result{}, err
 	}
@@ -172,20 +168,12 @@ func startProblems(starters []*starter) []string {
 
 // database measures how much time and memory a city database adds to the start, compared with the built-in country map.
 func database(ctx context.Context, b *Bench) (Result, error) {
-	path, err := b.database(3_700_000)
-	if err != nil {
-		return Result{}, err
-	}
-	probed, err := listen(workload.Colos())
+	steer, probed, err := b.steering(3_700_000)
 	if err != nil {
 		return Result{}, err
 	}
 	defer probed.close()
-	dir, err := b.makeDir("zones")
-	if err != nil {
-		return Result{}, err
-	}
-	starters, err := databaseStarters(b, filepath.Join(dir, "zones"), peer.Steer{Colos: workload.Colos(), Database: path, Port: probed.port})
+	starters, err := databaseStarters(b, b.newDir("zones"), steer)
 	if err != nil {
 		return Result{}, err
 	}
@@ -282,25 +270,18 @@ func editLargeZone(ctx context.Context, b *Bench) (Result, error) {
 // serveEditable starts a server with a zone file of its own. The caller must stop a contender that is not nil,
 // even after an error.
 func (b *Bench) serveEditable(ctx context.Context, program *peer.Program) (*contender, *workload.Editable, error) {
-	zones, err := b.makeDir("zones")
-	if err != nil {
-		return nil, nil, err
-	}
+	zones := b.newDir("zones")
 	file, err := workload.NewRegistry(zones, b.size(1_000_000))
 	if err != nil {
 		return nil, nil, err
 	}
 
-	dir, err := b.makeDir(program.Name)
-	if err != nil {
-		return nil, nil, err
-	}
 	if program == b.Leeward {
 		program = peer.LeewardWithState(program.Path, fmt.Sprintf("{directory: %q}", zones))
 	}
 
 	c, site := &contender{label: program.Name}, peer.Site{Zones: zones, Origins: []string{file.Origin()}}
-	if c.server, err = peer.Start(program, site, peer.Place{Dir: dir}); err != nil {
+	if c.server, err = peer.Start(program, site, peer.Place{Dir: b.newDir(program.Name)}); err != nil {
 		return nil, nil, err
 	}
 	if _, err = c.server.Ready(ctx, startPatience, peer.Question{Name: file.Origin(), Qtype: dns.TypeSOA}); err == nil {
@@ -374,10 +355,7 @@ func growth(ctx context.Context, b *Bench) (Result, error) {
 
 // grow measures all operations with this number of zones, in the order of the table's columns.
 func (b *Bench) grow(ctx context.Context, zones int) (costs []time.Duration, err error) {
-	dir, err := b.makeDir("growth")
-	if err != nil {
-		return nil, err
-	}
+	dir := b.newDir("growth")
 	w, err := workload.ManyZones(filepath.Join(dir, "zones"), zones)
 	if err != nil {
 		return nil, err
