@@ -127,15 +127,6 @@ type FlowSource interface {
 	Flows(name zones.Name, qtype uint16) (api.Flows, error)
 }
 
-// flowRoutes returns the request about the flows of all clients.
-func flowRoutes(node FlowSource) []Route {
-	return []Route{{Method: "GET", Pattern: "/v1/flows", Role: RoleRead, Summary: "Where clients are sent, now and before the newest open incident",
-		Query: []Param{{Name: "name", Words: "steered name; default: an RRset with addresses in every uplink"},
-			{Name: "type", Words: "A or AAAA; default A"}},
-		Reply:  api.Flows{},
-		Handle: replyWith(func(r *http.Request, _ Caller) (any, error) { return flows(r, node) })}}
-}
-
 func flows(r *http.Request, node FlowSource) (any, error) {
 	query := r.URL.Query()
 	text, kind := query.Get("name"), strings.ToUpper(query.Get("type"))
@@ -154,10 +145,18 @@ func flows(r *http.Request, node FlowSource) (any, error) {
 	return node.Flows(name, qtype)
 }
 
-// listRoutes returns the requests for zones and steered names.
+// listRoutes returns the requests for lists: of client networks, flows, zones and steered names.
 func listRoutes(node *control.Control) []Route {
 	offset := Param{Name: "offset", Words: "number of entries to skip; give it for the first page, too"}
 	return []Route{
+		{Method: "GET", Pattern: "/v1/beacon", Role: RoleRead, Reply: api.Beacon{},
+			Summary: "All client networks that are cut off from an uplink, or that have a faster colo",
+			Handle:  replyWith(func(*http.Request, Caller) (any, error) { return node.Beacon() })},
+		{Method: "GET", Pattern: "/v1/flows", Role: RoleRead, Reply: api.Flows{},
+			Summary: "Where clients are sent, now and before the newest open incident",
+			Query: []Param{{Name: "name", Words: "steered name; default: an RRset with addresses in every uplink"},
+				{Name: "type", Words: "A or AAAA; default A"}},
+			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) { return flows(r, node) })},
 		{Method: "GET", Pattern: "/v1/zones", Role: RoleRead, Scoped: true, Summary: "Zones, those with errors first",
 			Query: []Param{{Name: "match", Words: "part of the name or error"},
 				{Name: "limit", Words: "maximum number of zones, up to 1000; default 100"}, offset},
@@ -183,10 +182,7 @@ const (
 
 // limitOf parses the limit of a list.
 func limitOf(r *http.Request, most int) (int, error) {
-	text := r.URL.Query().Get("limit")
-	if text == "" {
-		return api.ListedFirst, nil
-	}
+	text := cmp.Or(r.URL.Query().Get("limit"), strconv.Itoa(api.ListedFirst))
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 || n > most {
 		return 0, fmt.Errorf("invalid limit %.20q (use 1 to %d)", text, most)
@@ -247,13 +243,4 @@ func worstZones(all []api.Zone, most int) (zones []api.Zone, bad int) {
 	slices.SortStableFunc(zones, func(a, b api.Zone) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	bad = util.Count(zones, func(z api.Zone) bool { return z.Error != "" })
 	return zones[:min(len(zones), most)], bad
-}
-
-// beaconRoutes returns the request about the evidence from clients.
-func beaconRoutes(node *control.Control) []Route {
-	return []Route{{
-		Method: "GET", Pattern: "/v1/beacon", Role: RoleRead, Reply: api.Beacon{},
-		Summary: "All client networks that are cut off from an uplink, or that have a faster colo",
-		Handle:  replyWith(func(*http.Request, Caller) (any, error) { return node.Beacon() }),
-	}}
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -152,7 +153,7 @@ func summarize(body []byte) string {
 // bodyOf returns the body of a request if it is short JSON.
 func bodyOf(r *http.Request) json.RawMessage {
 	b, ok := r.Body.(*body)
-	if !ok || len(b.text) > recordedBody || !json.Valid(b.text) {
+	if !ok || len(b.text) > recordedBody {
 		return nil
 	}
 	var short bytes.Buffer
@@ -183,13 +184,10 @@ func auditRoutes(log *audit.Log) []Route {
 	return []Route{{Method: "GET", Pattern: "/v1/audit", Role: RoleAdmin, Summary: "Audit log of this node, oldest first",
 		Query: []Param{{Name: "last", Words: fmt.Sprintf("number of records, at most %d; default %d", maxRecords, defaultRecords)}},
 		Reply: []audit.Record{}, Handle: replyWith(func(r *http.Request, _ Caller) (any, error) {
-			last := defaultRecords
-			if text := r.URL.Query().Get("last"); text != "" {
-				n, err := strconv.Atoi(text)
-				if err != nil || n < 1 || n > maxRecords {
-					return nil, fmt.Errorf("invalid last=%q (use 1 to %d)", text, maxRecords)
-				}
-				last = n
+			text := cmp.Or(r.URL.Query().Get("last"), strconv.Itoa(defaultRecords))
+			last, err := strconv.Atoi(text)
+			if err != nil || last < 1 || last > maxRecords {
+				return nil, fmt.Errorf("invalid last=%q (use 1 to %d)", text, maxRecords)
 			}
 			return log.Last(last)
 		})}}

@@ -168,10 +168,11 @@ func timeoutOf(method, path string) time.Duration {
 // noAnswer returns the error of a request without an answer. If change is set, the error warns that the node may have carried out the
 // change.
 func (c *Client) noAnswer(err error, change bool, waited time.Duration) error {
+	e := &NoServer{Where: c.address, Err: cause(err), Order: change}
 	if !change {
-		return &NoServer{Where: c.address, Err: cause(err)}
+		return e
 	}
-	e := &NoServer{Where: c.address, Err: cause(err), Order: true}
+
 	if errors.Is(err, context.DeadlineExceeded) {
 		e.Err = fmt.Errorf("no answer within %s", waited)
 	}

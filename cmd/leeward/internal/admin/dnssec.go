@@ -15,7 +15,20 @@ func dnssecRoutes(node *dnssec.Monitor) []Route {
 	keys := func(name zones.Name, r *http.Request) (api.SignedZoneMembers, error) {
 		return node.SignedZone(r.Context(), name)
 	}
-	return append(signingRoutes(node), []Route{
+	compare := func(r *http.Request, _ Caller) (any, error) { return node.ComparedZones(r.Context()), nil }
+	roll := func(request api.KeyRollsRequest, _ *http.Request, who Caller) (any, error) {
+		request.By = who.By(request.By)
+		return node.RollKeys(request)
+	}
+
+	return []Route{
+		{Method: "GET", Pattern: signingPath, Role: RoleAdmin,
+			Summary: "Keys of all signed zones, compared with other servers",
+			Reply:   []api.SignedZoneMembers{}, Long: true, Handle: replyWith(compare)},
+		{Method: "POST", Pattern: signingPath, Role: RoleAdmin,
+			Summary: "Take one step in changing the keys of many zones",
+			Body:    api.KeyRollsRequest{}, Reply: []api.KeyStepResult{}, Long: true, MaxBody: maxZonesBody,
+			Handle: withBody(roll)},
 		{Method: "GET", Pattern: dnssecPath, Role: RoleRead, Summary: "Zones that the node signs, with their keys", Reply: []api.SignedZone{}, Long: true,
 			Scoped: true, Handle: replyWith(list)},
 		{Method: "GET", Pattern: dnssecPath + "/{zone...}", Role: RoleRead, Summary: "Keys of a signed zone, compared with all living members", Reply: api.SignedZoneMembers{},
@@ -33,26 +46,9 @@ func dnssecRoutes(node *dnssec.Monitor) []Route {
 				request.By = who.By(request.By)
 				return node.RollKey(name.Lower(), request)
 			})},
-	}...)
+	}
 }
 
 const dnssecPath = "/v1/dnssec"
 
 const signingPath = "/v1/signing"
-
-// signingRoutes returns the requests about many signed zones at once.
-func signingRoutes(node *dnssec.Monitor) []Route {
-	roll := func(request api.KeyRollsRequest, _ *http.Request, who Caller) (any, error) {
-		request.By = who.By(request.By)
-		return node.RollKeys(request)
-	}
-	list := func(r *http.Request, _ Caller) (any, error) { return node.ComparedZones(r.Context()), nil }
-	return []Route{
-		{Method: "GET", Pattern: signingPath, Role: RoleAdmin,
-			Summary: "Keys of all signed zones, compared with other servers",
-			Reply:   []api.SignedZoneMembers{}, Long: true, Handle: replyWith(list)},
-		{Method: "POST", Pattern: signingPath, Role: RoleAdmin, Summary: "Take one step in changing the keys of many zones",
-			Body: api.KeyRollsRequest{}, Reply: []api.KeyStepResult{}, Long: true, MaxBody: maxZonesBody,
-			Handle: withBody(roll)},
-	}
-}

@@ -55,8 +55,7 @@ func (g *Guard) Address() Door { return Door{guard: g} }
 func (d Door) caller(r *http.Request) (Caller, *denial) {
 	who := Caller{From: r.RemoteAddr}
 	if d.socket {
-		p := parsePeer(r.RemoteAddr)
-		return Caller{Name: p.user, Role: RoleAdmin, Way: BySocket, From: p.from()}, nil
+		return socketCaller(r.RemoteAddr), nil
 	}
 	access := d.guard.access.Load()
 	switch token, sent := tokenOf(r); {
@@ -179,12 +178,10 @@ func (a *Access) byCertificate(who Caller, chain []*x509.Certificate, g *Guard) 
 		names = append(names, uri.String())
 	}
 	for _, c := range a.Clients {
-		for _, name := range names {
-			if name == c.Name {
-				who.Name, who.Role, who.Way, who.Zones = c.Name, c.Role, ByCertificate, c.Zones
-				who.token.SHA256 = sha256.Sum256([]byte(c.Name))
-				return who, nil
-			}
+		if slices.Contains(names, c.Name) {
+			who.Name, who.Role, who.Way, who.Zones = c.Name, c.Role, ByCertificate, c.Zones
+			who.token.SHA256 = sha256.Sum256([]byte(c.Name))
+			return who, nil
 		}
 	}
 	return who, &denial{refusedCertificate, http.StatusForbidden, fmt.Sprintf(

@@ -36,13 +36,11 @@ type Feed struct {
 	opts  FeedOptions
 	poke  chan struct{} // signals that there is a new reader
 	ended chan struct{} // closed when the feed has ended
-	once  sync.Once
 
 	customers sync.Mutex // locked while the status of a customer is read
 
 	mu      sync.Mutex
 	readers map[*reader]bool
-	over    bool
 }
 
 // FeedOptions are the sources of a feed.
@@ -85,20 +83,18 @@ func (l *lastSent) update(status api.Status, now time.Time) (changed bool) {
 
 // Run sends events until the context ends. Then it ends all streams.
 func (f *Feed) Run(ctx context.Context) error {
-	defer f.end()
+	defer close(f.ended)
 	last := lastSent{meter: meter{rates: api.Rates{Node: f.opts.Node, Every: ratesEvery.Seconds(), History: []float64{}, Rcodes: map[string]float64{}}}}
-	looks, counts := time.NewTicker(feedInterval), time.NewTicker(ratesEvery)
-	defer looks.Stop()
-	defer counts.Stop()
+	looks, counts := time.Tick(feedInterval), time.Tick(ratesEvery)
 	last.meter.update(f.opts.Counters(), time.Now())
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-counts.C:
+		case <-counts:
 			last.meter.update(f.opts.Counters(), time.Now())
 			f.send(false, event("rates", last.meter.rates))
-		case start := <-looks.C:
+		case start := <-looks:
 			if start.Before(last.restUntil) {
 				continue
 			}
@@ -167,9 +163,15 @@ func (f *Feed) send(toNew bool, events ...[]byte) {
 func (f *Feed) join() *reader {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.over || len(f.readers) >= maxReaders {
+	if len(f.readers) >= maxReaders {
 		return nil
 	}
+	select {
+	case <-f.ended:
+		return nil
+	default:
+	}
+
 	r := &reader{events: make(chan []byte, maxBehind), gone: make(chan struct{}), isNew: true}
 	f.readers[r] = true
 	util.Signal(f.poke)
@@ -180,16 +182,6 @@ func (f *Feed) leave(r *reader) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.readers, r)
-}
-
-// end ends all streams.
-func (f *Feed) end() {
-	f.once.Do(func() {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.over = true
-		close(f.ended)
-	})
 }
 
 // event encodes a server-sent event; nil if that fails.
@@ -232,8 +224,7 @@ func (f *Feed) serve(w http.ResponseWriter, r *http.Request, who Caller) {
 		return
 	}
 	defer f.leave(reader)
-	lifetime := time.NewTimer(streamLifetime)
-	defer lifetime.Stop()
+	lifetime := time.After(streamLifetime)
 	s, err := openStream(w, api.Hello{Node: f.opts.Node, Name: who.Name, Role: who.Role.String()})
 	for err == nil {
 		select {
@@ -246,7 +237,7 @@ func (f *Feed) serve(w http.ResponseWriter, r *http.Request, who Caller) {
 			return
 		case <-f.ended:
 			return
-		case <-lifetime.C:
+		case <-lifetime:
 			return
 		case <-r.Context().Done():
 			return

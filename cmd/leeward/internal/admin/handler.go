@@ -87,8 +87,6 @@ func routes(p Parts, guard *Guard) []Route {
 		tokenRoutes(p.Editor, guard),
 		sessionRoutes(guard),
 		dynDNSRoutes(p.Editor),
-		beaconRoutes(p.Control),
-		flowRoutes(p.Control),
 		listRoutes(p.Control),
 		feedRoutes(p.Feed, p.Control),
 		levelRoutes(p.Level),

@@ -143,10 +143,7 @@ func (i *Identity) Current() *tls.Certificate {
 }
 
 // Expires returns when the certificate in use expires.
-func (i *Identity) Expires() time.Time {
-	c, _ := i.current()
-	return c.certificate.Leaf.NotAfter
-}
+func (i *Identity) Expires() time.Time { return i.Current().Leaf.NotAfter }
 
 // expiryWarning is the remaining time below which a certificate is a problem. Short-lived certificates have a lower limit: see Problem.
 const expiryWarning = 14 * 24 * time.Hour

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -37,20 +38,16 @@ func incidentRoutes(node IncidentSource) []Route {
 
 // selectIncidents returns the incidents that a query asks for.
 func selectIncidents(all api.Incidents, query url.Values) (any, error) {
-	state, limit := query.Get("state"), 100
-	switch state {
-	case "", "all", "open", "ended":
-	default:
+	state := cmp.Or(query.Get("state"), "all")
+	if state != "all" && state != "open" && state != "ended" {
 		return nil, fmt.Errorf("invalid state %.40q (use open, ended or all)", state)
 	}
-	if text := query.Get("limit"); text != "" {
-		n, err := strconv.Atoi(text)
-		if err != nil || n < 1 {
-			return nil, fmt.Errorf("invalid limit %.40q (use 1 or more)", text)
-		}
-		limit = n
+	text := cmp.Or(query.Get("limit"), "100")
+	limit, err := strconv.Atoi(text)
+	if err != nil || limit < 1 {
+		return nil, fmt.Errorf("invalid limit %.40q (use 1 or more)", text)
 	}
-	wanted := func(i api.Incident) bool { return state == "" || state == "all" || i.State == state }
+	wanted := func(i api.Incident) bool { return state == "all" || i.State == state }
 	list := util.Filter(all.Incidents, wanted)
 	all.Incidents = util.NotNil(list[:min(len(list), limit)])
 	return all, nil

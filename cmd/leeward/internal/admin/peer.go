@@ -11,13 +11,8 @@ import (
 	"syscall"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/util"
 )
-
-// peer is the process that opened a connection on the socket.
-type peer struct {
-	uid, pid string // "": unknown
-	user     string
-}
 
 // peers is a listener for a Unix socket. The remote address of a connection is the process at the other end, so that HTTP handlers can
 // see it.
@@ -48,24 +43,18 @@ type peerAddr string
 func (a peerAddr) Network() string { return "unix" }
 func (a peerAddr) String() string  { return string(a) }
 
-// parsePeer parses a peerAddr and looks up the name of the user.
-func parsePeer(addr string) peer {
+// socketCaller returns the system user at a peerAddr, who has all roles.
+func socketCaller(addr string) Caller {
 	uid, pid, ok := strings.Cut(addr, " ")
 	if _, err := strconv.ParseUint(uid, 10, 32); !ok || err != nil {
-		return peer{}
+		return Caller{Role: RoleAdmin, Way: BySocket, From: "socket"}
 	}
-	p := peer{uid: uid, pid: pid, user: "uid " + uid}
-	if u, err := user.LookupId(uid); err == nil {
-		p.user = u.Username
-	}
-	return p
-}
 
-func (p peer) from() string {
-	if p.uid == "" {
-		return "socket"
+	who := Caller{Name: "uid " + uid, Role: RoleAdmin, Way: BySocket, From: "uid " + uid + ", pid " + pid}
+	if u, err := user.LookupId(uid); err == nil {
+		who.Name = u.Username
 	}
-	return "uid " + p.uid + ", pid " + p.pid
+	return who
 }
 
 // withConnection lets api.StillWanted check the connection of a request.
@@ -85,10 +74,9 @@ func closedByPeer(conn net.Conn) (closed bool) {
 	if !ok {
 		return false
 	}
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return true // this side has closed the connection
-	}
-	err = raw.Control(func(fd uintptr) { closed = hungUp(int(fd)) })
-	return closed || err != nil
+	err := util.WithDescriptor(c, func(fd int) error {
+		closed = hungUp(fd)
+		return nil
+	})
+	return closed || err != nil // after an error, this side has closed the connection
 }

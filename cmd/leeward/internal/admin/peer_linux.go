@@ -4,6 +4,8 @@ import (
 	"net"
 
 	"golang.org/x/sys/unix"
+
+	"leeward/internal/util"
 )
 
 // credentials returns user and process of the peer (SO_PEERCRED in unix(7)).
@@ -12,12 +14,12 @@ func credentials(conn net.Conn) (uid uint32, pid int32, ok bool) {
 	if !isUnix {
 		return 0, 0, false
 	}
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return 0, 0, false
-	}
 	var cred *unix.Ucred
-	if failed := raw.Control(func(fd uintptr) { cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) }); failed != nil || err != nil {
+	err := util.WithDescriptor(c, func(fd int) (err error) {
+		cred, err = unix.GetsockoptUcred(fd, unix.SOL_SOCKET, unix.SO_PEERCRED)
+		return err
+	})
+	if err != nil {
 		return 0, 0, false
 	}
 	return cred.Uid, cred.Pid, true

@@ -77,17 +77,15 @@ type Upgrader interface {
 func upgradeRoutes(node Upgrader) []Route {
 	return []Route{{Method: "POST", Pattern: "/v1/upgrade", Role: RoleAdmin,
 		Summary: "Replace the running program without losing a query; only possible through the admin socket", Long: true, Body: api.UpgradeRequest{}, Reply: api.UpgradeResult{},
-		Handle: func(w http.ResponseWriter, r *http.Request, who Caller) {
+		Handle: replyWith(func(r *http.Request, who Caller) (any, error) {
 			if who.Way != BySocket {
-				Reply(w, nil, &api.Refusal{Reason: "upgrades are only possible through the admin socket"})
-				return
+				return nil, &api.Refusal{Reason: "upgrades are only possible through the admin socket"}
 			}
+
 			var request api.UpgradeRequest
 			if err := Read(r, &request); err != nil {
-				Reply(w, nil, err)
-				return
+				return nil, err
 			}
-			result, err := node.Upgrade(request)
-			Reply(w, result, err)
-		}}}
+			return node.Upgrade(request)
+		})}}
 }

@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,14 +24,17 @@ import (
 	"leeward/internal/util"
 )
 
-// ListenTCP listens on the address.
-func ListenTCP(addr string) (net.Listener, error) {
+// ListenTCP listens on the address of the admin API.
+func ListenTCP(addr string) (net.Listener, error) { return ListenFor("admin.listen", addr) }
+
+// ListenFor listens on a TCP address. Errors name its key in the configuration.
+func ListenFor(key, addr string) (net.Listener, error) {
 	l, err := net.Listen("tcp", addr)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, fmt.Errorf("admin.listen: %s is in use by another program", addr)
+		return nil, fmt.Errorf("%s: %s is in use by another program", key, addr)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("admin.listen: %w", err)
+		return nil, fmt.Errorf("%s: %w", key, err)
 	}
 	return l, nil
 }
@@ -193,12 +197,11 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, handler http.Handler
 		<-ctx.Done()
 		bounded, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		if err := server.Shutdown(bounded); err != nil {
+		err := server.Shutdown(bounded)
+		if err != nil {
 			err = server.Close()
-			stopped <- err
-			return
 		}
-		stopped <- nil
+		stopped <- err
 	}()
 	if err := server.Serve(pausingListener{l, s}); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("admin %s: %w", l.Addr(), err)
@@ -255,12 +258,7 @@ func newConnLimit(most int) *connLimit {
 func (c *connLimit) state(conn net.Conn, s http.ConnState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i := range c.idle {
-		if c.idle[i] == conn {
-			c.idle = append(c.idle[:i], c.idle[i+1:]...)
-			break
-		}
-	}
+	c.idle = slices.DeleteFunc(c.idle, func(other net.Conn) bool { return other == conn })
 
 	c.open[conn] = s
 	if s == http.StateIdle {

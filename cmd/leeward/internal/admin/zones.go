@@ -23,20 +23,12 @@ func zoneRoutes(node *control.Zones) []Route {
 		{Method: "GET", Pattern: "/v1/zones/{zone}/versions", Role: RoleRead, Summary: "Versions of a zone that can be served again, oldest first", Reply: []api.ZoneVersion{},
 			Scoped: true, Handle: ofOwnZone("has no versions on this node", versions, publicVersions)},
 		{Method: "POST", Pattern: "/v1/zones/{zone}/rollback", Role: RoleAdmin, Summary: "Serve an earlier version of a zone, or the file again", Long: true, Body: api.RollbackRequest{}, Reply: api.ZoneResult{},
-			Handle: ofZone(func(name zones.Name, r *http.Request) (any, error) {
-				var request api.RollbackRequest
-				if err := Read(r, &request); err != nil {
-					return nil, err
-				}
+			Handle: ofZoneWith(func(name zones.Name, request api.RollbackRequest, _ *http.Request) (any, error) {
 				return node.Rollback(name, request)
 			})},
 		{Method: "POST", Pattern: "/v1/zones/{zone}/convert", Role: RoleAdmin, Long: true,
 			Summary: "Move a zone between its file and the API", Body: api.ConvertRequest{}, Reply: api.ConvertedZone{},
-			Handle: ofZone(func(name zones.Name, r *http.Request) (any, error) {
-				var request api.ConvertRequest
-				if err := Read(r, &request); err != nil {
-					return nil, err
-				}
+			Handle: ofZoneWith(func(name zones.Name, request api.ConvertRequest, r *http.Request) (any, error) {
 				if request.To != "file" && (request.To != "api" || request.Written) {
 					return nil, fmt.Errorf("invalid to %.20q (use api or file; with written, file)", request.To)
 				}
@@ -53,6 +45,17 @@ func ofZone(do func(zones.Name, *http.Request) (any, error)) Handle {
 			return nil, fmt.Errorf("zone %w", err)
 		}
 		return do(name.Lower(), r)
+	})
+}
+
+// ofZoneWith is like ofZone, for requests with a JSON body.
+func ofZoneWith[T any](do func(zones.Name, T, *http.Request) (any, error)) Handle {
+	return ofZone(func(name zones.Name, r *http.Request) (any, error) {
+		var body T
+		if err := Read(r, &body); err != nil {
+			return nil, err
+		}
+		return do(name, body, r)
 	})
 }
 
@@ -127,15 +130,11 @@ func importRoute() Route {
 	return Route{
 		Method: "POST", Pattern: "/v1/zones/{zone}/import", Role: RoleEdit, Long: true, Trial: true,
 		Summary: "The export of a DNS hoster as the text of a zone, without creating it",
-		MaxBody: maxImportBody, Body: api.ImportRequest{}, Reply: api.ImportedZone{}, Handle: ofZone(importZone),
+		MaxBody: maxImportBody, Body: api.ImportRequest{}, Reply: api.ImportedZone{}, Handle: ofZoneWith(importZone),
 	}
 }
 
-func importZone(origin zones.Name, r *http.Request) (any, error) {
-	var request api.ImportRequest
-	if err := Read(r, &request); err != nil {
-		return nil, err
-	}
+func importZone(origin zones.Name, request api.ImportRequest, _ *http.Request) (any, error) {
 	z, err := hoster.Read([]byte(request.Text),
 		hoster.Options{File: "text", Origin: origin, MaxRecords: maxImportRecords})
 	if err != nil {

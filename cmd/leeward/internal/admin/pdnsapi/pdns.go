@@ -23,6 +23,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/serving/served"
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/update"
@@ -151,10 +152,7 @@ func (v *View) OpenToChange(id string) (*Zone, error) {
 
 // signed returns the zone as it is served.
 func (z *Zone) signed() *zones.Zone {
-	if s := z.view.zones.Signed.Zone(z.origin); s != nil {
-		return s
-	}
-	return z.records
+	return cmp.Or(z.view.zones.Signed.Zone(z.origin), z.records)
 }
 
 // file returns the zone as its file or primary has it, or nil if the API has made it. A source sees no file.
@@ -263,8 +261,8 @@ func (n Node) RemoveSource(source string, confirm bool) (api.RemovedSource, erro
 	}
 
 	for _, rule := range n.Chain.Settings().Config.Zones.Dynamic {
-		if rule.Source == source && !slices.Contains(removed.Keys, rule.Key) {
-			removed.Keys = append(removed.Keys, rule.Key)
+		if rule.Source == source {
+			removed.Keys = util.AppendNew(removed.Keys, rule.Key)
 		}
 	}
 	slices.Sort(removed.Orphaned)

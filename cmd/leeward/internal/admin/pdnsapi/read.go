@@ -164,10 +164,9 @@ func (z *Zone) selected(query url.Values) (sets []*set, err error) {
 	}
 	typ := dns.TypeANY
 	if text := query.Get("rrset_type"); text != "" && text != "ANY" {
-		typ, err = parseType(text)
-	}
-	if err != nil {
-		return nil, err
+		if typ, err = parseType(text); err != nil {
+			return nil, err
+		}
 	}
 
 	var records []zones.Record

@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"syscall"
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/config"
@@ -57,11 +56,7 @@ func (l *Set) Overflows() (count uint64) {
 
 // Pulse returns values that change while the server works, for the watchdog of the service manager.
 func (l *Set) Pulse(judgedAt int64) lifecycle.Pulse {
-	p := lifecycle.Pulse{Judged: judgedAt}
-	for _, d := range l.DNS {
-		p.Sockets = append(p.Sockets, d.LoopCounts())
-	}
-	return p
+	return lifecycle.Pulse{Judged: judgedAt, Sockets: util.Map(l.DNS, (*dnsserver.Listener).LoopCounts)}
 }
 
 // OwnSocketFile decides whether this process removes the file of the admin socket when it ends.
@@ -156,7 +151,7 @@ func (l *Set) Open(cfg *config.Config, from Inherited, guard *admin.Guard, log *
 	}
 
 	if addr := cfg.Admin.Listen; addr.IsValid() && l.AdminFault == nil {
-		socket, err := listenTCP(from.Sockets, addr, admin.ListenTCP)
+		socket, err := listenTCP(from.Sockets, addr, "admin.listen")
 		if err != nil {
 			return err
 		}
@@ -167,7 +162,7 @@ func (l *Set) Open(cfg *config.Config, from Inherited, guard *admin.Guard, log *
 		l.HTTP = append(l.HTTP, HTTP{listener, socket, new(guard.Address())})
 	}
 	if addr := cfg.StatusPage.Listen; addr.IsValid() {
-		socket, err := listenTCP(from.Sockets, addr, listenPublic("status_page.listen"))
+		socket, err := listenTCP(from.Sockets, addr, "status_page.listen")
 		if err != nil {
 			return err
 		}
@@ -176,7 +171,7 @@ func (l *Set) Open(cfg *config.Config, from Inherited, guard *admin.Guard, log *
 
 	var err error
 	if addr := cfg.WrittenBeacon.Listen; addr.IsValid() && l.BeaconFault == nil {
-		l.Beacon, err = listenTCP(from.Sockets, addr, listenPublic("beacon.listen"))
+		l.Beacon, err = listenTCP(from.Sockets, addr, "beacon.listen")
 	}
 	return err
 }
@@ -201,24 +196,10 @@ func listenAdminSocket(a config.Admin, from Inherited) (l net.Listener, ownsFile
 	return l, true, err
 }
 
-// listenTCP returns an inherited socket, or opens one.
-func listenTCP(inherited *sockets.Set, addr netip.AddrPort, open func(string) (net.Listener, error)) (net.Listener, error) {
+// listenTCP returns an inherited socket, or opens one. Errors name the key of the address in the configuration.
+func listenTCP(inherited *sockets.Set, addr netip.AddrPort, key string) (net.Listener, error) {
 	if list := inherited.TakeListener(addr); len(list) > 0 {
 		return admin.Inherit(list[0])
 	}
-	return open(addr.String())
-}
-
-// listenPublic returns a function that opens the address of a key.
-func listenPublic(key string) func(string) (net.Listener, error) {
-	return func(addr string) (net.Listener, error) {
-		l, err := net.Listen("tcp", addr)
-		if errors.Is(err, syscall.EADDRINUSE) {
-			return nil, fmt.Errorf("%s: %s is in use by another program", key, addr)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", key, err)
-		}
-		return l, nil
-	}
+	return admin.ListenFor(key, addr.String())
 }

@@ -10,6 +10,7 @@ import (
 	"log"
 	"math"
 	"os"
+	"slices"
 	"strings"
 
 	"leeward/internal/util"
@@ -94,13 +95,10 @@ func (t *topology) ring(arcs []int) (ring []point) {
 			lat := at[1]*t.Transform.Scale[1] + t.Transform.Translate[1]
 			arc = append(arc, point{(lon + 180) * width / 360, y(max(lat, south-2))})
 		}
-		for j := range arc {
-			if back {
-				ring = append(ring, arc[len(arc)-1-j])
-			} else {
-				ring = append(ring, arc[j])
-			}
+		if back {
+			slices.Reverse(arc)
 		}
+		ring = append(ring, arc...)
 	}
 	return ring
 }
