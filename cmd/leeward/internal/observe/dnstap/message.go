@@ -14,31 +14,24 @@ import (
 type encoder struct {
 	frame  dnstap.Dnstap
 	out    []byte
-	family [2]dnstap.SocketFamily
-	proto  [3]dnstap.SocketProtocol
-	kind   [4]dnstap.Message_Type
+	family dnstap.SocketFamily
+	proto  dnstap.SocketProtocol
+	kind   dnstap.Message_Type
 
 	clientPort, serverPort, querySub, responseSub uint32
 	querySec, responseSec                         uint64
 }
 
-// Indices in encoder.kind.
-const (
-	kindQuery = iota
-	kindResponse
-	kindUpdate // index for updates; the next index is for their responses
-)
+var protocols = [...]dnstap.SocketProtocol{
+	dnsserver.UDP: dnstap.SocketProtocol_UDP,
+	dnsserver.TCP: dnstap.SocketProtocol_TCP,
+	dnsserver.TLS: dnstap.SocketProtocol_DOT,
+}
 
 func newEncoder(identity, version string) *encoder {
-	e := &encoder{
-		family: [2]dnstap.SocketFamily{dnstap.SocketFamily_INET, dnstap.SocketFamily_INET6},
-		proto: [3]dnstap.SocketProtocol{dnsserver.UDP: dnstap.SocketProtocol_UDP, dnsserver.TCP: dnstap.SocketProtocol_TCP,
-			dnsserver.TLS: dnstap.SocketProtocol_DOT},
-		kind: [4]dnstap.Message_Type{dnstap.Message_AUTH_QUERY, dnstap.Message_AUTH_RESPONSE, dnstap.Message_UPDATE_QUERY,
-			dnstap.Message_UPDATE_RESPONSE},
-	}
+	e := &encoder{}
 	e.frame.Type = dnstap.Dnstap_MESSAGE.Enum()
-	e.frame.Message = &dnstap.Message{}
+	e.frame.Message = &dnstap.Message{Type: &e.kind, SocketFamily: &e.family, SocketProtocol: &e.proto}
 	if identity != "" {
 		e.frame.Identity = []byte(identity)
 	}
@@ -51,11 +44,11 @@ func newEncoder(identity, version string) *encoder {
 // fillCommon fills in the fields that the query and the response of an exchange have in common.
 func (e *encoder) fillCommon(x *dnsserver.Exchange) {
 	m := e.frame.Message
-	m.SocketFamily = &e.family[0]
+	e.family = dnstap.SocketFamily_INET
 	if x.Client.Addr().Is6() {
-		m.SocketFamily = &e.family[1]
+		e.family = dnstap.SocketFamily_INET6
 	}
-	m.SocketProtocol = &e.proto[x.Transport]
+	e.proto = protocols[x.Transport]
 	m.QueryAddress, m.ResponseAddress = x.Client.Addr().AsSlice(), sameFamily(x.Server.Addr(), x.Client.Addr())
 	m.QueryPort, m.ResponsePort = nil, &e.serverPort
 	if e.clientPort, e.serverPort = uint32(x.Client.Port()), uint32(x.Server.Port()); e.clientPort != 0 {
@@ -84,7 +77,7 @@ func sameFamily(server, client netip.Addr) []byte {
 // the payload.
 func (e *encoder) query(x *dnsserver.Exchange) ([]byte, error) {
 	m := e.frame.Message
-	m.Type = &e.kind[kindQuery+kindOf(x)]
+	e.kind, _ = kindsOf(x)
 	m.QueryMessage, m.ResponseMessage, m.ResponseTimeSec, m.ResponseTimeNsec = x.Query, nil, nil, nil
 	return e.marshal()
 }
@@ -92,7 +85,7 @@ func (e *encoder) query(x *dnsserver.Exchange) ([]byte, error) {
 // response returns the payload for the response of an exchange.
 func (e *encoder) response(x *dnsserver.Exchange) ([]byte, error) {
 	m := e.frame.Message
-	m.Type = &e.kind[kindResponse+kindOf(x)]
+	_, e.kind = kindsOf(x)
 	e.responseSec, e.responseSub = split(x.Answered)
 	m.QueryMessage, m.ResponseMessage, m.ResponseTimeSec, m.ResponseTimeNsec = nil, x.Response, &e.responseSec, &e.responseSub
 	return e.marshal()
@@ -103,13 +96,13 @@ func (e *encoder) marshal() (payload []byte, err error) {
 	return e.out, err
 }
 
-// kindOf returns the index in encoder.kind for a query: kindUpdate for updates, otherwise 0.
-func kindOf(x *dnsserver.Exchange) int {
+// kindsOf returns the types of the two messages of an exchange.
+func kindsOf(x *dnsserver.Exchange) (query, response dnstap.Message_Type) {
 	const update = 5 // opcode (RFC 2136)
 	if x.Query[2]>>3&15 == update {
-		return kindUpdate
+		return dnstap.Message_UPDATE_QUERY, dnstap.Message_UPDATE_RESPONSE
 	}
-	return 0
+	return dnstap.Message_AUTH_QUERY, dnstap.Message_AUTH_RESPONSE
 }
 
 func split(t time.Time) (sec uint64, nsec uint32) { return uint64(t.Unix()), uint32(t.Nanosecond()) }

@@ -4,6 +4,7 @@ package dnstap
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -134,11 +135,7 @@ func (o *Output) session(ctx context.Context, onOpen func()) error {
 	works()
 	defer to.closeAfter(ctx)()
 	err = o.feed(ctx, to, works)
-	closeErr := to.close()
-	if err != nil {
-		return err
-	}
-	return closeErr
+	return cmp.Or(err, to.close())
 }
 
 // openFile creates the file. If the file is already open and has not been moved, it stays open.
@@ -184,17 +181,11 @@ func (o *Output) feed(ctx context.Context, to sink, onBatch func()) error {
 }
 
 // drain sends the messages that still wait.
-func (o *Output) drain(to sink) error {
-	for {
-		select {
-		case b := <-o.queue.Full():
-			if err := o.forward(to, b); err != nil {
-				return err
-			}
-		default:
-			return nil
-		}
+func (o *Output) drain(to sink) (err error) {
+	for err == nil && len(o.queue.Full()) > 0 {
+		err = o.forward(to, <-o.queue.Full())
 	}
+	return err
 }
 
 // atOnce is about the largest number of messages between two flushes.
@@ -210,16 +201,12 @@ func (o *Output) forward(to sink, b *capture.Batch) error {
 			o.lost.Add(messages)
 			return err
 		}
-		if messages >= atOnce {
+		if messages >= atOnce || len(o.queue.Full()) == 0 {
 			break
 		}
-		select {
-		case b = <-o.queue.Full():
-			continue
-		default:
-		}
-		break
+		b = <-o.queue.Full()
 	}
+
 	if err := to.flush(); err != nil {
 		o.lost.Add(messages)
 		return err
@@ -360,11 +347,10 @@ func (s *file) write(frame []byte) error {
 func (s *file) flush() error {
 	err := s.w.Flush() // into a buffer in memory, not yet into the file
 	if err == nil {
-		var n int
-		n, err = s.f.Write(s.buf.Bytes())
-		if err == nil {
-			s.size += int64(n)
-		}
+		_, err = s.f.Write(s.buf.Bytes())
+	}
+	if err == nil {
+		s.size += int64(s.buf.Len())
 	}
 	s.buf.Reset()
 	if err == nil {
