@@ -1,6 +1,7 @@
 package clientmap
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -138,12 +139,7 @@ func openRegular(file string) (*os.File, error) {
 	return os.Open(file)
 }
 
-func databaseName(file string) string {
-	if file == "" {
-		return "the embedded country map"
-	}
-	return file
-}
+func databaseName(file string) string { return cmp.Or(file, "the embedded country map") }
 
 // Watch decides when the files of a map must be read again. It polls their stamps, because events do not report changes that other
 // hosts make on a shared file system.

@@ -67,11 +67,7 @@ func (v *Versions) Choose(newest *zones.Set, network *steering.Network, rules Ru
 	v.older = older
 
 	slices.SortFunc(pending, func(a, b Pending) int { return a.Newest.Origin().Compare(b.Newest.Origin()) })
-	replaced := make([]*zones.Zone, len(pending))
-	for i, p := range pending {
-		replaced[i] = p.Served
-	}
-	v.served = newest.With(replaced...)
+	v.served = newest.With(util.Map(pending, func(p Pending) *zones.Zone { return p.Served })...)
 
 	s := &Selection{Newest: newest, Chosen: v.served, Offered: offered(newest, pending), Pending: pending, Rules: rules}
 	for origin, r := range v.removed {

@@ -144,13 +144,12 @@ func (m *Monitor) Run(ctx context.Context) error {
 	case <-m.begun:
 	}
 
-	tick, sums := time.NewTicker(judgeEvery), m.cluster.Sums()
-	defer tick.Stop()
+	tick, sums := time.Tick(judgeEvery), m.cluster.Sums()
 	for m.judge(); ; {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick.C:
+		case <-tick:
 			m.judge()
 		case r := <-m.reports:
 			if m.table.Table != nil {
@@ -324,10 +323,7 @@ func (m *Monitor) AwaitOthers(ctx context.Context) {
 
 	isPeer := func(p cluster.Member) bool { return p.Name != in.config.Node.Name && p.State == cluster.Alive }
 	if slices.ContainsFunc(m.cluster.Members(), isPeer) {
-		select {
-		case <-ctx.Done():
-		case <-time.After(learnTime):
-		}
+		_ = util.Sleep(ctx, learnTime)
 	}
 }
 

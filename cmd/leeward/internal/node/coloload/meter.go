@@ -2,6 +2,7 @@
 package coloload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -212,10 +213,7 @@ func (m *Meter) Problem() string {
 }
 
 func (m *Meter) last() state {
-	if s := m.state.Load(); s != nil {
-		return *s
-	}
-	return state{}
+	return *cmp.Or(m.state.Load(), &state{})
 }
 
 // state is the last known load, with the share of clients to shed.
@@ -300,13 +298,11 @@ func (r *reader) read(ctx context.Context, source *steering.LoadSource) (float64
 			pending <- reading{value, err}
 		}()
 	}
-	timeout := time.NewTimer(readTimeout)
-	defer timeout.Stop()
 	select {
 	case got := <-r.pending:
 		r.pending = nil
 		return got.value, got.err
-	case <-timeout.C:
+	case <-time.After(readTimeout):
 		return 0, fmt.Errorf("%s%s: no answer within %s", source.File, source.URL, readTimeout)
 	case <-ctx.Done():
 		return 0, ctx.Err()

@@ -362,12 +362,8 @@ func blame(cause string, goroutine uint64, lanes *dnsserver.Lanes) (query dnsser
 		return lanes.Of(goroutine)
 	}
 	slow := lanes.Slow()
-	for _, q := range slow {
-		if !q.Repeats(slow[0]) {
-			return dnsserver.Recorded{}, false
-		}
-	}
-	if len(slow) == 0 {
+	differs := func(q dnsserver.Recorded) bool { return !q.Repeats(slow[0]) }
+	if len(slow) == 0 || slices.ContainsFunc(slow, differs) {
 		return dnsserver.Recorded{}, false
 	}
 	return slow[0], true

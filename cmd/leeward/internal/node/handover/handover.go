@@ -24,6 +24,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -212,12 +213,10 @@ func (l *Line) Send(m Message, descriptors []int) error {
 	if _, err := l.conn.Write(append(framed, text...)); err != nil {
 		return err
 	}
-	for len(descriptors) > 0 {
-		n := min(len(descriptors), atOnce)
-		if _, _, err := l.conn.WriteMsgUnix([]byte{0}, syscall.UnixRights(descriptors[:n]...), nil); err != nil {
+	for some := range slices.Chunk(descriptors, atOnce) {
+		if _, _, err := l.conn.WriteMsgUnix([]byte{0}, syscall.UnixRights(some...), nil); err != nil {
 			return err
 		}
-		descriptors = descriptors[n:]
 	}
 	return nil
 }

@@ -64,8 +64,7 @@ func (l *LogLevel) Level() api.Level {
 func (l *LogLevel) level() api.Level {
 	shown := api.Level{Level: levelName(l.configured), Configured: levelName(l.configured)}
 	if !l.until.IsZero() {
-		until := l.until
-		shown.Level, shown.Until = levelName(l.inForce.Level()), &until
+		shown.Level, shown.Until = levelName(l.inForce.Level()), new(l.until)
 	}
 	return shown
 }

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -82,14 +83,13 @@ func (r *Reporter) Run(ctx context.Context) error {
 		return nil
 	}
 	signs := time.Tick(r.Manager.Watchdog() / 4) // nil without a watchdog
-	summaries := time.NewTicker(summaryEvery)
-	defer summaries.Stop()
+	summaries := time.Tick(summaryEvery)
 	reported, before := "", r.Pulse()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-summaries.C:
+		case <-summaries:
 			if summary := r.Summary(); summary != reported && r.Ready() {
 				r.Manager.Tell(systemd.Status("%s", summary))
 				reported = summary
@@ -117,13 +117,5 @@ type Pulse struct {
 //	yes                 no                 no: some queries are not read
 //	yes                 yes                yes
 func (p Pulse) hasWorked(before Pulse) bool {
-	if p.Judged == before.Judged || len(p.Sockets) != len(before.Sockets) {
-		return false
-	}
-	for i := range p.Sockets {
-		if !p.Sockets[i].Advanced(before.Sockets[i]) {
-			return false
-		}
-	}
-	return true
+	return p.Judged != before.Judged && slices.EqualFunc(p.Sockets, before.Sockets, dnsserver.LoopCounts.Advanced)
 }

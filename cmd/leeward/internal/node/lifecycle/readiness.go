@@ -173,8 +173,7 @@ func (r *Readiness) Run(ctx context.Context) error {
 	running.Go(r.hooks.run)
 	defer running.Wait()
 	defer r.hooks.end()
-	tick := time.NewTicker(checkEvery)
-	defer tick.Stop()
+	tick := time.Tick(checkEvery)
 	for {
 		select {
 		case <-ctx.Done():
@@ -186,7 +185,7 @@ func (r *Readiness) Run(ctx context.Context) error {
 				r.update(time.Now())
 			}
 			return nil
-		case <-tick.C:
+		case <-tick:
 		case <-r.check:
 		}
 		if r.Serving() {

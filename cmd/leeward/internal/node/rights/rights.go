@@ -2,6 +2,7 @@
 package rights
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -32,17 +33,13 @@ func Find(name string, required bool) (*User, error) {
 	case err != nil:
 		return nil, fmt.Errorf("process.user: %w", err)
 	}
-	u := &User{Name: name}
-	if u.uid, err = strconv.Atoi(found.Uid); err != nil {
-		return nil, fmt.Errorf("process.user: %w", err)
-	}
-	if u.gid, err = strconv.Atoi(found.Gid); err != nil {
-		return nil, fmt.Errorf("process.user: %w", err)
-	}
+	uid, badUID := strconv.Atoi(found.Uid)
+	gid, badGID := strconv.Atoi(found.Gid)
 	ids, err := found.GroupIds()
-	if err != nil {
+	if err = cmp.Or(badUID, badGID, err); err != nil {
 		return nil, fmt.Errorf("process.user: %w", err)
 	}
+	u := &User{Name: name, uid: uid, gid: gid}
 	for _, id := range ids {
 		if gid, err := strconv.Atoi(id); err == nil {
 			u.groups = append(u.groups, gid)

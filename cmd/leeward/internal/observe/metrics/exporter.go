@@ -199,19 +199,16 @@ func (t *Total) addTo(f *dto.MetricFamily) {
 		f.Metric = slices.Insert(f.Metric, at, m)
 	}
 	if c := m.GetCounter(); c != nil {
-		value := c.GetValue() + t.Value
-		c.Value = &value
+		c.Value = new(c.GetValue() + t.Value)
 		return
 	}
 	h := m.GetHistogram()
 	if h == nil || !slices.EqualFunc(h.Bucket, t.Buckets, func(b *dto.Bucket, was Bucket) bool { return b.GetUpperBound() == was.Most }) {
 		return // the two processes use different buckets, which cannot be added
 	}
-	sum, count := h.GetSampleSum()+t.Value, h.GetSampleCount()+t.Count
-	h.SampleSum, h.SampleCount = &sum, &count
+	h.SampleSum, h.SampleCount = new(h.GetSampleSum()+t.Value), new(h.GetSampleCount()+t.Count)
 	for i, b := range h.Bucket {
-		n := b.GetCumulativeCount() + t.Buckets[i].Count
-		b.CumulativeCount = &n
+		b.CumulativeCount = new(b.GetCumulativeCount() + t.Buckets[i].Count)
 	}
 }
 

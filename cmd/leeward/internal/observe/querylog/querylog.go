@@ -47,13 +47,12 @@ func (l *Log) Offer(batch []dnsserver.Exchange) { l.queue.Offer(batch) }
 
 // Run logs until the context ends.
 func (l *Log) Run(ctx context.Context) error {
-	second := time.NewTicker(time.Second)
-	defer second.Stop()
+	second := time.Tick(time.Second)
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-second.C:
+		case <-second:
 			l.queue.Allow(l.opts.Most)
 		case b := <-l.queue.Full():
 			for i := range b.Exchanges {

@@ -230,7 +230,7 @@ func (r *record) prune(age clock, keep map[key]bool) (size int) {
 // reports whether this was needed.
 func (r *record) shrink(size int, names map[key]bool, now int64) (cut bool) {
 	maps.DeleteFunc(r.Times, func(s slot, _ mean) bool {
-		return s.Start < now-slotSpans[s.Length].seconds() || s.Start > now+day
+		return s.Start < now-int64(slotSpans[s.Length]) || s.Start > now+day
 	})
 	if r.prune(retention, nil) <= size {
 		return false

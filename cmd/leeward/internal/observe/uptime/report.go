@@ -27,8 +27,6 @@ const (
 	Quarter Span = 90 * day
 )
 
-func (s Span) seconds() int64 { return int64(s) }
-
 // bounds returns the Unix times at which the buckets begin, and that at which the last one ends.
 func (s Span) bounds(now int64) (list []int64) {
 	step := int64(day)
@@ -40,7 +38,7 @@ func (s Span) bounds(now int64) (list []int64) {
 	}
 
 	end := now - now%step + step
-	for t := end - s.seconds(); t <= end; t += step {
+	for t := end - int64(s); t <= end; t += step {
 		list = append(list, t)
 	}
 	return list
@@ -223,7 +221,7 @@ func (r *Recorder) exceeded() (list []string) {
 	if r.index.omitted > 0 {
 		list = append(list, fmt.Sprintf("some names have no history: the limit is %d names and targets", r.limits.keys))
 	}
-	if age := r.all.now() - r.all.Cut; r.all.Cut > 0 && age < clock(Month.seconds()) {
+	if age := r.all.now() - r.all.Cut; r.all.Cut > 0 && age < clock(Month) {
 		list = append(list, fmt.Sprintf("the history of names is full (%d MiB): changes older than %s were dropped",
 			r.limits.size>>20, (time.Duration(age)*time.Second).Round(time.Minute)))
 	}

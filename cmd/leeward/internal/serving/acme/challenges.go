@@ -270,10 +270,7 @@ const confirmTime = 3 * time.Second
 // awaitOthers waits until all living members have the notes of this node. It returns the number of these members, and the names of
 // those that have not confirmed in time. One confirmation of a member is enough, because later notes are about other changes.
 func (c *Challenges) awaitOthers() (nodes int, silent []string) {
-	timeout := time.NewTimer(confirmTime)
-	defer timeout.Stop()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
+	timeout, tick := time.After(confirmTime), time.Tick(50*time.Millisecond)
 	confirmed := map[string]bool{}
 	for {
 		nodes, silent = 0, []string{}
@@ -290,8 +287,8 @@ func (c *Challenges) awaitOthers() (nodes int, silent []string) {
 			return nodes, silent
 		}
 		select {
-		case <-tick.C:
-		case <-timeout.C:
+		case <-tick:
+		case <-timeout:
 			return nodes, silent
 		case <-c.Done:
 			return nodes, silent
@@ -356,8 +353,8 @@ func tokensOf(name zones.Name, inForce []challenge.Challenge, before []token) (l
 		}
 	}
 	for _, t := range before {
-		if t.name == name && !slices.Contains(list, t) {
-			list = append(list, t)
+		if t.name == name {
+			list = util.AppendNew(list, t)
 		}
 	}
 	return list
@@ -393,11 +390,9 @@ func (c *Challenges) change(u dnsserver.Update, order []token, wanted map[token]
 func (c *Challenges) publishSoon() {
 	done := make(chan struct{})
 	go func() { c.Publish(); close(done) }()
-	timeout := time.NewTimer(100 * time.Millisecond)
-	defer timeout.Stop()
 	select {
 	case <-done:
-	case <-timeout.C:
+	case <-time.After(100 * time.Millisecond):
 	}
 }
 

@@ -259,10 +259,11 @@ func (c *comparison) secondaries(ctx context.Context, zone *zones.Zone) (list []
 		}
 	}
 
-	for _, rdata := range rdataOf(zone, zone.Origin(), dns.TypeNS) {
-		list = append(list, c.byName(ctx, zones.Name(rdata).Lower().Bare(), 53, func(at netip.AddrPort) bool {
-			return c.isMember(at) || slices.Contains(known, at)
-		}))
+	asked := func(at netip.AddrPort) bool { return c.isMember(at) || slices.Contains(known, at) }
+	if set := zone.SetAt(zone.Origin(), dns.TypeNS); set != nil {
+		for rdata := range set.All() {
+			list = append(list, c.byName(ctx, zones.Name(rdata).Lower().Bare(), 53, asked))
+		}
 	}
 	for _, host := range c.peers {
 		list = append(list, c.byName(ctx, host, c.listen[0].Port(), c.isMemberHost))
@@ -313,23 +314,12 @@ func (c *comparison) addressesOf(ctx context.Context, host string) (list []netip
 
 	name = name.Lower()
 	if zone := c.served.Find([]byte(name), dns.TypeA); zone != nil && zone.Unready() == "" {
-		for _, rdata := range slices.Concat(rdataOf(zone, name, dns.TypeA), rdataOf(zone, name, dns.TypeAAAA)) {
-			if addr, ok := netip.AddrFromSlice(rdata); ok {
-				list = append(list, addr)
-			}
-		}
+		list = slices.Concat(zone.SetAt(name, dns.TypeA).Addrs(), zone.SetAt(name, dns.TypeAAAA).Addrs())
 	}
 	if list == nil && c.lookUp != nil {
 		ctx, cancel := context.WithTimeout(ctx, memberTime)
 		defer cancel()
 		list, _ = c.lookUp(ctx, host) // the server then counts as one that cannot be asked
-	}
-	return list
-}
-
-func rdataOf(zone *zones.Zone, owner zones.Name, rrtype uint16) (list [][]byte) {
-	if set := zone.SetAt(owner, rrtype); set != nil {
-		list = slices.Collect(set.All())
 	}
 	return list
 }

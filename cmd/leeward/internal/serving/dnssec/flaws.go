@@ -259,11 +259,8 @@ func (r *review) keySet(zone *zones.Zone) {
 
 // offline checks a DNSKEY RRset that is signed elsewhere.
 func (r *review) offline(zone *zones.Zone) {
-	var records []dns.RR
 	keys := apexRecords[*dns.DNSKEY](zone, dns.TypeDNSKEY)
-	for _, key := range keys {
-		records = append(records, key)
-	}
+	records := apexRecords[dns.RR](zone, dns.TypeDNSKEY)
 	fitting := slices.DeleteFunc(offlineSignatures(zone), func(s *dns.RRSIG) bool {
 		return !slices.ContainsFunc(keys, func(key *dns.DNSKEY) bool { return s.Verify(key, records) == nil })
 	})

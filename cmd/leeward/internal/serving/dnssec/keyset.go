@@ -85,9 +85,7 @@ func keysInService(zone *zones.Zone) []api.SigningKey {
 func keySignerTags(zone *zones.Zone) []uint16 {
 	tags := util.Map(offlineSignatures(zone), func(s *dns.RRSIG) uint16 { return s.KeyTag })
 	if tags == nil {
-		for _, key := range zone.Signer().Keys().KeySigners() {
-			tags = append(tags, key.Tag())
-		}
+		tags = util.Map(zone.Signer().Keys().KeySigners(), (*signing.Key).Tag)
 	}
 	slices.Sort(tags)
 	return tags

@@ -2,7 +2,6 @@
 package dnssec
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"log/slog"
@@ -342,7 +341,7 @@ func (s *Signer) Algorithm(origin zones.Name) signing.Algorithm {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	switch rule := cmp.Or(s.named[origin], s.general); {
+	switch rule := s.ruleOf(origin); {
 	case rule == nil:
 		return signing.ECDSAP256
 	case len(rule.Keys) > 0:
@@ -407,13 +406,12 @@ func (from Source) switchOf(origin zones.Name) (on, has bool) {
 func (s *Signer) Run(ctx context.Context) error {
 	zones.LowerPriority()
 	ahead := newProgress()
-	tick := time.NewTicker(time.Minute)
-	defer tick.Stop()
+	tick := time.Tick(time.Minute)
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick.C:
+		case <-tick:
 			s.renew()
 		case <-s.nextDate():
 			s.renew()

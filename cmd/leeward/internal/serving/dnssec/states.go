@@ -373,18 +373,16 @@ func (s *States) sweep(served *zones.Set) {
 // Run saves changes, renews notes, and frees the rollovers of removed zones, until the context ends. served returns the
 // zones of the node.
 func (s *States) Run(ctx context.Context, served func() *zones.Set) error {
-	minute, sweep := time.NewTicker(time.Minute), time.NewTicker(sweepEvery)
-	defer minute.Stop()
-	defer sweep.Stop()
+	minute, sweep := time.Tick(time.Minute), time.Tick(sweepEvery)
 
 	s.sweep(served())
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 		case <-s.changed:
-		case <-minute.C:
+		case <-minute:
 			s.sendNotes()
-		case <-sweep.C:
+		case <-sweep:
 			s.sweep(served())
 		}
 		_ = s.Save() // it logs the error, and leeward status shows it

@@ -1,6 +1,7 @@
 package dnssec
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -172,12 +173,7 @@ func (s *Signer) publishesDS(name zones.Name, rule *Rule) bool {
 }
 
 // ruleOf returns the rule of a zone in service. The caller has the lock.
-func (s *Signer) ruleOf(name zones.Name) *Rule {
-	if rule := s.named[name]; rule != nil {
-		return rule
-	}
-	return s.general
-}
+func (s *Signer) ruleOf(name zones.Name) *Rule { return cmp.Or(s.named[name], s.general) }
 
 // hasOldSecret reports whether the next key of a zone in service comes from a newer secret.
 func (s *Signer) hasOldSecret(name zones.Name) bool {

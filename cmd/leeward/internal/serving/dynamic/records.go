@@ -278,10 +278,8 @@ func (r *Records) SetVoters(names []string) error { return r.log.SetVoters(names
 
 // State returns the records in service. It works for a nil pointer, too, which has none.
 func (r *Records) State() *update.State {
-	if r == nil {
-		return &update.State{}
-	}
-	return r.served.Load().state
+	state, _ := r.Numbered()
+	return state
 }
 
 // Numbered is like State, and also returns the number of batches that have made these records.
@@ -438,16 +436,14 @@ func (r *Records) Status() *api.Dynamic {
 	}
 	log := r.log.Status()
 	st := &api.Dynamic{Batches: r.served.Load().number, Majority: log.Majority, Leader: log.Leader, Problem: log.Problem, Voters: []api.Voter{},
-		Members: slices.AppendSeq([]string{}, maps.Keys(log.Members))}
-	slices.Sort(st.Members)
+		Members: util.NotNil(slices.Sorted(maps.Keys(log.Members)))}
 	for _, v := range log.Voters {
 		shown := api.Voter{Name: v.Name, Problem: v.Problem}
 		if log.Majority && shown.Problem == "" && !log.Members[v.Name] {
 			shown.Problem = "it has no vote yet"
 		}
 		if !v.Contact.IsZero() {
-			heard := v.Contact.UTC().Truncate(time.Second)
-			shown.Heard = &heard
+			shown.Heard = new(v.Contact.UTC().Truncate(time.Second))
 		}
 		st.Voters = append(st.Voters, shown)
 	}

@@ -218,8 +218,7 @@ type question struct {
 }
 
 func (r *Resolver) runLane(ctx context.Context, in lane, wake <-chan struct{}, running *sync.WaitGroup) {
-	tick := time.NewTicker(scanEvery)
-	defer tick.Stop()
+	tick := time.Tick(scanEvery)
 	taken := make(chan struct{}, places)
 
 	for ctx.Err() == nil {
@@ -247,7 +246,7 @@ func (r *Resolver) runLane(ctx context.Context, in lane, wake <-chan struct{}, r
 
 		select {
 		case <-ctx.Done():
-		case <-tick.C:
+		case <-tick:
 		case <-wake:
 		}
 	}
