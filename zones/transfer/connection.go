@@ -99,7 +99,7 @@ const maxUDP = 4096
 
 // overUDP sends a query over UDP, and repeats it if there is no answer. It ignores messages that do not match the
 // query, because anybody can send them.
-func overUDP(ctx context.Context, p Primary, q *query, limit time.Duration) (*message, error) {
+func overUDP(ctx context.Context, p Primary, q *query, tries int, limit time.Duration) (*message, error) {
 	conn, err := dialer("udp", p.From).DialContext(ctx, "udp", p.Addr.String())
 	if err != nil {
 		return nil, withoutAddress(err)
@@ -107,7 +107,6 @@ func overUDP(ctx context.Context, p Primary, q *query, limit time.Duration) (*me
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(pastDeadline) })()
 
-	const tries = 3
 	e := p.newExchange(q)
 	buf := make([]byte, maxUDP)
 	for range tries {
@@ -127,7 +126,7 @@ func overUDP(ctx context.Context, p Primary, q *query, limit time.Duration) (*me
 			return m, withoutAddress(err)
 		}
 	}
-	return nil, fmt.Errorf("%w within %s", errNoAnswer, tries*limit)
+	return nil, fmt.Errorf("%w within %s", errNoAnswer, time.Duration(tries)*limit)
 }
 
 // fromUDP reads until there is an answer.

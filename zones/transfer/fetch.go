@@ -259,11 +259,11 @@ func (f *fetch) askSOA(ctx context.Context, p Primary) (*message, error) {
 		if p.Channel != nil {
 			return f.overTCP(ctx, p, q, nil)
 		}
-		return overUDP(ctx, p, q, f.limits.Answer)
+		const tries = 3
+		return overUDP(ctx, p, q, tries, f.limits.Answer)
 	}
 
-	q := newQuery(f.origin, dns.TypeSOA)
-	q.askExpire()
+	q := newQuery(f.origin, dns.TypeSOA).withEDNS(0, dns.EDNS0EXPIRE, 0, 0) // asks when the zone expires (RFC 7314)
 	m, err := send(q)
 	if mayRejectEDNS(err) {
 		q = newQuery(f.origin, dns.TypeSOA)

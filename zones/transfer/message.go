@@ -3,7 +3,6 @@ package transfer
 import (
 	"bytes"
 	"cmp"
-	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -25,8 +24,9 @@ type query struct {
 
 // newQuery returns a query for the apex.
 func newQuery(origin zones.Name, qtype uint16) *query {
-	q := &query{id: randomID(), origin: origin, qtype: qtype}
-	q.msg = header(q.id, 0)
+	q := &query{id: dns.Id(), origin: origin, qtype: qtype}
+	q.msg = binary.BigEndian.AppendUint16(make([]byte, 0, 512), q.id)
+	q.msg = append(q.msg, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0) // no flags, and one question
 	q.msg = append(q.msg, origin...)
 	q.msg = binary.BigEndian.AppendUint16(q.msg, qtype)
 	q.msg = binary.BigEndian.AppendUint16(q.msg, dns.ClassINET)
@@ -43,13 +43,6 @@ func newTransfer(origin zones.Name, have *zones.Zone) *query {
 	q.msg = appendSOA(q.msg, have)
 	q.msg[9] = 1 // NSCOUNT
 	return q
-}
-
-// header returns the header of a request with one question.
-func header(id uint16, flags uint16) []byte {
-	h := binary.BigEndian.AppendUint16(make([]byte, 0, 512), id)
-	h = binary.BigEndian.AppendUint16(h, flags)
-	return append(h, 0, 1, 0, 0, 0, 0, 0, 0)
 }
 
 // appendSOA appends the SOA record in service, without compression.
@@ -71,9 +64,6 @@ func (q *query) withEDNS(options ...byte) *query {
 	q.msg[11]++ // ARCOUNT
 	return q
 }
-
-// askExpire adds an EDNS option that asks when the zone expires at the primary (RFC 7314).
-func (q *query) askExpire() { q.withEDNS(0, dns.EDNS0EXPIRE, 0, 0) }
 
 // check returns why a message does not match the query. Later messages of a transfer may omit the question (RFC 5936
 // section 2.2.1).
@@ -116,13 +106,6 @@ func extendedError(option []byte) string {
 		return fmt.Sprintf("%s: %.200q", name, text)
 	}
 	return name
-}
-
-// randomID returns an unpredictable message ID.
-func randomID() uint16 {
-	var b [2]byte
-	_, _ = rand.Read(b[:]) // never fails
-	return binary.BigEndian.Uint16(b[:])
 }
 
 // headerSize is the size of a message header (RFC 1035 section 4.1.1).
@@ -235,8 +218,7 @@ func (m *message) options(additional []record) {
 			}
 
 			if code == dns.EDNS0EXPIRE && size == 4 {
-				expire := binary.BigEndian.Uint32(options)
-				m.expire = &expire
+				m.expire = new(binary.BigEndian.Uint32(options))
 			}
 			if code == dns.EDNS0EDE && size >= 2 && m.extended == "" {
 				m.extended = extendedError(options[:size])
@@ -248,10 +230,7 @@ func (m *message) options(additional []record) {
 
 // rcodeName returns the mnemonic of an rcode.
 func rcodeName(rcode int) string {
-	if s := dns.RcodeToString[rcode]; s != "" {
-		return s
-	}
-	return fmt.Sprintf("rcode %d", rcode)
+	return cmp.Or(dns.RcodeToString[rcode], fmt.Sprintf("rcode %d", rcode))
 }
 
 // format is the format of the answer to a transfer request.

@@ -2,11 +2,11 @@ package transfer
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -208,11 +208,10 @@ type Target struct {
 
 // newNotify returns a NOTIFY for a version of a zone, with its SOA as a hint (RFC 1996 section 3.7).
 func newNotify(z *zones.Zone) *query {
-	q := &query{id: randomID(), origin: z.Origin(), qtype: dns.TypeSOA, opcode: dns.OpcodeNotify}
 	const authoritative = 1 << 10
-	q.msg = header(q.id, dns.OpcodeNotify<<11|authoritative)
-	q.msg = append(q.msg, q.origin...)
-	q.msg = append(q.msg, 0, byte(dns.TypeSOA), 0, dns.ClassINET)
+	q := newQuery(z.Origin(), dns.TypeSOA)
+	q.opcode = dns.OpcodeNotify
+	binary.BigEndian.PutUint16(q.msg[2:], dns.OpcodeNotify<<11|authoritative)
 	q.msg = appendSOA(q.msg, z)
 	q.msg[7] = 1 // ANCOUNT
 	return q
@@ -220,30 +219,14 @@ func newNotify(z *zones.Zone) *query {
 
 // send notifies a target once, and waits for the answer. After an *rcodeError, do not notify the target again.
 func send(ctx context.Context, t Target, z *zones.Zone, limit time.Duration) error {
-	conn, err := dialer("udp", t.From).DialContext(ctx, "udp", t.Addr.String())
-	if err != nil {
-		return withoutAddress(err)
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(pastDeadline) })()
-
-	if err := conn.SetDeadline(time.Now().Add(limit)); err != nil {
-		return withoutAddress(err)
-	}
-
-	e := Primary{Addr: t.Addr, Key: t.Key}.newExchange(newNotify(z))
-	if _, err := conn.Write(e.wire); err != nil {
-		return withoutAddress(err)
-	}
-
-	_, err = e.fromUDP(conn, make([]byte, maxUDP))
+	_, err := overUDP(ctx, Primary{Addr: t.Addr, Key: t.Key, From: t.From}, newNotify(z), 1, limit)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(err, os.ErrDeadlineExceeded):
+	case errors.Is(err, errNoAnswer):
 		return fmt.Errorf("no answer within %s", limit)
 	}
-	return withoutAddress(err)
+	return err
 }
 
 // add queues a notification about a version of a zone. The notifier is locked.

@@ -64,8 +64,7 @@ type Secondaries struct {
 	schedule     schedule
 	queue        []*secondary // zones that are due for a fetch; the first has waited longest
 	fetching     int
-	times        map[zones.Name]refreshTimes // refresh times from disk, of zones that have not been added yet
-	timesRead    bool                        // the file was read
+	times        map[zones.Name]refreshTimes // from disk, of zones that have not been added yet; nil: not read
 	stale        bool                        // readers see an outdated state: Run replaces it
 	changed      bool                        // readers see a new state, and Run has not reported it yet
 	timesChanged bool                        // refresh times changed since the file was written
@@ -250,10 +249,9 @@ func (s *Secondaries) publish() {
 
 // readTimes reads the refresh times once. The caller has the lock.
 func (s *Secondaries) readTimes() {
-	if s.timesRead {
+	if s.times != nil {
 		return
 	}
-	s.timesRead = true
 
 	var err error
 	if s.times, err = readTimesFile(s.config.Clocks); err != nil {
@@ -277,7 +275,8 @@ func (s *Secondaries) restore(z *secondary) {
 	now := time.Now()
 	c, known := s.times[z.config.Origin]
 	label, err := hex.DecodeString(c.Label)
-	if known && (err != nil || startsOver(c.config(s.catalogOf(z.config.Origin), string(label)), z.config)) {
+	saved := zoneConfig{Secondary: Secondary{Node: c.Node}, catalog: s.catalogOf(z.config.Origin), label: string(label)}
+	if known && (err != nil || startsOver(saved, z.config)) {
 		s.dropSaved(z.config.Origin)
 		known = false
 	}
@@ -345,12 +344,6 @@ type refreshTimes struct {
 	Label   string    `json:"label,omitempty"`   // in the catalog, in hexadecimal
 	Node    bool      `json:"node,omitempty"`    // the catalog belongs to a node
 	Disk    string    `json:"disk,omitempty"`    // see Member
-}
-
-// config returns the configuration under which the saved zone was fetched, with only the fields that startsOver
-// compares.
-func (c refreshTimes) config(catalog zones.Name, label string) zoneConfig {
-	return zoneConfig{Secondary: Secondary{Node: c.Node}, catalog: catalog, label: label}
 }
 
 // readTimesFile reads the refresh times of all zones. If the file does not exist, there are none.
@@ -609,7 +602,7 @@ func (s *Secondaries) setSaveErr(z *secondary, err error) {
 // writeTimes writes the refresh times to disk.
 func (s *Secondaries) writeTimes() {
 	s.mu.Lock()
-	if s.config.Clocks == "" || !s.timesRead || !s.timesChanged {
+	if s.config.Clocks == "" || s.times == nil || !s.timesChanged {
 		s.mu.Unlock()
 		return
 	}

@@ -235,56 +235,53 @@ func backoff(failures int) time.Duration {
 // fetched together.
 func jitter(d time.Duration) time.Duration { return d - time.Duration(rand.Int64N(int64(d)/10+1)) }
 
-// schedule is a heap of all zones. The zone with the earliest next event is first.
-type schedule struct{ list byTime }
+// schedule is a heap of all zones (see container/heap). The zone with the earliest next event is first.
+type schedule []*secondary
 
 // set adds a zone, or changes its time.
 func (a *schedule) set(z *secondary, at time.Time) {
 	z.wakeTime = at
 	if z.index < 0 {
-		heap.Push(&a.list, z)
+		heap.Push(a, z)
 		return
 	}
-	heap.Fix(&a.list, z.index)
+	heap.Fix(a, z.index)
 }
 
 func (a *schedule) remove(z *secondary) {
 	if z.index >= 0 {
-		heap.Remove(&a.list, z.index)
+		heap.Remove(a, z.index)
 	}
 }
 
 // earliestZone returns the zone with the earliest time, or nil.
-func (a *schedule) earliestZone() *secondary {
-	if len(a.list) == 0 {
+func (a schedule) earliestZone() *secondary {
+	if len(a) == 0 {
 		return nil
 	}
-	return a.list[0]
+	return a[0]
 }
 
-// byTime is a heap (see container/heap).
-type byTime []*secondary
+func (a schedule) Len() int { return len(a) }
 
-func (b byTime) Len() int { return len(b) }
+func (a schedule) Less(i, j int) bool { return a[i].wakeTime.Before(a[j].wakeTime) }
 
-func (b byTime) Less(i, j int) bool { return b[i].wakeTime.Before(b[j].wakeTime) }
-
-func (b byTime) Swap(i, j int) {
-	b[i], b[j] = b[j], b[i]
-	b[i].index, b[j].index = i, j
+func (a schedule) Swap(i, j int) {
+	a[i], a[j] = a[j], a[i]
+	a[i].index, a[j].index = i, j
 }
 
-func (b *byTime) Push(z any) {
-	z.(*secondary).index = len(*b)
-	*b = append(*b, z.(*secondary))
+func (a *schedule) Push(z any) {
+	z.(*secondary).index = len(*a)
+	*a = append(*a, z.(*secondary))
 }
 
-func (b *byTime) Pop() any {
-	last := len(*b) - 1
-	z := (*b)[last]
+func (a *schedule) Pop() any {
+	last := len(*a) - 1
+	z := (*a)[last]
 	z.index = -1
-	(*b)[last] = nil
-	*b = (*b)[:last]
+	(*a)[last] = nil
+	*a = (*a)[:last]
 	return z
 }
 
