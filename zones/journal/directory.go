@@ -453,17 +453,13 @@ func (l *loader) readChanges(from versionInfo) (steps []*zones.Change, at versio
 		}
 
 		d := decoder{rest: e.content}
-		next := at
 		var c *zones.Change
-		switch e.kind {
-		case kindChange:
+		if e.kind == kindChange {
 			c = d.change()
-			next = d.versionInfo()
-		case kindVersion:
-			next = d.versionInfo()
-		default:
+		} else if e.kind != kindVersion {
 			return steps, at, errBroken
 		}
+		next := d.versionInfo()
 
 		if d.finalError() != nil || !leadsTo(at, c, next) || c != nil && c.Check(l.origin) != nil {
 			return steps, at, errBroken

@@ -100,7 +100,6 @@ type reader struct {
 	in      *bufio.Reader
 	number  uint64
 	started bool
-	offset  int64 // octets of the complete entries read so far
 }
 
 func newReader(f io.Reader) *reader { return &reader{in: bufio.NewReaderSize(f, 1<<16)} }
@@ -113,7 +112,7 @@ func (r *reader) next() (entry, error) {
 		if _, err := io.ReadFull(r.in, begin); err != nil || string(begin) != magic {
 			return entry{}, brokenBy(err)
 		}
-		r.started, r.offset = true, int64(len(magic))
+		r.started = true
 	}
 
 	peeked, err := r.in.Peek(prefixSize)
@@ -134,7 +133,6 @@ func (r *reader) next() (entry, error) {
 	}
 
 	r.number++
-	r.offset += int64(len(octets))
 	return e, nil
 }
 

@@ -139,7 +139,8 @@ func keyMatches(rr dns.RR, keys *zones.RRset) bool {
 	records(keys, func(_ int, key *dns.DNSKEY) {
 		switch r := rr.(type) {
 		case *dns.CDNSKEY:
-			matches = matches || r.DNSKEY == *withHeader(key, r.Hdr)
+			key.Hdr = r.Hdr // only the data must be equal
+			matches = matches || r.DNSKEY == *key
 		case *dns.CDS:
 			ds := key.ToDS(r.DigestType)
 			sameKey := ds != nil && ds.KeyTag == r.KeyTag && ds.Algorithm == r.Algorithm
@@ -147,12 +148,6 @@ func keyMatches(rr dns.RR, keys *zones.RRset) bool {
 		}
 	})
 	return matches
-}
-
-func withHeader(key *dns.DNSKEY, h dns.RR_Header) *dns.DNSKEY {
-	k := *key
-	k.Hdr = h
-	return &k
 }
 
 // checkOccluded reports records below a DNAME. It also collects records at or below delegations, which
@@ -171,12 +166,7 @@ func (c *check) checkOccluded(s *zones.RRset, at position) {
 
 // atCut reports whether a type belongs to the parent's side of a delegation (RFC 4035 section 2).
 func atCut(s *zones.RRset) bool {
-	switch s.Type {
-	case dns.TypeNS, dns.TypeDS, dns.TypeNSEC, dns.TypeRRSIG:
-		return true
-	default:
-		return false
-	}
+	return slices.Contains([]uint16{dns.TypeNS, dns.TypeDS, dns.TypeNSEC, dns.TypeRRSIG}, s.Type)
 }
 
 // reportNotGlue reports records at or below delegations that are not glue. It runs when all NS records are known.

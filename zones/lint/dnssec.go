@@ -2,6 +2,7 @@ package lint
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"maps"
@@ -258,7 +259,7 @@ func (c *check) chain() {
 		return
 	}
 
-	if c.anySet(dns.TypeNSEC3) {
+	if slices.ContainsFunc(c.draft.Sets(), func(s *zones.RRset) bool { return s.Type == dns.TypeNSEC3 }) {
 		c.add(rule{"nsec3param", Error, "secondaries cannot use the NSEC3 records", resign},
 			Place{File: c.src.File, Name: "@", What: "the zone has NSEC3 records, but no NSEC3PARAM at the apex"})
 		return
@@ -291,10 +292,6 @@ func (c *check) chain() {
 	}
 }
 
-func (c *check) anySet(t uint16) bool {
-	return slices.ContainsFunc(c.draft.Sets(), func(s *zones.RRset) bool { return s.Type == t })
-}
-
 func (c *check) bitmap(s *zones.RRset, has, wants []uint16) {
 	if slices.Equal(has, wants) {
 		return
@@ -309,10 +306,7 @@ func list(types []uint16) string {
 	for _, t := range types {
 		text += " " + typeName(t)
 	}
-	if text == "" {
-		return " none"
-	}
-	return text
+	return cmp.Or(text, " none")
 }
 
 // names returns all names in the zone itself, its delegations, and its empty non-terminals.

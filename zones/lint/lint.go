@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/miekg/dns"
@@ -166,15 +165,7 @@ func (c *check) servedRRset(name zones.Name, t uint16) *zones.RRset {
 }
 
 // inZone reports whether a name is at or below the apex.
-func (c *check) inZone(name zones.Name) bool { return within(name, c.zone.Origin()) }
-
-func within(name, above zones.Name) bool {
-	name, above = name.Lower(), above.Lower()
-	for len(name) > len(above) {
-		name = name[1+int(name[0]):]
-	}
-	return name == above
-}
+func (c *check) inZone(name zones.Name) bool { return name.Within(c.zone.Origin()) }
 
 // record returns a record as a type of miekg/dns, or nil if that library cannot decode the record.
 func record(s *zones.RRset, i int) dns.RR {
@@ -350,20 +341,9 @@ func (r *report) findings() []Finding {
 	}
 
 	slices.SortFunc(found, func(a, b Finding) int {
-		switch {
-		case a.Severity != b.Severity && a.Severity == Error:
-			return -1
-		case a.Severity != b.Severity:
-			return 1
-		default:
-			return compareFindings(a, b)
-		}
+		x, y := a.Places[0], b.Places[0]
+		return cmp.Or(cmp.Compare(a.Severity, b.Severity), // "error" sorts before "warning"
+			cmp.Compare(x.File, y.File), cmp.Compare(x.Line, y.Line), cmp.Compare(a.Lint, b.Lint))
 	})
 	return found
-}
-
-// compareFindings compares two findings by their first place, to sort them.
-func compareFindings(a, b Finding) int {
-	x, y := a.Places[0], b.Places[0]
-	return cmp.Or(strings.Compare(x.File, y.File), cmp.Compare(x.Line, y.Line), strings.Compare(a.Lint, b.Lint))
 }

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"regexp"
 	"regexp/syntax"
+	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -230,8 +231,7 @@ func isHost(n zones.Name) bool {
 }
 
 func (c *check) addresses(s *zones.RRset) {
-	for i := range s.Len() {
-		addr, _ := netip.AddrFromSlice(s.RData(i)) // the parser checked the length
+	for i, addr := range s.Addrs() {
 		what := ""
 		switch {
 		case addr.Is4In6():
@@ -480,9 +480,7 @@ func (c *check) dotless(s *zones.RRset) {
 
 // targets checks the targets of MX, SRV, SVCB and HTTPS records. The root means "none" (RFC 7505, RFC 2782, RFC 9460).
 func (c *check) targets(s *zones.RRset) {
-	switch s.Type {
-	case dns.TypeMX, dns.TypeSRV, dns.TypeSVCB, dns.TypeHTTPS:
-	default:
+	if !slices.Contains([]uint16{dns.TypeMX, dns.TypeSRV, dns.TypeSVCB, dns.TypeHTTPS}, s.Type) {
 		return
 	}
 
@@ -552,7 +550,7 @@ func (c *check) alias(s *zones.RRset) {
 	loop := rule{"alias-loop", Warning, "resolvers follow the loop and return an error", "point it to a name with data"}
 	first := target(s, 0)
 	if s.Type == dns.TypeDNAME {
-		if within(first, s.Owner) {
+		if first.Within(s.Owner) {
 			c.addFinding(loop, s, 0, "the DNAME points to a name at or below itself")
 		}
 		return

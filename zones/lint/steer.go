@@ -23,7 +23,7 @@ func (c *check) checkSteered(s *zones.RRset) {
 		return
 	}
 
-	addrs := addressesOf(s)
+	addrs := s.Addrs()
 	_, reach := c.src.Network.Reach(addrs, nil)
 	if reach == nil {
 		return
@@ -59,15 +59,6 @@ func (c *check) checkSteered(s *zones.RRset) {
 	c.steeredSets = append(c.steeredSets, steeredRRset{s, c.colosOf(reach)})
 }
 
-// addressesOf returns the addresses of an A or AAAA RRset.
-func addressesOf(s *zones.RRset) []netip.Addr {
-	addrs := make([]netip.Addr, s.Len())
-	for i := range addrs {
-		addrs[i], _ = netip.AddrFromSlice(s.RData(i)) // the parser checked the length
-	}
-	return addrs
-}
-
 // steeredRRset is a steered RRset and the colos in which it has addresses.
 type steeredRRset struct {
 	set   *zones.RRset
@@ -97,13 +88,7 @@ func (c *check) families(s *zones.RRset, reach *steering.Reach) {
 		return
 	}
 
-	theirs := colos{}
-	for i := range other.Len() {
-		addr, _ := netip.AddrFromSlice(other.RData(i)) // checked when it was read
-		if u := c.src.Network.UplinkOf(addr); u != steering.NoUplink {
-			theirs[c.src.Network.Colos()[c.src.Network.ColoOf(u)].Name] = true
-		}
-	}
+	theirs := c.colosWith(other)
 
 	if more := c.colosOf(reach).missingIn(theirs); more != "" {
 		c.addFinding(rule{"steer-families", Warning,
@@ -316,7 +301,7 @@ func joinedText(s *zones.RRset, i int) string {
 
 // idlePolicies checks that each policy has addresses to steer.
 func (c *check) idlePolicies() {
-	policies := slices.DeleteFunc(slices.Clone(c.draft.Sets()), func(s *zones.RRset) bool { return !isPolicy(s) })
+	policies := util.Filter(c.draft.Sets(), isPolicy)
 	if len(policies) == 0 {
 		return
 	}
@@ -476,25 +461,30 @@ func (c *check) idlePolicy(s *zones.RRset, policy *steering.Policy, addresses []
 }
 
 func (c *check) canSteer(s *zones.RRset, policy *steering.Policy) bool {
-	_, reach := c.src.Network.Reach(addressesOf(s), policy)
+	_, reach := c.src.Network.Reach(s.Addrs(), policy)
 	return reach != nil
 }
 
 // emptyColos lists the colos that policy mentions although none of the addresses is in them.
 func (c *check) emptyColos(policy *steering.Policy, addresses []*zones.RRset) string {
-	network, named, used := c.src.Network, colos{}, colos{}
+	named := colos{}
 	for _, colo := range policy.Named() {
-		named[network.Colos()[colo].Name] = true
+		named[c.src.Network.Colos()[colo].Name] = true
 	}
+	return named.missingIn(c.colosWith(addresses...))
+}
 
-	for _, s := range addresses {
-		for _, addr := range addressesOf(s) {
-			if u := network.UplinkOf(addr); u != steering.NoUplink {
-				used[network.Colos()[network.ColoOf(u)].Name] = true
+// colosWith returns the colos that have an address of some RRsets.
+func (c *check) colosWith(sets ...*zones.RRset) colos {
+	in := colos{}
+	for _, s := range sets {
+		for _, addr := range s.Addrs() {
+			if u := c.src.Network.UplinkOf(addr); u != steering.NoUplink {
+				in[c.src.Network.ColoName(u)] = true
 			}
 		}
 	}
-	return named.missingIn(used)
+	return in
 }
 
 // byAddress checks a policy that steers by address. It needs the configuration to know which addresses are in colos.
@@ -583,7 +573,7 @@ func (c *check) unusedAddresses(set, served *zones.RRset, policy *steering.Polic
 		return
 	}
 
-	for i, addr := range addressesOf(set) {
+	for i, addr := range set.Addrs() {
 		used := slices.ContainsFunc(reach.Runs(), func(r steering.Run) bool { return reach.Address(r) == addr.Unmap() })
 		if !used && c.src.Network.UplinkOf(addr) == steering.NoUplink && !slices.Contains(policy.Addresses(), addr) {
 			c.addFinding(of, set, i, "%s is never served, because the policy does not name it", addr)

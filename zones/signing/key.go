@@ -152,15 +152,21 @@ var hashes = map[Algorithm]crypto.Hash{
 	Ed25519:   0,
 }
 
+// digest returns what the private key signs in place of data, and the hash function that has made it.
+func (k *Key) digest(data []byte) ([]byte, crypto.Hash) {
+	hash := hashes[k.algorithm]
+	if hash == 0 {
+		return data, 0
+	}
+	h := hash.New()
+	h.Write(data)
+	return h.Sum(nil), hash
+}
+
 // Sign returns the signature of data, in the format of RRSIG records. It always returns the same signature for the same
 // data: ECDSA keys sign deterministically (RFC 6979).
 func (k *Key) Sign(data []byte) []byte {
-	hash := hashes[k.algorithm]
-	if hash != 0 {
-		h := hash.New()
-		h.Write(data)
-		data = h.Sum(nil)
-	}
+	data, hash := k.digest(data)
 
 	signature, err := k.private.Sign(nil, data, hash) // without a random source, ECDSA signs deterministically
 	if err != nil {

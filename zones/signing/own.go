@@ -85,14 +85,9 @@ func withoutComments(text string) string {
 
 // matches reports whether the private key and the public key belong together.
 func (k *Key) matches() bool {
-	message := []byte("test")
-	if hash := hashes[k.algorithm]; hash != 0 {
-		h := hash.New()
-		h.Write(message)
-		message = h.Sum(nil)
-	}
+	message, hash := k.digest([]byte("test"))
 
-	signature, err := k.private.Sign(nil, message, hashes[k.algorithm])
+	signature, err := k.private.Sign(nil, message, hash)
 	if err != nil {
 		return false
 	}
@@ -101,7 +96,7 @@ func (k *Key) matches() bool {
 	case *ecdsa.PublicKey:
 		return ecdsa.VerifyASN1(public, message, signature)
 	case *rsa.PublicKey:
-		return rsa.VerifyPKCS1v15(public, hashes[k.algorithm], message, signature) == nil
+		return rsa.VerifyPKCS1v15(public, hash, message, signature) == nil
 	case ed25519.PublicKey:
 		return string(public) == string(k.dnskey[keyHeader:])
 	}

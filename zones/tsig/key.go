@@ -54,18 +54,13 @@ func (a Algorithm) wire() zones.Name {
 }
 
 func (a Algorithm) hash() func() hash.Hash {
-	switch a {
-	case HMACSHA384:
-		return sha512.New384
-	case HMACSHA512:
-		return sha512.New
-	case HMACSHA1:
-		return sha1.New
-	case HMACMD5:
-		return md5.New
-	default:
-		return sha256.New
-	}
+	return [...]func() hash.Hash{
+		HMACSHA256: sha256.New,
+		HMACSHA384: sha512.New384,
+		HMACSHA512: sha512.New,
+		HMACSHA1:   sha1.New,
+		HMACMD5:    md5.New,
+	}[a]
 }
 
 // size returns the length of a MAC in octets.

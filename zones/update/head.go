@@ -1,6 +1,7 @@
 package update
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -148,10 +149,7 @@ func (d *decoder) head() *Head {
 // Head returns the head of a zone that was created by a request, or nil. If the zone has a file too, the
 // file is served, unless the head replaces it.
 func (s *State) Head(origin zones.Name) *Head {
-	if c := s.zones.Get(origin); c != nil {
-		return c.head
-	}
-	return nil
+	return cmp.Or(s.zones.Get(origin), &content{}).head
 }
 
 // Deleted returns the deleted zones, in no order. A zone that can no longer be restored stays in the list until
@@ -164,18 +162,12 @@ func (s *State) Deleted() iter.Seq2[zones.Name, *Head] {
 
 // DeletedHead returns the head of a deleted zone, or nil.
 func (s *State) DeletedHead(origin zones.Name) *Head {
-	if c := s.deleted.Get(origin); c != nil {
-		return c.head
-	}
-	return nil
+	return cmp.Or(s.deleted.Get(origin), &content{}).head
 }
 
 // DeletedLenOf returns how many dynamic records the deleted zone origin has.
 func (s *State) DeletedLenOf(origin zones.Name) int {
-	if c := s.deleted.Get(origin); c != nil {
-		return c.records
-	}
-	return 0
+	return cmp.Or(s.deleted.Get(origin), &content{}).records
 }
 
 // Changed returns the zones that have changed since an earlier state. Its run time depends only on the number

@@ -247,10 +247,7 @@ func ambiguity(m *merged, now time.Time) []*zones.Change {
 }
 
 // soa returns the SOA of a zone that is ready.
-func soa(z *zones.Zone) zones.Record {
-	s := z.SOA()
-	return zones.Record{Owner: s.Owner, Type: s.Type, TTL: s.TTL, RData: string(s.RData(0))}
-}
+func soa(z *zones.Zone) zones.Record { return recordsOf(z.SOA())[0] }
 
 // Hidden returns the dynamic records that clients do not get. A record is hidden if the zone file hides it, if it is
 // unfit, or if the zone cannot have dynamic records. Hidden omits a record that the file has too.
@@ -416,10 +413,7 @@ func (m *merged) change(
 	c = &zones.Change{Before: soa(m.whole), After: soa(m.base), At: now}
 	c.After.RData = withSerial(c.After.RData, m.base.Serial()+offset)
 	if digest := m.whole.SetAt(m.whole.Origin(), dns.TypeZONEMD); digest != nil {
-		for rdata := range digest.All() {
-			c.Removed = append(c.Removed,
-				zones.Record{Owner: digest.Owner, Type: digest.Type, TTL: digest.TTL, RData: string(rdata)})
-		}
+		c.Removed = recordsOf(digest)
 	}
 
 	if isHead(m.base) {
@@ -460,8 +454,9 @@ func (m *merged) withShortHistory() *merged {
 	return &next
 }
 
-func apexNS(z *zones.Zone) (records []zones.Record) {
-	s := z.SetAt(z.Origin(), dns.TypeNS)
+func apexNS(z *zones.Zone) []zones.Record { return recordsOf(z.SetAt(z.Origin(), dns.TypeNS)) }
+
+func recordsOf(s *zones.RRset) (records []zones.Record) {
 	for rdata := range s.All() {
 		records = append(records, zones.Record{Owner: s.Owner, Type: s.Type, TTL: s.TTL, RData: string(rdata)})
 	}

@@ -300,19 +300,8 @@ func (c *content) buildAlone(base *zones.Zone, source string) *zones.Zone {
 // Sourced returns the records that sources have in a zone, each with its source. It includes hidden ones.
 func (s *State) Sourced(origin zones.Name) iter.Seq2[string, zones.Record] {
 	return func(yield func(string, zones.Record) bool) {
-		c := s.zones.Get(origin)
-		if c == nil || c.sourced == 0 {
-			return
-		}
-
-		for n := range c.names.all() {
-			for _, set := range n.sets {
-				for _, r := range set.appendRecords(nil, n.name) {
-					if hasSource(set) && !yield(set.source(), r) {
-						return
-					}
-				}
-			}
+		if c := s.zones.Get(origin); c != nil && c.sourced > 0 {
+			c.all(func(source string, r zones.Record) bool { return source == "" || yield(source, r) })
 		}
 	}
 }

@@ -200,17 +200,17 @@ func (s *State) Zones() iter.Seq[zones.Name] {
 // names below it.
 func (s *State) Records(origin zones.Name) iter.Seq[zones.Record] {
 	return func(yield func(zones.Record) bool) {
-		c := s.zones.Get(origin)
-		if c == nil {
-			return
-		}
+		cmp.Or(s.zones.Get(origin), &content{}).all(func(_ string, r zones.Record) bool { return yield(r) })
+	}
+}
 
-		for n := range c.names.all() {
-			for _, set := range n.sets {
-				for _, r := range set.appendRecords(nil, n.name) {
-					if !yield(r) {
-						return
-					}
+// all yields the records, each with its source.
+func (c *content) all(yield func(source string, r zones.Record) bool) {
+	for n := range c.names.all() {
+		for _, set := range n.sets {
+			for _, r := range set.appendRecords(nil, n.name) {
+				if !yield(set.source(), r) {
+					return
 				}
 			}
 		}
@@ -228,18 +228,12 @@ func (s *State) Len() int { return s.records }
 
 // LenOf returns the number of dynamic records of a zone.
 func (s *State) LenOf(origin zones.Name) int {
-	if c := s.zones.Get(origin); c != nil {
-		return c.records
-	}
-	return 0
+	return cmp.Or(s.zones.Get(origin), &content{}).records
 }
 
 // SerialOffset returns what updates have added to the serial of a zone.
 func (s *State) SerialOffset(origin zones.Name) uint32 {
-	if c := s.zones.Get(origin); c != nil {
-		return c.offset
-	}
-	return 0
+	return cmp.Or(s.zones.Get(origin), &content{}).offset
 }
 
 // Serves reports whether the records of this type at a lower-case name are dynamic, and not all hidden.
