@@ -109,6 +109,12 @@ var questions = []struct{ text, page string }{
 	{"Why does dig say SERVFAIL?", "running/troubleshooting"},
 	{"Does it work with Terraform?", "guides/automation"},
 	{"How do I upgrade without downtime?", "running/upgrading"},
+	{"add a second website", "running/operations"},
+	{"add IPv6 later", "running/operations"},
+	{"change the IP address of a server", "running/cluster"},
+	{"switch to the standby manually", "running/operations"},
+	{"swap primary and standby", "running/operations"},
+	{"cloudflare proxy", "start/one-name"},
 }
 
 func TestSiteAnswersQuestions(t *testing.T) {
@@ -135,7 +141,7 @@ func TestSiteAnswersQuestions(t *testing.T) {
 			t.Logf("%q finds %s, want %s", q.text, first[1], q.page)
 		}
 	}
-	if answered < 18 {
-		t.Errorf("the first three results answer %d of %d questions, want at least 18", answered, len(questions))
+	if answered < 24 {
+		t.Errorf("the first three results answer %d of %d questions, want at least 24", answered, len(questions))
 	}
 }
