@@ -10,6 +10,7 @@ import "fmt"
 // docs/running/upgrading.md tells users about it. A disguise names the code that hides it from older nodes.
 const (
 	Streams = 2 // "has no dynamic records"
+	Signing = 2 // "cannot sign"
 	Losses  = 2 // "rules for loss"; no version is compared: see cluster.Member.TellsLosses
 
 	Addresses    = 3 // "ignores drains of addresses"; disguises: steering.Place.Stored, incident.hiddenKind

@@ -11,6 +11,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/release"
 	"leeward/zones"
 )
 
@@ -106,7 +107,8 @@ func (m *Monitor) ordersOf(r api.KeyRollsRequest) ([]Order, error) {
 // oldNodes returns the members of release 0.2.0, which learn of rollovers only from notes.
 func (m *Monitor) oldNodes() []cluster.Member {
 	return slices.DeleteFunc(m.Members(), func(o cluster.Member) bool {
-		return !strings.HasPrefix(o.Version, "0.2.") || o.State == cluster.Left || o.Name == m.Node
+		isOld := release.Lacks(o.Version, release.Ledger) && !release.Lacks(o.Version, release.Signing)
+		return !isOld || o.State == cluster.Left || o.Name == m.Node
 	})
 }
 
