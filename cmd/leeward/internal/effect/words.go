@@ -150,13 +150,13 @@ func Known(name, check string) string {
 	return name
 }
 
-// Steered is the reverse of KnownIn, for a name that is in no zone of the view.
+// Steered is the reverse of KnownIn. It returns other names without the final dot.
 func Steered(view *dnsserver.View, known string) string {
 	known = strings.TrimSuffix(known, ".")
 	labels := strings.Split(known, ".")
 	for i := 1; i < len(labels); i++ {
 		name := strings.Join(slices.Insert(slices.Clone(labels), i, "leeward"), ".")
-		if KnownIn(view, name) != name && view.Zones.Find([]byte(zones.HostName(known)), 0) == nil {
+		if KnownIn(view, name) != name {
 			return name
 		}
 	}

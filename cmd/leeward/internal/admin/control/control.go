@@ -79,7 +79,8 @@ func New(o Options) *Control { return &Control{Options: o} }
 
 // Explain returns why a client gets its answer.
 func (c *Control) Explain(name zones.Name, qtype uint16, asker dnsserver.Asker) (*dnsserver.Explanation, error) {
-	if steered := effect.Steered(c.Server.View(), name.Bare()); steered != name.Bare() {
+	view := c.Server.View()
+	if steered := effect.Steered(view, name.Bare()); steered != name.Bare() && view.Zones.Find([]byte(name), 0) == nil {
 		name = zones.HostName(steered)
 	}
 	return c.explain(func() (*dnsserver.Explanation, error) { return c.Server.Explain(name, qtype, asker) })

@@ -746,8 +746,12 @@ var leftStates = [...]string{steering.AbsenceVoid: api.LeftVoid, steering.Absenc
 //	otherwise                             they return, except to what they would leave again at once
 func (c *Control) sendBack(ctx context.Context, name, by string) error {
 	view := c.Server.View()
-	name = effect.Steered(view, name)
-	left := util.Filter(c.left(view), func(l api.Left) bool { return l.Name == name })
+	left, isOfName := c.left(view), func(l api.Left) bool { return l.Name == name }
+	if !slices.ContainsFunc(left, isOfName) {
+		name = effect.Steered(view, name)
+	}
+
+	left = util.Filter(left, isOfName)
 	servers := util.Filter(left, func(l api.Left) bool { return !c.hasLeftMate(l, left) }) // IPv6 follows IPv4
 	switch {
 	case !c.Daemon.Ready():
