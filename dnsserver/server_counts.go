@@ -129,63 +129,44 @@ type Counts struct {
 	Handshake func(result string, n uint64) // result of TLS handshakes: full, resumed or failed
 }
 
-// complete replaces nil functions by functions that do nothing.
-func (c Counts) complete() Counts {
-	if c.Query == nil {
-		c.Query = func(Transport, int, uint64) {}
-	}
-	if c.Response == nil {
-		c.Response = func(Transport, int, uint64) {}
-	}
-
-	for _, f := range []*func(string, uint64){&c.Dropped, &c.Closed, &c.Cookie, &c.Notice, &c.Update, &c.Handshake} {
-		if *f == nil {
-			*f = func(string, uint64) {}
-		}
-	}
-	if c.Limited == nil {
-		c.Limited = func(uint64) {}
-	}
-	if c.Transfer == nil {
-		c.Transfer = func(string, string, uint64) {}
-	}
-	return c
-}
-
 // Count calls the functions of c with the counters of the server.
 func (s *Server) Count(c Counts) {
-	c = c.complete()
-
 	for t := range transports {
-		report(s.counts.queries[t][:], func(i int, n uint64) { c.Query(t, i, n) })
-		report(s.counts.responses[t][:], func(i int, n uint64) { c.Response(t, i, n) })
+		if c.Query != nil {
+			report(s.counts.queries[t][:], func(i int, n uint64) { c.Query(t, i, n) })
+		}
+		if c.Response != nil {
+			report(s.counts.responses[t][:], func(i int, n uint64) { c.Response(t, i, n) })
+		}
 	}
 
-	c.Limited(s.counts.limited.Load())
-	for i := range s.counts.dropped {
-		c.Dropped(dropNames[i], s.counts.dropped[i].Load())
+	if c.Limited != nil {
+		c.Limited(s.counts.limited.Load())
 	}
-	for i := range s.counts.closed {
-		c.Closed(closeNames[i], s.counts.closed[i].Load())
-	}
-	for i := range s.counts.cookies {
-		c.Cookie(cookieNames[i], s.counts.cookies[i].Load())
-	}
+	reportNamed(s.counts.dropped[:], dropNames[:], c.Dropped)
+	reportNamed(s.counts.closed[:], closeNames[:], c.Closed)
+	reportNamed(s.counts.cookies[:], cookieNames[:], c.Cookie)
+	reportNamed(s.counts.notices[:], noticeNames[:], c.Notice)
+	reportNamed(s.counts.updates[:], updateNames[:], c.Update)
+	reportNamed(s.counts.handshakes[:], handshakeNames[:], c.Handshake)
 
-	for i := range s.counts.notices {
-		c.Notice(noticeNames[i], s.counts.notices[i].Load())
+	if c.Transfer == nil {
+		return
 	}
-	for i := range s.counts.updates {
-		c.Update(updateNames[i], s.counts.updates[i].Load())
-	}
-	for i := range s.counts.handshakes {
-		c.Handshake(handshakeNames[i], s.counts.handshakes[i].Load())
-	}
-
 	for kind := range s.counts.transfers {
 		for result := range s.counts.transfers[kind] {
 			c.Transfer(transferNames[kind], transferResultNames[result], s.counts.transfers[kind][result].Load())
 		}
+	}
+}
+
+// reportNamed calls f, unless it is nil, with the name and the value of each counter.
+func reportNamed(counters []atomic.Uint64, names []string, f func(name string, n uint64)) {
+	if f == nil {
+		return
+	}
+	for i, name := range names {
+		f(name, counters[i].Load())
 	}
 }
 
