@@ -235,9 +235,7 @@ func countReason(view *View, tr *trace) string {
 	var colos, upstreams []string
 	apart := "no two of them share an upstream"
 	for run := range tr.set.Reach().Given(&tr.choice, view.Verdicts) {
-		if name := tr.set.Reach().NameOf(view.Network, run.Colo); !slices.Contains(colos, name) {
-			colos = append(colos, name)
-		}
+		colos = util.AppendNew(colos, tr.set.Reach().NameOf(view.Network, run.Colo))
 		for _, name := range view.Network.UpstreamsOf(run.Uplink) {
 			if slices.Contains(upstreams, name) {
 				apart = "some share an upstream, because no others are left"
@@ -445,7 +443,6 @@ var addressOrderTexts = map[steering.PolicyKind]string{
 // hostOrderTexts says, for each kind of policy, why a host was chosen. Kinds without an entry use the text for
 // addresses.
 var hostOrderTexts = map[steering.PolicyKind]string{
-	steering.PolicyNearest:  "in service, and no other is known to be nearer",
 	steering.PolicyFailover: "the first choice in service, in the order of the policy",
 	steering.PolicyAll:      "one of the hosts in service",
 }

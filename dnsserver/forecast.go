@@ -3,6 +3,7 @@ package dnsserver
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -226,7 +227,10 @@ func (s *Server) WhatIf(what Supposition, client netip.Prefix) (*Forecast, error
 			f.Failing = append(f.Failing, name)
 		}
 	}
-	f.Demand = append(f.Demand, view.demands(&then)...)
+	after := then.Verdicts.Demands()
+	for i, l := range view.Verdicts.Demands() {
+		f.Demand = append(f.Demand, ForecastDemand{view.Network.Colos()[i].Name, l.Capacity, l.Demand, after[i].Demand})
+	}
 
 	w := s.newComparison(view, &then)
 	w.byAddress = len(down.singles)+len(drained.singles) > 0
@@ -247,15 +251,6 @@ func (s *Server) lostNames(now, then *View) ForecastLost {
 		return !h.HasColo() && h.worseThan(now.healthOf(g).Health)
 	})
 	return ForecastLost{Now: list.Unhealthy - list.Matched, Then: list.Unhealthy, Names: list.Names}
-}
-
-// demands returns the traffic of all colos, now and after the change.
-func (v *View) demands(then *View) (list []ForecastDemand) {
-	after := then.Verdicts.Demands()
-	for i, l := range v.Verdicts.Demands() {
-		list = append(list, ForecastDemand{v.Network.Colos()[i].Name, l.Capacity, l.Demand, after[i].Demand})
-	}
-	return list
 }
 
 // covered lists the uplinks, addresses and hosts that a forecast assumes to be down or drained.
@@ -366,12 +361,7 @@ func (s *Server) Moved(before, after *View, enough func() bool) Moved {
 	w := s.newComparison(before, after)
 	w.gather()
 
-	touched := make([]*steering.Reach, 0, len(w.sets))
-	for reach := range w.sets {
-		if w.isAffected(reach) {
-			touched = append(touched, reach)
-		}
-	}
+	touched := util.Filter(slices.Collect(maps.Keys(w.sets)), w.isAffected)
 
 	// Begin with the choices that most RRsets share, in case there is not enough time for all.
 	slices.SortFunc(touched, func(a, b *steering.Reach) int {
@@ -463,15 +453,13 @@ func (c *clientGroups) list(m *geo.Map, key steering.Traits) []clientGroup {
 
 	if c.lists[key] == nil {
 		var list []clientGroup
+		seen := map[*steering.Region]bool{}
 		for class, share := range m.SharesBy(key) {
 			list = append(list,
 				clientGroup{steering.Client{Region: class.Region, Origin: class.Origin, At: class.At}, share})
+			seen[class.Region] = true
 		}
 
-		seen := map[*steering.Region]bool{}
-		for _, s := range list {
-			seen[s.client.Region] = true
-		}
 		for _, r := range m.Regions() {
 			if !seen[r] { // the region has only IPv6 clients, and their share is unknown
 				list = append(list, clientGroup{client: steering.Client{Region: r}})

@@ -44,14 +44,12 @@ func (w *comparison) compare(f *Forecast) {
 			continue
 		}
 
-		if upstream := singleUpstream(w.now, reach); upstream == "" {
-			if upstream = singleUpstream(w.then, reach); upstream != "" {
-				if single[upstream] == nil {
-					single[upstream] = &ForecastSingle{Upstream: upstream}
-				}
-				single[upstream].Names += len(sets)
-				single[upstream].Examples = append(single[upstream].Examples, examples(sets)...)
+		if upstream := singleUpstream(w.then, reach); upstream != "" && singleUpstream(w.now, reach) == "" {
+			if single[upstream] == nil {
+				single[upstream] = &ForecastSingle{Upstream: upstream}
 			}
+			single[upstream].Names += len(sets)
+			single[upstream].Examples = append(single[upstream].Examples, examples(sets)...)
 		}
 
 		moves := w.moves(reach)
@@ -182,16 +180,13 @@ func (m *movedClients) add(r *steering.Region, demand, share float64) {
 }
 
 // names returns the names of the largest regions.
-func (m *movedClients) names(n *steering.Network) (names []string) {
+func (m *movedClients) names(n *steering.Network) []string {
 	sorted := slices.SortedFunc(maps.Keys(m.regions), func(a, b *steering.Region) int {
 		return cmp.Or(cmp.Compare(m.regions[b], m.regions[a]), slices.Compare(a.Order(), b.Order()))
 	})
 
-	names = []string{}
-	for _, r := range sorted[:min(len(sorted), maxRegions)] {
-		names = append(names, regionName(n, r))
-	}
-	return names
+	name := func(r *steering.Region) string { return regionName(n, r) }
+	return util.NotNil(util.Map(sorted[:min(len(sorted), maxRegions)], name))
 }
 
 // failingOpen is appended to colos that answer although none of them is healthy.

@@ -291,26 +291,23 @@ func (v *View) healthOfReach(reach *steering.Reach) NameHealth {
 		row, health.Cause = steering.RowFailOpen, "a host cannot be resolved"
 	}
 
-	switch row {
-	case steering.RowClosed:
+	switch {
+	case row == steering.RowClosed:
 		health.Health = HealthEmpty
-	case steering.RowFallback:
+	case row == steering.RowFallback:
 		health.Health = HealthFallback
-	case steering.RowFailOpen, steering.RowNearest:
+	case row == steering.RowFailOpen, row == steering.RowNearest:
 		health.Health = HealthFailingOpen
-	case steering.RowDrained:
+	case row == steering.RowDrained:
 		health.Health = HealthDrained
+	case lossy:
+		health.Health = HealthLossy
+	case !known:
+		health.Health = HealthUnknown
+	case len(health.Unhealthy) > 0:
+		health.Health = HealthReduced
 	default:
-		switch {
-		case lossy:
-			health.Health = HealthLossy
-		case !known:
-			health.Health = HealthUnknown
-		case len(health.Unhealthy) > 0:
-			health.Health = HealthReduced
-		default:
-			health.Health = HealthHealthy
-		}
+		health.Health = HealthHealthy
 	}
 	return health
 }

@@ -3,7 +3,6 @@ package dnsserver
 import (
 	"errors"
 	"fmt"
-	"iter"
 
 	"leeward/zones"
 )
@@ -115,27 +114,25 @@ func (p *transferPlan) recordsSince(serial uint32) {
 	}
 }
 
-// records returns the records of the response in order. A whole zone begins and ends with its SOA (RFC 5936 2.2). A
+// records yields the records of the response in order. A whole zone begins and ends with its SOA (RFC 5936 2.2). A
 // difference consists of the new SOA, the old SOA, the removed records, the new SOA, the added records, and the new SOA
 // again (RFC 1995 4).
-func (p *transferPlan) records() iter.Seq[zones.Record] {
-	return func(yield func(zones.Record) bool) {
-		switch c := p.change; {
-		case p.soaOnly:
-			yield(p.soa())
-		case c == nil:
-			for r := range p.zone.ForTransfer(p.addresses) {
-				if !p.flat.expand(r, yield) {
-					return
-				}
+func (p *transferPlan) records(yield func(zones.Record) bool) {
+	switch c := p.change; {
+	case p.soaOnly:
+		yield(p.soa())
+	case c == nil:
+		for r := range p.zone.ForTransfer(p.addresses) {
+			if !p.flat.expand(r, yield) {
+				return
 			}
-			yield(p.soa())
-		default:
-			_ = yield(c.After) &&
-				yieldAll(c.Before, c.Removed, yield) &&
-				yieldAll(c.After, c.Added, yield) &&
-				yield(c.After)
 		}
+		yield(p.soa())
+	default:
+		_ = yield(c.After) &&
+			yieldAll(c.Before, c.Removed, yield) &&
+			yieldAll(c.After, c.Added, yield) &&
+			yield(c.After)
 	}
 }
 
@@ -196,7 +193,7 @@ func (a *slowPath) transfer(p transferPlan, to messageSink) error {
 
 // writeOneMessage writes all records to one message. If they do not fit, it writes only the SOA (RFC 1995 2).
 func (a *slowPath) writeOneMessage(p transferPlan) {
-	for record := range p.records() {
+	for record := range p.records {
 		if !a.putRecord(&record, a.reply.limit) {
 			a.removeRecords()
 			soa := p.soa()
@@ -220,7 +217,7 @@ func (a *slowPath) removeRecords() {
 // question and the OPT record (RFC 5936 2.2.1, 2.2.5). Over TLS, each has an OPT record (RFC 9103 6.3.4).
 func (a *slowPath) writeMessages(p transferPlan, to messageSink) error {
 	several := false
-	for record := range p.records() {
+	for record := range p.records {
 		if a.putRecord(&record, min(a.reply.limit, fullMessage)) {
 			continue
 		}
