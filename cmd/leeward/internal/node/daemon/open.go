@@ -22,6 +22,7 @@ import (
 	"leeward/cmd/leeward/internal/incidents"
 	"leeward/cmd/leeward/internal/node/beacon"
 	"leeward/cmd/leeward/internal/node/clients"
+	"leeward/cmd/leeward/internal/node/crash"
 	"leeward/cmd/leeward/internal/node/health"
 	"leeward/cmd/leeward/internal/node/lifecycle"
 	"leeward/cmd/leeward/internal/node/listeners"
@@ -55,7 +56,7 @@ func (s *Service) open() error {
 	if err != nil {
 		return err
 	}
-	served.ProvideTraits(s.inForce.Load(), sources.Store.Set(), s.log)
+	served.ProvideTraits(s.inForce.Load(), sources.Store.Set().Traits(), s.log)
 	certificate, err := listeners.BeaconCertificate(s.config(), s.log)
 	if s.listeners.BeaconFault = err; err != nil && !s.opts.Forgiving() {
 		return err
@@ -464,11 +465,7 @@ func (s *Service) connectQueries() {
 		s.server.OnDynamicUpdate = s.takeover.guardRecords(s.running, s.zones.Update)
 	}
 
-	var poison []dnsserver.Recorded
-	for _, p := range s.opts.Poison {
-		poison = append(poison, p.Recorded)
-	}
-	s.server.Refuse(poison)
+	s.server.Refuse(util.Map(s.opts.Poison, func(p crash.Poison) dnsserver.Recorded { return p.Recorded }))
 	s.kernel.Inherit(s.takeover.sockets.TakeNamed("dns.xdp"))
 
 	tcp := s.opts.Config.DNS.TCP

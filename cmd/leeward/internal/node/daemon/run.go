@@ -116,7 +116,12 @@ func (s *Service) tasks() []func(context.Context) error {
 		},
 	}
 	if s.dynamic != nil {
-		list = append(list, func(ctx context.Context) error { return s.takeover.runRecords(ctx, s.dynamic) })
+		list = append(list, func(ctx context.Context) error {
+			if s.takeover.continuesLog {
+				s.takeover.from.AwaitTurn(ctx)
+			}
+			return s.dynamic.Run(ctx)
+		})
 	}
 	if s.opts.Config.StatusPage.Listen.IsValid() {
 		list = append(list, func(ctx context.Context) error {
@@ -170,18 +175,20 @@ func (s *Service) serve(ctx context.Context, started func()) error {
 
 	checked := func(s steering.Service) bool { return s.Check != "" }
 	if former == nil && (len(s.config().Colos) > 0 || slices.ContainsFunc(s.zones.Current().Services, checked)) {
-		awaitBulletins(ctx, s.node)
+		// Without the votes and loss reports of the others, the node would give addresses that they know to fail.
+		waitWhile(ctx, bulletinsWait, s.node.LacksBulletins)
 	}
 
 	if former == nil {
 		s.zones.AwaitMoved(ctx)
 		s.zones.LearnFirst(ctx, s.ZonesChanged)
-		s.awaitFirstResults(ctx)
+		s.renewNow()
+		waitWhile(ctx, steering.FirstAnswer, s.health.Awaited) // an address without a verdict may be dead
 		s.clients.AwaitOthers(ctx)
 	}
 
 	s.zones.AwaitHosts(ctx, func() *dnsserver.View { s.renewNow(); return s.View() })
-	served.ProvideTraits(s.inForce.Load(), s.zones.Current().WithRecords, s.log)
+	served.ProvideTraits(s.inForce.Load(), s.zones.Current().WithRecords.Traits(), s.log)
 	started()
 	if ctx.Err() != nil { // the node was stopped while it was starting
 		for _, l := range s.listeners.ForQueries() {
@@ -237,26 +244,12 @@ func awaitPeer(ctx context.Context, node *cluster.Node, saved time.Time, log *sl
 // bulletinsWait is how long a node waits for the votes of the others on services. These come with their next heartbeat.
 const bulletinsWait = 1500 * time.Millisecond
 
-// awaitBulletins waits for the votes on services, and so for the loss reports, which come with the same heartbeat. The
-// node would otherwise give addresses that the others know to fail.
-func awaitBulletins(ctx context.Context, node *cluster.Node) {
-	ctx, cancel := context.WithTimeout(ctx, bulletinsWait)
+// waitWhile waits until pending returns false, the limit has passed, or the context ends.
+func waitWhile(ctx context.Context, limit time.Duration, pending func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for range util.NowAndEvery(ctx, 20*time.Millisecond) {
-		if !node.LacksBulletins() {
-			return
-		}
-	}
-}
-
-// awaitFirstResults waits until the addresses without a verdict have answered, or have had their time. The node would
-// otherwise give a dead one.
-func (s *Service) awaitFirstResults(ctx context.Context) {
-	s.renewNow()
-	ctx, cancel := context.WithTimeout(ctx, steering.FirstAnswer)
-	defer cancel()
-	for range util.NowAndEvery(ctx, 20*time.Millisecond) {
-		if !s.health.Awaited() {
+		if !pending() {
 			return
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/node/lifecycle"
 	"leeward/cmd/leeward/internal/node/sockets"
-	"leeward/cmd/leeward/internal/serving/dynamic"
 	"leeward/dnsserver"
 	"leeward/zones/update"
 )
@@ -73,14 +72,6 @@ func (t *takeover) guardChallenges(ctx context.Context, do func(dnsserver.Update
 		defer t.challenges.RUnlock()
 		return do(u)
 	}
-}
-
-// runRecords takes part in the log of dynamic records, when it is the turn of this process.
-func (t *takeover) runRecords(ctx context.Context, records *dynamic.Records) error {
-	if t.continuesLog {
-		t.from.AwaitTurn(ctx)
-	}
-	return records.Run(ctx)
 }
 
 // pauseAdmins lets clients of the API wait for the new process, or until the context ends.

@@ -14,11 +14,7 @@ import (
 
 // ProvideTraits adds to the client map what zones need from it, and reports whether that worked. It may take seconds,
 // so the loop must not call it.
-func ProvideTraits(in *settings.Settings, set *zones.Set, log *slog.Logger) bool {
-	return provide(in, set.Traits(), log)
-}
-
-func provide(in *settings.Settings, traits steering.Traits, log *slog.Logger) bool {
+func ProvideTraits(in *settings.Settings, traits steering.Traits, log *slog.Logger) bool {
 	err := in.Clients.Provide(traits, log)
 	if err != nil {
 		log.Error("cannot build the client map that zones need: their answers ignore where clients are", "error", err)
@@ -48,7 +44,7 @@ func (c *Chain) WatchTraits(ctx context.Context) error {
 		}
 		if _, lacks := clients.Regions(); traits&lacks != 0 {
 			clientmap.WithLowPriority(func() {
-				if !provide(c.Settings(), traits, c.Logger) {
+				if !ProvideTraits(c.Settings(), traits, c.Logger) {
 					set, retry = nil, time.Now().Add(time.Minute)
 				}
 			})
