@@ -19,16 +19,13 @@ func StrictDefaults(f *api.Findings, cfg *config.Config, v *steering.Verdicts) {
 		return
 	}
 
-	causes := map[string]map[string]bool{} // by the name of the check
+	type cause struct{ check, detail string }
+	causes := map[cause]bool{}
 	add := func(check string, verdict *steering.Verdict) {
 		for _, counted := range verdict.Votes {
-			if verdict.Measured != steering.Down || counted.Vote.State != steering.VoteDown {
-				continue
+			if verdict.Measured == steering.Down && counted.Vote.State == steering.VoteDown {
+				causes[cause{check, counted.Vote.Detail}] = true
 			}
-			if causes[check] == nil {
-				causes[check] = map[string]bool{}
-			}
-			causes[check][counted.Vote.Detail] = true
 		}
 	}
 	for i := range v.Uplinks {
@@ -36,7 +33,7 @@ func StrictDefaults(f *api.Findings, cfg *config.Config, v *steering.Verdicts) {
 	}
 	fails := func(u steering.UpstreamVerdict) bool { return u.Measured == steering.UpstreamFailing }
 	if n := util.Count(v.Upstreams, fails); n > 0 && n < len(v.Upstreams) { // a slow site is slow through all of them
-		delete(causes[""], "timeout")
+		delete(causes, cause{"", "timeout"})
 	}
 	for s := range v.TroubledServices() {
 		if s.Check != "" && !steering.IsURL(s.Check) {
@@ -44,23 +41,23 @@ func StrictDefaults(f *api.Findings, cfg *config.Config, v *steering.Verdicts) {
 		}
 	}
 
-	note := func(path string, c steering.Check, causes map[string]bool) {
+	note := func(path, name string, c steering.Check) {
 		if !strings.HasPrefix(string(c.Type), "http") {
 			return
 		}
 		for _, code := range []int{301, 302, 303, 307, 308} {
-			if causes[fmt.Sprint("status ", code)] && slices.Equal(c.Status, []int{200}) {
+			if causes[cause{name, fmt.Sprint("status ", code)}] && slices.Equal(c.Status, []int{200}) {
 				f.Note("%s.status does not have the redirect %d: set type: https, or the path that it leads to",
 					path, code)
 			}
 		}
-		if causes["timeout"] && c.Timeout == 500*time.Millisecond {
+		if causes[cause{name, "timeout"}] && c.Timeout == 500*time.Millisecond {
 			f.Note("%s.timeout is only %s: if the site works, but answers more slowly, set timeout: 2s",
 				path, c.Timeout)
 		}
 	}
-	note("check", cfg.Check, causes[""])
+	note("check", "", cfg.Check)
 	for i, named := range cfg.Checks {
-		note(fmt.Sprintf("checks[%d]", i), named.Check, causes[named.Name])
+		note(fmt.Sprintf("checks[%d]", i), named.Name, named.Check)
 	}
 }
