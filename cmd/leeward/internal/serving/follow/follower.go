@@ -2,7 +2,6 @@ package follow
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -296,19 +295,4 @@ func publish(to *atomic.Pointer[[]string], sentences []string, log *slog.Logger)
 		}
 	}
 	to.Store(&sentences)
-}
-
-// conflict describes a zone that is edited in two places.
-type conflict struct {
-	zone         zones.Name
-	here, theirs version
-	place, node  string // place: "here", or another node
-}
-
-func (c conflict) String() string {
-	at, served := "here", "the one here"
-	if c.place != "here" {
-		at, served = "on "+c.place, "that of "+c.place
-	}
-	return fmt.Sprintf("zone %s is edited in two places: serial %d %s, serial %d on %s; %s is served", c.zone.Bare(), c.here.serial, at, c.theirs.serial, c.node, served)
 }

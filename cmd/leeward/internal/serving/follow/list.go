@@ -3,6 +3,7 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -82,16 +83,14 @@ func fileHash(files []*zones.Zone) uint16 {
 
 // Entries returns the entries of a list. Zones that are not ready have no version, so followers keep their own.
 func Entries(all []*zones.Zone, fromPrimary bool) []transfer.Listed {
-	listed := make([]transfer.Listed, 0, len(all))
-	for _, z := range all {
+	return util.Map(all, func(z *zones.Zone) transfer.Listed {
 		l := transfer.Listed{Origin: z.Origin()}
 		if v := versionOf(z); !v.sameContent(version{}) {
 			v.fromPrimary = fromPrimary
 			l.Version = v.String()
 		}
-		listed = append(listed, l)
-	}
-	return listed
+		return l
+	})
 }
 
 // version identifies the content of a zone. The serial alone does not, because an edit may leave it unchanged.
@@ -230,7 +229,13 @@ func (f *Follower) findConflicts(nodes []string, now *Zones) {
 			if place == "" || place == node || theirs.fromPrimary || ours.fromPrimary || theirs.sameContent(version{}) || theirs.sameContent(ours) {
 				continue
 			}
-			found = append(found, conflict{zone, ours, theirs, place, node}.String())
+
+			at, served := "here", "the one here"
+			if place != "here" {
+				at, served = "on "+place, "that of "+place
+			}
+			const conflict = "zone %s is edited in two places: serial %d %s, serial %d on %s; %s is served"
+			found = append(found, fmt.Sprintf(conflict, zone.Bare(), ours.serial, at, theirs.serial, node, served))
 		}
 	}
 	slices.Sort(found)
@@ -259,15 +264,11 @@ type Differences map[difference]time.Time
 // compareAgain returns the differences after another comparison. If a difference has changed, for example because one more node has the
 // edit, its time begins again.
 func (d Differences) compareAgain(found []difference, now time.Time) Differences {
-	compareAgain := Differences{}
+	next := Differences{}
 	for _, one := range found {
-		since, known := d[one]
-		if !known {
-			since = now
-		}
-		compareAgain[one] = since
+		next[one] = cmp.Or(d[one], now)
 	}
-	return compareAgain
+	return next
 }
 
 // describeLasting describes the differences that have lasted, in one sentence per group of nodes.
@@ -354,16 +355,13 @@ func (f *Follower) compareFiles(ctx context.Context, group []cluster.Member, fil
 		f.opts.Logger.Debug("cannot compare zones with those of a node", "node", group[0].Name, "error", err)
 		return nil
 	}
-	here := make(map[zones.Name]version, len(files))
-	for _, z := range files {
-		here[z.Origin()] = versionOf(z)
-	}
+
 	names := util.Map(group, func(m cluster.Member) string { return m.Name })
-	entries, _ := transfer.Members(list) // ignores errors in the list, because the followers of that node report them
-	for _, e := range entries {
-		ours, theirs := here[e.Origin], parseVersion(e.Version)
+	versions := parseList(list).versions
+	for _, z := range files {
+		ours, theirs := versionOf(z), versions[z.Origin()]
 		if ours.digest != "" && theirs.digest != "" && !theirs.fromPrimary && ours.digest != theirs.digest {
-			found = append(found, difference{strings.Join(names, ", "), e.Origin, ours.serial, theirs.serial})
+			found = append(found, difference{strings.Join(names, ", "), z.Origin(), ours.serial, theirs.serial})
 		}
 	}
 	return found

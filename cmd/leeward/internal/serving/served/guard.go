@@ -24,10 +24,7 @@ type unchecked struct {
 // zonesInFiles returns the chosen zones that the operator has written. All others come from strangers.
 func (c *Chain) zonesInFiles(z Zones) map[zones.Name]bool {
 	inFile := make(map[zones.Name]bool, len(z.Shared.Files))
-	for _, zone := range z.Shared.Files {
-		inFile[zone.Origin()] = true
-	}
-	for _, zone := range z.lastResort {
+	for _, zone := range slices.Concat(z.Shared.Files, z.lastResort) {
 		inFile[zone.Origin()] = true
 	}
 

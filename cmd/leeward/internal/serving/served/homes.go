@@ -94,7 +94,7 @@ func (c *Chain) holdMoved(z Zones) Zones {
 		}
 	}
 
-	z.held = nil
+	z.held = map[zones.Name]bool{}
 	for _, origin := range origins {
 		node, last := z.records.Home(origin).Node, before.WithRecords.Zone(origin)
 		inLog := z.records.Head(origin) != nil || !z.records.Home(origin).Deleted.IsZero()
@@ -104,9 +104,6 @@ func (c *Chain) holdMoved(z Zones) Zones {
 			continue
 		}
 
-		if z.held == nil {
-			z.held = map[zones.Name]bool{}
-		}
 		if network := c.Settings().Network; last.Network() != network {
 			last = last.Resteer(network)
 		}
