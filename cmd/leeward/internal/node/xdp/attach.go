@@ -103,10 +103,7 @@ func (r *Responder) attachTo(name string, card int, m mode) (err error) {
 
 // detach detaches the program from all interfaces.
 func (r *Responder) detach() error {
-	var errs []error
-	for _, l := range r.links {
-		errs = append(errs, l.Close())
-	}
+	errs := util.Map(slices.Collect(maps.Values(r.links)), link.Link.Close)
 	clear(r.links)
 	return errors.Join(append(errs, r.closeShared())...)
 }
