@@ -2,10 +2,10 @@ package main
 
 import (
 	"archive/tar"
+	"cmp"
 	"compress/gzip"
 	"crypto/sha256"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -33,8 +33,7 @@ func writeArchive(path, dir string, at time.Time, files []file) error {
 		return err
 	}
 	archive := tar.NewWriter(zip)
-	files = slices.Clone(files)
-	slices.SortFunc(files, func(a, b file) int { return strings.Compare(a.name, b.name) })
+	files = slices.SortedFunc(slices.Values(files), func(a, b file) int { return strings.Compare(a.name, b.name) })
 	added := map[string]bool{}
 	for _, f := range files {
 		if err := addDirectories(archive, dir+"/"+f.name, at, added); err != nil {
@@ -44,12 +43,7 @@ func writeArchive(path, dir string, at time.Time, files []file) error {
 			return err
 		}
 	}
-	for _, end := range []io.Closer{archive, zip, out} {
-		if err := end.Close(); err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(archive.Close(), zip.Close(), out.Close())
 }
 
 // addDirectories adds the parent directories of a name, unless the archive already has them.

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -54,17 +55,13 @@ func choose(names string) ([]target, error) {
 	if names == "" {
 		return targets(), nil
 	}
-	known := map[string]target{}
-	for _, t := range targets() {
-		known[t.String()] = t
-	}
 	var chosen []target
 	for name := range strings.SplitSeq(names, ",") {
-		t, ok := known[name]
-		if !ok {
+		at := slices.IndexFunc(targets(), func(t target) bool { return t.String() == name })
+		if at < 0 {
 			return nil, fmt.Errorf("unknown system %q (supported: %v)", name, targets())
 		}
-		chosen = append(chosen, t)
+		chosen = append(chosen, targets()[at])
 	}
 	return chosen, nil
 }
