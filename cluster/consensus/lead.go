@@ -161,10 +161,8 @@ func (s *session) changeMember(ctx context.Context, seen map[string]time.Time) {
 	l := s.log
 	members := s.raft.GetConfiguration().Configuration().Servers
 	living, gone := map[string]bool{l.Self: true}, map[string]bool{}
-	if l.Members != nil {
-		for _, name := range l.Members() {
-			living[name] = true
-		}
+	for _, name := range l.living() {
+		living[name] = true
 	}
 
 	for _, m := range members {
@@ -274,10 +272,7 @@ func (l *Log) Ask(ctx context.Context, request []byte) ([]byte, error) {
 			}
 		}
 
-		select {
-		case <-time.After(askAgain):
-		case <-ctx.Done():
-		}
+		util.Sleep(ctx, askAgain)
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"leeward/internal/util"
 )
 
 // The intervals between greetings, in which nodes tell each other about their logs. They are short while there is no
@@ -95,10 +97,7 @@ func (l *Log) greetAll(ctx context.Context) {
 			last, known = time.Now(), living
 		}
 
-		select {
-		case <-ctx.Done():
-		case <-time.After(greetSoon):
-		}
+		util.Sleep(ctx, greetSoon)
 	}
 }
 

@@ -57,10 +57,7 @@ func (l *Log) Run(ctx context.Context) error {
 
 		for err != nil && ctx.Err() == nil {
 			l.report(err)
-			select {
-			case <-ctx.Done():
-			case <-time.After(retryAfter):
-			}
+			util.Sleep(ctx, retryAfter)
 			err = tryDisk(l.Directory)
 		}
 	}

@@ -99,9 +99,7 @@ func (s *streams) run(ctx context.Context) {
 				case errors.Is(err, net.ErrClosed):
 					return
 				default: // such as too many open files
-					select {
-					case <-time.After(time.Second):
-					case <-ctx.Done():
+					if util.Sleep(ctx, time.Second) != nil {
 						return
 					}
 				}
@@ -303,9 +301,7 @@ func (t *transport) AppendEntries(
 			return err
 		}
 
-		select {
-		case <-time.After(sendAgain):
-		case <-t.ctx.Done():
+		if util.Sleep(t.ctx, sendAgain) != nil {
 			return err
 		}
 	}
