@@ -126,9 +126,6 @@ func (ls *lanes) keep(owners map[steering.TargetID]string) {
 	for _, owner := range owners {
 		add(owner)
 	}
-	if ls.late == nil {
-		ls.late = map[*lane]bool{}
-	}
 }
 
 // reschedule is called after a probe was added to l. If l is in no queue, it joins the waiting lanes. If l is already

@@ -191,19 +191,11 @@ type invalidCheck struct{ error }
 // isLocalFault reports whether this node caused an error: it has no free descriptor, memory, port or source address, no
 // route at all (such as a host without IPv6), or a packet filter.
 func isLocalFault(err error) bool {
-	if _, ok := errors.AsType[noRoute](err); ok {
-		return true
-	}
-	if _, ok := errors.AsType[invalidCheck](err); ok {
+	if errors.As(err, new(noRoute)) || errors.As(err, new(invalidCheck)) {
 		return true
 	}
 
-	var errno syscall.Errno
-	if !errors.As(err, &errno) {
-		return false
-	}
-
-	switch errno {
+	switch errno, _ := errors.AsType[syscall.Errno](err); errno {
 	case syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EADDRNOTAVAIL, syscall.EADDRINUSE,
 		syscall.EPERM, syscall.EACCES:
 		return true

@@ -73,6 +73,7 @@ func newScheduler(p *Prober, now time.Time) *scheduler {
 	return &scheduler{
 		Prober:   p,
 		began:    now,
+		lanes:    lanes{late: map[*lane]bool{}},
 		budget:   newBudget(p.maxRunning, p.usedCPU()),
 		samples:  map[hostPort]sample{},
 		faults:   faultLog{logger: p.logger},
