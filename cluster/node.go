@@ -48,7 +48,6 @@ type Node struct {
 	packets       atomic.Uint64          // number of packets filled with broadcasts
 	addrs         atomic.Pointer[[]netip.AddrPort]
 	keys          *keyring
-	hasPeers      bool                      // cluster.join is not empty
 	link          atomic.Pointer[multipath] // transport of the present session; nil: none
 	streams       *acceptor
 	dnsStreams    *acceptor
@@ -72,7 +71,6 @@ func New(o Options) (*Node, error) {
 		options:       o,
 		now:           o.Now,
 		logger:        o.Logger,
-		hasPeers:      len(o.Join) > 0,
 		facts:         newFacts(&o, packetSize-overhead),
 		ready:         make(chan struct{}),
 		requests:      make(chan request, 64),
@@ -125,7 +123,7 @@ func (n *Node) Run(ctx context.Context) error {
 		switch err := n.session(ctx); {
 		case err == errSuspended:
 			again = n.awaitResume(ctx)
-		case isNameTaken(err) && n.isReady():
+		case errors.As(err, new(*NameError)) && n.isReady():
 			n.logger.Error("this node has left the cluster, and goes on alone", "error", err)
 			again = n.awaitName(ctx)
 		default:
@@ -210,7 +208,8 @@ func (n *Node) announceLeave(m *memberlist.Memberlist) {
 	}
 
 	// The goroutine that sends heartbeats directly has ended, and the process may end before the broadcast is sent.
-	n.sendToAll(m, n.beat(true))
+	last := n.beat(true)
+	sendTo(m, n.facts.livingPeers(), last)
 	if err := m.Leave(leaveTimeout); err != nil {
 		n.logger.Debug("could not inform all nodes that this node leaves", "error", err)
 	}

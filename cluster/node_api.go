@@ -175,10 +175,7 @@ func (n *Node) PutAll(list []Note) error {
 	for i := range list {
 		msg := putNotes(header(kindNote), list[i:i+1])
 		n.enqueue(n.noteQueue, list[i].name(), msg)
-		select {
-		case n.newNotes <- msg:
-		default: // too many at once, or gossip is not running: the broadcast is enough
-		}
+		trySend(n.newNotes, msg) // with too many at once, or if gossip is not running, the broadcast is enough
 	}
 	return nil
 }
@@ -232,12 +229,7 @@ func (n *Node) SumsSize() int {
 
 // SendSums sends packets to all living members, except members that run release 0.1 or 0.2. It does not wait. If the
 // packets of the previous call are still queued, it drops the new packets.
-func (n *Node) SendSums(packets [][]byte) {
-	select {
-	case n.sumsOut <- packets:
-	default:
-	}
-}
+func (n *Node) SendSums(packets [][]byte) { trySend(n.sumsOut, packets) }
 
 // Sums delivers the packets of other members. It returns the same channel each time. Before the first call, packets are
 // dropped.

@@ -91,7 +91,7 @@ func (n *Node) beatIfReady() {
 
 // rotateKey switches to the next key once all other members have it.
 func (n *Node) rotateKey(now time.Time) {
-	if n.facts.canUseNextKey(n.hasPeers, now) && n.keys.useNext() {
+	if n.facts.canUseNextKey(len(n.options.Join) > 0, now) && n.keys.useNext() {
 		n.logger.Info("all members have the next gossip key: now encrypting with it", "in_use", n.Keys().InUse)
 		n.beatIfReady()
 	}
@@ -218,20 +218,20 @@ func (n *Node) announce(ctx context.Context, m *memberlist.Memberlist) {
 		case <-ctx.Done():
 			return
 		case msg := <-n.newNotes:
-			n.sendToAll(m, msg)
+			sendTo(m, n.facts.livingPeers(), msg)
 		case <-n.toAnnounce:
 			for _, next := range []*atomic.Pointer[[]byte]{&n.newSheet, &n.newBeat, &n.newLosses} {
 				if msg := next.Swap(nil); msg != nil && len(*msg) <= n.facts.maxMessage {
-					n.sendToAll(m, *msg)
+					sendTo(m, n.facts.livingPeers(), *msg)
 				}
 			}
 		}
 	}
 }
 
-// sendToAll sends a message to each living member. A member that misses the packet gets the message by broadcast.
-func (n *Node) sendToAll(m *memberlist.Memberlist, msg []byte) {
-	for _, p := range n.facts.livingPeers() {
+// sendTo sends a packet to each of the peers. It may be lost.
+func sendTo(m *memberlist.Memberlist, peers []peer, msg []byte) {
+	for _, p := range peers {
 		m.SendBestEffort(recipient(p.name, p.addrs[0]), msg)
 	}
 }
@@ -253,9 +253,7 @@ func (n *Node) syncBulletins(ctx context.Context, m *memberlist.Memberlist) {
 		now, peers := n.now(), n.facts.ledgerPeers()
 		if msg := n.bulletins.nextMessage(n.facts.maxMessage, now.Sub(sentAt) >= n.options.Heartbeat); msg != nil {
 			sentAt = now
-			for _, p := range peers {
-				m.SendBestEffort(recipient(p.name, p.addrs[0]), msg)
-			}
+			sendTo(m, peers, msg)
 		}
 
 		for _, q := range n.bulletins.dueRequests(peers, now, n.options.Heartbeat) {
@@ -282,9 +280,7 @@ func (n *Node) syncLedger(ctx context.Context, m *memberlist.Memberlist) {
 		now, own, peers := n.now(), n.ledger.head(), n.facts.ledgerPeers()
 		if own.Last > 0 && (own != lastSent || now.Sub(sentAt) >= n.options.Heartbeat) {
 			lastSent, sentAt = own, now
-			for _, p := range peers {
-				m.SendBestEffort(recipient(p.name, p.addrs[0]), putLedgerHead(header(kindLedgerHead), &own))
-			}
+			sendTo(m, peers, putLedgerHead(header(kindLedgerHead), &own))
 		}
 
 		if q := n.ledger.nextRequest(peers, now, n.options.Heartbeat); q != nil {
@@ -314,10 +310,7 @@ func (n *Node) sendSums(ctx context.Context, m *memberlist.Memberlist) {
 		case packets := <-n.sumsOut:
 			peers := n.facts.ledgerPeers()
 			for _, data := range packets {
-				msg := append(putText(header(kindSums), n.options.Name), data...)
-				for _, p := range peers {
-					m.SendBestEffort(recipient(p.name, p.addrs[0]), msg)
-				}
+				sendTo(m, peers, append(putText(header(kindSums), n.options.Name), data...))
 				time.Sleep(sumsPause)
 			}
 		}
@@ -374,23 +367,9 @@ func (n *Node) receive(msg []byte) error {
 			name, queue = "losses "+l.Name, n.beatQueue
 		}
 	case kindNoteRequest:
-		a := r.noteRequest()
-		if err := r.end(); err != nil {
-			return err
-		}
-		select {
-		case n.noteRequests <- a:
-		default: // the sender repeats the request
-		}
+		return queueRequest(n.noteRequests, r.noteRequest(), r)
 	case kindRequest:
-		a := r.request()
-		if err := r.end(); err != nil {
-			return err
-		}
-		select {
-		case n.requests <- a:
-		default: // the sender repeats the request
-		}
+		return queueRequest(n.requests, r.request(), r)
 	case kindLedgerHead, kindLedgerRequest, kindLedgerReply:
 		return n.ledger.receive(k, r)
 	case kindBulletin:
@@ -398,14 +377,7 @@ func (n *Node) receive(msg []byte) error {
 	case kindSums:
 		return n.receiveSums(r)
 	case kindBulletinRequest:
-		a := r.ledgerRequest()
-		if err := r.end(); err != nil {
-			return err
-		}
-		select {
-		case n.bulletins.requests <- a:
-		default: // the sender repeats the request
-		}
+		return queueRequest(n.bulletins.requests, r.ledgerRequest(), r)
 	default:
 		return fmt.Errorf("unknown kind of message: %d", k)
 	}
@@ -414,6 +386,24 @@ func (n *Node) receive(msg []byte) error {
 		n.enqueue(queue, name, append([]byte(nil), msg...))
 	}
 	return nil
+}
+
+// queueRequest passes a request that r has decoded to the answerers, unless the message is malformed. If the queue is
+// full, the request is dropped: the sender repeats it.
+func queueRequest[T any](queue chan<- T, request T, r *reader) error {
+	if err := r.end(); err != nil {
+		return err
+	}
+	trySend(queue, request)
+	return nil
+}
+
+// trySend sends a value, or drops it if the channel is full.
+func trySend[T any](c chan<- T, value T) {
+	select {
+	case c <- value:
+	default:
+	}
 }
 
 // receiveBulletin processes changes of a member's bulletin.
@@ -442,10 +432,7 @@ func (n *Node) receiveSums(r *reader) error {
 	}
 
 	if in := n.sumsIn.Load(); in != nil && n.facts.isPeer(from) {
-		select {
-		case *in <- Sums{from, bytes.Clone(data)}:
-		default:
-		}
+		trySend(*in, Sums{from, bytes.Clone(data)})
 	}
 	return nil
 }

@@ -380,8 +380,3 @@ func (j *joiner) resolveConflicts(ctx context.Context) error {
 		}
 	}
 }
-
-func isNameTaken(err error) bool {
-	var taken *NameError
-	return errors.As(err, &taken)
-}

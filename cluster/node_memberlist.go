@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -154,10 +155,7 @@ func (n *Node) reportConflict(other *memberlist.Node) {
 		return
 	}
 
-	select {
-	case n.conflicts <- nameConflict{addr, m.Incarnation}:
-	default: // the conflict will be reported again
-	}
+	trySend(n.conflicts, nameConflict{addr, m.Incarnation}) // if it is dropped, it will be reported again
 }
 
 func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
@@ -215,10 +213,7 @@ func (n *Node) listenError(err error) error {
 func (n *Node) advertisedAddrs(ctx context.Context, bound netip.AddrPort) []netip.AddrPort {
 	var list []netip.AddrPort
 	for _, a := range n.options.Advertise {
-		if a.Port() == 0 {
-			a = netip.AddrPortFrom(a.Addr(), bound.Port())
-		}
-		list = append(list, netip.AddrPortFrom(a.Addr().Unmap(), a.Port()))
+		list = append(list, netip.AddrPortFrom(a.Addr().Unmap(), cmp.Or(a.Port(), bound.Port())))
 	}
 
 	if len(list) > 0 {
@@ -319,9 +314,7 @@ func (t *logAdapter) Write(line []byte) (int, error) {
 	text = strings.TrimPrefix(text, "memberlist: ")
 	prefix, _, _ := strings.Cut(text, ":")
 	prefix, _, _ = strings.Cut(prefix, "'") // followed by a name
-	if len(prefix) > 40 {
-		prefix = prefix[:40]
-	}
+	prefix = prefix[:min(len(prefix), 40)]
 
 	switch {
 	case level == slog.LevelWarn && isDecodingError(text):
@@ -349,14 +342,9 @@ func refusalOf(text string) refusal {
 
 // isDecodingError reports whether a line is about a packet or stream that could not be read.
 func isDecodingError(text string) bool {
-	for _, start := range []string{
+	return slices.ContainsFunc([]string{
 		"Decrypt packet failed", "failed to receive", "Failed to decode", "msg type (", "Failed to receive",
-	} {
-		if strings.HasPrefix(text, start) {
-			return true
-		}
-	}
-	return false
+	}, func(start string) bool { return strings.HasPrefix(text, start) })
 }
 
 // allow reports whether a line with this beginning may be logged as a warning again.
@@ -384,16 +372,10 @@ func peerDroppedKey(text string) bool {
 // isKeyMismatch reports whether the text of an error means that the nodes have no common key. Memberlist exports no
 // types for its errors.
 func isKeyMismatch(text string) bool {
-	for _, s := range []string{
+	return slices.ContainsFunc([]string{
 		"no installed keys could decrypt the message",
 		"encryption is not configured",
 		"encryption is configured but remote state is not encrypted",
 		errOtherKey.Error(),
-	} {
-		if strings.Contains(text, s) {
-			return true
-		}
-	}
-
-	return false
+	}, func(part string) bool { return strings.Contains(text, part) })
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -183,10 +184,7 @@ func (f *facts) keyStatus(now time.Time) Keys {
 	defer f.mu.Unlock()
 
 	k := Keys{InUse: f.key, Next: f.next}
-	goal := f.key
-	if f.next != (Fingerprint{}) {
-		goal = f.next
-	}
+	goal := cmp.Or(f.next, f.key)
 
 	for _, p := range f.rotationPeers(now) {
 		if f.next != (Fingerprint{}) && !p.hasKey(f.next) {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -95,14 +96,7 @@ func (s *ledgerSync) receive(k kind, r *reader) error {
 		defer s.mu.Unlock()
 		s.recordHead(h)
 	case kindLedgerRequest:
-		request := r.ledgerRequest()
-		if err := r.end(); err != nil {
-			return err
-		}
-		select {
-		case s.requests <- request:
-		default: // the sender repeats the request
-		}
+		return queueRequest(s.requests, r.ledgerRequest(), r)
 	default:
 		reply := r.ledgerReply()
 		if err := r.end(); err != nil {
@@ -164,10 +158,7 @@ func (s *ledgerSync) nextRequest(peers []peer, now time.Time, patience time.Dura
 	var to *peer
 
 	for i := range peers {
-		c := s.cursors[peers[i].name]
-		if c == nil {
-			c = &cursor{}
-		}
+		c := cmp.Or(s.cursors[peers[i].name], &cursor{})
 		cursors[peers[i].name] = c
 
 		if c.head.Name != "" && c.head.Digest == own.Digest {

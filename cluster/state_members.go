@@ -122,8 +122,12 @@ func (f *facts) memberAlive(name string, addr netip.AddrPort, m meta, now time.T
 
 	p, ok := f.peers[name]
 	if !ok {
-		if len(f.peers) >= maxPeers && !f.evictMember(now) {
-			return false
+		if len(f.peers) >= maxPeers {
+			oldest := f.longestGone(now)
+			if oldest == nil {
+				return false
+			}
+			delete(f.peers, oldest.name)
 		}
 		p = &peer{name: name, joined: now}
 		f.peers[name] = p
@@ -131,15 +135,6 @@ func (f *facts) memberAlive(name string, addr netip.AddrPort, m meta, now time.T
 
 	p.alive(addr, m, now)
 	f.signalChange()
-	return true
-}
-
-func (f *facts) evictMember(now time.Time) bool {
-	oldest := f.longestGone(now)
-	if oldest == nil {
-		return false
-	}
-	delete(f.peers, oldest.name)
 	return true
 }
 

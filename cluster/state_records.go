@@ -213,9 +213,7 @@ func (s *notes) issue(n Note, issuer string, now time.Time) (Note, error) {
 		return n, fmt.Errorf("%s: %s does not exist", limits.plural, n.Key)
 	case old != nil:
 		n.Version = max(n.Version, old.Version+1)
-		if n.Until.Before(old.Until) {
-			n.Until = old.Until
-		}
+		n.Until = util.Later(n.Until, old.Until)
 	default:
 		if err := s.checkQuota(n.Topic, issuer, now); err != nil {
 			return n, err

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"leeward/internal/util"
 )
 
 // transport sends and receives packets and streams.
@@ -76,8 +78,8 @@ func (t *multipath) addrsOf(a memberlist.Address) ([]netip.AddrPort, error) {
 func (t *multipath) sourcesFor(to netip.AddrPort) []netip.Addr {
 	var list []netip.Addr
 	for _, a := range t.sources {
-		if a.Addr().Is4() == to.Addr().Is4() && !slices.Contains(list, a.Addr()) {
-			list = append(list, a.Addr())
+		if a.Addr().Is4() == to.Addr().Is4() {
+			list = util.AppendNew(list, a.Addr())
 		}
 	}
 
@@ -173,11 +175,7 @@ func (t *multipath) pathsTo(peer []netip.AddrPort) []path {
 	}
 
 	slices.SortStableFunc(list, func(a, b candidate) int { return cmp.Compare(a.rank, b.rank) })
-	paths := make([]path, len(list))
-	for i, c := range list {
-		paths[i] = c.path
-	}
-	return paths
+	return util.Map(list, func(c candidate) path { return c.path })
 }
 
 // stagger is the time after which the next path is tried in parallel.

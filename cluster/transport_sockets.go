@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -161,16 +162,7 @@ func (t *sockets) acceptStreams() {
 
 // backOff waits briefly after a socket error, such as too many open files, and reports whether the transport is closed.
 func (t *sockets) backOff(err error) bool {
-	if errors.Is(err, net.ErrClosed) {
-		return true
-	}
-
-	select {
-	case <-time.After(10 * time.Millisecond):
-		return false
-	case <-t.ctx.Done():
-		return true
-	}
+	return errors.Is(err, net.ErrClosed) || util.Sleep(t.ctx, 10*time.Millisecond) != nil
 }
 
 func (t *sockets) send(packet []byte, p path) error {
@@ -221,10 +213,7 @@ func (t *sockets) dial(ctx context.Context, p path) (net.Conn, error) {
 func (t *sockets) Shutdown() error {
 	t.mu.Lock()
 	t.stop()
-	open := make([]*stream, 0, len(t.streams))
-	for s := range t.streams {
-		open = append(open, s)
-	}
+	open := slices.Collect(maps.Keys(t.streams))
 	t.mu.Unlock()
 
 	t.tcp.Close()

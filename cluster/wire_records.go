@@ -193,11 +193,7 @@ func putOverrides(b []byte, list []steering.Override) []byte {
 	for _, o := range list {
 		o = o.Stored()
 		b = putText(b, o.Place.Stored())
-		action := byte(0)
-		if o.Action == steering.Drain {
-			action = 1
-		}
-		b = append(b, action)
+		b = putBool(b, o.Action == steering.Drain)
 
 		b = putText(b, o.By)
 		b = putText(b, o.Reason)
@@ -209,14 +205,8 @@ func putOverrides(b []byte, list []steering.Override) []byte {
 	return b
 }
 
-func (r *reader) overrides() []steering.Override {
-	n := r.count(maxOverrides, minOverride)
-	var list []steering.Override
-	if n > 0 {
-		list = make([]steering.Override, 0, n)
-	}
-
-	for range n {
+func (r *reader) overrides() (list []steering.Override) {
+	for range r.count(maxOverrides, minOverride) {
 		list = append(list, r.override())
 	}
 
@@ -225,13 +215,9 @@ func (r *reader) overrides() []steering.Override {
 
 func (r *reader) override() (o steering.Override) {
 	o.Place = steering.StoredPlace(r.text(maxPlace))
-	switch r.octet() {
-	case 0:
-		o.Action = steering.Undrain
-	case 1:
+	o.Action = steering.Undrain
+	if r.bool() {
 		o.Action = steering.Drain
-	default:
-		r.fail(errBounds)
 	}
 
 	o.By, o.Reason = r.text(maxBy), r.text(maxReason)

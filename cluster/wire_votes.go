@@ -134,9 +134,7 @@ func (r *reader) sheet() *steering.Sheet {
 	s := &steering.Sheet{Observer: r.text(maxName), Colo: r.text(maxName), Incarnation: r.uint64(), Number: r.uvarint()}
 
 	n := r.count(maxVotes, minVote)
-	if n > 0 {
-		s.Votes = make([]steering.Vote, 0, n)
-	}
+	s.Votes = slices.Grow(s.Votes, n)
 	for range n {
 		s.Votes = append(s.Votes, r.vote(steering.VoteDown))
 	}
@@ -165,10 +163,7 @@ func (r *reader) vote(last steering.VoteState) (v steering.Vote) {
 
 // canonical returns votes as other nodes receive them: ordered by target, with times in milliseconds.
 func canonical(votes []steering.Vote) []steering.Vote {
-	votes = slices.Clone(votes)
-	for i := range votes {
-		votes[i] = canonicalVote(votes[i])
-	}
+	votes = util.Map(votes, canonicalVote)
 
 	slices.SortStableFunc(votes, func(a, b steering.Vote) int { return cmp.Compare(a.Target, b.Target) })
 	return votes[:min(len(votes), maxVotes)]
