@@ -144,6 +144,11 @@ func (f *Facts) Delegated() []Name {
 	return slices.DeleteFunc(slices.Clone(f.Names), func(n Name) bool { return !n.Delegated })
 }
 
+// addrsOf returns the addresses of name servers, sorted and without duplicates.
+func addrsOf(names []Name) []netip.Addr {
+	return sorted(slices.Concat(util.Map(names, func(n Name) []netip.Addr { return n.Addrs })...))
+}
+
 func sorted(addrs []netip.Addr) []netip.Addr {
 	addrs = slices.Clone(addrs)
 	slices.SortFunc(addrs, netip.Addr.Compare)

@@ -37,12 +37,8 @@ func Judge(f *Facts) Report {
 		j.checkServer(s)
 	}
 
-	report.Findings, report.Good = j.findings, true
-	for _, finding := range j.findings {
-		if finding.Level == Error {
-			report.Good = false
-		}
-	}
+	report.Findings = j.findings
+	report.Good = !slices.ContainsFunc(j.findings, func(f Finding) bool { return f.Level == Error })
 	return report
 }
 

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"leeward/internal/util"
 )
 
 // count checks the number of name servers (RFC 1034 section 4.1, RFC 2182 section 5).
@@ -15,11 +17,7 @@ import (
 //	14 or more    any          warning: more than most registries accept
 func (j *judgement) count() {
 	names := j.Delegated()
-	var addrs []netip.Addr
-	for _, n := range names {
-		addrs = append(addrs, n.Addrs...)
-	}
-	addrs = sorted(addrs)
+	addrs := addrsOf(names)
 
 	switch {
 	case len(names) < 2:
@@ -51,7 +49,6 @@ func lacksAddress(n Name) bool { return len(n.Addrs) == 0 }
 //	no IPv4 address among all names            error: registries require one
 //	no IPv6 address among all names            warning
 func (j *judgement) names() {
-	var all []netip.Addr
 	for _, n := range j.Names {
 		if why := hostname(n.Host); why != "" {
 			j.find(Error, RuleHostname, fmt.Sprintf("%s is not a valid hostname: %s", bare(n.Host), why),
@@ -66,7 +63,6 @@ func (j *judgement) names() {
 			j.find(Error, RuleAddress, fmt.Sprintf("%s has no known address: %s", bare(n.Host), n.Err),
 				"add A and AAAA records; for a test, give an address with --server")
 		}
-		all = append(all, n.Addrs...)
 	}
 
 	j.addOK(RuleHostname, "all names are valid hostnames")
@@ -76,7 +72,8 @@ func (j *judgement) names() {
 	j.addOK(RuleAlias, "no name is an alias")
 	j.addOK(RuleAddress, "all names have addresses")
 
-	j.public(sorted(all))
+	all := addrsOf(j.Names)
+	j.public(all)
 
 	v4, v6 := split(all)
 	if len(v4) == 0 {
@@ -153,14 +150,7 @@ func special(addr netip.Addr) (netip.Prefix, string) {
 }
 
 func split(addrs []netip.Addr) (v4, v6 []netip.Addr) {
-	for _, addr := range addrs {
-		if addr.Is4() {
-			v4 = append(v4, addr)
-		} else {
-			v6 = append(v6, addr)
-		}
-	}
-	return sorted(v4), sorted(v6)
+	return util.Filter(addrs, netip.Addr.Is4), slices.DeleteFunc(slices.Clone(addrs), netip.Addr.Is4)
 }
 
 // These are prefix lengths for IPv4 and IPv6. Registries treat addresses that share such a prefix as one network. Most
@@ -174,10 +164,7 @@ const (
 // each address family, it warns if there is only one address, or if all have the same prefix. It cannot check who
 // operates the networks.
 func (j *judgement) networks() {
-	var all []netip.Addr
-	for _, n := range j.Delegated() {
-		all = append(all, n.Addrs...)
-	}
+	all := addrsOf(j.Delegated())
 
 	v4, v6 := split(all)
 	for _, family := range []struct {

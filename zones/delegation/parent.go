@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/miekg/dns"
+
+	"leeward/internal/util"
 )
 
 // parent compares the parent's delegation with the zone (RFC 1034 section 4.2.2).
@@ -37,9 +39,7 @@ func (j *judgement) parent() {
 	child := j.NS()
 	listed := p.NS
 	if len(listed) == 0 {
-		for _, n := range j.Delegated() {
-			listed = append(listed, n.Host)
-		}
+		listed = util.Map(j.Delegated(), func(n Name) string { return n.Host })
 	}
 
 	if len(child) > 0 {
@@ -182,10 +182,6 @@ func longest(zone string) string {
 
 	for {
 		octets := len(name) + 1
-		if name == "" {
-			octets = 1
-		}
-
 		room := min(maxNameOctets-octets-1, maxLabelOctets)
 		if room < 1 {
 			return dns.Fqdn(name)

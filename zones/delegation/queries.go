@@ -66,13 +66,14 @@ func First(zone string) []Query {
 // Queries returns the queries to send after those of First. nameServers lists the name servers whose names
 // are in the zone.
 func Queries(zone string, nameServers []string) []Query {
-	setBits := func(m *dns.Msg) { m.Zero, m.AuthenticatedData, m.CheckingDisabled = true, true, true }
+	withBits := question(zone, dns.TypeSOA)
+	withBits.Zero, withBits.AuthenticatedData, withBits.CheckingDisabled = true, true, true
 	queries := []Query{
 		{askNS, false, question(zone, dns.TypeNS)},
 		{askCase, false, question(oddCase(zone), dns.TypeSOA)},
 		{askType, false, question(zone, unknownType)},
 		{askOpcode, false, &dns.Msg{MsgHdr: dns.MsgHdr{Opcode: unknownOpcode}}},
-		{askBits, false, with(zone, setBits)},
+		{askBits, false, withBits},
 		{askEDNS, false, withOPT(zone, 0, 0)},
 		{askVersion, false, withOPT(zone, 1, 0)},
 		{askOption, false, withOPT(zone, 0, 0, &dns.EDNS0_LOCAL{Code: unknownOption})},
@@ -111,12 +112,6 @@ func recursive(name string, rrtype uint16) *dns.Msg { return new(dns.Msg).SetQue
 
 func signed(zone string, rrtype uint16) *dns.Msg {
 	return question(zone, rrtype).SetEdns0(commonSize, true)
-}
-
-func with(zone string, change func(m *dns.Msg)) *dns.Msg {
-	m := question(zone, dns.TypeSOA)
-	change(m)
-	return m
 }
 
 func withOPT(zone string, version uint8, flags uint16, options ...dns.EDNS0) *dns.Msg {

@@ -54,9 +54,9 @@ func (j *judgement) checkServer(s *Server) {
 	}
 	if j.authority(s) {
 		j.overTLS(s)
-		j.header(s)
+		j.expect(s, RuleHeader, "unknown types, opcodes and header bits")
 		if udp.Msg != nil {
-			j.edns(s)
+			j.expect(s, RuleEDNS, "EDNS, its versions, options and flags")
 		}
 	}
 
@@ -77,10 +77,7 @@ func (j *judgement) source(s *Server) {
 
 // authority checks whether the server serves the zone (RFC 1034 section 4.2.1).
 func (j *judgement) authority(s *Server) bool {
-	m := s.Replies[askSOA].Msg
-	if m == nil {
-		m = s.Replies[askSOATCP].Msg
-	}
+	m := cmp.Or(s.Replies[askSOA].Msg, s.Replies[askSOATCP].Msg)
 
 	switch {
 	case m.Rcode != dns.RcodeSuccess:
@@ -192,10 +189,7 @@ func rcode(of int) string {
 	if of == dns.RcodeBadVers { // 16 also means BADSIG, in TSIG records
 		return "BADVERS"
 	}
-	if word := dns.RcodeToString[of]; word != "" {
-		return word
-	}
-	return fmt.Sprint(of)
+	return cmp.Or(dns.RcodeToString[of], fmt.Sprint(of))
 }
 
 // expectation is the expected answer in a test of RFC 8906.
@@ -235,12 +229,6 @@ func expectations() []expectation {
 		{query: askKnown, rule: RuleEDNS, opt: true, soa: true},
 	}
 }
-
-func (j *judgement) header(s *Server) {
-	j.expect(s, RuleHeader, "unknown types, opcodes and header bits")
-}
-
-func (j *judgement) edns(s *Server) { j.expect(s, RuleEDNS, "EDNS, its versions, options and flags") }
 
 func (j *judgement) expect(s *Server, rule Rule, what string) {
 	for _, e := range expectations() {

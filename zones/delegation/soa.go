@@ -2,6 +2,7 @@ package delegation
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -122,7 +123,7 @@ func (j *judgement) origin() {
 		j.find(Error, RulePrimary,
 			fmt.Sprintf("the primary in the SOA, %s, is not a valid hostname: %s", bare(primary), why),
 			"set it to the primary server of the zone")
-	} else if !strings.Contains("\n"+strings.Join(j.NS(), "\n")+"\n", "\n"+primary+"\n") {
+	} else if !slices.Contains(j.NS(), primary) {
 		j.find(Note, RulePrimary,
 			fmt.Sprintf("the primary in the SOA, %s, is not a name server of the zone; "+
 				"this is correct for a hidden primary", bare(primary)), "")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/internal/util"
 	"leeward/zones/delegation"
 )
 
@@ -78,9 +79,7 @@ func (s *Survey) readDS(ctx context.Context, p *delegation.Parent, server netip.
 	if m := reply.Msg; m == nil || m.Rcode != dns.RcodeSuccess && m.Rcode != dns.RcodeNameError {
 		p.Err = fmt.Sprintf("%s does not answer the query for DS", server)
 	}
-	for _, rr := range recordsIn(reply, dns.TypeDS) {
-		p.DS = append(p.DS, rr.(*dns.DS))
-	}
+	p.DS = dsIn(reply)
 
 	// An answer with a DS has no SOA record, and some hosters omit it for any delegated name. Other names get one.
 	if soaOf(reply) == nil && s.Site != "" {
@@ -146,13 +145,15 @@ func (s *Survey) DS(ctx context.Context) (records []*dns.DS, err error) {
 			soa != nil && dns.CanonicalName(soa.Hdr.Name) == s.Zone: // the zone itself has answered
 			why = fmt.Sprintf("%s does not serve the parent zone (%s)", server, dns.RcodeToString[reply.Msg.Rcode])
 		default:
-			for _, rr := range recordsIn(reply, dns.TypeDS) {
-				records = append(records, rr.(*dns.DS))
-			}
-			return records, nil
+			return dsIn(reply), nil
 		}
 	}
 	return nil, errors.New(why)
+}
+
+// dsIn returns the DS records in a successful answer.
+func dsIn(r delegation.Reply) []*dns.DS {
+	return util.Map(recordsIn(r, dns.TypeDS), func(rr dns.RR) *dns.DS { return rr.(*dns.DS) })
 }
 
 // soaOf returns the SOA record of a negative answer, or nil.

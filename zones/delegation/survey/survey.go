@@ -13,6 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/delegation"
 )
@@ -149,9 +150,7 @@ func (s *Survey) names(ctx context.Context, facts *delegation.Facts, hosts []str
 func (s *Survey) name(ctx context.Context, facts *delegation.Facts, host string) delegation.Name {
 	n := delegation.Name{Host: host}
 	if known := s.Known[host]; len(known) > 0 {
-		for _, at := range known {
-			n.Addrs = append(n.Addrs, at.Addr())
-		}
+		n.Addrs = util.Map(known, netip.AddrPort.Addr)
 		return n
 	}
 
