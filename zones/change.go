@@ -69,29 +69,21 @@ func Condense(changes []*Change) *Change {
 	type versions struct{ before, after *Record }
 	byRecord := map[identity]*versions{}
 	var order []*versions
+	// versionsOf returns the entry of a record. before only counts when the record is first seen.
+	versionsOf := func(r, before *Record) *versions {
+		id := r.identity()
+		if byRecord[id] == nil {
+			byRecord[id] = &versions{before: before}
+			order = append(order, byRecord[id])
+		}
+		return byRecord[id]
+	}
 	for _, c := range changes {
 		for i := range c.Removed {
-			r := &c.Removed[i]
-			if f := byRecord[r.identity()]; f != nil {
-				f.after = nil
-				continue
-			}
-
-			f := &versions{before: r}
-			byRecord[r.identity()] = f
-			order = append(order, f)
+			versionsOf(&c.Removed[i], &c.Removed[i]).after = nil
 		}
-
 		for i := range c.Added {
-			r := &c.Added[i]
-			if f := byRecord[r.identity()]; f != nil {
-				f.after = r
-				continue
-			}
-
-			f := &versions{after: r}
-			byRecord[r.identity()] = f
-			order = append(order, f)
+			versionsOf(&c.Added[i], nil).after = &c.Added[i]
 		}
 	}
 
@@ -266,11 +258,7 @@ func (z *Zone) WithHistory(changes []*Change) *Zone {
 
 // remember appends a change to the history.
 func (z *Zone) remember(c *Change) {
-	h := history{octets: c.octets()}
-	if z.history != nil {
-		h.octets += z.history.octets
-	}
-	h.changes = append(slices.Clone(z.History()), c)
+	h := history{append(slices.Clone(z.History()), c), z.HistoryOctets() + c.octets()}
 
 	most := max(minOctets, z.content.size/2)
 	for len(h.changes) > 1 && (len(h.changes) > maxChanges || h.octets > most) {

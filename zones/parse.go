@@ -382,36 +382,27 @@ func (in *input) read(now time.Time, mem *arena, text *strings.Builder) error {
 
 // open opens only plain files. Opening a pipe would wait for its writer.
 func (in *input) open() (*os.File, error) {
-	if in.root == "" {
-		info, err := os.Stat(in.path)
+	stat, open, path := os.Stat, os.Open, in.path
+	if in.root != "" {
+		root, err := os.OpenRoot(in.root)
 		if err != nil {
 			return nil, err
 		}
-		if !info.Mode().IsRegular() {
-			return nil, fmt.Errorf("not a regular file")
+		defer root.Close()
+		if path, err = filepath.Rel(in.root, in.path); err != nil {
+			return nil, err
 		}
-		return os.Open(in.path)
+		stat, open = root.Stat, root.Open
 	}
 
-	root, err := os.OpenRoot(in.root)
-	if err != nil {
-		return nil, err
-	}
-	defer root.Close()
-
-	rel, err := filepath.Rel(in.root, in.path)
-	if err != nil {
-		return nil, err
-	}
-
-	info, err := root.Stat(rel)
+	info, err := stat(path)
 	if err != nil {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("not a regular file")
 	}
-	return root.Open(rel)
+	return open(path)
 }
 
 // isUnchanged reports whether the file has the same stamp. It does not read the file, so it may return false although
@@ -494,14 +485,10 @@ type Refused struct {
 // Error returns the first error, and the number of others.
 func (r *Refused) Error() string {
 	text := fmt.Sprintf("zone %s: %v", r.Origin.Bare(), r.Faults[0])
-	switch more := len(r.Faults) - 1; more {
-	case 0:
-		return text
-	case 1:
-		return text + " (and 1 more error)"
-	default:
-		return fmt.Sprintf("%s (and %d more errors)", text, more)
+	if more := len(r.Faults) - 1; more > 0 {
+		text += " (and " + util.Plural(more, "more error") + ")"
 	}
+	return text
 }
 
 // maxFaults is the number of errors after which parsing stops.

@@ -1,6 +1,7 @@
 package zones
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -569,22 +570,16 @@ func newGenerator(entry string) (*generator, error) {
 	bad := fmt.Errorf("invalid range %q: must be START-END[/STEP] with at most %d steps", fields[1], maxGenerated)
 	between, stepText, stepped := strings.Cut(fields[1], "/")
 	from, to, ok := strings.Cut(between, "-")
-	g := &generator{step: 1}
-	numbers := []struct {
-		into *int64
-		text string
-	}{{&g.number, from}, {&g.end, to}, {&g.step, stepText}}
 	if !stepped {
-		numbers = numbers[:2]
+		stepText = "1"
 	}
-
-	for _, n := range numbers {
-		value, err := strconv.ParseUint(n.text, 10, 31)
-		if err != nil || !ok {
-			return nil, bad
-		}
-		*n.into = int64(value)
+	first, err1 := strconv.ParseUint(from, 10, 31)
+	last, err2 := strconv.ParseUint(to, 10, 31)
+	step, err3 := strconv.ParseUint(stepText, 10, 31)
+	if !ok || cmp.Or(err1, err2, err3) != nil {
+		return nil, bad
 	}
+	g := &generator{number: int64(first), end: int64(last), step: int64(step)}
 
 	if g.step == 0 || g.end < g.number || (g.end-g.number)/g.step >= maxGenerated {
 		return nil, bad

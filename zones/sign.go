@@ -96,9 +96,7 @@ func (z *Zone) Renew(day uint32) *Zone {
 func (z *Zone) renumbered(serial uint32) *Zone {
 	change := Change{Before: z.soa.record(0), After: withSerial(z.soa, serial).record(0)}
 	if digests := z.apex.rrset(dns.TypeZONEMD); digests != nil {
-		for rdata := range digests.All() {
-			change.Removed = append(change.Removed, digests.recordWith(rdata))
-		}
+		change.Removed = digests.appendMissingFrom(nil, nil)
 	}
 
 	fresh, err := z.Apply(&change)
@@ -218,8 +216,8 @@ func (z *Zone) replaceZONEMD(apex *Node) {
 	fresh := signedDigest{ttl: old.TTL}
 	for rdata := range old.All() {
 		known := len(rdata) >= zonemdHeader && zonemdHash(rdata[4], rdata[5]) != nil
-		if known && !slices.Contains(fresh.hashes, rdata[5]) {
-			fresh.hashes = append(fresh.hashes, rdata[5])
+		if known {
+			fresh.hashes = util.AppendNew(fresh.hashes, rdata[5])
 		}
 	}
 
@@ -408,11 +406,9 @@ func (n *Node) setKeyData(origin Name, rrtype uint16, list []string) {
 		n.removeType(rrtype)
 	}
 
-	var records []Record
-	for _, rdata := range list {
-		records = append(records, Record{Owner: origin, Type: rrtype, TTL: ttl, RData: rdata})
-	}
-	n.addRecords(records)
+	n.addRecords(util.Map(list, func(rdata string) Record {
+		return Record{Owner: origin, Type: rrtype, TTL: ttl, RData: rdata}
+	}))
 }
 
 // signedElsewhereUntil returns the earliest expiry of the signatures that were made elsewhere, or the zero time if

@@ -130,7 +130,7 @@ func (how *Signing) changedNames(z *Zone) (names []Name, few bool) {
 	return z.nodes.changedSince(&b.nodes, maxChainEdits)
 }
 
-// withNames returns a copy of the chain for another version of the zone, in which only these names differ.
+// withNames returns a copy of the chain for another version of the zone, in which only these distinct names differ.
 func (d *denial) withNames(z *Zone, names iter.Seq[Name]) *denial {
 	var edits []denialLink // a link without an RRset is for a name that must not be in the chain
 	for name := range names {
@@ -142,18 +142,14 @@ func (d *denial) withNames(z *Zone, names iter.Seq[Name]) *denial {
 		edits = append(edits, edit)
 	}
 
-	keys := make([]string, len(edits))
-	for i, edit := range edits {
-		keys[i] = edit.key
-	}
 	links := d.links.with(edits)
 
 	// Correct the reference to the next link in each new link, and in the link before each edit.
 	var relinked []denialLink
-	for _, key := range keys {
-		at := links.find([]byte(key))
+	for _, edit := range edits {
+		at := links.find([]byte(edit.key))
 		relinked = append(relinked, d.relink(links, at))
-		if links.at(at).key == key {
+		if links.at(at).key == edit.key {
 			relinked = append(relinked, d.relink(links, links.previous(at)))
 		}
 	}

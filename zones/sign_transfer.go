@@ -276,10 +276,7 @@ func (z *Zone) SignedSince(serial uint32) (*Change, bool) {
 		return &Change{Before: z.soa.record(0), After: z.soa.record(0)}, true
 	}
 
-	if !slices.Contains(z.signer.earlierSerials, serial) {
-		return nil, false
-	}
-	if z.hasALIAS() {
+	if !slices.Contains(z.signer.earlierSerials, serial) || z.hasALIAS() {
 		return nil, false
 	}
 

@@ -127,24 +127,17 @@ func NewStore(config Config) *Store {
 		config.Keeper = noKeeper{}
 	}
 
-	for _, d := range []struct {
-		option    *time.Duration
-		otherwise time.Duration
-	}{
-		{&config.Rescan, Rescan},
-		{&config.Quiesce, 100 * time.Millisecond},
-		{&config.Patience, Patience},
-		{&config.settleTime, 3 * time.Second},
-	} {
-		*d.option = cmp.Or(*d.option, d.otherwise)
-	}
+	config.Rescan = cmp.Or(config.Rescan, Rescan)
+	config.Quiesce = cmp.Or(config.Quiesce, 100*time.Millisecond)
+	config.Patience = cmp.Or(config.Patience, Patience)
+	config.settleTime = cmp.Or(config.settleTime, 3*time.Second)
 
 	s := &Store{
 		config:     config,
 		network:    config.Network,
 		hold:       config.Hold,
 		states:     map[id]*state{},
-		interrupts: newInterrupter(),
+		interrupts: interrupter{interrupted: make(chan struct{}, 1)},
 	}
 	s.published.Store(&publishedState{set: NewSet()})
 	return s
@@ -275,38 +268,28 @@ type problems struct {
 	warnings []Warning // of the version in service
 }
 
-// err returns the error of the last attempt to read the file.
-func (s *publicState) err() error {
-	if s.problems == nil {
-		return nil
+// value returns a copy of the problems, which is zero if f is nil.
+func (f *problems) value() problems {
+	if f == nil {
+		return problems{}
 	}
-	return s.problems.err
+	return *f
 }
+
+// err returns the error of the last attempt to read the file.
+func (s *publicState) err() error { return s.problems.value().err }
 
 // isHeld reports whether an edit of the file is kept out of service until an operator confirms it.
-func (s *publicState) isHeld() bool { return s.problems != nil && s.problems.held }
+func (s *publicState) isHeld() bool { return s.problems.value().held }
 
 // warnings returns the warnings about the version in service.
-func (s *publicState) warnings() []Warning {
-	if s.problems == nil {
-		return nil
-	}
-	return s.problems.warnings
-}
+func (s *publicState) warnings() []Warning { return s.problems.value().warnings }
 
 // saveError returns why the version in service could not be saved.
-func (s *publicState) saveError() error {
-	if s.problems == nil {
-		return nil
-	}
-	return s.problems.saveErr
-}
+func (s *publicState) saveError() error { return s.problems.value().saveErr }
 
 func (s *publicState) update(change func(*problems)) {
-	var f problems
-	if s.problems != nil {
-		f = *s.problems
-	}
+	f := s.problems.value()
 	change(&f)
 
 	s.problems = nil
@@ -402,7 +385,7 @@ func (s *Store) Run(ctx context.Context, changed func()) error {
 		}
 
 		for _, o := range outcomes {
-			s.logOutcome(o)
+			s.logOutcome(o, o.Err == nil)
 		}
 
 		if len(outcomes) > 0 {

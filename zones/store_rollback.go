@@ -208,8 +208,6 @@ type interrupter struct {
 	interrupted chan struct{}           // receives a value after a scan was interrupted
 }
 
-func newInterrupter() interrupter { return interrupter{interrupted: make(chan struct{}, 1)} }
-
 // errInterrupted is the error of a scan that a rollback interrupted.
 var errInterrupted = errors.New("interrupted by a rollback; it runs again soon")
 

@@ -62,10 +62,7 @@ const (
 func (s *Store) Load(force bool) []Outcome {
 	outcomes := s.scan(context.Background(), scan{requested: true, force: force})
 	for _, o := range outcomes {
-		s.logProblems(o)
-		if o.Touched > 0 {
-			s.logChange(o)
-		}
+		s.logOutcome(o, o.Touched > 0)
 	}
 	return outcomes
 }
@@ -106,10 +103,7 @@ func (s *Store) ReloadEach(origins []Name, force bool) ([]Outcome, []error) {
 func (s *Store) reloadFile(sc scan, f zoneFile) Outcome {
 	o := s.apply(sc, f, s.read(context.Background(), sc, f, &arena{}))[0]
 	s.save(s.states[f.id])
-	s.logProblems(o)
-	if o.Touched > 0 {
-		s.logChange(o)
-	}
+	s.logOutcome(o, o.Touched > 0)
 	return o
 }
 
@@ -398,16 +392,12 @@ func (st *state) checkPolicies(n *steering.Network) {
 	}
 }
 
-// logOutcome logs an outcome of a scan that nobody requested.
-func (s *Store) logOutcome(o Outcome) {
+// logOutcome logs the problems of an outcome. If changed is true, it also logs the version that went into service.
+func (s *Store) logOutcome(o Outcome, changed bool) {
 	s.logProblems(o)
-	if o.Err == nil {
-		s.logChange(o)
+	if !changed {
+		return
 	}
-}
-
-// logChange logs a version that went into service.
-func (s *Store) logChange(o Outcome) {
 	attrs := []any{"serial", o.Serial, "records", o.Records}
 	if o.Touched > 0 {
 		attrs = append(attrs, "changed", o.Touched)
@@ -517,7 +507,7 @@ func (s *Store) Origins() (origins []Name) {
 
 // sortFiles sorts the files by origin. If several have the same origin, an error replaces them.
 func sortFiles(files []zoneFile) []zoneFile {
-	slices.SortStableFunc(files, compareFiles)
+	slices.SortStableFunc(files, func(a, b zoneFile) int { return a.id.compare(b.id) })
 	once := files[:0]
 	for _, f := range files {
 		last := len(once) - 1
@@ -530,8 +520,6 @@ func sortFiles(files []zoneFile) []zoneFile {
 	}
 	return once
 }
-
-func compareFiles(a, b zoneFile) int { return a.id.compare(b.id) }
 
 func (i id) compare(b id) int {
 	return cmp.Or(cmp.Compare(i.origin, b.origin), cmp.Compare(i.path, b.path))

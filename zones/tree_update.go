@@ -360,18 +360,11 @@ func (z *Zone) With(records []Record) *Zone {
 	}
 
 	if fresh.signer != nil {
-		fresh.denial = z.denial.withNames(&fresh, func(yield func(Name) bool) {
-			for name := range b.edit.newNodes {
-				if sets[name] == nil && !yield(name) {
-					return
-				}
-			}
-			for name := range sets {
-				if !yield(name) {
-					return
-				}
-			}
-		})
+		names := maps.Clone(fresh.extraNames)
+		for name := range b.edit.newNodes {
+			names[name] = true
+		}
+		fresh.denial = z.denial.withNames(&fresh, maps.Keys(names))
 	}
 	return &fresh
 }
@@ -486,12 +479,7 @@ func pairRRsets(before, after []*RRset, pair func(was *RRset, at int)) (gone []*
 // lookAhead returns the index of the RRset with the same key as s. It searches only the first maxLookAhead RRsets, and
 // returns -1 if they do not have it.
 func lookAhead(list []*RRset, s *RRset) int {
-	for i, other := range list[:min(len(list), maxLookAhead)] {
-		if other.sameKey(s) {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(list[:min(len(list), maxLookAhead)], s.sameKey)
 }
 
 // pairRest pairs the RRsets that pairRRsets did not find side by side.

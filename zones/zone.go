@@ -2,6 +2,7 @@ package zones
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"iter"
@@ -124,11 +125,8 @@ func (z *Zone) Records() int { return z.content.records }
 // Unready returns a zone without records, for a configured zone that has no data. Queries for it get SERVFAIL. why
 // is the reason.
 func Unready(origin Name, why string) *Zone {
-	z := &Zone{content: &content{origin: origin.Lower()}, origin: origin.Lower(), apex: &Node{}, unready: why}
-	if why == "" {
-		z.unready = "unknown reason"
-	}
-	return z
+	origin, why = origin.Lower(), cmp.Or(why, "unknown reason")
+	return &Zone{content: &content{origin: origin}, origin: origin, apex: &Node{}, unready: why}
 }
 
 // Unready returns why the zone cannot answer, or "" if it can.
@@ -244,10 +242,7 @@ func (z *Zone) NamesBelow(name Name) iter.Seq[Name] {
 }
 
 // InUse reports whether a lower-case name has any records.
-func (z *Zone) InUse(name Name) bool {
-	n := z.nodes.findName(name)
-	return n != nil && len(n.Sets()) > 0
-}
+func (z *Zone) InUse(name Name) bool { return len(z.setsAt(name)) > 0 }
 
 // CNAMEsTo returns the lower-case owners of the CNAMEs that point to a lower-case name, which may be in another zone.
 func (z *Zone) CNAMEsTo(name Name) (owners []Name) {

@@ -322,13 +322,7 @@ func (c *content) coversSerial() bool { return c.signed || c.hasZONEMD }
 type Digest [4]uint64
 
 // String returns the digest in hexadecimal.
-func (d Digest) String() string {
-	var octets []byte
-	for _, word := range d {
-		octets = binary.BigEndian.AppendUint64(octets, word)
-	}
-	return hex.EncodeToString(octets)
-}
+func (d Digest) String() string { return fmt.Sprintf("%016x%016x%016x%016x", d[0], d[1], d[2], d[3]) }
 
 func (d *Digest) add(owner Name, typ uint16, ttl uint32, rdata []byte) {
 	for i, word := range hashOf(owner, typ, ttl, rdata) {
@@ -519,8 +513,8 @@ func digestOf(entries []digestEntry, sum hash.Hash) []byte {
 			record = binary.BigEndian.AppendUint16(record, set.Type)
 			record = binary.BigEndian.AppendUint16(record, dns.ClassINET)
 			record = binary.BigEndian.AppendUint32(record, set.TTL)
-			record = binary.BigEndian.AppendUint16(record, uint16(len(rdata)))
-			sum.Write(append(record, rdata...)) // never fails
+			record = appendRecord(record, rdata)
+			sum.Write(record) // never fails
 		}
 	}
 	return sum.Sum(nil)

@@ -1,6 +1,7 @@
 package rdata
 
 import (
+	"bytes"
 	"iter"
 	"net/netip"
 	"slices"
@@ -211,10 +212,7 @@ func (prefixes) parse(p *parser) (wrong string) {
 			return "must be prefixes like 1:192.0.2.0/24 and !2:2001:db8::/32"
 		}
 
-		octets := prefix.Addr().AsSlice()
-		for len(octets) > 0 && octets[len(octets)-1] == 0 {
-			octets = octets[:len(octets)-1]
-		}
+		octets := bytes.TrimRight(prefix.Addr().AsSlice(), "\x00")
 
 		p.append(family.number, 2)
 		count := byte(len(octets))
