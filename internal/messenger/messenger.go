@@ -74,6 +74,12 @@ func Parse(text string) (*Service, error) {
 // Name returns the scheme of the URL. Any other part may be secret.
 func (s *Service) Name() string { return s.url.Scheme }
 
+// Wakes reports whether a message may wake somebody.
+func (s *Service) Wakes() bool { return s.protocol.urgency >= wakes }
+
+// KeepsAlerts reports whether an alert stays open until a message resolves it.
+func (s *Service) KeepsAlerts() bool { return s.protocol.urgency == alerts }
+
 // options returns the options of the URL, with one name for each.
 func (s *Service) options() url.Values {
 	aliases := map[string]string{"subject": "title", "fromaddress": "from", "toaddresses": "to", "channels": "chats",
@@ -188,11 +194,21 @@ func (r *relay) RoundTrip(request *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader("{}"))}, nil
 }
 
+// urgency says how a service gets the attention of people.
+type urgency int
+
+const (
+	quiet  urgency = iota // people read the message when they have time
+	wakes                 // it may wake somebody
+	alerts                // it also keeps an alert open until a message resolves it
+)
+
 // protocol is a kind of service.
 type protocol struct {
 	form    string // of its URLs
 	valid   func(*url.URL) bool
 	send    func(*url.URL, Message, *relay) error
+	urgency urgency
 	options string // those of the URL that take effect, with spaces between them; Shoutrrr accepts more
 }
 
@@ -200,9 +216,10 @@ type protocol struct {
 func newProtocol[T any, S interface {
 	*T
 	Initialize(*url.URL, types.StdLogger) error
-}](form string, send func(S, Message, *relay) error, options string) protocol {
+}](form string, send func(S, Message, *relay) error, urgency urgency, options string) protocol {
 	return protocol{
 		form:    form,
+		urgency: urgency,
 		options: options,
 		valid:   func(u *url.URL) bool { return S(new(T)).Initialize(new(*u), nil) == nil },
 		send: func(u *url.URL, m Message, r *relay) error {

@@ -160,6 +160,16 @@ func TestMailNeedsTLS(t *testing.T) {
 	}
 }
 
+func TestUrgency(t *testing.T) {
+	want := map[string]urgency{"ntfy": wakes, "pushover": wakes, "pagerduty": alerts}
+	for scheme, p := range protocols() {
+		s := Service{protocol: p}
+		if s.Wakes() != (want[scheme] != quiet) || s.KeepsAlerts() != (want[scheme] == alerts) {
+			t.Errorf("%s: wakes %t, keeps alerts %t", scheme, s.Wakes(), s.KeepsAlerts())
+		}
+	}
+}
+
 func TestPerRecipient(t *testing.T) {
 	for url, want := range map[string]string{
 		"smtp://mail.example/?from=a@b&To=c@d,%20e%2Bf@d,": "from=a%40b&to=c%40d from=a%40b&to=e%2Bf%40d",

@@ -33,15 +33,16 @@ import (
 // protocols returns the protocols by the scheme of their URLs.
 func protocols() map[string]protocol {
 	return map[string]protocol{
-		"smtp": newProtocol("smtp://USER:PASSWORD@HOST:587/?from=ADDRESS&to=ADDRESS", sendMail,
+		"smtp": newProtocol("smtp://USER:PASSWORD@HOST:587/?from=ADDRESS&to=ADDRESS", sendMail, quiet,
 			"title from fromname to auth encryption starttls requirestarttls skiptlsverify clienthost timeout"),
-		"ntfy": newProtocol("ntfy://ntfy.sh/TOPIC", sendNtfy,
+		"ntfy": newProtocol("ntfy://ntfy.sh/TOPIC", sendNtfy, wakes,
 			"title scheme disabletls tags priority actions click attach filename delay email icon cache firebase"),
-		"telegram":  newProtocol("telegram://TOKEN@telegram?chats=CHAT", sendTelegram, "title chats notification"),
-		"discord":   newProtocol("discord://TOKEN@ID", sendDiscord, "title thread_id"),
+		"telegram": newProtocol("telegram://TOKEN@telegram?chats=CHAT", sendTelegram, quiet,
+			"title chats notification"),
+		"discord":   newProtocol("discord://TOKEN@ID", sendDiscord, quiet, "title thread_id"),
 		"matrix":    matrixProtocol(),
-		"pushover":  newProtocol("pushover://shoutrrr:TOKEN@USER", sendPushover, "title devices priority"),
-		"pagerduty": {"pagerduty:///KEY", validPagerDuty, sendPagerDuty, "severity"},
+		"pushover":  newProtocol("pushover://shoutrrr:TOKEN@USER", sendPushover, wakes, "title devices priority"),
+		"pagerduty": {"pagerduty:///KEY", validPagerDuty, sendPagerDuty, alerts, "severity"},
 	}
 }
 
@@ -102,7 +103,7 @@ func sendDiscord(s *discord.Service, m Message, r *relay) error {
 
 // matrixProtocol accepts only access tokens and IDs of rooms. With a user, Shoutrrr would log in to read the URL.
 func matrixProtocol() protocol {
-	p := newProtocol("matrix://:TOKEN@HOST/?rooms=!ROOM:SERVER", sendMatrix, "rooms disabletls")
+	p := newProtocol("matrix://:TOKEN@HOST/?rooms=!ROOM:SERVER", sendMatrix, quiet, "rooms disabletls")
 	valid := p.valid
 	p.valid = func(u *url.URL) bool {
 		query := u.Query()

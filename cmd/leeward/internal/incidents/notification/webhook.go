@@ -237,8 +237,8 @@ func slackEscape(s string) string {
 
 // PerRecipient returns a copy of target for each recipient of a service. If there are several, their names get numbers.
 func PerRecipient(target Target, service *messenger.Service, transport http.RoundTripper) (list []Target) {
-	target.Pages = target.Pages || slices.Contains([]string{"ntfy", "pushover", "pagerduty"}, service.Name())
-	target.Alerts = service.Name() == "pagerduty"
+	target.Pages = target.Pages || service.Wakes()
+	target.Alerts = service.KeepsAlerts()
 	recipients := service.PerRecipient()
 	for n, recipient := range recipients {
 		t := target
@@ -278,11 +278,11 @@ func sendTo(service *messenger.Service, transport http.RoundTripper) func(contex
 			text.Key += m.Sent.Format(time.DateOnly)
 		}
 
-		// PagerDuty pages once for each alert, so an outage in a known incident gets a second one.
+		// A pager pages once for each alert, so an outage in a known incident gets a second one.
 		second := text.Alert + "-down"
 		var ends string // an alert to resolve afterwards
 		switch {
-		case service.Name() != "pagerduty":
+		case !service.KeepsAlerts():
 		case m.Event == testEvent:
 			ends = text.Alert
 		case text.Urgent && m.worse:
