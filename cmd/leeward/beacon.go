@@ -21,11 +21,8 @@ func beaconCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "beacon",
 		Short: "Find paths that are broken or slow only for some clients",
-		Args:  noArgs,
-		RunE:  help,
 	}
-	cmd.AddCommand(beaconSetupCommand(), beaconStatusCommand())
-	return cmd
+	return withSubcommands(cmd, beaconSetupCommand(), beaconStatusCommand())
 }
 
 func beaconStatusCommand() *cobra.Command {

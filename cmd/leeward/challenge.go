@@ -25,11 +25,8 @@ certificate for a domain and its wildcard requires.`,
 		Example: `  leeward challenge set example.com gfj9Xq_Rg85nM --for 10m
   leeward challenge list
   leeward challenge clear example.com`,
-		Args: noArgs,
-		RunE: help,
 	}
-	cmd.AddCommand(challengeSetCommand(), challengeListCommand(), challengeClearCommand())
-	return cmd
+	return withSubcommands(cmd, challengeSetCommand(), challengeListCommand(), challengeClearCommand())
 }
 
 func challengeSetCommand() *cobra.Command {

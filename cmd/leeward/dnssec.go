@@ -26,11 +26,8 @@ To sign a zone, add it to zones.signing in the configuration of all nodes, then 
   leeward dnssec ds example.com
   leeward dnssec roll example.com
   leeward dnssec unsign example.com`,
-		Args: noArgs,
-		RunE: help,
 	}
-	cmd.AddCommand(dnssecDSCommand(), dnssecStatusCommand(), dnssecRollCommand(), dnssecUnsignCommand())
-	return cmd
+	return withSubcommands(cmd, dnssecDSCommand(), dnssecStatusCommand(), dnssecRollCommand(), dnssecUnsignCommand())
 }
 
 func dnssecDSCommand() *cobra.Command {

@@ -55,8 +55,6 @@ import zone differs: it makes only a zone file, from the export of a DNS hoster.
   leeward import pdns-lua example.com.zone --out leeward
   leeward import route53 example.com.json checks.json --out leeward
   leeward check --config leeward/leeward.yaml`,
-		Args: noArgs,
-		RunE: help,
 	}
 	to := &importOptions{}
 	cmd.PersistentFlags().StringVar(&to.out, "out", "-", "`DIRECTORY` to write into; with -, the result is printed")
@@ -65,8 +63,7 @@ import zone differs: it makes only a zone file, from the export of a DNS hoster.
 	for _, format := range importFormats {
 		cmd.AddCommand(importFormatCommand(to, format))
 	}
-	cmd.AddCommand(importZoneCommand(to))
-	return cmd
+	return withSubcommands(cmd, importZoneCommand(to))
 }
 
 // importOptions contains the options of all import commands.

@@ -25,10 +25,8 @@ func keysCommand() *cobra.Command {
 		Use:     "keys",
 		Short:   "Create secrets, and change the gossip key",
 		Example: "  leeward keys new > /etc/leeward/gossip.key\n  leeward keys rotate new.key",
-		Args:    noArgs,
-		RunE:    help,
 	}
-	keys.AddCommand(&cobra.Command{
+	create := &cobra.Command{
 		Use:   "new",
 		Short: "Print a new secret, for cluster.key_file or a secret_file of zones.keys and zones.signing",
 		Example: `  (umask 077; leeward keys new > /etc/leeward/gossip.key)
@@ -38,9 +36,8 @@ func keysCommand() *cobra.Command {
 			fmt.Fprintln(cmd.OutOrStdout(), cluster.NewKey())
 			return nil
 		},
-	})
-	keys.AddCommand(rotateCommand())
-	return keys
+	}
+	return withSubcommands(keys, create, rotateCommand())
 }
 
 // rotation is one step of a change of the gossip key.

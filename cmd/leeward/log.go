@@ -16,11 +16,8 @@ func logCommand() *cobra.Command {
 		Use:     "log",
 		Short:   "Change the log of a running node",
 		Example: "  leeward log level\n  leeward log level debug --for 1h",
-		Args:    noArgs,
-		RunE:    help,
 	}
-	cmd.AddCommand(logLevelCommand())
-	return cmd
+	return withSubcommands(cmd, logLevelCommand())
 }
 
 func logLevelCommand() *cobra.Command {

@@ -182,6 +182,13 @@ func noArgs(cmd *cobra.Command, args []string) error {
 
 func help(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 
+// withSubcommands makes cmd the parent of some commands. By itself, it prints its help.
+func withSubcommands(cmd *cobra.Command, commands ...*cobra.Command) *cobra.Command {
+	cmd.Args, cmd.RunE = noArgs, help
+	cmd.AddCommand(commands...)
+	return cmd
+}
+
 // anyNumber is the maximum number of arguments for commands without a maximum.
 const anyNumber = math.MaxInt
 

@@ -36,11 +36,8 @@ command sends them itself, as your user, and says so. The exit code is 1, too, i
 		Use:     "notify",
 		Short:   "Test the notifications",
 		Example: test.Example,
-		Args:    noArgs,
-		RunE:    help,
 	}
-	cmd.AddCommand(test)
-	return cmd
+	return withSubcommands(cmd, test)
 }
 
 func testNotifications(cmd *cobra.Command, file string) error {

@@ -30,11 +30,8 @@ func tokensCommand() *cobra.Command {
                   tokens list, tokens revoke and the console manage only this kind.`,
 		Example: `  leeward tokens new --name alice --role drain
   leeward tokens create router --names home.example.com`,
-		Args: noArgs,
-		RunE: help,
 	}
-	tokens.AddCommand(newTokenCommand(), createTokenCommand(), listTokensCommand(), revokeTokenCommand())
-	return tokens
+	return withSubcommands(tokens, newTokenCommand(), createTokenCommand(), listTokensCommand(), revokeTokenCommand())
 }
 
 func newTokenCommand() *cobra.Command {

@@ -24,13 +24,11 @@ func zoneCommand() *cobra.Command {
   leeward zone versions example.com
   leeward zone rollback example.com
   leeward zone records example.com`,
-		Args: noArgs,
-		RunE: help,
 	}
-	cmd.AddCommand(zoneDiffCommand(), zoneVersionsCommand(), zoneRollbackCommand(), zoneRecordsCommand(), zoneRemoveCommand())
-	cmd.AddCommand(zoneHistoryCommand(), zoneUndoCommand(), zoneConvertCommand(), zoneRemoveSourceCommand())
-	cmd.AddCommand(zoneListCommand(), zoneCreateCommand(), zoneDeletedCommand(), zoneRestoreCommand())
-	return cmd
+	return withSubcommands(cmd,
+		zoneDiffCommand(), zoneVersionsCommand(), zoneRollbackCommand(), zoneRecordsCommand(), zoneRemoveCommand(),
+		zoneHistoryCommand(), zoneUndoCommand(), zoneConvertCommand(), zoneRemoveSourceCommand(),
+		zoneListCommand(), zoneCreateCommand(), zoneDeletedCommand(), zoneRestoreCommand())
 }
 
 func zoneDiffCommand() *cobra.Command {
