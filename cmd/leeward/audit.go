@@ -17,7 +17,6 @@ import (
 )
 
 func auditCommand() *cobra.Command {
-	var at server
 	var last int
 	cmd := &cobra.Command{
 		Use:   "audit",
@@ -28,14 +27,11 @@ the node that received it. The file is audit.log in state.directory.`,
   leeward audit --last 500 --json
   leeward audit --admin https://ns1-ams.example.net:9353 --token-file ~/.leeward-token`,
 		Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			send := func(c *admin.Client) ([]audit.Record, error) { return c.Audit(last) }
-			return ask(cmd, &at, send, printAudit)
-		},
 	}
-	at.flags(cmd)
 	cmd.Flags().IntVar(&last, "last", 50, "`NUMBER` of records")
-	return cmd
+
+	send := func(c *admin.Client, _ []string) ([]audit.Record, error) { return c.Audit(last) }
+	return asking(cmd, send, printAudit)
 }
 
 func printAudit(out io.Writer, list []audit.Record) {

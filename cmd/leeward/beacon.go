@@ -26,7 +26,6 @@ func beaconCommand() *cobra.Command {
 }
 
 func beaconStatusCommand() *cobra.Command {
-	var at server
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "List the client networks that are cut off, or that have a faster colo",
@@ -38,10 +37,9 @@ over-limit (not moved, because too many clients are moved already).`,
 		Example: `  leeward beacon status
   leeward beacon status --json | jq -r '.cuts[].clients.network'`,
 		Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return ask(cmd, &at, (*admin.Client).Beacon, printBeacon) },
 	}
-	at.flags(cmd)
-	return cmd
+	send := func(c *admin.Client, _ []string) (api.Beacon, error) { return c.Beacon() }
+	return asking(cmd, send, printBeacon)
 }
 
 func printBeacon(w io.Writer, b api.Beacon) {

@@ -81,18 +81,14 @@ func printChallenge(out, stderr io.Writer, r api.ChallengeResult) {
 }
 
 func challengeListCommand() *cobra.Command {
-	var at server
 	cmd := &cobra.Command{
 		Use:     "list",
 		Short:   "List the challenges",
 		Example: "  leeward challenge list",
 		Args:    noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return ask(cmd, &at, (*admin.Client).Challenges, output.Challenges)
-		},
 	}
-	at.flags(cmd)
-	return cmd
+	send := func(c *admin.Client, _ []string) ([]api.Challenge, error) { return c.Challenges() }
+	return asking(cmd, send, output.Challenges)
 }
 
 func challengeClearCommand() *cobra.Command {

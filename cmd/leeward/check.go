@@ -139,11 +139,7 @@ func checkConfig(cmd *cobra.Command, file string) (api.CheckResult, error) {
 	return result, nil
 }
 
-func warn(stderr io.Writer, warnings []string) {
-	for _, w := range warnings {
-		fmt.Fprintf(stderr, "warning: %s\n", w)
-	}
-}
+func warn(stderr io.Writer, warnings []string) { printLines(stderr, "warning: ", warnings) }
 
 // checkFiles checks single zone files. If it cannot tell which zone a file contains, it returns an error, and the results of the other
 // files.
@@ -221,9 +217,7 @@ func printCheck(out, stderr io.Writer, r api.CheckResult) {
 			if f.Severity == lint.Error {
 				to = stderr
 			}
-			for _, line := range f.Lines() {
-				fmt.Fprintf(to, "  %s: %s\n", f.Severity, line)
-			}
+			printLines(to, fmt.Sprintf("  %s: ", f.Severity), f.Lines())
 			if f.Why != "" {
 				fmt.Fprintf(to, "    why: %s\n    do:  %s\n", f.Why, f.Do)
 			}
@@ -232,9 +226,7 @@ func printCheck(out, stderr io.Writer, r api.CheckResult) {
 			printComparison(out, z.Compared)
 		}
 	}
-	for _, note := range r.Notes {
-		fmt.Fprintf(out, "note: %s\n", note)
-	}
+	printLines(out, "note: ", r.Notes)
 }
 
 // originOf guesses the zone of a single file, "" if unknown.
@@ -369,7 +361,5 @@ func printAnswer(out io.Writer, label string, records []string) {
 	if len(records) == 0 {
 		records = []string{"no records"}
 	}
-	for _, r := range records {
-		fmt.Fprintf(out, "    %s %s\n", label, r)
-	}
+	printLines(out, "    "+label+" ", records)
 }

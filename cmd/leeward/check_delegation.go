@@ -214,9 +214,7 @@ func printDelegation(out io.Writer, report delegation.Report, atHoster bool) {
 	}
 	if len(report.Missing) > 0 {
 		fmt.Fprintf(out, "\nrecords that the parent must publish\n")
-		for _, rr := range report.Missing {
-			fmt.Fprintf(out, "  %s\n", rr)
-		}
+		printLines(out, "  ", report.Missing)
 	}
 	verdict := "registries would accept this"
 	switch {

@@ -16,7 +16,6 @@ import (
 )
 
 func explainCommand() *cobra.Command {
-	var at server
 	var qtype, client string
 	cmd := &cobra.Command{
 		Use:        "explain NAME",
@@ -30,19 +29,18 @@ The client is a resolver if given as an address, and an EDNS client subnet if gi
   leeward explain example.com --type HTTPS --client 81.2.69.0/24
   leeward explain www.example.com --client 192.0.2.53 --json`,
 		Args: argCount(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			send := func(c *admin.Client) (*dnsserver.Explanation, error) { return c.Explain(args[0], qtype, client) }
-			show := func(out io.Writer, e *dnsserver.Explanation) { printExplanation(output.NewScreen(out), e) }
-			return ask(cmd, &at, send, show)
-		},
 	}
-	at.flags(cmd)
 	cmd.Flags().StringVar(&qtype, "type", "A", "record `TYPE`")
 	cmd.Flags().StringVar(&client, "client", "", "`ADDR` of a resolver, or ADDR/LEN of a client subnet (default 127.0.0.1)")
-	return cmd
+
+	send := func(c *admin.Client, args []string) (*dnsserver.Explanation, error) {
+		return c.Explain(args[0], qtype, client)
+	}
+	return asking(cmd, send, printExplanation)
 }
 
-func printExplanation(out *output.Screen, e *dnsserver.Explanation) {
+func printExplanation(to io.Writer, e *dnsserver.Explanation) {
+	out := output.NewScreen(to)
 	fmt.Fprintf(out, "%s %s for %s (%s)\n\n", e.Name, e.Type, e.Client.Address, e.Client.Source)
 	for i, step := range e.Steps {
 		out.Item(fmt.Sprintf("%2d. ", i+1), step, output.Normal)
@@ -80,9 +78,7 @@ func printExplanation(out *output.Screen, e *dnsserver.Explanation) {
 		summary += ": " + e.TTLReason
 	}
 	out.Item("", summary, output.Normal)
-	for _, rr := range e.Answer {
-		fmt.Fprintln(out, rr)
-	}
+	printLines(out, "", e.Answer)
 }
 
 func printHosts(out *output.Screen, hosts []dnsserver.ExplainedHost) {

@@ -125,6 +125,17 @@ func ask[T any](cmd *cobra.Command, at *server, request func(*admin.Client) (T, 
 	return printResult(cmd.OutOrStdout(), at.json, answer, show, failed)
 }
 
+// asking completes a command that does nothing but ask: it adds the options of a server, and the call of ask.
+func asking[T any](cmd *cobra.Command, request func(c *admin.Client, args []string) (T, error), show func(io.Writer, T),
+	bad ...func(T) bool) *cobra.Command {
+	var at server
+	at.flags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return ask(cmd, &at, func(c *admin.Client) (T, error) { return request(c, args) }, show, bad...)
+	}
+	return cmd
+}
+
 // byAddress returns a client of the server at an address, with token and certificates.
 func (f *server) byAddress(at string) (*admin.Client, error) {
 	f.reach.URL, f.reach.Token = at, os.Getenv(tokenVariable)

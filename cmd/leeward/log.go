@@ -21,7 +21,6 @@ func logCommand() *cobra.Command {
 }
 
 func logLevelCommand() *cobra.Command {
-	var at server
 	var duration time.Duration
 	cmd := &cobra.Command{
 		Use:   "level [LEVEL]",
@@ -33,18 +32,17 @@ LEVEL is debug, info, warn or error. The configured level returns after --for, o
   leeward log level debug
   leeward log level debug --for 1h`,
 		Args: argCount(0, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return ask(cmd, &at, (*admin.Client).Level, printLevel)
-			}
-			request := api.LevelRequest{Level: args[0], For: duration.String()}
-			return ask(cmd, &at, func(c *admin.Client) (api.Level, error) { return c.SetLevel(request) }, printLevel)
-		},
 	}
-	at.flags(cmd)
 	cmd.Flags().Var(durationFlag(&duration, 10*time.Minute), "for",
 		"end after this time, at most 24h")
-	return cmd
+
+	send := func(c *admin.Client, args []string) (api.Level, error) {
+		if len(args) == 0 {
+			return c.Level()
+		}
+		return c.SetLevel(api.LevelRequest{Level: args[0], For: duration.String()})
+	}
+	return asking(cmd, send, printLevel)
 }
 
 func printLevel(out io.Writer, level api.Level) {

@@ -216,6 +216,13 @@ func printResult[T any](out io.Writer, asJSON bool, result T, show func(io.Write
 	return nil
 }
 
+// printLines prints each line after a prefix.
+func printLines(out io.Writer, prefix string, lines []string) {
+	for _, line := range lines {
+		fmt.Fprintln(out, prefix+line)
+	}
+}
+
 // durationValue is the value of a flag. Unlike the durations of pflag, it accepts days.
 type durationValue time.Duration
 

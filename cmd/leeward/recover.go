@@ -15,7 +15,6 @@ it takes the records of this node, and writes its own changes to a file that lee
 names there. If it is only cut off, the two serve different records until they meet again.`
 
 func recoverCommand() *cobra.Command {
-	var at server
 	var request api.RecoverRequest
 	cmd := &cobra.Command{
 		Use:   "recover",
@@ -32,19 +31,16 @@ See docs/running/backup.md.`,
 		Example: `  leeward recover
   leeward recover --new`,
 		Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			call := func(c *admin.Client) (api.Recovery, error) { return c.Recover(request) }
-			return ask(cmd, &at, call, func(out io.Writer, r api.Recovery) {
-				if request.New {
-					fmt.Fprintf(out, "%s now answers from its zone files. The other nodes can join at any time.\n"+
-						"To use the console before they do, run: leeward recover\n", r.Node)
-					return
-				}
-				fmt.Fprintf(out, "%s now takes changes without the missing voting nodes.\n\n%s\n", r.Node, recoverRisk)
-			})
-		},
 	}
 	cmd.Flags().BoolVar(&request.New, "new", false, "the cluster is new: only stop waiting for dynamic records")
-	at.flags(cmd)
-	return cmd
+
+	send := func(c *admin.Client, _ []string) (api.Recovery, error) { return c.Recover(request) }
+	return asking(cmd, send, func(out io.Writer, r api.Recovery) {
+		if request.New {
+			fmt.Fprintf(out, "%s now answers from its zone files. The other nodes can join at any time.\n"+
+				"To use the console before they do, run: leeward recover\n", r.Node)
+			return
+		}
+		fmt.Fprintf(out, "%s now takes changes without the missing voting nodes.\n\n%s\n", r.Node, recoverRisk)
+	})
 }

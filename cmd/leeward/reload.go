@@ -81,9 +81,7 @@ func printReload(out, stderr io.Writer, r api.ReloadResult) {
 			fmt.Fprintf(out, ", serial %d, %d records", z.Serial, z.Records)
 		}
 		fmt.Fprintln(out)
-		for _, w := range z.Warnings {
-			fmt.Fprintf(out, "  warning: %s\n", w)
-		}
+		printLines(out, "  warning: ", z.Warnings)
 		if z.Error != "" {
 			fmt.Fprintf(stderr, "  %s\n", z.Error)
 		}

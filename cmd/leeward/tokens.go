@@ -119,9 +119,7 @@ configuration. The nodes store only its hash, so it cannot be shown again. For o
 			send := func(c *admin.Client) (api.CreatedToken, error) { return c.CreateToken(request) }
 			return ask(cmd, &at, send, func(out io.Writer, t api.CreatedToken) {
 				fmt.Fprintln(out, t.Secret)
-				for _, warning := range t.Warnings {
-					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
-				}
+				warn(cmd.ErrOrStderr(), t.Warnings)
 				printOverlaps(cmd.ErrOrStderr(), t.Overlaps)
 			})
 		},
@@ -141,18 +139,14 @@ func printOverlaps(out io.Writer, names []string) {
 }
 
 func listTokensCommand() *cobra.Command {
-	var at server
 	cmd := &cobra.Command{
 		Use:     "list",
 		Short:   "List the tokens of customers",
 		Example: "  leeward tokens list",
 		Args:    noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return ask(cmd, &at, (*admin.Client).Tokens, printTokens)
-		},
 	}
-	at.flags(cmd)
-	return cmd
+	send := func(c *admin.Client, _ []string) ([]api.Token, error) { return c.Tokens() }
+	return asking(cmd, send, printTokens)
 }
 
 func printTokens(out io.Writer, list []api.Token) {
@@ -165,20 +159,15 @@ func printTokens(out io.Writer, list []api.Token) {
 }
 
 func revokeTokenCommand() *cobra.Command {
-	var at server
 	cmd := &cobra.Command{
 		Use:     "revoke NAME",
 		Short:   "Revoke a customer's token, and those of its routers, on all nodes",
 		Example: "  leeward tokens revoke alice",
 		Args:    argCount(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			send := func(c *admin.Client) (api.ChangedToken, error) { return c.RevokeToken(args[0]) }
-			return ask(cmd, &at, send, func(out io.Writer, t api.ChangedToken) {
-				fmt.Fprintf(out, "%s is revoked\n", t.Name)
-				printOverlaps(cmd.ErrOrStderr(), t.Overlaps)
-			})
-		},
 	}
-	at.flags(cmd)
-	return cmd
+	send := func(c *admin.Client, args []string) (api.ChangedToken, error) { return c.RevokeToken(args[0]) }
+	return asking(cmd, send, func(out io.Writer, t api.ChangedToken) {
+		fmt.Fprintf(out, "%s is revoked\n", t.Name)
+		printOverlaps(cmd.ErrOrStderr(), t.Overlaps)
+	})
 }

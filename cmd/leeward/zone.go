@@ -32,7 +32,6 @@ func zoneCommand() *cobra.Command {
 }
 
 func zoneDiffCommand() *cobra.Command {
-	var at server
 	cmd := &cobra.Command{
 		Use:   "diff NAME",
 		Short: "Compare a zone in service with its file",
@@ -42,13 +41,9 @@ be served beside it, and those that it would hide.
 The exit code is 0 if nothing would change, otherwise 1.`,
 		Example: `  leeward zone diff example.com`,
 		Args:    argCount(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			send := func(c *admin.Client) (api.ZoneDiff, error) { return c.ZoneDiff(args[0]) }
-			return ask(cmd, &at, send, printDiff, func(d api.ZoneDiff) bool { return !d.Same() })
-		},
 	}
-	at.flags(cmd)
-	return cmd
+	send := func(c *admin.Client, args []string) (api.ZoneDiff, error) { return c.ZoneDiff(args[0]) }
+	return asking(cmd, send, printDiff, func(d api.ZoneDiff) bool { return !d.Same() })
 }
 
 func printDiff(out io.Writer, d api.ZoneDiff) {
@@ -57,12 +52,8 @@ func printDiff(out io.Writer, d api.ZoneDiff) {
 	} else {
 		fmt.Fprintf(out, "%s: - in service, serial %d; + in the file, serial %d\n", d.Origin, d.Serial, d.FileSerial)
 	}
-	for _, line := range d.Removed {
-		fmt.Fprintf(out, "- %s\n", line)
-	}
-	for _, line := range d.Added {
-		fmt.Fprintf(out, "+ %s\n", line)
-	}
+	printLines(out, "- ", d.Removed)
+	printLines(out, "+ ", d.Added)
 	printDynamic(out, d.Origin, "dynamic records beside the file", d.Dynamic)
 	printDynamic(out, d.Origin, "dynamic records that the file hides, or that are errors", d.Hidden)
 }
@@ -75,28 +66,21 @@ func printDynamic(out io.Writer, origin, heading string, lines []string) {
 		return
 	}
 	fmt.Fprintf(out, "%s:\n", heading)
-	for _, line := range lines[:min(len(lines), mostDynamic)] {
-		fmt.Fprintf(out, "  %s\n", line)
-	}
+	printLines(out, "  ", lines[:min(len(lines), mostDynamic)])
 	if more := len(lines) - mostDynamic; more > 0 {
 		fmt.Fprintf(out, "  and %d more: leeward zone records %s\n", more, strings.TrimSuffix(origin, "."))
 	}
 }
 
 func zoneVersionsCommand() *cobra.Command {
-	var at server
 	cmd := &cobra.Command{
 		Use:     "versions NAME",
 		Short:   "List the versions of a zone that can be served again",
 		Example: `  leeward zone versions example.com`,
 		Args:    argCount(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			send := func(c *admin.Client) ([]api.ZoneVersion, error) { return c.ZoneVersions(args[0]) }
-			return ask(cmd, &at, send, printVersions)
-		},
 	}
-	at.flags(cmd)
-	return cmd
+	send := func(c *admin.Client, args []string) ([]api.ZoneVersion, error) { return c.ZoneVersions(args[0]) }
+	return asking(cmd, send, printVersions)
 }
 
 func printVersions(out io.Writer, versions []api.ZoneVersion) {
@@ -162,16 +146,13 @@ It is served at once, with a higher serial. The file stays as it is, and is serv
 // rollback.
 func printRollback(out, stderr io.Writer, z api.ZoneResult) {
 	fmt.Fprintf(out, "%s: %s, serving serial %d, %d records\n", z.Origin, z.Action, z.Serial, z.Records)
-	for _, w := range z.Warnings {
-		fmt.Fprintf(out, "  warning: %s\n", w)
-	}
+	printLines(out, "  warning: ", z.Warnings)
 	if z.Error != "" {
 		fmt.Fprintf(stderr, "  %s\n", z.Error)
 	}
 }
 
 func zoneRecordsCommand() *cobra.Command {
-	var at server
 	cmd := &cobra.Command{
 		Use:   "records NAME",
 		Short: "Print the dynamic records of a zone",
@@ -182,13 +163,9 @@ A record from a source follows a comment with the name of the source.`,
 		Example: `  leeward zone records example.com
   leeward zone records example.com > example.com.saved`,
 		Args: argCount(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			send := func(c *admin.Client) (api.ZoneRecords, error) { return c.ZoneRecords(args[0]) }
-			return ask(cmd, &at, send, printRecords)
-		},
 	}
-	at.flags(cmd)
-	return cmd
+	send := func(c *admin.Client, args []string) (api.ZoneRecords, error) { return c.ZoneRecords(args[0]) }
+	return asking(cmd, send, printRecords)
 }
 
 // meaningOf returns a comment line for a record in the format for unknown types, or "". The record keeps that format,
@@ -224,7 +201,6 @@ func printRecords(out io.Writer, r api.ZoneRecords) {
 }
 
 func zoneRemoveCommand() *cobra.Command {
-	var at server
 	var below bool
 	cmd := &cobra.Command{
 		Use:   "remove-records NAME [TYPE]",
@@ -236,19 +212,13 @@ The tool that added them may add them again.`,
   leeward zone remove-records www.example.com TXT
   leeward zone remove-records apps.example.com --below`,
 		Args: argCount(1, 2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			qtype := strings.Join(args[1:], "")
-			send := func(c *admin.Client) (api.RemovedRecords, error) { return c.RemoveRecords(args[0], qtype, below) }
-			return ask(cmd, &at, send, func(out io.Writer, r api.RemovedRecords) {
-				for _, line := range r.Removed {
-					fmt.Fprintln(out, line)
-				}
-			})
-		},
 	}
-	at.flags(cmd)
 	cmd.Flags().BoolVar(&below, "below", false, "also remove the records of all names below NAME")
-	return cmd
+
+	send := func(c *admin.Client, args []string) (api.RemovedRecords, error) {
+		return c.RemoveRecords(args[0], strings.Join(args[1:], ""), below)
+	}
+	return asking(cmd, send, func(out io.Writer, r api.RemovedRecords) { printLines(out, "", r.Removed) })
 }
 
 func zoneRemoveSourceCommand() *cobra.Command {
@@ -291,20 +261,15 @@ func printRemovedSource(out io.Writer, source string, r api.RemovedSource) {
 }
 
 func zoneListCommand() *cobra.Command {
-	var at server
 	cmd := &cobra.Command{
 		Use:   "list [TEXT]",
 		Short: "List the zones, or those whose name or error contains a text",
 		Example: `  leeward zone list
   leeward zone list example`,
 		Args: argCount(0, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			send := func(c *admin.Client) ([]api.Zone, error) { return c.Zones(strings.Join(args, "")) }
-			return ask(cmd, &at, send, printZoneList)
-		},
 	}
-	at.flags(cmd)
-	return cmd
+	send := func(c *admin.Client, args []string) ([]api.Zone, error) { return c.Zones(strings.Join(args, "")) }
+	return asking(cmd, send, printZoneList)
 }
 
 func printZoneList(out io.Writer, list []api.Zone) {

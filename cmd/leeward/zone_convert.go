@@ -69,9 +69,7 @@ func printConverted(out io.Writer, z api.ConvertedZone) {
 	if z.Kept != "" {
 		fmt.Fprintf(out, "  the file from before is now %s\n", z.Kept)
 	}
-	for _, w := range z.Warnings {
-		fmt.Fprintf(out, "  warning: %s\n", w)
-	}
+	printLines(out, "  warning: ", z.Warnings)
 }
 
 // convertToFile moves a zone to a file. The command writes it, because the server may not write to its zones directory.

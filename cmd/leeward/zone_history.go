@@ -13,7 +13,6 @@ import (
 )
 
 func zoneHistoryCommand() *cobra.Command {
-	var at server
 	var offset, limit int
 	cmd := &cobra.Command{
 		Use:   "history NAME",
@@ -21,15 +20,14 @@ func zoneHistoryCommand() *cobra.Command {
 		Example: `  leeward zone history example.com
   leeward zone history example.com --limit 1000`,
 		Args: argCount(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			send := func(c *admin.Client) (api.ZoneHistory, error) { return c.ZoneHistory(args[0], offset, limit) }
-			return ask(cmd, &at, send, func(out io.Writer, h api.ZoneHistory) { printZoneHistory(out, h, offset) })
-		},
 	}
-	at.flags(cmd)
 	cmd.Flags().IntVar(&limit, "limit", 20, "show `N` changes, up to 1000")
 	cmd.Flags().IntVar(&offset, "offset", 0, "skip the newest `N` changes")
-	return cmd
+
+	send := func(c *admin.Client, args []string) (api.ZoneHistory, error) {
+		return c.ZoneHistory(args[0], offset, limit)
+	}
+	return asking(cmd, send, func(out io.Writer, h api.ZoneHistory) { printZoneHistory(out, h, offset) })
 }
 
 func printZoneHistory(out io.Writer, h api.ZoneHistory, offset int) {
@@ -49,19 +47,14 @@ func printZoneHistory(out io.Writer, h api.ZoneHistory, offset int) {
 }
 
 func printDifference(out io.Writer, d api.Difference) {
-	for _, line := range d.Removed {
-		fmt.Fprintf(out, "  - %s\n", line)
-	}
-	for _, line := range d.Added {
-		fmt.Fprintf(out, "  + %s\n", line)
-	}
+	printLines(out, "  - ", d.Removed)
+	printLines(out, "  + ", d.Added)
 	if d.More > 0 {
 		fmt.Fprintf(out, "  and %d more records\n", d.More)
 	}
 }
 
 func zoneUndoCommand() *cobra.Command {
-	var at server
 	var request api.UndoRequest
 	cmd := &cobra.Command{
 		Use:   "undo NAME CHANGE",
@@ -72,14 +65,11 @@ print the lines to edit.
 The exit code is 1 if nothing was changed: later changes are in the way, the checks object, or the file needs an edit.`,
 		Example: `  leeward zone undo example.com 12`,
 		Args:    argCount(2, 2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			send := func(c *admin.Client) (api.Undo, error) { return c.UndoChange(args[0], args[1], request) }
-			return ask(cmd, &at, send, printUndo, func(u api.Undo) bool { return !u.Done })
-		},
 	}
-	at.flags(cmd)
 	cmd.Flags().BoolVar(&request.Force, "force", false, "undo the change although the checks warn")
-	return cmd
+
+	send := func(c *admin.Client, args []string) (api.Undo, error) { return c.UndoChange(args[0], args[1], request) }
+	return asking(cmd, send, printUndo, func(u api.Undo) bool { return !u.Done })
 }
 
 func printUndo(out io.Writer, u api.Undo) {
@@ -93,24 +83,18 @@ func printUndo(out io.Writer, u api.Undo) {
 	}
 
 	printDifference(out, u.Difference)
-	for _, text := range u.Warnings {
-		fmt.Fprintf(out, "warning: %s\n", text)
-	}
+	warn(out, u.Warnings)
 }
 
 func zoneDeletedCommand() *cobra.Command {
-	var at server
 	cmd := &cobra.Command{
 		Use:     "deleted",
 		Short:   "List the zones that were deleted through the API, and can be restored",
 		Example: `  leeward zone deleted`,
 		Args:    noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return ask(cmd, &at, (*admin.Client).DeletedZones, printDeleted)
-		},
 	}
-	at.flags(cmd)
-	return cmd
+	send := func(c *admin.Client, _ []string) ([]api.DeletedZone, error) { return c.DeletedZones() }
+	return asking(cmd, send, printDeleted)
 }
 
 func printDeleted(out io.Writer, list []api.DeletedZone) {
