@@ -19,7 +19,6 @@ import (
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/rights"
-	"leeward/cmd/leeward/internal/output"
 	"leeward/cmd/leeward/internal/serving/dnssec"
 	"leeward/cmd/leeward/internal/serving/dynamic"
 	"leeward/cmd/leeward/internal/state"
@@ -176,14 +175,9 @@ func toReplace(file string) ([]dnssec.Rollover, error) {
 	return nil, nil // a damaged backup is of no use
 }
 
-func printBackup(out io.Writer, s backupSummary, asJSON bool) (err error) {
-	if asJSON {
-		err = output.JSON(out, s)
-	} else {
-		fmt.Fprintln(out, "saved", s)
-	}
-
-	if err != nil || s.Warning == "" {
+func printBackup(out io.Writer, s backupSummary, asJSON bool) error {
+	show := func(out io.Writer, s backupSummary) { fmt.Fprintln(out, "saved", s) }
+	if err := printResult(out, asJSON, s, show, false); err != nil || s.Warning == "" {
 		return err
 	}
 	return fmt.Errorf("%s; take another backup when leeward status is OK", s.Warning)

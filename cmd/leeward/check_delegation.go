@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"leeward/cmd/leeward/internal/config"
-	"leeward/cmd/leeward/internal/output"
 	"leeward/zones"
 	"leeward/zones/delegation"
 	"leeward/zones/delegation/survey"
@@ -66,11 +64,7 @@ func (d *delegationCheck) run(cmd *cobra.Command, file string, asJSON, strict bo
 	if err != nil {
 		return err
 	}
-	ctx := cmd.Context()
-	if ctx == nil {
-		ctx = context.Background()
-	}
-	facts, err := s.Run(ctx)
+	facts, err := s.Run(cmd.Context())
 	if errors.Is(err, survey.ErrNobody) {
 		return usageError{fmt.Errorf("%w (use --server NAME=ADDR, or the configuration of the node with the zone file)", err)}
 	}
@@ -78,19 +72,10 @@ func (d *delegationCheck) run(cmd *cobra.Command, file string, asJSON, strict bo
 		return err
 	}
 	report := delegation.Judge(facts)
-	if asJSON {
-		err = output.JSON(cmd.OutOrStdout(), report)
-	} else {
-		printDelegation(cmd.OutOrStdout(), report, d.site != "")
-	}
-	if err != nil {
-		return err
-	}
+	show := func(out io.Writer, r delegation.Report) { printDelegation(out, r, d.site != "") }
 	warned := func(f delegation.Finding) bool { return f.Level == delegation.Warning }
-	if !report.Good || strict && slices.ContainsFunc(report.Findings, warned) {
-		return errBad
-	}
-	return nil
+	bad := !report.Good || strict && slices.ContainsFunc(report.Findings, warned)
+	return printResult(cmd.OutOrStdout(), asJSON, report, show, bad)
 }
 
 func (d *delegationCheck) survey(cmd *cobra.Command, file string) (*survey.Survey, error) {

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -118,15 +119,17 @@ parent itself, through the resolvers of this host. --all does so for each zone, 
 			if err != nil {
 				return err
 			}
+			if !all && len(args) == 0 {
+				show := func(out io.Writer, list []api.SignedZone) { signed.PrintList(output.NewScreen(out), list) }
+				return ask(cmd, &at, (*admin.Client).SignedZones, show)
+			}
+
 			client, err := at.find(cmd)
 			if err != nil {
 				return err
 			}
 			if all {
 				return printAllStatus(cmd, client, signed.NewParents(survey), at.json)
-			}
-			if len(args) == 0 {
-				return listSigned(cmd, client, at.json)
 			}
 			zone, err := client.SignedZone(args[0])
 			if err != nil {
@@ -145,18 +148,6 @@ parent itself, through the resolvers of this host. --all does so for each zone, 
 	cmd.Flags().StringArrayVar(&parents, "parent", nil, "server of the parent zone, `ADDR[:PORT]` (default: looked up)")
 	cmd.Flags().StringArrayVar(&resolvers, "resolver", nil, "resolver, `ADDR[:PORT]` (default: those of this host)")
 	return cmd
-}
-
-func listSigned(cmd *cobra.Command, client *admin.Client, asJSON bool) error {
-	list, err := client.SignedZones()
-	if err != nil {
-		return err
-	}
-	if asJSON {
-		return output.JSON(cmd.OutOrStdout(), list)
-	}
-	signed.PrintList(output.NewScreen(cmd.OutOrStdout()), list)
-	return nil
 }
 
 // parentSurvey returns a survey that can ask the parent zone for its DS records.
@@ -335,7 +326,7 @@ func (r *keyRoll) runAll(cmd *cobra.Command, client *admin.Client, parent *signe
 
 // reportRefused prints the zones that were refused. If there are any, it returns errBad.
 func reportRefused(out *output.Screen, results []api.KeyStepResult) error {
-	refused := slices.DeleteFunc(slices.Clone(results), func(z api.KeyStepResult) bool { return z.Refused == "" })
+	refused := util.Filter(results, func(z api.KeyStepResult) bool { return z.Refused != "" })
 	if len(refused) == 0 {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,14 +45,14 @@ The exit code is 1 if a shown incident is open, or if there is none with this ID
 			if since < 0 {
 				return usageError{fmt.Errorf("invalid --since %s (example: 24h)", since)}
 			}
-			client, err := at.find(cmd)
-			if err != nil {
-				return err
-			}
+
 			if len(args) == 1 {
-				return showIncident(cmd, client, args[0], at.json)
+				send := func(c *admin.Client) (api.Incident, error) { return c.Incident(args[0]) }
+				return ask(cmd, &at, send, printIncident, isOpen)
 			}
-			return listIncidents(cmd, client, at.json, open, since)
+			send := func(c *admin.Client) (api.Incidents, error) { return listIncidents(c, open, since) }
+			hasOpen := func(all api.Incidents) bool { return slices.ContainsFunc(all.Incidents, isOpen) }
+			return ask(cmd, &at, send, printIncidents, hasOpen)
 		},
 	}
 	at.flags(cmd)
@@ -61,42 +62,30 @@ The exit code is 1 if a shown incident is open, or if there is none with this ID
 	return cmd
 }
 
-func listIncidents(cmd *cobra.Command, client *admin.Client, asJSON, open bool, since time.Duration) error {
+func listIncidents(client *admin.Client, open bool, since time.Duration) (api.Incidents, error) {
 	state := "all"
 	if open {
 		state = "open"
 	}
 	all, err := client.Incidents(state)
-	if err != nil {
-		return err
-	}
-	shown, opened := []api.Incident{}, 0
-	for _, i := range all.Incidents {
-		if since > 0 && i.End != nil && time.Since(*i.End) > since {
-			continue
-		}
-		shown = append(shown, i)
-		if i.End == nil {
-			opened++
-		}
-	}
-	all.Incidents = shown
-	show := func(out io.Writer, all api.Incidents) { printIncidents(out, all, opened) }
-	return printResult(cmd.OutOrStdout(), asJSON, all, show, opened > 0)
+
+	tooOld := func(i api.Incident) bool { return since > 0 && i.End != nil && time.Since(*i.End) > since }
+	all.Incidents = util.NotNil(slices.DeleteFunc(all.Incidents, tooOld))
+	return all, err
 }
 
-func printIncidents(out io.Writer, all api.Incidents, open int) {
+func printIncidents(out io.Writer, all api.Incidents) {
 	if len(all.Incidents) == 0 {
 		fmt.Fprintln(out, "no incidents")
 		return
 	}
 
-	drains := len(util.Filter(all.Incidents, isDrain))
+	drains := util.Count(all.Incidents, isDrain)
 	count := util.Plural(len(all.Incidents)-drains, "incident")
 	if drains > 0 {
 		count += " and " + util.Plural(drains, "drain")
 	}
-	fmt.Fprintf(out, "%s, %d open\n", count, open)
+	fmt.Fprintf(out, "%s, %d open\n", count, util.Count(all.Incidents, isOpen))
 
 	t := output.BeginTable(out, "incident", "state", "began", "lasted", "moved", "what")
 	for _, i := range all.Incidents {
@@ -105,6 +94,7 @@ func printIncidents(out io.Writer, all api.Incidents, open int) {
 	t.End()
 }
 
+func isOpen(i api.Incident) bool  { return i.End == nil }
 func isDrain(i api.Incident) bool { return i.Cause.Kind == "operator" }
 
 // headline returns the effect of an incident, if it has one, and then its title.
@@ -139,14 +129,6 @@ func durationOf(i api.Incident) string {
 		end = *i.End
 	}
 	return output.Span(end.Sub(i.Start))
-}
-
-func showIncident(cmd *cobra.Command, client *admin.Client, id string, asJSON bool) error {
-	i, err := client.Incident(id)
-	if err != nil {
-		return err
-	}
-	return printResult(cmd.OutOrStdout(), asJSON, i, printIncident, i.End == nil)
 }
 
 func printIncident(out io.Writer, i api.Incident) {
@@ -191,13 +173,11 @@ func printIncident(out io.Writer, i api.Incident) {
 	} else if len(i.Names) > 0 {
 		t.Row("names", affectedNames(i))
 	}
-	for _, l := range []struct {
-		what string
-		list []string
-	}{{"colos", i.Colos}, {"upstreams", i.Upstreams}} {
-		if len(l.list) > 0 {
-			t.Row(l.what, strings.Join(l.list, ", "))
-		}
+	if len(i.Colos) > 0 {
+		t.Row("colos", strings.Join(i.Colos, ", "))
+	}
+	if len(i.Upstreams) > 0 {
+		t.Row("upstreams", strings.Join(i.Upstreams, ", "))
 	}
 	t.End()
 	first := i.Start

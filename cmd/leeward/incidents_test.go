@@ -69,7 +69,7 @@ func TestIncidentBeginsWithItsEffect(t *testing.T) {
 	i := api.Incident{Title: "192.0.2.1 is down", Effect: &api.Effect{Text: "www is up"}, ClientShare: new(1.),
 		Worst: &api.WorstName{ClientShare: 1}}
 	var list, one strings.Builder
-	printIncidents(&list, api.Incidents{Incidents: []api.Incident{i}}, 1)
+	printIncidents(&list, api.Incidents{Incidents: []api.Incident{i}})
 	printIncident(&one, i)
 
 	if !strings.Contains(list.String(), "www is up; 192.0.2.1 is down") ||

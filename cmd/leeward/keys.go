@@ -65,7 +65,7 @@ Keys are never sent over the network: copy FILE to each node as you copied the f
   leeward keys rotate --finish                  on every node
   leeward keys rotate --abort                   on every node: keep the old key`,
 		Args: argCount(0, 1),
-		RunE: func(cmd *cobra.Command, args []string) error { return r.run(cmd, args) },
+		RunE: r.run,
 	}
 	r.at.flags(cmd)
 	cmd.Flags().BoolVar(&r.finish, "finish", false, "replace the old key by the next one")
@@ -86,25 +86,24 @@ func (r *rotation) run(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 && (r.finish || r.abort) || r.finish && r.abort {
 		return usageError{errors.New("use only one of FILE, --finish and --abort")}
 	}
-	client, err := r.at.find(cmd)
-	if err != nil {
-		return err
+	return ask(cmd, &r.at, func(c *admin.Client) (api.Keys, error) { return r.step(c, args) }, printKeys)
+}
+
+func (r *rotation) step(client *admin.Client, args []string) (api.Keys, error) {
+	if len(args) == 0 && !r.finish && !r.abort {
+		return client.Keys()
 	}
-	var keys api.Keys
+
+	file, err := r.keyFile()
 	switch {
-	case len(args) > 0:
-		keys, err = r.install(client, args[0])
+	case err != nil:
+		return api.Keys{}, err
 	case r.finish:
-		keys, err = r.replace(client)
+		return r.replace(client, file)
 	case r.abort:
-		keys, err = r.discard(client)
-	default:
-		keys, err = client.Keys()
+		return r.discard(client, file)
 	}
-	if err != nil {
-		return err
-	}
-	return printResult(cmd.OutOrStdout(), r.at.json, keys, printKeys, false)
+	return r.install(client, file, args[0])
 }
 
 // whyUnfinished explains why a rotation cannot be finished yet.
@@ -158,11 +157,7 @@ func (r *rotation) keyFile() (string, error) {
 	return cfg.Cluster.KeyFile, nil
 }
 
-func (r *rotation) install(client *admin.Client, from string) (api.Keys, error) {
-	file, err := r.keyFile()
-	if err != nil {
-		return api.Keys{}, err
-	}
+func (r *rotation) install(client *admin.Client, file, from string) (api.Keys, error) {
 	text, err := os.ReadFile(from)
 	if err != nil {
 		return api.Keys{}, usageError{err}
@@ -188,11 +183,7 @@ func (r *rotation) install(client *admin.Client, from string) (api.Keys, error) 
 	return keys, err
 }
 
-func (r *rotation) replace(client *admin.Client) (api.Keys, error) {
-	file, err := r.keyFile()
-	if err != nil {
-		return api.Keys{}, err
-	}
+func (r *rotation) replace(client *admin.Client, file string) (api.Keys, error) {
 	next := config.NextKeyFile(file)
 	if _, err := readKey(next); err != nil {
 		return api.Keys{}, &api.Refusal{Reason: fmt.Sprintf("there is no next key: %v", err)}
@@ -211,11 +202,7 @@ func (r *rotation) replace(client *admin.Client) (api.Keys, error) {
 	return client.ReloadKeys()
 }
 
-func (r *rotation) discard(client *admin.Client) (api.Keys, error) {
-	file, err := r.keyFile()
-	if err != nil {
-		return api.Keys{}, err
-	}
+func (r *rotation) discard(client *admin.Client, file string) (api.Keys, error) {
 	keys, err := client.Keys()
 	switch {
 	case r.force:

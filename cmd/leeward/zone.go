@@ -118,22 +118,10 @@ It is served at once, with a higher serial. The file stays as it is, and is serv
 			if request.Serial == 0 && cmd.Flags().Changed("to") { // in the request, 0 is the previous version
 				return usageError{fmt.Errorf("--to 0 is not possible: go back one version at a time, without --to")}
 			}
-			client, err := at.find(cmd)
-			if err != nil {
-				return err
-			}
-			z, err := client.Rollback(args[0], request)
-			if err != nil {
-				return err
-			}
-			if at.json {
-				return output.JSON(cmd.OutOrStdout(), z)
-			}
-			printRollback(cmd.OutOrStdout(), cmd.ErrOrStderr(), z)
-			if request.Undo && z.Bad() {
-				return errBad
-			}
-			return nil
+
+			send := func(c *admin.Client) (api.ZoneResult, error) { return c.Rollback(args[0], request) }
+			show := func(out io.Writer, z api.ZoneResult) { printRollback(out, cmd.ErrOrStderr(), z) }
+			return ask(cmd, &at, send, show, func(z api.ZoneResult) bool { return !at.json && request.Undo && z.Bad() })
 		},
 	}
 	at.flags(cmd)
