@@ -104,15 +104,12 @@ func (d *delegationCheck) survey(cmd *cobra.Command, file string) (*survey.Surve
 		}
 		s.Known[host.Lower().String()] = append(s.Known[host.Lower().String()], addr)
 	}
-	if s.Parent, err = addresses("--parent", d.parents); err != nil {
+	parent, err := parentSurvey(d.parents, d.resolvers)
+	if err != nil {
 		return nil, err
 	}
-	if s.Resolvers, err = addresses("--resolver", d.resolvers); err != nil {
-		return nil, err
-	}
-	if len(s.Resolvers) == 0 {
-		s.Resolvers = survey.SystemResolvers()
-	}
+	s.Parent, s.Resolvers = parent.Parent, parent.Resolvers
+
 	cfg, err := loadConfig(file, nil)
 	switch {
 	case err != nil && cmd.Flags().Changed("config"):

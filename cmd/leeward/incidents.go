@@ -157,6 +157,7 @@ func printIncident(out io.Writer, i api.Incident) {
 		t.Row("  agreed", delayText(i.Agreed, ", by all nodes"))
 		t.Row("  old answers", oldAnswers(i))
 	}
+	affected := someOf(util.Map(i.Names, output.RecordSet), i.NamesTotal)
 	inPart := movedShare(i) != "-"
 	if inPart && i.Worst != nil {
 		t.Row("most affected", fmt.Sprintf("%s: %s moved", output.RecordSet(i.Worst.Name), output.ShareOf(i.Worst.Moved())))
@@ -167,11 +168,11 @@ func printIncident(out io.Writer, i api.Incident) {
 			names += " or more"
 		}
 		if len(i.Names) > 0 {
-			names += ": " + affectedNames(i)
+			names += ": " + affected
 		}
 		t.Row("moved", names)
 	} else if len(i.Names) > 0 {
-		t.Row("names", affectedNames(i))
+		t.Row("names", affected)
 	}
 	if len(i.Colos) > 0 {
 		t.Row("colos", strings.Join(i.Colos, ", "))
@@ -190,15 +191,6 @@ func printIncident(out io.Writer, i api.Incident) {
 		t.Row(e.At.Format("15:04:05.000"), output.Since(first, e.At), strings.Replace(e.On, ":", " ", 1), to, e.Reason, by)
 	}
 	t.End()
-}
-
-// affectedNames lists the names that an incident has hit.
-func affectedNames(i api.Incident) string {
-	names := strings.Join(util.Map(i.Names, output.RecordSet), ", ")
-	if more := i.NamesTotal - len(i.Names); more > 0 {
-		names += fmt.Sprintf(" and %d more", more)
-	}
-	return names
 }
 
 // oldAnswers says until when resolvers may give the answers from before an incident. This time can lie in the future,

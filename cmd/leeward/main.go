@@ -38,11 +38,10 @@ func run(args []string, stdout, stderr io.Writer) int {
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	err := root.Execute()
-	code := exitCode(err)
 	if err != nil && !errors.Is(err, errBad) {
 		fmt.Fprintf(stderr, "leeward: %s\n", util.Printable(err.Error(), "\n"))
 	}
-	return code
+	return exitCode(err)
 }
 
 // errBad is the error of a command that has already printed a bad result.
@@ -60,16 +59,13 @@ func (e usageError) Unwrap() error { return e.error }
 //	usage, configuration, or failed start    2
 //	other                                    1
 func exitCode(err error) int {
-	var usage usageError
-	var start *daemon.StartError
-	var silent *admin.NoServer
-	var request *admin.BadRequest
 	switch {
 	case err == nil:
 		return exitDone
-	case errors.As(err, &silent):
+	case errors.As(err, new(*admin.NoServer)):
 		return exitNoServer
-	case errors.As(err, &usage), errors.As(err, &start), errors.As(err, &request), errors.As(err, new(setup.Refusal)):
+	case errors.As(err, new(usageError)), errors.As(err, new(*daemon.StartError)),
+		errors.As(err, new(*admin.BadRequest)), errors.As(err, new(setup.Refusal)):
 		return exitUsage
 	default:
 		return exitBad
@@ -221,6 +217,15 @@ func printLines(out io.Writer, prefix string, lines []string) {
 	for _, line := range lines {
 		fmt.Fprintln(out, prefix+line)
 	}
+}
+
+// someOf lists some names, and counts the rest of a total.
+func someOf(names []string, total int) string {
+	text := strings.Join(names, ", ")
+	if more := total - len(names); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
 }
 
 // durationValue is the value of a flag. Unlike the durations of pflag, it accepts days.

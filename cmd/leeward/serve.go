@@ -75,10 +75,7 @@ func loadConfig(file string, flags *pflag.FlagSet) (*config.Config, error) {
 }
 
 func readConfig(o config.Options) (*config.Config, error) {
-	host, err := os.Hostname()
-	if err != nil {
-		host = ""
-	}
+	host, _ := os.Hostname() // "" after an error
 	o.Ignore, o.HostName, o.Version = append(lifecycle.ProgramVariables(), tokenVariable), host, version
 	o.Addresses = hostAddresses()
 	if os.Geteuid() != 0 && !setup.IsConfigDirectory(cmp.Or(o.Directory, filepath.Dir(o.File))) {

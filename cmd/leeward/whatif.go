@@ -125,7 +125,7 @@ func printForecast(out *output.Screen, f *dnsserver.Forecast, share string) {
 	fmt.Fprintf(out, "%d of %d steered record sets would get other answers\n", changing, f.Names)
 	for _, c := range f.Changes[:min(len(f.Changes), mostChanges)] {
 		fmt.Fprintln(out)
-		out.Item("", namesOf(c), output.Normal)
+		out.Item("", someOf(c.Examples, c.Names)+":", output.Normal)
 		header := []string{"ipv4", "demand", "from", "to", "regions"}
 		regional := slices.ContainsFunc(c.Moves, func(m dnsserver.ForecastMove) bool {
 			return strings.Join(m.Regions, "") != ""
@@ -197,15 +197,6 @@ func knownAs(n dnsserver.NameHealth) string {
 	return cmp.Or(n.KnownAs, strings.TrimSuffix(n.Name, "."))
 }
 
-// namesOf lists the RRsets of a change.
-func namesOf(c dnsserver.ForecastChange) string {
-	text := strings.Join(c.Examples, ", ")
-	if more := c.Names - len(c.Examples); more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text + ":"
-}
-
 // regionsOf names the two largest regions of a move, and counts the others. A region consists of clients with the same order of colos,
 // and is named after the first colos in this order.
 func regionsOf(m dnsserver.ForecastMove) string {
@@ -218,11 +209,7 @@ func regionsOf(m dnsserver.ForecastMove) string {
 		words := strings.Fields(r)
 		shown = append(shown, strings.Join(words[:min(len(words), colos)], " "))
 	}
-	text := strings.Join(shown, ", ")
-	if more := m.InAll - len(shown); more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
+	return someOf(shown, m.InAll)
 }
 
 // demandOf returns a move's share of the demand, "-" if demand is not counted.
