@@ -49,23 +49,19 @@ func printBeacon(w io.Writer, b api.Beacon) {
 		out.Item("! ", "the ping URL fails for most clients: "+strings.Join(b.Broken, ", "), output.Yellow)
 	}
 
-	if len(b.Cuts) > 0 {
-		t := output.BeginTable(out, "clients in", "cannot use", "state", "instead", "since", "failing")
-		for _, c := range b.Cuts {
-			t.Row(c.Clients.String(), c.Uplink, c.State, cmp.Or(c.To, "none"), output.Time(c.Since),
-				fmt.Sprintf("%d/%d %s", c.Failed, c.Tried, c.Source))
-		}
-		t.End()
+	t := output.OptionalTable(out, "clients in", "cannot use", "state", "instead", "since", "failing")
+	for _, c := range b.Cuts {
+		t.Row(c.Clients.String(), c.Uplink, c.State, cmp.Or(c.To, "none"), output.Time(c.Since),
+			fmt.Sprintf("%d/%d %s", c.Failed, c.Tried, c.Source))
 	}
+	t.End()
 
-	if len(b.Overtakes) > 0 {
-		trip := func(r api.RoundTrip) string { return fmt.Sprintf("%s %.0f ms", r.Colo, r.Ms) }
-		t := output.BeginTable(out, "clients in", "nearest", "state", "since", "measured order")
-		for _, o := range b.Overtakes {
-			t.Row(o.Clients.String(), o.Nearest, o.State, output.Time(o.Since), strings.Join(util.Map(o.Order, trip), ", "))
-		}
-		t.End()
+	trip := func(r api.RoundTrip) string { return fmt.Sprintf("%s %.0f ms", r.Colo, r.Ms) }
+	t = output.OptionalTable(out, "clients in", "nearest", "state", "since", "measured order")
+	for _, o := range b.Overtakes {
+		t.Row(o.Clients.String(), o.Nearest, o.State, output.Time(o.Since), strings.Join(util.Map(o.Order, trip), ", "))
 	}
+	t.End()
 }
 
 func beaconSetupCommand() *cobra.Command {

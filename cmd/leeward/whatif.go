@@ -151,13 +151,11 @@ func printForecast(out *output.Screen, f *dnsserver.Forecast, share string) {
 	if more := len(f.Changes) - mostChanges; more > 0 {
 		fmt.Fprintf(out, "\nand %s of changes: --json shows all\n", util.Plural(more, "more kind"))
 	}
-	if len(f.Single) > 0 {
-		t := output.BeginTable(out, "would depend on", "RRsets", "such as")
-		for _, s := range f.Single {
-			t.Row(s.Upstream, s.Names, strings.Join(s.Examples, ", "))
-		}
-		t.End()
+	t := output.OptionalTable(out, "would depend on", "RRsets", "such as")
+	for _, s := range f.Single {
+		t.Row(s.Upstream, s.Names, strings.Join(s.Examples, ", "))
 	}
+	t.End()
 	printForecastDemands(out, f)
 	if f.Client != nil {
 		printForecastClient(out, f.Client)
@@ -223,10 +221,7 @@ func demandOf(f *dnsserver.Forecast, m dnsserver.ForecastMove) string {
 }
 
 func printForecastDemands(out io.Writer, f *dnsserver.Forecast) {
-	if len(f.Demand) == 0 {
-		return
-	}
-	t := output.BeginTable(out, "colo", "capacity", "demand now", "then")
+	t := output.OptionalTable(out, "colo", "capacity", "demand now", "then")
 	for _, l := range f.Demand {
 		capacity, then := "", fmt.Sprintf("%.4g/s", l.Then)
 		if l.Capacity > 0 {
@@ -242,10 +237,7 @@ func printForecastDemands(out io.Writer, f *dnsserver.Forecast) {
 
 func printForecastClient(out io.Writer, c *dnsserver.ForecastClient) {
 	fmt.Fprintf(out, "\n%s: %s would change, %d would not\n", c.Address, util.Plural(len(c.Answers), "answer"), c.Same)
-	if len(c.Answers) == 0 {
-		return
-	}
-	t := output.BeginTable(out, "name", "type", "now", "then")
+	t := output.OptionalTable(out, "name", "type", "now", "then")
 	for _, a := range c.Answers {
 		t.Row(a.Name, a.Type, strings.Join(a.Before, " "), strings.Join(a.After, " "))
 	}

@@ -149,8 +149,9 @@ func Refresh(out io.Writer, height int, page string) error {
 // Table writes rows in aligned columns. On a screen it wraps the last cell, or moves it to a new line if its longest word does not fit.
 // If the first cell is too long for its column, the other cells begin on a new line.
 type Table struct {
-	out  io.Writer
-	rows [][]Coloured
+	out      io.Writer
+	rows     [][]Coloured
+	optional bool // see OptionalTable
 }
 
 // NewTable returns a table with these column names.
@@ -168,6 +169,13 @@ func NewRows(out io.Writer) *Table { return &Table{out: out} }
 func BeginTable(out io.Writer, columns ...string) *Table {
 	fmt.Fprintln(out)
 	return NewTable(out, columns...)
+}
+
+// OptionalTable is like BeginTable, but nothing is written unless the table gets a row.
+func OptionalTable(out io.Writer, columns ...string) *Table {
+	t := NewTable(out, columns...)
+	t.optional = true
+	return t
 }
 
 // Row adds a row. A cell is coloured text, or a value that is formatted as by fmt.Print.
@@ -192,6 +200,13 @@ const (
 
 // End writes the table.
 func (t *Table) End() {
+	if t.optional {
+		if len(t.rows) == 1 { // only the column names
+			return
+		}
+		fmt.Fprintln(t.out)
+	}
+
 	s, ok := t.out.(*Screen)
 	if !ok {
 		s = &Screen{Writer: t.out, Width: math.MaxInt32}

@@ -90,12 +90,8 @@ func (show StatusParts) printFindings(out *Screen, s api.Status) {
 		level, heading, mark string
 		colour               Colour
 	}{{api.LevelUsers, "", "! ", Yellow}, {api.LevelCause, "CAUSE", "! ", Yellow}, {api.LevelWarning, "ALSO", "! ", Yellow}, {api.LevelNote, "NOTE", "", Normal}} {
-		var texts []string
-		for _, f := range s.Findings {
-			if f.Level == part.level {
-				texts = append(texts, f.Text)
-			}
-		}
+		found := util.Filter(s.Findings, func(f api.Finding) bool { return f.Level == part.level })
+		texts := util.Map(found, func(f api.Finding) string { return f.Text })
 		if len(texts) > 0 && part.heading != "" && begun {
 			out.Heading(part.heading)
 		}
@@ -151,10 +147,7 @@ func worstRows[T any](show StatusParts, list []T, most int, rank func(T) int) (r
 }
 
 func printIncidentsOpen(out *Screen, incidents []api.OpenIncident) {
-	if len(incidents) == 0 {
-		return
-	}
-	t := BeginTable(out, "open incident", "since", "what")
+	t := OptionalTable(out, "open incident", "since", "what")
 	for _, i := range incidents {
 		what := i.Title
 		if i.Worst != nil {
@@ -168,10 +161,7 @@ func printIncidentsOpen(out *Screen, incidents []api.OpenIncident) {
 }
 
 func printOverrides(out *Screen, overrides []api.Override, now time.Time) {
-	if len(overrides) == 0 {
-		return
-	}
-	t := BeginTable(out, "drained", "since", "until", "by", "reason")
+	t := OptionalTable(out, "drained", "since", "until", "by", "reason")
 	for _, o := range overrides {
 		t.Row(Coloured{o.Target, Violet}, Time(o.Issued), describeEnd(o, now), o.By, o.Reason)
 	}
@@ -180,11 +170,7 @@ func printOverrides(out *Screen, overrides []api.Override, now time.Time) {
 
 // printDegrees lists the drains that are partial, slow or planned.
 func printDegrees(out *Screen, overrides []api.Override, now time.Time) {
-	if len(overrides) == 0 {
-		return
-	}
-
-	t := BeginTable(out, "by degrees", "state", "requested", "moved", "measured", "start", "until", "by", "reason")
+	t := OptionalTable(out, "by degrees", "state", "requested", "moved", "measured", "start", "until", "by", "reason")
 	for _, o := range overrides {
 		d, measured := o.Degrees, "-"
 		if d.Measured != nil {
@@ -208,12 +194,8 @@ func describeEnd(o api.Override, now time.Time) string {
 }
 
 func (show StatusParts) printLeft(out *Screen, left []api.Left) {
-	if len(left) == 0 {
-		return
-	}
-
 	list, more := firstRows(show, left, mostRows)
-	t := BeginTable(out, "failed over", "clients left", "since", "it is now")
+	t := OptionalTable(out, "failed over", "clients left", "since", "it is now")
 	for _, l := range list {
 		t.Row(l.Name, l.Left, Time(l.Since), strings.Replace(l.State, api.LeftFailing, "out of service", 1))
 	}
@@ -301,11 +283,8 @@ func (show StatusParts) printUplinks(out *Screen, s api.Status) {
 			all = append(all, uplink{uplinkName(c.Name, u.Upstreams), u})
 		}
 	}
-	if len(all) == 0 {
-		return
-	}
 	list, more := worstRows(show, all, mostRows, func(u uplink) int { return verdictRank(u.Verdict) })
-	t := BeginTable(out, "uplink", "verdict", "since", "reason")
+	t := OptionalTable(out, "uplink", "verdict", "since", "reason")
 	for _, u := range list {
 		t.Row(u.name, VerdictCell(u.Verdict, u.Stale), Time(u.Since), u.Reason)
 		if show.Votes {
@@ -331,11 +310,8 @@ func printVotes(t *Table, votes []api.Vote) {
 }
 
 func (show StatusParts) printUpstreams(out *Screen, upstreams []api.Upstream) {
-	if len(upstreams) == 0 {
-		return
-	}
 	list, more := worstRows(show, upstreams, mostRows, func(u api.Upstream) int { return verdictRank(u.State()) })
-	t := BeginTable(out, "upstream", "verdict", "since", "reason")
+	t := OptionalTable(out, "upstream", "verdict", "since", "reason")
 	for _, u := range list {
 		t.Row(u.Name, VerdictCell(u.State(), false), Time(u.Since), u.Reason)
 	}
@@ -481,12 +457,8 @@ func viewOf(m api.Member, s api.Status) string {
 }
 
 func (show StatusParts) printZones(out *Screen, s api.Status) {
-	var all []api.Zone
-	for _, z := range s.Zones {
-		if z.Origin != "" { // files and directories without a zone name are findings
-			all = append(all, z)
-		}
-	}
+	// Files and directories without a zone name are findings.
+	all := util.Filter(s.Zones, func(z api.Zone) bool { return z.Origin != "" })
 	list, more := worstRows(show, all, mostRows, api.Zone.Rank)
 	t := BeginTable(out, "zone", "from", "serial", "records", "steered", "loaded", "notes")
 	for _, z := range list {
@@ -515,10 +487,7 @@ func (show StatusParts) printZones(out *Screen, s api.Status) {
 }
 
 func printGeo(out *Screen, s api.Status) {
-	if len(s.Geo) == 0 {
-		return
-	}
-	t := BeginTable(out, "client map", "loaded", "file")
+	t := OptionalTable(out, "client map", "loaded", "file")
 	for _, f := range s.Geo {
 		if f.Error != "" {
 			f.File += " (see ! above)"
