@@ -145,8 +145,9 @@ func healthProblems(f *api.Findings, st api.Status) {
 			}
 		}
 	}
-	if down, of := uplinksDown(st.Colos); of > 1 && down == of {
-		f.Cause("all %d uplinks fail their checks", of).Do(doubtTheChecks)
+	isDown := func(u api.Uplink) bool { return u.Measured == steering.Down }
+	if all := allUplinks(st.Colos); len(all) > 1 && util.Count(all, isDown) == len(all) {
+		f.Cause("all %d uplinks fail their checks", len(all)).Do(doubtTheChecks)
 	}
 	uplinkProblems(f, st.Colos, failing)
 	switch {
@@ -165,13 +166,16 @@ func healthProblems(f *api.Findings, st api.Status) {
 	}
 }
 
+// allUplinks returns the uplinks of all colos.
+func allUplinks(colos []api.Colo) []api.Uplink {
+	return slices.Concat(util.Map(colos, func(c api.Colo) []api.Uplink { return c.Uplinks })...)
+}
+
 // worstLoss returns the largest share of failing connections on the lossy uplinks of an upstream.
 func worstLoss(colos []api.Colo, upstream string) (share float64) {
-	for _, c := range colos {
-		for _, u := range c.Uplinks {
-			if u.Lossy && slices.Contains(u.Upstreams, upstream) {
-				share = max(share, u.Failing)
-			}
+	for _, u := range allUplinks(colos) {
+		if u.Lossy && slices.Contains(u.Upstreams, upstream) {
+			share = max(share, u.Failing)
 		}
 	}
 	return share
@@ -205,19 +209,6 @@ func colosCutOff(colos []api.Colo) bool {
 		}
 	}
 	return heard
-}
-
-// uplinksDown returns the number of uplinks that are down, and the number of all uplinks.
-func uplinksDown(colos []api.Colo) (down, of int) {
-	for _, c := range colos {
-		for _, u := range c.Uplinks {
-			of++
-			if u.Measured == steering.Down {
-				down++
-			}
-		}
-	}
-	return down, of
 }
 
 // uplinkProblems reports uplinks that are not up. It omits those of failing upstreams.

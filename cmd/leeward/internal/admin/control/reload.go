@@ -59,12 +59,11 @@ func (c *Control) Reload(r api.ReloadRequest) (api.ReloadResult, error) {
 		c.reloadMap(&result, before, r.Now)
 		result.Zones = c.Zones.reloadAll(r)
 		c.Signing.WarnOfReload(result.Zones)
-		c.addWarnings(&result)
-		return result, nil
+	} else {
+		result.Zones = c.Zones.Reload(named, r)
+		c.Daemon.ZonesChanged()
 	}
 
-	result.Zones = c.Zones.Reload(named, r)
-	c.Daemon.ZonesChanged()
 	c.addWarnings(&result)
 	if r.Everywhere && result.OK() {
 		return result, c.Settings.Gate.AcceptEverywhere(named)

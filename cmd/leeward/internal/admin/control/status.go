@@ -162,8 +162,7 @@ func timeOrNil(t time.Time) *time.Time {
 	if t.IsZero() {
 		return nil
 	}
-	t = t.UTC().Truncate(time.Second)
-	return &t
+	return new(t.UTC().Truncate(time.Second))
 }
 
 func seconds(d time.Duration) string {

@@ -46,12 +46,10 @@ func (z *Zones) List() []api.Zone {
 			continue
 		}
 		shown := api.Zone{Source: "file", File: s.File, Serial: s.Serial, FileSerial: s.FileSerial, Records: s.Records, Steered: s.Steered,
-			Loaded: s.Loaded.UTC().Truncate(time.Second), Error: s.Error, Held: s.Held, Warnings: []string{}}
+			Loaded: s.Loaded.UTC().Truncate(time.Second), Error: s.Error, Held: s.Held,
+			Warnings: warningTexts(s.Warnings)}
 		if s.Origin != "" {
 			shown.Origin = s.Origin.String()
-		}
-		for _, w := range s.Warnings {
-			shown.Warnings = append(shown.Warnings, w.String())
 		}
 		list = append(list, shown)
 	}
@@ -159,17 +157,19 @@ func (z *Zones) Reload(names []zones.Name, r api.ReloadRequest) (results []api.Z
 
 // ZoneResult converts the result of loading a zone for the admin API.
 func ZoneResult(o zones.Outcome) api.ZoneResult {
-	r := api.ZoneResult{File: o.File, Action: string(o.Action), Serial: o.Serial, Records: o.Records, Warnings: []string{}}
+	r := api.ZoneResult{File: o.File, Action: string(o.Action), Serial: o.Serial, Records: o.Records,
+		Warnings: warningTexts(o.Warnings)}
 	if o.Origin != "" {
 		r.Origin = o.Origin.String()
 	}
 	if o.Err != nil {
 		r.Error = o.Err.Error()
 	}
-	for _, w := range o.Warnings {
-		r.Warnings = append(r.Warnings, w.String())
-	}
 	return r
+}
+
+func warningTexts(list []zones.Warning) []string {
+	return util.NotNil(util.Map(list, zones.Warning.String))
 }
 
 // ZoneDiff returns the changes that loading the file of a zone would make, and the dynamic records that would be served with it.
