@@ -214,15 +214,11 @@ func (r *Recorder) notify() {
 
 // withEffects sets the present effect of the open incidents in a list, and returns the list.
 func (r *Recorder) withEffects(list []api.Incident) []api.Incident {
-	var report *effect.Report
+	report := sync.OnceValue(r.opts.Effects)
 	for at, i := range list {
-		if i.State != "open" || r.opts.Effects == nil {
-			continue
+		if i.State == "open" && r.opts.Effects != nil {
+			list[at].Effect = effectOf(i, report())
 		}
-		if report == nil {
-			report = r.opts.Effects()
-		}
-		list[at].Effect = effectOf(i, report)
 	}
 	return list
 }

@@ -42,10 +42,7 @@ type retryError struct {
 
 // Identify returns an ID that depends on all parts.
 func Identify(parts ...string) string {
-	encoded, err := json.Marshal(parts)
-	if err != nil {
-		panic(err) // strings can be encoded
-	}
+	encoded, _ := json.Marshal(parts) // strings can be encoded
 	sum := sha256.Sum256(encoded)
 	return hex.EncodeToString(sum[:8])
 }

@@ -210,8 +210,11 @@ func (p *page) summarize(unreachable bool) {
 	if unreachable {
 		p.Summary = totalOutage
 	}
-	if p.Summary += worst.Title + "."; open > 1 {
-		p.Summary += " " + plural(open-1, "more incident is open.", "more incidents are open.")
+	p.Summary += worst.Title + "."
+	if open == 2 {
+		p.Summary += " 1 more incident is open."
+	} else if open > 2 {
+		p.Summary += fmt.Sprintf(" %d more incidents are open.", open-1)
 	}
 }
 

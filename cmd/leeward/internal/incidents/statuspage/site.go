@@ -99,15 +99,8 @@ func (p *page) html() ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// htmlTime renders a time.Time or a *time.Time as an HTML time element.
-func htmlTime(at any) template.HTML {
-	t, ok := at.(time.Time)
-	if p, isPointer := at.(*time.Time); isPointer {
-		t, ok = *p, true
-	}
-	if !ok {
-		return ""
-	}
+// htmlTime renders a time as an HTML time element.
+func htmlTime(t time.Time) template.HTML {
 	return template.HTML(fmt.Sprintf(`<time datetime="%s">%s</time>`, t.Format(time.RFC3339), formatTime(t))) // needs no escaping: digits and letters only
 }
 

@@ -238,13 +238,6 @@ func percent(share float64, upTo bool) string {
 	}
 }
 
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
-}
-
 // capitalize makes the first letter of a sentence a capital, unless the sentence begins with the name of a colo.
 func capitalize(words string) string {
 	for _, beginning := range []string{"upstream provider ", "the server ", "one of "} {
