@@ -245,7 +245,7 @@ func (r *restoration) run(cmd *cobra.Command, args []string) error {
 		return printSavedRecords(cmd.OutOrStdout(), b, r.records)
 	}
 
-	cfg, err := loadConfig(r.config, nil)
+	cfg, err := loadConfig(r.config)
 	if err != nil {
 		return err
 	}

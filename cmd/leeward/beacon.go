@@ -85,7 +85,7 @@ Run it on a host outside the colos. The exit code is 1 if it finds a fault.`,
   leeward beacon setup --test https://www.example.com/`,
 		Args: argCount(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			cfg, err := loadConfig(file, nil)
+			cfg, err := loadConfig(file)
 			if err != nil {
 				return err
 			}

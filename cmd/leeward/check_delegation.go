@@ -110,7 +110,7 @@ func (d *delegationCheck) survey(cmd *cobra.Command, file string) (*survey.Surve
 	}
 	s.Parent, s.Resolvers = parent.Parent, parent.Resolvers
 
-	cfg, err := loadConfig(file, nil)
+	cfg, err := loadConfig(file)
 	switch {
 	case err != nil && cmd.Flags().Changed("config"):
 		return nil, err

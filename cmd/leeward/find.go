@@ -83,7 +83,7 @@ func (f *server) choose(cmd *cobra.Command) (*admin.Client, error) {
 		}
 		file = defaultConfig
 	}
-	cfg, err := loadConfig(file, nil)
+	cfg, err := loadConfig(file)
 	switch {
 	case err != nil:
 		var refused *config.Refused

@@ -147,7 +147,7 @@ func printKeys(out io.Writer, k api.Keys) {
 // keyFile returns cluster.key_file.
 func (r *rotation) keyFile() (string, error) {
 	file := cmp.Or(r.at.config, defaultConfig)
-	cfg, err := loadConfig(file, nil)
+	cfg, err := loadConfig(file)
 	if err != nil {
 		return "", usageError{err}
 	}

@@ -70,8 +70,8 @@ func configFlag(cmd *cobra.Command, file *string) {
 }
 
 // loadConfig reads a configuration with the environment of this process. Its errors are usage errors.
-func loadConfig(file string, flags *pflag.FlagSet) (*config.Config, error) {
-	return readConfig(config.Options{File: file, Flags: flags, Environ: os.Environ()})
+func loadConfig(file string) (*config.Config, error) {
+	return readConfig(config.Options{File: file, Environ: os.Environ()})
 }
 
 func readConfig(o config.Options) (*config.Config, error) {

@@ -120,7 +120,7 @@ Exit codes: 0 ready; 1 not ready; 2 wrong usage; 3 no server answered, which als
 			r, err := client.Ready()
 			switch {
 			case err != nil && quiet:
-				return silentError{err}
+				return errors.Join(err, errBad) // only sets the exit code
 			case err != nil:
 				return err
 			case at.json:
@@ -140,11 +140,3 @@ Exit codes: 0 ready; 1 not ready; 2 wrong usage; 3 no server answered, which als
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print nothing, only set the exit code")
 	return cmd
 }
-
-// silentError is an error that only sets the exit code.
-type silentError struct{ error }
-
-func (e silentError) Unwrap() error { return e.error }
-
-// Is makes the error match errBad, so that nothing more is printed.
-func (e silentError) Is(target error) bool { return target == errBad }

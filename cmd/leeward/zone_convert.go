@@ -113,7 +113,7 @@ func zoneFilePath(configFile, name string) (string, error) {
 	if err != nil {
 		return "", usageError{err}
 	}
-	cfg, err := loadConfig(configFile, nil)
+	cfg, err := loadConfig(configFile)
 	if err != nil {
 		return "", err
 	}
