@@ -75,19 +75,9 @@ func (s *Screen) colourText(text string, c Colour) string {
 	return "\x1b[" + string(c) + "m" + text + "\x1b[0m"
 }
 
-// colourOf returns the colour of a verdict.
-func colourOf(verdict steering.State) Colour {
-	switch verdict {
-	case steering.Down:
-		return Red
-	case steering.AtRisk:
-		return Yellow
-	case steering.Drained:
-		return Violet
-	case steering.Up:
-		return Green
-	}
-	return Normal
+// verdictColours has the colour of each verdict but unknown.
+var verdictColours = map[steering.State]Colour{
+	steering.Down: Red, steering.AtRisk: Yellow, steering.Drained: Violet, steering.Up: Green,
 }
 
 // Heading writes a heading after an empty line.

@@ -269,7 +269,7 @@ func VerdictCell(verdict steering.State, stale bool) Coloured {
 	if stale {
 		text += " (stale)"
 	}
-	return Coloured{text, colourOf(verdict)}
+	return Coloured{text, verdictColours[verdict]}
 }
 
 func (show StatusParts) printUplinks(out *Screen, s api.Status) {
@@ -433,15 +433,9 @@ func memberRank(m api.Member, s api.Status) int {
 	return 3
 }
 
-func stateCell(state string) Coloured {
-	switch state {
-	case "dead":
-		return Coloured{state, Red}
-	case "suspect":
-		return Coloured{state, Yellow}
-	}
-	return Coloured{state, Normal}
-}
+var memberColours = map[string]Colour{"dead": Red, "suspect": Yellow}
+
+func stateCell(state string) Coloured { return Coloured{state, memberColours[state]} }
 
 // viewOf compares a member's network configuration and verdicts with those of this node.
 func viewOf(m api.Member, s api.Status) string {
