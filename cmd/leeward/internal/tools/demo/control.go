@@ -101,11 +101,14 @@ func (d *Demo) change(ctx context.Context, upstream string, state health, is fun
 	if err := errors.Join(errs...); err != nil {
 		return Done{}, &api.Refusal{Reason: err.Error()}
 	}
-	took, changed := wait(ctx, verdictTimeout, func() bool {
-		return !slices.ContainsFunc(d.nodes, func(n *node) bool { return !n.allVerdicts(upstream, is) })
-	})
+	return d.await(ctx, "the verdicts of some nodes", func(n *node) bool { return !n.allVerdicts(upstream, is) })
+}
+
+// await waits until no node lags. what names the things that must change.
+func (d *Demo) await(ctx context.Context, what string, lags func(*node) bool) (Done, error) {
+	took, changed := wait(ctx, verdictTimeout, func() bool { return !slices.ContainsFunc(d.nodes, lags) })
 	if !changed {
-		return Done{}, &api.Refusal{Reason: fmt.Sprintf("the verdicts of some nodes have not changed after %s", verdictTimeout)}
+		return Done{}, &api.Refusal{Reason: fmt.Sprintf("%s have not changed after %s", what, verdictTimeout)}
 	}
 	return Done{Seconds: took.Seconds(), Nodes: d.count()}, nil
 }
@@ -203,16 +206,10 @@ func (d *Demo) view(ctx context.Context, client *http.Client, network string, is
 func (d *Demo) cutClients(ctx context.Context, _ Order) (Done, error) {
 	d.isCut.Store(true)
 	d.browsing.Store(true)
-	lags := func(n *node) bool {
+	return d.await(ctx, "some answers", func(n *node) bool {
 		s := n.runningService()
 		return s != nil && !s.View().Map.HasDetours()
-	}
-
-	took, changed := wait(ctx, verdictTimeout, func() bool { return !slices.ContainsFunc(d.nodes, lags) })
-	if !changed {
-		return Done{}, &api.Refusal{Reason: fmt.Sprintf("some answers have not changed after %s", verdictTimeout)}
-	}
-	return Done{Seconds: took.Seconds(), Nodes: d.count()}, nil
+	})
 }
 
 // healClients repairs the path. It does not wait, because a cut that has come back lasts for minutes.
