@@ -85,7 +85,6 @@ const (
 	maxNoteKey   = 256
 	maxNoteValue = 768
 	minNote      = 1 + 1 + 1 + 1 + 1 + 1 + 8 + 1
-	maxNote      = 1 + 1 + 2 + maxNoteKey + 2 + maxNoteValue + 8 + 8 + 2 + maxName
 )
 
 // maxNotes returns the maximum number of notes of all topics.

@@ -19,11 +19,8 @@ const (
 	maxDetail = 64 // octets
 	maxDoubt  = 24 * time.Hour
 	minVote   = 8 + 1 + 1 + 1 + 1 + 1
-	maxVote   = 8 + 1 + 1 + 7 + 4 + 1 + maxDetail
 	maxDemand = 500 // regions
 	minRegion = 2
-	maxRegion = 5 + 5
-	maxSheet  = maxVotes*maxVote + maxDemand*maxRegion + 2*maxName + 128 // octets
 )
 
 // Flags that share an octet with a vote's State.
