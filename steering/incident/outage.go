@@ -55,50 +55,39 @@ const relatedWithin = time.Minute
 // An address counts as a service, but has an upstream only if it is silent. Because of the time limits, a new outage is
 // a separate incident, even if it affects a colo that was already in trouble.
 func (p *trouble) findParent(sorted []*trouble) *trouble {
-	for _, row := range p.parentRules() {
-		if at := slices.IndexFunc(sorted, func(q *trouble) bool { return q != p && row(q) }); at >= 0 {
-			return sorted[at]
-		}
-	}
-
-	if p.isVerdictOn("colo") {
-		for _, q := range slices.Backward(sorted) {
-			if q.isVerdictOn("uplink") && q.colo == p.colo && q.activeAt(p.start) {
-				return q
+	first := func(rows ...func(q *trouble) bool) *trouble {
+		for _, row := range rows {
+			if at := slices.IndexFunc(sorted, func(q *trouble) bool { return q != p && row(q) }); at >= 0 {
+				return sorted[at]
 			}
 		}
+		return nil
 	}
-	return nil
-}
 
-// parentRules returns the rows of the chart above findParent that apply to the trouble, except for the last row.
-func (p *trouble) parentRules() []func(q *trouble) bool {
 	switch {
 	case p.kind == Zone:
-		return []func(q *trouble) bool{func(q *trouble) bool {
+		return first(func(q *trouble) bool {
 			return q.kind == Zone && q.on == p.on && !q.start.After(p.start) &&
 				(q.open || p.start.Sub(q.end) < newIncidentAfter)
-		}}
+		})
 
 	case p.kind == Override:
-		return []func(q *trouble) bool{func(q *trouble) bool {
+		return first(func(q *trouble) bool {
 			return q.kind == Verdict && (p.covers(q) || p.on == q.on) && q.start.Before(p.start) && q.activeAt(p.start)
-		}}
+		})
 
 	case p.kind == Cut:
-		return []func(q *trouble) bool{func(q *trouble) bool {
-			return q.kind == Cut && p.isRelated(q) && q.activeAt(p.start)
-		}}
+		return first(func(q *trouble) bool { return q.kind == Cut && p.isRelated(q) && q.activeAt(p.start) })
 
 	case p.kind == Node:
-		return []func(q *trouble) bool{func(q *trouble) bool {
+		return first(func(q *trouble) bool {
 			own, other := p.events[0], q.events[0]
 			return q.kind == Node && own.Alone() && other.Alone() && own.Node == other.Node &&
 				q.activeAt(p.start) && p.start.Sub(q.start) <= relatedWithin
-		}}
+		})
 
 	case p.isLink():
-		return []func(q *trouble) bool{
+		return first(
 			func(q *trouble) bool {
 				return q.isVerdictOn("upstream") && q.covers(p) &&
 					p.start.After(q.start.Add(-relatedWithin)) && (q.open || !p.start.After(q.end))
@@ -108,12 +97,17 @@ func (p *trouble) parentRules() []func(q *trouble) bool {
 			func(q *trouble) bool {
 				return q.isLink() && p.isRelated(q) && !q.start.After(p.start) && p.start.Sub(q.start) <= relatedWithin
 			},
-		}
+		)
 
 	case p.isVerdictOn("upstream"):
-		return []func(q *trouble) bool{func(q *trouble) bool {
-			return q.kind == Override && q.on == p.on && q.activeAt(p.start)
-		}}
+		return first(func(q *trouble) bool { return q.kind == Override && q.on == p.on && q.activeAt(p.start) })
+
+	case p.isVerdictOn("colo"):
+		for _, q := range slices.Backward(sorted) {
+			if q.isVerdictOn("uplink") && q.colo == p.colo && q.activeAt(p.start) {
+				return q
+			}
+		}
 	}
 	return nil
 }

@@ -320,12 +320,11 @@ func (o *outage) openNames(these func(p *trouble) bool) (list []string) {
 
 // joinWithVerb lists names, followed by the verb in singular or plural.
 func joinWithVerb(list []string, one, several string) string {
-	last := len(list) - 1
 	switch {
-	case last == 0:
+	case len(list) == 1:
 		return list[0] + " " + one
 	case len(list) > maxListed:
 		return joinNames(list) + " " + several
 	}
-	return strings.Join(list[:last], ", ") + " and " + list[last] + " " + several
+	return util.Series(list, "and") + " " + several
 }
