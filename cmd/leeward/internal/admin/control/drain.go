@@ -412,14 +412,13 @@ func (c *Control) fitDegrees(o *steering.Override) error {
 		return nil
 	}
 
-	refuse := func(format string, args ...any) error { return &api.Refusal{Reason: fmt.Sprintf(format, args...)} }
 	if why := c.oldNode(*o); why != "" {
-		return refuse("%s: upgrade it first", why)
+		return &api.Refusal{Reason: why + ": upgrade it first"}
 	}
 
 	o.From = c.overrideOf(o.Place).Moved(c.Cluster.Time())
 	if why := splitsManual(*o, c.Server.DrainOutlook(o.Place)); why != "" {
-		return refuse("%s: leave out --share and --over", why)
+		return &api.Refusal{Reason: why + ": leave out --share and --over"}
 	}
 	return nil
 }
