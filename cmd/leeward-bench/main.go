@@ -3,43 +3,15 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-	"io"
 	"os"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"leeward/cmd/internal/tool"
 )
 
-// Exit codes.
-const (
-	exitDone  = 0 // all benchmarks ran, whether or not Leeward stayed within its limits
-	exitBad   = 1 // a server lost or refused queries, or answered wrongly
-	exitUsage = 2 // wrong usage, or this host cannot run the benchmarks
-)
-
-func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
-
-// run executes a command line and returns its exit code.
-func run(args []string, stdout, stderr io.Writer) int {
-	root := rootCommand()
-	root.SetArgs(args)
-	root.SetOut(stdout)
-	root.SetErr(stderr)
-	switch err := root.Execute(); {
-	case err == nil:
-		return exitDone
-	case errors.Is(err, errBad):
-		return exitBad
-	default:
-		fmt.Fprintf(stderr, "leeward-bench: %v\n", err)
-		return exitUsage
-	}
-}
-
-// errBad means that a server lost queries or answered wrongly. The details have already been printed.
-var errBad = errors.New("a server lost queries or answered wrongly")
+func main() { os.Exit(tool.Run(rootCommand(), os.Args[1:], os.Stdout, os.Stderr)) }
 
 // settings are the flags.
 type settings struct {

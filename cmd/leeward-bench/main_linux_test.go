@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"leeward/cmd/internal/tool"
 	"leeward/cmd/leeward-bench/internal/wire"
 	"leeward/dnsserver/interop/testenv"
 )
@@ -27,7 +28,7 @@ func TestSmoke(t *testing.T) {
 		args = append(args, "--load-cpu", "0")
 	}
 	var stdout, stderr strings.Builder
-	if code := run(args, &stdout, &stderr); code != exitDone {
+	if code := tool.Run(rootCommand(), args, &stdout, &stderr); code != tool.ExitDone {
 		t.Fatalf("exit code %d\n%s\n%s", code, stdout.String(), stderr.String())
 	}
 	figure := regexp.MustCompile(`(?m)^\| leeward +\| +[0-9.]+ \|`)
@@ -64,7 +65,7 @@ func TestInKernel(t *testing.T) {
 		t.Skip("needs root: ", err)
 	}
 	var stdout, stderr strings.Builder
-	if code := run([]string{"--peers", "", "--rounds", "1", "--seconds", "0.05", "--small", "--load-cpu", strconv.Itoa(runtime.NumCPU() - 1), "xdp"}, &stdout, &stderr); code == exitUsage {
+	if code := tool.Run(rootCommand(), []string{"--peers", "", "--rounds", "1", "--seconds", "0.05", "--small", "--load-cpu", strconv.Itoa(runtime.NumCPU() - 1), "xdp"}, &stdout, &stderr); code == tool.ExitUsage {
 		t.Fatalf("%s\n%s", stdout.String(), stderr.String())
 	}
 	for _, row := range []string{
@@ -88,8 +89,8 @@ func TestProbes(t *testing.T) {
 		t.Skip("needs root: ", err)
 	}
 	var out strings.Builder
-	code := run([]string{"--peers", "gdnsd", "--rounds", "1", "--seconds", "2", "--small", "probes"}, &out, &out)
-	if code != exitDone || !regexp.MustCompile(`(?m)^\| leeward +\| +[0-9.]+ \| +[1-9]`).MatchString(out.String()) {
+	code := tool.Run(rootCommand(), []string{"--peers", "gdnsd", "--rounds", "1", "--seconds", "2", "--small", "probes"}, &out, &out)
+	if code != tool.ExitDone || !regexp.MustCompile(`(?m)^\| leeward +\| +[0-9.]+ \| +[1-9]`).MatchString(out.String()) {
 		t.Errorf("exit code %d\n%s", code, out.String())
 	}
 }
@@ -101,8 +102,8 @@ func TestAddresses(t *testing.T) {
 		t.Skip("needs root: ", err)
 	}
 	var out strings.Builder
-	code := run([]string{"--seconds", "0.5", "--small", "addresses"}, &out, &out)
-	if code != exitDone || !strings.Contains(out.String(), "One of 200 addresses") {
+	code := tool.Run(rootCommand(), []string{"--seconds", "0.5", "--small", "addresses"}, &out, &out)
+	if code != tool.ExitDone || !strings.Contains(out.String(), "One of 200 addresses") {
 		t.Errorf("exit code %d\n%s", code, out.String())
 	}
 }
@@ -113,15 +114,15 @@ func TestUsage(t *testing.T) {
 		code int
 		says string
 	}{
-		{[]string{"--list"}, exitDone, "steered-ecs  "},
-		{[]string{"--help"}, exitDone, "leeward-bench static steered"},
-		{[]string{"sttic"}, exitUsage, `unknown benchmark "sttic"`},
-		{[]string{"--peers", "djbdns", "static"}, exitUsage, `unknown server "djbdns" (known: nsd, knot, gdnsd, bind, pdns)`},
-		{[]string{"--rounds", "0", "static"}, exitUsage, "must be positive"},
-		{[]string{"--round", "3"}, exitUsage, "unknown flag: --round"},
+		{[]string{"--list"}, tool.ExitDone, "steered-ecs  "},
+		{[]string{"--help"}, tool.ExitDone, "leeward-bench static steered"},
+		{[]string{"sttic"}, tool.ExitUsage, `unknown benchmark "sttic"`},
+		{[]string{"--peers", "djbdns", "static"}, tool.ExitUsage, `unknown server "djbdns" (known: nsd, knot, gdnsd, bind, pdns)`},
+		{[]string{"--rounds", "0", "static"}, tool.ExitUsage, "must be positive"},
+		{[]string{"--round", "3"}, tool.ExitUsage, "unknown flag: --round"},
 	} {
 		var out strings.Builder
-		if code := run(row.args, &out, &out); code != row.code || !strings.Contains(out.String(), row.says) {
+		if code := tool.Run(rootCommand(), row.args, &out, &out); code != row.code || !strings.Contains(out.String(), row.says) {
 			t.Errorf("%v: exit code %d\n%s", row.args, code, out.String())
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"leeward/cmd/internal/tool"
 	"leeward/cmd/leeward-bench/internal/benchmark"
 	"leeward/cmd/leeward-bench/internal/peer"
 	"leeward/cmd/leeward-bench/internal/table"
@@ -54,7 +55,8 @@ func runBenchmarks(ctx context.Context, set settings, names []string, stdout, st
 		return err
 	}
 	if set.leeward == "" {
-		if set.leeward, err = build(ctx, dir); err != nil {
+		set.leeward = filepath.Join(dir, "leeward")
+		if err := tool.Build(ctx, set.leeward); err != nil {
 			return err
 		}
 	}
@@ -75,7 +77,7 @@ func runBenchmarks(ctx context.Context, set settings, names []string, stdout, st
 	return err
 }
 
-// measure runs benchmarks and prints their results. It returns errBad if a server lost queries or answered wrongly.
+// measure runs benchmarks and prints their results. It returns tool.ErrBad if a server lost queries or answered wrongly.
 func measure(ctx context.Context, bench *benchmark.Bench, benchmarks []benchmark.Benchmark, out io.Writer) error {
 	bad := false
 	for _, r := range benchmarks {
@@ -94,7 +96,7 @@ func measure(ctx context.Context, bench *benchmark.Bench, benchmarks []benchmark
 	}
 	printMachine(out, bench)
 	if bad {
-		return errBad
+		return tool.ErrBad
 	}
 	return nil
 }
@@ -128,15 +130,6 @@ func peersOf(names []string, stderr io.Writer) ([]*peer.Program, error) {
 		fmt.Fprintf(stderr, "%s is not installed: skipped\n", name)
 	}
 	return list, nil
-}
-
-// build builds leeward from the module in the current directory.
-func build(ctx context.Context, dir string) (string, error) {
-	path := filepath.Join(dir, "leeward")
-	if out, err := exec.CommandContext(ctx, "go", "build", "-o", path, "leeward/cmd/leeward").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("building leeward (--leeward uses an existing one): %w: %s", err, out)
-	}
-	return path, nil
 }
 
 // cleanUp removes the directory, unless keep is true.

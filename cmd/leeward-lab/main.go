@@ -3,43 +3,15 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-	"io"
 	"os"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"leeward/cmd/internal/tool"
 )
 
-// Exit codes.
-const (
-	exitDone  = 0 // all runs passed
-	exitBad   = 1 // some run failed
-	exitUsage = 2 // wrong usage, or this host cannot run the laboratory
-)
-
-func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
-
-// run executes a command line and returns its exit code.
-func run(args []string, stdout, stderr io.Writer) int {
-	root := rootCommand()
-	root.SetArgs(args)
-	root.SetOut(stdout)
-	root.SetErr(stderr)
-	switch err := root.Execute(); {
-	case err == nil:
-		return exitDone
-	case errors.Is(err, errFailed):
-		return exitBad
-	default:
-		fmt.Fprintf(stderr, "leeward-lab: %v\n", err)
-		return exitUsage
-	}
-}
-
-// errFailed means that some run failed. Its failures have been printed.
-var errFailed = errors.New("some run failed")
+func main() { os.Exit(tool.Run(rootCommand(), os.Args[1:], os.Stdout, os.Stderr)) }
 
 // settings are the flags of the command "leeward-lab run".
 type settings struct {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"leeward/cmd/internal/tool"
 	"leeward/dnsserver/interop/testenv"
 )
 
@@ -15,7 +16,7 @@ func TestReplay(t *testing.T) {
 	testenv.Long(t)
 	file := filepath.Join(t.TempDir(), "replay.svg")
 	var stdout, stderr bytes.Buffer
-	if code := run([]string{"replay", "--csv", "--svg", file}, &stdout, &stderr); code != exitDone {
+	if code := tool.Run(rootCommand(), []string{"replay", "--csv", "--svg", file}, &stdout, &stderr); code != tool.ExitDone {
 		t.Fatalf("exit code %d: %s", code, &stderr)
 	}
 	if lines := strings.Count(stdout.String(), "\n"); lines != 1+30*60 {
@@ -44,9 +45,9 @@ func TestReplayUsageErrors(t *testing.T) {
 		{"northway", `"northway"`},
 	} {
 		var stdout, stderr bytes.Buffer
-		code := run(append([]string{"replay"}, strings.Fields(row.args)...), &stdout, &stderr)
-		if code != exitUsage || !strings.Contains(stderr.String(), row.says) || stdout.Len() > 0 {
-			t.Errorf("%s: exit code %d, want %d; error %q, want %s", row.args, code, exitUsage, &stderr, row.says)
+		code := tool.Run(rootCommand(), append([]string{"replay"}, strings.Fields(row.args)...), &stdout, &stderr)
+		if code != tool.ExitUsage || !strings.Contains(stderr.String(), row.says) || stdout.Len() > 0 {
+			t.Errorf("%s: exit code %d, want %d; error %q, want %s", row.args, code, tool.ExitUsage, &stderr, row.says)
 		}
 	}
 }

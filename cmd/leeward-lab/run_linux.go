@@ -15,6 +15,7 @@ import (
 	"text/tabwriter"
 
 	"leeward/cmd/internal/netns"
+	"leeward/cmd/internal/tool"
 	"leeward/cmd/leeward-lab/internal/lab"
 	"leeward/cmd/leeward-lab/internal/scenario"
 	"leeward/cmd/leeward-lab/internal/timeline"
@@ -84,8 +85,8 @@ func runScenarios(ctx context.Context, set settings, names []string, stdout, std
 	defer os.Remove(dir) // fails if runs have left files in it
 	if set.leeward == "" {
 		set.leeward = filepath.Join(dir, "leeward")
-		if out, err := exec.CommandContext(ctx, "go", "build", "-o", set.leeward, "leeward/cmd/leeward").CombinedOutput(); err != nil {
-			return fmt.Errorf("building leeward (--leeward uses an existing one): %w: %s", err, out)
+		if err := tool.Build(ctx, set.leeward); err != nil {
+			return err
 		}
 		defer os.Remove(set.leeward)
 	}
@@ -123,7 +124,7 @@ func (s printer) outcome(o timeline.Outcome) {
 	o.Print(s.out)
 }
 
-// figures prints the figures of scenarios that ran more than once. It returns errFailed if some run failed.
+// figures prints the figures of scenarios that ran more than once. It returns tool.ErrBad if some run failed.
 func (s printer) figures(list []timeline.Figures) error {
 	failed := 0
 	for _, f := range list {
@@ -136,7 +137,7 @@ func (s printer) figures(list []timeline.Figures) error {
 		}
 	}
 	if failed > 0 {
-		return errFailed
+		return tool.ErrBad
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"leeward/cmd/internal/tool"
 	"leeward/cmd/leeward-lab/internal/scenario"
 )
 
@@ -43,7 +44,7 @@ func TestScenarios(t *testing.T) {
 // The list is the documentation of the scenarios, so each has a line that says what happens and what must follow.
 func TestList(t *testing.T) {
 	var stdout, stderr bytes.Buffer
-	if code := run([]string{"list"}, &stdout, &stderr); code != exitDone {
+	if code := tool.Run(rootCommand(), []string{"list"}, &stdout, &stderr); code != tool.ExitDone {
 		t.Fatalf("exit code %d: %s", code, &stderr)
 	}
 	lines := strings.Split(strings.TrimSuffix(stdout.String(), "\n"), "\n")
