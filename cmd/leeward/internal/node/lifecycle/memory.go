@@ -49,7 +49,7 @@ const HeapGrowth = 50
 // growthOf returns how much a heap may grow. Above 512 MiB, garbage could exhaust a small server.
 func growthOf(size uint64, idle bool) (percent int) {
 	if idle && size > 512<<20 {
-		return 30 // with 16, collections delay edits by more than a second
+		return 25 // with 16, collections delay edits by more than a second
 	}
 	return HeapGrowth
 }
