@@ -376,6 +376,7 @@ type publicService struct {
 	State  state       `json:"state"`  // well, maintenance, disturbed, down, no-data
 	Uptime *float64    `json:"uptime"` // 0 to 1; null: no data
 	Days   []publicDay `json:"days"`   // oldest first
+	Label  string      `json:"-"`      // the state in the words of status
 }
 
 type publicDay struct {
@@ -392,6 +393,9 @@ const serviceDays = 90
 func (s Service) public() publicService {
 	states := map[string]state{"well": well, "degraded": disturbed, "down": down, "drained": maintenance}
 	p := publicService{Name: s.Title, State: worseOf(noData, states[s.History.State]), Uptime: s.History.History.Uptime}
+	if p.Label = p.State.Label(); p.State == disturbed && s.Level == api.EffectMoved {
+		p.Label = api.EffectMoved
+	}
 
 	days := make([]api.Bucket, serviceDays)
 	copy(days, s.History.History.Buckets)

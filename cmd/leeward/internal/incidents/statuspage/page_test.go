@@ -361,6 +361,16 @@ func TestSummaryOfServices(t *testing.T) {
 	}
 }
 
+func TestServiceHasTheWordOfStatus(t *testing.T) {
+	for level, want := range map[string]string{api.EffectMoved: "moved", api.EffectAtRisk: "at risk"} {
+		o := options()
+		o.Services = []Service{{Title: "A", Level: level, History: api.NameHistory{State: "degraded"}}}
+		if html := getPage(t, o, nil, "/"); !strings.Contains(html, `A</span> <span class="state disturbed">`+want+"<") {
+			t.Errorf("%s:\n%s", level, html)
+		}
+	}
+}
+
 func TestBars(t *testing.T) {
 	o := options()
 	days := []api.Bucket{{Well: 86395, Down: 5}, {Well: 9, Degraded: 3900}, {}, {Well: 86400}}
