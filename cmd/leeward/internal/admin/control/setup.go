@@ -26,7 +26,7 @@ func (c *Control) Waiting() bool { return c.Setup.Is(state.Waiting) && len(c.Clu
 // broken begins a step without which resolvers may fail for a whole domain.
 const broken = "the domain has moved here, but its delegation is wrong: "
 
-// setupProblems adds the next step after leeward init. Only a missing standby and a broken domain are warnings.
+// setupProblems adds the next step after leeward init, and warns of what makes a set-up unsafe.
 func (c *Control) setupProblems(f *api.Findings, level string) {
 	cl := c.Config.Cluster
 	if c.Waiting() {
