@@ -87,7 +87,7 @@ func (n *Node) get(ctx context.Context, path string, read func(io.Reader) error)
 }
 
 // notReady returns why the node does not see everything up, or "".
-func (n *Node) notReady(ctx context.Context, nodes int, settings map[string]plan.Settings) string {
+func (n *Node) notReady(ctx context.Context, nodes int) string {
 	s, err := n.Status(ctx)
 	if err != nil {
 		return err.Error()
@@ -101,14 +101,8 @@ func (n *Node) notReady(ctx context.Context, nodes int, settings map[string]plan
 			if u.Verdict != "up" || u.Stale {
 				return fmt.Sprintf("%s is %s: %s", name, u.Verdict, u.Reason)
 			}
-			observers := nodes
-			for _, set := range settings {
-				if set.MissingColo == c.Name {
-					observers--
-				}
-			}
-			if len(u.Votes) < observers {
-				return fmt.Sprintf("%d of %d votes on %s", len(u.Votes), observers, name)
+			if len(u.Votes) < nodes {
+				return fmt.Sprintf("%d of %d votes on %s", len(u.Votes), nodes, name)
 			}
 		}
 	}

@@ -57,11 +57,7 @@ type Lab struct {
 // New builds a laboratory and waits until everything runs. Always call Close, even after an error.
 func New(ctx context.Context, opts Options) (*Lab, error) {
 	ctx, stop := context.WithCancel(ctx)
-	var unknown []string
-	for _, set := range opts.Settings {
-		unknown = append(unknown, set.MissingColo)
-	}
-	names := opts.World.Steered(unknown...)
+	names := opts.World.Steered()
 	l := &Lab{World: opts.World, Names: names, Record: newRecord(opts.World, names), Nodes: map[string]*Node{}, Dir: opts.Directory,
 		opts: opts, webs: map[plan.Uplink]*Web{}, broken: plan.Fault{}, stop: stop}
 	if err := l.buildNetwork(); err != nil {
@@ -179,7 +175,7 @@ func (l *Lab) AwaitReady(ctx context.Context) error {
 // NotReady describes a node that does not see everything up, or returns "".
 func (l *Lab) NotReady(ctx context.Context) string {
 	for colo, n := range l.Nodes {
-		if reason := n.notReady(ctx, len(l.Nodes), l.opts.Settings); reason != "" {
+		if reason := n.notReady(ctx, len(l.Nodes)); reason != "" {
 			return fmt.Sprintf("the node in %s is not ready: %s", colo, reason)
 		}
 	}
@@ -209,28 +205,18 @@ func (l *Lab) notServed() string {
 }
 
 // Right returns a function that gives the correct answers to a question. There are several if nodes may see an uplink in several
-// states. If the configuration of a node lacks a colo, the node never answers with this colo. Results are cached.
+// states. Results are cached.
 func (l *Lab) Right(states plan.PossibleStates) func(Question) map[plan.Answer]bool {
-	type cacheKey struct{ lacks, name, near string }
+	type cacheKey struct{ name, near string }
 	known := map[cacheKey]map[plan.Answer]bool{}
 	return func(q Question) map[plan.Answer]bool {
-		key := cacheKey{l.MissingColo(q.Server.Colo), q.Name, q.Near}
+		key := cacheKey{q.Name, q.Near}
 		if known[key] == nil {
-			seen := plan.PossibleStates{}
-			maps.Copy(seen, states)
-			if key.lacks != "" {
-				for _, u := range l.World.Of(key.lacks) {
-					seen[u] = []plan.State{plan.Down}
-				}
-			}
-			known[key] = l.World.Answers(q.Steered, l.World.Client(q.Near), seen)
+			known[key] = l.World.Answers(q.Steered, l.World.Client(q.Near), states)
 		}
 		return known[key]
 	}
 }
-
-// MissingColo returns the colo that the configuration of a node lacks, or "".
-func (l *Lab) MissingColo(colo string) string { return l.opts.Settings[colo].MissingColo }
 
 // SetNSID changes dns.nsid in the configuration file of a node.
 func (l *Lab) SetNSID(colo, id string) error {

@@ -119,18 +119,6 @@ func (w *Web) Restore() error {
 	return nil
 }
 
-// StartCustomers adds the addresses of customers to an uplink, and starts a web server on them.
-func (l *Lab) StartCustomers(u plan.Uplink) error {
-	var batch strings.Builder
-	configureLink(&batch, u.Upstream, 24, l.World.Customers(u)...)
-	if err := l.namespaces[u.Colo].Batch(batch.String()); err != nil {
-		return err
-	}
-
-	_, err := l.startWeb(u.Colo, "customer", l.World.Customers(u)...)
-	return err
-}
-
 // The normal page needs several packets, and the page for health checks only one. So a fault can break normal pages, but not health
 // checks.
 const (

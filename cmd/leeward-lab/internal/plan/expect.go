@@ -24,15 +24,14 @@ type Steered struct {
 // fallback is the address for names with fallback=. No host has it.
 var fallback = netip.MustParseAddr("192.0.2.250")
 
-// Steered returns the steered names of the zone, with all policies. The first one is Name, which has no policy of its own. Pass the
-// colos that some nodes do not know: no policy names them, because those nodes would refuse the zone.
+// Steered returns the steered names of the zone, with all policies. The first is Name, which has none of its own.
 //
-//	failover, closed, fallback    depend on iad if all nodes know it, because most scenarios cut it off
+//	failover, closed, fallback    depend on iad, because most scenarios cut it off
 //	only, but                     use only some of the colos
 //	two                           uses colos with one uplink each
 //	checked                       has checks like those of the uplinks, so that its answers equal those of Name
-func (w World) Steered(unknown ...string) []Steered {
-	missing := func(colo string) bool { return slices.Contains(unknown, colo) || !slices.Contains(w.Names(), colo) }
+func (w World) Steered() []Steered {
+	missing := func(colo string) bool { return !slices.Contains(w.Names(), colo) }
 	known := slices.DeleteFunc([]string{"iad", "ams", "sjc", "nrt"}, missing)
 	single := slices.DeleteFunc([]string{"iad", "lhr", "sin", "ams", "nrt"}, func(colo string) bool { return missing(colo) || len(w.Of(colo)) > 1 })
 	first, two, most := known[0], strings.Join(known[:2], ","), known[:min(3, len(known))]

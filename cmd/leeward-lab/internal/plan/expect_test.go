@@ -24,25 +24,19 @@ func TestSteeredNames(t *testing.T) {
 	}
 }
 
-// If a colo is missing, or unknown to a node, no policy may mention it. The names and kinds of the policies stay the same.
+// If a colo is missing, no policy may mention it. The names and kinds of the policies stay the same.
 func TestSteeredNamesWithoutAColo(t *testing.T) {
 	for _, row := range []struct {
-		world         World
-		unknown, want string // want is the policy of the name "failover"
+		world World
+		want  string // the policy of the name "failover"
 	}{
-		{Six(), "", "policy=failover; order=iad,ams,sjc"},
-		{Six(), "iad", "policy=failover; order=ams,sjc,nrt"},
-		{Three(), "", "policy=failover; order=iad,ams,nrt"},
-		{Two(), "", "policy=failover; order=iad,ams"},
+		{Six(), "policy=failover; order=iad,ams,sjc"},
+		{Three(), "policy=failover; order=iad,ams,nrt"},
+		{Two(), "policy=failover; order=iad,ams"},
 	} {
-		names := row.world.Steered(row.unknown)
+		names := row.world.Steered()
 		if len(names) != len(Six().Steered()) || names[1].Policy != row.want {
-			t.Errorf("%d colos, without %q: %d names, the second with %q", len(row.world.Colos), row.unknown, len(names), names[1].Policy)
-		}
-		for _, s := range names {
-			if row.unknown != "" && strings.Contains(s.Policy, row.unknown) {
-				t.Errorf("%s: %q mentions the unknown colo %s", s.Name, s.Policy, row.unknown)
-			}
+			t.Errorf("%d colos: %d names, the second with %q", len(row.world.Colos), len(names), names[1].Policy)
 		}
 	}
 }

@@ -96,28 +96,6 @@ func cutPort(uplinks []Uplink, port int) Fault {
 	return Join(into(uplinks, rules...), outOf(uplinks, rules...))
 }
 
-// SplitGossip drops only the gossip between these colos and all others.
-func (w World) SplitGossip(colos ...string) Fault {
-	var one, other []string
-	for _, u := range w.Uplinks() {
-		if slices.Contains(colos, u.Colo) {
-			one = append(one, w.Prefix(u).String())
-		} else {
-			other = append(other, w.Prefix(u).String())
-		}
-	}
-	here, there := "{ "+strings.Join(one, ", ")+" }", "{ "+strings.Join(other, ", ")+" }"
-	f := Fault{}
-	for _, upstream := range w.Upstreams {
-		for _, way := range [][2]string{{here, there}, {there, here}} {
-			for _, match := range []string{"udp dport", "tcp dport", "tcp sport"} {
-				f[upstream] = append(f[upstream], fmt.Sprintf("ip saddr %s ip daddr %s %s %d counter drop", way[0], way[1], match, gossipPort))
-			}
-		}
-	}
-	return f
-}
-
 func through(upstreams []string, rules ...string) Fault {
 	f := Fault{}
 	for _, u := range upstreams {
@@ -164,12 +142,6 @@ func (f Fault) Upstreams() []string { return slices.Sorted(maps.Keys(f)) }
 // percentOf returns a condition that matches a random share of packets.
 func percentOf(percent int) string { return fmt.Sprintf("numgen random mod 100 < %d", percent) }
 
-// Lose drops a share of the packets to and from uplinks, in percent.
-func Lose(percent int, uplinks ...Uplink) Fault {
-	rule := percentOf(percent) + " " + drop
-	return Join(into(uplinks, rule), outOf(uplinks, rule))
-}
-
 // LoseThrough drops a share of the packets that upstreams forward, in percent.
 func LoseThrough(percent int, upstreams ...string) Fault {
 	return through(upstreams, percentOf(percent)+" "+drop)
@@ -205,11 +177,6 @@ func DropLarge(octets int, upstreams ...string) Fault {
 
 // DropV6 makes upstreams drop IPv6.
 func DropV6(upstreams ...string) Fault { return through(upstreams, "meta nfproto ipv6 "+drop) }
-
-// PartitionColos drops all packets between colos. Clients and witnesses still reach every colo.
-func (w World) PartitionColos() Fault {
-	return through(w.Upstreams, fmt.Sprintf("ip saddr %s ip daddr %[1]s %s", colosPrefix, drop))
-}
 
 // ExceptMeasurement exempts the laboratory's own queries from a fault, so that it sees changed answers without delay.
 func (w World) ExceptMeasurement(f Fault) Fault {

@@ -22,8 +22,6 @@ func TestFaults(t *testing.T) {
 		{"two uplinks", Cut(ams...), "eastlink: oifname \"ams\" counter drop\neastlink: iifname \"ams\" counter drop\n" +
 			"northway: oifname \"ams\" counter drop\nnorthway: iifname \"ams\" counter drop\n"},
 		{"outgoing probes only", CutProbes(iad...), "northway: iifname \"iad\" tcp dport 80 counter drop\n"},
-		{"20 % each way", Lose(20, iad...), "northway: oifname \"iad\" numgen random mod 100 < 20 counter drop\n" +
-			"northway: iifname \"iad\" numgen random mod 100 < 20 counter drop\n"},
 		{"5 % through two upstreams", LoseThrough(5, "eastlink", "northway"), "eastlink: numgen random mod 100 < 5 counter drop\n" +
 			"northway: numgen random mod 100 < 5 counter drop\n"},
 		{"all but measurements", w.ExceptMeasurement(Blackhole("northway")), "northway: ip saddr { 203.0.113.11, 198.51.100.11 } accept\n" +

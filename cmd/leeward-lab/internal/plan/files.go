@@ -1,17 +1,11 @@
 package plan
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
-	"net"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
-
-	"github.com/maxmind/mmdbwriter"
-	"github.com/maxmind/mmdbwriter/mmdbtype"
 
 	"leeward/internal/nameserver"
 	"leeward/internal/util"
@@ -61,24 +55,19 @@ func (w World) Nets() string {
 	for _, c := range w.Colos {
 		fmt.Fprintf(&b, "%s @%g,%g\n", w.ClientPrefix(c.Name), c.Lat, c.Lon)
 	}
-	for _, p := range Crowd() {
-		fmt.Fprintf(&b, "%s @%g,%g\n", p, crowdLocation.Lat, crowdLocation.Lon)
-	}
 	return b.String()
 }
 
 // Settings change the configuration of a node for a scenario.
 type Settings struct {
-	MissingColo string        // colo that is left out of the configuration
-	Ramp        time.Duration // value of steering.ramp
-	Recovery    time.Duration // value of steering.hold; 0: 10 minutes
-	Kernel      bool          // the kernel answers, too, at all uplinks and without rate limit
-	Beacon      bool          // evidence from clients moves them; needs CertificateFiles
-	QuietPort   bool          // the node also answers on QuietPort
-	NSID        string        // value of dns.nsid
-	Zones       string        // keys of the group zones; "": only the directory
-	Voters      []string      // colos whose nodes must store dynamic records; empty: there are none
-	DiskSize    int           // size in MiB of a file system for the state of this node only; 0: the state is on the disk of the host
+	Recovery  time.Duration // value of steering.hold; 0: 10 minutes
+	Kernel    bool          // the kernel answers, too, at all uplinks and without rate limit
+	Beacon    bool          // evidence from clients moves them; needs CertificateFiles
+	QuietPort bool          // the node also answers on QuietPort
+	NSID      string        // value of dns.nsid
+	Zones     string        // keys of the group zones; "": only the directory
+	Voters    []string      // colos whose nodes must store dynamic records; empty: there are none
+	DiskSize  int           // size in MiB of a file system for the state of this node only; 0: the state is on the disk of the host
 }
 
 // QuietPort is the port of name servers that floods do not reach. There the laboratory notices changed answers without delay.
@@ -115,18 +104,15 @@ func (w World) commonKeys(set Settings) string {
 	b.WriteString(ProcessKeys)
 	b.WriteString("check: {type: http, port: 80, path: /healthz, slow: 0s}\n")
 	b.WriteString("checks: [{check: site, type: http, port: 80, path: /healthz}]\n")
-	fmt.Fprintf(&b, "steering:\n  ramp: %s\n  hold: %s\n  geo: {nets: nets.txt}\n  witnesses:\n", set.Ramp, cmp.Or(set.Recovery, 10*time.Minute))
+	fmt.Fprintf(&b, "steering:\n  ramp: 0s\n  hold: %s\n  geo: {nets: nets.txt}\n  witnesses:\n", cmp.Or(set.Recovery, 10*time.Minute))
 	for _, upstream := range w.Upstreams {
 		witness, _ := w.Witness(upstream)
-		if slices.ContainsFunc(w.Uplinks(), func(u Uplink) bool { return u.Upstream == upstream && u.Colo != set.MissingColo }) {
+		if len(w.Through(upstream)) > 0 {
 			fmt.Fprintf(&b, "    - {upstream: %s, address: \"%s:80\"}\n", upstream, witness)
 		}
 	}
 	b.WriteString("colos:\n")
 	for _, c := range w.Colos {
-		if c.Name == set.MissingColo {
-			continue
-		}
 		fmt.Fprintf(&b, "  - name: %s\n    location: {lat: %g, lon: %g}\n    uplinks:\n", c.Name, c.Lat, c.Lon)
 		for _, u := range w.Of(c.Name) {
 			prefixes, probe := w.Prefix(u).String(), w.Web(u).String()
@@ -189,17 +175,15 @@ func list(addrs []netip.Addr) string {
 // Healthy is a text in the health page of a web server that works.
 const Healthy = "is healthy"
 
-// ASFile is the name of the database of autonomous systems in a node's directory.
-const ASFile = "asn.mmdb"
-
 // Host returns the only uplink of a host.
 func (w World) Host(colo string) Uplink { return w.Of(colo)[0] }
 
 // HostConfiguration returns the text of a leeward.yaml without colos, for all nodes.
 func (w World) HostConfiguration() string {
-	return w.configurationWithoutColos("", fmt.Sprintf("geo: {asn: %s}", ASFile))
+	return w.configurationWithoutColos("", "")
 }
 
+// configurationWithoutColos takes more keys of the groups zones and steering, each with a comma before it.
 func (w World) configurationWithoutColos(zones, steering string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "zones: {directory: zones%s}\ncluster:\n  key_file: gossip.key\n  nodes:\n", zones)
@@ -207,7 +191,7 @@ func (w World) configurationWithoutColos(zones, steering string) string {
 		fmt.Fprintf(&b, "    - {name: %s, addresses: %s}\n", w.NodeName(colo), w.Server(w.Host(colo)))
 	}
 
-	fmt.Fprintf(&b, "steering: {ramp: 0s, hold: 0s, %s}\n", steering)
+	fmt.Fprintf(&b, "steering: {ramp: 0s, hold: 0s%s}\n", steering)
 	return b.String() + ProcessKeys
 }
 
@@ -218,55 +202,11 @@ log: {level: info, format: json}
 process: {grace: 0s, user: ""}
 `
 
-// FailoverZone returns a zone in which each primary has a name that fails over to the standby. The first is Name.
-func (w World) FailoverZone(check string, primaries []netip.Addr, standby netip.Addr) string {
-	zone := w.Zone(0, nil)
-	for i, primary := range primaries {
-		name := Name
-		if i > 0 {
-			name = fmt.Sprintf("customer%d", i)
-		}
-		zone += fmt.Sprintf("%s 30 IN A %s\n%[1]s 30 IN A %[3]s\n", name, primary, standby)
-		zone += fmt.Sprintf("_steer.%s IN TXT \"v=steer1; check=%s; policy=failover; order=%s,%s\"\n",
-			name, check, primary, standby)
-	}
-	return zone
-}
-
-// Customers returns the addresses of many further web servers on an uplink.
-func (w World) Customers(u Uplink) (list []netip.Addr) {
-	for i := range byte(100) {
-		list = append(list, w.on(u, 100+i))
-	}
-	return list
-}
-
-// AS returns the number of an upstream's autonomous system, from the range for documentation (RFC 5398).
-func (w World) AS(upstream string) uint32 { return 64496 + uint32(w.upstream(upstream)) }
-
-// ASDatabase returns a database in which each uplink is in the autonomous system of its upstream.
-func (w World) ASDatabase() (string, error) {
-	tree, err := mmdbwriter.New(mmdbwriter.Options{
-		DatabaseType:            "GeoLite2-ASN",
-		IncludeReservedNetworks: true,
-		BuildEpoch:              1,
-	})
-	if err != nil {
-		return "", err
-	}
-
-	for _, u := range w.Uplinks() {
-		p := w.Prefix(u)
-		err := tree.Insert(&net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), 32)}, mmdbtype.Map{
-			"autonomous_system_number":       mmdbtype.Uint32(w.AS(u.Upstream)),
-			"autonomous_system_organization": mmdbtype.String(u.Upstream),
-		})
-		if err != nil {
-			return "", err
-		}
-	}
-
-	var b bytes.Buffer
-	_, err = tree.WriteTo(&b)
-	return b.String(), err
+// FailoverZone returns a zone in which Name fails over from the web server of one host to that of another.
+func (w World) FailoverZone(primary, standby string) string {
+	const records = `%[1]s 30 IN A %[2]s
+%[1]s 30 IN A %[3]s
+_steer.%[1]s IN TXT "v=steer1; check=http:///healthz; expect=%[4]s; policy=failover; order=%[2]s,%[3]s"
+`
+	return w.Zone(0, nil) + fmt.Sprintf(records, Name, w.Web(w.Host(primary)), w.Web(w.Host(standby)), Healthy)
 }

@@ -94,7 +94,7 @@ var OwnResolver = netip.MustParseAddrPort("127.0.0.1:5300")
 // ProviderConfiguration returns the text of a leeward.yaml for nodes that resolve the names of providers. zones has
 // more keys of that group, each with a comma before it.
 func (w World) ProviderConfiguration(zones string) string {
-	steering := fmt.Sprintf(`resolvers: ["%s"], allow_targets: [%s, 127.0.0.0/8]`, OwnResolver, europe.Prefix)
+	steering := fmt.Sprintf(`, resolvers: ["%s"], allow_targets: [%s, 127.0.0.0/8]`, OwnResolver, europe.Prefix)
 	return w.configurationWithoutColos(zones, steering)
 }
 

@@ -163,13 +163,12 @@ func (w World) Targets(uplinks []Uplink) []string {
 
 // Addresses. Colo N, uplink U, upstream K and eyeball network E count from 1.
 //
-//	10.N.U.0/24            uplink: .1 web, .53 name server, .100 to .199 customers, .254 the upstream's router
+//	10.N.U.0/24            uplink: .1 web, .53 name server, .254 the upstream's router
 //	172.16.(16I+K).0/30    peering of upstreams I < K: .1 and .2
 //	172.17.(16E+K).0/30    eyeball network and upstream: .1 the upstream, .2 the eyeball network
 //	192.0.2.8K/29          witness of an upstream: .8K+1 the router, .8K+2 the witness
 //	203.0.113.0/24, ...    eyeball network: .10 client, .11 queries name servers, .53 resolver, .54 resolver without ECS, .100 and up: floods
 //	                       in the first one also: .20 to .23 name servers of providers, .100 to .133 their web servers
-//	198.19.0.0/24, ...     many client networks near iad; appear only as client subnets (ECS)
 //	198.18.N.0/24          clients near colo N; appear only as client subnets (ECS)
 
 // colosPrefix contains the prefixes of all uplinks.
@@ -224,18 +223,6 @@ func (w World) WitnessPrefix(upstream string) netip.Prefix {
 // ClientPrefix returns the client subnet that the nets file locates at a colo.
 func (w World) ClientPrefix(colo string) netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 18, byte(w.number(colo)), 0}), 24)
-}
-
-// crowdLocation is the location of all client networks in Crowd: Washington, next to iad.
-var crowdLocation = Location{38.94, -77.46}
-
-// Crowd returns many client networks at one location.
-func Crowd() []netip.Prefix {
-	var list []netip.Prefix
-	for i := range byte(50) {
-		list = append(list, netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 19, i, 0}), 24))
-	}
-	return list
 }
 
 // Host returns an address of the eyeball network.

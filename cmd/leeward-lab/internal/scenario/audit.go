@@ -179,9 +179,6 @@ func (s *stage) predict(h impact) error {
 	s.prediction = &prediction{answers: map[lab.Question]predictedAnswer{}}
 	targets := s.World.Targets(h.dead)
 	return s.everyNode(func(n *lab.Node) error {
-		if slices.ContainsFunc(h.dead, func(u plan.Uplink) bool { return u.Colo == s.MissingColo(n.Colo) }) {
-			return nil // the node does not know the uplink
-		}
 		var errs []error
 		for _, near := range s.World.Names() {
 			forecast, err := n.WhatIf(targets, h.drained, s.World.ClientPrefix(near))

@@ -7,13 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
-	"strings"
 	"time"
 
 	"leeward/cmd/leeward-lab/internal/lab"
 	"leeward/cmd/leeward-lab/internal/plan"
-	"leeward/internal/util"
 )
 
 // withoutColos returns scenarios whose nodes know only addresses. The primary is in ams, and the standby in iad.
@@ -21,10 +18,6 @@ func withoutColos() []Scenario {
 	return []Scenario{
 		{Name: "one-server", Smoke: true, world: plan.Two, bare: true, files: failoverFiles, play: oneServer,
 			About: "two servers, no colos: a refused port and a wrong page leave the answer within 2 s, a silent host within 6 s"},
-		{Name: "one-hoster", world: plan.Four, bare: true, files: hosterFiles, play: oneHoster,
-			About: "100 addresses in one autonomous system fall silent: they fail over, and one incident names the hoster"},
-		{Name: "blind-node", world: plan.Three, bare: true, files: failoverFiles, play: blindNode,
-			About: "the probes of one of three nodes are lost: the primary stays, and leaves only when it stops"},
 	}
 }
 
@@ -35,20 +28,7 @@ const (
 )
 
 func failoverFiles(w plan.World) (map[string]string, error) {
-	return hostFiles(w, "http:///healthz; expect="+plan.Healthy, []netip.Addr{w.Web(w.Host("ams"))})
-}
-
-func hosterFiles(w plan.World) (map[string]string, error) {
-	return hostFiles(w, "tcp://:80", w.Customers(w.Host("ams")))
-}
-
-func hostFiles(w plan.World, check string, primaries []netip.Addr) (map[string]string, error) {
-	database, err := w.ASDatabase()
-	return map[string]string{
-		lab.Configuration: w.HostConfiguration(),
-		lab.ZoneFile:      w.FailoverZone(check, primaries, w.Web(w.Host("iad"))),
-		plan.ASFile:       database,
-	}, err
+	return map[string]string{lab.Configuration: w.HostConfiguration(), lab.ZoneFile: w.FailoverZone("ams", "iad")}, nil
 }
 
 // failover is a stage with a name that has a primary and a standby.
@@ -112,19 +92,6 @@ func (f *failover) leaves(what string, limit time.Duration, fault func() error, 
 	}
 }
 
-// stays checks that all nodes answer with the primary for twice as long as a failover may take.
-func (f *failover) stays() error {
-	for began := time.Now(); time.Since(began) < 2*silentLimit; {
-		if other := f.otherAnswer(f.primary, f.nodes...); other != "" {
-			return fmt.Errorf("%s after the fault, %s", time.Since(began).Round(time.Millisecond), other)
-		}
-		if err := f.sleep(100 * time.Millisecond); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // play waits until all is healthy, and runs the steps. A late reaction fails the scenario, but does not end it.
 func (f *failover) play(list ...func() error) error {
 	err := steps(append([]func() error{f.waitHealthy}, list...)...)
@@ -138,57 +105,4 @@ func oneServer(s *stage) error {
 		f.leaves("a refused port", refusedLimit, web.Stop, f.nodes...), web.Start, f.waitHealthy,
 		f.leaves("a wrong page", refusedLimit, web.ShowError, f.nodes...), web.Restore, f.waitHealthy,
 		f.leaves("a silent host", silentLimit, f.breaks(plan.Cut(ams)), "iad"))
-}
-
-// blindNode first blinds the node beside the standby, which then reaches only the standby, and later the third node.
-func blindNode(s *stage) error {
-	f, w := newFailover(s), s.World
-	return f.play(
-		f.breaks(plan.CutProbes(w.Host("iad"))), f.stays, f.breaks(nil), f.waitHealthy,
-		f.breaks(plan.CutProbes(w.Host("nrt"))), f.stays,
-		f.leaves("a refused port", refusedLimit, s.Web(w.Host("ams")).Stop, f.nodes...), f.breaks(nil))
-}
-
-// oneHoster lets the hoster of ams fail, which has customers but no node.
-func oneHoster(s *stage) error {
-	f, ams := newFailover(s), s.World.Host("ams")
-	f.primary, f.nodes = s.World.Customers(ams)[0], slices.DeleteFunc(f.nodes, func(host string) bool {
-		return host == "ams"
-	})
-	if err := errors.Join(s.StartCustomers(ams), s.Nodes["ams"].Stop()); err != nil {
-		return err
-	}
-
-	var since time.Time
-	fail := func() error {
-		since = time.Now()
-		return f.breaks(plan.Blackhole(ams.Upstream))()
-	}
-	oneIncident := func() error {
-		if err := f.sleep(2 * silentLimit); err != nil { // further incidents would open in this time
-			return err
-		}
-		return util.InParallel(f.nodes, func(host string) error {
-			return f.checkHosterIncident(host, ams.Upstream, since)
-		})
-	}
-	return f.play(f.leaves("an address at the hoster", silentLimit, fail, f.nodes...), oneIncident, f.breaks(nil),
-		f.waitHealthy)
-}
-
-// checkHosterIncident checks that a node has opened one incident since a time, whose title has the hoster's name or AS.
-func (f *failover) checkHosterIncident(host, hoster string, since time.Time) error {
-	incidents, err := f.Nodes[host].Incidents(f.ctx)
-	if err != nil {
-		return err
-	}
-
-	incidents = util.Filter(incidents, func(i lab.Incident) bool { return i.End == nil || i.Start.After(since) })
-	titles := util.Map(incidents, func(i lab.Incident) string { return i.Title })
-	as := fmt.Sprint(f.World.AS(hoster))
-	if len(titles) != 1 || !strings.Contains(titles[0], hoster) && !strings.Contains(titles[0], as) {
-		return fmt.Errorf("the node in %s has %s, want one that names %s or AS%s: %s",
-			host, util.Plural(len(titles), "incident"), hoster, as, util.FirstFew(titles, 3, " and "))
-	}
-	return nil
 }

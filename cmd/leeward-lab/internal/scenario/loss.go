@@ -15,7 +15,7 @@ const cleanTime = 75 * time.Second
 // lossPatience is how long to wait for clients to leave a lossy uplink. The scenario waits twice as long for their return.
 const lossPatience = 90 * time.Second
 
-// loss returns faults that drop only a part of the traffic. Clients must leave a bad upstream or colo.
+// loss returns faults that drop only a part of the traffic. Clients must leave a bad upstream.
 func loss() []Scenario {
 	northway := func(fault plan.Fault, mayBeDown bool) func(plan.World) impact {
 		return func(w plan.World) impact {
@@ -23,11 +23,6 @@ func loss() []Scenario {
 		}
 	}
 	return []Scenario{
-		{Name: "loss", limit: 15 * time.Second, patience: lossPatience,
-			About: "iad loses 20 % of packets each way: clients leave it within 15 s until the loss ends, and no verdict is down",
-			play: playLossy(func(w plan.World) impact {
-				return impact{fault: w.ExceptMeasurement(plan.Lose(20, w.Of("iad")...)), lossy: w.Of("iad")}
-			}, cleanTime)},
 		{Name: "loss-upstream", limit: 15 * time.Second, patience: lossPatience,
 			About: "northway loses 20 % of packets each way: clients leave it within 15 s until the loss ends",
 			play:  playLossy(northway(plan.LoseThrough(20, "northway"), false), cleanTime)},

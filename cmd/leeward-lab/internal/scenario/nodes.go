@@ -4,27 +4,18 @@ package scenario
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"leeward/cmd/leeward-lab/internal/lab"
-	"leeward/cmd/leeward-lab/internal/plan"
 	"leeward/internal/util"
 )
 
 // nodes returns failures of nodes, and commands of operators.
 func nodes() []Scenario {
 	return []Scenario{
-		{Name: "pause",
-			About: "the node in sin is stopped for 10 s and continues: it removes no colo, and no node removes sin",
-			play:  pause},
 		{Name: "starved",
 			About: "for a minute, four of six nodes run 1 ms at a time and are stopped for 600 ms in between: no client moves, and no colo counts as down",
 			play:  starveNodes},
-		{Name: "stale-configuration",
-			About:    "the node in nrt does not know iad: the others answer with iad, and leave it when it fails",
-			settings: map[string]plan.Settings{"nrt": {MissingColo: "iad"}},
-			play:     outage(iadCut)},
 		{Name: "drain", Smoke: true,
 			About: "an operator drains iad by mistake on the node in sin, and undrains it on the node in lhr",
 			play:  drain},
@@ -44,23 +35,6 @@ func (s *stage) staysCalm(d time.Duration, do func() error) error {
 	err := s.checkUnchanged(d, do)
 	s.healNow()
 	return errors.Join(err, s.waitRecovered(), s.waitConnected())
-}
-
-func pause(s *stage) error {
-	return s.staysCalm(pauseTime+8*time.Second, func() error {
-		if err := s.Nodes["sin"].Pause(); err != nil {
-			return err
-		}
-		err := s.sleep(pauseTime)
-		for _, q := range s.Record.Questions() {
-			for _, span := range s.Record.Spans(q) {
-				if q.Server.Colo == "sin" && span.Until.After(s.faultTime.Add(time.Second)) {
-					err = errors.Join(err, fmt.Errorf("the node in sin answers, but should be stopped"))
-				}
-			}
-		}
-		return errors.Join(err, s.Nodes["sin"].Resume())
-	})
 }
 
 // starveNodes gives some nodes hardly any processor time, like an overloaded host.

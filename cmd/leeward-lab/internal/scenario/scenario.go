@@ -126,7 +126,7 @@ func unjoin(err error) []error {
 
 // All returns the scenarios in the order in which they run.
 func All() []Scenario {
-	return slices.Concat(outages(), loss(), recovery(), blindness(), nodes(), withoutColos(), fromInit(),
+	return slices.Concat(outages(), loss(), blindness(), nodes(), withoutColos(), fromInit(),
 		withProviders(), flatTransfers(), manyNames(), floods(), updateScenarios(), customers(), inKernel(),
 		withBrowsers(), endurance())
 }
@@ -162,11 +162,6 @@ func outages() []Scenario {
 			About: "northway answers everything with \"network unreachable\"",
 			play: outageWithIncident(func(w plan.World) impact { return cutOff(plan.Unroute("northway"), w.Through("northway")) },
 				"upstream", "northway")},
-		{Name: "two-upstreams",
-			About: "northway and eastlink drop everything: only transpac is left",
-			play: outage(func(w plan.World) impact {
-				return cutOff(plan.Blackhole("northway", "eastlink"), w.Through("northway", "eastlink"))
-			})},
 		{Name: "uplink",
 			About: "iad loses its only uplink",
 			play:  outageWithIncident(iadCut, "colo", "iad")},

@@ -24,6 +24,7 @@ import (
 //	world_twins_test.go     what a node can know, and the excuses
 //	world_score_test.go     scores, their limits, and long runs
 //	world_drains_test.go    the promises of partial, slow and planned drains, and stories that have them
+//	world_outages_test.go   outages for which the nodes must do more than the promises ask
 //	world_edits_test.go     other stories: two nodes are edited through deaths, cuts and recoveries
 
 var (
