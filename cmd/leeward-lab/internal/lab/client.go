@@ -147,34 +147,25 @@ func (l *Lab) startUnbound(host string, at netip.AddrPort, key string) error {
 // Validator is the name of the validating resolver, for Query.
 const Validator = "the validating resolver"
 
-// StartValidator starts a resolver in the first eyeball network that trusts the keys of the node in a colo.
-func (l *Lab) StartValidator(ctx context.Context, colo string) error {
+// StartValidator starts a resolver in the first eyeball network that trusts the keys of the node in a colo, and
+// returns these keys.
+func (l *Lab) StartValidator(ctx context.Context, colo string) (keys []*dns.DNSKEY, err error) {
 	m, err := l.Query(ctx, colo, plan.Apex, dns.TypeDNSKEY)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, rr := range m.Answer {
 		if key, ok := rr.(*dns.DNSKEY); ok {
-			l.trusted = append(l.trusted, key)
+			keys = append(keys, key)
 		}
 	}
 
-	i := slices.IndexFunc(l.trusted, func(key *dns.DNSKEY) bool { return key.Flags&dns.SEP != 0 })
+	i := slices.IndexFunc(keys, func(key *dns.DNSKEY) bool { return key.Flags&dns.SEP != 0 })
 	if i < 0 {
-		return fmt.Errorf("the node in %s has no key-signing key", colo)
+		return nil, fmt.Errorf("the node in %s has no key-signing key", colo)
 	}
-	eye, anchor := l.World.Eyeballs[0], strings.ReplaceAll(l.trusted[i].String(), "\t", " ")
-	return l.startUnbound(eye.Name, netip.AddrPortFrom(eye.Host(plan.PlainHost), 53), anchor)
-}
-
-// IsSigned reports whether an answer of one RRset has a signature by one of these keys. A resolver would hide a node
-// with wrong signatures, because it then asks another one.
-func (l *Lab) IsSigned(m *dns.Msg) bool {
-	set := util.Filter(m.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype != dns.TypeRRSIG })
-	return slices.ContainsFunc(m.Answer, func(rr dns.RR) bool {
-		sig, ok := rr.(*dns.RRSIG)
-		return ok && slices.ContainsFunc(l.trusted, func(key *dns.DNSKEY) bool { return sig.Verify(key, set) == nil })
-	})
+	eye, anchor := l.World.Eyeballs[0], strings.ReplaceAll(keys[i].String(), "\t", " ")
+	return keys, l.startUnbound(eye.Name, netip.AddrPortFrom(eye.Host(plan.PlainHost), 53), anchor)
 }
 
 // Query asks the Validator, a secondary, or the node in a colo.

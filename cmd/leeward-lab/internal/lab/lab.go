@@ -16,8 +16,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/miekg/dns"
-
 	"leeward/cmd/internal/netns"
 	"leeward/cmd/leeward-lab/internal/plan"
 	"leeward/internal/util"
@@ -46,7 +44,6 @@ type Lab struct {
 	Dir        string
 	opts       Options
 	namespaces map[string]*netns.Namespace
-	trusted    []*dns.DNSKEY // by the validator
 	broken     plan.Fault
 	webs       map[plan.Uplink]*Web
 	helpers    []io.Closer // web servers, resolvers

@@ -188,14 +188,6 @@ func (s *stage) predict(h impact) error {
 	})
 }
 
-// predictAndApply applies a fault after asking all nodes for a prediction.
-func (s *stage) predictAndApply(h impact) error {
-	if err := s.predict(h); err != nil {
-		return err
-	}
-	return s.apply(h)
-}
-
 // answers returns the current answers of a colo's name server to clients near a colo.
 func (s *stage) answers(colo, near string) map[lab.Question]plan.Answer {
 	now := map[lab.Question]plan.Answer{}

@@ -37,7 +37,7 @@ func (s *stage) playHarmless(h impact, d time.Duration, look func() error) error
 	if err != nil {
 		return err
 	}
-	return s.healAndRecover()
+	return s.healAndRecover(h)
 }
 
 // waitConnected waits until all nodes consider each other alive.

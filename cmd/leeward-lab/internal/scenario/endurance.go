@@ -53,7 +53,7 @@ type round struct {
 
 func rounds(w plan.World) []round {
 	return []round{
-		{"northway fails", w.Through("northway"), false, func(s *stage) error { return s.leaveAndReturn(northwayDead(w), settle) }},
+		{"northway fails", w.Through("northway"), false, func(s *stage) error { return s.leaveAndReturn(northwayDead(s), settle) }},
 		{"sjc is upgraded", nil, true, replace("sjc", func(n *lab.Node) error { _, err := n.Command("upgrade"); return err })},
 		{"iad is drained", nil, false, drainAndReturn},
 		{"nrt restarts", w.Of("nrt"), true, replace("nrt", func(n *lab.Node) error { return errors.Join(n.Stop(), n.Start()) })},
@@ -61,7 +61,7 @@ func rounds(w plan.World) []round {
 			return s.playHarmless(impact{fault: plan.Partition("northway", "transpac")}, 12*time.Second, nil)
 		}},
 		{"sin crashes", w.Of("sin"), true, replace("sin", func(n *lab.Node) error { return errors.Join(n.Kill(), n.Start()) })},
-		{"iad is cut off", w.Of("iad"), false, func(s *stage) error { return s.leaveAndReturn(iadCut(w), settle) }},
+		{"iad is cut off", w.Of("iad"), false, func(s *stage) error { return s.leaveAndReturn(iadCut(s), settle) }},
 	}
 }
 
@@ -72,19 +72,17 @@ func replace(colo string, do func(*lab.Node) error) func(*stage) error {
 	}
 }
 
-// drainAndReturn drains iad on one node, and ends the drain on another.
+// drainAndReturn ends its drain even after an error, so that later rounds can pass.
 func drainAndReturn(s *stage) error {
-	s.begin(time.Now(), impact{dead: s.World.Of("iad"), drained: true})
-	if _, err := s.Nodes["sin"].Command("drain", "colo:iad", "--reason", "works"); err != nil {
+	h := iadDrained(s)
+	if err := s.apply(h); err != nil {
 		return err
 	}
 	err := s.waitMoved()
 	if err == nil {
 		err = s.checkUnchanged(settle, nil)
 	}
-	s.healNow()
-	_, undrained := s.Nodes["lhr"].Command("undrain", "colo:iad")
-	return errors.Join(err, undrained, s.waitRecovered())
+	return errors.Join(err, s.healAndRecover(h))
 }
 
 // endure plays rounds while errands and queries go on. Processes are replaced only in the first half, so that their growth can be

@@ -42,7 +42,7 @@ func flood(s *stage) error {
 		return err
 	}
 	tooSmall := s.checkOverload(before)
-	if err := s.apply(northwayDead(s.World)); err != nil {
+	if err := s.apply(northwayDead(s)); err != nil {
 		return err
 	}
 	if err := s.Await(s.ctx, s.patience, "all name servers to leave northway", func() (reason string) {

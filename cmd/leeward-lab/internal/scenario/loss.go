@@ -60,5 +60,5 @@ func (s *stage) leaveAndReturn(h impact, lasts time.Duration) error {
 	if err := s.checkUnchanged(lasts, nil); err != nil {
 		return err
 	}
-	return s.healAndRecover()
+	return s.healAndRecover(h)
 }

@@ -18,7 +18,7 @@ func nodes() []Scenario {
 			play:  starveNodes},
 		{Name: "drain", Smoke: true,
 			About: "an operator drains iad by mistake on the node in sin, and undrains it on the node in lhr",
-			play:  drain},
+			play:  outage(iadDrained, "operator", "colo:iad")},
 		{Name: "hour", Alone: true,
 			About:    "for an hour, every link loses 5 % of packets and every minute a node is stopped for 10 s: no colo is removed",
 			interval: time.Second,
@@ -56,23 +56,14 @@ func (s *stage) starve(n *lab.Node, d time.Duration) error {
 	return nil
 }
 
-func drain(s *stage) error {
-	h := impact{dead: s.World.Of("iad"), drained: true}
-	if err := s.predict(h); err != nil {
-		return err
+// iadDrained drains iad on one node, and ends the drain on another.
+func iadDrained(s *stage) impact {
+	return impact{
+		dead:    s.World.Of("iad"),
+		drained: true,
+		do:      s.commandAt("sin", "drain", "colo:iad", "--reason", "by mistake"),
+		undo:    s.commandAt("lhr", "undrain", "colo:iad"),
 	}
-	s.begin(time.Now(), h)
-	if _, err := s.Nodes["sin"].Command("drain", "colo:iad", "--reason", "by mistake"); err != nil {
-		return err
-	}
-	if err := errors.Join(s.leave(), s.incidentOpened("operator", "colo:iad", false)); err != nil {
-		return err
-	}
-	s.healNow()
-	if _, err := s.Nodes["lhr"].Command("undrain", "colo:iad"); err != nil {
-		return err
-	}
-	return errors.Join(s.waitRecovered(), s.incidentEnded("operator", "colo:iad"))
 }
 
 // hour combines packet loss and stopped nodes, without an outage.
@@ -99,5 +90,5 @@ func hour(s *stage) error {
 	down := s.Record.Events(func(e lab.Event) bool { return e.Vote && e.To == "down" })
 	atRisk := s.Record.Events(func(e lab.Event) bool { return !e.Vote && e.To == "at-risk" })
 	s.note("%s: %d votes changed to down, %d verdicts to at risk", time.Since(from).Round(time.Second), len(down), len(atRisk))
-	return s.healAndRecover()
+	return steps(s.heal, s.waitRecovered)
 }

@@ -80,7 +80,7 @@ func movingProvider(c *cloud) []func() error {
 
 	want := answers{plan.Apex: plan.AnswerOf(good), plan.Shop: plan.AnswerOf(good, silent)} // the shop has no check
 	return []func() error{
-		move, c.waitFor("the new addresses", everywhere(want)), p.Webs[0].Stop, p.Webs[1].Stop, c.pause(silentLimit),
+		move, c.waitFor("the new addresses", everywhere(want)), p.Webs[0].Stop, p.Webs[1].Stop, c.sleeps(silentLimit),
 		c.alwaysGave(plan.Apex, plan.AnswerOf(p.Web(0), p.Web(1), good)), c.alwaysGave(plan.Name, hostOf(plan.First)),
 	}
 }
@@ -123,7 +123,7 @@ func failingCDN(c *cloud) []func() error {
 	}
 
 	return []func() error{
-		webs[1].Overload, c.waitFor("one node to avoid its address", oneFailed), c.pause(2 * refusedLimit),
+		webs[1].Overload, c.waitFor("one node to avoid its address", oneFailed), c.sleeps(2 * refusedLimit),
 		c.alwaysGave(plan.Edge, hostOf(plan.CDN)),
 		webs[2].Overload,
 		c.waitFor("the host to leave", everywhere(answers{plan.Edge: hostOf(plan.Second), plan.FlatEdge: second})),
@@ -135,6 +135,7 @@ func failingCDN(c *cloud) []func() error {
 type cloud struct {
 	*stage
 	nodes []string
+	keys  []*dns.DNSKEY // of the zone
 
 	mu   sync.Mutex
 	seen map[[2]string][]string // by server and name: the addresses and targets since all was healthy
@@ -147,7 +148,10 @@ type answers map[string]plan.Answer
 func inCloud(script func(*cloud) []func() error) func(*stage) error {
 	return func(s *stage) error {
 		c := &cloud{stage: s, nodes: s.World.Names(), seen: map[[2]string][]string{}}
-		startValidator := func() error { return s.StartValidator(s.ctx, c.nodes[0]) }
+		startValidator := func() (err error) {
+			c.keys, err = s.StartValidator(s.ctx, c.nodes[0])
+			return err
+		}
 		if err := steps(c.waitHealthy, startValidator, c.clientGets(plan.First)); err != nil {
 			return err
 		}
@@ -180,7 +184,7 @@ func (c *cloud) watch(ctx context.Context, server string) error {
 				return fmt.Errorf("%s answered %s for %s", server, lab.Target(m), name)
 			case server == lab.Validator && !m.AuthenticatedData:
 				return fmt.Errorf("%s answered without AD for %s", server, name)
-			case !c.IsSigned(m):
+			case rrsetsOf(m.Answer).verify(c.keys, true, time.Now()) != nil: // a resolver would ask another node
 				return fmt.Errorf("%s answered without a valid signature for %s", server, name)
 			}
 
@@ -266,8 +270,7 @@ func (c *cloud) servedBy(p plan.Provider) func(node string) answers {
 }
 
 func (c *cloud) waitHealthy() error {
-	err := c.Await(c.ctx, c.patience, "all hosts to be up", func() string { return c.unhealthy(c.nodes) })
-	if err != nil {
+	if err := c.waitUp(); err != nil {
 		return err
 	}
 
@@ -293,7 +296,6 @@ func (c *cloud) clientGets(p plan.Provider) func() error {
 func (c *cloud) leavesFirst(what string, limit time.Duration, fault func() error) func() error {
 	want := answers{plan.ByAddress: plan.AnswerOf(plan.Second.Web(0)), plan.Name: hostOf(plan.Second),
 		plan.Apex: c.addressesOf(plan.Second, c.nodes[0])}
-	limit = cmp.Or(c.opts.Limit, limit)
 
 	return func() error {
 		began := time.Now()
@@ -306,14 +308,10 @@ func (c *cloud) leavesFirst(what string, limit time.Duration, fault func() error
 			if err := c.waitFor("the failover after "+what, everywhere(answers{name: want[name]}))(); err != nil {
 				return err
 			}
-			took := time.Since(began).Round(time.Millisecond)
-			text := fmt.Sprintf("%s: %s moved after %s", what, kinds[name], took)
 
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			if c.note("%s", text); took > limit {
-				c.lateErrors = append(c.lateErrors, fmt.Errorf("%s, limit %s", text, limit))
-			}
+			c.noteTime(what+": "+kinds[name]+" moved", began, limit)
 			return nil
 		})
 	}
@@ -328,8 +326,6 @@ func (c *cloud) overload(providers ...plan.Provider) func() error {
 		return err
 	}
 }
-
-func (c *cloud) pause(d time.Duration) func() error { return func() error { return c.sleep(d) } }
 
 // statusSays returns a step that waits until the status of all nodes has a text.
 func (c *cloud) statusSays(text string) func() error {

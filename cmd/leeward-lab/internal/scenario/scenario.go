@@ -126,7 +126,7 @@ func unjoin(err error) []error {
 
 // All returns the scenarios in the order in which they run.
 func All() []Scenario {
-	return slices.Concat(outages(), loss(), blindness(), nodes(), withoutColos(), fromInit(),
+	return slices.Concat(outages(), loss(), blindness(), nodes(), withoutColos(),
 		withProviders(), flatTransfers(), manyNames(), floods(), updateScenarios(), customers(), inKernel(),
 		withBrowsers(), endurance())
 }
@@ -153,24 +153,22 @@ func outages() []Scenario {
 	return []Scenario{
 		{Name: "upstream", Smoke: true,
 			About: "northway drops everything: lhr and iad lose their only uplink, ams keeps eastlink",
-			play:  outageWithIncident(northwayDead, "upstream", "northway")},
+			play:  outage(northwayDead, "upstream", "northway")},
 		{Name: "upstream-reject",
 			About: "northway rejects everything, with resets and ICMP errors",
-			play: outageWithIncident(func(w plan.World) impact { return cutOff(plan.Reject("northway"), w.Through("northway")) },
-				"upstream", "northway")},
+			play:  outage(throughNorthway(plan.Reject), "upstream", "northway")},
 		{Name: "upstream-unroute",
 			About: "northway answers everything with \"network unreachable\"",
-			play: outageWithIncident(func(w plan.World) impact { return cutOff(plan.Unroute("northway"), w.Through("northway")) },
-				"upstream", "northway")},
+			play:  outage(throughNorthway(plan.Unroute), "upstream", "northway")},
 		{Name: "uplink",
 			About: "iad loses its only uplink",
-			play:  outageWithIncident(iadCut, "colo", "iad")},
+			play:  outage(iadCut, "colo", "iad")},
 		{Name: "uplink-of-two",
 			About: "ams loses northway, its first way out for probes and gossip, and keeps eastlink",
-			play: outage(func(w plan.World) impact {
+			play: outage(func(*stage) impact {
 				uplink := plan.Uplink{Colo: "ams", Upstream: "northway"}
 				return cutOff(plan.Cut(uplink), []plan.Uplink{uplink})
-			})},
+			}, "", "")},
 		{Name: "ipv6", world: plan.Dual,
 			About: "northway drops IPv6 only: AAAA answers leave it, A answers and IPv4 clients stay",
 			play: func(s *stage) error {
@@ -180,70 +178,53 @@ func outages() []Scenario {
 			}},
 		{Name: "servers", Smoke: true,
 			About: "the web server of iad refuses connections, its network and name server work",
-			play:  stopWebServer},
+			play:  outage(webServerStopped, "colo", "iad")},
 	}
 }
 
-func northwayDead(w plan.World) impact {
-	return cutOff(plan.Blackhole("northway"), w.Through("northway"))
+// throughNorthway returns the impact of a fault that makes all uplinks through northway fail.
+func throughNorthway(fault func(upstreams ...string) plan.Fault) func(*stage) impact {
+	return func(s *stage) impact { return cutOff(fault("northway"), s.World.Through("northway")) }
 }
 
-func iadCut(w plan.World) impact { return cutOff(plan.Cut(w.Of("iad")...), w.Of("iad")) }
+func northwayDead(s *stage) impact { return throughNorthway(plan.Blackhole)(s) }
 
-// leave waits until all clients have left the dead uplinks. Then it checks that they stay away, and that the prediction was correct.
-func (s *stage) leave() error {
-	if err := s.waitMoved(); err != nil {
-		return err
-	}
-	return errors.Join(s.checkUnchanged(settle, nil), s.checkPrediction())
+func iadCut(s *stage) impact { return cutOff(plan.Cut(s.World.Of("iad")...), s.World.Of("iad")) }
+
+func webServerStopped(s *stage) impact {
+	web := s.Web(s.World.Host("iad"))
+	return impact{dead: s.World.Of("iad"), do: web.Stop, undo: web.Start}
 }
 
-// outage returns a function that plays a fault. All clients must leave the dead uplinks, stay away during the fault, and return
-// after it.
-func outage(of func(plan.World) impact) func(*stage) error { return outageWithIncident(of, "", "") }
-
-// outageWithIncident plays a fault like outage. It also checks the incident that the nodes report.
-func outageWithIncident(of func(plan.World) impact, kind, name string) func(*stage) error {
+// outage returns a function that plays a fault. All clients must leave the dead uplinks as predicted, stay away during
+// the fault, and return after it. Unless kind is "", the nodes must report an incident with this cause.
+func outage(of func(*stage) impact, kind, name string) func(*stage) error {
 	return func(s *stage) error {
-		if err := s.predictAndApply(of(s.World)); err != nil {
+		h := of(s)
+		if err := s.predict(h); err != nil {
 			return err
 		}
-		if err := s.leave(); err != nil {
+		if err := s.apply(h); err != nil {
+			return err
+		}
+
+		if err := s.waitMoved(); err != nil {
+			return err
+		}
+		if err := errors.Join(s.checkUnchanged(settle, nil), s.checkPrediction()); err != nil {
 			return err
 		}
 		if kind != "" {
-			if err := s.incidentOpened(kind, name, true); err != nil {
+			if err := s.incidentOpened(kind, name, !h.drained); err != nil {
 				return err
 			}
 		}
-		if err := s.heal(); err != nil {
-			return err
-		}
-		if err := s.waitRecovered(); err != nil || kind == "" {
+
+		if err := s.healAndRecover(h); err != nil || kind == "" {
 			return err
 		}
 		return s.incidentEnded(kind, name)
 	}
-}
-
-// stopWebServer stops the web server of iad, and starts it again after all clients have left.
-func stopWebServer(s *stage) error {
-	h, web := impact{dead: s.World.Of("iad")}, s.Web(s.World.Host("iad"))
-	if err := s.predict(h); err != nil {
-		return err
-	}
-	s.begin(time.Now(), h)
-	if err := web.Stop(); err != nil {
-		return err
-	}
-	if err := errors.Join(s.leave(), s.incidentOpened("colo", "iad", true)); err != nil {
-		return err
-	}
-	s.healNow()
-	if err := web.Start(); err != nil {
-		return err
-	}
-	return errors.Join(s.waitRecovered(), s.incidentEnded("colo", "iad"))
 }
 
 // sameSettings returns the same settings for the nodes in all colos.

@@ -60,6 +60,8 @@ type impact struct {
 	mayBeDown bool          // lossy uplinks may be considered down
 	cut       []plan.Uplink // uplinks that are unreachable, including their name servers
 	untrusted []string      // colos whose nodes see a different network; from now on, their verdicts do not count
+
+	do, undo func() error // begin and end a fault that is not in the network, such as a drain
 }
 
 // cutOff returns the impact of a fault that makes some uplinks fail completely.
@@ -67,8 +69,13 @@ func cutOff(fault plan.Fault, uplinks []plan.Uplink) impact {
 	return impact{fault: fault, dead: uplinks, cut: uplinks}
 }
 
-// apply applies a fault to the network and records its start.
+// apply causes a fault and records its start.
 func (s *stage) apply(h impact) error {
+	if h.do != nil {
+		s.begin(time.Now(), h)
+		return h.do()
+	}
+
 	at, err := s.Break(h.fault)
 	if err != nil {
 		return err
@@ -186,21 +193,25 @@ func (s *stage) everyNode(do func(*lab.Node) error) error {
 	return util.InParallel(slices.Collect(maps.Values(s.Nodes)), do)
 }
 
-// unhealthy describes one of some nodes that does not hear all of them, or does not see all addresses up. Otherwise it
-// returns "".
-func (s *stage) unhealthy(nodes []string) string {
-	for _, host := range nodes {
-		status, err := s.Nodes[host].Status(s.ctx)
-		if err != nil {
-			return err.Error()
+// waitUp waits until all nodes hear each other, and see all checked addresses up.
+func (s *stage) waitUp() error {
+	return s.Await(s.ctx, s.patience, "all addresses to be up", func() string {
+		for host, n := range s.Nodes {
+			status, err := n.Status(s.ctx)
+			if err != nil {
+				return err.Error()
+			}
+			if status.Alive() != len(s.Nodes) || !status.ServicesUp() {
+				return fmt.Sprintf("the node in %s hears %d nodes, and has the verdicts %v",
+					host, status.Alive(), status.Services)
+			}
 		}
-		if status.Alive() != len(nodes) || !status.ServicesUp() {
-			return fmt.Sprintf("the node in %s hears %d nodes, and has the verdicts %v",
-				host, status.Alive(), status.Services)
-		}
-	}
-	return ""
+		return ""
+	})
 }
+
+// sleeps returns a step that waits.
+func (s *stage) sleeps(d time.Duration) func() error { return func() error { return s.sleep(d) } }
 
 // breaks returns a step that replaces the fault in the network. Without a fault, it repairs the network.
 func (s *stage) breaks(fault plan.Fault) func() error {
@@ -221,6 +232,15 @@ func (s *stage) commandAt(colo string, args ...string) func() error {
 // note adds a line to the printed result.
 func (s *stage) note(format string, args ...any) {
 	s.out.Notes = append(s.out.Notes, fmt.Sprintf(format, args...))
+}
+
+// noteTime notes how long something took. If that is over the limit, the run fails, but continues.
+func (s *stage) noteTime(what string, began time.Time, limit time.Duration) {
+	took, allowed := time.Since(began).Round(time.Millisecond), cmp.Or(s.opts.Limit, limit)
+	s.note("%s after %s", what, took)
+	if took > allowed {
+		s.lateErrors = append(s.lateErrors, fmt.Errorf("%s after %s, limit %s", what, took, allowed))
+	}
 }
 
 // healNow records the end of a fault that is not in the network, such as a drain.
@@ -290,8 +310,14 @@ func (s *stage) waitRecovered() error {
 	return err
 }
 
-// healAndRecover ends the fault, and waits until everything is as before.
-func (s *stage) healAndRecover() error { return steps(s.heal, s.waitRecovered) }
+// healAndRecover ends a fault, and waits until everything is as before.
+func (s *stage) healAndRecover(h impact) error {
+	if h.undo != nil {
+		s.healNow()
+		return steps(h.undo, s.waitRecovered)
+	}
+	return steps(s.heal, s.waitRecovered)
+}
 
 // addStep adds a step to the timeline, unless its time is zero. If the step came after the limit, the run fails, but continues. If
 // limit is 0, there is none.

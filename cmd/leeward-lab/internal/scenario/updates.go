@@ -70,7 +70,7 @@ func updates(s *stage) error {
 	}
 	err = errors.Join(err, s.sleep(time.Until(end)))
 	stop()
-	err = errors.Join(err, u.finish(), u.checkFlow(90, longestElection), crash.checkLoad(s, during), s.compareTimes(before, during))
+	err = errors.Join(err, u.finish(), u.checkFlow(90), crash.checkLoad(s, during), s.compareTimes(before, during))
 	s.healNow()
 	return errors.Join(err, s.waitRecovered(), s.waitConnected())
 }
@@ -110,7 +110,7 @@ const (
 // fullDiskOfOne fills the disk of one of three voting nodes.
 func fullDiskOfOne(s *stage) error {
 	return s.updateWithFullDisk("ams", func(u *updating) error { return s.sleep(longestElection) }, func(u *updating) error {
-		return u.checkFlow(60, longestElection) // ams refuses all updates in the meantime
+		return u.checkFlow(60) // ams refuses all updates in the meantime
 	})
 }
 
@@ -269,9 +269,9 @@ func (u *updating) finish() error {
 }
 
 // checkFlow checks that enough updates got an answer other than SERVFAIL, in percent, and that they were not interrupted for too long.
-func (u *updating) checkFlow(percent int, interruption time.Duration) error {
+func (u *updating) checkFlow(percent int) error {
 	decided := u.ledger.updates - u.ledger.answers["SERVFAIL"] - u.ledger.answers[noAnswer]
-	if decided*100 < u.due*percent || u.gap > interruption {
+	if decided*100 < u.due*percent || u.gap > longestElection {
 		return fmt.Errorf("only %d of %d updates were decided, with an interruption of %s", decided, u.due, u.gap.Round(time.Millisecond))
 	}
 	return nil
