@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // deadline is how long a script waits for an expected event. It is long, because it matters only when a test fails.
@@ -89,7 +92,23 @@ func signalServer(ts *testscript.TestScript, args []string) {
 	if !ok {
 		ts.Fatalf("no signal %s", args[0])
 	}
-	ts.Check(serverOf(ts, args[1]).cmd.Process.Signal(signal))
+	p := serverOf(ts, args[1]).cmd.Process
+	ts.Check(p.Signal(signal))
+
+	if signal == syscall.SIGSTOP { // until the last thread has stopped, the server may still answer
+		testenv.WaitFor(stageOf(ts).t, args[1]+" is suspended", func() bool { return isSuspended(p.Pid) })
+	}
+}
+
+// isSuspended reports whether all threads of a process are stopped.
+func isSuspended(pid int) bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // the pattern is valid
+	for _, thread := range threads {
+		if state, err := os.ReadFile(thread); err != nil || !bytes.Contains(state, []byte(") T ")) {
+			return false
+		}
+	}
+	return len(threads) > 0
 }
 
 // serverEnded runs "ended NAME CODE".

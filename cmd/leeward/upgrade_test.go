@@ -194,7 +194,7 @@ func TestUpgradeRefused(t *testing.T) {
 		}
 		s.await("the other node hears it", func() bool {
 			out, _ := ns2.run("status")
-			return strings.Contains(out, "by") || strings.Contains(out, row.binary)
+			return strings.Contains(out, "upstream:northway") && strings.Contains(out, row.binary)
 		})
 		s.await("it hears the other", func() bool { out, _ := ns1.run("status"); return regexp.MustCompile(`ns2 .* alive`).MatchString(out) })
 		if out, code := ns1.run("undrain", "upstream:northway"); code != 0 {
