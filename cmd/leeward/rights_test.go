@@ -93,12 +93,18 @@ func TestRights(t *testing.T) {
 	}
 	s := newSite(t)
 	s.open()
+	s.write("small.mmdb", smallMap(t))
+	if err := os.Chmod(s.path("small.mmdb"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
 	at := lowPort()
 	v := s.start("ns1", fmt.Sprintf(`dns: {listen: [%q]}
 zones: {directory: zones}
 admin: {listen: "", socket: run/leeward.sock}
 state: {directory: state}
 process: {user: nobody, grace: 0s}
+steering: {geo: {database: small.mmdb}}
 colos:
   - {name: ams, location: {lat: 52, lon: 5}, uplinks: [{upstreams: [northway], prefixes: [198.51.100.0/24], probe: [127.0.0.1]}]}
 `, at))

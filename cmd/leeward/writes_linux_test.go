@@ -21,11 +21,13 @@ func TestWrites(t *testing.T) {
 	testenv.Tool(t, "strace")
 	t.Parallel()
 	s := newSite(t)
+	s.write("small.mmdb", smallMap(t))
 	s.write("ns1.yaml", `dns: {listen: ["127.0.0.1:0"]}
 zones: {directory: zones}
 admin: {listen: "", socket: run/ns1.sock}
 state: {directory: state}
 process: {grace: 0s, user: ""}
+steering: {geo: {database: small.mmdb}}
 colos:
   - {name: ams, location: {lat: 52, lon: 5}, uplinks: [{upstreams: [northway], prefixes: [198.51.100.0/24], probe: [127.0.0.1]}]}
 `)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/maxmind/mmdbwriter"
+	"github.com/maxmind/mmdbwriter/mmdbtype"
 	"github.com/rogpeppe/go-internal/txtar"
 
 	"leeward/cmd/leeward/internal/config"
@@ -18,6 +20,7 @@ import (
 	"leeward/cmd/leeward/internal/tools/importer/geodns"
 	"leeward/cmd/leeward/internal/tools/importer/pdns"
 	"leeward/cmd/leeward/internal/tools/importer/route53"
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 )
 
@@ -135,6 +138,14 @@ func checkLoads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if cfg.Steering.Geo.Database == "" { // the embedded map would take most of the test's time
+		cfg.Steering.Geo.Database = "small.mmdb"
+		records := map[netip.Prefix]mmdbtype.Map{
+			netip.MustParsePrefix("81.2.64.0/18"): {"country": mmdbtype.Map{"iso_code": mmdbtype.String("GB")}},
+		}
+		save(t, "small.mmdb", string(testenv.Database(t, mmdbwriter.Options{DatabaseType: "Test-Country"}, records)))
+	}
+
 	result, err := check.All(cfg)
 	if err != nil {
 		t.Fatal(err)
