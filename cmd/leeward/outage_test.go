@@ -17,6 +17,7 @@ import (
 // TestStopBehindResolver stops one of two nodes behind a real resolver. All resolutions must succeed, during the stop and afterwards.
 // Each query has a new name, so that the resolver cannot answer from its cache.
 func TestStopBehindResolver(t *testing.T) {
+	testenv.Long(t)
 	testenv.Tool(t, "unbound")
 	s := newSite(t)
 	s.write("zones/example.com.zone", "@ 300 IN SOA ns1 hostmaster 1 3600 600 604800 60\n@ 300 IN NS ns1\nns1 300 IN A 192.0.2.53\n*.w 300 IN A 192.0.2.10\n")

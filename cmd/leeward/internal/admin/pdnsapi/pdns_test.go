@@ -251,6 +251,7 @@ func TestNotify(t *testing.T) {
 
 // Behind a load balancer, each request may reach another node.
 func TestTwoNodes(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	first, second := freeAddress(t), freeAddress(t)
 	const more = "\nnode: {name: %s}\ncluster: {listen: %q, join: [%q], voters: [a]}"
