@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"path"
 	"path/filepath"
 	"slices"
@@ -312,7 +311,7 @@ func (f *fileParser) parseHeader(e *entry, words []rdata.Word) (h header, data [
 		name := strings.ToUpper(w.Text)
 		switch {
 		case !h.hasTTL && name != "" && '0' <= name[0] && name[0] <= '9':
-			if h.ttl, h.hasTTL = parseTTL(name); !h.hasTTL {
+			if h.ttl, h.hasTTL = rdata.Seconds(name); !h.hasTTL {
 				return h, nil, at.fault(w.Text, e.explain(w.Text, notTTL))
 			}
 		case !class && isClass(name):
@@ -341,39 +340,6 @@ func isClass(s string) bool {
 }
 
 const notTTL = "invalid TTL: must be seconds, or a time like 1h30m"
-
-// parseTTL parses an upper-case TTL: seconds, or numbers with units, as in BIND: 1H30M.
-func parseTTL(s string) (seconds uint32, ok bool) {
-	total, number := uint64(0), uint64(0)
-	for i, c := range []byte(s) {
-		unit := uint64(0)
-		switch c {
-		case 'W':
-			unit = 7 * 24 * 3600
-		case 'D':
-			unit = 24 * 3600
-		case 'H':
-			unit = 3600
-		case 'M':
-			unit = 60
-		case 'S':
-			unit = 1
-		default:
-			if number = 10*number + uint64(c-'0'); c < '0' || c > '9' || number > math.MaxUint32 {
-				return 0, false
-			}
-			continue
-		}
-
-		if i == 0 || s[i-1] > '9' {
-			return 0, false
-		}
-		total, number = total+unit*number, 0
-	}
-
-	total += number
-	return uint32(total), s != "" && total <= math.MaxUint32
-}
 
 // ttlOf returns the TTL of a record. If the SOA has no TTL, and no $TTL comes before it, the minimum field of the SOA
 // applies, as in old zone files (RFC 1035 section 3.3.13, RFC 2308 section 4).
@@ -453,7 +419,7 @@ func (f *fileParser) parseDirective(e *entry) error {
 			return at.fault(directive, "must be followed by one TTL")
 		}
 
-		seconds, ok := parseTTL(strings.ToUpper(args[1]))
+		seconds, ok := rdata.Seconds(strings.ToUpper(args[1]))
 		if f.ttl = (defaultTTL{seconds, true, true}); !ok {
 			return at.fault(args[1], notTTL)
 		}

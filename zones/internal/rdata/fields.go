@@ -102,14 +102,17 @@ func (t seconds) parse(p *parser) (wrong string) {
 
 // Seconds parses a time in seconds or with units: 3600, 1h, 1W2d.
 func Seconds(s string) (seconds uint32, ok bool) {
-	sum, digits := uint64(0), 0
-	for i := 0; i < len(s); i++ {
-		if isDigit(s[i]) {
+	sum, number := uint64(0), uint64(0)
+	for i, c := range []byte(s) {
+		if isDigit(c) {
+			if number = 10*number + uint64(c-'0'); number > 1<<32-1 {
+				return 0, false
+			}
 			continue
 		}
 
 		unit := uint64(0)
-		switch s[i] | 0x20 {
+		switch c | 0x20 {
 		case 's':
 			unit = 1
 		case 'm':
@@ -122,19 +125,13 @@ func Seconds(s string) (seconds uint32, ok bool) {
 			unit = 7 * 24 * 3600
 		}
 
-		n, err := strconv.ParseUint(s[digits:i], 10, 32)
-		if sum += n * unit; err != nil || unit == 0 || sum > 1<<32-1 {
+		if sum += number * unit; unit == 0 || i == 0 || !isDigit(s[i-1]) || sum > 1<<32-1 {
 			return 0, false
 		}
-		digits = i + 1
+		number = 0
 	}
 
-	if digits < len(s) {
-		n, err := strconv.ParseUint(s[digits:], 10, 32)
-		if sum += n; err != nil {
-			return 0, false
-		}
-	}
+	sum += number
 	return uint32(sum), s != "" && sum <= 1<<32-1
 }
 
