@@ -219,10 +219,7 @@ func isMeta(t uint16) bool { return t == 0 || t == dns.TypeOPT || t >= 128 && t 
 // toRR returns the record as a dns.RR. If package dns cannot parse the rdata, the result has the form for
 // unknown types.
 func (r *Record) toRR() dns.RR {
-	wire := binary.BigEndian.AppendUint16([]byte(r.Owner), r.Type)
-	wire = binary.BigEndian.AppendUint16(wire, dns.ClassINET)
-	wire = binary.BigEndian.AppendUint32(wire, r.TTL)
-	rr, _, err := dns.UnpackRR(appendRecord(wire, []byte(r.RData)), 0)
+	rr, _, err := dns.UnpackRR(rdata.AppendRecord(nil, r.Owner, r.Type, dns.ClassINET, r.TTL, r.RData), 0)
 	if err != nil {
 		return &dns.RFC3597{
 			Hdr: dns.RR_Header{

@@ -319,16 +319,6 @@ func (s *RRset) isOldSignature() bool {
 	return covers != 0 && covers != dns.TypeDNSKEY && covers != dns.TypeCDS && covers != dns.TypeCDNSKEY
 }
 
-// canonical returns the rdata of all records in canonical form and order (RFC 4034 sections 6.2 and 6.3).
-func (s *RRset) canonical() [][]byte {
-	list := make([][]byte, 0, s.Len())
-	for rdata := range s.All() {
-		list = append(list, canonicalForm(s.Type, rdata))
-	}
-	slices.SortFunc(list, bytes.Compare)
-	return list
-}
-
 // withSerial returns the SOA with another serial.
 func withSerial(soa *RRset, serial uint32) *RRset {
 	fresh := soa.copyTo(&RRset{})

@@ -14,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/steering"
+	"leeward/zones/internal/rdata"
 	"leeward/zones/signing"
 )
 
@@ -174,7 +175,7 @@ func (s *Signer) sign(covered *Covered, made uint32) (packed []byte) {
 		}
 	}
 
-	records := c.canonical(owner)
+	records := c.appendCanonical(nil)
 	for _, key := range signers {
 		if key.Revoked() && c.Type != dns.TypeDNSKEY {
 			continue
@@ -192,23 +193,20 @@ func (s *Signer) sign(covered *Covered, made uint32) (packed []byte) {
 	return packed
 }
 
-// canonical returns the records in the form that signatures cover (RFC 4034 section 6).
-func (c *Covered) canonical(owner Name) (octets []byte) {
-	var list [][]byte
-	for rdata, rest := []byte(nil), c.Records; len(rest) > 0; {
-		rdata, rest = c.next(rest)
-		list = append(list, canonicalForm(c.Type, rdata))
+// appendCanonical appends the records in the form and order that signatures and digests cover (RFC 4034 section 6).
+func (c *Covered) appendCanonical(to []byte) []byte {
+	list := make([][]byte, 0, fewRecords)
+	for data, rest := []byte(nil), c.Records; len(rest) > 0; {
+		data, rest = c.next(rest)
+		list = append(list, canonicalForm(c.Type, data))
 	}
 	slices.SortFunc(list, bytes.Compare)
 
-	for _, rdata := range list {
-		octets = append(octets, owner...)
-		octets = binary.BigEndian.AppendUint16(octets, c.Type)
-		octets = binary.BigEndian.AppendUint16(octets, dns.ClassINET)
-		octets = binary.BigEndian.AppendUint32(octets, c.TTL)
-		octets = appendRecord(octets, rdata)
+	owner := c.Owner.Lower()
+	for _, data := range list {
+		to = rdata.AppendRecord(to, owner, c.Type, dns.ClassINET, c.TTL, data)
 	}
-	return octets
+	return to
 }
 
 // signSteered signs the likely answers for a steered RRset. It stops and returns false when more() returns false.

@@ -500,22 +500,16 @@ func sortEntries(entries []digestEntry) {
 
 // digestOf returns the digest of sorted entries.
 func digestOf(entries []digestEntry, sum hash.Hash) []byte {
-	var record []byte
+	var records []byte
 	for _, e := range entries {
 		set := e.set
 		if e.signer != nil {
 			set = e.signer.signaturesOf(set)
 		}
 
-		owner := set.Owner.Lower()
-		for _, rdata := range set.canonical() {
-			record = append(record[:0], owner...)
-			record = binary.BigEndian.AppendUint16(record, set.Type)
-			record = binary.BigEndian.AppendUint16(record, dns.ClassINET)
-			record = binary.BigEndian.AppendUint32(record, set.TTL)
-			record = appendRecord(record, rdata)
-			sum.Write(record) // never fails
-		}
+		covered := set.Covered()
+		records = covered.appendCanonical(records[:0])
+		sum.Write(records) // never fails
 	}
 	return sum.Sum(nil)
 }

@@ -13,6 +13,7 @@ import (
 	"leeward/steering"
 	"leeward/steering/geo"
 	"leeward/zones"
+	"leeward/zones/internal/rdata"
 )
 
 // Beside is what the linter knows about the server besides the zone file. The zero value means that nothing is known.
@@ -169,14 +170,9 @@ func (c *check) inZone(name zones.Name) bool { return name.Within(c.zone.Origin(
 
 // record returns a record as a type of miekg/dns, or nil if that library cannot decode the record.
 func record(s *zones.RRset, i int) dns.RR {
-	rdata := s.RData(i)
-	wire := make([]byte, 0, len(s.Owner)+10+len(rdata))
-	wire = append(wire, s.Owner...)
-	wire = append(wire, byte(s.Type>>8), byte(s.Type), 0, dns.ClassINET)
-	wire = append(wire, byte(s.TTL>>24), byte(s.TTL>>16), byte(s.TTL>>8), byte(s.TTL))
-	wire = append(wire, byte(len(rdata)>>8), byte(len(rdata)))
-
-	rr, _, err := dns.UnpackRR(append(wire, rdata...), 0)
+	data := s.RData(i)
+	wire := make([]byte, 0, len(s.Owner)+10+len(data))
+	rr, _, err := dns.UnpackRR(rdata.AppendRecord(wire, s.Owner, s.Type, dns.ClassINET, s.TTL, data), 0)
 	if err != nil {
 		return nil
 	}

@@ -48,12 +48,7 @@ func newTransfer(origin zones.Name, have *zones.Zone) *query {
 // appendSOA appends the SOA record in service, without compression.
 func appendSOA(msg []byte, z *zones.Zone) []byte {
 	soa := z.SOA()
-	msg = append(msg, soa.Owner...)
-	msg = binary.BigEndian.AppendUint16(msg, dns.TypeSOA)
-	msg = binary.BigEndian.AppendUint16(msg, dns.ClassINET)
-	msg = binary.BigEndian.AppendUint32(msg, soa.TTL)
-	msg = binary.BigEndian.AppendUint16(msg, uint16(len(soa.RData(0))))
-	return append(msg, soa.RData(0)...)
+	return rdata.AppendRecord(msg, soa.Owner, dns.TypeSOA, dns.ClassINET, soa.TTL, soa.RData(0))
 }
 
 // withEDNS adds an OPT record with options in wire form. Only then may an answer have an extended error (RFC 8914).

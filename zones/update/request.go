@@ -10,6 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/zones"
+	"leeward/zones/internal/rdata"
 )
 
 // Record is a record of an update message. The owner is in lower case.
@@ -127,12 +128,7 @@ func (r *Request) MarshalBinary() ([]byte, error) {
 				return nil, fmt.Errorf("%s %s: more than 65535 octets", r.Owner.Bare(), zones.TypeName(r.Type))
 			}
 
-			to = append(to, r.Owner...)
-			to = binary.BigEndian.AppendUint16(to, r.Type)
-			to = binary.BigEndian.AppendUint16(to, r.Class)
-			to = binary.BigEndian.AppendUint32(to, r.TTL)
-			to = binary.BigEndian.AppendUint16(to, uint16(len(r.RData)))
-			to = append(to, r.RData...)
+			to = rdata.AppendRecord(to, r.Owner, r.Type, r.Class, r.TTL, r.RData)
 		}
 	}
 

@@ -3,6 +3,7 @@
 package rdata
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"strconv"
@@ -240,4 +241,14 @@ func Unpack(typ uint16, msg []byte, from, to int) (string, error) {
 		return "", &Error{0, "", "too many octets"}
 	}
 	return string(rdata), nil
+}
+
+// AppendRecord appends a record as in a message, without compression (RFC 1035 section 4.1.3).
+func AppendRecord[N ~string, D string | []byte](to []byte, owner N, typ, class uint16, ttl uint32, rdata D) []byte {
+	to = append(to, owner...)
+	to = binary.BigEndian.AppendUint16(to, typ)
+	to = binary.BigEndian.AppendUint16(to, class)
+	to = binary.BigEndian.AppendUint32(to, ttl)
+	to = binary.BigEndian.AppendUint16(to, uint16(len(rdata)))
+	return append(to, rdata...)
 }
