@@ -86,7 +86,7 @@ func (c *collector) checkRR(rr dns.RR, at filePosition) (owner Name, rdata []byt
 func (c *collector) checkOwnerAndType(owner Name, typ uint16, at filePosition, bad error) error {
 	lower := owner.Lower()
 	switch {
-	case isMeta(typ):
+	case rdata.IsMeta(typ):
 		return c.recordFault(owner, at, "%s is not a type that a record in a zone can have", TypeName(typ))
 	case !lower.isWithin(c.origin):
 		return c.recordFault(owner, at, "record out of zone")

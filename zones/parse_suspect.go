@@ -156,7 +156,7 @@ func (e *entry) explainType(word string) string {
 	if explained := e.explain(word, reason); explained != reason {
 		return explained
 	}
-	if near := util.SimilarName(word, rdata.TypeNames(isMeta)); near != "" {
+	if near := util.SimilarName(word, rdata.TypeNames(rdata.IsMeta)); near != "" {
 		return reason + ": did you mean " + near + "?"
 	}
 	return reason

@@ -213,9 +213,6 @@ func coveredType(t uint16, rdata []byte) uint16 {
 	return binary.BigEndian.Uint16(rdata)
 }
 
-// isMeta reports whether a type is reserved or occurs only in messages, and so never in a zone (RFC 6895 section 3.1).
-func isMeta(t uint16) bool { return t == 0 || t == dns.TypeOPT || t >= 128 && t <= 255 }
-
 // toRR returns the record as a dns.RR. If package dns cannot parse the rdata, the result has the form for
 // unknown types.
 func (r *Record) toRR() dns.RR {

@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/internal/util"
+	"leeward/zones/internal/rdata"
 	"leeward/zones/signing"
 )
 
@@ -200,7 +201,7 @@ func (z *Zone) newProof(d *denial, key string, name Name, n *Node, next string) 
 		label := base32.HexEncoding.EncodeToString([]byte(key))
 		set.Owner, set.Type = Name(string([]byte{byte(len(label))})+strings.ToLower(label))+z.origin, dns.TypeNSEC3
 	}
-	set.records = pack(appendRecord(nil, appendTypes([]byte(next), n.types(set.Type))))
+	set.records = pack(appendRecord(nil, rdata.AppendBitmaps([]byte(next), n.types(set.Type))))
 	return set
 }
 

@@ -91,24 +91,6 @@ func (n *Node) withProofTypes(types []uint16, proof uint16) []uint16 {
 	return slices.Compact(types)
 }
 
-// appendTypes appends the type bitmaps for sorted types (RFC 4034 section 4.1.2).
-func appendTypes(to []byte, types []uint16) []byte {
-	for len(types) > 0 {
-		window := types[0] >> 8
-		var bitmap [32]byte
-		size := 0
-		for len(types) > 0 && types[0]>>8 == window {
-			low := types[0] & 0xFF
-			bitmap[low/8] |= 0x80 >> (low % 8)
-			size = int(low/8) + 1
-			types = types[1:]
-		}
-
-		to = append(append(to, byte(window), byte(size)), bitmap[:size]...)
-	}
-	return to
-}
-
 // Sign updates the chain of the previous version only if at most maxChainEdits names have changed. Otherwise it builds
 // a new chain. In a zone with a million names, an update takes milliseconds, and a new chain takes seconds.
 const maxChainEdits = 10_000

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/miekg/dns"
+
+	"leeward/zones/internal/rdata"
 )
 
 // Addresses returns the A or AAAA RRset to which an ALIAS leads, or nil if there is none.
@@ -182,9 +184,10 @@ func (t *signedTransfer) exactProof(proof *RRset, n *Node) *RRset {
 		types = n.withProofTypes(types, proof.Type)
 	}
 
-	rdata := proof.RData(0)
+	data := proof.RData(0)
+	next := slices.Clone(data[:bitmapsOffset(proof.Type, data)])
 	exact := *proof
-	exact.records = pack(appendRecord(nil, appendTypes(slices.Clone(rdata[:bitmapsOffset(proof.Type, rdata)]), types)))
+	exact.records = pack(appendRecord(nil, rdata.AppendBitmaps(next, types)))
 	return &exact
 }
 

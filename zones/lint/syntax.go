@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/zones"
+	"leeward/zones/internal/rdata"
 	"leeward/zones/textfile"
 )
 
@@ -227,7 +228,7 @@ func (c *check) syntax(e zones.Entry, at int, say reportFunc) {
 		return
 	}
 
-	if !isCommon(t) {
+	if !rdata.IsCommon(t) && t != zones.TypeALIAS { // the manual recommends ALIAS
 		say(rule{"rare-type", Warning, "Knot or NSD does not know the type, and refuses the file",
 			`write it as TYPEnnn \# LENGTH OCTETS if other servers read the file`}, "type %s", typeName(t))
 	}
@@ -313,19 +314,6 @@ func isString(t uint16, word int) bool {
 }
 
 func needsEscape(c rune) bool { return c > '~' || c < ' ' && c != '\t' && c != '\n' }
-
-// isCommon reports whether BIND, Knot and NSD know a type by its name. ALIAS counts, because the manual recommends it.
-func isCommon(t uint16) bool {
-	return slices.Contains([]uint16{
-		dns.TypeA, dns.TypeAAAA, dns.TypeNS, dns.TypeCNAME, dns.TypeSOA, dns.TypePTR, dns.TypeHINFO, dns.TypeMINFO,
-		dns.TypeMX, dns.TypeTXT, dns.TypeRP, dns.TypeAFSDB, dns.TypeRT, dns.TypeKEY, dns.TypeLOC, dns.TypeSRV,
-		dns.TypeNAPTR, dns.TypeKX, dns.TypeCERT, dns.TypeDNAME, dns.TypeAPL, dns.TypeDS, dns.TypeSSHFP,
-		dns.TypeIPSECKEY, dns.TypeRRSIG, dns.TypeNSEC, dns.TypeDNSKEY, dns.TypeDHCID, dns.TypeNSEC3,
-		dns.TypeNSEC3PARAM, dns.TypeTLSA, dns.TypeSMIMEA, dns.TypeCDS, dns.TypeCDNSKEY, dns.TypeOPENPGPKEY,
-		dns.TypeCSYNC, dns.TypeZONEMD, dns.TypeSVCB, dns.TypeHTTPS, dns.TypeSPF, dns.TypeNID, dns.TypeL32,
-		dns.TypeL64, dns.TypeLP, dns.TypeEUI48, dns.TypeEUI64, dns.TypeURI, dns.TypeCAA, zones.TypeALIAS,
-	}, t)
-}
 
 // checkData checks the spelling rules that apply only to some types.
 func checkData(t uint16, data []string, quoted []bool, say reportFunc) {

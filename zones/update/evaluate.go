@@ -12,6 +12,7 @@ import (
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
+	"leeward/zones/internal/rdata"
 )
 
 // Limits that protect the memory of all nodes, and the time that other updates wait.
@@ -384,7 +385,7 @@ func (v *view) checkPrerequisites(prerequisites []Record) Result {
 	exact := map[set][]string{}
 	for _, p := range prerequisites {
 		if p.TTL != 0 || p.Class != dns.ClassINET && p.RData != "" ||
-			isMeta(p.Type) && (p.Type != dns.TypeANY || p.Class == dns.ClassINET) {
+			rdata.IsMeta(p.Type) && (p.Type != dns.TypeANY || p.Class == dns.ClassINET) {
 			return Result{RCode: dns.RcodeFormatError}
 		}
 		if !v.base.Contains(p.Owner) {
@@ -472,7 +473,7 @@ func Prescan(origin zones.Name, changes []Record) Result {
 		switch {
 		case !r.Owner.Within(origin):
 			return Result{RCode: dns.RcodeNotZone}
-		case r.Type == dns.TypeANY && !all, isMeta(r.Type) && r.Type != dns.TypeANY:
+		case r.Type == dns.TypeANY && !all, rdata.IsMeta(r.Type) && r.Type != dns.TypeANY:
 			return Result{RCode: dns.RcodeFormatError}
 		case r.Class == dns.ClassINET:
 		case all && r.TTL == 0 && r.RData == "":
@@ -483,9 +484,6 @@ func Prescan(origin zones.Name, changes []Record) Result {
 	}
 	return Result{}
 }
-
-// isMeta reports whether a type cannot occur in a zone (RFC 6895 3.1).
-func isMeta(t uint16) bool { return t == 0 || t == dns.TypeOPT || t >= 128 && t <= 255 }
 
 // What follows lets other goroutines do the work on large zones, so that the updates of other zones need not wait. Even a
 // small change, such as a new policy at the apex, can take as long as building the whole zone.

@@ -36,22 +36,36 @@ func appendType(to []byte, typ uint16) []byte {
 type typeList struct{}
 
 func (typeList) parse(p *parser) (wrong string) {
-	windows := map[byte][]int{}
+	var list []uint16
 	for p.more() {
 		typ, ok := Type(p.next())
 		if !ok {
 			return "must be types"
 		}
-		windows[byte(typ>>8)] = append(windows[byte(typ>>8)], int(typ&0xFF))
+		list = append(list, typ)
 	}
 
-	for window := range 256 {
-		if positions := windows[byte(window)]; positions != nil {
-			bits := bitmap(positions)
-			p.wire = append(append(p.wire, byte(window), byte(len(bits))), bits...)
-		}
-	}
+	slices.Sort(list)
+	p.wire = AppendBitmaps(p.wire, list)
 	return ""
+}
+
+// AppendBitmaps appends the type bitmaps for sorted types (RFC 4034 section 4.1.2).
+func AppendBitmaps(to []byte, types []uint16) []byte {
+	for len(types) > 0 {
+		window := types[0] >> 8
+		var bitmap [32]byte
+		size := 0
+		for len(types) > 0 && types[0]>>8 == window {
+			low := types[0] & 0xFF
+			bitmap[low/8] |= 0x80 >> (low % 8)
+			size = int(low/8) + 1
+			types = types[1:]
+		}
+
+		to = append(append(to, byte(window), byte(size)), bitmap[:size]...)
+	}
+	return to
 }
 
 func (typeList) size(rest, _ []byte) int {

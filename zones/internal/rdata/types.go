@@ -188,6 +188,10 @@ var common = func() map[uint16]bool {
 // IsCommon reports whether BIND, Knot and NSD all know the type by its name.
 func IsCommon(typ uint16) bool { return common[typ] }
 
+// IsMeta reports whether a type is reserved or occurs only in messages, such as OPT (41), and so never in a zone
+// (RFC 6895 section 3.1).
+func IsMeta(typ uint16) bool { return typ == 0 || typ == 41 || typ >= 128 && typ <= 255 }
+
 // byName maps the name of each type to its index in the table. byCode maps the number of a type to the index plus 1, or
 // to 0 for an unknown type. It is an array, because every record uses it.
 var byCode, byName = func() (*[1 << 16]uint8, map[string]int) {
