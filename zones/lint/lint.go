@@ -285,19 +285,7 @@ type Place struct {
 
 // String returns the place as in errors: `zones/example.com.zone:12: "www": what`.
 func (p Place) String() string {
-	text := p.What
-	if p.Name != "" {
-		text = fmt.Sprintf("%q: %s", p.Name, text)
-	}
-
-	switch {
-	case p.File == "":
-		return text
-	case p.Line == 0:
-		return p.File + ": " + text
-	default:
-		return fmt.Sprintf("%s:%d: %s", p.File, p.Line, text)
-	}
+	return (&zones.Fault{File: p.File, Line: p.Line, Token: p.Name, Reason: p.What}).Error()
 }
 
 // maxPlaces is how many places a finding lists. More places are only counted.

@@ -445,12 +445,8 @@ func target(s *zones.RRset, i int) zones.Name {
 		return ""
 	}
 
-	rdata := s.RData(i)[at:]
-	end := 0
-	for rdata[end] != 0 {
-		end += 1 + int(rdata[end])
-	}
-	return zones.Name(rdata[:end+1])
+	name := s.RData(i)[at:]
+	return zones.Name(name[:rdata.NameSize(name)])
 }
 
 // dotless checks for names without a final dot. It reports names that have the origin twice, and PTR records whose

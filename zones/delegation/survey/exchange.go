@@ -212,12 +212,12 @@ func (s *Survey) overStream(ctx context.Context, conn net.Conn, queries []*dns.M
 
 	_, err := conn.Write(stream)
 	for missing := len(sent); err == nil && missing > 0; {
-		var octets []byte
-		if octets, err = readMessage(conn); err != nil {
+		n, octets := 0, make([]byte, maxMessage)
+		if n, err = (&dns.Conn{Conn: conn}).Read(octets); err != nil {
 			break
 		}
 		for i := range sent {
-			if answer := answerTo(sent[i], octets); answer != nil && replies[i].Msg == nil {
+			if answer := answerTo(sent[i], octets[:n]); answer != nil && replies[i].Msg == nil {
 				replies[i].Msg = answer
 				missing--
 			}
@@ -230,17 +230,6 @@ func (s *Survey) overStream(ctx context.Context, conn net.Conn, queries []*dns.M
 		}
 	}
 	return replies, nil
-}
-
-func readMessage(from io.Reader) ([]byte, error) {
-	var length [2]byte
-	if _, err := io.ReadFull(from, length[:]); err != nil {
-		return nil, err
-	}
-
-	octets := make([]byte, binary.BigEndian.Uint16(length[:]))
-	_, err := io.ReadFull(from, octets)
-	return octets, err
 }
 
 // answerTo decodes a message. It returns nil if the message does not answer the query. An answer may lack the question

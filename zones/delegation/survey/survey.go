@@ -49,10 +49,8 @@ func ServersOf(z *zones.Zone) map[string][]netip.Addr {
 			continue
 		}
 		for _, rrtype := range []uint16{dns.TypeA, dns.TypeAAAA} {
-			found := z.Lookup([]byte(host), rrtype)
-			for k := 0; found.Kind == zones.Answer && k < found.Set.Len(); k++ {
-				addr, _ := netip.AddrFromSlice(found.Set.RData(k)) // the parser has checked the length
-				servers[host.String()] = append(servers[host.String()], addr)
+			if found := z.Lookup([]byte(host), rrtype); found.Kind == zones.Answer {
+				servers[host.String()] = append(servers[host.String()], found.Set.Addrs()...)
 			}
 		}
 	}
