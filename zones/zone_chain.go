@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/miekg/dns"
+
+	"leeward/zones/internal/blocks"
 )
 
 // denial is the NSEC (RFC 4034 section 4) or NSEC3 (RFC 5155) chain of a signed zone, which proves that names and types
@@ -24,6 +26,10 @@ type denialLink struct {
 	set      *RRset
 	variable *Node // the node, if Sign made the chain and its types depend on an ALIAS or on a policy
 }
+
+func (l denialLink) Compare(other denialLink) int { return strings.Compare(l.key, other.key) }
+
+func (l denialLink) Empty() bool { return l.set == nil }
 
 // nsec3Hash contains the parameters that NSEC3 hashes names with (RFC 5155 section 5).
 type nsec3Hash struct {
@@ -94,28 +100,14 @@ func (h *nsec3Hash) sum(name []byte) (hash [sha1.Size]byte) {
 }
 
 // chain is an immutable list of NSEC or NSEC3 records, called links, sorted by key. The first link follows the last
-// (RFC 5155 section 3.1.7). The list consists of blocks, none of them empty, so that a new version copies only the
-// blocks that change.
+// (RFC 5155 section 3.1.7). See package blocks.
 type chain [][]denialLink
 
-// linksPerBlock is the size of a new block. A block is split when it has grown to twice this size.
-const linksPerBlock = 128
-
 // chainOf returns the chain of sorted links.
-func chainOf(links []denialLink) chain { return slices.Collect(slices.Chunk(links, linksPerBlock)) }
+func chainOf(links []denialLink) chain { return slices.Collect(slices.Chunk(links, blocks.MaxSize/2)) }
 
 // all returns the links in order.
-func (c chain) all() iter.Seq[denialLink] {
-	return func(yield func(denialLink) bool) {
-		for _, block := range c {
-			for _, l := range block {
-				if !yield(l) {
-					return
-				}
-			}
-		}
-	}
-}
+func (c chain) all() iter.Seq[denialLink] { return blocks.All(c) }
 
 // len returns the number of links.
 func (c chain) len() (count int) {
@@ -158,71 +150,16 @@ func (c chain) next(p chainPosition) chainPosition {
 // with returns a copy of the chain with these edits. An edit replaces the link with the same key, or adds a link. An
 // edit without an RRset removes the link. The list of edits is sorted in place.
 func (c chain) with(edits []denialLink) chain {
-	slices.SortFunc(edits, func(x, y denialLink) int { return strings.Compare(x.key, y.key) })
-	edits = slices.CompactFunc(edits, func(x, y denialLink) bool { return x.key == y.key })
-
-	next := make(chain, 0, len(c)+1)
-	for i, block := range c {
-		count := 0
-		for count < len(edits) && (i+1 == len(c) || edits[count].key < c[i+1][0].key) {
-			count++
-		}
-		if count > 0 {
-			block, edits = mergeLinks(block, edits[:count]), edits[count:]
-		}
-
-		if len(block) >= 2*linksPerBlock {
-			next = append(next, chainOf(block)...)
-		} else if len(block) > 0 {
-			next = append(next, block)
-		}
-	}
-	return next
-}
-
-// mergeLinks returns a copy of a block to which the edits are applied. The edits must be sorted.
-func mergeLinks(block, edits []denialLink) []denialLink {
-	merged := make([]denialLink, 0, len(block)+len(edits))
-	for _, edit := range edits {
-		at, known := slices.BinarySearchFunc(block, edit.key, func(l denialLink, key string) int {
-			return strings.Compare(l.key, key)
-		})
-
-		merged = append(merged, block[:at]...)
-		if edit.set != nil {
-			merged = append(merged, edit)
-		}
-
-		if known {
-			at++
-		}
-		block = block[at:]
-	}
-	return append(merged, block...)
+	slices.SortFunc(edits, denialLink.Compare)
+	return blocks.With(c, slices.CompactFunc(edits, func(x, y denialLink) bool { return x.key == y.key }))
 }
 
 // without returns the links that are in c, but not in other. other is another version of the same chain. Blocks that
 // both versions share are skipped.
 func (c chain) without(other chain) (links []denialLink) {
-	rest := other
-	for _, block := range c {
-		for len(rest) > 1 && rest[1][0].key <= block[0].key {
-			rest = rest[1:]
-		}
-
-		if &rest[0][0] == &block[0] && len(rest[0]) == len(block) {
-			continue
-		}
-
-		at := other.find([]byte(block[0].key))
-		for _, l := range block {
-			if other.at(at).set != l.set { // usually the next link matches, and no search is needed
-				at = other.find([]byte(l.key))
-			}
-			if other.at(at).set != l.set {
-				links = append(links, l)
-			}
-			at = other.next(at)
+	for own, others := range blocks.Pairs(c, other) {
+		if own.set != nil && own.set != others.set {
+			links = append(links, own)
 		}
 	}
 	return links

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"leeward/zones"
+	"leeward/zones/internal/blocks"
 )
 
 // TestNames compares an immutable list of names with a map, through random changes.
@@ -43,7 +44,7 @@ func TestNames(t *testing.T) {
 			t.Fatalf("round %d: %d names, want %d; or not sorted", round, len(all), len(want))
 		}
 		for i, block := range list {
-			if len(block) == 0 || len(block) > maxBlock || i > 0 && len(list[i-1])+len(block) <= maxBlock/2 {
+			if len(block) == 0 || len(block) > blocks.MaxSize || i > 0 && len(list[i-1])+len(block) <= blocks.MaxSize/2 {
 				t.Fatalf("round %d: a block with %d names", round, len(block))
 			}
 		}
