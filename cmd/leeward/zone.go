@@ -121,7 +121,7 @@ It is served at once, with a higher serial. The file stays as it is, and is serv
 
 			send := func(c *admin.Client) (api.ZoneResult, error) { return c.Rollback(args[0], request) }
 			show := func(out io.Writer, z api.ZoneResult) { printRollback(out, cmd.ErrOrStderr(), z) }
-			return ask(cmd, &at, send, show, func(z api.ZoneResult) bool { return !at.json && request.Undo && z.Bad() })
+			return ask(cmd, &at, send, show, func(z api.ZoneResult) bool { return request.Undo && z.Bad() })
 		},
 	}
 	at.flags(cmd)
