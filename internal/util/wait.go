@@ -26,6 +26,19 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
+// Poll calls met at once and after each interval, and reports whether it has returned true. It gives up when the limit
+// has passed, or the context ends.
+func Poll(ctx context.Context, limit, interval time.Duration, met func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for range NowAndEvery(ctx, interval) {
+		if met() {
+			return true
+		}
+	}
+	return false
+}
+
 // Backoff returns a delay that begins at first, and has doubled n times, up to most. It does not overflow.
 func Backoff(first, most time.Duration, n int) time.Duration {
 	n = max(n, 0)

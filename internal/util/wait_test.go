@@ -76,3 +76,23 @@ func TestThrottle(t *testing.T) {
 		}
 	}
 }
+
+func TestPoll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, row := range []struct {
+			metAfter, took time.Duration
+			want           bool
+		}{
+			{0, 0, true},
+			{3 * time.Second, 4 * time.Second, true},
+			{time.Hour, 5 * time.Second, false},
+		} {
+			began := time.Now()
+			met := func() bool { return time.Since(began) >= row.metAfter }
+			got := Poll(t.Context(), 5*time.Second, 2*time.Second, met)
+			if took := time.Since(began); got != row.want || took != row.took {
+				t.Errorf("met after %s: %t after %s", row.metAfter, got, took)
+			}
+		}
+	})
+}

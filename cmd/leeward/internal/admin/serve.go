@@ -307,13 +307,8 @@ func (s *Server) Pause(ctx context.Context) {
 	s.pause.Store(&ctx)
 	s.setDeadline(time.Now()) // interrupts Accept
 
-	soon, cancel := context.WithTimeout(ctx, finishTime)
-	defer cancel()
-	for range util.NowAndEvery(soon, pauseCheck) {
-		if s.waiting.Load() && s.conns.closeIfQuiet(int(s.lasting.Load())) {
-			break
-		}
-	}
+	isQuiet := func() bool { return s.waiting.Load() && s.conns.closeIfQuiet(int(s.lasting.Load())) }
+	util.Poll(ctx, finishTime, pauseCheck, isQuiet)
 	time.AfterFunc(pauseTime, end)
 }
 

@@ -176,14 +176,15 @@ func (s *Service) serve(ctx context.Context, started func()) error {
 	checked := func(s steering.Service) bool { return s.Check != "" }
 	if former == nil && (len(s.config().Colos) > 0 || slices.ContainsFunc(s.zones.Current().Services, checked)) {
 		// Without the votes and loss reports of the others, the node would give addresses that they know to fail.
-		waitWhile(ctx, bulletinsWait, s.node.LacksBulletins)
+		util.Poll(ctx, bulletinsWait, startPoll, func() bool { return !s.node.LacksBulletins() })
 	}
 
 	if former == nil {
 		s.zones.AwaitMoved(ctx)
 		s.zones.LearnFirst(ctx, s.ZonesChanged)
 		s.renewNow()
-		waitWhile(ctx, steering.FirstAnswer, s.health.Awaited) // an address without a verdict may be dead
+		// An address without a verdict may be dead.
+		util.Poll(ctx, steering.FirstAnswer, startPoll, func() bool { return !s.health.Awaited() })
 		s.clients.AwaitOthers(ctx)
 	}
 
@@ -221,6 +222,9 @@ const (
 	peerWaitSaved = time.Second
 )
 
+// startPoll is how often a starting node checks whether it may go on.
+const startPoll = 20 * time.Millisecond
+
 // awaitPeer waits until the node can answer queries. The first row that becomes true decides which verdicts the first answers
 // use:
 //
@@ -244,17 +248,6 @@ func awaitPeer(ctx context.Context, node *cluster.Node, saved time.Time, log *sl
 // bulletinsWait is how long a node waits for the votes of the others on services. These come with their next heartbeat.
 const bulletinsWait = 1500 * time.Millisecond
 
-// waitWhile waits until pending returns false, the limit has passed, or the context ends.
-func waitWhile(ctx context.Context, limit time.Duration, pending func() bool) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	for range util.NowAndEvery(ctx, 20*time.Millisecond) {
-		if !pending() {
-			return
-		}
-	}
-}
-
 // How long a node that signs waits for the states of keys before it answers queries: less for members that say nothing,
 // as they may have just died.
 const (
@@ -266,7 +259,7 @@ const (
 // keys.
 func awaitKeyStates(ctx context.Context, node *cluster.Node, log *slog.Logger) {
 	began := time.Now()
-	for range util.NowAndEvery(ctx, 20*time.Millisecond) {
+	for range util.NowAndEvery(ctx, startPoll) {
 		unread, unheard := node.LedgerBehind()
 		switch waited := time.Since(began); {
 		case unread+unheard == 0:

@@ -131,14 +131,10 @@ func (c *Chain) AwaitMoved(ctx context.Context) {
 			slices.ContainsFunc(z.lastResort, comes)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, homeTime)
-	defer cancel()
-	for range util.NowAndEvery(ctx, 20*time.Millisecond) {
+	util.Poll(ctx, homeTime, 20*time.Millisecond, func() bool {
 		// A move that arrives while the chain runs is in the records at once, but in lastResort only after the next run.
-		if c.Records.State().SameHomes(c.Current().moves) && !slices.ContainsFunc(c.Cluster.Members(), isAwaited) {
-			return
-		}
-	}
+		return c.Records.State().SameHomes(c.Current().moves) && !slices.ContainsFunc(c.Cluster.Members(), isAwaited)
+	})
 }
 
 // Convert carries out a step of leeward zone convert. Any goroutine may call it.

@@ -222,13 +222,9 @@ func (c *Chain) AwaitHosts(ctx context.Context, renewed func() *dnsserver.View) 
 	defer cancel()
 	c.Hosts.Await(resolving, c.Hosts.Outside())
 
-	probing, cancel := context.WithTimeout(ctx, probesWait)
-	defer cancel()
-	for range util.NowAndEvery(probing, 100*time.Millisecond) {
-		if !slices.ContainsFunc(c.Current().Services, isCheckedHost) || !awaitsProbes(renewed()) {
-			return
-		}
-	}
+	util.Poll(ctx, probesWait, 100*time.Millisecond, func() bool {
+		return !slices.ContainsFunc(c.Current().Services, isCheckedHost) || !awaitsProbes(renewed())
+	})
 }
 
 func isCheckedHost(s steering.Service) bool { return s.Host != "" && s.Check != "" }

@@ -32,11 +32,9 @@ func (c *Chain) LearnFirst(ctx context.Context, publish func()) {
 
 	self := c.Settings().Config.Node.Name
 	isUnheard := func(m cluster.Member) bool { return m.Name != self && m.State == cluster.Alive && m.Zones.Edition == 0 }
-	for range util.NowAndEvery(ctx, 20*time.Millisecond) {
-		if !slices.ContainsFunc(c.Cluster.Members(), isUnheard) {
-			break
-		}
-	}
+	util.Poll(ctx, learnTime, 20*time.Millisecond, func() bool {
+		return !slices.ContainsFunc(c.Cluster.Members(), isUnheard)
+	})
 	for _, m := range c.Cluster.Members() {
 		for _, origin := range c.Follower.Copied(ctx, m) {
 			if c.Learn(ctx, m.Name, origin, publish) != nil { // the first transfer tries again

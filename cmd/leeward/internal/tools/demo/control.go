@@ -106,11 +106,11 @@ func (d *Demo) change(ctx context.Context, upstream string, state health, is fun
 
 // await waits until no node lags. what names the things that must change.
 func (d *Demo) await(ctx context.Context, what string, lags func(*node) bool) (Done, error) {
-	took, changed := wait(ctx, verdictTimeout, func() bool { return !slices.ContainsFunc(d.nodes, lags) })
-	if !changed {
+	began := time.Now()
+	if !util.Poll(ctx, verdictTimeout, pollEvery, func() bool { return !slices.ContainsFunc(d.nodes, lags) }) {
 		return Done{}, &api.Refusal{Reason: fmt.Sprintf("%s have not changed after %s", what, verdictTimeout)}
 	}
-	return Done{Seconds: took.Seconds(), Nodes: d.count()}, nil
+	return Done{Seconds: time.Since(began).Seconds(), Nodes: d.count()}, nil
 }
 
 func (d *Demo) count() int {

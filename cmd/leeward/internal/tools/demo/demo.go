@@ -28,6 +28,7 @@ import (
 	"leeward/cmd/leeward/internal/admin/audit"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/daemon"
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -143,7 +144,7 @@ func explainAddress(err error) error {
 // welcome waits until all nodes have verdicts and answer queries. Then it prints what to try.
 func (d *Demo) welcome(ctx context.Context) error {
 	const most = 60 * time.Second
-	_, ready := wait(ctx, most, func() bool {
+	ready := util.Poll(ctx, most, pollEvery, func() bool {
 		return !slices.ContainsFunc(d.nodes, func(n *node) bool {
 			return !n.allVerdicts("", func(v *steering.Verdict) bool { return len(v.Votes) > 0 && v.Measured != steering.Unknown })
 		})

@@ -22,6 +22,7 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/dnsserver/interop/testenv"
 	"leeward/internal/nameserver"
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -189,7 +190,7 @@ func (d *Demo) incidents(t *testing.T, n *node) (list api.Incidents) {
 func (d *Demo) awaitIncidents(t *testing.T, want ...string) {
 	t.Helper()
 	var first api.Incidents
-	_, same := wait(t.Context(), verdictTimeout, func() bool {
+	same := util.Poll(t.Context(), verdictTimeout, pollEvery, func() bool {
 		for i, n := range d.nodes {
 			list := d.incidents(t, n)
 			if i == 0 {

@@ -162,7 +162,7 @@ func (n *node) start(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
-	_, ready := wait(ctx, time.Minute, func() bool { return len(ended) > 0 || s.Ready() })
+	ready := util.Poll(ctx, time.Minute, pollEvery, func() bool { return len(ended) > 0 || s.Ready() })
 	if len(ended) > 0 || !ready {
 		stop()
 		if err := <-ended; err != nil {
@@ -291,15 +291,5 @@ func closeWebs(webs []*web) error {
 	return errors.Join(util.Map(webs, func(w *web) error { return w.set(refused) })...)
 }
 
-// wait polls until a condition is met, or until the time is over. It returns how long it waited, and whether the condition is met.
-func wait(ctx context.Context, most time.Duration, met func() bool) (time.Duration, bool) {
-	begun := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, most)
-	defer cancel()
-	for range util.NowAndEvery(ctx, 5*time.Millisecond) {
-		if met() {
-			return time.Since(begun), true
-		}
-	}
-	return time.Since(begun), false
-}
+// pollEvery is how often the demo checks a condition that it waits for.
+const pollEvery = 5 * time.Millisecond
