@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -346,17 +345,14 @@ func runningPeers(ctx context.Context, cfg *config.Config) []string {
 		return nil
 	}
 
-	running := make([]string, len(cfg.Cluster.Join))
-	var group sync.WaitGroup
-	for i, address := range cfg.Cluster.Join {
-		group.Go(func() {
-			if conn, err := (&net.Dialer{Timeout: peerTime}).DialContext(ctx, "tcp", address); err == nil {
-				conn.Close()
-				running[i] = address
-			}
-		})
-	}
-	group.Wait()
+	peers := cfg.Cluster.Join
+	running := make([]string, len(peers))
+	util.Concurrently(len(peers), len(peers), func(i int) {
+		if conn, err := (&net.Dialer{Timeout: peerTime}).DialContext(ctx, "tcp", peers[i]); err == nil {
+			conn.Close()
+			running[i] = peers[i]
+		}
+	})
 	return slices.DeleteFunc(running, func(address string) bool { return address == "" })
 }
 

@@ -298,7 +298,7 @@ func (r *keyRoll) runAll(cmd *cobra.Command, client *admin.Client, parent *signe
 	}
 
 	results, ttls := make([]api.KeyStepResult, len(list)), make([]uint32, len(list))
-	signed.Concurrently(len(list), func(i int) {
+	util.Concurrently(len(list), signed.MaxAsked, func(i int) {
 		var err error
 		results[i].SignedZone = list[i].SignedZone
 		if ttls[i], err = r.Check(cmd.Context(), list[i], parent); err != nil {
@@ -396,7 +396,7 @@ func printAllStatus(cmd *cobra.Command, client *admin.Client, parent *signed.Par
 		return err
 	}
 	all := make([]api.SigningStatus, len(list))
-	signed.Concurrently(len(list), func(i int) { all[i] = signed.Status(cmd.Context(), list[i], parent) })
+	util.Concurrently(len(list), signed.MaxAsked, func(i int) { all[i] = signed.Status(cmd.Context(), list[i], parent) })
 	if asJSON {
 		return output.JSON(cmd.OutOrStdout(), all)
 	}

@@ -63,12 +63,22 @@ func (t *Throttle) Allow(now time.Time, pause time.Duration) bool {
 // InParallel calls do for all elements at the same time, and returns all errors.
 func InParallel[T any](list []T, do func(T) error) error {
 	errs := make([]error, len(list))
+	Concurrently(len(list), len(list), func(i int) { errs[i] = do(list[i]) })
+	return errors.Join(errs...)
+}
+
+// Concurrently calls do with the numbers from 0 to n-1, and waits for all calls. most limits how many run at a time.
+func Concurrently(n, most int, do func(i int)) {
 	var all sync.WaitGroup
-	for i, element := range list {
-		all.Go(func() { errs[i] = do(element) })
+	running := make(chan struct{}, most)
+	for i := range n {
+		running <- struct{}{}
+		all.Go(func() {
+			do(i)
+			<-running
+		})
 	}
 	all.Wait()
-	return errors.Join(errs...)
 }
 
 // Every yields the time after each interval, until the context ends. A slow loop skips intervals.

@@ -8,7 +8,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -71,15 +70,7 @@ func (s *OldServer) Compare(ctx context.Context, z *zones.Zone) (*api.Comparison
 	}
 
 	list := questions(z)
-	var all sync.WaitGroup
-	for first := range atOnce {
-		all.Go(func() {
-			for i := first; i < len(list); i += atOnce {
-				list[i] = s.follow(ctx, z, list[i])
-			}
-		})
-	}
-	all.Wait()
+	util.Concurrently(len(list), atOnce, func(i int) { list[i] = s.follow(ctx, z, list[i]) })
 
 	result := &api.Comparison{Server: s.Addr, Questions: len(list), Differences: []api.Mismatch{}}
 	seen := map[string]bool{}

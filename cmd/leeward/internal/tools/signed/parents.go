@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
-	"golang.org/x/sync/errgroup"
 
 	"leeward/zones/delegation/survey"
 )
@@ -18,8 +17,8 @@ const parentTime = 10 * time.Second
 
 // Limits for asking about many zones.
 const (
-	maxAsked       = 32           // zones at the same time
-	maxParentFails = 2 * maxAsked // failures in a row, after which a parent zone is not asked again
+	MaxAsked       = 32           // zones at the same time
+	maxParentFails = 2 * MaxAsked // failures in a row, after which a parent zone is not asked again
 )
 
 // Parents asks parent zones for DS records. Several goroutines may use it.
@@ -76,14 +75,4 @@ func (p *Parents) askTTL(ctx context.Context, zone string, limit time.Duration) 
 		ttl = max(ttl, ds.Hdr.Ttl)
 	}
 	return records, ttl, nil
-}
-
-// Concurrently calls do with the numbers from 0 to n-1, some at a time.
-func Concurrently(n int, do func(i int)) {
-	var group errgroup.Group
-	group.SetLimit(maxAsked)
-	for i := range n {
-		group.Go(func() error { do(i); return nil })
-	}
-	_ = group.Wait() // the functions return no errors
 }
