@@ -243,12 +243,7 @@ func originOf(path string) string {
 	if name, ok := strings.CutPrefix(base, "db."); ok && name != "" {
 		return name
 	}
-	file, err := os.Open(path)
-	if err != nil {
-		return ""
-	}
-	defer file.Close()
-	beginning, err := io.ReadAll(io.LimitReader(file, 1<<16))
+	beginning, err := util.ReadFirst(path, 1<<16)
 	if err != nil {
 		return ""
 	}

@@ -2,6 +2,7 @@ package util
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -51,6 +52,27 @@ func WriteFile(path string, content []byte) error {
 		_, err := f.Write(content)
 		return err
 	})
+}
+
+// AppendFile adds content to a file, and returns when it is on the disk. With the flag os.O_CREATE, it creates a
+// missing file with the mode 0600.
+func AppendFile(path string, flag int, content []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|flag, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// ReadFirst returns the beginning of a file, up to limit octets.
+func ReadFirst(path string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, limit))
 }
 
 // Sync returns when a file is on the disk, or the names in a directory.

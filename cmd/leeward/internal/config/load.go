@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -110,15 +108,10 @@ func formatOf(file string) (parser, error) {
 }
 
 func read(file string) ([]byte, error) {
-	f, err := os.Open(file)
+	data, err := util.ReadFirst(file, maxFile+1)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("configuration %s: no such file (name another with --config)", file)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("configuration %s: %w", file, util.WithoutPath(err))
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	if err != nil {
 		return nil, fmt.Errorf("configuration %s: %w", file, util.WithoutPath(err))
 	}

@@ -305,17 +305,11 @@ const revokedFile = "revoked.log"
 
 // AddRevoked stores the hashes of tokens that were revoked.
 func (d Directory) AddRevoked(sums [][sha256.Size]byte) error {
-	file, err := os.OpenFile(filepath.Join(string(d), revokedFile), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-
 	var text []byte
 	for _, sum := range sums {
 		text = fmt.Appendf(text, "\n%x", sum) // a crash may have cut the last line short
 	}
-	_, err = file.Write(text)
-	return errors.Join(err, file.Sync(), file.Close())
+	return util.AppendFile(filepath.Join(string(d), revokedFile), os.O_CREATE, text)
 }
 
 // Revoked returns the hashes of all tokens whose revocation this node has seen.
@@ -405,12 +399,10 @@ func (d Directory) AppendRollovers(list []dnssec.Rollover) error {
 		}
 	}
 
-	f, err := os.OpenFile(filepath.Join(string(d), rolloversLog), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
-	if err != nil {
+	if err := util.AppendFile(filepath.Join(string(d), rolloversLog), os.O_CREATE, lines.Bytes()); err != nil {
 		return err
 	}
-	_, err = f.Write(lines.Bytes())
-	return errors.Join(err, f.Sync(), f.Close(), d.sync())
+	return d.sync()
 }
 
 // sync puts the names of the files on the disk.

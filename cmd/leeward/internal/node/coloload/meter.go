@@ -334,12 +334,7 @@ func readSource(ctx context.Context, source *steering.LoadSource) (string, error
 		if found, err := os.Stat(source.File); err == nil && !found.Mode().IsRegular() {
 			return "", fmt.Errorf("%s is not a regular file", source.File)
 		}
-		f, err := os.Open(source.File)
-		if err != nil {
-			return "", err
-		}
-		defer f.Close()
-		text, err := io.ReadAll(io.LimitReader(f, maxText))
+		text, err := util.ReadFirst(source.File, maxText)
 		return textfile.Text(text), err
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)

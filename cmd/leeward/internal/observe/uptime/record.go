@@ -344,10 +344,13 @@ func (r *Recorder) save() {
 	case frame == nil:
 	case whole:
 		r.file.room = max(len(frame), leastRoom)
-		err = util.ReplaceFile(r.path(), util.FixedName, func(f *os.File) error { return write(f, frame) })
+		err = util.ReplaceFile(r.path(), util.FixedName, func(f *os.File) error {
+			_, err := f.Write(frame)
+			return err
+		})
 	default:
 		r.file.room -= len(frame)
-		err = appendTo(r.path(), frame)
+		err = util.AppendFile(r.path(), 0, frame)
 	}
 
 	if err == nil {
@@ -355,19 +358,6 @@ func (r *Recorder) save() {
 	} else if r.file.room = 0; r.file.fault.Swap(&err) == nil {
 		r.Logger.Warn("cannot save the history of names", "error", err)
 	}
-}
-
-func write(f *os.File, frame []byte) error {
-	_, err := f.Write(frame)
-	return err
-}
-
-func appendTo(path string, frame []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
-	if err != nil {
-		return err
-	}
-	return errors.Join(write(f, frame), f.Sync(), f.Close())
 }
 
 // Suspend saves the history, and leaves the file to the next process.
