@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -81,13 +80,8 @@ func At(r Reach) (*Client, error) {
 	}
 	trust := &tls.Config{MinVersion: tls.VersionTLS12}
 	if r.Authority != "" {
-		text, err := config.ReadPEM(r.Authority)
-		if err != nil {
+		if trust.RootCAs, err = config.LoadAuthorities(r.Authority); err != nil {
 			return nil, err
-		}
-		trust.RootCAs = x509.NewCertPool()
-		if !trust.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s has no PEM certificate", r.Authority)
 		}
 	}
 	if (r.Cert == "") != (r.Key == "") {

@@ -82,13 +82,8 @@ func (f TLSFiles) read(chain string) (c tlsContent, err error) {
 	if f.ClientCA == "" {
 		return c, nil
 	}
-	text, err := config.ReadPEM(f.ClientCA)
-	if err != nil {
+	if c.clients, err = config.LoadAuthorities(f.ClientCA); err != nil {
 		return c, fmt.Errorf("admin.tls.client_ca: %w", err)
-	}
-	c.clients = x509.NewCertPool()
-	if !c.clients.AppendCertsFromPEM(text) {
-		return c, fmt.Errorf("admin.tls.client_ca: %s has no PEM certificate", f.ClientCA)
 	}
 	return c, nil
 }

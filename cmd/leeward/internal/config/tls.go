@@ -183,12 +183,9 @@ func (t *PrimaryTLS) Load() (*tls.Config, error) {
 	}
 
 	if t.CA != "" {
-		text, err := ReadPEM(t.CA)
-		if err != nil {
+		var err error
+		if c.RootCAs, err = LoadAuthorities(t.CA); err != nil {
 			return nil, err
-		}
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s has no PEM certificate", t.CA)
 		}
 	}
 
@@ -202,13 +199,26 @@ func (t *PrimaryTLS) Load() (*tls.Config, error) {
 	return c, nil
 }
 
+// LoadAuthorities reads a file with the certificates of CAs.
+func LoadAuthorities(file string) (*x509.CertPool, error) {
+	text, err := readPEM(file)
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("%s has no PEM certificate", file)
+	}
+	return pool, nil
+}
+
 // LoadPair reads a certificate and its key.
 func LoadPair(certificate, key string) (tls.Certificate, error) {
-	cert, err := ReadPEM(certificate)
+	cert, err := readPEM(certificate)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	private, err := ReadPEM(key)
+	private, err := readPEM(key)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
@@ -227,8 +237,8 @@ func LoadPair(certificate, key string) (tls.Certificate, error) {
 	return pair, err
 }
 
-// ReadPEM reads a PEM file, without the byte order mark that some editors add.
-func ReadPEM(file string) ([]byte, error) {
+// readPEM reads a PEM file, without the byte order mark that some editors add.
+func readPEM(file string) ([]byte, error) {
 	data, err := os.ReadFile(file)
 	return []byte(textfile.Text(data)), err
 }
