@@ -27,3 +27,19 @@ func ParseDuration(text string) (time.Duration, error) {
 	}
 	return 24*hours + more, nil
 }
+
+// FormatDuration returns a duration as text without zero units: 1h, not 1h0m0s.
+func FormatDuration(d time.Duration) string {
+	text := d.String()
+	for _, zero := range []string{"m0s", "h0m"} {
+		if strings.HasSuffix(text, zero) {
+			text = text[:len(text)-2]
+		}
+	}
+	return text
+}
+
+// Seconds returns a duration as seconds with one decimal: 61.5s.
+func Seconds(d time.Duration) string {
+	return fmt.Sprintf("%.1fs", d.Round(100*time.Millisecond).Seconds())
+}

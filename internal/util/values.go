@@ -57,3 +57,11 @@ func Later(a, b time.Time) time.Time {
 	}
 	return a
 }
+
+// TimeOrNil returns a time for JSON, in which the zero time is null.
+func TimeOrNil(t time.Time) *time.Time {
+	if t.IsZero() {
+		return nil
+	}
+	return &t
+}

@@ -256,25 +256,14 @@ func duration(low, high time.Duration) kind {
 func limitsText(low, high time.Duration) string {
 	switch {
 	case low > 0 && high < maxDuration:
-		return formatDuration(low) + " to " + formatDuration(high)
+		return util.FormatDuration(low) + " to " + util.FormatDuration(high)
 	case low > 0:
-		return "at least " + formatDuration(low)
+		return "at least " + util.FormatDuration(low)
 	case high < maxDuration:
-		return "at most " + formatDuration(high)
+		return "at most " + util.FormatDuration(high)
 	default:
 		return ""
 	}
-}
-
-// formatDuration returns a duration as text without zero units: 1h, not 1h0m0s.
-func formatDuration(d time.Duration) string {
-	text := d.String()
-	for _, zero := range []string{"m0s", "h0m"} {
-		if strings.HasSuffix(text, zero) {
-			text = text[:len(text)-2]
-		}
-	}
-	return text
 }
 
 // wholeSeconds accepts a TTL in the notation of durations. It returns the seconds as an int64 from 1 to 2^31-1 (RFC 2181 section 8).

@@ -83,7 +83,7 @@ func memberStates(members []cluster.Member) (list []candidate) {
 		to, reason := incident.Alive, ""
 		switch m.State {
 		case cluster.Dead:
-			to, reason = incident.Dead, "not heard for "+seconds(m.HeartbeatAge)
+			to, reason = incident.Dead, "not heard for "+util.Seconds(m.HeartbeatAge)
 		case cluster.Left:
 			to, reason = incident.Left, "stopped"
 		}

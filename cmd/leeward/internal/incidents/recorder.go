@@ -4,7 +4,6 @@ package incidents
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -383,8 +382,10 @@ func (r *Recorder) LastAgreement() *api.Agreement {
 func (r *Recorder) Refused() uint64 { return r.refused.Load() }
 
 func shown(i *incident.Incident) api.Incident {
-	a := api.Incident{ID: i.ID, State: "ended", Cause: api.Cause(i.Cause), Title: i.Title, Start: i.Start, Failures: i.Failed, FirstFailure: timeOrNil(i.First),
-		End: timeOrNil(i.End), Colos: util.NotNil(i.Colos), Upstreams: util.NotNil(i.Upstreams), Names: util.NotNil(i.Names), NamesTotal: i.Total, Partly: i.Part,
+	a := api.Incident{ID: i.ID, State: "ended", Cause: api.Cause(i.Cause), Title: i.Title, Start: i.Start,
+		Failures: i.Failed, FirstFailure: util.TimeOrNil(i.First), End: util.TimeOrNil(i.End),
+		Colos: util.NotNil(i.Colos), Upstreams: util.NotNil(i.Upstreams),
+		Names: util.NotNil(i.Names), NamesTotal: i.Total, Partly: i.Part,
 		Detected: sinceFailure(i.Detected), Agreed: sinceFailure(i.Agreed), Moved: sinceFailure(i.Moved), Updated: i.Updated, Events: events(i.Events)}
 	if i.Open {
 		a.State = "open"
@@ -419,21 +420,10 @@ func events(of []incident.Event) []api.IncidentEvent {
 	return list
 }
 
-func timeOrNil(t time.Time) *time.Time {
-	if t.IsZero() {
-		return nil
-	}
-	return &t
-}
-
 // sinceFailure returns the time since the first failure as text, or "" if this time is not known.
 func sinceFailure(d time.Duration) string {
 	if d <= 0 {
 		return ""
 	}
-	return seconds(d)
-}
-
-func seconds(d time.Duration) string {
-	return fmt.Sprintf("%.1fs", d.Round(100*time.Millisecond).Seconds())
+	return util.Seconds(d)
 }

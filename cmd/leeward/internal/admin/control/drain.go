@@ -570,10 +570,7 @@ func (c *Control) override(o steering.Override) api.Override {
 	now := c.Cluster.Time()
 	target, _ := o.Place.Planned()
 	shown := api.Override{Target: string(target), Action: string(o.Action), By: o.By, Reason: o.Reason,
-		Issued: o.Issued}
-	if !o.Until.IsZero() {
-		shown.Until = &o.Until
-	}
+		Issued: o.Issued, Until: util.TimeOrNil(o.Until)}
 	if o.Degrees == (steering.Degrees{}) {
 		return shown
 	}

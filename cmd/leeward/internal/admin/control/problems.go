@@ -371,10 +371,10 @@ func disagreements(f *api.Findings, members []cluster.Member) {
 			ignoringBorders = append(ignoringBorders, m.Name)
 		}
 		if incidents.Disagrees(m) {
-			f.Warn("node %s has disagreed with the verdicts of this node for %s", m.Name, seconds(m.Differs))
+			f.Warn("node %s has disagreed with the verdicts of this node for %s", m.Name, util.Seconds(m.Differs))
 		}
 		if m.ClockSkew.Abs() > incidents.ClocksApart {
-			f.Warn("the clock of node %s differs from this node's by %s", m.Name, seconds(m.ClockSkew)).
+			f.Warn("the clock of node %s differs from this node's by %s", m.Name, util.Seconds(m.ClockSkew)).
 				Do("check NTP on %s and here", m.Name)
 		}
 	}

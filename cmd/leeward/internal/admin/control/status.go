@@ -2,7 +2,6 @@ package control
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"strings"
 	"time"
@@ -102,7 +101,7 @@ func tenth(x float64) float64 { return math.Round(10*x) / 10 }
 func vote(c steering.Counted, probed string) api.Vote {
 	return api.Vote{Observer: c.Observer, Colo: c.Colo, Address: probed,
 		State: c.Vote.State.String(), Up: c.Vote.State != steering.VoteDown, Detail: c.Vote.Detail,
-		Age: seconds(c.Age), Fresh: c.Fresh, Blind: c.Blind, Falls: int(c.Vote.Falls)}
+		Age: util.Seconds(c.Age), Fresh: c.Fresh, Blind: c.Blind, Falls: int(c.Vote.Falls)}
 }
 
 func upstreams(n *steering.Network, v *steering.Verdicts) []api.Upstream {
@@ -131,10 +130,10 @@ func ramp(r steering.Ramp) *api.Ramp {
 }
 
 func member(m cluster.Member) api.Member {
-	shown := api.Member{Name: m.Name, Colo: m.Colo, State: string(m.State), HeartbeatAge: seconds(m.HeartbeatAge),
+	shown := api.Member{Name: m.Name, Colo: m.Colo, State: string(m.State), HeartbeatAge: util.Seconds(m.HeartbeatAge),
 		NetworkDigest: digest(m.NetworkDigest), VerdictDigest: digest(m.VerdictDigest), Version: m.Version,
-		ClockSkew: seconds(m.ClockSkew), SheetAge: seconds(m.SheetAge), Differs: seconds(m.Differs), Addresses: []string{},
-		Edition: m.Zones.Edition, ZonesBehind: m.Zones.Behind, Lags: []api.Lag{}}
+		ClockSkew: util.Seconds(m.ClockSkew), SheetAge: util.Seconds(m.SheetAge), Differs: util.Seconds(m.Differs),
+		Addresses: []string{}, Edition: m.Zones.Edition, ZonesBehind: m.Zones.Behind, Lags: []api.Lag{}}
 	for _, l := range m.Zones.Lags {
 		shown.Lags = append(shown.Lags, api.Lag(l))
 	}
@@ -158,16 +157,7 @@ func digest(d steering.Digest) string {
 }
 
 // timeOrNil truncates a time to seconds. It returns nil for the zero time.
-func timeOrNil(t time.Time) *time.Time {
-	if t.IsZero() {
-		return nil
-	}
-	return new(t.UTC().Truncate(time.Second))
-}
-
-func seconds(d time.Duration) string {
-	return fmt.Sprintf("%.1fs", d.Round(100*time.Millisecond).Seconds())
-}
+func timeOrNil(t time.Time) *time.Time { return util.TimeOrNil(t.UTC().Truncate(time.Second)) }
 
 // Observe receives a new view, and the verdicts that were in force before it. The loop that computes verdicts calls it.
 func (c *Control) Observe(view *dnsserver.View, before *steering.Verdicts, at time.Time) {

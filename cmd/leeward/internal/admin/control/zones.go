@@ -223,11 +223,8 @@ func (z *Zones) ZoneVersions(name zones.Name) ([]api.ZoneVersion, error) {
 	}
 	list := make([]api.ZoneVersion, 0, len(versions))
 	for _, v := range versions {
-		shown := api.ZoneVersion{Serial: v.Serial, Removed: v.Removed, Added: v.Added, InService: v.InService}
-		if !v.At.IsZero() {
-			shown.At = &v.At
-		}
-		list = append(list, shown)
+		list = append(list, api.ZoneVersion{Serial: v.Serial, At: util.TimeOrNil(v.At), Removed: v.Removed,
+			Added: v.Added, InService: v.InService})
 	}
 	if p := z.pending(name.String()); p != nil && p.Older < len(list) {
 		newer := len(list) - p.Older

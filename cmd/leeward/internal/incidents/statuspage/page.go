@@ -165,9 +165,7 @@ func (o *Options) planned() []publicIncident {
 
 		p := o.public(i, nil)
 		p.State, p.Title = "planned", strings.Replace(p.Title, "Maintenance", "Planned maintenance", 1)
-		if !plan.Until.IsZero() {
-			p.End = new(toSecond(plan.Until))
-		}
+		p.End = util.TimeOrNil(toSecond(plan.Until))
 		list = append(list, p)
 	}
 
@@ -423,9 +421,7 @@ func dayOf(start time.Time, b api.Bucket) publicDay {
 }
 
 // length returns some seconds as in "1h5m" or "40s".
-func length(seconds int) string {
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace((time.Duration(seconds) * time.Second).String())
-}
+func length(seconds int) string { return util.FormatDuration(time.Duration(seconds) * time.Second) }
 
 // Percent returns the uptime. It rounds down, so that no outage gives 100 %.
 func (s publicService) Percent() string {

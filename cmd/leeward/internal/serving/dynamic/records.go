@@ -438,12 +438,10 @@ func (r *Records) Status() *api.Dynamic {
 	st := &api.Dynamic{Batches: r.served.Load().number, Majority: log.Majority, Leader: log.Leader, Problem: log.Problem, Voters: []api.Voter{},
 		Members: util.NotNil(slices.Sorted(maps.Keys(log.Members)))}
 	for _, v := range log.Voters {
-		shown := api.Voter{Name: v.Name, Problem: v.Problem}
+		shown := api.Voter{Name: v.Name, Problem: v.Problem,
+			Heard: util.TimeOrNil(v.Contact.UTC().Truncate(time.Second))}
 		if log.Majority && shown.Problem == "" && !log.Members[v.Name] {
 			shown.Problem = "it has no vote yet"
-		}
-		if !v.Contact.IsZero() {
-			shown.Heard = new(v.Contact.UTC().Truncate(time.Second))
 		}
 		st.Voters = append(st.Voters, shown)
 	}
