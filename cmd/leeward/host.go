@@ -3,25 +3,12 @@ package main
 import (
 	"errors"
 	"io/fs"
-	"net"
-	"net/netip"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
 
 	"leeward/cmd/leeward/internal/config"
 )
-
-// hostAddresses returns the addresses of this host.
-func hostAddresses() (list []netip.Addr) {
-	all, _ := net.InterfaceAddrs() // an error counts as no addresses
-	for _, a := range all {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			list = append(list, p.Addr().Unmap())
-		}
-	}
-	return list
-}
 
 // accessTo returns what this process may do with a file or directory. Without AT_EACCESS, its capabilities would not
 // count.

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/node/sockets"
 	"leeward/cmd/leeward/internal/tools/setup"
 )
 
@@ -72,7 +73,7 @@ that --install replaces the untouched example of the package.`,
 
 			switch {
 			case !install:
-				err = s.Write(cmd.OutOrStdout(), dir, hostAddresses())
+				err = s.Write(cmd.OutOrStdout(), dir, sockets.HostAddresses())
 			case cmd.Flags().Changed("out"):
 				return usageError{errors.New("use only one of --install and --out")}
 			default:
@@ -122,7 +123,8 @@ Only the untouched example of the package is replaced. Running it again is harml
 }
 
 func installer(cmd *cobra.Command) setup.Installer {
-	return setup.Installer{Directory: filepath.Dir(defaultConfig), Addresses: hostAddresses(), Out: cmd.OutOrStdout()}
+	return setup.Installer{Directory: filepath.Dir(defaultConfig), Addresses: sockets.HostAddresses(),
+		Out: cmd.OutOrStdout()}
 }
 
 // setUp installs files, starts the service, and prints the next steps.

@@ -77,7 +77,7 @@ func loadConfig(file string) (*config.Config, error) {
 func readConfig(o config.Options) (*config.Config, error) {
 	host, _ := os.Hostname() // "" after an error
 	o.Ignore, o.HostName, o.Version = append(lifecycle.ProgramVariables(), tokenVariable), host, version
-	o.Addresses = hostAddresses()
+	o.Addresses = sockets.HostAddresses()
 	if os.Geteuid() != 0 && !setup.IsConfigDirectory(cmp.Or(o.Directory, filepath.Dir(o.File))) {
 		o.Access = accessTo
 	}

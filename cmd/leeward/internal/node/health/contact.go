@@ -2,12 +2,12 @@ package health
 
 import (
 	"cmp"
-	"net"
 	"net/netip"
 	"slices"
 	"time"
 
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/node/sockets"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -187,13 +187,7 @@ func ownAddresses(cfg *config.Config) []netip.Addr {
 		}
 	}
 
-	local, _ := net.InterfaceAddrs() // an error counts as no addresses
-	for _, a := range local {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			list = append(list, p.Addr().Unmap())
-		}
-	}
-	return hostAddresses(list)
+	return hostAddresses(append(list, sockets.HostAddresses()...))
 }
 
 // Awaited reports whether a service has no verdict yet, and this node waits for its first result.

@@ -4,6 +4,7 @@ package sockets
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -162,4 +163,15 @@ func (s *Set) Close() {
 		_ = unix.Close(k.fd)
 	}
 	s.list = nil
+}
+
+// HostAddresses returns the addresses of this host.
+func HostAddresses() (list []netip.Addr) {
+	all, _ := net.InterfaceAddrs() // an error counts as no addresses
+	for _, a := range all {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			list = append(list, p.Addr().Unmap())
+		}
+	}
+	return list
 }
