@@ -30,19 +30,17 @@ func (c Caller) reporter(node *control.Control) Reporter {
 // ofOwnZone is like ofZone, for a scoped route. Errors may name files and other zones. So a customer gets the same
 // error for a zone of others, a missing zone and any other fault: that the zone is unknown, or lacks something.
 func ofOwnZone[T any](lacks string, get func(zones.Name, *http.Request) (T, error), public func(T) T) Handle {
-	return func(w http.ResponseWriter, r *http.Request, who Caller) {
-		ofZone(func(name zones.Name, r *http.Request) (any, error) {
-			if who.Role != RoleEdit {
-				return get(name, r)
+	return ofZone(func(name zones.Name, r *http.Request, who Caller) (any, error) {
+		if who.Role != RoleEdit {
+			return get(name, r)
+		}
+		if who.Sees(name) {
+			if value, err := get(name, r); err == nil {
+				return public(value), nil
 			}
-			if who.Sees(name) {
-				if value, err := get(name, r); err == nil {
-					return public(value), nil
-				}
-			}
-			return nil, &api.Refusal{Reason: fmt.Sprintf("zone %s is unknown, or %s", name.Bare(), lacks)}
-		})(w, r, who)
-	}
+		}
+		return nil, &api.Refusal{Reason: fmt.Sprintf("zone %s is unknown, or %s", name.Bare(), lacks)}
+	})
 }
 
 // publicVersions omits the versions that wait, because the reason is about the cluster.

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"fmt"
 	"net/http"
 
 	"leeward/cmd/leeward/internal/api"
@@ -34,17 +33,9 @@ func dnssecRoutes(node *dnssec.Monitor) []Route {
 		{Method: "GET", Pattern: dnssecPath + "/{zone...}", Role: RoleRead, Summary: "Keys of a signed zone, compared with all living members", Reply: api.SignedZoneMembers{},
 			Scoped: true, Handle: ofOwnZone("is not signed", keys, publicKeys)},
 		{Method: "POST", Pattern: dnssecPath + "/{zone...}", Role: RoleAdmin, Summary: "Take one step, forward or back, in changing a zone's key", Body: api.KeyRollRequest{}, Reply: api.SignedZone{}, Long: true,
-			Handle: replyWith(func(r *http.Request, who Caller) (any, error) {
-				name, err := zones.ParseOrigin(r.PathValue("zone"))
-				if err != nil {
-					return nil, fmt.Errorf("zone %w", err)
-				}
-				var request api.KeyRollRequest
-				if err := Read(r, &request); err != nil {
-					return nil, err
-				}
-				request.By = who.By(request.By)
-				return node.RollKey(name.Lower(), request)
+			Handle: ofZoneWith(func(name zones.Name, r api.KeyRollRequest, _ *http.Request, who Caller) (any, error) {
+				r.By = who.By(r.By)
+				return node.RollKey(name, r)
 			})},
 	}
 }

@@ -15,47 +15,48 @@ import (
 
 // zoneRoutes returns the requests about one zone.
 func zoneRoutes(node *control.Zones) []Route {
+	diff := func(name zones.Name, _ *http.Request, _ Caller) (any, error) { return node.ZoneDiff(name) }
 	versions := func(name zones.Name, _ *http.Request) ([]api.ZoneVersion, error) { return node.ZoneVersions(name) }
 	return []Route{
 		importRoute(),
 		{Method: "GET", Pattern: "/v1/zones/{zone}/diff", Role: RoleRead, Summary: "Difference between a zone and its file", Long: true, Reply: api.ZoneDiff{},
-			Handle: ofZone(func(name zones.Name, _ *http.Request) (any, error) { return node.ZoneDiff(name) })},
+			Handle: ofZone(diff)},
 		{Method: "GET", Pattern: "/v1/zones/{zone}/versions", Role: RoleRead, Summary: "Versions of a zone that can be served again, oldest first", Reply: []api.ZoneVersion{},
 			Scoped: true, Handle: ofOwnZone("has no versions on this node", versions, publicVersions)},
 		{Method: "POST", Pattern: "/v1/zones/{zone}/rollback", Role: RoleAdmin, Summary: "Serve an earlier version of a zone, or the file again", Long: true, Body: api.RollbackRequest{}, Reply: api.ZoneResult{},
-			Handle: ofZoneWith(func(name zones.Name, request api.RollbackRequest, _ *http.Request) (any, error) {
-				return node.Rollback(name, request)
+			Handle: ofZoneWith(func(name zones.Name, r api.RollbackRequest, _ *http.Request, _ Caller) (any, error) {
+				return node.Rollback(name, r)
 			})},
 		{Method: "POST", Pattern: "/v1/zones/{zone}/convert", Role: RoleAdmin, Long: true,
 			Summary: "Move a zone between its file and the API", Body: api.ConvertRequest{}, Reply: api.ConvertedZone{},
-			Handle: ofZoneWith(func(name zones.Name, request api.ConvertRequest, r *http.Request) (any, error) {
-				if request.To != "file" && (request.To != "api" || request.Written) {
-					return nil, fmt.Errorf("invalid to %.20q (use api or file; with written, file)", request.To)
+			Handle: ofZoneWith(func(name zones.Name, body api.ConvertRequest, r *http.Request, _ Caller) (any, error) {
+				if body.To != "file" && (body.To != "api" || body.Written) {
+					return nil, fmt.Errorf("invalid to %.20q (use api or file; with written, file)", body.To)
 				}
-				return node.ConvertZone(r.Context(), name, request)
+				return node.ConvertZone(r.Context(), name, body)
 			})},
 	}
 }
 
 // ofZone returns a Handle that parses the zone in the path, and calls do with it.
-func ofZone(do func(zones.Name, *http.Request) (any, error)) Handle {
-	return replyWith(func(r *http.Request, _ Caller) (any, error) {
+func ofZone(do func(zones.Name, *http.Request, Caller) (any, error)) Handle {
+	return replyWith(func(r *http.Request, who Caller) (any, error) {
 		name, err := zones.ParseOrigin(r.PathValue("zone"))
 		if err != nil {
 			return nil, fmt.Errorf("zone %w", err)
 		}
-		return do(name.Lower(), r)
+		return do(name.Lower(), r, who)
 	})
 }
 
 // ofZoneWith is like ofZone, for requests with a JSON body.
-func ofZoneWith[T any](do func(zones.Name, T, *http.Request) (any, error)) Handle {
-	return ofZone(func(name zones.Name, r *http.Request) (any, error) {
+func ofZoneWith[T any](do func(zones.Name, T, *http.Request, Caller) (any, error)) Handle {
+	return ofZone(func(name zones.Name, r *http.Request, who Caller) (any, error) {
 		var body T
 		if err := Read(r, &body); err != nil {
 			return nil, err
 		}
-		return do(name, body, r)
+		return do(name, body, r, who)
 	})
 }
 
@@ -134,7 +135,7 @@ func importRoute() Route {
 	}
 }
 
-func importZone(origin zones.Name, request api.ImportRequest, _ *http.Request) (any, error) {
+func importZone(origin zones.Name, request api.ImportRequest, _ *http.Request, _ Caller) (any, error) {
 	z, err := hoster.Read([]byte(request.Text),
 		hoster.Options{File: "text", Origin: origin, MaxRecords: maxImportRecords})
 	if err != nil {
