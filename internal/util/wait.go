@@ -60,6 +60,43 @@ func (t *Throttle) Allow(now time.Time, pause time.Duration) bool {
 	return true
 }
 
+// Breaker gives up servers that keep failing, because waiting for them again and again could take hours. The zero value
+// is ready for use by several goroutines.
+type Breaker[K comparable] struct {
+	mu     sync.Mutex
+	failed map[K]failures
+}
+
+// failures are the errors of a server since its last success.
+type failures struct {
+	count int
+	last  error
+}
+
+// Try calls ask, unless the server has failed limit times in a row. Then it returns the last error.
+func (b *Breaker[K]) Try(server K, limit int, ask func() error) error {
+	b.mu.Lock()
+	before := b.failed[server]
+	b.mu.Unlock()
+	if before.count >= limit {
+		return before.last
+	}
+
+	err := ask()
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if err == nil {
+		delete(b.failed, server)
+		return nil
+	}
+	if b.failed == nil {
+		b.failed = map[K]failures{}
+	}
+	b.failed[server] = failures{b.failed[server].count + 1, err}
+	return err
+}
+
 // InParallel calls do for all elements at the same time, and returns all errors.
 func InParallel[T any](list []T, do func(T) error) error {
 	errs := make([]error, len(list))

@@ -96,3 +96,25 @@ func TestPoll(t *testing.T) {
 		}
 	})
 }
+
+func TestBreaker(t *testing.T) {
+	var b Breaker[string]
+	down := errors.New("down")
+	for i, row := range []struct {
+		server       string
+		answer, want error
+	}{
+		{"a", down, down},
+		{"a", nil, nil}, // a success starts the count again
+		{"a", down, down},
+		{"a", nil, nil},
+		{"a", down, down},
+		{"a", down, down},
+		{"a", nil, down}, // it is not asked
+		{"b", nil, nil},
+	} {
+		if err := b.Try(row.server, 2, func() error { return row.answer }); err != row.want {
+			t.Errorf("row %d: %v", i, err)
+		}
+	}
+}

@@ -15,6 +15,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/signing"
 	"leeward/zones/transfer"
@@ -38,23 +39,17 @@ type comparison struct {
 	served   *zones.Set
 	lookUp   func(ctx context.Context, host string) ([]netip.Addr, error)
 	hosts    map[string]func() []netip.Addr // addresses by host
+	silent   util.Breaker[netip.AddrPort]
 
-	mu       sync.Mutex
-	failures map[netip.AddrPort]failures
-	keyTTLs  map[zones.Name]time.Duration // longest TTL of the DNSKEY records of a zone on its secondaries
-}
-
-// failures are the failed queries to an address since its last answer.
-type failures struct {
-	count int
-	last  error
+	mu      sync.Mutex
+	keyTTLs map[zones.Name]time.Duration // longest TTL of the DNSKEY records of a zone on its secondaries
 }
 
 // compare describes zones, and asks all other members for their keys. While the key of a zone changes, it also asks its
 // secondaries. If a server lacks the next key, or gives its keys a long TTL, the next step is postponed.
 func (m *Monitor) compare(ctx context.Context, list []*zones.Zone) []api.SignedZoneMembers {
 	c := &comparison{listen: m.Listen(), served: m.Zones(), lookUp: m.LookUp,
-		hosts: map[string]func() []netip.Addr{}, failures: map[netip.AddrPort]failures{}, keyTTLs: map[zones.Name]time.Duration{}}
+		hosts: map[string]func() []netip.Addr{}, keyTTLs: map[zones.Name]time.Duration{}}
 	c.members = slices.DeleteFunc(m.Members(), func(o cluster.Member) bool { return o.Name == m.Node })
 	if m.Notified != nil {
 		c.notified = m.Notified()
@@ -213,28 +208,16 @@ func (c *comparison) ask(ctx context.Context, at []netip.AddrPort, origin zones.
 
 // exchange sends a query, unless the address has failed so often that waiting for it again for each zone would take
 // hours.
-func (c *comparison) exchange(ctx context.Context, addr netip.AddrPort, query *dns.Msg) (*dns.Msg, error) {
-	c.mu.Lock()
-	before := c.failures[addr]
-	c.mu.Unlock()
-	if before.count >= maxSilence {
-		return nil, before.last
-	}
-
-	client := dns.Client{Timeout: answerTime}
-	reply, _, err := client.ExchangeContext(ctx, query, addr.String())
-	if err == nil && reply.Truncated {
-		client.Net = "tcp"
+func (c *comparison) exchange(ctx context.Context, addr netip.AddrPort, query *dns.Msg) (reply *dns.Msg, err error) {
+	err = c.silent.Try(addr, maxSilence, func() (err error) {
+		client := dns.Client{Timeout: answerTime}
 		reply, _, err = client.ExchangeContext(ctx, query, addr.String())
-	}
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err == nil {
-		delete(c.failures, addr)
-	} else {
-		c.failures[addr] = failures{c.failures[addr].count + 1, err}
-	}
+		if err == nil && reply.Truncated {
+			client.Net = "tcp"
+			reply, _, err = client.ExchangeContext(ctx, query, addr.String())
+		}
+		return err
+	})
 	return reply, err
 }
 

@@ -274,7 +274,7 @@ func TestFailingAddressIsGivenUp(t *testing.T) {
 		}
 	}()
 
-	c, at := &comparison{failures: map[netip.AddrPort]failures{}}, netip.MustParseAddrPort(conn.LocalAddr().String())
+	c, at := &comparison{}, netip.MustParseAddrPort(conn.LocalAddr().String())
 	for range 1000 {
 		if _, err := c.ask(t.Context(), []netip.AddrPort{at}, exampleCom, dns.TypeDNSKEY); err == nil {
 			t.Fatal("no error")

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/miekg/dns"
 
+	"leeward/internal/util"
 	"leeward/zones/delegation/survey"
 )
 
@@ -24,45 +24,25 @@ const (
 // Parents asks parent zones for DS records. Several goroutines may use it.
 type Parents struct {
 	survey *survey.Survey
-
-	mu     sync.Mutex
-	failed map[string]parentFailures // by the name above the zone
-}
-
-type parentFailures struct {
-	count int
-	last  error
+	failed util.Breaker[string] // by the name above the zone
 }
 
 // NewParents returns Parents that use the servers and resolvers of s.
-func NewParents(s *survey.Survey) *Parents {
-	return &Parents{survey: s, failed: map[string]parentFailures{}}
-}
+func NewParents(s *survey.Survey) *Parents { return &Parents{survey: s} }
 
 // ask returns the DS records of a zone. It gives up a parent that keeps failing, because waiting for it again for each
 // of its zones could take hours.
-func (p *Parents) ask(ctx context.Context, zone string, limit time.Duration) ([]*dns.DS, error) {
-	_, above, _ := strings.Cut(zone, ".")
-	p.mu.Lock()
-	before := p.failed[above]
-	p.mu.Unlock()
-	if before.count >= maxParentFails {
-		return nil, before.last
-	}
-
+func (p *Parents) ask(ctx context.Context, zone string, limit time.Duration) (records []*dns.DS, err error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	s := *p.survey
 	s.Zone = zone
-	records, err := s.DS(ctx)
 
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if err == nil {
-		delete(p.failed, above)
-	} else {
-		p.failed[above] = parentFailures{p.failed[above].count + 1, err}
-	}
+	_, above, _ := strings.Cut(zone, ".")
+	err = p.failed.Try(above, maxParentFails, func() (err error) {
+		records, err = s.DS(ctx)
+		return err
+	})
 	return records, err
 }
 
