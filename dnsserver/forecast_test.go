@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 	"leeward/zones"
 )
@@ -142,6 +143,7 @@ func TestWhatIfIsWhatHappens(t *testing.T) {
 // TestWhatIfOfFullColos compares forecasts with the real answers while colos are full, and their clients are
 // distributed over the others.
 func TestWhatIfOfFullColos(t *testing.T) {
+	testenv.Long(t)
 	w := worldWithMaps(t)
 	clients := []string{"81.2.69.0/24", "133.11.0.0/16", "8.8.8.0/24", "200.1.0.0/16", "53.149.0.0/18", "41.0.0.0/16"}
 	moved := 0

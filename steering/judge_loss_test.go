@@ -160,6 +160,7 @@ var evenFor = flag.Duration("even", 30*time.Minute, "virtual time of each world 
 
 // If the loss is the same everywhere, or affects only one observer, no clients move.
 func TestEvenLossMovesNobody(t *testing.T) {
+	testenv.Long(t)
 	n := demo(t)
 	for _, c := range []struct {
 		name  string

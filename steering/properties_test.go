@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // Equal facts give equal verdicts with equal reasons, whatever the order of sheets, votes and overrides.
@@ -47,6 +49,7 @@ func roundShares(v *Verdicts) *Verdicts {
 //
 // TestDownVotesThatHelp shows the exceptions.
 func TestDownVotesDoNotHelp(t *testing.T) {
+	testenv.Long(t)
 	worsened, added := 0, 0
 	for seed := range uint64(3000) {
 		w := newWorld(seed)

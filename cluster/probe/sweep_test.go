@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 )
 
@@ -112,6 +113,7 @@ func playRuns(t *testing.T, n *steering.Network, fault packetLoss, runs int) []i
 
 // Loss is found in time wherever it is, more loss is not found later than less, and no other uplink loses its clients.
 func TestSweepFindsLoss(t *testing.T) {
+	testenv.Long(t)
 	networks, directions, rates, runs := sweepMaps()[:2], []string{"in"}, []float64{.25, .5, 1}, 2
 	if *sweep > 0 {
 		networks, directions, runs = sweepMaps(), []string{"in", "out", "both"}, *sweep
@@ -163,6 +165,7 @@ func sweepRates(t *testing.T, m sweepMap, fault packetLoss, rates []float64, run
 
 // No client moves if all links lose packets alike, or only the link between two upstreams does.
 func TestSweepMovesNobody(t *testing.T) {
+	testenv.Long(t)
 	networks, runs := sweepMaps()[:2], 2
 	if *sweep > 0 {
 		networks, runs = sweepMaps(), *sweep

@@ -9,6 +9,7 @@ import (
 	"github.com/maxmind/mmdbwriter"
 	"github.com/maxmind/mmdbwriter/mmdbtype"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 	"leeward/steering/geo"
 )
@@ -46,6 +47,7 @@ func use(t testing.TB, data []byte, n *steering.Network) {
 }
 
 func TestDamagedDatabasesGiveErrorsOrMaps(t *testing.T) {
+	testenv.Long(t)
 	n := network(t, demo...)
 	for _, data := range small(t) {
 		for i := range data {

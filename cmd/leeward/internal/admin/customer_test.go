@@ -125,6 +125,7 @@ func TestCustomerLimits(t *testing.T) {
 
 // Under the default limits, each of two sources can give 200 checked names three addresses, but not twice as many.
 func TestLimitOfSources(t *testing.T) {
+	testenv.Long(t)
 	h := startHoster(t, "{}")
 	h.expect("panel", create("apps.test"), 201)
 	h.expect("panel", patch("apps.test", `_steer TXT "v=steer1; check=http://:9/; interval=1m"`), 204)

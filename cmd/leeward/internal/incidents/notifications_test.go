@@ -16,6 +16,7 @@ import (
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/incidents/notification"
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering/incident"
 )
 
@@ -192,6 +193,7 @@ func (w *announcing) recorded(on string) incident.Incident {
 
 // A host loses its network. Its outage is announced and stays, and no other server is blamed for a fact.
 func TestHostLosesNetwork(t *testing.T) {
+	testenv.Long(t)
 	meanwhile := map[string]func(*announcing){
 		"nothing":         func(*announcing) {},
 		"a long time":     func(w *announcing) { w.pass(12 * time.Minute) },

@@ -127,6 +127,7 @@ func TestCreatedZones(t *testing.T) {
 
 // TestCatalogOfCutOffNode: secondaries would drop the zones that were created while the node was away.
 func TestCatalogOfCutOffNode(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := &testCluster{dir: t.TempDir()}
 	leader := c.startVoter(t, "ns0", "")

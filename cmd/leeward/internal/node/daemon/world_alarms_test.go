@@ -87,6 +87,7 @@ func TestWorldKeepsTrueAlarms(t *testing.T) {
 }
 
 func TestWorldPagesOnceForEachCause(t *testing.T) {
+	testenv.Long(t)
 	const oneUpstream = "servers=abcd nodes=abcd upstreams=north,north,north,east policy=failover"
 	for n, row := range []struct{ setup, events, want, words string }{
 		{twoNodes, "5s 30s error a\n5s 30s error b", "down ended", "; also 100.6"},

@@ -49,6 +49,7 @@ func drawDrainedStory(seed uint64) *story {
 }
 
 func TestWorldDrainsByDegrees(t *testing.T) {
+	testenv.Long(t)
 	for events, want := range map[string]string{
 		"5s 90s drain a b share=50\n20s 30s refuse b":        "is partly drained",
 		"5s 60s drain a b over=30s":                          "is drained",

@@ -43,6 +43,7 @@ var editedWorlds = flag.Uint64("edited-worlds", 20, "number of worlds that TestE
 // A step that ends with ! must succeed, and one that ends with ? must fail. The promises are in the methods look and
 // finish.
 func TestEditedWorldsByHand(t *testing.T) {
+	testenv.Long(t)
 	for name, row := range map[string]struct {
 		story string
 		lost  int // names in files of lost changes

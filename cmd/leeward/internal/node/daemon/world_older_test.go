@@ -20,6 +20,7 @@ import (
 	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/state/backup"
+	"leeward/dnsserver/interop/testenv"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
@@ -42,6 +43,7 @@ var olderWorlds = flag.Uint64("older-worlds", 3, "number of stories that TestOld
 //	recover           h is recovered after it has missed a take and a set, gives another zone, and i returns
 //	backup, restore   a backup is taken, or restored on both nodes with their zone files
 func TestOlderNeverWins(t *testing.T) {
+	testenv.Long(t)
 	stories := []string{
 		"away tofile api set delete back undelete set tofile api delete write rollback away back",
 		"tofile delete away back write",

@@ -14,6 +14,7 @@ import (
 	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/state/backup"
+	"leeward/dnsserver/interop/testenv"
 )
 
 const privateZone = "corp.test"
@@ -32,6 +33,7 @@ const privateZone = "corp.test"
 //	hidden X                      these nodes have the zone, and no node shows it to all at any time
 //	public X                      these nodes show it to all after a while
 func TestPrivateZoneInWorlds(t *testing.T) {
+	testenv.Long(t)
 	const (
 		inFile = "list hi, apply hi, zone h, hidden hi, "
 		inLog  = "list hi, apply hi, create h, hidden hi, "

@@ -17,6 +17,7 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/edits/settings"
 	"leeward/cmd/leeward/internal/state"
+	"leeward/dnsserver/interop/testenv"
 	"leeward/internal/virtual"
 )
 
@@ -32,6 +33,7 @@ import (
 //	accept h       leeward reload ZONE
 //	held R, ok R   after a while, all running nodes serve these records; status on h names the held file, or does not
 func TestReinstalledPrimary(t *testing.T) {
+	testenv.Long(t)
 	const erase = "kill h, erase h, "
 	const again = erase + "write 1:1, start h, "
 	for name, row := range map[string]struct{ nodes, zones, story string }{

@@ -128,6 +128,7 @@ func TestWorldForgetsEndedFailure(t *testing.T) {
 
 // The promises allow silence about a dead node, and several messages about one fault.
 func TestWorldAnnouncesDeadNodeOnce(t *testing.T) {
+	testenv.Long(t)
 	const two, three = "servers=ab nodes=hi", "servers=ab nodes=hij"
 	const unconfirmed = ` \(unconfirmed: [^;]*`
 	for _, row := range []struct{ setup, events, want string }{
@@ -208,6 +209,7 @@ func during(t *testing.T, s *story, at time.Duration, look func(*world)) {
 
 // Each excuse has two worlds in which a node has the same votes and incidents, and which need opposite answers.
 func TestWorldTwins(t *testing.T) {
+	testenv.Long(t)
 	const two = "servers=ab nodes=ab ipv6=ab policy=failover"
 	for _, row := range []struct{ excuse, setup, node, world, twin string }{
 		{unseen, "servers=ab nodes=a policy=failover", "a", "5s 60s firewall a", ""},

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/dnsserver/interop/testenv"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -20,6 +21,7 @@ var weakWorlds = flag.Uint64("weak-worlds", 8, "number of worlds that TestWorldW
 // In random set-ups, a failure is on the list of weak points exactly if it leaves visitors without a working address.
 // Most set-ups begin with web servers that are stopped.
 func TestWorldWeakPoints(t *testing.T) {
+	testenv.Long(t)
 	counts := map[bool]int{}
 	for seed := *firstWorld; seed < *firstWorld+*weakWorlds; seed++ {
 		s := drawWeakStory(seed)
