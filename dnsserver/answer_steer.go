@@ -37,9 +37,13 @@ func (a *responder) record(rs *outRRset, client *steering.Client) {
 	if a.ahead != nil {
 		queries = a.ahead.queries
 	}
-	view.Tally.add(rs, queries)
+	cell := view.Tally.add(rs, queries)
 	view.Verdicts.CountShares(&rs.choice, queries)
 	view.Asked.add(client.Region, queries)
+
+	if a.ahead != nil {
+		a.ahead.choices, a.ahead.tally = a.ahead.choices+1, cell
+	}
 }
 
 // choose makes the choice for the client. It looks up only those properties of the client that the choice depends on.
@@ -118,8 +122,12 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 		depth = 0
 	}
 
-	depth = max(depth, traitDepth)
-	if addr.Is4In6() {
+	a.narrowScope(addr, max(depth, traitDepth))
+}
+
+// narrowScope raises the scope of the response to at least this prefix length around the client.
+func (a *responder) narrowScope(client netip.Addr, depth int) {
+	if client.Is4In6() {
 		depth += 96 // the client subnet was sent as IPv6, whose prefixes are 96 bits longer
 	}
 	a.scope = max(a.scope, uint8(depth))

@@ -1,6 +1,7 @@
 package dnsserver
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -34,10 +35,11 @@ type Server struct {
 	// OnRefused is called for all other refused transfers, updates and NOTIFYs. It must not block.
 	OnRefused func(Refusal)
 
-	view         atomic.Pointer[View] // nil until a view is published; call current to read it
-	tap          atomic.Pointer[Tap]  // nil: none
-	poison       []pattern            // queries to refuse; nil: none
-	pending      singleflight.Group   // dynamic updates in progress, by message
+	published    atomic.Pointer[publishedView] // nil until a view is published; call current to read it
+	epochs       atomic.Uint64
+	tap          atomic.Pointer[Tap] // nil: none
+	poison       []pattern           // queries to refuse; nil: none
+	pending      singleflight.Group  // dynamic updates in progress, by message
 	counts       counters
 	latencies    latencyHistograms
 	clientGroups clientGroups // for forecasts
@@ -47,18 +49,38 @@ type Server struct {
 // New returns a server that answers SERVFAIL until a view is published.
 func New() *Server { return &Server{} }
 
+// publishedView is a view with its epoch. Views of the same epoch can share prepared answers.
+type publishedView struct {
+	*View
+	epoch uint64
+}
+
 // Publish replaces the view.
-func (s *Server) Publish(v *View) { s.view.Store(v) }
+func (s *Server) Publish(v *View) {
+	last := s.currentEpoch()
+	next := &publishedView{cmp.Or(v, &emptyView), last.epoch}
+	if last.View == &emptyView || next.View == &emptyView || mayDiffer(next.View, last.View) {
+		next.epoch = s.epochs.Add(1)
+	}
+	s.published.Store(next)
+}
 
 // View returns the published view, or nil if no view has been published yet.
-func (s *Server) View() *View { return s.view.Load() }
-
-// current returns the published view, or emptyView if no view has been published yet.
-func (s *Server) current() *View {
-	if v := s.view.Load(); v != nil {
+func (s *Server) View() *View {
+	if v := s.current(); v != &emptyView {
 		return v
 	}
-	return &emptyView
+	return nil
+}
+
+// current returns the published view, or emptyView if no view has been published yet.
+func (s *Server) current() *View { return s.currentEpoch().View }
+
+func (s *Server) currentEpoch() publishedView {
+	if p := s.published.Load(); p != nil {
+		return *p
+	}
+	return publishedView{View: &emptyView}
 }
 
 // Answer writes the response to a query into out, which must have length 0, and returns it. An empty result means that
@@ -86,7 +108,8 @@ func (s *Server) answerNow(
 	}
 
 	var a responder // not a composite literal, which the compiler would build elsewhere and copy
-	a.view, a.client = s.current(), client
+	published := s.currentEpoch()
+	a.view, a.client = published.View, client
 	rcode, respond := a.query.parse(msg)
 	if !respond {
 		s.counts.dropped[dropReason(msg)].Add(1)
@@ -108,7 +131,7 @@ func (s *Server) answerNow(
 
 	a.beginReply(rcode, transport, out, 0)
 	if rcode == rcodeNoError {
-		rcode = a.respond()
+		rcode = batch.prepared.respond(&a, published.epoch)
 	}
 
 	if a.chose && a.view.Contact != nil && a.view.Contact.note(client) && a.view.Waits && (a.manual || a.view.AllWait) {
@@ -287,6 +310,8 @@ func (s *Server) Ahead(v *View) *Ahead { return &Ahead{server: s, view: v} }
 // batchState is what the queries of one batch share. Reading the clock and adding to counters that all processors share
 // are among the slowest steps of an answer, so they are done once for a batch.
 type batchState struct {
+	prepared *preparedAnswers // nil: none
+
 	limiter *RateLimiter // whose clock has been read; nil: none
 	now     uint64       // result of that clock
 

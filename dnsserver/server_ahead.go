@@ -11,8 +11,9 @@ type Ahead struct {
 }
 
 // MayDiffer reports whether responses from the view v may differ from those that s has prepared.
-func (s *Ahead) MayDiffer(v *View) bool {
-	w := s.view
+func (s *Ahead) MayDiffer(v *View) bool { return mayDiffer(v, s.view) }
+
+func mayDiffer(v, w *View) bool {
 	return v.Zones != w.Zones || v.Network != w.Network || v.Map != w.Map || !v.Verdicts.ChoosesLike(w.Verdicts) ||
 		v.TTL != w.TTL || v.Preempt != w.Preempt || v.UDPSize != w.UDPSize ||
 		(v.Cookies == nil) != (w.Cookies == nil) ||
@@ -56,6 +57,9 @@ type aheadClients struct {
 	queries uint64 // number of queries to count
 	needs   Facets
 	differ  bool // the response depends on something other than a facet, such as a random number
+
+	choices int       // number of steered RRsets that are counted
+	tally   tallyCell // counter of the last, if it has only one
 }
 
 // hasGroup reports whether the group replaces what the client map says about the client. c may be nil.
@@ -175,13 +179,18 @@ func (s *Ahead) respond(msg []byte, clients *aheadClients, out []byte) (a *respo
 	if !respond || rcode != rcodeNoError || a.query.needsSlowPath() || a.query.qclass != classIN {
 		return nil, 0
 	}
-	if a.query.qtype == typeRRSIG { // the ZONEMD is computed later and adds an RRSIG, without a new view
-		return nil, 0
-	}
 
 	if s.view.Cookies == nil {
 		a.query.edns.cookie = nil
 	}
 	a.beginReply(rcode, UDP, out, 0)
-	return a, a.respond()
+	return a, a.respondAhead()
+}
+
+// respondAhead is respond for a response that is prepared.
+func (a *responder) respondAhead() (rcode int) {
+	if a.query.qtype == typeRRSIG { // the ZONEMD is computed later and adds an RRSIG, without a new view
+		return rcodeRefused
+	}
+	return a.respond()
 }

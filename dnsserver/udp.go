@@ -15,10 +15,11 @@ import (
 // udpLoop answers the queries that arrive on one UDP socket.
 type udpLoop struct {
 	*Transports
-	socket  *udpSocket
-	batch   *udpBatch
-	listen  netip.AddrPort
-	latency *latencyHistogram
+	socket   *udpSocket
+	batch    *udpBatch
+	listen   netip.AddrPort
+	latency  *latencyHistogram
+	prepared *preparedAnswers
 	recorder
 	running sync.WaitGroup // pending updates
 	behind  int            // number of batches in a row after which many queries were still waiting
@@ -34,6 +35,7 @@ func (t *Transports) serveUDP(ctx context.Context, l *Listener, s *udpSocket) er
 			batch:      batch,
 			listen:     l.addr,
 			latency:    t.Server.latencies.add(UDP),
+			prepared:   newPreparedAnswers(),
 			recorder:   t.Lanes.newRecorder(),
 		}
 		err = u.run(ctx)
@@ -118,7 +120,7 @@ func (u *udpLoop) answerQueries(received int, tapped bool) {
 		u.behind = 0
 	}
 
-	var state batchState
+	state := batchState{prepared: u.prepared}
 	for i := range received {
 		msg, sender := u.batch.query(i)
 		client := sender.Unmap()

@@ -25,33 +25,43 @@ func NewTally(n *steering.Network) *Tally {
 }
 
 // add counts the answer rs n times. The answer counts for each colo that has an address in it. If there is no such
-// colo, the answer counts for the chosen colo.
-func (t *Tally) add(rs *outRRset, n uint64) {
+// colo, the answer counts for the chosen colo. add returns the counter if the answer can have only one.
+func (t *Tally) add(rs *outRRset, n uint64) (only tallyCell) {
 	c := &rs.choice
 	if c.Row == steering.RowClosed && c.OnlyIPv4 { // the client uses IPv4, and its A query is counted
-		return
+		return only
 	}
 	if c.Spare {
 		t.addWithSpare(rs, n)
-		return
+		return only
 	}
 	if rs.set.Reach().ByAddress() {
-		t.addByAddress(rs, n)
-		return
+		return t.count(tallyCell{t.firstColo(rs), c.Row}, n)
 	}
 
-	t.counts[c.Colo][c.Row-1].Add(n)
-	if !c.All {
-		return
+	if chosen := t.count(tallyCell{c.Colo, c.Row}, n); !c.All {
+		return chosen
 	}
 
 	last := c.Colo
 	for _, run := range rs.set.Reach().Runs() {
 		if run.Colo != last && run.Colo != c.Colo && c.Gives(&run, rs.verdicts) {
 			last = run.Colo
-			t.counts[last][c.Row-1].Add(n)
+			t.count(tallyCell{last, c.Row}, n)
 		}
 	}
+	return only
+}
+
+// tallyCell names a counter of a Tally. The zero value names none.
+type tallyCell struct {
+	colo steering.ColoIndex
+	row  steering.Row
+}
+
+func (t *Tally) count(cell tallyCell, n uint64) tallyCell {
+	t.counts[cell.colo][cell.row-1].Add(n)
+	return cell
 }
 
 // addWithSpare is the part of add for a policy with spare=. Such an answer counts for the one or two colos whose
@@ -66,18 +76,18 @@ func (t *Tally) addWithSpare(rs *outRRset, n uint64) {
 	}
 }
 
-// addByAddress counts answers for the colo of their first address.
-func (t *Tally) addByAddress(rs *outRRset, n uint64) {
-	colo, runs := len(t.counts)-1, rs.set.Reach().Runs()
+// firstColo returns the colo of the first address in an answer that is steered by address.
+func (t *Tally) firstColo(rs *outRRset) steering.ColoIndex {
+	runs := rs.set.Reach().Runs()
 	for i := 0; i < len(runs) && rs.set.Reach().InColos(); i++ {
 		if run := &runs[i]; rs.choice.Gives(run, rs.verdicts) {
 			if run.Uplink != steering.NoUplink {
-				colo = int(t.network.ColoOf(run.Uplink))
+				return t.network.ColoOf(run.Uplink)
 			}
 			break
 		}
 	}
-	t.counts[colo][rs.choice.Row-1].Add(n)
+	return steering.ColoIndex(len(t.counts) - 1)
 }
 
 // Count returns how many answers had addresses of a colo, and were chosen by the given steering.Row. For addresses
