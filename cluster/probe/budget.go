@@ -100,7 +100,8 @@ func newBudget(most int, cpu time.Duration) budget {
 	return b
 }
 
-func processors() float64 { return float64(runtime.GOMAXPROCS(0)) }
+// processors returns the number of threads that may run, but not more than two for each processor.
+func processors() float64 { return float64(min(runtime.GOMAXPROCS(0), 2*runtime.NumCPU())) }
 
 // nextRoom returns the earliest time at which a probe of a service may start. If the probe must wait until another one
 // ends, nextRoom returns the maximum time.

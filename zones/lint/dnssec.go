@@ -135,8 +135,9 @@ func (c *check) verifyAll(sets []*zones.RRset, keys map[uint16][]*dns.DNSKEY) []
 	found := make([]verification, len(sets))
 	work := make(chan int)
 	var workers sync.WaitGroup
-	for range runtime.GOMAXPROCS(0) {
+	for range min(runtime.GOMAXPROCS(0), runtime.NumCPU()) { // a server keeps further threads for its queries
 		workers.Go(func() {
+			zones.LowerPriority()
 			for i := range work {
 				found[i] = verify(sets[i], keys, c.zone.Origin(), c.now)
 			}

@@ -82,11 +82,12 @@ func CheckFileLimit(cfg *config.Config, log *slog.Logger) {
 	}
 }
 
-// SpareThreads allows two threads per processor, unless GOMAXPROCS is set. With only one, a thread that has received queries may have
-// to wait for long work, such as parsing zones. The function is called when queries begin, because the threads need memory.
+// SpareThreads allows two threads per processor, and at least four, unless GOMAXPROCS is set. With fewer, the loader and the garbage
+// collector can take all of them, and queries then wait for 10 ms. The function is called when queries begin, because the threads need
+// memory.
 func SpareThreads() {
 	if os.Getenv("GOMAXPROCS") == "" {
-		runtime.GOMAXPROCS(2 * runtime.GOMAXPROCS(0))
+		runtime.GOMAXPROCS(max(4, 2*runtime.GOMAXPROCS(0)))
 	}
 }
 
