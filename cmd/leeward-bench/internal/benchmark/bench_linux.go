@@ -92,13 +92,21 @@ func (b *Bench) stopServer(server *peer.Server) {
 func All() []Benchmark {
 	three := []string{"gdnsd", "nsd", "knot"}
 	plain := func(dir string, b *Bench) (workload.Workload, error) { return workload.Static(dir, b.size(names)) }
+	zipf := func(dir string, b *Bench) (workload.Workload, error) { return workload.Zipf(dir, b.size(100_000)) }
+	one := func(dir string, b *Bench) (workload.Workload, error) {
+		w, err := plain(dir, b)
+		w.Set = w.Set[:min(1, len(w.Set))]
+		return w, err
+	}
 	nxdomain := func(dir string, b *Bench) (workload.Workload, error) { return workload.NoNames(dir, b.size(names)) }
 	referral := func(dir string, b *Bench) (workload.Workload, error) { return workload.Referrals(dir, b.size(names)) }
 	large := func(dir string, b *Bench) (workload.Workload, error) { return workload.Large(dir, b.size(1000)) }
 	costs := func(name, about string, k cost) Benchmark { return Benchmark{name, about, k.run} }
 	return []Benchmark{
 		costs("static", "A records of 10,000 names, over UDP", cost{workload: plain, peers: three, limit: limit{[]string{"gdnsd"}, 1.10}, with: load.Flood}),
-		{"steered", "the same names, steered by client address", steeredBenchmark{}.run},
+		costs("zipf", "100,000 names, of which a few are frequent", cost{workload: zipf, peers: three, limit: limit{[]string{"gdnsd"}, 1.10}, with: load.Flood}),
+		costs("one-name", "the same name in each query", cost{workload: one, peers: three, limit: limit{[]string{"gdnsd"}, 1.10}, with: load.Flood}),
+		{"steered", "10,000 names, steered by client address", steeredBenchmark{}.run},
 		{"steered-ecs", "the same, steered by the client subnet in each query", steeredBenchmark{subnets: true}.run},
 		{"policies", "the same with each policy, compared with the nearest colo", policies},
 		costs("nxdomain", "random names that do not exist", cost{workload: nxdomain, peers: three, limit: limit{three, 1.12}, with: load.Flood}),

@@ -182,6 +182,17 @@ func Static(dir string, names int) (Workload, error) {
 	})
 }
 
+// Zipf returns the zone of Static with queries for all its names, of which the nth is asked 1/n as often as the first.
+func Zipf(dir string, names int) (Workload, error) {
+	w, err := Static(dir, names)
+	w.Set = nil
+	zipf := rand.NewZipf(rand.New(rand.NewPCG(7, 8)), 1.001, 1, uint64(names-1))
+	for i := 0; i < 5*names && err == nil; i++ {
+		err = w.Set.Add(fmt.Sprintf("h%d.%s", zipf.Uint64(), origin), dns.TypeA, dns.RcodeSuccess, 1, query.Options{})
+	}
+	return w, err
+}
+
 // Hosts returns a function that writes names with an A record each.
 func Hosts(names int) func(w *bufio.Writer) {
 	return func(w *bufio.Writer) {
