@@ -102,16 +102,17 @@ func measure(ctx context.Context, bench *benchmark.Bench, benchmarks []benchmark
 }
 
 func benchmarksOf(names []string) ([]benchmark.Benchmark, error) {
+	all := benchmark.All()
 	if len(names) == 0 {
-		return benchmark.All(), nil
+		return all, nil
 	}
 	var benchmarks []benchmark.Benchmark
 	for _, name := range names {
-		r, ok := benchmark.Find(name)
-		if !ok {
+		i := slices.IndexFunc(all, func(r benchmark.Benchmark) bool { return r.Name == name })
+		if i < 0 {
 			return nil, fmt.Errorf("unknown benchmark %q (see: leeward-bench --list)", name)
 		}
-		benchmarks = append(benchmarks, r)
+		benchmarks = append(benchmarks, all[i])
 	}
 	return benchmarks, nil
 }

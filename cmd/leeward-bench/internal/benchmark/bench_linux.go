@@ -29,7 +29,6 @@ type Bench struct {
 	Progress   io.Writer
 
 	directories int
-	databases   map[string]bool // generated databases, by path
 }
 
 // Benchmark is a named measurement.
@@ -44,16 +43,6 @@ type Result struct {
 	Table table.Table
 	Notes []string
 	Bad   []string // servers that lost or refused queries, or answered wrongly
-}
-
-// Find returns the benchmark with this name.
-func Find(name string) (Benchmark, bool) {
-	for _, r := range All() {
-		if r.Name == name {
-			return r, true
-		}
-	}
-	return Benchmark{}, false
 }
 
 // newDir returns the path of a new directory. The first zone file or server creates it.

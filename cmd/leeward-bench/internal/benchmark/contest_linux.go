@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"time"
 
 	"leeward/cmd/leeward-bench/internal/figure"
@@ -24,9 +25,12 @@ type contender struct {
 	wire       *wire.Wire                                // between server and clients; nil: loopback
 	background func(ctx context.Context, s *peer.Server) // runs during each measurement; may be nil
 
-	server  *peer.Server
-	samples []sample
-	problem string // why there is no result
+	firstRoundOnly bool // measure only one start: the server has no limit, and may take minutes
+
+	server       *peer.Server
+	samples      []sample
+	seconds, mib []float64 // of each start
+	problem      string    // why there is no result
 }
 
 type sample struct {
@@ -255,5 +259,6 @@ func reportUnchecked(contenders []*contender, of measure, limits []limit) []stri
 
 // uncheckedNote returns the note for a limit whose peers have no result.
 func (l limit) uncheckedNote() string {
-	return fmt.Sprintf("The limit of %.2f was not checked: there is no result for %s.", l.max, or(l.others))
+	others := strings.Join(l.others, " or ")
+	return fmt.Sprintf("The limit of %.2f was not checked: there is no result for %s.", l.max, others)
 }

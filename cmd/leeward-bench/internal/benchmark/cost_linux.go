@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 	"leeward/cmd/leeward-bench/internal/peer"
 	"leeward/cmd/leeward-bench/internal/table"
 	"leeward/cmd/leeward-bench/internal/workload"
+	"leeward/internal/util"
 )
 
 // cost is a benchmark of processor time per query. All servers serve the same workload.
@@ -74,8 +76,6 @@ func (c *contender) lostQueries() string {
 	}
 	return fmt.Sprint(sum)
 }
-
-func or(names []string) string { return strings.Join(names, " or ") }
 
 // compareSigned compares servers that support signed zones, which gdnsd does not.
 func compareSigned(ctx context.Context, b *Bench) (Result, error) {
@@ -216,7 +216,7 @@ func (b *Bench) steering(networks int) (peer.Steer, *checkTargets, error) {
 	if err != nil {
 		return peer.Steer{}, nil, err
 	}
-	probed, err := listen(workload.Colos())
+	probed, err := listen()
 	if err != nil {
 		return peer.Steer{}, nil, err
 	}
@@ -229,17 +229,13 @@ func (b *Bench) database(networks int) (string, error) {
 		return b.Database, nil
 	}
 	path := filepath.Join(b.Dir, fmt.Sprintf("city-%d.mmdb", b.size(networks)))
-	if b.databases[path] {
+	if _, err := os.Stat(path); err == nil {
 		return path, nil
 	}
 	b.logf("  generating a city database of %d networks", b.size(networks))
 	if err := workload.Database(path, b.size(networks)); err != nil {
 		return "", fmt.Errorf("city database: %w", err)
 	}
-	if b.databases == nil {
-		b.databases = map[string]bool{}
-	}
-	b.databases[path] = true
 	return path, nil
 }
 
@@ -288,12 +284,14 @@ type checkTargets struct {
 	open  []net.Listener
 }
 
+// coloAddresses returns the address of each colo.
+func coloAddresses() []netip.Addr {
+	return util.Map(workload.Colos(), func(c peer.Colo) netip.Addr { return c.Address })
+}
+
 // listen chooses a port, and listens on this port of every colo's address.
-func listen(colos []peer.Colo) (*checkTargets, error) {
-	p := new(checkTargets)
-	for _, c := range colos {
-		p.addrs = append(p.addrs, c.Address)
-	}
+func listen() (*checkTargets, error) {
+	p := &checkTargets{addrs: coloAddresses()}
 	var err error
 	for range 20 { // a port that is free on one address may be in use on another
 		p.port = 0
@@ -321,11 +319,7 @@ func (p *checkTargets) listenOnAll() error {
 
 // acceptAll accepts and closes connections until the listener is closed.
 func acceptAll(l net.Listener) {
-	for {
-		c, err := l.Accept()
-		if err != nil {
-			return
-		}
+	for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 		c.Close()
 	}
 }

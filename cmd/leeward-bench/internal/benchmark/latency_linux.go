@@ -43,7 +43,7 @@ func halfIdle(ctx context.Context, b *Bench) (Result, error) {
 
 // measureTail measures the latency of the slowest queries, even while Leeward reloads zones and changes verdicts.
 func measureTail(ctx context.Context, b *Bench) (Result, error) {
-	probed, err := listen(workload.Colos())
+	probed, err := listen()
 	if err != nil {
 		return Result{}, err
 	}

@@ -42,21 +42,12 @@ func inKernel(ctx context.Context, b *Bench) (Result, error) {
 		return Result{}, err
 	}
 
-	static, err := staticWorkload(b)
-	if err != nil {
-		return Result{}, err
-	}
-	limits := map[int]float64{10_000: 0, 20_000: 0, 40_000: kernelLimit, topRate: kernelLimit}
-	if err := b.measureOverWires(ctx, kernelCase{label: "static", limits: limits}, static, &r); err != nil {
-		return r, err
-	}
-
-	for _, k := range steeredCases() {
-		steered, err := steeredWorkloads(b, k)
+	for _, k := range kernelCases() {
+		contenders, err := k.contenders(b)
 		if err != nil {
 			return r, err
 		}
-		if err := b.measureOverWires(ctx, k, steered, &r); err != nil {
+		if err := b.measureOverWires(ctx, k, contenders, &r); err != nil {
 			return r, err
 		}
 	}
@@ -66,14 +57,17 @@ func inKernel(ctx context.Context, b *Bench) (Result, error) {
 // kernelCase is a kind of answer that inKernel measures.
 type kernelCase struct {
 	label  string
+	static bool            // the names are not steered
 	limits map[int]float64 // by rate to measure: maximum processor time relative to gdnsd; 0: no limit
 	policy string          // if set, the queries for each name have their own client subnet
 	ramp   time.Duration   // of the first colo, during the measurement; 0: none
 }
 
-func steeredCases() []kernelCase {
+func kernelCases() []kernelCase {
 	atTop := map[int]float64{topRate: kernelLimit}
 	return []kernelCase{
+		{label: "static", limits: map[int]float64{10_000: 0, 20_000: 0, 40_000: kernelLimit, topRate: kernelLimit},
+			static: true},
 		{label: "steered", limits: map[int]float64{10_000: 0, 20_000: 0, 40_000: kernelLimit, topRate: steeredLimit}},
 		{label: "weights", limits: atTop, policy: "policy=weighted; weight=ams:3,lhr:1,iad:3,sjc:2,sin:1,nrt:2"},
 		{label: "pins", limits: atTop, policy: "policy=nearest; country=DE:nrt,FR:sin"},
@@ -81,14 +75,17 @@ func steeredCases() []kernelCase {
 	}
 }
 
-func staticWorkload(b *Bench) ([]*contender, error) {
-	w, err := workload.Static(b.newDir("zones"), hotNames)
-	list := []*contender{{label: "leeward", program: b.Leeward, workload: w}, {label: "leeward over sockets", program: b.Leeward, workload: w}}
-	list = append(list, b.rivals(w, gdnsd, "nsd", "knot")...)
-	return list, err
-}
+// contenders returns Leeward in the kernel, Leeward over sockets, and the peers.
+func (k kernelCase) contenders(b *Bench) ([]*contender, error) {
+	ours := func(w workload.Workload) []*contender {
+		return []*contender{{label: "leeward", program: b.Leeward, workload: w},
+			{label: "leeward over sockets", program: b.Leeward, workload: w}}
+	}
+	if k.static {
+		w, err := workload.Static(b.newDir("zones"), hotNames)
+		return append(ours(w), b.rivals(w, gdnsd, "nsd", "knot")...), err
+	}
 
-func steeredWorkloads(b *Bench, k kernelCase) ([]*contender, error) {
 	database, err := b.database(networks)
 	if err != nil {
 		return nil, err
@@ -103,9 +100,7 @@ func steeredWorkloads(b *Bench, k kernelCase) ([]*contender, error) {
 		return nil, err
 	}
 	theirs, err := w.ForGdnsd(hotNames)
-	list := []*contender{{label: "leeward", program: b.Leeward, workload: w}, {label: "leeward over sockets", program: b.Leeward, workload: w}}
-	list = append(list, b.rivals(theirs, gdnsd)...)
-	return list, err
+	return append(ours(w), b.rivals(theirs, gdnsd)...), err
 }
 
 // measureOverWires adds the results of some servers to the table. The first one answers in the kernel.
@@ -175,10 +170,7 @@ func (b *Bench) connect(ctx context.Context, c *contender, number int, probed *c
 
 	steer := c.workload.Site.Steer
 	ramps := steer != nil && steer.Ramp > 0 && c.program == b.Leeward
-	var addrs []netip.Addr
-	for _, colo := range workload.Colos() {
-		addrs = append(addrs, colo.Address)
-	}
+	addrs := coloAddresses()
 	if ramps {
 		addrs = addrs[1:] // the first colo is down
 	}

@@ -20,24 +20,13 @@ import (
 	"leeward/internal/util"
 )
 
-// starter is a server to start repeatedly, with the results of each round.
-type starter struct {
-	label          string
-	program        *peer.Program
-	workload       workload.Workload
-	firstRoundOnly bool // start the server only in the first round: it has no limit, and may take minutes
-
-	seconds, mib []float64
-	problem      string
-}
-
 const (
 	startPatience = 5 * time.Minute
 	settle        = 2 * time.Second // time between readiness and the measurement of memory
 )
 
 // measureStarts lets all servers start in turns, one at a time, each with all processors.
-func (b *Bench) measureStarts(ctx context.Context, starters []*starter) error {
+func (b *Bench) measureStarts(ctx context.Context, starters []*contender) error {
 	for round := range b.Rounds {
 		b.logf("  round %d of %d", round+1, b.Rounds)
 		for _, s := range starters {
@@ -55,7 +44,7 @@ func (b *Bench) measureStarts(ctx context.Context, starters []*starter) error {
 	return nil
 }
 
-func (b *Bench) start(ctx context.Context, s *starter) error {
+func (b *Bench) start(ctx context.Context, s *contender) error {
 	server, err := peer.Start(s.program, s.workload.Site, peer.Place{Dir: b.newDir(s.program.Name)})
 	if err != nil {
 		return err
@@ -97,7 +86,7 @@ type startLimit struct {
 
 // cells returns four cells for the row of s: its values, Leeward's ratio to them, the limit, and whether Leeward meets
 // the limit.
-func (l startLimit) cells(s *starter, values, ours []float64, decimals int) []string {
+func (l startLimit) cells(s *contender, values, ours []float64, decimals int) []string {
 	cells := []string{figure.Of(values).Text(decimals), "", "", ""}
 	ratios := figure.Ratios(ours, values)
 	if s.label == "leeward" {
@@ -115,8 +104,8 @@ func (l startLimit) cells(s *starter, values, ours []float64, decimals int) []st
 }
 
 // reportUnchecked returns a note if the limit needs a peer that has no result.
-func (l startLimit) reportUnchecked(starters []*starter) []string {
-	hasResult := func(s *starter) bool { return s.label == l.peer && len(s.seconds) > 0 }
+func (l startLimit) reportUnchecked(starters []*contender) []string {
+	hasResult := func(s *contender) bool { return s.label == l.peer && len(s.seconds) > 0 }
 	if l.peer == "" || slices.ContainsFunc(starters, hasResult) {
 		return nil
 	}
@@ -125,11 +114,11 @@ func (l startLimit) reportUnchecked(starters []*starter) []string {
 
 // startAll starts all servers with the same workload.
 func (b *Bench) startAll(ctx context.Context, w workload.Workload, seconds, mib startLimit) (Result, error) {
-	ours := &starter{label: "leeward", program: b.Leeward, workload: w}
-	starters := []*starter{ours}
+	ours := &contender{label: "leeward", program: b.Leeward, workload: w}
+	starters := []*contender{ours}
 	for _, p := range b.Peers {
 		unlimited := p.Name != seconds.peer && p.Name != mib.peer
-		starters = append(starters, &starter{label: p.Name, program: p, workload: w, firstRoundOnly: unlimited})
+		starters = append(starters, &contender{label: p.Name, program: p, workload: w, firstRoundOnly: unlimited})
 	}
 	if err := b.measureStarts(ctx, starters); err != nil {
 		return Result{}, err
@@ -142,7 +131,7 @@ func (b *Bench) startAll(ctx context.Context, w workload.Workload, seconds, mib 
 			seconds.cells(s, s.seconds, ours.seconds, 2), mib.cells(s, s.mib, ours.mib, 0))...)
 	}
 
-	bad := startProblems(starters)
+	bad := problems(starters)
 	notes := slices.Concat(bad, seconds.reportUnchecked(starters), mib.reportUnchecked(starters))
 	return Result{Table: t, Bad: bad, Notes: notes}, nil
 }
@@ -153,17 +142,6 @@ func limitCells(values []float64, limit float64) (string, string) {
 		return "", ""
 	}
 	return fmt.Sprintf("%g", limit), met(figure.Of(values).Median <= limit)
-}
-
-// startProblems returns the problems of servers without results.
-func startProblems(starters []*starter) []string {
-	var list []string
-	for _, s := range starters {
-		if s.problem != "" {
-			list = append(list, fmt.Sprintf("No result for %s: %s.", s.label, s.problem))
-		}
-	}
-	return list
 }
 
 // database measures how much time and memory a city database adds to the start, compared with the built-in country map.
@@ -192,11 +170,11 @@ func database(ctx context.Context, b *Bench) (Result, error) {
 		limit, ok = limitCells(mib, 40)
 		t.Add("leeward: additional memory", "", figure.Of(mib).Text(0), limit, ok)
 	}
-	bad := startProblems(starters)
+	bad := problems(starters)
 	return Result{Table: t, Bad: bad, Notes: bad}, nil
 }
 
-func databaseStarters(b *Bench, dir string, steer peer.Steer) ([]*starter, error) {
+func databaseStarters(b *Bench, dir string, steer peer.Steer) ([]*contender, error) {
 	const few = 100 // number of names: small, because only the database matters
 	w, err := workload.Steered(dir, few, steer, workload.Steering{})
 	if err != nil {
@@ -208,14 +186,15 @@ func databaseStarters(b *Bench, dir string, steer peer.Steer) ([]*starter, error
 	without.Site.Steer = &none
 	plain := w
 	plain.Site.Steer = nil
-	list := []*starter{{label: "leeward with database", program: b.Leeward, workload: w}, {label: "leeward without database", program: b.Leeward, workload: without},
+	list := []*contender{{label: "leeward with database", program: b.Leeward, workload: w},
+		{label: "leeward without database", program: b.Leeward, workload: without},
 		{label: "leeward without colos", program: b.Leeward, workload: plain}}
 	for _, p := range b.peers(gdnsd) {
 		theirs, err := w.ForGdnsd(few)
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, &starter{label: "gdnsd with database", program: p, workload: theirs})
+		list = append(list, &contender{label: "gdnsd with database", program: p, workload: theirs})
 	}
 	return list, nil
 }

@@ -53,10 +53,10 @@ func (c *tcpLoad) exchange(ctx context.Context) (err error) {
 		return err
 	}
 	defer c.poller.close()
-	defer c.closeAll()
 	c.clock, c.streams = newClock(), make([]*stream, c.connections)
 	for i := range c.streams {
 		c.streams[i] = newStream(c.window)
+		defer c.streams[i].close()
 		if err := c.connect(i); err != nil {
 			return err
 		}
@@ -110,14 +110,6 @@ func (c *tcpLoad) fill(s *stream) error {
 	n, err := s.fill(c.opts.Set, &c.next)
 	c.openQueries += n
 	return err
-}
-
-func (c *tcpLoad) closeAll() {
-	for _, s := range c.streams {
-		if s != nil {
-			s.close()
-		}
-	}
 }
 
 // stream is a TCP connection with its open queries. The ID of a query is its slot.
