@@ -88,11 +88,7 @@ func (n *Namespace) BatchV6(commands string) error {
 
 // Run runs a program in the namespace with some standard input, and returns its output.
 func (n *Namespace) Run(stdin string, program string, args ...string) (output string, err error) {
-	err = n.Do(func() error {
-		output, err = run(exec.Command(program, args...), stdin)
-		return err
-	})
-	return output, err
+	return In(n, func() (string, error) { return run(exec.Command(program, args...), stdin) })
 }
 
 func run(cmd *exec.Cmd, stdin string) (string, error) {
@@ -125,13 +121,18 @@ func (n *Namespace) Do(f func() error) error {
 	return failed
 }
 
-// Listen listens for TCP in the namespace.
-func (n *Namespace) Listen(addr string) (l net.Listener, err error) {
+// In is like Do, for a function with a result.
+func In[T any](n *Namespace, f func() (T, error)) (result T, err error) {
 	err = n.Do(func() error {
-		l, err = net.Listen("tcp", addr)
+		result, err = f()
 		return err
 	})
-	return l, err
+	return result, err
+}
+
+// Listen listens for TCP in the namespace.
+func (n *Namespace) Listen(addr string) (net.Listener, error) {
+	return In(n, func() (net.Listener, error) { return net.Listen("tcp", addr) })
 }
 
 // Dial connects from an address in the namespace. It randomly uses odd and even TCP ports, like many clients together. Linux chooses
@@ -147,11 +148,7 @@ func (n *Namespace) Dial(ctx context.Context, network, from, to string) (conn ne
 			dialer.Control = portByConnect
 		}
 	}
-	err = n.Do(func() error {
-		conn, err = dialer.DialContext(ctx, network, to)
-		return err
-	})
-	return conn, err
+	return In(n, func() (net.Conn, error) { return dialer.DialContext(ctx, network, to) })
 }
 
 // portByConnect leaves the choice of the port to connect() instead of bind().
@@ -245,19 +242,15 @@ func (n *Namespace) HasXDP(device string) (bool, error) {
 }
 
 // DeliveredUDP returns how many UDP packets programs have read from their sockets. Packets that an XDP program answers do not count.
-func (n *Namespace) DeliveredUDP() (count int, err error) {
-	err = n.Do(func() error {
-		text, err := os.ReadFile("/proc/thread-self/net/snmp")
-		if err != nil {
-			return err
+func (n *Namespace) DeliveredUDP() (int, error) {
+	text, err := In(n, func() ([]byte, error) { return os.ReadFile("/proc/thread-self/net/snmp") })
+	if err != nil {
+		return 0, err
+	}
+	for line := range strings.Lines(string(text)) { // the first line of a protocol has names, the second one values
+		if words := strings.Fields(line); words[0] == "Udp:" && words[1] != "InDatagrams" {
+			return strconv.Atoi(words[1])
 		}
-		for line := range strings.Lines(string(text)) { // the first line of a protocol has names, the second one values
-			if words := strings.Fields(line); words[0] == "Udp:" && words[1] != "InDatagrams" {
-				count, err = strconv.Atoi(words[1])
-				return err
-			}
-		}
-		return errors.New("/proc/net/snmp has no UDP counters")
-	})
-	return count, err
+	}
+	return 0, errors.New("/proc/net/snmp has no UDP counters")
 }

@@ -159,14 +159,12 @@ func (w *Wire) attach(at *netns.Namespace, device string, instructions asm.Instr
 		return err
 	}
 	w.programs = append(w.programs, program)
-	number, err := numberOf(at, device)
+	card, err := cardOf(at, device)
 	if err != nil {
 		return err
 	}
-	var attached io.Closer
-	err = at.Do(func() (err error) {
-		attached, err = link.AttachXDP(link.XDPOptions{Program: program, Interface: number})
-		return err
+	attached, err := netns.In(at, func() (link.Link, error) {
+		return link.AttachXDP(link.XDPOptions{Program: program, Interface: card.Index})
 	})
 	if err != nil {
 		return err
@@ -175,26 +173,19 @@ func (w *Wire) attach(at *netns.Namespace, device string, instructions asm.Instr
 	return nil
 }
 
-// numberOf returns the number of a card.
-func numberOf(at *netns.Namespace, device string) (number int, err error) {
-	err = at.Do(func() error {
-		card, err := net.InterfaceByName(device)
-		if err == nil {
-			number = card.Index
-		}
-		return err
-	})
-	return number, err
+// cardOf returns the card with a name.
+func cardOf(at *netns.Namespace, device string) (*net.Interface, error) {
+	return netns.In(at, func() (*net.Interface, error) { return net.InterfaceByName(device) })
 }
 
 // relayBetween sends all frames that arrive at one card out of the other one.
 func (w *Wire) relayBetween(one, other string) error {
-	first, err1 := numberOf(w.clients, one)
-	second, err2 := numberOf(w.clients, other)
+	first, err1 := cardOf(w.clients, one)
+	second, err2 := cardOf(w.clients, other)
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	return errors.Join(w.attach(w.clients, one, relay(second)), w.attach(w.clients, other, relay(first)))
+	return errors.Join(w.attach(w.clients, one, relay(second.Index)), w.attach(w.clients, other, relay(first.Index)))
 }
 
 // ReceiveByThreads makes a thread of the kernel receive the server's packets on its processor. Otherwise whatever process runs at the moment

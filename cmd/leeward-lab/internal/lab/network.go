@@ -251,11 +251,8 @@ func (l *Lab) checkEffect(f plan.Fault) error {
 // process, because some kernels lack netem.
 func (l *Lab) Delay(e plan.Eyeball, u plan.Uplink, by time.Duration) error {
 	router := l.namespaces[u.Upstream]
-	var device *os.File
-	if err := router.Do(func() (err error) {
-		device, err = openTunnel("delay")
-		return err
-	}); err != nil {
+	device, err := netns.In(router, func() (*os.File, error) { return openTunnel("delay") })
+	if err != nil {
 		return fmt.Errorf("creating a tunnel device: %w", err)
 	}
 	l.helpers = append(l.helpers, device)
