@@ -51,8 +51,6 @@ Exit codes: 0 all benchmarks ran, even if limits were exceeded; 1 a server lost 
   leeward-bench tls --peers nsd,bind
   leeward-bench database --database GeoLite2-City.mmdb
   leeward-bench tail --server-cpus 0,2,3`,
-		SilenceErrors: true,
-		SilenceUsage:  true,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if set.list {
 				return listBenchmarks(cmd.OutOrStdout())

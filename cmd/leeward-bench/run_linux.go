@@ -54,13 +54,7 @@ func runBenchmarks(ctx context.Context, set settings, names []string, stdout, st
 	if err := os.Chmod(dir, 0o755); err != nil { // a server may run as another user
 		return err
 	}
-	if set.leeward == "" {
-		set.leeward = filepath.Join(dir, "leeward")
-		if err := tool.Build(ctx, set.leeward); err != nil {
-			return err
-		}
-	}
-	if set.leeward, err = filepath.Abs(set.leeward); err != nil {
+	if set.leeward, err = tool.Leeward(ctx, set.leeward, dir); err != nil {
 		return err
 	}
 	if set.database != "" {

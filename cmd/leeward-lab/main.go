@@ -42,8 +42,6 @@ Exit codes: 0 all runs passed; 1 some run failed; 2 wrong usage, or this host ca
   leeward-lab run endurance --for 30m
   leeward-lab run history-long --for 1h --seed 7
   leeward-lab replay`,
-		SilenceErrors: true,
-		SilenceUsage:  true,
 	}
 	var set settings
 	start := &cobra.Command{

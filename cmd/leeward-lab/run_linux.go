@@ -82,15 +82,9 @@ func runScenarios(ctx context.Context, set settings, names []string, stdout, std
 	if err != nil {
 		return err
 	}
-	defer os.Remove(dir) // fails if runs have left files in it
-	if set.leeward == "" {
-		set.leeward = filepath.Join(dir, "leeward")
-		if err := tool.Build(ctx, set.leeward); err != nil {
-			return err
-		}
-		defer os.Remove(set.leeward)
-	}
-	if set.leeward, err = filepath.Abs(set.leeward); err != nil {
+	defer os.Remove(dir)                           // fails if runs have left files in it
+	defer os.Remove(filepath.Join(dir, "leeward")) // if it was built
+	if set.leeward, err = tool.Leeward(ctx, set.leeward, dir); err != nil {
 		return err
 	}
 	opts := scenario.Options{Leeward: set.leeward, TTL: set.ttl, Limit: set.limit, For: set.long, Seed: set.seed, Keep: set.keep, Directory: dir}

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 )
@@ -23,6 +25,7 @@ var ErrBad = errors.New("a run has failed")
 
 // Run executes a command line and returns its exit code.
 func Run(root *cobra.Command, args []string, stdout, stderr io.Writer) int {
+	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
@@ -37,10 +40,23 @@ func Run(root *cobra.Command, args []string, stdout, stderr io.Writer) int {
 	}
 }
 
-// Build builds Leeward into a file.
-func Build(ctx context.Context, path string) error {
-	if out, err := exec.CommandContext(ctx, "go", "build", "-o", path, "leeward/cmd/leeward").CombinedOutput(); err != nil {
-		return fmt.Errorf("building leeward (--leeward uses an existing one): %w: %s", err, out)
+// Leeward returns the absolute path of the program to test. If none is given, it builds the file "leeward" in dir.
+func Leeward(ctx context.Context, given, dir string) (string, error) {
+	if given != "" {
+		return filepath.Abs(given)
 	}
-	return nil
+
+	path := filepath.Join(dir, "leeward")
+	if out, err := exec.CommandContext(ctx, "go", "build", "-o", path, "leeward/cmd/leeward").CombinedOutput(); err != nil {
+		return "", fmt.Errorf("building leeward (--leeward uses an existing one): %w: %s", err, out)
+	}
+	return filepath.Abs(path)
+}
+
+// WriteFile writes a file, and creates its directory if needed.
+func WriteFile(path, text string, mode os.FileMode) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(path, []byte(text), mode)
 }

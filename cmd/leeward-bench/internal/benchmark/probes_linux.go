@@ -14,6 +14,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/cmd/internal/tool"
 	"leeward/cmd/leeward-bench/internal/figure"
 	"leeward/cmd/leeward-bench/internal/peer"
 	"leeward/cmd/leeward-bench/internal/table"
@@ -110,18 +111,10 @@ func startProbing(b *Bench, program *peer.Program, w *wire.Wire) (*peer.Server, 
 	site := peer.Site{Zones: dir, Origins: []string{"probes.test"}, Gdnsd: fmt.Sprintf(
 		"service_types => { port => { plugin => tcp_connect, port => %d, interval => %.0f, timeout => 1 } }\n"+
 			"plugins => { multifo => { service_types => port\n%s} }", checkPort, probeInterval.Seconds(), &resources)}
-	if err := writeZone(dir, "probes.test", zone.String()); err != nil {
+	if err := tool.WriteFile(filepath.Join(dir, "probes.test.zone"), zone.String(), 0o644); err != nil {
 		return nil, err
 	}
 	return peer.Start(program, site, peer.Place{Dir: dir + "-run", CPUs: b.ServerCPUs, Wire: w})
-}
-
-// writeZone writes a whole zone file, and creates its directory if needed.
-func writeZone(dir, origin, text string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(dir, origin+".zone"), []byte(text), 0o644)
 }
 
 // count accepts probes until the listener is closed.
@@ -265,7 +258,8 @@ func writeCheckedZones(dir string, addresses int, interval time.Duration) error 
 			fmt.Fprintf(&zone, "victim A 127.200.0.1\n A 127.200.0.2\n_steer.victim TXT \"v=steer1; check=tcp://:81; interval=%s\"\n", interval)
 		}
 
-		if err := writeZone(dir, fmt.Sprintf("z%d.test", from/perZone), zone.String()); err != nil {
+		file := filepath.Join(dir, fmt.Sprintf("z%d.test.zone", from/perZone))
+		if err := tool.WriteFile(file, zone.String(), 0o644); err != nil {
 			return err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"leeward/cmd/internal/tool"
 	"leeward/internal/nameserver"
 	"leeward/internal/util"
 )
@@ -66,10 +67,7 @@ type Program struct {
 // write writes a file into the server's directory, and returns its path.
 func (s *Site) write(name string, lines ...string) (string, error) {
 	path := filepath.Join(s.dir, name)
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return "", err
-	}
-	return path, os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600)
+	return path, tool.WriteFile(path, strings.Join(lines, "\n")+"\n", 0o600)
 }
 
 // tlsLines returns the configuration for TLS, if the site has it. The arguments of format are address, port and file.

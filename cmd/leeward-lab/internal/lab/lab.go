@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"leeward/cmd/internal/netns"
+	"leeward/cmd/internal/tool"
 	"leeward/cmd/leeward-lab/internal/plan"
 	"leeward/internal/util"
 )
@@ -258,12 +259,7 @@ func (l *Lab) Await(ctx context.Context, limit time.Duration, what string, missi
 	}
 }
 
-func write(file, text string) error {
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		return err
-	}
-	return os.WriteFile(file, []byte(text), 0o600)
-}
+func write(file, text string) error { return tool.WriteFile(file, text, 0o600) }
 
 // crashOutput returns the first lines of a log that are not JSON, such as a panic. If all lines are JSON, it returns the last one.
 func crashOutput(file string) string {
