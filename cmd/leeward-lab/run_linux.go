@@ -136,9 +136,4 @@ func (s printer) figures(list []timeline.Figures) error {
 	return nil
 }
 
-func (s printer) line(v any) {
-	text, err := json.Marshal(v)
-	if err == nil {
-		_, _ = fmt.Fprintf(s.out, "%s\n", text)
-	}
-}
+func (s printer) line(v any) { _ = json.NewEncoder(s.out).Encode(v) }

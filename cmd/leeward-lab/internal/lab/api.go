@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward-lab/internal/plan"
+	"leeward/internal/util"
 )
 
 // Status is the part of /v1/status that scenarios check.
@@ -111,13 +112,7 @@ func (n *Node) notReady(ctx context.Context, nodes int) string {
 
 // Alive returns the number of members that the node considers alive.
 func (s *Status) Alive() int {
-	alive := 0
-	for _, m := range s.Members {
-		if m.State == "alive" {
-			alive++
-		}
-	}
-	return alive
+	return util.Count(s.Members, func(m struct{ State string }) bool { return m.State == "alive" })
 }
 
 // ServicesUp reports whether the node lists checked addresses, and all are up.

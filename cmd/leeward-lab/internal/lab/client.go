@@ -109,7 +109,7 @@ func (c *client) resolve(ctx context.Context) (m *dns.Msg, err error) {
 	query := new(dns.Msg).SetQuestion(plan.Name, addressType(c.V6))
 	for range resolveTries {
 		try, cancel := context.WithTimeout(ctx, resolveTime/resolveTries)
-		m, err = exchange(try, c.namespace, c.Host(plan.ClientHost), c.Host(c.Resolver), query)
+		m, err = exchange(try, c.namespace, c.Host(plan.ClientHost).String(), c.Host(c.Resolver), query)
 		cancel()
 		if err == nil {
 			break
@@ -140,10 +140,6 @@ func (c *client) fetch(ctx context.Context, addr netip.Addr) error {
 	return err
 }
 
-func (l *Lab) startUnbound(host string, at netip.AddrPort, key string) error {
-	return l.startNameServer(host, at, l.World.ProviderResolver(at.Addr(), key))
-}
-
 // Validator is the name of the validating resolver, for Query.
 const Validator = "the validating resolver"
 
@@ -165,7 +161,8 @@ func (l *Lab) StartValidator(ctx context.Context, colo string) (keys []*dns.DNSK
 		return nil, fmt.Errorf("the node in %s has no key-signing key", colo)
 	}
 	eye, anchor := l.World.Eyeballs[0], strings.ReplaceAll(keys[i].String(), "\t", " ")
-	return keys, l.startUnbound(eye.Name, netip.AddrPortFrom(eye.Host(plan.PlainHost), 53), anchor)
+	addr := eye.Host(plan.PlainHost)
+	return keys, l.startNameServer(eye.Name, plan.Port53(addr), l.World.ProviderResolver(addr, anchor))
 }
 
 // Query asks the Validator, a secondary, or the node in a colo.

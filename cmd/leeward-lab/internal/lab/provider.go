@@ -50,7 +50,8 @@ func (l *Lab) StartProviders() error {
 	}
 
 	for _, colo := range l.World.Names() {
-		if err := l.startUnbound(colo, plan.OwnResolver, ""); err != nil {
+		unbound := l.World.ProviderResolver(plan.OwnResolver.Addr(), "")
+		if err := l.startNameServer(colo, plan.OwnResolver, unbound); err != nil {
 			return err
 		}
 	}

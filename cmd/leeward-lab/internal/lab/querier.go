@@ -201,20 +201,17 @@ func addresses(m *dns.Msg) []netip.Addr {
 // Ask sends a name server one query for plan.Name, from this host and with this client subnet. With the zero prefix, the query has no
 // client subnet.
 func (l *Lab) Ask(ctx context.Context, host string, server netip.Addr, subnet netip.Prefix) (plan.Answer, error) {
-	m, err := exchange(ctx, l.namespaces[host], netip.Addr{}, server, newQuery(plan.Name, dns.TypeA, subnet))
+	m, err := exchange(ctx, l.namespaces[host], "", server, newQuery(plan.Name, dns.TypeA, subnet))
 	if err != nil {
 		return "", fmt.Errorf("querying %s from %s: %w", server, host, err)
 	}
 	return answerOf(m), nil
 }
 
-// exchange queries a server over UDP from an address in a namespace.
-func exchange(ctx context.Context, namespace *netns.Namespace, from, server netip.Addr, query *dns.Msg) (*dns.Msg, error) {
-	local := ""
-	if from.IsValid() {
-		local = from.String()
-	}
-	conn, err := namespace.Dial(ctx, "udp4", local, netip.AddrPortFrom(server, 53).String())
+// exchange queries a server over UDP from an address in a namespace. With "", the kernel chooses the address.
+func exchange(ctx context.Context, namespace *netns.Namespace, from string, server netip.Addr,
+	query *dns.Msg) (*dns.Msg, error) {
+	conn, err := namespace.Dial(ctx, "udp4", from, plan.Port53(server).String())
 	if err != nil {
 		return nil, err
 	}

@@ -77,10 +77,7 @@ func hour(s *stage) error {
 	for minute := 0; time.Since(from) < s.opts.For; minute++ {
 		next := from.Add(time.Duration(minute+1) * time.Minute)
 		n := s.Nodes[names[minute%len(names)]]
-		if err := s.sleep(20 * time.Second); err != nil {
-			return err
-		}
-		if err := n.Pause(); err != nil {
+		if err := steps(s.sleeps(20*time.Second), n.Pause); err != nil {
 			return err
 		}
 		if err := errors.Join(s.sleep(pauseTime), n.Resume(), s.sleep(time.Until(next))); err != nil {

@@ -77,10 +77,7 @@ func (s Scenario) runIn(ctx context.Context, opts Options, out *timeline.Outcome
 	if s.world != nil {
 		world = s.world()
 	}
-	interval := 100 * time.Millisecond
-	if s.interval != 0 {
-		interval = s.interval
-	}
+	interval := cmp.Or(s.interval, 100*time.Millisecond)
 	var files map[string]string
 	if s.files != nil {
 		if files, err = s.files(world); err != nil {

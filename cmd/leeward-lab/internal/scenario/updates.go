@@ -127,10 +127,8 @@ func (u *updating) waitRefused() error {
 	return u.Await(u.ctx, patience, "all updates to fail", func() string {
 		u.mu.Lock()
 		defer u.mu.Unlock()
-		if ago := time.Since(u.last); ago < 2*settle {
-			return fmt.Sprintf("one was acknowledged %s ago", ago.Round(time.Millisecond))
-		}
-		return ""
+		ago := time.Since(u.last)
+		return unless(ago >= 2*settle, fmt.Sprintf("one was acknowledged %s ago", ago.Round(time.Millisecond)))
 	})
 }
 
@@ -161,13 +159,10 @@ func (s *stage) waitDisk(colo string, full bool) error {
 	what := fmt.Sprintf("the status of %s to say that its disk is full: %t", colo, full)
 	return s.Await(s.ctx, patience, what, func() string {
 		text, err := s.Nodes[colo].StatusText(s.ctx)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err.Error()
-		case strings.Contains(text, unix.ENOSPC.Error()) != full:
-			return "it does not"
 		}
-		return ""
+		return unless(strings.Contains(text, unix.ENOSPC.Error()) == full, "it does not")
 	})
 }
 
