@@ -142,7 +142,11 @@ func (c *chronicle) round(faults []historyFault) error {
 	}
 	for _, i := range c.random.Perm(len(faults)) {
 		play := func() error {
-			if err := faults[i].play(c); err != nil {
+			nodes, err := c.roles()
+			if err != nil {
+				return err
+			}
+			if err := faults[i].play(c, nodes); err != nil {
 				return err
 			}
 			return c.settle()

@@ -14,10 +14,10 @@ import (
 	"leeward/cmd/leeward-lab/internal/plan"
 )
 
-// historyFault breaks something, and repairs it.
+// historyFault breaks something, and repairs it. It gets the nodes, with the leader first.
 type historyFault struct {
 	name string
-	play func(*chronicle) error
+	play func(*chronicle, []*lab.Node) error
 }
 
 // usualFaults returns the faults of the short scenario.
@@ -71,10 +71,7 @@ func (c *chronicle) roles() (nodes []*lab.Node, err error) {
 }
 
 // victim returns the leader half of the time, and otherwise another node.
-func (c *chronicle) victim() (*lab.Node, error) {
-	nodes, err := c.roles()
-	return nodes[max(0, c.random.IntN(4)-1)], err
-}
+func (c *chronicle) victim(nodes []*lab.Node) *lab.Node { return nodes[max(0, c.random.IntN(4)-1)] }
 
 // kill returns a step that kills nodes at the same time.
 func (c *chronicle) kill(nodes ...*lab.Node) func() error {
@@ -143,20 +140,13 @@ func (c *chronicle) goOn() error {
 	})
 }
 
-func (c *chronicle) killOne() error {
-	n, err := c.victim()
-	if err != nil {
-		return err
-	}
+func (c *chronicle) killOne(nodes []*lab.Node) error {
+	n := c.victim(nodes)
 	return steps(c.kill(n), c.goOn, c.start(n))
 }
 
 // killAll kills all nodes during updates. One starts alone, so it has only its own disk, and no majority.
-func (c *chronicle) killAll() error {
-	nodes, err := c.roles()
-	if err != nil {
-		return err
-	}
+func (c *chronicle) killAll(nodes []*lab.Node) error {
 	c.random.Shuffle(len(nodes), func(i, k int) { nodes[i], nodes[k] = nodes[k], nodes[i] })
 	return steps(c.kill(nodes...), c.start(nodes[0]), func() error { return c.checkAlone(nodes[0]) }, c.start(nodes[1:]...))
 }
@@ -191,26 +181,19 @@ func (c *chronicle) checkAlone(n *lab.Node) error {
 	})
 }
 
-func (c *chronicle) pause() error {
-	n, err := c.victim()
-	if err != nil {
-		return err
-	}
+func (c *chronicle) pause(nodes []*lab.Node) error {
+	n := c.victim(nodes)
 	c.down = append(c.down, n.Colo)
 	return steps(n.Pause, c.goOn, n.Resume)
 }
 
 // split applies a fault to the uplinks of a node, for a second at least.
 func (c *chronicle) split(n *lab.Node, fault func(...plan.Uplink) plan.Fault) error {
-	wait := func() error { return c.sleep(time.Second) }
-	return steps(c.network(fault(c.World.Of(n.Colo)...)), wait, c.goOn, c.breaks(nil))
+	return steps(c.network(fault(c.World.Of(n.Colo)...)), c.sleeps(time.Second), c.goOn, c.breaks(nil))
 }
 
-func (c *chronicle) splitOneWay() error {
-	n, err := c.victim()
-	if err != nil {
-		return err
-	}
+func (c *chronicle) splitOneWay(nodes []*lab.Node) error {
+	n := c.victim(nodes)
 	if c.random.IntN(2) == 0 {
 		return c.split(n, plan.CutInto)
 	}
@@ -219,20 +202,12 @@ func (c *chronicle) splitOneWay() error {
 
 // refuseConnections lets a node reach the leader, but not the leader that node. So its updates succeed, and it does not
 // get them.
-func (c *chronicle) refuseConnections() error {
-	nodes, err := c.roles()
-	if err != nil {
-		return err
-	}
+func (c *chronicle) refuseConnections(nodes []*lab.Node) error {
 	return c.split(nodes[1+c.random.IntN(2)], plan.CutStreamsInto)
 }
 
 // upgrade upgrades the leader, and another node.
-func (c *chronicle) upgrade() error {
-	nodes, err := c.roles()
-	if err != nil {
-		return err
-	}
+func (c *chronicle) upgrade(nodes []*lab.Node) error {
 	for _, n := range []*lab.Node{nodes[0], nodes[1+c.random.IntN(2)]} {
 		replace := func() error { return c.replace(n) }
 		if err := steps(replace, c.processes(n, 1, "to end its replaced process"), c.settle); err != nil {
@@ -257,19 +232,20 @@ func (c *chronicle) replace(n *lab.Node) (failed error) {
 }
 
 // cutLeaders cuts the leader off until there is another, and then that one. Both must still end on SIGTERM.
-func (c *chronicle) cutLeaders() error {
-	var stops []func() error
-	for range 2 {
-		nodes, err := c.roles()
-		if err != nil {
-			return err
-		}
-		if err := c.split(nodes[0], plan.CutGossip); err != nil {
-			return err
-		}
-		stops = append(stops, c.stop(nodes[0]), c.start(nodes[0]))
+func (c *chronicle) cutLeaders(nodes []*lab.Node) error {
+	if err := c.split(nodes[0], plan.CutGossip); err != nil {
+		return err
 	}
-	return steps(stops...)
+	stopFirst := c.stop(nodes[0])
+
+	next, err := c.roles()
+	if err != nil {
+		return err
+	}
+	if err := c.split(next[0], plan.CutGossip); err != nil {
+		return err
+	}
+	return steps(stopFirst, c.start(nodes[0]), c.stop(next[0]), c.start(next[0]))
 }
 
 // wipe returns a step that removes the state of a node.
@@ -281,11 +257,8 @@ func (c *chronicle) wipe(n *lab.Node) func() error {
 }
 
 // wipeOne starts a node with an empty disk, while it is cut off.
-func (c *chronicle) wipeOne() error {
-	n, err := c.victim()
-	if err != nil {
-		return err
-	}
+func (c *chronicle) wipeOne(nodes []*lab.Node) error {
+	n := c.victim(nodes)
 	cut := c.network(plan.CutGossip(c.World.Of(n.Colo)...))
 	check := func() error { return c.checkUnready(n) }
 	return steps(c.kill(n), c.wipe(n), cut, c.start(n), check, c.breaks(nil), c.awaitVotes)
@@ -317,38 +290,31 @@ func (c *chronicle) awaitVotes() error {
 	})
 }
 
-func (c *chronicle) loseLog() error {
-	n, err := c.victim()
-	if err != nil {
-		return err
-	}
+func (c *chronicle) loseLog(nodes []*lab.Node) error {
+	n := c.victim(nodes)
 	return steps(c.stop(n), func() error { return removeLog(n) }, c.start(n), c.awaitVotes)
 }
 
 func removeLog(n *lab.Node) error { return n.RemoveState("dynamic/log") }
 
 // afterLoss kills all nodes when they have the same records, and calls restart before the next update.
-func (c *chronicle) afterLoss(restart func(nodes []*lab.Node) error) error {
-	nodes, err := c.roles()
-	if err != nil {
-		return err
-	}
+func (c *chronicle) afterLoss(nodes []*lab.Node, restart func() error) error {
 	c.random.Shuffle(len(nodes), func(i, k int) { nodes[i], nodes[k] = nodes[k], nodes[i] })
 	lose := func() error {
 		agree := func() error { return c.agree(c.World.Names()) }
-		return steps(agree, c.kill(nodes...), func() error { return restart(nodes) })
+		return steps(agree, c.kill(nodes...), restart)
 	}
 	return steps(func() error { return c.withoutUpdates(lose) }, c.awaitVotes)
 }
 
-func (c *chronicle) loseLogs() error {
-	return c.afterLoss(func(nodes []*lab.Node) error {
+func (c *chronicle) loseLogs(nodes []*lab.Node) error {
+	return c.afterLoss(nodes, func() error {
 		return steps(func() error { return c.everyNode(removeLog) }, c.start(nodes...))
 	})
 }
 
-func (c *chronicle) loseMajority() error {
-	return c.afterLoss(func(nodes []*lab.Node) error {
+func (c *chronicle) loseMajority(nodes []*lab.Node) error {
+	return c.afterLoss(nodes, func() error {
 		mark := func() error { return nodes[0].TouchState("dynamic/recover") }
 		return steps(c.wipe(nodes[1]), c.wipe(nodes[2]), mark, c.start(nodes[0]), c.start(nodes[1:]...))
 	})
