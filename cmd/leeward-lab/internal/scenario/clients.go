@@ -137,7 +137,7 @@ func leaveInKernel(f plan.Fault) func(*watch) error {
 // leaveByOutpost expects the resolver without client subnets to stay: nothing ties it to the network.
 func leaveByOutpost(f plan.Fault) func(*watch) error {
 	return func(w *watch) error {
-		calm := func() error { return w.sleep(steadyTime) }
+		calm := w.sleeps(steadyTime)
 		return steps(w.StartOutpost, w.ready, w.follow(hitShared), calm, w.cause(f), w.left, w.told, w.returned)
 	}
 }

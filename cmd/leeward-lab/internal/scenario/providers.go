@@ -270,15 +270,11 @@ func (c *cloud) servedBy(p plan.Provider) func(node string) answers {
 }
 
 func (c *cloud) waitHealthy() error {
-	if err := c.waitUp(); err != nil {
-		return err
-	}
-
-	return c.waitFor("the usual answers", func(node string) answers {
+	return steps(c.waitUp, c.waitFor("the usual answers", func(node string) answers {
 		first := c.addressesOf(plan.First, node)
 		return answers{plan.Name: hostOf(plan.First), plan.Apex: first, plan.Shop: first,
 			plan.Edge: hostOf(plan.CDN), plan.FlatEdge: c.addressesOf(plan.CDN, node)}
-	})()
+	}))
 }
 
 // clientGets returns a step that waits until the validator follows the CNAME to a provider.

@@ -102,10 +102,8 @@ func (s *stage) watch(c addressChange) error {
 	}
 	if err := s.Await(s.ctx, s.patience, "new answers", func() string {
 		replies := stream.Replies()
-		if last := netip.AddrFrom4(replies[len(replies)-1].Address); last != c.address {
-			return fmt.Sprintf("%s instead of %s", last, c.address)
-		}
-		return ""
+		last := netip.AddrFrom4(replies[len(replies)-1].Address)
+		return unless(last == c.address, fmt.Sprintf("%s instead of %s", last, c.address))
 	}); err != nil {
 		return err
 	}
@@ -203,10 +201,7 @@ func (s *stage) replace(names []string, r replacement) error {
 	}
 	if err := s.Await(s.ctx, s.patience, "an XDP program on the interface", func() string {
 		attached, err := s.Nodes["iad"].HasXDP(s.World.Of("iad")[0].Upstream)
-		if err != nil || !attached {
-			return fmt.Sprintf("attached: %t, error: %v", attached, err)
-		}
-		return ""
+		return unless(err == nil && attached, fmt.Sprintf("attached: %t, error: %v", attached, err))
 	}); err != nil {
 		return err
 	}
