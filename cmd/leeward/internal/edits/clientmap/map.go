@@ -4,6 +4,7 @@ package clientmap
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -178,19 +179,35 @@ func New(cfg *config.Config, o Options) (made *Map, err error) {
 	if o.Before.source.sameFiles(b.source) {
 		b.inUse = o.Before
 	}
-	WithLowPriority(func() { made, err = b.build() })
+	WithLowPriority(context.Background(), func() { made, err = b.build() })
 	return made, err
 }
 
-// WithLowPriority calls a function so that it takes no processor from queries.
-func WithLowPriority(do func()) {
+// stopPatience is how long a stopping node waits for a map. On a busy host, work at low priority can take minutes.
+const stopPatience = 2 * time.Second
+
+// WithLowPriority calls a function so that it takes no processor from queries. It returns false if the context has
+// ended, and the function is still running after stopPatience.
+func WithLowPriority(ctx context.Context, do func()) (finished bool) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		zones.LowerPriority()
 		do()
 	}()
-	<-done
+
+	select {
+	case <-done:
+		return true
+	case <-ctx.Done():
+	}
+
+	select {
+	case <-done:
+		return true
+	case <-time.After(stopPatience):
+		return false
+	}
 }
 
 // builder makes a map.

@@ -42,12 +42,16 @@ func (c *Chain) WatchTraits(ctx context.Context) error {
 		if c.Settings().Config.Beacon != nil {
 			traits |= steering.TraitHoster // for the names of client networks, which no start waits for
 		}
-		if _, lacks := clients.Regions(); traits&lacks != 0 {
-			clientmap.WithLowPriority(func() {
-				if !ProvideTraits(c.Settings(), traits, c.Logger) {
-					set, retry = nil, time.Now().Add(time.Minute)
-				}
-			})
+		if _, lacks := clients.Regions(); traits&lacks == 0 {
+			continue
+		}
+
+		var built bool
+		if !clientmap.WithLowPriority(ctx, func() { built = ProvideTraits(c.Settings(), traits, c.Logger) }) {
+			break
+		}
+		if !built {
+			set, retry = nil, time.Now().Add(time.Minute)
 		}
 	}
 	return nil
