@@ -130,12 +130,12 @@ func hasEntry(keys map[uint16][]*dns.DNSKEY) bool {
 	return false
 }
 
-// verifyAll verifies the RRsets on all cores.
+// verifyAll verifies the RRsets in parallel, at low priority.
 func (c *check) verifyAll(sets []*zones.RRset, keys map[uint16][]*dns.DNSKEY) []verification {
 	found := make([]verification, len(sets))
 	work := make(chan int)
 	var workers sync.WaitGroup
-	for range min(runtime.GOMAXPROCS(0), runtime.NumCPU()) { // a server keeps further threads for its queries
+	for range cmp.Or(c.beside.Processors, runtime.GOMAXPROCS(0)) {
 		workers.Go(func() {
 			zones.LowerPriority()
 			for i := range work {

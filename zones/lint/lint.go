@@ -27,6 +27,7 @@ type Beside struct {
 	WithoutColos bool // the configuration is known, and has no colos
 	Updated      bool // dynamic updates may change the zone
 	AllPlaces    bool // findings list all their places, not only the first three
+	Processors   int  // that verify signatures; 0: all
 
 	Clients func(steering.Traits) *geo.Map // returns the client map with these traits, or nil; nil: unknown
 }

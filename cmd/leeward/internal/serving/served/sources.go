@@ -45,7 +45,7 @@ func Open(inForce func() *settings.Settings, processors int, log *slog.Logger) (
 	}
 	files.Log, files.Processors = log, processors
 	files.Progress = func() func(done, total int) { return util.ProgressLogger(log, time.Now)("loading zones") }
-	files.Inspect = func(source zones.Source) []zones.Warning { return inspect(inForce().Config, source) }
+	files.Inspect = func(source zones.Source) []zones.Warning { return inspect(inForce().Config, source, processors) }
 	files.MayBeEmpty = func() bool { return NeedsNoFiles(inForce().Config) }
 	files.Beside = func() []string { return inForce().Clients.Files() }
 
@@ -92,8 +92,9 @@ func NeedsNoFiles(cfg *config.Config) bool {
 }
 
 // inspect returns the errors that leeward check finds in a zone that can be served nevertheless.
-func inspect(cfg *config.Config, source zones.Source) (warnings []zones.Warning) {
-	_, found, err := lint.Check(source, time.Now(), lint.Beside{Dynamic: derive.MayGetAddresses(cfg, source.Origin)})
+func inspect(cfg *config.Config, source zones.Source, processors int) (warnings []zones.Warning) {
+	beside := lint.Beside{Dynamic: derive.MayGetAddresses(cfg, source.Origin), Processors: processors}
+	_, found, err := lint.Check(source, time.Now(), beside)
 	if err != nil {
 		return nil // the file has changed in the meantime, and will be read again
 	}
