@@ -17,6 +17,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/dnsserver/interop/testenv"
+	"leeward/internal/nameserver"
 	"leeward/zones"
 )
 
@@ -135,7 +136,11 @@ func needIPv6(t testing.TB) {
 // TestRunLeavesNothing: when Run has returned, there are no goroutines or connections left, and the port is free.
 func TestRunLeavesNothing(t *testing.T) {
 	before := runtime.NumGoroutine()
-	s := start(t, &Transports{}, "127.0.0.1:0")
+	reserved, err := nameserver.FreePort() // another process could take a port that the system has chosen
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := start(t, &Transports{}, fmt.Sprint("127.0.0.1:", reserved))
 	udp, idle, used := s.dial(t, "udp"), s.dial(t, "tcp"), s.dial(t, "tcp")
 	exchangeUDP(t, udp, 1)
 	exchangeTCP(t, used, 2)

@@ -83,12 +83,7 @@ func (n *keyNode) compared() api.SignedZoneMembers { return n.ComparedZones(n.t.
 
 // closedPort returns an address at which nobody answers.
 func closedPort(t *testing.T) netip.AddrPort {
-	conn, err := net.ListenPacket("udp4", "127.0.0.77:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	return netip.MustParseAddrPort(conn.LocalAddr().String())
+	return netip.MustParseAddrPort(peers.FreeAddress(t, "127.0.0.77"))
 }
 
 // The test has the rows of the table above askMember().
