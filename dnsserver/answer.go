@@ -17,6 +17,9 @@ import (
 const maxChain = zones.MaxChain
 
 // responder builds the response to one query.
+//
+// Its records may be prepared for other clients, too. So a step that depends on the client, the time or chance must say
+// so in the field ahead. A new field that finishReply reads also belongs in preparedAnswer.
 type responder struct {
 	query      query
 	view       *View
@@ -52,7 +55,7 @@ type responder struct {
 	dnameLens [maxChain]uint8        // length of the name that each DNAME was applied to
 	proofs    proofs
 	trace     *trace        // for explanations; otherwise nil
-	ahead     *aheadClients // for Ahead; otherwise nil
+	ahead     *aheadClients // for a prepared answer; otherwise nil
 	copiesTo  *zones.Zone   // zone in whose transfer the addresses replace an ALIAS; otherwise nil
 }
 

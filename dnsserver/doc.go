@@ -1,7 +1,7 @@
 // Package dnsserver answers DNS queries, explains the answers, and forecasts the answers to all clients.
 //
 // The package has these jobs, and the name of a file begins with its job. A job refers only to earlier ones, except
-// that Server holds the caches of names and forecast:
+// that Server holds the caches of names and forecast, and that answers note in aheadClients what they depend on:
 //
 //  1. wire: parses queries and encodes responses. Start at wire_query.go.
 //  2. view: everything that an answer depends on, such as zones, verdicts and access rules. Start at view.go.
@@ -40,5 +40,6 @@
 //   - A detour keeps a client network away from an uplink, or changes its order of colos, because of measurements.
 //   - A challenge is a TXT record with which an ACME client proves that it controls a name (RFC 8555 8.4).
 //   - A defect is a panic that the server recovers from. A poison query is one that has crashed an earlier process.
+//   - A prepared answer is made ahead of its queries, for a UDP loop or for the kernel.
 //   - A lane is a piece of memory that holds the query that a goroutine is answering.
 package dnsserver

@@ -310,7 +310,7 @@ func (s *Server) Ahead(v *View) *Ahead { return &Ahead{server: s, view: v} }
 // batchState is what the queries of one batch share. Reading the clock and adding to counters that all processors share
 // are among the slowest steps of an answer, so they are done once for a batch.
 type batchState struct {
-	prepared *preparedAnswers // nil: none
+	prepared *answerTable // nil: none
 
 	limiter *RateLimiter // whose clock has been read; nil: none
 	now     uint64       // result of that clock

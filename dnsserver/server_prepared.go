@@ -3,55 +3,77 @@ package dnsserver
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"hash/maphash"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 
 	"leeward/steering"
 )
 
-// preparedAnswers keeps the records of frequent answers, so that a UDP loop copies them instead of looking them up. It
-// decides nothing: the records are those that responder.respond makes ahead, as for the kernel. All else is still done
-// for each query: the cookie, the rate limit, the counters and the OPT record. Only one goroutine may use it.
+// answerTable holds the prepared answers of one UDP loop: the records of frequent questions, which the loop copies
+// instead of looking them up. Only one goroutine may use it.
 //
-// The key of an answer is its question, and the client's region if the answer is steered. A table has a slot for each
-// key. Everything is dropped when a view may give other answers, or when the memory has long been full.
-type preparedAnswers struct {
-	epoch   uint64 // see publishedView
-	keys    int    // number of slots beyond seenOnce
-	missed  int    // number of queries that found no room
-	failed  bool   // the last response was an error
-	seed    maphash.Seed
-	octets  []byte // for each answer: a preparedAnswer, its key and its records
+// The table decides nothing. responder.respond makes the records, and notes in aheadClients what they depend on. The
+// cookie, the rate limit, the counters and the OPT record are still handled for each query.
+//
+// The key of an answer is its question, and the client's region if the answer is steered. The hash of a key leads to a
+// slot, and the slot to the answer.
+type answerTable struct {
+	*tableMemory
+	octets []byte // the used part of tableMemory.space
+	seed   maphash.Seed
+	epoch  uint64 // of the views that the answers fit; see publishedView
+
+	keys       int  // number of calls of prepare since the table was emptied
+	missed     int  // number of queries that found the table full
+	afterError bool // the last response had an rcode other than NOERROR
+
 	clients aheadClients
 	key     [maxName + 3 + 8]byte
-	buckets [1 << 14][4]preparedSlot
+}
+
+// tableMemory lies outside Go's heap. So a socket without queries costs nothing, even under GOMEMLIMIT.
+type tableMemory struct {
+	space   [tableSize]byte // for each answer: a preparedAnswer, its key and its records
+	buckets [1 << 14][4]tableSlot
 }
 
 const (
-	preparedSize    = 2 << 20 // octets for the answers of one loop: about 35,000 with one address
-	maxPreparedKeys = 3 << 14 // three quarters of the slots
+	tableSize    = 1 << 21 // a power of two; enough for about 35,000 answers with one address
+	maxTableKeys = 3 << 14 // three quarters of the slots
 
-	// maxMissed is how many queries must miss a full table before it begins again. If more names are frequent than
-	// fit, filling it at once would cost more than it saves.
-	maxMissed = 16 * maxPreparedKeys
+	// maxMissed is how many queries must find the table full before it is emptied. If more names are frequent than
+	// fit, refilling it at once would cost more than it saves.
+	maxMissed = 16 * maxTableKeys
 )
 
-func newPreparedAnswers() *preparedAnswers {
-	return &preparedAnswers{seed: maphash.MakeSeed(), octets: make([]byte, firstAnswer, preparedSize)}
+// newAnswerTable returns an empty table, and the function that frees its memory.
+func newAnswerTable() (t *answerTable, free func(), err error) {
+	size := int(unsafe.Sizeof(tableMemory{}))
+	pages, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
+	if err != nil {
+		return nil, nil, fmt.Errorf("memory for prepared answers: %w", err)
+	}
+
+	memory := (*tableMemory)(unsafe.Pointer(&pages[0]))
+	t = &answerTable{tableMemory: memory, octets: memory.space[:firstAnswer], seed: maphash.MakeSeed()}
+	return t, func() { _ = unix.Munmap(pages) }, nil
 }
 
-// preparedSlot has some bits of a key's hash, and its state: a constant below, or the offset of its answer. Only answers
-// store their whole key, because a wrong state merely costs time.
-type preparedSlot uint32
+// tableSlot has some bits of a key's hash, and below them the key's state: one of the following constants, or the
+// offset of its answer. Two keys may share a slot by chance. That only costs time, because an answer has its whole key.
+type tableSlot uint32
 
 const (
 	unseen      = iota
 	seenOnce    // most names that come once never come again, so the second query prepares the answer
 	perRegion   // ask again with the region in the key
-	unprepared  // the answer varies, or is too large
+	unprepared  // the answer must be computed for each query
 	firstAnswer // the lowest offset
 
-	stateBits = preparedSize - 1
+	stateMask = tableSize - 1
 )
 
 // preparedAnswer is what responder.respond leaves in the responder, besides the records.
@@ -67,48 +89,48 @@ type preparedAnswer struct {
 
 const preparedHead = int(unsafe.Sizeof(preparedAnswer{}))
 
-// respond has the same result as a.respond. p may be nil.
-func (p *preparedAnswers) respond(a *responder, epoch uint64) (rcode int) {
+// respond has the same result as a.respond. t may be nil.
+func (t *answerTable) respond(a *responder, epoch uint64) (rcode int) {
 	q := &a.query
-	if p == nil || q.question == nil || q.qclass != classIN || q.edns.zoneVersion || q.edns.expire {
+	if t == nil || q.question == nil || q.qclass != classIN || q.edns.zoneVersion || q.edns.expire {
 		return a.respond()
 	}
 
-	// Errors come in floods of random names, which must not pay for the table.
-	if p.failed {
+	// Errors come in floods of random names, which must not pay for the table. So the next query skips it.
+	if t.afterError {
 		rcode = a.respond()
 	} else {
-		rcode = p.respondFromTable(a, epoch)
+		rcode = t.respondFromTable(a, epoch)
 	}
-	p.failed = rcode != rcodeNoError
+	t.afterError = rcode != rcodeNoError
 	return rcode
 }
 
-func (p *preparedAnswers) respondFromTable(a *responder, epoch uint64) (rcode int) {
-	if p.epoch != epoch || p.missed > maxMissed {
-		p.epoch, p.keys, p.missed, p.octets = epoch, 0, 0, p.octets[:firstAnswer]
-		clear(p.buckets[:])
+func (t *answerTable) respondFromTable(a *responder, epoch uint64) (rcode int) {
+	if t.epoch != epoch || t.missed > maxMissed {
+		t.epoch, t.keys, t.missed, t.octets = epoch, 0, 0, t.octets[:firstAnswer]
+		clear(t.buckets[:])
 	}
 
 	var region *steering.Region
-	key, depth := p.keyOf(&a.query), 0
-	slot, tag, state := p.find(key)
+	key, depth := t.keyOf(&a.query), 0
+	slot, tag, state := t.find(key)
 	if state == perRegion && a.view.Map != nil {
 		region, depth = a.view.Map.Lookup(a.clientAddr())
 		key[len(key)-1] |= keyHasRegion
-		key = binary.BigEndian.AppendUint64(key, maphash.Comparable(p.seed, region))
-		slot, tag, state = p.find(key)
+		key = binary.BigEndian.AppendUint64(key, maphash.Comparable(t.seed, region))
+		slot, tag, state = t.find(key)
 	}
 
-	if state <= seenOnce && p.isFull() {
-		p.missed++
+	if state <= seenOnce && t.isFull() {
+		t.missed++
 		return a.respond()
 	}
 	if state == seenOnce {
-		state = p.prepare(a, key, region)
-		*slot, p.keys = tag|preparedSlot(state), p.keys+1
+		state = t.prepare(a, key, region)
+		*slot, t.keys = tag|tableSlot(state), t.keys+1
 	}
-	if state >= firstAnswer && p.copyAnswer(a, state, key, region, depth) {
+	if state >= firstAnswer && t.copyAnswer(a, state, key, region, depth) {
 		return rcodeNoError
 	}
 
@@ -118,19 +140,19 @@ func (p *preparedAnswers) respondFromTable(a *responder, epoch uint64) (rcode in
 	return rcode
 }
 
-func (p *preparedAnswers) isFull() bool {
-	return p.keys >= maxPreparedKeys || cap(p.octets)-len(p.octets) < 2*maxUDP
+func (t *answerTable) isFull() bool {
+	return t.keys >= maxTableKeys || cap(t.octets)-len(t.octets) < 2*maxUDP
 }
 
 // The bits in the last octet of a question's key.
 const (
-	keyHasDO = 1 << iota
-	keyHasSubnet
+	keyHasDO     = 1 << iota
+	keyHasSubnet // only then does an answer have a scope
 	keyHasRegion
 )
 
 // keyOf returns the parts of a query that the records depend on. The result is valid until the next call.
-func (p *preparedAnswers) keyOf(q *query) []byte {
+func (t *answerTable) keyOf(q *query) []byte {
 	var bits byte
 	if q.edns.do {
 		bits |= keyHasDO
@@ -138,20 +160,20 @@ func (p *preparedAnswers) keyOf(q *query) []byte {
 	if q.edns.subnet.source != 0 {
 		bits |= keyHasSubnet
 	}
-	return append(lower(p.key[:], q.name), byte(q.qtype>>8), byte(q.qtype), bits)
+	return append(lower(t.key[:], q.name), byte(q.qtype>>8), byte(q.qtype), bits)
 }
 
 // find returns the slot of a key, and its state. For an unseen key, it returns a slot that the key may take, or nil.
-func (p *preparedAnswers) find(key []byte) (slot *preparedSlot, tag preparedSlot, state int) {
-	hash := maphash.Bytes(p.seed, key)
-	bucket, tag := &p.buckets[hash%uint64(len(p.buckets))], preparedSlot(hash>>32)&^stateBits
+func (t *answerTable) find(key []byte) (slot *tableSlot, tag tableSlot, state int) {
+	hash := maphash.Bytes(t.seed, key)
+	bucket, tag := &t.buckets[hash%uint64(len(t.buckets))], tableSlot(hash>>32)&^stateMask
 
 	for i := range bucket {
 		s := &bucket[i]
-		if *s&^stateBits == tag {
-			return s, tag, int(*s & stateBits)
+		if *s&^stateMask == tag {
+			return s, tag, int(*s & stateMask)
 		}
-		if *s == unseen || slot == nil && *s&stateBits == seenOnce {
+		if *s == unseen || slot == nil && *s&stateMask == seenOnce {
 			slot = s
 		}
 	}
@@ -162,30 +184,36 @@ func (p *preparedAnswers) find(key []byte) (slot *preparedSlot, tag preparedSlot
 // The first matching row applies:
 //
 //	the answer                                                       state
-//	depends on more than the region, or clients are being moved      unprepared
+//	depends on chance, the sender, or a facet other than the region  unprepared
+//	is steered during a ramp or a partial drain                      unprepared
 //	depends on the region, which is not given                        perRegion
-//	is an error, is truncated, or counts for several colos           unprepared
+//	is an error, or is truncated                                     unprepared
+//	needs more than one counter of the Tally                         unprepared
 //	changes with the ID (rotation) or the case of letters (DNAME)    unprepared
 //	otherwise                                                        its offset
-func (p *preparedAnswers) prepare(a *responder, key []byte, region *steering.Region) (state int) {
+func (t *answerTable) prepare(a *responder, key []byte, region *steering.Region) (state int) {
 	var b responder
-	records, ok := p.makeAhead(&b, a, region, 0)
+	records, ok := t.makeAhead(&b, a, region, 0)
 
-	switch c := &p.clients; {
-	case c.differ, c.needs&^ByRegion != 0, c.needs != 0 && a.view.Verdicts.Sliced():
+	switch c := &t.clients; {
+	case c.differ, c.needs&^ByRegion != 0:
+		return unprepared
+	case c.needs != 0 && a.view.Verdicts.Sliced():
 		return unprepared
 	case c.needs != 0 && region == nil:
 		return perRegion
-	case !ok, c.choices > 1, c.choices == 1 && c.tally.row == 0:
+	case !ok:
+		return unprepared
+	case c.choices > 1, c.choices == 1 && c.tally == tallyCell{}:
 		return unprepared
 	}
 
-	at := len(p.octets)
-	*p.answerAt(at) = preparedAnswer{
+	at := len(t.octets)
+	*t.answerAt(at) = preparedAnswer{
 		size:         uint16(len(records)),
 		flags:        b.reply.flags & flagAA,
 		counts:       [len(preparedAnswer{}.counts)]byte(b.reply.out[answerSection:]),
-		tally:        p.clients.tally,
+		tally:        t.clients.tally,
 		row:          b.row,
 		rowByAddress: b.rowByAddress,
 		chose:        b.chose,
@@ -193,19 +221,21 @@ func (p *preparedAnswers) prepare(a *responder, key []byte, region *steering.Reg
 		stale:        b.stale,
 		scoped:       b.scope != 0,
 	}
-	grown := append(append(p.octets[:at+preparedHead], key...), records...)
+	grown := append(append(t.octets[:at+preparedHead], key...), records...)
 
-	if again, _ := p.makeAhead(&b, a, region, 1); !bytes.Equal(again, grown[len(grown)-len(records):]) {
+	// A second answer, to a query with another ID and letter case, shows whether these matter.
+	if again, _ := t.makeAhead(&b, a, region, 1); !bytes.Equal(again, grown[len(grown)-len(records):]) {
 		return unprepared
 	}
-	p.octets = grown[:(len(grown)+3)&^3] // aligns the next answer
+	t.octets = grown[:(len(grown)+3)&^3] // aligns the next answer
 	return at
 }
 
-// makeAhead answers the question of a in b, behind the reply of a. With ID 1, it also swaps the case of all letters.
-func (p *preparedAnswers) makeAhead(b, a *responder, region *steering.Region, id uint16) (records []byte, ok bool) {
-	p.clients = aheadClients{Group: groupOf(region)}
-	*b = responder{view: a.view, query: a.query, ahead: &p.clients}
+// makeAhead lets b answer the question of a, in the spare room of a's buffer. The query gets the given ID. With ID 1,
+// the case of its letters is swapped, too.
+func (t *answerTable) makeAhead(b, a *responder, region *steering.Region, id uint16) (records []byte, ok bool) {
+	t.clients = aheadClients{Group: groupOf(region)}
+	*b = responder{view: a.view, query: a.query, ahead: &t.clients}
 	b.query.id, b.reply.out = id, a.reply.out[len(a.reply.out):]
 	b.reply.begin(&b.query, maxUDP) // what fits a smaller response is the same
 
@@ -220,15 +250,15 @@ func (p *preparedAnswers) makeAhead(b, a *responder, region *steering.Region, id
 	return b.reply.out[question:], ok
 }
 
-func (p *preparedAnswers) answerAt(at int) *preparedAnswer {
-	return (*preparedAnswer)(unsafe.Pointer(&p.octets[:at+preparedHead][at]))
+func (t *answerTable) answerAt(at int) *preparedAnswer {
+	return (*preparedAnswer)(unsafe.Pointer(&t.octets[:at+preparedHead][at]))
 }
 
 // copyAnswer puts the answer at an offset into a, and counts it. It returns false if the answer is that of another key,
 // or does not fit. depth is the length of the client's prefix in the client map.
-func (p *preparedAnswers) copyAnswer(a *responder, at int, key []byte, region *steering.Region, depth int) bool {
-	answer, r := p.answerAt(at), &a.reply
-	records, ok := bytes.CutPrefix(p.octets[at+preparedHead:], key)
+func (t *answerTable) copyAnswer(a *responder, at int, key []byte, region *steering.Region, depth int) bool {
+	answer, r := t.answerAt(at), &a.reply
+	records, ok := bytes.CutPrefix(t.octets[at+preparedHead:], key)
 	if !ok || len(r.out)+int(answer.size) > r.limit {
 		return false
 	}
@@ -241,7 +271,7 @@ func (p *preparedAnswers) copyAnswer(a *responder, at int, key []byte, region *s
 	if answer.scoped {
 		a.narrowScope(a.clientAddr(), depth)
 	}
-	if answer.tally.row != 0 {
+	if answer.tally != (tallyCell{}) {
 		a.view.Tally.count(answer.tally, 1)
 		a.view.Asked.add(region, 1)
 	}

@@ -20,14 +20,19 @@ import (
 type twoServers struct {
 	*testing.T
 	computing, preparing *Server
-	prepared             *preparedAnswers
+	prepared             *answerTable
 	draw                 *rand.Rand
 	want, got            []byte
 	seeded               bool // some answers are drawn at random
 }
 
 func newTwoServers(t *testing.T) *twoServers {
-	return &twoServers{t, New(), New(), newPreparedAnswers(), rand.New(rand.NewPCG(1, 2)),
+	prepared, free, err := newAnswerTable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(free)
+	return &twoServers{t, New(), New(), prepared, rand.New(rand.NewPCG(1, 2)),
 		make([]byte, 0, maxMessage), make([]byte, 0, maxMessage), false}
 }
 
@@ -242,7 +247,7 @@ func TestPreparedAnswersAreBounded(t *testing.T) {
 	}
 	for _, below := range []string{"one", "two"} {
 		s.prepared.missed = maxMissed + 1
-		if allocations := ask(below, 3); allocations > 0 || cap(s.prepared.octets) != preparedSize || !s.prepared.isFull() ||
+		if allocations := ask(below, 3); allocations > 0 || cap(s.prepared.octets) != tableSize || !s.prepared.isFull() ||
 			s.prepared.missed == 0 || s.prepared.missed > maxMissed {
 			t.Errorf("%s: %.0f allocations, %d octets, %d keys", below, allocations, cap(s.prepared.octets), s.prepared.keys)
 		}

@@ -19,7 +19,7 @@ type udpLoop struct {
 	batch    *udpBatch
 	listen   netip.AddrPort
 	latency  *latencyHistogram
-	prepared *preparedAnswers
+	prepared *answerTable
 	recorder
 	running sync.WaitGroup // pending updates
 	behind  int            // number of batches in a row after which many queries were still waiting
@@ -27,25 +27,34 @@ type udpLoop struct {
 }
 
 func (t *Transports) serveUDP(ctx context.Context, l *Listener, s *udpSocket) error {
-	batch, err := newUDPBatch(s, cmp.Or(l.sockets.Batch, defaultBatch))
-	if err == nil {
-		u := &udpLoop{
-			Transports: t,
-			socket:     s,
-			batch:      batch,
-			listen:     l.addr,
-			latency:    t.Server.latencies.add(UDP),
-			prepared:   newPreparedAnswers(),
-			recorder:   t.Lanes.newRecorder(),
-		}
-		err = u.run(ctx)
-		u.running.Wait()
-	}
-
-	if err != nil {
+	if err := t.runUDPLoop(ctx, l, s); err != nil {
 		return fmt.Errorf("UDP %s: %w", l.addr, err)
 	}
 	return nil
+}
+
+func (t *Transports) runUDPLoop(ctx context.Context, l *Listener, s *udpSocket) error {
+	batch, err := newUDPBatch(s, cmp.Or(l.sockets.Batch, defaultBatch))
+	if err != nil {
+		return err
+	}
+	prepared, free, err := newAnswerTable()
+	if err != nil {
+		return err
+	}
+	defer free()
+
+	u := &udpLoop{
+		Transports: t,
+		socket:     s,
+		batch:      batch,
+		listen:     l.addr,
+		latency:    t.Server.latencies.add(UDP),
+		prepared:   prepared,
+		recorder:   t.Lanes.newRecorder(),
+	}
+	defer u.running.Wait()
+	return u.run(ctx)
 }
 
 // yieldEvery says how often a UDP loop calls Gosched, in iterations. The runtime preempts a goroutine that does not
