@@ -82,12 +82,12 @@ func (l *Lab) Follow(ctx context.Context, client netip.Addr) (questions []Questi
 	return questions, nil
 }
 
-// Watch asks the name server of a host for plan.Name until ctx ends, from an eyeball network. It asks at the address of
-// the web server, which "leeward init" publishes for both. The answers are recorded under the question.
-func (l *Lab) Watch(ctx context.Context, question Question) error {
+// Watch asks a name server for plan.Name until ctx ends, from an eyeball network. The answers are recorded under the
+// question.
+func (l *Lab) Watch(ctx context.Context, question Question, server netip.Addr) error {
 	q := &querier{record: l.Record, every: l.opts.Interval}
 	q.add(question, plan.Name, netip.Prefix{})
-	return l.launch(ctx, q, l.World.Eyeballs[0], plan.Port53(l.World.Web(question.Server)))
+	return l.launch(ctx, q, l.World.Eyeballs[0], plan.Port53(server))
 }
 
 // launch runs a querier in an eyeball network until ctx ends.

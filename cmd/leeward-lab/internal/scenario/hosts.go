@@ -24,9 +24,11 @@ func withoutColos() []Scenario {
 		return w
 	}
 	return []Scenario{
-		{Name: "one-server", Smoke: true, world: plan.Two, bare: true, files: failoverFiles, play: onHosts(oneServer),
+		{Name: "one-server", Smoke: true, world: plan.Two, bare: true, files: failoverFiles,
+			play:  onHosts(oneServer, plan.World.Server),
 			About: "two servers, no colos: a refused port and a wrong page leave the answer within 2 s, a silent host within 6 s"},
-		{Name: "init-ipv6", Smoke: true, world: dual, bare: true, before: writeInitFiles, play: onHosts(primaryHasV6),
+		{Name: "init-ipv6", Smoke: true, world: dual, bare: true, before: writeInitFiles,
+			play:  onHosts(primaryHasV6, plan.World.Web), // init gives both servers one address
 			About: "only the primary has IPv6: when it is drained or fails, A moves and AAAA is empty"},
 	}
 }
@@ -99,7 +101,8 @@ type failover struct {
 }
 
 // onHosts returns a function that plays some steps. A late reaction fails the scenario, but does not end it.
-func onHosts(script func(*failover) []func() error) func(*stage) error {
+// server returns the address of a host's name server.
+func onHosts(script func(*failover) []func() error, server func(plan.World, plan.Uplink) netip.Addr) func(*stage) error {
 	return func(s *stage) error {
 		ctx, stop := context.WithCancel(s.ctx)
 		defer stop()
@@ -112,7 +115,9 @@ func onHosts(script func(*failover) []func() error) func(*stage) error {
 				f.questions = append(f.questions, lab.Question{Server: u, V6: true})
 			}
 		}
-		if err := util.InParallel(f.questions, func(q lab.Question) error { return f.Watch(ctx, q) }); err != nil {
+
+		watch := func(q lab.Question) error { return f.Watch(ctx, q, server(w, q.Server)) }
+		if err := util.InParallel(f.questions, watch); err != nil {
 			return err
 		}
 
