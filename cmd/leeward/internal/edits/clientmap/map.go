@@ -183,7 +183,7 @@ func New(cfg *config.Config, o Options) (made *Map, err error) {
 	return made, err
 }
 
-// stopPatience is how long a stopping node waits for a map. On a busy host, work at low priority can take minutes.
+// stopPatience is how long a stopping node waits for work at low priority. On a busy host, that can take minutes.
 const stopPatience = 2 * time.Second
 
 // WithLowPriority calls a function so that it takes no processor from queries. It returns false if the context has

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/edits/clientmap"
 	"leeward/cmd/leeward/internal/node/crash"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/util"
-	"leeward/zones"
 )
 
 // readSaved reads a configuration that was saved in a directory, to use it in place of a refused one.
@@ -82,9 +82,8 @@ func (k *Keeper) readLastGood() (*Settings, error) {
 }
 
 const (
-	lastGoodEvery = time.Second     // time between two checks for a new configuration to save
-	lastGoodRetry = time.Minute     // pause after an error
-	lastGoodEnd   = 2 * time.Second // how long a stopping node waits until a copy is complete
+	lastGoodEvery = time.Second // time between two checks for a new configuration to save
+	lastGoodRetry = time.Minute // pause after an error
 )
 
 // Save saves new configurations, with the files of their client maps, until the context ends.
@@ -92,18 +91,9 @@ func (k *Keeper) Save(ctx context.Context) error {
 	if k.state == "" {
 		return nil
 	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		zones.LowerPriority() // needs a separate goroutine
-		k.saveChanges(ctx)
-	}()
 
-	<-ctx.Done()
-	select {
-	case <-done:
-	case <-time.After(lastGoodEnd): // a large database is being copied: the next start removes the incomplete copy
-	}
+	// A stop may leave the copy of a large database incomplete. The next start removes it.
+	clientmap.WithLowPriority(ctx, func() { k.saveChanges(ctx) })
 	return nil
 }
 
