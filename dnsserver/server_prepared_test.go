@@ -218,6 +218,30 @@ func TestPreparedAnswersAreUsed(t *testing.T) {
 	}
 }
 
+// The sockets use prepared answers. To show it, the test changes a zone without beginning a new epoch.
+func TestUDPUsesPreparedAnswers(t *testing.T) {
+	s := start(t, &Transports{}, "127.0.0.1:0")
+	conn := s.dial(t, "udp")
+	ask := func() []byte {
+		write(t, conn, pack(t, 7, "mail.example.com.", "A"))
+		return readUDP(t, conn)
+	}
+	ask()
+	before, edited := ask(), *s.Server.View()
+	edited.Zones = zones.NewSet(zoneOf(t, nil, "example.com.", "mail 60 A 192.0.2.99\n"))
+
+	s.Server.published.Store(&publishedView{&edited, s.Server.currentEpoch().epoch})
+	if got := ask(); !bytes.Equal(got, before) {
+		t.Errorf("the answer was computed again: %x", got)
+	}
+
+	s.Server.Publish(plainView(t))
+	s.Server.Publish(&edited)
+	if got := ask(); !bytes.HasSuffix(got, []byte{192, 0, 2, 99}) {
+		t.Errorf("the answer has outlived its view: %x", got)
+	}
+}
+
 // More frequent names than fit need no more memory, and random names prepare nothing.
 func TestPreparedAnswersAreBounded(t *testing.T) {
 	s, w, client := newTwoServers(t), newWorld(t), netip.MustParseAddr(outsider)
