@@ -237,7 +237,7 @@ func (t *answerTable) makeAhead(b, a *responder, region *steering.Region, id uin
 	t.clients = aheadClients{Group: groupOf(region)}
 	*b = responder{view: a.view, query: a.query, ahead: &t.clients}
 	b.query.id, b.reply.out = id, a.reply.out[len(a.reply.out):]
-	b.reply.begin(&b.query, maxUDP) // what fits a smaller response is the same
+	b.reply.begin(&b.query, maxUDP) // any smaller limit gives the same records, if they fit
 
 	question := len(b.reply.out)
 	for i, c := range a.query.name {

@@ -25,15 +25,15 @@ func NewTally(n *steering.Network) *Tally {
 }
 
 // add counts the answer rs n times. The answer counts for each colo that has an address in it. If there is no such
-// colo, the answer counts for the chosen colo. add returns the counter if the answer can have only one.
-func (t *Tally) add(rs *outRRset, n uint64) (only tallyCell) {
+// colo, the answer counts for the chosen colo. If the answer can have only one counter, add returns it.
+func (t *Tally) add(rs *outRRset, n uint64) tallyCell {
 	c := &rs.choice
 	if c.Row == steering.RowClosed && c.OnlyIPv4 { // the client uses IPv4, and its A query is counted
-		return only
+		return tallyCell{}
 	}
 	if c.Spare {
 		t.addWithSpare(rs, n)
-		return only
+		return tallyCell{}
 	}
 	if rs.set.Reach().ByAddress() {
 		return t.count(tallyCell{t.firstColo(rs), c.Row}, n)
@@ -50,7 +50,7 @@ func (t *Tally) add(rs *outRRset, n uint64) (only tallyCell) {
 			t.count(tallyCell{last, c.Row}, n)
 		}
 	}
-	return only
+	return tallyCell{}
 }
 
 // tallyCell names a counter of a Tally. The zero value names none.

@@ -93,8 +93,10 @@ func All() []Benchmark {
 	costs := func(name, about string, k cost) Benchmark { return Benchmark{name, about, k.run} }
 	return []Benchmark{
 		costs("static", "A records of 10,000 names, over UDP", cost{workload: plain, peers: three, limit: limit{[]string{"gdnsd"}, 1.10}, with: load.Flood}),
-		costs("zipf", "100,000 names, of which a few are frequent", cost{workload: zipf, peers: three, limit: limit{[]string{"gdnsd"}, 1.10}, with: load.Flood}),
-		costs("one-name", "the same name in each query", cost{workload: one, peers: three, limit: limit{[]string{"gdnsd"}, 1.10}, with: load.Flood}),
+		costs("zipf", "100,000 names, of which a few are frequent",
+			cost{workload: zipf, peers: three, limit: limit{[]string{"gdnsd"}, 1.10}, with: load.Flood}),
+		costs("one-name", "the same name in each query",
+			cost{workload: one, peers: three, limit: limit{[]string{"gdnsd"}, 1.10}, with: load.Flood}),
 		{"steered", "10,000 names, steered by client address", steeredBenchmark{}.run},
 		{"steered-ecs", "the same, steered by the client subnet in each query", steeredBenchmark{subnets: true}.run},
 		{"policies", "the same with each policy, compared with the nearest colo", policies},

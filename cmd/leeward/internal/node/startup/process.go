@@ -82,9 +82,9 @@ func CheckFileLimit(cfg *config.Config, log *slog.Logger) {
 	}
 }
 
-// SpareThreads allows two threads per processor, and at least four, unless GOMAXPROCS is set. With fewer, the loader and the garbage
-// collector can take all of them, and queries then wait for 10 ms. The function is called when queries begin, because the threads need
-// memory.
+// SpareThreads allows two threads per processor, and at least four, unless GOMAXPROCS is set. With fewer, the loader
+// and the garbage collector can take all of them, and queries then wait for 10 ms. The function is called when queries
+// begin, because the threads need memory.
 func SpareThreads() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(max(4, 2*runtime.GOMAXPROCS(0)))
