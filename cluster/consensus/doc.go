@@ -25,8 +25,8 @@
 //
 // # Order of reading
 //
-// Start with log.go, which has the API. Then read session.go (running Raft), start.go (the first start), lead.go (the
-// leader's work, and Ask), peers.go (greetings, joins and saved states) and recover.go (going on alone, and the choice
+// Start with log.go (options and status). Then read session.go (running Raft), start.go (the first start), lead.go (the
+// leader, Ask, Append), peers.go (greetings, joins and saved states) and recover.go (going on alone, and the choice
 // between two logs). store.go and transport.go connect Raft to the disk and the network.
 //
 // # Terms

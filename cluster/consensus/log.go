@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -161,39 +160,6 @@ func (l *Log) wait(ctx context.Context, condition func() bool) error {
 		case <-ctx.Done():
 		}
 	}
-}
-
-// Append adds an entry. It returns when the entry is on disk on a majority of the voting nodes, and applied on this
-// node. After ErrNotLeader, no node has the entry. After any other error, the entry may still appear.
-//
-// Entries should be small, because all later entries wait until a large one has reached the other nodes.
-func (l *Log) Append(ctx context.Context, entry []byte) error {
-	return l.asLeader(ctx, func(r *raft.Raft) error {
-		return r.ApplyLog(raft.Log{Data: entry, Extensions: checksum(entry)}, 0).Error()
-	})
-}
-
-// Verify returns nil if a majority of the voting nodes confirms that this node still leads. It costs as much as an
-// entry. Raft has a cheaper check, but that check also counts nodes that do not vote.
-func (l *Log) Verify(ctx context.Context) error {
-	return l.asLeader(ctx, func(r *raft.Raft) error { return r.Barrier(0).Error() })
-}
-
-// asLeader calls a function that only the leader can carry out.
-func (l *Log) asLeader(ctx context.Context, do func(r *raft.Raft) error) error {
-	s := l.leading()
-	if s == nil {
-		return ErrNotLeader
-	}
-
-	err := s.confirm(ctx, func() error { return do(s.raft) })
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return ErrNotLeader
-	}
-	return fmt.Errorf("%w: %w", ErrUnknown, err)
 }
 
 // Status describes the log, as this node sees it.

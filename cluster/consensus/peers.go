@@ -43,10 +43,10 @@ type contact struct {
 }
 
 // Greet answers with this node's greeting.
-func (s *service) Greet(_ string, g *greeting) (err error) {
-	s.log.mu.Lock()
-	defer s.log.mu.Unlock()
-	*g, err = s.log.greeting()
+func (r *responder) Greet(_ string, g *greeting) (err error) {
+	r.log.mu.Lock()
+	defer r.log.mu.Unlock()
+	*g, err = r.log.greeting()
 	return err
 }
 
@@ -222,12 +222,12 @@ var errOtherCluster = errors.New("this node has the log of another cluster")
 //
 // A voter without entries has lost its directory, and has forgotten the entries that it confirmed. If it kept its vote,
 // entries could be lost. So Join removes it and adds it as a new member, which gets its vote back later.
-func (s *service) Join(a applicant, cluster *string) error {
-	ctx, cancel := context.WithTimeout(s.ctx, joinWithin)
+func (r *responder) Join(a applicant, cluster *string) error {
+	ctx, cancel := context.WithTimeout(r.ctx, joinWithin)
 	defer cancel()
 
-	s.log.wait(ctx, func() bool { return s.log.lead != nil && s.log.lead.decides })
-	session := s.log.leading()
+	r.log.wait(ctx, func() bool { return r.log.lead != nil && r.log.lead.decides })
+	session := r.log.leading()
 	if session == nil {
 		return ErrNotLeader
 	}
@@ -309,7 +309,7 @@ type Peer struct {
 // The first result describes this node.
 func (l *Log) Peers(ctx context.Context, all bool) []Peer {
 	var own greeting
-	closed := (&service{log: l}).Greet("", &own) != nil
+	closed := (&responder{log: l}).Greet("", &own) != nil
 
 	l.mu.Lock()
 	listed := l.listed
@@ -371,8 +371,8 @@ func (l *Log) stateless() []string {
 }
 
 // State answers with this node's saved state.
-func (s *service) State(_ string, state *[]byte) error {
-	*state = s.log.State()
+func (r *responder) State(_ string, state *[]byte) error {
+	*state = r.log.State()
 	return nil
 }
 

@@ -135,7 +135,7 @@ func (s *streams) serve(ctx context.Context, conn *stream) bool {
 	case forRequests:
 		conn.SetReadDeadline(time.Time{})
 		server := rpc.NewServer()
-		server.RegisterName(serviceName, &service{s.log, ctx})
+		server.RegisterName(responderName, &responder{s.log, ctx})
 		server.ServeConn(conn)
 	case forRaft:
 		if _, err := io.ReadFull(conn, head[1:]); err != nil {
@@ -179,12 +179,12 @@ func (s *streams) dial(ctx context.Context, name string, owner *layer, head ...b
 	return added, nil
 }
 
-// serviceName is the name of service in requests.
-const serviceName = "Log"
+// responderName is the name of responder in requests.
+const responderName = "Log"
 
-// service answers the requests of other nodes. Package net/rpc calls each method in its own goroutine. Package
+// responder answers the requests of other nodes. Package net/rpc calls each method in its own goroutine. Package
 // encoding/gob encodes the parameters, and ignores fields that the receiver does not know.
-type service struct {
+type responder struct {
 	log *Log
 	ctx context.Context
 }
@@ -205,7 +205,7 @@ func (s *streams) call(ctx context.Context, name, method string, request, reply 
 		}
 
 		result := make(chan error, 1)
-		go func() { result <- c.Call(serviceName+"."+method, request, reply) }()
+		go func() { result <- c.Call(responderName+"."+method, request, reply) }()
 		select {
 		case err = <-result:
 		case <-ctx.Done():

@@ -281,13 +281,13 @@ func greet() (*handover.Line, error) {
 	return former, nil
 }
 
-// end stops the service on signals.
+// end stops the node on signals.
 //
 //	signal     stopping already    action
 //	SIGTERM    no                  report unready, stop after process.grace
 //	SIGTERM    yes                 stop
 //	SIGINT     any                 stop
-func end(ctx context.Context, stop func(), signals <-chan os.Signal, s *daemon.Service, log *slog.Logger) {
+func end(ctx context.Context, stop func(), signals <-chan os.Signal, d *daemon.Daemon, log *slog.Logger) {
 	var over <-chan time.Time
 	for {
 		select {
@@ -296,8 +296,8 @@ func end(ctx context.Context, stop func(), signals <-chan os.Signal, s *daemon.S
 		case <-over:
 			stop()
 		case sig := <-signals:
-			s.Leave()
-			grace := s.Grace()
+			d.Leave()
+			grace := d.Grace()
 			if sig != syscall.SIGTERM || over != nil || grace == 0 {
 				stop()
 				continue
@@ -309,7 +309,7 @@ func end(ctx context.Context, stop func(), signals <-chan os.Signal, s *daemon.S
 }
 
 // reloadOnSignals reloads after each signal, and logs the result, because a signal has no reply.
-func reloadOnSignals(ctx context.Context, signals <-chan os.Signal, s *daemon.Service, log *slog.Logger) {
+func reloadOnSignals(ctx context.Context, signals <-chan os.Signal, d *daemon.Daemon, log *slog.Logger) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -317,12 +317,12 @@ func reloadOnSignals(ctx context.Context, signals <-chan os.Signal, s *daemon.Se
 		case <-signals:
 		}
 		for range util.NowAndEvery(ctx, 50*time.Millisecond) { // the start may have read the files before the edit
-			if s.Ready() {
+			if d.Ready() {
 				break
 			}
 		}
 
-		result, err := s.Reload(api.ReloadRequest{ConfigToo: true})
+		result, err := d.Reload(api.ReloadRequest{ConfigToo: true})
 		switch {
 		case err != nil:
 			log.Error("reload on SIGHUP failed", "error", err)
@@ -332,6 +332,6 @@ func reloadOnSignals(ctx context.Context, signals <-chan os.Signal, s *daemon.Se
 		default:
 			log.Info("reloaded on SIGHUP")
 		}
-		s.Signalled("SIGHUP", err)
+		d.Signalled("SIGHUP", err)
 	}
 }

@@ -42,8 +42,8 @@ func (m Message) id() string { return fmt.Sprintf("%.16x", sha256.Sum256([]byte(
 // Do sends an HTTP request. It returns an error unless the response is a success.
 type Do func(*http.Request) error
 
-// Service is a receiver of messages.
-type Service struct {
+// Receiver is where messages go: a URL, and the protocol of its service.
+type Receiver struct {
 	url      *url.URL
 	protocol protocol
 }
@@ -55,7 +55,7 @@ const (
 )
 
 // Parse returns the service of a URL. It contacts no server, and its errors do not repeat the URL, which is secret.
-func Parse(text string) (*Service, error) {
+func Parse(text string) (*Receiver, error) {
 	all := protocols()
 	scheme, _, _ := strings.Cut(text, "://")
 	p, ok := all[scheme]
@@ -68,23 +68,23 @@ func Parse(text string) (*Service, error) {
 	if err != nil || !p.valid(u) {
 		return nil, fmt.Errorf("must have the form %s, with special characters escaped as in %%40", p.form)
 	}
-	return &Service{url: u, protocol: p}, nil
+	return &Receiver{url: u, protocol: p}, nil
 }
 
 // Name returns the scheme of the URL. Any other part may be secret.
-func (s *Service) Name() string { return s.url.Scheme }
+func (r *Receiver) Name() string { return r.url.Scheme }
 
 // Wakes reports whether a message may wake somebody.
-func (s *Service) Wakes() bool { return s.protocol.urgency >= wakes }
+func (r *Receiver) Wakes() bool { return r.protocol.urgency >= wakes }
 
 // KeepsAlerts reports whether an alert stays open until a message resolves it.
-func (s *Service) KeepsAlerts() bool { return s.protocol.urgency == alerts }
+func (r *Receiver) KeepsAlerts() bool { return r.protocol.urgency == alerts }
 
 // options returns the options of the URL, with one name for each.
-func (s *Service) options() url.Values {
+func (r *Receiver) options() url.Values {
 	aliases := map[string]string{"subject": "title", "fromaddress": "from", "toaddresses": "to", "channels": "chats",
 		"usestarttls": "starttls", "at": "delay", "in": "delay"}
-	query, options := s.url.Query(), url.Values{}
+	query, options := r.url.Query(), url.Values{}
 	for _, key := range slices.Sorted(maps.Keys(query)) {
 		name := cmp.Or(aliases[strings.ToLower(key)], strings.ToLower(key))
 		options[name] = append(options[name], query[key]...)
@@ -93,10 +93,10 @@ func (s *Service) options() url.Values {
 }
 
 // Ignored describes the options of the URL that have no effect. It omits their values, which may be secret.
-func (s *Service) Ignored() (list []string) {
-	for name, values := range s.options() {
+func (r *Receiver) Ignored() (list []string) {
+	for name, values := range r.options() {
 		switch {
-		case !slices.Contains(strings.Fields(s.protocol.options), name):
+		case !slices.Contains(strings.Fields(r.protocol.options), name):
 			list = append(list, name+" is not supported")
 		case len(values) > 1 && !slices.Contains(recipientOptions, name):
 			list = append(list, name+" is repeated, and only one value counts")
@@ -107,11 +107,11 @@ func (s *Service) Ignored() (list []string) {
 }
 
 // Timeout returns the time limit of Send.
-func (s *Service) Timeout() time.Duration {
-	if limit, _ := time.ParseDuration(s.options().Get("timeout")); limit > 0 {
+func (r *Receiver) Timeout() time.Duration {
+	if limit, _ := time.ParseDuration(r.options().Get("timeout")); limit > 0 {
 		return limit
 	}
-	if s.Name() == "smtp" {
+	if r.Name() == "smtp" {
 		return mailTimeout
 	}
 	return shortTimeout
@@ -121,20 +121,20 @@ var recipientOptions = []string{"to", "chats", "rooms"}
 
 // PerRecipient returns a service for each mailbox, chat or room of the URL. Send to each by itself: then one that fails
 // causes neither losses nor repetitions for the others.
-func (s *Service) PerRecipient() (list []*Service) {
-	query := s.options()
+func (r *Receiver) PerRecipient() (list []*Receiver) {
+	query := r.options()
 	for _, key := range recipientOptions {
-		comma := func(r rune) bool { return r == ',' }
+		comma := func(c rune) bool { return c == ',' }
 		for _, recipient := range strings.FieldsFunc(strings.Join(query[key], ","), comma) {
-			one := *s.url
+			one := *r.url
 			query.Set(key, strings.TrimSpace(recipient))
 			one.RawQuery = query.Encode()
-			list = append(list, &Service{&one, s.protocol})
+			list = append(list, &Receiver{&one, r.protocol})
 		}
 	}
 
 	if list == nil {
-		return []*Service{s}
+		return []*Receiver{r}
 	}
 	return list
 }
@@ -143,24 +143,24 @@ func (s *Service) PerRecipient() (list []*Service) {
 var ErrRejected = errors.New("rejected")
 
 // Send sends a message. It returns the first error of do as it is.
-func (s *Service) Send(ctx context.Context, m Message, do Do) error {
-	ctx, cancel := context.WithTimeout(ctx, s.Timeout())
+func (r *Receiver) Send(ctx context.Context, m Message, do Do) error {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout())
 	defer cancel()
 
-	m.Title = strings.TrimSpace(s.options().Get("title") + " " + m.Title)
-	r := &relay{ctx: ctx, do: do}
-	err := s.protocol.send(new(*s.url), m, r)
+	m.Title = strings.TrimSpace(r.options().Get("title") + " " + m.Title)
+	via := &relay{ctx: ctx, do: do}
+	err := r.protocol.send(new(*r.url), m, via)
 	switch {
-	case r.err != nil:
-		return r.err
+	case via.err != nil:
+		return via.err
 	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("no answer: %w", ctx.Err())
 	}
-	return s.withoutSecrets(err)
+	return r.withoutSecrets(err)
 }
 
 // withoutSecrets returns an error in one line, without URL and password.
-func (s *Service) withoutSecrets(err error) error {
+func (r *Receiver) withoutSecrets(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -169,7 +169,7 @@ func (s *Service) withoutSecrets(err error) error {
 	}
 
 	text := strings.Join(strings.Fields(err.Error()), " ")
-	if password, _ := s.url.User.Password(); password != "" {
+	if password, _ := r.url.User.Password(); password != "" {
 		text = strings.NewReplacer(password, "(hidden)", url.QueryEscape(password), "(hidden)").Replace(text)
 	}
 	if reply, ok := errors.AsType[*textproto.Error](err); ok && reply.Code/100 == 5 {

@@ -29,7 +29,7 @@ func message() Message {
 	return Message{Key: "id open", Title: "DOWN: a", Body: "@room *b* [c](d)", Urgent: true, Alert: "id", Source: "ns1"}
 }
 
-func parse(t *testing.T, url string) *Service {
+func parse(t *testing.T, url string) *Receiver {
 	t.Helper()
 	s, err := Parse(url)
 	if err != nil {
@@ -163,7 +163,7 @@ func TestMailNeedsTLS(t *testing.T) {
 func TestUrgency(t *testing.T) {
 	want := map[string]urgency{"ntfy": wakes, "pushover": wakes, "pagerduty": alerts}
 	for scheme, p := range protocols() {
-		s := Service{protocol: p}
+		s := Receiver{protocol: p}
 		if s.Wakes() != (want[scheme] != quiet) || s.KeepsAlerts() != (want[scheme] == alerts) {
 			t.Errorf("%s: wakes %t, keeps alerts %t", scheme, s.Wakes(), s.KeepsAlerts())
 		}

@@ -235,11 +235,11 @@ func slackEscape(s string) string {
 		"@all", "@\u2060all", "@channel", "@\u2060channel", "@here", "@\u2060here").Replace(s)
 }
 
-// PerRecipient returns a copy of target for each recipient of a service. If there are several, their names get numbers.
-func PerRecipient(target Target, service *messenger.Service, transport http.RoundTripper) (list []Target) {
-	target.Pages = target.Pages || service.Wakes()
-	target.Alerts = service.KeepsAlerts()
-	recipients := service.PerRecipient()
+// PerRecipient returns a copy of target for each recipient of a receiver. If there are several, their names get numbers.
+func PerRecipient(target Target, receiver *messenger.Receiver, transport http.RoundTripper) (list []Target) {
+	target.Pages = target.Pages || receiver.Wakes()
+	target.Alerts = receiver.KeepsAlerts()
+	recipients := receiver.PerRecipient()
 	for n, recipient := range recipients {
 		t := target
 		t.Send, t.Timeout = sendTo(recipient, transport), recipient.Timeout()
@@ -252,9 +252,9 @@ func PerRecipient(target Target, service *messenger.Service, transport http.Roun
 }
 
 // sendTo returns the function that sends messages by mail, to a chat or to a pager.
-func sendTo(service *messenger.Service, transport http.RoundTripper) func(context.Context, Message) error {
+func sendTo(receiver *messenger.Receiver, transport http.RoundTripper) func(context.Context, Message) error {
 	send := func(ctx context.Context, text messenger.Message) error {
-		err := service.Send(ctx, text, func(r *http.Request) error { return do(transport, r, true) })
+		err := receiver.Send(ctx, text, func(r *http.Request) error { return do(transport, r, true) })
 		if errors.Is(err, messenger.ErrRejected) {
 			return &PermanentError{err}
 		}
@@ -282,7 +282,7 @@ func sendTo(service *messenger.Service, transport http.RoundTripper) func(contex
 		second := text.Alert + "-down"
 		var ends string // an alert to resolve afterwards
 		switch {
-		case !service.KeepsAlerts():
+		case !receiver.KeepsAlerts():
 		case m.Event == testEvent:
 			ends = text.Alert
 		case text.Urgent && m.worse:

@@ -20,7 +20,7 @@ func TestCanaryAfterCrash(t *testing.T) {
 	c := &testCluster{dir: t.TempDir(), incidents: "canary: {node: a, for: 1h}"}
 	first := c.startNode(t, "a", "directory: zones", "", "example.com 1")
 	(&testCluster{dir: filepath.Join(c.dir, "a")}).edit(t, 2)
-	c.awaitSerial(t, []*Service{first}, 2)
+	c.awaitSerial(t, []*Daemon{first}, 2)
 	c.stop(t, first)
 	c.crashed = time.Now()
 	a := c.startNode(t, "a", "directory: zones", "")
@@ -42,6 +42,6 @@ func TestCanaryAfterCrash(t *testing.T) {
 	if _, err := a.Reload(api.ReloadRequest{Zones: []string{"example.com"}}); err != nil {
 		t.Fatal(err)
 	}
-	c.awaitSerial(t, []*Service{a}, 2)
+	c.awaitSerial(t, []*Daemon{a}, 2)
 	testenv.WaitFor(t, "the follower gets the edit", func() bool { return len(b.zones.Current().Pending) == 1 })
 }

@@ -22,7 +22,7 @@ import (
 )
 
 // texts returns the TXT strings that the node answers with.
-func texts(t *testing.T, s *Service, name string) (list []string) {
+func texts(t *testing.T, d *Daemon, name string) (list []string) {
 	t.Helper()
 	m := new(dns.Msg).SetQuestion(name, dns.TypeTXT)
 	m.SetEdns0(1232, false)
@@ -31,7 +31,7 @@ func texts(t *testing.T, s *Service, name string) (list []string) {
 		t.Fatal(err)
 	}
 	response := new(dns.Msg)
-	if err := response.Unpack(s.server.Answer(query, netip.MustParseAddr("127.0.0.1"), dnsserver.TCP, nil)); err != nil {
+	if err := response.Unpack(d.server.Answer(query, netip.MustParseAddr("127.0.0.1"), dnsserver.TCP, nil)); err != nil {
 		t.Fatal(err)
 	}
 	for _, rr := range response.Answer {

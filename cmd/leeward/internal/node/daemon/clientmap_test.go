@@ -40,9 +40,9 @@ func asn(t testing.TB, record mmdbtype.Map) string {
 }
 
 // locateClient returns how a client in 10.0.0.0/8 is located, and which colo is nearest to it.
-func locateClient(t *testing.T, s *Service) string {
+func locateClient(t *testing.T, d *Daemon) string {
 	t.Helper()
-	e, err := s.control.Explain(derive.Name("www.example.org."), dns.TypeA, dnsserver.Asker{Subnet: netip.MustParsePrefix("10.0.0.0/24")})
+	e, err := d.control.Explain(derive.Name("www.example.org."), dns.TypeA, dnsserver.Asker{Subnet: netip.MustParsePrefix("10.0.0.0/24")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,11 +16,11 @@ import (
 )
 
 // addressFor returns the address of a name for a resolver that sends no client subnet.
-func (s *Service) addressFor(t *testing.T, name, resolver string) string {
+func (d *Daemon) addressFor(t *testing.T, name, resolver string) string {
 	t.Helper()
 	m := new(dns.Msg).SetQuestion(name, dns.TypeA)
 	query, _ := m.Pack()
-	if err := m.Unpack(s.server.Answer(query, netip.MustParseAddr(resolver), dnsserver.UDP, nil)); err != nil {
+	if err := m.Unpack(d.server.Answer(query, netip.MustParseAddr(resolver), dnsserver.UDP, nil)); err != nil {
 		t.Fatal(err)
 	}
 	if len(m.Answer) == 0 {

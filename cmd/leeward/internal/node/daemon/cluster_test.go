@@ -22,19 +22,19 @@ import (
 // testCluster has the nodes of a cluster.
 type testCluster struct {
 	dir   string
-	nodes []*Service
+	nodes []*Daemon
 
 	incidents string // added to the configuration of each node
 	pace      notification.Pace
 	now       func() time.Time // the clock of the next node to start; nil: the system's
 	crashed   time.Time        // Options.Crashed of the next node to start
-	stops     map[*Service]func() error
+	stops     map[*Daemon]func() error
 	log       testenv.Log // of all nodes
 }
 
 // stop stops a node before the test ends.
-func (c *testCluster) stop(t testing.TB, s *Service) {
-	if err := c.stops[s](); err != nil {
+func (c *testCluster) stop(t testing.TB, d *Daemon) {
+	if err := c.stops[d](); err != nil {
 		t.Error(err)
 	}
 }
@@ -73,7 +73,7 @@ state: {directory: state-%[1]s}
 	return c
 }
 
-func (c *testCluster) start(t testing.TB, file string) *Service {
+func (c *testCluster) start(t testing.TB, file string) *Daemon {
 	cfg, err := config.Load(config.Options{File: file, Version: "test"})
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func (c *testCluster) start(t testing.TB, file string) *Service {
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
 	if c.stops == nil {
-		c.stops = map[*Service]func() error{}
+		c.stops = map[*Daemon]func() error{}
 	}
 	c.stops[s] = sync.OnceValue(func() error { cancel(); return <-ended })
 	t.Cleanup(func() { c.stop(t, s) })
@@ -104,7 +104,7 @@ func (c *testCluster) edit(t testing.TB, serial int) {
 }
 
 // awaitSerial waits until the nodes serve a serial.
-func (c *testCluster) awaitSerial(t testing.TB, nodes []*Service, serial uint32) {
+func (c *testCluster) awaitSerial(t testing.TB, nodes []*Daemon, serial uint32) {
 	origin, err := zones.ParseName("example.com")
 	if err != nil {
 		t.Fatal(err)
@@ -118,7 +118,7 @@ func (c *testCluster) awaitSerial(t testing.TB, nodes []*Service, serial uint32)
 }
 
 // startNode starts a node with settings for zones, the peers to join, and zone files such as "example.com 7".
-func (c *testCluster) startNode(t *testing.T, name, zones, join string, files ...string) *Service {
+func (c *testCluster) startNode(t *testing.T, name, zones, join string, files ...string) *Daemon {
 	t.Helper()
 	dir := filepath.Join(c.dir, name)
 	if err := os.MkdirAll(filepath.Join(dir, "zones"), 0o755); err != nil {
@@ -148,9 +148,9 @@ state: {directory: state}
 }
 
 // serials returns the zones that a node serves, with their serials. It omits catalogs.
-func serials(s *Service) string {
+func serials(d *Daemon) string {
 	var list []string
-	for _, z := range s.View().Zones.All() {
+	for _, z := range d.View().Zones.All() {
 		switch {
 		case z.Hidden():
 		case z.Unready() != "":
@@ -164,13 +164,13 @@ func serials(s *Service) string {
 }
 
 // waitUntilInSync waits until a node serves the right zones and no member is behind.
-func waitUntilInSync(t *testing.T, s *Service, want string) {
+func waitUntilInSync(t *testing.T, d *Daemon, want string) {
 	t.Helper()
 	testenv.WaitFor(t, "served: "+want, func() bool {
 		behind := 0
-		for _, m := range s.node.Members() {
+		for _, m := range d.node.Members() {
 			behind += m.Zones.Behind
 		}
-		return serials(s) == want && behind == 0
+		return serials(d) == want && behind == 0
 	})
 }

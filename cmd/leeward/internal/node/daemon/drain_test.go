@@ -27,8 +27,8 @@ colos:
 `, filepath.Join(p.dir, "city.mmdb"))
 }
 
-func isDrained(s *Service, colo int) bool {
-	return s.View().Verdicts.Uplinks[colo].State == steering.Drained
+func isDrained(d *Daemon, colo int) bool {
+	return d.View().Verdicts.Uplinks[colo].State == steering.Drained
 }
 
 // The clock of one node is wrong by two hours. Still, every node can begin a drain with an end time, any other node can end the drain
@@ -38,7 +38,7 @@ func TestDrainWithWrongClock(t *testing.T) {
 		t.Run(wrong.String(), func(t *testing.T) {
 			t.Parallel()
 			c := &testCluster{dir: t.TempDir(), incidents: twoColos(t)}
-			nodes := []*Service{c.startNode(t, "a", "directory: zones", "", "example.com 1")}
+			nodes := []*Daemon{c.startNode(t, "a", "directory: zones", "", "example.com 1")}
 			join := fmt.Sprintf("%q", nodes[0].node.Addr())
 			nodes = append(nodes, c.startNode(t, "b", "directory: zones", join, "example.com 1"))
 			c.now = func() time.Time { return time.Now().Add(wrong) }
@@ -54,9 +54,9 @@ func TestDrainWithWrongClock(t *testing.T) {
 					return heard == len(nodes)
 				})
 			}
-			order := func(s *Service, last string) {
+			order := func(d *Daemon, last string) {
 				t.Helper()
-				if _, err := s.control.Drain(t.Context(), api.DrainRequest{Target: "colo:ams", Reason: "x", For: last}); err != nil {
+				if _, err := d.control.Drain(t.Context(), api.DrainRequest{Target: "colo:ams", Reason: "x", For: last}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -142,7 +142,7 @@ func TestUndrainOfUnheardDrain(t *testing.T) {
 }
 
 // nodeWithClock returns a node, and a function that advances its clock and returns the drains that it then shows.
-func nodeWithClock(t *testing.T) (s *Service, after func(time.Duration) string) {
+func nodeWithClock(t *testing.T) (s *Daemon, after func(time.Duration) string) {
 	var ahead atomic.Int64
 	c := &testCluster{dir: t.TempDir(), incidents: twoColos(t)}
 	c.now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }

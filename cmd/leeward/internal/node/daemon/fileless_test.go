@@ -24,10 +24,10 @@ var createdZones = flag.Int("created-zones", 20, "number of zones that TestCreat
 const zonesPath = "/api/v1/servers/localhost/zones"
 
 // call sends a request to the admin socket, and returns the reply if it has this status.
-func call(t testing.TB, s *Service, status int, method, path, body string) string {
+func call(t testing.TB, d *Daemon, status int, method, path, body string) string {
 	t.Helper()
 	reply := httptest.NewRecorder()
-	s.Handler(s.guard.Socket()).ServeHTTP(reply, httptest.NewRequest(method, path, strings.NewReader(body)))
+	d.Handler(d.guard.Socket()).ServeHTTP(reply, httptest.NewRequest(method, path, strings.NewReader(body)))
 	if reply.Code != status {
 		t.Fatalf("%s %s: %d %s", method, path, reply.Code, reply.Body)
 	}
@@ -43,7 +43,7 @@ func newZone(origin string) string {
 }
 
 // startVoter starts a node that has no zone files, signs all zones, and has a catalog.
-func (c *testCluster) startVoter(t *testing.T, name, join string) *Service {
+func (c *testCluster) startVoter(t *testing.T, name, join string) *Daemon {
 	file := filepath.Join(c.dir, name+".yaml")
 	text := fmt.Sprintf(`
 node: {name: %s}
@@ -62,8 +62,8 @@ state: {directory: state-%[1]s}
 }
 
 // members returns the zones that the catalog of a node lists.
-func members(s *Service) (list []string) {
-	for r := range s.View().Zones.Zone(derive.Name("catalog.invalid")).All() {
+func members(d *Daemon) (list []string) {
+	for r := range d.View().Zones.Zone(derive.Name("catalog.invalid")).All() {
 		if r.Type == dns.TypePTR {
 			list = append(list, zones.Name(r.RData).String())
 		}
@@ -78,7 +78,7 @@ func TestCreatedZones(t *testing.T) {
 	c := &testCluster{dir: t.TempDir()}
 	first := c.startVoter(t, "ns0", "")
 	join := fmt.Sprintf("%q", first.node.Addr())
-	nodes := []*Service{first, c.startVoter(t, "ns1", join), c.startVoter(t, "ns2", join)}
+	nodes := []*Daemon{first, c.startVoter(t, "ns1", join), c.startVoter(t, "ns2", join)}
 
 	var origins []string
 	for tenth := range 10 {

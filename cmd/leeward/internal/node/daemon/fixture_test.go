@@ -104,29 +104,29 @@ func (p *fixture) load() (*config.Config, error) {
 }
 
 // start runs a node. The returned function ends it, and returns the error of Run.
-func (p *fixture) start(t testing.TB) (s *Service, stop func() error) {
+func (p *fixture) start(t testing.TB) (d *Daemon, stop func() error) {
 	t.Helper()
 	return p.startWith(t, slog.New(slog.DiscardHandler))
 }
 
 // startWith does the same as start, but the node uses the given logger.
-func (p *fixture) startWith(t testing.TB, log *slog.Logger) (s *Service, stop func() error) {
+func (p *fixture) startWith(t testing.TB, log *slog.Logger) (d *Daemon, stop func() error) {
 	t.Helper()
 	cfg, err := p.load()
 	if err != nil {
 		t.Fatal(err)
 	}
-	s = New(Options{Start: settings.Start{Config: cfg, Source: settings.Source{Read: p.load}}, Version: "test", Logger: log})
+	d = New(Options{Start: settings.Start{Config: cfg, Source: settings.Source{Read: p.load}}, Version: "test", Logger: log})
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
-	go func() { ended <- s.Run(ctx) }()
+	go func() { ended <- d.Run(ctx) }()
 	stop = func() error { cancel(); return <-ended }
-	testenv.WaitFor(t, "ready", s.Ready)
-	return s, stop
+	testenv.WaitFor(t, "ready", d.Ready)
+	return d, stop
 }
 
-// startLogged starts a service, and returns it with its log.
-func (p *fixture) startLogged(t testing.TB) (*Service, *testenv.Log) {
+// startLogged starts a daemon, and returns it with its log.
+func (p *fixture) startLogged(t testing.TB) (*Daemon, *testenv.Log) {
 	t.Helper()
 	log := &testenv.Log{}
 	s, stop := p.startWith(t, slog.New(slog.NewTextHandler(log, nil)))

@@ -23,8 +23,8 @@ func TestFollow(t *testing.T) {
 		c.edit(t, serial)
 	}
 	c.awaitSerial(t, c.nodes, edits)
-	list := func(s *Service) string {
-		z := s.View().Zones.Zone(follow.ListName("ns0"))
+	list := func(d *Daemon) string {
+		z := d.View().Zones.Zone(follow.ListName("ns0"))
 		return fmt.Sprint(z.Serial(), z.Digest())
 	}
 	for i, s := range c.nodes {
@@ -100,7 +100,7 @@ func TestZonesOfPrimariesAreFollowed(t *testing.T) {
 	waitUntilInSync(t, a, "example.com 5, example.org 1, mine.test 1")
 	waitUntilInSync(t, follower, "example.com 5, example.org 1, mine.test 1")
 	waitUntilInSync(t, both, "example.com 5, example.org 6, mine.test 1")
-	for _, s := range []*Service{a, follower, both} { // a node may hear of the other nodes after it has their zones
+	for _, s := range []*Daemon{a, follower, both} { // a node may hear of the other nodes after it has their zones
 		testenv.WaitFor(t, "no problems", func() bool { return len(s.control.Status().Problems) == 0 })
 	}
 }

@@ -70,12 +70,12 @@ func (c *testCluster) setZoneError(t *testing.T, node, origin string, mend bool)
 
 // notifyingPair returns two nodes with different zones that notify the same webhook. If the first node does not send a notification,
 // the second node sends it after the time step.
-func notifyingPair(t *testing.T, h *receiver, step time.Duration) (*testCluster, map[string]*Service) {
+func notifyingPair(t *testing.T, h *receiver, step time.Duration) (*testCluster, map[string]*Daemon) {
 	c := &testCluster{dir: t.TempDir(), incidents: fmt.Sprintf("incidents: {webhooks: [{url: %q}]}", h.url),
 		pace: notification.Pace{Settle: time.Nanosecond, Step: step, First: 50 * time.Millisecond, Most: 100 * time.Millisecond}}
 	one := c.startNode(t, "one", "directory: zones", "", "example.com 1")
 	two := c.startNode(t, "two", "directory: zones", fmt.Sprintf("%q", one.node.Addr()), "example.org 1")
-	nodes := map[string]*Service{"one": one, "two": two}
+	nodes := map[string]*Daemon{"one": one, "two": two}
 	for _, s := range nodes {
 		testenv.WaitFor(t, "both are members", func() bool {
 			members := s.node.Members()
@@ -86,7 +86,7 @@ func notifyingPair(t *testing.T, h *receiver, step time.Duration) (*testCluster,
 }
 
 // knowSent waits until all nodes know how many notifications were sent, and report no problem.
-func knowSent(t *testing.T, nodes map[string]*Service, sent int) {
+func knowSent(t *testing.T, nodes map[string]*Daemon, sent int) {
 	t.Helper()
 	for name, s := range nodes {
 		testenv.WaitFor(t, name+" knows what was sent", func() bool {

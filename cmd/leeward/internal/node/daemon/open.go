@@ -47,81 +47,81 @@ import (
 
 // open loads all files, opens all sockets, and makes the parts. So errors are found before anything runs. In an upgrade,
 // the old process goes on until the files are loaded.
-func (s *Service) open() error {
-	if err := s.openSettings(); err != nil {
+func (d *Daemon) open() error {
+	if err := d.openSettings(); err != nil {
 		return err
 	}
-	s.signer = openSigner(s.state, func() { util.Signal(s.newRecords) }, func() *cluster.Node { return s.node }, s.log)
-	sources, err := served.Open(s.inForce.Load, s.procs, s.log)
+	d.signer = openSigner(d.state, func() { util.Signal(d.newRecords) }, func() *cluster.Node { return d.node }, d.log)
+	sources, err := served.Open(d.inForce.Load, d.procs, d.log)
 	if err != nil {
 		return err
 	}
-	served.ProvideTraits(s.inForce.Load(), sources.Store.Set().Traits(), s.log)
-	certificate, err := listeners.BeaconCertificate(s.config(), s.log)
-	if s.listeners.BeaconFault = err; err != nil && !s.opts.Forgiving() {
+	served.ProvideTraits(d.inForce.Load(), sources.Store.Set().Traits(), d.log)
+	certificate, err := listeners.BeaconCertificate(d.config(), d.log)
+	if d.listeners.BeaconFault = err; err != nil && !d.opts.Forgiving() {
 		return err
 	}
-	if s.listeners.Certificate, err = listeners.LoadCertificate(s.opts.Config, s.log); err != nil && !s.opts.Forgiving() {
+	if d.listeners.Certificate, err = listeners.LoadCertificate(d.opts.Config, d.log); err != nil && !d.opts.Forgiving() {
 		return err
 	}
-	s.kernel = openKernel(s.opts, s.server)
+	d.kernel = openKernel(d.opts, d.server)
 
-	if err := s.inherit(); err != nil {
+	if err := d.inherit(); err != nil {
 		return err
 	}
-	former := s.takeover.from
-	inherited := listeners.Inherited{Sockets: s.takeover.sockets, OwnsSocket: former != nil && former.State.OwnsSocket}
-	if err := s.listeners.Open(s.opts.Config, inherited, s.guard, s.log); err != nil {
+	former := d.takeover.from
+	inherited := listeners.Inherited{Sockets: d.takeover.sockets, OwnsSocket: former != nil && former.State.OwnsSocket}
+	if err := d.listeners.Open(d.opts.Config, inherited, d.guard, d.log); err != nil {
 		return err
 	}
-	if err := s.openCluster(); err != nil {
+	if err := d.openCluster(); err != nil {
 		return err
 	}
-	if err := s.setup.Open(s.state, s.opts.Config.Node.Name, s.opts.Config.Cluster); err != nil {
-		s.log.Warn("cannot keep the stage of the set-up", "error", err)
+	if err := d.setup.Open(d.state, d.opts.Config.Node.Name, d.opts.Config.Cluster); err != nil {
+		d.log.Warn("cannot keep the stage of the set-up", "error", err)
 	}
-	if err := s.openRecords(); err != nil {
+	if err := d.openRecords(); err != nil {
 		return err
 	}
 
-	s.connectZones(sources)
-	s.connectHealth()
-	if s.listeners.Beacon != nil {
-		s.beacon = beacon.New(beacon.Options{
-			Colo: s.opts.Config.Node.Colo, View: s.View, Add: s.clients.Add, Overloaded: s.clients.Overloaded, Logger: s.log,
+	d.connectZones(sources)
+	d.connectHealth()
+	if d.listeners.Beacon != nil {
+		d.beacon = beacon.New(beacon.Options{
+			Colo: d.opts.Config.Node.Colo, View: d.View, Add: d.clients.Add, Overloaded: d.clients.Overloaded, Logger: d.log,
 		})
-		s.beacon.Configure(s.config(), certificate)
+		d.beacon.Configure(d.config(), certificate)
 	}
-	s.connectAdmin()
-	s.connectQueries()
-	return s.takeover.checkSockets(s.log)
+	d.connectAdmin()
+	d.connectQueries()
+	return d.takeover.checkSockets(d.log)
 }
 
 // openSettings loads the files that the configuration names, except for zones.
-func (s *Service) openSettings() (err error) {
-	if s.gate, err = rollout.NewGate(s.state, s.log); err != nil {
-		s.log.Warn("cannot load the saved state of edits: those that were accepted wait again", "error", err)
+func (d *Daemon) openSettings() (err error) {
+	if d.gate, err = rollout.NewGate(d.state, d.log); err != nil {
+		d.log.Warn("cannot load the saved state of edits: those that were accepted wait again", "error", err)
 	}
-	first, err := s.opts.Load(s.gate, s.log)
+	first, err := d.opts.Load(d.gate, d.log)
 	if err != nil {
 		return err
 	}
 	if first.Clients.Configured() { // a node without colos may have nothing to save
-		if err := s.state.Make(); err != nil {
+		if err := d.state.Make(); err != nil {
 			return err
 		}
 	}
 
-	access, err := admin.LoadAccess(first.Config.Admin, first.Config.Admin.Listen, s.log)
+	access, err := admin.LoadAccess(first.Config.Admin, first.Config.Admin.Listen, d.log)
 	if err != nil {
-		if !s.opts.Forgiving() {
+		if !d.opts.Forgiving() {
 			return err
 		}
-		s.log.Error("admin.listen stays closed until a restart", "error", err) // the node still answers queries
-		s.listeners.AdminFault = err
+		d.log.Error("admin.listen stays closed until a restart", "error", err) // the node still answers queries
+		d.listeners.AdminFault = err
 	}
-	s.guard.Admit(access)
-	s.inForce.Store(first)
+	d.guard.Admit(access)
+	d.inForce.Store(first)
 	return nil
 }
 
@@ -170,38 +170,38 @@ func loadKeyStates(states *dnssec.States, log *slog.Logger) {
 }
 
 // openCluster opens the gossip sockets, and loads the saved drains and notes.
-func (s *Service) openCluster() (err error) {
-	cfg, first, former := s.opts.Config, s.inForce.Load(), s.takeover.from
+func (d *Daemon) openCluster() (err error) {
+	cfg, first, former := d.opts.Config, d.inForce.Load(), d.takeover.from
 	o := cluster.Options{
 		Name:          cfg.Node.Name,
 		Colo:          cfg.Node.Colo,
 		NetworkDigest: first.Digest,
-		Version:       s.opts.Version,
-		Ledger:        s.signer.States,
-		Logger:        s.log,
-		Now:           s.opts.Now,
+		Version:       d.opts.Version,
+		Ledger:        d.signer.States,
+		Logger:        d.log,
+		Now:           d.opts.Now,
 	}
-	if o.Overrides, err = s.state.Overrides(); err != nil {
-		s.log.Warn("cannot load the saved drains", "error", err)
+	if o.Overrides, err = d.state.Overrides(); err != nil {
+		d.log.Warn("cannot load the saved drains", "error", err)
 	}
-	if o.Notes, err = s.state.Notes(); err != nil {
-		s.log.Warn("cannot load the saved challenges and incidents", "error", err)
+	if o.Notes, err = d.state.Notes(); err != nil {
+		d.log.Warn("cannot load the saved challenges and incidents", "error", err)
 	}
 
 	if former != nil {
 		o.Resume = former.State.Cluster
 	}
-	if c, open := cfg.Cluster, s.takeover.sockets; c != nil {
+	if c, open := cfg.Cluster, d.takeover.sockets; c != nil {
 		o.Sockets = cluster.Sockets{UDP: open.Take("udp", c.Listen, true), TCP: open.Take("tcp", c.Listen, true)}
 		o.Listen, o.Advertise, o.Join, o.Allow = c.Listen, c.Advertise, c.Join, c.Allow
-		o.Next, o.DNS = c.NextKey, s.listeners.Addrs()
+		o.Next, o.DNS = c.NextKey, d.listeners.Addrs()
 		if c.Key != nil {
 			o.Keys = [][]byte{c.Key}
 		}
 	}
 
-	if s.node, err = cluster.New(o); err == nil && former != nil {
-		s.node.SetWithdrawn(!former.State.Ready)
+	if d.node, err = cluster.New(o); err == nil && former != nil {
+		d.node.SetWithdrawn(!former.State.Ready)
 	}
 	return err
 }
@@ -217,144 +217,144 @@ func livingNodes(node *cluster.Node) (names []string) {
 }
 
 // openRecords loads the dynamic records, if the node can store some, or has some.
-func (s *Service) openRecords() (err error) {
-	cfg, former := s.opts.Config, s.takeover.from
-	_, err = os.Stat(s.state.Dynamic())
-	s.takeover.continuesLog = former.FallsSilent() && err == nil
-	if s.state == "" || derive.WhyNoRecords(cfg) != "" && !dynamic.Exist(s.state.Dynamic()) {
+func (d *Daemon) openRecords() (err error) {
+	cfg, former := d.opts.Config, d.takeover.from
+	_, err = os.Stat(d.state.Dynamic())
+	d.takeover.continuesLog = former.FallsSilent() && err == nil
+	if d.state == "" || derive.WhyNoRecords(cfg) != "" && !dynamic.Exist(d.state.Dynamic()) {
 		return nil
 	}
 
 	o := dynamic.Options{
 		Node:       cfg.Node.Name,
-		Directory:  s.state.Dynamic(),
+		Directory:  d.state.Dynamic(),
 		WasReady:   former != nil && former.State.Ready,
-		Running:    s.running,
+		Running:    d.running,
 		OnDemand:   !derive.StoresRecords(cfg),
-		Server:     func() update.Server { return s.zones.Server() },
-		Exposes:    func(u *update.Request) string { return s.zones.Exposes(u) },
-		Private:    func() *dnsserver.Private { return s.zones.Private() },
-		Changed:    func() { util.Signal(s.newRecords) },
-		Logger:     s.log,
-		Revoked:    s.state.AddRevoked,
-		AllRevoked: s.state.Revoked,
+		Server:     func() update.Server { return d.zones.Server() },
+		Exposes:    func(u *update.Request) string { return d.zones.Exposes(u) },
+		Private:    func() *dnsserver.Private { return d.zones.Private() },
+		Changed:    func() { util.Signal(d.newRecords) },
+		Logger:     d.log,
+		Revoked:    d.state.AddRevoked,
+		AllRevoked: d.state.Revoked,
 	}
 	if derive.StoresRecords(cfg) && cfg.Cluster != nil {
-		o.Voters, o.Dial, o.Listener = cfg.Cluster.Voters, s.node.Dial, s.node.Streams()
-		o.Members = func() []string { return livingNodes(s.node) }
+		o.Voters, o.Dial, o.Listener = cfg.Cluster.Voters, d.node.Dial, d.node.Streams()
+		o.Members = func() []string { return livingNodes(d.node) }
 	}
-	s.dynamic, err = dynamic.New(o)
+	d.dynamic, err = dynamic.New(o)
 	return err
 }
 
-// The parts of a node get only the values and functions that they need. Package control gets the service itself, as a
+// The parts of a node get only the values and functions that they need. Package control gets the daemon itself, as a
 // control.Daemon.
 
 // connectProcess makes the parts that speak for the process. Signals reach them before anything is open.
-func (s *Service) connectProcess() {
-	o := s.opts
-	delayed := func() bool { return s.config().Zones.Delay > 0 }
+func (d *Daemon) connectProcess() {
+	o := d.opts
+	delayed := func() bool { return d.config().Zones.Delay > 0 }
 	publish := func(fit, inService bool) {
-		s.node.SetDelayed(delayed())
-		s.node.SetWithdrawn(!inService)
-		s.node.SetReady(fit && inService)
+		d.node.SetDelayed(delayed())
+		d.node.SetWithdrawn(!inService)
+		d.node.SetReady(fit && inService)
 	}
 
-	s.readiness = lifecycle.NewReadiness(lifecycle.ReadinessOptions{
+	d.readiness = lifecycle.NewReadiness(lifecycle.ReadinessOptions{
 		Node:      o.Config.Node.Name,
 		Clustered: o.Config.Cluster != nil,
-		Started:   s.started,
-		Serving:   s.Ready,
-		Fault:     s.fault,
-		Members:   func() []cluster.Member { return s.node.Members() },
+		Started:   d.started,
+		Serving:   d.Ready,
+		Fault:     d.fault,
+		Members:   func() []cluster.Member { return d.node.Members() },
 		Publish:   publish,
 		Delayed:   delayed,
-		Hooks:     func() config.Hooks { return s.config().Process.Hooks },
-		Replaced:  func() bool { return s.upgrader.Replaced() },
-		Logger:    s.log,
+		Hooks:     func() config.Hooks { return d.config().Process.Hooks },
+		Replaced:  func() bool { return d.upgrader.Replaced() },
+		Logger:    d.log,
 	})
-	s.reporter = &lifecycle.Reporter{
+	d.reporter = &lifecycle.Reporter{
 		Manager:    o.Manager,
-		Ready:      s.Ready,
-		Pulse:      func() lifecycle.Pulse { return s.listeners.Pulse(s.judgedAt.Load()) },
-		MayRestart: s.readiness.MayRestart,
-		Summary:    s.summary,
-		Logger:     s.log,
+		Ready:      d.Ready,
+		Pulse:      func() lifecycle.Pulse { return d.listeners.Pulse(d.judgedAt.Load()) },
+		MayRestart: d.readiness.MayRestart,
+		Summary:    d.summary,
+		Logger:     d.log,
 	}
-	s.upgrader = lifecycle.NewUpgrader(lifecycle.UpgradeOptions{
+	d.upgrader = lifecycle.NewUpgrader(lifecycle.UpgradeOptions{
 		Version: o.Version,
 		Start:   o.Successor,
 		Manager: o.Manager,
-		Ready:   s.Ready,
-		Leaving: s.readiness.Leaving,
-		Suspend: s.suspend,
-		Totals:  func() ([]metrics.Total, error) { return s.metrics.Totals() },
-		Release: func() { s.listeners.OwnSocketFile(false) },
-		Stop:    func() { s.stop() },
-		Logger:  s.log,
+		Ready:   d.Ready,
+		Leaving: d.readiness.Leaving,
+		Suspend: d.suspend,
+		Totals:  func() ([]metrics.Total, error) { return d.metrics.Totals() },
+		Release: func() { d.listeners.OwnSocketFile(false) },
+		Stop:    func() { d.stop() },
+		Logger:  d.log,
 	})
 }
 
 // connectZones makes the parts through which an edit of the configuration or of a zone passes.
-func (s *Service) connectZones(sources *served.Sources) {
-	name := s.opts.Config.Node.Name
-	s.gate.Join(s.node, s.taps.Sample, s.opts.Loop)
-	s.settings = settings.NewKeeper(settings.Options{
-		Start:   s.opts.Start,
-		Gate:    s.gate,
-		InForce: s.inForce.Load,
-		Ready:   s.Ready,
+func (d *Daemon) connectZones(sources *served.Sources) {
+	name := d.opts.Config.Node.Name
+	d.gate.Join(d.node, d.taps.Sample, d.opts.Loop)
+	d.settings = settings.NewKeeper(settings.Options{
+		Start:   d.opts.Start,
+		Gate:    d.gate,
+		InForce: d.inForce.Load,
+		Ready:   d.Ready,
 		Writing: sources.Store.Writing,
-		Orders:  &s.orders,
-		LostKey: func() bool { return s.config().Cluster.LostKey(s.node.Keys().InUse) },
-		Apply:   s.apply,
-		Limit:   s.limit,
-		Logger:  s.log,
+		Orders:  &d.orders,
+		LostKey: func() bool { return d.config().Cluster.LostKey(d.node.Keys().InUse) },
+		Apply:   d.apply,
+		Limit:   d.limit,
+		Logger:  d.log,
 
-		Supports: func(cfg *config.Config) error { return s.zones.Supports(cfg, s.server.View()) },
-	}, s.started)
+		Supports: func(cfg *config.Config) error { return d.zones.Supports(cfg, d.server.View()) },
+	}, d.started)
 
 	challenges := acme.New(acme.Options{
 		By:      func(user string) string { return control.By(user, name) },
-		Cluster: s.node,
-		Zones:   func() *zones.Set { return s.zones.Current().Signed },
-		Ready:   s.Ready,
-		Apply:   s.SaveNow,
-		Publish: s.renewNow,
-		Done:    s.running.Done(),
-		Logger:  s.log,
+		Cluster: d.node,
+		Zones:   func() *zones.Set { return d.zones.Current().Signed },
+		Ready:   d.Ready,
+		Apply:   d.SaveNow,
+		Publish: d.renewNow,
+		Done:    d.running.Done(),
+		Logger:  d.log,
 	})
-	s.rules.Cluster = s.opts.Config.Cluster
-	s.rules.ReleaseOf = func(origin zones.Name) int { return s.zones.ReleaseOf(origin) }
-	s.zones = served.NewChain(served.Options{
-		Clustered:  s.opts.Config.Cluster != nil,
+	d.rules.Cluster = d.opts.Config.Cluster
+	d.rules.ReleaseOf = func(origin zones.Name) int { return d.zones.ReleaseOf(origin) }
+	d.zones = served.NewChain(served.Options{
+		Clustered:  d.opts.Config.Cluster != nil,
 		Sources:    sources,
-		Settings:   s.inForce.Load,
-		ReadConfig: s.opts.Read,
-		Previous:   s.opts.Previous,
-		Gate:       s.gate,
-		Records:    s.dynamic,
-		Hosts:      openHosts(s.state, s.inForce.Load, s.log),
-		State:      s.state,
-		Signer:     s.signer,
+		Settings:   d.inForce.Load,
+		ReadConfig: d.opts.Read,
+		Previous:   d.opts.Previous,
+		Gate:       d.gate,
+		Records:    d.dynamic,
+		Hosts:      openHosts(d.state, d.inForce.Load, d.log),
+		State:      d.state,
+		Signer:     d.signer,
 		Challenges: challenges,
-		Cluster:    s.node,
-		Logger:     s.log,
+		Cluster:    d.node,
+		Logger:     d.log,
 	})
 
-	s.signing = dnssec.NewMonitor(dnssec.MonitorOptions{
+	d.signing = dnssec.NewMonitor(dnssec.MonitorOptions{
 		Node:     name,
-		Signer:   s.signer,
-		Zones:    func() *zones.Set { return s.zones.Current().Bases },
-		Members:  s.node.Members,
-		Listen:   s.listeners.Addrs,
-		Source:   s.zones.ToSign,
-		Apply:    s.ZonesChanged,
+		Signer:   d.signer,
+		Zones:    func() *zones.Set { return d.zones.Current().Bases },
+		Members:  d.node.Members,
+		Listen:   d.listeners.Addrs,
+		Source:   d.zones.ToSign,
+		Apply:    d.ZonesChanged,
 		By:       challenges.By,
-		Orders:   &s.orders,
-		Joined:   func() bool { return hasKeyStates(s.node) },
-		Peers:    func() []string { return derive.PeerHosts(s.opts.Config) },
-		Notified: func() []transfer.Target { return derive.NotifyTargets(s.config(), s.zones.Private()) },
+		Orders:   &d.orders,
+		Joined:   func() bool { return hasKeyStates(d.node) },
+		Peers:    func() []string { return derive.PeerHosts(d.opts.Config) },
+		Notified: func() []transfer.Target { return derive.NotifyTargets(d.config(), d.zones.Private()) },
 		LookUp: func(ctx context.Context, host string) ([]netip.Addr, error) {
 			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 		},
@@ -362,167 +362,167 @@ func (s *Service) connectZones(sources *served.Sources) {
 }
 
 // connectHealth makes the parts that compute and save verdicts, beginning with the saved ones.
-func (s *Service) connectHealth() {
-	first, former := s.inForce.Load(), s.takeover.from
-	s.health = health.New(first, s.node, s.log, s.opts.Now)
-	saved := state.Snapshot{Overrides: s.node.Overrides(), Notes: s.node.AllNotes()}
+func (d *Daemon) connectHealth() {
+	first, former := d.inForce.Load(), d.takeover.from
+	d.health = health.New(first, d.node, d.log, d.opts.Now)
+	saved := state.Snapshot{Overrides: d.node.Overrides(), Notes: d.node.AllNotes()}
 
 	var err error
-	if saved.Verdicts, err = s.state.Verdicts(); err != nil {
-		s.log.Warn("cannot load the saved verdicts", "error", err)
+	if saved.Verdicts, err = d.state.Verdicts(); err != nil {
+		d.log.Warn("cannot load the saved verdicts", "error", err)
 	}
 	var memo *evidence.Memo
 	if former != nil {
 		saved.Verdicts, memo = former.State.Verdicts, former.State.Evidence
 	}
-	s.clients = clients.New(s.node, memo, s.log)
-	services, _ := steering.Services(s.zones.Store.Set().Services())
-	s.verdictsFrom = s.health.Recall(saved.Verdicts, services, former != nil)
-	s.saver = state.NewSaver(s.state, saved, s.log)
+	d.clients = clients.New(d.node, memo, d.log)
+	services, _ := steering.Services(d.zones.Store.Set().Services())
+	d.verdictsFrom = d.health.Recall(saved.Verdicts, services, former != nil)
+	d.saver = state.NewSaver(d.state, saved, d.log)
 
-	s.uptime = uptime.New(uptime.Options{
-		Directory: string(s.state),
-		View:      s.View,
-		Judging:   func() bool { return s.Ready() && time.Since(time.Unix(0, s.judgedAt.Load())) < judgingStuck },
-		ProbeTime: s.health.ProbeTime,
-		Public:    func() []zones.Name { return derive.PublicNames(s.config()) },
-		Logger:    s.log,
+	d.uptime = uptime.New(uptime.Options{
+		Directory: string(d.state),
+		View:      d.View,
+		Judging:   func() bool { return d.Ready() && time.Since(time.Unix(0, d.judgedAt.Load())) < judgingStuck },
+		ProbeTime: d.health.ProbeTime,
+		Public:    func() []zones.Name { return derive.PublicNames(d.config()) },
+		Logger:    d.log,
 	})
 }
 
 // connectAdmin makes the parts that show the node to operators, and carry out their orders.
-func (s *Service) connectAdmin() {
-	cfg := s.opts.Config
-	zoneOrders := &control.Zones{Chain: s.zones, Daemon: s}
+func (d *Daemon) connectAdmin() {
+	cfg := d.opts.Config
+	zoneOrders := &control.Zones{Chain: d.zones, Daemon: d}
 
-	s.incidents = incidents.New(incidents.Options{
+	d.incidents = incidents.New(incidents.Options{
 		Node:      cfg.Node.Name,
 		Clustered: cfg.Cluster != nil && len(cfg.Cluster.Nodes) != 1,
-		Cluster:   s.node,
-		Effects:   func() *effect.Report { return s.control.Effects() },
+		Cluster:   d.node,
+		Effects:   func() *effect.Report { return d.control.Effects() },
 		Listed:    cfg.Cluster,
-		Setup:     &s.setup,
-		Warnings:  s.health.Warnings,
+		Setup:     &d.setup,
+		Warnings:  d.health.Warnings,
 		BadZones:  zoneOrders.Bad,
-		Moved:     s.server.Moved,
-		Agreed:    func(took time.Duration) { s.metrics.Agreed(took) },
-		Logger:    s.log,
+		Moved:     d.server.Moved,
+		Agreed:    func(took time.Duration) { d.metrics.Agreed(took) },
+		Logger:    d.log,
 	})
-	s.notifications = incidents.NewNotifications(s.incidents, s.opts.Version, s.opts.Pace)
-	s.notifications.Configure(cfg.Incidents)
+	d.notifications = incidents.NewNotifications(d.incidents, d.opts.Version, d.opts.Pace)
+	d.notifications.Configure(cfg.Incidents)
 
-	s.control = control.New(control.Options{
+	d.control = control.New(control.Options{
 		Config:    cfg,
-		Version:   s.opts.Version,
-		Started:   s.started,
-		Logger:    s.log,
-		Cluster:   s.node,
-		Server:    s.server,
-		Incidents: s.incidents,
+		Version:   d.opts.Version,
+		Started:   d.started,
+		Logger:    d.log,
+		Cluster:   d.node,
+		Server:    d.server,
+		Incidents: d.incidents,
 		Zones:     zoneOrders,
-		Settings:  s.settings,
-		Manager:   s.opts.Manager,
-		Signing:   s.signing,
-		Health:    s.health,
-		Daemon:    s,
-		Orders:    &s.orders,
-		Setup:     &s.setup,
-		Saver:     s.saver,
+		Settings:  d.settings,
+		Manager:   d.opts.Manager,
+		Signing:   d.signing,
+		Health:    d.health,
+		Daemon:    d,
+		Orders:    &d.orders,
+		Setup:     &d.setup,
+		Saver:     d.saver,
 	})
-	s.feed = admin.NewFeed(admin.FeedOptions{
+	d.feed = admin.NewFeed(admin.FeedOptions{
 		Node:      cfg.Node.Name,
-		Status:    s.control.Status,
-		Counters:  func() api.Counters { return metrics.Rates(s.server) },
-		Incidents: s.incidents.Newest,
+		Status:    d.control.Status,
+		Counters:  func() api.Counters { return metrics.Rates(d.server) },
+		Incidents: d.incidents.Newest,
 	})
 
-	s.metrics = metrics.New(metrics.Options{
+	d.metrics = metrics.New(metrics.Options{
 		Node:          cfg.Node.Name,
-		Version:       s.opts.Version,
+		Version:       d.opts.Version,
 		Clustered:     cfg.Cluster != nil,
-		Server:        s.server,
-		Cluster:       s.node,
-		Guard:         s.guard,
-		Incidents:     s.incidents,
-		Notifications: s.notifications,
-		State:         s.metricValues,
+		Server:        d.server,
+		Cluster:       d.node,
+		Guard:         d.guard,
+		Incidents:     d.incidents,
+		Notifications: d.notifications,
+		State:         d.metricValues,
 	})
-	if former := s.takeover.from; former != nil {
-		s.metrics.Continue(former.State.Totals)
+	if former := d.takeover.from; former != nil {
+		d.metrics.Continue(former.State.Totals)
 	}
 }
 
 // connectQueries connects the server to its sockets, and to the parts that take updates and NOTIFYs.
-func (s *Service) connectQueries() {
-	s.server.OnNotify = func(n dnsserver.Notice) { s.zones.Secondaries.Notify(n.Zone, n.From, n.Serial, n.HasSerial) }
-	s.server.OnPeerTransfer = func(node string, origin zones.Name) error {
-		return s.zones.Learn(s.running, node, origin, s.ZonesChanged)
+func (d *Daemon) connectQueries() {
+	d.server.OnNotify = func(n dnsserver.Notice) { d.zones.Secondaries.Notify(n.Zone, n.From, n.Serial, n.HasSerial) }
+	d.server.OnPeerTransfer = func(node string, origin zones.Name) error {
+		return d.zones.Learn(d.running, node, origin, d.ZonesChanged)
 	}
-	s.refusals.Logger, s.server.OnRefused = s.log, s.refusals.Add
-	s.server.OnUpdateRefused = s.zones.Challenges.Refused
-	s.server.OnUpdate = s.takeover.guardChallenges(s.running, s.zones.Challenges.Update)
-	if s.dynamic != nil {
-		s.server.OnDynamicUpdate = s.takeover.guardRecords(s.running, s.zones.Update)
+	d.refusals.Logger, d.server.OnRefused = d.log, d.refusals.Add
+	d.server.OnUpdateRefused = d.zones.Challenges.Refused
+	d.server.OnUpdate = d.takeover.guardChallenges(d.running, d.zones.Challenges.Update)
+	if d.dynamic != nil {
+		d.server.OnDynamicUpdate = d.takeover.guardRecords(d.running, d.zones.Update)
 	}
 
-	s.server.Refuse(util.Map(s.opts.Poison, func(p crash.Poison) dnsserver.Recorded { return p.Recorded }))
-	s.kernel.Inherit(s.takeover.sockets.TakeNamed("dns.xdp"))
+	d.server.Refuse(util.Map(d.opts.Poison, func(p crash.Poison) dnsserver.Recorded { return p.Recorded }))
+	d.kernel.Inherit(d.takeover.sockets.TakeNamed("dns.xdp"))
 
-	tcp := s.opts.Config.DNS.TCP
-	s.transports = &dnsserver.Transports{
-		Server:      s.server,
-		Listeners:   s.listeners.ForQueries(),
-		Certificate: s.listeners.Certificate.Current,
-		Streams:     s.node.DNSStreams(),
+	tcp := d.opts.Config.DNS.TCP
+	d.transports = &dnsserver.Transports{
+		Server:      d.server,
+		Listeners:   d.listeners.ForQueries(),
+		Certificate: d.listeners.Certificate.Current,
+		Streams:     d.node.DNSStreams(),
 		Idle:        tcp.Idle,
 		Connections: tcp.Connections,
-		Processors:  s.procs,
-		Lanes:       s.opts.Lanes,
-		Linger:      s.linger,
-		HandOver:    s.upgrader.HandOver,
-		Silent:      func() { s.upgrader.Silent(s.takeover.from) },
-		Inherited:   s.takeover.connections,
-		Logger:      s.log,
+		Processors:  d.procs,
+		Lanes:       d.opts.Lanes,
+		Linger:      d.linger,
+		HandOver:    d.upgrader.HandOver,
+		Silent:      func() { d.upgrader.Silent(d.takeover.from) },
+		Inherited:   d.takeover.connections,
+		Logger:      d.log,
 	}
-	s.floods = floods.New(floods.Options{
-		Count:    func() floods.Counters { return floods.Count(s.server, s.listeners.Overflows()) },
-		Tap:      s.taps.Sample,
-		Crowd:    s.transports.Crowd,
-		Enforced: func() bool { return s.config().DNS.Limit.Mode == "on" },
-		Logger:   s.log,
+	d.floods = floods.New(floods.Options{
+		Count:    func() floods.Counters { return floods.Count(d.server, d.listeners.Overflows()) },
+		Tap:      d.taps.Sample,
+		Crowd:    d.transports.Crowd,
+		Enforced: func() bool { return d.config().DNS.Limit.Mode == "on" },
+		Logger:   d.log,
 	})
 }
 
 // Handler returns the admin API for a door: the admin socket or the admin address, which have different access rules.
-func (s *Service) Handler(door admin.Door) http.Handler {
-	door.Ready = s.ready
+func (d *Daemon) Handler(door admin.Door) http.Handler {
+	door.Ready = d.ready
 	return admin.Handler(admin.Parts{
-		Control:       s.control,
-		Zones:         s.control.Zones,
-		Editor:        pdnsapi.Node{Chain: s.zones, Update: s.takeover.guardRecords(s.running, s.zones.Update)},
-		Signing:       s.signing,
-		Challenges:    s.zones.Challenges,
-		Incidents:     s.incidents,
-		Notifications: s.notifications,
-		Uptime:        s.uptime,
-		Backups:       s.backups(),
-		Upgrader:      s.upgrader,
-		Level:         s.level,
-		Feed:          s.feed,
-		Metrics:       s.metrics.Handler(),
+		Control:       d.control,
+		Zones:         d.control.Zones,
+		Editor:        pdnsapi.Node{Chain: d.zones, Update: d.takeover.guardRecords(d.running, d.zones.Update)},
+		Signing:       d.signing,
+		Challenges:    d.zones.Challenges,
+		Incidents:     d.incidents,
+		Notifications: d.notifications,
+		Uptime:        d.uptime,
+		Backups:       d.backups(),
+		Upgrader:      d.upgrader,
+		Level:         d.level,
+		Feed:          d.feed,
+		Metrics:       d.metrics.Handler(),
 	}, door)
 }
 
-func (s *Service) backups() backup.Node {
+func (d *Daemon) backups() backup.Node {
 	return backup.Node{
-		Name:    s.opts.Config.Node.Name,
-		Version: s.opts.Version,
-		State:   s.state,
-		Cluster: s.node,
-		Keys:    s.signer.States,
-		Records: s.dynamic,
-		Config:  s.config,
-		Living:  func() []string { return livingNodes(s.node) },
-		Ready:   s.Ready,
+		Name:    d.opts.Config.Node.Name,
+		Version: d.opts.Version,
+		State:   d.state,
+		Cluster: d.node,
+		Keys:    d.signer.States,
+		Records: d.dynamic,
+		Config:  d.config,
+		Living:  func() []string { return livingNodes(d.node) },
+		Ready:   d.Ready,
 	}
 }

@@ -122,10 +122,10 @@ func TestMetricsAreDocumented(t *testing.T) {
 }
 
 // scrape returns the text of /metrics.
-func scrape(t *testing.T, s *Service) string {
+func scrape(t *testing.T, d *Daemon) string {
 	t.Helper()
 	w := httptest.NewRecorder()
-	s.metrics.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	d.metrics.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	return w.Body.String()
 }
 

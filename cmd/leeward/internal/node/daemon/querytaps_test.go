@@ -16,7 +16,7 @@ import (
 )
 
 // ask sends a query for a name over UDP. If subnet is not empty, the query has this client subnet.
-func ask(t testing.TB, s *Service, name string, qtype uint16, subnet string) *dns.Msg {
+func ask(t testing.TB, d *Daemon, name string, qtype uint16, subnet string) *dns.Msg {
 	t.Helper()
 	m := new(dns.Msg)
 	m.SetQuestion(name, qtype)
@@ -29,7 +29,7 @@ func ask(t testing.TB, s *Service, name string, qtype uint16, subnet string) *dn
 		bits, _ := network.Mask.Size()
 		m.IsEdns0().Option = append(m.IsEdns0().Option, &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: uint8(bits), Address: addr})
 	}
-	r, _, err := (&dns.Client{Timeout: 10 * time.Second}).Exchange(m, s.listeners.DNS[0].Addr().String())
+	r, _, err := (&dns.Client{Timeout: 10 * time.Second}).Exchange(m, d.listeners.DNS[0].Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}

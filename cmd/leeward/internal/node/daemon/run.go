@@ -31,42 +31,42 @@ import (
 )
 
 // Run answers queries until the context ends, or the node cannot continue.
-func (s *Service) Run(ctx context.Context) error {
-	ctx, s.stop = context.WithCancel(ctx)
-	defer s.stop()
+func (d *Daemon) Run(ctx context.Context) error {
+	ctx, d.stop = context.WithCancel(ctx)
+	defer d.stop()
 	group, ctx := errgroup.WithContext(ctx)
-	s.running = ctx
-	if s.opts.Stopping != nil {
-		defer context.AfterFunc(ctx, func() { s.opts.Stopping(s.stopLimit()) })()
+	d.running = ctx
+	if d.opts.Stopping != nil {
+		defer context.AfterFunc(ctx, func() { d.opts.Stopping(d.stopLimit()) })()
 	}
 
-	started := lifecycle.TakeTime(s.opts.Manager, "reading configuration and zones")
+	started := lifecycle.TakeTime(d.opts.Manager, "reading configuration and zones")
 	defer started()
-	release, err := s.state.Use()
+	release, err := d.state.Use()
 	if err != nil {
 		return &StartError{err}
 	}
 	defer release()
 
-	if err := s.open(); err != nil {
+	if err := d.open(); err != nil {
 		if !errors.Is(err, served.ErrNoZone) {
 			err = &StartError{err}
 		}
-		return errors.Join(err, s.listeners.Close())
+		return errors.Join(err, d.listeners.Close())
 	}
-	s.taps.Configure(s.opts.Config)
-	defer s.taps.Configure(&config.Config{})
+	d.taps.Configure(d.opts.Config)
+	defer d.taps.Configure(&config.Config{})
 
-	s.zones.Configure()
-	if !s.opts.Crashed.IsZero() && s.gate.JudgeCrash(s.edits(), s.opts.Ended, s.opts.Crashed) {
-		s.zones.Renew()
+	d.zones.Configure()
+	if !d.opts.Crashed.IsZero() && d.gate.JudgeCrash(d.edits(), d.opts.Ended, d.opts.Crashed) {
+		d.zones.Renew()
 	}
-	s.startHealth(ctx)
-	s.zones.Refresh()
+	d.startHealth(ctx)
+	d.zones.Refresh()
 
-	serve := func(ctx context.Context) error { return s.serve(ctx, started) }
-	watchPorts := func(ctx context.Context) error { return s.health.WatchPorts(ctx, s.server, s.config) }
-	for i, run := range append(s.tasks(), serve, watchPorts, s.control.FollowSetup, s.control.ShareNoTarget) {
+	serve := func(ctx context.Context) error { return d.serve(ctx, started) }
+	watchPorts := func(ctx context.Context) error { return d.health.WatchPorts(ctx, d.server, d.config) }
+	for i, run := range append(d.tasks(), serve, watchPorts, d.control.FollowSetup, d.control.ShareNoTarget) {
 		group.Go(func() error {
 			virtual.Stagger(ctx, time.Duration(i+1)*time.Microsecond)
 			return run(ctx)
@@ -74,146 +74,146 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 
 	err = group.Wait()
-	s.upgrader.Finish(s.takeover.from)
-	if err != nil && !s.Ready() {
+	d.upgrader.Finish(d.takeover.from)
+	if err != nil && !d.Ready() {
 		return &StartError{err}
 	}
 	return err
 }
 
 // tasks returns everything that runs beside the answers, until the context ends.
-func (s *Service) tasks() []func(context.Context) error {
+func (d *Daemon) tasks() []func(context.Context) error {
 	list := []func(context.Context) error{
-		s.loop,
-		s.watchEdits,
-		s.node.Run,
-		s.settings.WatchMap,
-		s.zones.WatchTraits,
-		s.settings.Save,
-		func(ctx context.Context) error { return s.zones.Store.Run(ctx, s.ZonesChanged) },
-		func(ctx context.Context) error { return s.zones.Secondaries.Run(ctx, s.ZonesChanged) },
-		s.zones.Hosts.Run,
-		s.zones.KeepSerials,
-		s.zones.OutrunLostEdits,
-		s.zones.Notifier.Run,
-		s.zones.Follower.Run,
-		s.signer.Run,
-		func(ctx context.Context) error { return s.signer.States.Run(ctx, s.control.Zones.Served) },
-		s.signing.Run,
-		s.clients.Run,
-		s.saver.Run,
-		s.uptime.Run,
-		s.incidents.Run,
-		s.notifications.Run,
-		s.floods.Run,
-		s.feed.Run,
-		s.readiness.Run,
-		s.reporter.Run,
+		d.loop,
+		d.watchEdits,
+		d.node.Run,
+		d.settings.WatchMap,
+		d.zones.WatchTraits,
+		d.settings.Save,
+		func(ctx context.Context) error { return d.zones.Store.Run(ctx, d.ZonesChanged) },
+		func(ctx context.Context) error { return d.zones.Secondaries.Run(ctx, d.ZonesChanged) },
+		d.zones.Hosts.Run,
+		d.zones.KeepSerials,
+		d.zones.OutrunLostEdits,
+		d.zones.Notifier.Run,
+		d.zones.Follower.Run,
+		d.signer.Run,
+		func(ctx context.Context) error { return d.signer.States.Run(ctx, d.control.Zones.Served) },
+		d.signing.Run,
+		d.clients.Run,
+		d.saver.Run,
+		d.uptime.Run,
+		d.incidents.Run,
+		d.notifications.Run,
+		d.floods.Run,
+		d.feed.Run,
+		d.readiness.Run,
+		d.reporter.Run,
 		func(ctx context.Context) error {
 			ownsHeap := virtual.HostOf(ctx) == nil
-			idle := func() bool { return ownsHeap && s.Ready() && !s.zones.Store.Busy() }
-			return lifecycle.FreeMemory(ctx, s.opts.LimitsHeap, idle)
+			idle := func() bool { return ownsHeap && d.Ready() && !d.zones.Store.Busy() }
+			return lifecycle.FreeMemory(ctx, d.opts.LimitsHeap, idle)
 		},
 	}
-	if s.dynamic != nil {
+	if d.dynamic != nil {
 		list = append(list, func(ctx context.Context) error {
-			if s.takeover.continuesLog {
-				s.takeover.from.AwaitTurn(ctx)
+			if d.takeover.continuesLog {
+				d.takeover.from.AwaitTurn(ctx)
 			}
-			return s.dynamic.Run(ctx)
+			return d.dynamic.Run(ctx)
 		})
 	}
-	if s.opts.Config.StatusPage.Listen.IsValid() {
+	if d.opts.Config.StatusPage.Listen.IsValid() {
 		list = append(list, func(ctx context.Context) error {
-			return s.statusPage.Run(ctx, s.incidents, s.uptime.History)
+			return d.statusPage.Run(ctx, d.incidents, d.uptime.History)
 		})
 	}
-	if s.beacon != nil {
+	if d.beacon != nil {
 		list = append(list, func(ctx context.Context) error {
-			s.takeover.from.AwaitTurn(ctx)
-			return s.beacon.Serve(ctx, s.listeners.Beacon)
+			d.takeover.from.AwaitTurn(ctx)
+			return d.beacon.Serve(ctx, d.listeners.Beacon)
 		})
 	}
 
-	for _, l := range s.listeners.HTTP {
+	for _, l := range d.listeners.HTTP {
 		server := admin.NewServer(l.Socket)
 		if l.Door != nil {
-			s.takeover.admins = append(s.takeover.admins, server)
+			d.takeover.admins = append(d.takeover.admins, server)
 		}
 		list = append(list, func(ctx context.Context) error {
 			// A command that comes after leeward upgrade must see the log of dynamic records in service. Health checks
 			// use the other sockets, and cannot wait for that.
-			s.takeover.from.AwaitTurn(ctx)
-			if s.takeover.continuesLog && l.Socket.Addr().Network() == "unix" {
-				awaitRecords(ctx, s.dynamic, s.takeover.from)
+			d.takeover.from.AwaitTurn(ctx)
+			if d.takeover.continuesLog && l.Socket.Addr().Network() == "unix" {
+				awaitRecords(ctx, d.dynamic, d.takeover.from)
 			}
 			if l.Door == nil {
-				return server.Serve(ctx, l.Listener, s.statusPage, s.log)
+				return server.Serve(ctx, l.Listener, d.statusPage, d.log)
 			}
-			return server.Serve(ctx, l.Listener, s.Handler(*l.Door), s.log)
+			return server.Serve(ctx, l.Listener, d.Handler(*l.Door), d.log)
 		})
 	}
 	return list
 }
 
 // serve waits until the node knows what the others know. Then it calls started, and answers queries.
-func (s *Service) serve(ctx context.Context, started func()) error {
-	cfg, former := s.opts.Config, s.takeover.from
-	awaitPeer(ctx, s.node, s.verdictsFrom, s.log)
-	if len(s.config().Zones.Signing) > 0 {
+func (d *Daemon) serve(ctx context.Context, started func()) error {
+	cfg, former := d.opts.Config, d.takeover.from
+	awaitPeer(ctx, d.node, d.verdictsFrom, d.log)
+	if len(d.config().Zones.Signing) > 0 {
 		if former == nil { // an old process has handed over the states
-			awaitKeyStates(ctx, s.node, s.log)
+			awaitKeyStates(ctx, d.node, d.log)
 		}
-		s.signing.ApplyKeys()
+		d.signing.ApplyKeys()
 	}
-	if !s.takeover.continuesLog {
-		awaitRecords(ctx, s.dynamic, former)
+	if !d.takeover.continuesLog {
+		awaitRecords(ctx, d.dynamic, former)
 	}
-	if s.control.Waiting() {
-		_, _ = s.dynamic.Recover(ctx, api.RecoverRequest{New: true}) // if records stay missing, status says so
+	if d.control.Waiting() {
+		_, _ = d.dynamic.Recover(ctx, api.RecoverRequest{New: true}) // if records stay missing, status says so
 	}
 
 	checked := func(s steering.Service) bool { return s.Check != "" }
-	if former == nil && (len(s.config().Colos) > 0 || slices.ContainsFunc(s.zones.Current().Services, checked)) {
+	if former == nil && (len(d.config().Colos) > 0 || slices.ContainsFunc(d.zones.Current().Services, checked)) {
 		// Without the votes and loss reports of the others, the node would give addresses that they know to fail.
-		util.Poll(ctx, bulletinsWait, startPoll, func() bool { return !s.node.LacksBulletins() })
+		util.Poll(ctx, bulletinsWait, startPoll, func() bool { return !d.node.LacksBulletins() })
 	}
 
 	if former == nil {
-		s.zones.AwaitMoved(ctx)
-		s.zones.LearnFirst(ctx, s.ZonesChanged)
-		s.renewNow()
+		d.zones.AwaitMoved(ctx)
+		d.zones.LearnFirst(ctx, d.ZonesChanged)
+		d.renewNow()
 		// An address without a verdict may be dead.
-		util.Poll(ctx, steering.FirstAnswer, startPoll, func() bool { return !s.health.Awaited() })
-		s.clients.AwaitOthers(ctx)
+		util.Poll(ctx, steering.FirstAnswer, startPoll, func() bool { return !d.health.Awaited() })
+		d.clients.AwaitOthers(ctx)
 	}
 
-	s.zones.AwaitHosts(ctx, func() *dnsserver.View { s.renewNow(); return s.View() })
-	served.ProvideTraits(s.inForce.Load(), s.zones.Current().WithRecords.Traits(), s.log)
+	d.zones.AwaitHosts(ctx, func() *dnsserver.View { d.renewNow(); return d.View() })
+	served.ProvideTraits(d.inForce.Load(), d.zones.Current().WithRecords.Traits(), d.log)
 	started()
 	if ctx.Err() != nil { // the node was stopped while it was starting
-		for _, l := range s.listeners.ForQueries() {
+		for _, l := range d.listeners.ForQueries() {
 			l.Close()
 		}
 		return nil
 	}
 
-	s.reviewEdits(false) // other nodes, or this one after a crash, may have withdrawn the last edits
-	s.renewNow()
-	if s.opts.Serving != nil {
-		s.opts.Serving()
+	d.reviewEdits(false) // other nodes, or this one after a crash, may have withdrawn the last edits
+	d.renewNow()
+	if d.opts.Serving != nil {
+		d.opts.Serving()
 	}
-	close(s.ready)
-	s.readiness.Check()
+	close(d.ready)
+	d.readiness.Check()
 
-	reportReady := func() { s.opts.Manager.Tell("READY=1", systemd.Status("%s", s.summary())) }
+	reportReady := func() { d.opts.Manager.Tell("READY=1", systemd.Status("%s", d.summary())) }
 	if former != nil {
-		go s.takeOver(ctx, reportReady)
+		go d.takeOver(ctx, reportReady)
 	}
 	reportReady()
-	s.log.Info("ready", "node", cfg.Node.Name, "colo", cfg.Node.Colo, "listen", fmt.Sprint(s.listeners.Addrs()),
-		"zones", s.zones.Current().Bases.Len())
-	return s.transports.Run(ctx)
+	d.log.Info("ready", "node", cfg.Node.Name, "colo", cfg.Node.Colo, "listen", fmt.Sprint(d.listeners.Addrs()),
+		"zones", d.zones.Current().Bases.Len())
+	return d.transports.Run(ctx)
 }
 
 // How long a node waits for a peer before it answers queries: less if it has saved verdicts to start with.
@@ -322,40 +322,40 @@ const (
 const newsPause = 9
 
 // loop publishes a new view when something has changed, and does the work of other goroutines in between.
-func (s *Service) loop(ctx context.Context) error {
-	defer func() { s.health.Stop(); s.kernel.close() }()
-	if s.takeover.from != nil { // after an upgrade, first wait for news from other nodes, so that verdicts do not change
-		awaitPeer(ctx, s.node, s.verdictsFrom, s.log)
+func (d *Daemon) loop(ctx context.Context) error {
+	defer func() { d.health.Stop(); d.kernel.close() }()
+	if d.takeover.from != nil { // after an upgrade, first wait for news from other nodes, so that verdicts do not change
+		awaitPeer(ctx, d.node, d.verdictsFrom, d.log)
 	}
 
 	tick := time.NewTicker(judgeEvery)
 	defer tick.Stop()
-	records := s.newRecords     // nil during a pause
+	records := d.newRecords     // nil during a pause
 	var resume <-chan time.Time // ends the pause
 	var lastTook time.Duration
 
 	var rested <-chan time.Time // ends the pause after news; nil: there is none
 	afterNews := func() {
 		began := time.Now()
-		s.renew()
-		virtual.Stagger(ctx, time.Duration(10+len(s.zones.Current().Services))*19997*time.Nanosecond) // about the real time
+		d.renew()
+		virtual.Stagger(ctx, time.Duration(10+len(d.zones.Current().Services))*19997*time.Nanosecond) // about the real time
 		rested = time.After(min(newsPause*time.Since(began), judgeEvery))
 	}
 
 	for ctx.Err() == nil {
-		gossip, votes, lookups := s.node.Changed(), s.health.Changed(), s.zones.Hosts.Changed()
+		gossip, votes, lookups := d.node.Changed(), d.health.Changed(), d.zones.Hosts.Changed()
 		if rested != nil {
 			gossip, votes, lookups = nil, nil, nil
 		}
 
 		select {
 		case <-ctx.Done():
-		case do := <-s.work:
+		case do := <-d.work:
 			do()
 		case <-tick.C:
-			s.renew()
-		case <-s.clients.Changed():
-			s.renew()
+			d.renew()
+		case <-d.clients.Changed():
+			d.renew()
 		case <-gossip:
 			afterNews()
 		case <-votes:
@@ -366,57 +366,57 @@ func (s *Service) loop(ctx context.Context) error {
 			rested = nil
 		case <-records:
 			began := time.Now()
-			s.zones.RenewRecords()
-			s.renew()
+			d.zones.RenewRecords()
+			d.renew()
 			took := time.Since(began)
 			pause := recordsPause * (min(took, lastTook) - quickRecords) // one slow change is no stream
 			records, resume, lastTook = nil, time.After(min(pause, longestRecordsPause)), took
 		case <-resume:
-			records, resume = s.newRecords, nil
-		case <-s.kernel.Unready():
-			s.kernel.check(s.kernel.Prepare())
+			records, resume = d.newRecords, nil
+		case <-d.kernel.Unready():
+			d.kernel.check(d.kernel.Prepare())
 		}
 	}
 	return nil
 }
 
-func (s *Service) startHealth(ctx context.Context) {
-	zones := s.zones.Current()
-	s.health.SetOwners(zones.Owners, zones.Trusted)
-	s.health.Start(ctx, zones.Services)
+func (d *Daemon) startHealth(ctx context.Context) {
+	zones := d.zones.Current()
+	d.health.SetOwners(zones.Owners, zones.Trusted)
+	d.health.Start(ctx, zones.Services)
 }
 
 // renew makes a view of the configuration, the zones and new verdicts, and publishes it. Only the loop calls it.
-func (s *Service) renew() {
-	in, before := s.inForce.Load(), s.health.Verdicts()
-	s.zones.Refresh()
-	zones := s.zones.Current()
+func (d *Daemon) renew() {
+	in, before := d.inForce.Load(), d.health.Verdicts()
+	d.zones.Refresh()
+	zones := d.zones.Current()
 
 	var nodeKeys []*tsig.Key
 	var earlier map[*tsig.Key]int
-	if s.opts.Config.Cluster != nil {
-		nodeKeys, earlier = s.zones.Follower.Keys()
+	if d.opts.Config.Cluster != nil {
+		nodeKeys, earlier = d.zones.Follower.Keys()
 	}
-	view := s.rules.View(in.Config, nodeKeys, earlier)
-	view.Cookies = cookies(s.node, s.takeover.secret)
-	s.zones.Fill(view)
-	s.health.SetOwners(zones.Owners, zones.Trusted)
-	s.health.Judge(view, zones.Services)
-	s.zones.Flatten(view)
+	view := d.rules.View(in.Config, nodeKeys, earlier)
+	view.Cookies = cookies(d.node, d.takeover.secret)
+	d.zones.Fill(view)
+	d.health.SetOwners(zones.Owners, zones.Trusted)
+	d.health.Judge(view, zones.Services)
+	d.zones.Flatten(view)
 	view.MovesClients = in.Config.Beacon != nil && in.Config.Beacon.Mode == "on"
-	s.clients.Apply(view, in.Config)
+	d.clients.Apply(view, in.Config)
 
-	saved := state.Snapshot{Overrides: s.node.Overrides(), Notes: s.node.AllNotes()}
+	saved := state.Snapshot{Overrides: d.node.Overrides(), Notes: d.node.AllNotes()}
 	if view.Verdicts != nil {
 		saved.Verdicts = view.Verdicts.Remember()
-		s.control.Observe(view, before, time.Now())
+		d.control.Observe(view, before, time.Now())
 	}
-	s.kernel.publish(view, s.server, s.Ready() && !s.taps.Active() && !s.health.CutOff())
+	d.kernel.publish(view, d.server, d.Ready() && !d.taps.Active() && !d.health.CutOff())
 
-	s.zones.Published()
-	s.saver.Save(saved)
-	s.incidents.Observe(incidents.Snapshot{At: time.Now(), View: view, Digest: in.Digest, Zones: zones.Chosen})
-	s.judgedAt.Store(time.Now().UnixNano())
+	d.zones.Published()
+	d.saver.Save(saved)
+	d.incidents.Observe(incidents.Snapshot{At: time.Now(), View: view, Digest: in.Digest, Zones: zones.Chosen})
+	d.judgedAt.Store(time.Now().UnixNano())
 }
 
 // cookies returns the keys of DNS cookies. They are derived from the gossip key, so that all nodes accept each other's cookies. Nodes
@@ -436,40 +436,40 @@ func cookies(node *cluster.Node, own [16]byte) *dnsserver.Cookies {
 }
 
 // inLoop calls a function in the loop, and waits for it. It returns early if the context ends before the loop is free.
-func (s *Service) inLoop(ctx context.Context, do func()) {
+func (d *Daemon) inLoop(ctx context.Context, do func()) {
 	done := make(chan struct{})
 	select {
-	case s.work <- func() { do(); close(done) }:
+	case d.work <- func() { do(); close(done) }:
 		<-done
 	case <-ctx.Done():
 	}
 }
 
 // renewNow publishes a new view, and waits for it.
-func (s *Service) renewNow() { s.inLoop(s.running, s.renew) }
+func (d *Daemon) renewNow() { d.inLoop(d.running, d.renew) }
 
 // SaveNow does the same for an operator's order, and also waits until the state is on disk.
-func (s *Service) SaveNow() {
-	s.renewNow()
-	s.saver.Flush(s.running)
+func (d *Daemon) SaveNow() {
+	d.renewNow()
+	d.saver.Flush(d.running)
 }
 
 // ZonesChanged puts new zones into service.
-func (s *Service) ZonesChanged() {
-	s.zones.Prepare(s.running)
-	s.inLoop(s.running, func() {
-		s.zones.Renew()
-		s.renew()
+func (d *Daemon) ZonesChanged() {
+	d.zones.Prepare(d.running)
+	d.inLoop(d.running, func() {
+		d.zones.Renew()
+		d.renew()
 	})
 }
 
 // watchEdits judges the canary, and serves edits when their time has come, until the context ends.
-func (s *Service) watchEdits(ctx context.Context) error {
-	s.settings.Resume()
+func (d *Daemon) watchEdits(ctx context.Context) error {
+	d.settings.Resume()
 	for now := range util.Every(ctx, time.Second) {
-		if s.Ready() {
-			s.gate.Judge(ctx, s.edits(), now)
-			s.reviewEdits(s.gate.ObeyOrders(s.inForce.Load().Policy(), now))
+		if d.Ready() {
+			d.gate.Judge(ctx, d.edits(), now)
+			d.reviewEdits(d.gate.ObeyOrders(d.inForce.Load().Policy(), now))
 		}
 	}
 	return nil
@@ -477,48 +477,48 @@ func (s *Service) watchEdits(ctx context.Context) error {
 
 // reviewEdits chooses the configuration again. It also chooses the versions of zones again if they are outdated, or if
 // edits were just accepted.
-func (s *Service) reviewEdits(accepted bool) {
-	s.settings.Review()
-	if accepted || s.zones.Current().Outdated(s.gate.Rules(s.inForce.Load().Policy())) {
-		s.ZonesChanged()
+func (d *Daemon) reviewEdits(accepted bool) {
+	d.settings.Review()
+	if accepted || d.zones.Current().Outdated(d.gate.Rules(d.inForce.Load().Policy())) {
+		d.ZonesChanged()
 	}
 }
 
 // apply gives new settings to all parts, for settings.Keeper.
-func (s *Service) apply(next *settings.Settings) error {
-	cfg, started := next.Config, s.opts.Config
-	if cfg == s.config() { // only the client map has changed
-		s.inLoop(s.running, func() { s.install(next) })
+func (d *Daemon) apply(next *settings.Settings) error {
+	cfg, started := next.Config, d.opts.Config
+	if cfg == d.config() { // only the client map has changed
+		d.inLoop(d.running, func() { d.install(next) })
 		return nil
 	}
 
-	access, err := admin.LoadAccess(cfg.Admin, started.Admin.Listen, s.log)
+	access, err := admin.LoadAccess(cfg.Admin, started.Admin.Listen, d.log)
 	if err != nil {
 		return err
 	}
-	access.Identity = cmp.Or(access.Identity, s.guard.Identity()) // an open address keeps its TLS until a restart
-	certificate, err := listeners.BeaconCertificate(cfg, s.log)
+	access.Identity = cmp.Or(access.Identity, d.guard.Identity()) // an open address keeps its TLS until a restart
+	certificate, err := listeners.BeaconCertificate(cfg, d.log)
 	if err != nil {
 		return err
 	}
 
-	s.signing.PinPublished(s.running) // before the configuration can change keys that were published a moment ago
-	s.inLoop(s.running, func() { s.install(next) })
-	s.zones.Store.Hold(cfg.Zones.Hold)
-	s.guard.Admit(access)
-	s.notifications.Configure(cfg.Incidents)
-	s.taps.Configure(cfg)
-	s.statusPage.Renew()
-	s.beacon.Configure(cfg, certificate)
-	s.level.Configure(cfg.Log.Level)
+	d.signing.PinPublished(d.running) // before the configuration can change keys that were published a moment ago
+	d.inLoop(d.running, func() { d.install(next) })
+	d.zones.Store.Hold(cfg.Zones.Hold)
+	d.guard.Admit(access)
+	d.notifications.Configure(cfg.Incidents)
+	d.taps.Configure(cfg)
+	d.statusPage.Renew()
+	d.beacon.Configure(cfg, certificate)
+	d.level.Configure(cfg.Log.Level)
 
-	if c := cfg.Cluster; c != nil && c.HasKey(s.node.Keys().InUse) { // other keys would cut this node off
-		if err := s.node.SetKeys(c.Key, c.NextKey); err != nil {
+	if c := cfg.Cluster; c != nil && c.HasKey(d.node.Keys().InUse) { // other keys would cut this node off
+		if err := d.node.SetKeys(c.Key, c.NextKey); err != nil {
 			return err
 		}
 	}
 	if started.Cluster != nil && len(started.Cluster.Voters) > 0 && cfg.Cluster != nil && len(cfg.Cluster.Voters) > 0 {
-		if err := s.dynamic.SetVoters(cfg.Cluster.Voters); err != nil {
+		if err := d.dynamic.SetVoters(cfg.Cluster.Voters); err != nil {
 			return fmt.Errorf("cluster.voters: %w", err)
 		}
 	}
@@ -526,30 +526,30 @@ func (s *Service) apply(next *settings.Settings) error {
 }
 
 // limit applies settings that only have fewer rights, for settings.Keeper.
-func (s *Service) limit(next *settings.Settings) error {
-	access, err := admin.AccessOf(next.Config.Admin, s.opts.Config.Admin.Listen)
+func (d *Daemon) limit(next *settings.Settings) error {
+	access, err := admin.AccessOf(next.Config.Admin, d.opts.Config.Admin.Listen)
 	if err != nil {
 		return err
 	}
 
-	access.Identity = s.guard.Identity()
-	s.guard.Admit(access)
-	s.inLoop(s.running, func() { s.install(next) })
+	access.Identity = d.guard.Identity()
+	d.guard.Admit(access)
+	d.inLoop(d.running, func() { d.install(next) })
 	return nil
 }
 
 // install gives new settings to the parts that make the view, and publishes one. Only the loop calls it.
-func (s *Service) install(next *settings.Settings) {
-	old := s.inForce.Load()
-	s.health.Configure(next)
+func (d *Daemon) install(next *settings.Settings) {
+	old := d.inForce.Load()
+	d.health.Configure(next)
 	if !next.SameNetwork(old) { // also if a new client map has moved a colo
-		s.zones.Resteer(next.Network)
+		d.zones.Resteer(next.Network)
 	}
 
-	s.inForce.Store(next)
+	d.inForce.Store(next)
 	if next.Config != old.Config || !next.SameNetwork(old) {
-		s.zones.Configure()
-		s.startHealth(s.running)
+		d.zones.Configure()
+		d.startHealth(d.running)
 	}
-	s.renew()
+	d.renew()
 }

@@ -18,8 +18,8 @@ import (
 )
 
 // edits returns which edits the node serves, for the gate.
-func (s *Service) edits() rollout.Edits {
-	in, current := s.inForce.Load(), s.zones.Current()
+func (d *Daemon) edits() rollout.Edits {
+	in, current := d.inForce.Load(), d.zones.Current()
 	e := rollout.Edits{
 		Policy:  in.Policy(),
 		Zones:   current.Selection,
@@ -27,108 +27,108 @@ func (s *Service) edits() rollout.Edits {
 		Served:  current.WithRecords,
 		Network: in.Network,
 		InForce: in.Sums(),
-		Newest:  s.settings.Fate(),
+		Newest:  d.settings.Fate(),
 		OwnerOf: current.OwnerOfName,
 	}
-	if r := s.readiness.State(); !r.Fit && !r.Leaving {
+	if r := d.readiness.State(); !r.Fit && !r.Leaving {
 		e.Fault = r.Reason
 	}
 	return e
 }
 
 // metricValues returns the values of metrics that come from several parts.
-func (s *Service) metricValues() metrics.State {
-	accepted, refused := s.settings.Result()
-	effects := s.control.Effects()
+func (d *Daemon) metricValues() metrics.State {
+	accepted, refused := d.settings.Result()
+	effects := d.control.Effects()
 	values := metrics.State{
 		ConfigAccepted: refused == nil,
-		ConfigOutdated: s.settings.Outdated(),
+		ConfigOutdated: d.settings.Outdated(),
 		LastGood:       refused != nil && refused.Start,
 		ConfigTime:     accepted,
-		MapFiles:       s.inForce.Load().MapFiles(),
-		Overflows:      s.listeners.Overflows(),
-		Floods:         s.floods.Rates(),
-		ZoneLoad:       s.zones.LoadTime(),
-		Zones:          s.control.Zones.List(),
-		Challenges:     s.zones.Challenges.Challenges(),
-		Dynamic:        s.dynamic.Status(),
-		Dnstap:         s.taps.Dnstap(),
-		Expiring:       s.health.Expiring(),
-		Unprobed:       s.zones.Current().RefusedAddresses(),
+		MapFiles:       d.inForce.Load().MapFiles(),
+		Overflows:      d.listeners.Overflows(),
+		Floods:         d.floods.Rates(),
+		ZoneLoad:       d.zones.LoadTime(),
+		Zones:          d.control.Zones.List(),
+		Challenges:     d.zones.Challenges.Challenges(),
+		Dynamic:        d.dynamic.Status(),
+		Dnstap:         d.taps.Dnstap(),
+		Expiring:       d.health.Expiring(),
+		Unprobed:       d.zones.Current().RefusedAddresses(),
 		Levels:         map[string]int{},
-		OwnHealthy:     s.config().Incidents.OwnZones != nil && effects.Own().Healthy(),
+		OwnHealthy:     d.config().Incidents.OwnZones != nil && effects.Own().Healthy(),
 	}
 	for _, level := range effects.Levels() {
 		values.Levels[level]++
 	}
-	values.Outside, values.Questions = s.zones.Hosts.Counts()
-	values.Beacon, _ = s.control.Beacon() // the error only says that there is none
-	values.Reports, _ = s.beacon.Counts()
-	strain := s.health.Strain()
+	values.Outside, values.Questions = d.zones.Hosts.Counts()
+	values.Beacon, _ = d.control.Beacon() // the error only says that there is none
+	values.Reports, _ = d.beacon.Counts()
+	strain := d.health.Strain()
 	crowded := map[netip.Addr]bool{}
 	for _, c := range strain.Crowded {
 		crowded[c.Addr] = true
 	}
 	values.Stretch, values.Crowded = strain.Stretch, len(crowded)
-	if at := s.judgedAt.Load(); at != 0 {
+	if at := d.judgedAt.Load(); at != 0 {
 		values.Judged = time.Unix(0, at)
 	}
 	return values
 }
 
 // Problems collects the problems of all parts.
-func (s *Service) Problems(f *api.Findings) {
+func (d *Daemon) Problems(f *api.Findings) {
 	var gossipPort uint16
-	if c := s.opts.Config.Cluster; c != nil {
+	if c := d.opts.Config.Cluster; c != nil {
 		gossipPort = c.Listen.Port()
 	}
 
-	s.health.Problems(f)
-	s.clients.Problems(f)
-	if over := s.zones.Current().OverLimit; over > 0 {
+	d.health.Problems(f)
+	d.clients.Problems(f)
+	if over := d.zones.Current().OverLimit; over > 0 {
 		f.Warn("too many addresses have a check= of their own: %d beyond the limit of %d are not checked, and count as "+
 			"up unless their uplink fails", over, steering.MaxChecked)
 	}
 
-	s.settings.FileProblems(f)
-	for _, p := range s.opts.Poison {
+	d.settings.FileProblems(f)
+	for _, p := range d.opts.Poison {
 		f.Warn("a query for %s has crashed this node %d times, and is refused", p, p.Crashes).
 			Do("report the bug %s, with the query, which is in the log and in crashes.json in %s",
-				util.ReportInPrivate, s.state)
+				util.ReportInPrivate, d.state)
 	}
-	s.gate.Problems(f, s.edits())
-	s.settings.PendingProblems(f)
-	if !s.control.Waiting() {
-		s.zones.Follower.Problems(f)
+	d.gate.Problems(f, d.edits())
+	d.settings.PendingProblems(f)
+	if !d.control.Waiting() {
+		d.zones.Follower.Problems(f)
 	}
-	s.zones.HomeProblems(f)
-	s.zones.EarlierProblems(f)
-	s.zones.PrivateProblems(f)
-	s.zones.GuardProblems(f)
-	s.zones.TokenProblems(f)
-	s.dynamic.Problems(f, gossipPort)
-	s.zones.Hosts.Problems(f)
-	health.StrictDefaults(f, s.config(), s.health.Verdicts())
-	s.signing.Problems(f)
-	s.floods.Problems(f)
-	s.uptime.Problems(f)
+	d.zones.HomeProblems(f)
+	d.zones.EarlierProblems(f)
+	d.zones.PrivateProblems(f)
+	d.zones.GuardProblems(f)
+	d.zones.TokenProblems(f)
+	d.dynamic.Problems(f, gossipPort)
+	d.zones.Hosts.Problems(f)
+	health.StrictDefaults(f, d.config(), d.health.Verdicts())
+	d.signing.Problems(f)
+	d.floods.Problems(f)
+	d.uptime.Problems(f)
 
-	if err := s.listeners.AdminFault; err != nil {
+	if err := d.listeners.AdminFault; err != nil {
 		f.Warn("admin.listen is closed: %v", err).Do("correct it, then restart the server")
 	}
-	if err := s.listeners.BeaconFault; err != nil {
+	if err := d.listeners.BeaconFault; err != nil {
 		f.Warn("beacon.listen is closed: %v", err).Do("correct it, then restart the server")
 	}
-	s.guard.Problems(f, now())
-	s.listeners.Certificate.Problems(f, now())
-	s.refusals.Problems(f, time.Now())
-	s.beacon.Problems(f, now())
-	for _, problem := range s.notifications.Problems() {
+	d.guard.Problems(f, now())
+	d.listeners.Certificate.Problems(f, now())
+	d.refusals.Problems(f, time.Now())
+	d.beacon.Problems(f, now())
+	for _, problem := range d.notifications.Problems() {
 		f.Warn("%s", problem)
 	}
-	if why := s.saver.Problem(); why != "" {
+	if why := d.saver.Problem(); why != "" {
 		f.Warn("cannot save the state, a restart would lose verdicts, drains, challenges and incidents: %s", why).
-			Do("make %s writable, with free space", s.state)
+			Do("make %s writable, with free space", d.state)
 	}
 }
 
@@ -144,39 +144,39 @@ const judgingStuck = 10 * time.Second
 //	the server hangs               some queries are not read
 //	the node is cut off            clients may not reach it either
 //	no zone can be served          it has no answers
-func (s *Service) fault(now time.Time) lifecycle.Fault {
-	view, lacking := s.server.View(), s.dynamic.Lacking()
+func (d *Daemon) fault(now time.Time) lifecycle.Fault {
+	view, lacking := d.server.View(), d.dynamic.Lacking()
 	switch {
 	case lacking != "":
 		return lifecycle.Fault{Reason: lacking, Early: true}
-	case now.Sub(time.Unix(0, s.judgedAt.Load())) > judgingStuck:
+	case now.Sub(time.Unix(0, d.judgedAt.Load())) > judgingStuck:
 		return lifecycle.Fault{Reason: "the computation of verdicts is stuck"}
-	case s.reporter.Hangs():
+	case d.reporter.Hangs():
 		return lifecycle.Fault{Reason: "the server hangs"}
 	case view != nil && view.Verdicts != nil && view.Verdicts.Blind && len(view.Network.Colos()) == 0:
 		return lifecycle.Fault{Reason: "blind: too many of its probes get no answer"}
 	case view != nil && view.Verdicts != nil && view.Verdicts.Blind:
 		return lifecycle.Fault{Reason: "blind: it reaches no other colo and no witness"}
-	case s.zones.Current().Empty():
+	case d.zones.Current().Empty():
 		return lifecycle.Fault{Reason: "no zone can be served", Mute: true}
 	}
 	return lifecycle.Fault{}
 }
 
 // summary describes the state in one line, for the service manager.
-func (s *Service) summary() string {
+func (d *Daemon) summary() string {
 	f := &api.Findings{}
-	s.settings.FileProblems(f)
-	control.MapProblems(f, s.inForce.Load().MapFiles())
-	list := append(f.Texts(), fmt.Sprintf("answering from %d zones", s.zones.Current().Bases.Len()))
+	d.settings.FileProblems(f)
+	control.MapProblems(f, d.inForce.Load().MapFiles())
+	list := append(f.Texts(), fmt.Sprintf("answering from %d zones", d.zones.Current().Bases.Len()))
 
-	if view := s.server.View(); view != nil && view.Network != nil {
+	if view := d.server.View(); view != nil && view.Network != nil {
 		down := util.Count(view.Verdicts.Uplinks, func(u steering.Verdict) bool { return u.State == steering.Down })
 		list = append(list, fmt.Sprintf("%d of %d uplinks down", down, len(view.Verdicts.Uplinks)))
 	}
 
-	if s.opts.Config.Cluster != nil {
-		members := s.node.Members()
+	if d.opts.Config.Cluster != nil {
+		members := d.node.Members()
 		alive := util.Count(members, func(m cluster.Member) bool { return m.State == cluster.Alive })
 		list = append(list, fmt.Sprintf("%d of %d members alive", alive, len(members)))
 	}

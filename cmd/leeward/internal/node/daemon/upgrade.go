@@ -100,8 +100,8 @@ func (t *takeover) checkSockets(log *slog.Logger) error {
 }
 
 // inherit asks the old process, if there is one, for its sockets and its state.
-func (s *Service) inherit() (err error) {
-	t := &s.takeover
+func (d *Daemon) inherit() (err error) {
+	t := &d.takeover
 	if t.from == nil {
 		return nil
 	}
@@ -113,32 +113,32 @@ func (s *Service) inherit() (err error) {
 		t.secret = [16]byte(t.from.State.Secret)
 	}
 	t.connections = make(chan dnsserver.Connection)
-	s.readiness.Resume(t.from.State.Ready)
+	d.readiness.Resume(t.from.State.Ready)
 
-	loadKeyStates(s.signer.States, s.log) // keys may have changed while the zones were loaded
-	if err := s.signer.States.Receive(t.from.State.Keys); err != nil {
+	loadKeyStates(d.signer.States, d.log) // keys may have changed while the zones were loaded
+	if err := d.signer.States.Receive(t.from.State.Keys); err != nil {
 		return fmt.Errorf("states of keys of the old process: %w", err)
 	}
 	return nil
 }
 
 // takeOver takes the place of the old process, and returns when that has ended.
-func (s *Service) takeOver(ctx context.Context, reportReady func()) {
-	s.takeover.from.Replace(ctx, lifecycle.Takeover{
-		Totals:      s.metrics.Continue,
+func (d *Daemon) takeOver(ctx context.Context, reportReady func()) {
+	d.takeover.from.Replace(ctx, lifecycle.Takeover{
+		Totals:      d.metrics.Continue,
 		Main:        reportReady,
-		Release:     func() { s.listeners.OwnSocketFile(s.listeners.OwnsSocket) },
-		Connections: s.takeover.connections,
-		Limit:       s.opts.Config.DNS.TCP.Idle + endTime,
-		Logger:      s.log,
+		Release:     func() { d.listeners.OwnSocketFile(d.listeners.OwnsSocket) },
+		Connections: d.takeover.connections,
+		Limit:       d.opts.Config.DNS.TCP.Idle + endTime,
+		Logger:      d.log,
 	})
 }
 
 // linger returns how long TCP connections may stay open when this process ends. After an upgrade, transfers may go on
 // for a while.
-func (s *Service) linger() time.Duration {
-	if s.upgrader.Replaced() {
-		return s.opts.Config.DNS.TCP.Idle
+func (d *Daemon) linger() time.Duration {
+	if d.upgrader.Replaced() {
+		return d.opts.Config.DNS.TCP.Idle
 	}
 	return 0
 }
@@ -148,39 +148,39 @@ const suspendTime = 10 * time.Second
 
 // suspend stops the loop and gossip for an upgrade, without telling other nodes. The node still answers queries, from
 // the last view.
-func (s *Service) suspend() (node lifecycle.Suspended, err error) {
+func (d *Daemon) suspend() (node lifecycle.Suspended, err error) {
 	requests, endWait := context.WithCancel(context.Background()) // a replaced process must take no more
-	if s.dynamic.Status() != nil {
-		s.takeover.pauseAdmins(requests)
+	if d.dynamic.Status() != nil {
+		d.takeover.pauseAdmins(requests)
 	}
 
-	s.orders.Lock() // no order may be lost between the two processes
-	s.takeover.challenges.Lock()
-	if s.dynamic != nil { // first, because the log needs gossip to hand over, and its last updates need the loop
-		s.dynamic.Suspend()
+	d.orders.Lock() // no order may be lost between the two processes
+	d.takeover.challenges.Lock()
+	if d.dynamic != nil { // first, because the log needs gossip to hand over, and its last updates need the loop
+		d.dynamic.Suspend()
 	}
 
-	pause, endPause := context.WithCancel(s.running) // it also ends when the new process has taken over
+	pause, endPause := context.WithCancel(d.running) // it also ends when the new process has taken over
 	resume := func() {
 		endPause()
-		s.uptime.Resume()
-		if s.dynamic != nil {
-			s.dynamic.Resume()
+		d.uptime.Resume()
+		if d.dynamic != nil {
+			d.dynamic.Resume()
 		}
-		s.takeover.challenges.Unlock()
-		s.orders.Unlock()
+		d.takeover.challenges.Unlock()
+		d.orders.Unlock()
 		endWait()
 	}
 	node.Resume = resume
 
 	links := make(chan []int, 1)
-	go s.inLoop(pause, func() {
-		if s.dynamic != nil { // the new process begins with the newest records, which may not be in the view yet
-			s.zones.RenewRecords()
-			s.renew()
+	go d.inLoop(pause, func() {
+		if d.dynamic != nil { // the new process begins with the newest records, which may not be in the view yet
+			d.zones.RenewRecords()
+			d.renew()
 		}
-		_ = s.kernel.Suspend() // without new views, its lease ends anyway
-		links <- s.kernel.Links()
+		_ = d.kernel.Suspend() // without new views, its lease ends anyway
+		links <- d.kernel.Links()
 		<-pause.Done()
 	})
 	select {
@@ -188,42 +188,42 @@ func (s *Service) suspend() (node lifecycle.Suspended, err error) {
 		node.Sockets.Add("dns.xdp", list)
 	case <-time.After(suspendTime):
 		return node, errors.New("the computation of verdicts is stuck")
-	case <-s.running.Done():
+	case <-d.running.Done():
 		return node, errors.New("this process was told to stop")
 	}
 
-	if node.State, err = s.lastState(); err != nil {
+	if node.State, err = d.lastState(); err != nil {
 		return node, err
 	}
-	node.Resume = func() { s.node.Resume(); resume() }
+	node.Resume = func() { d.node.Resume(); resume() }
 	node.Sockets.Add("cluster.listen", node.State.Cluster.Sockets.UDP)
 	node.Sockets.Add("cluster.listen", node.State.Cluster.Sockets.TCP)
-	return node, s.listeners.Copies(&node.Sockets)
+	return node, d.listeners.Copies(&node.Sockets)
 }
 
 // lastState saves what the next process reads from disk, suspends gossip, and returns the rest of the state.
-func (s *Service) lastState() (last lifecycle.State, err error) {
-	s.saver.Flush(s.running)
-	s.uptime.Suspend()
-	if s.dynamic != nil {
-		if err := s.dynamic.Save(); err != nil {
+func (d *Daemon) lastState() (last lifecycle.State, err error) {
+	d.saver.Flush(d.running)
+	d.uptime.Suspend()
+	if d.dynamic != nil {
+		if err := d.dynamic.Save(); err != nil {
 			return last, fmt.Errorf("cannot save the dynamic records: %w", err)
 		}
 	}
 
-	last = lifecycle.State{Secret: s.takeover.secret[:], Ready: s.readiness.State().Ready, OwnsSocket: s.listeners.OwnsSocket}
-	if verdicts := s.health.Verdicts(); verdicts != nil {
+	last = lifecycle.State{Secret: d.takeover.secret[:], Ready: d.readiness.State().Ready, OwnsSocket: d.listeners.OwnsSocket}
+	if verdicts := d.health.Verdicts(); verdicts != nil {
 		last.Verdicts = verdicts.Remember()
 	}
-	last.Evidence = s.clients.Memo()
-	if last.Totals, err = s.metrics.Totals(); err != nil {
+	last.Evidence = d.clients.Memo()
+	if last.Totals, err = d.metrics.Totals(); err != nil {
 		return last, err
 	}
-	if last.Cluster, err = s.node.Suspend(s.running); err != nil {
+	if last.Cluster, err = d.node.Suspend(d.running); err != nil {
 		return last, err
 	}
-	if s.state == "" || s.signer.States.Save() != nil {
-		last.Keys, _ = s.signer.States.Changes(0, math.MaxInt)
+	if d.state == "" || d.signer.States.Save() != nil {
+		last.Keys, _ = d.signer.States.Changes(0, math.MaxInt)
 	}
 	return last, nil
 }

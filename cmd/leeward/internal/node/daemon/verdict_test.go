@@ -43,7 +43,7 @@ func BenchmarkVerdictToAnswer(b *testing.B) {
 }
 
 // answer returns the address of www.example.org for a client in the Netherlands.
-func (s *Service) answer(t testing.TB) string {
+func (d *Daemon) answer(t testing.TB) string {
 	t.Helper()
 	m := new(dns.Msg)
 	m.SetQuestion("www.example.org.", dns.TypeA)
@@ -51,7 +51,7 @@ func (s *Service) answer(t testing.TB) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := m.Unpack(s.server.Answer(query, netip.MustParseAddr("145.97.0.1"), dnsserver.UDP, nil)); err != nil {
+	if err := m.Unpack(d.server.Answer(query, netip.MustParseAddr("145.97.0.1"), dnsserver.UDP, nil)); err != nil {
 		t.Fatal(err)
 	}
 	return fmt.Sprint(m.Answer)

@@ -119,7 +119,7 @@ func TestWorldRollbackPagesNobody(t *testing.T) {
 	inWorld(t, mustParse(t, "servers=ab nodes=a policy=failover"), 1, func(w *world) {
 		w.planAll()
 		w.runUntil(5 * time.Second)
-		s := w.nodes["a"].service
+		s := w.nodes["a"].daemon
 		post := func(path string) int {
 			reply := httptest.NewRecorder()
 			s.Handler(s.guard.Socket()).ServeHTTP(reply, httptest.NewRequest("POST", path, strings.NewReader("{}")))
@@ -174,7 +174,7 @@ func TestWorldCustomerPagesNobody(t *testing.T) {
 				if got := fmt.Sprint(w.nodes["h"].status().Findings); strings.Contains(got, "own_zones") != row.noted {
 					t.Errorf("status: %s", got)
 				}
-				if got := w.nodes["h"].service.metricValues().OwnHealthy; got != (n == 0 || n == 3) {
+				if got := w.nodes["h"].daemon.metricValues().OwnHealthy; got != (n == 0 || n == 3) {
 					t.Errorf("own names are healthy: %v", got)
 				}
 
@@ -202,7 +202,7 @@ func (w *world) addDeadName() {
 	for i := range byte(9) {
 		add("www.", dns.TypeA, []byte{100, 95, 0, 1 + i})
 	}
-	if result := w.nodes["h"].service.server.OnDynamicUpdate(request); result.RCode != dns.RcodeSuccess {
+	if result := w.nodes["h"].daemon.server.OnDynamicUpdate(request); result.RCode != dns.RcodeSuccess {
 		w.t.Error(result.Why)
 	}
 }

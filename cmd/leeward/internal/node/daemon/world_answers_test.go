@@ -46,9 +46,9 @@ func forwarded(query []byte, client netip.Addr) []byte {
 }
 
 // addressesIn returns the addresses in a response.
-func addressesIn(s *Service, query []byte, client netip.Addr) (list []netip.Addr) {
+func addressesIn(d *Daemon, query []byte, client netip.Addr) (list []netip.Addr) {
 	var response dns.Msg
-	if response.Unpack(s.server.Answer(query, client, dnsserver.UDP, make([]byte, 0, 512))) != nil {
+	if response.Unpack(d.server.Answer(query, client, dnsserver.UDP, make([]byte, 0, 512))) != nil {
 		return nil
 	}
 	for _, rr := range response.Answer {
@@ -96,7 +96,7 @@ type answers [len(visitors)]struct {
 const mostDraws = 120
 
 // visit lets the visitors ask a node.
-func (s *setup) visit(node *Service, before [len(visitors)]visitor, overIPv6 bool) (got answers) {
+func (s *setup) visit(node *Daemon, before [len(visitors)]visitor, overIPv6 bool) (got answers) {
 	for i, client := range visitors {
 		name, g := queries[i%2], &got[i]
 		if s.has("hosts") {
@@ -126,7 +126,7 @@ func (s *setup) visit(node *Service, before [len(visitors)]visitor, overIPv6 boo
 // ask checks the answers of a node. If it makes the visitors wait, a later look does.
 func (r *referee) ask(n *node, seen *nodeState) {
 	if seen.asking == nil {
-		s, before, overIPv6, asking := n.service, seen.clients, seen.overIPv6, make(chan answers, 1)
+		s, before, overIPv6, asking := n.daemon, seen.clients, seen.overIPv6, make(chan answers, 1)
 		if seen.asking, seen.askedAt = asking, r.now(); s.View().Waits {
 			r.pending.Go(func() { asking <- r.visit(s, before, overIPv6) })
 			synctest.Wait()

@@ -163,7 +163,7 @@ func (r *referee) fateOf(d *drainState, host string) (begun, skipped bool) {
 	}
 
 	place := steering.Place(r.placeOf(d.on))
-	for _, o := range r.nodes[host].service.node.Overrides() {
+	for _, o := range r.nodes[host].daemon.node.Overrides() {
 		begun = begun || o.Place == place && o.Action == steering.Drain
 		skipped = skipped || o.Place == place.Plan() && o.Stage == steering.Skipped
 	}
@@ -252,7 +252,7 @@ func (r *referee) census(host, server string) map[int]bool {
 	clients := map[int]bool{}
 	for i := range censusSize {
 		client := netip.AddrFrom4([4]byte{byte(20 + i/200), byte(i % 200), 0, 1})
-		if slices.Contains(addressesIn(r.nodes[host].service, queries[0][0], client), addrsOf(server)[0]) {
+		if slices.Contains(addressesIn(r.nodes[host].daemon, queries[0][0], client), addrsOf(server)[0]) {
 			clients[i] = true
 		}
 	}

@@ -163,11 +163,11 @@ func (e *editor) do(kind, host string) bool {
 		e.wait(length)
 	case kind == "cut", kind == "heal":
 		e.network.set(e.cut, kind == "cut")
-	case kind == "kill" && n.service != nil:
+	case kind == "kill" && n.daemon != nil:
 		e.halt(host, true)
-	case kind == "start" && n.service == nil:
+	case kind == "start" && n.daemon == nil:
 		e.start(host, false)
-	case kind == "wipe" && n.service == nil:
+	case kind == "wipe" && n.daemon == nil:
 		return e.wipe(host)
 	case n.serves():
 		return e.order(kind, host)
@@ -240,7 +240,7 @@ func (e *editor) order(kind, host string) bool {
 
 // call sends a request to the admin socket.
 func (e *editor) call(host, method, path, body string, result any) bool {
-	s, reply := e.nodes[host].service, httptest.NewRecorder()
+	s, reply := e.nodes[host].daemon, httptest.NewRecorder()
 	s.Handler(s.guard.Socket()).ServeHTTP(reply, httptest.NewRequest(method, path, strings.NewReader(body)))
 	e.note("%s %s %s: %d %.200s", method, path, body, reply.Code, strings.Join(strings.Fields(reply.Body.String()), " "))
 	return reply.Code < 300 && (result == nil || json.Unmarshal(reply.Body.Bytes(), result) == nil)
@@ -299,7 +299,7 @@ var (
 
 // served returns the names that steps have added to the zone on a node, and its serial.
 func (e *editor) served(host string) (names []string, serial uint32) {
-	z := e.nodes[host].service.View().Zones.Zone(derive.Name(editedZone))
+	z := e.nodes[host].daemon.View().Zones.Zone(derive.Name(editedZone))
 	if z == nil || z.Unready() != "" {
 		return nil, 0
 	}
@@ -314,16 +314,16 @@ func (e *editor) served(host string) (names []string, serial uint32) {
 }
 
 func (e *editor) knowsMove(host string) bool {
-	return len(e.nodes[host].service.dynamic.State().Homes()) > 0
+	return len(e.nodes[host].daemon.dynamic.State().Homes()) > 0
 }
 
 func (e *editor) tokensOf(host string) []string {
-	tokens := slices.Collect(e.nodes[host].service.dynamic.State().Tokens())
+	tokens := slices.Collect(e.nodes[host].daemon.dynamic.State().Tokens())
 	return slices.Sorted(slices.Values(util.Map(tokens, func(t update.Token) string { return t.Name })))
 }
 
 func (e *editor) findings(host string) []api.Finding {
-	return e.nodes[host].service.control.Status().Findings
+	return e.nodes[host].daemon.control.Status().Findings
 }
 
 // look records what secondaries could get, and checks that two contents never go with "OK" for long.
@@ -379,7 +379,7 @@ func (e *editor) finish() int {
 				e.t.Errorf("%s: token %s should exist: %t", host, name, wanted)
 			}
 		}
-		if d := n.service.dynamic.Status(); d.Leader != "ns-i" || !e.order("add", host) {
+		if d := n.daemon.dynamic.Status(); d.Leader != "ns-i" || !e.order("add", host) {
 			e.t.Errorf("%s: %+v", host, d)
 		}
 	}

@@ -242,9 +242,9 @@ func (n *network) webFault(f flow, kinds ...string) string {
 // process is the sockets of one run of a node.
 type process struct {
 	*network
-	host    string
-	killed  chan struct{}
-	service *Service
+	host   string
+	killed chan struct{}
+	daemon *Daemon
 }
 
 func (p *process) isKilled() bool {
@@ -398,8 +398,8 @@ func (n *network) serveLookup(c *conn) {
 func (p *process) serveQuery(c *conn) {
 	defer c.Close()
 	stream := &dns.Conn{Conn: c}
-	if query, err := stream.ReadMsgHeader(nil); err == nil && p.service.Ready() {
-		_, _ = stream.Write(p.service.server.Answer(query, c.remote.Addr(), dnsserver.TCP, nil))
+	if query, err := stream.ReadMsgHeader(nil); err == nil && p.daemon.Ready() {
+		_, _ = stream.Write(p.daemon.server.Answer(query, c.remote.Addr(), dnsserver.TCP, nil))
 	}
 }
 

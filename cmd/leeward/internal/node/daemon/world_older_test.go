@@ -132,18 +132,18 @@ func (o *owner) step(kind string) {
 		o.need(o.convert("i", kind))
 		o.home = map[string]string{"api": "api", "tofile": "i"}[kind]
 	case kind == "rollback" && o.home == "i":
-		back := fmt.Sprintf(`{"serial": %d}`, o.nodes["i"].service.zones.Store.Set().Zone(derive.Name(editedZone)).Serial())
+		back := fmt.Sprintf(`{"serial": %d}`, o.nodes["i"].daemon.zones.Store.Set().Zone(derive.Name(editedZone)).Serial())
 		o.need(o.editFile("i", fmt.Sprintf("n%03d", o.count)) && o.call("i", "POST", editedPath+"/rollback", back, nil))
 		o.need(o.call("i", "POST", "/v1/reload", "{}", nil))
 	case kind == "delete" && o.home == "i":
 		o.step("back") // a node that has never seen the new file serves its own, and warns
 		o.putFile(nil)
 		o.home = "removed"
-		for r := range o.nodes["i"].service.dynamic.State().Records(derive.Name(editedZone)) { // these outlast a file
+		for r := range o.nodes["i"].daemon.dynamic.State().Records(derive.Name(editedZone)) { // these outlast a file
 			r.TTL = 0
 			u := update.Request{Zone: derive.Name(editedZone), Changes: []update.Record{{Record: r, Class: dns.ClassNONE}}}
 			u.Forget = true
-			o.need(o.nodes["i"].service.zones.Update(u) == update.Result{})
+			o.need(o.nodes["i"].daemon.zones.Update(u) == update.Result{})
 		}
 	case kind == "delete" && o.home == "api":
 		o.step("tofile") // the leader must not see the file of h
@@ -167,7 +167,7 @@ func (o *owner) step(kind string) {
 		o.saved = o.clone()
 		o.savedFile, _ = os.ReadFile(filepath.Join(o.dir, "i", editedFile))
 		o.backup.Reset()
-		o.must(o.nodes["i"].service.backups().Backup(o.t.Context(), &o.backup))
+		o.must(o.nodes["i"].daemon.backups().Backup(o.t.Context(), &o.backup))
 	case kind == "restore" && o.backup.Len() > 0:
 		o.restore()
 	}
@@ -187,7 +187,7 @@ func (o *owner) send(label, text string) {
 	fresh.TTL, fresh.RData = 30, string([]byte{byte(len(text))})+text
 	u := update.Request{Zone: derive.Name(editedZone), Key: derive.Name("dhcp"), From: addrsOf("a")[0]}
 	u.Changes = []update.Record{{Record: key, Class: dns.ClassANY}, {Record: fresh, Class: dns.ClassINET}}
-	o.need(o.nodes["i"].service.zones.Update(u) == update.Result{})
+	o.need(o.nodes["i"].daemon.zones.Update(u) == update.Result{})
 	o.records[label+"TXT"] = fmt.Sprintf("30 %q", text)
 }
 
@@ -281,17 +281,17 @@ func (o *owner) restore() {
 // compare checks the running nodes against the model.
 func (o *owner) compare() {
 	for host, n := range o.nodes {
-		if n.service == nil {
+		if n.daemon == nil {
 			continue
 		}
-		for t := range n.service.dynamic.State().Tokens() {
+		for t := range n.daemon.dynamic.State().Tokens() {
 			got, want := slices.Sorted(slices.Values(util.Map(t.Zones, zones.Name.Bare))), slices.Sorted(maps.Keys(o.rights))
 			if t.Name == "alice" && !slices.Equal(got, want) {
 				o.t.Errorf("%s: the token has %s, want %s", host, got, want)
 			}
 		}
 
-		z := n.service.View().Zones.Zone(derive.Name(editedZone))
+		z := n.daemon.View().Zones.Zone(derive.Name(editedZone))
 		if (z != nil) != o.exists() {
 			o.t.Errorf("%s serves the zone: %t, but its home is: %s", host, z != nil, o.home)
 		} else if z != nil && !maps.Equal(o.recordsOf(z), o.records) {

@@ -155,7 +155,7 @@ func TestWorldNamesTheHoster(t *testing.T) {
 		expect := func(at time.Duration, want string) {
 			w.runUntil(at)
 			for host, n := range w.nodes {
-				if got := addressesIn(n.service, query, visitors[0]); len(got) != 1 || hostAt(got[0]) != want {
+				if got := addressesIn(n.daemon, query, visitors[0]); len(got) != 1 || hostAt(got[0]) != want {
 					t.Errorf("after %s, node %s gives %s, want host %s", at, host, got, want)
 				}
 			}

@@ -107,8 +107,8 @@ func (p *publisher) do(kind, host string) bool {
 		p.write(host, file, zoneText)
 		fallthrough
 	case "apply":
-		<-p.nodes[host].service.ready
-		_, err := p.nodes[host].service.Reload(api.ReloadRequest{ConfigToo: kind == "apply"})
+		<-p.nodes[host].daemon.ready
+		_, err := p.nodes[host].daemon.Reload(api.ReloadRequest{ConfigToo: kind == "apply"})
 		return err == nil
 	case "unlink":
 		p.must(os.Remove(filepath.Join(dir, file)))
@@ -130,7 +130,7 @@ func (p *publisher) do(kind, host string) bool {
 		saved, _ := state.Directory(filepath.Join(dir, "state")).Privacy()
 		return len(saved) == 2 // a mark of each node
 	case "convert":
-		chain, origin := p.nodes[host].service.zones, derive.Name(privateZone)
+		chain, origin := p.nodes[host].daemon.zones, derive.Name(privateZone)
 		moved, err := chain.Convert(context.Background(), origin, api.ConvertRequest{To: "file"})
 		p.must(err)
 		p.write(host, file, moved.Text)
@@ -138,7 +138,7 @@ func (p *publisher) do(kind, host string) bool {
 		_, err = chain.Convert(context.Background(), origin, api.ConvertRequest{To: "file", Written: true})
 		p.must(err)
 	case "backup":
-		p.must(p.nodes[host].service.backups().Backup(context.Background(), &p.archive))
+		p.must(p.nodes[host].daemon.backups().Backup(context.Background(), &p.archive))
 	case "restore":
 		b, err := backup.Read(bytes.NewReader(p.archive.Bytes()))
 		p.must(err)
@@ -165,7 +165,7 @@ func (p *publisher) shows(host string) string {
 	if !p.nodes[host].serves() {
 		return ""
 	}
-	view, origin := p.nodes[host].service.View(), derive.Name(privateZone)
+	view, origin := p.nodes[host].daemon.View(), derive.Name(privateZone)
 	switch z := view.Zones.Zone(origin); {
 	case z == nil || z.Unready() != "":
 		return ""

@@ -316,7 +316,7 @@ func (r *referee) look() {
 		if n.serves() && seen.reached {
 			r.ask(n, seen)
 		} else {
-			starts := seen.reached && n.service != nil
+			starts := seen.reached && n.daemon != nil
 			seen.asking, seen.since, seen.standby = nil, r.now(), 0
 			seen.gavePrimary = starts && (len(seen.hears) == 1 || seen.gavePrimary)
 		}
@@ -324,7 +324,7 @@ func (r *referee) look() {
 		if !n.serves() || r.truth.way(host, addrsOf(webhookHost)[0], webPort) != works {
 			r.mutedAt = r.now()
 		}
-		if n.service != nil && r.truth.way(host, addrsOf(resolverHost)[0], dnsPort) != dead {
+		if n.daemon != nil && r.truth.way(host, addrsOf(resolverHost)[0], dnsPort) != dead {
 			seen.lookedUp += lookStep
 		}
 		if n.serves() {
@@ -384,7 +384,7 @@ func (r *referee) upstreamFailed(host, name string, at time.Duration) bool {
 
 // status returns the status of a node, without what concerns only the greedy customer.
 func (n *node) status() api.Status {
-	st := n.service.control.Status()
+	st := n.daemon.control.Status()
 	st.Services = util.Filter(st.Services, func(s api.Service) bool { return !strings.HasPrefix(s.Check, "tcp://:2") })
 	st.Left = util.Filter(st.Left, func(l api.Left) bool { return !strings.HasSuffix(l.Name, customerZone) })
 	st.Problems = util.Filter(st.Problems, func(p string) bool {
@@ -461,7 +461,7 @@ func (r *referee) checkLevel(host string) {
 	}
 
 	best, worst := r.levelsFor(host)
-	got := r.nodes[host].service.control.Effects().Name(derive.Name("www.example.com"))
+	got := r.nodes[host].daemon.control.Effects().Name(derive.Name("www.example.com"))
 	if rank := api.EffectRank(got.Level); rank < api.EffectRank(best) || rank > api.EffectRank(worst) {
 		// In a twin, the primary works and a standby fails.
 		excuse := ""
@@ -587,12 +587,12 @@ func (r *referee) goesOn(eventsOver bool) bool {
 }
 
 // everyNode reports whether all nodes meet a condition. The condition returns what is lacking, or "".
-func (r *referee) everyNode(lacks func(s *Service, st api.Status) string) bool {
+func (r *referee) everyNode(lacks func(d *Daemon, st api.Status) string) bool {
 	for _, host := range letters(r.setup.nodes) {
 		if r.lacking = "node " + host + " does not answer"; !r.nodes[host].serves() {
 			return false
 		}
-		if why := lacks(r.nodes[host].service, r.nodes[host].status()); why != "" {
+		if why := lacks(r.nodes[host].daemon, r.nodes[host].status()); why != "" {
 			r.lacking = "node " + host + ": " + why
 			return false
 		}
@@ -602,7 +602,7 @@ func (r *referee) everyNode(lacks func(s *Service, st api.Status) string) bool {
 
 func (r *referee) agreed() bool {
 	orders := map[string]bool{}
-	agree := r.everyNode(func(s *Service, st api.Status) string {
+	agree := r.everyNode(func(s *Daemon, st api.Status) string {
 		if util.Count(st.Members, func(m api.Member) bool { return m.State == "alive" }) < len(r.nodes) {
 			return "it lacks members"
 		}
@@ -624,7 +624,7 @@ func (r *referee) agreed() bool {
 		return false
 	}
 
-	first := r.nodes[r.setup.nodes[:1]].service.control
+	first := r.nodes[r.setup.nodes[:1]].daemon.control
 	for _, left := range r.nodes[r.setup.nodes[:1]].status().Left {
 		if !r.records[r.serverNamed(left.Left)].leftRight {
 			r.fail("no move for good", "clients have left %s: %s", left.Left, left.Reason)
@@ -639,9 +639,9 @@ func (r *referee) agreed() bool {
 }
 
 func (r *referee) calm() bool {
-	r.done = r.everyNode(func(s *Service, st api.Status) string {
+	r.done = r.everyNode(func(d *Daemon, st api.Status) string {
 		if len(st.Left) > 0 {
-			_ = s.control.Undrain(r.t.Context(), steering.PlaceOfName("www.example.com"), "", "") // refused until it is healthy
+			_ = d.control.Undrain(r.t.Context(), steering.PlaceOfName("www.example.com"), "", "") // refused until it is healthy
 			return "clients have not returned"
 		}
 		for _, problem := range st.Problems {
@@ -659,7 +659,7 @@ func (r *referee) calm() bool {
 			if open {
 				return "incident " + id + " was never announced as ended"
 			}
-			if s.incidents.FindIncident(id) == nil {
+			if d.incidents.FindIncident(id) == nil {
 				return "incident " + id + " has disappeared"
 			}
 		}

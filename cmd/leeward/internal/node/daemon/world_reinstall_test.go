@@ -130,11 +130,11 @@ func (r reinstaller) do(kind, argument string) bool {
 	case "walled":
 		r.startAs(argument[:1], argument[2:])
 	case "first":
-		<-r.nodes["h"].service.ready
+		<-r.nodes["h"].daemon.ready
 		names, _ := r.served("h")
 		return strings.ReplaceAll(strings.Join(names, ""), "n00", "") == argument
 	case "accept":
-		_, err := r.nodes["h"].service.Reload(api.ReloadRequest{Zones: []string{editedZone}})
+		_, err := r.nodes["h"].daemon.Reload(api.ReloadRequest{Zones: []string{editedZone}})
 		return err == nil
 	case "says":
 		return slices.ContainsFunc(r.findings("h"), func(f api.Finding) bool { return strings.Contains(f.Text+f.Do, argument) })
@@ -174,7 +174,7 @@ func (r reinstaller) startAs(host, version string) {
 		Logger: slog.New(slog.NewTextHandler(nodeLog{r.world, host}, nil))})
 
 	n, ended := r.nodes[host], make(chan error)
-	n.service, n.process, n.stops = s, &process{r.network, host, make(chan struct{}), nil}, 0
+	n.daemon, n.process, n.stops = s, &process{r.network, host, make(chan struct{}), nil}, 0
 	n.running.Store(s)
 	ctx, cancel := context.WithCancel(virtual.With(context.Background(), walled{n.process}))
 	go func() { ended <- s.Run(ctx) }()
@@ -211,7 +211,7 @@ func (r reinstaller) settle(records string, held bool) bool {
 	}
 
 	for host, n := range r.nodes {
-		if n.service != nil && !has[host] {
+		if n.daemon != nil && !has[host] {
 			return false
 		}
 	}
@@ -261,7 +261,7 @@ func TestPrimaryWithoutStandby(t *testing.T) {
 					}
 				}
 
-				s := w.nodes["h"].service
+				s := w.nodes["h"].daemon
 				problems := slices.DeleteFunc(s.control.Status().Problems, func(p string) bool { return strings.Contains(p, w.label("b")) })
 				if slices.Equal(problems, []string{"waiting for ns-i to join"}) != row.waits ||
 					(s.dynamic.Lacking() != "") != row.lacks || (len(s.node.Notes(cluster.TopicTold)) > 0) != row.page {

@@ -54,15 +54,15 @@ type world struct {
 // node is a host that runs Leeward.
 type node struct {
 	host    string
-	edited  bool                    // it has the new check
-	stops   int                     // reasons why it does not run
-	service *Service                // nil: it does not run
-	running atomic.Pointer[Service] // the same, for other goroutines
+	edited  bool                   // it has the new check
+	stops   int                    // reasons why it does not run
+	daemon  *Daemon                // nil: it does not run
+	running atomic.Pointer[Daemon] // the same, for other goroutines
 	process *process
 	stop    func()
 }
 
-func (n *node) serves() bool { return n.service != nil && n.service.Ready() }
+func (n *node) serves() bool { return n.daemon != nil && n.daemon.Ready() }
 
 type step struct {
 	at time.Duration
@@ -409,7 +409,7 @@ func (w *world) start(host string, wiped bool) {
 	skew := w.skewOf(host)
 	s := New(Options{Start: settings.Start{Config: cfg, Source: settings.Source{Read: load}}, Version: "0.5.0", Logger: log,
 		Now: func() time.Time { return time.Now().Add(skew) }})
-	n.service, n.process = s, &process{w.network, host, make(chan struct{}), s}
+	n.daemon, n.process = s, &process{w.network, host, make(chan struct{}), s}
 
 	n.running.Store(s)
 
@@ -430,13 +430,13 @@ func (w *world) halt(host string, kill bool) {
 	if n == nil {
 		return
 	}
-	if n.stops++; n.service == nil {
+	if n.stops++; n.daemon == nil {
 		return
 	}
 
 	state := filepath.Join(w.dir, host, "state")
 	n.running.Store(nil)
-	if n.service = nil; !kill {
+	if n.daemon = nil; !kill {
 		n.stop()
 		close(n.process.killed)
 		return
@@ -455,7 +455,7 @@ func (w *world) editCheck(hosts string) {
 		w.write(host, "zones/example.com.zone", w.zone("/healthz"))
 		w.nodes[host].edited = true
 		if n := w.nodes[host]; n.serves() {
-			result, err := n.service.Reload(api.ReloadRequest{})
+			result, err := n.daemon.Reload(api.ReloadRequest{})
 			if w.must(err); result.Zones[0].Error != "" {
 				w.t.Fatal(result.Zones[0].Error)
 			}
@@ -487,10 +487,10 @@ func (w *world) drain(e *event) {
 			request.Share = &e.share
 		}
 		if e.kind == "plan" {
-			request.At = new(n.service.node.Time().Add(planLead))
+			request.At = new(n.daemon.node.Time().Add(planLead))
 		}
 
-		_, err := n.service.control.Drain(w.t.Context(), request)
+		_, err := n.daemon.control.Drain(w.t.Context(), request)
 		if w.note("the drain returns %v", err); err == nil {
 			w.referee.ordered(e, true)
 		}
@@ -500,7 +500,7 @@ func (w *world) drain(e *event) {
 // undrain ends a drain at the node that began it. If that node does not run, the drain stays.
 func (w *world) undrain(e *event) {
 	n, place := w.nodes[e.other], steering.Place(w.placeOf(e.on))
-	if n.serves() && n.service.control.Undrain(w.t.Context(), place, "", e.overText()) == nil {
+	if n.serves() && n.daemon.control.Undrain(w.t.Context(), place, "", e.overText()) == nil {
 		w.referee.ordered(e, false)
 	}
 }
@@ -511,7 +511,7 @@ func (w *world) update(e *event) {
 		return
 	}
 
-	s, record := n.service, zones.Record{Owner: derive.Name("new.example.com"), Type: dns.TypeTXT, TTL: 60, RData: "\x03new"}
+	s, record := n.daemon, zones.Record{Owner: derive.Name("new.example.com"), Type: dns.TypeTXT, TTL: 60, RData: "\x03new"}
 	w.pending.Go(func() {
 		result := s.server.OnDynamicUpdate(update.Request{Zone: derive.Name("example.com"), Key: derive.Name("tools"),
 			Changes: []update.Record{{Class: dns.ClassINET, Record: record}}})

@@ -332,7 +332,7 @@ func TestWorldNamesTheObserverInColo(t *testing.T) {
 // A resolver has already waited for the dead primary's name server, so the standby of a quiet zone must answer at once.
 func TestWorldAnswersAtOnceAfterDeath(t *testing.T) {
 	during(t, mustParse(t, "servers=ab nodes=ab policy=failover\n5s 60s host a"), 15*time.Second, func(w *world) {
-		got := addressesIn(w.nodes["b"].service, queries[1][0], visitors[1])
+		got := addressesIn(w.nodes["b"].daemon, queries[1][0], visitors[1])
 		if took := w.now() - 15*time.Second; took > 0 || len(got) != 1 || hostAt(got[0]) != "b" {
 			t.Errorf("%s after %s", got, took)
 		}

@@ -263,7 +263,7 @@ func newKnowledge(servers string) knowledge {
 
 // findTwins works out what each node can know in the present situation.
 func (r *referee) findTwins() {
-	running := util.Filter(letters(r.setup.nodes), func(h string) bool { return r.nodes[h].service != nil })
+	running := util.Filter(letters(r.setup.nodes), func(h string) bool { return r.nodes[h].daemon != nil })
 	choices := r.choices()
 	for host, k := range r.looks {
 		before := k.hears

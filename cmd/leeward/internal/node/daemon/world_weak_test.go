@@ -97,7 +97,7 @@ func tryFailure(t *testing.T, s *story, hosts string) (list api.WeakPoints, down
 		time.Sleep(30 * time.Second)
 
 		var err error
-		if list, err = w.nodes[s.nodes[:1]].service.control.WeakPoints(t.Context()); err != nil || !w.siteWorks() {
+		if list, err = w.nodes[s.nodes[:1]].daemon.control.WeakPoints(t.Context()); err != nil || !w.siteWorks() {
 			t.Errorf("before the failure: %v\n%s", err, strings.Join(w.timeline, "\n"))
 		}
 
@@ -124,7 +124,7 @@ func (w *world) siteWorks() (ok bool) {
 		}
 
 		ok = false
-		for _, addr := range addressesIn(n.service, queries[0][0], visitors[0]) {
+		for _, addr := range addressesIn(n.daemon, queries[0][0], visitors[0]) {
 			ok = ok || w.network.present().site(internet, addr) == works
 		}
 		if !ok {
@@ -147,7 +147,7 @@ func TestWorldFindsClosedPort(t *testing.T) {
 		if got := b.status().Problems; len(got) != 1 || !strings.Contains(got[0], "queries from ns-a do not reach") {
 			t.Errorf("b says %q", got)
 		}
-		list, _ := a.service.control.WeakPoints(t.Context())
+		list, _ := a.daemon.control.WeakPoints(t.Context())
 		if p := list.WeakPoints; len(p) != 2 || p[0].Failure != "server 100.65.0.10 (ns-a)" || p[0].Names == 0 {
 			t.Errorf("weak points: %+v", p)
 		}
@@ -156,7 +156,7 @@ func TestWorldFindsClosedPort(t *testing.T) {
 			t.Errorf("afterwards: %q, %q", a.status().Problems, b.status().Problems)
 		}
 		for row := range steering.Row(steering.Rows) {
-			if count := b.service.View().Tally.Count(0, row+1); count > 0 {
+			if count := b.daemon.View().Tally.Count(0, row+1); count > 0 {
 				t.Errorf("%d steered answers without a client", count)
 			}
 		}
@@ -170,7 +170,7 @@ func TestWorldBlamesNoOpenPort(t *testing.T) {
 	during(t, s, 0, func(w *world) {
 		for at := time.Second; at < 100*time.Second; at += time.Second {
 			w.runUntil(at)
-			if list, _ := w.nodes["a"].service.health.WeakPoints(); len(list) > 0 {
+			if list, _ := w.nodes["a"].daemon.health.WeakPoints(); len(list) > 0 {
 				t.Errorf("at %s: %v", at, list)
 			}
 		}

@@ -62,7 +62,7 @@ func (d *Demo) handler(ctx context.Context) http.Handler {
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		for _, n := range d.nodes {
-			if s := n.runningService(); s != nil {
+			if s := n.runningDaemon(); s != nil {
 				s.Handler(d.guard.Address()).ServeHTTP(w, r)
 				return
 			}
@@ -114,7 +114,7 @@ func (d *Demo) await(ctx context.Context, what string, lags func(*node) bool) (D
 }
 
 func (d *Demo) count() int {
-	return util.Count(d.nodes, func(n *node) bool { return n.runningService() != nil })
+	return util.Count(d.nodes, func(n *node) bool { return n.runningDaemon() != nil })
 }
 
 func (d *Demo) stopNode(_ context.Context, o Order) (Done, error) {
@@ -122,7 +122,7 @@ func (d *Demo) stopNode(_ context.Context, o Order) (Done, error) {
 	if err != nil {
 		return Done{}, err
 	}
-	if n.runningService() == nil {
+	if n.runningDaemon() == nil {
 		return Done{}, &api.Refusal{Reason: nodeName(n.number) + " is already stopped"}
 	}
 	if err := n.halt(); err != nil {
@@ -136,7 +136,7 @@ func (d *Demo) startNode(ctx context.Context, o Order) (Done, error) {
 	if err != nil {
 		return Done{}, err
 	}
-	if n.runningService() != nil {
+	if n.runningDaemon() != nil {
 		return Done{}, &api.Refusal{Reason: nodeName(n.number) + " is already running"}
 	}
 	begun := time.Now()
@@ -207,7 +207,7 @@ func (d *Demo) cutClients(ctx context.Context, _ Order) (Done, error) {
 	d.isCut.Store(true)
 	d.browsing.Store(true)
 	return d.await(ctx, "some answers", func(n *node) bool {
-		s := n.runningService()
+		s := n.runningDaemon()
 		return s != nil && !s.View().Map.HasDetours()
 	})
 }

@@ -1,5 +1,5 @@
 // Package demo runs a whole network in one process, on loopback: six colos, each with a name server and web services, and commands that
-// break and repair upstreams. Each name server is the real service with its own configuration file.
+// break and repair upstreams. Each name server is the real daemon with its own configuration file.
 package demo
 
 import (

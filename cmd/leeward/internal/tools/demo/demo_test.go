@@ -179,7 +179,7 @@ func TestDemo(t *testing.T) {
 func (d *Demo) incidents(t *testing.T, n *node) (list api.Incidents) {
 	t.Helper()
 	w := httptest.NewRecorder()
-	n.runningService().Handler(d.guard.Address()).ServeHTTP(w, httptest.NewRequest("GET", "http://localhost/v1/incidents", nil))
+	n.runningDaemon().Handler(d.guard.Address()).ServeHTTP(w, httptest.NewRequest("GET", "http://localhost/v1/incidents", nil))
 	if err := json.Unmarshal(w.Body.Bytes(), &list); err != nil {
 		t.Fatal(err)
 	}

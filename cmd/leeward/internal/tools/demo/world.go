@@ -134,10 +134,10 @@ type node struct {
 	log    *slog.Logger
 	opts   Options
 
-	mu      sync.Mutex
-	service *daemon.Service // nil while stopped
-	stop    context.CancelFunc
-	ended   chan error
+	mu     sync.Mutex
+	daemon *daemon.Daemon // nil while stopped
+	stop   context.CancelFunc
+	ended  chan error
 }
 
 func newNode(n int, dir string, o Options, log *slog.Logger) *node {
@@ -150,7 +150,7 @@ func newNode(n int, dir string, o Options, log *slog.Logger) *node {
 func (n *node) start(ctx context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.service != nil {
+	if n.daemon != nil {
 		return nil
 	}
 	cfg, err := n.load()
@@ -170,7 +170,7 @@ func (n *node) start(ctx context.Context) error {
 		}
 		return fmt.Errorf("%s did not become ready", nodeName(n.number))
 	}
-	n.service, n.stop, n.ended = s, stop, ended
+	n.daemon, n.stop, n.ended = s, stop, ended
 	return nil
 }
 
@@ -178,25 +178,25 @@ func (n *node) start(ctx context.Context) error {
 func (n *node) halt() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.service == nil {
+	if n.daemon == nil {
 		return nil
 	}
 	n.stop()
-	n.service = nil
+	n.daemon = nil
 	return <-n.ended
 }
 
-// runningService returns the node's service, nil while it is stopped.
-func (n *node) runningService() *daemon.Service {
+// runningDaemon returns the node's daemon, nil while it is stopped.
+func (n *node) runningDaemon() *daemon.Daemon {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.service
+	return n.daemon
 }
 
 // allVerdicts reports whether the node's verdicts pass a test. It tests the uplinks of one upstream, or all uplinks. For a stopped
 // node, it always returns true.
 func (n *node) allVerdicts(upstream string, is func(*steering.Verdict) bool) bool {
-	s := n.runningService()
+	s := n.runningDaemon()
 	if s == nil {
 		return true
 	}

@@ -23,20 +23,20 @@ import (
 )
 
 // answer returns the answer for a client near ams.
-func answer(t *testing.T, s *Service) string {
+func answer(t *testing.T, d *Daemon) string {
 	t.Helper()
 	name, err := zones.ParseName("www.example.org")
 	if err != nil {
 		t.Fatal(err)
 	}
-	e, err := s.control.Explain(name, dns.TypeA, dnsserver.Asker{Subnet: netip.MustParsePrefix("145.0.0.0/16")})
+	e, err := d.control.Explain(name, dns.TypeA, dnsserver.Asker{Subnet: netip.MustParsePrefix("145.0.0.0/16")})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return strings.Join(e.Answer, "; ")
 }
 
-func measured(s *Service, colo int) steering.State { return s.View().Verdicts.Uplinks[colo].Measured }
+func measured(d *Daemon, colo int) steering.State { return d.View().Verdicts.Uplinks[colo].Measured }
 
 func TestFailureMovesAnswers(t *testing.T) {
 	t.Parallel()

@@ -1,7 +1,7 @@
 // Package daemon runs a node. It decides nothing itself: it opens files and sockets, connects the parts, and runs one
 // loop that publishes the views from which queries are answered.
 //
-//	service.go     the parts, and what the process may ask of them
+//	daemon.go      the parts, and what the process may ask of them
 //	open.go        loads the files, opens the sockets, makes the parts, and connects them
 //	run.go         starts them, waits until the node may answer, and runs the loop
 //	snapshots.go   what the node reports of itself
@@ -9,7 +9,7 @@
 //
 // Package settings chooses the configuration, package served makes the zones, and package health the verdicts.
 //
-// Locks are taken in this order: Service.orders, the lock of settings.Keeper, and then the loop, by Service.inLoop. The
+// Locks are taken in this order: Daemon.orders, the lock of settings.Keeper, and then the loop, by Daemon.inLoop. The
 // loop itself waits for none of them.
 package daemon
 
@@ -84,8 +84,8 @@ type Options struct {
 	LimitsHeap bool // the node may set how often Go collects garbage
 }
 
-// Service is one running node.
-type Service struct {
+// Daemon is one running node.
+type Daemon struct {
 	opts    Options
 	log     *slog.Logger
 	started time.Time
@@ -143,13 +143,13 @@ type Service struct {
 }
 
 // New returns a node. It opens nothing and starts nothing.
-func New(o Options) *Service {
+func New(o Options) *Daemon {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
 	cfg := o.Config
 	dir := state.Directory(cfg.State.Directory)
-	s := &Service{
+	d := &Daemon{
 		opts:       o,
 		log:        o.Logger,
 		started:    now(),
@@ -163,18 +163,18 @@ func New(o Options) *Service {
 		work:       make(chan func()),
 		newRecords: make(chan struct{}, 1),
 	}
-	rand.Read(s.takeover.secret[:]) // never fails (crypto/rand)
-	s.taps = taps.New(s.server, s.log)
-	isPrivate := func(name zones.Name) bool { return s.zones.IsPrivate(name) }
-	s.statusPage = incidents.NewStatusPage(s.config, isPrivate, s.log)
-	s.connectProcess()
-	return s
+	rand.Read(d.takeover.secret[:]) // never fails (crypto/rand)
+	d.taps = taps.New(d.server, d.log)
+	isPrivate := func(name zones.Name) bool { return d.zones.IsPrivate(name) }
+	d.statusPage = incidents.NewStatusPage(d.config, isPrivate, d.log)
+	d.connectProcess()
+	return d
 }
 
 func now() time.Time { return time.Now().UTC().Truncate(time.Second) }
 
 // config returns the configuration in force.
-func (s *Service) config() *config.Config { return s.inForce.Load().Config }
+func (d *Daemon) config() *config.Config { return d.inForce.Load().Config }
 
 // StartError is the error of a node that never answered queries, because of its configuration or its system.
 type StartError struct{ Err error }
@@ -184,9 +184,9 @@ func (e *StartError) Error() string { return e.Err.Error() }
 func (e *StartError) Unwrap() error { return e.Err }
 
 // Ready reports whether queries are being answered.
-func (s *Service) Ready() bool {
+func (d *Daemon) Ready() bool {
 	select {
-	case <-s.ready:
+	case <-d.ready:
 		return true
 	default:
 		return false
@@ -194,20 +194,20 @@ func (s *Service) Ready() bool {
 }
 
 // Readiness returns whether the node should get queries.
-func (s *Service) Readiness() api.Readiness { return s.readiness.State() }
+func (d *Daemon) Readiness() api.Readiness { return d.readiness.State() }
 
 // Busy returns why zones and configuration cannot be changed now, or nil.
-func (s *Service) Busy() error { return s.upgrader.Busy() }
+func (d *Daemon) Busy() error { return d.upgrader.Busy() }
 
 // View returns the view from which the node answers, or nil before there is one.
-func (s *Service) View() *dnsserver.View { return s.server.View() }
+func (d *Daemon) View() *dnsserver.View { return d.server.View() }
 
 // Reload loads the zones and the files of the client map again, and the configuration if the request says so.
-func (s *Service) Reload(r api.ReloadRequest) (api.ReloadResult, error) {
-	if !s.Ready() {
+func (d *Daemon) Reload(r api.ReloadRequest) (api.ReloadResult, error) {
+	if !d.Ready() {
 		return api.ReloadResult{}, api.ErrStarting
 	}
-	return s.control.Reload(r)
+	return d.control.Reload(r)
 }
 
 // stopTime is how long the service manager waits for the end of the process, after the grace period. packaging/systemd/leeward.service
@@ -216,36 +216,36 @@ const stopTime = time.Minute
 
 // Leave reports to health checks, other nodes, hooks and the service manager that the node is about to stop. It still answers
 // queries.
-func (s *Service) Leave() {
-	s.readiness.Leave()
-	s.opts.Manager.Tell("STOPPING=1", systemd.Extend(s.Grace()+stopTime), "STATUS=leaving: queries are answered for a while")
+func (d *Daemon) Leave() {
+	d.readiness.Leave()
+	d.opts.Manager.Tell("STOPPING=1", systemd.Extend(d.Grace()+stopTime), "STATUS=leaving: queries are answered for a while")
 }
 
 // Grace returns how long the node should still answer queries after Leave. If it does not answer queries yet, this is 0.
-func (s *Service) Grace() time.Duration {
-	if !s.Ready() {
+func (d *Daemon) Grace() time.Duration {
+	if !d.Ready() {
 		return 0
 	}
-	return s.config().Process.Grace
+	return d.config().Process.Grace
 }
 
 // Replaced returns the process that has replaced this one in an upgrade, 0 if none has.
-func (s *Service) Replaced() int { return s.upgrader.PID() }
+func (d *Daemon) Replaced() int { return d.upgrader.PID() }
 
 // Signalled records a change that a signal requested, and its result.
-func (s *Service) Signalled(signal string, result error) { s.guard.Signalled(signal, result) }
+func (d *Daemon) Signalled(signal string, result error) { d.guard.Signalled(signal, result) }
 
 // stopLimit returns how long Run may go on after its context has ended.
-func (s *Service) stopLimit() time.Duration {
-	limit, hooks := lifecycle.StopTime, s.opts.Config.Process.Hooks
-	if in := s.inForce.Load(); in != nil {
+func (d *Daemon) stopLimit() time.Duration {
+	limit, hooks := lifecycle.StopTime, d.opts.Config.Process.Hooks
+	if in := d.inForce.Load(); in != nil {
 		hooks = in.Config.Process.Hooks
 	}
 	if len(hooks.Ready)+len(hooks.Unready) > 0 {
 		limit += 2 * hooks.Timeout // one may be running, and another waiting
 	}
-	if s.upgrader.Replaced() {
-		limit += s.linger() + endTime // it also waits for the process before it
+	if d.upgrader.Replaced() {
+		limit += d.linger() + endTime // it also waits for the process before it
 	}
 	return limit
 }
