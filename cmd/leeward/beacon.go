@@ -79,7 +79,8 @@ func beaconSetupCommand() *cobra.Command {
   nginx, caddy, haproxy                 settings that pass requests to the node; not with beacon.tls
 
 --test looks up the names with this host's resolver, and sends requests as a browser does. They count as no evidence.
-Run it on a host outside the colos. The exit code is 1 if it finds a fault.`,
+Run it on a host outside the colos. It warns if a network that is cut off from one upstream could not load the page.
+The exit code is 1 if it finds a fault; warnings do not change it.`,
 		Example: `  leeward beacon setup
   leeward beacon setup nginx >/etc/nginx/conf.d/beacon.conf
   leeward beacon setup --test https://www.example.com/`,
@@ -136,13 +137,15 @@ func testBeacon(cmd *cobra.Command, s *beaconsetup.Setup, args []string) (err er
 		}
 	}
 
-	faults := 0
+	count := map[string]int{}
 	s.Verify(cmd.Context(), page, func(r beaconsetup.Result) {
-		fmt.Fprintf(cmd.OutOrStdout(), "%-8s %s: %s\n", r.Level, r.Subject, r.Text)
-		if r.Level == beaconsetup.Fault {
-			faults, err = faults+1, errBad
-		}
+		fmt.Fprintf(cmd.OutOrStdout(), "%-8s %s: %s\n", r.Level, r.Subject, strings.ReplaceAll(r.Text, "\n", "\n         "))
+		count[r.Level]++
 	})
-	fmt.Fprintln(cmd.OutOrStdout(), util.Plural(faults, "fault"))
-	return err
+	fmt.Fprintf(cmd.OutOrStdout(), "%s, %s\n",
+		util.Plural(count[beaconsetup.Fault], "fault"), util.Plural(count[beaconsetup.Warning], "warning"))
+	if count[beaconsetup.Fault] > 0 {
+		return errBad
+	}
+	return nil
 }

@@ -1,5 +1,6 @@
 // Package beaconsetup writes what the beacon needs outside Leeward's configuration: records, headers, the script tag
-// and the settings of proxies (setup.go, parts.tmpl). It also tests them (verify.go).
+// and the settings of proxies (setup.go, parts.tmpl). It also tests them (verify.go), and whether a page loads
+// during a cut (reach.go).
 package beaconsetup
 
 import (

@@ -30,15 +30,16 @@ const (
 
 // Result is the outcome of one test.
 type Result struct {
-	Level   string // OK, Skipped or Fault
+	Level   string // OK, Skipped, Warning or Fault
 	Subject string // a URL or a name
-	Text    string
+	Text    string // further lines explain the first
 }
 
 // The levels of results.
 const (
 	OK      = "ok"
 	Skipped = "skipped"
+	Warning = "WARNING"
 	Fault   = "FAULT"
 )
 
@@ -60,10 +61,10 @@ func (s *Setup) Verify(ctx context.Context, site *url.URL, tell func(Result)) {
 	v.beacon()
 
 	if site == nil {
-		tell(Result{Skipped, "the site", "name the URL of a page to test its headers and its tag"})
+		tell(Result{Skipped, "the site", "name the URL of a page to test its headers, its tag and its addresses"})
 		return
 	}
-	v.result(site.String(), "has the headers and the tag", v.site(site)...)
+	v.site(site)
 }
 
 // result tells each error, or that all is well.
@@ -122,16 +123,22 @@ func (v verifier) resolve(host string) []netip.Addr {
 		return []netip.Addr{addr}
 	}
 
-	ctx, cancel := context.WithTimeout(v.ctx, timeout)
-	defer cancel()
-	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", strings.TrimSuffix(host, ".")+".")
-	if failed, ok := errors.AsType[*net.DNSError](err); ok {
-		err = errors.New(failed.Err)
-	}
+	addrs, err := v.lookUp(strings.TrimSuffix(host, ".") + ".")
 	if err != nil {
 		v.result(host, "", fmt.Errorf("does not resolve (%w): publish the printed records", err))
 	}
-	return util.Map(addrs, netip.Addr.Unmap)
+	return addrs
+}
+
+func (v verifier) lookUp(host string) ([]netip.Addr, error) {
+	ctx, cancel := context.WithTimeout(v.ctx, timeout)
+	defer cancel()
+
+	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if failed, ok := errors.AsType[*net.DNSError](err); ok {
+		err = errors.New(failed.Err)
+	}
+	return util.Map(addrs, netip.Addr.Unmap), err
 }
 
 // at sends a ping to one address. If that is answered, it runs further tests there.
@@ -179,12 +186,30 @@ func (v verifier) arrival(b *browser, seen string) error {
 }
 
 // site tests a page of the site.
-func (v verifier) site(page *url.URL) (errs []error) {
+func (v verifier) site(page *url.URL) {
 	reply, body, err := newBrowser(v.ctx, netip.Addr{}).ask("GET", page.String())
 	if err != nil {
-		return []error{err}
+		v.result(page.String(), "", err)
+		return
 	}
+	v.result(page.String(), "has the headers and the tag", v.page(reply, body)...)
 
+	// A visitor must reach the host of each redirect, too.
+	var hosts []string
+	for ; reply != nil; reply = reply.Request.Response {
+		hosts = util.AppendNew(hosts, reply.Request.URL.Hostname())
+	}
+	for _, host := range slices.Backward(hosts) {
+		if addrs, err := v.lookUp(host); err != nil {
+			v.tell(Result{Skipped, host, "its addresses are not tested: " + err.Error()})
+		} else {
+			v.tell(v.reach(host, addrs))
+		}
+	}
+}
+
+// page checks the headers, the tag and the certificate of a page.
+func (v verifier) page(reply *http.Response, body string) (errs []error) {
 	expect := func(ok bool, format string, args ...any) {
 		if !ok {
 			errs = append(errs, fmt.Errorf(format, args...))
