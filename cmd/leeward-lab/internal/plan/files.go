@@ -102,7 +102,7 @@ func (w World) Configuration(colo string, set Settings) string {
 func (w World) commonKeys(set Settings) string {
 	var b strings.Builder
 	b.WriteString(ProcessKeys)
-	b.WriteString("check: {type: http, port: 80, path: /healthz, slow: 0s}\n")
+	b.WriteString("check: {type: http, port: 80, path: /healthz}\n")
 	b.WriteString("checks: [{check: site, type: http, port: 80, path: /healthz}]\n")
 	fmt.Fprintf(&b, "steering:\n  ramp: 0s\n  hold: %s\n  geo: {nets: nets.txt}\n  witnesses:\n", cmp.Or(set.Recovery, 10*time.Minute))
 	for _, upstream := range w.Upstreams {
@@ -191,7 +191,7 @@ func (w World) configurationWithoutColos(zones, steering string) string {
 		fmt.Fprintf(&b, "    - {name: %s, addresses: %s}\n", w.NodeName(colo), w.Server(w.Host(colo)))
 	}
 
-	fmt.Fprintf(&b, "steering: {ramp: 0s, hold: 0s%s}\n", steering)
+	fmt.Fprintf(&b, "steering: {ramp: 0s%s}\n", steering)
 	return b.String() + ProcessKeys
 }
 

@@ -244,7 +244,7 @@ func (w World) visitedRecords(ttl int) string {
 	}
 
 	for _, u := range w.Uplinks() {
-		fmt.Fprintf(&b, "%s. IN A %s\n", pingHost(u), w.Web(u))
+		fmt.Fprintf(&b, "%s. 30 IN A %s\n*.beacon 30 IN A %[2]s\n", pingHost(u), w.Web(u))
 	}
 	return b.String()
 }

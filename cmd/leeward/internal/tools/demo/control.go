@@ -181,7 +181,8 @@ func (d *Demo) browse(ctx context.Context) error {
 	return nil
 }
 
-// view posts the report of one page view to a node that the client can reach, as the script does.
+// view posts the report of one page view to a node that the client can reach, as the script does. The page itself always
+// loads, as if it came from outside the colos.
 func (d *Demo) view(ctx context.Context, client *http.Client, network string, isCut bool) {
 	var results []string
 	var reached []int
