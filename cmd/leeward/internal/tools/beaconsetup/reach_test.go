@@ -39,7 +39,8 @@ func TestReach(t *testing.T) {
 func TestEachHostOfARedirectIsJudged(t *testing.T) {
 	page := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer page.Close()
-	first := httptest.NewServer(http.RedirectHandler(strings.Replace(page.URL, "127.0.0.1", "localhost", 1), 301))
+	first := httptest.NewServer(http.RedirectHandler(strings.Replace(page.URL, "127.0.0.1", "localhost", 1),
+		http.StatusMovedPermanently))
 	defer first.Close()
 
 	var hosts []string
