@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"leeward/internal/util"
 	"leeward/steering"
@@ -12,71 +13,123 @@ import (
 // nearKm is the distance between two colos up to which spare=near pairs them.
 const nearKm = 1000
 
-// withoutSecond says what the beacon misses if a page has no second address, and what helps.
-const withoutSecond = `A network that is cut off from there cannot load the page, so it runs no script, and does not move.
-Only outposts, and NEL from returning visitors with Chromium, can report the cut.
-Add spare=near, spare=family or count=2 to the name's policy. Both addresses then get visitors all the time.
-If a standby must get none, put the tag on a page that is served from outside the colos, too.`
+// missed says what the beacon misses if a page has no second address.
+const missed = `A network that loses this path cannot load the page, so it runs no script, and does not move.
+Only outposts, and NEL from returning visitors with Chromium, can report the cut.`
 
-// reach judges whether a visitor can load a page from the addresses of its host while one upstream fails for them.
+// reach judges whether a visitor can load a page from the addresses of its host while one upstream fails for them. An
+// address in no uplink counts for nothing: it may be a CDN's, but also the same server's.
 //
-//	the addresses                                   result
-//	include one outside the colos                   OK
+//	the addresses in uplinks                        result
+//	are none                                        Skipped
 //	include two without a common upstream           OK
 //	any other                                       Warning
 func (s *Setup) reach(host string, addrs []netip.Addr) Result {
-	var names []string
+	var known []netip.Addr
+	var names, unknown []string
 	for _, addr := range addrs {
 		if u := s.network.UplinkOf(addr); u != steering.NoUplink {
-			names = util.AppendNew(names, s.network.UplinkName(u))
+			known, names = append(known, addr), util.AppendNew(names, s.network.UplinkName(u))
 		} else {
-			names = util.AppendNew(names, addr.String()+" (outside the colos)")
+			unknown = append(unknown, addr.String())
 		}
 	}
 	slices.Sort(names)
-	where := util.FirstFew(names, 4, " and ")
+	slices.Sort(unknown)
 
-	r := Result{OK, host, "leads this host to " + where}
+	var unlisted []string
+	if unknown != nil {
+		unlisted = []string{"No uplink has " + firstFew(unknown) + ". If that is in a colo, add it to the configuration."}
+	}
+	result := func(level, text string, lines []string) Result {
+		return Result{level, host, strings.Join(slices.Concat([]string{text}, lines, unlisted), "\n")}
+	}
+
 	switch {
-	case !s.hasSecond(addrs):
-		r = Result{Warning, host, "has no address behind a second upstream, only in " + where + "\n" + withoutSecond}
-	case !s.hasSecond(util.Filter(addrs, netip.Addr.Is4)):
-		r.Text += "\nVisitors without IPv6 get no second address."
+	case known == nil:
+		return result(Skipped, "is served from outside the colos, so its upstreams are not known", nil)
+	case s.hasSecond(known):
+		return result(OK, "leads this host to "+firstFew(names), s.caveats(known))
+	}
+	return result(Warning, "has no address behind a second upstream: this host gets only "+firstFew(names),
+		append([]string{missed}, s.waysOut(host, known)...))
+}
+
+// caveats says which visitors may have no use of a second address, although this host gets one.
+func (s *Setup) caveats(addrs []netip.Addr) (lines []string) {
+	four, six := util.Filter(addrs, netip.Addr.Is4), util.Filter(addrs, netip.Addr.Is6)
+	switch {
+	case len(four) == 0:
+	case !s.hasSecond(four):
+		lines = append(lines, "Visitors without IPv6 get no second address.")
+	case s.hasSecond(six):
+		lines = append(lines, "Chromium tries one IPv4 and one IPv6 address, which may fail together. "+
+			"spare=family avoids that.")
 	}
 
 	// Other clients get other answers, and this host cannot see the policy.
-	inColo := func(a netip.Addr) bool { return s.network.UplinkOf(a) != steering.NoUplink }
-	if alone := s.withoutNearSpare(); len(alone) > 0 && slices.ContainsFunc(addrs, inColo) {
-		r.Text += fmt.Sprintf("\nWith spare=near, the clients of %s get no second address: "+
-			"no other upstream is within 1,000 km.", util.FirstFew(alone, 4, " and "))
+	if alone := s.withoutNearSpare(); len(alone) > 0 {
+		lines = append(lines, fmt.Sprintf("If the name has spare=near, the clients of %s may get no second address: "+
+			"no other upstream is within 1,000 km.", firstFew(alone)))
 	}
-	return r
+	return lines
 }
 
-// hasSecond reports whether some addresses outlast the failure of any one upstream.
+// waysOut names only the settings that can give a host a second address in this network.
+func (s *Setup) waysOut(host string, addrs []netip.Addr) []string {
+	const elsewhere = "add the script to a page that is served from outside the colos, too."
+	if len(s.pairs()) == 0 {
+		return []string{"No policy helps, because any two uplinks share an upstream.",
+			"Add a colo behind another upstream, or " + elsewhere}
+	}
+
+	settings, alone := []string{"count=2"}, s.withoutNearSpare()
+	isAlone := func(a netip.Addr) bool { return slices.Contains(alone, s.network.ColoName(s.network.UplinkOf(a))) }
+	if !slices.ContainsFunc(addrs, isAlone) {
+		settings = append(settings, "spare=near")
+	}
+	if slices.ContainsFunc(addrs, netip.Addr.Is4) && slices.ContainsFunc(addrs, netip.Addr.Is6) {
+		settings = append(settings, "spare=family")
+	}
+
+	return []string{
+		"Add " + util.Series(settings, "or") + " to the name's policy. The second address then gets visitors all the time.",
+		"If the policy has that already, see: leeward explain " + host,
+		"If a standby must get no visitors (return=manual), add nothing, but " + elsewhere,
+	}
+}
+
+// hasSecond reports whether some addresses in uplinks outlast the failure of any one upstream.
 func (s *Setup) hasSecond(addrs []netip.Addr) bool {
 	uplinks := util.Map(addrs, s.network.UplinkOf)
-	return slices.ContainsFunc(uplinks, func(a steering.UplinkIndex) bool {
-		return slices.ContainsFunc(uplinks, func(b steering.UplinkIndex) bool { return s.apart(a, b) })
+	return slices.ContainsFunc(s.pairs(), func(p pair) bool {
+		return slices.Contains(uplinks, p[0]) && slices.Contains(uplinks, p[1])
 	})
 }
 
-// apart reports whether two uplinks have no upstream in common. NoUplink has none, not even with itself.
-func (s *Setup) apart(a, b steering.UplinkIndex) bool {
-	return !slices.ContainsFunc(s.network.UpstreamsOf(a), func(name string) bool {
-		return slices.Contains(s.network.UpstreamsOf(b), name)
-	})
+// pair is two uplinks without a common upstream.
+type pair [2]steering.UplinkIndex
+
+// pairs returns all pairs of the network.
+func (s *Setup) pairs() (list []pair) {
+	for a := range steering.UplinkIndex(len(s.network.Uplinks())) {
+		ofA := func(upstream string) bool { return slices.Contains(s.network.UpstreamsOf(a), upstream) }
+		for b := range a {
+			if !slices.ContainsFunc(s.network.UpstreamsOf(b), ofA) {
+				list = append(list, pair{a, b})
+			}
+		}
+	}
+	return list
 }
 
 // withoutNearSpare returns the colos that are known to have no second upstream nearby.
 func (s *Setup) withoutNearSpare() (names []string) {
 	colos, paired := s.network.Colos(), map[string]bool{}
-	for a := range steering.UplinkIndex(len(s.network.Uplinks())) {
-		for b := range a {
-			x, y := colos[s.network.ColoOf(a)], colos[s.network.ColoOf(b)]
-			if s.apart(a, b) && (x.Unlocated || y.Unlocated || x.Location.Km(y.Location) <= nearKm) {
-				paired[x.Name], paired[y.Name] = true, true
-			}
+	for _, p := range s.pairs() {
+		x, y := colos[s.network.ColoOf(p[0])], colos[s.network.ColoOf(p[1])]
+		if x.Unlocated || y.Unlocated || x.Location.Km(y.Location) <= nearKm {
+			paired[x.Name], paired[y.Name] = true, true
 		}
 	}
 
@@ -87,3 +140,5 @@ func (s *Setup) withoutNearSpare() (names []string) {
 	}
 	return names
 }
+
+func firstFew(names []string) string { return util.FirstFew(names, 4, " and ") }

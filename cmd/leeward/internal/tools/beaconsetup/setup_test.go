@@ -34,10 +34,12 @@ colos:
     uplinks: [{upstreams: [transpac], prefixes: [198.18.1.0/24], beacon: "https://sin.example.com/ping"}]
 `
 
-func load(t *testing.T) *Setup {
+func load(t *testing.T) *Setup { return loadText(t, configuration) }
+
+func loadText(t *testing.T, text string) *Setup {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "leeward.yaml")
-	if err := os.WriteFile(file, []byte(configuration), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	cfg, err := config.Load(config.Options{File: file})

@@ -20,6 +20,7 @@ import (
 	"leeward/cmd/leeward/internal/node/beacon"
 	"leeward/internal/util"
 	"leeward/steering"
+	"leeward/zones"
 )
 
 const (
@@ -131,6 +132,11 @@ func (v verifier) resolve(host string) []netip.Addr {
 }
 
 func (v verifier) lookUp(host string) ([]netip.Addr, error) {
+	host, err := zones.ALabels(host)
+	if err != nil {
+		return nil, err
+	}
+
 	ctx, cancel := context.WithTimeout(v.ctx, timeout)
 	defer cancel()
 
@@ -148,14 +154,20 @@ func (v verifier) at(addr netip.Addr, ping *url.URL, well string, tests func(*br
 
 	reply, _, err := b.ask("GET", ping.String()+"?"+beacon.SetupQuery, "X-Forwarded-For", forged)
 	switch {
-	case errors.Is(err, syscall.ENETUNREACH) && addr.Is6():
-		v.tell(Result{Skipped, subject, "this host has no IPv6 route"})
+	case lacksIPv6(addr, err):
+		v.tell(Result{Skipped, subject, noIPv6})
 	case err != nil:
 		v.result(subject, "", err)
 	default:
 		v.result(subject, well, append(tests(b), allows(reply, "Access-Control-Allow-Origin", "*", origin),
 			allows(reply, "Timing-Allow-Origin", "*", origin), v.arrival(b, reply.Header.Get(beacon.SetupHeader)))...)
 	}
+}
+
+const noIPv6 = "this host has no IPv6 route"
+
+func lacksIPv6(addr netip.Addr, err error) bool {
+	return addr.Is6() && errors.Is(err, syscall.ENETUNREACH)
 }
 
 // arrival checks what the node has seen of a request: the client's subnet, and its own colo.
@@ -185,27 +197,72 @@ func (v verifier) arrival(b *browser, seen string) error {
 	return nil
 }
 
-// site tests a page of the site.
+// site tests a page of the site, and the addresses of its host. A visitor must reach the host of each redirect, too.
 func (v verifier) site(page *url.URL) {
 	reply, body, err := newBrowser(v.ctx, netip.Addr{}).ask("GET", page.String())
 	if err != nil {
 		v.result(page.String(), "", err)
+		v.host(page.Hostname(), []hop{{url: page}})
 		return
 	}
-	v.result(page.String(), "has the headers and the tag", v.page(reply, body)...)
+	errs := v.page(reply, body)
+	v.result(page.String(), "has the headers and the tag", errs...)
 
-	// A visitor must reach the host of each redirect, too.
-	var hosts []string
-	for ; reply != nil; reply = reply.Request.Response {
-		hosts = util.AppendNew(hosts, reply.Request.URL.Hostname())
+	hops := []hop{{reply.Request.URL, errs == nil}}
+	for r := reply.Request.Response; r != nil; r = r.Request.Response {
+		hops = slices.Insert(hops, 0, hop{url: r.Request.URL})
 	}
-	for _, host := range slices.Backward(hosts) {
-		if addrs, err := v.lookUp(host); err != nil {
-			v.tell(Result{Skipped, host, "its addresses are not tested: " + err.Error()})
-		} else {
-			v.tell(v.reach(host, addrs))
+	for _, host := range util.AppendNew(nil, util.Map(hops, hop.host)...) {
+		v.host(host, util.Filter(hops, func(h hop) bool { return h.host() == host }))
+	}
+}
+
+// hop is a request on the way to a page.
+type hop struct {
+	url    *url.URL
+	isPage bool // the reply must be the page; otherwise a redirect will do
+}
+
+func (h hop) host() string { return h.url.Hostname() }
+
+// host tests whether a host has a second address, and whether each of several addresses serves its requests.
+func (v verifier) host(host string, hops []hop) {
+	addrs, err := v.lookUp(host)
+	if err != nil {
+		v.tell(Result{Skipped, host, "its addresses are not tested: " + err.Error()})
+		return
+	}
+
+	v.tell(v.reach(host, addrs))
+	if len(addrs) == 1 {
+		return
+	}
+	for _, addr := range addrs {
+		subject := fmt.Sprintf("%s at %s", host, addr)
+		switch err := v.serves(addr, hops); {
+		case lacksIPv6(addr, err):
+			v.tell(Result{Skipped, subject, noIPv6})
+		case err != nil:
+			v.tell(Result{Warning, subject, err.Error() + "\nVisitors need each address to serve the page."})
 		}
 	}
+}
+
+// serves sends requests to one address, and returns the first failure.
+func (v verifier) serves(addr netip.Addr, hops []hop) error {
+	for _, h := range hops {
+		reply, body, err := newBrowser(v.ctx, addr).ask("GET", h.url.String())
+		switch {
+		case err == nil && h.isPage:
+			err = cmp.Or(v.page(reply, body)...)
+		case reply != nil && reply.StatusCode/100 == 3 && !h.isPage:
+			err = nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // page checks the headers, the tag and the certificate of a page.
@@ -257,7 +314,8 @@ func (b *browser) dial(ctx context.Context, network, hostPort string) (net.Conn,
 	return conn, err
 }
 
-// ask sends a request with pairs of header names and values. A status other than 2xx is an error.
+// ask sends a request with pairs of header names and values. A status other than 2xx is an error, which comes with
+// the reply.
 func (b *browser) ask(method, target string, headers ...string) (*http.Response, string, error) {
 	request, err := http.NewRequestWithContext(b.ctx, method, target, nil)
 	if err != nil {
@@ -274,7 +332,7 @@ func (b *browser) ask(method, target string, headers ...string) (*http.Response,
 	}
 	defer reply.Body.Close()
 	if reply.StatusCode/100 != 2 {
-		return nil, "", fmt.Errorf("%s %s: status %s", method, request.URL.Path, reply.Status)
+		return reply, "", fmt.Errorf("%s %s: status %s", method, request.URL.Path, reply.Status)
 	}
 
 	body, err := io.ReadAll(io.LimitReader(reply.Body, maxPage))
