@@ -10,6 +10,26 @@ import (
 	"leeward/zones"
 )
 
+func TestCountDefeatsStandby(t *testing.T) {
+	const two, order = "www A 192.0.2.10\n A 192.0.2.74\n", "policy=failover; order=192.0.2.10,192.0.2.74"
+	for _, row := range []struct {
+		addresses, policy string
+		warns             bool
+	}{
+		{two, order + "; count=2; return=manual", true},
+		{two, order + "; count=1; return=manual", false},
+		{two, order + "; count=2", false},
+		{two + " A 192.0.2.138\n", order + ",192.0.2.138; count=2; return=manual", false}, // two may serve, and the third waits
+	} {
+		text := row.addresses + `_steer.www TXT "v=steer1; check=tcp://:80; ` + row.policy + `"`
+		_, findings, err := Check(zones.Source{Origin: "\x07example\x00", File: zoneWith(t, text), Network: network(t)},
+			time.Now(), Beside{})
+		if got := slices.ContainsFunc(findings, func(f Finding) bool { return f.Lint == "steer-standby" }); err != nil || got != row.warns {
+			t.Errorf("%s: error %v, findings %v", text, err, findings)
+		}
+	}
+}
+
 func TestSparesWithoutEffect(t *testing.T) {
 	const four, six = "www A 192.0.2.10\n A 192.0.2.74\n A 192.0.2.138\n", " AAAA 2001:db8:1::1\n AAAA 2001:db8:2::1\n"
 	colos := slices.Clone(network(t).Colos())

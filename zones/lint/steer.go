@@ -160,6 +160,7 @@ func (c *check) checkClientMap() {
 
 		c.unprobedColos(s, reach)
 		c.idleSpare(s, reach)
+		c.servingStandby(s, reach)
 
 		if c.beside.Clients == nil {
 			continue
@@ -192,6 +193,18 @@ func (c *check) idleSpare(s *zones.RRset, reach *steering.Reach) {
 		c.addFinding(of, s, 0, "spare=near helps only clients about midway between colos, "+
 			"because those with different upstreams are more than 1,000 km apart")
 	}
+}
+
+// servingStandby reports a count= that defeats return=manual, whose standby may have its own data.
+func (c *check) servingStandby(s *zones.RRset, reach *steering.Reach) {
+	p := reach.Policy()
+	if p == nil || !p.Manual || p.Count < len(reach.Runs()) || !slices.ContainsFunc(reach.Runs(), reach.Waits) {
+		return
+	}
+
+	c.addFinding(rule{"steer-standby", Warning, "the standby serves clients all the time, beside the primary",
+		"remove count= if only one of them may serve, or else return=manual"},
+		s, 0, "count=%d puts the standby into every answer, although the policy has return=manual", p.Count)
 }
 
 // unprobedColos reports a colo that nothing probes: the configuration gives only its addresses, and the policy
