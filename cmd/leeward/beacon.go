@@ -33,7 +33,7 @@ func beaconStatusCommand() *cobra.Command {
 clients reach another colo faster than their nearest. FAILING counts subnets or outposts. Times are UTC.
 
 STATE is moved, returning (the cut is ending), reported (beacon.mode is report, so answers do not change), or
-over-limit (not moved, because too many clients are moved already).`,
+over-limit (not moved, because too many clients are moved already). Names with return=manual are never moved.`,
 		Example: `  leeward beacon status
   leeward beacon status --json | jq -r '.cuts[].clients.network'`,
 		Args: noArgs,
@@ -47,6 +47,14 @@ func printBeacon(w io.Writer, b api.Beacon) {
 	out.Item("", output.BeaconSummary(&b), output.Normal)
 	if len(b.Broken) > 0 {
 		out.Item("! ", "the ping URL fails for most clients: "+strings.Join(b.Broken, ", "), output.Yellow)
+	}
+
+	warned := map[string]bool{}
+	for _, c := range b.Cuts {
+		if c.Except != "" && !warned[c.Uplink] {
+			warned[c.Uplink] = true
+			out.Item("! ", "return=manual keeps the clients of "+c.Except+" on "+c.Uplink, output.Yellow)
+		}
 	}
 
 	t := output.OptionalTable(out, "clients in", "cannot use", "state", "instead", "since", "failing")

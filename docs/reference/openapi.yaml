@@ -596,6 +596,9 @@ components:
           $ref: '#/components/schemas/ClientNetwork'
         colo:
           type: string
+        except:
+          description: 'in words, the names whose clients are not moved because of return=manual; "": none'
+          type: string
         expires:
           description: when clients begin to return, unless new evidence confirms the cut
           format: date-time
@@ -651,6 +654,7 @@ components:
         - state
         - to
         - to_colo
+        - except
         - source
         - lossy
         - failed

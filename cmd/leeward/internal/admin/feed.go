@@ -341,7 +341,7 @@ func beaconWithoutFigures(b *api.Beacon) *api.Beacon {
 	bare := &api.Beacon{Mode: b.Mode, CutsTotal: b.CutsTotal, OvertakesTotal: b.OvertakesTotal, Broken: b.Broken}
 	for _, c := range b.Cuts {
 		bare.Cuts = append(bare.Cuts,
-			api.Cut{Clients: c.Clients, Uplink: c.Uplink, State: c.State, To: c.To, Ramp: roundRamp(c.Ramp)})
+			api.Cut{Clients: c.Clients, Uplink: c.Uplink, State: c.State, To: c.To, Except: c.Except, Ramp: roundRamp(c.Ramp)})
 	}
 	return bare
 }

@@ -316,6 +316,32 @@ func (r *Report) answer(reach *steering.Reach) (row steering.Row, given []target
 	return choice.Row, given
 }
 
+// KeptOn returns the names whose clients stay on an uplink from which they are cut off, because of return=manual.
+func KeptOn(u steering.UplinkIndex, view *dnsserver.View, manual *dnsserver.ManualNames) (names []string) {
+	if view.Zones == nil {
+		return nil
+	}
+
+	r := newReport(Facts{View: view})
+	serves := func(reach *steering.Reach) bool {
+		_, given := r.answer(reach)
+		if reach.Policy().Kind != steering.PolicyFailover { // other clients get other addresses
+			given = append(given, util.Filter(r.targets(reach), func(t target) bool {
+				return t.healthy() && !reach.Waits(t.run)
+			})...)
+		}
+		return slices.ContainsFunc(given, func(t target) bool { return t.run.Uplink == u })
+	}
+
+	for name, reaches := range manual.In(view.Zones).ByName {
+		if slices.ContainsFunc(reaches, serves) {
+			names = append(names, r.Known(name))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // OfCustomer reports whether a name is in a customer's zone.
 func (r *Report) OfCustomer(name zones.Name) bool { return r.facts.OfCustomer(name) }
 

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -355,6 +356,28 @@ func TestProbesOfCustomersHosts(t *testing.T) {
 		f.OfCustomer = func(zones.Name) bool { return want }
 		if got := Of(f).CustomerServices()[f.View.Network.ProbeOf(s, addr).ID]; got != want {
 			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}
+
+func TestKeptOn(t *testing.T) {
+	const ams, iad, amsUplink = "10.1.0.10", "10.3.0.10", 0
+	for _, row := range []struct {
+		policy string
+		events []string
+		kept   bool
+	}{
+		{"policy=failover; order=ams,iad; return=manual", nil, true},
+		{"policy=failover; order=ams,iad", nil, false},
+		{"policy=failover; order=iad,ams; return=manual", nil, false},
+		{"policy=failover; order=iad,ams; return=manual", []string{"iad=left"}, true},
+		{"policy=failover; order=ams,iad; return=manual", []string{"ams=left"}, false},
+		{"policy=weighted; weight=ams:1,iad:1000; return=manual", nil, true},
+		{"policy=weighted; weight=ams:0,iad:1; return=manual", nil, false},
+	} {
+		view := factsOf(t, steered("www", check+row.policy, ams, iad), row.events...).View
+		if got := KeptOn(amsUplink, view, &dnsserver.ManualNames{}); slices.Equal(got, []string{"www.example.com"}) != row.kept {
+			t.Errorf("%s %s: got %q", row.policy, row.events, got)
 		}
 	}
 }

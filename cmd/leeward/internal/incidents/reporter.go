@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leeward/cluster"
+	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/incident"
@@ -64,6 +65,7 @@ type situation struct {
 	majority bool          // at least half of the members have this node's verdicts
 	contact  contact
 	log      *incident.Log
+	manual   *dnsserver.ManualNames
 }
 
 // reporter decides what this node reports, and when.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/evidence"
@@ -227,13 +228,15 @@ func (s *Snapshot) cutReports(on string, cuts []*evidence.Cut, at situation) []c
 	}
 	slices.Sort(r.Names)
 
-	effect := "clients are moved"
+	result := "clients are moved"
 	if !s.View.MovesClients {
-		r.Label, effect = incident.NotMoved, "beacon.mode is report, so no clients are moved"
+		r.Label, result = incident.NotMoved, "beacon.mode is report, so no clients are moved"
+	} else if kept := len(effect.KeptOn(cuts[0].Uplink, s.View, at.manual)); kept > 0 {
+		r.Label, result = incident.NotMoved, "return=manual prevents moving the clients of "+util.Plural(kept, "name")
 	} else if over := util.Count(cuts, func(c *evidence.Cut) bool { return c.OverLimit }); over > 0 {
-		r.Label, effect = incident.NotMoved, "beacon.max_share prevents moving "+util.Plural(over, "network")
+		r.Label, result = incident.NotMoved, "beacon.max_share prevents moving "+util.Plural(over, "network")
 	}
-	r.Reason = "in " + cuts[0].Network.String() + ", " + cuts[0].Reason() + "; " + effect
+	r.Reason = "in " + cuts[0].Network.String() + ", " + cuts[0].Reason() + "; " + result
 
 	last, now := at.log.Last(incident.Cut, on), at.now.Add(at.ahead)
 	same := last.Total == r.Total && last.Label == r.Label && slices.Equal(last.Names, r.Names)

@@ -2,14 +2,18 @@ package incidents
 
 import (
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"leeward/cluster"
+	"leeward/dnsserver"
 	"leeward/steering"
 	"leeward/steering/evidence"
 	"leeward/steering/incident"
+	"leeward/zones"
 )
 
 // cutWorld has two nodes in virtual time, which share a log but not their evidence.
@@ -21,6 +25,7 @@ type cutWorld struct {
 	reporters [2]reporter
 	reports   []incident.Report
 	log       *incident.Log
+	manual    dnsserver.ManualNames
 }
 
 func newCutWorld(t *testing.T, down ...string) *cutWorld {
@@ -53,7 +58,7 @@ func (w *cutWorld) set(v *evidence.Verdicts) {
 func (w *cutWorld) run(d time.Duration) {
 	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(time.Second) {
 		for i, s := range w.nodes {
-			at, r := situation{now: w.now, rank: 4 * i, majority: true, log: w.log}, &w.reporters[i]
+			at, r := situation{now: w.now, rank: 4 * i, majority: true, log: w.log, manual: &w.manual}, &w.reporters[i]
 			for _, report := range r.choose(s.cuts(at, r.node, w.members), at) {
 				report.Node = r.node
 				w.reports = append(w.reports, report)
@@ -112,6 +117,26 @@ func TestCutSaysWhetherClientsAreMoved(t *testing.T) {
 	w.nodes[0].View.MovesClients, w.nodes[1].View.MovesClients = false, false
 	w.run(5 * time.Second)
 	w.expect(1, title+"beacon.mode is report, so no clients are moved")
+
+	w = newCutWorld(t)
+	w.set(cutsOf(1, 0))
+	file, view := filepath.Join(t.TempDir(), "zone"), w.nodes[0].View
+	if err := os.WriteFile(file, []byte(`$TTL 60
+@ SOA ns hostmaster 1 3600 600 604800 60
+@ NS ns.example.net.
+www A 192.0.1.10
+www A 192.0.4.10
+_steer.www TXT "v=steer1; check=http:///; policy=failover; order=ams,nrt; return=manual"
+`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	zone, _, err := zones.Parse(zones.Source{Origin: "\x07example\x00", File: file, Network: view.Network})
+	if err != nil {
+		t.Fatal(err)
+	}
+	view.Zones = zones.NewSet(zone)
+	w.run(2 * time.Second)
+	w.expect(1, title+"return=manual prevents moving the clients of 1 name")
 }
 
 func TestOutageIsNoCut(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -39,7 +40,7 @@ func (s *systems) addressIn(m *geo.Map, n steering.ClientNetwork) netip.Addr {
 }
 
 // describe returns the evidence of a view with all cuts and overtakes, or nil without a beacon.
-func (s *systems) describe(view *dnsserver.View, cfg *config.Beacon) *api.Beacon {
+func (s *systems) describe(view *dnsserver.View, cfg *config.Beacon, manual *dnsserver.ManualNames) *api.Beacon {
 	if cfg == nil {
 		return nil
 	}
@@ -54,14 +55,19 @@ func (s *systems) describe(view *dnsserver.View, cfg *config.Beacon) *api.Beacon
 	b.Subnets, b.Share, b.CutsTotal, b.OvertakesTotal = v.Subnets, v.Share, len(v.Cuts), len(v.Overtakes)
 	b.Broken = append(b.Broken, util.Map(v.Broken, n.UplinkName)...)
 
-	countries := sync.OnceValue(geo.Countries)
+	countries, kept := sync.OnceValue(geo.Countries), map[steering.UplinkIndex]string{}
 	for _, c := range v.Cuts {
+		if _, ok := kept[c.Uplink]; !ok {
+			kept[c.Uplink] = firstOf(effect.KeptOn(c.Uplink, view, manual))
+		}
+
 		addr := s.addressIn(view.Map, c.Network)
 		shown := api.Cut{
 			Clients: clientNetwork(view.Map, c.Network, addr, countries), State: detourState(cfg, c.OverLimit, c.Ramp),
 			Uplink: n.UplinkName(c.Uplink), Colo: n.ColoName(c.Uplink), Upstreams: n.UpstreamsOf(c.Uplink),
 			Source: c.Source.String(), Lossy: c.Lossy, Failed: c.Failed, Tried: c.Tried, Reason: c.Reason(), Share: c.Share,
 			Since: c.Since.UTC().Truncate(time.Second), Expires: c.Expires.UTC().Truncate(time.Second), Ramp: ramp(c.Ramp),
+			Except: kept[c.Uplink],
 		}
 		if to := alternative(view, c.Network, addr); to != steering.NoUplink {
 			shown.To, shown.ToColo = n.UplinkName(to), n.ColoName(to)
@@ -195,11 +201,11 @@ func quietBeacon(f *api.Findings, st api.Status, cfg *config.Beacon) {
 
 // cutProblem reports a cut, and counts the networks that share it. The first row that fits applies:
 //
-//	the clients             level
-//	are returning           note
-//	have no other uplink    users
-//	are not moved           users
-//	are moved               cause
+//	the clients                     level
+//	are returning                   note
+//	have no other uplink            users
+//	are not moved for all names     users
+//	are moved                       cause
 func cutProblem(f *api.Findings, b *api.Beacon, c *api.Cut, others int) {
 	who, whose := "clients in "+c.Clients.String(), ""
 	if others > 0 {
@@ -213,6 +219,9 @@ func cutProblem(f *api.Findings, b *api.Beacon, c *api.Cut, others int) {
 		f.Note("the cut of %s from %s is ending", who, c.Uplink)
 	case c.To == "":
 		f.Users("%s; no other working uplink is left for them", what).Do("%s", report)
+	case c.Except != "":
+		f.Users("%s; they are NOT moved for %s, because of return=manual", what, c.Except).
+			Do("to move all clients to the standby: leeward drain uplink:%s; or %s", c.Uplink, report)
 	case c.State == api.DetourReported:
 		f.Users("%s; they are NOT moved, because beacon.mode is report", what).
 			Do(`to move these clients, set beacon.mode to "on" on all nodes, and run: leeward reload --config-too`)

@@ -56,7 +56,7 @@ func cutOf(asn uint32, u steering.UplinkIndex) evidence.Cut {
 func TestPlaceOfACut(t *testing.T) {
 	view := twoColos(t)
 	view.Evidence = &evidence.Verdicts{Cuts: []evidence.Cut{cutOf(64500, 1), cutOf(64501, 0), cutOf(64502, 0)}}
-	cuts := new(systems).describe(view, &config.Beacon{Mode: "on"}).Cuts
+	cuts := new(systems).describe(view, &config.Beacon{Mode: "on"}, nil).Cuts
 
 	if c := cuts[0]; c.Clients.Name != "Example" || c.To != "ams/northway" || c.Clients.Location == nil ||
 		*c.Clients.Location != (api.Location{Lat: 35, Lon: 139}) {
@@ -99,7 +99,7 @@ func TestBeaconProblems(t *testing.T) {
 	} {
 		view.Evidence = &row.v
 		f := &api.Findings{}
-		beaconProblems(f, new(systems).describe(view, &config.Beacon{Mode: row.mode, MaxShare: 0.25}))
+		beaconProblems(f, new(systems).describe(view, &config.Beacon{Mode: row.mode, MaxShare: 0.25}, nil))
 
 		list, text := f.ByLevel(), ""
 		if len(list) > 0 {
@@ -110,6 +110,17 @@ func TestBeaconProblems(t *testing.T) {
 				t.Errorf("%d findings, first %q; want %d, with %q", len(list), text, row.count, want)
 			}
 		}
+	}
+}
+
+func TestCutOfManualName(t *testing.T) {
+	f, cut := &api.Findings{}, api.Cut{Uplink: "fra/fra", To: "hel/hel", State: api.DetourMoved, Except: "www.example.com"}
+	beaconProblems(f, &api.Beacon{Cuts: []api.Cut{cut}})
+
+	got := f.ByLevel()[0]
+	if got.Level != api.LevelUsers || !strings.Contains(got.Text, "NOT moved for www.example.com") ||
+		!strings.Contains(got.Do, "leeward drain uplink:fra/fra") {
+		t.Errorf("%+v", got)
 	}
 }
 

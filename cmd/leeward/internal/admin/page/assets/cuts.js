@@ -20,8 +20,10 @@ const states = {
   'over-limit': ['bad', '✕ not moved', 'over beacon.max_share'],
 }
 
-function stateCell({ state }) {
-  const [tone, words, why] = states[state] ?? ['quiet', state]
+function stateCell({ state, except }) {
+  const [tone, words, why] = state === 'moved' && except
+    ? ['bad', '✕ not moved', `for ${except}: return=manual`]
+    : states[state] ?? ['quiet', state]
   return [badge(tone, words), why && below(why)]
 }
 
