@@ -19,7 +19,8 @@ func TestCountDefeatsStandby(t *testing.T) {
 		{two, order + "; count=2; return=manual", true},
 		{two, order + "; count=1; return=manual", false},
 		{two, order + "; count=2", false},
-		{two + " A 192.0.2.138\n", order + ",192.0.2.138; count=2; return=manual", false}, // two may serve, and the third waits
+		{two + " A 192.0.2.138\n", order + ",192.0.2.138; count=2; return=manual", true},
+		{two + " A 192.0.2.138\n", "policy=weighted; weight=192.0.2.10:1,192.0.2.74:1,192.0.2.138:0; count=2; return=manual", false},
 	} {
 		text := row.addresses + `_steer.www TXT "v=steer1; check=tcp://:80; ` + row.policy + `"`
 		_, findings, err := Check(zones.Source{Origin: "\x07example\x00", File: zoneWith(t, text), Network: network(t)},

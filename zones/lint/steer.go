@@ -198,13 +198,16 @@ func (c *check) idleSpare(s *zones.RRset, reach *steering.Reach) {
 // servingStandby reports a count= that defeats return=manual, whose standby may have its own data.
 func (c *check) servingStandby(s *zones.RRset, reach *steering.Reach) {
 	p := reach.Policy()
-	if p == nil || !p.Manual || p.Count < len(reach.Runs()) || !slices.ContainsFunc(reach.Runs(), reach.Waits) {
+	if p == nil || !p.Manual {
+		return
+	}
+	if waiting := util.Count(reach.Runs(), reach.Waits); waiting == 0 || p.Count <= len(reach.Runs())-waiting {
 		return
 	}
 
-	c.addFinding(rule{"steer-standby", Warning, "the standby serves clients all the time, beside the primary",
-		"remove count= if only one of them may serve, or else return=manual"},
-		s, 0, "count=%d puts the standby into every answer, although the policy has return=manual", p.Count)
+	c.addFinding(rule{"steer-standby", Warning, "a standby serves clients all the time, beside the primary",
+		"remove count= if standbys must get no clients; otherwise remove return=manual"},
+		s, 0, "count=%d puts a standby into every answer, although the policy has return=manual", p.Count)
 }
 
 // unprobedColos reports a colo that nothing probes: the configuration gives only its addresses, and the policy
