@@ -33,7 +33,8 @@ func beaconStatusCommand() *cobra.Command {
 clients reach another colo faster than their nearest. FAILING counts subnets or outposts. Times are UTC.
 
 STATE is moved, returning (the cut is ending), reported (beacon.mode is report, so answers do not change), or
-over-limit (not moved, because too many clients are moved already). Names with return=manual are never moved.`,
+over-limit (not moved, because too many clients are moved already).
+Names with return=manual never move, so STATE can also be partly moved.`,
 		Example: `  leeward beacon status
   leeward beacon status --json | jq -r '.cuts[].clients.network'`,
 		Args: noArgs,
@@ -59,6 +60,9 @@ func printBeacon(w io.Writer, b api.Beacon) {
 
 	t := output.OptionalTable(out, "clients in", "cannot use", "state", "instead", "since", "failing")
 	for _, c := range b.Cuts {
+		if c.State == api.DetourMoved && c.Except != "" {
+			c.State = "partly moved"
+		}
 		t.Row(c.Clients.String(), c.Uplink, c.State, cmp.Or(c.To, "none"), output.Time(c.Since),
 			fmt.Sprintf("%d/%d %s", c.Failed, c.Tried, c.Source))
 	}

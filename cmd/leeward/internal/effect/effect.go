@@ -324,12 +324,16 @@ func KeptOn(u steering.UplinkIndex, view *dnsserver.View, manual *dnsserver.Manu
 
 	r := newReport(Facts{View: view})
 	serves := func(reach *steering.Reach) bool {
-		_, given := r.answer(reach)
-		if reach.Policy().Kind != steering.PolicyFailover { // other clients get other addresses
-			given = append(given, util.Filter(r.targets(reach), func(t target) bool {
-				return t.healthy() && !reach.Waits(t.run)
-			})...)
+		for _, run := range reach.Runs() {
+			if run.Uplink == u && !reach.Waits(run) && r.target(reach, run).healthy() {
+				return true
+			}
 		}
+
+		if r.absent(reach) == nil && reach.Policy().Count < 2 {
+			return false // no standby serves
+		}
+		_, given := r.answer(reach)
 		return slices.ContainsFunc(given, func(t target) bool { return t.run.Uplink == u })
 	}
 

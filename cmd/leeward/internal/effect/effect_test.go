@@ -372,6 +372,7 @@ func TestKeptOn(t *testing.T) {
 		{"policy=failover; order=iad,ams; return=manual", nil, false},
 		{"policy=failover; order=iad,ams; return=manual", []string{"iad=left"}, true},
 		{"policy=failover; order=ams,iad; return=manual", []string{"ams=left"}, false},
+		{"policy=failover; order=iad,ams; return=manual; count=2", nil, true},
 		{"policy=weighted; weight=ams:1,iad:1000; return=manual", nil, true},
 		{"policy=weighted; weight=ams:0,iad:1; return=manual", nil, false},
 	} {

@@ -70,7 +70,7 @@ type Recorder struct {
 	zones     zoneTracker
 	addresses addressTracker
 	moves     moveCounter
-	manual    dnsserver.ManualNames
+	kept      keptClients
 	measured  *Agreement // the last agreement that was reported
 	retry     time.Time  // no report is sent before this time
 }
@@ -149,7 +149,7 @@ const retryAfter = 10 * time.Second
 func (r *Recorder) report(ctx context.Context, s *Snapshot) {
 	node, members, log := r.opts.Cluster, r.opts.Cluster.Members(), r.log.Load()
 	at := situation{now: s.At, ahead: time.Until(node.Time()), rank: rank(members, r.opts.Node, s.Digest),
-		majority: majority(members, s.Digest, s.verdictDigest()), log: log, contact: r.contact(), manual: &r.manual}
+		majority: majority(members, s.Digest, s.verdictDigest()), log: log, contact: r.contact(), kept: &r.kept}
 	var list []candidate
 	if !s.blind() { // a blind node is probably cut off itself
 		list = append(list, s.verdicts(members)...)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"leeward/cluster"
-	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/incident"
@@ -65,7 +64,7 @@ type situation struct {
 	majority bool          // at least half of the members have this node's verdicts
 	contact  contact
 	log      *incident.Log
-	manual   *dnsserver.ManualNames
+	kept     *keptClients
 }
 
 // reporter decides what this node reports, and when.

@@ -8,6 +8,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/effect"
+	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/evidence"
@@ -218,6 +219,24 @@ func (s *Snapshot) cuts(at situation, node string, members []cluster.Member) (li
 	return list
 }
 
+// keptClients remembers on which uplinks return=manual keeps clients. Snapshots come too often to read all names for each.
+type keptClients struct {
+	manual dnsserver.ManualNames
+	since  time.Time
+	on     map[steering.UplinkIndex]bool
+}
+
+// anyOn reports whether a name kept clients on an uplink, at most a second ago.
+func (k *keptClients) anyOn(u steering.UplinkIndex, view *dnsserver.View, now time.Time) bool {
+	if now.Sub(k.since).Abs() >= time.Second {
+		k.since, k.on = now, map[steering.UplinkIndex]bool{}
+	}
+	if _, known := k.on[u]; !known {
+		k.on[u] = len(effect.KeptOn(u, view, &k.manual)) > 0
+	}
+	return k.on[u]
+}
+
 // cutReports returns the state of an uplink with cuts, and a revision if the log has other networks. Revisions become
 // rarer, so networks that come and go for months cause only some twenty reports.
 func (s *Snapshot) cutReports(on string, cuts []*evidence.Cut, at situation) []candidate {
@@ -231,10 +250,10 @@ func (s *Snapshot) cutReports(on string, cuts []*evidence.Cut, at situation) []c
 	result := "clients are moved"
 	if !s.View.MovesClients {
 		r.Label, result = incident.NotMoved, "beacon.mode is report, so no clients are moved"
-	} else if kept := len(effect.KeptOn(cuts[0].Uplink, s.View, at.manual)); kept > 0 {
-		r.Label, result = incident.NotMoved, "return=manual prevents moving the clients of "+util.Plural(kept, "name")
 	} else if over := util.Count(cuts, func(c *evidence.Cut) bool { return c.OverLimit }); over > 0 {
 		r.Label, result = incident.NotMoved, "beacon.max_share prevents moving "+util.Plural(over, "network")
+	} else if at.kept.anyOn(cuts[0].Uplink, s.View, at.now) {
+		r.Label, result = incident.NotMoved, "the clients of names with return=manual are not moved"
 	}
 	r.Reason = "in " + cuts[0].Network.String() + ", " + cuts[0].Reason() + "; " + result
 

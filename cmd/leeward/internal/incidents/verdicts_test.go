@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"leeward/cluster"
-	"leeward/dnsserver"
 	"leeward/steering"
 	"leeward/steering/evidence"
 	"leeward/steering/incident"
@@ -25,7 +24,7 @@ type cutWorld struct {
 	reporters [2]reporter
 	reports   []incident.Report
 	log       *incident.Log
-	manual    dnsserver.ManualNames
+	kept      [2]keptClients
 }
 
 func newCutWorld(t *testing.T, down ...string) *cutWorld {
@@ -58,7 +57,7 @@ func (w *cutWorld) set(v *evidence.Verdicts) {
 func (w *cutWorld) run(d time.Duration) {
 	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(time.Second) {
 		for i, s := range w.nodes {
-			at, r := situation{now: w.now, rank: 4 * i, majority: true, log: w.log, manual: &w.manual}, &w.reporters[i]
+			at, r := situation{now: w.now, rank: 4 * i, majority: true, log: w.log, kept: &w.kept[i]}, &w.reporters[i]
 			for _, report := range r.choose(s.cuts(at, r.node, w.members), at) {
 				report.Node = r.node
 				w.reports = append(w.reports, report)
@@ -136,7 +135,7 @@ _steer.www TXT "v=steer1; check=http:///; policy=failover; order=ams,nrt; return
 	}
 	view.Zones = zones.NewSet(zone)
 	w.run(2 * time.Second)
-	w.expect(1, title+"return=manual prevents moving the clients of 1 name")
+	w.expect(1, title+"the clients of names with return=manual are not moved")
 }
 
 func TestOutageIsNoCut(t *testing.T) {

@@ -253,6 +253,9 @@ func BeaconSummary(b *api.Beacon) string {
 	effect := "nobody is moved"
 	if b.Mode == api.BeaconOn {
 		effect = Percent(b.Share) + " are moved"
+		if slices.ContainsFunc(b.Cuts, func(c api.Cut) bool { return c.Except != "" }) {
+			effect += ", but not for all names"
+		}
 	}
 	return fmt.Sprintf("beacon in mode %s: %s, %s from %s; %s", b.Mode, util.Plural(b.CutsTotal, "cut"),
 		util.Plural(b.OvertakesTotal, "overtake"), util.Plural(b.Subnets, "subnet"), effect)

@@ -204,7 +204,8 @@ func quietBeacon(f *api.Findings, st api.Status, cfg *config.Beacon) {
 //	the clients                     level
 //	are returning                   note
 //	have no other uplink            users
-//	are not moved for all names     users
+//	are not moved                   users
+//	are not moved for some names    users
 //	are moved                       cause
 func cutProblem(f *api.Findings, b *api.Beacon, c *api.Cut, others int) {
 	who, whose := "clients in "+c.Clients.String(), ""
@@ -213,21 +214,22 @@ func cutProblem(f *api.Findings, b *api.Beacon, c *api.Cut, others int) {
 	}
 	what := fmt.Sprintf("%s cannot reach %s since %s: %s%s", who, c.Uplink, util.Clock(c.Since, time.Now()), whose, c.Reason)
 	report := "report the broken path to " + firstOf(c.Upstreams) + "; all cuts: leeward beacon status"
+	drain := "leeward drain uplink:" + c.Uplink + " --reason cut"
 
 	switch {
 	case c.State == api.DetourReturning:
 		f.Note("the cut of %s from %s is ending", who, c.Uplink)
 	case c.To == "":
 		f.Users("%s; no other working uplink is left for them", what).Do("%s", report)
-	case c.Except != "":
-		f.Users("%s; they are NOT moved for %s, because of return=manual", what, c.Except).
-			Do("to move all clients to the standby: leeward drain uplink:%s; or %s", c.Uplink, report)
 	case c.State == api.DetourReported:
 		f.Users("%s; they are NOT moved, because beacon.mode is report", what).
 			Do(`to move these clients, set beacon.mode to "on" on all nodes, and run: leeward reload --config-too`)
 	case c.State == api.DetourOverLimit:
 		f.Users("%s; they are NOT moved, because beacon.max_share allows only %.4g %% of all clients", what, 100*b.MaxShare).
-			Do("if %s fails for many clients, drain it: leeward drain uplink:%s; or raise beacon.max_share", c.Uplink, c.Uplink)
+			Do("if %s fails for many clients, drain it: %s; or raise beacon.max_share", c.Uplink, drain)
+	case c.Except != "":
+		f.Users("%s; they are NOT moved for %s, because of return=manual", what, c.Except).
+			Do("to move all clients off a primary: %s; off a standby: leeward return NAME; %s", drain, report)
 	case others > 0:
 		f.Cause("%s; they are moved", what).Do("%s", report)
 	default:

@@ -119,7 +119,14 @@ func TestCutOfManualName(t *testing.T) {
 
 	got := f.ByLevel()[0]
 	if got.Level != api.LevelUsers || !strings.Contains(got.Text, "NOT moved for www.example.com") ||
-		!strings.Contains(got.Do, "leeward drain uplink:fra/fra") {
+		!strings.Contains(got.Do, "leeward drain uplink:fra/fra --reason") {
+		t.Errorf("%+v", got)
+	}
+
+	// A reason that holds for all names comes first.
+	f, cut.State = &api.Findings{}, api.DetourReported
+	beaconProblems(f, &api.Beacon{Cuts: []api.Cut{cut}})
+	if got := f.ByLevel()[0]; !strings.Contains(got.Text, "because beacon.mode is report") {
 		t.Errorf("%+v", got)
 	}
 }

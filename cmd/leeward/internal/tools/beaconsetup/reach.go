@@ -95,7 +95,7 @@ func (s *Setup) waysOut(host string, addrs []netip.Addr) []string {
 	return []string{
 		"Add " + util.Series(settings, "or") + " to the name's policy. The second address then gets visitors all the time.",
 		"If the policy has that already, see: leeward explain " + host,
-		"If a standby must get no visitors (return=manual), add nothing, but " + elsewhere,
+		"If a standby must get no visitors (return=manual), keep the policy, and " + elsewhere,
 	}
 }
 

@@ -22,7 +22,7 @@ func TestReach(t *testing.T) {
 		want                 string // parts of the text, separated by |; a part with ! must be missing
 	}{
 		{configuration, "192.0.2.1", Warning, only + "ams/northway\n" + missed + "|Add count=2 or spare=near to|explain www"},
-		{configuration, "192.0.2.1 192.0.2.2", Warning, only + "ams/northway\n|(return=manual), add nothing"},
+		{configuration, "192.0.2.1 192.0.2.2", Warning, only + "ams/northway\n|(return=manual), keep the policy"},
 		{configuration, "198.51.100.1 192.0.2.1", Warning, only + "ams/northway, iad/northway\n|Add count=2 to"},
 		{configuration, "198.51.100.1 2001:db8::1", Warning, only + "iad/northway\n|Add count=2 or spare=family to"},
 		{shared, "192.0.2.129 198.18.1.1", Warning, "No policy helps|!count=2"},

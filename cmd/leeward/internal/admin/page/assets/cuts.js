@@ -22,7 +22,7 @@ const states = {
 
 function stateCell({ state, except }) {
   const [tone, words, why] = state === 'moved' && except
-    ? ['bad', '✕ not moved', `for ${except}: return=manual`]
+    ? ['bad', '✕ partly moved', `not for ${except}: return=manual`]
     : states[state] ?? ['quiet', state]
   return [badge(tone, words), why && below(why)]
 }
