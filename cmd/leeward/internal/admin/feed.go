@@ -340,8 +340,9 @@ func beaconWithoutFigures(b *api.Beacon) *api.Beacon {
 
 	bare := &api.Beacon{Mode: b.Mode, CutsTotal: b.CutsTotal, OvertakesTotal: b.OvertakesTotal, Broken: b.Broken}
 	for _, c := range b.Cuts {
-		bare.Cuts = append(bare.Cuts,
-			api.Cut{Clients: c.Clients, Uplink: c.Uplink, State: c.State, To: c.To, Except: c.Except, Ramp: roundRamp(c.Ramp)})
+		bare.Cuts = append(bare.Cuts, api.Cut{
+			Clients: c.Clients, Uplink: c.Uplink, State: c.State, To: c.To, Except: c.Except, Ramp: roundRamp(c.Ramp),
+		})
 	}
 	return bare
 }
