@@ -2,6 +2,8 @@ package control
 
 import (
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"leeward/steering"
 	"leeward/steering/evidence"
 	"leeward/steering/geo"
+	"leeward/zones"
 )
 
 // twoColos returns a view with ams and nrt. The largest prefix of AS64500 is near nrt, and AS64501 has only IPv6.
@@ -25,10 +28,12 @@ func twoColos(t *testing.T) *dnsserver.View {
 			t.Fatal(err)
 		}
 	}
-	northway := []steering.Uplink{{Upstreams: []string{"northway"}}}
+	northway := func(prefix string) []steering.Uplink {
+		return []steering.Uplink{{Upstreams: []string{"northway"}, Prefixes: []netip.Prefix{netip.MustParsePrefix(prefix)}}}
+	}
 	n, err := steering.NewNetwork([]steering.Colo{
-		{Name: "ams", Location: steering.Location{Lat: 52, Lon: 5}, Uplinks: northway},
-		{Name: "nrt", Location: steering.Location{Lat: 36, Lon: 140}, Uplinks: northway},
+		{Name: "ams", Location: steering.Location{Lat: 52, Lon: 5}, Uplinks: northway("192.0.2.0/24")},
+		{Name: "nrt", Location: steering.Location{Lat: 36, Lon: 140}, Uplinks: northway("198.51.100.0/24")},
 	}, steering.Check{})
 	must(err)
 
@@ -114,12 +119,34 @@ func TestBeaconProblems(t *testing.T) {
 }
 
 func TestCutOfManualName(t *testing.T) {
-	f, cut := &api.Findings{}, api.Cut{Uplink: "fra/fra", To: "hel/hel", State: api.DetourMoved, Except: "www.example.com"}
+	view, file := twoColos(t), filepath.Join(t.TempDir(), "zone")
+	if err := os.WriteFile(file, []byte(`$TTL 60
+@ SOA ns hostmaster 1 3600 600 604800 60
+@ NS ns.example.net.
+www A 192.0.2.10
+www A 198.51.100.10
+_steer.www TXT "v=steer1; check=http:///; policy=failover; order=ams,nrt; return=manual"
+`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	zone, _, err := zones.Parse(zones.Source{Origin: "\x07example\x03com\x00", File: file, Network: view.Network})
+	if err != nil {
+		t.Fatal(err)
+	}
+	view.Zones = zones.NewSet(zone)
+	view.Evidence = &evidence.Verdicts{Cuts: []evidence.Cut{cutOf(64500, 0), cutOf(64501, 1)}}
+
+	cuts := new(systems).describe(view, &config.Beacon{Mode: "on"}, &dnsserver.ManualNames{}).Cuts
+	if cuts[0].Except != "www.example.com" || cuts[1].Except != "" {
+		t.Fatalf("only the cut from the primary keeps clients: %+v", cuts)
+	}
+
+	f, cut := &api.Findings{}, cuts[0]
 	beaconProblems(f, &api.Beacon{Cuts: []api.Cut{cut}})
 
 	got := f.ByLevel()[0]
 	if got.Level != api.LevelUsers || !strings.Contains(got.Text, "NOT moved for www.example.com") ||
-		!strings.Contains(got.Do, "leeward drain uplink:fra/fra --reason") {
+		!strings.Contains(got.Do, "leeward drain uplink:ams/northway --reason") {
 		t.Errorf("%+v", got)
 	}
 
