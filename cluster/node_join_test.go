@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"context"
+	"errors"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -41,13 +43,29 @@ func TestPartitionHeals(t *testing.T) {
 	})
 }
 
+// joinByName returns an option that configures a peer by a host name. Once forget is called, the name has no address.
+// The options of a running node must not change.
+func joinByName(peer netip.AddrPort) (option func(*Options), forget func()) {
+	var forgotten atomic.Bool
+	lookup := func(context.Context, string) ([]netip.Addr, error) {
+		if forgotten.Load() {
+			return nil, errors.New("no such host")
+		}
+		return []netip.Addr{peer.Addr()}, nil
+	}
+
+	option = func(o *Options) { o.Join, o.lookup = []string{"seed.example.net"}, lookup }
+	return option, func() { forgotten.Store(true) }
+}
+
 // A lost member is joined again at its last address, even if it is not configured as a peer.
 func TestLostMemberIsFoundAgain(t *testing.T) {
 	inWorld(t, func(w *world) {
 		first := func(o *Options) { o.Join = nil }
-		nodes := []*member{w.start(1, first), w.start(2, func(o *Options) { o.Join = []string{at(1).String()} })}
+		second, forget := joinByName(at(1))
+		nodes := []*member{w.start(1, first), w.start(2, second)}
 		w.await("both are members", 5*time.Second, func() bool { return len(nodes[0].Alive()) == 2 })
-		nodes[1].options.Join = nil
+		forget()
 		w.net.split(at(2))
 		w.await("the other is dead", 15*time.Second, func() bool { return nodes[0].state("n2") == Dead })
 		time.Sleep(2 * time.Minute)

@@ -89,9 +89,10 @@ func TestAnAddressDies(t *testing.T) {
 // If the known address of a node fails, the other nodes find the node at its other address.
 func TestLostMemberIsFoundAtItsOtherAddress(t *testing.T) {
 	inWorld(t, func(w *world) {
-		nodes := []*member{w.start(1, func(o *Options) { o.Join = []string{at(2).String()} }), w.startTwice(2, func(o *Options) { o.Join = nil })}
+		first, forget := joinByName(at(2))
+		nodes := []*member{w.start(1, first), w.startTwice(2, func(o *Options) { o.Join = nil })}
 		w.await("both are members", 5*time.Second, func() bool { return len(nodes[0].Alive()) == 2 })
-		nodes[0].options.Join = nil
+		forget()
 		w.net.die(at(2), alt(2))
 		w.await("it is dead", 15*time.Second, func() bool { return nodes[0].state("n2") == Dead && nodes[1].state("n1") == Dead })
 		time.Sleep(2 * time.Minute)
