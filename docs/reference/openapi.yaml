@@ -597,7 +597,7 @@ components:
         colo:
           type: string
         except:
-          description: 'in words, the names whose clients are not moved because of return=manual; "": none'
+          description: 'in words, the names that return=manual keeps from moving; "": none'
           type: string
         expires:
           description: when clients begin to return, unless new evidence confirms the cut

@@ -47,7 +47,7 @@ type Cut struct {
 	State     string        `json:"state"`   // moved, returning (the cut is ending), reported (in mode report) or over-limit (not moved, because of max_share)
 	To        string        `json:"to"`      // first healthy uplink without a cut for the clients in its largest prefix; "": none
 	ToColo    string        `json:"to_colo"` // colo of that uplink
-	Except    string        `json:"except"`  // in words, the names whose clients are not moved because of return=manual; "": none
+	Except    string        `json:"except"`  // in words, the names that return=manual keeps from moving; "": none
 
 	Source string  `json:"source"` // of the evidence: script, nel or outpost
 	Lossy  bool    `json:"lossy"`  // most fetches stall, and do not fail

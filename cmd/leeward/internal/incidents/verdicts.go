@@ -219,7 +219,8 @@ func (s *Snapshot) cuts(at situation, node string, members []cluster.Member) (li
 	return list
 }
 
-// keptClients remembers on which uplinks return=manual keeps clients. Snapshots come too often to read all names for each.
+// keptClients remembers on which uplinks return=manual keeps clients. Snapshots come too often to read all names
+// for each.
 type keptClients struct {
 	manual dnsserver.ManualNames
 	since  time.Time

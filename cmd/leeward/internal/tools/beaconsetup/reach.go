@@ -39,7 +39,9 @@ func (s *Setup) reach(host string, addrs []netip.Addr) Result {
 
 	var unlisted []string
 	if unknown != nil {
-		unlisted = []string{"No uplink has " + firstFew(unknown) + ". If that is in a colo, add it to the configuration."}
+		unlisted = []string{
+			"No uplink has " + firstFew(unknown) + ". If that is in a colo, add it to the configuration.",
+		}
 	}
 	result := func(level, text string, lines []string) Result {
 		return Result{level, host, strings.Join(slices.Concat([]string{text}, lines, unlisted), "\n")}
@@ -93,7 +95,8 @@ func (s *Setup) waysOut(host string, addrs []netip.Addr) []string {
 	}
 
 	return []string{
-		"Add " + util.Series(settings, "or") + " to the name's policy. The second address then gets visitors all the time.",
+		"Add " + util.Series(settings, "or") + " to the name's policy. " +
+			"The second address then gets visitors all the time.",
 		"If the policy has that already, see: leeward explain " + host,
 		"If a standby must get no visitors (return=manual), keep the policy, and " + elsewhere,
 	}
