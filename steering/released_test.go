@@ -41,6 +41,12 @@ func TestJudgeAmongReleased(t *testing.T) {
 	// Facts do not show that an observer runs one of these releases, so all facts must lead to their verdicts.
 	t.Run("0.3.0", func(t *testing.T) { judgeAmongReleased(t, "0.3.0", func(*Facts) {}) })
 	t.Run("0.4.0", func(t *testing.T) { judgeAmongReleased(t, "0.4.0", func(*Facts) {}) })
+
+	// This release has other rules while an older node is a member.
+	t.Run("0.5.0", func(t *testing.T) {
+		judgeAmongReleased(t, "0.5.0", func(f *Facts) { f.Upgraded = true })
+		judgeAmongReleased(t, "0.5.0", func(f *Facts) { f.Upgraded = false })
+	})
 }
 
 // releasedFacts hides the functions in Facts, which JSON cannot encode.
@@ -162,9 +168,9 @@ func judgeAmongReleased(t *testing.T, version string, addOld func(*Facts)) {
 			t.Fatal(err)
 		}
 	}
-	judge := exec.Command("sh", "-ec", `git -C .. archive "$1" | tar x -C "$2"; mkdir "$2/judge"
-		cp testdata/released/main.go "$2/judge"; cd "$2"; exec go run -trimpath ./judge`, "sh", released, t.TempDir())
+	judge := exec.Command("sh", "-ec", `judge=$(../.ci/cached judge "$1"); exec "$judge"`, "sh", released)
 	judge.Stdin = &histories
+	judge.Stderr = t.Output()
 	said, err := judge.Output()
 	if err != nil {
 		t.Fatalf("the released package: %v", err)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,22 +36,42 @@ PATH=/run/bin:$PATH "$@"
 exit
 `
 
+// recipesVariable tells a process on its own host which directory has its script.
+const recipesVariable = "RECIPES_ON_OWN_HOST"
+
 // TestRecipes runs the scripts in testdata/manual, which run code blocks of the manual as they are: with /etc/leeward,
 // the user leeward, the address 192.0.2.53 and port 53. So each script runs in a process with its own namespaces.
 func TestRecipes(t *testing.T) {
-	const inside = "RECIPES_HAVE_OWN_HOST"
-	if os.Getenv(inside) != "" && os.Getppid() == 1 {
-		runScripts(t, "testdata/manual")
+	if directory := os.Getenv(recipesVariable); directory != "" && os.Getppid() == 1 {
+		runScripts(t, directory, flag.Args()...)
 		return
 	}
 
 	testenv.Long(t)
 	t.Parallel()
+	runRecipes(t, "testdata/manual")
+}
+
+// TestRecipesWithReleased is like TestScriptsWithReleased, for scripts that need their own host. They are in
+// testdata/released/recipe, and also get the release's $VERSION.
+func TestRecipesWithReleased(t *testing.T) {
+	withEachRelease(t, func(t *testing.T, r oldRelease) {
+		for _, since := range r.andEarlier() {
+			directory := filepath.Join("testdata/released/recipe", since.version)
+			if _, err := os.Stat(directory); err == nil {
+				runRecipes(t, directory, "RELEASED="+r.program(), "VERSION="+r.version)
+			}
+		}
+	})
+}
+
+// runRecipes runs each script of a directory on its own host, with further variables.
+func runRecipes(t *testing.T, directory string, variables ...string) {
 	testenv.Tool(t, "unshare")
 	if os.Geteuid() != 0 {
 		t.Fatal("this needs root")
 	}
-	scripts, err := filepath.Glob("testdata/manual/*.txtar")
+	scripts, err := filepath.Glob(filepath.Join(directory, "*.txtar"))
 	if err != nil || len(scripts) == 0 {
 		t.Fatalf("%d scripts, %v", len(scripts), err)
 	}
@@ -61,13 +82,14 @@ func TestRecipes(t *testing.T) {
 			t.Parallel()
 			cmd := exec.Command("unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
 				"sh", "-ec", ownHost, "sh", os.Args[0], "-test.v", "-test.run", "^TestRecipes$/^"+name+"$")
-			cmd.Env = append(os.Environ(), inside+"=1")
+			cmd.Args = append(cmd.Args, variables...)
+			cmd.Env = append(os.Environ(), recipesVariable+"="+directory)
 
 			out, err := cmd.CombinedOutput()
-			if err == nil && strings.Contains(string(out), "--- SKIP: "+t.Name()) {
+			if err == nil && strings.Contains(string(out), "--- SKIP: TestRecipes/"+name) {
 				t.Skipf("%s", out)
 			}
-			if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+			if err != nil || !strings.Contains(string(out), "--- PASS: TestRecipes/"+name) {
 				t.Errorf("%v\n%s", err, out)
 			}
 		})

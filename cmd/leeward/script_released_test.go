@@ -39,17 +39,13 @@ func (r oldRelease) program() string { return "leeward-" + r.version }
 // inGit reports whether git has the release. A source archive has none.
 func (r oldRelease) inGit() bool { return exec.Command("git", "cat-file", "-e", r.commit).Run() == nil }
 
-// build builds the release into a directory.
-func (r oldRelease) build(directory string) error {
-	source, err := os.MkdirTemp("", r.program())
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(source)
+// andEarlier returns the release and all earlier ones.
+func (r oldRelease) andEarlier() []oldRelease { return releases()[:slices.Index(releases(), r)+1] }
 
-	// With -trimpath the result does not depend on the temporary directory, so the next build can use the cache.
-	const script = `git -C ../.. archive "$1" | tar x -C "$2"; cd "$2"; go build -trimpath -ldflags=-w -o "$3" ./cmd/leeward`
-	build := exec.Command("sh", "-ec", script, "sh", r.commit, source, filepath.Join(directory, r.program()))
+// build puts the release's program into a directory. It compiles only if the cache lacks the program.
+func (r oldRelease) build(directory string) error {
+	const script = `program=$(../../.ci/cached program "$1"); cp "$program" "$2"`
+	build := exec.Command("sh", "-ec", script, "sh", r.commit, filepath.Join(directory, r.program()))
 	if said, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("building release %s: %w\n%s", r.version, err, said)
 	}
@@ -107,7 +103,7 @@ func TestScriptsWithReleased(t *testing.T) {
 		runScripts(t, scripts, "RELEASED="+r.program())
 
 		directories := []string{filepath.Join(scripts, r.version, "only")}
-		for _, since := range releases()[:slices.Index(releases(), r)+1] {
+		for _, since := range r.andEarlier() {
 			directories = append(directories, filepath.Join(scripts, since.version))
 		}
 		for _, directory := range directories {
