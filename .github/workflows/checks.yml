@@ -1,0 +1,46 @@
+# The steps of .ci/run, as parallel jobs. ".ci/run workflow" fails if one is missing here.
+name: checks
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  check:
+    strategy:
+      fail-fast: false
+      matrix:
+        steps:
+          - tools format modules lint workflow manual vet changed_lines staticcheck exported_names vulnerabilities
+          - tools tests kernel databases
+          - tools external_dns kubernetes scripts kubernetes_script
+          - worlds
+          - tools race
+          - tools laboratory greedy_customer packages
+          - fuzz_programs fuzz
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init --shm-size 1g # tests make namespaces, leave orphans, and write to /dev/shm
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # tests build earlier releases
+      - run: git config --system safe.directory '*' # another user owns the checkout
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 22
+      - uses: mamba-org/setup-micromamba@v2
+        if: contains(matrix.steps, 'kubernetes')
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache
+            /go/pkg/mod
+          key: job${{ strategy.job-index }}-${{ hashFiles('go.sum', '.ci/*', 'cmd/leeward/testdata/released/commits') }}
+      - run: .ci/run ${{ matrix.steps }}

@@ -1,0 +1,23 @@
+# Short names for common commands. The checks themselves are in .ci/run.
+
+.PHONY: build test lint check package help
+.NOTPARALLEL: # linters would take the processors from the tests
+
+build: ## write the program to ./leeward
+	. .ci/flags && go build ./cmd/leeward
+
+test: ## run the tests, except long ones and those that need a missing tool
+	. .ci/flags && CI= go test -vet=off ./...
+
+lint: ## check the Go code without running it
+	.ci/run format modules vet changed_lines
+
+check: lint test ## lint and test: run this before a commit
+
+package: ## write a Debian package of the last commit to dist/; needs mkdocs and dpkg-deb
+	set -e; work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
+	go run ./packaging/release --out "$$work/release" --only "linux-$$(go env GOARCH)" --bom=false; \
+	packaging/debian/build "$$work"/release/leeward-*-linux-*.tar.gz dist
+
+help: ## list these targets
+	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "make %-8s %s\n", $$1, $$2 }' Makefile
