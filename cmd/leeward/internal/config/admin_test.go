@@ -168,7 +168,7 @@ incidents:
   link: "https://ns1.example.net:9353/#{id}"
   webhooks:
     - {url: "https://hooks.example.net/a", headers: "X-Room:noc"}
-    - {url_file: slack.url, format: slack, name: noc, secret_file: secret}
+    - {url_file: slack.url, format: slack, name: noc, secret_file: secret, delay: 20s}
   exec: [/usr/local/bin/page, "a b"]
 `, func(o *Options) {
 		for name, text := range map[string]string{"slack.url": "https://hooks.slack.com/services/T/B/x\n", "secret": "0123456789abcdef\n"} {
@@ -183,6 +183,9 @@ incidents:
 	}
 	if b.Name != "noc" || b.URL != "https://hooks.slack.com/services/T/B/x" || string(b.Secret) != "0123456789abcdef" {
 		t.Errorf("got %+v", b)
+	}
+	if a.Delay != 0 || b.Delay.Seconds() != 20 {
+		t.Errorf("got the delays %v and %v", a.Delay, b.Delay)
 	}
 	if len(c.Incidents.Exec) != 2 || len(c.Warnings) > 0 {
 		t.Errorf("got %q, warnings %q", c.Incidents.Exec, c.Warnings)

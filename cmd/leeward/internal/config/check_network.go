@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -202,11 +203,22 @@ func (k checker) steering() {
 		return
 	}
 	for i, w := range s.Witnesses {
-		k.witness(i, w)
+		s.Witnesses[i] = w.withPort()
+		k.witness(i, s.Witnesses[i])
 	}
 	if k.clean("steering.witnesses") && len(s.Witnesses) > 0 {
 		k.addWitnesses()
 	}
+}
+
+// withPort returns w with its default port: 53 for a name server, otherwise 443, on which most hosts answer.
+func (w Witness) withPort() Witness {
+	port := uint16(443)
+	if w.Zone != "" {
+		port = 53
+	}
+	w.Address = netip.AddrPortFrom(w.Address.Addr(), cmp.Or(w.Address.Port(), port))
+	return w
 }
 
 // addWitnesses adds the witnesses to the network. It warns of upstreams without a witness, because a node that reaches only such an
@@ -291,7 +303,8 @@ func (k checker) witness(i int, w Witness) {
 		k.badKey(path+".address", "%s is in a prefix of %s: witnesses must be outside your network", w.Address.Addr(), network.UplinkName(u))
 		return
 	}
-	if slices.Contains(k.c.Steering.Witnesses[:i], w) {
+	same := func(other Witness) bool { return other.Upstream == w.Upstream && other.Address == w.Address }
+	if slices.ContainsFunc(k.c.Steering.Witnesses[:i], same) {
 		k.badKey(path, "%s is listed twice", strings.TrimSuffix(w.Address.String()+" through "+w.Upstream, " through "))
 	}
 }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -65,6 +66,30 @@ func TestProgramsHaveMoreTime(t *testing.T) {
 	for keys, want := range map[string]time.Duration{"": 5 * time.Second, ", interval: 100ms": time.Second, ", timeout: 2s": 2 * time.Second} {
 		if c, err := loadCheck(t, "type: exec, command: /bin/sh"+keys, "", false); err != nil || c.Checks[0].Check.Timeout != want {
 			t.Errorf("%q: want %s, error %v", keys, want, err)
+		}
+	}
+}
+
+func TestNameServerAsWitness(t *testing.T) {
+	for keys, want := range map[string]string{
+		"address: 192.0.2.1":                 "192.0.2.1:443 for ;",
+		"address: 192.0.2.1, zone: Co.UK":    "192.0.2.1:53 for co.uk.;",
+		"address: '2001:db8::1', zone: .":    "[2001:db8::1]:53 for .;",
+		"address: 192.0.2.1:443, zone: com.": "192.0.2.1:443 for com.;",
+		"address: 192.0.2.1:0, zone: com":    "invalid address",
+		"address: 192.0.2.1, zone: a..com":   "empty label",
+
+		"address: 192.0.2.1, zone: com}, {address: 192.0.2.1:53": "192.0.2.1:53 is listed twice",
+	} {
+		text := "zones: {directory: zones}\nsteering: {witnesses: [{" + keys + "}]}\n"
+		dir := write(t, map[string]string{"leeward.yaml": text})
+		c, err := Load(Options{File: filepath.Join(dir, "leeward.yaml"), HostName: "ns1"})
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprintf("%s for %s;", c.Network.Witnesses()[0].Addr, c.Steering.Witnesses[0].Zone)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", keys, got, want)
 		}
 	}
 }

@@ -263,7 +263,8 @@ type Steering struct {
 // Witness is an address outside the network, reached through an upstream.
 type Witness struct {
 	Upstream string
-	Address  netip.AddrPort // TCP
+	Address  netip.AddrPort
+	Zone     string // the zone that a name server is asked for; "": probed by TCP
 }
 
 // Geo names the files that locate clients.
@@ -371,6 +372,8 @@ type Webhook struct {
 	Headers    []string
 	SecretFile string `mapstructure:"secret_file"`
 	Secret     Secret `mapstructure:"-"` // read from SecretFile; nil: none
+
+	Delay time.Duration // trouble that is over within this time is not sent; 0: off
 }
 
 // State names the directory for data that must survive a restart.

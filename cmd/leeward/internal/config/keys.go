@@ -404,6 +404,9 @@ func steeringKeys() []key {
 					description: "the upstream in `colos` through which it is reached, if you have colos"},
 				{name: "address", kind: witnessAddr(), required: true,
 					description: "probed by TCP, default port 443; a refused connection counts as reached. Must be outside all `prefixes`"},
+				{name: "zone", kind: domainName(), defaultWords: "none",
+					description: "makes the witness a name server, default port 53. It is asked over UDP for the SOA " +
+						"of this zone: once a minute, and in a short burst in trouble"},
 			}},
 		{name: "resolvers", kind: dnsAddr(), list: true, acceptsSingle: true, defaultWords: "those in /etc/resolv.conf",
 			description: "addresses of the resolvers that are asked for [outside names](../guides/hosts.md), default port 53"},
@@ -633,6 +636,9 @@ func incidentsKeys() []key {
 					description: "`generic`: JSON with everything; `slack`: text for Slack, Mattermost and Rocket.Chat; `teams`: a card for Microsoft Teams"},
 				{name: "level", kind: oneOf("maintenance", "at-risk", "moved", "down"), defaultWords: "all",
 					description: "lowest [level](notifications.md#levels) to send"},
+				{name: "delay", kind: duration(0, time.Hour), defaultWords: "0s",
+					description: "trouble that is over within this time sends nothing, and trouble that repeats is " +
+						"summed up. `0s`: off"},
 				{name: "headers", kind: header(), list: true, acceptsSingle: true, defaultWords: "[]",
 					description: "additional headers, such as `\"X-Room: noc\"`"},
 				{name: "secret_file", kind: path(),

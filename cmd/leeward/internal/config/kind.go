@@ -354,8 +354,8 @@ func parseWithPort(text string, port uint16) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(a, port), err
 }
 
-// witnessAddr accepts an address with an optional port. The default port is 443, on which most hosts answer.
-func witnessAddr() kind { return addrWithPort(443) }
+// witnessAddr accepts an address with an optional port. The default depends on another key: see Witness.withPort.
+func witnessAddr() kind { return addrWithPort(0) }
 
 // dnsAddr accepts the address of a name server, default port 53.
 func dnsAddr() kind { return addrWithPort(53) }
@@ -363,7 +363,8 @@ func dnsAddr() kind { return addrWithPort(53) }
 func addrWithPort(port uint16) kind {
 	return textual("address[:port]", "an address", func(text string) (netip.AddrPort, error) {
 		ap, err := parseWithPort(text, port)
-		if err != nil || ap.Addr().Zone() != "" || ap.Port() == 0 {
+		written, _ := netip.ParseAddrPort(text)
+		if err != nil || ap.Addr().Zone() != "" || written.IsValid() && written.Port() == 0 {
 			return ap, fmt.Errorf("invalid address %q (examples: 192.0.2.1, 192.0.2.1:53, [2001:db8::1]:53)", text)
 		}
 		return ap, refuseMapped(ap.Addr())

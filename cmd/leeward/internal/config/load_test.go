@@ -159,8 +159,11 @@ func TestFull(t *testing.T) {
 		},
 		Steering: Steering{
 			TTL: steering.TTL{Min: 5, Max: 30}, Ramp: time.Minute, Stale: 2500 * time.Millisecond, Hold: 10 * time.Minute,
-			Witnesses: []Witness{{"northway", netip.MustParseAddrPort("203.0.113.1:443")}, {"eastlink", netip.MustParseAddrPort("[2001:db8:ffff::1]:443")},
-				{"transpac", netip.MustParseAddrPort("203.0.113.1:53")}},
+			Witnesses: []Witness{
+				{Upstream: "northway", Address: netip.MustParseAddrPort("203.0.113.1:443")},
+				{Upstream: "eastlink", Address: netip.MustParseAddrPort("[2001:db8:ffff::1]:443")},
+				{Upstream: "transpac", Address: netip.MustParseAddrPort("203.0.113.1:53")},
+			},
 			Geo: Geo{
 				Database: filepath.Join(dir, "geo.mmdb"), ASN: filepath.Join(dir, "asn.mmdb"),
 				Nets: filepath.Join(dir, "nets.txt"), Latency: filepath.Join(dir, "latency.txt"),
