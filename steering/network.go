@@ -412,6 +412,9 @@ func (n *Network) computeDigest() Digest {
 
 	for _, w := range n.witnesses {
 		fmt.Fprintf(h, "witness %s %s\n", w.Upstream, w.Addr)
+		if w.Zone != "" {
+			fmt.Fprintf(h, "zone %s\n", w.Zone)
+		}
 	}
 	if len(n.guard.Allow) > 0 {
 		fmt.Fprintf(h, "allow %v\n", n.guard.Allow)

@@ -80,6 +80,9 @@ type Check struct {
 	Expect string // http, https: text that the body must contain; "": any body
 	Verify bool   // https: verify the certificate
 
+	// Follow lets an http or https check follow redirects within the site. Only URL checks can set it.
+	Follow bool `json:"-" mapstructure:"-"`
+
 	Headers []string // http, https: "Name: value", where {file:PATH} stands for a secret
 	Secrets Secrets  `json:"-" mapstructure:"-"` // for Headers; if one is missing, this node does not probe
 
@@ -145,12 +148,16 @@ func hashID(parts ...string) TargetID {
 type Witness struct {
 	ID       TargetID // as used in votes; equal on all nodes
 	Upstream string
-	Addr     netip.AddrPort // TCP; any reply shows that the witness is reachable, even a refusal
+	Addr     netip.AddrPort // any reply shows that the witness is reachable, even a refusal
+
+	// Zone is set if the witness is somebody else's name server. It then gets rare queries for the SOA record of this
+	// zone, and no TCP connections. The name is fully qualified.
+	Zone string
 }
 
 // NewWitness returns a witness behind an upstream.
 func NewWitness(upstream string, addr netip.AddrPort) Witness {
-	return Witness{hashID("witness", upstream, addr.String()), upstream, addr}
+	return Witness{ID: hashID("witness", upstream, addr.String()), Upstream: upstream, Addr: addr}
 }
 
 func (n *Network) isWitness(id TargetID) bool {
@@ -229,6 +236,8 @@ const (
 	urlRiseTime    = 5 * time.Second // how long probes must succeed; limited to between 2 and 5 probes
 	minURLInterval = 100 * time.Millisecond
 	maxURLInterval = time.Hour
+	minURLTimeout  = 100 * time.Millisecond
+	maxURLTimeout  = time.Minute
 	maxExpect      = 256 // octets
 )
 
@@ -272,11 +281,18 @@ func parseCheckURL(text string) (*url.URL, error) {
 
 // cutInterval splits the name of a URL check into its request and its interval.
 func cutInterval(name string) (request string, interval time.Duration) {
-	if at := strings.LastIndex(name, " interval="); at >= 0 && !strings.HasSuffix(name, `"`) {
-		interval, _ = time.ParseDuration(name[at+len(" interval="):]) // always valid, because checkFor wrote it
-		return name[:at], interval
+	return cutDuration(name, " interval=", urlInterval)
+}
+
+// cutDuration removes a setting from the end of the name of a URL check. Without the setting, its value is usual.
+func cutDuration(name, setting string, usual time.Duration) (rest string, value time.Duration) {
+	at := strings.LastIndex(name, setting)
+	if at < 0 || strings.Contains(name[at:], `"`) { // it is a part of the expected text
+		return name, usual
 	}
-	return name, urlInterval
+
+	value, _ = time.ParseDuration(name[at+len(setting):]) // always valid, because checkFor wrote it
+	return name[:at], value
 }
 
 // CheckOf returns the check with a name. The name is one from the configuration, a URL, or "" for the check of uplinks.
@@ -290,13 +306,15 @@ func (n *Network) CheckOf(name string) (c Check, ok bool) {
 	}
 
 	request, interval := cutInterval(name)
+	request, timeout := cutDuration(request, " timeout=", urlTimeout)
+	request, follow := strings.CutSuffix(request, " redirects=follow")
 	text, quoted, _ := strings.Cut(request, " expect=")
 	u, err := parseCheckURL(text)
 	if err != nil {
 		return c, false
 	}
 
-	c = Check{Type: CheckType(u.Scheme), Interval: interval, Timeout: urlTimeout, Fall: urlFall}
+	c = Check{Type: CheckType(u.Scheme), Interval: interval, Timeout: timeout, Fall: urlFall, Follow: follow}
 	c.Rise = min(max(int(urlRiseTime/max(interval, minURLInterval)), 2), 5)
 	c.Expect, _ = strconv.Unquote(quoted) // "" if there is none
 

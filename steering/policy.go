@@ -138,6 +138,8 @@ func (p *Policy) Release() int {
 	switch {
 	case !p.IsNew():
 		return 0
+	case p.byURL != nil && (p.byURL.timeout != 0 || p.byURL.redirects != ""):
+		return release.PageSettings
 	case p.servers != nil || p.escapes || p.sources != nil:
 		return release.Servers
 	}
@@ -230,15 +232,17 @@ func (p *Policy) Hosts() (names []string, addrs []netip.Addr) {
 
 // urlCheck is a check that a policy writes as a URL.
 type urlCheck struct {
-	url      url.URL // if it has no host, the steered name is used
-	expect   string
-	interval time.Duration // 0: the default
+	url       url.URL // if it has no host, the steered name is used
+	expect    string
+	interval  time.Duration // 0: the default
+	timeout   time.Duration // 0: the default
+	redirects string        // "follow", "accept", or "" for the default
 }
 
 // checkFor returns the name of the policy's check for a steered name. If the check is a URL, its name is the full URL,
-// followed by expect= and interval=:
+// followed by its settings:
 //
-//	https://www.example.com/healthz expect="ok" interval=10s
+//	https://www.example.com/healthz expect="ok" redirects=follow timeout=8s interval=10s
 //
 // So a Target contains everything that a node needs to probe it.
 func (p *Policy) checkFor(name string) string {
@@ -261,6 +265,12 @@ func (p *Policy) checkFor(name string) string {
 
 	if c.expect != "" {
 		text += " expect=" + strconv.Quote(c.expect)
+	}
+	if c.redirects == "follow" {
+		text += " redirects=follow"
+	}
+	if c.timeout != 0 && c.timeout != urlTimeout {
+		text += " timeout=" + c.timeout.String()
 	}
 	if c.interval != 0 {
 		text += " interval=" + c.interval.String()

@@ -243,6 +243,7 @@ func (p *policyParser) checkSpare() error {
 // checkAddressFields checks that the fields for single addresses fit the others.
 func (p *policyParser) checkAddressFields() error {
 	scheme := p.check.url.Scheme
+	isWeb := scheme == "http" || scheme == "https"
 	for _, addr := range p.Fallback {
 		if slices.Contains(p.Addresses(), addr) {
 			return fmt.Errorf("%s cannot be the fallback and one of the steered addresses", addr)
@@ -250,7 +251,11 @@ func (p *policyParser) checkAddressFields() error {
 	}
 
 	switch {
-	case p.seen["expect"] && scheme != "http" && scheme != "https":
+	case p.seen["timeout"] && !isWeb:
+		return errors.New("timeout= needs check=http://… or check=https://…; a named check has its own key timeout")
+	case p.seen["redirects"] && !isWeb:
+		return errors.New("redirects= needs check=http://… or check=https://…")
+	case p.seen["expect"] && !isWeb:
 		return errors.New("expect= needs check=http://… or check=https://…; a named check has its own key expect")
 	case p.seen["unchecked"] && p.Check == "":
 		return errors.New("unchecked= needs check=")

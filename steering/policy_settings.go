@@ -68,6 +68,12 @@ var policySettings = []policySetting{
 			"of up to 256 octets. Write no quotes around it"},
 	{"interval", (*policyParser).parseInterval, nil, "10s",
 		"with a URL as the check: the time between two probes, from `100ms` to `1h`. The default is `1s`"},
+	{"timeout", (*policyParser).parseTimeout, nil, "8s",
+		"with an `http://` or `https://` check: the time for the page, from `100ms` to `1m`. " +
+			"A server that takes longer is slow. The default is `2s`"},
+	{"redirects", (*policyParser).parseRedirects, nil, "follow",
+		"with an `http://` or `https://` check: follow redirects to the same site, at the same address. " +
+			"With the default, `accept`, a redirect passes the check"},
 	{"unchecked", (*policyParser).parseUnchecked, nil, "198.51.100.20",
 		"with a check: these addresses or hosts count as healthy without probes, " +
 			"as for a standby that cannot answer the check"},
@@ -90,7 +96,7 @@ var policySettings = []policySetting{
 // namedCheckKeys are keys that only a named check accepts. Users may write them in a policy by mistake.
 var namedCheckKeys = []string{
 	"command", "fall", "headers", "host", "path", "port", "qtype",
-	"rise", "slow", "status", "timeout", "type", "verify",
+	"rise", "slow", "status", "type", "verify",
 }
 
 func settingNames() []string {
@@ -331,6 +337,23 @@ func (p *policyParser) parseInterval(value string) error {
 		return errors.New("must be a time from 100ms to 1h (example: 10s)")
 	}
 	p.check.interval = interval
+	return nil
+}
+
+func (p *policyParser) parseTimeout(value string) error {
+	timeout, err := time.ParseDuration(value)
+	if err != nil || timeout < minURLTimeout || timeout > maxURLTimeout {
+		return errors.New("must be a time from 100ms to 1m (example: 8s)")
+	}
+	p.check.timeout = timeout
+	return nil
+}
+
+func (p *policyParser) parseRedirects(value string) error {
+	if value != "follow" && value != "accept" {
+		return errors.New("must be follow (check the page behind a redirect) or accept (a redirect passes)")
+	}
+	p.check.redirects = value
 	return nil
 }
 

@@ -49,6 +49,8 @@ func TestExamplesOfSettingsParse(t *testing.T) {
 			"order":     "; policy=failover",
 			"return":    "; policy=failover; order=ams",
 			"expect":    "; check=http:///",
+			"timeout":   "; check=http:///",
+			"redirects": "; check=http:///",
 			"interval":  "; check=http:///",
 			"unchecked": "; check=http:///",
 		}[s.name]
@@ -96,7 +98,12 @@ func TestSemicolonsAndUnknownSettings(t *testing.T) {
 		"check=http:///a;;":                 "empty field between two semicolons",
 		"check=http:///a;jsessionid=1":      "if the semicolon belongs to check=, write it twice",
 		"check=http:///; status=401":        "only a named check has this setting",
-		"check=http:///; timeout=5s":        "only a named check has this setting",
+		"check=http:///; fall=5":            "only a named check has this setting",
+		"check=http:///; timeout=5":         "must be a time from 100ms to 1m",
+		"check=http:///; timeout=61s":       "must be a time from 100ms to 1m",
+		"check=tcp://:80; timeout=5s":       "timeout= needs check=http",
+		"check=http:///; redirects=yes":     "must be follow",
+		"check=icmp://; redirects=follow":   "redirects= needs check=http",
 		"check=http:///; host=shop.example": "write the host into its URL",
 	} {
 		p, err := ParsePolicy("v=steer1; "+text, &Network{})

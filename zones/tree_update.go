@@ -90,6 +90,7 @@ func (z *Zone) successor(data *content, serial uint32) *Zone {
 		byAddress:      z.byAddress,
 		newPolicies:    z.newPolicies,
 		needRelease4:   z.needRelease4,
+		needRelease6:   z.needRelease6,
 		hasSources:     z.hasSources,
 		traits:         z.traits,
 		services:       z.services,

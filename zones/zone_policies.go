@@ -192,6 +192,9 @@ func (z *Zone) countSteered(s *RRset, by int) {
 	if s.Reach().Policy().Release() > release.Addresses {
 		z.needRelease4 += uint32(by)
 	}
+	if s.Reach().Policy().Release() == release.PageSettings {
+		z.needRelease6 += uint32(by)
+	}
 
 	for _, service := range s.services() {
 		if z.sharesServices {
@@ -275,6 +278,8 @@ func (z *Zone) HasNewPolicy() bool { return z.newPolicies > 0 }
 // Release returns the first release that supports all policies of the zone. See steering.Policy.Release.
 func (z *Zone) Release() int {
 	switch {
+	case z.needRelease6 > 0:
+		return release.PageSettings
 	case z.needRelease4 > 0:
 		return release.Servers
 	case z.newPolicies > 0:

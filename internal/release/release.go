@@ -34,6 +34,8 @@ const (
 	StoredPrivacy = 5 // "stays private"
 	StrictUndo    = 5 // "an undo compares NS, SOA and TTLs"
 	UplinkRules   = 5 // "the new rules for uplinks"
+
+	PageSettings = 6 // "`timeout=` or `redirects=`"
 )
 
 // Lacks reports whether a version, such as "0.3.1", lacks a feature. An unknown version lacks none.

@@ -99,7 +99,7 @@ func (c *Chain) Supports(cfg *config.Config, view *dnsserver.View) error {
 
 // EarlierProblems reports members that cannot serve some zones. Any goroutine may call it.
 func (c *Chain) EarlierProblems(f *api.Findings) {
-	if c.nodesWithout(release.Servers) == nil {
+	if c.nodesWithout(release.PageSettings) == nil {
 		return
 	}
 
@@ -135,7 +135,9 @@ func (c *Chain) EarlierProblems(f *api.Findings) {
 // TooNew says that some nodes cannot serve zones that need a release.
 func TooNew(first int, zones, nodes []string) string {
 	what := "steer single addresses or hosts, or give a spare"
-	if first > release.Addresses {
+	if first == release.PageSettings {
+		what = "read timeout= or redirects= in a policy"
+	} else if first > release.Addresses {
 		what = "join addresses with + or read ;; in a policy, or steer among sources"
 	}
 	return fmt.Sprintf("an earlier release runs on %s, and cannot %s: "+
