@@ -224,7 +224,11 @@ func (w Witness) withPort() Witness {
 // addWitnesses adds the witnesses to the network. It warns of upstreams without a witness, because a node that reaches only such an
 // upstream counts as cut off.
 func (k checker) addWitnesses() {
-	convert := func(w Witness) steering.Witness { return steering.NewWitness(w.Upstream, w.Address) }
+	convert := func(w Witness) steering.Witness {
+		witness := steering.NewWitness(w.Upstream, w.Address)
+		witness.Zone = w.Zone
+		return witness
+	}
 	witnesses := util.Map(k.c.Steering.Witnesses, convert)
 	for _, upstream := range k.c.Network.Upstreams() {
 		if !slices.ContainsFunc(witnesses, func(w steering.Witness) bool { return w.Upstream == upstream || w.Upstream == "" }) {
