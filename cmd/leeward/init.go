@@ -20,6 +20,7 @@ import (
 
 func initCommand() *cobra.Command {
 	var dir, notify, domain, from string
+	var resolvers []string
 	var install bool
 	cmd := &cobra.Command{
 		Use:   "init DOMAIN ADDRESS...",
@@ -28,7 +29,7 @@ func initCommand() *cobra.Command {
 
 With --install, as root on the primary, init puts them into /etc/leeward, starts the service, and tests it. It prints a
 secret line for "leeward join" on the other servers. Running it again is harmless. The exit code is 1 if a test fails.
-If DOMAIN begins with https://, --install checks the servers over HTTPS.
+If DOMAIN begins with https://, the servers are checked over HTTPS.
 
 A name such as www.example.com moves alone: the domain and its mail stay at your DNS hoster. A registered domain such
 as example.com moves whole. The Public Suffix List tells the two apart. If it is wrong for you, give --domain: the zone
@@ -39,6 +40,9 @@ your servers. Each change is printed.
 
 Give one ADDRESS for each server. Clients get the first server whose web site works. Join the IPv4 and IPv6 addresses of
 one server with a comma. If a server is behind NAT, add its private address in the same way.
+
+For several servers, init looks up name servers of the parent zone, and sets them as witnesses: they show a server
+whether its own line works. Without a network, it sets none.
 
 With --notify, Leeward tells you of outages by mail, on your phone or in a chat: see docs/reference/notifications.md.
 
@@ -70,14 +74,21 @@ that --install replaces the untouched example of the package.`,
 			if err != nil {
 				return usageError{err}
 			}
+			parent, err := parentSurvey(nil, resolvers)
+			if err != nil {
+				return usageError{err}
+			}
 
 			switch {
 			case !install:
+				s.FindWitnesses(cmd.Context(), parent.Resolvers)
 				err = s.Write(cmd.OutOrStdout(), dir, sockets.HostAddresses())
 			case cmd.Flags().Changed("out"):
 				return usageError{errors.New("use only one of --install and --out")}
 			default:
-				err = setUp(cmd, func(h setup.Installer) (string, error) { return h.Init(cmd.Context(), s) })
+				err = setUp(cmd, func(h setup.Installer) (string, error) {
+					return h.Init(cmd.Context(), s, parent.Resolvers)
+				})
 			}
 			if err == nil || errors.Is(err, errBad) {
 				warn(cmd.ErrOrStderr(), s.Warnings())
@@ -89,6 +100,8 @@ that --install replaces the untouched example of the package.`,
 	cmd.Flags().StringVar(&domain, "domain", "", "the `ZONE` that has DOMAIN today (default: the registered domain)")
 	cmd.Flags().StringVar(&from, "from", "", "`FILE` that your DNS hoster has exported, with the records of the domain")
 	cmd.Flags().StringVar(&notify, "notify", "", "`URL` to notify of outages, such as ntfy://ntfy.sh/TOPIC")
+	cmd.Flags().StringArrayVar(&resolvers, "resolver", nil,
+		"resolver that finds the witnesses, `ADDR[:PORT]` (default: those of this host)")
 	cmd.Flags().BoolVar(&install, "install", false, "write into /etc/leeward, start the service, and test it")
 	return cmd
 }

@@ -103,7 +103,8 @@ func (l *Lab) Close() error {
 // with these files, including the caller's changes. If they follow each other, only the first gets the zone.
 func (l *Lab) Init(servers []string) (map[string]string, error) {
 	dir := filepath.Join(l.Dir, "init")
-	args := append([]string{"init", "--out", dir, plan.Origin}, servers...)
+	const resolver = "--resolver=127.0.0.9" // not those of this host
+	args := append([]string{"init", resolver, "--out", dir, plan.Origin}, servers...)
 	if _, err := l.namespaces[l.World.Colos[0].Name].Run("", l.opts.Leeward, args...); err != nil {
 		return nil, err
 	}

@@ -190,6 +190,7 @@ const plugIn = "link set eth0 up\nroute add default via " + router4 + " dev eth0
 
 // init runs leeward init, gives each host the files that it says, and starts the nodes. It returns the printed steps.
 func (m *move) init(t *testing.T, name string, flags ...string) (steps string, stop func()) {
+	flags = append(flags, "--resolver=127.0.0.1:1") // not those of this host
 	steps, code := m.run(t, m.program, append([]string{"init", name, primary, standby, "--out", name}, flags...)...)
 	if code != 0 {
 		t.Fatalf("init exited with %d", code)

@@ -44,8 +44,8 @@ type Installer struct {
 }
 
 // Init installs the files of a plan on its primary, and returns what to do on the other hosts. A second run keeps the
-// secrets of the first.
-func (h Installer) Init(ctx context.Context, s Plan) (next string, err error) {
+// secrets and witnesses of the first, because the other hosts have them.
+func (h Installer) Init(ctx context.Context, s Plan, resolvers []netip.AddrPort) (next string, err error) {
 	if p := s.hosts[0]; len(among(h.Addresses, p.v4, p.v6, p.local)) == 0 {
 		return "", Refusal{fmt.Errorf("this host does not have the address %s: run init on the primary. Behind NAT, "+
 			`give each server with the address that "ip address" shows there, as in %[1]s,10.0.0.5`, p.addresses()[0])}
@@ -56,6 +56,10 @@ func (h Installer) Init(ctx context.Context, s Plan) (next string, err error) {
 	}
 	if m := regexp.MustCompile(`first_token_sha256: "(\w+)"`).FindStringSubmatch(h.text(configName)); m != nil {
 		s.token, s.tokenHash = "", m[1]
+		s.witnesses = witnessesIn(h.text(configName))
+		s.asIn05 = h.hasFilesOf05(s)
+	} else {
+		s.FindWitnesses(ctx, resolvers)
 	}
 
 	if err := h.install(ctx, s.primaryFiles(h.text(keyName) == "")); err != nil {
@@ -70,6 +74,13 @@ func (h Installer) Init(ctx context.Context, s Plan) (next string, err error) {
 	}
 	return fmt.Sprintf("%s\nOn each standby, run \"leeward join\", and paste this secret line:\n%s\n\n%s",
 		firewall, pack(dated(s.sharedFiles(), written.ModTime())), LastStep), nil
+}
+
+// hasFilesOf05 reports whether this host has the files that release 0.5 writes for a plan.
+func (h Installer) hasFilesOf05(s Plan) bool {
+	s.asIn05 = true
+	zone := s.zoneFiles()[0]
+	return h.text(zone.Name) == zone.Text && withoutHostOnly(h.text(configName)) == s.configuration()
 }
 
 // Join installs the files of a secret line or, if they were copied, those in the directory.
@@ -431,12 +442,22 @@ func (h Installer) test(cfg *config.Config, status api.Status) (r report) {
 		}
 	}
 
-	if len(status.Services) == 0 {
-		r.text += "No web server was tested: this node has no zone with a check.\n"
-	} else if strings.HasPrefix(status.Services[0].Check, "http:") {
-		r.text += "If the site uses HTTPS, change http to https in the primary's zone file.\n"
-	}
+	r.text += checkAdvice(status.Services)
 	return r
+}
+
+// checkAdvice returns what the user should know about the check of the web servers, or "".
+func checkAdvice(services []api.Service) string {
+	switch {
+	case len(services) == 0:
+		return "No web server was tested: this node has no zone with a check.\n"
+	case !strings.HasPrefix(services[0].Check, "http:"):
+		return ""
+	case slices.ContainsFunc(services, func(s api.Service) bool { return s.Measured == steering.Down }):
+		return "After a redirect to HTTPS, the check needs a certificate. If the site has none\n" +
+			"yet, remove redirects=follow from the primary's zone file until it has one.\n"
+	}
+	return "If the site uses HTTPS, change http to https in the primary's zone file.\n"
 }
 
 // query returns "" if a server answers for one of the zones, or else what it does.

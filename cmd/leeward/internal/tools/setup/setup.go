@@ -2,6 +2,7 @@
 //
 //	setup.go     the plan, from the arguments of init
 //	export.go    what the plan means for the records of a domain in use
+//	witnesses.go the outside name servers by which its hosts judge their lines
 //	texts.go     its configuration and zones
 //	files.go     writes files, and packs them into the secret line
 //	install.go   puts them into service on this host, and tests the result
@@ -37,6 +38,8 @@ type Plan struct {
 	token     string       // for the console; "": an earlier run has printed it
 	tokenHash string
 	key       string // text of the gossip key's file
+	witnesses []witness
+	asIn05    bool // release 0.5 has installed the files, so they lack the later settings
 }
 
 // keepsHoster reports whether Leeward gets only one name, while the domain stays at its DNS hoster.

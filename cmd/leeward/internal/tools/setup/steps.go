@@ -14,7 +14,6 @@ import (
 
 // Write creates the files in dir, and prints what to do with them. own has the addresses of this host.
 func (s Plan) Write(out io.Writer, dir string, own []netip.Addr) error {
-	s.https = false // only --install tests that the servers have a certificate
 	files := s.primaryFiles(true)
 	if err := createAll(dir, files); err != nil {
 		return err
@@ -25,7 +24,7 @@ func (s Plan) Write(out io.Writer, dir string, own []netip.Addr) error {
 	s.printCopy(out, dir, own)
 	fmt.Fprintf(out, "2. %s\n3. On each server, the primary first, run as root: leeward join --copied\n", firewall)
 	if len(s.hosts) > 1 {
-		fmt.Fprintf(out, "   A server is up if it answers %s with status 200 to 399.\n", s.checkURL())
+		fmt.Fprintf(out, "   A server is up if it answers %s with a page.\n", s.checkURL())
 	}
 	_, err := fmt.Fprint(out, s.delegation(4))
 	return err
@@ -59,6 +58,9 @@ func (s Plan) printNotes(out io.Writer) {
 		for _, change := range s.export.Changes {
 			fmt.Fprintln(out, change)
 		}
+	}
+	if len(s.hosts) > 1 {
+		fmt.Fprint(out, s.witnessNote())
 	}
 	if s.token != "" {
 		fmt.Fprintf(out, "Console token, shown once: %s\n", s.token)

@@ -64,12 +64,16 @@ cluster:
 		b.WriteString("}\n")
 	}
 
+	b.WriteString(s.witnessKeys())
 	if s.notify != "" {
-		format := ""
+		keys := ""
 		if strings.HasPrefix(s.notify, "https://hooks.slack.com/") {
-			format = ", format: slack"
+			keys = ", format: slack"
 		}
-		fmt.Fprintf(&b, "\nincidents:\n  webhooks:\n    - {url_file: %s%s}\n", notifyFile, format)
+		if !s.asIn05 {
+			keys += ", delay: 20s"
+		}
+		fmt.Fprintf(&b, "\nincidents:\n  webhooks:\n    - {url_file: %s%s}\n", notifyFile, keys)
 	}
 	return b.String()
 }
@@ -108,7 +112,7 @@ func (s Plan) zoneFiles() []file {
 	if !s.keepsHoster() {
 		// A policy at the apex would also apply to all names that are added later.
 		fmt.Fprintf(z, "\n; The web site. %s has the same addresses as www.\n", s.name)
-		z.record("@", "30", "ALIAS", "www")
+		z.record("@", s.siteTTL(), "ALIAS", "www")
 		s.writeSite(z, "www")
 		z.WriteString(s.otherRecords())
 		return []file{z.file(s.name)}
@@ -122,8 +126,8 @@ func (s Plan) zoneFiles() []file {
 
 	own := s.newZone(s.name)
 	fmt.Fprintf(own, "\n; Clients use this zone only if the DNS hoster has NS records for %s.\n", s.name)
-	own.record("@", "30", "ALIAS", s.target()+".")
-	own.record("www", "30", "ALIAS", s.target()+".")
+	own.record("@", s.siteTTL(), "ALIAS", s.target()+".")
+	own.record("www", s.siteTTL(), "ALIAS", s.target()+".")
 	return []file{z.file(s.origin()), own.file(s.name)}
 }
 
@@ -153,7 +157,7 @@ func (s Plan) newZone(origin string) *zoneText {
 // writeSite writes the addresses and the policy of the site. By default the check uses HTTP, because a new site gets
 // its certificate only after the delegation.
 func (s Plan) writeSite(z *zoneText, owner string) {
-	z.addresses(owner, "30", s.addresses())
+	z.addresses(owner, s.siteTTL(), s.addresses())
 	if len(s.hosts) == 1 {
 		return
 	}
@@ -163,7 +167,23 @@ func (s Plan) writeSite(z *zoneText, owner string) {
 		z.WriteString("; When all servers have a certificate, change http to https: this notices more faults.\n")
 	}
 	z.record("_steer."+owner, "", "TXT", quoteTXT(fmt.Sprintf("v=steer1; check=%s; policy=failover; order=%s",
-		s.checkURL(), strings.Join(util.Map(s.hosts, host.server), ","))))
+		s.checkURL()+s.checkSettings(), strings.Join(util.Map(s.hosts, host.server), ","))))
+}
+
+// siteTTL returns the TTL of the site's records. Without a failover, a short one gains nothing.
+func (s Plan) siteTTL() string {
+	if s.asIn05 || len(s.hosts) == 1 {
+		return "30"
+	}
+	return "10"
+}
+
+// checkSettings returns what follows the URL of the check. docs/guides/checks.md has the reasons.
+func (s Plan) checkSettings() string {
+	if s.asIn05 {
+		return ""
+	}
+	return "; interval=5s; timeout=8s; redirects=follow"
 }
 
 func (s Plan) checkURL() string {
