@@ -116,6 +116,7 @@ type Daemon struct {
 	zones         *served.Chain
 	signing       *dnssec.Monitor
 	health        *health.Monitor
+	loss          *health.LossWatch
 	clients       *clients.Monitor
 	uptime        *uptime.Recorder
 	saver         *state.Saver

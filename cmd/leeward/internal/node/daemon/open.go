@@ -365,6 +365,7 @@ func (d *Daemon) connectZones(sources *served.Sources) {
 func (d *Daemon) connectHealth() {
 	first, former := d.inForce.Load(), d.takeover.from
 	d.health = health.New(first, d.node, d.log, d.opts.Now)
+	d.loss = health.NewLossWatch(d.health)
 	saved := state.Snapshot{Overrides: d.node.Overrides(), Notes: d.node.AllNotes()}
 
 	var err error
@@ -402,7 +403,7 @@ func (d *Daemon) connectAdmin() {
 		Effects:   func() *effect.Report { return d.control.Effects() },
 		Listed:    cfg.Cluster,
 		Setup:     &d.setup,
-		Warnings:  d.health.Warnings,
+		Warnings:  d.loss.Warnings,
 		BadZones:  zoneOrders.Bad,
 		Moved:     d.server.Moved,
 		Agreed:    func(took time.Duration) { d.metrics.Agreed(took) },

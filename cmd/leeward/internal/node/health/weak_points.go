@@ -221,7 +221,7 @@ func (m *Monitor) WeakPoints() (list []api.WeakPoint, mute []netip.Addr) {
 	if p := m.running.Load(); p != nil {
 		list = append(list, redirectPoints(p.Redirected(nil))...)
 	}
-	return list, mute
+	return append(list, m.witnessPoints()...), mute
 }
 
 func portPoint(node, sender, text string) api.WeakPoint {
@@ -244,13 +244,17 @@ func redirectPoints(targets []steering.Target) []api.WeakPoint {
 	return []api.WeakPoint{{
 		Failure: "check " + few(checks),
 		Text:    "probes get only a redirect from " + few(addrs) + ", so no client moves if the site behind it fails",
-		Do: "check the page that the redirect leads to; usually, change http to https in the check. " +
+		Do: "add redirects=follow to a policy with a URL as its check, or check the page that the redirect leads to. " +
 			"If the site only redirects, see docs/reference/weak-points.md",
 	}}
 }
 
 func reportWeak(f *api.Findings, list []api.WeakPoint) {
 	for _, p := range list {
+		if p.Do == witnessAdvice { // nothing has failed, so status --exit-code stays 0
+			f.Note("weak point: %s. To do: %s", p.Text, p.Do)
+			continue
+		}
 		f.Warn("%s: %s", p.Failure, p.Text).Do("%s", p.Do)
 	}
 }

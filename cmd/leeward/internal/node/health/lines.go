@@ -1,0 +1,108 @@
+package health
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/util"
+	"leeward/steering"
+)
+
+// If two nodes lose packets to each other, only a witness shows whose line is bad. Without one, no client is moved and
+// no incident opens. So this file tells the operator: in the status beforehand, and by a notification when it happens.
+
+const witnessAdvice = "on both nodes, add two outside hosts to steering.witnesses (docs/guides/network.md), " +
+	"and run: leeward reload --config-too"
+
+// pair returns the sorted names of the nodes if there are exactly two, or else nil.
+func (m *Monitor) pair() []string {
+	members := util.Filter(m.cluster.Members(), func(n cluster.Member) bool { return n.State != cluster.Left })
+	if len(members) != 2 {
+		return nil
+	}
+	return []string{min(members[0].Name, members[1].Name), max(members[0].Name, members[1].Name)}
+}
+
+// hasWitness reports whether a witness answers this node, or still waits for its first probe.
+func (m *Monitor) hasWitness() bool {
+	prober := m.running.Load()
+	return prober != nil && slices.ContainsFunc(*m.witnesses.Load(), func(w steering.Witness) bool {
+		vote, voted := prober.Vote(w.ID)
+		return voted && vote.State != steering.VoteDown || prober.Pending(w.ID)
+	})
+}
+
+// witnessPoints returns the weak point of two nodes without a working witness. A node that is cut off cannot tell.
+func (m *Monitor) witnessPoints() []api.WeakPoint {
+	v, pair := m.Verdicts(), m.pair()
+	judges := v != nil && !v.Blind && v.Alone == "" && len(v.Services)+len(v.Uplinks) > 0
+	if !judges || pair == nil || m.hasWitness() {
+		return nil
+	}
+	return []api.WeakPoint{{
+		Failure: "line of " + strings.Join(pair, " or "),
+		Text:    "without a working witness, two nodes cannot tell whose line is bad, so clients would stay on it",
+		Do:      witnessAdvice,
+	}}
+}
+
+const (
+	lossRound   = time.Second
+	lastingLoss = 30 * time.Second // loss is notified when it was seen for so long
+	lossPause   = 30 * time.Second // votes on loss come and go, so only a longer pause ends it
+)
+
+// LossWatch notices lasting loss between two nodes for which no server is blamed.
+type LossWatch struct {
+	monitor *Monitor
+	lasts   atomic.Bool
+}
+
+// NewLossWatch returns a watch on the verdicts of a monitor. It starts nothing.
+func NewLossWatch(m *Monitor) *LossWatch { return &LossWatch{monitor: m} }
+
+// Run watches until the context ends.
+func (w *LossWatch) Run(ctx context.Context) error {
+	var seen time.Duration
+	var last time.Time
+	for now := range util.Every(ctx, lossRound) {
+		loses := w.monitor.pair() != nil && hasUnblamedLoss(w.monitor.Verdicts())
+		if loses {
+			seen, last = seen+lossRound, now
+		} else if now.Sub(last) > lossPause {
+			seen = 0
+		}
+		w.lasts.Store(seen >= lastingLoss)
+	}
+	return nil
+}
+
+// hasUnblamedLoss reports whether a target counts as up only because the loss may be the fault of either line.
+func hasUnblamedLoss(v *steering.Verdicts) bool {
+	isDoubted := func(c steering.Counted) bool { return c.Doubt != "" && c.Vote.Silent() }
+	has := func(v steering.Verdict) bool {
+		return v.Measured == steering.Up && slices.ContainsFunc(v.Votes, isDoubted)
+	}
+	inService := func(s steering.ServiceVerdict) bool { return has(s.Verdict) }
+	return v != nil && (slices.ContainsFunc(v.Uplinks, has) || slices.ContainsFunc(v.Services, inService))
+}
+
+// Warnings adds lasting loss to the warnings of the monitor. Any goroutine may call it.
+func (w *LossWatch) Warnings(omit func(steering.TargetID) bool, warn func(key, text, do string)) {
+	w.monitor.Warnings(omit, warn)
+	pair := w.monitor.pair()
+	if pair == nil || !w.lasts.Load() || w.monitor.hasWitness() {
+		return
+	}
+
+	text := fmt.Sprintf("packets are lost between nodes %s and %s; they cannot tell whose line it is, "+
+		"so no client is moved", pair[0], pair[1])
+	do := "test both lines from elsewhere, and drain a server with a bad one. Then, " + witnessAdvice
+	warn("loss-"+strings.Join(pair, "-"), text, do)
+}
