@@ -107,9 +107,24 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 	for _, target := range targets(ctx, c, n.version, n.recorder.opts.Logger) {
 		target.Pages = target.Pages && c.OwnZones != nil // otherwise any token may be the operator's own
 		incidents := func() []api.Incident { return n.incidents(target) }
-		sender := notification.NewSender(target, notification.Options{Node: n.recorder.opts.Node, Link: c.Link, Pace: n.pace, Incidents: incidents,
-			Find: n.recorder.FindIncident, Nodes: n.nodes, Sent: n.recorder.sentKeys, NoteSent: n.noteSent, MayEnd: ends,
-			ToDo: n.toDo, Names: n.recorder.namesNow, Claim: n.claim, Counts: &n.counts, Logger: n.recorder.opts.Logger})
+		sender := notification.NewSender(target, notification.Options{
+			Node:       o.Node,
+			Link:       c.Link,
+			Pace:       n.pace,
+			Incidents:  incidents,
+			Find:       n.recorder.FindIncident,
+			Nodes:      n.nodes,
+			Sent:       n.recorder.sentKeys,
+			NoteSent:   n.noteSent,
+			ToDo:       n.toDo,
+			Claim:      n.claim,
+			Counts:     &n.counts,
+			Logger:     o.Logger,
+			Names:      n.recorder.namesNow,
+			MayEnd:     ends,
+			WorksAgain: n.recorder.worksAgain,
+			WithCause:  n.recorder.withCause,
+		})
 		senders = append(senders, sender)
 		group.Go(func() error { return sender.Run(ctx) })
 	}
@@ -202,6 +217,7 @@ func targets(ctx context.Context, c config.Incidents, version string, log *slog.
 		target := notification.Webhook{Name: w.Name, URL: w.URL, Format: notification.Format(w.Format),
 			Headers: headers, Secret: w.Secret, Version: version}.Target(transport)
 		target.Level, target.Pages = w.Level, w.Level != ""
+		target.Delay = w.Delay
 		if service, err := messenger.Parse(w.URL); err == nil {
 			list = append(list, notification.PerRecipient(target, service, transport)...)
 		} else {
@@ -276,6 +292,35 @@ func (n *Notifications) incidents(target notification.Target) []api.Incident {
 		})
 	}
 	return append(planNotices(r.opts.Cluster.Overrides(), r.opts.Cluster.Time()), list...)
+}
+
+// withCause returns all incidents with a cause, newest first, and without their effects.
+func (r *Recorder) withCause(cause api.Cause) (list []api.Incident) {
+	log := r.Log()
+	for at := range log.Incidents {
+		if i := &log.Incidents[at]; i.Cause.Kind == cause.Kind && i.Cause.Name == cause.Name {
+			list = append(list, shown(i))
+		}
+	}
+	return list
+}
+
+// worksAgain reports whether all that has failed in an incident passes its probes again.
+func (r *Recorder) worksAgain(i api.Incident) bool {
+	s := r.latest.Load()
+	if s == nil || s.View.Verdicts == nil {
+		return false
+	}
+
+	var subjects []string
+	for _, e := range i.Events {
+		if e.Kind == string(incident.Verdict) {
+			subjects = util.AppendNew(subjects, e.On)
+		}
+	}
+
+	verdicts := slices.Concat(util.Map(subjects, s.verdictsUnder)...)
+	return len(verdicts) > 0 && i.Cause.Kind != "operator" && !slices.ContainsFunc(verdicts, stillFails)
 }
 
 // isMirror reports whether an ended incident is only the view from inside an outage that a target has heard of. Its

@@ -57,6 +57,7 @@ type Recorder struct {
 	started   time.Time
 	log       atomic.Pointer[incident.Log]
 	snapshots chan Snapshot // capacity 1: contains the newest snapshot
+	latest    atomic.Pointer[Snapshot]
 	agreement agreementMeter
 	refused   atomic.Uint64 // reports that the cluster did not accept
 
@@ -93,6 +94,7 @@ func (r *Recorder) Observe(s Snapshot) {
 	case <-r.snapshots: // drops an older snapshot
 	default:
 	}
+	r.latest.Store(&s)
 	r.snapshots <- s
 }
 

@@ -188,15 +188,37 @@ func (s severity) betterThan(other severity) bool {
 // level returns what the target knows for the present failure of an incident, and its number from 1.
 // The level is "" if nothing was sent, or only by a node that knows no levels.
 func (h history) level(i api.Incident) (told severity, number int) {
-	for _, key := range h[i.ID+" "+levelWord] {
-		var failure, n int
-		var s severity
-		_, err := fmt.Sscanf(key[len(i.ID):], " "+levelWord+"%d %d %s %d", &failure, &n, &s.level, &s.down)
-		if err == nil && failure == i.Failures && n >= number {
-			told, number = s, n
+	for _, text := range h.levelKeys(i.ID) {
+		if key := parseLevelKey(text); key.failure == i.Failures && key.number >= number {
+			told, number = key.severity, key.number
 		}
 	}
 	return told, number
+}
+
+func (h history) levelKeys(id string) []string { return h[id+" "+levelWord] }
+
+// levelKey has the fields in the key of a level.
+type levelKey struct {
+	failure, number int
+	severity
+}
+
+// parseLevelKey returns the fields of a key, or the zero value if it is invalid.
+func parseLevelKey(text string) levelKey {
+	_, rest, _ := strings.Cut(text, " "+levelWord)
+	fields := strings.Fields(rest)
+	if len(fields) < 4 {
+		return levelKey{}
+	}
+
+	failure, badFailure := strconv.Atoi(fields[0])
+	number, badNumber := strconv.Atoi(fields[1])
+	down, badDown := strconv.Atoi(fields[3])
+	if errors.Join(badFailure, badNumber, badDown) != nil {
+		return levelKey{}
+	}
+	return levelKey{failure, number, severity{fields[2], down}}
 }
 
 // nextLevelKey returns the key that records the present level of an incident with an effect.

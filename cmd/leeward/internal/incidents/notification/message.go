@@ -23,6 +23,7 @@ type Target struct {
 	Send    func(ctx context.Context, m Message) error
 	Timeout time.Duration // time limit for Send
 	Level   string        // lowest level of an effect to send; "": all
+	Delay   time.Duration // shorter trouble is not sent, and repeated trouble is summed up; 0: all is sent
 	Pages   bool          // it may wake somebody, so it gets no failures of customers
 	Alerts  bool          // it keeps a warning open until it gets an end
 }

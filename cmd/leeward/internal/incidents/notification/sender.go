@@ -40,6 +40,10 @@ type Options struct {
 
 	Names  func(api.Incident) *api.Effect // for Message.Names; may be nil
 	MayEnd func(key string) bool          // whether a sent key is a warning that this node may end
+
+	// Only a target with a delay needs these.
+	WorksAgain func(api.Incident) bool        // whether an open incident only waits for the end of a recovery delay
+	WithCause  func(api.Cause) []api.Incident // all incidents with a cause, also unconfirmed ones, newest first
 }
 
 // Claim reserves a notification for this node for a while. ok is false if another node has reserved it. Release it after a failure, so
@@ -91,6 +95,7 @@ func (c *Counts) Visit(visit func(Count, uint64)) {
 type Sender struct {
 	opts     Options
 	target   Target
+	damper   *damper                // nil: the target has no delay
 	poke     chan struct{}          // capacity 1
 	problem  atomic.Pointer[string] // error of the last attempt; nil: none
 	attempts map[string]*attempt    // by key; used by Run only
@@ -114,7 +119,11 @@ type attempt struct {
 
 // NewSender returns a sender for a target.
 func NewSender(target Target, o Options) *Sender {
-	return &Sender{opts: o, target: target, poke: make(chan struct{}, 1), attempts: map[string]*attempt{}}
+	s := &Sender{opts: o, target: target, poke: make(chan struct{}, 1), attempts: map[string]*attempt{}}
+	if target.Delay > 0 {
+		s.damper = newDamper(s)
+	}
+	return s
 }
 
 // Poke makes the sender check the incidents. Call it when they have changed.
@@ -154,31 +163,34 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 	pending := map[string]bool{}
 	failing, sent := false, s.history()
 	incidents := s.incidents(sent)
+	if s.damper != nil {
+		incidents = s.damper.observe(incidents, sent, now)
+		wait = s.damper.wait(incidents, now)
+	}
 	s.missed = s.missed.next(incidents, sent)
 	if s.levels = s.levels.next(incidents, now, s.opts.Pace); len(s.levels) > 0 {
-		wait = levelInterval
+		wait = min(wait, levelInterval)
 	}
 	for at, i := range slices.Backward(incidents) {
-		n, ok := s.next(i, incidents[:at], now, sent)
+		n, ok := s.due(incidents, at, now, sent)
 		if settled := s.opts.Pace.sendFrom(i); settled.After(now) {
 			wait = min(wait, max(settled.Sub(now), time.Millisecond))
 		}
-		if !ok || s.included(i, incidents, sent) {
+		if !ok {
 			continue
 		}
-		group := i.ID // the same node comes first for all of them, so it knows at once what was sent
-		for _, other := range util.Filter(incidents, func(o api.Incident) bool { return s.opts.Pace.together(i, o) }) {
-			group = min(group, other.ID)
-			n.incident.Cause.Words += "; also " + other.Cause.Name
-		}
-		s.missed.add(n.incident)
+		group := s.group(&n, incidents)
 		key := n.key()
 		pending[key] = true
 		a := s.attempt(key, group, i, now)
 		a.nextTry = util.Later(a.nextTry, s.resume)
 		if !a.done && ctx.Err() == nil && !now.Before(a.nextTry) {
+			s.missed.add(n.incident)
 			s.send(ctx, n, a)
 			sent = s.history() // others may have sent more meanwhile
+			if s.damper != nil {
+				s.damper.noticeSent(sent, now)
+			}
 		}
 		if !a.done {
 			wait = min(wait, max(time.Until(a.nextTry), time.Millisecond))
@@ -202,6 +214,38 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 		}
 	}
 	return wait
+}
+
+// due returns the notification to send for one of the incidents, if any.
+func (s *Sender) due(incidents []api.Incident, at int, now time.Time, sent history) (notification, bool) {
+	i := incidents[at]
+	if s.damper != nil {
+		return s.damper.choose(i, incidents, now, sent)
+	}
+
+	n, ok := s.next(i, incidents[:at], now, sent)
+	if !ok || s.included(i, incidents, sent) {
+		return n, false
+	}
+	s.missed.add(n.incident)
+	return n, true
+}
+
+// group adds the failures that began together with an incident to its notification, and returns a name for them all.
+// The same node comes first for a whole group, so it knows at once what was sent.
+func (s *Sender) group(n *notification, incidents []api.Incident) string {
+	pace, name := s.opts.Pace, n.incident.ID
+	if s.damper != nil { // any of its incidents may stand for another
+		pace.Settle, name = s.damper.delay, ""
+	}
+
+	for _, other := range incidents {
+		if pace.together(n.incident, other) {
+			name = min(name, other.ID)
+			n.incident.Cause.Words += "; also " + other.Cause.Name
+		}
+	}
+	return name
 }
 
 // attempt returns the progress of a notification, and decides when this node may send it. If the node is late by more than Pace.Step,

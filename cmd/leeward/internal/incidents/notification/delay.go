@@ -1,0 +1,482 @@
+package notification
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/util"
+)
+
+// This file decides what a target with a delay gets. Short trouble sends nothing. If trouble repeats, good news is held
+// back: the target's last message then stays true for each further failure, which so needs no message of its own.
+//
+// Each node measures the length of failures itself, because the log includes the recovery delay. Whether trouble
+// repeats follows from the log and the sent keys, so a node that restarts with its flapping host knows it too.
+
+const (
+	relapseWindow = 2 * time.Minute // failures that ended within this time count towards the delay
+	manyFailures  = 5               // an incident with this many failures is sent, however short they are
+
+	reopenWindow = 5 * time.Minute // an incident may reopen within this time
+	repeatWindow = 3 * time.Hour   // two all-clears within this time make the next incident a repetition
+	longCalm     = time.Hour       // good news about a repetition waits this long
+)
+
+// stopwatch measures the periods in which a condition holds.
+type stopwatch struct {
+	since   time.Time     // start of the present period; zero: the condition does not hold
+	recent  []period      // those that ended within relapseWindow
+	longest time.Duration // of those that ended after the last all-clear
+}
+
+type period struct {
+	end    time.Time
+	length time.Duration
+}
+
+func (w *stopwatch) running() bool { return !w.since.IsZero() }
+
+// set records whether the condition holds now.
+func (w *stopwatch) set(holds bool, now time.Time) {
+	w.recent = slices.DeleteFunc(w.recent, func(p period) bool { return now.Sub(p.end) > relapseWindow })
+	switch {
+	case holds && !w.running():
+		w.since = now
+	case !holds && w.running():
+		w.recent = append(w.recent, period{now, now.Sub(w.since)})
+		w.longest = max(w.longest, now.Sub(w.since))
+		w.since = time.Time{}
+	}
+}
+
+// exceeds reports whether the condition holds, and has used up a delay. Recent periods count twice, so that a crash
+// loop is known at the start of its second failure.
+func (w *stopwatch) exceeds(delay time.Duration, now time.Time) bool {
+	for _, p := range w.recent {
+		delay -= 2 * p.length
+	}
+	return w.running() && now.Sub(w.since) >= delay
+}
+
+// stays reports whether the present period began after the last message, and is much longer than those before it.
+func (w *stopwatch) stays(told time.Time, delay time.Duration, now time.Time) bool {
+	return w.since.After(told) && now.Sub(w.since) >= max(delay, 2*w.longest)
+}
+
+// trouble is what this node has seen of an incident, and of the later ones that repeat it.
+type trouble struct {
+	failing stopwatch // probes fail, at a level that the target wants
+	down    stopwatch // names are down
+
+	calm     time.Duration // how long the all-clear waits
+	keys     int           // number of sent keys
+	told     time.Time     // when that number last changed
+	asBad    time.Time     // when the level was last as bad as the target knows it
+	included time.Time     // when the messages of another incident last stood for this one
+	listed   time.Time     // when it was last open, or waited for its all-clear
+}
+
+// damper chooses the notifications for a target with a delay. Only Sender.Run uses it.
+type damper struct {
+	*Sender
+	delay    time.Duration
+	troubles map[string]*trouble // by the ID in the messages
+	relieved time.Time           // of the last message, about any incident, that did not say down
+
+	// brief has the starts of the incidents that this node has seen from their beginning, and that stayed within the
+	// delay. Such deploys do not put off an all-clear.
+	brief map[string]time.Time
+}
+
+func newDamper(s *Sender) *damper {
+	return &damper{
+		Sender:   s,
+		delay:    max(s.target.Delay, s.opts.Pace.Count),
+		troubles: map[string]*trouble{},
+		brief:    map[string]time.Time{},
+	}
+}
+
+// observe measures the incidents, and returns them as the target knows them: a repetition has the ID of the incident
+// whose all-clear is held back.
+func (d *damper) observe(incidents []api.Incident, sent history, now time.Time) (list []api.Incident) {
+	joined := map[string]bool{}
+	for _, i := range slices.Backward(incidents) {
+		_, known := sent.last(i.ID)
+		if joined[i.ID] {
+			continue
+		}
+		if isNotice(i) || (i.End != nil && !known) {
+			list = append(list, i)
+			continue
+		}
+
+		id, calm := i.ID, d.calmFor(i, sent)
+		if calm == longCalm {
+			i = d.joinRepeats(i, sent, joined)
+		}
+
+		at := slices.IndexFunc(incidents, func(listed api.Incident) bool { return listed.ID == i.ID })
+		if i.End == nil && at < 0 {
+			continue // this node may not announce the repetition
+		}
+		if i.End == nil {
+			i.Effect = incidents[at].Effect
+		}
+
+		d.measure(id, i, now).calm = calm
+		i.ID = id
+		list = append(list, i)
+	}
+
+	d.forget(now)
+	d.noticeSent(sent, now)
+	slices.Reverse(list)
+	return slices.DeleteFunc(list, func(i api.Incident) bool { return joined[i.ID] })
+}
+
+// calmFor returns how long all must work before the target gets the all-clear. The first row that fits applies:
+//
+//	the incident                                        waits
+//	is a drain                                          Pace.Calm
+//	follows two recent all-clears for the same cause    longCalm
+//	has manyFailures                                    longCalm
+//	has reopened                                        until it cannot reopen again
+//	any other                                           Pace.Calm
+func (d *damper) calmFor(i api.Incident, sent history) time.Duration {
+	if i.Cause.Kind == "operator" {
+		return d.opts.Pace.Calm
+	}
+
+	start := i.Start
+	if len(i.Events) > 0 { // Start skips short failures, so it moves
+		start = i.Events[0].At
+	}
+
+	allClears := 0
+	for _, earlier := range d.opts.WithCause(i.Cause) {
+		if earlier.End != nil && earlier.End.Before(start) && start.Sub(*earlier.End) < repeatWindow {
+			allClears += sent.allClears(earlier.ID)
+		}
+	}
+
+	switch {
+	case allClears >= 2, i.Failures >= manyFailures:
+		return longCalm
+	case i.Failures > 1:
+		return reopenWindow
+	}
+	return d.opts.Pace.Calm
+}
+
+// joinRepeats returns the last repetition of an incident, with the failures of all. If it has ended, it also has the
+// start of the first. joinRepeats adds the IDs of the repetitions to joined.
+func (d *damper) joinRepeats(first api.Incident, sent history, joined map[string]bool) api.Incident {
+	last := first
+	for _, next := range slices.Backward(d.opts.WithCause(first.Cause)) {
+		if last.End == nil || next.Start.Sub(*last.End) >= longCalm {
+			break
+		}
+
+		wasBrief := next.End != nil && !d.brief[next.ID].IsZero()
+		if next.Start.After(*last.End) && sent[next.ID] == nil && !wasBrief {
+			joined[next.ID] = true
+			next.Failures += last.Failures
+			last = next
+		}
+	}
+
+	if last.End != nil {
+		last.Start, last.FirstFailure = first.Start, first.FirstFailure
+	}
+	return last
+}
+
+// measure records the present state of an incident. id is its ID in messages.
+func (d *damper) measure(id string, i api.Incident, now time.Time) *trouble {
+	open := i.End == nil
+	wanted := open && d.target.wantsIncident(i)
+	failing := wanted && !d.opts.WorksAgain(i)
+
+	t := d.troubles[id]
+	if t == nil {
+		t = &trouble{told: now, asBad: now}
+		d.troubles[id] = t
+		if failing && i.Failures < 2 {
+			t.failing.since = firstSign(i)
+		}
+	}
+	t.listed = now
+	t.failing.set(failing, now)
+	t.down.set(wanted && isDown(i), now)
+
+	switch age := now.Sub(firstSign(i)); {
+	case t.failing.exceeds(d.delay, now), failing && age >= d.delay:
+		delete(d.brief, i.ID)
+	case open && age < d.delay/2:
+		d.brief[i.ID] = i.Start
+	}
+	return t
+}
+
+// forget stops the watches of the incidents that are no longer listed, and drops old entries.
+func (d *damper) forget(now time.Time) {
+	for id, t := range d.troubles {
+		if t.listed.Before(now) {
+			t.failing.set(false, now)
+			t.down.set(false, now)
+		}
+		if now.Sub(t.listed) > longCalm {
+			delete(d.troubles, id)
+		}
+	}
+	maps.DeleteFunc(d.brief, func(_ string, start time.Time) bool { return now.Sub(start) > repeatWindow })
+}
+
+// noticeSent records for which incidents any node has sent a message since the last call.
+func (d *damper) noticeSent(sent history, now time.Time) {
+	for id, t := range d.troubles {
+		keys := len(sent[id]) + len(sent.levelKeys(id))
+		if keys == t.keys {
+			continue
+		}
+		t.keys = keys
+		t.told, t.asBad = now, now
+
+		_, known := sent.last(id)
+		if !known {
+			t.failing.longest, t.down.longest = 0, 0
+		}
+		if !known || sent.lastLevel(id).level != api.EffectDown {
+			d.relieved = now
+		}
+	}
+}
+
+// wait returns the time until the incidents from observe need another look.
+func (d *damper) wait(incidents []api.Incident, now time.Time) time.Duration {
+	wait := maxIdle
+	for _, i := range incidents {
+		t := d.troubles[i.ID]
+		if t == nil {
+			continue
+		}
+		if i.End == nil {
+			return levelInterval
+		}
+		if left := i.End.Add(t.calm).Sub(now); left > 0 {
+			wait = min(wait, left)
+		}
+	}
+	return wait
+}
+
+// choose returns the notification to send for an incident from observe, if any.
+func (d *damper) choose(i api.Incident, all []api.Incident, now time.Time, sent history) (notification, bool) {
+	_, known := sent.last(i.ID)
+	switch {
+	case isNotice(i), i.Cause.Kind == "operator" && !known:
+		return d.next(i, nil, now, sent)
+	case i.End != nil:
+		return d.allClear(i, now, sent)
+	case known:
+		return d.change(i, all, now, sent)
+	}
+	return d.alarm(i, all, now, sent)
+}
+
+// alarm returns the first message about an open incident, and whether it is due.
+func (d *damper) alarm(i api.Incident, all []api.Incident, now time.Time, sent history) (notification, bool) {
+	t := d.troubles[i.ID]
+	n, due := nextFor(i, now, Pace{}, sent)
+	if t.calm > d.opts.Pace.Calm {
+		n.remark("it keeps failing; a summary follows when it has worked for " + minutes(t.calm))
+	}
+
+	together := func(other *trouble) bool {
+		return other.failing.since.Sub(t.failing.since).Abs() <= d.delay || other.toldSince(t.down.since)
+	}
+	wasIncluded := now.Sub(t.included) < d.delay
+	if d.toldByOther(i, all, sent, together) || (wasIncluded && d.raisedByRecovery(i, all)) {
+		t.included = now
+		delete(d.missed, i.ID)
+	}
+	if now.Sub(t.included) < d.delay { // servers that fail together do not recover in the same second
+		return n, false
+	}
+
+	// An incident that is too old to announce is sent if it has changed.
+	seen := d.levels[i.ID]
+	changed := !t.included.IsZero() || (seen != nil && seen.changed)
+	flaps := t.failing.running() && i.Failures >= manyFailures
+	serious := flaps || t.failing.exceeds(d.delay, now) || t.down.exceeds(d.delay, now)
+	return n, serious && (due || changed)
+}
+
+// change returns a further message about an incident that the target knows as open, and whether it is due. The first
+// row that fits applies:
+//
+//	the incident                                          is sent
+//	has a new cause                                       at once
+//	has names that are down, unlike the last message      after the delay
+//	is worse in another way                               after the delay
+//	fails again, or has names down again                  when that lasts twice as long as before
+//	is better                                             after Pace.Calm; if it repeats, after longCalm
+func (d *damper) change(i api.Incident, all []api.Incident, now time.Time, sent history) (notification, bool) {
+	t, seen := d.troubles[i.ID], d.levels[i.ID]
+	n := notification{incident: i}
+	told := sent.lastLevel(i.ID)
+	if seen != nil {
+		seen.known = seen.known || told == seen.severity
+		n.worse, n.better = told.betterThan(seen.severity), seen.betterThan(told)
+	}
+	if !n.better {
+		t.asBad = now
+	}
+
+	if t.failing.running() && !sent.hasCause(i) {
+		return n, true
+	}
+	if seen == nil {
+		return n, t.failing.stays(t.told, d.delay, now) && !slices.Contains(sent[i.ID], n.key())
+	}
+
+	n.level = sent.nextLevelKey(i)
+	since, due := seen.since, false
+	switch worse := n.worse && !seen.known; {
+	case worse && isDown(i) && told.level != api.EffectDown, d.downAgain(t):
+		n.worse = true
+		due = t.down.exceeds(d.delay, now)
+	case worse:
+		due = t.failing.running() && now.Sub(seen.since) >= d.delay && !d.raisedByRecovery(i, all)
+	case t.down.stays(t.told, d.delay, now):
+		n.remark("this outage lasts longer than those before")
+		since, due = t.down.since, true
+	case t.failing.stays(t.told, d.delay, now):
+		n.remark("this failure lasts longer than those before")
+		since, due = t.failing.since, true
+	case n.better && !seen.known:
+		due = d.staysBetter(i, now, sent) && !d.raisedByRecovery(i, all)
+	}
+	if !due {
+		return n, false
+	}
+
+	fewerNames := n.better && told.level == seen.level && t.toldSince(t.down.since)
+	if fewerNames || d.toldByOther(i, all, sent, func(other *trouble) bool { return other.toldSince(since) }) {
+		d.note(d.target.ID + " " + n.level)
+		return n, false
+	}
+	return n, true
+}
+
+// downAgain reports whether names have gone down since a message about another incident may have said that they are up.
+func (d *damper) downAgain(t *trouble) bool {
+	return t.down.since.After(d.relieved) && !t.told.After(d.relieved)
+}
+
+// raisedByRecovery reports whether an incident may owe its level to another one that only waits out its recovery delay.
+func (d *damper) raisedByRecovery(i api.Incident, all []api.Incident) bool {
+	return !isDown(i) && slices.ContainsFunc(all, func(other api.Incident) bool {
+		return other.ID != i.ID && sameEffect(i, other) && d.opts.WorksAgain(other)
+	})
+}
+
+// staysBetter reports whether a better level is worth a message. An incident that is about to end gets none, unless the
+// target believes that names are down.
+func (d *damper) staysBetter(i api.Incident, now time.Time, sent history) bool {
+	t, told := d.troubles[i.ID], sent.lastLevel(i.ID)
+	calm := t.calm
+	if i.Failures > 1 || sent.hasImproved(i.ID) {
+		calm = longCalm
+	}
+
+	matters := told.level == api.EffectDown || !d.opts.WorksAgain(i)
+	return matters && d.target.wants(told.level) && now.Sub(t.asBad) >= calm
+}
+
+// allClear returns the message about an incident that has ended, and whether it is due.
+func (d *damper) allClear(i api.Incident, now time.Time, sent history) (notification, bool) {
+	_, known := sent.last(i.ID)
+	if _, missed := d.missed[i.ID]; !known && !missed {
+		return notification{}, false
+	}
+
+	pace := d.opts.Pace
+	if known && d.troubles[i.ID] != nil {
+		pace.Calm = d.troubles[i.ID].calm
+	}
+	n, due := nextFor(i, now, pace, sent)
+	if i.Failures > 1 {
+		n.remark("it failed " + util.Plural(i.Failures, "time"))
+	}
+	return n, due
+}
+
+// toldByOther reports whether the target knows the effect of an incident from another one, for which fits is true.
+func (d *damper) toldByOther(i api.Incident, all []api.Incident, sent history, fits func(*trouble) bool) bool {
+	return slices.ContainsFunc(all, func(other api.Incident) bool {
+		if other.ID == i.ID || other.End != nil || !sameEffect(i, other) {
+			return false
+		}
+		_, known := sent.last(other.ID)
+		return known && !sent.lastLevel(other.ID).betterThan(severityOf(i.Effect)) && fits(d.troubles[other.ID])
+	})
+}
+
+// toldSince reports whether a message was sent since a time, which may be zero for never.
+func (t *trouble) toldSince(at time.Time) bool { return !at.IsZero() && !t.told.Before(at) }
+
+// remark adds a remark to the title and the cause.
+func (n *notification) remark(text string) {
+	n.incident.Title += " (" + text + ")"
+	n.incident.Cause.Words += " (" + text + ")"
+}
+
+func minutes(d time.Duration) string { return util.Plural(int(d.Minutes()), "minute") }
+
+func isDown(i api.Incident) bool { return i.Effect != nil && i.Effect.Level == api.EffectDown }
+
+// firstSign returns the time of the first failed probe, or else the start of an incident.
+func firstSign(i api.Incident) time.Time {
+	if i.FirstFailure != nil {
+		return *i.FirstFailure
+	}
+	return i.Start
+}
+
+// allClears returns how often the end of an incident was sent.
+func (h history) allClears(id string) int {
+	return util.Count(h[id], func(key string) bool { return strings.HasPrefix(key, id+" ended") })
+}
+
+// hasCause reports whether the present cause of an incident was sent, for any of its failures.
+func (h history) hasCause(i api.Incident) bool {
+	cause := Identify(i.Cause.Kind, i.Cause.Name)
+	return slices.ContainsFunc(h[i.ID], func(key string) bool { return strings.Contains(key, cause) })
+}
+
+// lastLevel returns the level that was sent last, for any failure of an incident.
+func (h history) lastLevel(id string) severity {
+	keys := h.levelKeys(id)
+	if len(keys) == 0 {
+		return severity{}
+	}
+	return parseLevelKey(keys[len(keys)-1]).severity
+}
+
+// hasImproved reports whether a better level was ever sent for an incident.
+func (h history) hasImproved(id string) bool {
+	before := ""
+	for _, key := range h.levelKeys(id) {
+		level := parseLevelKey(key).level
+		if api.EffectRank(level) < api.EffectRank(before) {
+			return true
+		}
+		before = level
+	}
+	return false
+}

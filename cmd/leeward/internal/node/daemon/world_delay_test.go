@@ -1,0 +1,64 @@
+package daemon
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+	"time"
+
+	"leeward/cmd/leeward/internal/api"
+	"leeward/dnsserver/interop/testenv"
+)
+
+// delayNotifications gives the check and the webhook the times that leeward init writes.
+func (w *world) delayNotifications() {
+	configuration := strings.Replace(w.configuration(), "webhooks: [{", "webhooks: [{delay: 20s, ", 1)
+	zone := strings.Replace(w.zone("/"), "check=http", "interval=5s; timeout=8s; check=http", 1)
+	for _, host := range letters(w.setup.nodes) {
+		w.write(host, "leeward.yaml", configuration)
+		w.write(host, "zones/example.com.zone", zone)
+	}
+}
+
+func TestWorldWithDelay(t *testing.T) {
+	const begin = 5 * time.Second
+	for n, row := range []struct{ name, setup, events, want string }{
+		{"deploy", twoNodes, "5s 15s error a", ""},
+		{"crash loop", twoNodes, "5s 15s error a\n55s 15s error a\n105s 15s error a\n155s 15s error a", "moved"},
+		{"deploy on both", twoNodes, "5s 12s error a\n5s 12s error b", ""},
+		{"blip of the line", twoNodes, "5s 15s link b", ""},
+		{"blip of a colo", fourColos, "5s 15s refuse a", ""},
+		{"reboot", twoNodes, "5s 25s host a\n30s 10s error a", "moved ended"},
+		{"both families", twoNodes + " ipv6=ab with=joined", "5s 40s refuse a", "moved ended"},
+		{"database", twoNodes, "5s 65s error a\n5s 65s error b", "down ended"},
+		{"upstream", fourColos, "5s 40s upstream north", "moved ended"},
+		{"both hosts", threeNodes, "5s 200s host a\n5s 200s host b", "down"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			if n > 1 {
+				testenv.Long(t)
+			}
+
+			inWorld(t, mustParse(t, row.setup+"\n"+row.events), 1, func(w *world) {
+				w.delayNotifications()
+				w.planAll()
+				w.runUntil(170 * time.Second)
+
+				w.referee.notesLock.Lock()
+				defer w.referee.notesLock.Unlock()
+
+				var levels []string
+				for _, m := range w.referee.notes {
+					levels = append(levels, cmp.Or(m.Incident.Effect, &api.Effect{Level: m.Incident.State}).Level)
+					t.Log(m.Sent.Sub(w.zero), m.Node, m.Incident.Effect, m.Incident.Title)
+				}
+				if got := strings.Join(levels, " "); got != row.want {
+					t.Errorf("%q, want %q\n%s", got, row.want, strings.Join(w.timeline, "\n"))
+				}
+				if levels != nil && w.referee.notes[0].Sent.Sub(w.zero) > begin+time.Minute {
+					t.Error("no alarm within a minute")
+				}
+			})
+		})
+	}
+}
