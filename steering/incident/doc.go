@@ -1,9 +1,9 @@
 // Package incident turns the reports of all nodes into incidents: what went down and recovered, what operators drained,
 // and which zones are not served properly. It decides which events belong together, finds the cause, and describes it.
 //
-// Read the files in the order in which the data flows. Nodes write reports (report.go) on pages (page.go). timeline.go
-// sorts the reports by subject, and outage.go groups the troubles. incident.go, words.go, address.go and cut.go
-// describe the result, and log.go stores it.
+// Read the files in the order in which the data flows. Nodes write reports (report.go) on pages (page.go). event.go
+// turns their texts into values, timeline.go sorts them by subject, and outage.go groups the troubles. incident.go,
+// words.go, address.go and cut.go describe the result, and log.go stores it.
 //
 // Each node reports only its own conclusions. Nodes with the same reports show the same incidents, because the order of
 // the reports does not matter. The package has no clock and does no I/O.

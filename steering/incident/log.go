@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"leeward/internal/util"
-	"leeward/steering"
 )
 
 // Log is the result of all reports. It is immutable.
@@ -56,7 +55,7 @@ func Fold(reports []Report) *Log {
 		i.addHitNames(o)
 		switch {
 		case i.OnlySeenBy == "":
-		case strings.Contains(i.Title, steering.OneNode): // the title already says why
+		case o.titleHasOneNode(): // the title already says why
 			i.qualify("unconfirmed")
 		default:
 			i.qualify("unconfirmed: seen by one node that heard no other")

@@ -7,13 +7,6 @@ import (
 	"time"
 )
 
-// Event is a change, as first reported.
-type Event struct {
-	Report
-	From    string
-	alsoIDs []string // IDs of later reports of the same change
-}
-
 // timeline lists the changes of one thing, such as an uplink, in order.
 type timeline []Event
 
@@ -62,7 +55,7 @@ func timelines(sorted []Report) (all map[string]timeline, retracted []*trouble) 
 func stateChanges(sorted []Report, first string) (t timeline, retracted []*trouble) {
 	for _, r := range sorted {
 		if kept := t.keptBy(r); kept < len(t) {
-			retracted = append(retracted, append(t[kept:], Event{Report: r, From: t[len(t)-1].To}).troubles()...)
+			retracted = append(retracted, append(t[kept:], newEvent(r, t[len(t)-1].To)).troubles()...)
 			t = t[:kept]
 		}
 
@@ -74,14 +67,14 @@ func stateChanges(sorted []Report, first string) (t timeline, retracted []*troub
 		switch {
 		case r.Kind == Cut && r.Number > 0: // a revision, which must not reopen a cut that has ended meanwhile
 			if state == CutOff && r.Number > t[last].Number {
-				t = append(t, Event{Report: r, From: from})
+				t = append(t, newEvent(r, from))
 			}
 		case r.State() != state, r.Kind.isTrouble(r.To) && t[last].Alone() && !r.Alone():
-			t = append(t, Event{Report: r, From: from})
+			t = append(t, newEvent(r, from))
 		case r.Kind.isTrouble(r.To):
 			t[last].alsoIDs = append(t[last].alsoIDs, newID(r))
 		case last >= 0 && t[last].Alone() && r.Heard > 1 && r.First.IsZero():
-			t[last].Report = r
+			t[last] = newEvent(r, t[last].From)
 		}
 	}
 	return t, retracted
@@ -117,9 +110,9 @@ func zoneChanges(sorted []Report) (t timeline) {
 		switch {
 		case r.To == Serial && !seen[r.Number]:
 			seen[r.Number] = true
-			t = append(t, Event{Report: r})
+			t = append(t, newEvent(r, ""))
 		case r.To != Serial && (r.To != from || r.Reason != reason && r.To != Mended):
-			t = append(t, Event{Report: r, From: from})
+			t = append(t, newEvent(r, from))
 			from, reason = r.To, r.Reason
 		case Zone.isTrouble(r.To): // the node has lost its state
 			t[len(t)-1].alsoIDs = append(t[len(t)-1].alsoIDs, newID(r))
@@ -150,7 +143,7 @@ func overrideChanges(sorted []Report) (t timeline) {
 			r.At = last.At
 		}
 
-		t = append(t, Event{Report: r, From: from})
+		t = append(t, newEvent(r, from))
 		from, last = r.To, r
 	}
 	return t
@@ -225,11 +218,9 @@ func newTrouble(e Event) *trouble {
 	case p.isOnAddresses():
 		p.uplink, p.upstreams = e.Colo, strings.FieldsFunc(e.Through, func(c rune) bool { return c == '+' })
 		p.colo, _ = parseUplink(e.Colo)
-	case kind == "service":
-		if i := strings.LastIndex(name, " in "); i >= 0 {
-			p.uplink = name[i+len(" in "):]
-			p.colo, p.upstreams = parseUplink(p.uplink)
-		}
+	case kind == "service" && e.Site.Uplink != "":
+		p.uplink = e.Site.Uplink
+		p.colo, p.upstreams = parseUplink(p.uplink)
 	}
 	return p
 }
@@ -266,7 +257,7 @@ func (p *trouble) covers(q *trouble) bool {
 	case "colo":
 		return q.colo == name
 	case "address", "host", "source":
-		return q.base() == p.on || strings.Contains(q.on, " of "+name+" in ")
+		return q.base() == p.on || (q.isVerdictOn("service") && q.events[0].Site.Address == name)
 	case "upstream", "hoster":
 		return slices.Contains(q.upstreams, name)
 	case "uplink":

@@ -78,7 +78,7 @@ func (o *outage) describeCause() Cause {
 		}
 	case reason != "":
 		c.Words += ": " + reason
-	case slices.ContainsFunc(o.main, func(p *trouble) bool { return strings.Contains(p.reason(), steering.OneNode) }):
+	case slices.ContainsFunc(o.main, func(p *trouble) bool { return p.worstEvent().OneNode }):
 		c.Words += ", but " + steering.OneNode
 	}
 	return c
@@ -274,6 +274,13 @@ func (o *outage) title(c Cause) string {
 		text += ": " + joinNames(colos)
 	}
 	return text
+}
+
+// titleHasOneNode reports whether the title has the reason of the cause, and that says steering.OneNode.
+func (o *outage) titleHasOneNode() bool {
+	last := o.lastOfCause()
+	hasReason := OnAddresses(last.on) && (last.open || o.listUnresolved() == "")
+	return hasReason && last.worstEvent().OneNode
 }
 
 // affectedColos returns the colos that clients had to leave or, if there are none, those at risk.

@@ -282,18 +282,18 @@ func diedWithHost(nodes *incident.Incident, log *incident.Log, now time.Time) bo
 	unexplained := func(death incident.Event) bool {
 		return death.From != incident.Dead && !slices.ContainsFunc(log.Incidents, func(i incident.Incident) bool {
 			return (i.Open || now.Sub(i.End) < waitNode) && slices.ContainsFunc(i.Events, func(e incident.Event) bool {
-				return e.To == "down" && e.At.Sub(death.At).Abs() < waitNode && isPlaceOf(e.On, death.Colo, death.Names)
+				together := e.To == "down" && e.At.Sub(death.At).Abs() < waitNode
+				return together && isSiteOf(e.Site, death.Colo, death.Names)
 			})
 		})
 	}
 	return nodes.Cause.Kind == string(incident.Node) && !slices.ContainsFunc(nodes.Events, unexplained)
 }
 
-// isPlaceOf reports whether a subject is an address, the colo or an uplink of a node.
-func isPlaceOf(on, colo string, addresses []string) bool {
-	on, _ = cutLevel(on)
-	return on == "colo:"+colo || strings.HasPrefix(on, "uplink:"+colo+"/") ||
-		slices.ContainsFunc(addresses, func(addr string) bool {
-			return on == "address:"+addr || strings.Contains(on, " of "+addr+" in ")
-		})
+// isSiteOf reports whether a site is an address, the colo or an uplink of a node.
+func isSiteOf(site incident.Site, colo string, addresses []string) bool {
+	if site.Server {
+		return slices.Contains(addresses, site.Address)
+	}
+	return colo != "" && site.Colo == colo
 }

@@ -332,10 +332,10 @@ func (r *Recorder) isMirror(i *incident.Incident, target string) bool {
 
 	hasReason := func(e incident.Event) bool { return e.Reason != "" } // a colo has it in the events of its uplinks
 	first := &i.Events[max(slices.IndexFunc(i.Events, hasReason), 0)]
-	doubtful := strings.Contains(first.Reason, steering.OneNode) || first.Heard > 1 && 2*first.Heard <= r.contact().all
+	doubtful := first.OneNode || (first.Heard > 1 && 2*first.Heard <= r.contact().all)
 	return doubtful && slices.ContainsFunc(r.Log().Incidents, func(outage incident.Incident) bool {
 		blames := func(e incident.Event) bool {
-			silent := e.To == "down" && (strings.Contains(e.Reason, "timeout") || strings.Contains(e.Reason, "unreachable"))
+			silent := e.To == "down" && e.Silent
 			return silent && e.Node != first.Node && e.At.Sub(i.Start).Abs() < waitLimit && r.hits(&e, first.Node)
 		}
 		return (outage.Open || outage.End.After(i.End)) && slices.ContainsFunc(outage.Events, blames) &&
@@ -345,9 +345,8 @@ func (r *Recorder) isMirror(i *incident.Incident, target string) bool {
 
 // hits reports whether an event is about the host or the colo of a node.
 func (r *Recorder) hits(e *incident.Event, node string) bool {
-	addr, _, _ := strings.Cut(e.Reason, ": ") // a source has the address only here
 	return slices.ContainsFunc(r.opts.Cluster.Members(), func(m cluster.Member) bool {
-		return m.Name == node && (isPlaceOf(e.On, m.Colo, addressesOf(m)) || slices.Contains(addressesOf(m), addr))
+		return m.Name == node && isSiteOf(e.Site, m.Colo, addressesOf(m))
 	})
 }
 

@@ -277,10 +277,7 @@ func addColoStates(i *incident.Incident, states map[string]state) {
 		last[string(e.Kind)+" "+e.On] = e
 	}
 	for _, e := range last {
-		name, isColo := coloOf(e.On)
-		if incident.OnAddresses(e.On) {
-			name, _, _ = strings.Cut(e.Colo, "/")
-		}
+		name, isColo := e.Site.Colo, e.Site.Uplink == ""
 		var s state
 		switch {
 		case name == "":
@@ -313,20 +310,14 @@ func (o *Options) addDrainedColos(drains []string, states map[string]state) {
 	}
 }
 
-// coloOf returns the colo of an event's subject, and whether the subject is the colo itself.
-func coloOf(on string) (name string, isColo bool) {
-	kind, rest, _ := strings.Cut(on, ":")
-	switch kind {
-	case "colo":
-		return rest, true
-	case "uplink":
-		name, _, _ = strings.Cut(rest, "/")
-	case "service": // web of 192.0.2.1 in ams/northway
-		if at := strings.LastIndex(rest, " in "); at >= 0 {
-			name, _, _ = strings.Cut(rest[at+len(" in "):], "/")
+// coloOfCause returns the colo in which the cause of an incident is, or "".
+func coloOfCause(i *incident.Incident) string {
+	for _, e := range i.Events {
+		if e.On == i.Cause.Kind+":"+i.Cause.Name {
+			return e.Site.Colo
 		}
 	}
-	return name, false
+	return ""
 }
 
 // worseOf returns the worse of two states.

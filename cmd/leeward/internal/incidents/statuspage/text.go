@@ -75,8 +75,7 @@ func (o *Options) title(i *incident.Incident) string {
 	case "addresses", "source":
 		return "A group of our servers " + verb(i)
 	case "service":
-		colo, _ := coloOf("service:" + i.Cause.Name)
-		return "A service in " + o.colo(colo) + " " + verb(i)
+		return "A service in " + o.colo(coloOfCause(i)) + " " + verb(i)
 	}
 	return "Maintenance: " + o.describeDrained(strings.TrimPrefix(i.Cause.Name, incident.PartialDrain))
 }
