@@ -155,7 +155,7 @@ func (r *reader) vote(last steering.VoteState) (v steering.Vote) {
 	v.Since = r.unixMilli()
 	v.Doubt = r.duration(maxDoubt)
 	v.Detail = r.text(maxDetail)
-	return v
+	return v.Typed()
 }
 
 // canonical returns votes as other nodes receive them: ordered by target, with times in milliseconds.
@@ -170,7 +170,7 @@ func canonicalVote(v steering.Vote) steering.Vote {
 	v.Since = v.Since.UTC().Truncate(time.Millisecond)
 	v.Doubt = min(max(v.Doubt, 0), maxDoubt).Truncate(time.Millisecond)
 	v.Detail = util.Truncate(v.Detail, maxDetail)
-	return v
+	return v.Typed()
 }
 
 // busiestRegions returns the regions with the highest rates, ordered by number. Only these are sent to other nodes.

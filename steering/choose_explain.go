@@ -5,7 +5,6 @@ import (
 	"iter"
 	"math/bits"
 	"slices"
-	"strings"
 
 	"leeward/internal/util"
 )
@@ -272,7 +271,7 @@ func CommonCause(verdicts []*Verdict) string {
 		votes = append(votes, verdicts[i].Votes...)
 	}
 
-	return strings.TrimPrefix(commonCause(votes, VoteDown), ": ")
+	return commonFailure(votes, VoteDown).Detail
 }
 
 // Waits reports whether a run is a standby: no client gets it while everything is healthy.

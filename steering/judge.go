@@ -60,7 +60,7 @@ func Judge(n *Network, f Facts) *Verdicts {
 	v := &Verdicts{network: n, Uplinks: make([]Verdict, len(n.uplinks)), index: f.indexServices(), now: f.Now}
 
 	// Prepare the sheets.
-	f.Sheets = util.Map(f.Sheets, Heard.sorted)
+	f.Sheets = util.Map(f.Sheets, func(h Heard) Heard { return h.sorted().typed() })
 	if f.Upgraded && losesHeartbeats(n, &f) {
 		f.Stale = max(f.Stale, sameTrouble)
 	}
@@ -416,6 +416,7 @@ func (v *Verdicts) measure(
 // conclude fills in the verdict that follows from the verdicts on the targets.
 func (v *Verdict) conclude(targets []targetVerdict, before *Verdict, now time.Time) {
 	v.Measured, v.Reason = combine(targets)
+	v.byOneNode = worstOf(targets).byOneNode
 	v.failure = failureOf(targets)
 	v.Lossy = v.Measured == AtRisk && targets[0].target.ID&serviceBit != 0 && targets[0].failsInPart()
 	v.confirmed, v.answers = before.confirm(targets, now), before.nextAnswers(targets)
@@ -433,7 +434,7 @@ func (v *Verdict) conclude(targets []targetVerdict, before *Verdict, now time.Ti
 // combine merges the verdicts on targets into one State. It also returns the reason from the worst verdict. The chart
 // above Judge has the rules.
 func combine(targets []targetVerdict) (State, string) {
-	worst := slices.MaxFunc(targets, func(a, b targetVerdict) int { return cmp.Compare(a.state, b.state) })
+	worst := worstOf(targets)
 	reason := worst.reason
 	if len(targets) > 1 {
 		reason = worst.target.Addr.String() + ": " + reason
@@ -449,6 +450,10 @@ func combine(targets []targetVerdict) (State, string) {
 		}
 	}
 	return AtRisk, reason
+}
+
+func worstOf(targets []targetVerdict) targetVerdict {
+	return slices.MaxFunc(targets, func(a, b targetVerdict) int { return cmp.Compare(a.state, b.state) })
 }
 
 // judgeFamilies judges each family separately if the uplink has probe addresses of both. The uplink gets the worse

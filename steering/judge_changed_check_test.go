@@ -103,7 +103,7 @@ func TestVotesThatNameAPort(t *testing.T) {
 		{other, refused, false, "192.0.2.1 port 80 refuses", true, Down},
 		{other, "timeout", true, "192.0.2.1 port 80 seems unreachable", true, Up},
 		{other, "status 503", false, "status 503", false, Up},
-		{other, overLimit + "1s", false, overLimit + "1s", false, Up},
+		{other, "slow: over 1s", false, "slow: over 1s", false, Up},
 		{"tcp://:81", "timeout", false, "192.0.2.1 port 81 unreachable", false, Up},
 	} {
 		first, mine := node("1", "tcp://:80")

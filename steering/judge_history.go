@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"leeward/internal/util"
@@ -214,7 +213,8 @@ func (v *Verdict) limitChanges(before *Verdict, excused bool, now time.Time) {
 		}
 
 		v.Reason = "kept: changed too often; " + v.Reason
-		if strings.Contains(before.Reason, OneNode) && !strings.Contains(v.Reason, OneNode) {
+		if before.byOneNode && !v.byOneNode {
+			v.byOneNode = true
 			v.Reason += "; " + OneNode
 		}
 	default:

@@ -23,12 +23,13 @@ type targetVerdict struct {
 	counted   []Counted // votes that were counted
 	groups    []group   // provider groups that were counted; none for votes from inside
 	byHistory bool      // down only because it was confirmed down before
+	byOneNode bool      // see OneNode
 }
 
 // failsInPart reports whether the target is at risk because some probes fail, and not because they take longer than
 // Check.Slow.
 func (t *targetVerdict) failsInPart() bool {
-	return t.state == AtRisk && !strings.HasPrefix(commonCause(t.counted, VoteLossy), ": "+overLimit)
+	return t.state == AtRisk && commonFailure(t.counted, VoteLossy).Cause != CauseSlow
 }
 
 // judgeTarget judges one target by the votes that usableVotes returns. If there are none, ok is false.
@@ -80,9 +81,10 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (fo
 
 	// Add to the reason what limits the verdict: too few voters, or votes that were left out.
 	bad := util.Filter(used, Counted.isBad)
-	foundSilence := func(c Counted) bool { return c.Vote.unanswered() || !was.answers && c.Vote.Detail == "" }
+	foundSilence := func(c Counted) bool { return c.Vote.unanswered() || !was.answers && c.Vote.Cause == 0 }
 	silent := found.state > Up && slices.ContainsFunc(bad, foundSilence)
 	if silent && outside && (len(bad) == 1 && !lossy.witnessed || down.alone) {
+		found.byOneNode = true
 		found.reason += "; " + OneNode
 	} else if silent && len(down.groups) == 1 {
 		found.reason += "; " + oneGroup
@@ -223,8 +225,9 @@ func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteStat
 		})...)
 	}
 
-	cause := cmp.Or(strings.TrimPrefix(commonCause(votes, threshold), ": "), threshold.String())
-	if cause == VoteDown.String() { // the latest probe of each node has passed
+	failure := commonFailure(votes, threshold)
+	cause := cmp.Or(failure.Detail, threshold.String())
+	if failure.Cause == 0 && threshold == VoteDown { // the latest probe of each node has passed
 		cause = worksAgain
 	}
 
@@ -426,48 +429,6 @@ func countInside(votes []Counted, threshold VoteState) voteCount {
 	}
 }
 
-// commonCause returns the most frequent cause among the votes at threshold or worse, such as ": timeout".
-func commonCause(votes []Counted, threshold VoteState) string {
-	count, best := map[string]int{}, ""
-	for _, v := range votes {
-		if v.Vote.State < threshold || v.Vote.Detail == "" {
-			continue
-		}
-
-		d := v.Vote.Detail
-		count[d]++
-		if best == "" || count[d] > count[best] || count[d] == count[best] && d < best {
-			best = d
-		}
-	}
-
-	if best == "" {
-		return ""
-	}
-	return ": " + best
-}
-
-// Silent reports whether the last probe got no answer from the target in time. Silence can have any cause: the server,
-// an upstream, or the observer's own connection. Silent reads Detail, because the votes of earlier releases have no
-// other field for this.
-func (v Vote) Silent() bool {
-	return v.Detail == "timeout" || strings.HasPrefix(v.Detail, "slow: ") ||
-		strings.Contains(v.Detail, " route") || strings.HasSuffix(v.Detail, "unreachable")
-}
-
-// unanswered reports whether probes or their packets are lost. Unlike Silent, it is false if the answer is only late.
-func (v Vote) unanswered() bool { return v.Silent() && !strings.HasPrefix(v.Detail, overLimit) }
-
-// answered reports whether the last probe failed although the target answered. A refusal, a wrong page or a bad
-// certificate comes from the server, so the path to the server works.
-func (v Vote) answered() bool { return v.Detail != "" && !v.Silent() }
-
-// worksAgain reports whether the last probe has passed, although the vote is not up yet.
-func (v Vote) worksAgain() bool { return v.State != VoteUp && v.Detail == "" }
-
-// overLimit is the prefix of Vote.Detail for a probe that passed, but took longer than Check.Slow.
-const overLimit = "slow: over "
-
 // nextAnswers returns the next value of Verdict.answers: whether at least half of the failed probes of the targets got
 // an answer. A target that is recovering has no failed probe. In that case the result comes from v, the previous
 // verdict.
@@ -502,15 +463,15 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 			continue
 		}
 
-		grade, cause := gradeWrong, Vote{Detail: strings.TrimPrefix(commonCause(t.counted, VoteLossy), ": ")}
-		reaching := util.Filter(t.counted, func(c Counted) bool { return c.Vote.State != VoteDown || c.Vote.Detail == "" })
+		grade, cause := gradeWrong, commonFailure(t.counted, VoteLossy)
+		reaching := util.Filter(t.counted, func(c Counted) bool { return c.Vote.State != VoteDown || c.Vote.Cause == 0 })
 
 		switch {
 		case t.target.ID&serviceBit == 0 && t.counted[0].Doubt != "" && !cause.answered():
 			grade = gradeHidden
-		case cause.Detail == "":
+		case cause.Cause == 0:
 			grade = gradeRecovering
-		case len(reaching) == 1 && reaching[0].fromItself && (cause.Silent() || cause.Detail == refused) &&
+		case len(reaching) == 1 && reaching[0].fromItself && (cause.Silent() || cause.Cause == CauseRefused) &&
 			t.state == Down:
 			grade = gradeHidden
 			if len(t.counted) > 2 && cause.Silent() { // several paths are unlikely to fail together
@@ -518,11 +479,11 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 			}
 		case len(reaching) > 0:
 			grade = gradePartial
-		case strings.HasPrefix(cause.Detail, overLimit), cause.Detail == "status 429":
+		case cause.Cause == CauseSlow, cause.Cause == CauseRateLimit:
 			grade = gradePartial
 		case cause.Silent() && slices.ContainsFunc(t.counted, Counted.isOutside):
 			grade = gradeSilent
-		case cause.Silent(), cause.Detail == refused:
+		case cause.Silent(), cause.Cause == CauseRefused:
 			grade = gradeRefused
 		}
 

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"leeward/internal/util"
@@ -379,7 +378,7 @@ type Probed struct {
 //	too few addresses that are not down                             down
 func (s Service) VoteOn(addresses []Probed, before *Vote, now time.Time) *Vote {
 	voted := util.Filter(addresses, func(a Probed) bool { return a.Voted && !a.Pending })
-	votes := util.Map(voted, func(a Probed) Vote { return a.Vote })
+	votes := util.Map(voted, func(a Probed) Vote { return a.Vote.withCause() })
 	usable := util.Count(votes, func(v Vote) bool { return v.State != VoteDown })
 	pending := util.Count(addresses, func(a Probed) bool { return a.Pending })
 	least := max(int(s.least), 1)
@@ -395,7 +394,7 @@ func (s Service) VoteOn(addresses []Probed, before *Vote, now time.Time) *Vote {
 	case len(votes) >= least:
 		vote = votes[least-1]
 	default:
-		vote = Vote{State: VoteDown, Detail: fmt.Sprintf("fewer addresses than min=%d", least)}
+		vote = Vote{State: VoteDown, Cause: CauseWrongAnswer, Detail: fmt.Sprintf("fewer addresses than min=%d", least)}
 	}
 
 	// The host keeps its own history, because its addresses come and go.
@@ -492,7 +491,8 @@ func inheritedVerdicts(v *Verdicts, f *Facts) map[TargetID]*Verdict {
 //
 // NamePort uses the fields Self, Before, Sheets and Stale of f.
 func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
-	portFails := vote.State != VoteUp && (vote.unanswered() || vote.Detail == refused)
+	vote = vote.withCause()
+	portFails := vote.State != VoteUp && (vote.unanswered() || vote.Cause == CauseRefused)
 	if !portFails || !f.checksDiffer(r, vote.Target) {
 		return vote
 	}
@@ -510,7 +510,7 @@ func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
 	if detail := fmt.Sprintf("%s port %d %s", s.Label(), n.portOf(s), fault); len(detail) <= 64 {
 		vote.Detail = detail
 	}
-	return vote
+	return vote.Typed()
 }
 
 // checksDiffer reports whether a node that is heard may lack a service.
@@ -518,39 +518,16 @@ func (f *Facts) checksDiffer(r *Roster, id TargetID) bool {
 	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && !r.sharedBy(&h, id.Bucket()) })
 }
 
-// The following words end the Detail of a vote that names a port. Earlier releases read "unreachable" as silence.
-const (
-	portSilent  = "unreachable"
-	portDoubted = "seems unreachable" // the observer may be the cause: other nodes react, but do not count the vote
-	portRefuses = "refuses"
-
-	refused = "connection refused"
-)
-
-// namedPort returns the address or host, and the port, that NamePort has put into a vote.
-func (v Vote) namedPort() (e endpoint, port string, ok bool) {
-	host, rest, _ := strings.Cut(v.Detail, " port ")
-	port, fault, _ := strings.Cut(rest, " ")
-	if fault != portSilent && fault != portDoubted && fault != portRefuses {
-		return e, "", false
-	}
-
-	if e.addr, _ = netip.ParseAddr(host); !e.addr.IsValid() {
-		e.host = host
-	}
-	return e, port, true
-}
-
 // Concerned returns this node's services for which a vote of another node counts.
 func (n *Network) Concerned(vote Vote, r *Roster) []TargetID {
-	e, port, ok := vote.namedPort()
+	port, ok := portIn(vote.Detail)
 	if !ok || r.find(vote.Target) != nil {
 		return []TargetID{vote.Target}
 	}
 
 	var list []TargetID
-	for _, s := range r.with(e) {
-		if s.Check != "" && s.byAddress && fmt.Sprint(n.portOf(s)) == port {
+	for _, s := range r.with(port.endpoint()) {
+		if s.Check != "" && s.byAddress && n.portOf(s) == port.number {
 			list = append(list, s.ID)
 		}
 	}
@@ -563,7 +540,7 @@ func translateSheets(v *Verdicts, f *Facts) []Heard {
 	own := map[TargetID][]TargetID{} // this node's services, by the ID in such a vote
 	for i := range f.Sheets {
 		for vote := range f.Sheets[i].votes() {
-			if _, _, ok := vote.namedPort(); ok && own[vote.Target] == nil {
+			if _, ok := portIn(vote.Detail); ok && own[vote.Target] == nil {
 				own[vote.Target] = v.network.Concerned(vote, v.index.roster)
 			}
 		}
@@ -596,12 +573,11 @@ func translateSheets(v *Verdicts, f *Facts) []Heard {
 // copied, because it says nothing about another check.
 func (h *Heard) translated(votes []Vote, own map[TargetID][]TargetID) (list []Vote) {
 	for _, vote := range votes {
-		id, trusted := vote.Target, vote.State == VoteUp || vote.unanswered() || vote.Detail == refused
-		if _, _, ok := vote.namedPort(); ok {
-			trusted = !strings.HasSuffix(vote.Detail, portDoubted)
-			if vote.Silent() {
-				vote.Detail = "timeout"
-			} else {
+		id, trusted := vote.Target, vote.State == VoteUp || vote.unanswered() || vote.Cause == CauseRefused
+		if port, ok := portIn(vote.Detail); ok {
+			trusted = !port.doubted
+			vote.Detail = timedOut
+			if vote.Cause == CauseRefused {
 				vote.Detail = refused
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -41,7 +42,7 @@ type trust struct {
 	since                 time.Time // votes that went down before this time are trusted
 
 	unplugged bool                    // only for this node: the fault of its line hits its own addresses, too
-	defect    string                  // the wrong answer that it gets from every host
+	defect    Vote                    // the wrong answer that it gets from every host
 	accusers  map[string]Vote         // by other node: its bad vote on the observer's host
 	outvoted  map[VoteState]time.Time // when it last lost a host that another node reaches from outside
 }
@@ -122,7 +123,7 @@ func (v *Verdicts) trustOf(s, other *survey, before trust) trust {
 		mends:    slices.ContainsFunc(s.witnesses, Vote.worksAgain),
 	}, v.now
 	if len(s.wrongHosts) > 1 && len(s.wrongAnswers) == 1 && s.probed == len(s.losses)+len(s.wrong) &&
-		!(s.reachesOwn && s.wrongAnswers[0] == refused) {
+		!(s.reachesOwn && s.wrongAnswers[0].Cause == CauseRefused) {
 		found.defect = s.wrongAnswers[0]
 	}
 	fails := func(l loss) bool { return before.doubtful || l.State != VoteDown || !l.worksAgain() }
@@ -304,20 +305,20 @@ func (v *Verdicts) lacksVotes(votes []Counted) bool {
 // stays the same. While other nodes have no vote, no proof is needed for a minute: for a rate limit, or during an edit.
 // Nor is it needed until this node has its own first result.
 func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *Facts) {
-	answer, limited := c.Vote.Detail, c.Vote.Detail == "status 429"
-	key := [2]string{c.Observer, answer}
-	if util.Count(votes, func(other Counted) bool { return other.Fresh && other.Vote.Detail == answer }) > 1 {
+	answer, limited := c.Vote.failure(), c.Vote.Cause == CauseRateLimit
+	key := [2]string{c.Observer, answer.Detail}
+	if util.Count(votes, func(other Counted) bool { return other.Fresh && other.Vote.failure() == answer }) > 1 {
 		delete(v.defects, key)
 		return
 	}
 
 	_, proved := v.defects[key]
-	typical := limited || strings.HasPrefix(answer, "certificate") || proved && answer == "status 403"
+	typical := limited || answer.Cause == CauseCertificate || (proved && answer.Status == http.StatusForbidden)
 	if !c.Fresh || !typical && answer != v.trust[c.Observer][t.family()].defect {
 		return
 	}
 
-	c.doubted, c.Doubt = true, fmt.Sprintf("only node %s gets %q", c.Observer, answer)
+	c.doubted, c.Doubt = true, fmt.Sprintf("only node %s gets %q", c.Observer, answer.Detail)
 	reached := slices.ContainsFunc(votes, func(c Counted) bool {
 		return c.Fresh && c.Vote.State == VoteUp && !c.Vote.answered()
 	})
@@ -370,7 +371,7 @@ func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Count
 	case c.Vote.Silent() && !(back.answered() && other.clean) && (back.answered() || !v.hasJustJoined()) &&
 		back.fell(v.now).Sub(c.Vote.fell(v.now)).Abs() > sameTrouble:
 	case back.worksAgain() && !c.wasLossy && !v.hasJustJoined() && !old.doubted:
-	case back.answered() && !c.wasLossy, strings.HasPrefix(c.Vote.Detail, overLimit):
+	case back.answered() && !c.wasLossy, c.Vote.Cause == CauseSlow:
 	case outvoted || c.wasLossy || v.hasJustJoined() || !c.Vote.isDead(v.now) || !back.isDead(v.now):
 		c.doubted, c.explained = true, c.Vote.isLosing()
 		c.Doubt = fmt.Sprintf("packets are lost between nodes %s and %s", min(c.Observer, host), max(c.Observer, host))
@@ -397,7 +398,7 @@ func (s trustTable) String() string {
 	var list []string
 	for name, both := range s {
 		for f, trust := range both {
-			if trust.doubtful || trust.defect != "" || len(trust.accusers) > 0 {
+			if trust.doubtful || trust.defect.Cause != 0 || len(trust.accusers) > 0 {
 				list = append(list, fmt.Sprint(name, f, trust.doubtful, trust.blind, trust.defect, len(trust.accusers)))
 			}
 		}
@@ -420,7 +421,7 @@ type survey struct {
 
 	wrongHosts   few[endpoint] // including its own
 	reachesOwn   bool          // a check of its own host passes
-	wrongAnswers few[string]
+	wrongAnswers few[Vote]
 
 	others    []*Heard        // the nodes with which it is compared
 	accusers  map[string]Vote // see trust
@@ -480,7 +481,7 @@ func (v *Verdicts) surveyOf(h *Heard, f *Facts) (both [families]survey) {
 		s := &both[service.family()]
 		if vote.answered() {
 			s.wrongHosts.add(service.endpoint())
-			s.wrongAnswers.add(vote.Detail)
+			s.wrongAnswers.add(vote.failure())
 		}
 		if slices.Contains(own, service.Addr) {
 			continue
@@ -572,7 +573,7 @@ func (s *survey) compare(all [][families]survey, in family, f *Facts) {
 
 		own := f.Addresses[s.Sheet.Observer]
 		accuses := func(l loss) bool {
-			return !strings.HasPrefix(l.Detail, overLimit) && slices.Contains(own, l.service.Addr)
+			return l.Cause != CauseSlow && slices.Contains(own, l.service.Addr)
 		}
 		if at := slices.IndexFunc(other.losses, accuses); at >= 0 {
 			if s.accusers[other.Sheet.Observer] = other.losses[at].Vote; other.losses[at].Silent() && other.hearsAny() {

@@ -65,6 +65,7 @@ type Verdict struct {
 	lossState     lossState
 	answers       bool        // the failed probes got an answer, such as a refusal or a wrong page
 	failure       gradeSet    // the kind of failure while it is down or lossy, see failureOf
+	byOneNode     bool        // only one node finds it silent, see OneNode
 	unreached     bool        // this node has no usable vote on it, and gets no answer from it
 	newVoters     time.Time   // see lastNewVoters
 	former        TargetID    // the service that this one has replaced; 0: none

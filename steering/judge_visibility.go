@@ -27,7 +27,7 @@ func (s visibility) blind() bool {
 // CutOff reports whether an observer is cut off from the other colos. That is the case if it is blind in at least one
 // family. It is also the case if it probes three or more other colos and reaches none, even if it reaches a witness.
 func (n *Network) CutOff(colo string, votes []Vote) bool {
-	return visibilityOf(n, colo, votes).cutOff() || inBlindFamily(n, colo, votes) != nil
+	return visibilityOf(n, colo, votes).cutOff() || inBlindFamily(n, colo, withCauses(votes)) != nil
 }
 
 func (s visibility) cutOff() bool {

@@ -30,6 +30,10 @@ type Vote struct {
 	Rose    bool  // the vote is up, and the observer saw the target down before
 	Falls   uint8 // number of recent failures; each doubles the time to recover
 
+	// Cause and Status say the same as Detail, for decisions. If Cause is not set, both are taken from Detail.
+	Cause  Cause
+	Status uint16 // the HTTP status that has failed the check; 0: none
+
 	// Since is the time of the last change of State, by the observer's clock, in whole milliseconds. It also moves when
 	// a service that is down fails again. For a witness that works again, it is the time of the last loss.
 	Since time.Time
@@ -70,6 +74,18 @@ func (h Heard) sorted() Heard {
 	if !slices.IsSortedFunc(h.Sheet.Votes, byTarget) {
 		h.Sheet = new(*h.Sheet)
 		h.Sheet.Votes = slices.SortedStableFunc(slices.Values(h.Sheet.Votes), byTarget)
+	}
+	return h
+}
+
+// typed returns h with a cause in each vote that has a detail. Votes from gossip already have one.
+func (h Heard) typed() Heard {
+	if slices.ContainsFunc(h.Sheet.Votes, Vote.lacksCause) {
+		h.Sheet = new(*h.Sheet)
+		h.Sheet.Votes = withCauses(h.Sheet.Votes)
+	}
+	if h.Bulletin != nil && slices.ContainsFunc(h.Bulletin.Votes, Vote.lacksCause) {
+		h.Bulletin = &Bulletin{h.Bulletin.Buckets, withCauses(h.Bulletin.Votes)}
 	}
 	return h
 }

@@ -29,7 +29,7 @@ func connectOnce(t *testing.T, at string, between func()) string {
 	}
 
 	if err != nil {
-		return detail(err, to.Addr())
+		return failureOf(err, to.Addr()).text
 	}
 	return "passed"
 }
@@ -90,8 +90,8 @@ func TestConnectorTimesOutOnlyWithoutAnAnswer(t *testing.T) {
 	}
 
 	outcomes := map[string]int{}
-	c.collect(epoch.Add(time.Hour), func(e ended) { outcomes[conclude(0, e.reply, to.Addr(), 0).result.detail]++ })
-	if outcomes[""] == 0 || outcomes[timeout] == 0 || outcomes[""]+outcomes[timeout] != 10 {
+	c.collect(epoch.Add(time.Hour), func(e ended) { outcomes[conclude(0, e.reply, to.Addr(), 0).result.failure.text]++ })
+	if outcomes[""] == 0 || outcomes[timeout.text] == 0 || outcomes[""]+outcomes[timeout.text] != 10 {
 		t.Errorf("the details are %v", outcomes)
 	}
 }

@@ -53,7 +53,8 @@ func (d *dialer) dial(ctx context.Context, network string, addr netip.AddrPort) 
 	}
 
 	if a, ok := ctx.Value(replyKey{}).(*reply); ok {
-		a.connected, a.repeated = true, a.repeated || time.Since(began) >= firstRepeat
+		a.phase = connected
+		a.repeated = a.repeated || time.Since(began) >= firstRepeat
 	}
 
 	if tcp, ok := conn.(*net.TCPConn); ok {
@@ -87,7 +88,7 @@ func explain(err error, addr netip.AddrPort) error {
 
 // errProhibited means that a router on the path rejects the connection (ICMPv6 administratively prohibited and
 // similar). Linux returns the same error number if a route of this host prohibits the connection.
-const errProhibited = detailError("prohibited by a router")
+var errProhibited = pathEnds("prohibited by a router")
 
 // noRoute means that this host itself has no route to an address.
 type noRoute struct{ to netip.Addr }
@@ -143,13 +144,13 @@ func (d *dialer) probeWitness(ctx context.Context, addr netip.AddrPort) error {
 		return nil
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ECONNRESET):
 		if by := heard.senderOf(); by.IsValid() && by != addr.Addr().WithZone("") {
-			return detailError("refused by a router, " + by.String())
+			return pathEnds("refused by a router, " + by.String())
 		}
 		return nil
 	}
 
 	if _, ok := errors.AsType[noRoute](err); ok {
-		return detailError("this host has no route")
+		return pathEnds("this host has no route")
 	}
 	return err
 }

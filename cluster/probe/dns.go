@@ -98,22 +98,22 @@ func (d *dialer) query(ctx context.Context, server netip.AddrPort, question dns.
 func judge(octets []byte, id uint16, question dns.Question) (bool, error) {
 	m, err := headerAndQuestion(octets)
 	if err != nil {
-		return false, detailError("malformed answer")
+		return false, wrongAnswer("malformed answer")
 	}
 
 	rcode := cmp.Or(dns.RcodeToString[m.Rcode], fmt.Sprint(m.Rcode))
 	switch {
 	case !m.Response || m.Id != id || m.Opcode != dns.OpcodeQuery:
-		return false, detailError("answer to another query")
+		return false, wrongAnswer("answer to another query")
 	case len(m.Question) == 0 && m.Rcode != dns.RcodeSuccess: // such as FORMERR
-		return true, detailError("rcode " + rcode)
+		return true, wrongAnswer("rcode " + rcode)
 	case len(m.Question) != 1 || !strings.EqualFold(m.Question[0].Name, question.Name) ||
 		m.Question[0].Qtype != question.Qtype || m.Question[0].Qclass != question.Qclass:
-		return false, detailError("answer to another query")
+		return false, wrongAnswer("answer to another query")
 	case m.Rcode != dns.RcodeSuccess:
-		return true, detailError("rcode " + rcode)
+		return true, wrongAnswer("rcode " + rcode)
 	case !m.Authoritative:
-		return true, detailError("not authoritative")
+		return true, wrongAnswer("not authoritative")
 	}
 	return true, nil
 }

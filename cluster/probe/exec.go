@@ -86,7 +86,7 @@ func (e *execCheck) run(ctx context.Context, addr netip.Addr) error {
 	case exit.ExitCode() == 3:
 		return invalidCheck{fmt.Errorf("%s exits with code 3 (unknown): run it by hand to see why", e.command[0])}
 	}
-	return detailError("the program ended with " + exit.String())
+	return wrongAnswer("the program ended with " + exit.String())
 }
 
 const hiddenFiles = "under systemd, ProtectHome hides /home and /root, and PrivateTmp hides /tmp"

@@ -28,7 +28,8 @@ const (
 type result struct {
 	order   uint64 // number of the probe, as returned by history.start
 	outcome outcome
-	detail  string // why it failed or was slow
+	failure failure    // why it failed or was slow
+	phase   probePhase // in which it ended
 }
 
 // pendingProbe is a probe that has not been counted yet.
@@ -36,7 +37,7 @@ type pendingProbe struct {
 	at      time.Time
 	recheck bool
 	outcome outcome
-	detail  string
+	failure failure
 }
 
 // rules are the thresholds of a history.
@@ -61,11 +62,11 @@ type history struct {
 	failures     int       // number of consecutive failures at the end of the results
 	failingSince time.Time // start of the first of these failures
 	passes       int       // number of consecutive successes of regular probes at the end of the results
-	detail       string    // detail of the last loss
-	sameDetail   int       // number of consecutive losses with this detail
-	sporadic     bool      // the last run of failures was too short for an outage
-	hangs        bool      // the last probe of a web server connected, and then timed out
-	late         string    // detail for such timeouts, if a patient probe has got the page; otherwise ""
+	lastLoss     failure
+	sameLosses   int     // number of consecutive losses with this failure
+	sporadic     bool    // the last run of failures was too short for an outage
+	hangs        bool    // the last probe of a web server connected, and then timed out
+	late         failure // detail for such timeouts, if a patient probe has got the page; otherwise ""
 	losses       window
 	score        lossScore // stays zero unless rules.scored is set
 	fallMemory   fallMemory
@@ -94,7 +95,7 @@ func newHistory(target steering.TargetID, r rules, presumedDown bool) *history {
 func (h *history) restore(v steering.Vote, now time.Time) {
 	h.voted, h.vote, h.presumed = true, v, false
 	h.vote.Turning = false
-	h.detail = v.Detail
+	h.lastLoss = failureIn(v)
 
 	if h.rules.scored && v.State == steering.VoteLossy {
 		h.score.points, h.score.recent = lossyScore, 0b111
@@ -128,7 +129,7 @@ func (h *history) start(recheck bool, now time.Time) uint64 {
 func (h *history) finish(r result, now time.Time) (steering.Vote, bool) {
 	at := r.order - h.oldest
 	if at < uint64(len(h.probes)) && h.probes[at].outcome == pending {
-		h.probes[at].outcome, h.probes[at].detail = r.outcome, r.detail
+		h.probes[at].outcome, h.probes[at].failure = r.outcome, r.failure
 	}
 
 	for len(h.probes) > 0 && h.probes[0].outcome != pending {
@@ -211,17 +212,17 @@ func (h *history) count(p pendingProbe, now time.Time) {
 	}
 
 	if !h.mayBeLate() {
-		h.late = ""
-	} else if h.late != "" && p.detail == timeout {
-		p.detail = h.late
+		h.late = failure{}
+	} else if h.late.cause != 0 && p.failure == timeout {
+		p.failure = h.late
 	}
 
 	lost := p.outcome != passed
-	if lost && p.detail != h.detail {
-		h.detail, h.sameDetail = p.detail, 0
+	if lost && p.failure != h.lastLoss {
+		h.lastLoss, h.sameLosses = p.failure, 0
 	}
 	if lost {
-		h.sameDetail++
+		h.sameLosses++
 	}
 	h.losses.add(lost && p.outcome != delayed)
 
@@ -252,10 +253,10 @@ func (h *history) countConnectOnly(r result, now time.Time) {
 	switch {
 	case !h.voted || h.vote.State != steering.VoteUp:
 		return
-	case r.outcome == delayed, r.outcome == failed && r.detail == timeout:
-		h.detail = packetsLost
+	case r.outcome == delayed, r.outcome == failed && r.failure == timeout:
+		h.lastLoss = packetsLost
 		h.score.lose(r.outcome == failed && h.score.isUnbroken(), now)
-	case r.outcome == passed && h.detail == packetsLost:
+	case r.outcome == passed && h.lastLoss == packetsLost:
 		h.score.pass(now)
 	}
 
@@ -348,14 +349,14 @@ func (h *history) updateVote(state steering.VoteState, now time.Time) {
 
 	// If a target that is down has worked or answered in between, this is a new failure. It gets a new time, so that it
 	// can be compared with failures of other hosts at the same time. For a young, disputed vote, one success is enough.
-	detail := h.nextDetail(changed)
+	next := h.nextDetail(changed)
 	answered := !h.vote.Silent() || h.disputed && h.failures == 1 && !h.downFor(recentPeriod, now)
-	isNew := h.vote.Detail == "" && detail != "" || answered && detail == timeout
+	isNew := (h.vote.Cause == 0 && next.cause != 0) || (answered && next == timeout)
 	if h.rules.scored && state == steering.VoteDown && !changed && isNew {
 		h.vote.Since = now.UTC().Truncate(time.Millisecond)
 		h.vote.Doubt = now.Sub(h.failingSince).Truncate(time.Millisecond)
 	}
-	h.vote.Detail = detail
+	next.putInto(&h.vote)
 }
 
 // mayChangeSoon reports whether the state may soon change.
@@ -397,7 +398,7 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 		}
 
 		v.Doubt = now.Sub(h.failingSince).Truncate(time.Millisecond)
-		if !h.voted && h.rules.scored && h.detail == timeout {
+		if !h.voted && h.rules.scored && h.lastLoss == timeout {
 			v.Since = cmp.Or(h.silentSince, v.Since)
 		}
 	case wasDown:
@@ -427,24 +428,24 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 //	lossy or down                  Check.Fall losses with the same new detail   that of the last lost probe
 //	lossy or down                  two timeouts of a service or witness         timeout, as early as for an up vote
 //	lossy or down                  other                                        unchanged
-func (h *history) nextDetail(changed bool) string {
+func (h *history) nextDetail(changed bool) failure {
 	v := &h.vote
 	down := v.State == steering.VoteDown
 	switch {
 	case v.State == steering.VoteUp && h.failures < 2, down && v.Turning:
-		return ""
+		return failure{}
 	case down && (max(h.score.passes, h.passes) >= passesAfterDown || h.passes >= passesAfterOutage && !h.sporadic):
-		return ""
-	case v.State == steering.VoteLossy && !changed && h.failures < 2 && h.score.isMending(v.Detail == ""):
-		return ""
+		return failure{}
+	case v.State == steering.VoteLossy && !changed && h.failures < 2 && h.score.isMending(v.Cause == 0):
+		return failure{}
 	case changed, v.Turning:
-		return h.detail
+		return h.lastLoss
 	case down && h.failures == 0:
-		return v.Detail
-	case v.Detail == "", h.sameDetail >= h.rules.fall, h.rules.scored && h.sameDetail >= 2 && h.detail == timeout:
-		return h.detail
+		return failureIn(*v)
+	case v.Cause == 0, h.sameLosses >= h.rules.fall, h.rules.scored && h.sameLosses >= 2 && h.lastLoss == timeout:
+		return h.lastLoss
 	}
-	return v.Detail
+	return failureIn(*v)
 }
 
 // successesToRise returns how many consecutive regular successes the target needs to rise.

@@ -30,9 +30,9 @@ var epoch = time.Date(2026, 1, 2, 3, 4, 5, 678_901_234, time.UTC)
 func play(h *history, now time.Time, results string) time.Time {
 	for _, c := range results {
 		now = now.Add(time.Second)
-		r := map[rune]result{'P': {outcome: passed}, 'S': {outcome: slow, detail: "slow"}, 'F': {outcome: failed, detail: "lost"},
-			'R': {outcome: failed, detail: "refused"}, 'V': {outcome: void}, 'D': {outcome: delayed, detail: "delayed"},
-			'T': {outcome: failed, detail: timeout}}[unicode.ToUpper(c)]
+		r := map[rune]result{'P': {outcome: passed}, 'S': {outcome: slow, failure: described("slow")}, 'F': {outcome: failed, failure: described("lost")},
+			'R': {outcome: failed, failure: described("refused")}, 'V': {outcome: void}, 'D': {outcome: delayed, failure: described("delayed")},
+			'T': {outcome: failed, failure: timeout}}[unicode.ToUpper(c)]
 		r.order = h.start(unicode.IsLower(c), now.Add(-400*time.Millisecond))
 		h.finish(r, now)
 	}
@@ -151,7 +151,7 @@ func TestRowsFollowTheOrderOfStart(t *testing.T) {
 				h.start(script[i] == 'r', epoch)
 			default:
 				o := map[byte]outcome{'+': passed, '-': failed, '/': void}[script[i]]
-				h.finish(result{order: uint64(script[i+1] - '0'), outcome: o, detail: "lost"}, epoch)
+				h.finish(result{order: uint64(script[i+1] - '0'), outcome: o, failure: described("lost")}, epoch)
 				i++
 			}
 		}

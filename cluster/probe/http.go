@@ -32,9 +32,11 @@ const (
 	maxHeader   = 300 << 10 // octets of a response header, as in curl
 	maxBody     = 64 << 10  // octets of a body that are read
 	maxSearched = 1 << 20   // octets of a body that are read if the check expects a text
+)
 
-	errMalformed  = detailError("malformed HTTP response")
-	errLongHeader = detailError("response header too long")
+var (
+	errMalformed  = wrongAnswer("malformed HTTP response")
+	errLongHeader = wrongAnswer("response header too long")
 )
 
 // httpCheck requests a path, on a new connection each time. It uses HTTP/2 only if the server refuses HTTP/1.1, because
@@ -175,8 +177,8 @@ func (h *httpCheck) tlsConfig(addr netip.Addr, q quirks) *tls.Config {
 
 // inOwnWords returns instead if err may quote data from the target. Errors from net/http, crypto/tls and crypto/x509
 // may do so. Otherwise a user who can choose the address could read the target's data in error messages.
-func inOwnWords(err error, instead detailError) error {
-	_, ours := err.(detailError)
+func inOwnWords(err error, instead failure) error {
+	_, ours := errors.AsType[failure](err)
 	if _, network := errors.AsType[*net.OpError](err); err == nil || ours || network ||
 		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return err
@@ -187,22 +189,23 @@ func inOwnWords(err error, instead detailError) error {
 // handshakeError says why a TLS handshake has failed, without any text of the certificate. asked means that the
 // server has asked for a client certificate.
 func handshakeError(err error, asked bool) error {
-	if problem, _, _ := strings.Cut(certificateProblem(err, time.Now()), ":"); problem != "" {
-		return detailError(problem)
+	if problem := certificateProblem(err, time.Now()); problem.cause != 0 {
+		problem.text, _, _ = strings.Cut(problem.text, ":")
+		return problem
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return detailError("invalid certificate")
+		return wrongAnswer("invalid certificate")
 	}
 
 	switch refused := isAlert(err, "remote error: tls: handshake failure"); {
 	case asked && (refused || isAlert(err, "remote error: tls: bad certificate")):
-		return detailError("the server requires a client certificate")
+		return wrongAnswer("the server requires a client certificate")
 	case refused: // the alert does not say which
-		return detailError("unsupported key (such as RSA-PSS) or cipher, or unknown name")
+		return wrongAnswer("unsupported key (such as RSA-PSS) or cipher, or unknown name")
 	case strings.HasPrefix(err.Error(), "tls: server selected unsupported protocol version"):
-		return detailError("tls: protocol version not supported") // like the alert of other old servers
+		return wrongAnswer("tls: protocol version not supported") // like the alert of other old servers
 	}
-	return inOwnWords(err, "TLS handshake failed")
+	return inOwnWords(err, wrongAnswer("TLS handshake failed"))
 }
 
 // ciphers returns the TLS 1.2 cipher suites that browsers and curl accept. By default, Go disables the suites without
@@ -323,12 +326,10 @@ func (p *Prober) Redirected(among []steering.TargetID) (list []steering.Target) 
 	return list
 }
 
-func statusError(status int) error { return detailError(fmt.Sprintf("status %d", status)) }
-
 // judge checks the status and the body of a response.
 func (h *httpCheck) judge(r response) error {
 	if !slices.Contains(h.check.Status, r.status) {
-		return statusError(r.status)
+		return badStatus(r.status)
 	}
 	if h.check.Expect == "" {
 		_, err := io.Copy(io.Discard, io.LimitReader(r.body, maxBody))
@@ -348,11 +349,11 @@ func (h *httpCheck) judge(r response) error {
 	case err != io.EOF:
 		return err
 	case body.N == 0:
-		return detailError("the first MiB of the page lacks the expected text")
+		return wrongAnswer("the first MiB of the page lacks the expected text")
 	case r.status/100 == 3:
-		return detailError(fmt.Sprintf("the page lacks the expected text: it is a redirect (%d)", r.status))
+		return wrongAnswer(fmt.Sprintf("the page lacks the expected text: it is a redirect (%d)", r.status))
 	}
-	return detailError("the page lacks the expected text")
+	return wrongAnswer("the page lacks the expected text")
 }
 
 // find reads until it has seen a text. It returns io.EOF if the text does not occur.
@@ -400,7 +401,7 @@ func (q quirks) after(err error, retried, canHTTP2 bool) (_ quirks, repeat bool)
 		q.decline, repeat = true, true
 	case !q.unpadded && !early && mayRefusePadding(err):
 		q.unpadded, repeat = true, true
-	case retried && err != nil && detail(err, netip.Addr{}) != timeout:
+	case retried && err != nil && failureOf(err, netip.Addr{}) != timeout:
 		q.down = true // not after a timeout: two requests may have taken too long
 	case q.down && err == nil:
 		q.unpadded, q.down = false, false
@@ -411,19 +412,15 @@ func (q quirks) after(err error, retried, canHTTP2 bool) (_ quirks, repeat bool)
 // refusesHTTP1 reports whether err suggests that the server speaks only HTTP/2.
 func refusesHTTP1(err error) bool {
 	_, unanswered := errors.AsType[noHTTP1](err)
-	return unanswered || err == statusError(426) || err == statusError(505) ||
+	return unanswered || errors.Is(err, badStatus(426)) || errors.Is(err, badStatus(505)) ||
 		isAlert(err, "remote error: tls: no application protocol")
 }
 
 // mayRefusePadding reports whether err suggests that a server or firewall refuses a long or unknown header field. A
 // timeout does not: it is the sign that large packets are lost.
 func mayRefusePadding(err error) bool {
-	switch err {
-	case statusError(400), statusError(403), statusError(406), statusError(413), statusError(414), statusError(431),
-		errStreamReset:
-		return true
-	}
-	return isClosed(err)
+	f, _ := errors.AsType[failure](err)
+	return slices.Contains([]uint16{400, 403, 406, 413, 414, 431}, f.status) || f == errStreamReset || isClosed(err)
 }
 
 // isClosed reports whether the server has closed or reset the connection.

@@ -24,7 +24,7 @@ func exchangeHTTP1(conn io.ReadWriter, request []byte, padded bool) (r response,
 		request = pad(request)
 	}
 	if _, err := conn.Write(request); err != nil {
-		return r, inOwnWords(err, "TLS error")
+		return r, inOwnWords(err, wrongAnswer("TLS error"))
 	}
 
 	limit := &io.LimitedReader{R: conn, N: maxHeader}
@@ -184,7 +184,7 @@ func (p *pieces) Read(to []byte) (int, error) {
 	return n, err
 }
 
-const errStreamReset = detailError("HTTP/2 stream reset")
+var errStreamReset = wrongAnswer("HTTP/2 stream reset")
 
 // exchangeHTTP2 is like exchangeHTTP1, for HTTP/2. It does not use the client of net/http, whose goroutines would
 // outlive the probe.
@@ -204,7 +204,7 @@ func exchangeHTTP2(conn io.ReadWriter, request []byte, padded bool) (response, e
 		EndHeaders:    true,
 	})
 	if _, err := out.WriteTo(conn); err != nil {
-		return response{}, inOwnWords(err, "TLS error")
+		return response{}, inOwnWords(err, wrongAnswer("TLS error"))
 	}
 
 	s := &stream{framer: http2.NewFramer(conn, conn)}

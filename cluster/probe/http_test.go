@@ -360,13 +360,13 @@ func TestQuirks(t *testing.T) {
 		want    quirks
 		repeat  bool
 	}{
-		{quirks{}, statusError(505), false, quirks{http2: true}, true},
-		{quirks{http2: true}, statusError(505), false, quirks{http2: true}, false},
+		{quirks{}, badStatus(505), false, quirks{http2: true}, true},
+		{quirks{http2: true}, badStatus(505), false, quirks{http2: true}, false},
 		{quirks{}, unexpected, false, quirks{decline: true}, true},
 		{quirks{decline: true}, unexpected, false, quirks{decline: true}, false},
-		{quirks{}, statusError(403), false, quirks{unpadded: true}, true},
+		{quirks{}, badStatus(403), false, quirks{unpadded: true}, true},
 		{quirks{}, os.ErrDeadlineExceeded, false, quirks{}, false},
-		{quirks{unpadded: true}, statusError(403), true, quirks{unpadded: true, down: true}, false},
+		{quirks{unpadded: true}, badStatus(403), true, quirks{unpadded: true, down: true}, false},
 		{quirks{unpadded: true}, os.ErrDeadlineExceeded, true, quirks{unpadded: true}, false},
 		{quirks{unpadded: true, down: true}, nil, false, quirks{}, false},
 	} {

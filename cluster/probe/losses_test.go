@@ -283,7 +283,7 @@ type endingProbe struct {
 }
 
 var flakyFailures = map[string]reply{
-	"502":     {err: detailError("status 502"), took: 20 * time.Millisecond},
+	"502":     {err: badStatus(502), took: 20 * time.Millisecond},
 	"timeout": {err: context.DeadlineExceeded, took: urlCheck.Timeout},
 }
 

@@ -48,7 +48,7 @@ func failing(from, to int, a reply) func(name int) reply {
 		if name >= from && name < to {
 			return a
 		}
-		return reply{connected: true}
+		return reply{phase: connected}
 	}
 }
 
@@ -84,8 +84,8 @@ func (g *ingress) run(d time.Duration, server func(name int) reply) int {
 var ingressFaults = map[string]reply{
 	"refuses": {err: syscall.ECONNREFUSED},
 	"drops":   {err: context.DeadlineExceeded},
-	"hangs":   {err: context.DeadlineExceeded, connected: true},
-	"503":     {err: detailError("status 503"), connected: true},
+	"hangs":   {err: context.DeadlineExceeded, phase: connected},
+	"503":     {err: badStatus(503), phase: connected},
 }
 
 func TestNamesOfAnIngressFallAndRiseTogether(t *testing.T) {

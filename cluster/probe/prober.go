@@ -173,7 +173,8 @@ func (p *Prober) Assign(a Assignment) {
 			}
 			if (troubled || len(p.watches) == 0) && w.isService() && a.Lossy != nil && a.Lossy(t) {
 				now := p.now().UTC().Truncate(time.Millisecond)
-				w.vote = steering.Vote{Target: t.ID, State: steering.VoteLossy, Since: now, Detail: before.Detail}
+				w.vote = steering.Vote{Target: t.ID, State: steering.VoteLossy, Since: now}
+				failureIn(before).putInto(&w.vote)
 				w.voted = true
 			}
 
@@ -226,7 +227,7 @@ func (p *Prober) Recall(votes []steering.Vote) {
 	defer p.mu.Unlock()
 	p.restored = make(map[steering.TargetID]steering.Vote, len(votes))
 	for _, v := range votes {
-		p.restored[v.Target] = v
+		p.restored[v.Target] = v.Typed()
 	}
 }
 
@@ -375,9 +376,9 @@ func (p *Prober) Changed() <-chan struct{} { return p.changed }
 func (s *scheduler) publish(w *watch, v steering.Vote, now time.Time) {
 	before, voted := w.vote, w.voted
 	if w.witness != nil && v.State != steering.VoteUp && voted && before.State != steering.VoteUp {
-		if v.Detail == "" && (before.Detail == "" || w.history.score.lastLoss.IsZero()) {
+		if v.Cause == 0 && (before.Cause == 0 || w.history.score.lastLoss.IsZero()) {
 			v.Since = before.Since
-		} else if v.Detail == "" {
+		} else if v.Cause == 0 {
 			v.Since = w.history.score.lastLoss.UTC().Truncate(time.Millisecond)
 		}
 		v.Doubt = v.Since.Sub(before.Since) + before.Doubt // changes between down and lossy are one failure

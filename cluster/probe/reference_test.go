@@ -121,7 +121,7 @@ func reference(all []probeRecord, r rules, presumed, disputed bool) (steering.Vo
 			v.Detail = ""
 		}
 		if r.scored && state == steering.VoteDown && voted && before.State == state &&
-			(before.Detail == "" && v.Detail != "" || v.Detail == timeout &&
+			(before.Detail == "" && v.Detail != "" || v.Detail == timeout.text &&
 				(!before.Silent() || disputed && row == 1 && at.Sub(before.Since) < 10*time.Second)) {
 			v.Since, v.Doubt = at.UTC().Truncate(time.Millisecond), doubt(counted, at)
 		}
@@ -238,17 +238,17 @@ func agree(t *testing.T, in []byte) {
 		case p.outcome == passed && odd:
 			p.outcome, p.detail = slow, "slow"
 		case p.outcome == failed && odd:
-			p.detail = timeout
+			p.detail = timeout.text
 		case p.outcome == failed:
 			p.detail = string(rune('a' + i%2))
 		}
-		got, voted := h.finish(result{order: uint64(at), outcome: p.outcome, detail: p.detail}, now)
+		got, voted := h.finish(result{order: uint64(at), outcome: p.outcome, failure: described(p.detail)}, now)
 		if (len(in)-i)%(1+len(in)/100) != 0 && i+10 < len(in) {
 			continue // compare only after some of the results, because the reference is slow
 		}
 		want, wantVoted := reference(all, r, presumed, h.disputed)
 		want.Target = 7
-		if voted != wantVoted || voted && got != want {
+		if voted != wantVoted || voted && got != want.Typed() {
 			t.Fatalf("after %d probes: %v %+v, the reference says %v %+v", len(all), voted, got, wantVoted, want)
 		}
 	}
@@ -301,7 +301,7 @@ func wordsAfter(before steering.Vote, state steering.VoteState, counted []probeR
 		}
 	}
 	row, passes := failuresAtEnd(counted), passesAtEnd(counted)
-	settled = settled || r.scored && len(losses) >= 2 && last == timeout && losses[len(losses)-2] == timeout
+	settled = settled || r.scored && len(losses) >= 2 && last == timeout.text && losses[len(losses)-2] == timeout.text
 	lastRun := 0
 	for i := len(counted); i > 0 && lastRun == 0; i-- {
 		lastRun = failuresAtEnd(counted[:i])

@@ -5,9 +5,11 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/netip"
 	"runtime"
 	"strings"
@@ -23,16 +25,62 @@ import (
 // maxDetail is the maximum length of a vote's detail in octets (steering.Vote).
 const maxDetail = 64
 
-// detailError is an error whose text becomes the detail of a vote.
-type detailError string
+// failure says why a probe has not simply passed. The zero value means that it has.
+//
+// Other nodes get only the text. So steering.Vote.Typed must find the same cause and status in it.
+type failure struct {
+	cause  steering.Cause
+	status uint16 // the HTTP status that has failed the check; 0: none
+	text   string
+}
 
-func (w detailError) Error() string { return string(w) }
+func (f failure) Error() string { return f.text }
+
+var (
+	timeout     = failure{cause: steering.CauseTimeout, text: "timeout"}
+	packetsLost = failure{cause: steering.CausePacketLoss, text: "slow: packets are lost"}
+)
+
+func wrongAnswer(text string) failure { return failure{cause: steering.CauseWrongAnswer, text: text} }
+func pathEnds(text string) failure    { return failure{cause: steering.CauseNoRoute, text: text} }
+func badCertificate(text string) failure {
+	return failure{cause: steering.CauseCertificate, text: text}
+}
+
+func slowerThan(limit time.Duration) failure {
+	return failure{cause: steering.CauseSlow, text: "slow: over " + limit.String()}
+}
+
+func badStatus(status int) failure {
+	f := failure{cause: steering.CauseWrongAnswer, status: uint16(status), text: fmt.Sprint("status ", status)}
+	if status == http.StatusTooManyRequests {
+		f.cause = steering.CauseRateLimit
+	}
+	return f
+}
+
+func failureIn(v steering.Vote) failure { return failure{v.Cause, v.Status, v.Detail} }
+
+// putInto makes f the failure of a vote.
+func (f failure) putInto(v *steering.Vote) {
+	v.Cause = f.cause
+	v.Status = f.status
+	v.Detail = f.text
+}
+
+// probePhase is how far a probe has come.
+type probePhase uint8
+
+const (
+	connecting probePhase = iota
+	connected             // the server has accepted the connection
+)
 
 // reply is the raw result of a probe.
 type reply struct {
 	err       error
 	took      time.Duration
-	connected bool
+	phase     probePhase
 	repeated  bool // the handshake was lost, and repeated
 	cancelled bool // the probe was cancelled, or this node was suspended during the probe
 	late      bool // this node had no CPU time during a part of the probe
@@ -52,40 +100,32 @@ type reply struct {
 //	error caused by this node                       void, and a fault of this node
 //	other error                                     failed
 func conclude(order uint64, a reply, addr netip.Addr, limit time.Duration) finishedProbe {
-	r := result{order: order}
+	r := result{order: order, phase: a.phase}
 	switch {
 	case a.cancelled:
 		r.outcome = void
-	case a.late && (a.err == nil && limit > 0 && a.took > limit || a.err != nil && detail(a.err, addr) == timeout):
+	case a.late && (a.err == nil && limit > 0 && a.took > limit || a.err != nil && failureOf(a.err, addr) == timeout):
 		r.outcome = void
 		return finishedProbe{result: r, localFault: errLate}
 	case a.err == nil && limit > 0 && a.took > limit:
-		r.outcome, r.detail = slow, overLimit+limit.String()
+		r.outcome, r.failure = slow, slowerThan(limit)
 	case a.err == nil && a.repeated && !a.late:
-		r.outcome, r.detail = delayed, packetsLost
+		r.outcome, r.failure = delayed, packetsLost
 	case a.err == nil:
 		r.outcome = passed
 	case isLocalFault(a.err):
 		r.outcome = void
 		return finishedProbe{result: r, localFault: a.err}
 	default:
-		r.outcome, r.detail = failed, detail(a.err, addr)
+		r.outcome, r.failure = failed, failureOf(a.err, addr)
 	}
 	return finishedProbe{result: r}
 }
 
-const (
-	timeout   = "timeout"
-	overLimit = "slow: over "
-
-	// Earlier releases see from the first word that the server is not the cause.
-	packetsLost = "slow: packets are lost"
-)
-
-// detail describes briefly why a probe failed. The first matching row applies:
+// failureOf says why a probe failed. The first matching row applies:
 //
-//	error                              detail
-//	detailError                        its text
+//	error                              text
+//	failure                            its own
 //	deadline, ETIMEDOUT                timeout
 //	ECONNREFUSED                       connection refused
 //	ECONNRESET, EPIPE, ECONNABORTED    connection reset
@@ -94,42 +134,43 @@ const (
 //	peer closed the connection         connection closed
 //	TLS                                see certificateProblem
 //	other                              text of the innermost error, cut to 64 octets
-func detail(err error, addr netip.Addr) string {
-	var ours detailError
+func failureOf(err error, addr netip.Addr) failure {
+	var ours failure
 	var network net.Error
 	switch {
 	case errors.As(err, &ours):
-		return clip(string(ours))
+		ours.text = clip(ours.text)
+		return ours
 	case errors.As(err, &network) && network.Timeout():
 		return timeout
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "connection refused"
+		return failure{cause: steering.CauseRefused, text: "connection refused"}
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE), errors.Is(err, syscall.ECONNABORTED):
-		return "connection reset"
+		return wrongAnswer("connection reset")
 	case errors.Is(err, syscall.EHOSTUNREACH):
-		return "no route to host"
+		return pathEnds("no route to host")
 	case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EAFNOSUPPORT):
 		if addr.Unmap().Is4() {
-			return "no IPv4 route"
+			return pathEnds("no IPv4 route")
 		}
-		return "no IPv6 route"
+		return pathEnds("no IPv6 route")
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return "connection closed"
+		return wrongAnswer("connection closed")
 	}
 
-	if w := certificateProblem(err, time.Now()); w != "" {
-		return clip(w)
+	if problem := certificateProblem(err, time.Now()); problem.cause != 0 {
+		return problem
 	}
 
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)
 	}
-	return clip(err.Error())
+	return wrongAnswer(clip(err.Error()))
 }
 
 // certificateProblem describes what is wrong with a certificate, or says that the port does not use TLS. For other
-// errors it returns "".
-func certificateProblem(err error, now time.Time) string {
+// errors it returns the zero value.
+func certificateProblem(err error, now time.Time) failure {
 	var invalid x509.CertificateInvalidError
 	var authority x509.UnknownAuthorityError
 	var name x509.HostnameError
@@ -138,37 +179,37 @@ func certificateProblem(err error, now time.Time) string {
 	ofIssuer := errors.As(err, &invalid) && errors.As(err, &chain) && len(chain.UnverifiedCertificates) > 0 &&
 		!invalid.Cert.Equal(chain.UnverifiedCertificates[0])
 
-	// The judge suspects the node's own clock or authorities if a text begins with "certificate".
+	// The judge suspects the node's own clock or authorities only after badCertificate.
 	switch {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && now.Before(invalid.Cert.NotBefore):
-		return "certificate is not valid yet"
+		return badCertificate("certificate is not valid yet")
 	case ofIssuer && invalid.Reason == x509.Expired:
-		return "certificate of an issuer has expired"
+		return badCertificate("certificate of an issuer has expired")
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return "certificate has expired"
+		return badCertificate("certificate has expired")
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		return "the certificate is not for servers"
+		return wrongAnswer("the certificate is not for servers")
 	case errors.As(err, &invalid):
-		return "the issuer may not sign this certificate"
+		return wrongAnswer("the issuer may not sign this certificate")
 	case errors.Is(err, x509.UnhandledCriticalExtension{}):
-		return "the certificate has an unknown critical extension"
+		return wrongAnswer("the certificate has an unknown critical extension")
 	case errors.As(err, &authority) && strings.Contains(err.Error(), "insecure algorithm"):
-		return "certificate is signed with SHA-1 or MD5"
+		return badCertificate("certificate is signed with SHA-1 or MD5")
 	case errors.As(err, &authority):
-		return "certificate from an unknown authority"
+		return badCertificate("certificate from an unknown authority")
 	case errors.As(err, &name) && len(name.Certificate.DNSNames)+len(name.Certificate.IPAddresses) == 0:
-		return "certificate has no subject alternative name"
+		return badCertificate("certificate has no subject alternative name")
 	case errors.As(err, &name):
-		return "certificate is for another name"
+		return badCertificate("certificate is for another name")
 	case errors.As(err, &record):
-		return "not a TLS server"
+		return wrongAnswer("not a TLS server")
 	}
 
 	// crypto/tls has no exported type for this error.
 	if _, why, ok := strings.Cut(err.Error(), "failed to parse certificate from server: "); ok {
-		return "malformed certificate: " + strings.TrimPrefix(why, "x509: ")
+		return wrongAnswer(clip("malformed certificate: " + strings.TrimPrefix(why, "x509: ")))
 	}
-	return ""
+	return failure{}
 }
 
 // clip shortens a text to maxDetail octets of valid UTF-8.

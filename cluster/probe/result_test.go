@@ -25,13 +25,25 @@ const longTimeout = 10 * time.Second
 
 var loopbacks = []string{"127.0.0.1", "::1"}
 
+// described returns the failure that other nodes read in a text.
+func described(text string) failure { return failureIn(steering.Vote{Detail: text}.Typed()) }
+
+// textOf returns the text of a failure, from which other nodes must get the same failure.
+func textOf(t *testing.T, f failure) string {
+	t.Helper()
+	if heard := described(f.text); heard != f {
+		t.Errorf("other nodes read %#v as %#v", f, heard)
+	}
+	return f.text
+}
+
 // try runs a check once. It returns "passed", or the detail that the vote would have.
 func try(t *testing.T, a checkFunc, addr netip.Addr, timeout time.Duration) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	if err := a(ctx, addr); err != nil {
-		return detail(err, addr)
+		return textOf(t, failureOf(err, addr))
 	}
 	return "passed"
 }
@@ -131,7 +143,7 @@ func TestOutcomeOfAnswers(t *testing.T) {
 		{"passed", reply{took: quick}, limit, passed, "", false},
 		{"slow", reply{took: late}, limit, slow, "slow: over 200ms", false},
 		{"without a bound nothing is slow", reply{took: time.Hour}, 0, passed, "", false},
-		{"a repeated handshake", reply{took: quick, repeated: true}, limit, delayed, packetsLost, false},
+		{"a repeated handshake", reply{took: quick, repeated: true}, limit, delayed, packetsLost.text, false},
 		{"a repeated handshake, and slow", reply{took: late, repeated: true}, limit, slow, "slow: over 200ms", false},
 		{"a repeated handshake while this node ran late", reply{repeated: true, late: true}, limit, passed, "", false},
 		{"a repeated handshake, then an error", reply{err: errors.New("odd"), repeated: true}, limit, failed, "odd", false},
@@ -143,7 +155,7 @@ func TestOutcomeOfAnswers(t *testing.T) {
 		{"failed and late", reply{err: errors.New("odd"), took: late}, limit, failed, "odd", false},
 	} {
 		e := conclude(5, c.answer, netip.MustParseAddr("192.0.2.1"), c.limit)
-		if e.result != (result{5, c.want, c.detail}) || (e.localFault != nil) != c.own {
+		if e.result != (result{order: 5, outcome: c.want, failure: described(c.detail)}) || (e.localFault != nil) != c.own {
 			t.Errorf("%s: %+v", c.name, e)
 		}
 	}
@@ -159,7 +171,7 @@ func TestDetailOfErrors(t *testing.T) {
 		addr netip.Addr
 		want string
 	}{
-		{detailError("status 503"), v4, "status 503"},
+		{badStatus(503), v4, "status 503"},
 		{context.DeadlineExceeded, v4, "timeout"},
 		{os.ErrDeadlineExceeded, v4, "timeout"},
 		{connect(syscall.ETIMEDOUT), v4, "timeout"},
@@ -177,7 +189,7 @@ func TestDetailOfErrors(t *testing.T) {
 		{errors.New(strings.Repeat("x", 63) + "éé"), v4, strings.Repeat("x", 63)},
 		{errors.New("a\xffb"), v4, "a?b"},
 	} {
-		got := detail(c.err, c.addr)
+		got := textOf(t, failureOf(c.err, c.addr))
 		if got != c.want {
 			t.Errorf("%v is %q, want %q", c.err, got, c.want)
 		}

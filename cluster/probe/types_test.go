@@ -126,7 +126,7 @@ func TestExec(t *testing.T) {
 		if err := a(t.Context(), addr); isLocalFault(err) {
 			got = "does not count"
 		} else if err != nil {
-			got = detail(err, addr)
+			got = failureOf(err, addr).text
 		}
 		if got != c.want {
 			t.Errorf("%q: %s", c.command, got)

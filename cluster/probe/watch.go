@@ -2,6 +2,7 @@ package probe
 
 import (
 	"maps"
+	"net/http"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -53,7 +54,7 @@ type watch struct {
 	next             time.Duration // when the next regular probe is due
 	lastRecheck      time.Time
 	lastFullRecheck  time.Time // start of the last recheck that made the full check
-	realFailure      string    // detail of the last failure that fast rechecks cannot have caused
+	realFailure      failure   // the last failure that fast rechecks cannot have caused
 	limited          time.Time // when the server last seemed to limit the rate of probes
 	inFlight         int       // running probes that count for the vote
 	localFaults      int       // consecutive probes that failed because of this node
@@ -127,8 +128,8 @@ func (w *watch) addrPort() netip.AddrPort {
 func (w *watch) succeed(old *watch) {
 	h, was := w.history, old.history
 	old.heir, w.inFlight, h.probes, h.oldest = w, old.inFlight, was.probes, was.oldest
-	if !was.down() && !was.hangs && (steering.Vote{Detail: was.detail}).Silent() {
-		h.failures, h.failingSince, h.detail, h.score = was.failures, was.failingSince, was.detail, was.score
+	if !was.down() && !was.hangs && was.lastLoss.cause.Silent() {
+		h.failures, h.failingSince, h.lastLoss, h.score = was.failures, was.failingSince, was.lastLoss, was.score
 	}
 }
 
@@ -151,7 +152,7 @@ func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 	case w.asked > 0:
 		needed = w.inFlight < h.failuresToFall()-1
 	default:
-		if every, needed = watchEvery, w.measures(now) && w.inFlight < maxExtra; h.detail == timeout {
+		if every, needed = watchEvery, w.measures(now) && w.inFlight < maxExtra; h.lastLoss == timeout {
 			every /= 3 // each such loss takes seconds to show
 		}
 	}
@@ -175,15 +176,15 @@ func (w *watch) measures(now time.Time) bool {
 // isLimited reports whether a failure is a rate limit that fast rechecks have caused. Servers signal a rate limit with
 // status 429 or 403, and nginx with 503. A 503 may also be a real failure, so it counts as a rate limit only for a
 // second after a recheck.
-func (w *watch) isLimited(detail string, now time.Time) bool {
-	within := map[string]time.Duration{
-		"status 429": limitWindow,
-		"status 403": limitWindow,
-		"status 503": time.Second,
-	}[detail]
+func (w *watch) isLimited(f failure, now time.Time) bool {
+	within := map[uint16]time.Duration{
+		http.StatusTooManyRequests:    limitWindow,
+		http.StatusForbidden:          limitWindow,
+		http.StatusServiceUnavailable: time.Second,
+	}[f.status]
 
-	if detail == w.realFailure || now.Sub(w.lastFullRecheck) >= within {
-		w.realFailure = detail
+	if f == w.realFailure || now.Sub(w.lastFullRecheck) >= within {
+		w.realFailure = f
 		return false
 	}
 
@@ -240,7 +241,7 @@ func (w *watch) start(kind probeKind, now time.Time) probe {
 // finish counts the reply to a probe, and schedules the probes that the result calls for.
 func (s *scheduler) finish(p probe, a reply, now time.Time) {
 	for ; p.watch.heir != nil; p.watch = p.watch.heir {
-		a.cancelled = a.cancelled || a.err == nil || a.connected // then the result depends on the check
+		a.cancelled = a.cancelled || a.err == nil || a.phase != connecting // then the result depends on the check
 	}
 
 	w, limit := p.watch, p.watch.check.Slow
@@ -251,7 +252,7 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 	a.cancelled = a.cancelled || w.gone
 	e := conclude(p.order, a, w.target.Addr, limit)
 
-	silent := steering.Vote{Detail: e.result.detail}.Silent()
+	silent := e.result.failure.cause.Silent()
 	switch {
 	case e.result.outcome == void:
 	case e.result.outcome == failed && silent && w.behindNAT && !w.answered:
@@ -264,7 +265,7 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 				s.regained.Store(&p.at)
 			}
 		}
-		if e.result.outcome == failed && w.isLimited(e.result.detail, now) {
+		if e.result.outcome == failed && w.isLimited(e.result.failure, now) {
 			e.result.outcome = void
 		}
 	}
@@ -287,12 +288,12 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 			s.publish(w, w.history.vote, now)
 		}
 	case p.kind == patient:
-		if w.history.late = ""; a.err == nil && a.took > w.check.Timeout {
-			w.history.late = overLimit + w.check.Timeout.String()
+		if w.history.late = (failure{}); a.err == nil && a.took > w.check.Timeout {
+			w.history.late = slowerThan(w.check.Timeout)
 		}
 	default:
 		w.inFlight--
-		w.history.hangs = a.connected && e.result.detail == timeout &&
+		w.history.hangs = a.phase != connecting && e.result.failure == timeout &&
 			w.check.isWeb() && w.isService() && w.check.Timeout < longestWait
 		w.history.followOutage(p, e.result)
 		s.sampleResult(p, e.result, now)
@@ -349,7 +350,7 @@ func (s *scheduler) updateVote(w *watch, e finishedProbe, now time.Time) {
 	}
 
 	began := !doubted && h.needsRecheck()
-	measuring := h.measures() && !h.down() && steering.Vote{Detail: h.detail}.Silent()
+	measuring := h.measures() && !h.down() && h.lastLoss.cause.Silent()
 	if (began || measuring && w.asked == 0 && e.result.outcome != passed) && w.witness == nil {
 		s.probeOtherHosts(w, measuring, now)
 	}
@@ -365,7 +366,7 @@ func (s *scheduler) endSharedLoss(ended *watch, now time.Time) {
 	for _, w := range s.scheduled {
 		h := w.history
 		together := h.score.lastLoss.Sub(ended.history.score.lastLoss).Abs() <= recentPeriod
-		if w.voted && w.check == ended.check && h.vote.State == steering.VoteLossy && h.vote.Detail == "" && together {
+		if w.voted && w.check == ended.check && h.vote.State == steering.VoteLossy && h.vote.Cause == 0 && together {
 			h.score.points = 0
 			h.updateVote(steering.VoteUp, now)
 			s.publish(w, h.vote, now)

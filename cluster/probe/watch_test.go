@@ -18,11 +18,11 @@ func TestRateLimitsMoveNobody(t *testing.T) {
 		server := func(at time.Duration) (time.Duration, error) {
 			tokens, last = min(tokens+(at-last).Seconds()*limit.rate, limit.burst), at
 			if tokens < 1 {
-				return 0, detailError("status " + limit.status)
+				return 0, described("status " + limit.status)
 			}
 			if tokens--; at > 10*time.Second && !failed {
 				failed = true
-				return 0, detailError("status 502")
+				return 0, badStatus(502)
 			}
 			return 0, nil
 		}
@@ -43,7 +43,7 @@ func TestOutageIsNoRateLimit(t *testing.T) {
 	for first, want := range map[string]time.Duration{"status 503": 2 * time.Second, "status 502": 4 * time.Second} {
 		server := worldWithOutages(func() (time.Duration, error) {
 			defer func() { first = "status 503" }()
-			return 0, detailError(first)
+			return 0, described(first)
 		}, 10*time.Second)
 
 		onStageWith(t, Options{}, server, func(p *Prober) { p.Assign(withURL(0)) }, func(s *stage) {

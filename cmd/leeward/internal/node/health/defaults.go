@@ -19,12 +19,16 @@ func StrictDefaults(f *api.Findings, cfg *config.Config, v *steering.Verdicts) {
 		return
 	}
 
-	type cause struct{ check, detail string }
+	type cause struct {
+		check  string
+		kind   steering.Cause
+		status uint16
+	}
 	causes := map[cause]bool{}
 	add := func(check string, verdict *steering.Verdict) {
 		for _, counted := range verdict.Votes {
 			if verdict.Measured == steering.Down && counted.Vote.State == steering.VoteDown {
-				causes[cause{check, counted.Vote.Detail}] = true
+				causes[cause{check, counted.Vote.Cause, counted.Vote.Status}] = true
 			}
 		}
 	}
@@ -33,7 +37,7 @@ func StrictDefaults(f *api.Findings, cfg *config.Config, v *steering.Verdicts) {
 	}
 	fails := func(u steering.UpstreamVerdict) bool { return u.Measured == steering.UpstreamFailing }
 	if n := util.Count(v.Upstreams, fails); n > 0 && n < len(v.Upstreams) { // a slow site is slow through all of them
-		delete(causes, cause{"", "timeout"})
+		delete(causes, cause{"", steering.CauseTimeout, 0})
 	}
 	for s := range v.TroubledServices() {
 		if s.Check != "" && !steering.IsURL(s.Check) {
@@ -45,13 +49,13 @@ func StrictDefaults(f *api.Findings, cfg *config.Config, v *steering.Verdicts) {
 		if !strings.HasPrefix(string(c.Type), "http") {
 			return
 		}
-		for _, code := range []int{301, 302, 303, 307, 308} {
-			if causes[cause{name, fmt.Sprint("status ", code)}] && slices.Equal(c.Status, []int{200}) {
+		for _, code := range []uint16{301, 302, 303, 307, 308} {
+			if causes[cause{name, steering.CauseWrongAnswer, code}] && slices.Equal(c.Status, []int{200}) {
 				f.Note("%s.status does not have the redirect %d: set type: https, or the path that it leads to",
 					path, code)
 			}
 		}
-		if causes[cause{name, "timeout"}] && c.Timeout == 500*time.Millisecond {
+		if causes[cause{name, steering.CauseTimeout, 0}] && c.Timeout == 500*time.Millisecond {
 			f.Note("%s.timeout is only %s: if the site works, but answers more slowly, set timeout: 2s",
 				path, c.Timeout)
 		}

@@ -24,7 +24,7 @@ func TestStrictDefaults(t *testing.T) {
 		{chosen, "timeout", ""},
 	} {
 		var f api.Findings
-		votes := []steering.Counted{{Vote: steering.Vote{State: steering.VoteDown, Detail: c.detail}}}
+		votes := []steering.Counted{{Vote: steering.Vote{State: steering.VoteDown, Detail: c.detail}.Typed()}}
 		StrictDefaults(&f, &config.Config{Check: c.check}, &steering.Verdicts{Uplinks: []steering.Verdict{{Measured: steering.Down, Votes: votes}}})
 		if got := strings.Join(f.Texts(), "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", c.detail, got, c.want)
@@ -34,7 +34,7 @@ func TestStrictDefaults(t *testing.T) {
 
 func TestFailingUpstreamExplainsTimeouts(t *testing.T) {
 	cfg := &config.Config{Check: steering.Check{Type: steering.CheckHTTP, Timeout: 500 * time.Millisecond}}
-	votes := []steering.Counted{{Vote: steering.Vote{State: steering.VoteDown, Detail: "timeout"}}}
+	votes := []steering.Counted{{Vote: steering.Vote{State: steering.VoteDown, Detail: "timeout"}.Typed()}}
 	failing := steering.UpstreamVerdict{Measured: steering.UpstreamFailing}
 	for notes, other := range []steering.UpstreamVerdict{{}, failing} {
 		var f api.Findings

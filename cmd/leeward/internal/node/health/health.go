@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -198,16 +197,16 @@ func (m *Monitor) reportDoubts(f *api.Findings, v *steering.Verdicts) {
 	var reported []string
 	report := func(verdict *steering.Verdict) {
 		for _, c := range verdict.Votes {
-			worksAgain := c.Vote.Detail == "" && c.Vote.State != steering.VoteUp
+			worksAgain := c.Vote.Cause == 0 && c.Vote.State != steering.VoteUp
 			if c.Doubt == "" || worksAgain || verdict.Measured != steering.Up || slices.Contains(reported, c.Doubt) {
 				continue
 			}
 
 			switch reported = append(reported, c.Doubt); {
-			case c.Vote.Silent(), c.Vote.Detail == "":
+			case c.Vote.Silent(), c.Vote.Cause == 0:
 				f.Warn("%s; they cannot tell whose line it is, so no client is moved", c.Doubt).
 					Do("test both lines from elsewhere, and drain a server with a bad one; steering.witnesses lets nodes tell")
-			case strings.HasPrefix(c.Vote.Detail, "certificate"):
+			case c.Vote.Cause == steering.CauseCertificate:
 				f.Warn("%s, so that moves no client", c.Doubt).
 					Do("check the clock of %s; or update its CA certificates, and restart Leeward there", c.Observer)
 			default:
@@ -251,7 +250,7 @@ func (m *Monitor) witnessProblems(f *api.Findings) {
 	}
 
 	for _, w := range *m.witnesses.Load() {
-		if vote, ok := prober.Vote(w.ID); ok && vote.State == steering.VoteDown && vote.Detail != "" {
+		if vote, ok := prober.Vote(w.ID); ok && vote.State == steering.VoteDown && vote.Cause != 0 {
 			f.Warn("witness %s does not answer since %s (%s), so it cannot show whether this node is cut off",
 				w.Addr, util.Clock(vote.Since, time.Now()), vote.Detail).
 				Do("if this stays, replace it in steering.witnesses by an address that answers")

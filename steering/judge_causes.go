@@ -1,0 +1,175 @@
+package steering
+
+import (
+	"net/http"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"leeward/internal/util"
+)
+
+// Decisions use the Cause of a vote, and people read its Detail. Gossip has only the Detail, because released nodes
+// pass on nothing else. So the texts in this file are a format, and no other file reads them.
+
+// Cause is the kind of failure that a probe has met. The zero value means none.
+type Cause uint8
+
+// The causes. Up to CauseSlow the target is silent, and with the others it has answered.
+const (
+	CauseTimeout     Cause = iota + 1 // no answer in time
+	CauseNoRoute                      // a router or this host says that the path ends
+	CausePacketLoss                   // the handshake had to be repeated
+	CauseSlow                         // the answer was right, but late
+	CauseRefused                      // the port is closed
+	CauseRateLimit                    // status 429
+	CauseCertificate                  // a bad certificate, unless the observer's clock or authorities are wrong
+	CauseWrongAnswer                  // any other answer that fails the check
+)
+
+// Silent reports whether no answer came from the target in time. Silence can have any reason: the server, an upstream,
+// or the observer's own connection.
+func (c Cause) Silent() bool { return c != 0 && c <= CauseSlow }
+
+// Silent reports whether the last probe got no answer from the target in time, see Cause.Silent.
+func (v Vote) Silent() bool { return v.withCause().Cause.Silent() }
+
+// unanswered reports whether probes or their packets are lost. Unlike Silent, it is false if the answer is only late.
+func (v Vote) unanswered() bool { return v.Cause.Silent() && v.Cause != CauseSlow }
+
+// answered reports whether the last probe failed although the target answered. A refusal, a wrong page or a bad
+// certificate comes from the server, so the path to the server works.
+func (v Vote) answered() bool { return v.Cause != 0 && !v.Cause.Silent() }
+
+// worksAgain reports whether the last probe has passed, although the vote is not up yet.
+func (v Vote) worksAgain() bool { return v.State != VoteUp && v.Cause == 0 }
+
+// failure returns only the fields that describe the failure, so that those of different votes can be compared.
+func (v Vote) failure() Vote { return Vote{Cause: v.Cause, Status: v.Status, Detail: v.Detail} }
+
+// The released details that this package writes.
+const (
+	timedOut = "timeout"
+	refused  = "connection refused"
+
+	// These words end a detail that names a port.
+	portSilent  = "unreachable"
+	portDoubted = "seems unreachable"
+	portRefuses = "refuses"
+)
+
+// namedPort is the port that NamePort has put into a vote.
+type namedPort struct {
+	host    string // or address
+	number  uint16
+	doubted bool // the observer may be the cause: other nodes react, but do not count the vote
+}
+
+func (p namedPort) endpoint() endpoint {
+	addr, err := netip.ParseAddr(p.host)
+	if err != nil {
+		return endpoint{host: p.host}
+	}
+	return endpoint{addr: addr}
+}
+
+// Typed returns the vote with the Cause and Status that its Detail stands for. Use it on a vote that was stored or sent.
+func (v Vote) Typed() Vote {
+	v.Status = statusIn(v.Detail)
+	_, namesPort := portIn(v.Detail)
+
+	switch text := v.Detail; {
+	case text == "":
+		v.Cause = 0
+	case text == refused, namesPort && strings.HasSuffix(text, portRefuses):
+		v.Cause = CauseRefused
+	case text == timedOut, namesPort:
+		v.Cause = CauseTimeout
+	case strings.HasPrefix(text, "slow: over "):
+		v.Cause = CauseSlow
+	case strings.HasPrefix(text, "slow: "):
+		v.Cause = CausePacketLoss
+	case strings.Contains(text, " route"), strings.HasSuffix(text, "unreachable"):
+		v.Cause = CauseNoRoute
+	case v.Status == http.StatusTooManyRequests:
+		v.Cause = CauseRateLimit
+	case strings.HasPrefix(text, "certificate"):
+		v.Cause = CauseCertificate
+	default:
+		v.Cause = CauseWrongAnswer
+	}
+	return v
+}
+
+// statusIn returns the number in a detail such as "status 502", or 0.
+func statusIn(detail string) uint16 {
+	digits, ok := strings.CutPrefix(detail, "status ")
+	if !ok {
+		return 0
+	}
+
+	status, _ := strconv.ParseUint(digits, 10, 16) // 0 if it is no number
+	return uint16(status)
+}
+
+// portIn returns the port in a detail such as "192.0.2.10 port 443 refuses".
+func portIn(detail string) (namedPort, bool) {
+	host, rest, _ := strings.Cut(detail, " port ")
+	digits, fault, _ := strings.Cut(rest, " ")
+	if fault != portSilent && fault != portDoubted && fault != portRefuses {
+		return namedPort{}, false
+	}
+
+	number, err := strconv.ParseUint(digits, 10, 16)
+	if err != nil {
+		return namedPort{}, false
+	}
+	return namedPort{host: host, number: uint16(number), doubted: fault == portDoubted}, true
+}
+
+// lacksCause reports whether a caller has set only the Detail of a vote.
+func (v Vote) lacksCause() bool { return v.Cause == 0 && v.Detail != "" }
+
+// withCause completes a vote that an exported function takes in.
+func (v Vote) withCause() Vote {
+	if v.lacksCause() {
+		return v.Typed()
+	}
+	return v
+}
+
+// withCauses is withCause for a list. It copies the list only if that changes.
+func withCauses(votes []Vote) []Vote {
+	if slices.ContainsFunc(votes, Vote.lacksCause) {
+		return util.Map(votes, Vote.withCause)
+	}
+	return votes
+}
+
+// commonFailure returns the most frequent failure among the votes at threshold or worse, or the zero value.
+func commonFailure(votes []Counted, threshold VoteState) (best Vote) {
+	count := map[string]int{}
+	for _, c := range votes {
+		if c.Vote.State < threshold || c.Vote.Detail == "" {
+			continue
+		}
+
+		detail := c.Vote.Detail
+		count[detail]++
+		winsTie := count[detail] == count[best.Detail] && detail < best.Detail
+		if count[detail] > count[best.Detail] || winsTie {
+			best = c.Vote.failure()
+		}
+	}
+	return best
+}
+
+// commonCause returns that failure as the end of a sentence, such as ": timeout".
+func commonCause(votes []Counted, threshold VoteState) string {
+	detail := commonFailure(votes, threshold).Detail
+	if detail == "" {
+		return ""
+	}
+	return ": " + detail
+}
