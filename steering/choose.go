@@ -95,6 +95,7 @@ type Choice struct {
 //	1    up or at risk                               up; at risk only if it has none up
 //	1    lossy, but works now                        the same
 //	3    down, but works now                         the same
+//	1    slow                                        the same
 //	1    lossy                                       the same
 //	1    not judged, and not reached by this node    the same
 //	2    drained but measured up                     the same
@@ -116,12 +117,14 @@ var chart = [...]struct {
 	{RowHealthy, gradeUp | gradeAtRisk},
 	{RowHealthy, gradeMending},
 	{RowFailOpen, gradeRecovering},
+	{RowHealthy, gradeSlow},
 	{RowHealthy, gradeLosing},
 	{RowHealthy, gradeFailing},
 	{RowHealthy, gradeUnreached},
 	{RowDrained, gradeDrained},
 	{RowFailOpen, gradePartial},
 	{RowFailOpen, gradeHidden},
+	{RowFailOpen, gradeUnseen},
 	{RowFailOpen, gradeWrong},
 	{RowFailOpen, gradeSilent},
 	{RowFailOpen, gradeRefused},

@@ -197,7 +197,9 @@ func (v *Verdict) failedWithin(d time.Duration, now time.Time) bool {
 // grades of the answering addresses, or is 0 if none can answer. last is the highest position in order= that any client
 // gets. A client gets a later address if only= excludes it from the first.
 func (r *Reach) answering(client *Client, v *Verdicts, preempt bool) (accepted gradeSet, last int) {
-	rows := []gradeSet{gradeUp, gradeUp | gradeAtRisk, gradeMending, gradeLosing, gradeFailing, gradeUnreached}
+	rows := []gradeSet{
+		gradeUp, gradeUp | gradeAtRisk, gradeMending, gradeSlow, gradeLosing, gradeFailing, gradeUnreached,
+	}
 	if !preempt {
 		rows = rows[1:]
 	}

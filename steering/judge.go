@@ -386,6 +386,8 @@ func (v *Verdicts) measure(
 		verdict.failure = gradeHidden
 	case onlyItself && (before == nil || before.Measured == Unknown) && f.Pending != nil && f.Pending(of[0].ID):
 		verdict.Reason = "no vote heard yet"
+	case len(targets) > 0 && v.improvesByMissingVotes(targets, verdict.Votes, before, f):
+		verdict.useLast(before, false, f.Now)
 	case len(targets) > 0:
 		verdict.conclude(targets, before, f.Now)
 		inside := func(c Counted) bool { return f.Upgraded && c.Fresh && !c.Blind && c.Vote.State == VoteUp }
@@ -393,6 +395,9 @@ func (v *Verdicts) measure(
 			(u == NoUplink && slices.Contains(v.unread, f.nodeAt(of[0].Addr)) ||
 				slices.ContainsFunc(votes[of[0].ID], inside)) {
 			verdict.failure = gradeHidden // its node is heard, and would report a failure
+		}
+		if verdict.failure == gradeSilent && v.hasLostSight(&of[0], f) {
+			verdict.failure = gradeUnseen
 		}
 		verdict.unreached = onlyItself && unplugged && targets[0].counted[0].Observer == f.Self.Name
 	case !v.usesVotes(u, f), blinded && v.Alone != "":
@@ -413,18 +418,24 @@ func (v *Verdicts) measure(
 	return verdict, targets
 }
 
+// hasLostSight reports whether the silence of a service may be a cut, because this node has lost all other nodes, too.
+func (v *Verdicts) hasLostSight(t *Target, f *Facts) bool {
+	return t.ID&serviceBit != 0 && v.Alone != "" && len(f.Addresses) > 1
+}
+
 // conclude fills in the verdict that follows from the verdicts on the targets.
 func (v *Verdict) conclude(targets []targetVerdict, before *Verdict, now time.Time) {
 	v.Measured, v.Reason = combine(targets)
 	v.byOneNode = worstOf(targets).byOneNode
 	v.failure = failureOf(targets)
-	v.Lossy = v.Measured == AtRisk && targets[0].target.ID&serviceBit != 0 && targets[0].failsInPart()
+	v.Lossy = targets[0].target.ID&serviceBit != 0 && (targets[0].failsInPart() || targets[0].isSlow())
 	v.confirmed, v.answers = before.confirm(targets, now), before.nextAnswers(targets)
 	v.Seen = now.Truncate(time.Second)
 
 	v.groupSaysDown = map[string]bool{}
 	for _, t := range targets {
 		v.Turning = v.Turning || t.turning
+		v.accusers = t.addAccusers(v.accusers)
 		for i := range t.groups {
 			v.groupSaysDown[t.groups[i].name()] = v.groupSaysDown[t.groups[i].name()] || t.groups[i].majorityBad()
 		}

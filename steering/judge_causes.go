@@ -21,6 +21,7 @@ const (
 	CauseTimeout     Cause = iota + 1 // no answer in time
 	CauseNoRoute                      // a router or this host says that the path ends
 	CausePacketLoss                   // the handshake had to be repeated
+	CauseOverdue                      // the server has accepted the request, and its page may still come
 	CauseSlow                         // the answer was right, but late
 	CauseRefused                      // the port is closed
 	CauseRateLimit                    // status 429
@@ -44,6 +45,11 @@ func (v Vote) answered() bool { return v.Cause != 0 && !v.Cause.Silent() }
 
 // worksAgain reports whether the last probe has passed, although the vote is not up yet.
 func (v Vote) worksAgain() bool { return v.State != VoteUp && v.Cause == 0 }
+
+// isLate reports whether the only complaint of a vote is that a page takes too long.
+func (v Vote) isLate() bool {
+	return v.Cause == CauseSlow || (v.Cause == CauseOverdue && v.State == VoteDown)
+}
 
 // failure returns only the fields that describe the failure, so that those of different votes can be compared.
 func (v Vote) failure() Vote { return Vote{Cause: v.Cause, Status: v.Status, Detail: v.Detail} }
@@ -86,6 +92,8 @@ func (v Vote) Typed() Vote {
 		v.Cause = CauseRefused
 	case text == timedOut, namesPort:
 		v.Cause = CauseTimeout
+	case text == "slow: no page before the timeout":
+		v.Cause = CauseOverdue
 	case strings.HasPrefix(text, "slow: over "):
 		v.Cause = CauseSlow
 	case strings.HasPrefix(text, "slow: "):

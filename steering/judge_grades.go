@@ -8,19 +8,21 @@ import (
 
 // gradeSet is a set of grades. A grade ranks a verdict for the choice of a colo: verdicts with the same grade are
 // equally good.
-type gradeSet uint16
+type gradeSet uint32
 
-// Grades from best to worst, and flags that are combined with them.
+// Grades from best to worst (works, slow, cannot tell, fails), and flags that are combined with them.
 const (
 	gradeUp          gradeSet = 1 << iota // up or unknown
 	gradeAtRisk                           // at risk
 	gradeMending                          // lossy, but it works now
+	gradeSlow                             // its pages arrive, but after the timeout
 	gradeLosing                           // lossy
 	gradeFailing                          // lossy, and may soon be down
 	gradeUnreached                        // this node has no usable vote on it, and gets no answer from it
 	gradeRecovering                       // down, but it works now, and the recovery delay has not ended
 	gradePartial                          // down, but it works at times or for some nodes; or down only by the policy
 	gradeHidden                           // down: it answers only its own node, so the path may be at fault
+	gradeUnseen                           // down, but not seen to fail: a page is overdue, or the line may be cut
 	gradeWrong                            // down: it answers with a wrong page or certificate
 	gradeSilent                           // down: it does not answer
 	gradeRefused                          // down: it refuses connections
@@ -29,9 +31,9 @@ const (
 	unsettled                             // flag: the verdict may change soon
 	ramping                               // flag: some clients are not back yet
 
-	gradeLossy  = gradeMending | gradeLosing | gradeFailing
+	gradeLossy  = gradeMending | gradeSlow | gradeLosing | gradeFailing
 	gradeUsable = gradeUp | gradeAtRisk | gradeUnreached | gradeLossy // row 1 of the chart in choose.go
-	gradeDown   = gradeRecovering | gradePartial | gradeHidden | gradeWrong | gradeSilent | gradeRefused
+	gradeDown   = gradeRecovering | gradePartial | gradeHidden | gradeUnseen | gradeWrong | gradeSilent | gradeRefused
 )
 
 func (v *Verdict) grade() gradeSet {
@@ -45,6 +47,8 @@ func (v *Verdict) grade() gradeSet {
 		g = cmp.Or(v.failure, gradeSilent)
 	case v.State == AtRisk && v.Lossy && v.failure == gradeRecovering:
 		g = gradeMending
+	case v.State == AtRisk && v.Lossy && v.failure == gradeSlow:
+		g = gradeSlow
 	case v.State == AtRisk && v.Lossy && v.Turning && v.failure != 0:
 		g = gradeFailing
 	case v.State == AtRisk && v.Lossy:
@@ -72,7 +76,7 @@ func combineGrades(uplink, service gradeSet) gradeSet {
 	if both&gradeDown != 0 && both&gradeDrained != 0 {
 		both |= gradeDrainedDown
 	}
-	return 1<<(bits.Len16(uint16(both&^flags))-1) | both&flags
+	return 1<<(bits.Len32(uint32(both&^flags))-1) | both&flags
 }
 
 // gradeTable has the grades of all uplinks and services in one address family, for the choice of a colo. The services

@@ -103,6 +103,41 @@ func (v *Verdict) outlasts(votes []Counted, now time.Time) bool {
 	})
 }
 
+// addAccusers adds to a list the observers that have taken the target down, and still find it failing.
+func (t *targetVerdict) addAccusers(list []string) []string {
+	for _, c := range t.counted {
+		if t.state == Down && c.Vote.State == VoteDown && c.Vote.Cause != 0 && !c.Blind && !c.doubted {
+			list = util.AppendNew(list, c.Observer)
+		}
+	}
+	return list
+}
+
+// improvesByMissingVotes reports whether a down verdict would end only because a node can no longer probe, for example
+// because it is overloaded. The verdict then stays until a vote rises, for confirmedFor at most. Nodes that were cut
+// off, or have another check, remove their votes on purpose.
+func (v *Verdicts) improvesByMissingVotes(targets []targetVerdict, votes []Counted, before *Verdict, f *Facts) bool {
+	if before == nil || before.Measured != Down || worstOf(targets).state == Down {
+		return false
+	}
+	if !f.Upgraded || v.hasJustJoined() || f.Now.Sub(before.Seen) > confirmedFor {
+		return false
+	}
+	id := targets[0].target.ID
+	if id&serviceBit != 0 && f.checksDiffer(v.index.roster, id) {
+		return false
+	}
+
+	isMissing := func(observer string) bool {
+		return f.heard(observer, f.Stale) && voteOf(votes, observer).Observer == ""
+	}
+	hasRisen := func(c Counted) bool {
+		isNews := slices.Contains(before.accusers, c.Observer) || c.Vote.Since.After(before.Seen)
+		return c.Fresh && c.Vote.Cause == 0 && isNews
+	}
+	return slices.ContainsFunc(before.accusers, isMissing) && !slices.ContainsFunc(votes, hasRisen)
+}
+
 // isSettled reports whether a verdict is too old to be the work of an observer whose fault shows only now.
 func (v *Verdict) isSettled(now time.Time) bool {
 	return now.Sub(v.measuredSince) > sameTrouble
@@ -136,6 +171,7 @@ func (v *Verdict) useLast(before *Verdict, isolated bool, now time.Time) {
 
 	v.Measured, v.Seen, v.Stale = kept.measured, kept.seen, kept.measured != Unknown
 	if before != nil {
+		v.accusers = before.accusers
 		v.confirmed, v.answers, v.inherited = before.confirmed, before.answers, before.inherited
 		v.failure, v.Lossy = before.failure, before.Lossy && v.Measured == AtRisk && before.failure != 0
 	}
@@ -165,7 +201,7 @@ func (v *Verdict) carryOver(before *Verdict, connected, upgraded bool, now time.
 	}
 	if connected && !v.Stale && v.Measured != Unknown {
 		v.lastConnected = pastVerdict{v.Measured, v.Seen}
-	} else if !connected && upgraded && v.failure == gradeSilent && v.lastConnected.measured == Down {
+	} else if !connected && upgraded && v.failure&(gradeSilent|gradeUnseen) != 0 && v.lastConnected.measured == Down {
 		v.failure = gradeRefused // worse than a silence that began with the cut
 	}
 }

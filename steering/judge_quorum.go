@@ -26,10 +26,20 @@ type targetVerdict struct {
 	byOneNode bool      // see OneNode
 }
 
-// failsInPart reports whether the target is at risk because some probes fail, and not because they take longer than
-// Check.Slow.
+// failsInPart reports whether the target is at risk because some probes fail, and not because they are slow.
 func (t *targetVerdict) failsInPart() bool {
-	return t.state == AtRisk && commonFailure(t.counted, VoteLossy).Cause != CauseSlow
+	return t.state == AtRisk && commonFailure(t.counted, VoteLossy).Cause != CauseSlow && !allLate(t.counted)
+}
+
+// allLate reports whether the bad votes among these complain only of late pages.
+func allLate(votes []Counted) bool {
+	return !slices.ContainsFunc(votes, func(c Counted) bool { return c.isBad() && !c.Vote.isLate() })
+}
+
+// isSlow reports whether the pages of a URL check arrive after its timeout. Clients then prefer another server. They
+// stay with one that only exceeds Check.Slow.
+func (t *targetVerdict) isSlow() bool {
+	return t.state == AtRisk && !t.failsInPart() && IsURL(t.target.Check)
 }
 
 // judgeTarget judges one target by the votes that usableVotes returns. If there are none, ok is false.
@@ -195,6 +205,7 @@ func (v *Verdicts) isCountedByNode(t Target, votes []Counted) bool {
 //	half             a node in a colo says up, or all that do are off the server           no quorum
 //	half             their last probes have passed, or the silence has only just begun    no quorum
 //	half             all report silence, and a lost node has said up since it began       no quorum
+//	half             all report late pages, and another node gets its pages sooner        no quorum
 //	half or more     all report silence, share an upstream, and another colo says up      no quorum
 //	any other                                                                             quorum
 //
@@ -296,8 +307,8 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, threshold Vote
 
 	tie := 2*len(bad) == len(votes)
 	minority := 2*len(bad) < len(votes)
-	weakTie := tie && (coloSaysUp("") || reached || !certain || awaitsNode) // the three rows for "half"
-	if minority || weakTie {
+	weakTie := tie && (coloSaysUp("") || reached || !certain || awaitsNode)
+	if minority || weakTie || (tie && isOutlier(t, votes, bad, threshold)) {
 		return "no majority"
 	}
 
@@ -316,6 +327,15 @@ func (v *Verdicts) objection(t Target, votes, bad, all []Counted, threshold Vote
 		}
 	}
 	return ""
+}
+
+// isOutlier reports whether the bad votes only wait for pages, which another node gets sooner. Each node has a single
+// request in a server, and any site is late with one now and then.
+func isOutlier(t Target, votes, bad []Counted, threshold VoteState) bool {
+	getsPages := func(c Counted) bool {
+		return c.Vote.State < threshold && (!c.Vote.Turning || c.Vote.Cause == CauseSlow)
+	}
+	return IsURL(t.Check) && allLate(bad) && slices.ContainsFunc(votes, getsPages)
 }
 
 // countQuorum counts the votes by provider group. Each colo has one vote, by the majority of its nodes. Each group has
@@ -449,16 +469,21 @@ func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
 // healthy, answers use the target with the best grade. The first row that fits applies:
 //
 //	the votes                                                grade
+//	show that its pages arrive late                          slow
 //	may come from loss between the only two colos            hidden: the same for both, so that nobody moves
 //	all show that the latest probe has passed                recovering
 //	show that it answers only its own node                   hidden
 //	show that it works sometimes, or for some nodes          partial
 //	mostly get the page too late, or meet a rate limit       partial
+//	mostly still wait for the page                           unseen
 //	mostly get a wrong page or certificate                   wrong
 //	mostly get no answer, from outside                       silent
 //	mostly are refused, or its own node gets nothing         refused
 func failureOf(targets []targetVerdict) (best gradeSet) {
 	for _, t := range targets {
+		if t.isSlow() {
+			return gradeSlow // a service has one target
+		}
 		if t.state != Down && (t.target.ID&serviceBit == 0 || !t.failsInPart()) {
 			continue
 		}
@@ -481,6 +506,8 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 			grade = gradePartial
 		case cause.Cause == CauseSlow, cause.Cause == CauseRateLimit:
 			grade = gradePartial
+		case cause.Cause == CauseOverdue:
+			grade = gradeUnseen
 		case cause.Silent() && slices.ContainsFunc(t.counted, Counted.isOutside):
 			grade = gradeSilent
 		case cause.Silent(), cause.Cause == CauseRefused:
@@ -498,4 +525,22 @@ func (v *Verdict) Silent() bool { return v.Measured == Down && !v.answers }
 // Recovering reports whether the verdict is down only because of the recovery delay.
 func (v *Verdict) Recovering() bool {
 	return v.Measured == Down && !v.Stale && v.failure == gradeRecovering
+}
+
+// Slow reports whether clients prefer other servers only because the pages of this one arrive late.
+func (v *Verdict) Slow() bool {
+	return v.Measured > Up && (v.failure == gradeSlow || v.failsOnlyBy(CauseSlow))
+}
+
+// Limited reports whether the server fails its check only because it limits the rate of the probes.
+func (v *Verdict) Limited() bool { return v.Measured > Up && v.failsOnlyBy(CauseRateLimit) }
+
+func (v *Verdict) failsOnlyBy(cause Cause) bool {
+	return v.failure == gradePartial && commonFailure(v.Votes, VoteLossy).Cause == cause
+}
+
+// Hidden reports whether a server is down, although clients may still get its pages. Its own node gets them, or this
+// node has lost it together with other nodes, or its page may still come.
+func (v *Verdict) Hidden() bool {
+	return v.Measured == Down && v.failure&(gradeHidden|gradeUnseen) != 0
 }

@@ -308,10 +308,10 @@ func (f *Facts) locate(s *Service) Site {
 // is lossy, at least for this node.
 func (v *Verdicts) WasLossy(t Target) bool {
 	if verdict := v.OfService(t.ID); verdict != nil {
-		return verdict.Lossy
+		return verdict.losesRequests()
 	}
 	return slices.ContainsFunc(v.ServicesAt(Service{Target: t}.Place()), func(s *Service) bool {
-		return v.OfService(s.ID).Lossy || voteOf(v.OfService(s.ID).Votes, v.self).Vote.isLosing()
+		return v.OfService(s.ID).losesRequests() || voteOf(v.OfService(s.ID).Votes, v.self).Vote.isLosing()
 	})
 }
 

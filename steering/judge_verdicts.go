@@ -55,7 +55,7 @@ type Verdict struct {
 	Turning  bool      // the verdict may change soon
 	Ramp     Ramp      // gradual return of clients to the uplink
 	Votes    []Counted // all votes received, fresh or not
-	Lossy    bool      // many connections fail, so answers use it only if nothing better is left
+	Lossy    bool      // many requests fail or are slow, so answers use it only if nothing better is left
 	Loss     float64   // share of connections that fail, beyond what the observers lose elsewhere
 
 	// Families has one verdict for IPv4 and one for IPv6. Answers use the verdict on their own family. If only one
@@ -77,6 +77,7 @@ type Verdict struct {
 	lastConnected pastVerdict // last verdict that this node made while connected
 
 	confirmed     map[TargetID]time.Time // by target: when a full quorum last found it down
+	accusers      []string               // the observers whose votes have taken it down
 	groupSaysDown map[string]bool        // for each provider group that voted, whether it says down
 }
 
@@ -92,6 +93,8 @@ func (v *Verdict) backSince(f family) time.Time {
 
 // Usable reports whether clients are normally sent to the uplink: it is not down, drained or lossy.
 func (v *Verdict) Usable() bool { return v.State != Down && v.State != Drained && !v.Lossy }
+
+func (v *Verdict) losesRequests() bool { return v.Lossy && v.failure != gradeSlow }
 
 // Unreached reports whether this node is blind and alone, and gets no answer from the target. The verdict may still be
 // up, but answers prefer any usable target that the node reaches.
@@ -687,7 +690,7 @@ func (v *Verdict) remember(list []Remembered, uplink Place, service TargetID) []
 		Uplink:      uplink,
 		Service:     service,
 		Measured:    v.Measured,
-		Lossy:       v.Lossy && service != 0,
+		Lossy:       v.losesRequests() && service != 0,
 		Local:       slices.ContainsFunc(v.Votes, isLocal) || v.answers && v.failure == 0,
 		Since:       v.Since,
 		Seen:        v.Seen.Truncate(time.Minute),

@@ -198,7 +198,8 @@ func losesHeartbeats(n *Network, f *Facts) bool {
 		if c := voteOf(s.Votes, f.Self.Name); !slices.Contains(f.Addresses[f.Self.Name], s.Addr) {
 			return (c.doubted || s.Measured == Up) && c.Doubt == "" && c.Vote.isLosing()
 		}
-		return s.Lossy && !s.answers && s.failure != gradeRecovering || slices.ContainsFunc(s.Votes, findsLoss)
+		return (s.losesRequests() && !s.answers && s.failure != gradeRecovering) ||
+			slices.ContainsFunc(s.Votes, findsLoss)
 	}
 	return len(own) > 0 && !slices.ContainsFunc(own, works) || slices.ContainsFunc(f.Before.Services, showsLoss)
 }
