@@ -13,7 +13,7 @@ import (
 
 func main() { os.Exit(tool.Run(rootCommand(), os.Args[1:], os.Stdout, os.Stderr)) }
 
-// settings are the flags of the command "leeward-lab run".
+// settings are the flags of the commands "run" and "compare".
 type settings struct {
 	times   int
 	json    bool
@@ -41,6 +41,7 @@ Exit codes: 0 all runs passed; 1 some run failed; 2 wrong usage, or this host ca
   leeward-lab run smoke
   leeward-lab run endurance --for 30m
   leeward-lab run history-long --for 1h --seed 7
+  leeward-lab compare
   leeward-lab replay`,
 	}
 	var set settings
@@ -74,10 +75,32 @@ Nodes that are cut off count again after they have recovered.`,
 	flags.DurationVar(&set.long, "for", time.Hour, "duration of the scenarios hour, endurance and history-long")
 	flags.Uint64Var(&set.seed, "seed", 1, "seed of the histories and of greedy-customer; each repetition adds 1")
 	flags.BoolVar(&set.keep, "keep", false, "also keep configurations and logs of runs that passed")
-	root.AddCommand(start, replayCommand(),
+	root.AddCommand(start, replayCommand(), compareCommand(),
 		&cobra.Command{Use: "list", Short: "List the scenarios", Args: cobra.NoArgs,
 			RunE: func(cmd *cobra.Command, _ []string) error { return listScenarios(cmd.OutOrStdout()) }},
 		&cobra.Command{Use: "clean", Short: "Remove the network namespaces and file systems of killed runs", Args: cobra.NoArgs,
 			RunE: func(cmd *cobra.Command, _ []string) error { return clean(cmd.OutOrStdout()) }})
 	return root
+}
+
+func compareCommand() *cobra.Command {
+	var set settings
+	cmd := &cobra.Command{
+		Use:   "compare",
+		Short: "Measure what visitors lose in an outage with Leeward, gdnsd and PowerDNS",
+		Long: `Break the first of two web servers that are also the name servers, and print what the average visitor loses.
+Leeward runs the files of leeward init. gdnsd and PowerDNS get the same TTL and the same interval of checks.
+
+This takes almost four minutes, and also needs the packages gdnsd, pdns-server and pdns-backend-bind.
+docs/internals/performance.md describes the method.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return runComparison(cmd.Context(), set, cmd.OutOrStdout(), cmd.ErrOrStderr())
+		},
+	}
+	flags := cmd.Flags()
+	flags.IntVar(&set.times, "times", 3, "runs of each fault with each program")
+	flags.StringVar(&set.leeward, "leeward", "", "`FILE` to test (default: built from this module)")
+	flags.BoolVar(&set.keep, "keep", false, "also keep configurations and logs if all runs passed")
+	return cmd
 }

@@ -16,6 +16,7 @@ import (
 
 	"leeward/cmd/internal/netns"
 	"leeward/cmd/internal/tool"
+	"leeward/cmd/leeward-lab/internal/compare"
 	"leeward/cmd/leeward-lab/internal/lab"
 	"leeward/cmd/leeward-lab/internal/scenario"
 	"leeward/cmd/leeward-lab/internal/timeline"
@@ -45,8 +46,8 @@ func clean(out io.Writer) error {
 	return err
 }
 
-// checkHost returns an error if this host cannot run a laboratory.
-func checkHost() error {
+// checkHost returns an error if this host cannot run a laboratory. more has further programs, with their packages.
+func checkHost(more ...[2]string) error {
 	if os.Geteuid() != 0 {
 		return errors.New("root is required to create network namespaces: use sudo")
 	}
@@ -54,7 +55,7 @@ func checkHost() error {
 		return fmt.Errorf("cannot create network namespaces on this host: %w", err)
 	}
 	var packages []string
-	for _, tool := range [][2]string{{"ip", "iproute2"}, {"nft", "nftables"}, {"unbound", "unbound"}} {
+	for _, tool := range append([][2]string{{"ip", "iproute2"}, {"nft", "nftables"}, {"unbound", "unbound"}}, more...) {
 		if _, err := exec.LookPath(tool[0]); err != nil {
 			packages = append(packages, tool[1])
 		}
@@ -102,6 +103,43 @@ func runScenarios(ctx context.Context, set settings, names []string, stdout, std
 		}
 	}
 	return print.figures(timeline.Sum(outcomes))
+}
+
+func runComparison(ctx context.Context, set settings, stdout, stderr io.Writer) error {
+	if set.times < 1 {
+		return errors.New("--times must be positive")
+	}
+	err := checkHost([2]string{"gdnsd", "gdnsd"}, [2]string{"pdns_server", "pdns-server pdns-backend-bind"})
+	if err != nil {
+		return err
+	}
+
+	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	dir, err := os.MkdirTemp("", "leeward-lab-")
+	if err != nil {
+		return err
+	}
+	leeward, err := tool.Leeward(ctx, set.leeward, dir)
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(dir))
+	}
+
+	table, err := compare.Run(ctx, compare.Options{Leeward: leeward, Times: set.times, Directory: dir})
+	if ctx.Err() != nil {
+		return errors.Join(errors.New("interrupted"), os.RemoveAll(dir))
+	}
+	if err != nil {
+		fmt.Fprintf(stderr, "%v\nkept files in %s\n", err, dir)
+		return tool.ErrBad
+	}
+
+	fmt.Fprint(stdout, table)
+	if set.keep {
+		fmt.Fprintln(stderr, "kept files in", dir)
+		return nil
+	}
+	return os.RemoveAll(dir)
 }
 
 // printer prints results as text or JSON.

@@ -15,3 +15,5 @@ func listScenarios(io.Writer) error { return errLinux }
 func clean(io.Writer) error { return errLinux }
 
 func runScenarios(context.Context, settings, []string, io.Writer, io.Writer) error { return errLinux }
+
+func runComparison(context.Context, settings, io.Writer, io.Writer) error { return errLinux }

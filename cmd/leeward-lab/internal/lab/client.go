@@ -64,7 +64,7 @@ func (l *Lab) startNameServer(host string, at netip.AddrPort, program nameserver
 		return err
 	}
 
-	p, err := startCommand(l.namespaces[host], cmd, logFile, nil)
+	p, err := StartCommand(l.namespaces[host], cmd, logFile, nil)
 	if err == nil {
 		l.helpers = append(l.helpers, p)
 	}

@@ -228,7 +228,7 @@ func (l *Lab) SetNSID(colo, id string) error {
 func (l *Lab) Crashed() error {
 	var errs []error
 	for _, n := range l.Nodes {
-		if n.process.hasCrashed() {
+		if n.process.HasCrashed() {
 			errs = append(errs, fmt.Errorf("the node in %s exited unexpectedly: %s", n.Colo, crashOutput(filepath.Join(n.dir, logFile))))
 		}
 	}

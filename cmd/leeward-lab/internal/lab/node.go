@@ -30,7 +30,7 @@ type Node struct {
 	dir, program string
 	namespace    *netns.Namespace
 	record       *Record
-	process      *process
+	process      *Process
 	environment  []string // in addition to that of the laboratory
 	ownsDisk     bool     // its state is in a small file system of its own
 }
@@ -41,7 +41,7 @@ const logFile = "log"
 func (n *Node) Start() (err error) {
 	cmd := exec.Command(n.program, "serve", "--config", Configuration)
 	cmd.Dir, cmd.Env = n.dir, append(os.Environ(), n.environment...)
-	n.process, err = startCommand(n.namespace, cmd, logFile, func(line []byte) { n.record.readLog(n.Colo, line) })
+	n.process, err = StartCommand(n.namespace, cmd, logFile, func(line []byte) { n.record.readLog(n.Colo, line) })
 	return err
 }
 

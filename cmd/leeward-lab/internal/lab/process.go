@@ -19,15 +19,16 @@ import (
 	"leeward/cmd/internal/netns"
 )
 
-// process is a program in a namespace, with the processes that it starts. The kernel kills it when the laboratory exits.
-type process struct {
+// Process is a program in a namespace, with the processes that it starts.
+// The kernel kills it when the laboratory exits.
+type Process struct {
 	cmd      *exec.Cmd
 	ended    chan struct{} // closed when all of its processes have exited
 	stopping atomic.Bool   // the laboratory has asked the process to exit
 }
 
-// startCommand starts a command that has its directory. Each output line goes to the log and to onLine, unless nil.
-func startCommand(namespace *netns.Namespace, cmd *exec.Cmd, log string, onLine func(line []byte)) (*process, error) {
+// StartCommand starts a command that has its directory. Each output line goes to the log and to onLine, unless nil.
+func StartCommand(namespace *netns.Namespace, cmd *exec.Cmd, log string, onLine func(line []byte)) (*Process, error) {
 	out, err := os.OpenFile(filepath.Join(cmd.Dir, log), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
@@ -37,7 +38,7 @@ func startCommand(namespace *netns.Namespace, cmd *exec.Cmd, log string, onLine 
 		out.Close()
 		return nil, err
 	}
-	p := &process{cmd: cmd, ended: make(chan struct{})}
+	p := &Process{cmd: cmd, ended: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = output, output
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	err = namespace.Do(p.cmd.Start)
@@ -68,7 +69,7 @@ func listen(from io.Reader, onLine func(line []byte)) {
 }
 
 // isRunning reports whether the process is still running.
-func (p *process) isRunning() bool {
+func (p *Process) isRunning() bool {
 	if p == nil {
 		return false
 	}
@@ -80,26 +81,28 @@ func (p *process) isRunning() bool {
 	}
 }
 
-// hasCrashed reports whether the process has exited without being asked to.
-func (p *process) hasCrashed() bool { return p != nil && !p.stopping.Load() && !p.isRunning() }
+// HasCrashed reports whether the process has exited without being asked to.
+func (p *Process) HasCrashed() bool { return p != nil && !p.stopping.Load() && !p.isRunning() }
 
 // stop sends a signal and waits until the process has exited.
-func (p *process) stop(signal syscall.Signal) {
+func (p *Process) stop(signal syscall.Signal) {
 	if p == nil {
 		return
 	}
 	p.stopping.Store(true)
-	_ = p.signal(signal) // it may have ended
+	if p.isRunning() { // otherwise its ID may belong to another process
+		_ = p.signal(signal) // it may have ended
+	}
 	<-p.ended
 }
 
 // signal sends a signal to all its processes. After "leeward upgrade", another one than the first answers queries.
-func (p *process) signal(signal syscall.Signal) error {
+func (p *Process) signal(signal syscall.Signal) error {
 	return syscall.Kill(-p.cmd.Process.Pid, signal)
 }
 
 // Close kills the process.
-func (p *process) Close() error {
+func (p *Process) Close() error {
 	p.stop(syscall.SIGKILL)
 	return nil
 }
@@ -169,7 +172,7 @@ func (q quota) put(name string, value any) error {
 }
 
 // limit moves a process into the group.
-func (q quota) limit(p *process) error { return q.put("cgroup.procs", p.cmd.Process.Pid) }
+func (q quota) limit(p *Process) error { return q.put("cgroup.procs", p.cmd.Process.Pid) }
 
 // Close removes the group. Its processes must have ended.
 func (q quota) Close() error { return os.Remove(string(q)) }

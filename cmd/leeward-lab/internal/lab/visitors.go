@@ -163,7 +163,7 @@ func (h *Household) StartCurl(who Client, every time.Duration) error {
 	const loop = `while sleep %g; do curl -s -m %g -o /dev/null -w '%s' http://%s/ & done`
 	const format = `%{time_total} %{exitcode} %{remote_ip}\n`
 	cmd := h.command("sh", "-c", fmt.Sprintf(loop, every.Seconds(), fetchTime.Seconds(), format, plan.Name))
-	p, err := startCommand(h.namespace, cmd, "curl.log", record)
+	p, err := StartCommand(h.namespace, cmd, "curl.log", record)
 	if err == nil {
 		h.lab.helpers = append(h.lab.helpers, p)
 	}
@@ -172,7 +172,7 @@ func (h *Household) StartCurl(who Client, every time.Duration) error {
 
 // Browser is a Chromium, driven by the DevTools protocol over two pipes.
 type Browser struct {
-	process  *process
+	process  *Process
 	commands *os.File
 	lastID   atomic.Int64
 	waiting  sync.Map // by ID: the channel for the reply
@@ -221,7 +221,7 @@ func (h *Household) StartBrowser() (*Browser, error) {
 		"--disable-site-isolation-trials", "--no-first-run", "--host-resolver-rules=MAP *.test "+plan.PageHost,
 		"--enable-features=PartitionConnectionsByNetworkIsolationKey", "--renderer-process-limit=1")
 	cmd.ExtraFiles = []*os.File{input, output}
-	if b.process, err = startCommand(h.namespace, cmd, logFile, nil); err != nil {
+	if b.process, err = StartCommand(h.namespace, cmd, logFile, nil); err != nil {
 		return nil, err
 	}
 	h.lab.helpers = append(h.lab.helpers, b.process)
