@@ -88,7 +88,7 @@ func compareCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "compare",
 		Short: "Measure what visitors lose in an outage with Leeward, gdnsd and PowerDNS",
-		Long: `Break the first of two web servers that are also the name servers, and print what the average visitor loses.
+		Long: `Break the first of two web servers that are also the name servers, and print what visitors lose.
 Leeward runs the files of leeward init. gdnsd and PowerDNS get the same TTL and the same interval of checks.
 
 This takes almost four minutes, and also needs the packages gdnsd, pdns-server and pdns-backend-bind.

@@ -101,7 +101,8 @@ func Run(ctx context.Context, opts Options) (text string, err error) {
 	}
 
 	const heading = "TTL %.0f s, interval %.0f s. Seconds of the average visitor: median and maximum of %s.\n\n"
-	return fmt.Sprintf(heading, t.ttl.Seconds(), t.interval.Seconds(), util.Plural(opts.Times, "run")) + table(runs), nil
+	text = fmt.Sprintf(heading, t.ttl.Seconds(), t.interval.Seconds(), util.Plural(opts.Times, "run"))
+	return text + table(runs), nil
 }
 
 // measure builds a site, watches it before and during the fault, and sets the result.
